@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/millrace/millrace/internal/packed"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -80,17 +81,11 @@ func heldRows[V any](values serde.Serde[V]) serde.Serde[held[V]] {
 			}
 			dst = binary.AppendVarint(append(dst, 1), h.at)
 			dst = binary.AppendVarint(dst, h.timestamp)
-			dst = binary.AppendUvarint(dst, uint64(len(h.headers)))
-			for _, x := range h.headers {
-				dst = binary.AppendUvarint(dst, uint64(len(x.Key)))
-				dst = append(dst, x.Key...)
-				dst = appendBytes(dst, x.Value, x.Value != nil)
-			}
-			dst, err := appendValue(dst, values, h.old)
+			dst, err := packed.AppendValue(packed.AppendHeaders(dst, h.headers), values, h.old)
 			if err != nil {
 				return dst, err
 			}
-			return appendValue(dst, values, h.now)
+			return packed.AppendValue(dst, values, h.now)
 		},
 		Decode: func(src []byte) (h held[V], err error) {
 			if len(src) == 1 && src[0] == 0 {
@@ -99,24 +94,16 @@ func heldRows[V any](values serde.Serde[V]) serde.Serde[held[V]] {
 			if len(src) == 0 || src[0] != 1 {
 				return h, errHeld
 			}
-			c := cutter{src[1:], nil}
-			h.at, h.timestamp = c.varint(), c.varint()
-			for n := c.uvarint(); n > 0 && c.err == nil; n-- {
-				key := string(c.bytes(c.uvarint()))
-				value, ok := c.lengthed()
-				x := processor.Header{Key: key}
-				if ok {
-					x.Value = append([]byte{}, value...)
-				}
-				h.headers = append(h.headers, x)
-			}
-			if h.old, err = cutValue(&c, values); err == nil {
-				h.now, err = cutValue(&c, values)
+			c := packed.Reader{Rest: src[1:], Damaged: errHeld}
+			h.at, h.timestamp = c.Varint(), c.Varint()
+			h.headers = c.Headers()
+			if h.old, err = packed.Value(&c, values); err == nil {
+				h.now, err = packed.Value(&c, values)
 			}
 			switch {
-			case c.err != nil:
-				return held[V]{}, c.err
-			case err == nil && len(c.rest) > 0:
+			case c.Err != nil:
+				return held[V]{}, c.Err
+			case err == nil && len(c.Rest) > 0:
 				err = errHeld
 			}
 			return h, err
@@ -125,90 +112,3 @@ func heldRows[V any](values serde.Serde[V]) serde.Serde[held[V]] {
 }
 
 var errHeld = fmt.Errorf("suppressed row: %w", state.ErrDamaged)
-
-// appendBytes appends a length plus 2 and the bytes, or 0 if there are none to append.
-func appendBytes(dst, b []byte, ok bool) []byte {
-	if !ok {
-		return append(dst, 0)
-	}
-	return append(binary.AppendUvarint(dst, uint64(len(b))+2), b...)
-}
-
-func appendValue[V any](dst []byte, values serde.Serde[V], v opt.V[V]) ([]byte, error) {
-	switch {
-	case !v.OK:
-		return append(dst, 0), nil
-	case values.IsNull != nil && values.IsNull(v.Value):
-		return append(dst, 1), nil
-	}
-	b, err := values.Append(nil, v.Value)
-	return appendBytes(dst, b, true), err
-}
-
-func cutValue[V any](c *cutter, values serde.Serde[V]) (v opt.V[V], err error) {
-	if c.err == nil && len(c.rest) > 0 && c.rest[0] == 1 {
-		c.rest = c.rest[1:]
-		v.OK = true
-		v.Value, err = values.Decode(nil)
-		return v, err
-	}
-	b, ok := c.lengthed()
-	if !ok {
-		return v, c.err
-	}
-	v.OK = true
-	v.Value, err = values.Decode(b)
-	return v, err
-}
-
-// A cutter takes a row apart. After a failure everything it gives is empty.
-type cutter struct {
-	rest []byte
-	err  error
-}
-
-func (c *cutter) fail() { c.rest, c.err = nil, errHeld }
-
-func (c *cutter) varint() int64 {
-	v, n := binary.Varint(c.rest)
-	if n <= 0 {
-		c.fail()
-		return 0
-	}
-	c.rest = c.rest[n:]
-	return v
-}
-
-func (c *cutter) uvarint() uint64 {
-	v, n := binary.Uvarint(c.rest)
-	if n <= 0 {
-		c.fail()
-		return 0
-	}
-	c.rest = c.rest[n:]
-	return v
-}
-
-func (c *cutter) bytes(n uint64) []byte {
-	if n > uint64(len(c.rest)) {
-		c.fail()
-		return nil
-	}
-	b := c.rest[:n:n]
-	c.rest = c.rest[n:]
-	return b
-}
-
-// lengthed cuts what appendBytes has written.
-func (c *cutter) lengthed() (b []byte, ok bool) {
-	switch n := c.uvarint(); {
-	case c.err != nil || n == 0:
-		return nil, false
-	case n == 1:
-		c.fail()
-		return nil, false
-	default:
-		b = c.bytes(n - 2)
-		return b, c.err == nil
-	}
-}

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package packed encodes the parts that rows of several stores are made of: numbers as varints, values with their
+// length, headers. The formats are part of those stores.
+package packed
+
+import (
+	"encoding/binary"
+
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+)
+
+// AppendBytes appends a length plus 2 and the bytes, or 0 if ok is false.
+func AppendBytes(dst, b []byte, ok bool) []byte {
+	if !ok {
+		return append(dst, 0)
+	}
+	return append(binary.AppendUvarint(dst, uint64(len(b))+2), b...)
+}
+
+// AppendValue appends a value as AppendBytes does, and the null of its type as 1.
+func AppendValue[V any](dst []byte, values serde.Serde[V], v opt.V[V]) ([]byte, error) {
+	switch {
+	case !v.OK:
+		return append(dst, 0), nil
+	case values.IsNull != nil && values.IsNull(v.Value):
+		return append(dst, 1), nil
+	}
+	b, err := values.Append(nil, v.Value)
+	return AppendBytes(dst, b, true), err
+}
+
+// AppendHeaders appends the number of headers, and of each the lengths and bytes of its key and value.
+func AppendHeaders(dst []byte, headers []processor.Header) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(headers)))
+	for _, x := range headers {
+		dst = binary.AppendUvarint(dst, uint64(len(x.Key)))
+		dst = append(dst, x.Key...)
+		dst = AppendBytes(dst, x.Value, x.Value != nil)
+	}
+	return dst
+}
+
+// A Reader takes a row apart. After a failure everything that it returns is empty.
+type Reader struct {
+	Rest    []byte
+	Err     error
+	Damaged error // what Err is after a failure
+}
+
+func (r *Reader) fail() { r.Rest, r.Err = nil, r.Damaged }
+
+// Varint reads a signed number.
+func (r *Reader) Varint() int64 {
+	v, n := binary.Varint(r.Rest)
+	if n <= 0 {
+		r.fail()
+		return 0
+	}
+	r.Rest = r.Rest[n:]
+	return v
+}
+
+// Uvarint reads a number.
+func (r *Reader) Uvarint() uint64 {
+	v, n := binary.Uvarint(r.Rest)
+	if n <= 0 {
+		r.fail()
+		return 0
+	}
+	r.Rest = r.Rest[n:]
+	return v
+}
+
+// Next returns the next n bytes of the row.
+func (r *Reader) Next(n uint64) []byte {
+	if n > uint64(len(r.Rest)) {
+		r.fail()
+		return nil
+	}
+	b := r.Rest[:n:n]
+	r.Rest = r.Rest[n:]
+	return b
+}
+
+// Bytes reads what AppendBytes has written.
+func (r *Reader) Bytes() (b []byte, ok bool) {
+	switch n := r.Uvarint(); {
+	case r.Err != nil || n == 0:
+		return nil, false
+	case n == 1:
+		r.fail()
+		return nil, false
+	default:
+		b = r.Next(n - 2)
+		return b, r.Err == nil
+	}
+}
+
+// Headers reads what AppendHeaders has written. They share no memory with the row.
+func (r *Reader) Headers() (headers []processor.Header) {
+	for n := r.Uvarint(); n > 0 && r.Err == nil; n-- {
+		x := processor.Header{Key: string(r.Next(r.Uvarint()))}
+		if value, ok := r.Bytes(); ok {
+			x.Value = append([]byte{}, value...)
+		}
+		headers = append(headers, x)
+	}
+	return headers
+}
+
+// Value reads what AppendValue has written. The error is that of values; Err has those of the row.
+func Value[V any](r *Reader, values serde.Serde[V]) (v opt.V[V], err error) {
+	if r.Err == nil && len(r.Rest) > 0 && r.Rest[0] == 1 {
+		r.Rest = r.Rest[1:]
+		v.OK = true
+		v.Value, err = values.Decode(nil)
+		return v, err
+	}
+	b, ok := r.Bytes()
+	if !ok {
+		return v, r.Err
+	}
+	v.OK = true
+	v.Value, err = values.Decode(b)
+	return v, err
+}
