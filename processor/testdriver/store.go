@@ -37,6 +37,19 @@ func (d *Driver) All[K, V any](h state.KV[K, V]) []Entry[K, V] {
 	})
 }
 
+// AsOf reads what a key of a versioned store had at a time, in ms since the Unix epoch.
+func (d *Driver) AsOf[K, V any](h state.Versioned[K, V], key K, at int64) (v state.Version[V], ok bool) {
+	d.tb.Helper()
+	latest, found := storeOf[*state.KeyValueStore[K, V]](d, h.Latest().Name())
+	past, both := storeOf[*state.PastStore[K, V]](d, h.Past().Name())
+	if found && both {
+		var err error
+		v, ok, err = state.VersionsIn(latest, past).GetAsOf(key, at)
+		d.check("read store "+h.Name(), err)
+	}
+	return v, ok
+}
+
 // A WindowEntry is a row of a window or session store.
 type WindowEntry[K, V any] struct {
 	Key        K
