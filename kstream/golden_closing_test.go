@@ -45,12 +45,14 @@ func lastOf(updates []vectorOutput, wait int64) []vectorOutput {
 // withoutIdle leaves out deletions of rows that were not there: Kafka Streams sends one for
 // each change that a filter without a store lets nothing of through.
 func withoutIdle(outs []vectorOutput) []vectorOutput {
-	there, kept := map[any]bool{}, []vectorOutput{}
+	type row struct{ topic, key any }
+	there, kept := map[row]bool{}, []vectorOutput{}
 	for _, o := range outs {
-		if there[o.Key] || o.Value != nil {
+		at := row{o.Topic, o.Key}
+		if there[at] || o.Value != nil {
 			kept = append(kept, o)
 		}
-		there[o.Key] = o.Value != nil
+		there[at] = o.Value != nil
 	}
 	return kept
 }

@@ -23,6 +23,7 @@ type sessionRule struct {
 	first    any
 	step     func(a any, v *string) any
 	merge    func(a, b any) any
+	signs    map[string]string // of cogrouped streams: what stands before the values of each
 }
 
 const goldenGap = 5
@@ -55,6 +56,9 @@ func (v *vector) sessionRule() (rule sessionRule, ok bool) {
 	case "session_aggregate":
 		rule.grace, rule.first = 20, ""
 		rule.merge = func(a, b any) any { return "(" + a.(string) + "+" + b.(string) + ")" }
+	case "cogroup_session":
+		rule.grace, rule.first, rule.signs = 10, "", map[string]string{"in": "<", "in2": ">"}
+		rule.merge = func(a, b any) any { return a.(string) + "|" + b.(string) }
 	case "suppress_close_session":
 		rule.grace = 5
 	case "final_session", "final_session_throttled":
@@ -81,7 +85,7 @@ func (v *vector) rightSessions() {
 	var all []*ruledSession
 	var outs []vectorOutput
 	var dropped, now, wall, next int64
-	differs := false
+	differs := rule.signs != nil // they share one stream time
 	for i, s := range v.Steps {
 		switch {
 		case s.Clock != nil:
@@ -131,6 +135,10 @@ func (v *vector) rightSessions() {
 			var value *string
 			if text, ok := s.Pipe.Value.(string); ok {
 				value = &text
+			}
+			if rule.signs != nil {
+				signed := rule.signs[s.Pipe.Topic] + orNull(value)
+				value = &signed
 			}
 			if in.Value = rule.step(in.Value, value); in.Value != nil {
 				all = append(all, in)

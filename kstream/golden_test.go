@@ -65,6 +65,7 @@ type vectorRow struct {
 	Start, End int64
 	Value      any
 	TS         int64
+	AsOf       any `json:"as_of"` // of a versioned store: a time, or "latest"
 }
 
 // TestGoldenStreams holds the DSL against vectors recorded from Kafka Streams, on each
@@ -75,6 +76,9 @@ func TestGoldenStreams(t *testing.T) {
 	recorded.Vectors(t, "streams", streams, func(t *testing.T, v *vector) {
 		v.rightSessions()
 		v.rightJoins(t)
+		v.rightGroups(t)
+		v.rightVersions()
+		v.rightCogroups()
 		build := goldenTopologies[v.TopologyID]
 		if build == nil {
 			t.Skipf("topology %q needs operators that do not exist yet", v.TopologyID)
@@ -91,7 +95,7 @@ func (v *vector) run(t *testing.T, top goldenTopology, stores state.Backend) {
 		updates, _ := v.play(t, of.table(v.numbers()), state.Memory())
 		v.Outputs = lastOf(updates, of.wait)
 	}
-	if strings.HasPrefix(v.TopologyID, "table_filter") {
+	if strings.HasPrefix(v.TopologyID, "table_filter") || v.TopologyID == "versioned_table_tostream" {
 		v.Outputs = withoutIdle(v.Outputs)
 	}
 	v.check(t, top, got, d)
@@ -139,7 +143,7 @@ func (v *vector) play(t *testing.T, top goldenTopology, stores state.Backend) ([
 func (v *vector) check(t *testing.T, top goldenTopology, got []vectorOutput, d *testdriver.Driver) {
 	t.Helper()
 	// Order counts within a topic, not between topics.
-	if strings.HasPrefix(v.TopologyID, "final_") || lastUpdates[v.TopologyID].table != nil {
+	if strings.HasPrefix(v.TopologyID, "final_") || v.TopologyID == "cogroup_sliding" || lastUpdates[v.TopologyID].table != nil {
 		// Nor does that of windows that one record closes: it is the store's own.
 		sortSteps(v.Outputs)
 		sortSteps(got)
@@ -156,13 +160,21 @@ func (v *vector) check(t *testing.T, top goldenTopology, got []vectorOutput, d *
 	for _, n := range drops {
 		dropped += n
 	}
-	if strings.HasPrefix(v.TopologyID, "sliding_") && dropped > v.Dropped {
+	if strings.Contains(v.TopologyID, "sliding") && dropped > v.Dropped {
 		dropped = v.Dropped // a record is late for each closed window that is still known, and more are
 	}
 	if v.Dropped != dropped {
 		t.Errorf("%d records were dropped, Kafka Streams drops %d: %v", dropped, v.Dropped, drops)
 	}
 	for name, want := range v.Stores {
+		if len(want) > 0 && want[0].AsOf != nil {
+			v.checkVersions(t, d, name, want)
+			continue
+		}
+		if top.stores[name] == nil {
+			t.Errorf("the topology does not show the store %q", name)
+			continue
+		}
 		if diff := cmp.Diff(v.newest(want), v.newest(top.stores[name](d))); diff != "" {
 			t.Errorf("store %q differs (-Kafka Streams +ours):\n%s", name, diff)
 		}
@@ -182,6 +194,8 @@ func (v *vector) keeps() int64 {
 		return 2*10 + 10
 	case "sliding_aggregate":
 		return 2*7 + 30
+	case "cogroup_sliding":
+		return 2*5 + 10
 	case "suppress_close_sliding":
 		return 2*10 + 5
 	}

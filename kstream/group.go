@@ -4,6 +4,7 @@ package kstream
 
 import (
 	"errors"
+	"time"
 
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/flow"
@@ -24,7 +25,10 @@ func (g *Grouped[K, V]) Flow() flow.Stream[K, V] { return g.stream }
 // An Option is an option of an operator that may have to repartition its stream.
 type Option interface{ applyStream(*streamOptions) }
 
-type streamOptions struct{ name string }
+type streamOptions struct {
+	name  string
+	grace time.Duration
+}
 
 type streamName string
 

@@ -16,7 +16,8 @@ import (
 // the same number of partitions, and be partitioned alike.
 //
 // Stream and table are read in the order of their timestamps, as far as
-// Config.MaxTaskIdle allows. A change of the table alone makes no result.
+// Config.MaxTaskIdle allows. A change of the table alone makes no result. If the table has versions, the record
+// meets the row as it was at the record's time: see [ktable.Versioned] and [Grace].
 func (s *KStream[K, V]) JoinTable[V2, R any](t *ktable.KTable[K, V2], f func(V, V2) R, options ...Option) *KStream[K, R] {
 	return joinTable(s, t, "join", func(v V, row opt.V[V2]) (R, bool) {
 		if !row.OK {
@@ -35,20 +36,24 @@ func (s *KStream[K, V]) LeftJoinTable[V2, R any](t *ktable.KTable[K, V2], f func
 
 // joinTable follows KStreamKTableJoin of Kafka Streams.
 func joinTable[K, V, V2, R any](s *KStream[K, V], t *ktable.KTable[K, V2], op string, join func(V, opt.V[V2]) (R, bool), left bool, options []Option) *KStream[K, R] {
-	in := s.end
+	in, o := s.end, gather(options)
 	if !left {
 		s.needKeys()
 	}
 	switch {
 	case in.Rekeyed && left: // a null key makes a result, too
-		in = flow.RepartitionAll(in, gather(options).name)
+		in = flow.RepartitionAll(in, o.name)
 	case in.Rekeyed:
 		in = s.partitioned(options)
 	}
-	lookup, stores := t.Lookup()
+	row, stores := rowsFor(t)
+	if o.grace != 0 {
+		flow.Check(in.T, o.checkGrace(t.LookupAsOf() != nil))
+		in = inOrder(in, o.name, o.grace)
+	}
 	nullKey, nullValue := in.KeySerde(op).IsNull, in.NullValue()
 	out := flow.Then(in, op, "", func(env plan.Env, n *plan.Node, next flow.Next[K, R]) flow.Next[K, V] {
-		rows := lookup(env)
+		find := row(env)
 		return func(r processor.Record[K, V]) error {
 			if nullValue != nil && nullValue(r.Value) {
 				env.Drop(n, "null value")
@@ -57,7 +62,7 @@ func joinTable[K, V, V2, R any](s *KStream[K, V], t *ktable.KTable[K, V2], op st
 			var row opt.V[V2]
 			if nullKey == nil || !nullKey(r.Key) {
 				var err error
-				if row, _, err = rows(r.Key); err != nil {
+				if row, err = find(r.Key, r.Timestamp); err != nil {
 					return err
 				}
 			} else if !left {
@@ -73,4 +78,20 @@ func joinTable[K, V, V2, R any](s *KStream[K, V], t *ktable.KTable[K, V2], op st
 	}, stores...)
 	out.Keys = in.Keys
 	return of(out)
+}
+
+// rowsFor returns how a task finds the row of a table that a record meets: as it was at the record's time, if the table
+// has versions.
+func rowsFor[K, V any](t *ktable.KTable[K, V]) (func(plan.Env) ktable.AsOf[K, V], []*plan.Store) {
+	lookup, stores := t.Lookup()
+	if asOf := t.LookupAsOf(); asOf != nil {
+		return asOf, stores
+	}
+	return func(env plan.Env) ktable.AsOf[K, V] {
+		rows := lookup(env)
+		return func(key K, _ int64) (opt.V[V], error) {
+			row, _, err := rows(key)
+			return row, err
+		}
+	}, stores
 }

@@ -104,6 +104,9 @@ func definitions(stores []processor.StoreRef) []*plan.Store {
 	var defs []*plan.Store
 	for _, s := range stores {
 		defs = append(defs, s.Plan())
+		if v, ok := s.(interface{ History() *plan.Store }); ok {
+			defs = append(defs, v.History())
+		}
 	}
 	return defs
 }

@@ -75,6 +75,10 @@ func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V
 	o := gather(options)
 	what := fmt.Sprintf("store %q", name)
 	keys, values := in.KeySerde(what), valuesOf[A](in.T, o, what)
+	steps = deleting(in.T, steps, o, what)
+	if o.history != 0 {
+		return aggregateVersions(in, op, name, steps, values, o.history)
+	}
 	def := keyValue(in.T, name, keys, values)
 	need := &oldNeed{}
 	nullValue := in.NullValue()
@@ -93,7 +97,7 @@ func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V
 		return a.entry(env, n, store, next)
 	}, def)
 	out.Keys, out.Node.Name = keys, name
-	return &KTable[K, A]{changes: out, values: values, old: need, rows: storeRows[K, A](name), stores: []*plan.Store{def}, own: def}
+	return &KTable[K, A]{changes: out, values: values, old: need, rows: storeRows[K, A](name), stores: []*plan.Store{def}, own: def, lags: o.emit != window.OnUpdate}
 }
 
 // An aggregation is that of one task.

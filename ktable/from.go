@@ -17,10 +17,12 @@ import (
 // From makes a table of a topic, with a store of that name: each record sets the
 // row of its key, a null value deletes it. Records with a null key are dropped
 // and counted. The topic must exist when the application starts.
-func From[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]) *KTable[K, V] {
+func From[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...Option) *KTable[K, V] {
+	o := gather(options)
+	o.values = in.ValueSerde()
 	flow.CheckTopic(t, in)
 	rows := flow.Source(t, in.Name(), false, in.KeySerde(), rowSerde(in.ValueSerde()))
-	return rowsOf(rows, name, in.ValueSerde())
+	return rowsOf(rows, name, in.ValueSerde(), o)
 }
 
 // FromStream makes a table of a stream's records, with a store of that name. It is
@@ -39,7 +41,7 @@ func FromStream[K, V any](in flow.Stream[K, V], name string, options ...Option) 
 		}
 	})
 	rows.Keys = in.Keys
-	return rowsOf(rows, name, valuesOf[V](in.T, o, fmt.Sprintf("store %q", name)))
+	return rowsOf(rows, name, valuesOf[V](in.T, o, fmt.Sprintf("store %q", name)), o)
 }
 
 // rowSerde reads and writes rows: no value is a null, whatever nulls V itself has.
@@ -60,7 +62,10 @@ func rowSerde[V any](values serde.Serde[V]) serde.Serde[opt.V[V]] {
 
 // rowsOf keeps rows in a store and sends on their changes. It follows KTableSource
 // of Kafka Streams: a row that comes with an older timestamp counts all the same.
-func rowsOf[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Serde[V]) *KTable[K, V] {
+func rowsOf[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Serde[V], o tableOptions) *KTable[K, V] {
+	if o.history != 0 {
+		return versionedRows(in, name, values, o.history)
+	}
 	what := fmt.Sprintf("store %q", name)
 	keys := in.KeySerde(what)
 	def := keyValue(in.T, name, keys, values)

@@ -54,14 +54,14 @@ func mapRows[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], f 
 	if t.rows != nil {
 		need.require()
 	}
-	rows, defs := mapped(t.rows, apply), t.stores
+	rows, asOf, defs := mapped(t.rows, apply), mappedAsOf(t.asOf, apply), t.stores
 	var own *plan.Store
 	var uses []*plan.Store
 	if o.store != "" {
 		keys := t.changes.KeySerde(fmt.Sprintf("store %q", o.store))
 		own = keyValue(t.changes.T, o.store, keys, known)
 		uses = []*plan.Store{own}
-		rows, defs = storeRows[K, V2](o.store), uses
+		rows, asOf, defs = storeRows[K, V2](o.store), nil, uses
 	}
 	out := flow.Then(t.changes, op, o.store, func(env plan.Env, _ *plan.Node, next flow.Next[K, flow.Change[V2]]) flow.Next[K, flow.Change[V]] {
 		var store *state.KeyValueStore[K, V2]
@@ -72,7 +72,7 @@ func mapRows[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], f 
 			c := flow.Change[V2]{New: apply(r.Key, r.Value.New)}
 			if need.on {
 				c.Old = apply(r.Key, r.Value.Old)
-				if !c.Old.OK && !c.New.OK && (op == "filter" || r.Value.New.OK) {
+				if !t.vague && !c.Old.OK && !c.New.OK && (op == "filter" || r.Value.New.OK) {
 					return nil
 				}
 			}
@@ -85,7 +85,7 @@ func mapRows[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], f 
 		}
 	}, uses...)
 	out.Keys = t.changes.Keys
-	return &KTable[K, V2]{changes: out, values: known, old: need, rows: rows, stores: defs, own: own, closes: t.closes}
+	return &KTable[K, V2]{changes: out, values: known, old: need, rows: rows, asOf: asOf, stores: defs, own: own, closes: t.closes, lags: t.lags && own == nil, vague: t.vague}
 }
 
 // mapped looks rows up in the table that they are made of.
@@ -98,6 +98,20 @@ func mapped[K, V, V2 any](rows func(plan.Env) Rows[K, V], apply func(K, opt.V[V]
 		return func(key K) (opt.V[V2], int64, error) {
 			row, timestamp, err := up(key)
 			return apply(key, row), timestamp, err
+		}
+	}
+}
+
+// mappedAsOf is mapped for rows as they were at a time.
+func mappedAsOf[K, V, V2 any](asOf func(plan.Env) AsOf[K, V], apply func(K, opt.V[V]) opt.V[V2]) func(plan.Env) AsOf[K, V2] {
+	if asOf == nil {
+		return nil
+	}
+	return func(env plan.Env) AsOf[K, V2] {
+		up := asOf(env)
+		return func(key K, at int64) (opt.V[V2], error) {
+			row, err := up(key, at)
+			return apply(key, row), err
 		}
 	}
 }

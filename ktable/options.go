@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/window"
@@ -16,10 +17,12 @@ import (
 type Option interface{ applyTable(*tableOptions) }
 
 type tableOptions struct {
-	emit   window.EmitMode
-	values any // a serde.Serde of the table's value type
-	retain time.Duration
-	store  string
+	emit    window.EmitMode
+	values  any // a serde.Serde of the table's value type
+	retain  time.Duration
+	store   string
+	empty   any           // a func(A) bool of the table's value type
+	history time.Duration // 0: no earlier values are kept
 }
 
 type optionFunc func(*tableOptions)
@@ -35,6 +38,14 @@ func Emit(mode window.EmitMode) Option {
 // Without it the encoding is found by type. A must be the type of the values.
 func Values[A any](s serde.Serde[A]) Option {
 	return optionFunc(func(o *tableOptions) { o.values = s })
+}
+
+// DeleteIf deletes a row of an aggregation when its result is empty, as the function tells; the next value starts
+// from the beginning. A must be the type of the values.
+//
+//	orders.GroupBy("by-region", region).Count("orders", ktable.DeleteIf(func(n int64) bool { return n == 0 }))
+func DeleteIf[A any](empty func(A) bool) Option {
+	return optionFunc(func(o *tableOptions) { o.empty = empty })
 }
 
 // Store gives a table that needs none a store of that name, with a changelog: for
@@ -59,6 +70,31 @@ func valuesOf[A any](t *processor.Topology, o tableOptions, what string) serde.S
 		t.Graph().Fail(plan.Site(), "%s: Values was given %T, the table's values are of another type", what, o.values)
 	}
 	return flow.Values(t, given, what)
+}
+
+// deleting returns the steps of an aggregation with what DeleteIf says.
+func deleting[V, A any](t *processor.Topology, s Steps[V, A], o tableOptions, what string) Steps[V, A] {
+	if o.empty == nil {
+		return s
+	}
+	empty, ok := o.empty.(func(A) bool)
+	if !ok {
+		t.Graph().Fail(plan.Site(), "%s: DeleteIf was given %T, the table's values are of another type", what, o.empty)
+		return s
+	}
+	checked := func(step Step[V, A]) Step[V, A] {
+		if step == nil {
+			return nil
+		}
+		return func(old opt.V[A], v V) opt.V[A] {
+			now := step(old, v)
+			if now.OK && empty(now.Value) {
+				return opt.None[A]()
+			}
+			return now
+		}
+	}
+	return Steps[V, A]{Next: checked(s.Next), Change: checked(s.Change), Share: s.Share}
 }
 
 // retention is how long rows are kept, in ms, of windows that are done with after least.

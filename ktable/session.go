@@ -26,6 +26,7 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 	o := gather(options)
 	what := fmt.Sprintf("store %q", name)
 	keys, values := in.KeySerde(what), valuesOf[A](in.T, o, what)
+	steps = deleting(in.T, steps, o, what)
 	least := spec.GapMs() + spec.GraceMs()
 	w := state.SessionOptions{
 		Retention: retention(in.T, o, least, what), Needed: least + 1, // a record joins one that ended just as long before
@@ -56,7 +57,7 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 	}, def)
 	out.Keys = window.SessionKeys(keys)
 	return &KTable[window.SessionKey[K], A]{
-		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def,
+		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, lags: o.emit != window.OnUpdate,
 		closes: &closes[window.SessionKey[K]]{func(k window.SessionKey[K]) int64 { return k.End }, least + 1},
 		rows: func(env plan.Env) Rows[window.SessionKey[K], A] {
 			store := env.Store(name).(*state.SessionStore[K, A])

@@ -113,7 +113,7 @@ func suppress[K, V any](t *KTable[K, V], name string, until Suppression) *KTable
 	}, def)
 	out.Keys = keys
 	return &KTable[K, V]{
-		changes: out, values: values, old: need, closes: t.closes,
+		changes: out, values: values, old: need, closes: t.closes, lags: t.lags, vague: t.vague,
 		rows: heldBack[K, V](t.rows, name), stores: append([]*plan.Store{def}, t.stores...),
 	}
 }

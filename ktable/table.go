@@ -22,6 +22,9 @@ type KTable[K, V any] struct {
 	stores  []*plan.Store                 // that rows needs
 	own     *plan.Store                   // that has the rows; nil: they are made of another table's
 	closes  *closes[K]                    // nil: it is not one of windows that close
+	lags    bool                          // its rows change before the changes are sent on
+	asOf    func(env plan.Env) AsOf[K, V] // nil: it has no versions
+	vague   bool                          // the old value of a change may not be the one that was sent on before
 }
 
 // Rows looks rows of a table up in one task: the value of a key and its timestamp.
@@ -43,7 +46,7 @@ func storeRows[K, V any](name string) func(plan.Env) Rows[K, V] {
 // error of the topology.
 func (t *KTable[K, V]) Lookup() (rows func(plan.Env) Rows[K, V], stores []*plan.Store) {
 	if t.rows == nil {
-		t.changes.T.Graph().Fail(plan.Site(), "the rows of a table of count windows can't be looked up")
+		t.changes.T.Graph().Fail(plan.Site(), "the rows of this table can't be looked up: the option ktable.Store keeps those of a join by foreign key; a table of count windows has none")
 	}
 	return t.rows, t.stores
 }

@@ -24,6 +24,7 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 	o := gather(options)
 	what := fmt.Sprintf("store %q", name)
 	keys, values := in.KeySerde(what), valuesOf[A](in.T, o, what)
+	steps = deleting(in.T, steps, o, what)
 	w := state.WindowOptions{Size: spec.SizeMs(), Retention: retention(in.T, o, spec.RetentionMs(), what), UntilReleased: o.emit == window.OnClose}
 	if spec.IsSliding() {
 		w.Needed = neededBySliding(spec)
@@ -66,7 +67,7 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 	}, def)
 	out.Keys = window.TimeKey(keys, spec.Size())
 	return &KTable[window.Key[K], A]{
-		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def,
+		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, lags: o.emit != window.OnUpdate,
 		closes: &closes[window.Key[K]]{func(k window.Key[K]) int64 { return k.End }, spec.GraceMs() + spec.LengthMs() - spec.SizeMs()},
 		rows: func(env plan.Env) Rows[window.Key[K], A] {
 			store := env.Store(name).(*state.WindowStore[K, A])

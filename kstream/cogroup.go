@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kstream
+
+import (
+	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/ktable"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/window"
+)
+
+// A Cogrouped is several grouped streams, of any types of values, that make one aggregate for each key.
+type Cogrouped[K, A any] struct {
+	ends    []flow.Stream[K, part[A]]
+	options []agg.Option[A]
+}
+
+// A part is what one record does to an aggregate.
+type part[A any] struct {
+	add  func(A) A
+	null bool // the record's value is null
+}
+
+// Cogroup begins an aggregation of several streams: add adds a value of this one to an aggregate, and
+// [Cogrouped.And] the other streams.
+//
+//	orders.GroupByKey().
+//		Cogroup(func(c Customer, o Order) Customer { c.Spent += o.Cents; return c }).
+//		And(refunds.GroupByKey(), func(c Customer, r Refund) Customer { c.Spent -= r.Cents; return c }).
+//		Aggregate("customers", func() Customer { return Customer{} })
+//
+// The functions return new aggregates, as those of [agg.Of] do; with [agg.InPlace] all of them change the one that they
+// are given.
+func (g *Grouped[K, V]) Cogroup[A any](add func(A, V) A, options ...agg.Option[A]) *Cogrouped[K, A] {
+	return &Cogrouped[K, A]{ends: []flow.Stream[K, part[A]]{partsOf(g.stream, add)}, options: options}
+}
+
+// And adds a stream. The topics of all streams must have the same number of partitions, and be partitioned alike.
+func (c *Cogrouped[K, A]) And[V any](g *Grouped[K, V], add func(A, V) A) *Cogrouped[K, A] {
+	return &Cogrouped[K, A]{ends: append(c.ends[:len(c.ends):len(c.ends)], partsOf(g.stream, add)), options: c.options}
+}
+
+// partsOf makes parts of the values of a stream. There is one function for each task: an aggregation calls it before it
+// takes the next record.
+func partsOf[K, V, A any](s flow.Stream[K, V], add func(A, V) A) flow.Stream[K, part[A]] {
+	isNull := s.NullValue()
+	out := flow.Then(s, "cogroup", "", func(_ plan.Env, _ *plan.Node, next flow.Next[K, part[A]]) flow.Next[K, V] {
+		var value V
+		p := part[A]{add: func(a A) A { return add(a, value) }}
+		return func(r processor.Record[K, V]) error {
+			value, p.null = r.Value, isNull != nil && isNull(r.Value)
+			return next(processor.Record[K, part[A]]{Key: r.Key, Value: p, Timestamp: r.Timestamp, Headers: r.Headers})
+		}
+	})
+	out.Keys = s.Keys
+	out.Values = serde.Serde[part[A]]{ // parts are never encoded
+		Name:   "part",
+		Append: func(dst []byte, _ part[A]) ([]byte, error) { return dst, nil },
+		Decode: func([]byte) (part[A], error) { return part[A]{}, nil },
+		IsNull: func(p part[A]) bool { return p.null },
+	}
+	return out
+}
+
+// merged returns the parts of all streams.
+func (c *Cogrouped[K, A]) merged() flow.Stream[K, part[A]] { return flow.Merge(c.ends...) }
+
+func (c *Cogrouped[K, A]) aggregator(init func() A) agg.Aggregator[part[A], A] {
+	return agg.Of(init, func(a A, p part[A]) A { return p.add(a) }, c.options...)
+}
+
+// Aggregate folds the values of each key, in the order of their timestamps as far as Config.MaxTaskIdle allows, from what
+// init returns. Records with a null key or value are dropped and counted. With [ktable.DeleteIf] a row goes when its result
+// is empty.
+func (c *Cogrouped[K, A]) Aggregate(name string, init func() A, options ...ktable.Option) *ktable.KTable[K, A] {
+	return ktable.Aggregate(c.merged(), "aggregate", name, aggregate(c.aggregator(init)), options...)
+}
+
+// A CogroupedWindows is several grouped streams that are cut into the same time windows. See [TimeWindowed].
+type CogroupedWindows[K, A any] struct {
+	from *Cogrouped[K, A]
+	spec window.TimeSpec
+	emit window.EmitMode
+}
+
+// Windowed cuts the streams into time windows. (W is window.TimeSpec; see [Grouped.Windowed].)
+func (c *Cogrouped[K, A]) Windowed[W interface{ window.TimeSpec }](w W) *CogroupedWindows[K, A] {
+	spec := window.TimeSpec(w)
+	flow.Check(c.ends[0].T, spec.Check())
+	return &CogroupedWindows[K, A]{from: c, spec: spec}
+}
+
+// Emit sets when results are sent on: OnUpdate, the default, OnCommit or OnClose.
+func (w *CogroupedWindows[K, A]) Emit(mode window.EmitMode) *CogroupedWindows[K, A] {
+	return &CogroupedWindows[K, A]{w.from, w.spec, mode}
+}
+
+// Aggregate folds the values of each key and window from what init returns.
+func (w *CogroupedWindows[K, A]) Aggregate(name string, init func() A, options ...ktable.Option) *ktable.KTable[window.Key[K], A] {
+	return ktable.AggregateTime(w.from.merged(), "aggregate", name, w.spec, nil, aggregate(w.from.aggregator(init)), withEmit(w.emit, options)...)
+}
+
+// A CogroupedSessions is several grouped streams that are cut into the same sessions. See [SessionWindowed].
+type CogroupedSessions[K, A any] struct {
+	from *Cogrouped[K, A]
+	spec window.SessionSpec
+	emit window.EmitMode
+}
+
+// Sessions cuts the streams into sessions: a record of any stream keeps one open. (W is window.SessionSpec; see
+// [Grouped.Windowed].)
+func (c *Cogrouped[K, A]) Sessions[W interface{ window.SessionSpec }](w W) *CogroupedSessions[K, A] {
+	spec := window.SessionSpec(w)
+	flow.Check(c.ends[0].T, spec.Check())
+	return &CogroupedSessions[K, A]{from: c, spec: spec}
+}
+
+// Emit sets when results are sent on: OnUpdate, the default, OnCommit or OnClose.
+func (w *CogroupedSessions[K, A]) Emit(mode window.EmitMode) *CogroupedSessions[K, A] {
+	return &CogroupedSessions[K, A]{w.from, w.spec, mode}
+}
+
+// Aggregate folds the values of each session from what init returns. merge joins the results of two sessions that a
+// record brings together, the earlier first.
+func (w *CogroupedSessions[K, A]) Aggregate(name string, init func() A, merge func(A, A) A, options ...ktable.Option) *ktable.KTable[window.SessionKey[K], A] {
+	a := w.from.aggregator(init).Merge(merge)
+	first := func() opt.V[A] { return opt.Some(a.Init()) }
+	return ktable.AggregateSession(w.from.merged(), "aggregate", name, w.spec, nil, first, aggregate(a), a.Combine, withEmit(w.emit, options)...)
+}
+
+// A CogroupedCounts is several grouped streams that are cut into the same windows of records. See [CountWindowed].
+type CogroupedCounts[K, A any] struct {
+	from *Cogrouped[K, A]
+	spec window.CountSpec
+	emit window.EmitMode
+}
+
+// CountWindows cuts the streams into windows of a number of records of each key, from all streams together. (W is
+// window.CountSpec; see [Grouped.Windowed].)
+func (c *Cogrouped[K, A]) CountWindows[W interface{ window.CountSpec }](w W) *CogroupedCounts[K, A] {
+	spec := window.CountSpec(w)
+	flow.Check(c.ends[0].T, spec.Check())
+	return &CogroupedCounts[K, A]{from: c, spec: spec, emit: window.OnClose}
+}
+
+// Emit sets when results are sent on: OnClose, the default, OnUpdate or OnCommit.
+func (w *CogroupedCounts[K, A]) Emit(mode window.EmitMode) *CogroupedCounts[K, A] {
+	return &CogroupedCounts[K, A]{w.from, w.spec, mode}
+}
+
+// Aggregate folds the values of each window from what init returns.
+func (w *CogroupedCounts[K, A]) Aggregate(name string, init func() A, options ...ktable.Option) *ktable.KTable[window.CountKey[K], A] {
+	return ktable.AggregateCount(w.from.merged(), "aggregate", name, w.spec, aggregate(w.from.aggregator(init)), nil, withEmit(w.emit, options)...)
+}

@@ -1,0 +1,286 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ktable
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// JoinForeign joins each row of t with a row of another table whose key keyOf finds in it, as an order has the
+// key of its customer. The result has the keys of t. It changes with both rows. Its timestamp is that of the other row's
+// change, or, after a change of t, the later of the two. A row whose foreign key is null makes no result.
+//
+//	orders.JoinForeign("order-customers", customers,
+//		func(_ string, o Order) string { return o.Customer },
+//		func(o Order, c Customer) Invoice { ... })
+//
+// Rows go to the partition of the other one and back, through the topics <application id>-<name>-subscription-repartition
+// and <application id>-<name>-answer-repartition. The store <name>-subscriptions has the keys of t by foreign key. So
+// the two tables may have any number of partitions. With [Store] the result has a store of its own.
+func (t *KTable[K, V]) JoinForeign[K2, V2, R any](name string, other *KTable[K2, V2], keyOf func(K, V) K2, f func(V, V2) R, options ...Option) *KTable[K, R] {
+	join := func(v V, v2 opt.V[V2]) opt.V[R] {
+		if !v2.OK {
+			return opt.None[R]()
+		}
+		return opt.Some(f(v, v2.Value))
+	}
+	return joinForeign(t, name, other, keyOf, false, join, gather(options))
+}
+
+// LeftJoinForeign is JoinForeign with a result for each row of t, whether or not it has a foreign key, and the
+// other table a row for it.
+func (t *KTable[K, V]) LeftJoinForeign[K2, V2, R any](name string, other *KTable[K2, V2], keyOf func(K, V) K2, f func(V, opt.V[V2]) R, options ...Option) *KTable[K, R] {
+	join := func(v V, v2 opt.V[V2]) opt.V[R] { return opt.Some(f(v, v2)) }
+	return joinForeign(t, name, other, keyOf, true, join, gather(options))
+}
+
+// joinForeign subscribes each row of t, the left table, to its foreign key, in the partition that has the row of
+// the other table. From there each change comes back as an answer. An answer counts if the left row still has the
+// foreign key that it is for.
+func joinForeign[K, V, K2, V2, R any](t *KTable[K, V], name string, other *KTable[K2, V2], keyOf func(K, V) K2, left bool, join func(V, opt.V[V2]) opt.V[R], o tableOptions) *KTable[K, R] {
+	what, top := fmt.Sprintf("join %q", name), t.changes.T
+	t = t.exact(name, flow.Values(top, t.values, what))
+	keys, foreign := t.changes.KeySerde(what), keying[K, V, K2]{keyOf, other.changes.KeySerde(what)}
+	ask, answer := top.Graph().Repartition(name+"-subscription"), top.Graph().Repartition(name+"-answer")
+	answers := answerSerde(flow.Values(top, other.values, what))
+
+	asked := flow.Source(top, ask, true, foreign.keys, subscriptionSerde)
+	answered := answerAll(asked, other, name+"-subscriptions", foreign.keys)
+	sendHome(answered, answer, rawBytes, answers, keys.Suffix)
+	back := flow.Source(top, answer, true, rawBytes, answers)
+
+	rows, stores := t.Lookup()
+	results := flow.Then(back, "join-foreign", name, func(env plan.Env, _ *plan.Node, next flow.Next[K, flow.Change[R]]) flow.Next[[]byte, answerOf[V2]] {
+		r := &answering[K, V, K2]{rows: rows(env), keys: keys, foreign: foreign}
+		return func(a processor.Record[[]byte, answerOf[V2]]) error {
+			key, row, _, ok, err := r.current(a.Key)
+			if err != nil || ok == a.Value.withdrawn || ok && !bytes.Equal(r.buf, a.Value.foreign) {
+				return err
+			}
+			c := flow.Change[R]{}
+			if ok {
+				c.New = join(row.Value, a.Value.row)
+			}
+			return next(processor.Record[K, flow.Change[R]]{Key: key, Value: c, Timestamp: a.Timestamp, Headers: a.Headers})
+		}
+	}, stores...)
+
+	subscriptions := flow.Then(t.changes, "subscribe", "", func(env plan.Env, n *plan.Node, next flow.Next[K2, subscription]) flow.Next[K, flow.Change[V]] {
+		s := &subscribing[K, V, K2]{env: env, node: n, left: left, keys: keys, foreign: foreign, next: flow.Guard(env, n, next)}
+		return s.process
+	})
+	if left {
+		results = flow.Merge(results, unmatched(t, foreign, join))
+	} else {
+		subscriptions = flow.Merge(subscriptions, askAgain(back, rows, stores, keys, foreign))
+	}
+	sendHome(subscriptions, ask, foreign.keys, subscriptionSerde, foreign.keys.Suffix)
+	if results.Keys = keys; o.store != "" {
+		return kept(results, o.store, o)
+	}
+	var values serde.Serde[R]
+	if o.values != nil {
+		values = valuesOf[R](top, o, what)
+	}
+	return &KTable[K, R]{changes: results, values: values, old: &oldNeed{}, vague: true}
+}
+
+// sendHome writes a repartition topic whose records meet the rows of a table with the same keys. suffix is that
+// of the keys: all windows of a key are in one partition.
+func sendHome[K, V any](s flow.Stream[K, V], topic string, keys serde.Serde[K], values serde.Serde[V], suffix int) {
+	flow.Sink(s, topic, true, keys, values, func(v V) (V, bool) { return v, true }).KeySuffix = suffix
+}
+
+// subscribing sends subscriptions for the changes of the left table, in one task.
+type subscribing[K, V, K2 any] struct {
+	env      plan.Env
+	node     *plan.Node
+	left     bool
+	keys     serde.Serde[K]
+	foreign  keying[K, V, K2]
+	next     flow.Next[K2, subscription]
+	key      []byte // encoded; reused
+	from, to []byte // encoded foreign keys; reused
+}
+
+func (s *subscribing[K, V, K2]) process(r processor.Record[K, flow.Change[V]]) error {
+	was, out, err := s.foreign.row(r.Key, r.Value.Old, &s.from)
+	if err != nil {
+		return err
+	}
+	now, in, err := s.foreign.row(r.Key, r.Value.New, &s.to)
+	if err != nil {
+		return err
+	}
+	if !s.left && !in && (r.Value.New.OK || r.Value.Old.OK && !out) {
+		s.env.Drop(s.node, "null foreign key")
+	}
+	if !out && !in {
+		return nil
+	}
+	if s.key, err = s.keys.Append(s.key[:0], r.Key); err != nil {
+		return err
+	}
+	send := func(to K2, do order) error {
+		return s.next(processor.Record[K2, subscription]{Key: to, Value: subscription{do, s.key}, Timestamp: r.Timestamp, Headers: r.Headers})
+	}
+	moved := out && in && !bytes.Equal(s.from, s.to)
+	switch {
+	case !in && !s.left:
+		return send(was, withdraw)
+	case !in:
+		return send(was, unsubscribe)
+	case moved:
+		if err := send(was, unsubscribe); err != nil {
+			return err
+		}
+	}
+	if moved || s.left {
+		return send(now, subscribeAnyhow)
+	}
+	return send(now, subscribe)
+}
+
+// unmatched makes the results of a left join that need no other row: of rows without a foreign key, and deletions.
+func unmatched[K, V, K2, V2, R any](t *KTable[K, V], foreign keying[K, V, K2], join func(V, opt.V[V2]) opt.V[R]) flow.Stream[K, flow.Change[R]] {
+	return flow.Then(t.changes, "unmatched", "", func(_ plan.Env, _ *plan.Node, next flow.Next[K, flow.Change[R]]) flow.Next[K, flow.Change[V]] {
+		foreign, buf := foreign, []byte(nil)
+		return func(r processor.Record[K, flow.Change[V]]) error {
+			_, matches, err := foreign.row(r.Key, r.Value.New, &buf)
+			if err != nil || matches || !r.Value.New.OK && !r.Value.Old.OK {
+				return err
+			}
+			c := flow.Change[R]{}
+			if r.Value.New.OK {
+				c.New = join(r.Value.New.Value, opt.None[V2]())
+			}
+			return next(processor.Record[K, flow.Change[R]]{Key: r.Key, Value: c, Timestamp: r.Timestamp, Headers: r.Headers})
+		}
+	})
+}
+
+// askAgain subscribes left rows that came back before the end of their last subscription was answered: the answer
+// would delete the result of the new row, and without it the last result would stay if the new row has none.
+func askAgain[K, V, K2, V2 any](back flow.Stream[[]byte, answerOf[V2]], rows func(plan.Env) Rows[K, V], stores []*plan.Store, keys serde.Serde[K], foreign keying[K, V, K2]) flow.Stream[K2, subscription] {
+	return flow.Then(back, "subscribe-again", "", func(env plan.Env, _ *plan.Node, next flow.Next[K2, subscription]) flow.Next[[]byte, answerOf[V2]] {
+		r := &answering[K, V, K2]{rows: rows(env), keys: keys, foreign: foreign}
+		return func(a processor.Record[[]byte, answerOf[V2]]) error {
+			if !a.Value.withdrawn {
+				return nil
+			}
+			_, _, to, ok, err := r.current(a.Key)
+			if err != nil || !ok {
+				return err
+			}
+			return next(processor.Record[K2, subscription]{Key: to, Value: subscription{subscribeAnyhow, a.Key}, Timestamp: a.Timestamp, Headers: a.Headers})
+		}
+	}, stores...)
+}
+
+// answering finds the left rows that answers are for, in one task.
+type answering[K, V, K2 any] struct {
+	rows    Rows[K, V]
+	keys    serde.Serde[K]
+	foreign keying[K, V, K2]
+	buf     []byte // the encoded foreign key of the current row
+}
+
+// current returns the left row of a key and its foreign key; ok is false if it has none.
+func (r *answering[K, V, K2]) current(encoded []byte) (key K, row opt.V[V], other K2, ok bool, err error) {
+	if key, err = r.keys.Decode(encoded); err != nil {
+		return key, row, other, false, fmt.Errorf("decode the key of an answer: %w", err)
+	}
+	if row, _, err = r.rows(key); err == nil {
+		other, ok, err = r.foreign.row(key, row, &r.buf)
+	}
+	return key, row, other, ok, err
+}
+
+// answerAll answers subscriptions with the rows of the other table, and each of its changes to all who have
+// subscribed to the key.
+func answerAll[K2, V2 any](asked flow.Stream[K2, subscription], other *KTable[K2, V2], store string, keys serde.Serde[K2]) flow.Stream[[]byte, answerOf[V2]] {
+	subscribers := keyValue(asked.T, store, rawBytes, serde.Int8)
+	lookup, stores := other.Lookup()
+	answers := flow.Then(asked, "answer", "", func(env plan.Env, _ *plan.Node, next flow.Next[[]byte, answerOf[V2]]) flow.Next[K2, subscription] {
+		store, rows := env.Store(store).(*state.KeyValueStore[[]byte, int8]), lookup(env)
+		var place []byte
+		return func(r processor.Record[K2, subscription]) (err error) {
+			if place, err = appendForeign(place[:0], keys, r.Key); err != nil {
+				return err
+			}
+			foreign := len(place)
+			place = append(place, r.Value.key...)
+			subscribes := r.Value.do == subscribe || r.Value.do == subscribeAnyhow
+			if subscribes {
+				err = store.Put(place, subscribed, r.Timestamp)
+			} else {
+				err = store.Delete(place, r.Timestamp)
+			}
+			if err != nil || r.Value.do == unsubscribe {
+				return err
+			}
+			row, at, err := rows(r.Key)
+			if err != nil || !row.OK && r.Value.do == subscribe {
+				return err
+			}
+			a := answerOf[V2]{withdrawn: !subscribes, foreign: place[foreignAt:foreign]}
+			if subscribes {
+				a.row = row
+			}
+			return next(processor.Record[[]byte, answerOf[V2]]{Key: r.Value.key, Value: a, Timestamp: later(r.Timestamp, row.OK, at), Headers: r.Headers})
+		}
+	}, slices.Concat(stores, []*plan.Store{subscribers})...)
+
+	changes := flow.Then(other.changes, "answer-all", "", func(env plan.Env, n *plan.Node, next flow.Next[[]byte, answerOf[V2]]) flow.Next[K2, flow.Change[V2]] {
+		store, next := env.Store(store).(*state.KeyValueStore[[]byte, int8]), flow.Guard(env, n, next)
+		var place []byte
+		return func(r processor.Record[K2, flow.Change[V2]]) (err error) {
+			if place, err = appendForeign(place[:0], keys, r.Key); err != nil {
+				return err
+			}
+			sc := store.Prefix(place, state.Forward)
+			defer sc.Close()
+			for sc.Next() {
+				err := next(processor.Record[[]byte, answerOf[V2]]{
+					Key: sc.Key()[len(place):], Value: answerOf[V2]{foreign: place[foreignAt:], row: r.Value.New},
+					Timestamp: r.Timestamp, Headers: r.Headers,
+				})
+				if err != nil {
+					return err
+				}
+			}
+			return sc.Err()
+		}
+	}, subscribers)
+	return flow.Merge(answers, changes)
+}
+
+// A key of the store of subscriptions:
+//
+//	length of the foreign key, uint32 | foreign key | key of the left table
+//
+// The value is a byte of 1, which leaves room for more.
+const (
+	foreignAt       = 4
+	subscribed int8 = 1
+)
+
+// appendForeign appends the part of a store's key that all subscriptions to a foreign key have.
+func appendForeign[K2 any](dst []byte, keys serde.Serde[K2], key K2) ([]byte, error) {
+	dst, err := keys.Append(append(dst, 0, 0, 0, 0), key)
+	if err != nil {
+		return dst, fmt.Errorf("encode the foreign key: %w", err)
+	}
+	binary.BigEndian.PutUint32(dst, uint32(len(dst)-foreignAt))
+	return dst, nil
+}
