@@ -53,6 +53,7 @@ var rooms = []room{
 	{"processor", streams, 6},
 	{"internal/flow", streams, 7},
 	{"internal/timers", streams, 7},
+	{"internal/packed", streams, 7},
 	{"ktable", streams, 8},
 	{"kstream", streams, 9},
 	{"cep", streams, 10},
@@ -70,6 +71,8 @@ var rooms = []room{
 
 	{"internal/archtest", support, 0},
 	{"internal/recorded", support, 0},
+	{"internal/lives", support, 0},
+	{"internal/dsltest", support, 0},
 	{"internal/kafkatest", support, 0},
 	{"internal/released", support, 0},
 	{"internal/simtest", support, 0},
