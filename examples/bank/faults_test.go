@@ -259,6 +259,16 @@ func (b *bank) state() string {
 			fmt.Fprintf(&text, "\n%s-%d of %s: committed %d of %d", l.Topic, l.Partition, owner, l.Commit.At, l.End.Offset)
 		}
 	}
+	transactions, err := b.admin.DescribeTransactions(ctx)
+	fmt.Fprintf(&text, "\ntransactions: %v", err)
+	for _, tx := range transactions.Sorted() {
+		fmt.Fprintf(&text, "\n%s: producer %d in epoch %d, %s %v", tx.TxnID, tx.ProducerID, tx.ProducerEpoch, tx.State, tx.Topics)
+	}
+	producers, err := b.admin.DescribeProducers(ctx, kadm.TopicsSet{"__consumer_offsets": nil})
+	fmt.Fprintf(&text, "\nproducers of offsets: %v", err)
+	producers.EachProducer(func(p kadm.DescribedProducer) {
+		fmt.Fprintf(&text, "\nproducer %d in epoch %d, open from offset %d", p.ProducerID, p.ProducerEpoch, p.CurrentTxnStartOffset)
+	})
 	return text.String()
 }
 

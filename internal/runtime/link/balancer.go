@@ -3,12 +3,14 @@
 package link
 
 import (
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -68,6 +70,26 @@ func (b *balancer) own(parts []Partition, owned bool) {
 	}
 }
 
+// standing returns the member's id and generation, and whether its partitions are still its own: see [core.Core.Stands].
+// The client can't tell. If the group answers a join with UNKNOWN_MEMBER_ID, it joins under a new id and keeps them.
+func (b *balancer) standing() (id string, generation int32, stands bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if cl := b.client.Load(); cl != nil {
+		id, generation = cl.GroupMetadata()
+	}
+	return id, generation, b.core.Stands(id, generation)
+}
+
+// errForfeited ends the client's round, so that it gives up its partitions as lost and joins again.
+var errForfeited = fmt.Errorf("the member was out of the group since it got its partitions: %w", kerr.UnknownMemberID)
+
+func (b *balancer) lost() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.core.Lost()
+}
+
 func (b *balancer) commit(offsets map[Partition]Position) *core.Commit {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -91,6 +113,9 @@ func (b *balancer) IsCooperative() bool { return true }
 
 // JoinGroupMetadata implements [kgo.GroupBalancer].
 func (b *balancer) JoinGroupMetadata(topics []string, owned map[string][]int32, generation int32) []byte {
+	if _, _, stands := b.standing(); !stands {
+		owned = nil
+	}
 	var d assign.Data
 	if b.cfg.Data != nil {
 		d = b.cfg.Data()
@@ -103,6 +128,9 @@ func (b *balancer) JoinGroupMetadata(topics []string, owned map[string][]int32, 
 
 // ParseSyncAssignment implements [kgo.GroupBalancer].
 func (b *balancer) ParseSyncAssignment(bytes []byte) (map[string][]int32, error) {
+	if _, _, stands := b.standing(); !stands {
+		return nil, errForfeited
+	}
 	b.mu.Lock()
 	a, err := b.core.Read(bytes)
 	elsewhere := err == nil && b.elsewhere(a.Told.View)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/internal/runtime/link"
 )
 
@@ -151,5 +152,48 @@ func TestMemberJoinsAgainWhileItCommits(t *testing.T) {
 	}
 	if err := <-done; err != nil {
 		t.Errorf("commit: %v", err)
+	}
+}
+
+// The client joins under a new id if the group does not know the old one, and keeps its partitions. Others may have
+// had them in between.
+func TestAMemberThatIsEvictedWhileItJoinsLosesItsPartitions(t *testing.T) {
+	cfg := bundled(t)
+	cfg.Transactions = true
+	create(t, open(t, cfg), "in", 1, nil)
+	admin, err := kgo.NewClient(cfg.ClientOptions()...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer admin.Close()
+	ctx := within(t, 20*time.Second)
+	var evict atomic.Bool
+	beforeJoin := func() assign.Data {
+		if evict.Swap(false) {
+			if _, err := kadm.NewClient(admin).LeaveGroup(ctx, kadm.LeaveGroup(cfg.Group).InstanceIDs("one")); err != nil {
+				t.Error(err)
+			}
+		}
+		return assign.Data{}
+	}
+	s := sitting(t, cfg, link.MemberConfig{Topics: []string{"in"}, Instance: "one", Balancing: link.Balancing{Data: beforeJoin}})
+	s.await(t, "the partition", owns(1))
+	<-s.events
+
+	evict.Store(true)
+	s.Rebalance()
+	for _, want := range []string{"lost", "assigned"} {
+		select {
+		case got := <-s.events:
+			if got != want {
+				t.Fatalf("%s, want %s", got, want)
+			}
+		case <-ctx.Done():
+			t.Fatalf("the partition is not %s", want)
+		}
+	}
+	s.await(t, "the partition again", owns(1))
+	if err := s.Commit(ctx, map[link.Partition]link.Position{{Topic: "in"}: {Offset: 0}}); err != nil {
+		t.Errorf("commit under the new id: %v", err)
 	}
 }

@@ -45,7 +45,6 @@ type Kafka struct {
 	mu      sync.Mutex
 	closed  bool
 	members []*member
-	txns    map[*batchLane]bool // lanes of transactions that are open
 }
 
 // Limit implements [Cluster].

@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -37,29 +35,8 @@ func (k *Kafka) TransactionalLane(id string) TransactionalLane {
 	l.txn = &transactions{
 		id: id, beginning: make(chan struct{}, 1), begun: make(chan struct{}), other: outbox.NewFlight(), added: map[Partition]bool{},
 	}
-	k.mu.Lock()
-	if k.txns == nil {
-		k.txns = map[*batchLane]bool{}
-	}
-	k.txns[l] = true
-	k.mu.Unlock()
-	context.AfterFunc(l.ctx, func() {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		delete(k.txns, l)
-	})
 	k.open(l)
 	return l
-}
-
-// dropTransactions fails all lanes of transactions: the group has given this member's partitions away.
-func (k *Kafka) dropTransactions() {
-	k.mu.Lock()
-	lanes := slices.Collect(maps.Keys(k.txns))
-	k.mu.Unlock()
-	for _, l := range lanes {
-		_ = l.fail(ErrGivenAway)
-	}
 }
 
 // Begin implements [TransactionalLane].

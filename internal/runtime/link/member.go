@@ -79,8 +79,8 @@ func (k *Kafka) Join(cfg MemberConfig) (Member, error) {
 		link: k, cfg: cfg, cancel: cancel,
 		group:  newBalancer(&cfg, k.cfg.Log),
 		topics: cfg.Topics, joined: make(chan struct{}),
-		hearts: newSession(&cfg, k.cfg.Log, k.guard.abort, k.dropTransactions),
 	}
+	m.hearts = newSession(&cfg, m.group, k.cfg.Log, k.guard.abort)
 	m.in = k.intake(&cfg)
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -191,6 +191,7 @@ func (m *member) lost(_ context.Context, _ *kgo.Client, by map[string][]int32) {
 		if len(parts) > 0 {
 			m.cfg.Lost(parts)
 		}
+		m.group.lost()
 	})
 }
 

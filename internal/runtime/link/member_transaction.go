@@ -43,7 +43,7 @@ func (m *member) commitWithin(ctx context.Context, t *transactions, p batch.Prod
 
 func (m *member) commitPortionWithin(ctx context.Context, t *transactions, p batch.Producer, mine *core.Commit, offsets map[Partition]Position) error {
 	for try := 1; len(offsets) > 0; try++ {
-		id, generation := m.client.GroupMetadata() // before the look at what is owned: a later one may not own it
+		id, generation, _ := m.group.standing() // before the look at what is owned: a later one may not own it
 		if !m.owns(mine, offsets) {
 			return ErrGivenAway
 		}

@@ -20,16 +20,15 @@ import (
 // session keeps a member's [core.Lease]: it sends heartbeats of its own, as the client does not
 // tell how its own are answered, and holds requests that write back while the lease is out.
 type session struct {
+	group  *balancer
 	log    *slog.Logger
 	silent func()           // told of each silence
 	abort  func()           // ends what is being written
-	evict  func()           // ends open transactions: others may have processed the same records
 	joins  chan *kgo.Client // capacity 1: the group's client, at each generation that it joins
 	ask    chan struct{}    // capacity 1: a heartbeat is wanted now
 
 	client *kgo.Client   // of run, as what follows
 	every  time.Duration // between heartbeats
-	member string        // id with the last one
 	expiry *time.Timer   // calls expire
 
 	until atomic.Pointer[time.Time] // the end of the lease, as of the last heartbeat; nil: there is none
@@ -40,8 +39,8 @@ type session struct {
 	changed chan struct{} // closed when the lease may hold again; nil: nobody waits
 }
 
-func newSession(cfg *MemberConfig, log *slog.Logger, abort, evict func()) *session {
-	return &session{log: log, silent: cfg.Silent, abort: abort, evict: evict, joins: make(chan *kgo.Client, 1), ask: make(chan struct{}, 1)}
+func newSession(cfg *MemberConfig, group *balancer, log *slog.Logger, abort func()) *session {
+	return &session{group: group, log: log, silent: cfg.Silent, abort: abort, joins: make(chan *kgo.Client, 1), ask: make(chan struct{}, 1)}
 }
 
 // joined says that the group's client has joined a generation.
@@ -100,14 +99,14 @@ func (s *session) beat(ctx context.Context) bool {
 	if id, _ := s.client.OptValue(kgo.InstanceID).(string); id != "" {
 		req.InstanceID = &id
 	}
-	req.MemberID, req.Generation = s.client.GroupMetadata()
+	var stands bool
+	if req.MemberID, req.Generation, stands = s.group.standing(); !stands {
+		s.doubt() // a heartbeat under the new id would let the old tasks write
+		return false
+	}
 	if req.MemberID == "" || req.Generation < 0 {
 		return false // it joins
 	}
-	if s.member != "" && s.member != req.MemberID {
-		s.evict()
-	}
-	s.member = req.MemberID
 	now := time.Now()
 	s.mu.Lock()
 	s.tell(now) // after a pause of the process
@@ -119,9 +118,6 @@ func (s *session) beat(ctx context.Context) bool {
 	}
 	if _, generation := s.client.GroupMetadata(); generation > req.Generation && errors.Is(err, kerr.IllegalGeneration) {
 		err = errJoinedSince // the member is in the next one
-	}
-	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.FencedInstanceID) {
-		s.evict()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

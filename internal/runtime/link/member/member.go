@@ -33,6 +33,7 @@ type Core struct {
 	said     uint64                   // and the hash of the topics that match patterns
 	owned    map[assign.Partition]int // since which of the member's terms
 	terms    int                      // counts calls of Assigned
+	standing standing
 	last     assign.View
 	unserved []string
 }
