@@ -163,6 +163,9 @@ func (b *bank) killInstance(i *instance) string {
 
 func (b *bank) killBroker(*instance) string {
 	b.broker.Kill()
+	if k, ok := b.broker.(*kafkatest.Kafka); ok {
+		k.Fence(b.t)
+	}
 	b.broker.Restart(b.t)
 	return "killed the broker"
 }

@@ -62,10 +62,11 @@ var ShortLife = []string{"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=
 type Node struct {
 	Addr string // host:port that clients bootstrap from
 
-	cfg  Config
-	cp   string
-	cmd  *exec.Cmd // nil while it does not run
-	hold io.WriteCloser
+	cfg        Config
+	cp         string
+	controller string    // host:port
+	cmd        *exec.Cmd // nil while it does not run
+	hold       io.WriteCloser
 }
 
 // Start formats a node's storage and runs the node until Stop or Kill. It
@@ -119,7 +120,7 @@ func (n *Node) configure() error {
 	if err != nil {
 		return err
 	}
-	n.Addr = broker
+	n.Addr, n.controller = broker, controller
 	lines := append([]string{
 		"process.roles=broker,controller",
 		"node.id=1",
@@ -180,7 +181,10 @@ func (n *Node) launch() error {
 }
 
 // start starts the process and waits until its log says that it serves.
-func (n *Node) start() error {
+func (n *Node) start() error { return n.run("Kafka Server started") }
+
+// run starts the process with some properties replaced, and waits until its log has a text.
+func (n *Node) run(until string, props ...string) error {
 	log, err := os.Create(n.path("server.log"))
 	if err != nil {
 		return fmt.Errorf("make the log: %w", err)
@@ -188,7 +192,11 @@ func (n *Node) start() error {
 	defer log.Close()
 	jvm := append(slices.Clone(n.cfg.JVM), "-Dkafka.loglevel=INFO")
 	args := append([]string{"-c", supervise, "kafkanode", "java"}, CommandLine(jvm, n.path("log4j2.yaml"), n.cp, "kafka.Kafka")...)
-	cmd := exec.Command("sh", append(args, n.path("server.properties"))...)
+	args = append(args, n.path("server.properties"))
+	for _, p := range props {
+		args = append(args, "--override", p)
+	}
+	cmd := exec.Command("sh", args...)
 	if n.cfg.Remove {
 		cmd.Env = append(os.Environ(), "KAFKANODE_REMOVE="+n.cfg.Dir)
 	}
@@ -208,7 +216,7 @@ func (n *Node) start() error {
 		switch {
 		case err != nil:
 			return fmt.Errorf("read the log: %w", err)
-		case bytes.Contains(text, []byte("Kafka Server started")):
+		case bytes.Contains(text, []byte(until)):
 			return nil
 		case bytes.Contains(text, []byte("kafkanode: broker ended")):
 			return errors.New("it ended at once")
@@ -270,6 +278,20 @@ func (n *Node) Restart() error {
 		return fmt.Errorf("restart Apache Kafka: %w\n%s", err, n.Tail())
 	}
 	return nil
+}
+
+// Fence runs the controller of a killed node alone, until it has taken the broker's partitions away. Without that the
+// broker leads them after Restart until its old session ends, and its transaction coordinator then skips the markers
+// that it has not written yet (KAFKA-20734): committed transactions hang for ever.
+func (n *Node) Fence() error {
+	listener := "CONTROLLER://" + n.controller
+	err := n.run("handleBrokerFenced", "process.roles=controller", "listeners="+listener, "advertised.listeners="+listener,
+		"broker.session.timeout.ms=500", "broker.heartbeat.interval.ms=100")
+	if err != nil {
+		n.Kill()
+		return fmt.Errorf("fence Apache Kafka's broker: %w\n%s", err, n.Tail())
+	}
+	return n.Stop()
 }
 
 // Tail is the end of the node's log.

@@ -105,3 +105,11 @@ func (k *Kafka) Restart(t testing.TB) {
 		t.Fatal(err)
 	}
 }
+
+// Fence ends the session of a killed node before its Restart: see [kafkanode.Node.Fence].
+func (k *Kafka) Fence(t testing.TB) {
+	t.Helper()
+	if err := k.node.Fence(); err != nil {
+		t.Fatal(err)
+	}
+}

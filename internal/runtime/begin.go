@@ -61,6 +61,8 @@ func (a *App) beginAt(ctx context.Context, parts []link.Partition) map[link.Part
 
 // awaitStarts returns the starts of partitions when all are known.
 func (a *App) awaitStarts(ctx context.Context, parts []link.Partition) (map[link.Partition]start, error) {
+	long := time.NewTicker(time.Minute)
+	defer long.Stop()
 	for {
 		of := map[link.Partition]start{}
 		a.mu.Lock()
@@ -76,6 +78,8 @@ func (a *App) awaitStarts(ctx context.Context, parts []link.Partition) (map[link
 		}
 		select {
 		case <-more:
+		case <-long.C:
+			a.log.Warn("a task still waits for its committed offsets: a transaction that hangs may hold them, which 'millrace txns find-hanging' shows", "partitions", parts)
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}
