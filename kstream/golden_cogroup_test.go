@@ -66,68 +66,76 @@ var goldenCogroups = map[string]func(params) goldenTopology{
 	},
 }
 
-// rightCogroups replaces what v expects of cogrouped streams in windows: in Kafka Streams each stream closes them for
-// itself, here all streams together do. The table is made anew for each record, by the definition of its windows.
+// behindAnother reports whether a record is more than grace behind the time of all streams, while that of its own is lower.
+func (v *vector) behindAnother(grace int64) bool {
+	now, own := int64(0), map[string]int64{}
+	for _, s := range v.Steps {
+		if p := s.Pipe; p.Key != nil && (p.Value != nil || v.TopologyID != "cogroup_sliding") {
+			now, own[p.Topic] = max(now, p.TS), max(own[p.Topic], p.TS)
+			if p.TS+grace < now && own[p.Topic] < now {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// rightCogroups replaces what v expects of cogrouped streams in windows, if a record may be late by the time of another
+// stream. The open windows are made anew for each record, by their definition.
 func (v *vector) rightCogroups() {
-	windows, grace, last := func(at int64) []vectorWindow { return []vectorWindow{{at - at%10, at - at%10 + 10}} }, int64(5), int64(1)
-	switch v.TopologyID {
-	case "cogroup_tumbling":
-	case "cogroup_sliding":
-		windows, grace, last = func(at int64) []vectorWindow { return []vectorWindow{{max(0, at-5), max(5, at)}, {at + 1, at + 6}} }, 10, 0
-	default:
+	sliding := v.TopologyID == "cogroup_sliding"
+	grace, outside := int64(5), int64(1) // a window's end is not part of it
+	windows := func(at int64) []vectorWindow { return []vectorWindow{{at - at%10, at - at%10 + 10}} }
+	if sliding {
+		grace, outside = 10, 0
+		windows = func(at int64) []vectorWindow { return []vectorWindow{{max(0, at-5), max(5, at)}, {at + 1, at + 6}} }
+	}
+	if !sliding && v.TopologyID != "cogroup_tumbling" || !v.behindAnother(grace) {
 		return
 	}
-	type record struct {
-		vectorRow
-		now int64
-	}
-	var all []record
-	now, before := int64(0), map[vectorRow]vectorRow{}
-	v.Outputs, v.Dropped = []vectorOutput{}, 0
+	records, rows, now := map[string][]vectorRow{}, map[vectorRow]vectorRow{}, int64(0)
+	v.Outputs, v.Dropped, v.changesOnly = []vectorOutput{}, 0, sliding
 	for i, s := range v.Steps {
-		if s.Pipe.Key == nil || s.Pipe.Value == nil && last == 0 {
+		p := s.Pipe
+		if p.Key == nil || p.Value == nil && sliding {
 			v.Dropped++
 			continue
 		}
-		now = max(now, s.Pipe.TS)
-		sign := map[string]string{"in": "<", "in2": ">"}[s.Pipe.Topic]
-		value, _ := s.Pipe.Value.(string)
-		all = append(all, record{vectorRow{Key: *s.Pipe.Key, Value: sign + java(text{Value: value, OK: s.Pipe.Value != nil}), TS: s.Pipe.TS}, now})
-		rows := map[vectorRow]vectorRow{}
-		late := true
-		for _, of := range all {
-			if of.TS+grace+1-last < of.now && last == 0 {
-				continue
-			}
-			for _, w := range windows(of.TS) {
-				place := vectorRow{Key: of.Key, Start: w.Start, End: w.End}
-				row := place
-				for _, r := range all {
-					if r.Key == of.Key && w.Start <= r.TS && r.TS <= w.End-last && w.End+grace-last >= r.now {
-						sum, _ := row.Value.(string)
-						row.Value, row.TS = sum+r.Value.(string), max(row.TS, r.TS)
-					}
-				}
-				if row.Value != nil {
-					rows[place] = row
-				}
-			}
+		last := windows(p.TS)[0].End - outside // of the last window that may have the record
+		if sliding {
+			last = p.TS + 5
 		}
-		for place, row := range rows {
-			if before[place] != row {
-				late = false
-				v.Outputs = append(v.Outputs, vectorOutput{Topic: "out", Key: row.Key, Value: row.Value, TS: row.TS, AfterStep: i, Window: &vectorWindow{row.Start, row.End}})
-			}
-		}
-		if late {
+		if now = max(now, p.TS); last+grace < now {
 			v.Dropped++
+			continue
 		}
-		before = rows
+		value, ok := p.Value.(string)
+		all := append(records[*p.Key], vectorRow{Value: map[string]string{"in": "<", "in2": ">"}[p.Topic] + java(text{Value: value, OK: ok}), TS: p.TS})
+		for _, of := range all {
+			for _, w := range windows(of.TS) {
+				place := vectorRow{Key: *p.Key, Start: w.Start, End: w.End}
+				row := concatenated(place, all, w.End-outside)
+				if w.End-outside+grace >= now && row.Value != nil && rows[place] != row {
+					if rows[place] = row; w.Start <= p.TS {
+						records[*p.Key] = all // a record that no open window has taken is forgotten
+					}
+					v.Outputs = append(v.Outputs, vectorOutput{Topic: "out", Key: row.Key, Value: row.Value, TS: row.TS, AfterStep: i, Headers: p.Headers, Window: &w})
+				}
+			}
+		}
 	}
-	if last > 0 {
-		return // the rows are the same
-	}
-	v.Stores["st"] = slices.SortedFunc(maps.Values(before), func(a, b vectorRow) int {
+	v.Stores["st"] = slices.SortedFunc(maps.Values(rows), func(a, b vectorRow) int {
 		return cmp.Or(cmp.Compare(a.Key.(string), b.Key.(string)), cmp.Compare(a.Start, b.Start))
 	})
+}
+
+// concatenated returns a window's row with the records from its start up to last.
+func concatenated(row vectorRow, records []vectorRow, last int64) vectorRow {
+	for _, r := range records {
+		if row.Start <= r.TS && r.TS <= last {
+			sum, _ := row.Value.(string)
+			row.Value, row.TS = sum+r.Value.(string), max(row.TS, r.TS)
+		}
+	}
+	return row
 }

@@ -3,6 +3,7 @@
 package kstream_test
 
 import (
+	stdcmp "cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ type rowChange struct {
 	old, new *member
 	ts       int64
 	step     int
+	headers  [][2]string
 }
 
 // rightGroups replaces what v expects of groups that Kafka Streams gets wrong, because a change that reaches them
@@ -45,10 +47,11 @@ func (v *vector) rightGroups(t *testing.T) {
 
 // regroup sums up the members of each group.
 func regroup(changes []rowChange) (outs []vectorOutput, rows []vectorRow) {
+	outs, rows = []vectorOutput{}, []vectorRow{}
 	groups := map[string]*vectorRow{}
 	change := func(c rowChange, group string, old, new *member) {
 		row, sum := groups[group], int64(0)
-		out := vectorOutput{Topic: "out", Key: group, TS: c.ts, AfterStep: c.step}
+		out := vectorOutput{Topic: "out", Key: group, TS: c.ts, AfterStep: c.step, Headers: c.headers}
 		if row == nil && new == nil {
 			outs = append(outs, out)
 			return
@@ -93,7 +96,7 @@ func (v *vector) countChanges(kafka bool) (changes []rowChange) {
 			continue
 		}
 		key := *s.Pipe.Key
-		c := rowChange{new: parity(counts[key] + 1), ts: max(times[key], s.Pipe.TS), step: i}
+		c := rowChange{new: parity(counts[key] + 1), ts: max(times[key], s.Pipe.TS), step: i, headers: s.Pipe.Headers}
 		if counts[key] > 0 || kafka {
 			c.old = parity(counts[key])
 		}
@@ -113,6 +116,9 @@ func (v *vector) suppressedChanges(kafka bool) (changes []rowChange) {
 	var buffer []held
 	rows, sent, now := map[string]*member{}, map[string]*member{}, int64(0)
 	for i, s := range v.Steps {
+		if s.Pipe.Key == nil {
+			continue
+		}
 		key, row := *s.Pipe.Key, (*member)(nil)
 		if text, ok := s.Pipe.Value.(string); ok {
 			group, _, _ := strings.Cut(text, ":")
@@ -122,8 +128,9 @@ func (v *vector) suppressedChanges(kafka bool) (changes []rowChange) {
 		if at < 0 {
 			at, buffer = len(buffer), append(buffer, held{key: key, since: s.Pipe.TS})
 		}
-		buffer[at].rowChange = rowChange{old: rows[key], new: row, ts: s.Pipe.TS}
+		buffer[at].rowChange = rowChange{old: rows[key], new: row, ts: s.Pipe.TS, headers: s.Pipe.Headers}
 		rows[key], now = row, max(now, s.Pipe.TS)
+		slices.SortFunc(buffer, func(a, b held) int { return stdcmp.Or(stdcmp.Compare(a.since, b.since), strings.Compare(a.key, b.key)) })
 		for len(buffer) > 0 && buffer[0].since+5 <= now {
 			h := buffer[0]
 			h.step = i

@@ -35,6 +35,11 @@ func sumByGroup(t *ktable.KTable[text, string]) {
 	t.GroupBy("rp", group).Aggregate("st", agg.Sum(points)).To(topic.Of[text, int64]("out"))
 }
 
+// sumByPrefix is sumByGroup with "#" as a group like others.
+func sumByPrefix(t *ktable.KTable[text, string]) {
+	t.GroupBy("rp", func(k text, v string) text { return opt.Some(group(k, v).Value) }).Aggregate("st", agg.Sum(points)).To(topic.Of[text, int64]("out"))
+}
+
 func joined(x, y string) string { return x + "+" + y }
 
 func joinedLeft(x string, y text) string { return x + "+" + java(y) }
@@ -127,10 +132,10 @@ var goldenRegrouped = map[string]func(params) goldenTopology{
 			To(topic.Of[text, int64]("out"))
 	}),
 	"table_filter_group_sum": golden[int64](func(t *processor.Topology) {
-		sumByGroup(table(t, "src", "in").Filter(func(_ text, v string) bool { return points(v) > 4 }))
+		sumByPrefix(table(t, "src", "in").Filter(func(_ text, v string) bool { return points(v) > 4 }))
 	}),
 	"suppress_group_agg": golden[int64](func(t *processor.Topology) {
-		sumByGroup(table(t, "src", "in").Suppress("held", ktable.UntilTimeLimit(ms(5))))
+		sumByPrefix(table(t, "src", "in").Suppress("held", ktable.UntilTimeLimit(ms(5))))
 	}),
 	"stream_count_regroup": alsoStore[int64]("c1", goldenStore[int64]("c2", func(t *processor.Topology) {
 		stream(t, "in").GroupByKey().Count("c1").

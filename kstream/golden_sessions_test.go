@@ -85,7 +85,7 @@ func (v *vector) rightSessions() {
 	var all []*ruledSession
 	var outs []vectorOutput
 	var dropped, now, wall, next int64
-	differs := rule.signs != nil // they share one stream time
+	differs := rule.signs != nil && v.behindAnother(rule.grace)
 	for i, s := range v.Steps {
 		switch {
 		case s.Clock != nil:
@@ -100,7 +100,7 @@ func (v *vector) rightSessions() {
 		in := &ruledSession{vectorRow: vectorRow{Key: *s.Pipe.Key, Start: s.Pipe.TS, End: s.Pipe.TS, Value: rule.first}}
 		out := func(r vectorRow, value any) {
 			if !rule.final {
-				outs = append(outs, vectorOutput{Topic: "out", Key: r.Key, Value: value, TS: r.End, AfterStep: i, Window: &vectorWindow{r.Start, r.End}})
+				outs = append(outs, vectorOutput{Topic: "out", Key: r.Key, Value: value, TS: r.End, AfterStep: i, Headers: s.Pipe.Headers, Window: &vectorWindow{r.Start, r.End}})
 			}
 		}
 		var joined []*ruledSession

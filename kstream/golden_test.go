@@ -46,6 +46,8 @@ type vector struct {
 		AfterStep int `json:"after_step"`
 	}
 	Dropped int64 `json:"dropped_records_total"`
+
+	changesOnly bool // Outputs lacks the second of two equal results, which sliding windows send as those of Kafka Streams do
 }
 
 type vectorOutput struct {
@@ -71,17 +73,29 @@ type vectorRow struct {
 // TestGoldenStreams holds the DSL against vectors recorded from Kafka Streams, on each
 // backend of stores.
 // GOLDEN_DIR names a folder with a folder "streams" of further ones.
+//
+// Results differ by design for these causes, which docs/guide/from-kafka-streams.md explains. Where one touches a vector,
+// the model that is named gives the expected results.
+//
+//  1. A window that closes in a pause is not lost: lastOf.
+//  2. Suppress sends a sliding window or a session when it has closed, not 1 ms before: lastOf.
+//  3. A session takes records until it closes, whatever its store keeps: rightSessions.
+//  4. A filter sends no deletion of a row that it never sent: withoutIdle.
+//  5. A left or outer join sends a lone result only when no match can come: rightJoins.
+//  6. A group loses only values that it has got: rightGroups.
+//  7. Cogrouped streams close their windows together: rightCogroups, rightSessions.
+//  8. A null key does not end a left join with grace: rightWaiting.
 func TestGoldenStreams(t *testing.T) {
 	streams := func(name string) bool { return !strings.HasPrefix(name, "query_") } // package query has these
 	recorded.Vectors(t, "streams", streams, func(t *testing.T, v *vector) {
 		v.rightSessions()
 		v.rightJoins(t)
 		v.rightGroups(t)
-		v.rightVersions()
+		v.rightWaiting(t)
 		v.rightCogroups()
 		build := goldenTopologies[v.TopologyID]
 		if build == nil {
-			t.Skipf("topology %q needs operators that do not exist yet", v.TopologyID)
+			t.Fatalf("the topology %q is unknown", v.TopologyID)
 		}
 		for name, at := range backends() {
 			t.Run(name, func(t *testing.T) { v.run(t, build(v.numbers()), at(t.TempDir())) })
@@ -95,7 +109,7 @@ func (v *vector) run(t *testing.T, top goldenTopology, stores state.Backend) {
 		updates, _ := v.play(t, of.table(v.numbers()), state.Memory())
 		v.Outputs = lastOf(updates, of.wait)
 	}
-	if strings.HasPrefix(v.TopologyID, "table_filter") || v.TopologyID == "versioned_table_tostream" {
+	if strings.HasPrefix(v.TopologyID, "table_filter") {
 		v.Outputs = withoutIdle(v.Outputs)
 	}
 	v.check(t, top, got, d)
@@ -143,10 +157,13 @@ func (v *vector) play(t *testing.T, top goldenTopology, stores state.Backend) ([
 func (v *vector) check(t *testing.T, top goldenTopology, got []vectorOutput, d *testdriver.Driver) {
 	t.Helper()
 	// Order counts within a topic, not between topics.
-	if strings.HasPrefix(v.TopologyID, "final_") || v.TopologyID == "cogroup_sliding" || lastUpdates[v.TopologyID].table != nil {
+	if strings.HasPrefix(v.TopologyID, "final_") || v.changesOnly || lastUpdates[v.TopologyID].table != nil {
 		// Nor does that of windows that one record closes: it is the store's own.
 		sortSteps(v.Outputs)
 		sortSteps(got)
+	}
+	if v.changesOnly {
+		got = slices.CompactFunc(got, func(a, b vectorOutput) bool { return cmp.Equal(a, b) })
 	}
 	if diff := cmp.Diff(byTopic(sameErrors(v.Outputs)), byTopic(sameErrors(got))); diff != "" {
 		t.Errorf("outputs differ (-Kafka Streams +ours):\n%s", diff)
@@ -155,6 +172,9 @@ func (v *vector) check(t *testing.T, top goldenTopology, got []vectorOutput, d *
 	delete(drops, "null key before a repartition topic") // Kafka Streams drops these, too, but does not count them
 	if v.TopologyID == "proc_global_store" {
 		delete(drops, "null key") // the vector's own processor drops these, and counts nothing
+	}
+	if v.TopologyID == "versioned_table_group" {
+		delete(drops, "older than the latest version") // likewise
 	}
 	var dropped int64
 	for _, n := range drops {
@@ -194,6 +214,8 @@ func (v *vector) keeps() int64 {
 		return 2*10 + 10
 	case "sliding_aggregate":
 		return 2*7 + 30
+	case "cogroup_tumbling":
+		return 10 + 5
 	case "cogroup_sliding":
 		return 2*5 + 10
 	case "suppress_close_sliding":

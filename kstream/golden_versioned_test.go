@@ -147,38 +147,15 @@ func (v *vector) checkVersions(t *testing.T, d *testdriver.Driver, store string,
 	}
 }
 
-// rightVersions replaces what v expects of changes that are older than the latest one of their row. Kafka Streams sends
-// them on, so that a topic ends with an old row, and drops and counts them where they would do harm. Here they are in the
-// history, and no more.
-func (v *vector) rightVersions() {
-	if v.TopologyID == "st_left_grace" {
-		v.rightWaiting()
-	}
-	if !strings.Contains(v.TopologyID, "versioned") || v.TopologyID == "versioned_store" || v.TopologyID == "versioned_aggregate" {
+// rightWaiting replaces what v expects of a left join with grace, if Kafka Streams fails at a record with a null key. Up
+// to there the model has to give the results of Kafka Streams.
+func (v *vector) rightWaiting(t *testing.T) {
+	t.Helper()
+	if v.TopologyID != "st_left_grace" || v.Error == nil {
 		return
 	}
-	latest := map[[2]string]int64{}
-	for i, s := range v.Steps {
-		if s.Pipe.Key == nil || s.Pipe.Topic == "l" && strings.HasPrefix(v.TopologyID, "st_") {
-			continue
-		}
-		row := [2]string{s.Pipe.Topic, *s.Pipe.Key}
-		if at, ok := latest[row]; !ok || s.Pipe.TS >= at {
-			latest[row] = s.Pipe.TS
-			continue
-		}
-		switch {
-		case v.TopologyID == "versioned_table_tostream":
-			v.Outputs = slices.DeleteFunc(v.Outputs, func(o vectorOutput) bool { return o.AfterStep == i })
-		case !strings.HasPrefix(v.TopologyID, "st_"):
-			v.Dropped--
-		}
-	}
-}
-
-// rightWaiting replaces what v expects of records that wait for a table: in Kafka Streams none comes out behind one
-// with a null key.
-func (v *vector) rightWaiting() {
+	recorded := v.Outputs
+	v.Error, v.Dropped = nil, 0
 	type version struct {
 		key   string
 		value any
@@ -187,22 +164,27 @@ func (v *vector) rightWaiting() {
 	var versions []version
 	var waiting []vectorOutput
 	v.Outputs = []vectorOutput{}
-	now := int64(0)
+	const history = 100
+	var now, tableTime int64
 	for i, s := range v.Steps {
 		p := s.Pipe
 		switch {
-		case p.Topic == "t" && p.Key != nil:
+		case p.Topic == "t" && p.Key != nil && p.TS >= tableTime-history:
+			tableTime = max(tableTime, p.TS)
 			versions = append(versions, version{*p.Key, p.Value, p.TS})
 			continue
 		case p.Topic == "t" || p.Value == nil:
+			v.Dropped++
 			continue
 		case p.Key == nil:
-			v.Outputs = append(v.Outputs, vectorOutput{Topic: "out", Value: p.Value.(string) + "+null", TS: p.TS, AfterStep: i})
+			v.Outputs = append(v.Outputs, vectorOutput{Topic: "out", Value: p.Value.(string) + "+null", TS: p.TS, Headers: p.Headers, AfterStep: i})
 			continue
 		}
 		now = max(now, p.TS)
-		waiting = append(waiting, vectorOutput{Topic: "out", Key: *p.Key, Value: p.Value, TS: p.TS})
-		slices.SortStableFunc(waiting, func(a, b vectorOutput) int { return cmp.Compare(a.TS, b.TS) })
+		waiting = append(waiting, vectorOutput{Topic: "out", Key: *p.Key, Value: p.Value, TS: p.TS, Headers: p.Headers})
+		slices.SortStableFunc(waiting, func(a, b vectorOutput) int {
+			return cmp.Or(cmp.Compare(a.TS, b.TS), cmp.Compare(a.Key.(string), b.Key.(string)))
+		})
 		for len(waiting) > 0 && waiting[0].TS <= now-10 {
 			o, row := waiting[0], version{at: -1}
 			for _, w := range versions {
@@ -211,11 +193,15 @@ func (v *vector) rightWaiting() {
 				}
 			}
 			match := "null"
-			if row.value != nil {
+			replaced := slices.ContainsFunc(versions, func(w version) bool { return w.key == o.Key && w.at > o.TS })
+			if row.value != nil && (!replaced || o.TS >= tableTime-history) {
 				match = row.value.(string)
 			}
 			o.Value, o.AfterStep = o.Value.(string)+"+"+match, i
 			v.Outputs, waiting = append(v.Outputs, o), waiting[1:]
 		}
+	}
+	if diff := gocmp.Diff(recorded, v.Outputs[:len(recorded)]); diff != "" {
+		t.Fatalf("the model of waiting records is wrong (-Kafka Streams +model):\n%s", diff)
 	}
 }

@@ -52,6 +52,9 @@ func (s *KStream[K, V]) GroupBy[K2 any](name string, f func(K, V) K2) *Grouped[K
 // repartition topic, which [Named] must then name.
 func (s *KStream[K, V]) GroupByKey(options ...Option) *Grouped[K, V] {
 	s.needKeys()
+	if gather(options).grace != 0 {
+		flow.Check(s.end.T, errors.New("the option kstream.Grace is for joins with a table; windows have a method Grace"))
+	}
 	return &Grouped[K, V]{s.partitioned(options)}
 }
 

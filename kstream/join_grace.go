@@ -3,16 +3,17 @@
 package kstream
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/packed"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/timers"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -30,14 +31,16 @@ type streamGrace time.Duration
 
 func (g streamGrace) applyStream(o *streamOptions) { o.grace = time.Duration(g) }
 
-func (o streamOptions) checkGrace(versioned bool) error {
+func (o streamOptions) checkGrace(history time.Duration) error {
 	switch {
-	case !versioned:
+	case history == 0:
 		return errors.New("join: Grace is for a table with versions, which ktable.Versioned gives it: another has no earlier rows")
+	case o.grace > history:
+		return fmt.Errorf("join: the grace period %s is longer than the table's history of %s, so records would wait until their rows are gone", o.grace, history)
 	case o.name == "":
 		return errors.New("join: Grace needs a name for its store: the option kstream.Named gives one")
 	case o.grace < 0 || o.grace%time.Millisecond != 0:
-		return fmt.Errorf("join: the grace period %s is not a whole number of milliseconds", o.grace)
+		return fmt.Errorf("join: the grace period %s is negative, or not a whole number of milliseconds", o.grace)
 	}
 	return nil
 }
@@ -56,7 +59,7 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 	nullValue := in.NullValue()
 	out := flow.Then(in, "in-order", store, func(env plan.Env, n *plan.Node, next flow.Next[K, V]) flow.Next[K, V] {
 		o := &ordering[K, V]{
-			wait: wait.Milliseconds(), observed: env.Observed(n), next: flow.Guard(env, n, next),
+			wait: wait.Milliseconds(), keys: keys, observed: env.Observed(n), next: flow.Guard(env, n, next),
 			store: env.Store(store).(*state.KeyValueStore[place, processor.Record[K, V]]),
 		}
 		env.AtTime(n, o.release)
@@ -73,75 +76,94 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 // An ordering is an inOrder in one task.
 type ordering[K, V any] struct {
 	wait     int64
+	keys     serde.Serde[K]
 	observed *int64 // highest timestamp seen
 	store    *state.KeyValueStore[place, processor.Record[K, V]]
 	next     flow.Next[K, V]
 
-	loaded bool  // the fields below are valid
-	first  int64 // no record that waits has an earlier timestamp
-	seq    uint64
+	queue *timers.Queue[uint64] // of the numbers of the records that wait; nil until the first use
+	first int64                 // no record that waits has an earlier timestamp
+	seq   uint64                // the number of the next one
+	due   []dueRecord[K, V]     // reused
+	buf   []byte                // their keys
 }
 
 func (o *ordering[K, V]) process(r processor.Record[K, V]) error {
-	if err := o.load(); err != nil {
+	if err := o.release(r.Timestamp); err != nil {
 		return err
 	}
-	*o.observed = max(*o.observed, r.Timestamp)
-	if r.Timestamp <= *o.observed-o.wait && r.Timestamp < o.first {
+	if r.Timestamp <= *o.observed-o.wait {
 		return o.next(r)
 	}
-	r.Headers = slices.Clone(r.Headers)
-	if err := o.store.Put(place{r.Timestamp, o.seq}, r, r.Timestamp); err != nil {
+	c, err := o.store.NewCell(place{r.Timestamp, o.seq})
+	if err != nil {
 		return err
 	}
-	o.first, o.seq = min(o.first, r.Timestamp), o.seq+1
-	return o.release(*o.observed)
+	r.Headers = slices.Clone(r.Headers)
+	o.store.Set(c, r, r.Timestamp)
+	o.queue.Add(r.Timestamp, int64(o.seq), o.seq)
+	o.seq++
+	return nil
 }
 
-// load finds the first of the records that wait from before a restart.
-func (o *ordering[K, V]) load() error {
-	if o.loaded {
-		return nil
+// scan calls fn for the records that wait, the earliest first, until it answers false.
+func (o *ordering[K, V]) scan(fn func(at, number int64, seq uint64) bool) error {
+	sc := o.store.Range(opt.Some(place{at: o.first}), opt.None[place](), state.Forward)
+	defer sc.Close()
+	for sc.Next() && fn(sc.Key().at, int64(sc.Key().seq), sc.Key().seq) {
 	}
-	o.first = math.MaxInt64
-	sc := o.store.All(state.Forward)
-	defer sc.Close() //nolint:errcheck // Err has told
-	for sc.Next() {
-		o.first, o.seq = min(o.first, sc.Key().at), max(o.seq, sc.Key().seq+1)
-	}
-	o.loaded = sc.Err() == nil
 	return sc.Err()
 }
 
 // release sends on the records that have waited long enough.
 func (o *ordering[K, V]) release(now int64) error {
-	if err := o.load(); err != nil {
-		return err
+	if o.queue == nil {
+		if err := o.scan(func(_, _ int64, seq uint64) bool { o.seq = max(o.seq, seq+1); return true }); err != nil {
+			return err
+		}
+		o.queue = timers.NewQueue(o.scan, nil)
 	}
 	*o.observed = max(*o.observed, now)
-	due := *o.observed - o.wait
-	if o.first > due {
-		return nil
-	}
-	sc := o.store.Range(opt.Some(place{at: o.first}), opt.None[place](), state.Forward)
-	defer sc.Close() //nolint:errcheck // Err has told
-	for sc.Next() {
-		at, r := sc.Key(), sc.Value()
-		if o.first = at.at; at.at > due {
-			return nil
-		}
-		if err := o.store.Delete(at, at.at); err != nil {
+	for {
+		if err := o.takeFirst(); err != nil || len(o.due) == 0 {
 			return err
 		}
-		r.Timestamp = at.at
-		if err := o.next(r); err != nil {
-			return err
+		for i := range o.due {
+			if err := o.next(o.due[i].Record); err != nil {
+				return err
+			}
 		}
 	}
-	if sc.Err() == nil {
-		o.first = math.MaxInt64
+}
+
+// takeFirst moves the records of the earliest timestamp to o.due, if they have waited long enough. They are in the order of
+// their keys, as in Kafka Streams.
+func (o *ordering[K, V]) takeFirst() error {
+	clear(o.due)
+	o.due, o.buf = o.due[:0], o.buf[:0]
+	for until := *o.observed - o.wait; ; until = o.first {
+		next, ok, err := o.queue.Take(until)
+		if err != nil || !ok {
+			slices.SortStableFunc(o.due, func(a, b dueRecord[K, V]) int { return bytes.Compare(a.key, b.key) })
+			return err
+		}
+		c, err := o.store.Cell(place{next.At, next.Row})
+		if err != nil {
+			return err
+		}
+		r, from := c.Value, len(o.buf)
+		r.Timestamp, o.first = next.At, next.At
+		o.store.Unset(c, next.At)
+		if o.buf, err = o.keys.Append(o.buf, r.Key); err != nil {
+			return err
+		}
+		o.due = append(o.due, dueRecord[K, V]{r, o.buf[from:]})
 	}
-	return sc.Err()
+}
+
+type dueRecord[K, V any] struct {
+	processor.Record[K, V]
+	key []byte // encoded
 }
 
 // A place is where a record waits: its timestamp, and its number among those with the same one.

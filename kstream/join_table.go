@@ -48,7 +48,8 @@ func joinTable[K, V, V2, R any](s *KStream[K, V], t *ktable.KTable[K, V2], op st
 	}
 	row, stores := rowsFor(t)
 	if o.grace != 0 {
-		flow.Check(in.T, o.checkGrace(t.LookupAsOf() != nil))
+		_, history := t.LookupAsOf()
+		flow.Check(in.T, o.checkGrace(history))
 		in = inOrder(in, o.name, o.grace)
 	}
 	nullKey, nullValue := in.KeySerde(op).IsNull, in.NullValue()
@@ -84,7 +85,7 @@ func joinTable[K, V, V2, R any](s *KStream[K, V], t *ktable.KTable[K, V2], op st
 // has versions.
 func rowsFor[K, V any](t *ktable.KTable[K, V]) (func(plan.Env) ktable.AsOf[K, V], []*plan.Store) {
 	lookup, stores := t.Lookup()
-	if asOf := t.LookupAsOf(); asOf != nil {
+	if asOf, _ := t.LookupAsOf(); asOf != nil {
 		return asOf, stores
 	}
 	return func(env plan.Env) ktable.AsOf[K, V] {

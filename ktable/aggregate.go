@@ -76,12 +76,13 @@ func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V
 	what := fmt.Sprintf("store %q", name)
 	keys, values := in.KeySerde(what), valuesOf[A](in.T, o, what)
 	steps = deleting(in.T, steps, o, what)
-	if o.history != 0 {
-		return aggregateVersions(in, op, name, steps, values, o.history)
+	if o.history.OK {
+		return aggregateVersions(in, op, name, steps, values, o)
 	}
 	def := keyValue(in.T, name, keys, values)
 	need := &oldNeed{}
 	nullValue := in.NullValue()
+	withExpiry := expiry[K, V, A](in, def, o.life, o.emit != window.OnCommit)
 	out := flow.Step(in, op, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[A]]) flow.Next[K, V] {
 		store := env.Store(name).(*state.KeyValueStore[K, A])
 		next = sharing(steps, next)
@@ -97,7 +98,7 @@ func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V
 		return a.entry(env, n, store, next)
 	}, def)
 	out.Keys, out.Node.Name = keys, name
-	return &KTable[K, A]{changes: out, values: values, old: need, rows: storeRows[K, A](name), stores: []*plan.Store{def}, own: def, lags: o.emit != window.OnUpdate}
+	return withExpiry(&KTable[K, A]{changes: out, values: values, old: need, rows: storeRows[K, A](name), stores: []*plan.Store{def}, own: def, lags: o.emit != window.OnUpdate})
 }
 
 // An aggregation is that of one task.

@@ -25,6 +25,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 	o := gather(options)
 	what := fmt.Sprintf("store %q", name)
 	keys, values := in.KeySerde(what), valuesOf[A](in.T, o, what)
+	o.refuse(in.T, "count windows", "Versioned", "Expire")
 	steps = deleting(in.T, steps, o, what)
 	if o.retain != 0 {
 		in.T.Graph().Fail(plan.Site(), "%s: a retention is for windows of time; a count window is kept until it is complete", what)

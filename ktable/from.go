@@ -63,12 +63,14 @@ func rowSerde[V any](values serde.Serde[V]) serde.Serde[opt.V[V]] {
 // rowsOf keeps rows in a store and sends on their changes. It follows KTableSource
 // of Kafka Streams: a row that comes with an older timestamp counts all the same.
 func rowsOf[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Serde[V], o tableOptions) *KTable[K, V] {
-	if o.history != 0 {
-		return versionedRows(in, name, values, o.history)
+	o.refuse(in.T, "a table that aggregates nothing", "DeleteIf")
+	if o.history.OK {
+		return versionedRows(in, name, values, o)
 	}
 	what := fmt.Sprintf("store %q", name)
 	keys := in.KeySerde(what)
 	def := keyValue(in.T, name, keys, values)
+	withExpiry := expiry[K, opt.V[V], V](in, def, o.life, true)
 	out := flow.Then(in, "table", name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, opt.V[V]] {
 		store := env.Store(name).(*state.KeyValueStore[K, V])
 		return func(r processor.Record[K, opt.V[V]]) error {
@@ -88,7 +90,7 @@ func rowsOf[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Ser
 		}
 	}, def)
 	out.Keys = keys
-	return &KTable[K, V]{changes: out, values: values, old: &oldNeed{}, rows: storeRows[K, V](name), stores: []*plan.Store{def}, own: def}
+	return withExpiry(&KTable[K, V]{changes: out, values: values, old: &oldNeed{}, rows: storeRows[K, V](name), stores: []*plan.Store{def}, own: def})
 }
 
 // set puts a row, or deletes it.

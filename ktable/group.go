@@ -41,8 +41,8 @@ func Keys[K any](s serde.Serde[K]) GroupOption {
 //	orders.GroupBy("by-region", func(_ string, o Order) string { return o.Region }).
 //		Aggregate("revenue", agg.Sum(func(o Order) int64 { return o.Cents }))
 //
-// Changes go through the repartition topic <application id>-<name>-repartition. Where the table is a join that
-// can't tell what it has sent on before, its rows are kept in the store <name>-rows.
+// Changes go through the repartition topic <application id>-<name>-repartition. If the table can't tell
+// what it has sent on before, as a join by foreign key without [Store], its rows are kept in the store <name>-rows.
 func (t *KTable[K, V]) GroupBy[K2 any](name string, f func(K, V) K2, options ...GroupOption) *Grouped[K2, V] {
 	var o groupOptions
 	for _, option := range options {
@@ -50,7 +50,8 @@ func (t *KTable[K, V]) GroupBy[K2 any](name string, f func(K, V) K2, options ...
 	}
 	what := fmt.Sprintf("group %q", name)
 	values := flow.Values(t.changes.T, t.values, what)
-	from := t.exact(name, values)
+	from := keptIf(t.vague || t.rows == nil, t, name+"-rows")
+	from.old.require()
 	keys, ok := o.keys.(serde.Serde[K2])
 	if !ok && o.keys != nil {
 		t.changes.T.Graph().Fail(plan.Site(), "%s: Keys was given %T, the keys are of another type", what, o.keys)
@@ -103,7 +104,7 @@ func (g *grouping[K, K2, V]) process(r processor.Record[K, flow.Change[V]]) erro
 // Count counts the rows of each group in the store of that name. A group without rows stays, with 0; with
 // [DeleteIf] it goes.
 func (g *Grouped[K, V]) Count(name string, options ...Option) *KTable[K, int64] {
-	return Aggregate(g.changes, "count", name, regroup(agg.Count[V]()), options...)
+	return g.aggregate("count", name, regroup(agg.Count[V]()), options)
 }
 
 // Reduce combines the values of each group. The first value is the first result; then add gets the result so far
@@ -124,12 +125,17 @@ func (g *Grouped[K, V]) Reduce(name string, add, remove func(V, V) V, options ..
 	if g.values.Valid() {
 		options = append([]Option{Values(g.values)}, options...)
 	}
-	return Aggregate(g.changes, "reduce", name, Steps[flow.Change[V], V]{Next: next}, options...)
+	return g.aggregate("reduce", name, Steps[flow.Change[V], V]{Next: next}, options)
 }
 
 // Aggregate folds the values of each group with an aggregator of package agg that can take values out again.
 func (g *Grouped[K, V]) Aggregate[A any](name string, a agg.WithRemove[V, A], options ...Option) *KTable[K, A] {
-	return Aggregate(g.changes, "aggregate", name, regroup(a), options...)
+	return g.aggregate("aggregate", name, regroup(a), options)
+}
+
+func (g *Grouped[K, V]) aggregate[A any](op, name string, steps Steps[flow.Change[V], A], options []Option) *KTable[K, A] {
+	gather(options).refuse(g.changes.T, "groups of a table, which last as long as their rows", "Expire", "Retention")
+	return Aggregate(g.changes, op, name, steps, options...)
 }
 
 // regroup returns the steps of a for changes of rows. Nothing is taken out of a group that has no result.

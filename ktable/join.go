@@ -3,14 +3,12 @@
 package ktable
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
 )
 
 // Join is the table of the keys that have a row in both tables. f makes its values, again whenever one of
@@ -39,6 +37,7 @@ func (t *KTable[K, V]) OuterJoin[V2, R any](other *KTable[K, V2], f func(opt.V[V
 // joins its changes with the row that the other table has. aAlone and bAlone say whose rows make a result
 // without a match.
 func joinTables[K, A, B, R any](a *KTable[K, A], b *KTable[K, B], op string, aAlone, bAlone bool, f func(opt.V[A], opt.V[B]) R, o tableOptions) *KTable[K, R] {
+	a, b = operand(a), operand(b)
 	as, aStores := a.Lookup()
 	bs, bStores := b.Lookup()
 	join := func(l opt.V[A], r opt.V[B]) opt.V[R] {
@@ -47,8 +46,7 @@ func joinTables[K, A, B, R any](a *KTable[K, A], b *KTable[K, B], op string, aAl
 		}
 		return opt.Some(f(l, r))
 	}
-	stores := slices.Concat(aStores, bStores)
-	vague := a.vague || b.vague || a.lags || b.lags || len(stores) > len(distinct(stores))
+	vague := a.vague || b.vague || a.lags || b.lags || passes(a.changes.Node, bStores) || passes(b.changes.Node, aStores)
 	need := &oldNeed{of: []*oldNeed{a.old, b.old}}
 	out := flow.Merge(
 		joinSide(a, op, aAlone, vague, bs, bStores, need, join),
@@ -57,15 +55,8 @@ func joinTables[K, A, B, R any](a *KTable[K, A], b *KTable[K, B], op string, aAl
 	if out.Keys = a.changes.Keys; !out.Keys.Valid() {
 		out.Keys = b.changes.Keys
 	}
-	if o.store != "" {
-		return kept(out, o.store, o)
-	}
-	var values serde.Serde[R]
-	if o.values != nil {
-		values = valuesOf[R](out.T, o, op)
-	}
-	return &KTable[K, R]{
-		changes: out, values: values, old: need, stores: stores, vague: vague, lags: a.lags || b.lags,
+	return result(op, o, &KTable[K, R]{
+		changes: out, old: need, stores: slices.Concat(aStores, bStores), vague: vague, lags: a.lags || b.lags, closes: lastToClose(a.closes, b.closes),
 		rows: func(env plan.Env) Rows[K, R] {
 			as, bs := as(env), bs(env)
 			return func(key K) (opt.V[R], int64, error) {
@@ -74,16 +65,41 @@ func joinTables[K, A, B, R any](a *KTable[K, A], b *KTable[K, B], op string, aAl
 					return opt.None[R](), 0, err
 				}
 				r, rightAt, err := bs(key)
+				if !l.OK {
+					at = rightAt
+				}
 				return join(l, r), later(at, r.OK, rightAt), err
 			}
 		},
+	})
+}
+
+// passes reports whether records that reach n may have changed one of the stores on their way. Then one record changes both
+// sides of a join, and each side sees the other's new row before that change has come.
+func passes(n *plan.Node, stores []*plan.Store) bool {
+	return slices.ContainsFunc(n.Upstream(), func(up *plan.Node) bool {
+		return slices.ContainsFunc(stores, func(s *plan.Store) bool { return s.Name == up.Name }) // the step that writes it
+	})
+}
+
+// lastToClose returns when the windows of a join close, nil unless both tables have windows.
+func lastToClose[K any](a, b *closes[K]) *closes[K] {
+	switch {
+	case a == nil || b == nil:
+		return nil
+	case a.grace < b.grace:
+		return b
 	}
+	return a
 }
 
 // joinSide joins the changes of t with the rows of the other table. alone says that a row of t makes a
 // result without a match. With vague a deletion is sent on even where there seems to be no result: the other row may
 // be gone by now, though its own change has not come.
 func joinSide[K, V, O, R any](t *KTable[K, V], op string, alone, vague bool, other func(plan.Env) Rows[K, O], stores []*plan.Store, need *oldNeed, join func(opt.V[V], opt.V[O]) opt.V[R]) flow.Stream[K, flow.Change[R]] {
+	if t.lags {
+		t.old.requireAll()
+	}
 	if alone {
 		t.old.require()
 	}
@@ -94,7 +110,8 @@ func joinSide[K, V, O, R any](t *KTable[K, V], op string, alone, vague bool, oth
 			if err != nil {
 				return err
 			}
-			if !match.OK && !vague && (!alone || !r.Value.Old.OK && !r.Value.New.OK) {
+			unmatched := alone && (r.Value.Old.OK || r.Value.New.OK) || vague && !r.Value.New.OK
+			if !match.OK && !unmatched {
 				return nil
 			}
 			c := flow.Change[R]{New: join(r.Value.New, match)}
@@ -114,34 +131,15 @@ func later(at int64, ok bool, other int64) int64 {
 	return at
 }
 
-func distinct(stores []*plan.Store) []*plan.Store {
-	var d []*plan.Store
-	for _, s := range stores {
-		if !slices.Contains(d, s) {
-			d = append(d, s)
-		}
+// result applies the options of a join to its table.
+func result[K, V any](what string, o tableOptions, t *KTable[K, V]) *KTable[K, V] {
+	o.refuse(t.changes.T, "a join", "Emit", "Retention", "DeleteIf")
+	if o.store != "" {
+		return kept(t, o.store, o)
 	}
-	return d
-}
-
-// kept puts the rows of changes into a store of that name. The changes that it sends on begin with the
-// value that was in the store.
-func kept[K, V any](changes flow.Stream[K, flow.Change[V]], name string, o tableOptions) *KTable[K, V] {
-	rows := flow.Step(changes, "to-rows", func(_ plan.Env, _ *plan.Node, next flow.Next[K, opt.V[V]]) flow.Next[K, flow.Change[V]] {
-		return func(r processor.Record[K, flow.Change[V]]) error {
-			return next(processor.Record[K, opt.V[V]]{Key: r.Key, Value: r.Value.New, Timestamp: r.Timestamp, Headers: r.Headers})
-		}
-	})
-	rows.Keys = changes.Keys
-	return rowsOf(rows, name, valuesOf[V](changes.T, o, fmt.Sprintf("store %q", name)), o)
-}
-
-// exact returns the table with changes whose old values are those that were sent on before, and with rows that
-// can be looked up. If t can't give them, the rows are kept in the store <name>-rows.
-func (t *KTable[K, V]) exact(name string, values serde.Serde[V]) *KTable[K, V] {
-	if t.vague || t.rows == nil {
-		t = kept(t.changes, name+"-rows", tableOptions{values: values})
+	o.refuse(t.changes.T, "a join without ktable.Store", "Versioned", "Expire")
+	if o.values != nil {
+		t.values = valuesOf[V](t.changes.T, o, what)
 	}
-	t.old.require()
 	return t
 }

@@ -4,16 +4,13 @@ package ktable
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // JoinForeign joins each row of t with a row of another table whose key keyOf finds in it, as an order has the
@@ -49,14 +46,15 @@ func (t *KTable[K, V]) LeftJoinForeign[K2, V2, R any](name string, other *KTable
 // foreign key that it is for.
 func joinForeign[K, V, K2, V2, R any](t *KTable[K, V], name string, other *KTable[K2, V2], keyOf func(K, V) K2, left bool, join func(V, opt.V[V2]) opt.V[R], o tableOptions) *KTable[K, R] {
 	what, top := fmt.Sprintf("join %q", name), t.changes.T
-	t = t.exact(name, flow.Values(top, t.values, what))
+	t, other = keptIf(t.vague || t.lags || t.rows == nil, t, name+"-rows"), keptIf(other.rows == nil, other, name+"-other-rows")
+	t.old.require()
 	keys, foreign := t.changes.KeySerde(what), keying[K, V, K2]{keyOf, other.changes.KeySerde(what)}
 	ask, answer := top.Graph().Repartition(name+"-subscription"), top.Graph().Repartition(name+"-answer")
 	answers := answerSerde(flow.Values(top, other.values, what))
 
 	asked := flow.Source(top, ask, true, foreign.keys, subscriptionSerde)
 	answered := answerAll(asked, other, name+"-subscriptions", foreign.keys)
-	sendHome(answered, answer, rawBytes, answers, keys.Suffix)
+	flow.ReturnSink(answered, answer, rawBytes, answers, func(_ []byte, a answerOf[V2], _ int32) int32 { return a.home })
 	back := flow.Source(top, answer, true, rawBytes, answers)
 
 	rows, stores := t.Lookup()
@@ -84,21 +82,21 @@ func joinForeign[K, V, K2, V2, R any](t *KTable[K, V], name string, other *KTabl
 	} else {
 		subscriptions = flow.Merge(subscriptions, askAgain(back, rows, stores, keys, foreign))
 	}
-	sendHome(subscriptions, ask, foreign.keys, subscriptionSerde, foreign.keys.Suffix)
-	if results.Keys = keys; o.store != "" {
-		return kept(results, o.store, o)
-	}
-	var values serde.Serde[R]
-	if o.values != nil {
-		values = valuesOf[R](top, o, what)
-	}
-	return &KTable[K, R]{changes: results, values: values, old: &oldNeed{}, vague: true}
+	sink := flow.Sink(subscriptions, ask, true, foreign.keys, subscriptionSerde, func(s subscription) (subscription, bool) { return s, true })
+	sink.KeySuffix = placedWithout(other.changes.Node, foreign.keys.Suffix)
+	results.Keys = keys
+	return result(what, o, &KTable[K, R]{changes: results, old: &oldNeed{}, vague: true})
 }
 
-// sendHome writes a repartition topic whose records meet the rows of a table with the same keys. suffix is that
-// of the keys: all windows of a key are in one partition.
-func sendHome[K, V any](s flow.Stream[K, V], topic string, keys serde.Serde[K], values serde.Serde[V], suffix int) {
-	flow.Sink(s, topic, true, keys, values, func(v V) (V, bool) { return v, true }).KeySuffix = suffix
+// placedWithout returns how many bytes at the end of the keys that reach n had no part in the choice of their partition:
+// those of their window, suffix, unless they came through a repartition topic with it.
+func placedWithout(n *plan.Node, suffix int) int {
+	for _, up := range n.Upstream() {
+		if up.Kind == plan.Source && up.Internal {
+			return max(suffix-up.KeySuffix, 0)
+		}
+	}
+	return suffix
 }
 
 // subscribing sends subscriptions for the changes of the left table, in one task.
@@ -122,7 +120,7 @@ func (s *subscribing[K, V, K2]) process(r processor.Record[K, flow.Change[V]]) e
 	if err != nil {
 		return err
 	}
-	if !s.left && !in && (r.Value.New.OK || r.Value.Old.OK && !out) {
+	if !s.left && !in && r.Value.New.OK {
 		s.env.Drop(s.node, "null foreign key")
 	}
 	if !out && !in {
@@ -132,7 +130,7 @@ func (s *subscribing[K, V, K2]) process(r processor.Record[K, flow.Change[V]]) e
 		return err
 	}
 	send := func(to K2, do order) error {
-		return s.next(processor.Record[K2, subscription]{Key: to, Value: subscription{do, s.key}, Timestamp: r.Timestamp, Headers: r.Headers})
+		return s.next(processor.Record[K2, subscription]{Key: to, Value: subscription{do, s.env.Current().Partition, s.key}, Timestamp: r.Timestamp, Headers: r.Headers})
 	}
 	moved := out && in && !bytes.Equal(s.from, s.to)
 	switch {
@@ -182,7 +180,7 @@ func askAgain[K, V, K2, V2 any](back flow.Stream[[]byte, answerOf[V2]], rows fun
 			if err != nil || !ok {
 				return err
 			}
-			return next(processor.Record[K2, subscription]{Key: to, Value: subscription{subscribeAnyhow, a.Key}, Timestamp: a.Timestamp, Headers: a.Headers})
+			return next(processor.Record[K2, subscription]{Key: to, Value: subscription{subscribeAnyhow, env.Current().Partition, a.Key}, Timestamp: a.Timestamp, Headers: a.Headers})
 		}
 	}, stores...)
 }
@@ -204,83 +202,4 @@ func (r *answering[K, V, K2]) current(encoded []byte) (key K, row opt.V[V], othe
 		other, ok, err = r.foreign.row(key, row, &r.buf)
 	}
 	return key, row, other, ok, err
-}
-
-// answerAll answers subscriptions with the rows of the other table, and each of its changes to all who have
-// subscribed to the key.
-func answerAll[K2, V2 any](asked flow.Stream[K2, subscription], other *KTable[K2, V2], store string, keys serde.Serde[K2]) flow.Stream[[]byte, answerOf[V2]] {
-	subscribers := keyValue(asked.T, store, rawBytes, serde.Int8)
-	lookup, stores := other.Lookup()
-	answers := flow.Then(asked, "answer", "", func(env plan.Env, _ *plan.Node, next flow.Next[[]byte, answerOf[V2]]) flow.Next[K2, subscription] {
-		store, rows := env.Store(store).(*state.KeyValueStore[[]byte, int8]), lookup(env)
-		var place []byte
-		return func(r processor.Record[K2, subscription]) (err error) {
-			if place, err = appendForeign(place[:0], keys, r.Key); err != nil {
-				return err
-			}
-			foreign := len(place)
-			place = append(place, r.Value.key...)
-			subscribes := r.Value.do == subscribe || r.Value.do == subscribeAnyhow
-			if subscribes {
-				err = store.Put(place, subscribed, r.Timestamp)
-			} else {
-				err = store.Delete(place, r.Timestamp)
-			}
-			if err != nil || r.Value.do == unsubscribe {
-				return err
-			}
-			row, at, err := rows(r.Key)
-			if err != nil || !row.OK && r.Value.do == subscribe {
-				return err
-			}
-			a := answerOf[V2]{withdrawn: !subscribes, foreign: place[foreignAt:foreign]}
-			if subscribes {
-				a.row = row
-			}
-			return next(processor.Record[[]byte, answerOf[V2]]{Key: r.Value.key, Value: a, Timestamp: later(r.Timestamp, row.OK, at), Headers: r.Headers})
-		}
-	}, slices.Concat(stores, []*plan.Store{subscribers})...)
-
-	changes := flow.Then(other.changes, "answer-all", "", func(env plan.Env, n *plan.Node, next flow.Next[[]byte, answerOf[V2]]) flow.Next[K2, flow.Change[V2]] {
-		store, next := env.Store(store).(*state.KeyValueStore[[]byte, int8]), flow.Guard(env, n, next)
-		var place []byte
-		return func(r processor.Record[K2, flow.Change[V2]]) (err error) {
-			if place, err = appendForeign(place[:0], keys, r.Key); err != nil {
-				return err
-			}
-			sc := store.Prefix(place, state.Forward)
-			defer sc.Close()
-			for sc.Next() {
-				err := next(processor.Record[[]byte, answerOf[V2]]{
-					Key: sc.Key()[len(place):], Value: answerOf[V2]{foreign: place[foreignAt:], row: r.Value.New},
-					Timestamp: r.Timestamp, Headers: r.Headers,
-				})
-				if err != nil {
-					return err
-				}
-			}
-			return sc.Err()
-		}
-	}, subscribers)
-	return flow.Merge(answers, changes)
-}
-
-// A key of the store of subscriptions:
-//
-//	length of the foreign key, uint32 | foreign key | key of the left table
-//
-// The value is a byte of 1, which leaves room for more.
-const (
-	foreignAt       = 4
-	subscribed int8 = 1
-)
-
-// appendForeign appends the part of a store's key that all subscriptions to a foreign key have.
-func appendForeign[K2 any](dst []byte, keys serde.Serde[K2], key K2) ([]byte, error) {
-	dst, err := keys.Append(append(dst, 0, 0, 0, 0), key)
-	if err != nil {
-		return dst, fmt.Errorf("encode the foreign key: %w", err)
-	}
-	binary.BigEndian.PutUint32(dst, uint32(len(dst)-foreignAt))
-	return dst, nil
 }

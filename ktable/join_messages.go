@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/millrace/millrace/internal/packed"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -23,10 +24,11 @@ const (
 
 // A subscription of the row with that encoded key to the foreign key that is the record's key:
 //
-//	order, 1 byte | key
+//	order, 1 byte | home, int32 | key
 type subscription struct {
-	do  order
-	key []byte // valid while the record is processed
+	do   order
+	home int32  // the partition of the row, where answers go
+	key  []byte // valid while the record is processed
 }
 
 var errSubscription = fmt.Errorf("subscription of a join: %w", state.ErrDamaged)
@@ -34,13 +36,13 @@ var errSubscription = fmt.Errorf("subscription of a join: %w", state.ErrDamaged)
 var subscriptionSerde = serde.Serde[subscription]{
 	Name: "subscription",
 	Append: func(dst []byte, s subscription) ([]byte, error) {
-		return append(append(dst, byte(s.do)), s.key...), nil
+		return append(binary.BigEndian.AppendUint32(append(dst, byte(s.do)), uint32(s.home)), s.key...), nil
 	},
 	Decode: func(src []byte) (subscription, error) {
-		if len(src) == 0 || src[0] < byte(subscribe) || src[0] > byte(withdraw) {
+		if len(src) < 5 || src[0] < byte(subscribe) || src[0] > byte(withdraw) {
 			return subscription{}, errSubscription
 		}
-		return subscription{order(src[0]), src[1:]}, nil
+		return subscription{order(src[0]), int32(binary.BigEndian.Uint32(src[1:])), src[5:]}, nil
 	},
 }
 
@@ -51,23 +53,16 @@ var rawBytes = serde.Serde[[]byte]{
 	Decode: func(src []byte) ([]byte, error) { return src, nil },
 }
 
-// An answerOf is the row of the other table for the left row whose encoded key is the record's key:
+// An answerOf is the row of the other table for the left row whose encoded key is the record's key. Its parts are
+// those of package packed; an answer to a withdrawal has neither:
 //
-//	flags, 1 byte | length of the foreign key, uint32 | foreign key | row
-//
-// The row is there if the flags say so. An unknown flag is an error.
+//	foreign key | row
 type answerOf[V any] struct {
+	home      int32  // the partition that it goes to; not encoded
 	withdrawn bool   // the left row has no subscription any more
 	foreign   []byte // the encoded foreign key; valid while the record is processed
 	row       opt.V[V]
 }
-
-const (
-	hasRow = 1 << iota
-	rowIsNull
-	isWithdrawn
-	answerFlags = hasRow | rowIsNull | isWithdrawn
-)
 
 var errAnswer = fmt.Errorf("answer of a join: %w", state.ErrDamaged)
 
@@ -76,61 +71,16 @@ func answerSerde[V any](values serde.Serde[V]) serde.Serde[answerOf[V]] {
 	return serde.Serde[answerOf[V]]{
 		Name: fmt.Sprintf("answer(%s)", values.Name),
 		Append: func(dst []byte, a answerOf[V]) ([]byte, error) {
-			flags := rowFlags(a.row, values, hasRow, rowIsNull)
-			if a.withdrawn {
-				flags |= isWithdrawn
-			}
-			dst = append(binary.BigEndian.AppendUint32(append(dst, flags), uint32(len(a.foreign))), a.foreign...)
-			if flags&(hasRow|rowIsNull) == hasRow {
-				return values.Append(dst, a.row.Value)
-			}
-			return dst, nil
+			return packed.AppendValue(packed.AppendBytes(dst, a.foreign, !a.withdrawn), values, a.row)
 		},
-		Decode: func(src []byte) (a answerOf[V], err error) {
-			if len(src) == 0 || src[0] > answerFlags {
-				return a, errAnswer
+		Decode: func(src []byte) (answerOf[V], error) {
+			r := packed.Reader{Rest: src, Damaged: errAnswer}
+			foreign, ok := r.Bytes()
+			row, err := packed.Value(&r, values)
+			if err == nil && len(r.Rest) > 0 {
+				err = errAnswer
 			}
-			flags, rest := src[0], []byte(nil)
-			a.withdrawn = flags&isWithdrawn != 0
-			if a.foreign, rest, err = cutSized(src[1:], errAnswer); err != nil {
-				return a, err
-			}
-			if flags&(hasRow|rowIsNull) != hasRow {
-				if len(rest) > 0 {
-					return a, errAnswer
-				}
-				rest = nil
-			}
-			if flags&hasRow != 0 {
-				a.row, err = decodeRow(values, rest)
-			}
-			return a, err
+			return answerOf[V]{withdrawn: !ok, foreign: foreign, row: row}, err
 		},
 	}
-}
-
-// rowFlags says whether there is a row, and whether it is the null of its type, which has no bytes.
-func rowFlags[V any](row opt.V[V], values serde.Serde[V], has, null byte) byte {
-	switch {
-	case !row.OK:
-		return 0
-	case values.IsNull != nil && values.IsNull(row.Value):
-		return has | null
-	}
-	return has
-}
-
-// decodeRow decodes a value; nil is the null of its type.
-func decodeRow[V any](values serde.Serde[V], b []byte) (opt.V[V], error) {
-	v, err := values.Decode(b)
-	return opt.V[V]{Value: v, OK: err == nil}, err
-}
-
-// cutSized cuts off bytes that follow their length. damaged is the error of too few.
-func cutSized(b []byte, damaged error) (sized, rest []byte, err error) {
-	if len(b) < 4 || uint64(binary.BigEndian.Uint32(b)) > uint64(len(b)-4) {
-		return nil, nil, damaged
-	}
-	n := 4 + int(binary.BigEndian.Uint32(b))
-	return b[4:n:n], b[n:], nil
 }

@@ -38,6 +38,10 @@ func (t *KTable[K, V]) MapRows[V2 any](f func(K, V) opt.V[V2], options ...Option
 // left out before and after a change: a table behind a store knows both, and sends nothing.
 // Kafka Streams sends a deletion, unless the filter has a store of its own.
 func mapRows[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], f func(K, V) opt.V[V2], o tableOptions) *KTable[K, V2] {
+	o.refuse(t.changes.T, "a table that is filtered or mapped: give it to the table before", "Versioned", "Expire", "DeleteIf")
+	if o.store != "" {
+		t = latest(t)
+	}
 	apply := func(k K, row opt.V[V]) opt.V[V2] {
 		if !row.OK {
 			return opt.None[V2]()
@@ -72,7 +76,7 @@ func mapRows[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], f 
 			c := flow.Change[V2]{New: apply(r.Key, r.Value.New)}
 			if need.on {
 				c.Old = apply(r.Key, r.Value.Old)
-				if !t.vague && !c.Old.OK && !c.New.OK && (op == "filter" || r.Value.New.OK) {
+				if !t.vague && !need.all && t.history == nil && !c.Old.OK && !c.New.OK && (op == "filter" || r.Value.New.OK) {
 					return nil
 				}
 			}
@@ -85,7 +89,7 @@ func mapRows[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], f 
 		}
 	}, uses...)
 	out.Keys = t.changes.Keys
-	return &KTable[K, V2]{changes: out, values: known, old: need, rows: rows, asOf: asOf, stores: defs, own: own, closes: t.closes, lags: t.lags && own == nil, vague: t.vague}
+	return &KTable[K, V2]{changes: out, values: known, old: need, rows: rows, asOf: asOf, history: t.history, stores: defs, own: own, closes: t.closes, lags: t.lags && own == nil, vague: t.vague}
 }
 
 // mapped looks rows up in the table that they are made of.

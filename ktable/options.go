@@ -21,8 +21,9 @@ type tableOptions struct {
 	values  any // a serde.Serde of the table's value type
 	retain  time.Duration
 	store   string
-	empty   any           // a func(A) bool of the table's value type
-	history time.Duration // 0: no earlier values are kept
+	empty   any                  // a func(A) bool of the table's value type
+	history opt.V[time.Duration] // of Versioned
+	life    opt.V[time.Duration] // of Expire
 }
 
 type optionFunc func(*tableOptions)
@@ -99,6 +100,7 @@ func deleting[V, A any](t *processor.Topology, s Steps[V, A], o tableOptions, wh
 
 // retention is how long rows are kept, in ms, of windows that are done with after least.
 func retention(t *processor.Topology, o tableOptions, least int64, what string) int64 {
+	o.refuse(t, "windows, whose rows go by ktable.Retention", "Versioned", "Expire")
 	if o.retain == 0 {
 		return least
 	}
@@ -106,6 +108,18 @@ func retention(t *processor.Topology, o tableOptions, least int64, what string) 
 		t.Graph().Fail(plan.Site(), "%s: a retention of %s is shorter than the %d ms in which its windows change", what, o.retain, least)
 	}
 	return o.retain.Milliseconds()
+}
+
+// refuse notes an error if one of the named options is set. where names the operation that can't take it.
+func (o tableOptions) refuse(t *processor.Topology, where string, names ...string) {
+	set := map[string]bool{
+		"Versioned": o.history.OK, "Expire": o.life.OK, "DeleteIf": o.empty != nil, "Emit": o.emit != window.OnUpdate, "Retention": o.retain != 0,
+	}
+	for _, name := range names {
+		if set[name] {
+			t.Graph().Fail(plan.Site(), "the option ktable.%s is not for %s", name, where)
+		}
+	}
 }
 
 func gather(options []Option) tableOptions {

@@ -153,8 +153,10 @@ func (s *sessionAggregation[K, V, A]) find(r processor.Record[K, V], open int64)
 // it joins. A session that r leaves as long as it was is updated in its place.
 func (s *sessionAggregation[K, V, A]) replace(r processor.Record[K, V], now session, old opt.V[A]) error {
 	grown := now.start != r.Timestamp || now.end != r.Timestamp
+	var before opt.V[A]
 	for _, j := range s.joined {
 		if !grown {
+			before = opt.Some(j.Value)
 			break
 		}
 		if _, err := s.store.Remove(r.Key, j.Start, j.End, j.End); err != nil {
@@ -177,7 +179,7 @@ func (s *sessionAggregation[K, V, A]) replace(r processor.Record[K, V], now sess
 	} else if _, err := s.store.Remove(r.Key, now.start, now.end, now.end); err != nil {
 		return err
 	}
-	return s.update(r, now, opt.None[A](), result)
+	return s.update(r, now, before, result)
 }
 
 // update sends a change of a session on, if that is what is asked for.

@@ -87,7 +87,7 @@ type closes[K any] struct {
 //
 // (S is Suppression. As a type parameter it keeps this code out of programs that do not use it.)
 func (t *KTable[K, V]) Suppress[S interface{ Suppression }](name string, until S) *KTable[K, V] {
-	return suppress(t, name, Suppression(until))
+	return suppress(latest(t), name, Suppression(until))
 }
 
 func suppress[K, V any](t *KTable[K, V], name string, until Suppression) *KTable[K, V] {

@@ -23,7 +23,8 @@ type KTable[K, V any] struct {
 	own     *plan.Store                   // that has the rows; nil: they are made of another table's
 	closes  *closes[K]                    // nil: it is not one of windows that close
 	lags    bool                          // its rows change before the changes are sent on
-	asOf    func(env plan.Env) AsOf[K, V] // nil: it has no versions
+	asOf    func(env plan.Env) AsOf[K, V] // nil: a row is the same at all times
+	history *history[K]                   // nil: it has no versions
 	vague   bool                          // the old value of a change may not be the one that was sent on before
 }
 
@@ -57,8 +58,9 @@ func (t *KTable[K, V]) OwnStore() *plan.Store { return t.own }
 // An oldNeed says whether anyone needs the old values in a table's changes, and so
 // in those of the tables it is made of. It is settled when the topology is defined.
 type oldNeed struct {
-	on bool
-	of []*oldNeed
+	on  bool
+	all bool // changes from no row to no row are needed too: a join may have seen a row in between
+	of  []*oldNeed
 }
 
 func (o *oldNeed) require() {
@@ -68,6 +70,13 @@ func (o *oldNeed) require() {
 	o.on = true
 	for _, up := range o.of {
 		up.require()
+	}
+}
+
+func (o *oldNeed) requireAll() {
+	o.all = true
+	for _, up := range o.of {
+		up.requireAll()
 	}
 }
 

@@ -102,3 +102,5 @@ func (pc *Context[K, V]) schedule(s plan.Schedule, fn func(int64) error, options
 }
 
 func (pc *Context[K, V]) scope() plan.Env { return pc.env }
+
+func (pc *Context[K, V]) dropLate(by int64) { pc.env.DropLate(pc.node, by) }

@@ -61,7 +61,10 @@ func tryOpen[S state.Store](h StoreHandle[S]) error {
 }
 
 // A Scope is the context of any step.
-type Scope interface{ scope() plan.Env }
+type Scope interface {
+	scope() plan.Env
+	dropLate(by int64)
+}
 
 // In gives the store of the task that a step runs in. It looks the store up: a step
 // that is made by ProcessWith does so once a task. The step must have been given the

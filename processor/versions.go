@@ -3,6 +3,8 @@
 package processor
 
 import (
+	"time"
+
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/state"
 )
@@ -10,7 +12,7 @@ import (
 // Versions is a versioned store that low-level steps of a topology use, as [Store] is.
 type Versions[K, V any] struct {
 	latest *Store[*state.KeyValueStore[K, V]]
-	past   *Store[*state.PastStore[K, V]]
+	past   *Store[state.Store]
 }
 
 // AddVersions adds a versioned store to t: one that also knows what a value was at an earlier time. It has two
@@ -22,12 +24,16 @@ type Versions[K, V any] struct {
 //		…
 //	}, prices)
 func AddVersions[K, V any](t *Topology, h state.Versioned[K, V]) *Versions[K, V] {
+	if h.History() < time.Millisecond {
+		t.Graph().Fail(plan.Site(), "store %q: a history of %s is less than a millisecond", h.Name(), h.History())
+	}
 	return &Versions[K, V]{AddStore(t, h.Latest()), AddStore(t, h.Past())}
 }
 
-// In gives the store of the task that a step runs in, as [Store.In] does.
+// In gives the store of the task that a step runs in, as [Store.In] does. Values that it refuses are counted as
+// late records of the step.
 func (v *Versions[K, V]) In(pc Scope) *state.VersionedStore[K, V] {
-	return state.VersionsIn(v.latest.In(pc), v.past.In(pc))
+	return state.VersionsIn(v.latest.In(pc), v.past.In(pc), pc.dropLate)
 }
 
 // Plan is the definition of the latest values, as the DSL packages of this module read it.

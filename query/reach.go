@@ -27,51 +27,83 @@ func (s *source) reach(ctx context.Context, after []position, partitions []int32
 	if s.global {
 		return s.reachGlobal(after)
 	}
-	way := s.way()
-	needs := make([]offsets, len(way)) // of each sub-topology
+	way, needs := s.way(), offsets{}
 	for _, at := range after {
-		i := slices.IndexFunc(way, func(sub *plan.Sub) bool { return reads(sub, at.topic) })
-		if i < 0 {
+		if readerOf(way, at.topic) == nil {
 			return fmt.Errorf("%w: store %q has nothing of topic %q", ErrQuestion, s.name, at.topic)
 		}
 		if n, err := s.app.Partitions(at.topic); err != nil || at.partition >= n || at.partition < 0 {
 			return cmp.Or(err, fmt.Errorf("%w: topic %q has %d partitions, and no %d", ErrQuestion, at.topic, n, at.partition))
 		}
-		if needs[i] == nil {
-			needs[i] = offsets{}
-		}
 		p := assign.Partition{Topic: at.topic, Num: at.partition}
-		needs[i][p] = max(needs[i][p], at.offset+1)
+		needs[p] = max(needs[p], at.offset+1)
 	}
-	for i, sub := range way {
-		if len(needs[i]) == 0 {
-			continue
+	for hops := longest(way); len(needs) > 0 && hops > 0; hops-- {
+		err := s.awaitTasks(ctx, way, needs)
+		if err == nil {
+			needs, err = s.endsBehind(ctx, way, needs, partitions)
 		}
-		if err := s.awaitTasks(ctx, sub, needs[i]); err != nil {
+		if err != nil {
 			return err
 		}
-		for j := i + 1; j < len(way); j++ {
-			var next []assign.Partition
-			for _, topic := range between(sub, way[j]) {
-				parts, err := s.partitionsOf(topic, way[j] == s.sub, partitions)
-				if err != nil {
-					return err
-				}
-				next = append(next, parts...)
-			}
-			if len(next) == 0 {
-				continue
-			}
-			ends, err := s.app.Ends(ctx, next)
-			if err != nil {
-				return err
-			}
-			if needs[j] == nil {
-				needs[j] = offsets{}
-			}
-			for p, end := range ends {
-				needs[j][p] = max(needs[j][p], end.Offset)
-			}
+	}
+	return nil
+}
+
+// longest bounds the number of topics that a record passes on a way. The topics of a join by foreign key make a circle,
+// which a record passes twice at most.
+func longest(way []*plan.Sub) int {
+	n := 1
+	for _, from := range way {
+		for _, to := range way {
+			n += 2 * len(between(from, to))
+		}
+	}
+	return n
+}
+
+// endsBehind returns the ends of the topics on a way that records of some partitions go to next. Of a topic at the way's
+// end it takes the partitions that are asked.
+func (s *source) endsBehind(ctx context.Context, way []*plan.Sub, done offsets, asked []int32) (offsets, error) {
+	topics := map[string]bool{}
+	for p := range done {
+		for _, topic := range behind(way, p.Topic) {
+			topics[topic] = true
+		}
+	}
+	var next []assign.Partition
+	for topic := range topics {
+		parts, err := s.partitionsOf(topic, len(behind(way, topic)) == 0, asked)
+		if err != nil {
+			return nil, err
+		}
+		next = append(next, parts...)
+	}
+	needs := offsets{}
+	if len(next) == 0 {
+		return needs, nil
+	}
+	ends, err := s.app.Ends(ctx, next)
+	for p, end := range ends {
+		needs[p] = end.Offset
+	}
+	return needs, err
+}
+
+// behind lists the repartition topics on a way that the reader of a topic writes.
+func behind(way []*plan.Sub, topic string) (topics []string) {
+	from := readerOf(way, topic)
+	for _, to := range way {
+		topics = append(topics, between(from, to)...)
+	}
+	return topics
+}
+
+// readerOf returns the sub-topology on a way that reads a topic, nil if there is none.
+func readerOf(way []*plan.Sub, topic string) *plan.Sub {
+	for _, sub := range way {
+		if reads(sub, topic) {
+			return sub
 		}
 	}
 	return nil
@@ -92,7 +124,7 @@ func (s *source) reachGlobal(after []position) error {
 	return nil
 }
 
-// way lists the sub-topologies that records pass to the store, each behind those before it.
+// way lists the sub-topologies that records pass to the store.
 func (s *source) way() []*plan.Sub {
 	var way []*plan.Sub
 	seen := map[*plan.Sub]bool{}
@@ -145,19 +177,19 @@ func (s *source) partitionsOf(topic string, last bool, asked []int32) ([]assign.
 }
 
 // awaitTasks waits until tasks have committed their inputs up to offsets.
-func (s *source) awaitTasks(ctx context.Context, sub *plan.Sub, upTo offsets) error {
-	tasks := map[int32]offsets{}
+func (s *source) awaitTasks(ctx context.Context, way []*plan.Sub, upTo offsets) error {
+	tasks := map[assign.TaskID]offsets{}
 	for p, offset := range upTo {
-		if tasks[p.Num] == nil {
-			tasks[p.Num] = offsets{}
+		id := assign.TaskID{Sub: readerOf(way, p.Topic).Name, Partition: p.Num}
+		if tasks[id] == nil {
+			tasks[id] = offsets{}
 		}
-		tasks[p.Num][p] = offset
+		tasks[id][p] = offset
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	errs := make(chan error, len(tasks))
-	for partition, upTo := range tasks {
-		id := assign.TaskID{Sub: sub.Name, Partition: partition}
+	for id, upTo := range tasks {
 		go func() { // the loop below waits for it
 			err := s.awaitTask(ctx, id, upTo)
 			if err != nil {

@@ -158,7 +158,12 @@ func (s *core[V]) eachDirty(fn func(key []byte, c *Cell[V]) error) error {
 			continue
 		}
 		e.cell.lend()
-		if err := fn(s.young.key(e), &e.cell); err != nil {
+		timestamp := e.cell.Timestamp
+		if !e.cell.OK {
+			e.cell.Timestamp = e.removed // for the tombstone that fn sends on
+		}
+		err := fn(s.young.key(e), &e.cell)
+		if e.cell.Timestamp = timestamp; err != nil {
 			return err
 		}
 	}

@@ -19,6 +19,7 @@ import (
 type span struct {
 	ranges []keyRange            // in key order
 	accept func(key []byte) bool // selects rows within the ranges; nil: all
+	first  bool                  // only the first row is read, forward
 }
 
 // keyRange is [lower, upper); nil leaves an end open.
@@ -106,7 +107,7 @@ func (s *core[V]) openScan(sp span, o Order) *rowScan[V] {
 	for _, r := range ordered(sp.ranges, o) {
 		m := &merge{order: o}
 		sc.parts = append(sc.parts, m)
-		m.add(&openCursor[V]{items: s.snapshot(r.lower, r.upper, o), at: -1})
+		m.add(&openCursor[V]{items: s.snapshot(r.lower, r.upper, &sp, o), at: -1})
 		if err := m.stack(s.layers, s.base, r.lower, r.upper, o); err != nil {
 			sc.fail(err)
 			return sc
@@ -258,8 +259,8 @@ type dirtyKey struct {
 
 func lessKey(a, b dirtyKey) bool { return bytes.Compare(a.key, b.key) < 0 }
 
-// snapshot copies the dirty entries of [lower, upper).
-func (s *core[V]) snapshot(lower, upper []byte, o Order) []openItem[V] {
+// snapshot copies the dirty entries of [lower, upper), a range of sp.
+func (s *core[V]) snapshot(lower, upper []byte, sp *span, o Order) []openItem[V] {
 	if len(s.dirty) == 0 {
 		return nil
 	}
@@ -282,7 +283,7 @@ func (s *core[V]) snapshot(lower, upper []byte, o Order) []openItem[V] {
 			key = bytes.Clone(key) // Seal reuses the memory
 		}
 		items = append(items, openItem[V]{key, c.lend(), c.Timestamp, c.OK})
-		return true
+		return !sp.first || !c.OK || !sp.accept(key)
 	})
 	if o == Backward {
 		slices.Reverse(items)

@@ -3,8 +3,6 @@
 package state
 
 import (
-	"encoding/binary"
-	"fmt"
 	"math"
 	"time"
 
@@ -43,57 +41,23 @@ func (h Versioned[K, V]) History() time.Duration { return h.history }
 func (h Versioned[K, V]) Latest() KV[K, V] { return KV[K, V]{h.handle} }
 
 // Past is the store of the earlier values: <name>-history. [VersionsIn] reads it.
-func (h Versioned[K, V]) Past() Past[K, V] { return Past[K, V](h) }
+func (h Versioned[K, V]) Past() Past {
+	keys, values, _ := h.Serdes() // Latest tells the error
+	return Past{h.name, keys.Name, values.Name, h.history}
+}
 
 // A Past is the handle of the earlier values of a versioned store.
-type Past[K, V any] Versioned[K, V]
+type Past struct {
+	name, keys, values string
+	history            time.Duration
+}
 
 // Name is the name of the store.
-func (h Past[K, V]) Name() string { return h.name + "-history" }
+func (h Past) Name() string { return h.name + "-history" }
 
 // Open makes the store on base.
-func (h Past[K, V]) Open(base Base, opt Options) (*PastStore[K, V], error) {
-	keys, values, err := h.Serdes()
-	if err != nil {
-		return nil, err
-	}
-	return OpenWindow(h.Name(), keys, pastValues(values), WindowOptions{Retention: max(h.history.Milliseconds(), 1)}, base, opt), nil
-}
-
-// A PastStore has the earlier values of a versioned store: the start of a row is the time when its value ended.
-type PastStore[K, V any] = WindowStore[K, PastValue[V]]
-
-// A PastValue was the value of a key from a time on; none is a time without a value.
-type PastValue[V any] struct {
-	from int64
-	row  opt.V[V]
-}
-
-// pastValues is the encoding of PastValue:
-//
-//	from, int64 | 0, or 1 and the value
-func pastValues[V any](values serde.Serde[V]) serde.Serde[PastValue[V]] {
-	return serde.Serde[PastValue[V]]{
-		Name: "past(" + values.Name + ")",
-		Append: func(dst []byte, p PastValue[V]) ([]byte, error) {
-			dst = binary.BigEndian.AppendUint64(dst, uint64(p.from))
-			if !p.row.OK {
-				return append(dst, 0), nil
-			}
-			return values.Append(append(dst, 1), p.row.Value)
-		},
-		Decode: func(src []byte) (p PastValue[V], err error) {
-			if len(src) < 9 || src[8] > 1 || src[8] == 0 && len(src) > 9 {
-				return p, fmt.Errorf("earlier value of %d bytes: %w", len(src), ErrDamaged)
-			}
-			p.from = int64(binary.BigEndian.Uint64(src))
-			if src[8] == 1 {
-				p.row.Value, err = values.Decode(src[9:])
-				p.row.OK = err == nil
-			}
-			return p, err
-		},
-	}
+func (h Past) Open(base Base, opt Options) (Store, error) {
+	return openPast(h.Name(), h.keys, h.values, h.history.Milliseconds(), base, opt), nil
 }
 
 // A VersionedStore keeps the latest value of each key, and the earlier ones for a time: the history. Values may be put
@@ -101,14 +65,19 @@ func pastValues[V any](values serde.Serde[V]) serde.Serde[PastValue[V]] {
 // older than the history is refused, even if its key has no later one. It belongs to one worker.
 type VersionedStore[K, V any] struct {
 	latest  *KeyValueStore[K, V]
-	past    *PastStore[K, V]
-	history int64 // ms
+	past    history
+	refused func(by int64)
+	buf     []byte // an encoded value; reused
 }
 
-// VersionsIn returns the versioned store that two open stores make up.
-func VersionsIn[K, V any](latest *KeyValueStore[K, V], past *PastStore[K, V]) *VersionedStore[K, V] {
-	return &VersionedStore[K, V]{latest: latest, past: past, history: past.Options().Retention}
+// VersionsIn returns the versioned store that the open stores of [Versioned.Latest] and [Versioned.Past] make up.
+// refused, if not nil, is told by how many ms a value is older than the history.
+func VersionsIn[K, V any](latest *KeyValueStore[K, V], past Store, refused func(by int64)) *VersionedStore[K, V] {
+	return &VersionedStore[K, V]{latest: latest, past: past.(history), refused: refused}
 }
+
+// key returns the encoding of the key that was last looked up among the latest values.
+func (s *VersionedStore[K, V]) key() []byte { return s.latest.c.keyBuf }
 
 // A Version is a value with the time for which it holds, in ms since the Unix epoch: from From on, and before To.
 type Version[V any] struct {
@@ -130,14 +99,25 @@ func (s *VersionedStore[K, V]) GetAsOf(key K, at int64) (v Version[V], ok bool, 
 	if v, ok, err = s.Get(key); err != nil || ok && v.From <= at {
 		return v, ok, err
 	}
-	if s.tooOld(at) {
+	if !s.past.covers(at) {
 		return Version[V]{}, false, nil
 	}
-	p, to, ok, err := s.endsAfter(key, at)
-	if err != nil || !ok || p.from > at || !p.row.OK {
+	p, to, ok, err := s.past.endsAfter(s.key(), at)
+	if err != nil || !ok || p.from > at || !p.ok {
 		return Version[V]{}, false, err
 	}
-	return Version[V]{p.row.Value, p.from, to}, true, nil
+	value, err := s.latest.c.values.Decode(p.value)
+	return Version[V]{value, p.from, to}, err == nil, s.latest.c.failed(err)
+}
+
+// ChangedAfter reports whether key was set or deleted after a time within the history.
+func (s *VersionedStore[K, V]) ChangedAfter(key K, at int64) (bool, error) {
+	v, ok, err := s.Get(key)
+	if err != nil || ok {
+		return v.From > at, err
+	}
+	_, _, ok, err = s.past.endsAfter(s.key(), at)
+	return ok, err
 }
 
 // Put sets the value that key has from a time on, until the time of the next one. That time is returned: [Latest] if
@@ -158,7 +138,6 @@ func (s *VersionedStore[K, V]) Delete(key K, at int64) (v Version[V], ok bool, e
 // A Written says what Write has done.
 type Written[V any] struct {
 	Refused bool     // the value is older than the history
-	Late    int64    // by so many ms, if it was refused
 	To      int64    // when the value ends
 	Old     opt.V[V] // what the latest value was
 }
@@ -168,80 +147,47 @@ func (s *VersionedStore[K, V]) Write(key K, row opt.V[V], from int64) (Written[V
 	if s.latest.c.values.IsNull != nil && row.OK && s.latest.c.values.IsNull(row.Value) {
 		row = opt.None[V]()
 	}
-	if s.tooOld(from) {
-		return Written[V]{Refused: true, Late: s.past.ObservedTime() - s.history - from}, nil
+	if late := s.past.admit(from); late > 0 {
+		if s.refused != nil {
+			s.refused(late)
+		}
+		return Written[V]{Refused: true}, nil
 	}
-	s.past.Observe(from)
 	c, err := s.latest.Cell(key)
 	if err != nil {
 		return Written[V]{}, err
 	}
-	old, since := opt.V[V]{OK: c.OK}, c.Timestamp
-	if old.OK {
-		old.Value = c.lend()
+	w, since := Written[V]{To: Latest}, int64(Latest)
+	if c.OK {
+		w.Old, since = opt.Some(c.lend()), c.Timestamp
 	}
-	if !old.OK || from < since {
-		to, err := s.insert(key, row, from, old.OK, since)
-		if err != nil || to < Latest {
-			return Written[V]{To: to, Old: old}, err
+	var p pastValue
+	switch {
+	case from < since:
+		if p, err = s.encode(row, from); err == nil {
+			w.To, err = s.past.insert(s.key(), p, since)
+		}
+	case from > since:
+		if p, err = s.encode(w.Old, since); err == nil {
+			err = s.past.keep(s.key(), p, from)
 		}
 	}
-	if old.OK && from > since {
-		if _, err := s.past.Put(key, from, PastValue[V]{since, old}, from); err != nil {
-			return Written[V]{}, err
-		}
-	}
-	if row.OK {
+	switch {
+	case err != nil || w.To < Latest:
+		return w, err
+	case row.OK:
 		s.latest.Set(c, row.Value, from)
-		return Written[V]{To: Latest, Old: old}, nil
-	}
-	if old.OK {
+		return w, nil
+	case c.OK:
 		s.latest.Unset(c, from)
 	}
-	return Written[V]{To: Latest, Old: old}, s.end(key, from)
+	return w, s.past.end(s.key(), from)
 }
 
-// insert puts a value before the next one that is known, and returns when that begins; [Latest] if there is none.
-func (s *VersionedStore[K, V]) insert(key K, row opt.V[V], from int64, hasLatest bool, since int64) (int64, error) {
-	p, to, ok, err := s.endsAfter(key, from)
-	switch {
-	case err != nil:
-		return 0, err
-	case !ok && !hasLatest:
-		return Latest, nil
-	case !ok:
-		to = since
-	case p.from > from:
-		to = p.from
-	case p.from < from:
-		if _, err := s.past.Put(key, from, p, from); err != nil {
-			return 0, err
-		}
+// encode returns a value as the history has it, valid until the next call.
+func (s *VersionedStore[K, V]) encode(row opt.V[V], from int64) (p pastValue, err error) {
+	if s.buf = s.buf[:0]; row.OK {
+		s.buf, err = s.latest.c.values.Append(s.buf, row.Value)
 	}
-	_, err = s.past.Put(key, to, PastValue[V]{from, row}, from)
-	return to, err
-}
-
-// end notes that key has no value from a time on, if no row says so.
-func (s *VersionedStore[K, V]) end(key K, at int64) error {
-	_, _, ok, err := s.past.Get(key, at)
-	if err == nil && !ok {
-		_, err = s.past.Put(key, at, PastValue[V]{from: at}, at)
-	}
-	return err
-}
-
-// endsAfter returns the first earlier value of key that ended after a time, and when.
-func (s *VersionedStore[K, V]) endsAfter(key K, at int64) (p PastValue[V], to int64, ok bool, err error) {
-	sc := s.past.Fetch(key, at+1, math.MaxInt64, Forward)
-	defer sc.Close() //nolint:errcheck // Err has told
-	if sc.Next() {
-		return sc.Value(), sc.Start(), true, nil
-	}
-	return p, 0, false, sc.Err()
-}
-
-func (s *VersionedStore[K, V]) tooOld(at int64) bool {
-	observed := s.past.ObservedTime()
-	return observed != NoTime && at < observed-s.history
+	return pastValue{from, row.OK, s.buf}, s.latest.c.failed(err)
 }

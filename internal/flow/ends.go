@@ -154,6 +154,12 @@ func PartitionedSink[K, V any](s Stream[K, V], topic string, keys serde.Serde[K]
 	return s.T.Graph().Add(n, s.Node)
 }
 
+// ReturnSink adds a sink that writes a repartition topic, each record to the partition that choose answers.
+func ReturnSink[K, V any](s Stream[K, V], topic string, keys serde.Serde[K], values serde.Serde[V], choose PartitionOf[K, V]) {
+	n := PartitionedSink(s, topic, keys, values, choose)
+	n.Internal, n.Partitioned = true, false // the application makes the topic
+}
+
 // chosen gives the way to the partition that choose answers for a record.
 func chosen[K, V any](env plan.Env, n *plan.Node, choose PartitionOf[K, V]) func(processor.Record[K, V]) (plan.Output, error) {
 	count, byKey := env.Partitions(n), env.Output(n)

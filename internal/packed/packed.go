@@ -6,6 +6,7 @@ package packed
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
@@ -28,8 +29,12 @@ func AppendValue[V any](dst []byte, values serde.Serde[V], v opt.V[V]) ([]byte, 
 	case values.IsNull != nil && values.IsNull(v.Value):
 		return append(dst, 1), nil
 	}
-	b, err := values.Append(nil, v.Value)
-	return AppendBytes(dst, b, true), err
+	b, err := values.Append(dst, v.Value)
+	if err != nil {
+		return dst, err
+	}
+	var length [binary.MaxVarintLen64]byte
+	return slices.Insert(b, len(dst), binary.AppendUvarint(length[:0], uint64(len(b)-len(dst))+2)...), nil
 }
 
 // AppendHeaders appends the number of headers, and of each the lengths and bytes of its key and value.

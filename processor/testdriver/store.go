@@ -41,10 +41,10 @@ func (d *Driver) All[K, V any](h state.KV[K, V]) []Entry[K, V] {
 func (d *Driver) AsOf[K, V any](h state.Versioned[K, V], key K, at int64) (v state.Version[V], ok bool) {
 	d.tb.Helper()
 	latest, found := storeOf[*state.KeyValueStore[K, V]](d, h.Latest().Name())
-	past, both := storeOf[*state.PastStore[K, V]](d, h.Past().Name())
+	past, both := storeOf[state.Store](d, h.Past().Name())
 	if found && both {
 		var err error
-		v, ok, err = state.VersionsIn(latest, past).GetAsOf(key, at)
+		v, ok, err = state.VersionsIn(latest, past, nil).GetAsOf(key, at)
 		d.check("read store "+h.Name(), err)
 	}
 	return v, ok

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ktable
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// Expire deletes a row when stream time is life past the row's timestamp, so each update prolongs its life. The deletion
+// is a change like any other: it is sent on, with the time at which the row expired, and the changelog gets a tombstone.
+// An aggregation starts afresh with the next value.
+//
+//	logins.GroupByKey().Count("attempts", ktable.Expire(time.Hour))
+//
+// The timers are in the store <name>-expiry. The option may be added to a table that has rows, and life may change.
+func Expire(life time.Duration) Option {
+	return optionFunc(func(o *tableOptions) { o.life = opt.Some(life) })
+}
+
+// expiry adds the step that deletes the expired rows of a store, if they have a life. It is called before the step
+// that takes in into the store is added, so that it gets each record first. tells says whether the step sends deletions
+// on. The function that it returns adds them to the table.
+func expiry[K, V, A any](in flow.Stream[K, V], rows *plan.Store, life opt.V[time.Duration], tells bool) func(*KTable[K, A]) *KTable[K, A] {
+	if !life.OK {
+		return func(t *KTable[K, A]) *KTable[K, A] { return t }
+	}
+	what, ms := fmt.Sprintf("store %q", rows.Name), life.Value.Milliseconds()
+	if ms < 1 {
+		in.T.Graph().Fail(plan.Site(), "%s: rows can't expire after %s, which is less than a millisecond", what, life.Value)
+	}
+	keys, alarms := in.KeySerde(what), keyValue(in.T, rows.Name+"-expiry", rawBytes, serde.Int64)
+	deletions := flow.Then(in, "expire", alarms.Name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[A]]) flow.Next[K, V] {
+		e := &expiring[K, A]{
+			life: ms, keys: keys, rows: env.Store(rows.Name).(*state.KeyValueStore[K, A]),
+			timers: newKeyTimers(env.Store(alarms.Name).(*state.KeyValueStore[[]byte, int64])),
+		}
+		if tells {
+			e.next = flow.Guard(env, n, next)
+		}
+		env.Schedule(n, plan.Schedule{Every: 1, Start: plan.NoTime}, e.expire)
+		e.endSweep = env.Schedule(n, plan.Schedule{Wall: true, Every: sweepEvery, Start: plan.NoTime}, func(int64) error { return e.sweep(env.StreamTime()) })
+		return func(r processor.Record[K, V]) error { return e.before(r.Key, r.Timestamp, env.StreamTime()) }
+	}, rows, alarms)
+	return func(t *KTable[K, A]) *KTable[K, A] {
+		t.changes = flow.Merge(t.changes, deletions)
+		t.asOf = unexpired(t.rows, ms)
+		return t
+	}
+}
+
+// unexpired looks rows up for the records of a stream, whose own time may be the one that ends a row.
+func unexpired[K, V any](rows func(plan.Env) Rows[K, V], life int64) func(plan.Env) AsOf[K, V] {
+	return func(env plan.Env) AsOf[K, V] {
+		find := rows(env)
+		return func(key K, _ int64) (opt.V[V], error) {
+			row, timestamp, err := find(key)
+			if timestamp+life <= env.StreamTime() {
+				row = opt.None[V]()
+			}
+			return row, err
+		}
+	}
+}
+
+// An expiring deletes the rows of one task. Each row has a timer that is not after its timestamp. The timer is moved when
+// it is due, not with each update.
+type expiring[K, V any] struct {
+	life   int64
+	keys   serde.Serde[K]
+	rows   *state.KeyValueStore[K, V]
+	timers *keyTimers
+	next   flow.Next[K, flow.Change[V]] // nil: the table sends its changes on at commits
+	key    []byte                       // encoded; reused
+
+	swept    opt.V[K] // where the sweep goes on
+	endSweep func()
+}
+
+// before runs before a record changes the row of key.
+func (e *expiring[K, V]) before(key K, timestamp, now int64) (err error) {
+	if err := e.expire(now); err != nil || e.keys.IsNull != nil && e.keys.IsNull(key) {
+		return err
+	}
+	if e.key, err = e.keys.Append(e.key[:0], key); err != nil {
+		return err
+	}
+	return e.timers.set(e.key, timestamp)
+}
+
+// expire deletes the rows whose life is over.
+func (e *expiring[K, V]) expire(now int64) error {
+	for now != plan.NoTime {
+		encoded, at, ok, err := e.timers.take(now - e.life)
+		if err == nil && ok {
+			err = e.check(encoded, at)
+		}
+		if err != nil || !ok {
+			return err
+		}
+	}
+	return nil
+}
+
+// check deletes the row of a timer that is due, or moves the timer if the row is younger.
+func (e *expiring[K, V]) check(encoded []byte, at int64) error {
+	key, err := e.keys.Decode(encoded)
+	if err != nil {
+		return fmt.Errorf("decode the key of a row that expires: %w", err)
+	}
+	c, err := e.rows.Cell(key)
+	if err != nil || !c.OK {
+		return err
+	}
+	if c.Timestamp > at {
+		return e.timers.set(encoded, c.Timestamp)
+	}
+	r := processor.Record[K, flow.Change[V]]{Key: key, Value: flow.Change[V]{Old: opt.Some(c.Value)}, Timestamp: c.Timestamp + e.life}
+	if e.rows.Unset(c, r.Timestamp); e.next == nil {
+		return nil
+	}
+	return e.next(r)
+}
+
+// A sweep reads so many rows every so many ms, which leaves most of a worker to the records.
+const sweepRows, sweepEvery = 2048, 100
+
+// sweep gives timers to the next rows that have none. It passes the table once after each start: rows may be older than
+// the option, and under at-least-once a crash may have kept a row and lost its timer.
+func (e *expiring[K, V]) sweep(now int64) (err error) {
+	sc := e.rows.Committed().Range(e.swept, opt.None[K](), state.Forward)
+	defer sc.Close()
+	for range sweepRows {
+		if !sc.Next() {
+			e.endSweep()
+			break
+		}
+		e.swept = opt.Some(sc.Key())
+		if e.key, err = e.keys.Append(e.key[:0], sc.Key()); err != nil {
+			return err
+		}
+		if err := e.timers.repair(e.key, sc.Timestamp()); err != nil {
+			return err
+		}
+	}
+	if sc.Err() != nil {
+		return sc.Err()
+	}
+	return e.expire(now)
+}

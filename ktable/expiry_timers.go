@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ktable
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/millrace/millrace/internal/timers"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/state"
+)
+
+// keyTimers has one timer for each encoded key. A timer is two rows of a store, whose values are its time:
+//
+//	0 | time, uint64 | key   finds the earliest timers
+//	1 | key                  finds the timer of a key; a row of the first kind with another time is void
+type keyTimers struct {
+	store *state.KeyValueStore[[]byte, int64]
+	queue *timers.Queue[[]byte]
+	from  int64  // no timer is earlier
+	row   []byte // a key of the store; reused
+}
+
+const (
+	timersByTime byte = iota
+	timersByKey
+	timerKeyAt = 1 + 8
+)
+
+func newKeyTimers(store *state.KeyValueStore[[]byte, int64]) *keyTimers {
+	t := &keyTimers{store: store}
+	t.queue = timers.NewQueue(t.scan, nil)
+	return t
+}
+
+func (t *keyTimers) byTime(key []byte, at int64) []byte {
+	t.row = append(binary.BigEndian.AppendUint64(append(t.row[:0], timersByTime), uint64(at)), key...)
+	return t.row
+}
+
+func (t *keyTimers) byKey(key []byte) []byte {
+	t.row = append(append(t.row[:0], timersByKey), key...)
+	return t.row
+}
+
+// set sets the timer of key, unless it has one that is not later.
+func (t *keyTimers) set(key []byte, at int64) error {
+	c, err := t.store.Cell(t.byKey(key))
+	if err != nil || c.OK && c.Value <= at {
+		return err
+	}
+	t.store.Set(c, at, at)
+	return t.enqueue(key, at)
+}
+
+// repair is set for a timer of which one row may be lost.
+func (t *keyTimers) repair(key []byte, at int64) error {
+	was, _, ok, err := t.store.Get(t.byKey(key))
+	switch {
+	case err != nil:
+		return err
+	case ok && was <= at:
+		return t.enqueue(key, was)
+	}
+	return t.set(key, at)
+}
+
+func (t *keyTimers) enqueue(key []byte, at int64) error {
+	c, err := t.store.Cell(t.byTime(key, at))
+	if err != nil || c.OK {
+		return err
+	}
+	t.store.Set(c, at, at)
+	t.from = min(t.from, at)
+	t.queue.Add(at, 0, append([]byte{}, key...))
+	return nil
+}
+
+// take removes the earliest timer if it is not after now.
+func (t *keyTimers) take(now int64) (key []byte, at int64, ok bool, err error) {
+	for {
+		due, ok, err := t.queue.Take(now)
+		if err != nil || !ok {
+			return nil, 0, false, err
+		}
+		t.from = due.At
+		if err := t.store.Delete(t.byTime(due.Row, due.At), due.At); err != nil {
+			return nil, 0, false, err
+		}
+		c, err := t.store.Cell(t.byKey(due.Row))
+		if err != nil {
+			return nil, 0, false, err
+		}
+		if c.OK && c.Value == due.At {
+			t.store.Unset(c, due.At)
+			return due.Row, due.At, true, nil
+		}
+	}
+}
+
+// scan calls fn for the timers in the store, the earliest first, until it answers false.
+func (t *keyTimers) scan(fn func(at, number int64, key []byte) bool) error {
+	first := slices.Clone(t.byTime(nil, t.from))
+	sc := t.store.Range(opt.Some(first), opt.Some(t.byTime(nil, math.MaxInt64)), state.Forward)
+	defer sc.Close()
+	for sc.Next() {
+		if len(sc.Key()) < timerKeyAt {
+			return fmt.Errorf("timer of a row that expires: %w", state.ErrDamaged)
+		}
+		if !fn(sc.Value(), 0, slices.Clone(sc.Key()[timerKeyAt:])) {
+			break
+		}
+	}
+	return sc.Err()
+}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ktable
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// answerAll answers subscriptions with the rows of the other table, and each of its changes to all who have
+// subscribed to the key.
+func answerAll[K2, V2 any](asked flow.Stream[K2, subscription], other *KTable[K2, V2], store string, keys serde.Serde[K2]) flow.Stream[[]byte, answerOf[V2]] {
+	subscribers := keyValue(asked.T, store, rawBytes, serde.Int32)
+	lookup, stores := other.Lookup()
+	if other.lags {
+		other.old.requireAll()
+	}
+	answers := flow.Then(asked, "answer", "", func(env plan.Env, _ *plan.Node, next flow.Next[[]byte, answerOf[V2]]) flow.Next[K2, subscription] {
+		store, rows := env.Store(store).(*state.KeyValueStore[[]byte, int32]), lookup(env)
+		var place []byte
+		return func(r processor.Record[K2, subscription]) (err error) {
+			if place, err = appendForeign(place[:0], keys, r.Key); err != nil {
+				return err
+			}
+			foreign := len(place)
+			place = append(place, r.Value.key...)
+			subscribes := r.Value.do == subscribe || r.Value.do == subscribeAnyhow
+			if subscribes {
+				err = store.Put(place, r.Value.home, r.Timestamp)
+			} else {
+				err = store.Delete(place, r.Timestamp)
+			}
+			if err != nil || r.Value.do == unsubscribe {
+				return err
+			}
+			row, at, err := rows(r.Key)
+			if err != nil || !row.OK && r.Value.do == subscribe {
+				return err
+			}
+			a := answerOf[V2]{home: r.Value.home, withdrawn: !subscribes, foreign: place[foreignAt:foreign]}
+			if subscribes {
+				a.row = row
+			}
+			return next(processor.Record[[]byte, answerOf[V2]]{Key: r.Value.key, Value: a, Timestamp: later(r.Timestamp, row.OK, at), Headers: r.Headers})
+		}
+	}, slices.Concat(stores, []*plan.Store{subscribers})...)
+
+	changes := flow.Then(other.changes, "answer-all", "", func(env plan.Env, n *plan.Node, next flow.Next[[]byte, answerOf[V2]]) flow.Next[K2, flow.Change[V2]] {
+		store, next := env.Store(store).(*state.KeyValueStore[[]byte, int32]), flow.Guard(env, n, next)
+		var place []byte
+		return func(r processor.Record[K2, flow.Change[V2]]) (err error) {
+			if place, err = appendForeign(place[:0], keys, r.Key); err != nil {
+				return err
+			}
+			sc := store.Prefix(place, state.Forward)
+			defer sc.Close()
+			for sc.Next() {
+				err := next(processor.Record[[]byte, answerOf[V2]]{
+					Key: sc.Key()[len(place):], Value: answerOf[V2]{home: sc.Value(), foreign: place[foreignAt:], row: r.Value.New},
+					Timestamp: r.Timestamp, Headers: r.Headers,
+				})
+				if err != nil {
+					return err
+				}
+			}
+			return sc.Err()
+		}
+	}, subscribers)
+	return flow.Merge(answers, changes)
+}
+
+// A key of the store of subscriptions:
+//
+//	length of the foreign key, uint32 | foreign key | key of the left table
+//
+// The value is the partition of the left row.
+const foreignAt = 4
+
+// appendForeign appends the part of a store's key that all subscriptions to a foreign key have.
+func appendForeign[K2 any](dst []byte, keys serde.Serde[K2], key K2) ([]byte, error) {
+	dst, err := keys.Append(append(dst, 0, 0, 0, 0), key)
+	if err != nil {
+		return dst, fmt.Errorf("encode the foreign key: %w", err)
+	}
+	binary.BigEndian.PutUint32(dst, uint32(len(dst)-foreignAt))
+	return dst, nil
+}

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ktable
+
+import (
+	"fmt"
+
+	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+)
+
+// operand returns a table as joins and groups take it: with the latest versions only, and with a deletion where a function
+// has returned the null of its type, as stores have it.
+func operand[K, V any](t *KTable[K, V]) *KTable[K, V] {
+	t = latest(t)
+	isNull := flow.Stream[K, V]{Values: t.values}.NullValue()
+	if isNull == nil {
+		return t
+	}
+	return mapRows(t, "without-nulls", t.values, func(_ K, v V) opt.V[V] { return opt.V[V]{Value: v, OK: !isNull(v)} }, tableOptions{})
+}
+
+// keptIf is operand. If needed is true, the rows are first kept in a store of that name.
+func keptIf[K, V any](needed bool, t *KTable[K, V], name string) *KTable[K, V] {
+	if needed {
+		t = kept(t, name, tableOptions{values: t.values})
+	}
+	return operand(t)
+}
+
+// kept puts the rows of t into a store of that name. So they can be looked up, and the old value of each change is the
+// one that was sent on before.
+func kept[K, V any](t *KTable[K, V], name string, o tableOptions) *KTable[K, V] {
+	rows := flow.Step(t.changes, "to-rows", func(_ plan.Env, _ *plan.Node, next flow.Next[K, opt.V[V]]) flow.Next[K, flow.Change[V]] {
+		return func(r processor.Record[K, flow.Change[V]]) error {
+			return next(processor.Record[K, opt.V[V]]{Key: r.Key, Value: r.Value.New, Timestamp: r.Timestamp, Headers: r.Headers})
+		}
+	})
+	rows.Keys = t.changes.Keys
+	out := rowsOf(rows, name, valuesOf[V](rows.T, o, fmt.Sprintf("store %q", name)), o)
+	out.closes = t.closes
+	return out
+}

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math"
+
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/serde"
+)
+
+// A history has the earlier values of a versioned store, by encoded key. It has no type parameters, and is an interface,
+// so that programs do not compile a window store for each type of table.
+type history interface {
+	// admit observes the time of a change. It returns by how many ms that is older than the history, if it is.
+	admit(at int64) (late int64)
+	// covers reports whether a time is within the history.
+	covers(at int64) bool
+	// endsAfter returns the first earlier value of key that ended after a time, and when.
+	endsAfter(key []byte, at int64) (p pastValue, to int64, ok bool, err error)
+	// keep adds a value that ended at the time to.
+	keep(key []byte, p pastValue, to int64) error
+	// insert adds a value before the next one of key, and returns when that begins. since is when the latest value began,
+	// or Latest if there is none. Nothing is added if the result is Latest.
+	insert(key []byte, p pastValue, since int64) (to int64, err error)
+	// end notes that key has no value from a time on.
+	end(key []byte, at int64) error
+}
+
+// A pastValue was the value of a key from a time on.
+type pastValue struct {
+	from  int64
+	ok    bool // false: the key had no value
+	value []byte
+}
+
+// A pastStore is a history in a window store: the start of a row is the time when its value ended.
+type pastStore struct {
+	*WindowStore[[]byte, pastValue]
+	room []byte // for the next values, which saves an allocation for each
+}
+
+// openPast opens a history of so many ms. keys and values are the names of the serdes.
+//
+//go:noinline
+func openPast(name, keys, values string, length int64, base Base, opt Options) Store {
+	encoded := serde.Serde[[]byte]{Name: keys, Append: serde.Bytes.Append, Decode: serde.Bytes.Decode}
+	rows := serde.Serde[pastValue]{Name: "past(" + values + ")", Append: appendPast, Decode: decodePast}
+	return &pastStore{WindowStore: OpenWindow(name, encoded, rows, WindowOptions{Retention: max(length, 1)}, base, opt)}
+}
+
+// appendPast encodes a row:
+//
+//	from, int64 | 0, or 1 and the value
+func appendPast(dst []byte, p pastValue) ([]byte, error) {
+	dst = binary.BigEndian.AppendUint64(dst, uint64(p.from))
+	if !p.ok {
+		return append(dst, 0), nil
+	}
+	return append(append(dst, 1), p.value...), nil
+}
+
+func decodePast(src []byte) (pastValue, error) {
+	if len(src) < 9 || src[8] > 1 || src[8] == 0 && len(src) > 9 {
+		return pastValue{}, fmt.Errorf("earlier value of %d bytes: %w", len(src), ErrDamaged)
+	}
+	return pastValue{int64(binary.BigEndian.Uint64(src)), src[8] == 1, bytes.Clone(src[9:])}, nil
+}
+
+// Texts implements [Readable].
+func (s *pastStore) Texts() (keys, values serde.Text) { return serde.Guess, serde.Guess }
+
+func (s *pastStore) admit(at int64) int64 {
+	s.Observe(at)
+	return s.ObservedTime() - s.options.Retention - at
+}
+
+func (s *pastStore) covers(at int64) bool {
+	observed := s.ObservedTime()
+	return observed == NoTime || at >= observed-s.options.Retention
+}
+
+func (s *pastStore) endsAfter(key []byte, at int64) (p pastValue, to int64, ok bool, err error) {
+	if at >= s.ObservedTime() {
+		return p, 0, false, nil
+	}
+	sc := s.scan(s.c.openTimed(Forward, func(k *clock) (span, error) {
+		sp, err := s.span(k, opt.Some(key), opt.Some(key), at+1, math.MaxInt64)
+		sp.first = true
+		return sp, err
+	}))
+	defer sc.Close()
+	if sc.Next() {
+		return sc.Value(), sc.Start(), true, nil
+	}
+	return p, 0, false, sc.Err()
+}
+
+func (s *pastStore) keep(key []byte, p pastValue, to int64) error {
+	n := len(p.value)
+	if n >= len(s.room) {
+		s.room = make([]byte, max(n, 4<<10))
+	}
+	copy(s.room, p.value)
+	p.value, s.room = s.room[:n:n], s.room[n:]
+	_, err := s.Put(key, to, p, to)
+	return err
+}
+
+func (s *pastStore) insert(key []byte, p pastValue, since int64) (int64, error) {
+	next, to, ok, err := s.endsAfter(key, p.from)
+	switch {
+	case err != nil || !ok && since == Latest:
+		return Latest, err
+	case !ok:
+		to = since
+	case next.from > p.from:
+		to = next.from
+	case next.from < p.from: // it ends earlier now
+		if err := s.keep(key, next, p.from); err != nil {
+			return 0, err
+		}
+	}
+	return to, s.keep(key, p, to)
+}
+
+func (s *pastStore) end(key []byte, at int64) error {
+	_, _, ok, err := s.Get(key, at)
+	if err != nil || ok {
+		return err
+	}
+	return s.keep(key, pastValue{from: at}, at)
+}
