@@ -31,12 +31,31 @@ func (t Text) Valid() bool { return t.ToJSON != nil }
 
 // Text returns s between bytes and JSON.
 func (s Serde[T]) Text() Text {
-	t := reflect.TypeFor[T]()
-	switch {
-	case !s.Valid():
+	if !s.Valid() {
 		return Text{}
+	}
+	return untyped{
+		name: s.Name, of: reflect.TypeFor[T](),
+		encode: func(v any) ([]byte, error) { return s.Encode(*v.(*T)) },
+		decode: func(src []byte) (any, bool, error) {
+			v, err := s.Decode(src)
+			return v, err == nil && s.IsNull != nil && s.IsNull(v), err
+		},
+	}.text()
+}
+
+// untyped is a Serde without its type parameter, so that programs do not compile the code below for each of their types.
+type untyped struct {
+	name   string
+	of     reflect.Type
+	encode func(pointer any) ([]byte, error)
+	decode func(src []byte) (v any, null bool, err error)
+}
+
+func (s untyped) text() Text {
+	switch t := s.of; {
 	case !ownJSON(t) && (t.Kind() == reflect.String || t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8):
-		return s.plainText(t)
+		return s.plainText()
 	case t.Implements(messageType) && t.Kind() == reflect.Pointer:
 		return s.textBy(func(v any) ([]byte, error) { return protojson.Marshal(v.(proto.Message)) },
 			func(text []byte, v any) error {
@@ -54,7 +73,7 @@ func (s Serde[T]) Text() Text {
 }
 
 // plainText is the Text of strings and bytes.
-func (s Serde[T]) plainText(t reflect.Type) Text {
+func (s untyped) plainText() Text {
 	return Text{
 		ToJSON: func(src []byte) (jsontext.Value, error) {
 			v, null, err := s.decodeText(src)
@@ -68,13 +87,15 @@ func (s Serde[T]) plainText(t reflect.Type) Text {
 			return jsontext.AppendQuote(nil, text)
 		},
 		FromText: func(text string) ([]byte, error) {
-			return s.Encode(reflect.ValueOf(text).Convert(t).Interface().(T))
+			v := reflect.New(s.of)
+			v.Elem().Set(reflect.ValueOf(text).Convert(s.of))
+			return s.encode(v.Interface())
 		},
 	}
 }
 
 // textBy is the Text of a type that marshal and unmarshal carry; nil: nothing does.
-func (s Serde[T]) textBy(marshal func(any) ([]byte, error), unmarshal func([]byte, any) error) Text {
+func (s untyped) textBy(marshal func(any) ([]byte, error), unmarshal func([]byte, any) error) Text {
 	return Text{
 		ToJSON: func(src []byte) (jsontext.Value, error) {
 			if marshal == nil {
@@ -95,32 +116,29 @@ func (s Serde[T]) textBy(marshal func(any) ([]byte, error), unmarshal func([]byt
 				return b, nil
 			}
 			if unmarshal == nil {
-				return nil, fmt.Errorf(`%s has no JSON: write its bytes as {"$bytes": "..."}, in Base64`, s.Name)
+				return nil, fmt.Errorf(`%s has no JSON: write its bytes as {"$bytes": "..."}, in Base64`, s.name)
 			}
-			var v T
-			err := unmarshal([]byte(text), &v)
+			v := reflect.New(s.of).Interface()
+			err := unmarshal([]byte(text), v)
 			if err == nil {
-				return s.Encode(v)
+				return s.encode(v)
 			}
 			if quoted, bad := jsontext.AppendQuote(nil, text); bad == nil { // a time, an id: the quotes may be missing
-				var v T
-				if unmarshal(quoted, &v) == nil {
-					return s.Encode(v)
+				v := reflect.New(s.of).Interface()
+				if unmarshal(quoted, v) == nil {
+					return s.encode(v)
 				}
 			}
-			return nil, fmt.Errorf("%q is not a value of %s: %w", text, s.Name, jsonError{err, []byte(text)})
+			return nil, fmt.Errorf("%q is not a value of %s: %w", text, s.name, jsonError{err, []byte(text)})
 		},
 	}
 }
 
-func (s Serde[T]) decodeText(src []byte) (v T, null bool, err error) {
+func (s untyped) decodeText(src []byte) (v any, null bool, err error) {
 	if src == nil {
-		return v, true, nil
+		return nil, true, nil
 	}
-	if v, err = s.Decode(src); err != nil {
-		return v, false, err
-	}
-	return v, s.IsNull != nil && s.IsNull(v), nil
+	return s.decode(src)
 }
 
 // inBytes is a value as its encoded bytes.
