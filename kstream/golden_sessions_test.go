@@ -96,6 +96,7 @@ func (v *vector) rightSessions() {
 			continue
 		}
 		now = max(now, s.Pipe.TS)
+		differs = differs || !rule.final && len(s.Pipe.Headers) > 0 // Kafka Streams drops them
 		open := now - goldenGap - rule.grace
 		in := &ruledSession{vectorRow: vectorRow{Key: *s.Pipe.Key, Start: s.Pipe.TS, End: s.Pipe.TS, Value: rule.first}}
 		out := func(r vectorRow, value any) {

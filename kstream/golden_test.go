@@ -85,6 +85,7 @@ type vectorRow struct {
 //  6. A group loses only values that it has got: rightGroups.
 //  7. Cogrouped streams close their windows together: rightCogroups, rightSessions.
 //  8. A null key does not end a left join with grace: rightWaiting.
+//  9. An update of a session has the headers of its record: rightSessions.
 func TestGoldenStreams(t *testing.T) {
 	streams := func(name string) bool { return !strings.HasPrefix(name, "query_") } // package query has these
 	recorded.Vectors(t, "streams", streams, func(t *testing.T, v *vector) {
@@ -140,18 +141,24 @@ func (v *vector) play(t *testing.T, top goldenTopology, stores state.Backend) ([
 		}
 		for name := range v.Topics {
 			for r, ok := d.ReadBytes(name); v.Topics[name].Dir == "output" && ok; r, ok = d.ReadBytes(name) {
-				out := vectorOutput{Topic: name, Value: v.value(t, name, r.Value), TS: r.Timestamp, AfterStep: i}
-				if r.Key != nil {
-					out.Key, out.Window = v.key(t, name, r.Key)
-				}
-				for _, h := range r.Headers {
-					out.Headers = append(out.Headers, [2]string{h.Key, string(h.Value)})
-				}
-				got = append(got, out)
+				got = append(got, v.output(t, name, r, i))
 			}
 		}
 	}
 	return got, d
+}
+
+// output decodes a record that has come out after a step.
+func (v *vector) output(t *testing.T, topic string, r processor.Record[[]byte, []byte], step int) vectorOutput {
+	t.Helper()
+	out := vectorOutput{Topic: topic, Value: v.value(t, topic, r.Value), TS: r.Timestamp, AfterStep: step}
+	if r.Key != nil {
+		out.Key, out.Window = v.key(t, topic, r.Key)
+	}
+	for _, h := range r.Headers {
+		out.Headers = append(out.Headers, [2]string{h.Key, string(h.Value)})
+	}
+	return out
 }
 
 func (v *vector) check(t *testing.T, top goldenTopology, got []vectorOutput, d *testdriver.Driver) {
@@ -262,6 +269,13 @@ func (v *vector) step(t *testing.T, d *testdriver.Driver, i int) error {
 	case p == nil:
 		t.Fatalf("step %d is of an unknown kind", i)
 	}
+	return d.PipeBytes(p.Topic, v.record(t, i))
+}
+
+// record encodes the record that a step pipes.
+func (v *vector) record(t *testing.T, i int) processor.Record[[]byte, []byte] {
+	t.Helper()
+	p := v.Steps[i].Pipe
 	r := processor.Record[[]byte, []byte]{Value: v.bytes(t, p.Topic, p.Value), Timestamp: p.TS}
 	if p.Key != nil {
 		r.Key = []byte(*p.Key)
@@ -269,7 +283,7 @@ func (v *vector) step(t *testing.T, d *testdriver.Driver, i int) error {
 	for _, h := range p.Headers {
 		r.Headers = append(r.Headers, processor.Header{Key: h[0], Value: []byte(h[1])})
 	}
-	return d.PipeBytes(p.Topic, r)
+	return r
 }
 
 func sortSteps(outs []vectorOutput) {
