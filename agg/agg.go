@@ -23,6 +23,12 @@
 // their arguments as they were. Functions that change their argument, as is
 // natural for a map or a slice, are declared with [InPlace]; the engine then
 // copies where it must.
+//
+// # Results in JSON
+//
+// A [Ranking], [Distinct], [Estimate] or [Distribution] holds more than its result. Its default
+// encoding has all of it, and its JSON has the result only. One that was read from JSON tells its
+// result, but adding to it or merging it panics.
 package agg
 
 import "slices"

@@ -23,6 +23,9 @@ type Any[V, A any] interface {
 	// given. If share is not nil, no AddOwned of a shows in share(a): others may hold that
 	// while a grows.
 	Changes() (changes bool, share func(A) A)
+	// Check returns what is wrong with the aggregator, if its aggregates are stored in the
+	// encoding of that name.
+	Check(encoding string) error
 
 	sealed()
 }
@@ -63,6 +66,7 @@ type adder[V, A any] struct {
 	add   func(a A, v V) A
 	clone func(A) A // nil if nothing is changed in place
 	share func(A) A // as Changes returns it; nil: a change shows
+	err   error     // in the arguments that it was made of
 }
 
 func (g adder[V, A]) sealed() {}

@@ -61,5 +61,6 @@ func (own) Add(a int64, _ order) int64         { return a }
 func (own) AddOwned(a int64, _ order) int64    { return a }
 func (own) Own(a int64) int64                  { return a }
 func (own) Changes() (bool, func(int64) int64) { return false, nil }
+func (own) Check(string) error                 { return nil }
 
 var _ agg.Any[order, int64] = own{} // want: sealed

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agg
+
+import (
+	"encoding/json"
+
+	"github.com/millrace/millrace/serde"
+)
+
+// DistinctCount counts the different results of id, exactly. T is any type that can be a key, see [serde.ForKey]. Null
+// ids are left out.
+//
+// The aggregate holds each id, and is written whole at each commit in which it has changed. For more than some ten
+// thousand ids per row use [ApproxDistinctCount].
+func DistinctCount[V, T any](id func(V) T) Full[V, Distinct] {
+	ids, err := serde.ForKey[T]()
+	by := func(n int64) func(Distinct, V) Distinct {
+		return func(d Distinct, v V) Distinct {
+			needWhole(d.summary != nil)
+			if t := id(v); !isNull(&ids, t) {
+				s := newScratch()
+				d.ids = d.ids.add(s.encode(&ids, t), n)
+				s.free()
+			}
+			return d
+		}
+	}
+	return Of(zero[Distinct], by(1), InPlace(Distinct.clone)).checked("DistinctCount", id != nil, err).
+		Merge(Distinct.merge).Remove(by(-1))
+}
+
+// A Distinct is the result of [DistinctCount].
+type Distinct struct {
+	ids     *bag
+	summary *countSummary // set if it was read from JSON
+}
+
+type countSummary struct {
+	Count int64 `json:"count"`
+}
+
+// Count returns the number of different ids.
+func (d Distinct) Count() int64 {
+	if d.summary != nil {
+		return d.summary.Count
+	}
+	return int64(d.ids.distinct())
+}
+
+func (Distinct) summarized() {}
+
+func (d Distinct) clone() Distinct { return Distinct{d.ids.clone(), d.summary} }
+
+func (d Distinct) merge(other Distinct) Distinct {
+	needWhole(d.summary != nil || other.summary != nil)
+	return Distinct{ids: d.ids.merge(other.ids)}
+}
+
+// MarshalJSON returns {"count":3}.
+func (d Distinct) MarshalJSON() ([]byte, error) { return json.Marshal(countSummary{d.Count()}) }
+
+// UnmarshalJSON reads a result, to which no values can be added.
+func (d *Distinct) UnmarshalJSON(src []byte) error {
+	*d = Distinct{summary: new(countSummary)}
+	return json.Unmarshal(src, d.summary)
+}
+
+// MarshalBinary returns the whole aggregate, as a store keeps it.
+func (d Distinct) MarshalBinary() ([]byte, error) {
+	if d.summary != nil {
+		return d.MarshalJSON()
+	}
+	return d.ids.appendTo([]byte{formatItems}), nil
+}
+
+// UnmarshalBinary reads what MarshalBinary has returned.
+func (d *Distinct) UnmarshalBinary(src []byte) error {
+	switch format, rest := cutFormat(src); format {
+	case formatSummary:
+		return d.UnmarshalJSON(src)
+	case formatItems:
+		ids, err := readBag(rest, func(id []byte) ([]byte, error) { return id, nil })
+		*d = Distinct{ids: ids}
+		return err
+	}
+	return errDamaged
+}

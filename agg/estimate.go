@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agg
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/millrace/millrace/serde"
+)
+
+// ApproxDistinctCount estimates the number of different results of id by HyperLogLog, in about 16 KiB at most. The count is exact
+// up to 128; above, its standard error is 0.8%. T is any type that can be a key, see [serde.ForKey]. Null ids are left
+// out. Values can't be taken out again.
+func ApproxDistinctCount[V, T any](id func(V) T) Mergeable[V, Estimate] {
+	ids, err := serde.ForKey[T]()
+	add := func(e Estimate, v V) Estimate {
+		needWhole(e.summary != nil)
+		if t := id(v); !isNull(&ids, t) {
+			s := newScratch()
+			e = e.with(xxhash.Sum64(s.encode(&ids, t)))
+			s.free()
+		}
+		return e
+	}
+	return Of(zero[Estimate], add).checked("ApproxDistinctCount", id != nil, err).Merge(Estimate.merge)
+}
+
+// An Estimate is the result of [ApproxDistinctCount].
+type Estimate struct {
+	// At most one field is set. Nothing that they refer to is ever changed.
+	hashes    []uint64 // ascending, at most maxHashes
+	registers *registers
+	summary   *countSummary // it was read from JSON
+}
+
+const maxHashes = 128
+
+// Count returns the estimated number of different ids.
+func (e Estimate) Count() int64 {
+	switch {
+	case e.summary != nil:
+		return e.summary.Count
+	case e.registers != nil:
+		return max(e.registers.estimate(), maxHashes+1)
+	}
+	return int64(len(e.hashes))
+}
+
+func (Estimate) summarized() {}
+
+func (e Estimate) with(hash uint64) Estimate {
+	if e.registers != nil {
+		return Estimate{registers: e.registers.with(hash)}
+	}
+	i, known := slices.BinarySearch(e.hashes, hash)
+	if known {
+		return e
+	}
+	hashes := slices.Concat(e.hashes[:i], []uint64{hash}, e.hashes[i:])
+	if len(hashes) <= maxHashes {
+		return Estimate{hashes: hashes}
+	}
+	return Estimate{registers: noRegisters.with(hashes...)}
+}
+
+func (e Estimate) merge(other Estimate) Estimate {
+	needWhole(e.summary != nil || other.summary != nil)
+	switch {
+	case e.registers != nil && other.registers != nil:
+		return Estimate{registers: e.registers.merge(other.registers)}
+	case e.registers != nil:
+		return Estimate{registers: e.registers.with(other.hashes...)}
+	case other.registers != nil || len(e.hashes) < len(other.hashes):
+		return other.merge(e)
+	}
+	for _, hash := range other.hashes {
+		e = e.with(hash)
+	}
+	return e
+}
+
+// MarshalJSON returns {"count":3}.
+func (e Estimate) MarshalJSON() ([]byte, error) { return json.Marshal(countSummary{e.Count()}) }
+
+// UnmarshalJSON reads a result, to which no values can be added.
+func (e *Estimate) UnmarshalJSON(src []byte) error {
+	*e = Estimate{summary: new(countSummary)}
+	return json.Unmarshal(src, e.summary)
+}
+
+// MarshalBinary returns the whole aggregate, as a store keeps it.
+func (e Estimate) MarshalBinary() ([]byte, error) {
+	switch {
+	case e.summary != nil:
+		return e.MarshalJSON()
+	case e.registers != nil:
+		return e.registers.appendTo([]byte{formatRegisters}), nil
+	}
+	return binary.Append([]byte{formatItems}, binary.BigEndian, e.hashes)
+}
+
+// UnmarshalBinary reads what MarshalBinary has returned.
+func (e *Estimate) UnmarshalBinary(src []byte) (err error) {
+	*e = Estimate{}
+	switch format, rest := cutFormat(src); format {
+	case formatSummary:
+		return e.UnmarshalJSON(src)
+	case formatRegisters:
+		e.registers, err = readRegisters(rest)
+		return err
+	case formatItems:
+		for ; len(rest) >= 8 && len(e.hashes) < maxHashes; rest = rest[8:] {
+			e.hashes = append(e.hashes, binary.BigEndian.Uint64(rest))
+		}
+		if len(rest) == 0 && slices.IsSorted(e.hashes) {
+			return nil
+		}
+	}
+	return errDamaged
+}

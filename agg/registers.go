@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agg
+
+import (
+	"math"
+	"math/bits"
+)
+
+const (
+	indexBits     = 14 // of a hash, which choose its register
+	registerCount = 1 << indexBits
+	maxRank       = 64 - indexBits + 1
+	pageSize      = 256
+	zeroRun       = 64 // in the encoding, a byte zeroRun+n stands for n+1 registers that are 0
+)
+
+// registers are those of a HyperLogLog. Each holds the highest rank of its hashes: the position of the first 1 behind
+// the index bits. A change makes new registers, which share all other pages with the old ones.
+type registers struct {
+	pages [registerCount / pageSize]*[pageSize]byte
+	ranks [maxRank + 1]uint16 // how many registers have each rank
+}
+
+var noRegisters = func() *registers {
+	r, empty := new(registers), new([pageSize]byte)
+	for i := range r.pages {
+		r.pages[i] = empty
+	}
+	r.ranks[0] = registerCount
+	return r
+}()
+
+func (r *registers) at(i int) byte { return r.pages[i/pageSize][i%pageSize] }
+
+// raise returns registers in which register i is at least rank. r is base, or was made from it by raise. Memory of base is
+// copied before it is changed.
+func (r *registers) raise(base *registers, i int, rank byte) *registers {
+	old, page := r.at(i), i/pageSize
+	if rank <= old {
+		return r
+	}
+	if r == base {
+		r = new(*base)
+	}
+	if r.pages[page] == base.pages[page] {
+		r.pages[page] = new(*base.pages[page])
+	}
+	r.pages[page][i%pageSize] = rank
+	r.ranks[old]--
+	r.ranks[rank]++
+	return r
+}
+
+func (r *registers) with(hashes ...uint64) *registers {
+	next := r
+	for _, h := range hashes {
+		next = next.raise(r, int(h>>(64-indexBits)), byte(min(bits.LeadingZeros64(h<<indexBits)+1, maxRank)))
+	}
+	return next
+}
+
+func (r *registers) merge(other *registers) *registers {
+	next := r
+	for i := range registerCount {
+		next = next.raise(r, i, other.at(i))
+	}
+	return next
+}
+
+// estimate is Otmar Ertl's improved estimator, which needs no table of biases. Its correction for full registers is
+// left out: it matters only near 2^64 values.
+func (r *registers) estimate() int64 {
+	sum := 0.0
+	for rank := maxRank; rank > 0; rank-- {
+		sum = (sum + float64(r.ranks[rank])) / 2
+	}
+	x := float64(r.ranks[0]) / registerCount
+	sigma := x
+	for weight := 1.0; x > 0 && x < 1; weight *= 2 {
+		x *= x
+		sigma += x * weight
+	}
+	return int64(min(math.Round(registerCount*registerCount/(2*math.Ln2)/(sum+registerCount*sigma)), 1<<62))
+}
+
+// appendTo appends a byte for each register that is not 0, and for each run of the others.
+func (r *registers) appendTo(dst []byte) []byte {
+	for i := range registerCount {
+		switch rank, last := r.at(i), len(dst)-1; {
+		case rank > 0:
+			dst = append(dst, rank)
+		case i > 0 && dst[last] >= zeroRun && dst[last] < math.MaxUint8:
+			dst[last]++
+		default:
+			dst = append(dst, zeroRun)
+		}
+	}
+	return dst
+}
+
+func readRegisters(src []byte) (*registers, error) {
+	r, i := noRegisters, 0
+	for _, b := range src {
+		switch {
+		case i >= registerCount || b > maxRank && b < zeroRun:
+			return nil, errDamaged
+		case b >= zeroRun:
+			i += int(b - zeroRun)
+		default:
+			r = r.raise(noRegisters, i, b)
+		}
+		i++
+	}
+	if i != registerCount || r == noRegisters {
+		return nil, errDamaged
+	}
+	return r, nil
+}
