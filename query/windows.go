@@ -27,7 +27,7 @@ func Windows[K, V any](app *processor.App, t *ktable.KTable[window.Key[K], V]) W
 	return WindowRows[K, V]{timedRows[K, window.Key[K], V]{s, codec, codec.EncodeKey, func(place, value []byte, timestamp int64) (row Row[window.Key[K], V], err error) {
 		row.Timestamp = timestamp
 		row.Key.Key, row.Key.Start, row.Value, err = codec.DecodeRow(place, value)
-		row.Key.End = row.Key.Start + codec.Options().Size
+		row.Key.End = codec.Options().End(row.Key.Start)
 		return row, err
 	}}}
 }

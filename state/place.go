@@ -59,7 +59,7 @@ func (s *WindowStore[K, V]) Split(place []byte) (key []byte, start, end int64, e
 	if key, start, err = s.layout.ParsePlace(place); err != nil {
 		return nil, 0, 0, fmt.Errorf("row at %x: %w: %w", place, ErrDamaged, err)
 	}
-	return key, start, start + s.options.Size, nil
+	return key, start, s.options.End(start), nil
 }
 
 // Split implements [Readable].

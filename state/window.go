@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state/internal/keyenc"
+	"github.com/millrace/millrace/window"
 )
 
 // KindWindow is the [Store.Kind] of a [WindowStore].
@@ -31,6 +32,17 @@ type WindowOptions struct {
 	// ByTime orders rows by start, then key. All rows of a span of time then lie together, but Fetch
 	// for one key reads all rows of its span. Without it rows are in order of segment, key, start.
 	ByTime bool
+	// Calendar is the rule of calendar windows, whose lengths differ from Size. It is zero for others.
+	Calendar window.TimeSpec
+}
+
+// End returns the end of the window that begins at start.
+func (w WindowOptions) End(start int64) int64 {
+	if !w.Calendar.IsCalendar() {
+		return start + w.Size
+	}
+	_, end := w.Calendar.Bounds(start)
+	return end
 }
 
 // A WindowStore holds the latest value of each key and window start, with its timestamp. With
@@ -74,6 +86,9 @@ func (s *WindowStore[K, V]) Serdes() string {
 	}
 	if s.options.ByTime {
 		text += ",bytime"
+	}
+	if s.options.Calendar.IsCalendar() {
+		text += "," + s.options.Calendar.CalendarName()
 	}
 	return text
 }

@@ -3,6 +3,7 @@
 package topic
 
 import (
+	"errors"
 	"time"
 
 	"github.com/millrace/millrace/serde"
@@ -15,6 +16,12 @@ import (
 func Windowed[K, V any](name string, size time.Duration) Topic[window.Key[K], V] {
 	keys, err := serde.ForKey[K]()
 	return windowed[window.Key[K], V](name, window.TimeKey(keys, size), err, caller())
+}
+
+// WindowedBy is [Windowed] for the windows of a rule. Calendar windows need it, because their sizes differ.
+func WindowedBy[K, V any](name string, spec window.TimeSpec) Topic[window.Key[K], V] {
+	keys, err := serde.ForKey[K]()
+	return windowed[window.Key[K], V](name, window.Keys(keys, spec), errors.Join(err, spec.Check()), caller())
 }
 
 // Sessions returns the topic of that name for the results of sessions, with keys as Kafka

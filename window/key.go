@@ -60,6 +60,24 @@ func TimeKey[K any](inner serde.Serde[K], size time.Duration) serde.Serde[Key[K]
 	}
 }
 
+// Keys is [TimeKey] for the windows of a rule. Calendar windows need it, because their sizes differ.
+func Keys[K any](inner serde.Serde[K], spec TimeSpec) serde.Serde[Key[K]] {
+	s := TimeKey(inner, spec.Size())
+	if s.Err = errors.Join(s.Err, spec.Check()); s.Err != nil || !spec.IsCalendar() {
+		return s
+	}
+	decode := s.Decode
+	s.Name = fmt.Sprintf("window(%s,%s)", inner.Name, spec.CalendarName())
+	s.Decode = func(src []byte) (Key[K], error) {
+		k, err := decode(src)
+		if err == nil {
+			_, k.End = spec.Bounds(k.Start)
+		}
+		return k, err
+	}
+	return s
+}
+
 // SessionKeys is the encoding of keys in sessions, as Kafka Streams writes it: the
 // key, then the end and the start, 8 bytes each, big endian.
 func SessionKeys[K any](inner serde.Serde[K]) serde.Serde[SessionKey[K]] {

@@ -8,11 +8,12 @@ import (
 	"time"
 )
 
-// A TimeSpec is a rule of windows of a fixed size: aligned to the epoch, as
-// TimeWindows of Kafka Streams are, or to the records, as its SlidingWindows are.
+// A TimeSpec is a rule of windows of time: aligned to the epoch, as TimeWindows of
+// Kafka Streams are, to the records, as its SlidingWindows are, or to a calendar.
 type TimeSpec struct {
 	size, advance, grace time.Duration
 	sliding              bool
+	calendar             calendar
 }
 
 // Tumbling is a rule of windows that follow each other without a gap: a record is
@@ -44,7 +45,8 @@ func (s TimeSpec) Grace(grace time.Duration) TimeSpec {
 func (s TimeSpec) IsSliding() bool { return s.sliding }
 
 // Size is the size of the windows: what their ends are after their starts. Of sliding
-// windows it is the difference.
+// windows it is the difference. Of calendar windows it is 1, 7 or 31 times 24 hours, and
+// [TimeSpec.Bounds] tells where one ends.
 func (s TimeSpec) Size() time.Duration { return s.size }
 
 // SizeMs is the size in ms.
@@ -79,6 +81,7 @@ func (s TimeSpec) Check() error {
 		return errors.Join(wholeMs("time difference", s.size, 0), wholeMs("grace period", s.grace, 0))
 	}
 	return errors.Join(
+		s.calendar.check(),
 		wholeMs("window size", s.size, 1),
 		wholeMs("window advance", s.advance, 1),
 		wholeMs("grace period", s.grace, 0),
@@ -86,13 +89,23 @@ func (s TimeSpec) Check() error {
 	)
 }
 
-// Starts gives, for windows that do not slide, the start of the first window that
+// Starts gives, for tumbling and hopping windows, the start of the first window that
 // holds timestamp, which is not negative, and that of the last; between them there is one every AdvanceMs.
 // A window never starts before the epoch.
 func (s TimeSpec) Starts(timestamp int64) (first, last int64) {
 	advance := s.AdvanceMs()
 	first = max(0, timestamp-s.SizeMs()+advance) / advance * advance
 	return first, timestamp / advance * advance
+}
+
+// Bounds returns the start and the end of the last window that holds timestamp, which is not
+// negative. A window never starts before the epoch.
+func (s TimeSpec) Bounds(timestamp int64) (start, end int64) {
+	if s.IsCalendar() {
+		return s.calendar.bounds(timestamp)
+	}
+	_, start = s.Starts(timestamp)
+	return start, start + s.SizeMs()
 }
 
 func wholeMs(what string, d time.Duration, least int64) error {

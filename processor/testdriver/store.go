@@ -67,7 +67,7 @@ func (d *Driver) AllWindows[K, V any](h state.Windows[K, V]) []WindowEntry[K, V]
 	}
 	sc := s.All(state.Forward)
 	return entries(d, h.Name(), sc, func() WindowEntry[K, V] {
-		return WindowEntry[K, V]{sc.Key(), sc.Start(), sc.Start() + s.Options().Size, sc.Value(), sc.Timestamp()}
+		return WindowEntry[K, V]{sc.Key(), sc.Start(), s.Options().End(sc.Start()), sc.Value(), sc.Timestamp()}
 	})
 }
 
