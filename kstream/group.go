@@ -129,7 +129,7 @@ func reduce[V any](f func(V, V) V) ktable.Steps[V, V] {
 }
 
 func aggregate[V, A any](a agg.Any[V, A]) ktable.Steps[V, A] {
-	steps := ktable.Steps[V, A]{Next: func(old opt.V[A], v V) opt.V[A] {
+	steps := ktable.Steps[V, A]{Check: a.Check, Next: func(old opt.V[A], v V) opt.V[A] {
 		if !old.OK {
 			old.Value = a.Init()
 		}

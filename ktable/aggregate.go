@@ -23,6 +23,18 @@ type Steps[V, A any] struct {
 	Change Step[V, A] // does the same, but may change the result so far; nil: Next is as cheap
 	// Share returns a result in a form in which no later Change shows; nil: there is none.
 	Share func(A) A
+	// Check returns what is wrong with the steps, given the name of the results' encoding; nil: nothing is.
+	Check func(encoding string) error
+}
+
+// check makes an error of the topology of what Check returns.
+func (s Steps[V, A]) check(t *processor.Topology, encoding, what string) {
+	if s.Check == nil {
+		return
+	}
+	if err := s.Check(encoding); err != nil {
+		t.Graph().Fail(plan.Site(), "%s: %w", what, err)
+	}
 }
 
 // in returns the steps for n in one task. Without Share a result may be changed only if the
@@ -75,6 +87,7 @@ func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V
 	o := gather(options)
 	what := fmt.Sprintf("store %q", name)
 	keys, values := in.KeySerde(what), valuesOf[A](in.T, o, what)
+	steps.check(in.T, values.Name, what)
 	steps = deleting(in.T, steps, o, what)
 	if o.history.OK {
 		return aggregateVersions(in, op, name, steps, values, o)
@@ -94,11 +107,11 @@ func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V
 		if !tells {
 			next = nil
 		}
-		a := aggregation[K, V, A]{steps: steps.in(env, n, tells), nullKey: keys.IsNull, nullValue: nullValue}
+		a := aggregation[K, V, A]{steps: steps.in(env, n, tells && !onlyBuffered(n)), nullKey: keys.IsNull, nullValue: nullValue}
 		return a.entry(env, n, store, next)
 	}, def)
 	out.Keys, out.Node.Name = keys, name
-	return withExpiry(&KTable[K, A]{changes: out, values: values, old: need, rows: storeRows[K, A](name), stores: []*plan.Store{def}, own: def, lags: o.emit != window.OnUpdate})
+	return withExpiry(&KTable[K, A]{changes: out, values: values, old: need, rows: storeRows[K, A](name), stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate})
 }
 
 // An aggregation is that of one task.

@@ -26,6 +26,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 	what := fmt.Sprintf("store %q", name)
 	keys, values := in.KeySerde(what), valuesOf[A](in.T, o, what)
 	o.refuse(in.T, "count windows", "Versioned", "Expire")
+	steps.check(in.T, values.Name, what)
 	steps = deleting(in.T, steps, o, what)
 	if o.retain != 0 {
 		in.T.Graph().Fail(plan.Site(), "%s: a retention is for windows of time; a count window is kept until it is complete", what)

@@ -140,7 +140,7 @@ func (g *Grouped[K, V]) aggregate[A any](op, name string, steps Steps[flow.Chang
 
 // regroup returns the steps of a for changes of rows. Nothing is taken out of a group that has no result.
 func regroup[V, A any](a agg.WithRemove[V, A]) Steps[flow.Change[V], A] {
-	steps := Steps[flow.Change[V], A]{Next: func(old opt.V[A], c flow.Change[V]) opt.V[A] {
+	steps := Steps[flow.Change[V], A]{Check: a.Check, Next: func(old opt.V[A], c flow.Change[V]) opt.V[A] {
 		out, in := old.OK && c.Old.OK, c.New.OK
 		switch {
 		case !old.OK && !in:

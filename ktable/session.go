@@ -26,6 +26,7 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 	o := gather(options)
 	what := fmt.Sprintf("store %q", name)
 	keys, values := in.KeySerde(what), valuesOf[A](in.T, o, what)
+	steps.check(in.T, values.Name, what)
 	steps = deleting(in.T, steps, o, what)
 	least := spec.GapMs() + spec.GraceMs()
 	w := state.SessionOptions{
@@ -39,7 +40,7 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 		},
 	})
 	need := &oldNeed{}
-	out := flow.ThenAside(in, op, name, "late", late, func(env plan.Env, n *plan.Node, next flow.Next[window.SessionKey[K], flow.Change[A]], late flow.Next[K, V]) flow.Next[K, V] {
+	out := flow.ThenAside(in, op, name, opLate, late, func(env plan.Env, n *plan.Node, next flow.Next[window.SessionKey[K], flow.Change[A]], late flow.Next[K, V]) flow.Next[K, V] {
 		s := &sessionAggregation[K, V, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, spec: spec, init: init, steps: steps.in(env, n, true), merge: merge, emit: o.emit,
 			store: env.Store(name).(*state.SessionStore[K, A]), observed: env.Observed(n), next: flow.Guard(env, n, sharing(steps, next)), late: late,
@@ -58,7 +59,7 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 	out.Keys = window.SessionKeys(keys)
 	return &KTable[window.SessionKey[K], A]{
 		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, lags: o.emit != window.OnUpdate,
-		closes: &closes[window.SessionKey[K]]{func(k window.SessionKey[K]) int64 { return k.End }, least + 1},
+		closes: &closes[window.SessionKey[K]]{end: func(k window.SessionKey[K]) int64 { return k.End }, grace: least + 1, merge: true},
 		rows: func(env plan.Env) Rows[window.SessionKey[K], A] {
 			store := env.Store(name).(*state.SessionStore[K, A])
 			return func(k window.SessionKey[K]) (opt.V[A], int64, error) {

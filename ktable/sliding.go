@@ -22,6 +22,9 @@ type slidingAggregation[K, V, A any] struct {
 	*timeAggregation[K, V, A]
 	nullValue func(V) bool // nil where V has no null
 	found     []slidingRow[A]
+	// latest is the window that the record in hand has set last. A window that begins just after the record before and
+	// ends with this one is begun twice, and the second change needs the first result as its old value.
+	latest opt.V[slidingRow[A]]
 }
 
 // neededBySliding is how long after its start a window's row may be read, in ms, for
@@ -47,7 +50,7 @@ func (s *slidingAggregation[K, V, A]) process(r processor.Record[K, V]) error {
 		return nil
 	}
 	*s.observed = max(*s.observed, r.Timestamp)
-	closed := *s.observed - s.spec.GraceMs()
+	closed := *s.observed - s.grace
 	switch late := r.Timestamp+s.length <= closed; {
 	case late && s.late != nil:
 		return s.late(r)
@@ -134,7 +137,7 @@ func (s *slidingAggregation[K, V, A]) early(r processor.Record[K, V], closed int
 
 // find gathers the windows of key that begin from from to to, in order.
 func (s *slidingAggregation[K, V, A]) find(key K, from, to int64) error {
-	s.found = s.found[:0]
+	s.found, s.latest.OK = s.found[:0], false
 	sc := s.store.Fetch(key, from, to, state.Forward)
 	defer sc.Close() //nolint:errcheck // Err has told
 	for sc.Next() {
@@ -211,6 +214,10 @@ func (s *slidingAggregation[K, V, A]) set(r processor.Record[K, V], start int64,
 	if err != nil || s.emit != window.OnUpdate {
 		return err
 	}
+	if s.latest.OK && s.latest.Value.start == start {
+		old = opt.Some(s.latest.Value.value)
+	}
+	s.latest = opt.V[slidingRow[A]]{Value: slidingRow[A]{start, ts, now.Value}, OK: now.OK}
 	return s.next(processor.Record[window.Key[K], flow.Change[A]]{
 		Key: s.key(r.Key, start), Value: flow.Change[A]{Old: old, New: now}, Timestamp: ts, Headers: r.Headers,
 	})

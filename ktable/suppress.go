@@ -76,6 +76,7 @@ func (s Suppression) check(windowed bool) error {
 type closes[K any] struct {
 	end   func(K) int64
 	grace int64 // ms from end until the window closes, one more where end is part of the window
+	merge bool  // windows replace each other, as sessions do
 }
 
 // Suppress returns a table whose changes are held back and then sent on, of each row only the latest.
@@ -87,12 +88,19 @@ type closes[K any] struct {
 //
 // (S is Suppression. As a type parameter it keeps this code out of programs that do not use it.)
 func (t *KTable[K, V]) Suppress[S interface{ Suppression }](name string, until S) *KTable[K, V] {
-	return suppress(latest(t), name, Suppression(until))
+	rule := Suppression(until)
+	flow.Check(t.changes.T, rule.check(t.closes != nil))
+	return buffered(latest(t), "suppress", name, func(_ plan.Env, _ *plan.Node, s *suppressing[K, V]) {
+		s.until, s.wait = rule, rule.limit.Milliseconds()
+		if rule.untilClose {
+			s.windowEnd, s.wait = t.closes.end, t.closes.grace
+		}
+	})
 }
 
-func suppress[K, V any](t *KTable[K, V], name string, until Suppression) *KTable[K, V] {
+// buffered adds a step that holds the changes of t back in a store. setUp says, in each task, when they are sent on.
+func buffered[K, V any](t *KTable[K, V], op, name string, setUp func(plan.Env, *plan.Node, *suppressing[K, V])) *KTable[K, V] {
 	what := fmt.Sprintf("store %q", name)
-	flow.Check(t.changes.T, until.check(t.closes != nil))
 	keys, values := t.changes.KeySerde(what), flow.Values(t.changes.T, t.values, what)
 	places, rows := heldPlaces(keys), heldRows(values)
 	def := keyValue(t.changes.T, name, places, rows)
@@ -100,14 +108,12 @@ func suppress[K, V any](t *KTable[K, V], name string, until Suppression) *KTable
 	if t.rows != nil {
 		need.require() // rows are looked up by the values that were sent on
 	}
-	out := flow.Then(t.changes, "suppress", name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, flow.Change[V]] {
+	out := flow.Then(t.changes, op, name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, flow.Change[V]] {
 		s := &suppressing[K, V]{
-			until: until, places: places, rows: rows, null: values.IsNull, wait: until.limit.Milliseconds(),
+			places: places, rows: rows, null: values.IsNull,
 			store: env.Store(name).(*state.KeyValueStore[heldPlace[K], held[V]]), observed: env.Observed(n), next: flow.Guard(env, n, next),
 		}
-		if until.untilClose && t.closes != nil {
-			s.windowEnd, s.wait = t.closes.end, t.closes.grace
-		}
+		setUp(env, n, s)
 		env.AtTime(n, s.atTime)
 		return s.process
 	}, def)
@@ -135,11 +141,16 @@ func heldBack[K, V any](rows func(plan.Env) Rows[K, V], name string) func(plan.E
 	}
 }
 
-// A suppressing is a Suppress in one task.
+// forever is the wait of rows that stream time does not send on.
+const forever = math.MaxInt64
+
+// A suppressing is a Suppress or an EmitEvery in one task.
 type suppressing[K, V any] struct {
 	until     Suppression
-	windowEnd func(K) int64 // nil if until is a time limit
+	windowEnd func(K) int64 // nil: the time of a row is that of its first change
 	wait      int64         // ms from the time of a row in the buffer until it is sent on
+	forgets   bool          // a row that is deleted before it was ever sent on leaves the buffer
+	lend      Rows[K, V]    // if set, it is called before a row is sent on; see onlyBuffered
 	places    serde.Serde[heldPlace[K]]
 	rows      serde.Serde[held[V]]
 	null      func(V) bool // nil where V has no null
@@ -209,7 +220,7 @@ func (s *suppressing[K, V]) hold(r processor.Record[K, flow.Change[V]]) error {
 		return err
 	}
 	now := held[V]{at: r.Timestamp, timestamp: r.Timestamp, headers: r.Headers, old: r.Value.Old, now: r.Value.New}
-	if s.until.untilClose {
+	if s.windowEnd != nil {
 		now.at = s.windowEnd(r.Key)
 	}
 	added := !c.OK
@@ -220,6 +231,14 @@ func (s *suppressing[K, V]) hold(r processor.Record[K, flow.Change[V]]) error {
 			return err
 		}
 		s.bytes -= size
+	}
+	if s.forgets && !now.old.OK && !now.now.OK {
+		if added {
+			return nil
+		}
+		s.count--
+		s.store.Unset(c, r.Timestamp)
+		return s.store.Delete(heldPlace[K]{timed: true, at: now.at, key: r.Key}, r.Timestamp)
 	}
 	size, err := s.size(place, now)
 	if err != nil {
@@ -232,7 +251,11 @@ func (s *suppressing[K, V]) hold(r processor.Record[K, flow.Change[V]]) error {
 	}
 	s.count++
 	s.first = min(s.first, now.at)
-	return s.store.Put(heldPlace[K]{timed: true, at: now.at, key: r.Key}, held[V]{mark: true}, r.Timestamp)
+	// A new cell that is deleted before the next commit leaves no tombstone in the changelog.
+	if c, err = s.store.NewCell(heldPlace[K]{timed: true, at: now.at, key: r.Key}); err == nil {
+		s.store.Set(c, held[V]{mark: true}, r.Timestamp)
+	}
+	return err
 }
 
 // size returns what a row adds to bytes, 0 if bytes are not limited.
@@ -255,7 +278,7 @@ func (s *suppressing[K, V]) full() bool {
 // release sends on the rows that are due, and then the oldest while the buffer is too full.
 func (s *suppressing[K, V]) release() error {
 	due := *s.observed - s.wait
-	if s.first <= due {
+	if s.wait != forever && s.first <= due {
 		err := s.each(s.first, due, func(p heldPlace[K]) (bool, error) { return true, s.send(p) })
 		if err != nil {
 			return err
@@ -324,7 +347,7 @@ func (s *suppressing[K, V]) send(p heldPlace[K]) error {
 	if err != nil {
 		return err
 	}
-	if err := s.store.Delete(p, *s.observed); err != nil {
+	if err := s.store.Delete(p, max(*s.observed, 0)); err != nil {
 		return err
 	}
 	if !ok || h.at != p.at { // left by an unfinished commit
@@ -335,11 +358,16 @@ func (s *suppressing[K, V]) send(p heldPlace[K]) error {
 		return err
 	}
 	s.count, s.bytes = s.count-1, s.bytes-size
-	if err := s.store.Delete(place, *s.observed); err != nil {
+	if err := s.store.Delete(place, max(*s.observed, 0)); err != nil {
 		return err
 	}
 	if s.until.untilClose && (!h.now.OK || s.null != nil && s.null(h.now.Value)) {
 		return nil
+	}
+	if s.lend != nil {
+		if _, _, err := s.lend(p.key); err != nil {
+			return err
+		}
 	}
 	return s.next(processor.Record[K, flow.Change[V]]{
 		Key: p.key, Value: flow.Change[V]{Old: h.old, New: h.now}, Timestamp: h.timestamp, Headers: h.headers,

@@ -23,6 +23,7 @@ type KTable[K, V any] struct {
 	own     *plan.Store                   // that has the rows; nil: they are made of another table's
 	closes  *closes[K]                    // nil: it is not one of windows that close
 	lags    bool                          // its rows change before the changes are sent on
+	inPlace bool                          // its aggregation changes a row in place until the row is looked up
 	asOf    func(env plan.Env) AsOf[K, V] // nil: a row is the same at all times
 	history *history[K]                   // nil: it has no versions
 	vague   bool                          // the old value of a change may not be the one that was sent on before

@@ -24,10 +24,14 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 	o := gather(options)
 	what := fmt.Sprintf("store %q", name)
 	keys, values := in.KeySerde(what), valuesOf[A](in.T, o, what)
+	steps.check(in.T, values.Name, what)
 	steps = deleting(in.T, steps, o, what)
 	w := state.WindowOptions{Size: spec.SizeMs(), Retention: retention(in.T, o, spec.RetentionMs(), what), UntilReleased: o.emit == window.OnClose}
 	if spec.IsSliding() {
 		w.Needed = neededBySliding(spec)
+	}
+	if spec.IsCalendar() {
+		w.Calendar, w.Needed = spec, neededByCalendar(spec)
 	}
 	def := in.T.Graph().AddStore(&plan.Store{
 		Name: name, Site: plan.Site(),
@@ -36,24 +40,28 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 		},
 	})
 	need := &oldNeed{}
-	out := flow.ThenAside(in, op, name, "late", late, func(env plan.Env, n *plan.Node, next flow.Next[window.Key[K], flow.Change[A]], late flow.Next[K, V]) flow.Next[K, V] {
+	out := flow.ThenAside(in, op, name, opLate, late, func(env plan.Env, n *plan.Node, next flow.Next[window.Key[K], flow.Change[A]], late flow.Next[K, V]) flow.Next[K, V] {
 		next = sharing(steps, next)
 		if o.emit != window.OnUpdate || spec.AdvanceMs() < spec.SizeMs() { // a record has several results
 			next = flow.Guard(env, n, next)
 		}
 		t := &timeAggregation[K, V, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, spec: spec, size: spec.SizeMs(), length: spec.LengthMs(), emit: o.emit,
+			grace: spec.GraceMs(), advance: spec.AdvanceMs(),
 			store: env.Store(name).(*state.WindowStore[K, A]), observed: env.Observed(n), next: next, late: late,
+		}
+		if spec.IsCalendar() {
+			t.calendar = &calendar{spec: spec}
 		}
 		aside := 0
 		if late != nil {
 			aside = 1
 		}
 		t.tells = tells(o.emit, n, aside)
-		t.steps = steps.in(env, n, t.tells)
+		t.steps = steps.in(env, n, t.tells && !onlyBuffered(n))
 		if o.emit == window.OnClose {
 			t.closing = newClosing(env, name, t.store, spec.GraceMs())
-			t.store.Released(t.closing.before(t.length))
+			t.store.Released(t.lastEnded(t.closing.before(0)))
 			t.close = t.sendClosed
 			env.AtTime(n, t.atTime)
 		}
@@ -65,10 +73,10 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 		}
 		return t.process
 	}, def)
-	out.Keys = window.TimeKey(keys, spec.Size())
+	out.Keys = window.Keys(keys, spec)
 	return &KTable[window.Key[K], A]{
-		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, lags: o.emit != window.OnUpdate,
-		closes: &closes[window.Key[K]]{func(k window.Key[K]) int64 { return k.End }, spec.GraceMs() + spec.LengthMs() - spec.SizeMs()},
+		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate,
+		closes: &closes[window.Key[K]]{end: func(k window.Key[K]) int64 { return k.End }, grace: spec.GraceMs() + spec.LengthMs() - spec.SizeMs()},
 		rows: func(env plan.Env) Rows[window.Key[K], A] {
 			store := env.Store(name).(*state.WindowStore[K, A])
 			return func(k window.Key[K]) (opt.V[A], int64, error) {
@@ -81,23 +89,25 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 
 // A timeAggregation is an aggregation over time windows in one task.
 type timeAggregation[K, V, A any] struct {
-	here     flow.Place
-	env      plan.Env
-	node     *plan.Node
-	nullKey  func(K) bool // nil where K has no null
-	spec     window.TimeSpec
-	size     int64
-	length   int64 // as window.TimeSpec has it
-	steps    Steps[V, A]
-	emit     window.EmitMode
-	tells    bool // each update is sent on
-	store    *state.WindowStore[K, A]
-	observed *int64 // highest timestamp seen
-	next     flow.Next[window.Key[K], flow.Change[A]]
-	late     flow.Next[K, V] // nil: late records are dropped
-	closing  closing
-	headers  []processor.Header // of the record that closes windows
-	close    func(key K, start int64, result A, timestamp int64) error
+	here           flow.Place
+	env            plan.Env
+	node           *plan.Node
+	nullKey        func(K) bool // nil where K has no null
+	spec           window.TimeSpec
+	calendar       *calendar // nil if the windows have one size
+	grace, advance int64
+	size           int64
+	length         int64 // as window.TimeSpec has it
+	steps          Steps[V, A]
+	emit           window.EmitMode
+	tells          bool // each update is sent on
+	store          *state.WindowStore[K, A]
+	observed       *int64 // highest timestamp seen
+	next           flow.Next[window.Key[K], flow.Change[A]]
+	late           flow.Next[K, V] // nil: late records are dropped
+	closing        closing
+	headers        []processor.Header // of the record that closes windows
+	close          func(key K, start int64, result A, timestamp int64) error
 }
 
 func (t *timeAggregation[K, V, A]) process(r processor.Record[K, V]) error {
@@ -107,7 +117,7 @@ func (t *timeAggregation[K, V, A]) process(r processor.Record[K, V]) error {
 		return nil
 	}
 	*t.observed = max(*t.observed, r.Timestamp)
-	closed := *t.observed - t.spec.GraceMs() // windows that end up to here are closed
+	closed := *t.observed - t.grace // windows that end up to here are closed
 	if err := t.take(r, closed); err != nil {
 		return err
 	}
@@ -120,29 +130,36 @@ func (t *timeAggregation[K, V, A]) process(r processor.Record[K, V]) error {
 // atTime closes windows while all inputs are idle.
 func (t *timeAggregation[K, V, A]) atTime(streamTime int64) error {
 	*t.observed = max(*t.observed, streamTime)
-	return t.emitClosed(processor.Record[K, V]{}, *t.observed-t.spec.GraceMs())
+	return t.emitClosed(processor.Record[K, V]{}, *t.observed-t.grace)
 }
 
 // take takes r into its windows that are not closed.
 func (t *timeAggregation[K, V, A]) take(r processor.Record[K, V], closed int64) error {
-	first, last := t.spec.Starts(r.Timestamp)
-	if t.late != nil && last+t.length <= closed {
+	var first, last, length int64
+	if t.calendar == nil {
+		first, last = t.spec.Starts(r.Timestamp)
+		length = t.length
+	} else {
+		start, end := t.calendar.bounds(r.Timestamp)
+		first, last, length = start, start, end-start
+	}
+	if t.late != nil && last+length <= closed {
 		return t.late(r)
 	}
-	for start := first; start <= last; start += t.spec.AdvanceMs() {
-		if start+t.length <= closed {
-			t.env.DropLate(t.node, closed-start-t.length+1)
+	for start := first; start <= last; start += t.advance {
+		if start+length <= closed {
+			t.env.DropLate(t.node, closed-start-length+1)
 			continue
 		}
-		if err := t.update(r, start); err != nil {
+		if err := t.update(r, start, start+length); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// update takes r into the window that starts at start.
-func (t *timeAggregation[K, V, A]) update(r processor.Record[K, V], start int64) error {
+// update takes r into the window from start to end.
+func (t *timeAggregation[K, V, A]) update(r processor.Record[K, V], start, end int64) error {
 	t.store.Observe(start)
 	c, err := t.store.Cell(r.Key, start)
 	if err != nil {
@@ -167,12 +184,27 @@ func (t *timeAggregation[K, V, A]) update(r processor.Record[K, V], start int64)
 		return nil
 	}
 	return t.next(processor.Record[window.Key[K], flow.Change[A]]{
-		Key: t.key(r.Key, start), Value: flow.Change[A]{Old: old, New: now}, Timestamp: ts, Headers: r.Headers,
+		Key: window.Key[K]{Key: r.Key, Start: start, End: end}, Value: flow.Change[A]{Old: old, New: now}, Timestamp: ts, Headers: r.Headers,
 	})
 }
 
 func (t *timeAggregation[K, V, A]) key(k K, start int64) window.Key[K] {
-	return window.Key[K]{Key: k, Start: start, End: start + t.size}
+	end := start + t.size
+	if t.calendar != nil {
+		_, end = t.calendar.bounds(start)
+	}
+	return window.Key[K]{Key: k, Start: start, End: end}
+}
+
+// lastEnded returns the time up to which the windows start that have ended at closed.
+func (t *timeAggregation[K, V, A]) lastEnded(closed int64) int64 {
+	switch {
+	case closed == state.NoTime:
+		return closed
+	case t.calendar != nil:
+		return t.calendar.lastEnded(closed)
+	}
+	return closed - t.length
 }
 
 // emitClosed sends on the windows that have closed: those that end up to closed, but
@@ -182,7 +214,7 @@ func (t *timeAggregation[K, V, A]) emitClosed(r processor.Record[K, V], closed i
 		return nil
 	}
 	t.headers = r.Headers
-	return t.store.Release(closed-t.length, t.close)
+	return t.store.Release(t.lastEnded(closed), t.close)
 }
 
 func (t *timeAggregation[K, V, A]) sendClosed(key K, start int64, result A, timestamp int64) error {

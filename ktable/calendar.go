@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ktable
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/window"
+)
+
+// neededByCalendar is how long after its start a calendar window may take records, in ms. No change of a clock makes a
+// window longer by more than a day.
+func neededByCalendar(spec window.TimeSpec) int64 {
+	return spec.RetentionMs() + (24 * time.Hour).Milliseconds()
+}
+
+// A calendar finds calendar windows in one task. It remembers the last two, so that the time zone is not consulted per
+// record, during a grace period either.
+type calendar struct {
+	spec   window.TimeSpec
+	recent [2]struct{ start, end int64 }
+}
+
+// bounds returns the window that holds a time.
+func (c *calendar) bounds(at int64) (start, end int64) {
+	for _, w := range &c.recent {
+		if w.start <= at && at < w.end {
+			return w.start, w.end
+		}
+	}
+	start, end = c.spec.Bounds(at)
+	c.recent[1] = c.recent[0]
+	c.recent[0].start, c.recent[0].end = start, end
+	return start, end
+}
+
+// lastEnded returns the latest time whose window ends at closed or before. It is negative if there is none.
+func (c *calendar) lastEnded(closed int64) int64 {
+	if closed < 0 {
+		return closed
+	}
+	start, _ := c.bounds(closed)
+	return start - 1
+}

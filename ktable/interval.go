@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ktable
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+const (
+	opEmitEvery = "emit-every"
+	opLate      = "late"
+)
+
+// EmitEvery returns a table that sends its changes on once per interval: the latest value of each row that has changed.
+// So a window shows its results while it is open, but not with each record.
+//
+//	sales.GroupByKey().Windowed(window.Days(berlin)).Count("per-day").
+//		EmitEvery("per-day-unsent", 10*time.Second).To(Today)
+//
+// The interval is whole milliseconds of the time of day, counted from the Unix epoch, so the last change is sent on also
+// if no record follows. A time window that closes sends its unsent result at once. A session waits for the interval, so
+// that it comes together with the deletions of the sessions that it replaces.
+//
+// Unsent changes are kept in a store of that name, with a changelog. The old value of a change is the one that was sent
+// on before. Joins see the rows that were sent on; queries see those of t.
+//
+// (D is time.Duration. As a type parameter it keeps this code out of programs that do not use it.)
+func (t *KTable[K, V]) EmitEvery[D interface{ time.Duration }](name string, interval D) *KTable[K, V] {
+	every := time.Duration(interval)
+	if every <= 0 || every%time.Millisecond != 0 {
+		flow.Check(t.changes.T, fmt.Errorf("EmitEvery %q: the interval %s is not a whole number of milliseconds above 0", name, every))
+	}
+	out := buffered(latest(t), opEmitEvery, name, func(env plan.Env, n *plan.Node, s *suppressing[K, V]) {
+		s.wait, s.forgets = forever, t.rows != nil && !t.vague
+		if t.closes != nil {
+			s.windowEnd = t.closes.end
+			if !t.closes.merge {
+				s.wait = t.closes.grace
+			}
+		}
+		if t.inPlace {
+			s.lend = t.rows(env)
+		}
+		atIntervals(env, n, every.Milliseconds(), s.sendAll)
+	})
+	out.own = t.own
+	return out
+}
+
+// atIntervals runs fn whenever the time of day passes a multiple of every. The time of the last run is committed, so a
+// task makes up for a run that it has missed, and restarts do not put the next one off.
+func atIntervals(env plan.Env, n *plan.Node, every int64, fn func() error) {
+	last := env.Observed(&plan.Node{Name: n.Name + " interval"}) // no name of a step has a space
+	if *last == plan.NoTime || *last > env.WallTime() {
+		*last = env.WallTime()
+	}
+	env.Schedule(n, plan.Schedule{Wall: true, Every: every, Start: (*last/every + 1) * every}, func(now int64) error {
+		*last = now
+		return fn()
+	})
+}
+
+// sendAll empties the buffer.
+func (s *suppressing[K, V]) sendAll() error {
+	if err := s.loadBuffer(); err != nil || s.count == 0 {
+		return err
+	}
+	err := s.each(s.first, math.MaxInt64, func(p heldPlace[K]) (bool, error) { return true, s.send(p) })
+	s.first = math.MaxInt64
+	return err
+}
+
+// onlyBuffered reports whether all results of the aggregation n go to EmitEvery, and to one only. Then n may change a result
+// in place: the buffer keeps the latest one only, and looks a row up before it sends it on, after which n copies it.
+func onlyBuffered(n *plan.Node) bool {
+	takers := slices.DeleteFunc(slices.Clone(n.Children), func(c *plan.Node) bool { return c.Op == opLate })
+	return len(takers) == 1 && takers[0].Op == opEmitEvery
+}
