@@ -19,6 +19,7 @@ import (
 type Grouped[K, V any] struct {
 	changes flow.Stream[K, flow.Change[V]]
 	values  serde.Serde[V]
+	windows bool // the rows are windows, which end without a deletion
 }
 
 // A GroupOption is an option of [KTable.GroupBy].
@@ -63,7 +64,7 @@ func (t *KTable[K, V]) GroupBy[K2 any](name string, f func(K, V) K2, options ...
 		return g.process
 	})
 	grouped.Keys, grouped.Values = keys, changeSerde(values)
-	return &Grouped[K2, V]{flow.Repartition(grouped, name), values}
+	return &Grouped[K2, V]{flow.Repartition(grouped, name), values, t.closes != nil}
 }
 
 // A grouping is a GroupBy in one task.
@@ -134,7 +135,11 @@ func (g *Grouped[K, V]) Aggregate[A any](name string, a agg.WithRemove[V, A], op
 }
 
 func (g *Grouped[K, V]) aggregate[A any](op, name string, steps Steps[flow.Change[V], A], options []Option) *KTable[K, A] {
-	gather(options).refuse(g.changes.T, "groups of a table, which last as long as their rows", "Expire", "Retention")
+	o := gather(options)
+	o.refuse(g.changes.T, "groups of a table", "Retention")
+	if !g.windows {
+		o.refuse(g.changes.T, "groups of a table without windows, which last as long as their rows", "Expire")
+	}
 	return Aggregate(g.changes, op, name, steps, options...)
 }
 

@@ -9,7 +9,7 @@
 // The pieces are added up per product, in all partitions. Once a second the sums that have changed go on to the
 // ranking of their minute. The last record of a minute in the topic is its result. A return is a sale of less than 0 pieces.
 //
-// The store of rankings keeps every minute, with all its products: the group of a table does not expire with its windows.
+// A ranking is deleted after a day, in the store and by a tombstone in the topic.
 package main
 
 import (
@@ -48,7 +48,7 @@ func topology() *processor.Topology {
 		EmitEvery("sold-unsent", time.Second).
 		MapRows(func(w window.Key[string], sum int64) opt.V[Sale] { return opt.Some(Sale{w.Key, sum}) }).
 		GroupBy("by-minute", minute).
-		Aggregate("rankings", agg.TopRows(3, pieces), ktable.Emit(window.OnCommit)).
+		Aggregate("rankings", agg.TopRows(3, pieces), ktable.Emit(window.OnCommit), ktable.Expire(24*time.Hour)).
 		To(Bestsellers)
 	return t
 }

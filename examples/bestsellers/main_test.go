@@ -8,8 +8,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
+	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -41,5 +43,10 @@ func TestEachMinuteHasItsBestsellers(t *testing.T) {
 		if diff := cmp.Diff(step.want, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", step.name, diff)
 		}
+	}
+	d.Pipe(Sales, processor.Record[topic.NoKey, Sale]{Value: Sale{"tea", 1}, Timestamp: time.Date(2026, 6, 3, 0, 0, 0, 0, time.UTC).UnixMilli()})
+	d.AdvanceWallClock(time.Second)
+	if kept := d.All(state.KeyValue[string, agg.Ranking[Sale]]("rankings")); len(kept) != 1 {
+		t.Errorf("%d rankings are kept after two days, want the newest one only", len(kept))
 	}
 }
