@@ -75,7 +75,7 @@ func (v *vector) playOnBroker(t *testing.T, top *processor.Topology) (got []vect
 	app := in.App.Engine()
 	tick := time.Tick(time.Millisecond)
 	for _, sub := range app.Plan().Subs {
-		for _, err := app.Part(assign.TaskID{Sub: sub.Name}); err != nil; _, err = app.Part(assign.TaskID{Sub: sub.Name}) {
+		for app.AwaitCommitted(ctx, assign.TaskID{Sub: sub.Name}, nil) != nil {
 			<-tick // the task starts
 			must(ctx.Err())
 		}
