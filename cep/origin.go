@@ -10,7 +10,8 @@ import (
 
 // An origin says which event it was: the offset of its record, which of the events of that record, and a
 // few bits of the record's topic. An event that is processed again has the same one. It is negative for
-// an event that comes from no record, but from a commit or a timer of a step before.
+// an event that comes from no record, but from a commit or a timer of a step before, and for one that is out of the
+// order of offsets.
 type origin int64
 
 const nowhere origin = -1
@@ -33,7 +34,7 @@ type origins struct {
 // next is the origin of the event in hand.
 func (p *origins) next() origin {
 	from := p.env.Current()
-	if from.Raw == nil {
+	if from.Raw == nil || from.Again {
 		return nowhere
 	}
 	switch {

@@ -5,6 +5,7 @@ package kstream
 import (
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/retry"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
 )
@@ -50,7 +51,7 @@ func gatherEnd(options []EndOption) endOptions {
 // end gives a node that ends a chain its options, but for a partitioner, which only To
 // takes.
 func (o endOptions) end(s *plan.Graph, n *plan.Node) {
-	n.Policy = o.policy
+	retry.SetPolicy(s, n, o.policy)
 	if o.partition != nil && !n.Partitioned {
 		s.Fail(n.Site, "%s: PartitionBy is for To alone", n.Op)
 	}

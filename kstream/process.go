@@ -5,6 +5,7 @@ package kstream
 import (
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/retry"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -32,6 +33,7 @@ func (s *KStream[K, V]) ProcessWith[K2, V2 any](name string, open func(pc *proce
 	}, definitions(stores)...)
 	out.Rekeyed = true
 	out.Node.Strewn = s.end.Rekeyed && len(stores) > 0
+	retry.Allow(s.end, out.Node)
 	return of(out)
 }
 
@@ -69,6 +71,7 @@ func (s *KStream[K, V]) ProcessValuesWith[V2 any](name string, open func(pc *pro
 	}, definitions(stores)...)
 	out.Keys = s.end.Keys
 	out.Node.Strewn = s.end.Rekeyed && len(stores) > 0
+	retry.Allow(s.end, out.Node)
 	return of(out)
 }
 

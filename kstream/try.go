@@ -5,6 +5,7 @@ package kstream
 import (
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/retry"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -15,14 +16,14 @@ import (
 //	s.TryMapValues(parse).OnError(processor.DeadLetter("unparsed"))
 func (s *KStream[K, V]) OnError(p processor.Policy) *KStream[K, V] {
 	policy := p.Plan()
-	s.end.Node.Policy = &policy
+	retry.SetPolicy(s.end.T.Graph(), s.end.Node, &policy)
 	return s
 }
 
 // thenTry is then for a function of the program that may fail. An error meets the
 // step's policy, which may have the function called again; no record was sent on yet.
 func thenTry[K, V, K2, V2, T any](s *KStream[K, V], op string, f func(r processor.Record[K, V]) (T, error), step func(r processor.Record[K, V], result T, next flow.Next[K2, V2]) error) flow.Stream[K2, V2] {
-	return flow.Then(s.end, op, "", func(env plan.Env, n *plan.Node, next flow.Next[K2, V2]) flow.Next[K, V] {
+	out := flow.Then(s.end, op, "", func(env plan.Env, n *plan.Node, next flow.Next[K2, V2]) flow.Next[K, V] {
 		next = flow.Guard(env, n, next)
 		return func(r processor.Record[K, V]) error {
 			for try := 1; ; try++ {
@@ -36,6 +37,8 @@ func thenTry[K, V, K2, V2, T any](s *KStream[K, V], op string, f func(r processo
 			}
 		}
 	})
+	retry.Allow(s.end, out.Node)
+	return out
 }
 
 // TryMap is [KStream.Map] for a function that may fail: see [KStream.OnError].
@@ -98,5 +101,6 @@ func (s *KStream[K, V]) TryForeach(do func(processor.Record[K, V]) error, option
 	out := flow.Then(s.end, "foreach", "", func(env plan.Env, n *plan.Node, _ flow.Next[K, V]) flow.Next[K, V] {
 		return tried(env, n, do)
 	})
+	retry.Allow(s.end, out.Node)
 	gatherEnd(options).end(s.end.T.Graph(), out.Node)
 }

@@ -214,7 +214,8 @@ func (c Config) runtime() runtime.Config {
 		CommitInterval: c.CommitInterval, OpenBytes: c.OpenBytes, MemoryLimit: c.MemoryLimit, Replication: c.ReplicationFactor,
 		SessionTimeout: c.SessionTimeout, Instance: c.InstanceID, Stay: c.StayOnClose, Address: c.Address, QueryAddress: c.Queries.Address, TopicsInterval: c.TopicsInterval,
 		MaxTaskIdle: c.MaxTaskIdle, SourceIdleness: c.SourceIdleness, EmitInterval: c.EmitInterval, MaxAhead: c.MaxAhead, Policies: c.Policies(), Trace: c.Trace,
-		OnFailure: c.OnFailure, OnStoreChange: c.OnStoreChange,
+		Interceptors: slices.Clone(c.Interceptors),
+		OnFailure:    c.OnFailure, OnStoreChange: c.OnStoreChange,
 		Standbys: c.Standbys, Rack: c.Rack, Warmups: c.Warmups, AcceptableLag: c.AcceptableLag,
 		Listener: c.Listener, Log: c.Logger,
 	}

@@ -44,6 +44,8 @@ func (a *App) Collector() prometheus.Collector {
 	c.records = d("task_records_total", "Records processed since the task was assigned.", "task")
 	c.dropped = d("task_dropped_records_total", "Records dropped by the rules of a step, or by the policy for failures.", "task", "step", "reason")
 	c.late = d("task_late_records_total", "Records that came too late for the windows of a step and that Late gave to other steps.", "task", "step")
+	c.retryWaiting = d("task_retry_waiting_records", "Records that RetryLater has laid aside, with those that wait behind them.", "task", "step")
+	c.postponed = d("task_retry_postponed_total", "Failures after which RetryLater has laid a record aside.", "task", "step")
 	c.streamTime = d("task_stream_time_ms", "Stream time in ms since the Unix epoch.", "task")
 	c.toRestore = d("task_restore_remaining_records", "Changelog offsets still to be read.", "task")
 	c.restoreLeft = d("task_restore_left_seconds", "Estimate of how long the restore will still take.", "task")
@@ -66,6 +68,7 @@ type collector struct {
 	limit, used, stops                              *prometheus.Desc
 	records, dropped, streamTime, toRestore, memory *prometheus.Desc
 	restoreLeft, disk, late, stepTime               *prometheus.Desc
+	retryWaiting, postponed                         *prometheus.Desc
 	lag, uncommitted, globalLag                     *prometheus.Desc
 	scans, oldestScan, demanded, standbyLag         *prometheus.Desc
 	copiedTasks, copiedBytes                        *prometheus.Desc
@@ -125,6 +128,10 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		}
 		for step, n := range t.LateTaken {
 			counter(c.late, n, id, step)
+		}
+		for step, n := range t.Retries {
+			gauge(c.retryWaiting, n.Waiting, id, step)
+			counter(c.postponed, n.Postponed, id, step)
 		}
 		if t.StreamTime >= 0 {
 			gauge(c.streamTime, t.StreamTime, id)

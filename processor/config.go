@@ -121,6 +121,9 @@ type Config struct {
 	// Trace is told of each record that a task takes, and may change its headers: for spans of
 	// distributed traces, see [Trace]. None.
 	Trace Trace
+	// Interceptors see each record that is read or written and may change it, see [Interceptor]. A record that is read
+	// passes them from the first to the last, one that is written from the last to the first. None.
+	Interceptors []Interceptor
 	// OnDecodeError is the policy for records of source topics that cannot be decoded,
 	// or have a negative timestamp. [Fail].
 	OnDecodeError Policy

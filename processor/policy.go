@@ -3,6 +3,7 @@
 package processor
 
 import (
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -39,6 +40,46 @@ func DeadLetter(topic string) Policy {
 // (Try forms, Process): a panic, or a record that cannot be decoded, goes to p at once.
 func (p Policy) Retry(times int, backoff time.Duration) Policy {
 	p.p.Retries, p.p.BackoffMs = times, backoff.Milliseconds()
+	return p
+}
+
+// RetryLater lays a record at which a function has returned an error aside in a store, and tries it again after each of the
+// waits, by the time of day. If the last try fails, p decides. Records of other keys go on meanwhile; later records of the
+// same key wait behind it.
+//
+//	orders.TryMapValues(charge).OnError(processor.DeadLetter("unpaid").RetryLater(time.Minute, time.Hour))
+//
+// It is a policy of one step, a Try form or a Process, whose input needs encodings. Elsewhere, and in [Config], it is an
+// error. A panic goes to p at once. With [Policy.Retry], each try includes those quick ones.
+func (p Policy) RetryLater(waits ...time.Duration) Policy {
+	return p.later(func(l *plan.Later) { l.Waits = slices.Clone(waits) })
+}
+
+// Unordered lets the later records of a key overtake one that [Policy.RetryLater] has laid aside.
+func (p Policy) Unordered() Policy {
+	return p.later(func(l *plan.Later) { l.Unordered = true })
+}
+
+// StoredIn names the store of [Policy.RetryLater]. Without it the store is called "<name>-retries" for a step with a name,
+// and "retries" for one without, which one step of a topology may use.
+func (p Policy) StoredIn(store string) Policy {
+	return p.later(func(l *plan.Later) { l.Store, l.Named = store, true })
+}
+
+// MaxWaiting limits the records that [Policy.RetryLater] keeps in one task; p decides about one more at once. Each takes up
+// to about 100 bytes of memory and its key, beside Config.MemoryLimit. The default is 1,000,000.
+func (p Policy) MaxWaiting(records int) Policy {
+	return p.later(func(l *plan.Later) { l.Most = records })
+}
+
+// later returns p with a changed copy of its settings for later tries.
+func (p Policy) later(change func(*plan.Later)) Policy {
+	l := plan.Later{Most: 1_000_000}
+	if p.p.Later != nil {
+		l = *p.p.Later
+	}
+	change(&l)
+	p.p.Later = &l
 	return p
 }
 

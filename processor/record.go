@@ -14,3 +14,9 @@ type Record[K, V any] struct {
 
 // A Header is one header of a record. A nil Value is a null.
 type Header = plan.Header
+
+// Headers are the headers of a record, a []Header with the methods Get, Text, With and Without. Get and Text read the last
+// header of a name. With and Without return copies, so other branches of the topology see no change.
+//
+//	r.Headers = processor.Headers(r.Headers).With("region", []byte("north"))
+type Headers = plan.Headers

@@ -53,6 +53,8 @@ var rooms = []room{
 	{"processor", streams, 6},
 	{"internal/flow", streams, 7},
 	{"internal/timers", streams, 7},
+	{"internal/retry", streams, 7},
+	{"internal/passed", streams, 7},
 	{"internal/packed", streams, 7},
 	{"ktable", streams, 8},
 	{"kstream", streams, 9},

@@ -76,6 +76,8 @@ type Env interface {
 	// go on without the record (false, nil), or end with the error.
 	// try counts from 1; try 0 says that n cannot try again.
 	Failed(n *Node, stage Stage, try int, err error) (again bool, _ error)
+	// Retries gives a step that retries later its part of the task, while it is built.
+	Retries(n *Node) Retries
 	// Ends tells whether a function that panics in n ends the processing, so that nothing
 	// of the record is kept.
 	Ends(n *Node) bool
@@ -88,6 +90,10 @@ type Current struct {
 	Topic     string
 	Partition int32
 	Raw       *Raw // nil outside of a record, as at a commit or a punctuation
+	// Fetched is the batch of Raw before interceptors changed it, nil without them.
+	Fetched []Raw
+	// Again says that the record comes out of the order of offsets: it is retried later, or replayed.
+	Again bool
 }
 
 // A Schedule says when a punctuation is due: at the points Start + n*Every of its
@@ -123,6 +129,7 @@ type Policy struct {
 	Topic     string // of dead letters
 	Retries   int    // tries after the first, before Action
 	BackoffMs int64  // the wait before the first of them, doubled with each up to 30 s
+	Later     *Later // tries after those, before Action; nil: none
 }
 
 // An Action is the end of a Policy.

@@ -60,6 +60,9 @@ type Node struct {
 	// SkipInvalid drops records with a negative timestamp; without it they are errors.
 	SkipInvalid bool
 
+	// RetryLater changes the step so that it lays failed records aside in a store of that name. Nil: it cannot.
+	RetryLater func(store string)
+
 	// Global says that a source feeds a global store: each instance reads all partitions
 	// of its topic, with the nodes behind it.
 	Global bool
@@ -94,6 +97,8 @@ const (
 type Store struct {
 	Name string
 	Site string // file:line of the call that made it
+	// Drains says that the store has the only copy of records on their way, and removes them once they are sent on.
+	Drains bool
 	// Open makes the store of one task over its base.
 	Open func(base state.Base, opt state.Options) state.Store
 }

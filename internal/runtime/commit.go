@@ -98,7 +98,10 @@ func (w *worker) seal(c *commit, s *slot) error {
 		return err
 	}
 	kept := s.keep(w.app, sealed)
-	for _, l := range sealed.Layers {
+	for _, l := range s.drainsLast(sealed.Layers) {
+		if err := w.awaitDrained(s, l); err != nil {
+			return err
+		}
 		d, left := s.store(l.Store).changelog, l.Layer.Len()
 		err := l.Layer.Each(func(ch state.Change) error {
 			var headers []plan.Header

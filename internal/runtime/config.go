@@ -83,6 +83,8 @@ type Config struct {
 
 	// Trace is told of each record that a task takes. Nil: of none.
 	Trace task.Trace
+	// Interceptors may change the records that tasks read and write.
+	Interceptors []task.Interceptor
 
 	// Policies are those for records that fail, where a node has none of its own.
 	Policies plan.Policies
@@ -177,7 +179,7 @@ func def[T comparable](field *T, value T) {
 
 // check returns all that is wrong, after withDefaults.
 func (c *Config) check() error {
-	var errs []error
+	errs := []error{c.Policies.Check(), task.CheckInterceptors(c.Interceptors)}
 	positive := func(name string, v int64) {
 		if v < 0 {
 			errs = append(errs, fmt.Errorf("%s is negative", name))

@@ -335,7 +335,7 @@ func (g *global) tryOpen(ctx context.Context, path string) (err error) {
 		return err
 	}
 	g.task, err = task.New(task.Config{
-		Sub: g.sub, Stores: storesOf(g.stores), Out: deadOutputs{g}, Now: time.Now().UnixMilli(), MaxIdle: -1,
+		Sub: g.sub, Stores: storesOf(g.stores), Out: deadOutputs{g}, Now: time.Now().UnixMilli(), MaxIdle: -1, Interceptors: g.app.cfg.Interceptors,
 		Policies: g.app.cfg.Policies, Pause: func(ms int64) error { return link.Pause(g.app.hard, time.Duration(ms)*time.Millisecond) },
 		Report: func(e *task.RecordError) { g.failures.report(g.app.log, e) },
 	})

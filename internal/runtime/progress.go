@@ -64,6 +64,8 @@ type TaskProgress struct {
 	// LateTaken is the number of records that came too late for the windows of a step and that
 	// Late gave to other steps, by step. It is not changed any more.
 	LateTaken map[string]int64
+	// Retries has the figures of the steps whose policy is RetryLater, by step.
+	Retries map[string]task.RetryCounts
 	// StateDirty and StateCached are the memory, in bytes, of what the stores have
 	// not committed and of what they keep to answer reads, as of the last commit.
 	StateDirty, StateCached int64
@@ -115,6 +117,9 @@ func (a *App) Progress() Progress {
 		}
 		if dropped := s.dropped.Load(); dropped != nil {
 			t.Dropped = *dropped
+		}
+		if t.Running {
+			t.Retries = s.task.Retries()
 		}
 		if taken := s.lateTaken.Load(); taken != nil {
 			t.LateTaken = *taken

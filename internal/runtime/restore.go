@@ -100,7 +100,7 @@ func (a *App) prepare(s *slot, before chan struct{}) error {
 		Start: s.origins, Now: time.Now().UnixMilli(),
 		MaxAhead: a.cfg.MaxAhead.Milliseconds(), MaxIdle: a.cfg.maxIdle(), SourceIdleness: a.cfg.SourceIdleness.Milliseconds(),
 		ConfirmEvery: confirmEvery.Milliseconds(), EmitInterval: a.cfg.EmitInterval.Milliseconds(),
-		Global: a.globalStore, Times: a.times, Trace: a.cfg.Trace,
+		Global: a.globalStore, Times: a.times, Trace: a.cfg.Trace, Interceptors: a.cfg.Interceptors, Retrying: a.retrying(),
 		Policies: a.cfg.Policies, Pause: s.pause, Report: func(e *task.RecordError) { s.failures.report(a.log, e) },
 	})
 	return err

@@ -11,6 +11,7 @@
 package testdriver
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -58,7 +59,7 @@ type piece struct {
 }
 
 // New builds t's tasks. What is wrong with the topology ends the test. Of a
-// configuration, if one is given, Trace and the policies for errors count, and the stores,
+// configuration, if one is given, Trace, Interceptors and the policies for errors count, and the stores,
 // which are in memory without it; the caller closes those that it gives, and a later
 // driver goes on with what was committed to them. The driver
 // is closed by the test's Cleanup. Its time of day begins at 0.
@@ -75,6 +76,10 @@ func New(tb TB, t *processor.Topology, cfg ...processor.Config) *Driver {
 	p, err := t.Graph().Build()
 	if err != nil {
 		tb.Fatalf("the topology is wrong:\n%v", err)
+		return d
+	}
+	if err := errors.Join(d.cfg.Policies().Check(), task.CheckInterceptors(d.cfg.Interceptors)); err != nil {
+		tb.Fatalf("the configuration is wrong:\n%v", err)
 		return d
 	}
 	tb.Cleanup(d.close)
@@ -106,6 +111,7 @@ func (d *Driver) start(sub *plan.Sub, global bool) error {
 		App: d.plan.App, Sub: sub, Stores: stores, Out: outputs{d}, Global: d.lookUp, Policies: d.cfg.Policies(),
 		EmitInterval: d.cfg.EmitInterval.Milliseconds(),
 		Trace:        d.cfg.Trace,
+		Interceptors: d.cfg.Interceptors,
 		Pause:        func(ms int64) error { d.now += ms; return nil },
 	})
 	if err != nil {
@@ -253,10 +259,14 @@ func (d *Driver) PipeBytes(in string, r processor.Record[[]byte, []byte]) error 
 }
 
 // AdvanceWallClock lets the time of day pass, and runs what is due by it, each
-// punctuation once. Waits between tries of a record pass by themselves.
+// punctuation once. The waits of Retry pass by themselves, those of RetryLater by this.
 func (d *Driver) AdvanceWallClock(by time.Duration) {
 	d.tb.Helper()
 	d.now += by.Milliseconds()
+	for _, t := range d.tasks { // each knows the time before it gets records of another
+		_, err := t.Run(d.now, 0)
+		d.check("tell the time", err)
+	}
 	for _, t := range d.tasks {
 		_, err := t.Punctuate(d.now)
 		d.check("punctuate", err)

@@ -95,6 +95,7 @@ type Step struct {
 	Records int64          `json:"records"` // estimated from a sample, as Seconds
 	Seconds float64        `json:"seconds"` // without the steps behind it
 	Dropped []DroppedCount `json:"dropped,omitzero"`
+	Waiting int64          `json:"waiting,omitzero"` // records, for RetryLater
 }
 
 // A DroppedCount says how many records a step has dropped for a reason.
@@ -123,9 +124,12 @@ func StatusOf(app *processor.App) Status {
 			s.Instance = h.Instance
 		}
 	}
-	dropped := map[task.Drop]int64{}
+	dropped, waiting := map[task.Drop]int64{}, map[string]int64{}
 	for _, t := range p.Tasks {
 		s.Tasks = append(s.Tasks, taskOf(t))
+		for step, n := range t.Retries {
+			waiting[step] += n.Waiting
+		}
 		for d, n := range t.Dropped {
 			dropped[d] += n
 		}
@@ -133,7 +137,7 @@ func StatusOf(app *processor.App) Status {
 	for _, c := range p.Standbys {
 		s.Standbys = append(s.Standbys, Standby{c.ID.Sub, c.ID.Partition, c.WarmUp, c.Lag()})
 	}
-	s.Steps = stepsOf(engine, dropped)
+	s.Steps = stepsOf(engine, dropped, waiting)
 	return s
 }
 
@@ -160,12 +164,13 @@ func inputsOf(all []processor.InputProgress) []Input {
 }
 
 // stepsOf gives all steps. Of those that are described alike the first has what was dropped.
-func stepsOf(engine *runtime.App, dropped map[task.Drop]int64) []Step {
+func stepsOf(engine *runtime.App, dropped map[task.Drop]int64, waiting map[string]int64) []Step {
 	steps := []Step{}
 	for _, sub := range slices.Concat(engine.Plan().Subs, engine.Plan().Globals) {
 		for _, n := range sub.Nodes {
 			t := engine.StepTime(n)
-			s := Step{Name: n.Label(), Place: t.Step, Records: t.Records, Seconds: t.Time.Seconds()}
+			s := Step{Name: n.Label(), Place: t.Step, Records: t.Records, Seconds: t.Time.Seconds(), Waiting: waiting[t.Step]}
+			delete(waiting, t.Step)
 			for d, count := range dropped {
 				if d.Node == t.Step {
 					s.Dropped = append(s.Dropped, DroppedCount{d.Reason, d.Failed(), count})

@@ -22,11 +22,11 @@ func (e env) Global(name string) state.Store {
 }
 
 func (e env) Output(sink *plan.Node) plan.Output {
-	return e.t.way(sink, sink.Topic, AnyPartition)
+	return e.t.interceptedWay(sink, sink.Topic, AnyPartition)
 }
 
 func (e env) OutputTo(sink *plan.Node, topic string) plan.Output {
-	return e.t.way(sink, topic, AnyPartition)
+	return e.t.interceptedWay(sink, topic, AnyPartition)
 }
 
 func (e env) Partitions(sink *plan.Node) int32 {
@@ -37,7 +37,7 @@ func (e env) Partitions(sink *plan.Node) int32 {
 }
 
 func (e env) OutputAt(sink *plan.Node, partition int32) plan.Output {
-	return e.t.way(sink, sink.Topic, partition)
+	return e.t.interceptedWay(sink, sink.Topic, partition)
 }
 
 // way is where a sink's records go.

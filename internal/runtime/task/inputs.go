@@ -28,6 +28,9 @@ func (t *Task) Offer(topic string, batch []plan.Raw) error {
 	if in.done < len(in.buf) {
 		return fmt.Errorf("task %s: a batch of %q was offered before the last one was processed", t.id, topic)
 	}
+	if in.reading != nil {
+		in.fetched, batch = batch, in.reading.intercept(batch)
+	}
 	in.buf, in.done, in.decoded = batch, 0, false
 	in.wait = wait{}
 	return nil
@@ -180,7 +183,7 @@ func (t *Task) peek(in *input) (int64, bool, error) {
 
 // extract decodes an input's next record for its time. false: it was dropped.
 func (t *Task) extract(in *input) (ok bool, err error) {
-	t.current = plan.Current{Topic: in.topic, Partition: t.id.Partition, Raw: &in.buf[in.done]}
+	t.current = plan.Current{Topic: in.topic, Partition: t.id.Partition, Raw: &in.buf[in.done], Fetched: in.fetched}
 	s := &in.sources[0]
 	t.at.Resume(int32(s.node.ID))
 	defer func() {

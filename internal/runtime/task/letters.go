@@ -29,7 +29,7 @@ const (
 // bury sends the record that came in, or an empty one where there was none, to a
 // topic of dead letters, with the headers of KIP-1034.
 func (t *Task) bury(topic string, e *RecordError) error {
-	raw := t.current.Raw
+	raw := t.current.AsFetched()
 	if raw == nil {
 		raw = &plan.Raw{Timestamp: max(t.streamTime, 0)}
 	}

@@ -23,6 +23,9 @@ type input struct {
 	fastPath func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error)
 	clocks   []*plan.Clock // of the steps behind the sources
 
+	reading *reading   // nil: no interceptor reads
+	fetched []plan.Raw // buf before the interceptors, if there are any
+
 	buf     []plan.Raw
 	done    int      // of buf, processed
 	decoded bool     // the first source has decoded buf[done]: headTime is its time
@@ -67,9 +70,15 @@ func (in *input) place() int {
 func (t *Task) buildInput(in *input) error {
 	for i := range in.sources {
 		s := &in.sources[i]
+		if i == 0 {
+			in.reading = t.newReading(s.node, in.topic)
+		}
 		var err error
 		if s.in, err = s.node.Input(env{t}, t.outs[s.node]); err != nil {
 			return fmt.Errorf("%s: %w", Describe(s.node), err)
+		}
+		if in.reading != nil {
+			s.in = in.reading.guard(s.in)
 		}
 	}
 	if len(in.sources) == 1 && !in.extracts {
@@ -110,7 +119,7 @@ func (t *Task) Process(topic string, batch []plan.Raw) error {
 // drain processes records of an input up to buf[n]. A panic that its policy gets
 // over does not end it: the next source of the record, or the next record, follows.
 func (t *Task) drain(in *input, n int) error {
-	t.current = plan.Current{Topic: in.topic, Partition: t.id.Partition}
+	t.current = plan.Current{Topic: in.topic, Partition: t.id.Partition, Fetched: in.fetched}
 	var err error
 	for in.done < n && err == nil {
 		if t.cfg.Trace == nil {
@@ -124,9 +133,9 @@ func (t *Task) drain(in *input, n int) error {
 		in.next = Position{last.Offset + 1, last.Epoch}
 	}
 	if in.done == len(in.buf) {
-		in.buf, in.done = nil, 0
+		in.buf, in.fetched, in.done = nil, nil, 0
 	}
-	t.current.Raw = nil
+	t.current.Raw, t.current.Fetched = nil, nil
 	return err
 }
 
@@ -240,6 +249,6 @@ func (t *Task) invalidTime(n *plan.Node, ts int64) error {
 func (t *Task) afterRecord(in *input, r *plan.Raw, run func() error) error {
 	t.current = plan.Current{Partition: t.id.Partition}
 	err := run()
-	t.current = plan.Current{Topic: in.topic, Partition: t.id.Partition, Raw: r}
+	t.current = plan.Current{Topic: in.topic, Partition: t.id.Partition, Raw: r, Fetched: in.fetched}
 	return err
 }

@@ -35,7 +35,11 @@ func (t *Task) Replay(l Letter) error {
 
 // rerun has one record taken by an input that was built for it.
 func (t *Task) rerun(in plan.Input, source *plan.Node, l Letter) (err error) {
-	t.current = plan.Current{Topic: l.From.Topic, Partition: l.From.Num, Raw: &l.Record}
+	t.current = plan.Current{Topic: l.From.Topic, Partition: l.From.Num, Raw: &l.Record, Again: true}
+	if r := t.newReading(source, l.From.Topic); r != nil {
+		t.current.Fetched = []plan.Raw{l.Record}
+		l.Record, in = r.intercept(t.current.Fetched)[0], r.guard(in)
+	}
 	defer func() {
 		if v := recover(); v != nil {
 			err = t.panicked(v)

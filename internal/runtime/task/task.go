@@ -82,6 +82,7 @@ type Task struct {
 	fresh          bool                   // nothing was ever committed
 	number         int64                  // of the last commit that was begun
 	dead           map[string]plan.Output // ways to topics of dead letters
+	retries        []*retries             // of the steps that retry later; not changed after New
 
 	current                  plan.Current
 	at                       plan.At    // the node that runs, as far as nodes tell
@@ -154,6 +155,10 @@ type Config struct {
 	Times *StepTimes
 	// Trace is told of each record. Nil: of none.
 	Trace Trace
+	// Interceptors may change the records that are read and written.
+	Interceptors []Interceptor
+	// Retrying is what steps that retry later need of the owner.
+	Retrying Retrying
 
 	// Policies are the application's for records that fail.
 	Policies plan.Policies

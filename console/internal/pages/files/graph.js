@@ -54,7 +54,9 @@ export const figuresOf = (now, before) => {
       f.records += s.records
       f.seconds += s.seconds
       f.place = s.place
+      f.waiting = (f.waiting ?? 0) + (s.waiting ?? 0)
       for (const d of s.dropped ?? []) {
+        if (!['duplicate', 'throttled'].includes(d.reason)) f.loses = true // these two are the purpose of their steps
         if (!d.failed) f.dropped += d.count
         else f.failed = (f.failed ?? 0) + d.count
         f.reasons = {...f.reasons, [d.reason]: (f.reasons?.[d.reason] ?? 0) + d.count}
@@ -83,7 +85,7 @@ const line = points => points.map((p, i) => `${i ? 'L' : 'M'}${p.x.toFixed(1)} $
 const Box = ({node, at, figures: f, chosen, choose, slowest}) => {
   const small = node.kind === 'topic' ? f?.lag > 0 && `lag ${number(f.lag)}` : node.kind === 'step' && f?.rate !== undefined && `${number(f.rate)}/s`
   const name = node.kind === 'step' ? title(node.name) : node.name
-  const kinds = [node.kind, (f?.dropped > 0 || f?.failed > 0) && 'failing', slowest && 'busy'].filter(Boolean).join(' ')
+  const kinds = [node.kind, (f?.loses || f?.waiting > 0) && 'failing', slowest && 'busy'].filter(Boolean).join(' ')
   const press = () => choose(chosen ? null : node.id)
   const key = e => { if (e.key === 'Enter' || e.key === ' ') { e.preventDefault(); press() } }
   return html`<g class=${kinds} role="button" tabindex="0" aria-pressed=${String(chosen)} aria-label=${`${node.kind} ${name}${small ? `, ${small}` : ''}`}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package passed remembers for a time which records a step has let pass: the state of DropDuplicates and Throttle.
+//
+// Time is the highest timestamp that the step has seen, and is cut into periods. The marks are rows of a window store, in the
+// period in which they were made, so they expire by segments, without timers or tombstones.
+//
+// Under at-least-once, a changelog may have marks of records whose offsets were never committed and whose results were lost.
+// Such a record must not be dropped for its own mark when it is processed again, so a mark says which record made it.
+package passed
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// A mark is what is known of a key in a period.
+type mark struct {
+	n      int64  // of First the time at which the record passed, of Count how many have
+	offset int64  // of the last record that passed; -1 if there was none in hand
+	topic  uint32 // hash of its topic
+	life   uint32 // of the task that made the mark
+}
+
+var marks = serde.Serde[mark]{
+	Name: "passed",
+	Append: func(dst []byte, m mark) ([]byte, error) {
+		e := binary.BigEndian
+		return e.AppendUint32(e.AppendUint32(e.AppendUint64(e.AppendUint64(dst, uint64(m.n)), uint64(m.offset)), m.topic), m.life), nil
+	},
+	Decode: func(b []byte) (mark, error) {
+		if len(b) != 24 {
+			return mark{}, fmt.Errorf("mark of a record that has passed: %w", state.ErrDamaged)
+		}
+		e := binary.BigEndian
+		return mark{int64(e.Uint64(b)), int64(e.Uint64(b[8:])), e.Uint32(b[16:]), e.Uint32(b[20:])}, nil
+	},
+}
+
+// AddStore adds a store that keeps the marks of the last few periods, whose length is in ms. keys names the encoding of its keys.
+func AddStore(g *plan.Graph, name, keys string, period, periods int64) *plan.Store {
+	encoded := serde.Bytes
+	encoded.Name = keys
+	return g.AddStore(&plan.Store{
+		Name: name, Site: plan.Site(),
+		Open: func(base state.Base, opt state.Options) state.Store {
+			return state.OpenWindow(name, encoded, marks, state.WindowOptions{Size: period, Retention: periods * period}, base, opt)
+		},
+	})
+}
+
+// Marks are those of one step in one task.
+type Marks struct {
+	env    plan.Env
+	store  *state.WindowStore[[]byte, mark]
+	period int64
+	life   uint32 // tells this start of the task from others
+}
+
+// Open returns the marks in a store of [AddStore].
+func Open(env plan.Env, name string) *Marks {
+	store := env.Store(name).(*state.WindowStore[[]byte, mark])
+	return &Marks{env: env, store: store, period: store.Options().Size, life: rand.Uint32()}
+}
+
+// First reports whether no record of the key has passed less than a period ago, and if so notes that this one does. The store
+// must keep two periods.
+func (m *Marks) First(key []byte, timestamp int64) (bool, error) {
+	now, start := m.observe(timestamp)
+	for at := start; at >= max(start-m.period, 0); at -= m.period {
+		c, err := m.store.Cell(key, at)
+		if err != nil || c.OK && now-c.Value.n < m.period && !m.uncommitted(c.Value) {
+			return false, err
+		}
+	}
+	return m.store.Put(key, start, m.mark(now), now)
+}
+
+// Count reports whether fewer than most records of the key have passed in the present period, and if so counts this one.
+func (m *Marks) Count(key []byte, timestamp, most int64) (bool, error) {
+	now, start := m.observe(timestamp)
+	switch c, err := m.store.Cell(key, start); {
+	case err != nil:
+		return false, err
+	case !c.OK:
+		return m.store.Set(c, m.mark(1), now), nil
+	case m.uncommitted(c.Value): // the count has this record already
+		return true, nil
+	default:
+		return c.Value.n < most && m.store.Set(c, m.mark(c.Value.n+1), now), nil
+	}
+}
+
+// observe returns the step's time with a record's timestamp, and the start of its period.
+func (m *Marks) observe(timestamp int64) (now, start int64) {
+	m.store.Observe(timestamp)
+	now = m.store.ObservedTime()
+	return now, now - now%m.period
+}
+
+// mark returns a mark of the record in hand.
+func (m *Marks) mark(n int64) mark {
+	c := m.env.Current()
+	if c.Raw == nil || c.Again {
+		return mark{n: n, offset: -1, life: m.life}
+	}
+	return mark{n, c.Raw.Offset, uint32(xxhash.Sum64String(c.Topic)), m.life}
+}
+
+// uncommitted reports whether the record in hand, or a later one of its partition, made a mark before the task started.
+func (m *Marks) uncommitted(old mark) bool {
+	if old.life == m.life {
+		return false
+	}
+	own := m.mark(0)
+	return own.offset >= 0 && own.topic == old.topic && own.offset <= old.offset
+}

@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package task
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// An Interceptor may change the records that a task reads and writes. One of the functions may be nil.
+type Interceptor struct {
+	Read  func(*Intercepted) error // before a record is decoded
+	Write func(*Intercepted) error // after it is encoded
+}
+
+// An Intercepted is a record in the hands of an [Interceptor].
+type Intercepted struct {
+	Topic     string
+	Partition int32 // -1 in Write, and of a global table
+	Offset    int64 // -1 in Write
+	Internal  bool  // Topic is a repartition topic of the application
+
+	Key, Value []byte // nil is a null
+	Timestamp  int64  // ms since the Unix epoch
+	Headers    plan.Headers
+}
+
+// CheckInterceptors returns an error for an interceptor that does nothing.
+func CheckInterceptors(list []Interceptor) error {
+	if i := slices.IndexFunc(list, func(x Interceptor) bool { return x.Read == nil && x.Write == nil }); i >= 0 {
+		return fmt.Errorf("Interceptors[%d] has neither Read nor Write", i)
+	}
+	return nil
+}
+
+// A chain runs the interceptors of one direction for one topic.
+type chain struct {
+	calls  []func(*Intercepted) error
+	place  Intercepted // without a record
+	record Intercepted // kept here, so that a call allocates nothing
+}
+
+// run changes r, unless an interceptor fails.
+func (c *chain) run(r *plan.Raw) (err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			err = newPanic(v)
+		}
+		if err != nil {
+			err = fmt.Errorf("interceptor: %w", err)
+		}
+	}()
+	x := &c.record
+	*x = c.place
+	// Clipped, since the next record's bytes may lie behind these.
+	x.Key, x.Value, x.Headers = slices.Clip(r.Key), slices.Clip(r.Value), slices.Clip(r.Headers)
+	x.Offset, x.Timestamp = r.Offset, r.Timestamp
+	for _, call := range c.calls {
+		if err := call(x); err != nil {
+			return err
+		}
+	}
+	if x.Topic != c.place.Topic || x.Partition != c.place.Partition || x.Offset != r.Offset {
+		return errors.New("the topic, partition and offset of a record cannot be changed")
+	}
+	if x.Timestamp != r.Timestamp {
+		if err := plan.CheckTime(x.Timestamp); err != nil {
+			return err
+		}
+	}
+	r.Key, r.Value, r.Timestamp, r.Headers = x.Key, x.Value, x.Timestamp, x.Headers
+	return nil
+}
+
+// interceptedWay is way behind the interceptors. The last one comes first, so that layers are put on in the reverse order
+// of that in which Read takes them off.
+func (t *Task) interceptedWay(sink *plan.Node, topic string, partition int32) plan.Output {
+	out := t.way(sink, topic, partition)
+	c := &chain{place: Intercepted{Topic: topic, Partition: -1, Internal: sink.Internal}}
+	for _, x := range slices.Backward(t.cfg.Interceptors) {
+		if x.Write != nil {
+			c.calls = append(c.calls, x.Write)
+		}
+	}
+	if c.calls == nil {
+		return out
+	}
+	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
+		r := plan.Raw{Key: key, Value: value, Timestamp: timestamp, Headers: headers, Offset: -1}
+		if err := c.run(&r); err != nil {
+			_, err = t.failed(sink, plan.Producing, 0, err)
+			return err
+		}
+		// The sink reuses its buffers, and a header may be a part of the key or the value.
+		return out(r.Key, r.Value, r.Timestamp, detached(r.Headers, key, value))
+	}
+}
+
+// detached returns headers whose values share no memory with the key and the value, which were clipped before the
+// interceptors got them: a part of one ends where the whole does, if it is extended to its capacity.
+func detached(headers []plan.Header, key, value []byte) []plan.Header {
+	within := func(part, whole []byte) bool {
+		return len(part) > 0 && len(whole) > 0 && &part[:cap(part)][cap(part)-1] == &whole[len(whole)-1]
+	}
+	for i, h := range headers {
+		if within(h.Value, key) || within(h.Value, value) {
+			headers = slices.Clone(headers)
+			headers[i].Value = slices.Clone(h.Value)
+		}
+	}
+	return headers
+}
+
+// A reading runs the interceptors over the batches of one input. A whole batch is intercepted when it is offered, so that
+// changed timestamps count for the order of inputs. A failure waits for its record's turn.
+type reading struct {
+	chain
+	failures map[int64]error // in the last batch, by offset
+}
+
+// newReading returns nil if no interceptor reads.
+func (t *Task) newReading(source *plan.Node, topic string) *reading {
+	c := chain{place: Intercepted{Topic: topic, Partition: t.id.Partition, Internal: source.Internal}}
+	if source.Global {
+		c.place.Partition = -1 // one task reads all partitions
+	}
+	for _, x := range t.cfg.Interceptors {
+		if x.Read != nil {
+			c.calls = append(c.calls, x.Read)
+		}
+	}
+	if c.calls == nil {
+		return nil
+	}
+	return &reading{c, map[int64]error{}}
+}
+
+// intercept returns a changed copy of a batch.
+func (r *reading) intercept(batch []plan.Raw) []plan.Raw {
+	clear(r.failures)
+	batch = slices.Clone(batch)
+	for i := range batch {
+		if err := r.run(&batch[i]); err != nil {
+			r.failures[batch[i].Offset] = err
+		}
+	}
+	return batch
+}
+
+// guard returns a source that cannot decode the records at which an interceptor has failed.
+func (r *reading) guard(in plan.Input) plan.Input {
+	guarded := in
+	guarded.Decode = func(raw *plan.Raw, partitionTime int64) (int64, error) {
+		if err := r.failures[raw.Offset]; err != nil {
+			return 0, err
+		}
+		return in.Decode(raw, partitionTime)
+	}
+	if in.Take != nil {
+		guarded.Take = func(raw *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
+			if len(r.failures) > 0 {
+				return false, nil
+			}
+			return in.Take(raw, partitionTime, streamTime)
+		}
+	}
+	return guarded
+}

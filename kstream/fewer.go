@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kstream
+
+import (
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/passed"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/topic"
+)
+
+// DropDuplicates drops and counts a record if one with the same key and the same id has passed less than within ago. The time
+// is the highest timestamp that the step has seen in its partition. A duplicate does not prolong it.
+//
+//	charges.DropDuplicates("seen", 24*time.Hour, func(_ string, c Charge) string { return c.ID })
+//
+// The ids are kept in the store of that name; they are encoded as keys of their type are. Records with a null key or id pass.
+// If the key was changed before, the records go through the repartition topic of that name.
+func (s *KStream[K, V]) DropDuplicates[ID any](name string, within time.Duration, id func(K, V) ID) *KStream[K, V] {
+	what := fmt.Sprintf("DropDuplicates %q", name)
+	needFunction(s.end.T, what, id != nil)
+	keys, ids := s.end.KeySerde(what), idSerde[ID](s.end.T, what)
+	store := passed.AddStore(s.end.T.Graph(), name, fmt.Sprintf("id(%s,%s)", keys.Name, ids.Name), period(s.end.T, what, within), 2)
+	return thinned(s, what, "drop-duplicates", "duplicate", store, keys, (*passed.Marks).First, func(b []byte, k K, v V) ([]byte, error) {
+		x, length := id(k, v), len(b)
+		if ids.IsNull != nil && ids.IsNull(x) {
+			return nil, nil
+		}
+		b, err := ids.Append(b, x)
+		return binary.BigEndian.AppendUint32(b, uint32(length)), err
+	})
+}
+
+// Throttle lets the first records of each key pass, so many per period, and drops and counts the others. Periods are counted
+// from the Unix epoch, by the highest timestamp that the step has seen in its partition.
+//
+//	alerts.Throttle("sent", 3, time.Hour)
+//
+// The counts are kept in the store of that name. Records with a null key pass. If the key was changed before, the records go
+// through the repartition topic of that name. The type parameter has the method compiled only where it is called.
+func (s *KStream[K, V]) Throttle[D interface{ time.Duration }](name string, records int, per D) *KStream[K, V] {
+	what := fmt.Sprintf("Throttle %q", name)
+	if records < 1 {
+		flow.Check(s.end.T, fmt.Errorf("%s: %d records per period, at least 1 is needed", what, records))
+	}
+	keys := s.end.KeySerde(what)
+	store := passed.AddStore(s.end.T.Graph(), name, keys.Name, period(s.end.T, what, time.Duration(per)), 1)
+	return thinned(s, what, "throttle", "throttled", store, keys, func(m *passed.Marks, key []byte, at int64) (bool, error) {
+		return m.Count(key, at, int64(records))
+	}, func(b []byte, _ K, _ V) ([]byte, error) { return b, nil })
+}
+
+// thinned adds a step that drops records by the marks in a store. extend makes the key of a record's mark from its encoded key;
+// if that is nil, the record passes.
+func thinned[K, V any](s *KStream[K, V], what, op, reason string, store *plan.Store, keys serde.Serde[K],
+	passes func(m *passed.Marks, key []byte, timestamp int64) (bool, error), extend func([]byte, K, V) ([]byte, error),
+) *KStream[K, V] {
+	in := s.end
+	if _, none := any(*new(K)).(topic.NoKey); none {
+		flow.Check(in.T, fmt.Errorf("%s works by key, and the records have none (topic.NoKey): SelectKey gives them some", what))
+	}
+	if in.Rekeyed {
+		in = flow.RepartitionAll(in, store.Name)
+	}
+	out := flow.Then(in, op, store.Name, func(env plan.Env, n *plan.Node, next flow.Next[K, V]) flow.Next[K, V] {
+		marks, buf := passed.Open(env, store.Name), []byte{}
+		return func(r processor.Record[K, V]) error {
+			if keys.IsNull != nil && keys.IsNull(r.Key) {
+				return next(r)
+			}
+			key, err := keys.Append(buf[:0], r.Key)
+			if err == nil {
+				key, err = extend(key, r.Key, r.Value)
+			}
+			if err != nil {
+				return unencoded(env, n, err)
+			}
+			if key == nil {
+				return next(r)
+			}
+			buf = key
+			ok, err := passes(marks, key, r.Timestamp)
+			if err != nil {
+				return err
+			}
+			if !ok {
+				env.Drop(n, reason)
+				return nil
+			}
+			return next(r)
+		}
+	}, store)
+	return of(out.Same(in))
+}
+
+// unencoded gives a record whose bytes a step needs, and cannot get, to the step's policy.
+func unencoded(env plan.Env, n *plan.Node, cause error) error {
+	_, err := env.Failed(n, plan.Processing, 0, fmt.Errorf("encode: %w", cause))
+	return err
+}
+
+func idSerde[ID any](t *processor.Topology, what string) serde.Serde[ID] {
+	ids, err := serde.ForKey[ID]()
+	if err != nil {
+		flow.Check(t, fmt.Errorf("%s: id: %w", what, err))
+	}
+	return ids
+}
+
+// period returns d in ms, and notes an error if it is no length of a period.
+func period(t *processor.Topology, what string, d time.Duration) int64 {
+	if d <= 0 || d%time.Millisecond != 0 {
+		flow.Check(t, fmt.Errorf("%s: the time %s is not a positive, whole number of milliseconds", what, d))
+	}
+	return d.Milliseconds()
+}
