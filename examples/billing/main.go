@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Billing adds up what customers have used, and bills each use once, however often a meter reports it.
+//
+//	go run ./examples/billing
+//	alias send='kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -K:'
+//	echo 'ann:{"id":"u1","cents":250}' | send -t usage
+//	echo 'ann:{"id":"u1","cents":250}' | send -t usage
+//	echo 'ann:{"id":"u2","cents":100}' | send -t usage
+//	kcat -C -b 127.0.0.1:9092 -t bills -f '%k %s\n'
+//
+// Duplicates have two causes. A meter that gets no answer sends its report again: DropDuplicates removes those. The program
+// processes records again after a crash: exactly-once undoes the first time.
+package main
+
+import (
+	"errors"
+	"time"
+
+	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/topic"
+)
+
+// What the topics hold.
+type (
+	// A Use is one report of a meter. Its ID is unique among those of its customer.
+	Use struct {
+		ID    string `json:"id"`
+		Cents int64  `json:"cents"`
+	}
+	// A Bill is what a customer has used so far.
+	Bill struct {
+		Uses  int64 `json:"uses"`
+		Cents int64 `json:"cents"`
+	}
+)
+
+// The topics. Their key is the customer.
+var (
+	Usage = topic.JSON[string, Use]("usage")
+	Bills = topic.JSON[string, Bill]("bills")
+)
+
+// resendFor is how long a meter may send a report again.
+const resendFor = 24 * time.Hour
+
+func topology() *processor.Topology {
+	t := processor.NewTopology("billing")
+	bad := processor.DeadLetter("bad-usage")
+	kstream.From(t, Usage).OnError(bad).
+		TryMapValues(check).OnError(bad).
+		DropDuplicates("billed", resendFor, func(_ string, u Use) string { return u.ID }).
+		GroupByKey().
+		Fold("bills", func(b opt.V[Bill], u Use) opt.V[Bill] {
+			return opt.Some(Bill{b.Value.Uses + 1, b.Value.Cents + u.Cents})
+		}).
+		To(Bills)
+	return t
+}
+
+// check refuses reports without an id, which would all count as one.
+func check(u Use) (Use, error) {
+	if u.ID == "" {
+		return u, errors.New("the use has no id")
+	}
+	return u, nil
+}
+
+func main() {
+	// Without MaxAhead, one meter whose clock is a day ahead would make all ids expire.
+	millrace.MainWith(topology(), millrace.Config{Engine: processor.Config{Guarantee: processor.ExactlyOnce, MaxAhead: time.Hour}})
+}
