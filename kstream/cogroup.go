@@ -3,6 +3,8 @@
 package kstream
 
 import (
+	"slices"
+
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
@@ -41,7 +43,7 @@ func (g *Grouped[K, V]) Cogroup[A any](add func(A, V) A, options ...agg.Option[A
 
 // And adds a stream. The topics of all streams must have the same number of partitions, and be partitioned alike.
 func (c *Cogrouped[K, A]) And[V any](g *Grouped[K, V], add func(A, V) A) *Cogrouped[K, A] {
-	return &Cogrouped[K, A]{ends: append(c.ends[:len(c.ends):len(c.ends)], partsOf(g.stream, add)), options: c.options}
+	return &Cogrouped[K, A]{ends: append(slices.Clip(c.ends), partsOf(g.stream, add)), options: c.options}
 }
 
 // partsOf makes parts of the values of a stream. There is one function for each task: an aggregation calls it before it
