@@ -4,7 +4,8 @@
 # The Go toolchain that go.mod names, downloaded once where the installed one is older.
 export GOTOOLCHAIN := auto
 # A clone that belongs to another user would stop every build at the version stamp.
-export GOFLAGS := -buildvcs=false
+# "make vet" runs vet once; go test would run it again for each set of tags.
+export GOFLAGS := -buildvcs=false -vet=off
 
 ARGS        ?=
 FUZZTIME    ?= 30s
