@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/benchmarks/nexmark"
 )
 
 // An outcome is what a side has written for a key: with every update, the number
@@ -40,6 +42,7 @@ func (c *contender) outcomes(ctx context.Context, w workload, id string) (map[st
 	}
 	defer client.Close()
 	all := map[string]outcome{}
+	c.written = 0
 	for len(left) > 0 {
 		fetches := client.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
@@ -48,6 +51,7 @@ func (c *contender) outcomes(ctx context.Context, w workload, id string) (map[st
 		fetches.EachRecord(func(r *kgo.Record) {
 			if !r.Attrs.IsControl() {
 				w.addResult(all, r)
+				c.written++
 			}
 			if r.Offset >= left[r.Partition]-1 {
 				delete(left, r.Partition)
@@ -59,15 +63,29 @@ func (c *contender) outcomes(ctx context.Context, w workload, id string) (map[st
 
 // addResult adds a result to those of its key.
 func (w workload) addResult(all map[string]outcome, r *kgo.Record) {
+	table := w.folded
+	if w.query != nil { // timestamps behind a repartition topic depend on the order of arrival
+		r, table = &kgo.Record{Key: r.Key, Value: r.Value}, w.query.Output != nexmark.Stream
+		if table && r.Value == nil {
+			delete(all, string(r.Key))
+			return
+		}
+	}
 	was := all[string(r.Key)]
-	if w.folded {
+	if table {
 		was = outcome{}
 	}
 	all[string(r.Key)] = outcome{was.records + 1, roll(was.hash, r)}
 }
 
-// expected returns what the workload must write by its input, or nil for a topology other than a count and a tumbling count.
+// expected returns what the workload must write by its input, or nil for a topology other than a count, a tumbling count
+// and a query of NEXMark.
 func expected(w workload) map[string]outcome {
+	if w.query != nil {
+		all := map[string]outcome{}
+		w.query.Expected(w.input.events, func(key, value []byte) { w.addResult(all, &kgo.Record{Key: key, Value: value}) })
+		return all
+	}
 	const size = 10_000 // ms, of the windows
 	if w.topology != "count" && w.topology != "tumbling" {
 		return nil

@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -52,11 +51,9 @@ func load(ctx context.Context, brokers string, in input) error {
 
 // produce writes the records of an input to the client's topic.
 func produce(ctx context.Context, client *kgo.Client, in input) error {
-	r := rand.New(rand.NewPCG(1, uint64(in.keys)))
 	failed := make(chan error, 1)
-	for i := range in.records {
-		key, value, timestamp := in.record(i, r)
-		client.Produce(ctx, &kgo.Record{Key: key, Value: value, Timestamp: time.UnixMilli(timestamp)}, func(_ *kgo.Record, err error) {
+	for r := range in.all() {
+		client.Produce(ctx, &kgo.Record{Key: r.Key, Value: r.Value, Timestamp: time.UnixMilli(r.Time)}, func(_ *kgo.Record, err error) {
 			if err != nil {
 				select {
 				case failed <- err:

@@ -39,8 +39,9 @@ type bench struct {
 	limit  time.Duration
 	linger time.Duration
 	only   []string
-	sides  string // "" for all
-	among  []side // nil: sides()
+	group  []workload // of nexmark, if that is asked for
+	sides  string     // "" for all
+	among  []side     // nil: sides()
 	// backend is what Millrace has for RocksDB.
 	backend string
 	profs   string // where Millrace's profiles go; "" for none
@@ -58,7 +59,7 @@ func main() {
 	flag.BoolVar(&b.long, "all", false, "the workloads that take many minutes as well, and all repetitions, whatever time it takes")
 	flag.Float64Var(&b.scale, "scale", 0, "the `share` of the records; 0: all, or a tenth with -quick")
 	flag.IntVar(&b.warm, "warm", 3, "repetitions after the first, which is told apart as cold; fewer, but one, where the time is short")
-	flag.DurationVar(&b.limit, "limit", 0, "the `time` that it may take; 0: 28m, or 270s with -quick, or any with -all")
+	flag.DurationVar(&b.limit, "limit", 0, "the `time` that it may take; 0: 28m, or 13m30s for nexmark, or 270s with -quick, or any with -all")
 	flag.StringVar(&b.sides, "sides", "", "only the `sides` whose name, as \"Millrace on Apache Kafka\", has this in it")
 	flag.StringVar(&b.backend, "backend", "rocksdb", "rocksdb or pebble: where Millrace keeps what Kafka Streams keeps in RocksDB")
 	flag.StringVar(&b.profs, "profiles", "", "a `folder` for CPU and allocation profiles of Millrace's runs; they cost some of the time")
@@ -67,10 +68,14 @@ func main() {
 	out := flag.String("out", "", "the `file` for the result, without ending: .md, .svg and .txt, for benchstat, are written")
 	flag.Usage = func() {
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] [exactly-once] [topology or name of a workload | start | restore | latency | recovery | queries | broker | engine | patterns] ...")
+		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] nexmark [q0 ... q9 | q11 | q12 | q17 | q18 | table-join | foreign-key-join] ...")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
 	b.only = flag.Args()
+	if b.wantsNexmark() {
+		b.among = nexmarkSides()
+	}
 	if *ways {
 		b.among = links()
 	}
@@ -123,6 +128,8 @@ func (b *bench) settle() {
 			b.limit = 365 * 24 * time.Hour
 		case b.quick:
 			b.limit = 270 * time.Second
+		case b.wantsNexmark():
+			b.limit = nexmarkLimit
 		default:
 			b.limit = 28 * time.Minute
 		}
@@ -130,6 +137,11 @@ func (b *bench) settle() {
 }
 
 func (b *bench) run(ctx context.Context, out string) (err error) {
+	if b.wantsNexmark() {
+		if b.group, err = nexmarkWorkloads(b.scale, b.only[1:]); err != nil {
+			return err
+		}
+	}
 	if b.dir, err = os.MkdirTemp("", "millrace-bench-"); err != nil {
 		return fmt.Errorf("make a folder: %w", err)
 	}
@@ -160,7 +172,7 @@ func (b *bench) run(ctx context.Context, out string) (err error) {
 		}
 	}
 	r.took = time.Since(b.begin)
-	return r.write(os.Stdout, out)
+	return errors.Join(errors.Join(r.failed...), r.write(os.Stdout, out))
 }
 
 func (b *bench) kind() string {
@@ -201,9 +213,9 @@ func (b *bench) preparePeers(ctx context.Context, r *report) (err error) {
 	return compileJava(ctx, b.kafka, b.peers, filepath.Join("benchmarks", "peers", "src", "main", "java", "Peer.java"))
 }
 
-// compileJava compiles a file into a folder of classes.
+// compileJava compiles a file, and those beside it that it uses, into a folder of classes.
 func compileJava(ctx context.Context, classpath, to, file string) error {
-	if text, err := exec.CommandContext(ctx, "javac", "-nowarn", "-cp", classpath, "-d", to, file).CombinedOutput(); err != nil {
+	if text, err := exec.CommandContext(ctx, "javac", "-nowarn", "-cp", classpath, "-sourcepath", filepath.Dir(file), "-d", to, file).CombinedOutput(); err != nil {
 		return fmt.Errorf("compile %s (javac: apt-get install default-jdk-headless): %w\n%s", filepath.Base(file), err, text)
 	}
 	return nil
@@ -247,6 +259,10 @@ const reserve = 0.25
 
 // all measures every workload that was asked for, and the other parts.
 func (b *bench) all(ctx context.Context, r *report) error {
+	if b.wantsNexmark() {
+		b.nexmark(ctx, b.group, r)
+		return nil
+	}
 	if b.wants("start") {
 		if err := b.programs(ctx, r); err != nil {
 			return fmt.Errorf("start: %w", err)

@@ -23,13 +23,16 @@ func (r *report) markdown() string {
 	if len(r.left) > 0 {
 		fmt.Fprintf(&b, "- left out, since the time was over: %s\n", strings.Join(r.left, "; "))
 	}
+	for _, err := range r.failed {
+		fmt.Fprintf(&b, "- failed: %.300s\n", strings.Join(strings.Fields(err.Error()), " "))
+	}
 	if len(r.patterns) > 0 {
 		b.WriteString("- Apache Flink 2.3.0: one job with parallelism 1, 3 GiB of heap with G1, else its defaults; Millrace: two workers, a commit a second, GOGC=400\n")
 	} else {
 		r.configurations(&b)
 	}
 	fmt.Fprintf(&b, "- took %v\n\n", r.took.Round(time.Second))
-	for _, part := range []func(*strings.Builder){r.workloads, r.engineAlone, r.patternTable, r.restores, r.latencyTable, r.recoveryTable, r.queryTable, r.brokersAlone, r.startTable} {
+	for _, part := range []func(*strings.Builder){r.nexmarkTable, r.workloads, r.engineAlone, r.patternTable, r.restores, r.latencyTable, r.recoveryTable, r.queryTable, r.brokersAlone, r.startTable} {
 		part(&b)
 	}
 	return strings.TrimRight(b.String(), "\n") + "\n"
@@ -44,6 +47,10 @@ func (r *report) configurations(b *strings.Builder) {
 	fmt.Fprintf(b, "- Kafka Streams: at-least-once unless a row says otherwise, topology.optimization=all, record cache 0 with every update and %d MiB where results are folded; "+
 		"RocksDB as it sets it (50 MiB block cache and 3 x 16 MiB write buffers a store), bounded by one cache where a row says how much; G1 and heap as the JVM chooses\n", cacheBytes>>20)
 	fmt.Fprintf(b, "- Apache Kafka: %s, group.initial.rebalance.delay.ms=0, else its defaults\n", strings.Join(kafkaJVM, " "))
+	if r.nexmark {
+		b.WriteString("- keys and values of every first repetition's output were compared with a naive computation before a figure counted: all records of a stream, the final rows of a table\n")
+		return
+	}
 	b.WriteString("- loop by hand: franz-go, a Go map, at-least-once, no restore: the least that the job costs; GOGC=400\n")
 	b.WriteString("- every first repetition's output was compared with that of the first side, and that of counts and tumbling counts with the input, record for record in the order of each key (folded: each key's last record), before a figure counted\n")
 }

@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A sample is one repetition of one side.
@@ -37,6 +39,7 @@ type contender struct {
 	client  *kgo.Client
 	data    string
 	samples []sample
+	written int // records in the output that was checked
 
 	launched time.Time
 }
@@ -145,10 +148,16 @@ func (c *contender) untilDone(ctx context.Context, w workload, topic, group stri
 				sum += max(0, o.At)
 			}
 		})
+		done := sum >= int64(w.records())
+		if done && w.query != nil {
+			if done, err = c.drained(ctx, group, committed); err != nil {
+				return 0, err
+			}
+		}
 		switch now := time.Now(); {
-		case sum >= int64(w.records()):
+		case done:
 			return float64(sum-had) / now.Sub(begin).Seconds(), nil
-		case had == 0 && sum > 0:
+		case had == 0 && sum > 0 && w.query == nil: // behind repartition topics, the input's offsets do not tell how much is done
 			begin, had = now, sum
 		}
 		select {
@@ -159,4 +168,31 @@ func (c *contender) untilDone(ctx context.Context, w workload, topic, group stri
 		case <-ask.C:
 		}
 	}
+}
+
+// drained reports whether the committed offsets are the ends of the application's repartition topics. The ends are read
+// after the offsets, and a commit follows the records that it covers, so no record can then be on its way.
+func (c *contender) drained(ctx context.Context, id string, committed kadm.OffsetResponses) (bool, error) {
+	all, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c.client) // kadm may answer from a cache
+	if err != nil {
+		return false, fmt.Errorf("list topics: %w", err)
+	}
+	var between []string
+	for _, t := range all.Topics {
+		if name := *t.Topic; strings.HasPrefix(name, id+"-") && !strings.HasSuffix(name, "-changelog") {
+			between = append(between, name)
+		}
+	}
+	if len(between) == 0 {
+		return true, nil
+	}
+	ends, err := c.adm.ListEndOffsets(ctx, between...)
+	if err != nil {
+		return false, fmt.Errorf("ask for the ends of the topics of %s: %w", id, err)
+	}
+	done := true
+	ends.Each(func(end kadm.ListedOffset) {
+		done = done && end.Err == nil && max(0, committed[end.Topic][end.Partition].At) >= end.Offset
+	})
+	return done, nil
 }

@@ -21,6 +21,8 @@ type report struct {
 	machine   []string
 	cpus      string
 	left      []string // what was left out for lack of time
+	failed    []error  // of workloads after which the run went on
+	nexmark   bool     // the rows are those of the group nexmark
 	starts    []start
 	rows      []row
 	engine    []engineRow
@@ -43,6 +45,8 @@ type row struct {
 	appPeak            int64
 	brokerPeak         int64
 	times              float64 // total against Millrace on its own broker
+	read, written      int     // records
+	warm               int     // repetitions
 }
 
 // add adds the rows of a workload; the first contender is what the others are
@@ -62,6 +66,7 @@ func (r *report) add(w workload, all []*contender) {
 			app: mid.perRecord(mid.app), broker: mid.perRecord(mid.broker),
 			least: total(warm[0]), total: total(mid), most: total(warm[len(warm)-1]),
 			rate: mid.rate, appPeak: mid.appPeak, brokerPeak: mid.brokerPeak,
+			read: mid.records, written: c.written, warm: len(c.samples) - 1,
 		}
 		if i == 0 {
 			first = row.total

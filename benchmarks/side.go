@@ -156,6 +156,7 @@ func (b *bench) flags(w workload, n *node, data string) []string {
 		"-brokers", n.addr, "-topology", w.topology, "-input", w.input.topic(), "-table", w.table.topic(),
 		"-stores", stores, "-data", data, "-workers", strconv.Itoa(workers), "-memory", strconv.FormatInt(w.memory, 10),
 		"-http", w.http, "-session", strconv.FormatInt(w.session.Milliseconds(), 10), "-standbys", strconv.Itoa(w.standbys),
+		"-nexmark", w.input.prefix(),
 	}
 }
 

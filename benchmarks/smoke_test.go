@@ -169,6 +169,24 @@ func TestWrongOutputsDoNotCount(t *testing.T) {
 	}
 }
 
+func TestNexmarkWaitsForRepartitionTopicsAndGoesOnAfterAWrongOutput(t *testing.T) {
+	b := smoke(t)
+	b.among, b.warm = nexmarkSides()[:1], 0
+	if _, err := nexmarkWorkloads(b.scale, []string{"q10"}); err == nil {
+		t.Error("an unknown query is accepted")
+	}
+	rows, err := nexmarkWorkloads(b.scale, []string{"q0", "q4", "foreign-key-join"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows[0].topology = "q1"
+	r := &report{}
+	b.nexmark(t.Context(), rows, r)
+	if text := r.markdown(); len(r.rows) != 2 || !strings.Contains(text, "failed: q0, pass-through: the outputs") {
+		t.Errorf("want a wrong output of q0, and two rows, have\n%s", text)
+	}
+}
+
 func TestRecoveryIsMeasuredFromTheKill(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for the end of a session")

@@ -5,9 +5,12 @@ package main
 import (
 	"encoding/binary"
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/millrace/millrace/benchmarks/nexmark"
 )
 
 // A workload is one row of the table: a topology over an input.
@@ -25,6 +28,8 @@ type workload struct {
 	memory   int64         // bytes, the same bound for all sides; 0: what each has by default
 	session  time.Duration // the group's session time-out; 0: what each has by default
 	standbys int           // copies of each state on other instances
+
+	query *nexmark.Query // nil outside the group nexmark
 }
 
 // An input is a topic that is filled before anything is measured, the same for
@@ -38,6 +43,10 @@ type input struct {
 	from    time.Duration // the first timestamp, after base
 	once    bool          // each key once, in order: a table
 	full    bool          // each key comes once, mixed, before any comes again
+
+	// With events, the records are NEXMark's of one kind, and only their number is set above.
+	events nexmark.Generator
+	kind   nexmark.Kind
 }
 
 const (
@@ -50,7 +59,18 @@ const (
 // begin where it does, and not long ago, or retention would delete the input.
 var base = time.Now().Add(-6 * time.Hour).Truncate(time.Hour).UnixMilli()
 
+// prefix returns how the names of NEXMark's topics begin, or "" for another input.
+func (in input) prefix() string {
+	if in.events.Events == 0 {
+		return ""
+	}
+	return fmt.Sprintf("nexmark-%d-%d", in.events.Events, in.events.Population)
+}
+
 func (in input) topic() string {
+	if prefix := in.prefix(); prefix != "" {
+		return in.kind.Topic(prefix)
+	}
 	if in.once {
 		return fmt.Sprintf("table-%d-%d", in.keys, in.from.Milliseconds())
 	}
@@ -59,6 +79,21 @@ func (in input) topic() string {
 		kind = "full"
 	}
 	return fmt.Sprintf("%s-%d-%d-%d-%d-%d", kind, in.records, in.keys, in.every, in.step.Milliseconds(), in.from.Milliseconds())
+}
+
+// all returns the records of the input.
+func (in input) all() iter.Seq[nexmark.Record] {
+	if in.prefix() != "" {
+		return in.events.Records(in.kind)
+	}
+	return func(yield func(nexmark.Record) bool) {
+		r := rand.New(rand.NewPCG(1, uint64(in.keys)))
+		for i := range in.records {
+			if key, value, at := in.record(i, r); !yield(nexmark.Record{Key: key, Value: value, Time: at}) {
+				return
+			}
+		}
+	}
 }
 
 // record is the i-th record of the input. The result's slices are its own.

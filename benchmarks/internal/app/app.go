@@ -46,6 +46,7 @@ func Run(argv []string, orders io.Reader, answers io.Writer) error {
 	flags.StringVar(&a.topology, "topology", "", "which topology")
 	flags.StringVar(&a.input, "input", "", "the input topic")
 	flags.StringVar(&a.table, "table", "", "the topic of the other side of a join")
+	flags.StringVar(&a.nexmark, "nexmark", "", "the `prefix` of the input topics of a query of NEXMark")
 	flags.BoolVar(&a.folded, "folded", false, "send results on once a commit, not with every update")
 	flags.StringVar(&a.stores, "stores", "memory", "memory, rocksdb or pebble")
 	flags.StringVar(&a.data, "data", "", "the folder of the stores")
@@ -107,6 +108,7 @@ func (a *app) startBroker(dir string) error {
 // An app runs one topology, again and again.
 type app struct {
 	topology, input, table string
+	nexmark                string
 	folded                 bool
 	stores, data           string
 	profile                string
@@ -143,12 +145,10 @@ func (a *app) serve(in io.Reader) error {
 }
 
 func (a *app) run(id, output string) error {
-	build, ok := topologies[a.topology]
-	if !ok {
-		return fmt.Errorf("no topology %q", a.topology)
-	}
 	t := processor.NewTopology(id)
-	build(t, a, output)
+	if err := a.build(t, output); err != nil {
+		return err
+	}
 	a.backend = a.store(filepath.Join(a.data, id))
 	a.cfg.Stores = a.backend
 	running := make(chan struct{})

@@ -3,8 +3,10 @@
 package app
 
 import (
+	"fmt"
 	"time"
 
+	"github.com/millrace/millrace/benchmarks/nexmark"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -56,6 +58,21 @@ var topologies = map[string]func(t *processor.Topology, a *app, output string){
 			return append(append(make([]byte, 0, 16), v[:8]...), w[:8]...)
 		}).To(topic.Of[string, []byte](output))
 	},
+}
+
+// build adds the topology or the query of NEXMark that the flags name.
+func (a *app) build(t *processor.Topology, output string) error {
+	if build, ok := topologies[a.topology]; ok {
+		build(t, a, output)
+		return nil
+	}
+	for _, q := range nexmark.Queries() {
+		if q.Name == a.topology {
+			q.Build(t, a.nexmark, output)
+			return nil
+		}
+	}
+	return fmt.Errorf("no topology %q", a.topology)
 }
 
 func (a *app) stream(t *processor.Topology) *kstream.KStream[string, []byte] {

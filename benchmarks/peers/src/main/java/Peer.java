@@ -127,7 +127,11 @@ public final class Peer {
     }
 
     StreamsBuilder b = new StreamsBuilder();
-    topology(b, output);
+    if (flags.get("nexmark").isEmpty()) {
+      topology(b, output);
+    } else {
+      new Nexmark(b, flags.get("nexmark"), output).build(flags.get("topology"));
+    }
     streams = new KafkaStreams(b.build(c), c);
     CountDownLatch running = new CountDownLatch(1);
     streams.setStateListener((now, before) -> {
