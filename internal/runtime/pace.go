@@ -137,6 +137,16 @@ func (s *slot) behind() bool {
 	return false
 }
 
+// dry returns the number of inputs of which the task has no records.
+func (s *slot) dry() (n int) {
+	for p := range s.inputs() {
+		if s.task.Pending(p.Topic) == 0 {
+			n++
+		}
+	}
+	return n
+}
+
 // inStep runs a slice of a task that others keep step with, in parts. ahead says that it has more, which
 // waits for them.
 func (w *worker) inStep(s *slot, now int64) (n int, ahead bool, err error) {
@@ -145,7 +155,8 @@ func (w *worker) inStep(s *slot, now int64) (n int, ahead bool, err error) {
 		to = lasts
 	}
 	before, part := task.Never, 1
-	for n < w.slice {
+	// Once an input has run dry, the others must wait until refill has looked for more of it.
+	for dry := s.dry(); n < w.slice && s.dry() == dry; {
 		next := w.look(s, now)
 		if next != task.Never && !to.allows(next) {
 			return n, true, nil
