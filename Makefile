@@ -81,7 +81,7 @@ mutants: ## deliberate mistakes, each of which a named test must catch
 
 .PHONY: bench
 bench: bench-programs ## Millrace beside Kafka Streams and the loop by hand, in some 30 minutes; choose by ARGS=
-	@mkdir -p benchmarks/results && exec bin/bench -out benchmarks/results/latest $(ARGS)
+	@mkdir -p benchmarks/results && exec bin/bench -out benchmarks/results/$(or $(filter nexmark,$(ARGS)),latest) $(ARGS)
 
 .PHONY: bench-quick
 bench-quick: bench-programs ## the same with a tenth of the records, within 5 minutes, for a look
@@ -92,6 +92,7 @@ bench-programs:
 	@$(with_rocksdb) echo "bench: building the programs" >&2 && \
 	go build -tags "$$TAGS" -o bin/millrace ./cmd/millrace && \
 	go build -tags "$$TAGS" -o bin/bench-app ./benchmarks/app && \
+	$(if $(filter nexmark,$(ARGS)),go build -tags "$$TAGS" -o bin/bench-nexmark ./benchmarks/nexmark/app &&) \
 	go build -o bin/bench ./benchmarks && \
 	go test -c -tags "$$TAGS" -o bin/bench-engine.test ./internal/runtime && \
 	cd benchmarks/peers && go build -o ../../bin/bench-byhand ./byhand

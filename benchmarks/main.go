@@ -53,7 +53,7 @@ type bench struct {
 
 func main() {
 	b := &bench{linger: linger, nodes: map[string]*node{}, begin: time.Now()}
-	flag.StringVar(&b.bin, "bin", "bin", "the `folder` of millrace, bench-app, bench-byhand and bench-engine.test")
+	flag.StringVar(&b.bin, "bin", "bin", "the `folder` of millrace, bench-app, bench-nexmark, bench-byhand and bench-engine.test")
 	flag.StringVar(&b.cpus, "cpus", "two", "`processors` that all programs share, as taskset takes them: 0,1; two: the first two; any")
 	flag.BoolVar(&b.quick, "quick", false, "a tenth of the records, one repetition after the first, within 5 minutes")
 	flag.BoolVar(&b.long, "all", false, "the workloads that take many minutes as well, and all repetitions, whatever time it takes")

@@ -166,6 +166,9 @@ func millrace(b *bench, s side, w workload, n *node, data string) []string {
 		profile = filepath.Join(b.profs, strings.ReplaceAll(s.String()+" "+w.topology+" "+w.stores, " ", "-"))
 	}
 	argv := append([]string{filepath.Join(b.bin, "bench-app")}, b.flags(w, n, data)...)
+	if w.query != nil {
+		argv[0] = filepath.Join(b.bin, "bench-nexmark")
+	}
 	if s.name == byRecord {
 		argv = append([]string{"env", link.Env + "=" + link.Records}, argv...)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/benchmarks/internal/app"
+	"github.com/millrace/millrace/benchmarks/nexmark/queries"
 	"github.com/millrace/millrace/broker"
 )
 
@@ -29,8 +30,8 @@ PASS
 // called by.
 func TestMain(m *testing.M) {
 	switch filepath.Base(os.Args[0]) {
-	case "bench-app":
-		if err := app.Run(os.Args[1:], os.Stdin, os.Stdout); err != nil {
+	case "bench-app", "bench-nexmark":
+		if err := app.Run(os.Args[1:], os.Stdin, os.Stdout, queries.Build); err != nil {
 			fmt.Fprintln(os.Stderr, "app:", err)
 			os.Exit(1)
 		}
@@ -56,7 +57,7 @@ func smoke(t *testing.T) *bench {
 		bin: t.TempDir(), dir: t.TempDir(), scale: 0.001, warm: 1, limit: time.Hour, linger: linger, backend: "pebble",
 		sides: "Millrace on", begin: time.Now(), nodes: map[string]*node{}, quick: true,
 	}
-	for _, name := range []string{"bench-app", "bench-engine.test"} {
+	for _, name := range []string{"bench-app", "bench-nexmark", "bench-engine.test"} {
 		if err := os.Symlink(self, filepath.Join(b.bin, name)); err != nil {
 			t.Fatal(err)
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 func main() {
-	if err := app.Run(os.Args[1:], os.Stdin, os.Stdout); err != nil {
+	if err := app.Run(os.Args[1:], os.Stdin, os.Stdout, nil); err != nil {
 		fmt.Fprintln(os.Stderr, "app:", err)
 		os.Exit(1)
 	}

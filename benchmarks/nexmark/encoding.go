@@ -56,8 +56,8 @@ func (r *reader) text() string {
 	return s
 }
 
-func (r *reader) sale() sale {
-	return sale{terms{r.number(), r.number(), r.number(), r.number()}, offer{r.number(), r.number(), r.number()}}
+func (r *reader) sale() Sale {
+	return Sale{Terms{r.number(), r.number(), r.number(), r.number()}, Offer{r.number(), r.number(), r.number()}}
 }
 
 func (r *reader) end() error {
@@ -108,89 +108,99 @@ func (Bid) Serde() (any, error) {
 	})
 }
 
-func (t terms) append(dst []byte) []byte {
+func (t Terms) append(dst []byte) []byte {
 	return numbers(dst, t.Auction, t.Seller, t.Category, t.Expires)
 }
 
-func (terms) Serde() (any, error) {
-	return encoding("terms", terms.append, func(r reader) (terms, error) {
-		return terms{r.number(), r.number(), r.number(), r.number()}, r.end()
+// Serde implements [serde.Provider].
+func (Terms) Serde() (any, error) {
+	return encoding("terms", Terms.append, func(r reader) (Terms, error) {
+		return Terms{r.number(), r.number(), r.number(), r.number()}, r.end()
 	})
 }
 
-func (o offer) append(dst []byte) []byte { return numbers(dst, o.Bidder, o.Price, o.Time) }
+func (o Offer) append(dst []byte) []byte { return numbers(dst, o.Bidder, o.Price, o.Time) }
 
-func (offer) Serde() (any, error) {
-	return encoding("offer", offer.append, func(r reader) (offer, error) {
-		return offer{r.number(), r.number(), r.number()}, r.end()
+// Serde implements [serde.Provider].
+func (Offer) Serde() (any, error) {
+	return encoding("offer", Offer.append, func(r reader) (Offer, error) {
+		return Offer{r.number(), r.number(), r.number()}, r.end()
 	})
 }
 
-func (l listing) append(dst []byte) []byte { return texts(dst, l.Item, l.Name, l.City, l.State) }
+func (l Listing) append(dst []byte) []byte { return texts(dst, l.Item, l.Name, l.City, l.State) }
 
-func (listing) Serde() (any, error) {
-	return encoding("listing", listing.append, func(r reader) (listing, error) {
-		return listing{r.text(), r.text(), r.text(), r.text()}, r.end()
+// Serde implements [serde.Provider].
+func (Listing) Serde() (any, error) {
+	return encoding("listing", Listing.append, func(r reader) (Listing, error) {
+		return Listing{r.text(), r.text(), r.text(), r.text()}, r.end()
 	})
 }
 
-func (t total) append(dst []byte) []byte { return numbers(dst, t.Sum, t.Count) }
+func (t Total) append(dst []byte) []byte { return numbers(dst, t.Sum, t.Count) }
 
-func (total) Serde() (any, error) {
-	return encoding("total", total.append, func(r reader) (total, error) {
-		return total{r.number(), r.number()}, r.end()
+// Serde implements [serde.Provider].
+func (Total) Serde() (any, error) {
+	return encoding("total", Total.append, func(r reader) (Total, error) {
+		return Total{r.number(), r.number()}, r.end()
 	})
 }
 
-func (t tally) append(dst []byte) []byte { return numbers(dst, t.Auction, t.Bids) }
+func (t Tally) append(dst []byte) []byte { return numbers(dst, t.Auction, t.Bids) }
 
-func (tally) Serde() (any, error) {
-	return encoding("tally", tally.append, func(r reader) (tally, error) {
-		return tally{r.number(), r.number()}, r.end()
+// Serde implements [serde.Provider].
+func (Tally) Serde() (any, error) {
+	return encoding("tally", Tally.append, func(r reader) (Tally, error) {
+		return Tally{r.number(), r.number()}, r.end()
 	})
 }
 
-func (n newcomer) append(dst []byte) []byte { return texts(numbers(dst, n.Window), n.Name) }
+func (n Newcomer) append(dst []byte) []byte { return texts(numbers(dst, n.Window), n.Name) }
 
-func (newcomer) Serde() (any, error) {
-	return encoding("newcomer", newcomer.append, func(r reader) (newcomer, error) {
-		return newcomer{r.number(), r.text()}, r.end()
+// Serde implements [serde.Provider].
+func (Newcomer) Serde() (any, error) {
+	return encoding("newcomer", Newcomer.append, func(r reader) (Newcomer, error) {
+		return Newcomer{r.number(), r.text()}, r.end()
 	})
 }
 
-func (s statistics) append(dst []byte) []byte {
+func (s Statistics) append(dst []byte) []byte {
 	return numbers(dst, s.Bids, s.Low, s.Middle, s.High, s.Min, s.Max, s.Average, s.Sum)
 }
 
-func (statistics) Serde() (any, error) {
-	return encoding("statistics", statistics.append, func(r reader) (statistics, error) {
-		return statistics{r.number(), r.number(), r.number(), r.number(), r.number(), r.number(), r.number(), r.number()}, r.end()
+// Serde implements [serde.Provider].
+func (Statistics) Serde() (any, error) {
+	return encoding("statistics", Statistics.append, func(r reader) (Statistics, error) {
+		return Statistics{r.number(), r.number(), r.number(), r.number(), r.number(), r.number(), r.number(), r.number()}, r.end()
 	})
 }
 
-func (i interest) append(dst []byte) []byte { return numbers(dst, i.Bidder, i.Auction) }
+func (i Interest) append(dst []byte) []byte { return numbers(dst, i.Bidder, i.Auction) }
 
-func (interest) KeySerde() (any, error) {
-	return encoding("interest", interest.append, func(r reader) (interest, error) {
-		return interest{r.number(), r.number()}, r.end()
+// KeySerde implements [serde.KeyProvider].
+func (Interest) KeySerde() (any, error) {
+	return encoding("interest", Interest.append, func(r reader) (Interest, error) {
+		return Interest{r.number(), r.number()}, r.end()
 	})
 }
 
-func (s sale) append(dst []byte) []byte { return s.offer.append(s.terms.append(dst)) }
+func (s Sale) append(dst []byte) []byte { return s.Offer.append(s.Terms.append(dst)) }
 
-func (sale) Serde() (any, error) {
-	return encoding("sale", sale.append, func(r reader) (sale, error) { return r.sale(), r.end() })
+// Serde implements [serde.Provider].
+func (Sale) Serde() (any, error) {
+	return encoding("sale", Sale.append, func(r reader) (Sale, error) { return r.sale(), r.end() })
 }
 
-func (all recentSales) append(dst []byte) []byte {
+func (all RecentSales) append(dst []byte) []byte {
 	for _, s := range all {
 		dst = s.append(dst)
 	}
 	return dst
 }
 
-func (recentSales) Serde() (any, error) {
-	return encoding("recent-sales", recentSales.append, func(r reader) (all recentSales, err error) {
+// Serde implements [serde.Provider].
+func (RecentSales) Serde() (any, error) {
+	return encoding("recent-sales", RecentSales.append, func(r reader) (all RecentSales, err error) {
 		for len(r.rest) > 0 {
 			all = append(all, r.sale())
 		}

@@ -26,13 +26,15 @@ func (k Kind) Topic(prefix string) string {
 
 // The proportions are the suite's defaults.
 const (
-	round          = 50                     // events: a person, 3 auctions, 46 bids
-	activePersons  = 1000                   // the newest persons sell and bid
-	openAuctions   = 100                    // the newest auctions get bids
-	lead           = 10                     // an event may name one of the next IDs, which do not exist yet
-	hotEvery       = 100                    // one of so many persons or auctions is hot
-	longestAuction = 334 * time.Millisecond // at 10,000 events per second, 100 auctions are open on average
+	round         = 50   // events: a person, 3 auctions, 46 bids
+	activePersons = 1000 // the newest persons sell and bid
+	openAuctions  = 100  // the newest auctions get bids
+	lead          = 10   // an event may name one of the next IDs, which do not exist yet
+	hotEvery      = 100  // one of so many persons or auctions is hot
 )
+
+// LongestAuction bounds how long an auction is open. At 10,000 events per second, 100 are open on average.
+const LongestAuction = 334 * time.Millisecond
 
 // places returns where the kind's events are in a round.
 func (k Kind) places() (first, n int64) { return [...]int64{0, 1, 4}[k], [...]int64{1, 3, 46}[k] }
@@ -122,7 +124,7 @@ func (d draw) auction() Auction {
 	initial := d.price()
 	return Auction{
 		ID: d.id(Auctions, d.index), Seller: d.id(Persons, d.pick(d.round, activePersons, 0.75, 0)), Category: 10 + d.Int64N(5),
-		InitialBid: initial, Reserve: initial + d.price(), Time: d.time, Expires: d.time + 1 + d.Int64N(longestAuction.Milliseconds()),
+		InitialBid: initial, Reserve: initial + d.price(), Time: d.time, Expires: d.time + 1 + d.Int64N(LongestAuction.Milliseconds()),
 		Item: d.text(12), Description: d.text(50), Extra: d.text(376),
 	}
 }

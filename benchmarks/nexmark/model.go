@@ -22,38 +22,38 @@ type Bid struct {
 	Extra                        string
 }
 
-// terms and offer are the fields of an auction and of a bid that decide a sale.
-type (
-	terms struct{ Auction, Seller, Category, Expires int64 }
-	offer struct{ Bidder, Price, Time int64 }
-)
+// Terms are the fields of an auction that decide a sale.
+type Terms struct{ Auction, Seller, Category, Expires int64 }
 
-// A sale is an auction with one of its bids.
-type sale struct {
-	terms
-	offer
+// An Offer has the fields of a bid that decide a sale.
+type Offer struct{ Bidder, Price, Time int64 }
+
+// A Sale is an auction with one of its bids.
+type Sale struct {
+	Terms
+	Offer
 }
 
-// recentSales are the sales of a seller, the last to expire first.
-type recentSales []sale
+// RecentSales are the sales of a seller, the last to expire first.
+type RecentSales []Sale
 
-// A listing is an item with its seller.
-type listing struct{ Item, Name, City, State string }
+// A Listing is an item with its seller.
+type Listing struct{ Item, Name, City, State string }
 
-// A total is what an average is computed from.
-type total struct{ Sum, Count int64 }
+// A Total is what an average is computed from.
+type Total struct{ Sum, Count int64 }
 
-// A tally is the number of bids in an auction.
-type tally struct{ Auction, Bids int64 }
+// A Tally is the number of bids in an auction.
+type Tally struct{ Auction, Bids int64 }
 
-// A newcomer is a person with the start of the window of the registration.
-type newcomer struct {
+// A Newcomer is a person with the start of the window of the registration.
+type Newcomer struct {
 	Window int64
 	Name   string
 }
 
-// statistics describe the prices of bids.
-type statistics struct{ Bids, Low, Middle, High, Min, Max, Average, Sum int64 }
+// Statistics describe the prices of bids.
+type Statistics struct{ Bids, Low, Middle, High, Min, Max, Average, Sum int64 }
 
-// An interest is a bidder in an auction.
-type interest struct{ Bidder, Auction int64 }
+// An Interest is a bidder in an auction.
+type Interest struct{ Bidder, Auction int64 }

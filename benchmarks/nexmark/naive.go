@@ -79,20 +79,20 @@ func naiveLocalItems(g Generator, emit emitter) {
 	})
 }
 
-func naiveWinners(g Generator) (won []sale) {
-	offers := collect(g.bids(), func(b Bid) (int64, offer) { return b.Auction, offer{b.Bidder, b.Price, b.Time} })
+func naiveWinners(g Generator) (won []Sale) {
+	offers := collect(g.bids(), func(b Bid) (int64, Offer) { return b.Auction, Offer{b.Bidder, b.Price, b.Time} })
 	for a := range g.auctions() {
-		valid := slices.DeleteFunc(offers[a.ID], func(o offer) bool { return o.Time < a.Time || o.Time > a.Expires })
+		valid := slices.DeleteFunc(offers[a.ID], func(o Offer) bool { return o.Time < a.Time || o.Time > a.Expires })
 		if len(valid) > 0 {
-			best := slices.MaxFunc(valid, func(x, y offer) int { return cmp.Compare(x.Price, y.Price) })
-			won = append(won, sale{terms{a.ID, a.Seller, a.Category, a.Expires}, best})
+			best := slices.MaxFunc(valid, func(x, y Offer) int { return cmp.Compare(x.Price, y.Price) })
+			won = append(won, Sale{Terms{a.ID, a.Seller, a.Category, a.Expires}, best})
 		}
 	}
 	return won
 }
 
 func naiveCategoryPrices(g Generator, emit emitter) {
-	for category, prices := range collect(slices.Values(naiveWinners(g)), func(s sale) (int64, int64) { return s.Category, s.Price }) {
+	for category, prices := range collect(slices.Values(naiveWinners(g)), func(s Sale) (int64, int64) { return s.Category, s.Price }) {
 		emit(encoded(category), encoded(sumOf(prices)/int64(len(prices))))
 	}
 }
@@ -115,8 +115,8 @@ func naiveHotItems(g Generator, emit emitter) {
 
 func naiveSellerPrices(g Generator, emit emitter) {
 	won := naiveWinners(g)
-	slices.SortStableFunc(won, func(x, y sale) int { return cmp.Compare(x.Expires, y.Expires) })
-	for seller, prices := range collect(slices.Values(won), func(s sale) (int64, int64) { return s.Seller, s.Price }) {
+	slices.SortStableFunc(won, func(x, y Sale) int { return cmp.Compare(x.Expires, y.Expires) })
+	for seller, prices := range collect(slices.Values(won), func(s Sale) (int64, int64) { return s.Seller, s.Price }) {
 		prices = prices[max(0, len(prices)-10):]
 		emit(encoded(seller), encoded(sumOf(prices)/int64(len(prices))))
 	}

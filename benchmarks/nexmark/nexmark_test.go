@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/benchmarks/nexmark"
+	"github.com/millrace/millrace/benchmarks/nexmark/queries"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
 )
@@ -43,7 +44,9 @@ func run(t *testing.T, q nexmark.Query, g nexmark.Generator) results {
 	}
 	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.Time, b.Time) })
 	topology := processor.NewTopology(q.Name)
-	q.Build(topology, "in", "out")
+	if err := queries.Build(topology, q.Name, "in", "out"); err != nil {
+		t.Fatal(err)
+	}
 	d := testdriver.New(t, topology)
 	for i, e := range events {
 		if err := d.PipeBytes(e.topic, processor.Record[[]byte, []byte]{Key: e.Key, Value: e.Value, Timestamp: e.Time}); err != nil {

@@ -38,9 +38,12 @@ import (
 	"github.com/millrace/millrace/state/rocksdb"
 )
 
-// Run is the program: flags, orders and answers.
-func Run(argv []string, orders io.Reader, answers io.Writer) error {
-	a := app{out: answers}
+// Queries adds a query of NEXMark to a topology.
+type Queries func(t *processor.Topology, name, prefix, output string) error
+
+// Run is the program: flags, orders and answers. queries may be nil.
+func Run(argv []string, orders io.Reader, answers io.Writer, queries Queries) error {
+	a := app{out: answers, queries: queries}
 	flags := flag.NewFlagSet("app", flag.ContinueOnError)
 	brokers := flags.String("brokers", "", "addresses of the cluster")
 	flags.StringVar(&a.topology, "topology", "", "which topology")
@@ -108,6 +111,7 @@ func (a *app) startBroker(dir string) error {
 // An app runs one topology, again and again.
 type app struct {
 	topology, input, table string
+	queries                Queries
 	nexmark                string
 	folded                 bool
 	stores, data           string

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/millrace/millrace/benchmarks/nexmark"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -66,11 +65,8 @@ func (a *app) build(t *processor.Topology, output string) error {
 		build(t, a, output)
 		return nil
 	}
-	for _, q := range nexmark.Queries() {
-		if q.Name == a.topology {
-			q.Build(t, a.nexmark, output)
-			return nil
-		}
+	if a.queries != nil {
+		return a.queries(t, a.topology, a.nexmark, output)
 	}
 	return fmt.Errorf("no topology %q", a.topology)
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package nexmark
+package queries
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/benchmarks/nexmark"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -30,46 +31,48 @@ var onCommit = ktable.Emit(window.OnCommit)
 
 // passThrough is query 0: each bid is decoded and encoded.
 func passThrough(t *processor.Topology, in topics, out string) {
-	kstream.From(t, in.bids).To(topic.Of[int64, Bid](out))
+	kstream.From(t, in.bids).To(topic.Of[int64, bid](out))
 }
 
 // conversion is query 1: each bid with its price in euros.
 func conversion(t *processor.Topology, in topics, out string) {
 	kstream.From(t, in.bids).
-		MapValues(func(b Bid) Bid {
+		MapValues(func(b bid) bid {
 			b.Price = b.Price * 908 / 1000
 			return b
 		}).
-		To(topic.Of[int64, Bid](out))
+		To(topic.Of[int64, bid](out))
 }
 
 // selection is query 2: the prices that are bid in a few auctions.
 func selection(t *processor.Topology, in topics, out string) {
 	kstream.From(t, in.bids).
-		Filter(func(auction int64, _ Bid) bool { return auction%123 == 0 }).
-		MapValues(func(b Bid) int64 { return b.Price }).
+		Filter(func(id int64, _ bid) bool { return id%123 == 0 }).
+		MapValues(func(b bid) int64 { return b.Price }).
 		To(topic.Of[int64, int64](out))
 }
 
 // localItems is query 3: the auctions of one category whose seller lives in one of three states.
 func localItems(t *processor.Topology, in topics, out string) {
 	locals := kstream.From(t, in.persons).
-		Filter(func(_ int64, p Person) bool { return p.State == "OR" || p.State == "ID" || p.State == "CA" }).
+		Filter(func(_ int64, p person) bool { return p.State == "OR" || p.State == "ID" || p.State == "CA" }).
 		ToTable("locals")
 	kstream.From(t, in.auctions).
-		Filter(func(_ int64, a Auction) bool { return a.Category == 10 }).
+		Filter(func(_ int64, a auction) bool { return a.Category == 10 }).
 		ToTable("items").
 		JoinForeign("sellers", locals, sellerOf, listingOf).
 		To(topic.Of[int64, listing](out))
 }
 
-func sellerOf(_ int64, a Auction) int64     { return a.Seller }
-func listingOf(a Auction, p Person) listing { return listing{a.Item, p.Name, p.City, p.State} }
+func sellerOf(_ int64, a auction) int64 { return a.Seller }
+func listingOf(a auction, p person) listing {
+	return listing{Item: a.Item, Name: p.Name, City: p.City, State: p.State}
+}
 
 // categoryPrices is query 4: the average winning price of each category.
 func categoryPrices(t *processor.Topology, in topics, out string) {
-	prices := agg.Of(func() total { return total{} }, func(a total, s sale) total { return total{a.Sum + s.Price, a.Count + 1} }).
-		Remove(func(a total, s sale) total { return total{a.Sum - s.Price, a.Count - 1} })
+	prices := agg.Of(func() total { return total{} }, func(a total, s sale) total { return total{Sum: a.Sum + s.Price, Count: a.Count + 1} }).
+		Remove(func(a total, s sale) total { return total{Sum: a.Sum - s.Price, Count: a.Count - 1} })
 	winners(t, in).
 		GroupBy("by-category", func(_ int64, s sale) int64 { return s.Category }).
 		Aggregate("totals", prices, onCommit).
@@ -83,7 +86,9 @@ func hotItems(t *processor.Topology, in topics, out string) {
 		Windowed(window.Hopping(period, 2*time.Second)).Emit(window.OnCommit).
 		Count("counts")
 	kstream.FromTable(counts).
-		Map(func(w window.Key[int64], n opt.V[int64]) (int64, tally) { return w.Start, tally{w.Key, n.Value} }).
+		Map(func(w window.Key[int64], n opt.V[int64]) (int64, tally) {
+			return w.Start, tally{Auction: w.Key, Bids: n.Value}
+		}).
 		GroupByKey(kstream.Named("by-window")).
 		Reduce("hottest", func(a, b tally) tally {
 			if b.Bids > a.Bids || b.Bids == a.Bids && b.Auction < a.Auction {
@@ -99,13 +104,13 @@ func sellerPrices(t *processor.Topology, in topics, out string) {
 	kstream.FromTable(winners(t, in)).
 		Map(func(_ int64, s opt.V[sale]) (int64, sale) { return s.Value.Seller, s.Value }).
 		GroupByKey(kstream.Named("by-seller")).
-		Aggregate("recent", agg.Of(func() recentSales { return nil }, recentSales.with, agg.InPlace(slices.Clone[recentSales])), onCommit).
-		MapValues(recentSales.average).
+		Aggregate("recent", agg.Of(func() recentSales { return nil }, withSale, agg.InPlace(slices.Clone[recentSales])), onCommit).
+		MapValues(average).
 		To(topic.Of[int64, int64](out))
 }
 
-// with adds a sale, or replaces that of the same auction.
-func (all recentSales) with(s sale) recentSales {
+// withSale adds a sale, or replaces that of the same auction.
+func withSale(all recentSales, s sale) recentSales {
 	i, found := slices.BinarySearchFunc(all, s, func(a, b sale) int {
 		return cmp.Or(cmp.Compare(b.Expires, a.Expires), cmp.Compare(b.Auction, a.Auction))
 	})
@@ -117,7 +122,7 @@ func (all recentSales) with(s sale) recentSales {
 	return all[:min(10, len(all))]
 }
 
-func (all recentSales) average() int64 {
+func average(all recentSales) int64 {
 	var sum int64
 	for _, s := range all {
 		sum += s.Price
@@ -128,7 +133,7 @@ func (all recentSales) average() int64 {
 // highestBid is query 7: the highest bid of each tumbling window, by the window's start. Only the highest bid of each
 // auction is repartitioned.
 func highestBid(t *processor.Topology, in topics, out string) {
-	higher := func(a, b Bid) Bid {
+	higher := func(a, b bid) bid {
 		if b.Price > a.Price || b.Price == a.Price && b.Auction < a.Auction {
 			return b
 		}
@@ -138,19 +143,19 @@ func highestBid(t *processor.Topology, in topics, out string) {
 		Windowed(window.Tumbling(period)).Emit(window.OnCommit).
 		Reduce("of-auctions", higher)
 	kstream.FromTable(ofAuctions).
-		Map(func(w window.Key[int64], b opt.V[Bid]) (int64, Bid) { return w.Start, b.Value }).
+		Map(func(w window.Key[int64], b opt.V[bid]) (int64, bid) { return w.Start, b.Value }).
 		GroupByKey(kstream.Named("by-window")).
 		Reduce("highest", higher, onCommit).
-		To(topic.Of[int64, Bid](out))
+		To(topic.Of[int64, bid](out))
 }
 
 // newSellers is query 8: the persons who open an auction in the tumbling window in which they register.
 func newSellers(t *processor.Topology, in topics, out string) {
 	start := func(at int64) int64 { return at - at%period.Milliseconds() }
 	opened := kstream.From(t, in.auctions).
-		Map(func(_ int64, a Auction) (int64, int64) { return a.Seller, start(a.Time) })
+		Map(func(_ int64, a auction) (int64, int64) { return a.Seller, start(a.Time) })
 	kstream.From(t, in.persons).
-		MapValues(func(p Person) newcomer { return newcomer{start(p.Time), p.Name} }).
+		MapValues(func(p person) newcomer { return newcomer{Window: start(p.Time), Name: p.Name} }).
 		Join("sellers", opened, window.Within(period).Grace(drift), func(n newcomer, opened int64) opt.V[newcomer] {
 			return opt.V[newcomer]{Value: n, OK: n.Window == opened}
 		}).
@@ -167,7 +172,7 @@ func winningBids(t *processor.Topology, in topics, out string) {
 func winners(t *processor.Topology, in topics) *ktable.KTable[int64, sale] {
 	offers := kstream.From(t, in.bids).MapValues(offerOf)
 	return kstream.From(t, in.auctions).MapValues(termsOf).
-		Join("offers", offers, window.Within(longestAuction).Before(0).Grace(time.Second), func(a terms, b offer) sale { return sale{a, b} }).
+		Join("offers", offers, window.Within(nexmark.LongestAuction).Before(0).Grace(time.Second), func(a terms, b offer) sale { return sale{Terms: a, Offer: b} }).
 		Filter(func(_ int64, s sale) bool { return s.Time <= s.Expires }).
 		GroupByKey().
 		Reduce("winners", func(a, b sale) sale {
@@ -178,8 +183,10 @@ func winners(t *processor.Topology, in topics) *ktable.KTable[int64, sale] {
 		}, onCommit)
 }
 
-func termsOf(a Auction) terms { return terms{a.ID, a.Seller, a.Category, a.Expires} }
-func offerOf(b Bid) offer     { return offer{b.Bidder, b.Price, b.Time} }
+func termsOf(a auction) terms {
+	return terms{Auction: a.ID, Seller: a.Seller, Category: a.Category, Expires: a.Expires}
+}
+func offerOf(b bid) offer { return offer{Bidder: b.Bidder, Price: b.Price, Time: b.Time} }
 
 // userSessions is query 11: the number of bids in each session of a bidder.
 func userSessions(t *processor.Topology, in topics, out string) {
@@ -197,7 +204,7 @@ func userWindows(t *processor.Topology, in topics, out string) {
 
 func byBidder(t *processor.Topology, in topics) *kstream.Grouped[int64, int64] {
 	return kstream.From(t, in.bids).
-		Map(func(auction int64, b Bid) (int64, int64) { return b.Bidder, auction }).
+		Map(func(id int64, b bid) (int64, int64) { return b.Bidder, id }).
 		GroupByKey(kstream.Named("by-bidder"))
 }
 
@@ -205,11 +212,11 @@ func byBidder(t *processor.Topology, in topics) *kstream.Grouped[int64, int64] {
 func auctionStatistics(t *processor.Topology, in topics, out string) {
 	kstream.From(t, in.bids).GroupByKey().
 		Windowed(window.Tumbling(day)).Emit(window.OnCommit).
-		Aggregate("statistics", agg.Of(func() statistics { return statistics{Min: math.MaxInt64} }, statistics.with)).
+		Aggregate("statistics", agg.Of(func() statistics { return statistics{Min: math.MaxInt64} }, withBid)).
 		To(topic.Windowed[int64, statistics](out, day))
 }
 
-func (s statistics) with(b Bid) statistics {
+func withBid(s statistics, b bid) statistics {
 	switch {
 	case b.Price < 10_000:
 		s.Low++
@@ -227,15 +234,15 @@ func (s statistics) with(b Bid) statistics {
 // lastBid is query 18: the last bid of each bidder in each auction.
 func lastBid(t *processor.Topology, in topics, out string) {
 	kstream.From(t, in.bids).
-		GroupBy("by-interest", func(_ int64, b Bid) interest { return interest{b.Bidder, b.Auction} }).
-		Reduce("last", func(_, b Bid) Bid { return b }, onCommit).
-		To(topic.Of[interest, Bid](out))
+		GroupBy("by-interest", func(_ int64, b bid) interest { return interest{Bidder: b.Bidder, Auction: b.Auction} }).
+		Reduce("last", func(_, b bid) bid { return b }, onCommit).
+		To(topic.Of[interest, bid](out))
 }
 
 // tableJoin joins two tables: each auction with its latest bid.
 func tableJoin(t *processor.Topology, in topics, out string) {
 	ktable.From(t, "auctions", in.auctions).
-		Join(ktable.From(t, "bids", in.bids), func(a Auction, b Bid) sale { return sale{termsOf(a), offerOf(b)} }).
+		Join(ktable.From(t, "bids", in.bids), func(a auction, b bid) sale { return sale{Terms: termsOf(a), Offer: offerOf(b)} }).
 		To(topic.Of[int64, sale](out))
 }
 
