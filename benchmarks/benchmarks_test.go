@@ -95,8 +95,8 @@ func TestReport(t *testing.T) {
 		{side: side{name: "Kafka Streams", on: theirs}, samples: sampled(90, 29, 19, 39)},
 	})
 	want := []row{
-		{workload: "count <hot>", side: "Millrace", on: ours, cold: 10, app: 2, broker: 1, least: 2, total: 3, most: 4, rate: 5, times: 1},
-		{workload: "count <hot>", side: "Kafka Streams", on: theirs, cold: 91, app: 29, broker: 1, least: 20, total: 30, most: 40, rate: 5, times: 10},
+		{workload: "count <hot>", side: "Millrace", on: ours, cold: 10, app: 2, broker: 1, least: 2, total: 3, most: 4, rate: 5, times: 1, read: 1000, warm: 3},
+		{workload: "count <hot>", side: "Kafka Streams", on: theirs, cold: 91, app: 29, broker: 1, least: 20, total: 30, most: 40, rate: 5, times: 10, read: 1000, warm: 3},
 	}
 	if diff := cmp.Diff(want, r.rows, cmp.AllowUnexported(row{})); diff != "" {
 		t.Error(diff)

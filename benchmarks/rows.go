@@ -33,8 +33,11 @@ func (b *bench) measure(ctx context.Context, w workload, until time.Time, r *rep
 		}
 		all = append(all, c)
 	}
-	want := expected(w)
-	for rep, took := 0, time.Duration(0); rep <= b.warm && (rep < 2 || time.Now().Add(took).Before(until)); rep++ {
+	want, least := expected(w), 2
+	if w.query != nil { // with so many operators, the JVM still compiles in the second repetition
+		least = 3
+	}
+	for rep, took := 0, time.Duration(0); rep <= b.warm && (rep < least || time.Now().Add(took).Before(until)); rep++ {
 		begin := time.Now()
 		for i, c := range all {
 			id := fmt.Sprintf("%s-%d-%d-%d", w.topology, b.runs, i, rep)
