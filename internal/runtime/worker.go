@@ -299,9 +299,10 @@ func (w *worker) refill(s *slot) {
 		if s.task.Pending(p.Topic) > 0 {
 			continue
 		}
+		behind := in.fetched.Load() < in.end.Load() // before the queue: a batch counts as fetched once it is there
 		b, ok := in.queue.take()
 		if !ok {
-			s.task.Behind(p.Topic, in.fetched.Load() < in.end.Load())
+			s.task.Behind(p.Topic, behind)
 			continue
 		}
 		in.given, in.bytes, in.next = true, b.Bytes, b.Next
