@@ -176,6 +176,9 @@ type Progress = runtime.Progress
 // TaskProgress is how far a task is.
 type TaskProgress = runtime.TaskProgress
 
+// CallUse is what a step such as MapValuesAsync has done in a task.
+type CallUse = task.CallUse
+
 // StandbyProgress is how far the copy of a task's state is that an instance keeps while another one runs the task.
 type StandbyProgress = runtime.StandbyProgress
 

@@ -46,6 +46,9 @@ func (a *App) Collector() prometheus.Collector {
 	c.late = d("task_late_records_total", "Records that came too late for the windows of a step and that Late gave to other steps.", "task", "step")
 	c.retryWaiting = d("task_retry_waiting_records", "Records that RetryLater has laid aside, with those that wait behind them.", "task", "step")
 	c.postponed = d("task_retry_postponed_total", "Failures after which RetryLater has laid a record aside.", "task", "step")
+	c.calls = d("task_calls_running", "Calls that an asynchronous or parallel step is making.", "task", "step")
+	c.callTime = d("task_call_seconds", "How long the calls of such a step have taken per record, with retries.", "task", "step")
+	c.callRetries = d("task_call_retries_total", "Calls that such a step has repeated after an error.", "task", "step")
 	c.streamTime = d("task_stream_time_ms", "Stream time in ms since the Unix epoch.", "task")
 	c.toRestore = d("task_restore_remaining_records", "Changelog offsets still to be read.", "task")
 	c.restoreLeft = d("task_restore_left_seconds", "Estimate of how long the restore will still take.", "task")
@@ -69,6 +72,7 @@ type collector struct {
 	records, dropped, streamTime, toRestore, memory *prometheus.Desc
 	restoreLeft, disk, late, stepTime               *prometheus.Desc
 	retryWaiting, postponed                         *prometheus.Desc
+	calls, callTime, callRetries                    *prometheus.Desc
 	lag, uncommitted, globalLag                     *prometheus.Desc
 	scans, oldestScan, demanded, standbyLag         *prometheus.Desc
 	copiedTasks, copiedBytes                        *prometheus.Desc
@@ -132,6 +136,11 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		for step, n := range t.Retries {
 			gauge(c.retryWaiting, n.Waiting, id, step)
 			counter(c.postponed, n.Postponed, id, step)
+		}
+		for _, u := range t.Calls {
+			gauge(c.calls, u.Running, id, u.Step)
+			ch <- prometheus.MustNewConstSummary(c.callTime, uint64(u.Records), u.Time.Seconds(), nil, id, u.Step)
+			counter(c.callRetries, u.Retries, id, u.Step)
 		}
 		if t.StreamTime >= 0 {
 			gauge(c.streamTime, t.StreamTime, id)

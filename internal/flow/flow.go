@@ -41,11 +41,11 @@ func Fan[K, V any](env plan.Env, n *plan.Node, outs []any) Next[K, V] {
 	case 0:
 		return func(processor.Record[K, V]) error { return nil }
 	case 1:
-		return outs[0].(Next[K, V])
+		return entryOf[processor.Record[K, V]](outs[0])
 	}
 	next := make([]Next[K, V], len(outs))
 	for i, o := range outs {
-		next[i] = o.(Next[K, V])
+		next[i] = entryOf[processor.Record[K, V]](o)
 		if i < len(outs)-1 {
 			next[i] = Guard(env, n, next[i])
 		}

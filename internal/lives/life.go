@@ -126,6 +126,8 @@ func (l *life) ready() (names []string) {
 
 func (l *life) process(topic string) {
 	l.run.must(l.task.Process(topic, []plan.Raw{l.run.topics[partition{topic, l.index}][l.next[topic]].Raw}))
+	_, err := l.task.Collect(l.run.wall)
+	l.run.must(err)
 	l.next[topic]++
 	l.dirty = true
 }

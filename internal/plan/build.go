@@ -28,6 +28,7 @@ type Sub struct {
 	Nodes   []*Node // in the order of definition: parents first
 	Sources []*Node // several may read one topic: each then gets every record of it
 	Stores  []*Store
+	Loose   []*Node // concurrent steps whose results may overtake each other
 }
 
 // Build checks the graph and cuts it.
@@ -51,6 +52,9 @@ func (g *Graph) Build() (*Plan, error) {
 			p.Subs = append(p.Subs, s)
 		}
 		s.add(n)
+		if n.Calls != nil && !g.keepsOrder(n) {
+			s.Loose = append(s.Loose, n)
+		}
 	}
 	return p, nil
 }

@@ -49,6 +49,9 @@ type Env interface {
 	// AtCommit registers fn to run at each commit before the stores are sealed,
 	// in the order of the graph, so that what fn sends on is part of the commit.
 	AtCommit(n *Node, fn func() error)
+	// Calls returns the way into the concurrent step n. Calls with equal keys run one after another;
+	// a nil key equals none. The task forwards each result, or applies the policy to the failure.
+	Calls(n *Node) func(c Call, key []byte) error
 
 	// StreamTime is the highest time of the records that the task has seen, or NoTime.
 	StreamTime() int64

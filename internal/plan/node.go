@@ -63,6 +63,9 @@ type Node struct {
 	// RetryLater changes the step so that it lays failed records aside in a store of that name. Nil: it cannot.
 	RetryLater func(store string)
 
+	// Calls describes a concurrent step; nil: its function runs on the goroutine of the task.
+	Calls *Calls
+
 	// Global says that a source feeds a global store: each instance reads all partitions
 	// of its topic, with the nodes behind it.
 	Global bool

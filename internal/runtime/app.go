@@ -118,6 +118,9 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 	lc := cfg.Link
 	lc.Group, lc.OnAway, lc.Log = p.App, a.onAway, log
 	lc.Transactions, lc.TransactionTimeout = cfg.Guarantee == ExactlyOnce, transactionTimeout(p, &cfg.Policies, cfg.SessionTimeout)
+	if lc.Transactions {
+		warnOfLongCalls(log, p, &cfg.Policies, lc.TransactionTimeout)
+	}
 	if a.cluster, err = cfg.Connect(lc); err != nil {
 		return nil, errors.Join(err, a.dir.close())
 	}

@@ -41,6 +41,7 @@ func (c *commit) has(s *slot) bool {
 // commitIfDue starts a commit when the interval is over or too much is open, or of the tasks that queries wait for.
 // idle says that there is nothing else to do.
 func (w *worker) commitIfDue(now time.Time, idle bool) {
+	w.commitCalling()
 	demanded := w.demanded(now)
 	if w.inFlight != nil {
 		return
@@ -48,8 +49,9 @@ func (w *worker) commitIfDue(now time.Time, idle bool) {
 	early, ok := w.mayCommitAt()
 	if now.Sub(w.lastCommit) < w.app.cfg.CommitInterval && w.dirty < w.openBytes() && !w.shouldCommitEarly() && !(idle && ok && !now.Before(early)) {
 		if len(demanded) > 0 {
-			w.app.demanded.Add(1)
-			w.startCommit(demanded)
+			if w.startCommit(demanded); w.inFlight != nil {
+				w.app.demanded.Add(1)
+			}
 		}
 		return
 	}
@@ -72,10 +74,19 @@ func (w *worker) touched() []*slot {
 
 // startCommit seals tasks, appends their changelogs, and hands the rest to the
 // committer: processing goes on in new layers. A transaction has the records of all tasks of the worker, so it
-// takes all that have done something.
+// takes all that have done something. Tasks that wait for calls are committed later: see calls.go.
 func (w *worker) startCommit(slots []*slot) {
 	if w.txn != nil {
 		slots = w.touched()
+	}
+	if len(w.calling) > 0 {
+		var err error
+		if slots, err = w.withoutCalls(slots, time.Now()); err != nil {
+			w.failed(err)
+		}
+		if len(slots) == 0 {
+			return
+		}
 	}
 	c := &commit{lane: w.lane, txn: w.txn, began: time.Now(), offsets: map[link.Partition]link.Position{}, acked: make(chan error, 1)}
 	for _, s := range slots {
@@ -126,6 +137,9 @@ func (w *worker) seal(c *commit, s *slot) error {
 	}
 	c.parts = append(c.parts, commitPart{s, sealed})
 	s.touched, s.sealed = false, c.began
+	if s.pool != nil {
+		w.resumeCalls(s, c.began)
+	}
 	return nil
 }
 

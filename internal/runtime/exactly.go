@@ -71,6 +71,7 @@ func transactionTimeout(p *plan.Plan, policies *plan.Policies, session time.Dura
 	for _, sub := range p.Subs {
 		for _, n := range sub.Nodes {
 			note(n.Policy)
+			longest = max(longest, min(longestCall(n, policies), most).Milliseconds())
 		}
 	}
 	return min(recordTime+time.Duration(longest)*time.Millisecond, session)
@@ -167,14 +168,14 @@ func (w *worker) amend(fn func()) {
 const restAfter = 4
 
 // mayCommitAt returns when a worker that has nothing else to do commits before the interval is over: others wait for its
-// results. ok is false if nothing is gained by that, or if steps fold what comes between two commits.
+// results. ok is false if nothing is gained by that, if calls run, or if steps fold what comes between two commits.
 func (w *worker) mayCommitAt() (at time.Time, ok bool) {
 	if w.txn == nil {
 		return at, false
 	}
 	for _, s := range w.slots {
 		ok = ok || s.touched
-		if s.task.Folds() {
+		if s.task.Folds() || s.task.Busy() {
 			return at, false
 		}
 	}

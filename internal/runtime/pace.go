@@ -24,7 +24,8 @@ const stuckAfter = 5000 // ms
 // A pace is how far a task is that others keep step with. Times are those of records, in ms.
 type pace struct {
 	next  int64        // of the next record; never: there is none. The worker's own
-	head  atomic.Int64 // next, as others know it: all before is in the repartition topics
+	open  int64        // next, or that of an earlier record that waits for a call. The worker's own
+	head  atomic.Int64 // open, as others know it: all before is in the repartition topics
 	moved atomic.Int64 // when head changed last, in ms since the Unix epoch
 }
 
@@ -42,7 +43,7 @@ func feeds(sub *plan.Sub) bool {
 // enter has others keep step with a task that is about to begin, and leave ends that. Under App.mu.
 func (a *App) enter(s *slot) {
 	if s.feeds {
-		s.pace.next = plan.NoTime
+		s.pace.next, s.pace.open = plan.NoTime, plan.NoTime
 		s.pace.tell(plan.NoTime, time.Now().UnixMilli())
 		all := append(slices.Clone(a.walking()), s)
 		a.feeding.Store(&all)
@@ -185,9 +186,9 @@ func (w *worker) look(s *slot, now int64) int64 {
 	if next == task.Never && s.behind() {
 		return next
 	}
-	s.pace.next = next
+	s.pace.next, s.pace.open = next, min(next, s.task.Unfinished())
 	if was := s.pace.head.Load(); len(w.app.workers) == 1 || was == task.Never || was > now-stride {
-		s.pace.tell(next, now) // its own records follow in one lane, or nobody waits for it
+		s.pace.tell(s.pace.open, now) // its own records follow in one lane, or nobody waits for it
 		w.app.stepped()
 	}
 	return next
@@ -199,8 +200,8 @@ func (w *worker) tellOthers() {
 	var list []*slot
 	var next []int64
 	for _, s := range w.slots {
-		if s.feeds && s.pace.next != s.pace.head.Load() {
-			list, next = append(list, s), append(next, s.pace.next)
+		if s.feeds && s.pace.open != s.pace.head.Load() {
+			list, next = append(list, s), append(next, s.pace.open)
 		}
 	}
 	if len(list) == 0 || !w.telling.CompareAndSwap(false, true) {

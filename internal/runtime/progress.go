@@ -72,6 +72,8 @@ type TaskProgress struct {
 	// StateDisk is what the stores take on disk, in bytes, as of a look every 30 s; 0 for
 	// stores in memory.
 	StateDisk int64
+	// Calls has an element for each step of a running task that calls its function on other goroutines.
+	Calls []task.CallUse
 }
 
 // InputProgress is how far an input of a task is. Offsets are next ones.
@@ -114,6 +116,9 @@ func (a *App) Progress() Progress {
 			Restored: s.restored.Load(), ToRestore: s.toRestore.Load(), RestoreLeft: s.left(now),
 			StreamTime: s.streamTime.Load(), StateDirty: s.stateDirty.Load(), StateCached: s.stateCached.Load(),
 			StateDisk: s.disk.Load(),
+		}
+		if t.Running {
+			t.Calls = s.task.Calls()
 		}
 		if dropped := s.dropped.Load(); dropped != nil {
 			t.Dropped = *dropped

@@ -69,7 +69,7 @@ func (a *App) Replay(ctx context.Context, at link.Partition, offset int64) error
 		return err
 	}
 	s, answer := part.slot, make(chan error, 1)
-	s.worker.do(func() { answer <- s.worker.replay(s, letter, name) })
+	s.betweenSeals(func() { answer <- s.worker.replay(s, letter, name) })
 	select {
 	case err = <-answer:
 	case <-ctx.Done():

@@ -70,6 +70,12 @@ type slot struct {
 	lateTaken                           atomic.Pointer[map[string]int64]
 	failures                            failureLog
 
+	// Of a task with concurrent steps: see calls.go.
+	pool      *pool     // nil: it has none
+	sealBegan time.Time // when the last commit began to wait for calls
+	workUntil time.Time // with a backlog, commits are put off until then
+	afterSeal []func()  // see betweenSeals
+
 	// The worker's, once it has it.
 	started bool
 	part    *Part // for queries
@@ -155,6 +161,7 @@ func (a *App) newSlot(id assign.TaskID, sub *plan.Sub) *slot {
 	s.streamTime.Store(plan.NoTime)
 	s.logs.Store(-1)
 	s.abortCtx, s.abort = context.WithCancel(a.hard)
+	s.pool = newPool(s)
 	s.worker.load++
 	return s
 }

@@ -43,6 +43,7 @@ type worker struct {
 
 	// Its own.
 	slots       []*slot
+	calling     []*slot      // of slots, those with concurrent steps
 	inFlight    *commit      // at most one
 	commits     chan *commit // to its committer; capacity 1, so that sending never blocks
 	lastCommit  time.Time
@@ -92,6 +93,7 @@ func (w *worker) run(ctx context.Context) {
 		if w.stopped || ctx.Err() != nil {
 			return
 		}
+		w.collect()
 		now, worked := time.Now(), false
 		if !began.IsZero() {
 			w.slice = nextSlice(w.slice, now.Sub(began))
@@ -331,6 +333,9 @@ func (w *worker) openBytes() int64 { return w.app.cfg.OpenBytes / int64(len(w.ap
 // start takes a restored task over.
 func (w *worker) start(s *slot) {
 	w.slots = append(w.slots, s)
+	if s.pool != nil {
+		w.calling = append(w.calling, s)
+	}
 	now := time.Now()
 	for _, st := range s.stores {
 		st.flushed = now
@@ -370,11 +375,13 @@ func (w *worker) discard(s *slot) {
 	s.part.end()
 	s.discarded = true
 	s.touched = false
+	s.endWaits()
 }
 
 // finish gives a task's partitions back, and has its stores closed elsewhere.
 func (w *worker) finish(s *slot) {
 	w.slots = slices.DeleteFunc(w.slots, func(x *slot) bool { return x == s })
+	w.calling = slices.DeleteFunc(w.calling, func(x *slot) bool { return x == s })
 	w.dirty -= s.dirty
 	s.part.end()
 	close(s.released)

@@ -10,11 +10,15 @@ import (
 
 // listen has an input move the clocks of the steps behind its sources.
 func (t *Task) listen(in *input) {
-	in.clocks = nil
+	in.clocks, in.later = nil, nil
 	for _, c := range t.clocks {
 		if slices.ContainsFunc(in.sources, func(s source) bool { return leads(s.node, c.Node) }) {
 			c.Now = max(c.Now, in.time)
-			in.clocks = append(in.clocks, c)
+			if t.level(c.Node) > 0 {
+				in.later = append(in.later, c)
+			} else {
+				in.clocks = append(in.clocks, c)
+			}
 		}
 	}
 }

@@ -12,6 +12,7 @@
 //	Offer      with each fetched batch, when the last one of its topic is processed
 //	Run        to process records, the oldest of all inputs first
 //	Punctuate  when the time that NextWall returns has come
+//	Collect    when a job of its Pool has run
 //	Seal       at a commit: the changes since the last one, for the changelogs
 //	Commit     with the same changes, once the offsets are committed
 //
@@ -23,5 +24,7 @@
 //	env.go        what nodes may ask of their task
 //	punctuate.go  timers
 //	policy.go     failures: retries, skips and dead letters
+//	calls.go      concurrent steps: which calls run when
+//	lines.go      the order of records and time behind such steps
 //	times.go      what is committed beside the offsets
 package task

@@ -76,11 +76,15 @@ func (t *Task) Behind(topic string, behind bool) { t.byTopic[topic].behind = beh
 // Run processes up to limit records at the time of day now, in ms since the Unix
 // epoch: the input whose next record is the oldest comes first. It stops when an
 // input has run dry that may have more: n < limit means that the task needs another
-// batch, or until to wait for one, which NextRun tells.
+// batch, or until to wait for one, which NextRun tells, or that it waits for calls.
 func (t *Task) Run(now int64, limit int) (n int, err error) {
 	t.tell(now)
-	for n < limit {
-		in, run, err := t.pick(now, limit-n)
+	most := limit
+	if t.lines != nil {
+		most = 1 // any record may fill a concurrent step
+	}
+	for n < limit && !t.blocked() {
+		in, run, err := t.pick(now, min(most, limit-n))
 		if in == nil || err != nil {
 			return n, err
 		}
@@ -261,7 +265,7 @@ func (t *Task) isIdle(in *input) bool {
 func (t *Task) Confirm(now int64, topic string) (moved bool, err error) {
 	t.tell(now)
 	in := t.byTopic[topic]
-	if len(in.buf) > 0 {
+	if len(in.buf) > 0 || t.blocked() {
 		return false, nil
 	}
 	if in.idleSince == 0 || now-in.confirmed > t.cfg.ConfirmEvery {
@@ -292,9 +296,12 @@ func (t *Task) advance(to int64) error {
 	t.current = plan.Current{Partition: t.id.Partition}
 	t.streamTime = max(t.streamTime, to)
 	for _, h := range t.timed {
-		if err := t.run(h.node, func() error { return h.run(t.streamTime) }); err != nil {
+		if err := t.inTurn(h.node, func() error { return h.run(t.streamTime) }); err != nil {
 			return err
 		}
 	}
-	return t.punctuate(&t.streamPuncts, t.streamTime)
+	if err := t.punctuate(&t.streamPuncts, t.streamTime); err != nil || t.lines == nil {
+		return err
+	}
+	return t.lines.tick(0, t.inputs[0], t.inputs[0].time)
 }

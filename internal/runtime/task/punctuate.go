@@ -73,6 +73,11 @@ func (t *Task) schedule(n *plan.Node, s plan.Schedule, fn func(int64) error) (ca
 	case s.Start == plan.NoTime:
 		x.due = 0
 	}
+	if level := t.level(n); level > 0 && s.Wall {
+		x.run = t.lines.atLevel(level, fn)
+	} else if level > 0 {
+		clock = &t.lines.all[level-1].puncts
+	}
 	if !s.Wall && t.building && t.streamTime != plan.NoTime {
 		x.due = x.after(t.streamTime) // what was due has run before the task was restored
 	}
@@ -106,7 +111,7 @@ func (t *Task) punctuate(clock *punctuations, now int64) error {
 // what is due by it. ran tells whether anything was.
 func (t *Task) Punctuate(now int64) (ran bool, err error) {
 	t.tell(now)
-	if t.wallPuncts.next() > t.now {
+	if t.NextWall() > t.now {
 		return false, nil
 	}
 	t.current = plan.Current{Partition: t.id.Partition}
@@ -114,7 +119,12 @@ func (t *Task) Punctuate(now int64) (ran bool, err error) {
 }
 
 // NextWall is when Punctuate has something to run, in ms since the Unix epoch.
-func (t *Task) NextWall() int64 { return t.wallPuncts.next() }
+func (t *Task) NextWall() int64 {
+	if t.blocked() {
+		return Never
+	}
+	return t.wallPuncts.next()
+}
 
 // run calls a function of a node outside of a record: a panic is the node's.
 func (t *Task) run(n *plan.Node, fn func() error) (err error) {

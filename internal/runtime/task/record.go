@@ -22,6 +22,7 @@ type input struct {
 	// fastPath is the Take of the only source; nil: there are several, or it has none.
 	fastPath func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error)
 	clocks   []*plan.Clock // of the steps behind the sources
+	later    []*plan.Clock // the same behind concurrent steps
 
 	reading *reading   // nil: no interceptor reads
 	fetched []plan.Raw // buf before the interceptors, if there are any
@@ -122,9 +123,12 @@ func (t *Task) drain(in *input, n int) error {
 	t.current = plan.Current{Topic: in.topic, Partition: t.id.Partition, Fetched: in.fetched}
 	var err error
 	for in.done < n && err == nil {
-		if t.cfg.Trace == nil {
+		switch {
+		case t.lines != nil:
+			err = t.lines.process(in)
+		case t.cfg.Trace == nil:
 			err = t.guarded(in, n)
-		} else {
+		default:
 			err = t.traced(in)
 		}
 	}

@@ -30,7 +30,13 @@ func (t *Task) Replay(l Letter) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNoReplay, err)
 	}
-	return t.rerun(in, source, l)
+	if err := t.settle(); err != nil { // the letter overtakes no record
+		return err
+	}
+	if err := t.rerun(in, source, l); err != nil {
+		return err
+	}
+	return t.settle()
 }
 
 // rerun has one record taken by an input that was built for it.

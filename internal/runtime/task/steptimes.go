@@ -127,6 +127,11 @@ func (w *stopwatch) start(source int32, records int64) {
 	w.at.Timer = w.timer
 }
 
+// resume goes on with a timed record that has waited in a line.
+func (w *stopwatch) resume(node int32, weight int64) {
+	w.weight, w.at.Node, w.since, w.at.Timer = weight, node, w.times.clock(), w.timer
+}
+
 // pass gives the time since the last call to the node that ran. No node sends records to itself: one
 // that begins twice in a row is a source, with the record that start has counted.
 func (w *stopwatch) pass(next int32, begins bool) {

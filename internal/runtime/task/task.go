@@ -96,6 +96,9 @@ type Task struct {
 	failure                  error // the last that a policy went on without
 	building                 bool
 	streamPuncts, wallPuncts punctuations
+
+	lines   *lines // nil: the task has no concurrent step
+	sealing bool   // between BeginSeal and Seal
 }
 
 type hook struct {
@@ -168,6 +171,9 @@ type Config struct {
 	// Report is told of each record that a policy went on without.
 	Report func(*RecordError)
 
+	// Pool runs the calls of concurrent steps. Nil: each call is made at once, on the task's goroutine.
+	Pool Pool
+
 	// MaxIdle is how long, in ms, the task waits for data of an input that has none,
 	// to keep the inputs' records in the order of time: 0 waits only for data that
 	// the broker is known to have, -1 for nothing.
@@ -216,6 +222,7 @@ func New(cfg Config) (*Task, error) {
 	t.fresh = len(cfg.Start) == 0
 	t.restoreTimes(cfg.Start)
 	t.resume()
+	t.lines = newLines(t)
 	if err := t.build(cfg.Sub.Nodes); err != nil {
 		return nil, fmt.Errorf("task %s: %w", t.id, err)
 	}
@@ -234,7 +241,7 @@ func (t *Task) build(nodes []*plan.Node) error {
 		t.nodes[int32(n.ID)] = n
 		outs := make([]any, len(n.Children))
 		for i, c := range n.Children {
-			outs[i] = entries[c]
+			outs[i] = t.edge(n, c)
 		}
 		if n.Kind == plan.Source {
 			t.outs[n] = outs
@@ -256,6 +263,9 @@ func (t *Task) build(nodes []*plan.Node) error {
 	slices.SortStableFunc(t.clocks, func(a, b *plan.Clock) int { return byID(a.Node, b.Node) })
 	for _, in := range t.inputs {
 		t.listen(in)
+	}
+	if t.lines != nil {
+		t.lines.quota = newQuota(t.hooks, t.lines.steps)
 	}
 	return nil
 }
@@ -294,15 +304,15 @@ type SealedLayer struct {
 // Folds reports whether steps send at a commit what has come since the last one: results differ with the time between two.
 func (t *Task) Folds() bool { return len(t.hooks) > 0 }
 
-// Seal runs what is to run at a commit, in the order of the graph, and seals the
+// Seal runs what is to run at a commit, in the order of the graph, waits for all calls, and seals the
 // stores. What operators send on in it is part of the commit. After an error the
 // task is of no more use.
 func (t *Task) Seal() (*Sealed, error) {
-	t.current = plan.Current{Partition: t.id.Partition}
-	for _, h := range t.hooks {
-		if err := t.run(h.node, h.run); err != nil {
-			return nil, fmt.Errorf("task %s: commit: %w", t.id, err)
-		}
+	if err := t.BeginSeal(); err != nil {
+		return nil, err
+	}
+	if err := t.endSeal(); err != nil {
+		return nil, err
 	}
 	t.number++
 	sealed := &Sealed{Next: map[string]Position{}, Metadata: map[string]string{}, Number: t.number}

@@ -3,6 +3,8 @@
 package task
 
 import (
+	"cmp"
+
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
 )
@@ -50,5 +52,37 @@ func (t *Task) begin(in *input) (ended func(error)) {
 	if ended == nil {
 		return func(error) {}
 	}
+	if t.lines != nil {
+		return t.lines.follow(ended)
+	}
 	return ended
+}
+
+// A span ends the trace of a record after its last entry has left the lines.
+type span struct {
+	ended   func(error)
+	open    int
+	failure error
+}
+
+// follow makes a span of the record in hand. It returns what is called in place of ended.
+func (l *lines) follow(ended func(error)) func(error) {
+	s := &span{ended: ended, open: 1}
+	l.span = s
+	return func(err error) {
+		l.span = nil
+		s.leave(err, nil)
+	}
+}
+
+// leave notes that a part of the record is processed. fatal ends the task, and so the span.
+func (s *span) leave(failure, fatal error) {
+	if s == nil || s.open == 0 {
+		return
+	}
+	s.failure = cmp.Or(fatal, failure, s.failure)
+	if s.open--; s.open == 0 || fatal != nil {
+		s.open = 0
+		s.ended(s.failure)
+	}
 }

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package plan
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Calls describes a concurrent step: one whose function runs on other goroutines than its task.
+type Calls struct {
+	Limit   int           // calls at a time, per task
+	Timeout time.Duration // of one try; 0: none
+	Batched bool          // a goroutine gets many records at once if the function is quick
+	ByKey   bool          // a call starts after the previous call of its key has ended
+	InOrder bool          // results leave in the order of the input, whatever follows the step
+}
+
+// A Held is a record that its task holds until it is the record's turn.
+type Held interface {
+	// Forward sends the record on. The task does not use the Held afterwards.
+	Forward() error
+}
+
+// A Call is a record in a concurrent step. Forward sends its result on, and is not called after a failure.
+type Call interface {
+	Held
+	// Run calls the function of the program. It is the only method that runs on another goroutine.
+	Run(ctx context.Context) error
+}
+
+// A RowCall is a Call that reads and changes the row of its key. Consecutive calls of a key that go to a
+// goroutine together use one copy of the row: the first call loads and saves it, and the others share it.
+type RowCall interface {
+	Call
+	Load() error
+	Share(first RowCall)
+	Save() error
+}
+
+// A Delayed stands in place of a child's entry if the child is of a later level: see [Sub.Levels].
+type Delayed struct {
+	Entry any
+	Hold  func(Held) error // forwards a record after all earlier records have reached the child's level
+}
+
+// Levels returns for each node how many concurrent steps a record may have passed before it. Nodes that
+// share a store are of one level, unless a concurrent step lies between them. A task keeps the order of
+// records from level to level, so that a join behind a slow call sees both of its sides equally late.
+func (s *Sub) Levels() map[*Node]int {
+	var ties [][2]*Node
+	levels, _ := s.levels(nil)
+	for i, a := range s.Nodes {
+		for _, b := range s.Nodes[:i] {
+			if !slices.ContainsFunc(a.Stores, func(st *Store) bool { return slices.Contains(b.Stores, st) }) {
+				continue
+			}
+			more := append(ties, [2]*Node{a, b})
+			if tied, ok := s.levels(more); ok {
+				levels, ties = tied, more
+			}
+		}
+	}
+	return levels
+}
+
+// levels returns the lowest levels at which tied nodes are equal, or false if there are none.
+func (s *Sub) levels(ties [][2]*Node) (map[*Node]int, bool) {
+	levels, most := map[*Node]int{}, len(s.Concurrent())
+	for changed := true; changed; {
+		changed = false
+		raise := func(n *Node, to int) {
+			if levels[n] < to {
+				levels[n], changed = to, true
+			}
+		}
+		for _, n := range s.Nodes {
+			if levels[n] > most {
+				return nil, false
+			}
+			for _, c := range n.Children {
+				raise(c, n.ResultLevel(levels))
+			}
+		}
+		for _, tie := range ties {
+			raise(tie[0], levels[tie[1]])
+			raise(tie[1], levels[tie[0]])
+		}
+	}
+	return levels, true
+}
+
+// ResultLevel is the level of the records that n sends on.
+func (n *Node) ResultLevel(levels map[*Node]int) int {
+	if n.Calls != nil {
+		return levels[n] + 1
+	}
+	return levels[n]
+}
+
+// Concurrent returns the concurrent steps.
+func (s *Sub) Concurrent() []*Node {
+	return slices.DeleteFunc(slices.Clone(s.Nodes), func(n *Node) bool { return n.Calls == nil })
+}
+
+// Remembers reports whether n may keep state or time, so that its results may depend on the order of records.
+func (n *Node) Remembers() bool {
+	return len(n.Stores) > 0 || n.Name != "" || strings.HasPrefix(n.Op, "process")
+}
+
+// keepsOrder reports whether the results of the concurrent step n must leave in the order of its input.
+// A step that remembers needs that, also behind topics. So does a merge, for the order of each key.
+func (g *Graph) keepsOrder(n *Node) bool {
+	seen := map[*Node]bool{}
+	var needs func(*Node) bool
+	needs = func(at *Node) bool {
+		if seen[at] {
+			return false
+		}
+		seen[at] = true
+		if at.Kind == Sink { // without a topic it chooses one per record
+			return slices.ContainsFunc(g.Nodes, func(s *Node) bool {
+				return s.Kind == Source && (at.Topic == "" || s.Reads(at.Topic)) && needs(s)
+			})
+		}
+		return at.Remembers() || n.Calls.ByKey && len(at.Parents) > 1 || slices.ContainsFunc(at.Children, needs)
+	}
+	return n.Calls.InOrder || slices.ContainsFunc(n.Children, needs)
+}

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package task
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// Each level has its own stream time: that of the last entry that has reached it. Otherwise a timer behind a
+// concurrent step would fire while earlier records still wait for their calls.
+
+// process processes the next record of an input, and sends its time after it.
+func (l *lines) process(in *input) (err error) {
+	t := l.t
+	for at := in.done; in.done == at && err == nil; {
+		if t.cfg.Trace == nil {
+			err = t.guarded(in, at+1)
+		} else {
+			err = t.traced(in)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return l.tick(0, in, in.time)
+}
+
+// tick tells the next level that an input has reached a time.
+func (l *lines) tick(from int, in *input, partitionTime int64) error {
+	if from >= l.timed {
+		return nil
+	}
+	e := l.spare.Get()
+	e.to, e.in, e.partitionTime, e.streamTime, e.current.Partition = from+1, in, partitionTime, l.t.streamTime, l.t.id.Partition
+	return l.send(e, from)
+}
+
+// ring runs the punctuations and clocks that a tick makes due at its level.
+func (l *lines) ring(tick *entry) error {
+	t := l.t
+	if err := t.punctuate(&l.all[tick.to-1].puncts, t.streamTime); err != nil {
+		return err
+	}
+	for _, c := range tick.in.later {
+		if l.levels[c.Node] != tick.to || !c.See(tick.partitionTime) {
+			continue
+		}
+		if err := t.run(c.Node, func() error { return c.Run(c.Now) }); err != nil {
+			return err
+		}
+	}
+	return l.tick(tick.to, tick.in, tick.partitionTime)
+}
+
+type heldFunc func() error
+
+func (f heldFunc) Forward() error { return f() }
+
+// inTurn is run, after all earlier records have reached the level of n.
+func (t *Task) inTurn(n *plan.Node, fn func() error) error {
+	if level := t.level(n); level > 0 {
+		return t.lines.send(t.lines.newEntry(n, level, heldFunc(fn)), 0)
+	}
+	return t.run(n, fn)
+}
+
+// atLevel returns a punctuation by the time of day that sees the stream time of a level.
+func (l *lines) atLevel(level int, fn func(int64) error) func(int64) error {
+	return func(at int64) error {
+		defer func(was int64) { l.t.streamTime = was }(l.t.streamTime)
+		l.t.streamTime = l.all[level-1].streamTime
+		return fn(at)
+	}
+}
+
+// Unfinished is the timestamp that tasks which keep step with this one wait for: that of the oldest record
+// that waits for a call, or a time without end. The usual time of the calls is added. Without that, tasks
+// whose calls take longer than a stride could not work off a backlog.
+func (t *Task) Unfinished() int64 {
+	if t.lines == nil {
+		return Never
+	}
+	usual := int64(0)
+	for _, s := range t.lines.steps {
+		usual += s.mean.Milliseconds()
+	}
+	for _, q := range slices.Backward(t.lines.all) {
+		if q.ordered.len > 0 && q.ordered.first().current.Raw != nil {
+			return min(q.ordered.first().raw.Timestamp, plan.LastTime) + usual
+		}
+	}
+	return Never
+}
