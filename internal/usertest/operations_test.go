@@ -533,5 +533,5 @@ func topology(seen *effects) *processor.Topology {
 }
 
 func operations() []operation {
-	return slices.Concat(stateless, grouped, windowed, emissionOperations(), joined, tabled, tableOperations(), cogroupOperations(), detected, stepOperations())
+	return slices.Concat(stateless, grouped, windowed, emissionOperations(), joined, tabled, tableOperations(), cogroupOperations(), detected, stepOperations(), concurrentOperations())
 }

@@ -1,0 +1,4 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package concurrent tests the steps that call their functions on other goroutines.
+package concurrent

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package flow
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// Concurrent adds a step that maps values on other goroutines.
+func Concurrent[K, V, V2 any](s Stream[K, V], op string, calls plan.Calls, f func(context.Context, K, V) (V2, error)) Stream[K, V2] {
+	var keys serde.Serde[K]
+	if calls.ByKey {
+		keys = s.KeySerde(op + " tells keys apart by their encoding")
+	}
+	out := Then(s, op, "", func(env plan.Env, n *plan.Node, next Next[K, V2]) Next[K, V] {
+		step := &caller[K, V, V2]{f: f, next: next}
+		add, enc := env.Calls(n), encoder[K]{serde: keys, what: "key"}
+		return func(r processor.Record[K, V]) (err error) {
+			var key []byte
+			if calls.ByKey {
+				if key, err = enc.encode(r.Key); err != nil {
+					_, err = env.Failed(n, plan.Processing, 0, err)
+					return err
+				}
+			}
+			c := step.spare.Get()
+			c.step, c.in = step, r
+			return add(c, key)
+		}
+	})
+	out.Keys, out.Node.Calls = s.Keys, &calls
+	return out
+}
+
+// A caller is a step of Concurrent in one task.
+type caller[K, V, V2 any] struct {
+	f     func(context.Context, K, V) (V2, error)
+	next  Next[K, V2]
+	spare plan.Spares[call[K, V, V2]]
+}
+
+// A call is a [plan.Call].
+type call[K, V, V2 any] struct {
+	step *caller[K, V, V2]
+	in   processor.Record[K, V]
+	out  V2
+}
+
+func (c *call[K, V, V2]) Run(ctx context.Context) (err error) {
+	c.out, err = c.step.f(ctx, c.in.Key, c.in.Value)
+	return err
+}
+
+func (c *call[K, V, V2]) Forward() error {
+	step, r := c.step, processor.Record[K, V2]{Key: c.in.Key, Value: c.out, Timestamp: c.in.Timestamp, Headers: c.in.Headers}
+	*c = call[K, V, V2]{}
+	step.spare.Put(c)
+	return step.next(r)
+}
+
+// ConcurrentRows is Concurrent for a function that also changes the row of its key in a store.
+func ConcurrentRows[K, V, S, V2 any](s Stream[K, V], op string, calls plan.Calls, rows state.KV[K, S], f func(context.Context, K, V, *opt.V[S]) (V2, error)) Stream[K, V2] {
+	def := processor.AddStore(s.T, rows).Plan()
+	keys, values, _ := rows.Serdes() // AddStore has reported the error
+	out := Then(s, op, def.Name, func(env plan.Env, n *plan.Node, next Next[K, V2]) Next[K, V] {
+		step := &rowCaller[K, V, S, V2]{f: f, next: next, isNull: values.IsNull, store: env.Store(def.Name).(*state.KeyValueStore[K, S])}
+		add, enc := env.Calls(n), encoder[K]{serde: keys, what: "key"}
+		return func(r processor.Record[K, V]) error {
+			key, err := enc.encode(r.Key)
+			if err != nil {
+				_, err = env.Failed(n, plan.Processing, 0, err)
+				return err
+			}
+			if key == nil {
+				env.Drop(n, "null key")
+				return nil
+			}
+			c := step.spare.Get()
+			c.step, c.in = step, r
+			return add(c, key)
+		}
+	}, def)
+	out.Keys, out.Node.Calls = s.Keys, &calls
+	return out
+}
+
+// A rowCaller is a step of ConcurrentRows in one task.
+type rowCaller[K, V, S, V2 any] struct {
+	f      func(context.Context, K, V, *opt.V[S]) (V2, error)
+	next   Next[K, V2]
+	isNull func(S) bool // nil where S has no null
+	store  *state.KeyValueStore[K, S]
+	spare  plan.Spares[rowCall[K, V, S, V2]]
+}
+
+// A rowCall is a [plan.RowCall].
+type rowCall[K, V, S, V2 any] struct {
+	step  *rowCaller[K, V, S, V2]
+	in    processor.Record[K, V]
+	out   V2
+	draft opt.V[S] // the function's copy of the row, which a failure discards
+	row   *row[S]  // own, or that of the first call
+	own   row[S]
+}
+
+type row[S any] struct {
+	value           opt.V[S]
+	timestamp       int64
+	stored, changed bool
+}
+
+func (c *rowCall[K, V, S, V2]) Load() error {
+	v, timestamp, ok, err := c.step.store.Get(c.in.Key)
+	if c.row = &c.own; ok {
+		c.own = row[S]{value: opt.Some(v), timestamp: timestamp, stored: true}
+	}
+	return err
+}
+
+func (c *rowCall[K, V, S, V2]) Share(first plan.RowCall) { c.row = first.(*rowCall[K, V, S, V2]).row }
+
+func (c *rowCall[K, V, S, V2]) Run(ctx context.Context) (err error) {
+	r := c.row
+	c.draft = r.value
+	if c.out, err = c.step.f(ctx, c.in.Key, c.in.Value, &c.draft); err != nil {
+		return err
+	}
+	if !r.value.OK {
+		r.timestamp = 0
+	}
+	// The next call sees what it would read from the store, wherever a batch ends.
+	if isNull := c.step.isNull; !c.draft.OK || isNull != nil && isNull(c.draft.Value) {
+		c.draft = opt.V[S]{}
+	}
+	r.value, r.timestamp, r.changed = c.draft, max(r.timestamp, c.in.Timestamp), true
+	return nil
+}
+
+func (c *rowCall[K, V, S, V2]) Save() error {
+	switch r := &c.own; {
+	case r.changed && r.value.OK:
+		return c.step.store.Put(c.in.Key, r.value.Value, r.timestamp)
+	case r.changed && r.stored:
+		return c.step.store.Delete(c.in.Key, r.timestamp)
+	}
+	return nil
+}
+
+func (c *rowCall[K, V, S, V2]) Forward() error {
+	step, r := c.step, processor.Record[K, V2]{Key: c.in.Key, Value: c.out, Timestamp: c.in.Timestamp, Headers: c.in.Headers}
+	*c = rowCall[K, V, S, V2]{}
+	step.spare.Put(c)
+	return step.next(r)
+}

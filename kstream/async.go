@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kstream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+const (
+	defaultCallTimeout = 10 * time.Second
+	maxConcurrency     = 10_000
+)
+
+// MapValuesAsync is [KStream.TryMapValues] for a function that waits for another service. Each task,
+// that is each partition, makes up to limit calls at a time, on other goroutines. A result has the key,
+// timestamp and headers of its record. A commit waits for all calls that have begun.
+//
+// The calls of one key run one after another, and their results keep that order. Records with a null key
+// wait for no other. [InOrder] and [Unordered] let the calls of a key overlap. If a step with state
+// follows in the topology, results always leave in the order of the input, so that a slow call
+// does not make its record late.
+//
+// f must return when ctx ends: after the [Timeout], or when the task is dropped. Errors and panics meet
+// the step's policy, whose retries hold up no other call:
+//
+//	orders.MapValuesAsync(64, lookUp, kstream.Timeout(2*time.Second)).
+//		OnError(processor.DeadLetter("unknown").Retry(3, 100*time.Millisecond))
+//
+// After a crash f is called again for the records since the last commit, under exactly-once too.
+// f must not change what key and value refer to.
+func (s *KStream[K, V]) MapValuesAsync[V2 any](limit int, f func(ctx context.Context, key K, value V) (V2, error), options ...AsyncOption) *KStream[K, V2] {
+	calls, err := asyncCalls(limit, options)
+	flow.Check(s.end.T, err)
+	flow.Check(s.end.T, checkConcurrent("MapValuesAsync", limit, f == nil))
+	return of(flow.Concurrent(s.end, "map-values-async", calls, f))
+}
+
+// An AsyncOption is an option of [KStream.MapValuesAsync].
+type AsyncOption interface{ applyAsync(*plan.Calls) error }
+
+// Timeout ends the context of a call after d. Each retry has its own. The default is 10 s.
+func Timeout(d time.Duration) AsyncOption { return callTimeout(d) }
+
+// InOrder lets the calls of one key overlap, and sends all results on in the order of the input.
+// It suits look-ups, which change nothing in the service.
+func InOrder() AsyncOption { return callOrder{kept: true} }
+
+// Unordered lets the calls of one key overlap, and sends each result on when its call ends, unless a
+// step with state follows.
+func Unordered() AsyncOption { return callOrder{} }
+
+type callTimeout time.Duration
+
+func (d callTimeout) applyAsync(c *plan.Calls) error {
+	if c.Timeout = time.Duration(d); d <= 0 {
+		return fmt.Errorf("the Timeout is %s, and must be positive", c.Timeout)
+	}
+	return nil
+}
+
+type callOrder struct{ kept bool }
+
+func (o callOrder) applyAsync(c *plan.Calls) error {
+	if !c.ByKey && c.InOrder != o.kept {
+		return errors.New("InOrder and Unordered exclude each other")
+	}
+	c.ByKey, c.InOrder = false, o.kept
+	return nil
+}
+
+func asyncCalls(limit int, options []AsyncOption) (plan.Calls, error) {
+	c := plan.Calls{Limit: limit, Timeout: defaultCallTimeout, ByKey: true}
+	for _, o := range options {
+		if o == nil {
+			return c, errors.New("MapValuesAsync: an option is nil")
+		}
+		if err := o.applyAsync(&c); err != nil {
+			return c, fmt.Errorf("MapValuesAsync: %w", err)
+		}
+	}
+	return c, nil
+}
+
+func checkConcurrent(method string, limit int, noFunction bool) error {
+	switch {
+	case limit < 1 || limit > maxConcurrency:
+		return fmt.Errorf("%s: %d calls at a time: the number must be from 1 to %d", method, limit, maxConcurrency)
+	case noFunction:
+		return fmt.Errorf("%s: the function is nil", method)
+	}
+	return nil
+}
