@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -317,10 +318,8 @@ func (r *reader) Next(ctx context.Context) (recs []plan.Raw, _ link.Position, er
 // read gives up to chunk records of [from, end) and the offset after them.
 func (l *log) read(from, end int64) ([]plan.Raw, int64) {
 	var recs []plan.Raw
-	for _, r := range l.recs {
-		if r.Offset < from {
-			continue
-		}
+	first, _ := slices.BinarySearchFunc(l.recs, from, func(r plan.Raw, offset int64) int { return int(r.Offset - offset) })
+	for _, r := range l.recs[first:] {
 		if r.Offset >= end {
 			return recs, end
 		}
