@@ -36,6 +36,8 @@ func SetPolicy(g *plan.Graph, n *plan.Node, p *plan.Policy) {
 	switch err := p.Later.Check(); {
 	case err != nil:
 		g.Fail(plan.Site(), "%s: %w", n.Op, err)
+	case n.Calls != nil:
+		g.Fail(plan.Site(), "%s: RetryLater is not for a step that runs on other goroutines: use Retry, which holds up no other call there", n.Op)
 	case n.RetryLater == nil:
 		g.Fail(plan.Site(), "%s: RetryLater is for the steps TryMap, TryMapValues, TryFlatMapValues, TryFilter, TryForeach and Process…, and this is none of them", n.Op)
 	case taken >= 0:

@@ -63,7 +63,7 @@ func (r *retries) Postponed(cause error, wait time.Duration) {
 
 func (r *retries) Overdue() bool {
 	overdue := r.t.cfg.Retrying.Overdue
-	return overdue != nil && overdue(r.t.now)
+	return r.t.blocked() || overdue != nil && overdue(r.t.now)
 }
 
 func (r *retries) MaxRow(store string) int {
