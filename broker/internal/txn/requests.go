@@ -158,6 +158,7 @@ func (c *Coordinator) list(ctx context.Context, e listEvent, resp *kmsg.ListTran
 	calls := make([]*machine.Call, c.machines.Len())
 	for p := range c.machines.Len() {
 		calls[p] = c.machines.Ask(ctx, p, func(t token) machine.Event {
+			e := e // each machine calls this on its own goroutine
 			e.token = t
 			return e
 		})
