@@ -26,6 +26,10 @@ RACE        ?=
 with_rocksdb = env=$$(go run ./cmd/rocksdb) && eval "$$env" &&
 tool         = go tool -modfile=tools/go.mod
 
+# Programs on the DSL compile in two thirds of the time without inlining. Checks build them so; benchmarks and the demo don't.
+programs     = examples/... benchmarks/... internal/usertest internal/released internal/dsltest/tables internal/dsltest/windows internal/dsltest/concurrent
+test test-build vet lint: export GOFLAGS += $(programs:%=-gcflags=github.com/millrace/millrace/%=-l)
+
 .PHONY: help
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-12s %s\n", $$1, $$2 }' Makefile
@@ -47,6 +51,10 @@ test: ## all tests, with checks of invariants
 	@cd conformance && go test -shuffle=on ./console # with a browser, if there is one
 	@cd tools && go test ./mutants ./fuzz ./platforms ./release && go test -count=1 ./api # which reads the module by "go list", unseen by the cache
 
+.PHONY: test-build
+test-build: ## compiles what "make test", vet and lint need, and runs nothing
+	@$(with_rocksdb) go list -export -test -tags "$$TAGS,invariants" ./... >/dev/null
+
 .PHONY: test-short
 test-short: ## the tests that take no time, without cgo
 	CGO_ENABLED=0 go test -short $(PKGS)
@@ -55,6 +63,7 @@ test-short: ## the tests that take no time, without cgo
 test-long: ## all tests, in their long form: more seeds, more kills
 	@$(with_rocksdb) MILLRACE_LONG=1 go test -count=1 -shuffle=on -timeout 4h -tags "$$TAGS,invariants" ./...
 	@MILLRACE_LONG=1 $(MAKE) failpoints
+	@$(MAKE) test-short PKGS=./internal/released
 
 .PHONY: test-clients
 test-clients: ## foreign clients on the bundled broker and on Apache Kafka, see docs/guide/kafka-clients.md

@@ -71,7 +71,7 @@ func buildRelease(t *testing.T) string {
 	}
 	binary := filepath.Join(dir, "instance")
 	// With -trimpath the build cache serves the next run, whose folder is another.
-	cmd := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-buildvcs=false", "-o", binary, ".")
+	cmd := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", binary, ".")
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("build the release: %v\n%s", err, out)
