@@ -82,7 +82,7 @@ func TestAggregatesAreThoseOfTheirValues(t *testing.T) {
 			return d.Count() == 0 && math.IsNaN(d.Quantile(0.5))
 		}
 		return d.Count() == int64(len(sorted)) && !slices.ContainsFunc([]float64{0, 0.1, 0.5, 0.99, 1}, func(q float64) bool {
-			return !near(d.Quantile(q), float64(sorted[int(q*float64(len(sorted)-1))]), 0.010001)
+			return !near(d.Quantile(q), float64(sorted[max((int(math.Round(100*q))*len(sorted)+99)/100-1, 0)]), 0.010001)
 		})
 	})
 }
@@ -118,7 +118,9 @@ func TestQuantilesAreThoseOfTheLibrarysSketch(t *testing.T) {
 		}
 	}
 	for q := 0.0; q <= 1; q += 1.0 / 64 {
-		if want, _ := sketch.GetValueAtQuantile(q); d.Quantile(q) != want {
+		n := float64(d.Count())
+		index := max(math.Ceil(q*n)-1, 0) // the library rounds q*(n-1) down
+		if want, _ := sketch.GetValueAtQuantile(min((index+0.5)/(n-1), 1)); d.Quantile(q) != want {
 			t.Errorf("Quantile(%v) = %v, want %v", q, d.Quantile(q), want)
 		}
 	}

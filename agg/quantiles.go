@@ -96,7 +96,7 @@ func (d Distribution) Count() int64 {
 	return d.bins.size()
 }
 
-// Quantile returns, within 1%, the value at the index q*(Count-1), rounded down, of the sorted values: 0.5 gives the
+// Quantile returns, within 1%, the least value that the share q of all values do not exceed: 0.5 gives the
 // median, 1 the greatest. It returns NaN if there are no values, if q is not between 0 and 1, or if d was read from JSON
 // that does not show q.
 func (d Distribution) Quantile(q float64) float64 {
@@ -105,7 +105,7 @@ func (d Distribution) Quantile(q float64) float64 {
 			return x
 		}
 	} else if checkQuantiles(q) == nil {
-		index := int64(q * float64(d.Count()-1))
+		index := max(int64(math.Ceil(q*float64(d.Count())*(1-1e-15)))-1, 0) // 0.07*100 is a little more than 7
 		for it := range d.bins.all {
 			if index -= it.count; index < 0 {
 				return valueOf(binary.BigEndian.Uint32(it.key))
