@@ -53,7 +53,7 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 	def := in.T.Graph().AddStore(&plan.Store{
 		Name: store, Site: plan.Site(), Drains: true,
 		Open: func(base state.Base, opt state.Options) state.Store {
-			return state.OpenKeyValue(store, places, lateRecords(keys, values), base, opt)
+			return state.OpenKeyValue(store, places, packed.Records(keys, values), base, opt)
 		},
 	})
 	nullValue := in.NullValue()
@@ -186,36 +186,4 @@ var places = serde.Serde[place]{
 		}
 		return place{int64(binary.BigEndian.Uint64(b) ^ 1<<63), binary.BigEndian.Uint64(b[8:])}, nil
 	},
-}
-
-var errLate = fmt.Errorf("waiting record: %w", state.ErrDamaged)
-
-// lateRecords is the encoding of records that wait, as package packed has its parts:
-//
-//	headers | key | value
-func lateRecords[K, V any](keys serde.Serde[K], values serde.Serde[V]) serde.Serde[processor.Record[K, V]] {
-	return serde.Serde[processor.Record[K, V]]{
-		Name: fmt.Sprintf("record(%s,%s)", keys.Name, values.Name),
-		Append: func(dst []byte, r processor.Record[K, V]) ([]byte, error) {
-			dst, err := packed.AppendValue(packed.AppendHeaders(dst, r.Headers), keys, opt.Some(r.Key))
-			if err != nil {
-				return dst, err
-			}
-			return packed.AppendValue(dst, values, opt.Some(r.Value))
-		},
-		Decode: func(src []byte) (r processor.Record[K, V], err error) {
-			c := packed.Reader{Rest: src, Damaged: errLate}
-			r.Headers = c.Headers()
-			key, err := packed.Value(&c, keys)
-			if err != nil {
-				return r, err
-			}
-			value, err := packed.Value(&c, values)
-			if err == nil && (!key.OK || !value.OK || len(c.Rest) > 0) {
-				err = errLate
-			}
-			r.Key, r.Value = key.Value, value.Value
-			return r, err
-		},
-	}
 }

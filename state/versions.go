@@ -43,12 +43,13 @@ func (h Versioned[K, V]) Latest() KV[K, V] { return KV[K, V]{h.handle} }
 // Past is the store of the earlier values: <name>-history. [VersionsIn] reads it.
 func (h Versioned[K, V]) Past() Past {
 	keys, values, _ := h.Serdes() // Latest tells the error
-	return Past{h.name, keys.Name, values.Name, h.history}
+	return Past{h.name, keys.Name, values.Name, keys.Text(), values.Text(), h.history}
 }
 
 // A Past is the handle of the earlier values of a versioned store.
 type Past struct {
 	name, keys, values string
+	keyText, valueText serde.Text
 	history            time.Duration
 }
 
@@ -57,7 +58,7 @@ func (h Past) Name() string { return h.name + "-history" }
 
 // Open makes the store on base.
 func (h Past) Open(base Base, opt Options) (Store, error) {
-	return openPast(h.Name(), h.keys, h.values, h.history.Milliseconds(), base, opt), nil
+	return openPast(h, base, opt), nil
 }
 
 // A VersionedStore keeps the latest value of each key, and the earlier ones for a time: the history. Values may be put

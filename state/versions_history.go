@@ -5,6 +5,7 @@ package state
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/json/jsontext"
 	"fmt"
 	"math"
 
@@ -40,16 +41,17 @@ type pastValue struct {
 // A pastStore is a history in a window store: the start of a row is the time when its value ended.
 type pastStore struct {
 	*WindowStore[[]byte, pastValue]
+	of   Past
 	room []byte // for the next values, which saves an allocation for each
 }
 
-// openPast opens a history of so many ms. keys and values are the names of the serdes.
+// openPast opens a history.
 //
 //go:noinline
-func openPast(name, keys, values string, length int64, base Base, opt Options) Store {
-	encoded := serde.Serde[[]byte]{Name: keys, Append: serde.Bytes.Append, Decode: serde.Bytes.Decode}
-	rows := serde.Serde[pastValue]{Name: "past(" + values + ")", Append: appendPast, Decode: decodePast}
-	return &pastStore{WindowStore: OpenWindow(name, encoded, rows, WindowOptions{Retention: max(length, 1)}, base, opt)}
+func openPast(h Past, base Base, opt Options) Store {
+	encoded := serde.Serde[[]byte]{Name: h.keys, Append: serde.Bytes.Append, Decode: serde.Bytes.Decode}
+	rows := serde.Serde[pastValue]{Name: "past(" + h.values + ")", Append: appendPast, Decode: decodePast}
+	return &pastStore{of: h, WindowStore: OpenWindow(h.Name(), encoded, rows, WindowOptions{Retention: max(h.history.Milliseconds(), 1)}, base, opt)}
 }
 
 // appendPast encodes a row:
@@ -70,8 +72,22 @@ func decodePast(src []byte) (pastValue, error) {
 	return pastValue{int64(binary.BigEndian.Uint64(src)), src[8] == 1, bytes.Clone(src[9:])}, nil
 }
 
-// Texts implements [Readable].
-func (s *pastStore) Texts() (keys, values serde.Text) { return serde.Guess, serde.Guess }
+// Texts implements [Readable]: a row is shown as {"from":1700000000000,"value":...}.
+func (s *pastStore) Texts() (keys, values serde.Text) {
+	values = serde.Guess
+	values.ToJSON = func(src []byte) (jsontext.Value, error) {
+		p, err := decodePast(src)
+		if err != nil {
+			return serde.Guess.ToJSON(src)
+		}
+		if !p.ok {
+			p.value = nil
+		}
+		text, err := s.of.valueText.ToJSON(p.value)
+		return fmt.Appendf(nil, `{"from":%d,"value":%s}`, p.from, text), err
+	}
+	return s.of.keyText, values
+}
 
 func (s *pastStore) admit(at int64) int64 {
 	s.Observe(at)
