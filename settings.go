@@ -60,6 +60,7 @@ func (s *settings) flags() *flag.FlagSet {
 	s.onceIfBundled = s.onceIfBundled || e.Guarantee == processor.AtLeastOnce
 	f.Var(&guaranteeFlag{&e.Guarantee, &s.onceIfBundled}, "guarantee", "`exactly-once` or at-least-once: what holds for each record when something dies (default exactly-once with the bundled broker, else at-least-once)")
 	f.Var((*span)(&e.CommitInterval), "commit-interval", "`time` between commits (default 100ms for exactly-once, 1s with the bundled broker, else 30s)")
+	f.Var((*span)(&e.MaxTaskIdle), "max-task-idle", "wait this `time` for an input without records, to keep several inputs in the order of time (default 0s)")
 	f.Var((*span)(&e.SourceIdleness), "source-idleness", "let windows close without new records, after this `time` without any (default never)")
 	f.Var((*span)(&e.MaxAhead), "max-ahead", "refuse records that are dated ahead of the clock by more than this `time` (default take them)")
 	f.Var((*span)(&e.SessionTimeout), "session-timeout", "`time` that the tasks wait for an instance that is silent (default 45s)")

@@ -63,6 +63,7 @@ func (t *KTable[K, V]) GroupBy[K2 any](name string, f func(K, V) K2, options ...
 		g := &grouping[K, K2, V]{of: keying[K, V, K2]{f, keys}, next: flow.Guard(env, n, next)}
 		return g.process
 	})
+	grouped.Node.Retracts = true
 	grouped.Keys, grouped.Values = keys, changeSerde(values)
 	return &Grouped[K2, V]{flow.Repartition(grouped, name), values, t.closes != nil}
 }

@@ -23,7 +23,8 @@ import (
 //
 // Rows go to the partition of the other one and back, through the topics <application id>-<name>-subscription-repartition
 // and <application id>-<name>-answer-repartition. The store <name>-subscriptions has the keys of t by foreign key. So
-// the two tables may have any number of partitions. With [Store] the result has a store of its own.
+// the two tables may have any number of partitions. With [Store] the result has a store of its own. A table that is such a
+// join without one, or a left table that sends its changes at commits, is kept in the store <name>-rows or <name>-other-rows.
 func (t *KTable[K, V]) JoinForeign[K2, V2, R any](name string, other *KTable[K2, V2], keyOf func(K, V) K2, f func(V, V2) R, options ...Option) *KTable[K, R] {
 	join := func(v V, v2 opt.V[V2]) opt.V[R] {
 		if !v2.OK {
@@ -56,6 +57,7 @@ func joinForeign[K, V, K2, V2, R any](t *KTable[K, V], name string, other *KTabl
 	answered := answerAll(asked, other, name+"-subscriptions", foreign.keys)
 	flow.ReturnSink(answered, answer, rawBytes, answers, func(_ []byte, a answerOf[V2], _ int32) int32 { return a.home })
 	back := flow.Source(top, answer, true, rawBytes, answers)
+	back.Node.Returns = true
 
 	rows, stores := t.Lookup()
 	results := flow.Then(back, "join-foreign", name, func(env plan.Env, _ *plan.Node, next flow.Next[K, flow.Change[R]]) flow.Next[[]byte, answerOf[V2]] {

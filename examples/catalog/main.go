@@ -5,7 +5,7 @@
 //
 //	go run ./examples/catalog
 //	echo 'p1={"name":"Pencil","cents":120}' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t products -K=
-//	echo 'o1={"product":"p1","count":3}' | kcat -P -b 127.0.0.1:9092 -t orders -K=
+//	echo 'o1={"product":"p1","count":3}' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t orders -K=
 //	kcat -C -b 127.0.0.1:9092 -t order-lines -f '%k %s\n'
 //
 // Orders and products are tables with different keys, so they are joined by foreign key. Unlike a global table, the

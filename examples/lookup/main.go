@@ -3,7 +3,7 @@
 // Lookup enriches orders with the names of their customers, which a slow HTTP service knows.
 //
 //	go run ./examples/lookup
-//	printf 'ann:pencil\nbob:ink\neve:paper\n' | kcat -P -b 127.0.0.1:9092 -t orders -K:
+//	printf 'ann:pencil\nbob:ink\neve:paper\n' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t orders -K:
 //	kcat -C -b 127.0.0.1:9092 -t addressed -f '%k %s\n'
 //
 // The program brings a service that takes 200 ms per answer; --service URL asks another one. Calls in

@@ -48,6 +48,10 @@ type Node struct {
 	// Strewn says that an operator keeps rows by keys that were changed since the records were
 	// last in the partition of their key.
 	Strewn bool
+	// Returns says that the records of a source come back to the partition that has asked for them, whatever their key.
+	Returns bool
+	// Retracts says that an operator takes values out of aggregates: a record that counts twice leaves them wrong for good.
+	Retracts bool
 	// Partitioned says that a sink chooses the partitions of its topic, which must exist.
 	Partitioned bool
 	// ByHome says that a sink puts windows into the partition of their key by the number of

@@ -265,6 +265,7 @@ func (a *App) connect(ctx context.Context) error {
 	}
 	a.warn(s.Findings)
 	a.warnStrewn(s.Counts)
+	a.warnRetractions()
 	a.tellLeftovers(ctx, s.Matches)
 	known := topics.NewSet(a.plan, s, nil)
 	known.Limits = topics.Limits(ctx, a.cluster, a.plan, a.log)

@@ -96,7 +96,7 @@ func (l *dropLog) tell(log *slog.Logger, now time.Time) {
 		case d.Reason != task.Late:
 			log.Info("records are dropped by the rules of a step", "step", d.Node, "reason", d.Reason, "dropped", u.records, "of", of)
 		case isMany(u.records, of):
-			log.Warn("windows drop many late records: a longer Grace would take them, and Late keeps them",
+			log.Warn("windows drop many late records: a longer Grace would take them, and Late keeps them; MaxTaskIdle helps if one input lags behind another",
 				"step", d.Node, "dropped", u.records, "of", of, "most_are_late_by_less_than", u.lateness.Most())
 		case now.Sub(u.since) < warnEvery:
 			continue // they may become many

@@ -77,6 +77,17 @@ func transactionTimeout(p *plan.Plan, policies *plan.Policies, session time.Dura
 	return min(recordTime+time.Duration(longest)*time.Millisecond, session)
 }
 
+// warnRetractions tells of steps that need exactly-once more than others, if the application lacks it.
+func (a *App) warnRetractions() {
+	for _, s := range a.plan.Subs {
+		for _, n := range s.Nodes {
+			if n.Retracts && a.cfg.Guarantee != ExactlyOnce {
+				a.log.Warn("a table is grouped under at-least-once: after a crash, groups may keep rows that are changed or deleted; --guarantee exactly-once prevents that", "step", task.Describe(n))
+			}
+		}
+	}
+}
+
 // openLane opens the worker's way to the brokers.
 func (w *worker) openLane() {
 	w.txn, w.opened = nil, make(chan struct{})

@@ -122,7 +122,7 @@ func (c *keyCheck) judge(group []string, known *topics.Set) (home string, away [
 	for i, topic := range group {
 		if s := c.topics[topic]; s != nil {
 			counts[i] = s.keyCount
-		} else if known.Internal[topic] {
+		} else if known.Hashed(topic) {
 			counts[i] = keyCount{home: sampledKeys}
 		}
 	}

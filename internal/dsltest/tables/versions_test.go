@@ -3,6 +3,7 @@
 package tables
 
 import (
+	stdcmp "cmp"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -15,8 +16,6 @@ import (
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 )
-
-import stdcmp "cmp"
 
 // naiveVersions keeps all changes that were not too old when they came.
 type naiveVersions struct {

@@ -103,6 +103,11 @@ func (t *Set) ChecksKeys(topic string) bool {
 	return t.Topics[topic].Partitions > 1 && !t.Internal[topic] && len(t.Group(topic)) > 1
 }
 
+// Hashed reports whether the engine puts the keys of a topic where their hash says.
+func (t *Set) Hashed(topic string) bool {
+	return t.Internal[topic] && !slices.ContainsFunc(t.Subs[topic].Sources, func(n *plan.Node) bool { return n.Returns && n.Topic == topic })
+}
+
 // Group lists the topics that a source topic meets, itself among them.
 func (t *Set) Group(topic string) []string {
 	for _, g := range t.groups {
