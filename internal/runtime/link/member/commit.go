@@ -56,7 +56,8 @@ func Judge(err error) Verdict {
 	case errors.Is(err, kerr.FencedInstanceID):
 		return Fenced
 	case kerr.IsRetriable(err), errors.Is(err, kerr.RebalanceInProgress),
-		errors.Is(err, kerr.IllegalGeneration), errors.Is(err, kerr.UnknownMemberID):
+		errors.Is(err, kerr.IllegalGeneration), errors.Is(err, kerr.UnknownMemberID),
+		errors.Is(err, kerr.ConcurrentTransactions): // the transaction before is still ending
 		return Again
 	}
 	return Failed
