@@ -70,7 +70,7 @@ func buildRelease(t *testing.T) string {
 		t.Fatal(err)
 	}
 	binary := filepath.Join(dir, "instance")
-	// With -trimpath the build cache serves the next run, whose folder is another.
+	// Without -trimpath it shares the compiled dependencies with other builds.
 	cmd := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", binary, ".")
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
 	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/state/pebble"
 	"github.com/millrace/millrace/window"
 )
 
@@ -92,7 +93,7 @@ func TestADeletionAtACommitHasTheTimeOfTheExpiry(t *testing.T) {
 // There are more rows than timers are kept in memory.
 func TestRowsThatAreOlderThanTheOptionExpire(t *testing.T) {
 	const n = 100_000
-	cfg := processor.Config{Stores: lives.Backends()["pebble"](t.TempDir())}
+	cfg := processor.Config{Stores: pebble.At(t.TempDir())}
 	t.Cleanup(func() { cfg.Stores.Close() })
 	start := func(t *testing.T, options ...ktable.Option) *testdriver.Driver {
 		top := processor.NewTopology("app")
