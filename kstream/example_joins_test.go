@@ -192,7 +192,7 @@ func ExampleKStream_LeftJoinGlobal() {
 
 func ExampleGrace() {
 	t := processor.NewTopology("shop")
-	prices := ktable.From(t, "prices", priceTags, ktable.Versioned(time.Hour))
+	prices := ktable.FromWith(t, "prices", priceTags, ktable.Versioned(time.Hour))
 	kstream.From(t, baskets).
 		SelectKey(func(_, item string) string { return item }).
 		JoinTable(prices, func(item, price string) string { return item + " for " + price }, kstream.Named("priced"), kstream.Grace(time.Minute)).

@@ -27,7 +27,7 @@ import (
 func init() { maps.Copy(goldenTopologies, goldenVersioned) }
 
 func versioned(t *processor.Topology, name, in string, history int64) *ktable.KTable[text, string] {
-	return ktable.From(t, name, topic.Of[text, string](in), ktable.Versioned(ms(history)))
+	return ktable.FromWith(t, name, topic.Of[text, string](in), ktable.Versioned(ms(history)))
 }
 
 func versionedTables(kind string) func(params) goldenTopology {

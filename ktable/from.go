@@ -17,12 +17,21 @@ import (
 // From makes a table of a topic, with a store of that name: each record sets the
 // row of its key, a null value deletes it. Records with a null key are dropped
 // and counted. The topic must exist when the application starts.
-func From[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...Option) *KTable[K, V] {
+func From[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]) *KTable[K, V] {
+	return FromWith(t, name, in)
+}
+
+// FromWith is From with options: [Versioned], [Expire], [Values].
+func FromWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...Option) *KTable[K, V] {
 	o := gather(options)
-	o.values = in.ValueSerde()
+	o.refuse(t, "the table of a topic", "Emit", "Retention")
+	values := in.ValueSerde()
+	if o.values != nil {
+		values = valuesOf[V](t, o, fmt.Sprintf("store %q", name))
+	}
 	flow.CheckTopic(t, in)
 	rows := flow.Source(t, in.Name(), false, in.KeySerde(), rowSerde(in.ValueSerde()))
-	return rowsOf(rows, name, in.ValueSerde(), o)
+	return rowsOf(rows, name, values, o)
 }
 
 // FromStream makes a table of a stream's records, with a store of that name. It is

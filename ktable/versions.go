@@ -17,7 +17,7 @@ import (
 // Versioned keeps the earlier values of each row for as long as history says, in the store <name>-history. A stream that
 // joins the table then meets the row as it was at the time of its record, in whatever order the two have come.
 //
-//	prices := ktable.From(t, "prices", PriceChanges, ktable.Versioned(24*time.Hour))
+//	prices := ktable.FromWith(t, "prices", PriceChanges, ktable.Versioned(24*time.Hour))
 //	orders.JoinTable(prices, price)
 //
 // A change that is older than the latest one of its row goes into the history, and into topics and streams of the table.

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
 
@@ -73,7 +74,7 @@ func tableOperations() []operation {
 			return rowsOf(groups.Count("group-sizes").Join(groups.Reduce("group-sums", plus, minus), plus).Join(groups.Aggregate("group-totals", total()), plus))
 		}, byParity(func(v int64) int64 { return 1 + 2*v })},
 		{"expire", latest, func(in inputs) texts {
-			return rowsOf(in.clicks.ToTable("expire", ktable.Expire(time.Hour)))
+			return rowsOf(ktable.FromWith(in.t, "expire", topic.Of[string, int64]("visits"), ktable.Expire(time.Hour)))
 		}, lastValues(func(c int64, _ opt.V[int64]) (int64, bool) { return c, c >= 400 })}, // the last phase
 		{"as-of", inOrder, func(in inputs) texts {
 			versions := in.clicks.ToTable("versions", ktable.Versioned(24*time.Hour))

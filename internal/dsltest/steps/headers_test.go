@@ -64,7 +64,7 @@ func TestHeadersPassAsInKafkaStreams(t *testing.T) {
 			s.OuterJoin("j", kstream.From(top, other), window.Within(10*ms), func(_, _ opt.V[string]) string { return "" }).To(out)
 		}},
 		{"join with grace", "a b c d", func(top *processor.Topology, s stream) {
-			s.JoinTable(ktable.From(top, "o", other, ktable.Versioned(time.Hour)), value, kstream.Named("j"), kstream.Grace(10*ms)).To(out)
+			s.JoinTable(ktable.FromWith(top, "o", other, ktable.Versioned(time.Hour)), value, kstream.Named("j"), kstream.Grace(10*ms)).To(out)
 		}},
 		{"join of tables", "a b c d k e", func(top *processor.Topology, s stream) {
 			s.ToTable("t").Join(ktable.From(top, "o", other), value).To(out)

@@ -54,7 +54,7 @@ func TestRowsExpire(t *testing.T) {
 			emit := []window.EmitMode{window.OnUpdate, window.OnCommit}[rnd.IntN(2)]
 			r.table = kstream.From(top, named("r")).GroupByKey().Reduce("rows", concat, ktable.Expire(ms(life)), ktable.Emit(emit))
 		} else {
-			r.table = ktable.From(top, "rows", named("r"), ktable.Expire(ms(life)))
+			r.table = ktable.FromWith(top, "rows", named("r"), ktable.Expire(ms(life)))
 		}
 		r.To(named("out"))
 		groups := grouped("groups", r)
@@ -97,7 +97,7 @@ func TestRowsThatAreOlderThanTheOptionExpire(t *testing.T) {
 	t.Cleanup(func() { cfg.Stores.Close() })
 	start := func(t *testing.T, options ...ktable.Option) *testdriver.Driver {
 		top := processor.NewTopology("app")
-		ktable.From(top, "rows", named("in"), options...)
+		ktable.FromWith(top, "rows", named("in"), options...)
 		return testdriver.New(t, top, cfg)
 	}
 	t.Run("before", func(t *testing.T) {

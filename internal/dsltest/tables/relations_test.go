@@ -59,7 +59,7 @@ func source(top *processor.Topology, rnd *rand.Rand, name string) relation {
 	last := func(all []input) rows { return compacted(of(all, name)) }
 	switch rnd.IntN(4) {
 	case 0:
-		return relation{ktable.From(top, name, named(name), ktable.Versioned(time.Hour)), "versioned " + name, func(all []input) rows {
+		return relation{ktable.FromWith(top, name, named(name), ktable.Versioned(time.Hour)), "versioned " + name, func(all []input) rows {
 			return last(slices.SortedStableFunc(slices.Values(all), func(a, b input) int { return int(a.Timestamp - b.Timestamp) }))
 		}}
 	case 1:

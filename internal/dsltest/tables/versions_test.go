@@ -47,7 +47,7 @@ func TestRecordsMeetRowsAsOfTheirTime(t *testing.T) {
 	lives.Trials(t, 60, func(t *testing.T, rnd *rand.Rand, cfg lives.Config) {
 		model, grace := naiveVersions{history: 15 + rnd.Int64N(30)}, rnd.Int64N(3)*7
 		top := processor.NewTopology("app")
-		prices := ktable.From(top, "prices", named("r"), ktable.Versioned(ms(model.history)))
+		prices := ktable.FromWith(top, "prices", named("r"), ktable.Versioned(ms(model.history)))
 		kstream.From(top, named("l")).LeftJoinTable(prices, left, kstream.Named("join"), kstream.Grace(ms(grace))).To(named("out"))
 		run, all := lives.New(t, rnd, top, cfg), randomInput(rnd, 150, "l", "r")
 
