@@ -33,9 +33,9 @@ func (a *App) startTask(s *slot, before chan struct{}) {
 		s.worker.do(func() { s.worker.start(s) })
 		a.member.Resume(slices.Collect(maps.Keys(s.inputs()))...)
 		a.begin() // what came for it meanwhile
+		a.life.set(a.stateNow())
 		a.mu.Unlock()
 		a.wakeWaiting()
-		a.refresh()
 		return
 	}
 	a.mu.Unlock()
