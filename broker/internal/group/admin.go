@@ -20,7 +20,7 @@ func (e describeEvent) apply(c *core) {
 	g := c.groups[e.group]
 	d := kmsg.NewDescribeGroupsResponseGroup()
 	d.Group = e.group
-	if g == nil || g.modern != nil {
+	if g == nil || !g.classic() {
 		text := "Group " + e.group + " not found."
 		if g != nil {
 			text = "Group " + e.group + " is not a classic group."
@@ -73,6 +73,9 @@ func (e listEvent) apply(c *core) {
 		lg.GroupState, lg.GroupType = g.stateName(), classicType
 		if g.modern != nil {
 			lg.ProtocolType, lg.GroupType = consumerProtocol, consumerType
+		}
+		if g.kind != nil {
+			lg.ProtocolType, lg.GroupType = g.kind.typeName(), g.kind.typeName()
 		}
 		if !matchesFilter(e.states, lg.GroupState) || !matchesFilter(e.types, lg.GroupType) {
 			continue

@@ -124,7 +124,7 @@ func (e consumerHeartbeatEvent) admit(c *core, g *group, id string) (*modern, fa
 	case g == nil:
 	case g.modern != nil:
 		mod = g.modern
-	case !joins:
+	case !joins || g.kind != nil:
 		return nil, faultf(errGroupIDNotFound, "Group %s is not a consumer group.", g.id)
 	case g.state != stateEmpty:
 		var f fault

@@ -37,9 +37,9 @@ func (s groupState) String() string {
 	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable"}[s]
 }
 
-// A group is one group: a classic one, a consumer group if modern is not nil, or
-// one that only has offsets. A consumer group uses none of the fields of classic
-// ones; they are as in a new group.
+// A group is one group: a classic one, a consumer group if modern is not nil, one of
+// another type if kind is not nil, or one that only has offsets. In all but classic
+// groups the fields of classic ones are as in a new group.
 type group struct {
 	id           string
 	state        groupState
@@ -65,6 +65,7 @@ type group struct {
 	delay, restWait time.Duration
 
 	modern    *modern // of a consumer group
+	kind      kind    // of a group of any further type
 	offsets   map[topicPartition]committed
 	persisted bool   // the log has a metadata record of the group
 	lastSeq   uint64 // number of the last record emitted for the group
@@ -263,6 +264,9 @@ func (g *group) electJoined() bool {
 
 // empty reports whether g has no members.
 func (g *group) empty() bool {
+	if g.kind != nil {
+		return g.kind.empty()
+	}
 	if g.modern != nil {
 		return len(g.modern.members) == 0
 	}
@@ -271,6 +275,9 @@ func (g *group) empty() bool {
 
 // stateName returns the name of the state of g.
 func (g *group) stateName() string {
+	if g.kind != nil {
+		return g.kind.stateName()
+	}
 	if g.modern != nil {
 		return g.modern.stateName()
 	}

@@ -45,7 +45,11 @@ func (e joinEvent) apply(c *core) {
 		e.joinModern(c, g, protocols)
 		return
 	}
-	if g.modern != nil { // empty: it becomes a classic group
+	if g.kind != nil && !(g.empty() && g.takesOffsets()) {
+		e.fail(c, g, req.MemberID, errInconsistentGroupProtocol)
+		return
+	}
+	if !g.classic() { // empty: it becomes a classic group
 		if req.MemberID != "" || req.ProtocolType == "" || len(protocols) == 0 {
 			code := errInconsistentGroupProtocol
 			if req.MemberID != "" {
@@ -54,7 +58,7 @@ func (e joinEvent) apply(c *core) {
 			e.fail(c, g, req.MemberID, code)
 			return
 		}
-		c.dropModern(g)
+		c.dropMetadata(g)
 	}
 	switch {
 	case !c.acceptsJoin(g, req.MemberID):

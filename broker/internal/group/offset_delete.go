@@ -51,9 +51,9 @@ func (e offsetDeleteEvent) check(g *group) int16 {
 	switch {
 	case e.req.Group == "":
 		return errInvalidGroupID
-	case g == nil:
+	case g == nil || !g.takesOffsets():
 		return errGroupIDNotFound
-	case !g.empty() && g.modern == nil && g.protocolType != consumerProtocol:
+	case !g.empty() && g.classic() && g.protocolType != consumerProtocol:
 		return errNonEmptyGroup
 	}
 	return errNone

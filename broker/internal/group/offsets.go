@@ -139,7 +139,7 @@ func (e commitEvent) check(c *core, g *group) int16 {
 		return errInvalidGroupID
 	case g == nil && req.Generation < 0:
 		return errNone
-	case g == nil && req.Version >= 9:
+	case g == nil && req.Version >= 9, !g.takesOffsets():
 		return errGroupIDNotFound
 	case g == nil:
 		return errIllegalGeneration
@@ -149,6 +149,8 @@ func (e commitEvent) check(c *core, g *group) int16 {
 		return errNone // old producers say nothing of the consumer
 	case g.modern != nil:
 		return e.checkModern(g.modern, c)
+	case g.kind != nil:
+		return g.kind.(committer).checkCommit(e)
 	case req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil:
 		return errUnknownMemberID
 	}
@@ -251,11 +253,9 @@ func (f *fetched) code() int16 {
 
 func (e fetchEvent) apply(c *core) {
 	g := c.groups[e.group]
-	if g != nil && g.modern != nil {
-		if code := e.check(g.modern); code != errNone {
-			c.reply(g, e.token, code)
-			return
-		}
+	if code := e.check(g); code != errNone {
+		c.reply(g, e.token, code)
+		return
 	}
 	of := e.of
 	var offsets map[topicPartition]committed
@@ -280,14 +280,19 @@ func (e fetchEvent) apply(c *core) {
 	c.reply(g, e.token, out)
 }
 
-// check returns why the sender may not fetch the offsets of a consumer group.
-func (e fetchEvent) check(mod *modern) int16 {
-	if e.member == nil && e.epoch < 0 {
+// check returns why the sender may not fetch the offsets of g, which may be nil.
+func (e fetchEvent) check(g *group) int16 {
+	switch {
+	case !g.takesOffsets():
+		return errGroupIDNotFound
+	case g == nil || g.classic() || e.member == nil && e.epoch < 0:
 		return errNone
+	case g.kind != nil:
+		return g.kind.(committer).checkFetch(e)
 	}
 	var m *consumer
 	if e.member != nil {
-		m = mod.members[*e.member]
+		m = g.modern.members[*e.member]
 	}
 	switch {
 	case m == nil:
@@ -346,19 +351,14 @@ func (c *core) dropWaiting(at groupPartition) {
 
 // dropIfGone forgets a group of which the log knows nothing any more.
 func (c *core) dropIfGone(g *group) {
-	if !g.persisted && g.modern == nil && len(g.offsets) == 0 && !c.transactions.holds(g.id) {
+	if !g.persisted && g.classic() && len(g.offsets) == 0 && !c.transactions.holds(g.id) {
 		c.forget(g)
 	}
 }
 
 // deleteGroup forgets g, which has no members and no offsets, in the log too.
 func (c *core) deleteGroup(g *group) {
-	if g.modern != nil {
-		c.dropModern(g)
-	}
-	if g.persisted {
-		c.emit(g, groupTombstone(g.id))
-	}
+	c.dropMetadata(g)
 	c.forget(g)
 }
 
@@ -373,7 +373,7 @@ func (c *core) expireOffsets() {
 				c.dropOffset(g, tp)
 			}
 		}
-		if g.empty() && len(g.offsets) == 0 && len(g.pendingJoin) == 0 && !c.transactions.holds(id) {
+		if g.empty() && g.takesOffsets() && len(g.offsets) == 0 && len(g.pendingJoin) == 0 && !c.transactions.holds(id) {
 			c.deleteGroup(g)
 		}
 	}
@@ -386,9 +386,9 @@ func (c *core) expireOffsets() {
 func (c *core) expired(g *group, o committed, unsubscribed bool) bool {
 	var from int64
 	switch {
-	case g.modern != nil && unsubscribed:
+	case !g.classic() && unsubscribed:
 		from = o.commitTime
-	case g.modern != nil:
+	case !g.classic():
 		return false
 	case g.state == stateEmpty && g.protocolType == "":
 		from = o.commitTime

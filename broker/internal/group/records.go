@@ -166,7 +166,7 @@ func (c *core) replayGroup(key, value []byte) error {
 		return fmt.Errorf("group metadata key: %w", err)
 	}
 	var restored *group
-	if g := c.groups[k.Group]; value == nil && g != nil && g.modern != nil {
+	if g := c.groups[k.Group]; value == nil && g != nil && !g.classic() {
 		return nil // it is no classic group any more
 	}
 	if value == nil {

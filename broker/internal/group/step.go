@@ -102,6 +102,9 @@ func (c *core) loaded(now time.Time) effects {
 		if g.modern != nil {
 			c.loadedModern(g)
 		}
+		if g.kind != nil {
+			g.kind.loaded(c, g)
+		}
 		switch {
 		case len(g.members) > c.cfg.GroupMaxSize:
 			c.prepareRebalance(g, "restored with more members than the limit")
@@ -144,6 +147,10 @@ func (c *core) fire(key timerKey) {
 	}
 	if g.modern != nil {
 		c.consumerTimeout(g, key)
+		return
+	}
+	if g.kind != nil {
+		g.kind.timeout(c, g, key)
 		return
 	}
 	switch key.kind {

@@ -107,6 +107,9 @@ func (r *reader) topicPartitions() []topicPartitions {
 // subscription returns the topics that the members of g subscribe to. known is
 // false if one of them does not say so in a way that is understood here.
 func (g *group) subscription() (topics map[string]bool, known bool) {
+	if k, ok := kindOf[committer](g); ok {
+		return k.subscription(), true
+	}
 	if g.modern != nil {
 		return g.modern.subscription(), true
 	}

@@ -81,7 +81,7 @@ func (c *core) needsTopics(ev event) bool {
 		id = e.req.Group
 	}
 	g := c.groups[id]
-	return g != nil && g.modern != nil
+	return g != nil && !g.classic()
 }
 
 func (e topicsEvent) apply(c *core) { c.topics = e.topics }

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package group
+
+// A kind is the state of a group that is neither a classic nor a consumer group. The core lists, deletes and loads such
+// a group, and keeps its offsets, through these methods. Requests of the other protocols are refused.
+//
+// A kind brings its own events, and its own key versions in [core.replay]. An event that reads c.topics is named in
+// [core.needsTopics].
+type kind interface {
+	// typeName is both the type and the protocol type of the group in ListGroups.
+	typeName() string
+	stateName() string
+	empty() bool
+
+	// loaded sets the timers of the members after a replay.
+	loaded(c *core, g *group)
+	// timeout is called when a timer of g is due.
+	timeout(c *core, g *group, key timerKey)
+	// drop emits the tombstones of all records of g, which is empty, and cancels its timers.
+	drop(c *core, g *group)
+}
+
+// A committer is a kind whose members commit offsets. While it is empty, it expires with its last offset, and a
+// classic member may take the group over. Any other kind stays until it is deleted, and requests about its offsets are
+// answered GROUP_ID_NOT_FOUND.
+type committer interface {
+	// subscription returns the topics whose offsets neither expire nor may be deleted.
+	subscription() map[string]bool
+	// checkCommit and checkFetch return an error code.
+	checkCommit(e commitEvent) int16
+	checkFetch(e fetchEvent) int16
+}
+
+// kindOf returns the state of g if it is of the kind K. g may be nil.
+func kindOf[K any](g *group) (k K, ok bool) {
+	if g != nil {
+		k, ok = g.kind.(K)
+	}
+	return k, ok
+}
+
+// classic reports whether g is a classic group, or only has offsets.
+func (g *group) classic() bool { return g.modern == nil && g.kind == nil }
+
+// takesOffsets reports whether offsets can be committed for g, which may be nil.
+func (g *group) takesOffsets() bool {
+	_, ok := kindOf[committer](g)
+	return ok || g == nil || g.kind == nil
+}
+
+// adopt makes the group id one of the kind k. The group is missing or empty, and keeps its offsets. The caller emits the
+// first record of k in the same step.
+func (c *core) adopt(id string, k kind) *group {
+	if g := c.groups[id]; g != nil {
+		c.dropMetadata(g)
+		c.stopTimers(g)
+	}
+	return c.setKind(id, k)
+}
+
+// setKind is adopt without records, for a replay: compaction may have removed the tombstones of the group's former type.
+func (c *core) setKind(id string, k kind) *group {
+	g := c.groups[id]
+	if g == nil {
+		g = c.create(id)
+	}
+	g.reset()
+	g.kind = k
+	return g
+}
+
+// dropMetadata makes the empty group g one that only has offsets, in the log too.
+func (c *core) dropMetadata(g *group) {
+	if g.modern != nil {
+		c.dropModern(g)
+	}
+	if g.kind != nil {
+		g.kind.drop(c, g)
+		g.kind = nil
+	}
+	if g.persisted {
+		c.emit(g, groupTombstone(g.id))
+		g.persisted = false
+	}
+}
