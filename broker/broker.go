@@ -40,6 +40,7 @@ type Broker struct {
 	groups     *group.Coordinator
 	txns       transactions
 	late       lateRequests
+	followers  configFollowers
 	ids        *topics.ProducerIDs
 	server     *server.Server
 	sessions   *fetchSessions

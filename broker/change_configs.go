@@ -90,6 +90,7 @@ func (b *Broker) changeConfig(ctx context.Context, r resource, change topics.Con
 				return err
 			}
 		}
+		defer b.configsChanged()
 		return b.topics.ChangeBrokerConfig(ctx, r.name == "", change, dry)
 	case kmsg.ConfigResourceTypeGroupConfig:
 		if r.name == "" {

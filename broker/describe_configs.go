@@ -45,6 +45,9 @@ func (b *Broker) describeConfigs(_ context.Context, r *request) kmsg.Response {
 			if len(q.ConfigNames) > 0 && !slices.Contains(q.ConfigNames, c.Name) {
 				continue
 			}
+			if c.ConfigType == kmsg.ConfigTypePassword {
+				conceal(&c)
+			}
 			if !req.IncludeSynonyms {
 				c.ConfigSynonyms = nil
 			}
@@ -56,6 +59,14 @@ func (b *Broker) describeConfigs(_ context.Context, r *request) kmsg.Response {
 		resp.Resources = append(resp.Resources, a)
 	}
 	return resp
+}
+
+// conceal removes the values of a secret.
+func conceal(c *describedConfig) {
+	c.IsSensitive, c.Value = true, nil
+	for i := range c.ConfigSynonyms {
+		c.ConfigSynonyms[i].Value = nil
+	}
 }
 
 // configsOf tells all there is to tell of a resource.

@@ -19,7 +19,7 @@ import (
 var ErrUnknownProperty = errors.New("unknown broker config")
 
 // Set sets what Apache Kafka calls name in its server.properties: the field of c
-// whose comment has the name, or the default of a config of topics
+// whose comment has the name, or a config without a field
 // (log.retention.ms, say), which is told as a static config of the broker. A name
 // that nothing looks at is an [ErrUnknownProperty], and if Apache Kafka has it an
 // [ErrIgnoredProperty] where nothing is lost without it; a value that makes no sense an
@@ -33,7 +33,7 @@ func (c *Config) Set(name, value string) error {
 		return nil
 	}
 	o, err := conf.Find(kmsg.ConfigResourceTypeBroker, name)
-	if err != nil || o.Topic == "" {
+	if err != nil || isUnsupported(name) {
 		return notSettable(name, value)
 	}
 	if err := o.Check(name, value); err != nil {

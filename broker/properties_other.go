@@ -55,6 +55,15 @@ var ignored = []string{
 	"unclean.leader.election.", "zookeeper.",
 }
 
+func isUnsupported(name string) bool {
+	for _, u := range unsupported {
+		if strings.HasPrefix(name, u.prefix) {
+			return true
+		}
+	}
+	return false
+}
+
 // notSettable is the error for a name that sets nothing.
 func notSettable(name, value string) error {
 	for _, u := range unsupported {

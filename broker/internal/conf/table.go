@@ -226,7 +226,7 @@ var options = []Option{
 		Doc: "Bytes a second that compactions read and write at most.",
 	},
 	{
-		Broker: "log.cleaner.threads", Type: typeInt, Default: "1", Fixed: true,
+		Broker: "log.cleaner.threads", Type: typeInt, Default: "1", min: 1, max: maxInt32, Fixed: true,
 		Doc: "How many partitions are compacted at a time.",
 	},
 	{
