@@ -50,11 +50,9 @@ type Broker struct {
 	registered prometheus.Collector // nil: none
 
 	local     *vnet.Listener
-	listeners []net.Listener
+	listeners []openListener
 	tcp       net.Addr // nil without TCP
 	advertise string   // host:port
-	host      string
-	port      int32
 
 	cancel  context.CancelFunc // ends what runs behind Open
 	closing atomic.Bool
@@ -138,7 +136,7 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	b.wg.Go(func() { c.RunRetention(serving) })
 	b.wg.Go(func() { c.Run(serving) })
 	for _, l := range b.listeners {
-		b.wg.Go(func() { b.server.Serve(serving, l) })
+		b.wg.Go(func() { b.server.Serve(serving, l.Listener, l.socket) })
 	}
 	return nil
 }
@@ -232,7 +230,7 @@ func (b *Broker) Close() error {
 		b.unregisterMetrics()
 		b.cancel()
 		for _, l := range b.listeners {
-			_ = l.Close()
+			_ = l.socket.Close()
 		}
 		b.wg.Wait()
 		b.server.Wait()

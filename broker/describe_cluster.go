@@ -33,7 +33,7 @@ func (b *Broker) describeCluster(_ context.Context, r *request) kmsg.Response {
 	}
 	resp.ClusterID, resp.ControllerID = b.topics.ClusterID, b.cfg.NodeID
 	node := kmsg.NewDescribeClusterResponseBroker()
-	node.NodeID, node.Host, node.Port = b.cfg.NodeID, b.host, b.port
+	node.NodeID, node.Host, node.Port = b.cfg.NodeID, r.conn.Listener.Host, r.conn.Listener.Port
 	resp.Brokers = append(resp.Brokers, node)
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations

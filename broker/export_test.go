@@ -46,7 +46,7 @@ func (c *Config) StartAt(now time.Time) { c.now = func() time.Time { return now 
 // HandleFrame gives the dispatcher a frame, as from a client on the other end
 // of nc.
 func (b *Broker) HandleFrame(ctx context.Context, nc net.Conn, frame []byte) ([]byte, error) {
-	return b.server.Respond(ctx, nc, frame)
+	return b.server.Respond(ctx, b.listeners[0].Listener, nc, frame)
 }
 
 // FetchSessions is how many there are, and how many partitions they have.

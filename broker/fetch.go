@@ -89,7 +89,7 @@ func (b *Broker) fetch(ctx context.Context, r *request) kmsg.Response {
 	}
 	r.conn.State = f.starved()
 	f.count()
-	return f.finish(resp)
+	return f.finish(resp, r.conn.Listener)
 }
 
 // refuseFetch refuses a request as a whole, with the partitions that it names where

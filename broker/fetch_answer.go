@@ -17,6 +17,7 @@ import (
 type fetchAnswer struct {
 	*kmsg.FetchResponse // without its topics
 	b                   *Broker
+listener *server.Listener
 	topics              []fetchedTopic
 	committed           bool // of isolation level read_committed
 }
@@ -28,12 +29,12 @@ type fetchedTopic struct {
 }
 
 // finish makes the answer, and notes in the session what it tells.
-func (f *fetching) finish(resp *kmsg.FetchResponse) *fetchAnswer {
+func (f *fetching) finish(resp *kmsg.FetchResponse, l *server.Listener) *fetchAnswer {
 	if f.session != nil {
 		resp.SessionID = f.session.id
 		f.session.news(f)
 	}
-	a := &fetchAnswer{FetchResponse: resp, b: f.b, committed: f.req.IsolationLevel == 1}
+	a := &fetchAnswer{FetchResponse: resp, b: f.b, listener: l, committed: f.req.IsolationLevel == 1}
 	at := make(map[partKey]int)
 	for i := range f.parts {
 		p := &f.parts[i]
@@ -128,8 +129,8 @@ func (a *fetchAnswer) appendNodes(b []byte) []byte {
 	for i := range a.topics {
 		if slices.ContainsFunc(a.topics[i].parts, toClient) {
 			node := kbin.AppendInt32([]byte{2}, a.b.cfg.NodeID) // an array of one
-			node = kbin.AppendCompactString(node, a.b.host)
-			node = kbin.AppendInt32(node, a.b.port)
+			node = kbin.AppendCompactString(node, a.listener.Host)
+			node = kbin.AppendInt32(node, a.listener.Port)
 			node = append(node, 0, 0)                                  // no rack, no tagged fields
 			b = kbin.AppendUvarint(append(b, 1, 0), uint32(len(node))) // one: tag 0 and its length
 			return append(b, node...)

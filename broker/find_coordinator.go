@@ -28,7 +28,7 @@ func (b *Broker) findCoordinator(ctx context.Context, r *request) kmsg.Response 
 	}
 	for _, key := range keys {
 		c := kmsg.NewFindCoordinatorResponseCoordinator()
-		c.Key, c.NodeID, c.Host, c.Port = key, b.cfg.NodeID, b.host, b.port
+		c.Key, c.NodeID, c.Host, c.Port = key, b.cfg.NodeID, r.conn.Listener.Host, r.conn.Listener.Port
 		c.ErrorMessage = new(string) // never null, as in Kafka
 		if err := b.coordinatorError(ctx, req.CoordinatorType); err != nil {
 			if c.ErrorCode = err.Code; req.CoordinatorType != shareCoordinator || req.Version < 4 {

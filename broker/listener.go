@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/internal/vnet"
 )
 
@@ -35,18 +36,35 @@ func (b *Broker) Bootstrap() []string { return []string{b.advertise} }
 // net.Dialer.DialContext and serves as kgo.Dialer; addr must be Addr. The
 // connection is buffered memory: it can live in a testing/synctest bubble if the
 // broker does.
+//
+// The client is the program itself: it does not authenticate, and no ACL or quota applies to it.
 func (b *Broker) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	if addr != b.advertise && addr != inProcessAddr {
-		return nil, &net.OpError{Op: "dial", Net: network, Addr: vnet.Addr(addr), Err: errors.New("no broker of this process has this address")}
+	return b.DialAs(server.Program)(ctx, network, addr)
+}
+
+// DialAs returns a [Broker.Dial] whose client is a principal such as "User:billing". It does not
+// authenticate, and has the ACLs and quotas of that principal at 127.0.0.1.
+func (b *Broker) DialAs(principal string) func(ctx context.Context, network, addr string) (net.Conn, error) {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr != b.advertise && addr != inProcessAddr {
+			return nil, &net.OpError{Op: "dial", Net: network, Addr: vnet.Addr(addr), Err: errors.New("no broker of this process has this address")}
+		}
+		return b.local.DialThrough(ctx, func(nc net.Conn) net.Conn { return server.As(nc, principal) })
 	}
-	return b.local.Dial(ctx)
+}
+
+// An openListener is a listener with its socket.
+type openListener struct {
+	*server.Listener
+	socket net.Listener
 }
 
 // listen opens the TCP listener, if one is wanted, and settles the advertised
 // address.
 func (b *Broker) listen() error {
 	b.local = vnet.Listen(inProcessAddr)
-	b.listeners = []net.Listener{b.local}
+	plain := &server.Listener{Name: "PLAINTEXT", Protocol: "PLAINTEXT"}
+b.listeners = []openListener{{plain, b.local}}
 	b.advertise = b.cfg.Advertise
 	if b.cfg.Listen == "" {
 		if b.advertise == "" {
@@ -57,7 +75,7 @@ func (b *Broker) listen() error {
 		if err != nil {
 			return fmt.Errorf("listen: %w", err)
 		}
-		b.listeners = append(b.listeners, l)
+		b.listeners = append(b.listeners, openListener{plain, l})
 		b.tcp = l.Addr()
 		if b.advertise == "" {
 			b.advertise = reachable(l.Addr().String())
@@ -66,7 +84,7 @@ func (b *Broker) listen() error {
 	}
 	b.cfg.Advertise = b.advertise // for those who ask for the config
 	var err error
-	if b.host, b.port, err = splitAddr(b.advertise); err != nil {
+	if plain.Host, plain.Port, err = splitAddr(b.advertise); err != nil {
 		return fmt.Errorf("advertised address: %w", err)
 	}
 	return nil

@@ -33,7 +33,7 @@ func (b *Broker) metadata(ctx context.Context, r *request) kmsg.Response {
 		return refuseMetadata(req, resp, kerr.UnknownServerError.Code) // Kafka's code for neither a name nor an id
 	}
 	node := kmsg.NewMetadataResponseBroker()
-	node.NodeID, node.Host, node.Port = b.cfg.NodeID, b.host, b.port
+	node.NodeID, node.Host, node.Port = b.cfg.NodeID, r.conn.Listener.Host, r.conn.Listener.Port
 	resp.Brokers = append(resp.Brokers, node)
 	resp.ClusterID = &b.topics.ClusterID
 	resp.ControllerID = b.cfg.NodeID

@@ -41,9 +41,14 @@ func (l *Listener) Accept() (net.Conn, error) {
 
 // Dial connects to the listener, and waits until it accepts.
 func (l *Listener) Dial(ctx context.Context) (net.Conn, error) {
+	return l.DialThrough(ctx, func(c net.Conn) net.Conn { return c })
+}
+
+// DialThrough is Dial, but Accept returns what wrap makes of the listener's end.
+func (l *Listener) DialThrough(ctx context.Context, wrap func(net.Conn) net.Conn) (net.Conn, error) {
 	ours, theirs := Pipe(Addr(fmt.Sprintf("vnet-client:%d", l.next.Add(1))), l.addr)
 	select {
-	case l.conns <- theirs:
+	case l.conns <- wrap(theirs):
 		return ours, nil
 	case <-l.closed:
 		return nil, &net.OpError{Op: "dial", Net: "vnet", Addr: l.addr, Err: net.ErrClosed}

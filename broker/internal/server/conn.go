@@ -10,6 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+"net/netip"
 	"os"
 	"sync"
 	"syscall"
@@ -23,7 +24,11 @@ import (
 // answers them in order, one at a time, as Kafka does: a fetch that waits for data delays the requests behind it
 // on this connection only. If the client disconnects while a request waits, the reader cancels the request.
 type Conn struct {
-	Host   string         // of the client
+	Listener  *Listener
+	Principal string     // "User:NAME", [Anonymous] or [Program]
+	Addr      netip.Addr // of the client; 127.0.0.1 within the process
+	Host      string     // of the client, as groups show it: "/127.0.0.1"
+
 	Timing metrics.Timing // of the request that is being answered
 	State  any            // the handler's own, kept from one request to the next
 
@@ -55,17 +60,26 @@ type head [4]byte
 // errFrameSize closes the connection, because the start of the next frame is unknown.
 var errFrameSize = errors.New("frame length is out of range")
 
-func newConn(s *Server, nc net.Conn) *Conn {
+func newConn(s *Server, l *Listener, nc net.Conn) *Conn {
 	host, _, err := net.SplitHostPort(nc.RemoteAddr().String())
 	if err != nil {
 		host = nc.RemoteAddr().String()
 	}
+	addr, _ := netip.ParseAddr(host)
+	principal := Anonymous
+	if v, ok := nc.(*vouched); ok {
+		nc, principal, addr = v.Conn, v.principal, netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	}
 	return &Conn{
-		s: s, nc: nc, Host: "/" + host,
+		s: s, nc: nc, Listener: l, Principal: principal, Addr: addr.Unmap().WithZone(""), Host: "/" + host,
 		log:    s.cfg.Logger.With("client", nc.RemoteAddr().String()),
 		frames: make(chan frame),
 	}
 }
+
+// IsProgram reports whether the client is the program that has opened the broker. ACLs, quotas and the
+// limits of connections do not apply to it.
+func (c *Conn) IsProgram() bool { return c.Principal == Program }
 
 // run serves the connection until the client leaves, breaks the protocol, or
 // ctx ends. It closes the connection.

@@ -55,10 +55,10 @@ func New(cfg Config) *Server {
 
 // Respond returns the whole response to one frame, as if a client at the other end of nc had sent it. Tests use
 // it: a response that goes to a client is never in memory as a whole.
-func (s *Server) Respond(ctx context.Context, nc net.Conn, frame []byte) ([]byte, error) {
+func (s *Server) Respond(ctx context.Context, l *Listener, nc net.Conn, frame []byte) ([]byte, error) {
 	a := Answer{charge: s.answers.Charge()}
 	defer a.release()
-	if err := s.cfg.Handler(ctx, newConn(s, nc), frame, &a); err != nil {
+	if err := s.cfg.Handler(ctx, newConn(s, l, nc), frame, &a); err != nil {
 		return nil, err
 	}
 	var all []byte
@@ -91,11 +91,11 @@ func (s *Server) AnswerMemory() int64 { return s.answers.InUse() }
 // FrameBuffers returns the bytes of the buffers for long frames, and how many of them are unused.
 func (s *Server) FrameBuffers() (used, free int) { return s.frames.InUse() }
 
-// Serve serves the connections of l until ctx ends. The caller closes l then.
-func (s *Server) Serve(ctx context.Context, l net.Listener) {
+// Serve serves the connections of a listener until ctx ends. The caller closes socket then.
+func (s *Server) Serve(ctx context.Context, l *Listener, socket net.Listener) {
 	pause := newBackoff()
 	for {
-		nc, err := l.Accept()
+		nc, err := socket.Accept()
 		if ctx.Err() != nil {
 			if err == nil {
 				_ = nc.Close()
@@ -103,7 +103,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) {
 			return
 		}
 		if err != nil { // out of file descriptors, say: it may pass
-			s.cfg.Logger.Error("accept", "addr", l.Addr().String(), "err", err)
+			s.cfg.Logger.Error("accept", "addr", socket.Addr().String(), "err", err)
 			pause.wait(ctx)
 			continue
 		}
@@ -119,7 +119,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) {
 		s.cfg.Accepted.Add(1)
 		s.wg.Go(func() {
 			defer func() { <-s.slots }()
-			newConn(s, nc).run(ctx)
+			newConn(s, l, nc).run(ctx)
 		})
 	}
 }

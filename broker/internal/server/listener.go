@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package server
+
+import "net"
+
+// The principals of clients that have not authenticated.
+const (
+	// Anonymous is a client of a listener that asks for no name.
+	Anonymous = "User:ANONYMOUS"
+	// Program is the program that has opened the broker. Authentication yields only the type "User", so
+	// nobody else can get this name.
+	Program = "Program:self"
+)
+
+// A Listener is one way into the broker. It does not change while it is served.
+type Listener struct {
+	Name     string
+	Protocol string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
+	Host     string // advertised to the clients of this listener
+	Port     int32
+}
+
+// As marks a connection within the process: its client is principal, without authentication.
+func As(nc net.Conn, principal string) net.Conn { return &vouched{nc, principal} }
+
+type vouched struct {
+	net.Conn
+	principal string
+}
