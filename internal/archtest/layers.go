@@ -86,6 +86,7 @@ var rooms = []room{
 	{"internal/kafkatest", support, 0},
 	{"internal/released", support, 0},
 	{"internal/schematest", support, 0},
+	{"internal/securetest", support, 0},
 	{"internal/simtest", support, 0},
 	{"internal/usertest", support, 0},
 	{"internal/runtime/link/linktest", support, 0},

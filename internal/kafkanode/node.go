@@ -49,6 +49,8 @@ type Config struct {
 	// Props are lines of server.properties ("auto.create.topics.enable=false"),
 	// which win over ours.
 	Props []string
+	// Listeners are opened besides PLAINTEXT. Each is named after its protocol ("SASL_SSL").
+	Listeners []string
 	// JVM are options of the virtual machine; nil: ShortLife.
 	JVM []string
 	// Remove removes Dir when the node ends.
@@ -60,7 +62,8 @@ var ShortLife = []string{"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=
 
 // Node is one running node. Its methods are for one goroutine at a time.
 type Node struct {
-	Addr string // host:port that clients bootstrap from
+	Addr  string            // host:port that clients bootstrap from
+	Addrs map[string]string // of all listeners, by name
 
 	cfg        Config
 	cp         string
@@ -114,21 +117,27 @@ func CommandLine(jvm []string, logging, classpath, class string) []string {
 
 func (n *Node) path(name string) string { return filepath.Join(n.cfg.Dir, name) }
 
-// configure writes server.properties with two ports that are free now.
+// configure writes server.properties with ports that are free now.
 func (n *Node) configure() error {
-	broker, controller, err := freeAddrs()
+	names := append([]string{"PLAINTEXT"}, n.cfg.Listeners...)
+	addrs, err := freeAddrs(len(names) + 1)
 	if err != nil {
 		return err
 	}
-	n.Addr, n.controller = broker, controller
+	n.Addr, n.controller, n.Addrs = addrs[0], addrs[len(names)], map[string]string{}
+	var listeners, protocols []string
+	for i, name := range names {
+		n.Addrs[name] = addrs[i]
+		listeners, protocols = append(listeners, name+"://"+addrs[i]), append(protocols, name+":"+name)
+	}
 	lines := append([]string{
 		"process.roles=broker,controller",
 		"node.id=1",
-		"controller.quorum.voters=1@" + controller,
-		"listeners=PLAINTEXT://" + broker + ",CONTROLLER://" + controller,
-		"advertised.listeners=PLAINTEXT://" + broker,
+		"controller.quorum.voters=1@" + n.controller,
+		"listeners=" + strings.Join(listeners, ",") + ",CONTROLLER://" + n.controller,
+		"advertised.listeners=" + strings.Join(listeners, ","),
 		"controller.listener.names=CONTROLLER",
-		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
+		"listener.security.protocol.map=" + strings.Join(protocols, ",") + ",CONTROLLER:PLAINTEXT",
 		"inter.broker.listener.name=PLAINTEXT",
 		"log.dirs=" + n.path("logs"),
 		"offsets.topic.replication.factor=1",
@@ -147,19 +156,19 @@ func (n *Node) configure() error {
 	return nil
 }
 
-// freeAddrs returns two loopback addresses that nothing listens on now. Another
+// freeAddrs returns n loopback addresses that nothing listens on now. Another
 // process may take them before we do; launch then asks for others.
-func freeAddrs() (one, other string, err error) {
-	// The first is held until the second is found, so that they are different.
-	first, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", "", fmt.Errorf("find a free port: %w", err)
+func freeAddrs(n int) ([]string, error) {
+	addrs := make([]string, n)
+	for i := range addrs {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return nil, fmt.Errorf("find a free port: %w", err)
+		}
+		defer l.Close() // held until all are found, so that they differ
+		addrs[i] = l.Addr().String()
 	}
-	second, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", "", errors.Join(fmt.Errorf("find a free port: %w", err), first.Close())
-	}
-	return first.Addr().String(), second.Addr().String(), errors.Join(first.Close(), second.Close())
+	return addrs, nil
 }
 
 // launch starts the node and returns once it serves.

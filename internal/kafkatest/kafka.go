@@ -19,7 +19,8 @@ import (
 
 // Kafka is one running node. Its methods are for one goroutine at a time.
 type Kafka struct {
-	Addr string // host:port that clients bootstrap from
+	Addr  string            // host:port that clients bootstrap from
+	Addrs map[string]string // of all listeners, by name
 
 	node *kafkanode.Node
 }
@@ -78,7 +79,7 @@ func start(t testing.TB, cfg kafkanode.Config) *Kafka {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Kafka{Addr: node.Addr, node: node}
+	return &Kafka{Addr: node.Addr, Addrs: node.Addrs, node: node}
 }
 
 // Kill ends the node as kill -9 would and returns when it is gone. Its data

@@ -16,6 +16,7 @@ const tools = "org.apache.kafka.tools."
 
 // classes are Apache Kafka's command-line tools, by the names of their scripts.
 var classes = map[string]string{
+	"acls":                tools + "AclCommand",
 	"api-versions":        tools + "BrokerApiVersionsCommand",
 	"cluster":             tools + "ClusterTool",
 	"configs":             tools + "ConfigCommand",
