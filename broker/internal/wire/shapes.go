@@ -2,10 +2,25 @@
 
 package wire
 
+import "maps"
+
 // shapes has the schema of each request that the broker answers, in the order
 // and with the versions of the message definitions of Apache Kafka 4.4. A test
 // holds them against kmsg.
-var shapes = map[int16]shape{
+var shapes = joined(
+	basicShapes,
+)
+
+func joined(tables ...map[int16]shape) map[int16]shape {
+	all := make(map[int16]shape)
+	for _, t := range tables {
+		maps.Copy(all, t)
+	}
+	return all
+}
+
+// basicShapes has the requests for topics, records, consumer groups and transactions.
+var basicShapes = map[int16]shape{
 	0: {flexible: 9, fields: []field{ // Produce
 		{k: str, from: 3}, // TransactionalId
 		{k: i16},          // Acks
