@@ -134,6 +134,9 @@ type Config struct {
 	CleanerMapBytes        int64         // 128 MiB: log.cleaner.dedupe.buffer.size, of a compaction's table of keys
 	CleanerBytesPerSecond  int64         // no limit: log.cleaner.io.max.bytes.per.second, read and written by compactions
 
+	// Authorizer, if set, decides what clients may do.
+	Authorizer Authorizer
+
 	Logger *slog.Logger // slog.Default()
 
 	// Metrics is where the broker registers its metrics until it is closed;

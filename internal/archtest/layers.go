@@ -34,6 +34,7 @@ var rooms = []room{
 	{"internal/failpoint", seams, 0},
 	{"internal/kafkanode", seams, 0},
 	{"internal/access", seams, 0},
+	{"internal/acl", seams, 0},
 	{"internal/groups", seams, 0},
 	{"internal/txns", seams, 0},
 	{"internal/subjects", seams, 0},

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package acl
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// A RefusalError says that a principal may not do an operation. It does not depend on whether the resource exists.
+type RefusalError struct {
+	Principal string
+	Operation Operation
+	Resource  Resource
+}
+
+// Error begins with Kafka's text for the code, which scripts look for.
+func (e *RefusalError) Error() string {
+	kind := e.Resource.Type.String()
+	if e.Resource.Type == TransactionalIDType {
+		kind = "Transactional Id"
+	}
+	return fmt.Sprintf("%s authorization failed. %.255s needs %v on %v.", kind, e.Principal, e.Operation, e.Resource)
+}
+
+// Unwrap returns the protocol's error for the type of the resource.
+func (e *RefusalError) Unwrap() error {
+	switch e.Resource.Type {
+	case TopicType:
+		return kerr.TopicAuthorizationFailed
+	case GroupType:
+		return kerr.GroupAuthorizationFailed
+	case TransactionalIDType:
+		return kerr.TransactionalIDAuthorizationFailed
+	default:
+		return kerr.ClusterAuthorizationFailed
+	}
+}
