@@ -19,6 +19,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/cleaner"
 	"github.com/millrace/millrace/broker/internal/group"
+	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/metrics"
 	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/broker/internal/topics"
@@ -36,6 +37,7 @@ type Broker struct {
 	cfg        Config
 	log        *slog.Logger
 	lock       io.Closer // of the data directory
+	meta       *meta.Store
 	topics     *topics.Registry
 	groups     *group.Coordinator
 	txns       transactions
@@ -111,10 +113,16 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	if err := checkNotKafkas(&b.cfg); err != nil {
 		return err
 	}
+	if err := topics.CheckDir(b.cfg.FS, b.cfg.Dir); err != nil {
+		return err
+	}
+	if b.meta, err = meta.Open(b.cfg.FS, b.cfg.Dir, b.cfg.now(), b.log); err != nil {
+		return err
+	}
 	if b.topics, err = topics.Open(ctx, b.topicsConfig()); err != nil {
 		return err
 	}
-	b.ids = topics.NewProducerIDs(b.topics)
+	b.ids = topics.NewProducerIDs(b.meta)
 	if err := b.startGroups(ctx, serving); err != nil {
 		return err
 	}
@@ -144,7 +152,7 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 func (b *Broker) topicsConfig() topics.Config {
 	c := &b.cfg
 	return topics.Config{
-		FS: c.FS, Dir: c.Dir, Now: c.now, Logger: c.Logger, Metrics: b.counts.topics, OnFlush: b.counts.flushed,
+		FS: c.FS, Dir: c.Dir, Meta: b.meta, Logger: c.Logger, Metrics: b.counts.topics, OnFlush: b.counts.flushed,
 		MaxPartitions: c.MaxPartitions, MaxOpenSegments: c.MaxOpenSegments, ProducerExpiry: c.ProducerExpiry, Flush: c.Flush.seglog(),
 		MaxBatchBytes: c.RequestMaxBytes, // not max.message.bytes, which may shrink: what is in the log stays readable
 		Static:        c.static(),
@@ -243,6 +251,9 @@ func (b *Broker) Close() error {
 		var errs []error
 		if b.topics != nil {
 			errs = append(errs, b.topics.Close())
+		}
+		if b.meta != nil {
+			b.meta.Close()
 		}
 		if b.lock != nil {
 			errs = append(errs, b.lock.Close())

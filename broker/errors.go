@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/broker/internal/conf"
+	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/broker/internal/topics"
 )
@@ -47,6 +48,7 @@ var codes = []struct {
 	{errAssigned, kerr.InvalidRequest},
 	{errPolicy, kerr.PolicyViolation},
 	{conf.ErrInvalid, kerr.InvalidConfig},
+	{meta.ErrInvalid, kerr.InvalidRequest},
 	{errResourceKind, kerr.InvalidRequest},
 	{errUnknownNode, kerr.InvalidRequest},
 	{errFixed, kerr.InvalidRequest},

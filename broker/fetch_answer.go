@@ -17,7 +17,7 @@ import (
 type fetchAnswer struct {
 	*kmsg.FetchResponse // without its topics
 	b                   *Broker
-listener *server.Listener
+	listener            *server.Listener
 	topics              []fetchedTopic
 	committed           bool // of isolation level read_committed
 }

@@ -64,7 +64,7 @@ type openListener struct {
 func (b *Broker) listen() error {
 	b.local = vnet.Listen(inProcessAddr)
 	plain := &server.Listener{Name: "PLAINTEXT", Protocol: "PLAINTEXT"}
-b.listeners = []openListener{{plain, b.local}}
+	b.listeners = []openListener{{plain, b.local}}
 	b.advertise = b.cfg.Advertise
 	if b.cfg.Listen == "" {
 		if b.advertise == "" {

@@ -313,7 +313,7 @@ func configValue(c *client, topic, key string) string {
 
 func TestFoldersOfOthersAreNamed(t *testing.T) {
 	for file, tt := range map[string]struct{ text, want string }{
-		"metadata":        {"millrace-metadata 2 0000abcd 17 more\n{}", "newer millrace"},
+		"metadata":        {"millrace-metadata 3 0000abcd 17 more\n{}", "newer millrace"},
 		"meta.properties": {"version=1\n", "Apache Kafka"},
 	} {
 		dir := t.TempDir()

@@ -9,8 +9,11 @@ import (
 
 // WriteFile writes a file anew, of mode 0644, and syncs it; its name is durable once
 // the folder was synced. After an error it is gone.
-func WriteFile(fsys FS, name string, b []byte) error {
-	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+func WriteFile(fsys FS, name string, b []byte) error { return WriteFileMode(fsys, name, b, 0o644) }
+
+// WriteFileMode is [WriteFile] with the mode that the file gets if it is new.
+func WriteFileMode(fsys FS, name string, b []byte, mode os.FileMode) error {
+	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, mode)
 	if err != nil {
 		return err
 	}

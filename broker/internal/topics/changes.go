@@ -7,9 +7,9 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"path/filepath"
-	"slices"
 	"strings"
+
+	"github.com/millrace/millrace/broker/internal/meta"
 )
 
 // room returns how many more partitions the broker may have.
@@ -19,7 +19,7 @@ func (r *Registry) room() int {
 	return r.cfg.MaxPartitions - r.count
 }
 
-// takeTurn blocks until no other goroutine changes the metadata.
+// takeTurn blocks until no other goroutine changes topics or configs.
 func (r *Registry) takeTurn(ctx context.Context) error {
 	select {
 	case r.turn <- struct{}{}:
@@ -96,11 +96,11 @@ func (r *Registry) Create(ctx context.Context, n NewTopic) (*Topic, error) {
 	if err := r.CheckNew(n); err != nil {
 		return nil, err
 	}
-	tm := topicMetadata{Name: n.Name, Partitions: n.Partitions, Born: r.meta.Incarnation, Internal: n.Internal, Configs: n.Configs}
+	tm := meta.Topic{Name: n.Name, Partitions: n.Partitions, Born: r.meta.Image().Incarnation, Internal: n.Internal, Configs: n.Configs}
 	rand.Read(tm.ID[:])
 	t := r.newTopicOf(tm)
 	parts, err := r.makeTopic(ctx, t, tm)
-	if failed(err) {
+	if meta.Failed(err) {
 		return nil, fmt.Errorf("create topic %q: %w", n.Name, errors.Join(err, r.discard(t, parts)))
 	}
 	r.publish(t, parts)
@@ -108,15 +108,13 @@ func (r *Registry) Create(ctx context.Context, n NewTopic) (*Topic, error) {
 	return t, err
 }
 
-// makeTopic makes the topic's folders, then its entry in the metadata file.
-func (r *Registry) makeTopic(ctx context.Context, t *Topic, tm topicMetadata) ([]*Partition, error) {
+// makeTopic makes the topic's folders, then its record.
+func (r *Registry) makeTopic(ctx context.Context, t *Topic, tm meta.Topic) ([]*Partition, error) {
 	parts, err := r.extend(ctx, t, tm.Partitions)
 	if err != nil {
 		return nil, err
 	}
-	meta := *r.meta
-	meta.Topics = append(slices.Clone(meta.Topics), tm)
-	return parts, r.save(&meta)
+	return parts, r.record(ctx, tm)
 }
 
 // AddPartitions adds partitions to a topic until it has n.
@@ -136,8 +134,10 @@ func (r *Registry) AddPartitions(ctx context.Context, name string, n int32) erro
 	if err != nil {
 		return fmt.Errorf("add partitions to %q: %w", name, err)
 	}
-	err = r.save(r.meta.withTopic(t.ID, func(tm *topicMetadata) { tm.Partitions = n }))
-	if failed(err) {
+	tm, _ := r.meta.Image().Topics.Get(name)
+	tm.Partitions = n
+	err = r.record(ctx, tm)
+	if meta.Failed(err) {
 		return errors.Join(err, removeLogs(parts[len(t.Partitions()):]))
 	}
 	r.publish(t, parts)
@@ -157,7 +157,7 @@ func (r *Registry) CheckGrowth(t *Topic, n int32) error {
 	return nil
 }
 
-// Delete deletes a topic. Once the metadata file is replaced it stays deleted, even if its folder can't be
+// Delete deletes a topic. Once its record is applied it stays deleted, even if its folder can't be
 // removed.
 func (r *Registry) Delete(ctx context.Context, id ID) error {
 	if err := r.takeTurn(ctx); err != nil {
@@ -168,10 +168,8 @@ func (r *Registry) Delete(ctx context.Context, id ID) error {
 	if t == nil {
 		return ErrUnknown
 	}
-	meta := *r.meta
-	meta.Topics = slices.DeleteFunc(slices.Clone(meta.Topics), func(tm topicMetadata) bool { return tm.ID == id })
-	err := r.save(&meta)
-	if failed(err) {
+	err := r.record(ctx, meta.RemoveTopic{ID: id})
+	if meta.Failed(err) {
 		return err
 	}
 	r.mu.Lock()
@@ -186,7 +184,7 @@ func (r *Registry) Delete(ctx context.Context, id ID) error {
 		// It is deleted all the same; the next start removes the rest.
 		r.log.Warn("the folder of a deleted topic could not be removed", "topic", t.Name, "topic_id", t.ID.String(), "err", err)
 	}
-	r.keepSpare()
+	r.meta.KeepRoom()
 	return err
 }
 
@@ -204,41 +202,8 @@ func removeLogs(parts []*Partition) error {
 	return errors.Join(errs...)
 }
 
-// reserveProducerIDs reserves n producer ids, durably, and returns the first.
-func (r *Registry) reserveProducerIDs(ctx context.Context, n int64) (int64, error) {
-	if err := r.takeTurn(ctx); err != nil {
-		return 0, err
-	}
-	defer r.endTurn()
-	meta := *r.meta
-	first := meta.NextProducerID
-	meta.NextProducerID += n
-	return first, r.save(&meta)
-}
-
-// save replaces the metadata file by meta. The caller holds the turn. After errNotDurable the new file is in
-// place, but a power cut may bring back the old one: the caller completes the change, then returns the error.
-func (r *Registry) save(meta *metadata) error {
-	err := meta.save(r.cfg.FS, r.cfg.Dir)
-	if err == nil || errors.Is(err, errNotDurable) {
-		r.meta = meta
-	}
-	if err == nil {
-		r.keepSpare()
-	}
-	return err
-}
-
-// failed reports whether an error of save says that the change has not happened.
-func failed(err error) bool { return err != nil && !errors.Is(err, errNotDurable) }
-
-// keepSpare reserves space on the disk for the next metadata file. The caller holds the turn.
-func (r *Registry) keepSpare() {
-	info, err := r.cfg.FS.Stat(filepath.Join(r.cfg.Dir, metadataName))
-	if err == nil {
-		err = keepSpare(r.cfg.FS, r.cfg.Dir, int(info.Size()))
-	}
-	if err != nil {
-		r.log.Warn("the next change of topics or configs may find no room", "err", err)
-	}
+// record applies the record of a change that is under way, even if its client has left. After
+// [meta.ErrNotDurable] the caller completes the change, then returns the error.
+func (r *Registry) record(ctx context.Context, record meta.Record) error {
+	return r.meta.Apply(context.WithoutCancel(ctx), record)
 }

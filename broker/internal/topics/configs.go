@@ -9,11 +9,12 @@ import (
 	"maps"
 
 	"github.com/millrace/millrace/broker/internal/conf"
+	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// defaultsOf returns the broker's configs as meta has them.
-func (r *Registry) defaultsOf(meta *metadata) *conf.Defaults {
-	return &conf.Defaults{Node: meta.NodeConfigs, Cluster: meta.ClusterConfigs, Static: r.cfg.Static}
+// defaultsOf returns the broker's configs as m has them.
+func (r *Registry) defaultsOf(m *meta.Image) *conf.Defaults {
+	return &conf.Defaults{Node: m.NodeConfigs, Cluster: m.ClusterConfigs, Static: r.cfg.Static}
 }
 
 // Defaults returns the configs of the broker, which hold for topics and groups without their own.
@@ -22,7 +23,7 @@ func (r *Registry) Defaults() *conf.Defaults { return r.defaults.Load() }
 // SetStatic replaces [Config.Static]. It must be called before requests are served.
 func (r *Registry) SetStatic(static map[string]string) {
 	r.cfg.Static = static
-	r.defaults.Store(r.defaultsOf(r.meta))
+	r.defaults.Store(r.defaultsOf(r.meta.Image()))
 }
 
 // A ConfigChange returns changed settings. It must not modify old.
@@ -46,8 +47,10 @@ func (r *Registry) ChangeTopicConfig(ctx context.Context, name string, change Co
 	if err != nil || dry {
 		return err
 	}
-	err = r.save(r.meta.withTopic(t.ID, func(tm *topicMetadata) { tm.Configs = set }))
-	if failed(err) {
+	tm, _ := r.meta.Image().Topics.Get(name)
+	tm.Configs = set
+	err = r.record(ctx, tm)
+	if meta.Failed(err) {
 		return err
 	}
 	r.log.Info("topic configs changed", "topic", name, "configs", set)
@@ -61,22 +64,21 @@ func (r *Registry) ChangeBrokerConfig(ctx context.Context, cluster bool, change 
 		return err
 	}
 	defer r.endTurn()
-	meta := *r.meta
-	where := &meta.NodeConfigs
+	defaults := r.defaultsOf(r.meta.Image())
+	scope, where := meta.ScopeNode, &defaults.Node
 	if cluster {
-		where = &meta.ClusterConfigs
+		scope, where = meta.ScopeCluster, &defaults.Cluster
 	}
 	set, err := change(*where)
 	if err != nil {
 		return err
 	}
 	*where = set
-	defaults := r.defaultsOf(&meta)
 	if err := defaults.CheckTopic(nil); err != nil || dry {
 		return err
 	}
-	err = r.save(&meta)
-	if failed(err) {
+	err = r.record(ctx, meta.Configs{Scope: scope, Set: set})
+	if meta.Failed(err) {
 		return err
 	}
 	r.defaults.Store(defaults)

@@ -2,8 +2,8 @@
 
 // Package topics has the topics of a broker, their partitions and their configs.
 //
-// The [Registry] finds topics by name or id, and changes them. Each change replaces the metadata file
-// (metadata.go, described in docs/reference/metadata.md), and has happened once the new file is in place.
+// The [Registry] finds topics by name or id, and changes them. Each change is a record of
+// package meta, and has happened once that is applied.
 //
 // A [Partition] is this node's replica: its log, its leader epoch, and the high watermark, which follows
 // the flush policy and the in-sync followers. Produce requests append to it. Fetches and producers with

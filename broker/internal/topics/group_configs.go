@@ -5,20 +5,15 @@ package topics
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/conf"
+	"github.com/millrace/millrace/broker/internal/meta"
 )
 
 // maxGroupConfigs is the number of groups that may have configs of their own. It is limited because such
 // groups need not exist, and each takes room in the metadata file.
 const maxGroupConfigs = 10_000
-
-// groupConfigs has the configs that clients have set on groups, by the group's name: the session timeout
-// and the heartbeat interval of the consumer protocol (KIP-848). The maps are never changed.
-type groupConfigs map[string]map[string]string
 
 // ChangeGroupConfig changes the configs of a group, which need not exist. When it returns, the change holds
 // and is durable. With dry it only checks the change.
@@ -27,38 +22,38 @@ func (r *Registry) ChangeGroupConfig(ctx context.Context, name string, change Co
 		return err
 	}
 	defer r.endTurn()
-	set, err := change(r.meta.GroupConfigs[name])
+	set, err := change(r.GroupConfig(name))
 	if err == nil {
 		err = r.defaults.Load().CheckGroup(set)
 	}
 	if err != nil || dry {
 		return err
 	}
-	meta := *r.meta
-	meta.GroupConfigs = maps.Clone(meta.GroupConfigs)
-	if meta.GroupConfigs == nil {
-		meta.GroupConfigs = make(groupConfigs)
-	}
-	if meta.GroupConfigs[name] = set; len(set) == 0 {
-		delete(meta.GroupConfigs, name)
-	}
-	if len(meta.GroupConfigs) > maxGroupConfigs {
+	if len(set) > 0 && r.GroupConfig(name) == nil && r.meta.Image().GroupConfigs.Len() >= maxGroupConfigs {
 		return fmt.Errorf("%w: %d groups have configs of their own", conf.ErrInvalid, maxGroupConfigs)
 	}
-	err = r.save(&meta)
-	if failed(err) {
+	err = r.record(ctx, meta.Configs{Scope: meta.ScopeGroup, Name: name, Set: set})
+	if meta.Failed(err) {
 		return err
 	}
-	r.groups.Store(&meta.GroupConfigs)
 	r.log.Info("group configs changed", "group", name, "configs", set)
 	return err
 }
 
 // GroupConfig returns the configs that are set on a group, or nil.
-func (r *Registry) GroupConfig(name string) map[string]string { return (*r.groups.Load())[name] }
+func (r *Registry) GroupConfig(name string) map[string]string {
+	c, _ := r.meta.Image().GroupConfigs.Get(name)
+	return c.Set
+}
 
 // ConfiguredGroups returns the groups that have configs of their own, sorted.
-func (r *Registry) ConfiguredGroups() []string { return slices.Sorted(maps.Keys(*r.groups.Load())) }
+func (r *Registry) ConfiguredGroups() []string {
+	var names []string
+	for c := range r.meta.Image().GroupConfigs.All() {
+		names = append(names, c.Name)
+	}
+	return names
+}
 
 // GroupTimes returns the session timeout and the heartbeat interval of a group.
 func (r *Registry) GroupTimes(name string) (session, heartbeat time.Duration) {

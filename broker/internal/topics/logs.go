@@ -21,9 +21,10 @@ import (
 func (r *Registry) openAll(ctx context.Context) error {
 	const atOnce = 4
 	var wg sync.WaitGroup
-	errs := make([]error, len(r.meta.Topics))
+	all := slices.Collect(r.meta.Image().Topics.All())
+	errs := make([]error, len(all))
 	slots := make(chan struct{}, atOnce)
-	for i, tm := range r.meta.Topics {
+	for i, tm := range all {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()

@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"sync"
+
+	"github.com/millrace/millrace/broker/internal/meta"
 )
 
 // producerIDBlock is how many ids one write of the metadata file reserves. After a restart the rest of a block
@@ -14,14 +16,14 @@ const producerIDBlock = 1000
 
 // ProducerIDs allocates the ids of idempotent producers. No id is used twice.
 type ProducerIDs struct {
-	reserve func(ctx context.Context, n int64) (first int64, err error)
+	store *meta.Store
 
 	mu        sync.Mutex
 	next, end int64 // unused ids of the block
 }
 
-// NewProducerIDs returns an allocator that reserves ids in the metadata file of r.
-func NewProducerIDs(r *Registry) *ProducerIDs { return &ProducerIDs{reserve: r.reserveProducerIDs} }
+// NewProducerIDs returns an allocator that reserves ids in store.
+func NewProducerIDs(store *meta.Store) *ProducerIDs { return &ProducerIDs{store: store} }
 
 // Next returns a new id.
 func (p *ProducerIDs) Next(ctx context.Context) (int64, error) {
@@ -29,7 +31,11 @@ func (p *ProducerIDs) Next(ctx context.Context) (int64, error) {
 		if id, ok := p.fromBlock(); ok {
 			return id, nil
 		}
-		first, err := p.reserve(ctx, producerIDBlock)
+		var first int64
+		err := p.store.Change(ctx, func(m *meta.Image) ([]meta.Record, error) {
+			first = m.NextProducerID
+			return []meta.Record{meta.ProducerIDs{Next: first + producerIDBlock}}, nil
+		})
 		if err != nil {
 			return 0, fmt.Errorf("reserve producer ids: %w", err)
 		}

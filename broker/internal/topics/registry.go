@@ -4,8 +4,6 @@ package topics
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -18,6 +16,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/conf"
+	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/metrics"
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/internal/vfs"
@@ -33,9 +32,9 @@ var (
 
 // Config is what a registry needs to know. All fields are required.
 type Config struct {
-	FS  vfs.FS
-	Dir string // the broker's data directory
-	Now func() time.Time
+	FS   vfs.FS
+	Dir  string // the broker's data directory
+	Meta *meta.Store
 
 	MaxPartitions   int // of all topics together
 	MaxOpenSegments int // see [seglog.Handles]
@@ -49,11 +48,10 @@ type Config struct {
 	Logger  *slog.Logger
 }
 
-// A Registry has all topics, and the metadata file that says which exist. Its methods may be called from
-// many goroutines.
+// A Registry has the open topics. Its methods may be called from many goroutines.
 //
-// One change is made at a time, in this order: folders and logs, then the metadata file, then the maps. If
-// the process dies before the file is replaced, the change has not happened.
+// One change is made at a time, in this order: folders and logs, then the metadata record, then the maps. If
+// the process dies before the record is durable, the change has not happened.
 type Registry struct {
 	ClusterID string          // never changes
 	Handles   *seglog.Handles // the open files of all logs
@@ -61,13 +59,12 @@ type Registry struct {
 	cfg Config
 	log *slog.Logger
 
-	// turn is a lock that is held during I/O, by the goroutine that changes the
-	// metadata. Waiting for it can be cancelled. Its capacity is 1.
+	// turn is a lock that is held during I/O, by the goroutine that changes
+	// topics or configs. Waiting for it can be cancelled. Its capacity is 1.
 	turn chan struct{}
-	meta *metadata // as in the file; guarded by turn
+	meta *meta.Store
 
 	defaults   atomic.Pointer[conf.Defaults]
-	groups     atomic.Pointer[groupConfigs]
 	plainGroup conf.Group // the configs of groups that have none of their own; never changes
 
 	mu     sync.RWMutex
@@ -78,32 +75,15 @@ type Registry struct {
 	version atomic.Uint64 // counts the changes of both maps and of the topics' partitions
 }
 
-// Open loads the metadata, begins an incarnation, removes folders that belong to no topic, and opens all
-// logs.
+// Open removes folders that belong to no topic, and opens all logs.
 func Open(ctx context.Context, cfg Config) (*Registry, error) {
 	r := &Registry{
-		cfg: cfg, log: cfg.Logger,
+		cfg: cfg, log: cfg.Logger, meta: cfg.Meta, ClusterID: cfg.Meta.Image().ClusterID,
 		turn:    make(chan struct{}, 1),
 		Handles: seglog.NewHandles(cfg.MaxOpenSegments),
 		byName:  make(map[string]*Topic), byID: make(map[ID]*Topic),
 	}
-	meta, err := loadMetadata(cfg.FS, cfg.Dir)
-	if err != nil {
-		return nil, err
-	}
-	if meta == nil {
-		if meta, err = r.firstStart(); err != nil {
-			return nil, err
-		}
-	}
-	meta.begin(cfg.Now())
-	if err := meta.save(cfg.FS, cfg.Dir); err != nil {
-		return nil, err
-	}
-	r.meta, r.ClusterID = meta, meta.ClusterID
-	r.keepSpare()
-	r.defaults.Store(r.defaultsOf(meta))
-	r.groups.Store(&meta.GroupConfigs)
+	r.defaults.Store(r.defaultsOf(r.meta.Image()))
 	r.plainGroup = r.defaults.Load().ForGroup(nil)
 	if err := r.removeLeftOvers(); err != nil {
 		return nil, err
@@ -114,25 +94,29 @@ func Open(ctx context.Context, cfg Config) (*Registry, error) {
 	return r, nil
 }
 
-// firstStart returns the metadata of an empty directory. If there are logs without metadata, it returns an
-// error instead of treating them as left over: the metadata file was lost.
-func (r *Registry) firstStart() (*metadata, error) {
-	entries, err := r.cfg.FS.ReadDir(r.topicsDir())
+// CheckDir returns an error if a data directory has logs but no metadata. The file was lost then, and [Open]
+// would remove the logs as left over.
+func CheckDir(fsys vfs.FS, dir string) error {
+	if _, err := fsys.Stat(filepath.Join(dir, meta.FileName)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	logs := filepath.Join(dir, topicsFolder)
+	entries, err := fsys.ReadDir(logs)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("read %s: %w", r.topicsDir(), err)
+		return fmt.Errorf("read %s: %w", logs, err)
 	}
 	if len(entries) > 0 {
-		return nil, fmt.Errorf("%s holds topics, but the file %q beside it is missing: restore it, or start in another directory",
-			r.topicsDir(), metadataName)
+		return fmt.Errorf("%s holds topics, but the file %q beside it is missing: restore it, or start in another directory",
+			logs, meta.FileName)
 	}
-	var id [16]byte
-	rand.Read(id[:])
-	return &metadata{ClusterID: base64.RawURLEncoding.EncodeToString(id[:]), Incarnation: -1}, nil
+	return nil
 }
 
-func (r *Registry) topicsDir() string          { return filepath.Join(r.cfg.Dir, "topics") }
+const topicsFolder = "topics"
+
+func (r *Registry) topicsDir() string          { return filepath.Join(r.cfg.Dir, topicsFolder) }
 func (r *Registry) topicDir(id ID) string      { return filepath.Join(r.topicsDir(), id.String()) }
-func (r *Registry) leaderEpoch(t *Topic) int32 { return r.meta.Incarnation - t.born }
+func (r *Registry) leaderEpoch(t *Topic) int32 { return r.meta.Image().Incarnation - t.born }
 func (r *Registry) fsync() bool                { return r.cfg.Flush.Mode == seglog.FlushBatch }
 
 // removeLeftOvers removes the folders of topics whose creation or deletion was interrupted.
@@ -145,13 +129,9 @@ func (r *Registry) removeLeftOvers() error {
 	if err != nil {
 		return fmt.Errorf("read %s: %w", dir, err)
 	}
-	owned := make(map[string]bool)
-	for _, t := range r.meta.Topics {
-		owned[t.ID.String()] = true
-	}
 	for _, e := range entries {
 		var id ID
-		if owned[e.Name()] || id.UnmarshalText([]byte(e.Name())) != nil {
+		if id.UnmarshalText([]byte(e.Name())) != nil || r.meta.Image().HasTopic(id) {
 			continue
 		}
 		r.log.Info("removing the folder of a topic that does not exist", "topic_id", e.Name())

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/broker/internal/conf"
+	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/metrics"
 )
 
@@ -23,7 +24,7 @@ type Topic struct {
 }
 
 // newTopicOf returns a topic without partitions.
-func (r *Registry) newTopicOf(m topicMetadata) *Topic {
+func (r *Registry) newTopicOf(m meta.Topic) *Topic {
 	t := &Topic{Name: m.Name, ID: m.ID, Internal: m.Internal, born: m.Born}
 	t.parts.Store(new([]*Partition))
 	t.conf.Store(r.defaults.Load().ForTopic(m.Configs))
@@ -44,18 +45,13 @@ func (t *Topic) Partition(i int32) *Partition {
 	return nil
 }
 
-// CheckName returns an [ErrInvalid] if a topic can't have the name. The rules are those of Kafka's
-// Topic.validate.
+// ID is the id of a topic.
+type ID = meta.ID
+
+// CheckName returns an [ErrInvalid] if a topic can't have the name.
 func CheckName(name string) error {
-	if name == "" || name == "." || name == ".." || len(name) > maxTopicLength {
+	if !meta.ValidTopicName(name) {
 		return fmt.Errorf("%w: %.300q", ErrInvalid, name)
-	}
-	for _, c := range []byte(name) {
-		switch {
-		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', c == '.', c == '_', c == '-':
-		default:
-			return fmt.Errorf("%w: %.300q", ErrInvalid, name)
-		}
 	}
 	return nil
 }

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package meta
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/millrace/millrace/internal/vfs"
+)
+
+// FileName is the name of the metadata file in a data directory.
+const FileName = "metadata"
+
+const (
+	maxSnapshot = 256 << 20
+	maxFile     = 2 * maxSnapshot
+	// shortSnapshot is the length up to which each change writes a snapshot. That costs little beside its syncs.
+	shortSnapshot = 64 << 10
+	// indentation is how many times as long as its line a change may be in a snapshot.
+	indentation = 3
+	spareSize   = 64 << 10 // so much longer than twice the snapshot a spare is
+	leastSpare  = 4 << 10  // so much longer than the snapshot it must be
+	private     = 0o600    // the file has what is derived from passwords
+)
+
+// ErrNotDurable says that a change has happened, but that a power cut may take it back.
+var ErrNotDurable = errors.New("metadata is not durable")
+
+// Failed reports whether an error of [Store.Change] says that the change has not happened.
+func Failed(err error) bool { return err != nil && !errors.Is(err, ErrNotDurable) }
+
+// A file is the metadata file. Changes are appended until they are as long as its snapshot, so the cost of
+// a change does not grow with the metadata.
+type file struct {
+	fs   vfs.FS
+	name string
+	log  *slog.Logger
+
+	snapshot, changes int // bytes of both parts
+	appendable        bool
+}
+
+func (f *file) spare() string { return f.name + ".spare" }
+
+func (f *file) load() (*Image, error) {
+	h, err := f.fs.OpenFile(f.name, os.O_RDONLY, 0)
+	if err != nil {
+		return nil, fmt.Errorf("open metadata: %w", err)
+	}
+	defer h.Close()
+	size, err := h.Size()
+	if err != nil {
+		return nil, fmt.Errorf("size of %s: %w", f.name, err)
+	}
+	if size > maxFile {
+		return nil, fmt.Errorf("%s has %d bytes", f.name, size)
+	}
+	b := make([]byte, size)
+	if n, err := h.ReadAt(b, 0); n < len(b) {
+		return nil, fmt.Errorf("read %s: %w", f.name, err)
+	}
+	m, torn, err := decodeFile(b)
+	switch {
+	case errors.Is(err, errNewer):
+		return nil, fmt.Errorf("%s: %w", f.name, err)
+	case err != nil:
+		return nil, fmt.Errorf("%s is damaged: %w", f.name, err)
+	case torn > 0:
+		f.log.Warn("the last change of the metadata is not whole, and is dropped", "file", f.name, "bytes", torn)
+	}
+	return m, nil
+}
+
+// save makes records durable, of which m is the result.
+func (f *file) save(m *Image, records []Record) error {
+	change, err := encodeChange(records)
+	if err != nil {
+		return err
+	}
+	changes := f.changes + len(change)
+	if f.appendable && changes <= f.snapshot && f.snapshot+indentation*changes <= maxSnapshot {
+		err := f.append(change)
+		if err == nil {
+			f.changes = changes
+			return nil
+		}
+		f.appendable = false
+		f.log.Warn("a change can't be appended to the metadata: writing all of it anew", "err", err)
+	}
+	return f.replace(m, shortSnapshot)
+}
+
+func (f *file) append(change []byte) (err error) {
+	h, err := f.fs.OpenFile(f.name, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, h.Close()) }()
+	end := int64(f.snapshot + f.changes)
+	if _, err = h.WriteAt(change, end); err == nil {
+		err = h.Sync()
+	}
+	if err != nil {
+		return errors.Join(err, h.Truncate(end), h.Sync())
+	}
+	return nil
+}
+
+// replace replaces the file by a snapshot. On a full disk it writes into the spare file. After ErrNotDurable
+// the new file is in place, after any other error the old one.
+func (f *file) replace(m *Image, appendAbove int) error {
+	b, appendable, err := encodeSnapshot(m, appendAbove)
+	if err != nil {
+		return err
+	}
+	if len(b) > maxSnapshot {
+		return fmt.Errorf("%w: the metadata would have %d bytes, at most %d are allowed", ErrInvalid, len(b), maxSnapshot)
+	}
+	temp := f.name + ".tmp"
+	if err = vfs.WriteFileMode(f.fs, temp, b, private); vfs.IsFull(err) {
+		temp = f.spare()
+		if serr := overwrite(f.fs, temp, b); serr != nil {
+			return fmt.Errorf("%w, and into the spare file: %w", err, serr)
+		}
+	} else if err != nil {
+		return err
+	}
+	if err := f.fs.Rename(temp, f.name); err != nil {
+		return err
+	}
+	f.snapshot, f.changes, f.appendable = len(b), 0, false
+	if err := f.fs.SyncDir(filepath.Dir(f.name)); err != nil {
+		return fmt.Errorf("%w: %w", ErrNotDurable, err)
+	}
+	f.appendable = appendable
+	return nil
+}
+
+// keepSpare reserves space for the next snapshot, by a file of zeros: so topics can be deleted, and their
+// retention shortened, when the disk is full.
+func (f *file) keepSpare() {
+	size := f.snapshot + indentation*f.changes
+	if info, err := f.fs.Stat(f.spare()); err == nil && info.Size() >= int64(size+leastSpare) {
+		return
+	}
+	err := vfs.WriteFileMode(f.fs, f.spare(), make([]byte, 2*size+spareSize), private)
+	if vfs.IsFull(err) {
+		err = vfs.WriteFileMode(f.fs, f.spare(), make([]byte, size+leastSpare), private)
+	}
+	if err != nil {
+		f.log.Warn("the next change of the metadata may find no room", "err", err)
+	}
+}
+
+// dropPublicSpare removes a spare file that others may read, as earlier releases made it: it may become the
+// metadata file.
+func (f *file) dropPublicSpare() error {
+	if info, err := f.fs.Stat(f.spare()); err == nil && info.Mode().Perm()&^private != 0 {
+		return f.fs.Remove(f.spare())
+	}
+	return nil
+}
+
+// overwrite puts b in the place of the bytes of a file that is longer.
+func overwrite(fsys vfs.FS, name string, b []byte) (err error) {
+	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	if size < int64(len(b)) {
+		return fmt.Errorf("%s has %d bytes, %d are needed", name, size, len(b))
+	}
+	if _, err := f.WriteAt(b, 0); err != nil {
+		return err
+	}
+	if err := f.Truncate(int64(len(b))); err != nil {
+		return err
+	}
+	return f.Sync()
+}

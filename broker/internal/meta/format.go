@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package meta
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+)
+
+// The metadata file has a snapshot and, from version 2 on, a line for each later change:
+//
+//	millrace-metadata <version> <CRC-32C of the snapshot, hex> <its bytes, decimal>\n
+//	<JSON of the snapshot>\n
+//	<CRC-32C of the records, hex> <JSON of the records of one change>\n
+//	...
+//
+// A line end is written with the change behind it, so the file ends without one.
+const (
+	magic         = "millrace-metadata"
+	headerFormat  = magic + " %d %08x %d"
+	newestVersion = 2
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// errNewer says that the data directory is whole, and not for this program.
+var errNewer = errors.New("it was written by a newer millrace: start that one")
+
+// encodeSnapshot returns a file that holds m, in the lowest version that can. If the snapshot is longer than
+// appendAbove, changes may be appended to the file.
+func encodeSnapshot(m *Image, appendAbove int) (b []byte, appendable bool, err error) {
+	s := snapshotOf(m)
+	body, err := json.MarshalIndent(s, "", " ")
+	if err != nil {
+		return nil, false, err
+	}
+	version, appendable := 1, len(body) > appendAbove
+	if appendable || !s.fitsVersion1() {
+		version = 2
+	}
+	b = fmt.Appendf(nil, headerFormat+"\n", version, crc32.Checksum(body, castagnoli), len(body))
+	return append(b, body...), appendable, nil
+}
+
+// encodeChange returns the bytes that a change appends to the file.
+func encodeChange(records []Record) ([]byte, error) {
+	b, err := encodeRecords(records)
+	return fmt.Appendf(nil, "\n%08x %s", crc32.Checksum(b, castagnoli), b), err
+}
+
+// decodeFile returns the image that a file holds, and the number of bytes at its end that a crash has left
+// of a change.
+func decodeFile(b []byte) (m *Image, torn int, err error) {
+	body, changes, err := cutSnapshot(b)
+	if err != nil {
+		return nil, 0, err
+	}
+	var s snapshot
+	if err := json.Unmarshal(body, &s); err != nil {
+		return nil, 0, err
+	}
+	if m, err = s.image(); err != nil {
+		return nil, 0, err
+	}
+	for len(changes) > 0 {
+		line, rest, ok := cutChange(changes)
+		if !ok {
+			break
+		}
+		records, err := decodeRecords(line)
+		if err == nil {
+			m, err = m.Apply(records...)
+		}
+		if err != nil {
+			return nil, 0, fmt.Errorf("the change at byte %d: %w", len(b)-len(changes), err)
+		}
+		changes = rest
+	}
+	if bytes.LastIndexByte(changes, '\n') > 0 { // each change is synced before the next is written
+		return nil, 0, fmt.Errorf("the change at byte %d does not fit its CRC-32C, and is not the last", len(b)-len(changes))
+	}
+	return m, len(changes), nil
+}
+
+// cutSnapshot checks the header, and returns the JSON of the snapshot and the bytes behind it.
+func cutSnapshot(b []byte) (body, rest []byte, err error) {
+	head, rest, ok := bytes.Cut(b, []byte("\n"))
+	if !ok {
+		return nil, nil, errors.New("no header line")
+	}
+	var version, length int
+	var crc uint32
+	_, err = fmt.Sscanf(string(head), headerFormat, &version, &crc, &length)
+	switch {
+	case version > newestVersion:
+		return nil, nil, fmt.Errorf("%w: version %d, this one knows versions up to %d", errNewer, version, newestVersion)
+	case err != nil || version < 1 || length < 0:
+		return nil, nil, errors.New("the header line is not one of this version")
+	case length > len(rest) || version == 1 && length < len(rest):
+		return nil, nil, fmt.Errorf("%d bytes, the header says %d", len(rest), length)
+	}
+	if got := crc32.Checksum(rest[:length], castagnoli); got != crc {
+		return nil, nil, fmt.Errorf("CRC-32C is %08x, the header says %08x", got, crc)
+	}
+	return rest[:length], rest[length:], nil
+}
+
+// cutChange returns the JSON of the first change and the bytes behind it, if that change is whole.
+func cutChange(b []byte) (records, rest []byte, ok bool) {
+	const head = len("\n01234567 ")
+	if len(b) <= head {
+		return nil, nil, false
+	}
+	// The JSON says where it ends: a crash may have left anything in place of the next line end.
+	var raw json.RawMessage
+	if json.NewDecoder(bytes.NewReader(b[head:])).Decode(&raw) != nil {
+		return nil, nil, false
+	}
+	return raw, b[head+len(raw):], string(b[:head]) == fmt.Sprintf("\n%08x ", crc32.Checksum(raw, castagnoli))
+}

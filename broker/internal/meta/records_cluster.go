@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package meta
+
+import (
+	"fmt"
+	"math"
+	"time"
+)
+
+// started is the record of a broker's start.
+type started struct {
+	ClusterID   string `json:"clusterId"`
+	Incarnation int32  `json:"incarnation"`
+}
+
+func (r started) apply(m *Image) error {
+	if r.ClusterID == "" || r.Incarnation < m.Incarnation || r.Incarnation == math.MaxInt32 {
+		return fmt.Errorf("cluster id %q, incarnation %d", r.ClusterID, r.Incarnation)
+	}
+	m.ClusterID, m.Incarnation = r.ClusterID, r.Incarnation
+	return nil
+}
+
+const (
+	incarnationsSince = 1_767_225_600 // 2026-01-01 in Unix seconds: where the clock's incarnations begin
+	incarnationsLeft  = 1 << 24       // starts that a clock far ahead leaves room for
+	producerIDBits    = 20            // log2 of the producer ids of an incarnation
+)
+
+// nextStart returns the records of a start at now. The incarnation is the time in seconds, not a
+// count of starts: a data directory that was restored from a backup does not know of the starts after the
+// backup. If leader epochs were used again, clients could not see that the log was cut; if producer ids were,
+// records of one producer would be taken for those of another. If the clock stands still, goes back or is far
+// ahead, the incarnation grows by one.
+func (m *Image) nextStart(now time.Time) []Record {
+	incarnation := m.Incarnation + 1
+	if s := now.Unix() - incarnationsSince; s > int64(incarnation) && s < math.MaxInt32-incarnationsLeft {
+		incarnation = int32(s)
+	}
+	return []Record{
+		started{ClusterID: m.ClusterID, Incarnation: incarnation},
+		ProducerIDs{Next: max(m.NextProducerID, int64(incarnation)<<producerIDBits)},
+	}
+}
+
+// ProducerIDs is the record that reserves the producer ids below Next.
+type ProducerIDs struct {
+	Next int64 `json:"next"`
+}
+
+func (r ProducerIDs) apply(m *Image) error {
+	if r.Next < m.NextProducerID {
+		return fmt.Errorf("the next producer id %d is below %d", r.Next, m.NextProducerID)
+	}
+	m.NextProducerID = r.Next
+	return nil
+}
+
+// Feature is the record that sets the level of a feature (KIP-584).
+type Feature struct {
+	Name  string `json:"name"`
+	Level int16  `json:"level"`
+}
+
+func (r Feature) apply(m *Image) error {
+	m.Features.put(r.Name, r, true)
+	return checkNames(r.Name)
+}
+
+// A Scope is the kind of thing that has [Configs]. Topics have theirs in their own record.
+type Scope string
+
+// The scopes. The first two have no names.
+const (
+	ScopeNode          Scope = "node"
+	ScopeCluster       Scope = "cluster"
+	ScopeGroup         Scope = "group"
+	ScopeClientMetrics Scope = "clientMetrics"
+)
+
+// Configs is the record that replaces all configs that are set on one thing.
+type Configs struct {
+	Scope Scope             `json:"scope"`
+	Name  string            `json:"name,omitempty"`
+	Set   map[string]string `json:"set,omitempty"`
+}
+
+func (r Configs) apply(m *Image) error {
+	switch r.Scope {
+	case ScopeNode:
+		m.NodeConfigs = r.Set
+	case ScopeCluster:
+		m.ClusterConfigs = r.Set
+	case ScopeGroup:
+		m.GroupConfigs.put(r.Name, r, len(r.Set) > 0)
+	case ScopeClientMetrics:
+		m.ClientMetrics.put(r.Name, r, len(r.Set) > 0)
+	default:
+		return fmt.Errorf("configs of the unknown scope %q", r.Scope)
+	}
+	return checkNames(r.Name)
+}
