@@ -23,7 +23,7 @@ func (b *Broker) alterConfigs(ctx context.Context, r *request) kmsg.Response {
 		rs := resource{q.ResourceType, q.ResourceName}
 		changes = append(changes, resourceChange{rs, replaceAll(rs, q.Configs)})
 	}
-	for i, err := range b.changeConfigs(ctx, changes, req.ValidateOnly) {
+	for i, err := range b.changeConfigs(ctx, r, changes, req.ValidateOnly) {
 		a := kmsg.NewAlterConfigsResponseResource()
 		a.ResourceType, a.ResourceName = changes[i].kind, changes[i].name
 		a.ErrorCode, a.ErrorMessage = codeOf(err), message(err)

@@ -3,8 +3,12 @@
 package broker
 
 import (
+	"encoding/base64"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/internal/acl"
 )
 
@@ -15,8 +19,8 @@ import (
 //		return resp
 //	}
 //
-// The error has the name of the resource. If the client has not sent that name (it has sent a topic id, or asked
-// about a group that reads the topic), the answer gets the code alone.
+// The error has the name of the resource. If the client has not sent that name, the answer must not have it: see
+// authorizeTopic and hiddenTopics.
 
 // authorize returns nil if the sender of r may do op, and else the refusal, which it logs.
 func (b *Broker) authorize(r *request, op acl.Operation, on acl.Resource) error {
@@ -39,7 +43,7 @@ func (b *Broker) authorizeCreation(r *request, topic string) error {
 // allows reports whether the sender of r may do op, and logs nothing. It filters lists, and tries the first of two
 // rights of which one is enough.
 func (b *Broker) allows(r *request, op acl.Operation, on acl.Resource) bool {
-	return b.cfg.Authorizer == nil || r.conn.IsProgram() || b.askAuthorizer(r, op, on, false)
+	return !b.restricts(r) || b.askAuthorizer(r, op, on, false)
 }
 
 // authorizedOperations returns the bit field of the operations that the sender of r may do (KIP-430).
@@ -50,4 +54,46 @@ func (b *Broker) authorizedOperations(r *request, on acl.Resource) (bits int32) 
 		}
 	}
 	return bits
+}
+
+// authorizeTopic is authorize for a topic that the request names by its id if byID is set. An id that no topic has
+// passes: there is no name to check, and the handler will not find it.
+func (b *Broker) authorizeTopic(r *request, op acl.Operation, byID bool, name string, id topics.ID) error {
+	if !b.restricts(r) {
+		return nil
+	}
+	if !byID {
+		return b.authorize(r, op, acl.Topic(name))
+	}
+	t := b.topics.WithID(id)
+	if t == nil {
+		return nil
+	}
+	if b.authorize(r, op, acl.Topic(t.Name)) == nil {
+		return nil
+	}
+	if name = t.Name; !b.describes(r, name) {
+		name = "id " + base64.RawURLEncoding.EncodeToString(id[:])
+	}
+	return &acl.RefusalError{Principal: r.conn.Principal, Operation: op, Resource: acl.Topic(name)}
+}
+
+// describes reports whether the sender of r may know of a topic.
+func (b *Broker) describes(r *request, topic string) bool {
+	return b.allows(r, acl.Describe, acl.Topic(topic))
+}
+
+// restricts reports whether anything can be refused to the sender of r.
+func (b *Broker) restricts(r *request) bool { return b.cfg.Authorizer != nil && !r.conn.IsProgram() }
+
+// sift removes the elements of a request that check refuses, and returns their answers.
+func sift[Q, A any](asked *[]Q, check func(Q) error, answer func(Q, error) A) (refused []A) {
+	*asked = slices.DeleteFunc(*asked, func(q Q) bool {
+		err := check(q)
+		if err != nil {
+			refused = append(refused, answer(q, err))
+		}
+		return err != nil
+	})
+	return refused
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // What AlterConfigs and IncrementalAlterConfigs have in common.
@@ -26,6 +27,18 @@ var (
 type resource struct {
 	kind kmsg.ConfigResourceType
 	name string
+}
+
+// guard returns the resource whose ACLs cover the configs.
+func (r resource) guard() acl.Resource {
+	switch r.kind {
+	case kmsg.ConfigResourceTypeTopic:
+		return acl.Topic(r.name)
+	case kmsg.ConfigResourceTypeGroupConfig:
+		return acl.Group(r.name)
+	default:
+		return acl.Cluster()
+	}
 }
 
 // option finds an option of the resource that can be changed.
@@ -54,7 +67,7 @@ type resourceChange struct {
 
 // changeConfigs makes the changes that a request asks for, and returns the error of each. A resource that is
 // named more than once is not changed. With dry the changes are only checked.
-func (b *Broker) changeConfigs(ctx context.Context, changes []resourceChange, dry bool) []error {
+func (b *Broker) changeConfigs(ctx context.Context, r *request, changes []resourceChange, dry bool) []error {
 	times := make(map[resource]int)
 	for _, c := range changes {
 		times[c.resource]++
@@ -63,6 +76,9 @@ func (b *Broker) changeConfigs(ctx context.Context, changes []resourceChange, dr
 	for i, c := range changes {
 		if times[c.resource] > 1 {
 			errs[i] = errNamedTwice
+			continue
+		}
+		if errs[i] = b.authorize(r, acl.AlterConfigs, c.guard()); errs[i] != nil {
 			continue
 		}
 		errs[i] = b.changeConfig(ctx, c.resource, c.change, dry)

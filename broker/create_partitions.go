@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // CreatePartitions (37), versions 0-3.
@@ -16,6 +17,11 @@ import (
 func (b *Broker) createPartitions(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.CreatePartitionsRequest)
 	resp := req.ResponseKind().(*kmsg.CreatePartitionsResponse)
+	resp.Topics = sift(&req.Topics, func(t kmsg.CreatePartitionsRequestTopic) error {
+		return b.authorize(r, acl.Alter, acl.Topic(t.Topic))
+	}, func(t kmsg.CreatePartitionsRequestTopic, err error) kmsg.CreatePartitionsResponseTopic {
+		return kmsg.CreatePartitionsResponseTopic{Topic: t.Topic, ErrorCode: codeOf(err), ErrorMessage: message(err)}
+	})
 	times := make(map[string]int)
 	for i := range req.Topics {
 		times[req.Topics[i].Topic]++

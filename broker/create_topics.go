@@ -3,15 +3,18 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // CreateTopics (19), versions 2-7. A topic can be produced to when the answer
@@ -43,6 +46,7 @@ func (b *Broker) createTopics(ctx context.Context, r *request) kmsg.Response {
 		at.NumPartitions, at.ReplicationFactor = -1, -1
 		at.Configs = []kmsg.CreateTopicsResponseTopicConfig{} // never null: clients iterate over it
 		n, err := b.wanted(&rt)
+		err = cmp.Or(b.authorizeCreation(r, rt.Topic), err)
 		switch {
 		case req.TimeoutMillis < 0:
 			err = errTimedOut
@@ -58,9 +62,12 @@ func (b *Broker) createTopics(ctx context.Context, r *request) kmsg.Response {
 				at.TopicID = t.ID
 			}
 		}
-		if err != nil {
+		switch {
+		case err != nil:
 			b.createFailed(&at, err)
-		} else {
+		case !b.allows(r, acl.DescribeConfigs, acl.Topic(rt.Topic)):
+			at.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
+		default:
 			at.NumPartitions, at.ReplicationFactor = n.Partitions, 1
 			at.Configs = b.createdConfigs(n.Configs)
 		}

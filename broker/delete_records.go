@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // DeleteRecords (21), versions 0-2. Kafka Streams purges its repartition topics
@@ -29,6 +30,7 @@ func (b *Broker) deleteRecords(_ context.Context, r *request) kmsg.Response {
 	for _, rt := range req.Topics {
 		at := kmsg.NewDeleteRecordsResponseTopic()
 		at.Topic = rt.Topic
+		refused := codeOf(b.authorize(r, acl.Delete, acl.Topic(rt.Topic)))
 		for _, rp := range rt.Partitions {
 			tp := topicPartition{rt.Topic, rp.Partition}
 			offset, ok := last[tp]
@@ -37,8 +39,10 @@ func (b *Broker) deleteRecords(_ context.Context, r *request) kmsg.Response {
 			}
 			delete(last, tp)
 			ap := kmsg.NewDeleteRecordsResponseTopicPartition()
-			ap.Partition = rp.Partition
-			ap.LowWatermark, ap.ErrorCode = b.deletePartitionRecords(rt.Topic, rp.Partition, offset)
+			ap.Partition, ap.LowWatermark, ap.ErrorCode = rp.Partition, -1, refused
+			if refused == 0 {
+				ap.LowWatermark, ap.ErrorCode = b.deletePartitionRecords(rt.Topic, rp.Partition, offset)
+			}
 			at.Partitions = append(at.Partitions, ap)
 		}
 		resp.Topics = append(resp.Topics, at)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // DeleteTopics (20), versions 1-6, by name or from 6 on by id. A topic is gone
@@ -24,6 +25,7 @@ func (b *Broker) deleteTopics(ctx context.Context, r *request) kmsg.Response {
 		q.Topic = &req.TopicNames[i]
 		asked = append(asked, q)
 	}
+	resp.Topics = b.refuseDeletions(r, &asked)
 	times := make(map[topicToDelete]int)
 	for i := range asked {
 		times[b.keyToDelete(&asked[i])]++
@@ -62,6 +64,31 @@ func (b *Broker) deleteTopics(ctx context.Context, r *request) kmsg.Response {
 		resp.Topics = append(resp.Topics, at)
 	}
 	return resp
+}
+
+// refuseDeletions takes the topics out of asked that the client may not delete, and answers for them. As in Kafka,
+// Delete on the cluster covers all topics, and a client that may describe a topic learns that it does not exist.
+func (b *Broker) refuseDeletions(r *request, asked *[]kmsg.DeleteTopicsRequestTopic) []kmsg.DeleteTopicsResponseTopic {
+	if b.allows(r, acl.Delete, acl.Cluster()) {
+		return nil
+	}
+	return sift(asked, func(q kmsg.DeleteTopicsRequestTopic) error {
+		if q.Topic == nil {
+			return b.authorizeTopic(r, acl.Delete, true, "", q.TopicID)
+		}
+		if b.describes(r, *q.Topic) && b.topics.Named(*q.Topic) == nil {
+			return kerr.UnknownTopicOrPartition
+		}
+		if err := b.authorize(r, acl.Delete, acl.Topic(*q.Topic)); err != nil {
+			return err
+		}
+		return b.authorize(r, acl.Describe, acl.Topic(*q.Topic))
+	}, func(q kmsg.DeleteTopicsRequestTopic, err error) kmsg.DeleteTopicsResponseTopic {
+		if name, ok := b.topicName(q.TopicID); ok && b.describes(r, name) {
+			q.Topic = &name
+		}
+		return kmsg.DeleteTopicsResponseTopic{Topic: q.Topic, TopicID: q.TopicID, ErrorCode: codeOf(err), ErrorMessage: message(err)}
+	})
 }
 
 // A topicToDelete is a topic, or what a request says of one that is not there: one

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // DescribeCluster (60), versions 0-2, of brokers: there are no controllers to
@@ -36,7 +38,15 @@ func (b *Broker) describeCluster(_ context.Context, r *request) kmsg.Response {
 	node.NodeID, node.Host, node.Port = b.cfg.NodeID, r.conn.Listener.Host, r.conn.Listener.Port
 	resp.Brokers = append(resp.Brokers, node)
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = clusterOperations
+		resp.ClusterAuthorizedOperations = b.clusterOperations(r)
 	}
 	return resp
+}
+
+// clusterOperations returns the client's operations on the cluster: none, unless it may describe the cluster.
+func (b *Broker) clusterOperations(r *request) int32 {
+	if !b.allows(r, acl.Describe, acl.Cluster()) {
+		return 0
+	}
+	return b.authorizedOperations(r, acl.Cluster())
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // DescribeConfigs (32), versions 1-4, of topics, of groups whether they exist or
@@ -34,7 +35,11 @@ func (b *Broker) describeConfigs(_ context.Context, r *request) kmsg.Response {
 		a := kmsg.NewDescribeConfigsResponseResource()
 		a.ResourceType, a.ResourceName = q.ResourceType, q.ResourceName
 		a.Configs = []describedConfig{} // never null: clients iterate over it
-		all, err := b.configsOf(q)
+		var all []describedConfig
+		err := b.authorize(r, acl.DescribeConfigs, rs.guard())
+		if err == nil {
+			all, err = b.configsOf(q)
+		}
 		if a.ErrorMessage = new(string); err != nil {
 			a.ErrorCode = codeOf(err)
 			if a.ErrorCode != kerr.UnknownTopicOrPartition.Code { // of which Kafka says no more

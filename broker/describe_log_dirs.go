@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/acl"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -20,6 +21,9 @@ import (
 func (b *Broker) describeLogDirs(_ context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.DescribeLogDirsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeLogDirsResponse)
+	if resp.ErrorCode = codeOf(b.authorize(r, acl.Describe, acl.Cluster())); resp.ErrorCode != 0 {
+		return resp
+	}
 	dir := kmsg.NewDescribeLogDirsResponseDir()
 	dir.Dir, dir.TotalBytes, dir.UsableBytes = b.cfg.Dir, -1, -1
 	if s, ok := b.cfg.FS.(vfs.Spacer); ok {

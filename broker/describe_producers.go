@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // DescribeProducers (61), version 0: the idempotent producers that a partition
@@ -22,6 +23,8 @@ func (b *Broker) describeProducers(_ context.Context, r *request) kmsg.Response 
 		rt := &req.Topics[i]
 		at := kmsg.NewDescribeProducersResponseTopic()
 		at.Topic = rt.Topic
+		refused := b.authorize(r, acl.Read, acl.Topic(rt.Topic))
+		text := message(refused)
 		t := b.topics.Named(rt.Topic)
 		for _, i := range rt.Partitions {
 			tp := topicPartition{rt.Topic, i}
@@ -35,6 +38,8 @@ func (b *Broker) describeProducers(_ context.Context, r *request) kmsg.Response 
 			switch {
 			case topics.CheckName(rt.Topic) != nil:
 				ap.ErrorCode, ap.ErrorMessage = kerr.InvalidTopicException.Code, &kerr.InvalidTopicException.Description
+			case refused != nil:
+				ap.ErrorCode, ap.ErrorMessage = codeOf(refused), text
 			case t == nil || t.Partition(i) == nil:
 				ap.ErrorCode, ap.ErrorMessage = kerr.UnknownTopicOrPartition.Code, &kerr.UnknownTopicOrPartition.Description
 			default:

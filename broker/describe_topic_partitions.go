@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // DescribeTopicPartitions (75), version 0: the partitions of topics by name, a
@@ -23,7 +24,7 @@ func (b *Broker) describeTopicPartitions(_ context.Context, r *request) kmsg.Res
 	req := r.Request.(*kmsg.DescribeTopicPartitionsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeTopicPartitionsResponse)
 	resp.Topics = []kmsg.DescribeTopicPartitionsResponseTopic{}
-	names := b.namesAsked(req)
+	names := b.namesAsked(r, req)
 	from := int32(0)
 	if c := req.Cursor; c != nil {
 		if c.Partition < 0 || len(req.Topics) > 0 && !slices.Contains(names, c.Topic) {
@@ -37,12 +38,19 @@ func (b *Broker) describeTopicPartitions(_ context.Context, r *request) kmsg.Res
 	}
 	left := min(max(int(req.ResponsePartitionLimit), 1), maxPartitionsPerPage)
 	for _, name := range names {
+		if err := b.authorize(r, acl.Describe, acl.Topic(name)); err != nil {
+			at := newDescribedTopic(name)
+			at.ErrorCode = codeOf(err)
+			resp.Topics, from = append(resp.Topics, at), 0
+			continue
+		}
 		t := b.topics.Named(name)
 		if t != nil && left == 0 {
 			resp.NextCursor = cursorAt(name, 0)
 			break
 		}
 		at, next := b.page(name, t, from, left)
+		at.AuthorizedOperations = b.authorizedOperations(r, acl.Topic(name))
 		resp.Topics = append(resp.Topics, at)
 		left -= len(at.Partitions)
 		if from = 0; next > 0 {
@@ -54,14 +62,16 @@ func (b *Broker) describeTopicPartitions(_ context.Context, r *request) kmsg.Res
 }
 
 // namesAsked are the names of a request, each once, sorted.
-func (b *Broker) namesAsked(req *kmsg.DescribeTopicPartitionsRequest) []string {
+func (b *Broker) namesAsked(r *request, req *kmsg.DescribeTopicPartitionsRequest) []string {
 	var names []string
 	for _, t := range req.Topics {
 		names = append(names, t.Topic)
 	}
 	if len(names) == 0 {
 		for _, t := range b.topics.All() {
-			names = append(names, t.Name)
+			if b.describes(r, t.Name) {
+				names = append(names, t.Name)
+			}
 		}
 	}
 	slices.Sort(names)
@@ -92,7 +102,6 @@ func newDescribedTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 // left out, 0 if none is.
 func (b *Broker) page(name string, t *topics.Topic, from int32, limit int) (at kmsg.DescribeTopicPartitionsResponseTopic, next int32) {
 	at = newDescribedTopic(name)
-	at.AuthorizedOperations = topicOperations
 	if t == nil {
 		at.ErrorCode = kerr.UnknownTopicOrPartition.Code
 		if topics.CheckName(name) != nil {

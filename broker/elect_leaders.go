@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // ElectLeaders (43), versions 0-2. This node leads all there is, so that there is
@@ -21,12 +23,14 @@ func (b *Broker) electLeaders(_ context.Context, r *request) kmsg.Response {
 		resp.ErrorCode = codeOf(errTimedOut)
 		return resp
 	}
-	unknown := req.ElectionType != 0 && req.ElectionType != 1
-	if unknown {
-		resp.ErrorCode = kerr.InvalidRequest.Code
+	refused := b.authorize(r, acl.Alter, acl.Cluster())
+	if refused == nil && req.ElectionType != 0 && req.ElectionType != 1 {
+		refused = kerr.InvalidRequest
 	}
+	resp.ErrorCode = codeOf(refused)
+	text := message(refused)
 	topics := req.Topics
-	if topics == nil && !unknown {
+	if topics == nil && refused == nil {
 		topics = b.allToElect()
 	}
 	for i := range topics {
@@ -36,12 +40,13 @@ func (b *Broker) electLeaders(_ context.Context, r *request) kmsg.Response {
 		for _, p := range rt.Partitions {
 			ap := kmsg.NewElectLeadersResponseTopicPartition()
 			err := kerr.ElectionNotNeeded
-			if unknown {
-				err = kerr.InvalidRequest
-			} else if t := b.topics.Named(rt.Topic); t == nil || t.Partition(p) == nil {
+			if t := b.topics.Named(rt.Topic); t == nil || t.Partition(p) == nil {
 				err = kerr.UnknownTopicOrPartition
 			}
 			ap.Partition, ap.ErrorCode, ap.ErrorMessage = p, err.Code, &err.Description
+			if refused != nil {
+				ap.ErrorCode, ap.ErrorMessage = resp.ErrorCode, text
+			}
 			at.Partitions = append(at.Partitions, ap)
 		}
 		resp.Topics = append(resp.Topics, at)

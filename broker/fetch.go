@@ -51,6 +51,7 @@ type fetchPart struct {
 	member *sessionPart      // of the session; nil: without one
 	seen   int64             // visibleBytes at the last read
 
+	refused  bool // the client may not read it
 	code     int16
 	hw       int64
 	stable   int64 // last stable offset
@@ -72,19 +73,21 @@ func (b *Broker) fetch(ctx context.Context, r *request) kmsg.Response {
 	if req.IsolationLevel != 0 && req.IsolationLevel != 1 {
 		return refuseFetch(req, resp, kerr.UnknownServerError.Code) // Kafka's code
 	}
-	f, code := b.beginFetch(req)
+	f, code := b.beginFetch(r.conn.Principal, req)
 	if code != 0 {
 		resp.ErrorCode = code
 		return resp
 	}
 	starved, _ := r.conn.State.(*partKey) // by the last fetch without a session
 	f.beginAt(starved)
+	f.authorize(r)
 	size, failed := f.read()
 	if !failed && size < f.minBytes() && req.MaxWaitMillis > 0 && len(f.parts) > 0 {
 		f.release()
 		start := time.Now()
 		f.park(ctx, size)
 		r.conn.Timing.Waited(start)
+		f.authorize(r)
 		f.read()
 	}
 	r.conn.State = f.starved()
@@ -115,19 +118,19 @@ func refuseFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse, code int16) k
 
 // beginFetch finds what a request asks for, by itself or by its session. code is
 // what refuses the session.
-func (b *Broker) beginFetch(req *kmsg.FetchRequest) (_ *fetching, code int16) {
+func (b *Broker) beginFetch(principal string, req *kmsg.FetchRequest) (_ *fetching, code int16) {
 	f := &fetching{b: b, req: req, full: req.SessionEpoch == firstEpoch || req.SessionEpoch == finalEpoch}
 	if !f.full {
-		return f, b.sessions.resume(f)
+		return f, b.sessions.resume(f, principal)
 	}
 	if req.SessionID != 0 {
-		b.sessions.remove(req.SessionID)
+		b.sessions.remove(req.SessionID, principal)
 	}
 	eachWanted(req, func(k partKey, w wanted) {
 		f.parts = append(f.parts, fetchPart{partKey: k, wanted: w, part: b.find(req, k)})
 	})
 	if req.SessionEpoch == firstEpoch {
-		b.sessions.begin(f)
+		b.sessions.begin(f, principal)
 	}
 	return f, 0
 }

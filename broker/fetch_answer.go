@@ -164,7 +164,7 @@ func (a *fetchAnswer) appendHead(out *server.Answer, p *fetchPart) {
 // appendAborted appends the transactions that were aborted, null for who reads what
 // is not committed too. Partitions that are not there have none.
 func (a *fetchAnswer) appendAborted(b []byte, p *fetchPart) []byte {
-	missing := p.part == nil && (p.code == kerr.UnknownTopicOrPartition.Code || p.code == kerr.UnknownTopicID.Code)
+	missing := p.refused || p.part == nil && (p.code == kerr.UnknownTopicOrPartition.Code || p.code == kerr.UnknownTopicID.Code)
 	null := !missing && (!a.committed || p.code != 0 || p.diverged != nil)
 	flexible := a.IsFlexible()
 	if flexible {

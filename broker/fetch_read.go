@@ -74,6 +74,9 @@ func (f *fetching) starved() *partKey {
 }
 
 func (f *fetching) readPartition(p *fetchPart, limit int, minOne bool) (code int16) {
+	if p.refused {
+		return kerr.TopicAuthorizationFailed.Code
+	}
 	part := p.part
 	if part == nil || part.Deleted() {
 		if !byID(f.req) {

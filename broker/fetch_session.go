@@ -49,8 +49,9 @@ func newFetchSessions(slots int) *fetchSessions {
 
 // A fetchSession is one session.
 type fetchSession struct {
-	id   int32
-	byID bool // topics are named by their ids
+	id    int32
+	owner string // a principal: to others the session does not exist
+	byID  bool   // topics are named by their ids
 
 	began, used time.Time // guarded by the mu of fetchSessions
 	size        int       // of parts, as counted there; guarded by it too
@@ -73,8 +74,8 @@ type sessionPart struct {
 }
 
 // begin makes a session of a full fetch, if there is room for one.
-func (ss *fetchSessions) begin(f *fetching) {
-	s := &fetchSession{byID: byID(f.req), epoch: 1, parts: make(map[partKey]*sessionPart, len(f.parts))}
+func (ss *fetchSessions) begin(f *fetching, principal string) {
+	s := &fetchSession{owner: principal, byID: byID(f.req), epoch: 1, parts: make(map[partKey]*sessionPart, len(f.parts))}
 	for i := range f.parts {
 		p := &f.parts[i]
 		p.member = s.add(p.partKey)
@@ -145,10 +146,10 @@ func (ss *fetchSessions) removeLocked(s *fetchSession) {
 }
 
 // remove ends a session.
-func (ss *fetchSessions) remove(id int32) {
+func (ss *fetchSessions) remove(id int32, principal string) {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
-	if s := ss.byID[id]; s != nil {
+	if s := ss.byID[id]; s != nil && s.owner == principal {
 		ss.removeLocked(s)
 	}
 }
@@ -181,9 +182,9 @@ func (ss *fetchSessions) resized(s *fetchSession, size int) (alive bool) {
 }
 
 // resume takes up the session of an incremental fetch.
-func (ss *fetchSessions) resume(f *fetching) (code int16) {
+func (ss *fetchSessions) resume(f *fetching, principal string) (code int16) {
 	s := ss.use(f.req.SessionID, time.Now())
-	if s == nil {
+	if s == nil || s.owner != principal {
 		return kerr.FetchSessionIDNotFound.Code
 	}
 	s.mu.Lock()

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // FindCoordinator (10), versions 0-6: this node coordinates groups and
@@ -30,7 +32,10 @@ func (b *Broker) findCoordinator(ctx context.Context, r *request) kmsg.Response 
 		c := kmsg.NewFindCoordinatorResponseCoordinator()
 		c.Key, c.NodeID, c.Host, c.Port = key, b.cfg.NodeID, r.conn.Listener.Host, r.conn.Listener.Port
 		c.ErrorMessage = new(string) // never null, as in Kafka
-		if err := b.coordinatorError(ctx, req.CoordinatorType); err != nil {
+		if err := b.authorizeCoordinator(r, req, key); err != nil {
+			c.ErrorCode, c.ErrorMessage = codeOf(err), message(err)
+			c.NodeID, c.Host, c.Port = -1, "", -1
+		} else if err := b.coordinatorError(ctx, req.CoordinatorType); err != nil {
 			if c.ErrorCode = err.Code; req.CoordinatorType != shareCoordinator || req.Version < 4 {
 				c.ErrorMessage = &err.Description
 			}
@@ -47,6 +52,19 @@ func (b *Broker) findCoordinator(ctx context.Context, r *request) kmsg.Response 
 		resp.NodeID, resp.Host, resp.Port = c.NodeID, c.Host, c.Port
 	}
 	return resp
+}
+
+func (b *Broker) authorizeCoordinator(r *request, req *kmsg.FindCoordinatorRequest, key string) error {
+	switch {
+	case req.CoordinatorType == groupCoordinator:
+		return b.authorize(r, acl.Describe, acl.Group(key))
+	case req.CoordinatorType == transactionCoordinator:
+		return b.authorize(r, acl.Describe, acl.TransactionalID(key))
+	case req.CoordinatorType == shareCoordinator && req.Version >= 6:
+		return b.authorize(r, acl.ClusterAction, acl.Cluster())
+	default:
+		return nil // the request is invalid
+	}
 }
 
 // coordinatorError is retriable only if it may go away: clients would ask for ever.

@@ -26,7 +26,7 @@ func (b *Broker) incrementalAlterConfigs(ctx context.Context, r *request) kmsg.R
 		rs := resource{q.ResourceType, q.ResourceName}
 		changes = append(changes, resourceChange{rs, b.changeSome(rs, q.Configs)})
 	}
-	for i, err := range b.changeConfigs(ctx, changes, req.ValidateOnly) {
+	for i, err := range b.changeConfigs(ctx, r, changes, req.ValidateOnly) {
 		a := kmsg.NewIncrementalAlterConfigsResponseResource()
 		a.ResourceType, a.ResourceName = changes[i].kind, changes[i].name
 		a.ErrorCode, a.ErrorMessage = codeOf(err), message(err)

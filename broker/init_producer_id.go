@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // InitProducerId (22), versions 0-5. An idempotent producer gets an id that
@@ -17,6 +19,9 @@ func (b *Broker) initProducerID(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.InitProducerIDRequest)
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
+	if resp.ErrorCode = codeOf(b.authorizeProducer(r, req.TransactionalID)); resp.ErrorCode != 0 {
+		return resp
+	}
 	if req.TransactionalID != nil && *req.TransactionalID == "" || (req.ProducerID == -1) != (req.ProducerEpoch == -1) {
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
@@ -37,4 +42,28 @@ func (b *Broker) initProducerID(ctx context.Context, r *request) kmsg.Response {
 	}
 	resp.ProducerID, resp.ProducerEpoch = id, 0
 	return resp
+}
+
+// authorizeProducer checks the right to a producer id. Without a transactional id, the right to write to any
+// topic is enough (KIP-679).
+func (b *Broker) authorizeProducer(r *request, transactionalID *string) error {
+	if transactionalID != nil {
+		return b.authorize(r, acl.Write, acl.TransactionalID(*transactionalID))
+	}
+	if b.writesSomeTopic(r) {
+		return nil
+	}
+	return b.authorize(r, acl.IdempotentWrite, acl.Cluster())
+}
+
+func (b *Broker) writesSomeTopic(r *request) bool {
+	if !b.restricts(r) {
+		return true
+	}
+	for _, t := range b.topics.All() {
+		if b.allows(r, acl.Write, acl.Topic(t.Name)) {
+			return true
+		}
+	}
+	return false
 }

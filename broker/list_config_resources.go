@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // ListConfigResources (74), versions 0-1: topics, this broker, and the groups that
@@ -19,6 +21,9 @@ func (b *Broker) listConfigResources(_ context.Context, r *request) kmsg.Respons
 	req := r.Request.(*kmsg.ListConfigResourcesRequest)
 	resp := req.ResponseKind().(*kmsg.ListConfigResourcesResponse)
 	resp.ConfigResources = []kmsg.ListConfigResourcesResponseConfigResource{}
+	if resp.ErrorCode = codeOf(b.authorize(r, acl.DescribeConfigs, acl.Cluster())); resp.ErrorCode != 0 {
+		return resp
+	}
 	if req.Version == 0 {
 		return resp
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // ListOffsets (2), versions 1-11. There is no tiered storage: the earliest
@@ -29,6 +31,7 @@ func (b *Broker) listOffsets(_ context.Context, r *request) kmsg.Response {
 	twice := askedTwice(req)
 	at := make(map[string]int) // a topic is answered once, a partition too, as in Kafka
 	for _, rt := range req.Topics {
+		denied := codeOf(b.authorize(r, acl.Describe, acl.Topic(rt.Topic)))
 		for _, rp := range rt.Partitions {
 			tp := topicPartition{rt.Topic, rp.Partition}
 			answered, refused := twice[tp]
@@ -40,6 +43,8 @@ func (b *Broker) listOffsets(_ context.Context, r *request) kmsg.Response {
 			switch {
 			case req.IsolationLevel != 0 && req.IsolationLevel != 1:
 				ap.ErrorCode = kerr.UnknownServerError.Code // Kafka's code
+			case denied != 0:
+				ap.ErrorCode = denied
 			case refused:
 				twice[tp] = true
 				ap.ErrorCode = kerr.InvalidRequest.Code

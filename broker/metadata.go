@@ -10,18 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // Metadata (3), versions 0-13. A topic that is created by being asked for is
-// there in the answer: Kafka answers LEADER_NOT_AVAILABLE first. Without an
-// authorizer, whoever asks is told that all operations are allowed.
-
-// What everybody may do, as bits of Kafka's AclOperation.
-const (
-	topicOperations   = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
-	groupOperations   = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
-	clusterOperations = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
-)
+// there in the answer: Kafka answers LEADER_NOT_AVAILABLE first. The answer
+// about all topics has those that the client may describe.
 
 func (b *Broker) metadata(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.MetadataRequest)
@@ -38,12 +32,14 @@ func (b *Broker) metadata(ctx context.Context, r *request) kmsg.Response {
 	resp.ClusterID = &b.topics.ClusterID
 	resp.ControllerID = b.cfg.NodeID
 	if req.IncludeClusterAuthorizedOperations {
-		resp.AuthorizedOperations = clusterOperations
+		resp.AuthorizedOperations = b.clusterOperations(r)
 	}
 	resp.Topics = []kmsg.MetadataResponseTopic{}
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		for _, t := range b.topics.All() {
-			resp.Topics = append(resp.Topics, b.describeTopic(t))
+			if b.describes(r, t.Name) {
+				resp.Topics = append(resp.Topics, b.describeTopic(t))
+			}
 		}
 	} else {
 		type asked struct {
@@ -73,7 +69,7 @@ func (b *Broker) metadata(ctx context.Context, r *request) kmsg.Response {
 	if req.IncludeTopicAuthorizedOperations {
 		for i := range resp.Topics {
 			if resp.Topics[i].ErrorCode == 0 {
-				resp.Topics[i].AuthorizedOperations = topicOperations
+				resp.Topics[i].AuthorizedOperations = b.authorizedOperations(r, acl.Topic(*resp.Topics[i].Topic))
 			}
 		}
 	}
@@ -102,6 +98,10 @@ func (b *Broker) findTopic(ctx context.Context, r *request, req *kmsg.MetadataRe
 	none.Topic, none.TopicID = q.Topic, q.TopicID
 	none.Partitions = []kmsg.MetadataResponseTopicPartition{}
 	if q.TopicID != [16]byte{} {
+		if err := b.authorizeTopic(r, acl.Describe, true, "", q.TopicID); err != nil {
+			none.Topic, none.ErrorCode = nil, codeOf(err)
+			return none
+		}
 		if t := b.topics.WithID(q.TopicID); t != nil {
 			return b.describeTopic(t)
 		}
@@ -110,6 +110,9 @@ func (b *Broker) findTopic(ctx context.Context, r *request, req *kmsg.MetadataRe
 	}
 	if q.Topic == nil {
 		none.ErrorCode = kerr.InvalidRequest.Code
+		return none
+	}
+	if none.ErrorCode = codeOf(b.authorize(r, acl.Describe, acl.Topic(*q.Topic))); none.ErrorCode != 0 {
 		return none
 	}
 	if t := b.topics.Named(*q.Topic); t != nil {
@@ -122,6 +125,9 @@ func (b *Broker) findTopic(ctx context.Context, r *request, req *kmsg.MetadataRe
 	if wanted := req.Version < 4 || req.AllowAutoTopicCreation; !wanted || !b.cfg.AutoCreateTopics {
 		b.noteUnknownTopic(r, *q.Topic, wanted)
 		none.ErrorCode = kerr.UnknownTopicOrPartition.Code
+		return none
+	}
+	if none.ErrorCode = codeOf(b.authorizeCreation(r, *q.Topic)); none.ErrorCode != 0 {
 		return none
 	}
 	t, err := b.topics.Create(ctx, topics.NewTopic{Name: *q.Topic, Partitions: b.cfg.NumPartitions})

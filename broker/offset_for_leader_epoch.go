@@ -6,6 +6,8 @@ import (
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // OffsetForLeaderEpoch (23), versions 2-4: where an epoch ended, for clients
@@ -14,13 +16,20 @@ import (
 func (b *Broker) offsetForLeaderEpoch(_ context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.OffsetForLeaderEpochRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
+	follower := b.allows(r, acl.ClusterAction, acl.Cluster())
 	for _, rt := range req.Topics {
 		at := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		at.Topic = rt.Topic
+		var refused int16
+		if !follower {
+			refused = codeOf(b.authorize(r, acl.Describe, acl.Topic(rt.Topic)))
+		}
 		for _, rp := range rt.Partitions {
 			ap := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			ap.Partition, ap.LeaderEpoch, ap.EndOffset = rp.Partition, -1, -1
-			b.epochEnd(rt.Topic, &rp, &ap)
+			if ap.ErrorCode = refused; refused == 0 {
+				b.epochEnd(rt.Topic, &rp, &ap)
+			}
 			at.Partitions = append(at.Partitions, ap)
 		}
 		resp.Topics = append(resp.Topics, at)

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/acl"
 	"github.com/millrace/millrace/internal/mutant"
 )
 
@@ -38,7 +39,7 @@ type appending struct {
 func (b *Broker) produce(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.ProduceRequest)
 	resp := req.ResponseKind().(*kmsg.ProduceResponse)
-	work := b.plan(req, resp)
+	work := b.plan(r, req, resp)
 	if mutant.On(mutant.AckBeforeAppend) {
 		return b.answerBeforeAppend(work, resp)
 	}
@@ -98,8 +99,8 @@ func firstError(resp *kmsg.ProduceResponse) error {
 }
 
 // plan pairs each batch with its partition and its place in the answer.
-func (b *Broker) plan(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) []appending {
-	refused := refuse(req)
+func (b *Broker) plan(r *request, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) []appending {
+	refused := b.refuseProduce(r, req)
 	var work []appending
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.ProduceRequestTopic) bool { return len(t.Partitions) == 0 })
 	resp.Topics = make([]kmsg.ProduceResponseTopic, len(req.Topics))
@@ -109,14 +110,19 @@ func (b *Broker) plan(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) []ap
 		at.Default()
 		at.Topic, at.TopicID = rt.Topic, rt.TopicID
 		at.Partitions = make([]kmsg.ProduceResponseTopicPartition, len(rt.Partitions))
+		err := refused
+		if err == nil {
+			err = b.authorizeTopic(r, acl.Write, req.Version >= 13, rt.Topic, rt.TopicID)
+		}
+		text := message(err)
 		t, code := b.lookup(req.Version >= 13, rt.Topic, rt.TopicID)
 		for j := range rt.Partitions {
 			ap := &at.Partitions[j]
 			ap.Default()
 			ap.Partition, ap.BaseOffset = rt.Partitions[j].Partition, -1
 			switch {
-			case refused != nil:
-				ap.ErrorCode, ap.ErrorMessage = refused.Code, &refused.Description
+			case err != nil:
+				ap.ErrorCode, ap.ErrorMessage = codeOf(err), text
 			case code != 0:
 				ap.ErrorCode = code
 			case t.Partition(ap.Partition) == nil:
@@ -129,15 +135,17 @@ func (b *Broker) plan(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) []ap
 	return work
 }
 
-// refuse is the error of a request as a whole.
-func refuse(req *kmsg.ProduceRequest) *kerr.Error {
+// refuseProduce is the error of a request as a whole.
+func (b *Broker) refuseProduce(r *request, req *kmsg.ProduceRequest) error {
 	switch {
 	case req.Acks < -1 || req.Acks > 1:
 		return kerr.InvalidRequiredAcks
-	case req.TransactionID == nil && hasTransaction(req):
+	case !hasTransaction(req):
+		return nil
+	case req.TransactionID == nil:
 		return kerr.TransactionalIDAuthorizationFailed
 	default:
-		return nil
+		return b.authorize(r, acl.Write, acl.TransactionalID(*req.TransactionID))
 	}
 }
 

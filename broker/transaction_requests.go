@@ -3,6 +3,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/txn"
+	"github.com/millrace/millrace/internal/acl"
 	"github.com/millrace/millrace/internal/failpoint"
 )
 
@@ -26,10 +28,13 @@ func fencedFor(old bool, code int16) int16 {
 // endTxn is EndTxn (26), versions 0-5.
 func (b *Broker) endTxn(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.EndTxnRequest)
+	resp := req.ResponseKind().(*kmsg.EndTxnResponse)
+	if resp.ErrorCode = codeOf(b.authorize(r, acl.Write, acl.TransactionalID(req.TransactionalID))); resp.ErrorCode != 0 {
+		return resp
+	}
 	if req.Version < 5 && b.late.isLate(ctx, r, req.ProducerID, req.ProducerEpoch) {
 		return nil
 	}
-	resp := req.ResponseKind().(*kmsg.EndTxnResponse)
 	c, code := b.transactionCoordinator(ctx)
 	if resp.ErrorCode = code; code == 0 {
 		resp = c.EndTxn(ctx, req)
@@ -42,14 +47,25 @@ func (b *Broker) endTxn(ctx context.Context, r *request) kmsg.Response {
 // addOffsetsToTxn is AddOffsetsToTxn (25), versions 0-4.
 func (b *Broker) addOffsetsToTxn(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.AddOffsetsToTxnRequest)
+	resp := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
+	if resp.ErrorCode = codeOf(b.authorizeTxnOffsets(r, req.TransactionalID, req.Group)); resp.ErrorCode != 0 {
+		return resp
+	}
 	if b.late.isLate(ctx, r, req.ProducerID, req.ProducerEpoch) {
 		return nil
 	}
-	resp := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
 	at := []txn.Partition{{Topic: offsetsTopic, Index: b.groups.PartitionOf(req.Group)}}
 	code := b.addToTransaction(ctx, req.TransactionalID, req.ProducerID, req.ProducerEpoch, at, 1, false)[0]
 	resp.ErrorCode = fencedFor(req.Version < 2, code)
 	return resp
+}
+
+// authorizeTxnOffsets checks the right to commit a group's offsets in a transaction.
+func (b *Broker) authorizeTxnOffsets(r *request, transactionalID, group string) error {
+	if err := b.authorize(r, acl.Write, acl.TransactionalID(transactionalID)); err != nil {
+		return err
+	}
+	return b.authorize(r, acl.Read, acl.Group(group))
 }
 
 // addPartitionsToTxn is AddPartitionsToTxn (24), versions 0-5. Since 4 other brokers send it, for several transactions.
@@ -57,7 +73,14 @@ func (b *Broker) addPartitionsToTxn(ctx context.Context, r *request) kmsg.Respon
 	req := r.Request.(*kmsg.AddPartitionsToTxnRequest)
 	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	if req.Version < 4 {
-		if b.late.isLate(ctx, r, req.ProducerID, req.ProducerEpoch) {
+		err := b.authorize(r, acl.Write, acl.TransactionalID(req.TransactionalID))
+		check := func(topic string) error {
+			if err != nil {
+				return err
+			}
+			return b.authorize(r, acl.Write, acl.Topic(topic))
+		}
+		if err == nil && b.late.isLate(ctx, r, req.ProducerID, req.ProducerEpoch) {
 			return nil
 		}
 		one := kmsg.NewAddPartitionsToTxnRequestTransaction()
@@ -65,7 +88,7 @@ func (b *Broker) addPartitionsToTxn(ctx context.Context, r *request) kmsg.Respon
 		for _, t := range req.Topics {
 			one.Topics = append(one.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: t.Topic, Partitions: t.Partitions})
 		}
-		for _, t := range b.addPartitionsOf(ctx, &one, req.Version).Topics {
+		for _, t := range b.addPartitionsOf(ctx, &one, req.Version, check).Topics {
 			rt := kmsg.NewAddPartitionsToTxnResponseTopic()
 			rt.Topic = t.Topic
 			for _, p := range t.Partitions {
@@ -75,31 +98,35 @@ func (b *Broker) addPartitionsToTxn(ctx context.Context, r *request) kmsg.Respon
 		}
 		return resp
 	}
+	if resp.ErrorCode = codeOf(b.authorize(r, acl.ClusterAction, acl.Cluster())); resp.ErrorCode != 0 {
+		return resp
+	}
 	for i := range req.Transactions {
-		resp.Transactions = append(resp.Transactions, b.addPartitionsOf(ctx, &req.Transactions[i], req.Version))
+		resp.Transactions = append(resp.Transactions, b.addPartitionsOf(ctx, &req.Transactions[i], req.Version, func(string) error { return nil }))
 	}
 	return resp
 }
 
-// addPartitionsOf adds all partitions of one transaction, or none.
-func (b *Broker) addPartitionsOf(ctx context.Context, t *kmsg.AddPartitionsToTxnRequestTransaction, version int16) kmsg.AddPartitionsToTxnResponseTransaction {
+// addPartitionsOf adds all partitions of one transaction, or none. check may refuse a topic.
+func (b *Broker) addPartitionsOf(ctx context.Context, t *kmsg.AddPartitionsToTxnRequestTransaction, version int16, check func(topic string) error) kmsg.AddPartitionsToTxnResponseTransaction {
 	var all []txn.Partition
-	missing := make(map[txn.Partition]bool)
+	failed := make(map[txn.Partition]int16)
 	for _, rt := range t.Topics {
+		refused := codeOf(check(rt.Topic))
 		for _, p := range rt.Partitions {
 			at := txn.Partition{Topic: rt.Topic, Index: p}
-			if all = append(all, at); !b.partitionExists(rt.Topic, p) {
-				missing[at] = true
+			if all = append(all, at); refused != 0 {
+				failed[at] = refused
+			} else if !b.partitionExists(rt.Topic, p) {
+				failed[at] = kerr.UnknownTopicOrPartition.Code
 			}
 		}
 	}
 	codes := make([]int16, len(all))
 	switch {
-	case len(missing) > 0:
+	case len(failed) > 0:
 		for i, p := range all {
-			if codes[i] = kerr.OperationNotAttempted.Code; missing[p] {
-				codes[i] = kerr.UnknownTopicOrPartition.Code
-			}
+			codes[i] = cmp.Or(failed[p], kerr.OperationNotAttempted.Code)
 		}
 	case len(all) > 0:
 		codes = b.addToTransaction(ctx, t.TransactionalID, t.ProducerID, t.ProducerEpoch, all, 1, t.VerifyOnly)
@@ -123,11 +150,24 @@ func (b *Broker) addPartitionsOf(ctx context.Context, t *kmsg.AddPartitionsToTxn
 // txnOffsetCommit is TxnOffsetCommit (28), versions 0-6. Since 5 it adds the group's offsets to the transaction itself.
 func (b *Broker) txnOffsetCommit(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.TxnOffsetCommitRequest)
-	if req.Version < 5 && b.late.isLate(ctx, r, req.ProducerID, req.ProducerEpoch) {
+	err := b.authorizeTxnOffsets(r, req.TransactionalID, req.Group)
+	if err == nil && req.Version < 5 && b.late.isLate(ctx, r, req.ProducerID, req.ProducerEpoch) {
 		return nil
 	}
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) bool { return len(t.Partitions) == 0 })
-	return b.groups.TxnOffsetCommit(ctx, req, func(partition int32) int16 {
+	refused := sift(&req.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) error {
+		if err != nil {
+			return err
+		}
+		return b.authorizeTopic(r, acl.Read, req.Version >= 6, t.Topic, t.TopicID)
+	}, func(t kmsg.TxnOffsetCommitRequestTopic, err error) kmsg.TxnOffsetCommitResponseTopic {
+		at := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
+		for _, p := range t.Partitions {
+			at.Partitions = append(at.Partitions, kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: codeOf(err)})
+		}
+		return at
+	})
+	resp := b.groups.TxnOffsetCommit(ctx, req, func(partition int32) int16 {
 		at := []txn.Partition{{Topic: offsetsTopic, Index: partition}}
 		code := b.addToTransaction(ctx, req.TransactionalID, req.ProducerID, req.ProducerEpoch, at, 2, req.Version < 5)[0]
 		if code == kerr.TransactionAbortable.Code && req.Version < 4 {
@@ -135,15 +175,29 @@ func (b *Broker) txnOffsetCommit(ctx context.Context, r *request) kmsg.Response 
 		}
 		return fencedFor(true, code)
 	})
+	resp.Topics = append(resp.Topics, refused...)
+	return resp
 }
 
 // describeTransactions is DescribeTransactions (65), version 0.
 func (b *Broker) describeTransactions(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.DescribeTransactionsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
+	resp.TransactionStates = sift(&req.TransactionalIDs, func(id string) error {
+		return b.authorize(r, acl.Describe, acl.TransactionalID(id))
+	}, func(id string, err error) kmsg.DescribeTransactionsResponseTransactionState {
+		return kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: codeOf(err)}
+	})
+	if len(req.TransactionalIDs) == 0 {
+		return resp
+	}
 	c, code := b.transactionCoordinator(ctx)
 	if code == 0 {
-		return c.DescribeTransactions(ctx, req)
+		for _, d := range c.DescribeTransactions(ctx, req).TransactionStates {
+			d.Topics = slices.DeleteFunc(d.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool { return !b.describes(r, t.Topic) })
+			resp.TransactionStates = append(resp.TransactionStates, d)
+		}
+		return resp
 	}
 	for _, id := range req.TransactionalIDs {
 		d := kmsg.NewDescribeTransactionsResponseTransactionState()
@@ -155,7 +209,11 @@ func (b *Broker) describeTransactions(ctx context.Context, r *request) kmsg.Resp
 
 // listTransactions is ListTransactions (66), versions 0-2.
 func (b *Broker) listTransactions(ctx context.Context, r *request) kmsg.Response {
-	return b.transactionsAs(ctx, r.Request.(*kmsg.ListTransactionsRequest))
+	resp := b.transactionsAs(ctx, r.Request.(*kmsg.ListTransactionsRequest))
+	resp.TransactionStates = slices.DeleteFunc(resp.TransactionStates, func(t kmsg.ListTransactionsResponseTransactionState) bool {
+		return !b.allows(r, acl.Describe, acl.TransactionalID(t.TransactionalID))
+	})
+	return resp
 }
 
 // transactionsAs lists transactional ids. To look for some is no reason to begin.
@@ -170,6 +228,10 @@ func (b *Broker) transactionsAs(ctx context.Context, req *kmsg.ListTransactionsR
 func (b *Broker) writeTxnMarkers(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.WriteTxnMarkersRequest)
 	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
+	var refused int16
+	if !b.allows(r, acl.Alter, acl.Cluster()) {
+		refused = codeOf(b.authorize(r, acl.ClusterAction, acl.Cluster()))
+	}
 	for _, m := range req.Markers {
 		rm := kmsg.NewWriteTxnMarkersResponseMarker()
 		rm.ProducerID = m.ProducerID
@@ -180,7 +242,9 @@ func (b *Broker) writeTxnMarkers(ctx context.Context, r *request) kmsg.Response 
 			for _, p := range t.Partitions {
 				rp := kmsg.NewWriteTxnMarkersResponseMarkerTopicPartition()
 				rp.Partition = p
-				rp.ErrorCode = b.writeMarker(ctx, marker, txn.Partition{Topic: t.Topic, Index: p})
+				if rp.ErrorCode = refused; refused == 0 {
+					rp.ErrorCode = b.writeMarker(ctx, marker, txn.Partition{Topic: t.Topic, Index: p})
+				}
 				rt.Partitions = append(rt.Partitions, rp)
 			}
 			rm.Topics = append(rm.Topics, rt)

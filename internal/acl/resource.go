@@ -70,5 +70,5 @@ func (r Resource) String() string {
 	if r.Type == ClusterType {
 		return r.Type.String()
 	}
-	return fmt.Sprintf("%v %.255q", r.Type, r.Name)
+	return fmt.Sprintf("%v %.255s", r.Type, fmt.Sprintf("%.255q", r.Name))
 }

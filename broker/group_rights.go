@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package broker
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/internal/acl"
+)
+
+// groupCheck returns the check of an operation on groups, for [sift].
+func (b *Broker) groupCheck(r *request, op acl.Operation) func(id string) error {
+	return func(id string) error { return b.authorize(r, op, acl.Group(id)) }
+}
+
+// authorizeMember checks the heartbeat of a member that subscribes to topics.
+func (b *Broker) authorizeMember(r *request, group string, topics []string) error {
+	if err := b.authorize(r, acl.Read, acl.Group(group)); err != nil {
+		return err
+	}
+	for _, name := range topics {
+		if err := b.authorize(r, acl.Describe, acl.Topic(name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hiddenTopics refuses the description of a group if the client may not describe all its topics. Only the log
+// says which topic it is.
+func (b *Broker) hiddenTopics(r *request, topics []string) error {
+	for _, name := range topics {
+		if b.authorize(r, acl.Describe, acl.Topic(name)) != nil {
+			return fmt.Errorf("%.255s needs Describe on each Topic of the group: %w", r.conn.Principal, kerr.TopicAuthorizationFailed)
+		}
+	}
+	return nil
+}
