@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/group"
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/metrics"
+	"github.com/millrace/millrace/broker/internal/quota"
 	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/internal/vfs"
@@ -46,6 +47,7 @@ type Broker struct {
 	ids        *topics.ProducerIDs
 	server     *server.Server
 	sessions   *fetchSessions
+	quotas     *quota.Manager
 	unknown    unknownTopics // was asked for
 	apis       map[int16]*api
 	counts     *brokerMetrics
@@ -75,13 +77,14 @@ func Open(ctx context.Context, cfg Config) (*Broker, error) {
 	b := &Broker{
 		cfg:      cfg,
 		log:      cfg.Logger,
+		quotas:   quota.New(cfg.Logger),
 		sessions: newFetchSessions(cfg.FetchSessions),
 		apis:     make(map[int16]*api),
 
 		counts: newBrokerMetrics(),
 	}
 	b.server = server.New(server.Config{
-		Handler: b.handle, Logger: cfg.Logger, Accepted: &b.counts.accepted, Refused: &b.counts.refused,
+		Handler: b.handle, Quotas: b.quotas, Logger: cfg.Logger, Accepted: &b.counts.accepted, Refused: &b.counts.refused,
 		IdleTimeout: cfg.IdleTimeout, RequestTimeout: cfg.RequestTimeout, RequestMaxBytes: cfg.RequestMaxBytes,
 		RequestMemory: cfg.RequestMemory, MaxConnections: cfg.MaxConnections,
 	})
@@ -138,6 +141,7 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 		MapBytes: b.cfg.CleanerMapBytes, BytesPerSecond: b.cfg.CleanerBytesPerSecond, Logger: b.log,
 	})
 	b.counts.more = append(b.counts.more, c.Collectors()...)
+	b.startQuotas()
 	if err := b.registerMetrics(); err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func (b *Broker) createPartitions(ctx context.Context, r *request) kmsg.Response
 		if req.TimeoutMillis < 0 {
 			err = errTimedOut
 		} else if n == 1 {
-			err = b.addPartitions(ctx, &rt, req.ValidateOnly)
+			err = b.addPartitions(ctx, r, &rt, req.ValidateOnly)
 		}
 		at.ErrorCode, at.ErrorMessage = codeOf(err), message(err)
 		if isStorage(at.ErrorCode) {
@@ -49,7 +49,7 @@ func (b *Broker) createPartitions(ctx context.Context, r *request) kmsg.Response
 	return resp
 }
 
-func (b *Broker) addPartitions(ctx context.Context, rt *kmsg.CreatePartitionsRequestTopic, validateOnly bool) error {
+func (b *Broker) addPartitions(ctx context.Context, r *request, rt *kmsg.CreatePartitionsRequestTopic, validateOnly bool) error {
 	t := b.topics.Named(rt.Topic)
 	if t == nil {
 		return fmt.Errorf("%w: %.300q", topics.ErrUnknown, rt.Topic)
@@ -70,6 +70,9 @@ func (b *Broker) addPartitions(ctx context.Context, rt *kmsg.CreatePartitionsReq
 	}
 	if validateOnly {
 		return nil
+	}
+	if err := r.usage.Mutate(max(int(rt.Count)-len(t.Partitions()), 0)); err != nil {
+		return err
 	}
 	return b.topics.AddPartitions(ctx, rt.Topic, rt.Count)
 }

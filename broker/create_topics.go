@@ -58,7 +58,7 @@ func (b *Broker) createTopics(ctx context.Context, r *request) kmsg.Response {
 			_, _ = rand.Read(at.TopicID[:]) // an id that none will have, as in Kafka
 		default:
 			var t *topics.Topic
-			if t, err = b.topics.Create(ctx, n); err == nil {
+			if t, err = b.createFor(ctx, r, n); err == nil {
 				at.TopicID = t.ID
 			}
 		}
@@ -74,6 +74,16 @@ func (b *Broker) createTopics(ctx context.Context, r *request) kmsg.Response {
 		resp.Topics = append(resp.Topics, at)
 	}
 	return resp
+}
+
+// createFor creates a topic within the quota of the sender of r.
+func (b *Broker) createFor(ctx context.Context, r *request, n topics.NewTopic) (*topics.Topic, error) {
+	if r.usage != nil && b.topics.CheckNew(n) == nil {
+		if err := r.usage.Mutate(int(n.Partitions)); err != nil {
+			return nil, err
+		}
+	}
+	return b.topics.Create(ctx, n)
 }
 
 func (b *Broker) createFailed(at *kmsg.CreateTopicsResponseTopic, err error) {

@@ -57,7 +57,7 @@ func (b *Broker) deleteTopics(ctx context.Context, r *request) kmsg.Response {
 			at.Topic, at.TopicID = &t.Name, t.ID
 		}
 		if at.ErrorCode = code; code == 0 {
-			b.deleteTopic(ctx, t, &at)
+			b.deleteTopic(ctx, r, t, &at)
 		} else {
 			at.ErrorMessage = &kerr.TypedErrorForCode(code).Description
 		}
@@ -120,11 +120,11 @@ func (b *Broker) toDelete(q *kmsg.DeleteTopicsRequestTopic) (*topics.Topic, int1
 	}
 }
 
-func (b *Broker) deleteTopic(ctx context.Context, t *topics.Topic, at *kmsg.DeleteTopicsResponseTopic) {
+func (b *Broker) deleteTopic(ctx context.Context, r *request, t *topics.Topic, at *kmsg.DeleteTopicsResponseTopic) {
 	var err error
 	if t.Internal {
 		err = fmt.Errorf("%w: %q is internal", topics.ErrInvalid, t.Name)
-	} else {
+	} else if err = r.usage.Mutate(len(t.Partitions())); err == nil {
 		err = b.topics.Delete(ctx, t.ID)
 	}
 	at.ErrorCode, at.ErrorMessage = codeOf(err), message(err)

@@ -8,11 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/group"
 	"github.com/millrace/millrace/broker/internal/metrics"
+	"github.com/millrace/millrace/broker/internal/quota"
 	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/broker/internal/wire"
 )
@@ -27,6 +29,7 @@ type request struct {
 	kmsg.Request
 	conn     *server.Conn
 	clientID string
+	usage    *quota.Usage
 	hangUp   error // set by a handler that can tell an error in no other way
 }
 
@@ -87,6 +90,8 @@ func apis() []api {
 		{key: kmsg.ElectLeaders, min: 0, max: 2, handle: (*Broker).electLeaders},
 		{key: kmsg.IncrementalAlterConfigs, min: 0, max: 1, handle: (*Broker).incrementalAlterConfigs},
 		{key: kmsg.OffsetDelete, min: 0, max: 0, keeps: true, handle: (*Broker).offsetDelete},
+		{key: kmsg.DescribeClientQuotas, min: 0, max: 1, wide: true, handle: (*Broker).describeClientQuotas},
+		{key: kmsg.AlterClientQuotas, min: 0, max: 1, handle: (*Broker).alterClientQuotas},
 		{key: kmsg.DescribeCluster, min: 0, max: 2, handle: (*Broker).describeCluster},
 		{key: kmsg.DescribeProducers, min: 0, max: 0, wide: true, handle: (*Broker).describeProducers},
 		{key: kmsg.DescribeTransactions, min: 0, max: 0, keeps: true, handle: (*Broker).describeTransactions},
@@ -116,18 +121,23 @@ func (b *Broker) handle(ctx context.Context, c *server.Conn, frame []byte, out *
 		}
 		return fmt.Errorf("%w: %s version %d", errUnsupported, a.key.Name(), h.Version)
 	}
+	ctx, usage := c.BeginUsage(ctx, h)
+	defer usage.End()
 	req, err := decode(a, h, body)
 	if err != nil {
 		return fmt.Errorf("decode %s version %d: %w", a.key.Name(), h.Version, err)
 	}
-	r := &request{Request: req, conn: c, clientID: h.ClientID}
+	r := &request{Request: req, conn: c, clientID: h.ClientID, usage: usage}
 	c.Timing.Begin(a.metrics)
 	if a.wide && !named(req) {
+		start := time.Now()
 		if err := out.Reserve(ctx, a.longest.Load()); err != nil {
 			return err
 		}
+		c.Timing.Waited(start)
 	}
 	resp := a.handle(b, ctx, r)
+	usage.Throttle(resp, c.Timing.Parked())
 	c.Timing.End(coordinated(a.key))
 	if resp == nil {
 		return r.hangUp

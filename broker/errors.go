@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/broker/internal/quota"
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/broker/internal/topics"
 )
@@ -46,6 +47,7 @@ var codes = []struct {
 	{errTimedOut, kerr.RequestTimedOut},
 	{errNamedTwice, kerr.InvalidRequest},
 	{errAssigned, kerr.InvalidRequest},
+	{quota.ErrInvalid, kerr.InvalidRequest},
 	{errPolicy, kerr.PolicyViolation},
 	{conf.ErrInvalid, kerr.InvalidConfig},
 	{meta.ErrInvalid, kerr.InvalidRequest},

@@ -24,6 +24,7 @@ type fetching struct {
 	session *fetchSession // nil: none
 	full    bool          // all partitions are answered, not only those with news
 	parts   []fetchPart   // those asked for, in the order of the answer
+	quota   int           // the most bytes that the quota of the client allows
 	first   int           // the one that is read first; the others follow, round
 }
 
@@ -80,6 +81,7 @@ func (b *Broker) fetch(ctx context.Context, r *request) kmsg.Response {
 	}
 	starved, _ := r.conn.State.(*partKey) // by the last fetch without a session
 	f.beginAt(starved)
+	f.quota = r.usage.FetchBytes()
 	f.authorize(r)
 	size, failed := f.read()
 	if !failed && size < f.minBytes() && req.MaxWaitMillis > 0 && len(f.parts) > 0 {
@@ -90,6 +92,7 @@ func (b *Broker) fetch(ctx context.Context, r *request) kmsg.Response {
 		f.authorize(r)
 		f.read()
 	}
+	f.charge(ctx, r)
 	r.conn.State = f.starved()
 	f.count()
 	return f.finish(resp, r.conn.Listener)
@@ -165,6 +168,21 @@ func (b *Broker) find(req *kmsg.FetchRequest, k partKey) *topics.Partition {
 	return t.Partition(k.partition)
 }
 
+// charge waits until the quota of the client allows the records that were read. If that takes too long, the answer
+// has none.
+func (f *fetching) charge(ctx context.Context, r *request) {
+	if r.usage == nil {
+		return
+	}
+	defer r.conn.Timing.Waited(time.Now())
+	n := 0
+	f.each(func(p *fetchPart) { n += p.slice.Len() })
+	if n > 0 && !r.usage.Fetch(ctx, n) {
+		f.release()
+		f.each(func(p *fetchPart) { p.aborted = nil })
+	}
+}
+
 // count adds the answer to the metrics of its topics. Records are counted by
 // offsets, which is what the headers of batches claim but for compacted logs.
 func (f *fetching) count() {
@@ -224,7 +242,7 @@ func (f *fetching) minBytes() int {
 	return min(int(f.req.MinBytes), max(min(all, f.maxBytes()), 1))
 }
 
-func (f *fetching) maxBytes() int { return min(int(f.req.MaxBytes), f.b.cfg.FetchMaxBytes) }
+func (f *fetching) maxBytes() int { return min(int(f.req.MaxBytes), f.b.cfg.FetchMaxBytes, f.quota) }
 
 // ready estimates without reading whether the answer would be long enough.
 func (f *fetching) ready(have int) bool {

@@ -4,6 +4,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -130,12 +131,16 @@ func (b *Broker) findTopic(ctx context.Context, r *request, req *kmsg.MetadataRe
 	if none.ErrorCode = codeOf(b.authorizeCreation(r, *q.Topic)); none.ErrorCode != 0 {
 		return none
 	}
-	t, err := b.topics.Create(ctx, topics.NewTopic{Name: *q.Topic, Partitions: b.cfg.NumPartitions})
+	t, err := b.createFor(ctx, r, topics.NewTopic{Name: *q.Topic, Partitions: b.cfg.NumPartitions})
 	if err == nil {
 		return b.describeTopic(t)
 	}
 	if t := b.topics.Named(*q.Topic); t != nil { // somebody else was faster
 		return b.describeTopic(t)
+	}
+	if errors.Is(err, kerr.ThrottlingQuotaExceeded) {
+		none.ErrorCode = kerr.LeaderNotAvailable.Code // clients ask again
+		return none
 	}
 	b.log.Error("auto-creation of a topic", "topic", *q.Topic, "err", err)
 	none.ErrorCode = codeOf(err)

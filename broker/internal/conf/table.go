@@ -258,6 +258,26 @@ var options = []Option{
 		Doc: "Partitions of a topic that is created without a number.",
 	},
 	{
+		Broker: "quota.window.num", Type: typeInt, Default: "2", min: 1, max: maxInt32,
+		Doc: "A client may save the unused quota of this many windows less one, and at least of one.",
+	},
+	{
+		Broker: "quota.window.size.seconds", Type: typeInt, Default: "1", min: 1, max: maxInt32,
+		Doc: "The length of a window of quotas, and the longest delay for request time and for a new connection.",
+	},
+	{
+		Broker: "controller.quota.window.num", Type: typeInt, Default: "11", min: 1, max: maxInt32,
+		Doc: "A client may save the unused controller_mutation_rate of this many windows.",
+	},
+	{
+		Broker: "controller.quota.window.size.seconds", Type: typeInt, Default: "1", min: 1, max: maxInt32,
+		Doc: "The length of a window of controller_mutation_rate.",
+	},
+	{
+		Broker: "max.connection.creation.rate", Type: typeInt, Default: "2147483647", max: maxInt32,
+		Doc: "How many connections the broker accepts per second. Further clients wait.",
+	},
+	{
 		Broker: "offset.metadata.max.bytes", Type: typeInt, Default: "4096", Fixed: true,
 		Doc: "The longest text that may come with a committed offset.",
 	},

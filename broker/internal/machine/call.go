@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/millrace/millrace/broker/internal/metrics"
 )
 
 // What a machine answers itself, by the codes of the protocol.
@@ -19,6 +21,7 @@ const (
 type Call struct {
 	machine *Machine
 	event   func(Token) Event
+	work    *metrics.Work
 	answer  chan Answer // room for the one answer
 }
 
@@ -30,6 +33,7 @@ type Answer struct {
 
 // Pause waits for a time. It reports false if ctx ends first.
 func Pause(ctx context.Context, d time.Duration) bool {
+	defer metrics.WorkOf(ctx).Waited(time.Now())
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -83,7 +87,8 @@ func (ms *Machines) PartitionFor(id string) int32 { return PartitionFor(id, ms.L
 // Ask has the machine of a partition step the event that make returns for a token.
 func (ms *Machines) Ask(ctx context.Context, partition int32, event func(Token) Event) *Call {
 	m := ms.all[partition]
-	q := &Call{machine: m, event: event, answer: make(chan Answer, 1)} // the loop never waits for a caller
+	q := &Call{machine: m, event: event, work: metrics.WorkOf(ctx), answer: make(chan Answer, 1)} // the loop never waits for a caller
+	defer q.work.Waited(q.work.Now())
 	if !ms.started.Load() {
 		q.answer <- Answer{Code: CodeNotAvailable}
 		return q
@@ -101,6 +106,7 @@ func (ms *Machines) Ask(ctx context.Context, partition int32, event func(Token) 
 // Wait waits for the answer. If ctx ends first, or the machine does, it is [CodeNotAvailable]; what the request did
 // stands.
 func (q *Call) Wait(ctx context.Context) Answer {
+	defer q.work.Waited(q.work.Now())
 	select {
 	case a := <-q.answer:
 		return a

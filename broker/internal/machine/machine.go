@@ -147,7 +147,10 @@ func (m *Machine) serve(ctx context.Context, q *Call) {
 		return
 	}
 	m.waiting[m.lastToken] = q
-	m.take(ctx, m.core.Step(time.Now(), ev))
+	now := time.Now()
+	fx := m.core.Step(now, ev)
+	q.work.Helped(now)
+	m.take(ctx, fx)
 }
 
 // tick fires the timers of the core, or tries to load again.

@@ -56,6 +56,9 @@ func (t *Timing) Begin(of *Request) { t.of, t.began = of, time.Now() }
 // line.
 func (t *Timing) Waited(since time.Time) { t.waited += time.Since(since) }
 
+// Parked returns the sum of the times that Waited was told.
+func (t *Timing) Parked() time.Duration { return t.waited }
+
 // End says that the handler is done, and whether it has done nothing but wait for
 // another's answer.
 func (t *Timing) End(waited bool) {

@@ -10,7 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
-"net/netip"
+	"net/netip"
 	"os"
 	"sync"
 	"syscall"
@@ -18,6 +18,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/memory"
 	"github.com/millrace/millrace/broker/internal/metrics"
+	"github.com/millrace/millrace/broker/internal/quota"
 )
 
 // A Conn is the connection of one client. It has two goroutines. One reads frames, one ahead of the other, which
@@ -34,6 +35,7 @@ type Conn struct {
 
 	s       *Server
 	nc      net.Conn
+	quota   quota.Conn
 	log     *slog.Logger
 	frames  chan frame     // without capacity: the reader is one frame ahead, no more
 	sending *memory.Charge // of the answer that is being sent, nil: none
@@ -160,8 +162,13 @@ func (c *Conn) readFrame(ctx context.Context) (frame, error) {
 	if size < 0 || size > c.s.cfg.RequestMaxBytes {
 		return frame{}, fmt.Errorf("%w: %d bytes, at most %d are allowed", errFrameSize, size, c.s.cfg.RequestMaxBytes)
 	}
+	return c.readAdmitted(ctx, size)
+}
+
+// readRest reads a frame of size bytes whose start was read already.
+func (c *Conn) readRest(ctx context.Context, start []byte, size int) (frame, error) {
 	f := frame{pooled: memory.GetBuffer(size), buffers: c.s.frames, charge: c.s.requests.Charge(), arrived: time.Now()}
-	f.buf = (*f.pooled)[:0]
+	f.buf = append((*f.pooled)[:0], start...)
 	if err := c.readBody(ctx, &f, size); err != nil {
 		f.done()
 		return frame{}, fmt.Errorf("read frame of %d bytes: %w", size, err)
@@ -172,6 +179,11 @@ func (c *Conn) readFrame(ctx context.Context) (frame, error) {
 
 // readBody reads size bytes within RequestTimeout. The time in which it waits for memory does not count.
 func (c *Conn) readBody(ctx context.Context, f *frame, size int) error {
+	if len(f.buf) > 0 {
+		if err := f.charge.Add(ctx, 0, len(f.buf)); err != nil {
+			return err
+		}
+	}
 	left := c.s.cfg.RequestTimeout
 	for len(f.buf) < size {
 		n := min(size-len(f.buf), max(firstChunk, min(len(f.buf), longestChunk)))

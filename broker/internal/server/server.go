@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/memory"
+	"github.com/millrace/millrace/broker/internal/quota"
 )
 
 // Config is what a server needs to know. All fields are required.
 type Config struct {
 	Handler Handler
+	Quotas  *quota.Manager
 
 	IdleTimeout     time.Duration // without a request
 	RequestTimeout  time.Duration // for a whole request to arrive, and for progress in sending a response
@@ -108,6 +110,11 @@ func (s *Server) Serve(ctx context.Context, l *Listener, socket net.Listener) {
 			continue
 		}
 		pause.reset()
+		c := newConn(s, l, nc)
+		delay, ok := c.withinRate(ctx)
+		if !ok {
+			continue
+		}
 		select {
 		case s.slots <- struct{}{}:
 		default:
@@ -119,7 +126,8 @@ func (s *Server) Serve(ctx context.Context, l *Listener, socket net.Listener) {
 		s.cfg.Accepted.Add(1)
 		s.wg.Go(func() {
 			defer func() { <-s.slots }()
-			newConn(s, l, nc).run(ctx)
+			sleep(ctx, delay)
+			c.run(ctx)
 		})
 	}
 }

@@ -9,6 +9,7 @@ import "maps"
 // holds them against kmsg.
 var shapes = joined(
 	basicShapes,
+	quotaShapes,
 )
 
 func joined(tables ...map[int16]shape) map[int16]shape {
