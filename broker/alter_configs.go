@@ -4,7 +4,6 @@ package broker
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -37,8 +36,11 @@ func replaceAll(r resource, configs []kmsg.AlterConfigsRequestResourceConfig) to
 	return func(old map[string]string) (map[string]string, error) {
 		set := make(map[string]string)
 		for _, c := range configs {
-			if _, twice := set[c.Name]; twice || c.Value == nil {
-				return nil, fmt.Errorf("%w: %.100q is there twice, or null", errBadChange, c.Name)
+			if _, twice := set[c.Name]; twice {
+				return nil, errConfigTwice
+			}
+			if c.Value == nil {
+				return nil, nullConfig(c.Name)
 			}
 			o, err := r.option(c.Name)
 			if err != nil {

@@ -4,8 +4,6 @@ package broker
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,13 +13,6 @@ import (
 )
 
 // What AlterConfigs and IncrementalAlterConfigs have in common.
-
-var (
-	errResourceKind = errors.New("no configs of this kind of resource")
-	errUnknownNode  = errors.New("the resource is not the id of this broker")
-	errFixed        = errors.New("it can't be changed while the broker runs")
-	errBadChange    = errors.New("malformed change of a config")
-)
 
 // A resource has configs: a topic, a group, this broker, or all brokers.
 type resource struct {
@@ -44,8 +35,10 @@ func (r resource) guard() acl.Resource {
 // option finds an option of the resource that can be changed.
 func (r resource) option(name string) (*conf.Option, error) {
 	o, err := conf.Find(r.kind, name)
-	if err == nil && r.kind == kmsg.ConfigResourceTypeBroker && o.Fixed {
-		err = fmt.Errorf("%w: %s", errFixed, name)
+	switch {
+	case r.kind != kmsg.ConfigResourceTypeBroker:
+	case err == nil && o.Fixed, err != nil && properties()[name] != nil:
+		err = invalidRequest("Cannot update these configs dynamically: [%s]", name)
 	}
 	return o, err
 }
@@ -54,9 +47,17 @@ func (r resource) option(name string) (*conf.Option, error) {
 func (r resource) checkValue(o *conf.Option, name, value string) error {
 	err := o.Check(name, value)
 	if err != nil && r.kind == kmsg.ConfigResourceTypeBroker {
-		return fmt.Errorf("%w: %s", errBadChange, err.Error()) // Kafka's code for those of brokers
+		return invalidRequest("%v", err) // Kafka's code for those of brokers
 	}
 	return err
+}
+
+var errConfigTwice = invalidRequest("Error due to duplicate config keys")
+
+func nullConfig(name string) error { return invalidRequest("Null value not supported for : %s", name) }
+
+func unknownKind(kind kmsg.ConfigResourceType) error {
+	return invalidRequest("Unknown resource type %d", kind)
 }
 
 // A resourceChange changes the configs of one resource.
@@ -75,7 +76,7 @@ func (b *Broker) changeConfigs(ctx context.Context, r *request, changes []resour
 	errs := make([]error, len(changes))
 	for i, c := range changes {
 		if times[c.resource] > 1 {
-			errs[i] = errNamedTwice
+			errs[i] = invalidRequest("Each resource must appear at most once.")
 			continue
 		}
 		if errs[i] = b.authorize(r, acl.AlterConfigs, c.guard()); errs[i] != nil {
@@ -94,7 +95,7 @@ func (b *Broker) changeConfig(ctx context.Context, r resource, change topics.Con
 	switch r.kind {
 	case kmsg.ConfigResourceTypeTopic:
 		if r.name == "" {
-			return fmt.Errorf("%w: topics have no common configs", errBadChange)
+			return invalidRequest("Default topic resources are not allowed.")
 		}
 		if err := topics.CheckName(r.name); err != nil {
 			return err
@@ -102,7 +103,7 @@ func (b *Broker) changeConfig(ctx context.Context, r resource, change topics.Con
 		return b.topics.ChangeTopicConfig(ctx, r.name, change, dry)
 	case kmsg.ConfigResourceTypeBroker:
 		if r.name != "" {
-			if err := b.checkNode(r.name); err != nil {
+			if err := b.checkNode(r.name, "Node", "Unexpected broker id, expected %d, but received %s"); err != nil {
 				return err
 			}
 		}
@@ -110,10 +111,10 @@ func (b *Broker) changeConfig(ctx context.Context, r resource, change topics.Con
 		return b.topics.ChangeBrokerConfig(ctx, r.name == "", change, dry)
 	case kmsg.ConfigResourceTypeGroupConfig:
 		if r.name == "" {
-			return fmt.Errorf("%w: groups have no common configs", errBadChange)
+			return invalidRequest("Default group resources are not allowed.")
 		}
 		return b.topics.ChangeGroupConfig(ctx, r.name, change, dry)
 	default:
-		return errResourceKind
+		return unknownKind(r.kind)
 	}
 }

@@ -6,8 +6,10 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/internal/acl"
 )
@@ -52,7 +54,7 @@ func (b *Broker) createPartitions(ctx context.Context, r *request) kmsg.Response
 func (b *Broker) addPartitions(ctx context.Context, r *request, rt *kmsg.CreatePartitionsRequestTopic, validateOnly bool) error {
 	t := b.topics.Named(rt.Topic)
 	if t == nil {
-		return fmt.Errorf("%w: %.300q", topics.ErrUnknown, rt.Topic)
+		return kerr.UnknownTopicOrPartition
 	}
 	if err := b.topics.CheckGrowth(t, rt.Count); err != nil {
 		return err
@@ -61,11 +63,12 @@ func (b *Broker) addPartitions(ctx context.Context, r *request, rt *kmsg.CreateP
 		return fmt.Errorf("%w: %q is internal", topics.ErrInvalid, t.Name)
 	}
 	if n := int(rt.Count) - len(t.Partitions()); rt.Assignment != nil && len(rt.Assignment) != n {
-		return fmt.Errorf("%w: %d assignments for %d new partitions", errAssignment, len(rt.Assignment), n)
+		return refusal.New(kerr.InvalidReplicaAssignment,
+			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", n, len(rt.Assignment))
 	}
 	for _, a := range rt.Assignment {
-		if len(a.Replicas) != 1 || a.Replicas[0] != b.cfg.NodeID {
-			return fmt.Errorf("%w: %v", errAssignment, a.Replicas)
+		if err := b.checkReplicas(a.Replicas); err != nil {
+			return err
 		}
 	}
 	if validateOnly {

@@ -7,12 +7,12 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/conf"
+	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/internal/acl"
 )
@@ -21,11 +21,8 @@ import (
 // comes. One node: a replication factor above 1 is refused.
 
 var (
-	errReplicationFactor = errors.New("replication factor is larger than the number of brokers, 1")
-	errAssignment        = errors.New("invalid replica assignment")
-	errAssigned          = errors.New("both manual and automatic assignment")
-	errTimedOut          = errors.New("no time is left for it") // a timeout below 0: nothing is done, as in Kafka
-	errNamedTwice        = errors.New("the request names it more than once")
+	errTimedOut   = errors.New("no time is left for it") // a timeout below 0: nothing is done, as in Kafka
+	errNamedTwice = refusal.New(kerr.InvalidRequest, "Duplicate topic name.")
 )
 
 func (b *Broker) createTopics(ctx context.Context, r *request) kmsg.Response {
@@ -99,21 +96,20 @@ func (b *Broker) wanted(rt *kmsg.CreateTopicsRequestTopic) (topics.NewTopic, err
 	if n.Partitions == -1 {
 		n.Partitions = b.cfg.NumPartitions
 	}
-	switch {
-	case len(rt.ReplicaAssignment) > 0:
-		if rt.NumPartitions != -1 || rt.ReplicationFactor != -1 {
-			return n, fmt.Errorf("%w: partitions or replication factor are given too", errAssigned)
-		}
+	if len(rt.ReplicaAssignment) > 0 {
 		n.Partitions = int32(len(rt.ReplicaAssignment))
-		if err := b.checkAssignment(rt.ReplicaAssignment); err != nil {
+	}
+	if b.topics.Named(n.Name) != nil { // comes first: --if-not-exists works whatever else is asked for
+		if err := b.topics.CheckNew(n); err != nil {
 			return n, err
 		}
-	case rt.ReplicationFactor == 0 || rt.ReplicationFactor < -1 || rt.ReplicationFactor > 1:
-		return n, fmt.Errorf("%w: %d", errReplicationFactor, rt.ReplicationFactor)
+	}
+	if err := b.checkPlacement(rt); err != nil {
+		return n, err
 	}
 	for _, c := range rt.Configs {
 		if c.Value == nil {
-			return n, fmt.Errorf("%w: %.100q is null", conf.ErrInvalid, c.Name)
+			return n, refusal.New(conf.ErrInvalid, "Null value not supported for topic configs: %s", c.Name)
 		}
 		o, err := conf.Find(kmsg.ConfigResourceTypeTopic, c.Name)
 		if err == nil {
@@ -128,19 +124,6 @@ func (b *Broker) wanted(rt *kmsg.CreateTopicsRequestTopic) (topics.NewTopic, err
 		n.Configs[c.Name] = *c.Value
 	}
 	return n, b.topics.Defaults().CheckTopic(n.Configs)
-}
-
-// checkAssignment wants each partition from 0 on, once, on this node.
-func (b *Broker) checkAssignment(as []kmsg.CreateTopicsRequestTopicReplicaAssignment) error {
-	seen := make(map[int32]bool)
-	for _, a := range as {
-		if a.Partition < 0 || int(a.Partition) >= len(as) || seen[a.Partition] ||
-			len(a.Replicas) != 1 || a.Replicas[0] != b.cfg.NodeID {
-			return fmt.Errorf("%w: partition %d on %v", errAssignment, a.Partition, a.Replicas)
-		}
-		seen[a.Partition] = true
-	}
-	return nil
 }
 
 // createdConfigs tells all configs of a new topic (v5+).

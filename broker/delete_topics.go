@@ -3,6 +3,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -27,8 +28,11 @@ func (b *Broker) deleteTopics(ctx context.Context, r *request) kmsg.Response {
 	}
 	resp.Topics = b.refuseDeletions(r, &asked)
 	times := make(map[topicToDelete]int)
-	for i := range asked {
-		times[b.keyToDelete(&asked[i])]++
+	byName, byID := make(map[topicToDelete]*string), make(map[topicToDelete]bool)
+	for _, q := range asked {
+		key := b.keyToDelete(&q)
+		times[key]++
+		byName[key], byID[key] = cmp.Or(q.Topic, byName[key]), byID[key] || q.Topic == nil
 	}
 	for _, q := range asked {
 		key := b.keyToDelete(&q)
@@ -46,12 +50,7 @@ func (b *Broker) deleteTopics(ctx context.Context, r *request) kmsg.Response {
 		}
 		t, code := b.toDelete(&q)
 		if n > 1 {
-			t, code = nil, kerr.InvalidRequest.Code
-			for i := range asked {
-				if asked[i].Topic != nil && b.keyToDelete(&asked[i]) == key {
-					at.Topic = asked[i].Topic
-				}
-			}
+			t, code, at.Topic = nil, kerr.InvalidRequest.Code, byName[key]
 		}
 		if t != nil {
 			at.Topic, at.TopicID = &t.Name, t.ID
@@ -59,7 +58,7 @@ func (b *Broker) deleteTopics(ctx context.Context, r *request) kmsg.Response {
 		if at.ErrorCode = code; code == 0 {
 			b.deleteTopic(ctx, r, t, &at)
 		} else {
-			at.ErrorMessage = &kerr.TypedErrorForCode(code).Description
+			at.ErrorMessage = new(whyNotDeleted(&q, code, byName[key] != nil && byID[key]))
 		}
 		resp.Topics = append(resp.Topics, at)
 	}
@@ -89,6 +88,24 @@ func (b *Broker) refuseDeletions(r *request, asked *[]kmsg.DeleteTopicsRequestTo
 		}
 		return kmsg.DeleteTopicsResponseTopic{Topic: q.Topic, TopicID: q.TopicID, ErrorCode: codeOf(err), ErrorMessage: message(err)}
 	})
+}
+
+// whyNotDeleted returns Kafka's text for a code. bothWays says that the request has the topic by name and by id.
+func whyNotDeleted(q *kmsg.DeleteTopicsRequestTopic, code int16, bothWays bool) string {
+	switch hasName, hasID := q.Topic != nil, q.TopicID != [16]byte{}; {
+	case code != kerr.InvalidRequest.Code:
+		return kerr.TypedErrorForCode(code).Description
+	case hasName && hasID:
+		return "You may not specify both topic name and topic id."
+	case bothWays:
+		return "The provided topic name maps to an ID that was already supplied."
+	case hasName:
+		return errNamedTwice.Error()
+	case hasID:
+		return "Duplicate topic id."
+	default:
+		return "Neither topic name nor id were specified."
+	}
 }
 
 // A topicToDelete is a topic, or what a request says of one that is not there: one

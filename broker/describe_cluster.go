@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/internal/acl"
 )
 
@@ -26,11 +27,11 @@ func (b *Broker) describeCluster(_ context.Context, r *request) kmsg.Response {
 	resp.EndpointType = brokerEndpoints
 	resp.ControllerID = -1
 	if req.Version >= 1 && req.EndpointType != brokerEndpoints {
-		err := kerr.UnsupportedEndpointType
+		err := refusal.New(kerr.UnsupportedEndpointType, "Unsupported endpoint type %d", req.EndpointType)
 		if req.EndpointType == controllerEndpoints {
-			err = kerr.MismatchedEndpointType
+			err = refusal.New(kerr.MismatchedEndpointType, "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER")
 		}
-		resp.ErrorCode, resp.ErrorMessage = err.Code, &err.Description
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), message(err)
 		return resp
 	}
 	resp.ClusterID, resp.ControllerID = b.topics.ClusterID, b.cfg.NodeID

@@ -4,7 +4,6 @@ package broker
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 
@@ -91,17 +90,17 @@ func (b *Broker) configsOf(q *kmsg.DescribeConfigsRequestResource) ([]describedC
 		if q.ResourceName == "" {
 			return describeSet(defaults.Cluster), nil
 		}
-		if err := b.checkNode(q.ResourceName); err != nil {
+		if err := b.checkNode(q.ResourceName, "Broker", "Unexpected broker id, expected %d or empty string, but received %s"); err != nil {
 			return nil, err
 		}
 		return describeOptions(q.ResourceType, &conf.Layers{Defaults: defaults}), nil
 	case kmsg.ConfigResourceTypeGroupConfig:
 		if q.ResourceName == "" {
-			return nil, fmt.Errorf("%w: groups have no common configs", errBadChange)
+			return nil, invalidRequest("Group name must not be empty")
 		}
 		return describeOptions(q.ResourceType, &conf.Layers{Group: b.topics.GroupConfig(q.ResourceName), Defaults: defaults}), nil
 	default:
-		return nil, errResourceKind
+		return nil, kerr.InvalidRequest
 	}
 }
 
@@ -150,11 +149,16 @@ func synonym(s conf.Setting) kmsg.DescribeConfigsResponseResourceConfigConfigSyn
 	return c
 }
 
-// checkNode refuses the name of a broker that is not this one.
-func (b *Broker) checkNode(name string) error {
-	id, err := strconv.ParseInt(name, 10, 32)
-	if err != nil || int32(id) != b.cfg.NodeID {
-		return errUnknownNode
+// checkNode refuses the name of a broker that is not this one. Kafka's words differ by request: noun is its word for
+// a broker, and other the format for another id.
+func (b *Broker) checkNode(name, noun, other string) error {
+	switch id, err := strconv.ParseInt(name, 10, 32); {
+	case name == "":
+		return invalidRequest("%s id must not be empty", noun)
+	case err != nil:
+		return invalidRequest("%s id must be an integer, but it is: %s", noun, name)
+	case int32(id) != b.cfg.NodeID:
+		return invalidRequest(other, b.cfg.NodeID, name)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,7 +24,7 @@ func (b *Broker) describeProducers(_ context.Context, r *request) kmsg.Response 
 		rt := &req.Topics[i]
 		at := kmsg.NewDescribeProducersResponseTopic()
 		at.Topic = rt.Topic
-		refused := b.authorize(r, acl.Read, acl.Topic(rt.Topic))
+		refused := cmp.Or(topics.CheckName(rt.Topic), b.authorize(r, acl.Read, acl.Topic(rt.Topic)))
 		text := message(refused)
 		t := b.topics.Named(rt.Topic)
 		for _, i := range rt.Partitions {
@@ -36,8 +37,6 @@ func (b *Broker) describeProducers(_ context.Context, r *request) kmsg.Response 
 			ap.Partition = i
 			ap.ActiveProducers = []kmsg.DescribeProducersResponseTopicPartitionActiveProducer{}
 			switch {
-			case topics.CheckName(rt.Topic) != nil:
-				ap.ErrorCode, ap.ErrorMessage = kerr.InvalidTopicException.Code, &kerr.InvalidTopicException.Description
 			case refused != nil:
 				ap.ErrorCode, ap.ErrorMessage = codeOf(refused), text
 			case t == nil || t.Partition(i) == nil:

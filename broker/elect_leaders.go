@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/internal/acl"
 )
 
@@ -25,7 +26,7 @@ func (b *Broker) electLeaders(_ context.Context, r *request) kmsg.Response {
 	}
 	refused := b.authorize(r, acl.Alter, acl.Cluster())
 	if refused == nil && req.ElectionType != 0 && req.ElectionType != 1 {
-		refused = kerr.InvalidRequest
+		refused = refusal.New(kerr.InvalidRequest, "Unknown election type %d", req.ElectionType)
 	}
 	resp.ErrorCode = codeOf(refused)
 	text := message(refused)
@@ -39,19 +40,28 @@ func (b *Broker) electLeaders(_ context.Context, r *request) kmsg.Response {
 		at.Topic = rt.Topic
 		for _, p := range rt.Partitions {
 			ap := kmsg.NewElectLeadersResponseTopicPartition()
-			err := kerr.ElectionNotNeeded
-			if t := b.topics.Named(rt.Topic); t == nil || t.Partition(p) == nil {
-				err = kerr.UnknownTopicOrPartition
-			}
-			ap.Partition, ap.ErrorCode, ap.ErrorMessage = p, err.Code, &err.Description
-			if refused != nil {
-				ap.ErrorCode, ap.ErrorMessage = resp.ErrorCode, text
+			ap.Partition, ap.ErrorCode, ap.ErrorMessage = p, resp.ErrorCode, text
+			if refused == nil {
+				err := b.whyNoElection(rt.Topic, p)
+				ap.ErrorCode, ap.ErrorMessage = codeOf(err), message(err)
 			}
 			at.Partitions = append(at.Partitions, ap)
 		}
 		resp.Topics = append(resp.Topics, at)
 	}
 	return resp
+}
+
+// whyNoElection returns the answer for one partition.
+func (b *Broker) whyNoElection(topic string, partition int32) error {
+	switch t := b.topics.Named(topic); {
+	case t == nil:
+		return refusal.New(kerr.UnknownTopicOrPartition, "No such topic as %s", topic)
+	case t.Partition(partition) == nil:
+		return refusal.New(kerr.UnknownTopicOrPartition, "No such partition as %s-%d", topic, partition)
+	default:
+		return refusal.New(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
+	}
 }
 
 // allToElect names all topics, without partitions.

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/quota"
+	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/broker/internal/topics"
 )
@@ -42,19 +43,11 @@ var codes = []struct {
 	{topics.ErrUnknown, kerr.UnknownTopicOrPartition},
 	{topics.ErrInvalid, kerr.InvalidTopicException},
 	{topics.ErrPartitions, kerr.InvalidPartitions},
-	{errReplicationFactor, kerr.InvalidReplicationFactor},
-	{errAssignment, kerr.InvalidReplicaAssignment},
 	{errTimedOut, kerr.RequestTimedOut},
-	{errNamedTwice, kerr.InvalidRequest},
-	{errAssigned, kerr.InvalidRequest},
 	{quota.ErrInvalid, kerr.InvalidRequest},
 	{errPolicy, kerr.PolicyViolation},
 	{conf.ErrInvalid, kerr.InvalidConfig},
 	{meta.ErrInvalid, kerr.InvalidRequest},
-	{errResourceKind, kerr.InvalidRequest},
-	{errUnknownNode, kerr.InvalidRequest},
-	{errFixed, kerr.InvalidRequest},
-	{errBadChange, kerr.InvalidRequest},
 	{context.Canceled, kerr.RequestTimedOut},
 	{context.DeadlineExceeded, kerr.RequestTimedOut},
 }
@@ -76,6 +69,10 @@ func codeOf(err error) int16 {
 	return kerr.KafkaStorageError.Code
 }
 
+func invalidRequest(format string, args ...any) error {
+	return refusal.New(kerr.InvalidRequest, format, args...)
+}
+
 // isStorage tells whether a code is the broker's trouble, to be logged, and not
 // the client's.
 func isStorage(code int16) bool { return code == kerr.KafkaStorageError.Code }
@@ -84,6 +81,9 @@ func isStorage(code int16) bool { return code == kerr.KafkaStorageError.Code }
 func message(err error) *string {
 	if err == nil {
 		return nil
+	}
+	if k, ok := err.(*kerr.Error); ok { //nolint:errorlint // a wrapped one has a text of its own
+		return &k.Description
 	}
 	s := err.Error()
 	return &s

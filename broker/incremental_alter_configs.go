@@ -4,13 +4,13 @@ package broker
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/conf"
+	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
@@ -41,8 +41,11 @@ func (b *Broker) changeSome(r resource, changes []kmsg.IncrementalAlterConfigsRe
 	return func(old map[string]string) (map[string]string, error) {
 		seen := make(map[string]bool)
 		for _, c := range changes {
-			if seen[c.Name] || c.Value == nil && c.Op != kmsg.IncrementalAlterConfigOpDelete {
-				return nil, fmt.Errorf("%w: %.100q is there twice, or null", errBadChange, c.Name)
+			if seen[c.Name] {
+				return nil, errConfigTwice
+			}
+			if c.Value == nil && c.Op != kmsg.IncrementalAlterConfigOpDelete {
+				return nil, nullConfig(c.Name)
 			}
 			seen[c.Name] = true
 		}
@@ -65,6 +68,10 @@ func (b *Broker) changeSome(r resource, changes []kmsg.IncrementalAlterConfigsRe
 // changed is the new value of an option.
 func (b *Broker) changed(r resource, set map[string]string, c *kmsg.IncrementalAlterConfigsRequestResourceConfig) (*string, error) {
 	o, err := r.option(c.Name)
+	onList := c.Op == kmsg.IncrementalAlterConfigOpAppend || c.Op == kmsg.IncrementalAlterConfigOpSubtract
+	if onList && (o == nil || o.Type != kmsg.ConfigTypeList) {
+		return nil, r.noList(c)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -73,18 +80,22 @@ func (b *Broker) changed(r resource, set map[string]string, c *kmsg.IncrementalA
 	case kmsg.IncrementalAlterConfigOpSet:
 		value = *c.Value
 	case kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract:
-		if o.Type != kmsg.ConfigTypeList {
-			return nil, fmt.Errorf("%w: can't append to or subtract from %s, which is no list", conf.ErrInvalid, c.Name)
-		}
 		before, ok := set[c.Name]
 		if !ok {
 			before = b.topics.Defaults().StaticValue(o)
 		}
 		value = changeList(before, *c.Value, c.Op == kmsg.IncrementalAlterConfigOpAppend)
 	default:
-		return nil, fmt.Errorf("%w: operation %d", errBadChange, c.Op)
+		return nil, invalidRequest("Unknown operations type %d", c.Op)
 	}
 	return &value, r.checkValue(o, c.Name, value)
+}
+
+func (r resource) noList(c *kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
+	if r.kind == kmsg.ConfigResourceTypeBroker {
+		return refusal.New(conf.ErrInvalid, "Config value %s is not allowed for config key: %s", strings.ToLower(c.Op.String()), c.Name)
+	}
+	return refusal.New(conf.ErrInvalid, "Can't %v to key %s because its type is not LIST.", c.Op, c.Name)
 }
 
 // changeList adds the elements of one list to another, or takes them out.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/conf"
+	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/broker/internal/seglog"
 )
 
@@ -36,7 +37,7 @@ func checkRecords(w *appending, h *seglog.Header, cfg *conf.Topic) (seglog.Batch
 	}
 	index := int32(0)
 	err := seglog.EachRecord(w.batch, func(r seglog.Record) error {
-		if err := c.check(&r); err != nil {
+		if err := c.check(w, &r); err != nil {
 			c.note(w, index, err)
 		}
 		index++
@@ -72,18 +73,19 @@ func (c *recordCheck) limitTimes(nowMs int64, cfg *conf.Topic) {
 	}
 }
 
-func (c *recordCheck) check(r *seglog.Record) error {
+func (c *recordCheck) check(w *appending, r *seglog.Record) error {
 	switch {
 	case c.stamped:
 		return errStamped
 	case r.Bytes() > c.longest:
 		return fmt.Errorf("%w: %d bytes, and the topic takes %d (max.decompressed.message.bytes)", seglog.ErrInvalidRecord, r.Bytes(), c.longest)
 	case c.keys && r.Key == nil:
-		return errNoKey
+		return refusal.New(seglog.ErrInvalidRecord, "Compacted topic cannot accept message without key in topic partition %s-%d", w.part.Topic.Name, w.part.Index)
 	case r.Timestamp == noTimestamp:
 		return nil
 	case r.Timestamp < c.earliest || r.Timestamp > c.latest:
-		return fmt.Errorf("%w: %d, it should be within [%d, %d]", errInvalidTimestamp, r.Timestamp, c.earliest, c.latest)
+		return refusal.New(errInvalidTimestamp, "Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
+			r.Timestamp, r.Offset, c.earliest, c.latest)
 	default:
 		return nil
 	}
@@ -112,9 +114,11 @@ func (c *recordCheck) refused(w *appending) error {
 	if c.bad == 0 {
 		return nil
 	}
-	return fmt.Errorf("%d records were refused, the first %d of the batch: %w", c.bad, w.resp.ErrorRecords[0].RelativeOffset, c.first)
+	cause := "invalid timestamp"
+	if !errors.Is(c.first, errInvalidTimestamp) {
+		cause = fmt.Sprintf("%d record errors in total", c.bad)
+	}
+	return fmt.Errorf("One or more records have been rejected due to %s, the first at index %d: %w", cause, w.resp.ErrorRecords[0].RelativeOffset, c.first)
 }
 
-var errStamped = fmt.Errorf("%w: a client may not say that it is that of the append", errInvalidTimestamp)
-
-var errNoKey = fmt.Errorf("%w: compacted topic cannot accept message without key", seglog.ErrInvalidRecord)
+var errStamped = refusal.New(errInvalidTimestamp, "Invalid timestamp type in message. Producer should not set timestamp type to LogAppendTime.")

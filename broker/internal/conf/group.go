@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
 // A Group has the configs that hold for a group of the consumer protocol (KIP-848).
@@ -38,7 +40,7 @@ func (d *Defaults) CheckGroup(set map[string]string) error {
 		{heartbeatInterval, g.HeartbeatInterval, "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms"},
 	} {
 		if least, most := broker.duration(b.least), broker.duration(b.most); b.value < least || b.value > most {
-			return fmt.Errorf("%w: %s must lie between %d and %d", ErrInvalid, b.name, least.Milliseconds(), most.Milliseconds())
+			return refusal.New(ErrInvalid, "%s must be in the range %d to %d inclusive.", b.name, least.Milliseconds(), most.Milliseconds())
 		}
 	}
 	if g.HeartbeatInterval >= g.SessionTimeout {

@@ -82,7 +82,7 @@ func (l *Layers) valid(o *Option) string {
 		if s.Source == kmsg.ConfigSourceDefaultConfig {
 			break
 		}
-		if s.Source == kmsg.ConfigSourceStaticBrokerConfig || o.accepts(s.Value) {
+		if s.Source == kmsg.ConfigSourceStaticBrokerConfig || o.Check(s.Name, s.Value) == nil {
 			return strings.TrimSpace(s.Value)
 		}
 	}

@@ -4,14 +4,12 @@ package conf
 
 import (
 	"errors"
-	"fmt"
 	"iter"
-	"math"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
 // ErrInvalid says that a config does not exist, or can't have the value.
@@ -33,9 +31,9 @@ type Option struct {
 	elsewhere Setting
 	none      bool // it has no default: the broker's Config gives the value
 
-	min, max float64  // of numbers
-	allowed  []string // of strings and of list elements; nil: any
-	refused  []string // values that would otherwise be accepted
+	min, max float64                        // of numbers
+	allowed  []string                       // of strings and of list elements; nil: any
+	rule     func(name, value string) error // if set, it takes the place of the bounds and of allowed
 }
 
 // NameOn returns the name of the option on a kind of resource, "" if that has no such option.
@@ -68,7 +66,7 @@ func Find(kind kmsg.ConfigResourceType, name string) (*Option, error) {
 	if o := find(kind, name); o != nil {
 		return o, nil
 	}
-	return nil, fmt.Errorf("%w: unknown %s config name: %.100q", ErrInvalid, kindName(kind), name)
+	return nil, refusal.New(ErrInvalid, "Unknown %s config name: %s", kindName(kind), name)
 }
 
 func find(kind kmsg.ConfigResourceType, name string) *Option {
@@ -88,39 +86,6 @@ func kindName(kind kmsg.ConfigResourceType) string {
 		return "group"
 	default:
 		return "broker"
-	}
-}
-
-// Check returns an [ErrInvalid] if the option can't have the value. name is the name that the client
-// has used for it.
-func (o *Option) Check(name, value string) error {
-	if !o.accepts(value) {
-		return fmt.Errorf("%w: invalid value %.100q for configuration %s", ErrInvalid, value, name)
-	}
-	return nil
-}
-
-func (o *Option) accepts(value string) bool {
-	value = strings.TrimSpace(value)
-	if slices.Contains(o.refused, value) {
-		return false
-	}
-	switch o.Type {
-	case typeLong, typeInt:
-		n, err := strconv.ParseInt(value, 10, 64)
-		if o.Type == typeInt && (n > math.MaxInt32 || n < math.MinInt32) {
-			return false
-		}
-		return err == nil && float64(n) >= o.min && float64(n) <= o.max
-	case typeFloat:
-		f, err := strconv.ParseFloat(value, 64)
-		return err == nil && f >= o.min && f <= o.max
-	case typeBool:
-		return strings.EqualFold(value, "true") || strings.EqualFold(value, "false")
-	case typeList:
-		return !slices.ContainsFunc(Elements(value), func(e string) bool { return !slices.Contains(o.allowed, e) })
-	default:
-		return o.allowed == nil || slices.Contains(o.allowed, value)
 	}
 }
 

@@ -25,11 +25,11 @@ const (
 // only the broker has. Bounds and defaults are Kafka's unless the text says otherwise.
 var options = []Option{
 	{
-		Topic: "cleanup.policy", Broker: "log.cleanup.policy", Type: typeList, Default: "delete", allowed: []string{"delete", "compact"},
+		Topic: "cleanup.policy", Broker: "log.cleanup.policy", Type: typeList, Default: "delete", allowed: []string{"compact", "delete"},
 		Doc: "What is done with old records: delete drops whole segments by retention.ms and retention.bytes, compact keeps the last record of each key. Both may be given.",
 	},
 	{
-		Topic: "compression.gzip.level", Broker: "compression.gzip.level", Type: typeInt, Default: "-1", min: -1, max: 9, refused: []string{"0"},
+		Topic: "compression.gzip.level", Broker: "compression.gzip.level", Type: typeInt, Default: "-1", rule: gzipLevel,
 		Doc: "Level of gzip from 1 to 9, where compression.type is gzip. -1 is gzip's default.",
 	},
 	{

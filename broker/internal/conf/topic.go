@@ -3,7 +3,6 @@
 package conf
 
 import (
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/broker/internal/seglog"
 )
 
@@ -95,7 +95,7 @@ func (d *Defaults) ForTopic(set map[string]string) *Topic {
 func (d *Defaults) CheckTopic(set map[string]string) error {
 	v := d.valuesOfTopic(set)
 	if least, most := v.number("min.compaction.lag.ms"), v.number("max.compaction.lag.ms"); least > most {
-		return fmt.Errorf("%w: min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", ErrInvalid, least, most)
+		return refusal.New(ErrInvalid, "conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", least, most)
 	}
 	return nil
 }

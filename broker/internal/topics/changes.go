@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
 // room returns how many more partitions the broker may have.
@@ -45,13 +46,13 @@ func (r *Registry) CheckNew(n NewTopic) error {
 		return err
 	}
 	if r.Named(n.Name) != nil {
-		return fmt.Errorf("%w: %q", ErrExists, n.Name)
+		return refusal.New(ErrExists, "Topic '%s' already exists.", n.Name)
 	}
 	if other := r.colliding(n.Name); other != "" {
-		return fmt.Errorf("%w: %q collides with %q", ErrInvalid, n.Name, other)
+		return refusal.New(ErrInvalid, "Topic '%s' collides with existing topic: %s", n.Name, other)
 	}
 	if n.Partitions < 1 {
-		return fmt.Errorf("%w: %d", ErrPartitions, n.Partitions)
+		return refusal.New(ErrPartitions, "Number of partitions was set to an invalid non-positive value.")
 	}
 	if room := r.room(); int(n.Partitions) > room {
 		return fmt.Errorf("%w: %d, this broker has room for %d more", ErrPartitions, n.Partitions, room)
@@ -148,8 +149,11 @@ func (r *Registry) AddPartitions(ctx context.Context, name string, n int32) erro
 // CheckGrowth returns an error if t can't have n partitions instead of those that it has.
 func (r *Registry) CheckGrowth(t *Topic, n int32) error {
 	before := len(t.Partitions())
-	if int(n) <= before {
-		return fmt.Errorf("%w: %d, the topic has %d", ErrPartitions, n, before)
+	switch {
+	case int(n) == before:
+		return refusal.New(ErrPartitions, "Topic already has %d partition(s).", n)
+	case int(n) < before:
+		return refusal.New(ErrPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, before, n)
 	}
 	if room := r.room(); int(n)-before > room {
 		return fmt.Errorf("%w: %d, this broker has room for %d more", ErrPartitions, n, room)

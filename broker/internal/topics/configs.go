@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
 // defaultsOf returns the broker's configs as m has them.
@@ -38,7 +39,7 @@ func (r *Registry) ChangeTopicConfig(ctx context.Context, name string, change Co
 	defer r.endTurn()
 	t := r.Named(name)
 	if t == nil {
-		return fmt.Errorf("%w: %q", ErrUnknown, name)
+		return refusal.New(ErrUnknown, "The topic '%s' does not exist.", name)
 	}
 	set, err := change(t.Config().Set)
 	if err == nil {

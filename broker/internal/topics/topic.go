@@ -3,12 +3,12 @@
 package topics
 
 import (
-	"fmt"
 	"sync/atomic"
 
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/metrics"
+	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
 // A Topic has partitions and configs, which may change, and fields that never do.
@@ -50,8 +50,17 @@ type ID = meta.ID
 
 // CheckName returns an [ErrInvalid] if a topic can't have the name.
 func CheckName(name string) error {
-	if !meta.ValidTopicName(name) {
-		return fmt.Errorf("%w: %.300q", ErrInvalid, name)
+	const invalid = "Topic name is invalid: "
+	switch {
+	case meta.ValidTopicName(name):
+		return nil
+	case name == "":
+		return refusal.New(ErrInvalid, invalid+"the empty string is not allowed")
+	case name == "." || name == "..":
+		return refusal.New(ErrInvalid, invalid+"'%s' is not allowed", name)
+	case len(name) > meta.MaxTopicName:
+		return refusal.New(ErrInvalid, invalid+"the length of '%s' is longer than the max allowed length %d", name, meta.MaxTopicName)
+	default:
+		return refusal.New(ErrInvalid, invalid+"'%s' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'", name)
 	}
-	return nil
 }

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package broker
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/broker/internal/refusal"
+)
+
+// Where the replicas of partitions may be placed: on this node, once.
+
+// checkPlacement checks the replication factor or the assignment of a new topic.
+func (b *Broker) checkPlacement(rt *kmsg.CreateTopicsRequestTopic) error {
+	const both = "A manual partition assignment was specified, but %s was not set to -1."
+	switch manual, factor := len(rt.ReplicaAssignment) > 0, rt.ReplicationFactor; {
+	case manual && factor != -1:
+		return refusal.New(kerr.InvalidRequest, both, "replication factor")
+	case manual && rt.NumPartitions != -1:
+		return refusal.New(kerr.InvalidRequest, both, "numPartitions")
+	case factor == 0 || factor < -1:
+		return refusal.New(kerr.InvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value.")
+	case factor > 1:
+		return refusal.New(kerr.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): The target replication factor of %[1]d "+
+			"cannot be reached because only 1 broker(s) are registered or some brokers have all their log directories cordoned.", factor)
+	}
+	return b.checkAssignment(rt.ReplicaAssignment)
+}
+
+// checkAssignment wants each partition from 0 on, once.
+func (b *Broker) checkAssignment(all []kmsg.CreateTopicsRequestTopicReplicaAssignment) error {
+	seen := make([]bool, len(all))
+	for _, a := range all {
+		switch err := b.checkReplicas(a.Replicas); {
+		case err != nil:
+			return err
+		case a.Partition < 0 || int(a.Partition) >= len(all):
+			return refusal.New(kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
+		case seen[a.Partition]:
+			return refusal.New(kerr.InvalidReplicaAssignment, "Found multiple manual partition assignments for partition %d", a.Partition)
+		}
+		seen[a.Partition] = true
+	}
+	return nil
+}
+
+// checkReplicas checks the nodes of one partition.
+func (b *Broker) checkReplicas(nodes []int32) error {
+	const includes = "The manual partition assignment includes "
+	switch other := slices.IndexFunc(nodes, func(id int32) bool { return id != b.cfg.NodeID }); {
+	case len(nodes) == 0:
+		return refusal.New(kerr.InvalidReplicaAssignment, includes+"an empty replica list.")
+	case other >= 0:
+		return refusal.New(kerr.InvalidReplicaAssignment, includes+"broker %d, but no such broker is registered.", nodes[other])
+	case len(nodes) > 1:
+		return refusal.New(kerr.InvalidReplicaAssignment, includes+"the broker %d more than once.", nodes[0])
+	}
+	return nil
+}
