@@ -26,7 +26,7 @@ func (b *Broker) describeClientQuotas(_ context.Context, r *request) kmsg.Respon
 	if err == nil {
 		resp.Entries, err = quota.Describe(b.meta.Image().Quotas, req)
 	}
-	resp.ErrorCode, resp.ErrorMessage = codeOf(err), message(err)
+	resp.ErrorCode, resp.ErrorMessage = codeOf(err), cmp.Or(message(err), new(""))
 	return resp
 }
 

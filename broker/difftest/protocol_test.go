@@ -15,6 +15,7 @@ func cases() []testCase {
 	for _, some := range [][]testCase{
 		protocolCases(), metadataCases(), produceCases(), fetchCases(), offsetCases(), topicCases(),
 		configCases(), groupCases(), commitCases(), consumerCases(), transactionCases(),
+		quotaCases(),
 	} {
 		all = append(all, some...)
 	}
@@ -31,6 +32,7 @@ func apiVersions(name, version string) *kmsg.ApiVersionsRequest {
 var keys = []kmsg.Key{
 	kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.Metadata, kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.FindCoordinator,
 	kmsg.JoinGroup, kmsg.Heartbeat, kmsg.LeaveGroup, kmsg.SyncGroup, kmsg.DescribeGroups, kmsg.ListGroups, kmsg.ApiVersions,
+	kmsg.DescribeClientQuotas, kmsg.AlterClientQuotas,
 	kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.DeleteRecords, kmsg.InitProducerID, kmsg.OffsetForLeaderEpoch,
 	kmsg.DescribeConfigs, kmsg.AlterConfigs, kmsg.DescribeLogDirs, kmsg.CreatePartitions, kmsg.DeleteGroups, kmsg.ElectLeaders,
 	kmsg.IncrementalAlterConfigs, kmsg.OffsetDelete, kmsg.DescribeCluster, kmsg.DescribeProducers, kmsg.ConsumerGroupHeartbeat,

@@ -85,8 +85,8 @@ func entityOf(parts []kmsg.AlterClientQuotasRequestEntryEntity) (e meta.Entity, 
 			return e, invalid("the entity has more than one %s", p.Type)
 		case p.Name == nil:
 			partsOf(&e)[i].Default = true
-		case *p.Name == "" || len(*p.Name) > MaxName || !utf8.ValidString(*p.Name):
-			return e, invalid("the %s %.100q is not 1 to %d bytes of UTF-8", p.Type, *p.Name, MaxName)
+		case *p.Name == "" || len(*p.Name) > maxName || !utf8.ValidString(*p.Name):
+			return e, invalid("the %s %.100q is not 1 to %d bytes of UTF-8", p.Type, *p.Name, maxName)
 		default:
 			partsOf(&e)[i].Name = *p.Name
 		}

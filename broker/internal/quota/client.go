@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/wire"
 )
 
-// MaxName is the most bytes of a name in an entity. Longer client ids count by their beginning.
-const MaxName = 1024
+// maxName is the most bytes of a name in an entity. Longer client ids count by their beginning.
+const maxName = 1024
 
 // How long a request waits beyond the throttle time that its connection was told.
 const (
@@ -47,8 +47,8 @@ func (m *Manager) LimitsRequests() bool { return m.rules.Load().requests }
 // Client returns the sender of a request on conn. principal is of the form "User:NAME".
 func (m *Manager) Client(conn *Conn, principal, clientID string) Client {
 	_, user, _ := strings.Cut(principal, ":")
-	if len(clientID) > MaxName {
-		clientID = strings.Clone(clientID[:MaxName])
+	if len(clientID) > maxName {
+		clientID = strings.Clone(clientID[:maxName])
 	}
 	return Client{m, conn, who{user: user, clientID: clientID}}
 }
