@@ -4,10 +4,12 @@ package broker
 
 import (
 	"encoding/base64"
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/internal/acl"
 )
@@ -22,12 +24,13 @@ import (
 // The error has the name of the resource. If the client has not sent that name, the answer must not have it: see
 // authorizeTopic and hiddenTopics.
 
-// authorize returns nil if the sender of r may do op, and else the refusal, which it logs.
+// authorize returns nil if the sender of r may do op, and else the refusal, which it logs and counts.
 func (b *Broker) authorize(r *request, op acl.Operation, on acl.Resource) error {
 	if b.allows(r, op, on) {
 		return nil
 	}
-	b.log.Warn("not authorized", "principal", r.conn.Principal, "operation", op.String(), "resource", on.String(),
+	b.counts.denied.WithLabelValues(op.String(), on.Type.String()).Inc()
+	b.log.Warn("not authorized", "principal", r.conn.Principal, "operation", op.String(), "resource", fmt.Sprintf("%v:%.255s", on.Type, on.Name),
 		"request", kmsg.NameForKey(r.Key()), "addr", r.conn.Addr)
 	return &acl.RefusalError{Principal: r.conn.Principal, Operation: op, Resource: on}
 }
@@ -43,7 +46,33 @@ func (b *Broker) authorizeCreation(r *request, topic string) error {
 // allows reports whether the sender of r may do op, and logs nothing. It filters lists, and tries the first of two
 // rights of which one is enough.
 func (b *Broker) allows(r *request, op acl.Operation, on acl.Resource) bool {
-	return !b.restricts(r) || b.askAuthorizer(r, op, on, false)
+	return !b.cfg.ACLs || b.decide(r.asker(), op, on)
+}
+
+// An asker is the sender of a request, as far as decisions depend on it.
+type asker struct {
+	acl.Client
+	listener *server.Listener
+	request  kmsg.Key
+}
+
+func (r *request) asker() asker {
+	return asker{acl.Client{Principal: r.conn.Principal, Addr: r.conn.Addr}, r.conn.Listener, kmsg.Key(r.Key())}
+}
+
+func (b *Broker) decide(who asker, op acl.Operation, on acl.Resource) bool {
+	if b.isSuper(who.Principal) {
+		return true
+	}
+	allowed := b.acls.Set().Decide(who.Client, op, on).Allows(b.cfg.AllowEveryoneIfNoACL)
+	if b.cfg.Authorizer != nil {
+		return b.askAuthorizer(who, op, on, allowed)
+	}
+	return allowed
+}
+
+func (b *Broker) isSuper(principal string) bool {
+	return principal == server.Program || slices.Contains(b.cfg.SuperUsers, principal)
 }
 
 // authorizedOperations returns the bit field of the operations that the sender of r may do (KIP-430).
@@ -84,7 +113,7 @@ func (b *Broker) describes(r *request, topic string) bool {
 }
 
 // restricts reports whether anything can be refused to the sender of r.
-func (b *Broker) restricts(r *request) bool { return b.cfg.Authorizer != nil && !r.conn.IsProgram() }
+func (b *Broker) restricts(r *request) bool { return b.cfg.ACLs && !b.isSuper(r.conn.Principal) }
 
 // sift removes the elements of a request that check refuses, and returns their answers.
 func sift[Q, A any](asked *[]Q, check func(Q) error, answer func(Q, error) A) (refused []A) {

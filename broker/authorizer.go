@@ -32,10 +32,10 @@ type Access struct {
 }
 
 // askAuthorizer returns the decision of [Config.Authorizer].
-func (b *Broker) askAuthorizer(r *request, op acl.Operation, on acl.Resource, byACLs bool) bool {
+func (b *Broker) askAuthorizer(who asker, op acl.Operation, on acl.Resource, byACLs bool) bool {
 	defer b.survive("the authorizer has panicked")
 	return b.cfg.Authorizer(Access{
-		Principal: r.conn.Principal, Addr: r.conn.Addr, Listener: r.conn.Listener.Name, Request: kmsg.Key(r.Key()),
+		Principal: who.Principal, Addr: who.Addr, Listener: who.listener.Name, Request: who.request,
 		Operation: kmsg.ACLOperation(op), ResourceType: kmsg.ACLResourceType(on.Type), Resource: on.Name,
 		AllowedByACLs: byACLs,
 	})

@@ -17,6 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/millrace/millrace/broker/internal/acls"
 	"github.com/millrace/millrace/broker/internal/cleaner"
 	"github.com/millrace/millrace/broker/internal/group"
 	"github.com/millrace/millrace/broker/internal/meta"
@@ -39,6 +40,7 @@ type Broker struct {
 	log        *slog.Logger
 	lock       io.Closer // of the data directory
 	meta       *meta.Store
+	acls       *acls.Store
 	topics     *topics.Registry
 	groups     *group.Coordinator
 	txns       transactions
@@ -125,6 +127,7 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	if b.topics, err = topics.Open(ctx, b.topicsConfig()); err != nil {
 		return err
 	}
+	b.openACLs()
 	b.ids = topics.NewProducerIDs(b.meta)
 	if err := b.startGroups(ctx, serving); err != nil {
 		return err
@@ -212,7 +215,8 @@ func (b *Broker) startGroups(ctx, serving context.Context) error {
 		TopicName:       b.topicName,
 		TopicID:         b.topicID,
 		PartitionExists: b.partitionExists,
-		Topics:          (&groupTopics{topics: b.topics}).view,
+		Topics:          (&groupTopics{topics: b.topics, rights: b.rightsVersion}).view,
+		HidesTopics:     b.cfg.ACLs,
 		Logger:          b.log,
 	})
 	b.groups.Start(serving)

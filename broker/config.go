@@ -134,8 +134,16 @@ type Config struct {
 	CleanerMapBytes        int64         // 128 MiB: log.cleaner.dedupe.buffer.size, of a compaction's table of keys
 	CleanerBytesPerSecond  int64         // no limit: log.cleaner.io.max.bytes.per.second, read and written by compactions
 
-	// Authorizer, if set, decides what clients may do.
-	Authorizer Authorizer
+	// ACLs refuses every operation that no ACL allows (authorizer.class.name). It is true if a listener
+	// authenticates or Authorizer is set. See docs/guide/acls.md.
+	ACLs                 bool
+	SuperUsers           []string   // none: super.users, principals such as "User:admin" that may do everything
+	AllowEveryoneIfNoACL bool       // false: allow.everyone.if.no.acl.found, for resources to which no ACL applies
+	Authorizer           Authorizer // nil: the ACLs decide
+
+	// CheckRecord, if set, is called for each produced record, from many goroutines. An error or a panic
+	// refuses the record's batch with INVALID_RECORD. The producer gets the text of the error.
+	CheckRecord func(Record) error
 
 	Logger *slog.Logger // slog.Default()
 
@@ -198,6 +206,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Dir == "" {
 		c.Dir = memoryDir
 	}
+	c.ACLs = c.ACLs || c.Authorizer != nil
 	if c.now == nil {
 		c.now = time.Now
 	}
@@ -220,7 +229,7 @@ func (c *Config) check() error {
 	if c.ConsumerMigration > MigrateNever {
 		errs = append(errs, fmt.Errorf("migration policy %d is unknown", c.ConsumerMigration))
 	}
-	errs = append(errs,
+	errs = append(errs, checkSuperUsers(c.SuperUsers),
 		between("ConsumerSessionTimeout", c.ConsumerSessionTimeout, c.ConsumerMinSessionTimeout, c.ConsumerMaxSessionTimeout),
 		between("ConsumerHeartbeatInterval", c.ConsumerHeartbeatInterval, c.ConsumerMinHeartbeatInterval, c.ConsumerMaxHeartbeatInterval))
 	if c.Advertise != "" {

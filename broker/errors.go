@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/acl"
 )
 
 // codes maps what goes wrong inside to what the protocol says, first match
@@ -45,6 +46,8 @@ var codes = []struct {
 	{topics.ErrPartitions, kerr.InvalidPartitions},
 	{errTimedOut, kerr.RequestTimedOut},
 	{quota.ErrInvalid, kerr.InvalidRequest},
+	{errNoACLs, kerr.SecurityDisabled},
+	{acl.ErrInvalid, kerr.InvalidRequest},
 	{errPolicy, kerr.PolicyViolation},
 	{conf.ErrInvalid, kerr.InvalidConfig},
 	{meta.ErrInvalid, kerr.InvalidRequest},

@@ -61,7 +61,7 @@ func (b *Broker) consumerGroupHeartbeat(ctx context.Context, r *request) kmsg.Re
 	if err := b.authorizeMember(r, req.Group, req.SubscribedTopicNames); err != nil {
 		return &kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, ErrorCode: codeOf(err), ErrorMessage: message(err)}
 	}
-	return b.groups.ConsumerGroupHeartbeat(ctx, r.client(), req)
+	return b.groups.ConsumerGroupHeartbeat(ctx, r.client(), b.sightOf(r), req)
 }
 
 // listGroups is ListGroups (16), versions 0-5.

@@ -4,9 +4,11 @@ package broker
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/broker/internal/group"
 	"github.com/millrace/millrace/internal/acl"
 )
 
@@ -16,8 +18,8 @@ func (b *Broker) groupCheck(r *request, op acl.Operation) func(id string) error 
 }
 
 // authorizeMember checks the heartbeat of a member that subscribes to topics.
-func (b *Broker) authorizeMember(r *request, group string, topics []string) error {
-	if err := b.authorize(r, acl.Read, acl.Group(group)); err != nil {
+func (b *Broker) authorizeMember(r *request, id string, topics []string) error {
+	if err := b.authorize(r, acl.Read, acl.Group(id)); err != nil {
 		return err
 	}
 	for _, name := range topics {
@@ -37,4 +39,27 @@ func (b *Broker) hiddenTopics(r *request, topics []string) error {
 		}
 	}
 	return nil
+}
+
+// sightOf returns the topics that the regular expression of r's sender may match. It outlives the request.
+func (b *Broker) sightOf(r *request) group.Sight {
+	if !b.cfg.ACLs {
+		return nil
+	}
+	who := r.asker()
+	return func(topic string) bool { return b.decide(who, acl.Describe, acl.Topic(topic)) }
+}
+
+// A rightsVersion changes when decisions may have changed.
+type rightsVersion struct {
+	acls   *acl.Set
+	minute int64 // an Authorizer does not say when it changes its mind
+}
+
+func (b *Broker) rightsVersion() rightsVersion {
+	v := rightsVersion{acls: b.acls.Set()}
+	if b.cfg.Authorizer != nil {
+		v.minute = time.Now().Unix() / 60
+	}
+	return v
 }

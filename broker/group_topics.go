@@ -10,27 +10,29 @@ import (
 )
 
 // groupTopics gives the group coordinator its view of all topics. The view is built on demand and kept
-// until a topic changes.
+// until a topic or a right changes: a new view makes groups resolve their regular expressions again.
 type groupTopics struct {
 	topics *topics.Registry
+	rights func() rightsVersion
 	last   atomic.Pointer[topicsView]
 }
 
 type topicsView struct {
 	version uint64 // of the registry, read before the topics: a view is never taken for newer than it is
+	rights  rightsVersion
 	topics  *group.Topics
 }
 
 func (g *groupTopics) view() *group.Topics {
-	version := g.topics.Version()
-	if v := g.last.Load(); v != nil && v.version == version {
+	version, rights := g.topics.Version(), g.rights()
+	if v := g.last.Load(); v != nil && v.version == version && v.rights == rights {
 		return v.topics
 	}
 	var all []group.Topic
 	for _, t := range g.topics.All() {
 		all = append(all, group.Topic{Name: t.Name, ID: t.ID, Partitions: int32(len(t.Partitions()))})
 	}
-	v := &topicsView{version, group.NewTopics(all)}
+	v := &topicsView{version, rights, group.NewTopics(all)}
 	g.last.Store(v)
 	return v.topics
 }

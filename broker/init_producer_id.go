@@ -56,8 +56,16 @@ func (b *Broker) authorizeProducer(r *request, transactionalID *string) error {
 	return b.authorize(r, acl.IdempotentWrite, acl.Cluster())
 }
 
+// writesSomeTopic can ask an Authorizer only about the topics that exist.
 func (b *Broker) writesSomeTopic(r *request) bool {
 	if !b.restricts(r) {
+		return true
+	}
+	byACLs := b.acls.Set().AllowsSome(r.asker().Client, acl.Write, acl.TopicType, b.cfg.AllowEveryoneIfNoACL)
+	if b.cfg.Authorizer == nil {
+		return byACLs
+	}
+	if b.askAuthorizer(r.asker(), acl.IdempotentWrite, acl.Cluster(), byACLs) {
 		return true
 	}
 	for _, t := range b.topics.All() {

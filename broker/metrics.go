@@ -24,6 +24,7 @@ const (
 // brokerMetrics is what the parts of a broker count into.
 type brokerMetrics struct {
 	topics            *metrics.Topics
+	denied            *prometheus.CounterVec // refused operations
 	flushes           metrics.Histogram
 	flushFailures     atomic.Uint64
 	accepted, refused atomic.Uint64 // connections

@@ -29,7 +29,8 @@ import (
 type appending struct {
 	part  *topics.Partition
 	batch []byte
-	old   bool // the request is of a version without zstd
+	old   bool                      // the request is of a version without zstd
+	check func(seglog.Record) error // the program's own, or nil
 	resp  *kmsg.ProduceResponseTopicPartition
 	first *seglog.Batch // the batch, if it is the first of a transaction: see beginTransactions
 	end   int64         // offset after the batch, once appended
@@ -128,7 +129,10 @@ func (b *Broker) plan(r *request, req *kmsg.ProduceRequest, resp *kmsg.ProduceRe
 			case t.Partition(ap.Partition) == nil:
 				ap.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			default:
-				work = append(work, appending{part: t.Partition(ap.Partition), batch: rt.Partitions[j].Records, old: req.Version < 7, resp: ap})
+				work = append(work, appending{
+					part: t.Partition(ap.Partition), batch: rt.Partitions[j].Records, old: req.Version < 7, resp: ap,
+					check: b.programCheck(r, t.Name, ap.Partition),
+				})
 			}
 		}
 	}

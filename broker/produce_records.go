@@ -18,8 +18,8 @@ import (
 var errInvalidTimestamp = errors.New("invalid timestamp")
 
 // checkRecords validates a batch, refuses records that the topic does not take, and names them in the response:
-// those without a key, which compaction could neither keep nor drop, and those with a timestamp too far from
-// now. Records are read only if the topic's configs or the batch's header give a reason.
+// those without a key, which compaction could neither keep nor drop, those with a timestamp too far from now, and
+// those that the program's check refuses. Records are read only if that check, the topic's configs or the batch's header give a reason.
 func checkRecords(w *appending, h *seglog.Header, cfg *conf.Topic) (seglog.Batch, error) {
 	c := recordCheck{keys: cfg.Compact, earliest: -1, latest: math.MaxInt64, stamped: cfg.LogAppendTime && h.LogAppendTime(), longest: math.MaxInt}
 	if h.Codec() != seglog.CodecNone && cfg.MaxRecordBytes > 0 { // others are as long as their batch at most
@@ -32,12 +32,16 @@ func checkRecords(w *appending, h *seglog.Header, cfg *conf.Topic) (seglog.Batch
 	if invalid != nil && !c.stamped { // else the error of its records says more
 		return valid, invalid
 	}
-	if !c.keys && !c.stamped && c.longest == math.MaxInt && c.earliest <= 0 && h.MaxTimestamp <= c.latest {
+	if w.check == nil && !c.keys && !c.stamped && c.longest == math.MaxInt && c.earliest <= 0 && h.MaxTimestamp <= c.latest {
 		return valid, nil
 	}
 	index := int32(0)
-	err := seglog.EachRecord(w.batch, func(r seglog.Record) error {
-		if err := c.check(w, &r); err != nil {
+	err := seglog.EveryRecord(w.batch, func(r seglog.Record) error {
+		err := c.check(w, &r)
+		if err == nil && w.check != nil && c.bad < maxErrorRecords {
+			err = w.check(r)
+		}
+		if err != nil {
 			c.note(w, index, err)
 		}
 		index++

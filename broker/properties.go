@@ -57,7 +57,11 @@ func properties() map[string]property {
 		"node.id":              number(func(c *Config) *int32 { return &c.NodeID }),
 		"broker.id":            number(func(c *Config) *int32 { return &c.NodeID }),
 
-		"auto.create.topics.enable": setAutoCreate,
+		"authorizer.class.name":          setAuthorizer,
+		"super.users":                    setSuperUsers,
+		"allow.everyone.if.no.acl.found": truth(func(c *Config) *bool { return &c.AllowEveryoneIfNoACL }),
+
+		"auto.create.topics.enable": truth(func(c *Config) *bool { return &c.AutoCreateTopics }),
 		"num.partitions":            number(func(c *Config) *int32 { return &c.NumPartitions }),
 		"log.segment.bytes":         number(func(c *Config) *int64 { return &c.SegmentBytes }),
 		"log.roll.ms":               inUnits(time.Millisecond, func(c *Config) *time.Duration { return &c.SegmentAge }),
@@ -156,12 +160,14 @@ func retention(unit time.Duration) property {
 	}
 }
 
-func setAutoCreate(c *Config, v string) error {
-	if !strings.EqualFold(v, "true") && !strings.EqualFold(v, "false") {
-		return errors.New("want true or false")
+func truth(field func(*Config) *bool) property {
+	return func(c *Config, v string) error {
+		if !strings.EqualFold(v, "true") && !strings.EqualFold(v, "false") {
+			return errors.New("want true or false")
+		}
+		*field(c) = strings.EqualFold(v, "true")
+		return nil
 	}
-	c.AutoCreateTopics = strings.EqualFold(v, "true")
-	return nil
 }
 
 func setMigration(c *Config, v string) error {

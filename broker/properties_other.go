@@ -21,8 +21,6 @@ var unsupported = []struct {
 	harmless []string
 	why      string
 }{
-	{"authorizer.class.name", nil, "there are no ACLs"},
-	{"super.users", nil, "there are no ACLs"},
 	{"ssl.", nil, "there is no TLS"},
 	{"sasl.", nil, "there is no SASL"},
 	{"security.inter.broker.protocol", []string{"PLAINTEXT"}, "there is no TLS and no SASL"},

@@ -61,6 +61,7 @@ func (c *Config) static() map[string]string {
 	if c.CleanerBytesPerSecond > 0 {
 		set["log.cleaner.io.max.bytes.per.second"] = strconv.FormatInt(c.CleanerBytesPerSecond, 10)
 	}
+	maps.Copy(set, c.aclConfigs())
 	maps.Copy(set, c.topicDefaults)
 	return set
 }

@@ -142,6 +142,18 @@ var options = []Option{
 		Doc: "The address that clients are told to connect to.",
 	},
 	{
+		Broker: "allow.everyone.if.no.acl.found", Type: typeBool, none: true, Fixed: true,
+		Doc: "Whether everybody may do everything with a resource to which no ACL applies.",
+	},
+	{
+		Broker: "authorizer.class.name", Type: typeStr, Fixed: true,
+		Doc: "Empty if everybody may do everything.",
+	},
+	{
+		Broker: "super.users", Type: typeStr, none: true, Fixed: true,
+		Doc: "The principals that may do everything, separated by semicolons.",
+	},
+	{
 		Broker: "auto.create.topics.enable", Type: typeBool, Default: "true", Fixed: true,
 		Doc: "Whether a topic is created when a client asks for its metadata.",
 	},

@@ -57,6 +57,8 @@ type Config struct {
 	// Topics returns all topics as they are: the same picture until something
 	// changes. It is called often, from many goroutines. Nil: no topics.
 	Topics func() *Topics
+	// HidesTopics says that each heartbeat of a consumer group comes with a [Sight].
+	HidesTopics bool
 
 	Logger *slog.Logger // slog.Default()
 }

@@ -36,6 +36,7 @@ func faultf(code int16, format string, args ...any) fault {
 type consumerHeartbeatEvent struct {
 	token  token
 	client Client
+	sees   Sight
 	req    *kmsg.ConsumerGroupHeartbeatRequest
 	fresh  string // member id for a v0 member that has none
 }
@@ -272,6 +273,7 @@ func (e consumerHeartbeatEvent) beat(c *core, g *group, id string) (before owned
 		old = c.replaceConsumer(g, old, id)
 	}
 	changed := c.updateConsumer(g, old, meta)
+	mod.setSight(meta.regex, e.sees)
 	c.refresh(g, changed)
 	return before, c.reconcile(g, id, e.has(), changed)
 }

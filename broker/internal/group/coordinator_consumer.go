@@ -12,9 +12,9 @@ import (
 
 // ConsumerGroupHeartbeat is all that a member of a consumer group says: see
 // consumerHeartbeatEvent. It answers when what it changed is in the log.
-func (c *Coordinator) ConsumerGroupHeartbeat(ctx context.Context, client Client, req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
+func (c *Coordinator) ConsumerGroupHeartbeat(ctx context.Context, client Client, sees Sight, req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
 	return one(ctx, c, c.partitionOf(req.Group), func(t token) event {
-		return consumerHeartbeatEvent{token: t, client: client, req: req, fresh: newUUID()}
+		return consumerHeartbeatEvent{token: t, client: client, sees: sees, req: req, fresh: newUUID()}
 	}, func(code int16) *kmsg.ConsumerGroupHeartbeatResponse {
 		return consumerHeartbeatFailure(req.Version, fault{code: code})
 	})

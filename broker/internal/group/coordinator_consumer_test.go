@@ -37,12 +37,12 @@ func TestEveryVersionOfAConsumerGroup(t *testing.T) {
 			join := consumerJoin("g", "")
 			join.Version = v
 			if v > 0 { // since v1 the member makes its id
-				if r := c.ConsumerGroupHeartbeat(t.Context(), someClient, join); r.ErrorCode != errInvalidRequest || r.ErrorMessage == nil {
+				if r := c.ConsumerGroupHeartbeat(t.Context(), someClient, nil, join); r.ErrorCode != errInvalidRequest || r.ErrorMessage == nil {
 					t.Errorf("v%d without an id: %+v", v, r)
 				}
 				join.MemberID = "me"
 			}
-			joined := overTheWire(t, c.ConsumerGroupHeartbeat(t.Context(), someClient, join), kmsg.NewPtrConsumerGroupHeartbeatResponse())
+			joined := overTheWire(t, c.ConsumerGroupHeartbeat(t.Context(), someClient, nil, join), kmsg.NewPtrConsumerGroupHeartbeatResponse())
 			if joined.ErrorCode != errNone || joined.MemberID == nil || *joined.MemberID == "" || joined.MemberEpoch < 1 ||
 				joined.HeartbeatIntervalMillis != 5000 || len(joined.Assignment.Topics) != 1 || len(joined.Assignment.Topics[0].Partitions) != 4 {
 				t.Fatalf("join v%d: %+v", v, joined)
@@ -81,7 +81,7 @@ func TestEveryVersionOfAConsumerGroup(t *testing.T) {
 			}
 			leave := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 			leave.Version, leave.Group, leave.MemberID, leave.MemberEpoch = v, "g", *joined.MemberID, -1
-			if r := overTheWire(t, c.ConsumerGroupHeartbeat(t.Context(), someClient, leave), kmsg.NewPtrConsumerGroupHeartbeatResponse()); r.ErrorCode != errNone || r.MemberEpoch != -1 {
+			if r := overTheWire(t, c.ConsumerGroupHeartbeat(t.Context(), someClient, nil, leave), kmsg.NewPtrConsumerGroupHeartbeatResponse()); r.ErrorCode != errNone || r.MemberEpoch != -1 {
 				t.Errorf("leave v%d: %+v", v, r)
 			}
 			del := kmsg.NewPtrOffsetDeleteRequest()
@@ -122,7 +122,9 @@ func TestTheRecordsOfAStepStayTogether(t *testing.T) {
 		})
 		done := make(chan int16)
 		for _, group := range []string{"a", "b", "c", "d", "e", "f"} {
-			go func() { done <- c.ConsumerGroupHeartbeat(t.Context(), someClient, consumerJoin(group, "m")).ErrorCode }()
+			go func() {
+				done <- c.ConsumerGroupHeartbeat(t.Context(), someClient, nil, consumerJoin(group, "m")).ErrorCode
+			}()
 		}
 		synctest.Wait()
 		close(free)
@@ -167,16 +169,16 @@ func TestNewTopicsAreSeen(t *testing.T) {
 		cfg := testConfig(newMemLog())
 		cfg.Topics = topics.Load
 		c := start(t, cfg)
-		if r := c.ConsumerGroupHeartbeat(t.Context(), someClient, consumerJoin("g", "m")); r.ErrorCode != errNone || len(r.Assignment.Topics) != 0 {
+		if r := c.ConsumerGroupHeartbeat(t.Context(), someClient, nil, consumerJoin("g", "m")); r.ErrorCode != errNone || len(r.Assignment.Topics) != 0 {
 			t.Fatalf("join: %+v", r)
 		}
 		beat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		beat.Version, beat.Group, beat.MemberID, beat.MemberEpoch = 1, "g", "m", 1
-		if r := c.ConsumerGroupHeartbeat(t.Context(), someClient, beat); r.ErrorCode != errNone || r.Assignment != nil || r.MemberEpoch != 1 {
+		if r := c.ConsumerGroupHeartbeat(t.Context(), someClient, nil, beat); r.ErrorCode != errNone || r.Assignment != nil || r.MemberEpoch != 1 {
 			t.Errorf("before: %+v", r)
 		}
 		topics.Store(NewTopics([]Topic{{"orders", [16]byte{1}, 2}}))
-		if r := c.ConsumerGroupHeartbeat(t.Context(), someClient, beat); r.Assignment == nil || len(r.Assignment.Topics[0].Partitions) != 2 || r.MemberEpoch != 2 {
+		if r := c.ConsumerGroupHeartbeat(t.Context(), someClient, nil, beat); r.Assignment == nil || len(r.Assignment.Topics[0].Partitions) != 2 || r.MemberEpoch != 2 {
 			t.Errorf("after: %+v", r)
 		}
 	})

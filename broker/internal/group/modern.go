@@ -52,6 +52,7 @@ type modern struct {
 	statics map[string]string      // instance id to member id
 	owners  map[partitionID]string // members that have, or have yet to let go of, a partition
 	regexes map[string][]string    // topics of each regular expression, in order
+	sights  map[string]Sight       // of the last member that was heard with each regular expression; not in the log
 	seen    *Topics                // for which hash and regexes are right
 	oldMeta bool                   // the log has a record of a kind that is written no more
 }
@@ -62,6 +63,7 @@ func newModern() *modern {
 		targets: make(map[string]partitions),
 		statics: make(map[string]string),
 		owners:  make(map[partitionID]string),
+		sights:  make(map[string]Sight),
 		regexes: make(map[string][]string),
 	}
 }
@@ -156,6 +158,17 @@ func (mod *modern) subscription() map[string]bool {
 		maps.Copy(topics, mod.topicsOf(m))
 	}
 	return topics
+}
+
+// setSight notes with whose rights a regular expression is resolved.
+func (mod *modern) setSight(expr string, sees Sight) {
+	if expr == "" || sees == nil {
+		return
+	}
+	if mod.sights[expr] == nil {
+		mod.seen = nil // it could not be resolved so far
+	}
+	mod.sights[expr] = sees
 }
 
 // regexInUse reports whether a member subscribes to expr.

@@ -62,6 +62,7 @@ func (c *core) dropRegexes(g *group) {
 	for _, expr := range slices.Sorted(maps.Keys(g.modern.regexes)) {
 		if !g.modern.regexInUse(expr) {
 			delete(g.modern.regexes, expr)
+			delete(g.modern.sights, expr)
 			c.emit(g, tombstone(keyRegex, g.id, expr))
 		}
 	}

@@ -170,14 +170,14 @@ func (c *core) resolve(g *group) (changed bool) {
 	for _, id := range mod.ids() {
 		expr := mod.members[id].regex
 		old, known := mod.regexes[expr]
-		if expr == "" || known && mod.seen == c.topics {
+		if expr == "" || known && mod.seen == c.topics || c.cfg.HidesTopics && mod.sights[expr] == nil {
 			continue
 		}
 		re, err := compileSubscription(expr)
 		if err != nil {
 			continue // the log had it; nothing matches
 		}
-		topics := c.fitting(c.topics.matching(re))
+		topics := c.fitting(c.topics.matching(re, mod.sights[expr]))
 		if known && slices.Equal(old, topics) {
 			continue
 		}

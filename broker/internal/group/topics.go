@@ -41,11 +41,14 @@ func NewTopics(topics []Topic) *Topics {
 // noTopics is the picture of a coordinator that was given none.
 var noTopics = NewTopics(nil)
 
-// matching returns the names that re matches, in order.
-func (t *Topics) matching(re *regexp.Regexp) []string {
+// A Sight reports whether a member may know of a topic. Nil sees all.
+type Sight func(topic string) bool
+
+// matching returns the names in sight that re matches, in order.
+func (t *Topics) matching(re *regexp.Regexp, sees Sight) []string {
 	var names []string
 	for _, n := range t.names {
-		if re.MatchString(n) {
+		if re.MatchString(n) && (sees == nil || sees(n)) {
 			names = append(names, n)
 		}
 	}

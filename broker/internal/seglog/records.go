@@ -21,7 +21,13 @@ const (
 // checked. All codecs are read, snappy both raw and in xerial's framing. Memory is
 // bounded by the longest record (at most 64 MiB) whatever the batch claims. Errors:
 // [ErrCorruptBatch], [ErrUnsupportedMagic], [ErrBadCodec], [ErrInvalidRecord].
-func EachRecord(batch []byte, fn func(Record) error) error {
+func EachRecord(batch []byte, fn func(Record) error) error { return eachRecord(batch, fn, false) }
+
+// EveryRecord is EachRecord for a batch that [ValidateBatch] has passed and that is not stored yet. It also refuses
+// compressed bytes behind the records that the header counts: some consumers would read them.
+func EveryRecord(batch []byte, fn func(Record) error) error { return eachRecord(batch, fn, true) }
+
+func eachRecord(batch []byte, fn func(Record) error, toEnd bool) error {
 	h, err := ParseHeader(batch)
 	if err != nil {
 		return err
@@ -38,7 +44,14 @@ func EachRecord(batch []byte, fn func(Record) error) error {
 		return err
 	}
 	defer closeReader()
-	return eachStreamed(&h, r, fn)
+	br := bufio.NewReader(io.LimitReader(r, maxBatchMemory))
+	if err := eachStreamed(&h, br, fn); err != nil || !toEnd {
+		return err
+	}
+	if n, _ := io.CopyN(io.Discard, io.MultiReader(br, r), 1); n > 0 {
+		return fmt.Errorf("%w: the batch has more than its %d records", ErrInvalidRecord, h.Records)
+	}
+	return nil
 }
 
 // eachPlain reads the records of an uncompressed batch where they lie.
@@ -61,8 +74,7 @@ func eachPlain(h *Header, body []byte, fn func(Record) error) error {
 }
 
 // eachStreamed reads the records of a decompressed stream, one at a time.
-func eachStreamed(h *Header, r io.Reader, fn func(Record) error) error {
-	br := bufio.NewReader(io.LimitReader(r, maxBatchMemory))
+func eachStreamed(h *Header, br *bufio.Reader, fn func(Record) error) error {
 	var rec Record
 	var buf bytes.Buffer // grows with what is there, not with what a length claims
 	for i := range h.Records {

@@ -8,6 +8,7 @@ import "maps"
 // and with the versions of the message definitions of Apache Kafka 4.4. A test
 // holds them against kmsg.
 var shapes = joined(
+	aclShapes,
 	basicShapes,
 	quotaShapes,
 )

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/millrace/millrace/broker/internal/acls"
+	"github.com/millrace/millrace/internal/acl"
+)
+
+const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
+// setAuthorizer takes the names of Kafka's own authorizers, which decide alike.
+func setAuthorizer(c *Config, v string) error {
+	if !slices.Contains([]string{"", standardAuthorizer, "StandardAuthorizer", "kafka.security.authorizer.AclAuthorizer"}, v) {
+		return errors.New("want " + standardAuthorizer + ": other authorizers are written in Go, as Config.Authorizer")
+	}
+	c.ACLs = v != ""
+	return nil
+}
+
+func setSuperUsers(c *Config, v string) error {
+	users := acl.SuperUsers(v)
+	if err := checkSuperUsers(users); err != nil {
+		return err
+	}
+	c.SuperUsers = users
+	return nil
+}
+
+func checkSuperUsers(users []string) error {
+	for _, u := range users {
+		if !strings.Contains(u, ":") || strings.Contains(strings.ReplaceAll(u, " ", ""), ",User:") {
+			return fmt.Errorf("super user %.100q: want User:NAME, and semicolons between several", u)
+		}
+	}
+	return nil
+}
+
+// aclConfigs returns the static configs that say how the broker decides.
+func (c *Config) aclConfigs() map[string]string {
+	if !c.ACLs {
+		return nil
+	}
+	class := standardAuthorizer
+	if c.Authorizer != nil {
+		class = "broker.Authorizer"
+	}
+	return map[string]string{
+		"authorizer.class.name":          class,
+		"super.users":                    strings.Join(c.SuperUsers, ";"),
+		"allow.everyone.if.no.acl.found": strconv.FormatBool(c.AllowEveryoneIfNoACL),
+	}
+}
+
+// openACLs loads the ACLs, and warns of settings that let everybody in, or nobody.
+func (b *Broker) openACLs() {
+	b.acls = acls.New(b.meta)
+	switch c, n := &b.cfg, b.acls.Set().Len(); {
+	case !c.ACLs && n+len(c.SuperUsers) > 0:
+		b.log.Warn("ACLs and super users have no effect: no listener authenticates, and authorizer.class.name is not set", "acls", n)
+	case c.ACLs && n+len(c.SuperUsers) == 0 && !c.AllowEveryoneIfNoACL && c.Authorizer == nil:
+		b.log.Warn("all clients are refused: there are no ACLs, and super.users names nobody who could create some")
+	}
+	b.counts.denied = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "millrace_broker_authorization_failures_total", Help: "Operations that were refused to clients.",
+	}, []string{"operation", "resource_type"})
+	b.counts.more = append(b.counts.more, b.counts.denied, prometheus.NewGaugeFunc(
+		prometheus.GaugeOpts{Name: "millrace_broker_acls", Help: "ACLs that the broker has."},
+		func() float64 { return float64(b.acls.Set().Len()) }))
+}

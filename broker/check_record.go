@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package broker
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/millrace/millrace/broker/internal/seglog"
+)
+
+// A Record is a record that a client wants to produce. Its slices are valid until [Config.CheckRecord] returns,
+// and must not be modified.
+type Record struct {
+	Principal string // of the producer
+	Topic     string
+	Partition int32
+
+	Timestamp  int64  // ms since the Unix epoch, as the producer has set it
+	Key, Value []byte // nil: null
+	Headers    []Header
+}
+
+// A Header is a name and a value that travel with a record.
+type Header struct {
+	Key   string
+	Value []byte // nil: null
+}
+
+var errCheckPanicked = fmt.Errorf("%w: the broker's check of records has failed, see its log", seglog.ErrInvalidRecord)
+
+// programCheck returns [Config.CheckRecord] for the records of one batch, or nil if there is none.
+func (b *Broker) programCheck(r *request, topic string, partition int32) func(seglog.Record) error {
+	if b.cfg.CheckRecord == nil {
+		return nil
+	}
+	var headers []Header
+	return func(rec seglog.Record) (err error) {
+		headers = headers[:0]
+		for _, h := range rec.Headers {
+			headers = append(headers, Header(h))
+		}
+		err = errCheckPanicked
+		defer b.survive("the check of records has panicked")
+		if why := b.cfg.CheckRecord(Record{r.conn.Principal, topic, partition, rec.Timestamp, rec.Key, rec.Value, headers}); why != nil {
+			return fmt.Errorf("%w: %.1000s", seglog.ErrInvalidRecord, strings.ToValidUTF8(why.Error(), "?"))
+		}
+		return nil
+	}
+}

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package acls keeps a broker's ACLs in its metadata, and the set that decides by them up to date.
+package acls
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/internal/acl"
+)
+
+// maxMatches bounds the answer to one deletion, which has an ACL once for each filter that selects it.
+const maxMatches = 1_000_000
+
+// A Store has the ACLs of a broker. Its methods may be called from many goroutines. A change is durable and holds
+// when its method returns.
+type Store struct {
+	meta *meta.Store
+	set  atomic.Pointer[acl.Set]
+}
+
+// New returns the ACLs of m.
+func New(m *meta.Store) *Store {
+	s := &Store{meta: m}
+	m.Watch(s.follow)
+	return s
+}
+
+// Set returns the present ACLs: the same pointer until they change.
+func (s *Store) Set() *acl.Set { return s.set.Load() }
+
+func (s *Store) follow(m *meta.Image, records []meta.Record) {
+	set := s.Set()
+	if records == nil {
+		set = new(acl.Set)
+		for r := range m.ACLs.All() {
+			set = set.With(aclOf(r))
+		}
+	}
+	for _, r := range records {
+		switch r := r.(type) {
+		case meta.ACL:
+			set = set.With(aclOf(r))
+		case meta.RemoveACL:
+			set = set.Without(aclOf(r.ACL))
+		}
+	}
+	s.set.Store(set)
+}
+
+// Create adds ACLs that have passed [acl.ACL.Check], all or none.
+func (s *Store) Create(ctx context.Context, acls []acl.ACL) error {
+	return s.meta.Change(ctx, func(m *meta.Image) (records []meta.Record, _ error) {
+		for _, a := range acls {
+			if _, there := m.ACLs.Get(recordOf(a).Key()); !there {
+				records = append(records, recordOf(a))
+			}
+		}
+		return records, nil
+	})
+}
+
+// Delete removes the ACLs that filters select, all or none, and returns those of each filter.
+func (s *Store) Delete(ctx context.Context, filters []acl.Filter) (deleted [][]acl.ACL, err error) {
+	err = s.meta.Change(ctx, func(*meta.Image) (records []meta.Record, _ error) {
+		for _, f := range filters {
+			found := s.Set().Matching(f)
+			if len(records)+len(found) > maxMatches {
+				return nil, fmt.Errorf("%w: the filters select more than %d ACLs", acl.ErrInvalid, maxMatches)
+			}
+			for _, a := range found {
+				records = append(records, meta.RemoveACL{ACL: recordOf(a)})
+			}
+			deleted = append(deleted, found)
+		}
+		return records, nil
+	})
+	return deleted, err
+}
+
+func aclOf(r meta.ACL) acl.ACL {
+	return acl.ACL{
+		Resource: acl.Resource{Type: acl.Type(r.Resource), Name: r.Name}, Pattern: r.Pattern,
+		Principal: r.Principal, Host: r.Host, Operation: acl.Operation(r.Operation), Permission: r.Permission,
+	}
+}
+
+func recordOf(a acl.ACL) meta.ACL {
+	return meta.ACL{
+		Resource: kmsg.ACLResourceType(a.Resource.Type), Name: a.Resource.Name, Pattern: a.Pattern,
+		Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), Permission: a.Permission,
+	}
+}

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package acl
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// An ACL allows or denies a principal at some hosts an operation on the resources of a pattern.
+type ACL struct {
+	Resource   Resource // its name is a prefix if Pattern says so
+	Pattern    kmsg.ACLResourcePatternType
+	Principal  string // "User:billing", or Everyone
+	Host       string // an IP address, a network such as "10.0.0.0/8", or Wildcard
+	Operation  Operation
+	Permission kmsg.ACLPermissionType
+}
+
+// The patterns and permissions of ACLs.
+const (
+	Literal  = kmsg.ACLResourcePatternTypeLiteral
+	Prefixed = kmsg.ACLResourcePatternTypePrefixed
+	Allow    = kmsg.ACLPermissionTypeAllow
+	Deny     = kmsg.ACLPermissionTypeDeny
+)
+
+const (
+	// Wildcard stands for all hosts, and as a literal name for all resources of a type.
+	Wildcard = "*"
+	// Everyone stands for all principals.
+	Everyone = "User:*"
+)
+
+// ErrInvalid says that an ACL or a filter makes no sense.
+var ErrInvalid = errors.New("invalid ACL")
+
+func invalidf(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrInvalid, fmt.Sprintf(format, args...))
+}
+
+// Check returns an [ErrInvalid] unless the ACL can be stored. As in Kafka, a host name passes and matches no client.
+func (a ACL) Check() error {
+	switch r := a.Resource; {
+	case r.Type < TopicType || r.Type > UserType:
+		return invalidf("resource type %v", r.Type)
+	case a.Pattern != Literal && a.Pattern != Prefixed:
+		return invalidf("pattern type %v", a.Pattern)
+	case a.Operation < All || a.Operation > TwoPhaseCommit:
+		return invalidf("operation %v", a.Operation)
+	case a.Permission != Allow && a.Permission != Deny:
+		return invalidf("permission type %v", a.Permission)
+	case r.Type == ClusterType && r != Cluster():
+		return invalidf("the name of the cluster is %s", Cluster().Name)
+	case r.Name == "":
+		return invalidf("the resource name is empty")
+	case !strings.Contains(a.Principal, ":"):
+		return invalidf("the principal %.100q is not of the form User:NAME", a.Principal)
+	case a.Host == "" || strings.Contains(a.Host, "/") && !Network(a.Host).IsValid():
+		return invalidf("the host %.100q is no IP address, network or *", a.Host)
+	case !utf8.ValidString(r.Name) || !utf8.ValidString(a.Principal) || !utf8.ValidString(a.Host):
+		return invalidf("a name is not UTF-8")
+	}
+	return nil
+}
+
+// String returns the ACL as a line for people.
+func (a ACL) String() string {
+	s := fmt.Sprintf("%s %s %v on %v", strings.ToLower(a.Permission.String()), a.Principal, a.Operation, a.Resource)
+	if a.Pattern == Prefixed {
+		s += " (prefix)"
+	}
+	if a.Host != Wildcard {
+		s += " from " + a.Host
+	}
+	return s
+}
+
+// Network returns the addresses that the host of an ACL names. It is not valid for Wildcard and for host names.
+func Network(host string) netip.Prefix {
+	if addr, err := netip.ParseAddr(host); err == nil {
+		return netip.PrefixFrom(addr.Unmap(), addr.Unmap().BitLen())
+	}
+	if network, err := netip.ParsePrefix(host); err == nil && !network.Addr().Is4In6() {
+		return network
+	}
+	return netip.Prefix{}
+}
+
+// Covers reports whether the ACL says something about op. An allowed operation implies the right to describe
+// its resource. A denied one implies nothing.
+func (a ACL) Covers(op Operation) bool {
+	switch a.Operation {
+	case op, All:
+		return true
+	case Read, Write, Delete, Alter:
+		return op == Describe && a.Permission == Allow
+	case AlterConfigs:
+		return op == DescribeConfigs && a.Permission == Allow
+	default:
+		return false
+	}
+}
+
+// SuperUsers returns the principals in a value of super.users. Semicolons separate them, because the names in
+// certificates have commas.
+func SuperUsers(list string) (principals []string) {
+	for p := range strings.SplitSeq(list, ";") {
+		if p = strings.TrimSpace(p); p != "" {
+			principals = append(principals, p)
+		}
+	}
+	return principals
+}
