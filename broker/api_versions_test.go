@@ -24,11 +24,11 @@ func TestApiVersionsAnnouncesWhatClientsNegotiate(t *testing.T) {
 	want := []string{ // no higher than Apache Kafka 4.4
 		"Produce 0-13", "Fetch 4-18", "ListOffsets 1-11", "Metadata 0-13", "OffsetCommit 2-10", "OffsetFetch 1-10",
 		"FindCoordinator 0-6", "JoinGroup 0-9", "Heartbeat 0-4", "LeaveGroup 0-5", "SyncGroup 0-5", "DescribeGroups 0-6",
-		"ListGroups 0-5", "ApiVersions 0-5", "CreateTopics 2-7", "DeleteTopics 1-6", "DeleteRecords 0-2", "InitProducerID 0-5",
+		"ListGroups 0-5", "SASLHandshake 0-1", "ApiVersions 0-5", "CreateTopics 2-7", "DeleteTopics 1-6", "DeleteRecords 0-2", "InitProducerID 0-5",
 		"OffsetForLeaderEpoch 2-4", "AddPartitionsToTxn 0-5", "AddOffsetsToTxn 0-4", "EndTxn 0-5", "WriteTxnMarkers 1-2", "TxnOffsetCommit 0-6", "DescribeACLs 1-3", "CreateACLs 1-3", "DeleteACLs 1-3",
-		"DescribeConfigs 1-4", "AlterConfigs 0-2", "DescribeLogDirs 1-5", "CreatePartitions 0-3", "DeleteGroups 0-3",
+		"DescribeConfigs 1-4", "AlterConfigs 0-2", "DescribeLogDirs 1-5", "SASLAuthenticate 0-2", "CreatePartitions 0-3", "DeleteGroups 0-3",
 		"ElectLeaders 0-2", "IncrementalAlterConfigs 0-1", "OffsetDelete 0-0",
-		"DescribeClientQuotas 0-1", "AlterClientQuotas 0-1",
+		"DescribeClientQuotas 0-1", "AlterClientQuotas 0-1", "DescribeUserSCRAMCredentials 0-0", "AlterUserSCRAMCredentials 0-0",
 		"DescribeCluster 0-2", "DescribeProducers 0-0", "DescribeTransactions 0-0", "ListTransactions 0-2", "ConsumerGroupHeartbeat 0-1", "ConsumerGroupDescribe 0-1",
 		"ListConfigResources 0-1", "DescribeTopicPartitions 0-0",
 	}

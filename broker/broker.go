@@ -9,7 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"net"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -57,8 +56,7 @@ type Broker struct {
 
 	local     *vnet.Listener
 	listeners []openListener
-	tcp       net.Addr // nil without TCP
-	advertise string   // host:port
+	advertise string // host:port
 
 	cancel  context.CancelFunc // ends what runs behind Open
 	closing atomic.Bool
@@ -88,7 +86,7 @@ func Open(ctx context.Context, cfg Config) (*Broker, error) {
 	b.server = server.New(server.Config{
 		Handler: b.handle, Quotas: b.quotas, Logger: cfg.Logger, Accepted: &b.counts.accepted, Refused: &b.counts.refused,
 		IdleTimeout: cfg.IdleTimeout, RequestTimeout: cfg.RequestTimeout, RequestMaxBytes: cfg.RequestMaxBytes,
-		RequestMemory: cfg.RequestMemory, MaxConnections: cfg.MaxConnections,
+		RequestMemory: cfg.RequestMemory, FailureDelay: cfg.FailedLoginDelay, MaxConnections: cfg.MaxConnections,
 	})
 	for _, a := range apis() {
 		a.metrics, a.longest = new(metrics.Request), new(atomic.Int64)
@@ -135,7 +133,7 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	if err := b.startTransactions(ctx, serving); err != nil {
 		return err
 	}
-	if err := b.listen(); err != nil {
+	if err := b.listen(ctx, serving); err != nil {
 		return err
 	}
 	b.topics.SetStatic(b.cfg.static()) // again: the advertised address is known only now
@@ -270,7 +268,7 @@ func (b *Broker) Close() error {
 		switch {
 		case b.err != nil:
 			b.log.Error("broker is closed", "dir", b.cfg.Dir, "err", b.err)
-		case len(b.listeners) > 0: // it had been open
+		case b.local != nil: // it had been open
 			b.log.Info("broker is closed", "dir", b.cfg.Dir)
 		}
 	})

@@ -70,15 +70,21 @@ type Config struct {
 	// FS is the disk: the real one, or if Dir is empty one in memory.
 	FS vfs.FS
 
-	// Listen is the TCP address to listen on, "host:port", port 0 for any.
-	// Empty: no TCP; clients come through Broker.Dial.
+	// Listen is the TCP address to listen on, "host:port", port 0 for any, without
+	// encryption or authentication. Without it and without Listeners clients come through Broker.Dial.
 	Listen string
-	// ListenFunc makes the listener of Listen: net.Listen.
+	// ListenFunc makes the socket of each listener: net.Listen.
 	ListenFunc func(network, address string) (net.Listener, error)
-	// Advertise is the "host:port" that clients are told to connect to: the
+	// Advertise is the "host:port" that clients of Listen are told to connect to: the
 	// address listened on, with 127.0.0.1 for an unspecified host.
 	Advertise string
 	NodeID    int32 // 1: node.id
+
+	// Listeners are further addresses, each with its own TLS and SASL.
+	Listeners []Listener
+	// FirstUsers are passwords, by the names of users. If the data directory has no user, these are stored.
+	FirstUsers       map[string]string
+	FailedLoginDelay time.Duration // 100ms: connection.failed.authentication.delay.ms; below 0: none
 
 	AutoCreateTopics bool  // false (Kafka: true): auto.create.topics.enable
 	NumPartitions    int32 // 1: num.partitions, of topics created without a number
@@ -152,8 +158,9 @@ type Config struct {
 	// prometheus.WrapRegistererWith.
 	Metrics prometheus.Registerer
 
-	topicDefaults map[string]string // of Set, by their names on the broker; never changed
-	now           func() time.Time  // time.Now, of a start
+	topicDefaults map[string]string  // of Set, by their names on the broker; never changed
+	security      securityProperties // of Set
+	now           func() time.Time   // time.Now, of a start
 }
 
 // memoryDir is where the files of a broker without a directory lie on its disk
@@ -176,6 +183,7 @@ func (c Config) withDefaults() (Config, error) {
 	setDefault(&c.RequestMaxBytes, 100<<20)
 	setDefault(&c.RequestMemory, 256<<20)
 	setDefault(&c.RequestTimeout, 30*time.Second)
+	setDefault(&c.FailedLoginDelay, 100*time.Millisecond)
 	setDefault(&c.IdleTimeout, 10*time.Minute)
 	setDefault(&c.MaxConnections, 10_000)
 	setDefault(&c.OffsetsPartitions, 8)
@@ -217,6 +225,9 @@ func (c Config) withDefaults() (Config, error) {
 		c.Logger = slog.Default()
 	}
 	c.Logger = slog.New(newLogLimit(c.Logger.Handler()))
+	if err := c.settleListeners(); err != nil {
+		return c, fmt.Errorf("broker config: %w", err)
+	}
 	return c, c.check()
 }
 

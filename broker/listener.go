@@ -3,12 +3,20 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"slices"
+	"strings"
 
+	"github.com/millrace/millrace/broker/internal/certs"
+	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/broker/internal/oauth"
+	"github.com/millrace/millrace/broker/internal/sasl"
 	"github.com/millrace/millrace/broker/internal/server"
+	"github.com/millrace/millrace/broker/internal/users"
 	"github.com/millrace/millrace/internal/vnet"
 )
 
@@ -16,17 +24,35 @@ import (
 // resolves it (RFC 2606): only Broker.Dial knows the way.
 const inProcessAddr = "millrace.invalid:9092"
 
-// Addr is the address that clients are told to connect to, "host:port". A
+// Addr is the address that clients of the first listener are told to connect to, "host:port". A
 // broker without TCP has one that only Dial knows.
 func (b *Broker) Addr() string { return b.advertise }
 
-// ListenAddr is the TCP address listened on, with the real port if the Config
+// ListenAddr is the TCP address of the first listener, with the real port if the Config
 // said 0; Addr if there is no TCP.
 func (b *Broker) ListenAddr() string {
-	if b.tcp == nil {
+	if len(b.cfg.Listeners) == 0 {
 		return b.advertise
 	}
-	return b.tcp.String()
+	return b.cfg.Listeners[0].Addr
+}
+
+// An Endpoint is a listener that is open.
+type Endpoint struct {
+	Name          string // in upper case
+	Protocol      string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
+	Addr          string // listened on, with the real port
+	Advertise     string
+	Authenticates bool // by SASL or by clients' certificates
+}
+
+// Endpoints returns the TCP listeners: that of [Config.Listen], those of [Config.Set], then [Config.Listeners].
+func (b *Broker) Endpoints() []Endpoint {
+	var all []Endpoint
+	for _, l := range b.cfg.Listeners {
+		all = append(all, Endpoint{l.Name, l.protocol(), l.Addr, l.Advertise, l.authenticates()})
+	}
+	return all
 }
 
 // Bootstrap is Addr as a list, as clients want it.
@@ -59,33 +85,103 @@ type openListener struct {
 	socket net.Listener
 }
 
-// listen opens the TCP listener, if one is wanted, and settles the advertised
-// address.
-func (b *Broker) listen() error {
-	b.local = vnet.Listen(inProcessAddr)
-	plain := &server.Listener{Name: "PLAINTEXT", Protocol: "PLAINTEXT"}
-	b.listeners = []openListener{{plain, b.local}}
-	b.advertise = b.cfg.Advertise
-	if b.cfg.Listen == "" {
-		if b.advertise == "" {
-			b.advertise = inProcessAddr
+// listen opens the listeners and settles their advertised addresses. What it starts ends with serving.
+func (b *Broker) listen(ctx, serving context.Context) (err error) {
+	b.advertise = cmp.Or(b.cfg.Advertise, inProcessAddr)
+	for i := range b.cfg.Listeners {
+		l := &b.cfg.Listeners[i]
+		if err := b.openListener(ctx, serving, l); err != nil {
+			return fmt.Errorf("listener %s: %w", l.Name, err)
 		}
-	} else {
-		l, err := b.cfg.ListenFunc("tcp", b.cfg.Listen)
-		if err != nil {
-			return fmt.Errorf("listen: %w", err)
-		}
-		b.listeners = append(b.listeners, openListener{plain, l})
-		b.tcp = l.Addr()
-		if b.advertise == "" {
-			b.advertise = reachable(l.Addr().String())
-			b.log.Debug("advertising the address listened on", "advertise", b.advertise)
-		}
+		b.advertise = b.cfg.Listeners[0].Advertise
 	}
 	b.cfg.Advertise = b.advertise // for those who ask for the config
-	var err error
-	if plain.Host, plain.Port, err = splitAddr(b.advertise); err != nil {
+	local := &server.Listener{Name: plaintext, Protocol: plaintext}
+	if local.Host, local.Port, err = splitAddr(b.advertise); err != nil {
 		return fmt.Errorf("advertised address: %w", err)
+	}
+	b.local = vnet.Listen(inProcessAddr)
+	b.listeners = append(b.listeners, openListener{local, b.local})
+	return b.prepareUsers(ctx)
+}
+
+func (b *Broker) openListener(ctx, serving context.Context, l *Listener) error {
+	served, err := b.secure(ctx, serving, l)
+	if err != nil {
+		return err
+	}
+	socket, err := b.cfg.ListenFunc("tcp", l.Addr)
+	if err != nil {
+		return fmt.Errorf("listen: %w", err)
+	}
+	b.listeners = append(b.listeners, openListener{served, socket})
+	b.counts.more = append(b.counts.more, served.Collectors()...)
+	l.Addr = socket.Addr().String()
+	l.Advertise = cmp.Or(l.Advertise, reachable(l.Addr))
+	if served.Host, served.Port, err = splitAddr(l.Advertise); err != nil {
+		return fmt.Errorf("advertised address: %w", err)
+	}
+	b.announce(l)
+	return nil
+}
+
+// secure loads the certificates and keys of a listener, and follows their changes until serving ends.
+func (b *Broker) secure(ctx, serving context.Context, l *Listener) (_ *server.Listener, err error) {
+	served, log := &server.Listener{Name: l.Name, Protocol: l.protocol()}, b.log.With("listener", l.Name)
+	if l.TLS != nil {
+		if served.TLS, err = certs.Open(certs.Config(*l.TLS), log); err != nil {
+			return nil, err
+		}
+		b.wg.Go(func() { served.TLS.Run(serving) })
+	}
+	if l.SASL == nil {
+		return served, nil
+	}
+	cfg := sasl.Config{Mechanisms: l.SASL.Mechanisms, Lifetimes: b.cfg.security.lifetimes(l), Passwords: l.SASL.Passwords, Image: b.meta.Image}
+	if slices.Contains(cfg.Mechanisms, sasl.OAuthBearer) {
+		tokens, err := oauth.Open(ctx, oauth.Config(l.SASL.OAuth), log)
+		if err != nil {
+			return nil, err
+		}
+		b.wg.Go(func() { tokens.Run(serving) })
+		cfg.VerifyToken = tokens.Verify
+	}
+	served.SASL, served.LoginMaxBytes = sasl.NewServer(cfg), l.SASL.MaxBytes
+	return served, nil
+}
+
+// announce logs a listener, as a warning if other machines reach it and it is open to them.
+func (b *Broker) announce(l *Listener) {
+	log := b.log.With("listener", l.Name, "protocol", l.protocol(), "addr", l.Addr, "advertise", l.Advertise)
+	switch public := isPublic(l.Addr) || isPublic(l.Advertise); {
+	case public && l.anonymous():
+		log.Warn("listener has a public address and no authentication: whoever reaches it is let in as User:ANONYMOUS")
+	case public && l.TLS == nil:
+		log.Warn("listener has a public address and no TLS: logins and records can be read on the network")
+	case len(b.cfg.Listeners) > 1 || l.protocol() != plaintext:
+		log.Info("listener is open")
+	}
+}
+
+// isPublic reports whether other machines may reach an address.
+func isPublic(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return !strings.EqualFold(host, "localhost") && !net.ParseIP(host).IsLoopback()
+}
+
+// prepareUsers stores what logins need, if there are any.
+func (b *Broker) prepareUsers(ctx context.Context) error {
+	if len(b.cfg.FirstUsers) == 0 && !slices.ContainsFunc(b.cfg.Listeners, func(l Listener) bool { return l.SASL != nil }) {
+		return nil
+	}
+	err := b.meta.Change(ctx, func(image *meta.Image) ([]meta.Record, error) { return users.Prepare(image, b.cfg.FirstUsers) })
+	if err != nil {
+		return err
+	}
+	for _, l := range b.cfg.Listeners {
+		if l.SASL != nil && len(l.SASL.Passwords) == 0 && l.SASL.OAuth.KeysURL == "" && b.meta.Image().Users.Len() == 0 {
+			b.log.Warn("nobody can log in: there is no user yet (millrace broker --admin, Config.FirstUsers)", "listener", l.Name)
+		}
 	}
 	return nil
 }

@@ -26,6 +26,9 @@ var ErrUnknownProperty = errors.New("unknown broker config")
 // error too, and c is as before.
 func (c *Config) Set(name, value string) error {
 	value = strings.TrimSpace(value)
+	if known, err := c.setSecurity(name, value); known {
+		return err
+	}
 	if set, ok := properties()[name]; ok {
 		if err := set(c, value); err != nil {
 			return fmt.Errorf("%s=%.100s: %w", name, value, err)
@@ -50,12 +53,10 @@ type property func(c *Config, value string) error
 // It is a function since some refer to [Config.Set].
 func properties() map[string]property {
 	return map[string]property{
-		"advertised.listeners": listenerOf(func(c *Config) *string { return &c.Advertise }),
-		"listeners":            listenerOf(func(c *Config) *string { return &c.Listen }),
-		"log.dir":              setDir,
-		"log.dirs":             setDir,
-		"node.id":              number(func(c *Config) *int32 { return &c.NodeID }),
-		"broker.id":            number(func(c *Config) *int32 { return &c.NodeID }),
+		"log.dir":   setDir,
+		"log.dirs":  setDir,
+		"node.id":   number(func(c *Config) *int32 { return &c.NodeID }),
+		"broker.id": number(func(c *Config) *int32 { return &c.NodeID }),
 
 		"authorizer.class.name":          setAuthorizer,
 		"super.users":                    setSuperUsers,
@@ -75,6 +76,7 @@ func properties() map[string]property {
 		"max.incremental.fetch.session.cache.slots": number(func(c *Config) *int { return &c.FetchSessions }),
 		"socket.request.max.bytes":                  number(func(c *Config) *int { return &c.RequestMaxBytes }),
 		"queued.max.request.bytes":                  number(func(c *Config) *int64 { return &c.RequestMemory }),
+		"connection.failed.authentication.delay.ms": setFailedLoginDelay,
 		"connections.max.idle.ms":                   inUnits(time.Millisecond, func(c *Config) *time.Duration { return &c.IdleTimeout }),
 		"max.connections":                           number(func(c *Config) *int { return &c.MaxConnections }),
 

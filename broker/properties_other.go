@@ -21,10 +21,6 @@ var unsupported = []struct {
 	harmless []string
 	why      string
 }{
-	{"ssl.", nil, "there is no TLS"},
-	{"sasl.", nil, "there is no SASL"},
-	{"security.inter.broker.protocol", []string{"PLAINTEXT"}, "there is no TLS and no SASL"},
-	{"security.", nil, "there is no TLS and no SASL"},
 	{"create.topic.policy.class.name", nil, "there are no policies"},
 	{"alter.config.policy.class.name", nil, "there are no policies"},
 	{"config.providers", nil, "values are taken as they are"},
@@ -41,14 +37,14 @@ var unsupported = []struct {
 // ignored are how the names of configs begin that have no meaning here.
 var ignored = []string{
 	"add.partitions.to.txn.", "alter.log.dirs.", "auto.leader.rebalance.", "background.threads", "broker.heartbeat.", "broker.id.generation.",
-	"broker.rack", "broker.session.", "connection.failed.", "connections.max.reauth.", "controlled.shutdown.", "controller.", "cordoned.log.dirs",
+	"broker.rack", "broker.session.", "controlled.shutdown.", "controller.", "cordoned.log.dirs",
 	"delegation.token.", "delete.records.purgatory.", "early.start.listeners", "fetch.purgatory.", "follower.fetch.", "group.consumer.assign",
 	"group.consumer.max.assignment.", "group.consumer.min.assignment.", "group.coordinator.", "group.share.", "group.streams.",
-	"initial.broker.registration.", "inter.broker.", "kafka.metrics.", "leader.imbalance.", "listener.security.protocol.map",
+	"initial.broker.registration.", "inter.broker.", "kafka.metrics.", "leader.imbalance.",
 	"log.cleaner.io.buffer.", "log.cleaner.threads", "log.dir.failure.", "log.flush.offset.checkpoint.", "log.flush.scheduler.",
 	"log.flush.start.offset.", "log.message.format.version", "metadata.", "metric.reporters", "metrics.",
 	"num.io.threads", "num.network.threads", "num.recovery.threads.", "num.replica.", "offsets.commit.", "offsets.load.", "offsets.retention.check.",
-	"offsets.topic.compression.", "offsets.topic.segment.", "principal.builder.class", "producer.purgatory.", "queued.max.requests",
+	"offsets.topic.compression.", "offsets.topic.segment.", "producer.purgatory.", "queued.max.requests",
 	"remote.", "replica.", "replication.quota.", "request.timeout.ms", "reserved.broker.max.id", "share.", "socket.", "telemetry.", "transaction",
 	"unclean.leader.election.", "zookeeper.",
 }
@@ -77,30 +73,6 @@ func notSettable(name, value string) error {
 		return fmt.Errorf("%w: %.100s", ErrIgnoredProperty, name)
 	}
 	return fmt.Errorf("%w: %.100s", ErrUnknownProperty, name)
-}
-
-// listenerOf takes one listener for clients without encryption, "PLAINTEXT://host:port".
-// One for controllers may stand beside it.
-func listenerOf(field func(*Config) *string) property {
-	return func(c *Config, v string) error {
-		var addr string
-		n := 0
-		for l := range strings.SplitSeq(v, ",") {
-			name, at, ok := strings.Cut(strings.TrimSpace(l), "://")
-			if ok && strings.EqualFold(name, "CONTROLLER") {
-				continue
-			}
-			if n++; !ok || !strings.EqualFold(name, "PLAINTEXT") {
-				n = 2
-			}
-			addr = at
-		}
-		if n != 1 {
-			return errors.New("want one PLAINTEXT://host:port")
-		}
-		*field(c) = addr
-		return nil
-	}
 }
 
 func setDir(c *Config, v string) error {

@@ -55,12 +55,11 @@ func TestSetRefuses(t *testing.T) {
 		{"num.partitions", "many", false},
 		{"node.id", "3000000000", false},
 		{"connections.max.idle.ms", "-1", false},
-		{"listeners", "SSL://:9092", false},
+		{"listeners", "SSL://9092", false},
 		{"listeners", "PLAINTEXT://:9092,PLAINTEXT://:9093", false},
-		{"listeners", "PLAINTEXT://:9092,SSL://:9093", false},
 		{"listeners", "CONTROLLER://:9093", false},
 		{"log.dirs", "/a,/b", false},
-		{"ssl.keystore.location", "/etc/keys", false},
+		{"ssl.client.auth", "yes", false},
 		{"authorizer.class.name", "com.example.Authorizer", false},
 		{"super.users", "admin", false},
 		{"super.users", "User:admin, User:shop", false},
@@ -128,7 +127,7 @@ group.initial.rebalance.delay.ms=0
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if cfg.Listen != ":9092" || cfg.Advertise != "localhost:9092" || cfg.Dir != "/tmp/kraft-combined-logs" || ignored != 17 {
+	if cfg.Listen != ":9092" || cfg.Advertise != "localhost:9092" || cfg.Dir != "/tmp/kraft-combined-logs" || ignored != 15 {
 		t.Errorf("listens at %q as %q in %q, %d ignored", cfg.Listen, cfg.Advertise, cfg.Dir, ignored)
 	}
 }

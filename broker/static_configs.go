@@ -12,7 +12,6 @@ import (
 // the inverse of [Config.Set]. "" stands for the default of an option.
 func (c *Config) static() map[string]string {
 	set := map[string]string{
-		"advertised.listeners":                      "PLAINTEXT://" + c.Advertise,
 		"auto.create.topics.enable":                 strconv.FormatBool(c.AutoCreateTopics),
 		"broker.id":                                 strconv.Itoa(int(c.NodeID)),
 		"connections.max.idle.ms":                   ms(c.IdleTimeout),
@@ -51,6 +50,7 @@ func (c *Config) static() map[string]string {
 		"transaction.state.log.num.partitions":      strconv.Itoa(int(c.TransactionPartitions)),
 		"transactional.id.expiration.ms":            ms(c.TransactionalIDExpiration),
 	}
+	c.staticListeners(set)
 	switch c.Flush.Mode {
 	case FlushOS:
 	case FlushBatch:

@@ -139,7 +139,16 @@ var options = []Option{
 
 	{
 		Broker: "advertised.listeners", Type: typeList, none: true, Fixed: true,
-		Doc: "The address that clients are told to connect to.",
+		Doc: "The addresses that clients are told to connect to, by listener.",
+	},
+	{
+		Broker: "listeners", Type: typeList, Default: "PLAINTEXT://:9092", Fixed: true,
+		Doc: "The addresses that the broker listens on, by listener.",
+	},
+	{
+		Broker: "listener.security.protocol.map", Type: typeStr, Fixed: true,
+		Default: "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT",
+		Doc:     "The protocol of each listener.",
 	},
 	{
 		Broker: "allow.everyone.if.no.acl.found", Type: typeBool, none: true, Fixed: true,

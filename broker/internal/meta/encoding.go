@@ -17,6 +17,7 @@ var kinds = map[string]reflect.Type{
 	"topic":       reflect.TypeFor[Topic](),
 	"removeTopic": reflect.TypeFor[RemoveTopic](),
 	"user":        reflect.TypeFor[User](),
+	"decoyKey":    reflect.TypeFor[DecoyKey](),
 	"acl":         reflect.TypeFor[ACL](),
 	"removeAcl":   reflect.TypeFor[RemoveACL](),
 	"quota":       reflect.TypeFor[Quota](),

@@ -15,8 +15,9 @@ var ErrInvalid = errors.New("invalid metadata record")
 type Image struct {
 	Offset         int64 // the number of records that were applied
 	ClusterID      string
-	Incarnation    int32 // grows with each start, see [Image.nextStart]
-	NextProducerID int64 // ids below it may have been given out
+	Incarnation    int32  // grows with each start, see [Image.nextStart]
+	NextProducerID int64  // ids below it may have been given out
+	DecoyKey       []byte // a secret: see the record [DecoyKey]
 
 	Topics   Table[Topic]   // by name
 	Users    Table[User]    // by name

@@ -30,6 +30,17 @@ func (r User) apply(m *Image) error {
 	return checkNames(r.Name)
 }
 
+// DecoyKey is the record that sets the secret from which SCRAM derives the salts of users that don't exist.
+// Salts that changed with a restart would tell them from real ones.
+type DecoyKey struct {
+	Key []byte `json:"key"`
+}
+
+func (r DecoyKey) apply(m *Image) error {
+	m.DecoyKey = r.Key
+	return nil
+}
+
 // ACL is the record that adds an access rule, unless it is there.
 type ACL struct {
 	Resource   kmsg.ACLResourceType

@@ -22,6 +22,7 @@ type snapshot struct {
 	// From version 2 on:
 	ClientMetrics map[string]map[string]string `json:"clientMetrics,omitempty"`
 	Users         []User                       `json:"users,omitempty"`
+	DecoyKey      []byte                       `json:"decoyKey,omitempty"`
 	ACLs          []ACL                        `json:"acls,omitempty"`
 	Quotas        []Quota                      `json:"quotas,omitempty"`
 	Features      []Feature                    `json:"features,omitempty"`
@@ -33,7 +34,7 @@ func snapshotOf(m *Image) *snapshot {
 		Topics:      slices.Collect(m.Topics.All()),
 		NodeConfigs: m.NodeConfigs, ClusterConfigs: m.ClusterConfigs,
 		GroupConfigs: setsByName(m.GroupConfigs), ClientMetrics: setsByName(m.ClientMetrics),
-		Users: slices.Collect(m.Users.All()), ACLs: slices.Collect(m.ACLs.All()),
+		DecoyKey: m.DecoyKey, Users: slices.Collect(m.Users.All()), ACLs: slices.Collect(m.ACLs.All()),
 		Quotas: slices.Collect(m.Quotas.All()), Features: slices.Collect(m.Features.All()),
 	}
 }
@@ -48,7 +49,7 @@ func setsByName(t Table[Configs]) map[string]map[string]string {
 
 // fitsVersion1 reports whether a release that knows only version 1 would keep all of the snapshot.
 func (s *snapshot) fitsVersion1() bool {
-	return len(s.ClientMetrics)+len(s.Users)+len(s.ACLs)+len(s.Quotas)+len(s.Features) == 0
+	return len(s.ClientMetrics)+len(s.Users)+len(s.DecoyKey)+len(s.ACLs)+len(s.Quotas)+len(s.Features) == 0
 }
 
 // image builds the image from records, which checks it.
@@ -56,6 +57,7 @@ func (s *snapshot) image() (*Image, error) {
 	records := slices.Concat([]Record{
 		started{ClusterID: s.ClusterID, Incarnation: s.Incarnation},
 		ProducerIDs{Next: s.NextProducerID},
+		DecoyKey{Key: s.DecoyKey},
 		Configs{Scope: ScopeNode, Set: s.NodeConfigs},
 		Configs{Scope: ScopeCluster, Set: s.ClusterConfigs},
 	}, asRecords(s.Topics), asRecords(s.Users), asRecords(s.ACLs), asRecords(s.Quotas), asRecords(s.Features))

@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/memory"
 	"github.com/millrace/millrace/broker/internal/metrics"
 	"github.com/millrace/millrace/broker/internal/quota"
+	"github.com/millrace/millrace/broker/internal/sasl"
 )
 
 // A Conn is the connection of one client. It has two goroutines. One reads frames, one ahead of the other, which
@@ -26,9 +27,10 @@ import (
 // on this connection only. If the client disconnects while a request waits, the reader cancels the request.
 type Conn struct {
 	Listener  *Listener
-	Principal string     // "User:NAME", [Anonymous] or [Program]
-	Addr      netip.Addr // of the client; 127.0.0.1 within the process
-	Host      string     // of the client, as groups show it: "/127.0.0.1"
+	Principal string        // "User:NAME", [Anonymous] or [Program]
+	Addr      netip.Addr    // of the client; 127.0.0.1 within the process
+	Host      string        // of the client, as groups show it: "/127.0.0.1"
+	SASL      *sasl.Session // nil on a listener without SASL
 
 	Timing metrics.Timing // of the request that is being answered
 	State  any            // the handler's own, kept from one request to the next
@@ -39,6 +41,8 @@ type Conn struct {
 	log     *slog.Logger
 	frames  chan frame     // without capacity: the reader is one frame ahead, no more
 	sending *memory.Charge // of the answer that is being sent, nil: none
+
+	loggedIn bool
 }
 
 // A frame is read in chunks of a length between these, and its memory is charged chunk by chunk. A chunk is no
@@ -58,6 +62,17 @@ const farewell = time.Second
 
 // head is the length of a frame.
 type head [4]byte
+
+func (h head) size(most int) (int, error) {
+	switch size := int(int32(binary.BigEndian.Uint32(h[:]))); {
+	case size >= 0 && size <= most:
+		return size, nil
+	case h[0] == 0x16 && h[1] == 3: // a record of the TLS handshake
+		return 0, fmt.Errorf("%w: the client speaks TLS, and the listener does not", errFrameSize)
+	default:
+		return 0, fmt.Errorf("%w: %d bytes, at most %d are allowed", errFrameSize, size, most)
+	}
+}
 
 // errFrameSize closes the connection, because the start of the next frame is unknown.
 var errFrameSize = errors.New("frame length is out of range")
@@ -86,6 +101,10 @@ func (c *Conn) IsProgram() bool { return c.Principal == Program }
 // run serves the connection until the client leaves, breaks the protocol, or
 // ctx ends. It closes the connection.
 func (c *Conn) run(ctx context.Context) {
+	defer c.close()
+	if !c.login(ctx) {
+		return
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -106,14 +125,12 @@ func (c *Conn) run(ctx context.Context) {
 	}
 	wg.Wait()
 	<-freed
-	_ = c.nc.Close()
 }
 
 // endedBecause logs why a connection has ended: as a warning if the client broke the protocol.
 func (c *Conn) endedBecause(err error) {
 	switch {
-	case err == nil, errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, context.Canceled),
-		errors.Is(err, io.ErrClosedPipe), isReset(err):
+	case err == nil, hasLeft(err), errors.Is(err, context.Canceled), errors.Is(err, errRefused):
 		c.log.Debug("connection ended", "err", err)
 	case errors.Is(err, errIdle):
 		c.log.Debug("idle connection closed")
@@ -124,8 +141,10 @@ func (c *Conn) endedBecause(err error) {
 
 var errIdle = errors.New("idle")
 
-func isReset(err error) bool {
-	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+// hasLeft reports whether an error only says that the connection is closed.
+func hasLeft(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, io.ErrClosedPipe) ||
+		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
 func (c *Conn) readFrames(ctx context.Context) error {
@@ -158,9 +177,9 @@ func (c *Conn) readFrame(ctx context.Context) (frame, error) {
 		}
 		return frame{}, fmt.Errorf("read frame length: %w", err)
 	}
-	size := int(int32(binary.BigEndian.Uint32(head[:])))
-	if size < 0 || size > c.s.cfg.RequestMaxBytes {
-		return frame{}, fmt.Errorf("%w: %d bytes, at most %d are allowed", errFrameSize, size, c.s.cfg.RequestMaxBytes)
+	size, err := head.size(c.s.cfg.RequestMaxBytes)
+	if err != nil {
+		return frame{}, err
 	}
 	return c.readAdmitted(ctx, size)
 }
@@ -234,20 +253,29 @@ func (c *Conn) answerFrames(ctx context.Context) error {
 	for f := range c.frames {
 		c.Timing.Arrive(f.arrived, len(head{})+len(f.buf))
 		a := Answer{charge: c.s.answers.Charge()}
-		err := c.s.cfg.Handler(ctx, c, f.buf, &a)
+		err := c.answer(ctx, f.buf, &a)
 		f.done()
-		size := a.size()
-		if err == nil && size > 0 {
-			err = c.send(ctx, &a)
-		}
-		c.Timing.Finish(size)
-		a.release()
-		if err != nil {
+		if err := c.finish(ctx, &a, err); err != nil {
 			return err
-		}
-		if ctx.Err() != nil {
-			return ctx.Err()
 		}
 	}
 	return nil
+}
+
+// finish sends and releases the answer of a handler that has returned err. An error ends the connection.
+func (c *Conn) finish(ctx context.Context, a *Answer, err error) error {
+	size := a.size()
+	if err == nil && size > 0 {
+		err = c.send(ctx, a)
+	}
+	c.Timing.Finish(size)
+	a.release()
+	switch {
+	case err != nil:
+		return err
+	case c.SASL.Over():
+		return errRefused
+	default:
+		return ctx.Err()
+	}
 }

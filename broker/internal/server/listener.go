@@ -2,7 +2,13 @@
 
 package server
 
-import "net"
+import (
+	"net"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/broker/internal/certs"
+	"github.com/millrace/millrace/broker/internal/sasl"
+)
 
 // The principals of clients that have not authenticated.
 const (
@@ -13,12 +19,18 @@ const (
 	Program = "Program:self"
 )
 
-// A Listener is one way into the broker. It does not change while it is served.
+// A Listener is one way into the broker. Only its counters change while it is served.
 type Listener struct {
 	Name     string
 	Protocol string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	Host     string // advertised to the clients of this listener
 	Port     int32
+
+	TLS           *certs.Store // nil: no encryption
+	SASL          *sasl.Server // nil: no login
+	LoginMaxBytes int          // of a frame before the login
+
+	logins [len(outcomes)]atomic.Uint64
 }
 
 // As marks a connection within the process: its client is principal, without authentication.

@@ -21,6 +21,7 @@ type Config struct {
 
 	IdleTimeout     time.Duration // without a request
 	RequestTimeout  time.Duration // for a whole request to arrive, and for progress in sending a response
+	FailureDelay    time.Duration // before a client hears that its login has failed
 	RequestMaxBytes int
 	RequestMemory   int64 // of all requests, and as much of all long responses
 	MaxConnections  int
@@ -41,6 +42,7 @@ type Server struct {
 	frames   *memory.Frames
 	answers  *memory.Bound // of long answers, until they are sent
 	slots    chan struct{} // one for each connection, of MaxConnections
+	lobby    lobby
 	wg       sync.WaitGroup
 }
 

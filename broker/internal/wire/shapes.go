@@ -10,6 +10,7 @@ import "maps"
 var shapes = joined(
 	aclShapes,
 	basicShapes,
+	saslShapes,
 	quotaShapes,
 )
 

@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package certs
+
+import (
+	"crypto"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/youmark/pkcs8"
+	"software.sslmate.com/src/go-pkcs12"
+)
+
+// maxFileBytes is many times the length of a bundle of all public authorities.
+const maxFileBytes = 8 << 20
+
+const pemBegin = "-----BEGIN "
+
+// IsPEM reports whether text has the start of a PEM block.
+func IsPEM(text string) bool { return strings.Contains(narrow(text), pemBegin) }
+
+// narrow turns ASCII in UTF-16 into plain ASCII.
+func narrow(text string) string { return strings.ReplaceAll(text, "\x00", "") }
+
+// read returns the contents of a source, which is a file's name or PEM text.
+func read(source string) (string, error) {
+	if source == "" || IsPEM(source) {
+		return source, nil
+	}
+	f, err := os.Open(source)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	if len(data) > maxFileBytes {
+		return "", fmt.Errorf("%s is longer than %d MiB", source, maxFileBytes>>20)
+	}
+	return string(data), err
+}
+
+// nameOf returns what a message may say of a source.
+func nameOf(source string) string {
+	if IsPEM(source) {
+		return "the PEM text"
+	}
+	return source
+}
+
+type block struct {
+	kind string
+	der  []byte
+}
+
+// parsePEM returns the blocks whose kind ends in suffix. Unlike package pem it refuses a block that is cut
+// short, and needs no line ends: a value in server.properties has none.
+func parsePEM(text, suffix string) ([]block, error) {
+	var blocks []block
+	for _, part := range strings.Split(narrow(text), pemBegin)[1:] {
+		kind, rest, _ := strings.Cut(part, "-----")
+		body, _, whole := strings.Cut(rest, "-----END "+kind+"-----")
+		if strings.Contains(body, "Proc-Type:") {
+			return nil, errors.New("the key has OpenSSL's old encryption: convert it with openssl pkcs8 -topk8")
+		}
+		der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(body), ""))
+		if !whole || err != nil {
+			return nil, errors.New("a PEM block is damaged or cut short")
+		}
+		if strings.HasSuffix(kind, suffix) {
+			blocks = append(blocks, block{kind, der})
+		}
+	}
+	if len(blocks) == 0 {
+		return nil, fmt.Errorf("there is no PEM block %s", suffix)
+	}
+	return blocks, nil
+}
+
+// storeError explains why data that is no PEM could not be read as PKCS #12.
+func storeError(data string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case data == "":
+		return errors.New("the file is empty")
+	case strings.HasPrefix(data, "\xfe\xed\xfe\xed"), strings.HasPrefix(data, "\xce\xce\xce\xce"):
+		return errors.New("JKS is not supported: convert it with keytool -importkeystore -srckeystore FILE -destkeystore FILE.p12 -deststoretype PKCS12")
+	case errors.Is(err, pkcs12.ErrIncorrectPassword):
+		return errors.New("the password of the PKCS #12 store is wrong or missing")
+	default:
+		return fmt.Errorf("it is neither PEM nor a usable PKCS #12 store: %.100s", err.Error())
+	}
+}
+
+func parseChain(data, password string) ([]*x509.Certificate, error) {
+	if !IsPEM(data) {
+		_, first, rest, err := pkcs12.DecodeChain([]byte(data), password)
+		return slices.Insert(rest, 0, first), storeError(data, err)
+	}
+	blocks, err := parsePEM(data, "CERTIFICATE")
+	chain := make([]*x509.Certificate, len(blocks))
+	for i := 0; i < len(blocks) && err == nil; i++ {
+		chain[i], err = x509.ParseCertificate(blocks[i].der)
+	}
+	return chain, err
+}
+
+func parseAuthorities(data, password string) (*x509.CertPool, error) {
+	all, err := pkcs12.DecodeTrustStore([]byte(data), password)
+	if err != nil { // PEM, or a key store that serves as the trust store too
+		if all, err = parseChain(data, password); err != nil {
+			return nil, err
+		}
+	}
+	pool := x509.NewCertPool()
+	for _, c := range all {
+		pool.AddCert(c)
+	}
+	return pool, nil
+}
+
+func parseKey(data, password string) (crypto.PrivateKey, error) {
+	if !IsPEM(data) {
+		key, _, _, err := pkcs12.DecodeChain([]byte(data), password)
+		return key, storeError(data, err)
+	}
+	blocks, err := parsePEM(data, "PRIVATE KEY")
+	if err != nil {
+		return nil, err
+	}
+	switch b := blocks[0]; b.kind {
+	case "RSA PRIVATE KEY":
+		return x509.ParsePKCS1PrivateKey(b.der)
+	case "EC PRIVATE KEY":
+		return x509.ParseECPrivateKey(b.der)
+	case "ENCRYPTED PRIVATE KEY":
+		return decryptKey(b.der, password)
+	default:
+		return x509.ParsePKCS8PrivateKey(b.der)
+	}
+}
+
+func decryptKey(der []byte, password string) (key crypto.PrivateKey, err error) {
+	if password == "" {
+		return nil, errors.New("it is encrypted, and no password is given (ssl.key.password)")
+	}
+	defer func() {
+		if recover() != nil { // package pkcs8 hands lengths to the cipher unchecked
+			err = errors.New("the encrypted key is damaged")
+		}
+	}()
+	return pkcs8.ParsePKCS8PrivateKey(der, []byte(password))
+}
+
+// pairOf puts the certificate of key in front of the others. ok is false if there is none.
+func pairOf(chain []*x509.Certificate, key crypto.PrivateKey) (pair tls.Certificate, ok bool) {
+	signer, ok := key.(crypto.Signer)
+	if !ok {
+		return pair, false
+	}
+	at := slices.IndexFunc(chain, func(c *x509.Certificate) bool {
+		public, ok := c.PublicKey.(interface{ Equal(crypto.PublicKey) bool })
+		return ok && public.Equal(signer.Public())
+	})
+	if at < 0 {
+		return pair, false
+	}
+	pair = tls.Certificate{PrivateKey: key, Leaf: chain[at], Certificate: [][]byte{chain[at].Raw}}
+	for _, c := range chain {
+		if !slices.ContainsFunc(pair.Certificate, func(der []byte) bool { return slices.Equal(der, c.Raw) }) {
+			pair.Certificate = append(pair.Certificate, c.Raw) // keytool stores an authority twice
+		}
+	}
+	return pair, true
+}

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sasl
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/broker/internal/users"
+)
+
+// plain is the exchange of RFC 4616: authorization id, user and password, with NUL between them.
+func (s *Server) plain(ctx context.Context, _ time.Time, message string) (step, error) {
+	parts := strings.SplitN(message, "\x00", 4)
+	if len(parts) != 3 || parts[1] == "" || parts[2] == "" {
+		return step{}, errMalformed
+	}
+	actsFor, user, password := parts[0], parts[1], parts[2]
+	if actsFor != "" && actsFor != user {
+		return step{}, errActsFor
+	}
+	select {
+	case s.hashing <- struct{}{}:
+		defer func() { <-s.hashing }()
+	case <-ctx.Done():
+		return step{}, fmt.Errorf("wait for the logins of others: %w", ctx.Err())
+	}
+	if known, right := s.checkPassword(user, password); !known || !right {
+		return step{}, wrongLogin(user, known)
+	}
+	return step{user: user}, nil
+}
+
+func (s *Server) checkPassword(user, password string) (known, right bool) {
+	if s.cfg.Passwords == nil {
+		image := s.cfg.Image()
+		_, known = image.Users.Get(user)
+		return known, users.HasPassword(image, user, password)
+	}
+	stored, known := s.cfg.Passwords[user]
+	want, got := sha256.Sum256([]byte(stored)), sha256.Sum256([]byte(password))
+	return known, subtle.ConstantTimeCompare(want[:], got[:]) == 1
+}
+
+// wrongLogin leaves out a name that no user has: it may be a password in the wrong field.
+func wrongLogin(user string, known bool) error {
+	if !known {
+		return errUnknownUser
+	}
+	return fmt.Errorf("wrong password of the user %.100q", user)
+}

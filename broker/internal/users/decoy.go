@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package users
+
+import (
+	"bytes"
+	"math/rand/v2"
+
+	"github.com/millrace/millrace/broker/internal/meta"
+)
+
+// maxModels bounds the users that one login looks at.
+const maxModels = 64
+
+// javaSalt has the bytes of which Java's clients make salts.
+const javaSalt = "0123456789abcdefghijklmnopqrstuvwxyz"
+
+// Lookup returns a user's credential. If there is none, it returns a decoy that no password matches.
+func (m Mechanism) Lookup(image *meta.Image, name string) (c meta.Credential, found bool) {
+	decoy := m.decoy(image, name) // in both cases, so that they take the same time
+	u, _ := image.Users.Get(name)
+	if c, ok := m.of(u); ok {
+		return c, true
+	}
+	return decoy, false
+}
+
+// decoy makes up the salt and the iterations, which SCRAM tells before the client has proved anything. They
+// are the same at each try, and look like those of a user that exists.
+func (m Mechanism) decoy(image *meta.Image, name string) meta.Credential {
+	random := rand.NewChaCha8([32]byte(m.mac(image.DecoyKey, name)))
+	model := m.model(image, random.Uint64())
+	salt := make([]byte, len(model.Salt))
+	_, _ = random.Read(salt)
+	if len(bytes.Trim(model.Salt, javaSalt)) == 0 {
+		for i, b := range salt {
+			salt[i] = javaSalt[int(b)%len(javaSalt)]
+		}
+	}
+	return meta.Credential{Salt: salt, Iterations: model.Iterations}
+}
+
+// model picks a stored credential by lot.
+func (m Mechanism) model(image *meta.Image, lot uint64) meta.Credential {
+	var models []meta.Credential
+	seen := 0
+	for u := range image.Users.All() {
+		if c, ok := m.of(u); ok {
+			models = append(models, c)
+		}
+		if seen++; seen == maxModels {
+			break
+		}
+	}
+	if len(models) == 0 {
+		return meta.Credential{Salt: make([]byte, saltBytes), Iterations: minIterations}
+	}
+	return models[lot%uint64(len(models))]
+}
