@@ -137,10 +137,9 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 		return err
 	}
 	b.topics.SetStatic(b.cfg.static()) // again: the advertised address is known only now
-	c := cleaner.New(b.topics, cleaner.Config{
-		RetentionInterval: b.cfg.RetentionCheckInterval, Pause: b.cfg.CleanerBackoff,
-		MapBytes: b.cfg.CleanerMapBytes, BytesPerSecond: b.cfg.CleanerBytesPerSecond, Logger: b.log,
-	})
+	b.limitConnections(serving)
+	c := cleaner.New(b.topics, cleaner.Config{RetentionInterval: b.cfg.RetentionCheckInterval, Logger: b.log})
+	b.followConfigs(c.Configure)
 	b.counts.more = append(b.counts.more, c.Collectors()...)
 	b.startQuotas()
 	if err := b.registerMetrics(); err != nil {
@@ -158,7 +157,7 @@ func (b *Broker) topicsConfig() topics.Config {
 	c := &b.cfg
 	return topics.Config{
 		FS: c.FS, Dir: c.Dir, Meta: b.meta, Logger: c.Logger, Metrics: b.counts.topics, OnFlush: b.counts.flushed,
-		MaxPartitions: c.MaxPartitions, MaxOpenSegments: c.MaxOpenSegments, ProducerExpiry: c.ProducerExpiry, Flush: c.Flush.seglog(),
+		MaxPartitions: c.MaxPartitions, MaxOpenSegments: c.MaxOpenSegments, Flush: c.Flush.seglog(),
 		MaxBatchBytes: c.RequestMaxBytes, // not max.message.bytes, which may shrink: what is in the log stays readable
 		Static:        c.static(),
 	}

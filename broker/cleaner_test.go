@@ -165,15 +165,15 @@ func TestCleanerConfigs(t *testing.T) {
 	r := kmsg.NewDescribeConfigsRequestResource()
 	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeBroker, "1"
 	req.Resources = append(req.Resources, r)
-	got := map[string]string{}
-	for _, e := range do[*kmsg.DescribeConfigsResponse](c, req).Resources[0].Configs {
-		if strings.HasPrefix(e.Name, "log.cleaner.") && e.ReadOnly || e.Name == "log.retention.check.interval.ms" {
-			got[e.Name] = deref(e.Value)
-		}
-	}
 	want := map[string]string{
 		"log.cleaner.backoff.ms": "60000", "log.cleaner.dedupe.buffer.size": "1048576", "log.cleaner.enable": "true",
 		"log.cleaner.io.max.bytes.per.second": "5000", "log.cleaner.threads": "1", "log.retention.check.interval.ms": "3600000",
+	}
+	got := map[string]string{}
+	for _, e := range do[*kmsg.DescribeConfigsResponse](c, req).Resources[0].Configs {
+		if want[e.Name] != "" {
+			got[e.Name] = deref(e.Value)
+		}
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)

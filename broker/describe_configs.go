@@ -107,7 +107,7 @@ func (b *Broker) configsOf(q *kmsg.DescribeConfigsRequestResource) ([]describedC
 // describeOptions describes the options that a kind of resource has.
 func describeOptions(kind kmsg.ConfigResourceType, l *conf.Layers) []describedConfig {
 	var all []describedConfig
-	for o := range conf.Options(kind) {
+	for _, o := range l.Listed(kind) {
 		own := o.NameOn(kind)
 		c := kmsg.NewDescribeConfigsResponseResourceConfig()
 		c.Name, c.ConfigType, c.Documentation = own, o.Type, &o.Doc
@@ -129,7 +129,8 @@ func describeOptions(kind kmsg.ConfigResourceType, l *conf.Layers) []describedCo
 // describeSet lists what is set for all brokers, and only that.
 func describeSet(set map[string]string) []describedConfig {
 	var all []describedConfig
-	for o := range conf.Options(kmsg.ConfigResourceTypeBroker) {
+	l := &conf.Layers{Defaults: &conf.Defaults{Cluster: set}}
+	for _, o := range l.Listed(kmsg.ConfigResourceTypeBroker) {
 		value, ok := set[o.Broker]
 		if !ok {
 			continue

@@ -26,6 +26,7 @@ func (b *Broker) describeLogDirs(_ context.Context, r *request) kmsg.Response {
 	}
 	dir := kmsg.NewDescribeLogDirsResponseDir()
 	dir.Dir, dir.TotalBytes, dir.UsableBytes = b.cfg.Dir, -1, -1
+	dir.IsCordoned = b.topics.Defaults().Cordoned()
 	if s, ok := b.cfg.FS.(vfs.Spacer); ok {
 		total, usable, err := s.Space(b.cfg.Dir)
 		switch {

@@ -15,7 +15,7 @@ type configFollowers struct {
 }
 
 // followConfigs calls apply with the broker's configs at once, and after each change before that is
-// acknowledged. The topics must be open. apply must not block: it stores the values that it needs.
+// acknowledged. The topics must be open. apply stores the values that it needs, and other changes wait for it.
 func (b *Broker) followConfigs(apply func(*conf.Defaults)) {
 	b.followers.mu.Lock()
 	defer b.followers.mu.Unlock()

@@ -4,6 +4,7 @@ package broker
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -49,17 +50,19 @@ func (b *Broker) changeSome(r resource, changes []kmsg.IncrementalAlterConfigsRe
 			}
 			seen[c.Name] = true
 		}
-		set := old
+		set := make(map[string]string)
+		maps.Copy(set, old)
 		for i := range changes {
 			c := &changes[i]
-			var value *string
-			if c.Op != kmsg.IncrementalAlterConfigOpDelete {
-				var err error
-				if value, err = b.changed(r, set, c); err != nil {
-					return nil, err
-				}
+			if c.Op == kmsg.IncrementalAlterConfigOpDelete {
+				delete(set, c.Name)
+				continue
 			}
-			set = conf.With(set, c.Name, value)
+			value, err := b.changed(r, set, c)
+			if err != nil {
+				return nil, err
+			}
+			set[c.Name] = *value
 		}
 		return set, nil
 	}
@@ -100,14 +103,18 @@ func (r resource) noList(c *kmsg.IncrementalAlterConfigsRequestResourceConfig) e
 
 // changeList adds the elements of one list to another, or takes them out.
 func changeList(before, elems string, add bool) string {
-	list := conf.Elements(before)
+	list, skip := conf.Elements(before), make(map[string]bool)
 	for _, e := range conf.Elements(elems) {
-		has := slices.Contains(list, e)
-		if add && !has {
+		if add {
 			list = append(list, e)
-		} else if !add && has {
-			list = slices.DeleteFunc(list, func(x string) bool { return x == e })
+		} else {
+			skip[e] = true
 		}
 	}
+	list = slices.DeleteFunc(list, func(e string) bool {
+		skipped := skip[e]
+		skip[e] = true
+		return skipped
+	})
 	return strings.Join(list, ",")
 }

@@ -39,6 +39,9 @@ func (c *Config) Set(name, value string) error {
 	if err != nil || isUnsupported(name) {
 		return notSettable(name, value)
 	}
+	if o.Inert {
+		return fmt.Errorf("%w: %s", ErrIgnoredProperty, name)
+	}
 	if err := o.Check(name, value); err != nil {
 		return err
 	}

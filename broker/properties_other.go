@@ -25,7 +25,6 @@ var unsupported = []struct {
 	{"alter.config.policy.class.name", nil, "there are no policies"},
 	{"config.providers", nil, "values are taken as they are"},
 	{"client.quota.callback.class", nil, "quotas are set by user, client id and address"},
-	{"max.connections.per.ip", []string{"2147483647"}, "there is no such limit"},
 	{"default.replication.factor", []string{"1", "-1"}, "this is the only node"},
 	{"offsets.topic.replication.factor", []string{"1", "-1"}, "this is the only node"},
 	{"remote.log.storage.system.enable", []string{"false"}, "there is no tiered storage"},
@@ -37,11 +36,11 @@ var unsupported = []struct {
 // ignored are how the names of configs begin that have no meaning here.
 var ignored = []string{
 	"add.partitions.to.txn.", "alter.log.dirs.", "auto.leader.rebalance.", "background.threads", "broker.heartbeat.", "broker.id.generation.",
-	"broker.rack", "broker.session.", "controlled.shutdown.", "controller.", "cordoned.log.dirs",
+	"broker.rack", "broker.session.", "controlled.shutdown.", "controller.",
 	"delegation.token.", "delete.records.purgatory.", "early.start.listeners", "fetch.purgatory.", "follower.fetch.", "group.consumer.assign",
 	"group.consumer.max.assignment.", "group.consumer.min.assignment.", "group.coordinator.", "group.share.", "group.streams.",
 	"initial.broker.registration.", "inter.broker.", "kafka.metrics.", "leader.imbalance.",
-	"log.cleaner.io.buffer.", "log.cleaner.threads", "log.dir.failure.", "log.flush.offset.checkpoint.", "log.flush.scheduler.",
+	"log.dir.failure.", "log.flush.offset.checkpoint.", "log.flush.scheduler.",
 	"log.flush.start.offset.", "log.message.format.version", "metadata.", "metric.reporters", "metrics.",
 	"num.io.threads", "num.network.threads", "num.recovery.threads.", "num.replica.", "offsets.commit.", "offsets.load.", "offsets.retention.check.",
 	"offsets.topic.compression.", "offsets.topic.segment.", "producer.purgatory.", "queued.max.requests",

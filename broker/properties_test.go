@@ -50,7 +50,7 @@ func TestSetRefuses(t *testing.T) {
 	}{
 		{"no.such", "1", true},
 		{"retention.ms", "1", true}, // the topic's name
-		{"log.cleaner.threads", "2", true},
+		{"num.io.threads", "2", true},
 		{"num.partitions", "0", false},
 		{"num.partitions", "many", false},
 		{"node.id", "3000000000", false},

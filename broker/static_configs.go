@@ -45,6 +45,8 @@ func (c *Config) static() map[string]string {
 		"offsets.topic.replication.factor":          "1",
 		"producer.id.expiration.ms":                 strconv.FormatInt(c.ProducerExpiry.Milliseconds(), 10),
 		"queued.max.request.bytes":                  strconv.FormatInt(c.RequestMemory, 10),
+		"socket.receive.buffer.bytes":               "-1",
+		"socket.send.buffer.bytes":                  "-1",
 		"socket.request.max.bytes":                  strconv.Itoa(c.RequestMaxBytes),
 		"transaction.max.timeout.ms":                ms(c.TransactionMaxTimeout),
 		"transaction.state.log.num.partitions":      strconv.Itoa(int(c.TransactionPartitions)),

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,17 +19,14 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// Config is what a cleaner needs to know. All fields but BytesPerSecond are required.
+// Config is what a cleaner needs to know. All fields are required.
 type Config struct {
 	RetentionInterval time.Duration // between two searches for old segments
-	Pause             time.Duration // between two searches for something to compact
-	MapBytes          int64         // see [seglog.Cleaner]
-	BytesPerSecond    int64         // 0: no limit
 	Logger            *slog.Logger
 }
 
 // A Cleaner deletes and compacts old records by the configs of their topics. It has two goroutines:
-// [Cleaner.RunRetention], which is quick, and [Cleaner.Run], which compacts one partition at a time, the
+// [Cleaner.RunRetention], which is quick, and [Cleaner.Run], which compacts partitions, the
 // dirtiest first.
 type Cleaner struct {
 	topics *topics.Registry
@@ -37,8 +35,11 @@ type Cleaner struct {
 
 	removed, compactions, failures, read, written atomic.Uint64
 
-	compactor seglog.Cleaner                  // run's
-	retry     map[*topics.Partition]time.Time // run's: when a partition that failed is tried again
+	retry map[*topics.Partition]time.Time // run's: when a partition that failed is tried again
+
+	mu        sync.Mutex
+	settings  settings
+	interrupt context.CancelFunc // ends the work that has the settings
 }
 
 // retryFailed is how long a partition whose compaction has failed is left alone.
@@ -48,8 +49,8 @@ const retryFailed = 10 * time.Minute
 func New(r *topics.Registry, cfg Config) *Cleaner {
 	return &Cleaner{
 		topics: r, cfg: cfg, log: cfg.Logger,
-		compactor: seglog.Cleaner{MapBytes: cfg.MapBytes, BytesPerSecond: float64(cfg.BytesPerSecond)},
-		retry:     make(map[*topics.Partition]time.Time),
+		settings: settingsOf(r.Defaults()), interrupt: func() {},
+		retry: make(map[*topics.Partition]time.Time),
 	}
 }
 
@@ -60,11 +61,14 @@ func (c *Cleaner) RunRetention(ctx context.Context) {
 
 // Run removes the files of deleted segments and compacts logs, until ctx ends.
 func (c *Cleaner) Run(ctx context.Context) {
-	every(ctx, c.cfg.Pause, func() {
-		now := time.Now()
-		c.sweep(ctx, now)
-		c.compact(ctx, now)
-	})
+	for ctx.Err() == nil {
+		ctx, s := c.untilChanged(ctx)
+		every(ctx, s.pause, func() {
+			now := time.Now()
+			c.sweep(ctx, now)
+			c.compact(ctx, now, s)
+		})
+	}
 }
 
 // every calls fn until ctx ends, with a pause before each call.
@@ -94,9 +98,10 @@ func (c *Cleaner) each(ctx context.Context, fn func(p *topics.Partition, t *conf
 	}
 }
 
-// retain deletes the segments that exceed retention.ms or retention.bytes.
+// retain deletes the segments that exceed retention.ms or retention.bytes, and forgets silent producers.
 func (c *Cleaner) retain(ctx context.Context, now time.Time) {
 	c.each(ctx, func(p *topics.Partition, t *conf.Topic) {
+		p.Log.ExpireProducers(now)
 		if !t.Delete {
 			return
 		}
@@ -155,7 +160,7 @@ type dirtyLog struct {
 
 // compact compacts the partitions that are dirty enough: first those beyond max.compaction.lag.ms, then the
 // dirtiest first.
-func (c *Cleaner) compact(ctx context.Context, now time.Time) {
+func (c *Cleaner) compact(ctx context.Context, now time.Time, s settings) {
 	list := c.dirty(ctx, now)
 	slices.SortStableFunc(list, func(a, b dirtyLog) int {
 		if a.dirt.Overdue != b.dirt.Overdue {
@@ -166,12 +171,18 @@ func (c *Cleaner) compact(ctx context.Context, now time.Time) {
 		}
 		return cmp.Compare(b.dirt.Ratio(), a.dirt.Ratio())
 	})
-	for _, d := range list {
-		if ctx.Err() != nil {
-			return
-		}
-		c.compactOne(ctx, d)
+	workers := min(s.threads, len(list))
+	var next atomic.Int64
+	var wg sync.WaitGroup
+	for range workers {
+		wg.Go(func() {
+			compactor := s.compactor(workers)
+			for i := int(next.Add(1)) - 1; i < len(list) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
+				c.compactOne(ctx, compactor, list[i])
+			}
+		})
 	}
+	wg.Wait()
 }
 
 // dirty lists the partitions that are to be compacted.
@@ -204,9 +215,9 @@ func (c *Cleaner) dirty(ctx context.Context, now time.Time) []dirtyLog {
 	return list
 }
 
-func (c *Cleaner) compactOne(ctx context.Context, d dirtyLog) {
+func (c *Cleaner) compactOne(ctx context.Context, compactor *seglog.Cleaner, d dirtyLog) {
 	start := time.Now()
-	done, err := c.compactor.Compact(ctx, d.p.Log, d.conf.Compaction(d.p.Stable()), start)
+	done, err := compactor.Compact(ctx, d.p.Log, d.conf.Compaction(d.p.Stable()), start)
 	c.read.Add(uint64(done.BytesRead))
 	c.written.Add(uint64(done.BytesWritten))
 	if err != nil {
@@ -222,6 +233,8 @@ func (c *Cleaner) compactOne(ctx context.Context, d dirtyLog) {
 func (c *Cleaner) failed(p *topics.Partition, err error) {
 	if c.logError("compaction", p, err) {
 		c.failures.Add(1)
+		c.mu.Lock() // against the other compactions
+		defer c.mu.Unlock()
 		c.retry[p] = time.Now().Add(retryFailed)
 	}
 }

@@ -3,12 +3,16 @@
 package conf
 
 import (
+	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// The methods in this file return the value that holds for an option of the broker. The table must have the
+// Text, Int, Float and Duration return the value that holds for an option of the broker. The table must have the
 // name. They search and parse, so a hot path keeps the result until the configs change.
 
 func (d *Defaults) values() *values {
@@ -26,3 +30,30 @@ func (d *Defaults) Float(name string) float64 { return d.values().float(name) }
 
 // Duration returns the value of an option that is a number of ms.
 func (d *Defaults) Duration(name string) time.Duration { return d.values().duration(name) }
+
+const cordonedDirs = "cordoned.log.dirs"
+
+// Cordoned reports whether the data directory takes no new partitions (KIP-1066).
+func (d *Defaults) Cordoned() bool {
+	return slices.ContainsFunc(Elements(d.Text(cordonedDirs)), d.isDataDir)
+}
+
+func (d *Defaults) isDataDir(dir string) bool { return dir == "*" || dir == d.Text("log.dirs") }
+
+// maxSet bounds the configs that are set on a broker, which names of listeners could multiply without end.
+const maxSet = 1000
+
+// Check returns an error if configs of the broker contradict each other.
+func (d *Defaults) Check() error {
+	switch _, onAll := d.Cluster[cordonedDirs]; {
+	case len(d.Node)+len(d.Cluster) > maxSet:
+		return refusal.New(ErrInvalid, "A broker may have %d configs set.", maxSet)
+	case onAll:
+		return refusal.New(kerr.InvalidRequest, "Cannot update these configs at default cluster level, broker id must be specified: [%s]", cordonedDirs)
+	case d.Node[cordonedDirs] != "" && !d.Cordoned():
+		return refusal.New(kerr.InvalidRequest, "%s must be * or the data directory, %s", cordonedDirs, d.Text("log.dirs"))
+	case d.Int(perAddress) == 0 && d.Text(hostLimits) == "":
+		return refusal.New(kerr.InvalidRequest, "requirement failed: %s can be set to zero only if %s property is set.", perAddress, hostLimits)
+	}
+	return d.CheckTopic(nil)
+}

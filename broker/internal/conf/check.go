@@ -11,9 +11,15 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
+// maxValueBytes is the longest string that all versions of the protocol can describe.
+const maxValueBytes = math.MaxInt16
+
 // Check returns an error if the option can't have the value. name is the name that the client has used for it.
 // The error is an [ErrInvalid], unless Kafka has another code for it.
 func (o *Option) Check(name, value string) error {
+	if len(value) > maxValueBytes {
+		return refusal.New(ErrInvalid, "The value of %s is longer than %d bytes.", name, maxValueBytes)
+	}
 	value = strings.TrimSpace(value)
 	n, err := o.parse(name, value)
 	switch {

@@ -5,6 +5,7 @@ package conf
 import (
 	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -66,6 +67,27 @@ func (l *Layers) Value(o *Option) (string, kmsg.ConfigSource) {
 		return all[0].Value, all[0].Source
 	}
 	return o.Default, kmsg.ConfigSourceDefaultConfig
+}
+
+// Listed returns the options that the description of a resource has: those of its kind, and those that are set on
+// single listeners.
+func (l *Layers) Listed(kind kmsg.ConfigResourceType) []*Option {
+	all := slices.Collect(Options(kind))
+	if kind == kmsg.ConfigResourceTypeBroker {
+		names := make(map[string]string)
+		for _, set := range []map[string]string{l.Node, l.Cluster, l.Static} {
+			maps.Copy(names, set)
+		}
+		for _, name := range slices.Sorted(maps.Keys(names)) {
+			if o := findOnListener(name); o != nil {
+				all = append(all, o)
+			}
+		}
+	}
+	return slices.DeleteFunc(all, func(o *Option) bool {
+		_, source := l.Value(o)
+		return o.Unlisted && source == kmsg.ConfigSourceDefaultConfig
+	})
 }
 
 // StaticValue returns the value that an option has while clients have set none.

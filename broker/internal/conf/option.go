@@ -26,6 +26,10 @@ type Option struct {
 	Fixed   bool // it can't be changed while the broker runs
 	Doc     string
 
+	Inert       bool // it has no effect on this broker, and Doc says why
+	Unlisted    bool // it is described only while it is set
+	perListener bool // a listener may have a value of its own, under listener.name.NAME.
+
 	// elsewhere is a default that Kafka has under another name, in hours. It is listed after
 	// the values that are set. On the broker itself the option is null then.
 	elsewhere Setting
@@ -74,6 +78,9 @@ func find(kind kmsg.ConfigResourceType, name string) *Option {
 		if o.NameOn(kind) == name {
 			return o
 		}
+	}
+	if kind == kmsg.ConfigResourceTypeBroker {
+		return findOnListener(name)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ package conf
 
 import (
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -21,9 +22,16 @@ const (
 	maxInt32 = math.MaxInt32
 )
 
-// options has all configuration keys that the broker honours: those of topics by name, then those that
-// only the broker has. Bounds and defaults are Kafka's unless the text says otherwise.
-var options = []Option{
+// options has all configuration keys that the broker knows. Bounds and defaults are Kafka's unless the text
+// says otherwise.
+var options = slices.Concat(
+	basicOptions,
+	tuningOptions,
+	inertOptions,
+)
+
+// basicOptions are those of topics by name, then those that only the broker has.
+var basicOptions = []Option{
 	{
 		Topic: "cleanup.policy", Broker: "log.cleanup.policy", Type: typeList, Default: "delete", allowed: []string{"compact", "delete"},
 		Doc: "What is done with old records: delete drops whole segments by retention.ms and retention.bytes, compact keeps the last record of each key. Both may be given.",
@@ -231,24 +239,8 @@ var options = []Option{
 		Doc: "The shortest session timeout that a member may ask for.",
 	},
 	{
-		Broker: "log.cleaner.backoff.ms", Type: typeLong, Default: "15000", Fixed: true,
-		Doc: "Pause between two searches for something to compact.",
-	},
-	{
-		Broker: "log.cleaner.dedupe.buffer.size", Type: typeLong, Default: "134217728", Fixed: true,
-		Doc: "Bytes of the table of keys of a compaction. What has more keys is compacted in several rounds.",
-	},
-	{
 		Broker: "log.cleaner.enable", Type: typeBool, Default: "true", Fixed: true,
 		Doc: "Whether topics are compacted.",
-	},
-	{
-		Broker: "log.cleaner.io.max.bytes.per.second", Type: typeFloat, Default: "1.7976931348623157E308", Fixed: true,
-		Doc: "Bytes a second that compactions read and write at most.",
-	},
-	{
-		Broker: "log.cleaner.threads", Type: typeInt, Default: "1", min: 1, max: maxInt32, Fixed: true,
-		Doc: "How many partitions are compacted at a time.",
 	},
 	{
 		Broker: "log.dir", Type: typeList, Default: "/tmp/kafka-logs", Fixed: true,
@@ -261,10 +253,6 @@ var options = []Option{
 	{
 		Broker: "log.retention.check.interval.ms", Type: typeLong, Default: "300000", Fixed: true,
 		Doc: "How often segments that are too old or too many are looked for.",
-	},
-	{
-		Broker: "max.connections", Type: typeInt, Default: "2147483647", Fixed: true,
-		Doc: "How many connections may be open.",
 	},
 	{
 		Broker: "max.incremental.fetch.session.cache.slots", Type: typeInt, Default: "1000", Fixed: true,
@@ -313,10 +301,6 @@ var options = []Option{
 	{
 		Broker: "offsets.topic.replication.factor", Type: kmsg.ConfigTypeShort, Default: "3", Fixed: true,
 		Doc: "Replicas of the topic of committed offsets.",
-	},
-	{
-		Broker: "producer.id.expiration.ms", Type: typeInt, Default: "86400000", Fixed: true,
-		Doc: "Silence after which an idempotent producer is forgotten.",
 	},
 	{
 		Broker: "queued.max.request.bytes", Type: typeLong, Default: "-1", Fixed: true,

@@ -35,6 +35,7 @@ type Topic struct {
 	minCompactionLag  time.Duration
 	tombstoneLifetime time.Duration // delete.retention.ms
 	fileDeleteDelay   time.Duration
+	producerExpiry    time.Duration // the broker's
 
 	segmentBytes  int64
 	segmentAge    time.Duration // segment.ms
@@ -75,6 +76,7 @@ func (d *Defaults) ForTopic(set map[string]string) *Topic {
 		minCompactionLag:  v.duration("min.compaction.lag.ms"),
 		tombstoneLifetime: v.duration("delete.retention.ms"),
 		fileDeleteDelay:   v.duration("file.delete.delay.ms"),
+		producerExpiry:    d.Duration("producer.id.expiration.ms"),
 		segmentBytes:      v.number("segment.bytes"),
 		segmentAge:        v.duration("segment.ms"),
 		segmentJitter:     v.duration("segment.jitter.ms"),
@@ -141,6 +143,7 @@ func (t *Topic) Tuning(flush seglog.FlushPolicy) seglog.Tuning {
 		Flush:              flush,
 		LogAppendTime:      t.LogAppendTime,
 		FileDeleteDelay:    t.fileDeleteDelay,
+		ProducerExpiry:     t.producerExpiry,
 	}
 }
 

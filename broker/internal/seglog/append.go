@@ -68,7 +68,7 @@ func (l *Log) append(b *Batch, epoch int32, now time.Time) (Appended, error) {
 		return Appended{}, err
 	}
 	h, nowMs := &b.Header, now.UnixMilli()
-	l.producers.sweep(nowMs)
+	l.producers.sweep(nowMs, l.Tuning().ProducerExpiry.Milliseconds())
 	a := Appended{LogStartOffset: l.start.Load(), MaxTimestamp: h.MaxTimestamp, LogAppendTime: -1}
 	original, err := l.producers.check(b)
 	if errors.Is(err, ErrUnverified) {

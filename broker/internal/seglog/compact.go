@@ -3,6 +3,7 @@
 package seglog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,6 +107,10 @@ type Cleaner struct {
 	MapBytes int64
 	// BytesPerSecond bounds what is read and written; 0: no limit.
 	BytesPerSecond float64
+	// LoadFactor is how full the table may get: 0.9.
+	LoadFactor float64
+	// WriteBytes is how much is written at a time: 1 MiB.
+	WriteBytes int
 
 	keys  *keyMap
 	pace  pace
@@ -120,8 +125,9 @@ type seenKey struct {
 }
 
 const (
-	defaultMapBytes = 128 << 20
-	writeBytes      = 1 << 20 // how much is written at a time
+	defaultMapBytes   = 128 << 20
+	defaultLoadFactor = 0.9
+	defaultWriteBytes = 1 << 20
 )
 
 // Compacted tells what a compaction did.
@@ -273,7 +279,7 @@ func (l *Log) lastOffsets() map[int64]int64 {
 // is reached, and sets end.
 func (w *rewrite) learn(ctx context.Context, segs []*segment, from, upTo int64) error {
 	m := w.c.keys
-	m.reset(upTo-from, w.c.mapBytes())
+	m.reset(upTo-from, w.c.mapBytes(), cmp.Or(w.c.LoadFactor, defaultLoadFactor))
 	w.end = from
 	o := outcomes{aborted: w.aborted}
 	for i, s := range segs[:len(segs)-1] {

@@ -18,6 +18,7 @@ type keyHash [16]byte
 type keyMap struct {
 	slots []keySlot
 	keys  int
+	limit int // of keys; one slot at least stays free
 	seed  [16]byte
 	hash  hash.Hash
 	sum   [sha256.Size]byte
@@ -39,16 +40,17 @@ func newKeyMap() *keyMap {
 	return m
 }
 
-// reset empties the map and gives it room for keys, in at most maxBytes.
-func (m *keyMap) reset(keys, maxBytes int64) {
-	n := max(min(keys+keys/2, maxBytes/keySlotBytes), 16)
+// reset empties the map and gives it room for keys, in at most maxBytes of which it fills the share load.
+func (m *keyMap) reset(keys, maxBytes int64, load float64) {
+	const headroom = 1.35 // where memory allows, the table stays below its load
+	n := max(int64(min(headroom*float64(keys)/load, float64(maxBytes/keySlotBytes))), 16)
 	if int64(cap(m.slots)) >= n {
 		m.slots = m.slots[:n]
 		clear(m.slots)
 	} else {
 		m.slots = make([]keySlot, n)
 	}
-	m.keys = 0
+	m.keys, m.limit = 0, min(max(int(float64(n)*load), 1), int(n)-1)
 }
 
 // shrink gives a long table back.
@@ -58,8 +60,8 @@ func (m *keyMap) shrink() {
 	}
 }
 
-// room is how many more keys fit: a table nine tenths full is full.
-func (m *keyMap) room() int { return len(m.slots)/10*9 - m.keys }
+// room is how many more keys fit.
+func (m *keyMap) room() int { return m.limit - m.keys }
 
 func (m *keyMap) of(key []byte) keyHash {
 	m.hash.Reset()

@@ -5,6 +5,7 @@ package seglog
 import (
 	"maps"
 	"slices"
+	"time"
 )
 
 // A ProducerState is what a log remembers of an idempotent producer, in short.
@@ -34,4 +35,11 @@ func (l *Log) Producers() []ProducerState {
 		all = append(all, s)
 	}
 	return all
+}
+
+// ExpireProducers forgets the producers that have been silent for ProducerExpiry, as an append does.
+func (l *Log) ExpireProducers(now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.producers.sweep(now.UnixMilli(), l.Tuning().ProducerExpiry.Milliseconds())
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/millrace/millrace/internal/mutant"
 )
@@ -20,9 +19,8 @@ const keptBatches = 5
 // producers is what the log knows of idempotent producers, by producer id. It
 // belongs to the appender.
 type producers struct {
-	byID   map[int64]*producer
-	expiry int64 // ms
-	swept  int64 // ms: when the silent ones were last dropped
+	byID  map[int64]*producer
+	swept int64 // ms: when the silent ones were last dropped
 }
 
 // A producer is one producer's epoch and its last batches, oldest first. There are
@@ -56,8 +54,8 @@ func sequenceAfter(s, n int32) int32 { return int32((int64(s) + int64(n)) & math
 // sequenceDistance is how many steps lead from a to b.
 func sequenceDistance(a, b int32) int32 { return int32((int64(b) - int64(a)) & math.MaxInt32) }
 
-func newProducers(expiry time.Duration) producers {
-	return producers{byID: map[int64]*producer{}, expiry: expiry.Milliseconds()}
+func newProducers() producers {
+	return producers{byID: map[int64]*producer{}}
 }
 
 // notAfter reports whether sequence a is b or comes before it.
@@ -244,8 +242,8 @@ func (ps *producers) update(h *Header, nowMs int64) (begins bool) {
 
 // sweep forgets producers that were silent for the expiry, at most every tenth of
 // it. The time of those found by a replay is not known: it counts from here.
-func (ps *producers) sweep(nowMs int64) {
-	if nowMs-ps.swept < ps.expiry/10 && nowMs >= ps.swept {
+func (ps *producers) sweep(nowMs, expiryMs int64) {
+	if nowMs-ps.swept < expiryMs/10 && nowMs >= ps.swept {
 		return
 	}
 	ps.swept = nowMs
@@ -253,7 +251,7 @@ func (ps *producers) sweep(nowMs int64) {
 		if p.lastSeen == 0 {
 			p.lastSeen = nowMs
 		}
-		if nowMs-p.lastSeen >= ps.expiry && p.first < 0 {
+		if nowMs-p.lastSeen >= expiryMs && p.first < 0 {
 			delete(ps.byID, id)
 		}
 	}

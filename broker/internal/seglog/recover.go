@@ -24,7 +24,7 @@ func Open(cfg Config) (*Log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open log: %w", err)
 	}
-	l := &Log{cfg: cfg, producers: newProducers(cfg.ProducerExpiry), stop: make(chan struct{})}
+	l := &Log{cfg: cfg, producers: newProducers(), stop: make(chan struct{})}
 	r := &recovery{l: l}
 	if err := r.run(); err != nil {
 		for _, s := range r.segs {

@@ -3,6 +3,7 @@
 package seglog
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -82,7 +83,7 @@ func (w *rewrite) copy(ctx context.Context, s *segment) error {
 		}
 		w.c.out = append(w.c.out, kept...)
 		w.done.BytesWritten += int64(len(kept))
-		if len(w.c.out) >= writeBytes {
+		if len(w.c.out) >= cmp.Or(w.c.WriteBytes, defaultWriteBytes) {
 			err = w.flush()
 		}
 		return err == nil, err

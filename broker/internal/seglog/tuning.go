@@ -14,6 +14,7 @@ type Tuning struct {
 	Flush              FlushPolicy
 	LogAppendTime      bool
 	FileDeleteDelay    time.Duration
+	ProducerExpiry     time.Duration
 }
 
 // With returns c with what t says.
@@ -21,7 +22,12 @@ func (c Config) With(t Tuning) Config {
 	c.SegmentBytes, c.SegmentAge = t.SegmentBytes, t.SegmentAge
 	c.IndexIntervalBytes, c.MaxIndexBytes = t.IndexIntervalBytes, t.MaxIndexBytes
 	c.Flush, c.LogAppendTime, c.FileDeleteDelay = t.Flush, t.LogAppendTime, t.FileDeleteDelay
+	c.ProducerExpiry = t.ProducerExpiry
 	return c
+}
+
+func (c *Config) tuning() Tuning {
+	return Tuning{c.SegmentBytes, c.SegmentAge, c.IndexIntervalBytes, c.MaxIndexBytes, c.Flush, c.LogAppendTime, c.FileDeleteDelay, c.ProducerExpiry}
 }
 
 // Tuning is what holds now.
@@ -29,8 +35,7 @@ func (l *Log) Tuning() Tuning {
 	if t := l.tuned.Load(); t != nil {
 		return *t
 	}
-	c := &l.cfg
-	return Tuning{c.SegmentBytes, c.SegmentAge, c.IndexIntervalBytes, c.MaxIndexBytes, c.Flush, c.LogAppendTime, c.FileDeleteDelay}
+	return l.cfg.tuning()
 }
 
 // Tune changes the log's configuration from the next append on. Segments that
@@ -40,7 +45,6 @@ func (l *Log) Tune(t Tuning) error {
 	if err != nil {
 		return err
 	}
-	t = Tuning{c.SegmentBytes, c.SegmentAge, c.IndexIntervalBytes, c.MaxIndexBytes, c.Flush, c.LogAppendTime, c.FileDeleteDelay}
-	l.tuned.Store(&t)
+	l.tuned.Store(new(c.tuning()))
 	return nil
 }

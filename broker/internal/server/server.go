@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,7 +25,7 @@ type Config struct {
 	FailureDelay    time.Duration // before a client hears that its login has failed
 	RequestMaxBytes int
 	RequestMemory   int64 // of all requests, and as much of all long responses
-	MaxConnections  int
+	MaxConnections  int   // see [Limits.Addresses]
 
 	Accepted, Refused *atomic.Uint64 // count connections
 	Logger            *slog.Logger
@@ -41,8 +42,9 @@ type Server struct {
 	requests *memory.Requests
 	frames   *memory.Frames
 	answers  *memory.Bound // of long answers, until they are sent
-	slots    chan struct{} // one for each connection, of MaxConnections
 	lobby    lobby
+	limits   atomic.Pointer[Limits]
+	open     census
 	wg       sync.WaitGroup
 }
 
@@ -53,7 +55,7 @@ func New(cfg Config) *Server {
 		requests: memory.NewRequests(cfg.RequestMemory),
 		frames:   memory.NewFrames(cfg.RequestMemory),
 		answers:  memory.NewBound(cfg.RequestMemory),
-		slots:    make(chan struct{}, cfg.MaxConnections),
+		open:     census{byListener: make(map[string]int), byAddress: make(map[netip.Addr]int)},
 	}
 }
 
@@ -82,9 +84,6 @@ func (s *Server) Respond(ctx context.Context, l *Listener, nc net.Conn, frame []
 
 // Wait blocks until all connections have ended.
 func (s *Server) Wait() { s.wg.Wait() }
-
-// Connections returns the number of open connections.
-func (s *Server) Connections() int { return len(s.slots) }
 
 // RequestMemory returns the bytes that requests hold.
 func (s *Server) RequestMemory() int64 { return s.requests.InUse() }
@@ -117,17 +116,12 @@ func (s *Server) Serve(ctx context.Context, l *Listener, socket net.Listener) {
 		if !ok {
 			continue
 		}
-		select {
-		case s.slots <- struct{}{}:
-		default:
-			s.cfg.Refused.Add(1)
-			s.cfg.Logger.Warn("connection refused: too many", "client", nc.RemoteAddr().String(), "limit", s.cfg.MaxConnections)
-			_ = nc.Close()
+		if !s.admit(c, nc) {
 			continue
 		}
 		s.cfg.Accepted.Add(1)
 		s.wg.Go(func() {
-			defer func() { <-s.slots }()
+			defer s.open.leave(c)
 			sleep(ctx, delay)
 			c.run(ctx)
 		})

@@ -9,9 +9,13 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
+
+var errCordoned = refusal.New(kerr.InvalidReplicationFactor, "All brokers are currently fenced, or have all their log directories cordoned.")
 
 // room returns how many more partitions the broker may have.
 func (r *Registry) room() int {
@@ -53,6 +57,9 @@ func (r *Registry) CheckNew(n NewTopic) error {
 	}
 	if n.Partitions < 1 {
 		return refusal.New(ErrPartitions, "Number of partitions was set to an invalid non-positive value.")
+	}
+	if !n.Internal && r.Defaults().Cordoned() {
+		return fmt.Errorf("Unable to replicate the partition 1 time(s): %w", errCordoned)
 	}
 	if room := r.room(); int(n.Partitions) > room {
 		return fmt.Errorf("%w: %d, this broker has room for %d more", ErrPartitions, n.Partitions, room)
@@ -154,6 +161,8 @@ func (r *Registry) CheckGrowth(t *Topic, n int32) error {
 		return refusal.New(ErrPartitions, "Topic already has %d partition(s).", n)
 	case int(n) < before:
 		return refusal.New(ErrPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, before, n)
+	case r.Defaults().Cordoned():
+		return errCordoned
 	}
 	if room := r.room(); int(n)-before > room {
 		return fmt.Errorf("%w: %d, this broker has room for %d more", ErrPartitions, n, room)

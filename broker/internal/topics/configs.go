@@ -75,7 +75,7 @@ func (r *Registry) ChangeBrokerConfig(ctx context.Context, cluster bool, change 
 		return err
 	}
 	*where = set
-	if err := defaults.CheckTopic(nil); err != nil || dry {
+	if err := defaults.Check(); err != nil || dry {
 		return err
 	}
 	err = r.record(ctx, meta.Configs{Scope: scope, Set: set})

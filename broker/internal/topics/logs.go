@@ -105,7 +105,7 @@ func inParallel(n int, fn func(i int) error) error {
 func (r *Registry) openPartition(ctx context.Context, t *Topic, i int, dir string) (*Partition, error) {
 	cfg := seglog.Config{
 		FS: r.cfg.FS, Dir: dir, Logger: r.log, Handles: r.Handles, OnFlush: r.cfg.OnFlush,
-		ProducerExpiry: r.cfg.ProducerExpiry, MaxBatchBytes: r.cfg.MaxBatchBytes,
+		MaxBatchBytes: r.cfg.MaxBatchBytes,
 	}
 	log, err := seglog.Open(cfg.With(t.Config().Tuning(r.cfg.Flush)))
 	if err != nil {

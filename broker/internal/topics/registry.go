@@ -39,7 +39,6 @@ type Config struct {
 	MaxPartitions   int // of all topics together
 	MaxOpenSegments int // see [seglog.Handles]
 	MaxBatchBytes   int // of a batch in a log, whatever max.message.bytes is now
-	ProducerExpiry  time.Duration
 	Flush           seglog.FlushPolicy
 	Static          map[string]string // see [conf.Defaults]
 

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package server
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+	"sync"
+)
+
+// Limits apply to new connections. Those that are open stay as they are.
+type Limits struct {
+	Total       int            // connections
+	PerListener map[string]int // by name
+	PerAddress  int
+	// Addresses have a limit of their own in place of PerAddress. Like the program, they may connect up to
+	// [Config.MaxConnections] whatever Total and PerListener are, so that an operator can undo a limit that is too low.
+	Addresses map[netip.Addr]int
+
+	SendBuffer, ReceiveBuffer int // bytes; below 1: the operating system adapts them
+}
+
+// A census counts the open connections.
+type census struct {
+	mu         sync.Mutex
+	total      int
+	byListener map[string]int
+	byAddress  map[netip.Addr]int // without those of the program
+}
+
+// SetLimits replaces the limits. It must be called before the first [Server.Serve].
+func (s *Server) SetLimits(l *Limits) { s.limits.Store(l) }
+
+// Connections returns the number of open connections.
+func (s *Server) Connections() int {
+	s.open.mu.Lock()
+	defer s.open.mu.Unlock()
+	return s.open.total
+}
+
+// admit counts a connection until [census.leave] and sizes the buffers of its socket. If a limit is reached, it closes
+// the socket and returns false.
+func (s *Server) admit(c *Conn, socket net.Conn) bool {
+	l := s.limits.Load()
+	if config, limit := s.open.enter(c, l, s.cfg.MaxConnections); config != "" {
+		s.cfg.Refused.Add(1)
+		c.log.Warn("connection refused: too many", "limit", limit, "config", config, "listener", c.Listener.Name)
+		_ = socket.Close()
+		return false
+	}
+	if err := l.sizeBuffers(socket); err != nil {
+		c.log.Warn("the buffers of a socket keep their sizes", "err", err)
+	}
+	return true
+}
+
+// enter counts a connection, or returns the limit that forbids it.
+func (n *census) enter(c *Conn, l *Limits, reserved int) (config string, limit int) {
+	ofListener, limited := l.PerListener[c.Listener.Name]
+	ofAddress, named := l.Addresses[c.Addr]
+	if !named {
+		ofAddress = l.PerAddress
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch {
+	case !c.IsProgram() && n.byAddress[c.Addr] >= ofAddress:
+		return "max.connections.per.ip", ofAddress
+	case (named || c.IsProgram()) && n.total < reserved:
+	case n.total >= l.Total:
+		return "max.connections", l.Total
+	case limited && n.byListener[c.Listener.Name] >= ofListener:
+		return "max.connections of the listener", ofListener
+	}
+	n.add(c, 1)
+	return "", 0
+}
+
+func (n *census) leave(c *Conn) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.add(c, -1)
+}
+
+func (n *census) add(c *Conn, delta int) {
+	if n.total += delta; c.IsProgram() {
+		return
+	}
+	n.byListener[c.Listener.Name] += delta
+	if n.byAddress[c.Addr] += delta; n.byAddress[c.Addr] == 0 {
+		delete(n.byAddress, c.Addr)
+	}
+}
+
+func (l *Limits) sizeBuffers(socket net.Conn) (err error) {
+	tcp, ok := socket.(interface {
+		SetReadBuffer(bytes int) error
+		SetWriteBuffer(bytes int) error
+	})
+	if ok && l.SendBuffer > 0 {
+		err = tcp.SetWriteBuffer(l.SendBuffer)
+	}
+	if ok && l.ReceiveBuffer > 0 {
+		err = errors.Join(err, tcp.SetReadBuffer(l.ReceiveBuffer))
+	}
+	return err
+}
