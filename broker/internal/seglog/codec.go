@@ -49,6 +49,20 @@ func decompressor(c Codec, body []byte) (io.Reader, func(), error) {
 	return nil, nil, fmt.Errorf("%w %d", ErrBadCodec, c)
 }
 
+// Decompress returns body unpacked, or an [ErrTooLarge] if that is longer than limit bytes.
+func Decompress(c Codec, body []byte, limit int) ([]byte, error) {
+	r, free, err := decompressor(c, body)
+	if err != nil {
+		return nil, err
+	}
+	defer free()
+	data, err := io.ReadAll(io.LimitReader(r, int64(limit)+1))
+	if len(data) > limit {
+		return nil, ErrTooLarge
+	}
+	return data, err
+}
+
 // xerial is how the Java client's library begins: a magic of 8 bytes, a version
 // and a lowest compatible version of 4 bytes each; then blocks, each behind its length.
 var xerial = []byte("\x82SNAPPY\x00")

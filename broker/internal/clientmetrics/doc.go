@@ -1,0 +1,8 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package clientmetrics asks clients for their metrics and keeps the latest values for Prometheus (KIP-714).
+//
+// An operator's [Subscription] says which clients send which metrics, and how often. A client asks the
+// [Receiver] what it is to send, and pushes that in OpenTelemetry's format. Gauges and sums are kept;
+// histograms, which Kafka's clients don't send, are skipped. Nothing is stored on the disk.
+package clientmetrics

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package clientmetrics
+
+import (
+	"container/list"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/broker/internal/seglog"
+)
+
+// codecs are those that a push may be compressed with, the best first.
+var codecs = []int8{int8(seglog.CodecZstd), int8(seglog.CodecLZ4), int8(seglog.CodecGzip), int8(seglog.CodecSnappy)}
+
+// A Receiver answers the requests of KIP-714 and is the Prometheus collector of the pushed values. Its methods
+// may be called from many goroutines.
+type Receiver struct {
+	maxPushBytes  int
+	subscriptions atomic.Pointer[[]Subscription]
+	descs
+	unpacking sync.Mutex // one push at a time: a short one may take megabytes while it is unpacked
+
+	mu        sync.Mutex
+	instances instances
+}
+
+// NewReceiver returns a receiver without subscriptions. maxPushBytes bounds a push, also when it is unpacked.
+func NewReceiver(maxPushBytes int) *Receiver {
+	r := &Receiver{maxPushBytes: maxPushBytes, descs: newDescs()}
+	r.instances.byKey = make(map[instanceKey]*list.Element)
+	r.Subscribe(nil)
+	return r
+}
+
+// Subscribe replaces all subscriptions. Clients learn of them at their next request.
+func (r *Receiver) Subscribe(all []Subscription) { r.subscriptions.Store(&all) }
+
+// HasSubscriptions reports whether there is any.
+func (r *Receiver) HasSubscriptions() bool { return len(*r.subscriptions.Load()) > 0 }
+
+// Ask tells a client which metrics to push. It asks for cumulative sums, which are Prometheus's counters and
+// stay right when a push is lost.
+func (r *Receiver) Ask(now time.Time, c Client, req *kmsg.GetTelemetrySubscriptionsRequest) *kmsg.GetTelemetrySubscriptionsResponse {
+	resp := req.ResponseKind().(*kmsg.GetTelemetrySubscriptionsResponse)
+	id := req.ClientInstanceID
+	if id == uuid.Nil {
+		id = uuid.New()
+	}
+	c.instance = instanceText(id)
+	o := orderFor(&c, *r.subscriptions.Load())
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := r.instances.touch(now, &c, o).ask(now, o); err != nil {
+		resp.ErrorCode = err.Code
+		return resp
+	}
+	resp.ClientInstanceID, resp.SubscriptionID, resp.RequestedMetrics = id, o.id, o.metrics
+	resp.PushIntervalMillis = int32(o.interval.Milliseconds())
+	resp.AcceptedCompressionTypes, resp.TelemetryMaxBytes = codecs, int32(r.maxPushBytes)
+	return resp
+}
+
+// Push replaces the values of a client with those in req. An error is a [*kerr.Error].
+func (r *Receiver) Push(now time.Time, c Client, req *kmsg.PushTelemetryRequest) error {
+	if req.ClientInstanceID == uuid.Nil {
+		return kerr.InvalidRequest
+	}
+	c.instance = instanceText(req.ClientInstanceID)
+	o := orderFor(&c, *r.subscriptions.Load())
+	r.mu.Lock()
+	refused := r.instances.touch(now, &c, o).push(now, o, req)
+	r.mu.Unlock()
+	if refused != nil {
+		return refused
+	}
+	values, err := r.unpack(req, o)
+	switch {
+	case errors.Is(err, seglog.ErrTooLarge):
+		return kerr.TelemetryTooLarge
+	case err != nil:
+		return kerr.InvalidRecord
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	in := r.instances.touch(now, &c, o) // again: it may have been evicted meanwhile
+	if req.Terminating {
+		in.expires = now.Add(shortestLife)
+	}
+	r.instances.keep(in, values)
+	r.instances.trim(now)
+	return nil
+}
+
+func (r *Receiver) unpack(req *kmsg.PushTelemetryRequest, o order) (report, error) {
+	switch {
+	case len(req.Metrics) > r.maxPushBytes:
+		return report{}, seglog.ErrTooLarge
+	case len(req.Metrics) == 0 || len(o.metrics) == 0:
+		return report{}, nil
+	}
+	r.unpacking.Lock()
+	defer r.unpacking.Unlock()
+	data, err := seglog.Decompress(seglog.Codec(req.CompressionType), req.Metrics, r.maxPushBytes)
+	if err != nil {
+		return report{}, err
+	}
+	return parse(data, o.wants)
+}
