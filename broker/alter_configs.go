@@ -34,6 +34,9 @@ func (b *Broker) alterConfigs(ctx context.Context, r *request) kmsg.Response {
 // replaceAll returns the change that sets configs and removes all others.
 func replaceAll(r resource, configs []kmsg.AlterConfigsRequestResourceConfig) topics.ConfigChange {
 	return func(old map[string]string) (map[string]string, error) {
+		if r.kind == kmsg.ConfigResourceTypeBrokerLogger { // only IncrementalAlterConfigs has it
+			return nil, unknownKind(r.kind)
+		}
 		set := make(map[string]string)
 		for _, c := range configs {
 			if _, twice := set[c.Name]; twice {

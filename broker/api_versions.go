@@ -4,6 +4,7 @@ package broker
 
 import (
 	"context"
+	"fmt"
 	"regexp"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,12 +17,13 @@ import (
 type feature struct {
 	name     string
 	min, max int16 // levels that could be chosen
-	level    int16 // that is in force
+	level    int16 // until an operator sets another
 }
 
-// features has those of this broker. Levels can't be changed: their epoch is 0.
+// features has those of this broker.
 func features() []feature {
 	return []feature{
+		{name: "metadata.version", min: 33, max: 33, level: 33}, // 4.4-IV2: the broker can't act as an earlier release of Kafka
 		{name: "group.version", min: 0, max: 1, level: 1},       // KIP-848 consumer groups
 		{name: "transaction.version", min: 0, max: 2, level: 2}, // KIP-890: an epoch for each transaction
 	}
@@ -47,10 +49,14 @@ func (b *Broker) apiVersions(_ context.Context, r *request) kmsg.Response {
 			return resp
 		}
 	}
+	r.conn.Software, r.conn.SoftwareVersion = fmt.Sprintf("%.100s", req.ClientSoftwareName), fmt.Sprintf("%.100s", req.ClientSoftwareVersion)
 	for _, a := range apis() {
-		resp.ApiKeys = append(resp.ApiKeys, versionsOf(a))
+		if b.announces(a.key) {
+			resp.ApiKeys = append(resp.ApiKeys, versionsOf(a))
+		}
 	}
-	resp.FinalizedFeaturesEpoch = 0
+	m := b.meta.Image()
+	resp.FinalizedFeaturesEpoch = m.Offset
 	for _, f := range features() {
 		// Clients before v4 fail at a lowest level of 0 (KAFKA-17492).
 		if f.min > 0 || req.Version >= 4 {
@@ -58,9 +64,11 @@ func (b *Broker) apiVersions(_ context.Context, r *request) kmsg.Response {
 			s.Name, s.MinVersion, s.MaxVersion = f.name, f.min, f.max
 			resp.SupportedFeatures = append(resp.SupportedFeatures, s)
 		}
-		n := kmsg.NewApiVersionsResponseFinalizedFeature()
-		n.Name, n.MinVersionLevel, n.MaxVersionLevel = f.name, f.level, f.level
-		resp.FinalizedFeatures = append(resp.FinalizedFeatures, n)
+		if level := f.levelIn(m); level > 0 {
+			n := kmsg.NewApiVersionsResponseFinalizedFeature()
+			n.Name, n.MinVersionLevel, n.MaxVersionLevel = f.name, level, level
+			resp.FinalizedFeatures = append(resp.FinalizedFeatures, n)
+		}
 	}
 	return resp
 }

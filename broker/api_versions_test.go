@@ -26,10 +26,10 @@ func TestApiVersionsAnnouncesWhatClientsNegotiate(t *testing.T) {
 		"FindCoordinator 0-6", "JoinGroup 0-9", "Heartbeat 0-4", "LeaveGroup 0-5", "SyncGroup 0-5", "DescribeGroups 0-6",
 		"ListGroups 0-5", "SASLHandshake 0-1", "ApiVersions 0-5", "CreateTopics 2-7", "DeleteTopics 1-6", "DeleteRecords 0-2", "InitProducerID 0-5",
 		"OffsetForLeaderEpoch 2-4", "AddPartitionsToTxn 0-5", "AddOffsetsToTxn 0-4", "EndTxn 0-5", "WriteTxnMarkers 1-2", "TxnOffsetCommit 0-6", "DescribeACLs 1-3", "CreateACLs 1-3", "DeleteACLs 1-3",
-		"DescribeConfigs 1-4", "AlterConfigs 0-2", "DescribeLogDirs 1-5", "SASLAuthenticate 0-2", "CreatePartitions 0-3", "DeleteGroups 0-3",
-		"ElectLeaders 0-2", "IncrementalAlterConfigs 0-1", "OffsetDelete 0-0",
+		"DescribeConfigs 1-4", "AlterConfigs 0-2", "AlterReplicaLogDirs 1-2", "DescribeLogDirs 1-5", "SASLAuthenticate 0-2", "CreatePartitions 0-3", "DeleteGroups 0-3",
+		"ElectLeaders 0-2", "IncrementalAlterConfigs 0-1", "AlterPartitionAssignments 0-1", "ListPartitionReassignments 0-0", "OffsetDelete 0-0",
 		"DescribeClientQuotas 0-1", "AlterClientQuotas 0-1", "DescribeUserSCRAMCredentials 0-0", "AlterUserSCRAMCredentials 0-0",
-		"DescribeCluster 0-2", "DescribeProducers 0-0", "DescribeTransactions 0-0", "ListTransactions 0-2", "ConsumerGroupHeartbeat 0-1", "ConsumerGroupDescribe 0-1",
+		"DescribeQuorum 0-2", "UpdateFeatures 0-2", "DescribeCluster 0-2", "DescribeProducers 0-0", "DescribeTransactions 0-0", "ListTransactions 0-2", "ConsumerGroupHeartbeat 0-1", "ConsumerGroupDescribe 0-1",
 		"ListConfigResources 0-1", "DescribeTopicPartitions 0-0",
 	}
 	for v := int16(0); v <= 5; v++ {
@@ -51,10 +51,11 @@ func TestApiVersionsAnnouncesWhatClientsNegotiate(t *testing.T) {
 		}
 		var wantSupported, wantFinalized []string
 		if v >= 3 {
-			wantFinalized = []string{"group.version 1", "transaction.version 2"}
+			wantSupported = []string{"metadata.version 33-33"}
+			wantFinalized = []string{"metadata.version 33", "group.version 1", "transaction.version 2"}
 		}
 		if v >= 4 {
-			wantSupported = []string{"group.version 0-1", "transaction.version 0-2"} // before v4 a lowest level of 0 kills clients
+			wantSupported = []string{"metadata.version 33-33", "group.version 0-1", "transaction.version 0-2"} // before v4 a lowest level of 0 kills clients
 		}
 		if diff := cmp.Diff(wantSupported, supported) + cmp.Diff(wantFinalized, finalized); diff != "" {
 			t.Errorf("v%d: features\n%s", v, diff)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/acls"
 	"github.com/millrace/millrace/broker/internal/cleaner"
+	"github.com/millrace/millrace/broker/internal/clientmetrics"
 	"github.com/millrace/millrace/broker/internal/group"
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/metrics"
@@ -44,6 +45,7 @@ type Broker struct {
 	groups     *group.Coordinator
 	txns       transactions
 	late       lateRequests
+	telemetry  *clientmetrics.Receiver
 	followers  configFollowers
 	ids        *topics.ProducerIDs
 	server     *server.Server
@@ -138,6 +140,7 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	}
 	b.topics.SetStatic(b.cfg.static()) // again: the advertised address is known only now
 	b.limitConnections(serving)
+	b.startTelemetry()
 	c := cleaner.New(b.topics, cleaner.Config{RetentionInterval: b.cfg.RetentionCheckInterval, Logger: b.log})
 	b.followConfigs(c.Configure)
 	b.counts.more = append(b.counts.more, c.Collectors()...)

@@ -14,7 +14,7 @@ import (
 
 // What AlterConfigs and IncrementalAlterConfigs have in common.
 
-// A resource has configs: a topic, a group, this broker, or all brokers.
+// A resource has configs: a topic, a group, a subscription, this broker, its log, or all brokers.
 type resource struct {
 	kind kmsg.ConfigResourceType
 	name string
@@ -114,6 +114,10 @@ func (b *Broker) changeConfig(ctx context.Context, r resource, change topics.Con
 			return invalidRequest("Default group resources are not allowed.")
 		}
 		return b.topics.ChangeGroupConfig(ctx, r.name, change, dry)
+	case kmsg.ConfigResourceTypeClientMetrics:
+		return b.changeSubscription(ctx, r.name, change, dry)
+	case kmsg.ConfigResourceTypeBrokerLogger:
+		return b.changeLogLevel(r.name, change, dry)
 	default:
 		return unknownKind(r.kind)
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/internal/acl"
 )
 
-// DescribeConfigs (32), versions 1-4, of topics, of groups whether they exist or
-// not, of this broker by its id, and of all brokers by the empty name. Other kinds of resources are not there.
+// DescribeConfigs (32), versions 1-4, of topics, of groups and subscriptions whether they exist or
+// not, of this broker and its log by its id, and of all brokers by the empty name.
 
 type describedConfig = kmsg.DescribeConfigsResponseResourceConfig
 
@@ -55,7 +55,7 @@ func (b *Broker) describeConfigs(_ context.Context, r *request) kmsg.Response {
 			if !req.IncludeSynonyms {
 				c.ConfigSynonyms = nil
 			}
-			if !req.IncludeDocumentation {
+			if !req.IncludeDocumentation && rs.kind != kmsg.ConfigResourceTypeBrokerLogger {
 				c.Documentation = nil
 			}
 			a.Configs = append(a.Configs, c)
@@ -99,6 +99,14 @@ func (b *Broker) configsOf(q *kmsg.DescribeConfigsRequestResource) ([]describedC
 			return nil, invalidRequest("Group name must not be empty")
 		}
 		return describeOptions(q.ResourceType, &conf.Layers{Group: b.topics.GroupConfig(q.ResourceName), Defaults: defaults}), nil
+	case kmsg.ConfigResourceTypeClientMetrics:
+		if q.ResourceName == "" {
+			return nil, invalidRequest("Client metrics subscription name must not be empty")
+		}
+		c, _ := b.meta.Image().ClientMetrics.Get(q.ResourceName)
+		return describeOptions(q.ResourceType, &conf.Layers{Subscription: c.Set, Defaults: defaults}), nil
+	case kmsg.ConfigResourceTypeBrokerLogger:
+		return b.describeLogLevel(q.ResourceName)
 	default:
 		return nil, kerr.InvalidRequest
 	}

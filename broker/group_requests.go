@@ -3,6 +3,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -58,7 +59,7 @@ func (b *Broker) leaveGroup(ctx context.Context, r *request) kmsg.Response {
 // consumerGroupHeartbeat is ConsumerGroupHeartbeat (68), versions 0-1.
 func (b *Broker) consumerGroupHeartbeat(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.ConsumerGroupHeartbeatRequest)
-	if err := b.authorizeMember(r, req.Group, req.SubscribedTopicNames); err != nil {
+	if err := cmp.Or(b.require("group.version", 1), b.authorizeMember(r, req.Group, req.SubscribedTopicNames)); err != nil {
 		return &kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, ErrorCode: codeOf(err), ErrorMessage: message(err)}
 	}
 	return b.groups.ConsumerGroupHeartbeat(ctx, r.client(), b.sightOf(r), req)
@@ -99,7 +100,8 @@ func (b *Broker) consumerGroupDescribe(ctx context.Context, r *request) kmsg.Res
 		g.Group, g.ErrorCode, g.ErrorMessage = id, codeOf(err), message(err)
 		return g
 	}
-	refused := sift(&req.Groups, b.groupCheck(r, acl.Describe), refuse)
+	check := b.groupCheck(r, acl.Describe)
+	refused := sift(&req.Groups, func(id string) error { return cmp.Or(b.require("group.version", 1), check(id)) }, refuse)
 	resp := b.groups.ConsumerGroupDescribe(ctx, r.client(), req)
 	for i := range resp.Groups {
 		g := &resp.Groups[i]

@@ -70,6 +70,9 @@ func (b *Broker) changeSome(r resource, changes []kmsg.IncrementalAlterConfigsRe
 
 // changed is the new value of an option.
 func (b *Broker) changed(r resource, set map[string]string, c *kmsg.IncrementalAlterConfigsRequestResourceConfig) (*string, error) {
+	if r.kind == kmsg.ConfigResourceTypeBrokerLogger {
+		return c.Value, checkLogLevel(c)
+	}
 	o, err := r.option(c.Name)
 	onList := c.Op == kmsg.IncrementalAlterConfigOpAppend || c.Op == kmsg.IncrementalAlterConfigOpSubtract
 	if onList && (o == nil || o.Type != kmsg.ConfigTypeList) {

@@ -13,9 +13,8 @@ import (
 	"github.com/millrace/millrace/internal/acl"
 )
 
-// ListConfigResources (74), versions 0-1: topics, this broker, and the groups that
-// have configs of their own. Of version 0,
-// which asks for the subscriptions of clients to metrics, there are none.
+// ListConfigResources (74), versions 0-1: topics, this broker and its log, the groups that have configs of
+// their own, and the subscriptions to the metrics of clients. Version 0 lists only the subscriptions.
 
 func (b *Broker) listConfigResources(_ context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.ListConfigResourcesRequest)
@@ -25,7 +24,7 @@ func (b *Broker) listConfigResources(_ context.Context, r *request) kmsg.Respons
 		return resp
 	}
 	if req.Version == 0 {
-		return resp
+		req.ResourceTypes = []int8{int8(kmsg.ConfigResourceTypeClientMetrics)}
 	}
 	for _, kind := range req.ResourceTypes {
 		if !slices.Contains(listedKinds, kmsg.ConfigResourceType(kind)) {
@@ -45,6 +44,10 @@ func (b *Broker) listConfigResources(_ context.Context, r *request) kmsg.Respons
 	}
 	add(kmsg.ConfigResourceTypeGroupConfig, b.topics.ConfiguredGroups()...)
 	add(kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(b.cfg.NodeID)))
+	add(kmsg.ConfigResourceTypeBrokerLogger, strconv.Itoa(int(b.cfg.NodeID)))
+	for c := range b.meta.Image().ClientMetrics.All() {
+		add(kmsg.ConfigResourceTypeClientMetrics, c.Name)
+	}
 	for _, t := range b.topics.All() {
 		add(kmsg.ConfigResourceTypeTopic, t.Name)
 	}

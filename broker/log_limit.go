@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -20,6 +21,8 @@ type logLimit struct {
 
 // logCounts is what a logLimit and those derived from it share.
 type logCounts struct {
+	level atomic.Pointer[slog.Level] // set by an operator; nil: that of the next handler
+
 	mu        sync.Mutex
 	byMessage map[string]*logCount // messages are ours: there are few
 }
@@ -44,6 +47,9 @@ func newLogLimit(next slog.Handler) *logLimit {
 
 // Enabled implements [slog.Handler].
 func (l *logLimit) Enabled(ctx context.Context, level slog.Level) bool {
+	if lowest := l.seen.level.Load(); lowest != nil {
+		return level >= *lowest
+	}
 	return l.next.Enabled(ctx, level)
 }
 

@@ -30,8 +30,9 @@ type Defaults struct {
 // Layers are the places where a value can come from: the first that has one wins. The maps are never
 // changed.
 type Layers struct {
-	Topic map[string]string // set on one topic
-	Group map[string]string // set on one group
+	Topic        map[string]string // set on one topic
+	Group        map[string]string // set on one group
+	Subscription map[string]string // set on one subscription
 	*Defaults
 }
 
@@ -45,6 +46,7 @@ func (l *Layers) Settings(o *Option) []Setting {
 	}
 	add(l.Topic, o.Topic, kmsg.ConfigSourceDynamicTopicConfig)
 	add(l.Group, o.Group, kmsg.ConfigSourceGroupConfig)
+	add(l.Subscription, o.Subscription, kmsg.ConfigSourceClientMetricsConfig)
 	own := len(all)
 	add(l.Node, o.Broker, kmsg.ConfigSourceDynamicBrokerConfig)
 	add(l.Cluster, o.Broker, kmsg.ConfigSourceDynamicDefaultBrokerConfig)

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/refusal"
@@ -18,13 +19,14 @@ var ErrInvalid = errors.New("invalid config")
 // An Option is one configuration key, with Kafka's name and meaning. A key that is not in the table
 // of options is refused: no client may believe that it has set a key that the broker ignores.
 type Option struct {
-	Topic   string // its name on a topic; "" if only the broker has it
-	Broker  string // its name on the broker, whose value is the default of topics and groups
-	Group   string // its name on a group; "" if groups have none
-	Type    kmsg.ConfigType
-	Default string
-	Fixed   bool // it can't be changed while the broker runs
-	Doc     string
+	Topic        string // its name on a topic; "" if only the broker has it
+	Broker       string // its name on the broker, whose value is the default of topics and groups
+	Group        string // its name on a group; "" if groups have none
+	Subscription string // its name on a subscription to the metrics of clients
+	Type         kmsg.ConfigType
+	Default      string
+	Fixed        bool // it can't be changed while the broker runs
+	Doc          string
 
 	Inert       bool // it has no effect on this broker, and Doc says why
 	Unlisted    bool // it is described only while it is set
@@ -47,6 +49,8 @@ func (o *Option) NameOn(kind kmsg.ConfigResourceType) string {
 		return o.Topic
 	case kmsg.ConfigResourceTypeGroupConfig:
 		return o.Group
+	case kmsg.ConfigResourceTypeClientMetrics:
+		return o.Subscription
 	case kmsg.ConfigResourceTypeBroker:
 		return o.Broker
 	default:
@@ -65,10 +69,13 @@ func Options(kind kmsg.ConfigResourceType) iter.Seq[*Option] {
 	}
 }
 
-// Find returns the option that a kind of resource has under name, or an [ErrInvalid].
+// Find returns the option that a kind of resource has under name, or an error with Kafka's code.
 func Find(kind kmsg.ConfigResourceType, name string) (*Option, error) {
 	if o := find(kind, name); o != nil {
 		return o, nil
+	}
+	if kind == kmsg.ConfigResourceTypeClientMetrics {
+		return nil, refusal.New(kerr.InvalidRequest, "Unknown client metrics configuration: %s", name)
 	}
 	return nil, refusal.New(ErrInvalid, "Unknown %s config name: %s", kindName(kind), name)
 }

@@ -28,6 +28,7 @@ var options = slices.Concat(
 	basicOptions,
 	tuningOptions,
 	inertOptions,
+	subscriptionOptions,
 )
 
 // basicOptions are those of topics by name, then those that only the broker has.

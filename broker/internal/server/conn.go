@@ -32,6 +32,8 @@ type Conn struct {
 	Host      string        // of the client, as groups show it: "/127.0.0.1"
 	SASL      *sasl.Session // nil on a listener without SASL
 
+	Software, SoftwareVersion string // as the client has told them
+
 	Timing metrics.Timing // of the request that is being answered
 	State  any            // the handler's own, kept from one request to the next
 
@@ -92,6 +94,12 @@ func newConn(s *Server, l *Listener, nc net.Conn) *Conn {
 		log:    s.cfg.Logger.With("client", nc.RemoteAddr().String()),
 		frames: make(chan frame),
 	}
+}
+
+// Port returns the client's port, or "" if it has none.
+func (c *Conn) Port() string {
+	_, port, _ := net.SplitHostPort(c.nc.RemoteAddr().String())
+	return port
 }
 
 // IsProgram reports whether the client is the program that has opened the broker. ACLs, quotas and the

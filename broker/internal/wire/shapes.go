@@ -11,6 +11,7 @@ var shapes = joined(
 	aclShapes,
 	basicShapes,
 	saslShapes,
+	operatorShapes,
 	quotaShapes,
 )
 
