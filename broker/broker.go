@@ -212,6 +212,9 @@ func (b *Broker) startGroups(ctx, serving context.Context) error {
 		Migration:                 group.MigrationPolicy(b.cfg.ConsumerMigration),
 		ConsumerTimes:             b.topics.GroupTimes,
 
+		Streams:   b.streamsConfig,
+		EndOffset: b.endOffset,
+
 		TopicName:       b.topicName,
 		TopicID:         b.topicID,
 		PartitionExists: b.partitionExists,

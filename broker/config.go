@@ -243,6 +243,7 @@ func (c *Config) check() error {
 	errs = append(errs, checkSuperUsers(c.SuperUsers),
 		between("ConsumerSessionTimeout", c.ConsumerSessionTimeout, c.ConsumerMinSessionTimeout, c.ConsumerMaxSessionTimeout),
 		between("ConsumerHeartbeatInterval", c.ConsumerHeartbeatInterval, c.ConsumerMinHeartbeatInterval, c.ConsumerMaxHeartbeatInterval))
+	errs = append(errs, c.checkStreams())
 	if c.Advertise != "" {
 		if _, _, err := splitAddr(c.Advertise); err != nil {
 			errs = append(errs, fmt.Errorf("advertised address: %w", err))

@@ -114,6 +114,9 @@ func apis() []api {
 		{key: kmsg.PushTelemetry, min: 0, max: 0, handle: (*Broker).pushTelemetry},
 		{key: kmsg.ListConfigResources, min: 0, max: 1, handle: (*Broker).listConfigResources},
 		{key: kmsg.DescribeTopicPartitions, min: 0, max: 0, wide: true, handle: (*Broker).describeTopicPartitions},
+		{key: kmsg.StreamsGroupHeartbeat, min: 0, max: 1, keeps: true, handle: (*Broker).streamsGroupHeartbeat},
+		{key: kmsg.StreamsGroupDescribe, min: 0, max: 1, wide: true, keeps: true, handle: (*Broker).streamsGroupDescribe},
+		{key: kmsg.StreamsGroupTopologyDescriptionUpdate, min: 0, max: 0, keeps: true, handle: (*Broker).updateTopologyDescription},
 	}
 }
 

@@ -94,6 +94,7 @@ func nodes(t *testing.T) (kafka, ours *node) {
 			"offsets.topic.segment.bytes=16777216", // ours, which are replayed sooner
 			// Its own haste is not to be seen: assignments at once, as ours are.
 			"group.consumer.assignment.interval.ms=0", "group.consumer.assignor.offload.enable=false",
+			"group.streams.topology.description.plugin.class=org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin",
 		},
 	})
 	b, err := broker.Open(context.Background(), broker.Config{

@@ -154,7 +154,7 @@ var generated = regexp.MustCompile(`^.*[A-Za-z0-9_-]{22}$|[0-9a-f]{8}-[0-9a-f]{4
 
 func (s *script) text(name, x string, parent reflect.Value) string {
 	switch name {
-	case "ErrorMessage", "ClusterID", "Documentation", "Host":
+	case "ErrorMessage", "ClusterID", "Documentation", "StatusDetail", "Host":
 		if x != "" {
 			return "<" + name + ">"
 		}
@@ -197,7 +197,7 @@ func (s *script) number(name string, x int64) string {
 		return errorName(int16(x))
 	case name == "Port":
 		return "<port>"
-	case name == "FinalizedFeaturesEpoch" && x >= 0:
+	case (name == "FinalizedFeaturesEpoch" || name == "EndpointInformationEpoch") && x >= 0:
 		return "<epoch>"
 	case (name == "TotalBytes" || name == "UsableBytes") && x > 0:
 		return "<bytes>"

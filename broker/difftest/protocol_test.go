@@ -14,7 +14,7 @@ func cases() []testCase {
 	var all []testCase
 	for _, some := range [][]testCase{
 		protocolCases(), metadataCases(), produceCases(), fetchCases(), offsetCases(), topicCases(),
-		configCases(), groupCases(), commitCases(), consumerCases(), transactionCases(),
+		configCases(), groupCases(), commitCases(), consumerCases(), streamsCases(), transactionCases(),
 		quotaCases(),
 	} {
 		all = append(all, some...)
@@ -38,6 +38,7 @@ var keys = []kmsg.Key{
 	kmsg.IncrementalAlterConfigs, kmsg.OffsetDelete, kmsg.DescribeCluster, kmsg.DescribeProducers, kmsg.ConsumerGroupHeartbeat,
 	kmsg.ConsumerGroupDescribe, kmsg.ListConfigResources, kmsg.DescribeTopicPartitions, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn,
 	kmsg.EndTxn, kmsg.WriteTxnMarkers, kmsg.TxnOffsetCommit, kmsg.DescribeTransactions, kmsg.ListTransactions,
+	kmsg.StreamsGroupHeartbeat, kmsg.StreamsGroupDescribe, kmsg.StreamsGroupTopologyDescriptionUpdate,
 }
 
 func protocolCases() []testCase {

@@ -89,6 +89,7 @@ var rooms = []room{
 	{"internal/schematest", support, 0},
 	{"internal/securetest", support, 0},
 	{"internal/simtest", support, 0},
+	{"internal/streamstest", support, 0},
 	{"internal/usertest", support, 0},
 	{"internal/runtime/link/linktest", support, 0},
 	{"internal/runtime/task/tasktest", support, 0},

@@ -47,5 +47,5 @@ func (d *Defaults) CheckGroup(set map[string]string) error {
 		return fmt.Errorf("%w: %s (%d) must be less than %s (%d)", ErrInvalid,
 			heartbeatInterval, g.HeartbeatInterval.Milliseconds(), sessionTimeout, g.SessionTimeout.Milliseconds())
 	}
-	return nil
+	return d.CheckStreams(set)
 }

@@ -29,6 +29,7 @@ var options = slices.Concat(
 	tuningOptions,
 	inertOptions,
 	subscriptionOptions,
+	streamsOptions,
 )
 
 // basicOptions are those of topics by name, then those that only the broker has.

@@ -34,6 +34,8 @@ const (
 	errUnsupportedAssignor       int16 = 112
 	errStaleMemberEpoch          int16 = 113
 	errInvalidRegularExpression  int16 = 128
+	errStreamsInvalidTopology    int16 = 130
+	errStreamsDescriptionFailed  int16 = 135
 )
 
 // maxString is the longest string that the records of __consumer_offsets can

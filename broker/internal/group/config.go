@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
@@ -36,6 +37,13 @@ type Config struct {
 	// consumer group. It is called often, from many goroutines, and must not block.
 	// Nil: the two above for all groups.
 	ConsumerTimes func(group string) (session, heartbeat time.Duration)
+
+	// Streams returns the configs of a streams group. It is called like ConsumerTimes. Nil: Kafka's defaults.
+	Streams func(group string) conf.Streams
+
+	// EndOffset returns the high watermark of a partition, if it is known here. By that of changelogs, a task with
+	// little state moves without a warm-up. It is called like ConsumerTimes. Nil: none is known.
+	EndOffset func(topic string, partition int32) (offset int64, ok bool)
 
 	// MaxRecordBytes bounds one record and one Append, so that they fit into
 	// a batch of the log: 1000000, within Kafka's default of
@@ -95,6 +103,12 @@ func (c Config) withDefaults() Config {
 	if c.ConsumerTimes == nil {
 		session, heartbeat := c.ConsumerSessionTimeout, c.ConsumerHeartbeatInterval
 		c.ConsumerTimes = func(string) (time.Duration, time.Duration) { return session, heartbeat }
+	}
+	if c.Streams == nil {
+		c.Streams = func(string) conf.Streams { return new(conf.Defaults).ForStreams(nil) }
+	}
+	if c.EndOffset == nil {
+		c.EndOffset = func(string, int32) (int64, bool) { return 0, false }
 	}
 	if c.Topics == nil {
 		c.Topics = func() *Topics { return noTopics }

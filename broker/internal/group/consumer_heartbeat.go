@@ -27,6 +27,14 @@ func faultf(code int16, format string, args ...any) fault {
 	return fault{code, fmt.Sprintf(format, args...)}
 }
 
+// message returns the text of f, or nil if it has none.
+func (f fault) message() *string {
+	if f.text == "" {
+		return nil
+	}
+	return &f.text
+}
+
 // A consumerHeartbeatEvent is a ConsumerGroupHeartbeat request, versions 0-1:
 // a consumer joins, leaves, stays, subscribes, confirms what it let go of, and
 // is told what it has. Since v1 it may subscribe by a regular expression, and

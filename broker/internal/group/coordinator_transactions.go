@@ -95,6 +95,9 @@ func txnCommitted(req *kmsg.TxnOffsetCommitRequest, done *kmsg.OffsetCommitRespo
 		for _, p := range t.Partitions {
 			rp := kmsg.NewTxnOffsetCommitResponseTopicPartition()
 			rp.Partition, rp.ErrorCode = p.Partition, p.ErrorCode
+			if rp.ErrorCode == errStaleMemberEpoch && req.Version < 6 { // older producers do not know the code
+				rp.ErrorCode = errIllegalGeneration
+			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)

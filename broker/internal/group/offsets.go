@@ -180,7 +180,7 @@ func (e commitEvent) checkModern(mod *modern, c *core) int16 {
 		return errUnsupportedVersion
 	}
 	stale := errStaleMemberEpoch
-	if m.classic != nil || e.txn != nil {
+	if m.classic != nil {
 		stale = errIllegalGeneration
 	}
 	epoch := e.req.Generation

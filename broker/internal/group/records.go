@@ -113,6 +113,8 @@ func (c *core) replay(key, value []byte) error {
 		return c.replayGroup(key, value)
 	case keyEpoch, keyPartitionMeta, keyMember, keyTargetEpoch, keyTarget, keyCurrent, keyRegex:
 		return c.replayModern(version, key, value)
+	case keyStreamsEpoch, keyStreamsMember, keyStreamsTargetEpoch, keyStreamsTarget, keyStreamsCurrent, keyStreamsTopology:
+		return c.replayStreams(version, key, value)
 	default:
 		return fmt.Errorf("%w %d", errUnknownKey, version)
 	}

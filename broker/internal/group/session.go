@@ -69,7 +69,9 @@ func (e leaveEvent) apply(c *core) {
 		return
 	}
 	var codes []int16
-	switch {
+	switch s, isStreams := kindOf[*streamsGroup](g); {
+	case isStreams:
+		codes = s.dismissNamed(c, g, members)
 	case g == nil:
 		codes = slices.Repeat([]int16{errUnknownMemberID}, len(members))
 	case g.modern != nil:

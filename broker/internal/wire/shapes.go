@@ -13,6 +13,7 @@ var shapes = joined(
 	saslShapes,
 	operatorShapes,
 	quotaShapes,
+	streamsShapes,
 )
 
 func joined(tables ...map[int16]shape) map[int16]shape {

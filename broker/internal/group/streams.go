@@ -1,0 +1,266 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package group
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/broker/internal/group/tasks"
+)
+
+// A streamsGroup is the kind of a streams group (KIP-1071). Its members are the stream threads of one application.
+//
+// It works like a consumer group, with tasks for partitions. A change of members, topics or configs, or a warm-up task
+// that has caught up, counts the epoch up. Targets are computed for the new epoch (streams_targets.go), and each member
+// is led to its target by its own heartbeats (streams_reconcile.go).
+type streamsGroup struct {
+	epoch           int32
+	basis           streamsBasis // of epoch
+	assignmentEpoch int32        // of the targets: less than epoch if they are out of date
+	assignmentTime  int64        // when the targets were computed, ms since the Unix epoch
+	topology        *tasks.Topology
+	description     *kmsg.TopologyDescription // KIP-1331; nil until a member has sent it
+	members         map[string]*streamsMember
+	targets         map[string]tasks.Set // by member id
+
+	// The rest is not in the log.
+	statics  map[string]*streamsMember     // by instance id
+	holders  map[tasks.ID][]*streamsMember // that have a task in any role, or have yet to let go of it
+	layout   *tasks.Layout                 // of topology on seen
+	hash     int64                         // of the topology's topics in seen
+	seen     *Topics
+	shutdown string    // the member that asked all to shut down
+	nextAsk  time.Time // until then no member is asked for the description
+
+	endpointEpoch int32
+	endpoints     []endpointPartitions // of endpointEpoch; nil until a member needs them
+}
+
+// A streamsBasis is what the targets depend on, besides the members.
+type streamsBasis struct {
+	hash      int64
+	validated int32 // epoch of the topology if its topics are ready, else -1
+	configs   map[string]string
+}
+
+// A streamsMember is one member of a streams group. Its maps are replaced, never changed.
+type streamsMember struct {
+	id string
+	streamsMeta
+	streamsState
+
+	// The sums of the changelog offsets that it has restored, and of the end offsets. They are not in the log.
+	offsets, ends map[tasks.ID]int64
+	silent        bool // its version of the protocol has no use for them
+}
+
+// streamsMeta is what a member says of itself.
+type streamsMeta struct {
+	instance, rack   *string
+	client           Client
+	rebalanceTimeout time.Duration
+	topologyEpoch    int32
+	process          string
+	endpoint         *endpoint // application.server
+	tags             map[string]string
+}
+
+// streamsState is how far a member has come.
+type streamsState struct {
+	state         memberState
+	epoch         int32 // -2: a static member that will be back
+	previousEpoch int32
+	assigned      tasks.Set
+	revoking      tasks.Set          // an active task that becomes a standby is in both sets
+	since         map[tasks.ID]int32 // the epoch in which each active task of both sets was assigned
+}
+
+func newStreamsGroup() *streamsGroup {
+	return &streamsGroup{
+		epoch: 1, assignmentEpoch: 1, basis: streamsBasis{validated: -1}, topology: new(tasks.Topology),
+		members: make(map[string]*streamsMember), targets: make(map[string]tasks.Set),
+		statics: make(map[string]*streamsMember), holders: make(map[tasks.ID][]*streamsMember),
+	}
+}
+
+// streamsGroup returns the group id, or why it is no streams group.
+func (c *core) streamsGroup(id string) (*group, *streamsGroup, fault) {
+	g := c.groups[id]
+	s, ok := kindOf[*streamsGroup](g)
+	switch {
+	case g == nil:
+		return nil, nil, faultf(errGroupIDNotFound, "Group %s not found.", id)
+	case !ok:
+		return g, nil, faultf(errGroupIDNotFound, "Group %s is not a streams group.", id)
+	}
+	return g, s, fault{}
+}
+
+func (s *streamsGroup) typeName() string { return "streams" }
+
+func (s *streamsGroup) empty() bool { return len(s.members) == 0 }
+
+// stopped reports whether no member runs: all are static ones that have left for a restart.
+func (s *streamsGroup) stopped() bool {
+	for _, m := range s.members {
+		if m.epoch != epochLeaveStatic {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *streamsGroup) ids() []string { return slices.Sorted(maps.Keys(s.members)) }
+
+func (s *streamsGroup) stateName() string {
+	switch {
+	case s.empty():
+		return "Empty"
+	case s.basis.validated != s.topology.Epoch:
+		return "NotReady"
+	case s.epoch > s.assignmentEpoch:
+		return "Assigning"
+	}
+	for _, m := range s.members {
+		if m.state != memberStable || m.epoch != s.assignmentEpoch {
+			return "Reconciling"
+		}
+	}
+	return "Stable"
+}
+
+func (s *streamsGroup) loaded(c *core, g *group) {
+	s.layOut(c.topics)
+	// Members remember an endpoint epoch from before the restart, which must not pass for a current one.
+	s.endpointEpoch = int32(c.nowMs() & math.MaxInt32)
+	session := c.cfg.Streams(g.id).SessionTimeout
+	for _, id := range s.ids() {
+		c.timers.Set(timerKey{timerSession, g.id, id}, c.now.Add(session))
+		s.members[id].timeRevocation(c, g)
+	}
+}
+
+func (s *streamsGroup) timeout(c *core, g *group, key timerKey) {
+	switch key.kind {
+	case timerSession:
+		s.dismiss(c, g, s.members[key.member], "its session ended")
+	case timerRevoke:
+		s.dismiss(c, g, s.members[key.member], "it did not let go of tasks")
+	default: // the initial delay is over: the next heartbeat assigns, with the topics as they are then
+	}
+}
+
+func (s *streamsGroup) drop(c *core, g *group) {
+	for _, id := range slices.Sorted(maps.Keys(s.targets)) { // of no member: the log was damaged
+		c.emit(g, tombstone(keyStreamsTarget, g.id, id))
+	}
+	c.emit(g, groupKeyTombstone(keyStreamsTargetEpoch, g.id))
+	c.emit(g, groupKeyTombstone(keyStreamsTopology, g.id))
+	c.emit(g, groupKeyTombstone(keyStreamsEpoch, g.id))
+}
+
+// dismiss removes m, so that the others get its tasks.
+func (s *streamsGroup) dismiss(c *core, g *group, m *streamsMember, reason string) {
+	s.dropMember(c, g, m)
+	c.note(note{text: "member leaves the streams group", group: g.id, member: m.id, reason: reason})
+	s.nextEpoch(c, g)
+	if s.empty() {
+		c.timers.Cancel(timerKey{kind: timerJoin, group: g.id})
+		s.setAssigned(c, g, 0)
+	}
+}
+
+// dismissNamed serves an administrator's LeaveGroup. The error codes are in the order of named.
+func (s *streamsGroup) dismissNamed(c *core, g *group, named []kmsg.LeaveGroupRequestMember) []int16 {
+	codes := make([]int16, len(named))
+	for i, n := range named {
+		if n.InstanceID != nil && s.statics[*n.InstanceID] != nil {
+			n.MemberID = cmp.Or(n.MemberID, s.statics[*n.InstanceID].id)
+		}
+		m, f := s.member(n.MemberID, n.InstanceID)
+		if codes[i] = f.code; f.code == errNone {
+			s.dismiss(c, g, m, "an administrator removed it")
+		}
+	}
+	return codes
+}
+
+// member returns the member that a request names.
+func (s *streamsGroup) member(id string, instance *string) (*streamsMember, fault) {
+	m := s.members[id]
+	switch {
+	case instance == nil && m == nil:
+		return nil, faultf(errUnknownMemberID, "Member %s is not a member of the group.", id)
+	case instance == nil:
+	case s.statics[*instance] == nil:
+		return nil, faultf(errUnknownMemberID, "Instance id %s is unknown.", *instance)
+	case s.statics[*instance] != m:
+		return nil, faultf(errFencedInstanceID, "Instance id %s belongs to member %s now.", *instance, s.statics[*instance].id)
+	}
+	return m, fault{}
+}
+
+// dropMember removes m with its records and timers.
+func (s *streamsGroup) dropMember(c *core, g *group, m *streamsMember) {
+	c.cancelTimers(g, m.id)
+	s.remove(m)
+	delete(s.targets, m.id)
+	c.emit(g, tombstone(keyStreamsCurrent, g.id, m.id))
+	c.emit(g, tombstone(keyStreamsTarget, g.id, m.id))
+	c.emit(g, tombstone(keyStreamsMember, g.id, m.id))
+}
+
+// add returns the member id, and makes it if it is missing.
+func (s *streamsGroup) add(id string) *streamsMember {
+	if s.members[id] == nil {
+		s.members[id] = &streamsMember{id: id}
+	}
+	return s.members[id]
+}
+
+func (s *streamsGroup) remove(m *streamsMember) {
+	s.putMeta(m, streamsMeta{})
+	s.putState(m, streamsState{})
+	delete(s.members, m.id)
+}
+
+// putMeta changes m and the indexes.
+func (s *streamsGroup) putMeta(m *streamsMember, meta streamsMeta) {
+	if m.instance != nil && s.statics[*m.instance] == m {
+		delete(s.statics, *m.instance)
+	}
+	if meta.instance != nil {
+		s.statics[*meta.instance] = m
+	}
+	if m.endpoint != nil || meta.endpoint != nil {
+		s.outdateEndpoints()
+	}
+	m.streamsMeta = meta
+}
+
+// putState changes m and the indexes. During the replay of a compacted log a task may be active on several members.
+func (s *streamsGroup) putState(m *streamsMember, state streamsState) {
+	for _, set := range []tasks.Set{m.assigned, m.revoking} {
+		for id := range set {
+			s.holders[id] = slices.DeleteFunc(s.holders[id], func(h *streamsMember) bool { return h == m })
+			if len(s.holders[id]) == 0 {
+				delete(s.holders, id)
+			}
+		}
+	}
+	for _, set := range []tasks.Set{state.assigned, state.revoking} {
+		for id := range set {
+			s.holders[id] = append(s.holders[id], m)
+		}
+	}
+	if m.endpoint != nil && !maps.Equal(m.assigned, state.assigned) {
+		s.outdateEndpoints()
+	}
+	m.streamsState = state
+}

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package group
+
+import (
+	"maps"
+
+	"github.com/millrace/millrace/broker/internal/group/tasks"
+)
+
+// reconcile leads m one step towards its target, through the states of [memberState]. owned is what m says it runs; nil
+// if it does not say. A member first lets go of tasks, and gets new ones and the new epoch after it has confirmed that.
+func (s *streamsGroup) reconcile(c *core, g *group, m *streamsMember, owned tasks.Set) {
+	if m.state == memberStable && m.epoch == s.assignmentEpoch || !m.released(owned) {
+		return
+	}
+	next := m.keeping(s.targets[m.id])
+	if next.released(owned) {
+		s.grant(m, &next)
+	}
+	if next.state != m.state || next.epoch != m.epoch || !maps.Equal(next.assigned, m.assigned) {
+		s.setState(c, g, m, next)
+	}
+}
+
+// released reports whether a member that runs owned has let go of all that it must.
+func (st *streamsState) released(owned tasks.Set) bool {
+	for id := range st.revoking {
+		if owned == nil || owned[id] == tasks.Active || owned[id] != tasks.None && st.assigned[id] == tasks.None {
+			return false
+		}
+	}
+	return true
+}
+
+// keeping returns st with the tasks revoked that target takes away. A task that changes its role stays assigned
+// throughout, because a member that closes a task loses the stores that it has in memory.
+func (st *streamsState) keeping(target tasks.Set) streamsState {
+	next := streamsState{
+		state: memberUnrevoked, epoch: st.epoch, previousEpoch: st.previousEpoch,
+		assigned: make(tasks.Set), revoking: make(tasks.Set), since: make(map[tasks.ID]int32),
+	}
+	for id, role := range st.assigned {
+		if role == tasks.Active {
+			next.since[id] = st.since[id]
+		}
+		switch want := target[id]; {
+		case want == tasks.None:
+			next.revoking[id] = role
+		case want == tasks.Active:
+			next.assigned[id] = role // grant promotes a copy
+		case role == tasks.Active:
+			next.assigned[id], next.revoking[id] = want, role
+		default:
+			next.assigned[id] = want
+		}
+	}
+	return next
+}
+
+// grant moves next, the coming state of m, to the epoch of the targets, with the tasks of its target that are free.
+func (s *streamsGroup) grant(m *streamsMember, next *streamsState) {
+	for id := range next.revoking {
+		delete(next.since, id)
+	}
+	next.state, next.revoking = memberStable, nil
+	if next.epoch != s.assignmentEpoch {
+		next.previousEpoch, next.epoch = next.epoch, s.assignmentEpoch
+	}
+	for id, role := range s.targets[m.id] {
+		switch {
+		case next.assigned[id] == role:
+		case !s.isFree(id, role, m):
+			next.state = memberUnreleased
+		case role == tasks.Active:
+			next.assigned[id], next.since[id] = role, next.epoch
+		default:
+			next.assigned[id] = role
+		}
+	}
+}
+
+// isFree reports whether m can take a task in a role. A task is active on one member at a time. It is also on one
+// thread of a process at a time, which locks its directory.
+func (s *streamsGroup) isFree(id tasks.ID, role tasks.Role, m *streamsMember) bool {
+	for _, h := range s.holders[id] {
+		_, active := h.since[id]
+		if h != m && (h.process == m.process || active && role == tasks.Active) {
+			return false
+		}
+	}
+	return true
+}
+
+// setState moves m, in the log too.
+func (s *streamsGroup) setState(c *core, g *group, m *streamsMember, state streamsState) {
+	s.putState(m, state)
+	c.emit(g, streamsCurrentRecord(g.id, m))
+	m.timeRevocation(c, g)
+}
+
+// timeRevocation gives m its rebalance timeout to let go of tasks.
+func (m *streamsMember) timeRevocation(c *core, g *group) {
+	if key := (timerKey{timerRevoke, g.id, m.id}); len(m.revoking) > 0 {
+		c.timers.Set(key, c.now.Add(m.rebalanceTimeout))
+	} else {
+		c.timers.Cancel(key)
+	}
+}
+
+// covers reports whether a member that runs owned, and has missed an answer, may go on in the state st.
+func (st *streamsState) covers(owned tasks.Set) bool {
+	for id, role := range owned {
+		if _, active := st.since[id]; !st.holds(id) || role == tasks.Active && !active {
+			return false
+		}
+	}
+	return owned != nil
+}
+
+func (st *streamsState) holds(id tasks.ID) bool {
+	return st.assigned[id] != tasks.None || st.revoking[id] != tasks.None
+}
+
+// parked returns the state of a static member that has stopped. It keeps its assigned tasks.
+func (st *streamsState) parked() streamsState {
+	next := st.keeping(st.assigned)
+	next.state, next.epoch, next.previousEpoch = memberStable, epochLeaveStatic, 0
+	return next
+}

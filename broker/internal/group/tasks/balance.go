@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package tasks
+
+import (
+	"cmp"
+	"slices"
+)
+
+// balance finds a home for each of tasks. With them the threads have total active tasks.
+func (a *assignment) balance(tasks []*task, total int) {
+	q := a.newQuota(total)
+	for _, t := range tasks {
+		q.offer(t, t.had(Warmup))
+	}
+	for _, t := range inOrderOfKeeping(tasks) {
+		q.offer(t, t.had(Active))
+	}
+	for _, t := range tasks {
+		for _, c := range t.claims {
+			if q.offer(t, c.thread); t.home == nil {
+				q.offer(t, least(c.process.threads, q.hasRoom, byActive))
+			}
+		}
+	}
+	for _, t := range tasks {
+		if t.home == nil {
+			q.offer(t, least(a.threads, q.hasRoom, byActive))
+		}
+	}
+}
+
+// inOrderOfKeeping puts those tasks last that a thread with too many should give up: the ones whose state a less busy
+// process has. Otherwise the order is by partition, so that a thread gives up some tasks of each subtopology.
+func inOrderOfKeeping(tasks []*task) []*task {
+	had := make(map[*thread]int)
+	for _, t := range tasks {
+		had[t.had(Active)]++
+	}
+	relief := make(map[*task]int)
+	for _, t := range tasks {
+		owner := t.had(Active)
+		for _, c := range t.claims {
+			if owner != nil && c.process != owner.process {
+				relief[t] = max(relief[t], had[owner]-had[c.thread])
+			}
+		}
+	}
+	return slices.SortedStableFunc(slices.Values(tasks), func(a, b *task) int {
+		return cmp.Or(cmp.Compare(relief[a], relief[b]), cmp.Compare(a.Partition, b.Partition))
+	})
+}
+
+// byActive compares the active tasks of two threads, then those per thread of their processes.
+func byActive(a, b *thread) int {
+	return cmp.Or(cmp.Compare(a.active, b.active),
+		cmp.Compare(a.process.active*len(b.process.threads), b.process.active*len(a.process.threads)))
+}
+
+// A quota limits the active tasks of threads. Each thread gets the same number. The remainder is divided among the
+// processes by their numbers of threads, so that a new process gets work even if threads outnumber tasks.
+type quota struct {
+	each  int
+	extra map[*process]int // how many more of its threads get one task more; -1 once it has taken a spare one
+	spare int              // left by rounding extra down: for the processes that ask first
+}
+
+func (a *assignment) newQuota(total int) *quota {
+	n := len(a.threads)
+	q := &quota{each: total / n, extra: make(map[*process]int), spare: total % n}
+	for _, p := range a.processes {
+		q.extra[p] = total % n * len(p.threads) / n
+		q.spare -= q.extra[p]
+	}
+	for _, th := range a.threads {
+		q.charge(th)
+	}
+	return q
+}
+
+func (q *quota) hasRoom(th *thread) bool {
+	if th.active != q.each {
+		return th.active < q.each
+	}
+	extra := q.extra[th.process]
+	return extra > 0 || extra == 0 && q.spare > 0
+}
+
+// offer makes th the home of t, if t has none and th has room. th may be nil.
+func (q *quota) offer(t *task, th *thread) {
+	if t.home == nil && th != nil && q.hasRoom(th) {
+		t.home = th
+		th.active++
+		th.process.active++
+		q.charge(th)
+	}
+}
+
+// charge takes the last task of th from the remainder, if it is one more than all get.
+func (q *quota) charge(th *thread) {
+	if th.active > q.each {
+		if q.extra[th.process]--; q.extra[th.process] < 0 {
+			q.spare--
+		}
+	}
+}

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package tasks
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// A Status tells a member of a condition of its group.
+type Status = kmsg.StreamsGroupHeartbeatResponseStatus
+
+// The codes of a [Status].
+const (
+	StaleTopology int8 = iota
+	MissingSourceTopics
+	IncorrectlyPartitionedTopics
+	MissingInternalTopics
+	ShutdownApplication
+	AssignmentDelayed
+	MissingClientTags
+)
+
+// Statusf returns a status with a formatted detail.
+func Statusf(code int8, format string, args ...any) *Status {
+	return &Status{StatusCode: code, StatusDetail: fmt.Sprintf(format, args...)}
+}
+
+// A Layout is a topology on the topics that exist. It is never changed.
+type Layout struct {
+	Problem *Status           // why the group has no tasks; nil if it is ready
+	Missing []kmsg.TopicInfo  // internal topics to create, with their numbers of partitions
+	Parts   map[string]Part   // by subtopology id; nil unless the group is ready
+	Readers map[string]string // the id of the subtopology that reads each topic
+}
+
+// A Part is a subtopology that is ready to run.
+type Part struct {
+	Tasks      int32
+	Inputs     []string
+	Changelogs []string // none: the tasks have no state to move
+}
+
+// NewLayout lays out t, which has passed [Check]. partitions returns 0 for a topic that does not exist.
+func NewLayout(t *Topology, partitions func(topic string) int32) *Layout {
+	l := &Layout{Readers: make(map[string]string)}
+	var missing []string
+	for i := range t.Subtopologies {
+		s := &t.Subtopologies[i]
+		for _, topic := range inputs(s) {
+			l.Readers[topic] = s.SubtopologyID
+		}
+		for _, topic := range s.SourceTopics {
+			if partitions(topic) == 0 {
+				missing = append(missing, topic)
+			}
+		}
+	}
+	if len(missing) > 0 {
+		l.Problem = Statusf(MissingSourceTopics, "Source topics %s are missing.", Summary(missing))
+	} else {
+		l.Problem = l.divide(t, partitions)
+	}
+	return l
+}
+
+// divide sets l.Parts, or l.Missing, or neither if topics have the wrong number of partitions.
+func (l *Layout) divide(t *Topology, partitions func(string) int32) *Status {
+	counts, parts, total := inputCounts(t, partitions), make(map[string]Part), 0
+	var missing []kmsg.TopicInfo
+	for i := range t.Subtopologies {
+		s := &t.Subtopologies[i]
+		for _, g := range s.CopartitionGroups {
+			if problem := counts.copartition(s, g, partitions); problem != nil {
+				return problem
+			}
+		}
+		part := Part{Tasks: counts.tasks(s), Inputs: inputs(s), Changelogs: Names(s.StateChangelogTopics)}
+		parts[s.SubtopologyID] = part
+		if total += int(part.Tasks); total > maxTasks {
+			return Statusf(IncorrectlyPartitionedTopics, "The topology has more than %d tasks.", maxTasks)
+		}
+		for _, topic := range slices.Concat(s.RepartitionSourceTopics, s.StateChangelogTopics) {
+			topic.NumPartitions = cmp.Or(counts[topic.Topic], part.Tasks) // an input may serve as a changelog
+			switch has := partitions(topic.Topic); has {
+			case topic.NumPartitions:
+			case 0:
+				missing = append(missing, topic)
+			default:
+				return Statusf(IncorrectlyPartitionedTopics,
+					"Internal topic %s has %d partitions, but the topology needs %d.", topic.Topic, has, topic.NumPartitions)
+			}
+		}
+	}
+	if len(missing) > 0 {
+		slices.SortStableFunc(missing, func(a, b kmsg.TopicInfo) int { return cmp.Compare(a.Topic, b.Topic) })
+		l.Missing = slices.CompactFunc(missing, func(a, b kmsg.TopicInfo) bool { return a.Topic == b.Topic })
+		return Statusf(MissingInternalTopics, "Internal topics are missing: %s", Summary(Names(l.Missing)))
+	}
+	l.Parts = parts
+	return nil
+}
+
+// Has reports whether id is a task of l.
+func (l *Layout) Has(id ID) bool {
+	return id.Partition >= 0 && id.Partition < l.Parts[id.Subtopology].Tasks
+}
+
+// partitionCounts has the numbers of partitions of source and repartition topics.
+type partitionCounts map[string]int32
+
+// inputCounts gives each repartition topic without a number of its own one partition per task of its first writer. A
+// writer does not wait until all its inputs are known, because foreign-key joins make cycles.
+func inputCounts(t *Topology, partitions func(string) int32) partitionCounts {
+	counts, readers := make(partitionCounts), make(map[string]*Subtopology)
+	var queue []*Subtopology
+	for i := range t.Subtopologies {
+		s := &t.Subtopologies[i]
+		queue = append(queue, s)
+		for _, topic := range s.SourceTopics {
+			counts[topic] = partitions(topic)
+		}
+		for _, r := range s.RepartitionSourceTopics {
+			counts[r.Topic], readers[r.Topic] = r.NumPartitions, s
+		}
+	}
+	for done := make(map[*Subtopology]bool); len(queue) > 0; queue = queue[1:] {
+		s := queue[0]
+		if done[s] {
+			continue
+		}
+		n := counts.tasks(s)
+		done[s] = n > 0
+		for _, topic := range s.RepartitionSinkTopics {
+			if n > 0 && counts[topic] == 0 && readers[topic] != nil {
+				counts[topic] = n
+				queue = append(queue, readers[topic])
+			}
+		}
+	}
+	return counts
+}
+
+// tasks returns the most partitions that an input of s has.
+func (c partitionCounts) tasks(s *Subtopology) (n int32) {
+	for _, topic := range inputs(s) {
+		n = max(n, c[topic])
+	}
+	return n
+}
+
+// copartition gives the topics of g one number of partitions. Source topics and repartition topics with a number of
+// their own must agree on it. Without any such topic the largest number wins.
+func (c partitionCounts) copartition(s *Subtopology, g CopartitionGroup, partitions func(string) int32) *Status {
+	var fixed, free []string
+	var n int32
+	for _, i := range g.SourceTopics {
+		fixed = append(fixed, s.SourceTopics[i])
+	}
+	for _, i := range g.RepartitionSourceTopics {
+		if r := s.RepartitionSourceTopics[i]; r.NumPartitions > 0 {
+			fixed = append(fixed, r.Topic)
+		} else {
+			free, n = append(free, r.Topic), max(n, cmp.Or(partitions(r.Topic), c[r.Topic]))
+		}
+	}
+	for _, topic := range fixed {
+		if n = c[fixed[0]]; c[topic] != n {
+			return Statusf(IncorrectlyPartitionedTopics,
+				"Joined topics do not have the same number of partitions: %s has %d, %s has %d.", fixed[0], n, topic, c[topic])
+		}
+	}
+	for _, topic := range free {
+		c[topic] = n
+	}
+	return nil
+}
+
+// Summary sorts topics, and names the first few for the detail of a status.
+func Summary(topics []string) string {
+	const shown = 3
+	slices.Sort(topics)
+	if len(topics) <= shown {
+		return strings.Join(topics, ", ")
+	}
+	return fmt.Sprintf("%s and %d additional topics", strings.Join(topics[:shown], ", "), len(topics)-shown)
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package tasks
+
+import (
+	"cmp"
+	"slices"
+)
+
+// replicate gives each stateful task its standby tasks, as far as there are processes without it. Different tags count
+// most, then state that is there already, then the load.
+func (a *assignment) replicate(stateful []*task) {
+	standbys := min(a.Standbys, len(a.processes)-1)
+	limit := (len(stateful)*(1+standbys) + len(a.threads) - 1) / len(a.threads)
+	missing := make([]int, len(stateful))
+	for i, t := range stateful {
+		missing[i] = standbys
+		for missing[i] > 0 && t.addStandby(a.claimant(t, limit)) {
+			missing[i]--
+		}
+	}
+	for i, t := range stateful {
+		for range missing[i] {
+			t.addStandby(least(a.threads, a.placesFor(t), func(x, y *thread) int {
+				if x.copies != y.copies {
+					return cmp.Compare(x.copies, y.copies)
+				}
+				return cmp.Compare(y.Target[t.ID], x.Target[t.ID])
+			}))
+		}
+	}
+}
+
+// addStandby reports whether there is a thread to take the standby task.
+func (t *task) addStandby(th *thread) bool {
+	if th != nil {
+		t.give(th, Standby)
+		th.copies++
+	}
+	return th != nil
+}
+
+// claimant returns the thread with the best claim on t that can take a standby task within limit, or nil.
+func (a *assignment) claimant(t *task, limit int) *thread {
+	fits := a.placesFor(t)
+	for _, c := range t.claims {
+		if c.copies < limit && fits(c.thread) {
+			return c.thread
+		}
+	}
+	return nil
+}
+
+// placesFor returns a test for the threads that may take the next copy of t: their process has none, and no other
+// thread differs from the hosts of t in more tags.
+func (a *assignment) placesFor(t *task) func(*thread) bool {
+	free := func(th *thread) bool {
+		return !slices.ContainsFunc(t.hosts, func(h *thread) bool { return h.process == th.process })
+	}
+	most := 0
+	for _, th := range a.threads {
+		if most == len(a.Tags) {
+			break
+		}
+		if free(th) {
+			most = max(most, a.newTags(t, th))
+		}
+	}
+	return func(th *thread) bool { return free(th) && a.newTags(t, th) == most }
+}
+
+// newTags counts the tags in which th differs from all hosts of t.
+func (a *assignment) newTags(t *task, th *thread) (n int) {
+	for _, tag := range a.Tags {
+		value, ok := th.Tags[tag]
+		if ok && !slices.ContainsFunc(t.hosts, func(h *thread) bool { return h.Tags[tag] == value }) {
+			n++
+		}
+	}
+	return n
+}
