@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
@@ -26,25 +27,7 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 	keys, values := in.KeySerde(what), valuesOf[A](in.T, o, what)
 	steps.check(in.T, values.Name, what)
 	steps = deleting(in.T, steps, o, what)
-	w := state.WindowOptions{Size: spec.SizeMs(), Retention: retention(in.T, o, spec.RetentionMs(), what), UntilReleased: o.emit == window.OnClose}
-	doneAfter := spec.LengthMs()
-	if spec.IsSliding() {
-		w.Needed, doneAfter = neededBySliding(spec), 0
-	}
-	if spec.IsCalendar() {
-		w.Calendar, w.Needed, doneAfter = spec, neededByCalendar(spec), 0
-	}
-	def := in.T.Graph().AddStore(&plan.Store{
-		Name: name, Site: plan.Site(), Rows: closingRows(name, keys.Suffix, o, doneAfter),
-		Rules: plan.Rules{Windows: windowsOf(spec), GraceMs: spec.GraceMs()},
-		Java:  plan.Java{Same: true, Advance: 1},
-		Open: func(base state.Base, opt state.Options) state.Store {
-			return state.OpenWindow(name, keys, values, w, base, opt)
-		},
-	})
-	if !spec.IsSliding() && !spec.IsCalendar() {
-		def.Java.Advance = spec.AdvanceMs()
-	}
+	def := windowStore(in.T, name, keys, values, spec, o)
 	need := &oldNeed{}
 	out := flow.ThenAside(in, op, name, opLate, late, func(env plan.Env, n *plan.Node, next flow.Next[window.Key[K], flow.Change[A]], late flow.Next[K, V]) flow.Next[K, V] {
 		next = sharing(steps, next)
@@ -91,6 +74,28 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 			}
 		},
 	}
+}
+
+// windowStore registers the store of an aggregation over time windows.
+func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[K], values serde.Serde[A], spec window.TimeSpec, o tableOptions) *plan.Store {
+	w := state.WindowOptions{Size: spec.SizeMs(), Retention: retention(t, o, spec.RetentionMs(), fmt.Sprintf("store %q", name)), UntilReleased: o.emit == window.OnClose}
+	doneAfter, advance := int64(0), int64(1)
+	switch {
+	case spec.IsCalendar():
+		w.Calendar, w.Needed = spec, neededByCalendar(spec)
+	case spec.IsSliding():
+		w.Needed = neededBySliding(spec)
+	default:
+		doneAfter, advance = spec.LengthMs(), spec.AdvanceMs()
+	}
+	return t.Graph().AddStore(&plan.Store{
+		Name: name, Site: plan.Site(), Rows: closingRows(name, keys.Suffix, o, doneAfter),
+		Rules: plan.Rules{Windows: windowsOf(spec), GraceMs: spec.GraceMs()},
+		Java:  plan.Java{Same: true, Advance: advance},
+		Open: func(base state.Base, opt state.Options) state.Store {
+			return state.OpenWindow(name, keys, values, w, base, opt)
+		},
+	})
 }
 
 // A timeAggregation is an aggregation over time windows in one task.

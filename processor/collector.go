@@ -93,44 +93,8 @@ func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c *collector) Collect(ch chan<- prometheus.Metric) {
-	gauge := func(d *prometheus.Desc, v int64, labels ...string) {
-		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(v), labels...)
-	}
-	counter := func(d *prometheus.Desc, v int64, labels ...string) {
-		ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
-	}
 	p := c.app.Progress()
-	gauge(c.state, 1, p.State.String())
-	gauge(c.guarantee, 1, p.Guarantee.String())
-	paused := int64(0)
-	if c.app.Paused() {
-		paused = 1
-	}
-	gauge(c.paused, paused)
-	counter(c.commits, p.Commits)
-	ch <- prometheus.MustNewConstSummary(c.commitTime, uint64(p.Commits), p.CommitTime.Seconds(), nil)
-	counter(c.restarts, p.Restarts)
-	counter(c.registryFailures, p.RegistryFailures)
-	counter(c.silences, p.Silences)
-	counter(c.lost, p.Dropped)
-	counter(c.misplaced, p.Misplaced)
-	if p.TakeOver.Phase != "" {
-		gauge(c.takeOver, 1, p.TakeOver.Phase)
-		counter(c.takenOver, p.TakeOver.Records)
-	}
-	gauge(c.limit, p.Memory.Limit)
-	gauge(c.used, p.Memory.Uncommitted, "uncommitted")
-	gauge(c.used, p.Memory.Cached, "cached")
-	gauge(c.used, p.Memory.Queued, "queued")
-	counter(c.stops, p.Memory.Stops)
-	gauge(c.scans, int64(p.Queries.Scans))
-	ch <- prometheus.MustNewConstMetric(c.oldestScan, prometheus.GaugeValue, p.Queries.Oldest.Seconds())
-	counter(c.demanded, p.Queries.Commits)
-	counter(c.copiedTasks, p.Snapshots.Tasks)
-	counter(c.copiedBytes, p.Snapshots.Bytes)
-	for _, s := range p.Steps {
-		ch <- prometheus.MustNewConstSummary(c.stepTime, uint64(s.Records), s.Time.Seconds(), nil, s.Step)
-	}
+	c.collectInstance(ch, p)
 	running, topologies := int64(0), c.app.Engine().Plan().Topologies()
 	for _, t := range p.Tasks {
 		id := t.ID.String()
@@ -138,48 +102,94 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 			running++
 		}
 		if name, ok := topologies[t.ID.Sub]; ok {
-			gauge(c.topology, 1, id, name)
+			gauge(ch, c.topology, 1, id, name)
 		}
-		counter(c.records, t.Records, id)
-		for drop, n := range t.Dropped {
-			counter(c.dropped, n, id, drop.Node, drop.Reason)
-		}
-		for step, n := range t.LateTaken {
-			counter(c.late, n, id, step)
-		}
-		for step, n := range t.Retries {
-			gauge(c.retryWaiting, n.Waiting, id, step)
-			counter(c.postponed, n.Postponed, id, step)
-		}
-		for _, u := range t.Calls {
-			gauge(c.calls, u.Running, id, u.Step)
-			ch <- prometheus.MustNewConstSummary(c.callTime, uint64(u.Records), u.Time.Seconds(), nil, id, u.Step)
-			counter(c.callRetries, u.Retries, id, u.Step)
-		}
-		if t.StreamTime >= 0 {
-			gauge(c.streamTime, t.StreamTime, id)
-		}
-		gauge(c.toRestore, max(0, t.ToRestore-t.Restored), id)
-		ch <- prometheus.MustNewConstMetric(c.restoreLeft, prometheus.GaugeValue, t.RestoreLeft.Seconds(), id)
-		gauge(c.memory, t.StateDirty, id, "uncommitted")
-		gauge(c.memory, t.StateCached, id, "cached")
-		gauge(c.disk, t.StateDisk, id)
-		for _, in := range t.Inputs {
-			partition := strconv.Itoa(int(in.Partition))
-			gauge(c.lag, in.Lag(), id, in.Topic, partition)
-			gauge(c.uncommitted, max(0, in.Position-max(in.Committed, 0)), id, in.Topic, partition)
-		}
+		c.collectTask(ch, id, t)
 	}
 	for _, s := range p.Standbys {
 		kind := "standby"
 		if s.WarmUp {
 			kind = "warm-up"
 		}
-		gauge(c.standbyLag, s.Lag(), s.ID.String(), kind)
+		gauge(ch, c.standbyLag, s.Lag(), s.ID.String(), kind)
 	}
 	for _, in := range p.Globals {
-		gauge(c.globalLag, in.Lag(), in.Topic, strconv.Itoa(int(in.Partition)))
+		gauge(ch, c.globalLag, in.Lag(), in.Topic, strconv.Itoa(int(in.Partition)))
 	}
-	gauge(c.tasks, running, "running")
-	gauge(c.tasks, int64(len(p.Tasks))-running, "starting")
+	gauge(ch, c.tasks, running, "running")
+	gauge(ch, c.tasks, int64(len(p.Tasks))-running, "starting")
+}
+
+func (c *collector) collectInstance(ch chan<- prometheus.Metric, p Progress) {
+	gauge(ch, c.state, 1, p.State.String())
+	gauge(ch, c.guarantee, 1, p.Guarantee.String())
+	paused := int64(0)
+	if c.app.Paused() {
+		paused = 1
+	}
+	gauge(ch, c.paused, paused)
+	counter(ch, c.commits, p.Commits)
+	ch <- prometheus.MustNewConstSummary(c.commitTime, uint64(p.Commits), p.CommitTime.Seconds(), nil)
+	counter(ch, c.restarts, p.Restarts)
+	counter(ch, c.registryFailures, p.RegistryFailures)
+	counter(ch, c.silences, p.Silences)
+	counter(ch, c.lost, p.Dropped)
+	counter(ch, c.misplaced, p.Misplaced)
+	if p.TakeOver.Phase != "" {
+		gauge(ch, c.takeOver, 1, p.TakeOver.Phase)
+		counter(ch, c.takenOver, p.TakeOver.Records)
+	}
+	gauge(ch, c.limit, p.Memory.Limit)
+	gauge(ch, c.used, p.Memory.Uncommitted, "uncommitted")
+	gauge(ch, c.used, p.Memory.Cached, "cached")
+	gauge(ch, c.used, p.Memory.Queued, "queued")
+	counter(ch, c.stops, p.Memory.Stops)
+	gauge(ch, c.scans, int64(p.Queries.Scans))
+	ch <- prometheus.MustNewConstMetric(c.oldestScan, prometheus.GaugeValue, p.Queries.Oldest.Seconds())
+	counter(ch, c.demanded, p.Queries.Commits)
+	counter(ch, c.copiedTasks, p.Snapshots.Tasks)
+	counter(ch, c.copiedBytes, p.Snapshots.Bytes)
+	for _, s := range p.Steps {
+		ch <- prometheus.MustNewConstSummary(c.stepTime, uint64(s.Records), s.Time.Seconds(), nil, s.Step)
+	}
+}
+
+func (c *collector) collectTask(ch chan<- prometheus.Metric, id string, t TaskProgress) {
+	counter(ch, c.records, t.Records, id)
+	for drop, n := range t.Dropped {
+		counter(ch, c.dropped, n, id, drop.Node, drop.Reason)
+	}
+	for step, n := range t.LateTaken {
+		counter(ch, c.late, n, id, step)
+	}
+	for step, n := range t.Retries {
+		gauge(ch, c.retryWaiting, n.Waiting, id, step)
+		counter(ch, c.postponed, n.Postponed, id, step)
+	}
+	for _, u := range t.Calls {
+		gauge(ch, c.calls, u.Running, id, u.Step)
+		ch <- prometheus.MustNewConstSummary(c.callTime, uint64(u.Records), u.Time.Seconds(), nil, id, u.Step)
+		counter(ch, c.callRetries, u.Retries, id, u.Step)
+	}
+	if t.StreamTime >= 0 {
+		gauge(ch, c.streamTime, t.StreamTime, id)
+	}
+	gauge(ch, c.toRestore, max(0, t.ToRestore-t.Restored), id)
+	ch <- prometheus.MustNewConstMetric(c.restoreLeft, prometheus.GaugeValue, t.RestoreLeft.Seconds(), id)
+	gauge(ch, c.memory, t.StateDirty, id, "uncommitted")
+	gauge(ch, c.memory, t.StateCached, id, "cached")
+	gauge(ch, c.disk, t.StateDisk, id)
+	for _, in := range t.Inputs {
+		partition := strconv.Itoa(int(in.Partition))
+		gauge(ch, c.lag, in.Lag(), id, in.Topic, partition)
+		gauge(ch, c.uncommitted, max(0, in.Position-max(in.Committed, 0)), id, in.Topic, partition)
+	}
+}
+
+func gauge(ch chan<- prometheus.Metric, d *prometheus.Desc, v int64, labels ...string) {
+	ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(v), labels...)
+}
+
+func counter(ch chan<- prometheus.Metric, d *prometheus.Desc, v int64, labels ...string) {
+	ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
 }
