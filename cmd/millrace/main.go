@@ -7,7 +7,7 @@
 //	millrace registry --brokers HOST:PORT
 //	millrace console --brokers HOST:PORT
 //	millrace topics|groups|offsets|configs|logdirs ...
-//	millrace app status|topology|stores|query|snapshot|reset
+//	millrace app status|topology|stores|query|snapshot|reset|rescale
 //	millrace topology diff OLD NEW
 //	millrace produce|consume TOPIC
 //	millrace perf produce|consume|latency TOPIC

@@ -95,13 +95,12 @@ func (c *cluster) logs(ctx context.Context, names ...string) (map[string]log, er
 	for name, t := range found {
 		parts = append(parts, link.Partitions(name, t.Partitions)...)
 	}
-	told := false
-	ranges, err := c.kafka.SettledRanges(ctx, parts, func(p link.Partition) {
-		if !told {
-			c.tell(fmt.Sprintf("waiting for an open transaction in %s, which \"millrace txns list\" shows", p))
-		}
-		told = true
-	})
+	if _, err := c.kafka.Settled(ctx, parts, func(open []link.Partition) {
+		c.tell(fmt.Sprintf("waiting for an open transaction in %s, which \"millrace txns list\" shows", open[0]))
+	}); err != nil {
+		return nil, err
+	}
+	ranges, err := c.kafka.Ranges(ctx, parts)
 	logs := map[string]log{}
 	for _, p := range parts {
 		l := logs[p.Topic]

@@ -75,7 +75,7 @@ func (a *App) setUpTopics(ctx context.Context) error {
 	a.warn(s.Findings)
 	a.warnStrewn(s.Counts)
 	a.warnRetractions()
-	a.tellLeftovers(ctx, s.Matches)
+	a.tellLeftovers(all, s.Matches)
 	known := topics.NewSet(a.plan, s, nil)
 	known.Limits = topics.Limits(ctx, a.cluster, a.plan, a.log)
 	known.AddBacklogs(a.plan.App, all)

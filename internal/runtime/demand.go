@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/millrace/millrace/internal/runtime/assign"
@@ -54,20 +53,7 @@ func (a *App) Ends(ctx context.Context, parts []link.Partition) (map[link.Partit
 	}
 	// The last stable offset may lie before a committed transaction: Apache Kafka writes the markers after
 	// it has answered the commit, and an older transaction may be open.
-	offsets, errs := make([]int64, len(parts)), make([]error, len(parts))
-	var asking sync.WaitGroup
-	for i, p := range parts {
-		asking.Go(func() { offsets[i], errs[i] = a.cluster.Settled(ctx, p) })
-	}
-	asking.Wait()
-	ends := make(map[link.Partition]link.Position, len(parts))
-	for i, p := range parts {
-		if errs[i] != nil {
-			return nil, errs[i]
-		}
-		ends[p] = link.Position{Offset: offsets[i], Epoch: -1}
-	}
-	return ends, nil
+	return a.cluster.Settled(ctx, parts, nil)
 }
 
 // watchTime is for how long the changes of a task are watched after each call of Watch.

@@ -248,15 +248,9 @@ func (g *global) settle(ctx context.Context) error {
 	if !g.buried {
 		return nil
 	}
-	acked := make(chan error, 1) // the barrier must not wait
-	g.lane.Barrier(func(err error) { acked <- err })
-	select {
-	case err := <-acked:
-		g.buried = err != nil
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	err := link.Acknowledged(ctx, g.lane)
+	g.buried = err != nil
+	return err
 }
 
 func (g *global) unflushed() (bytes int64) {

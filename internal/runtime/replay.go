@@ -200,11 +200,11 @@ func (a *App) readReplays(ctx context.Context) error {
 		}
 		r.id = found[p.Topic].ID
 	}
-	end, err := a.cluster.Settled(ctx, p)
+	ends, err := a.cluster.Settled(ctx, []link.Partition{p}, nil)
 	if err != nil {
 		return err
 	}
-	for in := a.cluster.Read(p, r.id, r.next, end); ; {
+	for in := a.cluster.Read(p, r.id, r.next, ends[p].Offset); ; {
 		recs, next, err := in.Next(ctx)
 		if errors.Is(err, io.EOF) {
 			return nil

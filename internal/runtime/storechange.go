@@ -180,9 +180,7 @@ func (a *App) checkAllForms() error {
 	topics := a.topics.Load()
 	var parts []link.Partition
 	for topic := range topics.Subs {
-		for num := range topics.Topics[topic].Partitions {
-			parts = append(parts, link.Partition{Topic: topic, Num: num})
-		}
+		parts = append(parts, link.Partitions(topic, topics.Topics[topic].Partitions)...)
 	}
 	ctx, cancel := context.WithTimeout(a.hard, allFormsTimeout)
 	defer cancel()

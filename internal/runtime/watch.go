@@ -259,12 +259,8 @@ func (a *App) warnStrewn(partitions map[string]int32) {
 }
 
 // tellLeftovers logs them once, at the start.
-func (a *App) tellLeftovers(ctx context.Context, m plan.Matches) {
-	left, err := topics.Leftovers(ctx, a.cluster, a.plan, m)
-	switch {
-	case err != nil:
-		a.log.Debug("topics that the application may have left are not known", "err", err)
-	case len(left) > 0:
+func (a *App) tellLeftovers(all map[string]link.Topic, m plan.Matches) {
+	if left := topics.Leftovers(all, a.plan, m); len(left) > 0 {
 		a.log.Info("topics look like internal ones of this application and belong to nothing in its topology: of steps that were removed or renamed, or of another application", "topics", left)
 	}
 }

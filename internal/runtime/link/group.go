@@ -95,15 +95,3 @@ func Hopeless(err error) bool {
 	code, ok := errors.AsType[*kerr.Error](err)
 	return ok && hopeless[code] != ""
 }
-
-// retrying calls ask until it succeeds, or fails in a way that another try does not change.
-func retrying(ctx context.Context, ask func() error) error {
-	for try := 1; ; try++ {
-		if err := ask(); !kerr.IsRetriable(err) {
-			return err
-		}
-		if err := wait(ctx, try); err != nil {
-			return err
-		}
-	}
-}

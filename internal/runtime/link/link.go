@@ -57,8 +57,9 @@ type Cluster interface {
 	// Ends gives the end of what may be read of each partition, with the leader
 	// epoch that the leader is in, -1 if it does not say.
 	Ends(ctx context.Context, parts []Partition) (map[Partition]Position, error)
-	// Settled waits until no transaction is open before the end that a partition has at the call, and returns that.
-	Settled(ctx context.Context, p Partition) (int64, error)
+	// Settled waits until no transaction is open before the ends that partitions have at the call, and returns those.
+	// If it has to wait, it first gives the partitions that it waits for to waits, which may be nil.
+	Settled(ctx context.Context, parts []Partition, waits func(open []Partition)) (map[Partition]Position, error)
 	// Since gives the first record of a partition that is of a time, in ms since the Unix
 	// epoch, or later; the offset is -1 if there is none.
 	Since(ctx context.Context, p Partition, ms int64) (Position, error)

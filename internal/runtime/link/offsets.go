@@ -13,16 +13,12 @@ import (
 
 // Committed implements [Cluster]. The offsets are stable ones: those of an open
 // transaction are waited for (KIP-447).
-func (k *Kafka) Committed(ctx context.Context, parts []Partition) (map[Partition]Position, error) {
-	for try := 1; ; try++ {
-		found, err := k.committed(ctx, parts, true)
-		if err == nil || !kerr.IsRetriable(err) {
-			return found, err
-		}
-		if err := wait(ctx, try); err != nil {
-			return nil, err
-		}
-	}
+func (k *Kafka) Committed(ctx context.Context, parts []Partition) (found map[Partition]Position, _ error) {
+	err := retrying(ctx, func() (err error) {
+		found, err = k.committed(ctx, parts, true)
+		return err
+	})
+	return found, err
 }
 
 // committed asks once. No partitions are all.
@@ -136,29 +132,27 @@ func (k *Kafka) Ends(ctx context.Context, parts []Partition) (map[Partition]Posi
 }
 
 // Settled implements [Cluster].
-func (k *Kafka) Settled(ctx context.Context, p Partition) (int64, error) {
-	all, err := k.offsetsAt(ctx, []Partition{p}, -1, false)
-	for try := 1; err == nil; try++ {
-		var stable map[Partition]Position
-		if stable, err = k.Ends(ctx, []Partition{p}); err != nil || stable[p].Offset >= all[p].Offset {
-			break
+func (k *Kafka) Settled(ctx context.Context, parts []Partition, waits func(open []Partition)) (map[Partition]Position, error) {
+	written, err := k.offsetsAt(ctx, parts, -1, false)
+	if err != nil {
+		return nil, err
+	}
+	for open, try := parts, 1; ; try++ {
+		stable, err := k.Ends(ctx, open)
+		if err != nil {
+			return nil, err
 		}
-		err = Pause(ctx, min(soon<<min(try-1, 4), backoff(1)))
+		open = slices.DeleteFunc(slices.Clone(open), func(p Partition) bool { return stable[p].Offset >= written[p].Offset })
+		if len(open) == 0 {
+			return written, nil
+		}
+		if try == 1 && waits != nil {
+			waits(open)
+		}
+		if err := Pause(ctx, min(soon<<min(try-1, 4), backoff(1))); err != nil {
+			return nil, err
+		}
 	}
-	return all[p].Offset, err
-}
-
-// Unsettled returns those of the partitions in which a transaction is open.
-func (k *Kafka) Unsettled(ctx context.Context, parts []Partition) ([]Partition, error) {
-	all, err := k.offsetsAt(ctx, parts, -1, false)
-	if err != nil {
-		return nil, err
-	}
-	stable, err := k.Ends(ctx, parts)
-	if err != nil {
-		return nil, err
-	}
-	return slices.DeleteFunc(slices.Clone(parts), func(p Partition) bool { return stable[p].Offset >= all[p].Offset }), nil
 }
 
 // listOffsets finds offsets among the records that are committed.

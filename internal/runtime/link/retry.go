@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -18,6 +19,18 @@ func backoff(n int) time.Duration {
 
 // wait waits before retry n. The error is that of the context.
 func wait(ctx context.Context, n int) error { return Pause(ctx, backoff(n)) }
+
+// retrying calls ask until it succeeds, or fails in a way that another try does not change.
+func retrying(ctx context.Context, ask func() error) error {
+	for try := 1; ; try++ {
+		if err := ask(); !kerr.IsRetriable(err) {
+			return err
+		}
+		if err := wait(ctx, try); err != nil {
+			return err
+		}
+	}
+}
 
 // Pause waits, or returns why ctx ended.
 func Pause(ctx context.Context, d time.Duration) error {

@@ -205,7 +205,8 @@ func TestATransactionIsNotCommittedWithoutItsPartitions(t *testing.T) {
 	if err := k.Fence(ctx, "id-", 0); err != nil {
 		t.Fatal(err)
 	}
-	if end, err := k.Settled(ctx, link.Partition{Topic: "out"}); err != nil || end != 2 { // a record that is aborted, and the marker
+	ends, err := k.Settled(ctx, link.Partitions("out", 1), nil)
+	if end := ends[link.Partition{Topic: "out"}].Offset; err != nil || end != 2 { // a record that is aborted, and the marker
 		t.Errorf("the log ends at %d (%v), want 2", end, err)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
 )
@@ -56,28 +55,18 @@ func Send(ctx context.Context, c Cluster, fn func(Lane) error) error {
 	if err := fn(lane); err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
+	err := Acknowledged(ctx, lane)
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+// Acknowledged waits until all that was appended to a lane is acknowledged.
+func Acknowledged(ctx context.Context, lane Lane) error {
 	acked := make(chan error, 1)
 	lane.Barrier(func(err error) { acked <- err })
 	select {
 	case err := <-acked:
-		return cmp.Or(context.Cause(ctx), err)
+		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-}
-
-// SettledRanges is Ranges once the transactions have ended that are open at the call. It calls waits while one is open.
-func (k *Kafka) SettledRanges(ctx context.Context, parts []Partition, waits func(Partition)) (map[Partition]Range, error) {
-	written, err := k.offsetsAt(ctx, parts, -1, false)
-	for try := 1; err == nil; try++ {
-		var ranges map[Partition]Range
-		ranges, err = k.Ranges(ctx, parts)
-		open := slices.IndexFunc(parts, func(p Partition) bool { return ranges[p].End < written[p].Offset })
-		if err != nil || open < 0 {
-			return ranges, err
-		}
-		waits(parts[open])
-		err = wait(ctx, try)
-	}
-	return nil, err
 }

@@ -61,13 +61,6 @@ func (s *survey) copyRows(ctx context.Context, h *link.Holder, p link.Partition,
 				return err
 			}
 		}
-		acked := make(chan error, 1)
-		lane.Barrier(func(err error) { acked <- err })
-		select {
-		case err := <-acked:
-			return err
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
+		return link.Acknowledged(ctx, lane)
 	})
 }

@@ -112,15 +112,9 @@ func (s *survey) awaitTransactions(ctx context.Context) error {
 			parts = append(parts, s.partitions(topic)...)
 		}
 	}
-	open, err := s.Cluster.Unsettled(ctx, parts)
-	if len(open) > 0 {
+	_, err := s.Cluster.Settled(ctx, parts, func(open []link.Partition) {
 		s.Log.Warn("waiting for a transaction of Kafka Streams to time out; 'millrace txns find-hanging' shows those that never do", "partitions", open)
-	}
-	for _, p := range open {
-		if _, err := s.Cluster.Settled(ctx, p); err != nil {
-			return err
-		}
-	}
+	})
 	return err
 }
 

@@ -14,11 +14,8 @@ import (
 )
 
 // partitions lists those of a topic, none if it does not exist.
-func (s *survey) partitions(topic string) (parts []link.Partition) {
-	for n := range s.topics[topic].Partitions {
-		parts = append(parts, link.Partition{Topic: topic, Num: n})
-	}
-	return parts
+func (s *survey) partitions(topic string) []link.Partition {
+	return link.Partitions(topic, s.topics[topic].Partitions)
 }
 
 // eachPartition calls fn for the partitions of a topic, several at a time, until a call fails.

@@ -24,7 +24,6 @@ type Cluster interface {
 	link.Cluster
 	Occupants(ctx context.Context) (link.Occupants, error)
 	AllCommitted(ctx context.Context, stable bool) (map[link.Partition]link.Position, error)
-	Unsettled(ctx context.Context, parts []link.Partition) ([]link.Partition, error)
 	Hold(ctx context.Context, topics []string, session time.Duration, fn func(context.Context, *link.Holder) error) error
 }
 

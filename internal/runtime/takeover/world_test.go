@@ -142,7 +142,8 @@ func (w *world) unread(k *link.Kafka, topic string) (texts []string) {
 	w.must(err)
 	for n := range topics[topic].Partitions {
 		p := link.Partition{Topic: topic, Num: n}
-		end, err := k.Settled(w.ctx, p)
+		ends, err := k.Settled(w.ctx, []link.Partition{p}, nil)
+		end := ends[p].Offset
 		w.must(err)
 		for r, at := k.Read(p, topics[topic].ID, offsets[p].Offset, end), offsets[p].Offset; at < end; {
 			recs, next, err := r.Next(w.ctx)

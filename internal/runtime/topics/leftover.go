@@ -3,7 +3,6 @@
 package topics
 
 import (
-	"context"
 	"slices"
 	"strings"
 
@@ -15,11 +14,7 @@ import (
 // nothing in its plan: of a store or a grouping that was removed or has another name now.
 // A topic of another application whose id begins with this one's looks alike, so they are
 // told of and no more.
-func Leftovers(ctx context.Context, c link.Cluster, p *plan.Plan, m plan.Matches) ([]string, error) {
-	all, err := c.AllTopics(ctx)
-	if err != nil {
-		return nil, err
-	}
+func Leftovers(all map[string]link.Topic, p *plan.Plan, m plan.Matches) []string {
 	used := map[string]bool{plan.LayoutTopic(p.App): true}
 	for _, input := range sourceTopics(p, m) {
 		used[plan.BacklogTopic(p.App, input)] = true
@@ -35,5 +30,5 @@ func Leftovers(ctx context.Context, c link.Cluster, p *plan.Plan, m plan.Matches
 		}
 	}
 	slices.Sort(left)
-	return left, nil
+	return left
 }

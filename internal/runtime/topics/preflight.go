@@ -26,11 +26,11 @@ func Preflight(ctx context.Context, c link.Cluster, p *plan.Plan, policies plan.
 			s.add(false, name, "does not exist: the application writes to it, and starts only if the brokers create topics on demand")
 		}
 	}
-	left, err := Leftovers(ctx, c, p, s.Matches)
+	all, err := c.AllTopics(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, topic := range left {
+	for _, topic := range Leftovers(all, p, s.Matches) {
 		s.add(false, topic, "belongs to nothing in the topology, and is named as if it did: if it is of a step that was removed or renamed, and of no other application, it can be deleted")
 	}
 	return s.Findings, nil

@@ -186,18 +186,24 @@ func (k *conn) Ends(ctx context.Context, parts []link.Partition) (map[link.Parti
 	return found, err
 }
 
-func (k *conn) Settled(ctx context.Context, p link.Partition) (end int64, err error) {
+func (k *conn) Settled(ctx context.Context, parts []link.Partition, waits func(open []link.Partition)) (ends map[link.Partition]link.Position, err error) {
 	k.c.mu.Lock()
 	defer k.c.mu.Unlock()
-	end = -1
 	err = k.c.wait(ctx, k, func() bool {
-		l := k.c.log(p)
-		if end < 0 {
-			end = l.end
+		first := ends == nil
+		if first {
+			ends = map[link.Partition]link.Position{}
+			for _, p := range parts {
+				ends[p] = link.Position{Offset: k.c.log(p).end, Epoch: -1}
+			}
 		}
-		return l.stable() >= end
+		open := slices.DeleteFunc(slices.Clone(parts), func(p link.Partition) bool { return k.c.log(p).stable() >= ends[p].Offset })
+		if first && len(open) > 0 && waits != nil {
+			waits(open)
+		}
+		return len(open) == 0
 	})
-	return end, err
+	return ends, err
 }
 
 // begin is the default of link.MemberConfig.Begin.
