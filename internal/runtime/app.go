@@ -65,9 +65,11 @@ type App struct {
 	clusterID string
 	topics    atomic.Pointer[topics.Set] // replaced by the watcher later, under mu
 	layout    *layout.Layout             // as the cluster has it, if it has one; the watcher's later
-	globals   []*global
-	member    link.Member
-	workers   []*worker
+	// layoutUnread says that the cluster may have a layout, with a past that writing a new one would lose.
+	layoutUnread bool
+	globals      []*global
+	member       link.Member
+	workers      []*worker
 	// transactions is the prefix of the workers' transactional ids: see exactly.go.
 	transactions string
 	joined       chan struct{}

@@ -4,6 +4,7 @@ package runtime
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -29,7 +30,11 @@ func (a *App) checkRescale(ctx context.Context) (map[string]link.Topic, *layout.
 	brief, cancel := context.WithTimeout(ctx, layoutTimeout)
 	defer cancel()
 	var was *layout.Layout
-	if err := layout.Load(brief, a.cluster, plan.LayoutTopic(app), all, &was); err != nil || was == nil {
+	err = layout.Load(brief, a.cluster, plan.LayoutTopic(app), all, &was)
+	if a.layoutUnread = err != nil && !errors.Is(err, layout.ErrDamaged); a.layoutUnread && ctx.Err() == nil {
+		a.log.Warn("the application's layout was not read, and stays as it is: only \"millrace app rescale\" needs it", "err", err)
+	}
+	if err != nil || was == nil {
 		a.log.Debug("the cluster has no layout of the application", "err", err)
 		return all, nil, ctx.Err()
 	}
@@ -54,7 +59,7 @@ func (a *App) publishLayout(ctx context.Context) {
 	if was != nil {
 		now.Past = was.Past
 	}
-	if !a.cfg.Rescalable || was == nil && len(now.Internals) == 0 || was != nil && now.Equal(was) {
+	if !a.cfg.Rescalable || a.layoutUnread || was == nil && len(now.Internals) == 0 || was != nil && now.Equal(was) {
 		return
 	}
 	a.layout = now

@@ -47,6 +47,9 @@ func Save(ctx context.Context, c link.Cluster, name string, value any) error {
 	})
 }
 
+// ErrDamaged says that a value was read, and makes no sense.
+var ErrDamaged = errors.New("damaged")
+
 // Load reads the last value of a topic. If the topic is not among those found, or is empty, value stays as it is.
 func Load(ctx context.Context, c link.Cluster, name string, found map[string]link.Topic, value any) error {
 	t, ok := found[name]
@@ -67,7 +70,7 @@ func Load(ctx context.Context, c link.Cluster, name string, found map[string]lin
 		err = json.NewDecoder(io.LimitReader(z, maxDocument)).Decode(value)
 	}
 	if err != nil {
-		return fmt.Errorf("record %d of topic %q is damaged: %w", last.Offset, name, err)
+		return fmt.Errorf("record %d of topic %q is %w: %w", last.Offset, name, ErrDamaged, err)
 	}
 	return nil
 }
