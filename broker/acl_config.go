@@ -5,7 +5,6 @@ package broker
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -15,12 +14,10 @@ import (
 	"github.com/millrace/millrace/internal/acl"
 )
 
-const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-
 // setAuthorizer takes the names of Kafka's own authorizers, which decide alike.
 func setAuthorizer(c *Config, v string) error {
-	if !slices.Contains([]string{"", standardAuthorizer, "StandardAuthorizer", "kafka.security.authorizer.AclAuthorizer"}, v) {
-		return errors.New("want " + standardAuthorizer + ": other authorizers are written in Go, as Config.Authorizer")
+	if v != "" && !acl.IsStandard(v) {
+		return errors.New("want " + acl.StandardAuthorizer + ": other authorizers are written in Go, as Config.Authorizer")
 	}
 	c.ACLs = v != ""
 	return nil
@@ -49,7 +46,7 @@ func (c *Config) aclConfigs() map[string]string {
 	if !c.ACLs {
 		return nil
 	}
-	class := standardAuthorizer
+	class := acl.StandardAuthorizer
 	if c.Authorizer != nil {
 		class = "broker.Authorizer"
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/acl"
 	"github.com/millrace/millrace/internal/kafkatest"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
@@ -115,7 +116,8 @@ func TestGuide(t *testing.T) {
 		}
 	})
 	t.Run("on Apache Kafka", func(t *testing.T) {
-		run := asShell(t, kafkatest.Start(t, "auto.create.topics.enable=false").Addr)
+		run := asShell(t, kafkatest.Start(t, "auto.create.topics.enable=false",
+			"authorizer.class.name="+acl.StandardAuthorizer, "super.users=User:ANONYMOUS").Addr)
 		for _, e := range append(examplesOf(t, guide), examplesOf(t, brokerGuide)...) {
 			if got := runPatiently(run, e); !pattern(narrow(e.want)).MatchString(narrow(got)) {
 				t.Errorf("$ %s\nprints\n%s\nwant\n%s", e.command, got, e.want)
@@ -174,7 +176,7 @@ func runPatiently(run func(string) string, e example) string {
 
 func newBrokerOverTCP(t *testing.T) (addr string) {
 	t.Helper()
-	b, err := broker.Open(t.Context(), broker.Config{Listen: "127.0.0.1:0", Logger: quiet})
+	b, err := broker.Open(t.Context(), broker.Config{Listen: "127.0.0.1:0", ACLs: true, SuperUsers: []string{"User:ANONYMOUS"}, Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}

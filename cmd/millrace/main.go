@@ -8,6 +8,7 @@
 //	millrace console --brokers HOST:PORT
 //	millrace topics|groups|offsets|configs|logdirs ...
 //	millrace app status|topology|stores|query|snapshot|reset|rescale
+//	millrace acls list|add|remove|explain
 //	millrace topology diff OLD NEW
 //	millrace produce|consume TOPIC
 //	millrace perf produce|consume|latency TOPIC
@@ -24,6 +25,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/millrace/millrace/cmd/millrace/internal/acls"
 	"github.com/millrace/millrace/cmd/millrace/internal/admin"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/doctor"
@@ -50,7 +52,7 @@ func newRoot(f *cli.Flags) *cobra.Command {
 	root := cli.Group("millrace", "Stream processing in Go, with a Kafka-compatible broker",
 		newBroker(), newConsole(f), newRegistry(f),
 		admin.NewTopics(f), admin.NewGroups(f), admin.NewTxns(f), admin.NewOffsets(f), admin.NewConfigs(f), admin.NewLogDirs(f), admin.NewApp(f, running.Commands(f)...),
-		topology.New(),
+		topology.New(), acls.New(f),
 		records.NewProduce(f), records.NewConsume(f), perf.New(f), doctor.New(f))
 	root.Long = `Stream processing in Go, with a Kafka-compatible broker.
 

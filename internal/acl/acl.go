@@ -117,3 +117,11 @@ func SuperUsers(list string) (principals []string) {
 	}
 	return principals
 }
+
+// StandardAuthorizer is the authorizer.class.name of a broker that decides as this package does.
+const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
+// IsStandard reports whether class is that name, its last part, or the name from the time of ZooKeeper.
+func IsStandard(class string) bool {
+	return class == StandardAuthorizer || class == "StandardAuthorizer" || class == "kafka.security.authorizer.AclAuthorizer"
+}

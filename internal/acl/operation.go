@@ -3,7 +3,10 @@
 package acl
 
 import (
+	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -43,4 +46,19 @@ func nameOf(names []string, i int) string {
 		return strconv.Itoa(i)
 	}
 	return names[i]
+}
+
+// ParseOperation returns the operation with a name. Case, "-" and "_" do not count.
+func ParseOperation(name string) (Operation, error) {
+	i, err := parseName("operation", operationNames[All:], name)
+	return All + Operation(i), err
+}
+
+func parseName(kind string, names []string, name string) (int, error) {
+	plain := strings.NewReplacer("-", "", "_", "").Replace(name)
+	i := slices.IndexFunc(names, func(n string) bool { return strings.EqualFold(n, plain) })
+	if i < 0 {
+		return 0, fmt.Errorf("unknown %s %.100q: want one of %s", kind, name, strings.Join(names, ", "))
+	}
+	return i, nil
 }

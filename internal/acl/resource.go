@@ -27,6 +27,12 @@ var typeNames = [...]string{"Unknown", "Any", "Topic", "Group", "Cluster", "Tran
 // String returns the name in Kafka's documentation.
 func (t Type) String() string { return nameOf(typeNames[:], int(t)) }
 
+// ParseType returns the type with a name. Case, "-" and "_" do not count.
+func ParseType(name string) (Type, error) {
+	i, err := parseName("type of resource", typeNames[TopicType:], name)
+	return TopicType + Type(i), err
+}
+
 // Operations returns the operations that resources of the type have.
 func (t Type) Operations() []Operation {
 	switch t {

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package acls
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/acl"
+)
+
+// roleRights returns the rights of the shorthands. Those of producers and consumers are the ones of kafka-acls, so
+// each tool removes what the other has added.
+func (s *selection) roleRights() (all []acl.ACL, _ error) {
+	ops := map[acl.Type][]acl.Operation{}
+	if s.producer {
+		ops[acl.TopicType] = []acl.Operation{acl.Write, acl.Describe, acl.Create}
+		ops[acl.TransactionalIDType] = []acl.Operation{acl.Write, acl.Describe}
+	}
+	if s.consumer {
+		ops[acl.TopicType] = append(ops[acl.TopicType], acl.Read, acl.Describe)
+		ops[acl.GroupType] = []acl.Operation{acl.Read}
+	}
+	for _, r := range s.resources() {
+		if ops[r.Type] == nil {
+			return nil, cli.Usagef("the shorthand has no rights on %v: use --reads, --writes, or a command of its own with --operation", r)
+		}
+		all = append(all, rightsOn(r, s.pattern(r), ops[r.Type]...)...)
+	}
+	return append(all, s.applicationRights()...), nil
+}
+
+func (s *selection) applicationRights() []acl.ACL {
+	if s.application == "" {
+		return nil
+	}
+	all := slices.Concat(
+		rightsOn(acl.Group(s.application), acl.Literal, acl.Read),
+		rightsOn(acl.Topic(s.application+"-"), acl.Prefixed, acl.Read, acl.Write, acl.Create, acl.Delete, acl.AlterConfigs),
+		rightsOn(acl.TransactionalID(s.application+"/"), acl.Prefixed, acl.Write))
+	for _, r := range named(acl.Topic, s.reads) {
+		all = append(all, rightsOn(r, s.pattern(r), acl.Read, acl.DescribeConfigs)...)
+	}
+	for _, r := range named(acl.Topic, s.writes) {
+		all = append(all, rightsOn(r, s.pattern(r), acl.Write, acl.DescribeConfigs)...)
+	}
+	return all
+}
