@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/broker/internal/txn"
 	"github.com/millrace/millrace/internal/acl"
 	"github.com/millrace/millrace/internal/failpoint"
@@ -302,7 +303,7 @@ func verified(version, code int16) error {
 		return kerr.InvalidProducerEpoch
 	case kerr.TransactionAbortable.Code:
 		if version < 11 {
-			return kerr.InvalidTxnState
+			return refusal.New(kerr.InvalidTxnState, "Partition was not added to the transaction")
 		}
 	case kerr.CoordinatorLoadInProgress.Code, kerr.CoordinatorNotAvailable.Code:
 		return kerr.NotEnoughReplicas

@@ -59,6 +59,7 @@ func describeConfigs(s *script) {
 		s.do(fmt.Sprint("kind ", int(kind), " of no name"), describeRequest(kind, ""))
 	}
 	s.do("kind 8 of the node", describeRequest(ofLogger, "1", "root"))
+	s.blur(".Value")
 	s.do("another node", describeRequest(ofBroker, "7"))
 	s.do("no node", describeRequest(ofBroker, "x"))
 	req = describeRequest(ofTopic, "base", "retention.ms")

@@ -89,7 +89,7 @@ func nodes(t *testing.T) (kafka, ours *node) {
 		// Eligible leader replicas (KIP-966) would fix min.insync.replicas of all brokers.
 		Format: []string{"--feature", "eligible.leader.replicas.version=0"},
 		Props: []string{
-			"num.io.threads=4", "num.network.threads=2",
+			"socket.send.buffer.bytes=-1", "socket.receive.buffer.bytes=-1",
 			fmt.Sprint("max.connections=", maxConnections), fmt.Sprint("queued.max.request.bytes=", requestMemory),
 			"offsets.topic.segment.bytes=16777216", // ours, which are replayed sooner
 			// Its own haste is not to be seen: assignments at once, as ours are.
@@ -201,6 +201,9 @@ func (r *report) compare(name string, a, b *step) {
 		x, y := a.fields[path], b.fields[path]
 		if strings.Contains(path, `Topics["__consumer_offsets"]`) && strings.HasSuffix(path, ".Size") && x != "" && y != "" {
 			continue // its records carry ids of the node, and times
+		}
+		if strings.HasSuffix(path, wordsSuffix) && (x == "" || y == "" || ownWordsIn.MatchString(a.api)) {
+			continue
 		}
 		if a.api == "ApiVersions" && strings.HasPrefix(path, "ApiKeys[") && y == "" {
 			skipped = append(skipped, path) // a key that we have not is no difference: it is not tested either

@@ -8,8 +8,8 @@
 // own. General rules keep out what says nothing (flatten_test.go, compare):
 //
 //   - What differs from run to run has symbols in place of values: ids of topics,
-//     members, producers and sessions, ports, times of day. Of texts of errors it
-//     is compared whether they are null.
+//     members, producers and sessions, ports, times of day. Texts of errors are
+//     compared word for word, with the exceptions in texts_test.go.
 //   - Elements of lists are matched by what names them, not by their place; the
 //     partitions of a topic that is told twice are told together.
 //   - Where the error codes of an element differ, that is the difference, and what

@@ -49,6 +49,9 @@ func (s *script) field(fields map[string]string, path, name string, v, parent re
 		if x != nil {
 			fields[path] = s.text(name, *x, parent)
 		}
+		if x != nil && name == "ErrorMessage" {
+			noteWords(fields, path, *x, parent)
+		}
 		return
 	case string:
 		fields[path] = s.text(name, x, parent)

@@ -14,7 +14,7 @@ func cases() []testCase {
 	var all []testCase
 	for _, some := range [][]testCase{
 		protocolCases(), metadataCases(), produceCases(), fetchCases(), offsetCases(), topicCases(),
-		configCases(), groupCases(), commitCases(), consumerCases(), streamsCases(), transactionCases(),
+		configCases(), toolCases(), groupCases(), commitCases(), consumerCases(), streamsCases(), transactionCases(),
 		quotaCases(),
 	} {
 		all = append(all, some...)
