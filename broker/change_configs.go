@@ -39,8 +39,15 @@ func (r resource) option(name string) (*conf.Option, error) {
 	case r.kind != kmsg.ConfigResourceTypeBroker:
 	case err == nil && o.Fixed, err != nil && properties()[name] != nil:
 		err = invalidRequest("Cannot update these configs dynamically: [%s]", name)
+	case err != nil && isSecurityProperty(name):
+		err = invalidRequest("Cannot update these configs dynamically: [%s]. Certificates are reloaded when their files change.", name)
 	}
 	return o, err
+}
+
+func isSecurityProperty(name string) bool {
+	known, _ := new(Config).setSecurity(name, "")
+	return known
 }
 
 // checkValue refuses a value that an option can't have.

@@ -134,7 +134,7 @@ func TestAlterConfigsRefuses(t *testing.T) {
 		{"what brokers can't change", ofBroker, "", []change{{opSet, "num.partitions", "2"}}, kerr.InvalidRequest},
 		{"an unknown key of brokers", ofBroker, "1", []change{{opSet, "log.colour", "2"}}, kerr.InvalidConfig},
 		{"a bad value of brokers", ofBroker, "1", []change{{opSet, "log.retention.ms", "x"}}, kerr.InvalidRequest},
-		{"loggers", kmsg.ConfigResourceTypeBrokerLogger, "1", []change{{opSet, "kafka", "INFO"}}, kerr.InvalidRequest},
+		{"loggers", kmsg.ConfigResourceTypeBrokerLogger, "1", []change{{opDelete, "root", "-"}}, kerr.InvalidRequest},
 		{"nothing known", 77, "1", []change{{opSet, "kafka", "INFO"}}, kerr.InvalidRequest},
 	}
 	for _, tt := range tests {
@@ -306,10 +306,10 @@ func TestListConfigResources(t *testing.T) {
 		want    string
 	}{
 		{0, nil, "0"},
-		{1, nil, "0 4:1 2:__consumer_offsets 2:t"},
+		{1, nil, "0 4:1 8:1 2:__consumer_offsets 2:t"},
 		{1, []int8{2}, "0 2:__consumer_offsets 2:t"},
 		{1, []int8{4}, "0 4:1"},
-		{1, []int8{8, 16, 32}, "0"},
+		{1, []int8{8, 16, 32}, "0 8:1"},
 		{1, []int8{1}, "35"},
 	} {
 		req := withVersion(kmsg.NewPtrListConfigResourcesRequest(), tt.version)

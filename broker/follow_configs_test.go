@@ -3,8 +3,11 @@
 package broker_test
 
 import (
+	"bytes"
 	"fmt"
+	"log/slog"
 	"net"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -164,5 +167,36 @@ func TestSocketBuffersAreSizedOnlyOnRequest(t *testing.T) {
 	}
 	if len(sizes) != 2 || <-sizes != "send 102400" || <-sizes != "receive 65536" {
 		t.Error("want the sizes on the second connection alone")
+	}
+}
+
+func TestAListenerHasItsLimitFromTheStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const name = "listener.name.plaintext.max.connections"
+		var cfg broker.Config
+		if err := cfg.Set(name, "2"); err != nil {
+			t.Fatal(err)
+		}
+		b := open(t, cfg)
+		if n, told := admitted(t, b), described(dial(t, b), ofBroker, "1", name); n != 2 || len(told) != 1 {
+			t.Errorf("%d connections, described as %q, want 2", n, told)
+		}
+	})
+}
+
+func TestASecretThatAClientSetsIsNeitherToldNorLogged(t *testing.T) {
+	const secret = "open-sesame"
+	var log bytes.Buffer
+	b := open(t, broker.Config{Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	c := dial(t, b)
+	var told []string
+	for _, name := range []string{"ssl.key.password", "listener.name.ssl.ssl.keystore.password", "listener.name.a.plain.sasl.jaas.config", "my.password"} {
+		resp := do[*kmsg.IncrementalAlterConfigsResponse](c, incremental(1, ofBroker, "1", change{opSet, name, secret}))
+		told = append(told, deref(resp.Resources[0].ErrorMessage))
+	}
+	told = append(told, described(c, ofBroker, "1")...)
+	b.Close()
+	if all := fmt.Sprint(told, &log); strings.Contains(all, secret) {
+		t.Errorf("the secret is in:\n%s", all)
 	}
 }

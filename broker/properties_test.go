@@ -127,7 +127,7 @@ group.initial.rebalance.delay.ms=0
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if cfg.Listen != ":9092" || cfg.Advertise != "localhost:9092" || cfg.Dir != "/tmp/kraft-combined-logs" || ignored != 15 {
+	if cfg.Listen != ":9092" || cfg.Advertise != "localhost:9092" || cfg.Dir != "/tmp/kraft-combined-logs" || ignored != 13 {
 		t.Errorf("listens at %q as %q in %q, %d ignored", cfg.Listen, cfg.Advertise, cfg.Dir, ignored)
 	}
 }

@@ -12,27 +12,6 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// A series is one metric of a client with one set of attributes.
-type series struct {
-	name       string
-	attributes string // "key=value,key=value"
-	counter    bool
-}
-
-// A report has the values of one push.
-type report struct {
-	values  map[series]float64
-	bytes   int // that it takes in memory, roughly
-	dropped int // values beyond the limits
-}
-
-// Limits of a report, in bytes.
-const (
-	maxSeriesText  = 2 << 10
-	maxReportBytes = 4 << 20
-	seriesOverhead = 128
-)
-
 // Field numbers of OpenTelemetry's metrics.proto and common.proto, one message per line.
 const (
 	dataResourceMetrics                        = 1
@@ -58,7 +37,7 @@ type parser struct {
 
 // parse returns the wanted values in data. The report keeps no byte of data.
 func parse(data []byte, wants func(metric string) bool) (report, error) {
-	p := &parser{report: report{values: make(map[series]float64)}, wants: wants}
+	p := &parser{report: newReport(), wants: wants}
 	for resource := range p.fields(data, dataResourceMetrics) {
 		common := p.attributes(p.last(resource.bytes, resourceField).bytes, resourceAttributes)
 		for scope := range p.fields(resource.bytes, scopeMetricsField) {
@@ -79,12 +58,9 @@ func (p *parser) metric(msg []byte, common string) {
 	counter := p.last(data, sumTemporality).number == cumulative && p.last(data, sumIsMonotonic).number != 0
 	for point := range p.fields(data, dataPoints) {
 		own := p.attributes(point.bytes, pointAttributes)
-		text := len(name) + len(common) + len(own)
-		if text > maxSeriesText || p.bytes+text+seriesOverhead > maxReportBytes {
-			p.dropped++
+		if !p.reserve(len(name) + len(common) + len(own)) {
 			continue
 		}
-		p.bytes += text + seriesOverhead
 		s := series{name, strings.Trim(common+","+own, ","), counter}
 		if v := p.last(point.bytes, pointDouble, pointInt); v.id == pointInt {
 			p.values[s] = float64(int64(v.number))

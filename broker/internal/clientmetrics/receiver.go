@@ -67,7 +67,7 @@ func (r *Receiver) Ask(now time.Time, c Client, req *kmsg.GetTelemetrySubscripti
 	return resp
 }
 
-// Push replaces the values of a client with those in req. An error is a [*kerr.Error].
+// Push keeps the values in req. An error is a [*kerr.Error].
 func (r *Receiver) Push(now time.Time, c Client, req *kmsg.PushTelemetryRequest) error {
 	if req.ClientInstanceID == uuid.Nil {
 		return kerr.InvalidRequest
@@ -93,6 +93,7 @@ func (r *Receiver) Push(now time.Time, c Client, req *kmsg.PushTelemetryRequest)
 	if req.Terminating {
 		in.expires = now.Add(shortestLife)
 	}
+	values.inherit(in.report)
 	r.instances.keep(in, values)
 	r.instances.trim(now)
 	return nil
@@ -103,7 +104,7 @@ func (r *Receiver) unpack(req *kmsg.PushTelemetryRequest, o order) (report, erro
 	case len(req.Metrics) > r.maxPushBytes:
 		return report{}, seglog.ErrTooLarge
 	case len(req.Metrics) == 0 || len(o.metrics) == 0:
-		return report{}, nil
+		return newReport(), nil
 	}
 	r.unpacking.Lock()
 	defer r.unpacking.Unlock()
