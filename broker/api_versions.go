@@ -26,6 +26,7 @@ func features() []feature {
 		{name: "metadata.version", min: 33, max: 33, level: 33}, // 4.4-IV2: the broker can't act as an earlier release of Kafka
 		{name: "group.version", min: 0, max: 1, level: 1},       // KIP-848 consumer groups
 		{name: "streams.version", min: 0, max: 1, level: 1},     // KIP-1071 streams groups
+		{name: "share.version", min: 0, max: 2, level: 2},       // KIP-932, and KIP-1191: dead-letter topics
 		{name: "transaction.version", min: 0, max: 2, level: 2}, // KIP-890: an epoch for each transaction
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/metrics"
 	"github.com/millrace/millrace/broker/internal/quota"
 	"github.com/millrace/millrace/broker/internal/server"
+	"github.com/millrace/millrace/broker/internal/share"
 	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vnet"
@@ -43,6 +44,7 @@ type Broker struct {
 	acls       *acls.Store
 	topics     *topics.Registry
 	groups     *group.Coordinator
+	shares     *share.Coordinator
 	txns       transactions
 	late       lateRequests
 	telemetry  *clientmetrics.Receiver
@@ -130,6 +132,9 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	b.openACLs()
 	b.ids = topics.NewProducerIDs(b.meta)
 	if err := b.startGroups(ctx, serving); err != nil {
+		return err
+	}
+	if err := b.startShares(ctx, serving); err != nil {
 		return err
 	}
 	if err := b.startTransactions(ctx, serving); err != nil {
@@ -220,6 +225,7 @@ func (b *Broker) startGroups(ctx, serving context.Context) error {
 		PartitionExists: b.partitionExists,
 		Topics:          (&groupTopics{topics: b.topics, rights: b.rightsVersion}).view,
 		HidesTopics:     b.cfg.ACLs,
+		Share:           b.topics.ShareConfig,
 		Logger:          b.log,
 	})
 	b.groups.Start(serving)
@@ -255,6 +261,9 @@ func (b *Broker) Close() error {
 		b.server.Wait()
 		if c := b.txns.running.Load(); c != nil {
 			c.Close()
+		}
+		if b.shares != nil {
+			b.shares.Close()
 		}
 		if b.groups != nil {
 			b.groups.Close()

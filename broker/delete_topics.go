@@ -150,5 +150,6 @@ func (b *Broker) deleteTopic(ctx context.Context, r *request, t *topics.Topic, a
 	}
 	if err == nil {
 		b.groups.TopicDeleted(t.Name)
+		b.shares.TopicDeleted(ctx)
 	}
 }

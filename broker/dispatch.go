@@ -114,8 +114,15 @@ func apis() []api {
 		{key: kmsg.PushTelemetry, min: 0, max: 0, handle: (*Broker).pushTelemetry},
 		{key: kmsg.ListConfigResources, min: 0, max: 1, handle: (*Broker).listConfigResources},
 		{key: kmsg.DescribeTopicPartitions, min: 0, max: 0, wide: true, handle: (*Broker).describeTopicPartitions},
+		{key: kmsg.ShareGroupHeartbeat, min: 1, max: 1, handle: (*Broker).shareGroupHeartbeat},
+		{key: kmsg.ShareGroupDescribe, min: 1, max: 1, wide: true, handle: (*Broker).shareGroupDescribe},
+		{key: kmsg.ShareFetch, min: 1, max: 2, handle: (*Broker).shareFetch},
+		{key: kmsg.ShareAcknowledge, min: 1, max: 2, handle: (*Broker).shareAcknowledge},
 		{key: kmsg.StreamsGroupHeartbeat, min: 0, max: 1, keeps: true, handle: (*Broker).streamsGroupHeartbeat},
 		{key: kmsg.StreamsGroupDescribe, min: 0, max: 1, wide: true, keeps: true, handle: (*Broker).streamsGroupDescribe},
+		{key: kmsg.DescribeShareGroupOffsets, min: 0, max: 1, wide: true, handle: (*Broker).describeShareGroupOffsets},
+		{key: kmsg.AlterShareGroupOffsets, min: 0, max: 0, handle: (*Broker).alterShareGroupOffsets},
+		{key: kmsg.DeleteShareGroupOffsets, min: 0, max: 0, handle: (*Broker).deleteShareGroupOffsets},
 		{key: kmsg.StreamsGroupTopologyDescriptionUpdate, min: 0, max: 0, keeps: true, handle: (*Broker).updateTopologyDescription},
 	}
 }

@@ -12,13 +12,13 @@ import (
 )
 
 // FindCoordinator (10), versions 0-6: this node coordinates groups and
-// transactions. There are no share groups yet.
+// transactions. Only brokers ask for the coordinator of a share partition, so that is refused.
 
 // Types of coordinators.
 const (
 	groupCoordinator       = 0
 	transactionCoordinator = 1
-	shareCoordinator       = 2 // of share groups, which are not there
+	shareCoordinator       = 2 // of the state of a share partition
 )
 
 func (b *Broker) findCoordinator(ctx context.Context, r *request) kmsg.Response {

@@ -134,7 +134,7 @@ func (b *Broker) deleteGroups(ctx context.Context, r *request) kmsg.Response {
 		g.Group, g.ErrorCode, g.ErrorMessage = id, codeOf(err), message(err)
 		return g
 	})
-	resp := b.groups.DeleteGroups(ctx, r.client(), req)
+	resp := b.shares.DeleteGroups(ctx, r.client(), req)
 	resp.Groups = append(resp.Groups, refused...)
 	return resp
 }

@@ -73,11 +73,19 @@ var killPolicies = map[string]broker.FlushPolicy{
 // brokerToBeKilled is the process: it says where it listens, and ends when it is
 // killed, or with its parent.
 func brokerToBeKilled(dir string) {
-	b, err := broker.Open(context.Background(), broker.Config{
+	cfg := broker.Config{
 		Dir: dir, Listen: "127.0.0.1:0", Advertise: os.Getenv("KILLED_ADVERTISE"), Flush: killPolicies[os.Getenv("KILLED_POLICY")],
 		SegmentBytes: 32 << 10, OffsetsPartitions: 2, TransactionPartitions: 2, CleanerBackoff: 20 * time.Millisecond,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})),
-	})
+	}
+	for p := range strings.FieldsSeq(os.Getenv("KILLED_PROPERTIES")) {
+		name, value, _ := strings.Cut(p, "=")
+		if err := cfg.Set(name, value); err != nil {
+			fmt.Println("failed:", err)
+			os.Exit(3)
+		}
+	}
+	b, err := broker.Open(context.Background(), cfg)
 	if err != nil {
 		fmt.Println("failed:", err)
 		os.Exit(3)

@@ -55,7 +55,7 @@ func (b *Broker) admitTopology(r *request, t *tasks.Topology) error {
 		if topics.CheckName(name) != nil {
 			return refusal.New(kerr.StreamsInvalidTopology, "The topology names %q, which is no valid name of a topic.", name)
 		}
-		if name == offsetsTopic || name == transactionsTopic || name == "__share_group_state" {
+		if name == offsetsTopic || name == transactionsTopic || name == shareTopic {
 			return refusal.New(kerr.StreamsInvalidTopology, "The topology names %s, which is a topic of the broker.", name)
 		}
 		if err := b.authorize(r, acl.Describe, acl.Topic(name)); err != nil {

@@ -5,6 +5,7 @@ package difftest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -95,13 +96,18 @@ func nodes(t *testing.T) (kafka, ours *node) {
 			// Its own haste is not to be seen: assignments at once, as ours are.
 			"group.consumer.assignment.interval.ms=0", "group.consumer.assignor.offload.enable=false",
 			"group.streams.topology.description.plugin.class=org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin",
+			"group.share.assignment.interval.ms=0", "group.share.assignor.offload.enable=false", "share.coordinator.state.topic.num.partitions=2",
 		},
 	})
-	b, err := broker.Open(context.Background(), broker.Config{
+	cfg := broker.Config{
 		Dir: t.TempDir(), Listen: "127.0.0.1:0", AutoCreateTopics: true, OffsetsPartitions: 4, TransactionPartitions: 4,
 		MaxConnections: maxConnections, RequestMemory: requestMemory,
 		Logger: slog.New(slog.DiscardHandler),
-	})
+	}
+	if err := errors.Join(cfg.Set("group.share.assignment.interval.ms", "0"), cfg.Set("share.coordinator.state.topic.num.partitions", "2")); err != nil {
+		t.Fatal(err)
+	}
+	b, err := broker.Open(context.Background(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -161,6 +161,8 @@ func (s *script) text(name, x string, parent reflect.Value) string {
 		if x != "" {
 			return "<" + name + ">"
 		}
+	case "AcknowledgeErrorMessage":
+		return "<ErrorMessage>"
 	case "LogDir", "Dir":
 		return "<dir>"
 	case "Value":
@@ -218,7 +220,7 @@ func (s *script) bytes(fields map[string]string, path, name string, x []byte) {
 	switch {
 	case x == nil:
 		fields[path] = "null"
-	case name == "RecordBatches" && len(x) > 0:
+	case (name == "RecordBatches" || name == "Records") && len(x) > 0:
 		s.batches(fields, path, x)
 	default:
 		fields[path] = strconv.Quote(string(x))

@@ -16,6 +16,7 @@ func cases() []testCase {
 		protocolCases(), metadataCases(), produceCases(), fetchCases(), offsetCases(), topicCases(),
 		configCases(), toolCases(), groupCases(), commitCases(), consumerCases(), streamsCases(), transactionCases(),
 		quotaCases(),
+		shareCases(),
 	} {
 		all = append(all, some...)
 	}

@@ -39,6 +39,9 @@ var classes = map[string]string{
 	"transactions":        tools + "TransactionsCommand",
 	"verifiable-consumer": tools + "VerifiableConsumer",
 	"verifiable-producer": tools + "VerifiableProducer",
+
+	"console-share-consumer": tools + "consumer.ConsoleShareConsumer",
+	"share-groups":           tools + "consumer.group.ShareGroupCommand",
 }
 
 // Tool runs one of Apache Kafka's command-line tools ("console-consumer",

@@ -3,6 +3,7 @@
 package conf
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -47,5 +48,5 @@ func (d *Defaults) CheckGroup(set map[string]string) error {
 		return fmt.Errorf("%w: %s (%d) must be less than %s (%d)", ErrInvalid,
 			heartbeatInterval, g.HeartbeatInterval.Milliseconds(), sessionTimeout, g.SessionTimeout.Milliseconds())
 	}
-	return d.CheckStreams(set)
+	return errors.Join(d.CheckStreams(set), d.CheckShare(set))
 }

@@ -30,6 +30,7 @@ var options = slices.Concat(
 	inertOptions,
 	subscriptionOptions,
 	streamsOptions,
+	shareOptions,
 )
 
 // basicOptions are those of topics by name, then those that only the broker has.
@@ -64,7 +65,7 @@ var basicOptions = []Option{
 	},
 	{
 		Topic: "errors.deadletterqueue.group.enable", Type: typeBool, Default: "false",
-		Doc: "Accepted for tools that set it: whether share groups may write their dead letters to the topic. There are no share groups.",
+		Doc: "Whether share groups may write their dead letters to the topic.",
 	},
 	{
 		Topic: "flush.messages", Broker: "log.flush.interval.messages", Type: typeLong, Default: never, min: 1, max: noLimit,

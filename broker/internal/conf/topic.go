@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,6 +30,7 @@ type Topic struct {
 	LogAppendTime           bool
 	MaxBeforeMs, MaxAfterMs int64 // message.timestamp.before.max.ms and after.max.ms
 	Packing                 seglog.Packing
+	TakesDeadLetters        bool // of share groups
 
 	retentionMs       int64 // -1: no limit
 	retentionBytes    int64 // below 0: no limit
@@ -71,6 +73,7 @@ func (d *Defaults) ForTopic(set map[string]string) *Topic {
 		MaxBeforeMs:       v.number("message.timestamp.before.max.ms"),
 		MaxAfterMs:        v.number("message.timestamp.after.max.ms"),
 		Packing:           v.packing(),
+		TakesDeadLetters:  strings.EqualFold(v.string("errors.deadletterqueue.group.enable"), "true"),
 		retentionMs:       v.number("retention.ms"),
 		retentionBytes:    v.number("retention.bytes"),
 		minCompactionLag:  v.duration("min.compaction.lag.ms"),

@@ -68,6 +68,9 @@ type Config struct {
 	// HidesTopics says that each heartbeat of a consumer group comes with a [Sight].
 	HidesTopics bool
 
+	// Share returns the configs of a share group. It is called like ConsumerTimes. Nil: the defaults.
+	Share func(group string) *conf.Share
+
 	Logger *slog.Logger // slog.Default()
 }
 
@@ -112,6 +115,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Topics == nil {
 		c.Topics = func() *Topics { return noTopics }
+	}
+	if c.Share == nil {
+		c.Share = func(string) *conf.Share { return new(conf.Defaults).ForShare(nil) }
 	}
 	if c.MaxRecordBytes == 0 {
 		c.MaxRecordBytes = 1_000_000

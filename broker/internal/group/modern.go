@@ -185,9 +185,13 @@ func (mod *modern) regexInUse(expr string) bool {
 // deleted or grown. 0 stands for no topics. Kafka computes another one: a group
 // that it takes over from us is assigned anew once.
 func (mod *modern) metadataHash(topics *Topics) int64 {
+	return topics.hash(slices.Sorted(maps.Keys(mod.subscription())))
+}
+
+func (topics *Topics) hash(names []string) int64 {
 	h := fnv.New64a()
 	any := false
-	for _, name := range slices.Sorted(maps.Keys(mod.subscription())) {
+	for _, name := range names {
 		t := topics.byName[name]
 		if t == nil {
 			continue

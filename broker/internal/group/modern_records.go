@@ -105,15 +105,19 @@ func memberRecord(group string, m *consumerMeta) Record {
 }
 
 func targetRecord(group, member string, target partitions) Record {
-	v := kbin.AppendCompactArrayLen(slices.Clone(valueVersion), len(target))
+	r := tombstone(keyTarget, group, member)
+	r.Value = appendTags(appendPartitions(slices.Clone(valueVersion), target))
+	return r
+}
+
+func appendPartitions(v []byte, target partitions) []byte {
+	v = kbin.AppendCompactArrayLen(v, len(target))
 	for _, id := range sortedIDs(target) {
 		v = kbin.AppendUuid(v, id)
 		v = appendInt32s(v, target[id])
 		v = appendTags(v)
 	}
-	r := tombstone(keyTarget, group, member)
-	r.Value = appendTags(v)
-	return r
+	return v
 }
 
 func currentRecord(group, member string, s *consumerState) Record {
@@ -266,6 +270,10 @@ func readTarget(value []byte) (partitions, error) {
 	if err != nil {
 		return nil, err
 	}
+	return r.partitions(), r.end(nil)
+}
+
+func (r *reader) partitions() partitions {
 	target := make(partitions)
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 		id := r.Uuid()
@@ -276,7 +284,7 @@ func readTarget(value []byte) (partitions, error) {
 		}
 		r.tags(nil)
 	}
-	return target, r.end(nil)
+	return target
 }
 
 func readCurrent(value []byte) (consumerState, error) {

@@ -115,6 +115,8 @@ func (c *core) replay(key, value []byte) error {
 		return c.replayModern(version, key, value)
 	case keyStreamsEpoch, keyStreamsMember, keyStreamsTargetEpoch, keyStreamsTarget, keyStreamsCurrent, keyStreamsTopology:
 		return c.replayStreams(version, key, value)
+	case keyShareMember, keyShareEpoch, keyShareTargetEpoch, keyShareTarget, keyShareCurrent:
+		return c.replayShare(version, key, value)
 	default:
 		return fmt.Errorf("%w %d", errUnknownKey, version)
 	}

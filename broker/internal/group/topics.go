@@ -72,7 +72,7 @@ type topicsEvent struct{ topics *Topics }
 func (c *core) needsTopics(ev event) bool {
 	var id string
 	switch e := ev.(type) {
-	case consumerHeartbeatEvent, consumerDescribeEvent, streamsHeartbeatEvent, streamsDescribeEvent:
+	case consumerHeartbeatEvent, consumerDescribeEvent, streamsHeartbeatEvent, streamsDescribeEvent, shareHeartbeatEvent, shareDescribeEvent:
 		return true
 	case joinEvent:
 		id = e.req.Group

@@ -17,6 +17,7 @@ import (
 type Slice struct {
 	seg        *segment
 	pos, n     int64
+	first      int64 // base offset of the first batch
 	NextOffset int64 // where to read on: the offset after the last batch, or after those that a compaction took away
 }
 
@@ -80,7 +81,7 @@ func (s *segment) slice(from int64, maxBytes int, limit int64, minOne bool) (_ S
 	case h.Length > maxBytes && !minOne:
 		return none, true, nil
 	}
-	part := Slice{seg: s, pos: pos, n: int64(h.Length), NextOffset: h.NextOffset()}
+	part := Slice{seg: s, pos: pos, n: int64(h.Length), first: h.BaseOffset, NextOffset: h.NextOffset()}
 	last := pos + int64(maxBytes)
 	if err := w.skip(last, limit); err != nil {
 		return none, false, err

@@ -41,7 +41,8 @@ type Conn struct {
 	nc      net.Conn
 	quota   quota.Conn
 	log     *slog.Logger
-	frames  chan frame     // without capacity: the reader is one frame ahead, no more
+	frames  chan frame // without capacity: the reader is one frame ahead, no more
+	gone    chan struct{}
 	sending *memory.Charge // of the answer that is being sent, nil: none
 
 	loggedIn bool
@@ -93,6 +94,7 @@ func newConn(s *Server, l *Listener, nc net.Conn) *Conn {
 		s: s, nc: nc, Listener: l, Principal: principal, Addr: addr.Unmap().WithZone(""), Host: "/" + host,
 		log:    s.cfg.Logger.With("client", nc.RemoteAddr().String()),
 		frames: make(chan frame),
+		gone:   make(chan struct{}),
 	}
 }
 
@@ -105,6 +107,9 @@ func (c *Conn) Port() string {
 // IsProgram reports whether the client is the program that has opened the broker. ACLs, quotas and the
 // limits of connections do not apply to it.
 func (c *Conn) IsProgram() bool { return c.Principal == Program }
+
+// Gone returns a channel that is closed when the connection has ended, after its last request was handled.
+func (c *Conn) Gone() <-chan struct{} { return c.gone }
 
 // run serves the connection until the client leaves, breaks the protocol, or
 // ctx ends. It closes the connection.
@@ -127,6 +132,7 @@ func (c *Conn) run(ctx context.Context) {
 		_ = c.nc.SetWriteDeadline(time.Now().Add(farewell))
 	})
 	c.endedBecause(c.answerFrames(ctx))
+	close(c.gone)
 	cancel()
 	for f := range c.frames {
 		f.done()

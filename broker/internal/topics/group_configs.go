@@ -64,3 +64,8 @@ func (r *Registry) GroupTimes(name string) (session, heartbeat time.Duration) {
 	g := r.defaults.Load().ForGroup(set)
 	return g.SessionTimeout, g.HeartbeatInterval
 }
+
+// ShareConfig returns the configs that hold for a share group.
+func (r *Registry) ShareConfig(name string) *conf.Share {
+	return r.Defaults().ForShare(r.GroupConfig(name))
+}

@@ -13,7 +13,8 @@ type Waiter struct {
 // NewWaiter returns a waiter that watches no partition yet.
 func NewWaiter() *Waiter { return &Waiter{Wake: make(chan struct{}, 1)} }
 
-func (w *Waiter) signal() {
+// Signal wakes the waiter, and never blocks.
+func (w *Waiter) Signal() {
 	select {
 	case w.Wake <- struct{}{}:
 	default: // it will check anyway
@@ -36,6 +37,6 @@ func (p *Partition) Unwatch(w *Waiter) {
 
 func (p *Partition) wakeLocked() {
 	for w := range p.waiters {
-		w.signal()
+		w.Signal()
 	}
 }

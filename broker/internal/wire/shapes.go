@@ -12,6 +12,7 @@ var shapes = joined(
 	basicShapes,
 	saslShapes,
 	operatorShapes,
+	shareShapes,
 	quotaShapes,
 	streamsShapes,
 )

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package conf
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// A Share has the configs that hold for a share group (KIP-932).
+type Share struct {
+	SessionTimeout    time.Duration
+	HeartbeatInterval time.Duration
+	MaxSize           int // members
+
+	LockDuration  time.Duration
+	DeliveryLimit int16
+	MaxLocks      int64 // records in flight per partition
+	Renew         bool
+	Committed     bool          // share.isolation.level is read_committed
+	Rewind        time.Duration // share.auto.offset.reset: how long before now the group begins, or Latest or Earliest
+
+	DeadLetterTopic string // "": none
+	CopyRecords     bool   // into their dead letters
+}
+
+// Values of [Share.Rewind] that are no duration.
+const (
+	Latest   time.Duration = -1
+	Earliest time.Duration = -2
+)
+
+// ForShare returns the configs of a share group on which set is set.
+func (d *Defaults) ForShare(set map[string]string) *Share {
+	v := &values{Layers{Group: set, Defaults: d}, kmsg.ConfigResourceTypeGroupConfig}
+	rewind, _ := parseRewind(v.string("share.auto.offset.reset"))
+	return &Share{
+		SessionTimeout:    v.duration("share.session.timeout.ms"),
+		HeartbeatInterval: v.duration("share.heartbeat.interval.ms"),
+		MaxSize:           int(d.Int("group.share.max.size")),
+		LockDuration:      v.duration("share.record.lock.duration.ms"),
+		DeliveryLimit:     int16(v.number("share.delivery.count.limit")),
+		MaxLocks:          v.number("share.partition.max.record.locks"),
+		Renew:             strings.EqualFold(v.string("share.renew.acknowledge.enable"), "true"),
+		Committed:         v.string("share.isolation.level") == "read_committed",
+		Rewind:            rewind,
+		DeadLetterTopic:   v.string("errors.deadletterqueue.topic.name"),
+		CopyRecords:       strings.EqualFold(v.string("errors.deadletterqueue.copy.record.enable"), "true"),
+	}
+}
+
+// CheckShare returns an [ErrInvalid] if the broker does not allow a share group on which set is set.
+func (d *Defaults) CheckShare(set map[string]string) error {
+	v := &values{Layers{Group: set, Defaults: d}, kmsg.ConfigResourceTypeGroupConfig}
+	for _, name := range []string{"delivery.count.limit", "heartbeat.interval.ms", "partition.max.record.locks", "record.lock.duration.ms", "session.timeout.ms"} {
+		n, least, most := v.number("share."+name), d.Int("group.share.min."+name), d.Int("group.share.max."+name)
+		if _, own := set["share."+name]; own && (n < least || n > most) {
+			return fmt.Errorf("%w: share.%s must lie between %d and %d", ErrInvalid, name, least, most)
+		}
+	}
+	reset := v.string("share.auto.offset.reset")
+	if _, ok := parseRewind(reset); !ok {
+		return fmt.Errorf("%w: share.auto.offset.reset is %.100q, want earliest, latest or by_duration:PnDTnHnMn.nS", ErrInvalid, reset)
+	}
+	s := d.ForShare(set)
+	if s.HeartbeatInterval >= s.SessionTimeout {
+		return fmt.Errorf("%w: share.heartbeat.interval.ms (%d) must be less than share.session.timeout.ms (%d)", ErrInvalid,
+			s.HeartbeatInterval.Milliseconds(), s.SessionTimeout.Milliseconds())
+	}
+	if strings.HasPrefix(s.DeadLetterTopic, "__") {
+		return fmt.Errorf("%w: errors.deadletterqueue.topic.name must not begin with __", ErrInvalid)
+	}
+	return nil
+}
+
+// byDuration matches a duration of ISO 8601 without years, months and weeks.
+var byDuration = regexp.MustCompile(`^by_duration:(?i)P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:[.,]\d{0,9})?)S)?)?$`)
+
+// parseRewind parses a value of share.auto.offset.reset. A wrong one gives Latest and false.
+func parseRewind(s string) (_ time.Duration, ok bool) {
+	if s == "earliest" {
+		return Earliest, true
+	}
+	m := byDuration.FindStringSubmatch(s)
+	if m == nil || strings.ContainsAny(s[len(s)-1:], "PpTt") {
+		return Latest, s == "latest"
+	}
+	var sum float64
+	for i, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {
+		n, _ := strconv.ParseFloat(strings.Replace(m[i+1], ",", ".", 1), 64) // 0 for a part that is left out
+		sum += n * float64(unit)
+	}
+	if sum >= math.MaxInt64 {
+		return Earliest, true
+	}
+	return time.Duration(sum), true
+}

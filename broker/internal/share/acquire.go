@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package share
+
+import (
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/broker/internal/conf"
+	"github.com/millrace/millrace/broker/internal/seglog"
+)
+
+// An Acquired is a range of records that a member has locked.
+type Acquired = kmsg.ShareFetchResponseTopicPartitionAcquiredRecord
+
+// maxTake is the most records of one batch that are locked at once. A batch may exceed the limit of records in
+// flight, and this keeps the record of a window below 1 MB.
+const maxTake = 20_000
+
+// blocked is the next offset of a window that has nothing to hand out until records are acknowledged.
+const blocked = math.MaxInt64
+
+// next returns the first offset that a member could get, or blocked.
+func (w *window) next(cfg *conf.Share) int64 {
+	for i := range w.runs {
+		if w.runs[i].state == available {
+			return w.runs[i].first
+		}
+	}
+	if w.end()-w.start >= cfg.MaxLocks {
+		return blocked
+	}
+	return w.end()
+}
+
+// A claim is a member's request for records.
+type claim struct {
+	member    string
+	records   int64 // how many it wants
+	exact     bool  // no more than that, though it cuts a batch (KIP-1206)
+	batchSize int64 // the length at which a range of the answer should end
+}
+
+// A stretch describes the log from first to before end. Offsets without a batch were removed by compaction.
+type stretch struct {
+	first, end int64
+	batches    []seglog.Placed
+}
+
+// An acquisition is a claim while it is served.
+type acquisition struct {
+	claim
+	w     *window
+	cfg   *conf.Share
+	until time.Time
+
+	room     int64 // for records that are not in flight yet
+	fresh    int64 // records that are delivered for the first time
+	suspects bool  // the records have failed often, and no others go with them
+	got      []Acquired
+}
+
+// acquire locks available records of s, lowest offsets first. Offsets that have nothing to deliver are done.
+func (w *window) acquire(now time.Time, c claim, s stretch, cfg *conf.Share) []Acquired {
+	if s.first > w.end() {
+		return nil // the group was reset while the log was read
+	}
+	a := acquisition{claim: c, w: w, cfg: cfg, until: now.Add(cfg.LockDuration), room: cfg.MaxLocks - (w.end() - w.start)}
+	a.walk(s)
+	for i := range w.runs {
+		if r := &w.runs[i]; r.state == acquired && r.company == 0 {
+			r.company = a.fresh
+		}
+	}
+	return a.got
+}
+
+func (a *acquisition) walk(s stretch) {
+	at := s.first
+	for _, b := range s.batches {
+		if b.Hidden {
+			continue
+		}
+		a.skip(at, b.First)
+		if a.records <= 0 || !a.takeBatch(b) {
+			return
+		}
+		at = b.End
+	}
+	a.skip(at, s.end)
+}
+
+func (a *acquisition) skip(first, end int64) {
+	if first >= end {
+		return
+	}
+	a.w.extend(end)
+	a.w.each(first, end, func(r *run) {
+		if r.state == available {
+			a.w.finish(r)
+		}
+	})
+}
+
+// takeBatch locks available records of b, and reports whether it has got all of them.
+func (a *acquisition) takeBatch(b seglog.Placed) bool {
+	w := a.w
+	for i := w.index(b.First); i < len(w.runs) && w.runs[i].first < b.End; i++ {
+		r := w.runs[i]
+		if r.state != available {
+			continue
+		}
+		first, end := max(r.first, b.First), min(r.end, b.End)
+		if a.take(first, end-first, r.status) < end-first {
+			return false
+		}
+	}
+	if n := min(b.End-w.end(), maxTake); n > 0 && a.room > 0 {
+		if a.exact {
+			n = min(n, a.room)
+		}
+		a.room -= a.take(w.end(), n, status{})
+	}
+	return w.end() >= b.End
+}
+
+// take locks up to n records of a status, and returns how many.
+func (a *acquisition) take(first, n int64, was status) int64 {
+	if !a.admits(was) {
+		return 0
+	}
+	if a.exact {
+		n = min(n, a.records)
+	}
+	if n <= 0 {
+		return 0
+	}
+	is := status{acquired, was.deliveries + 1, was.company, a.member, a.until}
+	if last := len(a.w.runs) - 1; last >= 0 && a.w.runs[last].end == first && a.w.runs[last].status == is {
+		a.w.runs[last].end += n
+	} else {
+		a.w.extend(first + n)
+		a.w.each(first, first+n, func(r *run) { r.status = is })
+	}
+	if was.deliveries == 0 {
+		a.fresh += n
+	}
+	a.records -= n
+	a.tell(Acquired{FirstOffset: first, LastOffset: first + n - 1, DeliveryCount: is.deliveries})
+	return n
+}
+
+// admits reports whether records of a status may go with those locked so far.
+//
+// A record that crashes its consumer must not use up the deliveries of its neighbours. So after half of their
+// deliveries, records go out apart from others and in halving numbers, and alone the last time.
+func (a *acquisition) admits(s status) bool {
+	limit := a.cfg.DeliveryLimit
+	half := max(2, (limit+1)/2)
+	suspect, last := s.deliveries >= half, limit > 2 && s.deliveries >= limit-1
+	switch {
+	case len(a.got) > 0:
+		return suspect == a.suspects && !last
+	case last:
+		a.suspects, a.exact, a.records = true, true, 1
+	case suspect:
+		a.suspects, a.exact, a.records = true, true, min(a.records, max(1, s.company>>(s.deliveries-half+1)))
+	}
+	return true
+}
+
+// tell adds a range to the answer.
+func (a *acquisition) tell(r Acquired) {
+	if n := len(a.got); n > 0 {
+		last := &a.got[n-1]
+		if last.LastOffset+1 == r.FirstOffset && last.DeliveryCount == r.DeliveryCount && (a.exact || r.FirstOffset-last.FirstOffset < a.batchSize) {
+			last.LastOffset = r.LastOffset
+			return
+		}
+	}
+	a.got = append(a.got, r)
+}
+
+// takeBack undoes an acquisition of which the member was never told.
+func (w *window) takeBack(member string, got []Acquired) {
+	for _, g := range got {
+		w.each(g.FirstOffset, g.LastOffset+1, func(r *run) {
+			if r.heldBy(member) {
+				r.status = status{deliveries: r.deliveries - 1, company: r.company}
+			}
+		})
+	}
+}

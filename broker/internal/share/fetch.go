@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package share
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/broker/internal/machine"
+	"github.com/millrace/millrace/broker/internal/topics"
+)
+
+// A Fetch is a ShareFetch request.
+type Fetch struct {
+	Request
+	Forget                []Partition
+	MaxWait               time.Duration
+	MinBytes, MaxBytes    int
+	MaxRecords, BatchSize int64
+	Exact                 bool // MaxRecords holds even if it cuts a batch
+	// Charge blocks until the quota of the client allows n bytes of records, or reports false.
+	Charge func(ctx context.Context, n int) bool
+}
+
+// A fetching is a fetch while it is worked on.
+type fetching struct {
+	*call
+	req     *Fetch
+	sources []source // in the order in which they are read
+
+	bytes   int // of the response so far
+	records int64
+	failed  bool // the client should hear of an error at once
+	waited  time.Duration
+}
+
+// A source is a partition that a fetch reads.
+type source struct {
+	Partition
+	part *topics.Partition
+}
+
+// Fetch answers a ShareFetch request: it applies the acknowledgements, then waits for records and locks them.
+func (c *Coordinator) Fetch(ctx context.Context, r *Fetch) (Response, error) {
+	if r.Epoch == openingEpoch && r.hasAcks() {
+		return Response{}, fmt.Errorf("a request that opens a share session can't acknowledge: %w", kerr.InvalidRequest)
+	}
+	call, err := c.newCall(ctx, &r.Request)
+	if errors.Is(err, kerr.ShareSessionLimitReached) {
+		start := time.Now()
+		machine.Pause(ctx, r.MaxWait) // clients ask again at once
+		return Response{Waited: time.Since(start)}, err
+	}
+	if err != nil {
+		return Response{}, err
+	}
+	if r.hasAcks() {
+		call.acknowledge(ctx)
+	}
+	f := fetching{call: call, req: r}
+	if r.Epoch != closingEpoch {
+		f.findSources()
+	}
+	if len(f.sources) > 0 && r.MaxRecords > 0 {
+		f.await(ctx)
+		f.charge(ctx)
+	}
+	resp := call.finish(ctx)
+	resp.Waited = f.waited
+	return resp, nil
+}
+
+// findSources updates the session. A partition that does not exist is reported once and leaves the session, which
+// bounds its size.
+func (f *fetching) findSources() {
+	all, first := f.c.update(f.session, f.Parts, f.req.Forget)
+	var missing []Partition
+	for i := range all {
+		p := all[(first+i)%len(all)]
+		part, err := f.find(p)
+		if err == nil {
+			f.sources = append(f.sources, source{p, part})
+			continue
+		}
+		f.result(p).Err = err
+		if _, err := f.c.find(p); err != nil {
+			missing = append(missing, p)
+		}
+	}
+	f.c.update(f.session, nil, missing)
+	if f.Epoch == openingEpoch { // later responses have only the partitions with news
+for _, p := range all {
+f.result(p)
+}
+}
+}
+
+// await tries to acquire records until it has some, or the client's patience ends.
+func (f *fetching) await(ctx context.Context) {
+	patient := f.req.MaxWait > 0 && f.req.MinBytes > 0
+	if f.try(ctx, patient) || !patient {
+		return
+	}
+	w := f.session.waiter
+	for _, s := range f.sources {
+		s.part.Watch(w)
+		defer s.part.Unwatch(w)
+	}
+	timer := time.NewTimer(f.req.MaxWait)
+	defer timer.Stop()
+	for !f.try(ctx, patient) && patient {
+		start := time.Now()
+		select {
+		case <-w.Wake:
+		case <-timer.C:
+			patient = false
+		case <-f.session.ended:
+		case <-ctx.Done():
+		}
+		f.waited += time.Since(start)
+	}
+}
+
+// try acquires the records that there are now, and reports whether the fetch is over. If patient, it leaves records
+// that are fewer than MinBytes.
+func (f *fetching) try(ctx context.Context, patient bool) bool {
+	if ctx.Err() != nil || !f.session.crew.reading.take(ctx) {
+		return true
+	}
+	defer f.session.crew.reading.end()
+	if closed(f.session.ended) {
+		return true
+	}
+	places, err := f.look(ctx)
+	if err != nil {
+		for _, s := range f.sources {
+			f.result(s.Partition).Err = err
+		}
+		return true
+	}
+	if patient && f.req.MinBytes > 1 && !f.enough(places) {
+		return false
+	}
+	for i, s := range f.sources {
+		if err := f.read(ctx, s, places[i]); err != nil {
+			f.result(s.Partition).Err, f.failed = err, true
+		}
+	}
+	return f.failed || f.records > 0
+}
+
+// charge waits for the quota of the client. If that takes too long, the records go back and the delivery does not count.
+func (f *fetching) charge(ctx context.Context) {
+	start := time.Now()
+	allowed := f.bytes == 0 || f.req.Charge(ctx, f.bytes)
+	f.waited += time.Since(start)
+	for _, s := range f.sources {
+		res := f.results[s.Partition]
+		if res == nil || res.Acquired == nil {
+			continue
+		}
+		got := res.Acquired
+		if allowed {
+			s.part.Topic.Metrics.Fetched(res.Records.Len(), countOf(got))
+			f.c.tally[nDelivered].Add(countOf(got))
+			continue
+		}
+		res.Records.Release()
+		res.Acquired = nil
+		res.Err = f.c.do(context.WithoutCancel(ctx), f.Group, func(c *core) {
+			if q := c.queue(key{f.Group, s.Partition}); q != nil {
+				c.change(q, f.cfg, func() { q.takeBack(f.Member, got) })
+			}
+		})
+	}
+}
+
+func countOf(got []Acquired) (n int64) {
+	for _, g := range got {
+		n += g.LastOffset - g.FirstOffset + 1
+	}
+	return n
+}

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package share
+
+import (
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/millrace/millrace/broker/internal/conf"
+)
+
+// A state is that of a record in flight.
+//
+//	           fetched              accepted
+//	available ---------> acquired ------------------------------------------> done
+//	    ^                  |  |                                                ^
+//	    +------------------+  +--> rejected, or exhausted after its last ------+
+//	  released, lock expired       delivery                          dead letter written
+//
+// Without a dead-letter topic, a record skips rejected and exhausted.
+type state int8
+
+const (
+	available state = iota
+	acquired
+	done
+	rejected
+	exhausted
+)
+
+// A status is all that is known of a record in flight.
+type status struct {
+	state      state
+	deliveries int16
+	company    int64     // how many records were first delivered with it
+	member     string    // that has the lock
+	until      time.Time // end of the lock
+}
+
+func (s *status) heldBy(member string) bool { return s.state == acquired && s.member == member }
+
+// A run is the records from first to before end, which have one status.
+type run struct {
+	first, end int64
+	status
+}
+
+func (r *run) len() int64 { return r.end - r.first }
+
+// unset is the start offset of a window from which nobody has fetched yet.
+const unset = -1
+
+// A window has the records of a partition that a group has in flight. All records before start are done, and none after
+// the runs was ever delivered. After any change, the owner calls tidy.
+type window struct {
+	start int64
+	runs  []run // from start on, without holes
+	dirty bool  // a change has to be stored
+	tally tally // since the owner last took it
+}
+
+// A tally counts records by what happened to them.
+type tally [outcomes]int64
+
+// The indexes of a tally.
+const (
+	nDelivered = iota
+	nAccepted
+	nReleased
+	nRejected
+	nRenewed
+	nExpired   // the lock or the share session has ended
+	nExhausted // given up after the last delivery
+	nDeadLettered
+	nLetterLost // the dead-letter topic could not take the letter
+	outcomes
+)
+
+// end returns the offset after the records in flight.
+func (w *window) end() int64 {
+	if len(w.runs) == 0 {
+		return w.start
+	}
+	return w.runs[len(w.runs)-1].end
+}
+
+// index returns the index of the first run that ends after offset.
+func (w *window) index(offset int64) int {
+	return sort.Search(len(w.runs), func(i int) bool { return w.runs[i].end > offset })
+}
+
+// split makes a run begin at offset if that is in flight, and returns its index.
+func (w *window) split(offset int64) int {
+	i := w.index(offset)
+	if i == len(w.runs) || w.runs[i].first >= offset {
+		return i
+	}
+	w.runs = slices.Insert(w.runs, i, w.runs[i])
+	w.runs[i].end, w.runs[i+1].first = offset, offset
+	return i + 1
+}
+
+// each calls fn for the records in flight from first to before end.
+func (w *window) each(first, end int64, fn func(*run)) {
+	from := w.split(first)
+	for i, to := from, w.split(end); i < to; i++ {
+		fn(&w.runs[i])
+	}
+}
+
+// extend puts all records before end in flight.
+func (w *window) extend(end int64) {
+	if first := w.end(); first < end {
+		w.runs = append(w.runs, run{first: first, end: end})
+	}
+}
+
+// tidy joins equal neighbours, and moves the start past the records that are done.
+func (w *window) tidy() {
+	kept := w.runs[:0]
+	for _, r := range w.runs {
+		switch n := len(kept); {
+		case n == 0 && r.state == done:
+			w.start = r.end
+		case n > 0 && kept[n-1].status == r.status:
+			kept[n-1].end = r.end
+		default:
+			kept = append(kept, r)
+		}
+	}
+	clear(w.runs[len(kept):])
+	w.runs = kept
+}
+
+// dropBefore forgets the records before the log start offset.
+func (w *window) dropBefore(logStart int64) {
+	if logStart > w.start {
+		i := w.split(logStart)
+		w.start, w.runs, w.dirty = logStart, slices.Delete(w.runs, 0, i), true
+	}
+}
+
+// dropFrom forgets the records from logEnd on, which the log has lost: other records get their offsets.
+func (w *window) dropFrom(logEnd int64) {
+	if logEnd < w.end() {
+		i := w.split(logEnd)
+		w.start, w.runs, w.dirty = min(w.start, logEnd), w.runs[:i], true
+	}
+}
+
+func (w *window) finish(r *run) { r.status, w.dirty = status{state: done}, true }
+
+// giveUp ends the delivery of r for good. why is rejected or exhausted.
+func (w *window) giveUp(r *run, why state, cfg *conf.Share) {
+	r.status, w.dirty = status{state: why, deliveries: r.deliveries}, true
+	if cfg.DeadLetterTopic == "" {
+		w.finish(r)
+	}
+}
+
+// release ends the lock of r.
+func (w *window) release(r *run, cfg *conf.Share) {
+	r.status, w.dirty = status{deliveries: r.deliveries, company: r.company}, true
+	if r.deliveries >= cfg.DeliveryLimit {
+		w.tally[nExhausted] += r.len()
+		w.giveUp(r, exhausted, cfg)
+	}
+}
+
+// expire releases the locked records for which ended reports true.
+func (w *window) expire(cfg *conf.Share, ended func(*run) bool) {
+	for i := range w.runs {
+		if r := &w.runs[i]; r.state == acquired && ended(r) {
+			w.tally[nExpired] += r.len()
+			w.release(r, cfg)
+		}
+	}
+}
+
+// deadline returns when the first lock ends, or the zero time.
+func (w *window) deadline() (first time.Time) {
+	for i := range w.runs {
+		if r := &w.runs[i]; r.state == acquired && (first.IsZero() || r.until.Before(first)) {
+			first = r.until
+		}
+	}
+	return first
+}
+
+// count returns how many records in flight are in a state.
+func (w *window) count(s state) (n int64) {
+	for i := range w.runs {
+		if w.runs[i].state == s {
+			n += w.runs[i].len()
+		}
+	}
+	return n
+}
