@@ -39,13 +39,17 @@ type run struct {
 // TestAnswersAreThoseOfApacheKafka fails with every difference that is not
 // listed, and with every listed one that is none any more.
 func TestAnswersAreThoseOfApacheKafka(t *testing.T) {
-	listed := readExceptions(t, "exceptions.txt")
+	r := &report{listed: readExceptions(t, "exceptions.txt")}
 	kafka, ours := nodes(t)
+	r.compareCases(t, kafka, ours, prepare, cases)
+}
+
+// compareCases prepares both nodes, plays the cases and reports the differences.
+func (r *report) compareCases(t *testing.T, kafka, ours *node, prepare func(*script), cases func() []testCase) {
 	only, err := regexp.Compile(os.Getenv("DIFFTEST"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &report{listed: listed}
 	apis := r.announced(t, kafka, ours)
 	kafka.apis, ours.apis = apis, apis
 	for _, n := range []*node{kafka, ours} {
@@ -73,14 +77,14 @@ func TestAnswersAreThoseOfApacheKafka(t *testing.T) {
 	for _, d := range r.sorted() {
 		t.Error(d)
 	}
-	for _, e := range listed {
+	for _, e := range r.listed {
 		if e.used.Load() == 0 && only.String() == "" {
-			t.Errorf("exceptions.txt, line %d: there is no such difference any more", e.line)
+			t.Errorf("exception in line %d: there is no such difference any more", e.line)
 		}
 	}
 	slices.Sort(r.slow)
 	t.Logf("the slowest runs:\n%s", strings.Join(r.slow[max(0, len(r.slow)-20):], "\n"))
-	t.Logf("%d requests of %d runs were compared, in %d fields; %d exceptions", r.steps, len(alone)+len(together), r.fields, len(listed))
+	t.Logf("%d requests of %d runs were compared, in %d fields; %d exceptions", r.steps, len(alone)+len(together), r.fields, len(r.listed))
 }
 
 // nodes starts both, with the same options.

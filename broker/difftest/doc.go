@@ -21,6 +21,9 @@
 // Questions that Kafka leaves without an answer (null records in Produce, a
 // resource twice in AlterConfigs) are not asked.
 //
+// A second pair of nodes has SASL and ACLs: authorization_test.go sends every announced key as users with
+// different rights. Its differences are in testdata/authorization.txt.
+//
 // A difference that stays is a line of testdata/exceptions.txt, with its reason.
 // One that is not there fails the test, and so does a line that nothing matches
 // any more. DIFFTEST=pattern runs only the cases whose name matches the regular

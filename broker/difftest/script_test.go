@@ -18,9 +18,10 @@ import (
 
 // A node is one of the two that are compared.
 type node struct {
-	name string
-	addr string
-	apis map[int16][2]int16 // the versions of each key that both nodes have
+	name     string
+	addr     string
+	saslAddr string             // of a secured node
+	apis     map[int16][2]int16 // the versions of each key that both nodes have
 
 	mu     sync.Mutex
 	topics map[[16]byte]string // every id that was seen, and its topic

@@ -81,6 +81,7 @@ var rooms = []room{
 	{"benchmarks", programs, 1},
 
 	{"internal/archtest", support, 0},
+	{"broker/internal/requesttest", support, 0},
 	{"internal/recorded", support, 0},
 	{"internal/lives", support, 0},
 	{"internal/dsltest", support, 0},
