@@ -4,8 +4,6 @@ package registry
 
 import (
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
 	"errors"
 	"io"
 	"net/http"
@@ -60,7 +58,7 @@ func contentType(accepted string) string {
 // admit checks who asks, and reads the request. Pages of other sites must not reach the registry through a browser.
 func (r *Registry) admit(w http.ResponseWriter, req *http.Request) (*api.Request, error) {
 	switch user, password, _ := req.BasicAuth(); {
-	case r.cfg.User != "" && !sameSecret(user+":"+password, r.cfg.User+":"+r.cfg.Password):
+	case r.cfg.User != "" && !access.SameSecret(user+":"+password, r.cfg.User+":"+r.cfg.Password):
 		w.Header().Set("WWW-Authenticate", `Basic realm="schema registry", charset="UTF-8"`)
 		return nil, policy.Errorf(http.StatusUnauthorized, "The user or password is missing or wrong")
 	case r.cfg.User == "" && req.TLS == nil && !r.public && access.ForeignHost(req):
@@ -73,11 +71,6 @@ func (r *Registry) admit(w http.ResponseWriter, req *http.Request) (*api.Request
 		routed.Body, err = readBody(w, req)
 	}
 	return routed, err
-}
-
-func sameSecret(a, b string) bool {
-	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
-	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
 }
 
 // readBody returns the body as UTF-8. It may be a file with a byte order mark.

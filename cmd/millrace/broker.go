@@ -32,6 +32,7 @@ type brokerFlags struct {
 
 	memoryLimit int64 // bytes; 0: see heapLimit; below 0: none
 
+	security     securityFlags
 	withRegistry bool
 	registry     registryFlags
 }
@@ -54,11 +55,15 @@ everything else is logged to standard error. With --registry a second line follo
   batch     an fsync has made it durable
   interval  as os, with an fsync at most --flush-interval after the batch
 
+--tls-cert encrypts the address of --listen; --sasl and --tls-client-ca make its clients
+authenticate, and then all is refused that no ACL allows, except to --admin.
+docs/guide/security.md has the steps, and the configs for several listeners.
+
 --set and the file of --config take broker configs by Kafka's names
 (log.retention.ms, group.consumer.session.timeout.ms ...): those that "millrace
 configs describe broker ID --all" lists, and a few in other units
 (log.retention.hours). Of the file, what has no meaning here is ignored with a
-warning; what promises more than the broker does (TLS, ACLs, replicas) is refused, and
+warning; what promises more than the broker does (replicas) is refused, and
 so is an unknown name. A flag wins over the file, --set over both.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -106,6 +111,7 @@ func (flags *brokerFlags) register(f *pflag.FlagSet, cfg *broker.Config) {
 	f.BoolVar(&flags.pprof, "pprof", false, "serve Go's profiles too, under /debug/pprof/ of --metrics")
 	f.StringVar(&flags.logLevel, "log-level", "info", "debug, info, warn or error")
 	f.BoolVar(&flags.withRegistry, "registry", false, "run a schema registry too")
+	flags.security.register(f)
 	flags.registry.register(f, inBroker)
 }
 
@@ -163,6 +169,10 @@ func runBroker(ctx context.Context, cfg broker.Config, flags *brokerFlags, out i
 		return errors.Join(err, m.Close())
 	}
 	defer func() { err = errors.Join(err, b.Close(), m.Close()) }()
+	admits, err := flags.guardHTTP(b.Endpoints(), m.Addr())
+	if err != nil {
+		return err
+	}
 	healthy, started := b.Health, "listening on "+b.ListenAddr()
 	if flags.withRegistry {
 		r, failed := flags.registry.openOn(ctx, b, cfg)
@@ -173,7 +183,7 @@ func runBroker(ctx context.Context, cfg broker.Config, flags *brokerFlags, out i
 		healthy = func() error { return errors.Join(b.Health(), r.Health()) }
 		started += "\nregistry at " + r.URL()
 	}
-	m.Serve(monitor.Checks{Healthy: healthy, Profiles: flags.pprof})
+	m.Serve(monitor.Checks{Healthy: healthy, Profiles: flags.pprof, Admits: admits})
 	if m != nil {
 		cfg.Logger.Info("metrics", "url", "http://"+m.Addr()+"/metrics")
 	}

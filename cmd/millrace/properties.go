@@ -3,10 +3,12 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -41,7 +43,7 @@ func (flags *brokerFlags) configure(cfg *broker.Config, f *pflag.FlagSet) error 
 			return fmt.Errorf("--set: %w", err)
 		}
 	}
-	return nil
+	return flags.security.apply(cfg, f)
 }
 
 var endsOfLines = strings.NewReplacer("\r\n", "\n", "\r", "\n")
@@ -60,21 +62,21 @@ func readProperties(cfg *broker.Config, file string) (ignored []string, err erro
 	}
 	var errs []error
 	n, whole := 0, ""
-	for line := range strings.Lines(endsOfLines.Replace(string(text))) {
+	for line := range strings.Lines(endsOfLines.Replace(string(text)) + "\n\n") {
 		n++
 		line = strings.TrimSpace(line)
 		if whole == "" && (line == "" || line[0] == '#' || line[0] == '!') {
 			continue
 		}
-		part, goesOn := strings.CutSuffix(line, `\`)
-		if whole += part; goesOn {
+		if whole += line; (len(line)-len(strings.TrimRight(line, `\`)))%2 == 1 {
+			whole = whole[:len(whole)-1]
 			continue
 		}
 		name, value, ok := cutProperty(whole)
 		whole = ""
 		err := errors.New("want name=value")
 		if ok {
-			err = cfg.Set(name, value)
+			err = setProperty(cfg, name, value)
 		}
 		if errors.Is(err, broker.ErrIgnoredProperty) {
 			ignored = append(ignored, name)
@@ -83,6 +85,28 @@ func readProperties(cfg *broker.Config, file string) (ignored []string, err erro
 		}
 	}
 	return ignored, errors.Join(errs...)
+}
+
+// setProperty sets a value as a file has it.
+func setProperty(cfg *broker.Config, name, value string) error {
+	if !strings.HasPrefix(name, "log.dir") { // a path of Windows may stand there as it is
+		value = escapes.ReplaceAllStringFunc(value, unescape)
+	}
+	err := cfg.Set(name, value)
+	if errors.Is(err, broker.ErrUnknownProperty) && !strings.Contains(name, ".") && name != strings.ToLower(name) {
+		return errors.New("want name=value, or a backslash at the end of the line before") // it may be a line of a key
+	}
+	return err
+}
+
+// escapes are those of Java's properties. A character may take two of the first kind.
+var escapes = regexp.MustCompile(`(?:\\u[[:xdigit:]]{4})+|\\.`)
+
+func unescape(escape string) (text string) {
+	if escape == `\b` || json.Unmarshal([]byte(`"`+escape+`"`), &text) != nil { // JSON has the same, and \b
+		return escape[1:]
+	}
+	return text
 }
 
 // cutProperty splits "name=value".

@@ -47,11 +47,11 @@ func TestConfigFile(t *testing.T) {
 		t.Errorf("partitions %d, want 6 of the flag; node %d, want 9 of the file; connections %d, want 60 of --set; idle %v; session %v",
 			cfg.NumPartitions, cfg.NodeID, cfg.MaxConnections, cfg.IdleTimeout, cfg.ConsumerSessionTimeout)
 	}
-	if err := os.WriteFile(file, []byte(properties+"num.io.threads=8\nssl.keystore.location=/k\nnonsense\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(properties+"num.io.threads=8\nconfig.providers=file\nnonsense\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	err := flags.configure(&cfg, f)
-	if err == nil || !strings.Contains(err.Error(), ":11: ssl.keystore.location=/k is not supported") || !strings.Contains(err.Error(), ":12: want name=value") ||
+	if err == nil || !strings.Contains(err.Error(), ":11: config.providers=file is not supported") || !strings.Contains(err.Error(), ":12: want name=value") ||
 		strings.Contains(err.Error(), "num.io.threads") || !slices.Equal(flags.ignored, []string{"num.io.threads"}) {
 		t.Errorf("a file with two mistakes: %v", err)
 	}

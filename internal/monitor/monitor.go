@@ -48,6 +48,9 @@ type Checks struct {
 	Commands map[string]func() error // by name
 	Handlers map[string]http.Handler // by the pattern of an [http.ServeMux]
 	TLS      *tls.Config             // nil: not encrypted
+
+	// Admits, if set, reports whether a request may have more than the status of /healthz and /readyz.
+	Admits func(*http.Request) bool
 }
 
 // NewRegistry has the metrics of the process and of Go.
@@ -122,7 +125,7 @@ func (s *Server) Serve(c Checks) {
 		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	}
-	s.server = &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: time.Minute, TLSConfig: c.TLS}
+	s.server = &http.Server{Handler: c.guard(mux), ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: time.Minute, TLSConfig: c.TLS}
 	serve := s.server.Serve
 	if s.encrypted = c.TLS != nil; s.encrypted {
 		serve = func(l net.Listener) error { return s.server.ServeTLS(l, "", "") }
@@ -130,6 +133,24 @@ func (s *Server) Serve(c Checks) {
 	s.wg.Go(func() {
 		if err := serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
 			s.log.Error("serve HTTP", "err", err)
+		}
+	})
+}
+
+func (c *Checks) guard(next http.Handler) http.Handler {
+	if c.Admits == nil {
+		return next
+	}
+	probes := map[string]func() error{"/healthz": c.Healthy, "/readyz": c.Ready}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch probe := probes[r.URL.Path]; {
+		case c.Admits(r):
+			next.ServeHTTP(w, r)
+		case probe == nil:
+			w.Header().Set("WWW-Authenticate", "Bearer")
+			http.Error(w, "the token is missing or wrong", http.StatusUnauthorized)
+		case probe() != nil:
+			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	})
 }

@@ -4,13 +4,12 @@ package sasl
 
 import (
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/users"
+	"github.com/millrace/millrace/internal/access"
 )
 
 // plain is the exchange of RFC 4616: authorization id, user and password, with NUL between them.
@@ -42,8 +41,7 @@ func (s *Server) checkPassword(user, password string) (known, right bool) {
 		return known, users.HasPassword(image, user, password)
 	}
 	stored, known := s.cfg.Passwords[user]
-	want, got := sha256.Sum256([]byte(stored)), sha256.Sum256([]byte(password))
-	return known, subtle.ConstantTimeCompare(want[:], got[:]) == 1
+	return known, access.SameSecret(stored, password)
 }
 
 // wrongLogin leaves out a name that no user has: it may be a password in the wrong field.
