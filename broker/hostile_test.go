@@ -209,11 +209,11 @@ func TestRequestMemoryDoesNotDeadlock(t *testing.T) {
 }
 
 func TestConnectionsAreBounded(t *testing.T) {
-	b := open(t, broker.Config{MaxConnections: 2})
-	one, two := dial(t, b), dial(t, b)
+	g := openGated(t, broker.Config{Listen: "localhost:1", MaxConnections: 2})
+	one, two := g.connect(0), g.connect(0)
 	metadataOf(one, 9)
 	metadataOf(two, 9)
-	dial(t, b).closed()
+	g.connect(0).closed()
 	metadataOf(one, 9)
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/securetest"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -268,7 +269,8 @@ func TestMetricsGuide(t *testing.T) {
 		told = append(told, m[1])
 	}
 	r := new(recorder)
-	open(t, broker.Config{Metrics: r})
+	secured := broker.Listener{Addr: "127.0.0.1:0", TLS: &broker.TLS{Cert: securetest.NewCA(t).Issue(t, "localhost").StoreFile}}
+	open(t, broker.Config{Metrics: r, Listeners: []broker.Listener{secured}})
 	ch := make(chan *prometheus.Desc, 1000)
 	r.c.Describe(ch)
 	close(ch)
@@ -279,7 +281,7 @@ func TestMetricsGuide(t *testing.T) {
 	}
 	slices.Sort(told)
 	slices.Sort(have)
-	if diff := cmp.Diff(have, told); diff != "" {
+	if diff := cmp.Diff(slices.Compact(have), told); diff != "" {
 		t.Errorf("docs/guide/metrics.md (+) and the broker (-) differ:\n%s", diff)
 	}
 }

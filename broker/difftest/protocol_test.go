@@ -15,7 +15,7 @@ func cases() []testCase {
 	for _, some := range [][]testCase{
 		protocolCases(), metadataCases(), produceCases(), fetchCases(), offsetCases(), topicCases(),
 		configCases(), toolCases(), groupCases(), commitCases(), consumerCases(), streamsCases(), transactionCases(),
-		quotaCases(),
+		quotaCases(), userCases(),
 		shareCases(),
 	} {
 		all = append(all, some...)

@@ -48,8 +48,9 @@ func setsByName(t Table[Configs]) map[string]map[string]string {
 }
 
 // fitsVersion1 reports whether a release that knows only version 1 would keep all of the snapshot.
+// Without users the decoy key hides nothing.
 func (s *snapshot) fitsVersion1() bool {
-	return len(s.ClientMetrics)+len(s.Users)+len(s.DecoyKey)+len(s.ACLs)+len(s.Quotas)+len(s.Features) == 0
+	return len(s.ClientMetrics)+len(s.Users)+len(s.ACLs)+len(s.Quotas)+len(s.Features) == 0
 }
 
 // image builds the image from records, which checks it.

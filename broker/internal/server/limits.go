@@ -9,12 +9,12 @@ import (
 	"sync"
 )
 
-// Limits apply to new connections. Those that are open stay as they are.
+// Limits apply to new connections, except those of the program. Those that are open stay as they are.
 type Limits struct {
 	Total       int            // connections
 	PerListener map[string]int // by name
 	PerAddress  int
-	// Addresses have a limit of their own in place of PerAddress. Like the program, they may connect up to
+	// Addresses have a limit of their own in place of PerAddress. They may connect up to
 	// [Config.MaxConnections] whatever Total and PerListener are, so that an operator can undo a limit that is too low.
 	Addresses map[netip.Addr]int
 
@@ -43,7 +43,7 @@ func (s *Server) Connections() int {
 // the socket and returns false.
 func (s *Server) admit(c *Conn, socket net.Conn) bool {
 	l := s.limits.Load()
-	if config, limit := s.open.enter(c, l, s.cfg.MaxConnections); config != "" {
+	if config, limit := s.open.enter(c, l, s.cfg.MaxConnections, &s.lobby); config != "" {
 		s.cfg.Refused.Add(1)
 		c.log.Warn("connection refused: too many", "limit", limit, "config", config, "listener", c.Listener.Name)
 		_ = socket.Close()
@@ -55,8 +55,9 @@ func (s *Server) admit(c *Conn, socket net.Conn) bool {
 	return true
 }
 
-// enter counts a connection, or returns the limit that forbids it.
-func (n *census) enter(c *Conn, l *Limits, reserved int) (config string, limit int) {
+// enter counts a connection, or returns the limit that forbids it. At the limit of the broker or of the
+// listener it takes the place of a stranger. The lobby's lock is taken inside the census's.
+func (n *census) enter(c *Conn, l *Limits, reserved int, strangers *lobby) (config string, limit int) {
 	ofListener, limited := l.PerListener[c.Listener.Name]
 	ofAddress, named := l.Addresses[c.Addr]
 	if !named {
@@ -65,13 +66,16 @@ func (n *census) enter(c *Conn, l *Limits, reserved int) (config string, limit i
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {
-	case !c.IsProgram() && n.byAddress[c.Addr] >= ofAddress:
+	case c.IsProgram():
+	case n.byAddress[c.Addr] >= ofAddress:
 		return "max.connections.per.ip", ofAddress
-	case (named || c.IsProgram()) && n.total < reserved:
-	case n.total >= l.Total:
-		return "max.connections", l.Total
+	case named && n.total < reserved:
 	case limited && n.byListener[c.Listener.Name] >= ofListener:
-		return "max.connections of the listener", ofListener
+		if !strangers.makeRoom(c.Listener) {
+			return "max.connections of the listener", ofListener
+		}
+	case n.total >= l.Total && !strangers.makeRoom(nil):
+		return "max.connections", l.Total
 	}
 	n.add(c, 1)
 	return "", 0

@@ -19,59 +19,63 @@ var errEvicted = errors.New("other connections need the room")
 // of them loses its oldest: connections that say nothing can't keep others out.
 type lobby struct {
 	mu        sync.Mutex
-	strangers []*stranger // oldest first
+	strangers []stranger // oldest first
 	byAddr    map[netip.Addr]int
 }
 
 type stranger struct {
-	addr  netip.Addr
-	evict context.CancelCauseFunc
+	*Conn
+	end context.CancelCauseFunc
 }
 
-// enter adds a connection until leave is called. The context ends if the connection is evicted.
-func (l *lobby) enter(ctx context.Context, addr netip.Addr) (_ context.Context, leave func()) {
-	ctx, evict := context.WithCancelCause(ctx)
-	s := &stranger{addr, evict}
+// enter adds a connection until it leaves or is evicted, which calls end.
+func (l *lobby) enter(c *Conn, end context.CancelCauseFunc) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.strangers) == maxStrangers {
-		l.remove(l.victim())
+		l.evict(nil)
 	}
 	if l.byAddr == nil {
 		l.byAddr = make(map[netip.Addr]int)
 	}
-	l.strangers = append(l.strangers, s)
-	l.byAddr[addr]++
-	return ctx, func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.remove(s)
+	l.strangers = append(l.strangers, stranger{c, end})
+	l.byAddr[c.Addr]++
+}
+
+func (l *lobby) leave(c *Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if at := slices.IndexFunc(l.strangers, func(s stranger) bool { return s.Conn == c }); at >= 0 {
+		l.remove(at)
 	}
 }
 
-// makeRoom evicts one connection, and reports whether there was any.
-func (l *lobby) makeRoom() bool {
+// makeRoom evicts a connection of a listener, or of any if that is nil. It reports whether there was one.
+func (l *lobby) makeRoom(of *Listener) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.strangers) == 0 {
+	return l.evict(of)
+}
+
+func (l *lobby) evict(of *Listener) bool {
+	at, most := 0, 0
+	for i, s := range l.strangers {
+		if n := l.byAddr[s.Addr]; n > most && (of == nil || s.Listener == of) {
+			at, most = i, n
+		}
+	}
+	if most == 0 {
 		return false
 	}
-	l.remove(l.victim())
+	l.strangers[at].end(errEvicted)
+	l.remove(at)
 	return true
 }
 
-func (l *lobby) victim() *stranger {
-	return slices.MaxFunc(l.strangers, func(a, b *stranger) int { return l.byAddr[a.addr] - l.byAddr[b.addr] })
-}
-
-func (l *lobby) remove(s *stranger) {
-	at := slices.Index(l.strangers, s)
-	if at < 0 {
-		return
-	}
+func (l *lobby) remove(at int) {
+	addr := l.strangers[at].Addr
 	l.strangers = slices.Delete(l.strangers, at, at+1)
-	if l.byAddr[s.addr]--; l.byAddr[s.addr] == 0 {
-		delete(l.byAddr, s.addr)
+	if l.byAddr[addr]--; l.byAddr[addr] == 0 {
+		delete(l.byAddr, addr)
 	}
-	s.evict(errEvicted)
 }

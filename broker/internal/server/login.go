@@ -28,8 +28,9 @@ func (c *Conn) login(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.s.cfg.RequestTimeout)
 	defer cancel()
-	ctx, leave := c.s.lobby.enter(ctx, c.Addr)
-	defer leave()
+	ctx, evict := context.WithCancelCause(ctx)
+	defer evict(nil)
+	c.s.lobby.enter(c, evict)
 	socket := c.nc
 	keep := context.AfterFunc(ctx, func() { _ = socket.Close() })
 
@@ -40,7 +41,8 @@ func (c *Conn) login(ctx context.Context) bool {
 	if err != nil && ctx.Err() == nil && !hasLeft(err) && !errors.Is(err, errRefused) {
 		observer{c}.Failed(ctx, err)
 	}
-	if keep() {
+	c.s.lobby.leave(c)
+	if keep() && ctx.Err() == nil {
 		return err == nil
 	}
 	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) {

@@ -36,7 +36,7 @@ func sleep(ctx context.Context, d time.Duration) {
 
 // mayHaveQuotas is false before a login: all strangers would share one quota.
 func (c *Conn) mayHaveQuotas() bool {
-return c.s.cfg.Quotas.LimitsRequests() && !c.IsProgram() && (c.SASL == nil || c.loggedIn)
+	return c.s.cfg.Quotas.LimitsRequests() && !c.IsProgram() && (c.SASL == nil || c.loggedIn)
 }
 
 // BeginUsage returns the usage of a request, nil if no quota can apply, and the context for its handler.
