@@ -57,6 +57,10 @@ func Describe(ctx context.Context, adm *kadm.Client, failed func(group string, e
 			all = append(all, consumerGroup(&c))
 			continue
 		}
+		if share, ok := DescribeShare(ctx, adm, name); ok {
+			all = append(all, share)
+			continue
+		}
 		failed(name, cmp.Or(g.Err, error(kerr.GroupIDNotFound)), g.ErrMessage)
 	}
 	return all, nil

@@ -33,7 +33,7 @@ type Lag struct {
 // ProgressOf tells how far a group is in all partitions that have a committed offset or a member.
 func ProgressOf(ctx context.Context, adm *kadm.Client, g Group) (Progress, error) {
 	d := Progress{Group: g, Partitions: []Lag{}}
-	committed, err := adm.FetchOffsets(ctx, g.Name)
+	committed, shared, err := offsetsOf(ctx, adm, g.Name, g.Type == Share)
 	if err != nil {
 		return d, fmt.Errorf("committed offsets: %w", err)
 	}
@@ -57,10 +57,12 @@ func ProgressOf(ctx context.Context, adm *kadm.Client, g Group) (Progress, error
 		if o, ok := committed.Lookup(tp.Topic, tp.Partition); ok && o.Err == nil {
 			p.Committed, p.Metadata = o.At, o.Metadata
 		}
-		if p.Start >= 0 && p.End >= 0 {
+		if o, ok := shared.Lookup(tp.Topic, tp.Partition); ok && o.Err == nil {
+			p.Lag = o.Lag // records after the start offset may be finished
+		} else if p.Start >= 0 && p.End >= 0 {
 			p.Lag = max(p.End-max(p.Committed, p.Start), 0)
-			d.Lag += p.Lag
 		}
+		d.Lag += max(p.Lag, 0)
 		d.Partitions = append(d.Partitions, p)
 	}
 	return d, nil

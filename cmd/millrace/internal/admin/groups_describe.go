@@ -19,7 +19,8 @@ func newGroupsDescribe(f *cli.Flags) *cobra.Command {
 	return &cobra.Command{
 		Use: "describe GROUP...", Short: "Show committed offsets and lag of groups", Args: cli.Args(cobra.MinimumNArgs(1)),
 		Long: `Show committed offsets and lag of groups: all partitions that have a committed
-offset or a member. Without a committed offset the lag is counted from the start.`,
+offset or a member. Without a committed offset the lag is counted from the start.
+For a share group, COMMITTED is the offset of its first unfinished record.`,
 		RunE: func(cmd *cobra.Command, groups []string) error {
 			return f.Admin(cmd.Context(), func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) error {
 				return describeLags(ctx, f, adm, groups, cmd.OutOrStdout())

@@ -52,6 +52,9 @@ func removeSome(ctx context.Context, f *cli.Flags, adm *kadm.Client, cl *kgo.Cli
 	if err := failures.Err(); err != nil {
 		return err
 	}
+	if infos[0].Type == groups.Share {
+		return fmt.Errorf("%s is a share group: its members can only leave by themselves or by share.session.timeout.ms", group)
+	}
 	var members []groups.Member
 	for _, name := range names {
 		i := slices.IndexFunc(infos[0].Members, func(m groups.Member) bool { return name != "" && (m.Member == name || m.Instance == name) })

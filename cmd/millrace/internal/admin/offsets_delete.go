@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/groups"
 )
 
 // A deleteReport is what "offsets delete --json" prints.
@@ -45,7 +46,7 @@ func newOffsetsDelete(f *cli.Flags) *cobra.Command {
 }
 
 func deleteOffsets(ctx context.Context, f *cli.Flags, adm *kadm.Client, group string, s *selection, execute bool, w io.Writer) error {
-	committed, err := adm.FetchOffsets(ctx, group)
+	committed, share, err := groups.Offsets(ctx, adm, group)
 	if err != nil {
 		return fmt.Errorf("committed offsets: %w", err)
 	}
@@ -59,7 +60,11 @@ func deleteOffsets(ctx context.Context, f *cli.Flags, adm *kadm.Client, group st
 			of = append(of, tp)
 		}
 	}
-	if execute && len(of) > 0 {
+	if share {
+		if err := deleteStartOffsets(ctx, adm, group, of, committed, execute); err != nil {
+			return err
+		}
+	} else if execute && len(of) > 0 {
 		var set kadm.TopicsSet
 		for _, tp := range of {
 			set.Add(tp.Topic, tp.Partition)

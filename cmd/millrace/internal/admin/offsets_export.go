@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/groups"
 )
 
 // A committedOffset is a line of "offsets export".
@@ -35,7 +36,7 @@ func newOffsetsExport(f *cli.Flags) *cobra.Command {
 }
 
 func exportOffsets(ctx context.Context, f *cli.Flags, adm *kadm.Client, group string, w io.Writer) error {
-	committed, err := adm.FetchOffsets(ctx, group)
+	committed, _, err := groups.Offsets(ctx, adm, group)
 	if err != nil {
 		return fmt.Errorf("committed offsets: %w", err)
 	}

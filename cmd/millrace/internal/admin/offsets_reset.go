@@ -63,7 +63,7 @@ func resetOffsets(ctx context.Context, f *cli.Flags, adm *kadm.Client, group str
 	if err := refuseMembers(ctx, adm, group); err != nil {
 		return err
 	}
-	committed, err := adm.FetchOffsets(ctx, group)
+	committed, share, err := groups.Offsets(ctx, adm, group)
 	if err != nil {
 		return fmt.Errorf("committed offsets: %w", err)
 	}
@@ -78,7 +78,11 @@ func resetOffsets(ctx context.Context, f *cli.Flags, adm *kadm.Client, group str
 		return err
 	}
 	if execute {
-		if err := commit(ctx, adm, group, moves); err != nil {
+		set := commit
+		if share {
+			set = setStartOffsets
+		}
+		if err := set(ctx, adm, group, moves); err != nil {
 			return err
 		}
 	}
