@@ -69,8 +69,8 @@ func (b *Broker) metadata(ctx context.Context, r *request) kmsg.Response {
 	}
 	if req.IncludeTopicAuthorizedOperations {
 		for i := range resp.Topics {
-			if resp.Topics[i].ErrorCode == 0 {
-				resp.Topics[i].AuthorizedOperations = b.authorizedOperations(r, acl.Topic(*resp.Topics[i].Topic))
+			if t := &resp.Topics[i]; t.Topic != nil && t.ErrorCode != kerr.TopicAuthorizationFailed.Code {
+				t.AuthorizedOperations = b.authorizedOperations(r, acl.Topic(*t.Topic))
 			}
 		}
 	}

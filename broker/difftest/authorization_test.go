@@ -47,7 +47,9 @@ func securedNodes(t *testing.T) (kafka, ours *node) {
 	for _, protocol := range []string{"consumer", "share", "streams"} { // the members of the scene stay
 		props = append(props, "group."+protocol+".max.session.timeout.ms=900000", "group."+protocol+".session.timeout.ms=900000")
 	}
-	k := kafkatest.StartSecured(t, site, append(slices.Clone(props), "group.consumer.assignment.interval.ms=0", "group.consumer.assignor.offload.enable=false")...)
+	k := kafkatest.StartSecured(t, site, append(slices.Clone(props),
+		"group.consumer.assignment.interval.ms=0", "group.consumer.assignor.offload.enable=false", "group.share.assignment.interval.ms=0",
+		"share.coordinator.state.topic.num.partitions=1", "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1")...)
 	cfg := broker.Config{Logger: slog.New(slog.DiscardHandler)}
 	for _, line := range slices.Concat(site.Props(), props, []string{"listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0,SSL://127.0.0.1:0"}) {
 		name, value, _ := strings.Cut(line, "=")
@@ -77,6 +79,12 @@ func prepareRights(s *script) {
 	for _, key := range []kmsg.Key{kmsg.OffsetCommit, kmsg.ConsumerGroupHeartbeat, kmsg.StreamsGroupHeartbeat} {
 		s.usual(key, s.apis[key.Int16()][1], n)
 	}
+	join := requesttest.Usual(kmsg.ShareGroupHeartbeat, 1, n).(*kmsg.ShareGroupHeartbeatRequest)
+	s.until("an assignment in the share group", func() bool {
+		resp := ask[*kmsg.ShareGroupHeartbeatResponse](s, join)
+		join.MemberEpoch = resp.MemberEpoch
+		return resp.Assignment != nil && len(resp.Assignment.TopicPartitions) > 0
+	})
 	rules := []acl.ACL{prefixed("shop", acl.All, acl.Topic("own-")), prefixed("audit", acl.Describe, acl.Topic("base"))}
 	for _, kind := range []func(string) acl.Resource{acl.Group, acl.TransactionalID} {
 		rules = append(rules, prefixed("shop", acl.All, kind("own-")), prefixed("billing", acl.All, kind("own-")),
