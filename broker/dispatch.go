@@ -152,6 +152,9 @@ func (b *Broker) handle(ctx context.Context, c *server.Conn, frame []byte, out *
 		return fmt.Errorf("decode %s version %d: %w", a.key.Name(), h.Version, err)
 	}
 	r := &request{Request: req, conn: c, clientID: h.ClientID, usage: usage}
+	if !declaresChecks(a.key) && b.restricts(r) {
+		return fmt.Errorf("%s: %w", a.key.Name(), errUnchecked)
+	}
 	c.Timing.Begin(a.metrics)
 	if a.wide && !named(req) {
 		start := time.Now()
