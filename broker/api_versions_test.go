@@ -53,10 +53,13 @@ func TestApiVersionsAnnouncesWhatClientsNegotiate(t *testing.T) {
 		var wantSupported, wantFinalized []string
 		if v >= 3 {
 			wantSupported = []string{"metadata.version 33-33"}
-			wantFinalized = []string{"metadata.version 33", "group.version 1", "transaction.version 2"}
+			wantFinalized = []string{"metadata.version 33", "group.version 1", "streams.version 1", "share.version 2", "transaction.version 2"}
 		}
 		if v >= 4 {
-			wantSupported = []string{"metadata.version 33-33", "group.version 0-1", "transaction.version 0-2"} // before v4 a lowest level of 0 kills clients
+			wantSupported = []string{ // before v4 a lowest level of 0 kills clients
+				"metadata.version 33-33", "group.version 0-1", "streams.version 0-1", "share.version 0-2", "transaction.version 0-2",
+				"eligible.leader.replicas.version 0-1", "kraft.version 0-1",
+			}
 		}
 		if diff := cmp.Diff(wantSupported, supported) + cmp.Diff(wantFinalized, finalized); diff != "" {
 			t.Errorf("v%d: features\n%s", v, diff)

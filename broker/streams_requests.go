@@ -3,6 +3,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,7 +47,7 @@ func (b *Broker) streamsGroupHeartbeat(ctx context.Context, r *request) kmsg.Res
 
 // admitStreams checks an operation on a streams group.
 func (b *Broker) admitStreams(r *request, op acl.Operation, group string) error {
-	return b.authorize(r, op, acl.Group(group))
+	return cmp.Or(b.require("streams.version", 1), b.authorize(r, op, acl.Group(group)))
 }
 
 // admitTopology checks the topics that a topology names.

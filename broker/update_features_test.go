@@ -26,6 +26,12 @@ func TestAProtocolOfGroupsStaysOffOverARestartUntilItIsUpgraded(t *testing.T) {
 		"group.version": func(c *client) int16 {
 			return do[*kmsg.ConsumerGroupHeartbeatResponse](c, kmsg.NewPtrConsumerGroupHeartbeatRequest()).ErrorCode
 		},
+		"share.version": func(c *client) int16 {
+			return do[*kmsg.ShareGroupHeartbeatResponse](c, withVersion(kmsg.NewPtrShareGroupHeartbeatRequest(), 1)).ErrorCode
+		},
+		"streams.version": func(c *client) int16 {
+			return do[*kmsg.StreamsGroupHeartbeatResponse](c, withVersion(kmsg.NewPtrStreamsGroupHeartbeatRequest(), 1)).ErrorCode
+		},
 	} {
 		cfg := broker.Config{FS: vfs.NewMem(), Dir: "/data"}
 		b := open(t, cfg)

@@ -21,9 +21,9 @@ var inertOptions = slices.Concat(
 	inert("one node with one data directory moves no replicas", []Option{
 		{Topic: "follower.replication.throttled.replicas", Type: typeList, rule: throttledReplicas},
 		{Topic: "leader.replication.throttled.replicas", Type: typeList, rule: throttledReplicas},
-		{Broker: "follower.replication.throttled.rate", Type: typeLong, Default: never, max: noLimit, Unlisted: true},
-		{Broker: "leader.replication.throttled.rate", Type: typeLong, Default: never, max: noLimit, Unlisted: true},
-		{Broker: "replica.alter.log.dirs.io.max.bytes.per.second", Type: typeLong, Default: never, max: noLimit, Unlisted: true},
+		{Broker: "follower.replication.throttled.rate", Type: typeLong, none: true, max: noLimit, Unlisted: true},
+		{Broker: "leader.replication.throttled.rate", Type: typeLong, none: true, max: noLimit, Unlisted: true},
+		{Broker: "replica.alter.log.dirs.io.max.bytes.per.second", Type: typeLong, none: true, max: noLimit, Unlisted: true},
 		{Broker: "num.replica.fetchers", Type: typeInt, Default: "1", min: 1, max: maxInt32},
 	}),
 	inert("there is no tiered storage", []Option{
