@@ -33,11 +33,9 @@ func BenchmarkProduceWithACLs(b *testing.B) {
 	}
 	var spent [2]float64
 	for b.Loop() {
-		for side, bursts := range sides {
-			start := processorNanos()
-			for _, send := range bursts {
-				send()
-			}
+		for i := range 2 * producers {
+			side, start := i%2, processorNanos()
+			sides[side][i/2]()
 			spent[side] += processorNanos() - start
 		}
 	}

@@ -91,20 +91,22 @@ func (b *Broker) authorizeTopic(r *request, op acl.Operation, byID bool, name st
 	if !b.restricts(r) {
 		return nil
 	}
+	t, _ := b.lookup(byID, name, id)
+	return b.authorizeFound(r, op, byID, name, t)
+}
+
+// authorizeFound is authorizeTopic for a caller that has the result of [Broker.lookup], which may be nil.
+func (b *Broker) authorizeFound(r *request, op acl.Operation, byID bool, name string, t *topics.Topic) error {
 	if !byID {
 		return b.authorize(r, op, acl.Topic(name))
 	}
-	t := b.topics.WithID(id)
 	if t == nil {
 		return nil
 	}
-	if b.authorize(r, op, acl.Topic(t.Name)) == nil {
-		return nil
+	if err := b.authorize(r, op, acl.Topic(t.Name)); err == nil || b.describes(r, t.Name) {
+		return err
 	}
-	if name = t.Name; !b.describes(r, name) {
-		name = "id " + base64.RawURLEncoding.EncodeToString(id[:])
-	}
-	return &acl.RefusalError{Principal: r.conn.Principal, Operation: op, Resource: acl.Topic(name)}
+	return &acl.RefusalError{Principal: r.conn.Principal, Operation: op, Resource: acl.Topic("id " + base64.RawURLEncoding.EncodeToString(t.ID[:]))}
 }
 
 // describes reports whether the sender of r may know of a topic.

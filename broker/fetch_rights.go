@@ -12,18 +12,30 @@ func (f *fetching) authorize(r *request) {
 	}
 	follower := f.replica()
 	refused := follower && f.b.authorize(r, acl.ClusterAction, acl.Cluster()) != nil
-	name, known := "", true
+	var last *partKey // whose topic refused is about
 	for i := range f.parts {
 		p := &f.parts[i]
-		if !follower && (i == 0 || p.name != f.parts[i-1].name || p.id != f.parts[i-1].id) {
-			name, known = p.name, true
-			if byID(f.req) {
-				name, known = f.b.topicName(p.id)
+		if !follower && (last == nil || p.name != last.name || p.id != last.id) {
+			name, known := f.topicOf(p)
+			if !known {
+				continue
 			}
-			refused = known && f.b.authorize(r, acl.Read, acl.Topic(name)) != nil
+			last, refused = &p.partKey, f.b.authorize(r, acl.Read, acl.Topic(name)) != nil
 		}
-		if refused || !known { // a session may still hold a partition of a topic that is being deleted
-			p.refused, p.part = refused, nil
+		if refused {
+			p.refused, p.part = true, nil
 		}
+	}
+}
+
+// topicOf returns the name of p's topic, unless p has an id that no topic has.
+func (f *fetching) topicOf(p *fetchPart) (string, bool) {
+	switch {
+	case p.part != nil:
+		return p.part.Topic.Name, true
+	case byID(f.req):
+		return f.b.topicName(p.id)
+	default:
+		return p.name, true
 	}
 }

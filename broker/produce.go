@@ -111,12 +111,12 @@ func (b *Broker) plan(r *request, req *kmsg.ProduceRequest, resp *kmsg.ProduceRe
 		at.Default()
 		at.Topic, at.TopicID = rt.Topic, rt.TopicID
 		at.Partitions = make([]kmsg.ProduceResponseTopicPartition, len(rt.Partitions))
+		t, code := b.lookup(req.Version >= 13, rt.Topic, rt.TopicID)
 		err := refused
 		if err == nil {
-			err = b.authorizeTopic(r, acl.Write, req.Version >= 13, rt.Topic, rt.TopicID)
+			err = b.authorizeFound(r, acl.Write, req.Version >= 13, rt.Topic, t)
 		}
 		text := message(err)
-		t, code := b.lookup(req.Version >= 13, rt.Topic, rt.TopicID)
 		for j := range rt.Partitions {
 			ap := &at.Partitions[j]
 			ap.Default()
