@@ -6,20 +6,24 @@ package groups
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A Group is a group of the classic protocol or of KIP-848's.
+// A Group is a group of any type.
 type Group struct {
 	Name        string   `json:"group"`
-	Type        string   `json:"type"` // classic or consumer
+	Type        string   `json:"type"` // classic, consumer, share or streams
 	State       string   `json:"state"`
 	Assignor    string   `json:"assignor"`
 	Coordinator int32    `json:"coordinator"`
 	Members     []Member `json:"members"`
+
+	Topology *Topology `json:"topology,omitempty"` // of a streams group
 }
 
 // A Member is a member of a Group.
@@ -30,6 +34,7 @@ type Member struct {
 	Host     string           `json:"host"`
 	Epoch    int32            `json:"epoch,omitempty"` // of KIP-848
 	Assigned []TopicPartition `json:"assigned"`
+	Thread   *Thread          `json:"thread,omitempty"` // of a streams group
 }
 
 // A TopicPartition is a partition of a topic.
@@ -40,7 +45,8 @@ type TopicPartition struct {
 
 // Describe tells of groups by name. failed is called for those that could not be described; text is what the broker
 // says of the error.
-func Describe(ctx context.Context, adm *kadm.Client, failed func(group string, err error, text string), names ...string) ([]Group, error) {
+func Describe(ctx context.Context, cl *kgo.Client, failed func(group string, err error, text string), names ...string) ([]Group, error) {
+	adm := kadm.NewClient(cl)
 	classic, err := adm.DescribeGroups(ctx, names...)
 	if err != nil {
 		return nil, err
@@ -60,6 +66,14 @@ func Describe(ctx context.Context, adm *kadm.Client, failed func(group string, e
 		if share, ok := DescribeShare(ctx, adm, name); ok {
 			all = append(all, share)
 			continue
+		}
+		streams, err := describeStreams(ctx, cl, name)
+		if err == nil {
+			all = append(all, streams)
+			continue
+		}
+		if errors.Is(err, kerr.TopicAuthorizationFailed) {
+			g.Err, g.ErrMessage = err, ""
 		}
 		failed(name, cmp.Or(g.Err, error(kerr.GroupIDNotFound)), g.ErrMessage)
 	}

@@ -238,7 +238,7 @@ func (c *Cluster) Groups(w http.ResponseWriter, r *http.Request) {
 	}
 	page := Page[Group]{total, []Group{}}
 	if len(names) > 0 {
-		described, err := groups.Describe(ctx, c.adm, func(name string, err error, _ string) {
+		described, err := groups.Describe(ctx, c.client, func(name string, err error, _ string) {
 			page.Items = append(page.Items, Group{Name: name, State: all[name].State, Lag: -1, Error: err.Error()})
 		}, names...)
 		if err != nil {
@@ -270,7 +270,7 @@ func (c *Cluster) Group(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := within(r)
 	defer cancel()
 	var why error
-	described, err := groups.Describe(ctx, c.adm, func(name string, err error, _ string) { why = fmt.Errorf("group %q: %w", name, err) }, r.PathValue("group"))
+	described, err := groups.Describe(ctx, c.client, func(name string, err error, _ string) { why = fmt.Errorf("group %q: %w", name, err) }, r.PathValue("group"))
 	if err = errors.Join(err, why); err != nil {
 		reply.Fail(w, problemOf(err))
 		return

@@ -102,7 +102,7 @@ have died, and whose session is still to end.`,
 // run finds out all that is to be done before it does any of it.
 func (r *reset) run(ctx context.Context, adm *kadm.Client, cl *kgo.Client) (*appReport, error) {
 	report := &appReport{Application: r.app, Executed: !r.dryRun, Removed: []string{}}
-	members, err := membersOf(ctx, adm, r.app)
+	members, err := membersOf(ctx, cl, r.app)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +161,7 @@ func (r *reset) checkRewind(ctx context.Context, moves []move) error {
 // execute does what the report says: the state first, since it is what a mistake in
 // between would leave unfit.
 func (r *reset) execute(ctx context.Context, adm *kadm.Client, cl *kgo.Client, report *appReport, members []groups.Member, committed kadm.OffsetResponses, cluster string) error {
-	if err := removeMembers(ctx, adm, cl, r.app, members); err != nil {
+	if err := removeMembers(ctx, cl, r.app, members); err != nil {
 		return err
 	}
 	if r.state != "" {
@@ -247,9 +247,9 @@ func isInternal(app, topic string) bool {
 }
 
 // membersOf lists the members of a group, none of one that does not exist.
-func membersOf(ctx context.Context, adm *kadm.Client, group string) ([]groups.Member, error) {
+func membersOf(ctx context.Context, cl *kgo.Client, group string) ([]groups.Member, error) {
 	var unknown cli.Failures
-	infos, err := describeGroups(ctx, adm, &unknown, group)
+	infos, err := describeGroups(ctx, cl, &unknown, group)
 	if err != nil || len(infos) == 0 {
 		return nil, err
 	}
@@ -257,14 +257,14 @@ func membersOf(ctx context.Context, adm *kadm.Client, group string) ([]groups.Me
 }
 
 // removeMembers ends the memberships. Instances that live join again, and are found.
-func removeMembers(ctx context.Context, adm *kadm.Client, cl *kgo.Client, group string, members []groups.Member) error {
+func removeMembers(ctx context.Context, cl *kgo.Client, group string, members []groups.Member) error {
 	if len(members) == 0 {
 		return nil
 	}
 	if _, err := leaveFor(ctx, cl, group, members, "the application is reset or rescaled"); err != nil {
 		return err
 	}
-	left, err := membersOf(ctx, adm, group)
+	left, err := membersOf(ctx, cl, group)
 	if err == nil && len(left) > 0 {
 		err = fmt.Errorf("application %s still has %d members: they are alive, stop them first", group, len(left))
 	}

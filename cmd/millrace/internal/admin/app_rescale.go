@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
@@ -101,15 +100,14 @@ func (r *rescaling) run(cmd *cobra.Command, f *cli.Flags, app string) error {
 
 // stopped fails if the application has members. Those that --force removes are found by the next call if they are alive.
 func (r *rescaling) stopped(ctx context.Context, cl *kgo.Client, app string) error {
-	adm := kadm.NewClient(cl)
-	members, err := membersOf(ctx, adm, app)
+	members, err := membersOf(ctx, cl, app)
 	force := r.force
 	r.force = false
 	switch {
 	case err != nil || len(members) == 0 || r.DryRun:
 		return err
 	case force:
-		return removeMembers(ctx, adm, cl, app, members)
+		return removeMembers(ctx, cl, app, members)
 	}
 	return fmt.Errorf("application %s has %d members: stop them first, or --force if they have died", app, len(members))
 }

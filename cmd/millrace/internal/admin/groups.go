@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/internal/groups"
@@ -27,8 +27,8 @@ type topicPartition = groups.TopicPartition
 
 // describeGroups tells of groups by name. Those that could not be described are
 // in failures.
-func describeGroups(ctx context.Context, adm *kadm.Client, failures *cli.Failures, names ...string) ([]groups.Group, error) {
-	return groups.Describe(ctx, adm, func(group string, err error, text string) { failures.Add("group "+group, cli.Explain(err, text)) }, names...)
+func describeGroups(ctx context.Context, cl *kgo.Client, failures *cli.Failures, names ...string) ([]groups.Group, error) {
+	return groups.Describe(ctx, cl, func(group string, err error, text string) { failures.Add("group "+group, cli.Explain(err, text)) }, names...)
 }
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

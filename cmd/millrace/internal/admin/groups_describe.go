@@ -22,23 +22,23 @@ func newGroupsDescribe(f *cli.Flags) *cobra.Command {
 offset or a member. Without a committed offset the lag is counted from the start.
 For a share group, COMMITTED is the offset of its first unfinished record.`,
 		RunE: func(cmd *cobra.Command, groups []string) error {
-			return f.Admin(cmd.Context(), func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) error {
-				return describeLags(ctx, f, adm, groups, cmd.OutOrStdout())
+			return f.Admin(cmd.Context(), func(ctx context.Context, _ *kadm.Client, cl *kgo.Client) error {
+				return describeLags(ctx, f, cl, groups, cmd.OutOrStdout())
 			})
 		},
 		ValidArgsFunction: f.Groups(),
 	}
 }
 
-func describeLags(ctx context.Context, f *cli.Flags, adm *kadm.Client, names []string, w io.Writer) error {
+func describeLags(ctx context.Context, f *cli.Flags, cl *kgo.Client, names []string, w io.Writer) error {
 	var failures cli.Failures
-	infos, err := describeGroups(ctx, adm, &failures, names...)
+	infos, err := describeGroups(ctx, cl, &failures, names...)
 	if err != nil {
 		return err
 	}
 	all := []groups.Progress{}
 	for _, g := range infos {
-		d, err := groups.ProgressOf(ctx, adm, g)
+		d, err := groups.ProgressOf(ctx, kadm.NewClient(cl), g)
 		failures.Add("group "+g.Name, err)
 		if err == nil {
 			all = append(all, d)

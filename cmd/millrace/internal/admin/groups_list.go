@@ -40,7 +40,7 @@ func newGroupsList(f *cli.Flags) *cobra.Command {
 	}
 	cmd.Flags().StringSliceVar(&states, "state", nil, "only groups in these `states`: Empty, Stable, ...")
 	_ = cmd.RegisterFlagCompletionFunc("state", cobra.FixedCompletions(
-		[]string{"Empty", "Stable", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Dead"}, cobra.ShellCompDirectiveNoFileComp))
+		[]string{"Empty", "Stable", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "NotReady", "Dead"}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 

@@ -13,23 +13,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/groups"
 )
 
 func newGroupsMembers(f *cli.Flags) *cobra.Command {
 	return &cobra.Command{
 		Use: "members GROUP", Short: "Show the members of a group and what they are assigned", Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, groups []string) error {
-			return f.Admin(cmd.Context(), func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) error {
-				return showMembers(ctx, f, adm, groups[0], cmd.OutOrStdout())
+			return f.Admin(cmd.Context(), func(ctx context.Context, _ *kadm.Client, cl *kgo.Client) error {
+				return showMembers(ctx, f, cl, groups[0], cmd.OutOrStdout())
 			})
 		},
 		ValidArgsFunction: cli.First(f.Groups()),
 	}
 }
 
-func showMembers(ctx context.Context, f *cli.Flags, adm *kadm.Client, group string, w io.Writer) error {
+func showMembers(ctx context.Context, f *cli.Flags, cl *kgo.Client, group string, w io.Writer) error {
 	var failures cli.Failures
-	all, err := describeGroups(ctx, adm, &failures, group)
+	all, err := describeGroups(ctx, cl, &failures, group)
 	if err != nil {
 		return err
 	}
@@ -38,12 +39,25 @@ func showMembers(ctx context.Context, f *cli.Flags, adm *kadm.Client, group stri
 	}
 	g := all[0]
 	return f.Print(w, g, func(w io.Writer) error {
+		if g.Topology != nil {
+			return writeThreads(w, g.Members)
+		}
 		table := cli.NewTable("MEMBER", "INSTANCE", "CLIENT", "HOST", "#PARTITIONS", "ASSIGNED")
 		for _, m := range g.Members {
 			table.Row(m.Member, m.Instance, m.Client, m.Host, len(m.Assigned), assignment(m.Assigned))
 		}
 		return table.Write(w)
 	})
+}
+
+// writeThreads writes the members of a streams group with their tasks.
+func writeThreads(w io.Writer, members []groups.Member) error {
+	table := cli.NewTable("MEMBER", "INSTANCE", "PROCESS", "HOST", "ENDPOINT", "ACTIVE", "STANDBY", "WARM-UP")
+	for _, m := range members {
+		t := m.Thread
+		table.Row(m.Member, m.Instance, t.Process, m.Host, t.Endpoint, strings.Join(t.Active, ","), strings.Join(t.Standby, ","), strings.Join(t.Warmup, ","))
+	}
+	return table.Write(w)
 }
 
 // assignment is "orders:0,1 payments:4".

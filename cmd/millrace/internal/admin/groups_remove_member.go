@@ -34,8 +34,8 @@ ends. It is for instances that have died: one that is alive joins again.`,
 		Example: `  millrace groups members shop
   millrace groups remove-member shop shop-host-7`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return f.Admin(cmd.Context(), func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
-				return removeSome(ctx, f, adm, cl, args[0], args[1:], cmd.OutOrStdout())
+			return f.Admin(cmd.Context(), func(ctx context.Context, _ *kadm.Client, cl *kgo.Client) error {
+				return removeSome(ctx, f, cl, args[0], args[1:], cmd.OutOrStdout())
 			})
 		},
 		ValidArgsFunction: cli.First(f.Groups()),
@@ -43,9 +43,9 @@ ends. It is for instances that have died: one that is alive joins again.`,
 }
 
 // removeSome removes the members named, or none if one of them is not there.
-func removeSome(ctx context.Context, f *cli.Flags, adm *kadm.Client, cl *kgo.Client, group string, names []string, w io.Writer) error {
+func removeSome(ctx context.Context, f *cli.Flags, cl *kgo.Client, group string, names []string, w io.Writer) error {
 	var failures cli.Failures
-	infos, err := describeGroups(ctx, adm, &failures, group)
+	infos, err := describeGroups(ctx, cl, &failures, group)
 	if err != nil {
 		return err
 	}

@@ -47,8 +47,8 @@ shows what it would do. Offsets are kept within what the log has.`,
 			if err := to.check(cmd, &s); err != nil {
 				return err
 			}
-			return f.Admin(cmd.Context(), func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) error {
-				return resetOffsets(ctx, f, adm, args[0], &s, &to, execute, cmd.OutOrStdout())
+			return f.Admin(cmd.Context(), func(ctx context.Context, _ *kadm.Client, cl *kgo.Client) error {
+				return resetOffsets(ctx, f, cl, args[0], &s, &to, execute, cmd.OutOrStdout())
 			})
 		},
 		ValidArgsFunction: cli.First(f.Groups()),
@@ -59,10 +59,11 @@ shows what it would do. Offsets are kept within what the log has.`,
 	return cmd
 }
 
-func resetOffsets(ctx context.Context, f *cli.Flags, adm *kadm.Client, group string, s *selection, to *target, execute bool, w io.Writer) error {
-	if err := refuseMembers(ctx, adm, group); err != nil {
+func resetOffsets(ctx context.Context, f *cli.Flags, cl *kgo.Client, group string, s *selection, to *target, execute bool, w io.Writer) error {
+	if err := refuseMembers(ctx, cl, group); err != nil {
 		return err
 	}
+	adm := kadm.NewClient(cl)
 	committed, share, err := groups.Offsets(ctx, adm, group)
 	if err != nil {
 		return fmt.Errorf("committed offsets: %w", err)
@@ -108,9 +109,9 @@ func dryRun(w io.Writer, executed bool) error {
 }
 
 // refuseMembers fails if the group has members: their commits would undo ours.
-func refuseMembers(ctx context.Context, adm *kadm.Client, group string) error {
+func refuseMembers(ctx context.Context, cl *kgo.Client, group string) error {
 	var unknown cli.Failures
-	infos, err := describeGroups(ctx, adm, &unknown, group)
+	infos, err := describeGroups(ctx, cl, &unknown, group)
 	if err != nil {
 		return err
 	}

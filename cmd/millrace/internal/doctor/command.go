@@ -147,7 +147,7 @@ func look(ctx context.Context, f *cli.Flags, cl *kgo.Client, group string) (s sa
 	adm := kadm.NewClient(cl)
 	s = sample{at: time.Now(), stable: map[groups.TopicPartition]int64{}}
 	var failures cli.Failures
-	all, err := groups.Describe(ctx, adm, func(group string, err error, text string) { failures.Add("group "+group, cli.Explain(err, text)) }, group)
+	all, err := groups.Describe(ctx, cl, func(group string, err error, text string) { failures.Add("group "+group, cli.Explain(err, text)) }, group)
 	if err = errors.Join(err, failures.Err()); err != nil {
 		return s, err
 	}

@@ -17,9 +17,9 @@ const graphOf = topology => {
   topology.subTopologies.forEach((sub, i) => {
     for (const n of sub.nodes ?? []) {
       const step = add(`step ${n.name}`, 'step', n.name, i)
-      const topic = n.pattern ? `topics ${n.pattern}` : n.topic
-      if (topic && n.kind === 'source') edges.push([add(`topic ${topic}`, 'topic', topic), step, step])
-      if (topic && n.kind === 'sink') edges.push([step, add(`topic ${topic}`, 'topic', topic), step])
+      const named = n.pattern ? `topics ${n.pattern}` : n.topic, as = kind => named && n.kind === kind ? [named] : []
+      for (const topic of n.reads ?? as('source')) edges.push([add(`topic ${topic}`, 'topic', topic), step, step])
+      for (const topic of n.writes ?? as('sink')) edges.push([step, add(`topic ${topic}`, 'topic', topic), step])
       for (const to of n.to ?? []) edges.push([step, `step ${to}`, `step ${to}`])
       for (const store of n.stores ?? []) edges.push([step, add(`store ${store}`, 'store', store, i), null])
     }
@@ -97,20 +97,27 @@ const Box = ({node, at, figures: f, chosen, choose, slowest}) => {
   </g>`
 }
 
-export const TopologyGraph = ({topology, overview, before, chosen, choose}) => {
+// A TopologyGraph is the graph of an application of Millrace, from left to right where there is room.
+export const TopologyGraph = ({overview, before, ...rest}) => {
+  const figures = useMemo(() => figuresOf(overview, before), [overview, before])
+  const caption = sub => (sub.topology ? `${sub.topology}/` : '') + tasksOf(overview, sub.name)
+  return html`<${Graph} figures=${figures} caption=${caption} wide=${innerWidth > 700} ...${rest} />`
+}
+
+// A Graph draws a topology, with figures by node and a caption for each sub-topology.
+export const Graph = ({topology, figures, caption, wide, chosen, choose}) => {
   const graph = useMemo(() => graphOf(topology), [topology])
-  const places = useLayout(graph, innerWidth > 700)
+  const places = useLayout(graph, wide)
   const frame = useRef()
   const [zoom, setZoom] = useState()
   const fit = places && Math.min(1, Math.max(0.35, ((frame.current?.clientWidth ?? 1000) - 4) / places.width))
   const scale = zoom ?? fit
-  const figures = useMemo(() => figuresOf(overview, before), [overview, before])
   const slowest = [...figures].reduce((most, [id, f]) => f.busy > Math.max(0.2, figures.get(most)?.busy ?? 0) ? id : most, null)
   const subs = places && topology.subTopologies.map((sub, i) => {
     const its = graph.nodes.filter(n => n.sub === i)
     const left = Math.min(...its.map(n => places.nodes[n.id].x - n.width / 2)), top = Math.min(...its.map(n => places.nodes[n.id].y - n.height / 2))
     const right = Math.max(...its.map(n => places.nodes[n.id].x + n.width / 2)), bottom = Math.max(...its.map(n => places.nodes[n.id].y + n.height / 2))
-    return {name: sub.name, prefix: sub.topology ? `${sub.topology}/` : '', x: left - 10, y: top - 22, width: right - left + 20, height: bottom - top + 32}
+    return {name: sub.name, caption: caption(sub), x: left - 10, y: top - 22, width: right - left + 20, height: bottom - top + 32}
   })
   return html`<div ref=${frame} class="graph" role="group" aria-label="Topology">
     ${!places ? html`<p class="quiet">Drawing ${graph.nodes.length} nodes…</p>` : html`
@@ -118,7 +125,7 @@ export const TopologyGraph = ({topology, overview, before, chosen, choose}) => {
       ${subs.map(s => html`<rect key=${s.name} class="sub" x=${s.x} y=${s.y} width=${s.width} height=${s.height} rx="8" />`)}
       ${graph.edges.map(([from, to, step], i) => html`<path key=${`${from}>${to}`} class=${`edge ${step === null ? 'state' : figures.get(step)?.rate > 0 ? 'flows' : ''}`} d=${line(places.edges[i])} />`)}
       ${graph.nodes.map(n => html`<${Box} key=${n.id} node=${n} at=${places.nodes[n.id]} figures=${figures.get(n.id)} chosen=${chosen === n.id} choose=${choose} slowest=${slowest === n.id} />`)}
-      ${subs.map(s => html`<text key=${s.name} class="small name" x=${s.x + s.width / 2} y=${s.y + 14}>${short(s.prefix + tasksOf(overview, s.name), Math.floor(s.width / 6))}</text>`)}
+      ${subs.map(s => html`<text key=${s.name} class="small name" x=${s.x + s.width / 2} y=${s.y + 14}>${short(s.caption, Math.floor(s.width / 6))}</text>`)}
     </svg>`}
   </div>
   <p><button type="button" onClick=${() => setZoom(scale * 1.25)} aria-label="Larger">+</button> <button type="button" onClick=${() => setZoom(scale / 1.25)} aria-label="Smaller">−</button> <button type="button" onClick=${() => setZoom(undefined)}>Fit</button></p>`

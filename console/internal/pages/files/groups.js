@@ -2,6 +2,7 @@
 import {useState} from 'preact/hooks'
 import {address, usePoll} from './api.js'
 import {counted, Failure, Field, html, number, Table} from './parts.js'
+import {StreamsGroup} from './streams.js'
 
 const offset = n => n < 0 ? '–' : number(n)
 
@@ -9,6 +10,7 @@ const Group = ({name}) => {
   const {data, error} = usePoll(`/api/groups/${encodeURIComponent(name)}`, 2000)
   return html`<p><a href="#/groups">All groups</a></p><h1>${name}</h1><${Failure} error=${error} />
     ${data && html`<p class="quiet">${data.state}, ${counted(data.members.length, 'member')}, ${counted(data.lag, 'record')} not committed</p>
+    ${data.topology && html`<${StreamsGroup} group=${data} />`}
     <${Table} label="Partitions" items=${data.partitions.slice(0, 1000)} keyOf=${p => `${p.topic} ${p.partition}`} none="It has committed nothing." columns=${[
       ['Topic', p => html`<a href=${`#/topics/${encodeURIComponent(p.topic)}`}>${p.topic}</a>`, 'text'], ['Partition', p => p.partition, 'n'],
       ['Committed', p => offset(p.committed), 'n'], ['End', p => offset(p.end), 'n'], ['Not committed', p => offset(p.lag), 'n'],
