@@ -14,8 +14,8 @@ import (
 )
 
 // Java compiles a file with one class against Apache Kafka and Kafka Streams, and returns a function that makes the
-// commands that run it. The test is skipped where Apache Kafka or Java's compiler can't be had.
-func Java(t testing.TB, file string) func(args ...string) *exec.Cmd {
+// commands that run it. The test is skipped where Apache Kafka or Java's compiler can't be had. more are further jars.
+func Java(t testing.TB, file string, more ...string) func(args ...string) *exec.Cmd {
 	t.Helper()
 	cp, dir := classpath(t), t.TempDir()
 	// The compiler is a part of Debian's default-jre-headless; the command javac is not.
@@ -31,6 +31,7 @@ func Java(t testing.TB, file string) func(args ...string) *exec.Cmd {
 	if err != nil {
 		t.Fatal(err)
 	}
+	jars = append(jars, more...)
 	list := string(filepath.ListSeparator)
 	out, err := exec.CommandContext(t.Context(), "java", "-XX:TieredStopAtLevel=1", "-m", "jdk.compiler/com.sun.tools.javac.Main",
 		"-nowarn", "-proc:none", "-cp", strings.Join(jars, list), "-d", dir, file).CombinedOutput()
@@ -42,7 +43,7 @@ func Java(t testing.TB, file string) func(args ...string) *exec.Cmd {
 		t.Fatal(err)
 	}
 	class := strings.TrimSuffix(filepath.Base(file), ".java")
-	line := kafkanode.CommandLine(kafkanode.ShortLife, config, dir+list+cp, class)
+	line := kafkanode.CommandLine(kafkanode.ShortLife, config, strings.Join(append([]string{dir, cp}, more...), list), class)
 	return func(args ...string) *exec.Cmd {
 		return exec.Command("java", append(slices.Clip(line), args...)...)
 	}
