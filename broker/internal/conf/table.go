@@ -162,7 +162,7 @@ var basicOptions = []Option{
 		Doc:     "The protocol of each listener.",
 	},
 	{
-		Broker: "allow.everyone.if.no.acl.found", Type: typeBool, none: true, Fixed: true,
+		Broker: "allow.everyone.if.no.acl.found", Type: typeBool, none: true, Fixed: true, Unlisted: true,
 		Doc: "Whether everybody may do everything with a resource to which no ACL applies.",
 	},
 	{
@@ -170,7 +170,7 @@ var basicOptions = []Option{
 		Doc: "Empty if everybody may do everything.",
 	},
 	{
-		Broker: "super.users", Type: typeStr, none: true, Fixed: true,
+		Broker: "super.users", Type: typeStr, none: true, Fixed: true, Unlisted: true,
 		Doc: "The principals that may do everything, separated by semicolons.",
 	},
 	{
