@@ -21,7 +21,7 @@ import (
 	"github.com/millrace/millrace/internal/securetest"
 )
 
-// Every announced key is sent in every version by these clients:
+// Every announced key is sent by these clients. Without MILLRACE_LONG only guest and billing send the older versions.
 //
 //	shop     may do everything with its own resources, and most things with the cluster
 //	billing  may do everything with its own groups and transactional ids, and nothing with topics
@@ -72,6 +72,7 @@ func (s *script) names(topic, others string) requesttest.Names {
 
 // prepareRights makes a topic, groups of each protocol and an open transaction, whose names begin with "base".
 func prepareRights(s *script) {
+	createShopTopics(s)
 	prepare(s)
 	n := s.names("base", "base")
 	n.ProducerID = s.usual(kmsg.InitProducerID, 4, n).(*kmsg.InitProducerIDResponse).ProducerID
@@ -91,6 +92,21 @@ func prepareRights(s *script) {
 			prefixed("audit", acl.Describe, kind("base")), prefixed("monitor", acl.Describe, kind("base")))
 	}
 	s.grant(append(rules, literal("shop", acl.Alter, acl.Cluster()), literal("shop", acl.AlterConfigs, acl.Cluster()))...)
+}
+
+func shopTopic(key, version int16) string { return fmt.Sprintf("own-shop-%d-%d", key, version) }
+
+// createShopTopics creates a topic for each run of shop, early: Kafka's coordinators hear of a topic after its clients.
+func createShopTopics(s *script) {
+	req := createTopics()
+	for key, versions := range s.apis {
+		for v := versions[0]; v <= versions[1]; v++ {
+			if run := (script{node: s.node, testCase: testCase{key: kmsg.Key(key)}, version: v}); run.whole() {
+				req.Topics = append(req.Topics, newTopic(shopTopic(key, v), 1))
+			}
+		}
+	}
+	s.do("", req)
 }
 
 // usual sends a sample as a super user until no coordinator is loading.
@@ -113,7 +129,11 @@ func (s *script) login(user, label string) {
 }
 
 func asEveryUser(s *script) {
-	for _, user := range []string{"guest", "monitor", "audit", "billing"} {
+	users := []string{"guest", "billing"}
+	if s.whole() {
+		users = append(users, "monitor", "audit")
+	}
+	for _, user := range users {
 		s.login(user, "")
 		for _, topic := range []string{"base", "base-missing"} {
 			n := s.names(topic, topic)
@@ -133,8 +153,8 @@ func asEveryUser(s *script) {
 	s.keepAuthorization()
 
 	s.login("shop", "")
-	own := s.unique("shop")
-	s.createTopic(own, 1)
+	own := shopTopic(s.key.Int16(), s.version)
+	s.settled(own, 1)
 	s.samples("shop", "shop", s.names(own, own))
 }
 
