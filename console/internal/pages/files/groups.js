@@ -6,10 +6,27 @@ import {StreamsGroup} from './streams.js'
 
 const offset = n => n < 0 ? '–' : number(n)
 
+// Several members of a share group may read one partition, and its records are finished one by one.
+const ShareGroup = ({group}) => {
+  const key = p => `${p.topic}:${p.partition}`
+  const readers = new Map()
+  for (const p of group.members.flatMap(m => m.assigned)) readers.set(key(p), (readers.get(key(p)) ?? 0) + 1)
+  return html`<p class="quiet">Share group, ${group.state}, ${counted(group.members.length, 'member')}, ${counted(group.lag, 'record')} not finished</p>
+    <${Table} label="Partitions" items=${group.partitions.slice(0, 1000)} keyOf=${key} none="It has no partitions." columns=${[
+      ['Topic', p => html`<a href=${`#/topics/${encodeURIComponent(p.topic)}`}>${p.topic}</a>`, 'text'], ['Partition', p => p.partition, 'n'],
+      ['First unfinished', p => offset(p.committed), 'n'], ['End', p => offset(p.end), 'n'], ['Not finished', p => offset(p.lag), 'n'],
+      ['Members', p => readers.get(key(p)) ?? html`<span class="warn">none</span>`, 'n'],
+    ]} />
+    <h2>Members</h2>
+    <${Table} label="Members" items=${group.members} keyOf=${m => m.member} none="It has no members." columns=${[
+      ['Member', m => m.member, 'text'], ['Client', m => `${m.client} ${m.host}`, 'text'], ['Partitions', m => number(m.assigned.length), 'n'],
+    ]} />`
+}
+
 const Group = ({name}) => {
   const {data, error} = usePoll(`/api/groups/${encodeURIComponent(name)}`, 2000)
   return html`<p><a href="#/groups">All groups</a></p><h1>${name}</h1><${Failure} error=${error} />
-    ${data && html`<p class="quiet">${data.state}, ${counted(data.members.length, 'member')}, ${counted(data.lag, 'record')} not committed</p>
+    ${data?.type === 'share' ? html`<${ShareGroup} group=${data} />` : data && html`<p class="quiet">${data.state}, ${counted(data.members.length, 'member')}, ${counted(data.lag, 'record')} not committed</p>
     ${data.topology && html`<${StreamsGroup} group=${data} />`}
     <${Table} label="Partitions" items=${data.partitions.slice(0, 1000)} keyOf=${p => `${p.topic} ${p.partition}`} none="It has committed nothing." columns=${[
       ['Topic', p => html`<a href=${`#/topics/${encodeURIComponent(p.topic)}`}>${p.topic}</a>`, 'text'], ['Partition', p => p.partition, 'n'],
