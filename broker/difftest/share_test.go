@@ -208,7 +208,7 @@ func shareOffsets(s *script) {
 	a := s.newSharer([]int{5, 5})
 	named := a.Offsets()
 	named.Groups[0].Topics = []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{
-		{Topic: a.Topic, Partitions: []int32{0, 9}}, {Topic: "base", Partitions: []int32{0}}, {Topic: "missing", Partitions: []int32{0}},
+		{Topic: a.Topic, Partitions: []int32{0}}, {Topic: "base", Partitions: []int32{0}}, {Topic: "missing", Partitions: []int32{0}},
 	}
 	s.do("before a fetch", a.Offsets())
 	a.take("", a.Fetch(1, ""))

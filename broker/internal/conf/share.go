@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
 // A Share has the configs that hold for a share group (KIP-932).
@@ -61,12 +63,13 @@ func (d *Defaults) CheckShare(set map[string]string) error {
 	for _, name := range []string{"delivery.count.limit", "heartbeat.interval.ms", "partition.max.record.locks", "record.lock.duration.ms", "session.timeout.ms"} {
 		n, least, most := v.number("share."+name), d.Int("group.share.min."+name), d.Int("group.share.max."+name)
 		if _, own := set["share."+name]; own && (n < least || n > most) {
-			return fmt.Errorf("%w: share.%s must lie between %d and %d", ErrInvalid, name, least, most)
+			return refusal.New(ErrInvalid, "share.%s must be in the range %d to %d inclusive.", name, least, most)
 		}
 	}
 	reset := v.string("share.auto.offset.reset")
 	if _, ok := parseRewind(reset); !ok {
-		return fmt.Errorf("%w: share.auto.offset.reset is %.100q, want earliest, latest or by_duration:PnDTnHnMn.nS", ErrInvalid, reset)
+		return refusal.New(ErrInvalid, "Invalid value %[1]s for configuration %[2]s: Invalid value `%[1]s` for configuration %[2]s. "+
+			"The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.", reset, "share.auto.offset.reset")
 	}
 	s := d.ForShare(set)
 	if s.HeartbeatInterval >= s.SessionTimeout {
@@ -74,7 +77,7 @@ func (d *Defaults) CheckShare(set map[string]string) error {
 			s.HeartbeatInterval.Milliseconds(), s.SessionTimeout.Milliseconds())
 	}
 	if strings.HasPrefix(s.DeadLetterTopic, "__") {
-		return fmt.Errorf("%w: errors.deadletterqueue.topic.name must not begin with __", ErrInvalid)
+		return refusal.New(ErrInvalid, "errors.deadletterqueue.topic.name: DLQ topic name must not start with '__'")
 	}
 	return nil
 }
