@@ -35,6 +35,7 @@ func (b *Broker) shareAcknowledge(ctx context.Context, r *request) kmsg.Response
 		for _, p := range parts {
 			at.Partitions = append(at.Partitions, kmsg.ShareAcknowledgeResponseTopicPartition{
 				Partition: p.Index, ErrorCode: codeOf(p.AckErr), ErrorMessage: message(p.AckErr),
+				CurrentLeader: kmsg.ShareAcknowledgeResponseTopicPartitionCurrentLeader{LeaderID: noOtherLeader, LeaderEpoch: noOtherLeader},
 			})
 		}
 		resp.Topics = append(resp.Topics, at)

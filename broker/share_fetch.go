@@ -23,6 +23,10 @@ const (
 	recordLimit    = 1
 )
 
+// noOtherLeader is the id and the epoch in CurrentLeader. Kafka leaves them 0, which franz-go takes for a move to node 0:
+// it then hides the error of the partition.
+const noOtherLeader = -1
+
 func (b *Broker) shareFetch(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.ShareFetchRequest)
 	a := &shareAnswer{ShareFetchResponse: req.ResponseKind().(*kmsg.ShareFetchResponse), b: b}
@@ -96,7 +100,7 @@ func (a *shareAnswer) appendPart(out *server.Answer, p *share.Result) {
 	for _, err := range []error{p.Err, p.AckErr} {
 		b = kbin.AppendCompactNullableString(kbin.AppendInt16(b, codeOf(err)), message(err))
 	}
-	b = append(kbin.AppendInt64(b, 0), 0) // CurrentLeader: it is set only if that is another node
+	b = append(kbin.AppendInt32(kbin.AppendInt32(b, noOtherLeader), noOtherLeader), 0)
 	out.Buf = kbin.AppendUvarint(b, uint32(p.Records.Len())+1)
 	if err := out.TakeSlice(&p.Records); err != nil {
 		a.b.log.Error("share fetch", "partition", p.Index, "err", err)

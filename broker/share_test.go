@@ -321,6 +321,19 @@ func TestShareConsumersOfFranzGoAcceptEachRecordOnce(t *testing.T) {
 	})
 }
 
+func TestAShareConsumerOfFranzGoHearsThatItMayNotRead(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.cfg.Authorizer = func(a broker.Access) bool { return a.Resource != "jobs" || a.Operation != kmsg.ACLOperationRead }
+		w.startOn(w.disk)
+		ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
+		defer cancel()
+		cl := newKgo(w.t, w.Broker, kgo.Dialer(w.DialAs("User:shop")), kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
+		if err := cl.PollFetches(ctx).Err(); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+			w.t.Errorf("PollFetches: %v", err)
+		}
+	})
+}
+
 // BenchmarkShareFetch produces a batch, and fetches it with the acknowledgement of the one before.
 func BenchmarkShareFetch(b *testing.B) {
 	for _, n := range []int{1, 500} {

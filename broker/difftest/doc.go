@@ -16,6 +16,7 @@
 //     one node does not have has no fields that could differ.
 //   - How long the records of offsets are in the log is not compared: they carry
 //     ids of the node.
+//   - A hint at the leader -1 and one at the node 0, which does not exist, both mean none.
 //   - Keys that only Kafka announces are no difference.
 //
 // Questions that Kafka leaves without an answer (null records in Produce, a

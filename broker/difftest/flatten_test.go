@@ -67,6 +67,10 @@ func (s *script) field(fields map[string]string, path, name string, v, parent re
 			s.walk(fields, path, v.Elem())
 		}
 	case reflect.Struct:
+		if name == "CurrentLeader" && v.FieldByName("LeaderID").Int() <= 0 {
+			fields[path] = "none"
+			return
+		}
 		s.walk(fields, path, v)
 	case reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
 		fields[path] = s.number(name, v.Int())
