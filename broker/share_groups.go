@@ -12,11 +12,12 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/machine"
 	"github.com/millrace/millrace/broker/internal/share"
+	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/internal/acl"
 )
 
 // shareTopic holds the share partitions.
-const shareTopic = "__share_group_state"
+const shareTopic = topics.ShareState
 
 // shareFeature has share groups from level 1 on, and their dead-letter topics from level 2 on.
 const shareFeature = "share.version"

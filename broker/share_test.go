@@ -258,8 +258,8 @@ func TestShareMembersAndSessionsAreLimited(t *testing.T) {
 func TestADeletedShareGroupLeavesNothingBehind(t *testing.T) {
 	inWorkshop(t, func(w *workshop) {
 		w.stands()
-		if fetch(w.admin, "__share_group_state", 0).ErrorCode == 0 {
-			w.t.Error("the state topic is there before the first group")
+		if at := create(w.admin, "__share_group_state", 1); !isCode(at.ErrorCode, kerr.InvalidTopicException) {
+			w.t.Errorf("the state topic must be neither there nor free before the first group: code %d", at.ErrorCode)
 		}
 		w.fill(2)
 		a := w.join("a")

@@ -21,7 +21,7 @@ import (
 )
 
 // transactionsTopic holds the transactional ids.
-const transactionsTopic = "__transaction_state"
+const transactionsTopic = topics.TransactionState
 
 // transactions has the transaction coordinator. There is none, nor a topic for it, until somebody asks for it, as in
 // Apache Kafka.

@@ -36,6 +36,12 @@ func (r *Registry) takeTurn(ctx context.Context) error {
 
 func (r *Registry) endTurn() { <-r.turn }
 
+// The internal topics that are made on first use. A client that made one could write the state of a coordinator.
+const (
+	TransactionState = "__transaction_state"
+	ShareState       = "__share_group_state"
+)
+
 // A NewTopic describes a topic to create.
 type NewTopic struct {
 	Name       string
@@ -52,7 +58,10 @@ func (r *Registry) CheckNew(n NewTopic) error {
 	if r.Named(n.Name) != nil {
 		return refusal.New(ErrExists, "Topic '%s' already exists.", n.Name)
 	}
-	if other := r.colliding(n.Name); other != "" {
+	if !n.Internal && (n.Name == TransactionState || n.Name == ShareState) {
+		return refusal.New(ErrInvalid, "Topic '%s' is internal: the broker creates it when it needs it.", n.Name)
+	}
+	if other := r.colliding(n.Name); other != "" && !n.Internal {
 		return refusal.New(ErrInvalid, "Topic '%s' collides with existing topic: %s", n.Name, other)
 	}
 	if n.Partitions < 1 {
