@@ -28,6 +28,6 @@
 // its targets are computed at once (group.consumer.assignment.interval.ms of
 // KIP-1263 would be 0).
 //
-// Not here yet: transactional offset commits, and the share and streams group
-// types (their records are skipped by a replay).
+// Streams groups and the members of share groups are further kinds of groups in
+// the same core: see kind.go.
 package group

@@ -321,7 +321,7 @@ func (h *checkedCore) checkModern(g *group) {
 			bad("member %s could hold on for ever", id)
 		}
 		if m.regex != "" && mod.regexes[m.regex] == nil && mod.seen == h.core.topics && len(h.core.topics.names) > 0 {
-			if re, err := compileSubscription(m.regex); err == nil && len(h.core.topics.matching(re)) > 0 {
+			if re, err := compileSubscription(m.regex); err == nil && len(h.core.topics.matching(re, nil)) > 0 {
 				bad("expression %q of member %s was not resolved", m.regex, id)
 			}
 		}
