@@ -31,7 +31,8 @@ func TestApiVersionsAnnouncesWhatClientsNegotiate(t *testing.T) {
 		"DescribeClientQuotas 0-1", "AlterClientQuotas 0-1", "DescribeUserSCRAMCredentials 0-0", "AlterUserSCRAMCredentials 0-0",
 		"DescribeQuorum 0-2", "UpdateFeatures 0-2", "DescribeCluster 0-2", "DescribeProducers 0-0", "DescribeTransactions 0-0", "ListTransactions 0-2", "ConsumerGroupHeartbeat 0-1", "ConsumerGroupDescribe 0-1",
 		"ListConfigResources 0-1", "DescribeTopicPartitions 0-0",
-		"StreamsGroupHeartbeat 0-1", "StreamsGroupDescribe 0-1", "StreamsGroupTopologyDescriptionUpdate 0-0",
+		"ShareGroupHeartbeat 1-1", "ShareGroupDescribe 1-1", "ShareFetch 1-2", "ShareAcknowledge 1-2", "StreamsGroupHeartbeat 0-1", "StreamsGroupDescribe 0-1",
+		"DescribeShareGroupOffsets 0-1", "AlterShareGroupOffsets 0-0", "DeleteShareGroupOffsets 0-0", "StreamsGroupTopologyDescriptionUpdate 0-0",
 	}
 	for v := int16(0); v <= 5; v++ {
 		c := dial(t, b)
