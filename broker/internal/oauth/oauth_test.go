@@ -37,7 +37,7 @@ func (p *provider) RoundTrip(*http.Request) (*http.Response, error) {
 	}
 	public, err := key.Public().MarshalJSON()
 	w := httptest.NewRecorder()
-	fmt.Fprintf(w, "\ufeff"+`{"keys": [{"kty": "new"}, null, {"x5t": "?", %s]}`, public[1:])
+	_, _ = fmt.Fprintf(w, "\ufeff"+`{"keys": [{"kty": "new"}, null, {"x5t": "?", %s]}`, public[1:])
 	return w.Result(), err
 }
 
