@@ -194,5 +194,5 @@ func (c *Config) staticListeners(set map[string]string) {
 	}
 	set["listeners"] = strings.Join(addrs, ",")
 	set["advertised.listeners"] = cmp.Or(strings.Join(advertised, ","), "PLAINTEXT://"+c.Advertise)
-	set["listener.security.protocol.map"] = strings.Join(protocols, ",")
+	set["listener.security.protocol.map"] = cmp.Or(c.security.For("", "").Text("listener.security.protocol.map"), strings.Join(protocols, ","))
 }

@@ -108,7 +108,8 @@ func nodes(t *testing.T) (kafka, ours *node) {
 		MaxConnections: maxConnections, RequestMemory: requestMemory,
 		Logger: slog.New(slog.DiscardHandler),
 	}
-	if err := errors.Join(cfg.Set("group.share.assignment.interval.ms", "0"), cfg.Set("share.coordinator.state.topic.num.partitions", "2")); err != nil {
+	if err := errors.Join(cfg.Set("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"),
+		cfg.Set("group.share.assignment.interval.ms", "0"), cfg.Set("share.coordinator.state.topic.num.partitions", "2")); err != nil {
 		t.Fatal(err)
 	}
 	b, err := broker.Open(context.Background(), cfg)
