@@ -46,6 +46,7 @@ type App struct {
 	dropped    atomic.Int64 // tasks that had to end without a commit
 	silences   atomic.Int64 // see link.MemberConfig.Silent
 	snapshots  snapshots
+	throttle   throttle
 	dropLog    *dropLog
 	times      *task.StepTimes
 	keys       keyCheck
@@ -127,6 +128,7 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 	a.transactions = transactions(p.App, a.instance())
 	lc := cfg.Link
 	lc.Group, lc.OnAway, lc.Log = p.App, a.onAway, log
+	lc.OnThrottle = func(d time.Duration) { a.throttle.note(log, d) }
 	lc.Transactions, lc.TransactionTimeout = cfg.Guarantee == ExactlyOnce, transactionTimeout(p, &cfg.Policies, cfg.SessionTimeout)
 	if lc.Transactions {
 		warnOfLongCalls(log, p, &cfg.Policies, lc.TransactionTimeout)

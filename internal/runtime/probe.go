@@ -120,6 +120,10 @@ func (p *prober) quiet() []quiet {
 
 // gap tells whether there is no record between where an input stands and the end.
 func (p *prober) gap(ctx context.Context, q quiet, end int64) bool {
+	const markers = 16 // more offsets than that are likely to have records
+	if end-q.at > markers && p.app.throttle.active() {
+		return false // the input waits for a quota, which a second read of its records would use up
+	}
 	r := p.app.cluster.Read(q.part, p.app.topics.Load().Topics[q.part.Topic].ID, q.at, end)
 	for {
 		recs, _, err := r.Next(ctx)

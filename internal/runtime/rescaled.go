@@ -27,7 +27,7 @@ func (a *App) checkRescale(ctx context.Context) (map[string]link.Topic, *layout.
 	if _, ok := all[plan.RescaleTopic(app)]; ok {
 		return nil, nil, fmt.Errorf("a rescale of the application is not finished: \"millrace app rescale %s\" goes on with it", app)
 	}
-	brief, cancel := context.WithTimeout(ctx, layoutTimeout)
+	brief, cancel := a.throttle.withTimeout(ctx, layoutTimeout)
 	defer cancel()
 	var was *layout.Layout
 	err = layout.Load(brief, a.cluster, plan.LayoutTopic(app), all, &was)
@@ -63,7 +63,7 @@ func (a *App) publishLayout(ctx context.Context) {
 		return
 	}
 	a.layout = now
-	brief, cancel := context.WithTimeout(ctx, layoutTimeout)
+	brief, cancel := a.throttle.withTimeout(ctx, layoutTimeout)
 	defer cancel()
 	topic := plan.LayoutTopic(a.plan.App)
 	err := layout.Create(brief, a.cluster, topic, a.cfg.Replication)

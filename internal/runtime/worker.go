@@ -54,6 +54,7 @@ type worker struct {
 	dirty       int64
 	stopped     bool
 	slice       int         // records between two looks at the clock
+	laneFull    bool        // at the last step
 	waits       bool        // all that is ready waits for tasks that it keeps step with
 	telling     atomic.Bool // a barrier is under way that tells others how far its tasks are
 	failure     error       // of tasks that are to be started again, when inFlight has ended
@@ -143,7 +144,7 @@ func (w *worker) untilDue(now time.Time) time.Duration {
 			d = min(d, at.Sub(now))
 		}
 	}
-	if w.app.paused.Load() {
+	if w.app.paused.Load() || w.laneFull {
 		return max(d, 0)
 	}
 	if w.waits { // for others, which may get stuck
@@ -215,9 +216,14 @@ func (w *worker) takeMessages() {
 }
 
 // step processes a slice of one task's records. false means that there is nothing
-// to do, or that a commit must end first.
+// to do, or that a commit must end or the lane must send first.
 func (w *worker) step(now time.Time) bool {
 	if w.inFlight != nil && w.dirty >= 2*w.openBytes() || w.overMemoryLimit(now) {
+		return false
+	}
+	lane, paced := w.lane.(link.PacedLane)
+	if w.laneFull = paced && lane.Full(w.wake); w.laneFull {
+		w.slice = 1 // a whole slice of large records may be many times the room that comes
 		return false
 	}
 	s := w.next(now)

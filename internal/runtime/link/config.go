@@ -52,6 +52,8 @@ type Config struct {
 	// OnAway is called when no broker can be reached, with the cause, and with nil
 	// when one answers again. It must not block.
 	OnAway func(cause error)
+	// OnThrottle is called with the throttle time of each response that has one. It must not block. None.
+	OnThrottle func(time.Duration)
 
 	// Extra is an escape to franz-go: options that are applied last.
 	Extra []kgo.Opt

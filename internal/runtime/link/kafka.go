@@ -118,7 +118,7 @@ func Open(cfg Config) (*Kafka, error) {
 	k := &Kafka{
 		cfg: cfg, ctx: ctx, cancel: cancel,
 		budget: newBudget(cfg.MaxInFlight),
-		reach:  &reach{changed: cfg.OnAway}, asksTxn: make(chan struct{}, 1),
+		reach:  &reach{changed: cfg.OnAway, throttled: cfg.OnThrottle}, asksTxn: make(chan struct{}, 1),
 	}
 	var err error
 	k.guard.hold = func() bool { return k.session().hold() != nil }

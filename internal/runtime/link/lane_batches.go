@@ -38,7 +38,9 @@ type batchLane struct {
 	err    error // the first failure
 	credit int64 // taken from the link's budget and not used yet
 	box    *outbox.Outbox
-	asleep time.Time // when the sender looks again by itself, zero: never
+	window outbox.Window
+	waiter chan struct{} // of Full, nil: none
+	asleep time.Time     // when the sender looks again by itself, zero: never
 
 	producer batch.Producer // changes under mu with each transaction
 }
@@ -94,6 +96,7 @@ func (l *batchLane) Append(d *Dest, key, value []byte, timestamp int64, headers 
 		return l.err
 	}
 	l.credit -= int64(size)
+	l.window.Add(int64(size))
 	q := l.queue(d, l.partition(d, key, size))
 	if l.txn != nil && l.txn.amending {
 		l.box.Amend(q, l.flight, d, size, key, value, timestamp, headers)
@@ -218,6 +221,21 @@ func (l *batchLane) refund() {
 	l.k.budget.give(n)
 }
 
+// Full implements [PacedLane].
+func (l *batchLane) Full(wake chan struct{}) bool {
+	l.mu.Lock()
+	full := l.err == nil && l.window.Full()
+	if full {
+		l.waiter = wake
+	}
+	sealed := full && l.box.SealAll() // nothing is gained by lingering
+	l.mu.Unlock()
+	if sealed {
+		l.poke()
+	}
+	return full
+}
+
 // Barrier implements [Lane].
 func (l *batchLane) Barrier(done func(error)) {
 	l.refund()
@@ -264,7 +282,11 @@ func (l *batchLane) release(gone []*outbox.Batch) {
 		if l.err == nil { // else the client may still read their bytes
 			l.box.Recycle(b)
 		}
+		l.window.Remove(time.Now(), cost)
+		waiter := l.waiter
+		l.waiter = nil
 		l.mu.Unlock()
+		signal(waiter)
 		l.k.budget.give(cost)
 		f.Done()
 	}

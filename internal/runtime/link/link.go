@@ -248,6 +248,13 @@ type TransactionalLane interface {
 	Amend(fn func())
 }
 
+// A PacedLane is a [Lane] that knows how fast the brokers take its records.
+type PacedLane interface {
+	// Full reports whether the lane has as much as it can send soon. If so, wake gets a signal when that may have
+	// changed. It is advice: Append does not wait for it, because a commit may need more records in order to end.
+	Full(wake chan struct{}) bool
+}
+
 // A Reader reads one partition to an end. It belongs to one goroutine.
 type Reader interface {
 	// Next gives the next records and the position after them. Markers and

@@ -28,6 +28,7 @@ type member struct {
 	group  *balancer
 	in     intake
 	hearts *session
+	turn   chan struct{} // capacity 1: holds one during a commit; the wait for the lock of the client could not be cancelled
 	wg     sync.WaitGroup
 
 	joined    chan struct{} // closed with the first generation
@@ -78,7 +79,7 @@ func (k *Kafka) Join(cfg MemberConfig) (Member, error) {
 	m := &member{
 		link: k, cfg: cfg, cancel: cancel,
 		group:  newBalancer(&cfg, k.cfg.Log),
-		topics: cfg.Topics, joined: make(chan struct{}),
+		topics: cfg.Topics, joined: make(chan struct{}), turn: make(chan struct{}, 1),
 	}
 	m.hearts = newSession(&cfg, m.group, k.cfg.Log, k.guard.abort)
 	m.in = k.intake(&cfg)
@@ -304,6 +305,12 @@ const unknownTries = 6
 // commit sends a commit. again says that some of it is to be tried again, unknown are
 // those topics of it that the coordinator does not know.
 func (m *member) commit(ctx context.Context, offsets map[string]map[int32]kgo.EpochOffset) (again bool, unknown []string, err error) {
+	select {
+	case m.turn <- struct{}{}:
+		defer func() { <-m.turn }()
+	case <-ctx.Done():
+		return false, nil, fmt.Errorf("commit offsets: %w", ctx.Err())
+	}
 	m.client.CommitOffsetsSync(ctx, offsets, func(
 		_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, cerr error,
 	) {

@@ -23,8 +23,9 @@ const awayAfter = 2 * time.Second
 // an attempt to connect or a request has failed and none has answered for awayAfter, and back with the next answer.
 // Open connections do not count: one may be dead, and shows it only when it is used.
 type reach struct {
-	changed func(cause error)
-	heard   atomic.Int64 // time of the last answer, ns since the Unix epoch
+	changed   func(cause error)
+	throttled func(time.Duration)
+	heard     atomic.Int64 // time of the last answer, ns since the Unix epoch
 
 	mu   sync.Mutex
 	away atomic.Bool // changes under mu
@@ -47,6 +48,13 @@ func (r *reach) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.D
 		// a broker answers these even to a client that it refuses afterwards
 	default:
 		r.ok()
+	}
+}
+
+// OnBrokerThrottle implements kgo.HookBrokerThrottle.
+func (r *reach) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duration, _ bool) {
+	if r.throttled != nil {
+		r.throttled(d)
 	}
 }
 

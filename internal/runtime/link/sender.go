@@ -353,6 +353,11 @@ var errLacking = errors.New("the broker's answer lacks it")
 
 // answered reads the broker's answer to a request.
 func (l *batchLane) answered(r *outbox.Request, fates []fate, leaders map[string]*cursor.TopicLeaders, resp *kmsg.ProduceResponse) {
+	if resp.ThrottleMillis > 0 {
+		l.mu.Lock()
+		l.window.Throttled(time.Now(), time.Duration(resp.ThrottleMillis)*time.Millisecond)
+		l.mu.Unlock()
+	}
 	names := map[[16]byte]string{}
 	for name, d := range leaders {
 		if d != nil {
