@@ -52,7 +52,7 @@ func newRoot(f *cli.Flags) *cobra.Command {
 	root := cli.Group("millrace", "Stream processing in Go, with a Kafka-compatible broker",
 		newBroker(), newConsole(f), newRegistry(f),
 		admin.NewTopics(f), admin.NewGroups(f), admin.NewTxns(f), admin.NewOffsets(f), admin.NewConfigs(f), admin.NewLogDirs(f), admin.NewApp(f, running.Commands(f)...),
-		topology.New(), acls.New(f), admin.NewUsers(f),
+		topology.New(), acls.New(f), admin.NewUsers(f), admin.NewQuotas(f),
 		records.NewProduce(f), records.NewConsume(f), perf.New(f), doctor.New(f))
 	root.Long = `Stream processing in Go, with a Kafka-compatible broker.
 

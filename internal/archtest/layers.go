@@ -37,6 +37,7 @@ var rooms = []room{
 	{"internal/acl", seams, 0},
 	{"internal/groups", seams, 0},
 	{"internal/txns", seams, 0},
+	{"internal/quotas", seams, 0},
 	{"internal/subjects", seams, 0},
 
 	{"internal/form", streams, 0},
