@@ -105,6 +105,7 @@ func (c *Console) serveCluster(mux *http.ServeMux, open func(...kgo.Opt) (*kgo.C
 	mux.HandleFunc("GET /api/topics/{topic}/tail", c.cluster.Tail)
 	mux.HandleFunc("GET /api/groups", c.cluster.Groups)
 	mux.HandleFunc("GET /api/groups/{group}", c.cluster.Group)
+	mux.HandleFunc("GET /api/access", c.cluster.Access)
 	mux.HandleFunc("GET /api/transactions", c.cluster.Transactions)
 	mux.HandleFunc("GET /api/subjects", c.cluster.Subjects)
 	mux.HandleFunc("GET /api/subjects/{subject}", c.cluster.Subject)

@@ -3,6 +3,7 @@ import {render} from 'preact'
 import {useEffect, useState} from 'preact/hooks'
 import {usePoll} from './api.js'
 import {Failure, html} from './parts.js'
+import {Access} from './access.js'
 import {Application} from './application.js'
 import {Charts} from './charts.js'
 import {DeadLetters} from './letters.js'
@@ -21,6 +22,7 @@ const pages = [
   ['groups', 'Groups', Groups],
   ['transactions', 'Transactions', Transactions],
   ['schemas', 'Schemas', Schemas],
+  ['access', 'Access', Access],
 ]
 
 const place = () => location.hash.replace(/^#\/?/, '').split('/').map(decodeURIComponent)
