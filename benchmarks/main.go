@@ -67,7 +67,7 @@ func main() {
 	ways := flag.Bool("links", false, "Millrace by record batches and by the client's records, in place of the others")
 	out := flag.String("out", "", "the `file` for the result, without ending: .md, .svg and .txt, for benchstat, are written")
 	flag.Usage = func() {
-		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] [exactly-once] [topology or name of a workload | start | restore | latency | recovery | queries | broker | engine | patterns] ...")
+		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] [exactly-once] [topology or name of a workload | start | restore | latency | recovery | queries | broker | quotas | engine | patterns] ...")
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] nexmark [q0 ... q9 | q11 | q12 | q17 | q18 | table-join | foreign-key-join] ...")
 		flag.PrintDefaults()
 	}
@@ -283,8 +283,8 @@ func (b *bench) all(ctx context.Context, r *report) error {
 	for _, part := range []struct {
 		name string
 		run  func(context.Context, *report) error
-	}{{"restore", b.restores}, {"latency", b.latencies}, {"recovery", b.recoveries}, {"queries", b.queries}, {"broker", b.brokers}} {
-		if !b.wants(part.name) || part.name == "recovery" && len(b.only) == 0 {
+	}{{"restore", b.restores}, {"latency", b.latencies}, {"recovery", b.recoveries}, {"queries", b.queries}, {"broker", b.brokers}, {"quotas", b.quotas}} {
+		if !b.wants(part.name) || (part.name == "recovery" || part.name == "quotas") && len(b.only) == 0 {
 			continue
 		}
 		if time.Since(b.begin) > b.limit {

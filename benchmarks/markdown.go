@@ -32,7 +32,7 @@ func (r *report) markdown() string {
 		r.configurations(&b)
 	}
 	fmt.Fprintf(&b, "- took %v\n\n", r.took.Round(time.Second))
-	for _, part := range []func(*strings.Builder){r.nexmarkTable, r.workloads, r.engineAlone, r.patternTable, r.restores, r.latencyTable, r.recoveryTable, r.queryTable, r.brokersAlone, r.startTable} {
+	for _, part := range []func(*strings.Builder){r.nexmarkTable, r.workloads, r.engineAlone, r.patternTable, r.restores, r.latencyTable, r.recoveryTable, r.queryTable, r.brokersAlone, r.quotaTable, r.startTable} {
 		part(&b)
 	}
 	return strings.TrimRight(b.String(), "\n") + "\n"

@@ -32,6 +32,7 @@ type report struct {
 	latencies []latency
 	recovered []recovered
 	queries   []queried
+	quotas    []quotaRun
 	loads     []brokerLoad
 }
 
