@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package broker is one durable node that speaks the Kafka protocol: topics,
-// produce and fetch, consumer groups, idempotent producers and transactions,
+// produce and fetch, consumer, streams and share groups, transactions,
 // for Kafka's own clients, librdkafka, franz-go and the like. It
 // runs in a process of its own (millrace broker) or inside a program, with TCP
 // or without ([Broker.Dial]), on a directory or in memory.
@@ -9,6 +9,13 @@
 //	b, err := broker.Open(ctx, broker.Config{Dir: "data", Listen: "127.0.0.1:9092"})
 //	...
 //	defer b.Close()
+//
+// # Among strangers
+//
+// By default the broker trusts every client. [Config.Listeners] add TLS and SASL.
+// Once a listener authenticates, the broker refuses all that no ACL allows;
+// [Config.Authorizer] decides in Go instead. Clients manage users, ACLs and quotas
+// through the protocol. See security.md, acls.md and quotas.md in docs/guide.
 //
 // # What an acknowledgement means
 //
@@ -30,7 +37,7 @@
 // client hears of it.
 //
 // acks=0 promises nothing. Committed offsets and the state of groups follow the
-// same policy. The creation and deletion of topics and the reservation of
+// same policy. Changes of topics, users, ACLs and quotas and the reservation of
 // producer ids are always durable when they are acknowledged. A broker in memory
 // forgets everything when it is closed.
 //
@@ -42,7 +49,8 @@
 // # Limits
 //
 // One node: no replication yet, though the high watermark and in-sync replicas
-// are there for it. Not yet: quotas, TLS, SASL and ACLs. ApiVersions announces only what is there; the
+// are there for it. No Kerberos, no delegation tokens.
+// ApiVersions announces only what is there; the
 // comment at the head of each request's file says which versions.
 //
 // Configs are those in one table (internal/conf/table.go): what is not in it is refused,
@@ -61,7 +69,7 @@
 // # Files
 //
 //	DIR/lock                    held while a broker is open
-//	DIR/metadata                cluster id, topics, configs, producer ids, see
+//	DIR/metadata                topics, configs, users, ACLs, quotas, see
 //	                            docs/reference/metadata.md
 //	DIR/topics/ID/PARTITION/    a log, see docs/reference/log.md; ID in hex
 package broker
