@@ -82,10 +82,7 @@ func (b *Broker) createInternalTopic(ctx context.Context, r *request, t kmsg.Top
 	if err := b.authorizeCreation(r, t.Topic); err != nil {
 		return err
 	}
-	rt := kmsg.CreateTopicsRequestTopic{Topic: t.Topic, NumPartitions: t.NumPartitions, ReplicationFactor: t.ReplicationFactor}
-	if rt.ReplicationFactor == 0 {
-		rt.ReplicationFactor = -1
-	}
+	rt := kmsg.CreateTopicsRequestTopic{Topic: t.Topic, NumPartitions: t.NumPartitions, ReplicationFactor: cmp.Or(t.ReplicationFactor, -1)}
 	for _, c := range t.Configs {
 		rt.Configs = append(rt.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: c.Key, Value: &c.Value})
 	}
