@@ -54,13 +54,25 @@ func (d *Defaults) CheckStreams(set map[string]string) error {
 		}
 		return nil
 	}
+	atLeast := func(name string, least int64) error {
+		if _, own := set[name]; own && v.number(name) < least {
+			return refusal.New(ErrInvalid, "%s must be greater than or equal to %d", name, least)
+		}
+		return nil
+	}
+	atMost := func(name string, most int64) error {
+		if _, own := set[name]; own && v.number(name) > most {
+			return refusal.New(ErrInvalid, "%s must be less than or equal to %d", name, most)
+		}
+		return nil
+	}
 	err := cmp.Or(
 		within("streams.session.timeout.ms", bound("min.session.timeout.ms"), bound("max.session.timeout.ms")),
 		within("streams.heartbeat.interval.ms", bound("min.heartbeat.interval.ms"), bound("max.heartbeat.interval.ms")),
 		within("streams.assignment.interval.ms", bound("min.assignment.interval.ms"), bound("max.assignment.interval.ms")),
-		within("streams.task.offset.interval.ms", bound("min.task.offset.interval.ms"), maxInt32),
-		within("streams.num.standby.replicas", 0, bound("max.standby.replicas")),
-		within("streams.num.warmup.replicas", 0, bound("max.warmup.replicas")),
+		atLeast("streams.task.offset.interval.ms", bound("min.task.offset.interval.ms")),
+		atMost("streams.num.standby.replicas", bound("max.standby.replicas")),
+		atMost("streams.num.warmup.replicas", bound("max.warmup.replicas")),
 	)
 	if s := d.ForStreams(set); err == nil && s.HeartbeatInterval >= s.SessionTimeout {
 		return refusal.New(ErrInvalid, "streams.session.timeout.ms (%d) must be greater than streams.heartbeat.interval.ms (%d).",
@@ -69,13 +81,22 @@ func (d *Defaults) CheckStreams(set map[string]string) error {
 	return err
 }
 
+func checkTaskAssignor(name, value string) error {
+	if value != "sticky" {
+		return refusal.New(ErrInvalid, "%s '%s' is not a registered task assignor. Registered assignors are: [sticky].", name, value)
+	}
+	return nil
+}
+
 // checkClientTags bounds the tags that the assignor compares. Kafka Streams allows a client 5 tags of 20 characters.
 func checkClientTags(name, value string) error {
 	switch tags := slices.Sorted(slices.Values(Elements(value))); {
 	case len(tags) > 16 || len(value) > 1000:
 		return refusal.New(ErrInvalid, "%s takes at most 16 tags in 1000 bytes.", name)
-	case slices.Contains(tags, "") || len(slices.Compact(tags)) < len(tags):
-		return invalid(name, value, "A tag is empty or named twice")
+	case slices.Contains(tags, ""):
+		return refusal.New(ErrInvalid, "Configuration '%s' values must not be empty.", name)
+	case len(slices.Compact(tags)) < len(tags):
+		return refusal.New(ErrInvalid, "%s must not contain duplicate tag keys.", name)
 	}
 	return nil
 }

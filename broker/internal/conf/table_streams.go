@@ -85,7 +85,7 @@ var streamsOptions = []Option{
 		Doc: "The assignors of streams groups. There is one.",
 	},
 	{
-		Group: "streams.assignor.name", Type: typeStr, Default: "sticky", allowed: []string{"sticky"},
+		Group: "streams.assignor.name", Type: typeStr, Default: "sticky", rule: checkTaskAssignor,
 		Doc: "The assignor of a streams group. There is one.",
 	},
 }
