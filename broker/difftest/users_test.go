@@ -3,9 +3,9 @@
 package difftest
 
 import (
-"fmt"
+	"fmt"
 
-"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // The dialogues of a listener with SASL are compared by TestDialoguesOfSASL in package broker.
