@@ -60,7 +60,7 @@ func TestAlterGroupConfigs(t *testing.T) {
 		heartbeatKey + "=6000 GROUP_CONFIG [" + heartbeatKey + "=6000 GROUP_CONFIG] [group." + heartbeatKey + "=5000 DEFAULT_CONFIG]",
 		sessionKey + "=50000 GROUP_CONFIG [" + sessionKey + "=50000 GROUP_CONFIG] [group." + sessionKey + "=45000 DEFAULT_CONFIG]",
 	}
-	if diff := cmp.Diff(want, described(c, ofGroup, "g")); diff != "" {
+	if diff := cmp.Diff(want, described(c, ofGroup, "g", heartbeatKey, sessionKey)); diff != "" {
 		t.Errorf("configs of g: %s", diff)
 	}
 	if got := described(c, ofGroup, "h", sessionKey); !cmp.Equal(got, []string{sessionKey + "=45000 DEFAULT_CONFIG [group." + sessionKey + "=45000 DEFAULT_CONFIG]"}) {

@@ -133,7 +133,7 @@ func startJavaWorker(ctx context.Context, t *testing.T, cmd *exec.Cmd) *javaWork
 
 func (w *javaWorker) says(command, pattern string) {
 	w.t.Helper()
-	fmt.Fprintln(w.in, command)
+	_, _ = fmt.Fprintln(w.in, command) // a worker that has ended gives no answer
 	for w.out.Scan() {
 		if got, ok := strings.CutPrefix(w.out.Text(), "answer: "); ok {
 			if match, _ := path.Match(pattern, got); !match {

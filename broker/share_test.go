@@ -119,17 +119,18 @@ func TestShareAcknowledgementsOfLostRecordsDoNotCountForNewOnes(t *testing.T) {
 func TestAShareAcknowledgementIsAnsweredOnlyOnceItIsInTheLog(t *testing.T) {
 	inWorkshop(t, func(w *workshop) {
 		const state = "__share_group_state"
-		w.fill(4)
+		w.fill(401)
 		a := w.join("a")
-		a.gets(10, "0-3#1")
+		a.gets(10, "0-400#1")
 		w.SetFollower(state, 0, 2, w.LogEndOffset(state, 0))
 		time.AfterFunc(5*time.Second, func() { w.SetFollower(state, 0, 2, 1000) })
 		takes(w.t, "the acknowledgement", 5, func() { a.acks("0-0:a", nil) })
 		w.disk.Limit(used(w.t, w.disk))
-		a.acks("1-1:a", kerr.InvalidRecordState) // the locks are gone with the state that was ahead of the log
+		// The record is longer than a block. Its append fails, and the locks go with the state that was ahead of the log.
+		a.acks("1-400:"+strings.Repeat("ra", 200), kerr.InvalidRecordState)
 		w.disk.Limit(1 << 30)
-		a.gets(10, "1-3#1")
-		a.acks("1-3:a", nil)
+		a.gets(10, "1-400#1")
+		a.acks("1-400:a", nil)
 	})
 }
 

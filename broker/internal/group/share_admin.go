@@ -29,8 +29,8 @@ func (e shareDescribeEvent) apply(c *core) {
 	d := kmsg.NewShareGroupDescribeResponseGroup()
 	d.GroupID, d.ErrorCode, d.ErrorMessage = e.group, f.code, f.message()
 	if f.code == errInvalidGroupID {
-d.ErrorMessage = nil // as in Kafka
-}
+		d.ErrorMessage = nil // as in Kafka
+	}
 	if s != nil {
 		d.GroupState, d.GroupEpoch, d.AssignmentEpoch, d.Assignor = s.stateName(), s.epoch, s.assignmentEpoch, shareAssignor
 		for _, id := range s.ids() {

@@ -12,7 +12,8 @@ import (
 func TestShareAssignmentsAreWholeEvenAndSticky(t *testing.T) {
 	for seed := range uint64(100) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
-		a, b, n := Topic{"a", [16]byte{1}, 1 + rnd.Int32N(8)}, Topic{"b", [16]byte{2}, 1 + rnd.Int32N(3)}, 0
+		a, b := Topic{"a", [16]byte{1}, 1 + rnd.Int32N(8)}, Topic{"b", [16]byte{2}, 1 + rnd.Int32N(3)}
+		n := int(a.Partitions + b.Partitions)
 		topics, s := NewTopics([]Topic{a, b}), newShareGroup()
 		for range 30 {
 			delete(s.members, fmt.Sprint(rnd.IntN(30)))
@@ -27,7 +28,7 @@ func TestShareAssignmentsAreWholeEvenAndSticky(t *testing.T) {
 					}
 				}
 			}
-			if n = int(a.Partitions + b.Partitions); len(readers) != n || slices.Min(loads) < max(1, slices.Max(loads)-1) {
+			if len(readers) != n || slices.Min(loads) < max(1, slices.Max(loads)-1) {
 				t.Fatalf("seed %d: %d of %d partitions are read, members have %v", seed, len(readers), n, loads)
 			}
 			for p, got := range readers {

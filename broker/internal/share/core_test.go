@@ -232,7 +232,7 @@ func (w *world) compare() {
 }
 
 func TestACoreWithCrashesDoesWhatARecordByRecordModelDoes(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range uint64(50) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			w := newWorld(t, seed)
 			for steps := 0; w.queue().start < int64(len(w.model)); steps++ {

@@ -93,10 +93,10 @@ func (f *fetching) findSources() {
 	}
 	f.c.update(f.session, nil, missing)
 	if f.Epoch == openingEpoch { // later responses have only the partitions with news
-for _, p := range all {
-f.result(p)
-}
-}
+		for _, p := range all {
+			f.result(p)
+		}
+	}
 }
 
 // await tries to acquire records until it has some, or the client's patience ends.
