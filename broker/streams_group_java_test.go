@@ -67,7 +67,7 @@ func (j *streamsJVM) await(ctx context.Context, text string, commands ...string)
 	j.t.Helper()
 	for !strings.Contains(j.output(), text) {
 		for _, command := range commands {
-			fmt.Fprintln(j.in, command)
+			_, _ = fmt.Fprintln(j.in, command)
 		}
 		select {
 		case <-ctx.Done():
@@ -102,15 +102,15 @@ func TestKafkaStreamsRunsInAStreamsGroup(t *testing.T) {
 		}
 	}
 	app := startStreamsJVM(t, java(b.Addr(), t.TempDir()))
-	fmt.Fprintln(app.in, "start a")
+	_, _ = fmt.Fprintln(app.in, "start a")
 	count()
-	fmt.Fprintln(app.in, "start b")
+	_, _ = fmt.Fprintln(app.in, "start b")
 	count()
 	app.await(ctx, "b has a copy PROMOTED")
 	app.await(ctx, "a knows {a=2, b=2}", "hosts a")
 
 	epoch := describeStreams(c, "counter").Epoch
-	fmt.Fprintln(app.in, "stop b start b")
+	_, _ = fmt.Fprintln(app.in, "stop b start b")
 	app.await(ctx, "b is NOT_RUNNING")
 	count()
 	if got := describeStreams(c, "counter").Epoch; got != epoch {

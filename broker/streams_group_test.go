@@ -4,6 +4,7 @@ package broker_test
 
 import (
 	"net"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
@@ -82,7 +83,7 @@ func TestStreamsGroupHasMetrics(t *testing.T) {
 		Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "lines", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}},
 	})
 	page := httptest.NewRecorder()
-	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(page, httptest.NewRequest("GET", "/", nil))
+	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/", nil))
 	for _, want := range []string{`groups{state="Stable",type="streams"} 1`, `group_lag{group="app",topic="lines"} 2`} {
 		if !strings.Contains(page.Body.String(), want) {
 			t.Errorf("the metrics lack %s", want)

@@ -22,7 +22,7 @@ func (s *streamsGroup) layOut(topics *Topics) {
 	h := fnv.New64a()
 	for _, name := range tasks.Topics(s.topology) {
 		if t := topics.byName[name]; t != nil {
-			fmt.Fprintf(h, "%s %x %d\n", name, t.ID, t.Partitions)
+			_, _ = fmt.Fprintf(h, "%s %x %d\n", name, t.ID, t.Partitions)
 		}
 	}
 	if hash := int64(h.Sum64()); hash != s.hash || s.seen == nil {

@@ -23,7 +23,7 @@ func large(ID) int64 { return 1_000_000 }
 func parseMembers(text string) (members []Member) {
 	for line := range strings.SplitSeq(text, " | ") {
 		m := Member{ID: line[:2], Process: line[:1], Tags: map[string]string{"zone": line[1:2]}, Target: Set{}, Lags: map[ID]int64{}}
-		for _, word := range strings.Fields(line[3:]) {
+		for word := range strings.FieldsSeq(line[3:]) {
 			id, role := ID{"s", int32(word[1] - '0')}, Role(strings.IndexByte("DSWA", word[0]))
 			if role != None {
 				m.Target[id] = role

@@ -16,7 +16,7 @@ func parseTopology(text string) *Topology {
 	t := new(Topology)
 	for i, line := range strings.Split(text, "|") {
 		s, g := Subtopology{SubtopologyID: fmt.Sprint(i)}, CopartitionGroup{}
-		for _, word := range strings.Fields(line) {
+		for word := range strings.FieldsSeq(line) {
 			switch word[0] {
 			case '<':
 				g.RepartitionSourceTopics = append(g.RepartitionSourceTopics, int16(len(s.RepartitionSourceTopics)))
