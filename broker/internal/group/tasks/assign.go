@@ -198,7 +198,7 @@ func (t *task) had(role Role) *thread {
 // least returns the first of the least threads among those that fit, or nil.
 func least(threads []*thread, fits func(*thread) bool, compare func(a, b *thread) int) (best *thread) {
 	for _, th := range threads {
-		if fits(th) && (best == nil || compare(th, best) < 0) {
+		if (best == nil || compare(th, best) < 0) && fits(th) {
 			best = th
 		}
 	}
