@@ -402,6 +402,7 @@ func (m *member) Rebalance() { m.group.again() }
 func (m *member) Leave(ctx context.Context, stay bool) error {
 	m.in.delivered()
 	id, _ := m.client.GroupMetadata()
+	m.hearts.leaving.Store(true)
 	err := m.client.LeaveGroupContext(ctx) // sends nothing for a static member
 	m.hearts.end()
 	if err == nil && m.cfg.Instance != "" && !stay && id != "" {

@@ -31,7 +31,8 @@ type session struct {
 	every  time.Duration // between heartbeats
 	expiry *time.Timer   // calls expire
 
-	until atomic.Pointer[time.Time] // the end of the lease, as of the last heartbeat; nil: there is none
+	until   atomic.Pointer[time.Time] // the end of the lease, as of the last heartbeat; nil: there is none
+	leaving atomic.Bool               // a heartbeat may arrive after the member has left
 
 	mu      sync.Mutex
 	lease   core.Lease
@@ -121,7 +122,7 @@ func (s *session) beat(ctx context.Context) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.lease.Answer(err) {
+	if s.lease.Answer(err) && !s.leaving.Load() {
 		s.log.Warn("the group has given this instance's partitions to others: what was not sent yet is dropped", "cause", err)
 	}
 	now = time.Now()
