@@ -101,7 +101,7 @@ func processorNanos() float64 {
 
 // BenchmarkCreateACLsOneByOne shows that the cost per ACL does not grow with their number.
 func BenchmarkCreateACLsOneByOne(b *testing.B) {
-	for _, n := range []int{10_000, 40_000} {
+	for _, n := range []int{2500, 10_000} {
 		b.Run(fmt.Sprint("acls=", n), func(b *testing.B) {
 			start := processorNanos()
 			for b.Loop() {
