@@ -22,7 +22,8 @@ public class ShareWorker {
                 var out = new StringJoiner(" ").setEmptyValue("ok");
                 if (line.equals("poll")) {
                     for (held.clear(); held.isEmpty(); ) {
-                        consumer.poll(Duration.ofSeconds(1)).forEach(held::add);
+                        // One long poll: each further call asks for a fetch, which may lock records unseen.
+                        consumer.poll(Duration.ofMinutes(5)).forEach(held::add);
                     }
                     held.forEach(r -> out.add(r.offset() + "#" + r.deliveryCount().get()));
                 } else {
