@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/access"
 )
 
 // ID implements [Cluster].
@@ -68,7 +70,7 @@ func (k *Kafka) describe(ctx context.Context, req *kmsg.MetadataRequest, found m
 			continue
 		}
 		if err != nil && !errors.Is(err, kerr.LeaderNotAvailable) {
-			return fmt.Errorf("describe topic %q: %w", *t.Topic, err)
+			return fmt.Errorf("describe topic %q: %w", *t.Topic, access.Needs("DESCRIBE", err))
 		}
 		if len(t.Partitions) > 0 {
 			found[*t.Topic] = Topic{ID: t.TopicID, Partitions: int32(len(t.Partitions)), Private: t.IsInternal}
@@ -109,7 +111,7 @@ func (k *Kafka) CreateTopics(ctx context.Context, topics []NewTopic) error {
 			case errors.Is(err, kerr.InvalidConfig), errors.Is(err, kerr.PolicyViolation):
 				errs = append(errs, fmt.Errorf("create topic %q: %w: %w%s", t.Topic, ErrConfig, err, detail(t.ErrorMessage)))
 			default:
-				errs = append(errs, fmt.Errorf("create topic %q: %w%s", t.Topic, err, detail(t.ErrorMessage)))
+				errs = append(errs, fmt.Errorf("create topic %q: %w%s", t.Topic, access.Needs("CREATE", err), detail(t.ErrorMessage)))
 			}
 		}
 		req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.CreateTopicsRequestTopic) bool { return !later[t.Topic] })
@@ -190,7 +192,7 @@ func (k *Kafka) SetTopicConfigs(ctx context.Context, topic string, configs map[s
 	}
 	for _, r := range resp.Resources {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return fmt.Errorf("change the configs of topic %q: %w%s", topic, err, detail(r.ErrorMessage))
+			return fmt.Errorf("change the configs of topic %q: %w%s", topic, access.Needs("ALTER_CONFIGS", err), detail(r.ErrorMessage))
 		}
 	}
 	return nil
@@ -218,7 +220,7 @@ func (k *Kafka) DeleteRecords(ctx context.Context, before map[Partition]int64) e
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				errs = append(errs, fmt.Errorf("delete records of %s-%d: %w", t.Topic, p.Partition, err))
+				errs = append(errs, fmt.Errorf("delete records of %s-%d: %w", t.Topic, p.Partition, access.Needs("DELETE", err)))
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/runtime/link/cursor"
 	"github.com/millrace/millrace/internal/runtime/link/outbox"
 )
@@ -65,7 +66,7 @@ func (d *Dest) Acked(offset int64) {
 func (d *Dest) acked(r *kgo.Record, err error) {
 	s := r.Context.(*slab)
 	if err != nil {
-		s.lane.fail(fmt.Errorf("produce to %s: %w", d.name(r), err))
+		s.lane.fail(fmt.Errorf("produce to %s: %w", d.name(r), access.Needs("WRITE", err)))
 	} else {
 		d.Acked(r.Offset)
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/access"
 )
 
 // Occupants are the members of the application's group, by kind. Each is its client id and host.
@@ -26,7 +28,7 @@ func (k *Kafka) Occupants(ctx context.Context) (o Occupants, _ error) {
 		return err
 	})
 	if err != nil {
-		return o, fmt.Errorf("describe the group: %w", err)
+		return o, fmt.Errorf("describe the group: %w", access.Needs("DESCRIBE", err))
 	}
 	return o, nil
 }

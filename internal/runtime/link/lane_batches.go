@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link/batch"
 	"github.com/millrace/millrace/internal/runtime/link/outbox"
@@ -80,7 +81,7 @@ func (l *batchLane) Append(d *Dest, key, value []byte, timestamp int64, headers 
 	}
 	if d.Num == AnyPartition && d.leaders == nil {
 		if err := l.describe(d); err != nil {
-			return l.fail(fmt.Errorf("produce to %s: %w", d.Topic, err))
+			return l.fail(fmt.Errorf("produce to %s: %w", d.Topic, access.Needs("WRITE", err)))
 		}
 	}
 	l.mu.Lock()

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/runtime/link/batch"
 	"github.com/millrace/millrace/internal/runtime/link/outbox"
 )
@@ -112,7 +113,7 @@ func (l *batchLane) Commit(ctx context.Context, m Member, offsets map[Partition]
 		next, err = l.txn.end(ctx, producer)
 	}
 	if err != nil {
-		return l.fail(l.cause(fmt.Errorf("commit a transaction: %w", err)))
+		return l.fail(l.cause(fmt.Errorf("commit a transaction: %w", access.Needs("WRITE", err))))
 	}
 	l.mu.Lock()
 	l.producer, l.txn.wrote = next, false
@@ -194,7 +195,7 @@ func (l *batchLane) add(req *kmsg.AddPartitionsToTxnRequest) error {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil && !errors.Is(err, kerr.OperationNotAttempted) {
-				return fmt.Errorf("%s-%d: %w", t.Topic, p.Partition, err)
+				return fmt.Errorf("%s-%d: %w", t.Topic, p.Partition, access.Needs("WRITE", err))
 			}
 		}
 	}

@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	core "github.com/millrace/millrace/internal/runtime/link/member"
+
+	"github.com/millrace/millrace/internal/access"
 )
 
 // member is a [Member] by the classic group protocol with an assignor of our own.
@@ -222,7 +224,7 @@ func fetchError(ctx context.Context, p Partition, err error) error {
 	if _, ok := errors.AsType[*kgo.ErrDataLoss](err); ok {
 		return nil
 	}
-	return fmt.Errorf("fetch %s: %w", p, err)
+	return fmt.Errorf("fetch %s: %w", p, access.Needs("READ", err))
 }
 
 // Pause implements [Member].
@@ -335,7 +337,7 @@ func (m *member) commit(ctx context.Context, offsets map[string]map[int32]kgo.Ep
 						unknown = append(unknown, t.Topic)
 					}
 				case core.Failed:
-					err = fmt.Errorf("commit the offset of %s-%d: %w", t.Topic, p.Partition, perr)
+					err = fmt.Errorf("commit the offset of %s-%d: %w", t.Topic, p.Partition, access.Needs("READ", perr))
 				}
 			}
 		}

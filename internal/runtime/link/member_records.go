@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link/batch"
 )
@@ -93,7 +94,7 @@ func (r *records) failed(ctx context.Context, p Partition, err error) error {
 	}
 	to, err := r.goOn(ctx, p, Position{Offset: was.Offset, Epoch: was.Epoch})
 	if err != nil {
-		return fmt.Errorf("fetch %s: %w", p, err)
+		return fmt.Errorf("fetch %s: %w", p, access.Needs("READ", err))
 	}
 	r.seek(map[Partition]int64{p: to.Offset})
 	return nil

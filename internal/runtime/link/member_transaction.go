@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/mutant"
 	"github.com/millrace/millrace/internal/runtime/link/batch"
 	core "github.com/millrace/millrace/internal/runtime/link/member"
@@ -120,7 +121,7 @@ func (m *member) sendWithin(ctx context.Context, t *transactions, p batch.Produc
 					unknown = append(unknown, rt.Topic)
 				}
 			case core.Failed:
-				return false, nil, fmt.Errorf("%s-%d: %w", rt.Topic, rp.Partition, err)
+				return false, nil, fmt.Errorf("%s-%d: %w", rt.Topic, rp.Partition, access.Needs("READ", err))
 			}
 		}
 	}
@@ -140,7 +141,7 @@ func (t *transactions) addOffsets(ctx context.Context, p batch.Producer, group s
 			return nil
 		}
 		if !retryTxn(ctx, err, try) {
-			return fmt.Errorf("add the group's offsets to the transaction: %w", err)
+			return fmt.Errorf("add the group's offsets to the transaction: %w", access.Needs("READ", err))
 		}
 	}
 }

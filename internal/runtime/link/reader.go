@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/plan"
 )
 
@@ -55,7 +56,7 @@ func (r *reader) Next(ctx context.Context) ([]plan.Raw, Position, error) {
 			return recs, r.next, nil
 		}
 		if !retriable(err) || ctx.Err() != nil {
-			return nil, r.next, fmt.Errorf("read %s from offset %d: %w", r.part, r.next.Offset, err)
+			return nil, r.next, fmt.Errorf("read %s from offset %d: %w", r.part, r.next.Offset, access.Needs("READ", err))
 		}
 		r.leader = -1
 		r.failed++

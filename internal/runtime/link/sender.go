@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/runtime/link/batch"
 	"github.com/millrace/millrace/internal/runtime/link/cursor"
 	"github.com/millrace/millrace/internal/runtime/link/outbox"
@@ -99,6 +100,9 @@ func (k *Kafka) identify(ctx context.Context) (batch.Producer, error) {
 			if err = kerr.ErrorForCode(resp.ErrorCode); err == nil {
 				return batch.Producer{ID: resp.ProducerID, Epoch: resp.ProducerEpoch}, nil
 			}
+		}
+		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+			err = fmt.Errorf("the user may not WRITE any topic: %w", err)
 		}
 		if !kerr.IsRetriable(err) || wait(ctx, try) != nil {
 			return batch.Producer{}, fmt.Errorf("ask for a producer id: %w", err)
@@ -206,7 +210,7 @@ func (l *batchLane) handle(r *outbox.Request, producer batch.Producer) {
 			l.box.Retry(b, now.Add(f.backoff(b.Tries+1)))
 		default:
 			if f.err != nil && failure == nil {
-				failure = fmt.Errorf("produce to %s: %w", b.Partition(), f.err)
+				failure = fmt.Errorf("produce to %s: %w", b.Partition(), access.Needs("WRITE", f.err))
 			}
 			l.box.Remove(b)
 			gone = append(gone, b)

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/runtime/link/batch"
 )
 
@@ -126,7 +127,7 @@ func (k *Kafka) initTransactions(ctx context.Context, id string) (batch.Producer
 			err = nil
 		}
 	}
-	return batch.Producer{}, fmt.Errorf("begin transactions as %q: %w", id, err)
+	return batch.Producer{}, fmt.Errorf("begin transactions as %q: %w", id, access.Needs("WRITE", err))
 }
 
 // fenceAtOnce is how many transactional ids Fence describes with one request.

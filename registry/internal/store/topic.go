@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/internal/access"
 )
 
 // maxMessageBytes is the max.message.bytes of a new topic.
@@ -43,7 +45,7 @@ func (s *Store) prepareTopic(ctx context.Context) error {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return s.createTopic(ctx, admin)
 	case err != nil:
-		return fmt.Errorf("describe topic %s: %w", s.cfg.Topic, err)
+		return fmt.Errorf("describe topic %s: %w", s.cfg.Topic, access.Needs("DESCRIBE_CONFIGS", err))
 	}
 	for _, c := range topic.Configs {
 		if c.Key == "cleanup.policy" && c.MaybeValue() != "compact" {
@@ -67,7 +69,7 @@ func (s *Store) createTopic(ctx context.Context, admin *kadm.Client) error {
 	case err == nil:
 		s.cfg.Logger.Info("the registry's topic is created", "topic", s.cfg.Topic, "replicas", replicas)
 	case !errors.Is(err, kerr.TopicAlreadyExists):
-		return fmt.Errorf("create topic %s: %w", s.cfg.Topic, err)
+		return fmt.Errorf("create topic %s: %w", s.cfg.Topic, access.Needs("CREATE", err))
 	}
 	return nil
 }

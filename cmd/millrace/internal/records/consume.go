@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/access"
 )
 
 // consumeFlags are those of "consume".
@@ -212,7 +213,7 @@ func (p *printer) run(ctx context.Context) error {
 func (p *printer) all(fetches kgo.Fetches) (done bool, err error) {
 	for _, e := range fetches.Errors() {
 		if !errors.Is(e.Err, context.DeadlineExceeded) && !errors.Is(e.Err, context.Canceled) {
-			return true, fmt.Errorf("fetch %s:%d: %w", e.Topic, e.Partition, e.Err)
+			return true, fmt.Errorf("fetch %s:%d: %w", e.Topic, e.Partition, access.Needs("READ", e.Err))
 		}
 	}
 	for it := fetches.RecordIter(); !it.Done(); {

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/access"
 )
 
 // NewProduce is "millrace produce".
@@ -131,7 +132,7 @@ func (p *producer) run(ctx context.Context, next func(context.Context) (*kgo.Rec
 	defer p.mu.Unlock()
 	switch {
 	case p.err != nil:
-		return fmt.Errorf("produce: %w", p.err)
+		return fmt.Errorf("produce: %w", access.Needs("WRITE", p.err))
 	case ended == io.EOF: //nolint:errorlint // next's own word, never wrapped
 		return nil
 	default:

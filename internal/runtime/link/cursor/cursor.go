@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
 )
@@ -287,7 +288,7 @@ func (s *Set) AddError(err error) { s.errs = append(s.errs, err) }
 // fail ends a cursor with an error, which Take returns.
 func (s *Set) fail(c *cursor, err error) {
 	c.failed = true
-	s.AddError(fmt.Errorf("fetch %s: %w", c.part, err))
+	s.AddError(fmt.Errorf("fetch %s: %w", c.part, access.Needs("READ", err)))
 }
 
 // needLeader has the leader looked up after a failure.
