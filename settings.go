@@ -24,6 +24,7 @@ type settings struct {
 	brokers   string
 	tls       access.TLS
 	httpTLS   access.TLS
+	tokens    access.Tokens
 	logLevel  string
 	logFormat string
 	describe  describeFlag
@@ -55,6 +56,9 @@ func (s *settings) flags() *flag.FlagSet {
 	f.StringVar(&e.SASL.Mechanism, "sasl-mechanism", e.SASL.Mechanism, "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER (default PLAIN if there is a user)")
 	f.StringVar(&e.SASL.User, "user", e.SASL.User, "user of SASL")
 	f.Var((*secret)(&e.SASL.Password), "password", "password, or token of OAUTHBEARER; better in the environment")
+	f.StringVar(&s.tokens.File, "token-file", "", "`file` with the token of OAUTHBEARER, read for each login")
+	f.StringVar(&s.tokens.URL, "token-url", "", "`URL` at which an OAuth provider gives tokens, for the client id --user and the secret --password")
+	f.StringVar(&s.tokens.Scope, "token-scope", "", "`scopes` to ask for at --token-url")
 
 	f.Var((*size)(&e.MemoryLimit), "memory-limit", "`bytes` of state and of records in hand, with K, M or G behind it (default 512M)")
 	s.onceIfBundled = s.onceIfBundled || e.Guarantee == processor.AtLeastOnce
@@ -150,7 +154,11 @@ func (s *settings) finish() error {
 			}
 		}
 	}
-	s.Engine.SASL = processor.SASL(access.SASL(s.Engine.SASL).Complete())
+	login, err := s.tokens.Complete(access.SASL(s.Engine.SASL), s.tls.CA)
+	if err != nil {
+		return err
+	}
+	s.Engine.SASL = processor.SASL(login)
 	if len(s.Brokers) == 0 && (s.Engine.TLS != nil || s.Engine.SASL.Mechanism != "") {
 		return errors.New("TLS and SASL are for a cluster: say --brokers host:port")
 	}

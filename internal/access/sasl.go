@@ -55,10 +55,10 @@ func (s SASL) Client() (sasl.Mechanism, error) {
 		if s.Token == nil {
 			return nil, errors.New("SASL mechanism OAUTHBEARER needs a token")
 		}
-		return oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
+		return bearer{oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
 			token, err := s.Token(ctx)
 			return oauth.Auth{Token: token}, err
-		}), nil
+		})}, nil
 	}
 	return nil, fmt.Errorf("SASL mechanism %q is not one of %s", s.Mechanism, Mechanisms)
 }

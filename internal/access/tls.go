@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"os"
+	"sync/atomic"
 )
 
 // TLS is how connections are encrypted, as flags say it. The zero value is not at all;
@@ -44,9 +45,25 @@ func (t TLS) Config() (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("--%[1]scert %[2]s --%[1]skey %[3]s: %[4]w", t.Of, t.Cert, t.Key, err)
 		}
-		cfg.Certificates = []tls.Certificate{pair}
+		cfg.Certificates, cfg.GetClientCertificate = []tls.Certificate{pair}, t.renewing(&pair)
 	}
 	return cfg, nil
+}
+
+// renewing reads the client's certificate for each handshake, so that a program outlives it.
+// While the files are no pair, as in the middle of a renewal, the last pair serves.
+func (t TLS) renewing(first *tls.Certificate) func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+	var last atomic.Pointer[tls.Certificate]
+	last.Store(first)
+	return func(server *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		if pair, err := tls.LoadX509KeyPair(t.Cert, t.Key); err == nil {
+			last.Store(&pair)
+		}
+		if pair := last.Load(); server.SupportsCertificate(pair) == nil {
+			return pair, nil
+		}
+		return new(tls.Certificate), nil // none: the server may do without
+	}
 }
 
 // ServerOf is the configuration of a server that has the certificate of a client's, and answers only clients with a

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 
@@ -20,7 +21,7 @@ import (
 
 // Client returns a client of the cluster that the flags name, after one of its
 // brokers has answered. The caller closes it. Errors: UsageError,
-// ErrUnreachable.
+// ErrUnreachable, a refused login.
 func (f *Flags) Client(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
 	all, err := f.Options()
 	if err != nil {
@@ -35,6 +36,9 @@ func (f *Flags) Client(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error
 	// A ping tells at once what is wrong; requests would try again and again.
 	if err := cl.Ping(ctx); err != nil {
 		cl.Close()
+		if errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism) {
+			return nil, fmt.Errorf("log in at %s: %w", f.Brokers, err)
+		}
 		if why := f.mismatch(ctx, err); why != "" {
 			return nil, fmt.Errorf("%w: %s: %s (%w)", ErrUnreachable, f.Brokers, why, err)
 		}
@@ -107,21 +111,23 @@ func (f *Flags) TLSConfig() (*tls.Config, error) {
 }
 
 // credentials are those of the flags. What no flag says is in the environment.
-func (f *Flags) credentials() access.SASL {
-	return access.SASL{
+func (f *Flags) credentials() (access.SASL, error) {
+	return f.Tokens.Complete(access.SASL{
 		Mechanism: cmp.Or(f.Mechanism, os.Getenv(envMechanism)),
 		User:      cmp.Or(f.User, os.Getenv(envUser)), Password: cmp.Or(f.Password, os.Getenv(envPassword)),
-	}.Complete()
+	}, f.CA)
 }
 
 // sasl is nil without a mechanism and a user.
 func (f *Flags) sasl() (sasl.Mechanism, error) {
-	s := f.credentials()
+	s, err := f.credentials()
 	switch {
+	case err != nil:
+		return nil, Usagef("%v", err)
 	case s.Mechanism == "":
 		return nil, nil
-	case s.Mechanism == "OAUTHBEARER" && s.Password == "":
-		return nil, Usagef("--sasl-mechanism %s: no token in --password or $%s", s.Mechanism, envPassword)
+	case s.Mechanism == "OAUTHBEARER" && s.Token == nil:
+		return nil, Usagef("--sasl-mechanism %s: no token in --password or $%s, and no --token-file or --token-url", s.Mechanism, envPassword)
 	case s.Mechanism != "OAUTHBEARER" && (s.User == "" || s.Password == ""):
 		return nil, Usagef("--sasl-mechanism %s: no user or no password: --user or $%s, --password or $%s", s.Mechanism, envUser, envPassword)
 	}

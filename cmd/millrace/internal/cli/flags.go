@@ -25,6 +25,7 @@ type Flags struct {
 	CA, Cert, Key string // files, PEM
 
 	Mechanism, User, Password string // SASL
+	Tokens                    access.Tokens
 
 	// Dial connects to a broker in the tests' process; nil: TCP.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -33,10 +34,13 @@ type Flags struct {
 // Variables of the environment that flags have their defaults from: what a shell
 // session says once, and what should not be in a list of processes.
 const (
-	envBrokers   = "MILLRACE_BROKERS"
-	envMechanism = "MILLRACE_SASL_MECHANISM"
-	envUser      = "MILLRACE_USER"
-	envPassword  = "MILLRACE_PASSWORD"
+	envBrokers    = "MILLRACE_BROKERS"
+	envMechanism  = "MILLRACE_SASL_MECHANISM"
+	envUser       = "MILLRACE_USER"
+	envPassword   = "MILLRACE_PASSWORD"
+	envTokenFile  = "MILLRACE_TOKEN_FILE"
+	envTokenURL   = "MILLRACE_TOKEN_URL"
+	envTokenScope = "MILLRACE_TOKEN_SCOPE"
 )
 
 // Add gives cmd and the commands below it the flags.
@@ -53,7 +57,10 @@ func (f *Flags) Add(cmd *cobra.Command) {
 	p.StringVar(&f.Mechanism, "sasl-mechanism", "", "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER (default PLAIN if there is a user); $"+envMechanism)
 	p.StringVar(&f.User, "user", "", "user of SASL; $"+envUser)
 	p.StringVar(&f.Password, "password", "", "password, or token of OAUTHBEARER; better: $"+envPassword)
-	for _, name := range []string{"ca", "cert", "key"} {
+	p.StringVar(&f.Tokens.File, "token-file", os.Getenv(envTokenFile), "`file` with the token of OAUTHBEARER, read for each login; $"+envTokenFile)
+	p.StringVar(&f.Tokens.URL, "token-url", os.Getenv(envTokenURL), "`URL` at which an OAuth provider gives tokens, for the client id --user and the secret --password; $"+envTokenURL)
+	p.StringVar(&f.Tokens.Scope, "token-scope", os.Getenv(envTokenScope), "`scopes` to ask for at --token-url; $"+envTokenScope)
+	for _, name := range []string{"ca", "cert", "key", "token-file"} {
 		_ = cmd.MarkPersistentFlagFilename(name)
 	}
 	_ = cmd.RegisterFlagCompletionFunc("sasl-mechanism", cobra.FixedCompletions(strings.Split(access.Mechanisms, ", "), cobra.ShellCompDirectiveNoFileComp))

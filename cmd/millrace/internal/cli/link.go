@@ -14,8 +14,11 @@ import (
 
 // Link returns the flags as the engine's way to the cluster, for a group.
 func (f *Flags) Link(group string) (link.Config, error) {
-	cfg := link.Config{Brokers: access.Addresses(f.Brokers), Group: group, ClientID: "millrace", Dialer: f.Dial, SASL: f.credentials()}
+	cfg := link.Config{Brokers: access.Addresses(f.Brokers), Group: group, ClientID: "millrace", Dialer: f.Dial}
 	var err error
+	if cfg.SASL, err = f.credentials(); err != nil {
+		return cfg, Usagef("%v", err)
+	}
 	cfg.TLS, err = f.TLSConfig()
 	return cfg, err
 }

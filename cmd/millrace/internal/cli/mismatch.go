@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -30,21 +31,50 @@ func (f *Flags) mismatch(ctx context.Context, failure error) string {
 		return ""
 	}
 	login, err := f.sasl()
-	switch {
-	case err != nil:
+	if err != nil {
 		return ""
-	case security != nil && f.answers(ctx, nil):
-		return "the broker does not speak TLS there: leave out --tls, --ca, --cert, --key and --insecure"
-	case login != nil && f.answers(ctx, security):
+	}
+	// A broker tells its versions before the login, and its metadata only after it.
+	speaks := func(with *tls.Config) bool { return f.answers(ctx, with, kmsg.NewPtrApiVersionsRequest()) }
+	isOpen := func() bool {
+		return f.answers(ctx, security, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+	}
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](failure)
+	switch understood := speaks(security); {
+	case understood && login != nil && isOpen():
 		return "the broker asks for no user there: leave out --user, --sasl-mechanism and $" + envUser
-	case security == nil && f.answers(ctx, &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}): // nothing is told to it
-		return "the broker speaks TLS there: add --tls"
+	case understood && login == nil && !isOpen():
+		return "the broker asks for a login there: add --user and --password, or a token"
+	case understood, untrusted:
+	case security != nil && speaks(nil):
+		return "the broker does not speak TLS there: leave out --tls, --ca, --cert, --key and --insecure"
+	default:
+		return mismatchOfTLS(security != nil, speaks)
 	}
 	return ""
 }
 
-// answers reports whether a broker answers a client that does not log in.
-func (f *Flags) answers(ctx context.Context, security *tls.Config) bool {
+// mismatchOfTLS finds out whether a broker speaks TLS, and whether it wants a client certificate.
+func mismatchOfTLS(tried bool, speaks func(*tls.Config) bool) string {
+	var asked atomic.Bool
+	answered := speaks(&tls.Config{
+		MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, // nothing is told to it
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			asked.Store(true)
+			return new(tls.Certificate), nil
+		},
+	})
+	switch {
+	case answered && !tried:
+		return "the broker speaks TLS there: add --tls"
+	case !answered && asked.Load():
+		return "the broker asks for a valid client certificate of an authority that it trusts: see --cert and --key"
+	}
+	return ""
+}
+
+// answers reports whether a broker answers a request of a client that does not log in.
+func (f *Flags) answers(ctx context.Context, security *tls.Config, req kmsg.Request) bool {
 	opts := []kgo.Opt{kgo.ClientID("millrace"), kgo.SeedBrokers(access.Addresses(f.Brokers)...), kgo.RequestRetries(0)}
 	switch {
 	case f.Dial != nil:
@@ -59,8 +89,6 @@ func (f *Flags) answers(ctx context.Context, security *tls.Config) bool {
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{}
-	_, err = req.RequestWith(ctx, cl)
+	_, err = cl.Request(ctx, req)
 	return err == nil
 }
