@@ -197,7 +197,7 @@ func (c *Cluster) describe(ctx context.Context, name string) (*Detail, error) {
 		d.Partitions = append(d.Partitions, Partition{p.Partition, p.Leader, orEmpty(p.Replicas), orEmpty(p.ISR), groups.OffsetOf(starts, at), groups.OffsetOf(ends, at)})
 	}
 	configs, err := c.adm.DescribeTopicConfigs(ctx, name)
-	if err != nil {
+	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) { // readers of a topic need not have DescribeConfigs
 		return nil, err
 	}
 	for _, of := range configs {
