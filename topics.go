@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/access"
 )
 
 // CreateTopics makes topics that do not exist yet, with the brokers' default
@@ -31,11 +33,19 @@ func (i *Instance) CreateTopics(ctx context.Context, partitions int32, names ...
 		return fmt.Errorf("create topics: %w", err)
 	}
 	for _, topic := range made.Sorted() {
+		if errors.Is(topic.Err, kerr.TopicAuthorizationFailed) && exists(ctx, admin, topic.Topic) {
+			continue // brokers check the right to create a topic before they look for it
+		}
 		if topic.Err != nil && !errors.Is(topic.Err, kerr.TopicAlreadyExists) {
-			return fmt.Errorf("create topic %q: %w", topic.Topic, topic.Err)
+			return fmt.Errorf("create topic %q: %w", topic.Topic, access.Needs("CREATE", topic.Err))
 		}
 	}
 	return known(ctx, admin, names)
+}
+
+func exists(ctx context.Context, admin *kadm.Client, name string) bool {
+	topics, err := admin.ListTopics(ctx, name)
+	return err == nil && topics.Has(name)
 }
 
 // known waits until the brokers that are asked know topics: on a cluster the answer
