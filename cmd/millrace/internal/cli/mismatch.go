@@ -34,16 +34,12 @@ func (f *Flags) mismatch(ctx context.Context, failure error) string {
 	if err != nil {
 		return ""
 	}
-	// A broker tells its versions before the login, and its metadata only after it.
-	speaks := func(with *tls.Config) bool { return f.answers(ctx, with, kmsg.NewPtrApiVersionsRequest()) }
-	isOpen := func() bool {
-		return f.answers(ctx, security, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
-	}
+	speaks := func(with *tls.Config) bool { understood, _ := f.probe(ctx, with); return understood }
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](failure)
-	switch understood := speaks(security); {
-	case understood && login != nil && isOpen():
+	switch understood, open := f.probe(ctx, security); {
+	case understood && login != nil && open:
 		return "the broker asks for no user there: leave out --user, --sasl-mechanism and $" + envUser
-	case understood && login == nil && !isOpen():
+	case understood && login == nil && !open:
 		return "the broker asks for a login there: add --user and --password, or a token"
 	case understood, untrusted:
 	case security != nil && speaks(nil):
@@ -73,9 +69,10 @@ func mismatchOfTLS(tried bool, speaks func(*tls.Config) bool) string {
 	return ""
 }
 
-// answers reports whether a broker answers a request of a client that does not log in.
-func (f *Flags) answers(ctx context.Context, security *tls.Config, req kmsg.Request) bool {
-	opts := []kgo.Opt{kgo.ClientID("millrace"), kgo.SeedBrokers(access.Addresses(f.Brokers)...), kgo.RequestRetries(0)}
+// probe reports whether a broker tells its versions to a client that does not log in, and whether its metadata too.
+func (f *Flags) probe(ctx context.Context, security *tls.Config) (understood, open bool) {
+	var heard anyAnswer
+	opts := []kgo.Opt{kgo.ClientID("millrace"), kgo.SeedBrokers(access.Addresses(f.Brokers)...), kgo.RequestRetries(0), kgo.WithHooks(&heard)}
 	switch {
 	case f.Dial != nil:
 		opts = append(opts, kgo.Dialer(f.Dial))
@@ -84,11 +81,23 @@ func (f *Flags) answers(ctx context.Context, security *tls.Config, req kmsg.Requ
 	}
 	cl, err := kgo.NewClient(opts...)
 	if err != nil {
-		return false
+		return false, false
 	}
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
-	_, err = cl.Request(ctx, req)
-	return err == nil
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	_, err = req.RequestWith(ctx, cl)
+	return heard.Load(), err == nil
+}
+
+// anyAnswer notes that the client's own ApiVersions was answered. Apache Kafka takes no second one before a login.
+type anyAnswer struct{ atomic.Bool }
+
+// OnBrokerRead implements kgo.HookBrokerRead.
+func (a *anyAnswer) OnBrokerRead(_ kgo.BrokerMetadata, _ int16, _ int, _, _ time.Duration, err error) {
+	if err == nil {
+		a.Store(true)
+	}
 }
