@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/console/internal/reply"
 )
@@ -24,12 +26,15 @@ func (c *Cluster) read(ctx context.Context, topic string, spans map[int32]span, 
 	for p, in := range spans {
 		at[p] = kgo.NewOffset().At(in.from)
 	}
-	client, err := c.open(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: at}), kgo.KeepControlRecords(), kgo.FetchMaxWait(100*time.Millisecond))
+	var fetched fetchSeen
+	client, err := c.open(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: at}), kgo.KeepControlRecords(),
+		kgo.FetchMaxWait(100*time.Millisecond), kgo.WithHooks(&fetched))
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	for len(at) > 0 {
+		connected := fetched.Load() // the time that TLS and a login take is not quiet time
 		polling, cancel := context.WithTimeout(ctx, quietTime)
 		fetches := client.PollFetches(polling)
 		quiet := polling.Err() != nil && ctx.Err() == nil
@@ -37,7 +42,7 @@ func (c *Cluster) read(ctx context.Context, topic string, spans map[int32]span, 
 		if err := fetchErr(fetches); err != nil && !quiet {
 			return err
 		}
-		if quiet {
+		if quiet && connected {
 			return nil
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
@@ -50,6 +55,16 @@ func (c *Cluster) read(ctx context.Context, topic string, spans map[int32]span, 
 		})
 	}
 	return nil
+}
+
+// fetchSeen notes that a broker has answered a fetch.
+type fetchSeen struct{ atomic.Bool }
+
+// OnBrokerRead implements kgo.HookBrokerRead.
+func (f *fetchSeen) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
+	if key == kmsg.Fetch.Int16() && err == nil {
+		f.Store(true)
+	}
 }
 
 func fetchErr(fetches kgo.Fetches) error {
