@@ -64,12 +64,13 @@ test-long: ## all tests, in their long form: more seeds, more kills
 	@$(with_rocksdb) MILLRACE_LONG=1 go test -count=1 -shuffle=on -timeout 4h -tags "$$TAGS,invariants" ./...
 	@MILLRACE_LONG=1 $(MAKE) failpoints
 	@$(MAKE) test-short PKGS=./internal/released
+	@cd conformance && MILLRACE_LONG=1 go test -count=1 -timeout 1h -parallel 10 -run '^TestSecured$$' ./clients
 
 .PHONY: test-clients
 test-clients: ## foreign clients on the bundled broker and on Apache Kafka, see docs/guide/kafka-clients.md
 	@cd conformance && if go mod download; then \
 	  go test -count=1 ./link && \
-	  go test -count=1 -v -timeout 40m -parallel 4 -run '^TestClients$$/^all$$/^($(CLIENTS))$$' ./clients $(CLIENTFLAGS) && \
+	  go test -count=1 -v -timeout 40m -parallel 4 -run '^Test(Clients|Secured)$$/^all$$/^($(CLIENTS))$$' ./clients $(CLIENTFLAGS) && \
 	  go test -count=1 -v -run '^TestRegistry$$/^($(CLIENTS))$$' ./clients; \
 	else echo "test-clients: skipped: the Go clients can't be had (go mod download in conformance)"; fi
 

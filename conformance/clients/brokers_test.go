@@ -94,12 +94,19 @@ const keeper = `"$@" </dev/null & program=$!; exec >/dev/null; read -r signal; k
 // startBundled runs "millrace broker" as a process.
 func startBundled(t *testing.T) string {
 	t.Helper()
-	exe, dir := buildBundled(t), t.TempDir()
+	return runBundled(t, buildBundled(t), "--listen", "127.0.0.1:0", "--auto-create=false")
+}
+
+// runBundled runs the broker of a program until the test ends, and returns the address that it prints.
+func runBundled(t *testing.T, exe string, flags ...string) string {
+	t.Helper()
+	dir := t.TempDir()
 	log, err := os.Create(filepath.Join(dir, "log"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("sh", "-c", keeper, "keeper", exe, "broker", "--data", filepath.Join(dir, "data"), "--listen", "127.0.0.1:0", "--auto-create=false")
+	cmd := exec.Command("sh", "-c", keeper, "keeper", exe, "broker", "--data", filepath.Join(dir, "data"))
+	cmd.Args = append(cmd.Args, flags...)
 	cmd.Stderr = log
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {

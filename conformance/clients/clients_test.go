@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	rewrite   = flag.Bool("rewrite", false, "write what Apache Kafka gives to testdata/outcomes.jsonl")
+	rewrite   = flag.Bool("rewrite", false, "write what Apache Kafka gives to testdata")
 	binary    = flag.String("millrace", "", "the `program` millrace to test; empty: it is built")
 	withKafka = flag.Bool("kafka", true, "run on Apache Kafka as well as on the bundled broker")
 )
@@ -50,7 +50,7 @@ func TestClients(t *testing.T) {
 	if *rewrite && !*withKafka {
 		t.Fatal("-rewrite needs Apache Kafka")
 	}
-	all := &comparison{brokers: startBrokers(t), recorded: readRecorded(t)}
+	all := &comparison{brokers: startBrokers(t), recorded: readRecorded(t, recordedFile)}
 	t.Run("all", func(t *testing.T) { // ends when all programs have ended
 		for _, p := range programs {
 			t.Run(p.name, func(t *testing.T) {
@@ -60,7 +60,7 @@ func TestClients(t *testing.T) {
 		}
 	})
 	if *rewrite && !t.Failed() {
-		writeRecorded(t, all.recorded)
+		writeRecorded(t, recordedFile, all.recorded)
 	}
 }
 

@@ -20,6 +20,10 @@
 // step and outcome, with the programs that got it: where two programs differ,
 // two lines show it.
 //
+// TestSecured does the like on brokers with TLS, SASL, ACLs and quotas, with
+// testdata/secured.jsonl. Its steps are written once, as errands, and each client
+// has a small program that does any errand (errand_test.go).
+//
 // Programs that can't be had (no interpreter, a registry that does not answer)
 // are skipped with a line that says what to install.
 package clients

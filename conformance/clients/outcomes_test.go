@@ -121,10 +121,10 @@ type recordedLine struct {
 }
 
 // readRecorded returns what each program has got of Apache Kafka.
-func readRecorded(t *testing.T) map[string]steps {
+func readRecorded(t *testing.T, file string) map[string]steps {
 	t.Helper()
 	all := make(map[string]steps)
-	f, err := os.Open(recordedFile)
+	f, err := os.Open(file)
 	if errors.Is(err, os.ErrNotExist) && *rewrite {
 		return all
 	}
@@ -137,7 +137,7 @@ func readRecorded(t *testing.T) map[string]steps {
 	for lines.Scan() {
 		var l recordedLine
 		if err := json.Unmarshal(lines.Bytes(), &l); err != nil {
-			t.Fatalf("%s: %v: %s", recordedFile, err, lines.Bytes())
+			t.Fatalf("%s: %v: %s", file, err, lines.Bytes())
 		}
 		for _, p := range l.Programs {
 			if all[p] == nil {
@@ -153,7 +153,7 @@ func readRecorded(t *testing.T) map[string]steps {
 }
 
 // writeRecorded writes all anew, in order of steps, and of programs within one.
-func writeRecorded(t *testing.T, all map[string]steps) {
+func writeRecorded(t *testing.T, file string, all map[string]steps) {
 	t.Helper()
 	var lines []recordedLine
 	for _, p := range slices.Sorted(maps.Keys(all)) {
@@ -177,7 +177,7 @@ func writeRecorded(t *testing.T, all map[string]steps) {
 			t.Fatal(err)
 		}
 	}
-	if err := os.WriteFile(recordedFile, out.Bytes(), 0o644); err != nil {
+	if err := os.WriteFile(file, out.Bytes(), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }

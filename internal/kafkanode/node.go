@@ -120,7 +120,7 @@ func (n *Node) path(name string) string { return filepath.Join(n.cfg.Dir, name) 
 // configure writes server.properties with ports that are free now.
 func (n *Node) configure() error {
 	names := append([]string{"PLAINTEXT"}, n.cfg.Listeners...)
-	addrs, err := freeAddrs(len(names) + 1)
+	addrs, err := FreeAddrs(len(names) + 1)
 	if err != nil {
 		return err
 	}
@@ -156,16 +156,16 @@ func (n *Node) configure() error {
 	return nil
 }
 
-// freeAddrs returns n loopback addresses that nothing listens on now. Another
+// FreeAddrs returns n loopback addresses that nothing listens on now. Another
 // process may take them before we do; launch then asks for others.
-func freeAddrs(n int) ([]string, error) {
+func FreeAddrs(n int) ([]string, error) {
 	addrs := make([]string, n)
 	for i := range addrs {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			return nil, fmt.Errorf("find a free port: %w", err)
 		}
-		defer l.Close() // held until all are found, so that they differ
+		defer func() { _ = l.Close() }() // held until all are found, so that they differ
 		addrs[i] = l.Addr().String()
 	}
 	return addrs, nil
