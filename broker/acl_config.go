@@ -34,7 +34,8 @@ func setSuperUsers(c *Config, v string) error {
 
 func checkSuperUsers(users []string) error {
 	for _, u := range users {
-		if !strings.Contains(u, ":") || strings.Contains(strings.ReplaceAll(u, " ", ""), ",User:") {
+		if kind, _, ok := strings.Cut(u, ":"); !ok || kind != "User" && strings.EqualFold(kind, "User") ||
+			strings.Contains(strings.ReplaceAll(u, " ", ""), ",User:") {
 			return fmt.Errorf("super user %.100q: want User:NAME, and semicolons between several", u)
 		}
 	}

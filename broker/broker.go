@@ -101,7 +101,7 @@ func Open(ctx context.Context, cfg Config) (*Broker, error) {
 	if err := b.open(ctx, serving); err != nil {
 		return nil, errors.Join(fmt.Errorf("open broker: %w", err), b.Close())
 	}
-	b.log.Info("broker is ready", "addr", b.advertise, "dir", cfg.Dir, "topics", len(b.topics.All()), "took", time.Since(start))
+	b.log.Info("broker is ready", "addr", b.advertise, "dir", cfg.where(), "topics", len(b.topics.All()), "took", time.Since(start))
 	return b, nil
 }
 
@@ -281,9 +281,9 @@ func (b *Broker) Close() error {
 		b.err = errors.Join(errs...)
 		switch {
 		case b.err != nil:
-			b.log.Error("broker is closed", "dir", b.cfg.Dir, "err", b.err)
+			b.log.Error("broker is closed", "dir", b.cfg.where(), "err", b.err)
 		case b.local != nil: // it had been open
-			b.log.Info("broker is closed", "dir", b.cfg.Dir)
+			b.log.Info("broker is closed", "dir", b.cfg.where())
 		}
 	})
 	return b.err

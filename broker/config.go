@@ -167,6 +167,14 @@ type Config struct {
 // in memory.
 const memoryDir = "/millrace"
 
+// where returns the data directory for the log.
+func (c *Config) where() string {
+	if _, ok := c.FS.(*vfs.Mem); ok {
+		return "none: all is in memory, and ends with the broker"
+	}
+	return c.Dir
+}
+
 // withDefaults fills in what is not set, and checks all of it.
 func (c Config) withDefaults() (Config, error) {
 	setDefault(&c.NodeID, 1)

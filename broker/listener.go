@@ -161,6 +161,9 @@ func (b *Broker) announce(l *Listener) {
 	case len(b.cfg.Listeners) > 1 || l.protocol() != plaintext:
 		log.Info("listener is open")
 	}
+	if l.TLS != nil && l.TLS.ClientCA == "" && strings.EqualFold(b.cfg.security.For(l.Name, "").Text("ssl.client.auth"), "required") {
+		log.Warn("listener asks for no client certificate: with SASL, ssl.client.auth needs the prefix listener.name." + strings.ToLower(l.Name) + ".")
+	}
 }
 
 // isPublic reports whether other machines may reach an address.
@@ -180,7 +183,7 @@ func (b *Broker) prepareUsers(ctx context.Context) error {
 	}
 	for _, l := range b.cfg.Listeners {
 		if l.SASL != nil && len(l.SASL.Passwords) == 0 && l.SASL.OAuth.KeysURL == "" && b.meta.Image().Users.Len() == 0 {
-			b.log.Warn("nobody can log in: there is no user yet (millrace broker --admin, Config.FirstUsers)", "listener", l.Name)
+			b.log.Warn("nobody can log in: there is no user yet (millrace broker --admin with --admin-password-file, Config.FirstUsers)", "listener", l.Name)
 		}
 	}
 	return nil

@@ -146,6 +146,25 @@ func TestAPublicListenerWithoutAuthenticationSaysSo(t *testing.T) {
 	}
 }
 
+func TestTheLogNamesWhatClientsCannotSee(t *testing.T) {
+	cfg := broker.Config{
+		Listeners:   []broker.Listener{{Addr: "127.0.0.1:1", TLS: &broker.TLS{Cert: securetest.NewCA(t).Issue(t, "localhost").StoreFile}, SASL: &broker.SASL{}}},
+		CheckRecord: func(broker.Record) error { return errors.New("an order must be JSON") },
+	}
+	if err := cfg.Set("ssl.client.auth", "required"); err != nil {
+		t.Fatal(err)
+	}
+	g := openGated(t, cfg)
+	c := dial(t, g.Broker)
+	mustCreate(c, "t", 1)
+	produce(c, -1, "t", 0, batch("x"))
+	for _, want := range []string{"asks for no client certificate", "in memory", "an order must be JSON"} {
+		if lines := g.log.with(want); len(lines) != 1 || strings.Contains(lines[0], "DEBUG") {
+			t.Errorf("the log does not say %q once", want)
+		}
+	}
+}
+
 func TestMistakesInListenersAreNamedWithoutSecrets(t *testing.T) {
 	for lines, want := range map[string]string{
 		"listeners=OUT://:1":                                                "OUT has no protocol",

@@ -310,6 +310,8 @@ func (b *Broker) report(w *appending, r *request) {
 	level := b.log.Debug
 	if isStorage(w.resp.ErrorCode) {
 		level = b.log.Error
+	} else if w.check != nil && len(w.resp.ErrorRecords) > 0 { // many clients hide the reason
+		level = b.log.Warn
 	}
 	level("produce", "topic", w.part.Topic.Name, "partition", w.part.Index,
 		"client_id", strings.ToValidUTF8(r.clientID, "?"), "err", w.err)

@@ -62,6 +62,7 @@ func TestSetRefuses(t *testing.T) {
 		{"ssl.client.auth", "yes", false},
 		{"authorizer.class.name", "com.example.Authorizer", false},
 		{"super.users", "admin", false},
+		{"super.users", "user:admin", false},
 		{"super.users", "User:admin, User:shop", false},
 		{"offsets.topic.replication.factor", "3", false},
 		{"process.roles", "controller", false},
