@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -86,9 +87,13 @@ func errorOf(code int16, text *string) error {
 	return cli.Explain(kerr.ErrorForCode(code), *cmp.Or(text, new(string)))
 }
 
+// typed matches a principal that begins with its type, or with a misspelt "User:". The names of OAuth's
+// subjects often have colons too.
+var typed = regexp.MustCompile(`^([A-Z][A-Za-z]*|user):`)
+
 // principalOf completes the name of a user.
 func principalOf(name string) string {
-	if strings.Contains(name, ":") {
+	if typed.MatchString(name) {
 		return name
 	}
 	return "User:" + name

@@ -100,6 +100,7 @@ func TestExplainNamesWhatDecides(t *testing.T) {
 		"add --allow shop --operation create --cluster", "added",
 		"add --deny * --operation all --topic * --host 10.0.0.0/8", "added",
 		"explain --as admin --do write+topic+t", "allowed: User:admin is a super user",
+		"explain --as system:serviceaccount:shop --do write+topic+t", "no ACL allows User:system:serviceaccount:shop",
 		"explain --as billing --do write+topic+t", "denied: no ACL allows User:billing",
 		"explain --as shop --do describe+topic+t", "which implies Describe\nnote: for another --host there is deny",
 		"explain --as shop --do write+topic+t --host 10.1.2.3", "from 10.0.0.0/8\nnote: this overrides allow User:shop",

@@ -86,6 +86,14 @@ func setsQuotas(entity kadm.ClientQuotaEntity, pairs []string) (quotaAction, err
 	if len(entity) == 0 || len(pairs) == 0 {
 		return nil, cli.Usagef("%s, and QUOTA=VALUE", wantEntity)
 	}
+	for _, part := range entity {
+		if part.Type != "user" || part.Name == nil {
+			continue
+		}
+		if err := checkUserName(*part.Name); err != nil {
+			return nil, err
+		}
+	}
 	var all []quotas.Quota
 	for _, pair := range pairs {
 		name, text, _ := strings.Cut(pair, "=")

@@ -30,6 +30,7 @@ func TestQuotasAreSetListedAndDeletedByEntity(t *testing.T) {
 		"set producer_byte_rate=1":             "want user=NAME",
 		"set user=shop request_percentage=1MB": "want QUOTA=NUMBER",
 		"set user=shop produce_rate=1":         "can have producer_byte_rate",
+		"set user=User:a request_percentage=1": "is a principal",
 		"list shop":                            "want user=NAME",
 		"delete user=shop":                     "has no quotas",
 		"delete default-ip rate":               `has no quota "rate"`,

@@ -70,11 +70,22 @@ terminal it is asked for. --user and --password are those of the administrator.`
 		if iterations < 4096 || iterations > 16384 {
 			return nil, cli.Usagef("--iterations %d: want 4096 to 16384", iterations)
 		}
+		if err := checkUserName(user); err != nil {
+			return nil, err
+		}
 		password, err := cli.ReadPassword(cmd.InOrStdin(), cmd.ErrOrStderr())
 		return func(ctx context.Context, adm *kadm.Client, m kadm.ScramMechanism) (kadm.AlteredUserSCRAMs, error) {
 			return adm.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: user, Mechanism: m, Iterations: iterations, Password: password}})
 		}, err
 	})
+}
+
+// checkUserName refuses a principal, which the cluster would take for the name of another user.
+func checkUserName(user string) error {
+	if name, ok := strings.CutPrefix(user, "User:"); ok {
+		return cli.Usagef("%q is a principal: the user's name is %q", user, name)
+	}
+	return nil
 }
 
 func newUsersDelete(f *cli.Flags) *cobra.Command {

@@ -36,7 +36,10 @@ func (f *Flags) Client(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error
 	// A ping tells at once what is wrong; requests would try again and again.
 	if err := cl.Ping(ctx); err != nil {
 		cl.Close()
-		if errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism) {
+		if errors.Is(err, kerr.UnsupportedSaslMechanism) {
+			return nil, fmt.Errorf("log in at %s: choose another --sasl-mechanism (the default is PLAIN): %w", f.Brokers, err)
+		}
+		if errors.Is(err, kerr.SaslAuthenticationFailed) {
 			return nil, fmt.Errorf("log in at %s: %w", f.Brokers, err)
 		}
 		if why := f.mismatch(ctx, err); why != "" {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"net"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -35,6 +36,10 @@ type Flags struct {
 // session says once, and what should not be in a list of processes.
 const (
 	envBrokers    = "MILLRACE_BROKERS"
+	envTLS        = "MILLRACE_TLS"
+	envCA         = "MILLRACE_CA"
+	envCert       = "MILLRACE_CERT"
+	envKey        = "MILLRACE_KEY"
 	envMechanism  = "MILLRACE_SASL_MECHANISM"
 	envUser       = "MILLRACE_USER"
 	envPassword   = "MILLRACE_PASSWORD"
@@ -49,10 +54,12 @@ func (f *Flags) Add(cmd *cobra.Command) {
 	p.StringVarP(&f.Brokers, "brokers", "b", fromEnv(envBrokers, "127.0.0.1:9092"), "`host:port,...` to begin with; $"+envBrokers)
 	p.DurationVar(&f.Timeout, "timeout", 30*time.Second, "how long to wait for the cluster")
 	p.BoolVar(&f.JSON, "json", false, "print JSON")
-	p.BoolVar(&f.TLS, "tls", false, "connect by TLS; implied by the other flags of TLS")
-	p.StringVar(&f.CA, "ca", "", "`file` of certificates (PEM) that the brokers' are checked by (default: the system's)")
-	p.StringVar(&f.Cert, "cert", "", "`file` of the client's certificate (PEM)")
-	p.StringVar(&f.Key, "key", "", "`file` of the client's private key (PEM)")
+	encrypts, err := strconv.ParseBool(fromEnv(envTLS, "false"))
+	encrypts = encrypts || err != nil // a misspelt value must not send a password in the clear
+	p.BoolVar(&f.TLS, "tls", encrypts, "connect by TLS; implied by the other flags of TLS; $"+envTLS)
+	p.StringVar(&f.CA, "ca", os.Getenv(envCA), "`file` of certificates (PEM) that the brokers' are checked by (default: the system's); $"+envCA)
+	p.StringVar(&f.Cert, "cert", os.Getenv(envCert), "`file` of the client's certificate (PEM); $"+envCert)
+	p.StringVar(&f.Key, "key", os.Getenv(envKey), "`file` of the client's private key (PEM); $"+envKey)
 	p.BoolVar(&f.Insecure, "insecure", false, "don't check the brokers' certificates")
 	p.StringVar(&f.Mechanism, "sasl-mechanism", "", "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER (default PLAIN if there is a user); $"+envMechanism)
 	p.StringVar(&f.User, "user", "", "user of SASL; $"+envUser)
