@@ -28,7 +28,9 @@ tool         = go tool -modfile=tools/go.mod
 
 # Programs on the DSL compile in two thirds of the time without inlining. Checks build them so; benchmarks and the demo don't.
 programs     = examples/... benchmarks/... internal/usertest internal/released internal/dsltest/tables internal/dsltest/windows internal/dsltest/concurrent
-test test-build vet lint: export GOFLAGS += $(programs:%=-gcflags=github.com/millrace/millrace/%=-l)
+# They also leave out what only a debugger reads, and use one environment, so that all modules share what is compiled.
+test test-build test-short test-clients mutants vet lint: export GOFLAGS += -ldflags=-w -gcflags=github.com/millrace/millrace/...=-dwarf=false \
+  $(programs:%='-gcflags=github.com/millrace/millrace/%=-l -dwarf=false')
 
 .PHONY: help
 help: ## this list
@@ -46,9 +48,9 @@ test: ## all tests, with checks of invariants
 	@$(with_rocksdb) MILLRACE_LINK=records go test $(RACE) -short -timeout $(TESTTIMEOUT) -tags "$$TAGS,invariants" \
 	  -run 'Broker|Process|Silent|TooLarge|FindsNothingLate|InstancesComeAndGo' ./internal/runtime ./internal/simtest
 	@$(with_rocksdb) TEST_GUARANTEE=exactly-once go test $(RACE) -short -timeout $(TESTTIMEOUT) -tags "$$TAGS,invariants" ./internal/runtime
-	@go test -tags failpoint -run 'Hit|Killed' ./internal/failpoint ./broker ./broker/internal/seglog
-	@cd otel && go test $(RACE) -shuffle=on ./...
-	@cd conformance && go test -shuffle=on ./console # with a browser, if there is one
+	@$(with_rocksdb) go test -tags failpoint,mutant -run 'Hit|Killed' ./internal/failpoint ./broker ./broker/internal/seglog
+	@$(with_rocksdb) cd otel && go test $(RACE) -shuffle=on ./...
+	@$(with_rocksdb) cd conformance && go test -shuffle=on ./console # with a browser, if there is one
 	@cd tools && go test ./mutants ./fuzz ./platforms ./release && go test -count=1 ./api # which reads the module by "go list", unseen by the cache
 
 .PHONY: test-build
@@ -68,7 +70,7 @@ test-long: ## all tests, in their long form: more seeds, more kills
 
 .PHONY: test-clients
 test-clients: ## foreign clients on the bundled broker and on Apache Kafka, see docs/guide/kafka-clients.md
-	@cd conformance && if go mod download; then \
+	@$(with_rocksdb) cd conformance && if go mod download; then \
 	  go test -count=1 ./link && \
 	  go test -count=1 -v -timeout 40m -parallel 4 -run '^Test(Clients|Secured)$$/^all$$/^($(CLIENTS))$$' ./clients $(CLIENTFLAGS) && \
 	  go test -count=1 -v -run '^TestRegistry$$/^($(CLIENTS))$$' ./clients; \
@@ -88,7 +90,7 @@ failpoints: ## processes that die at named places, and what they leave; MILLRACE
 
 .PHONY: mutants
 mutants: ## deliberate mistakes, each of which a named test must catch
-	@go run -C tools ./mutants
+	@$(with_rocksdb) go run -C tools ./mutants
 
 .PHONY: bench
 bench: bench-programs ## Millrace beside Kafka Streams and the loop by hand, in some 30 minutes; choose by ARGS=
@@ -132,19 +134,19 @@ fmt-check: ## fails if a Go file is not formatted
 
 .PHONY: vet
 vet: ## go vet, with all tags
-	@$(with_rocksdb) go vet -tags "$$TAGS,invariants" ./... && go vet -tags mutant ./internal/mutant ./broker/... && go vet -tags failpoint ./internal/failpoint ./broker/...
+	@$(with_rocksdb) go vet -tags "$$TAGS,invariants" ./... && go vet -tags failpoint,mutant ./internal/mutant ./internal/failpoint ./broker/...
 	@cd tools && go vet ./...
-	@cd conformance && go vet ./...
-	@cd otel && go vet ./...
-	@cd benchmarks/peers && go vet ./...
+	@$(with_rocksdb) cd conformance && go vet ./...
+	@$(with_rocksdb) cd otel && go vet ./...
+	@$(with_rocksdb) cd benchmarks/peers && go vet ./...
 
 .PHONY: lint
 lint: ## golangci-lint; the first run builds it, which takes minutes
 	@$(with_rocksdb) $(tool) golangci-lint run --build-tags "$$TAGS,invariants" ./...
 	@cd tools && go tool golangci-lint run -c ../.golangci.yml ./...
-	@cd conformance && go tool -modfile=../tools/go.mod golangci-lint run -c ../.golangci.yml ./...
-	@cd otel && go tool -modfile=../tools/go.mod golangci-lint run -c ../.golangci.yml ./...
-	@cd benchmarks/peers && go tool -modfile=../../tools/go.mod golangci-lint run -c ../../.golangci.yml ./...
+	@$(with_rocksdb) cd conformance && go tool -modfile=../tools/go.mod golangci-lint run -c ../.golangci.yml ./...
+	@$(with_rocksdb) cd otel && go tool -modfile=../tools/go.mod golangci-lint run -c ../.golangci.yml ./...
+	@$(with_rocksdb) cd benchmarks/peers && go tool -modfile=../../tools/go.mod golangci-lint run -c ../../.golangci.yml ./...
 
 .PHONY: api
 api: ## records what is new in the exported API, which releases promise from then on

@@ -86,7 +86,11 @@ func gettingThisModule(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	const module = "github.com/millrace/millrace"
-	return append(os.Environ(), "GOFLAGS=-tags=pebblegozstd", "GOPRIVATE="+module, "GOTOOLCHAIN=auto", "GIT_CONFIG_COUNT=2",
+	flags := "-tags=pebblegozstd -vet=off -ldflags=-w -gcflags=-l -gcflags=" + module + "/...=-l" // they only save time
+	if os.Getenv("MILLRACE_LONG") != "" {
+		flags = ""
+	}
+	return append(os.Environ(), "GOFLAGS="+flags, "GOGC=400", "GOPRIVATE="+module, "GOTOOLCHAIN=auto", "GIT_CONFIG_COUNT=2",
 		"GIT_CONFIG_KEY_0=url.file://"+root+".insteadOf", "GIT_CONFIG_VALUE_0=https://"+module,
 		"GIT_CONFIG_KEY_1=safe.directory", "GIT_CONFIG_VALUE_1=*") // the clone may belong to another user
 }

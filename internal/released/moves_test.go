@@ -72,7 +72,7 @@ func buildRelease(t *testing.T) string {
 	binary := filepath.Join(dir, "instance")
 	// Without -trimpath it shares the compiled dependencies with other builds.
 	cmd := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", binary, ".")
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOGC=400")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("build the release: %v\n%s", err, out)
 	}

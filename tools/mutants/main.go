@@ -69,17 +69,38 @@ func run(ctx context.Context, root string) error {
 	if err := complete(names, mutants); err != nil {
 		return err
 	}
+	bin, err := os.MkdirTemp("", "mutants")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(bin)
+	if err := build(ctx, root, bin); err != nil {
+		return err
+	}
 	var errs []error
 	for _, m := range mutants {
 		errs = append(errs, m.prove(func(mutant string) (string, error) {
-			cmd := exec.CommandContext(ctx, "go", "test", "-tags", "mutant", "-count=1", "-v", "-run", "^"+m.test+"$", m.pkg)
-			cmd.Dir = root
+			cmd := exec.CommandContext(ctx, filepath.Join(bin, filepath.Base(m.pkg)+".test"), "-test.v", "-test.timeout=10m", "-test.run=^"+m.test+"$")
+			cmd.Dir = filepath.Join(root, m.pkg)
 			cmd.Env = append(os.Environ(), "MUTANT="+mutant)
 			out, err := cmd.CombinedOutput()
 			return string(out), err
 		}))
 	}
 	return errors.Join(errs...)
+}
+
+// build links the tests of each package once, into bin. With the tag failpoint they share what "make test" has compiled.
+func build(ctx context.Context, root, bin string) error {
+	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-tags", "failpoint,mutant", "-o", bin)
+	cmd.Dir = root
+	for _, m := range mutants {
+		cmd.Args = append(cmd.Args, m.pkg)
+	}
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("build the tests: %w\n%s", err, out)
+	}
+	return nil
 }
 
 // prove runs the test of m without and with its mistake.

@@ -8,7 +8,11 @@ package main
 
 import (
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/tools/go/packages"
@@ -37,10 +41,14 @@ func check(root, platform string) ([]string, error) {
 	if !ok {
 		return nil, fmt.Errorf("want GOOS/GOARCH, such as linux/arm64")
 	}
+	root, err := filepath.Abs(root)
+	if err != nil {
+		return nil, err
+	}
 	found, err := packages.Load(&packages.Config{
 		Mode: packages.NeedName | packages.NeedFiles | packages.NeedCompiledGoFiles | packages.NeedImports | packages.NeedDeps |
 			packages.NeedTypes | packages.NeedTypesSizes | packages.NeedSyntax | packages.NeedTypesInfo | packages.NeedModule,
-		Dir: root, Tests: true,
+		Dir: root, Tests: true, ParseFile: parseBelow(root),
 		Env: append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+arch),
 	}, "./...")
 	if err != nil {
@@ -57,4 +65,20 @@ func check(root, platform string) ([]string, error) {
 		}
 	}
 	return problems, nil
+}
+
+// parseBelow returns a parser that leaves out the bodies of functions outside of root: only their types matter.
+func parseBelow(root string) func(*token.FileSet, string, []byte) (*ast.File, error) {
+	return func(files *token.FileSet, name string, src []byte) (*ast.File, error) {
+		f, err := parser.ParseFile(files, name, src, parser.SkipObjectResolution)
+		if err != nil || strings.HasPrefix(name, root) || f.Name.Name == "main" { // the go command generates one for each test
+			return f, err
+		}
+		for _, decl := range f.Decls {
+			if fn, ok := decl.(*ast.FuncDecl); ok {
+				fn.Body = nil
+			}
+		}
+		return f, nil
+	}
 }

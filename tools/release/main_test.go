@@ -80,7 +80,7 @@ func TestReleasedModulesInstall(t *testing.T) {
 	t.Cleanup(func() { forget(t, cache, r.version) })
 	others := strings.TrimSpace(command(t, "", nil, "go", "env", "GOPROXY"))
 	env := append(os.Environ(), "GOPROXY=file://"+proxy+","+others, "GONOSUMDB="+mainModule+","+mainModule+"/*",
-		"GOFLAGS=-modcacherw", "GOBIN="+bin, "CGO_ENABLED=0")
+		"GOFLAGS=-modcacherw -ldflags=-w -gcflags="+mainModule+"/...=-l", "GOGC=400", "GOBIN="+bin, "CGO_ENABLED=0")
 	command(t, empty, env, "go", "install", mainModule+"/cmd/millrace@"+r.version)
 	if got := command(t, empty, nil, filepath.Join(bin, "millrace"), "--version"); !strings.Contains(got, r.version) {
 		t.Errorf("millrace --version prints %q, want %s in it", got, r.version)
