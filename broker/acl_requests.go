@@ -15,7 +15,7 @@ import (
 
 // DescribeAcls (29), CreateAcls (30) and DeleteAcls (31), versions 1-3. A change holds when its answer comes.
 
-//nolint:staticcheck // it begins with Kafka's text, which tools look for
+// It begins with Kafka's text, which tools look for.
 var errNoACLs = errors.New("No Authorizer is configured on the broker: set authorizer.class.name=StandardAuthorizer, or let a listener authenticate")
 
 func (b *Broker) authorizeACLs(r *request, op acl.Operation) error {

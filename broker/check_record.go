@@ -40,7 +40,7 @@ func (b *Broker) programCheck(r *request, topic string, partition int32) func(se
 		for _, h := range rec.Headers {
 			headers = append(headers, Header(h))
 		}
-		err = errCheckPanicked
+		err = errCheckPanicked //nolint:wastedassign // it is the result after a panic
 		defer b.survive("the check of records has panicked")
 		if why := b.cfg.CheckRecord(Record{r.conn.Principal, topic, partition, rec.Timestamp, rec.Key, rec.Value, headers}); why != nil {
 			return fmt.Errorf("%w: %.1000s", seglog.ErrInvalidRecord, strings.ToValidUTF8(why.Error(), "?"))

@@ -124,7 +124,10 @@ func TestProducersThatIgnoreTheirQuotaAreHeld(t *testing.T) {
 				}(l.as("shop"))
 			}
 		},
-		"with acks=0": func(l *limited) { go l.as("shop").nc.Write(slices.Repeat(unanswered, 200)) },
+		"with acks=0": func(l *limited) {
+			c := l.as("shop")
+			go func() { _, _ = c.nc.Write(slices.Repeat(unanswered, 200)) }() // until the test closes the connection
+		},
 		"with acks=0 and a connection per request": func(l *limited) {
 			for range 200 {
 				c := l.as("shop")
