@@ -66,6 +66,7 @@ test-long: ## all tests, in their long form: more seeds, more kills
 	@$(with_rocksdb) MILLRACE_LONG=1 go test -count=1 -shuffle=on -timeout 4h -tags "$$TAGS,invariants" ./...
 	@MILLRACE_LONG=1 $(MAKE) failpoints
 	@$(MAKE) test-short PKGS=./internal/released
+	@cd tools && MILLRACE_LONG=1 go test -count=1 ./release
 	@cd conformance && MILLRACE_LONG=1 go test -count=1 -timeout 1h -parallel 10 -run '^TestSecured$$' ./clients
 
 .PHONY: test-clients

@@ -42,9 +42,11 @@ func TestFirstService(t *testing.T) {
 	}
 	s.run(commandsAfter(t, "## Test it"))
 	s.run("go build -o with-pebble .")
-	s.run(commandLine(t, firstService, "cmd/rocksdb@latest") + " && go build -o with-rocksdb .")
-	for _, stores := range []string{"pebble", "rocksdb"} {
-		t.Run(stores, func(t *testing.T) { s.serves(t, stores) })
+	t.Run("pebble", func(t *testing.T) { s.serves(t, "pebble") })
+	setUp := commandLine(t, firstService, "cmd/rocksdb@latest")
+	if os.Getenv("MILLRACE_LONG") != "" { // it compiles most of the module once more
+		s.run(setUp + " && go build -o with-rocksdb .")
+		t.Run("rocksdb", func(t *testing.T) { s.serves(t, "rocksdb") })
 	}
 }
 
