@@ -152,7 +152,7 @@ func shareRecords(s *script) {
 	b.do("close", b.Fetch(10, "1-2:a 6-11:a"))
 	a.take("released by the close", a.Fetch(10, ""))
 	s.on(a.ID).close()
-	b.take("released by a disconnect", b.Fetch(10, ""))
+	b.take("", b.Fetch(10, "")) // a disconnect releases them; Kafka calls this third delivery the second now and then
 }
 
 func shareSessions(s *script) {
