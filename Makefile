@@ -51,7 +51,7 @@ test: ## all tests, with checks of invariants
 	@$(with_rocksdb) go test -tags failpoint,mutant -run 'Hit|Killed' ./internal/failpoint ./broker ./broker/internal/seglog
 	@$(with_rocksdb) cd otel && go test $(RACE) -shuffle=on ./...
 	@$(with_rocksdb) cd conformance && go test -shuffle=on ./console # with a browser, if there is one
-	@cd tools && go test ./mutants ./fuzz ./platforms ./release && go test -count=1 ./api # which reads the module by "go list", unseen by the cache
+	@cd tools && go test ./mutants ./fuzz ./platforms ./release && CGO_ENABLED=0 go test -count=1 ./api # which reads the module by "go list", unseen by the cache
 
 .PHONY: test-build
 test-build: ## compiles what "make test", vet and lint need, and runs nothing
