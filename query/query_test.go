@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -45,6 +47,21 @@ func startThree(t testing.TB) []counter {
 	all := []counter{startCounter(t, cfg)}
 	cfg = millrace.Config{Brokers: []string{all[0].BrokerAddr()}, HTTP: "127.0.0.1:0", Engine: cfg.Engine}
 	return append(all, startCounter(t, cfg), startCounter(t, cfg))
+}
+
+// awaitShares waits until each of three instances runs its third of the tasks. No task moves after that.
+func awaitShares(ctx context.Context, t *testing.T, all []counter) {
+	t.Helper()
+	const share = 2 * 6 / 3 // two sub-topologies of six partitions
+	waits := func(c counter) bool {
+		p := c.App.Progress()
+		return p.State != processor.Running || len(p.Tasks) != share
+	}
+	for again := time.Tick(5 * time.Millisecond); slices.ContainsFunc(all, waits); <-again {
+		if ctx.Err() != nil {
+			t.Fatal("the tasks are not spread evenly")
+		}
+	}
 }
 
 // What a record has done is seen by a query that asks for it, at any instance, directly and behind a GroupBy, with
@@ -142,6 +159,7 @@ func TestHereAsksOnlyThisInstance(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	all := startThree(t)
+	awaitShares(ctx, t, all)
 	partition, offset := all[0].put(t, clicks, "a", "p", 1)
 	if _, _, err := all[0].users.Get(ctx, "a", query.After("clicks", partition, offset)); err != nil {
 		t.Fatal(err)
@@ -159,6 +177,23 @@ func TestHereAsksOnlyThisInstance(t *testing.T) {
 	}
 	if answers != 1 {
 		t.Errorf("%d instances have the key", answers)
+	}
+}
+
+func TestAnInstanceThatIsStartingIsUnavailable(t *testing.T) {
+	top := processor.NewTopology("counter")
+	users := kstream.From(top, clicks).GroupByKey().Count("users")
+	app, err := processor.Start(t.Context(), top, processor.Config{
+		Brokers: []string{"broker.invalid:9092"}, Logger: slog.New(slog.DiscardHandler),
+		Dial: func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("no broker yet") },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer app.Close(t.Context())
+	_, _, err = query.Table(app, users).Get(t.Context(), "a", query.Here())
+	if e, ok := errors.AsType[*query.UnavailableError](err); !ok || !e.Starting {
+		t.Errorf("Get = %v, want an UnavailableError with Starting", err)
 	}
 }
 

@@ -13,7 +13,8 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// An UnavailableError says that nobody can answer for a task now, and why: it moves, or is being restored.
+// An UnavailableError says that nobody can answer for a task now, and why: it moves, it is being restored, or the
+// instance is starting.
 type UnavailableError = runtime.ElsewhereError
 
 // ErrEnded says that the application has ended on the instance that was asked.
@@ -86,5 +87,5 @@ func passes(err error) bool {
 		return false
 	}
 	_, elsewhere := errors.AsType[*UnavailableError](err)
-	return elsewhere || errors.Is(err, runtime.ErrStarting) || errors.Is(err, ErrAway) || errors.Is(err, errBehind) || errors.Is(err, state.ErrClosed)
+	return elsewhere || errors.Is(err, ErrAway) || errors.Is(err, errBehind) || errors.Is(err, state.ErrClosed)
 }

@@ -3,7 +3,6 @@
 package runtime
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,11 +19,13 @@ import (
 )
 
 // ErrStarting says that an application does not know its topics yet.
-var ErrStarting = errors.New("the application is starting")
+var ErrStarting error = &ElsewhereError{Starting: true}
 
 // An ElsewhereError says that this instance cannot answer for a task now.
 type ElsewhereError struct {
 	Task assign.TaskID
+	// Starting says that the instance does not know its topics yet, and so no task: Task is not set.
+	Starting bool
 	// Restoring says that it will when the stores are restored: so many of so many records of their
 	// changelogs are read, and Left is an estimate of how long the rest takes, 0 if there is none.
 	Restoring bool
@@ -37,6 +38,8 @@ type ElsewhereError struct {
 
 func (e *ElsewhereError) Error() string {
 	switch {
+	case e.Starting:
+		return "the application is starting"
 	case e.Unsure:
 		return fmt.Sprintf("task %s may be elsewhere: the group has not answered this instance for a session", e.Task)
 	case !e.Restoring:

@@ -39,7 +39,7 @@ func Replay(app *processor.App) http.Handler {
 			return
 		}
 		err := app.Engine().Replay(r.Context(), link.Partition{Topic: at.Topic, Num: at.Partition}, at.Offset)
-		if e, ok := errors.AsType[*runtime.ElsewhereError](err); ok && !e.Restoring && !e.Unsure && r.Header.Get(asked) == "" {
+		if e, ok := errors.AsType[*runtime.ElsewhereError](err); ok && !e.Starting && !e.Restoring && !e.Unsure && r.Header.Get(asked) == "" {
 			var problem *reply.Problem
 			if problem, err = passOn(r.Context(), app, e.Task, at); problem != nil {
 				reply.Fail(w, *problem)
@@ -64,8 +64,6 @@ func replayProblem(err error) reply.Problem {
 		status, name = http.StatusConflict, "replayed"
 	case errors.Is(err, runtime.ErrNoReplay):
 		status, name = http.StatusUnprocessableEntity, "no-replay"
-	case errors.Is(err, runtime.ErrStarting):
-		status, name = http.StatusServiceUnavailable, "unavailable"
 	case errors.Is(err, context.DeadlineExceeded):
 		status, name = http.StatusGatewayTimeout, "time-out"
 	}

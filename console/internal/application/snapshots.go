@@ -146,7 +146,7 @@ func failSnapshot(w http.ResponseWriter, err error) {
 		status, name = http.StatusConflict, "no-files"
 	case errors.Is(err, runtime.ErrNoTask):
 		status, name = http.StatusNotFound, "no-such-task"
-	case elsewhere, errors.Is(err, runtime.ErrStarting):
+	case elsewhere:
 		status, name = http.StatusServiceUnavailable, "unavailable"
 	default:
 		err = fmt.Errorf("copy the state: %w", err)
