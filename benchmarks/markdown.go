@@ -143,7 +143,7 @@ func (r *report) recoveryTable(b *strings.Builder) {
 	for _, x := range r.recovered {
 		fmt.Fprintf(b, "| %s | %s | %d | %d | %.1f | %.1f |\n", x.side, x.on, x.keys, x.standbys, x.silent.Seconds(), x.took.Seconds())
 	}
-	b.WriteString("\nOne kill per row. The group notices it 4 to 8 s later, by where it falls between two heartbeats, which come every 2 s.\n\n")
+	b.WriteString("\nOne kill per row. The group notices it 4 to 8 s later, by where it falls between two heartbeats, which come every 2 s. A standby of Millrace notices it by the port that refuses connections.\n\n")
 }
 
 func (r *report) queryTable(b *strings.Builder) {

@@ -57,6 +57,9 @@ func (b *bench) recovery(ctx context.Context, w workload, s side, r *report) (er
 	}
 	var both [2]*contender // the first is killed
 	for i := range both {
+		if w.http, err = freeAddr(); err != nil {
+			return err
+		}
 		if both[i], err = b.enter(ctx, w, s); err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/peer"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/assign"
@@ -46,11 +47,13 @@ func Start(ctx context.Context, t *Topology, cfg Config) (*App, error) {
 		return nil, fmt.Errorf("topology %s:\n%w", t.ApplicationID(), err)
 	}
 	t.graph.Run()
-	app, err := runtime.Start(ctx, p, cfg.runtime())
+	engine, peers := cfg.runtime(), cfg.Queries.client()
+	engine.Peers = peer.Client{App: p.App, Token: cfg.Queries.Token, TLS: cfg.Queries.TLS != nil, HTTP: peers}
+	app, err := runtime.Start(ctx, p, engine)
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", t.ApplicationID(), err)
 	}
-	a := &App{id: t.ApplicationID(), app: app, queries: cfg.Queries, peers: cfg.Queries.client(), client: ClientOptions(cfg)}
+	a := &App{id: t.ApplicationID(), app: app, queries: cfg.Queries, peers: peers, client: ClientOptions(cfg)}
 	a.beside, a.stop = context.WithCancel(context.Background())
 	return a, nil
 }

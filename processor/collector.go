@@ -31,6 +31,8 @@ func (a *App) Collector() prometheus.Collector {
 	c.restarts = d("restarts_total", "Restarts of tasks after a failure.")
 	c.registryFailures = d("registry_failures_total", "Requests that a schema registry did not answer.")
 	c.silences = d("silences_total", "How often nothing could be written because the group had not answered for a session.")
+	c.watched = d("watched_instances", "Other instances whose death this one would notice before their sessions end.")
+	c.failovers = d("failovers_total", "Deaths of other instances that this one has noticed before their sessions ended.")
 	c.lost = d("dropped_tasks_total", "Tasks that ended without a commit, as others had them.")
 	c.misplaced = d("misplaced_topics_total", "Topics whose keys lie in other partitions than those of the topics that they are joined with.")
 	c.takeOver = d("take_over", "1 for the phase of a take-over from Kafka Streams.", "phase")
@@ -71,7 +73,7 @@ type collector struct {
 
 	guarantee, topology                             *prometheus.Desc
 	state, paused, tasks, commits, restarts         *prometheus.Desc
-	registryFailures                                *prometheus.Desc
+	registryFailures, watched, failovers            *prometheus.Desc
 	commitTime, silences, lost, misplaced           *prometheus.Desc
 	takeOver, takenOver                             *prometheus.Desc
 	limit, used, stops                              *prometheus.Desc
@@ -133,6 +135,8 @@ func (c *collector) collectInstance(ch chan<- prometheus.Metric, p Progress) {
 	counter(ch, c.restarts, p.Restarts)
 	counter(ch, c.registryFailures, p.RegistryFailures)
 	counter(ch, c.silences, p.Silences)
+	gauge(ch, c.watched, p.Watched)
+	counter(ch, c.failovers, p.Failovers)
 	counter(ch, c.lost, p.Dropped)
 	counter(ch, c.misplaced, p.Misplaced)
 	if p.TakeOver.Phase != "" {

@@ -64,7 +64,7 @@ type Config struct {
 	SessionTimeout time.Duration
 	// InstanceID names this instance to its group (group.instance.id, KIP-345): one that
 	// comes back under its name within the session time-out, after whatever end, finds its
-	// tasks, and no other instance notices. Letters, digits, ".", "_" and "-", at most 249.
+	// tasks, and no other instance notices; but see Standbys. Letters, digits, ".", "_" and "-", at most 249.
 	// Of two that run under one name the older one fails with [ErrFenced]. An id that is
 	// made once and kept in the folder of Stores; none where there is no folder.
 	InstanceID string
@@ -76,6 +76,9 @@ type Config struct {
 	// goes on at one of them at once. A copy takes the disk, and the reading of changelogs, that the task's own state
 	// takes. Give all instances the same number: that of the group's leader counts. 0, as in Kafka Streams
 	// (num.standby.replicas).
+	//
+	// Under [ExactlyOnce], the tasks of an instance whose process has died move without a wait for SessionTimeout, if
+	// the instance has answered at the address of Queries.
 	Standbys int
 	// Rack names where this instance stands, such as an availability zone: copies of its tasks go to instances of
 	// other racks first (KIP-708). It does not choose the brokers that are read from. Not said.

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/peer"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/processor"
@@ -27,8 +28,9 @@ func Handler(app *processor.App) http.Handler {
 	mux.HandleFunc("POST "+aboutPath, h.about)
 	mux.HandleFunc("POST "+committedPath, h.committed)
 	mux.HandleFunc("POST "+watchedPath, h.watched)
+	mux.HandleFunc("POST "+peer.AlivePath, h.alive)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if id := h.app.Plan().App; r.Header.Get(appHeader) != id {
+		if id := h.app.Plan().App; r.Header.Get(peer.AppHeader) != id {
 			answerProblem(w, http.StatusServiceUnavailable, fmt.Errorf("application %q answers here", id))
 			return
 		}
@@ -138,6 +140,14 @@ func (h *handler) watched(w http.ResponseWriter, r *http.Request) {
 	var tasks []assign.TaskID
 	if readJSON(w, r, &tasks) {
 		h.app.Watch(tasks)
+	}
+}
+
+// alive answers an instance that keeps standbys of tasks of this one.
+func (h *handler) alive(w http.ResponseWriter, r *http.Request) {
+	var q peer.Alive
+	if readJSON(w, r, &q) {
+		q.Answer(r.Context(), w, h.app.MemberID, h.app.Closing())
 	}
 }
 

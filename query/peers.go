@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/millrace/millrace/internal/peer"
 	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
@@ -26,10 +27,6 @@ const (
 
 // nextHeader has the changelogs of an answer to a question with Watched, as JSON.
 const nextHeader = "Millrace-Next"
-
-// appHeader has the id of the application that asks: an address of the loopback interface, told to another machine, may
-// be that of another application there.
-const appHeader = "Millrace-Application"
 
 // A question is for rows of tasks that the one who is asked has.
 type question struct {
@@ -60,14 +57,13 @@ type problem struct {
 
 // peers are the other instances.
 type peers struct {
-	app    string // its id
 	how    processor.Queries
-	client *http.Client
+	client peer.Client
 }
 
 func peersOf(app *processor.App) peers {
 	how, client := app.Peers()
-	return peers{app.Engine().Plan().App, how, client}
+	return peers{how, peer.Client{App: app.Engine().Plan().App, Token: how.Token, TLS: how.TLS != nil, HTTP: client}}
 }
 
 // ask asks the instance at an address for rows. next gets what is behind them, if it is not nil.
@@ -107,23 +103,11 @@ func (p peers) await(ctx context.Context, addr string, id assign.TaskID, upTo of
 }
 
 func (p peers) post(ctx context.Context, addr, path string, what any) (*http.Response, error) {
-	text, err := json.Marshal(what)
+	req, err := p.client.Request(ctx, addr, path, what)
 	if err != nil {
-		return nil, fmt.Errorf("write a question: %w", err)
+		return nil, err
 	}
-	scheme := "http://"
-	if p.how.TLS != nil {
-		scheme = "https://"
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, scheme+addr+path, bytes.NewReader(text))
-	if err != nil {
-		return nil, fmt.Errorf("ask %s: %w", addr, err)
-	}
-	req.Header.Set(appHeader, p.app)
-	if p.how.Token != "" {
-		req.Header.Set("Authorization", "Bearer "+p.how.Token)
-	}
-	resp, err := p.client.Do(req)
+	resp, err := p.client.HTTP.Do(req)
 	switch {
 	case ctx.Err() != nil:
 		return nil, errors.Join(context.Cause(ctx), closeBody(resp))

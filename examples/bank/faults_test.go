@@ -44,13 +44,7 @@ func TestMoneyIsSafe(t *testing.T) {
 		t.Skip("takes half a minute")
 	}
 	t.Run("bundled", func(t *testing.T) {
-		l, err := net.Listen("tcp", "127.0.0.1:0") // an address that the broker has again after a restart
-		if err != nil {
-			t.Fatal(err)
-		}
-		addr := l.Addr().String()
-		l.Close()
-		b := startProcess(t, job{Listen: addr, Name: "broker", Data: filepath.Join(t.TempDir(), "broker")})
+		addr, b := startBroker(t)
 		newBank(t, addr, b).disturb()
 	})
 	t.Run("Apache Kafka", func(t *testing.T) {
@@ -60,6 +54,42 @@ func TestMoneyIsSafe(t *testing.T) {
 		k := kafkatest.Start(t, "group.min.session.timeout.ms=1000")
 		newBank(t, k.Addr, k).disturb()
 	})
+}
+
+// TestStandbysDoNotWaitForTheSession kills an instance whose session lasts longer than the test waits.
+func TestStandbysDoNotWaitForTheSession(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	addr, broker := startBroker(t)
+	b := newBank(t, addr, broker)
+	victim := b.add(3 * patience)
+	survivor, err := millrace.Start(b.bounded(), topology(), job{Broker: addr, Name: "survivor"}.config())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer survivor.Close(b.bounded())
+	b.until("the standby watches", func() bool { return survivor.App.Progress().Watched == 1 })
+	b.until("the first transfers are done", b.progress(accounts))
+	victim.Kill()
+	b.instances = nil
+	b.until("the standby goes on", b.progress(2*pending))
+	if n := survivor.App.Progress().Failovers; n != 1 {
+		t.Errorf("%d failovers are counted, want 1", n)
+	}
+	b.finish()
+}
+
+// startBroker starts the bundled broker at an address that it has again after a restart.
+func startBroker(t *testing.T) (string, *process) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	addr := l.Addr().String()
+	l.Close()
+	return addr, startProcess(t, job{Listen: addr, Name: "broker", Data: filepath.Join(t.TempDir(), "broker")})
 }
 
 // A bank is a run of the program with its customers.
@@ -77,11 +107,7 @@ type bank struct {
 	closed   bool           // no more transfers come
 }
 
-func newBank(t *testing.T, addr string, broker interface {
-	Kill()
-	Restart(t testing.TB)
-},
-) *bank {
+func newBank(t *testing.T, addr string, broker server) *bank {
 	t.Helper()
 	seed := rand.Uint64()
 	if s := os.Getenv("SEED"); s != "" {
@@ -103,10 +129,14 @@ func newBank(t *testing.T, addr string, broker interface {
 	if err != nil || made.Error() != nil {
 		t.Fatal(err, made.Error())
 	}
-	for n := range 3 {
-		b.instances = append(b.instances, startInstance(t, fmt.Sprint("instance-", n), addr))
-	}
 	return b
+}
+
+// add starts an instance with a session time-out.
+func (b *bank) add(session time.Duration) *instance {
+	i := startInstance(b.t, fmt.Sprint("instance-", len(b.instances)), b.addr, session)
+	b.instances = append(b.instances, i)
+	return i
 }
 
 // connect makes a client that reads from the beginning, and only what is committed.
@@ -127,8 +157,11 @@ func (b *bank) bounded() context.Context {
 	return ctx
 }
 
-// disturb lets each fault happen twice, or many for ten minutes, and then checks the books.
+// disturb starts three instances, lets each fault happen twice, or many for ten minutes, and then checks the books.
 func (b *bank) disturb() {
+	for range 3 {
+		b.add(0)
+	}
 	faults := []func(*instance) string{b.killInstance, b.killBroker, b.stop, b.cut, b.isolate}
 	b.until("the first transfers are done", b.progress(accounts))
 	begin, count, long := time.Now(), 0, os.Getenv("MILLRACE_LONG") != ""
@@ -143,10 +176,15 @@ func (b *bank) disturb() {
 			}
 		}
 	}
+	b.finish()
+	b.t.Logf("%d transfers, %d faults, %v", len(b.sent), count, time.Since(begin).Round(time.Second))
+}
+
+// finish sends no more transfers, and checks the books when each has an outcome.
+func (b *bank) finish() {
 	b.closed = true
 	b.until("each transfer has an outcome", func() bool { return len(b.outcomes) == len(b.sent) })
 	b.check()
-	b.t.Logf("%d transfers, %d faults, %v", len(b.sent), count, time.Since(begin).Round(time.Second))
 }
 
 // killInstance has an instance start again, sometimes without its stores.

@@ -5,6 +5,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -33,6 +34,8 @@ type job struct {
 	Broker string // the address at which an instance reaches the broker
 	Name   string // of the instance
 	Data   string
+	// Session is the time-out of an instance; 0: 3 s.
+	Session time.Duration
 }
 
 func TestMain(m *testing.M) {
@@ -68,7 +71,8 @@ func (j job) run(ctx context.Context) error {
 func (j job) config() millrace.Config {
 	engine := settings
 	engine.InstanceID, engine.Logger = j.Name, logger(j.Name)
-	engine.CommitInterval, engine.SessionTimeout = 100*time.Millisecond, 3*time.Second
+	engine.Standbys = 1
+	engine.CommitInterval, engine.SessionTimeout = 100*time.Millisecond, cmp.Or(j.Session, 3*time.Second)
 	engine.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, j.Broker)
 	}
@@ -140,10 +144,10 @@ type instance struct {
 	proxy *proxy
 }
 
-func startInstance(t *testing.T, name, broker string) *instance {
+func startInstance(t *testing.T, name, broker string, session time.Duration) *instance {
 	t.Helper()
 	x := startProxy(t, broker)
-	return &instance{startProcess(t, job{Broker: x.Addr().String(), Name: name, Data: filepath.Join(t.TempDir(), name)}), x}
+	return &instance{startProcess(t, job{Broker: x.Addr().String(), Name: name, Data: filepath.Join(t.TempDir(), name), Session: session}), x}
 }
 
 // A proxy passes connections on to the broker. The test can cut them.

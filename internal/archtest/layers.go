@@ -45,6 +45,7 @@ var rooms = []room{
 	{"serde", streams, 0},
 	{"internal/remote", streams, 0},
 	{"internal/schemas", streams, 0},
+	{"internal/peer", streams, 0},
 	{"topic", streams, 0},
 	{"window", streams, 0},
 	{"agg", streams, 0},

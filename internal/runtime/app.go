@@ -33,6 +33,7 @@ type App struct {
 	closeReq   chan struct{} // closed: close in good order
 	reqOnce    sync.Once
 	failed     chan struct{} // closed with the first error
+	leaving    chan struct{} // closed when the App begins to close or fails
 	done       chan struct{} // closed at the very end
 	wg         sync.WaitGroup
 	restores   chan struct{} // as many as may be restored at a time
@@ -45,6 +46,8 @@ type App struct {
 	restarts   atomic.Int64 // of tasks after failures
 	dropped    atomic.Int64 // tasks that had to end without a commit
 	silences   atomic.Int64 // see link.MemberConfig.Silent
+	watched    atomic.Int64 // other instances that answer: see failover.go
+	failovers  atomic.Int64 // those that have died
 	snapshots  snapshots
 	throttle   throttle
 	dropLog    *dropLog
@@ -52,11 +55,12 @@ type App struct {
 	keys       keyCheck
 	fromJava   takeover.Meter
 	replays    *replays
-	view       atomic.Pointer[assign.View]
-	served     sync.Map                // assign.TaskID: *Part
-	feeding    atomic.Pointer[[]*slot] // those that keep step with each other; replaced under mu
-	strides    map[string]int64        // how far apart they may be, by topology
-	held       atomic.Bool             // a worker waits for one of them
+	told       atomic.Pointer[assign.Assignment] // the last one
+	reassigned chan struct{}                     // capacity 1: told has changed
+	served     sync.Map                          // assign.TaskID: *Part
+	feeding    atomic.Pointer[[]*slot]           // those that keep step with each other; replaced under mu
+	strides    map[string]int64                  // how far apart they may be, by topology
+	held       atomic.Bool                       // a worker waits for one of them
 	paused     atomic.Bool
 	standbys   *standbys
 	registries registries
@@ -107,6 +111,7 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 		life:     newLifecycle(cfg.Listener),
 		closeReq: make(chan struct{}),
 		failed:   make(chan struct{}),
+		leaving:  make(chan struct{}),
 		done:     make(chan struct{}),
 		joined:   make(chan struct{}),
 		unsure:   make(chan struct{}, 1),
@@ -114,12 +119,13 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 		pressure: newPressure(),
 		memory:   mem,
 		slots:    map[assign.TaskID]*slot{}, owners: map[link.Partition]*slot{}, ended: map[assign.TaskID]chan struct{}{},
-		dormant: map[assign.TaskID]int64{},
-		dropLog: newDropLog(p),
-		times:   task.NewStepTimes(p, sinceNow()),
-		replays: newReplays(),
-		strides: widestStrides(p),
-		starts:  starts{of: map[link.Partition]start{}, found: make(chan struct{})},
+		dormant:    map[assign.TaskID]int64{},
+		dropLog:    newDropLog(p),
+		times:      task.NewStepTimes(p, sinceNow()),
+		replays:    newReplays(),
+		strides:    widestStrides(p),
+		reassigned: make(chan struct{}, 1),
+		starts:     starts{of: map[link.Partition]start{}, found: make(chan struct{})},
 	}
 	var err error
 	if a.dir, err = openDataDir(cfg.Stores.Dir(), p.App); err != nil {
@@ -227,6 +233,7 @@ func (a *App) control(ctx context.Context) {
 		fetchers.Go(func() { a.fetch(fetching) })
 		fetchers.Go(func() { a.probe(fetching) })
 		fetchers.Go(func() { a.watch(fetching) })
+		fetchers.Go(func() { a.watchHosts(fetching) })
 	}
 	select {
 	case <-a.closeReq:
@@ -236,6 +243,7 @@ func (a *App) control(ctx context.Context) {
 		t := time.AfterFunc(a.cfg.CloseTimeout, func() { a.stopHard(errClosing) })
 		defer t.Stop()
 	}
+	close(a.leaving)
 	stopUp()
 	<-watched
 	stopFetch()

@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/millrace/millrace/internal/peer"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/task"
@@ -58,6 +59,9 @@ type Config struct {
 	Address          string        // host:port of the program's own, told to all instances. "": none
 	QueryAddress     string        // host:port at which package query is answered, likewise
 	CloseTimeout     time.Duration // the bound of the close that the end of Start's context brings. 30s
+
+	// Peers asks other instances at their QueryAddress whether they run. Without, only the end of a session tells.
+	Peers peer.Client
 
 	// How the leader of the group deals out copies of state: see assign.Config.
 	Standbys      int    // of each stateful task, at other instances

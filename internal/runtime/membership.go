@@ -12,7 +12,8 @@ func (a *App) balancing(subs []assign.Sub) link.Balancing {
 	return link.Balancing{Subs: subs, Data: a.data, Gone: a.endTransactions, Config: assign.Config{
 		Replicas: a.cfg.Standbys, Warmups: max(a.cfg.Warmups, 0), AcceptableLag: a.cfg.AcceptableLag,
 	}, Told: func(told assign.Assignment) {
-		a.view.Store(&told.View)
+		a.told.Store(&told)
+		signal(a.reassigned)
 		a.standbys.setWanted(told)
 	}}
 }
@@ -58,7 +59,12 @@ func (a *App) data() assign.Data {
 // View says where each task of the application runs, as the group's leader told it
 // last: instances that have neither a fixed id nor an address are left out.
 // It is not changed any more; nil before the first assignment.
-func (a *App) View() *assign.View { return a.view.Load() }
+func (a *App) View() *assign.View {
+	if told := a.told.Load(); told != nil {
+		return &told.View
+	}
+	return nil
+}
 
 // noteLogs notes how far the task's stores are in their changelogs.
 func (s *slot) noteLogs() {

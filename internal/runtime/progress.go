@@ -28,6 +28,9 @@ type Progress struct {
 	// for a session, and so may have given the tasks to others: after a pause of the process,
 	// or while the brokers were away.
 	Silences int64
+	// Watched is the number of other instances whose death this one would notice before their sessions end, since it
+	// keeps standbys of their tasks and reaches them. Failovers counts the deaths that it has noticed.
+	Watched, Failovers int64
 	// RegistryFailures counts the requests that a schema registry did not answer.
 	RegistryFailures int64
 	// Dropped counts the tasks that had to end without a commit, as they were given to others.
@@ -114,7 +117,7 @@ func (a *App) Progress() Progress {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	now := time.Now()
-	p := Progress{State: a.life.get(), Guarantee: a.cfg.Guarantee, Commits: a.commits.Load(), CommitTime: time.Duration(a.committing.Load()), Restarts: a.restarts.Load(), Silences: a.silences.Load(), Dropped: a.dropped.Load(), Misplaced: a.keys.misplaced.Load(), Memory: a.memory.use(), Queries: a.queryUse(now), Snapshots: a.snapshots.use(), Steps: a.times.Steps(), Standbys: a.standbys.progress()}
+	p := Progress{State: a.life.get(), Guarantee: a.cfg.Guarantee, Commits: a.commits.Load(), CommitTime: time.Duration(a.committing.Load()), Restarts: a.restarts.Load(), Silences: a.silences.Load(), Watched: a.watched.Load(), Failovers: a.failovers.Load(), Dropped: a.dropped.Load(), Misplaced: a.keys.misplaced.Load(), Memory: a.memory.use(), Queries: a.queryUse(now), Snapshots: a.snapshots.use(), Steps: a.times.Steps(), Standbys: a.standbys.progress()}
 	p.RegistryFailures = a.registries.failures.Load()
 	p.TakeOver = a.fromJava.Progress()
 	for _, s := range a.tasks() {

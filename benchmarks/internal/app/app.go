@@ -67,6 +67,7 @@ func Run(argv []string, orders io.Reader, answers io.Writer, queries Queries) er
 		return err
 	}
 	a.cfg.Brokers = strings.Split(*brokers, ",")
+	a.cfg.Queries.Address = a.http
 	a.cfg.SessionTimeout = time.Duration(*session) * time.Millisecond
 	if *once {
 		a.cfg.Guarantee = processor.ExactlyOnce

@@ -209,6 +209,11 @@ type Member interface {
 	// Rebalance has the member join the group again with what it says of itself now:
 	// when a copy of state has come far enough for its task to move.
 	Rebalance()
+	// ID is the member id, "" before the first join.
+	ID() string
+	// Evict removes another member, whose process has died, and joins the group again. An id that the group does not
+	// have is no error.
+	Evict(ctx context.Context, id string) error
 	// Leave gives all partitions back and, unless stay is set, leaves the group,
 	// so that others need not wait for the session to end. Revoked is called for
 	// what is still owned. The context bounds the wait.

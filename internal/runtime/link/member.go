@@ -400,10 +400,16 @@ func (m *member) Holds() bool { return m.hearts.holds() }
 // Rebalance implements [Member].
 func (m *member) Rebalance() { m.group.again() }
 
+// ID implements [Member].
+func (m *member) ID() string {
+	id, _ := m.client.GroupMetadata()
+	return id
+}
+
 // Leave implements [Member].
 func (m *member) Leave(ctx context.Context, stay bool) error {
 	m.in.delivered()
-	id, _ := m.client.GroupMetadata()
+	id := m.ID()
 	m.hearts.leaving.Store(true)
 	err := m.client.LeaveGroupContext(ctx) // sends nothing for a static member
 	m.hearts.end()

@@ -35,13 +35,24 @@ func (k *Kafka) Yield(ctx context.Context, instance string) (others bool, _ erro
 	return others, err
 }
 
-// remove takes a static member out of the group, that of any process if id is "".
+// Evict implements [Member].
+func (m *member) Evict(ctx context.Context, id string) error {
+	if err := m.link.remove(ctx, id, "", "its process has died"); err != nil {
+		return fmt.Errorf("remove a member of the group: %w", err)
+	}
+	m.Rebalance() // the group would tell only with the next heartbeat
+	return nil
+}
+
+// remove takes a member out of the group, by its member id, its instance id, or both.
 func (k *Kafka) remove(ctx context.Context, id, instance, why string) error {
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Group, req.MemberID = k.cfg.Group, id
 	who := kmsg.NewLeaveGroupRequestMember()
-	who.MemberID, who.InstanceID = id, &instance
-	who.Reason = &why
+	who.MemberID, who.Reason = id, &why
+	if instance != "" {
+		who.InstanceID = &instance
+	}
 	req.Members = append(req.Members, who)
 	resp, err := req.RequestWith(ctx, asker{k.main})
 	if err != nil {

@@ -373,6 +373,17 @@ func (m *member) Commit(ctx context.Context, offsets map[link.Partition]link.Pos
 	})
 }
 
+func (m *member) ID() string { return m.id }
+
+func (m *member) Evict(ctx context.Context, id string) error {
+	return m.k.do(ctx, "evict", link.Partition{}, func() {
+		for _, other := range m.g.members {
+			other.left = other.left || other.id == id
+		}
+		m.g.rebalance()
+	})
+}
+
 func (m *member) Leave(ctx context.Context, stay bool) error {
 	c := m.g.c
 	c.mu.Lock()

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package peer
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"syscall"
+	"time"
+)
+
+// AlivePath is where an instance is sent an [Alive].
+const AlivePath = "/peers/alive"
+
+// Alive asks an instance whether it runs.
+type Alive struct {
+	Hold bool // delay the answer, so that a request is open when the instance closes or dies
+}
+
+// memberHeader has the member id of an instance that runs. The group gives a restarted process another one.
+const memberHeader = "Millrace-Member"
+
+const (
+	// holdTime is how long an answer is delayed. An HTTP server that shuts down waits for it.
+	holdTime = 2 * time.Second
+	// answerTime bounds a request.
+	answerTime = holdTime + 3*time.Second
+	// A process is dead if its port refuses so many connections in a row, with refusalGap between them.
+	refusals   = 4
+	refusalGap = 100 * time.Millisecond
+	// retryGap is the time between two requests to an instance that is not known to run.
+	retryGap = time.Second
+)
+
+// Answer answers q. member returns the instance's id in its group, "" if it has none. closing is closed when the
+// instance begins to close.
+func (q Alive) Answer(ctx context.Context, w http.ResponseWriter, member func() string, closing <-chan struct{}) {
+	if q.Hold {
+		wait(ctx, holdTime, closing)
+	}
+	select {
+	case <-closing:
+	default:
+		w.Header().Set(memberHeader, member())
+	}
+	w.WriteHeader(http.StatusNoContent)
+}
+
+// AwaitRunning waits until an instance runs at addr, and returns its member id. It returns "" if ctx ends first.
+func (c Client) AwaitRunning(ctx context.Context, addr string) string {
+	for ; ctx.Err() == nil; wait(ctx, retryGap, nil) {
+		if member, err := c.askAlive(ctx, addr, Alive{}); err == nil && member != "" {
+			return member
+		}
+	}
+	return ""
+}
+
+// AwaitEnd waits until the instance that runs at addr as member has closed or died, or until ctx ends. It returns the
+// last member id of a process that has died, else "".
+//
+// A process has died if its machine refuses connections to its port, and it has not said that it closes. Silence proves
+// nothing: the process may be paused or cut off.
+func (c Client) AwaitEnd(ctx context.Context, addr, member string) (dead string) {
+	for refused := 0; ctx.Err() == nil && member != ""; {
+		said, err := c.askAlive(ctx, addr, Alive{Hold: true})
+		if refused++; !errors.Is(err, syscall.ECONNREFUSED) {
+			refused = 0
+		}
+		switch {
+		case err == nil:
+			member = said
+		case refused == refusals:
+			return member
+		default:
+			wait(ctx, refusalGap, nil)
+		}
+	}
+	return ""
+}
+
+// askAlive returns the member id in the answer, "" if it has none.
+func (c Client) askAlive(ctx context.Context, addr string, q Alive) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	req, err := c.Request(ctx, addr, AlivePath, q)
+	if err != nil {
+		return "", err
+	}
+	resp, err := c.HTTP.Do(req)
+	if err != nil {
+		return "", err
+	}
+	return resp.Header.Get(memberHeader), resp.Body.Close()
+}
+
+// wait returns after d, or earlier if ctx ends or stop is closed.
+func wait(ctx context.Context, d time.Duration, stop <-chan struct{}) {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-stop:
+	case <-ctx.Done():
+	}
+}
