@@ -178,6 +178,7 @@ func TestMistakesInListenersAreNamedWithoutSecrets(t *testing.T) {
 		"sasl.enabled.mechanisms=GSSAPI":                                    "Kerberos",
 		"ssl.keystore.key=hush":                                             "want PEM",
 		"ssl.keystore.pasword=hush":                                         "unknown",
+		"config.providers.vault.param.token=hush":                           "not supported",
 		"ssl.enabled.protocols=TLSv1":                                       "TLSv1.2",
 		"principal.builder.class=com.example.Builder":                       "no Java",
 		`sasl.jaas.config=a.PlainLoginModule required user_a="hush"`:        "semicolon",

@@ -67,6 +67,9 @@ func notSettable(name, value string) error {
 		if value == "" || slices.ContainsFunc(u.harmless, func(v string) bool { return strings.EqualFold(v, value) }) {
 			return fmt.Errorf("%w: %.100s", ErrIgnoredProperty, name)
 		}
+		if name != u.prefix { // such as a parameter of a provider, which may be a secret
+			return fmt.Errorf("%.100s is not supported: %s", name, u.why)
+		}
 		return fmt.Errorf("%.100s=%.100s is not supported: %s", name, value, u.why)
 	}
 	if slices.ContainsFunc(ignored, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {

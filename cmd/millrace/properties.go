@@ -34,10 +34,10 @@ func (flags *brokerFlags) configure(cfg *broker.Config, f *pflag.FlagSet) error 
 			}
 		}
 	}
-	for _, s := range flags.set {
+	for i, s := range flags.set {
 		name, value, ok := cutProperty(s)
 		if !ok {
-			return fmt.Errorf("--set %q: want name=value", s)
+			return fmt.Errorf("--set number %d: want name=value", i+1) // its text may be a secret
 		}
 		if err := cfg.Set(name, value); err != nil {
 			return fmt.Errorf("--set: %w", err)
@@ -109,11 +109,16 @@ func unescape(escape string) (text string) {
 	return text
 }
 
-// cutProperty splits "name=value".
+// cutProperty splits "name=value". As in Java, a colon or a blank may stand for the equals sign.
 func cutProperty(s string) (name, value string, ok bool) {
-	i := strings.IndexAny(s, "=:")
+	s = strings.TrimSpace(s)
+	i := strings.IndexAny(s, "=: \t")
 	if i <= 0 {
 		return "", "", false
 	}
-	return strings.TrimSpace(s[:i]), strings.TrimSpace(s[i+1:]), true
+	value = strings.TrimSpace(s[i:])
+	if value[0] == '=' || value[0] == ':' {
+		value = strings.TrimSpace(value[1:])
+	}
+	return s[:i], value, true
 }

@@ -23,7 +23,7 @@ log.retention.\
 hours: 2
 
 max.connections=50
-node.id=9
+node.id 9
 group.consumer.session.timeout.ms=46000
 `
 
@@ -54,6 +54,14 @@ func TestConfigFile(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), ":11: config.providers=file is not supported") || !strings.Contains(err.Error(), ":12: want name=value") ||
 		strings.Contains(err.Error(), "num.io.threads") || !slices.Equal(flags.ignored, []string{"num.io.threads"}) {
 		t.Errorf("a file with two mistakes: %v", err)
+	}
+}
+
+func TestAValueIsNeverTakenForAName(t *testing.T) {
+	for line, want := range map[string]string{"a.b x=y": "x=y", "a.b\t= x:y": "x:y", " a.b:=": "=", "a.b =": ""} {
+		if name, value, ok := cutProperty(line); name != "a.b" || value != want || !ok {
+			t.Errorf("cutProperty(%q) = %q, %q, %v; want a.b and %q", line, name, value, ok, want)
+		}
 	}
 }
 
