@@ -181,6 +181,11 @@ func (b *Broker) prepareUsers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	for name := range b.cfg.FirstUsers {
+		if _, ok := b.meta.Image().Users.Get(name); !ok {
+			b.log.Warn("a first user is not created, since the data directory has users: one of those adds it with millrace users set", "user", name)
+		}
+	}
 	for _, l := range b.cfg.Listeners {
 		if l.SASL != nil && len(l.SASL.Passwords) == 0 && l.SASL.OAuth.KeysURL == "" && b.meta.Image().Users.Len() == 0 {
 			b.log.Warn("nobody can log in: there is no user yet (millrace broker --admin with --admin-password-file, Config.FirstUsers)", "listener", l.Name)

@@ -119,8 +119,9 @@ func (s *SASL) complete(p securityProperties, listener string) {
 	v := p.For(listener, "")
 	s.MaxBytes = cmp.Or(s.MaxBytes, int(v.Int("sasl.server.max.receive.size")), 64<<10)
 	s.Passwords = maps.Clone(s.Passwords)
-	if set, _ := sasl.ParseJAAS(p.For(listener, sasl.Plain).Text("sasl.jaas.config")); s.Passwords == nil && len(set) > 0 {
-		s.Passwords = set
+	jaas := p.For(listener, sasl.Plain).Text("sasl.jaas.config")
+	if set, _ := sasl.ParseJAAS(jaas); s.Passwords == nil && (len(set) > 0 || strings.Contains(jaas, ".PlainLoginModule")) {
+		s.Passwords = set // if it is empty, nobody logs in by PLAIN, as on Apache Kafka
 	}
 	s.OAuth.complete(p.For(listener, sasl.OAuthBearer))
 	names := s.Mechanisms

@@ -285,6 +285,28 @@ func TestAClientLosesNothingToReauthentication(t *testing.T) {
 	})
 }
 
+func TestPlainWithAnEmptyListOfUsersTakesNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := openGated(t, withPasswords(), `sasl.jaas.config=a.PlainLoginModule required username="shop" password="hush";`)
+		for _, m := range byPassword("shop", "hush") {
+			if resp := g.connect(0).logIn(1, m); (resp.ErrorCode != 0) != (m.Name() == "PLAIN") {
+				t.Errorf("%s: %s", m.Name(), gistOf(resp))
+			}
+		}
+	})
+}
+
+func TestAFirstUserThatIsNotCreatedIsToldOf(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := withPasswords()
+		openGated(t, cfg).Close()
+		cfg.FirstUsers = map[string]string{"shop": "hush", "admin": "hush"}
+		if lines := openGated(t, cfg).log.with("is not created"); len(lines) != 1 || !strings.Contains(lines[0], "admin") {
+			t.Errorf("the log has %q, want one line about admin", lines)
+		}
+	})
+}
+
 func TestChangesOfUsersHoldAtOnceAndAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const odd = "a=2C,\u00e4"
