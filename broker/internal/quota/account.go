@@ -39,6 +39,7 @@ type claim struct {
 	// then for patience.
 	from     time.Time
 	patience time.Duration
+	maxAhead int // it does not wait behind so many others; 0: any number
 }
 
 // A waiter is a claim in a queue.
@@ -104,6 +105,9 @@ func (c *Client) try(now time.Time, w *waiter) (wait time.Duration, served bool)
 	a := c.m.account(now, w.kind, c.who)
 	if a == nil {
 		return 0, true
+	}
+	if w.account == nil && w.maxAhead > 0 && a.queue.Len() >= w.maxAhead {
+		return 0, false
 	}
 	w.moveTo(a)
 	wait = max(w.from.Sub(now), c.conn.told[w.kind].Sub(now)) + w.patience

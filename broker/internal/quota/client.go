@@ -28,6 +28,10 @@ const (
 	mutationPatience = 5 * time.Second
 )
 
+// maxUnanswered is how many requests may wait for an account before one with acks=0 is refused. Each keeps its
+// connection, even if the client has closed it, and so takes a place of max.connections from everybody.
+const maxUnanswered = 1000
+
 // A Conn is the state of one connection. The zero value is that of a new one.
 type Conn struct {
 	told     [kinds]time.Time // the ends of its throttle times
@@ -70,11 +74,11 @@ func (c *Client) Admit(ctx context.Context, h wire.Header, rest []byte, size int
 	case permissive(key, h.Version):
 		c.await(ctx, claim{kind: mutated, from: now, patience: mutationPatience})
 	case key == kmsg.Produce:
-		patience := producePatience
+		cl := claim{kind: produced, tokens: size, from: now, patience: producePatience}
 		if unanswered(h.Version, rest) {
-			patience = unansweredPatience
+			cl.patience, cl.maxAhead = unansweredPatience, maxUnanswered
 		}
-		if !c.await(ctx, claim{produced, size, now, patience}) {
+		if !c.await(ctx, cl) {
 			return fmt.Errorf("user %.100q, client id %.100q: a request has waited %v for its turn under %s",
 				c.user, c.clientID, time.Since(now).Round(time.Second), kindNames[produced])
 		}

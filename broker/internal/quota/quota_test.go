@@ -89,6 +89,23 @@ func TestAccountsSeriesAndLogLinesAreBoundedAndIdleOnesGo(t *testing.T) {
 	})
 }
 
+func TestProducersWithoutAcksTakeABoundedNumberOfConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := withDefault(t, produced, 1)
+		ended := make(chan error, maxUnanswered+5)
+		for range cap(ended) {
+			go func() {
+				c := m.Client(new(Conn), "User:shop", "web")
+				ended <- c.Admit(t.Context(), wire.Header{Key: kmsg.Produce.Int16(), Version: 9}, make([]byte, Peek), 1<<20)
+			}()
+		}
+		synctest.Wait()
+		if waiting := cap(ended) - len(ended); waiting != maxUnanswered {
+			t.Errorf("%d requests wait, want %d", waiting, maxUnanswered)
+		}
+	})
+}
+
 func TestRequestTimeIsTheWorkOfHandlerAndCoordinator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := withDefault(t, worked, 10)

@@ -68,7 +68,7 @@ func (u *Usage) Fetch(ctx context.Context, n int) bool {
 		return true
 	}
 	// With equal patience, consumers could fall into a rhythm in which the same one always gives up.
-	return u.client.await(ctx, claim{fetched, n, time.Now(), fetchPatience + rand.N(fetchPatience)})
+	return u.client.await(ctx, claim{kind: fetched, tokens: n, from: time.Now(), patience: fetchPatience + rand.N(fetchPatience)})
 }
 
 // Mutate charges partitions that are about to be created or deleted, or returns THROTTLING_QUOTA_EXCEEDED.
