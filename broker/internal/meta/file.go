@@ -120,7 +120,7 @@ func (f *file) replace(m *Image, appendAbove int) error {
 	if len(b) > maxSnapshot {
 		return fmt.Errorf("%w: the metadata would have %d bytes, at most %d are allowed", ErrInvalid, len(b), maxSnapshot)
 	}
-	temp := f.name + ".tmp"
+	temp := f.temp()
 	if err = vfs.WriteFileMode(f.fs, temp, b, private); vfs.IsFull(err) {
 		temp = f.spare()
 		if serr := overwrite(f.fs, temp, b); serr != nil {
@@ -140,6 +140,8 @@ func (f *file) replace(m *Image, appendAbove int) error {
 	return nil
 }
 
+func (f *file) temp() string { return f.name + ".tmp" }
+
 // keepSpare reserves space for the next snapshot, by a file of zeros: so topics can be deleted, and their
 // retention shortened, when the disk is full.
 func (f *file) keepSpare() {
@@ -156,11 +158,10 @@ func (f *file) keepSpare() {
 	}
 }
 
-// dropPublicSpare removes a spare file that others may read, as earlier releases made it: it may become the
-// metadata file.
-func (f *file) dropPublicSpare() error {
-	if info, err := f.fs.Stat(f.spare()); err == nil && info.Mode().Perm()&^private != 0 {
-		return f.fs.Remove(f.spare())
+// dropPublic removes a file that others may read, as earlier releases made them.
+func (f *file) dropPublic(name string) error {
+	if info, err := f.fs.Stat(name); err == nil && info.Mode().Perm()&^private != 0 {
+		return f.fs.Remove(name)
 	}
 	return nil
 }

@@ -44,10 +44,11 @@ func Open(fsys vfs.FS, dir string, now time.Time, log *slog.Logger) (*Store, err
 		return nil, err
 	}
 	s.image.Store(m)
-	if err := s.commit(m.nextStart(now)); err != nil {
+	// Both may become the metadata file. The space of the spare is free for the snapshot then.
+	if err := errors.Join(s.file.dropPublic(s.file.temp()), s.file.dropPublic(s.file.spare())); err != nil {
 		return nil, err
 	}
-	if err := s.file.dropPublicSpare(); err != nil {
+	if err := s.commit(m.nextStart(now)); err != nil {
 		return nil, err
 	}
 	s.file.keepSpare()

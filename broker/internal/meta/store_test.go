@@ -187,7 +187,7 @@ func TestEarlierReleasesCanOpenOnlyWhatTheyKeepWhole(t *testing.T) {
 	body := `{"clusterId":"c","incarnation":3,"nextProducerId":9000000,"nodeConfigs":{"n":"1"},"clusterConfigs":{"c":"2"},"groupConfigs":{"g":{"k":"3"}},
 "topics":[{"name":"t","id":"01000000000000000000000000000000","partitions":2,"born":1,"internal":true,"configs":{"k":"4"}}]}`
 	old := fmt.Appendf(nil, "millrace-metadata 1 %08x %d\n%s", crc32.Checksum([]byte(body), castagnoli), len(body), body)
-	if err := errors.Join(os.WriteFile(name, old, 0o644), os.WriteFile(name+".spare", make([]byte, 1<<20), 0o644)); err != nil {
+	if err := errors.Join(os.WriteFile(name, old, 0o644), os.WriteFile(name+".spare", make([]byte, 1<<20), 0o644), os.WriteFile(name+".tmp", nil, 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	s := open(t, vfs.OS{}, dir)
@@ -201,6 +201,11 @@ func TestEarlierReleasesCanOpenOnlyWhatTheyKeepWhole(t *testing.T) {
 	}
 	wantVersion := func(v int) {
 		t.Helper()
+		for _, n := range []string{name, name + ".spare"} {
+			if info, err := os.Stat(n); err != nil || runtime.GOOS != "windows" && info.Mode().Perm() != private {
+				t.Errorf("others may read %s (%v)", n, err)
+			}
+		}
 		if b, err := os.ReadFile(name); !bytes.HasPrefix(b, fmt.Appendf(nil, "%s %d ", magic, v)) {
 			t.Errorf("the file begins with %.20q (%v), want version %d", b, err, v)
 		}
@@ -212,11 +217,6 @@ func TestEarlierReleasesCanOpenOnlyWhatTheyKeepWhole(t *testing.T) {
 	wantVersion(2)
 	s.Close()
 	wantVersion(1)
-	for _, n := range []string{name, name + ".spare"} {
-		if info, err := os.Stat(n); err != nil || runtime.GOOS != "windows" && info.Mode().Perm() != private {
-			t.Errorf("others may read %s (%v)", n, err)
-		}
-	}
 }
 
 // fileWithChanges returns a file with a line for each record of oneOfEach.
