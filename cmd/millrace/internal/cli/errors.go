@@ -66,6 +66,9 @@ func Explain(err error, text string) error {
 	if err == nil || text == "" || strings.Contains(err.Error(), text) {
 		return err
 	}
+	if errors.Is(err, kerr.InvalidRequest) { // its general description blames the client library
+		return fmt.Errorf("%s: %s", kerr.InvalidRequest.Message, Clean(text))
+	}
 	return fmt.Errorf("%w (%s)", err, Clean(text))
 }
 

@@ -212,7 +212,11 @@ func (p *printer) run(ctx context.Context) error {
 // all prints what was fetched. done says that it was enough.
 func (p *printer) all(fetches kgo.Fetches) (done bool, err error) {
 	for _, e := range fetches.Errors() {
-		if !errors.Is(e.Err, context.DeadlineExceeded) && !errors.Is(e.Err, context.Canceled) {
+		switch {
+		case errors.Is(e.Err, context.DeadlineExceeded), errors.Is(e.Err, context.Canceled):
+		case e.Topic == "": // of the group
+			return true, access.Needs("READ", e.Err)
+		default:
 			return true, fmt.Errorf("fetch %s:%d: %w", e.Topic, e.Partition, access.Needs("READ", e.Err))
 		}
 	}
