@@ -64,11 +64,9 @@ func onSecured(t *testing.T, site *securetest.Site, addrs map[string]string) {
 
 // openSecured runs the bundled broker with the listeners of a site, and returns their addresses.
 func openSecured(t *testing.T, props []string) map[string]string {
-	addrs := map[string]string{}
 	var listeners []string
 	for _, name := range append([]string{"PLAINTEXT"}, securetest.Listeners()...) {
-		addrs[name] = freeAddr(t)
-		listeners = append(listeners, name+"://"+addrs[name])
+		listeners = append(listeners, name+"://127.0.0.1:0")
 	}
 	var cfg broker.Config
 	for _, p := range append(props, "listeners="+strings.Join(listeners, ",")) {
@@ -80,6 +78,10 @@ func openSecured(t *testing.T, props []string) map[string]string {
 	b, err := broker.Open(t.Context(), cfg)
 	check(t, err)
 	t.Cleanup(func() { check(t, b.Close()) })
+	addrs := map[string]string{}
+	for _, e := range b.Endpoints() {
+		addrs[e.Name] = e.Addr
+	}
 	return addrs
 }
 
