@@ -44,10 +44,28 @@ func Time(b []byte) int64 { return int64(binary.BigEndian.Uint64(b) ^ flipSign) 
 
 // Escape escapes b[from:] where it is and ends it.
 func Escape(b []byte, from int) []byte {
+	if len(b)-from <= shortKey {
+		return escapeShort(b, from)
+	}
 	if n := bytes.Count(b[from:], []byte{zero}); n > 0 {
 		b = spread(b, from, n)
 	}
 	return append(b, zero, ended)
+}
+
+// shortKey is the length up to which a key is escaped byte by byte. Numbers are short, and mostly zeros.
+const shortKey = 8
+
+// escapeShort is Escape without a branch that depends on the bytes.
+func escapeShort(b []byte, from int) []byte {
+	var out [4 * shortKey]byte // a power of two, so that a mask replaces the checks of bounds
+	n := 0
+	for _, c := range b[from:] {
+		out[n&(len(out)-1)], out[(n+1)&(len(out)-1)] = c, escaped
+		n += 1 + int((uint32(c)-1)>>31) // escaped stays only behind a zero
+	}
+	out[n], out[n+1] = zero, ended
+	return append(b[:from], out[:n+2]...)
 }
 
 // spread makes room after each of the n zeros of b[from:], from the end on.
