@@ -125,7 +125,10 @@ type wanted struct {
 // want adds keyBuf to w if neither the cache nor a layer has it.
 func (s *core[V]) want(w *wanted) {
 	hash := s.hash(s.keyBuf)
-	if s.cached(hash) == nil && !shadowed(s.layers, hash, s.keyBuf) {
+	if s.cached(hash) != nil {
+		return
+	}
+	if _, _, found := inLayers(s.layers, hash, s.keyBuf); !found {
 		w.keys = append(w.keys, append([]byte(nil), s.keyBuf...))
 		w.hashes = append(w.hashes, hash)
 	}

@@ -88,7 +88,7 @@ func (s *stack) waitLoaded() error {
 	if p.err != nil {
 		return fmt.Errorf("restore store %s: %w", s.name, p.err)
 	}
-	s.loading = nil
+	s.loading, s.top.known = nil, false
 	s.layers, s.commitHeaders = slices.Clone(s.layers[1:]), slices.Clone(s.commitHeaders[1:])
 	s.committed--
 	s.layerBytes -= p.layer.bytes()

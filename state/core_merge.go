@@ -46,7 +46,9 @@ func (m *merge) stack(layers []*Layer, base Base, lower, upper []byte, o Order) 
 func (m *merge) layers(layers []*Layer, lower, upper []byte, o Order) {
 	m.order = o
 	for _, l := range slices.Backward(layers) {
-		m.add(newLayerCursor(l, lower, upper, o))
+		if lo, hi := l.within(lower, upper); lo < hi {
+			m.add(newLayerCursor(l, lo, hi, o))
+		}
 	}
 }
 
@@ -114,12 +116,8 @@ type layerCursor struct {
 	order  Order
 }
 
-func newLayerCursor(l *Layer, lower, upper []byte, o Order) *layerCursor {
-	c := &layerCursor{l: l, lo: l.seek(lower), hi: l.Len(), order: o}
-	if upper != nil {
-		c.hi = l.seek(upper)
-	}
-	c.at = c.lo - 1
+func newLayerCursor(l *Layer, lo, hi int, o Order) *layerCursor {
+	c := &layerCursor{l: l, lo: lo, hi: hi, at: lo - 1, order: o}
 	if o == Backward {
 		c.at = c.hi
 	}

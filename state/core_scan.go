@@ -107,8 +107,12 @@ func (s *core[V]) openScan(sp span, o Order) *rowScan[V] {
 	for _, r := range ordered(sp.ranges, o) {
 		m := &merge{order: o}
 		sc.parts = append(sc.parts, m)
-		m.add(&openCursor[V]{items: s.snapshot(r.lower, r.upper, &sp, o), at: -1})
-		if err := m.stack(s.layers, s.base, r.lower, r.upper, o); err != nil {
+		if items := s.snapshot(r.lower, r.upper, &sp, o); len(items) > 0 {
+			m.add(&openCursor[V]{items: items, at: -1})
+		}
+		if s.beyondBase(r.lower) {
+			m.layers(s.layers, r.lower, r.upper, o)
+		} else if err := m.stack(s.layers, s.base, r.lower, r.upper, o); err != nil {
 			sc.fail(err)
 			return sc
 		}

@@ -28,7 +28,8 @@ type stack struct {
 	committedBytes int64    // memory of the committed layers
 	writes         Writes   // reused
 	prunedBefore   []byte   // rows before this key were removed from the base since it was opened
-	resumed        *marks   // marks set by Resume, until the next commit
+	top            top
+	resumed        *marks // marks set by Resume, until the next commit
 	// loading is the last part of a restore until the base has it. It is the first of layers.
 	loading *loading
 	// view is read by other goroutines; nil: everything committed is in the base.
@@ -57,17 +58,29 @@ func (s *stack) hash(key []byte) uint64 { return maphash.Bytes(s.seed, key) }
 
 // lookup appends the value of key in layers or base to dst, with its timestamp before it.
 func (s *stack) lookup(dst []byte, hash uint64, key []byte) ([]byte, bool, error) {
-	return lookup(dst, s.layers, s.base, hash, key)
+	if body, ok, found := inLayers(s.layers, hash, key); found || s.beyondBase(key) {
+		return append(dst, body...), ok, nil
+	}
+	return s.base.AppendGet(dst, key)
 }
 
+// lookup is that of a stack for any goroutine.
 func lookup(dst []byte, layers []*Layer, base Base, hash uint64, key []byte) ([]byte, bool, error) {
-	for _, l := range slices.Backward(layers) {
-		if at := l.find(hash, key); at >= 0 {
-			body, ok := l.body(at)
-			return append(dst, body...), ok, nil
-		}
+	if body, ok, found := inLayers(layers, hash, key); found {
+		return append(dst, body...), ok, nil
 	}
 	return base.AppendGet(dst, key)
+}
+
+// inLayers returns the newest change of key; ok is false for a removal, and found if there is no change.
+func inLayers(layers []*Layer, hash uint64, key []byte) (body []byte, ok, found bool) {
+	for _, l := range slices.Backward(layers) {
+		if at := l.find(hash, key); at >= 0 {
+			body, ok = l.body(at)
+			return body, ok, true
+		}
+	}
+	return nil, false, false
 }
 
 func (s *stack) addSealed(l *Layer) {
@@ -185,6 +198,7 @@ func (s *stack) applyFirst(n int) error {
 		key := c.layer.key(c.at)
 		if body, ok := c.layer.body(c.at); ok {
 			s.writes.Put(key, body)
+			s.top.raise(key)
 		} else if !c.fresh {
 			s.writes.Delete(key)
 		}
@@ -218,15 +232,6 @@ func newestKeepFrom(layers []*Layer) []byte {
 
 func expired(key, keep []byte) bool {
 	return bytes.Compare(key, keep) < 0 && bytes.Compare(key, firstRow) >= 0
-}
-
-func shadowed(newer []*Layer, hash uint64, key []byte) bool {
-	for _, l := range newer {
-		if l.find(hash, key) >= 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // A folded is the last change of a key in several layers.

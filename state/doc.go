@@ -28,6 +28,8 @@
 // or base. Rows that come and go between two commits are reached only through the shelf,
 // and never get into the hash table (core_loose.go).
 //
+// A key that is greater than all keys of the base is not looked for there (core_top.go).
+//
 // Committed layers are written to the base late. Several layers write a key that they all
 // change only once. In stores with a shelf, the newer half of them waits longer: most of
 // its rows are removed or expire first, and are never written (core_stack.go).

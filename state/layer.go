@@ -163,6 +163,21 @@ func (l *Layer) seek(key []byte) int {
 	return sort.Search(len(l.recs), func(i int) bool { return bytes.Compare(l.key(i), key) >= 0 })
 }
 
+// within returns the positions [lo, hi) of the keys of [lower, upper); nil leaves an end open.
+func (l *Layer) within(lower, upper []byte) (lo, hi int) {
+	n := len(l.recs)
+	if n == 0 || bytes.Compare(l.key(n-1), lower) < 0 {
+		return n, n
+	}
+	switch lo = l.seek(lower); {
+	case upper == nil:
+		return lo, n
+	case bytes.Compare(l.key(lo), upper) >= 0:
+		return lo, lo
+	}
+	return lo, l.seek(upper)
+}
+
 // bytes returns the layer's memory.
 func (l *Layer) bytes() int64 {
 	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(layerRec{})) + int64(len(l.index))*4 + int64(cap(l.fresh))
