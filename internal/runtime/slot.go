@@ -106,10 +106,8 @@ type progress struct {
 	fetched   atomic.Int64 // -1: not known yet
 	internal  bool
 	queue     *queue
-	given     bool // the task has a batch of it; the worker's, as bytes, its size
-	bytes     int64
-	next      int64 // and the offset behind it
-	unchecked int   // records whose keys are still to be looked at, see keyCheck; the worker's
+	given     link.Batch // that the task has, without Records if none; the worker's
+	unchecked int        // records whose keys are still to be looked at, see keyCheck; the worker's
 }
 
 // closeQueues drops what was fetched and not processed, and takes no more.

@@ -286,11 +286,14 @@ func (w *worker) process(s *slot, now time.Time) bool {
 	s.processed.Add(int64(n))
 	for p, in := range s.inputs() {
 		at := s.task.Position(p.Topic)
-		if in.given && s.task.Pending(p.Topic) == 0 {
-			in.queue.done(in.bytes)
-			in.given = false
-			if in.next > at && s.task.Pass(p.Topic, at, in.next) {
-				at = in.next
+		if b := in.given; b.Records != nil && s.task.Pending(p.Topic) == 0 {
+			in.queue.done(b.Bytes)
+			in.given = link.Batch{}
+			if b.Next > at && s.task.Pass(p.Topic, at, b.Next) {
+				at = b.Next
+			}
+			if s.pool == nil { // else records that wait for calls point into the batch
+				link.Recycle(b.Records)
 			}
 		}
 		if at >= 0 {
@@ -314,7 +317,7 @@ func (w *worker) refill(s *slot) {
 			s.task.Behind(p.Topic, behind)
 			continue
 		}
-		in.given, in.bytes, in.next = true, b.Bytes, b.Next
+		in.given = b
 		if in.unchecked > 0 {
 			w.app.checkKeys(p, in, b.Records)
 		}

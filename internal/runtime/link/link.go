@@ -123,7 +123,7 @@ type NewTopic struct {
 }
 
 // A Batch is what one fetch brought of one partition. It belongs to its
-// receiver, and its memory is never used again by the link.
+// receiver. The link never uses its bytes again, and its Records only after [Recycle].
 type Batch struct {
 	Partition Partition
 	Records   []plan.Raw // in the order of offsets, not empty

@@ -45,19 +45,28 @@ func (b *Builder) Add(key, value []byte, timestamp int64, headers []plan.Header)
 	for i := range headers {
 		n += varintLen(int64(len(headers[i].Key))) + len(headers[i].Key) + bytesLen(headers[i].Value)
 	}
-	dst := appendVarint(b.buf, int64(n))
-	dst = append(dst, 0)
-	dst = appendVarint(dst, delta)
-	dst = appendVarint(dst, int64(b.records))
-	dst = appendBytes(appendBytes(dst, key), value)
-	dst = appendVarint(dst, int64(len(headers)))
-	for i := range headers {
-		dst = append(appendVarint(dst, int64(len(headers[i].Key))), headers[i].Key...)
-		dst = appendBytes(dst, headers[i].Value)
+	at := len(b.buf)
+	end := at + varintLen(int64(n)) + n
+	if end > cap(b.buf) { // append would grow a large batch by a quarter, and copy it five times over
+		b.buf = append(make([]byte, 0, max(end, min(2*cap(b.buf), end+mostGrowth))), b.buf...)
 	}
-	b.buf = dst
+	buf := b.buf[:end]
+	at = putVarint(buf, at, int64(n))
+	buf[at] = 0 // attributes
+	at = putVarint(buf, at+1, delta)
+	at = putVarint(buf, at, int64(b.records))
+	at = putBytes(buf, putBytes(buf, at, key), value)
+	at = putVarint(buf, at, int64(len(headers)))
+	for i := range headers {
+		at = putVarint(buf, at, int64(len(headers[i].Key)))
+		at = putBytes(buf, at+copy(buf[at:], headers[i].Key), headers[i].Value)
+	}
+	b.buf = buf
 	b.records++
 }
+
+// mostGrowth is the most room, in bytes, that a batch gets beyond its records.
+const mostGrowth = 512 << 10
 
 // A Producer is who a batch is from, for the broker to know it again (KIP-98).
 type Producer struct {
@@ -114,16 +123,22 @@ func bytesLen(b []byte) int {
 	return varintLen(int64(len(b))) + len(b)
 }
 
-func appendVarint(dst []byte, v int64) []byte {
-	if v >= 0 && v < 64 { // most are short
-		return append(dst, byte(v<<1))
+// putVarint writes v at buf[at], and returns the position after it.
+func putVarint(buf []byte, at int, v int64) int {
+	u := uint64(v<<1 ^ v>>63)
+	for ; u >= 0x80; u, at = u>>7, at+1 {
+		buf[at] = byte(u) | 0x80
 	}
-	return binary.AppendVarint(dst, v)
+	buf[at] = byte(u)
+	return at + 1
 }
 
-func appendBytes(dst, b []byte) []byte {
+// putBytes writes b behind its length, which is -1 for nil.
+func putBytes(buf []byte, at int, b []byte) int {
+	n := int64(len(b))
 	if b == nil {
-		return append(dst, 1) // -1
+		n = -1
 	}
-	return append(appendVarint(dst, int64(len(b))), b...)
+	at = putVarint(buf, at, n)
+	return at + copy(buf[at:], b)
 }

@@ -77,7 +77,7 @@ func Decode(src []byte, from int64, aborted []kmsg.FetchResponseTopicPartitionAb
 			return cmp.Compare(a.FirstOffset, b.FirstOffset)
 		})
 	}
-	f.Records = make([]plan.Raw, 0, count(src))
+	f.Records = room(count(src))
 	for len(src) > lengthAfter {
 		n := lengthAfter + int64(int32(binary.BigEndian.Uint32(src[8:])))
 		if n > int64(len(src)) {
@@ -158,17 +158,12 @@ func (f *Fetched) add(h head, body []byte, from int64, open *aborts, decomp kgo.
 			f.Records = slices.Grow(f.Records, int(min(int64(h.records()), int64(len(body)/leastRecord))))
 		}
 		before := len(f.Records)
-		if err := f.records(h, body, max(from, f.Next)); err != nil {
+		size, err := f.records(h, body, max(from, f.Next))
+		if err != nil {
 			f.Records = f.Records[:before]
 			return err
 		}
-		f.Bytes += RecordCost * int64(len(f.Records)-before)
-		for i := before; i < len(f.Records); i++ {
-			f.Bytes += int64(len(f.Records[i].Key) + len(f.Records[i].Value))
-			for _, h := range f.Records[i].Headers {
-				f.Bytes += int64(len(h.Key) + len(h.Value))
-			}
-		}
+		f.Bytes += RecordCost*int64(len(f.Records)-before) + int64(size)
 		f.Stored += stored
 		f.Memory += len(body) + RecordCost*(len(f.Records)-before)
 	}
@@ -176,7 +171,8 @@ func (f *Fetched) add(h head, body []byte, from int64, open *aborts, decomp kgo.
 	return nil
 }
 
-func (f *Fetched) records(h head, src []byte, from int64) error {
+// records adds those of a batch, and returns the bytes of their keys, values and headers.
+func (f *Fetched) records(h head, src []byte, from int64) (bytes int, _ error) {
 	base, epoch, first := h.base(), h.epoch(), h.firstTime()
 	logTime := h.attributes()&attrLogTime != 0
 	for range h.records() {
@@ -185,13 +181,14 @@ func (f *Fetched) records(h head, src []byte, from int64) error {
 			if size := plain(raw, src); size > 0 && base+raw.Offset >= from {
 				raw.Timestamp, raw.Offset, raw.Epoch = first+raw.Timestamp, base+raw.Offset, epoch
 				f.Records, src = f.Records[:n+1], src[size:]
+				bytes += len(raw.Key) + len(raw.Value)
 				continue
 			}
 		}
 		r := reader{src: src}
 		length := r.varint()
 		if r.failed || length < 0 || length > int64(len(r.src)) {
-			return errShort
+			return 0, errShort
 		}
 		src = r.src[length:]
 		r.src = r.src[:length]
@@ -203,7 +200,7 @@ func (f *Fetched) records(h head, src []byte, from int64) error {
 		raw.Key, raw.Value = r.bytes(), r.bytes()
 		n := r.varint()
 		if n < 0 || n > int64(len(r.src)/leastHeader) {
-			return errShort
+			return 0, errShort
 		}
 		if n > 0 {
 			raw.Headers = make([]plan.Header, n)
@@ -212,13 +209,17 @@ func (f *Fetched) records(h head, src []byte, from int64) error {
 			}
 		}
 		if r.failed {
-			return errShort
+			return 0, errShort
 		}
 		if raw.Offset >= from {
 			f.Records = append(f.Records, raw)
+			bytes += len(raw.Key) + len(raw.Value)
+			for _, h := range raw.Headers {
+				bytes += len(h.Key) + len(h.Value)
+			}
 		}
 	}
-	return nil
+	return bytes, nil
 }
 
 var errShort = errors.New("it is shorter than it says")

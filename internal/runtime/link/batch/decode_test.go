@@ -278,10 +278,10 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, src []byte, from int64) {
 		if len(src) > headBytes { // else hardly any gets over the checksum
 			var got Fetched
-			_ = got.records(head(src[:headBytes]), src[headBytes:], from)
+			_, _ = got.records(head(src[:headBytes]), src[headBytes:], from)
 			if quick := (plan.Raw{}); plain(&quick, src[headBytes:]) > 0 {
 				var slow Fetched // without room for a record, it does not call plain
-				if err := slow.records(headOf(1), src[headBytes:], math.MinInt64); err != nil || !reflect.DeepEqual(slow.Records[0], quick) {
+				if _, err := slow.records(headOf(1), src[headBytes:], math.MinInt64); err != nil || !reflect.DeepEqual(slow.Records[0], quick) {
 					t.Errorf("plain reads %v, the reader %v, %v", quick, slow.Records, err)
 				}
 			}

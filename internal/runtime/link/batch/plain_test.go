@@ -24,8 +24,35 @@ func TestRecordsOfAllSizesAreReadAsTheyWereWritten(t *testing.T) {
 		}
 	}
 	f := Fetched{Records: make([]plan.Raw, 0, len(want))}
-	if err := f.records(headOf(len(want)), b.buf[headBytes:], 3); err != nil || !reflect.DeepEqual(f.Records, want[3:]) {
+	if _, err := f.records(headOf(len(want)), b.buf[headBytes:], 3); err != nil || !reflect.DeepEqual(f.Records, want[3:]) {
 		t.Errorf("%d records are read, not the %d from offset 3: %v", len(f.Records), len(want)-3, err)
+	}
+}
+
+func TestRecycledRecordsLeaveNothingInTheNextOnes(t *testing.T) {
+	decode := func(value string, headers ...plan.Header) []plan.Raw {
+		var b Builder
+		for range 2 * leastSpare {
+			b.Add(nil, []byte(value), 0, headers)
+		}
+		f, err := Decode(b.Finish(Producer{}, 0, nil, nil), 0, nil, nil)
+		if err != nil || len(f.Records) != 2*leastSpare {
+			t.Fatalf("%d records, %v", len(f.Records), err)
+		}
+		return f.Records
+	}
+	for range 20 { // a pool may drop what it gets
+		first := decode("first", plan.Header{Key: "h"})
+		kept := first[0]
+		Recycle(first)
+		for _, r := range decode("second") {
+			if r.Headers != nil || string(r.Value) != "second" {
+				t.Fatalf("a record is read as %+v", r)
+			}
+		}
+		if string(kept.Value) != "first" || kept.Headers[0].Key != "h" {
+			t.Fatalf("a record that was kept is %+v", kept)
+		}
 	}
 }
 
@@ -43,7 +70,7 @@ func BenchmarkRecords(b *testing.B) {
 	h, f := headOf(n), Fetched{Records: make([]plan.Raw, 0, n)}
 	for b.Loop() {
 		f.Records = f.Records[:0]
-		if err := f.records(h, batch.buf[headBytes:], 0); err != nil {
+		if _, err := f.records(h, batch.buf[headBytes:], 0); err != nil {
 			b.Fatal(err)
 		}
 	}
