@@ -190,7 +190,7 @@ func TestAnInstanceThatIsStartingIsUnavailable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer app.Close(t.Context())
+	defer func() { _ = app.Close(t.Context()) }()
 	_, _, err = query.Table(app, users).Get(t.Context(), "a", query.Here())
 	if e, ok := errors.AsType[*query.UnavailableError](err); !ok || !e.Starting {
 		t.Errorf("Get = %v, want an UnavailableError with Starting", err)

@@ -68,7 +68,7 @@ func TestStandbysDoNotWaitForTheSession(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer survivor.Close(b.bounded())
+	defer func() { _ = survivor.Close(b.bounded()) }()
 	b.until("the standby watches", func() bool { return survivor.App.Progress().Watched == 1 })
 	b.until("the first transfers are done", b.progress(accounts))
 	victim.Kill()
