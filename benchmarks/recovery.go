@@ -236,13 +236,13 @@ func (t *tally) killed(ctx context.Context, victim *contender, after time.Durati
 	if err := victim.program.cmd.Process.Kill(); err != nil {
 		return 0, 0, fmt.Errorf("kill an instance: %w", err)
 	}
-	late := time.Time{} // when results were late last
+	late := at // when results were late last; a quick recovery may have none
 	err = t.poll(ctx, func(total int) bool {
 		now := time.Now()
 		if total < due(now.Add(-lateness)) {
 			late = now
 		}
-		return !late.IsZero() && now.Sub(late) > calm
+		return now.Sub(late) > calm
 	})
 	t.mu.Lock()
 	defer t.mu.Unlock()
