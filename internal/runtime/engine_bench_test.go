@@ -216,6 +216,8 @@ func (s *feeding) batch(p link.Partition, n int64) link.Batch {
 
 func (m *nullMember) Delivered() {}
 
+func (m *nullMember) Recycle([]plan.Raw) {} // the feed brings them again as they are
+
 func (m *nullMember) Pause(parts ...link.Partition) {
 	m.set(true, parts)
 	m.Member.Pause(parts...)

@@ -293,7 +293,7 @@ func (w *worker) process(s *slot, now time.Time) bool {
 				at = b.Next
 			}
 			if s.pool == nil { // else records that wait for calls point into the batch
-				link.Recycle(b.Records)
+				w.app.member.Recycle(b.Records)
 			}
 		}
 		if at >= 0 {

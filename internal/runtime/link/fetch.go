@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link/batch"
 	"github.com/millrace/millrace/internal/runtime/link/cursor"
 )
@@ -77,9 +76,6 @@ func decode(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, dec
 	}
 	return got, err
 }
-
-// Recycle takes the Records of a [Batch] back when nothing points to them any more. Their bytes stay valid.
-func Recycle(records []plan.Raw) { batch.Recycle(records) }
 
 // decodeOld is decode if the first batch has a format before version 2.
 func decodeOld(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, decomp kgo.Decompressor) (batch.Fetched, error) {

@@ -123,7 +123,7 @@ type NewTopic struct {
 }
 
 // A Batch is what one fetch brought of one partition. It belongs to its
-// receiver. The link never uses its bytes again, and its Records only after [Recycle].
+// receiver. The link never uses its bytes again, and its Records only after [Member.Recycle].
 type Batch struct {
 	Partition Partition
 	Records   []plan.Raw // in the order of offsets, not empty
@@ -188,6 +188,8 @@ type Member interface {
 	Poll(ctx context.Context) ([]Batch, error)
 	// Delivered says that what Poll gave is where it belongs.
 	Delivered()
+	// Recycle takes the Records of a batch back when nothing points to them any more. Their bytes stay valid.
+	Recycle(records []plan.Raw)
 	// Pause stops fetching partitions: nothing comes of them from the next Poll on. What was
 	// fetched but not polled comes after Resume; it is kept as far as FetchMemory allows.
 	Pause(parts ...Partition)

@@ -18,6 +18,8 @@ import (
 	core "github.com/millrace/millrace/internal/runtime/link/member"
 
 	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/link/batch"
 )
 
 // member is a [Member] by the classic group protocol with an assignor of our own.
@@ -399,6 +401,9 @@ func (m *member) Holds() bool { return m.hearts.holds() }
 
 // Rebalance implements [Member].
 func (m *member) Rebalance() { m.group.again() }
+
+// Recycle implements [Member].
+func (m *member) Recycle(records []plan.Raw) { batch.Recycle(records) }
 
 // ID implements [Member].
 func (m *member) ID() string {

@@ -257,6 +257,9 @@ func (m *member) Delivered() {
 	m.g.c.cond.Broadcast()
 }
 
+// Recycle clears the records, so that a test notices an engine that still uses them.
+func (m *member) Recycle(records []plan.Raw) { clear(records) }
+
 func (m *member) Seek(to map[link.Partition]int64) {
 	m.g.c.mu.Lock()
 	defer m.g.c.mu.Unlock()
