@@ -89,17 +89,26 @@ func (l *Log) append(b *Batch, epoch int32, now time.Time) (Appended, error) {
 	}
 	h.BaseOffset, h.LeaderEpoch = l.end.Load(), epoch
 	a.BaseOffset, a.LastOffset = h.BaseOffset, h.LastOffset()
-	if err := l.write(s, b.bytes, h); err != nil {
+	if err := l.put(s, b, nowMs); err != nil {
 		return a, err
+	}
+	l.flushLater()
+	return a, nil
+}
+
+// put writes a batch that has its offset and leader epoch to the active segment. The caller holds mu.
+func (l *Log) put(s *segment, b *Batch, nowMs int64) error {
+	h := &b.Header
+	if err := l.write(s, b.bytes, h); err != nil {
+		return err
 	}
 	if s.firstSeen == 0 {
 		s.firstSeen = nowMs
 	}
 	l.wrote(s, b, nowMs)
-	l.epochs.assign(epoch, h.BaseOffset)
+	l.epochs.assign(h.LeaderEpoch, h.BaseOffset)
 	l.end.Store(h.NextOffset())
-	l.flushLater()
-	return a, nil
+	return nil
 }
 
 // writable is why nothing can be appended, or nil. The caller holds mu.
@@ -214,9 +223,12 @@ func (l *Log) active() *segment {
 
 // roll seals the active segment and returns a new one. The caller holds mu, and
 // closing is not set.
-func (l *Log) roll() (*segment, error) {
+func (l *Log) roll() (*segment, error) { return l.rollTo(l.end.Load()) }
+
+// rollTo is roll for a segment that begins at base, which is the log end offset or above.
+func (l *Log) rollTo(base int64) (*segment, error) {
 	s, end := l.active(), l.end.Load()
-	next, err := l.createSegment(end)
+	next, err := l.createSegment(base)
 	if err != nil {
 		return nil, fmt.Errorf("roll at offset %d: %w", end, err)
 	}

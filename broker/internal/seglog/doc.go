@@ -4,7 +4,8 @@
 // stored as clients sent them, in segment files with sparse indexes by offset
 // and by time. It assigns offsets, checks the sequences of idempotent producers,
 // survives a crash at any moment, and says what survives (see [FlushMode]). Old
-// records go by age and size ([Log.Retain]) or by key ([Cleaner]).
+// records go by age and size ([Log.Retain]) or by key ([Cleaner]). A follower copies
+// its leader's batches ([Log.Replicate]), and removes those that the leader lacks ([Log.Truncate]).
 //
 // Locks are taken in this order: Log.meta, Log.mu, those of a segment, that of a handle,
 // that of Handles.

@@ -231,10 +231,7 @@ func (l *Log) Close() error {
 
 // Remove closes the log and removes its folder with all that is in it.
 func (l *Log) Remove() error {
-	l.closeOnce.Do(func() {
-		l.quiesce()
-		l.letGo()
-	})
+	l.abandon()
 	if err := l.cfg.FS.RemoveAll(l.cfg.Dir); err != nil {
 		return fmt.Errorf("remove log: %w", err)
 	}
@@ -242,6 +239,14 @@ func (l *Log) Remove() error {
 		return fmt.Errorf("remove log: %w", err)
 	}
 	return nil
+}
+
+// abandon closes the log without a sync.
+func (l *Log) abandon() {
+	l.closeOnce.Do(func() {
+		l.quiesce()
+		l.letGo()
+	})
 }
 
 // quiesce lets no more appends begin and waits for the log's goroutines.

@@ -19,6 +19,8 @@ type Marker struct {
 	// Before, unless it is 0, limits the marker to a transaction that began before this offset: if the producer has none,
 	// nothing is written. It lets a marker be repeated when nobody knows any more whether it was written.
 	Before int64
+	// Ticket, unless it is 0, is a result of [Log.Ticket]. If the producer has got a marker since, this one is refused.
+	Ticket uint32
 }
 
 // A control batch has one record. Its key says what it is, its value which coordinator wrote it:
@@ -37,16 +39,15 @@ const (
 )
 
 // EndTransaction appends a marker. ended is false if m.Before has kept it from that. The log is as before after an
-// error. Errors: [ErrInvalidProducerEpoch], [ErrCoordinatorFenced], and those of [Log.AppendBatch] that the disk and a
+// error. Errors: [ErrInvalidProducerEpoch], [ErrCoordinatorFenced], [ErrUnverified], and those of [Log.AppendBatch] that the disk and a
 // closed log cause.
 func (l *Log) EndTransaction(m Marker, epoch int32, now time.Time) (a Appended, ended bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	first := l.producers.openSince(m.ProducerID)
-	if m.Before != 0 && (first < 0 || first >= m.Before) {
-		return Appended{LastOffset: l.end.Load() - 1}, false, nil
+	if ends, err := l.ends(&m); !ends {
+		return Appended{LastOffset: l.end.Load() - 1}, false, err
 	}
-	a, err = l.appendMarker(&m, first, epoch, now)
+	a, err = l.appendMarker(&m, l.producers.openSince(m.ProducerID), epoch, now)
 	if err != nil {
 		return Appended{}, false, fmt.Errorf("end transaction: %w", err)
 	}
@@ -96,12 +97,26 @@ func (m *Marker) encode(h *Header, first int64, tell bool, nowMs int64) []byte {
 	return b
 }
 
-// Ends tells whether EndTransaction would write m.
-func (l *Log) Ends(m Marker) bool {
+// Ends reports whether Before and Ticket let EndTransaction write m.
+func (l *Log) Ends(m Marker) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.ends(&m)
+}
+
+func (l *Log) ends(m *Marker) (bool, error) {
+	if m.Ticket != 0 && m.Ticket != l.producers.ticket(m.ProducerID) {
+		return false, fmt.Errorf("%w: producer %d has got another marker meanwhile", ErrUnverified, m.ProducerID)
+	}
 	first := l.producers.openSince(m.ProducerID)
-	return m.Before == 0 || first >= 0 && first < m.Before
+	return m.Before == 0 || first >= 0 && first < m.Before, nil
+}
+
+// Ticket returns a number that changes with each marker of a producer, while the log is open.
+func (l *Log) Ticket(producerID int64) uint32 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.producers.ticket(producerID)
 }
 
 // ParseMarker reads a control batch; false if it is no marker.

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package seglog
+
+import (
+	"fmt"
+	"sort"
+	"time"
+)
+
+// Replicate appends whole batches of a leader's log with their offsets and leader epochs. They may skip offsets that
+// the leader has compacted away. A batch of an epoch above maxEpoch is refused. Batches before an error stay.
+//
+// Errors: [ErrCorruptBatch], [ErrOffsetOutOfRange] for a batch that begins before the log end offset,
+// [ErrStaleLeaderEpoch], and those of [Log.AppendBatch] that the disk and a closed log cause.
+func (l *Log) Replicate(data []byte, maxEpoch int32, now time.Time) error {
+	if err := l.allowGaps(data); err != nil {
+		return fmt.Errorf("replicate: %w", err)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	nowMs := now.UnixMilli()
+	l.producers.sweep(nowMs, l.Tuning().ProducerExpiry.Milliseconds())
+	for len(data) > 0 {
+		h, err := ParseHeader(data)
+		if err == nil {
+			err = l.checkCopy(data, &h, maxEpoch)
+		}
+		if err == nil {
+			err = l.appendCopy(&Batch{Header: h, bytes: data[:h.Length]}, nowMs)
+		}
+		if err != nil {
+			return fmt.Errorf("replicate at offset %d: %w", l.end.Load(), err)
+		}
+		data = data[h.Length:]
+	}
+	l.flushLater()
+	return nil
+}
+
+// allowGaps marks the log as sparse up to the last batch of data that follows a gap.
+func (l *Log) allowGaps(data []byte) error {
+	sparse, next := int64(0), l.end.Load()
+	for {
+		h, err := ParseHeader(data[:min(len(data), HeaderSize)])
+		if err != nil || h.Length > len(data) {
+			break // the append reports it
+		}
+		if h.BaseOffset > next {
+			sparse = h.NextOffset()
+		}
+		if next, data = h.NextOffset(), data[h.Length:]; len(data) == 0 {
+			break
+		}
+	}
+	if sparse <= l.sparse.Load() {
+		return nil
+	}
+	l.meta.Lock()
+	defer l.meta.Unlock()
+	if l.closed.Load() {
+		return ErrClosed
+	}
+	return l.writeCleaned(l.cleaned.Load(), max(sparse, l.sparse.Load()))
+}
+
+func (l *Log) checkCopy(data []byte, h *Header, maxEpoch int32) error {
+	switch latest := l.epochs.latest(); {
+	case h.Length > len(data):
+		return fmt.Errorf("%w: %d bytes of a batch of %d", ErrCorruptBatch, len(data), h.Length)
+	case h.BaseOffset < l.end.Load():
+		return fmt.Errorf("%w: the batch begins at %d", ErrOffsetOutOfRange, h.BaseOffset)
+	case h.LeaderEpoch < latest || h.LeaderEpoch > maxEpoch:
+		return fmt.Errorf("%w: the batch has %d, the log %d, the leader %d", ErrStaleLeaderEpoch, h.LeaderEpoch, latest, maxEpoch)
+	}
+	if err := l.writable(); err != nil {
+		return err
+	}
+	return checkCRC(data, h)
+}
+
+// appendCopy appends one batch of the leader. The caller holds mu.
+func (l *Log) appendCopy(b *Batch, nowMs int64) error {
+	s, err := l.activeFor(&b.Header, nowMs)
+	if err == nil && b.NextOffset()-s.base > maxRelative {
+		s, err = l.rollTo(b.BaseOffset)
+	}
+	if err != nil {
+		return err
+	}
+	if b.Control() {
+		l.tellFirst(b, s)
+	}
+	return l.put(s, b, nowMs)
+}
+
+// tellFirst adds the offset at which its transaction began to a marker, if that is before s. The leader has done so
+// only for its own segments.
+func (l *Log) tellFirst(b *Batch, s *segment) {
+	first := l.producers.openSince(b.ProducerID)
+	e, err := parseMarker(&b.Header, b.bytes)
+	if err != nil || e.first >= 0 || first < 0 || first >= s.base {
+		return
+	}
+	h := e.header()
+	h.BaseOffset, h.LeaderEpoch = b.BaseOffset, b.LeaderEpoch
+	b.bytes = e.encode(&h, first, true, b.MaxTimestamp)
+	b.Header = h
+}
+
+// Filler returns a batch without records that ends at end. A follower gets it if a compaction has removed all
+// batches from its position to the end of the log, which it could not reach otherwise.
+func (l *Log) Filler(end int64) []byte {
+	h := Header{
+		BaseOffset: end - 1, Length: HeaderSize, LeaderEpoch: l.EpochAt(end - 1),
+		BaseTimestamp: -1, MaxTimestamp: -1, ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1,
+	}
+	b := make([]byte, HeaderSize)
+	putHeader(b, &h)
+	return b
+}
+
+// EpochEnd returns the highest leader epoch of the log that is not above epoch, and the offset after its records. If
+// the log has none, it returns epoch itself and the offset at which the log's records begin.
+func (l *Log) EpochEnd(epoch int32) (found int32, end int64) {
+	end = l.end.Load() // before the epochs: an append may begin a new one
+	e := &l.epochs
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	i := sort.Search(len(e.list), func(i int) bool { return e.list[i].epoch > epoch })
+	if i < len(e.list) {
+		end = e.list[i].start
+	}
+	if i == 0 {
+		return epoch, end
+	}
+	return e.list[i-1].epoch, end
+}
