@@ -72,7 +72,7 @@ func (b *Broker) decide(who asker, op acl.Operation, on acl.Resource) bool {
 }
 
 func (b *Broker) isSuper(principal string) bool {
-	return principal == server.Program || slices.Contains(b.cfg.SuperUsers, principal)
+	return principal == server.Program || principal == server.Peer || slices.Contains(b.cfg.SuperUsers, principal)
 }
 
 // authorizedOperations returns the bit field of the operations that the sender of r may do (KIP-430).

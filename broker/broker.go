@@ -39,7 +39,8 @@ var ErrLocked = errors.New("data directory is in use by another broker")
 type Broker struct {
 	cfg        Config
 	log        *slog.Logger
-	lock       io.Closer // of the data directory
+	lock       io.Closer   // of the data directory
+	cluster    *membership // nil: a single broker
 	meta       *meta.Store
 	acls       *acls.Store
 	topics     *topics.Registry
@@ -72,9 +73,11 @@ type Broker struct {
 // Open opens the data directory, recovers its logs and begins to serve: when it
 // returns, clients can connect. ctx bounds opening only. The caller owns the
 // broker and closes it. It fails with ErrLocked if the directory is in use.
+//
+// A member of a cluster waits for a majority of the brokers, and in a new cluster for all: open them at the same time.
 func Open(ctx context.Context, cfg Config) (*Broker, error) {
 	start := time.Now()
-	cfg, err := cfg.withDefaults()
+	cfg, err := cfg.withDefaults(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -87,11 +90,7 @@ func Open(ctx context.Context, cfg Config) (*Broker, error) {
 
 		counts: newBrokerMetrics(),
 	}
-	b.server = server.New(server.Config{
-		Handler: b.handle, Quotas: b.quotas, Logger: cfg.Logger, Accepted: &b.counts.accepted, Refused: &b.counts.refused,
-		IdleTimeout: cfg.IdleTimeout, RequestTimeout: cfg.RequestTimeout, RequestMaxBytes: cfg.RequestMaxBytes,
-		RequestMemory: cfg.RequestMemory, FailureDelay: cfg.FailedLoginDelay, MaxConnections: cfg.MaxConnections,
-	})
+	b.server = b.newServer()
 	for _, a := range apis() {
 		a.metrics, a.longest = new(metrics.Request), new(atomic.Int64)
 		b.apis[a.key.Int16()] = &a
@@ -103,6 +102,15 @@ func Open(ctx context.Context, cfg Config) (*Broker, error) {
 	}
 	b.log.Info("broker is ready", "addr", b.advertise, "dir", cfg.where(), "topics", len(b.topics.All()), "took", time.Since(start))
 	return b, nil
+}
+
+func (b *Broker) newServer() *server.Server {
+	cfg := &b.cfg
+	return server.New(server.Config{
+		Handler: b.handle, Quotas: b.quotas, Logger: cfg.Logger, Accepted: &b.counts.accepted, Refused: &b.counts.refused,
+		IdleTimeout: cfg.IdleTimeout, RequestTimeout: cfg.RequestTimeout, RequestMaxBytes: cfg.RequestMaxBytes,
+		RequestMemory: cfg.RequestMemory, FailureDelay: cfg.FailedLoginDelay, MaxConnections: cfg.MaxConnections,
+	})
 }
 
 // open does the I/O of Open. What it starts ends with serving.
@@ -123,7 +131,12 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	if err := topics.CheckDir(b.cfg.FS, b.cfg.Dir); err != nil {
 		return err
 	}
-	if b.meta, err = meta.Open(b.cfg.FS, b.cfg.Dir, b.cfg.now(), b.log); err != nil {
+	if b.cfg.Cluster.enabled() {
+		err = b.join(ctx)
+	} else {
+		b.meta, err = meta.Open(b.cfg.FS, b.cfg.Dir, b.cfg.now(), b.log)
+	}
+	if err != nil {
 		return err
 	}
 	if b.topics, err = topics.Open(ctx, b.topicsConfig()); err != nil {
@@ -150,11 +163,19 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	b.followConfigs(c.Configure)
 	b.counts.more = append(b.counts.more, c.Collectors()...)
 	b.startQuotas()
+	if b.cluster != nil {
+		b.startReplicas()
+	}
 	if err := b.registerMetrics(); err != nil {
 		return err
 	}
 	b.wg.Go(func() { c.RunRetention(serving) })
 	b.wg.Go(func() { c.Run(serving) })
+	if b.cluster != nil {
+		if err := b.serveCluster(ctx, serving); err != nil {
+			return err
+		}
+	}
 	for _, l := range b.listeners {
 		b.wg.Go(func() { b.server.Serve(serving, l.Listener, l.socket) })
 	}
@@ -165,6 +186,7 @@ func (b *Broker) topicsConfig() topics.Config {
 	c := &b.cfg
 	return topics.Config{
 		FS: c.FS, Dir: c.Dir, Meta: b.meta, Logger: c.Logger, Metrics: b.counts.topics, OnFlush: b.counts.flushed,
+		Node: c.NodeID, Cluster: b.cluster != nil, DefaultReplicas: c.Cluster.Replicas, ReplicaLag: c.Cluster.ReplicaLag,
 		MaxPartitions: c.MaxPartitions, MaxOpenSegments: c.MaxOpenSegments, Flush: c.Flush.seglog(),
 		MaxBatchBytes: c.RequestMaxBytes, // not max.message.bytes, which may shrink: what is in the log stays readable
 		Static:        c.static(),
@@ -187,10 +209,14 @@ func (b *Broker) stateTopic(ctx context.Context, name string, partitions int32) 
 	if t := b.topics.Named(name); t != nil {
 		return t, nil
 	}
-	return b.topics.Create(ctx, topics.NewTopic{
+	t, err := b.topics.Create(ctx, topics.NewTopic{
 		Name: name, Partitions: partitions, Internal: true,
 		Configs: map[string]string{"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": stateSegmentBytes},
 	})
+	if other := b.topics.Named(name); other != nil && errors.Is(err, topics.ErrExists) { // another broker was faster
+		return other, nil
+	}
+	return t, err
 }
 
 // startGroups makes the offsets topic if it is missing, and begins to load the
@@ -201,7 +227,7 @@ func (b *Broker) startGroups(ctx, serving context.Context) error {
 		return err
 	}
 	b.groups = group.New(group.Config{
-		Log:                   &stateLog{topic: t},
+		Log:                   b.stateLog(t),
 		Partitions:            int32(len(t.Partitions())),
 		InitialRebalanceDelay: b.cfg.GroupInitialRebalanceDelay,
 		MinSessionTimeout:     b.cfg.GroupMinSessionTimeout,
@@ -247,18 +273,24 @@ func (b *Broker) topicID(name string) (id [16]byte, ok bool) {
 }
 
 // Close stops serving, waits for the requests under way, flushes and closes the
-// logs, and gives up the data directory. Calling it again returns the same
-// error.
+// logs, and gives up the data directory. A member of a cluster first hands its
+// partitions over to others. Calling it again returns the same error.
 func (b *Broker) Close() error {
 	b.once.Do(func() {
 		b.closing.Store(true)
 		b.unregisterMetrics()
+		if b.cluster != nil {
+			b.handOver()
+		}
 		b.cancel()
 		for _, l := range b.listeners {
 			_ = l.socket.Close()
 		}
 		b.wg.Wait()
 		b.server.Wait()
+		if b.cluster != nil {
+			b.cluster.server.Wait()
+		}
 		if c := b.txns.running.Load(); c != nil {
 			c.Close()
 		}
@@ -272,7 +304,9 @@ func (b *Broker) Close() error {
 		if b.topics != nil {
 			errs = append(errs, b.topics.Close())
 		}
-		if b.meta != nil {
+		if b.cluster != nil {
+			errs = append(errs, b.cluster.Close(b.topics != nil && errs[0] == nil))
+		} else if b.meta != nil {
 			b.meta.Close()
 		}
 		if b.lock != nil {

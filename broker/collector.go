@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/group"
+	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/metrics"
 	"github.com/millrace/millrace/broker/internal/topics"
 )
@@ -66,9 +67,9 @@ func newCollector(b *Broker) *collector {
 
 		topics:          d("topics", "Topics, internal ones included."),
 		partitions:      d("partitions", "Partitions of all topics."),
-		underReplicated: d("under_replicated_partitions", "Partitions with fewer in-sync replicas than replicas."),
-		underMinISR:     d("under_min_isr_partitions", "Partitions with fewer in-sync replicas than min.insync.replicas, or than there are if that is more."),
-		offline:         d("offline_partitions", "Partitions that take no appends since their disk has failed."),
+		underReplicated: d("under_replicated_partitions", "Partitions that this broker leads with fewer in-sync replicas than replicas."),
+		underMinISR:     d("under_min_isr_partitions", "Partitions that this broker leads with fewer in-sync replicas than acks=all needs."),
+		offline:         d("offline_partitions", "Partitions without a leader, or whose replica here takes no appends since its disk has failed."),
 		topicPartitions: d("topic_partitions", "Partitions of a topic.", "topic"),
 		topicBytes:      d("topic_log_bytes", "Bytes of the logs of a topic.", "topic"),
 		logBytes:        d("log_bytes", "Bytes of a partition's log.", "topic", "partition"),
@@ -162,17 +163,22 @@ func (c *collector) traffic(ch chan<- prometheus.Metric) {
 func (c *collector) logs(ch chan<- prometheus.Metric) {
 	type sum struct{ partitions, bytes int64 }
 	var all, rest sum
-	offline, hasRest := 0, false
+	offline, underReplicated, underMinISR, hasRest := 0, 0, 0, false
 	topics := c.b.topics.All()
 	detailed := c.b.topics.PartitionCount() <= c.b.counts.maxPartitions
 	for _, t := range topics {
 		var of sum
 		for _, p := range t.Partitions() {
-			size := p.Log.Size()
-			of.partitions, of.bytes = of.partitions+1, of.bytes+size
-			if p.Log.Failure() != nil {
-				offline++
+			of.partitions++
+			offline += oneIf(p.Failure() != nil || p.Leader == meta.NoLeader)
+			if state := p.State(); p.Leads() {
+				underReplicated, underMinISR = underReplicated+oneIf(state.UnderReplicated()), underMinISR+oneIf(state.UnderMinISR())
 			}
+			if p.Log == nil {
+				continue
+			}
+			size := p.Log.Size()
+			of.bytes += size
 			if detailed {
 				c.partition(ch, p, size)
 			}
@@ -191,8 +197,8 @@ func (c *collector) logs(ch chan<- prometheus.Metric) {
 	}
 	gauge(ch, c.desc.topics, len(topics))
 	gauge(ch, c.desc.partitions, all.partitions)
-	gauge(ch, c.desc.underReplicated, 0) // every replica that there is is in sync
-	gauge(ch, c.desc.underMinISR, 0)     // where more are asked for than there are, all are enough
+	gauge(ch, c.desc.underReplicated, underReplicated)
+	gauge(ch, c.desc.underMinISR, underMinISR)
 	gauge(ch, c.desc.offline, offline)
 }
 

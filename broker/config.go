@@ -3,6 +3,7 @@
 package broker
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -78,7 +79,10 @@ type Config struct {
 	// Advertise is the "host:port" that clients of Listen are told to connect to: the
 	// address listened on, with 127.0.0.1 for an unspecified host.
 	Advertise string
-	NodeID    int32 // 1: node.id
+	NodeID    int32 // 1: node.id. In a cluster: the id that Dir has had, or else the place in Cluster.Peers if that is free
+
+	// Cluster makes the broker one of several.
+	Cluster Cluster
 
 	// Listeners are further addresses, each with its own TLS and SASL.
 	Listeners []Listener
@@ -176,8 +180,10 @@ func (c *Config) where() string {
 }
 
 // withDefaults fills in what is not set, and checks all of it.
-func (c Config) withDefaults() (Config, error) {
-	setDefault(&c.NodeID, 1)
+func (c Config) withDefaults(ctx context.Context) (Config, error) {
+	if !c.Cluster.enabled() {
+		setDefault(&c.NodeID, 1)
+	}
 	setDefault(&c.NumPartitions, 1)
 	setDefault(&c.MaxPartitions, 20_000)
 	setDefault(&c.Flush.Interval, time.Second)
@@ -235,6 +241,11 @@ func (c Config) withDefaults() (Config, error) {
 	c.Logger = slog.New(newLogLimit(c.Logger.Handler()))
 	if err := c.settleListeners(); err != nil {
 		return c, fmt.Errorf("broker config: %w", err)
+	}
+	if c.Cluster.enabled() {
+		if err := c.settleCluster(ctx); err != nil {
+			return c, fmt.Errorf("broker config: cluster: %w", err)
+		}
 	}
 	return c, c.check()
 }

@@ -66,7 +66,9 @@ func (b *Broker) addPartitions(ctx context.Context, r *request, rt *kmsg.CreateP
 		return refusal.New(kerr.InvalidReplicaAssignment,
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", n, len(rt.Assignment))
 	}
+	var assignment [][]int32
 	for _, a := range rt.Assignment {
+		assignment = append(assignment, a.Replicas)
 		if err := b.checkReplicas(a.Replicas); err != nil {
 			return err
 		}
@@ -77,5 +79,5 @@ func (b *Broker) addPartitions(ctx context.Context, r *request, rt *kmsg.CreateP
 	if err := r.usage.Mutate(max(int(rt.Count)-len(t.Partitions()), 0)); err != nil {
 		return err
 	}
-	return b.topics.AddPartitions(ctx, rt.Topic, rt.Count)
+	return b.topics.AddPartitions(ctx, rt.Topic, rt.Count, assignment)
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // CreateTopics (19), versions 2-7. A topic can be produced to when the answer
-// comes. One node: a replication factor above 1 is refused.
+// comes.
 
 var (
 	errTimedOut   = errors.New("no time is left for it") // a timeout below 0: nothing is done, as in Kafka
@@ -65,7 +65,7 @@ func (b *Broker) createTopics(ctx context.Context, r *request) kmsg.Response {
 		case !b.allows(r, acl.DescribeConfigs, acl.Topic(rt.Topic)):
 			at.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
 		default:
-			at.NumPartitions, at.ReplicationFactor = n.Partitions, 1
+			at.NumPartitions, at.ReplicationFactor = n.Partitions, int16(b.topics.Factor(n))
 			at.Configs = b.createdConfigs(n.Configs)
 		}
 		resp.Topics = append(resp.Topics, at)
@@ -106,6 +106,11 @@ func (b *Broker) wanted(rt *kmsg.CreateTopicsRequestTopic) (topics.NewTopic, err
 	}
 	if err := b.checkPlacement(rt); err != nil {
 		return n, err
+	}
+	n.Factor = int(rt.ReplicationFactor)
+	n.Assignment = make([][]int32, len(rt.ReplicaAssignment))
+	for _, a := range rt.ReplicaAssignment {
+		n.Assignment[a.Partition] = a.Replicas
 	}
 	for _, c := range rt.Configs {
 		if c.Value == nil {

@@ -5,6 +5,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,9 +19,11 @@ import (
 
 var errPolicy = errors.New("records of a compacted topic are not deleted by offset")
 
-func (b *Broker) deleteRecords(_ context.Context, r *request) kmsg.Response {
+func (b *Broker) deleteRecords(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.DeleteRecordsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
+	defer cancel()
 	last := make(map[topicPartition]int64) // of a partition named twice the last offset holds, as in Kafka
 	for _, rt := range req.Topics {
 		for _, rp := range rt.Partitions {
@@ -41,7 +44,7 @@ func (b *Broker) deleteRecords(_ context.Context, r *request) kmsg.Response {
 			ap := kmsg.NewDeleteRecordsResponseTopicPartition()
 			ap.Partition, ap.LowWatermark, ap.ErrorCode = rp.Partition, -1, refused
 			if refused == 0 {
-				ap.LowWatermark, ap.ErrorCode = b.deletePartitionRecords(rt.Topic, rp.Partition, offset)
+				ap.LowWatermark, ap.ErrorCode = b.deletePartitionRecords(ctx, rt.Topic, rp.Partition, offset)
 			}
 			at.Partitions = append(at.Partitions, ap)
 		}
@@ -50,7 +53,7 @@ func (b *Broker) deleteRecords(_ context.Context, r *request) kmsg.Response {
 	return resp
 }
 
-func (b *Broker) deletePartitionRecords(name string, partition int32, upTo int64) (int64, int16) {
+func (b *Broker) deletePartitionRecords(ctx context.Context, name string, partition int32, upTo int64) (int64, int16) {
 	t, code := b.lookup(false, name, topics.ID{})
 	switch {
 	case code != 0:
@@ -64,7 +67,16 @@ func (b *Broker) deletePartitionRecords(name string, partition int32, upTo int64
 	if p == nil {
 		return -1, kerr.UnknownTopicOrPartition.Code
 	}
+	if !p.Leads() {
+		return -1, kerr.NotLeaderForPartition.Code
+	}
+	if !p.KnowsHighWatermark() && (upTo == -1 || upTo > p.HighWatermark()) {
+		return -1, kerr.LeaderNotAvailable.Code
+	}
 	start, err := p.DeleteRecords(upTo)
+	if err == nil {
+		err = p.AwaitDeletion(ctx, start)
+	}
 	if err != nil {
 		code := codeOf(err)
 		if isStorage(code) {

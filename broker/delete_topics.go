@@ -148,7 +148,7 @@ func (b *Broker) deleteTopic(ctx context.Context, r *request, t *topics.Topic, a
 	if isStorage(at.ErrorCode) {
 		b.log.Error("delete topic", "topic", t.Name, "err", err)
 	}
-	if err == nil {
+	if err == nil && b.cluster == nil { // in a cluster, each broker follows the metadata
 		b.groups.TopicDeleted(t.Name)
 		b.shares.TopicDeleted(ctx)
 	}

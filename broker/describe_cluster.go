@@ -34,10 +34,12 @@ func (b *Broker) describeCluster(_ context.Context, r *request) kmsg.Response {
 		resp.ErrorCode, resp.ErrorMessage = codeOf(err), message(err)
 		return resp
 	}
-	resp.ClusterID, resp.ControllerID = b.topics.ClusterID, b.cfg.NodeID
-	node := kmsg.NewDescribeClusterResponseBroker()
-	node.NodeID, node.Host, node.Port = b.cfg.NodeID, r.conn.Listener.Host, r.conn.Listener.Port
-	resp.Brokers = append(resp.Brokers, node)
+	resp.ClusterID, resp.ControllerID = b.topics.ClusterID, b.controller(b.liveNodes(r.conn.Listener))
+	for _, n := range b.nodes(r.conn.Listener) {
+		if !n.fenced || req.IncludeFencedBrokers {
+			resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: n.id, Host: n.host, Port: n.port, Rack: n.rack, IsFenced: n.fenced})
+		}
+	}
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = b.clusterOperations(r)
 	}

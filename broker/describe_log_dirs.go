@@ -51,6 +51,7 @@ func (b *Broker) describeLogDirs(_ context.Context, r *request) kmsg.Response {
 			}
 		}
 	}
+	dir.Topics = slices.DeleteFunc(dir.Topics, func(t kmsg.DescribeLogDirsResponseDirTopic) bool { return len(t.Partitions) == 0 })
 	resp.Dirs = append(resp.Dirs, dir)
 	return resp
 }
@@ -71,6 +72,9 @@ func sizes(t *topics.Topic, parts []*topics.Partition) kmsg.DescribeLogDirsRespo
 	at := kmsg.NewDescribeLogDirsResponseDirTopic()
 	at.Topic = t.Name
 	for _, p := range parts {
+		if p.Log == nil {
+			continue
+		}
 		ap := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
 		ap.Partition, ap.Size = p.Index, p.Log.Size()
 		at.Partitions = append(at.Partitions, ap)

@@ -42,7 +42,7 @@ func (b *Broker) describeProducers(_ context.Context, r *request) kmsg.Response 
 			case t == nil || t.Partition(i) == nil:
 				ap.ErrorCode, ap.ErrorMessage = kerr.UnknownTopicOrPartition.Code, &kerr.UnknownTopicOrPartition.Description
 			default:
-				ap.ActiveProducers = activeProducers(t.Partition(i))
+				ap.ActiveProducers, ap.ErrorCode = activeProducers(t.Partition(i))
 			}
 			at.Partitions = append(at.Partitions, ap)
 		}
@@ -51,13 +51,16 @@ func (b *Broker) describeProducers(_ context.Context, r *request) kmsg.Response 
 	return resp
 }
 
-func activeProducers(p *topics.Partition) []kmsg.DescribeProducersResponseTopicPartitionActiveProducer {
+func activeProducers(p *topics.Partition) (_ []kmsg.DescribeProducersResponseTopicPartitionActiveProducer, code int16) {
 	all := []kmsg.DescribeProducersResponseTopicPartitionActiveProducer{}
+	if p.Log == nil {
+		return all, kerr.NotLeaderForPartition.Code
+	}
 	for _, s := range p.Log.Producers() {
 		a := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
 		a.ProducerID, a.ProducerEpoch, a.LastSequence, a.LastTimestamp = s.ID, int32(s.Epoch), s.LastSequence, s.LastTimestamp
 		a.CoordinatorEpoch, a.CurrentTxnStartOffset = s.CoordinatorEpoch, s.TransactionStart
 		all = append(all, a)
 	}
-	return all
+	return all, 0
 }

@@ -3,22 +3,26 @@
 package broker
 
 import (
+	"cmp"
 	"context"
+	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/quorum"
 	"github.com/millrace/millrace/internal/acl"
 )
 
-// DescribeQuorum (55), versions 0-2. This node is the only voter. The offset counts the records of the metadata, and
-// the epoch grows with each start. There is no listener for controllers, so the answer has the client's own.
+// DescribeQuorum (55), versions 0-2. In a cluster the offsets count Raft's entries, and the epoch is its term. A single
+// broker is the only voter: its offset counts the records of the metadata, and the epoch grows with each start.
 
 // metadataTopic is the name by which clients ask for the log of the metadata.
 const metadataTopic = "__cluster_metadata"
 
-func (b *Broker) describeQuorum(_ context.Context, r *request) kmsg.Response {
+func (b *Broker) describeQuorum(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.DescribeQuorumRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	if err := b.authorize(r, acl.Describe, acl.Cluster()); err != nil {
@@ -28,6 +32,10 @@ func (b *Broker) describeQuorum(_ context.Context, r *request) kmsg.Response {
 	resp.ErrorMessage = new("")
 	if t := req.Topics; len(t) != 1 || t[0].Topic != metadataTopic || len(t[0].Partitions) != 1 || t[0].Partitions[0].Partition != 0 {
 		resp.Topics = noQuorum(t)
+		return resp
+	}
+	if b.cluster != nil {
+		b.describeRaft(ctx, resp)
 		return resp
 	}
 	m, nowMs, l := b.meta.Image(), time.Now().UnixMilli(), r.conn.Listener
@@ -41,6 +49,40 @@ func (b *Broker) describeQuorum(_ context.Context, r *request) kmsg.Response {
 		NodeID: b.cfg.NodeID, Listeners: []kmsg.DescribeQuorumResponseNodeListener{{Name: l.Name, Host: l.Host, Port: uint16(l.Port)}},
 	}}
 	return resp
+}
+
+func (b *Broker) describeRaft(ctx context.Context, resp *kmsg.DescribeQuorumResponse) {
+	q, err := b.cluster.Quorum(ctx)
+	m := b.meta.Image()
+	leader, _ := m.BrokerWith(q.Leader)
+	p := kmsg.DescribeQuorumResponseTopicPartition{
+		ErrorCode: codeOf(err), ErrorMessage: cmp.Or(message(err), new("")),
+		LeaderID: leader.ID, LeaderEpoch: int32(q.Term), HighWatermark: int64(q.Committed),
+	}
+	for other := range m.Brokers.All() {
+		i := slices.IndexFunc(q.Members, func(m quorum.Member) bool { return m.Directory == other.Directory })
+		if i < 0 {
+			continue
+		}
+		member := q.Members[i]
+		s := kmsg.DescribeQuorumResponseTopicPartitionReplicaState{ReplicaID: other.ID, LogEndOffset: int64(member.Index), LastFetchTimestamp: -1, LastCaughtUpTimestamp: -1}
+		binary.BigEndian.PutUint64(s.ReplicaDirectoryID[8:], other.Directory)
+		if !member.Heard.IsZero() {
+			if s.LastFetchTimestamp = member.Heard.UnixMilli(); member.Index >= q.Committed {
+				s.LastCaughtUpTimestamp = s.LastFetchTimestamp
+			}
+		}
+		if !member.Voter {
+			p.Observers = append(p.Observers, s)
+			continue
+		}
+		host, port, _ := splitAddr(other.Addr)
+		p.CurrentVoters = append(p.CurrentVoters, s)
+		resp.Nodes = append(resp.Nodes, kmsg.DescribeQuorumResponseNode{
+			NodeID: other.ID, Listeners: []kmsg.DescribeQuorumResponseNodeListener{{Name: "CLUSTER", Host: host, Port: uint16(port)}},
+		})
+	}
+	resp.Topics = []kmsg.DescribeQuorumResponseTopic{{Topic: metadataTopic, Partitions: []kmsg.DescribeQuorumResponseTopicPartition{p}}}
 }
 
 // noQuorum answers that none of the partitions is known.

@@ -36,6 +36,7 @@ func (b *Broker) describeTopicPartitions(_ context.Context, r *request) kmsg.Res
 			from = c.Partition
 		}
 	}
+	live := b.liveNodes(r.conn.Listener)
 	left := min(max(int(req.ResponsePartitionLimit), 1), maxPartitionsPerPage)
 	for _, name := range names {
 		if err := b.authorize(r, acl.Describe, acl.Topic(name)); err != nil {
@@ -49,7 +50,7 @@ func (b *Broker) describeTopicPartitions(_ context.Context, r *request) kmsg.Res
 			resp.NextCursor = cursorAt(name, 0)
 			break
 		}
-		at, next := b.page(name, t, from, left)
+		at, next := page(name, t, from, left, live)
 		at.AuthorizedOperations = b.authorizedOperations(r, acl.Topic(name))
 		resp.Topics = append(resp.Topics, at)
 		left -= len(at.Partitions)
@@ -100,7 +101,7 @@ func newDescribedTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 
 // page describes up to limit partitions of a topic. next is the first that is
 // left out, 0 if none is.
-func (b *Broker) page(name string, t *topics.Topic, from int32, limit int) (at kmsg.DescribeTopicPartitionsResponseTopic, next int32) {
+func page(name string, t *topics.Topic, from int32, limit int, live nodeList) (at kmsg.DescribeTopicPartitionsResponseTopic, next int32) {
 	at = newDescribedTopic(name)
 	if t == nil {
 		at.ErrorCode = kerr.UnknownTopicOrPartition.Code
@@ -117,11 +118,10 @@ func (b *Broker) page(name string, t *topics.Topic, from int32, limit int) (at k
 	}
 	for _, p := range parts {
 		ap := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-		ap.Partition, ap.LeaderID, ap.LeaderEpoch = p.Index, b.cfg.NodeID, p.Epoch
-		ap.Replicas = p.Replicas(b.cfg.NodeID)
-		ap.ISR = slices.Clone(ap.Replicas)
-		// Never null: the Java client iterates over them.
-		ap.EligibleLeaderReplicas, ap.LastKnownELR, ap.OfflineReplicas = []int32{}, []int32{}, []int32{}
+		s := placingOf(p, live)
+		ap.Partition, ap.LeaderID, ap.LeaderEpoch = p.Index, s.Leader, s.LeaderEpoch
+		ap.Replicas, ap.ISR, ap.OfflineReplicas = s.Replicas, s.ISR, s.offline
+		ap.EligibleLeaderReplicas, ap.LastKnownELR = s.ELR, s.LastKnownELR
 		at.Partitions = append(at.Partitions, ap)
 	}
 	return at, next

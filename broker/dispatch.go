@@ -106,6 +106,7 @@ func apis() []api {
 		{key: kmsg.UpdateFeatures, min: 0, max: 2, handle: (*Broker).updateFeatures},
 		{key: kmsg.DescribeCluster, min: 0, max: 2, handle: (*Broker).describeCluster},
 		{key: kmsg.DescribeProducers, min: 0, max: 0, wide: true, handle: (*Broker).describeProducers},
+		{key: kmsg.UnregisterBroker, min: 0, max: 0, handle: (*Broker).unregisterBroker},
 		{key: kmsg.DescribeTransactions, min: 0, max: 0, keeps: true, handle: (*Broker).describeTransactions},
 		{key: kmsg.ListTransactions, min: 0, max: 2, wide: true, keeps: true, handle: (*Broker).listTransactions},
 		{key: kmsg.ConsumerGroupHeartbeat, min: 0, max: 1, keeps: true, handle: (*Broker).consumerGroupHeartbeat},
@@ -130,6 +131,9 @@ func apis() []api {
 // handle answers one frame: it appends the answer, with its length, to out, which
 // the caller releases. An empty answer is none. An error closes the connection.
 func (b *Broker) handle(ctx context.Context, c *server.Conn, frame []byte, out *server.Answer) error {
+	if b.cluster != nil && b.cluster.Isolated() {
+		return errIsolated
+	}
 	h, body, err := wire.ParseHeader(frame)
 	if err != nil {
 		return err

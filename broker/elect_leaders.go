@@ -3,20 +3,23 @@
 package broker
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/control"
+	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/internal/acl"
 )
 
-// ElectLeaders (43), versions 0-2. This node leads all there is, so that there is
-// never anything to elect: each partition named answers that. Of all, which a null
-// asks for, only the topics are told, as by Kafka.
+// ElectLeaders (43), versions 0-2. If no topics are named (null), all partitions are meant, and the answer leaves out
+// those that need no election, as Kafka's does.
 
-func (b *Broker) electLeaders(_ context.Context, r *request) kmsg.Response {
+func (b *Broker) electLeaders(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.ElectLeadersRequest)
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
 	resp.Topics = []kmsg.ElectLeadersResponseTopic{}
@@ -29,46 +32,54 @@ func (b *Broker) electLeaders(_ context.Context, r *request) kmsg.Response {
 		refused = refusal.New(kerr.InvalidRequest, "Unknown election type %d", req.ElectionType)
 	}
 	resp.ErrorCode = codeOf(refused)
-	text := message(refused)
-	topics := req.Topics
-	if topics == nil && refused == nil {
-		topics = b.allToElect()
+	asked := req.Topics
+	if asked == nil && refused == nil {
+		asked = b.allToElect()
 	}
-	for i := range topics {
-		rt := &topics[i]
-		at := kmsg.NewElectLeadersResponseTopic()
-		at.Topic = rt.Topic
+	elect := func(m *meta.Image, old meta.Partition) (meta.Partition, error) {
+		return control.Elect(m, old, req.ElectionType == 1)
+	}
+	var changes []partitionChange
+	for _, rt := range asked {
 		for _, p := range rt.Partitions {
-			ap := kmsg.NewElectLeadersResponseTopicPartition()
-			ap.Partition, ap.ErrorCode, ap.ErrorMessage = p, resp.ErrorCode, text
-			if refused == nil {
-				err := b.whyNoElection(rt.Topic, p)
-				ap.ErrorCode, ap.ErrorMessage = codeOf(err), message(err)
-			}
-			at.Partitions = append(at.Partitions, ap)
+			changes = append(changes, partitionChange{topicPartition{rt.Topic, p}, elect, refused})
 		}
-		resp.Topics = append(resp.Topics, at)
+	}
+	if refused == nil {
+		b.changePartitions(ctx, changes, nothingToElect)
+	}
+	text := message(refused)
+	for _, rt := range asked {
+		at := kmsg.ElectLeadersResponseTopic{Topic: rt.Topic}
+		for _, c := range changes[:len(rt.Partitions)] {
+			if c.err == nil && req.ElectionType == 1 {
+				b.log.Warn("unclean election: acknowledged records may be lost", "topic", c.topic, "partition", c.partition)
+			}
+			if req.Topics != nil || !errors.Is(c.err, control.ErrElectionNotNeeded) {
+				at.Partitions = append(at.Partitions, kmsg.ElectLeadersResponseTopicPartition{
+					Partition: c.partition, ErrorCode: codeOf(c.err), ErrorMessage: cmp.Or(text, message(c.err)),
+				})
+			}
+		}
+		resp.Topics, changes = append(resp.Topics, at), changes[len(rt.Partitions):]
 	}
 	return resp
 }
 
-// whyNoElection returns the answer for one partition.
-func (b *Broker) whyNoElection(topic string, partition int32) error {
-	switch t := b.topics.Named(topic); {
-	case t == nil:
-		return refusal.New(kerr.UnknownTopicOrPartition, "No such topic as %s", topic)
-	case t.Partition(partition) == nil:
-		return refusal.New(kerr.UnknownTopicOrPartition, "No such partition as %s-%d", topic, partition)
-	default:
-		return refusal.New(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
+func nothingToElect(p topicPartition, hasTopic bool) error {
+	if !hasTopic {
+		return refusal.New(kerr.UnknownTopicOrPartition, "No such topic as %s", p.topic)
 	}
+	return refusal.New(kerr.UnknownTopicOrPartition, "No such partition as %s-%d", p.topic, p.partition)
 }
 
-// allToElect names all topics, without partitions.
+// allToElect names all partitions.
 func (b *Broker) allToElect() (all []kmsg.ElectLeadersRequestTopic) {
 	for _, t := range b.topics.All() {
-		rt := kmsg.NewElectLeadersRequestTopic()
-		rt.Topic = t.Name
+		rt := kmsg.ElectLeadersRequestTopic{Topic: t.Name}
+		for _, p := range t.Partitions() {
+			rt.Partitions = append(rt.Partitions, p.Index)
+		}
 		all = append(all, rt)
 	}
 	return all

@@ -40,6 +40,8 @@ var codes = []struct {
 	{seglog.ErrLogFailed, kerr.KafkaStorageError},
 	{seglog.ErrClosed, kerr.UnknownTopicOrPartition}, // the topic was deleted, or the broker closes
 	{topics.ErrNotAcknowledged, kerr.RequestTimedOut},
+	{topics.ErrNotLeader, kerr.NotLeaderForPartition},
+	{topics.ErrUnderMinISR, kerr.NotEnoughReplicasAfterAppend},
 	{topics.ErrExists, kerr.TopicAlreadyExists},
 	{topics.ErrUnknown, kerr.UnknownTopicOrPartition},
 	{topics.ErrInvalid, kerr.InvalidTopicException},

@@ -5,7 +5,10 @@ package broker
 import (
 	"context"
 	"net"
+	"slices"
 	"time"
+
+	"github.com/millrace/millrace/broker/internal/isr"
 )
 
 // What the tests of the package's outside see of its inside.
@@ -13,7 +16,13 @@ import (
 // SetFollower makes node an in-sync follower of a partition that has all
 // records before end.
 func (b *Broker) SetFollower(topic string, partition, node int32, end int64) {
-	b.topics.Named(topic).Partition(partition).Acknowledge(node, end)
+	p := b.topics.Named(topic).Partition(partition)
+	if s := p.State(); !slices.Contains(s.ISR, node) {
+		s.Epoch, s.ISR = s.Epoch+1, append(slices.Clone(s.ISR), node)
+		s.Replicas = s.ISR
+		p.SetState(s)
+	}
+	p.Fetched(isr.Member{ID: node}, 0, end)
 }
 
 // HighWatermark is that of a partition.

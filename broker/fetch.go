@@ -9,23 +9,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/isr"
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
 // Fetch (1), versions 4-18: topics by name up to 12, by id from 13 on, with
-// incremental sessions from 7 on (fetch_session.go). Not here yet: fetches of
-// followers.
+// incremental sessions from 7 on (fetch_session.go). Followers send it too
+// (fetch_followers.go).
 
 // A fetching is a request while it is worked on.
 type fetching struct {
-	b       *Broker
-	req     *kmsg.FetchRequest
-	session *fetchSession // nil: none
-	full    bool          // all partitions are answered, not only those with news
-	parts   []fetchPart   // those asked for, in the order of the answer
-	quota   int           // the most bytes that the quota of the client allows
-	first   int           // the one that is read first; the others follow, round
+	b        *Broker
+	req      *kmsg.FetchRequest
+	session  *fetchSession // nil: none
+	follower bool          // it comes from another broker of the cluster
+	parked   bool          // it has waited, and is read again
+	full     bool          // all partitions are answered, not only those with news
+	parts    []fetchPart   // those asked for, in the order of the answer
+	quota    int           // the most bytes that the quota of the client allows
+	first    int           // the one that is read first; the others follow, round
 }
 
 // A partKey names a partition as the version of the request does: by the name or
@@ -42,6 +46,7 @@ type wanted struct {
 	maxBytes    int32
 	leaderEpoch int32 // that the client knows, -1: none
 	lastEpoch   int32 // of the last batch it has, -1: not said
+	start       int64 // log start offset of a follower
 }
 
 // fetchPart is one partition of a request and what is answered for it.
@@ -58,14 +63,12 @@ type fetchPart struct {
 	stable   int64 // last stable offset
 	logStart int64
 	aborted  []seglog.Aborted // transactions that have records in slice
-	diverged *epochEnd        // where the client's log and this one agree, if they don't in the end
+	nearest  int32            // the follower that a consumer is to read from; 0: none
+	logEnd   int64            // up to which a follower may read
+	held     bool             // a limit keeps records from a follower
+	filler   []byte           // in place of slice, see [seglog.Log.Filler]
+	diverged *isr.EpochEnd    // where the client's log and this one agree, if they don't in the end
 	slice    seglog.Slice
-}
-
-// An epochEnd is a leader epoch and the offset after its last record.
-type epochEnd struct {
-	epoch int32
-	end   int64
 }
 
 func (b *Broker) fetch(ctx context.Context, r *request) kmsg.Response {
@@ -79,6 +82,7 @@ func (b *Broker) fetch(ctx context.Context, r *request) kmsg.Response {
 		resp.ErrorCode = code
 		return resp
 	}
+	f.follower = r.conn.Principal == server.Peer && b.cluster != nil
 	starved, _ := r.conn.State.(*partKey) // by the last fetch without a session
 	f.beginAt(starved)
 	f.quota = r.usage.FetchBytes()
@@ -89,6 +93,7 @@ func (b *Broker) fetch(ctx context.Context, r *request) kmsg.Response {
 		start := time.Now()
 		f.park(ctx, size)
 		r.conn.Timing.Waited(start)
+		f.parked = true
 		f.authorize(r)
 		f.read()
 	}
@@ -144,7 +149,7 @@ func eachWanted(req *kmsg.FetchRequest, fn func(partKey, wanted)) {
 		t := &req.Topics[i]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			fn(keyOf(req, t.Topic, t.TopicID, p.Partition), wanted{p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch, p.LastFetchedEpoch})
+			fn(keyOf(req, t.Topic, t.TopicID, p.Partition), wanted{p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch, p.LastFetchedEpoch, p.LogStartOffset})
 		}
 	}
 }
@@ -187,7 +192,7 @@ func (f *fetching) charge(ctx context.Context, r *request) {
 // offsets, which is what the headers of batches claim but for compacted logs.
 func (f *fetching) count() {
 	for i := range f.parts {
-		if p := &f.parts[i]; p.part != nil && p.slice.Len() > 0 {
+		if p := &f.parts[i]; p.part != nil && p.slice.Len() > 0 && !f.follower {
 			p.part.Topic.Metrics.Fetched(p.slice.Len(), p.slice.NextOffset-p.offset)
 		}
 	}
@@ -205,7 +210,12 @@ func (f *fetching) release() {
 func (f *fetching) park(ctx context.Context, have int) {
 	w := topics.NewWaiter()
 	for i := range f.parts {
-		f.parts[i].part.Watch(w)
+		if f.follower {
+			f.parts[i].part.WatchLog(w)
+		}
+		if !f.follower || f.b.cfg.Cluster.Rack != "" {
+			f.parts[i].part.Watch(w)
+		}
 		defer f.parts[i].part.Unwatch(w)
 	}
 	timer := time.NewTimer(time.Duration(f.req.MaxWaitMillis) * time.Millisecond)
@@ -226,6 +236,9 @@ func (f *fetching) committed() bool { return f.req.IsolationLevel == 1 }
 
 // end is the offset that the client may read up to.
 func (f *fetching) end(p *fetchPart) int64 {
+	if f.follower {
+		return p.logEnd
+	}
 	if f.committed() {
 		return p.stable
 	}
@@ -249,10 +262,12 @@ func (f *fetching) ready(have int) bool {
 	size := int64(have)
 	for i := range f.parts {
 		p := &f.parts[i]
-		if p.part.Deleted() {
+		if p.part.Gone() != nil || f.follower && f.followerHasNews(p) {
 			return true
 		}
-		size += p.part.VisibleBytes(f.committed()) - p.seen
+		if !f.follower {
+			size += p.part.VisibleBytes(f.committed()) - p.seen
+		}
 	}
 	return size >= int64(f.minBytes())
 }

@@ -3,12 +3,14 @@
 package broker
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/server"
 )
 
@@ -20,6 +22,7 @@ type fetchAnswer struct {
 	listener            *server.Listener
 	topics              []fetchedTopic
 	committed           bool // of isolation level read_committed
+	replica             bool // the request claims to be a follower's
 }
 
 // A fetchedTopic has the partitions of one topic, in the order of the answer.
@@ -34,7 +37,7 @@ func (f *fetching) finish(resp *kmsg.FetchResponse, l *server.Listener) *fetchAn
 		resp.SessionID = f.session.id
 		f.session.news(f)
 	}
-	a := &fetchAnswer{FetchResponse: resp, b: f.b, listener: l, committed: f.req.IsolationLevel == 1}
+	a := &fetchAnswer{FetchResponse: resp, b: f.b, listener: l, committed: f.committed(), replica: f.replica()}
 	at := make(map[partKey]int)
 	for i := range f.parts {
 		p := &f.parts[i]
@@ -90,6 +93,7 @@ func (a *fetchAnswer) AppendPieces(out *server.Answer) {
 func (a *fetchAnswer) appendPart(out *server.Answer, p *fetchPart) {
 	at := len(out.Buf)
 	a.appendHead(out, p)
+	out.Buf = append(out.Buf, p.filler...)
 	if err := out.TakeSlice(&p.slice); err != nil {
 		a.b.logFetch(p.part, p.offset, err)
 		p.slice.Release()
@@ -103,12 +107,12 @@ func (a *fetchAnswer) appendPart(out *server.Answer, p *fetchPart) {
 	switch {
 	case p.diverged != nil:
 		b := append(out.Buf, 1, 0, 4+8+1) // one: tag 0 and its length
-		b = kbin.AppendInt32(b, p.diverged.epoch)
-		b = kbin.AppendInt64(b, p.diverged.end)
+		b = kbin.AppendInt32(b, p.diverged.Epoch)
+		b = kbin.AppendInt64(b, p.diverged.End)
 		out.Buf = append(b, 0)
 	case a.hints(p):
 		b := append(out.Buf, 1, 1, 4+4+1) // one: tag 1 and its length
-		b = kbin.AppendInt32(b, a.b.cfg.NodeID)
+		b = kbin.AppendInt32(b, p.part.Leader)
 		b = kbin.AppendInt32(b, p.part.Epoch)
 		out.Buf = append(b, 0)
 	default:
@@ -117,26 +121,31 @@ func (a *fetchAnswer) appendPart(out *server.Answer, p *fetchPart) {
 }
 
 // hints tells whether the answer says who leads a partition (KIP-951): to a client
-// that knows an old leader epoch, or takes itself for a follower.
+// that knows an old leader epoch, or has come to the wrong broker.
 func (a *fetchAnswer) hints(p *fetchPart) bool {
-	return a.Version >= 16 && p.part != nil && (p.code == kerr.FencedLeaderEpoch.Code || p.code == kerr.NotLeaderForPartition.Code)
+	return a.Version >= 16 && p.part != nil && p.part.Leader != meta.NoLeader && (p.code == kerr.FencedLeaderEpoch.Code || p.code == kerr.NotLeaderForPartition.Code)
 }
 
-// appendNodes appends where the leaders are that partitions name: one node. Followers
-// know it.
+// appendNodes appends where the leaders are that partitions name. Followers know it.
 func (a *fetchAnswer) appendNodes(b []byte) []byte {
-	toClient := func(p *fetchPart) bool { return a.hints(p) && p.code == kerr.FencedLeaderEpoch.Code }
+	var leaders []int32
 	for i := range a.topics {
-		if slices.ContainsFunc(a.topics[i].parts, toClient) {
-			node := kbin.AppendInt32([]byte{2}, a.b.cfg.NodeID) // an array of one
-			node = kbin.AppendCompactString(node, a.listener.Host)
-			node = kbin.AppendInt32(node, a.listener.Port)
-			node = append(node, 0, 0)                                  // no rack, no tagged fields
-			b = kbin.AppendUvarint(append(b, 1, 0), uint32(len(node))) // one: tag 0 and its length
-			return append(b, node...)
+		for _, p := range a.topics[i].parts {
+			if a.hints(p) && !a.replica && !slices.Contains(leaders, p.part.Leader) {
+				leaders = append(leaders, p.part.Leader)
+			}
 		}
 	}
-	return append(b, 0)
+	if len(leaders) == 0 {
+		return append(b, 0)
+	}
+	nodes := slices.DeleteFunc(a.b.nodes(a.listener), func(n node) bool { return !slices.Contains(leaders, n.id) })
+	tag := kbin.AppendCompactArrayLen(nil, len(nodes))
+	for _, n := range nodes {
+		tag = kbin.AppendInt32(kbin.AppendCompactString(kbin.AppendInt32(tag, n.id), n.host), n.port)
+		tag = append(kbin.AppendCompactNullableString(tag, n.rack), 0) // no tagged fields
+	}
+	return append(kbin.AppendUvarint(append(b, 1, 0), uint32(len(tag))), tag...) // one: tag 0 and its length
 }
 
 // appendHead appends what comes before the records of a partition.
@@ -151,12 +160,12 @@ func (a *fetchAnswer) appendHead(out *server.Answer, p *fetchPart) {
 	}
 	b = a.appendAborted(b, p)
 	if version >= 11 {
-		b = kbin.AppendInt32(b, -1) // no replica is better to read from
+		b = kbin.AppendInt32(b, cmp.Or(p.nearest, -1))
 	}
 	if flexible {
-		b = kbin.AppendUvarint(b, uint32(p.slice.Len())+1)
+		b = kbin.AppendUvarint(b, uint32(p.bytes())+1)
 	} else {
-		b = kbin.AppendInt32(b, int32(p.slice.Len()))
+		b = kbin.AppendInt32(b, int32(p.bytes()))
 	}
 	out.Buf = b
 }

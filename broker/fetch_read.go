@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/broker/internal/isr"
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/broker/internal/topics"
 )
@@ -38,18 +39,21 @@ func (f *fetching) read() (size int, failed bool) {
 		p.reset()
 		limit := min(int(p.maxBytes), left)
 		p.code = f.readPartition(p, limit, !found)
-		n := p.slice.Len()
+		n := p.bytes()
 		left, found = left-n, found || n > 0
 		if p.code == 0 && p.diverged == nil && max(p.offset, p.slice.NextOffset) < f.end(p) {
 			n = max(n, limit)
 		}
 		size += n
-		failed = failed || p.code != 0 || p.diverged != nil
+		failed = failed || p.code != 0 || p.diverged != nil || p.nearest != 0
 	})
 	return size, failed
 }
 
-// replica tells whether the request is that of a follower: there are none.
+// bytes returns the length of the partition's batches in the answer.
+func (p *fetchPart) bytes() int { return p.slice.Len() + len(p.filler) }
+
+// replica tells whether the request claims to be that of a follower.
 func (f *fetching) replica() bool {
 	return f.req.Version < 15 && f.req.ReplicaID >= 0 || f.req.Version >= 15 && f.req.ReplicaState.ID >= 0
 }
@@ -58,6 +62,7 @@ func (f *fetching) replica() bool {
 func (p *fetchPart) reset() {
 	p.slice.Release()
 	p.code, p.hw, p.stable, p.logStart, p.diverged, p.aborted = 0, -1, -1, -1, nil, nil
+	p.nearest, p.filler = 0, nil
 }
 
 // starved is the first partition with something to read that the limits have left
@@ -77,8 +82,13 @@ func (f *fetching) readPartition(p *fetchPart, limit int, minOne bool) (code int
 	if p.refused {
 		return kerr.TopicAuthorizationFailed.Code
 	}
+	var gone error
+	if p.part != nil {
+		p.part = p.part.Current()
+		gone = p.part.Gone()
+	}
 	part := p.part
-	if part == nil || part.Deleted() {
+	if part == nil || errors.Is(gone, seglog.ErrClosed) {
 		if !byID(f.req) {
 			return kerr.UnknownTopicOrPartition.Code
 		}
@@ -87,11 +97,17 @@ func (f *fetching) readPartition(p *fetchPart, limit int, minOne bool) (code int
 		}
 		return kerr.UnknownTopicOrPartition.Code
 	}
-	if f.replica() {
+	if f.replica() != f.follower || gone != nil {
 		return kerr.NotLeaderForPartition.Code
 	}
 	if code := checkEpoch(part, max(p.leaderEpoch, -1)); code != 0 {
 		return code
+	}
+	if f.follower {
+		return f.readForFollower(p, limit, minOne)
+	}
+	if !part.Leads() && !f.readsFromFollower(p) {
+		return kerr.NotLeaderForPartition.Code
 	}
 	p.seen = part.VisibleBytes(f.committed()) // before the high watermark: what comes in between is counted, not missed
 	stable, hw, logStart := part.Stable(), part.HighWatermark(), part.Log.LogStartOffset()
@@ -101,14 +117,21 @@ func (f *fetching) readPartition(p *fetchPart, limit int, minOne bool) (code int
 		}
 		return code
 	}
-	if p.offset < logStart || p.offset > hw {
+	last := hw
+	if f.b.cluster != nil { // the consumer may have seen a higher watermark on another broker
+		last = part.Log.LogEndOffset()
+	}
+	if p.offset < logStart || p.offset > last {
 		return kerr.OffsetOutOfRange.Code
 	}
 	if p.maxBytes < 0 || f.req.MaxBytes < 0 {
 		return kerr.UnknownServerError.Code // Kafka's code
 	}
 	p.hw, p.stable, p.logStart = hw, stable, logStart
-	if p.offset >= f.end(p) || limit <= 0 && !minOne {
+	if f.req.Rack != "" && part.Leads() {
+		p.nearest, _ = part.Nearest(f.req.Rack, p.offset)
+	}
+	if p.nearest != 0 || p.offset >= f.end(p) || limit <= 0 && !minOne {
 		return 0
 	}
 	s, err := part.Log.Slice(p.offset, max(limit, 0), f.end(p), minOne)
@@ -147,6 +170,6 @@ func (p *fetchPart) diverges() (bool, int16) {
 	case epoch == p.lastEpoch && end >= p.offset, epoch < 0:
 		return false, 0
 	}
-	p.diverged = &epochEnd{epoch, end}
+	p.diverged = &isr.EpochEnd{Epoch: epoch, End: end}
 	return true, 0
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -65,12 +66,11 @@ type fetchSession struct {
 // A sessionPart is a partition of a session. Its fields are guarded by the mu of
 // the session.
 type sessionPart struct {
-	key      partKey
-	want     wanted
-	part     *topics.Partition // as found the last time
-	hw       int64             // that the client was told
-	logStart int64             // that the client was told
-	gone     bool              // no longer in the session
+	key               partKey
+	want              wanted
+	part              *topics.Partition // as found the last time
+	toldHW, toldStart atomic.Int64      // the high watermark and the log start offset that the client was told; read without mu
+	gone              bool              // no longer in the session
 }
 
 // begin makes a session of a full fetch, if there is room for one.
@@ -90,7 +90,9 @@ func (ss *fetchSessions) begin(f *fetching, principal string) {
 func (s *fetchSession) add(k partKey) *sessionPart {
 	p := s.parts[k]
 	if p == nil {
-		p = &sessionPart{key: k, hw: -1, logStart: -1}
+		p = &sessionPart{key: k}
+		p.toldHW.Store(-1)
+		p.toldStart.Store(-1)
 		s.parts[k] = p
 		s.order = append(s.order, p)
 	}
@@ -208,7 +210,7 @@ func (ss *fetchSessions) resume(f *fetching, principal string) (code int16) {
 	}
 	f.parts = make([]fetchPart, len(s.order))
 	for i, m := range s.order {
-		if m.part == nil || m.part.Deleted() {
+		if m.part == nil || m.part.Gone() != nil {
 			m.part = f.b.find(f.req, m.key)
 		}
 		f.parts[i] = fetchPart{partKey: m.key, wanted: m.want, part: m.part, member: m}
@@ -256,8 +258,8 @@ func (s *fetchSession) news(f *fetching) {
 	for i := range f.parts {
 		p := &f.parts[i]
 		m := p.member
-		news := f.full || p.code != 0 || p.diverged != nil || p.slice.Len() > 0 || p.hw != m.hw || p.logStart != m.logStart
-		m.hw, m.logStart = p.hw, p.logStart // -1 with an error: what comes after it is news
+		hw, start := m.toldHW.Swap(p.hw), m.toldStart.Swap(p.logStart) // -1 with an error: what comes after it is news
+		news := f.full || p.code != 0 || p.diverged != nil || p.nearest != 0 || p.bytes() > 0 || p.hw != hw || p.logStart != start
 		if p.slice.Len() > 0 {
 			served[m] = true
 		}

@@ -8,11 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/machine"
 	"github.com/millrace/millrace/internal/acl"
 )
 
-// FindCoordinator (10), versions 0-6: this node coordinates groups and
-// transactions. Only brokers ask for the coordinator of a share partition, so that is refused.
+// FindCoordinator (10), versions 0-6: the leader of the partition of the internal topic
+// that holds a group or a transactional id. Only brokers ask for the coordinator of a share partition, so that is refused.
 
 // Types of coordinators.
 const (
@@ -28,18 +29,17 @@ func (b *Broker) findCoordinator(ctx context.Context, r *request) kmsg.Response 
 	if req.Version < 4 {
 		keys = []string{req.CoordinatorKey}
 	}
+	live := b.liveNodes(r.conn.Listener)
 	for _, key := range keys {
 		c := kmsg.NewFindCoordinatorResponseCoordinator()
-		c.Key, c.NodeID, c.Host, c.Port = key, b.cfg.NodeID, r.conn.Listener.Host, r.conn.Listener.Port
+		c.Key, c.NodeID, c.Port = key, -1, -1
 		c.ErrorMessage = new(string) // never null, as in Kafka
 		if err := b.authorizeCoordinator(r, req, key); err != nil {
 			c.ErrorCode, c.ErrorMessage = codeOf(err), message(err)
-			c.NodeID, c.Host, c.Port = -1, "", -1
-		} else if err := b.coordinatorError(ctx, req.CoordinatorType); err != nil {
-			if c.ErrorCode = err.Code; req.CoordinatorType != shareCoordinator || req.Version < 4 {
-				c.ErrorMessage = &err.Description
-			}
-			c.NodeID, c.Host, c.Port = -1, "", -1
+		} else if n, err := b.coordinatorNode(ctx, live, req.CoordinatorType, key); err == nil {
+			c.NodeID, c.Host, c.Port = n.id, n.host, n.port
+		} else if c.ErrorCode = err.Code; req.CoordinatorType != shareCoordinator || req.Version < 4 {
+			c.ErrorMessage = &err.Description
 		}
 		resp.Coordinators = append(resp.Coordinators, c)
 	}
@@ -67,17 +67,27 @@ func (b *Broker) authorizeCoordinator(r *request, req *kmsg.FindCoordinatorReque
 	}
 }
 
-// coordinatorError is retriable only if it may go away: clients would ask for ever.
-func (b *Broker) coordinatorError(ctx context.Context, kind int8) *kerr.Error {
+// coordinatorNode returns an error that is retriable only if it may go away: clients would ask for ever.
+func (b *Broker) coordinatorNode(ctx context.Context, live nodeList, kind int8, key string) (node, *kerr.Error) {
+	topic := offsetsTopic
 	switch kind {
 	case groupCoordinator:
-		return nil
 	case transactionCoordinator:
 		if _, code := b.transactionCoordinator(ctx); code != 0 {
-			return kerr.CoordinatorNotAvailable
+			return node{}, kerr.CoordinatorNotAvailable
 		}
-		return nil
+		topic = transactionsTopic
 	default:
-		return kerr.InvalidRequest
+		return node{}, kerr.InvalidRequest
 	}
+	if n, ok := live.find(b.coordinatorOf(topic, key)); ok {
+		return n, nil
+	}
+	return node{}, kerr.CoordinatorNotAvailable
+}
+
+// coordinatorOf returns the leader of the partition of an internal topic that holds a key. The topic must exist.
+func (b *Broker) coordinatorOf(topic, key string) int32 {
+	parts := b.topics.Named(topic).Partitions()
+	return parts[machine.PartitionFor(key, int32(len(parts)))].Leader
 }

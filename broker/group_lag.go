@@ -61,7 +61,7 @@ func (b *Broker) lagOf(t *kmsg.OffsetFetchResponseGroupTopic) (lag int64, ok boo
 	}
 	for _, p := range t.Partitions {
 		part := known.Partition(p.Partition)
-		if part == nil || p.Offset < 0 || p.ErrorCode != 0 {
+		if part == nil || part.Log == nil || p.Offset < 0 || p.ErrorCode != 0 {
 			continue
 		}
 		lag, ok = lag+max(0, part.HighWatermark()-p.Offset), true

@@ -43,8 +43,13 @@ func (b *Broker) listConfigResources(_ context.Context, r *request) kmsg.Respons
 		}
 	}
 	add(kmsg.ConfigResourceTypeGroupConfig, b.topics.ConfiguredGroups()...)
-	add(kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(b.cfg.NodeID)))
-	add(kmsg.ConfigResourceTypeBrokerLogger, strconv.Itoa(int(b.cfg.NodeID)))
+	live := b.liveNodes(r.conn.Listener)
+	for _, n := range live {
+		add(kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(n.id)))
+	}
+	for _, n := range live {
+		add(kmsg.ConfigResourceTypeBrokerLogger, strconv.Itoa(int(n.id)))
+	}
 	for c := range b.meta.Image().ClientMetrics.All() {
 		add(kmsg.ConfigResourceTypeClientMetrics, c.Name)
 	}

@@ -115,6 +115,12 @@ func (b *Broker) listOffset(req *kmsg.ListOffsetsRequest, name string, q *kmsg.L
 		a.ErrorCode = kerr.UnsupportedVersion.Code
 		return
 	}
+	if q.Timestamp != earliestOffset && q.Timestamp != earliestLocalOffset && !p.KnowsHighWatermark() { // KIP-207
+		if a.ErrorCode = kerr.OffsetNotAvailable.Code; req.Version < 5 {
+			a.ErrorCode = kerr.LeaderNotAvailable.Code
+		}
+		return
+	}
 	end := p.HighWatermark()
 	if req.IsolationLevel == 1 {
 		end = p.Stable()

@@ -59,7 +59,8 @@ func (b *Broker) Endpoints() []Endpoint {
 func (b *Broker) Bootstrap() []string { return []string{b.advertise} }
 
 // Dial connects to the broker within the process. It has the shape of
-// net.Dialer.DialContext and serves as kgo.Dialer; addr must be Addr. The
+// net.Dialer.DialContext and serves as kgo.Dialer; addr must be Addr, or that of
+// another broker of the cluster, which it reaches as brokers do. The
 // connection is buffered memory: it can live in a testing/synctest bubble if the
 // broker does.
 //
@@ -73,6 +74,9 @@ func (b *Broker) Dial(ctx context.Context, network, addr string) (net.Conn, erro
 func (b *Broker) DialAs(principal string) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if addr != b.advertise && addr != inProcessAddr {
+			if peer, ok := b.peerAt(addr); ok {
+				return b.cluster.Mesh.Stream(ctx, peer, principal)
+			}
 			return nil, &net.OpError{Op: "dial", Net: network, Addr: vnet.Addr(addr), Err: errors.New("no broker of this process has this address")}
 		}
 		return b.local.DialThrough(ctx, func(nc net.Conn) net.Conn { return server.As(nc, principal) })
@@ -105,6 +109,9 @@ func (b *Broker) listen(ctx, serving context.Context) (err error) {
 	return b.prepareUsers(ctx)
 }
 
+// localListener is that of clients within a process.
+func (b *Broker) localListener() *server.Listener { return b.listeners[len(b.listeners)-1].Listener }
+
 func (b *Broker) openListener(ctx, serving context.Context, l *Listener) error {
 	served, err := b.secure(ctx, serving, l)
 	if err != nil {
@@ -117,7 +124,7 @@ func (b *Broker) openListener(ctx, serving context.Context, l *Listener) error {
 	b.listeners = append(b.listeners, openListener{served, socket})
 	b.counts.more = append(b.counts.more, served.Collectors()...)
 	l.Addr = socket.Addr().String()
-	l.Advertise = cmp.Or(l.Advertise, reachable(l.Addr))
+	l.Advertise = cmp.Or(l.Advertise, reachable(l.Addr, b.cfg.Cluster.Addr))
 	if served.Host, served.Port, err = splitAddr(l.Advertise); err != nil {
 		return fmt.Errorf("advertised address: %w", err)
 	}
@@ -195,14 +202,15 @@ func (b *Broker) prepareUsers(ctx context.Context) error {
 }
 
 // reachable turns the address of a listener on all interfaces into one that
-// clients on this machine can connect to.
-func reachable(addr string) string {
+// clients on this machine can connect to. With peer, the address for other brokers, it takes the host of that.
+func reachable(addr, peer string) string {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return addr
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return net.JoinHostPort("127.0.0.1", port)
+		host, _, _ = net.SplitHostPort(peer)
+		return net.JoinHostPort(cmp.Or(host, "127.0.0.1"), port)
 	}
 	return addr
 }

@@ -23,7 +23,7 @@ func (b *Broker) lookup(byID bool, name string, id topics.ID) (*topics.Topic, in
 }
 
 // lookupPartition finds a partition for a client that knows the leader epoch epoch, -1 for none. It returns an
-// error code if there is no such partition, or if it has another epoch.
+// error code if there is no such partition, if it has another epoch, or if this broker does not lead it.
 func (b *Broker) lookupPartition(name string, partition, epoch int32) (*topics.Partition, int16) {
 	t, code := b.lookup(false, name, topics.ID{})
 	if code != 0 {
@@ -33,7 +33,10 @@ func (b *Broker) lookupPartition(name string, partition, epoch int32) (*topics.P
 	if p == nil {
 		return nil, kerr.UnknownTopicOrPartition.Code
 	}
-	return p, checkEpoch(p, epoch)
+	if code = checkEpoch(p, epoch); code == 0 && !p.Leads() {
+		code = kerr.NotLeaderForPartition.Code
+	}
+	return p, code
 }
 
 // checkEpoch compares the leader epoch that a client knows, -1 for none, with that of the partition. It

@@ -27,11 +27,12 @@ func (b *Broker) metadata(ctx context.Context, r *request) kmsg.Response {
 	if slices.ContainsFunc(req.Topics, func(q kmsg.MetadataRequestTopic) bool { return q.Topic == nil && q.TopicID == topics.ID{} }) {
 		return refuseMetadata(req, resp, kerr.UnknownServerError.Code) // Kafka's code for neither a name nor an id
 	}
-	node := kmsg.NewMetadataResponseBroker()
-	node.NodeID, node.Host, node.Port = b.cfg.NodeID, r.conn.Listener.Host, r.conn.Listener.Port
-	resp.Brokers = append(resp.Brokers, node)
+	live := b.liveNodes(r.conn.Listener)
+	for _, n := range live {
+		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: n.id, Host: n.host, Port: n.port, Rack: n.rack})
+	}
 	resp.ClusterID = &b.topics.ClusterID
-	resp.ControllerID = b.cfg.NodeID
+	resp.ControllerID = b.controller(live)
 	if req.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = b.clusterOperations(r)
 	}
@@ -39,7 +40,7 @@ func (b *Broker) metadata(ctx context.Context, r *request) kmsg.Response {
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		for _, t := range b.topics.All() {
 			if b.describes(r, t.Name) {
-				resp.Topics = append(resp.Topics, b.describeTopic(t))
+				resp.Topics = append(resp.Topics, describeTopic(t, live))
 			}
 		}
 	} else {
@@ -57,7 +58,7 @@ func (b *Broker) metadata(ctx context.Context, r *request) kmsg.Response {
 				continue // once, as Kafka does
 			}
 			seen[who] = true
-			t := b.findTopic(ctx, r, req, &q)
+			t := b.findTopic(ctx, r, req, &q, live)
 			if who = (asked{id: t.TopicID}); t.ErrorCode == 0 && q.TopicID == (topics.ID{}) {
 				if seen[who] {
 					continue // it was asked for by its id too
@@ -94,7 +95,7 @@ func refuseMetadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse, code
 }
 
 // findTopic answers for one topic asked for, and creates it if that is allowed.
-func (b *Broker) findTopic(ctx context.Context, r *request, req *kmsg.MetadataRequest, q *kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
+func (b *Broker) findTopic(ctx context.Context, r *request, req *kmsg.MetadataRequest, q *kmsg.MetadataRequestTopic, live nodeList) kmsg.MetadataResponseTopic {
 	none := kmsg.NewMetadataResponseTopic()
 	none.Topic, none.TopicID = q.Topic, q.TopicID
 	none.Partitions = []kmsg.MetadataResponseTopicPartition{}
@@ -104,7 +105,7 @@ func (b *Broker) findTopic(ctx context.Context, r *request, req *kmsg.MetadataRe
 			return none
 		}
 		if t := b.topics.WithID(q.TopicID); t != nil {
-			return b.describeTopic(t)
+			return describeTopic(t, live)
 		}
 		none.ErrorCode = kerr.UnknownTopicID.Code
 		return none
@@ -117,7 +118,7 @@ func (b *Broker) findTopic(ctx context.Context, r *request, req *kmsg.MetadataRe
 		return none
 	}
 	if t := b.topics.Named(*q.Topic); t != nil {
-		return b.describeTopic(t)
+		return describeTopic(t, live)
 	}
 	if err := topics.CheckName(*q.Topic); err != nil {
 		none.ErrorCode = codeOf(err)
@@ -133,12 +134,12 @@ func (b *Broker) findTopic(ctx context.Context, r *request, req *kmsg.MetadataRe
 	}
 	t, err := b.createFor(ctx, r, topics.NewTopic{Name: *q.Topic, Partitions: b.cfg.NumPartitions})
 	if err == nil {
-		return b.describeTopic(t)
+		return describeTopic(t, live)
 	}
 	if t := b.topics.Named(*q.Topic); t != nil { // somebody else was faster
-		return b.describeTopic(t)
+		return describeTopic(t, live)
 	}
-	if errors.Is(err, kerr.ThrottlingQuotaExceeded) {
+	if errors.Is(err, kerr.ThrottlingQuotaExceeded) || errors.Is(err, kerr.RequestTimedOut) {
 		none.ErrorCode = kerr.LeaderNotAvailable.Code // clients ask again
 		return none
 	}
@@ -147,15 +148,14 @@ func (b *Broker) findTopic(ctx context.Context, r *request, req *kmsg.MetadataRe
 	return none
 }
 
-func (b *Broker) describeTopic(t *topics.Topic) kmsg.MetadataResponseTopic {
+func describeTopic(t *topics.Topic, live nodeList) kmsg.MetadataResponseTopic {
 	mt := kmsg.NewMetadataResponseTopic()
 	mt.Topic, mt.TopicID, mt.IsInternal = &t.Name, t.ID, t.Internal
 	for _, p := range t.Partitions() {
 		mp := kmsg.NewMetadataResponseTopicPartition()
-		mp.Partition, mp.Leader, mp.LeaderEpoch = p.Index, b.cfg.NodeID, p.Epoch
-		mp.Replicas = p.Replicas(b.cfg.NodeID)
-		mp.ISR = slices.Clone(mp.Replicas)
-		mp.OfflineReplicas = []int32{}
+		s := placingOf(p, live)
+		mp.Partition, mp.ErrorCode, mp.Leader, mp.LeaderEpoch = p.Index, s.code, s.Leader, s.LeaderEpoch
+		mp.Replicas, mp.ISR, mp.OfflineReplicas = s.Replicas, s.ISR, s.offline
 		mt.Partitions = append(mt.Partitions, mp)
 	}
 	return mt

@@ -3,6 +3,7 @@
 package broker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -89,18 +90,20 @@ func (b *Broker) unregisterMetrics() {
 var errClosing = errors.New("broker is closed")
 
 // Health is nil as long as the broker serves and every log takes appends. A log
-// whose disk has failed takes none until the broker is opened anew.
+// whose disk has failed takes none until the broker is opened anew. A member of a cluster does not
+// serve while it is out of touch with the controller.
 func (b *Broker) Health() error {
 	if b.closing.Load() {
 		return errClosing
 	}
+	if c := b.cluster; c != nil && c.Isolated() {
+		return cmp.Or(c.Err(), errIsolated)
+	}
 	offline, first := 0, error(nil)
-	for _, t := range b.topics.All() {
-		for _, p := range t.Partitions() {
-			if err := p.Log.Failure(); err != nil {
-				if offline++; first == nil {
-					first = fmt.Errorf("%s-%d: %w", t.Name, p.Index, err)
-				}
+	for p := range b.topics.Partitions() {
+		if err := p.Failure(); err != nil {
+			if offline++; first == nil {
+				first = fmt.Errorf("%s-%d: %w", p.Topic.Name, p.Index, err)
 			}
 		}
 	}

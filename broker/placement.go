@@ -3,15 +3,15 @@
 package broker
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/control"
+	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// Where the replicas of partitions may be placed: on this node, once.
+// Where the replicas of partitions may be placed: on registered brokers, once on each.
 
 // checkPlacement checks the replication factor or the assignment of a new topic.
 func (b *Broker) checkPlacement(rt *kmsg.CreateTopicsRequestTopic) error {
@@ -23,9 +23,11 @@ func (b *Broker) checkPlacement(rt *kmsg.CreateTopicsRequestTopic) error {
 		return refusal.New(kerr.InvalidRequest, both, "numPartitions")
 	case factor == 0 || factor < -1:
 		return refusal.New(kerr.InvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value.")
+	case b.cluster != nil && factor > 0:
+		_, err := control.Place(b.meta.Image(), 0, int(factor))
+		return err
 	case factor > 1:
-		return refusal.New(kerr.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): The target replication factor of %[1]d "+
-			"cannot be reached because only 1 broker(s) are registered or some brokers have all their log directories cordoned.", factor)
+		return control.TooFewBrokers(int(factor), 1)
 	}
 	return b.checkAssignment(rt.ReplicaAssignment)
 }
@@ -49,14 +51,13 @@ func (b *Broker) checkAssignment(all []kmsg.CreateTopicsRequestTopicReplicaAssig
 
 // checkReplicas checks the nodes of one partition.
 func (b *Broker) checkReplicas(nodes []int32) error {
-	const includes = "The manual partition assignment includes "
-	switch other := slices.IndexFunc(nodes, func(id int32) bool { return id != b.cfg.NodeID }); {
-	case len(nodes) == 0:
-		return refusal.New(kerr.InvalidReplicaAssignment, includes+"an empty replica list.")
-	case other >= 0:
-		return refusal.New(kerr.InvalidReplicaAssignment, includes+"broker %d, but no such broker is registered.", nodes[other])
-	case len(nodes) > 1:
-		return refusal.New(kerr.InvalidReplicaAssignment, includes+"the broker %d more than once.", nodes[0])
+	return control.CheckReplicas(nodes, b.hasBroker(b.meta.Image()))
+}
+
+// hasBroker returns a function that reports whether a broker exists.
+func (b *Broker) hasBroker(m *meta.Image) func(id int32) bool {
+	if b.cluster != nil {
+		return control.Registered(m)
 	}
-	return nil
+	return func(id int32) bool { return id == b.cfg.NodeID }
 }

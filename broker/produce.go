@@ -29,6 +29,7 @@ import (
 type appending struct {
 	part  *topics.Partition
 	batch []byte
+	all   bool                      // acks=all
 	old   bool                      // the request is of a version without zstd
 	check func(seglog.Record) error // the program's own, or nil
 	resp  *kmsg.ProduceResponseTopicPartition
@@ -56,6 +57,7 @@ func (b *Broker) produce(ctx context.Context, r *request) kmsg.Response {
 	r.conn.Timing.Waited(start)
 	for i := range work {
 		b.report(&work[i], r)
+		b.hintLeader(&work[i], r, resp)
 	}
 	if req.Acks == 0 {
 		r.hangUp = firstError(resp)
@@ -130,7 +132,7 @@ func (b *Broker) plan(r *request, req *kmsg.ProduceRequest, resp *kmsg.ProduceRe
 				ap.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			default:
 				work = append(work, appending{
-					part: t.Partition(ap.Partition), batch: rt.Partitions[j].Records, old: req.Version < 7, resp: ap,
+					part: t.Partition(ap.Partition), batch: rt.Partitions[j].Records, all: req.Acks == -1, old: req.Version < 7, resp: ap,
 					check: b.programCheck(r, t.Name, ap.Partition),
 				})
 			}
@@ -169,8 +171,12 @@ func (b *Broker) appendBatch(w *appending) { w.took(tryAppend(w)) }
 
 // refused notes why a batch does not get into the log. If it is there already, that is no error.
 func (w *appending) refused(err error) {
-	original, written := w.part.Log.Refuse(w.batch, time.Now())
-	if !written {
+	var original seglog.Appended
+	written := false
+	if w.part.Log != nil { // of a follower too: it may lead when the producer's next batch comes
+		original, written = w.part.Log.Refuse(w.batch, time.Now())
+	}
+	if !written || !w.part.Leads() {
 		w.err = err
 		return
 	}
@@ -197,6 +203,12 @@ func (w *appending) took(a seglog.Appended, err error) {
 }
 
 func tryAppend(w *appending) (seglog.Appended, error) {
+	if !w.part.Leads() {
+		return seglog.Appended{}, topics.ErrNotLeader
+	}
+	if s := w.part.State(); w.all && s.UnderMinISR() {
+		return seglog.Appended{}, fmt.Errorf("%w: %d are in sync, and min.insync.replicas is %d", kerr.NotEnoughReplicas, len(s.ISR), s.MinISR)
+	}
 	cfg := w.part.Topic.Config()
 	batch, err := checkBatch(w, cfg)
 	if err == nil {
@@ -213,8 +225,7 @@ func tryAppend(w *appending) (seglog.Appended, error) {
 	return a, nil
 }
 
-// checkBatch validates the batch, and refuses what this topic does not take. min.insync.replicas needs no
-// check: all replicas are in sync, and a topic can't ask for more than there are.
+// checkBatch validates the batch, and refuses what this topic does not take.
 func checkBatch(w *appending, cfg *conf.Topic) (seglog.Batch, error) {
 	var none seglog.Batch
 	if t := w.part.Topic; t.Internal {
@@ -290,7 +301,7 @@ func awaitAll(ctx context.Context, work []appending, timeout time.Duration) {
 	defer cancel()
 	for i := range work {
 		if w := &work[i]; w.err == nil {
-			w.err = w.part.AwaitHighWatermark(ctx, w.end)
+			w.err = w.part.AwaitInSync(ctx, w.end)
 		}
 	}
 }
@@ -315,6 +326,22 @@ func (b *Broker) report(w *appending, r *request) {
 	}
 	level("produce", "topic", w.part.Topic.Name, "partition", w.part.Index,
 		"client_id", strings.ToValidUTF8(r.clientID, "?"), "err", w.err)
+}
+
+// hintLeader tells a producer that has come to the wrong broker which one leads (KIP-951).
+func (b *Broker) hintLeader(w *appending, r *request, resp *kmsg.ProduceResponse) {
+	if resp.Version < 10 || w.resp.ErrorCode != kerr.NotLeaderForPartition.Code {
+		return
+	}
+	p := w.part.Current()
+	n, ok := b.liveNodes(r.conn.Listener).find(p.Leader)
+	if !ok || p.Gone() != nil {
+		return
+	}
+	w.resp.CurrentLeader.LeaderID, w.resp.CurrentLeader.LeaderEpoch = p.Leader, p.Epoch
+	if !slices.ContainsFunc(resp.Brokers, func(told kmsg.ProduceResponseBroker) bool { return told.NodeID == n.id }) {
+		resp.Brokers = append(resp.Brokers, kmsg.ProduceResponseBroker{NodeID: n.id, Host: n.host, Port: n.port, Rack: n.rack})
+	}
 }
 
 // needsLogStart reports whether the response has the log start offset besides the error. As in Kafka it does

@@ -5,6 +5,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"strconv"
 	"strings"
@@ -23,13 +24,17 @@ var ErrUnknownProperty = errors.New("unknown broker config")
 // (log.retention.ms, say), which is told as a static config of the broker. A name
 // that nothing looks at is an [ErrUnknownProperty], and if Apache Kafka has it an
 // [ErrIgnoredProperty] where nothing is lost without it; a value that makes no sense an
-// error too, and c is as before.
+// error too, and c is as before. The configs of [Cluster] are known once its Peers are set.
 func (c *Config) Set(name, value string) error {
 	value = strings.TrimSpace(value)
 	if known, err := c.setSecurity(name, value); known {
 		return err
 	}
-	if set, ok := properties()[name]; ok {
+	known := properties()
+	if c.Cluster.enabled() {
+		maps.Copy(known, clusterProperties())
+	}
+	if set, ok := known[name]; ok {
 		if err := set(c, value); err != nil {
 			return fmt.Errorf("%s=%.100s: %w", name, value, err)
 		}

@@ -9,32 +9,70 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/control"
+	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/internal/acl"
 )
 
-// The requests of kafka-reassign-partitions. With one node and one data directory, the only valid target of a
-// partition is its present place, so every accepted move is complete at once.
+// The requests of kafka-reassign-partitions. On a single broker the only valid target of a partition is its present
+// place, and each broker has one data directory, so those moves are complete at once.
 
 // listReassignments is ListPartitionReassignments (46), version 0.
 func (b *Broker) listReassignments(_ context.Context, r *request) kmsg.Response {
-	resp := r.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
+	req := r.Request.(*kmsg.ListPartitionReassignmentsRequest)
+	resp := req.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
 	err := b.authorize(r, acl.Describe, acl.Cluster())
-	resp.ErrorCode, resp.ErrorMessage = codeOf(err), message(err)
+	if resp.ErrorCode, resp.ErrorMessage = codeOf(err), message(err); err != nil {
+		return resp
+	}
+	asked := make(map[topicPartition]bool)
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			asked[topicPartition{t.Topic, p}] = true
+		}
+	}
+	for p := range b.topics.Partitions() {
+		s := p.State()
+		if !s.Reassigning() || req.Topics != nil && !asked[topicPartition{p.Topic.Name, p.Index}] {
+			continue
+		}
+		if n := len(resp.Topics); n == 0 || resp.Topics[n-1].Topic != p.Topic.Name {
+			resp.Topics = append(resp.Topics, kmsg.ListPartitionReassignmentsResponseTopic{Topic: p.Topic.Name})
+		}
+		t := &resp.Topics[len(resp.Topics)-1]
+		t.Partitions = append(t.Partitions, kmsg.ListPartitionReassignmentsResponseTopicPartition{
+			Partition: p.Index, Replicas: s.Replicas, AddingReplicas: s.Adding, RemovingReplicas: s.Removing,
+		})
+	}
 	return resp
 }
 
 // alterReassignments is AlterPartitionReassignments (45), versions 0-1.
-func (b *Broker) alterReassignments(_ context.Context, r *request) kmsg.Response {
+func (b *Broker) alterReassignments(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.AlterPartitionAssignmentsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	refused := b.authorize(r, acl.Alter, acl.Cluster())
 	resp.ErrorCode, resp.ErrorMessage = codeOf(refused), message(refused)
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
+	var changes []partitionChange
+	for _, rt := range req.Topics {
+		for _, p := range rt.Partitions {
+			changes = append(changes, partitionChange{topicPartition{rt.Topic, p.Partition}, func(m *meta.Image, old meta.Partition) (meta.Partition, error) {
+				return control.Reassign(old, p.Replicas, b.hasBroker(m), req.AllowReplicationFactorChange)
+			}, refused})
+		}
+	}
+	if refused == nil {
+		b.changePartitions(ctx, changes, nothingToReassign)
+	}
 	for _, rt := range req.Topics {
 		at := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: rt.Topic}
 		for _, p := range rt.Partitions {
-			err := cmp.Or(refused, b.checkReassignment(rt.Topic, p.Partition, p.Replicas))
+			err := changes[0].err
+			if changes = changes[1:]; err == nil && b.cluster != nil {
+				b.log.Info("partition is reassigned", "topic", rt.Topic, "partition", p.Partition, "to", p.Replicas, "cancelled", p.Replicas == nil)
+			}
 			at.Partitions = append(at.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{
 				Partition: p.Partition, ErrorCode: codeOf(err), ErrorMessage: message(err),
 			})
@@ -44,18 +82,11 @@ func (b *Broker) alterReassignments(_ context.Context, r *request) kmsg.Response
 	return resp
 }
 
-// checkReassignment checks the move of a partition to replicas. nil cancels a move.
-func (b *Broker) checkReassignment(topic string, partition int32, replicas []int32) error {
-	switch t := b.topics.Named(topic); {
-	case t == nil:
-		return refusal.New(kerr.UnknownTopicOrPartition, "Unable to find a topic named %s.", topic)
-	case t.Partition(partition) == nil:
-		return refusal.New(kerr.UnknownTopicOrPartition, "Unable to find partition %s:%d.", topic, partition)
-	case replicas == nil:
-		return kerr.NoReassignmentInProgress
-	default:
-		return b.checkReplicas(replicas)
+func nothingToReassign(p topicPartition, hasTopic bool) error {
+	if !hasTopic {
+		return refusal.New(kerr.UnknownTopicOrPartition, "Unable to find a topic named %s.", p.topic)
 	}
+	return refusal.New(kerr.UnknownTopicOrPartition, "Unable to find partition %s:%d.", p.topic, p.partition)
 }
 
 // alterReplicaLogDirs is AlterReplicaLogDirs (34), versions 1-2.

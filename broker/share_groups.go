@@ -32,7 +32,7 @@ func (b *Broker) startShares(ctx, serving context.Context) error {
 		DeadLetters: func() bool { return b.require(shareFeature, 2) == nil },
 	})
 	b.counts.more = append(b.counts.more, b.shares.Collector())
-	if t := b.topics.Named(shareTopic); t == nil || !t.Internal {
+	if t := b.topics.Named(shareTopic); t == nil || !t.Internal || b.cluster != nil {
 		return nil
 	}
 	return b.shares.Open(ctx)
@@ -46,7 +46,7 @@ func (b *Broker) shareLog(ctx context.Context) (machine.Log, int32, error) {
 	if !t.Internal {
 		return nil, 0, fmt.Errorf("a client has created the topic %s: delete it", shareTopic)
 	}
-	return &stateLog{topic: t}, int32(len(t.Partitions())), nil
+	return b.stateLog(t), int32(len(t.Partitions())), nil
 }
 
 // shareGroupHeartbeat is ShareGroupHeartbeat (76), version 1.

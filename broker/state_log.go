@@ -3,6 +3,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -16,23 +17,61 @@ import (
 // A stateLog is an internal topic as the coordinator sees it whose state it holds.
 type stateLog struct{ topic *topics.Topic }
 
-var _ machine.Log = (*stateLog)(nil)
+// A sharedLog is a stateLog in a cluster.
+type sharedLog struct{ stateLog }
 
-// partition returns partition p, or an error.
-func (l *stateLog) partition(p int32) (*topics.Partition, error) {
-	if part := l.topic.Partition(p); part != nil {
-		return part, nil
+var _ machine.Shared = sharedLog{}
+
+func (b *Broker) stateLog(t *topics.Topic) machine.Log {
+	if b.cluster != nil {
+		return sharedLog{stateLog{t}}
 	}
-	return nil, fmt.Errorf("%s-%d: %w", l.topic.Name, p, topics.ErrUnknown)
+	return stateLog{t}
 }
 
-// Append writes recs, those that follow each other in one transaction, or in none, as one batch, and waits for the high
-// watermark.
-func (l *stateLog) Append(ctx context.Context, p int32, recs []machine.Record) error {
-	part, err := l.partition(p)
-	if err != nil {
-		return err
+// Append is that of [machine.Log].
+func (l stateLog) Append(ctx context.Context, p int32, recs []machine.Record) error {
+	return appendRecords(ctx, l.topic.Partition(p), recs)
+}
+
+// Replay is that of [machine.Log].
+func (l stateLog) Replay(ctx context.Context, p int32, fn func(machine.Entry) error) error {
+	return replayRecords(ctx, l.topic.Partition(p), fn)
+}
+
+// Term is that of [machine.Shared].
+func (l sharedLog) Term(p int32) (machine.Log, <-chan struct{}) {
+	part := l.topic.Partition(p)
+	if !part.Leads() {
+		return nil, part.Replaced()
 	}
+	return termLog{part}, part.Replaced()
+}
+
+// A termLog is one partition of an internal topic in one leader epoch.
+type termLog struct{ part *topics.Partition }
+
+// Append is that of [machine.Log].
+func (l termLog) Append(ctx context.Context, _ int32, recs []machine.Record) error {
+	return l.outlast(ctx, appendRecords(ctx, l.part, recs))
+}
+
+// Replay is that of [machine.Log].
+func (l termLog) Replay(ctx context.Context, _ int32, fn func(machine.Entry) error) error {
+	return l.outlast(ctx, cmp.Or(replayRecords(ctx, l.part, fn), l.part.Gone()))
+}
+
+// outlast returns err, but if the leader epoch is over only when the machine has noticed that.
+func (l termLog) outlast(ctx context.Context, err error) error {
+	if err != nil && l.part.Gone() != nil {
+		<-ctx.Done()
+	}
+	return err
+}
+
+// appendRecords writes recs, those that follow each other in one transaction, or in none, as one batch, and waits for
+// the high watermark.
+func appendRecords(ctx context.Context, part *topics.Partition, recs []machine.Record) (err error) {
 	var end int64
 	durable := false
 	for len(recs) > 0 {
@@ -41,9 +80,9 @@ func (l *stateLog) Append(ctx context.Context, p int32, recs []machine.Record) e
 			n++
 		}
 		if end, err = appendState(part, recs[:n]); err != nil {
-			return fmt.Errorf("append to %s-%d: %w", l.topic.Name, p, err)
+			return fmt.Errorf("append to %s-%d: %w", part.Topic.Name, part.Index, err)
 		}
-		hitWritten(l.topic.Name, recs[:n])
+		hitWritten(part.Topic.Name, recs[:n])
 		for i := range recs[:n] {
 			durable = durable || recs[i].Durable
 		}
@@ -53,10 +92,10 @@ func (l *stateLog) Append(ctx context.Context, p int32, recs []machine.Record) e
 	// An append is not undone because its client has left.
 	flush := part.Flush
 	if durable {
-		flush = part.Sync
+		flush = part.Secure
 	}
 	if err := flush(context.WithoutCancel(ctx), end); err != nil {
-		return fmt.Errorf("flush %s-%d: %w", l.topic.Name, p, err)
+		return fmt.Errorf("flush %s-%d: %w", part.Topic.Name, part.Index, err)
 	}
 	return part.AwaitHighWatermark(ctx, end)
 }
@@ -97,24 +136,20 @@ func markerOf(t *machine.Transaction) seglog.Marker {
 // replayBytes is how much of the log Replay holds at a time.
 const replayBytes = 1 << 20
 
-// Replay reads the whole partition.
-func (l *stateLog) Replay(ctx context.Context, p int32, fn func(machine.Entry) error) error {
-	part, err := l.partition(p)
-	if err != nil {
-		return err
-	}
+// replayRecords reads the whole partition.
+func replayRecords(ctx context.Context, part *topics.Partition, fn func(machine.Entry) error) error {
 	log := part.Log
 	end := log.LogEndOffset()
 	for at := log.LogStartOffset(); at < end; {
 		r, err := log.Read(at, replayBytes, end, true)
 		if err != nil {
-			return fmt.Errorf("read %s-%d at %d: %w", l.topic.Name, p, at, err)
+			return fmt.Errorf("read %s-%d at %d: %w", part.Topic.Name, part.Index, at, err)
 		}
 		if r.NextOffset <= at { // it goes on behind what a compaction took
-			return fmt.Errorf("read %s-%d at %d: nothing before %d", l.topic.Name, p, at, end)
+			return fmt.Errorf("read %s-%d at %d: nothing before %d", part.Topic.Name, part.Index, at, end)
 		}
 		if err := eachEntry(r.Data, fn); err != nil {
-			return fmt.Errorf("replay %s-%d from %d: %w", l.topic.Name, p, at, err)
+			return fmt.Errorf("replay %s-%d from %d: %w", part.Topic.Name, part.Index, at, err)
 		}
 		if err := ctx.Err(); err != nil {
 			return err

@@ -53,6 +53,7 @@ func (c *Config) static() map[string]string {
 		"transactional.id.expiration.ms":            ms(c.TransactionalIDExpiration),
 	}
 	c.staticListeners(set)
+	c.staticCluster(set)
 	set["share.coordinator.state.topic.num.partitions"] = "8" // each is a log to open at the start
 	switch c.Flush.Mode {
 	case FlushOS:

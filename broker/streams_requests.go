@@ -148,7 +148,8 @@ func (c *Config) checkStreams() error {
 
 func (b *Broker) endOffset(topic string, partition int32) (int64, bool) {
 	if t := b.topics.Named(topic); t != nil && t.Partition(partition) != nil {
-		return t.Partition(partition).HighWatermark(), true
+		p := t.Partition(partition)
+		return p.HighWatermark(), p.Log != nil
 	}
 	return 0, false
 }

@@ -56,7 +56,7 @@ func (b *Broker) addOffsetsToTxn(ctx context.Context, r *request) kmsg.Response 
 		return nil
 	}
 	at := []txn.Partition{{Topic: offsetsTopic, Index: b.groups.PartitionOf(req.Group)}}
-	code := b.addToTransaction(ctx, req.TransactionalID, req.ProducerID, req.ProducerEpoch, at, 1, false)[0]
+	code := b.addToTransaction(ctx, txnAdd{ID: []byte(req.TransactionalID), ProducerID: req.ProducerID, Epoch: req.ProducerEpoch, Partitions: at, Version: 1})[0]
 	resp.ErrorCode = fencedFor(req.Version < 2, code)
 	return resp
 }
@@ -130,7 +130,9 @@ func (b *Broker) addPartitionsOf(ctx context.Context, t *kmsg.AddPartitionsToTxn
 			codes[i] = cmp.Or(failed[p], kerr.OperationNotAttempted.Code)
 		}
 	case len(all) > 0:
-		codes = b.addToTransaction(ctx, t.TransactionalID, t.ProducerID, t.ProducerEpoch, all, 1, t.VerifyOnly)
+		codes = b.addToTransaction(ctx, txnAdd{
+			ID: []byte(t.TransactionalID), ProducerID: t.ProducerID, Epoch: t.ProducerEpoch, Partitions: all, Version: 1, Verify: t.VerifyOnly,
+		})
 	}
 	resp := kmsg.NewAddPartitionsToTxnResponseTransaction()
 	resp.TransactionalID = t.TransactionalID
@@ -170,7 +172,9 @@ func (b *Broker) txnOffsetCommit(ctx context.Context, r *request) kmsg.Response 
 	})
 	resp := b.groups.TxnOffsetCommit(ctx, req, func(partition int32) int16 {
 		at := []txn.Partition{{Topic: offsetsTopic, Index: partition}}
-		code := b.addToTransaction(ctx, req.TransactionalID, req.ProducerID, req.ProducerEpoch, at, 2, req.Version < 5)[0]
+		code := b.addAtCoordinator(ctx, txnAdd{
+			ID: []byte(req.TransactionalID), ProducerID: req.ProducerID, Epoch: req.ProducerEpoch, Partitions: at, Version: 2, Verify: req.Version < 5,
+		})[0]
 		if code == kerr.TransactionAbortable.Code && req.Version < 4 {
 			return kerr.InvalidTxnState.Code
 		}
@@ -261,7 +265,13 @@ func (b *Broker) writeMarker(ctx context.Context, m txn.Marker, p txn.Partition)
 	if part == nil {
 		return kerr.UnknownTopicOrPartition.Code
 	}
-	return codeOf(logs.mark(ctx, part, m, txn.Place{Partition: p}))
+	if !part.Leads() {
+		return kerr.NotLeaderForPartition.Code
+	}
+	if err := logs.mark(ctx, part, markerAt(m, txn.Place{})); err != nil || b.cluster == nil {
+		return codeOf(err)
+	}
+	return codeOf(part.AwaitInSync(ctx, part.Log.LogEndOffset()))
 }
 
 // beginTransactions appends the batches that begin a transaction in their partition: the coordinator is told of them, or,
@@ -279,7 +289,9 @@ func (b *Broker) beginTransactions(ctx context.Context, req *kmsg.ProduceRequest
 		return
 	}
 	h := first[0].first.Header // all batches of a request are of one producer
-	codes := b.addToTransaction(ctx, *req.TransactionID, h.ProducerID, h.ProducerEpoch, partitions, 2, req.Version < 12)
+	codes := b.addAtCoordinator(ctx, txnAdd{
+		ID: []byte(*req.TransactionID), ProducerID: h.ProducerID, Epoch: h.ProducerEpoch, Partitions: partitions, Version: 2, Verify: req.Version < 12,
+	})
 	for i, w := range first {
 		err := verified(req.Version, codes[i])
 		if b := w.first; b.ProducerID != h.ProducerID || b.ProducerEpoch != h.ProducerEpoch {

@@ -66,6 +66,7 @@ func (b *Broker) featureRecords(m *meta.Image, req *kmsg.UpdateFeaturesRequest) 
 
 // whyNoUpdate returns Kafka's reason against an update, or "".
 func (b *Broker) whyNoUpdate(m *meta.Image, u *kmsg.UpdateFeaturesRequestFeatureUpdate) string {
+	_, fixed := clusterLevels[u.Feature]
 	switch f, level := featureNamed(u.Feature), u.MaxVersionLevel; {
 	case u.UpgradeType < upgrade || u.UpgradeType > unsafeDowngrade:
 		return "The controller does not support the given upgrade type."
@@ -77,6 +78,8 @@ func (b *Broker) whyNoUpdate(m *meta.Image, u *kmsg.UpdateFeaturesRequestFeature
 		return fmt.Sprintf("Local controller %d does not support this feature.", b.cfg.NodeID)
 	case level < f.min || level > f.max:
 		return fmt.Sprintf("Local controller %d only supports versions %d-%d", b.cfg.NodeID, f.min, f.max)
+	case b.cluster != nil && level != f.levelIn(m) && fixed:
+		return "A cluster has only the level that is in force."
 	case level < f.levelIn(m) && u.UpgradeType == upgrade:
 		return "Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade."
 	case level > f.levelIn(m) && u.UpgradeType != upgrade:
@@ -96,8 +99,14 @@ func featureNamed(name string) feature {
 	return feature{}
 }
 
+// clusterLevels are the features whose level a cluster can't change.
+var clusterLevels = map[string]int16{shareFeature: 0, "eligible.leader.replicas.version": 1}
+
 // levelIn returns the level that is in force.
 func (f feature) levelIn(m *meta.Image) int16 {
+	if level, fixed := clusterLevels[f.name]; fixed && m.Brokers.Len() > 0 {
+		return level
+	}
 	if set, ok := m.Features.Get(f.name); ok {
 		return set.Level
 	}
@@ -106,6 +115,9 @@ func (f feature) levelIn(m *meta.Image) int16 {
 
 // require returns an error if an operator has set a feature below level.
 func (b *Broker) require(name string, level int16) error {
+	if name == shareFeature && b.cluster != nil {
+		return refusal.New(kerr.UnsupportedVersion, "Share groups need a single broker, and this is a cluster.")
+	}
 	if now := featureNamed(name).levelIn(b.meta.Image()); now < level {
 		return refusal.New(kerr.UnsupportedVersion, "The feature %s is at level %d, and this request needs %d.", name, now, level)
 	}

@@ -32,6 +32,7 @@ type brokerFlags struct {
 
 	memoryLimit int64 // bytes; 0: see heapLimit; below 0: none
 
+	cluster      clusterFlags
 	security     securityFlags
 	withRegistry bool
 	registry     registryFlags
@@ -55,6 +56,10 @@ everything else is logged to standard error. With --registry a second line follo
   batch     an fsync has made it durable
   interval  as os, with an fsync at most --flush-interval after the batch
 
+--cluster makes the broker one of several, which replicate each other's partitions:
+  millrace broker --data DIR --cluster host1,host2,host3 --cluster-secret-file FILE
+docs/guide/cluster.md says how to start, grow, replace and upgrade them.
+
 --tls-cert encrypts the address of --listen; --sasl and --tls-client-ca make its clients
 authenticate, and then all is refused that no ACL allows, except to --admin.
 docs/guide/security.md has the steps, and the configs for several listeners.
@@ -63,11 +68,11 @@ docs/guide/security.md has the steps, and the configs for several listeners.
 (log.retention.ms, group.consumer.session.timeout.ms ...): those that "millrace
 configs describe broker ID --all" lists, and a few in other units
 (log.retention.hours). Of the file, what has no meaning here is ignored with a
-warning; what promises more than the broker does (replicas) is refused, and
+warning; what promises more than the broker does (replicas without --cluster) is refused, and
 so is an unknown name. A flag wins over the file, --set over both.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := flags.configure(&cfg, cmd.Flags()); err != nil {
+			if err := flags.configure(cmd.Context(), &cfg, cmd.Flags()); err != nil {
 				return err
 			}
 			if err := flags.apply(&cfg, cmd.ErrOrStderr()); err != nil {
@@ -89,9 +94,9 @@ so is an unknown name. A flag wins over the file, --set over both.`,
 // register adds the flags to f.
 func (flags *brokerFlags) register(f *pflag.FlagSet, cfg *broker.Config) {
 	f.StringVar(&cfg.Dir, "data", "", "data `directory`; empty: in memory, all is forgotten at the end")
-	f.StringVar(&cfg.Listen, "listen", "127.0.0.1:9092", "TCP address to listen on; port 0 for any")
+	f.StringVar(&cfg.Listen, "listen", "127.0.0.1:9092", "TCP address to listen on; port 0 for any. With --cluster the default has this broker's host")
 	f.StringVar(&cfg.Advertise, "advertise", "", "`host:port` that clients are told to connect to (default: the address listened on)")
-	f.Int32Var(&cfg.NodeID, "node-id", 1, "node id")
+	f.Int32Var(&cfg.NodeID, "node-id", 0, "node id (default 1; in a cluster the one that --data has had, or the place in --cluster)")
 	f.BoolVar(&cfg.AutoCreateTopics, "auto-create", true, "create a topic when a client asks for it, as Apache Kafka does; --auto-create=false: only by command")
 	f.Int32Var(&cfg.NumPartitions, "partitions", 1, "partitions of topics created without a number")
 	f.StringVar(&flags.flush, "flush", "os", "what an acknowledgement promises: os, batch or interval")
@@ -111,6 +116,7 @@ func (flags *brokerFlags) register(f *pflag.FlagSet, cfg *broker.Config) {
 	f.BoolVar(&flags.pprof, "pprof", false, "serve Go's profiles too, under /debug/pprof/ of --metrics")
 	f.StringVar(&flags.logLevel, "log-level", "info", "debug, info, warn or error")
 	f.BoolVar(&flags.withRegistry, "registry", false, "run a schema registry too")
+	flags.cluster.register(f, &cfg.Cluster)
 	flags.security.register(f)
 	flags.registry.register(f, inBroker)
 }
@@ -190,6 +196,10 @@ func runBroker(ctx context.Context, cfg broker.Config, flags *brokerFlags, out i
 	if _, err := fmt.Fprintln(out, started); err != nil {
 		return err
 	}
-	<-ctx.Done()
-	return nil
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-b.Failed():
+		return b.Health()
+	}
 }

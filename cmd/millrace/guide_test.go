@@ -210,7 +210,7 @@ func TestGuideOfTheBroker(t *testing.T) {
 		flags.register(f, &cfg)
 		err := f.Parse(strings.Fields(c[1]))
 		if err == nil {
-			err = errors.Join(flags.configure(&cfg, f), flags.apply(&cfg, io.Discard))
+			err = errors.Join(flags.configure(t.Context(), &cfg, f), flags.apply(&cfg, io.Discard))
 		}
 		if err != nil {
 			t.Errorf("%s: %v", c[0], err)

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,7 +20,10 @@ import (
 
 // configure fills cfg: from the file first, then from the flags that were given,
 // then from what is set by --set, so that the more particular wins.
-func (flags *brokerFlags) configure(cfg *broker.Config, f *pflag.FlagSet) error {
+func (flags *brokerFlags) configure(ctx context.Context, cfg *broker.Config, f *pflag.FlagSet) error {
+	if err := flags.cluster.begin(cfg, f); err != nil {
+		return err
+	}
 	given := make(map[string]string)
 	f.Visit(func(fl *pflag.Flag) { given[fl.Name] = fl.Value.String() })
 	delete(given, "set")
@@ -42,6 +46,9 @@ func (flags *brokerFlags) configure(cfg *broker.Config, f *pflag.FlagSet) error 
 		if err := cfg.Set(name, value); err != nil {
 			return fmt.Errorf("--set: %w", err)
 		}
+	}
+	if err := settleListen(ctx, cfg); err != nil {
+		return err
 	}
 	return flags.security.apply(cfg, f)
 }

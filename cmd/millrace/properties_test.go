@@ -40,7 +40,7 @@ func TestConfigFile(t *testing.T) {
 	if err := f.Parse([]string{"--config", file, "--partitions", "6", "--set", "max.connections=60", "--set", "connections.max.idle.ms=1000"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := flags.configure(&cfg, f); err != nil {
+	if err := flags.configure(t.Context(), &cfg, f); err != nil {
 		t.Fatal(err)
 	}
 	if cfg.NumPartitions != 6 || cfg.NodeID != 9 || cfg.MaxConnections != 60 || cfg.IdleTimeout != time.Second || cfg.ConsumerSessionTimeout != 46*time.Second {
@@ -50,7 +50,7 @@ func TestConfigFile(t *testing.T) {
 	if err := os.WriteFile(file, []byte(properties+"num.io.threads=8\nconfig.providers=file\nnonsense\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	err := flags.configure(&cfg, f)
+	err := flags.configure(t.Context(), &cfg, f)
 	if err == nil || !strings.Contains(err.Error(), ":11: config.providers=file is not supported") || !strings.Contains(err.Error(), ":12: want name=value") ||
 		strings.Contains(err.Error(), "num.io.threads") || !slices.Equal(flags.ignored, []string{"num.io.threads"}) {
 		t.Errorf("a file with two mistakes: %v", err)
@@ -85,7 +85,7 @@ func TestTopicsAreCreatedByDefault(t *testing.T) {
 		var flags brokerFlags
 		f := pflag.NewFlagSet("broker", pflag.ContinueOnError)
 		flags.register(f, &cfg)
-		if err := errors.Join(f.Parse(tt.args), flags.configure(&cfg, f)); err != nil || cfg.AutoCreateTopics != tt.want {
+		if err := errors.Join(f.Parse(tt.args), flags.configure(t.Context(), &cfg, f)); err != nil || cfg.AutoCreateTopics != tt.want {
 			t.Errorf("%q: topics are created: %v, %v; want %v", tt.args, cfg.AutoCreateTopics, err, tt.want)
 		}
 	}

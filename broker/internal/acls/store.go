@@ -68,6 +68,7 @@ func (s *Store) Create(ctx context.Context, acls []acl.ACL) error {
 // Delete removes the ACLs that filters select, all or none, and returns those of each filter.
 func (s *Store) Delete(ctx context.Context, filters []acl.Filter) (deleted [][]acl.ACL, err error) {
 	err = s.meta.Change(ctx, func(*meta.Image) (records []meta.Record, _ error) {
+		deleted = nil
 		for _, f := range filters {
 			found := s.Set().Matching(f)
 			if len(records)+len(found) > maxMatches {

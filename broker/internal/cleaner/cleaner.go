@@ -86,14 +86,14 @@ func every(ctx context.Context, pause time.Duration, fn func()) {
 	}
 }
 
-// each calls fn for all partitions until ctx ends.
+// each calls fn for all partitions of which the broker has a log, until ctx ends.
 func (c *Cleaner) each(ctx context.Context, fn func(p *topics.Partition, t *conf.Topic)) {
-	for _, t := range c.topics.All() {
-		for _, p := range t.Partitions() {
-			if ctx.Err() != nil {
-				return
-			}
-			fn(p, t.Config())
+	for p := range c.topics.Partitions() {
+		if ctx.Err() != nil {
+			return
+		}
+		if p = p.Current(); p.Log != nil {
+			fn(p, p.Topic.Config())
 		}
 	}
 }
@@ -241,7 +241,7 @@ func (c *Cleaner) failed(p *topics.Partition, err error) {
 
 // logError logs an error, and reports whether it did: it does not if the partition or the broker is closed.
 func (c *Cleaner) logError(what string, p *topics.Partition, err error) bool {
-	if errors.Is(err, seglog.ErrClosed) || errors.Is(err, context.Canceled) || p.Deleted() {
+	if errors.Is(err, seglog.ErrClosed) || errors.Is(err, context.Canceled) || p.Gone() != nil {
 		return false
 	}
 	c.log.Error(what+" has failed", "topic", p.Topic.Name, "partition", p.Index, "err", err)

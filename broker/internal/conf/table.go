@@ -27,6 +27,7 @@ const (
 var options = slices.Concat(
 	basicOptions,
 	tuningOptions,
+	throttleOptions,
 	inertOptions,
 	subscriptionOptions,
 	streamsOptions,
@@ -113,7 +114,7 @@ var basicOptions = []Option{
 	},
 	{
 		Topic: "min.insync.replicas", Broker: "min.insync.replicas", Type: typeInt, Default: "1", min: 1, max: maxInt32,
-		Doc: "How many replicas must be in sync for a produce with acks=all to be taken. This broker has one.",
+		Doc: "How many replicas must be in sync for a produce with acks=all to be taken; all, if a partition has fewer. In a cluster the default is 2.",
 	},
 	{
 		Topic: "preallocate", Broker: "log.preallocate", Type: typeBool, Default: "false",
@@ -145,7 +146,7 @@ var basicOptions = []Option{
 	},
 	{
 		Topic: "unclean.leader.election.enable", Broker: "unclean.leader.election.enable", Type: typeBool, Default: "false",
-		Doc: "Whether a replica that is not in sync may lead. With one replica there is none.",
+		Doc: "Whether a replica that is not in sync may lead when no other can, at the loss of records.",
 	},
 
 	{

@@ -18,11 +18,7 @@ var inertOptions = slices.Concat(
 		{Broker: "num.network.threads", Type: typeInt, Default: "3", min: 1, max: maxInt32, perListener: true},
 		{Broker: "num.recovery.threads.per.data.dir", Type: typeInt, Default: "2", min: 1, max: maxInt32},
 	}),
-	inert("one node with one data directory moves no replicas", []Option{
-		{Topic: "follower.replication.throttled.replicas", Type: typeList, rule: throttledReplicas},
-		{Topic: "leader.replication.throttled.replicas", Type: typeList, rule: throttledReplicas},
-		{Broker: "follower.replication.throttled.rate", Type: typeLong, none: true, max: noLimit, Unlisted: true},
-		{Broker: "leader.replication.throttled.rate", Type: typeLong, none: true, max: noLimit, Unlisted: true},
+	inert("a broker has one data directory, and one connection to each leader", []Option{
 		{Broker: "replica.alter.log.dirs.io.max.bytes.per.second", Type: typeLong, none: true, max: noLimit, Unlisted: true},
 		{Broker: "num.replica.fetchers", Type: typeInt, Default: "1", min: 1, max: maxInt32},
 	}),
@@ -69,18 +65,6 @@ func inert(why string, all []Option) []Option {
 		all[i].Inert, all[i].Doc = true, "It has no effect: "+why+"."
 	}
 	return all
-}
-
-func throttledReplicas(name, value string) error {
-	wrong := func(e string) bool {
-		partition, node, _ := strings.Cut(e, ":")
-		return e != "" && (partition == "" || node == "" || strings.Trim(partition+node, "0123456789") != "")
-	}
-	if list := Elements(value); value != "*" && slices.ContainsFunc(list, wrong) {
-		return invalid(name, "["+strings.Join(list, ", ")+"]",
-			name+" must be the literal '*' or a list of replicas in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],...")
-	}
-	return nil
 }
 
 func noTieredStorage(_, value string) error {

@@ -32,6 +32,8 @@ type Topic struct {
 	Packing                 seglog.Packing
 	TakesDeadLetters        bool // of share groups
 
+	LeaderThrottled, FollowerThrottled Throttled
+
 	retentionMs       int64 // -1: no limit
 	retentionBytes    int64 // below 0: no limit
 	minCompactionLag  time.Duration
@@ -74,6 +76,8 @@ func (d *Defaults) ForTopic(set map[string]string) *Topic {
 		MaxAfterMs:        v.number("message.timestamp.after.max.ms"),
 		Packing:           v.packing(),
 		TakesDeadLetters:  strings.EqualFold(v.string("errors.deadletterqueue.group.enable"), "true"),
+		LeaderThrottled:   parseThrottled(v.string("leader.replication.throttled.replicas")),
+		FollowerThrottled: parseThrottled(v.string("follower.replication.throttled.replicas")),
 		retentionMs:       v.number("retention.ms"),
 		retentionBytes:    v.number("retention.bytes"),
 		minCompactionLag:  v.duration("min.compaction.lag.ms"),

@@ -111,7 +111,9 @@ func (c *Coordinator) TopicDeleted(topic string) {
 		c.deleted[p].add(topic)
 		calls[p] = c.ask(ctx, p, func(t token) event { return deletionsEvent{t} })
 	}
-	for _, q := range calls {
-		q.Wait(ctx)
+	for p, q := range calls {
+		if q.Wait(ctx).Code == machine.CodeNotCoordinator { // it must not hit a later topic of the same name
+			c.deleted[p].done(c.deleted[p].all())
+		}
 	}
 }

@@ -35,7 +35,7 @@ func (c *Coordinator) DescribeGroups(ctx context.Context, _ Client, req *kmsg.De
 	return resp
 }
 
-// ListGroups lists the groups of all partitions in order of id. It fails if
+// ListGroups lists the groups of all partitions that this broker leads, in order of id. It fails if
 // one partition is still loading: a part of the list would pass for the whole.
 func (c *Coordinator) ListGroups(ctx context.Context, _ Client, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
 	resp := kmsg.NewPtrListGroupsResponse()
@@ -48,6 +48,9 @@ func (c *Coordinator) ListGroups(ctx context.Context, _ Client, req *kmsg.ListGr
 	}
 	for _, q := range calls {
 		a := q.Wait(ctx)
+		if a.Code == machine.CodeNotCoordinator {
+			continue
+		}
 		if a.Code != errNone {
 			resp.ErrorCode = a.Code
 			continue

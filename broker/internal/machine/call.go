@@ -13,8 +13,9 @@ import (
 
 // What a machine answers itself, by the codes of the protocol.
 const (
-	CodeLoading      int16 = 14 // COORDINATOR_LOAD_IN_PROGRESS
-	CodeNotAvailable int16 = 15 // COORDINATOR_NOT_AVAILABLE
+	CodeLoading        int16 = 14 // COORDINATOR_LOAD_IN_PROGRESS
+	CodeNotAvailable   int16 = 15 // COORDINATOR_NOT_AVAILABLE
+	CodeNotCoordinator int16 = 16 // NOT_COORDINATOR
 )
 
 // A Call is a request on its way through a machine. Who made it may stop waiting at any time.

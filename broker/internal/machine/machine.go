@@ -29,9 +29,16 @@ type Log interface {
 	Replay(ctx context.Context, partition int32, fn func(Entry) error) error
 }
 
+// A Shared log is one whose partitions may be led by other brokers. A machine runs only while this one leads.
+type Shared interface {
+	// Term returns the log as this broker leads a partition now, or nil if it does not. over is closed when that
+	// has changed. The log fails only after its context has ended if the cause is that the term is over.
+	Term(partition int32) (log Log, over <-chan struct{})
+}
+
 // Config is what a machine needs to know.
 type Config struct {
-	Log            Log
+	Log            Log // may be [Shared]
 	Partition      int32
 	New            func() Core // an empty core, ready for a replay
 	MaxAppendBytes int         // of the records of one append; 0: no limit
@@ -68,6 +75,7 @@ type Machine struct {
 	tasks    chan outcome
 	worker   sync.WaitGroup // the replay, the append and the tasks under way
 
+	led       Log  // of the term; nil: another broker leads
 	core      Core // nil while loading
 	lastToken Token
 	waiting   map[Token]*Call
@@ -112,10 +120,33 @@ func (m *Machine) run(ctx context.Context) {
 	m.timer = time.NewTimer(time.Hour)
 	m.timer.Stop()
 	defer m.timer.Stop()
-	m.load(ctx)
+	for ctx.Err() == nil {
+		var over <-chan struct{}
+		m.led = m.cfg.Log
+		if shared, ok := m.led.(Shared); ok {
+			m.led, over = shared.Term(m.cfg.Partition)
+		}
+		m.runTerm(ctx, over)
+		if ctx.Err() == nil {
+			m.refuseAll(CodeNotCoordinator)
+		}
+	}
+	m.refuseAll(CodeNotAvailable)
+}
+
+// runTerm serves until over is closed or ctx ends, and leaves the machine without a core.
+func (m *Machine) runTerm(ctx context.Context, over <-chan struct{}) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer m.forget()
+	defer cancel()
+	if m.led != nil {
+		m.load(ctx)
+	}
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
+		case <-over:
+			return
 		case q := <-m.inbox:
 			m.serve(ctx, q)
 		case <-m.timer.C:
@@ -130,12 +161,27 @@ func (m *Machine) run(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// forget waits for the work of a term that has ended, and drops its results and its state.
+func (m *Machine) forget() {
+	m.timer.Stop()
 	m.worker.Wait()
-	m.refuseAll(CodeNotAvailable)
+	for len(m.replayed) > 0 {
+		<-m.replayed
+	}
+	for len(m.appended) > 0 {
+		<-m.appended
+	}
+	m.core, m.pending, m.steps, m.held, m.busy, m.reload = nil, nil, nil, nil, false, 0
 }
 
 // serve steps a request, or refuses it while the log is replayed.
 func (m *Machine) serve(ctx context.Context, q *Call) {
+	if m.led == nil {
+		q.answer <- Answer{Code: CodeNotCoordinator}
+		return
+	}
 	m.lastToken++
 	ev := q.event(m.lastToken)
 	q.event = nil // a request that waits for long is not kept for as long
@@ -228,7 +274,7 @@ func (m *Machine) startAppend(ctx context.Context) {
 	last := m.next - 1
 	m.busy = true
 	m.worker.Go(func() {
-		m.appended <- appending{last, m.cfg.Log.Append(ctx, m.cfg.Partition, recs)}
+		m.appended <- appending{last, m.led.Append(ctx, m.cfg.Partition, recs)}
 	})
 }
 
@@ -340,7 +386,7 @@ func (m *Machine) load(ctx context.Context) {
 // passed over: one damaged entry must not take all state away.
 func (m *Machine) replay(ctx context.Context, c Core) error {
 	position := 0
-	err := m.cfg.Log.Replay(ctx, m.cfg.Partition, func(e Entry) error {
+	err := m.led.Replay(ctx, m.cfg.Partition, func(e Entry) error {
 		err := c.Replay(e)
 		level := slog.LevelError
 		if errors.Is(err, ErrPassedOver) {

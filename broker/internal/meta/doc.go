@@ -8,5 +8,6 @@
 // they have in common.
 //
 // The [Store] is the shell. It makes one change at a time durable in the metadata file
-// (docs/reference/metadata.md), and then shows the new image to readers, who take no lock.
+// (docs/reference/metadata.md), and then shows the new image to readers, who take no lock. In a cluster a
+// [Proposer] takes the place of the file, and the metadata has brokers and the states of partitions too.
 package meta

@@ -10,17 +10,20 @@ import (
 
 // kinds has the types of records by their names in the file.
 var kinds = map[string]reflect.Type{
-	"started":     reflect.TypeFor[started](),
-	"producerIds": reflect.TypeFor[ProducerIDs](),
-	"feature":     reflect.TypeFor[Feature](),
-	"configs":     reflect.TypeFor[Configs](),
-	"topic":       reflect.TypeFor[Topic](),
-	"removeTopic": reflect.TypeFor[RemoveTopic](),
-	"user":        reflect.TypeFor[User](),
-	"decoyKey":    reflect.TypeFor[DecoyKey](),
-	"acl":         reflect.TypeFor[ACL](),
-	"removeAcl":   reflect.TypeFor[RemoveACL](),
-	"quota":       reflect.TypeFor[Quota](),
+	"started":      reflect.TypeFor[started](),
+	"producerIds":  reflect.TypeFor[ProducerIDs](),
+	"feature":      reflect.TypeFor[Feature](),
+	"configs":      reflect.TypeFor[Configs](),
+	"topic":        reflect.TypeFor[Topic](),
+	"removeTopic":  reflect.TypeFor[RemoveTopic](),
+	"user":         reflect.TypeFor[User](),
+	"decoyKey":     reflect.TypeFor[DecoyKey](),
+	"acl":          reflect.TypeFor[ACL](),
+	"removeAcl":    reflect.TypeFor[RemoveACL](),
+	"broker":       reflect.TypeFor[Broker](),
+	"removeBroker": reflect.TypeFor[RemoveBroker](),
+	"partition":    reflect.TypeFor[Partition](),
+	"quota":        reflect.TypeFor[Quota](),
 }
 
 // A tagged is a record with the name of its type.
@@ -29,8 +32,8 @@ type tagged[R any] struct {
 	Record R      `json:"record"`
 }
 
-// encodeRecords returns the records as JSON on one line.
-func encodeRecords(records []Record) ([]byte, error) {
+// EncodeRecords returns the records as JSON on one line.
+func EncodeRecords(records []Record) ([]byte, error) {
 	all := make([]tagged[Record], len(records))
 	for i, r := range records {
 		for name, kind := range kinds {
@@ -45,7 +48,8 @@ func encodeRecords(records []Record) ([]byte, error) {
 	return json.Marshal(all)
 }
 
-func decodeRecords(b []byte) ([]Record, error) {
+// DecodeRecords is the inverse of [EncodeRecords].
+func DecodeRecords(b []byte) ([]Record, error) {
 	var all []tagged[json.RawMessage]
 	if err := json.Unmarshal(b, &all); err != nil {
 		return nil, err

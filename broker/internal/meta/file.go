@@ -3,8 +3,11 @@
 package meta
 
 import (
+	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -46,6 +49,17 @@ type file struct {
 
 func (f *file) spare() string { return f.name + ".spare" }
 
+// loadOrNew returns the image in the file, or that of a new cluster if there is no file.
+func (f *file) loadOrNew() (*Image, error) {
+	m, err := f.load()
+	if errors.Is(err, fs.ErrNotExist) {
+		var id [16]byte
+		rand.Read(id[:])
+		return &Image{ClusterID: base64.RawURLEncoding.EncodeToString(id[:]), Incarnation: -1}, nil
+	}
+	return m, err
+}
+
 func (f *file) load() (*Image, error) {
 	h, err := f.fs.OpenFile(f.name, os.O_RDONLY, 0)
 	if err != nil {
@@ -65,7 +79,7 @@ func (f *file) load() (*Image, error) {
 	}
 	m, torn, err := decodeFile(b)
 	switch {
-	case errors.Is(err, errNewer):
+	case errors.Is(err, errNewer), errors.Is(err, ErrClustered):
 		return nil, fmt.Errorf("%s: %w", f.name, err)
 	case err != nil:
 		return nil, fmt.Errorf("%s is damaged: %w", f.name, err)

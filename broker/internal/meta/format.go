@@ -26,6 +26,12 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+// ClusterHeader begins the metadata file of a member of a cluster, which is version 3: see package quorum.
+const ClusterHeader = magic + " 3 cluster\n"
+
+// ErrClustered says that a data directory is not that of a single broker.
+var ErrClustered = errors.New("it belongs to a cluster: start the broker with --cluster (Config.Cluster)")
+
 // errNewer says that the data directory is whole, and not for this program.
 var errNewer = errors.New("it was written by a newer millrace: start that one")
 
@@ -47,7 +53,7 @@ func encodeSnapshot(m *Image, appendAbove int) (b []byte, appendable bool, err e
 
 // encodeChange returns the bytes that a change appends to the file.
 func encodeChange(records []Record) ([]byte, error) {
-	b, err := encodeRecords(records)
+	b, err := EncodeRecords(records)
 	return fmt.Appendf(nil, "\n%08x %s", crc32.Checksum(b, castagnoli), b), err
 }
 
@@ -58,11 +64,7 @@ func decodeFile(b []byte) (m *Image, torn int, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	var s snapshot
-	if err := json.Unmarshal(body, &s); err != nil {
-		return nil, 0, err
-	}
-	if m, err = s.image(); err != nil {
+	if m, err = DecodeImage(body); err != nil {
 		return nil, 0, err
 	}
 	for len(changes) > 0 {
@@ -70,7 +72,7 @@ func decodeFile(b []byte) (m *Image, torn int, err error) {
 		if !ok {
 			break
 		}
-		records, err := decodeRecords(line)
+		records, err := DecodeRecords(line)
 		if err == nil {
 			m, err = m.Apply(records...)
 		}
@@ -87,6 +89,9 @@ func decodeFile(b []byte) (m *Image, torn int, err error) {
 
 // cutSnapshot checks the header, and returns the JSON of the snapshot and the bytes behind it.
 func cutSnapshot(b []byte) (body, rest []byte, err error) {
+	if bytes.HasPrefix(b, []byte(ClusterHeader)) {
+		return nil, nil, ErrClustered
+	}
 	head, rest, ok := bytes.Cut(b, []byte("\n"))
 	if !ok {
 		return nil, nil, errors.New("no header line")

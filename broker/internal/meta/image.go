@@ -30,6 +30,11 @@ type Image struct {
 	GroupConfigs   Table[Configs] // by name
 	ClientMetrics  Table[Configs] // by name
 
+	// Only a cluster has these:
+	Brokers       Table[Broker]    // by id
+	Partitions    Table[Partition] // by topic id and index
+	BrokerConfigs Table[Configs]   // by id, in place of NodeConfigs
+
 	topicNames Table[string] // by id
 }
 

@@ -75,6 +75,7 @@ type Scope string
 const (
 	ScopeNode          Scope = "node"
 	ScopeCluster       Scope = "cluster"
+	ScopeBroker        Scope = "broker" // one member of a cluster
 	ScopeGroup         Scope = "group"
 	ScopeClientMetrics Scope = "clientMetrics"
 )
@@ -92,6 +93,8 @@ func (r Configs) apply(m *Image) error {
 		m.NodeConfigs = r.Set
 	case ScopeCluster:
 		m.ClusterConfigs = r.Set
+	case ScopeBroker:
+		m.BrokerConfigs.put(r.Name, r, len(r.Set) > 0)
 	case ScopeGroup:
 		m.GroupConfigs.put(r.Name, r, len(r.Set) > 0)
 	case ScopeClientMetrics:

@@ -38,13 +38,22 @@ type RemoveTopic struct {
 }
 
 func (r RemoveTopic) apply(m *Image) error {
-	name, ok := m.topicNames.Get(r.ID.String())
+	t, ok := m.TopicWithID(r.ID)
 	if !ok {
 		return fmt.Errorf("no topic has the id %s", r.ID)
 	}
-	m.Topics.put(name, Topic{}, false)
+	for i := int32(0); i < t.Partitions && m.Partitions.Len() > 0; i++ {
+		m.Partitions.put(PartitionID{r.ID, i}.key(), Partition{}, false)
+	}
+	m.Topics.put(t.Name, Topic{}, false)
 	m.topicNames.put(r.ID.String(), "", false)
 	return nil
+}
+
+// TopicWithID returns the topic that has an id.
+func (m *Image) TopicWithID(id ID) (Topic, bool) {
+	name, _ := m.topicNames.Get(id.String())
+	return m.Topics.Get(name)
 }
 
 // HasTopic reports whether a topic has the id.

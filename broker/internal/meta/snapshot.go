@@ -26,6 +26,11 @@ type snapshot struct {
 	ACLs          []ACL                        `json:"acls,omitempty"`
 	Quotas        []Quota                      `json:"quotas,omitempty"`
 	Features      []Feature                    `json:"features,omitempty"`
+
+	// Only in a cluster:
+	Brokers       []Broker    `json:"brokers,omitempty"`
+	Partitions    []Partition `json:"partitions,omitempty"`
+	BrokerConfigs []Configs   `json:"brokerConfigs,omitempty"`
 }
 
 func snapshotOf(m *Image) *snapshot {
@@ -36,6 +41,8 @@ func snapshotOf(m *Image) *snapshot {
 		GroupConfigs: setsByName(m.GroupConfigs), ClientMetrics: setsByName(m.ClientMetrics),
 		DecoyKey: m.DecoyKey, Users: slices.Collect(m.Users.All()), ACLs: slices.Collect(m.ACLs.All()),
 		Quotas: slices.Collect(m.Quotas.All()), Features: slices.Collect(m.Features.All()),
+		Brokers: slices.Collect(m.Brokers.All()), Partitions: slices.Collect(m.Partitions.All()),
+		BrokerConfigs: slices.Collect(m.BrokerConfigs.All()),
 	}
 }
 
@@ -61,7 +68,8 @@ func (s *snapshot) image() (*Image, error) {
 		DecoyKey{Key: s.DecoyKey},
 		Configs{Scope: ScopeNode, Set: s.NodeConfigs},
 		Configs{Scope: ScopeCluster, Set: s.ClusterConfigs},
-	}, asRecords(s.Topics), asRecords(s.Users), asRecords(s.ACLs), asRecords(s.Quotas), asRecords(s.Features))
+	}, asRecords(s.Topics), asRecords(s.Users), asRecords(s.ACLs), asRecords(s.Quotas), asRecords(s.Features),
+		asRecords(s.Brokers), asRecords(s.Partitions), asRecords(s.BrokerConfigs))
 	for name, set := range s.GroupConfigs {
 		records = append(records, Configs{Scope: ScopeGroup, Name: name, Set: set})
 	}

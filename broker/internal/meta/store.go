@@ -4,13 +4,11 @@ package meta
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/base64"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,25 +19,23 @@ import (
 type Store struct {
 	image atomic.Pointer[Image]
 
-	// turn is a lock that is held during a change, and guards the fields below. Waiting for it can be cancelled.
+	// turn is a lock that is held during a change, and guards file. Waiting for it can be cancelled.
 	turn     chan struct{}
 	file     file
+	proposer Proposer // in a cluster, in place of file
+
+	watching sync.Mutex // taken after turn; held while the watchers are behind the image
 	watchers []Watcher
 }
 
 // A Watcher is told of each change, in order, before [Store.Change] returns. m is the image after the records.
-// It must not change the metadata.
+// Without records, anything may have changed. It must not change the metadata.
 type Watcher func(m *Image, records []Record)
 
 // Open loads the metadata of a data directory, or makes that of a new cluster, and begins an incarnation at now.
 func Open(fsys vfs.FS, dir string, now time.Time, log *slog.Logger) (*Store, error) {
 	s := &Store{turn: make(chan struct{}, 1), file: file{fs: fsys, name: filepath.Join(dir, FileName), log: log}}
-	m, err := s.file.load()
-	if errors.Is(err, fs.ErrNotExist) {
-		var id [16]byte
-		rand.Read(id[:])
-		m, err = &Image{ClusterID: base64.RawURLEncoding.EncodeToString(id[:]), Incarnation: -1}, nil
-	}
+	m, err := s.file.loadOrNew()
 	if err != nil {
 		return nil, err
 	}
@@ -60,20 +56,25 @@ func (s *Store) Image() *Image { return s.image.Load() }
 
 // Watch calls w with the present image and no records, and from then on after each change.
 func (s *Store) Watch(w Watcher) {
-	s.turn <- struct{}{}
-	defer s.endTurn()
+	s.watching.Lock()
+	defer s.watching.Unlock()
 	s.watchers = append(s.watchers, w)
 	w(s.Image(), nil)
 }
 
 // Change applies the records that decide returns for the present image: all or none, and with no other change
 // in between. If it returns nil, they are durable. After an error, [Failed] says whether they were applied.
+//
+// In a cluster decide may be called several times, and a change that has timed out may still be applied.
 func (s *Store) Change(ctx context.Context, decide func(*Image) ([]Record, error)) error {
 	select {
 	case s.turn <- struct{}{}:
 		defer s.endTurn()
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+	if s.proposer != nil {
+		return s.propose(ctx, decide)
 	}
 	records, err := decide(s.Image())
 	if err != nil || len(records) == 0 {
@@ -103,11 +104,18 @@ func (s *Store) commit(records []Record) error {
 	if Failed(err) {
 		return err
 	}
+	s.Publish(m, records)
+	return err
+}
+
+// Publish shows readers and watchers the image after records.
+func (s *Store) Publish(m *Image, records []Record) {
+	s.watching.Lock()
+	defer s.watching.Unlock()
 	s.image.Store(m)
 	for _, w := range s.watchers {
 		w(m, records)
 	}
-	return err
 }
 
 // KeepRoom reserves space on the disk for the next change, if there was none after the last.

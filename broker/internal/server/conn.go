@@ -104,9 +104,9 @@ func (c *Conn) Port() string {
 	return port
 }
 
-// IsProgram reports whether the client is the program that has opened the broker. ACLs, quotas and the
-// limits of connections do not apply to it.
-func (c *Conn) IsProgram() bool { return c.Principal == Program }
+// IsProgram reports whether the client is the program that has opened the broker, or another broker. ACLs, quotas and
+// the limits of connections do not apply to it.
+func (c *Conn) IsProgram() bool { return c.Principal == Program || c.Principal == Peer }
 
 // Gone returns a channel that is closed when the connection has ended, after its last request was handled.
 func (c *Conn) Gone() <-chan struct{} { return c.gone }

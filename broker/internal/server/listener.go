@@ -17,6 +17,8 @@ const (
 	// Program is the program that has opened the broker. Authentication yields only the type "User", so
 	// nobody else can get this name.
 	Program = "Program:self"
+	// Peer is another broker of the cluster.
+	Peer = "Broker:peer"
 )
 
 // A Listener is one way into the broker. Only its counters change while it is served.

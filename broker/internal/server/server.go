@@ -46,6 +46,7 @@ type Server struct {
 	limits   atomic.Pointer[Limits]
 	open     census
 	wg       sync.WaitGroup
+	hangUps  sync.Map // of *Conn to the context.CancelFunc that ends it
 }
 
 // New returns a server without listeners: see [Server.Serve].
@@ -80,6 +81,13 @@ func (s *Server) Respond(ctx context.Context, l *Listener, nc net.Conn, frame []
 		all = append(all, b...)
 	}
 	return append(all, a.Buf[at:]...), nil
+}
+
+// HangUp ends all connections that are open, and does not wait for that.
+func (s *Server) HangUp() {
+	for _, cancel := range s.hangUps.Range {
+		cancel.(context.CancelFunc)()
+	}
 }
 
 // Wait blocks until all connections have ended.
@@ -122,6 +130,10 @@ func (s *Server) Serve(ctx context.Context, l *Listener, socket net.Listener) {
 		s.cfg.Accepted.Add(1)
 		s.wg.Go(func() {
 			defer s.open.leave(c)
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			s.hangUps.Store(c, cancel)
+			defer s.hangUps.Delete(c)
 			sleep(ctx, delay)
 			c.run(ctx)
 		})

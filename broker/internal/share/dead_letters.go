@@ -98,7 +98,7 @@ func (p *posting) write(ctx context.Context, runs []run) (err error) {
 	if err := p.flush(); err != nil {
 		return err
 	}
-	return p.to.Sync(ctx, p.to.Log.LogEndOffset()) // before the records are done, also after a power cut
+	return p.to.Secure(ctx, p.to.Log.LogEndOffset()) // before the records are done, also after a power cut
 }
 
 // originals yields the records of the batches that runs lie in, as far as they can still be read.

@@ -111,7 +111,7 @@ const maxScan = 10_000
 // read acquires records of one partition, as far as the limits of the fetch allow.
 func (f *fetching) read(ctx context.Context, s source, at place) error {
 	switch {
-	case at.next == unassigned || s.part.Deleted():
+	case at.next == unassigned || s.part.Gone() != nil:
 		return kerr.UnknownTopicOrPartition
 	case at.next >= f.end(s) || f.records >= f.req.MaxRecords:
 		return nil

@@ -13,9 +13,13 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/refusal"
+	"github.com/millrace/millrace/broker/internal/seglog"
 )
 
 var errCordoned = refusal.New(kerr.InvalidReplicationFactor, "All brokers are currently fenced, or have all their log directories cordoned.")
+
+// cordoned reports whether a single broker takes no new partitions. In a cluster others may.
+func (r *Registry) cordoned() bool { return !r.cfg.Cluster && r.Defaults().Cordoned() }
 
 // room returns how many more partitions the broker may have.
 func (r *Registry) room() int {
@@ -48,6 +52,10 @@ type NewTopic struct {
 	Partitions int32
 	Configs    map[string]string
 	Internal   bool
+
+	// In a cluster, one of:
+	Factor     int       // replicas of each partition; below 1: the default
+	Assignment [][]int32 // the replicas of each partition
 }
 
 // CheckNew returns the error that Create would return for n.
@@ -67,7 +75,7 @@ func (r *Registry) CheckNew(n NewTopic) error {
 	if n.Partitions < 1 {
 		return refusal.New(ErrPartitions, "Number of partitions was set to an invalid non-positive value.")
 	}
-	if !n.Internal && r.Defaults().Cordoned() {
+	if !n.Internal && r.cordoned() {
 		return fmt.Errorf("Unable to replicate the partition 1 time(s): %w", errCordoned)
 	}
 	if room := r.room(); int(n.Partitions) > room {
@@ -106,6 +114,9 @@ func collide(a, b string) bool {
 
 // Create creates a topic. Clients can produce to it when Create returns.
 func (r *Registry) Create(ctx context.Context, n NewTopic) (*Topic, error) {
+	if r.cfg.Cluster {
+		return r.proposeTopic(ctx, n)
+	}
 	if err := r.takeTurn(ctx); err != nil {
 		return nil, err
 	}
@@ -113,8 +124,7 @@ func (r *Registry) Create(ctx context.Context, n NewTopic) (*Topic, error) {
 	if err := r.CheckNew(n); err != nil {
 		return nil, err
 	}
-	tm := meta.Topic{Name: n.Name, Partitions: n.Partitions, Born: r.meta.Image().Incarnation, Internal: n.Internal, Configs: n.Configs}
-	rand.Read(tm.ID[:])
+	tm := r.recordOf(n)
 	t := r.newTopicOf(tm)
 	parts, err := r.makeTopic(ctx, t, tm)
 	if meta.Failed(err) {
@@ -125,17 +135,27 @@ func (r *Registry) Create(ctx context.Context, n NewTopic) (*Topic, error) {
 	return t, err
 }
 
+// recordOf returns the record of a new topic, with a new id.
+func (r *Registry) recordOf(n NewTopic) meta.Topic {
+	tm := meta.Topic{Name: n.Name, Partitions: n.Partitions, Born: r.meta.Image().Incarnation, Internal: n.Internal, Configs: n.Configs}
+	rand.Read(tm.ID[:])
+	return tm
+}
+
 // makeTopic makes the topic's folders, then its record.
 func (r *Registry) makeTopic(ctx context.Context, t *Topic, tm meta.Topic) ([]*Partition, error) {
-	parts, err := r.extend(ctx, t, tm.Partitions)
+	parts, err := r.extend(ctx, t, &tm)
 	if err != nil {
 		return nil, err
 	}
 	return parts, r.record(ctx, tm)
 }
 
-// AddPartitions adds partitions to a topic until it has n.
-func (r *Registry) AddPartitions(ctx context.Context, name string, n int32) error {
+// AddPartitions adds partitions to a topic until it has n. In a cluster, assignment may have their replicas.
+func (r *Registry) AddPartitions(ctx context.Context, name string, n int32, assignment [][]int32) error {
+	if r.cfg.Cluster {
+		return r.proposePartitions(ctx, name, n, assignment)
+	}
 	if err := r.takeTurn(ctx); err != nil {
 		return err
 	}
@@ -147,12 +167,12 @@ func (r *Registry) AddPartitions(ctx context.Context, name string, n int32) erro
 	if err := r.CheckGrowth(t, n); err != nil {
 		return err
 	}
-	parts, err := r.extend(ctx, t, n)
+	tm, _ := r.meta.Image().Topics.Get(name)
+	tm.Partitions = n
+	parts, err := r.extend(ctx, t, &tm)
 	if err != nil {
 		return fmt.Errorf("add partitions to %q: %w", name, err)
 	}
-	tm, _ := r.meta.Image().Topics.Get(name)
-	tm.Partitions = n
 	err = r.record(ctx, tm)
 	if meta.Failed(err) {
 		return errors.Join(err, removeLogs(parts[len(t.Partitions()):]))
@@ -170,7 +190,7 @@ func (r *Registry) CheckGrowth(t *Topic, n int32) error {
 		return refusal.New(ErrPartitions, "Topic already has %d partition(s).", n)
 	case int(n) < before:
 		return refusal.New(ErrPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, before, n)
-	case r.Defaults().Cordoned():
+	case r.cordoned():
 		return errCordoned
 	}
 	if room := r.room(); int(n)-before > room {
@@ -182,6 +202,9 @@ func (r *Registry) CheckGrowth(t *Topic, n int32) error {
 // Delete deletes a topic. Once its record is applied it stays deleted, even if its folder can't be
 // removed.
 func (r *Registry) Delete(ctx context.Context, id ID) error {
+	if r.cfg.Cluster {
+		return r.proposeDeletion(ctx, id)
+	}
 	if err := r.takeTurn(ctx); err != nil {
 		return err
 	}
@@ -194,6 +217,13 @@ func (r *Registry) Delete(ctx context.Context, id ID) error {
 	if meta.Failed(err) {
 		return err
 	}
+	r.remove(t)
+	r.meta.KeepRoom()
+	return err
+}
+
+// remove takes away a topic that the metadata has no more.
+func (r *Registry) remove(t *Topic) {
 	r.mu.Lock()
 	delete(r.byName, t.Name)
 	delete(r.byID, t.ID)
@@ -206,8 +236,6 @@ func (r *Registry) Delete(ctx context.Context, id ID) error {
 		// It is deleted all the same; the next start removes the rest.
 		r.log.Warn("the folder of a deleted topic could not be removed", "topic", t.Name, "topic_id", t.ID.String(), "err", err)
 	}
-	r.meta.KeepRoom()
-	return err
 }
 
 // discard closes the partitions of a topic and removes its folder.
@@ -218,8 +246,9 @@ func (r *Registry) discard(t *Topic, parts []*Partition) error {
 func removeLogs(parts []*Partition) error {
 	var errs []error
 	for _, p := range parts {
-		p.drop()
-		errs = append(errs, p.Log.Remove())
+		if p.drop(seglog.ErrClosed); p.Log != nil {
+			errs = append(errs, p.Log.Remove())
+		}
 	}
 	return errors.Join(errs...)
 }

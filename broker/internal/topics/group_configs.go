@@ -18,26 +18,20 @@ const maxGroupConfigs = 10_000
 // ChangeGroupConfig changes the configs of a group, which need not exist. When it returns, the change holds
 // and is durable. With dry it only checks the change.
 func (r *Registry) ChangeGroupConfig(ctx context.Context, name string, change ConfigChange, dry bool) error {
-	if err := r.takeTurn(ctx); err != nil {
-		return err
-	}
-	defer r.endTurn()
-	set, err := change(r.GroupConfig(name))
-	if err == nil {
-		err = r.defaults.Load().CheckGroup(set)
-	}
-	if err != nil || dry {
-		return err
-	}
-	if len(set) > 0 && r.GroupConfig(name) == nil && r.meta.Image().GroupConfigs.Len() >= maxGroupConfigs {
-		return fmt.Errorf("%w: %d groups have configs of their own", conf.ErrInvalid, maxGroupConfigs)
-	}
-	err = r.record(ctx, meta.Configs{Scope: meta.ScopeGroup, Name: name, Set: set})
-	if meta.Failed(err) {
-		return err
-	}
-	r.log.Info("group configs changed", "group", name, "configs", set)
-	return err
+	record := meta.Configs{Scope: meta.ScopeGroup, Name: name}
+	return r.changeConfigs(ctx, dry, func(m *meta.Image) (_ meta.Record, err error) {
+		old, exists := m.GroupConfigs.Get(name)
+		if record.Set, err = change(old.Set); err == nil {
+			err = r.Defaults().CheckGroup(record.Set)
+		}
+		if err == nil && !dry && len(record.Set) > 0 && !exists && m.GroupConfigs.Len() >= maxGroupConfigs {
+			err = fmt.Errorf("%w: %d groups have configs of their own", conf.ErrInvalid, maxGroupConfigs)
+		}
+		return record, err
+	}, func() error {
+		r.log.Info("group configs changed", "group", name, "configs", record.Set)
+		return nil
+	})
 }
 
 // GroupConfig returns the configs that are set on a group, or nil.

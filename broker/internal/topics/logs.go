@@ -7,18 +7,26 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
 // openAll opens the logs of all topics, a few at a time because each is checked after a crash.
 func (r *Registry) openAll(ctx context.Context) error {
+	if r.cfg.Cluster {
+		r.meta.Watch(r.follow)
+		for p := range r.Partitions() {
+			if p.broken != nil {
+				return p.broken
+			}
+		}
+		return nil
+	}
 	const atOnce = 4
 	var wg sync.WaitGroup
 	all := slices.Collect(r.meta.Image().Topics.All())
@@ -31,7 +39,7 @@ func (r *Registry) openAll(ctx context.Context) error {
 			t := r.newTopicOf(tm)
 			r.warnOfMissing(t, tm.Partitions)
 			var parts []*Partition
-			if parts, errs[i] = r.extend(ctx, t, tm.Partitions); errs[i] == nil {
+			if parts, errs[i] = r.extend(ctx, t, &tm); errs[i] == nil {
 				r.publish(t, parts)
 			}
 		})
@@ -44,27 +52,27 @@ func (r *Registry) openAll(ctx context.Context) error {
 // the metadata file has the topic.
 func (r *Registry) warnOfMissing(t *Topic, n int32) {
 	for i := range int(n) {
-		dir := filepath.Join(r.topicDir(t.ID), strconv.Itoa(i))
+		dir := r.partitionDir(t.ID, i)
 		if _, err := r.cfg.FS.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 			r.log.Error("the folder of a partition is missing: it starts empty", "topic", t.Name, "partition", i, "dir", dir)
 		}
 	}
 }
 
-// extend opens logs until t has n partitions, and returns all n. It makes missing folders, durably. After an
+// extend opens logs until t has the partitions of tm, and returns all. It makes missing folders, durably. After an
 // error the logs that it has opened are closed again.
-func (r *Registry) extend(ctx context.Context, t *Topic, n int32) ([]*Partition, error) {
+func (r *Registry) extend(ctx context.Context, t *Topic, tm *meta.Topic) ([]*Partition, error) {
 	old := t.Partitions()
-	opened := make([]*Partition, int(n)-len(old))
+	opened := make([]*Partition, int(tm.Partitions)-len(old))
 	dir := r.topicDir(t.ID)
 	var made atomic.Bool
 	err := inParallel(len(opened), func(i int) (err error) {
 		at := len(old) + i
-		pdir := filepath.Join(dir, strconv.Itoa(at))
+		pdir := r.partitionDir(t.ID, at)
 		if _, err := r.cfg.FS.Stat(pdir); err != nil {
 			made.Store(true)
 		}
-		if opened[i], err = r.openPartition(ctx, t, at, pdir); err != nil {
+		if opened[i], err = r.openPartition(ctx, t, r.meta.Image().Alone(tm, int32(at), r.cfg.Node), pdir); err != nil {
 			return fmt.Errorf("open partition %s-%d: %w", t.Name, at, err)
 		}
 		return nil
@@ -102,16 +110,20 @@ func inParallel(n int, fn func(i int) error) error {
 	return nil
 }
 
-func (r *Registry) openPartition(ctx context.Context, t *Topic, i int, dir string) (*Partition, error) {
+func (r *Registry) openLog(t *Topic, dir string) (*seglog.Log, error) {
 	cfg := seglog.Config{
 		FS: r.cfg.FS, Dir: dir, Logger: r.log, Handles: r.Handles, OnFlush: r.cfg.OnFlush,
 		MaxBatchBytes: r.cfg.MaxBatchBytes,
 	}
-	log, err := seglog.Open(cfg.With(t.Config().Tuning(r.cfg.Flush)))
+	return seglog.Open(cfg.With(t.Config().Tuning(r.cfg.Flush)))
+}
+
+func (r *Registry) openPartition(ctx context.Context, t *Topic, state meta.Partition, dir string) (*Partition, error) {
+	log, err := r.openLog(t, dir)
 	if err != nil {
 		return nil, err
 	}
-	p, err := newPartition(ctx, t, int32(i), r.leaderEpoch(t), log, r.fsync())
+	p, err := r.newPartition(ctx, t, state, log, 0)
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
@@ -128,7 +140,10 @@ func closeLogs(parts []*Partition) error {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			p.drop()
+			if p.drop(seglog.ErrClosed); p.Log == nil {
+				errs[i] = p.broken
+				return
+			}
 			if err := p.Log.Close(); err != nil {
 				errs[i] = fmt.Errorf("close %s-%d: %w", p.Topic.Name, p.Index, err)
 			}

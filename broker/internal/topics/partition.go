@@ -6,70 +6,127 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/broker/internal/isr"
+	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/internal/mutant"
 )
 
-// ErrNotAcknowledged says that a batch is in the log, but was not acknowledged before the caller's context
-// ended.
-var ErrNotAcknowledged = errors.New("not acknowledged in time")
+// Errors of a partition. Each has a code of the protocol.
+var (
+	// ErrNotAcknowledged says that a batch is in the log, but was not acknowledged before the caller's context ended.
+	ErrNotAcknowledged = errors.New("not acknowledged in time")
+	// ErrNotLeader says that another broker leads the partition, or none, or this one in another leader epoch.
+	ErrNotLeader = errors.New("this broker does not lead the partition")
+	// ErrUnderMinISR says that a batch is in the log, but that too few replicas are in sync to acknowledge it.
+	ErrUnderMinISR = errors.New("fewer replicas are in sync than min.insync.replicas")
+)
 
-// A Partition is this node's replica of one partition, of which it is the leader.
+// A Partition is one partition in one leader epoch, with this broker's replica if it has one. When the epoch ends or
+// the log is truncated, another Partition takes its place in the topic and this one takes no more writes. So a caller
+// that waits for an offset never sees the high watermark of other records.
 //
 // The log end offset moves with each append. The high watermark follows once the flush policy and all in-sync
 // followers have acknowledged the records. Consumers can read the records below it, and producers with
 // acks=all wait for it. Consumers that read what is committed only come no further than the last stable
 // offset, at which the first transaction begins that has no marker below the high watermark.
 type Partition struct {
-	Topic *Topic
-	Index int32
-	Epoch int32 // leader epoch, of every append in this run
-	Log   *seglog.Log
-	fsync bool // only an fsync acknowledges records
+	Topic  *Topic
+	Index  int32
+	Epoch  int32       // leader epoch
+	Leader int32       // node id, or [meta.NoLeader]
+	Log    *seglog.Log // nil: this broker has no replica, or can't open it
 
-	mu        sync.Mutex
-	local     int64           // this node has acknowledged all records before it
-	followers map[int32]int64 // log end offsets of the in-sync followers, by node id
-	hw        int64
-	stable    int64 // last stable offset
-	visible   int64 // bytes appended in this run that are below the high watermark, about
-	settled   int64 // those below the last stable offset, about
-	waiters   map[*Waiter]struct{}
-	gone      bool // the topic was deleted
+	r        *Registry
+	fsync    bool          // only an fsync acknowledges records
+	broken   error         // why the log of the replica is not open
+	replaced chan struct{} // closed when the topic has another in its place
+
+	writing sync.RWMutex // shared by writes to the log; taken before mu
+
+	mu       sync.Mutex
+	lead     *isr.Leader // nil unless this broker leads; the pointer never changes
+	state    meta.Partition
+	local    int64 // this node has acknowledged all records before it
+	hw       int64
+	stable   int64 // last stable offset
+	visible  int64 // bytes appended in this run that are below the high watermark, about
+	settled  int64 // those below the last stable offset, about
+	waiters  waiters
+	tails    waiters // those that watch the log itself
+	deleting int     // calls of AwaitDeletion under way
+	gone     error   // why it takes no more writes; written under writing too
 }
 
-// newPartition returns the partition of log, which it owns from then on. All records that recovery has kept
-// are acknowledged, after an fsync if fsync is set.
-func newPartition(ctx context.Context, t *Topic, index, epoch int32, log *seglog.Log, fsync bool) (*Partition, error) {
-	end := log.LogEndOffset()
-	if fsync && log.FlushedOffset() < end {
-		if err := log.Flush(ctx, end); err != nil {
+// newPartition returns a partition in a state, with log as its replica if that is not nil. hw is a high watermark
+// that it has had. If this broker leads, all records of the log count as acknowledged by it, after an fsync if the
+// flush policy asks for one.
+func (r *Registry) newPartition(ctx context.Context, t *Topic, state meta.Partition, log *seglog.Log, hw int64) (*Partition, error) {
+	p := &Partition{
+		Topic: t, Index: state.Index, Epoch: state.LeaderEpoch, Leader: state.Leader, Log: log,
+		r: r, fsync: r.cfg.Flush.Mode == seglog.FlushBatch, replaced: make(chan struct{}), state: state,
+	}
+	if log == nil {
+		return p, nil
+	}
+	p.local = log.LogEndOffset()
+	if p.fsync && log.FlushedOffset() < p.local {
+		if err := log.Flush(ctx, p.local); err != nil {
 			return nil, fmt.Errorf("flush recovered log: %w", err)
 		}
 	}
 	if mutant.On(mutant.OffsetReuse) {
-		epoch = max(0, log.LatestEpoch())
+		p.Epoch = max(0, log.LatestEpoch())
 	}
-	stable, _ := log.Stable(end)
-	return &Partition{
-		Topic: t, Index: index, Epoch: epoch, Log: log, fsync: fsync,
-		local: end, hw: end, stable: stable,
-		followers: make(map[int32]int64),
-		waiters:   make(map[*Waiter]struct{}),
-	}, nil
+	p.hw = max(min(hw, p.local), log.LogStartOffset())
+	if state.Leader == r.cfg.Node {
+		p.lead = isr.NewLeader(isr.Config{MaxLag: r.cfg.ReplicaLag, Broker: r.broker}, time.Now(), state, p.local, p.hw)
+		p.hw = p.lead.Advance(p.local)
+	}
+	p.stable, _ = log.Stable(p.hw)
+	return p, nil
+}
+
+// Leads reports whether this broker is the leader of the epoch, and has its log open.
+func (p *Partition) Leads() bool { return p.lead != nil }
+
+// State returns the replicas and the ISR. The caller must not modify the lists.
+func (p *Partition) State() meta.Partition {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state
+}
+
+// Failure returns why this broker's replica takes no appends until it is opened anew, or nil.
+func (p *Partition) Failure() error {
+	if p.Log == nil {
+		return p.broken
+	}
+	return p.Log.Failure()
+}
+
+// writable returns why the leader can't append, or nil. The caller holds writing.
+func (p *Partition) writable() error {
+	if p.gone == nil && p.lead == nil {
+		return ErrNotLeader
+	}
+	return p.gone
 }
 
 // Append appends one batch, and sets the batch's base offset and leader epoch in place. Unless the flush
-// policy asks for an fsync, the high watermark can follow at once.
+// policy asks for an fsync or there are followers, the high watermark follows at once.
 func (p *Partition) Append(batch *seglog.Batch) (seglog.Appended, error) {
+	p.writing.RLock()
+	defer p.writing.RUnlock()
+	if err := p.writable(); err != nil {
+		return seglog.Appended{}, err
+	}
 	a, err := p.Log.AppendBatch(batch, p.Epoch, time.Now())
 	if err != nil {
-		return a, err
+		return a, p.r.noteFault(err)
 	}
 	if !a.Duplicate {
 		p.Topic.Metrics.Appended(batch.Length, a.LastOffset-a.BaseOffset+1)
@@ -80,9 +137,14 @@ func (p *Partition) Append(batch *seglog.Batch) (seglog.Appended, error) {
 
 // EndTransaction appends a marker, and returns the offset after it, or 0 if m.Before has kept it from that.
 func (p *Partition) EndTransaction(m seglog.Marker) (end int64, err error) {
+	p.writing.RLock()
+	defer p.writing.RUnlock()
+	if err := p.writable(); err != nil {
+		return 0, err
+	}
 	a, ended, err := p.Log.EndTransaction(m, p.Epoch, time.Now())
 	if err != nil || !ended {
-		return 0, err
+		return 0, p.r.noteFault(err)
 	}
 	p.took(a.LastOffset + 1)
 	return a.LastOffset + 1, nil
@@ -90,13 +152,13 @@ func (p *Partition) EndTransaction(m seglog.Marker) (end int64, err error) {
 
 // took notes that the log has the records before end.
 func (p *Partition) took(end int64) {
-	if p.fsync && !mutant.On(mutant.HighWatermarkBeforeFlush) {
-		return
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.local = max(p.local, end)
-	p.advanceLocked()
+	p.tails.wake()
+	if !p.fsync || mutant.On(mutant.HighWatermarkBeforeFlush) {
+		p.local = max(p.local, end)
+		p.advanceLocked()
+	}
 }
 
 // FlushIsDue reports whether the flush policy, or flush.messages of the topic, wants an fsync before the next
@@ -111,115 +173,27 @@ func (p *Partition) Flush(ctx context.Context, end int64) error {
 	if !p.FlushIsDue() {
 		return nil
 	}
-	return p.Sync(ctx, end)
+	return p.sync(ctx, end)
 }
 
-// Sync syncs the log up to end, whatever the flush policy is.
-func (p *Partition) Sync(ctx context.Context, end int64) error {
+// Secure is [Partition.Flush] for records that must outlast the crash of a machine, whatever the flush policy is.
+// It syncs them, unless the high watermark waits for a copy on another broker.
+func (p *Partition) Secure(ctx context.Context, end int64) error {
+	if p.State().MinISR > 1 {
+		return p.Flush(ctx, end)
+	}
+	return p.sync(ctx, end)
+}
+
+func (p *Partition) sync(ctx context.Context, end int64) error {
 	if err := p.Log.Flush(ctx, end); err != nil || !p.fsync {
-		return err
+		return p.r.noteFault(err)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.local = max(p.local, p.Log.FlushedOffset())
 	p.advanceLocked()
 	return nil
-}
-
-// advanceLocked moves the high watermark to the lowest offset that all have acknowledged. It never moves
-// back.
-func (p *Partition) advanceLocked() {
-	hw := p.local
-	for _, end := range p.followers {
-		hw = min(hw, end)
-	}
-	if hw <= p.hw {
-		return
-	}
-	p.hw, p.visible = hw, p.Log.AppendedBytes()
-	p.stable, p.settled = p.Log.Stable(hw)
-	if p.settled < 0 {
-		p.settled = p.visible
-	}
-	p.wakeLocked()
-}
-
-// Acknowledge notes that node, an in-sync follower, has all records before end.
-func (p *Partition) Acknowledge(node int32, end int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.followers[node] = end
-	p.advanceLocked()
-}
-
-// Replicas returns the node ids of the replicas, which are all in sync: node, this one, then the others.
-func (p *Partition) Replicas(node int32) []int32 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return append([]int32{node}, slices.Sorted(maps.Keys(p.followers))...)
-}
-
-// HighWatermark returns the offset below which all records are acknowledged.
-func (p *Partition) HighWatermark() int64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.hw
-}
-
-// Stable returns the last stable offset.
-func (p *Partition) Stable() int64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return max(p.stable, p.Log.LogStartOffset())
-}
-
-// VisibleBytes returns how many bytes have come below the high watermark since the start, or with committed,
-// below the last stable offset. A fetch that waits compares two calls to learn how much it could return.
-func (p *Partition) VisibleBytes(committed bool) int64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if committed {
-		return p.settled
-	}
-	return p.visible
-}
-
-// Waiters returns the number of waiters that watch the high watermark.
-func (p *Partition) Waiters() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.waiters)
-}
-
-// Deleted reports whether the topic was deleted, or the registry closed.
-func (p *Partition) Deleted() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.gone
-}
-
-// AwaitHighWatermark blocks until the high watermark is at end or above. It returns [ErrNotAcknowledged] if
-// ctx ends first, and [seglog.ErrClosed] if the topic is deleted.
-func (p *Partition) AwaitHighWatermark(ctx context.Context, end int64) error {
-	if p.HighWatermark() >= end {
-		return nil
-	}
-	w := NewWaiter()
-	p.Watch(w)
-	defer p.Unwatch(w)
-	for {
-		if p.HighWatermark() >= end {
-			return nil
-		}
-		if p.Deleted() {
-			return seglog.ErrClosed
-		}
-		select {
-		case <-w.Wake:
-		case <-ctx.Done():
-			return ErrNotAcknowledged
-		}
-	}
 }
 
 // DeleteRecords deletes the records before upTo, which must not be above the high watermark; -1 stands for
@@ -235,13 +209,34 @@ func (p *Partition) DeleteRecords(upTo int64) (int64, error) {
 	if start := p.Log.LogStartOffset(); upTo <= start {
 		return start, nil
 	}
-	return p.Log.DeleteRecords(upTo)
-}
-
-// drop marks the partition as deleted and wakes all waiters.
-func (p *Partition) drop() {
+	start, err := p.Log.DeleteRecords(upTo)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.gone = true
-	p.wakeLocked()
+	p.tails.wake()
+	return start, err
+}
+
+// Gone returns [ErrNotLeader] if the partition is being replaced, [seglog.ErrClosed] if its topic was deleted or the
+// registry closed, and else nil.
+func (p *Partition) Gone() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.gone
+}
+
+// Replaced returns a channel that is closed when the topic has another partition in the place of p.
+func (p *Partition) Replaced() <-chan struct{} { return p.replaced }
+
+// Current returns the partition that the topic has in the place of p now, which may be p.
+func (p *Partition) Current() *Partition { return p.Topic.Partition(p.Index) }
+
+// drop waits for the writes under way, refuses further ones and wakes all waiters.
+func (p *Partition) drop(why error) {
+	p.writing.Lock()
+	defer p.writing.Unlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.gone = why
+	p.waiters.wake()
+	p.tails.wake()
 }

@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,6 +37,11 @@ type Config struct {
 	FS   vfs.FS
 	Dir  string // the broker's data directory
 	Meta *meta.Store
+	Node int32 // this broker's id
+
+	Cluster         bool          // Meta is that of a cluster
+	DefaultReplicas int           // of a topic, if there are so many brokers
+	ReplicaLag      time.Duration // see [isr.Config]
 
 	MaxPartitions   int // of all topics together
 	MaxOpenSegments int // see [seglog.Handles]
@@ -55,6 +62,8 @@ type Registry struct {
 	ClusterID string          // never changes
 	Handles   *seglog.Handles // the open files of all logs
 
+	News *Waiter // woken when the result of [Registry.Report] or the roles of partitions may have changed
+
 	cfg Config
 	log *slog.Logger
 
@@ -62,6 +71,13 @@ type Registry struct {
 	// topics or configs. Waiting for it can be cancelled. Its capacity is 1.
 	turn chan struct{}
 	meta *meta.Store
+
+	// roles is held during I/O too, while partitions are replaced.
+	roles    sync.Mutex
+	closed   bool                      // guarded by roles
+	applied  atomic.Int64              // offset of the metadata that the partitions follow
+	fault    atomic.Pointer[time.Time] // when the disk has last refused a write
+	reopened time.Time                 // Report's: when it has last tried to open logs
 
 	defaults   atomic.Pointer[conf.Defaults]
 	plainGroup conf.Group // the configs of groups that have none of their own; never changes
@@ -78,11 +94,12 @@ type Registry struct {
 func Open(ctx context.Context, cfg Config) (*Registry, error) {
 	r := &Registry{
 		cfg: cfg, log: cfg.Logger, meta: cfg.Meta, ClusterID: cfg.Meta.Image().ClusterID,
+		News:    NewWaiter(),
 		turn:    make(chan struct{}, 1),
 		Handles: seglog.NewHandles(cfg.MaxOpenSegments),
 		byName:  make(map[string]*Topic), byID: make(map[ID]*Topic),
 	}
-	r.defaults.Store(r.defaultsOf(r.meta.Image()))
+	r.SetStatic(cfg.Static)
 	r.plainGroup = r.defaults.Load().ForGroup(nil)
 	if err := r.removeLeftOvers(); err != nil {
 		return nil, err
@@ -113,10 +130,12 @@ func CheckDir(fsys vfs.FS, dir string) error {
 
 const topicsFolder = "topics"
 
-func (r *Registry) topicsDir() string          { return filepath.Join(r.cfg.Dir, topicsFolder) }
-func (r *Registry) topicDir(id ID) string      { return filepath.Join(r.topicsDir(), id.String()) }
-func (r *Registry) leaderEpoch(t *Topic) int32 { return r.meta.Image().Incarnation - t.born }
-func (r *Registry) fsync() bool                { return r.cfg.Flush.Mode == seglog.FlushBatch }
+func (r *Registry) topicsDir() string     { return filepath.Join(r.cfg.Dir, topicsFolder) }
+func (r *Registry) topicDir(id ID) string { return filepath.Join(r.topicsDir(), id.String()) }
+
+func (r *Registry) partitionDir(id ID, index int) string {
+	return filepath.Join(r.topicDir(id), strconv.Itoa(index))
+}
 
 // removeLeftOvers removes the folders of topics whose creation or deletion was interrupted.
 func (r *Registry) removeLeftOvers() error {
@@ -128,9 +147,16 @@ func (r *Registry) removeLeftOvers() error {
 	if err != nil {
 		return fmt.Errorf("read %s: %w", dir, err)
 	}
+	m := r.meta.Image()
 	for _, e := range entries {
 		var id ID
-		if id.UnmarshalText([]byte(e.Name())) != nil || r.meta.Image().HasTopic(id) {
+		if id.UnmarshalText([]byte(e.Name())) != nil || m.HasTopic(id) && !r.cfg.Cluster {
+			continue
+		}
+		if m.HasTopic(id) {
+			if err := r.removeMoved(m, id); err != nil {
+				return fmt.Errorf("remove left-over replicas: %w", err)
+			}
 			continue
 		}
 		r.log.Info("removing the folder of a topic that does not exist", "topic_id", e.Name())
@@ -152,10 +178,19 @@ func (r *Registry) publish(t *Topic, parts []*Partition) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.count += len(parts) - len(t.Partitions())
+	old := t.Partitions()
 	t.parts.Store(&parts)
-	r.byName[t.Name], r.byID[t.ID] = t, t
-	r.version.Add(1)
+	if len(parts) != len(old) {
+		r.count += len(parts) - len(old)
+		r.byName[t.Name], r.byID[t.ID] = t, t
+		r.version.Add(1)
+	}
+	for i, p := range old {
+		if p != parts[i] {
+			close(p.replaced)
+		}
+	}
+	r.News.Signal()
 }
 
 // Named returns the topic, or nil.
@@ -191,11 +226,23 @@ func (r *Registry) PartitionCount() int {
 	return r.count
 }
 
+// Partitions returns the partitions of all topics, sorted by name and index.
+func (r *Registry) Partitions() iter.Seq[*Partition] {
+	return func(yield func(*Partition) bool) {
+		for _, t := range r.All() {
+			for _, p := range t.Partitions() {
+				if !yield(p) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // Close flushes and closes all logs.
 func (r *Registry) Close() error {
-	var all []*Partition
-	for _, t := range r.All() {
-		all = append(all, t.Partitions()...)
-	}
-	return closeLogs(all)
+	r.roles.Lock()
+	defer r.roles.Unlock()
+	r.closed = true
+	return closeLogs(slices.Collect(r.Partitions()))
 }

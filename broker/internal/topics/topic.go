@@ -18,14 +18,13 @@ type Topic struct {
 	Internal bool           // clients may only read it
 	Metrics  *metrics.Topic // set before the topic is published
 
-	born  int32 // the incarnation that created it
 	parts atomic.Pointer[[]*Partition]
 	conf  atomic.Pointer[conf.Topic]
 }
 
 // newTopicOf returns a topic without partitions.
 func (r *Registry) newTopicOf(m meta.Topic) *Topic {
-	t := &Topic{Name: m.Name, ID: m.ID, Internal: m.Internal, born: m.Born}
+	t := &Topic{Name: m.Name, ID: m.ID, Internal: m.Internal}
 	t.parts.Store(new([]*Partition))
 	t.conf.Store(r.defaults.Load().ForTopic(m.Configs))
 	return t

@@ -21,22 +21,47 @@ func (w *Waiter) Signal() {
 	}
 }
 
+// waiters is a set. The zero value is empty.
+type waiters map[*Waiter]struct{}
+
+func (ws *waiters) add(w *Waiter) {
+	if *ws == nil {
+		*ws = make(waiters)
+	}
+	(*ws)[w] = struct{}{}
+}
+
+func (ws *waiters) wake() {
+	for w := range *ws {
+		w.Signal()
+	}
+}
+
 // Watch makes p wake w whenever its high watermark moves, until Unwatch.
 func (p *Partition) Watch(w *Waiter) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.waiters[w] = struct{}{}
+	p.waiters.add(w)
 }
 
-// Unwatch ends Watch.
+// WatchLog makes p wake w whenever its log end offset or log start offset moves, until Unwatch.
+func (p *Partition) WatchLog(w *Waiter) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.tails.add(w)
+}
+
+// Unwatch ends Watch and WatchLog.
 func (p *Partition) Unwatch(w *Waiter) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.waiters, w)
+	delete(p.tails, w)
 }
 
-func (p *Partition) wakeLocked() {
-	for w := range p.waiters {
-		w.Signal()
-	}
+// Waiters returns the number of waiters that watch the high watermark.
+func (p *Partition) Waiters() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.waiters)
 }

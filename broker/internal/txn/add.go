@@ -20,7 +20,7 @@ type addEvent struct {
 func (e addEvent) apply(c *core) {
 	t := c.byID[e.id]
 	switch {
-	case t != nil && t.ending != nil:
+	case t != nil && t.busy():
 		t.waiting = append(t.waiting, e)
 	case t == nil || e.by.id != t.owner.id:
 		c.reply(t, e.token, e.all(errInvalidProducerMapping))

@@ -56,6 +56,10 @@ type Config struct {
 	Partitions int32       // 50: of __transaction_state
 	Epoch      int32       // of this coordinator: higher after each start
 
+	// EpochOf takes the place of Epoch in a cluster: it returns the leader epoch of a partition of Log. The coordinator
+	// then knows only some ids, so it takes no transaction for left over.
+	EpochOf func(partition int32) int32
+
 	// NewProducerID returns an id that no producer had before.
 	NewProducerID func(ctx context.Context) (int64, error)
 

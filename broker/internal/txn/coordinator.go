@@ -28,7 +28,13 @@ func New(cfg Config) *Coordinator {
 	c.machines = machine.New(c.cfg.Partitions, func(p int32) machine.Config {
 		return machine.Config{
 			Log: c.cfg.Log, Partition: p, MaxAppendBytes: c.cfg.MaxRecordBytes, Logger: c.cfg.Logger,
-			New: func() machine.Core { return &runner{core: newCore(c.cfg), c: c} },
+			New: func() machine.Core {
+				cfg := c.cfg
+				if cfg.EpochOf != nil {
+					cfg.Epoch = cfg.EpochOf(p)
+				}
+				return &runner{core: newCore(cfg), c: c}
+			},
 		}
 	})
 	return c
@@ -40,6 +46,10 @@ func New(cfg Config) *Coordinator {
 func (c *Coordinator) Start(ctx context.Context) {
 	ctx, c.cancel = context.WithCancel(ctx)
 	c.machines.Start(ctx)
+	if c.cfg.EpochOf != nil {
+		close(c.ready)
+		return
+	}
 	c.wg.Go(func() { c.settle(ctx) })
 }
 

@@ -131,6 +131,8 @@ func (e restoredEvent) apply(c *core) {
 	if t := c.byID[e.id]; t != nil {
 		if t.restoring = false; t.ending != nil {
 			c.mark(t)
+		} else {
+			c.release(t)
 		}
 	}
 	c.restoring--
@@ -183,7 +185,7 @@ func (c *core) fire(key timerKey) {
 func (c *core) expire() {
 	for _, id := range slices.Sorted(maps.Keys(c.byID)) {
 		t := c.byID[id]
-		if t.state.complete() && t.ending == nil && c.now.Sub(time.UnixMilli(t.updated)) >= c.cfg.IDExpiration {
+		if t.state.complete() && !t.busy() && c.now.Sub(time.UnixMilli(t.updated)) >= c.cfg.IDExpiration {
 			delete(c.byID, id)
 			c.seq++
 			c.fx.records = append(c.fx.records, tombstone(id))

@@ -42,7 +42,7 @@ func (e endEvent) apply(c *core) {
 		c.reply(nil, e.token, ended{code: errInvalidProducerMapping})
 		return
 	}
-	if t.ending != nil {
+	if t.busy() {
 		t.waiting = append(t.waiting, e)
 		return
 	}

@@ -21,7 +21,7 @@ type initEvent struct {
 func (e initEvent) apply(c *core) {
 	t := c.byID[e.id]
 	switch {
-	case t != nil && t.ending != nil:
+	case t != nil && t.busy():
 		t.waiting = append(t.waiting, e)
 		return
 	case t != nil && e.expected != noProducer && e.expected != t.owner && e.expected != t.before:

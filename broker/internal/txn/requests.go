@@ -165,6 +165,9 @@ func (c *Coordinator) list(ctx context.Context, e listEvent, resp *kmsg.ListTran
 	}
 	for _, q := range calls {
 		a := q.Wait(ctx)
+		if a.Code == machine.CodeNotCoordinator {
+			continue
+		}
 		if a.Code != 0 {
 			resp.ErrorCode, resp.TransactionStates = a.Code, nil
 			return resp

@@ -83,6 +83,9 @@ func newTransaction(id string) *transaction {
 	return &transaction{id: id, owner: noProducer, before: noProducer, next: none, started: none, partitions: make(map[Partition]bool)}
 }
 
+// busy reports whether requests must wait for markers.
+func (t *transaction) busy() bool { return t.ending != nil || t.restoring }
+
 // sorted returns the partitions in order.
 func (t *transaction) sorted() []Partition {
 	return slices.SortedFunc(maps.Keys(t.partitions), func(a, b Partition) int {

@@ -48,6 +48,9 @@ var operatorShapes = map[int16]shape{
 		}},
 		{k: i8, from: 1}, // ValidateOnly
 	}},
+	64: {fields: []field{ // UnregisterBroker
+		{k: i32}, // BrokerId
+	}},
 	71: {fields: []field{ // GetTelemetrySubscriptions
 		{k: uuid}, // ClientInstanceId
 	}},

@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/broker/internal/cluster"
+	"github.com/millrace/millrace/broker/internal/conf"
+	"github.com/millrace/millrace/broker/internal/control"
+	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/broker/internal/quorum"
+	"github.com/millrace/millrace/broker/internal/replica"
+	"github.com/millrace/millrace/broker/internal/server"
+)
+
+// A membership has the parts that only a member of a cluster has.
+type membership struct {
+	*cluster.Member
+	replicas *replica.Manager // nil until the broker serves
+	// server answers other brokers. It has memory of its own: producers that wait for followers must not keep
+	// their fetches out.
+	server *server.Server
+}
+
+// join makes the broker a member that is fenced, and takes its node id and its metadata from the cluster.
+func (b *Broker) join(ctx context.Context) error {
+	c := &b.cfg.Cluster
+	socket, err := b.cfg.ListenFunc("tcp", c.Listen)
+	if err != nil {
+		return fmt.Errorf("listen for other brokers: %w", err)
+	}
+	static := &conf.Defaults{Static: b.cfg.static()}
+	m, err := cluster.Join(ctx, cluster.Config{
+		FS: b.cfg.FS, Dir: b.cfg.Dir, Secret: c.Secret, Dial: c.Dial, Isolated: b.server.HangUp, Now: b.cfg.now(),
+		Encrypt: slices.ContainsFunc(b.cfg.Listeners, func(l Listener) bool { return l.TLS != nil }),
+		Quorum: quorum.Config{
+			Addr: c.Addr, Seeds: c.Peers, Node: b.cfg.NodeID, Place: int32(slices.Index(c.Peers, c.Addr) + 1), Rack: c.Rack, Logger: b.log,
+			Control: control.Config{
+				SessionTimeout: c.SessionTimeout, PreferredInterval: max(c.PreferredLeaderInterval, 0), InternalReplicas: c.Replicas,
+				MinISR:  int32(static.Int("min.insync.replicas")),
+				Unclean: strings.EqualFold(static.Text("unclean.leader.election.enable"), "true"),
+			},
+		},
+	}, socket)
+	if err != nil {
+		return err
+	}
+	b.cluster, b.meta, b.cfg.NodeID = &membership{Member: m, server: b.newServer()}, m.Meta, m.Self.ID
+	return b.awaitFounders(ctx, "start", func(*meta.Broker) bool { return true })
+}
+
+// awaitFounders blocks while a cluster has no topic of its users, and fewer brokers that fit than it is to begin with.
+// Else its first topics would get too few replicas.
+func (b *Broker) awaitFounders(ctx context.Context, to string, fits func(*meta.Broker) bool) error {
+	wanted := min(len(b.cfg.Cluster.Peers), b.cfg.Cluster.Replicas)
+	return b.cluster.AwaitLogged(ctx, "the other brokers of a new cluster to "+to, func(m *meta.Image) bool {
+		n := 0
+		for other := range m.Brokers.All() {
+			if fits(&other) {
+				n++
+			}
+		}
+		for t := range m.Topics.All() {
+			if !t.Internal {
+				return true
+			}
+		}
+		return n >= wanted || b.cluster.Self.Start > 1
+	})
+}
+
+// serveCluster begins to replicate, and returns when the controller has unfenced the broker. What it starts ends with
+// serving.
+func (b *Broker) serveCluster(ctx, serving context.Context) error {
+	c := b.cluster
+	b.followMetadata()
+	b.answerTransactionCalls()
+	streams := server.NewStreams()
+	c.Mesh.AcceptStreams(streams.Take)
+	c.server.SetLimits(&server.Limits{Total: b.cfg.MaxConnections})
+	b.wg.Go(func() { c.server.Serve(serving, b.localListener(), streams) })
+	b.wg.Go(func() {
+		<-serving.Done()
+		c.Mesh.AcceptStreams(nil)
+		_ = streams.Close()
+	})
+	b.wg.Go(func() { c.replicas.Run(serving) })
+	err := c.AwaitLogged(ctx, "the controller to let this broker serve", func(m *meta.Image) bool { return !b.self(m).Fenced })
+	if err != nil {
+		return err
+	}
+	return b.awaitFounders(ctx, "serve", func(other *meta.Broker) bool { return !other.Fenced })
+}
+
+// startReplicas makes the manager of the replicas. The listeners must be open.
+func (b *Broker) startReplicas() {
+	var endpoints []meta.Endpoint
+	for _, l := range b.listeners[:len(b.cfg.Listeners)] {
+		endpoints = append(endpoints, meta.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port})
+	}
+	c := b.cluster
+	c.replicas = replica.New(replica.Config{
+		Topics: b.topics, Member: c.Member, Endpoints: endpoints, Timeout: b.cfg.Cluster.SessionTimeout, Logger: b.log,
+	})
+	b.followConfigs(c.replicas.Configure)
+	b.counts.more = append(append(b.counts.more, c.replicas.Collectors()...), newClusterCollector(b))
+}
+
+// self returns this broker's registration, or a fenced one if it was removed.
+func (b *Broker) self(m *meta.Image) meta.Broker {
+	self, ok := m.BrokerWith(b.cluster.Self.Directory)
+	self.Fenced = self.Fenced || !ok
+	return self
+}
+
+// followMetadata does for the changes of all brokers what a single broker does after its own.
+func (b *Broker) followMetadata() {
+	var last *meta.Image
+	b.meta.Watch(func(m *meta.Image, records []meta.Record) {
+		deleted, configured := records == nil, records == nil
+		for _, r := range records {
+			switch r.(type) {
+			case meta.RemoveTopic:
+				deleted = true
+			case meta.Configs:
+				configured = true
+			}
+		}
+		if configured {
+			b.configsChanged()
+		}
+		if deleted && last != nil {
+			for t := range last.Topics.All() {
+				if !m.HasTopic(t.ID) {
+					b.groups.TopicDeleted(t.Name)
+				}
+			}
+		}
+		last = m
+	})
+}
+
+// handOver has other brokers take over the partitions that this one leads, and waits until they know it. Without a
+// controller it gives up after a session.
+func (b *Broker) handOver() {
+	c := b.cluster
+	if c.replicas == nil || c.Isolated() || b.self(b.meta.Image()).Fenced {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), b.cfg.Cluster.SessionTimeout)
+	defer cancel()
+	c.replicas.Enter(control.Draining)
+	err := c.Await(ctx, func(m *meta.Image) bool { self := b.self(m); return self.Draining || self.Fenced })
+	if err == nil {
+		c.Spread(ctx)
+		c.replicas.Enter(control.Stopped)
+		err = c.Await(ctx, func(m *meta.Image) bool { return b.self(m).Fenced })
+	}
+	if err != nil {
+		b.log.Warn("this broker stops without a controller that could hand its partitions over")
+		return
+	}
+	c.Spread(ctx)
+}
+
+// Failed returns a channel that is closed when a member of a cluster can't go on, for instance because it was removed
+// from the cluster, and at Close. [Broker.Health] has the reason. For a single broker it is nil.
+func (b *Broker) Failed() <-chan struct{} {
+	if b.cluster == nil {
+		return nil
+	}
+	return b.cluster.Done()
+}
+
+// errIsolated closes the connections of clients, so that they turn to other brokers.
+var errIsolated = errors.New("this broker is out of touch with the cluster's controller")

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/millrace/millrace/broker/internal/mesh"
+)
+
+// Cluster makes a broker one of several. The zero value is a single broker. docs/guide/cluster.md has the steps.
+type Cluster struct {
+	// Peers are the addresses at which brokers reach each other, "host" for port 9093 or "host:port", this broker's
+	// among them. The brokers of a new cluster must all have the same list. One that joins later needs only itself
+	// and, before it, one that is running.
+	Peers []string
+	// Addr is this broker's entry of Peers: the only one that is an address of this machine, or of several the one
+	// whose place in the list is [Config.NodeID].
+	Addr   string
+	Listen string // Addr: what the listener for other brokers binds to
+	// Secret is required, the same on all brokers, and at least 16 bytes long. Whoever has it may do everything.
+	Secret string
+
+	Rack     string // none: broker.rack. The replicas of a partition are in different racks
+	Replicas int    // 3 (Kafka: 1): default.replication.factor, or as many as there are brokers. Internal topics grow to it
+
+	SessionTimeout time.Duration // 3s (Kafka: 9s): broker.session.timeout.ms, the silence after which others take over
+	ReplicaLag     time.Duration // 10s (Kafka: 30s): replica.lag.time.max.ms, after which a follower is out of sync
+	// PreferredLeaderInterval is the time after which partitions go back to their preferred leaders:
+	// 30s (Kafka: 5min, leader.imbalance.check.interval.seconds). Below 0: never (auto.leader.rebalance.enable).
+	PreferredLeaderInterval time.Duration
+
+	// Dial connects to other brokers: that of a net.Dialer.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+}
+
+// peerPort is the port of a peer that is given without one.
+const peerPort = "9093"
+
+// leastSession is the shortest session. Raft ticks thirty times in it.
+const leastSession = 300 * time.Millisecond
+
+func (c *Cluster) enabled() bool { return len(c.Peers) > 0 }
+
+// withPeerPort returns a peer as "host:port".
+func withPeerPort(peer string) (string, error) {
+	peer = strings.TrimSpace(peer)
+	if _, _, err := net.SplitHostPort(peer); err != nil {
+		peer = net.JoinHostPort(strings.Trim(peer, "[]"), peerPort)
+	}
+	if host, _, err := splitAddr(peer); err != nil || strings.ContainsAny(host, "/ ") {
+		return "", fmt.Errorf("the peer %.100q is neither host nor host:port", strings.TrimSuffix(peer, ":"+peerPort))
+	}
+	return peer, nil
+}
+
+// OwnAddr returns [Cluster.Addr] as "host:port", or its default for a broker with a node id, which may be 0.
+func (c *Cluster) OwnAddr(ctx context.Context, nodeID int32) (string, error) {
+	if c.Addr != "" {
+		return withPeerPort(c.Addr)
+	}
+	var local []string
+	for i, peer := range c.Peers {
+		peer, err := withPeerPort(peer)
+		if err != nil {
+			return "", err
+		}
+		if !isOfThisMachine(ctx, peer) {
+			continue
+		}
+		if local = append(local, peer); int32(i+1) == nodeID {
+			return peer, nil
+		}
+	}
+	switch len(local) {
+	case 1:
+		return local[0], nil
+	case 0:
+		return "", fmt.Errorf("none of the peers %s is an address of this machine: name this broker's with --cluster-addr (Cluster.Addr)", strings.Join(c.Peers, ","))
+	default:
+		return "", fmt.Errorf("the peers %s are all on this machine: name this broker's with --cluster-addr (Cluster.Addr), or its place in the list with --node-id", strings.Join(local, ","))
+	}
+}
+
+// isOfThisMachine reports whether the host of an address is a loopback address or that of a network interface.
+func isOfThisMachine(ctx context.Context, addr string) bool {
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	host, _, _ := net.SplitHostPort(addr)
+	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // other hosts may have no name yet
+	own, _ := net.InterfaceAddrs()
+	return slices.ContainsFunc(ips, func(ip net.IP) bool {
+		return ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
+			n, ok := a.(*net.IPNet)
+			return ok && n.IP.Equal(ip)
+		})
+	})
+}
+
+// settleCluster fills in the defaults of a cluster, and checks it.
+func (c *Config) settleCluster(ctx context.Context) (err error) {
+	cl := &c.Cluster
+	setDefault(&cl.Replicas, 3)
+	setDefault(&cl.SessionTimeout, 3*time.Second)
+	setDefault(&cl.ReplicaLag, 10*time.Second)
+	setDefault(&cl.PreferredLeaderInterval, 30*time.Second)
+	if cl.Dial == nil {
+		cl.Dial = new(net.Dialer).DialContext
+	}
+	cl.Peers = slices.Clone(cl.Peers)
+	for i := range cl.Peers {
+		if cl.Peers[i], err = withPeerPort(cl.Peers[i]); err != nil {
+			return err
+		}
+		if slices.Contains(cl.Peers[:i], cl.Peers[i]) {
+			return fmt.Errorf("the peer %s is there twice", cl.Peers[i])
+		}
+	}
+	if cl.Addr, err = cl.OwnAddr(ctx, c.NodeID); err != nil {
+		return err
+	}
+	cl.Listen = cmp.Or(cl.Listen, cl.Addr)
+	switch {
+	case !slices.Contains(cl.Peers, cl.Addr):
+		return fmt.Errorf("this broker's address %s is not among the peers %s", cl.Addr, strings.Join(cl.Peers, ","))
+	case len(cl.Secret) < mesh.MinSecret:
+		return fmt.Errorf("the brokers need a common secret of at least %d bytes, and this has %d: --cluster-secret-file (Cluster.Secret)", mesh.MinSecret, len(cl.Secret))
+	case len(c.Listeners) == 0:
+		return errors.New("a member needs a listener for clients")
+	case cl.Replicas < 0 || cl.SessionTimeout < leastSession || cl.ReplicaLag < time.Second:
+		return fmt.Errorf("Replicas must not be negative, SessionTimeout not below %v, and ReplicaLag not below 1s", leastSession)
+	case !utf8.ValidString(cl.Rack) || len(cl.Rack) > 255:
+		return errors.New("the rack must be UTF-8 of at most 255 bytes")
+	}
+	return nil
+}
+
+// clusterProperties are the names that [Config.Set] knows once [Cluster.Peers] is set.
+func clusterProperties() map[string]property {
+	replicas := number(func(c *Config) *int { return &c.Cluster.Replicas })
+	return map[string]property{
+		"default.replication.factor":               replicas,
+		"offsets.topic.replication.factor":         likeDefaultReplicas,
+		"transaction.state.log.replication.factor": likeDefaultReplicas,
+		"broker.session.timeout.ms":                inUnits(time.Millisecond, func(c *Config) *time.Duration { return &c.Cluster.SessionTimeout }),
+		"replica.lag.time.max.ms":                  inUnits(time.Millisecond, func(c *Config) *time.Duration { return &c.Cluster.ReplicaLag }),
+		"broker.rack": func(c *Config, v string) error {
+			c.Cluster.Rack = v
+			return nil
+		},
+		"leader.imbalance.check.interval.seconds": func(c *Config, v string) error {
+			d, err := units(v, time.Second, 1)
+			if err == nil && c.Cluster.PreferredLeaderInterval >= 0 {
+				c.Cluster.PreferredLeaderInterval = d
+			}
+			return err
+		},
+		"auto.leader.rebalance.enable": func(c *Config, v string) error {
+			var on bool
+			err := truth(func(*Config) *bool { return &on })(c, v)
+			if d := &c.Cluster.PreferredLeaderInterval; err == nil && !on {
+				*d = -1
+			} else if err == nil {
+				*d = max(*d, 0)
+			}
+			return err
+		},
+	}
+}
+
+func likeDefaultReplicas(*Config, string) error {
+	return fmt.Errorf("%w: internal topics follow default.replication.factor", ErrIgnoredProperty)
+}
+
+// staticCluster adds the configs that differ in a cluster.
+func (c *Config) staticCluster(set map[string]string) {
+	if c.Cluster.enabled() {
+		replicas := strconv.Itoa(c.Cluster.Replicas)
+		set["default.replication.factor"], set["offsets.topic.replication.factor"] = replicas, replicas
+		set["min.insync.replicas"] = "2"
+	}
+}

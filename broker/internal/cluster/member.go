@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/broker/internal/control"
+	"github.com/millrace/millrace/broker/internal/mesh"
+	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/broker/internal/quorum"
+	"github.com/millrace/millrace/internal/vfs"
+)
+
+// Config is what a member needs to know. All fields are required.
+type Config struct {
+	FS     vfs.FS
+	Dir    string
+	Quorum quorum.Config // without Rand
+
+	Secret  string
+	Encrypt bool // see [mesh.Config]
+	Dial    func(ctx context.Context, network, addr string) (net.Conn, error)
+
+	// Isolated is called when the member has lost touch with the controller. It must not block.
+	Isolated func()
+	Now      time.Time // of the start
+}
+
+// A Member is a broker's place in a cluster. Its methods may be called from many goroutines.
+type Member struct {
+	Mesh *mesh.Mesh
+	Meta *meta.Store
+	Self meta.Broker // as it was registered
+
+	cfg    Config
+	log    *slog.Logger
+	disk   *quorum.Disk
+	events chan event // for the goroutine of the node
+	probed atomic.Pointer[standing]
+
+	ctx    context.Context // ends at Close, or when the node fails: see [Member.Err]
+	cancel context.CancelCauseFunc
+	wg     sync.WaitGroup
+
+	isolated atomic.Bool
+	status   atomic.Pointer[quorum.Status]
+
+	mu      sync.Mutex
+	updates []quorum.Update // not published yet
+	arrived chan struct{}   // has a value if updates may have some
+	image   *meta.Image     // the last that was published
+	moved   chan struct{}   // closed when image is replaced
+	pending *proposal
+}
+
+// An event is a call of the node.
+type event func(n *quorum.Node, now time.Time)
+
+// Join founds a cluster or joins one, and returns once the controller has registered this start. The broker is fenced
+// until it reports that it serves. The member owns socket, on which other brokers connect.
+func Join(ctx context.Context, cfg Config, socket net.Listener) (_ *Member, err error) {
+	m := &Member{
+		cfg: cfg, log: cfg.Quorum.Logger, events: make(chan event, 256),
+		arrived: make(chan struct{}, 1), image: new(meta.Image), moved: make(chan struct{}),
+	}
+	m.Meta = meta.Replicated(m.image, m)
+	m.status.Store(new(quorum.Status))
+	if m.disk, err = quorum.OpenDisk(cfg.FS, cfg.Dir, 1+rand.Uint64N(1<<53)); err != nil { // JSON keeps 53 bits
+		return nil, errors.Join(err, socket.Close())
+	}
+	m.ctx, m.cancel = context.WithCancelCause(context.Background())
+	m.Mesh, err = mesh.New(mesh.Config{
+		Secret: cfg.Secret, Encrypt: cfg.Encrypt, Dial: cfg.Dial, Timeout: m.session(), Logger: m.log,
+		Message: m.receive, Refused: func(ctx context.Context, addr string) {
+			m.tell(ctx, func(n *quorum.Node, now time.Time) { n.Refused(now, addr) })
+		},
+	}, socket)
+	if err != nil {
+		m.cancel(err)
+		return nil, err
+	}
+	if err := m.start(ctx); err != nil {
+		return nil, errors.Join(err, m.Close(false))
+	}
+	return m, nil
+}
+
+func (m *Member) session() time.Duration { return m.cfg.Quorum.Control.SessionTimeout }
+
+func (m *Member) start(ctx context.Context) error {
+	m.answerCalls()
+	if !m.disk.Member() {
+		if err := m.findCluster(ctx); err != nil {
+			return err
+		}
+	}
+	cfg := m.cfg.Quorum
+	cfg.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+	node, err := quorum.Start(cfg, m.disk, time.Now())
+	if err != nil {
+		return err
+	}
+	self := m.disk.Self
+	m.wg.Go(func() { m.cancel(m.run(node)) })
+	m.wg.Go(m.publishAll)
+	return m.AwaitLogged(ctx, "a majority of the cluster's brokers", func(image *meta.Image) bool {
+		m.Self, _ = image.BrokerWith(self.Directory)
+		return m.Self.Start == self.Start
+	})
+}
+
+// errClosed is [Member.Err] after Close.
+var errClosed = errors.New("the broker has left the cluster")
+
+// Close leaves the cluster. clean says that all logs are synced and closed, so the broker stays eligible as a leader.
+func (m *Member) Close(clean bool) error {
+	m.cancel(errClosed)
+	m.wg.Wait()
+	m.Mesh.Close()
+	if !clean {
+		return nil
+	}
+	return m.disk.MarkClean(m.Self.Epoch)
+}
+
+// Done returns a channel that is closed when the member has stopped for good.
+func (m *Member) Done() <-chan struct{} { return m.ctx.Done() }
+
+// Err returns why the member has stopped, or nil.
+func (m *Member) Err() error { return context.Cause(m.ctx) }
+
+// tell has the node's goroutine call e, unless ctx or the member ends first.
+func (m *Member) tell(ctx context.Context, e event) {
+	select {
+	case m.events <- e:
+	case <-ctx.Done():
+	case <-m.ctx.Done():
+	}
+}
+
+func (m *Member) receive(_ context.Context, b []byte) {
+	message := new(quorum.Message)
+	if err := json.Unmarshal(b, message); err != nil {
+		m.log.Warn("a message of another broker makes no sense", "err", err)
+		return
+	}
+	select {
+	case m.events <- func(n *quorum.Node, now time.Time) { n.Receive(now, message) }:
+	default: // the node is held up by its disk, or not started yet; senders repeat what matters
+	}
+}
+
+// Report tells the controller the state of the broker's replicas.
+func (m *Member) Report(ctx context.Context, r control.Report) {
+	m.tell(ctx, func(n *quorum.Node, now time.Time) { n.Report(now, r) })
+}
+
+// run owns the node until the member ends, or the node fails.
+func (m *Member) run(n *quorum.Node) error {
+	ticker := time.NewTicker(m.cfg.Quorum.Tick())
+	defer ticker.Stop()
+	for {
+		select {
+		case <-m.ctx.Done():
+			return nil
+		case <-ticker.C:
+			n.Tick(time.Now())
+		case e := <-m.events:
+			e(n, time.Now())
+			for range len(m.events) {
+				(<-m.events)(n, time.Now())
+			}
+		}
+		fx, err := n.Drain(time.Now())
+		if err == nil {
+			err = m.carryOut(&fx)
+		}
+		if err == nil {
+			err = m.watch(n.Status())
+		}
+		if err != nil {
+			m.log.Error("this broker can't be a member of the cluster", "err", err)
+			m.isolate(true)
+			return err
+		}
+	}
+}
+
+func (m *Member) carryOut(fx *quorum.Effects) error {
+	for i := range fx.Messages {
+		b, err := json.Marshal(&fx.Messages[i].Message)
+		if err != nil {
+			return err
+		}
+		m.Mesh.Send(fx.Messages[i].Addr, b)
+	}
+	if len(fx.Updates) > 0 {
+		m.mu.Lock()
+		m.updates = append(m.updates, fx.Updates...)
+		m.mu.Unlock()
+		select {
+		case m.arrived <- struct{}{}:
+		default:
+		}
+	}
+	return nil
+}
+
+// watch draws the consequences of the controller's answers. A refusal counts once it has lasted: it may be about a
+// broker that has died a moment ago.
+func (m *Member) watch(s quorum.Status) error {
+	if *m.status.Load() != s {
+		m.status.Store(&s)
+	}
+	patience := 2 * m.session()
+	if s.Refusal != "" && time.Since(s.Refused) > patience {
+		return fmt.Errorf("the controller refuses this broker: %s", s.Refusal)
+	}
+	m.isolate(time.Since(s.Answered) > patience)
+	return nil
+}
+
+func (m *Member) isolate(isolated bool) {
+	switch {
+	case m.isolated.Swap(isolated) == isolated:
+	case isolated:
+		m.log.Error("this broker is out of touch with the controller, and serves no client until a majority of the brokers is in reach")
+		m.cfg.Isolated()
+	default:
+		m.log.Info("this broker is in touch with the controller again")
+	}
+}
+
+// Isolated reports whether the controller has not answered for two sessions. Others may lead the broker's
+// partitions by then.
+func (m *Member) Isolated() bool { return m.isolated.Load() }
+
+// Controller returns the active controller, if one is known.
+func (m *Member) Controller() (meta.Broker, bool) {
+	return m.Meta.Image().BrokerWith(m.status.Load().Leader)
+}

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package control
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/broker/internal/isr"
+	"github.com/millrace/millrace/broker/internal/meta"
+)
+
+// Config is what a controller needs to know.
+type Config struct {
+	SessionTimeout time.Duration // broker.session.timeout.ms
+	// PreferredInterval is the time between two elections of all preferred leaders; 0: there are none.
+	PreferredInterval time.Duration
+	// MinISR and Unclean hold unless the topic or the cluster has min.insync.replicas and
+	// unclean.leader.election.enable set.
+	MinISR  int32
+	Unclean bool
+	// InternalReplicas is the number of replicas to which internal topics grow as brokers join.
+	InternalReplicas int
+}
+
+// A Controller decides for one term of Raft's leader.
+type Controller struct {
+	cfg       Config
+	sessions  map[uint64]*session // by directory
+	preferred time.Time           // when preferred leaders are elected next
+}
+
+// New returns a controller that has heard of nobody yet.
+func New(cfg Config, now time.Time) *Controller {
+	return &Controller{cfg: cfg, sessions: make(map[uint64]*session), preferred: now.Add(cfg.PreferredInterval)}
+}
+
+// A draft is a change of the metadata in the making.
+type draft struct {
+	*Controller
+	m       *meta.Image // after records
+	records []meta.Record
+	err     error // of the first record that is invalid
+}
+
+func (d *draft) add(r meta.Record) {
+	m, err := d.m.Apply(r)
+	if err != nil {
+		d.err = cmp.Or(d.err, err)
+		return
+	}
+	d.m, d.records = m, append(d.records, r)
+}
+
+// Decide returns the records that follow m: change, which a broker has asked for and may be empty, and what the
+// controller derives from it, from the heartbeats and from the time.
+func (c *Controller) Decide(now time.Time, m *meta.Image, change []meta.Record) ([]meta.Record, error) {
+	d := &draft{Controller: c, m: m}
+	d.admit(change)
+	directories := slices.Sorted(maps.Keys(c.sessions))
+	for _, directory := range directories {
+		d.register(now, c.sessions[directory])
+	}
+	changed := false
+	for b := range d.m.Brokers.All() {
+		changed = d.follow(now, b, c.session(now, b.Directory)) || changed
+	}
+	if changed {
+		d.settleAll(nil)
+	}
+	for b := range d.m.Brokers.All() {
+		if s := c.sessions[b.Directory]; s.Start == b.Start && !b.Fenced {
+			d.answer(b.ID, &s.Report)
+		}
+	}
+	if c.cfg.PreferredInterval > 0 && !now.Before(c.preferred) {
+		c.preferred = now.Add(c.cfg.PreferredInterval)
+		d.settleAll(prefer)
+	}
+	return d.records, d.err
+}
+
+// admit adds a broker's change, and settles the partitions that it concerns.
+func (d *draft) admit(change []meta.Record) {
+	for _, r := range change {
+		d.add(r)
+	}
+	for _, r := range change {
+		switch r := r.(type) {
+		case meta.Topic:
+			for i := range r.Partitions {
+				d.change(meta.PartitionID{Topic: r.ID, Index: i}, nil)
+			}
+		case meta.Partition:
+			d.change(r.PartitionID, nil)
+		case meta.Configs:
+			if r.Scope == meta.ScopeCluster {
+				d.settleAll(nil)
+			}
+		}
+	}
+}
+
+// register gives a new start of a broker its epoch. The broker is fenced, so it leaves every ISR. Unless it has
+// stopped cleanly, it leaves every ELR too.
+func (d *draft) register(now time.Time, s *session) {
+	old, known := d.m.BrokerWith(s.Directory)
+	if known && s.Start <= old.Start || s.Start == 0 {
+		return
+	}
+	id, refusal := d.idFor(d.m, &s.Heartbeat)
+	if refusal != "" || d.expired(now, s) {
+		delete(d.sessions, s.Directory)
+		return
+	}
+	d.add(meta.Broker{
+		ID: id, Directory: s.Directory, Start: s.Start, Epoch: d.m.Offset, Addr: s.Addr, Rack: s.Rack,
+		Endpoints: old.Endpoints, Fenced: true, FencedAt: d.m.Offset,
+	})
+	d.settleAll(nil)
+	if known && s.CleanEpoch == old.Epoch {
+		return
+	}
+	d.settleAll(func(p *meta.Partition) {
+		if slices.Contains(p.ELR, id) {
+			p.ELR, p.LastKnownELR = without(p.ELR, id), union(p.LastKnownELR, id)
+		}
+		if !known && len(p.Replicas) > 1 { // its disk is empty
+			p.LastKnownELR = without(p.LastKnownELR, id)
+		}
+	})
+}
+
+func (c *Controller) expired(now time.Time, s *session) bool {
+	return s.heard.IsZero() || now.Sub(s.heard) > c.cfg.SessionTimeout
+}
+
+// follow fences, unfences or drains a broker by its session, and reports whether it has.
+func (d *draft) follow(now time.Time, b meta.Broker, s *session) bool {
+	current := s.Start == b.Start
+	switch down := d.expired(now, s) || current && s.Phase == Stopped; {
+	case down && !b.Fenced:
+		b.Fenced, b.FencedAt, b.Draining = true, d.m.Offset, false
+	case down || !current || s.Phase == Starting:
+		return false
+	case b.Fenced && s.Applied > b.FencedAt:
+		b.Fenced, b.Draining, b.Endpoints = false, s.Phase == Draining, s.Endpoints
+	case !b.Fenced && b.Draining != (s.Phase == Draining):
+		b.Draining = !b.Draining
+	default:
+		return false
+	}
+	d.add(b)
+	return true
+}
+
+// answer decides on the proposals of a leader, and elects leaders by the logs that a broker has reported.
+func (d *draft) answer(leader int32, r *Report) {
+	for _, asked := range r.Proposals {
+		if p, ok := d.m.Partition(asked.PartitionID); !ok || p.Epoch != asked.Epoch || p.Leader != leader {
+			continue
+		}
+		d.change(asked.PartitionID, func(p *meta.Partition) {
+			setISR(p, only(p.Replicas, func(id int32) bool {
+				i := slices.IndexFunc(asked.ISR, func(m isr.Member) bool { return m.ID == id })
+				b, _ := d.m.Broker(id)
+				return id == leader || i >= 0 && (slices.Contains(p.ISR, id) || b.Serves() && b.Epoch == asked.ISR[i].Epoch)
+			}))
+			p.Epoch++ // also if nothing has changed: that is the refusal
+		})
+	}
+	for _, l := range r.Logs {
+		d.change(l.PartitionID, nil)
+	}
+}
+
+// logEnd returns what a replica has reported of a partition that has no leader.
+func (d *draft) logEnd(p *meta.Partition, id int32) (isr.EpochEnd, bool) {
+	b, _ := d.m.Broker(id)
+	s := d.sessions[b.Directory]
+	if s == nil || s.Start != b.Start || b.Fenced {
+		return isr.EpochEnd{}, false
+	}
+	i, ok := slices.BinarySearchFunc(s.Logs, p.PartitionID, func(l LogEnd, id meta.PartitionID) int { return l.PartitionID.Compare(id) })
+	if !ok || s.Logs[i].LeaderEpoch != p.LeaderEpoch || p.Leader != meta.NoLeader {
+		return isr.EpochEnd{}, false
+	}
+	return s.Logs[i].EpochEnd, true
+}

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package control
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/broker/internal/isr"
+	"github.com/millrace/millrace/broker/internal/meta"
+)
+
+// A Phase is a part of a broker's run.
+type Phase uint8
+
+// The phases, in their order.
+const (
+	Starting Phase = iota // it recovers its logs
+	Serving
+	Draining // it is about to stop, or its disk fails; it may serve again
+	Stopped
+)
+
+// An Identity tells one start of a data directory from all others.
+type Identity struct {
+	Directory uint64 // random
+	Start     int64  // counts the starts
+	// CleanEpoch is the broker epoch of the last run that has synced and closed all its logs.
+	CleanEpoch int64 `json:",omitempty"`
+}
+
+// A Heartbeat registers a broker and keeps it from being fenced.
+type Heartbeat struct {
+	Identity
+	Sequence int64 // grows with each heartbeat of a start
+	New      bool  `json:",omitempty"` // the directory has no metadata yet
+
+	Node  int32 `json:",omitempty"` // the id that it must get; 0: any
+	Place int32 `json:",omitempty"` // the id that it prefers
+	Addr  string
+	Rack  string `json:",omitempty"`
+
+	Known int64 // the offset of the metadata on its disk
+	Report
+}
+
+// A Report is the state of a broker's listeners and replicas.
+type Report struct {
+	Phase     Phase
+	Applied   int64           // the offset of the metadata that its replicas follow
+	Endpoints []meta.Endpoint `json:",omitempty"`
+	Proposals []isr.Proposal  `json:",omitempty"` // of the partitions that it leads
+	Logs      []LogEnd        `json:",omitempty"` // of its partitions without a leader, in the order of their ids
+}
+
+// A LogEnd says how far a replica is of a partition that has no leader.
+type LogEnd struct {
+	meta.PartitionID
+	LeaderEpoch int32 // the one without a leader, in which the log does not change
+	isr.EpochEnd
+}
+
+// A session has the latest heartbeat of a data directory.
+type session struct {
+	Heartbeat
+	heard time.Time // zero: its process is known to be dead
+	// due is the offset that the next heartbeat must know to count. A broker that can't follow the metadata is as
+	// good as silent.
+	due int64
+}
+
+// Heard takes a heartbeat. It reports whether the broker's session lasts, or why the broker can't be a member.
+func (c *Controller) Heard(now time.Time, m *meta.Image, h *Heartbeat) (lasts bool, refusal string) {
+	if _, refusal = c.idFor(m, h); refusal != "" {
+		return false, refusal
+	}
+	s := c.session(now, h.Directory)
+	if cmp.Or(cmp.Compare(h.Start, s.Start), cmp.Compare(h.Sequence, s.Sequence)) <= 0 {
+		return false, ""
+	}
+	if h.Known >= s.due || h.Start > s.Start {
+		s.heard, s.due = now, m.Offset
+	}
+	s.Heartbeat = *h
+	return !c.expired(now, s), ""
+}
+
+// session returns that of a directory. One that this controller has not heard of begins now.
+func (c *Controller) session(now time.Time, directory uint64) *session {
+	s := c.sessions[directory]
+	if s == nil {
+		s = &session{heard: now}
+		c.sessions[directory] = s
+	}
+	return s
+}
+
+// SilentSince shortens the session of a broker that was last heard at a time. The zero time ends it.
+func (c *Controller) SilentSince(directory uint64, t time.Time) { c.session(t, directory).heard = t }
+
+// Resume extends all sessions by a time in which the controller has not listened.
+func (c *Controller) Resume(paused time.Duration) {
+	for _, s := range c.sessions {
+		if !s.heard.IsZero() {
+			s.heard = s.heard.Add(paused)
+		}
+	}
+}
+
+// idFor returns the node id for the sender of h, or why it gets none.
+func (c *Controller) idFor(m *meta.Image, h *Heartbeat) (id int32, refusal string) {
+	if b, ok := m.BrokerWith(h.Directory); ok {
+		switch {
+		case h.Node != 0 && h.Node != b.ID:
+			return 0, fmt.Sprintf("its data directory is that of broker %d, not of broker %d", b.ID, h.Node)
+		case h.Start < b.Start:
+			return 0, fmt.Sprintf("its data directory is an old copy of that of broker %d: empty it, and the broker copies its partitions anew", b.ID)
+		}
+		return b.ID, ""
+	}
+	if !h.New {
+		return 0, "it was removed from the cluster, or replaced: with an empty data directory it joins again"
+	}
+	id = h.Node
+	highest := int32(0)
+	for b := range m.Brokers.All() {
+		if highest = b.ID; h.Node == 0 && b.Addr == h.Addr {
+			id = b.ID
+		}
+	}
+	if b, ok := m.Broker(id); ok && !b.Fenced {
+		return 0, fmt.Sprintf("broker %d is running at %s with another data directory", id, b.Addr)
+	}
+	if _, taken := m.Broker(h.Place); id == 0 && !taken {
+		id = h.Place
+	}
+	return cmp.Or(id, highest+1), ""
+}

@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package control
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millrace/millrace/broker/internal/isr"
+	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/internal/mutant"
+)
+
+// settleAll is change for all partitions.
+func (d *draft) settleAll(edit func(*meta.Partition)) {
+	for p := range d.m.Partitions.All() {
+		d.change(p.PartitionID, edit)
+	}
+}
+
+// change edits and settles a partition, and adds a record if that has changed it. edit may be nil, and must not
+// modify the lists in place.
+func (d *draft) change(id meta.PartitionID, edit func(*meta.Partition)) {
+	old, ok := d.m.Partition(id)
+	if !ok {
+		return
+	}
+	p := old
+	if edit != nil {
+		edit(&p)
+	}
+	d.settle(&p)
+	if !equal(&old, &p) {
+		d.add(successor(&old, p))
+	}
+}
+
+// successor gives p the epochs after those of old. A replica that goes ends the leader epoch too: else it might be
+// added again and join the ISR with a log that it is about to delete.
+func successor(old *meta.Partition, p meta.Partition) meta.Partition {
+	p.Epoch = old.Epoch + 1
+	if p.Leader != old.Leader || len(without(old.Replicas, p.Replicas...)) > 0 {
+		p.LeaderEpoch++
+	}
+	return p
+}
+
+func equal(a, b *meta.Partition) bool {
+	return a.Epoch == b.Epoch && a.Leader == b.Leader && a.MinISR == b.MinISR &&
+		slices.Equal(a.Replicas, b.Replicas) && slices.Equal(a.Adding, b.Adding) && slices.Equal(a.Removing, b.Removing) &&
+		slices.Equal(a.ISR, b.ISR) && slices.Equal(a.ELR, b.ELR) && slices.Equal(a.LastKnownELR, b.LastKnownELR)
+}
+
+// settle brings a partition in line with the brokers and the configs.
+func (d *draft) settle(p *meta.Partition) {
+	t, _ := d.m.TopicWithID(p.Topic)
+	if t.Internal && !p.Reassigning() && len(p.Replicas) < d.cfg.InternalReplicas {
+		reassign(p, grow(d.m, p.Replicas, d.cfg.InternalReplicas, int(p.Index)))
+	}
+	minISR := d.cfg.MinISR
+	if n, err := strconv.ParseInt(d.config(&t, "min.insync.replicas"), 10, 32); err == nil {
+		minISR = int32(max(n, 1))
+	}
+	p.MinISR = min(minISR, int32(max(1, len(p.Replicas)-len(p.Adding))))
+
+	stay := only(p.ISR, func(id int32) bool { return serves(d.m, id) })
+	if len(stay) == 0 && alive(d.m, p.Leader) {
+		stay = []int32{p.Leader} // it drains, but nobody can take over
+	}
+	setISR(p, stay)
+	if len(p.ISR) == 0 {
+		d.revive(p, &t)
+	}
+	finishReassignment(p, minISR)
+
+	if !slices.Contains(p.ISR, p.Leader) {
+		p.Leader = first(p.Replicas, func(id int32) bool {
+			return slices.Contains(p.ISR, id) || mutant.On(mutant.LeaderOutsideISR) && alive(d.m, id)
+		})
+	}
+}
+
+// config returns a config of a topic or of the cluster, or "".
+func (d *draft) config(t *meta.Topic, name string) string {
+	return strings.TrimSpace(cmp.Or(t.Configs[name], d.m.ClusterConfigs[name]))
+}
+
+// setISR replaces the ISR. Below MinISR the high watermark stands still, so those who leave stay eligible.
+func setISR(p *meta.Partition, members []int32) {
+	if len(members) >= int(p.MinISR) {
+		p.ELR, p.LastKnownELR = nil, nil
+	} else {
+		p.ELR, p.LastKnownELR = without(union(p.ELR, p.ISR...), members...), without(p.LastKnownELR, members...)
+	}
+	p.ISR = members
+}
+
+// revive finds a member for an empty ISR: an eligible replica, or if none is left the one that has kept most of
+// those that have stopped uncleanly, or if the topic allows that the best of any.
+func (d *draft) revive(p *meta.Partition, t *meta.Topic) {
+	living := only(p.Replicas, func(id int32) bool { return alive(d.m, id) })
+	id := first(living, func(id int32) bool { return slices.Contains(p.ELR, id) })
+	if id == meta.NoLeader && len(p.ELR) == 0 {
+		id = d.longest(p, p.LastKnownELR)
+	}
+	if id != meta.NoLeader {
+		setISR(p, []int32{id})
+		return
+	}
+	unclean := d.config(t, "unclean.leader.election.enable")
+	if strings.EqualFold(unclean, "true") || unclean == "" && d.cfg.Unclean {
+		if id := d.longest(p, living); id != meta.NoLeader {
+			electUnclean(p, id)
+		}
+	}
+}
+
+// longest returns the replica with the longest log once all of ids have reported theirs, and else NoLeader.
+func (d *draft) longest(p *meta.Partition, ids []int32) int32 {
+	best, bestEnd := int32(meta.NoLeader), isr.EpochEnd{}
+	for _, id := range ids {
+		end, ok := d.logEnd(p, id)
+		if !ok {
+			return meta.NoLeader
+		}
+		if best == meta.NoLeader || end.Compare(bestEnd) > 0 {
+			best, bestEnd = id, end
+		}
+	}
+	return best
+}
+
+// electUnclean makes the log of one replica the truth, whatever others have.
+func electUnclean(p *meta.Partition, id int32) {
+	p.Leader, p.ISR, p.ELR, p.LastKnownELR = id, []int32{id}, nil, nil
+}
+
+// prefer makes the first replica the leader if it is in sync.
+func prefer(p *meta.Partition) {
+	if !p.Reassigning() && slices.Contains(p.ISR, p.Replicas[0]) {
+		p.Leader = p.Replicas[0]
+	}
+}
+
+// reassign begins the move to target, in place of any other move.
+func reassign(p *meta.Partition, target []int32) {
+	original := without(p.Replicas, p.Adding...)
+	p.Removing = without(p.Replicas, target...)
+	p.Replicas = slices.Concat(target, p.Removing)
+	p.Adding = without(p.Replicas, original...)
+}
+
+// finishReassignment removes the old replicas once the new ones, and enough of all that stay, are in sync.
+func finishReassignment(p *meta.Partition, minISR int32) {
+	if !p.Reassigning() {
+		return
+	}
+	target, inSync := without(p.Replicas, p.Removing...), without(p.ISR, p.Removing...)
+	minISR = min(minISR, int32(len(target)))
+	if len(inSync) < int(minISR) || len(without(without(p.Adding, p.Removing...), inSync...)) > 0 {
+		return
+	}
+	p.Replicas, p.Adding, p.Removing, p.MinISR = target, nil, nil, minISR
+	setISR(p, inSync)
+}
+
+func alive(m *meta.Image, id int32) bool {
+	b, ok := m.Broker(id)
+	return ok && !b.Fenced
+}
+
+func serves(m *meta.Image, id int32) bool {
+	b, _ := m.Broker(id)
+	return b.Serves()
+}
+
+// first returns the first of ids that fits, or NoLeader.
+func first(ids []int32, fits func(int32) bool) int32 {
+	if i := slices.IndexFunc(ids, fits); i >= 0 {
+		return ids[i]
+	}
+	return meta.NoLeader
+}
+
+func only(ids []int32, keep func(int32) bool) []int32 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return !keep(id) })
+}
+
+func without(ids []int32, gone ...int32) []int32 {
+	return only(ids, func(id int32) bool { return !slices.Contains(gone, id) })
+}
+
+func union(ids []int32, more ...int32) []int32 { return slices.Concat(ids, without(more, ids...)) }

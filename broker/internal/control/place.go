@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package control
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/broker/internal/refusal"
+)
+
+// Takers returns the brokers that take new replicas: all whose data directory is not cordoned (KIP-1066). Neighbours
+// in the list are in different racks where that is possible.
+func Takers(m *meta.Image) []meta.Broker {
+	var all []meta.Broker
+	rank, inRack := make(map[int32]int), make(map[string]int)
+	for b := range m.Brokers.All() {
+		if m.ConfigsOfBroker(b.ID)["cordoned.log.dirs"] == "" {
+			all, rank[b.ID] = append(all, b), inRack[b.Rack]
+			inRack[b.Rack]++
+		}
+	}
+	slices.SortStableFunc(all, func(a, b meta.Broker) int {
+		return cmp.Or(cmp.Compare(rank[a.ID], rank[b.ID]), cmp.Compare(a.Rack, b.Rack))
+	})
+	return all
+}
+
+// Place returns the replicas of n new partitions. Leaders go round the brokers, from where the last topic has left
+// off. The replicas of a partition are in as many racks as possible, and on brokers that serve while there are some.
+func Place(m *meta.Image, n int32, factor int) ([][]int32, error) {
+	all := Takers(m)
+	if factor > len(all) {
+		return nil, TooFewBrokers(factor, len(all))
+	}
+	serving := slices.DeleteFunc(slices.Clone(all), func(b meta.Broker) bool { return !b.Serves() })
+	placed := make([][]int32, n)
+	for i := range placed {
+		turn := m.Partitions.Len() + i
+		placed[i] = pick(m, all, pick(m, serving, nil, factor, turn), factor, turn)
+	}
+	return placed, nil
+}
+
+// TooFewBrokers returns the error for a replication factor above the number of brokers.
+func TooFewBrokers(factor, brokers int) error {
+	return refusal.New(kerr.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): The target replication factor of %[1]d "+
+		"cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.", factor, brokers)
+}
+
+// grow adds brokers that serve to replicas, until there are factor.
+func grow(m *meta.Image, replicas []int32, factor, turn int) []int32 {
+	return pick(m, slices.DeleteFunc(Takers(m), func(b meta.Broker) bool { return !b.Serves() }), replicas, factor, turn)
+}
+
+// pick adds brokers of from to replicas until there are factor, or none is left. In each round of turns the
+// followers are at another distance from the leader, so the partitions of a dead broker go to all others.
+func pick(m *meta.Image, from []meta.Broker, replicas []int32, factor, turn int) []int32 {
+	replicas = slices.Clone(replicas)
+	inRack := make(map[string]int)
+	for _, id := range replicas {
+		b, _ := m.Broker(id)
+		inRack[b.Rack]++
+	}
+	for len(replicas) < factor && len(from) > 0 {
+		at := turn
+		if len(replicas) > 0 {
+			at += 1 + turn/len(from)%max(1, len(from)-1)
+		}
+		var best *meta.Broker
+		for i := range from {
+			b := &from[(at+i)%len(from)]
+			if !slices.Contains(replicas, b.ID) && (best == nil || inRack[b.Rack] < inRack[best.Rack]) {
+				best = b
+			}
+		}
+		if best == nil {
+			break
+		}
+		replicas = append(replicas, best.ID)
+		inRack[best.Rack]++
+	}
+	return replicas
+}
+
+// NewPartition returns the record of an empty partition. All its replicas are in sync. The controller takes out
+// those that are fenced.
+func NewPartition(m *meta.Image, id meta.PartitionID, replicas []int32) meta.Partition {
+	return meta.Partition{
+		PartitionID: id, Replicas: replicas, ISR: replicas, MinISR: 1,
+		Leader: first(replicas, func(id int32) bool { return serves(m, id) }),
+	}
+}
+
+// CheckReplicas checks the brokers that a client names for one partition. registered reports whether one exists.
+func CheckReplicas(replicas []int32, registered func(id int32) bool) error {
+	const includes = "The manual partition assignment includes "
+	if len(replicas) == 0 {
+		return refusal.New(kerr.InvalidReplicaAssignment, includes+"an empty replica list.")
+	}
+	for _, id := range replicas {
+		if !registered(id) {
+			return refusal.New(kerr.InvalidReplicaAssignment, includes+"broker %d, but no such broker is registered.", id)
+		}
+	}
+	for i, id := range replicas {
+		if slices.Contains(replicas[:i], id) {
+			return refusal.New(kerr.InvalidReplicaAssignment, includes+"the broker %d more than once.", id)
+		}
+	}
+	return nil
+}
+
+// Registered returns the argument of [CheckReplicas] for a cluster.
+func Registered(m *meta.Image) func(id int32) bool {
+	return func(id int32) bool {
+		_, ok := m.Broker(id)
+		return ok
+	}
+}

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package isr
+
+import (
+	"cmp"
+
+	"github.com/millrace/millrace/internal/mutant"
+)
+
+// A Log is a replica's log as the rules see it.
+type Log interface {
+	LogStartOffset() int64
+	LogEndOffset() int64
+	// LatestEpoch returns the leader epoch of the last batch, or -1.
+	LatestEpoch() int32
+	// EpochEnd returns the highest leader epoch of the log that is not above epoch, and the offset after its
+	// records. If the log has none, it returns epoch itself and the offset at which the log's records begin.
+	EpochEnd(epoch int32) (found int32, end int64)
+}
+
+// An EpochEnd is a leader epoch and the offset after its last record.
+type EpochEnd struct {
+	Epoch int32
+	End   int64
+}
+
+// EndOf returns the last leader epoch and the end offset of a log.
+func EndOf(log Log) EpochEnd { return EpochEnd{log.LatestEpoch(), log.LogEndOffset()} }
+
+// Compare orders the logs of replicas that were all in sync once: the greater has all that the other has.
+func (e EpochEnd) Compare(o EpochEnd) int {
+	return cmp.Or(cmp.Compare(e.Epoch, o.Epoch), cmp.Compare(e.End, o.End))
+}
+
+// Diverges reports whether a follower whose log ends at last has records that the leader's log has not. If so, it
+// returns the leader's end of the last epoch that both may share.
+func Diverges(leader Log, last EpochEnd) (EpochEnd, bool) {
+	if last.Epoch < 0 {
+		return EpochEnd{}, false
+	}
+	epoch, end := leader.EpochEnd(last.Epoch)
+	return EpochEnd{epoch, end}, epoch < last.Epoch || end < last.End
+}
+
+// Cut returns the offset at which a follower truncates its log after the leader's answer from [Diverges]. The next
+// fetch may diverge again, in an earlier epoch. committed reports whether records below the follower's high
+// watermark go, which takes an unclean election.
+func Cut(follower Log, leader EpochEnd, hw int64) (to int64, committed bool) {
+	_, end := follower.EpochEnd(leader.Epoch)
+	to = min(end, leader.End)
+	if mutant.On(mutant.TruncateToHighWatermark) {
+		to = hw
+	}
+	return to, to < hw
+}

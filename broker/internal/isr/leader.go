@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package isr
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/internal/mutant"
+)
+
+// Config is what a leader needs to know.
+type Config struct {
+	MaxLag time.Duration // replica.lag.time.max.ms
+	// Broker returns the registration of a broker as this one knows it now.
+	Broker func(id int32) (meta.Broker, bool)
+}
+
+// A Member is a replica in one start of its broker.
+type Member struct {
+	ID    int32
+	Epoch int64 // the broker epoch with which it has fetched (KIP-903); 0: it has not
+}
+
+// A Proposal asks the controller for another ISR. The controller answers by a new partition epoch, whether it
+// accepts or not, so no proposal can take effect once the leader has seen a later state.
+type Proposal struct {
+	meta.PartitionID
+	Epoch int32 // the partition epoch that it is based on
+	ISR   []Member
+}
+
+// A Follower is a replica as its leader knows it.
+type Follower struct {
+	Member
+	Start, End int64 // the offsets of its log; End is -1 until it has fetched from this leader
+
+	caughtUp  time.Time // it has all records that the leader had then
+	fetched   time.Time // its last fetch
+	leaderEnd int64     // the leader's log end offset then
+	joining   bool      // it is nearly in sync, so the high watermark waits for it
+}
+
+// joinTime is how long the high watermark waits for a follower outside the ISR. Under steady load the follower
+// would never reach a watermark that moves on without it.
+const joinTime = time.Second
+
+// A Leader leads one partition in one leader epoch.
+type Leader struct {
+	cfg       Config
+	state     meta.Partition
+	start     int64 // the offset at which the leader epoch begins
+	hw        int64
+	followers []Follower
+	proposal  *Proposal // not answered yet
+}
+
+// NewLeader returns the leader of a partition whose log ends at end. hw is a high watermark that it has had.
+func NewLeader(cfg Config, now time.Time, state meta.Partition, end, hw int64) *Leader {
+	l := &Leader{cfg: cfg, start: end, hw: hw}
+	l.SetState(now, state)
+	return l
+}
+
+// SetState takes a later state of the same leader epoch from the controller.
+func (l *Leader) SetState(now time.Time, state meta.Partition) {
+	if state.Epoch != l.state.Epoch {
+		l.proposal = nil
+	}
+	l.state = state
+	for _, id := range state.Replicas { // replicas leave only with the leader epoch
+		if id != state.Leader && l.follower(id) == nil {
+			l.followers = append(l.followers, Follower{Member: Member{ID: id}, End: -1, caughtUp: now, leaderEnd: math.MaxInt64})
+		}
+	}
+}
+
+func (l *Leader) follower(id int32) *Follower {
+	for i := range l.followers {
+		if l.followers[i].ID == id {
+			return &l.followers[i]
+		}
+	}
+	return nil
+}
+
+// Followers returns all other replicas. The slice is valid until the next change.
+func (l *Leader) Followers() []Follower { return l.followers }
+
+// Proposal returns the change that the leader waits for, or nil. It is to be sent until it is answered.
+func (l *Leader) Proposal() *Proposal { return l.proposal }
+
+// Fetched notes a fetch of a follower whose log, from start to end, does not diverge from the leader's, which ends at
+// leaderEnd. It reports whether that has led to a proposal.
+func (l *Leader) Fetched(now time.Time, who Member, start, end, leaderEnd int64) (proposed bool) {
+	f := l.follower(who.ID)
+	if f == nil || who.Epoch < f.Epoch {
+		return false
+	}
+	near := end >= min(leaderEnd, f.leaderEnd)
+	if end >= leaderEnd {
+		f.caughtUp = now
+	} else if near {
+		f.caughtUp = f.fetched
+	}
+	f.Member, f.Start, f.End, f.fetched, f.leaderEnd = who, start, end, now, leaderEnd
+	f.joining = near && now.Sub(f.caughtUp) < joinTime && !slices.Contains(l.state.ISR, f.ID) && l.eligible(f)
+	if !f.joining || l.proposal != nil || end < l.hw || end < l.start {
+		return false
+	}
+	l.propose(append(slices.Clone(l.state.ISR), f.ID))
+	return true
+}
+
+func (l *Leader) eligible(f *Follower) bool {
+	b, _ := l.cfg.Broker(f.ID)
+	return b.Serves() && b.Epoch == f.Epoch
+}
+
+// Tick proposes to remove the followers that have lagged behind leaderEnd for MaxLag.
+func (l *Leader) Tick(now time.Time, leaderEnd int64) {
+	lags := func(id int32) bool {
+		f := l.follower(id)
+		return f != nil && f.End != leaderEnd && now.Sub(f.caughtUp) > l.cfg.MaxLag
+	}
+	for i := range l.followers {
+		f := &l.followers[i]
+		f.joining = f.joining && now.Sub(f.caughtUp) < joinTime && l.eligible(f)
+	}
+	if l.proposal != nil || !slices.ContainsFunc(l.state.ISR, lags) {
+		return
+	}
+	rest := slices.DeleteFunc(slices.Clone(l.state.ISR), lags)
+	l.propose(rest)
+	if mutant.On(mutant.ISRWithoutController) {
+		l.state.ISR = rest
+	}
+}
+
+func (l *Leader) propose(ids []int32) {
+	l.proposal = &Proposal{PartitionID: l.state.PartitionID, Epoch: l.state.Epoch}
+	for _, id := range ids {
+		m := Member{ID: id}
+		if f := l.follower(id); f != nil {
+			m = f.Member
+		}
+		l.proposal.ISR = append(l.proposal.ISR, m)
+	}
+}
+
+// Awaits reports whether the high watermark waits for a follower: one of the ISR, of a proposed ISR, or one that
+// is about to join.
+func (l *Leader) Awaits(id int32) bool {
+	if slices.Contains(l.state.ISR, id) {
+		return true
+	}
+	if f := l.follower(id); f != nil && f.joining {
+		return true
+	}
+	return l.proposal != nil && slices.ContainsFunc(l.proposal.ISR, func(m Member) bool { return m.ID == id })
+}
+
+// Advance returns the high watermark, given that the leader itself has acknowledged the records before local.
+// It never moves back.
+func (l *Leader) Advance(local int64) int64 {
+	if l.state.UnderMinISR() {
+		return l.hw
+	}
+	for i := range l.followers {
+		if f := &l.followers[i]; f.End < local && l.Awaits(f.ID) {
+			local = f.End
+		}
+	}
+	l.hw = max(l.hw, local)
+	return l.hw
+}
+
+// KnowsHighWatermark reports whether the high watermark is at least where any earlier leader had it.
+func (l *Leader) KnowsHighWatermark() bool { return l.hw >= l.start }

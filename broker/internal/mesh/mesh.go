@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mesh
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/broker/internal/machine"
+)
+
+// Config is what a mesh needs to know. All fields are required.
+type Config struct {
+	Secret  string
+	Encrypt bool // streams too
+	Dial    func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Timeout bounds a handshake, and the silence on a connection for messages.
+	Timeout time.Duration
+
+	// Message takes a message. Refused is told that nothing listens at an address to which messages go. Both may
+	// block until ctx ends.
+	Message func(ctx context.Context, message []byte)
+	Refused func(ctx context.Context, addr string)
+	Logger  *slog.Logger
+}
+
+// A Mesh is one broker's end of all connections. Its methods may be called from many goroutines.
+type Mesh struct {
+	cfg       Config
+	tls       *tls.Config
+	strangers chan struct{} // has a value for each handshake under way
+
+	ctx    context.Context // ends at Close
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	mu       sync.Mutex
+	handlers map[string]handler
+	streams  func(nc net.Conn, principal string) // nil: streams are refused
+	senders  map[string]chan []byte              // by address
+	idle     map[string][]net.Conn               // connections for calls, by address
+}
+
+// maxStrangers bounds the connections that have not shown the secret yet.
+const maxStrangers = 256
+
+// New returns a mesh that serves socket, which it owns from then on.
+func New(cfg Config, socket net.Listener) (*Mesh, error) {
+	secured, err := tlsConfig(cfg.Secret)
+	if err != nil {
+		return nil, errors.Join(err, socket.Close())
+	}
+	m := &Mesh{
+		cfg: cfg, tls: secured, strangers: make(chan struct{}, maxStrangers),
+		handlers: make(map[string]handler), senders: make(map[string]chan []byte), idle: make(map[string][]net.Conn),
+	}
+	m.ctx, m.cancel = context.WithCancel(context.Background())
+	m.wg.Go(func() { m.accept(socket) })
+	m.wg.Go(func() {
+		<-m.ctx.Done()
+		_ = socket.Close()
+	})
+	return m, nil
+}
+
+// Close ends all connections but streams, and waits for the mesh's goroutines.
+func (m *Mesh) Close() {
+	m.mu.Lock()
+	m.cancel()
+	for _, idle := range m.idle {
+		for _, nc := range idle {
+			_ = nc.Close()
+		}
+	}
+	m.mu.Unlock()
+	m.wg.Wait()
+}
+
+// The purposes of a connection.
+const (
+	forMessages = "messages"
+	forCalls    = "calls"
+	forStream   = "stream"
+)
+
+// version is that of all that brokers say to each other.
+const version = 1
+
+// A hello is the first frame of both ends.
+type hello struct {
+	Version   int
+	Purpose   string `json:",omitempty"`
+	Principal string `json:",omitempty"` // of a stream
+	Encrypt   bool   `json:",omitempty"`
+	Refusal   string `json:",omitempty"`
+}
+
+// secured is a connection in TLS whose Close does not wait for the other end.
+type secured struct{ *tls.Conn }
+
+// Close closes the socket.
+func (s secured) Close() error { return s.NetConn().Close() }
+
+// settled returns the connection on which a purpose goes on.
+func (s secured) settled(purpose string, encrypt bool) net.Conn {
+	_ = s.SetDeadline(time.Time{})
+	if purpose == forStream && !encrypt {
+		return s.NetConn()
+	}
+	return s
+}
+
+func (m *Mesh) dial(ctx context.Context, addr string, h hello) (_ net.Conn, err error) {
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.Timeout)
+	defer cancel()
+	nc, err := m.cfg.Dial(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	keep := context.AfterFunc(ctx, func() { _ = nc.Close() })
+	s := secured{tls.Client(nc, m.tls)}
+	h.Version, h.Encrypt = version, m.cfg.Encrypt
+	var answer hello
+	if err = writeJSON(s, h); err == nil {
+		err = readJSON(s, &answer)
+	}
+	switch {
+	case !keep():
+		err = ctx.Err()
+	case errors.As(err, new(tls.RecordHeaderError)):
+		err = ErrSecret
+	case err == nil && answer.Refusal != "":
+		err = errors.New(answer.Refusal)
+	}
+	if err != nil {
+		_ = nc.Close()
+		return nil, fmt.Errorf("connect to %s: %w", addr, err)
+	}
+	return s.settled(h.Purpose, answer.Encrypt), nil
+}
+
+// Stream returns a connection that the broker at addr gives to its function of [Mesh.AcceptStreams].
+func (m *Mesh) Stream(ctx context.Context, addr, principal string) (net.Conn, error) {
+	return m.dial(ctx, addr, hello{Purpose: forStream, Principal: principal})
+}
+
+// AcceptStreams has take own each stream from now on. With nil, streams are refused again.
+func (m *Mesh) AcceptStreams(take func(nc net.Conn, principal string)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.streams = take
+}
+
+func (m *Mesh) accept(socket net.Listener) {
+	for m.ctx.Err() == nil {
+		nc, err := socket.Accept()
+		if err != nil { // out of file descriptors, say
+			machine.Pause(m.ctx, redialPause)
+			continue
+		}
+		select {
+		case m.strangers <- struct{}{}:
+			m.wg.Go(func() { m.serve(nc) })
+		default:
+			m.cfg.Logger.Warn("too many handshakes on the listener for brokers", "client", nc.RemoteAddr().String())
+			_ = nc.Close()
+		}
+	}
+}
+
+func (m *Mesh) serve(nc net.Conn) {
+	keep := context.AfterFunc(m.ctx, func() { _ = nc.Close() })
+	defer keep()
+	m.mu.Lock()
+	take := m.streams
+	m.mu.Unlock()
+	conn, h, err := m.greet(nc, take != nil)
+	<-m.strangers
+	switch {
+	case err != nil:
+		if !errors.Is(err, io.EOF) && !errors.Is(err, errNotReady) && m.ctx.Err() == nil {
+			m.cfg.Logger.Warn("connection to the listener for brokers refused", "client", nc.RemoteAddr().String(), "err", err)
+		}
+	case h.Purpose == forStream:
+		take(conn, h.Principal)
+		return
+	case h.Purpose == forMessages:
+		m.receive(conn)
+	case h.Purpose == forCalls:
+		m.answerCalls(conn)
+	}
+	_ = nc.Close()
+}
+
+var errNotReady = errors.New("the broker is starting or stopping")
+
+// greet does the handshake of an accepted connection, and answers its hello.
+func (m *Mesh) greet(nc net.Conn, streams bool) (_ net.Conn, h hello, err error) {
+	_ = nc.SetDeadline(time.Now().Add(m.cfg.Timeout))
+	s := secured{tls.Server(nc, m.tls)}
+	if err := readJSON(s, &h); err != nil {
+		return nil, h, err
+	}
+	answer := hello{Version: version, Encrypt: h.Encrypt || m.cfg.Encrypt}
+	if h.Version != version {
+		err = fmt.Errorf("the brokers speak versions %d and %d with each other", h.Version, version)
+	} else if h.Purpose == forStream && !streams {
+		err = errNotReady
+	}
+	if err != nil {
+		answer.Refusal = err.Error()
+	}
+	if err = errors.Join(err, writeJSON(s, answer)); err != nil {
+		return nil, h, err
+	}
+	return s.settled(h.Purpose, answer.Encrypt), h, nil
+}

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mesh
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/millrace/millrace/broker/internal/machine"
+)
+
+const (
+	queueLength = 256                   // messages that wait for one address; further ones are dropped
+	redialPause = 50 * time.Millisecond // after a connection could not be made
+	// idlePings is the number of pings without a message after which a connection is closed.
+	idlePings = 100
+	// slowestRate is in bytes per second. A long message has the time that it takes at this rate.
+	slowestRate = 1 << 20
+)
+
+// Send queues a message for an address, and never blocks.
+func (m *Mesh) Send(addr string, message []byte) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	queue := m.senders[addr]
+	if queue == nil && m.ctx.Err() == nil {
+		queue = make(chan []byte, queueLength)
+		m.senders[addr] = queue
+		m.wg.Go(func() { m.sendAll(addr, queue) })
+	}
+	select {
+	case queue <- message:
+	default:
+	}
+}
+
+// sendAll keeps a connection to addr while messages come. It connects again at once when one breaks: that shows
+// whether the process there has died.
+func (m *Mesh) sendAll(addr string, queue chan []byte) {
+	reached := true
+	for wanted := true; m.ctx.Err() == nil; {
+		if !wanted && m.retire(addr, queue) {
+			return
+		}
+		nc, err := m.dial(m.ctx, addr, hello{Purpose: forMessages})
+		if err == nil {
+			wanted, reached = m.pump(nc, queue), true
+			continue
+		}
+		if reached && m.ctx.Err() == nil {
+			m.cfg.Logger.Warn("a broker can't be reached", "addr", addr, "err", err)
+		}
+		if reached = false; errors.Is(err, syscall.ECONNREFUSED) {
+			m.cfg.Refused(m.ctx, addr)
+		}
+		for len(queue) > 0 {
+			<-queue
+		}
+		wanted = false
+		for i := 0; i < idlePings && !wanted && machine.Pause(m.ctx, redialPause); i++ {
+			wanted = len(queue) > 0
+		}
+	}
+}
+
+// retire ends the sender of an address, unless a message waits.
+func (m *Mesh) retire(addr string, queue chan []byte) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(queue) == 0 {
+		delete(m.senders, addr)
+	}
+	return len(queue) == 0
+}
+
+// pump writes messages and pings until the connection breaks, or is idle (false). A ping is an empty frame, which
+// the other end echoes. Without echoes the connection is given up: TCP itself would wait for minutes.
+func (m *Mesh) pump(nc net.Conn, queue chan []byte) (broken bool) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer nc.Close()
+	defer context.AfterFunc(m.ctx, func() { _ = nc.Close() })()
+	var long atomic.Int64 // bytes since the last echo
+	extend := func(bytes int64) {
+		_ = nc.SetDeadline(time.Now().Add(m.cfg.Timeout + time.Duration(bytes)*time.Second/slowestRate))
+	}
+	extend(0)
+	ended := make(chan struct{})
+	wg.Go(func() {
+		defer close(ended)
+		for _, err := readFrame(nc); err == nil; _, err = readFrame(nc) {
+			extend(long.Swap(0))
+		}
+	})
+	ping := time.NewTicker(m.cfg.Timeout / 4)
+	defer ping.Stop()
+	for pings := 0; pings < idlePings; {
+		var message []byte
+		select {
+		case message = <-queue:
+			if pings = 0; len(message) > slowestRate/4 {
+				extend(long.Add(int64(len(message))))
+			}
+		case <-ping.C:
+			pings++
+		case <-ended:
+			return true
+		}
+		if writeFrame(nc, message) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// receive reads messages until the connection ends. TCP's keep-alive ends one whose sender is gone.
+func (m *Mesh) receive(nc net.Conn) {
+	for {
+		message, err := readFrame(nc)
+		if err == nil && len(message) == 0 {
+			err = writeFrame(nc, nil)
+		}
+		if err != nil {
+			return
+		}
+		if len(message) > 0 {
+			m.cfg.Message(m.ctx, message)
+		}
+	}
+}

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mesh
+
+import (
+	"crypto/ed25519"
+	"crypto/pbkdf2"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"math/big"
+)
+
+// MinSecret is the length of the shortest secret. Whoever reaches the listener can try secrets without asking again.
+const MinSecret = 16
+
+// ErrSecret says that the other end has not proved that it knows the secret.
+var ErrSecret = errors.New("it is no broker with the secret of this cluster")
+
+// tlsConfig returns the config of both ends. They show a certificate for the key of the secret, and accept no other.
+func tlsConfig(secret string) (*tls.Config, error) {
+	seed, err := pbkdf2.Key(sha256.New, secret, []byte("millrace cluster"), 10_000, ed25519.SeedSize)
+	if err != nil {
+		return nil, err
+	}
+	key := ed25519.NewKeyFromSeed(seed)
+	public := key.Public().(ed25519.PublicKey)
+	template := &x509.Certificate{SerialNumber: big.NewInt(1)}
+	der, err := x509.CreateCertificate(nil, template, template, public, key)
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Config{
+		MinVersion:             tls.VersionTLS13,
+		Certificates:           []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}},
+		ClientAuth:             tls.RequireAnyClientCert,
+		InsecureSkipVerify:     true, // no authority and no host name count, but the key
+		SessionTicketsDisabled: true, // a stream that leaves TLS must have no record in flight
+		VerifyConnection: func(s tls.ConnectionState) error {
+			if len(s.PeerCertificates) == 0 || !public.Equal(s.PeerCertificates[0].PublicKey) {
+				return ErrSecret
+			}
+			return nil
+		},
+	}, nil
+}

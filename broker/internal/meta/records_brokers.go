@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package meta
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strconv"
+)
+
+// Broker is the record that registers a member of a cluster, or changes its state. Only the controller writes it.
+type Broker struct {
+	ID        int32  `json:"id"`
+	Directory uint64 `json:"directory"` // the random id of its data directory, and its id in Raft
+	Start     int64  `json:"start"`     // how often the directory was opened
+	Epoch     int64  `json:"epoch"`     // the offset at which this start was registered
+
+	Addr      string     `json:"addr"` // of the listener for other brokers
+	Rack      string     `json:"rack,omitempty"`
+	Endpoints []Endpoint `json:"endpoints,omitempty"`
+
+	Fenced   bool  `json:"fenced,omitempty"`   // it is starting, stopped or silent
+	FencedAt int64 `json:"fencedAt,omitempty"` // the offset at which it was fenced last
+	Draining bool  `json:"draining,omitempty"` // it is stopping, or its disk fails: others take over where they can
+}
+
+// An Endpoint is the advertised address of a listener for clients.
+type Endpoint struct {
+	Name string `json:"name"`
+	Host string `json:"host"`
+	Port int32  `json:"port"`
+}
+
+// Serves reports whether the broker may join in-sync sets and be elected.
+func (r *Broker) Serves() bool { return r.ID > 0 && !r.Fenced && !r.Draining }
+
+func brokerKey(id int32) string { return string(binary.BigEndian.AppendUint32(nil, uint32(id))) }
+
+func (r Broker) apply(m *Image) error {
+	if r.ID <= 0 || r.Directory == 0 {
+		return fmt.Errorf("broker %d with the directory %x", r.ID, r.Directory)
+	}
+	m.Brokers.put(brokerKey(r.ID), r, true)
+	return checkNames(r.Addr, r.Rack)
+}
+
+// RemoveBroker is the record that takes a broker out of its cluster.
+type RemoveBroker struct {
+	ID int32 `json:"id"`
+}
+
+func (r RemoveBroker) apply(m *Image) error {
+	m.Brokers.put(brokerKey(r.ID), Broker{}, false)
+	m.BrokerConfigs.put(strconv.Itoa(int(r.ID)), Configs{}, false)
+	return nil
+}
+
+// Broker returns the broker with an id.
+func (m *Image) Broker(id int32) (Broker, bool) { return m.Brokers.Get(brokerKey(id)) }
+
+// BrokerWith returns the broker that has a data directory.
+func (m *Image) BrokerWith(directory uint64) (Broker, bool) {
+	for b := range m.Brokers.All() {
+		if b.Directory == directory {
+			return b, true
+		}
+	}
+	return Broker{}, false
+}
+
+// ConfigsOfBroker returns the configs that are set on one member of a cluster.
+func (m *Image) ConfigsOfBroker(id int32) map[string]string {
+	c, _ := m.BrokerConfigs.Get(strconv.Itoa(int(id)))
+	return c.Set
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package quorum
+
+import (
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/millrace/millrace/broker/internal/control"
+)
+
+// maxVoters bounds the voters: more would make each change slower, and hardly safer.
+const maxVoters = 5
+
+// A Member is a node as Raft's leader knows it.
+type Member struct {
+	Directory uint64
+	Voter     bool
+	Index     uint64    // of the last entry that it is known to have
+	Heard     time.Time // zero: never, or its process is dead
+}
+
+// Members returns the members and the index of the last entry that is committed. Only the leader knows how far others are.
+func (n *Node) Members(now time.Time) (all []Member, committed uint64) {
+	if n.raft == nil {
+		return nil, n.applied
+	}
+	n.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		m := Member{Directory: id, Voter: !p.IsLearner, Index: p.Match}
+		if id == n.self() {
+			m.Heard = now
+		} else if p := n.peers[id]; p != nil {
+			m.Heard = p.heard
+		}
+		all = append(all, m)
+	})
+	return all, n.applied
+}
+
+// A roster has Raft's members by what may be done with them.
+type roster struct {
+	voters, learners []Member // that are registered brokers
+	gone             []Member // that are not
+	fit              map[uint64]bool
+}
+
+// roster sorts the members. One is fit if it has all entries and has been heard of just now.
+func (n *Node) roster(now time.Time) roster {
+	r := roster{fit: make(map[uint64]bool)}
+	all, committed := n.Members(now)
+	for _, m := range all {
+		r.fit[m.Directory] = m.Index == committed && now.Sub(m.Heard) < n.ticks(electionTicks)
+		switch _, registered := n.image.BrokerWith(m.Directory); {
+		case !registered:
+			r.gone = append(r.gone, m)
+		case m.Voter:
+			r.voters = append(r.voters, m)
+		default:
+			r.learners = append(r.learners, m)
+		}
+	}
+	return r
+}
+
+// canSpare reports whether a majority of the voters is fit without one of them.
+func (r *roster) canSpare(directory uint64) bool {
+	margin := 0
+	for _, m := range slices.Concat(r.voters, r.gone) {
+		switch {
+		case !m.Voter || m.Directory == directory:
+		case r.fit[m.Directory]:
+			margin++
+		default:
+			margin--
+		}
+	}
+	return margin > 0
+}
+
+// arrangeMembers takes one step that brings Raft's members closer to the registered brokers. A leader that is about to
+// stop, or was removed, hands over.
+func (n *Node) arrangeMembers(now time.Time) {
+	r := n.roster(now)
+	if kind, directory := n.nextMemberChange(&r); directory != raft.None {
+		_ = n.raft.ProposeConfChange(&raftpb.ConfChange{Type: &kind, NodeId: &directory}) // see lead
+		return
+	}
+	if _, registered := n.image.BrokerWith(n.self()); registered && n.heartbeat.Phase < control.Draining {
+		return
+	}
+	for _, m := range r.voters {
+		if b, _ := n.image.BrokerWith(m.Directory); m.Directory != n.self() && r.fit[m.Directory] && b.Serves() {
+			n.raft.TransferLeader(m.Directory)
+			return
+		}
+	}
+}
+
+func (n *Node) nextMemberChange(r *roster) (raftpb.ConfChangeType, uint64) {
+	for b := range n.image.Brokers.All() {
+		if _, member := r.fit[b.Directory]; !member {
+			return raftpb.ConfChangeAddLearnerNode, b.Directory
+		}
+	}
+	wanted := (min(n.image.Brokers.Len(), maxVoters) - 1) | 1
+	for _, m := range r.learners {
+		if len(r.voters) < wanted && r.fit[m.Directory] {
+			return raftpb.ConfChangeAddNode, m.Directory
+		}
+	}
+	for _, m := range r.gone {
+		if m.Directory != n.self() && r.canSpare(m.Directory) {
+			return raftpb.ConfChangeRemoveNode, m.Directory
+		}
+	}
+	for _, m := range r.voters {
+		if len(r.voters) > wanted && m.Directory != n.self() && r.canSpare(m.Directory) {
+			return raftpb.ConfChangeAddLearnerNode, m.Directory
+		}
+	}
+	return 0, raft.None
+}

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package quorum
+
+import (
+	"encoding/json"
+
+	"github.com/millrace/millrace/broker/internal/control"
+	"github.com/millrace/millrace/broker/internal/meta"
+)
+
+// A Message goes from one node to another. It may be lost, repeated or overtaken. It has one of the last four fields.
+type Message struct {
+	Cluster string `json:",omitempty"` // the id that the sender knows
+	From    uint64 // the sender's directory
+	Addr    string // the sender's address
+	To      uint64 `json:",omitempty"` // 0: whoever is at the address
+
+	Raft      []byte             `json:",omitempty"`
+	Heartbeat *control.Heartbeat `json:",omitempty"`
+	Answer    *Answer            `json:",omitempty"`
+	Change    *Change            `json:",omitempty"`
+}
+
+// An Answer is the controller's to a heartbeat.
+type Answer struct {
+	Refusal string `json:",omitempty"`
+}
+
+// A Change is committed only as the next after the image of offset Base, so it is safe to send it again.
+type Change struct {
+	ID      uint64 // random
+	Base    int64
+	Records json.RawMessage // see [meta.EncodeRecords]
+}
+
+// An entry is the data of one entry of Raft's log.
+type entry struct {
+	Change  uint64          `json:"change,omitempty"` // the id of the change that the records begin with
+	Records json.RawMessage `json:"records"`
+}
+
+// An Envelope is a message with the address that it goes to.
+type Envelope struct {
+	Addr string
+	Message
+}
+
+// An Update is the next image.
+type Update struct {
+	Image   *meta.Image
+	Records []meta.Record // that lead to it; nil: it has come as a snapshot
+	Change  uint64        // the id of the change that it has, or 0
+}
+
+// Effects is what a node asks of its shell.
+type Effects struct {
+	Messages []Envelope
+	Updates  []Update
+}

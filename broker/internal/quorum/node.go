@@ -1,0 +1,299 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package quorum
+
+import (
+	"encoding/json"
+	"log/slog"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/millrace/millrace/broker/internal/control"
+	"github.com/millrace/millrace/broker/internal/meta"
+)
+
+// Config is what a node needs to know.
+type Config struct {
+	Addr        string   // at which other nodes reach it
+	Seeds       []string // addresses of other nodes
+	Node, Place int32    // see [control.Heartbeat]
+	Rack        string
+	Control     control.Config
+
+	Rand   *rand.Rand
+	Logger *slog.Logger
+}
+
+// All times are multiples of a tick.
+const (
+	sessionTicks   = 30
+	electionTicks  = 10 // of silence, before a follower gives up its leader
+	heartbeatTicks = 3  // between two heartbeats of a broker; those of Raft go out at each tick
+)
+
+// Tick returns the time between two calls of [Node.Tick].
+func (c *Config) Tick() time.Duration { return c.Control.SessionTimeout / sessionTicks }
+
+// A Node is one broker's part of the quorum. It belongs to one goroutine, which calls [Node.Drain] after each of
+// the other methods, or after several.
+type Node struct {
+	cfg  Config
+	log  *slog.Logger
+	disk *Disk
+
+	raft    *raft.RawNode // nil after the disk has failed, until retry
+	retry   time.Time
+	applied uint64 // index of the entry that has led to image
+	members *raftpb.ConfState
+	image   *meta.Image
+
+	leader, term uint64
+	previous     uint64        // the last other leader
+	campaign     time.Time     // when it runs for leader, unless it hears of one
+	patience     time.Duration // between two campaigns
+	ticked       time.Time
+
+	peers map[uint64]*peer // by directory
+
+	heartbeat control.Heartbeat
+	beat      time.Time // when the next heartbeat is due
+	change    *Change   // its own, until the image has moved on
+	answered  time.Time
+	refusal   string
+	refused   time.Time // since when
+
+	controller *control.Controller // nil unless it leads
+	changes    []*Change           // of all brokers, for the controller
+
+	fx Effects
+}
+
+// A peer is another node that has sent a message, or has refused one.
+type peer struct {
+	addr  string
+	heard time.Time // zero: its process is dead
+}
+
+// Start counts a start on the disk, and returns its node.
+func Start(cfg Config, disk *Disk, now time.Time) (*Node, error) {
+	self := disk.Self
+	self.Start++
+	if err := disk.save(&save{Self: &self}); err != nil {
+		return nil, err
+	}
+	n := &Node{
+		cfg: cfg, log: cfg.Logger, disk: disk, image: new(meta.Image), members: new(raftpb.ConfState),
+		peers: make(map[uint64]*peer), ticked: now, answered: now,
+		heartbeat: control.Heartbeat{Identity: self, Node: cfg.Node, Place: cfg.Place, Addr: cfg.Addr, Rack: cfg.Rack},
+	}
+	if snapshot, _ := disk.memory.Snapshot(); !raft.IsEmptySnap(snapshot) {
+		if err := n.restore(snapshot); err != nil {
+			return nil, err
+		}
+	}
+	n.hurry(now)
+	return n, n.openRaft()
+}
+
+func (n *Node) self() uint64 { return n.heartbeat.Directory }
+
+func (n *Node) ticks(count int) time.Duration { return time.Duration(count) * n.cfg.Tick() }
+
+// Receive takes a message of another node.
+func (n *Node) Receive(now time.Time, m *Message) {
+	if m.To != 0 && m.To != n.self() || m.From == n.self() {
+		return
+	}
+	if own := n.image.ClusterID; own != "" && m.Cluster != "" && own != m.Cluster {
+		n.log.Error("a broker of another cluster is ignored", "addr", m.Addr, "its_cluster_id", m.Cluster, "cluster_id", own)
+		return
+	}
+	n.peers[m.From] = &peer{m.Addr, now}
+	n.handle(now, m)
+}
+
+func (n *Node) handle(now time.Time, m *Message) {
+	switch {
+	case m.Raft != nil:
+		n.stepRaft(now, m.Raft)
+	case m.Answer != nil:
+		n.takeAnswer(now, m.Answer)
+	case m.Heartbeat != nil && n.controller != nil:
+		if lasts, refusal := n.controller.Heard(now, n.image, m.Heartbeat); lasts || refusal != "" {
+			n.send(now, m.Heartbeat.Directory, m.Heartbeat.Addr, Message{Answer: &Answer{refusal}})
+		}
+	case m.Heartbeat != nil && m.To == 0 && n.leader != raft.None: // its seeds may not have the controller
+		n.send(now, n.leader, n.addrOf(n.leader), Message{Heartbeat: m.Heartbeat})
+	case m.Change != nil && n.controller != nil:
+		n.changes = append(n.changes, m.Change)
+	}
+}
+
+func (n *Node) takeAnswer(now time.Time, a *Answer) {
+	if a.Refusal == "" {
+		n.answered = now
+	} else if n.refusal == "" {
+		n.refused = now
+	}
+	n.refusal = a.Refusal
+}
+
+func (n *Node) send(now time.Time, to uint64, addr string, m Message) {
+	m.Cluster, m.From, m.Addr, m.To = n.image.ClusterID, n.self(), n.cfg.Addr, to
+	if to == n.self() {
+		n.handle(now, &m)
+	} else if addr != "" {
+		n.fx.Messages = append(n.fx.Messages, Envelope{addr, m})
+	}
+}
+
+// addrOf returns the address from which a node has sent last, or else its registered one.
+func (n *Node) addrOf(directory uint64) string {
+	if p := n.peers[directory]; p != nil {
+		return p.addr
+	}
+	b, _ := n.image.BrokerWith(directory)
+	return b.Addr
+}
+
+// Refused says that no process listens at an address. The broker there is taken for dead without a timeout.
+func (n *Node) Refused(now time.Time, addr string) {
+	for b := range n.image.Brokers.All() {
+		if b.Directory == n.self() || n.addrOf(b.Directory) != addr {
+			continue
+		}
+		n.peers[b.Directory] = &peer{addr: addr}
+		if n.controller != nil {
+			n.controller.SilentSince(b.Directory, time.Time{})
+		}
+		if b.Directory == n.leader && n.raft != nil {
+			_ = n.raft.ForgetLeader() // never fails
+			n.hurry(now)
+		}
+	}
+}
+
+// Report replaces the report of the heartbeats. If it has news, a heartbeat is sent at once.
+func (n *Node) Report(now time.Time, r control.Report) {
+	if !reflect.DeepEqual(r, n.heartbeat.Report) {
+		n.heartbeat.Report, n.beat = r, now
+	}
+}
+
+// Propose sends a change to the controller until the image has moved on, or until the next call. c may be nil.
+func (n *Node) Propose(now time.Time, c *Change) { n.change, n.beat = c, now }
+
+// Tick lets time pass.
+func (n *Node) Tick(now time.Time) {
+	if paused := now.Sub(n.ticked); paused > n.ticks(electionTicks/2) { // the messages of that time may still come
+		n.campaign = n.campaign.Add(paused)
+		if n.controller != nil {
+			n.controller.Resume(paused)
+		}
+	}
+	n.ticked = now
+	switch {
+	case n.raft == nil:
+	case n.controller != nil:
+		n.raft.Tick()
+	default:
+		n.awaitLeader(now)
+	}
+}
+
+// sendHeartbeat sends the heartbeat and the change to the leader. Without one it asks everybody.
+func (n *Node) sendHeartbeat(now time.Time) {
+	n.beat = now.Add(n.ticks(heartbeatTicks))
+	n.heartbeat.Sequence++
+	h := n.heartbeat
+	h.Known, h.New = n.image.Offset, n.applied == 0
+	if n.leader == raft.None {
+		addrs := slices.Clone(n.cfg.Seeds)
+		for b := range n.image.Brokers.All() {
+			addrs = append(addrs, n.addrOf(b.Directory))
+		}
+		slices.Sort(addrs)
+		for _, addr := range slices.Compact(addrs) {
+			if addr != n.cfg.Addr {
+				n.send(now, 0, addr, Message{Heartbeat: &h})
+			}
+		}
+		return
+	}
+	n.send(now, n.leader, n.addrOf(n.leader), Message{Heartbeat: &h})
+	if n.change != nil && n.change.Base == n.image.Offset {
+		n.send(now, n.leader, n.addrOf(n.leader), Message{Change: n.change})
+	}
+}
+
+// Drain does all that the earlier calls have made due, and returns the effects. After an error the node can't go on.
+func (n *Node) Drain(now time.Time) (Effects, error) {
+	if n.raft == nil && !now.Before(n.retry) {
+		if err := n.openRaft(); err != nil {
+			return Effects{}, err
+		}
+	}
+	for more := true; more; more = n.raft != nil && n.raft.HasReady() {
+		if err := n.advance(now); err != nil {
+			return Effects{}, err
+		}
+		if !now.Before(n.beat) {
+			n.sendHeartbeat(now)
+		}
+		if n.controller != nil && n.applied == n.disk.lastIndex() {
+			n.lead(now)
+		}
+	}
+	fx := n.fx
+	n.fx = Effects{}
+	return fx, nil
+}
+
+// lead proposes the next entry, if there is a reason for one.
+func (n *Node) lead(now time.Time) {
+	n.changes = slices.DeleteFunc(n.changes, func(c *Change) bool { return c.Base != n.image.Offset })
+	var e entry
+	var records []meta.Record
+	var err error
+	if len(n.changes) > 0 {
+		e.Change = n.changes[0].ID
+		records, err = meta.DecodeRecords(n.changes[0].Records)
+		n.changes = n.changes[1:]
+	}
+	if err == nil {
+		records, err = n.controller.Decide(now, n.image, records)
+	}
+	if err == nil && len(records) == 0 {
+		n.arrangeMembers(now)
+		return
+	}
+	var data []byte
+	if err == nil {
+		e.Records, err = meta.EncodeRecords(records)
+	}
+	if err == nil {
+		data, err = json.Marshal(e)
+	}
+	if err != nil {
+		n.log.Error("the controller drops a change of the metadata", "err", err)
+		return
+	}
+	_ = n.raft.Propose(data) // dropped while the leadership moves: the next controller decides anew
+}
+
+// Status is a node's view of the quorum.
+type Status struct {
+	Leader   uint64 // its directory; 0: none is known
+	Term     uint64
+	Answered time.Time // when the controller has last confirmed the broker's session
+	Refusal  string    // why the controller does not take the broker
+	Refused  time.Time // since when
+}
+
+// Status returns the node's view of the quorum.
+func (n *Node) Status() Status { return Status{n.leader, n.term, n.answered, n.refusal, n.refused} }

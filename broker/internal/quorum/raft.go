@@ -1,0 +1,220 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package quorum
+
+import (
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/millrace/millrace/broker/internal/control"
+	"github.com/millrace/millrace/broker/internal/meta"
+)
+
+// storage is Raft's view of the disk. Its snapshot is the present image, so that it has the newest member.
+type storage struct {
+	*raft.MemoryStorage
+	n *Node
+}
+
+// InitialState is that of [raft.Storage].
+func (s storage) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
+	state, _, err := s.MemoryStorage.InitialState()
+	return state, s.n.members, err
+}
+
+// Snapshot is that of [raft.Storage].
+func (s storage) Snapshot() (*raftpb.Snapshot, error) {
+	n := s.n
+	term, err := s.Term(n.applied)
+	if err != nil {
+		return nil, err
+	}
+	image, err := meta.EncodeImage(n.image)
+	return (&savedSnapshot{n.applied, term, n.members.GetVoters(), n.members.GetLearners(), image}).raft(), err
+}
+
+// raftLogger drops Raft's own lines, and keeps its panics.
+var raftLogger = &raft.DefaultLogger{Logger: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)}
+
+// openRaft starts Raft from what the disk has.
+func (n *Node) openRaft() (err error) {
+	n.raft, err = raft.NewRawNode(&raft.Config{
+		ID: n.self(), ElectionTick: electionTicks, HeartbeatTick: 1, Storage: storage{n.disk.memory, n}, Applied: n.applied,
+		MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 16, CheckQuorum: true, PreVote: true,
+		DisableProposalForwarding: true, StepDownOnRemoval: true, Logger: raftLogger,
+	})
+	return err
+}
+
+func (n *Node) stepRaft(now time.Time, b []byte) {
+	m := new(raftpb.Message)
+	if n.raft == nil || proto.Unmarshal(b, m) != nil || n.raft.Step(m) != nil {
+		return // as if it was lost
+	}
+	if s := n.raft.BasicStatus(); s.Lead == m.GetFrom() || s.GetTerm() != n.term && s.RaftState == raft.StateFollower {
+		n.patience = n.ticks(electionTicks)
+		n.campaign = now.Add(n.patience + n.jitter(n.patience/2))
+	}
+}
+
+func (n *Node) jitter(d time.Duration) time.Duration {
+	return time.Duration(n.cfg.Rand.Int64N(int64(d)))
+}
+
+// hurry has a node that knows of no leader campaign soon.
+func (n *Node) hurry(now time.Time) {
+	n.patience = n.ticks(2)
+	n.campaign = now.Add(n.jitter(n.patience))
+}
+
+// awaitLeader is the election timer of a follower or a candidate. A follower grants no vote while it knows a leader.
+func (n *Node) awaitLeader(now time.Time) {
+	if p := n.peers[n.leader]; p != nil && now.Sub(p.heard) >= n.ticks(electionTicks) {
+		_ = n.raft.ForgetLeader() // never fails
+	}
+	if now.Before(n.campaign) {
+		return
+	}
+	n.campaign = now.Add(n.patience + n.jitter(n.patience))
+	n.patience = min(2*n.patience, n.ticks(electionTicks))
+	_ = n.raft.ForgetLeader()
+	_ = n.raft.Campaign() // a learner does not
+}
+
+// advance saves, sends and applies what Raft has ready. If the disk fails, Raft is dropped as in a crash, and
+// started again later.
+func (n *Node) advance(now time.Time) error {
+	for n.raft != nil && n.raft.HasReady() {
+		ready := n.raft.Ready()
+		if err := n.persist(&ready); err != nil {
+			n.log.Error("this broker leaves the quorum until its disk works again", "err", err)
+			n.raft, n.retry = nil, now.Add(n.ticks(electionTicks))
+			n.follow(now, raft.None)
+			return nil
+		}
+		if !raft.IsEmptySnap(ready.Snapshot) {
+			if err := n.restore(ready.Snapshot); err != nil {
+				return err
+			}
+		}
+		for _, e := range ready.CommittedEntries {
+			if err := n.apply(e); err != nil {
+				return fmt.Errorf("entry %d of the metadata: %w", e.GetIndex(), err)
+			}
+		}
+		n.raft.Advance(ready)
+		for _, m := range ready.Messages {
+			n.sendRaft(now, m)
+		}
+		s := n.raft.BasicStatus()
+		n.term = s.GetTerm()
+		n.follow(now, s.Lead)
+	}
+	if n.raft != nil && n.applied > 0 && n.disk.wantsSnapshot() {
+		n.compact()
+	}
+	return nil
+}
+
+// persist saves what Raft needs after a crash. A commit index alone waits for the next save.
+func (n *Node) persist(ready *raft.Ready) error {
+	state := ready.HardState
+	if raft.IsEmptyHardState(state) {
+		state, _, _ = n.disk.memory.InitialState()
+	}
+	s := saveOf(ready.Snapshot, ready.Entries, state)
+	if ready.MustSync || s.Snapshot != nil {
+		return n.disk.save(s)
+	}
+	return n.disk.apply(s)
+}
+
+func (n *Node) compact() {
+	snapshot, err := storage{n.disk.memory, n}.Snapshot()
+	if err == nil {
+		err = n.disk.compact(snapshot)
+	}
+	if err != nil {
+		n.log.Warn("the metadata was not written anew", "err", err)
+	}
+}
+
+func (n *Node) sendRaft(now time.Time, m *raftpb.Message) {
+	if b, err := proto.Marshal(m); err == nil {
+		n.send(now, m.GetTo(), n.addrOf(m.GetTo()), Message{Raft: b})
+	}
+	if m.GetType() == raftpb.MsgSnap { // if it is lost, the next probe shows that
+		n.raft.ReportSnapshot(m.GetTo(), raft.SnapshotFinish)
+	}
+}
+
+func (n *Node) restore(s *raftpb.Snapshot) (err error) {
+	if n.image, err = meta.DecodeImage(s.GetData()); err != nil {
+		return fmt.Errorf("snapshot of the metadata: %w", err)
+	}
+	n.applied, n.members = s.GetMetadata().GetIndex(), s.GetMetadata().GetConfState()
+	n.fx.Updates = append(n.fx.Updates, Update{Image: n.image})
+	return nil
+}
+
+func (n *Node) apply(e *raftpb.Entry) error {
+	n.applied = e.GetIndex()
+	if e.GetType() == raftpb.EntryConfChange {
+		change := new(raftpb.ConfChange)
+		if err := proto.Unmarshal(e.GetData(), change); err != nil {
+			return err
+		}
+		n.members = n.raft.ApplyConfChange(change)
+		return nil
+	}
+	if len(e.GetData()) == 0 { // the first of a term
+		return nil
+	}
+	var data entry
+	if err := json.Unmarshal(e.GetData(), &data); err != nil {
+		return err
+	}
+	records, err := meta.DecodeRecords(data.Records)
+	if err != nil {
+		return err
+	}
+	image, err := n.image.Apply(records...)
+	if err != nil {
+		return err
+	}
+	n.image = image
+	n.fx.Updates = append(n.fx.Updates, Update{image, records, data.Change})
+	return nil
+}
+
+// follow takes note of Raft's leader, and starts or ends the controller.
+func (n *Node) follow(now time.Time, leader uint64) {
+	if leader == n.leader {
+		return
+	}
+	if n.controller != nil {
+		n.log.Info("this broker is the controller no more", "term", n.term)
+		n.hurry(now)
+	}
+	n.leader, n.controller, n.changes, n.beat = leader, nil, nil, now
+	if leader != raft.None && leader != n.self() {
+		n.previous = leader
+	}
+	if leader != n.self() {
+		return
+	}
+	n.log.Info("this broker is the controller", "term", n.term)
+	n.controller = control.New(n.cfg.Control, now)
+	for directory, p := range n.peers {
+		if directory == n.previous || p.heard.IsZero() { // only a leader has to talk to the others
+			n.controller.SilentSince(directory, p.heard)
+		}
+	}
+	n.previous = raft.None
+}

@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/broker/internal/isr"
+	"github.com/millrace/millrace/broker/internal/machine"
+	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/broker/internal/server"
+	"github.com/millrace/millrace/broker/internal/topics"
+)
+
+const (
+	fetchVersion   = 17
+	partitionBytes = 1 << 20 // replica.fetch.max.bytes
+	responseBytes  = 4 << 20 // replica.fetch.response.max.bytes
+
+	longWait  = 500 * time.Millisecond // replica.fetch.wait.max.ms
+	shortWait = 50 * time.Millisecond  // while a replica is out of sync: each fetch is a chance to join
+	// A partition is left out for firstPause after an error, and twice as long after each further one.
+	firstPause = 10 * time.Millisecond
+	longPause  = time.Second
+)
+
+// A fetcher copies the partitions of one leader.
+type fetcher struct {
+	m      *Manager
+	leader int32
+	stop   context.CancelFunc
+
+	mu        sync.Mutex
+	assigned  []*topics.Partition // replaced, never changed
+	fresh     bool                // run has not seen assigned yet
+	interrupt context.CancelFunc  // ends the connection
+
+	// These belong to run:
+	copies  []*replica
+	byID    map[meta.PartitionID]*replica
+	session session
+}
+
+// A replica is a partition as its fetcher knows it.
+type replica struct {
+	*topics.Partition
+	throttled bool
+	pause     time.Duration // after its last error; 0: there was none
+	resume    time.Time
+}
+
+func (r *replica) id() meta.PartitionID { return meta.PartitionID{Topic: r.Topic.ID, Index: r.Index} }
+
+func newFetcher(m *Manager, leader int32, stop context.CancelFunc) *fetcher {
+	return &fetcher{m: m, leader: leader, stop: stop, interrupt: func() {}}
+}
+
+// assign replaces the partitions. If they change, the fetch under way is given up: it may wait for records of others.
+func (f *fetcher) assign(parts []*topics.Partition) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !slices.Equal(parts, f.assigned) {
+		f.assigned, f.fresh = parts, true
+		f.interrupt()
+	}
+}
+
+// takeAssigned adopts the partitions, and returns a context that ends when they change.
+func (f *fetcher) takeAssigned(ctx context.Context) (context.Context, context.CancelFunc) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	ctx, f.interrupt = context.WithCancel(ctx)
+	if f.fresh {
+		f.fresh, f.copies, f.byID = false, nil, make(map[meta.PartitionID]*replica, len(f.assigned))
+		for _, p := range f.assigned {
+			r := &replica{Partition: p}
+			f.copies, f.byID[r.id()] = append(f.copies, r), r
+		}
+	}
+	return ctx, f.interrupt
+}
+
+func (f *fetcher) run(ctx context.Context) {
+	for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, longPause/4) {
+		round, cancel := f.takeAssigned(ctx)
+		answered, err := f.follow(round)
+		if answered {
+			pause = firstPause
+		}
+		if round.Err() == nil {
+			f.m.cfg.Logger.Debug("fetch from a leader", "leader", f.leader, "err", err)
+			machine.Pause(round, pause)
+		}
+		cancel()
+	}
+}
+
+// follow fetches over one connection until that fails, and reports whether the leader has answered at all.
+func (f *fetcher) follow(ctx context.Context) (answered bool, err error) {
+	member := f.m.cfg.Member
+	leader, _ := member.Meta.Image().Broker(f.leader)
+	nc, err := member.Mesh.Stream(ctx, leader.Addr, server.Peer)
+	if err != nil {
+		return false, err
+	}
+	defer nc.Close()
+	defer context.AfterFunc(ctx, func() { _ = nc.Close() })()
+	c := conn{Conn: nc, timeout: f.m.cfg.Timeout}
+	f.session.restart()
+	for ; ; answered = true {
+		req := f.request(time.Now())
+		if len(f.session.asked) == 0 { // all pause
+			if f.session.restart(); !machine.Pause(ctx, time.Duration(req.MaxWaitMillis)*time.Millisecond) {
+				return answered, ctx.Err()
+			}
+			continue
+		}
+		resp, err := c.fetch(req)
+		if err != nil {
+			return answered, err
+		}
+		f.session.answered(resp)
+		f.take(context.WithoutCancel(ctx), resp)
+	}
+}
+
+// request returns the next fetch of the session.
+func (f *fetcher) request(now time.Time) *kmsg.FetchRequest {
+	self, wait := &f.m.cfg.Member.Self, longWait
+	req := kmsg.NewPtrFetchRequest()
+	req.Version, req.MinBytes, req.MaxBytes = fetchVersion, 1, responseBytes
+	req.ReplicaState.ID, req.ReplicaState.Epoch = self.ID, self.Epoch
+	f.session.begin(req)
+	for _, r := range f.copies {
+		if now.Before(r.resume) {
+			wait = min(wait, r.resume.Sub(now)+time.Millisecond)
+			f.session.forget(req, r.id())
+			continue
+		}
+		last := isr.EndOf(r.Log)
+		at := position{r.Epoch, last, r.Log.LogStartOffset(), partitionBytes}
+		r.throttled = false
+		if !slices.Contains(r.State().ISR, self.ID) {
+			wait = min(wait, shortWait)
+			if r.throttled = r.Topic.Config().FollowerThrottled.Has(r.Index, self.ID); r.throttled {
+				at.maxBytes = f.m.Inbound.Allowed(partitionBytes)
+			}
+		}
+		f.session.ask(req, r.id(), at)
+	}
+	req.MaxWaitMillis = int32(wait.Milliseconds())
+	return req
+}
+
+// take applies an answer. Partitions that need an fsync are written side by side.
+func (f *fetcher) take(ctx context.Context, resp *kmsg.FetchResponse) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		for j := range t.Partitions {
+			p := &t.Partitions[j]
+			switch r := f.byID[meta.PartitionID{Topic: t.TopicID, Index: p.Partition}]; {
+			case r == nil:
+			case len(p.RecordBatches) > 0 && r.FlushIsDue():
+				wg.Go(func() { f.settle(r, f.apply(ctx, r, p)) })
+			default:
+				f.settle(r, f.apply(ctx, r, p))
+			}
+		}
+	}
+}
+
+// errReplaced pauses a replica until the manager assigns the partition that has taken its place.
+var errReplaced = errors.New("the partition was replaced")
+
+func (f *fetcher) apply(ctx context.Context, r *replica, p *kmsg.FetchResponseTopicPartition) error {
+	switch {
+	case p.ErrorCode == kerr.OffsetOutOfRange.Code && p.LogStartOffset >= 0:
+		f.m.truncations.Add(1)
+		return cmp.Or(r.Reset(ctx, p.LogStartOffset), errReplaced)
+	case p.ErrorCode != 0:
+		return kerr.ErrorForCode(p.ErrorCode)
+	case p.DivergingEpoch.EndOffset >= 0:
+		f.m.truncations.Add(1)
+		return cmp.Or(r.Truncate(ctx, isr.EpochEnd{Epoch: p.DivergingEpoch.Epoch, End: p.DivergingEpoch.EndOffset}), errReplaced)
+	}
+	f.m.copied.Add(uint64(len(p.RecordBatches)))
+	if r.throttled {
+		f.m.Inbound.Charge(len(p.RecordBatches))
+	}
+	return r.Replicate(ctx, p.RecordBatches, p.HighWatermark, p.LogStartOffset)
+}
+
+// settle pauses a replica after an error. Errors are usual while a change of leader spreads, so only one that lasts is
+// logged.
+func (f *fetcher) settle(r *replica, err error) {
+	if err == nil {
+		r.pause = 0
+		return
+	}
+	before := r.pause
+	r.pause = min(max(2*r.pause, firstPause), longPause)
+	r.resume = time.Now().Add(r.pause)
+	if r.pause == longPause && before < longPause {
+		f.m.cfg.Logger.Warn("a replica can't follow its leader", "topic", r.Topic.Name, "partition", r.Index, "leader", f.leader, "err", err)
+	}
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package topics
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/broker/internal/isr"
+	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/broker/internal/seglog"
+)
+
+// Follows reports whether this broker has a replica that is to copy another broker's.
+func (p *Partition) Follows() bool { return p.Log != nil && p.lead == nil && p.Leader != meta.NoLeader }
+
+// Replicate appends the batches that the leader has answered a fetch with, and takes over its high watermark and log
+// start offset. When it returns, the flush policy holds for the batches: the next fetch acknowledges them.
+func (p *Partition) Replicate(ctx context.Context, batches []byte, hw, start int64) error {
+	p.writing.RLock()
+	defer p.writing.RUnlock()
+	if p.gone != nil {
+		return p.gone
+	}
+	if len(batches) > 0 {
+		err := p.Log.Replicate(batches, p.Epoch, time.Now())
+		if err := errors.Join(p.r.noteFault(err), p.Flush(ctx, p.Log.LogEndOffset())); err != nil {
+			return err
+		}
+	}
+	hw = min(hw, p.Log.LogEndOffset())
+	p.mu.Lock()
+	p.raiseLocked(hw)
+	p.mu.Unlock()
+	if start = min(start, hw); start <= p.Log.LogStartOffset() {
+		return nil
+	}
+	_, err := p.Log.DeleteRecords(start)
+	return p.r.noteFault(err)
+}
+
+// Truncate removes the records that the leader has not, given its answer of [isr.Diverges]. Another partition takes the
+// place of p.
+func (p *Partition) Truncate(ctx context.Context, leader isr.EpochEnd) error {
+	to, committed := isr.Cut(p.Log, leader, p.HighWatermark())
+	level := slog.LevelInfo
+	if committed {
+		level = slog.LevelError
+	}
+	p.r.log.Log(ctx, level, "truncating a replica to its leader's log", "topic", p.Topic.Name, "partition", p.Index,
+		"from", p.Log.LogEndOffset(), "to", to, "committed_records_go", committed, "leader", p.Leader)
+	return p.reopen(ctx, func() (*seglog.Log, error) { return p.Log.Truncate(to) })
+}
+
+// Reset empties a replica that has no offset in common with its leader, whose log begins at start. Another partition
+// takes the place of p.
+func (p *Partition) Reset(ctx context.Context, start int64) error {
+	p.r.log.Info("a replica begins anew at its leader's log start offset", "topic", p.Topic.Name, "partition", p.Index,
+		"log_end_offset", p.Log.LogEndOffset(), "start", start, "leader", p.Leader)
+	return p.reopen(ctx, func() (*seglog.Log, error) { return p.Log.Reset(start) })
+}
+
+// reopen replaces p by a partition of the same state, with the log that open returns.
+func (p *Partition) reopen(ctx context.Context, open func() (*seglog.Log, error)) error {
+	r := p.r
+	r.roles.Lock()
+	defer r.roles.Unlock()
+	if err := p.Gone(); err != nil {
+		return err
+	}
+	p.drop(ErrNotLeader)
+	log, err := open()
+	next := r.successor(ctx, p.Topic, p.State(), log, p.HighWatermark(), err)
+	parts := slices.Clone(p.Topic.Partitions())
+	parts[p.Index] = next
+	r.publish(p.Topic, parts)
+	return next.broken
+}

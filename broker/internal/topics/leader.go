@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package topics
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/broker/internal/isr"
+	"github.com/millrace/millrace/broker/internal/meta"
+)
+
+// SetState takes a later state of the same leader epoch.
+func (p *Partition) SetState(state meta.Partition) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.state = state; p.lead != nil {
+		p.lead.SetState(time.Now(), state)
+		p.advanceLocked()
+		p.waiters.wake()
+	}
+}
+
+// Fetched notes that a follower has the leader's records from start to end. This broker must lead.
+func (p *Partition) Fetched(who isr.Member, start, end int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.lead.Fetched(time.Now(), who, start, end, p.Log.LogEndOffset()) {
+		p.r.News.Signal()
+	}
+	p.advanceLocked()
+	if p.deleting > 0 {
+		p.waiters.wake()
+	}
+}
+
+// Awaits reports whether the high watermark waits for a follower. This broker must lead.
+func (p *Partition) Awaits(follower int32) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lead.Awaits(follower)
+}
+
+// tick looks for followers that lag, and returns the change of the ISR that the leader waits for, or nil.
+func (p *Partition) tick(now time.Time) *isr.Proposal {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.lead.Tick(now, p.Log.LogEndOffset())
+	p.advanceLocked()
+	return p.lead.Proposal()
+}
+
+// anyInSyncLocked returns the first follower of the ISR that fits.
+func (p *Partition) anyInSyncLocked(fits func(f *isr.Follower) bool) (id int32, ok bool) {
+	followers := p.lead.Followers()
+	for i := range followers {
+		if f := &followers[i]; slices.Contains(p.state.ISR, f.ID) && fits(f) {
+			return f.ID, true
+		}
+	}
+	return 0, false
+}
+
+// AwaitDeletion blocks until all followers of the ISR have deleted the records before start too. Its errors are those
+// of [Partition.AwaitHighWatermark]. This broker must lead.
+func (p *Partition) AwaitDeletion(ctx context.Context, start int64) error {
+	count := func(n int) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.deleting += n
+	}
+	count(1)
+	defer count(-1)
+	return p.await(ctx, func() (bool, error) {
+		_, behind := p.anyInSyncLocked(func(f *isr.Follower) bool { return f.Start < start })
+		return !behind, nil
+	})
+}
+
+// Nearest returns a follower of the ISR in a rack from which a consumer can read at offset (KIP-392), unless the
+// leader is in that rack. This broker must lead.
+func (p *Partition) Nearest(rack string, offset int64) (id int32, ok bool) {
+	inRack := func(id int32) bool {
+		b, _ := p.r.broker(id)
+		return b.Rack == rack
+	}
+	if inRack(p.Leader) {
+		return 0, false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.anyInSyncLocked(func(f *isr.Follower) bool { return f.Start <= offset && offset <= f.End && inRack(f.ID) })
+}
+
+// Lags calls fn with the number of offsets that each follower lacks. This broker must lead.
+func (p *Partition) Lags(fn func(follower int32, lag int64)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, f := range p.lead.Followers() {
+		fn(f.ID, p.Log.LogEndOffset()-max(f.End, p.Log.LogStartOffset()))
+	}
+}

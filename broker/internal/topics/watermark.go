@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package topics
+
+import "context"
+
+// advanceLocked moves the leader's high watermark as far as the rules allow.
+func (p *Partition) advanceLocked() {
+	if p.lead != nil {
+		p.raiseLocked(p.lead.Advance(p.local))
+	}
+}
+
+// raiseLocked moves the high watermark up to hw. The counts of bytes grow with each move, also if the bytes were
+// counted at an earlier one.
+func (p *Partition) raiseLocked(hw int64) {
+	if hw <= p.hw || p.gone != nil {
+		return
+	}
+	p.hw, p.visible = hw, max(p.visible+1, p.Log.AppendedBytes())
+	if stable, before := p.Log.Stable(hw); stable > p.stable {
+		if before < 0 {
+			before = p.visible
+		}
+		p.stable, p.settled = stable, max(p.settled+1, before)
+	}
+	p.waiters.wake()
+}
+
+// HighWatermark returns the offset below which all records are acknowledged. That of a follower lags behind the
+// leader's.
+func (p *Partition) HighWatermark() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.hw
+}
+
+// KnowsHighWatermark reports whether this broker leads, and its high watermark is not behind an earlier leader's.
+func (p *Partition) KnowsHighWatermark() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lead != nil && p.lead.KnowsHighWatermark()
+}
+
+// Stable returns the last stable offset.
+func (p *Partition) Stable() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return max(p.stable, p.Log.LogStartOffset())
+}
+
+// VisibleBytes returns how many bytes have come below the high watermark since the start, or with committed,
+// below the last stable offset. A fetch that waits compares two calls to learn how much it could return.
+func (p *Partition) VisibleBytes(committed bool) int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if committed {
+		return p.settled
+	}
+	return p.visible
+}
+
+// AwaitHighWatermark blocks until the high watermark is at end or above. It returns [ErrNotAcknowledged] if
+// ctx ends first, or the error of [Partition.Gone].
+func (p *Partition) AwaitHighWatermark(ctx context.Context, end int64) error {
+	return p.await(ctx, func() (bool, error) { return p.hw >= end, nil })
+}
+
+// AwaitInSync is [Partition.AwaitHighWatermark] that gives up with [ErrUnderMinISR].
+func (p *Partition) AwaitInSync(ctx context.Context, end int64) error {
+	return p.await(ctx, func() (bool, error) {
+		if p.hw < end && p.state.UnderMinISR() {
+			return false, ErrUnderMinISR
+		}
+		return p.hw >= end, nil
+	})
+}
+
+// await blocks until check, which is called under mu, reports true or an error.
+func (p *Partition) await(ctx context.Context, check func() (bool, error)) error {
+	var w *Waiter
+	for {
+		p.mu.Lock()
+		done, err := check()
+		if !done && p.gone != nil {
+			err = p.gone
+		}
+		if done || err != nil {
+			delete(p.waiters, w)
+			p.mu.Unlock()
+			return err
+		}
+		if w == nil {
+			w = NewWaiter()
+			p.waiters.add(w)
+		}
+		p.mu.Unlock()
+		select {
+		case <-w.Wake:
+		case <-ctx.Done():
+			p.Unwatch(w)
+			return ErrNotAcknowledged
+		}
+	}
+}

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package broker
+
+import (
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/broker/internal/server"
+	"github.com/millrace/millrace/broker/internal/topics"
+)
+
+// A node is a broker as the clients of one listener reach it.
+type node struct {
+	id     int32
+	host   string
+	port   int32
+	rack   *string
+	fenced bool
+}
+
+// nodes returns the brokers that have a listener of the name of l. Clients within a process get the first listeners.
+func (b *Broker) nodes(l *server.Listener) (all []node) {
+	if b.cluster == nil {
+		return []node{{id: b.cfg.NodeID, host: l.Host, port: l.Port}}
+	}
+	for other := range b.meta.Image().Brokers.All() {
+		i := slices.IndexFunc(other.Endpoints, func(e meta.Endpoint) bool { return e.Name == l.Name || l == b.localListener() })
+		if i < 0 {
+			continue
+		}
+		n := node{id: other.ID, host: other.Endpoints[i].Host, port: other.Endpoints[i].Port, fenced: other.Fenced}
+		if other.Rack != "" {
+			n.rack = &other.Rack
+		}
+		all = append(all, n)
+	}
+	return all
+}
+
+// liveNodes is nodes without those that are fenced.
+func (b *Broker) liveNodes(l *server.Listener) nodeList {
+	return slices.DeleteFunc(b.nodes(l), func(n node) bool { return n.fenced })
+}
+
+type nodeList []node
+
+func (all nodeList) find(id int32) (node, bool) {
+	if i := slices.IndexFunc(all, func(n node) bool { return n.id == id }); i >= 0 {
+		return all[i], true
+	}
+	return node{}, false
+}
+
+// controller returns the id that clients are told as the controller's. Each broker takes the requests for it.
+func (b *Broker) controller(live nodeList) int32 {
+	if b.cluster != nil {
+		active, _ := b.cluster.Controller()
+		if _, ok := live.find(active.ID); ok {
+			return active.ID
+		}
+	}
+	return b.cfg.NodeID
+}
+
+// A placing is the state of a partition as clients are told it. No list is null: the Java client iterates over them.
+type placing struct {
+	meta.Partition
+	offline []int32
+	code    int16
+}
+
+func placingOf(p *topics.Partition, live nodeList) placing {
+	s := placing{Partition: p.State(), offline: []int32{}}
+	s.LeaderEpoch = p.Epoch
+	if _, ok := live.find(s.Leader); !ok {
+		s.Leader, s.code = meta.NoLeader, kerr.LeaderNotAvailable.Code
+	}
+	for _, id := range s.Replicas {
+		if _, ok := live.find(id); !ok {
+			s.offline = append(s.offline, id)
+		}
+	}
+	s.ISR, s.ELR, s.LastKnownELR = notNull(s.ISR), notNull(s.ELR), notNull(s.LastKnownELR)
+	return s
+}
+
+func notNull(ids []int32) []int32 {
+	if ids == nil {
+		return []int32{}
+	}
+	return ids
+}
+
+// peerAt returns the address for brokers of the one that advertises addr on its first listener.
+func (b *Broker) peerAt(addr string) (string, bool) {
+	if b.cluster == nil {
+		return "", false
+	}
+	for _, n := range b.nodes(b.localListener()) {
+		if net.JoinHostPort(n.host, strconv.Itoa(int(n.port))) == addr {
+			other, ok := b.meta.Image().Broker(n.id)
+			return other.Addr, ok
+		}
+	}
+	return "", false
+}

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/broker/internal/machine"
+	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/broker/internal/txn"
+	"github.com/millrace/millrace/internal/failpoint"
+)
+
+// txnLogs are the partitions as the transaction coordinator sees them. This file has the work on those that this broker
+// leads, transaction_calls.go the way to other leaders.
+type txnLogs Broker
+
+var _ txn.Logs = (*txnLogs)(nil)
+
+// A txnWork is done to the partitions of a transaction.
+type txnWork struct {
+	Places []txn.Place
+	Marker *txn.Marker `json:",omitempty"` // is written; nil: the logs are made durable, and their ends returned
+	// Tickets, if there are any, are those of [txnLogs.tickets] for the places. They keep the marker from being written
+	// after another one.
+	Tickets []ticket `json:",omitempty"`
+	Known   int64    // the offset of the coordinator's metadata
+}
+
+// Flush is that of [txn.Logs].
+func (l *txnLogs) Flush(ctx context.Context, partitions []txn.Partition) ([]int64, error) {
+	places := make([]txn.Place, len(partitions))
+	for i, p := range partitions {
+		places[i].Partition = p
+	}
+	return l.atLeaders(ctx, txnWork{Places: places})
+}
+
+// Mark is that of [txn.Logs].
+func (l *txnLogs) Mark(ctx context.Context, m txn.Marker, places []txn.Place) error {
+	_, err := l.atLeaders(ctx, txnWork{Places: places, Marker: &m})
+	return err
+}
+
+// find returns a partition, nil if it is gone.
+func (l *txnLogs) find(p txn.Partition) *topics.Partition {
+	if t := l.topics.Named(p.Topic); t != nil {
+		return t.Partition(p.Index)
+	}
+	return nil
+}
+
+// work does w here, and waits until the in-sync replicas have the logs as they are then. It returns where they end.
+func (l *txnLogs) work(ctx context.Context, w txnWork) ([]int64, error) {
+	ends, errs := make([]int64, len(w.Places)), make([]error, len(w.Places))
+	parts := make([]*topics.Partition, len(w.Places))
+	var wg sync.WaitGroup
+	for i, p := range w.Places {
+		switch part := l.find(p.Partition); {
+		case part == nil:
+			ends[i] = -1 // no marker is for what takes its place
+		case !part.Leads():
+			errs[i] = topics.ErrNotLeader
+		case w.Marker == nil:
+			parts[i], ends[i] = part, part.Log.LogEndOffset()
+			wg.Go(func() { errs[i] = part.Secure(ctx, ends[i]) })
+		default:
+			errs[i] = l.markOnce(ctx, part, &w, i)
+			parts[i], ends[i] = part, part.Log.LogEndOffset()
+		}
+	}
+	wg.Wait()
+	for i, part := range parts {
+		if part != nil && errs[i] == nil && l.cluster != nil {
+			errs[i] = part.AwaitHighWatermark(ctx, ends[i])
+		}
+		if errors.Is(errs[i], seglog.ErrClosed) && (l.cluster == nil || l.find(w.Places[i].Partition) == nil) {
+			errs[i] = nil // the topic was deleted
+		}
+	}
+	return ends, errors.Join(errs...)
+}
+
+// markOnce writes the marker of w into its place i, unless a newer one is there.
+func (l *txnLogs) markOnce(ctx context.Context, part *topics.Partition, w *txnWork, i int) error {
+	p, marker := w.Places[i], markerAt(*w.Marker, w.Places[i])
+	if i < len(w.Tickets) {
+		if marker.Ticket = w.Tickets[i].Ticket; w.Tickets[i].LeaderEpoch != part.Epoch {
+			return topics.ErrNotLeader
+		}
+	}
+	err := l.mark(ctx, part, marker)
+	if errors.Is(err, seglog.ErrInvalidProducerEpoch) || errors.Is(err, seglog.ErrCoordinatorFenced) {
+		l.log.Warn("a newer producer or coordinator has ended the transaction", "topic", p.Topic, "partition", p.Index, "err", err)
+		return nil
+	}
+	failpoint.Hit(failpoint.TxnMarker)
+	return err
+}
+
+func markerAt(m txn.Marker, p txn.Place) seglog.Marker {
+	return seglog.Marker{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit, Before: p.Before}
+}
+
+// mark writes one marker. In the offsets topic that is the group coordinator's to do.
+func (l *txnLogs) mark(ctx context.Context, part *topics.Partition, m seglog.Marker) error {
+	if part.Topic.Name != offsetsTopic {
+		end, err := part.EndTransaction(m)
+		if err != nil || end == 0 {
+			return err
+		}
+		return part.Flush(ctx, end)
+	}
+	t := machine.Transaction{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, End: &machine.End{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch}}
+	for {
+		if ends, err := part.Log.Ends(m); !ends || l.cluster != nil && part.Gone() != nil {
+			return cmp.Or(err, part.Gone())
+		}
+		code := l.groups.EndTransaction(ctx, part.Index, t)
+		if code != machine.CodeLoading {
+			return kerr.ErrorForCode(code)
+		}
+		if !machine.Pause(ctx, loadPause) {
+			return ctx.Err()
+		}
+	}
+}
+
+// loadPause is the time between two questions to a group coordinator that loads.
+const loadPause = 10 * time.Millisecond
+
+// Open is that of [txn.Logs]. Only the coordinator of a single broker calls it.
+func (l *txnLogs) Open() []txn.Open {
+	var all []txn.Open
+	for p := range l.topics.Partitions() {
+		for _, o := range p.Log.OpenTransactions() {
+			all = append(all, txn.Open{Partition: txn.Partition{Topic: p.Topic.Name, Index: p.Index}, ProducerID: o.ProducerID, ProducerEpoch: o.ProducerEpoch, First: o.First})
+		}
+	}
+	return all
+}

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+)
+
+const envClusterSecret = "MILLRACE_CLUSTER_SECRET"
+
+// onClusterHost stands for the default of --listen in a cluster, until this broker's host is known.
+const onClusterHost = "cluster-host.invalid:9092"
+
+// clusterFlags make a broker one of several.
+type clusterFlags struct {
+	peers      string
+	secretFile string
+}
+
+func (c *clusterFlags) register(f *pflag.FlagSet, cfg *broker.Cluster) {
+	f.StringVar(&c.peers, "cluster", "", "the `hosts` of a cluster's brokers, this one among them, separated by commas: host or host:port (port 9093)")
+	f.StringVar(&c.secretFile, "cluster-secret-file", "", "`file` with the secret that all brokers of the cluster have; or $"+envClusterSecret)
+	f.StringVar(&cfg.Addr, "cluster-addr", "", "this broker's `entry` of --cluster (default: the one that is an address of this machine)")
+	f.StringVar(&cfg.Listen, "cluster-listen", "", "`address` that the listener for other brokers binds to (default: --cluster-addr)")
+	f.StringVar(&cfg.Rack, "rack", "", "`name` of this broker's rack or zone in a cluster")
+}
+
+// begin sets the peers and the secret. It comes before the configs, of which some depend on them.
+func (c *clusterFlags) begin(cfg *broker.Config, f *pflag.FlagSet) error {
+	if !f.Changed("cluster") {
+		for _, name := range []string{"cluster-secret-file", "cluster-addr", "cluster-listen", "rack"} {
+			if f.Changed(name) {
+				return cli.Usagef("--%s needs --cluster", name)
+			}
+		}
+		return nil
+	}
+	if cfg.Cluster.Peers = strings.FieldsFunc(c.peers, func(r rune) bool { return r == ',' || r == ' ' }); len(cfg.Cluster.Peers) == 0 {
+		return cli.Usagef("--cluster is empty")
+	}
+	if !f.Changed("listen") {
+		cfg.Listen = onClusterHost
+	}
+	if c.secretFile == "" {
+		cfg.Cluster.Secret = strings.TrimSpace(os.Getenv(envClusterSecret))
+		return nil
+	}
+	file, err := os.Open(c.secretFile)
+	if err != nil {
+		return fmt.Errorf("--cluster-secret-file: %w", err)
+	}
+	defer file.Close()
+	secret, err := cli.ReadPassword(file, os.Stderr)
+	if err != nil {
+		return fmt.Errorf("--cluster-secret-file: %w", err)
+	}
+	cfg.Cluster.Secret = strings.TrimSpace(secret)
+	return nil
+}
+
+// settleListen has clients come to the host at which other brokers do, unless a flag or a config names an address.
+func settleListen(ctx context.Context, cfg *broker.Config) error {
+	if cfg.Listen != onClusterHost {
+		return nil
+	}
+	addr, err := cfg.Cluster.OwnAddr(ctx, cfg.NodeID)
+	if err != nil {
+		return cli.Usagef("--cluster: %v", err)
+	}
+	host, _, _ := net.SplitHostPort(addr)
+	if bound, _, err := net.SplitHostPort(cfg.Cluster.Listen); err == nil {
+		host = bound
+	}
+	cfg.Listen = net.JoinHostPort(host, "9092")
+	return nil
+}
