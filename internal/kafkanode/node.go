@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package kafkanode runs a real Apache Kafka, one KRaft node on the loopback
-// interface, for tests (package internal/kafkatest) and benchmarks. Maven brings
-// the jars into the cache folder once.
+// Package kafkanode runs a real Apache Kafka, one KRaft node or a cluster of them on
+// the loopback interface, for tests (package internal/kafkatest) and benchmarks.
+// Maven brings the jars into the cache folder once.
 package kafkanode
 
 import (
@@ -67,6 +67,7 @@ type Node struct {
 
 	cfg        Config
 	cp         string
+	id         int
 	controller string    // host:port
 	cmd        *exec.Cmd // nil while it does not run
 	hold       io.WriteCloser
@@ -75,6 +76,20 @@ type Node struct {
 // Start formats a node's storage and runs the node until Stop or Kill. It
 // returns once it serves. A node ends with this process, whatever ends that.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
+	n, err := newNode(cfg, 1)
+	if err != nil {
+		return nil, err
+	}
+	if err := n.configure(); err != nil {
+		return nil, err
+	}
+	if err := n.format(ctx, newClusterID()); err != nil {
+		return nil, err
+	}
+	return n, n.launch()
+}
+
+func newNode(cfg Config, id int) (*Node, error) {
 	cp, err := Classpath()
 	if err != nil {
 		return nil, err
@@ -82,23 +97,29 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.JVM == nil {
 		cfg.JVM = ShortLife
 	}
-	n := &Node{cfg: cfg, cp: cp}
+	n := &Node{cfg: cfg, cp: cp, id: id}
 	if err := WriteLogging(n.path("log4j2.yaml")); err != nil {
 		return nil, err
 	}
-	if err := n.configure(); err != nil {
-		return nil, err
-	}
+	return n, nil
+}
+
+func newClusterID() string {
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails
 	id[0] &= 0x7f           // an id that begins with "-" would be taken for a flag
-	args := append(CommandLine(ShortLife, n.path("log4j2.yaml"), cp, "kafka.tools.StorageTool"),
-		"format", "-t", base64.RawURLEncoding.EncodeToString(id[:]), "-c", n.path("server.properties"))
-	args = append(args, cfg.Format...)
+	return base64.RawURLEncoding.EncodeToString(id[:])
+}
+
+// format runs Kafka's storage tool on the node's folder.
+func (n *Node) format(ctx context.Context, clusterID string) error {
+	args := append(CommandLine(ShortLife, n.path("log4j2.yaml"), n.cp, "kafka.tools.StorageTool"),
+		"format", "-t", clusterID, "-c", n.path("server.properties"))
+	args = append(args, n.cfg.Format...)
 	if out, err := exec.CommandContext(ctx, "java", args...).CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("format Apache Kafka's storage: %w\n%s", err, out)
+		return fmt.Errorf("format Apache Kafka's storage: %w\n%s", err, out)
 	}
-	return n, n.launch()
+	return nil
 }
 
 // WriteLogging writes the logging configuration that CommandLine is given.
@@ -117,36 +138,57 @@ func CommandLine(jvm []string, logging, classpath, class string) []string {
 
 func (n *Node) path(name string) string { return filepath.Join(n.cfg.Dir, name) }
 
-// configure writes server.properties with ports that are free now.
-func (n *Node) configure() error {
-	names := append([]string{"PLAINTEXT"}, n.cfg.Listeners...)
-	addrs, err := FreeAddrs(len(names) + 1)
+// configure writes the server.properties of a single node.
+func (n *Node) configure() error { return configure([]*Node{n}) }
+
+// configure writes the server.properties of the nodes of one cluster, with ports that are free now.
+func configure(nodes []*Node) error {
+	names := append([]string{"PLAINTEXT"}, nodes[0].cfg.Listeners...)
+	free, err := FreeAddrs(len(nodes) * (len(names) + 1))
 	if err != nil {
 		return err
 	}
-	n.Addr, n.controller, n.Addrs = addrs[0], addrs[len(names)], map[string]string{}
-	var listeners, protocols []string
-	for i, name := range names {
-		n.Addrs[name] = addrs[i]
-		listeners, protocols = append(listeners, name+"://"+addrs[i]), append(protocols, name+":"+name)
+	var voters []string
+	for i, n := range nodes {
+		addrs := free[i*(len(names)+1):]
+		n.Addr, n.controller, n.Addrs = addrs[0], addrs[len(names)], map[string]string{}
+		for j, name := range names {
+			n.Addrs[name] = addrs[j]
+		}
+		voters = append(voters, fmt.Sprintf("%d@%s", n.id, n.controller))
 	}
+	for _, n := range nodes {
+		if err := n.writeProperties(names, voters); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeProperties writes server.properties. Internal topics have three replicas, two of them in sync, if there are enough voters.
+func (n *Node) writeProperties(names, voters []string) error {
+	var listeners, protocols []string
+	for _, name := range names {
+		listeners, protocols = append(listeners, name+"://"+n.Addrs[name]), append(protocols, name+":"+name)
+	}
+	replicas, inSync := strconv.Itoa(min(len(voters), 3)), strconv.Itoa(min(len(voters), 2))
 	lines := append([]string{
 		"process.roles=broker,controller",
-		"node.id=1",
-		"controller.quorum.voters=1@" + n.controller,
+		"node.id=" + strconv.Itoa(n.id),
+		"controller.quorum.voters=" + strings.Join(voters, ","),
 		"listeners=" + strings.Join(listeners, ",") + ",CONTROLLER://" + n.controller,
 		"advertised.listeners=" + strings.Join(listeners, ","),
 		"controller.listener.names=CONTROLLER",
 		"listener.security.protocol.map=" + strings.Join(protocols, ",") + ",CONTROLLER:PLAINTEXT",
 		"inter.broker.listener.name=PLAINTEXT",
 		"log.dirs=" + n.path("logs"),
-		"offsets.topic.replication.factor=1",
+		"offsets.topic.replication.factor=" + replicas,
 		"offsets.topic.num.partitions=4",
-		"transaction.state.log.replication.factor=1",
-		"transaction.state.log.min.isr=1",
+		"transaction.state.log.replication.factor=" + replicas,
+		"transaction.state.log.min.isr=" + inSync,
 		"transaction.state.log.num.partitions=4",
-		"share.coordinator.state.topic.replication.factor=1",
-		"share.coordinator.state.topic.min.isr=1",
+		"share.coordinator.state.topic.replication.factor=" + replicas,
+		"share.coordinator.state.topic.min.isr=" + inSync,
 		"group.initial.rebalance.delay.ms=0",
 	}, n.cfg.Props...)
 	text := strings.Join(lines, "\n") + "\n"
