@@ -69,6 +69,7 @@ func main() {
 	flag.Usage = func() {
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] [exactly-once] [topology or name of a workload | start | restore | latency | recovery | queries | broker | quotas | engine | patterns] ...")
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] nexmark [q0 ... q9 | q11 | q12 | q17 | q18 | table-join | foreign-key-join] ...")
+		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] cluster [loads | failover]")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
@@ -153,6 +154,13 @@ func (b *bench) run(ctx context.Context, out string) (err error) {
 		err = os.RemoveAll(b.dir)
 	}()
 	r := &report{kind: b.kind(), machine: machine(ctx), cpus: b.cpus}
+	if b.wantsCluster() {
+		if err := b.clusters(ctx, r); err != nil { // what was measured before is kept
+			r.failed = append(r.failed, err)
+		}
+		r.took = time.Since(b.begin)
+		return errors.Join(errors.Join(r.failed...), r.write(os.Stdout, out))
+	}
 	if b.wants("engine") { // first: it needs no Java
 		if err := b.engine(ctx, r); err != nil {
 			return fmt.Errorf("engine: %w", err)
@@ -178,6 +186,9 @@ func (b *bench) run(ctx context.Context, out string) (err error) {
 func (b *bench) kind() string {
 	if b.scale == 1 {
 		return ""
+	}
+	if b.wantsCluster() {
+		return "short rounds and a cold JVM: good for a look, not for a claim"
 	}
 	return fmt.Sprintf("%g of the records, %d warm repetitions: good for a look, not for a claim", b.scale, b.warm)
 }

@@ -34,6 +34,7 @@ type report struct {
 	queries   []queried
 	quotas    []quotaRun
 	loads     []brokerLoad
+	cluster   *clusterReport // nil unless the run is the group cluster
 }
 
 // A row is one side of a workload.

@@ -29,6 +29,38 @@ func processorTime(pid int) (time.Duration, error) {
 	return time.Duration(at.Nano()), nil
 }
 
+// compilerTime returns the processor time of a JVM's just-in-time compilers; 0 for any other process.
+func compilerTime(pid int) (time.Duration, error) {
+	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", pid))
+	if err != nil {
+		return 0, fmt.Errorf("list the threads of process %d: %w", pid, err)
+	}
+	var sum time.Duration
+	for _, thread := range threads {
+		if name, _ := os.ReadFile(filepath.Join(thread, "comm")); !strings.Contains(string(name), " CompilerThre") {
+			continue // another thread, or one that has ended
+		}
+		var ran time.Duration
+		stat, err := os.ReadFile(filepath.Join(thread, "schedstat"))
+		if err == nil {
+			_, err = fmt.Sscan(string(stat), &ran)
+		}
+		if err != nil {
+			return 0, fmt.Errorf("measure the compilers of process %d: %w", pid, err)
+		}
+		sum += ran
+	}
+	return sum, nil
+}
+
+// suspend stops a process until resume is called. Its connections stay open.
+func suspend(pid int) (resume func() error, err error) {
+	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
+		return nil, fmt.Errorf("suspend process %d: %w", pid, err)
+	}
+	return func() error { return syscall.Kill(pid, syscall.SIGCONT) }, nil
+}
+
 // drop has the system forget what it holds of the segments in a broker's folder: the
 // next to read them reads the disk.
 func drop(dir string) error {

@@ -14,5 +14,13 @@ func processorTime(int) (time.Duration, error) {
 	return 0, errors.New("measure: Linux is needed")
 }
 
+// compilerTime is known on Linux only.
+func compilerTime(pid int) (time.Duration, error) { return processorTime(pid) }
+
+// suspend works on Linux only.
+func suspend(int) (resume func() error, err error) {
+	return nil, errors.New("suspend a process: Linux is needed")
+}
+
 // drop does nothing: the benchmarks measure on Linux.
 func drop(string) error { return nil }

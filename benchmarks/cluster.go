@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/kafkanode"
+)
+
+const (
+	clusterSize = 3
+	// clusterPatience bounds every wait for a cluster.
+	clusterPatience = 90 * time.Second
+)
+
+// A cluster is the running brokers of one side. The member at index i has the node id i+1.
+type cluster struct {
+	name    string
+	members []member
+	admin   *kgo.Client
+}
+
+// A member is the process of one broker. Its address outlasts a restart.
+type member interface {
+	addr() string
+	pid() (int, error)
+	kill() // as kill -9; does nothing if it does not run
+	restart(context.Context) error
+}
+
+// wantsCluster reports whether the run is the group cluster.
+func (b *bench) wantsCluster() bool { return len(b.only) > 0 && b.only[0] == "cluster" }
+
+// clusters measures three brokers of Millrace and then three of Apache Kafka. The sides run one after the other,
+// because idle JVMs still compile and would delay the other side.
+func (b *bench) clusters(ctx context.Context, r *report) error {
+	r.cluster = &clusterReport{plan: b.clusterPlan()}
+	for _, part := range b.only[1:] {
+		if part != "loads" && part != "failover" {
+			return fmt.Errorf("cluster has the parts loads and failover, not %q", part)
+		}
+	}
+	if b.needs(theirs) {
+		if _, err := kafkanode.Classpath(); err != nil {
+			return fmt.Errorf("the comparison needs Apache Kafka: %w", err)
+		}
+	}
+	var errs []error
+	for _, side := range []struct {
+		name  string
+		start func(context.Context) ([]member, error)
+	}{{ours, b.startOurCluster}, {theirs, b.startTheirCluster}} {
+		if !b.needs(side.name) || ctx.Err() != nil {
+			continue
+		}
+		members, err := side.start(ctx)
+		if err == nil {
+			b.say("%s: %d brokers serve", side.name, len(members))
+			err = b.measureCluster(ctx, &cluster{name: side.name, members: members}, r.cluster)
+		}
+		killAll(members)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", side.name, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// A clusterPlan says what the group measures, and for how long.
+type clusterPlan struct {
+	loads    []clusterLoad
+	round    time.Duration  // of one load
+	warmUp   map[string]int // rounds that do not count, by side
+	measured int            // rounds
+	faults   []fault
+}
+
+// clusterPlan fits the group into six minutes, or into 90 s with -quick.
+func (b *bench) clusterPlan() clusterPlan {
+	p := clusterPlan{loads: clusterLoads(), round: 4 * time.Second, warmUp: map[string]int{ours: 1, theirs: 7}, measured: 3, faults: faults()}
+	if b.quick {
+		p.round, p.warmUp[theirs], p.measured = 2*time.Second, 1, 1
+	}
+	switch parts := b.only[1:]; {
+	case len(parts) == 0 && b.quick: // two faults that need no restart
+		p.faults = []fault{p.faults[0], p.faults[len(p.faults)-1]}
+	case len(parts) == 0:
+	case !slices.Contains(parts, "loads"):
+		p.loads = nil
+	case !slices.Contains(parts, "failover"):
+		p.faults = nil
+	}
+	return p
+}
+
+func (b *bench) measureCluster(ctx context.Context, c *cluster, r *clusterReport) (err error) {
+	if c.admin, err = c.client(impatient()...); err != nil {
+		return err
+	}
+	defer c.admin.Close()
+	if len(r.plan.loads) > 0 {
+		if err := b.loadCluster(ctx, c, r); err != nil {
+			return err
+		}
+	}
+	return b.failovers(ctx, c, r)
+}
+
+func killAll(members []member) {
+	for _, m := range members {
+		m.kill()
+	}
+}
+
+// client opens a client that knows all members, and produces uncompressed to the partition that a record names.
+func (c *cluster) client(opts ...kgo.Opt) (*kgo.Client, error) {
+	var seeds []string
+	for _, m := range c.members {
+		seeds = append(seeds, m.addr())
+	}
+	client, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.SeedBrokers(seeds...), kgo.RequiredAcks(kgo.AllISRAcks()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	}, opts...)...)
+	if err != nil {
+		return nil, fmt.Errorf("open a client: %w", err)
+	}
+	return client, nil
+}
+
+// create makes a topic with a replica on every member and a partition for each of leaders, and waits until these lead.
+func (c *cluster) create(ctx context.Context, topic string, leaders ...int32) error {
+	size := int32(len(c.members))
+	t := kmsg.NewCreateTopicsRequestTopic()
+	t.Topic, t.NumPartitions, t.ReplicationFactor = topic, -1, -1
+	t.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new(fmt.Sprint(size/2 + 1))}}
+	for p, leader := range leaders {
+		a := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(p)}
+		for i := range size {
+			a.Replicas = append(a.Replicas, (leader-1+i)%size+1)
+		}
+		t.ReplicaAssignment = append(t.ReplicaAssignment, a)
+	}
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = append(req.Topics, t)
+	resp, err := req.RequestWith(ctx, c.admin)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+	}
+	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) { // the client may have sent the request twice
+		return fmt.Errorf("make topic %s: %w", topic, err)
+	}
+	return c.awaitInSync(ctx, topic, leaders...)
+}
+
+// awaitInSync waits until every member says that all replicas of a topic are in sync, and that its first partitions
+// have the given leaders.
+func (c *cluster) awaitInSync(ctx context.Context, topic string, leaders ...int32) error {
+	return await(ctx, "the replicas of "+topic, func(ctx context.Context) error {
+		for i := range c.members {
+			req := kmsg.NewPtrMetadataRequest()
+			req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+			resp, err := req.RequestWith(ctx, c.admin.Broker(i+1))
+			if err == nil {
+				err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+			}
+			if err != nil {
+				return fmt.Errorf("broker %d: %w", i+1, err)
+			}
+			for _, p := range resp.Topics[0].Partitions {
+				if len(p.ISR) < len(c.members) || int(p.Partition) < len(leaders) && p.Leader != leaders[p.Partition] {
+					return fmt.Errorf("broker %d: partition %d has the leader %d and %v in sync", i+1, p.Partition, p.Leader, p.ISR)
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// remove deletes a topic.
+func (c *cluster) remove(ctx context.Context, topic string) error {
+	if _, err := kadm.NewClient(c.admin).DeleteTopic(ctx, topic); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return fmt.Errorf("delete topic %s: %w", topic, err)
+	}
+	return nil
+}
+
+// controller returns the id of the active controller. Metadata would not do: there Apache Kafka names any broker.
+func (c *cluster) controller(ctx context.Context) (id int32, err error) {
+	err = await(ctx, "a controller", func(ctx context.Context) error {
+		req := kmsg.NewPtrDescribeQuorumRequest()
+		req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
+		resp, err := req.RequestWith(ctx, c.admin)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err != nil {
+			return err
+		}
+		p := resp.Topics[0].Partitions[0]
+		if id = p.LeaderID; p.ErrorCode == 0 && id < 1 {
+			return errors.New("the quorum has no leader")
+		}
+		return kerr.ErrorForCode(p.ErrorCode)
+	})
+	return id, err
+}
+
+// await calls check until it succeeds. After clusterPatience it returns the last error.
+func await(ctx context.Context, what string, check func(context.Context) error) error {
+	poll := time.NewTicker(100 * time.Millisecond)
+	defer poll.Stop()
+	for deadline := time.Now().Add(clusterPatience); ; <-poll.C {
+		err := check(ctx)
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil || time.Now().After(deadline) {
+			return fmt.Errorf("wait for %s: %w", what, err)
+		}
+	}
+}

@@ -1,0 +1,228 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	probeEvery   = 10 * time.Millisecond // between two records of the producer
+	probeRecords = 100                   // acknowledged before a fault, and of those sent after it
+
+	retryBackoff   = 100 * time.Millisecond
+	requestTimeout = time.Second
+)
+
+// impatient returns the options of a client that notices a new leader soon. With franz-go's defaults, 5 s between two
+// requests for metadata and 20 s for an answer, the benchmark would measure the client.
+func impatient() []kgo.Opt {
+	return []kgo.Opt{
+		kgo.RetryBackoffFn(func(int) time.Duration { return retryBackoff }), kgo.MetadataMinAge(retryBackoff),
+		kgo.ProduceRequestTimeout(requestTimeout / 2), kgo.RequestTimeoutOverhead(requestTimeout / 2),
+	}
+}
+
+// A fault happens to the leader of a partition.
+type fault struct {
+	silent     bool // SIGSTOP in place of kill -9
+	controller bool // the leader is the active controller too
+}
+
+// faults has the kills last: the final one needs no restart.
+func faults() []fault {
+	return []fault{{silent: true}, {silent: true, controller: true}, {}, {controller: true}}
+}
+
+func (f fault) String() string {
+	signal, whom := "kill -9", "a leader"
+	if f.silent {
+		signal = "SIGSTOP"
+	}
+	if f.controller {
+		whom = "a leader that is the controller"
+	}
+	return signal + " of " + whom
+}
+
+// A failover is the longest time that a producer was without an acknowledgement around a fault.
+type failover struct {
+	fault fault
+	on    string
+	gap   time.Duration
+}
+
+// failovers applies the faults one after the other, each to a whole cluster and a topic of its own.
+func (b *bench) failovers(ctx context.Context, c *cluster, r *clusterReport) error {
+	for i, f := range r.plan.faults {
+		topic := fmt.Sprintf("failover-%d", i)
+		gap, mend, err := c.failover(ctx, f, topic)
+		if err != nil {
+			return fmt.Errorf("%s: %w", f, err)
+		}
+		b.say("%s: %s: %.2f s without an acknowledgement", c.name, f, gap.Seconds())
+		r.failovers = append(r.failovers, failover{f, c.name, gap})
+		if i == len(r.plan.faults)-1 {
+			break
+		}
+		if err = mend(); err == nil {
+			err = c.awaitInSync(ctx, topic)
+		}
+		if err != nil {
+			return fmt.Errorf("after %s: %w", f, err)
+		}
+	}
+	return nil
+}
+
+// failover applies a fault to the leader of a new topic while a producer writes to it. mend brings the broker back.
+func (c *cluster) failover(ctx context.Context, f fault, topic string) (gap time.Duration, mend func() error, err error) {
+	controller, err := c.controller(ctx)
+	if err != nil {
+		return 0, nil, err
+	}
+	leader := controller
+	if !f.controller {
+		leader = controller%int32(len(c.members)) + 1
+	}
+	if err := c.create(ctx, topic, leader); err != nil {
+		return 0, nil, err
+	}
+	client, err := c.client(append(impatient(), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0))...)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer client.Close()
+	p := startProbe(ctx, client)
+	defer p.stop()
+	if err := p.await(ctx, probeRecords); err != nil {
+		return 0, nil, err
+	}
+	if err := c.awaitInSync(ctx, topic, leader); err != nil {
+		return 0, nil, err
+	}
+	if now, err := c.controller(ctx); err != nil || now != controller {
+		return 0, nil, errors.Join(err, fmt.Errorf("broker %d is no longer the controller before the fault", controller))
+	}
+	_, before := p.progress()
+	if mend, err = f.apply(ctx, c.members[leader-1]); err != nil {
+		return 0, nil, err
+	}
+	sent, _ := p.progress()
+	if err := p.await(ctx, sent+probeRecords); err != nil {
+		return 0, nil, err
+	}
+	p.stop()
+	_, acks := p.progress()
+	return longestGap(acks[len(before)-1:]), mend, readBack(ctx, client, topic, len(acks))
+}
+
+// apply returns once the member answers no more.
+func (f fault) apply(ctx context.Context, m member) (mend func() error, err error) {
+	if !f.silent {
+		m.kill()
+		return func() error { return m.restart(ctx) }, nil
+	}
+	pid, err := m.pid()
+	if err != nil {
+		return nil, err
+	}
+	return suspend(pid)
+}
+
+// A probe produces numbered records at a steady rate, and notes when each is acknowledged.
+type probe struct {
+	stop func()
+
+	mu   sync.Mutex
+	sent int
+	acks []time.Time
+	err  error // of the first record that failed
+}
+
+func startProbe(ctx context.Context, client *kgo.Client) *probe {
+	running, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	p := &probe{stop: func() { cancel(); wg.Wait() }}
+	wg.Go(func() {
+		tick := time.NewTicker(probeEvery)
+		defer tick.Stop()
+		for n := 0; running.Err() == nil; n++ {
+			p.mu.Lock()
+			p.sent++
+			p.mu.Unlock()
+			client.Produce(ctx, &kgo.Record{Value: binary.BigEndian.AppendUint64(nil, uint64(n))}, p.answered)
+			<-tick.C
+		}
+	})
+	return p
+}
+
+func (p *probe) answered(_ *kgo.Record, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.err == nil {
+		if p.err = err; err == nil {
+			p.acks = append(p.acks, time.Now())
+		}
+	}
+}
+
+// progress returns the number of records sent, and the times of the acknowledgements so far.
+func (p *probe) progress() (sent int, acks []time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.sent, p.acks
+}
+
+// await waits until n records are acknowledged, or one has failed.
+func (p *probe) await(ctx context.Context, n int) error {
+	var failed error
+	err := await(ctx, "acknowledgements", func(context.Context) error {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if failed = p.err; failed == nil && len(p.acks) < n {
+			return fmt.Errorf("%d of %d have come", len(p.acks), n)
+		}
+		return nil
+	})
+	if failed != nil {
+		return fmt.Errorf("produce: %w", failed)
+	}
+	return err
+}
+
+// longestGap returns the longest time between two neighbours.
+func longestGap(times []time.Time) (gap time.Duration) {
+	for i := 1; i < len(times); i++ {
+		gap = max(gap, times[i].Sub(times[i-1]))
+	}
+	return gap
+}
+
+// readBack checks that a topic begins with the first n records of a probe, each once and in order.
+func readBack(ctx context.Context, client *kgo.Client, topic string, n int) error {
+	ctx, cancel := context.WithTimeout(ctx, clusterPatience)
+	defer cancel()
+	client.AddConsumeTopics(topic)
+	for next := 0; next < n; {
+		fetches := client.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return fmt.Errorf("read back, %d of %d acknowledged records so far: %w", next, n, err)
+		}
+		for _, r := range fetches.Records() {
+			if got := binary.BigEndian.Uint64(r.Value); got != uint64(next) {
+				return fmt.Errorf("read back: offset %d has record %d, want %d", r.Offset, got, next)
+			}
+			next++
+		}
+	}
+	return nil
+}

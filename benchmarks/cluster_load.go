@@ -1,0 +1,254 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	loadTopic      = "load"
+	loadPartitions = 2 * clusterSize
+)
+
+// A clusterLoad is a steady stream of equal batches that go to the partitions in turn. The rate is fixed so that both
+// sides get the same requests: at full speed a slower side would get larger batches, which cost less per record.
+type clusterLoad struct {
+	size    int // bytes of a value
+	batch   int // records
+	batches int // per second
+}
+
+func clusterLoads() []clusterLoad {
+	return []clusterLoad{
+		{size: 100, batch: 10, batches: 500},
+		{size: 100, batch: 500, batches: 200},
+		{size: 1024, batch: 950, batches: 40}, // a batch is just below Kafka's limit of 1 MB
+	}
+}
+
+func (l clusterLoad) String() string {
+	return fmt.Sprintf("%d B, %d records/s in batches of %d", l.size, l.batch*l.batches, l.batch)
+}
+
+// A loadRound is what a load took for some seconds. Processor time and memory are those of all brokers together.
+type loadRound struct {
+	records, batches int
+	cpu              time.Duration // without the compilers
+	compilers        time.Duration
+	memory           int64           // bytes resident at the end
+	acked, read      []time.Duration // per batch, from its intended time of sending
+}
+
+// A loadRun is all rounds of one load on one side.
+type loadRun struct {
+	load             clusterLoad
+	on               string
+	warmUp, measured []loadRound
+}
+
+// A loadDriver is a producer, and a consumer that reads along.
+type loadDriver struct {
+	cluster            *cluster
+	producer, consumer *kgo.Client
+	written            batchCounter
+}
+
+// batchCounter counts the batches that a client has produced.
+type batchCounter struct{ atomic.Int64 }
+
+// OnProduceBatchWritten implements kgo.HookProduceBatchWritten.
+func (n *batchCounter) OnProduceBatchWritten(kgo.BrokerMetadata, string, int32, kgo.ProduceBatchMetrics) {
+	n.Add(1)
+}
+
+// loadCluster runs the loads in turn, round after round, so that a JVM has compiled the code of all before any counts.
+func (b *bench) loadCluster(ctx context.Context, c *cluster, r *clusterReport) (err error) {
+	leaders := make([]int32, loadPartitions)
+	for p := range leaders {
+		leaders[p] = int32(p%len(c.members) + 1)
+	}
+	if err := c.create(ctx, loadTopic, leaders...); err != nil {
+		return err
+	}
+	d := &loadDriver{cluster: c}
+	// ProduceSync ends the linger, which only keeps the client from sending a part of a batch.
+	if d.producer, err = c.client(kgo.DefaultProduceTopic(loadTopic), kgo.ProducerLinger(time.Second), kgo.WithHooks(&d.written)); err != nil {
+		return err
+	}
+	defer d.producer.Close()
+	if d.consumer, err = c.client(kgo.ConsumeTopics(loadTopic), kgo.MetadataMinAge(retryBackoff)); err != nil {
+		return err
+	}
+	defer d.consumer.Close()
+	// One record per partition opens all connections.
+	if _, err := d.run(ctx, clusterLoad{size: 1, batch: 1, batches: 100 * loadPartitions}, 10*time.Millisecond); err != nil {
+		return err
+	}
+	plan := r.plan
+	runs := make([]loadRun, len(plan.loads))
+	for round := range plan.warmUp[c.name] + plan.measured {
+		for i, l := range plan.loads {
+			bytes := float64(len(c.members)*l.batches*l.batch*(l.size+16)) * plan.round.Seconds()
+			if err := touch(filepath.Join(b.dir, "touched"), int(bytes)); err != nil {
+				return err
+			}
+			x, err := d.run(ctx, l, plan.round)
+			if err != nil {
+				return fmt.Errorf("%s: %w", l, err)
+			}
+			runs[i].load, runs[i].on = l, c.name
+			kind, rounds := "measured", &runs[i].measured
+			if round < plan.warmUp[c.name] {
+				kind, rounds = "warm-up", &runs[i].warmUp
+			}
+			*rounds = append(*rounds, x)
+			b.say("%s: %s, %s: %.2f us per record (and compilers %.2f), %.0f records per batch, %d MiB, p99 %s ms", c.name, l, kind,
+				x.perRecord(), per(x.compilers, x.records), float64(x.records)/float64(x.batches), x.memory>>20, ms(quantiles(x.acked).p99))
+		}
+	}
+	r.loads = append(r.loads, runs...)
+	if b.profs != "" && c.name == ours {
+		if err := d.profile(ctx, plan, b.profs); err != nil {
+			return err
+		}
+	}
+	d.consumer.PurgeTopicsFromClient(loadTopic)
+	return c.remove(ctx, loadTopic)
+}
+
+// profile runs each load once more, and writes a processor profile of each of Millrace's brokers to a folder.
+func (d *loadDriver) profile(ctx context.Context, plan clusterPlan, dir string) error {
+	for _, l := range plan.loads {
+		errs := make([]error, len(d.cluster.members))
+		var wg sync.WaitGroup
+		for i, m := range d.cluster.members {
+			if m, ok := m.(*ourMember); ok {
+				file := filepath.Join(dir, fmt.Sprintf("cluster-%dx%d-broker-%d.cpu", l.batch, l.size, i+1))
+				wg.Go(func() { errs[i] = m.profile(ctx, plan.round, file) })
+			}
+		}
+		_, err := d.run(ctx, l, plan.round)
+		wg.Wait()
+		if err := errors.Join(append(errs, err)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// run sends a load for a time, and returns once every record is acknowledged and read.
+func (d *loadDriver) run(ctx context.Context, l clusterLoad, length time.Duration) (loadRound, error) {
+	ctx, cancel := context.WithTimeout(ctx, length+clusterPatience)
+	defer cancel()
+	batches := int(length * time.Duration(l.batches) / time.Second)
+	before, err := d.cluster.used()
+	if err != nil {
+		return loadRound{}, err
+	}
+	d.written.Store(0)
+	begin := time.Now()
+	var acked []time.Duration
+	var sendErr error
+	var wg sync.WaitGroup
+	wg.Go(func() { acked, sendErr = d.send(ctx, l, batches, begin) })
+	read, err := d.read(ctx, batches*l.batch, begin)
+	wg.Wait()
+	if err := errors.Join(sendErr, err); err != nil {
+		return loadRound{}, err
+	}
+	after, err := d.cluster.used()
+	return loadRound{
+		records: batches * l.batch, batches: int(d.written.Load()), acked: acked, read: read,
+		cpu: after.cpu - before.cpu, compilers: after.compilers - before.compilers, memory: after.memory,
+	}, err
+}
+
+// send produces each batch at its time, without waiting for earlier ones, and returns their latencies.
+// The key of a batch's last record is that time, counted from begin.
+func (d *loadDriver) send(ctx context.Context, l clusterLoad, batches int, begin time.Time) ([]time.Duration, error) {
+	value := make([]byte, l.size)
+	acked, errs := make([]time.Duration, batches), make([]error, batches)
+	var wg sync.WaitGroup
+	for i := range batches {
+		records := make([]*kgo.Record, l.batch)
+		for j := range records {
+			records[j] = &kgo.Record{Partition: int32(i % loadPartitions), Value: value}
+		}
+		due := time.Duration(i) * time.Second / time.Duration(l.batches)
+		records[l.batch-1].Key = binary.BigEndian.AppendUint64(nil, uint64(due))
+		select {
+		case <-time.After(due - time.Since(begin)):
+		case <-ctx.Done():
+			return nil, fmt.Errorf("produce: %w", ctx.Err())
+		}
+		wg.Go(func() {
+			errs[i] = d.producer.ProduceSync(ctx, records...).FirstErr()
+			acked[i] = time.Since(begin) - due
+		})
+	}
+	// The context does not end the wait for a batch that is on its way, but closing the client does.
+	defer context.AfterFunc(ctx, d.producer.Close)()
+	wg.Wait()
+	for _, err := range errs {
+		if err != nil {
+			return nil, fmt.Errorf("produce: %w", err)
+		}
+	}
+	return acked, nil
+}
+
+// read consumes exactly want records and returns the latencies of their batches.
+func (d *loadDriver) read(ctx context.Context, want int, begin time.Time) (times []time.Duration, err error) {
+	got := 0
+	for got < want {
+		fetches := d.consumer.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return nil, fmt.Errorf("consume, %d of %d records so far: %w", got, want, err)
+		}
+		now := time.Since(begin)
+		fetches.EachRecord(func(r *kgo.Record) {
+			if got++; r.Key != nil {
+				times = append(times, now-time.Duration(binary.BigEndian.Uint64(r.Key)))
+			}
+		})
+	}
+	if got > want {
+		return nil, fmt.Errorf("consumed %d records, but produced %d", got, want)
+	}
+	return times, nil
+}
+
+// used returns the processor time of all members since their start, and their memory now.
+func (c *cluster) used() (sum loadRound, err error) {
+	for _, m := range c.members {
+		pid, err := m.pid()
+		if err != nil {
+			return sum, err
+		}
+		compilers, err := compilerTime(pid)
+		if err != nil {
+			return sum, err
+		}
+		u, err := used(pid)
+		if err != nil {
+			return sum, err
+		}
+		sum.cpu += u.cpu - compilers
+		sum.compilers += compilers
+		sum.memory += u.now
+	}
+	return sum, nil
+}
+
+// perRecord returns the microseconds of processor time per record.
+func (x loadRound) perRecord() float64 { return per(x.cpu, x.records) }

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/internal/kafkanode"
+)
+
+// The targets: the largest share of Apache Kafka's figure that Millrace's may be.
+const (
+	processorTarget = 0.5
+	memoryTarget    = 0.1
+	failoverTarget  = 0.5
+)
+
+// A clusterReport is what the group cluster has found.
+type clusterReport struct {
+	plan      clusterPlan
+	loads     []loadRun
+	failovers []failover
+}
+
+func (r *clusterReport) configurations(b *strings.Builder) {
+	fmt.Fprintf(b, "- both sides, one after the other: %d brokers that are the controller quorum too, %[1]d replicas, min.insync.replicas=2, default timings, flushing left to the system\n", clusterSize)
+	b.WriteString("- clients: franz-go on the same processors, idempotent, acks=all, no compression\n")
+	fmt.Fprintf(b, "- Apache Kafka %s: %s\n", kafkanode.Version, strings.Join(kafkaJVM, " "))
+}
+
+func (r *report) clusterTables(b *strings.Builder) {
+	if r.cluster != nil {
+		r.cluster.targetTable(b)
+		r.cluster.loadTable(b)
+		r.cluster.failoverTable(b)
+	}
+}
+
+// sorted returns the measured rounds, the cheapest first.
+func (x loadRun) sorted() []loadRound {
+	return slices.SortedFunc(slices.Values(x.measured), func(a, b loadRound) int { return cmp.Compare(a.cpu, b.cpu) })
+}
+
+func (x loadRun) median() loadRound { return x.sorted()[len(x.measured)/2] }
+
+// memory returns the most MiB that were resident at the end of a measured round.
+func (x loadRun) memory() float64 {
+	var most int64
+	for _, round := range x.measured {
+		most = max(most, round.memory)
+	}
+	return float64(most) / (1 << 20)
+}
+
+// targetTable compares the figures that both sides have.
+func (r *clusterReport) targetTable(b *strings.Builder) {
+	var rows strings.Builder
+	row := func(what string, decimals int, our, their, target float64) {
+		verdict := "met"
+		if our > target*their {
+			verdict = "missed"
+		}
+		fmt.Fprintf(&rows, "| %s | %.*f | %.*f | %.3f | %g: %s |\n", what, decimals, our, decimals, their, our/their, target, verdict)
+	}
+	for _, our := range r.loads {
+		for _, their := range r.loads {
+			if our.on == ours && their.on == theirs && our.load == their.load {
+				row(our.load.String()+": us per record", 2, our.median().perRecord(), their.median().perRecord(), processorTarget)
+				row(our.load.String()+": MiB resident", 0, our.memory(), their.memory(), memoryTarget)
+			}
+		}
+	}
+	for _, our := range r.failovers {
+		for _, their := range r.failovers {
+			if our.on == ours && their.on == theirs && our.fault == their.fault {
+				row(our.fault.String()+": s without an acknowledgement", 2, our.gap.Seconds(), their.gap.Seconds(), failoverTarget)
+			}
+		}
+	}
+	if rows.Len() > 0 {
+		heading(b, "Three brokers of Millrace beside three of Apache Kafka", "| | Millrace | Apache Kafka | share | target, at most |", "|---|--:|--:|--:|---|")
+		b.WriteString(rows.String() + "\n")
+	}
+}
+
+func (r *clusterReport) loadTable(b *strings.Builder) {
+	if len(r.loads) == 0 {
+		return
+	}
+	heading(b, fmt.Sprintf("Replicated produce to %d partitions, with a consumer reading along; processor time and memory of the three brokers together", loadPartitions),
+		"| load | on | us per record | least - most | warm-up rounds | compilers, not counted | records per batch | MiB resident | acknowledged: p50 ms | p99 ms | consumed: p50 ms | p99 ms |",
+		"|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|")
+	for _, l := range r.plan.loads {
+		for _, x := range r.loads {
+			if x.load == l {
+				x.writeRow(b)
+			}
+		}
+	}
+	fmt.Fprintf(b, "\nThe loads take turns in rounds of %v. Processor time is the median of %d measured rounds, without the threads of the JVM's compilers.\n"+
+		"Latencies are those of all measured batches, from the intended time of sending.\n\n", r.plan.round, r.plan.measured)
+}
+
+func (x loadRun) writeRow(b *strings.Builder) {
+	var warmUp []string
+	for _, round := range x.warmUp {
+		warmUp = append(warmUp, fmt.Sprintf("%.2f", round.perRecord()))
+	}
+	var acked, read []time.Duration
+	for _, round := range x.measured {
+		acked, read = append(acked, round.acked...), append(read, round.read...)
+	}
+	rounds, mid, ack, end := x.sorted(), x.median(), quantiles(acked), quantiles(read)
+	fmt.Fprintf(b, "| %s | %s | %.2f | %.2f - %.2f | %s | %.2f | %.0f | %.0f | %s | %s | %s | %s |\n", x.load, x.on,
+		mid.perRecord(), rounds[0].perRecord(), rounds[len(rounds)-1].perRecord(), strings.Join(warmUp, ", "), per(mid.compilers, mid.records),
+		float64(mid.records)/float64(mid.batches), x.memory(), ms(ack.p50), ms(ack.p99), ms(end.p50), ms(end.p99))
+}
+
+func (r *clusterReport) failoverTable(b *strings.Builder) {
+	if len(r.failovers) == 0 {
+		return
+	}
+	heading(b, fmt.Sprintf("Failover: a producer sends a record every %v to one partition", probeEvery),
+		"| fault | on | longest time without an acknowledgement, s |", "|---|---|--:|")
+	for _, f := range r.plan.faults {
+		for _, x := range r.failovers {
+			if x.fault == f {
+				fmt.Fprintf(b, "| %s | %s | %.2f |\n", x.fault, x.on, x.gap.Seconds())
+			}
+		}
+	}
+	fmt.Fprintf(b, "\nOne fault per row. The producer gives up a request after %v, and retries and asks for metadata every %v.\n"+
+		"Every acknowledged record was read back, once and in order, before a figure counted.\n\n", requestTimeout, retryBackoff)
+}
