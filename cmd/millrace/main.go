@@ -7,6 +7,8 @@
 //	millrace registry --brokers HOST:PORT
 //	millrace console --brokers HOST:PORT
 //	millrace topics|groups|offsets|configs|logdirs|users ...
+//	millrace partitions list|reassign|balance|elect
+//	millrace brokers list|remove
 //	millrace app status|topology|stores|query|snapshot|reset|rescale
 //	millrace acls list|add|remove|explain
 //	millrace topology diff OLD NEW
@@ -29,6 +31,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/admin"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/doctor"
+	"github.com/millrace/millrace/cmd/millrace/internal/partitions"
 	"github.com/millrace/millrace/cmd/millrace/internal/perf"
 	"github.com/millrace/millrace/cmd/millrace/internal/records"
 	"github.com/millrace/millrace/cmd/millrace/internal/running"
@@ -52,6 +55,7 @@ func newRoot(f *cli.Flags) *cobra.Command {
 	root := cli.Group("millrace", "Stream processing in Go, with a Kafka-compatible broker",
 		newBroker(), newConsole(f), newRegistry(f),
 		admin.NewTopics(f), admin.NewGroups(f), admin.NewTxns(f), admin.NewOffsets(f), admin.NewConfigs(f), admin.NewLogDirs(f), admin.NewApp(f, running.Commands(f)...),
+		partitions.New(f), partitions.NewBrokers(f),
 		topology.New(), acls.New(f), admin.NewUsers(f), admin.NewQuotas(f),
 		records.NewProduce(f), records.NewConsume(f), perf.New(f), doctor.New(f))
 	root.Long = `Stream processing in Go, with a Kafka-compatible broker.

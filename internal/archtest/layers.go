@@ -37,6 +37,7 @@ var rooms = []room{
 	{"internal/acl", seams, 0},
 	{"internal/groups", seams, 0},
 	{"internal/txns", seams, 0},
+	{"internal/replicas", seams, 0},
 	{"internal/quotas", seams, 0},
 	{"internal/subjects", seams, 0},
 
@@ -86,6 +87,7 @@ var rooms = []room{
 	{"broker/internal/requesttest", support, 0},
 	{"internal/recorded", support, 0},
 	{"internal/lives", support, 0},
+	{"internal/clustertest", support, 0},
 	{"internal/dsltest", support, 0},
 	{"internal/kafkatest", support, 0},
 	{"internal/released", support, 0},

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -109,11 +108,8 @@ func setsQuotas(entity kadm.ClientQuotaEntity, pairs []string) (quotaAction, err
 }
 
 func parseRate(name, text string) (float64, error) {
-	for unit, bytes := range map[string]float64{"kb": 1e3, "mb": 1e6, "gb": 1e9, "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30} {
-		if number, ok := strings.CutSuffix(strings.ToLower(text), unit); ok && strings.HasSuffix(name, "_byte_rate") {
-			n, err := strconv.ParseFloat(number, 64)
-			return math.Round(n * bytes), err
-		}
+	if strings.HasSuffix(name, "_byte_rate") {
+		return cli.ParseBytes(text)
 	}
 	return strconv.ParseFloat(text, 64)
 }

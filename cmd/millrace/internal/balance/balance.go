@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package balance plans on which brokers the replicas of partitions belong. Its functions are pure: the same
+// arguments give the same plan. It counts replicas and does not weigh them by size or traffic.
+package balance
+
+import (
+	"cmp"
+	"slices"
+)
+
+// A Broker takes replicas. Brokers without a rack count as one rack.
+type Broker struct {
+	ID   int32
+	Rack string
+}
+
+// A Partition has replicas, of which the first is the preferred leader. They may be on brokers that take none.
+type Partition struct {
+	Topic    string
+	Replicas []int32
+	Factor   int // how many replicas it is to have
+}
+
+// Even returns the replicas of each partition after few moves. These rules hold, the earlier before the later:
+//
+//   - A replica stays on another broker than those given only if the partition's factor leaves no choice.
+//   - Each partition is in as many racks as it can be.
+//   - The brokers' numbers of replicas differ by at most one, in each topic and in all together.
+//   - Their numbers of preferred leaders differ by at most one. This only reorders replicas.
+//
+// A plan of a plan changes nothing. The cost is about linear in the number of replicas.
+func Even(brokers []Broker, partitions []Partition) [][]int32 {
+	l := newLayout(brokers, partitions)
+	for p := range partitions {
+		l.release(p, partitions[p].Factor)
+	}
+	for p := range partitions {
+		l.fill(p, partitions[p].Factor)
+	}
+	l.levelReplicas()
+	l.levelLeaders()
+	return l.plan()
+}
+
+// Evacuate returns the replicas of each partition without those on the broker gone, which is not among brokers. The
+// least loaded brokers replace it, if possible in a rack that the partition lacks, and no other replica moves. If no
+// broker is left for a partition, it has fewer replicas than its factor.
+func Evacuate(brokers []Broker, partitions []Partition, gone int32) [][]int32 {
+	l := newLayout(brokers, partitions)
+	leaders := l.countLeaders()
+	for p, part := range partitions {
+		at := slices.Index(part.Replicas, gone)
+		if at < 0 {
+			continue
+		}
+		l.drop(p, l.replicas[p][at])
+		l.fill(p, part.Factor)
+		if fit := l.onTakers(p); at == 0 && len(fit) > 0 {
+			b := slices.MinFunc(fit, func(a, b int) int { return leaders.compare(l.topic[p], a, b) })
+			leaders.add(l.topic[p], b, 1)
+			l.prefer(p, b)
+		}
+	}
+	return l.plan()
+}
+
+// release drops the replicas of a partition that can't stay: first those on brokers that take none, then those that
+// exceed the factor or share a rack while another rack has none.
+func (l *layout) release(p, factor int) {
+	for _, b := range slices.Backward(slices.Clone(l.replicas[p])) {
+		if b >= l.takers && len(l.replicas[p])-len(l.onTakers(p)) > factor-l.takers {
+			l.drop(p, b)
+		}
+	}
+	for {
+		stay := l.onTakers(p)
+		lacking := max(0, min(factor, l.racks)-l.racksOf(stay))
+		if len(stay) == 0 || len(l.replicas[p])+lacking <= factor {
+			return
+		}
+		slices.Reverse(stay) // of equals the last goes, not the leader
+		l.drop(p, slices.MaxFunc(stay, func(a, b int) int {
+			return cmp.Or(cmp.Compare(l.inRack(p, a), l.inRack(p, b)), l.load.compare(l.topic[p], a, b))
+		}))
+	}
+}
+
+// fill adds replicas to a partition until it has factor of them, or is on all brokers.
+func (l *layout) fill(p, factor int) {
+	for len(l.replicas[p]) < factor {
+		best, bestShared := -1, 0
+		for b := range l.takers {
+			if slices.Contains(l.replicas[p], b) {
+				continue
+			}
+			shared := min(1, l.inRack(p, b))
+			if best < 0 || cmp.Or(cmp.Compare(shared, bestShared), l.load.compare(l.topic[p], b, best)) < 0 {
+				best, bestShared = b, shared
+			}
+		}
+		if best < 0 {
+			return
+		}
+		l.replicas[p] = append(l.replicas[p], best)
+		l.load.add(l.topic[p], best, 1)
+	}
+}
+
+// levelReplicas evens out each topic, and then the totals by moves that make no topic less even.
+func (l *layout) levelReplicas() {
+	for l.levelTopics(&l.load, l.replicaTransfer()) {
+	}
+}
+
+// replicaTransfer moves a replica unless its partition would be in fewer racks.
+func (l *layout) replicaTransfer() transfer {
+	return transfer{
+		holders: l.onTakers,
+		cheap:   func(p, b int) bool { return !slices.Contains(l.before[p].Replicas, l.ids[b]) },
+		allowed: func(p, from, to int) bool {
+			return slices.Contains(l.replicas[p], from) && !slices.Contains(l.replicas[p], to) &&
+				(l.rack[from] == l.rack[to] || l.inRack(p, from) > 1 || l.inRack(p, to) == 0)
+		},
+		apply: func(p, from, to int) {
+			l.replicas[p][slices.Index(l.replicas[p], from)] = to
+			l.load.move(l.topic[p], from, to)
+		},
+	}
+}
+
+// levelLeaders evens out the preferred leaders. Even totals come before even topics, so its last step may undo some of
+// the first. A round is kept only if it is an improvement: a second plan then changes nothing.
+func (l *layout) levelLeaders() {
+	for p := range l.replicas {
+		if fit := l.onTakers(p); len(fit) > 0 {
+			l.prefer(p, fit[0])
+		}
+	}
+	leaders := l.countLeaders()
+	move := transfer{
+		holders: func(p int) []int { return l.replicas[p][:min(1, len(l.onTakers(p)))] },
+		cheap:   func(int, int) bool { return false },
+		allowed: func(p, from, to int) bool { return l.replicas[p][0] == from && slices.Contains(l.replicas[p], to) },
+		apply: func(p, from, to int) {
+			l.prefer(p, to)
+			leaders.move(l.topic[p], from, to)
+		},
+	}
+	for {
+		kept, skew := make([][]int, len(l.replicas)), leaders.skew()
+		for p, r := range l.replicas {
+			kept[p] = slices.Clone(r)
+		}
+		l.levelTopics(&leaders, move)
+		level(l.all, leaders.total, leaders.total, move)
+		if slices.Compare(leaders.skew(), skew) >= 0 {
+			l.replicas = kept
+			return
+		}
+	}
+}
+
+// levelTopics evens out c in each topic, and then its totals as far as no topic becomes less even. It reports whether
+// anything has moved.
+func (l *layout) levelTopics(c *counts, move transfer) (moved bool) {
+	for t, partitions := range l.ofTopic {
+		moved = level(partitions, c.ofTopic[t], c.total, move) || moved
+	}
+	harmless := move
+	harmless.allowed = func(p, from, to int) bool {
+		of := c.ofTopic[l.topic[p]]
+		return of[from] > of[to] && move.allowed(p, from, to)
+	}
+	return level(l.all, c.total, c.total, harmless) || moved
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package balance
+
+import (
+	"cmp"
+	"slices"
+)
+
+// A transfer hands a replica, or the place of the preferred leader, from one broker to another.
+type transfer struct {
+	holders func(p int) []int
+	cheap   func(p, from int) bool // the plan moves it anyway
+	allowed func(p, from, to int) bool
+	apply   func(p, from, to int)
+}
+
+// level makes transfers among partitions until no broker can pass one to a broker whose count is lower by two, neither
+// directly nor along a chain of brokers. move.apply keeps count up to date, and tie orders brokers of equal count. It
+// reports whether anything has moved.
+func level(partitions, count, tie []int, move transfer) (moved bool) {
+	for len(count) > 0 && slices.Max(count)-slices.Min(count) > 1 && newPass(partitions, count, tie, move).run() {
+		moved = true
+	}
+	return moved
+}
+
+// A pass tries each partition once per pair of brokers, which keeps its cost linear. A transfer that only a later one
+// makes possible is left to the next pass.
+type pass struct {
+	transfer
+	count, tie []int
+	held       [][]int        // by broker, cheap ones first; those that it has passed on stay in the list
+	tried      map[[2]int]int // by pair of brokers, how much of held can't go from the first to the second
+}
+
+func newPass(partitions, count, tie []int, move transfer) *pass {
+	s := &pass{transfer: move, count: count, tie: tie, held: make([][]int, len(count)), tried: map[[2]int]int{}}
+	for _, cheap := range []bool{true, false} {
+		for _, p := range partitions {
+			for _, b := range move.holders(p) {
+				if move.cheap(p, b) == cheap {
+					s.held[b] = append(s.held[b], p)
+				}
+			}
+		}
+	}
+	return s
+}
+
+func (s *pass) run() (moved bool) {
+	order, stuck := make([]int, len(s.count)), make([]bool, len(s.count))
+	for b := range order {
+		order[b] = b
+	}
+	for {
+		slices.SortFunc(order, func(a, b int) int {
+			return cmp.Or(cmp.Compare(s.count[a], s.count[b]), cmp.Compare(s.tie[a], s.tie[b]), cmp.Compare(a, b))
+		})
+		i := len(order) - 1
+		for i > 0 && stuck[order[i]] {
+			i--
+		}
+		from := order[i]
+		if s.count[from]-s.count[order[0]] <= 1 {
+			return moved
+		}
+		if s.shift(s.chain(from, order)) {
+			moved = true
+		} else {
+			stuck[from] = true
+		}
+	}
+}
+
+// next returns a partition that can go from one broker to another.
+func (s *pass) next(from, to int) (p int, ok bool) {
+	pair, held := [2]int{from, to}, s.held[from]
+	i := s.tried[pair]
+	for i < len(held) && !s.allowed(held[i], from, to) {
+		i++
+	}
+	if s.tried[pair] = i; i == len(held) {
+		return 0, false
+	}
+	return held[i], true
+}
+
+// chain returns a shortest way of transfers from a broker to one whose count is lower by two, the last broker first, or
+// nil. order has the brokers by rising count.
+func (s *pass) chain(from int, order []int) []int {
+	previous := slices.Repeat([]int{-1}, len(order))
+	previous[from] = from
+	for queue := []int{from}; len(queue) > 0; queue = queue[1:] {
+		for _, b := range order {
+			if previous[b] >= 0 {
+				continue
+			}
+			if _, ok := s.next(queue[0], b); !ok {
+				continue
+			}
+			previous[b], queue = queue[0], append(queue, b)
+			if s.count[from]-s.count[b] > 1 {
+				way := []int{b}
+				for ; b != from; b = previous[b] {
+					way = append(way, previous[b])
+				}
+				return way
+			}
+		}
+	}
+	return nil
+}
+
+// shift makes the transfers along a chain. If one of them rules out another, it makes none and returns false.
+func (s *pass) shift(way []int) bool {
+	if len(way) < 2 {
+		return len(way) == 1
+	}
+	to, from := way[0], way[1]
+	p, ok := s.next(from, to)
+	if !ok {
+		return false
+	}
+	s.apply(p, from, to)
+	if !s.shift(way[1:]) {
+		s.apply(p, to, from)
+		return false
+	}
+	s.held[to] = append(s.held[to], p)
+	return true
+}
