@@ -99,6 +99,7 @@ func (c *Console) serveCluster(mux *http.ServeMux, open func(...kgo.Opt) (*kgo.C
 	if c.cluster, err = cluster.New(open, texts); err != nil {
 		return err
 	}
+	mux.HandleFunc("GET /api/cluster", c.cluster.Overview)
 	mux.HandleFunc("GET /api/topics", c.cluster.Topics)
 	mux.HandleFunc("GET /api/topics/{topic}", c.cluster.Topic)
 	mux.HandleFunc("GET /api/topics/{topic}/records", c.cluster.Records)

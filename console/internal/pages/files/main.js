@@ -6,6 +6,7 @@ import {Failure, html} from './parts.js'
 import {Access} from './access.js'
 import {Application} from './application.js'
 import {Charts} from './charts.js'
+import {Cluster} from './cluster.js'
 import {DeadLetters} from './letters.js'
 import {Groups} from './groups.js'
 import {Schemas} from './schemas.js'
@@ -21,6 +22,7 @@ const pages = [
   ['topics', 'Topics', Topics],
   ['groups', 'Groups', Groups],
   ['transactions', 'Transactions', Transactions],
+  ['cluster', 'Cluster', Cluster],
   ['schemas', 'Schemas', Schemas],
   ['access', 'Access', Access],
 ]

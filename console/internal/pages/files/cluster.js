@@ -1,0 +1,58 @@
+// The brokers of the cluster, its quorum, and the partitions that need attention.
+import {usePoll} from './api.js'
+import {bytes, Failure, Figures, html, number, Table, time} from './parts.js'
+
+const ids = all => all.join(', ') || '–'
+
+const state = b => b.fenced ? html`<span class="bad">fenced</span>` : b.cordoned ? html`<span class="warn">cordoned</span>` : 'live'
+
+const outOfSync = p => p.replicas.filter(id => !p.isr.includes(id) && !p.move?.adding.includes(id))
+
+const Partitions = ({label, list, none, columns, children}) => html`<h2>${label}</h2>
+  ${list.total > 0 && children}
+  <${Table} label=${label} items=${list.items} keyOf=${p => `${p.topic} ${p.partition}`} none=${none} columns=${[
+    ['Topic', p => html`<a href=${`#/topics/${encodeURIComponent(p.topic)}`}>${p.topic}</a>`, 'text'], ['Partition', p => p.partition, 'n'], ...columns,
+  ]} />
+  ${list.total > list.items.length && html`<p class="quiet">The first ${number(list.items.length)} of ${number(list.total)}: <span class="mono">millrace partitions list</span> has all.</p>`}`
+
+const Quorum = ({of}) => html`<h2>Quorum</h2>
+  <p class="quiet">The log of the metadata is in epoch ${number(of.epoch)}, and committed up to offset ${number(of.committed)}.</p>
+  <${Table} label="Quorum" items=${of.members} keyOf=${m => `${m.id} ${m.role}`} columns=${[
+    ['Node', m => m.id, 'n'], ['Role', m => m.role], ['Behind by', m => html`<span class=${m.lag > 0 && 'warn'}>${number(m.lag)}</span>`, 'n'],
+    ['Last heard', m => m.last_heard > 0 ? time(m.last_heard) : '–', 'n'],
+  ]} />`
+
+const Overview = ({of}) => {
+  const live = of.brokers.filter(b => !b.fenced).length
+  return html`
+    <${Figures} of=${[
+      ['Live brokers', `${live} of ${of.brokers.length}`, live < of.brokers.length && 'bad'], ['Controller', of.quorum?.controller ?? '–'],
+      ['Partitions', number(of.partitions)], ['Offline', number(of.offline.total), of.offline.total > 0 && 'bad'],
+      ['Under-replicated', number(of.under_replicated.total), of.under_replicated.total > 0 && 'warn'], ['Moving', number(of.moving.total)],
+    ]} />
+    ${of.error && html`<p class="warn">Not all is known: ${of.error}</p>`}
+    <h2>Brokers</h2>
+    <${Table} label="Brokers" items=${of.brokers} keyOf=${b => b.id} columns=${[
+      ['Broker', b => b.id, 'n'], ['Address', b => b.address || '–', 'text'], ['Rack', b => b.rack || '–', 'text'], ['State', state], ['Role', b => b.role || '–'],
+      ['Leaders', b => number(b.leaders), 'n'], ['Replicas', b => number(b.replicas), 'n'],
+    ]} />
+    ${of.quorum && html`<${Quorum} of=${of.quorum} />`}
+    <${Partitions} label="Offline partitions" list=${of.offline} none="Every partition has a leader." columns=${[['Replicas', p => ids(p.replicas), 'n']]}>
+      <p class="quiet">They can be neither read nor written until a broker that was in sync is back.</p>
+    <//>
+    <${Partitions} label="Moves" list=${of.moving} none="No partition is moving." columns=${[
+      ['Replicas', p => ids(p.replicas), 'n'], ['Adding', p => ids(p.move.adding), 'n'], ['Removing', p => ids(p.move.removing), 'n'],
+      ['Copied', p => p.move.total_bytes > 0 ? `${bytes(p.move.copied_bytes)} of ${bytes(p.move.total_bytes)}` : '–', 'n'],
+    ]} />
+    <${Partitions} label="Under-replicated partitions" list=${of.under_replicated} none="No partition with a leader has a replica out of sync." columns=${[
+      ['Leader', p => p.leader, 'n'], ['Replicas', p => ids(p.replicas), 'n'], ['Out of sync', p => html`<span class="warn">${ids(outOfSync(p))}</span>`, 'n'],
+    ]} />`
+}
+
+export const Cluster = () => {
+  const {data, error} = usePoll('/api/cluster', 5000)
+  return html`<h1>Cluster</h1>
+    ${data && html`<p class="quiet mono">${data.id}</p>`}
+    <${Failure} error=${error} />
+    ${data && html`<${Overview} of=${data} />`}`
+}
