@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -61,6 +62,7 @@ type loadDriver struct {
 	cluster            *cluster
 	producer, consumer *kgo.Client
 	written            batchCounter
+	ballast            string // the file of runOnTouched
 }
 
 // batchCounter counts the batches that a client has produced.
@@ -80,7 +82,7 @@ func (b *bench) loadCluster(ctx context.Context, c *cluster, r *clusterReport) (
 	if err := c.create(ctx, loadTopic, leaders...); err != nil {
 		return err
 	}
-	d := &loadDriver{cluster: c}
+	d := &loadDriver{cluster: c, ballast: filepath.Join(b.dir, "ballast")}
 	// ProduceSync ends the linger, which only keeps the client from sending a part of a batch.
 	if d.producer, err = c.client(kgo.DefaultProduceTopic(loadTopic), kgo.ProducerLinger(time.Second), kgo.WithHooks(&d.written)); err != nil {
 		return err
@@ -98,11 +100,7 @@ func (b *bench) loadCluster(ctx context.Context, c *cluster, r *clusterReport) (
 	runs := make([]loadRun, len(plan.loads))
 	for round := range plan.warmUp[c.name] + plan.measured {
 		for i, l := range plan.loads {
-			bytes := float64(len(c.members)*l.batches*l.batch*(l.size+16)) * plan.round.Seconds()
-			if err := touch(filepath.Join(b.dir, "touched"), int(bytes)); err != nil {
-				return err
-			}
-			x, err := d.run(ctx, l, plan.round)
+			x, err := d.runOnTouched(ctx, l, plan.round)
 			if err != nil {
 				return fmt.Errorf("%s: %w", l, err)
 			}
@@ -137,13 +135,44 @@ func (d *loadDriver) profile(ctx context.Context, plan clusterPlan, dir string) 
 				wg.Go(func() { errs[i] = m.profile(ctx, plan.round, file) })
 			}
 		}
-		_, err := d.run(ctx, l, plan.round)
+		_, err := d.runOnTouched(ctx, l, plan.round)
 		wg.Wait()
 		if err := errors.Join(append(errs, err)...); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// runOnTouched is run on memory that was in use a moment ago; [touch] says why. A round outlasts the effect of touch,
+// so a file holds as much memory as the brokers will write, and shrinks as they do.
+func (d *loadDriver) runOnTouched(ctx context.Context, l clusterLoad, length time.Duration) (loadRound, error) {
+	const steps, recordOverhead = 40, 32
+	chunk := make([]byte, int(float64(len(d.cluster.members)*l.batches*l.batch*(l.size+recordOverhead))*length.Seconds())/steps)
+	f, err := os.Create(d.ballast)
+	if err != nil {
+		return loadRound{}, fmt.Errorf("touch memory: %w", err)
+	}
+	defer os.RemoveAll(d.ballast)
+	defer f.Close()
+	for range steps {
+		if _, err := f.Write(chunk); err != nil {
+			return loadRound{}, fmt.Errorf("touch memory: %w", err)
+		}
+	}
+	var shrinkErr error
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		tick := time.NewTicker(length / steps)
+		defer tick.Stop()
+		for left := steps - 1; left >= 0 && shrinkErr == nil; left-- {
+			shrinkErr = f.Truncate(int64(left * len(chunk)))
+			<-tick.C
+		}
+	})
+	x, err := d.run(ctx, l, length)
+	wg.Wait()
+	return x, errors.Join(err, shrinkErr)
 }
 
 // run sends a load for a time, and returns once every record is acknowledged and read.

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/kafkanode"
+)
+
+// ownMember is the broker of smoke, which runs in this process.
+type ownMember struct{ node *node }
+
+func (m ownMember) addr() string                { return m.node.addr }
+func (m ownMember) pid() (int, error)           { return m.node.pid, nil }
+func (ownMember) kill()                         {}
+func (ownMember) restart(context.Context) error { return errors.ErrUnsupported }
+
+func clusterOfOne(b *bench) *cluster {
+	return &cluster{name: ours, members: []member{ownMember{b.nodes[ours]}}}
+}
+
+func TestEveryBatchOfALoadIsAcknowledgedAndConsumed(t *testing.T) {
+	b := smoke(t)
+	r := &clusterReport{plan: clusterPlan{loads: clusterLoads(), round: 50 * time.Millisecond, warmUp: map[string]int{ours: 1}, measured: 1}}
+	if err := b.measureCluster(t.Context(), clusterOfOne(b), r); err != nil {
+		t.Fatal(err)
+	}
+	if len(r.loads) != len(r.plan.loads) {
+		t.Fatalf("%d loads were measured, want %d", len(r.loads), len(r.plan.loads))
+	}
+	for _, run := range r.loads {
+		x, batches := run.median(), run.load.batches/20
+		if len(run.warmUp) != 1 || len(run.measured) != 1 {
+			t.Errorf("%s: %d rounds of warm-up and %d measured, want one of each", run.load, len(run.warmUp), len(run.measured))
+		}
+		if x.records != batches*run.load.batch || len(x.acked) != batches || len(x.read) != batches || x.cpu <= 0 || x.memory < 1<<20 {
+			t.Errorf("%s: round = %+v, want %d batches", run.load, x, batches)
+		}
+	}
+}
+
+func TestReadBackFindsLostAndRepeatedRecords(t *testing.T) {
+	c := clusterOfOne(smoke(t))
+	for topic, numbers := range map[string][]uint64{"whole": {0, 1, 2}, "lost": {0, 2, 3}, "repeated": {0, 1, 1, 2}} {
+		t.Run(topic, func(t *testing.T) {
+			var err error
+			if c.admin, err = c.client(kgo.DefaultProduceTopic(topic)); err != nil {
+				t.Fatal(err)
+			}
+			defer c.admin.Close()
+			if err := c.create(t.Context(), topic, 1); err != nil {
+				t.Fatal(err)
+			}
+			for _, n := range numbers {
+				if err := c.admin.ProduceSync(t.Context(), &kgo.Record{Value: binary.BigEndian.AppendUint64(nil, n)}).FirstErr(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := readBack(t.Context(), c.admin, topic, 3); (err == nil) != (topic == "whole") {
+				t.Errorf("readBack(%v) = %v", numbers, err)
+			}
+		})
+	}
+}
+
+func TestTheLongestGapNeedNotBeTheFirst(t *testing.T) {
+	times := []time.Time{time.Unix(0, 0), time.Unix(2, 0), time.Unix(7, 0), time.Unix(8, 0)}
+	if got := longestGap(times); got != 5*time.Second {
+		t.Errorf("longestGap(%v) = %v, want 5s", times, got)
+	}
+}
+
+func TestClusterReportSaysWhichTargetsAreMet(t *testing.T) {
+	l, kill := clusterLoads()[0], fault{controller: true}
+	rounds := func(mib int64, micros ...time.Duration) (all []loadRound) {
+		for _, us := range micros {
+			all = append(all, loadRound{
+				records: 1000, batches: 100, cpu: us * time.Millisecond, memory: mib << 20,
+				acked: []time.Duration{us * 100 * time.Microsecond}, read: []time.Duration{us * 200 * time.Microsecond},
+			})
+		}
+		return all
+	}
+	r := &report{cluster: &clusterReport{
+		plan:      clusterPlan{loads: []clusterLoad{l}, round: 4 * time.Second, measured: 3, faults: faults()},
+		loads:     []loadRun{{l, ours, rounds(1, 40), rounds(100, 35, 25, 30)}, {l, theirs, rounds(1, 200, 90), rounds(2000, 50, 55, 45)}},
+		failovers: []failover{{fault{silent: true}, ours, 3 * time.Second}, {kill, ours, time.Second}, {kill, theirs, 10 * time.Second}},
+	}}
+	golden(t, "cluster.md", r.markdown())
+}
+
+func TestAnUnknownPartOfTheGroupClusterIsRefused(t *testing.T) {
+	b := &bench{only: []string{"cluster", "latency"}}
+	if err := b.clusters(t.Context(), &report{}); err == nil || !strings.Contains(err.Error(), `"latency"`) {
+		t.Errorf("clusters() = %v, want an error that names the part", err)
+	}
+}
+
+func TestBothClustersOutliveEveryFault(t *testing.T) {
+	if os.Getenv("MILLRACE_LONG") == "" {
+		t.Skip("takes two minutes: set MILLRACE_LONG=1")
+	}
+	b := smoke(t)
+	b.only, b.sides = []string{"cluster", "failover"}, ""
+	if _, err := kafkanode.Classpath(); err != nil {
+		t.Skip(err)
+	}
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", b.bin, "../cmd/millrace").CombinedOutput(); err != nil {
+		t.Fatalf("build millrace: %v\n%s", err, out)
+	}
+	r := &report{}
+	if err := b.clusters(t.Context(), r); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := len(r.cluster.failovers), 2*len(faults()); got != want {
+		t.Errorf("%d failovers were measured, want %d", got, want)
+	}
+}
