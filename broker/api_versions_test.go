@@ -29,7 +29,7 @@ func TestApiVersionsAnnouncesWhatClientsNegotiate(t *testing.T) {
 		"DescribeConfigs 1-4", "AlterConfigs 0-2", "AlterReplicaLogDirs 1-2", "DescribeLogDirs 1-5", "SASLAuthenticate 0-2", "CreatePartitions 0-3", "DeleteGroups 0-3",
 		"ElectLeaders 0-2", "IncrementalAlterConfigs 0-1", "AlterPartitionAssignments 0-1", "ListPartitionReassignments 0-0", "OffsetDelete 0-0",
 		"DescribeClientQuotas 0-1", "AlterClientQuotas 0-1", "DescribeUserSCRAMCredentials 0-0", "AlterUserSCRAMCredentials 0-0",
-		"DescribeQuorum 0-2", "UpdateFeatures 0-2", "DescribeCluster 0-2", "DescribeProducers 0-0", "DescribeTransactions 0-0", "ListTransactions 0-2", "ConsumerGroupHeartbeat 0-1", "ConsumerGroupDescribe 0-1",
+		"DescribeQuorum 0-2", "UpdateFeatures 0-2", "DescribeCluster 0-2", "DescribeProducers 0-0", "UnregisterBroker 0-0", "DescribeTransactions 0-0", "ListTransactions 0-2", "ConsumerGroupHeartbeat 0-1", "ConsumerGroupDescribe 0-1",
 		"ListConfigResources 0-1", "DescribeTopicPartitions 0-0",
 		"ShareGroupHeartbeat 1-1", "ShareGroupDescribe 1-1", "ShareFetch 1-2", "ShareAcknowledge 1-2", "StreamsGroupHeartbeat 0-1", "StreamsGroupDescribe 0-1",
 		"DescribeShareGroupOffsets 0-1", "AlterShareGroupOffsets 0-0", "DeleteShareGroupOffsets 0-0", "StreamsGroupTopologyDescriptionUpdate 0-0",

@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/acls"
 	"github.com/millrace/millrace/broker/internal/cleaner"
 	"github.com/millrace/millrace/broker/internal/clientmetrics"
+	"github.com/millrace/millrace/broker/internal/control"
 	"github.com/millrace/millrace/broker/internal/group"
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/metrics"
@@ -210,7 +211,7 @@ func (b *Broker) stateTopic(ctx context.Context, name string, partitions int32) 
 		return t, nil
 	}
 	t, err := b.topics.Create(ctx, topics.NewTopic{
-		Name: name, Partitions: partitions, Internal: true,
+		Name: name, Partitions: partitions, Internal: true, Factor: min(b.cfg.Cluster.internalReplicas(), len(control.Takers(b.meta.Image()))),
 		Configs: map[string]string{"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": stateSegmentBytes},
 	})
 	if other := b.topics.Named(name); other != nil && errors.Is(err, topics.ErrExists) { // another broker was faster

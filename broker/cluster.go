@@ -36,12 +36,12 @@ func (b *Broker) join(ctx context.Context) error {
 	}
 	static := &conf.Defaults{Static: b.cfg.static()}
 	m, err := cluster.Join(ctx, cluster.Config{
-		FS: b.cfg.FS, Dir: b.cfg.Dir, Secret: c.Secret, Dial: c.Dial, Isolated: b.server.HangUp, Now: b.cfg.now(),
+		FS: b.cfg.FS, Dir: b.cfg.Dir, Secret: c.Secret, Dial: c.Dial, Isolated: b.server.ResetAll, Now: b.cfg.now(),
 		Encrypt: slices.ContainsFunc(b.cfg.Listeners, func(l Listener) bool { return l.TLS != nil }),
 		Quorum: quorum.Config{
 			Addr: c.Addr, Seeds: c.Peers, Node: b.cfg.NodeID, Place: int32(slices.Index(c.Peers, c.Addr) + 1), Rack: c.Rack, Logger: b.log,
 			Control: control.Config{
-				SessionTimeout: c.SessionTimeout, PreferredInterval: max(c.PreferredLeaderInterval, 0), InternalReplicas: c.Replicas,
+				SessionTimeout: c.SessionTimeout, PreferredInterval: max(c.PreferredLeaderInterval, 0), InternalReplicas: c.internalReplicas(),
 				MinISR:  int32(static.Int("min.insync.replicas")),
 				Unclean: strings.EqualFold(static.Text("unclean.leader.election.enable"), "true"),
 			},
@@ -57,7 +57,7 @@ func (b *Broker) join(ctx context.Context) error {
 // awaitFounders blocks while a cluster has no topic of its users, and fewer brokers that fit than it is to begin with.
 // Else its first topics would get too few replicas.
 func (b *Broker) awaitFounders(ctx context.Context, to string, fits func(*meta.Broker) bool) error {
-	wanted := min(len(b.cfg.Cluster.Peers), b.cfg.Cluster.Replicas)
+	wanted := min(len(b.cfg.Cluster.Peers), b.cfg.Cluster.internalReplicas())
 	return b.cluster.AwaitLogged(ctx, "the other brokers of a new cluster to "+to, func(m *meta.Image) bool {
 		n := 0
 		for other := range m.Brokers.All() {

@@ -31,7 +31,7 @@ type Cluster struct {
 	Secret string
 
 	Rack     string // none: broker.rack. The replicas of a partition are in different racks
-	Replicas int    // 3 (Kafka: 1): default.replication.factor, or as many as there are brokers. Internal topics grow to it
+	Replicas int    // 3 (Kafka: 1): default.replication.factor, or as many as there are brokers. Internal topics get at least 3
 
 	SessionTimeout time.Duration // 3s (Kafka: 9s): broker.session.timeout.ms, the silence after which others take over
 	ReplicaLag     time.Duration // 10s (Kafka: 30s): replica.lag.time.max.ms, after which a follower is out of sync
@@ -50,6 +50,9 @@ const peerPort = "9093"
 const leastSession = 300 * time.Millisecond
 
 func (c *Cluster) enabled() bool { return len(c.Peers) > 0 }
+
+// internalReplicas is not below 3: groups and transactions must outlast a broker, whatever topics are to.
+func (c *Cluster) internalReplicas() int { return max(c.Replicas, 3) }
 
 // withPeerPort returns a peer as "host:port".
 func withPeerPort(peer string) (string, error) {
@@ -178,14 +181,14 @@ func clusterProperties() map[string]property {
 }
 
 func likeDefaultReplicas(*Config, string) error {
-	return fmt.Errorf("%w: internal topics follow default.replication.factor", ErrIgnoredProperty)
+	return fmt.Errorf("%w: internal topics have three replicas, or default.replication.factor if that is more", ErrIgnoredProperty)
 }
 
 // staticCluster adds the configs that differ in a cluster.
 func (c *Config) staticCluster(set map[string]string) {
 	if c.Cluster.enabled() {
-		replicas := strconv.Itoa(c.Cluster.Replicas)
-		set["default.replication.factor"], set["offsets.topic.replication.factor"] = replicas, replicas
+		set["default.replication.factor"] = strconv.Itoa(c.Cluster.Replicas)
+		set["offsets.topic.replication.factor"] = strconv.Itoa(c.Cluster.internalReplicas())
 		set["min.insync.replicas"] = "2"
 	}
 }

@@ -65,13 +65,9 @@ func (b *Broker) describeRaft(ctx context.Context, resp *kmsg.DescribeQuorumResp
 			continue
 		}
 		member := q.Members[i]
-		s := kmsg.DescribeQuorumResponseTopicPartitionReplicaState{ReplicaID: other.ID, LogEndOffset: int64(member.Index), LastFetchTimestamp: -1, LastCaughtUpTimestamp: -1}
+		s := kmsg.DescribeQuorumResponseTopicPartitionReplicaState{ReplicaID: other.ID, LogEndOffset: int64(member.Index)}
+		s.LastFetchTimestamp, s.LastCaughtUpTimestamp = max(-1, member.Heard.UnixMilli()), max(-1, member.CaughtUp.UnixMilli())
 		binary.BigEndian.PutUint64(s.ReplicaDirectoryID[8:], other.Directory)
-		if !member.Heard.IsZero() {
-			if s.LastFetchTimestamp = member.Heard.UnixMilli(); member.Index >= q.Committed {
-				s.LastCaughtUpTimestamp = s.LastFetchTimestamp
-			}
-		}
 		if !member.Voter {
 			p.Observers = append(p.Observers, s)
 			continue

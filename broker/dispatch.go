@@ -132,6 +132,7 @@ func apis() []api {
 // the caller releases. An empty answer is none. An error closes the connection.
 func (b *Broker) handle(ctx context.Context, c *server.Conn, frame []byte, out *server.Answer) error {
 	if b.cluster != nil && b.cluster.Isolated() {
+		c.Reset()
 		return errIsolated
 	}
 	h, body, err := wire.ParseHeader(frame)

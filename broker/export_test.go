@@ -35,6 +35,14 @@ func (b *Broker) LogEndOffset(topic string, partition int32) int64 {
 	return b.topics.Named(topic).Partition(partition).Log.LogEndOffset()
 }
 
+// LogStartOffset is that of a partition.
+func (b *Broker) LogStartOffset(topic string, partition int32) int64 {
+	return b.topics.Named(topic).Partition(partition).Log.LogStartOffset()
+}
+
+// TopicID is that of a topic.
+func (b *Broker) TopicID(topic string) [16]byte { return b.topics.Named(topic).ID }
+
 // Waiters is how many wait for a partition's high watermark.
 func (b *Broker) Waiters(topic string, partition int32) int {
 	return b.topics.Named(topic).Partition(partition).Waiters()

@@ -146,7 +146,8 @@ func (m *Mesh) dial(ctx context.Context, addr string, h hello) (_ net.Conn, err 
 	return s.settled(h.Purpose, answer.Encrypt), nil
 }
 
-// Stream returns a connection that the broker at addr gives to its function of [Mesh.AcceptStreams].
+// Stream returns a connection that the broker at addr gives to its function of [Mesh.AcceptStreams]. The caller
+// must write first: TLS might have read ahead of the handshake.
 func (m *Mesh) Stream(ctx context.Context, addr, principal string) (net.Conn, error) {
 	return m.dial(ctx, addr, hello{Purpose: forStream, Principal: principal})
 }

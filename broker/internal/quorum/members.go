@@ -18,10 +18,11 @@ const maxVoters = 5
 
 // A Member is a node as Raft's leader knows it.
 type Member struct {
-	Directory uint64
-	Voter     bool
-	Index     uint64    // of the last entry that it is known to have
-	Heard     time.Time // zero: never, or its process is dead
+	Directory       uint64
+	Voter           bool
+	Index           uint64    // of the last entry that it is known to have
+	Heard, CaughtUp time.Time // when it has last sent anything, and while it had all entries; zero: never
+	Dead            bool
 }
 
 // Members returns the members and the index of the last entry that is committed. Only the leader knows how far others are.
@@ -32,9 +33,12 @@ func (n *Node) Members(now time.Time) (all []Member, committed uint64) {
 	n.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		m := Member{Directory: id, Voter: !p.IsLearner, Index: p.Match}
 		if id == n.self() {
-			m.Heard = now
+			m.Heard, m.CaughtUp = now, now
 		} else if p := n.peers[id]; p != nil {
-			m.Heard = p.heard
+			if m.Index >= n.applied {
+				p.caughtUp = p.heard
+			}
+			m.Heard, m.CaughtUp, m.Dead = p.heard, p.caughtUp, p.dead
 		}
 		all = append(all, m)
 	})
@@ -53,7 +57,7 @@ func (n *Node) roster(now time.Time) roster {
 	r := roster{fit: make(map[uint64]bool)}
 	all, committed := n.Members(now)
 	for _, m := range all {
-		r.fit[m.Directory] = m.Index == committed && now.Sub(m.Heard) < n.ticks(electionTicks)
+		r.fit[m.Directory] = m.Index == committed && !m.Dead && now.Sub(m.Heard) < n.ticks(electionTicks)
 		switch _, registered := n.image.BrokerWith(m.Directory); {
 		case !registered:
 			r.gone = append(r.gone, m)

@@ -75,8 +75,18 @@ type Node struct {
 
 // A peer is another node that has sent a message, or has refused one.
 type peer struct {
-	addr  string
-	heard time.Time // zero: its process is dead
+	addr     string
+	heard    time.Time
+	caughtUp time.Time // when it was last heard while it had all entries
+	dead     bool      // its address has refused a connection since it was heard
+}
+
+func (n *Node) peer(directory uint64, addr string) *peer {
+	if n.peers[directory] == nil {
+		n.peers[directory] = new(peer)
+	}
+	n.peers[directory].addr = addr
+	return n.peers[directory]
 }
 
 // Start counts a start on the disk, and returns its node.
@@ -113,7 +123,8 @@ func (n *Node) Receive(now time.Time, m *Message) {
 		n.log.Error("a broker of another cluster is ignored", "addr", m.Addr, "its_cluster_id", m.Cluster, "cluster_id", own)
 		return
 	}
-	n.peers[m.From] = &peer{m.Addr, now}
+	p := n.peer(m.From, m.Addr)
+	p.heard, p.dead = now, false
 	n.handle(now, m)
 }
 
@@ -167,7 +178,7 @@ func (n *Node) Refused(now time.Time, addr string) {
 		if b.Directory == n.self() || n.addrOf(b.Directory) != addr {
 			continue
 		}
-		n.peers[b.Directory] = &peer{addr: addr}
+		n.peer(b.Directory, addr).dead = true
 		if n.controller != nil {
 			n.controller.SilentSince(b.Directory, time.Time{})
 		}

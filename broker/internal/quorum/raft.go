@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -122,14 +123,16 @@ func (n *Node) advance(now time.Time) error {
 	return nil
 }
 
-// persist saves what Raft needs after a crash. A commit index alone waits for the next save.
+// persist saves what Raft needs after a crash. A commit index alone waits for the next save, unless it changes the
+// members: a node that forgot that could wait for the vote of a dead one.
 func (n *Node) persist(ready *raft.Ready) error {
 	state := ready.HardState
 	if raft.IsEmptyHardState(state) {
 		state, _, _ = n.disk.memory.InitialState()
 	}
 	s := saveOf(ready.Snapshot, ready.Entries, state)
-	if ready.MustSync || s.Snapshot != nil {
+	changesMembers := func(e *raftpb.Entry) bool { return e.GetType() == raftpb.EntryConfChange }
+	if ready.MustSync || s.Snapshot != nil || slices.ContainsFunc(ready.CommittedEntries, changesMembers) {
 		return n.disk.save(s)
 	}
 	return n.disk.apply(s)
@@ -212,7 +215,9 @@ func (n *Node) follow(now time.Time, leader uint64) {
 	n.log.Info("this broker is the controller", "term", n.term)
 	n.controller = control.New(n.cfg.Control, now)
 	for directory, p := range n.peers {
-		if directory == n.previous || p.heard.IsZero() { // only a leader has to talk to the others
+		if p.dead {
+			n.controller.SilentSince(directory, time.Time{})
+		} else if directory == n.previous { // only a leader has to talk to the others
 			n.controller.SilentSince(directory, p.heard)
 		}
 	}

@@ -38,6 +38,7 @@ type Conn struct {
 	State  any            // the handler's own, kept from one request to the next
 
 	s       *Server
+	socket  net.Conn // below TLS; never changes
 	nc      net.Conn
 	quota   quota.Conn
 	log     *slog.Logger
@@ -46,6 +47,7 @@ type Conn struct {
 	sending *memory.Charge // of the answer that is being sent, nil: none
 
 	loggedIn bool
+	answered int // requests since the login
 }
 
 // A frame is read in chunks of a length between these, and its memory is charged chunk by chunk. A chunk is no
@@ -91,7 +93,7 @@ func newConn(s *Server, l *Listener, nc net.Conn) *Conn {
 		nc, principal, addr = v.Conn, v.principal, netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	}
 	return &Conn{
-		s: s, nc: nc, Listener: l, Principal: principal, Addr: addr.Unmap().WithZone(""), Host: "/" + host,
+		s: s, socket: nc, nc: nc, Listener: l, Principal: principal, Addr: addr.Unmap().WithZone(""), Host: "/" + host,
 		log:    s.cfg.Logger.With("client", nc.RemoteAddr().String()),
 		frames: make(chan frame),
 		gone:   make(chan struct{}),
@@ -111,10 +113,24 @@ func (c *Conn) IsProgram() bool { return c.Principal == Program || c.Principal =
 // Gone returns a channel that is closed when the connection has ended, after its last request was handled.
 func (c *Conn) Gone() <-chan struct{} { return c.gone }
 
+// Reset ends the connection as a broken one, after which clients try again. franz-go takes the orderly end of a new
+// connection for a lack of TLS or SASL, and gives up.
+func (c *Conn) Reset() {
+	if tcp, ok := c.socket.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0)
+	}
+	_ = c.socket.Close()
+}
+
 // run serves the connection until the client leaves, breaks the protocol, or
 // ctx ends. It closes the connection.
 func (c *Conn) run(ctx context.Context) {
 	defer c.close()
+	defer func(serving context.Context) {
+		if serving.Err() != nil && c.answered < 2 { // ApiVersions and one more
+			c.Reset()
+		}
+	}(ctx)
 	if !c.login(ctx) {
 		return
 	}
@@ -269,6 +285,7 @@ func (c *Conn) answerFrames(ctx context.Context) error {
 		a := Answer{charge: c.s.answers.Charge()}
 		err := c.answer(ctx, f.buf, &a)
 		f.done()
+		c.answered++
 		if err := c.finish(ctx, &a, err); err != nil {
 			return err
 		}

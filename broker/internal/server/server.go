@@ -46,7 +46,7 @@ type Server struct {
 	limits   atomic.Pointer[Limits]
 	open     census
 	wg       sync.WaitGroup
-	hangUps  sync.Map // of *Conn to the context.CancelFunc that ends it
+	conns    sync.Map // has the connections that are open as its keys
 }
 
 // New returns a server without listeners: see [Server.Serve].
@@ -83,10 +83,10 @@ func (s *Server) Respond(ctx context.Context, l *Listener, nc net.Conn, frame []
 	return append(all, a.Buf[at:]...), nil
 }
 
-// HangUp ends all connections that are open, and does not wait for that.
-func (s *Server) HangUp() {
-	for _, cancel := range s.hangUps.Range {
-		cancel.(context.CancelFunc)()
+// ResetAll resets all connections that are open, and does not wait for their requests.
+func (s *Server) ResetAll() {
+	for c := range s.conns.Range {
+		c.(*Conn).Reset()
 	}
 }
 
@@ -130,10 +130,8 @@ func (s *Server) Serve(ctx context.Context, l *Listener, socket net.Listener) {
 		s.cfg.Accepted.Add(1)
 		s.wg.Go(func() {
 			defer s.open.leave(c)
-			ctx, cancel := context.WithCancel(ctx)
-			defer cancel()
-			s.hangUps.Store(c, cancel)
-			defer s.hangUps.Delete(c)
+			s.conns.Store(c, nil)
+			defer s.conns.Delete(c)
 			sleep(ctx, delay)
 			c.run(ctx)
 		})

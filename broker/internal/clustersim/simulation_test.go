@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package clustersim
+
+import (
+	"crypto/sha256"
+	"flag"
+	"fmt"
+	"math"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/broker/internal/control"
+	"github.com/millrace/millrace/broker/internal/meta"
+)
+
+var oneSeed = flag.Uint64("seed", 0, "run only this seed of the simulation")
+
+// form starts all brokers, and creates a topic with two partitions of three replicas.
+func (w *world) form() {
+	for _, p := range w.brokers {
+		p.start()
+	}
+	if !w.runUntil(10*time.Second, w.whole) {
+		w.fail("the cluster has not formed")
+	}
+	for w.image.Topics.Len() == 0 {
+		w.anyBroker().propose(func(m *meta.Image) []meta.Record {
+			placed, err := control.Place(m, 2, 3)
+			if err != nil || m.Topics.Len() > 0 {
+				return nil
+			}
+			records := []meta.Record{meta.Topic{Name: "t", ID: meta.ID{1}, Partitions: 2}}
+			for i, replicas := range placed {
+				records = append(records, control.NewPartition(m, meta.PartitionID{Topic: meta.ID{1}, Index: int32(i)}, replicas))
+			}
+			return records
+		})
+		w.run(200 * time.Millisecond)
+	}
+	w.run(time.Second) // all have heard who votes
+}
+
+// heal ends all faults. Within 30 s all must be in sync, and then each partition must commit again.
+func (w *world) heal() {
+	w.loss = 0
+	clear(w.cut)
+	for _, p := range w.brokers {
+		p.fs.Limit(math.MaxInt64)
+		p.resume = w.now
+		p.start()
+	}
+	if !w.runUntil(30*time.Second, w.whole) {
+		w.fail("the cluster is not whole 30 s after the last fault: %d voters", w.voters())
+	}
+	for state := range w.image.Partitions.All() {
+		before := len(w.committed[state.PartitionID])
+		if !w.runUntil(10*time.Second, func() bool { return len(w.committed[state.PartitionID]) > before }) {
+			w.fail("partition %d commits nothing", state.Index)
+		}
+	}
+}
+
+func simulate(w *world) {
+	w.form()
+	w.loss = []float64{0, 0.01, 0.1}[w.rng.IntN(3)]
+	pace := time.Second << w.rng.IntN(3)
+	for range 12 {
+		w.fault()
+		w.run(w.upTo(pace))
+	}
+	w.heal()
+}
+
+func TestNoCommittedRecordIsLostUnderFaults(t *testing.T) {
+	first, last := uint64(1), uint64(200)
+	switch {
+	case *oneSeed != 0:
+		first, last = *oneSeed, *oneSeed
+	case os.Getenv("MILLRACE_LONG") != "":
+		last = 5000
+	case testing.Short():
+		last = 20
+	}
+	seen := make(map[string]int)
+	for seed := first; seed <= last; seed++ {
+		w := newWorld(t, seed, 3+int(seed%2))
+		w.seen = seen
+		simulate(w)
+	}
+	t.Log(seen)
+	for _, kind := range []string{
+		"truncation", "lost records", "empty disk", "clean stop", "snapshot", "reassignment", "leader from the ELR", "leader by the longest log",
+	} {
+		if seen[kind] == 0 && last-first > 100 {
+			t.Errorf("no seed has had a case of: %s", kind)
+		}
+	}
+}
+
+func TestASeedReplaysByteForByte(t *testing.T) {
+	trace := func(seed uint64) string {
+		w := newWorld(t, seed, 4)
+		w.trace = sha256.New()
+		simulate(w)
+		return fmt.Sprintf("%x %v", w.trace.Sum(nil), w.committed)
+	}
+	for seed := range uint64(3) {
+		if once := trace(seed); once != trace(seed) || once == trace(seed+100) {
+			t.Errorf("seed %d gives another run, or that of another seed", seed)
+		}
+	}
+}
+
+// Redpanda #30815: a member that lagged asked for pre-votes for ever and never caught up.
+func TestAVoterThatWasCutOffCatchesUpAndDeposesNobody(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	w.form()
+	controller, lagging := w.brokers[0], w.brokers[2]
+	term := controller.node.Status().Term
+	for _, other := range w.brokers {
+		w.cutFor(time.Minute, lagging, other)
+		w.cutFor(time.Minute, other, lagging)
+	}
+	for i := range 100 { // more than the log keeps
+		controller.propose(func(*meta.Image) []meta.Record { return []meta.Record{meta.ProducerIDs{Next: int64(i + 1)}} })
+		w.run(500 * time.Millisecond)
+	}
+	w.heal()
+	if lagging.image.NextProducerID != 100 || w.seen["snapshot"] < 3 {
+		t.Errorf("it has %d of 100 changes, after %d snapshots", lagging.image.NextProducerID, w.seen["snapshot"])
+	}
+	if now := controller.node.Status().Term; now != term {
+		t.Errorf("the term has gone from %d to %d", term, now)
+	}
+}
+
+func TestLeadersMoveWithinASecondOfAKillAndASessionOfSilence(t *testing.T) {
+	for seed := range uint64(20) {
+		w := newWorld(t, seed, 3)
+		w.form()
+		dead, limit := w.brokers[seed/2%2], time.Second // the first is the controller
+		if dead.node, dead.silent = nil, seed%2 == 0; dead.silent {
+			limit = session + time.Second
+		}
+		if !w.runUntil(limit, func() bool { b, _ := w.image.Broker(dead.id); return b.Fenced }) {
+			w.fail("broker %d is not fenced after %v of simulated time", dead.id, limit)
+		}
+	}
+}
