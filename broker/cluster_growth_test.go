@@ -92,7 +92,7 @@ func TestASingleBrokerBecomesTheFirstMemberAndLeavesAgain(t *testing.T) {
 		s.stop(1)
 		await(t, "[[2 3 4] []]", func() string { return s.voters(4) })
 		s.awaitRecords(4, "t", "a", "b")
-		fetched, err := admin.FetchOffsets(ctx, "g")
+		fetched, err := kadm.NewClient(s.client()).FetchOffsets(ctx, "g")
 		if o, _ := fetched.Lookup("t", 0); err != nil || o.At != 1 {
 			t.Errorf("offset %+v, %v", o, err)
 		}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package broker is one durable node that speaks the Kafka protocol: topics,
+// Package broker is a durable node, alone or one of several, that speaks the Kafka protocol: topics,
 // produce and fetch, consumer, streams and share groups, transactions,
 // for Kafka's own clients, librdkafka, franz-go and the like. It
 // runs in a process of its own (millrace broker) or inside a program, with TCP
@@ -16,6 +16,11 @@
 // Once a listener authenticates, the broker refuses all that no ACL allows;
 // [Config.Authorizer] decides in Go instead. Clients manage users, ACLs and quotas
 // through the protocol. See security.md, acls.md and quotas.md in docs/guide.
+//
+// # Several brokers
+//
+// With [Config.Cluster] brokers replicate each other's partitions, and take over from one that fails. With acks=all
+// a batch is then on all in-sync replicas, each under the flush policy. See docs/guide/cluster.md.
 //
 // # What an acknowledgement means
 //
@@ -34,7 +39,7 @@
 //
 // A transaction that was committed survives a power cut as a whole under each of
 // them: what it wrote is on the disk before its commit is, and that before the
-// client hears of it.
+// client hears of it. In a cluster a second replica takes the place of that fsync.
 //
 // acks=0 promises nothing. Committed offsets and the state of groups follow the
 // same policy. Changes of topics, users, ACLs and quotas and the reservation of
@@ -48,14 +53,13 @@
 //
 // # Limits
 //
-// One node: no replication yet, though the high watermark and in-sync replicas
-// are there for it. No Kerberos, no delegation tokens.
+// No Kerberos, no delegation tokens, and in a cluster no share groups.
 // ApiVersions announces only what is there; the
 // comment at the head of each request's file says which versions.
 //
 // Configs are those in one table (internal/conf/table.go): what is not in it is refused,
-// what is in it is honoured or says in its text that it has no effect on one
-// node. Those of topics, and their defaults on the broker, can be changed while
+// what is in it is honoured or says in its text that it has no effect.
+// Those of topics, and their defaults on the broker, can be changed while
 // it runs; a change holds, and is durable, when it is acknowledged.
 //
 // What a client can make the broker hold is bounded: the bytes of all requests
