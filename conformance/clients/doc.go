@@ -24,6 +24,9 @@
 // testdata/secured.jsonl. Its steps are written once, as errands, and each client
 // has a small program that does any errand (errand_test.go).
 //
+// The tests named TestCluster, in the files cluster_*, run several brokers and need
+// MILLRACE_LONG=1. They state what they expect, and record no outcomes.
+//
 // Programs that can't be had (no interpreter, a registry that does not answer)
 // are skipped with a line that says what to install.
 package clients
