@@ -214,10 +214,14 @@ func (w *worker) watch() error {
 func (w *worker) poll(poll func(context.Context) kgo.Fetches) []*kgo.Record {
 	fetches := poll(w.ctx)
 	fetches.EachError(func(topic string, index int32, err error) {
-		if _, lost := errors.AsType[*kgo.ErrDataLoss](err); lost {
-			w.wrong("%v", err)
-		} else {
+		switch _, lost := errors.AsType[*kgo.ErrDataLoss](err); {
+		case !lost:
 			w.failed(fmt.Errorf("poll %v: %w", partition{topic, index}, err))
+		case topic == plain:
+			w.wrong("%v", err)
+		default:
+			// franz-go keeps the leader epoch of the last record that it has returned. If only markers and aborted
+			// records follow in the next epoch, it takes them for lost. checkSeen finds a real loss.
 		}
 	})
 	return fetches.Records()

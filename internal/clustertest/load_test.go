@@ -161,8 +161,8 @@ func (w *worker) pace(d time.Duration) {
 	}
 }
 
-// advance returns when each client has succeeded a few more times.
-func (l *load) advance() {
+// advance returns when each of the named clients, or without names each client, has succeeded a few more times.
+func (l *load) advance(names ...string) {
 	l.c.t.Helper()
 	var goals []int64
 	for _, w := range l.workers {
@@ -170,7 +170,7 @@ func (l *load) advance() {
 	}
 	l.c.await("the clients to go on", patience, func(context.Context) (err error) {
 		for i, w := range l.workers {
-			if w.steps.Load() < goals[i] {
+			if w.steps.Load() < goals[i] && (names == nil || slices.Contains(names, w.name)) {
 				err = errors.Join(err, fmt.Errorf("%s does not", w.name))
 			}
 		}

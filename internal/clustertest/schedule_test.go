@@ -50,27 +50,37 @@ func TestClientsGoOnWhileOneBrokerFails(t *testing.T) {
 		t.Skip("takes minutes: MILLRACE_LONG=1")
 	}
 	c := newCluster(t) // not in parallel: the other test of faults has the same addresses
-	kinds := []fault{killOne, pause}
+	kinds, partial := []fault{killOne, pause}, []fault(nil)
 	if c.useNamespaces() {
-		kinds = append(kinds, fullDisk, cutFromBrokers, cutPair, cutOneWay, deafen)
+		kinds, partial = append(kinds, fullDisk, cutFromBrokers, deafen), []fault{cutPair, cutOneWay}
 	}
 	c.found()
 	l := c.startLoad(true)
 	for _, kind := range kinds {
-		for _, n := range c.nodes {
-			start := time.Now()
-			what, undo := kind(c, n, c.others(n)[c.rng.IntN(2)])
-			c.note("%s", what)
-			for range 5 { // enough to need all partitions
-				l.advance()
-			}
-			c.note("the clients have gone on after %v", time.Since(start).Round(time.Millisecond))
-			undo()
-			c.awaitRecovery()
-			l.advance()
-		}
+		l.outlast(kind)
+	}
+	// Two brokers that both reach the controller both stay leaders. A transaction needs the link between them.
+	for _, kind := range partial {
+		l.outlast(kind, "producer-a", "producer-b", reader)
 	}
 	l.finish()
+}
+
+// outlast has a fault hit each broker in turn, until the named clients have gone on, or without names all.
+func (l *load) outlast(f fault, names ...string) {
+	c := l.c
+	for i, n := range c.nodes {
+		start := time.Now()
+		what, undo := f(c, n, c.nodes[(i+1)%len(c.nodes)])
+		c.note("%s", what)
+		for range 5 { // enough to need all partitions
+			l.advance(names...)
+		}
+		c.note("the clients have gone on after %v", time.Since(start).Round(time.Millisecond))
+		undo()
+		c.awaitRecovery()
+		l.advance()
+	}
 }
 
 // useNamespaces gives the brokers that are added a network namespace and a small disk each, and reports whether it can.
