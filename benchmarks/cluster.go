@@ -54,6 +54,7 @@ func (b *bench) clusters(ctx context.Context, r *report) error {
 		if _, err := kafkanode.Classpath(); err != nil {
 			return fmt.Errorf("the comparison needs Apache Kafka: %w", err)
 		}
+		r.machine = append(r.machine, "Apache Kafka "+kafkanode.Version)
 	}
 	var errs []error
 	for _, side := range []struct {
@@ -87,7 +88,7 @@ type clusterPlan struct {
 
 // clusterPlan fits the group into six minutes, or into 90 s with -quick.
 func (b *bench) clusterPlan() clusterPlan {
-	p := clusterPlan{loads: clusterLoads(), round: 4 * time.Second, warmUp: map[string]int{ours: 1, theirs: 7}, measured: 3, faults: faults()}
+	p := clusterPlan{loads: clusterLoads(), round: 4 * time.Second, warmUp: map[string]int{ours: 1, theirs: 8}, measured: 3, faults: faults()}
 	if b.quick {
 		p.round, p.warmUp[theirs], p.measured = 2*time.Second, 1, 1
 	}

@@ -15,10 +15,10 @@ import (
 
 const (
 	probeEvery   = 10 * time.Millisecond // between two records of the producer
-	probeRecords = 100                   // acknowledged before a fault, and of those sent after it
+	probeRecords = 100                   // acknowledged before a fault, and after it
 
 	retryBackoff   = 100 * time.Millisecond
-	requestTimeout = time.Second
+	requestTimeout = 500 * time.Millisecond
 )
 
 // impatient returns the options of a client that notices a new leader soon. With franz-go's defaults, 5 s between two
@@ -111,17 +111,16 @@ func (c *cluster) failover(ctx context.Context, f fault, topic string) (gap time
 	if now, err := c.controller(ctx); err != nil || now != controller {
 		return 0, nil, errors.Join(err, fmt.Errorf("broker %d is no longer the controller before the fault", controller))
 	}
-	_, before := p.progress()
+	before := len(p.acknowledged())
 	if mend, err = f.apply(ctx, c.members[leader-1]); err != nil {
 		return 0, nil, err
 	}
-	sent, _ := p.progress()
-	if err := p.await(ctx, sent+probeRecords); err != nil {
+	if err := p.await(ctx, len(p.acknowledged())+probeRecords); err != nil {
 		return 0, nil, err
 	}
 	p.stop()
-	_, acks := p.progress()
-	return longestGap(acks[len(before)-1:]), mend, readBack(ctx, client, topic, len(acks))
+	acks := p.acknowledged()
+	return longestGap(acks[before-1:]), mend, readBack(ctx, client, topic, len(acks))
 }
 
 // apply returns once the member answers no more.
@@ -137,12 +136,12 @@ func (f fault) apply(ctx context.Context, m member) (mend func() error, err erro
 	return suspend(pid)
 }
 
-// A probe produces numbered records at a steady rate, and notes when each is acknowledged.
+// A probe produces numbered records at a steady rate, and notes when each is acknowledged. It waits for each before
+// the next: franz-go would try five requests in flight at a silent leader one after the other, each until its time-out.
 type probe struct {
 	stop func()
 
 	mu   sync.Mutex
-	sent int
 	acks []time.Time
 	err  error // of the first record that failed
 }
@@ -154,18 +153,22 @@ func startProbe(ctx context.Context, client *kgo.Client) *probe {
 	wg.Go(func() {
 		tick := time.NewTicker(probeEvery)
 		defer tick.Stop()
-		for n := 0; running.Err() == nil; n++ {
-			p.mu.Lock()
-			p.sent++
-			p.mu.Unlock()
-			client.Produce(ctx, &kgo.Record{Value: binary.BigEndian.AppendUint64(nil, uint64(n))}, p.answered)
+		answer := make(chan error, 1)
+		for n := uint64(0); ; n++ {
+			client.Produce(ctx, &kgo.Record{Value: binary.BigEndian.AppendUint64(nil, n)}, func(_ *kgo.Record, err error) { answer <- err })
+			select {
+			case err := <-answer:
+				p.answered(err)
+			case <-running.Done():
+				return
+			}
 			<-tick.C
 		}
 	})
 	return p
 }
 
-func (p *probe) answered(_ *kgo.Record, err error) {
+func (p *probe) answered(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err == nil {
@@ -175,11 +178,11 @@ func (p *probe) answered(_ *kgo.Record, err error) {
 	}
 }
 
-// progress returns the number of records sent, and the times of the acknowledgements so far.
-func (p *probe) progress() (sent int, acks []time.Time) {
+// acknowledged returns the times of the acknowledgements so far.
+func (p *probe) acknowledged() []time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.sent, p.acks
+	return p.acks
 }
 
 // await waits until n records are acknowledged, or one has failed.

@@ -124,6 +124,9 @@ func (m *ourMember) profile(ctx context.Context, d time.Duration, file string) e
 // A theirMember is a node of Apache Kafka that is broker and controller.
 type theirMember struct{ node *kafkanode.Node }
 
+// deleteSoon removes the files of the loads before a node is killed. Its restart would recover gigabytes otherwise.
+const deleteSoon = "log.segment.delete.delay.ms=1000"
+
 // startTheirCluster starts Apache Kafka's nodes as its own script does, and returns once all serve.
 func (b *bench) startTheirCluster(ctx context.Context) ([]member, error) {
 	dir := filepath.Join(b.dir, "kafka")
@@ -132,7 +135,7 @@ func (b *bench) startTheirCluster(ctx context.Context) ([]member, error) {
 	}
 	// compilerTime would miss the time of a compiler thread that has ended.
 	jvm := append(slices.Clone(kafkaJVM), "-XX:-UseDynamicNumberOfCompilerThreads")
-	nodes, err := kafkanode.StartCluster(ctx, kafkanode.Config{Dir: dir, JVM: jvm}, clusterSize)
+	nodes, err := kafkanode.StartCluster(ctx, kafkanode.Config{Dir: dir, JVM: jvm, Props: []string{deleteSoon}}, clusterSize)
 	if err != nil {
 		return nil, err
 	}

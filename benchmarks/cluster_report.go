@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/millrace/millrace/internal/kafkanode"
 )
 
 // The targets: the largest share of Apache Kafka's figure that Millrace's may be.
@@ -29,7 +27,7 @@ type clusterReport struct {
 func (r *clusterReport) configurations(b *strings.Builder) {
 	fmt.Fprintf(b, "- both sides, one after the other: %d brokers that are the controller quorum too, %[1]d replicas, min.insync.replicas=2, default timings, flushing left to the system\n", clusterSize)
 	b.WriteString("- clients: franz-go on the same processors, idempotent, acks=all, no compression\n")
-	fmt.Fprintf(b, "- Apache Kafka %s: %s\n", kafkanode.Version, strings.Join(kafkaJVM, " "))
+	fmt.Fprintf(b, "- Apache Kafka: %s, %s\n", strings.Join(kafkaJVM, " "), deleteSoon)
 }
 
 func (r *report) clusterTables(b *strings.Builder) {
@@ -124,7 +122,7 @@ func (r *clusterReport) failoverTable(b *strings.Builder) {
 	if len(r.failovers) == 0 {
 		return
 	}
-	heading(b, fmt.Sprintf("Failover: a producer sends a record every %v to one partition", probeEvery),
+	heading(b, fmt.Sprintf("Failover: a producer sends a record every %v to one partition, one at a time", probeEvery),
 		"| fault | on | longest time without an acknowledgement, s |", "|---|---|--:|")
 	for _, f := range r.plan.faults {
 		for _, x := range r.failovers {
