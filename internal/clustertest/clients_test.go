@@ -47,7 +47,8 @@ func (w *worker) send(cl *kgo.Client, wr *write, topic string, answered func(err
 	})
 }
 
-// produce writes with idempotence and acks=all, and does not wait for answers.
+// produce writes with idempotence and acks=all, and does not wait for answers. A step is an acknowledgement from each
+// partition.
 func (w *worker) produce() error {
 	cl, err := kgo.NewClient(w.optionsWith(kgo.MaxBufferedRecords(2000), kgo.ProducerOnDataLossDetected(func(topic string, index int32) {
 		w.wrong("%v has lost the producer's sequence", partition{topic, index})
@@ -56,6 +57,7 @@ func (w *worker) produce() error {
 		return err
 	}
 	defer cl.Close()
+	answered := make(map[partition]bool)
 	for ; w.writing(); w.pace(40 * time.Millisecond) {
 		for range 1 + w.rng.IntN(6) {
 			wr := w.begin()
@@ -64,8 +66,13 @@ func (w *worker) produce() error {
 					w.failed(fmt.Errorf("produce: %w", err))
 					return
 				}
-				w.update(func() { wr.outcome = done })
-				w.steps.Add(1)
+				w.update(func() {
+					wr.outcome, answered[wr.records[0].partition] = done, true
+					if len(answered) == 2*partitions { // of plain and latest
+						clear(answered)
+						w.steps.Add(1)
+					}
+				})
 			})
 		}
 	}

@@ -26,7 +26,7 @@ func TestOneBrokerGrowsToFourAndShrinksToThreeUnderLoad(t *testing.T) {
 	c.awaitInSync()
 	l := c.startLoad(false)
 	if long() {
-		for range 100 { // enough data for the throttle to matter
+		for range 30 { // enough data for the throttle to matter
 			l.advance()
 		}
 	}

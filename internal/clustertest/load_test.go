@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -59,6 +60,26 @@ var impatient = []kgo.Opt{
 	kgo.TransactionTimeout(10 * time.Second),
 }
 
+// oneNameFor gives clients a single seed that leads to the first address that accepts, as a DNS name of all brokers does.
+//
+// franz-go gives up the search for a coordinator after two refused connections in a row. With a seed per broker, both
+// may go to the one broker that is down: once by its id, and once as a seed.
+func oneNameFor(addrs []string) []kgo.Opt {
+	const name = "brokers.invalid:9092"
+	dialer := net.Dialer{Timeout: 10 * time.Second}
+	return []kgo.Opt{kgo.SeedBrokers(name), kgo.Dialer(func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+		if addr != name {
+			return dialer.DialContext(ctx, network, addr)
+		}
+		for _, addr := range addrs {
+			if conn, err = dialer.DialContext(ctx, network, addr); err == nil {
+				break
+			}
+		}
+		return conn, err
+	})}
+}
+
 // startLoad creates the topics with a replica on each member, and returns when all clients work.
 func (c *cluster) startLoad(rough bool) *load {
 	l := &load{c: c, rough: rough}
@@ -67,10 +88,13 @@ func (c *cluster) startLoad(rough bool) *load {
 	for _, n := range c.nodes {
 		seeds = append(seeds, n.addr)
 	}
-	l.options = []kgo.Opt{kgo.SeedBrokers(seeds...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression())}
+	l.options = []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression())}
 	if rough {
-		l.options = append(l.options, impatient...)
-	} else if !long() { // by default a client waits up to five seconds before it asks for a new leader
+		l.options = slices.Concat(l.options, impatient, []kgo.Opt{kgo.SeedBrokers(seeds...)})
+	} else {
+		l.options = append(l.options, oneNameFor(seeds)...)
+	}
+	if !long() { // by default a client waits up to five seconds before it asks for a new leader
 		l.options = append(l.options, kgo.MetadataMinAge(200*time.Millisecond))
 	}
 	c.createTopics()

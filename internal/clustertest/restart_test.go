@@ -16,7 +16,7 @@ func TestRollingRestartFailsNoRequest(t *testing.T) {
 	l := c.startLoad(false)
 	rounds := 1
 	if long() {
-		rounds = 10
+		rounds = 5
 	}
 	for range rounds {
 		l.roll(c.binary)

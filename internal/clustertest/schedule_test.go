@@ -73,7 +73,7 @@ func (l *load) outlast(f fault, names ...string) {
 		start := time.Now()
 		what, undo := f(c, n, c.nodes[(i+1)%len(c.nodes)])
 		c.note("%s", what)
-		for range 5 { // enough to need all partitions
+		for range 3 { // more than what was under way
 			l.advance(names...)
 		}
 		c.note("the clients have gone on after %v", time.Since(start).Round(time.Millisecond))
