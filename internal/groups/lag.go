@@ -4,10 +4,12 @@ package groups
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // A Progress is a group and how far it is.
@@ -68,7 +70,7 @@ func ProgressOf(ctx context.Context, adm *kadm.Client, g Group) (Progress, error
 	return d, nil
 }
 
-// Ranges lists where the partitions' topics begin and end.
+// Ranges lists where the partitions' topics begin and end. It leaves out partitions without a leader.
 func Ranges(ctx context.Context, adm *kadm.Client, of []TopicPartition) (starts, ends kadm.ListedOffsets, err error) {
 	var topics []string
 	for _, tp := range of {
@@ -78,10 +80,10 @@ func Ranges(ctx context.Context, adm *kadm.Client, of []TopicPartition) (starts,
 	if len(topics) == 0 {
 		return nil, nil, nil
 	}
-	if starts, err = adm.ListStartOffsets(ctx, topics...); err != nil {
+	if starts, err = adm.ListStartOffsets(ctx, topics...); err != nil && !errors.Is(err, kerr.LeaderNotAvailable) {
 		return nil, nil, fmt.Errorf("start offsets: %w", err)
 	}
-	if ends, err = adm.ListEndOffsets(ctx, topics...); err != nil {
+	if ends, err = adm.ListEndOffsets(ctx, topics...); err != nil && !errors.Is(err, kerr.LeaderNotAvailable) {
 		return nil, nil, fmt.Errorf("end offsets: %w", err)
 	}
 	return starts, ends, nil

@@ -6,10 +6,12 @@ package txns
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // An Open is an open transaction in one partition. Who reads what is committed only comes no further than its offset.
@@ -32,6 +34,7 @@ type Open struct {
 func (o *Open) Hangs() bool { return o.TransactionalID == "" }
 
 // Find lists the open transactions of topics, all if none are named, in the order of partitions and offsets.
+// It leaves out partitions without a leader.
 func Find(ctx context.Context, adm *kadm.Client, topics ...string) ([]Open, error) {
 	set := make(kadm.TopicsSet)
 	meta, err := adm.Metadata(ctx, topics...)
@@ -42,8 +45,10 @@ func Find(ctx context.Context, adm *kadm.Client, topics ...string) ([]Open, erro
 		if t.Err != nil {
 			return nil, fmt.Errorf("topic %s: %w", t.Topic, t.Err)
 		}
-		for p := range t.Partitions {
-			set.Add(t.Topic, p)
+		for _, p := range t.Partitions {
+			if p.Leader >= 0 {
+				set.Add(t.Topic, p.Partition)
+			}
 		}
 	}
 	if len(set) == 0 {
@@ -135,7 +140,7 @@ func addWaiting(ctx context.Context, adm *kadm.Client, open []Open) error {
 	}
 	slices.Sort(topics)
 	ends, err := adm.ListEndOffsets(ctx, slices.Compact(topics)...)
-	if err != nil {
+	if err != nil && !errors.Is(err, kerr.LeaderNotAvailable) {
 		return err
 	}
 	for i := range open {
