@@ -67,6 +67,7 @@ test-long: ## all tests, in their long form: more seeds, more kills
 	@MILLRACE_LONG=1 $(MAKE) failpoints
 	@$(MAKE) test-short PKGS=./internal/released
 	@cd tools && MILLRACE_LONG=1 go test -count=1 ./release
+	@$(with_rocksdb) cd conformance && MILLRACE_LONG=1 go test -count=1 -timeout 1h -run '^TestCluster' ./clients
 	@cd conformance && MILLRACE_LONG=1 go test -count=1 -timeout 1h -parallel 10 -run '^Test(Secured|OperatorToolsPrintTheSame)$$' ./clients
 
 .PHONY: test-clients

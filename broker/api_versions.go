@@ -56,13 +56,16 @@ func (b *Broker) apiVersions(_ context.Context, r *request) kmsg.Response {
 	}
 	r.conn.Software, r.conn.SoftwareVersion = fmt.Sprintf("%.100s", req.ClientSoftwareName), fmt.Sprintf("%.100s", req.ClientSoftwareVersion)
 	for _, a := range apis() {
-		if b.announces(a.key) {
+		if b.announces(a.key) && (b.cluster == nil || !isOfShareGroups(a.key)) {
 			resp.ApiKeys = append(resp.ApiKeys, versionsOf(a))
 		}
 	}
 	m := b.meta.Image()
 	resp.FinalizedFeaturesEpoch = m.Offset
 	for _, f := range features() {
+		if b.cluster != nil && f.name == shareFeature {
+			continue
+		}
 		// Clients before v4 fail at a lowest level of 0 (KAFKA-17492).
 		if f.min > 0 || req.Version >= 4 {
 			s := kmsg.NewApiVersionsResponseSupportedFeature()

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/quorum"
 	"github.com/millrace/millrace/broker/internal/replica"
 	"github.com/millrace/millrace/broker/internal/server"
+	"github.com/millrace/millrace/broker/internal/topics"
 )
 
 // A membership has the parts that only a member of a cluster has.
@@ -37,7 +38,8 @@ func (b *Broker) join(ctx context.Context) error {
 	static := &conf.Defaults{Static: b.cfg.static()}
 	m, err := cluster.Join(ctx, cluster.Config{
 		FS: b.cfg.FS, Dir: b.cfg.Dir, Secret: c.Secret, Dial: c.Dial, Isolated: b.server.ResetAll, Now: b.cfg.now(),
-		Encrypt: slices.ContainsFunc(b.cfg.Listeners, func(l Listener) bool { return l.TLS != nil }),
+		CountLogs: func() int { return topics.CountLogs(b.cfg.FS, b.cfg.Dir) },
+		Encrypt:   slices.ContainsFunc(b.cfg.Listeners, func(l Listener) bool { return l.TLS != nil }),
 		Quorum: quorum.Config{
 			Addr: c.Addr, Seeds: c.Peers, Node: b.cfg.NodeID, Place: int32(slices.Index(c.Peers, c.Addr) + 1), Rack: c.Rack, Logger: b.log,
 			Control: control.Config{
@@ -94,7 +96,11 @@ func (b *Broker) serveCluster(ctx, serving context.Context) error {
 	if err != nil {
 		return err
 	}
-	return b.awaitFounders(ctx, "serve", func(other *meta.Broker) bool { return !other.Fenced })
+	if err := b.awaitFounders(ctx, "serve", func(other *meta.Broker) bool { return !other.Fenced }); err != nil {
+		return err
+	}
+	c.AwaitVoters(ctx)
+	return nil
 }
 
 // startReplicas makes the manager of the replicas. The listeners must be open.

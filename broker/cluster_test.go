@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,6 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/vfs"
 )
 
 var all3 = []int32{1, 2, 3}
@@ -121,8 +125,8 @@ func TestFollowersDeleteRecordsToo(t *testing.T) {
 		s.create("t", nil, all3)
 		mustProduce(s.at(1), "t", "a")
 		s.stop(3)
-		mustProduce(s.at(1), "t", "b", "c")
-		mustProduce(s.at(1), "t", "d")
+		mustProduce(s.at(1), "t", "b")
+		mustProduce(s.at(1), "t", "c", "d") // the log will begin inside this batch
 		var upTo kadm.Offsets
 		upTo.AddOffset("t", 0, 3, -1)
 		deleted, err := kadm.NewClient(s.client()).DeleteRecords(t.Context(), upTo)
@@ -260,5 +264,86 @@ func TestAProgramReachesAllBrokersThroughItsOwn(t *testing.T) {
 		s.create("t", nil, []int32{3})
 		s.must(newKgo(t, s.brokers[1], kgo.Dialer(s.brokers[1].Dial)).ProduceSync(t.Context(), records("t", []string{"a"})...).FirstErr())
 		s.awaitRecords(3, "t", "a")
+	})
+}
+
+func TestABrokerThatHasLostAFolderDoesNotLeadWithAnEmptyLog(t *testing.T) {
+	inCluster(t, func(t *testing.T, s *site) {
+		s.create("t", nil, []int32{1, 2})
+		mustProduce(s.at(1), "t", "a")
+		folder := fmt.Sprintf("/data/topics/%x/0", s.brokers[1].TopicID("t"))
+		s.stop(2)
+		s.stop(1)
+		s.must(s.disks[1].RemoveAll(folder))
+		s.start(1)
+		s.awaitState(1, "t", "leader -1 of [1 2], isr []")
+		s.start(2)
+		s.awaitState(1, "t", "leader 2 of [1 2], isr [1 2]")
+		s.awaitRecords(2, "t", "a")
+	})
+}
+
+func TestABrokerWhoseFsyncHasFailedStaysOutOfTheISR(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var fails atomic.Bool
+		s := newSite(t, 3)
+		s.tune = func(id int32, cfg *broker.Config) {
+			cfg.Flush.Mode = broker.FlushBatch
+			cfg.FS = vfs.Faults(cfg.FS, func(op vfs.Op) error {
+				if id == 1 && op.Kind == vfs.OpSync && strings.HasSuffix(op.Path, ".log") && fails.Swap(false) {
+					return syscall.EIO
+				}
+				return nil
+			})
+		}
+		s.start(all3...)
+		s.create("t", nil, all3)
+		fails.Store(true)
+		if p := produce(s.at(1), -1, "t", 0, batch("a")); p.ErrorCode != kerr.KafkaStorageError.Code {
+			t.Errorf("code %d", p.ErrorCode)
+		}
+		time.Sleep(20 * time.Second)
+		if got := s.state(2, "t"); got != "leader 2 of [1 2 3], isr [2 3]" {
+			t.Errorf("later: %s", got)
+		}
+		if err := s.brokers[1].Close(); !errors.Is(err, syscall.EIO) {
+			t.Errorf("Close: %v", err)
+		}
+		delete(s.brokers, 1)
+	})
+}
+
+// The commit's markers are written again by the next coordinator, in case a crash has lost them.
+func TestAMovedCoordinatorDoesNotCommitTheNextTransactionWithTheLast(t *testing.T) {
+	inCluster(t, func(t *testing.T, s *site) {
+		ctx := t.Context()
+		s.create("t", nil, all3)
+		cl := s.client()
+		init, err := (&kmsg.InitProducerIDRequest{TransactionalID: new("tx"), TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1}).RequestWith(ctx, cl)
+		s.must(errors.Join(err, kerr.ErrorForCode(init.ErrorCode)))
+		coordinator := func() int32 {
+			return do[*kmsg.FindCoordinatorResponse](s.at(1), &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "tx", CoordinatorType: 1}).NodeID
+		}
+		add := &kmsg.AddPartitionsToTxnRequest{
+			Version: 3, TransactionalID: "tx", ProducerID: init.ProducerID, Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t", Partitions: []int32{0}}},
+		}
+		end := func(commit bool) int16 {
+			return do[*kmsg.EndTxnResponse](s.at(coordinator()), &kmsg.EndTxnRequest{Version: 3, TransactionalID: "tx", ProducerID: init.ProducerID, Commit: commit}).ErrorCode
+		}
+		do[*kmsg.AddPartitionsToTxnResponse](s.at(coordinator()), add)
+		s.must(kerr.ErrorForCode(end(true))) // the partition is still empty
+		do[*kmsg.AddPartitionsToTxnResponse](s.at(coordinator()), add)
+		req := produceRequest(9, -1, "t", topicID{}, 0, batchWith([]seglog.BatchOption{seglog.InTransaction(init.ProducerID, 0), seglog.WithProducer(init.ProducerID, 0, 0)}, "aborted"))
+		req.TransactionID = new("tx")
+		s.must(kerr.ErrorForCode(do[*kmsg.ProduceResponse](s.at(1), req).Topics[0].Partitions[0].ErrorCode))
+
+		old := coordinator()
+		s.stop(old)
+		s.start(old)
+		await(t, 0, func() int16 { return end(false) })
+		s.must(cl.ProduceSync(ctx, records("t", []string{"plain"})...).FirstErr())
+		if got := take(ctx, t, s.client(kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted())), 1); !slices.Equal(got, []string{"plain"}) {
+			t.Errorf("got %v", got)
+		}
 	})
 }

@@ -22,8 +22,11 @@ func (f *fetching) readForFollower(p *fetchPart, limit int, minOne bool) (code i
 		p.diverged = &at
 		return 0
 	}
-	if p.offset < p.logStart || p.offset > p.logEnd {
-		return kerr.OffsetOutOfRange.Code
+	if p.offset <= p.logStart || p.offset > p.logEnd {
+		if first := part.Log.FirstBatchOffset(); p.offset != first { // a follower begins with a whole batch
+			p.logStart = first
+			return kerr.OffsetOutOfRange.Code
+		}
 	}
 	if !f.parked {
 		part.Fetched(who, p.start, p.offset)
@@ -38,7 +41,7 @@ func (f *fetching) readForFollower(p *fetchPart, limit int, minOne bool) (code i
 		p.logEnd = p.offset
 		return 0
 	}
-	s, err := part.Log.Slice(p.offset, limit, p.logEnd, minOne)
+	s, err := part.Log.Slice(max(p.offset, p.logStart), limit, p.logEnd, minOne)
 	if err != nil {
 		f.b.logFetch(part, p.offset, err)
 		p.logStart = -1

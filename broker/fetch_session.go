@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
@@ -83,6 +84,10 @@ func (ss *fetchSessions) begin(f *fetching, principal string) {
 	}
 	if ss.insert(s, time.Now()) {
 		f.session = s
+		return
+	}
+	for i := range f.parts {
+		f.parts[i].member = nil
 	}
 }
 
@@ -99,12 +104,12 @@ func (s *fetchSession) add(k partKey) *sessionPart {
 	return p
 }
 
-// insert gives s an id and a place, that of another if all are taken.
+// insert gives s an id and a place, that of another if all are taken. A follower gets one in any case.
 func (ss *fetchSessions) insert(s *fetchSession, now time.Time) bool {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
 	s.size = len(s.order)
-	if ss.parts+s.size > maxSessionParts || len(ss.byID) >= ss.slots && !ss.evictLocked(s.size, now) {
+	if ss.parts+s.size > maxSessionParts || len(ss.byID) >= ss.slots && !ss.evictLocked(s.size, now) && s.owner != server.Peer {
 		return false
 	}
 	for s.id == 0 || ss.byID[s.id] != nil {

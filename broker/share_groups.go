@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -91,3 +92,6 @@ func (b *Broker) shareGroupDescribe(ctx context.Context, r *request) kmsg.Respon
 func (b *Broker) checkShareGroup(r *request, op acl.Operation, id string) error {
 	return cmp.Or(b.require(shareFeature, 1), b.authorize(r, op, acl.Group(id)))
 }
+
+// isOfShareGroups reports whether only share groups have a request.
+func isOfShareGroups(key kmsg.Key) bool { return strings.Contains(key.Name(), "Share") }

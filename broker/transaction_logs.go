@@ -78,14 +78,22 @@ func (l *txnLogs) work(ctx context.Context, w txnWork) ([]int64, error) {
 	}
 	wg.Wait()
 	for i, part := range parts {
-		if part != nil && errs[i] == nil && l.cluster != nil {
+		if part != nil && errs[i] == nil && l.cluster != nil && !endedForGood(part, w.Places[i].Before) {
 			errs[i] = part.AwaitHighWatermark(ctx, ends[i])
+		}
+		if ends[i] == 0 {
+			ends[i] = -1 // as Before, 0 would let a repeated marker end a later transaction
 		}
 		if errors.Is(errs[i], seglog.ErrClosed) && (l.cluster == nil || l.find(w.Places[i].Partition) == nil) {
 			errs[i] = nil // the topic was deleted
 		}
 	}
 	return ends, errors.Join(errs...)
+}
+
+// endedForGood reports whether all transactions that began before an offset have their marker on all in-sync replicas.
+func endedForGood(part *topics.Partition, before int64) bool {
+	return before != 0 && part.KnowsHighWatermark() && part.Stable() >= before
 }
 
 // markOnce writes the marker of w into its place i, unless a newer one is there.
@@ -109,15 +117,24 @@ func markerAt(m txn.Marker, p txn.Place) seglog.Marker {
 	return seglog.Marker{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit, Before: p.Before}
 }
 
-// mark writes one marker. In the offsets topic that is the group coordinator's to do.
+// mark writes one marker.
 func (l *txnLogs) mark(ctx context.Context, part *topics.Partition, m seglog.Marker) error {
-	if part.Topic.Name != offsetsTopic {
-		end, err := part.EndTransaction(m)
-		if err != nil || end == 0 {
+	if part.Topic.Name == offsetsTopic {
+		ticket := part.Log.Ticket(m.ProducerID)
+		if err := l.endOffsets(ctx, part, m); err != nil || l.cluster == nil || ticket != part.Log.Ticket(m.ProducerID) {
 			return err
 		}
-		return part.Flush(ctx, end)
+		m.Ticket = ticket // no group had offsets of it, but the marker must fence late ones
 	}
+	end, err := part.EndTransaction(m)
+	if err != nil || end == 0 {
+		return err
+	}
+	return part.Flush(ctx, end)
+}
+
+// endOffsets has the group coordinator end a transaction, which writes the marker if a group has offsets of it.
+func (l *txnLogs) endOffsets(ctx context.Context, part *topics.Partition, m seglog.Marker) error {
 	t := machine.Transaction{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, End: &machine.End{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch}}
 	for {
 		if ends, err := part.Log.Ends(m); !ends || l.cluster != nil && part.Gone() != nil {

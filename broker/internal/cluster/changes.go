@@ -57,7 +57,7 @@ func (m *Member) publishAll() {
 
 // logBrokers logs changes of brokers, but not those of the past that a start replays.
 func (m *Member) logBrokers(records []meta.Record) {
-	if m.status.Load().Leader == 0 {
+	if !m.joined.Load() {
 		return
 	}
 	for _, r := range records {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/control"
+	"github.com/millrace/millrace/broker/internal/machine"
 	"github.com/millrace/millrace/broker/internal/mesh"
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/quorum"
@@ -31,6 +32,8 @@ type Config struct {
 	Encrypt bool // see [mesh.Config]
 	Dial    func(ctx context.Context, network, addr string) (net.Conn, error)
 
+	// CountLogs returns the number of logs in Dir.
+	CountLogs func() int
 	// Isolated is called when the member has lost touch with the controller. It must not block.
 	Isolated func()
 	Now      time.Time // of the start
@@ -52,8 +55,8 @@ type Member struct {
 	cancel context.CancelCauseFunc
 	wg     sync.WaitGroup
 
-	isolated atomic.Bool
-	status   atomic.Pointer[quorum.Status]
+	joined, isolated atomic.Bool
+	status           atomic.Pointer[quorum.Status]
 
 	mu      sync.Mutex
 	updates []quorum.Update // not published yet
@@ -104,6 +107,11 @@ func (m *Member) start(ctx context.Context) error {
 			return err
 		}
 	}
+	if self, logs := &m.disk.Self, m.cfg.CountLogs(); logs < self.CleanLogs {
+		m.log.Error("folders of partitions are missing since the last stop: the broker is not trusted to have all records", "had", self.CleanLogs, "has", logs)
+		self.CleanEpoch = 0
+	}
+	m.disk.Self.CleanLogs = 0 // replicas may move away from now on
 	cfg := m.cfg.Quorum
 	cfg.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	node, err := quorum.Start(cfg, m.disk, time.Now())
@@ -113,6 +121,7 @@ func (m *Member) start(ctx context.Context) error {
 	self := m.disk.Self
 	m.wg.Go(func() { m.cancel(m.run(node)) })
 	m.wg.Go(m.publishAll)
+	defer m.joined.Store(true)
 	return m.AwaitLogged(ctx, "a majority of the cluster's brokers", func(image *meta.Image) bool {
 		m.Self, _ = image.BrokerWith(self.Directory)
 		return m.Self.Start == self.Start
@@ -130,7 +139,7 @@ func (m *Member) Close(clean bool) error {
 	if !clean {
 		return nil
 	}
-	return m.disk.MarkClean(m.Self.Epoch)
+	return m.disk.MarkClean(m.Self.Epoch, m.cfg.CountLogs())
 }
 
 // Done returns a channel that is closed when the member has stopped for good.
@@ -248,4 +257,13 @@ func (m *Member) Isolated() bool { return m.isolated.Load() }
 // Controller returns the active controller, if one is known.
 func (m *Member) Controller() (meta.Broker, bool) {
 	return m.Meta.Image().BrokerWith(m.status.Load().Leader)
+}
+
+// AwaitVoters blocks until as many brokers vote as should, for a session at most. Until then the loss of the first
+// broker would stop a new cluster.
+func (m *Member) AwaitVoters(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, m.session())
+	defer cancel()
+	for !m.status.Load().Settled && machine.Pause(ctx, m.cfg.Quorum.Tick()/10) {
+	}
 }

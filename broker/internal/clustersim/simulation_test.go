@@ -149,3 +149,22 @@ func TestLeadersMoveWithinASecondOfAKillAndASessionOfSilence(t *testing.T) {
 		}
 	}
 }
+
+// Its heartbeats still arrive, through the third broker or directly, but it would soon stop serving.
+func TestABrokerThatTheControllerCannotReachIsFenced(t *testing.T) {
+	for _, bothWays := range []bool{false, true} {
+		w := newWorld(t, 1, 4)
+		w.form()
+		controller, deaf := w.brokers[0], w.brokers[1]
+		for w.image.Topics.Len() > 0 { // no change of an ISR shows that it lags
+			controller.propose(func(*meta.Image) []meta.Record { return []meta.Record{meta.RemoveTopic{ID: meta.ID{1}}} })
+			w.run(time.Second)
+		}
+		if w.cutFor(time.Minute, controller, deaf); bothWays {
+			w.cutFor(time.Minute, deaf, controller)
+		}
+		if !w.runUntil(2*session, func() bool { b, _ := w.image.Broker(deaf.id); return b.Fenced }) {
+			w.fail("both ways %t: it is not fenced", bothWays)
+		}
+	}
+}

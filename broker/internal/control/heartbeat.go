@@ -28,6 +28,7 @@ type Identity struct {
 	Start     int64  // counts the starts
 	// CleanEpoch is the broker epoch of the last run that has synced and closed all its logs.
 	CleanEpoch int64 `json:",omitempty"`
+	CleanLogs  int   `json:",omitempty"` // how many they were
 }
 
 // A Heartbeat registers a broker and keeps it from being fenced.
@@ -42,6 +43,7 @@ type Heartbeat struct {
 	Rack  string `json:",omitempty"`
 
 	Known int64 // the offset of the metadata on its disk
+	Deaf  bool  `json:",omitempty"` // it has had no answer for half a session
 	Report
 }
 
@@ -70,8 +72,8 @@ type session struct {
 	due int64
 }
 
-// Heard takes a heartbeat. It reports whether the broker's session lasts, or why the broker can't be a member.
-func (c *Controller) Heard(now time.Time, m *meta.Image, h *Heartbeat) (lasts bool, refusal string) {
+// Heard takes a heartbeat. It reports whether the broker is to get an answer that lets it serve, or why the broker can't be a member.
+func (c *Controller) Heard(now time.Time, m *meta.Image, h *Heartbeat) (answer bool, refusal string) {
 	if _, refusal = c.idFor(m, h); refusal != "" {
 		return false, refusal
 	}
@@ -79,11 +81,14 @@ func (c *Controller) Heard(now time.Time, m *meta.Image, h *Heartbeat) (lasts bo
 	if cmp.Or(cmp.Compare(h.Start, s.Start), cmp.Compare(h.Sequence, s.Sequence)) <= 0 {
 		return false, ""
 	}
-	if h.Known >= s.due || h.Start > s.Start {
-		s.heard, s.due = now, m.Offset
+	follows := h.Known >= s.due || h.Start > s.Start
+	if s.Heartbeat = *h; follows {
+		s.due = m.Offset
 	}
-	s.Heartbeat = *h
-	return !c.expired(now, s), ""
+	if follows && !h.Deaf { // a broker that gets no answers is about to stop serving
+		s.heard = now
+	}
+	return follows || !c.expired(now, s), ""
 }
 
 // session returns that of a directory. One that this controller has not heard of begins now.

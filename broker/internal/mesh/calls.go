@@ -12,7 +12,10 @@ import (
 )
 
 // maxIdle bounds the connections for calls that are kept open to one address.
-const maxIdle = 16
+const maxIdle = 64
+
+// maxDials bounds the handshakes for calls to one address. A burst of calls must not keep out those of followers and Raft.
+const maxDials = 4
 
 // A Method is a call with a request of type Q and an answer of type A, both JSON. It must be safe to do it twice.
 type Method[Q, A any] string
@@ -66,13 +69,11 @@ func Call[Q, A any](ctx context.Context, m *Mesh, addr string, method Method[Q, 
 }
 
 // exchange sends a call and reads its reply. If a connection that was idle fails, it tries a new one.
-func (m *Mesh) exchange(ctx context.Context, addr string, c *call) (r reply, err error) {
-	for nc := m.takeIdle(addr); ; nc = nil {
-		used := nc != nil
-		if !used {
-			if nc, err = m.dial(ctx, addr, hello{Purpose: forCalls}); err != nil {
-				return r, err
-			}
+func (m *Mesh) exchange(ctx context.Context, addr string, c *call) (r reply, _ error) {
+	for reuse := true; ; reuse = false {
+		nc, used, err := m.connect(ctx, addr, reuse)
+		if err != nil {
+			return r, err
 		}
 		keep := context.AfterFunc(ctx, func() { _ = nc.Close() })
 		if err = writeJSON(nc, c); err == nil {
@@ -90,6 +91,30 @@ func (m *Mesh) exchange(ctx context.Context, addr string, c *call) (r reply, err
 			return r, err
 		}
 	}
+}
+
+// connect returns a connection for a call: with reuse one that has been used, if there is any or one becomes idle
+// while the call waits for its turn to dial.
+func (m *Mesh) connect(ctx context.Context, addr string, reuse bool) (_ net.Conn, used bool, _ error) {
+	m.mu.Lock()
+	if m.dials[addr] == nil {
+		m.dials[addr] = make(chan struct{}, maxDials)
+	}
+	turns := m.dials[addr]
+	m.mu.Unlock()
+	select {
+	case turns <- struct{}{}:
+		defer func() { <-turns }()
+	case <-ctx.Done():
+		return nil, false, ctx.Err()
+	}
+	if reuse {
+		if nc := m.takeIdle(addr); nc != nil {
+			return nc, true, nil
+		}
+	}
+	nc, err := m.dial(ctx, addr, hello{Purpose: forCalls})
+	return nc, false, err
 }
 
 func (m *Mesh) takeIdle(addr string) net.Conn {

@@ -46,6 +46,7 @@ type Mesh struct {
 	streams  func(nc net.Conn, principal string) // nil: streams are refused
 	senders  map[string]chan []byte              // by address
 	idle     map[string][]net.Conn               // connections for calls, by address
+	dials    map[string]chan struct{}            // by address; has a value for each call that is getting a connection
 }
 
 // maxStrangers bounds the connections that have not shown the secret yet.
@@ -60,6 +61,7 @@ func New(cfg Config, socket net.Listener) (*Mesh, error) {
 	m := &Mesh{
 		cfg: cfg, tls: secured, strangers: make(chan struct{}, maxStrangers),
 		handlers: make(map[string]handler), senders: make(map[string]chan []byte), idle: make(map[string][]net.Conn),
+		dials: make(map[string]chan struct{}),
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.wg.Go(func() { m.accept(socket) })

@@ -233,10 +233,10 @@ func (d *Disk) Found(m *meta.Image) error {
 	return d.apply(s)
 }
 
-// MarkClean notes that the run with a broker epoch has synced and closed all its logs.
-func (d *Disk) MarkClean(epoch int64) error {
+// MarkClean notes that the run with a broker epoch has synced and closed all its logs, which are so many.
+func (d *Disk) MarkClean(epoch int64, logs int) error {
 	self := d.Self
-	self.CleanEpoch = epoch
+	self.CleanEpoch, self.CleanLogs = epoch, logs
 	return d.save(&save{Self: &self})
 }
 

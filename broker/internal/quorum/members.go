@@ -104,13 +104,16 @@ func (n *Node) arrangeMembers(now time.Time) {
 	}
 }
 
+// wantedVoters is the largest odd number that there are brokers for.
+func (n *Node) wantedVoters() int { return (min(n.image.Brokers.Len(), maxVoters) - 1) | 1 }
+
 func (n *Node) nextMemberChange(r *roster) (raftpb.ConfChangeType, uint64) {
 	for b := range n.image.Brokers.All() {
 		if _, member := r.fit[b.Directory]; !member {
 			return raftpb.ConfChangeAddLearnerNode, b.Directory
 		}
 	}
-	wanted := (min(n.image.Brokers.Len(), maxVoters) - 1) | 1
+	wanted := n.wantedVoters()
 	for _, m := range r.learners {
 		if len(r.voters) < wanted && r.fit[m.Directory] {
 			return raftpb.ConfChangeAddNode, m.Directory

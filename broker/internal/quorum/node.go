@@ -135,7 +135,7 @@ func (n *Node) handle(now time.Time, m *Message) {
 	case m.Answer != nil:
 		n.takeAnswer(now, m.Answer)
 	case m.Heartbeat != nil && n.controller != nil:
-		if lasts, refusal := n.controller.Heard(now, n.image, m.Heartbeat); lasts || refusal != "" {
+		if answer, refusal := n.controller.Heard(now, n.image, m.Heartbeat); answer || refusal != "" {
 			n.send(now, m.Heartbeat.Directory, m.Heartbeat.Addr, Message{Answer: &Answer{refusal}})
 		}
 	case m.Heartbeat != nil && m.To == 0 && n.leader != raft.None: // its seeds may not have the controller
@@ -222,7 +222,7 @@ func (n *Node) sendHeartbeat(now time.Time) {
 	n.beat = now.Add(n.ticks(heartbeatTicks))
 	n.heartbeat.Sequence++
 	h := n.heartbeat
-	h.Known, h.New = n.image.Offset, n.applied == 0
+	h.Known, h.New, h.Deaf = n.image.Offset, n.applied == 0, now.Sub(n.answered) > n.ticks(sessionTicks/2)
 	if n.leader == raft.None {
 		addrs := slices.Clone(n.cfg.Seeds)
 		for b := range n.image.Brokers.All() {
@@ -301,10 +301,13 @@ func (n *Node) lead(now time.Time) {
 type Status struct {
 	Leader   uint64 // its directory; 0: none is known
 	Term     uint64
+	Settled  bool      // as many brokers vote as should
 	Answered time.Time // when the controller has last confirmed the broker's session
 	Refusal  string    // why the controller does not take the broker
 	Refused  time.Time // since when
 }
 
 // Status returns the node's view of the quorum.
-func (n *Node) Status() Status { return Status{n.leader, n.term, n.answered, n.refusal, n.refused} }
+func (n *Node) Status() Status {
+	return Status{n.leader, n.term, len(n.members.GetVoters()) == n.wantedVoters(), n.answered, n.refusal, n.refused}
+}

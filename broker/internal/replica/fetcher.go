@@ -146,6 +146,10 @@ func (f *fetcher) request(now time.Time) *kmsg.FetchRequest {
 			continue
 		}
 		last := isr.EndOf(r.Log)
+		if r.Gone() != nil || r.Failure() != nil { // after last: it must be of this leader's records, and flushed
+			f.session.forget(req, r.id())
+			continue
+		}
 		at := position{r.Epoch, last, r.Log.LogStartOffset(), partitionBytes}
 		r.throttled = false
 		if !slices.Contains(r.State().ISR, self.ID) {

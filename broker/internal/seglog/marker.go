@@ -58,9 +58,6 @@ func (l *Log) appendMarker(m *Marker, first int64, epoch int32, now time.Time) (
 	if err := l.writable(); err != nil {
 		return Appended{}, err
 	}
-	if err := l.producers.checkMarker(m); err != nil {
-		return Appended{}, err
-	}
 	h := m.header()
 	s, err := l.activeFor(&h, now.UnixMilli()) // the marker may be the first batch of a new one
 	if err != nil {
@@ -97,7 +94,7 @@ func (m *Marker) encode(h *Header, first int64, tell bool, nowMs int64) []byte {
 	return b
 }
 
-// Ends reports whether Before and Ticket let EndTransaction write m.
+// Ends reports whether EndTransaction would write m, and returns the error with which it would refuse it.
 func (l *Log) Ends(m Marker) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,7 +106,11 @@ func (l *Log) ends(m *Marker) (bool, error) {
 		return false, fmt.Errorf("%w: producer %d has got another marker meanwhile", ErrUnverified, m.ProducerID)
 	}
 	first := l.producers.openSince(m.ProducerID)
-	return m.Before == 0 || first >= 0 && first < m.Before, nil
+	if m.Before != 0 && (first < 0 || first >= m.Before) {
+		return false, nil
+	}
+	err := l.producers.checkMarker(m)
+	return err == nil, err
 }
 
 // Ticket returns a number that changes with each marker of a producer, while the log is open.

@@ -4,6 +4,7 @@ package seglog
 
 import (
 	"fmt"
+	"math"
 	"sort"
 	"time"
 )
@@ -106,6 +107,17 @@ func (l *Log) tellFirst(b *Batch, s *segment) {
 	h.BaseOffset, h.LeaderEpoch = b.BaseOffset, b.LeaderEpoch
 	b.bytes = e.encode(&h, first, true, b.MaxTimestamp)
 	b.Header = h
+}
+
+// FirstBatchOffset returns the log start offset, or if that is inside a batch the offset at which the batch begins.
+func (l *Log) FirstBatchOffset() int64 {
+	start := l.start.Load()
+	s, err := l.Slice(start, 0, math.MaxInt64, true)
+	defer s.Release()
+	if err != nil || s.n == 0 {
+		return start
+	}
+	return min(start, s.first)
 }
 
 // Filler returns a batch without records that ends at end. A follower gets it if a compaction has removed all

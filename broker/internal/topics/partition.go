@@ -74,16 +74,18 @@ func (r *Registry) newPartition(ctx context.Context, t *Topic, state meta.Partit
 	}
 	p.local = log.LogEndOffset()
 	if p.fsync && log.FlushedOffset() < p.local {
-		if err := log.Flush(ctx, p.local); err != nil {
+		err := log.Flush(ctx, p.local)
+		if err != nil && (!r.cfg.Cluster || log.Failure() == nil) { // opened anew, a log that has failed would pass for sound
 			return nil, fmt.Errorf("flush recovered log: %w", err)
 		}
+		p.local = log.FlushedOffset()
 	}
 	if mutant.On(mutant.OffsetReuse) {
 		p.Epoch = max(0, log.LatestEpoch())
 	}
 	p.hw = max(min(hw, p.local), log.LogStartOffset())
 	if state.Leader == r.cfg.Node {
-		p.lead = isr.NewLeader(isr.Config{MaxLag: r.cfg.ReplicaLag, Broker: r.broker}, time.Now(), state, p.local, p.hw)
+		p.lead = isr.NewLeader(isr.Config{MaxLag: r.cfg.ReplicaLag, Broker: r.broker}, time.Now(), state, log.LogEndOffset(), p.hw)
 		p.hw = p.lead.Advance(p.local)
 	}
 	p.stable, _ = log.Stable(p.hw)

@@ -128,6 +128,16 @@ func CheckDir(fsys vfs.FS, dir string) error {
 	return nil
 }
 
+// CountLogs returns the number of partitions' folders in a data directory, as far as it can be read.
+func CountLogs(fsys vfs.FS, dir string) (n int) {
+	all, _ := fsys.ReadDir(filepath.Join(dir, topicsFolder))
+	for _, t := range all {
+		logs, _ := fsys.ReadDir(filepath.Join(dir, topicsFolder, t.Name()))
+		n += len(logs)
+	}
+	return n
+}
+
 const topicsFolder = "topics"
 
 func (r *Registry) topicsDir() string     { return filepath.Join(r.cfg.Dir, topicsFolder) }
