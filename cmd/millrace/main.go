@@ -20,12 +20,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/acls"
 	"github.com/millrace/millrace/cmd/millrace/internal/admin"
@@ -44,6 +46,9 @@ func main() {
 	defer stop()
 	if err := newRoot(new(cli.Flags)).ExecuteContext(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "millrace:", err)
+		if errors.Is(err, kerr.LeaderNotAvailable) {
+			fmt.Fprintln(os.Stderr, `"millrace partitions list --offline" shows the partitions without a leader`)
+		}
 		stop()
 		os.Exit(cli.ExitCode(err))
 	}

@@ -182,7 +182,7 @@ func (c *Cluster) spans(ctx context.Context, s *search) (map[int32]span, error) 
 	since := map[int32]int64{}
 	if !s.since.IsZero() {
 		listed, err := c.adm.ListOffsetsAfterMilli(ctx, s.since.UnixMilli(), s.topic)
-		if err != nil {
+		if failed(err) {
 			return nil, err
 		}
 		for _, o := range listed[s.topic] {

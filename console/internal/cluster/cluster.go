@@ -113,10 +113,14 @@ func (c *Cluster) Topics(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	page := Page[Topic]{total, []Topic{}}
-	sizes := c.sizes(ctx, names)
+	var starts, ends kadm.ListedOffsets
+	if len(names) > 0 { // a partition that fails is missing in these, and its topic has no size
+		starts, _ = c.adm.ListStartOffsets(ctx, names...)
+		ends, _ = c.adm.ListEndOffsets(ctx, names...)
+	}
 	for _, name := range names {
 		t := all[name]
-		item := Topic{Name: name, Partitions: len(t.Partitions), Replication: t.Partitions.NumReplicas(), Records: sizes[name]}
+		item := Topic{Name: name, Partitions: len(t.Partitions), Replication: t.Partitions.NumReplicas(), Records: sizeOf(t, starts, ends)}
 		if t.Err != nil {
 			item.Error = t.Err.Error()
 		}
@@ -125,24 +129,24 @@ func (c *Cluster) Topics(w http.ResponseWriter, r *http.Request) {
 	reply.JSON(w, page)
 }
 
-// sizes is how many offsets topics have.
-func (c *Cluster) sizes(ctx context.Context, names []string) map[string]int64 {
-	sizes := map[string]int64{}
-	if len(names) == 0 {
-		return sizes
+// sizeOf returns how many offsets a topic has, or -1 if that is not known of all its partitions.
+func sizeOf(t kadm.TopicDetail, starts, ends kadm.ListedOffsets) (size int64) {
+	if t.Err != nil {
+		return -1
 	}
-	starts, err := c.adm.ListStartOffsets(ctx, names...)
-	ends, err2 := c.adm.ListEndOffsets(ctx, names...)
-	ends.Each(func(end kadm.ListedOffset) {
-		start, ok := starts.Lookup(end.Topic, end.Partition)
-		if !ok || start.Err != nil || end.Err != nil || errors.Join(err, err2) != nil || sizes[end.Topic] < 0 {
-			sizes[end.Topic] = -1
-			return
+	for p := range t.Partitions {
+		at := groups.TopicPartition{Topic: t.Topic, Partition: p}
+		start, end := groups.OffsetOf(starts, at), groups.OffsetOf(ends, at)
+		if start < 0 || end < 0 {
+			return -1
 		}
-		sizes[end.Topic] += end.Offset - start.Offset
-	})
-	return sizes
+		size += end - start
+	}
+	return size
 }
+
+// failed reports whether a listing of offsets has failed for another reason than a partition without a leader.
+func failed(err error) bool { return err != nil && !errors.Is(err, kerr.LeaderNotAvailable) }
 
 // A Partition is one of a topic.
 type Partition struct {
@@ -183,11 +187,11 @@ func (c *Cluster) describe(ctx context.Context, name string) (*Detail, error) {
 		return nil, fmt.Errorf("topic %q: %w", name, err)
 	}
 	starts, err := c.adm.ListStartOffsets(ctx, name)
-	if err != nil {
+	if failed(err) {
 		return nil, err
 	}
 	ends, err := c.adm.ListEndOffsets(ctx, name)
-	if err != nil {
+	if failed(err) {
 		return nil, err
 	}
 	keys, _ := c.texts(name)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
@@ -31,6 +32,22 @@ func resourceType(name string) (kmsg.ConfigResourceType, error) {
 		return resourceTypes[i], nil
 	}
 	return 0, cli.Usagef("%q can't be configured: want topic, broker, broker-logger, client-metrics or group", name)
+}
+
+// unknownBroker is kgo's error for a node id that the metadata lacks; it has no name.
+const unknownBroker = "unknown broker"
+
+// failedShard returns what has failed, and why, if a part of a request got no answer.
+func failedShard(doing string, shard *kgo.ResponseShard) (string, error) {
+	if shard.Err.Error() == unknownBroker {
+		switch req := shard.Req.(type) {
+		case *kmsg.DescribeConfigsRequest:
+			return "broker " + req.Resources[0].ResourceName, errNotLive
+		case *kmsg.IncrementalAlterConfigsRequest:
+			return "broker " + req.Resources[0].ResourceName, errNotLive
+		}
+	}
+	return doing, shard.Err
 }
 
 // completeResources completes the type, then names of it.

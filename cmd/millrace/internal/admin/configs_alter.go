@@ -112,7 +112,7 @@ func alterConfigs(
 	var failures cli.Failures
 	for _, shard := range cl.RequestSharded(ctx, req) {
 		if shard.Err != nil {
-			failures.Add("alter", shard.Err)
+			failures.Add(failedShard("alter", &shard))
 			continue
 		}
 		for _, r := range shard.Resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {

@@ -81,7 +81,7 @@ func describeConfigs(ctx context.Context, f *cli.Flags, cl *kgo.Client, typ kmsg
 	var failures cli.Failures
 	for _, shard := range cl.RequestSharded(ctx, req) {
 		if shard.Err != nil {
-			failures.Add("describe", shard.Err)
+			failures.Add(failedShard("describe", &shard))
 			continue
 		}
 		for _, r := range shard.Resp.(*kmsg.DescribeConfigsResponse).Resources {

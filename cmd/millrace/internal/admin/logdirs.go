@@ -5,6 +5,8 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"slices"
 
@@ -15,6 +17,8 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/internal/groups"
 )
+
+var errNotLive = errors.New("it is down or not in the cluster: see millrace brokers list")
 
 // A logDir is one folder of one broker.
 type logDir struct {
@@ -65,18 +69,26 @@ func showLogDirs(ctx context.Context, f *cli.Flags, adm *kadm.Client, topics []s
 		}
 		of = details.TopicsSet()
 	}
-	described, err := adm.DescribeAllLogDirs(ctx, of)
+	live, err := adm.ListBrokers(ctx)
 	if err != nil {
 		return err
 	}
+	if len(brokers) == 0 {
+		brokers = live.NodeIDs()
+	}
 	all := []logDir{}
 	var failures cli.Failures
-	for _, d := range described.Sorted() {
-		if len(brokers) > 0 && !slices.Contains(brokers, d.Broker) {
-			continue
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(brokers))) {
+		var described kadm.DescribedLogDirs
+		err := errNotLive
+		if slices.Contains(live.NodeIDs(), id) {
+			described, err = adm.DescribeBrokerLogDirs(ctx, id, of)
 		}
-		failures.Add(d.Dir, d.Err)
-		all = append(all, logDirOf(&d))
+		failures.Add(fmt.Sprint("broker ", id), err)
+		for _, d := range described.Sorted() {
+			failures.Add(d.Dir, d.Err)
+			all = append(all, logDirOf(&d))
+		}
 	}
 	err = f.Print(w, all, func(w io.Writer) error {
 		if summary {

@@ -4,11 +4,13 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
@@ -47,22 +49,24 @@ func newOffsetsList(f *cli.Flags) *cobra.Command {
 }
 
 func listOffsets(ctx context.Context, f *cli.Flags, adm *kadm.Client, topics []string, at time.Time, w io.Writer) error {
+	var failures cli.Failures
+	failed := func(err error) bool { return err != nil && !errors.Is(err, kerr.LeaderNotAvailable) } // the other partitions are listed
 	starts, err := adm.ListStartOffsets(ctx, topics...)
-	if err != nil {
+	if failed(err) {
 		return err
 	}
+	failures.Add("partitions are left out", err)
 	ends, err := adm.ListEndOffsets(ctx, topics...)
-	if err != nil {
+	if failed(err) {
 		return err
 	}
 	var ats kadm.ListedOffsets
 	if !at.IsZero() {
-		if ats, err = adm.ListOffsetsAfterMilli(ctx, at.UnixMilli(), topics...); err != nil {
+		if ats, err = adm.ListOffsetsAfterMilli(ctx, at.UnixMilli(), topics...); failed(err) {
 			return err
 		}
 	}
 	all := []offsetRange{}
-	var failures cli.Failures
 	for _, o := range starts.Offsets().Sorted() {
 		r := offsetRange{topicPartition: topicPartition{Topic: o.Topic, Partition: o.Partition}, Start: o.At, End: offsetOf(ends, o.Topic, o.Partition)}
 		r.Records = max(r.End-r.Start, 0)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
@@ -164,6 +165,9 @@ func look(ctx context.Context, f *cli.Flags, cl *kgo.Client, group string) (s sa
 		return s, nil
 	}
 	committed, err := adm.ListCommittedOffsets(ctx, topics...)
+	if errors.Is(err, kerr.LeaderNotAvailable) { // a finding, and no failure
+		err = nil
+	}
 	for _, p := range s.group.Partitions {
 		s.stable[p.TopicPartition] = groups.OffsetOf(committed, p.TopicPartition)
 	}

@@ -4,6 +4,7 @@ package records
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
@@ -84,8 +86,22 @@ type topicPartition struct {
 // Offsets are kept within what the log has. Partitions, if any are named, are
 // those read of each topic.
 func (s start) spans(ctx context.Context, adm *kadm.Client, topics []string, partitions []int32, committed bool) (map[topicPartition]span, error) {
+	// A partition without a leader matters only if it is to be read.
+	relevant := func(listed kadm.ListedOffsets, err error) error {
+		if len(partitions) == 0 || !errors.Is(err, kerr.LeaderNotAvailable) {
+			return err
+		}
+		for _, topic := range topics {
+			for _, p := range partitions {
+				if _, ok := listed.Lookup(topic, p); !ok {
+					return err
+				}
+			}
+		}
+		return nil
+	}
 	starts, err := adm.ListStartOffsets(ctx, topics...)
-	if err := cli.OffsetsErr(starts, err); err != nil {
+	if err := cli.OffsetsErr(starts, relevant(starts, err)); err != nil {
 		return nil, fmt.Errorf("start offsets: %w", err)
 	}
 	list := adm.ListEndOffsets
@@ -93,12 +109,12 @@ func (s start) spans(ctx context.Context, adm *kadm.Client, topics []string, par
 		list = adm.ListCommittedOffsets
 	}
 	ends, err := list(ctx, topics...)
-	if err != nil {
+	if relevant(ends, err) != nil {
 		return nil, fmt.Errorf("end offsets: %w", err)
 	}
 	var times kadm.ListedOffsets
 	if s.kind == fromTime {
-		if times, err = adm.ListOffsetsAfterMilli(ctx, s.at.UnixMilli(), topics...); err != nil {
+		if times, err = adm.ListOffsetsAfterMilli(ctx, s.at.UnixMilli(), topics...); relevant(times, err) != nil {
 			return nil, fmt.Errorf("offsets by time: %w", err)
 		}
 	}

@@ -13,7 +13,7 @@ const Topic = ({name}) => {
     ${data && html`<h2>Partitions</h2><${Table} label="Partitions" items=${data.partitions.slice(0, 500)} keyOf=${p => p.partition} columns=${[
       ['Partition', p => p.partition, 'n'], ['Leader', p => p.leader < 0 ? html`<span class="bad">none</span>` : p.leader, 'n'],
       ['Replicas', p => p.replicas.join(', '), 'n'], ['In sync', p => html`<span class=${p.inSync.length < p.replicas.length && 'warn'}>${p.inSync.join(', ')}</span>`, 'n'],
-      ['Start', p => number(p.start), 'n'], ['End', p => number(p.end), 'n'],
+      ['Start', p => p.start < 0 ? '–' : number(p.start), 'n'], ['End', p => p.end < 0 ? '–' : number(p.end), 'n'],
     ]} />`}`
 }
 
