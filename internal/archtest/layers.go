@@ -90,6 +90,7 @@ var rooms = []room{
 	{"internal/clustertest", support, 0},
 	{"internal/dsltest", support, 0},
 	{"internal/kafkatest", support, 0},
+	{"internal/brokertest", support, 0},
 	{"internal/released", support, 0},
 	{"internal/schematest", support, 0},
 	{"internal/securetest", support, 0},

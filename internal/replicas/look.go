@@ -31,9 +31,8 @@ func Look(ctx context.Context, cl *kgo.Client) (*State, error) {
 		if cluster.ControllerID != NoBroker {
 			one = cl.Broker(int(cluster.ControllerID))
 		}
-		s := &State{ClusterID: cluster.ClusterID}
-		if err = s.readPartitions(ctx, one); err == nil {
-			s.setBrokers(cluster.Brokers)
+		s, err := read(ctx, one)
+		if err == nil {
 			return s, nil
 		}
 		if refusal, ok := errors.AsType[*kerr.Error](err); ok && !refusal.Retriable {
@@ -47,10 +46,24 @@ func Look(ctx context.Context, cl *kgo.Client) (*State, error) {
 	}
 }
 
-func describeCluster(ctx context.Context, cl *kgo.Client) (*kmsg.DescribeClusterResponse, error) {
+func read(ctx context.Context, from kmsg.Requestor) (*State, error) {
+	s := new(State)
+	if err := s.readPartitions(ctx, from); err != nil {
+		return nil, err
+	}
+	cluster, err := describeCluster(ctx, from)
+	if err != nil {
+		return nil, fmt.Errorf("describe the cluster: %w", err)
+	}
+	s.ClusterID = cluster.ClusterID
+	s.setBrokers(cluster.Brokers)
+	return s, nil
+}
+
+func describeCluster(ctx context.Context, from kmsg.Requestor) (*kmsg.DescribeClusterResponse, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
-	resp, err := req.RequestWith(ctx, cl)
+	resp, err := req.RequestWith(ctx, from)
 	if err != nil {
 		return nil, err
 	}

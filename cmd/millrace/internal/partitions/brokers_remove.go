@@ -80,6 +80,12 @@ func (rm *removal) run(ctx context.Context, s *session, state *replicas.State) e
 
 // plan returns the job that takes the replicas off the broker. Its scope is empty if the broker has none.
 func (rm *removal) plan(state *replicas.State) (*job, error) {
+	var down []int32
+	for _, b := range state.Brokers {
+		if b.Fenced {
+			down = append(down, b.ID)
+		}
+	}
 	switch {
 	case state.Refused != nil:
 		return nil, state.Refused
@@ -87,6 +93,8 @@ func (rm *removal) plan(state *replicas.State) (*job, error) {
 		return nil, noSuchBroker(state, rm.id)
 	case !slices.ContainsFunc(state.Brokers, rm.isLiveOther):
 		return nil, fmt.Errorf("broker %d is the only live broker of the cluster", rm.id)
+	case !state.Broker(rm.id).Fenced && 2*len(down) >= len(state.Brokers)-1:
+		return nil, fmt.Errorf("without broker %d the live brokers would be no majority; start or remove those that are down first: %s", rm.id, ids(down))
 	}
 	holds := func(p *replicas.Partition) bool { return slices.Contains(p.Replicas, rm.id) }
 	if offline := state.Where(func(p *replicas.Partition) bool { return holds(p) && p.Offline() }); len(offline) > 0 {

@@ -61,7 +61,7 @@ func strayed(state *replicas.State, moves []move) []move {
 	})
 }
 
-// progress tells how far moves are, and names one that can't go on.
+// progress tells how far moves are, and names what may hold one up.
 func progress(state *replicas.State, moving []*replicas.Partition) string {
 	var bytes, total int64
 	blocked := ""
@@ -70,7 +70,7 @@ func progress(state *replicas.State, moving []*replicas.Partition) string {
 		if p.Offline() {
 			blocked = "; " + name(p.Topic, p.Partition) + " has no leader"
 		}
-		for _, id := range replicas.Without(p.Move.Adding, p.Move.Removing...) {
+		for _, id := range p.Target() {
 			if state.Broker(id).Fenced {
 				blocked = fmt.Sprintf("; broker %d is down", id)
 			}
