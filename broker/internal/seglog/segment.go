@@ -55,10 +55,11 @@ type segment struct {
 	retired bool       // guarded by files: the index files are another segment's, or nobody's
 
 	mu      sync.Mutex
-	idx     *indexes  // guarded by mu; nil: in the files only
-	written bool      // guarded by mu: the index files hold idx
-	max     timeEntry // guarded by mu: highest timestamp, its batch; valid if hasMax
-	hasMax  bool      // guarded by mu
+	idx     *indexes    // guarded by mu; nil: in the files only
+	written bool        // guarded by mu: the index files hold idx
+	max     timeEntry   // guarded by mu: highest timestamp, its batch; valid if hasMax
+	hasMax  bool        // guarded by mu
+	tail    []tailBatch // guarded by mu: the last batches of this run, while it is the active one
 }
 
 func fileName(dir string, offset int64, suffix string) string {
@@ -403,7 +404,7 @@ func (s *segment) writeIndex(drop bool) error {
 	defer s.mu.Unlock()
 	s.written = true
 	if drop {
-		s.idx = nil
+		s.idx, s.tail = nil, nil
 	}
 	return nil
 }

@@ -62,6 +62,9 @@ func (l *Log) Slice(from int64, maxBytes int, limit int64, minOne bool) (Slice, 
 // slice finds where the batches that are asked for begin and end. ok is false if
 // the segment has no batch at from or after it.
 func (s *segment) slice(from int64, maxBytes int, limit int64, minOne bool) (_ Slice, ok bool, err error) {
+	if part, ok := s.sliceTail(from, maxBytes, limit); ok {
+		return part, true, nil
+	}
 	none := Slice{NextOffset: from}
 	w, err := s.walkFrom(from)
 	if err != nil {
