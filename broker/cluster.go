@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/broker/internal/cluster"
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/control"
+	"github.com/millrace/millrace/broker/internal/machine"
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/quorum"
 	"github.com/millrace/millrace/broker/internal/replica"
@@ -172,6 +174,10 @@ func (b *Broker) handOver() {
 		return
 	}
 	c.Spread(ctx)
+	// Clients that are told NOT_LEADER or NOT_COORDINATOR find the new one. After refused connections some give up.
+	for end := time.Now().Add(b.cfg.Cluster.SessionTimeout / 3); b.server.Connections() > 0 && time.Now().Before(end); {
+		machine.Pause(context.Background(), 10*time.Millisecond)
+	}
 }
 
 // Failed returns a channel that is closed when a member of a cluster can't go on, for instance because it was removed

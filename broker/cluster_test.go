@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -344,6 +345,62 @@ func TestAMovedCoordinatorDoesNotCommitTheNextTransactionWithTheLast(t *testing.
 		s.must(cl.ProduceSync(ctx, records("t", []string{"plain"})...).FirstErr())
 		if got := take(ctx, t, s.client(kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted())), 1); !slices.Equal(got, []string{"plain"}) {
 			t.Errorf("got %v", got)
+		}
+	})
+}
+
+func TestMetricsShowWhatIsOutOfSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, reg := newSite(t, 3), prometheus.NewRegistry()
+		s.tune = func(id int32, cfg *broker.Config) {
+			if id == 1 {
+				cfg.Metrics = reg
+			}
+		}
+		s.start(all3...)
+		s.create("t", nil, []int32{1, 3})
+		s.create("u", nil, []int32{3})
+		before := scrapeOf(t, reg)
+		s.stop(3)
+		produce(s.at(1), 1, "t", 0, batch("a", "b"))
+		after := scrapeOf(t, reg)
+		for name, want := range map[string][2]float64{"offline_partitions": {0, 1}, "under_min_isr_partitions": {0, 1}, "in_touch": {1, 1}, "active_controller": {1, 1}} {
+			if got := [2]float64{before.value(name), after.value(name)}; got != want {
+				t.Errorf("%s goes %v, want %v", name, got, want)
+			}
+		}
+		if after.value("under_replicated_partitions") < 1 || after.value("replica_lag_max", "follower", "3") != 2 || after.value("cluster_brokers", "state", "fenced") != 1 {
+			t.Errorf("under-replicated %v, lag %v, fenced %v", after.value("under_replicated_partitions"),
+				after.value("replica_lag_max", "follower", "3"), after.value("cluster_brokers", "state", "fenced"))
+		}
+	})
+}
+
+func TestAnACLOfOneBrokerHoldsOnAnotherAndOnOneThatJoinsLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, 3)
+		s.tune = func(_ int32, cfg *broker.Config) { cfg.ACLs = true }
+		s.start(all3...)
+		s.create("t", nil, all3)
+		describes := func(id int32) bool {
+			nc, err := s.brokers[id].DialAs("User:a")(t.Context(), "tcp", s.brokers[id].Addr())
+			s.must(err)
+			defer nc.Close()
+			return len(do[*kmsg.MetadataResponse](&client{t: t, nc: nc}, &kmsg.MetadataRequest{Version: 12}).Topics) == 1
+		}
+		if describes(3) {
+			t.Error("without an ACL it is allowed")
+		}
+		do[*kmsg.CreateACLsResponse](s.at(2), &kmsg.CreateACLsRequest{Version: 3, Creations: []kmsg.CreateACLsRequestCreation{{
+			ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "t", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			Principal: "User:a", Host: "*", Operation: kmsg.ACLOperationDescribe, PermissionType: kmsg.ACLPermissionTypeAllow,
+		}}})
+		if !describes(3) {
+			t.Error("broker 3 refuses")
+		}
+		s.peers = append(s.peers, "b4")
+		if s.start(4); !describes(4) {
+			t.Error("broker 4 refuses")
 		}
 	})
 }

@@ -270,7 +270,8 @@ func TestMetricsGuide(t *testing.T) {
 	}
 	r := new(recorder)
 	secured := broker.Listener{Addr: "127.0.0.1:0", TLS: &broker.TLS{Cert: securetest.NewCA(t).Issue(t, "localhost").StoreFile}}
-	open(t, broker.Config{Metrics: r, Listeners: []broker.Listener{secured}})
+	alone := broker.Cluster{Peers: []string{"127.0.0.1"}, Listen: "127.0.0.1:0", Secret: clusterSecret}
+	open(t, broker.Config{Metrics: r, Listeners: []broker.Listener{secured}, Cluster: alone})
 	ch := make(chan *prometheus.Desc, 1000)
 	r.c.Describe(ch)
 	close(ch)

@@ -23,7 +23,7 @@ import (
 const (
 	fetchVersion   = 17
 	partitionBytes = 1 << 20 // replica.fetch.max.bytes
-	responseBytes  = 4 << 20 // replica.fetch.response.max.bytes
+	responseBytes  = 2 << 20 // replica.fetch.response.max.bytes
 
 	longWait  = 500 * time.Millisecond // replica.fetch.wait.max.ms
 	shortWait = 50 * time.Millisecond  // while a replica is out of sync: each fetch is a chance to join
