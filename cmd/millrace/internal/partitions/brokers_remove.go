@@ -148,6 +148,9 @@ func (rm *removal) evacuate(ctx context.Context, s *session, r *report) error {
 			return err
 		}
 		j, err := rm.plan(state)
+		if err == nil && len(j.scope) == 0 && rm.throttle > 0 && !r.Executed { // the moves of an interrupted run have ended
+			return s.removeIdleThrottle(ctx)
+		}
 		if err != nil || len(j.scope) == 0 {
 			return err
 		}

@@ -3,9 +3,11 @@
 package partitions_test
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/internal/brokertest"
@@ -74,6 +76,23 @@ func TestEachBrokerCanBeRemovedAliveOrDead(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnInterruptedRemovalIsFinishedByTheSameCommand(t *testing.T) {
+	inCluster(t, func(t *testing.T, s site) {
+		s.fill("orders", 1, 3, 40)
+		s.withGroup("orders")
+		s.Start(4)
+		const remove = "brokers remove 3 --throttle 4KiB"
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer time.AfterFunc(2*time.Second, interrupt).Stop()
+		if _, _, err := s.runWith(ctx, "", remove); cli.ExitCode(err) != cli.ExitInterrupted {
+			t.Fatalf("the interrupted command returns %v", err)
+		}
+		brokertest.Await(t, "the moves have ended", func() bool { return len(s.list("--moving")) == 0 })
+		s.must(remove, "removed the throttle", "removed broker 3")
+		s.wantGone(3, 3)
+	})
 }
 
 func TestRemoveLowersTheFactorOnlyIfAllowed(t *testing.T) {

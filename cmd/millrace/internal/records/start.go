@@ -86,6 +86,23 @@ type topicPartition struct {
 // Offsets are kept within what the log has. Partitions, if any are named, are
 // those read of each topic.
 func (s start) spans(ctx context.Context, adm *kadm.Client, topics []string, partitions []int32, committed bool) (map[topicPartition]span, error) {
+	for giveUp := time.Now().Add(newLeaderTime); ; {
+		all, err := s.listSpans(ctx, adm, topics, partitions, committed)
+		if !errors.Is(err, kerr.OffsetNotAvailable) || time.Now().After(giveUp) {
+			return all, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+// newLeaderTime bounds the wait for a new leader, which tells no end offset until its followers have fetched.
+const newLeaderTime = 15 * time.Second
+
+func (s start) listSpans(ctx context.Context, adm *kadm.Client, topics []string, partitions []int32, committed bool) (map[topicPartition]span, error) {
 	// A partition without a leader matters only if it is to be read.
 	relevant := func(listed kadm.ListedOffsets, err error) error {
 		if len(partitions) == 0 || !errors.Is(err, kerr.LeaderNotAvailable) {
@@ -128,6 +145,9 @@ func (s start) spans(ctx context.Context, adm *kadm.Client, topics []string, par
 			return nil, fmt.Errorf("end offset of %s:%d: %w", from.Topic, from.Partition, end.Err)
 		}
 		after, _ := times.Lookup(from.Topic, from.Partition)
+		if after.Err != nil {
+			return nil, fmt.Errorf("offset by time of %s:%d: %w", from.Topic, from.Partition, after.Err)
+		}
 		at := s.resolve(from.At, end.Offset, after.Offset)
 		all[topicPartition{from.Topic, from.Partition}] = span{at, end.Offset}
 	}
