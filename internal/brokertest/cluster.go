@@ -86,6 +86,19 @@ func (c *Cluster) Stop(id int32) {
 	}
 }
 
+// AwaitExit waits until a removed broker fails, if it runs, and then closes it as its process would.
+func (c *Cluster) AwaitExit(id int32) {
+	c.t.Helper()
+	if b := c.brokers[id]; b != nil {
+		select {
+		case <-b.Failed():
+		case <-time.After(time.Minute):
+			c.t.Fatalf("broker %d goes on", id)
+		}
+	}
+	c.Stop(id)
+}
+
 func (c *Cluster) config(id int32) broker.Config {
 	if c.disks[id] == nil {
 		c.disks[id] = vfs.NewCrashMem()

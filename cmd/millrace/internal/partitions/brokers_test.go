@@ -17,7 +17,7 @@ import (
 // wantGone checks that a broker has left the cluster, and that each partition is whole on factor others.
 func (s site) wantGone(id int32, factor int) {
 	s.t.Helper()
-	s.Stop(id) // as its process would
+	s.AwaitExit(id)
 	brokertest.Await(s.t, "the broker is not listed", func() bool {
 		return !slices.ContainsFunc(s.brokers(), func(b replicas.Broker) bool { return b.ID == id })
 	})
