@@ -137,6 +137,8 @@ func (c *Config) settleCluster(ctx context.Context) (err error) {
 		return fmt.Errorf("this broker's address %s is not among the peers %s", cl.Addr, strings.Join(cl.Peers, ","))
 	case len(cl.Secret) < mesh.MinSecret:
 		return fmt.Errorf("the brokers need a common secret of at least %d bytes, and this has %d: --cluster-secret-file (Cluster.Secret)", mesh.MinSecret, len(cl.Secret))
+	case slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.Addr == cl.Listen && !strings.HasSuffix(l.Addr, ":0") }):
+		return fmt.Errorf("%s is the address of a listener for clients: brokers need a port of their own, such as %s", cl.Listen, peerPort)
 	case len(c.Listeners) == 0:
 		return errors.New("a member needs a listener for clients")
 	case cl.Replicas < 0 || cl.SessionTimeout < leastSession || cl.ReplicaLag < time.Second:

@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -156,6 +158,7 @@ func TestAMemberThatCannotJoinSaysWhy(t *testing.T) {
 			"b1:9093 is there twice":    func(cfg *broker.Config) { cfg.Cluster.Peers = []string{"b1", "b1:9093", "b4"} },
 			"neither host nor":          func(cfg *broker.Config) { cfg.Cluster.Peers = []string{"http://b1:1", "b4"} },
 			"broker 2 is running at":    func(cfg *broker.Config) { cfg.NodeID = 2 },
+			"a port of their own":       func(cfg *broker.Config) { cfg.Listen = "b4:9093" },
 			"has data too":              withData,
 		} {
 			delete(s.disks, 4)
@@ -183,4 +186,60 @@ func TestNoClusterIsFoundedWhileAListedBrokerIsSilent(t *testing.T) {
 			t.Error("it has written metadata")
 		}
 	})
+}
+
+// openAll opens the brokers of a new cluster, closes those that have opened within a minute, and returns the errors.
+func (s *site) openAll(ids ...int32) error {
+	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+	defer cancel()
+	var wg sync.WaitGroup
+	errs := make([]error, len(ids))
+	for i, id := range ids {
+		cfg := s.config(id)
+		wg.Go(func() {
+			var b *broker.Broker
+			if b, errs[i] = broker.Open(ctx, cfg); b != nil {
+				errs[i] = b.Close()
+			}
+		})
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+func TestMistakesInANewClusterAreNamed(t *testing.T) {
+	for want, tune := range map[string]func(int32, *broker.Config){
+		"the same list in the same order": func(id int32, cfg *broker.Config) {
+			cfg.Cluster.Peers = slices.Concat(cfg.Cluster.Peers[id-1:], cfg.Cluster.Peers[:id-1])
+		},
+		"broker 2 is running at": func(id int32, cfg *broker.Config) { cfg.NodeID = min(id, 2) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSite(t, 3)
+			s.tune = tune
+			if err := s.openAll(all3...); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%v; want %q", err, want)
+			}
+		})
+	}
+}
+
+func TestADirectoryFromABackupIsRefused(t *testing.T) {
+	for _, otherController := range []bool{false, true} {
+		inCluster(t, func(t *testing.T, s *site) {
+			s.stop(3)
+			backup := s.disks[3].Kill()
+			s.start(3)
+			s.create("t", nil, all3)
+			s.stop(3)
+			if otherController { // it does not know what broker 3 has acknowledged
+				s.stop(1)
+				s.start(1)
+			}
+			s.disks[3] = backup
+			if err := s.openAll(3); err == nil || !strings.Contains(err.Error(), "an old copy") {
+				t.Errorf("Open: %v", err)
+			}
+		})
+	}
 }

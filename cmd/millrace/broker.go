@@ -181,7 +181,7 @@ func runBroker(ctx context.Context, cfg broker.Config, flags *brokerFlags, out i
 	}
 	healthy, started := b.Health, "listening on "+b.ListenAddr()
 	if flags.withRegistry {
-		r, failed := flags.registry.openOn(ctx, b, cfg)
+		r, failed := flags.openRegistry(ctx, b, cfg)
 		if failed != nil {
 			return failed
 		}

@@ -4,15 +4,19 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/registry"
 )
 
 const envClusterSecret = "MILLRACE_CLUSTER_SECRET"
@@ -67,8 +71,12 @@ func (c *clusterFlags) begin(cfg *broker.Config, f *pflag.FlagSet) error {
 	return nil
 }
 
-// settleListen has clients come to the host at which other brokers do, unless a flag or a config names an address.
-func settleListen(ctx context.Context, cfg *broker.Config) error {
+// settleCluster comes after the configs. It has clients come to the host at which other brokers do, unless a flag or a
+// config names an address.
+func settleCluster(ctx context.Context, cfg *broker.Config) error {
+	if len(cfg.Cluster.Peers) > 0 && cfg.Dir == "" {
+		return cli.Usagef("--cluster needs --data: without it the broker would replace the one that has run here, and forget all at its end")
+	}
 	if cfg.Listen != onClusterHost {
 		return nil
 	}
@@ -82,4 +90,21 @@ func settleListen(ctx context.Context, cfg *broker.Config) error {
 	}
 	cfg.Listen = net.JoinHostPort(host, "9092")
 	return nil
+}
+
+// openRegistry opens the broker's schema registry. In a cluster it waits for a leader of the registry's topic: the
+// broker must go on, since it may be needed to elect one.
+func (flags *brokerFlags) openRegistry(ctx context.Context, b *broker.Broker, cfg broker.Config) (*registry.Registry, error) {
+	for {
+		r, err := flags.registry.openOn(ctx, b, cfg)
+		if len(cfg.Cluster.Peers) == 0 || !errors.Is(err, kerr.LeaderNotAvailable) || ctx.Err() != nil {
+			return r, err
+		}
+		cfg.Logger.Warn("the registry waits for a leader of its topic", "err", err)
+		select {
+		case <-time.After(time.Second):
+		case <-b.Failed():
+			return r, err
+		}
+	}
 }

@@ -27,6 +27,7 @@ func TestFlagsOfACluster(t *testing.T) {
 		"--cluster a,b --cluster-addr b --cluster-listen 0.0.0.0:9093":      `0.0.0.0:9092`,
 		"--cluster 127.0.0.1,127.0.0.2":                                     "are all on this machine",
 		"--cluster ,":                                                       "--cluster is empty",
+		"--cluster a --data=":                                               "--cluster needs --data",
 		"--rack a":                                                          "--rack needs --cluster",
 		"--set default.replication.factor=3":                                "without --cluster",
 	} {
@@ -34,7 +35,7 @@ func TestFlagsOfACluster(t *testing.T) {
 		var flags brokerFlags
 		f := pflag.NewFlagSet("broker", pflag.ContinueOnError)
 		flags.register(f, &cfg)
-		if err := f.Parse(strings.Fields(args)); err != nil {
+		if err := f.Parse(strings.Fields("--data d " + args)); err != nil {
 			t.Fatal(err)
 		}
 		err := flags.configure(t.Context(), &cfg, f)

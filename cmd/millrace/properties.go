@@ -47,7 +47,7 @@ func (flags *brokerFlags) configure(ctx context.Context, cfg *broker.Config, f *
 			return fmt.Errorf("--set: %w", err)
 		}
 	}
-	if err := settleListen(ctx, cfg); err != nil {
+	if err := settleCluster(ctx, cfg); err != nil {
 		return err
 	}
 	return flags.security.apply(cfg, f)

@@ -15,7 +15,7 @@ import (
 
 // answerCalls has the member answer other members.
 func (m *Member) answerCalls() {
-	m.probed.Store(&standing{Directory: m.disk.Self.Directory, Member: m.disk.Member(), Single: m.disk.Single()})
+	m.stand(m.disk.Member(), m.disk.Single())
 	mesh.Handle(m.Mesh, askStanding, func(context.Context, struct{}) (standing, error) { return *m.probed.Load(), nil })
 	mesh.Handle(m.Mesh, askApplied, func(ctx context.Context, offset int64) (struct{}, error) {
 		return struct{}{}, m.AwaitOffset(ctx, offset)

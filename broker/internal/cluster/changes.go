@@ -63,6 +63,9 @@ func (m *Member) logBrokers(records []meta.Record) {
 	for _, r := range records {
 		switch r := r.(type) {
 		case meta.Broker:
+			if old, ok := m.Meta.Image().Broker(r.ID); ok && old.Directory != r.Directory {
+				m.log.Warn("a broker with an empty data directory takes the place of another", "node", r.ID, "addr", r.Addr)
+			}
 			m.log.Info("broker changed", "node", r.ID, "epoch", r.Epoch, "addr", r.Addr, "fenced", r.Fenced, "draining", r.Draining)
 		case meta.RemoveBroker:
 			m.log.Info("broker removed", "node", r.ID)

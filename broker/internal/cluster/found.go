@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -21,6 +22,7 @@ type standing struct {
 	Directory uint64
 	Member    bool // it has founded or found a cluster
 	Single    bool // it has the data of a single broker, and is about to found one
+	Seeds     []string
 }
 
 const askStanding mesh.Method[struct{}, standing] = "standing"
@@ -31,41 +33,69 @@ const probePause = 100 * time.Millisecond
 // findCluster returns when a data directory that is no member yet has founded a cluster, or has found one.
 //
 // A directory with the data of a single broker founds one at once. Of empty ones the first seed does, but only if all
-// seeds answer that they are empty too: a broker that has lost its disk must not found a second cluster.
+// seeds answer that they are empty too and have the same list: a broker that has lost its disk must not found a
+// second cluster.
 func (m *Member) findCluster(ctx context.Context) error {
 	cfg := &m.cfg.Quorum
 	for round := 0; ; round++ {
-		var silent []string
-		var member, single string
-		for i, a := range m.askSeeds(ctx) {
-			switch addr := cfg.Seeds[i]; {
-			case errors.Is(a.err, mesh.ErrSecret):
-				return a.err
-			case a.err != nil:
-				silent = append(silent, a.err.Error())
-			case a.Directory == m.disk.Self.Directory:
-			case a.Member:
-				member = addr
-			case a.Single:
-				single = addr
-			}
-		}
-		switch other := cmp.Or(member, single); {
+		s := m.survey(ctx)
+		switch other := cmp.Or(s.member, s.single); {
+		case len(s.strangers) > 0 && len(s.strangers) == len(cfg.Seeds)-1:
+			return s.strangers[0]
 		case m.disk.Single() && other != "":
 			return fmt.Errorf("%s has the data of a single broker, which only the first member of a cluster can keep, and the broker at %s has data too: "+
 				"start this one with an empty directory", m.cfg.Dir, other)
-		case m.disk.Single(), other == "" && len(silent) == 0 && cfg.Seeds[0] == cfg.Addr:
+		case m.disk.Single():
 			return m.found()
-		case member != "":
-			m.probed.Store(&standing{Directory: m.disk.Self.Directory, Member: true})
+		case s.member != "":
+			m.stand(true, false)
 			return nil
-		case len(silent) > 0 && round%100 == 10:
-			m.log.Warn("waiting for all brokers of a new cluster to start", "missing", strings.Join(silent, "; "))
+		case len(s.silent) > 0 && round%100 == 10:
+			m.log.Warn("waiting for all brokers of a new cluster to start", "missing", errors.Join(s.silent...))
+		case len(s.silent) > 0 || other != "":
+		case s.otherList != nil:
+			return s.otherList
+		case cfg.Seeds[0] == cfg.Addr:
+			return m.found()
 		}
 		if !machine.Pause(ctx, probePause) {
 			return fmt.Errorf("wait for the other brokers of the cluster: %w", ctx.Err())
 		}
 	}
+}
+
+// stand sets what the broker says to those that look for its cluster.
+func (m *Member) stand(member, single bool) {
+	m.probed.Store(&standing{m.disk.Self.Directory, member, single, m.cfg.Quorum.Seeds})
+}
+
+// A survey sums up the answers of the other seeds.
+type survey struct {
+	member, single    string  // the address of one that is so
+	silent, strangers []error // strangers have another secret, and are among the silent
+	otherList         error
+}
+
+func (m *Member) survey(ctx context.Context) (s survey) {
+	seeds := m.cfg.Quorum.Seeds
+	for i, a := range m.askSeeds(ctx) {
+		switch addr := seeds[i]; {
+		case errors.Is(a.err, mesh.ErrSecret):
+			err := fmt.Errorf("%s: %w", addr, mesh.ErrSecret)
+			s.silent, s.strangers = append(s.silent, err), append(s.strangers, err)
+		case a.err != nil:
+			s.silent = append(s.silent, a.err)
+		case a.Directory == m.disk.Self.Directory:
+		case a.Member:
+			s.member = addr
+		case a.Single:
+			s.single = addr
+		case !slices.Equal(a.Seeds, seeds):
+			s.otherList = fmt.Errorf("the brokers of a new cluster need the same list in the same order: this one has %s, and the one at %s has %s",
+				strings.Join(seeds, ","), addr, strings.Join(a.Seeds, ","))
+		}
+	}
+	return s
 }
 
 type seedAnswer struct {
@@ -99,7 +129,7 @@ func (m *Member) found() error {
 	if err != nil {
 		return err
 	}
-	m.probed.Store(&standing{Directory: founder.Directory, Member: true})
+	m.stand(true, false)
 	m.log.Info("cluster founded", "cluster_id", image.ClusterID, "topics", image.Topics.Len())
 	return nil
 }

@@ -118,13 +118,13 @@ func (m *Member) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	self := m.disk.Self
+	self := node.Heartbeat()
 	m.wg.Go(func() { m.cancel(m.run(node)) })
 	m.wg.Go(m.publishAll)
 	defer m.joined.Store(true)
 	return m.AwaitLogged(ctx, "a majority of the cluster's brokers", func(image *meta.Image) bool {
 		m.Self, _ = image.BrokerWith(self.Directory)
-		return m.Self.Start == self.Start
+		return m.Self.Start == self.Start && m.Self.Nonce == self.Nonce
 	})
 }
 
@@ -199,7 +199,8 @@ func (m *Member) run(n *quorum.Node) error {
 		}
 		if err != nil {
 			m.log.Error("this broker can't be a member of the cluster", "err", err)
-			m.isolate(true)
+			m.isolated.Store(true)
+			m.cfg.Isolated()
 			return err
 		}
 	}
@@ -235,7 +236,7 @@ func (m *Member) watch(s quorum.Status) error {
 	if s.Refusal != "" && time.Since(s.Refused) > patience {
 		return fmt.Errorf("the controller refuses this broker: %s", s.Refusal)
 	}
-	m.isolate(time.Since(s.Answered) > patience)
+	m.isolate(m.joined.Load() && time.Since(s.Answered) > patience && s.Refusal == "")
 	return nil
 }
 

@@ -110,13 +110,13 @@ func (d *draft) register(now time.Time, s *session) {
 	if known && s.Start <= old.Start || s.Start == 0 {
 		return
 	}
-	id, refusal := d.idFor(d.m, &s.Heartbeat)
+	id, refusal := d.idFor(now, d.m, &s.Heartbeat)
 	if refusal != "" || d.expired(now, s) {
 		delete(d.sessions, s.Directory)
 		return
 	}
 	d.add(meta.Broker{
-		ID: id, Directory: s.Directory, Start: s.Start, Epoch: d.m.Offset, Addr: s.Addr, Rack: s.Rack,
+		ID: id, Directory: s.Directory, Start: s.Start, Nonce: s.Nonce, Epoch: d.m.Offset, Addr: s.Addr, Rack: s.Rack,
 		Endpoints: old.Endpoints, Fenced: true, FencedAt: d.m.Offset,
 	})
 	d.settleAll(nil)

@@ -34,8 +34,9 @@ type Identity struct {
 // A Heartbeat registers a broker and keeps it from being fenced.
 type Heartbeat struct {
 	Identity
-	Sequence int64 // grows with each heartbeat of a start
-	New      bool  `json:",omitempty"` // the directory has no metadata yet
+	Nonce    uint32 `json:",omitempty"` // see [meta.Broker]
+	Sequence int64  // grows with each heartbeat of a start
+	New      bool   `json:",omitempty"` // the directory has no metadata yet
 
 	Node  int32 `json:",omitempty"` // the id that it must get; 0: any
 	Place int32 `json:",omitempty"` // the id that it prefers
@@ -74,7 +75,7 @@ type session struct {
 
 // Heard takes a heartbeat. It reports whether the broker is to get an answer that lets it serve, or why the broker can't be a member.
 func (c *Controller) Heard(now time.Time, m *meta.Image, h *Heartbeat) (answer bool, refusal string) {
-	if _, refusal = c.idFor(m, h); refusal != "" {
+	if _, refusal = c.idFor(now, m, h); refusal != "" {
 		return false, refusal
 	}
 	s := c.session(now, h.Directory)
@@ -113,14 +114,23 @@ func (c *Controller) Resume(paused time.Duration) {
 	}
 }
 
+// OldCopy is the refusal of a data directory that was restored from a backup.
+const OldCopy = "its data directory is an old copy, and has forgotten what it has promised since: empty it, and the broker copies its partitions anew"
+
+// runs reports whether a broker serves, or has been heard of while it starts.
+func (c *Controller) runs(now time.Time, b *meta.Broker) bool {
+	s := c.sessions[b.Directory]
+	return !b.Fenced || s != nil && s.Start > 0 && s.Phase != Stopped && !c.expired(now, s)
+}
+
 // idFor returns the node id for the sender of h, or why it gets none.
-func (c *Controller) idFor(m *meta.Image, h *Heartbeat) (id int32, refusal string) {
+func (c *Controller) idFor(now time.Time, m *meta.Image, h *Heartbeat) (id int32, refusal string) {
 	if b, ok := m.BrokerWith(h.Directory); ok {
 		switch {
 		case h.Node != 0 && h.Node != b.ID:
 			return 0, fmt.Sprintf("its data directory is that of broker %d, not of broker %d", b.ID, h.Node)
-		case h.Start < b.Start:
-			return 0, fmt.Sprintf("its data directory is an old copy of that of broker %d: empty it, and the broker copies its partitions anew", b.ID)
+		case h.Start < b.Start || h.Start == b.Start && h.Nonce != b.Nonce:
+			return 0, OldCopy
 		}
 		return b.ID, ""
 	}
@@ -134,7 +144,7 @@ func (c *Controller) idFor(m *meta.Image, h *Heartbeat) (id int32, refusal strin
 			id = b.ID
 		}
 	}
-	if b, ok := m.Broker(id); ok && !b.Fenced {
+	if b, ok := m.Broker(id); ok && c.runs(now, &b) {
 		return 0, fmt.Sprintf("broker %d is running at %s with another data directory", id, b.Addr)
 	}
 	if _, taken := m.Broker(h.Place); id == 0 && !taken {

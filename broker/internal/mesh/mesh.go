@@ -189,7 +189,7 @@ func (m *Mesh) serve(nc net.Conn) {
 	switch {
 	case err != nil:
 		if !errors.Is(err, io.EOF) && !errors.Is(err, errNotReady) && m.ctx.Err() == nil {
-			m.cfg.Logger.Warn("connection to the listener for brokers refused", "client", nc.RemoteAddr().String(), "err", err)
+			m.cfg.Logger.Warn("a connection without the cluster's secret is refused: this port is for brokers, and clients have another", "client", nc.RemoteAddr().String(), "err", err)
 		}
 	case h.Purpose == forStream:
 		take(conn, h.Principal)

@@ -11,9 +11,10 @@ import (
 // Broker is the record that registers a member of a cluster, or changes its state. Only the controller writes it.
 type Broker struct {
 	ID        int32  `json:"id"`
-	Directory uint64 `json:"directory"` // the random id of its data directory, and its id in Raft
-	Start     int64  `json:"start"`     // how often the directory was opened
-	Epoch     int64  `json:"epoch"`     // the offset at which this start was registered
+	Directory uint64 `json:"directory"`       // the random id of its data directory, and its id in Raft
+	Start     int64  `json:"start"`           // how often the directory was opened
+	Nonce     uint32 `json:"nonce,omitempty"` // random: it tells this start from that of a copy of the directory
+	Epoch     int64  `json:"epoch"`           // the offset at which this start was registered
 
 	Addr      string     `json:"addr"` // of the listener for other brokers
 	Rack      string     `json:"rack,omitempty"`

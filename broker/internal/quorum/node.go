@@ -70,7 +70,8 @@ type Node struct {
 	controller *control.Controller // nil unless it leads
 	changes    []*Change           // of all brokers, for the controller
 
-	fx Effects
+	fx      Effects
+	failure error
 }
 
 // A peer is another node that has sent a message, or has refused one.
@@ -99,7 +100,7 @@ func Start(cfg Config, disk *Disk, now time.Time) (*Node, error) {
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, disk: disk, image: new(meta.Image), members: new(raftpb.ConfState),
 		peers: make(map[uint64]*peer), ticked: now, answered: now,
-		heartbeat: control.Heartbeat{Identity: self, Node: cfg.Node, Place: cfg.Place, Addr: cfg.Addr, Rack: cfg.Rack},
+		heartbeat: control.Heartbeat{Identity: self, Nonce: cfg.Rand.Uint32(), Node: cfg.Node, Place: cfg.Place, Addr: cfg.Addr, Rack: cfg.Rack},
 	}
 	if snapshot, _ := disk.memory.Snapshot(); !raft.IsEmptySnap(snapshot) {
 		if err := n.restore(snapshot); err != nil {
@@ -109,6 +110,9 @@ func Start(cfg Config, disk *Disk, now time.Time) (*Node, error) {
 	n.hurry(now)
 	return n, n.openRaft()
 }
+
+// Heartbeat returns what the node tells the controller.
+func (n *Node) Heartbeat() control.Heartbeat { return n.heartbeat }
 
 func (n *Node) self() uint64 { return n.heartbeat.Directory }
 
@@ -244,6 +248,9 @@ func (n *Node) sendHeartbeat(now time.Time) {
 
 // Drain does all that the earlier calls have made due, and returns the effects. After an error the node can't go on.
 func (n *Node) Drain(now time.Time) (Effects, error) {
+	if n.failure != nil {
+		return Effects{}, n.failure
+	}
 	if n.raft == nil && !now.Before(n.retry) {
 		if err := n.openRaft(); err != nil {
 			return Effects{}, err

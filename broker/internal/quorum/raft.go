@@ -4,6 +4,7 @@ package quorum
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -55,8 +56,15 @@ func (n *Node) openRaft() (err error) {
 
 func (n *Node) stepRaft(now time.Time, b []byte) {
 	m := new(raftpb.Message)
-	if n.raft == nil || proto.Unmarshal(b, m) != nil || n.raft.Step(m) != nil {
+	if n.raft == nil || proto.Unmarshal(b, m) != nil {
 		return // as if it was lost
+	}
+	if m.GetType() == raftpb.MsgHeartbeat && m.GetTerm() >= n.term && m.GetCommit() > n.disk.lastIndex() { // it has acknowledged more
+		n.failure = errors.New(control.OldCopy)
+		return
+	}
+	if n.raft.Step(m) != nil {
+		return
 	}
 	if s := n.raft.BasicStatus(); s.Lead == m.GetFrom() || s.GetTerm() != n.term && s.RaftState == raft.StateFollower {
 		n.patience = n.ticks(electionTicks)

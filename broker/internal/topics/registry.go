@@ -77,6 +77,7 @@ type Registry struct {
 	closed   bool                      // guarded by roles
 	applied  atomic.Int64              // offset of the metadata that the partitions follow
 	fault    atomic.Pointer[time.Time] // when the disk has last refused a write
+	online   time.Time                 // Report's: when all replicas had leaders, or it has last said that they have not
 	reopened time.Time                 // Report's: when it has last tried to open logs
 
 	defaults   atomic.Pointer[conf.Defaults]

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
 	"slices"
 	"time"
 
@@ -21,6 +22,8 @@ const (
 	faultTime = 5 * time.Second
 	// reopenPause is the time between two tries to open the logs that have failed to.
 	reopenPause = time.Second
+	// offlineNotice is the time after which partitions without a leader are logged, and between two such lines.
+	offlineNotice = 10 * time.Second
 )
 
 // noteFault notes the time of an error that has come from the disk, and returns err.
@@ -59,6 +62,29 @@ func (r *Registry) Report(ctx context.Context, now time.Time) control.Report {
 			report.Logs = append(report.Logs, control.LogEnd{PartitionID: id, LeaderEpoch: p.Epoch, EpochEnd: isr.EndOf(p.Log)})
 		}
 	}
+	r.warnOfOffline(now, report.Logs)
 	slices.SortFunc(report.Logs, func(a, b control.LogEnd) int { return a.PartitionID.Compare(b.PartitionID) })
 	return report
+}
+
+// warnOfOffline logs which brokers the partitions without a leader wait for.
+func (r *Registry) warnOfOffline(now time.Time, offline []control.LogEnd) {
+	if len(offline) == 0 || r.online.IsZero() {
+		r.online = now
+	}
+	if now.Sub(r.online) < offlineNotice {
+		return
+	}
+	r.online = now
+	m, awaited := r.meta.Image(), make(map[int32]bool)
+	for _, l := range offline {
+		p, _ := m.Partition(l.PartitionID)
+		for _, id := range slices.Concat(p.ELR, p.LastKnownELR) {
+			if b, _ := m.Broker(id); b.Fenced {
+				awaited[id] = true
+			}
+		}
+	}
+	r.log.Warn("partitions have no leader, since only brokers that are down are known to have all their records: start those, or give records up with millrace partitions elect --unclean",
+		"partitions", len(offline), "brokers", slices.Sorted(maps.Keys(awaited)))
 }
