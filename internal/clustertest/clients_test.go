@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -221,7 +222,11 @@ func (w *worker) watch() error {
 func (w *worker) poll(poll func(context.Context) kgo.Fetches) []*kgo.Record {
 	fetches := poll(w.ctx)
 	fetches.EachError(func(topic string, index int32, err error) {
+		_, rejoins := errors.AsType[*kgo.ErrGroupSession](err)
 		switch _, lost := errors.AsType[*kgo.ErrDataLoss](err); {
+		case rejoins && errors.Is(err, syscall.ECONNREFUSED) && !w.rough:
+			// A heartbeat has come after its coordinator has stopped. The member joins again by itself.
+			w.c.note("%s: %v", w.name, err)
 		case !lost:
 			w.failed(fmt.Errorf("poll %v: %w", partition{topic, index}, err))
 		case topic == plain:

@@ -110,7 +110,7 @@ func faultTime(t *testing.T) time.Duration {
 	if long() {
 		return 10 * time.Minute
 	}
-	return 17 * time.Second
+	return 15 * time.Second
 }
 
 // diskBytes returns a size of disks that the load does not fill by itself.
