@@ -233,10 +233,14 @@ func (m *Member) watch(s quorum.Status) error {
 		m.status.Store(&s)
 	}
 	patience := 2 * m.session()
-	if s.Refusal != "" && time.Since(s.Refused) > patience {
+	switch refused := time.Since(s.Refused); {
+	case s.Refusal == "":
+		m.isolate(m.joined.Load() && time.Since(s.Answered) > patience)
+	case refused > patience:
 		return fmt.Errorf("the controller refuses this broker: %s", s.Refusal)
+	case refused > m.session()/2 && !m.isolated.Swap(true): // it has answered the request that has removed it
+		m.cfg.Isolated()
 	}
-	m.isolate(m.joined.Load() && time.Since(s.Answered) > patience && s.Refusal == "")
 	return nil
 }
 

@@ -168,3 +168,20 @@ func TestABrokerThatTheControllerCannotReachIsFenced(t *testing.T) {
 		}
 	}
 }
+
+func TestARemovedControllerMayStopAtAnyMoment(t *testing.T) {
+	for seed := range uint64(40) {
+		w := newWorld(t, seed, 3)
+		w.form()
+		removed, other := w.brokers[0], w.brokers[1]
+		other.propose(func(*meta.Image) []meta.Record {
+			return []meta.Record{meta.RemoveTopic{ID: meta.ID{1}}, meta.RemoveBroker{ID: removed.id}}
+		})
+		w.runUntil(session, func() bool { return other.image.Brokers.Len() == 2 })
+		w.run(time.Duration(seed) * time.Millisecond)
+		removed.node = nil
+		if !w.runUntil(3*session, func() bool { return w.voters() == 1 }) {
+			w.fail("the two that stay have no controller")
+		}
+	}
+}

@@ -107,6 +107,8 @@ func (n *Node) arrangeMembers(now time.Time) {
 // wantedVoters is the largest odd number that there are brokers for.
 func (n *Node) wantedVoters() int { return (min(n.image.Brokers.Len(), maxVoters) - 1) | 1 }
 
+// nextMemberChange adds before it removes. It takes the vote from a broker last: one that was removed may stop at any
+// moment, and must not be needed for a majority.
 func (n *Node) nextMemberChange(r *roster) (raftpb.ConfChangeType, uint64) {
 	for b := range n.image.Brokers.All() {
 		if _, member := r.fit[b.Directory]; !member {
@@ -125,7 +127,7 @@ func (n *Node) nextMemberChange(r *roster) (raftpb.ConfChangeType, uint64) {
 		}
 	}
 	for _, m := range r.voters {
-		if len(r.voters) > wanted && m.Directory != n.self() && r.canSpare(m.Directory) {
+		if len(r.voters) > wanted && len(r.gone) == 0 && m.Directory != n.self() && r.canSpare(m.Directory) {
 			return raftpb.ConfChangeAddLearnerNode, m.Directory
 		}
 	}
