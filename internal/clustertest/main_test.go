@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"syscall"
 	"testing"
 )
@@ -50,7 +51,7 @@ func run(m *testing.M) (int, error) {
 		}
 		defer func() { _ = os.RemoveAll(dir) }()
 		binary := filepath.Join(dir, "millrace")
-		build := exec.Command("go", "build", "-buildvcs=false", "-tags", "invariants", "-o", binary, "../../cmd/millrace")
+		build := exec.Command("go", "build", "-buildvcs=false", "-tags", buildTags(), "-o", binary, "../../cmd/millrace")
 		if out, err := build.CombinedOutput(); err != nil {
 			return 0, fmt.Errorf("build millrace: %w\n%s", err, out)
 		}
@@ -98,4 +99,15 @@ func must(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// buildTags returns those of the test, so that the broker is built from what is compiled already.
+func buildTags() string {
+	info, _ := debug.ReadBuildInfo()
+	for _, s := range info.Settings {
+		if s.Key == "-tags" {
+			return s.Value
+		}
+	}
+	return ""
 }
