@@ -37,6 +37,7 @@ func TestPagesShowTheApplication(t *testing.T) {
 			{"groups", "#/groups", rows("1")},
 			{"group", "#/groups/shop", rows("8")},
 			{"transactions", "#/transactions", `document.body.innerText.includes("No transaction is open")`},
+			{"cluster", "#/cluster", `document.body.innerText.includes("Quorum")`},
 			{"no-access", "#/access", `document.body.innerText.includes("checks no ACLs")`},
 			{"schemas", "#/schemas", rows("2") + ` && document.body.innerText.includes("<script>")`},
 			{"subject", "#/schemas/orders-value", rows("2") + ` && document.querySelector("pre")?.innerText.includes("<script>")`},
