@@ -19,7 +19,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -47,7 +46,7 @@ func newCluster(t *testing.T) *cluster {
 		must(t, err)
 	}
 	c.rng = c.rand(0)
-	c.dir, err = os.MkdirTemp("", "clustertest-")
+	c.dir, err = os.MkdirTemp("", "clustertest-") //nolint:usetesting // the logs of a failed test stay
 	must(t, err)
 	t.Logf("CLUSTERTEST_SEED=%d; logs and data are in %s, and stay there after a failure", c.seed, c.dir)
 	t.Cleanup(func() {
@@ -188,8 +187,8 @@ func (c *cluster) inSync(ctx context.Context) error {
 		for _, t := range m.Topics {
 			for _, p := range t.Partitions {
 				if p.ErrorCode != 0 || p.Leader < 0 || len(p.ISR) != len(p.Replicas) {
-					err = errors.Join(err, fmt.Errorf("%v says of %s/%d: leader %d, replicas %v, in sync %v, error %v",
-						n, *t.Topic, p.Partition, p.Leader, p.Replicas, p.ISR, kerr.TypedErrorForCode(p.ErrorCode)))
+					err = errors.Join(err, fmt.Errorf("%v says of %s/%d: leader %d, replicas %v, in sync %v, error code %d",
+						n, *t.Topic, p.Partition, p.Leader, p.Replicas, p.ISR, p.ErrorCode))
 				}
 			}
 		}

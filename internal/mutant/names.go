@@ -22,8 +22,8 @@ const (
 	CommitWhatWasGivenAway Name = "commit-what-was-given-away" // a transaction is committed without the offsets of partitions that others have
 
 	TruncateToHighWatermark Name = "truncate-to-high-watermark" // a follower whose log diverges cuts it at its own high watermark
-	LeaderOutsideISR Name = "leader-outside-isr" // the controller elects any replica that is alive
-	ISRWithoutController Name = "isr-without-controller" // a leader shrinks the in-sync set before the controller has
+	LeaderOutsideISR        Name = "leader-outside-isr"         // the controller elects any replica that is alive
+	ISRWithoutController    Name = "isr-without-controller"     // a leader shrinks the in-sync set before the controller has
 
 	GroupAnswerBeforeAppend Name = "group-answer-before-append" // the group coordinator answers before its records are in the log
 	GroupEmptyWhileLoading  Name = "group-empty-while-loading"  // the group coordinator answers before it has replayed its log

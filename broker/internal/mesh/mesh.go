@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/machine"
@@ -188,8 +189,8 @@ func (m *Mesh) serve(nc net.Conn) {
 	<-m.strangers
 	switch {
 	case err != nil:
-		if !errors.Is(err, io.EOF) && !errors.Is(err, errNotReady) && m.ctx.Err() == nil {
-			m.cfg.Logger.Warn("a connection without the cluster's secret is refused: this port is for brokers, and clients have another", "client", nc.RemoteAddr().String(), "err", err)
+		if !hasLeft(err) && !errors.Is(err, errNotReady) && m.ctx.Err() == nil {
+			m.cfg.Logger.Warn("connection refused: this port is for brokers with the cluster's secret, and clients have another", "client", nc.RemoteAddr().String(), "err", err)
 		}
 	case h.Purpose == forStream:
 		take(conn, h.Principal)
@@ -200,6 +201,11 @@ func (m *Mesh) serve(nc net.Conn) {
 		m.answerCalls(conn)
 	}
 	_ = nc.Close()
+}
+
+// hasLeft reports whether the other end has given a handshake up, as a follower does whose partitions change.
+func hasLeft(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
 var errNotReady = errors.New("the broker is starting or stopping")
