@@ -110,6 +110,9 @@ func (p *Partition) Failure() error {
 	return p.Log.Failure()
 }
 
+// distrusted reports whether a failed fsync has closed the log. Opened anew in this run, it would pass for sound.
+func (p *Partition) distrusted() bool { return errors.Is(p.broken, seglog.ErrLogFailed) }
+
 // writable returns why the leader can't append, or nil. The caller holds writing.
 func (p *Partition) writable() error {
 	if p.gone == nil && p.lead == nil {

@@ -51,7 +51,7 @@ func (r *Registry) Report(ctx context.Context, now time.Time) control.Report {
 			report.Phase = control.Draining
 		}
 		switch {
-		case p.broken != nil && reopen && !errors.Is(p.broken, seglog.ErrLogFailed):
+		case p.broken != nil && reopen && !p.distrusted():
 			_ = p.reopen(ctx, func() (*seglog.Log, error) { return r.openReplica(p.Topic, p.Index) }) // logged
 		case p.Leads():
 			if proposal := p.tick(now); proposal != nil {

@@ -126,6 +126,8 @@ func (r *Registry) assume(t *Topic, old *Partition, state meta.Partition, replic
 		log, hw = old.Log, old.HighWatermark()
 	}
 	switch {
+	case replica && old != nil && old.distrusted():
+		err = errors.Unwrap(old.broken)
 	case replica && log == nil:
 		log, err = r.openReplica(t, state.Index)
 	case !replica && log != nil:
@@ -153,7 +155,7 @@ func (r *Registry) openReplica(t *Topic, index int32) (*seglog.Log, error) {
 }
 
 // successor is newPartition for a log whose opening has ended with err. After any error the partition has no log, and
-// [Registry.Report] tries again.
+// [Registry.Report] tries again unless an fsync has failed.
 func (r *Registry) successor(ctx context.Context, t *Topic, state meta.Partition, log *seglog.Log, hw int64, err error) *Partition {
 	if err == nil {
 		p, failed := r.newPartition(ctx, t, state, log, hw)
