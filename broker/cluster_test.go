@@ -314,6 +314,61 @@ func TestABrokerWhoseFsyncHasFailedStaysOutOfTheISR(t *testing.T) {
 	})
 }
 
+func TestAnFsyncThatFailsInATruncationIsRememberedUnderTheNextLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var fails atomic.Bool
+		s := newSite(t, 3)
+		s.tune = func(id int32, cfg *broker.Config) {
+			cfg.FS = vfs.Faults(cfg.FS, func(op vfs.Op) error {
+				if id == 1 && op.Kind == vfs.OpSync && strings.HasSuffix(op.Path, ".log") && fails.Swap(false) {
+					return syscall.EIO
+				}
+				return nil
+			})
+		}
+		s.start(all3...)
+		s.create("t", nil, all3)
+		old := s.at(1)
+		mustProduce(old, "t", "a")
+		s.cut(1, true)
+		produce(old, 1, "t", 0, batch("lost"))
+		s.awaitState(2, "t", "leader 2 of [1 2 3], isr [2 3]")
+		mustProduce(s.at(2), "t", "b")
+		fails.Store(true)
+		s.cut(1, false)
+		time.Sleep(20 * time.Second)
+		s.stop(2)
+		time.Sleep(20 * time.Second)
+		if got := s.state(3, "t"); got != "leader 3 of [1 2 3], isr [3]" {
+			t.Errorf("later: %s", got)
+		}
+		if err := s.brokers[1].Close(); !errors.Is(err, syscall.EIO) {
+			t.Errorf("Close: %v", err)
+		}
+		delete(s.brokers, 1)
+	})
+}
+
+func TestValidateOnlyRefusesPartitionsWithDifferentNumbersOfReplicas(t *testing.T) {
+	inCluster(t, func(t *testing.T, s *site) {
+		s.create("t", nil, all3)
+		uneven := kmsg.CreateTopicsRequestTopic{
+			Topic: "u", NumPartitions: -1, ReplicationFactor: -1,
+			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: all3}, {Partition: 1, Replicas: all3[:2]}},
+		}
+		fewer := kmsg.CreatePartitionsRequestTopic{Topic: "t", Count: 2, Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: all3[:2]}}}
+		for _, only := range []bool{true, false} {
+			created := do[*kmsg.CreateTopicsResponse](s.at(1),
+				&kmsg.CreateTopicsRequest{Version: 7, ValidateOnly: only, Topics: []kmsg.CreateTopicsRequestTopic{uneven}}).Topics[0].ErrorCode
+			grown := do[*kmsg.CreatePartitionsResponse](s.at(1),
+				&kmsg.CreatePartitionsRequest{Version: 3, ValidateOnly: only, Topics: []kmsg.CreatePartitionsRequestTopic{fewer}}).Topics[0].ErrorCode
+			if want := kerr.InvalidReplicaAssignment.Code; created != want || grown != want {
+				t.Errorf("validate only %v: codes %d and %d", only, created, grown)
+			}
+		}
+	})
+}
+
 // The commit's markers are written again by the next coordinator, in case a crash has lost them.
 func TestAMovedCoordinatorDoesNotCommitTheNextTransactionWithTheLast(t *testing.T) {
 	inCluster(t, func(t *testing.T, s *site) {

@@ -69,7 +69,7 @@ func (b *Broker) addPartitions(ctx context.Context, r *request, rt *kmsg.CreateP
 	var assignment [][]int32
 	for _, a := range rt.Assignment {
 		assignment = append(assignment, a.Replicas)
-		if err := b.checkReplicas(a.Replicas); err != nil {
+		if err := b.checkReplicas(a.Replicas, t.Factor()); err != nil {
 			return err
 		}
 	}

@@ -3,6 +3,8 @@
 package broker
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -36,7 +38,7 @@ func (b *Broker) checkPlacement(rt *kmsg.CreateTopicsRequestTopic) error {
 func (b *Broker) checkAssignment(all []kmsg.CreateTopicsRequestTopicReplicaAssignment) error {
 	seen := make([]bool, len(all))
 	for _, a := range all {
-		switch err := b.checkReplicas(a.Replicas); {
+		switch err := b.checkReplicas(a.Replicas, len(all[0].Replicas)); {
 		case err != nil:
 			return err
 		case a.Partition < 0 || int(a.Partition) >= len(all):
@@ -49,9 +51,9 @@ func (b *Broker) checkAssignment(all []kmsg.CreateTopicsRequestTopicReplicaAssig
 	return nil
 }
 
-// checkReplicas checks the nodes of one partition.
-func (b *Broker) checkReplicas(nodes []int32) error {
-	return control.CheckReplicas(nodes, b.hasBroker(b.meta.Image()))
+// checkReplicas checks the nodes of one partition of a topic that has factor replicas.
+func (b *Broker) checkReplicas(nodes []int32, factor int) error {
+	return cmp.Or(control.CheckReplicas(nodes, b.hasBroker(b.meta.Image())), control.CheckFactor(nodes, factor))
 }
 
 // hasBroker returns a function that reports whether a broker exists.

@@ -213,12 +213,15 @@ func TestCreatePartitions(t *testing.T) {
 	ask := func(n int32) int16 {
 		req := withVersion(kmsg.NewPtrCreatePartitionsRequest(), 3)
 		req.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: n}}
+		if n == 3 {
+			req.Topics[0].Assignment = []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: []int32{1}}}
+		}
 		return do[*kmsg.CreatePartitionsResponse](c, req).Topics[0].ErrorCode
 	}
 	for _, tt := range []struct {
 		n    int32
 		want int16
-	}{{2, kerr.InvalidPartitions.Code}, {1, kerr.InvalidPartitions.Code}, {1 << 30, kerr.InvalidPartitions.Code}, {4, 0}} {
+	}{{2, kerr.InvalidPartitions.Code}, {1, kerr.InvalidPartitions.Code}, {1 << 30, kerr.InvalidPartitions.Code}, {3, 0}, {4, 0}} {
 		if got := ask(tt.n); got != tt.want {
 			t.Errorf("%d partitions: code %d, want %d", tt.n, got, tt.want)
 		}

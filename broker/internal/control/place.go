@@ -114,6 +114,15 @@ func CheckReplicas(replicas []int32, registered func(id int32) bool) error {
 	return nil
 }
 
+// CheckFactor checks that a client names as many brokers for a partition as the topic's other partitions have.
+func CheckFactor(replicas []int32, factor int) error {
+	if len(replicas) == factor {
+		return nil
+	}
+	return refusal.New(kerr.InvalidReplicaAssignment, "The manual partition assignment includes a partition with %d replica(s), "+
+		"but this is not consistent with previous partitions, which have %d replica(s).", len(replicas), factor)
+}
+
 // Registered returns the argument of [CheckReplicas] for a cluster.
 func Registered(m *meta.Image) func(id int32) bool {
 	return func(id int32) bool {

@@ -27,6 +27,12 @@ func (r *Registry) Factor(n NewTopic) int {
 	}
 }
 
+// Factor returns the number of replicas that further partitions of the topic get.
+func (t *Topic) Factor() int {
+	model := t.Partition(0).State()
+	return len(model.Replicas) - len(model.Removing)
+}
+
 // withPartitions returns the record of a topic, and those of its partitions from the index first on. Without an
 // assignment they get factor replicas each.
 func withPartitions(m *meta.Image, tm meta.Topic, first int32, assignment [][]int32, factor int) (_ []meta.Record, err error) {
@@ -43,9 +49,8 @@ func withPartitions(m *meta.Image, tm meta.Topic, first int32, assignment [][]in
 		if err := control.CheckReplicas(replicas, control.Registered(m)); err != nil {
 			return nil, err
 		}
-		if len(replicas) != factor {
-			return nil, refusal.New(kerr.InvalidReplicaAssignment, "The manual partition assignment includes a partition with %d replica(s), "+
-				"but this is not consistent with previous partitions, which have %d replica(s).", len(replicas), factor)
+		if err := control.CheckFactor(replicas, factor); err != nil {
+			return nil, err
 		}
 		records = append(records, control.NewPartition(m, meta.PartitionID{Topic: tm.ID, Index: first + int32(i)}, replicas))
 	}
@@ -80,9 +85,9 @@ func (r *Registry) proposePartitions(ctx context.Context, name string, n int32, 
 			return nil, err
 		}
 		tm, _ := m.Topics.Get(name)
-		first, model := tm.Partitions, t.Partition(0).State()
+		first := tm.Partitions
 		tm.Partitions = n
-		return withPartitions(m, tm, first, assignment, len(model.Replicas)-len(model.Removing))
+		return withPartitions(m, tm, first, assignment, t.Factor())
 	})
 	if err == nil {
 		r.log.Info("partitions added", "topic", name, "partitions", n)
