@@ -5,10 +5,12 @@ package broker
 import (
 	"context"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/control"
 	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/internal/acl"
 )
 
@@ -18,10 +20,13 @@ func (b *Broker) unregisterBroker(ctx context.Context, r *request) kmsg.Response
 	req := r.Request.(*kmsg.UnregisterBrokerRequest)
 	resp := req.ResponseKind().(*kmsg.UnregisterBrokerResponse)
 	err := b.authorize(r, acl.Alter, acl.Cluster())
-	if err == nil && b.cluster == nil {
+	switch {
+	case err != nil:
+	case b.cluster == nil && req.BrokerID != b.cfg.NodeID:
+		err = refusal.New(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", req.BrokerID)
+	case b.cluster == nil:
 		err = invalidRequest("This broker is not a member of a cluster.")
-	}
-	if err == nil {
+	default:
 		err = b.meta.Change(ctx, func(m *meta.Image) ([]meta.Record, error) {
 			record, err := control.Remove(m, req.BrokerID)
 			return []meta.Record{record}, err
