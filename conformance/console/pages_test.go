@@ -125,7 +125,7 @@ func TestAClusterWithManyTopicsStaysUsable(t *testing.T) {
 	b.show(server.URL, `document.body.innerText.includes("of 10,000 topics")`, 1280, "many-topics")
 	b.run(chromedp.SendKeys("input[type=search]", "09999"))
 	b.await(`document.querySelectorAll("tbody tr").length == 1`)
-	if links := b.run(chromedp.Evaluate[int](`document.querySelectorAll("nav a").length`)); links != 5 {
+	if links := b.run(chromedp.Evaluate[int](`document.querySelectorAll("nav a").length`)); links != 6 {
 		t.Errorf("there are %d pages", links)
 	}
 }
