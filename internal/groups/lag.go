@@ -70,6 +70,10 @@ func ProgressOf(ctx context.Context, adm *kadm.Client, g Group) (Progress, error
 	return d, nil
 }
 
+// ListingFailed reports whether a listing of offsets has failed for another reason than a partition without a leader.
+// Such a partition is only missing from the result.
+func ListingFailed(err error) bool { return err != nil && !errors.Is(err, kerr.LeaderNotAvailable) }
+
 // Ranges lists where the partitions' topics begin and end. It leaves out partitions without a leader.
 func Ranges(ctx context.Context, adm *kadm.Client, of []TopicPartition) (starts, ends kadm.ListedOffsets, err error) {
 	var topics []string
@@ -80,10 +84,10 @@ func Ranges(ctx context.Context, adm *kadm.Client, of []TopicPartition) (starts,
 	if len(topics) == 0 {
 		return nil, nil, nil
 	}
-	if starts, err = adm.ListStartOffsets(ctx, topics...); err != nil && !errors.Is(err, kerr.LeaderNotAvailable) {
+	if starts, err = adm.ListStartOffsets(ctx, topics...); ListingFailed(err) {
 		return nil, nil, fmt.Errorf("start offsets: %w", err)
 	}
-	if ends, err = adm.ListEndOffsets(ctx, topics...); err != nil && !errors.Is(err, kerr.LeaderNotAvailable) {
+	if ends, err = adm.ListEndOffsets(ctx, topics...); ListingFailed(err) {
 		return nil, nil, fmt.Errorf("end offsets: %w", err)
 	}
 	return starts, ends, nil

@@ -6,12 +6,12 @@ package txns
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/internal/groups"
 )
 
 // An Open is an open transaction in one partition. Who reads what is committed only comes no further than its offset.
@@ -140,7 +140,7 @@ func addWaiting(ctx context.Context, adm *kadm.Client, open []Open) error {
 	}
 	slices.Sort(topics)
 	ends, err := adm.ListEndOffsets(ctx, slices.Compact(topics)...)
-	if err != nil && !errors.Is(err, kerr.LeaderNotAvailable) {
+	if groups.ListingFailed(err) {
 		return err
 	}
 	for i := range open {

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/console/internal/reply"
+	"github.com/millrace/millrace/internal/groups"
 	"github.com/millrace/millrace/internal/remote"
 	"github.com/millrace/millrace/serde"
 )
@@ -182,7 +183,7 @@ func (c *Cluster) spans(ctx context.Context, s *search) (map[int32]span, error) 
 	since := map[int32]int64{}
 	if !s.since.IsZero() {
 		listed, err := c.adm.ListOffsetsAfterMilli(ctx, s.since.UnixMilli(), s.topic)
-		if failed(err) {
+		if groups.ListingFailed(err) {
 			return nil, err
 		}
 		for _, o := range listed[s.topic] {

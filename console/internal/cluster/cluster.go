@@ -145,9 +145,6 @@ func sizeOf(t kadm.TopicDetail, starts, ends kadm.ListedOffsets) (size int64) {
 	return size
 }
 
-// failed reports whether a listing of offsets has failed for another reason than a partition without a leader.
-func failed(err error) bool { return err != nil && !errors.Is(err, kerr.LeaderNotAvailable) }
-
 // A Partition is one of a topic.
 type Partition struct {
 	Partition int32   `json:"partition"`
@@ -187,11 +184,11 @@ func (c *Cluster) describe(ctx context.Context, name string) (*Detail, error) {
 		return nil, fmt.Errorf("topic %q: %w", name, err)
 	}
 	starts, err := c.adm.ListStartOffsets(ctx, name)
-	if failed(err) {
+	if groups.ListingFailed(err) {
 		return nil, err
 	}
 	ends, err := c.adm.ListEndOffsets(ctx, name)
-	if failed(err) {
+	if groups.ListingFailed(err) {
 		return nil, err
 	}
 	keys, _ := c.texts(name)

@@ -4,16 +4,15 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/groups"
 )
 
 // An offsetRange is a row of "offsets list".
@@ -50,19 +49,18 @@ func newOffsetsList(f *cli.Flags) *cobra.Command {
 
 func listOffsets(ctx context.Context, f *cli.Flags, adm *kadm.Client, topics []string, at time.Time, w io.Writer) error {
 	var failures cli.Failures
-	failed := func(err error) bool { return err != nil && !errors.Is(err, kerr.LeaderNotAvailable) } // the other partitions are listed
 	starts, err := adm.ListStartOffsets(ctx, topics...)
-	if failed(err) {
+	if groups.ListingFailed(err) {
 		return err
 	}
 	failures.Add("partitions are left out", err)
 	ends, err := adm.ListEndOffsets(ctx, topics...)
-	if failed(err) {
+	if groups.ListingFailed(err) {
 		return err
 	}
 	var ats kadm.ListedOffsets
 	if !at.IsZero() {
-		if ats, err = adm.ListOffsetsAfterMilli(ctx, at.UnixMilli(), topics...); failed(err) {
+		if ats, err = adm.ListOffsetsAfterMilli(ctx, at.UnixMilli(), topics...); groups.ListingFailed(err) {
 			return err
 		}
 	}
