@@ -5,12 +5,10 @@ package broker
 import (
 	"context"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/control"
 	"github.com/millrace/millrace/broker/internal/meta"
-	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/internal/acl"
 )
 
@@ -23,7 +21,7 @@ func (b *Broker) unregisterBroker(ctx context.Context, r *request) kmsg.Response
 	switch {
 	case err != nil:
 	case b.cluster == nil && req.BrokerID != b.cfg.NodeID:
-		err = refusal.New(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", req.BrokerID)
+		err = control.NotRegistered(req.BrokerID)
 	case b.cluster == nil:
 		err = invalidRequest("This broker is not a member of a cluster.")
 	default:

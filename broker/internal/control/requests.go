@@ -59,7 +59,7 @@ func Elect(m *meta.Image, old meta.Partition, unclean bool) (meta.Partition, err
 // Remove returns the record that takes a broker without replicas out of the cluster.
 func Remove(m *meta.Image, id int32) (meta.Record, error) {
 	if _, ok := m.Broker(id); !ok {
-		return nil, refusal.New(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", id)
+		return nil, NotRegistered(id)
 	}
 	if m.Brokers.Len() == 1 {
 		return nil, refusal.New(kerr.InvalidRequest, "Broker %d is the only one.", id)
@@ -71,4 +71,9 @@ func Remove(m *meta.Image, id int32) (meta.Record, error) {
 		}
 	}
 	return meta.RemoveBroker{ID: id}, nil
+}
+
+// NotRegistered returns the error for the removal of a broker that does not exist.
+func NotRegistered(id int32) error {
+	return refusal.New(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", id)
 }
