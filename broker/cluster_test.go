@@ -284,21 +284,34 @@ func TestABrokerThatHasLostAFolderDoesNotLeadWithAnEmptyLog(t *testing.T) {
 	})
 }
 
+// siteWithFailingFsync starts three brokers with the topic "t". Once fails is set, broker 1's next fsync of a log fails.
+func siteWithFailingFsync(t *testing.T, mode broker.FlushMode) (s *site, fails *atomic.Bool) {
+	s, fails = newSite(t, 3), new(atomic.Bool)
+	s.tune = func(id int32, cfg *broker.Config) {
+		cfg.Flush.Mode = mode
+		cfg.FS = vfs.Faults(cfg.FS, func(op vfs.Op) error {
+			if id == 1 && op.Kind == vfs.OpSync && strings.HasSuffix(op.Path, ".log") && fails.Swap(false) {
+				return syscall.EIO
+			}
+			return nil
+		})
+	}
+	s.start(all3...)
+	s.create("t", nil, all3)
+	return s, fails
+}
+
+func (s *site) wantEIOAtClose(id int32) {
+	s.t.Helper()
+	if err := s.brokers[id].Close(); !errors.Is(err, syscall.EIO) {
+		s.t.Errorf("Close: %v", err)
+	}
+	delete(s.brokers, id)
+}
+
 func TestABrokerWhoseFsyncHasFailedStaysOutOfTheISR(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var fails atomic.Bool
-		s := newSite(t, 3)
-		s.tune = func(id int32, cfg *broker.Config) {
-			cfg.Flush.Mode = broker.FlushBatch
-			cfg.FS = vfs.Faults(cfg.FS, func(op vfs.Op) error {
-				if id == 1 && op.Kind == vfs.OpSync && strings.HasSuffix(op.Path, ".log") && fails.Swap(false) {
-					return syscall.EIO
-				}
-				return nil
-			})
-		}
-		s.start(all3...)
-		s.create("t", nil, all3)
+		s, fails := siteWithFailingFsync(t, broker.FlushBatch)
 		fails.Store(true)
 		if p := produce(s.at(1), -1, "t", 0, batch("a")); p.ErrorCode != kerr.KafkaStorageError.Code {
 			t.Errorf("code %d", p.ErrorCode)
@@ -307,27 +320,13 @@ func TestABrokerWhoseFsyncHasFailedStaysOutOfTheISR(t *testing.T) {
 		if got := s.state(2, "t"); got != "leader 2 of [1 2 3], isr [2 3]" {
 			t.Errorf("later: %s", got)
 		}
-		if err := s.brokers[1].Close(); !errors.Is(err, syscall.EIO) {
-			t.Errorf("Close: %v", err)
-		}
-		delete(s.brokers, 1)
+		s.wantEIOAtClose(1)
 	})
 }
 
 func TestAnFsyncThatFailsInATruncationIsRememberedUnderTheNextLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var fails atomic.Bool
-		s := newSite(t, 3)
-		s.tune = func(id int32, cfg *broker.Config) {
-			cfg.FS = vfs.Faults(cfg.FS, func(op vfs.Op) error {
-				if id == 1 && op.Kind == vfs.OpSync && strings.HasSuffix(op.Path, ".log") && fails.Swap(false) {
-					return syscall.EIO
-				}
-				return nil
-			})
-		}
-		s.start(all3...)
-		s.create("t", nil, all3)
+		s, fails := siteWithFailingFsync(t, broker.FlushOS)
 		old := s.at(1)
 		mustProduce(old, "t", "a")
 		s.cut(1, true)
@@ -342,10 +341,7 @@ func TestAnFsyncThatFailsInATruncationIsRememberedUnderTheNextLeader(t *testing.
 		if got := s.state(3, "t"); got != "leader 3 of [1 2 3], isr [3]" {
 			t.Errorf("later: %s", got)
 		}
-		if err := s.brokers[1].Close(); !errors.Is(err, syscall.EIO) {
-			t.Errorf("Close: %v", err)
-		}
-		delete(s.brokers, 1)
+		s.wantEIOAtClose(1)
 	})
 }
 
