@@ -105,7 +105,7 @@ bench-quick: bench-programs ## the same with a tenth of the records, within 5 mi
 .PHONY: bench-programs
 bench-programs:
 	@$(with_rocksdb) echo "bench: building the programs" >&2 && \
-	go build -tags "$$TAGS" -o bin/millrace ./cmd/millrace && \
+	go build -C cmd/millrace -tags "$$TAGS" -o ../../bin/millrace && \
 	go build -tags "$$TAGS" -o bin/bench-app ./benchmarks/app && \
 	$(if $(filter nexmark,$(ARGS)),go build -tags "$$TAGS" -o bin/bench-nexmark ./benchmarks/nexmark/app &&) \
 	go build -o bin/bench ./benchmarks && \
@@ -118,7 +118,7 @@ bench-go: ## micro-benchmarks by BENCH=, COUNT runs; compare two outputs with be
 
 .PHONY: build
 build: ## bin/millrace
-	@$(with_rocksdb) go build -tags "$$TAGS" -o bin/millrace ./cmd/millrace
+	@$(with_rocksdb) go build -C cmd/millrace -tags "$$TAGS" -o ../../bin/millrace
 
 .PHONY: platforms
 platforms: ## type-checks all packages without cgo, for other systems too

@@ -115,7 +115,7 @@ func TestBothClustersOutliveEveryFault(t *testing.T) {
 	if _, err := kafkanode.Classpath(); err != nil {
 		t.Skip(err)
 	}
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", b.bin, "../cmd/millrace").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-C", "../cmd/millrace", "-o", b.bin).CombinedOutput(); err != nil {
 		t.Fatalf("build millrace: %v\n%s", err, out)
 	}
 	r := &report{}

@@ -78,8 +78,7 @@ func buildBundled(t *testing.T) string {
 		return *binary
 	}
 	exe := filepath.Join(t.TempDir(), "millrace")
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", exe, "./cmd/millrace")
-	build.Dir = "../.."
+	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../../cmd/millrace", "-o", exe)
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build cmd/millrace: %v\n%s", err, out)
 	}

@@ -77,7 +77,7 @@ var (
 func program(name, pkg string) func(t *testing.T) string {
 	build := sync.OnceValues(func() (string, error) {
 		path := filepath.Join(scratch, name)
-		out, err := command("go", "build", "-buildvcs=false", "-tags", buildTags(), "-o", path, pkg).CombinedOutput()
+		out, err := command("go", "build", "-C", pkg, "-buildvcs=false", "-tags", buildTags(), "-o", path).CombinedOutput()
 		if err != nil {
 			return "", fmt.Errorf("go build %s: %w\n%s", pkg, err, out)
 		}

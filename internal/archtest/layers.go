@@ -72,6 +72,8 @@ var rooms = []room{
 	{"cep", streams, 10},
 	{"query", streams, 11},
 	{"console", streams, 11},
+	{"connect", streams, 11},
+	{"mirror", streams, 11},
 
 	{"broker", bundled, 0},
 
@@ -91,6 +93,7 @@ var rooms = []room{
 	{"internal/dsltest", support, 0},
 	{"internal/kafkatest", support, 0},
 	{"internal/brokertest", support, 0},
+	{"internal/connecttest", support, 0},
 	{"internal/released", support, 0},
 	{"internal/schematest", support, 0},
 	{"internal/securetest", support, 0},

@@ -51,7 +51,7 @@ func run(m *testing.M) (int, error) {
 		}
 		defer func() { _ = os.RemoveAll(dir) }()
 		binary := filepath.Join(dir, "millrace")
-		build := exec.Command("go", "build", "-buildvcs=false", "-tags", buildTags(), "-o", binary, "../../cmd/millrace")
+		build := exec.Command("go", "build", "-C", "../../cmd/millrace", "-buildvcs=false", "-tags", buildTags(), "-o", binary)
 		if out, err := build.CombinedOutput(); err != nil {
 			return 0, fmt.Errorf("build millrace: %w\n%s", err, out)
 		}
