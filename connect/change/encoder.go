@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package change
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/millrace/millrace/connect"
+)
+
+// An Encoder sends the events of a source. It allocates nothing per event. Each row that it gets must have as many
+// values as its table has columns.
+type Encoder struct {
+	out        connect.Output
+	place      []byte // the end of "source"
+	key, value []byte
+}
+
+// NewEncoder returns an encoder that sends to out.
+func NewEncoder(out connect.Output) *Encoder {
+	e := &Encoder{out: out}
+	e.At(Origin{})
+	return e
+}
+
+// At says where and when the following events happened. Of the origin it takes Time, Snapshot ("" is "false") and the
+// position in the log.
+func (e *Encoder) At(o Origin) {
+	p := strconv.AppendInt(append(e.place[:0], `,"ts_ms":`...), o.Time, 10)
+	p = append(strconv.AppendBool(append(p, `,"snapshot":"`...), o.Snapshot == "true"), '"')
+	p = appendNumber(appendNumber(p, `,"lsn":`, o.LSN), `,"txId":`, o.TxID)
+	p = appendText(appendNumber(appendText(p, `,"file":`, o.File), `,"pos":`, o.Pos), `,"gtid":`, o.GTID)
+	e.place = append(p, '}')
+}
+
+// Read sends a row of a snapshot.
+func (e *Encoder) Read(t *Table, row *Row) error { return e.send(t, Read, nil, row, row) }
+
+// Create sends a new row.
+func (e *Encoder) Create(t *Table, row *Row) error { return e.send(t, Create, nil, row, row) }
+
+// Update sends a changed row. before may be nil if the table has a key, and it has not changed. If it has, Update sends
+// a deletion and a creation, and after should have all columns.
+func (e *Encoder) Update(t *Table, before, after *Row) error {
+	if !t.KeyChanged(before, after) {
+		return e.send(t, Update, before, after, after)
+	}
+	if err := e.Delete(t, before); err != nil {
+		return err
+	}
+	return e.Create(t, after)
+}
+
+// Delete sends a deletion, and a tombstone if the table has a key.
+func (e *Encoder) Delete(t *Table, row *Row) error {
+	if err := e.send(t, Delete, row, nil, row); err != nil || len(t.key) == 0 {
+		return err
+	}
+	return e.out.Send(connect.Record{Topic: t.Topic, Key: e.key})
+}
+
+// Truncate sends a truncation to every partition. A snapshot of a table begins with it too.
+func (e *Encoder) Truncate(t *Table) error {
+	return e.out.Send(connect.Record{Topic: t.Topic, Partition: connect.Everywhere, Value: e.encode(t, Truncate, nil, nil)})
+}
+
+func (e *Encoder) send(t *Table, op Op, before, after, key *Row) error {
+	r := connect.Record{Topic: t.Topic, Value: e.encode(t, op, before, after)}
+	if len(t.key) > 0 {
+		e.key = t.appendRow(e.key[:0], key, t.key)
+		r.Key = e.key
+	}
+	return e.out.Send(r)
+}
+
+func (e *Encoder) encode(t *Table, op Op, before, after *Row) []byte {
+	v := t.appendRow(append(e.value[:0], `{"before":`...), before, t.all)
+	v = t.appendRow(append(v, `,"after":`...), after, t.all)
+	v = append(append(v, t.source...), e.place...)
+	v = append(append(append(v, `,"op":"`...), op...), `","ts_ms":`...)
+	e.value = append(strconv.AppendInt(v, time.Now().UnixMilli(), 10), t.columns...)
+	return e.value
+}
+
+func appendNumber(dst []byte, field string, v uint64) []byte {
+	if v == 0 {
+		return dst
+	}
+	return strconv.AppendUint(append(dst, field...), v, 10)
+}
+
+func appendText(dst []byte, field, v string) []byte {
+	if v == "" {
+		return dst
+	}
+	return appendQuote(append(dst, field...), v)
+}
