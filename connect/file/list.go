@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package file
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// An entry is a file that was found.
+type entry struct {
+	path string
+	stamp
+	// aside marks a file that the path does not name, but that a named one may have been rotated to: app.log.1 beside
+	// app.log. It is read only from a position that it has taken over.
+	aside bool
+}
+
+// A stamp changes when a file does.
+type stamp struct {
+	Size     int64  `json:"size"`
+	Modified int64  `json:"modified,string"` // ns since the Unix epoch
+	Inode    uint64 `json:"inode,string"`    // 0 where the system has none
+}
+
+func stampOf(info fs.FileInfo) stamp {
+	return stamp{Size: info.Size(), Modified: info.ModTime().UnixNano(), Inode: inode(info)}
+}
+
+var errNoFile = errors.New("no file is there")
+
+// list returns the files of an absolute path, the oldest first. If none is named, the error is errNoFile.
+func list(path string) (files []entry, _ error) {
+	folders, matches, err := interpret(path)
+	if err != nil {
+		return nil, err
+	}
+	for _, folder := range folders {
+		if files, err = appendFolder(files, folder, matches); err != nil {
+			return nil, err
+		}
+	}
+	slices.SortFunc(files, func(a, b entry) int {
+		return cmp.Or(cmp.Compare(a.Modified, b.Modified), cmp.Compare(a.path, b.path))
+	})
+	if !slices.ContainsFunc(files, func(e entry) bool { return !e.aside }) {
+		return files, fmt.Errorf("%s: %w", path, errNoFile)
+	}
+	return files, nil
+}
+
+// A selection says which files of a folder are meant.
+type selection struct {
+	name    string // of one file
+	pattern string
+}
+
+// interpret takes a path literally if it exists, since names may have brackets, and otherwise as a pattern.
+func interpret(path string) (folders []string, _ selection, _ error) {
+	folder, name := filepath.Dir(path), filepath.Base(path)
+	info, err := os.Stat(path)
+	switch {
+	case err == nil && info.IsDir():
+		return []string{path}, selection{pattern: "*"}, nil
+	case err == nil && !info.Mode().IsRegular():
+		return nil, selection{}, fmt.Errorf("%s is a pipe or a device, which has no positions: use millrace produce for it", path)
+	case errors.Is(err, fs.ErrPermission):
+		return nil, selection{}, err
+	}
+	chosen := selection{name: name}
+	if err != nil && strings.ContainsAny(name, "*?[") {
+		chosen = selection{pattern: name}
+		if _, err := filepath.Match(name, ""); err != nil {
+			return nil, chosen, fmt.Errorf("%s is neither a file nor a pattern: %w", path, err)
+		}
+	}
+	if _, err := os.Stat(folder); err == nil {
+		return []string{folder}, chosen, nil
+	}
+	if folders, err = filepath.Glob(folder); err != nil {
+		return nil, chosen, fmt.Errorf("%s is neither a file nor a pattern: %w", path, err)
+	}
+	return slices.DeleteFunc(folders, func(folder string) bool {
+		info, err := os.Stat(folder)
+		return err != nil || !info.IsDir()
+	}), chosen, nil
+}
+
+func (s selection) has(name string) bool {
+	if s.pattern == "" {
+		return name == s.name
+	}
+	match, _ := filepath.Match(s.pattern, name) // interpret has checked it
+	return match && (!temporary(name) || temporary(s.pattern))
+}
+
+// temporary reports whether a name is that of a hidden file, or of one that an editor or a download keeps for a while.
+func temporary(name string) bool {
+	return strings.HasPrefix(name, ".") || strings.HasPrefix(name, "~$") || strings.HasSuffix(name, "~") ||
+		slices.Contains([]string{".tmp", ".part", ".partial", ".filepart", ".crdownload", ".swp"}, filepath.Ext(name)) ||
+		name == "Thumbs.db" || name == "desktop.ini"
+}
+
+func appendFolder(files []entry, folder string, chosen selection) ([]entry, error) {
+	names, err := namesIn(folder)
+	if err != nil && chosen.pattern != "" && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	stems := map[string]bool{}
+	if chosen.name != "" {
+		// The file may be in a folder that can't be listed, or have another case there.
+		names = append(slices.DeleteFunc(names, func(name string) bool { return name == chosen.name }), chosen.name)
+	}
+	for _, name := range names {
+		if chosen.has(name) {
+			stems[strings.TrimSuffix(name, filepath.Ext(name))] = true
+		}
+	}
+	for _, name := range names {
+		named := chosen.has(name)
+		if !named && (temporary(name) || !hasStem(name, stems)) {
+			continue
+		}
+		path := filepath.Join(folder, name)
+		switch info, err := os.Stat(path); {
+		case err == nil && info.Mode().IsRegular():
+			files = append(files, entry{path, stampOf(info), !named})
+		case err != nil && named && !errors.Is(err, fs.ErrNotExist):
+			return nil, err
+		}
+	}
+	return files, nil
+}
+
+func namesIn(folder string) ([]string, error) {
+	f, err := os.Open(folder)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return f.Readdirnames(0)
+}
+
+// hasStem reports whether a name is one of the stems with more behind it: app.log.1 or app-2024-05-01.log.gz for app.
+func hasStem(name string, stems map[string]bool) bool {
+	for i, c := range name {
+		if (c == '.' || c == '-' || c == '_') && stems[name[:i]] {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package file
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/internal/formats"
+)
+
+// A place is how far a file was read.
+type place struct {
+	formats.Position
+	Path  string `json:"filename"`
+	Stamp stamp  `json:"file"`
+	Whole bool   `json:"whole,omitempty"` // nothing is left while the file has this stamp
+}
+
+// An identity is the three parts under which a file's place is kept. Each has a hash of the file's beginning, which also
+// chooses the task: so a file stays with its task whatever it is called, and no two tasks write one part.
+type identity struct {
+	byName      connect.Part // finds a file that has grown, or that an editor has saved anew
+	byInode     connect.Part // finds one that was renamed
+	byBeginning connect.Part // finds one that was copied or compressed, if it was the last with this beginning
+}
+
+func identify(e entry, beginning uint64) identity {
+	begins := fmt.Sprintf("%016x", beginning)
+	with := func(field, value string) connect.Part {
+		text, _ := json.Marshal(map[string]string{"begins": begins, field: value}) // strings always encode
+		return connect.Part(text)
+	}
+	return identity{with("filename", e.path), with("inode", strconv.FormatUint(e.Inode, 10)), connect.PartOf("begins", begins)}
+}
+
+// places are the positions of an output, with those that are marked and may not be committed yet.
+type places struct {
+	out    connect.Output
+	marked map[connect.Part]place
+}
+
+func (p *places) mark(id identity, at place) error {
+	for _, part := range [...]connect.Part{id.byName, id.byInode, id.byBeginning} {
+		p.marked[part] = at
+	}
+	// A mark may commit. The inode's place goes first, since it is found under the old name and the new.
+	for _, part := range [...]connect.Part{id.byInode, id.byName, id.byBeginning} {
+		if err := p.out.Mark(part, at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *places) commit() error {
+	clear(p.marked)
+	return p.out.Commit()
+}
+
+// candidates returns the places that may be a file's, the furthest first.
+func (p *places) candidates(id identity) (all []place, _ error) {
+	for _, part := range [...]connect.Part{id.byName, id.byInode, id.byBeginning} {
+		at, ok := p.marked[part]
+		if !ok {
+			var err error
+			if ok, err = p.out.Position(part, &at); err != nil {
+				return nil, err
+			}
+		}
+		same := func(other place) bool {
+			return other.Path == at.Path && other.Offset == at.Offset && other.Sum == at.Sum
+		}
+		if ok && !slices.ContainsFunc(all, same) {
+			all = append(all, at)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b place) int { return cmp.Compare(b.Offset, a.Offset) })
+	return all, nil
+}
+
+// A finding says what to do with a file.
+type finding struct {
+	read     bool   // the reader is at the place where the file goes on
+	original string // of a file that is left alone as a copy
+}
+
+// resume finds where a file goes on: at the furthest place whose text it has, and which is its own or that of a file
+// that no longer has this text. Otherwise the file is new.
+func (w *watch) resume(f *opened, id identity, thorough bool) (found finding, _ error) {
+	candidates, err := w.places.candidates(id)
+	if err != nil {
+		return found, err
+	}
+	if i := slices.IndexFunc(candidates, func(at place) bool { return at.Whole && at.Stamp == f.stamp && at.Path == f.path }); i >= 0 {
+		w.reader.Remember(candidates[i].Position)
+		return found, nil
+	}
+	changed := false
+	for _, at := range candidates {
+		own := at.Path == f.path
+		if !own && !f.mayBe(at) {
+			continue
+		}
+		switch err := w.reader.Open(f.fromStart(), at.Position, thorough || !own); {
+		case errors.Is(err, formats.ErrChanged):
+			changed = changed || own
+			continue
+		case errors.Is(err, formats.ErrUnfinished):
+			return found, nil
+		case err != nil || own:
+			return finding{read: true}, err
+		}
+		switch stays, err := w.stillHas(at); {
+		case err != nil:
+			return found, err
+		case !stays:
+			w.task.Log.Info("a file goes on under another name", "file", f.path, "was", at.Path, "line", at.Line)
+			return finding{read: true}, w.reader.Open(f.fromStart(), at.Position, false)
+		case f.aside || f.path == at.Path+".gz" || f.Inode != 0 && f.Inode == at.Stamp.Inode:
+			found.original = at.Path
+		}
+	}
+	if f.aside || found.original != "" {
+		return found, nil
+	}
+	if changed {
+		w.task.Log.Warn("a file has changed before the place where it was left, and is read from its start", "file", f.path)
+	}
+	return finding{read: true}, w.reader.Open(f.fromStart(), formats.Position{}, false)
+}
+
+// mayBe reports whether more than its text speaks for a file being the one that had a place under another name. Two
+// files that are dropped into a folder one after the other may have the same text, and even the same inode.
+func (e entry) mayBe(at place) bool {
+	was := at.Stamp
+	return e.aside || e.Inode == was.Inode && (e.Modified == was.Modified || e.Size > was.Size) ||
+		strings.HasSuffix(e.path, ".gz") && !strings.HasSuffix(at.Path, ".gz") ||
+		strings.HasPrefix(e.path, at.Path+".") || strings.HasPrefix(e.path, at.Path+"-")
+}
+
+// stillHas reports whether the file of a place is still there with the text that was read.
+func (w *watch) stillHas(at place) (bool, error) {
+	f, err := w.open(entry{path: at.Path})
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	defer f.file.Close()
+	if f.stamp == at.Stamp {
+		return true, nil
+	}
+	err = w.reader.Open(f.fromStart(), at.Position, false)
+	if _, other := errors.AsType[*formats.FileError](err); other || errors.Is(err, formats.ErrChanged) || errors.Is(err, formats.ErrUnfinished) {
+		return false, nil
+	}
+	return err == nil, err
+}

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package file connects topics with files of lines, CSV and JSON.
+//
+// [Source] sends each record of a file, a folder or a pattern once, also when files grow, are rotated or are read again
+// later. [Sink] writes each record once, also through kill -9.
+//
+// docs/guide/connectors/files.md is the manual.
+package file
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/internal/formats"
+)
+
+// Reading has the options of formats: the fields Key, Encoding, BlankLines, Separator, HeaderLine, Columns, Text, Null,
+// Decimal and ShortRows, which the manual describes.
+type Reading = formats.Options
+
+// A Source reads files. A line is sent as it is, a row of CSV as a JSON object.
+type Source struct {
+	Path   string `connect:"path,required" alias:"file" doc:"A file, a folder, or a pattern such as logs/*.log."`
+	Format string `connect:"format" default:"auto" oneof:"auto,lines,csv,jsonl,json" doc:"The format; auto goes by the ending of each file's name."`
+	Reading
+	Follow   bool          `connect:"follow" doc:"Go on watching for new lines and files."`
+	Poll     time.Duration `connect:"poll.interval.ms" default:"250ms" doc:"The pause between two looks at the files, when following."`
+	LastLine time.Duration `connect:"last.line.wait.ms" doc:"When following, send a last line without a line end once its file is so old. Without it the line waits."`
+}
+
+// Check returns what is wrong with the options.
+func (s Source) Check() error {
+	return formats.Check(s.Format, s.Reading)
+}
+
+// Read implements [connect.SourceConnector].
+func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
+	path, err := filepath.Abs(s.Path)
+	if err != nil {
+		return fmt.Errorf("path: %w", err)
+	}
+	w := newWatch(s, task, out)
+	for first := true; ; first = false {
+		began := time.Now()
+		files, err := list(path)
+		if errors.Is(err, errNoFile) && s.Follow {
+			if err = nil; first {
+				task.Log.Info("no file is there yet", "path", path)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		pause := max(s.Poll, listShare*time.Since(began))
+		if err := w.round(ctx, files); err != nil || !s.Follow {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(min(pause, max(s.Poll, longestPause))):
+		}
+	}
+}
+
+// With many files the pause grows, so that listing them takes one part in listShare of the time.
+const (
+	listShare    = 50
+	longestPause = 10 * time.Second
+)

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package formats
+
+import (
+	"bytes"
+	"encoding/json/jsontext"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// A Table is what the start of a CSV file has told about all its rows.
+type Table struct {
+	Separator string   `json:"separator"`
+	Columns   []string `json:"columns"`
+	Kinds     string   `json:"types"` // a letter for each column
+}
+
+// rows turns the rows of one file into JSON objects.
+type rows struct {
+	row       row
+	separator byte
+	columns   []string
+	names     [][]byte // of the columns, as JSON and with a colon
+	kinds     []byte
+	spelling  spelling
+	short     bool // rows may lack cells
+	scratch   []byte
+}
+
+// Remember has later files with the same header get the column types of the file that p is a position of.
+func (r *Reader) Remember(p Position) { r.remember(p.Table) }
+
+func (r *Reader) remember(t Table) {
+	if len(t.Columns) > 0 && len(t.Columns) == len(t.Kinds) {
+		r.kinds[t.header()] = t.Kinds
+	}
+}
+
+func (t Table) header() string { return strings.Join(t.Columns, "\n") }
+
+func (r *Reader) useTable(t Table) error {
+	if len(t.Separator) != 1 || len(t.Columns) == 0 || len(t.Kinds) != len(t.Columns) {
+		return ErrChanged // an operator has edited the position
+	}
+	for _, name := range r.options.Key {
+		if !slices.Contains(t.Columns, name) {
+			return &FileError{Name: r.file.Name, Err: fmt.Errorf("key: there is no column %q, only %q", name, t.Columns)}
+		}
+	}
+	r.rows = &rows{
+		separator: t.Separator[0], columns: t.Columns, kinds: []byte(t.Kinds),
+		spelling: spellingOf(r.options, t.Separator[0]), short: r.options.ShortRows,
+	}
+	for i, column := range t.Columns {
+		name, _ := jsontext.AppendQuote(nil, column) // what is not UTF-8 is replaced
+		r.rows.names = append(r.rows.names, append(name, ':'))
+		if r.options.keepsText(column) {
+			r.rows.kinds[i] = byte(kindText)
+		}
+	}
+	r.remember(r.rows.table())
+	return nil
+}
+
+func (o Options) keepsText(column string) bool {
+	return slices.Contains(o.Text, column) || slices.Contains(o.Text, "*")
+}
+
+func (r *rows) table() Table { return Table{string(r.separator), r.columns, string(r.kinds)} }
+
+// errHeaderAgain marks a row that repeats the header, as where files were joined.
+var errHeaderAgain = errors.New("the header again")
+
+// appendObject appends the row that was split last.
+func (r *rows) appendObject(dst []byte) (_ []byte, err error) {
+	cells := r.row.cells
+	switch {
+	case r.row.err != nil:
+		return dst, r.row.err
+	case len(cells) > len(r.columns) && r.row.width() > len(r.columns):
+		return dst, fmt.Errorf("it has %d cells, but the header has %d: a cell with %q in it needs quotes", r.row.width(), len(r.columns), r.separator)
+	case len(cells) < len(r.columns) && !r.short:
+		return dst, fmt.Errorf("it has only %d of %d cells: mend it, or set csv.short.rows=true to fill it with nulls", len(cells), len(r.columns))
+	case r.row.repeats(r.columns):
+		return dst, errHeaderAgain
+	}
+	dst = append(dst, '{')
+	for i, name := range r.names {
+		var c cell
+		if i < len(cells) {
+			c = cells[i]
+		}
+		if dst, err = r.appendCell(append(dst, name...), i, c); err != nil {
+			return dst, err
+		}
+		dst = append(dst, ',')
+	}
+	dst[len(dst)-1] = '}'
+	return dst, nil
+}
+
+// repeats reports whether the row is a header of several columns once more.
+func (r *row) repeats(columns []string) bool {
+	if len(columns) < 2 || len(r.cells) < len(columns) {
+		return false
+	}
+	for i, name := range columns {
+		if string(bytes.TrimPrefix(r.cells[i].text, []byte(utf8Mark))) != name {
+			return false
+		}
+	}
+	return true
+}
+
+func (r *rows) appendCell(dst []byte, column int, c cell) ([]byte, error) {
+	has := kind(r.kinds[column])
+	if r.spelling.null(c.text) && !(c.quoted && has == kindText) {
+		return append(dst, "null"...), nil
+	}
+	if has != kindText {
+		out, k, sure := r.spelling.appendCell(dst, c.text)
+		switch both := has.with(k); {
+		case both != kindText && (sure || both == has):
+			r.kinds[column] = byte(both)
+			return out, nil
+		case has != kindUnknown:
+			return dst, r.misfit(column, c)
+		}
+		r.kinds[column] = byte(kindText)
+	}
+	r.scratch = c.appendText(r.scratch[:0])
+	return jsontext.AppendQuote(dst, r.scratch)
+}
+
+func (r *rows) misfit(column int, c cell) error {
+	had := "numbers"
+	if kind(r.kinds[column]) == kindBool {
+		had = "true and false"
+	}
+	return fmt.Errorf("column %q has had %s, and now %.40q: mend the cell, or set csv.text=%[1]s, csv.null or csv.decimal", r.columns[column], had, c.text)
+}

@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package formats
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+)
+
+const (
+	sampleBytes = 32 << 20 // from which the types of columns are told
+	sampleRows  = 100      // from which the separator and the header are told
+)
+
+// A sample is the start of a CSV file, from some line on.
+type sample struct {
+	data      []byte
+	final     bool  // a last row without a line end is whole
+	line      int64 // of data[0]
+	separator byte
+}
+
+// A sampled row knows its place.
+type sampled struct {
+	row
+	line       int64
+	end        int  // in the sample's data
+	afterBlank bool // the row before it is blank
+}
+
+// rows yields the whole rows that are not blank. Each is valid until the next.
+func (s sample) rows() iter.Seq[*sampled] {
+	return func(yield func(*sampled) bool) {
+		r := sampled{line: s.line}
+		for pos := 0; pos < len(s.data); pos = r.end + lineEnd(s.data[r.end:]) {
+			r.split(s.data[pos:], s.separator)
+			if r.end = pos + r.size; r.end == len(s.data) && !s.final || !r.blank() && !yield(&r) {
+				return
+			}
+			r.line, r.afterBlank = r.line+r.lineEnds+1, r.blank()
+		}
+	}
+}
+
+// after returns the sample from the line after one that ends at end.
+func (s sample) after(end int, line int64) sample {
+	s.data, s.line = s.data[end+lineEnd(s.data[end:]):], line+1
+	return s
+}
+
+// first returns copies of the first rows.
+func (s sample) first() (rows []sampled) {
+	for r := range s.rows() {
+		rows = append(rows, *r)
+		if rows[len(rows)-1].cells = slices.Clone(r.cells); len(rows) == sampleRows {
+			break
+		}
+	}
+	return rows
+}
+
+// usualWidth returns the number of cells that most rows have, and how many have it.
+func usualWidth(rows []sampled) (width, count int) {
+	counts := map[int]int{}
+	for _, r := range rows {
+		if n := len(r.cells); r.err == nil {
+			if counts[n]++; counts[n] > count || counts[n] == count && n > width {
+				width, count = n, counts[n]
+			}
+		}
+	}
+	return width, count
+}
+
+// bestSeparator returns the separator that gives most rows the same number of cells, and that splits a row of names
+// if another does not: in a single column of 1,5 and 2,5 the comma splits only numbers. On a tie the comma comes
+// last, since cells hold it most often.
+func (s sample) bestSeparator() byte {
+	best, most := byte(','), 0
+	for _, s.separator = range []byte("\t;|,") {
+		rows := s.first()
+		width, count := usualWidth(rows)
+		if len(rows) > 0 && len(rows[0].cells) > 1 && rows[0].err == nil {
+			count++
+		} else if width < 2 {
+			continue
+		}
+		if width < 2 {
+			count = 1
+		}
+		if count > most {
+			best, most = s.separator, count
+		}
+	}
+	return best
+}
+
+// titleRows returns the number of rows above the header: those with one cell, and narrow ones above a blank line.
+func titleRows(rows []sampled) (n int) {
+	width, _ := usualWidth(rows)
+	for i, r := range rows[:len(rows)-1] {
+		switch {
+		case width < 2 || r.err != nil || len(r.cells) >= width && r.width() > max(1, width/2):
+			return n
+		case r.width() == 1 && n == i, rows[i+1].afterBlank:
+			n = i + 1
+		}
+	}
+	return n
+}
+
+// findTable reads the start of a CSV file and goes to the end of its header. It reports whether a row follows.
+func (r *Reader) findTable() (bool, error) {
+	for !r.ended && len(r.buf) < sampleBytes {
+		if err := r.more(); err != nil {
+			return false, err
+		}
+	}
+	s := r.skipPreamble(sample{data: r.buf, final: r.final, line: 1})
+	rows := s.first()
+	columns := r.options.Columns
+	hasHeader := len(columns) == 0 || r.options.HeaderLine > 0
+	if hasHeader && len(rows) > 0 && r.options.HeaderLine == 0 {
+		if n := titleRows(rows); n > 0 {
+			r.task.Log.Info("lines above a header are left out: set csv.header.line if it is another", "file", r.file.Name, "header", rows[n].line)
+			rows = rows[n:]
+		}
+	}
+	switch {
+	case len(rows) == 0 && !r.ended:
+		return false, &FileError{r.file.Name, s.line, fmt.Errorf("no row ends in the first %d MiB", sampleBytes>>20)}
+	case len(rows) > 0 && hasHeader && rows[0].err != nil:
+		return false, &FileError{r.file.Name, rows[0].line, rows[0].err}
+	case len(rows) == 0 || hasHeader && len(rows) == 1 && r.ended:
+		return false, nil
+	}
+	r.at = cursor{}
+	if start := len(r.buf) - len(s.data); hasHeader {
+		header := rows[0]
+		r.at = cursor{pos: start + header.end, line: header.line + header.lineEnds}
+		s = s.after(header.end, r.at.line)
+	} else if start > 0 {
+		r.at = cursor{pos: lineLength(r.buf), line: 1} // of "sep="
+	}
+	if len(columns) == 0 {
+		var err error
+		if columns, err = r.headerNames(rows); err != nil {
+			return false, &FileError{r.file.Name, rows[0].line, err}
+		}
+	}
+	table := Table{Separator: string(s.separator), Columns: distinct(columns)}
+	table.Kinds = r.findKinds(s, table)
+	return true, r.useTable(table)
+}
+
+// skipPreamble leaves out Excel's line "sep=;" and the lines above "csv.header.line", and sets the separator.
+func (r *Reader) skipPreamble(s sample) sample {
+	first := s.data[:lineLength(s.data)]
+	if hint := bytes.Trim(first, `"`); len(hint) >= 5 && bytes.EqualFold(hint[:4], []byte("sep=")) && len(bytes.Trim(hint[4:], string(hint[4:5]))) == 0 {
+		s = s.after(len(first), 1)
+		s.separator, _ = ParseSeparator(string(hint[4:5])) // 0 if it can't be one
+	}
+	for s.line < int64(r.options.HeaderLine) && len(s.data) > 0 {
+		s = s.after(lineLength(s.data), s.line)
+	}
+	if given, _ := ParseSeparator(r.options.Separator); given != 0 { // Check has seen it
+		s.separator = given
+	}
+	if s.separator == 0 {
+		s.separator = s.bestSeparator()
+	}
+	return s
+}
+
+// headerNames returns the cells of rows[0], but for those at its end that have neither a name nor values.
+func (r *Reader) headerNames(rows []sampled) (names []string, _ error) {
+	if r.options.HeaderLine == 0 {
+		if err := doubtHeader(rows); err != nil {
+			return nil, err
+		}
+	}
+	width := 1
+	for _, row := range rows {
+		width = max(width, min(row.width(), len(rows[0].cells)))
+	}
+	for _, c := range rows[0].cells[:width] {
+		name, err := r.charset.decode(c.appendText(nil))
+		if err != nil {
+			return nil, err
+		}
+		if bytes.IndexByte(name, 0) >= 0 {
+			return nil, errors.New("it is not text")
+		}
+		names = append(names, strings.TrimSpace(string(name)))
+	}
+	if r.charset.guessed {
+		r.warnOfGuess(rows[0].line)
+	}
+	return names, nil
+}
+
+// doubtHeader returns an error if rows[0] looks like data, or like the upper of two rows of names.
+func doubtHeader(rows []sampled) error {
+	if len(rows) < 2 {
+		return nil
+	}
+	numeric := func(c cell) bool {
+		return len(c.text) > 0 && len(bytes.Trim(c.text, "0123456789+-.,:/ ")) == 0 && bytes.ContainsAny(c.text, "0123456789")
+	}
+	empty := func(c cell) bool { return len(c.text) == 0 }
+	header, next := rows[0], rows[1]
+	alike, differs := false, false
+	for i, c := range next.cells[:min(len(next.cells), len(header.cells))] {
+		if numeric(c) {
+			alike, differs = alike || numeric(header.cells[i]), differs || !numeric(header.cells[i]) && !empty(header.cells[i])
+		}
+	}
+	if alike && !differs {
+		return fmt.Errorf("it looks like data, not like column names: set csv.columns to name them, or csv.header.line=%d if it is the header", header.line)
+	}
+	gaps := next.width() > 1 && len(header.cells) >= next.width() && slices.ContainsFunc(header.cells[1:next.width()], empty)
+	if gaps && len(rows) > 2 && !slices.ContainsFunc(next.cells, numeric) && slices.ContainsFunc(rows[2].cells, numeric) {
+		return fmt.Errorf("the column names may be here or in line %d: set csv.header.line", next.line)
+	}
+	return nil
+}
+
+// distinct gives a name to columns without one, and a number to those whose name an earlier one has. Case does not
+// count, as in SQL.
+func distinct(names []string) []string {
+	given, taken := map[string]bool{}, map[string]bool{}
+	for _, name := range names {
+		given[strings.ToLower(name)] = true
+	}
+	unique := make([]string, len(names))
+	for i, name := range names {
+		stem, n := name, 2
+		if name == "" {
+			stem, n = "column", i+1
+		}
+		for ; name == "" || taken[strings.ToLower(name)] || name != names[i] && given[strings.ToLower(name)]; n++ {
+			name = fmt.Sprintf("%s_%d", stem, n)
+		}
+		unique[i], taken[strings.ToLower(name)] = name, true
+	}
+	return unique
+}

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package formats
+
+import (
+	"bytes"
+	"slices"
+)
+
+// A kind is the JSON type of a column, or of a cell. Positions keep it as its letter.
+type kind byte
+
+const (
+	kindUnknown kind = '?' // only nulls so far
+	kindBool    kind = 'b'
+	kindWhole   kind = 'n' // numbers, so far without a decimal mark
+	kindPoint   kind = '.'
+	kindComma   kind = ','
+	kindText    kind = 't'
+)
+
+func (k kind) number() bool { return k == kindWhole || k == kindPoint || k == kindComma }
+
+// with returns the kind of a column that has values of both kinds.
+func (k kind) with(other kind) kind {
+	switch {
+	case k == other || other == kindUnknown || other == kindWhole && k.number():
+		return k
+	case k == kindUnknown || k == kindWhole && other.number():
+		return other
+	}
+	return kindText
+}
+
+// A spelling is the way in which a file writes what is not text.
+type spelling struct {
+	nulls   []string
+	decimal byte // the decimal mark that the user has named, or 0
+	either  bool // the file is separated by semicolons, as in the countries of the decimal comma
+}
+
+func spellingOf(o Options, separator byte) spelling {
+	s := spelling{nulls: o.Null}
+	switch o.Decimal {
+	case "point":
+		s.decimal = '.'
+	case "comma":
+		s.decimal = ','
+	default:
+		s.either = separator == ';'
+	}
+	return s
+}
+
+func (s spelling) null(text []byte) bool {
+	return len(text) == 0 || slices.Contains(s.nulls, string(text))
+}
+
+// appendCell appends a cell as a JSON number or boolean, if it is one, and returns its kind. sure is false for numbers
+// such as 1.234 and 1,234, whose mark may as well stand between thousands.
+func (s spelling) appendCell(dst, text []byte) (_ []byte, _ kind, sure bool) {
+	switch {
+	case s.null(text):
+		return dst, kindUnknown, true
+	case text[0] > '9' && bytes.EqualFold(text, []byte("true")):
+		return append(dst, "true"...), kindBool, true
+	case text[0] > '9' && bytes.EqualFold(text, []byte("false")):
+		return append(dst, "false"...), kindBool, true
+	}
+	out, k, sure := s.appendNumber(dst, text)
+	if k == kindText {
+		return dst, kindText, true
+	}
+	return out, k, sure
+}
+
+// wholeDigits is the most that always fits 64 bits. Longer runs of digits are identifiers.
+const wholeDigits = 18
+
+// appendNumber takes what JSON takes, but for codes: 007, +49301234, 12E3 and long runs of digits are text.
+func (s spelling) appendNumber(dst, text []byte) (_ []byte, k kind, sure bool) {
+	if text[0] == '-' {
+		dst, text = append(dst, '-'), text[1:]
+	}
+	whole := digits(text)
+	if whole == 0 || whole > 1 && text[0] == '0' {
+		return dst, kindText, true
+	}
+	mayGroup := whole <= 3 && text[0] != '0'
+	dst, text = append(dst, text[:whole]...), text[whole:]
+	for mayGroup && s.decimal != 0 {
+		mark := s.groupMark(text)
+		if mark == 0 || digits(text[mark:]) != 3 {
+			break
+		}
+		dst, text, whole = append(dst, text[mark:mark+3]...), text[mark+3:], whole+3
+	}
+	k, sure = kindWhole, true
+	if len(text) > 1 && s.decimalMark(text[0]) && digits(text[1:]) > 0 {
+		n := digits(text[1:])
+		k, sure = kind(text[0]), !(s.either && mayGroup && n == 3 && len(text) == 4)
+		dst, text = append(append(dst, '.'), text[1:1+n]...), text[1+n:]
+	}
+	if len(text) == 0 && (k != kindWhole || whole <= wholeDigits) || exponent(text, k != kindWhole) {
+		return append(dst, text...), k, sure
+	}
+	return dst, kindText, true
+}
+
+func (s spelling) decimalMark(c byte) bool {
+	if s.decimal != 0 {
+		return c == s.decimal
+	}
+	return c == '.' || c == ',' && s.either
+}
+
+// groupMark returns the length of the mark between thousands that text begins with, or 0.
+func (s spelling) groupMark(text []byte) int {
+	for _, mark := range [...]string{".", ",", " ", "'", "\u00a0", "\u202f", "\u2019"} {
+		if mark[0] != s.decimal && bytes.HasPrefix(text, []byte(mark)) {
+			return len(mark)
+		}
+	}
+	return 0
+}
+
+// exponent reports whether text is one. It needs a sign unless the number has a fraction.
+func exponent(text []byte, fraction bool) bool {
+	if len(text) < 2 || text[0]|0x20 != 'e' {
+		return false
+	}
+	signed := text[1] == '+' || text[1] == '-'
+	if text = text[1:]; signed {
+		text = text[1:]
+	}
+	return (signed || fraction) && len(text) > 0 && len(text) <= 3 && digits(text) == len(text)
+}
+
+func digits(text []byte) (n int) {
+	for n < len(text) && text[n]-'0' <= 9 {
+		n++
+	}
+	return n
+}

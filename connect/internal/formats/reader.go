@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package formats
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/millrace/millrace/connect"
+)
+
+// A Reader sends the records of one file after another. It allocates nothing per record.
+type Reader struct {
+	options Options
+	option  string // the format that was asked for
+	task    *connect.Task
+	keys    *Keys
+	kinds   map[string]string // of the columns of the files so far, by their header
+
+	// Of the open file:
+	window
+	format  string
+	charset charset
+	rows    *rows // nil unless it is CSV whose header is known
+
+	value []byte
+}
+
+// NewReader returns a reader for a task. [Check] must have passed.
+func NewReader(task *connect.Task, format string, o Options) *Reader {
+	return &Reader{options: o, option: format, task: task, keys: NewKeys(o.Key), kinds: map[string]string{}}
+}
+
+// Open turns to a file, at a position or with the zero one at its start. If the file has another text before the
+// position, the error is [ErrChanged]. Unless thorough is set, Open compares only the end of that text.
+func (r *Reader) Open(f File, from Position, thorough bool) error {
+	t, err := openText(f, r.options.Encoding)
+	if err != nil {
+		return err
+	}
+	r.window, r.charset, r.rows = window{text: t, buf: r.buf[:0]}, charsetOf(t, r.options.Encoding), nil
+	if err := r.resume(from, thorough); err != nil {
+		return err
+	}
+	if r.format = from.Format; from.Line == 0 || r.format == "" {
+		r.format = Of(r.option, f.Name)
+	}
+	if r.format == CSV && from.Line > 0 {
+		return r.useTable(from.Table)
+	}
+	return nil
+}
+
+// Close forgets the open file, and gives up a buffer that has grown large. The reader can open another.
+func (r *Reader) Close() {
+	if cap(r.buf) > 4*readBytes {
+		r.buf, r.value = nil, nil
+	}
+	r.window, r.rows = window{buf: r.buf[:0]}, nil
+}
+
+// Position returns where the open file goes on.
+func (r *Reader) Position() Position {
+	p := r.position()
+	if p.Format = r.format; r.rows != nil {
+		p.Table = r.rows.table()
+	}
+	return p
+}
+
+// Waiting reports whether the file ends with a part of a record that [Reader.Send] has left.
+func (r *Reader) Waiting() bool {
+	rest := r.rest()
+	return !blank(rest[lineEnd(rest):])
+}
+
+// Send sends the rest of the open file to out, and rejects the records that can't be read. It calls mark between
+// reads, and leaves the last mark to its caller. A fault of the file as a whole is a [*FileError].
+func (r *Reader) Send(ctx context.Context, out connect.Output, mark func() error) error {
+	if ready, err := r.prepare(); err != nil || !ready {
+		return err
+	}
+	for marked := r.base + int64(r.done.pos); ; {
+		raw, line, ok := r.next()
+		if !ok && r.ended {
+			return r.finish()
+		}
+		var err error
+		if ok {
+			err = r.send(out, raw, line)
+		} else {
+			err = errors.Join(ctx.Err(), r.more())
+		}
+		if offset := r.base + int64(r.done.pos); err == nil && offset-marked >= readBytes {
+			marked, err = offset, mark()
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// prepare finds out what a file's name leaves open, and reports whether the file has enough for that.
+func (r *Reader) prepare() (ready bool, _ error) {
+	switch {
+	case r.format == Lines && len(r.options.Key) > 0:
+		return false, &FileError{Name: r.file.Name, Err: errors.New("it is read as lines, which have no columns for key: set format to csv or jsonl")}
+	case r.format == Lines || r.at.line > 0:
+		return true, nil
+	case r.format == CSV:
+		return r.findTable()
+	case r.option == Auto:
+		if err := r.more(); err != nil {
+			return false, err
+		}
+		r.format = jsonFormat(r.format, r.rest())
+	}
+	return true, nil
+}
+
+// next returns the text of the next record in the window, and the line where it begins.
+func (r *Reader) next() (raw []byte, line int64, ok bool) {
+	if r.format == JSON {
+		return r.nextValue()
+	}
+	for {
+		rest := r.rest()
+		skip := 0
+		if r.at.line > 0 {
+			skip = lineEnd(rest)
+		}
+		rest, line = rest[skip:], r.at.line+1
+		size, inner, empty := 0, int64(0), false
+		if r.rows != nil {
+			row := &r.rows.row
+			row.split(rest, r.rows.separator)
+			size, inner, empty = row.size, row.lineEnds, row.blank()
+		} else {
+			size = lineLength(rest)
+			empty = blank(rest[:size]) && !(r.format == Lines && r.options.BlankLines)
+		}
+		if size == len(rest) && (size == 0 || !r.final && !(r.ended && r.format == JSONL && wholeObject(rest))) {
+			return nil, 0, false
+		}
+		if skip == 0 && r.at.line > 0 {
+			line--
+			r.task.Log.Warn("a line has grown since it was read: its rest counts as a line", "file", r.file.Name, "line", line)
+		}
+		r.at.pos, r.at.line = r.at.pos+skip+size, line+inner
+		if !empty {
+			r.done = r.at
+			return rest[:size], line, true
+		}
+	}
+}
+
+func (r *Reader) send(out connect.Output, raw []byte, line int64) error {
+	guessed := r.charset.guessed
+	record, err := r.record(raw)
+	if r.charset.guessed != guessed {
+		r.warnOfGuess(line)
+	}
+	switch {
+	case err == nil:
+		return out.Send(record)
+	case errors.Is(err, errHeaderAgain):
+		return nil
+	}
+	return r.task.Reject(connect.Record{Value: raw}, fmt.Errorf("%s, line %d: %w", r.file.Name, line, err))
+}
+
+func (r *Reader) warnOfGuess(line int64) {
+	r.task.Log.Warn("a file is not UTF-8 and is read as Windows-1252: set encoding if it has another", "file", r.file.Name, "line", line)
+}
+
+func (r *Reader) record(raw []byte) (record connect.Record, _ error) {
+	decoded, err := r.charset.decode(raw)
+	switch {
+	case r.format == Lines && err != nil:
+		return connect.Record{Value: raw}, nil // a log with stray bytes loses none of them
+	case r.format == Lines:
+		return connect.Record{Value: decoded}, nil
+	case err != nil:
+		return record, err
+	case r.format == CSV:
+		if &decoded[0] != &raw[0] {
+			r.rows.row.split(decoded, r.rows.separator)
+		}
+		r.value, err = r.rows.appendObject(r.value[:0])
+	default:
+		r.value, err = appendValue(r.value[:0], decoded, r.format)
+	}
+	if record.Value = r.value; err == nil {
+		record.Key, err = r.keys.Of(r.value)
+	}
+	return record, err
+}
+
+func (r *Reader) finish() error {
+	if r.final && r.at.inArray {
+		return &FileError{r.file.Name, r.at.line, errors.New("the array is not closed: the file is cut short")}
+	}
+	return nil
+}

@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package formats
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/klauspost/compress/gzip"
+	"golang.org/x/text/encoding/htmlindex"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// A File is what a [Reader] reads.
+type File struct {
+	Name    string        // for messages, and for the format
+	Content io.ReadSeeker // at its start
+	Growing bool          // more may be written, so a last line without an end waits
+}
+
+// A FileError says why the rest of a file can't be read. Trying again does not help.
+type FileError struct {
+	Name string
+	Line int64 // from 1; 0 is the whole file
+	Err  error
+}
+
+// Error implements error.
+func (e *FileError) Error() string {
+	if e.Line == 0 {
+		return fmt.Sprintf("%s: %v", e.Name, e.Err)
+	}
+	return fmt.Sprintf("%s, line %d: %v", e.Name, e.Line, e.Err)
+}
+
+// Unwrap returns the cause.
+func (e *FileError) Unwrap() error { return e.Err }
+
+// text is the content of a file without gzip, UTF-16 and the byte-order mark. Offsets count its bytes.
+type text struct {
+	io.Reader
+	file    File
+	raw     *bufio.Reader
+	mark    int64 // bytes of a UTF-8 mark that were skipped
+	zipped  bool
+	decoded bool  // from UTF-16
+	ioErr   error // of file.Content, as opposed to an error in what it holds
+	ended   bool
+	final   bool // it has ended, and its last line is whole
+}
+
+// foreign are the beginnings of files that users take for tables or text.
+var foreign = [...]struct{ magic, what string }{
+	{"PK\x03\x04", "a ZIP archive or an Excel workbook: unpack it, or save it as CSV"},
+	{"\xd0\xcf\x11\xe0", "an Excel workbook: save it as CSV"},
+	{"PAR1\x15", "Parquet, not text"},
+	{"Obj\x01", "Avro, not text"},
+	{"%PDF-", "a PDF, not text"},
+	{"\x89PNG", "a picture, not text"},
+	{"\xff\xd8\xff", "a picture, not text"},
+	{"\x28\xb5\x2f\xfd", "compressed with zstd: unpack it, or use gzip"},
+	{"\xfd7zXZ", "compressed with xz: unpack it, or use gzip"},
+	{"BZh91AY", "compressed with bzip2: unpack it, or use gzip"},
+	{"\xff\xfe\x00\x00", "UTF-32: save it as UTF-8"},
+	{"\x00\x00\xfe\xff", "UTF-32: save it as UTF-8"},
+}
+
+type readFunc func([]byte) (int, error)
+
+func (f readFunc) Read(p []byte) (int, error) { return f(p) }
+
+func openText(f File, encoding string) (*text, error) {
+	t := &text{file: f}
+	t.raw = bufio.NewReader(readFunc(t.readContent))
+	in := t.raw
+	if head, _ := in.Peek(2); string(head) == "\x1f\x8b" {
+		t.zipped = true
+		unzipped, err := gzip.NewReader(in)
+		if err != nil {
+			return t, t.end(err)
+		}
+		in = bufio.NewReader(unzipped)
+	}
+	head, _ := in.Peek(8)
+	if t.ioErr != nil {
+		return nil, t.end(t.ioErr)
+	}
+	for _, kind := range foreign {
+		if bytes.HasPrefix(head, []byte(kind.magic)) {
+			return nil, &FileError{Name: f.Name, Err: errors.New("it is " + kind.what)}
+		}
+	}
+	t.Reader = in
+	if bytes.HasPrefix(head, []byte(utf8Mark)) {
+		skipped, _ := in.Discard(len(utf8Mark)) // they are buffered
+		t.mark = int64(skipped)
+	} else if order, ok := utf16Order(head, encoding); ok {
+		t.Reader, t.decoded = transform.NewReader(in, unicode.UTF16(order, unicode.UseBOM).NewDecoder()), true
+	}
+	return t, nil
+}
+
+const utf8Mark = "\xef\xbb\xbf"
+
+// utf16Order recognises UTF-16 by its mark, by the option, or by the zeros of two ASCII characters.
+func utf16Order(head []byte, encoding string) (unicode.Endianness, bool) {
+	name := charsetName(encoding)
+	zeros := func(i int) bool {
+		return len(head) >= 4 && head[i]|head[i+2] == 0 && head[1-i] != 0 && head[3-i] != 0
+	}
+	switch {
+	case bytes.HasPrefix(head, []byte("\xfe\xff")) || name == "utf-16be" || zeros(0):
+		return unicode.BigEndian, true
+	case bytes.HasPrefix(head, []byte("\xff\xfe")) || name == "utf-16le" || zeros(1):
+		return unicode.LittleEndian, true
+	}
+	return unicode.LittleEndian, false
+}
+
+// charsetName returns the standard name of a character set, or "".
+func charsetName(label string) string {
+	e, err := htmlindex.Get(label)
+	if err != nil {
+		return ""
+	}
+	name, _ := htmlindex.Name(e) // Get returns only what has a name
+	return strings.ToLower(name)
+}
+
+func (t *text) readContent(p []byte) (int, error) {
+	n, err := t.file.Content.Read(p)
+	if err != nil && err != io.EOF { //nolint:errorlint // a wrapped EOF is a broken connection
+		t.ioErr = err
+	}
+	return n, err
+}
+
+// fill reads until p is full or the text has ended.
+func (t *text) fill(p []byte) (n int, _ error) {
+	for n < len(p) && !t.ended {
+		more, err := t.Read(p[n:])
+		if n += more; err != nil {
+			return n, t.end(err)
+		}
+	}
+	return n, nil
+}
+
+// end notes why there is no more text, and returns an error unless that is in order.
+func (t *text) end(cause error) error {
+	t.ended = true
+	switch {
+	case t.ioErr != nil:
+		return fmt.Errorf("read %s: %w", t.file.Name, t.ioErr)
+	case errors.Is(cause, io.EOF):
+		t.final = t.zipped || !t.file.Growing
+		return nil
+	case errors.Is(cause, io.ErrUnexpectedEOF) && t.file.Growing:
+		return nil
+	}
+	return &FileError{Name: t.file.Name, Err: fmt.Errorf("its gzip is damaged or cut short: %w", cause)}
+}
+
+func (t *text) seekable() bool { return !t.zipped && !t.decoded }
+
+func (t *text) seek(offset int64) error {
+	if _, err := t.file.Content.Seek(t.mark+offset, io.SeekStart); err != nil {
+		return fmt.Errorf("read %s: %w", t.file.Name, err)
+	}
+	t.raw.Reset(readFunc(t.readContent))
+	return nil
+}
