@@ -2,11 +2,52 @@
 
 package file
 
-import "github.com/millrace/millrace/connect"
+import (
+	"context"
 
-// Plugins returns the connectors named "file".
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/internal/formats"
+)
+
+// Plugins returns the connectors named "file", and as "filestream" those of Kafka Connect.
 func Plugins() connect.Plugins {
+	const java = "org.apache.kafka.connect.file."
 	return connect.Plugins{
 		{Name: "file", Doc: "Reads files of lines, CSV or JSON.", Value: Source{}},
+		{Name: "file", Doc: "Appends to a file of lines, CSV or JSON lines, exactly once.", Value: Sink{}},
+		{
+			Name: "filestream", Aliases: []string{java + "FileStreamSourceConnector", "FileStreamSource"},
+			Doc: "Follows the lines of a file, as Kafka Connect's FileStreamSource does.", Value: streamSource{},
+		},
+		{
+			Name: "filestream", Aliases: []string{java + "FileStreamSinkConnector", "FileStreamSink"},
+			Doc: "Appends lines to a file, as Kafka Connect's FileStreamSink does.", Value: streamSink{},
+		},
 	}
+}
+
+type streamSource struct {
+	File  string `connect:"file,required" doc:"The file to follow."`
+	Batch int    `connect:"batch.size" doc:"Has no effect."`
+}
+
+// MaxTasks is 1, as in Kafka Connect.
+func (streamSource) MaxTasks() int { return 1 }
+
+// Read implements [connect.SourceConnector].
+func (s streamSource) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
+	source, err := connect.Complete(Source{Path: s.File, Format: formats.Lines, Reading: Reading{BlankLines: true}, Follow: true})
+	if err != nil {
+		return err
+	}
+	return source.Read(ctx, task, out)
+}
+
+type streamSink struct {
+	File string `connect:"file,required" doc:"The file to append to."`
+}
+
+// Open implements [connect.SinkConnector].
+func (s streamSink) Open(ctx context.Context, task *connect.Task) (connect.Writer, error) {
+	return Sink{Path: s.File, Format: formats.Lines}.Open(ctx, task)
 }

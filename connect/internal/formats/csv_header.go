@@ -203,30 +203,42 @@ func (r *Reader) headerNames(rows []sampled) (names []string, _ error) {
 	return names, nil
 }
 
-// doubtHeader returns an error if rows[0] looks like data, or like the upper of two rows of names.
+// doubtHeader returns an error if rows[0] looks like data, or if the row below it looks like a part of the header.
 func doubtHeader(rows []sampled) error {
 	if len(rows) < 2 {
 		return nil
 	}
-	numeric := func(c cell) bool {
-		return len(c.text) > 0 && len(bytes.Trim(c.text, "0123456789+-.,:/ ")) == 0 && bytes.ContainsAny(c.text, "0123456789")
-	}
-	empty := func(c cell) bool { return len(c.text) == 0 }
 	header, next := rows[0], rows[1]
-	alike, differs := false, false
-	for i, c := range next.cells[:min(len(next.cells), len(header.cells))] {
-		if numeric(c) {
-			alike, differs = alike || numeric(header.cells[i]), differs || !numeric(header.cells[i]) && !empty(header.cells[i])
-		}
-	}
-	if alike && !differs {
+	if header.hasAbove(next, cell.numeric) && !header.hasAbove(next, cell.word) {
 		return fmt.Errorf("it looks like data, not like column names: set csv.columns to name them, or csv.header.line=%d if it is the header", header.line)
 	}
-	gaps := next.width() > 1 && len(header.cells) >= next.width() && slices.ContainsFunc(header.cells[1:next.width()], empty)
-	if gaps && len(rows) > 2 && !slices.ContainsFunc(next.cells, numeric) && slices.ContainsFunc(rows[2].cells, numeric) {
+	if len(rows) < 3 || slices.ContainsFunc(next.cells, cell.numeric) || !next.hasAbove(rows[2], cell.word) {
+		return nil
+	}
+	switch {
+	case header.hasAbove(rows[2], cell.empty):
 		return fmt.Errorf("the column names may be here or in line %d: set csv.header.line", next.line)
+	case next.hasAbove(rows[2], cell.empty):
+		return fmt.Errorf("line %d looks like units: remove it, or set csv.header.line=%d if it is data", next.line, header.line)
 	}
 	return nil
+}
+
+// hasAbove reports whether the row has a cell of some sort in a column where a lower row has a number or a date.
+func (r sampled) hasAbove(lower sampled, sort func(cell) bool) bool {
+	for i, c := range r.cells[:min(len(r.cells), len(lower.cells))] {
+		if lower.cells[i].numeric() && sort(c) {
+			return true
+		}
+	}
+	return false
+}
+
+func (c cell) empty() bool { return len(c.text) == 0 }
+func (c cell) word() bool  { return !c.empty() && !c.numeric() }
+
+func (c cell) numeric() bool {
+	return len(bytes.Trim(c.text, "0123456789+-.,:/ ")) == 0 && bytes.ContainsAny(c.text, "0123456789")
 }
 
 // distinct gives a name to columns without one, and a number to those whose name an earlier one has. Case does not

@@ -56,6 +56,9 @@ func (r *Reader) gather(s sample, t Table) []evidence {
 		if err != nil || row.err != nil || short || row.width() > len(columns) || row.repeats(t.Columns) {
 			continue // it is not sent
 		}
+		if row.totals() && columns[0].kind.number() {
+			continue // it is rejected, and does not turn a column into text
+		}
 		for i, c := range row.cells[:min(len(row.cells), len(columns))] {
 			if e := &columns[i]; e.kind != kindText || e.numerals+e.words < sampleRows {
 				var k kind
@@ -87,4 +90,15 @@ func (e *evidence) add(k kind, sure bool, line int64, text []byte) {
 // amount reports whether text is digits with a comma, as in 1,234.5 and 1 234,5.
 func amount(text []byte) bool {
 	return bytes.IndexByte(text, ',') > 0 && len(bytes.Trim(text, "-0123456789., \u00a0\u202f")) == 0
+}
+
+// totals reports whether a row begins like the sums that people put below a table.
+func (r *row) totals() bool {
+	first := bytes.TrimSuffix(r.cells[0].text, []byte(":"))
+	for _, word := range [...]string{"total", "totals", "grand total", "sum", "summe", "gesamt", "totale", "totaal"} {
+		if len(first) == len(word) && bytes.EqualFold(first, []byte(word)) {
+			return true
+		}
+	}
+	return false
 }

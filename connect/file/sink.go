@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package file
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/internal/formats"
+	"github.com/millrace/millrace/internal/vfs"
+)
+
+// A Sink appends the values of records to a file, each once. Its tasks take turns, so they must see the same file.
+type Sink struct {
+	Path      string   `connect:"path,required" alias:"file" doc:"The file. It is made if it is missing, and otherwise appended to."`
+	Format    string   `connect:"format" default:"auto" oneof:"auto,lines,csv,jsonl" doc:"The format; auto goes by the ending of the file's name."`
+	Columns   []string `connect:"csv.columns" doc:"The fields to write. Without it: all that the first records have."`
+	Separator string   `connect:"csv.separator" doc:"One character, or tab. Without it: that of the file, a tab for .tsv, or a comma."`
+	Formulas  bool     `connect:"csv.formulas" doc:"Write text such as =1+1 as it is, without the apostrophe that keeps a spreadsheet from running it."`
+
+	disk vfs.FS // nil is the real one
+}
+
+// Check returns what is wrong with the options.
+func (s Sink) Check() error {
+	if ending := strings.ToLower(filepath.Ext(s.Path)); slices.Contains([]string{".gz", ".zst", ".zip", ".parquet", ".xlsx", ".xls"}, ending) {
+		return fmt.Errorf("path: the sink writes plain lines, CSV or JSON lines, and no %s", ending)
+	}
+	_, err := formats.ParseSeparator(s.Separator)
+	return err
+}
+
+// Open implements [connect.SinkConnector].
+func (s Sink) Open(ctx context.Context, task *connect.Task) (connect.Writer, error) {
+	path, err := filepath.Abs(s.Path)
+	if err != nil {
+		return nil, fmt.Errorf("path: %w", err)
+	}
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target // one file has one lock
+	}
+	if s.disk == nil {
+		s.disk = vfs.OS{}
+	}
+	if info, err := s.disk.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("path: %s is a folder, a pipe or a device: name a file", s.Path)
+	}
+	if err := s.disk.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return nil, err
+	}
+	w := &writer{Sink: s, task: task, path: path, format: formats.Of(s.Format, path), topicIDs: map[string]string{}}
+	return w, w.inTurn(ctx, func(*turn) error { return nil })
+}
+
+// heldBytes is how much a task gathers before it appends without waiting for a flush.
+const heldBytes = 16 << 20
+
+// A writer holds records until its turn. Then it leaves out those that the file has: so a task that has lost a partition
+// can't add one twice.
+type writer struct {
+	Sink
+	task     *connect.Task
+	path     string
+	format   string
+	topicIDs map[string]string
+	held     []connect.Record
+	size     int
+	text     []byte
+}
+
+// Write implements [connect.Writer].
+func (w *writer) Write(ctx context.Context, records []connect.Record) error {
+	const overhead = 128 // of a record in memory
+	w.held = append(w.held, records...)
+	for i := range records {
+		w.size += len(records[i].Key) + len(records[i].Value) + overhead
+	}
+	if w.size < heldBytes {
+		return nil
+	}
+	return w.Flush(ctx)
+}
+
+// Flush implements [connect.Writer].
+func (w *writer) Flush(ctx context.Context) error {
+	if len(w.held) == 0 {
+		return nil
+	}
+	err := w.inTurn(ctx, func(t *turn) error {
+		records, next := w.unwritten(t)
+		if len(records) == 0 {
+			return nil
+		}
+		if err := w.encode(t, records); err != nil {
+			return err
+		}
+		return t.append(w.text, func() {
+			for p, offset := range next {
+				t.ledger.set(w.task.Connector, p, w.topicIDs[p.Topic], offset)
+			}
+		})
+	})
+	clear(w.held)
+	w.held, w.size = w.held[:0], 0
+	return err
+}
+
+// unwritten returns the held records that the file lacks, and the offsets that follow them.
+func (w *writer) unwritten(t *turn) (records []connect.Record, next map[connect.Partition]int64) {
+	records, next = w.held[:0], map[connect.Partition]int64{}
+	for rest := w.held; len(rest) > 0; {
+		p := rest[0].Origin()
+		written, _ := t.ledger.get(w.task.Connector, p, w.topicIDs[p.Topic])
+		end := written
+		for ; len(rest) > 0 && rest[0].Origin() == p; rest = rest[1:] {
+			if rest[0].Offset >= written {
+				records, end = append(records, rest[0]), rest[0].Offset+1
+			}
+		}
+		next[p] = max(next[p], end)
+	}
+	return records, next
+}
+
+func (w *writer) encode(t *turn, records []connect.Record) (err error) {
+	var csv *formats.CSVWriter
+	if w.text = w.text[:0]; w.format == formats.CSV {
+		if csv, err = w.beginCSV(t, records); err != nil {
+			return fmt.Errorf("%s: %w", w.path, err)
+		}
+	}
+	for _, r := range records {
+		switch {
+		case w.format == formats.Lines:
+			w.text = formats.AppendLine(w.text, r.Value)
+		case csv == nil:
+			if w.text, err = formats.AppendJSON(w.text, r.Value); err == nil {
+				w.text = append(w.text, '\n')
+			}
+		case r.Value != nil:
+			w.text, err = csv.AppendRow(w.text, r.Value)
+		}
+		if err != nil {
+			if err = w.task.Reject(r, fmt.Errorf("write %s: %w", w.path, err)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// beginCSV takes the columns from the file's header. If the file is empty, it begins the text with one.
+func (w *writer) beginCSV(t *turn, records []connect.Record) (*formats.CSVWriter, error) {
+	csv := &formats.CSVWriter{Formulas: w.Formulas, Choose: len(w.Columns) > 0}
+	csv.Separator, _ = formats.ParseSeparator(w.Separator) // Check has seen it
+	if t.size > 0 {
+		head, err := t.read(0, min(t.size, headerBytes))
+		if err := errors.Join(err, csv.AddHeader(head)); err != nil {
+			return nil, err
+		}
+		if csv.Choose && !slices.Equal(csv.Columns(), w.Columns) {
+			return nil, fmt.Errorf("its header %q differs from csv.columns: write to a new file", csv.Columns())
+		}
+		return csv, nil
+	}
+	if strings.EqualFold(filepath.Ext(w.path), ".tsv") {
+		csv.Separator = cmp.Or(csv.Separator, '\t')
+	}
+	csv.Separator = cmp.Or(csv.Separator, ',')
+	for _, name := range w.Columns {
+		csv.AddColumn(name)
+	}
+	for i := 0; i < len(records) && !csv.Choose; i++ {
+		csv.AddFields(records[i].Value)
+	}
+	if len(csv.Columns()) > 0 {
+		w.text = csv.AppendHeader(w.text)
+	}
+	return csv, nil
+}
+
+const headerBytes = 1 << 20
+
+// Resume implements [connect.Resumer].
+func (w *writer) Resume(ctx context.Context, gained []connect.Partition) (map[connect.Partition]int64, error) {
+	offsets := map[connect.Partition]int64{}
+	return offsets, w.inTurn(ctx, func(t *turn) error {
+		for _, p := range gained {
+			if offset, ok := t.ledger.get(w.task.Connector, p, w.noteID(p.Topic)); ok {
+				offsets[p] = offset
+			}
+		}
+		return nil
+	})
+}
+
+// Move implements [connect.Resumer].
+func (w *writer) Move(ctx context.Context, offsets map[connect.Partition]int64) error {
+	return w.inTurn(ctx, func(t *turn) error {
+		for p, offset := range offsets {
+			t.ledger.set(w.task.Connector, p, w.noteID(p.Topic), offset)
+		}
+		return t.save()
+	})
+}
+
+func (w *writer) noteID(topic string) string {
+	// TOPICID
+	return w.topicIDs[topic]
+}
+
+// Close implements [connect.Writer].
+func (w *writer) Close() error {
+	w.held = nil
+	return nil
+}

@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package file
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/internal/vfs"
+)
+
+// A ledger is the file .NAME.offsets beside a sink's file.
+type ledger struct {
+	Offsets []written `json:"offsets"`
+	// Appending is set while a task appends. Whoever finds it cuts the file back. Otherwise the file is never cut, so
+	// that what people have added to it stays.
+	Appending *end `json:"appending,omitempty"`
+}
+
+// written says how far a connector has written a partition.
+type written struct {
+	Connector string `json:"connector"`
+	Topic     string `json:"topic"`
+	TopicID   string `json:"topic.id,omitempty"`
+	Partition int32  `json:"partition"`
+	Next      int64  `json:"offset"`
+}
+
+// An end is that of a file before an append.
+type end struct {
+	Length int64  `json:"length"`
+	Tail   uint32 `json:"crc"` // of the last tailBytes, to know the file again
+}
+
+const tailBytes = 1024
+
+func (l *ledger) index(connector string, p connect.Partition) int {
+	return slices.IndexFunc(l.Offsets, func(w written) bool {
+		return w.Partition == p.Number && w.Topic == p.Topic && w.Connector == connector
+	})
+}
+
+// get returns the next offset of a partition, unless it was that of a deleted topic of the same name.
+func (l *ledger) get(connector string, p connect.Partition, topicID string) (int64, bool) {
+	i := l.index(connector, p)
+	if i < 0 || topicID != "" && l.Offsets[i].TopicID != "" && l.Offsets[i].TopicID != topicID {
+		return 0, false
+	}
+	return l.Offsets[i].Next, true
+}
+
+// set notes the next offset of a partition, or forgets it if that is negative.
+func (l *ledger) set(connector string, p connect.Partition, topicID string, next int64) {
+	if i := l.index(connector, p); i >= 0 {
+		l.Offsets = slices.Delete(l.Offsets, i, i+1)
+	}
+	if next >= 0 {
+		l.Offsets = append(l.Offsets, written{connector, p.Topic, topicID, p.Number, next})
+	}
+}
+
+// A turn is the time in which one task has the file and its ledger to itself.
+type turn struct {
+	*writer
+	file   vfs.File
+	size   int64
+	ledger ledger
+}
+
+func (w *writer) beside(ending string) string {
+	return filepath.Join(filepath.Dir(w.path), "."+filepath.Base(w.path)+ending)
+}
+
+// inTurn locks the file, undoes an append that did not finish, and calls do.
+func (w *writer) inTurn(ctx context.Context, do func(*turn) error) error {
+	lock, err := w.disk.Lock(w.beside(".lock"))
+	for ; errors.Is(err, vfs.ErrLocked); lock, err = w.disk.Lock(w.beside(".lock")) {
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("wait for another writer of %s: %w", w.path, ctx.Err())
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	t := &turn{writer: w}
+	if t.file, err = w.disk.OpenFile(w.path, os.O_RDWR|os.O_CREATE, 0o644); err != nil {
+		return err
+	}
+	if t.size, err = t.file.Size(); err == nil {
+		err = t.load()
+	}
+	if err == nil && t.ledger.Appending != nil {
+		err = t.cutBack(*t.ledger.Appending)
+	}
+	if err == nil {
+		err = do(t)
+	}
+	return errors.Join(err, t.file.Close())
+}
+
+func (t *turn) load() error {
+	name := t.beside(".offsets")
+	f, err := t.disk.OpenFile(name, os.O_RDONLY, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	text := make([]byte, size)
+	if _, err = f.ReadAt(text, 0); err == nil {
+		err = json.Unmarshal(text, &t.ledger)
+	}
+	if err != nil {
+		return fmt.Errorf("read %s (without it, the group's offsets count): %w", name, err)
+	}
+	return nil
+}
+
+func (t *turn) save() error {
+	text, _ := json.Marshal(t.ledger) // numbers and strings always encode
+	name := t.beside(".offsets")
+	if err := vfs.WriteFile(t.disk, name+".tmp", append(text, '\n')); err != nil {
+		return err
+	}
+	if err := t.disk.Rename(name+".tmp", name); err != nil {
+		return err
+	}
+	return t.disk.SyncDir(filepath.Dir(name))
+}
+
+func (t *turn) read(from, to int64) ([]byte, error) {
+	text := make([]byte, to-from)
+	if from == to {
+		return text, nil
+	}
+	_, err := t.file.ReadAt(text, from)
+	return text, err
+}
+
+func (t *turn) tail(length int64) ([]byte, error) { return t.read(max(0, length-tailBytes), length) }
+
+func (t *turn) cutBack(to end) error {
+	if to.Length >= 0 && to.Length < t.size {
+		tail, err := t.tail(to.Length)
+		if err != nil {
+			return err
+		}
+		if crc32.ChecksumIEEE(tail) == to.Tail {
+			t.task.Log.Info("an append that did not finish is cut off", "file", t.path, "bytes", t.size-to.Length)
+			if err := t.file.Truncate(to.Length); err != nil {
+				return err
+			}
+			t.size = to.Length
+		}
+	}
+	if err := t.file.Sync(); err != nil { // also of a cut by a process that was killed before its sync
+		return err
+	}
+	t.ledger.Appending = nil
+	return t.save()
+}
+
+// append adds text to the file, and has advance change the ledger's offsets, as one step.
+func (t *turn) append(text []byte, advance func()) error {
+	tail, err := t.tail(t.size)
+	if err != nil {
+		return err
+	}
+	if len(tail) > 0 && tail[len(tail)-1] != '\n' {
+		text = append([]byte{'\n'}, text...)
+	}
+	t.ledger.Appending = &end{t.size, crc32.ChecksumIEEE(tail)}
+	if err := t.save(); err != nil {
+		return err
+	}
+	if _, err = t.file.WriteAt(text, t.size); err == nil {
+		err = t.file.Sync()
+	}
+	if err != nil {
+		return errors.Join(err, t.file.Truncate(t.size)) // on a full disk, the next turn needs room for the ledger
+	}
+	advance()
+	t.ledger.Appending = nil
+	return t.save()
+}
