@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mapping
+
+import (
+	"fmt"
+	"math"
+	"math/big"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"cel.dev/cel-go/cel"
+	celenv "cel.dev/cel-go/common/env"
+	"cel.dev/cel-go/common/operators"
+	"cel.dev/cel-go/common/types"
+	"cel.dev/cel-go/common/types/ref"
+	"cel.dev/cel-go/common/types/traits"
+	"cel.dev/cel-go/ext"
+	"cel.dev/cel-go/interpreter"
+
+	"github.com/millrace/millrace/internal/jsondoc"
+)
+
+// maxCost bounds the work of one expression for one record, in CEL's units: about one per operation.
+const maxCost = 10_000_000
+
+// baseEnv has all that does not depend on a task.
+var baseEnv = sync.OnceValues(func() (*cel.Env, error) {
+	dyn := cel.DynType
+	replaced := &celenv.LibrarySubset{ExcludeFunctions: []*celenv.Function{{Name: operators.Conditional}}}
+	own := []cel.EnvOption{cel.Function(operators.Conditional, cel.Overload("conditional", []*cel.Type{cel.BoolType, dyn, dyn}, dyn))}
+	for _, op := range binaryOperators {
+		replaced.ExcludeFunctions = append(replaced.ExcludeFunctions, &celenv.Function{Name: op.name})
+		own = append(own, binary(op.name, dyn, dyn, op.result, op.do))
+	}
+	return cel.NewCustomEnv(slices.Concat([]cel.EnvOption{cel.StdLib(cel.StdLibSubset(replaced))}, own, []cel.EnvOption{
+		cel.Variable("value", dyn), cel.Variable("key", dyn), cel.Variable("headers", cel.MapType(cel.StringType, dyn)),
+		cel.Variable("text", cel.StringType), cel.Variable("topic", cel.StringType), cel.Variable("timestamp", cel.TimestampType),
+		cel.OptionalTypes(), cel.EnableIdentifierEscapeSyntax(),
+		ext.Strings(), ext.Math(), ext.Lists(), ext.Sets(), ext.Regex(), ext.Bindings(), ext.TwoVarComprehensions(),
+		ext.Encoders(ext.EncodersVersion(0)), // later versions have JSON that rounds whole numbers
+		binary("div", cel.IntType, cel.IntType, cel.IntType, func(a, b ref.Val) ref.Val { return a.(types.Int).Divide(b) }),
+		binary("round", dyn, cel.IntType, dyn, round),
+		unary("millis", cel.TimestampType, cel.IntType, func(t ref.Val) ref.Val { return types.Int(t.(types.Timestamp).UnixMilli()) }),
+		unary("fromMillis", cel.IntType, cel.TimestampType, func(ms ref.Val) ref.Val {
+			return types.Timestamp{Time: time.UnixMilli(int64(ms.(types.Int))).UTC()}
+		}),
+		cel.Function("without",
+			cel.MemberOverload("without_one", []*cel.Type{dyn, cel.StringType}, dyn, cel.BinaryBinding(without)),
+			cel.MemberOverload("without_list", []*cel.Type{dyn, cel.ListType(dyn)}, dyn, cel.BinaryBinding(without))),
+	})...)
+})
+
+// newEnv adds the functions that use the digits of a task's record.
+func newEnv(d digits) (*cel.Env, error) {
+	env, err := baseEnv()
+	if err != nil {
+		return nil, err
+	}
+	return env.Extend(
+		unary("json.parse", cel.StringType, cel.DynType, func(text ref.Val) ref.Val {
+			v, ok := jsondoc.Parse([]byte(text.(types.String)))
+			if !ok {
+				return types.NewErr("json.parse: %.60q is not JSON", text)
+			}
+			return d.decode(v)
+		}),
+		unary("json.encode", cel.DynType, cel.StringType, func(v ref.Val) ref.Val {
+			text, err := d.appendJSON(nil, v)
+			if err != nil {
+				return types.WrapErr(err)
+			}
+			return types.String(text)
+		}))
+}
+
+func unary(name string, arg, result *cel.Type, do func(ref.Val) ref.Val) cel.EnvOption {
+	return cel.Function(name, cel.Overload("own"+name, []*cel.Type{arg}, result, cel.UnaryBinding(do)))
+}
+
+func binary(name string, a, b, result *cel.Type, do func(a, b ref.Val) ref.Val) cel.EnvOption {
+	return cel.Function(name, cel.Overload("own"+name, []*cel.Type{a, b}, result, cel.BinaryBinding(do)))
+}
+
+// round rounds the decimal digits of x, halves away from zero: 1.005 becomes 1.01, although its double lies below.
+func round(x, places ref.Val) ref.Val {
+	n := places.(types.Int)
+	f, ok := toFloat(x)
+	switch _, inexact := x.(types.Double); {
+	case !ok:
+		return types.NewErr("can't round %s", typeOf(x))
+	case n < 0 || n > 20:
+		return types.NewErr("round: %d places are not between 0 and 20", n)
+	case !inexact || math.IsInf(f, 0) || math.IsNaN(f):
+		return x
+	}
+	exact, _ := new(big.Rat).SetString(strconv.FormatFloat(f, 'g', -1, 64))
+	f, _ = strconv.ParseFloat(exact.FloatString(int(n)), 64)
+	return types.Double(f)
+}
+
+// A SyntaxError is a mistake in an expression.
+type SyntaxError struct {
+	Line, Column int // in the expression, from 1
+	Cause        string
+}
+
+func (e *SyntaxError) Error() string {
+	if e.Line > 1 {
+		return fmt.Sprintf("%s (line %d of the expression, column %d)", e.Cause, e.Line, e.Column)
+	}
+	return fmt.Sprintf("%s (column %d of the expression)", e.Cause, e.Column)
+}
+
+// Check returns the first mistake in an expression, as a [*SyntaxError].
+func Check(expression string) error {
+	env, err := newEnv(nil)
+	if err == nil {
+		_, err = compile(env, expression, cel.DynType)
+	}
+	return err
+}
+
+func compile(env *cel.Env, text string, want *cel.Type) (cel.Program, error) {
+	ast, issues := env.Compile(text)
+	if issues.Err() != nil {
+		first := issues.Errors()[0]
+		cause := strings.TrimSuffix(first.Message, " (in container '')")
+		if strings.HasPrefix(cause, "undeclared reference") {
+			cause += `: the variables are value, key, headers, topic, timestamp and text; a string needs quotes, in YAML '"so"'`
+		}
+		return nil, &SyntaxError{max(first.Location.Line(), 1), max(first.Location.Column(), 0) + 1, cause}
+	}
+	if got := ast.OutputType(); got.Kind() != types.DynKind && !want.IsAssignableType(got) {
+		return nil, fmt.Errorf("the result is of type %v, not %v", got, want.TypeName())
+	}
+	return env.Program(ast, cel.CustomDecoratorV2(keepOrder), cel.CostTracking(sizeCost{}), cel.CostLimit(maxCost),
+		cel.OptimizeRegex(interpreter.MatchesRegexOptimization))
+}
+
+// sizeCost charges for the size of what our own functions build. CEL knows the costs of the others.
+type sizeCost struct{}
+
+// CallCost implements CEL's ActualCostEstimator.
+func (sizeCost) CallCost(function, _ string, args []ref.Val, result ref.Val) *uint64 {
+	size := 0
+	switch function {
+	case "json.parse":
+		size = sizeOf(args[0])
+	case operators.Add, "json.encode", "without":
+		size = sizeOf(result)
+	}
+	if size == 0 {
+		return nil
+	}
+	return new(uint64(size))
+}
+
+func sizeOf(v ref.Val) int {
+	switch v := v.(type) {
+	case types.String:
+		return len(v) / 10
+	case types.Bytes:
+		return len(v) / 10
+	case *object:
+		return len(v.fields)
+	case traits.MutableLister: // the result of a macro grows in place
+		return 0
+	case traits.Lister:
+		n, _ := v.Size().(types.Int)
+		return int(n)
+	}
+	return 0
+}
