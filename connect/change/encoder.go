@@ -15,11 +15,13 @@ type Encoder struct {
 	out        connect.Output
 	place      []byte // the end of "source"
 	key, value []byte
+	now        int64            // the time of the last event, which never goes back
+	truncated  map[string]int64 // the time of each topic's last truncation
 }
 
 // NewEncoder returns an encoder that sends to out.
 func NewEncoder(out connect.Output) *Encoder {
-	e := &Encoder{out: out}
+	e := &Encoder{out: out, truncated: map[string]int64{}}
 	e.At(Origin{})
 	return e
 }
@@ -60,9 +62,13 @@ func (e *Encoder) Delete(t *Table, row *Row) error {
 	return e.out.Send(connect.Record{Topic: t.Topic, Key: e.key})
 }
 
-// Truncate sends a truncation to every partition. A snapshot of a table begins with it too.
+// Truncate sends a truncation to every partition. A snapshot of a table begins with it too. Two truncations of a topic
+// differ in their time, so that a consumer can match the copies of each.
 func (e *Encoder) Truncate(t *Table) error {
-	return e.out.Send(connect.Record{Topic: t.Topic, Partition: connect.Everywhere, Value: e.encode(t, Truncate, nil, nil)})
+	e.now = max(e.now, e.truncated[t.Topic]+1)
+	value := e.encode(t, Truncate, nil, nil)
+	e.truncated[t.Topic] = e.now
+	return e.out.Send(connect.Record{Topic: t.Topic, Partition: connect.Everywhere, Value: value})
 }
 
 func (e *Encoder) send(t *Table, op Op, before, after, key *Row) error {
@@ -79,7 +85,8 @@ func (e *Encoder) encode(t *Table, op Op, before, after *Row) []byte {
 	v = t.appendRow(append(v, `,"after":`...), after, t.all)
 	v = append(append(v, t.source...), e.place...)
 	v = append(append(append(v, `,"op":"`...), op...), `","ts_ms":`...)
-	e.value = append(strconv.AppendInt(v, time.Now().UnixMilli(), 10), t.columns...)
+	e.now = max(e.now, time.Now().UnixMilli())
+	e.value = append(strconv.AppendInt(v, e.now, 10), t.columns...)
 	return e.value
 }
 

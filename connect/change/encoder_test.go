@@ -90,6 +90,17 @@ func TestEventsOfATableWithoutKeyDecodeWithAllFields(t *testing.T) {
 	}
 }
 
+func TestTruncationsOfATopicDiffer(t *testing.T) {
+	seen := map[string]bool{}
+	e := change.NewEncoder(sender{send: func(r connect.Record) { seen[string(r.Value)] = true }})
+	for range 10 {
+		_ = e.Truncate(users(true))
+	}
+	if len(seen) != 10 {
+		t.Errorf("%d different truncations, want 10", len(seen))
+	}
+}
+
 func TestAnEventAllocatesNothing(t *testing.T) {
 	e, table, before, after := change.NewEncoder(sender{send: func(connect.Record) {}}), users(true), row(1, "a"), row(2, "b")
 	id, name := []byte("2"), []byte("b")
