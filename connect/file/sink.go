@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -189,10 +190,13 @@ const headerBytes = 1 << 20
 
 // Resume implements [connect.Resumer].
 func (w *writer) Resume(ctx context.Context, gained []connect.Partition) (map[connect.Partition]int64, error) {
+	if err := w.noteIDs(ctx, gained); err != nil {
+		return nil, err
+	}
 	offsets := map[connect.Partition]int64{}
 	return offsets, w.inTurn(ctx, func(t *turn) error {
 		for _, p := range gained {
-			if offset, ok := t.ledger.get(w.task.Connector, p, w.noteID(p.Topic)); ok {
+			if offset, ok := t.ledger.get(w.task.Connector, p, w.topicIDs[p.Topic]); ok {
 				offsets[p] = offset
 			}
 		}
@@ -202,17 +206,29 @@ func (w *writer) Resume(ctx context.Context, gained []connect.Partition) (map[co
 
 // Move implements [connect.Resumer].
 func (w *writer) Move(ctx context.Context, offsets map[connect.Partition]int64) error {
+	if err := w.noteIDs(ctx, slices.Collect(maps.Keys(offsets))); err != nil {
+		return err
+	}
 	return w.inTurn(ctx, func(t *turn) error {
 		for p, offset := range offsets {
-			t.ledger.set(w.task.Connector, p, w.noteID(p.Topic), offset)
+			t.ledger.set(w.task.Connector, p, w.topicIDs[p.Topic], offset)
 		}
 		return t.save()
 	})
 }
 
-func (w *writer) noteID(topic string) string {
-	// TOPICID
-	return w.topicIDs[topic]
+func (w *writer) noteIDs(ctx context.Context, partitions []connect.Partition) (err error) {
+	asked := map[string]bool{}
+	for _, p := range partitions {
+		if w.task.TopicID == nil || asked[p.Topic] {
+			continue
+		}
+		asked[p.Topic] = true
+		if w.topicIDs[p.Topic], err = w.task.TopicID(ctx, p.Topic); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Close implements [connect.Writer].

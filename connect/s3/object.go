@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package s3
+
+import (
+	"bytes"
+	"fmt"
+	"net/url"
+	"time"
+
+	"github.com/klauspost/compress/gzip"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/s3/internal/columnar"
+)
+
+// A folder is where a record goes.
+type folder struct {
+	topic string
+	start int64 // of its month, day or hour, in seconds since the Unix epoch
+}
+
+func folderOf(r *connect.Record, by string) folder {
+	t := time.UnixMilli(r.Timestamp).UTC()
+	switch by {
+	case "hour":
+		return folder{r.Topic, t.Truncate(time.Hour).Unix()}
+	case "day":
+		return folder{r.Topic, t.Truncate(24 * time.Hour).Unix()}
+	case "month":
+		return folder{r.Topic, time.Date(t.Year(), t.Month(), 1, 0, 0, 0, 0, time.UTC).Unix()}
+	}
+	return folder{topic: r.Topic}
+}
+
+// An object is the records of one partition and one folder that are not committed yet, as JSON lines.
+type object struct {
+	folder
+	first  int64            // offset
+	schema *columnar.Schema // nil unless it becomes Parquet
+	chunks [][]byte         // of whole lines; they never move, so memory is what add has counted
+	size   int
+	count  int
+}
+
+// add appends a row, and returns the bytes of memory that this has taken.
+func (o *object) add(row []byte) (grown int) {
+	const smallest, largest = 4 << 10, 1 << 20
+	last := len(o.chunks) - 1
+	if last < 0 || cap(o.chunks[last])-len(o.chunks[last]) <= len(row) {
+		grown = max(len(row)+1, min(max(o.size, smallest), largest))
+		o.chunks, last = append(o.chunks, make([]byte, 0, grown)), last+1
+	}
+	o.chunks[last] = append(append(o.chunks[last], row...), '\n')
+	o.size, o.count = o.size+len(row)+1, o.count+1
+	return grown
+}
+
+func (o *object) rows(yield func([]byte) bool) {
+	for _, chunk := range o.chunks {
+		for line := range bytes.Lines(chunk) {
+			if !yield(line) {
+				return
+			}
+		}
+	}
+}
+
+func (o *object) encode(compression string) ([]byte, error) {
+	var out bytes.Buffer
+	switch {
+	case o.schema != nil:
+		err := o.schema.Write(&out, o.rows, compression)
+		return out.Bytes(), err
+	case compression == "gzip":
+		zip := gzip.NewWriter(&out)
+		for _, chunk := range o.chunks {
+			_, _ = zip.Write(chunk) // Close returns the error
+		}
+		err := zip.Close()
+		return out.Bytes(), err
+	}
+	return bytes.Join(o.chunks, nil), nil
+}
+
+// path returns the name below the prefix, without an ending. Within a folder, a partition's names sort by offset.
+func (o *object) path(by string, from connect.Partition, generation int) string {
+	below := fmt.Sprintf("partition=%d", from.Number)
+	if layout, ok := map[string]string{
+		"month": "year=2006/month=01", "day": "year=2006/month=01/day=02", "hour": "year=2006/month=01/day=02/hour=15",
+	}[by]; ok {
+		below = time.Unix(o.start, 0).UTC().Format(layout)
+	}
+	again := ""
+	if generation > 0 {
+		again = fmt.Sprintf("g%04d+", generation)
+	}
+	return fmt.Sprintf("%s/%s/%s+%d+%s%020d", url.PathEscape(o.topic), below, from.Topic, from.Number, again, o.first)
+}

@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/internal/formats"
+	"github.com/millrace/millrace/connect/s3/internal/columnar"
+)
+
+// Reading has the options of formats, which are those of package connect/file.
+type Reading = formats.Options
+
+// A Source reads the objects whose names begin with a prefix. A row of CSV or Parquet is sent as a JSON object.
+type Source struct {
+	Location
+	Format string `connect:"format" default:"auto" oneof:"auto,lines,csv,jsonl,json,parquet" doc:"The format; auto goes by the ending of each object's name."`
+	Reading
+	Follow bool          `connect:"follow" doc:"Go on watching for new objects."`
+	Poll   time.Duration `connect:"poll.interval.ms" default:"30s" doc:"The pause between two listings, when following."`
+}
+
+// Check returns what is wrong with the options.
+func (s Source) Check() error { return errors.Join(s.check(), formats.Check(s.Format, s.Reading)) }
+
+// A place is how far an object was read. Of Parquet, Line counts the rows.
+type place struct {
+	formats.Position
+	ETag  string `json:"etag"`
+	Whole bool   `json:"whole,omitempty"`
+}
+
+// A scan is one run of a source's task.
+type scan struct {
+	Source
+	task   *connect.Task
+	out    connect.Output
+	bucket *bucket
+	reader *formats.Reader
+	keys   *formats.Keys
+	bad    map[string]string // the ETags of objects that were rejected as a whole
+}
+
+// Read implements [connect.SourceConnector].
+func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
+	b, err := s.connect()
+	if err != nil {
+		return err
+	}
+	defer b.close()
+	sc := &scan{s, task, out, b, formats.NewReader(task, s.Format, s.Reading), formats.NewKeys(s.Key), map[string]string{}}
+	for {
+		found, err := sc.round(ctx)
+		switch {
+		case err != nil:
+			return err
+		case !s.Follow && found == 0:
+			return fmt.Errorf("%s: no object is there", b.url(b.prefix))
+		case !s.Follow:
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(s.Poll):
+		}
+	}
+}
+
+// round lists all objects and sends what is new. It lists from the start, since new names need not sort last.
+func (s *scan) round(ctx context.Context) (found int, _ error) {
+	defer s.reader.Close()
+	err := s.bucket.list(ctx, s.bucket.prefix, func(info minio.ObjectInfo) error {
+		if hidden(s.bucket.prefix, info.Key) {
+			return nil
+		}
+		found++
+		part := connect.PartOf("object", s.bucket.url(info.Key))
+		if etag, bad := s.bad[info.Key]; info.Size == 0 || !s.task.Owns(part) || bad && etag == info.ETag {
+			return nil
+		}
+		err := s.read(ctx, part, info)
+		if _, ok := errors.AsType[*formats.FileError](err); ok {
+			s.bad[info.Key] = info.ETag
+			err = s.task.Reject(connect.Record{Key: []byte(s.bucket.url(info.Key))}, err)
+		}
+		if err != nil {
+			return err
+		}
+		return s.out.Commit() // the next request may take long
+	})
+	return found, err
+}
+
+// hidden reports whether an object is a folder's marker, or has a name or a folder below the prefix that Hadoop's tools
+// skip: _SUCCESS, _temporary/, .part.crc, and the sink's own state.
+func hidden(prefix, key string) bool {
+	names := strings.Split(strings.TrimPrefix(key, prefix[:strings.LastIndexByte(prefix, '/')+1]), "/")
+	if !strings.HasSuffix(prefix, "/") && prefix != "" {
+		names = names[1:] // the prefix names it
+	}
+	return strings.HasSuffix(key, "/") || slices.ContainsFunc(names, func(name string) bool {
+		return strings.HasPrefix(name, "_") || strings.HasPrefix(name, ".")
+	})
+}
+
+func (s *scan) read(ctx context.Context, part connect.Part, info minio.ObjectInfo) error {
+	var at place
+	if _, err := s.out.Position(part, &at); err != nil {
+		return err
+	}
+	same := at.ETag == info.ETag
+	if same && at.Whole {
+		s.reader.Remember(at.Position)
+		return nil
+	}
+	content := &download{get: s.bucket.ranges(ctx, info), size: info.Size}
+	defer content.Close()
+	name := s.bucket.url(info.Key)
+	send := func() error { return s.sendText(ctx, name, content, &at, same, part) }
+	if s.Format == "parquet" || s.Format == formats.Auto && strings.HasSuffix(strings.ToLower(name), ".parquet") {
+		if !same {
+			at.Position = formats.Position{}
+		}
+		send = func() error { return s.sendParquet(name, content, &at, part) }
+	}
+	at.ETag, at.Whole = info.ETag, false
+	err := send()
+	if hasCode(err, "NoSuchKey") {
+		s.task.Log.Warn("an object was deleted before it was read to its end", "object", name)
+		err = nil
+	} else {
+		at.Whole = err == nil
+	}
+	if _, ok := errors.AsType[*formats.FileError](err); err == nil || ok {
+		if err := s.out.Mark(part, at); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// sendText leaves in at how far it has come, also after an error.
+func (s *scan) sendText(ctx context.Context, name string, content *download, at *place, same bool, part connect.Part) error {
+	file := formats.File{Name: name, Content: content}
+	err := s.reader.Open(file, at.Position, !same)
+	if errors.Is(err, formats.ErrChanged) {
+		s.task.Log.Warn("an object has changed before the place where it was left, and is read from its start", "object", name)
+		content.rewind()
+		err = s.reader.Open(file, formats.Position{}, false)
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { at.Position = s.reader.Position() }()
+	return s.reader.Send(ctx, s.out, func() error {
+		return s.out.Mark(part, place{Position: s.reader.Position(), ETag: at.ETag})
+	})
+}
+
+func (s *scan) sendParquet(name string, content *download, at *place, part connect.Part) error {
+	const markRows = 1024
+	for row, err := range columnar.Rows(content, content.size, at.Line) {
+		if content.failed != nil {
+			return content.failed
+		} else if err != nil {
+			return &formats.FileError{Name: name, Err: err}
+		}
+		at.Line++
+		key, err := s.keys.Of(row)
+		if err != nil {
+			err = s.task.Reject(connect.Record{Value: row}, fmt.Errorf("%s, row %d: %w", name, at.Line, err))
+		} else {
+			err = s.out.Send(connect.Record{Key: key, Value: row})
+		}
+		if err == nil && at.Line%markRows == 0 {
+			err = s.out.Mark(part, *at)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return content.failed
+}

@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package s3
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/s3/internal/columnar"
+)
+
+const (
+	atOnce      = 4   // partitions that a task encodes and uploads side by side
+	mostObjects = 256 // that one partition holds before it commits them
+)
+
+// A writer is one run of a sink's task.
+type writer struct {
+	Sink
+	task       *connect.Task
+	bucket     *bucket
+	partitions map[connect.Partition]*partition
+	shaper     shaper
+	schemas    columnar.Schemas
+	held       int // bytes of memory, in all objects
+	probe      sync.Once
+}
+
+// A partition is the objects that its next commit will have.
+type partition struct {
+	*ledger
+	objects []*object
+	open    map[folder]*object
+	end     int64 // the offset after the last record, or 0 if there was none since the last commit
+	held    int
+}
+
+func newWriter(s Sink, task *connect.Task, b *bucket) *writer {
+	return &writer{
+		Sink: s, task: task, bucket: b, partitions: map[connect.Partition]*partition{},
+		shaper: shaper{table: s.Format == "parquet", metadata: s.Metadata},
+	}
+}
+
+// Resume implements [connect.Resumer].
+func (w *writer) Resume(ctx context.Context, gained []connect.Partition) (map[connect.Partition]int64, error) {
+	ledgers, err := w.newLedgers(ctx, gained)
+	if err != nil {
+		return nil, err
+	}
+	if err := each(ledgers, func(l *ledger) error { return l.take(ctx, func(*state) {}) }); err != nil {
+		return nil, err
+	}
+	offsets := map[connect.Partition]int64{}
+	for _, l := range ledgers {
+		if old := w.partitions[l.id]; old != nil {
+			w.held -= old.held
+		}
+		w.partitions[l.id] = &partition{ledger: l, open: map[folder]*object{}}
+		if l.Next >= 0 {
+			offsets[l.id] = l.Next
+		}
+		for topic, columns := range l.Schemas {
+			w.schemas.Restore(topic, columns)
+		}
+	}
+	return offsets, nil
+}
+
+// Move implements [connect.Resumer].
+func (w *writer) Move(ctx context.Context, offsets map[connect.Partition]int64) error {
+	ledgers, err := w.newLedgers(ctx, slices.Collect(maps.Keys(offsets)))
+	if err != nil {
+		return err
+	}
+	return each(ledgers, func(l *ledger) error { return l.take(ctx, func(s *state) { s.moveTo(offsets[l.id]) }) })
+}
+
+// Write implements [connect.Writer].
+func (w *writer) Write(ctx context.Context, records []connect.Record) error {
+	var p *partition
+	for i := range records {
+		r := &records[i]
+		if id := r.Origin(); p == nil || p.id != id {
+			if p = w.partitions[id]; p == nil {
+				return fmt.Errorf("partition %d of %s is written before it is resumed", id.Number, id.Topic)
+			}
+		}
+		full, err := w.add(p, r)
+		if err != nil {
+			err = w.task.Reject(*r, err)
+		}
+		if p.end = r.Offset + 1; err == nil && full {
+			err = w.commit(ctx, p)
+		}
+		for err == nil && w.held > w.Buffer {
+			err = w.commit(ctx, w.largest())
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// add puts a record into its object, and reports whether the partition must commit.
+func (w *writer) add(p *partition, r *connect.Record) (full bool, _ error) {
+	row, declared, err := w.shaper.shape(r)
+	if err != nil || row == nil {
+		return false, err
+	}
+	var schema *columnar.Schema
+	if w.shaper.table {
+		if schema, err = w.schemas.Fit(r.Topic, declared, row); err != nil {
+			return false, err
+		}
+	}
+	in := folderOf(r, w.Folders)
+	o := p.open[in]
+	if o == nil || o.schema != schema {
+		if dots(r.Topic) || r.Topic == stateFolder {
+			return false, fmt.Errorf("the topic %q can't be a folder", r.Topic)
+		}
+		o = &object{folder: in, first: r.Offset, schema: schema}
+		p.open[in], p.objects = o, append(p.objects, o)
+	}
+	grown := o.add(row)
+	p.held, w.held = p.held+grown, w.held+grown
+	return o.size >= w.Bytes || o.count == w.Records || len(p.objects) >= mostObjects, nil
+}
+
+func (w *writer) largest() *partition {
+	return slices.MaxFunc(slices.Collect(maps.Values(w.partitions)), func(a, b *partition) int { return cmp.Compare(a.held, b.held) })
+}
+
+// Flush implements [connect.Writer].
+func (w *writer) Flush(ctx context.Context) error {
+	return w.commit(ctx, slices.Collect(maps.Values(w.partitions))...)
+}
+
+func (w *writer) commit(ctx context.Context, partitions ...*partition) error {
+	partitions = slices.DeleteFunc(partitions, func(p *partition) bool { return p.end == 0 })
+	err := each(partitions, func(p *partition) error { return w.upload(ctx, p) })
+	for _, p := range partitions {
+		w.held -= p.held
+		p.objects, p.held, p.end = nil, 0, 0
+		clear(p.open)
+	}
+	return err
+}
+
+func (w *writer) upload(ctx context.Context, p *partition) error {
+	var staged []move
+	for _, o := range p.objects {
+		content, err := o.encode(w.Compression)
+		if err != nil {
+			return fmt.Errorf("encode %s from offset %d: %w", o.topic, o.first, err)
+		}
+		ending, contentType := w.ending()
+		m, err := p.stage(ctx, o.first, content, contentType)
+		if err != nil {
+			return err
+		}
+		m.To = w.bucket.prefix + o.path(w.Folders, p.id, p.Generation) + ending
+		staged = append(staged, m)
+		p.noteSchema(o)
+	}
+	return p.commit(ctx, p.end, staged)
+}
+
+func (s Sink) ending() (ending, contentType string) {
+	switch {
+	case s.Format == "parquet":
+		return ".parquet", "application/vnd.apache.parquet"
+	case s.Compression == "gzip":
+		return ".jsonl.gz", "application/gzip"
+	}
+	return ".jsonl", "application/x-ndjson"
+}
+
+// Close implements [connect.Writer].
+func (w *writer) Close() error {
+	w.partitions = nil
+	w.bucket.close()
+	return nil
+}
+
+// each calls do for all items, atOnce at a time, and begins no more after an error.
+func each[T any](items []T, do func(T) error) error {
+	var wg sync.WaitGroup
+	results := make(chan error, atOnce) // a place for each call that runs
+	var errs []error
+	for i, item := range items {
+		if i >= atOnce {
+			if err := <-results; err != nil {
+				errs = append(errs, err)
+				break
+			}
+		}
+		wg.Go(func() { results <- do(item) })
+	}
+	wg.Wait()
+	for len(results) > 0 {
+		errs = append(errs, <-results)
+	}
+	return errors.Join(errs...)
+}
