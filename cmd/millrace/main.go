@@ -6,6 +6,7 @@
 //	millrace broker --data DIR --listen HOST:PORT
 //	millrace registry --brokers HOST:PORT
 //	millrace console --brokers HOST:PORT
+//	millrace mirror [status] --from ALIAS=HOST:PORT --to ALIAS=HOST:PORT
 //	millrace topics|groups|offsets|configs|logdirs|users ...
 //	millrace partitions list|reassign|balance|elect
 //	millrace brokers list|remove
@@ -33,6 +34,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/admin"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/doctor"
+	"github.com/millrace/millrace/cmd/millrace/internal/mirroring"
 	"github.com/millrace/millrace/cmd/millrace/internal/partitions"
 	"github.com/millrace/millrace/cmd/millrace/internal/perf"
 	"github.com/millrace/millrace/cmd/millrace/internal/records"
@@ -60,6 +62,7 @@ func newRoot(f *cli.Flags) *cobra.Command {
 	root := cli.Group("millrace", "Stream processing in Go, with a Kafka-compatible broker",
 		newBroker(), newConsole(f), newRegistry(f),
 		admin.NewTopics(f), admin.NewGroups(f), admin.NewTxns(f), admin.NewOffsets(f), admin.NewConfigs(f), admin.NewLogDirs(f), admin.NewApp(f, running.Commands(f)...),
+		mirroring.New(f),
 		partitions.New(f), partitions.NewBrokers(f),
 		topology.New(), acls.New(f), admin.NewUsers(f), admin.NewQuotas(f),
 		records.NewProduce(f), records.NewConsume(f), perf.New(f), doctor.New(f))

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
 const properties = `# a comment
@@ -59,8 +60,8 @@ func TestConfigFile(t *testing.T) {
 
 func TestAValueIsNeverTakenForAName(t *testing.T) {
 	for line, want := range map[string]string{"a.b x=y": "x=y", "a.b\t= x:y": "x:y", " a.b:=": "=", "a.b =": ""} {
-		if name, value, ok := cutProperty(line); name != "a.b" || value != want || !ok {
-			t.Errorf("cutProperty(%q) = %q, %q, %v; want a.b and %q", line, name, value, ok, want)
+		if name, value, ok := cli.CutProperty(line); name != "a.b" || value != want || !ok {
+			t.Errorf("cli.CutProperty(%q) = %q, %q, %v; want a.b and %q", line, name, value, ok, want)
 		}
 	}
 }

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package mirroring is "millrace mirror": the command line and the mm2.properties file of package mirror.
+package mirroring
+
+import (
+	"errors"
+	"log/slog"
+
+	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/monitor"
+	"github.com/millrace/millrace/mirror"
+)
+
+// New returns the command. Of the shared flags it uses only the dialer, because it talks to more than one cluster.
+func New(shared *cli.Flags) *cobra.Command {
+	f := &flags{shared: shared}
+	var (
+		metrics string
+		level   slog.Level
+	)
+	cmd := &cobra.Command{
+		Use: "mirror [mm2.properties]", Short: "Copy topics between any two Kafka clusters, until SIGTERM or SIGINT",
+		Long: `Copy topics between any two Kafka clusters, until SIGTERM or SIGINT. Names, heartbeats and
+checkpoints are those of MirrorMaker 2: the topic orders of west becomes west.orders on east.
+
+Name the clusters with --from and --to, or in a file with MirrorMaker 2's properties, which
+also takes TLS and SASL. Flags win over the file.
+
+"millrace mirrors" is another way, onto Millrace's broker only, that keeps offsets equal.`,
+		Example: `  millrace mirror --from west=west.example.com:9092 --to east=localhost:9092 --both
+  millrace mirror mm2.properties --metrics :9400`,
+		Args: cli.Args(cobra.MaximumNArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			options := &slog.HandlerOptions{Level: level}
+			log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), options))
+			if shared.JSON {
+				log = slog.New(slog.NewJSONHandler(cmd.ErrOrStderr(), options))
+			}
+			flows, ignored, err := f.flows(args)
+			if err != nil {
+				return err
+			}
+			if len(ignored) > 0 {
+				log.Warn("these properties have no meaning here", "names", ignored)
+			}
+			return run(cmd, mirror.Config{Flows: flows, Logger: log}, metrics)
+		},
+	}
+	f.register(cmd)
+	cmd.Flags().BoolVar(&f.syncGroups, "sync-groups", false, "write translated offsets to the groups of the target that have no members")
+	cmd.Flags().StringArrayVar(&f.groups, "groups", nil, "regular `expressions` of the groups whose offsets are translated (default: all)")
+	cmd.Flags().BoolVar(&shared.JSON, "json", false, "log as JSON")
+	cmd.Flags().StringVar(&metrics, "metrics", "", "`host:port` of an HTTP server with /metrics (Prometheus) and /healthz; without a host 127.0.0.1; empty: none")
+	cmd.Flags().TextVar(&level, "log-level", slog.LevelInfo, "`level`: debug, info, warn or error")
+	cmd.AddCommand(newStatus(f))
+	return cmd
+}
+
+func run(cmd *cobra.Command, cfg mirror.Config, metrics string) error {
+	collectors := monitor.NewRegistry()
+	m, err := monitor.Listen(metrics, collectors, cfg.Logger)
+	if err != nil {
+		return err
+	}
+	if m != nil {
+		cfg.Metrics = collectors
+		cfg.Logger.Info("metrics", "url", m.URL()+"metrics")
+	}
+	m.Serve(monitor.Checks{Healthy: func() error { return nil }}) // a restart mends nothing that the flows don't
+	return errors.Join(mirror.Run(cmd.Context(), cfg), m.Close())
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirroring
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/mirror"
+)
+
+// flags say which flows there are. Each stands for some properties.
+type flags struct {
+	shared *cli.Flags
+
+	from, to                   string
+	both, identity, syncGroups bool
+	topics, exclude, groups    []string
+	set                        []string
+}
+
+func (f *flags) register(cmd *cobra.Command) {
+	p := cmd.PersistentFlags()
+	p.StringVar(&f.from, "from", "", "the source, as `alias=host:port,...`, or an alias of the file")
+	p.StringVar(&f.to, "to", "", "the target, as `alias=host:port,...`, or an alias of the file")
+	p.BoolVar(&f.both, "both", false, "the opposite direction as well")
+	p.StringArrayVar(&f.topics, "topics", nil, "regular `expressions` of the topics to copy, separated by commas (default: all)")
+	p.StringArrayVar(&f.exclude, "exclude-topics", nil, "regular `expressions` of topics to leave out")
+	p.BoolVar(&f.identity, "identity", false, "a copy has the name of its topic; a header on each record prevents loops")
+	p.StringArrayVar(&f.set, "set", nil, "a property of the file, as `name=value`")
+}
+
+// flows returns the checked flows of the flags and of the file that args may name, and the properties without a meaning.
+func (f *flags) flows(args []string) (_ []mirror.Flow, ignored []string, err error) {
+	props := properties{}
+	if len(args) > 0 {
+		err = cli.ReadProperties(args[0], func(name, value string) error {
+			props[cli.Unescape(name)] = cli.Unescape(value)
+			return nil
+		})
+	} else if f.from == "" && f.to == "" && len(f.set) == 0 {
+		err = errors.New("name the clusters with --from and --to, or in a file: see millrace mirror --help")
+	}
+	if err == nil {
+		err = f.addTo(props)
+	}
+	if err != nil {
+		return nil, nil, cli.Usagef("%v", err)
+	}
+	flows, ignored, err := props.flows(f.shared.Dial)
+	if err == nil {
+		err = mirror.Config{Flows: flows}.Check()
+	}
+	if err != nil {
+		return nil, nil, cli.Usagef("%v", err)
+	}
+	return flows, ignored, nil
+}
+
+func (f *flags) addTo(props properties) error {
+	if err := f.addClusters(props); err != nil {
+		return err
+	}
+	for name, values := range map[string][]string{"topics": f.topics, "topics.exclude": f.exclude, "groups": f.groups} {
+		if values != nil {
+			props.override(name, strings.Join(values, ","))
+		}
+	}
+	if f.identity {
+		props.override("replication.policy.class", identityPolicy)
+	}
+	if f.syncGroups {
+		props.override("sync.group.offsets.enabled", "true")
+	}
+	for _, s := range f.set {
+		name, value, ok := cli.CutProperty(s)
+		if !ok {
+			return errors.New("--set: want name=value") // its text may be a secret
+		}
+		props[name] = value
+	}
+	return nil
+}
+
+// addClusters makes the flows of --from and --to the only ones.
+func (f *flags) addClusters(props properties) error {
+	switch {
+	case f.from == "" && f.to == "" && !f.both:
+		return nil
+	case f.from == "" || f.to == "":
+		return errors.New("--from and --to go together, and --both needs them")
+	}
+	var aliases []string
+	for _, given := range []string{f.from, f.to} {
+		alias, brokers, ok := strings.Cut(given, "=")
+		if ok {
+			props[alias+".bootstrap.servers"] = brokers
+		} else if !slices.Contains(list(props["clusters"]), alias) {
+			return errors.New("--from and --to: want alias=host:port, as in west=localhost:9092, or an alias of the file")
+		}
+		if alias == "" || strings.ContainsAny(alias, ", ") || slices.Contains(aliases, alias) {
+			return errors.New("--from and --to: want two different aliases, of letters, digits, '_' or '-'")
+		}
+		aliases = append(aliases, alias)
+	}
+	props["clusters"] = strings.Join(append(list(props["clusters"]), aliases...), ",")
+	props.override("enabled", "false")
+	props[aliases[0]+"->"+aliases[1]+".enabled"] = "true"
+	if f.both {
+		props[aliases[1]+"->"+aliases[0]+".enabled"] = "true"
+	}
+	return nil
+}
+
+// override sets a property for all flows.
+func (p properties) override(name, value string) {
+	maps.DeleteFunc(p, func(key, _ string) bool {
+		flow, rest, _ := strings.Cut(key, ".")
+		return strings.Contains(flow, "->") && rest == name
+	})
+	p[name] = value
+}

@@ -1,0 +1,272 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/mirror/internal/ledger"
+	"github.com/millrace/millrace/mirror/internal/repack"
+)
+
+const (
+	// flowPages is how many pages of offsets a flow keeps, in equal shares for its partitions but at least leastPages each.
+	flowPages, leastPages = 1 << 16, 16
+	// grace is how long the last commit may take.
+	grace = 10 * time.Second
+	// afterError is the pause of a partition whose leader has not answered.
+	afterError = 200 * time.Millisecond
+)
+
+// A copier moves the records. While it writes one answer of a broker, it fetches the next.
+type copier struct {
+	*flow
+	producer *producer
+	follower *follower
+	ledger   *ledger.Ledger
+	// copied has the offsets of the last copies of a commit. Capacity 1: while it is full, they wait for the next commit.
+	copied chan map[ledger.Key]ledger.Point
+
+	known map[ledger.Key]*lane // all of the session
+	lanes []*lane              // those of the newest routes
+
+	fetches sync.WaitGroup
+	busy    map[int32]bool // brokers that a fetch is out to
+	answers chan *fetch
+
+	records, bytes map[string]int64 // written since the last commit, by topic
+	committed      time.Time
+}
+
+func newCopier(f *flow, p *producer, follower *follower) *copier {
+	return &copier{
+		flow: f, producer: p, follower: follower, ledger: f.book.state.Clone(), copied: make(chan map[ledger.Key]ledger.Point, 1),
+		known: map[ledger.Key]*lane{}, busy: map[int32]bool{}, answers: make(chan *fetch), records: map[string]int64{}, bytes: map[string]int64{},
+	}
+}
+
+func (c *copier) run(ctx context.Context) error {
+	defer close(c.copied)
+	defer c.fetches.Wait()
+	reading, stopReading := context.WithCancel(ctx)
+	defer stopReading()
+	// Writing outlasts ctx, so that the last commit can be made.
+	writing, stopWriting := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopWriting()
+	defer context.AfterFunc(ctx, func() {
+		select {
+		case <-time.After(grace):
+			stopWriting()
+		case <-writing.Done():
+		}
+	})()
+	due := time.NewTicker(c.CommitInterval)
+	defer due.Stop()
+	for ctx.Err() == nil {
+		c.ask(reading)
+		var err error
+		select {
+		case <-ctx.Done():
+		case routes := <-c.follower.routes:
+			err = c.follow(routes)
+		case answer := <-c.answers:
+			fresh := c.take(answer)
+			c.ask(reading)
+			err = c.write(writing, fresh)
+		case <-due.C:
+			err = c.commit(writing)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if cause := context.Cause(ctx); errors.Is(cause, errReplaced) || errors.Is(cause, errCopyDeleted) {
+		return nil
+	}
+	return c.commit(writing, ledger.Claim(""))
+}
+
+// follow takes new routes.
+func (c *copier) follow(routes []route) error {
+	c.lanes = c.lanes[:0]
+	for i := range routes {
+		r := &routes[i]
+		if err := c.producer.know(r.copy, r.to); err != nil {
+			return err
+		}
+		for partition := range int32(len(r.from.leaders)) {
+			key := ledger.Key{Topic: r.topic, Partition: partition}
+			l := c.known[key]
+			if l == nil {
+				l = &lane{Partition: c.ledger.Of(key), key: key, stable: -1}
+				l.Next = max(l.Next, l.End().Up) // without transactions, pages may have been saved without the position
+				_, fit := l.Forward(l.End().Up - 1)
+				l.unsynced = fit == ledger.Exact && l.End().Up > 0 // the process before may have died after its commit
+				l.rewind()
+				c.known[key] = l
+			}
+			l.route = r
+			c.verify(l)
+			c.lanes = append(c.lanes, l)
+			if r.from.leader(partition).node < 0 || r.to.leader(partition).node < 0 {
+				c.follower.hurry()
+			}
+		}
+	}
+	return nil
+}
+
+// ask starts a fetch from each broker that has none.
+func (c *copier) ask(ctx context.Context) {
+	now, fetches := time.Now(), map[int32]*fetch{}
+	for _, l := range c.lanes {
+		node := l.route.from.leader(l.key.Partition).node
+		if node < 0 || c.busy[node] || l.fetching || now.Before(l.notBefore) || l.route.to.leader(l.key.Partition).node < 0 {
+			continue
+		}
+		if fetches[node] == nil {
+			fetches[node] = &fetch{node: node}
+		}
+		l.fetching = true
+		fetches[node].asked = append(fetches[node].asked, &asked{
+			lane: l, turn: l.turn, route: l.route, partition: l.key.Partition, offset: l.ahead, lastEpoch: l.aheadEpoch,
+		})
+	}
+	for node, r := range fetches {
+		// A broker fills its answer in the order of the request.
+		slices.SortStableFunc(r.asked, func(a, b *asked) int { return a.lane.served.Compare(b.lane.served) })
+		c.busy[node] = true
+		c.fetches.Go(func() {
+			c.fetch(ctx, r)
+			select {
+			case c.answers <- r:
+			case <-ctx.Done():
+			}
+		})
+	}
+}
+
+// take moves the lanes of an answer ahead, and returns the parts that are to be written.
+func (c *copier) take(r *fetch) (fresh []*asked) {
+	delete(c.busy, r.node)
+	c.troubles.tell(fmt.Sprintf("fetch from broker %d of %s", r.node, c.source.alias), r.err)
+	now := time.Now()
+	for _, a := range r.asked {
+		l := a.lane
+		l.fetching = false
+		switch {
+		case a.turn != l.turn:
+		case r.err != nil || kerr.IsRetriable(a.err) || errors.Is(a.err, kerr.FencedLeaderEpoch):
+			l.notBefore = now.Add(afterError)
+			c.follower.hurry()
+		case a.err != nil:
+			c.holdUp(l, fmt.Errorf("read from %s: %w", c.source.alias, a.err))
+		case a.outside || a.diverged:
+			l.logStart = a.logStart
+			c.relocate(l, a.Next, a.diverged)
+		default:
+			if a.Next > a.offset {
+				l.ahead, l.aheadEpoch, l.served = a.Next, a.Epoch, now
+			}
+			l.logStart, l.stable, l.Started = a.logStart, a.stable, true
+			fresh = append(fresh, a)
+		}
+	}
+	return fresh
+}
+
+// write sends the batches of an answer, in rounds of one per partition.
+func (c *copier) write(ctx context.Context, left []*asked) error {
+	for round := 0; ; round++ {
+		left = slices.DeleteFunc(left, func(a *asked) bool {
+			l := a.lane
+			if a.turn == l.turn && round == len(a.Batches) && (a.Next > a.offset || a.Next >= a.stable) {
+				c.advance(l, a.Next, l.aheadEpoch)
+			}
+			return a.turn != l.turn || round == len(a.Batches)
+		})
+		if len(left) == 0 {
+			return nil
+		}
+		parcels := make([]*parcel, len(left))
+		for i, a := range left {
+			parcels[i] = &parcel{to: ledger.Key{Topic: a.route.copy, Partition: a.partition}, bytes: a.Batches[round].Bytes}
+		}
+		if err := c.producer.send(ctx, parcels); err != nil {
+			return err
+		}
+		for i, a := range left {
+			c.note(a.lane, &a.Batches[round], parcels[i])
+		}
+	}
+}
+
+// note enters a batch that was sent into the ledger.
+func (c *copier) note(l *lane, b *repack.Batch, sent *parcel) {
+	switch {
+	case sent.refused != nil:
+		c.holdUp(l, fmt.Errorf("write to %s on %s: %w", sent.to.Topic, c.target.alias, sent.refused))
+		return
+	case sent.base < l.End().Down:
+		// The batch has been written, and is written again after what was lost.
+		next, _ := l.Back(sent.base)
+		c.reset(l, next, ledger.Point{Up: next, Down: sent.base + int64(sent.records)}, "the copy has lost records: copying them again")
+		return
+	}
+	down := sent.base
+	for _, span := range b.Spans {
+		l.Add(ledger.Point{Up: span.First, Down: down}, span.Count)
+		down += span.Count
+	}
+	c.advance(l, l.End().Up, -1)
+	l.Latest, l.unsynced = b.Latest, true
+	c.records[l.key.Topic] += int64(sent.records)
+	c.bytes[l.key.Topic] += int64(len(sent.bytes))
+	b.Release()
+}
+
+// commit saves what has changed in the ledger and ends the transaction. With no change it still shows from time to time
+// that the process is alive.
+func (c *copier) commit(ctx context.Context, last ...ledger.Record) error {
+	var changes []ledger.Record
+	for key, l := range c.known {
+		l.Trim(l.logStart, max(flowPages/len(c.known), leastPages))
+		changes = l.AppendChanges(changes, key)
+	}
+	if now := time.Now(); len(changes)+len(last)+len(c.producer.added) > 0 || now.Sub(c.committed) >= c.TakeoverAfter/5 {
+		if _, err := c.producer.save(ctx, c.book.topic, slices.Concat(changes, []ledger.Record{ledger.Alive(now.UnixMilli())}, last)); err != nil {
+			return err
+		}
+		if err := c.producer.commit(ctx); err != nil {
+			return err
+		}
+		c.committed = now
+	}
+	c.meter.commit(c.lanes, c.records, c.bytes)
+	clear(c.records)
+	clear(c.bytes)
+	c.offerSyncs()
+	return nil
+}
+
+func (c *copier) offerSyncs() {
+	if len(c.copied) > 0 {
+		return
+	}
+	last := map[ledger.Key]ledger.Point{}
+	for _, l := range c.lanes {
+		if l.unsynced {
+			last[l.key], l.unsynced = ledger.Point{Up: l.End().Up - 1, Down: l.End().Down - 1}, false
+		}
+	}
+	if len(last) > 0 {
+		c.copied <- last
+	}
+}

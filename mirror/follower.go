@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/mirror/internal/repack"
+)
+
+// A route is a topic of the source with its copy.
+type route struct {
+	topic, copy string
+	from, to    topicLayout
+	rules       repack.Rules
+}
+
+// errCopyDeleted ends a session before the copy is made anew: a batch that is on its way must not get into the new one.
+var errCopyDeleted = errors.New("a copy was deleted")
+
+// A follower keeps the topics of the target in step with those of the source.
+type follower struct {
+	*flow
+	routes chan []route  // capacity 1: the newest that the copier has not taken
+	stale  chan struct{} // capacity 1: the copier has met a wrong leader
+
+	began  time.Time
+	limits map[string]int          // max.message.bytes, by the name of a copy
+	seen   map[string]topicConfigs // what the source had at the last look, by topic
+	// mutual is set if the target mirrors to the source under identity names. Each side is then source and copy.
+	mutual bool
+}
+
+func newFollower(f *flow) *follower {
+	return &follower{
+		flow: f, routes: make(chan []route, 1), stale: make(chan struct{}, 1),
+		began: time.Now(), limits: map[string]int{}, seen: map[string]topicConfigs{},
+	}
+}
+
+// hurry asks for new routes before the next refresh.
+func (f *follower) hurry() {
+	select {
+	case f.stale <- struct{}{}:
+	default:
+	}
+}
+
+func (f *follower) run(ctx context.Context) error {
+	refresh := time.NewTicker(f.RefreshInterval)
+	defer refresh.Stop()
+	for thorough, pause := true, time.Duration(0); ; {
+		if err := f.attempt(ctx, "follow the topics", func(ctx context.Context) error { return f.survey(ctx, thorough) }); err != nil {
+			if errors.Is(err, errCopyDeleted) {
+				return err
+			}
+			f.hurry()
+		}
+		// A partition may be without a leader for long.
+		pause = min(2*pause+20*time.Millisecond, time.Second, f.RefreshInterval)
+		if link.Pause(ctx, pause) != nil {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-refresh.C:
+			thorough, pause = true, 0
+		case <-f.stale:
+			thorough = false
+		}
+	}
+}
+
+// survey creates what the target lacks and publishes the routes. If it is thorough, it compares the configs and ACLs of
+// all topics. A failure of one topic is logged and holds no other up.
+func (f *follower) survey(ctx context.Context, thorough bool) error {
+	source, err := f.source.layout(ctx)
+	if err != nil {
+		return err
+	}
+	target, err := f.target.layout(ctx)
+	if err != nil {
+		return err
+	}
+	_, mirrorsBack := source.topics[f.positionsName(f.Target)]
+	f.mutual = f.IdentityNames && (mirrorsBack || f.opposite != nil)
+	topics := slices.DeleteFunc(slices.Sorted(maps.Keys(source.topics)), func(topic string) bool { return !f.copies(topic) })
+	if _, ok := source.topics[heartbeats]; !ok && f.HeartbeatInterval > 0 && time.Since(f.began) < patience {
+		f.hurry() // it is being created
+	}
+	due := slices.DeleteFunc(slices.Clone(topics), func(topic string) bool {
+		name := f.copyName(topic)
+		return !thorough && f.limits[name] > 0 && len(target.topics[name].leaders) >= len(source.topics[topic].leaders)
+	})
+	if err := f.shapeAll(ctx, due, source, target); err != nil {
+		return err
+	}
+	var routes []route
+	for _, topic := range topics {
+		name := f.copyName(topic)
+		r := route{topic, name, source.topics[topic], target.topics[name], repack.Rules{Limit: f.limits[name]}}
+		if name == topic && !f.NoLoopHeader {
+			r.rules.From, r.rules.To = source.mark(topic), target.mark(name)
+		}
+		if r.rules.Limit > 0 && len(r.to.leaders) > 0 {
+			routes = append(routes, r)
+		}
+	}
+	select {
+	case <-f.routes:
+	default:
+	}
+	f.routes <- routes
+	if thorough && !f.NoACLs && !f.mutual {
+		if err := f.copyACLs(ctx, topics); ctx.Err() == nil {
+			f.troubles.tell("copy ACLs", err)
+		}
+	}
+	return nil
+}
+
+// shapeAll gives the copies of some topics their partitions and configs.
+func (f *follower) shapeAll(ctx context.Context, topics []string, source, target layout) error {
+	var copies []string
+	for _, topic := range topics {
+		if _, ok := target.topics[f.copyName(topic)]; ok {
+			copies = append(copies, f.copyName(topic))
+		} else if f.limits[f.copyName(topic)] > 0 {
+			return fmt.Errorf("%w: %s", errCopyDeleted, f.copyName(topic))
+		}
+	}
+	theirs, err := f.source.describe(ctx, topics)
+	if err != nil {
+		return err
+	}
+	ours, err := f.target.describe(ctx, copies)
+	if err != nil {
+		return err
+	}
+	for _, topic := range topics {
+		err := f.shape(ctx, topic, len(source.topics[topic].leaders), target, theirs[topic], ours[f.copyName(topic)])
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if passes(err) {
+			f.hurry()
+		}
+		f.troubles.tell("follow topic "+topic, err)
+	}
+	return nil
+}
+
+func (f *follower) shape(ctx context.Context, topic string, partitions int, target layout, theirs, ours description) error {
+	name := f.copyName(topic)
+	has := len(target.topics[name].leaders)
+	if has == 0 {
+		delete(f.seen, topic)
+		if theirs.err != nil { // the copy of a compacted topic must not be one that deletes
+			return theirs.err
+		}
+		return f.createCopy(ctx, topic, partitions, target, f.wanted(theirs))
+	}
+	var added error
+	if has < partitions {
+		added = f.addPartitions(ctx, name, partitions)
+	}
+	if passes(ours.err) {
+		return errors.Join(added, ours.err)
+	}
+	configured := errors.Join(theirs.err, ours.err)
+	if configured == nil {
+		configured = f.configure(ctx, topic, f.wanted(theirs), &ours)
+	}
+	f.limits[name] = ours.batchLimit()
+	return errors.Join(added, configured)
+}
+
+func (f *follower) createCopy(ctx context.Context, topic string, partitions int, target layout, wanted topicConfigs) error {
+	name := f.copyName(topic)
+	configs := map[string]*string{timestampType: new("CreateTime")} // whatever the target's default: a copy keeps its timestamps
+	for key, value := range wanted {
+		configs[key] = &value
+	}
+	err := f.target.create(ctx, target, name, partitions, f.ReplicationFactor, configs)
+	if errors.Is(err, kerr.InvalidConfig) {
+		// The next survey sets those that the target knows, before anything is copied.
+		err = f.target.create(ctx, target, name, partitions, f.ReplicationFactor, map[string]*string{timestampType: configs[timestampType]})
+		f.seen[topic] = topicConfigs{}
+	}
+	if err == nil {
+		f.log.Info("created a copy", "topic", topic, "copy", name, "partitions", partitions)
+		f.hurry()
+	}
+	return err
+}
+
+func (f *follower) addPartitions(ctx context.Context, name string, partitions int) error {
+	resp, err := f.target.admin.UpdatePartitions(ctx, partitions, name)
+	if err == nil {
+		err = explain(resp[name].Err, new(resp[name].ErrMessage))
+	}
+	if err != nil && !errors.Is(err, kerr.InvalidPartitions) { // the broker that was asked may not know them yet
+		return fmt.Errorf("add partitions to %s on %s: %w", name, f.target.alias, err)
+	}
+	if err == nil {
+		f.log.Info("added partitions", "copy", name, "partitions", partitions)
+	}
+	f.hurry()
+	return nil
+}

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirror
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/mirror/internal/ledger"
+)
+
+// The records of MirrorMaker 2, in the types of Kafka's protocol (Heartbeat.java, OffsetSync.java, Checkpoint.java):
+//
+//	heartbeat    source string | target string                  version int16 | timestamp int64
+//	offset sync  topic string | partition int32                 upstream int64 | downstream int64
+//	checkpoint   group string | topic string | partition int32  version int16 | upstream int64 | downstream int64 | metadata string
+const formatVersion = 0
+
+func heartbeatRecord(source, target string, now time.Time) *kgo.Record {
+	return &kgo.Record{
+		Topic: heartbeats, Timestamp: now,
+		Key:   kbin.AppendString(kbin.AppendString(nil, source), target),
+		Value: kbin.AppendInt64(kbin.AppendInt16(nil, formatVersion), now.UnixMilli()),
+	}
+}
+
+// offsetSyncRecord tells the offsets of a record and of its copy.
+func offsetSyncRecord(topic string, of ledger.Key, at ledger.Point) *kgo.Record {
+	return &kgo.Record{
+		Topic: topic,
+		Key:   kbin.AppendInt32(kbin.AppendString(nil, of.Topic), of.Partition),
+		Value: kbin.AppendInt64(kbin.AppendInt64(nil, at.Up), at.Down),
+	}
+}
+
+// A place is a group's place in a partition of the cluster that has the checkpoint.
+type place struct {
+	group string
+	ledger.Key
+}
+
+// A checkpoint is a group's offset on the source, and its translation.
+type checkpoint struct {
+	ledger.Point
+	metadata string
+}
+
+type checkpoints map[place]checkpoint
+
+func checkpointRecord(topic string, of place, c checkpoint) *kgo.Record {
+	return &kgo.Record{
+		Topic: topic,
+		Key:   kbin.AppendInt32(kbin.AppendString(kbin.AppendString(nil, of.group), of.Topic), of.Partition),
+		Value: kbin.AppendString(kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt16(nil, formatVersion), c.Up), c.Down), c.metadata),
+	}
+}
+
+// apply takes a record of the topic of checkpoints. Like MirrorMaker 2's client, it skips what it can't read.
+func (all *checkpoints) apply(key, value []byte) error {
+	k, v := kbin.Reader{Src: key}, kbin.Reader{Src: value}
+	of := place{k.String(), ledger.Key{Topic: k.String(), Partition: k.Int32()}}
+	version, c := v.Int16(), checkpoint{ledger.Point{Up: v.Int64(), Down: v.Int64()}, v.String()}
+	switch {
+	case !k.Ok():
+	case !v.Ok() || version != formatVersion:
+		delete(*all, of)
+	case *all == nil:
+		*all = checkpoints{of: c}
+	default:
+		(*all)[of] = c
+	}
+	return nil
+}

@@ -1,0 +1,212 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/mirror/internal/ledger"
+)
+
+// A groupSync carries the offsets of the source's groups to the target: forward for a topic that the flow copies, and
+// back for a topic that is itself a copy of one of the target. It reads the ledger of the opposite flow for that.
+type groupSync struct {
+	*flow
+	transactional bool
+
+	back           *tail[ledger.Ledger] // of the opposite flow
+	written, heard *tail[checkpoints]   // by this flow, and by the opposite one
+	out            outlet
+	from, to       layout
+}
+
+func newGroups(f *flow, transactional bool) *groupSync {
+	return &groupSync{
+		flow: f, transactional: transactional,
+		back:    ledgerTail(f.source, f.positionsName(f.Target)),
+		written: &tail[checkpoints]{site: f.target, topic: f.checkpointsName(f.Source), apply: (*checkpoints).apply},
+		heard:   &tail[checkpoints]{site: f.source, topic: f.checkpointsName(f.Target), apply: (*checkpoints).apply},
+		out:     outlet{site: f.target, topic: f.checkpointsName(f.Source), replicas: f.ReplicationFactor},
+	}
+}
+
+// A move is a translated offset.
+type move struct {
+	checkpoint
+	// echo is set if the source's offset is one that the opposite flow has translated from the target.
+	echo bool
+}
+
+// sync translates the offsets of all groups once.
+func (g *groupSync) sync(ctx context.Context) error {
+	offsets, err := g.look(ctx)
+	if err != nil {
+		return err
+	}
+	var failures error
+	moves := map[place]move{}
+	for group, fetched := range offsets {
+		if fetched.Err != nil && !errors.Is(fetched.Err, kerr.GroupIDNotFound) { // a share group has no offsets
+			failures = fmt.Errorf("group %s of %s: %w", group, g.source.alias, fetched.Err)
+		}
+		fetched.Fetched.Each(func(o kadm.OffsetResponse) {
+			if o.Err == nil && o.At >= 0 {
+				g.addMove(moves, group, o.Offset)
+			}
+		})
+	}
+	if g.SyncGroups {
+		failures = errors.Join(failures, g.moveIdle(ctx, moves))
+	}
+	var records []*kgo.Record
+	for at, m := range moves {
+		if old, ok := g.written.state[at]; !ok || old != m.checkpoint {
+			records = append(records, checkpointRecord(g.out.topic, at, m.checkpoint))
+		}
+	}
+	return errors.Join(failures, g.out.write(ctx, records...))
+}
+
+// look reads the offsets of the source's groups, and what is needed to translate them. The order matters:
+//
+//   - The opposite flow moves a group before it writes the checkpoint. Its checkpoints are read before the offsets, or an
+//     offset that it is about to set back would no longer look like an echo.
+//   - The flow's own ledger is read last and past open transactions, so that it lists every copy that the opposite flow
+//     has passed.
+func (g *groupSync) look(ctx context.Context) (_ kadm.FetchOffsetsResponses, err error) {
+	if g.from, err = g.source.layout(ctx); err != nil {
+		return nil, err
+	}
+	if g.to, err = g.target.layout(ctx); err != nil {
+		return nil, err
+	}
+	_, mirrorsBack := g.from.topics[g.back.topic]
+	if _, ok := g.from.topics[g.heard.topic]; ok {
+		if err := g.heard.catchUp(ctx, stable); err != nil {
+			return nil, err
+		}
+	}
+	listed, err := g.source.admin.ListGroups(ctx)
+	if err != nil && len(listed) == 0 {
+		return nil, fmt.Errorf("list the groups of %s: %w", g.source.alias, err)
+	}
+	offsets := g.source.admin.FetchManyOffsets(ctx, slices.DeleteFunc(listed.Groups(), func(name string) bool { return !g.groups.selects(name) })...)
+	if mirrorsBack || g.back.exists {
+		if err := g.back.catchUp(ctx, stable); err != nil {
+			return nil, err
+		}
+	}
+	if err := g.book.catchUp(ctx, settled); err != nil {
+		return nil, err
+	}
+	return offsets, g.written.catchUp(ctx, stable)
+}
+
+// addMove translates one offset of a group, if that is possible.
+func (g *groupSync) addMove(moves map[place]move, group string, o kadm.Offset) {
+	here := ledger.Key{Topic: o.Topic, Partition: o.Partition}
+	there, offset, fit := g.translate(here, o.At)
+	if fit == ledger.Unknown {
+		return
+	}
+	at := place{group, there}
+	if old, ok := g.written.state[at]; ok && fit == ledger.Earlier && old.Up <= o.At {
+		offset = max(offset, old.Down) // it was translated before its page was dropped
+	}
+	heard, ok := g.heard.state[place{group, here}]
+	moves[at] = move{checkpoint{ledger.Point{Up: o.At, Down: offset}, o.Metadata}, ok && heard.Down == o.At}
+}
+
+// translate returns the target's offset of the first record that a reader at an offset of the source has not seen.
+func (g *groupSync) translate(here ledger.Key, offset int64) (there ledger.Key, _ int64, _ ledger.Fit) {
+	name := g.copyName(here.Topic)
+	copied := entry(&g.book.state, here, g.from.topics[here.Topic], g.to.topics[name])
+	if !g.copies(here.Topic) {
+		copied = nil
+	}
+	origin, prefixed := ledger.Key{Topic: here.Topic, Partition: here.Partition}, true
+	if !g.IdentityNames {
+		origin.Topic, prefixed = strings.CutPrefix(here.Topic, g.Target.Alias+g.Separator)
+	}
+	var original *ledger.Partition
+	if prefixed {
+		original = entry(&g.back.state, origin, g.to.topics[origin.Topic], g.from.topics[here.Topic])
+	}
+	mutual := g.IdentityNames && g.copies(here.Topic) && (original != nil || g.opposite != nil && g.opposite.copies(here.Topic))
+	switch {
+	case mutual && copied != nil && original != nil:
+		down, fit := g.translateMutual(copied, original, offset)
+		return here, down, fit
+	case mutual:
+	case copied != nil:
+		down, fit := copied.Forward(offset)
+		return ledger.Key{Topic: name, Partition: here.Partition}, down, fit
+	case original != nil:
+		up, fit := original.Back(offset)
+		return origin, up, fit
+	}
+	return there, 0, ledger.Unknown
+}
+
+// translateMutual is for a topic that is copied both ways under one name. Each side has the records of both in an order
+// of its own, so a reader goes on at the earlier of two: the source's first unread record, and the target's.
+func (g *groupSync) translateMutual(copied, original *ledger.Partition, offset int64) (int64, ledger.Fit) {
+	forward, forwardFit := copied.Forward(offset)
+	back, backFit := original.Back(offset)
+	if forwardFit == ledger.AtEnd && g.transactional { // the next copy comes after all that the opposite flow has read
+		return back, backFit
+	}
+	return min(forward, back), min(forwardFit, backFit)
+}
+
+// entry returns a partition of a ledger, unless one of its topics is gone or has been made anew since.
+func entry(l *ledger.Ledger, key ledger.Key, source, target topicLayout) *ledger.Partition {
+	p := l.Partitions[key]
+	if p == nil || p.SourceID != source.id || p.TargetID != target.id || int(key.Partition) >= len(target.leaders) {
+		return nil
+	}
+	return p
+}
+
+// moveIdle commits translated offsets on the target. An offset there is set back only if it is still the one that this
+// flow wrote, and the group has gone back on the source.
+func (g *groupSync) moveIdle(ctx context.Context, moves map[place]move) (failure error) {
+	byGroup := map[string][]place{}
+	for at, m := range moves {
+		if !m.echo {
+			byGroup[at.group] = append(byGroup[at.group], at)
+		}
+	}
+	for group, has := range g.target.admin.FetchManyOffsets(ctx, slices.Collect(maps.Keys(byGroup))...) {
+		var offsets kadm.Offsets
+		for _, at := range byGroup[group] {
+			m, old := moves[at], g.written.state[at]
+			now, ok := has.Fetched.Lookup(at.Topic, at.Partition)
+			if now.Err == nil && (!ok || now.At < m.Down || now.At > m.Down && now.At == old.Down && m.Up < old.Up) {
+				offsets.Add(kadm.Offset{Topic: at.Topic, TopicID: g.to.topics[at.Topic].id, Partition: at.Partition, At: m.Down, LeaderEpoch: -1, Metadata: m.metadata})
+			}
+		}
+		err := has.Err
+		if (err == nil || errors.Is(err, kerr.GroupIDNotFound)) && len(offsets) > 0 {
+			var committed kadm.OffsetResponses
+			if committed, err = g.target.admin.CommitOffsets(ctx, group, offsets); err == nil {
+				err = committed.Error()
+			}
+		}
+		// The coordinator refuses the commit of a stranger while the group has members.
+		if err != nil && !errors.Is(err, kerr.UnknownMemberID) && !errors.Is(err, kerr.RebalanceInProgress) {
+			failure = fmt.Errorf("move group %s on %s: %w", group, g.target.alias, access.Needs("READ", err))
+		}
+	}
+	return failure
+}

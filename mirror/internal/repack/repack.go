@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package repack turns the answer to a fetch into batches that a producer can send to another partition.
+//
+// A batch is passed on as it is where that is possible. Its records are read and written again if compaction has
+// changed it, if its timestamps are the broker's, if it is too large for the target, or if its records get a header.
+// Small batches are merged, because a produce request takes only one batch per partition.
+package repack
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/link/batch"
+)
+
+// Via is the name of the header that holds the id of a topic that a record has come through.
+const Via = "millrace.mirror.via"
+
+const (
+	// Batches below these sizes, in bytes, are merged if a fetch has more than fewBatches.
+	smallPlain, smallCompressed = 128 << 10, 32 << 10
+	fewBatches                  = 4
+
+	// mergedBytes bounds a batch that is written here, before compression.
+	mergedBytes = 1 << 20
+	// recordFraming and headerFraming are at least what the format adds to a record and to a header.
+	recordFraming, headerFraming = 40, 10
+)
+
+// Rules say how batches are made.
+type Rules struct {
+	Limit int // the most bytes of a batch; only a single record may be larger
+	// If From is not nil, it is added to each record as the header [Via], and records that have come through To are left out.
+	From, To []byte
+}
+
+// A Span is records with consecutive offsets.
+type Span struct{ First, Count int64 }
+
+// A Batch is ready for [Adopt].
+type Batch struct {
+	Bytes  []byte
+	Spans  []Span // the offsets of its records in the source
+	Latest int64  // timestamp
+
+	builder *batch.Builder
+}
+
+// Release lets a later [Cut] reuse the memory of Bytes.
+func (b *Batch) Release() {
+	if b.builder != nil && b.builder.Cap() <= 2*mergedBytes {
+		b.builder.Reset()
+		builders.Put(b.builder)
+	}
+	b.Bytes, b.builder = nil, nil
+}
+
+// A Fetched is what Cut made of a fetch.
+type Fetched struct {
+	Batches []Batch
+	Next    int64 // the offset to fetch next
+	Epoch   int32 // the leader epoch of the offset before Next, -1 if there was no batch
+}
+
+var (
+	builders     = sync.Pool{New: func() any { return new(batch.Builder) }}
+	scratches    = sync.Pool{New: func() any { return new(batch.Scratch) }}
+	decompressor = kgo.DefaultDecompressor()
+	compressors  = map[kgo.CompressionCodecType]kgo.Compressor{
+		kgo.CodecGzip: compressor(kgo.GzipCompression()), kgo.CodecSnappy: compressor(kgo.SnappyCompression()),
+		kgo.CodecLz4: compressor(kgo.Lz4Compression()), kgo.CodecZstd: compressor(kgo.ZstdCompression()),
+	}
+)
+
+func compressor(codec kgo.CompressionCodec) kgo.Compressor {
+	c, _ := kgo.DefaultCompressor(codec) // it fails only for an unknown codec
+	return c
+}
+
+// Cut returns the committed records of an answer from an offset on. Batches may point into the answer. What precedes
+// a corrupt batch is returned without an error, which comes with the next fetch.
+func Cut(answer *kmsg.FetchResponseTopicPartition, from int64, rules Rules) (Fetched, error) {
+	c := cutter{Rules: rules, out: Fetched{Next: from, Epoch: -1}}
+	all, err := split(answer)
+	for i := range all {
+		if failed := c.take(&all[i], len(all) > fewBatches); failed != nil {
+			err = failed
+			break
+		}
+	}
+	if c.out.Next == from && errors.Is(err, batch.ErrFormat) {
+		err = c.takeOld(answer)
+	}
+	c.flush()
+	if c.out.Next > from {
+		return c.out, nil
+	}
+	return c.out, err
+}
+
+type cutter struct {
+	Rules
+	out     Fetched
+	open    Batch // being written, if it has a builder
+	codec   kgo.CompressionCodecType
+	headers []plan.Header // scratch
+}
+
+func (c *cutter) take(s *stored, many bool) error {
+	small := len(s.bytes) < smallCompressed || s.codec() == kgo.CodecNone && len(s.bytes) < smallPlain
+	switch {
+	case s.after() <= c.out.Next:
+		return nil
+	case s.hidden:
+	case s.intact() && s.FirstOffset >= c.out.Next && c.From == nil && len(s.bytes) <= c.Limit && !(small && many):
+		c.flush()
+		c.out.Batches = append(c.out.Batches, Batch{Bytes: s.bytes, Spans: []Span{{s.FirstOffset, s.after() - s.FirstOffset}}, Latest: s.MaxTimestamp})
+	default:
+		got, err := batch.Decode(s.bytes, c.out.Next, nil, decompressor)
+		if err != nil {
+			return err
+		}
+		if s.codec() != c.codec {
+			c.flush()
+			c.codec = s.codec()
+		}
+		for i := range got.Records {
+			c.add(&got.Records[i])
+		}
+		batch.Recycle(got.Records)
+	}
+	c.out.Next, c.out.Epoch = s.after(), s.PartitionLeaderEpoch
+	return nil
+}
+
+// takeOld reads an answer that begins with messages of the formats before Kafka 0.11.
+func (c *cutter) takeOld(answer *kmsg.FetchResponseTopicPartition) error {
+	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: c.out.Next, IsolationLevel: kgo.ReadCommitted()}, answer, decompressor, nil)
+	for _, r := range got.Records {
+		raw := plan.Raw{Key: r.Key, Value: r.Value, Timestamp: max(r.Timestamp.UnixMilli(), -1), Offset: r.Offset}
+		for _, h := range r.Headers {
+			raw.Headers = append(raw.Headers, plan.Header{Key: h.Key, Value: h.Value})
+		}
+		c.add(&raw)
+	}
+	c.out.Next = max(c.out.Next, next)
+	return got.Err
+}
+
+func (c *cutter) add(r *plan.Raw) {
+	headers := r.Headers
+	if c.From != nil {
+		if slices.ContainsFunc(headers, func(h plan.Header) bool { return h.Key == Via && bytes.Equal(h.Value, c.To) }) {
+			return
+		}
+		c.headers = append(append(c.headers[:0], headers...), plan.Header{Key: Via, Value: c.From})
+		headers = c.headers
+	}
+	size := recordFraming + len(r.Key) + len(r.Value)
+	for _, h := range headers {
+		size += headerFraming + len(h.Key) + len(h.Value)
+	}
+	b := &c.open
+	if b.builder != nil && b.builder.Len()+size > min(c.Limit, mergedBytes) {
+		c.flush()
+	}
+	if b.builder == nil {
+		b.builder = builders.Get().(*batch.Builder)
+	}
+	b.builder.Add(r.Key, r.Value, r.Timestamp, headers)
+	b.Latest = max(b.Latest, r.Timestamp)
+	if n := len(b.Spans); n > 0 && b.Spans[n-1].First+b.Spans[n-1].Count == r.Offset {
+		b.Spans[n-1].Count++
+	} else {
+		b.Spans = append(b.Spans, Span{r.Offset, 1})
+	}
+}
+
+// flush ends the batch that is being written.
+func (c *cutter) flush() {
+	b := c.open
+	if b.builder == nil {
+		return
+	}
+	scratch := scratches.Get().(*batch.Scratch)
+	b.Bytes = b.builder.Finish(batch.Producer{}, 0, compressors[c.codec], scratch)
+	if c.codec != kgo.CodecNone {
+		packed := bytes.Clone(b.Bytes)
+		b.Release()
+		b.Bytes = packed
+	}
+	scratches.Put(scratch)
+	c.out.Batches, c.open = append(c.out.Batches, b), Batch{}
+}

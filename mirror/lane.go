@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirror
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/mirror/internal/ledger"
+)
+
+// A lane is a partition that the copier copies.
+type lane struct {
+	*ledger.Partition // what has been written
+	key               ledger.Key
+	route             *route
+
+	// Fetching runs ahead of writing.
+	ahead      int64
+	aheadEpoch int32
+	turn       int // grows when ahead is set back; answers to earlier turns are dropped
+	fetching   bool
+	notBefore  time.Time
+	served     time.Time // when an answer last had records
+
+	logStart, stable int64 // of the source, at the last answer; stable is -1 before the first
+	unsynced         bool  // the last copy has no offset sync yet
+}
+
+// rewind makes the next fetch begin after what has been written.
+func (l *lane) rewind() {
+	l.ahead, l.aheadEpoch = l.Next, l.Epoch
+	l.turn++
+}
+
+// verify starts a lane again if one of its topics is not the one that its position is about.
+func (c *copier) verify(l *lane) {
+	changed := func(old, now [16]byte) bool { return old != now && old != [16]byte{} && now != [16]byte{} }
+	switch r := l.route; {
+	case changed(l.TargetID, r.to.id):
+		c.reset(l, 0, ledger.Point{}, "the copy was deleted and made anew: copying the topic again from its start")
+	case changed(l.SourceID, r.from.id):
+		c.reset(l, 0, ledger.Point{}, "the topic was deleted and made anew: its records are appended to the old ones in the copy")
+	}
+	l.SourceID, l.TargetID = l.route.from.id, l.route.to.id
+}
+
+// relocate moves a lane whose offset is outside the source's log, which ends at end. If diverged is set, the log
+// is the same as the one that was read up to there.
+func (c *copier) relocate(l *lane, end int64, diverged bool) {
+	switch {
+	case l.Next < l.logStart:
+		if lost := l.logStart - l.Next; l.Started {
+			c.log.Error("records are lost: the source deleted them before they were copied",
+				"topic", l.key.Topic, "partition", l.key.Partition, "from", l.Next, "to", l.logStart, "offsets", lost)
+			l.Lost += lost
+		}
+		l.Next = l.logStart
+	case l.Next > end && diverged:
+		c.reset(l, end, ledger.Point{Up: end, Down: l.End().Down}, "the source has lost records that were copied: going on where its log differs")
+	case l.Next > end:
+		c.reset(l, l.logStart, ledger.Point{Down: l.End().Down}, "the source's log ends before what was copied: copying it again from its start")
+	}
+	l.Epoch = -1
+	l.rewind()
+}
+
+func (c *copier) reset(l *lane, next int64, from ledger.Point, why string) {
+	c.log.Error(why, "topic", l.key.Topic, "partition", l.key.Partition, "position", l.Next, "next", next)
+	l.Reset(from)
+	l.Next, l.Epoch, l.Started, l.stable, l.logStart, l.unsynced = next, -1, false, -1, 0, false
+	l.Resets++
+	l.rewind()
+}
+
+// holdUp pauses a lane that can't go on until something is changed on a cluster.
+func (c *copier) holdUp(l *lane, cause error) {
+	if l.Problem != cause.Error() {
+		c.log.Error("a partition is held up", "topic", l.key.Topic, "partition", l.key.Partition, "offset", l.Next, "error", cause)
+	}
+	l.Problem, l.notBefore = cause.Error(), time.Now().Add(c.RefreshInterval)
+	l.rewind()
+}
+
+// advance notes that everything before an offset has been written.
+func (c *copier) advance(l *lane, next int64, epoch int32) {
+	if l.Problem != "" {
+		c.log.Info("a partition goes on", "topic", l.key.Topic, "partition", l.key.Partition)
+	}
+	l.Next, l.Epoch, l.Problem = next, epoch, ""
+}

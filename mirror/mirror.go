@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+)
+
+// Run mirrors until ctx ends, commits what it has copied, and returns nil. It logs failures and tries again, also while
+// a cluster can't be reached. It returns an error for a mistake in cfg, and if both ends of a flow are one cluster.
+//
+// Several processes may run the same flow. The one that started last works, and the others stand by.
+func Run(ctx context.Context, cfg Config) error {
+	all, err := cfg.settle()
+	if err != nil {
+		return fmt.Errorf("mirror: %w", err)
+	}
+	var flows []*flow
+	for _, s := range all {
+		f, err := openFlow(s, cmp.Or(cfg.Logger, slog.Default()))
+		if err != nil {
+			return fmt.Errorf("mirror %s: %w", s, err)
+		}
+		defer f.close()
+		flows = append(flows, f)
+	}
+	if cfg.Metrics != nil {
+		if err := cfg.Metrics.Register(collector(flows)); err != nil {
+			return fmt.Errorf("mirror: register metrics: %w", err)
+		}
+		defer cfg.Metrics.Unregister(collector(flows))
+	}
+	var parts []func(context.Context) error
+	for _, f := range flows {
+		parts = append(parts, f.run)
+	}
+	return together(ctx, parts...)
+}
+
+// together runs functions until ctx ends or one of them fails, and returns that failure.
+func together(ctx context.Context, parts ...func(context.Context) error) error {
+	inner, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	var (
+		running sync.WaitGroup
+		once    sync.Once
+		first   error
+	)
+	for _, part := range parts {
+		running.Go(func() {
+			if err := part(inner); err != nil && !errors.Is(err, context.Canceled) {
+				once.Do(func() { first = err })
+				stop(err)
+			}
+		})
+	}
+	running.Wait()
+	return first
+}

@@ -1,0 +1,212 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirror
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/mirror/internal/ledger"
+)
+
+// A flow is a [Flow] that runs in this process.
+type flow struct {
+	*settings
+	source, target *site
+	log            *slog.Logger
+	troubles       troubles
+	meter          meter
+
+	me      string // this process, as the ledger's owner
+	book    *tail[ledger.Ledger]
+	entered bool // the flow has been this process's at some time
+	fenced  bool // the last session ended by losing the flow
+}
+
+func openFlow(s *settings, log *slog.Logger) (_ *flow, err error) {
+	host, _ := os.Hostname()
+	f := &flow{settings: s, log: log.With("flow", s.String()), me: fmt.Sprintf("%s:%d:%.6s", host, os.Getpid(), rand.Text())}
+	f.troubles.log = f.log
+	if f.source, err = openSite(s.Source); err != nil {
+		return nil, err
+	}
+	if f.target, err = openSite(s.Target); err != nil {
+		f.source.client.Close()
+		return nil, err
+	}
+	f.book = ledgerTail(f.target, s.positionsName(s.Source))
+	return f, nil
+}
+
+func ledgerTail(s *site, topic string) *tail[ledger.Ledger] {
+	return &tail[ledger.Ledger]{site: s, topic: topic, apply: (*ledger.Ledger).Apply}
+}
+
+func (f *flow) close() {
+	f.source.client.Close()
+	f.target.client.Close()
+}
+
+var errOneCluster = errors.New("source and target are the same cluster")
+
+// run starts one session after another until ctx ends.
+func (f *flow) run(ctx context.Context) error {
+	const shortest, longest = 100 * time.Millisecond, 10 * time.Second
+	for pause := shortest; ; pause = min(2*pause, longest) {
+		began := time.Now()
+		err := f.session(ctx)
+		switch {
+		case ctx.Err() != nil:
+			if err != nil && !errors.Is(err, context.Canceled) {
+				f.log.Warn("stopped without a last commit", "error", err)
+			}
+			return nil
+		case errors.Is(err, errOneCluster):
+			return fmt.Errorf("mirror %s: %w", f, err)
+		case time.Since(began) > longest:
+			pause = shortest
+		}
+		f.fenced = f.fenced || isFenced(err)
+		f.meter.restarts.Add(1)
+		f.log.Warn("interrupted, going on from the last commit", "error", err, "pause", pause)
+		if link.Pause(ctx, pause) != nil {
+			return nil
+		}
+	}
+}
+
+// session takes the flow and works until ctx ends or something fails.
+func (f *flow) session(ctx context.Context) error {
+	if err := f.checkEnds(ctx); err != nil {
+		return err
+	}
+	if err := f.target.ensure(ctx, f.book.topic, f.ReplicationFactor); err != nil {
+		return err
+	}
+	if err := f.standBy(ctx); err != nil {
+		return err
+	}
+	p, err := openProducer(f.Target)
+	if err != nil {
+		return err
+	}
+	defer p.client.Close()
+	if err := f.claim(ctx, p); err != nil {
+		return err
+	}
+	f.log.Info("active", "transactions", p.id != "")
+	defer f.meter.rest()
+
+	follower := newFollower(f)
+	copier := newCopier(f, p, follower)
+	parts := []func(context.Context) error{follower.run, copier.run}
+	if !f.NoOffsetSyncs {
+		parts = append(parts, func(ctx context.Context) error { return f.writeOffsetSyncs(ctx, copier.copied) })
+	}
+	if p.id == "" {
+		parts = append(parts, f.watchOwner(f.book.next))
+	}
+	if f.CheckpointInterval > 0 {
+		parts = append(parts, f.every(f.CheckpointInterval, "translate the offsets of groups", newGroups(f, p.id != "").sync))
+	}
+	if f.HeartbeatInterval > 0 {
+		parts = append(parts, f.beat(f.source, f.target))
+		if f.opposite == nil || f.opposite.HeartbeatInterval < 0 { // these are the ones that the flow copies
+			parts = append(parts, f.beat(f.target, f.source))
+		}
+	}
+	return together(ctx, parts...)
+}
+
+// checkEnds reaches both clusters, so that a process that can't does not replace one that can.
+func (f *flow) checkEnds(ctx context.Context) error {
+	if f.entered {
+		return nil
+	}
+	source, err := f.source.layout(ctx)
+	if err != nil {
+		return err
+	}
+	target, err := f.target.layout(ctx)
+	if err == nil && source.id == target.id && slices.Equal(source.brokers, target.brokers) {
+		return errOneCluster
+	}
+	return err
+}
+
+// standBy waits while another process commits. A process that has just started does not wait: it is most often the
+// successor of one that was killed.
+func (f *flow) standBy(ctx context.Context) error {
+	told := false
+	for seen, since := int64(-1), time.Now(); f.entered; {
+		if err := f.book.catchUp(ctx, stable); err != nil {
+			return err
+		}
+		if f.book.next != seen {
+			seen, since = f.book.next, time.Now()
+		}
+		// After a fencing the ledger may still name this process: the other one has yet to commit its claim.
+		owner := f.book.state.Owner
+		if owner == "" || owner == f.me && !f.fenced || time.Since(since) >= f.TakeoverAfter {
+			break
+		}
+		if !told && owner != f.me {
+			f.log.Info("standing by", "active", owner)
+			told = true
+			f.meter.standBy()
+		}
+		if err := link.Pause(ctx, f.TakeoverAfter/15); err != nil {
+			return err
+		}
+	}
+	f.fenced = false
+	return nil
+}
+
+// claim fences the process before this one, and reads the ledger as that one has left it.
+func (f *flow) claim(ctx context.Context, p *producer) error {
+	id := "millrace-mirror-" + f.String()
+	if f.Transactions == Never {
+		id = ""
+	}
+	err := p.begin(ctx, id)
+	if f.Transactions == IfAllowed && refusesTransactions(err) {
+		f.log.Warn("writing without transactions: a crash repeats records", "cause", err)
+		err = p.begin(ctx, "")
+	}
+	if err != nil {
+		return err
+	}
+	f.entered = true
+	after, err := p.save(ctx, f.book.topic, []ledger.Record{ledger.Claim(f.me)})
+	if err != nil {
+		return err
+	}
+	if err := p.commit(ctx); err != nil {
+		return err
+	}
+	return f.book.catchUp(ctx, after)
+}
+
+// watchOwner ends a session without transactions when another process claims the flow after the given offset.
+func (f *flow) watchOwner(from int64) func(context.Context) error {
+	claims := &tail[ledger.Ledger]{site: f.target, topic: f.book.topic, next: from, state: ledger.Ledger{Owner: f.me}, apply: (*ledger.Ledger).ApplyOwner}
+	return func(ctx context.Context) error {
+		for link.Pause(ctx, f.CommitInterval) == nil {
+			if err := claims.catchUp(ctx, stable); err != nil {
+				return err
+			}
+			if owner := claims.state.Owner; owner != f.me && owner != "" {
+				return errReplaced
+			}
+		}
+		return nil
+	}
+}

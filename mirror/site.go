@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirror
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/runtime/link"
+)
+
+// patience is how long a request is tried again before the session ends.
+const patience = 30 * time.Second
+
+// A site is a client of a cluster.
+type site struct {
+	alias  string
+	client *kgo.Client
+	admin  *kadm.Client
+}
+
+func openSite(c Cluster, more ...kgo.Opt) (*site, error) {
+	opts := []kgo.Opt{
+		kgo.ClientID("millrace-mirror"), kgo.MetadataMinAge(250 * time.Millisecond), kgo.BrokerMaxReadBytes(1 << 30),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
+	}
+	if seeds := access.Addresses(c.Brokers); len(seeds) > 0 {
+		opts = append(opts, kgo.SeedBrokers(seeds...))
+	}
+	client, err := kgo.NewClient(slices.Concat(opts, c.ClientOptions, more)...)
+	if err != nil {
+		return nil, fmt.Errorf("cluster %s: %w", c.Alias, err)
+	}
+	return &site{c.Alias, client, kadm.NewClient(client)}, nil
+}
+
+// A layout is a cluster's answer about its brokers and topics.
+type layout struct {
+	id      string
+	brokers []string
+	topics  map[string]topicLayout // those that exist and that the client may see
+}
+
+type topicLayout struct {
+	id      [16]byte
+	leaders []leader // by partition
+}
+
+type leader struct{ node, epoch int32 } // -1 if there is none
+
+func (t topicLayout) leader(partition int32) leader {
+	if partition < 0 || int(partition) >= len(t.leaders) {
+		return leader{-1, -1}
+	}
+	return t.leaders[partition]
+}
+
+// mark returns the value of the header that prevents loops: the topic's id, or the cluster's if topics have none.
+// Clusters that were set up from one example often share their id.
+func (l layout) mark(topic string) []byte {
+	if id := l.topics[topic].id; id != [16]byte{} {
+		return base64.RawURLEncoding.AppendEncode(nil, id[:])
+	}
+	return []byte(l.id)
+}
+
+// layout asks about some topics, or about all if none is named.
+func (s *site) layout(ctx context.Context, topics ...string) (layout, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, name := range topics {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := req.RequestWith(ctx, s.client)
+	if err != nil {
+		return layout{}, fmt.Errorf("ask %s for its topics: %w", s.alias, err)
+	}
+	l := layout{id: text(resp.ClusterID), topics: map[string]topicLayout{}}
+	for _, b := range resp.Brokers {
+		l.brokers = append(l.brokers, fmt.Sprint(b.Host, ":", b.Port))
+	}
+	slices.Sort(l.brokers)
+	for _, t := range resp.Topics {
+		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code && len(topics) > 0 {
+			return l, fmt.Errorf("topic %s of %s: %w", text(t.Topic), s.alias, access.Needs("DESCRIBE", kerr.TopicAuthorizationFailed))
+		}
+		if t.ErrorCode != 0 || len(t.Partitions) == 0 {
+			continue
+		}
+		leaders := slices.Repeat([]leader{{-1, -1}}, len(t.Partitions))
+		for _, p := range t.Partitions {
+			if p.Partition >= 0 && int(p.Partition) < len(leaders) {
+				leaders[p.Partition] = leader{p.Leader, p.LeaderEpoch}
+			}
+		}
+		l.topics[text(t.Topic)] = topicLayout{t.TopicID, leaders}
+	}
+	return l, nil
+}
+
+// create makes a topic, unless it exists. Without replicas it gets one per broker, up to 3.
+func (s *site) create(ctx context.Context, in layout, topic string, partitions int, replicas int16, configs map[string]*string) error {
+	if replicas == 0 {
+		replicas = int16(min(len(in.brokers), 3))
+	}
+	resp, err := s.admin.CreateTopic(ctx, int32(partitions), replicas, configs, topic)
+	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		return fmt.Errorf("create topic %s on %s: %w", topic, s.alias, explain(access.Needs("CREATE", err), &resp.ErrMessage))
+	}
+	return nil
+}
+
+// ensure creates one of the mirror's own topics, and waits until it has a leader.
+func (s *site) ensure(ctx context.Context, topic string, replicas int16) error {
+	return retry(ctx, func() error {
+		l, err := s.layout(ctx, topic)
+		if err != nil || l.topics[topic].leader(0).node >= 0 {
+			return err
+		}
+		// Compaction leaves the newest segment alone, and every start reads the topic whole.
+		configs := map[string]*string{"cleanup.policy": new("compact"), "segment.bytes": new("16777216")}
+		if _, exists := l.topics[topic]; !exists {
+			if err := s.create(ctx, l, topic, 1, replicas, configs); err != nil {
+				return err
+			}
+		}
+		return fmt.Errorf("topic %s of %s: %w", topic, s.alias, kerr.LeaderNotAvailable)
+	})
+}
+
+// retry calls try again while it fails with an error of the protocol that passes by itself.
+func retry(ctx context.Context, try func() error) error {
+	for pause, began := 2*time.Millisecond, time.Now(); ; pause = min(2*pause, 500*time.Millisecond) {
+		err := try()
+		if !passes(err) || time.Since(began) > patience {
+			return err
+		}
+		if err := link.Pause(ctx, pause); err != nil {
+			return err
+		}
+	}
+}
+
+func passes(err error) bool {
+	return kerr.IsRetriable(err) || errors.Is(err, kerr.ConcurrentTransactions)
+}
+
+// explain adds the text that a broker gave with an error.
+func explain(err error, message *string) error {
+	if err == nil || text(message) == "" {
+		return err
+	}
+	return fmt.Errorf("%w (%s)", err, *message)
+}
+
+func text(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirror
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/runtime/link/batch"
+)
+
+// A tail keeps the state that the committed records of one of the mirror's own topics make. It is for one goroutine.
+type tail[S any] struct {
+	site  *site
+	topic string
+	apply func(state *S, key, value []byte) error
+
+	state  S
+	exists bool
+	id     [16]byte
+	next   int64
+}
+
+// Where catchUp stops, besides at a given offset.
+const (
+	// stable is before the first open transaction.
+	stable = -1
+	// settled is after all transactions that are open when catchUp begins.
+	settled = -2
+)
+
+// catchUp reads on until an offset. The state of a topic that does not exist is empty.
+func (t *tail[S]) catchUp(ctx context.Context, until int64) error {
+	err := retry(ctx, func() error {
+		l, err := t.site.layout(ctx, t.topic)
+		if err != nil {
+			return err
+		}
+		topic, exists := l.topics[t.topic]
+		if t.exists && topic.id != t.id {
+			t.state, t.next = *new(S), 0
+		}
+		t.exists, t.id = exists, topic.id
+		for wait := int32(0); exists; wait = 250 {
+			answer, err := t.fetch(ctx, topic.leader(0), wait)
+			if err != nil {
+				return err
+			}
+			switch until {
+			case stable:
+				until = answer.LastStableOffset
+			case settled:
+				until = answer.HighWatermark
+			}
+			if t.next >= until {
+				break
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("read topic %s of %s: %w", t.topic, t.site.alias, access.Needs("READ", err))
+	}
+	return nil
+}
+
+func (t *tail[S]) fetch(ctx context.Context, from leader, waitMs int32) (*kmsg.FetchResponseTopicPartition, error) {
+	if from.node < 0 {
+		return nil, kerr.LeaderNotAvailable
+	}
+	req := newFetch(waitMs, 1)
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.topic, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{fetchOf(0, from, t.next, -1)}}}
+	resp, err := req.RequestWith(ctx, t.site.client.Broker(int(from.node)))
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return nil, explain(kerr.UnknownTopicOrPartition, new("the answer lacks it"))
+	}
+	answer := &resp.Topics[0].Partitions[0]
+	if answer.ErrorCode == kerr.OffsetOutOfRange.Code {
+		start, _, err := t.site.bounds(ctx, t.topic, 0)
+		if err != nil {
+			return nil, err
+		}
+		t.state, t.next = *new(S), start
+		return nil, kerr.OffsetNotAvailable // tried again from there
+	}
+	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+		return nil, err
+	}
+	got, err := batch.Decode(answer.RecordBatches, t.next, answer.AbortedTransactions, kgo.DefaultDecompressor())
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range got.Records {
+		if err := t.apply(&t.state, r.Key, r.Value); err != nil {
+			return nil, fmt.Errorf("offset %d: %w", r.Offset, err)
+		}
+	}
+	t.next = got.Next
+	return answer, nil
+}
+
+// bounds returns the log start offset and the high watermark of a partition.
+func (s *site) bounds(ctx context.Context, topic string, partition int32) (start, end int64, err error) {
+	var offsets [2]int64
+	for i, which := range []int64{-2, -1} {
+		p := kmsg.NewListOffsetsRequestTopicPartition()
+		p.Partition, p.Timestamp = partition, which
+		req := kmsg.NewPtrListOffsetsRequest()
+		req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+		resp, err := req.RequestWith(ctx, s.client)
+		if err != nil {
+			return 0, 0, err
+		}
+		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return 0, 0, kerr.UnknownTopicOrPartition
+		}
+		if err := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); err != nil {
+			return 0, 0, err
+		}
+		offsets[i] = resp.Topics[0].Partitions[0].Offset
+	}
+	return offsets[0], offsets[1], nil
+}

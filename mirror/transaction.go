@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/runtime/link/batch"
+	"github.com/millrace/millrace/mirror/internal/ledger"
+)
+
+// transactionTimeout is how long the target keeps the transaction of a dead process open if no other takes over.
+const transactionTimeout = time.Minute
+
+// errReplaced ends the session of a process whose flow another one has claimed.
+var errReplaced = errors.New("another process has taken the flow over")
+
+// isFenced reports whether the session has lost the flow to another process, or its transaction to the timeout.
+func isFenced(err error) bool {
+	return errors.Is(err, errReplaced) || errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch)
+}
+
+// refusesTransactions reports whether an error of [producer.begin] is one that a producer without an id would not get.
+func refusesTransactions(err error) bool {
+	return errors.Is(err, kerr.TransactionalIDAuthorizationFailed) || errors.Is(err, kerr.UnsupportedVersion) ||
+		errors.Is(err, kerr.UnsupportedForMessageFormat)
+}
+
+// begin gets a producer id. With a transactional id, it aborts the open transaction of that id and fences its producer.
+func (p *producer) begin(ctx context.Context, id string) error {
+	err := retry(ctx, func() error {
+		req := kmsg.NewPtrInitProducerIDRequest()
+		if id != "" {
+			req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(transactionTimeout.Milliseconds())
+		}
+		resp, err := req.RequestWith(ctx, p.client)
+		if err != nil {
+			return err
+		}
+		p.id, p.who = id, batch.Producer{ID: resp.ProducerID, Epoch: resp.ProducerEpoch, Transactional: id != ""}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+	if err != nil {
+		return fmt.Errorf("get a producer id from %s (transactional id %q): %w", p.alias, id, access.Needs("WRITE", err))
+	}
+	return nil
+}
+
+// announce adds the partitions of parcels to the transaction, and marks the parcels that may not be written as refused.
+func (p *producer) announce(ctx context.Context, parcels []*parcel) error {
+	if p.id == "" {
+		return nil
+	}
+	err := retry(ctx, func() error {
+		fresh, byTopic := map[ledger.Key]*parcel{}, map[string][]int32{}
+		for _, c := range parcels {
+			if !p.added[c.to] && c.refused == nil {
+				fresh[c.to], byTopic[c.to.Topic] = c, append(byTopic[c.to.Topic], c.to.Partition)
+			}
+		}
+		if len(fresh) == 0 {
+			return nil
+		}
+		req := kmsg.NewPtrAddPartitionsToTxnRequest()
+		req.TransactionalID, req.ProducerID, req.ProducerEpoch = p.id, p.who.ID, p.who.Epoch
+		for topic, partitions := range byTopic {
+			req.Topics = append(req.Topics, kmsg.AddPartitionsToTxnRequestTopic{Topic: topic, Partitions: partitions})
+		}
+		resp, err := req.RequestWith(ctx, p.client)
+		if err != nil {
+			return err
+		}
+		return p.takeAdded(resp, fresh)
+	})
+	if err != nil {
+		return fmt.Errorf("add partitions to a transaction on %s: %w", p.alias, err)
+	}
+	return nil
+}
+
+func (p *producer) takeAdded(resp *kmsg.AddPartitionsToTxnResponse, fresh map[ledger.Key]*parcel) (failure error) {
+	for _, t := range resp.Topics {
+		for _, answer := range t.Partitions {
+			key := ledger.Key{Topic: t.Topic, Partition: answer.Partition}
+			switch err := kerr.ErrorForCode(answer.ErrorCode); {
+			case fresh[key] == nil:
+			case err == nil:
+				p.added[key] = true
+			case isRefusal(err):
+				fresh[key].refused = access.Needs("WRITE", err)
+			case errors.Is(err, kerr.OperationNotAttempted): // because of another partition
+				if failure == nil {
+					failure = kerr.ConcurrentTransactions
+				}
+			default:
+				failure = fmt.Errorf("%s-%d: %w", key.Topic, key.Partition, err)
+			}
+		}
+	}
+	return failure
+}
+
+// commit ends the open transaction. A request without an answer is not repeated: the first one could arrive late, and
+// commit half of the next transaction (KAFKA-17754). The next session has another epoch.
+func (p *producer) commit(ctx context.Context) error {
+	if len(p.added) == 0 {
+		return nil
+	}
+	clear(p.added)
+	err := retry(ctx, func() error {
+		req := kmsg.NewPtrEndTxnRequest()
+		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = p.id, p.who.ID, p.who.Epoch, true
+		resp, err := req.RequestWith(ctx, p.client)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+	if err != nil {
+		return fmt.Errorf("commit a transaction on %s: %w", p.alias, err)
+	}
+	return nil
+}
