@@ -3,6 +3,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,7 +22,12 @@ type Record struct {
 	Key, Value []byte  // nil is a null
 	Headers    Headers // never changed in place
 	Timestamp  int64   // ms since the Unix epoch; from a source, 0 is now
+	// OriginalTopic is the topic that a sink's record was read from, if a transform has changed Topic.
+	OriginalTopic string
 }
+
+// Origin returns the partition that a sink's record was read from. Its Offset counts there.
+func (r *Record) Origin() Partition { return Partition{cmp.Or(r.OriginalTopic, r.Topic), r.Partition} }
 
 // Everywhere is the Partition of a source's record that goes to every partition of its topic.
 const Everywhere int32 = -1
@@ -112,6 +118,9 @@ type Task struct {
 	// errors, the record goes to its dead-letter topic, if it has one, and Reject returns nil: go on without the record.
 	// Otherwise it returns an error, which the caller returns. It is called on the task's goroutine, and keeps none of r's bytes.
 	Reject func(r Record, cause error) error
+	// TopicID returns a text that changes if a topic is deleted and made anew, or "" if the cluster has none. It is
+	// for a [Resumer], whose offsets are void then.
+	TopicID func(ctx context.Context, topic string) (string, error)
 }
 
 // Owns reports whether a part of a source is this task's to read. Exactly one task owns each part.

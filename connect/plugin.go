@@ -34,6 +34,7 @@ type Plugin struct {
 	//
 	//	MaxTasks() int                 // lowers "tasks.max"
 	//	FlushInterval() time.Duration  // a sink's default of "offset.flush.interval.ms", in place of 1 s
+	//	Consumes() bool                // reading changes the source, so a dry run must not
 	Value any
 }
 

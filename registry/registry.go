@@ -23,8 +23,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/feed"
 	"github.com/millrace/millrace/internal/subjects"
-	"github.com/millrace/millrace/internal/subjects/feed"
 	"github.com/millrace/millrace/registry/internal/policy"
 	"github.com/millrace/millrace/registry/internal/store"
 )

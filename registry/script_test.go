@@ -18,7 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/millrace/millrace/broker"
-	"github.com/millrace/millrace/internal/subjects/feed"
+	"github.com/millrace/millrace/internal/feed"
 	"github.com/millrace/millrace/registry"
 )
 

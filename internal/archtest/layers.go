@@ -40,6 +40,10 @@ var rooms = []room{
 	{"internal/replicas", seams, 0},
 	{"internal/quotas", seams, 0},
 	{"internal/subjects", seams, 0},
+	{"internal/feed", seams, 0},
+	{"internal/nearest", seams, 0},
+	{"internal/jsondoc", seams, 0},
+	{"internal/connectstatus", seams, 0},
 
 	{"internal/form", streams, 0},
 	{"opt", streams, 0},

@@ -24,6 +24,7 @@ type Option struct {
 	Doc      string
 	OneOf    []string // none: any value
 	Required bool
+	Secret   bool // errors hide it
 
 	field []int
 }
@@ -52,7 +53,7 @@ func Of(value any) (all []Option) {
 			Name: words[0], Aliases: List(f.Tag.Get("alias")), Type: typeOf(f.Type), Default: f.Tag.Get("default"), Doc: f.Tag.Get("doc"),
 			OneOf: List(f.Tag.Get("oneof")), Required: slices.Contains(words[1:], "required"), field: f.Index,
 		}
-		if slices.Contains(words[1:], "secret") && o.Type == "STRING" {
+		if o.Secret = slices.Contains(words[1:], "secret"); o.Secret && o.Type == "STRING" {
 			o.Type = "PASSWORD"
 		}
 		all = append(all, o)

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/console/internal/reply"
+	"github.com/millrace/millrace/internal/feed"
 	"github.com/millrace/millrace/internal/subjects"
-	"github.com/millrace/millrace/internal/subjects/feed"
 )
 
 // A registry is the content of the schema registry's topic, as far as requests have read it.

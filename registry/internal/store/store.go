@@ -17,8 +17,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/feed"
 	"github.com/millrace/millrace/internal/subjects"
-	"github.com/millrace/millrace/internal/subjects/feed"
 )
 
 const (

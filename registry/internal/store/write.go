@@ -21,8 +21,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/feed"
 	"github.com/millrace/millrace/internal/subjects"
-	"github.com/millrace/millrace/internal/subjects/feed"
 )
 
 // ErrTooLarge says that the topic does not take a record of that length.

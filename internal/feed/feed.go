@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package feed reads the committed records of a schema registry's topic.
+// Package feed reads the committed records of a topic with one partition, in which a schema registry or the workers of
+// connectors keep their state.
 //
 // It sends fetch requests itself, because a consumer of kgo can't tell that it has read everything:
 // the last offsets may be aborted or compacted away.
@@ -109,7 +110,7 @@ func (r *Reader) findLeader(ctx context.Context) error {
 	case r.next > 0 && t.TopicID != r.id:
 		return ErrLost
 	case len(t.Partitions) != 1:
-		return fmt.Errorf("it has %d partitions, and a registry's topic must have one", len(t.Partitions))
+		return fmt.Errorf("it has %d partitions, and must have one", len(t.Partitions))
 	case t.Partitions[0].Leader < 0:
 		return kerr.LeaderNotAvailable
 	}

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connect
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/millrace/millrace/connect/internal/options"
+	"github.com/millrace/millrace/internal/nearest"
+)
+
+// A Connector is a config that has been checked, with its secrets as they were then.
+type Connector struct {
+	Name   string
+	Plugin Plugin
+	Source SourceConnector // one of the two is set
+	Sink   SinkConnector
+	Tasks  int
+	Topic  string   // of a source's records that name none
+	Topics []string // of a sink, unless it has "topics.regex"
+
+	settings settings
+	source   sourceSettings
+	sink     sinkSettings
+	stages   []stage
+	secrets  []string
+}
+
+// A ConfigError is all that is wrong with a connector's config.
+type ConfigError struct {
+	Connector string
+	Problems  []Problem
+}
+
+// A Problem is what is wrong with an option, or with several if its Option is "".
+type Problem = options.Problem
+
+// Error implements error.
+func (e *ConfigError) Error() string {
+	return fmt.Sprintf("connector %s: %v", e.Connector, options.Problems(e.Problems).Err())
+}
+
+// Build checks the config of a connector, whose "connector.class" names one of the plugins. It resolves the references
+// to secrets and connects to nothing. Its error is a [*ConfigError].
+func (all Plugins) Build(name string, config map[string]string) (*Connector, error) {
+	b := builder{plugins: all, c: &Connector{Name: name}}
+	b.config, b.c.secrets, b.problems = options.Resolve(config)
+	if len(b.problems) == 0 {
+		b.build()
+	}
+	if len(b.problems) == 0 {
+		return b.c, nil
+	}
+	for i := range b.problems {
+		b.problems[i].Err = options.Hide(b.problems[i].Err, b.c.secrets)
+	}
+	return nil, &ConfigError{name, b.problems}
+}
+
+// Of returns the plugin of a connector's config. If a source and a sink have its name, a config with topics to read is
+// a sink's.
+func (all Plugins) Of(config map[string]string) (Plugin, error) {
+	class, likely := strings.TrimSpace(config["connector.class"]), KindSource
+	if config["topics"] != "" || config["topics.regex"] != "" {
+		likely = KindSink
+	}
+	if p, err := all.Find(class, likely); err == nil {
+		return p, nil
+	}
+	return all.Find(class, KindSource, KindSink)
+}
+
+// builder makes a Connector of a config.
+type builder struct {
+	plugins  Plugins
+	config   map[string]string
+	c        *Connector
+	known    []Option // with their whole names
+	problems options.Problems
+}
+
+func (b *builder) build() {
+	c := b.c
+	b.problems.Add("name", checkName(c.Name))
+	var err error
+	if c.Plugin, err = b.plugins.Of(b.config); err != nil {
+		b.problems.Add("connector.class", err)
+		return
+	}
+	c.settings = b.decode("", settings{}).(settings)
+	c.settings.check(&b.problems)
+	value := b.decode("", c.Plugin.Value)
+	c.Tasks = c.settings.MaxTasks
+	if limited, ok := value.(interface{ MaxTasks() int }); ok && len(b.problems) == 0 {
+		c.Tasks = max(min(c.Tasks, limited.MaxTasks()), 1)
+	}
+	if c.Plugin.Kind() == KindSource {
+		c.Source, c.source = value.(SourceConnector), b.decode("", sourceSettings{}).(sourceSettings)
+		c.Topic = c.source.Topic
+	} else {
+		c.Sink, c.sink = value.(SinkConnector), b.decode("", sinkSettings{}).(sinkSettings)
+		c.sink.check(c.settings.DeadLetters, &b.problems)
+		c.Topics = c.sink.Topics
+		if slow, ok := value.(interface{ FlushInterval() time.Duration }); ok && c.sink.FlushEvery == 0 {
+			c.sink.FlushEvery = slow.FlushInterval()
+		}
+		c.sink.FlushEvery = cmp.Or(c.sink.FlushEvery, time.Second)
+	}
+	b.stages()
+	b.refuseUnknown()
+}
+
+// decode fills a struct from the options below a prefix.
+func (b *builder) decode(prefix string, value any) any {
+	config := options.Below(b.config, prefix)
+	for _, o := range options.Of(value) {
+		for key, text := range config {
+			if o.Secret && o.Has(key) {
+				b.c.secrets = append(b.c.secrets, text)
+			}
+		}
+		for _, name := range append([]string{o.Name}, o.Aliases...) {
+			b.known = append(b.known, Option{Name: prefix + name, Type: o.Type})
+		}
+	}
+	value, problems := options.Decode(value, config)
+	for _, p := range problems {
+		b.problems.Add(strings.TrimSuffix(prefix+p.Option, "."), p.Err)
+	}
+	return value
+}
+
+// refuseUnknown finds mistyped options, which would otherwise be left at their defaults in silence.
+func (b *builder) refuseUnknown() {
+	names := make([]string, len(b.known))
+	for i, o := range b.known {
+		names[i] = o.Name
+	}
+	for _, key := range slices.Sorted(maps.Keys(b.config)) {
+		if b.config[key] == "" || slices.ContainsFunc(b.known, func(o Option) bool { return o.Has(key) }) {
+			continue
+		}
+		hint := ""
+		if near := nearest.Of(key, names); near != "" {
+			hint = ": did you mean " + near + "?"
+		}
+		b.problems.Add(key, fmt.Errorf("%s has no such option%s", b.c.Plugin.Class(), hint))
+	}
+}
+
+// maxNameBytes leaves room for what the ids of groups and transactions add to a connector's name.
+const maxNameBytes = 200
+
+func checkName(name string) error {
+	switch {
+	case name == "":
+		return errors.New("it is required")
+	case len(name) > maxNameBytes:
+		return fmt.Errorf("it is longer than %d bytes", maxNameBytes)
+	case !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) || strings.TrimSpace(name) != name:
+		return fmt.Errorf("%q has control characters, or spaces at an end", name)
+	}
+	return nil
+}

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strconv"
+	"time"
+
+	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/topic"
+)
+
+// createdRecordBytes is the max.message.bytes of the topics that are created for a connector.
+const createdRecordBytes = 8 << 20
+
+// A destination is a topic that a task writes.
+type destination struct {
+	name     string
+	keyed    *link.Dest
+	keyless  *link.Dest
+	maxBytes int  // of a record
+	used     bool // in the open transaction
+}
+
+// errUnfit marks a record that no retry gets into its topic.
+var errUnfit = errors.New("the record can't be written")
+
+// destination creates a topic if it is missing. Records without a key go to the partition of a task's index, or to
+// any if that is negative.
+func (w *Worker) destination(ctx context.Context, t link.NewTopic, task int) (*destination, error) {
+	if err := topic.CheckName(t.Name); err != nil {
+		return nil, fmt.Errorf("%w: %w", errUnfit, err)
+	}
+	partitions, err := w.ensure(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	d := &destination{name: t.Name, keyed: link.NewDest(t.Name, link.AnyPartition), maxBytes: createdRecordBytes}
+	if d.keyless = d.keyed; task >= 0 {
+		d.keyless = link.NewDest(t.Name, int32(task)%partitions)
+	}
+	text, err := w.cluster.TopicConfig(ctx, t.Name, "max.message.bytes")
+	if limit, unknown := strconv.Atoi(text); unknown == nil {
+		d.maxBytes = limit
+		w.cluster.Limit(t.Name, int32(min(limit, link.DefaultMaxRecordBytes)))
+	}
+	return d, err
+}
+
+// ensure returns the number of a topic's partitions. A new topic takes a moment to be known to all brokers.
+func (w *Worker) ensure(ctx context.Context, t link.NewTopic) (int32, error) {
+	for created := false; ; created = true {
+		found, err := w.cluster.Topics(ctx, t.Name)
+		if n := found[t.Name].Partitions; err != nil || n > 0 {
+			return n, err
+		}
+		if created {
+			err = link.Pause(ctx, 50*time.Millisecond)
+		} else {
+			w.log.Info("a topic is created for a connector", "topic", t.Name)
+		}
+		if err != nil {
+			return 0, err
+		}
+		if err := w.cluster.CreateTopics(ctx, []link.NewTopic{t}); err != nil {
+			return 0, err
+		}
+	}
+}
+
+// newTopic describes a topic that a source creates.
+func (s sourceSettings) newTopic(name string) link.NewTopic {
+	configs := map[string]string{"max.message.bytes": strconv.Itoa(createdRecordBytes)}
+	maps.Copy(configs, s.Configs)
+	delete(configs, "partitions")
+	delete(configs, "replication.factor")
+	return link.NewTopic{Name: name, Partitions: s.Partitions, Replication: s.Replicas, Configs: configs}
+}
+
+// fits returns an error if the topic would refuse a record for its size.
+func (d *destination) fits(r *Record) error {
+	if size := link.RecordBytes(r.Key, r.Value, r.Headers); size > d.maxBytes {
+		return fmt.Errorf("%w: it takes %d bytes, and topic %s has max.message.bytes=%d", errUnfit, size, d.name, d.maxBytes)
+	}
+	return nil
+}
+
+func (d *destination) append(lane link.Lane, r *Record) error {
+	if r.Key == nil {
+		return lane.Append(d.keyless, nil, r.Value, r.Timestamp, r.Headers)
+	}
+	return lane.Append(d.keyed, r.Key, r.Value, r.Timestamp, r.Headers)
+}

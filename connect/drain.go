@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/runtime/link"
+)
+
+// Drain waits until all sources are exhausted, and until all sinks have flushed what their topics held then. It
+// returns the failure of a task, although the worker tries that again.
+func (w *Worker) Drain(ctx context.Context) error {
+	if err := w.await(ctx, func(all []Status) (bool, error) {
+		return !slices.ContainsFunc(all, func(s Status) bool {
+			return s.Kind == KindSource && slices.ContainsFunc(s.Tasks, func(t TaskStatus) bool { return !t.Finished || t.State != Running })
+		}), nil
+	}); err != nil {
+		return err
+	}
+	w.draining.Add(1)
+	defer w.draining.Add(-1)
+	for _, d := range w.catalog.all() {
+		if d.plugin.Kind() == KindSink && d.target == Running {
+			if err := w.drainSink(ctx, d); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// await polls until reached reports true or a task fails.
+func (w *Worker) await(ctx context.Context, reached func([]Status) (bool, error)) error {
+	for {
+		all, err := w.Statuses(ctx)
+		if err != nil {
+			return errors.Join(w.Err(), err)
+		}
+		for _, s := range all {
+			if i := slices.IndexFunc(s.Tasks, func(t TaskStatus) bool { return t.State == Failed }); i >= 0 {
+				return fmt.Errorf("connector %s: %s", s.Name, s.Tasks[i].Trace)
+			}
+		}
+		if ok, err := reached(all); ok || err != nil {
+			return err
+		}
+		if err := link.Pause(ctx, 50*time.Millisecond); err != nil {
+			return err
+		}
+	}
+}
+
+func (w *Worker) drainSink(ctx context.Context, d *definition) error {
+	c, err := d.build()
+	if err != nil {
+		return err
+	}
+	parts, err := w.partitionsOf(ctx, c)
+	if err != nil {
+		return err
+	}
+	for _, name := range c.Topics {
+		if !slices.Contains(parts, link.Partition{Topic: name}) {
+			return fmt.Errorf("connector %s: topic %s does not exist", c.Name, name)
+		}
+	}
+	// The markers of a source's last transaction are written after its commit is answered.
+	ends, err := w.settled(ctx, parts...)
+	if err != nil {
+		return err
+	}
+	ranges, err := w.cluster.Ranges(ctx, parts)
+	if err != nil {
+		return err
+	}
+	return w.await(ctx, func([]Status) (bool, error) {
+		committed, err := w.sinkOffsets(ctx, c.Name)
+		return !slices.ContainsFunc(parts, func(p link.Partition) bool {
+			next, begun := committed[Partition{p.Topic, p.Num}]
+			return max(next, ranges[p].Start) < ends[p].Offset && (begun || c.sink.Reset == "earliest")
+		}), err
+	})
+}
+
+// partitionsOf returns the partitions that a sink reads.
+func (w *Worker) partitionsOf(ctx context.Context, c *Connector) (parts []link.Partition, _ error) {
+	topics, err := w.cluster.AllTopics(ctx)
+	for name, t := range topics {
+		if c.sink.reads(name) && (c.sink.Regex == "" || !t.Private && !slices.Contains(w.ownTopics(), name)) {
+			for n := range t.Partitions {
+				parts = append(parts, link.Partition{Topic: name, Num: n})
+			}
+		}
+	}
+	return parts, err
+}

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package table keeps a map in a compacted topic with one partition: the workers' configs, offsets and statuses.
+package table
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/feed"
+	"github.com/millrace/millrace/internal/runtime/link"
+)
+
+// A Table is the newest committed value of each key of a topic. Its methods may be called concurrently.
+type Table struct {
+	Topic string
+
+	turn   chan struct{} // capacity 1: holds one while the fields below are used
+	reader feed.Reader
+	values map[string][]byte
+}
+
+// New returns the table of a topic. It reads nothing yet.
+func New(client *kgo.Client, topic string) *Table {
+	return &Table{Topic: topic, turn: make(chan struct{}, 1), reader: feed.Reader{Client: client, Topic: topic}, values: map[string][]byte{}}
+}
+
+// Create makes the topics of tables where they are missing, and refuses those whose records would expire.
+func Create(ctx context.Context, cluster *link.Kafka, replicas int16, tables ...*Table) error {
+	for _, t := range tables {
+		found, err := cluster.Topics(ctx, t.Topic)
+		if err != nil {
+			return err
+		}
+		if _, ok := found[t.Topic]; ok {
+			if policy, err := cluster.TopicConfig(ctx, t.Topic, "cleanup.policy"); err == nil && policy != "" && policy != "compact" {
+				return fmt.Errorf("topic %s has cleanup.policy=%s, so its records would expire: set cleanup.policy=compact", t.Topic, policy)
+			}
+			continue
+		}
+		// Small segments are compacted early, and a worker reads the whole topic when it starts.
+		configs := map[string]string{"cleanup.policy": "compact", "segment.bytes": "52428800"}
+		if replicas >= 3 {
+			configs["min.insync.replicas"] = "2"
+		}
+		if err := cluster.CreateTopics(ctx, []link.NewTopic{{Name: t.Topic, Partitions: 1, Replication: replicas, Configs: configs}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Read reads the topic to its end and returns the entries whose keys have one of the prefixes. It waits for a leader as long as ctx
+// allows. The values must not be changed.
+func (t *Table) Read(ctx context.Context, prefixes ...string) (map[string][]byte, error) {
+	select {
+	case t.turn <- struct{}{}:
+		defer func() { <-t.turn }()
+	case <-ctx.Done():
+		return nil, fmt.Errorf("read topic %s: %w", t.Topic, context.Cause(ctx))
+	}
+	if err := t.catchUp(ctx); err != nil {
+		return nil, err
+	}
+	found := map[string][]byte{}
+	for key, value := range t.values {
+		if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) {
+			found[key] = value
+		}
+	}
+	return found, nil
+}
+
+func (t *Table) catchUp(ctx context.Context) error {
+	news, err := t.reader.Read(ctx)
+	for ; err != nil; news, err = t.reader.Read(ctx) {
+		if _, refused := errors.AsType[*kerr.Error](err); !kerr.IsRetriable(err) && (refused || !kgo.IsRetryableBrokerErr(err)) {
+			return access.Needs("READ", err)
+		}
+		if link.Pause(ctx, 100*time.Millisecond) != nil {
+			return err
+		}
+	}
+	if news.Whole {
+		clear(t.values)
+	}
+	for _, r := range news.Records {
+		if r.Value == nil {
+			delete(t.values, string(r.Key))
+		} else {
+			t.values[string(r.Key)] = append([]byte{}, r.Value...) // not the whole fetch
+		}
+	}
+	return nil
+}
+
+// An Entry is a key and its value. A nil value deletes the key.
+type Entry struct {
+	Key   string
+	Value []byte
+}
+
+func (t *Table) record(e Entry) *kgo.Record {
+	return &kgo.Record{Topic: t.Topic, Key: []byte(e.Key), Value: e.Value}
+}
+
+// Write appends entries in order, and waits until they are acknowledged.
+func (t *Table) Write(ctx context.Context, entries ...Entry) error {
+	results := make(chan error, len(entries))
+	for _, e := range entries {
+		t.reader.Client.Produce(ctx, t.record(e), func(_ *kgo.Record, err error) { results <- err })
+	}
+	for range entries {
+		var err error
+		select {
+		case err = <-results:
+		case <-ctx.Done(): // the client keeps a record that it has sent once
+			err = context.Cause(ctx)
+		}
+		if err != nil {
+			return fmt.Errorf("write to topic %s: %w", t.Topic, access.Needs("WRITE", err))
+		}
+	}
+	return nil
+}
+
+// Post appends an entry without waiting. failed is called if it is refused.
+func (t *Table) Post(e Entry, failed func(error)) {
+	t.reader.Client.TryProduce(context.Background(), t.record(e), func(_ *kgo.Record, err error) {
+		if err != nil && !errors.Is(err, kgo.ErrClientClosed) {
+			failed(fmt.Errorf("write to topic %s: %w", t.Topic, access.Needs("WRITE", err)))
+		}
+	})
+}

@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/connect/internal/options"
+	"github.com/millrace/millrace/internal/connectstatus"
+	"github.com/millrace/millrace/internal/runtime/link"
+)
+
+// Offsets say how far a connector is.
+type Offsets struct {
+	Source map[Part][]byte     // positions as JSON; in a change, nil forgets one
+	Sink   map[Partition]int64 // of the next record; in a change, -1 forgets one
+}
+
+// ErrNotStopped says that the offsets of a connector can't be changed, because it is not [Stopped].
+var ErrNotStopped = errors.New("a connector must be stopped before its offsets are changed")
+
+// Offsets returns what a connector has committed.
+func (w *Worker) Offsets(ctx context.Context, name string) (o Offsets, err error) {
+	d, err := w.find(ctx, name)
+	if err != nil {
+		return o, err
+	}
+	if d.plugin.Kind() == KindSink {
+		o.Sink, err = w.sinkOffsets(ctx, name)
+	} else {
+		o.Source, _, err = w.positions(ctx, name)
+	}
+	return o, err
+}
+
+func (w *Worker) sinkOffsets(ctx context.Context, name string) (map[Partition]int64, error) {
+	fetched, err := kadm.NewClient(w.client).FetchOffsets(ctx, connectstatus.SinkGroup(name))
+	if err = cmp.Or(err, fetched.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return nil, fmt.Errorf("fetch the offsets of %s: %w", connectstatus.SinkGroup(name), err)
+	}
+	offsets := map[Partition]int64{}
+	fetched.Each(func(o kadm.OffsetResponse) {
+		if o.At >= 0 {
+			offsets[Partition{o.Topic, o.Partition}] = o.At
+		}
+	})
+	return offsets, nil
+}
+
+// ResetOffsets has a stopped connector begin anew.
+func (w *Worker) ResetOffsets(ctx context.Context, name string) error {
+	return w.alterOffsets(ctx, name, Offsets{}, true)
+}
+
+// AlterOffsets changes some offsets of a stopped connector. Those that a [Resumer] keeps in its target move along.
+func (w *Worker) AlterOffsets(ctx context.Context, name string, o Offsets) error {
+	return w.alterOffsets(ctx, name, o, false)
+}
+
+func (w *Worker) alterOffsets(ctx context.Context, name string, o Offsets, reset bool) error {
+	d, err := w.find(ctx, name)
+	switch {
+	case err != nil:
+	case d.target != Stopped:
+		err = ErrNotStopped
+	case d.plugin.Kind() == KindSink:
+		err = w.alterSink(ctx, d, o.Sink, reset)
+	default:
+		err = w.alterSource(ctx, name, o.Source, reset)
+	}
+	if err == nil {
+		w.log.Info("connector changed", "connector", name, "change", "offsets")
+	}
+	return err
+}
+
+// alterSource writes as task 0, after it has shut out the tasks that are still stopping.
+func (w *Worker) alterSource(ctx context.Context, name string, changes map[Part][]byte, reset bool) error {
+	p := w.positionWriter(name, 0)
+	defer p.lane.Close()
+	if err := p.begin(ctx); err != nil {
+		return err
+	}
+	_, divided, err := w.positions(ctx, name)
+	if err == nil {
+		err = w.fence(ctx, name, 1, divided.ids())
+	}
+	if err == nil && reset {
+		changes, _, err = w.positions(ctx, name)
+		for part := range changes {
+			changes[part] = nil
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return p.commit(ctx, changes)
+}
+
+func (w *Worker) alterSink(ctx context.Context, d *definition, changes map[Partition]int64, reset bool) error {
+	c, err := d.build()
+	if err != nil {
+		return err
+	}
+	admin, group := kadm.NewClient(w.client), connectstatus.SinkGroup(d.name)
+	if err := awaitEmpty(ctx, admin, group); err != nil {
+		return err
+	}
+	if reset {
+		if changes, err = w.allPartitions(ctx, c); err != nil {
+			return err
+		}
+	}
+	if err := guarded(func() error { return w.moveInTarget(ctx, c, changes) }); err != nil {
+		return options.Hide(fmt.Errorf("change the offsets in the sink's target: %w", err), c.secrets)
+	}
+	var set kadm.Offsets
+	var forget kadm.TopicsSet
+	for p, next := range changes {
+		if next < 0 {
+			forget.Add(p.Topic, p.Number)
+		} else {
+			set.AddOffset(p.Topic, p.Number, next, -1)
+		}
+	}
+	if len(set) > 0 {
+		if err := admin.CommitAllOffsets(ctx, group, set); err != nil {
+			return fmt.Errorf("commit the offsets of %s: %w", group, err)
+		}
+	}
+	deleted, err := admin.DeleteOffsets(ctx, group, forget)
+	if err = cmp.Or(err, deleted.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return fmt.Errorf("delete the offsets of %s: %w", group, err)
+	}
+	return nil
+}
+
+// awaitEmpty waits until the tasks of a stopped sink have left their group.
+func awaitEmpty(ctx context.Context, admin *kadm.Client, group string) error {
+	for {
+		described, err := admin.DescribeGroups(ctx, group)
+		if err != nil || len(described[group].Members) == 0 {
+			return err
+		}
+		if err := link.Pause(ctx, 100*time.Millisecond); err != nil {
+			return fmt.Errorf("wait until group %s has no members: %w", group, err)
+		}
+	}
+}
+
+// allPartitions returns -1 for each partition that a sink reads or has an offset of.
+func (w *Worker) allPartitions(ctx context.Context, c *Connector) (map[Partition]int64, error) {
+	all, err := w.sinkOffsets(ctx, c.Name)
+	if err != nil {
+		return nil, err
+	}
+	read, err := w.partitionsOf(ctx, c)
+	for _, p := range read {
+		all[Partition{p.Topic, p.Num}] = 0
+	}
+	for p := range all {
+		all[p] = -1
+	}
+	return all, err
+}
+
+func (w *Worker) moveInTarget(ctx context.Context, c *Connector, offsets map[Partition]int64) error {
+	task := &Task{
+		Connector: c.Name, Count: c.Tasks, Log: w.log.With(slog.String("connector", c.Name)), TopicID: w.topicID,
+		Reject: func(_ Record, cause error) error { return cause },
+	}
+	writer, err := c.Sink.Open(ctx, task)
+	if err != nil {
+		return err
+	}
+	if target, ok := writer.(Resumer); ok {
+		err = target.Move(ctx, offsets)
+	}
+	return errors.Join(err, writer.Close())
+}

@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connect
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/connect/internal/group"
+	"github.com/millrace/millrace/connect/internal/options"
+	"github.com/millrace/millrace/connect/internal/table"
+	"github.com/millrace/millrace/internal/connectstatus"
+	"github.com/millrace/millrace/internal/runtime/link"
+)
+
+const (
+	firstRetryDelay = 100 * time.Millisecond
+	// recovery is how long a task that had failed must run to count as running again, if it commits nothing.
+	recovery = 5 * time.Second
+	// maxTraceBytes bounds the error in a status.
+	maxTraceBytes = 16 << 10
+)
+
+// errDropped stops the tasks of a worker that its group has dropped. Others may run them already.
+var errDropped = fmt.Errorf("the worker has lost its place in the group: %w", context.Canceled)
+
+// A runner runs one task on this worker, and again after each failure, until it is stopped.
+type runner struct {
+	w    *Worker
+	task group.Task
+	def  *definition
+	log  *slog.Logger
+
+	ctx  context.Context
+	stop context.CancelCauseFunc
+
+	records, rejected, filtered, commits, lag atomic.Int64
+
+	mu       sync.Mutex
+	status   connectstatus.Task
+	failures int                  // since the last commit
+	reported map[string]time.Time // topics, and when the status topic was told that the task uses them
+}
+
+func newRunner(ctx context.Context, w *Worker, task group.Task, d *definition) *runner {
+	r := &runner{
+		w: w, task: task, def: d, log: w.log.With("connector", task.Connector, "task", task.Index), reported: map[string]time.Time{},
+		status: connectstatus.Task{
+			Connector: task.Connector, ID: task.Index, Type: string(d.plugin.Kind()), Class: d.plugin.Class(), Worker: w.cfg.ID, State: Unassigned,
+		},
+	}
+	r.ctx, r.stop = context.WithCancelCause(ctx)
+	return r
+}
+
+func (r *runner) run() {
+	defer r.ended()
+	r.log.Info("task started")
+	r.tell(func(s *connectstatus.Task) { s.State = Running })
+	for {
+		began := time.Now()
+		longest, err := r.attempt()
+		switch {
+		case r.ctx.Err() != nil:
+			if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, errOutdated) {
+				r.log.Warn("the task has not stopped cleanly", "err", err)
+			}
+			return
+		case err == nil:
+			r.log.Info("the source is exhausted", "records", r.records.Load())
+			r.tell(func(s *connectstatus.Task) { s.State, s.Finished, s.Trace, s.RetryAt = Running, true, "", 0 })
+			<-r.ctx.Done()
+			return
+		}
+		pause := firstRetryDelay
+		if !errors.Is(err, errOutdated) && !errors.Is(err, errUndivided) {
+			pause = r.failed(err, time.Since(began), longest)
+		}
+		if link.Pause(r.ctx, pause) != nil {
+			return
+		}
+	}
+}
+
+// attempt runs the task once. It also returns the longest pause before the next attempt.
+func (r *runner) attempt() (longest time.Duration, err error) {
+	c, err := r.def.build()
+	if err != nil {
+		return time.Minute, err
+	}
+	if c.Tasks != r.def.tasks {
+		return time.Minute, fmt.Errorf("the connector now wants %d tasks in place of %d: restart its workers", c.Tasks, r.def.tasks)
+	}
+	// hard lasts beyond a stop, for the last commit.
+	hard, cancel := context.WithCancel(context.WithoutCancel(r.ctx))
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel()
+	wg.Go(func() { r.watch(hard, cancel) })
+	err = guarded(func() error {
+		if c.Source != nil {
+			return r.runSource(hard, c)
+		}
+		return r.runSink(hard, c)
+	})
+	return c.settings.MaxRetryDelay, options.Hide(err, c.secrets)
+}
+
+// watch notes that an attempt has lasted, and cuts it off if it takes too long to stop.
+func (r *runner) watch(hard context.Context, cutOff func()) {
+	lasted := time.NewTimer(recovery)
+	defer lasted.Stop()
+	for {
+		select {
+		case <-lasted.C:
+			r.recovered()
+		case <-r.ctx.Done():
+			if !r.dropped() {
+				_ = link.Pause(hard, farewell) // either way it is over
+			}
+			cutOff()
+			return
+		case <-hard.Done():
+			return
+		}
+	}
+}
+
+// dropped reports whether the task was stopped because another worker may be running it.
+func (r *runner) dropped() bool {
+	cause := context.Cause(r.ctx)
+	return errors.Is(cause, errDropped) || errors.Is(cause, ErrReplaced)
+}
+
+// guarded turns the panic of a connector into an error.
+func guarded(fn func() error) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
+		}
+	}()
+	return fn()
+}
+
+// newTask returns what the connector knows of its task.
+func (r *runner) newTask(reject func(Record, error) error) *Task {
+	return &Task{Connector: r.task.Connector, Index: r.task.Index, Count: r.def.tasks, Log: r.log, Reject: reject, TopicID: r.w.topicID}
+}
+
+func (w *Worker) topicID(ctx context.Context, name string) (string, error) {
+	found, err := w.cluster.Topics(ctx, name)
+	if id := found[name].ID; id != [16]byte{} {
+		return hex.EncodeToString(id[:]), err
+	}
+	return "", err
+}
+
+// failed notes a failure, and returns the pause before the next attempt.
+func (r *runner) failed(err error, lasted, longest time.Duration) (pause time.Duration) {
+	r.tell(func(s *connectstatus.Task) {
+		if lasted > longest {
+			r.failures = 0
+		}
+		pause = min(firstRetryDelay<<min(r.failures, 20), longest)
+		r.failures++
+		text := err.Error()
+		s.State, s.Trace, s.RetryAt = Failed, text[:min(len(text), maxTraceBytes)], time.Now().Add(pause).UnixMilli()
+		s.Restarts++
+	})
+	r.log.Error("the task has failed and will be started again", "err", err, "in", pause)
+	return pause
+}
+
+// committed notes a commit of n records, from or to topics.
+func (r *runner) committed(n int64, topics map[string]bool) {
+	r.records.Add(n)
+	r.commits.Add(1)
+	r.recovered()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.failures = 0
+	for name := range topics {
+		if time.Since(r.reported[name]) > topicsInterval {
+			r.reported[name] = time.Now()
+			r.post(topicKey(r.task.Connector)+name, struct{}{})
+		}
+	}
+	clear(topics)
+}
+
+func (r *runner) recovered() {
+	if r.current().State == Failed {
+		r.log.Info("the task runs again")
+		r.tell(func(s *connectstatus.Task) { s.State, s.Trace, s.RetryAt = Running, "", 0 })
+	}
+}
+
+// ended tells that the task has stopped here, unless its status is another worker's to tell.
+func (r *runner) ended() {
+	r.log.Info("task stopped")
+	switch d := r.w.catalog.all()[r.task.Connector]; {
+	case r.dropped():
+	case d == nil || r.task.Index >= d.tasks:
+		r.w.statuses.Post(table.Entry{Key: connectstatus.Key(r.task.Connector, r.task.Index)}, r.untold)
+	default:
+		r.tell(func(s *connectstatus.Task) {
+			if s.State, s.Trace, s.RetryAt = d.target, "", 0; d.target == Running {
+				s.State = Unassigned
+			}
+		})
+	}
+}
+
+// tell changes the task's status and posts it.
+func (r *runner) tell(change func(*connectstatus.Task)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	change(&r.status)
+	r.status.Records, r.status.Rejected = r.records.Load(), r.rejected.Load()
+	r.post(connectstatus.Key(r.task.Connector, r.task.Index), r.status)
+}
+
+func (r *runner) post(key string, value any) {
+	r.w.statuses.Post(table.Entry{Key: key, Value: encode(value)}, r.untold)
+}
+
+func (r *runner) untold(err error) {
+	r.log.Warn("other workers are not told the task's status", "err", err)
+}
+
+func (r *runner) current() connectstatus.Task {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := r.status
+	s.Records, s.Rejected = r.records.Load(), r.rejected.Load()
+	return s
+}
+
+// encode returns the JSON of strings, numbers, and maps and structs of them.
+func encode(v any) []byte {
+	text, _ := json.Marshal(v) // these always encode
+	return text
+}

@@ -1,0 +1,344 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/connect/internal/group"
+	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/connectstatus"
+	"github.com/millrace/millrace/internal/runtime/link"
+)
+
+// idleTime is how long a sink that is being drained must have got nothing before it flushes early.
+const idleTime = 200 * time.Millisecond
+
+// firstWrite is the most records in the first write of an attempt.
+const firstWrite = 250
+
+// sinkTask is one attempt of a sink's task: a static member of the sink's consumer group, and a [Writer].
+type sinkTask struct {
+	r      *runner
+	c      *Connector
+	ctx    context.Context // lasts beyond a stop
+	poll   context.Context // ends with a stop or a failure
+	fail   context.CancelCauseFunc
+	client *kgo.Client
+	most   int // records in the next write
+
+	// mu gives the task's loop and the client's callbacks their turns. It is held while the writer works.
+	mu      sync.Mutex
+	broken  bool // nothing more may be written or committed
+	writer  Writer
+	step    Step
+	dead    deadLetters
+	fetched []*kgo.Record // of the write in progress
+	batch   []Record
+	next    map[Partition]kgo.EpochOffset // behind what was written since the last flush
+	written int64
+	due     time.Time // of the next flush, if next has any
+	lag     map[Partition]int64
+}
+
+// runSink runs until the task is stopped or fails.
+func (r *runner) runSink(ctx context.Context, c *Connector) (err error) {
+	s := &sinkTask{r: r, c: c, ctx: ctx, most: min(c.sink.MaxRecords, firstWrite), next: map[Partition]kgo.EpochOffset{}, lag: map[Partition]int64{}}
+	s.poll, s.fail = context.WithCancelCause(r.ctx)
+	defer s.fail(nil)
+	s.dead = deadLetters{r: r, c: c, lane: r.w.cluster.Lane()}
+	defer s.dead.lane.Close()
+	defer context.AfterFunc(ctx, s.dead.lane.Close)()
+	if s.step, err = c.Steps(ctx); err != nil {
+		return err
+	}
+	if s.writer, err = c.Sink.Open(r.ctx, r.newTask(s.reject)); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.writer.Close()) }()
+	clientCtx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	if s.client, err = r.w.newClient(append(s.options(), kgo.WithContext(clientCtx))...); err != nil {
+		return err
+	}
+	for s.poll.Err() == nil {
+		s.turn()
+	}
+	err = s.end()
+	hangUp() // before Close, which would wait for a broker that is away
+	s.client.CloseAllowingRebalance()
+	return err
+}
+
+// instance is the task's id in the consumer group. A run with the same id takes the partitions of the one before at once.
+func (s *sinkTask) instance() string {
+	return fmt.Sprintf("task-%d-%08x", s.r.task.Index, uint32(xxhash.Sum64String(s.r.w.cfg.Group)))
+}
+
+func (s *sinkTask) options() []kgo.Opt {
+	return append(s.c.sink.consumer(s.r.w.ownTopics()),
+		kgo.ClientID(fmt.Sprintf("connector-consumer-%s-%d", s.c.Name, s.r.task.Index)),
+		kgo.ConsumerGroup(connectstatus.SinkGroup(s.c.Name)), kgo.InstanceID(s.instance()),
+		kgo.SessionTimeout(3*s.r.w.cfg.Session), kgo.HeartbeatInterval(time.Second), kgo.RebalanceTimeout(5*time.Minute),
+		kgo.MetadataMaxAge(3*time.Second), kgo.FetchMaxWait(500*time.Millisecond), kgo.FetchMaxBytes(16<<20),
+		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+		kgo.KeepControlRecords(), // so that the committed offset passes the last marker, and the lag is 0
+		kgo.AdjustFetchOffsetsFn(s.resume), kgo.OnPartitionsRevoked(s.revoked), kgo.OnPartitionsLost(s.lost),
+	)
+}
+
+// do gives fn its turn with the writer. Its error, or its panic, ends the attempt.
+func (s *sinkTask) do(fn func() error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.broken {
+		return context.Cause(s.poll)
+	}
+	err := guarded(fn)
+	if err != nil {
+		s.broken = true
+		s.fail(err)
+	}
+	return err
+}
+
+// turn waits for records, writes them, and flushes if that is due.
+func (s *sinkTask) turn() {
+	ctx, cancel := context.WithTimeout(s.poll, idleTime)
+	defer cancel()
+	fetches := s.client.PollRecords(ctx, s.most)
+	defer s.client.AllowRebalance()
+	_ = s.do(func() error { // poll has the error
+		if err := s.take(fetches); err != nil {
+			return err
+		}
+		if drained := len(s.fetched) == 0 && s.r.w.draining.Load() > 0; drained || !time.Now().Before(s.due) {
+			return s.flush()
+		}
+		return nil
+	})
+}
+
+func (s *sinkTask) take(fetches kgo.Fetches) error {
+	for _, e := range fetches.Errors() {
+		_, truncated := errors.AsType[*kgo.ErrDataLoss](e.Err)
+		switch {
+		case errors.Is(e.Err, context.DeadlineExceeded), errors.Is(e.Err, context.Canceled):
+		case truncated, link.UnknownTopic(e.Err) && s.c.sink.Regex != "":
+			s.r.log.Warn("the sink goes on", "topic", e.Topic, "partition", e.Partition, "err", e.Err)
+		default:
+			return fmt.Errorf("read %s: %w", cmp.Or(e.Topic, "the topics"), access.Needs("READ", e.Err))
+		}
+	}
+	s.fetched = s.fetched[:0]
+	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+		if len(p.Records) > 0 {
+			at, last := Partition{p.Topic, p.Partition}, p.Records[len(p.Records)-1]
+			s.reach(at, kgo.EpochOffset{Epoch: last.LeaderEpoch, Offset: last.Offset + 1})
+			s.setLag(at, max(p.LastStableOffset-last.Offset-1, 0))
+			s.fetched = append(s.fetched, p.Records...)
+		}
+	})
+	return s.write()
+}
+
+func (s *sinkTask) reach(p Partition, next kgo.EpochOffset) {
+	if len(s.next) == 0 {
+		s.due = time.Now().Add(s.c.sink.FlushEvery)
+	}
+	s.next[p] = next
+}
+
+func (s *sinkTask) setLag(p Partition, lag int64) {
+	s.r.lag.Add(lag - s.lag[p])
+	s.lag[p] = lag
+}
+
+func (s *sinkTask) write() error {
+	rejected := false
+	s.batch = s.batch[:0]
+	for _, fetched := range s.fetched {
+		if fetched.Attrs.IsControl() {
+			continue
+		}
+		s.batch = append(s.batch, recordOf(fetched))
+		r := &s.batch[len(s.batch)-1]
+		keep, err := s.step(r)
+		switch {
+		case err != nil:
+			if err := s.dead.reject(s.ctx, recordOf(fetched), atTransform, err); err != nil {
+				return err
+			}
+			rejected = true
+		case !keep:
+			s.r.filtered.Add(1)
+		default:
+			if r.Partition, r.Offset = fetched.Partition, fetched.Offset; r.Topic != fetched.Topic {
+				r.OriginalTopic = fetched.Topic
+			}
+			continue
+		}
+		s.batch = s.batch[:len(s.batch)-1]
+	}
+	if rejected { // the target may commit offsets behind them
+		if err := link.Acknowledged(s.ctx, s.dead.lane); err != nil {
+			return err
+		}
+	}
+	if len(s.batch) == 0 {
+		return nil
+	}
+	s.written += int64(len(s.batch))
+	defer s.adapt(time.Now())
+	return s.writer.Write(s.ctx, s.batch)
+}
+
+// adapt makes writes as large as a target takes in about a second: a flush, a rebalance and a stop wait for one.
+func (s *sinkTask) adapt(began time.Time) {
+	if took := time.Since(began); took > time.Second {
+		s.most = max(s.most/2, 1)
+	} else if took < time.Second/4 && len(s.fetched) == s.most {
+		s.most = min(2*s.most, s.c.sink.MaxRecords)
+	}
+}
+
+func recordOf(r *kgo.Record) Record {
+	var headers Headers
+	for _, h := range r.Headers {
+		headers = append(headers, Header(h))
+	}
+	return Record{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Key: r.Key, Value: r.Value, Headers: headers, Timestamp: r.Timestamp.UnixMilli()}
+}
+
+// reject is the task's Reject. The dead letter is the record as its topic has it, if that is still in hand.
+func (s *sinkTask) reject(r Record, cause error) error {
+	from := r.Origin()
+	if i := slices.IndexFunc(s.fetched, func(f *kgo.Record) bool {
+		return f.Offset == r.Offset && f.Partition == from.Number && f.Topic == from.Topic
+	}); i >= 0 {
+		r = recordOf(s.fetched[i])
+	}
+	if err := s.dead.reject(s.ctx, r, atSink, cause); err != nil {
+		return err
+	}
+	s.written--
+	return link.Acknowledged(s.ctx, s.dead.lane)
+}
+
+// flush makes what was written durable, and commits the offsets behind it.
+func (s *sinkTask) flush() error {
+	if len(s.next) == 0 {
+		return nil
+	}
+	if err := s.writer.Flush(s.ctx); err != nil {
+		return err
+	}
+	offsets, topics := map[string]map[int32]kgo.EpochOffset{}, map[string]bool{}
+	for p, next := range s.next {
+		if !topics[p.Topic] {
+			offsets[p.Topic], topics[p.Topic] = map[int32]kgo.EpochOffset{}, true
+		}
+		offsets[p.Topic][p.Number] = next
+	}
+	switch err := s.commit(offsets); {
+	case errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.IllegalGeneration):
+		s.due = time.Now().Add(idleTime) // the partitions are still this task's, or lost is called
+		return nil
+	case err != nil:
+		return fmt.Errorf("commit offsets: %w", access.Needs("READ", err))
+	}
+	s.r.committed(s.written, topics)
+	s.written = 0
+	clear(s.next)
+	return nil
+}
+
+func (s *sinkTask) commit(offsets map[string]map[int32]kgo.EpochOffset) (failed error) {
+	s.client.CommitOffsetsSync(s.ctx, offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
+		if failed = err; err != nil {
+			return
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				if err := kerr.ErrorForCode(p.ErrorCode); !link.UnknownTopic(err) { // a deleted topic has no offsets
+					failed = cmp.Or(failed, err)
+				}
+			}
+		}
+	})
+	return failed
+}
+
+// resume begins the partitions that the task gains where the target has them.
+func (s *sinkTask) resume(_ context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+	var gained []Partition
+	for _, name := range slices.Sorted(maps.Keys(offsets)) {
+		for _, n := range slices.Sorted(maps.Keys(offsets[name])) {
+			gained = append(gained, Partition{name, n})
+		}
+	}
+	target, ok := s.writer.(Resumer)
+	if !ok || len(gained) == 0 {
+		return offsets, nil
+	}
+	return offsets, s.do(func() error {
+		known, err := target.Resume(s.ctx, gained)
+		for _, p := range gained {
+			if next, ok := known[p]; ok && next >= 0 {
+				offsets[p.Topic][p.Number] = kgo.NewOffset().At(next).WithEpoch(-1)
+				s.reach(p, kgo.EpochOffset{Epoch: -1, Offset: next}) // the group may be behind the target
+			}
+		}
+		return err
+	})
+}
+
+func (s *sinkTask) revoked(_ context.Context, _ *kgo.Client, gone map[string][]int32) {
+	if len(gone) == 0 {
+		return
+	}
+	_ = s.do(func() error { // poll has the error
+		err := s.flush()
+		for name, numbers := range gone {
+			for _, n := range numbers {
+				delete(s.next, Partition{name, n})
+				s.setLag(Partition{name, n}, 0)
+			}
+		}
+		return err
+	})
+}
+
+func (s *sinkTask) lost(_ context.Context, _ *kgo.Client, gone map[string][]int32) {
+	if len(gone) > 0 {
+		_ = s.do(func() error { return errors.New("the task has lost its partitions: its consumer group has dropped it") })
+	}
+}
+
+// end flushes and leaves the consumer group if the task was stopped. A failed task keeps its partitions for its next attempt.
+func (s *sinkTask) end() error {
+	err := context.Cause(s.poll)
+	if s.r.ctx.Err() != nil && !s.r.dropped() {
+		err = s.do(s.flush)
+		if member, _ := s.client.GroupMetadata(); member != "" {
+			defer group.Leave(s.ctx, s.r.w.client, connectstatus.SinkGroup(s.c.Name), member, s.instance())
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.broken = true
+	s.r.lag.Store(0)
+	return err
+}

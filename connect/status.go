@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/connect/internal/group"
+	"github.com/millrace/millrace/connect/internal/table"
+	"github.com/millrace/millrace/internal/connectstatus"
+)
+
+// A State is what a connector or a task is doing, in the words of Kafka Connect.
+type State = connectstatus.State
+
+// The states.
+const (
+	Unassigned = connectstatus.Unassigned // no worker runs the task
+	Running    = connectstatus.Running
+	Failed     = connectstatus.Failed // the task is tried again
+	Paused     = connectstatus.Paused
+	Stopped    = connectstatus.Stopped // the connector has no tasks, and its offsets can be changed
+)
+
+// A TaskStatus says where a task runs and how it is doing.
+type TaskStatus = connectstatus.Task
+
+// A Status is a connector with its tasks.
+type Status struct {
+	Name   string
+	Kind   Kind              // "" if this worker lacks the plugin
+	Config map[string]string // with its references to secrets unresolved; it must not be changed
+	State  State             // Running, Paused or Stopped, as it was told to be
+	Tasks  []TaskStatus
+}
+
+// ErrNotFound says that there is no connector or task of a name.
+var ErrNotFound = errors.New("not found")
+
+// find returns a connector as the config topic has it now.
+func (w *Worker) find(ctx context.Context, name string) (*definition, error) {
+	if err := w.refresh(ctx); err != nil {
+		return nil, err
+	}
+	if d := w.catalog.all()[name]; d != nil {
+		return d, nil
+	}
+	return nil, fmt.Errorf("connector %s %w", name, ErrNotFound)
+}
+
+// Status returns one connector.
+func (w *Worker) Status(ctx context.Context, name string) (Status, error) {
+	d, err := w.find(ctx, name)
+	if err != nil {
+		return Status{}, err
+	}
+	all, err := w.statusesOf(ctx, map[string]*definition{name: d}, connectstatus.TaskPrefix+name)
+	if err != nil {
+		return Status{}, err
+	}
+	return all[0], nil
+}
+
+// Statuses returns all connectors, by name.
+func (w *Worker) Statuses(ctx context.Context) ([]Status, error) {
+	if err := w.refresh(ctx); err != nil {
+		return nil, err
+	}
+	return w.statusesOf(ctx, w.catalog.all(), connectstatus.TaskPrefix)
+}
+
+func (w *Worker) statusesOf(ctx context.Context, defs map[string]*definition, prefix string) (all []Status, _ error) {
+	values, err := w.statuses.Read(ctx, prefix)
+	if err != nil {
+		return nil, err
+	}
+	told := w.tasksOf(values)
+	for _, name := range slices.Sorted(maps.Keys(defs)) {
+		d := defs[name]
+		s := Status{Name: name, Kind: d.plugin.Kind(), Config: d.config, State: d.target}
+		for i := range d.tasks {
+			t, ok := told[group.Task{Connector: name, Index: i}]
+			if !ok {
+				t = TaskStatus{Connector: name, ID: i, State: Unassigned}
+			}
+			if active := t.State == Running || t.State == Failed; !active && d.target == Stopped {
+				continue
+			} else if !active && d.target == Paused {
+				t.State = Paused
+			} else if !active {
+				t.State = Unassigned
+			}
+			s.Tasks = append(s.Tasks, t)
+		}
+		all = append(all, s)
+	}
+	return all, nil
+}
+
+// tasksOf returns what the other workers have told of their tasks, and how this worker's own are.
+func (w *Worker) tasksOf(values map[string][]byte) map[group.Task]TaskStatus {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	others := slices.DeleteFunc(slices.Clone(w.share.Workers), func(id string) bool { return id == w.cfg.ID })
+	tasks := map[group.Task]TaskStatus{}
+	for _, t := range connectstatus.Decode(values, others) {
+		tasks[group.Task{Connector: t.Connector, Index: t.ID}] = t
+	}
+	for task, r := range w.runners {
+		tasks[task] = r.current()
+	}
+	return tasks
+}
+
+// topicsInterval is how often a task tells again of a topic that it still uses, in case the list was reset.
+const topicsInterval = time.Minute
+
+// topicKey begins the keys in the status topic that name a connector's topics.
+func topicKey(connector string) string { return "status-topic-" + string(encode(connector)) + ":" }
+
+// Topics returns the topics that a connector has used since it was created, or since [Worker.ResetTopics].
+func (w *Worker) Topics(ctx context.Context, name string) ([]string, error) {
+	values, err := w.statuses.Read(ctx, topicKey(name))
+	topics := []string{}
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		topics = append(topics, strings.TrimPrefix(key, topicKey(name)))
+	}
+	return topics, err
+}
+
+// ResetTopics empties a connector's list of topics. Those that it still uses come back within a minute.
+func (w *Worker) ResetTopics(ctx context.Context, name string) error {
+	topics, err := w.Topics(ctx, name)
+	if err != nil {
+		return err
+	}
+	var tombstones []table.Entry
+	for _, t := range topics {
+		tombstones = append(tombstones, table.Entry{Key: topicKey(name) + t})
+	}
+	return w.statuses.Write(ctx, tombstones...)
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connect
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/millrace/millrace/connect/internal/group"
+)
+
+// told takes the result of a round.
+func (w *Worker) told(share group.Share) {
+	w.mu.Lock()
+	w.share = share
+	w.mu.Unlock()
+	signal(w.changed)
+}
+
+// claim returns what the worker says to its group.
+func (w *Worker) claim() (c group.Claim) {
+	all := w.catalog.all()
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		for i := 0; all[name].runs(i); i++ {
+			c.Offers = append(c.Offers, group.Task{Connector: name, Index: i})
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	c.Holds = slices.AppendSeq(slices.Clone(w.share.Tasks), maps.Keys(w.runners))
+	slices.SortFunc(c.Holds, group.Task.Compare)
+	c.Holds = slices.Compact(c.Holds)
+	return c
+}
+
+// supervise keeps a runner for each task of the worker's share, until ctx ends and all have stopped.
+func (w *Worker) supervise(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-w.changed:
+		}
+		for _, r := range w.reconcile(ctx) {
+			running.Go(func() {
+				r.run()
+				w.mu.Lock()
+				delete(w.runners, r.task)
+				w.mu.Unlock()
+				signal(w.changed)
+			})
+		}
+		signal(w.claimed)
+	}
+}
+
+// reconcile stops the runners that are outdated, and returns new ones. A task's new runner waits until its old one has ended.
+func (w *Worker) reconcile(ctx context.Context) (fresh []*runner) {
+	all := w.catalog.all()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for task, r := range w.runners {
+		_, mine := slices.BinarySearchFunc(w.share.Tasks, task, group.Task.Compare)
+		switch {
+		case len(w.share.Workers) == 0:
+			r.stop(errDropped)
+		case !mine || !all[task.Connector].continues(r.def, task.Index):
+			r.stop(context.Canceled)
+		}
+	}
+	for _, task := range w.share.Tasks {
+		if d := all[task.Connector]; d.runs(task.Index) && w.runners[task] == nil {
+			w.runners[task] = newRunner(ctx, w, task, d)
+			fresh = append(fresh, w.runners[task])
+		}
+	}
+	return fresh
+}

@@ -1,0 +1,297 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/connect/internal/group"
+	"github.com/millrace/millrace/connect/internal/table"
+	"github.com/millrace/millrace/internal/connectstatus"
+	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/topic"
+)
+
+// Config says where a worker runs, and what. The comment of a field begins with its default.
+type Config struct {
+	Brokers       []string  // host:port of brokers to begin with; needed unless ClientOptions name some
+	ClientOptions []kgo.Opt // none: TLS, SASL or a dialer for the brokers
+
+	// Group is "millrace-connect": workers of one group share their tasks. Their topics are <Group>-configs,
+	// <Group>-offsets and <Group>-status.
+	Group string
+	// ID is the host's name, with a hash of the names of Connectors: it tells the worker from the others, and should be
+	// the same after a restart. Of two workers with one ID the older fails with [ErrReplaced].
+	ID      string
+	Plugins Plugins
+	// Connectors is nil: the worker runs those of the group's config topic, which [Worker.Put] changes. Otherwise it
+	// runs these configs, by name, and shares their tasks with the workers that have them too.
+	Connectors map[string]map[string]string
+
+	AtLeastOnce       bool          // false: sources write in transactions
+	ReplicationFactor int16         // one per broker, up to 3: of the workers' topics, if they are created
+	Session           time.Duration // 10s: the tasks of a worker that is silent for so long go to the others
+
+	Logger  *slog.Logger          // slog.Default()
+	Metrics prometheus.Registerer // none
+}
+
+// ErrReplaced says that another process has started with the worker's [Config].ID.
+var ErrReplaced = group.ErrReplaced
+
+// A Worker runs tasks of connectors. Its methods may be called concurrently. It must be closed.
+type Worker struct {
+	cfg     Config
+	log     *slog.Logger
+	access  link.Config
+	cluster *link.Kafka // sources and dead letters write through it
+	client  *kgo.Client // for the tables, the group and administration
+
+	configs, offsets, statuses *table.Table // configs is nil with fixed connectors
+
+	catalog  catalog
+	metrics  *metrics
+	draining atomic.Int32 // calls of Drain
+
+	changed chan struct{} // capacity 1: wakes the supervisor
+	claimed chan struct{} // capacity 1: wakes the member
+
+	mu      sync.Mutex
+	share   group.Share
+	runners map[group.Task]*runner
+
+	stop context.CancelCauseFunc
+	done chan struct{}
+	err  error // set before done is closed
+}
+
+// Start creates the workers' topics if they are missing, and joins the group. It waits for brokers as long as ctx
+// allows, which bounds only the start. A fixed connector's bad config is a [*ConfigError].
+func Start(ctx context.Context, cfg Config) (*Worker, error) {
+	access, err := cfg.link()
+	if err != nil {
+		return nil, fmt.Errorf("connect: %w", err)
+	}
+	var fixed []*definition
+	for _, name := range slices.Sorted(maps.Keys(cfg.Connectors)) {
+		fixed = append(fixed, define(cfg.Plugins, name, cfg.Connectors[name]))
+	}
+	return start(ctx, cfg, access, fixed)
+}
+
+// link returns the way to the brokers. The link dials by itself, so TLS becomes a part of its dialer.
+func (cfg Config) link() (link.Config, error) {
+	probe, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(cfg.Brokers...)}, cfg.ClientOptions...)...)
+	if err != nil {
+		return link.Config{}, err
+	}
+	defer probe.Close()
+	return link.Config{
+		Brokers: probe.OptValue(kgo.SeedBrokers).([]string),
+		Dialer:  probe.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error)),
+		Extra:   append(slices.Clone(cfg.ClientOptions), kgo.DialTLSConfig(nil)),
+	}, nil
+}
+
+// start runs the fixed connectors if there are any, else those of the config topic.
+func start(ctx context.Context, cfg Config, access link.Config, fixed []*definition) (*Worker, error) {
+	w := &Worker{
+		cfg: cfg, access: access, runners: map[group.Task]*runner{},
+		changed: make(chan struct{}, 1), claimed: make(chan struct{}, 1), done: make(chan struct{}),
+	}
+	if err := w.open(ctx, fixed); err != nil {
+		w.release()
+		return nil, err
+	}
+	ctx, w.stop = context.WithCancelCause(context.WithoutCancel(ctx))
+	go w.run(ctx)
+	w.log.Info("connect worker started", "group", w.cfg.Group, "worker", w.cfg.ID, "connectors", len(w.catalog.all()))
+	return w, nil
+}
+
+func (w *Worker) open(ctx context.Context, fixed []*definition) (err error) {
+	var names []string
+	for _, d := range fixed {
+		if d.err != nil {
+			return d.err
+		}
+		names = append(names, d.name)
+	}
+	if err := w.cfg.complete(names); err != nil {
+		return err
+	}
+	w.log = w.cfg.Logger
+	w.access.Group, w.access.Log, w.access.OnAway = w.cfg.Group, w.log, w.onAway
+	w.access.Transactions, w.access.TransactionTimeout = !w.cfg.AtLeastOnce, time.Minute
+	// The client remembers for so long that a topic is missing, which the worker then creates.
+	w.access.Extra = append([]kgo.Opt{kgo.MetadataMinAge(100 * time.Millisecond)}, w.access.Extra...)
+	if w.cluster, err = link.Open(w.access); err != nil {
+		return err
+	}
+	if w.client, err = w.newClient(kgo.ProducerLinger(0)); err != nil {
+		return err
+	}
+	w.offsets, w.statuses = table.New(w.client, w.cfg.Group+"-offsets"), table.New(w.client, connectstatus.Topic(w.cfg.Group))
+	tables := []*table.Table{w.offsets, w.statuses}
+	if w.cfg.Connectors == nil && fixed == nil {
+		w.configs = table.New(w.client, w.cfg.Group+"-configs")
+		tables = append(tables, w.configs)
+	}
+	if err := w.createTopics(ctx, tables); err != nil {
+		return err
+	}
+	w.catalog.open(fixed)
+	if err := w.refresh(ctx); err != nil {
+		return err
+	}
+	w.metrics, err = newMetrics(w)
+	return err
+}
+
+func (cfg *Config) complete(fixed []string) error {
+	cfg.Group, cfg.Session = cmp.Or(cfg.Group, "millrace-connect"), cmp.Or(cfg.Session, 10*time.Second)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
+	if err := topic.CheckName(cfg.Group + "-configs"); err != nil {
+		return fmt.Errorf("group %q begins the names of topics: %w", cfg.Group, err)
+	}
+	if cfg.ID != "" {
+		return nil
+	}
+	host, err := os.Hostname()
+	if cfg.ID = host; len(fixed) > 0 {
+		cfg.ID = fmt.Sprintf("%s-%08x", host, uint32(xxhash.Sum64String(strings.Join(fixed, "\n"))))
+	}
+	return err
+}
+
+func (w *Worker) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(slices.Concat(w.access.ClientOptions(), []kgo.Opt{kgo.DisableClientMetrics()}, opts)...)
+}
+
+func (w *Worker) onAway(cause error) {
+	if cause != nil {
+		w.log.Warn("connectors wait for a broker", "err", cause)
+	}
+}
+
+func (w *Worker) createTopics(ctx context.Context, tables []*table.Table) error {
+	if _, err := w.cluster.ID(ctx); err != nil { // which waits for a broker
+		return err
+	}
+	brokers, err := kadm.NewClient(w.client).ListBrokers(ctx)
+	if err != nil {
+		return fmt.Errorf("list the brokers: %w", err)
+	}
+	return table.Create(ctx, w.cluster, cmp.Or(w.cfg.ReplicationFactor, int16(min(len(brokers), 3))), tables...)
+}
+
+// ownTopics are those that no sink's pattern matches.
+func (w *Worker) ownTopics() []string {
+	return []string{w.cfg.Group + "-configs", w.offsets.Topic, w.statuses.Topic}
+}
+
+// farewell bounds each step of a stop: a task's last commit, and leaving a group.
+const farewell = 10 * time.Second
+
+// run is the worker's life. It stays in the group until its tasks have stopped.
+func (w *Worker) run(ctx context.Context) {
+	defer close(w.done)
+	member := &group.Member{
+		Client: w.client, Group: w.cfg.Group, Worker: w.cfg.ID, Session: w.cfg.Session, Log: w.log,
+		Claim: w.claim, Joining: w.refreshInTime, Told: w.told, Wake: w.claimed,
+	}
+	inGroup, leave := context.WithCancel(context.WithoutCancel(ctx))
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		if w.err = member.Run(inGroup); w.err != nil {
+			w.log.Error("the connect worker has failed", "err", w.err)
+			w.stop(w.err)
+		}
+	})
+	wg.Go(func() { w.followConfigs(ctx) })
+	w.supervise(ctx)
+	leave()
+	wg.Wait()
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewell/2)
+	defer cancel()
+	if w.client.Flush(last) == nil { // the last statuses
+		member.Leave(last)
+	}
+	w.release()
+}
+
+func (w *Worker) release() {
+	if w.metrics != nil && w.cfg.Metrics != nil {
+		w.cfg.Metrics.Unregister(w.metrics)
+	}
+	if w.client != nil {
+		w.client.Close()
+	}
+	if w.cluster != nil {
+		w.cluster.Close()
+	}
+}
+
+// ID returns the worker's id in its group.
+func (w *Worker) ID() string { return w.cfg.ID }
+
+// Plugins returns those of the worker's [Config].
+func (w *Worker) Plugins() Plugins { return w.cfg.Plugins }
+
+// ClusterID returns the id of the Kafka cluster.
+func (w *Worker) ClusterID(ctx context.Context) (string, error) { return w.cluster.ID(ctx) }
+
+// Done is closed when the worker has been closed or has failed, and its tasks have ended. A task's failure is not the worker's.
+func (w *Worker) Done() <-chan struct{} { return w.done }
+
+// Err returns what the worker has failed with, or nil.
+func (w *Worker) Err() error {
+	select {
+	case <-w.done:
+		return w.err
+	default:
+		return nil
+	}
+}
+
+// Ready returns an error unless the worker is a member of its group.
+func (w *Worker) Ready() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.share.Workers) == 0 {
+		return cmp.Or(w.Err(), errors.New("the worker has not joined its group"))
+	}
+	return w.Err()
+}
+
+// Close lets the tasks commit, leaves the group, and returns what the worker had failed with. A second call waits as well.
+func (w *Worker) Close() error {
+	w.stop(context.Canceled)
+	<-w.done
+	return w.err
+}
+
+// signal wakes the receiver of a channel with capacity 1.
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connecttest
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/link"
+)
+
+// A Cluster is the brokers of a test.
+type Cluster struct {
+	Addr string
+
+	t      testing.TB
+	link   *link.Kafka
+	client *kgo.Client
+}
+
+// Broker starts the bundled broker in memory, on the loopback interface, for as long as the test lasts.
+func Broker(t testing.TB) *Cluster {
+	t.Helper()
+	b, err := broker.Open(context.WithoutCancel(t.Context()), broker.Config{Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
+	must(t, err)
+	t.Cleanup(func() { must(t, b.Close()) })
+	return At(t, b.Addr())
+}
+
+// At returns a cluster that runs already.
+func At(t testing.TB, addr string) *Cluster {
+	t.Helper()
+	c, cfg := &Cluster{Addr: addr, t: t}, link.Config{Brokers: []string{addr}, Group: "test"}
+	var err error
+	c.link, err = link.Open(cfg)
+	must(t, err)
+	t.Cleanup(c.link.Close)
+	c.client, err = kgo.NewClient(append(cfg.ClientOptions(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))...)
+	must(t, err)
+	t.Cleanup(c.client.Close)
+	return c
+}
+
+// Client returns a client that writes records to the partitions that they name.
+func (c *Cluster) Client() *kgo.Client { return c.client }
+
+// CreateTopic creates a topic unless it exists.
+func (c *Cluster) CreateTopic(name string, partitions int32) {
+	c.t.Helper()
+	must(c.t, c.link.CreateTopics(c.t.Context(), []link.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}))
+}
+
+// Produce writes records, and creates missing topics with one partition. A record with a key and Partition 0 goes to the
+// partition of its key, any other to its Partition.
+func (c *Cluster) Produce(records ...connect.Record) {
+	c.t.Helper()
+	dests := map[connect.Partition]*link.Dest{}
+	must(c.t, link.Send(c.t.Context(), c.link, func(lane link.Lane) error {
+		for _, r := range records {
+			p := connect.Partition{Topic: r.Topic, Number: r.Partition}
+			if r.Key != nil && r.Partition == 0 {
+				p.Number = link.AnyPartition
+			}
+			if dests[p] == nil {
+				c.CreateTopic(r.Topic, 1)
+				dests[p] = link.NewDest(p.Topic, p.Number)
+			}
+			if err := lane.Append(dests[p], r.Key, r.Value, timestampOf(r), r.Headers); err != nil {
+				return err
+			}
+		}
+		return nil
+	}))
+}
+
+// Records returns all committed records of a topic, by partition and offset. A missing topic has none.
+func (c *Cluster) Records(topic string) (records []connect.Record) {
+	c.t.Helper()
+	ctx := c.t.Context()
+	found, err := c.link.Topics(ctx, topic)
+	must(c.t, err)
+	for n := range found[topic].Partitions {
+		p := link.Partition{Topic: topic, Num: n}
+		ranges, err := c.link.Ranges(ctx, []link.Partition{p})
+		must(c.t, err)
+		must(c.t, link.Each(ctx, c.link.Read(p, found[topic].ID, ranges[p].Start, ranges[p].End), func(r *plan.Raw) error {
+			records = append(records, connect.Record{
+				Topic: topic, Partition: n, Offset: r.Offset, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp,
+			})
+			return nil
+		}))
+	}
+	return records
+}

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connecttest
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/millrace/millrace/connect"
+)
+
+// A Process is a program that a test can kill and start again. It ends with the test, and a test that has failed logs
+// the end of its output. Its methods are for the test's goroutine.
+type Process struct {
+	t       testing.TB
+	command func() *exec.Cmd
+	ready   func() error
+	log     *os.File
+	running *exec.Cmd     // nil: it was killed
+	ended   chan struct{} // closed when running has
+}
+
+// Server starts a program, and waits until ready returns nil. ready may be nil.
+func Server(t testing.TB, command func() *exec.Cmd, ready func() error) *Process {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	must(t, err)
+	p := &Process{t: t, command: command, ready: ready, log: log}
+	t.Cleanup(func() {
+		p.Kill()
+		if text := p.Log(); t.Failed() {
+			t.Logf("output of %s:\n%s", filepath.Base(command().Path), text[max(len(text)-6000, 0):])
+		}
+		must(t, log.Close())
+	})
+	p.Start()
+	return p
+}
+
+// Start starts the program unless it runs, and waits until it is ready. One that ends before is started again: what a
+// killed one has held may not be free at once.
+func (p *Process) Start() {
+	p.t.Helper()
+	tries := 0
+	Await(p.t, "the start of a process", func() error {
+		select {
+		case <-p.ended:
+			p.Kill()
+		default:
+		}
+		if p.running == nil {
+			if tries++; tries > 20 {
+				p.t.Fatalf("%s ends at once", p.command().Path)
+			}
+			p.launch()
+		}
+		if p.ready == nil {
+			return nil
+		}
+		return p.ready()
+	})
+}
+
+func (p *Process) launch() {
+	p.t.Helper()
+	cmd, ended := p.command(), make(chan struct{})
+	cmd.Stdout, cmd.Stderr = p.log, p.log
+	isolate(cmd)
+	must(p.t, cmd.Start())
+	p.running, p.ended = cmd, ended
+	go func() {
+		defer close(ended)
+		_ = cmd.Wait() // it is killed
+	}()
+}
+
+// Kill is kill -9 of the program and its children.
+func (p *Process) Kill() {
+	if p.running != nil {
+		killAll(p.running.Process)
+		<-p.ended
+		p.running = nil
+	}
+}
+
+// Signal sends a signal to the program.
+func (p *Process) Signal(s os.Signal) {
+	p.t.Helper()
+	must(p.t, p.running.Process.Signal(s))
+}
+
+// Log returns all that the program has printed.
+func (p *Process) Log() string {
+	text, _ := os.ReadFile(p.log.Name()) // it is there until the test's end
+	return string(text)
+}
+
+// workerVariable holds the config of a test binary that is a worker.
+const workerVariable = "CONNECTTEST_WORKER"
+
+type workerConfig struct {
+	Broker, ID string
+	Connectors map[string]map[string]string
+}
+
+// Worker starts the test's binary as a worker with fixed connectors. TestMain must call [Main].
+func Worker(t testing.TB, broker string, connectors map[string]map[string]string) *Process {
+	t.Helper()
+	return NamedWorker(t, broker, "", connectors)
+}
+
+// NamedWorker is [Worker] for one of several that share connectors.
+func NamedWorker(t testing.TB, broker, id string, connectors map[string]map[string]string) *Process {
+	t.Helper()
+	config, err := json.Marshal(workerConfig{broker, id, connectors})
+	must(t, err)
+	self, err := os.Executable()
+	must(t, err)
+	return Server(t, func() *exec.Cmd {
+		cmd := exec.Command(self)
+		cmd.Env = append(os.Environ(), workerVariable+"="+string(config))
+		_, err := cmd.StdinPipe() // it ends with the test's process
+		must(t, err)
+		return cmd
+	}, nil)
+}
+
+// Main runs the tests, or a worker with these plugins in a process that [Worker] has started. It does not return.
+func Main(m *testing.M, plugins connect.Plugins) {
+	text := os.Getenv(workerVariable)
+	if text == "" {
+		os.Exit(m.Run())
+	}
+	go func() {
+		_, _ = io.Copy(io.Discard, os.Stdin)
+		os.Exit(0)
+	}()
+	fmt.Fprintln(os.Stderr, work(text, plugins)) //nolint:errcheck // nobody to tell
+	os.Exit(1)
+}
+
+func work(config string, plugins connect.Plugins) error {
+	var c workerConfig
+	if err := json.Unmarshal([]byte(config), &c); err != nil {
+		return err
+	}
+	w, err := connect.Start(context.Background(), connect.Config{Brokers: []string{c.Broker}, ID: c.ID, Plugins: plugins, Connectors: c.Connectors})
+	if err != nil {
+		return err
+	}
+	<-w.Done()
+	return w.Close()
+}
