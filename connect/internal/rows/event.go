@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rows
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/millrace/millrace/connect/change"
+)
+
+// An Event is a [change.Event] whose rows are taken apart.
+type Event struct {
+	Op            change.Op
+	Before, After Row   // nil for null
+	Time          int64 // ms since the Unix epoch; 0 if it has none
+	Source        Row
+	Columns       Value // nil if it has none
+}
+
+// FromDebezium reports whether Debezium has written the event. It sends a truncation to one partition only.
+func (e *Event) FromDebezium() bool { return e.Source.Get("version") != nil }
+
+// unavailable is what Debezium writes for a large value that has not changed: as text, and as bytes.
+const (
+	unavailable      = `"__debezium_unavailable_value"`
+	unavailableBytes = `"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ=="`
+)
+
+// Event returns the change event that a value's fields are, or false if they are a plain row.
+func (p *Parser) Event(value Row) (e Event, ok bool, err error) {
+	if e.Op = opOf(value); e.Op == "" {
+		return e, false, nil
+	}
+	e.Time, _ = strconv.ParseInt(string(value.Get("ts_ms")), 10, 64) // 0 if it is no number
+	if columns := value.Get("columns"); !columns.Null() {
+		e.Columns = columns
+	}
+	if e.Source, err = p.member(value, "source"); err != nil {
+		return e, true, err
+	}
+	if e.Before, err = p.member(value, "before"); err != nil {
+		return e, true, err
+	}
+	if e.After, err = p.member(value, "after"); err != nil {
+		return e, true, err
+	}
+	if e.After == nil && e.Op != change.Delete && e.Op != change.Truncate {
+		return e, true, fmt.Errorf(`the change event %q has no "after"`, e.Op)
+	}
+	return e, true, nil
+}
+
+// opOf returns the operation of an envelope, or "" for a plain row.
+func opOf(value Row) change.Op {
+	op := value.Get("op")
+	if len(op) != 3 || op[0] != '"' || !IsObject(value.Get("source")) {
+		return ""
+	}
+	switch op := change.Op(op[1:2]); op {
+	case change.Truncate:
+		return op
+	case change.Read, change.Create, change.Update, change.Delete:
+		if value.Get("before") != nil || value.Get("after") != nil {
+			return op
+		}
+	}
+	return ""
+}
+
+func (p *Parser) member(value Row, name string) (Row, error) {
+	object := value.Get(name)
+	if object.Null() {
+		return nil, nil
+	}
+	row, err := p.Row(object)
+	if err != nil {
+		return nil, fmt.Errorf("%q of the change event: %w", name, err)
+	}
+	return slices.DeleteFunc(row, func(f Field) bool {
+		return string(f.Value) == unavailable || string(f.Value) == unavailableBytes
+	}), nil
+}

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqldb
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/connect/change"
+	"github.com/millrace/millrace/connect/internal/rows"
+)
+
+// A growth is what a table and its state need before they can take some rows.
+type growth struct {
+	table *table
+	state tableState // the new one
+	noted bool       // it differs from the table's
+	// wanted are the columns to add or widen, and those that events declare for the first time.
+	wanted shape
+}
+
+func (g *growth) needed() bool { return g.noted || g.state.Pending != nil || len(g.wanted.Columns) > 0 }
+
+func (w *writer) growthOf(t *table, ops []*op) (*growth, error) {
+	g := &growth{table: t, state: t.state}
+	objects := slices.ContainsFunc(ops, func(o *op) bool { return o.action == put && !o.scalar })
+	var declared *shape
+	for _, o := range ops {
+		g.note(o.from.name)
+		switch {
+		case o.action != put && !t.exists():
+		case w.Evolution == "none" && !t.exists():
+			return nil, fmt.Errorf("there is no table %s, and schema.evolution is none", t.name)
+		case w.Evolution == "none":
+		case o.shape != nil:
+			if o.shape != declared {
+				declared = o.shape
+				g.declare(declared)
+			}
+		case o.action == put && (!o.scalar || !objects && !t.exists()): // a stray text among rows adds no column
+			g.infer(o)
+		}
+	}
+	return g, g.complete(w.dialect)
+}
+
+// note records that a topic writes to the table.
+func (g *growth) note(topic string) {
+	switch {
+	case g.state.Topic == "":
+		g.state.Topic, g.noted = topic, true
+	case g.state.Topic != topic && !g.state.Shared:
+		g.state.Shared, g.noted = true, true
+	}
+}
+
+func (g *growth) declare(s *shape) {
+	g.wanted.Connector = s.Connector
+	for _, c := range s.Columns {
+		if (g.table.column(c.Name) == nil || find(g.state.Columns, c.Name) == nil) && find(g.wanted.Columns, c.Name) == nil {
+			g.wanted.Columns = append(g.wanted.Columns, c)
+		}
+	}
+}
+
+func (g *growth) infer(o *op) {
+	first := !g.table.exists() && len(g.wanted.Columns) == 0
+	for _, f := range o.key {
+		// The value's field has a type where the record's key is a text.
+		name := g.table.keyName(f.Name)
+		if inValue := o.row.Get(name); inValue != nil {
+			f.Value = inValue
+		}
+		g.inferField(o, rows.Field{Name: name, Value: f.Value})
+	}
+	if first {
+		for i := range g.wanted.Columns {
+			g.wanted.Columns[i].Key = true
+		}
+	}
+	for _, f := range o.row {
+		g.inferField(o, f)
+	}
+}
+
+func (g *growth) inferField(o *op, f rows.Field) {
+	name, typ := f.Name, change.Type("")
+	if c := g.table.columnOf(o, f.Name); c != nil {
+		// Only a column that the sink has guessed to hold whole numbers is widened.
+		if c.kind != change.Int || f.Value.Kind() != '0' || numberType(f.Value) == change.Int {
+			return
+		}
+		if own := find(g.state.Columns, c.name); own == nil || own.Native != "" {
+			return
+		}
+		name, typ = c.name, change.Decimal
+	}
+	wanted := g.want(name)
+	wanted.Type = wider(wanted.Type, wider(typ, typeOf(f.Value)))
+}
+
+func (g *growth) want(name string) *change.Column {
+	if c := find(g.wanted.Columns, name); c != nil {
+		return c
+	}
+	for i, c := range g.wanted.Columns {
+		if g.table.folds && foldASCII(c.Name) == foldASCII(name) {
+			return &g.wanted.Columns[i]
+		}
+	}
+	g.wanted.Columns = append(g.wanted.Columns, change.Column{Name: name})
+	return &g.wanted.Columns[len(g.wanted.Columns)-1]
+}
+
+// complete checks the wanted columns and takes them into the state. A field that has only been null gets no column yet.
+func (g *growth) complete(d *dialect) error {
+	if !g.table.exists() && slices.ContainsFunc(g.wanted.Columns, func(c change.Column) bool { return c.Key && c.Type == "" }) {
+		return errNullKey
+	}
+	g.wanted.Columns = slices.DeleteFunc(g.wanted.Columns, func(c change.Column) bool { return c.Type == "" })
+	if len(g.wanted.Columns) == 0 {
+		return nil
+	}
+	for _, c := range g.wanted.Columns {
+		if err := d.checkName(c.Name); err != nil {
+			return err
+		}
+	}
+	kept := slices.DeleteFunc(slices.Clone(g.state.Columns), func(c change.Column) bool {
+		return !g.table.exists() || find(g.wanted.Columns, c.Name) != nil
+	})
+	g.state.Columns = append(kept, g.wanted.Columns...)
+	return nil
+}
+
+func find(columns []change.Column, name string) *change.Column {
+	for i := range columns {
+		if columns[i].Name == name {
+			return &columns[i]
+		}
+	}
+	return nil
+}

@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqldb
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/change"
+	"github.com/millrace/millrace/connect/internal/rows"
+)
+
+// An action is what a record does to its table.
+type action uint8
+
+const (
+	skip action = iota // nothing, but its offset counts
+	put
+	remove
+	truncate
+)
+
+// An op is a record that is taken apart.
+type op struct {
+	record connect.Record
+	from   *cursor
+	action action
+	table  name
+	key    rows.Row // nil if it has none
+	row    rows.Row
+	before rows.Row // the row that an event changes or deletes, or nil
+	scalar bool     // the value is not an object
+
+	event    bool
+	debezium bool
+	source   string // the event's table; for a tombstone, that of the event before it
+	shape    *shape // nil if the event has no columns
+	time     int64  // ms since the Unix epoch
+}
+
+// A shape is the columns that events declare. Events with equal columns share one.
+type shape struct {
+	Connector string          `json:"connector"`
+	Columns   []change.Column `json:"columns"`
+	key       []string
+}
+
+// scalarKey names a key that is not an object. No column can have this name.
+const scalarKey = "\x00"
+
+// A reader makes ops of records.
+type reader struct {
+	Sink
+	dialect *dialect
+	parser  rows.Parser
+	shapes  map[string]*shape  // by their JSON
+	names   map[[2]string]name // by topic and table of the source
+}
+
+// cacheLimit is the number of shapes, names or tables at which a task forgets them.
+const cacheLimit = 10000
+
+// read fills in an op that has its record and its cursor.
+func (r *reader) read(o *op) (err error) {
+	o.time = o.record.Timestamp
+	switch value := o.record.Value; {
+	case value == nil:
+		if r.Mode == "insert" || r.Tombstones == "ignore" || o.record.Key == nil {
+			return nil
+		}
+		o.action, o.source = remove, o.from.source
+	case rows.IsObject(value):
+		err = r.readObject(o)
+	default:
+		o.action, o.scalar, o.row = put, true, rows.Row{{Name: r.ValueColumn}}
+		o.row[0].Value, err = rows.Scalar(value)
+	}
+	if err != nil {
+		return fmt.Errorf("value: %w", err)
+	}
+	if r.Mode == "upsert" && (o.action == put || o.action == remove) {
+		if o.key, err = r.readKey(o); err != nil {
+			return fmt.Errorf("key: %w", err)
+		}
+	}
+	if o.action == remove && o.key == nil && len(o.before) == 0 {
+		return errors.New(`the deletion has neither a key nor a row "before"`)
+	}
+	o.table, err = r.tableOf(o)
+	return err
+}
+
+func (r *reader) readObject(o *op) (err error) {
+	o.action = put
+	if o.row, err = r.parser.Row(o.record.Value); err != nil || r.Mode == "insert" {
+		return err
+	}
+	e, ok, err := r.parser.Event(o.row)
+	if !ok || err != nil {
+		return err
+	}
+	o.event, o.debezium, o.row, o.time = true, e.FromDebezium(), e.After, cmp.Or(e.Time, o.time)
+	if table := e.Source.Get("table"); !table.Null() && strings.Contains(r.Table, "${table}") {
+		o.source = table.Text()
+		o.from.source = o.source
+	}
+	switch e.Op {
+	case change.Read, change.Create:
+	case change.Update:
+		if o.before = e.Before; o.before == nil {
+			o.before = rows.Row{} // without a key it must not pass for an insertion
+		}
+	case change.Delete:
+		o.action, o.before, o.row = remove, e.Before, nil
+	case change.Truncate:
+		if o.action = truncate; r.Truncations == "ignore" {
+			o.action = skip
+		}
+	}
+	if e.Columns != nil {
+		o.shape, err = r.shapeOf(e)
+	}
+	return err
+}
+
+func (r *reader) shapeOf(e rows.Event) (*shape, error) {
+	connector := e.Source.Get("connector").Text()
+	if s := r.shapes[string(e.Columns)]; s != nil && s.Connector == connector {
+		return s, nil
+	}
+	s := &shape{Connector: connector}
+	if err := json.Unmarshal(e.Columns, &s.Columns); err != nil {
+		return nil, fmt.Errorf(`"columns" of the change event: %w`, err)
+	}
+	for i, c := range s.Columns {
+		if err := r.dialect.checkName(c.Name); err != nil {
+			return nil, err
+		}
+		if r.KeyFields != nil {
+			s.Columns[i].Key = slices.Contains(r.KeyFields, c.Name)
+		}
+		if s.Columns[i].Key {
+			s.key = append(s.key, c.Name)
+		}
+	}
+	if len(s.Columns) == 0 {
+		return nil, nil
+	}
+	if len(r.shapes) >= cacheLimit {
+		clear(r.shapes)
+	}
+	r.shapes[string(e.Columns)] = s
+	return s, nil
+}
+
+// readKey returns the fields that identify the op's row, or nil.
+func (r *reader) readKey(o *op) (rows.Row, error) {
+	names := r.KeyFields
+	if names == nil && o.shape != nil {
+		if names = o.shape.key; names == nil {
+			return nil, nil
+		}
+	}
+	if key, missing := pick(names, o.row); names != nil && missing == "" {
+		return key, nil
+	}
+	own, err := r.recordKey(o.record.Key)
+	if err != nil || names == nil {
+		return own, err
+	}
+	if len(names) == 1 && len(own) == 1 && own[0].Name == scalarKey {
+		own[0].Name = names[0]
+	}
+	key, missing := pick(names, o.row, o.before, own)
+	if missing != "" {
+		return nil, fmt.Errorf("neither the value nor the key has the field %q", missing)
+	}
+	return key, nil
+}
+
+func (r *reader) recordKey(key []byte) (rows.Row, error) {
+	if key == nil {
+		return nil, nil
+	}
+	if rows.IsObject(key) {
+		if fields, err := r.parser.Row(key); err == nil && len(fields) > 0 {
+			return fields, nil
+		}
+	}
+	// It is a text even if it looks like a number: the next key may be a word.
+	text, err := rows.Scalar(key)
+	if err == nil && text.Kind() != '"' {
+		text, err = rows.Quote(key)
+	}
+	return rows.Row{{Name: scalarKey, Value: text}}, err
+}
+
+// pick takes each name from the first row that has it, or returns a name that none has.
+func pick(names []string, from ...rows.Row) (picked rows.Row, missing string) {
+	picked = make(rows.Row, len(names))
+	for i, name := range names {
+		picked[i].Name = name
+		for _, row := range from {
+			if picked[i].Value == nil {
+				picked[i].Value = row.Get(name)
+			}
+		}
+		if picked[i].Value == nil {
+			return nil, name
+		}
+	}
+	return picked, ""
+}
+
+func (r *reader) tableOf(o *op) (name, error) {
+	id := [2]string{o.record.Topic, o.source}
+	if n, ok := r.names[id]; ok {
+		return n, nil
+	}
+	n := r.tableName(o.record.Topic, o.source)
+	if strings.EqualFold(n.table, parseName(r.Offsets).table) {
+		return n, fmt.Errorf("%s is the name of the table of offsets", n.table)
+	}
+	if err := cmp.Or(r.dialect.checkName(n.table), r.dialect.checkName(cmp.Or(n.schema, n.table))); err != nil {
+		return n, fmt.Errorf("table: %w", err)
+	}
+	if len(r.names) >= cacheLimit {
+		clear(r.names)
+	}
+	r.names[id] = n
+	return n, nil
+}

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqldb
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"strconv"
+	"strings"
+
+	"github.com/millrace/millrace/connect/change"
+)
+
+// plain is the dialect of an unknown database: standard SQL, with one row in each statement.
+func plain(pool *sql.DB, placeholder string) *dialect {
+	return &dialect{
+		quoteMark: `"`, numbered: strings.TrimRight(placeholder, "?1"), maxParams: 1,
+		nameFits: func(name string) bool { return len(name) <= 128 },
+		// It asks outside of the transaction, which an error might end.
+		describe:   func(ctx context.Context, _ session, t *table) error { return describePlain(ctx, pool, t) },
+		columnType: plainType,
+		number: func(c *column, text string) (any, error) {
+			if c.kind == change.Int {
+				return strconv.ParseInt(text, 10, 64)
+			}
+			return text, nil
+		},
+		refuses: func(err error) bool { return badData(sqlState(err)) },
+	}
+}
+
+func describePlain(ctx context.Context, pool *sql.DB, t *table) error {
+	found, err := pool.QueryContext(ctx, "SELECT * FROM "+t.quoted+" WHERE 1 = 0")
+	if err != nil {
+		t.doubt = err // no standard error tells that a table is missing
+		return pool.PingContext(ctx)
+	}
+	defer found.Close()
+	types, err := found.ColumnTypes()
+	for _, c := range types {
+		t.add(column{name: c.Name(), declared: c.DatabaseTypeName(), kind: kindByName(c.DatabaseTypeName())})
+	}
+	return err
+}
+
+// kindByName guesses from the name of a type what it holds.
+func kindByName(declared string) change.Type {
+	base, _, _ := strings.Cut(strings.ToUpper(declared), "(")
+	for word := range strings.FieldsSeq(base) {
+		switch word {
+		case "INT", "INTEGER", "TINYINT", "SMALLINT", "MEDIUMINT", "BIGINT", "INT2", "INT4", "INT8":
+			return change.Int
+		case "REAL", "FLOAT", "DOUBLE", "FLOAT4", "FLOAT8":
+			return change.Float
+		case "NUMERIC", "DECIMAL", "NUMBER":
+			return change.Decimal
+		case "BOOL", "BOOLEAN":
+			return change.Bool
+		case "BLOB", "BYTEA", "BINARY", "VARBINARY":
+			return change.Bytes
+		}
+	}
+	return change.Text
+}
+
+// plainType has no whole numbers, since it could not widen a column when a fraction comes.
+func plainType(c change.Column, _ int) string {
+	text := "VARCHAR(4000)"
+	if c.Key {
+		text = "VARCHAR(255)"
+	}
+	if c.Type == change.Int && c.Native != "" {
+		return "NUMERIC(20)"
+	}
+	return cmp.Or(map[change.Type]string{
+		change.Int: "NUMERIC(38,18)", change.Decimal: "NUMERIC(38,18)", change.Float: "DOUBLE PRECISION",
+	}[c.Type], text)
+}

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqldb
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/connect/change"
+	"github.com/millrace/millrace/connect/internal/rows"
+)
+
+// argument returns what a driver gets for a value. Texts stand for most types, so that the database does the parsing.
+func (d *dialect) argument(o *op, c *column, v rows.Value) (any, error) {
+	arg, err := d.convert(o, c, v)
+	if err != nil {
+		return nil, refusal{fmt.Errorf("column %q of type %s: %w", c.name, c.declared, err)}
+	}
+	return arg, nil
+}
+
+func (d *dialect) convert(o *op, c *column, v rows.Value) (any, error) {
+	switch {
+	case v.Null():
+		return nil, nil
+	case c.kind == change.JSON && !o.event: // in an event, a string holds the document
+		return string(v), nil
+	case c.kind == change.Text, c.kind == change.JSON:
+		return v.Text(), nil
+	case c.kind == change.Bytes:
+		return toBytes(v)
+	case string(v) == `""`: // an empty cell of a CSV file
+		return nil, nil
+	case c.kind == change.Bool:
+		return toBool(v)
+	case c.kind == change.Int, c.kind == change.Float, c.kind == change.Decimal:
+		return d.toNumber(c, v)
+	case v.Kind() != '"':
+		return nil, fmt.Errorf("%.100s is not a date or time in ISO 8601", v)
+	case c.kind == change.Timestamp:
+		return inUTC(v.Text()), nil
+	}
+	return v.Text(), nil
+}
+
+func toBytes(v rows.Value) (any, error) {
+	raw, err := base64.StdEncoding.AppendDecode([]byte{}, []byte(v.Text())) // nil would be NULL
+	if err != nil || v.Kind() != '"' {
+		return nil, errors.New("the value is not a string in base64")
+	}
+	return raw, nil
+}
+
+func toBool(v rows.Value) (any, error) {
+	switch strings.ToLower(v.Text()) {
+	case "true", "t", "yes", "y", "on", "1":
+		return true, nil
+	case "false", "f", "no", "n", "off", "0":
+		return false, nil
+	}
+	return nil, fmt.Errorf("%.100s is neither true nor false", v)
+}
+
+func (d *dialect) toNumber(c *column, v rows.Value) (any, error) {
+	text := v.Text()
+	switch {
+	case v.Kind() == 't':
+		text = "1"
+	case v.Kind() == 'f':
+		text = "0"
+	case c.kind == change.Int: // MySQL would round a fraction
+		whole, fraction, _ := strings.Cut(strings.TrimSpace(text), ".")
+		if digits := strings.TrimLeft(whole, "+-"); digits == "" || strings.Trim(digits, "0123456789") != "" || strings.Trim(fraction, "0") != "" {
+			return nil, fmt.Errorf("%.100s is not a whole number", v)
+		}
+		text = whole
+	}
+	return d.number(c, text)
+}
+
+// inUTC prepares a time for a column without a zone. PostgreSQL would ignore the zone, and MariaDB refuse it.
+func inUTC(text string) string {
+	if local, ok := strings.CutSuffix(text, "Z"); ok {
+		return local
+	}
+	if n := len(text); n >= len("2006-01-02T15:04:05+07:00") && (text[n-6] == '+' || text[n-6] == '-') {
+		if t, err := time.Parse(time.RFC3339, text); err == nil {
+			return t.UTC().Format("2006-01-02T15:04:05.999999999")
+		}
+	}
+	return text
+}
+
+// typeOf returns the narrowest type that holds a value, or "" for null.
+func typeOf(v rows.Value) change.Type {
+	switch v.Kind() {
+	case 't', 'f':
+		return change.Bool
+	case '"':
+		return change.Text
+	case '{', '[':
+		return change.JSON
+	case '0':
+		return numberType(v)
+	default:
+		return ""
+	}
+}
+
+func numberType(v rows.Value) change.Type {
+	const maxInt64 = "9223372036854775807"
+	digits := strings.TrimPrefix(string(v), "-")
+	switch {
+	case strings.ContainsAny(digits, "eE"):
+		return change.Float
+	case strings.Contains(digits, "."), len(digits) > len(maxInt64), len(digits) == len(maxInt64) && digits > maxInt64:
+		return change.Decimal
+	}
+	return change.Int
+}
+
+// wider returns a type that holds the values of two.
+func wider(a, b change.Type) change.Type {
+	numeric := func(t change.Type) bool { return t == change.Int || t == change.Decimal || t == change.Float }
+	switch {
+	case a == b, b == "":
+		return a
+	case a == "":
+		return b
+	case numeric(a) && numeric(b):
+		return change.Decimal
+	}
+	return change.Text
+}

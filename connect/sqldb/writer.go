@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqldb
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/connect"
+)
+
+// A writer collects records, and writes them with their offsets in transactions. None is open between its calls.
+type writer struct {
+	reader
+	task    *connect.Task
+	db      *database
+	ledger  *ledger
+	cursors map[connect.Partition]*cursor
+	tables  map[name]*table
+	ops     []op // not yet committed
+	bytes   int  // of their records
+}
+
+// batchBytes is the size of records at which a transaction is full.
+const batchBytes = 16 << 20
+
+func newWriter(s Sink, task *connect.Task, db *database) *writer {
+	return &writer{
+		reader: reader{Sink: s, dialect: db.dialect, shapes: map[string]*shape{}, names: map[[2]string]name{}},
+		task:   task, db: db,
+		ledger:  &ledger{db: db, table: db.newTable(parseName(s.Offsets)), connector: task.Connector},
+		cursors: map[connect.Partition]*cursor{}, tables: map[name]*table{},
+	}
+}
+
+func (w *writer) Write(ctx context.Context, records []connect.Record) error {
+	for _, r := range records {
+		o := op{record: r, from: w.cursors[r.Origin()]}
+		if o.from == nil {
+			return fmt.Errorf("partition %d of %s is written before it is resumed", r.Partition, r.Origin().Topic)
+		}
+		bad := w.read(&o)
+		// A truncation has a transaction of its own, and a task that stops at a record has written all before it.
+		if bad != nil || o.action == truncate {
+			if err := w.Flush(ctx); err != nil {
+				return err
+			}
+		}
+		if bad != nil {
+			if err := w.task.Reject(r, bad); err != nil {
+				return err
+			}
+			o.action = skip
+		}
+		w.ops, w.bytes = append(w.ops, o), w.bytes+len(r.Key)+len(r.Value)
+		if o.action == truncate || len(w.ops) >= w.BatchSize || w.bytes >= batchBytes {
+			if err := w.Flush(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (w *writer) Flush(ctx context.Context) error {
+	if len(w.ops) == 0 {
+		return nil
+	}
+	if len(w.tables) >= cacheLimit {
+		clear(w.tables)
+	}
+	err := w.sift(ctx, w.ops)
+	clear(w.ops)
+	w.ops, w.bytes = w.ops[:0], 0
+	return err
+}
+
+func (w *writer) Close() error { return w.db.close() }
+
+// sift commits ops. If the database refuses them, it commits each half in turn, down to the records that are at fault.
+// That also restores the order of the records, which a batch does not keep, and which a constraint may need.
+func (w *writer) sift(ctx context.Context, ops []op) error {
+	err := w.commit(ctx, ops)
+	if !refused(err) {
+		return err
+	}
+	if half := len(ops) / 2; half > 0 {
+		if err := w.sift(ctx, ops[:half]); err != nil {
+			return err
+		}
+		return w.sift(ctx, ops[half:])
+	}
+	if t := w.tables[ops[0].table]; t != nil { // somebody may have altered it so that the record fits
+		t.version = unread
+		if err = w.commit(ctx, ops); !refused(err) {
+			return err
+		}
+	}
+	if err := w.task.Reject(ops[0].record, fmt.Errorf("table %s: %w", ops[0].table, err)); err != nil {
+		return err
+	}
+	ops[0].action = skip
+	return w.commit(ctx, ops)
+}
+
+// An unfit is the error of a transaction that has found that a table must be changed first.
+type unfit struct {
+	table *table
+	ops   []*op
+}
+
+func (u unfit) Error() string {
+	return fmt.Sprintf("table %s does not get the columns that it is given", u.table.name)
+}
+
+// commit writes ops in one transaction, after it has made their tables fit.
+func (w *writer) commit(ctx context.Context, ops []op) error {
+	tables, err := w.tablesOf(ctx, ops)
+	if err != nil {
+		return err
+	}
+	if ops[0].action == truncate {
+		return w.truncate(ctx, tables[0], &ops[0])
+	}
+	for range 20 * (len(tables) + 1) { // other tasks may change the tables meanwhile
+		moved := advance{}
+		if err = w.db.transact(ctx, func(tx session) error { return w.apply(ctx, tx, tables, ops, moved) }); err == nil {
+			moved.committed()
+		}
+		u, ok := errors.AsType[unfit](err)
+		if !ok {
+			return err
+		}
+		if err := w.evolve(ctx, u.table, u.ops); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// tablesOf returns the tables of ops, in the order in which they are locked.
+func (w *writer) tablesOf(ctx context.Context, ops []op) ([]*table, error) {
+	used := map[name]*table{}
+	for i := range ops {
+		n := ops[i].table
+		if ops[i].action == skip || used[n] != nil {
+			continue
+		}
+		if w.tables[n] == nil {
+			if err := w.ledger.ensure(ctx, n.String(), wholeTable); err != nil {
+				return nil, err
+			}
+			w.tables[n] = w.db.newTable(n)
+		}
+		used[n] = w.tables[n]
+	}
+	return slices.SortedFunc(maps.Values(used), func(a, b *table) int { return cmp.Compare(a.id, b.id) }), nil
+}
+
+func (w *writer) apply(ctx context.Context, tx session, tables []*table, ops []op, moved advance) error {
+	for _, t := range tables {
+		e, err := w.ledger.share(ctx, tx, t.id)
+		if err == nil && e.version != t.version {
+			err = w.refresh(ctx, tx, t, e)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	live := w.live(ops, moved)
+	if err := moved.save(ctx, tx, w.ledger); err != nil {
+		return err
+	}
+	for _, t := range tables {
+		if g, err := w.growthOf(t, live[t]); err != nil {
+			return err
+		} else if g.needed() {
+			return unfit{t, live[t]}
+		}
+	}
+	for _, t := range tables {
+		b := batch{dialect: w.dialect, tx: tx, table: t}
+		if err := b.write(ctx, live[t]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// refresh reads a table again, whose entry the transaction has locked.
+func (w *writer) refresh(ctx context.Context, tx session, t *table, e entry) (err error) {
+	if t.state, err = stateOf[tableState](e); err != nil {
+		return err
+	}
+	t.version = e.version
+	return w.db.read(ctx, tx, t)
+}
+
+// live moves the cursors, and returns for each table the ops that no truncation has overtaken.
+func (w *writer) live(ops []op, moved advance) map[*table][]*op {
+	live := map[*table][]*op{}
+	for i := range ops {
+		o := &ops[i]
+		at := moved.pass(o)
+		if o.action == skip {
+			continue
+		}
+		t := w.tables[o.table]
+		p, time := at.Tables[t.id], o.time
+		if o.record.Value == nil { // a tombstone follows its deletion
+			time = p.Latest
+		}
+		if t.state.Topic == at.name && t.state.Truncation.Covers(p.Met, time) {
+			continue
+		}
+		if p.Latest < time && (o.event || t.state.Truncation.Hash != 0) {
+			at.Tables[t.id] = progress{p.Met, time}
+		}
+		live[t] = append(live[t], o)
+	}
+	return live
+}
