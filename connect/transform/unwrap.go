@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package transform
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/change"
+	"github.com/millrace/millrace/internal/jsondoc"
+)
+
+// unwrap is Debezium's ExtractNewRecordState.
+type unwrap struct {
+	Mode          string   `connect:"delete.tombstone.handling.mode" oneof:"tombstone,drop,rewrite,rewrite-with-tombstone,delete-to-tombstone" doc:"What becomes of a deletion and its tombstone; tombstone by default."`
+	Deletes       string   `connect:"delete.handling.mode" oneof:"drop,rewrite,none" doc:"The older option for deletions."`
+	DropTombstone string   `connect:"drop.tombstones" oneof:"true,false" doc:"The older option for tombstones."`
+	Fields        []string `connect:"add.fields" doc:"Fields of the event to add to the row, such as op, table or source.ts_ms; field:name renames one."`
+	FieldPrefix   string   `connect:"add.fields.prefix" default:"__" doc:"The beginning of their names."`
+	Headers       []string `connect:"add.headers" doc:"Fields of the event to add as headers."`
+	HeaderPrefix  string   `connect:"add.headers.prefix" default:"__" doc:"The beginning of their names."`
+	Route         string   `connect:"route.by.field" doc:"The field of the row that names the new topic."`
+	side
+}
+
+// A deletion says what becomes of the two records of a deleted row.
+type deletion struct {
+	event         string // "drop", "rewrite", or "none" for a tombstone in its place
+	keepTombstone bool
+}
+
+var deletions = map[string]deletion{
+	"drop": {"drop", false}, "rewrite": {"rewrite", false}, "rewrite-with-tombstone": {"rewrite", true},
+	"tombstone": {"none", false}, "delete-to-tombstone": {"none", false},
+}
+
+// An addition is a field of the event that is added under a name.
+type addition struct {
+	name  string
+	paths []path // the first that the event has counts
+}
+
+func additions(items []string, prefix string) []addition {
+	all := make([]addition, len(items))
+	for i, item := range items {
+		field, name, _ := strings.Cut(item, ":")
+		field = strings.TrimSpace(field)
+		all[i] = addition{prefix + cmp.Or(strings.TrimSpace(name), strings.ReplaceAll(field, ".", "_")), []path{strings.Split(field, ".")}}
+		if !strings.Contains(field, ".") {
+			all[i].paths = append(all[i].paths, path{"source", field}, path{"transaction", field})
+		}
+	}
+	return all
+}
+
+func (a addition) of(event jsondoc.Object) jsondoc.Value {
+	for _, p := range a.paths {
+		if v, _ := p.get(event); v != nil { // a path through another type leads to nothing
+			return v
+		}
+	}
+	return nil
+}
+
+// An unwrapper is the step of unwrap.
+type unwrapper struct {
+	deletion
+	fields, headers []addition
+	route           string
+	event, row      jsondoc.Object
+}
+
+func (t unwrap) Step() (connect.Step, error) {
+	u := &unwrapper{
+		deletion: deletions[cmp.Or(t.Mode, "tombstone")], route: t.Route,
+		fields: additions(t.Fields, t.FieldPrefix), headers: additions(t.Headers, t.HeaderPrefix),
+	}
+	if t.Deletes != "" || t.DropTombstone != "" {
+		if t.Mode != "" {
+			return nil, errors.New("delete.tombstone.handling.mode replaces delete.handling.mode and drop.tombstones: remove those")
+		}
+		u.deletion = deletion{cmp.Or(t.Deletes, "drop"), t.DropTombstone == "false"}
+	}
+	return u.step, nil
+}
+
+// step leaves a record that is no change event as it is.
+func (u *unwrapper) step(r *connect.Record) (bool, error) {
+	if r.Value == nil {
+		return u.keepTombstone, nil
+	}
+	v, _ := jsondoc.Parse(r.Value)
+	u.event = v.Fields(u.event)
+	if u.event.Get("op") == nil || u.event.Get("source").Kind() != jsondoc.KindObject {
+		return true, nil
+	}
+	row, deleted := u.event.Get("after"), false
+	switch op := change.Op(u.event.Get("op").Text()); {
+	case op == change.Delete && u.deletion.event != "drop":
+		row, deleted = u.event.Get("before"), true
+	case op != change.Read && op != change.Create && op != change.Update:
+		return false, nil
+	case row.Kind() != jsondoc.KindObject:
+		return false, fmt.Errorf("value: after is %s, not a row", row.Kind())
+	}
+	u.row = row.Fields(u.row)
+	if topic := u.row.Get(u.route).Data(); u.route != "" && len(topic) > 0 {
+		r.Topic = string(topic)
+	}
+	r.Headers = slices.Grow(slices.Clip(r.Headers), len(u.headers))
+	for _, a := range u.headers {
+		r.Headers = append(r.Headers, connect.Header{Key: a.name, Value: a.of(u.event).Data()})
+	}
+	r.Value = u.value(deleted)
+	return true, nil
+}
+
+func (u *unwrapper) value(deleted bool) []byte {
+	if deleted && u.deletion.event == "none" {
+		return nil
+	}
+	if u.deletion.event == "rewrite" {
+		u.row = u.row.Set("__deleted", jsondoc.String(strconv.FormatBool(deleted)))
+	}
+	for _, a := range u.fields {
+		u.row = u.row.Set(a.name, a.of(u.event))
+	}
+	return u.row.Value()
+}
