@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mysql
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	proto "github.com/go-mysql-org/go-mysql/mysql"
+	"github.com/go-mysql-org/go-mysql/replication"
+)
+
+const firstPos = 4 // of the first event in a file
+
+// A binlog reads the binary log as a replica does, on the caller's goroutine. The library's BinlogSyncer can't tell
+// when the server is idle, and ends by a KILL that may hit another client's connection after a restart of the server.
+type binlog struct {
+	server *server
+	id     uint32       // the server ends an earlier connection with the same id
+	idle   func() error // see socket
+
+	conn   *conn
+	parser *replication.BinlogParser
+	at     point  // after the last event
+	stamp  string // who made at.File and when
+	ended  bool   // the last event was the proper end of a file
+
+	unpacked []*replication.BinlogEvent // the rest of a compressed transaction
+	bodies   [][]byte                   // the rows of the rows events that are parsed but not returned yet
+}
+
+// An event is one of the log. The rows of a rows event are not decoded yet.
+type event struct {
+	*replication.BinlogEvent
+	rows []byte
+}
+
+// open connects, and reads up to the first event after from.
+func (b *binlog) open(ctx context.Context, from point) (err error) {
+	b.close()
+	if b.conn, err = b.server.dialer.dial(ctx); err != nil {
+		return err
+	}
+	b.conn.socket.idle, b.conn.socket.timeout = b.idle, b.server.dialer.timeout
+	b.at, b.stamp, b.unpacked, b.bodies = from, "", nil, nil
+	if from.Pos > math.MaxUint32 { // the request has no room for it
+		b.at.Pos = firstPos
+	}
+	b.newParser()
+	err = b.request()
+	for err == nil && (b.stamp == "" || b.at.before(from)) {
+		_, err = b.next(ctx)
+	}
+	return err
+}
+
+func (b *binlog) close() {
+	if b.conn != nil {
+		b.conn.close()
+		b.conn = nil
+	}
+}
+
+func (b *binlog) newParser() {
+	b.parser = replication.NewBinlogParser()
+	if b.conn.mariaDB() {
+		b.parser.SetFlavor(proto.MariaDBFlavor)
+	}
+	b.parser.SetVerifyChecksum(true)
+	b.parser.SetTimestampStringLocation(time.UTC)
+	b.parser.SetRenderJSONAsMySQLText(true)
+	b.parser.SetPayloadDecoderConcurrency(1)
+	b.parser.SetRowsEventDecodeFunc(func(e *replication.RowsEvent, data []byte) error {
+		n, err := e.DecodeHeader(data)
+		b.bodies = append(b.bodies, data[n:])
+		return err
+	})
+}
+
+// request sends COM_BINLOG_DUMP.
+//
+//	command byte | pos uint32 | flags uint16 | id uint32 | file
+func (b *binlog) request() error {
+	err := b.conn.exec(fmt.Sprintf("SET @master_binlog_checksum = 'NONE', @source_binlog_checksum = 'NONE', @mariadb_slave_capability = 4, "+
+		"@master_heartbeat_period = %d, @source_heartbeat_period = %[1]d", min(b.server.dialer.timeout/4, 5*time.Second)))
+	if err != nil {
+		return err
+	}
+	var flags uint16
+	if b.conn.mariaDB() { // from 11.4 on, events lack their position: all must be counted
+		flags = replication.BINLOG_SEND_ANNOTATE_ROWS_EVENT
+	}
+	packet := binary.LittleEndian.AppendUint32([]byte{0, 0, 0, 0, proto.COM_BINLOG_DUMP}, uint32(b.at.Pos))
+	packet = binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint16(packet, flags), b.id)
+	b.conn.client.ResetSequence()
+	return b.conn.client.WritePacket(append(packet, b.at.File...))
+}
+
+// next waits for an event. It leaves out heartbeats and rotations, and unpacks compressed transactions.
+func (b *binlog) next(ctx context.Context) (event, error) {
+	for len(b.unpacked) == 0 {
+		e, err := b.read()
+		if code(err) == proto.ER_MASTER_FATAL_ERROR_READING_BINLOG && strings.Contains(err.Error(), "truncated in the middle of event") {
+			return b.skipTorn(ctx, err)
+		}
+		if err != nil {
+			return event{}, fmt.Errorf("read the binary log at %v: %w", b.at, err)
+		}
+		switch body := e.Event.(type) {
+		case *replication.HeartbeatEvent:
+		case *replication.RotateEvent:
+			b.rotate(point{string(body.NextLogName), body.Position}, e.Header.Timestamp != 0)
+		case *replication.TransactionPayloadEvent:
+			b.advance(e.Header)
+			b.unpacked = body.Events
+		default:
+			b.advance(e.Header)
+			return b.withRows(e), nil
+		}
+	}
+	e := b.unpacked[0]
+	b.unpacked = b.unpacked[1:]
+	return b.withRows(e), nil
+}
+
+func (b *binlog) withRows(e *replication.BinlogEvent) event {
+	if _, ok := e.Event.(*replication.RowsEvent); !ok {
+		return event{e, nil}
+	}
+	rows := b.bodies[0]
+	b.bodies = b.bodies[1:]
+	return event{e, rows}
+}
+
+func (b *binlog) read() (e *replication.BinlogEvent, err error) {
+	packet, err := b.conn.client.ReadPacket()
+	switch {
+	case err != nil:
+		return nil, b.conn.explain(err)
+	case len(packet) > 0 && packet[0] == proto.ERR_HEADER:
+		return nil, b.conn.client.HandleErrorPacket(packet)
+	case len(packet) == 0 || packet[0] != proto.OK_HEADER:
+		return nil, errors.New("the server has stopped sending it")
+	}
+	defer func() {
+		if cause := recover(); cause != nil { // the parser trusts the lengths in an event
+			err = fmt.Errorf("malformed event: %v", cause)
+		}
+	}()
+	e, err = b.parser.Parse(packet[1:])
+	if bad, ok := errors.AsType[*replication.EventError](err); ok { // its text has all the event's data
+		err = fmt.Errorf("malformed %v: %s", bad.Header.EventType, bad.Err)
+	}
+	return e, err
+}
+
+// advance moves past an event. Its header has the low 32 bits of its end, or 0.
+func (b *binlog) advance(h *replication.EventHeader) {
+	describes := h.EventType == replication.FORMAT_DESCRIPTION_EVENT
+	if describes {
+		b.stamp = fmt.Sprintf("server %d at %s", h.ServerID, time.Unix(int64(h.Timestamp), 0).UTC().Format(time.RFC3339))
+	}
+	b.ended = h.EventType == replication.STOP_EVENT
+	end := b.at.Pos + uint64(h.EventSize)
+	if h.LogPos == uint32(end) || h.LogPos == 0 && !describes && h.Flags&replication.LOG_EVENT_ARTIFICIAL_F == 0 {
+		b.at.Pos = end
+	} else {
+		b.at.Pos = max(b.at.Pos, uint64(h.LogPos))
+	}
+}
+
+// rotate goes on in another file. logged says that the event is the end of the old file, and not made up by the server.
+func (b *binlog) rotate(to point, logged bool) {
+	if to.File == b.at.File {
+		return
+	}
+	if !logged && !b.ended && b.server.settings["sync_binlog"] != "1" {
+		b.server.log.Warn("the server has crashed, and its sync_binlog is not 1: if its machine went down, the binary log may lack "+
+			"committed changes; delete the connector's offsets to take new snapshots", "end", b.at)
+	}
+	b.at = to
+}
+
+// skipTorn goes on in the next file, after an event that MariaDB was writing when it crashed. The server has rolled
+// its transaction back, but leaves it in the log. skipTorn returns an event that stands for the new file's first.
+func (b *binlog) skipTorn(ctx context.Context, cause error) (event, error) {
+	files, err := b.server.logFiles()
+	i := slices.IndexFunc(files, func(end point) bool { return end.File == b.at.File })
+	if err != nil || i < 0 || i == len(files)-1 {
+		return event{}, errors.Join(fmt.Errorf("read the binary log at %v: %w", b.at, cause), err)
+	}
+	b.server.log.Warn("the binary log ends in half a transaction, as after a crash: going on with the next file", "end", b.at)
+	b.rotate(point{files[i+1].File, firstPos}, false)
+	first := &replication.BinlogEvent{Header: &replication.EventHeader{}, Event: &replication.FormatDescriptionEvent{}}
+	return event{first, nil}, b.open(ctx, b.at)
+}

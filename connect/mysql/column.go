@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mysql
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	proto "github.com/go-mysql-org/go-mysql/mysql"
+
+	"github.com/millrace/millrace/connect/change"
+)
+
+// A column is what is stored of one.
+type column struct {
+	Name    string `json:"name"`
+	Native  string `json:"type"` // COLUMN_TYPE of the information schema
+	Charset string `json:"charset,omitempty"`
+	Key     bool   `json:"key,omitempty"`
+}
+
+// A kind is what the types of one name share.
+type kind struct {
+	form change.Type
+	wire byte // the type in a table map
+	size int  // bytes of an integer, or of a type with a binary form of its own
+}
+
+func kindOf(base string) (kind, bool) {
+	switch base {
+	case "tinyint":
+		return kind{change.Int, proto.MYSQL_TYPE_TINY, 1}, true
+	case "smallint":
+		return kind{change.Int, proto.MYSQL_TYPE_SHORT, 2}, true
+	case "mediumint":
+		return kind{change.Int, proto.MYSQL_TYPE_INT24, 3}, true
+	case "int":
+		return kind{change.Int, proto.MYSQL_TYPE_LONG, 4}, true
+	case "bigint":
+		return kind{change.Int, proto.MYSQL_TYPE_LONGLONG, 8}, true
+	case "bit":
+		return kind{change.Int, proto.MYSQL_TYPE_BIT, 8}, true
+	case "year":
+		return kind{change.Int, proto.MYSQL_TYPE_YEAR, 2}, true
+	case "decimal":
+		return kind{change.Decimal, proto.MYSQL_TYPE_NEWDECIMAL, 0}, true
+	case "float":
+		return kind{change.Float, proto.MYSQL_TYPE_FLOAT, 4}, true
+	case "double":
+		return kind{change.Float, proto.MYSQL_TYPE_DOUBLE, 8}, true
+	case "date":
+		return kind{change.Date, proto.MYSQL_TYPE_DATE, 0}, true
+	case "time":
+		return kind{change.Time, proto.MYSQL_TYPE_TIME2, 0}, true
+	case "datetime":
+		return kind{change.Timestamp, proto.MYSQL_TYPE_DATETIME2, 0}, true
+	case "timestamp":
+		return kind{change.Instant, proto.MYSQL_TYPE_TIMESTAMP2, 0}, true
+	case "char", "enum", "set":
+		return kind{change.Text, proto.MYSQL_TYPE_STRING, 0}, true
+	case "uuid", "inet6":
+		return kind{change.Text, proto.MYSQL_TYPE_STRING, 16}, true
+	case "inet4":
+		return kind{change.Text, proto.MYSQL_TYPE_STRING, 4}, true
+	case "varchar":
+		return kind{change.Text, proto.MYSQL_TYPE_VARCHAR, 0}, true
+	case "tinytext", "text", "mediumtext", "longtext":
+		return kind{change.Text, proto.MYSQL_TYPE_BLOB, 0}, true
+	case "binary":
+		return kind{change.Bytes, proto.MYSQL_TYPE_STRING, 0}, true
+	case "varbinary":
+		return kind{change.Bytes, proto.MYSQL_TYPE_VARCHAR, 0}, true
+	case "tinyblob", "blob", "mediumblob", "longblob":
+		return kind{change.Bytes, proto.MYSQL_TYPE_BLOB, 0}, true
+	case "json":
+		return kind{change.JSON, proto.MYSQL_TYPE_JSON, 0}, true
+	case "vector":
+		return kind{change.Bytes, proto.MYSQL_TYPE_VECTOR, 0}, true
+	case "geometry", "point", "linestring", "polygon", "multipoint", "multilinestring", "multipolygon", "geometrycollection", "geomcollection":
+		return kind{change.Bytes, proto.MYSQL_TYPE_GEOMETRY, 0}, true
+	}
+	return kind{}, false
+}
+
+// A field is a column that is ready to convert values.
+type field struct {
+	kind
+	name     string
+	base     string // "decimal" of "decimal(12,2) unsigned"
+	length   int    // 12 of it
+	unsigned bool
+	labels   []string // of an ENUM or SET
+	charset  *charset
+	text     []byte // room for a value
+}
+
+func newField(c column) (field, error) {
+	t := split(c.Native, true)
+	f := field{name: c.Name, base: t.next()}
+	var known bool
+	f.kind, known = kindOf(f.base)
+	// MariaDB tells in a comment of COMPRESSED, and of the times of its version 5.3.
+	if labelled := f.base == "enum" || f.base == "set"; !known || !labelled && strings.Contains(c.Native, "/*") {
+		return f, fmt.Errorf("column %s has the type %s, which the connector can't read: change it, or exclude the table", quote(c.Name), c.Native)
+	}
+	f.unsigned = t.has("unsigned") || f.base == "bit"
+	for _, one := range t {
+		if one.quoted {
+			f.labels = append(f.labels, one.text)
+		}
+	}
+	if t.take("(") {
+		f.length, _ = strconv.Atoi(t.next()) // 0 for a label
+	}
+	return f, nil
+}
+
+// selected returns the expression for a snapshot. The server would round floats, and fill decimals with zeros.
+func (f *field) selected() string {
+	switch {
+	case f.form == change.Float:
+		return quote(f.name) + " * 1e0"
+	case f.form == change.Decimal, f.base == "bit":
+		return quote(f.name) + " + 0"
+	case f.form == change.Text && f.size > 0:
+		return "UNHEX(HEX(" + quote(f.name) + "))"
+	}
+	return quote(f.name)
+}
+
+// takes reports whether a type in a table map is the field's.
+func (f *field) takes(wire byte) bool {
+	return wire == f.wire || f.base == "vector" && wire == proto.MYSQL_TYPE_VARCHAR // MariaDB's
+}

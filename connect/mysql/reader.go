@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/change"
+)
+
+const (
+	maxHeld     = 16 << 20 // bytes of a transaction's rows in memory; a larger one is read twice
+	maxPrepared = 256      // XA transactions in memory; the others are read twice
+)
+
+// A reader is one run of a source.
+type reader struct {
+	Source
+	catalog
+	log     *slog.Logger
+	filter  filter
+	encoder *change.Encoder
+
+	binlog, again binlog // again reads a transaction a second time
+	ahead         lookahead
+	at            position
+	prepared      map[string]held
+
+	listed   []name // the server's tables at a restart; see catchUp
+	listedAt point
+	pending  bool // a snapshot may be due
+
+	before, after change.Row
+}
+
+// A held transaction has been read to its end.
+type held struct {
+	*transaction
+	steps []step // those that may concern the connector; nil if they are too large
+	bytes int
+}
+
+func capture(ctx context.Context, s Source, log *slog.Logger, out connect.Output) error {
+	to, err := s.address()
+	if err != nil {
+		return err
+	}
+	d := &dialer{address: to, tlsOptional: s.SSLMode == "preferred", timeout: s.Timeout, lockWait: s.LockTimeout}
+	if d.tls, err = s.tlsConfig(to.host); err != nil {
+		return err
+	}
+	srv := &server{dialer: d, log: log, charsets: map[string]*charset{}}
+	if srv.conn, err = d.dial(ctx); err != nil {
+		return err
+	}
+	defer srv.close()
+	if err := srv.check(); err != nil {
+		return err
+	}
+	replicaID := func() uint32 { return rand.Uint32() | 1<<31 }
+	r := &reader{
+		Source: s, log: log, encoder: change.NewEncoder(out), prepared: map[string]held{}, pending: true,
+		catalog: catalog{out: out, server: srv, prefix: s.Prefix, tables: map[name]*table{}},
+		binlog:  binlog{server: srv, id: cmp.Or(s.ServerID, replicaID()), idle: out.Commit},
+		again:   binlog{server: srv, id: replicaID(), idle: out.Commit},
+		ahead:   lookahead{binlog: binlog{server: srv, id: replicaID()}, last: map[name]point{}},
+	}
+	defer r.binlog.close()
+	if r.filter, err = s.filter(srv.fold(name{Database: to.database}).Database); err != nil {
+		return err
+	}
+	if err := r.start(ctx); err != nil {
+		return err
+	}
+	log.Info("reading the binary log", "server", to.target, "version", srv.client.GetServerVersion(), "from", r.at.point)
+	for err == nil {
+		err = r.advance(ctx)
+	}
+	return err
+}
+
+// advance sends the snapshots that are due, and the next transaction.
+func (r *reader) advance(ctx context.Context) error {
+	if err := r.catchUp(); err != nil {
+		return err
+	}
+	if err := r.snapshots(ctx); err != nil {
+		return err
+	}
+	tx, err := r.read(ctx, &r.binlog)
+	if err != nil {
+		return err
+	}
+	switch {
+	case tx.prepared:
+		r.prepare(tx)
+	case tx.decision != other:
+		err = r.decide(ctx, tx.transaction)
+	default:
+		err = r.send(ctx, tx, tx.transaction)
+	}
+	if err != nil || r.at.point == r.binlog.at { // the server makes up some events
+		return err
+	}
+	r.at.point, r.at.Steps, r.at.Stamp = r.binlog.at, 0, r.binlog.stamp
+	return r.mark()
+}
+
+// catchUp discovers the tables that were listed at a restart, once the log has had its chance to tell of their creation.
+// They have come by a change of the options or privileges.
+func (r *reader) catchUp() error {
+	if r.listed == nil || r.at.before(r.listedAt) {
+		return nil
+	}
+	names := slices.DeleteFunc(r.listed, func(n name) bool { return r.tables[n] != nil })
+	r.listed, r.pending = nil, true
+	return r.discover(names)
+}
+
+// read reads a transaction to its end.
+func (r *reader) read(ctx context.Context, from *binlog) (h held, err error) {
+	h.transaction, err = from.transaction(ctx, func(s step) error {
+		if s.number%1024 == 1023 { // earlier transactions don't wait for a long one
+			if err := r.out.Commit(); err != nil {
+				return err
+			}
+		}
+		if s.rows != nil && !r.wants(r.nameIn(s)) {
+			return nil
+		}
+		if h.bytes += len(s.data) + 1024; h.bytes <= maxHeld {
+			h.steps = append(h.steps, s)
+		} else {
+			h.steps = nil
+		}
+		return nil
+	})
+	return h, err
+}
+
+func (r *reader) wants(n name) bool { return r.tables[n] != nil || r.filter.has(n) }
+
+func (r *reader) nameIn(s step) name {
+	return r.server.fold(name{string(s.rows.Table.Schema), string(s.rows.Table.Table)})
+}
+
+// send applies the steps of tx that were not sent before a restart. They take effect with commit, which is another
+// transaction if tx was prepared.
+func (r *reader) send(ctx context.Context, tx held, commit *transaction) error {
+	if tx.bytes == 0 {
+		return nil
+	}
+	r.encoder.At(change.Origin{Time: commit.time, File: commit.start.File, Pos: commit.start.Pos, GTID: commit.gtid})
+	apply := func(s step) (err error) {
+		switch {
+		case s.number < r.at.Steps || tx.rolledBack(s):
+			return nil
+		case s.rows != nil:
+			err = r.applyRows(ctx, s)
+		default:
+			err = r.applyStatement(ctx, s.statement)
+		}
+		if r.at.Steps = s.number + 1; err != nil {
+			return err
+		}
+		return r.mark()
+	}
+	if tx.bytes > maxHeld {
+		defer r.again.close()
+		if err := r.again.open(ctx, tx.start); err != nil {
+			return err
+		}
+		_, err := r.again.transaction(ctx, apply)
+		return err
+	}
+	for _, s := range tx.steps {
+		if err := apply(s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prepare puts an XA transaction aside.
+func (r *reader) prepare(tx held) {
+	if len(r.prepared) < maxPrepared && tx.bytes <= maxHeld/maxPrepared {
+		r.prepared[tx.xid] = tx
+	}
+	starts := map[string]point{tx.xid: tx.start}
+	maps.Copy(starts, r.at.Prepared)
+	r.at.Prepared = starts
+}
+
+// decide applies XA COMMIT or XA ROLLBACK.
+func (r *reader) decide(ctx context.Context, decision *transaction) (err error) {
+	start, known := r.at.Prepared[decision.xid]
+	tx, inMemory := r.prepared[decision.xid]
+	switch {
+	case decision.decision == xaRollback:
+	case !known:
+		err = r.repair("an XA transaction that was prepared before the connector's first start has committed", r.names()...)
+	case inMemory:
+		err = r.send(ctx, tx, decision)
+	default:
+		defer r.again.close()
+		if err = r.again.open(ctx, start); err == nil {
+			tx, err = r.read(ctx, &r.again)
+		}
+		if err == nil {
+			err = r.send(ctx, tx, decision)
+		}
+	}
+	r.at.Prepared = maps.Clone(r.at.Prepared)
+	delete(r.at.Prepared, decision.xid)
+	delete(r.prepared, decision.xid)
+	return err
+}

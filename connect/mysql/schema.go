@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mysql
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/go-mysql-org/go-mysql/replication"
+)
+
+// applyStatement follows a statement that concerns tables.
+func (r *reader) applyStatement(ctx context.Context, s statement) error {
+	names := s.tables
+	switch {
+	case s.verb == incident:
+		return r.repair("the server has logged an incident: its binary log lacks changes", r.names()...)
+	case s.verb == write:
+		return r.repair("a session has logged a statement in place of rows: it needs binlog_format=ROW", names...)
+	case s.verb == drop && names[0].Table == "":
+		names = slices.DeleteFunc(r.names(), func(n name) bool { return n.Database != s.tables[0].Database })
+	}
+	for _, n := range names {
+		if t := r.tables[n]; t == nil && !r.filter.has(n) || t != nil && !r.concerns(t) {
+			continue
+		}
+		if err := r.applyTo(ctx, n, s.verb); err != nil {
+			return fmt.Errorf("table %v at %v: %w", n, r.at.point, err)
+		}
+	}
+	return nil
+}
+
+func (r *reader) applyTo(ctx context.Context, n name, v verb) error {
+	t := r.tables[n]
+	exists := t != nil && len(t.Columns) > 0
+	switch {
+	case v == create, v == createIfMissing && !exists && (t != nil || !slices.Contains(r.listed, n)):
+		if err := r.put(created, n); err != nil {
+			return err
+		}
+		return r.resolve(ctx, r.tables[n], nil)
+	case v == drop && t != nil:
+		if err := r.bury(t); err != nil {
+			return err
+		}
+		return r.forget(n)
+	case v == drop:
+	case v == redefine && r.snapshotsAltered():
+		r.pending = true
+		return r.put(due, n)
+	case v == redefine && (t == nil || t.State != created):
+		if err := r.put(altered, n); err != nil {
+			return err
+		}
+		return r.resolve(ctx, r.tables[n], nil)
+	case t == nil:
+		return r.meet(n)
+	case v == truncate && exists:
+		return r.encoder.Truncate(t.events)
+	}
+	return nil
+}
+
+// meet starts to follow a table that the log tells of, but not of its creation.
+func (r *reader) meet(n name) error {
+	if r.changesOnly() {
+		return r.put(altered, n)
+	}
+	r.pending = true
+	return r.put(due, n)
+}
+
+// bury tells that a table is gone, by a truncation without columns.
+func (r *reader) bury(t *table) error {
+	known := len(t.Columns) > 0
+	if err := r.adopt(t, definition{}); err != nil || !known {
+		return err
+	}
+	return r.encoder.Truncate(t.events)
+}
+
+// repair makes snapshots due for tables whose changes the log does not tell.
+func (r *reader) repair(cause string, names ...name) error {
+	for _, n := range names {
+		if t := r.tables[n]; t != nil && r.concerns(t) {
+			r.log.Warn("the table needs a new snapshot", "table", n, "cause", cause, "at", r.at.point)
+			r.pending = true
+			if err := r.set(t, due); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// accept adopts a definition that the server has now.
+func (r *reader) accept(t *table, d definition) error {
+	if err := r.server.vet(t.name, d); err != nil {
+		return err
+	}
+	return r.adopt(t, d)
+}
+
+// resolve finds the definition that a table has in the current transaction. That is the server's, if the rest of the
+// log does not change it, or else that of the table map m. If neither serves, a snapshot is due. Without a map, resolve
+// may leave the table as it is until its next rows.
+func (r *reader) resolve(ctx context.Context, t *table, m *replication.TableMapEvent) error {
+	if err := r.out.Commit(); err != nil { // the look ahead may be long
+		return err
+	}
+	was := t.definition
+	now, at, err := r.server.define(t.name)
+	if err != nil {
+		return err
+	}
+	changes, err := r.ahead.changes(ctx, t.name, r.binlog.at, at)
+	switch {
+	case err != nil:
+		return err
+	case !changes && now.rowless:
+		return r.set(t, rowless)
+	case t.State == following && r.snapshotsAltered() && !slices.Equal(was.Columns, now.Columns):
+		return r.repair("its columns have changed without a statement in the log", t.name)
+	case !changes && len(now.Columns) > 0:
+		if err := r.accept(t, now); err != nil {
+			return err
+		}
+		if m == nil || t.fits(m) {
+			return r.follow(t)
+		}
+	}
+	if m == nil {
+		return nil
+	}
+	if len(m.ColumnName) == 0 {
+		return r.repair("its columns at the time of these rows are unknown: SET GLOBAL binlog_row_metadata = 'FULL' to have them logged", t.name)
+	}
+	then, err := r.server.definitionIn(m, slices.Concat(was.Columns, now.Columns))
+	if err == nil {
+		err = r.adopt(t, then)
+	}
+	if err != nil {
+		return err
+	}
+	return r.follow(t)
+}
+
+// follow stores that a table's definition holds. A new table's topic begins with its columns.
+func (r *reader) follow(t *table) error {
+	if t.State == created {
+		if err := r.encoder.Truncate(t.events); err != nil {
+			return err
+		}
+	}
+	return r.set(t, following)
+}
+
+// A lookahead knows the statements of a stretch of the log that the reader has not reached.
+type lookahead struct {
+	binlog binlog
+	last   map[name]point // the end of the last statement that changed the definition of a table or database
+}
+
+// changes reports whether a statement between two points changes the definition of a table. from never goes back.
+func (l *lookahead) changes(ctx context.Context, n name, from, to point) (bool, error) {
+	b := &l.binlog
+	if b.at.before(from) {
+		b.at = from
+		clear(l.last)
+	}
+	if b.at.before(to) {
+		defer b.close()
+		if err := b.open(ctx, b.at); err != nil {
+			return false, err
+		}
+	}
+	for b.at.before(to) {
+		_, err := b.transaction(ctx, func(s step) error {
+			if v := s.statement.verb; v == create || v == createIfMissing || v == drop || v == redefine {
+				for _, changed := range s.statement.tables {
+					l.last[changed] = b.at
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return false, err
+		}
+	}
+	return from.before(l.last[n]) || from.before(l.last[name{Database: n.Database}]), nil
+}

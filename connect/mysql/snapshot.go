@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mysql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	proto "github.com/go-mysql-org/go-mysql/mysql"
+
+	"github.com/millrace/millrace/connect/change"
+)
+
+// errMoved says that a snapshot must begin again.
+var errMoved = errors.New("the table keeps changing its definition, or the server its position")
+
+// snapshots sends the snapshots that are due. A table stays due until its last row is sent, so a commit may come at any
+// time, and a restart begins again with that table.
+func (r *reader) snapshots(ctx context.Context) error {
+	if !r.pending {
+		return nil
+	}
+	var c *conn
+	for _, n := range r.names() {
+		t := r.tables[n]
+		if t.State != due {
+			continue
+		}
+		var err error
+		if c == nil {
+			if c, err = r.server.dialer.dial(ctx); err != nil {
+				return err
+			}
+			defer c.close()
+			r.binlog.close() // the server would hold a file open, and a proxy end the connection
+		}
+		if err = r.retry(ctx, func() error { return r.snapshot(c, t) }); err != nil {
+			return fmt.Errorf("snapshot of %v: %w", n, err)
+		}
+	}
+	if r.pending = false; c == nil {
+		return nil
+	}
+	return r.open(ctx, r.at.Pos)
+}
+
+func (r *reader) retry(ctx context.Context, try func() error) error {
+	for pause := time.Millisecond; ; pause *= 2 {
+		err := try()
+		if again := errors.Is(err, errMoved) || isGone(err) || code(err) == proto.ER_TABLE_DEF_CHANGED; !again || pause > 5*time.Second {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(pause):
+		}
+	}
+}
+
+func (r *reader) snapshot(c *conn, t *table) (err error) {
+	if err := r.out.Commit(); err != nil { // locks may take a while
+		return err
+	}
+	d, at, err := r.server.define(t.name)
+	if err != nil {
+		return err
+	}
+	if len(d.Columns) == 0 {
+		return r.snapshotNothing(t, d, at)
+	}
+	defer func() {
+		if err == nil || code(err) != 0 || errors.Is(err, errMoved) { // else the connection may be inside a result
+			err = errors.Join(err, c.exec("ROLLBACK", "UNLOCK TABLES"))
+		}
+	}()
+	if at, err = r.freeze(c, t.name, d.engine); err != nil {
+		return err
+	}
+	// MariaDB sends a transaction to replicas before it commits it. The reader may have skipped one that the view lacks.
+	if held, err := r.server.describe(t.name); err != nil {
+		return err
+	} else if !held.equal(d) || held.engine != d.engine || at.before(r.at.point) {
+		return errMoved
+	}
+	if err := r.accept(t, d); err != nil {
+		return err
+	}
+	r.log.Info("snapshot begins", "table", t.name, "at", at)
+	rows, err := r.copyRows(c, t, at)
+	if err != nil {
+		return err
+	}
+	r.log.Info("snapshot is complete", "table", t.name, "rows", rows)
+	t.Since = at
+	return r.set(t, following)
+}
+
+// snapshotNothing is the snapshot of a name that is no table.
+func (r *reader) snapshotNothing(t *table, d definition, at point) error {
+	r.encoder.At(change.Origin{Time: time.Now().UnixMilli(), File: at.File, Pos: at.Pos})
+	if err := r.bury(t); err != nil {
+		return err
+	}
+	if t.Since = at; d.rowless {
+		return r.set(t, rowless)
+	}
+	return r.set(t, created)
+}
+
+// freeze gives c a view of a table that stays as it is, and returns the point of the log that the view equals.
+func (r *reader) freeze(c *conn, n name, engine string) (at point, err error) {
+	const begin = "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY"
+	switch {
+	case engine != "InnoDB": // it keeps no versions of rows
+		if err := c.exec("LOCK TABLES " + n.quoted() + " READ"); err != nil {
+			return at, fmt.Errorf("a table of %s needs a lock, and the user the privilege LOCK TABLES: %w", engine, err)
+		}
+		return r.server.logEnd()
+	case c.mariaDB():
+		if err = c.exec(begin); err == nil {
+			at, err = c.viewPoint()
+		}
+	default: // MySQL does not tell the point of a view, so writers must wait while it is taken
+		if err := r.server.exec("FLUSH TABLES " + n.quoted() + " WITH READ LOCK"); err != nil {
+			return at, fmt.Errorf("MySQL needs a short lock, and the user the privileges RELOAD and LOCK TABLES: %w", err)
+		}
+		if err = c.exec(begin); err == nil {
+			at, err = r.server.logEnd()
+		}
+		err = errors.Join(err, r.server.exec("UNLOCK TABLES"))
+	}
+	if err != nil {
+		return at, err
+	}
+	return at, c.hold(n)
+}
+
+// viewPoint returns the point of a consistent snapshot of MariaDB. It asks until two answers agree, as a guard against
+// the SHOW STATUS of another session, which shares these variables.
+func (c *conn) viewPoint() (point, error) {
+	for last := (point{}); ; {
+		status, err := c.variables("SHOW SESSION STATUS LIKE 'binlog_snapshot_%'")
+		if err != nil {
+			return last, err
+		}
+		at, err := parsePoint(status["binlog_snapshot_file"], status["binlog_snapshot_position"])
+		if err != nil || at == last {
+			return at, err
+		}
+		last = at
+	}
+}
+
+// copyRows sends a truncation and all rows, as they come.
+func (r *reader) copyRows(c *conn, t *table, at point) (count int, err error) {
+	selected := make([]string, len(t.fields))
+	for i := range t.fields {
+		selected[i] = t.fields[i].selected()
+	}
+	// The columns are stored first: if the table is dropped during a restart, its topic must learn of it.
+	if err := r.set(t, due); err != nil {
+		return 0, err
+	}
+	r.encoder.At(change.Origin{Time: time.Now().UnixMilli(), Snapshot: "true", File: at.File, Pos: at.Pos})
+	if err := r.encoder.Truncate(t.events); err != nil {
+		return 0, err
+	}
+	c.socket.idle = r.commit
+	defer func() { c.socket.idle = nil }()
+	err = c.client.ExecuteSelectStreaming("SELECT "+strings.Join(selected, ", ")+" FROM "+t.name.quoted(), new(proto.Result),
+		func(values []proto.FieldValue) error {
+			r.after.Reset()
+			for i := range t.fields {
+				if err := t.fields[i].addSelected(&r.after, &values[i]); err != nil {
+					return fmt.Errorf("column %s: %w", quote(t.fields[i].name), err)
+				}
+			}
+			if err := r.encoder.Read(t.events, &r.after); err != nil {
+				return err
+			}
+			if count++; count%64 == 0 {
+				return r.mark()
+			}
+			return nil
+		}, nil)
+	if err != nil {
+		return count, c.explain(err)
+	}
+	return count, r.mark()
+}
+
+func (r *reader) commit() error {
+	if err := r.mark(); err != nil {
+		return err
+	}
+	return r.out.Commit()
+}

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mysql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	_ "github.com/go-sql-driver/mysql" // the driver of the SQL sink
+
+	"github.com/millrace/millrace/connect"
+)
+
+// Source reads the tables of one server into the topics Prefix.database.table.
+type Source struct {
+	URL      string `connect:"url,secret" doc:"mysql://user:password@host:port/database. With a database, only its tables are read."`
+	Host     string `connect:"database.hostname" doc:"The server, or the path of its socket, in place of the one in url."`
+	Port     uint16 `connect:"database.port" doc:"The port, in place of the one in url or 3306."`
+	User     string `connect:"database.user" doc:"The user, in place of the one in url."`
+	Password string `connect:"database.password,secret" doc:"The password, in place of the one in url."`
+	SSLMode  string `connect:"database.ssl.mode" default:"preferred" oneof:"disabled,preferred,required,verify_ca,verify_identity" doc:"Whether to use TLS, and what to verify."`
+	SSLCA    string `connect:"database.ssl.ca" doc:"A PEM file of the authorities to trust, in place of the system's."`
+	SSLCert  string `connect:"database.ssl.cert" doc:"A PEM file with the client's certificate."`
+	SSLKey   string `connect:"database.ssl.key" doc:"A PEM file with the key of that certificate."`
+	ServerID uint32 `connect:"database.server.id" doc:"An id that no other replica of the server has. The default is a random one."`
+
+	Prefix           string   `connect:"topic.prefix,required" alias:"database.server.name" doc:"The first part of the topics' names."`
+	Databases        []string `connect:"database.include.list" doc:"Regular expressions for the databases to read. The default is all but the server's own."`
+	ExcludeDatabases []string `connect:"database.exclude.list" doc:"Regular expressions for the databases to leave out."`
+	Tables           []string `connect:"table.include.list" doc:"Regular expressions for the tables to read, as database.table. The default is all."`
+	ExcludeTables    []string `connect:"table.exclude.list" doc:"Regular expressions for the tables to leave out."`
+
+	Snapshot     string        `connect:"snapshot.mode" default:"initial" oneof:"initial,when_needed,no_data,never" doc:"when_needed starts over if the binary log can't be continued. no_data and never leave out the rows that exist at the start."`
+	SchemaChange string        `connect:"schema.change.mode" oneof:"snapshot,ignore" doc:"Whether a table that was altered or renamed gets a new snapshot. The default is snapshot, and ignore with no_data."`
+	LockTimeout  time.Duration `connect:"snapshot.lock.timeout.ms" default:"10s" doc:"How long to wait for the lock of a table."`
+	Timeout      time.Duration `connect:"database.timeout.ms" alias:"connect.timeout.ms" default:"1m" doc:"How long the server may be silent."`
+
+	// Configs of Debezium have these.
+	History       map[string]string `connect:"schema.history.internal" doc:"No effect: the columns are kept with the offsets."`
+	SchemaChanges bool              `connect:"include.schema.changes" doc:"No effect: each event has its table's columns."`
+}
+
+// Plugins returns the source "mysql".
+func Plugins() connect.Plugins {
+	return connect.Plugins{{
+		Name:    "mysql",
+		Aliases: []string{"mariadb", "io.debezium.connector.mysql.MySqlConnector", "io.debezium.connector.mariadb.MariaDbConnector"},
+		Doc:     "Reads a snapshot of the tables of MySQL or MariaDB, then their changes.",
+		Value:   Source{},
+	}}
+}
+
+// MaxTasks returns 1: a server has one binary log.
+func (Source) MaxTasks() int { return 1 }
+
+// Check returns all that is wrong with the options. It does not connect.
+func (s Source) Check() error {
+	to, addressErr := s.address()
+	_, filterErr := s.filter(to.database)
+	errs := []error{addressErr, filterErr}
+	if !regexp.MustCompile(`^[\w.-]{1,200}$`).MatchString(s.Prefix) {
+		errs = append(errs, fmt.Errorf("topic.prefix: %q is not up to 200 letters, digits, dots, _ and -", s.Prefix))
+	}
+	if (s.SSLCert == "") != (s.SSLKey == "") {
+		errs = append(errs, errors.New("database.ssl.cert and database.ssl.key: give both or neither"))
+	}
+	if s.SSLCA != "" && !strings.HasPrefix(s.SSLMode, "verify") {
+		errs = append(errs, errors.New("database.ssl.ca: it needs database.ssl.mode verify_ca or verify_identity"))
+	}
+	return errors.Join(errs...)
+}
+
+// Read sends the snapshots that are due, and then changes until ctx ends.
+func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
+	s, err := connect.Complete(s)
+	if err != nil {
+		return err
+	}
+	if err = capture(ctx, s, task.Log, out); ctx.Err() != nil {
+		return ctx.Err() // err only says that the connections were closed
+	}
+	return err
+}
+
+// snapshotsAltered reports whether a table gets a snapshot after its definition has changed.
+func (s Source) snapshotsAltered() bool {
+	return s.SchemaChange == "snapshot" || s.SchemaChange == "" && !s.changesOnly()
+}
+
+func (s Source) changesOnly() bool { return s.Snapshot == "no_data" || s.Snapshot == "never" }
+
+// A filter chooses tables. A nil expression is an option that is not set.
+type filter struct {
+	database                 string // of the URL
+	databases, skipDatabases *regexp.Regexp
+	tables, skipTables       *regexp.Regexp
+}
+
+func (s Source) filter(database string) (filter, error) {
+	var errs []error
+	compile := func(option string, list []string) *regexp.Regexp {
+		for _, one := range list {
+			if _, err := regexp.Compile(one); err != nil {
+				errs = append(errs, fmt.Errorf("%s: %w", option, err))
+				return nil
+			}
+		}
+		if len(list) == 0 {
+			return nil
+		}
+		all, err := regexp.Compile(`(?is)^(?:(?:` + strings.Join(list, `)|(?:`) + `))$`)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", option, err))
+		}
+		return all
+	}
+	f := filter{
+		database,
+		compile("database.include.list", s.Databases), compile("database.exclude.list", s.ExcludeDatabases),
+		compile("table.include.list", s.Tables), compile("table.exclude.list", s.ExcludeTables),
+	}
+	return f, errors.Join(errs...)
+}
+
+func (f filter) has(n name) bool {
+	passes := func(text string, take, skip *regexp.Regexp) bool {
+		return (take == nil || take.MatchString(text)) && (skip == nil || !skip.MatchString(text))
+	}
+	return !slices.Contains([]string{"mysql", "sys", "information_schema", "performance_schema"}, n.Database) &&
+		(f.database == "" || f.database == n.Database) &&
+		passes(n.Database, f.databases, f.skipDatabases) && passes(n.String(), f.tables, f.skipTables)
+}

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mysql
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/go-mysql-org/go-mysql/replication"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/change"
+)
+
+// A state says what a table's next rows in the log need.
+type state string
+
+const (
+	following state = "following" // nothing: the definition holds
+	due       state = "snapshot"  // they are skipped, since a snapshot will have them
+	created   state = "created"   // a definition, and a truncation that tells of it
+	altered   state = "altered"   // a definition
+	rowless   state = "rowless"   // they are skipped: it is a sequence
+)
+
+// A tablePosition is what is stored of a table.
+type tablePosition struct {
+	State state `json:"state"`
+	Since point `json:"since"` // earlier events are skipped
+	definition
+}
+
+// A table is one that the connector follows.
+type table struct {
+	name name
+	tablePosition
+
+	fields  []field
+	events  *change.Table
+	checked *replication.TableMapEvent // the last map that fitted
+}
+
+// fits reports whether a table map has the types of the table's columns.
+func (t *table) fits(m *replication.TableMapEvent) bool {
+	if len(m.ColumnType) != len(t.fields)+t.Hidden {
+		return false
+	}
+	for i := range t.fields {
+		if !t.fields[i].takes(m.ColumnType[i]) {
+			return false
+		}
+	}
+	return true
+}
+
+// A catalog keeps the tables in the connector's offsets: each in a part of its own, and their names in another.
+//
+// Any mark may commit. So each change of the catalog leaves a state from which the log can be read again.
+type catalog struct {
+	out    connect.Output
+	server *server
+	prefix string
+	tables map[name]*table
+}
+
+type tableNames struct {
+	Tables []name `json:"tables"`
+}
+
+func (c *catalog) part(n name) connect.Part {
+	text, _ := json.Marshal(map[string]string{"server": c.prefix, "db": n.Database, "table": n.Table}) // strings always encode
+	return connect.Part(text)
+}
+
+func (c *catalog) namesPart() connect.Part { return connect.PartOf("tables", c.prefix) }
+
+func (c *catalog) load() error {
+	var names tableNames
+	if _, err := c.out.Position(c.namesPart(), &names); err != nil {
+		return err
+	}
+	for _, n := range names.Tables {
+		t := &table{name: n}
+		found, err := c.out.Position(c.part(n), &t.tablePosition)
+		if err == nil && found {
+			c.tables[n], err = t, c.adopt(t, t.definition)
+		}
+		if err != nil {
+			return fmt.Errorf("offset of table %v: %w", n, err)
+		}
+	}
+	return nil
+}
+
+// adopt gives a table a definition, without storing it.
+func (c *catalog) adopt(t *table, d definition) (err error) {
+	t.definition, t.fields, t.checked = d, make([]field, len(d.Columns)), nil
+	columns := make([]change.Column, len(d.Columns))
+	for i, one := range d.Columns {
+		if t.fields[i], err = newField(one); err != nil {
+			return err
+		}
+		t.fields[i].charset = c.server.charset(one.Charset)
+		columns[i] = change.Column{Name: one.Name, Type: t.fields[i].form, Native: one.Native, Key: one.Key}
+	}
+	t.events = change.NewTable(change.Origin{Connector: "mysql", Name: c.prefix, Database: t.name.Database, Table: t.name.Table}, columns)
+	return nil
+}
+
+// relabel takes the labels that the information schema can't spell from a table map.
+func (c *catalog) relabel(t *table, m *replication.TableMapEvent) error {
+	for i, one := range t.Columns {
+		if len(m.ColumnName) == 0 || !strings.Contains(one.Native, "?") {
+			continue
+		}
+		labels, err := c.server.labelsIn(m, i, one.Charset)
+		if err != nil {
+			return err
+		}
+		t.fields[i].labels = labels
+	}
+	return nil
+}
+
+// set stores the state of a table.
+func (c *catalog) set(t *table, s state) error {
+	t.State = s
+	return c.out.Mark(c.part(t.name), t.tablePosition)
+}
+
+// put stores a state for tables, and adds those that are new.
+func (c *catalog) put(s state, names ...name) error {
+	known := len(c.tables)
+	for _, n := range names {
+		if c.tables[n] == nil {
+			c.tables[n] = &table{name: n}
+		}
+		if err := c.set(c.tables[n], s); err != nil {
+			return err
+		}
+	}
+	if len(c.tables) == known {
+		return nil
+	}
+	return c.out.Mark(c.namesPart(), tableNames{c.names()})
+}
+
+// forget removes a table. Its name leaves the stored list when another table is added.
+func (c *catalog) forget(n name) error {
+	delete(c.tables, n)
+	return c.out.Mark(c.part(n), nil)
+}
+
+func (c *catalog) names() []name { return slices.SortedFunc(maps.Keys(c.tables), name.compare) }

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mysql
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/go-mysql-org/go-mysql/replication"
+	"github.com/google/uuid"
+)
+
+// A transaction is a group of events that take effect together, a statement on its own, or an event between those.
+type transaction struct {
+	start    point
+	gtid     string
+	time     int64    // of the commit, ms since the Unix epoch
+	count    int      // of its steps
+	undone   [][2]int // half-open ranges of the steps that were rolled back
+	xid      string   // of an XA transaction
+	prepared bool     // it takes effect at a later XA COMMIT
+	decision verb     // xaCommit or xaRollback, if it decides a prepared one
+
+	open       bool // it goes on after a statement
+	savepoints map[string]int
+}
+
+// A step is a rows event or a statement.
+type step struct {
+	number    int // in its transaction, from 0
+	rows      *replication.RowsEvent
+	data      []byte // of rows
+	partial   bool   // rows has differences of JSON documents
+	statement statement
+}
+
+func (tx *transaction) rolledBack(s step) bool {
+	return slices.ContainsFunc(tx.undone, func(r [2]int) bool { return r[0] <= s.number && s.number < r[1] })
+}
+
+// transaction reads the next transaction, and calls each for its steps. One that a crash has cut off is returned as
+// rolled back.
+func (b *binlog) transaction(ctx context.Context, each func(step) error) (*transaction, error) {
+	tx := &transaction{start: b.at}
+	for begun := false; ; {
+		e, err := b.next(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if tx.time == 0 || b.conn.mariaDB() { // MySQL has told it exactly
+			tx.time = int64(e.Header.Timestamp) * 1000
+		}
+		s, done := step{number: tx.count}, false
+		switch body := e.Event.(type) {
+		case *replication.FormatDescriptionEvent:
+			tx.undone = [][2]int{{0, tx.count}}
+			return tx, nil
+		case *replication.MariadbGTIDEvent:
+			tx.gtid, tx.open, begun = body.GTID.String(), !body.IsStandalone(), true
+		case *replication.GTIDEvent:
+			tx.identify(body)
+			begun = true
+		case *replication.GtidTaggedLogEvent:
+			tx.identify(&body.GTIDEvent)
+			begun = true
+		case *replication.RowsEvent:
+			s.rows, s.data, s.partial = body, e.rows, e.Header.EventType == replication.PARTIAL_UPDATE_ROWS_EVENT
+		case *replication.QueryEvent:
+			if s.statement, err = b.server.statement(body); err != nil {
+				return nil, err
+			}
+			done, begun = tx.control(s.statement), true
+		case *replication.ExecuteLoadQueryEvent:
+			if s.statement, err = b.server.loadStatement(e.RawData); err != nil {
+				return nil, err
+			}
+		case *replication.XIDEvent:
+			done = true
+		case *replication.GenericEvent:
+			if done = e.Header.EventType == replication.XA_PREPARE_LOG_EVENT; done {
+				tx.prepared = len(body.Data) > 0 && body.Data[0] == 0 // else ONE PHASE
+			} else if e.Header.EventType == replication.INCIDENT_EVENT {
+				s.statement.verb, done = incident, !tx.open
+			}
+		}
+		if s.rows != nil || s.statement.verb >= create {
+			tx.count++
+			if err := each(s); err != nil {
+				return nil, err
+			}
+		}
+		if done || !begun {
+			return tx, nil
+		}
+	}
+}
+
+func (tx *transaction) identify(e *replication.GTIDEvent) {
+	if e.ImmediateCommitTimestamp != 0 {
+		tx.time = int64(e.ImmediateCommitTimestamp / 1000)
+	}
+	if id, err := uuid.FromBytes(e.SID); err == nil && e.GNO != 0 {
+		tx.gtid = fmt.Sprintf("%s:%d", strings.TrimSuffix(id.String()+":"+e.Tag.String(), ":"), e.GNO)
+	}
+}
+
+// control notes what a statement means for the transaction, and reports whether it is the last.
+func (tx *transaction) control(s statement) (last bool) {
+	switch s.verb {
+	case commit:
+		return true
+	case rollback:
+		tx.undone = [][2]int{{0, tx.count}}
+		return true
+	case savepoint:
+		if tx.savepoints == nil {
+			tx.savepoints = map[string]int{}
+		}
+		tx.savepoints[s.id] = tx.count
+	case rollbackTo: // a savepoint before the transaction's first row may be missing
+		tx.undone = append(tx.undone, [2]int{tx.savepoints[s.id], tx.count})
+	case xaCommit, xaRollback:
+		tx.xid, tx.decision = s.id, s.verb
+		return true
+	case xaEnd:
+		tx.xid = s.id
+	default:
+		tx.open = tx.open || s.begins
+	}
+	return !tx.open
+}

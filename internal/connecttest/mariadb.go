@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connecttest
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+)
+
+// A MySQLServer is a server of MariaDB or MySQL with a binary log of rows. Its user root has no password.
+type MySQLServer struct {
+	*Process
+	Addr    string
+	Dir     string // of its data and its binary log
+	MariaDB bool
+}
+
+// MariaDB starts a server with more flags. If MILLRACE_MYSQLD names the program of MySQL 8 or newer, it starts that.
+func MariaDB(t testing.TB, flags ...string) *MySQLServer {
+	t.Helper()
+	program := os.Getenv("MILLRACE_MYSQLD")
+	s := &MySQLServer{Addr: FreeAddr(t), Dir: filepath.Join(t.TempDir(), "data"), MariaDB: program == ""}
+	common := []string{"--no-defaults", "--datadir=" + s.Dir, "--tmpdir=" + filepath.Dir(s.Dir), "--innodb-buffer-pool-size=64M", "--innodb-flush-log-at-trx-commit=2"}
+	var install *exec.Cmd
+	if s.MariaDB {
+		program = Program(t, "mariadbd", "mariadb-server")
+		common = append(common, "--innodb-log-file-size=16M", "--debug-no-sync", "--skip-name-resolve")
+		install = exec.Command(Program(t, "mariadb-install-db", "mariadb-server"),
+			slices.Concat(common, []string{"--skip-test-db", "--auth-root-authentication-method=normal"})...)
+	} else {
+		install = exec.Command(program, slices.Concat(common, []string{"--initialize-insecure"})...)
+		common = append(common, "--mysqlx=OFF", "--gtid-mode=ON", "--enforce-gtid-consistency=ON")
+	}
+	if out, err := install.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", install.Path, err, out)
+	}
+	host, port, _ := net.SplitHostPort(s.Addr) // FreeAddr has made it
+	// The socket's path is relative to the data: a whole one may be too long. --user matters only to root.
+	flags = slices.Concat(common, []string{
+		"--bind-address=" + host, "--port=" + port, "--socket=socket", "--user=root", "--character-set-server=utf8mb4",
+		"--server-id=1", "--log-bin=binlog", "--binlog-format=ROW",
+	}, flags)
+	s.Process = Server(t, func() *exec.Cmd { return exec.Command(program, flags...) }, s.greets)
+	return s
+}
+
+// greets returns nil if the server begins a handshake.
+func (s *MySQLServer) greets() error {
+	c, err := net.Dial("tcp", s.Addr)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	var head [5]byte // length, sequence number, version of the protocol
+	err = c.SetDeadline(time.Now().Add(time.Minute))
+	if _, readErr := io.ReadFull(c, head[:]); err != nil || readErr != nil || head[4] != 10 {
+		return errors.Join(errors.New("no greeting"), err, readErr)
+	}
+	return nil
+}
