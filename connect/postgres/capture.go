@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/change"
+)
+
+// A capture is one run of a source.
+type capture struct {
+	Source
+	ledger
+	log      *slog.Logger
+	events   *change.Encoder
+	includes func(name) bool
+	db       *conn // for the catalog and for single rows
+	server   server
+	managed  bool // the source keeps the publication up to date
+	watch    watch
+	next     *snapshot // is sent once the stream has reached its point
+	warned   map[string]bool
+}
+
+func run(ctx context.Context, s Source, log *slog.Logger, out connect.Output) (err error) {
+	c := &capture{Source: s, log: log, events: change.NewEncoder(out), warned: map[string]bool{}}
+	if c.includes, err = s.filter(); err != nil {
+		return err
+	}
+	if c.db, err = s.dial(ctx, false); err != nil {
+		return err
+	}
+	defer c.db.close()
+	defer c.closeSnapshot()
+	if err := c.start(ctx, out); err != nil {
+		return err
+	}
+	for {
+		if !c.atSnapshot() {
+			if err := c.follow(ctx); err != nil {
+				return err
+			}
+		}
+		if err := c.sendSnapshot(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// start checks that the slot can go on from the stored position, or begins anew.
+func (c *capture) start(ctx context.Context, out connect.Output) error {
+	if err := c.inspect(ctx); err != nil {
+		return err
+	}
+	resumed, err := c.load(out, c.Prefix)
+	if err != nil {
+		return err
+	}
+	if err := c.awaitSlot(ctx); err != nil {
+		return err
+	}
+	s, err := c.findSlot(ctx)
+	if err != nil {
+		return err
+	}
+	p, err := c.findPublication(ctx)
+	if err != nil {
+		return err
+	}
+	if gap := c.gapAtStart(s, p); resumed && gap != "" {
+		if c.Snapshot != "when_needed" {
+			return refuse(gap)
+		}
+		c.log.Warn("beginning anew with a snapshot", "reason", gap)
+		resumed = false
+	}
+	if err := c.forget(func(n name) bool { return !c.includes(n) || !c.snapshots() }); err != nil {
+		return err
+	}
+	if err := c.preparePublication(ctx, p); err != nil || resumed {
+		return err
+	}
+	return c.begin(ctx, s)
+}
+
+func (c *capture) gapAtStart(s *slot, p *publication) string {
+	switch gap := c.gap(s); {
+	case gap != "":
+		return gap
+	case p == nil:
+		return fmt.Sprintf("the publication %q is gone", c.Publication)
+	case c.at.LSN > c.server.End:
+		return fmt.Sprintf("the server's log ends at %v, before the position %v: it was restored or has failed over", c.server.End, c.at.LSN)
+	}
+	return ""
+}
+
+// begin finds the first position. The publication comes before the slot, because the server decodes a change with the
+// catalog of its time. The slot comes before the snapshot, so that no change falls between them.
+func (c *capture) begin(ctx context.Context, s *slot) (err error) {
+	entries, tables, err := c.survey(ctx)
+	if err != nil {
+		return err
+	}
+	if len(c.Tables)+len(c.Schemas) > 0 && len(tables) == 0 && !slices.ContainsFunc(entries, c.manages) {
+		return errors.New("no table of the database and its publication matches table.include.list and schema.include.list; tables are written schema.table")
+	}
+	for _, n := range c.names() {
+		if err := c.spoil(n); err != nil {
+			return err
+		}
+	}
+	var point lsn
+	if s != nil && !s.Lost && !c.snapshots() {
+		point = s.Confirmed
+	} else if point, err = c.createSlot(ctx, s); err != nil {
+		return err
+	}
+	c.at = position{System: c.server.System, LSN: point}
+	if err := c.commit(); err != nil || !c.snapshots() {
+		return err
+	}
+	if c.next, err = c.openSnapshot(ctx, tables); c.next != nil {
+		c.at.reach(c.next.point) // the topics begin with the snapshot
+	}
+	return err
+}
+
+// warn logs a message about a table once.
+func (c *capture) warn(n name, message string, args ...any) {
+	if key := n.key() + message; !c.warned[key] {
+		c.warned[key] = true
+		c.log.Warn(message, append([]any{"table", n.String()}, args...)...)
+	}
+}

@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A name is that of a table.
+type name struct {
+	Schema string `json:"schema"`
+	Table  string `json:"table"`
+}
+
+func (n name) String() string { return n.Schema + "." + n.Table }
+
+// key returns a text that differs for each name, and is plain for most.
+func (n name) key() string {
+	if strings.ContainsAny(n.Schema+n.Table, `."`) {
+		return n.quoted()
+	}
+	return n.String()
+}
+
+func (n name) quoted() string { return identifier(n.Schema) + "." + identifier(n.Table) }
+
+// A table is what the catalog says about one.
+type table struct {
+	storage
+	Partitioned bool
+	Partitions  []storage // of all levels, by OID
+	Columns     []column  // those that the publication has
+	Unsent      bool      // it has generated columns that the publication lacks
+	KeyID       uint32    // the OID of the primary key
+	Attributes  int64     // changes whenever a column is altered
+	Labels      []string  // of the columns' enums, by OID
+	Member      uint32    // the OID of its entry in the publication, if it has one
+	Filter      string    // the publication's condition for rows
+}
+
+// A storage is a table or a partition.
+type storage struct {
+	name
+	OID      uint32
+	File     uint32   // changes with a truncation or a rewrite
+	Identity string   // pg_class.relreplident
+	Key      []string // sorted: the columns of the replica identity's index, or else of a primary key that can be one
+}
+
+const fullIdentity = "f"
+
+type column struct {
+	Name     string
+	Number   int
+	Type     uint32
+	Modifier int32
+}
+
+// key returns the columns that tell the rows of the table's events apart, or nil.
+func (t *table) key() []string { return keyAmong(t.Key, t.Columns) }
+
+// keyAmong returns key if all its columns are there, and nil otherwise.
+func keyAmong(key []string, columns []column) []string {
+	for _, k := range key {
+		if !slices.ContainsFunc(columns, func(c column) bool { return c.Name == k }) {
+			return nil
+		}
+	}
+	return key
+}
+
+// unidentified returns the parts of a table whose updates and deletions would not say which row they mean.
+func (t *table) unidentified() (parts []storage) {
+	key := t.key()
+	for _, s := range t.parts() {
+		if s.Identity != fullIdentity && (len(key) == 0 || !slices.Equal(s.Key, key)) {
+			parts = append(parts, s)
+		}
+	}
+	return parts
+}
+
+// readable reports whether the stream says all about a published table. Without any identity it does, because the
+// server then refuses updates and deletions.
+func (t *table) readable() bool {
+	return len(t.unidentified()) == 0 ||
+		!slices.ContainsFunc(t.parts(), func(s storage) bool { return s.Identity == fullIdentity || len(s.Key) > 0 })
+}
+
+func (t *table) parts() []storage { return append([]storage{t.storage}, t.Partitions...) }
+
+// selectFrom returns a query for some columns of the table's own rows. The tables that inherit from it have their own.
+func (t *table) selectFrom(columns []column) string {
+	names := make([]string, len(columns))
+	for i, c := range columns {
+		names[i] = identifier(c.Name)
+	}
+	from := " FROM ONLY "
+	if t.Partitioned {
+		from = " FROM "
+	}
+	return "SELECT " + strings.Join(names, ", ") + from + t.quoted()
+}
+
+// An entry is a table that could be captured.
+type entry struct {
+	name
+	OID       uint32
+	Partition bool // it is a partition, or belongs to an extension: only the user publishes it
+	Member    bool // the publication names it
+	Published bool // the stream has changes under its name
+}
+
+const listQuery = `
+SELECT n.nspname AS schema, c.relname AS table, c.oid::int8,
+	c.relispartition OR c.oid IN (SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e') AS partition,
+	c.oid IN (SELECT prrelid FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid WHERE pubname = %[1]s) AS member,
+	c.oid IN (SELECT t.relid FROM pg_publication p, pg_get_publication_tables(p.pubname::text) t WHERE pubname = %[1]s) AS published
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND c.oid >= 16384 AND n.nspname <> 'information_schema'
+ORDER BY 1, 2`
+
+func (c *capture) list(ctx context.Context, db *conn) ([]entry, error) {
+	entries, err := query[entry](ctx, db, fmt.Sprintf(listQuery, literal(c.Publication)))
+	if err != nil {
+		return nil, fmt.Errorf("list the tables: %w", err)
+	}
+	return entries, nil
+}
+
+// storageFields selects a storage from pg_class c.
+const storageFields = `
+(SELECT nspname FROM pg_namespace WHERE oid = c.relnamespace) AS schema, c.relname AS table, c.oid::int8,
+c.relfilenode::int8 AS file, c.relreplident AS identity,
+ARRAY(SELECT attname FROM pg_index i JOIN pg_attribute ON attrelid = i.indrelid AND attnum = ANY (i.indkey[0:i.indnkeyatts - 1])
+	WHERE i.indrelid = c.oid AND i.indimmediate
+	AND CASE c.relreplident WHEN 'i' THEN i.indisreplident WHEN 'n' THEN false ELSE i.indisprimary END ORDER BY 1) AS key`
+
+// describeQuery reads only catalogs, so it sees the snapshot of its transaction and waits for no table.
+const describeQuery = `
+SELECT ` + storageFields + `, c.relkind = 'p' AS partitioned, r.oid::int8 AS member, {filter} AS filter, a.*,
+	(SELECT oid::int8 FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p') AS keyid,
+	CASE WHEN c.relkind = 'p' THEN ARRAY(
+		WITH RECURSIVE tree(id) AS (SELECT c.oid UNION ALL SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id)
+		SELECT to_json(part) FROM (SELECT ` + storageFields + ` FROM pg_class c JOIN tree ON c.oid = id) part
+		WHERE part.oid <> c.oid::int8 ORDER BY part.oid) END AS partitions,
+	ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = ANY (ARRAY(
+		SELECT unnest(ARRAY[t.oid, t.typelem, t.typbasetype]) FROM pg_attribute JOIN pg_type t ON t.oid = atttypid
+		WHERE attrelid = c.oid AND atttypid >= 16384)) ORDER BY oid) AS labels
+FROM pg_class c
+LEFT JOIN pg_publication p ON p.pubname = {publication}
+LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = c.oid,
+LATERAL (SELECT sum(a.xmin::text::int8) AS attributes, bool_or(attgenerated <> '' AND NOT {sent}) AS unsent,
+	json_agg(json_build_object('name', attname, 'number', attnum, 'type', atttypid::int8, 'modifier', atttypmod) ORDER BY attnum)
+	FILTER (WHERE {sent}) AS columns
+	FROM pg_attribute a WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) a
+WHERE c.oid = ANY ('{{oids}}'::oid[]) ORDER BY 1, 2`
+
+// describe returns those of some tables that exist, by name.
+func (c *capture) describe(ctx context.Context, db *conn, oids ...uint32) ([]*table, error) {
+	list := make([]string, len(oids))
+	for i, oid := range oids {
+		list[i] = strconv.FormatUint(uint64(oid), 10)
+	}
+	filter, sent := "NULL", "(attgenerated = '')"
+	switch {
+	case c.server.Version >= version18:
+		sent = "coalesce(attnum = ANY (r.prattrs), attgenerated = '' OR attgenerated = 's' AND p.pubgencols = 's', false)"
+		filter = "pg_get_expr(r.prqual, r.prrelid)"
+	case c.server.Version >= version15:
+		sent = "(attgenerated = '' AND coalesce(attnum = ANY (r.prattrs), true))"
+		filter = "pg_get_expr(r.prqual, r.prrelid)"
+	}
+	fill := strings.NewReplacer("{filter}", filter, "{sent}", sent, "{publication}", literal(c.Publication), "{oids}", strings.Join(list, ","))
+	tables, err := query[*table](ctx, db, fill.Replace(describeQuery))
+	if err != nil {
+		return nil, fmt.Errorf("describe the tables: %w", err)
+	}
+	return tables, nil
+}

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pglogrepl"
+
+	"github.com/millrace/millrace/connect/change"
+)
+
+func (s *stream) sendTruncation(ctx context.Context, body []byte) error {
+	var m pglogrepl.TruncateMessage
+	if err := m.Decode(body); err != nil {
+		return err
+	}
+	var tables []*change.Table
+	for _, oid := range m.RelationIDs { // this may commit, so it comes before the first event
+		r, err := s.relation(ctx, oid)
+		if err != nil {
+			return err
+		} else if r != nil {
+			tables = append(tables, r.format.events)
+		}
+	}
+	for _, t := range tables {
+		if err := s.events.Truncate(t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *stream) sendRow(ctx context.Context, kind pglogrepl.MessageType, body []byte) error {
+	m := &s.message
+	if err := m.parse(body); err != nil {
+		return err
+	}
+	r, err := s.relation(ctx, m.relation)
+	if r == nil {
+		return err
+	}
+	if m.hasAfter == (kind == pglogrepl.MessageTypeDelete) || m.old != 0 && len(m.before) != len(r.columns) || m.hasAfter && len(m.after) != len(r.columns) {
+		return errMalformed
+	}
+	var before *change.Row
+	if m.old != 0 {
+		before = r.encode(&s.before, m.before, m.old == pglogrepl.UpdateMessageTupleTypeKey)
+	}
+	if !m.hasAfter {
+		return s.events.Delete(r.format.events, before)
+	}
+	lacking := m.fillFromBefore()
+	after := r.encode(&s.after, m.after, false)
+	if lacking && (kind == pglogrepl.MessageTypeInsert || r.format.events.KeyChanged(before, after)) {
+		if err := s.lookUp(ctx, r, m.after); err != nil {
+			return err
+		}
+		r.encode(after, m.after, false)
+	}
+	if kind == pglogrepl.MessageTypeInsert {
+		return s.events.Create(r.format.events, after)
+	}
+	return s.events.Update(r.format.events, before, after)
+}
+
+// encode fills a row, and returns it.
+func (r *relation) encode(row *change.Row, fields []field, onlyIdentity bool) *change.Row {
+	row.Reset()
+	for i, f := range fields {
+		if f.unchanged || onlyIdentity && !r.identity[i] {
+			row.Absent()
+		} else {
+			r.format.add(row, i, f.text)
+		}
+	}
+	return row
+}
+
+// fillFromBefore takes unchanged values from the old row, and reports whether some are still lacking.
+func (m *rowChange) fillFromBefore() (lacking bool) {
+	for i, f := range m.after {
+		if f.unchanged && m.old != 0 && m.before[i].text != nil {
+			m.after[i] = m.before[i]
+		} else if f.unchanged {
+			lacking = true
+		}
+	}
+	return lacking
+}
+
+// lookUp reads the unchanged values of a row whose key has changed: under its new key, no consumer has them. The table
+// may be further than the stream. If the values have changed again, or the row has moved or is gone, a later event says so.
+func (s *stream) lookUp(ctx context.Context, r *relation, fields []field) error {
+	if r.now == nil || len(r.key) == 0 {
+		return nil
+	}
+	var places []int
+	var wanted []column
+	var conditions []string
+	for i, c := range r.columns {
+		if fields[i].unchanged {
+			places, wanted = append(places, i), append(wanted, c)
+		} else if slices.Contains(r.key, c.Name) {
+			conditions = append(conditions, identifier(c.Name)+" = "+literal(string(fields[i].text)))
+		}
+	}
+	if err := s.awaitVisible(ctx); err != nil {
+		return err
+	}
+	sql := r.now.selectFrom(wanted) + " WHERE " + strings.Join(conditions, " AND ") + " LIMIT 1"
+	result := s.db.pg.ExecParams(ctx, sql, nil, nil, nil, nil).Read()
+	switch err := result.Err; {
+	case inFlux(err) || hasCode(err, "22", "42") && !hasCode(err, codeNoRight): // bad data or bad SQL: the key has another type now
+		s.log.Warn("rows whose key changes lack their large values until the next snapshot", "table", r.String(), "error", err)
+		r.now = nil
+		if err := s.mark(); err != nil {
+			return err
+		}
+		return s.spoil(r.name)
+	case err != nil:
+		return fmt.Errorf("read a row of %v whose key has changed: %w", r.name, s.db.explain(err))
+	}
+	for _, row := range result.Rows {
+		for i, place := range places {
+			if result.FieldDescriptions[i].DataTypeOID == r.format.types[place].OID {
+				fields[place] = field{text: row[i]}
+			}
+		}
+	}
+	return nil
+}

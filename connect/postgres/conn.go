@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// lockWait is how long a statement waits for a table, unless it says otherwise. Statements of the user may queue
+// behind it, and so does the stream.
+const lockWait = 500 * time.Millisecond
+
+// settings make every session write values in the same way, whatever the server, database or role has set. Without
+// row security, a policy makes a snapshot fail instead of hiding rows.
+const settings = `
+SET search_path = pg_catalog; SET client_encoding = 'UTF8'; SET standard_conforming_strings = on;
+SET DateStyle = 'ISO, YMD'; SET TimeZone = 'UTC'; SET IntervalStyle = iso_8601; SET bytea_output = hex;
+SET extra_float_digits = 3; SET quote_all_identifiers = off; SET row_security = off; SET jit = off;
+SET default_transaction_isolation = 'read committed'; SET lock_timeout = %d; SET wal_sender_timeout = %d;
+SELECT set_config(name, '0', false) FROM pg_settings
+WHERE name IN ('statement_timeout', 'transaction_timeout', 'idle_session_timeout', 'idle_in_transaction_session_timeout')`
+
+// SQLSTATE codes.
+const (
+	codeTooManySlots = "53400"
+	codeLocked       = "55P03"
+	codeDeadlock     = "40P01"
+	codeNoRight      = "42501"
+	codeNoTable      = "42P01"
+	codeNoColumn     = "42703"
+	codeNoSchema     = "3F000"
+)
+
+// A conn is a session whose every read and write is limited in time.
+type conn struct {
+	pg       *pgconn.PgConn
+	timeout  time.Duration
+	patience atomic.Int64 // how long a read waits, in ns
+	silence  atomic.Int64 // how long reads have waited since the last byte, in ns
+	hangUp   context.CancelFunc
+}
+
+// dial opens a session that ends with ctx.
+func (s Source) dial(ctx context.Context, replication bool) (*conn, error) {
+	config, err := s.config()
+	if err != nil {
+		return nil, err
+	}
+	if replication {
+		config.RuntimeParams["replication"] = "database"
+	}
+	life, hangUp := context.WithCancel(ctx)
+	c := &conn{timeout: s.Timeout, hangUp: hangUp}
+	c.patience.Store(int64(s.Timeout))
+	config.DialFunc = func(_ context.Context, network, addr string) (net.Conn, error) {
+		raw, err := (&net.Dialer{Timeout: config.ConnectTimeout}).DialContext(life, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		context.AfterFunc(life, func() { _ = raw.Close() })
+		return socket{raw, c}, nil
+	}
+	if c.pg, err = pgconn.ConnectConfig(ctx, config); err != nil {
+		hangUp()
+		return nil, c.explain(err)
+	}
+	if err := c.exec(ctx, fmt.Sprintf(settings, lockWait.Milliseconds(), s.Timeout.Milliseconds())); err != nil {
+		c.close()
+		return nil, fmt.Errorf("set up a session, which needs PostgreSQL 13 or newer: %w", err)
+	}
+	return c, nil
+}
+
+func (c *conn) close() {
+	_ = c.pg.Close(context.Background()) // only says goodbye
+	c.hangUp()
+	<-c.pg.CleanupDone()
+}
+
+func (c *conn) exec(ctx context.Context, sql string) error {
+	return c.explain(c.pg.Exec(ctx, sql).Close())
+}
+
+// execAsUser runs a statement with the role's own search path, on which the user's queries and triggers rely.
+func (c *conn) execAsUser(ctx context.Context, sql string) error {
+	return c.exec(ctx, "SET LOCAL search_path TO DEFAULT; SET LOCAL row_security TO DEFAULT; "+sql)
+}
+
+// query returns the rows of a query, whose columns have the names of T's fields.
+func query[T any](ctx context.Context, c *conn, sql string) ([]T, error) {
+	result := c.pg.ExecParams(ctx, "SELECT to_json(result) FROM ("+sql+") result", nil, nil, nil, nil).Read()
+	if result.Err != nil {
+		return nil, c.explain(result.Err)
+	}
+	rows := make([]T, len(result.Rows))
+	for i, row := range result.Rows {
+		if err := json.Unmarshal(row[0], &rows[i]); err != nil {
+			return nil, err
+		}
+	}
+	return rows, nil
+}
+
+// value returns the value of an expression, which may be followed by FROM. It returns zero if there is no row.
+func value[T any](ctx context.Context, c *conn, expression string) (T, error) {
+	rows, err := query[struct{ Value T }](ctx, c, "SELECT (SELECT "+expression+") AS value")
+	if len(rows) == 0 {
+		return *new(T), err
+	}
+	return rows[0].Value, nil
+}
+
+var errPending = errors.New("still not so")
+
+// await asks for a condition until it holds. It returns errPending after half the timeout.
+func (c *conn) await(ctx context.Context, condition string) error {
+	end := time.Now().Add(c.timeout / 2)
+	for pause := time.Millisecond; time.Now().Before(end); pause = min(2*pause, time.Second) {
+		if holds, err := value[bool](ctx, c, condition); holds || err != nil {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return errPending
+}
+
+func (c *conn) silent() bool { return time.Duration(c.silence.Load()) >= c.timeout }
+
+func (c *conn) explain(err error) error {
+	if err != nil && c.silent() {
+		return fmt.Errorf("the server has not answered for %v (database.timeout.ms): %w", c.timeout, err)
+	}
+	return err
+}
+
+// A socket sets a deadline for each read and write.
+type socket struct {
+	net.Conn
+	of *conn
+}
+
+func (s socket) Read(p []byte) (int, error) {
+	patience := s.of.patience.Load()
+	_ = s.SetReadDeadline(time.Now().Add(time.Duration(patience))) // Read reports a closed socket
+	n, err := s.Conn.Read(p)
+	if n > 0 {
+		s.of.silence.Store(0)
+	} else if timedOut(err) {
+		s.of.silence.Add(patience)
+	}
+	return n, err
+}
+
+func (s socket) Write(p []byte) (int, error) {
+	_ = s.SetWriteDeadline(time.Now().Add(s.of.timeout)) // Write reports a closed socket
+	return s.Conn.Write(p)
+}
+
+func timedOut(err error) bool {
+	e, ok := errors.AsType[net.Error](err)
+	return ok && e.Timeout()
+}
+
+// hasCode reports whether err is an error of the server with one of these codes, or classes of codes.
+func hasCode(err error, codes ...string) bool {
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && slices.ContainsFunc(codes, func(code string) bool { return strings.HasPrefix(e.Code, code) })
+}
+
+// inFlux reports whether a statement has failed because its table is locked, or has just been changed.
+func inFlux(err error) bool {
+	return hasCode(err, codeLocked, codeDeadlock, codeNoTable, codeNoColumn, codeNoSchema)
+}
+
+func identifier(text string) string { return `"` + strings.ReplaceAll(text, `"`, `""`) + `"` }
+
+// literal relies on standard_conforming_strings.
+func literal(text string) string { return `'` + strings.ReplaceAll(text, `'`, `''`) + `'` }

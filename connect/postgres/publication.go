@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+)
+
+// A publication is what the catalog says about the source's.
+type publication struct {
+	AllTables bool
+	Complete  bool // it has all four kinds of changes
+	ViaRoot   bool // the changes of partitions have their table's name
+}
+
+// findPublication returns nil if there is none.
+func (c *capture) findPublication(ctx context.Context) (*publication, error) {
+	found, err := query[*publication](ctx, c.db, `SELECT puballtables AS alltables, pubviaroot AS viaroot,
+		pubinsert AND pubupdate AND pubdelete AND pubtruncate AS complete FROM pg_publication WHERE pubname = `+literal(c.Publication))
+	if len(found) == 0 {
+		return nil, err
+	}
+	return found[0], nil
+}
+
+// preparePublication creates the publication if p is nil, and decides whether the source keeps it up to date.
+func (c *capture) preparePublication(ctx context.Context, p *publication) error {
+	c.managed = c.Autocreate == "filtered" && (p == nil || !p.AllTables)
+	options := "publish_via_partition_root = true"
+	if c.server.Version >= version18 {
+		options += ", publish_generated_columns = stored"
+	}
+	switch {
+	case p == nil && !c.managed:
+		return fmt.Errorf("there is no publication %q: create it, or set publication.name or publication.autocreate.mode", c.Publication)
+	case p == nil:
+		return c.alter(ctx, "CREATE PUBLICATION "+identifier(c.Publication)+" WITH ("+options+")", "needs the right CREATE on the database")
+	case !p.Complete:
+		c.log.Warn("the publication lacks inserts, updates, deletions or truncations, and so will the topics", "publication", c.Publication)
+	}
+	if c.managed && !p.ViaRoot {
+		return c.alter(ctx, "ALTER PUBLICATION "+identifier(c.Publication)+" SET ("+options+")", "must own the publication")
+	}
+	return nil
+}
+
+// publish makes the publication name exactly those included tables that have a replica identity. With any other
+// table in it, the server would refuse the user's updates and deletions. A busy table is left for the next call.
+func (c *capture) publish(ctx context.Context, entries []entry, tables []*table) (changed bool, err error) {
+	alter := func(n name, sql string) (bool, error) {
+		err := c.alter(ctx, sql, "must own the table and the publication")
+		if inFlux(err) {
+			c.warn(n, "the table is busy, and is tried again", "error", err)
+			return false, nil
+		}
+		changed = true
+		return err == nil, err
+	}
+	wanted := map[uint32]bool{}
+	for _, t := range tables {
+		if wanted[t.OID], err = c.identify(t, alter); err != nil {
+			return false, err
+		}
+	}
+	for _, e := range entries {
+		if e.Member == wanted[e.OID] {
+			continue
+		}
+		verb := " ADD"
+		if e.Member {
+			verb = " DROP"
+		}
+		if _, err := alter(e.name, "ALTER PUBLICATION "+identifier(c.Publication)+verb+" TABLE ONLY "+e.quoted()); err != nil {
+			return false, err
+		}
+	}
+	return changed, nil
+}
+
+// identify gives a table a replica identity if it needs one, and may get one. It reports whether the table has one.
+func (c *capture) identify(t *table, alter func(name, string) (bool, error)) (bool, error) {
+	lacking := t.unidentified()
+	full := len(lacking) > 0 || slices.ContainsFunc(t.parts(), func(s storage) bool { return s.Identity == fullIdentity })
+	switch {
+	case full && t.Unsent && c.server.Version >= version18:
+		c.warn(t.name, "the table is left out: with REPLICA IDENTITY FULL, PostgreSQL refuses updates of a published table that has unpublished generated columns")
+		return false, nil
+	case len(lacking) > 0 && c.Keyless == "skip":
+		c.warn(t.name, "the table is left out: give it a primary key, or REPLICA IDENTITY FULL")
+		return false, nil
+	}
+	for _, s := range lacking {
+		if done, err := alter(s.name, "ALTER TABLE ONLY "+s.quoted()+" REPLICA IDENTITY FULL"); !done {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// alter changes the database, and logs that. need says which right the user must have.
+func (c *capture) alter(ctx context.Context, sql, need string) error {
+	err := c.db.execAsUser(ctx, sql)
+	switch {
+	case hasCode(err, codeNoRight):
+		return fmt.Errorf("%s: %w: the user %s; or let an owner publish the tables, and set publication.autocreate.mode=disabled", sql, err, need)
+	case err != nil:
+		return fmt.Errorf("%s: %w", sql, err)
+	}
+	c.log.Info("changed the database", "statement", sql)
+	return nil
+}

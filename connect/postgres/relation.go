@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+)
+
+// A relation is a table as it was at a place in the stream. The catalog may be further.
+type relation struct {
+	name
+	oid      uint32
+	columns  []column
+	identity []bool // for each column: it is part of the replica identity
+	full     bool
+
+	// These are set at its first change, because the stream also announces partitions that have no changes of their own.
+	resolved bool
+	format   *format // nil if it is not captured
+	key      []string
+	now      *table // nil if its rows can't be looked up
+}
+
+func (s *stream) announce(body []byte) error {
+	var m pglogrepl.RelationMessage
+	if err := m.Decode(body); err != nil {
+		return err
+	}
+	r := &relation{name: name{m.Namespace, m.RelationName}, oid: m.RelationID, full: string(m.ReplicaIdentity) == fullIdentity}
+	for _, c := range m.Columns {
+		r.columns = append(r.columns, column{Name: c.Name, Type: c.DataType, Modifier: c.TypeModifier})
+		r.identity = append(r.identity, c.Flags&1 != 0)
+	}
+	s.relations[r.oid] = r
+	return nil
+}
+
+// relation returns a table that is about to have an event, or nil if it is not captured.
+func (s *stream) relation(ctx context.Context, oid uint32) (*relation, error) {
+	r := s.relations[oid]
+	if r == nil {
+		return nil, fmt.Errorf("the server has sent a change of the unknown table %d", oid)
+	}
+	if !r.resolved && s.includes(r.name) {
+		if err := s.resolve(ctx, r); err != nil {
+			return nil, err
+		}
+	}
+	if r.resolved = true; r.format == nil {
+		return nil, nil
+	}
+	return r, nil
+}
+
+func (s *stream) resolve(ctx context.Context, r *relation) error {
+	if err := s.awaitVisible(ctx); err != nil {
+		return err
+	}
+	found, err := s.describe(ctx, s.db, r.oid)
+	if err != nil {
+		return err
+	}
+	if len(found) > 0 {
+		r.now = found[0]
+	}
+	if was := s.tables[r.name]; r.now != nil && !r.now.readable() && (was.OID != r.oid || was.Stale) {
+		return nil
+	}
+	r.key = s.keyOf(r)
+	if r.format, err = s.formatOf(ctx, r.name, r.columns, r.key); err != nil || !s.snapshots() {
+		return err
+	}
+	return s.reconcile(r)
+}
+
+// keyOf returns the columns of a relation's key. With REPLICA IDENTITY FULL the stream does not name them, and the
+// catalog's key may not have held at this place, unless it is that of the last snapshot.
+func (s *stream) keyOf(r *relation) (key []string) {
+	if r.full {
+		if r.now == nil || s.repeats() && r.now.KeyID != s.tables[r.name].KeyID {
+			return nil
+		}
+		return keyAmong(r.now.Key, r.columns)
+	}
+	for i, c := range r.columns {
+		if r.identity[i] {
+			key = append(key, c.Name)
+		}
+	}
+	return key
+}
+
+// reconcile notes that a table needs a snapshot if it is not the one whose rows the topic has, or has other columns.
+// Its changes are sent in the meantime. If they would not fit the rows before them, a truncation comes first.
+func (s *stream) reconcile(r *relation) error {
+	was, columns := s.tables[r.name], signature(r.columns, r.key)
+	if was.OID == r.oid && (was.Columns == digestOf(columns) || !s.repeats()) {
+		return nil
+	}
+	if err := s.mark(); err != nil {
+		return err
+	}
+	if err := s.enter(r.name); err != nil {
+		return err
+	}
+	fits := was.OID == r.oid && extends(columns, was.Columns) &&
+		!slices.ContainsFunc(r.columns[was.Columns[0]:], func(c column) bool { return slices.Contains(r.key, c.Name) })
+	if !fits {
+		if err := s.events.Truncate(r.format.events); err != nil {
+			return err
+		}
+	}
+	s.watch.look = time.Time{}
+	was.Stale, was.OID, was.Columns = true, r.oid, digestOf(columns)
+	return s.set(r.name, was)
+}

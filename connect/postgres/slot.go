@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+)
+
+// Values of server_version_num.
+const (
+	version13 = 130000
+	version15 = 150000
+	version18 = 180000
+)
+
+// A server is what the source needs to know about its own.
+type server struct {
+	Version    int
+	WALLevel   string
+	Standby    bool
+	Database   string
+	User       string
+	MoneyScale int    // the digits of money after the decimal point
+	System     string // identifies the cluster
+	End        lsn    // of the log
+}
+
+// inspect reads c.server, and refuses one that can't serve.
+func (c *capture) inspect(ctx context.Context) error {
+	rows, err := query[server](ctx, c.db, `SELECT current_setting('server_version_num')::int AS version, current_setting('wal_level') AS wallevel,
+		pg_is_in_recovery() AS standby, current_database() AS database, session_user AS user, scale(0::money::numeric) AS moneyscale`)
+	if err != nil {
+		return fmt.Errorf("read the server's settings: %w", err)
+	}
+	switch c.server = rows[0]; {
+	case c.server.Version < version13:
+		return fmt.Errorf("the server is PostgreSQL %d: 13 or newer is needed", c.server.Version/10000)
+	case c.server.WALLevel != "logical":
+		return fmt.Errorf("the server's wal_level is %s: run ALTER SYSTEM SET wal_level = logical, and restart it", c.server.WALLevel)
+	case c.server.Standby:
+		return errors.New("the server is a standby: connect to the primary")
+	}
+	session, err := c.dialReplication(ctx)
+	if err != nil {
+		return err
+	}
+	defer session.close()
+	system, err := pglogrepl.IdentifySystem(ctx, session.pg)
+	if err != nil {
+		return fmt.Errorf("identify the server: %w", session.explain(err))
+	}
+	c.server.System, c.server.End = system.SystemID, lsn(system.XLogPos)
+	return nil
+}
+
+func (c *capture) dialReplication(ctx context.Context) (*conn, error) {
+	session, err := c.dial(ctx, true)
+	if hasCode(err, codeNoRight) {
+		return nil, fmt.Errorf("%w: run ALTER ROLE %s REPLICATION", err, identifier(c.server.User))
+	}
+	return session, err
+}
+
+// A slot is what the catalog says about the source's.
+type slot struct {
+	Ours      bool // it is for pgoutput and this database
+	Lost      bool // the server has removed a part of the log that it needs
+	Confirmed lsn
+}
+
+// findSlot returns nil if there is none.
+func (c *capture) findSlot(ctx context.Context) (*slot, error) {
+	found, err := query[*slot](ctx, c.db, `SELECT plugin = 'pgoutput' AND database = current_database() AS ours, wal_status = 'lost' AS lost,
+		confirmed_flush_lsn AS confirmed FROM pg_replication_slots WHERE slot_name = `+literal(c.Slot))
+	switch {
+	case len(found) == 0:
+		return nil, err
+	case !found[0].Ours:
+		return nil, fmt.Errorf("the slot %s belongs to another database or output plugin: set another slot.name", c.Slot)
+	}
+	return found[0], nil
+}
+
+// awaitSlot waits until the slot has no reader. The server needs a moment to notice that the last one has gone.
+func (c *capture) awaitSlot(ctx context.Context) error {
+	err := c.db.await(ctx, "count(*) = 0 FROM pg_replication_slots WHERE active AND slot_name = "+literal(c.Slot))
+	if errors.Is(err, errPending) {
+		return fmt.Errorf("the slot %s has another reader: each connector needs a slot.name of its own", c.Slot)
+	}
+	return err
+}
+
+// gap returns why the slot can't go on from the position, or "".
+func (c *capture) gap(s *slot) string {
+	switch {
+	case c.at.System != c.server.System:
+		return "the server is not the one that the position is from"
+	case s == nil:
+		return fmt.Sprintf("the slot %s is gone", c.Slot)
+	case s.Lost:
+		return fmt.Sprintf("the server has removed the log that the slot %s needs (max_slot_wal_keep_size)", c.Slot)
+	case s.Confirmed > c.at.LSN:
+		return fmt.Sprintf("the slot %s is at %v, past the position %v: it was made anew, or had another reader", c.Slot, s.Confirmed, c.at.LSN)
+	}
+	return ""
+}
+
+func refuse(gap string) error {
+	return fmt.Errorf("%s, so changes may be missing: to begin anew with a snapshot, delete the connector's offsets or set snapshot.mode=when_needed", gap)
+}
+
+// createSlot creates the source's slot in place of old, which may be nil, and returns its consistent point.
+func (c *capture) createSlot(ctx context.Context, old *slot) (lsn, error) {
+	session, err := c.dialReplication(ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer session.close()
+	if old != nil {
+		if err := pglogrepl.DropReplicationSlot(ctx, session.pg, c.Slot, pglogrepl.DropReplicationSlotOptions{}); err != nil {
+			return 0, fmt.Errorf("drop the slot %s: %w", c.Slot, session.explain(err))
+		}
+	}
+	c.log.Info("creating the slot", "slot", c.Slot)
+	point, _, err := session.createSlot(ctx, c.Slot, c.Timeout/2, pglogrepl.CreateReplicationSlotOptions{SnapshotAction: "NOEXPORT_SNAPSHOT"})
+	if hasCode(err, codeLocked) {
+		return 0, fmt.Errorf("%w: a transaction has been open for more than half of database.timeout.ms: see pg_stat_activity", err)
+	}
+	return point, err
+}
+
+// createSlot returns the consistent point of a new slot, and the name of its snapshot. The server waits for each
+// transaction that has written something; after wait, the error is codeLocked.
+func (c *conn) createSlot(ctx context.Context, name string, wait time.Duration, options pglogrepl.CreateReplicationSlotOptions) (point lsn, snapshot string, err error) {
+	if err := c.exec(ctx, fmt.Sprint("SET lock_timeout = ", wait.Milliseconds())); err != nil {
+		return 0, "", err
+	}
+	made, err := pglogrepl.CreateReplicationSlot(ctx, c.pg, identifier(name), "pgoutput", options)
+	switch {
+	case hasCode(err, codeTooManySlots):
+		return 0, "", fmt.Errorf("create the slot %s: %w: raise max_replication_slots; a connector needs one, and one more to begin a snapshot", name, err)
+	case err != nil:
+		return 0, "", fmt.Errorf("create the slot %s: %w", name, c.explain(err))
+	}
+	err = point.UnmarshalText([]byte(made.ConsistentPoint))
+	return point, made.SnapshotName, err
+}

@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/millrace/millrace/connect/change"
+)
+
+const (
+	// confirmEvery is how often the position is committed, also inside a transaction, and confirmed to the server.
+	confirmEvery = time.Second
+	// lull is how long the server must be silent for changes to be committed at once.
+	lull = 2 * time.Millisecond
+)
+
+// A stream is one connection to the slot.
+type stream struct {
+	*capture
+	session   *conn
+	relations map[uint32]*relation
+	confirmAt time.Time
+	unsettled bool // changes have come since the last lull
+
+	open    bool // between Begin and Commit
+	begin   pglogrepl.BeginMessage
+	count   int64 // of the transaction's changes so far
+	visible bool  // other sessions are known to see the transaction
+
+	message       rowChange
+	before, after change.Row
+}
+
+// follow sends changes until the position has reached the point of a snapshot.
+func (c *capture) follow(ctx context.Context) (err error) {
+	if err := c.awaitSlot(ctx); err != nil {
+		return err
+	}
+	s := &stream{capture: c, relations: map[uint32]*relation{}}
+	if s.session, err = c.dialReplication(ctx); err != nil {
+		return err
+	}
+	defer s.session.close()
+	if err := s.attach(ctx); err != nil {
+		return err
+	}
+	for !c.atSnapshot() {
+		if err := s.step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// attach starts the stream. The server would silently skip ahead to where the slot is, so the slot is checked once
+// nobody else can move it.
+func (s *stream) attach(ctx context.Context) error {
+	failure := pglogrepl.StartReplication(ctx, s.session.pg, identifier(s.Slot), pglogrepl.LSN(s.at.LSN), pglogrepl.StartReplicationOptions{
+		PluginArgs: []string{"proto_version '1'", "publication_names " + literal(identifier(s.Publication))},
+	})
+	found, err := s.findSlot(ctx)
+	if err != nil {
+		return err
+	}
+	if gap := s.gap(found); gap != "" {
+		return refuse(gap)
+	}
+	if failure != nil {
+		return fmt.Errorf("read the slot %s: %w", s.Slot, s.session.explain(failure))
+	}
+	s.log.Info("following the changes", "slot", s.Slot, "lsn", s.at.LSN.String())
+	return nil
+}
+
+// step does what is due, and handles one message if one comes.
+func (s *stream) step(ctx context.Context) error {
+	now := time.Now()
+	if !now.Before(s.confirmAt) {
+		if err := s.confirm(now); err != nil {
+			return err
+		}
+	}
+	if !s.open {
+		if err := s.tend(ctx, now); err != nil || s.atSnapshot() {
+			return err
+		}
+	}
+	patience := lull
+	if !s.unsettled {
+		patience = max(lull, min(s.confirmAt.Sub(now), s.Poll))
+	}
+	s.session.patience.Store(int64(patience))
+	received, err := s.session.pg.ReceiveMessage(context.Background()) // the socket ends with ctx, at no cost per message
+	switch m := received.(type) {
+	case *pgproto3.CopyData:
+		return s.handle(ctx, m.Data)
+	case *pgproto3.ErrorResponse:
+		err = pgconn.ErrorResponseToPgError(m)
+	case *pgproto3.CopyDone, *pgproto3.CommandComplete:
+		err = errors.New("the server is shutting down")
+	}
+	switch {
+	case err == nil:
+		return nil
+	case !timedOut(err) || s.session.silent():
+		return fmt.Errorf("read the slot %s: %w", s.Slot, s.session.explain(err))
+	case s.unsettled:
+		s.unsettled = false
+		return s.commit()
+	}
+	return nil
+}
+
+// confirm lets the server remove the log before the position, once that is durable. A silent server is asked to answer.
+func (s *stream) confirm(now time.Time) error {
+	s.confirmAt = now.Add(min(confirmEvery, s.Timeout/4))
+	if err := s.commit(); err != nil {
+		return err
+	}
+	err := pglogrepl.SendStandbyStatusUpdate(context.Background(), s.session.pg, pglogrepl.StandbyStatusUpdate{
+		WALWritePosition: pglogrepl.LSN(s.at.LSN), ReplyRequested: s.session.silence.Load() > 0,
+	})
+	if err != nil {
+		return fmt.Errorf("confirm the position of the slot %s: %w", s.Slot, err)
+	}
+	return nil
+}
+
+func (s *stream) handle(ctx context.Context, data []byte) error {
+	if len(data) > 0 && data[0] == pglogrepl.PrimaryKeepaliveMessageByteID {
+		alive, err := pglogrepl.ParsePrimaryKeepaliveMessage(data[1:])
+		if err == nil && !s.open {
+			s.at.reach(lsn(alive.ServerWALEnd)) // the log up to here has nothing for us
+		}
+		return err
+	}
+	if len(data) == 0 || data[0] != pglogrepl.XLogDataByteID {
+		return errMalformed
+	}
+	record, err := pglogrepl.ParseXLogData(data[1:])
+	if err != nil || len(record.WALData) == 0 {
+		return errMalformed
+	}
+	return s.decode(ctx, pglogrepl.MessageType(record.WALData[0]), record.WALData[1:])
+}
+
+func (s *stream) decode(ctx context.Context, kind pglogrepl.MessageType, body []byte) error {
+	switch kind {
+	case pglogrepl.MessageTypeBegin:
+		return s.beginTransaction(body)
+	case pglogrepl.MessageTypeCommit:
+		var commit pglogrepl.CommitMessage
+		if err := commit.Decode(body); err != nil {
+			return err
+		}
+		s.open = false
+		s.at.reach(lsn(commit.TransactionEndLSN))
+		if s.count == 0 { // before PostgreSQL 15, also the transactions of other tables come
+			return nil
+		}
+		s.unsettled = true
+		return s.mark()
+	case pglogrepl.MessageTypeRelation:
+		return s.announce(body)
+	case pglogrepl.MessageTypeInsert, pglogrepl.MessageTypeUpdate, pglogrepl.MessageTypeDelete, pglogrepl.MessageTypeTruncate:
+		return s.sendOnce(ctx, kind, body)
+	default: // types and origins
+		return nil
+	}
+}
+
+func (s *stream) beginTransaction(body []byte) error {
+	if err := s.begin.Decode(body); err != nil {
+		return err
+	}
+	commit := lsn(s.begin.FinalLSN)
+	if s.next != nil && commit >= s.next.point { // it comes again after the snapshot
+		s.at.reach(s.next.point)
+		return nil
+	}
+	s.open, s.count, s.visible = true, 0, false
+	s.events.At(change.Origin{Time: s.begin.CommitTime.UnixMilli(), LSN: uint64(commit), TxID: uint64(s.begin.Xid)})
+	return nil
+}
+
+// sendOnce sends a change unless an earlier run has sent it.
+func (s *stream) sendOnce(ctx context.Context, kind pglogrepl.MessageType, body []byte) (err error) {
+	commit := lsn(s.begin.FinalLSN)
+	if s.count++; commit == s.at.Next && s.count <= s.at.Done {
+		return nil
+	}
+	if kind == pglogrepl.MessageTypeTruncate {
+		err = s.sendTruncation(ctx, body)
+	} else {
+		err = s.sendRow(ctx, kind, body)
+	}
+	s.at.Next, s.at.Done, s.unsettled = commit, s.count, true
+	return err
+}
+
+// awaitVisible waits until other sessions see the open transaction. The stream can be ahead of them, by a moment or
+// by the wait for a synchronous standby.
+func (s *stream) awaitVisible(ctx context.Context) error {
+	if s.visible {
+		return nil
+	}
+	// The stream has the low 32 bits of the transaction's number. The whole number is the nearest one with these bits.
+	err := s.db.await(ctx, fmt.Sprintf(`txid_visible_in_snapshot(x + (%d - x)::bit(32)::int, s)
+		FROM txid_current_snapshot() s, txid_snapshot_xmax(s) x`, s.begin.Xid))
+	if errors.Is(err, errPending) {
+		return fmt.Errorf("transaction %d is in the log, but is not visible: it may be waiting for synchronous_standby_names", s.begin.Xid)
+	}
+	s.visible = err == nil
+	return err
+}

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// A watch is what the source remembers between its looks at the catalog.
+type watch struct {
+	look, beat time.Time // when the next look and the next heartbeat are due
+	// A snapshot holds back the server's vacuum while the stream catches up with it. So it is not opened before the
+	// stream has reached the point at which the need was noticed.
+	noticed lsn
+	// After open transactions have kept a snapshot from being made, the next attempt is made when all before blocker
+	// have ended, and waits longer.
+	blocker int64
+	wait    time.Duration
+}
+
+// tend does what is due between two transactions. It may open c.next.
+func (c *capture) tend(ctx context.Context, now time.Time) error {
+	beat, look := c.Heartbeat > 0 && !now.Before(c.watch.beat), c.next == nil && !now.Before(c.watch.look)
+	if !beat && !look {
+		return nil
+	}
+	if err := c.commit(); err != nil { // the output's transaction must not wait for the server
+		return err
+	}
+	if beat {
+		c.watch.beat = now.Add(c.Heartbeat)
+		if err := c.db.execAsUser(ctx, c.HeartbeatQuery); hasCode(err, codeLocked) {
+			c.log.Warn("a heartbeat is left out", "error", err)
+		} else if err != nil {
+			return fmt.Errorf("heartbeat.action.query: %w", err)
+		}
+	}
+	if !look {
+		return nil
+	}
+	return c.look(ctx)
+}
+
+// look compares the catalog with what the topics have.
+func (c *capture) look(ctx context.Context) error {
+	entries, tables, err := c.survey(ctx)
+	if err != nil || !c.snapshots() {
+		return err
+	}
+	var stale []*table
+	captured := map[name]bool{}
+	for _, t := range tables {
+		captured[t.name] = true
+		if current, err := c.current(ctx, t); err != nil {
+			return err
+		} else if !current {
+			stale = append(stale, t)
+		}
+	}
+	for _, n := range c.names() {
+		if captured[n] {
+			continue
+		}
+		if err := c.spoil(n); err != nil {
+			return err
+		}
+	}
+	if err := c.commit(); err != nil || len(stale) == 0 && len(c.missing(entries)) == 0 {
+		c.watch.noticed = 0
+		return err
+	}
+	if ripe, err := c.ripe(ctx); !ripe {
+		return err
+	}
+	c.next, err = c.openSnapshot(ctx, stale)
+	return err
+}
+
+// survey brings the publication up to date. It returns all tables of the database, and those that are captured.
+func (c *capture) survey(ctx context.Context) (entries []entry, tables []*table, err error) {
+	if entries, tables, err = c.candidates(ctx); err != nil {
+		return nil, nil, err
+	}
+	if c.managed {
+		changed, err := c.publish(ctx, entries, tables)
+		if changed && err == nil {
+			entries, tables, err = c.candidates(ctx)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+	return entries, slices.DeleteFunc(tables, func(t *table) bool {
+		if !c.managed && !t.readable() {
+			c.warn(t.name, "the table is left out: give it and its partitions REPLICA IDENTITY FULL")
+		}
+		return !t.readable() || c.managed && t.Member == 0
+	}), nil
+}
+
+// candidates returns all tables, and describes those that are included and are published or should be.
+func (c *capture) candidates(ctx context.Context) ([]entry, []*table, error) {
+	began := time.Now()
+	entries, err := c.list(ctx, c.db)
+	if err != nil {
+		return nil, nil, err
+	}
+	var oids []uint32
+	for _, e := range entries {
+		switch {
+		case c.manages(e), !c.managed && e.Published && c.includes(e.name):
+			oids = append(oids, e.OID)
+		case !c.managed && len(c.Tables) > 0 && !e.Partition && c.includes(e.name):
+			c.warn(e.name, "the table is included, but the publication lacks it")
+		}
+	}
+	tables, err := c.describe(ctx, c.db, oids...)
+	c.watch.look = time.Now().Add(max(c.Poll, 10*time.Since(began))) // a large catalog is read less often
+	return entries, tables, err
+}
+
+// manages reports whether the source is to publish a table.
+func (c *capture) manages(e entry) bool { return c.managed && !e.Partition && c.includes(e.name) }
+
+// missing returns the listed tables that were dropped or renamed.
+func (c *capture) missing(entries []entry) []name {
+	exists := map[name]bool{}
+	for _, e := range entries {
+		exists[e.name] = true
+	}
+	return slices.DeleteFunc(c.names(), func(n name) bool { return exists[n] })
+}
+
+// current reports whether a table's topic has all its rows, or will get them from the stream.
+func (c *capture) current(ctx context.Context, t *table) (bool, error) {
+	was, is := c.tables[t.name], stateOf(t)
+	switch {
+	case was.Stale || was.OID != is.OID || was.Member != is.Member:
+		return false, nil
+	case !c.repeats():
+		return true, nil
+	case was.Shape != is.Shape || was.Columns != is.Columns || was.KeyID != is.KeyID:
+		return false, nil
+	case was.File != is.File && was.Attributes != is.Attributes:
+		// ALTER COLUMN TYPE ... USING changes both, even if the type stays. TRUNCATE or SET DEFAULT changes only one.
+		return false, nil
+	case !extends(t.Labels, was.Labels) || !extends(files(t.Partitions), was.Partitions):
+		return false, nil
+	}
+	for _, p := range t.Partitions[was.Partitions[0]:] { // the stream lacks the rows that a partition is attached with
+		empty, err := value[bool](ctx, c.db, fmt.Sprintf("pg_relation_size(%d) = 0", p.OID))
+		if err != nil && !inFlux(err) {
+			return false, err
+		} else if !empty {
+			return false, nil
+		}
+	}
+	return true, c.set(t.name, is)
+}
+
+// ripe reports whether it is time to open a snapshot that is needed.
+func (c *capture) ripe(ctx context.Context) (_ bool, err error) {
+	if c.watch.noticed == 0 {
+		if c.watch.noticed, err = value[lsn](ctx, c.db, "pg_current_wal_flush_lsn()"); err != nil {
+			return false, err
+		}
+	}
+	if c.watch.noticed > c.at.LSN+shortLag {
+		return false, nil
+	}
+	return value[bool](ctx, c.db, fmt.Sprint("txid_snapshot_xmin(txid_current_snapshot()) >= ", c.watch.blocker))
+}
+
+// shortLag is a length of log that the stream reads in a moment.
+const shortLag = 16 << 20

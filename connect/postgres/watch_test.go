@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/change"
+)
+
+const parted = `
+CREATE TABLE parted (id int, name text, PRIMARY KEY (id)) PARTITION BY RANGE (id);
+CREATE TABLE low PARTITION OF parted FOR VALUES FROM (0) TO (10);
+CREATE TABLE high (name text, id int NOT NULL) PARTITION BY RANGE (id); ALTER TABLE parted ATTACH PARTITION high FOR VALUES FROM (10) TO (20);
+CREATE TABLE leaf PARTITION OF high DEFAULT;
+INSERT INTO parted VALUES (1, 'a'), (11, 'b');`
+
+func TestTablesThatChange(t *testing.T) {
+	play(t, act{"DDL that changes rows brings a snapshot, without a later write", items + "CREATE TYPE mood AS ENUM ('sad')", func(s *scene) {
+		s.start()
+		s.equal("items")
+		for _, ddl := range []string{
+			"ALTER TABLE items ADD n int DEFAULT 5",
+			"ALTER TABLE items ALTER n TYPE int USING n + id",
+			"ALTER TABLE items RENAME n TO m",
+			"ALTER TABLE items DROP m, ADD m int DEFAULT 1",
+			"ALTER TABLE items ALTER m TYPE mood USING 'sad'",
+			"ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'",
+			"ALTER TABLE items DROP id",
+			"DROP TABLE items; CREATE TABLE items AS SELECT 1 AS one",
+		} {
+			s.sql(ddl)
+			s.equal("items")
+		}
+		s.sql("ALTER TABLE items RENAME TO things")
+		s.equal("things")
+		s.equalTo("items", "SELECT WHERE false")
+	}}, act{"DDL that leaves the rows alone brings none", items + parted + "CREATE TYPE mood AS ENUM ('sad'); ALTER TABLE items ADD m mood", func(s *scene) {
+		s.start()
+		s.equal("items", "parted")
+		s.sql("VACUUM FULL items", "REINDEX TABLE CONCURRENTLY items", "ALTER TYPE mood ADD VALUE 'glad' BEFORE 'sad'",
+			"CREATE TABLE later PARTITION OF parted FOR VALUES FROM (20) TO (30)")
+		s.settle()
+		s.sql("ALTER TABLE items ALTER name SET DEFAULT 'x', REPLICA IDENTITY FULL; CREATE INDEX ON items (name)",
+			"UPDATE items SET m = 'glad'; INSERT INTO parted VALUES (21, 'c')")
+		s.settle()
+		s.ops("items", "trruu")
+		s.ops("parted", "trrc")
+	}}, act{"changes around DDL are all sent, after a truncation if they don't fit", items, func(s *scene) {
+		s.start()
+		s.ops("items", "trr")
+		_ = s.stop()
+		s.sql("DELETE FROM items WHERE id = 1; ALTER TABLE items ADD n int DEFAULT 5; UPDATE items SET n = 6; ALTER TABLE items ALTER n TYPE text; UPDATE items SET n = 'x'")
+		s.start()
+		s.ops("items", "trr"+"du"+"tu"+"tr")
+		s.equal("items")
+	}}, act{"ignore takes no second snapshot", items, func(s *scene) {
+		s.source.SchemaChange = "ignore"
+		s.start()
+		s.ops("items", "trr")
+		s.sql("ALTER TABLE items DROP name, ADD n int DEFAULT 5", "DELETE FROM items; INSERT INTO items VALUES (3)")
+		s.settle()
+		s.ops("items", "trrddc")
+		s.equal("items")
+	}}, act{"partitions share their table's topic", parted + `
+		CREATE TABLE bag (n int) PARTITION BY LIST (n); CREATE TABLE rest PARTITION OF bag DEFAULT; INSERT INTO bag VALUES (1), (1)`, func(s *scene) {
+		s.start()
+		s.equal("parted", "bag")
+		s.sql("UPDATE parted SET id = 13 - id; UPDATE bag SET n = 2")
+		s.ops("parted", "trrdcdc")
+		for _, sql := range []string{
+			"TRUNCATE low",
+			"CREATE TABLE ready (LIKE parted); INSERT INTO ready VALUES (21, 'r'); ALTER TABLE parted ATTACH PARTITION ready FOR VALUES FROM (20) TO (30)",
+			"ALTER TABLE parted DETACH PARTITION high",
+		} {
+			s.sql(sql)
+			s.equal("parted")
+		}
+		s.equal("bag", "high")
+	}}, act{"a table that is included again gets its rows", items + "CREATE TABLE other (LIKE items INCLUDING ALL); INSERT INTO other TABLE items", func(s *scene) {
+		s.start()
+		s.equal("items", "other")
+		_ = s.stop()
+		s.source.ExcludeTables = []string{`PUBLIC\.ot.*`}
+		s.start()
+		s.awaitTrue("count(*) = 1 FROM pg_publication_tables")
+		s.sql("DELETE FROM other WHERE id = 1; DELETE FROM items WHERE id = 1")
+		s.equal("items")
+		s.ops("other", "trr")
+		_ = s.stop()
+		s.source.ExcludeTables = nil
+		s.start()
+		s.ops("other", "trrtr")
+		s.ops("items", "trrd")
+	}}, act{"a publication of all tables is followed as it is", items + "CREATE PUBLICATION own FOR ALL TABLES", func(s *scene) {
+		s.source.Publication = "own"
+		s.start()
+		s.equal("items")
+		s.sql("CREATE TABLE log AS TABLE items", "INSERT INTO log TABLE items")
+		s.settle()
+		s.equal("log")
+		s.awaitTrue("relreplident = 'd' FROM pg_class WHERE relname = 'log'")
+	}}, act{"a table that is rewritten after the point is not sent as empty", items + "CREATE TABLE a AS TABLE items", func(s *scene) {
+		s.source.SchemaChange = "ignore"
+		s.onSend = func(_ connect.Output, e change.Event) (err error) {
+			if e.Source.Table == "a" && e.Op == change.Truncate {
+				_, err = try(s.url, "ALTER TABLE items ALTER id TYPE bigint")
+			}
+			return err
+		}
+		s.start()
+		s.ops("items", "trr")
+	}}, act{"a snapshot stands at its place among the changes", items + "CREATE TABLE a AS TABLE items", func(s *scene) {
+		s.onSend = func(_ connect.Output, e change.Event) (err error) {
+			if e.Source.Table == "a" && e.Op == change.Truncate {
+				_, err = try(s.url, "INSERT INTO items VALUES (3, 'c')")
+			}
+			return err
+		}
+		s.start()
+		s.ops("items", "trrc")
+	}})
+}
+
+func TestAnOpenTransactionDelaysASnapshotAndNotTheStream(t *testing.T) {
+	play(t, act{"its rows come once", items, func(s *scene) {
+		s.start()
+		s.equal("items")
+		_ = s.stop()
+		s.sql("CREATE TABLE bag (n int); ALTER TABLE bag REPLICA IDENTITY FULL")
+		open := s.session()
+		open("BEGIN; INSERT INTO bag VALUES (1)") // before the table is published
+		s.start()
+		s.awaitTrue("count(*) = 2 FROM pg_publication_tables")
+		s.sql("DELETE FROM items")
+		s.ops("items", "trrdd")
+		s.ops("bag", "")
+		open("COMMIT")
+		s.settle()
+		s.equal("bag")
+	}})
+}
+
+var errCrash = errors.New("crash")
+
+func TestInterruptions(t *testing.T) {
+	play(t, act{"a snapshot begins again with a truncation, for the unfinished table only", items + "CREATE TABLE many AS SELECT generate_series(1, 100) AS n", func(s *scene) {
+		s.onSend = func(_ connect.Output, e change.Event) error {
+			if string(e.After) == `{"n":70}` {
+				return errCrash
+			}
+			return nil
+		}
+		s.start()
+		s.fails("crash")
+		if n := len(s.replay("many")); n == 0 || n == 100 {
+			s.Fatalf("%d rows were committed, want a part", n)
+		}
+		s.sql("DELETE FROM many WHERE n < 10; DELETE FROM items WHERE id = 1")
+		s.onSend = nil
+		s.start()
+		s.equal("many")
+		s.ops("items", "trrd")
+	}}, act{"a transaction goes on in its middle", "CREATE TABLE many (n int)", func(s *scene) {
+		s.onSend = func(_ connect.Output, e change.Event) error {
+			if string(e.After) == `{"n":100}` || len(s.replay("many")) > 0 {
+				return errCrash
+			}
+			if e.Op == change.Create {
+				<-time.After(100 * time.Millisecond) // a slow output
+			}
+			return nil
+		}
+		s.start()
+		s.ops("many", "t")
+		s.sql("INSERT INTO many SELECT generate_series(1, 100)")
+		s.fails("crash")
+		if len(s.replay("many")) == 0 {
+			s.Fatal("nothing was committed inside the transaction")
+		}
+		s.onSend = nil
+		s.start()
+		s.ops("many", "t"+strings.Repeat("c", 100))
+		s.equal("many")
+	}})
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connecttest
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"testing"
+)
+
+// A PostgresServer is a PostgreSQL of a test. It trusts all users, and its superuser is "postgres".
+type PostgresServer struct {
+	*Process
+	Addr string
+}
+
+// Postgres starts an empty PostgreSQL with logical decoding on the loopback interface. Each setting is name=value.
+// It takes the version whose initdb is on the PATH, or else Debian's newest.
+func Postgres(t testing.TB, settings ...string) *PostgresServer {
+	t.Helper()
+	initdb, err := filepath.EvalSymlinks(Program(t, "initdb", "postgresql", "/usr/lib/postgresql/*/bin/initdb"))
+	must(t, err)
+	dir, err := os.MkdirTemp("", "postgres") //nolint:usetesting // only the test's user can enter t.TempDir
+	must(t, err)
+	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	var runAs []string
+	if os.Geteuid() == 0 { // which PostgreSQL refuses
+		const nobody = 65534
+		must(t, os.Chown(dir, nobody, nobody))
+		id := strconv.Itoa(nobody)
+		runAs = []string{Program(t, "setpriv", "util-linux"), "--reuid", id, "--regid", id, "--clear-groups", "--pdeathsig", "KILL"}
+	}
+	command := func(program string, args ...string) *exec.Cmd {
+		line := append(append(runAs[:len(runAs):len(runAs)], filepath.Join(filepath.Dir(initdb), program)), args...)
+		cmd := exec.Command(line[0], line[1:]...)
+		cmd.Dir = dir
+		return cmd
+	}
+	if text, err := command("initdb", "-D", "data", "-U", "postgres", "-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync").CombinedOutput(); err != nil {
+		t.Fatalf("initdb: %v\n%s", err, text)
+	}
+	addr := FreeAddr(t)
+	host, port, err := net.SplitHostPort(addr)
+	must(t, err)
+	args := []string{"-D", "data", "-h", host, "-p", port, "-k", ""}
+	for _, s := range append([]string{
+		"wal_level=logical", "max_replication_slots=50", "max_wal_senders=50", "max_connections=200", "shared_buffers=16MB",
+		"fsync=off",                       // the machine outlives kill -9
+		"dynamic_shared_memory_type=mmap", // so that kill -9 leaves nothing in /dev/shm
+	}, settings...) {
+		args = append(args, "-c", s)
+	}
+	return &PostgresServer{Addr: addr, Process: Server(t, func() *exec.Cmd { return command("postgres", args...) }, func() error {
+		return command("pg_isready", "-h", host, "-p", port, "-U", "postgres").Run()
+	})}
+}
+
+// URL returns that of a database, for the superuser.
+func (s *PostgresServer) URL(database string) string {
+	return "postgres://postgres@" + s.Addr + "/" + database + "?sslmode=disable"
+}
