@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package httpclient sends the requests of connectors: with credentials, TLS, bounded answers and retries. Its errors
+// name a server by scheme and host alone, because paths and queries often hold secrets.
+package httpclient
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// maxAnswerBytes bounds the body of an answer, after decompression.
+const maxAnswerBytes = 256 << 20
+
+// A Client may be used by several goroutines. It follows no redirect: that would turn a POST into a GET, or take
+// credentials elsewhere. It must be closed.
+type Client struct {
+	options   Options
+	header    http.Header
+	transport *http.Transport
+	log       *slog.Logger
+}
+
+// Open reads the files of TLS. The client keeps up to that many connections to a server.
+func Open(o Options, connections int, log *slog.Logger) (*Client, error) {
+	secure, err := TLS(o.CA, o.Cert, o.Key)
+	if err != nil {
+		return nil, err
+	}
+	return &Client{options: o, header: o.header(), log: log, transport: &http.Transport{
+		Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, ForceAttemptHTTP2: true,
+		MaxIdleConnsPerHost: connections, IdleConnTimeout: time.Minute,
+		HTTP2: &http.HTTP2Config{SendPingTimeout: 15 * time.Second}, // else retries share a dead connection
+	}}, nil
+}
+
+// Close ends the connections.
+func (c *Client) Close() { c.transport.CloseIdleConnections() }
+
+// A Request is what a client sends. The headers of the client's options replace those of Header.
+type Request struct {
+	Method, URL string
+	Header      http.Header
+	Body        []byte // the transport may still read it after Do has returned: never change it
+	Discard     bool   // the body of an answer of 2xx is not wanted
+}
+
+// An Answer has a status of 2xx.
+type Answer struct {
+	Header http.Header
+	Body   []byte
+}
+
+// Do sends a request once. An answer other than 2xx is a [*StatusError].
+func (c *Client) Do(ctx context.Context, r Request) (Answer, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, c.options.Timeout, fmt.Errorf("no answer within request.timeout.ms (%v)", c.options.Timeout))
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, r.Method, r.URL, bytes.NewReader(r.Body))
+	if err != nil {
+		return Answer{}, withoutURL(err)
+	}
+	maps.Copy(req.Header, r.Header)
+	maps.Copy(req.Header, c.header)
+	req.Host = cmp.Or(c.header.Get("Host"), req.Host)
+	answer, err := c.exchange(req, r.Discard)
+	if err != nil {
+		return Answer{}, fmt.Errorf("%s %s://%s: %w", r.Method, req.URL.Scheme, req.URL.Host, err)
+	}
+	return answer, nil
+}
+
+func (c *Client) exchange(req *http.Request, discard bool) (Answer, error) {
+	client := http.Client{Transport: c.transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	resp, err := client.Do(req)
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+		return Answer{}, fmt.Errorf("%w (see tls.ca)", withoutURL(err))
+	} else if err != nil {
+		return Answer{}, Temporary(withoutURL(err))
+	}
+	defer resp.Body.Close()
+	if ok := resp.StatusCode/100 == 2; !ok || discard {
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // the status decides; reading keeps the connection
+		if ok {
+			return Answer{Header: resp.Header}, nil
+		}
+		return Answer{}, &StatusError{Code: resp.StatusCode, Header: resp.Header, text: c.excerpt(req.URL, text)}
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes+1))
+	switch {
+	case err != nil:
+		return Answer{}, Temporary(fmt.Errorf("read the answer: %w", err))
+	case len(body) > maxAnswerBytes:
+		return Answer{}, fmt.Errorf("the answer is longer than %d MiB", maxAnswerBytes>>20)
+	}
+	return Answer{resp.Header, body}, nil
+}
+
+// excerpt returns the beginning of a refusal as one line, without the secrets that a server may have repeated.
+func (c *Client) excerpt(asked *url.URL, body []byte) string {
+	inURL, _ := asked.User.Password()
+	secrets := []string{asked.RequestURI(), asked.RawQuery, asked.Path, inURL, c.options.Password}
+	for _, values := range c.header {
+		secrets = append(secrets, values[0][strings.LastIndexByte(values[0], ' ')+1:]) // without "Bearer"
+	}
+	for _, values := range asked.Query() {
+		secrets = append(secrets, values...)
+	}
+	text := string(body)
+	for _, secret := range secrets {
+		if len(secret) >= 8 || secret != "" && (secret == inURL || secret == c.options.Password) {
+			text = strings.ReplaceAll(text, secret, "[hidden]")
+		}
+	}
+	text = strings.Join(strings.Fields(text), " ")
+	return strings.ToValidUTF8(text[:min(len(text), 500)], "")
+}
+
+// A StatusError is an answer other than 2xx.
+type StatusError struct {
+	Code   int
+	Header http.Header
+	text   string
+}
+
+func (e *StatusError) Error() string {
+	message := strings.TrimSpace(fmt.Sprintf("%d %s", e.Code, http.StatusText(e.Code)))
+	if e.Code == http.StatusUnauthorized {
+		message += " (check user and password, or token)"
+	} else if to, err := url.Parse(e.Header.Get("Location")); err == nil && to.Host != "" {
+		message += fmt.Sprintf(" to %s://%s (redirects are not followed: set the final URL)", to.Scheme, to.Host)
+	}
+	if e.text == "" {
+		return message
+	}
+	return fmt.Sprintf("%s: %q", message, e.text)
+}
+
+// Status returns the status of the answer that err stands for, or 0.
+func Status(err error) int {
+	if e, ok := errors.AsType[*StatusError](err); ok {
+		return e.Code
+	}
+	return 0
+}
+
+func withoutURL(err error) error {
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		return e.Err
+	}
+	return err
+}

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package httpclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"time"
+)
+
+const (
+	maxBackoff    = 10 * time.Second
+	maxRetryAfter = time.Hour
+)
+
+type temporary struct{ error }
+
+func (t temporary) Unwrap() error { return t.error }
+
+// Temporary marks an error that [Client.Retry] waits out.
+func Temporary(err error) error { return temporary{err} }
+
+// Busy reports whether a status says that the same request may succeed later.
+func Busy(status int) bool {
+	return status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || status >= 500
+}
+
+// Send sends a request, and repeats it as Retry does.
+func (c *Client) Send(ctx context.Context, r Request) (answer Answer, err error) {
+	err = c.Retry(ctx, func() error {
+		answer, err = c.Do(ctx, r)
+		return err
+	})
+	return answer, err
+}
+
+// Retry calls try again while it fails by the network, by a [Busy] status or with a [Temporary] error, as often as the
+// options allow.
+func (c *Client) Retry(ctx context.Context, try func() error) error {
+	backoff := c.options.Backoff
+	for tries := 1; ; tries++ {
+		err := try()
+		_, passes := errors.AsType[temporary](err)
+		switch {
+		case !passes && !Busy(Status(err)):
+			return err
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case tries > c.options.Retries:
+			return fmt.Errorf("try %d: %w", tries, err)
+		}
+		pause := max(backoff+rand.N(backoff/4+1), retryAfter(err))
+		if tries == 1 {
+			c.log.Warn("a request has failed and is repeated", "in", pause.Round(time.Millisecond), "err", err)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(pause):
+		}
+		backoff = max(backoff, min(2*backoff, maxBackoff))
+	}
+}
+
+// retryAfter returns the pause that a server has asked for, in seconds or by a date (RFC 9110, 10.2.3).
+func retryAfter(err error) time.Duration {
+	refusal, ok := errors.AsType[*StatusError](err)
+	if !ok {
+		return 0
+	}
+	text := refusal.Header.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil {
+		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
+	}
+	if date, err := http.ParseTime(text); err == nil {
+		return min(time.Until(date), maxRetryAfter)
+	}
+	return 0
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package opensearch
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/millrace/millrace/connect/internal/httpclient"
+)
+
+// An outcome is the server's answer to one action.
+type outcome struct {
+	Status int      `json:"status"`
+	Error  *failure `json:"error"`
+}
+
+// An item has its outcome under the verb of the action.
+type item struct {
+	Index  outcome `json:"index"`
+	Create outcome `json:"create"`
+	Update outcome `json:"update"`
+	Delete outcome `json:"delete"`
+}
+
+// send returns when every action has taken effect or is rejected. It changes the slice.
+func (w *writer) send(ctx context.Context, actions []action) error {
+	for len(actions) > 0 {
+		n, size := 1, len(actions[0].document)
+		for ; n < len(actions) && size+len(actions[n].document) <= w.sink.BatchBytes; n++ {
+			size += len(actions[n].document)
+		}
+		if err := w.sendBatch(ctx, actions[:n]); err != nil {
+			return err
+		}
+		actions = actions[n:]
+	}
+	return nil
+}
+
+// sendBatch repeats the actions that the server is too busy for. If it finds the request too large, it gets the halves.
+func (w *writer) sendBatch(ctx context.Context, actions []action) error {
+	var refused error // by Reject, and never retried
+	err := w.cluster.client.Retry(ctx, func() error {
+		items, err := w.bulk(ctx, actions)
+		if err == nil {
+			actions, err, refused = w.judge(actions, items)
+		}
+		return err
+	})
+	switch {
+	case httpclient.Status(err) != http.StatusRequestEntityTooLarge:
+		return cmp.Or(refused, err)
+	case len(actions) == 1:
+		return w.task.Reject(actions[0].record, err)
+	}
+	if err := w.sendBatch(ctx, actions[:len(actions)/2]); err != nil {
+		return err
+	}
+	return w.sendBatch(ctx, actions[len(actions)/2:])
+}
+
+// bulk sends one request, and returns an item for each action.
+func (w *writer) bulk(ctx context.Context, actions []action) ([]item, error) {
+	size := 0
+	for i := range actions {
+		size += len(actions[i].index) + len(actions[i].id) + len(actions[i].document) + 96
+	}
+	body := make([]byte, 0, size)
+	for i := range actions {
+		body = actions[i].appendTo(body, &w.sink)
+	}
+	var answer struct {
+		Items []item `json:"items"`
+	}
+	if err := w.cluster.call(ctx, http.MethodPost, "/_bulk?filter_path=items.*.status,items.*.error", body, &answer); err != nil {
+		return nil, err
+	}
+	if len(answer.Items) != len(actions) {
+		return nil, fmt.Errorf("the answer has %d items for %d actions: check url", len(answer.Items), len(actions))
+	}
+	return answer.Items, nil
+}
+
+// judge returns the actions to send again, with a temporary error if there are some. Later actions on their documents
+// are among them, even if they have succeeded: else the repeated action would be the last. final ends the task.
+func (w *writer) judge(actions []action, items []item) (again []action, busy, final error) {
+	again = actions[:0]
+	behind := map[address]bool{}
+	for i, it := range items {
+		a, o := &actions[i], cmp.Or(it.Index, it.Create, it.Update, it.Delete)
+		conflict := o.Status == http.StatusConflict
+		if o.Error == nil && o.Status/100 != 2 {
+			o.Error = &failure{Type: "status", Reason: fmt.Sprint(o.Status)}
+		}
+		switch {
+		case httpclient.Busy(o.Status) || conflict && w.sink.Method == "upsert":
+			busy, behind[a.address()] = httpclient.Temporary(fmt.Errorf("index %q: %w", a.index, o.Error)), true
+		case o.Status/100 == 2 || o.Status == http.StatusNotFound && a.kind == remove:
+		case conflict:
+			w.noteConflict(a)
+		case o.Error.ofDocument():
+			if err := w.task.Reject(a.record, o.Error); err != nil {
+				return nil, nil, err
+			}
+			continue
+		default:
+			return nil, nil, fmt.Errorf("index %q: %w", a.index, o.Error)
+		}
+		if len(behind) > 0 && behind[a.address()] {
+			again = append(again, *a)
+		}
+	}
+	return again, busy, nil
+}
+
+// noteConflict tells, once a minute, that a record has changed nothing.
+func (w *writer) noteConflict(a *action) {
+	if time.Since(w.warned) < time.Minute {
+		return
+	}
+	w.warned = time.Now()
+	const harmless = "a record is skipped, as its document is not older. That is normal after a restart. "
+	advice := "If the topic was made anew, or a key is in several partitions, use a new index or version.type=internal"
+	if !w.sink.versioned() {
+		advice = "write.method=create never changes a document"
+	}
+	w.task.Log.Warn(harmless+advice, "index", a.index, "topic", a.record.Origin().Topic, "partition", a.record.Partition, "offset", a.record.Offset)
+}

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package opensearch
+
+import (
+	"context"
+	"encoding/json/jsontext"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/internal/httpclient"
+)
+
+// A writer collects actions, and sends them one request after the other.
+type writer struct {
+	sink    Sink
+	task    *connect.Task
+	cluster cluster
+	mapper  mapper
+
+	topic, index string // of the last record
+	pending      []action
+	pendingBytes int
+	warned       time.Time // of conflicts
+}
+
+func (w *writer) Write(ctx context.Context, records []connect.Record) error {
+	for _, r := range records {
+		if err := w.add(ctx, r); err != nil {
+			return err
+		}
+		if len(w.pending) >= w.sink.BatchSize || w.pendingBytes >= w.sink.BatchBytes {
+			if err := w.Flush(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (w *writer) add(ctx context.Context, r connect.Record) (err error) {
+	if r.Topic != w.topic || w.index == "" {
+		w.topic = r.Topic
+		if w.index, err = w.sink.indexOf(r.Topic); err != nil {
+			return err
+		}
+	}
+	a := action{index: w.index, record: r}
+	if err := w.mapper.fill(&a); err != nil {
+		return w.task.Reject(r, err)
+	}
+	switch a.kind {
+	case skip:
+	case truncate:
+		if err := w.Flush(ctx); err != nil {
+			return err
+		}
+		return w.truncate(ctx, &a)
+	default:
+		w.pending, w.pendingBytes = append(w.pending, a), w.pendingBytes+len(r.Value)
+	}
+	return nil
+}
+
+func (w *writer) Flush(ctx context.Context) error {
+	err := w.completePatches(ctx)
+	if err == nil {
+		err = w.send(ctx, w.pending)
+	}
+	clear(w.pending)
+	w.pending, w.pendingBytes = w.pending[:0], 0
+	return err
+}
+
+func (w *writer) Close() error {
+	w.cluster.client.Close()
+	return nil
+}
+
+// completePatches makes the pending patches whole. The server's own partial update takes no external version.
+func (w *writer) completePatches(ctx context.Context) error {
+	if !slices.ContainsFunc(w.pending, func(a action) bool { return a.kind == patch }) {
+		return nil
+	}
+	latest := map[address][]byte{}
+	var wanted []address
+	for i := range w.pending {
+		at := w.pending[i].address()
+		if _, known := latest[at]; !known && w.pending[i].kind == patch {
+			wanted = append(wanted, at)
+		}
+		latest[at] = nil
+	}
+	for some := range slices.Chunk(wanted, 100) {
+		if err := w.cluster.client.Retry(ctx, func() error { return w.fetch(ctx, some, latest) }); err != nil {
+			return fmt.Errorf("read the documents of partial updates: %w", err)
+		}
+	}
+	for i := range w.pending {
+		a := &w.pending[i]
+		if a.kind == patch {
+			w.mapper.complete(a, latest[a.address()])
+		}
+		latest[a.address()] = a.document
+	}
+	return nil
+}
+
+// fetch reads documents as they are now, refreshed or not.
+func (w *writer) fetch(ctx context.Context, wanted []address, into map[address][]byte) error {
+	var answer struct {
+		Docs []struct {
+			Found  bool           `json:"found"`
+			Source jsontext.Value `json:"_source"`
+			Error  *failure       `json:"error"`
+		} `json:"docs"`
+	}
+	if err := w.cluster.call(ctx, http.MethodPost, "/_mget", map[string]any{"docs": wanted}, &answer); err != nil {
+		return err
+	}
+	if len(answer.Docs) != len(wanted) {
+		return fmt.Errorf("the answer has %d of %d documents", len(answer.Docs), len(wanted))
+	}
+	for i, d := range answer.Docs {
+		switch {
+		case d.Error != nil && d.Error.Type != noIndex:
+			return httpclient.Temporary(d.Error)
+		case d.Found && d.Source == nil:
+			return fmt.Errorf("the index %q keeps no _source", wanted[i].Index)
+		}
+		into[wanted[i]] = d.Source
+	}
+	return nil
+}

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package web
+
+import (
+	"cmp"
+	"maps"
+	"math/big"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// maxSeen bounds the items that a cursor remembers, so that a position fits into a record.
+const maxSeen = 10_000
+
+// A cursor is the greatest value of a field so far. Several items may have that value, and some of them may appear
+// later, so it remembers those that it has seen.
+type cursor struct {
+	Value string          `json:"cursor,omitzero"`
+	Seen  map[uint64]bool `json:"seen,omitempty"` // hashes of items
+}
+
+func (c cursor) clone() cursor { return cursor{c.Value, maps.Clone(c.Seen)} }
+
+// covers reports whether an item with that value was sent before.
+func (c cursor) covers(value string, item []byte) bool {
+	if c.Value == "" {
+		return false
+	}
+	order := compare(value, c.Value)
+	return order < 0 || order == 0 && c.Seen[xxhash.Sum64(item)]
+}
+
+// advance notes an item that is sent.
+func (c *cursor) advance(value string, item []byte) {
+	order := 1
+	if c.Value != "" {
+		order = compare(value, c.Value)
+	}
+	if order > 0 {
+		c.Value = value
+		clear(c.Seen)
+	}
+	if c.Seen == nil {
+		c.Seen = map[uint64]bool{}
+	}
+	if order >= 0 && len(c.Seen) < maxSeen {
+		c.Seen[xxhash.Sum64(item)] = true
+	}
+}
+
+// compare orders two numbers by their values, two times of RFC 3339 by their instants, and other texts by their bytes.
+func compare(a, b string) int {
+	if x, err := strconv.ParseInt(a, 10, 64); err == nil {
+		if y, err := strconv.ParseInt(b, 10, 64); err == nil {
+			return cmp.Compare(x, y)
+		}
+	}
+	if x, err := time.Parse(time.RFC3339, a); err == nil {
+		if y, err := time.Parse(time.RFC3339, b); err == nil {
+			return x.Compare(y)
+		}
+	}
+	if x, y := decimal(a), decimal(b); x != nil && y != nil {
+		return x.Cmp(y)
+	}
+	return strings.Compare(a, b)
+}
+
+// decimal returns a number of digits, sign and point, or nil. It takes no exponent: "12e4" may be hexadecimal.
+func decimal(text string) *big.Rat {
+	if len(text) > 100 || strings.Trim(text, "-.0123456789") != "" {
+		return nil
+	}
+	n, _ := new(big.Rat).SetString(text)
+	return n
+}

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package web has the connectors for HTTP: [Source] listens for requests, [Poll] asks a URL at an interval, and [Sink]
+// sends requests. docs/guide/connectors/http.md is the manual.
+package web
+
+import (
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/internal/httpclient"
+)
+
+// Client has the options of the connectors that send requests: User, Password, Token, Headers, CA, Cert, Key, Timeout,
+// Retries and Backoff.
+type Client = httpclient.Options
+
+// Plugins returns the sources "http" and "http-poll", and the sink "http".
+func Plugins() connect.Plugins {
+	return connect.Plugins{
+		{Name: "http", Doc: "Listens for HTTP requests, and turns their bodies into records.", Value: Source{}},
+		{Name: "http-poll", Doc: "Asks a URL at an interval, and turns the items of its answers into records.", Value: Poll{}},
+		{Name: "http", Doc: "Sends records to a URL.", Value: Sink{}},
+	}
+}

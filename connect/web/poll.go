@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package web
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/internal/httpclient"
+)
+
+// A Poll asks a URL at an interval, follows the pages of the answer, and makes a record of each item. A page is
+// committed together with the position after it. Fields are named with dots for nested ones: "data.orders".
+type Poll struct {
+	URL           string        `connect:"url,required" doc:"The address to ask by GET."`
+	Every         time.Duration `connect:"poll.interval.ms" default:"1m" doc:"The pause after the last page."`
+	Once          bool          `connect:"once" doc:"End after the last page."`
+	Format        string        `connect:"format" default:"json" oneof:"json,jsonl,lines,whole" doc:"How an answer is divided into items."`
+	Items         string        `connect:"items.field" doc:"The field of the answer that has the items. By default, the answer itself."`
+	ItemsOptional bool          `connect:"items.optional" doc:"An answer that lacks items.field has no items, and is no error."`
+	KeyField      string        `connect:"key.field" doc:"The field of an item that is its key."`
+
+	NextField     string `connect:"next.field" doc:"The field of the answer with the next page's URL or token. By default, the Link header has the URL."`
+	NextParameter string `connect:"next.parameter" doc:"The query parameter for next.field, if that is a token."`
+
+	CursorField     string `connect:"cursor.field" doc:"The field of an item that grows with time. Its greatest value is the cursor."`
+	CursorInAnswer  string `connect:"cursor.answer.field" doc:"The field of the last page that is the cursor, in place of cursor.field."`
+	CursorParameter string `connect:"cursor.parameter" doc:"The query parameter that tells the server the cursor."`
+	CursorInitial   string `connect:"cursor.initial" doc:"The cursor of the first request."`
+	Client
+}
+
+// Check returns what is wrong with the options.
+func (p Poll) Check() error {
+	_, err := httpclient.ParseURL(p.URL)
+	switch {
+	case err != nil:
+		return fmt.Errorf("url: %w", err)
+	case p.Format != "json" && cmp.Or(p.Items, p.NextField, p.CursorInAnswer) != "":
+		return errors.New("format: items.field, next.field and cursor.answer.field need json")
+	case p.NextParameter != "" && p.NextField == "":
+		return errors.New("next.parameter: it needs next.field")
+	case p.CursorInAnswer != "" && (p.CursorField != "" || p.CursorParameter == ""):
+		return errors.New("cursor.answer.field: it needs cursor.parameter, and excludes cursor.field")
+	case cmp.Or(p.CursorField, p.CursorInAnswer) == "" && cmp.Or(p.CursorParameter, p.CursorInitial) != "":
+		return errors.New("cursor.parameter and cursor.initial need cursor.field or cursor.answer.field")
+	}
+	return p.Client.Check()
+}
+
+// MaxTasks returns 1: pages follow each other.
+func (Poll) MaxTasks() int { return 1 }
+
+// A position is where a Poll goes on.
+type position struct {
+	cursor        // of the last complete round
+	ETag   string `json:"etag,omitzero"`    // of the answer to that cursor, if it had one page
+	Next   link   `json:"next,omitzero"`    // the next page of a round that is not complete
+	Ahead  cursor `json:"reached,omitzero"` // by the pages of that round
+}
+
+// A poller is one run of a Poll.
+type poller struct {
+	Poll
+	task   *connect.Task
+	out    connect.Output
+	client *httpclient.Client
+	base   *url.URL
+	part   connect.Part
+	at     position
+	asked  map[uint64]bool // the pages of this round
+	fields finder
+}
+
+// Read implements [connect.SourceConnector].
+func (p Poll) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
+	base, err := httpclient.ParseURL(p.URL)
+	if err != nil {
+		return fmt.Errorf("url: %w", err)
+	}
+	client, err := httpclient.Open(p.Client, 1, task.Log)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	run := &poller{Poll: p, task: task, out: out, client: client, base: base}
+	run.part = connect.PartOf("url", base.Scheme+"://"+base.Host+base.Path) // the query may hold secrets, which change
+	if _, err := out.Position(run.part, &run.at); err != nil {
+		return err
+	}
+	run.at.Value = cmp.Or(run.at.Value, p.CursorInitial)
+	for {
+		more, err := run.round(ctx)
+		if err != nil || p.Once && !more {
+			return err
+		}
+		if !more {
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-time.After(p.Every):
+			}
+		}
+	}
+}
+
+// round reads all pages. It reports whether to ask again at once: a server may cut its answer, and rely on the cursor.
+func (p *poller) round(ctx context.Context) (more bool, _ error) {
+	before, sent := p.at.Value, 0
+	for p.asked = map[uint64]bool{}; ; {
+		address := p.address()
+		p.asked[pageID(address)] = true
+		n, err := p.page(ctx, address)
+		sent += n
+		switch status := httpclient.Status(err); {
+		case status == http.StatusNotModified:
+			return false, nil
+		case isExpired(status) && len(p.asked) == 1 && p.at.Next.URL != "":
+			p.task.Log.Warn("the stored page is gone: reading from the first page again", "err", err)
+			p.at.Next, p.at.Ahead = link{}, cursor{}
+			return true, nil
+		case err != nil || p.at.Next.URL == "":
+			return sent > 0 && p.CursorParameter != "" && p.at.Value != before, err
+		}
+	}
+}
+
+func isExpired(status int) bool {
+	return status == http.StatusBadRequest || status == http.StatusNotFound || status == http.StatusGone || status == http.StatusUnprocessableEntity
+}
+
+// address returns the URL of the page to ask for.
+func (p *poller) address() *url.URL {
+	if next := p.at.Next.restore(p.base); next != nil {
+		return next
+	}
+	if p.CursorParameter == "" || p.at.Value == "" {
+		return p.base
+	}
+	return withParameter(p.base, p.CursorParameter, p.at.Value)
+}
+
+// page asks for a page, and commits its items with the position after it.
+func (p *poller) page(ctx context.Context, address *url.URL) (sent int, _ error) {
+	first := p.at.Next.URL == ""
+	answer, address, err := p.get(ctx, address)
+	if err != nil {
+		return 0, err
+	}
+	body := bytes.TrimPrefix(answer.Body, []byte(byteOrderMark))
+	next, err := p.nextPage(address, answer.Header, body)
+	if err != nil {
+		return 0, err
+	}
+	if first {
+		p.at.Ahead = p.at.clone()
+	}
+	if token := p.fields.text(body, p.CursorInAnswer); len(token) > 0 {
+		p.at.Ahead.Value = string(token)
+	}
+	if sent, err = p.sendItems(answer.Body); err != nil {
+		return 0, err
+	}
+	was := p.at
+	if p.at.ETag, p.at.Next = "", next; next.URL == "" {
+		p.at = position{cursor: was.Ahead}
+		if first && (p.CursorParameter == "" || was.Value == p.at.Value) {
+			p.at.ETag = answer.Header.Get("ETag")
+		}
+	}
+	if sent == 0 && first && next.URL == "" && was.Value == p.at.Value && was.ETag == p.at.ETag {
+		return 0, nil // the position is the same
+	}
+	if err := p.out.Mark(p.part, p.at); err != nil {
+		return 0, err
+	}
+	return sent, p.out.Commit()
+}
+
+// get follows redirects within the server, and returns the URL that has answered.
+func (p *poller) get(ctx context.Context, address *url.URL) (httpclient.Answer, *url.URL, error) {
+	header := http.Header{}
+	if p.Format == "json" {
+		header.Set("Accept", "application/json, */*;q=0.1")
+	}
+	if p.at.ETag != "" {
+		header.Set("If-None-Match", p.at.ETag)
+	}
+	for hops := 0; ; hops++ {
+		answer, err := p.client.Send(ctx, httpclient.Request{Method: http.MethodGet, URL: address.String(), Header: header})
+		moved, ok := errors.AsType[*httpclient.StatusError](err)
+		if !ok || moved.Code/100 != 3 || moved.Header.Get("Location") == "" || hops == 10 {
+			return answer, address, err
+		}
+		if address = resolve(address, moved.Header.Get("Location")); address == nil {
+			return answer, nil, err
+		}
+	}
+}
+
+// sendItems sends the items of an answer that are new.
+func (p *poller) sendItems(body []byte) (sent int, _ error) {
+	items, err := p.itemsOf(body)
+	if err != nil {
+		return 0, err
+	}
+	for _, item := range items {
+		r := connect.Record{Key: p.fields.text(item, p.KeyField), Value: item}
+		switch value := string(p.fields.text(item, p.CursorField)); {
+		case p.CursorField == "":
+			err = p.out.Send(r)
+		case value == "":
+			err = p.task.Reject(r, fmt.Errorf("the item has no field %q (cursor.field)", p.CursorField))
+		case p.at.covers(value, item):
+			continue
+		default:
+			p.at.Ahead.advance(value, item)
+			err = p.out.Send(r)
+		}
+		if err != nil {
+			return 0, err
+		}
+		sent++
+	}
+	return sent, nil
+}
+
+func (p *poller) itemsOf(body []byte) ([][]byte, error) {
+	if p.Items == "" {
+		return split(p.Format, body)
+	}
+	whole, err := split("jsonl", body) // an answer that is cut off must not pass for one without items
+	if err != nil || len(whole) == 0 {
+		return nil, err
+	}
+	switch field := p.fields.find(whole[0], p.Items); {
+	case field == nil && !p.ItemsOptional:
+		return nil, fmt.Errorf("the answer has no field %q: check items.field, or set items.optional", p.Items)
+	case string(field) == "null":
+		return nil, nil
+	default:
+		return split("json", field)
+	}
+}

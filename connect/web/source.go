@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package web
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/internal/httpclient"
+	"github.com/millrace/millrace/internal/access"
+)
+
+// A Source listens for POST and PUT requests, and turns their bodies into records. It answers 200 once all records of a
+// request are committed. Requests that arrive during a commit share the next one.
+type Source struct {
+	Listen   string `connect:"listen,required" doc:"HOST:PORT. Without a host, the loopback interface."`
+	Path     string `connect:"path" doc:"The only path that is served. By default, all are."`
+	Format   string `connect:"format" default:"auto" oneof:"auto,json,jsonl,lines,whole" doc:"How a body is divided into records. auto goes by its Content-Type."`
+	KeyField string `connect:"key.field" doc:"The field of a JSON record that is its key, with dots for nested ones."`
+	// KeyHeader serves for records that lack KeyField.
+	KeyHeader   string   `connect:"key.header" doc:"The header of a request that is the key of its records."`
+	CopyHeaders []string `connect:"copy.headers" doc:"Headers of a request that its records get."`
+
+	Token    string `connect:"token,secret" doc:"The bearer token that clients must send."`
+	User     string `connect:"user" doc:"The user that clients must send by basic authentication."`
+	Password string `connect:"password,secret" doc:"The user's password."`
+	Cert     string `connect:"tls.cert" doc:"A PEM file with the server's certificate. It switches TLS on."`
+	Key      string `connect:"tls.key" doc:"A PEM file with its private key."`
+	CA       string `connect:"tls.ca" doc:"A PEM file of authorities. Only clients with a certificate of theirs are served."`
+
+	MaxRequestBytes int64         `connect:"max.request.bytes" default:"33554432" doc:"The largest body, after decompression."`
+	MaxRecordBytes  int           `connect:"max.record.bytes" default:"1000000" doc:"The largest record. The topic must take it."`
+	Timeout         time.Duration `connect:"request.timeout.ms" default:"1m" doc:"How long a client may take to send a request, and to read the answer."`
+}
+
+// Check returns what is wrong with the options.
+func (s Source) Check() error {
+	_, err := s.address()
+	switch {
+	case err != nil:
+		return err
+	case s.Path != "" && !strings.HasPrefix(s.Path, "/"):
+		return fmt.Errorf("path: %q must begin with a slash", s.Path)
+	case (s.User == "") != (s.Password == ""):
+		return errors.New("user and password go together")
+	case (s.Cert == "") != (s.Key == "") || s.CA != "" && s.Cert == "":
+		return errors.New("tls.cert and tls.key go together, and tls.ca needs them")
+	case s.MaxRequestBytes < 0 || s.MaxRequestBytes > 1<<30:
+		return errors.New("max.request.bytes: want 1 to 1073741824")
+	case s.MaxRecordBytes < 0:
+		return errors.New("max.record.bytes: want a number above 0")
+	}
+	return nil
+}
+
+// MaxTasks returns 1: an address has one listener.
+func (Source) MaxTasks() int { return 1 }
+
+// Consumes returns true: a client that gets an answer never sends its data again, so a dry run must not start the source.
+func (Source) Consumes() bool { return true }
+
+func (s Source) address() (string, error) {
+	text := s.Listen
+	if !strings.Contains(text, ":") {
+		text = ":" + text
+	}
+	host, port, err := net.SplitHostPort(text)
+	if _, notPort := strconv.ParseUint(port, 10, 16); err != nil || notPort != nil {
+		return "", fmt.Errorf("listen: %q is neither HOST:PORT nor a port", s.Listen)
+	}
+	return net.JoinHostPort(cmp.Or(host, "127.0.0.1"), port), nil
+}
+
+// Read implements [connect.SourceConnector].
+func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
+	listener, err := s.listen(ctx, task.Log)
+	if err != nil {
+		return err
+	}
+	in := newIntake(s, listener.Addr(), task.Log)
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	stop := serve(listener, &http.Server{
+		Handler: in, ReadTimeout: s.Timeout, WriteTimeout: s.Timeout, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
+		ErrorLog: slog.NewLogLogger(task.Log.Handler(), slog.LevelDebug),
+	}, fail)
+	defer stop()
+	defer close(in.closed)
+	for {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case first := <-in.posts:
+			if err := commit(out, first, in.posts); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+func (s Source) listen(ctx context.Context, log *slog.Logger) (net.Listener, error) {
+	address, err := s.address()
+	if err != nil {
+		return nil, err
+	}
+	secure, err := httpclient.TLS(s.CA, s.Cert, s.Key)
+	if err != nil {
+		return nil, err
+	}
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
+	if err != nil {
+		return nil, fmt.Errorf("open the port: %w", err)
+	}
+	log.Info("listening", "address", listener.Addr().String(), "tls", secure != nil)
+	if !isLoopback(listener.Addr()) && s.Token == "" && s.User == "" && s.CA == "" {
+		log.Warn("anybody who reaches the address can write to the topic: set token, user or tls.ca")
+	}
+	if secure != nil {
+		listener = tls.NewListener(listener, access.ServerOf(secure))
+	}
+	return listener, nil
+}
+
+func isLoopback(a net.Addr) bool { return a.(*net.TCPAddr).IP.IsLoopback() }
+
+// serve runs a server until stop is called, which waits for its connections. Answers get two seconds to leave.
+func serve(listener net.Listener, server *http.Server, fail func(error)) (stop func()) {
+	var running sync.WaitGroup
+	server.ConnState = func(_ net.Conn, state http.ConnState) {
+		switch state {
+		case http.StateNew:
+			running.Add(1)
+		case http.StateClosed:
+			running.Done()
+		default:
+		}
+	}
+	running.Go(func() { fail(fmt.Errorf("accept connections: %w", server.Serve(listener))) })
+	return func() {
+		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+		defer cancel()
+		if server.Shutdown(ctx) != nil {
+			_ = server.Close() // the listener is closed already
+		}
+		running.Wait()
+	}
+}
+
+// commit writes a request, and those that arrive within 100 ms without a pause, in one transaction. It tells them all
+// of the outcome.
+func commit(out connect.Output, next *post, waiting <-chan *post) (err error) {
+	var taken []*post
+	defer func() {
+		for _, p := range taken {
+			p.committed <- err == nil
+		}
+	}()
+	for began := time.Now(); next != nil; {
+		taken = append(taken, next)
+		for i, value := range next.values {
+			if err := out.Send(connect.Record{Key: next.key(i), Value: value, Headers: next.headers}); err != nil {
+				return err
+			}
+		}
+		if next = nil; time.Since(began) < 100*time.Millisecond {
+			select {
+			case next = <-waiting:
+			default:
+			}
+		}
+	}
+	return out.Commit()
+}
