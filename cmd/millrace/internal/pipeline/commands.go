@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pipeline
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"runtime/debug"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/cmd/millrace/internal/mapping"
+	"github.com/millrace/millrace/connect"
+)
+
+// Commands returns run, test, source, sink and plugins. Their parent must have the flags f. The mapping is added to
+// the plugins if they lack it.
+func Commands(f *cli.Flags, plugins connect.Plugins) []*cobra.Command {
+	plugins = withMapping(plugins)
+	return []*cobra.Command{
+		newRun(f, plugins), newTest(f, plugins),
+		newOneLiner(f, plugins, connect.KindSource), newOneLiner(f, plugins, connect.KindSink), newPlugins(f, plugins),
+	}
+}
+
+func withMapping(plugins connect.Plugins) connect.Plugins {
+	if _, err := plugins.Find("Mapping", connect.KindTransform); err != nil {
+		return slices.Concat(plugins, mapping.Plugins())
+	}
+	return plugins
+}
+
+// A session is the flags and the streams of a command that runs a pipeline.
+type session struct {
+	flags      *cli.Flags
+	out, notes io.Writer
+	hasBrokers bool
+
+	dryRun, untilEnd, verbose bool
+	limit                     int
+	metrics                   string
+	data                      string // "": there is no bundled broker
+}
+
+func newSession(f *cli.Flags, cmd *cobra.Command) *session {
+	s := &session{flags: f}
+	flags := cmd.Flags()
+	flags.BoolVar(&s.dryRun, "dry-run", false, "print the records that would be written, from the beginning of the source, and change nothing")
+	flags.IntVar(&s.limit, "limit", 20, "the most records that --dry-run prints; 0: all")
+	flags.StringVar(&s.metrics, "metrics", "", "`host:port` at which to serve /metrics, /healthz and /readyz")
+	flags.BoolVarP(&s.verbose, "verbose", "v", false, "log what the connectors do, not only warnings")
+	return s
+}
+
+func (s *session) addUntilEnd(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&s.untilEnd, "until-end", false, "end when all that the topics hold now is written")
+}
+
+func (s *session) bundled(p *pipeline) bool {
+	return !s.hasBrokers && !p.source.isTopic() && !p.sink.isTopic()
+}
+
+func (s *session) logger() *slog.Logger {
+	level := slog.LevelWarn
+	if s.verbose {
+		level = slog.LevelInfo
+	}
+	return slog.New(quietFailures{slog.NewTextHandler(s.notes, &slog.HandlerOptions{Level: level})})
+}
+
+func (s *session) start(cmd *cobra.Command, p *pipeline) error {
+	s.out, s.notes = cmd.OutOrStdout(), cmd.ErrOrStderr()
+	s.hasBrokers = cmd.Flags().Changed("brokers") || os.Getenv("MILLRACE_BROKERS") != ""
+	switch {
+	case s.limit < 0 || cmd.Flags().Changed("limit") && !s.dryRun:
+		return cli.Usagef("--limit is for --dry-run, and not negative")
+	case cmd.Flags().Changed("data") && !s.bundled(p):
+		return cli.Usagef("--data is for a pipeline between two connectors, without --brokers and $MILLRACE_BROKERS")
+	case s.untilEnd && !p.source.isTopic():
+		return cli.Usagef("--until-end is for a source that is a topic: a connector ends when it is exhausted")
+	}
+	if err := p.check(); err != nil {
+		return usage(err)
+	}
+	if s.dryRun {
+		return p.dryRun(cmd.Context(), s)
+	}
+	if os.Getenv("GOGC") == "" { // little is kept between records
+		defer debug.SetGCPercent(debug.SetGCPercent(400))
+	}
+	return p.run(cmd.Context(), s)
+}
+
+func usage(err error) error { return cli.Usagef("%v", err) }
+
+func newRun(f *cli.Flags, plugins connect.Plugins) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "run FILE",
+		Short: "Run the pipeline of a YAML file: a source, a mapping and a sink",
+		Long: `Run the pipeline of a YAML file, until its source is exhausted or a signal comes. A second run goes on where the first was.
+
+  name: big-orders
+  source: {type: file, path: orders.jsonl}
+  mapping:
+    filter: value.amount > 100
+    key: value.id
+  sink: {topic: big-orders}
+
+Between two connectors lies a topic. Without --brokers it is on a broker in this process, in the folder --data.`,
+		Args: cli.Args(cobra.ExactArgs(1)),
+	}
+	s := newSession(f, cmd)
+	s.addUntilEnd(cmd)
+	cmd.Flags().StringVar(&s.data, "data", "millrace-data", "`folder` of the bundled broker")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		p, err := load(args[0], plugins)
+		if err != nil {
+			return usage(err)
+		}
+		return s.start(cmd, p)
+	}
+	return cmd
+}
+
+func newTest(f *cli.Flags, plugins connect.Plugins) *cobra.Command {
+	return &cobra.Command{
+		Use:   "test FILE...",
+		Short: "Run the tests in the files of pipelines, without any server",
+		Args:  cli.Args(cobra.MinimumNArgs(1)),
+		RunE: func(cmd *cobra.Command, paths []string) error {
+			var all []outcome
+			for _, path := range paths {
+				outcomes, err := testFile(cmd, path, plugins)
+				if err != nil {
+					return usage(err)
+				}
+				all = append(all, outcomes...)
+			}
+			if err := f.Print(cmd.OutOrStdout(), all, func(w io.Writer) error { return printOutcomes(w, all) }); err != nil {
+				return err
+			}
+			total := cli.Count(len(all), "test")
+			if failed := slices.DeleteFunc(all, func(o outcome) bool { return o.Passed }); len(failed) > 0 {
+				return fmt.Errorf("%d of %s failed", len(failed), total)
+			}
+			return nil
+		},
+	}
+}
+
+func testFile(cmd *cobra.Command, path string, plugins connect.Plugins) ([]outcome, error) {
+	p, err := load(path, plugins)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.checkWithoutSecrets(); err != nil {
+		return nil, err
+	}
+	if len(p.tests) == 0 {
+		return nil, errors.New(path + ": it has no tests")
+	}
+	return p.runTests(cmd.Context())
+}

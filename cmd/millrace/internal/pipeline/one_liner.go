@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pipeline
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"net/url"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/connect"
+)
+
+func newOneLiner(f *cli.Flags, plugins connect.Plugins, kind connect.Kind) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     string(kind) + " PLUGIN OPTION=VALUE...",
+		Short:   "Send the records of a file, a database or another system to topics",
+		Example: "  millrace connect source file path=orders.csv topic=orders",
+		Args:    cli.Args(cobra.MinimumNArgs(1)),
+	}
+	s := newSession(f, cmd)
+	if kind == connect.KindSink {
+		cmd.Short = "Write the records of topics to a file, a database or another system"
+		cmd.Example = "  millrace connect sink sql topics=orders url=postgres://localhost/shop"
+		s.addUntilEnd(cmd)
+	}
+	cmd.Long = cmd.Short + ".\n\nThe same command goes on where it was. \"millrace connect plugins PLUGIN\" lists the options."
+	name := cmd.Flags().String("name", "", "the name under which positions are kept; a new one begins anew (default: from the topics and the other system's address)")
+	cmd.ValidArgsFunction = func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+		return complete(plugins, kind, args)
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		e, err := parseEnd(plugins, kind, args)
+		if err != nil {
+			return usage(err)
+		}
+		p := &pipeline{name: cmp.Or(*name, e.options["name"], defaultName(e)), plugins: plugins, source: e, sink: end{options: config{}}}
+		if kind == connect.KindSink {
+			p.source, p.sink = p.sink, p.source
+		} else if p.firstTopic() == "" && !e.namesTopics() && e.options["transforms"] == "" && !s.dryRun {
+			return cli.Usagef("topic: it is required")
+		}
+		return s.start(cmd, p)
+	}
+	return cmd
+}
+
+func complete(plugins connect.Plugins, kind connect.Kind, args []string) (words []string, _ cobra.ShellCompDirective) {
+	for _, p := range plugins {
+		if p.Kind() != kind {
+			continue
+		}
+		if len(args) == 0 {
+			words = append(words, p.Name+"\t"+p.Doc)
+		} else if p.Name == args[0] {
+			for _, o := range slices.Concat(p.Options(), connect.CommonOptions(kind)) {
+				words = append(words, o.Name+"=\t"+o.Doc)
+			}
+		}
+	}
+	if len(args) > 0 {
+		return words, cobra.ShellCompDirectiveNoSpace
+	}
+	return words, cobra.ShellCompDirectiveNoFileComp
+}
+
+func parseEnd(plugins connect.Plugins, kind connect.Kind, args []string) (e end, err error) {
+	if strings.Contains(args[0], "=") {
+		return e, fmt.Errorf("the name of a plugin comes before the options: see millrace connect plugins")
+	}
+	if e.plugin, err = plugins.Find(args[0], kind); err != nil {
+		return e, err
+	}
+	e.options = config{}
+	for i, arg := range args[1:] {
+		key, text, ok := strings.Cut(arg, "=")
+		switch _, twice := e.options[key]; {
+		case !ok || !optionName.MatchString(key): // it may be a URL with a password, so it is not quoted
+			return e, fmt.Errorf("argument %d after the plugin is not of the form option=value; a pattern such as 'path=*.csv' needs quotes", i+1)
+		case twice:
+			return e, fmt.Errorf("%s is given twice", key)
+		case key == "connector.class":
+			return e, fmt.Errorf("connector.class: the plugin is %s", args[0])
+		}
+		e.options[key] = text
+	}
+	return e, nil
+}
+
+var optionName = regexp.MustCompile(`^[\w.$-]+$`)
+
+// identifying are the options that say which data a connector moves, and where to. Others may change between runs
+// without the connector beginning anew.
+var identifying = []string{
+	"topic", "topics", "topics.regex", "topic.prefix", "path", "url", "listen", "table.name.format", "index",
+	"bucket", "prefix", "endpoint", "database.hostname", "database.port", "database.dbname", "slot.name",
+	"stream", "streams", "key.format", "key.prefix",
+}
+
+// defaultName returns a name such as "file-source-orders-1a2b3c4d5e6f".
+func defaultName(e end) string {
+	identity := config{}
+	for _, o := range slices.Concat(e.plugin.Options(), connect.CommonOptions(e.plugin.Kind())) {
+		if text, given := o.In(e.options); given && slices.Contains(identifying, o.Name) {
+			identity[o.Name] = canonical(e, o.Name, text)
+		}
+	}
+	hash := sha256.New()
+	for _, name := range slices.Sorted(maps.Keys(identity)) {
+		hash.Write(fmt.Appendf(nil, "%q%q", name, identity[name]))
+	}
+	topic := notInName.ReplaceAllString(cmp.Or(identity["topic"], identity["topic.prefix"], identity["topics"]), "_")
+	return strings.Replace(fmt.Sprintf("%s-%.40s-%.6x", e.plugin.Class(), topic, hash.Sum(nil)), "--", "-", 1)
+}
+
+var (
+	notInName = regexp.MustCompile(`[^\w.-]`)
+	password  = regexp.MustCompile(`(?i)password\s*=\s*('[^']*'|[^\s&]*)|^[^:/@]*:[^/].*@`)
+)
+
+// canonical returns an option's text so that another password, order or working directory changes nothing.
+func canonical(e end, option, text string) string {
+	switch option {
+	case "topics":
+		return strings.Join(slices.Sorted(slices.Values(list(text))), ",")
+	case "path":
+		if abs, err := filepath.Abs(text); err == nil && e.plugin.Name == "file" {
+			return abs
+		}
+	case "url":
+		if u, err := url.Parse(text); err == nil && u.Host != "" {
+			u.User = nil
+			text = u.String()
+		}
+		return password.ReplaceAllString(text, "")
+	}
+	return text
+}

@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package pipeline has the commands that run connectors without a program and without a REST worker: "millrace connect"
+// run, test, source, sink and plugins.
+//
+// A file (load.go) or a command line (one_liner.go) describes a pipeline, which becomes one or two connectors
+// (pipeline.go) of a worker in this process (run.go). Tests and dry runs take the same transforms without a worker.
+//
+// docs/guide/pipelines.md is the manual.
+package pipeline
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connect"
+)
+
+// A pipeline takes records from a source through a mapping to a sink.
+type pipeline struct {
+	name         string
+	source, sink end
+	mapping      config // options of the plugin Mapping
+	tests        []test
+
+	plugins connect.Plugins
+	where   map[string]string // the place in the file of "source", "source.path", "mapping"
+}
+
+// A config is options by name.
+type config = map[string]string
+
+// An end is a connector, or a topic if it has no plugin.
+type end struct {
+	plugin  connect.Plugin
+	options config
+}
+
+func (e end) isTopic() bool { return e.plugin.Value == nil }
+
+// option returns the text of an option of the plugin, also by an alias, and whether the plugin has the option.
+func (e end) option(name string) (text string, exists bool) {
+	for _, o := range e.plugin.Options() {
+		if o.Name == name {
+			text, _ = o.In(e.options)
+			return text, true
+		}
+	}
+	return "", false
+}
+
+// namesTopics reports whether a source has a topic for each table.
+func (e end) namesTopics() bool {
+	_, exists := e.option("topic.prefix")
+	return exists
+}
+
+// connectors returns the configs of the pipeline's connectors, by name.
+//
+//	connector to connector   a source with the mapping, a topic, a sink
+//	connector to topic       a source with the mapping
+//	topic to connector       a sink with the mapping
+//	topic to topic           a topicSource with the mapping, whose positions commit with its records
+func (p *pipeline) connectors() map[string]config {
+	source, sink := maps.Clone(p.source.options), maps.Clone(p.sink.options)
+	switch {
+	case !p.source.isTopic() && !p.sink.isTopic():
+		source["topic"] = p.firstTopic()
+		if named := topicsOf(sink) != ""; !named && p.source.namesTopics() {
+			sink["topics.regex"] = p.topicsBetween()
+		} else if !named {
+			sink["topics"] = p.firstTopic()
+		}
+		guard := transform("guard", guardPlugin, config{"regex": p.topicsBetween()})
+		return map[string]config{
+			p.name + "-source": chain(classOf(p.source.plugin), source, p.mappingStage(), guard),
+			p.name + "-sink":   chain(classOf(p.sink.plugin), sink),
+		}
+	case !p.source.isTopic():
+		return map[string]config{p.name: chain(classOf(p.source.plugin), source, p.middle(), sink)}
+	case !p.sink.isTopic():
+		return map[string]config{p.name: chain(classOf(p.sink.plugin), source, p.middle(), sink)}
+	}
+	maps.DeleteFunc(source, func(key, _ string) bool { return isOfReader(key) })
+	guard := transform("guard", guardPlugin, config{"regex": topicsOf(p.source.options), "refuse": "true"})
+	return map[string]config{p.name: chain(config{"connector.class": topicSourceClass}, source, p.middle(), sink, guard)}
+}
+
+func classOf(p connect.Plugin) config { return config{"connector.class": p.Class()} }
+
+// firstTopic is the topic of the records for which a source names none.
+func (p *pipeline) firstTopic() string {
+	if p.sink.isTopic() {
+		return cmp.Or(p.source.options["topic"], p.source.options["kafka.topic"], p.sink.options["topic"])
+	}
+	return cmp.Or(p.source.options["topic"], p.source.options["kafka.topic"], p.name)
+}
+
+// topicsBetween returns a regular expression for the topics between two connectors.
+func (p *pipeline) topicsBetween() string {
+	if named := topicsOf(p.sink.options); named != "" {
+		return named
+	}
+	if prefix, exists := p.source.option("topic.prefix"); exists {
+		return regexp.QuoteMeta(prefix) + `\..+`
+	}
+	return regexp.QuoteMeta(p.firstTopic())
+}
+
+// topicsOf returns a regular expression for the topics that a config reads.
+func topicsOf(c config) string {
+	names := list(c["topics"])
+	for i, name := range names {
+		names[i] = regexp.QuoteMeta(name)
+	}
+	return cmp.Or(c["topics.regex"], strings.Join(names, "|"))
+}
+
+func list(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' })
+}
+
+func (p *pipeline) mappingStage() config {
+	if len(p.mapping) == 0 {
+		return nil
+	}
+	return transform("mapping", "Mapping", p.mapping)
+}
+
+// middle returns the transforms between those of the source and those of the sink.
+func (p *pipeline) middle() config {
+	to := p.sink.options["topic"]
+	if !p.sink.isTopic() || to == "" || p.mapping["topic"] != "" || !p.source.isTopic() && !p.source.namesTopics() {
+		return p.mappingStage()
+	}
+	return chain(p.mappingStage(), transform("sink-topic", routePlugin, config{"to": to}))
+}
+
+// transform returns the options of one transform.
+func transform(name, plugin string, options config) config {
+	c := config{"transforms": name, "transforms." + name + ".type": plugin}
+	for key, text := range options {
+		c["transforms."+name+"."+key] = text
+	}
+	return c
+}
+
+// chain joins configs. Their transforms follow each other.
+func chain(parts ...config) config {
+	all := config{}
+	for _, part := range parts {
+		for key, text := range part {
+			if isList := key == "transforms" || key == "predicates"; isList && all[key] != "" {
+				text = all[key] + "," + text
+			}
+			all[key] = text
+		}
+	}
+	return all
+}
+
+// only returns the options whose names are among those given, or below one of them.
+func only(c config, names ...string) config {
+	c = maps.Clone(c)
+	maps.DeleteFunc(c, func(key, _ string) bool { return !isBelow(key, names...) })
+	return c
+}
+
+func isBelow(key string, names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(key+".", name+".") })
+}
+
+// steps returns all transforms and the mapping as one step, without connectors and converters.
+func (p *pipeline) steps(ctx context.Context) (connect.Step, error) {
+	var steps []connect.Step
+	for _, part := range []config{p.source.options, p.middle(), p.sink.options} {
+		c, err := p.build(chain(config{"connector.class": topicSourceClass}, only(part, "transforms", "predicates")))
+		if err != nil {
+			return nil, err
+		}
+		step, err := c.Steps(ctx)
+		if err != nil {
+			return nil, err
+		}
+		steps = append(steps, step)
+	}
+	return func(r *connect.Record) (keep bool, err error) {
+		for _, step := range steps {
+			if keep, err = step(r); !keep || err != nil {
+				break
+			}
+		}
+		return keep, err
+	}, nil
+}
+
+// build checks a config. Its error has a line for each problem, with the place in the file.
+func (p *pipeline) build(c config) (*connect.Connector, error) {
+	built, err := p.with(topicSource{}).Build(p.name, c)
+	wrong, ok := errors.AsType[*connect.ConfigError](err)
+	if !ok {
+		return built, err
+	}
+	ends := []string{"source", "sink"}
+	if !p.sink.isTopic() && c["connector.class"] == p.sink.plugin.Class() {
+		slices.Reverse(ends)
+	}
+	var all []error
+	for _, problem := range wrong.Problems {
+		text := strings.TrimPrefix(problem.Option+": "+problem.Err.Error(), ": ")
+		option, _, _ := strings.Cut(text, ":") // the error of a Check begins with its option
+		place := cmp.Or(p.where[ends[0]+"."+option], p.where[ends[1]+"."+option], p.where[ends[0]])
+		if rest, ok := strings.CutPrefix(text, "transforms.mapping: "); ok && len(p.mapping) > 0 {
+			part, _, _ := strings.Cut(rest, ":")
+			place, text = p.where["mapping."+part], rest
+		}
+		all = append(all, fmt.Errorf("%s%s", place, text))
+	}
+	return nil, errors.Join(all...)
+}
+
+// check returns all that is wrong with the pipeline's options.
+func (p *pipeline) check() error {
+	var errs []error
+	for _, c := range p.configs() {
+		_, err := p.build(c)
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+// configs are those of the connectors, and that of a topicSource's reader.
+func (p *pipeline) configs() (all []config) {
+	connectors := p.connectors()
+	for _, name := range slices.Backward(slices.Sorted(maps.Keys(connectors))) { // the source first
+		all = append(all, connectors[name])
+	}
+	if p.source.isTopic() && p.sink.isTopic() {
+		all = append(all, p.readerConfig())
+	}
+	return all
+}
+
+var reference = regexp.MustCompile(`\$\{(env|file):`)
+
+// checkWithoutSecrets is check for a machine that lacks the secrets. It passes over a connector that refers to one.
+func (p *pipeline) checkWithoutSecrets() error {
+	var errs []error
+	for _, c := range p.configs() {
+		if !slices.ContainsFunc(slices.Collect(maps.Values(c)), reference.MatchString) {
+			_, err := p.build(c)
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pipeline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/internal/monitor"
+)
+
+// run runs the pipeline until it has nothing more to do, or ctx ends.
+func (p *pipeline) run(ctx context.Context, s *session) (err error) {
+	log := s.logger()
+	cfg := connect.Config{Plugins: p.with(topicSource{p, s.flags, s.untilEnd}), Connectors: p.connectors(), Logger: log}
+	registry := monitor.NewRegistry()
+	server, err := monitor.Listen(s.metrics, registry, log)
+	if err != nil {
+		return fmt.Errorf("--metrics: %w", err)
+	}
+	defer func() { err = errors.Join(err, server.Close()) }()
+	if s.bundled(p) {
+		b, failed := openBroker(ctx, filepath.Join(s.data, "pipelines", p.name), log)
+		if failed != nil {
+			return failed
+		}
+		defer func() { err = errors.Join(err, b.Close()) }()
+		cfg.Brokers, cfg.ClientOptions = b.Bootstrap(), []kgo.Opt{kgo.Dialer(b.Dial)}
+	} else if cfg.ClientOptions, err = p.reach(ctx, s, log); err != nil {
+		return err
+	}
+	cfg.Metrics = registry
+	w, err := connect.Start(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	if server != nil {
+		server.Serve(monitor.Checks{Healthy: w.Err, Ready: w.Ready})
+	}
+	watcher := &watcher{w: w, log: log, ends: !p.source.isTopic() || s.untilEnd, began: time.Now(), restarts: map[string]int64{}}
+	if !p.source.isTopic() {
+		watcher.unused = "topic " + p.firstTopic() + " does not exist"
+	}
+	done, err := watcher.wait(ctx)
+	if closed := w.Close(); closed != nil {
+		return closed
+	}
+	switch {
+	case err == nil:
+		return s.flags.Print(s.out, done, func(w io.Writer) error { return done.print(w, p) })
+	case ctx.Err() != nil && !p.isFinite(s):
+		return nil
+	case ctx.Err() != nil:
+		return fmt.Errorf("interrupted: the same command goes on from here: %w", ctx.Err())
+	}
+	return err
+}
+
+// isFinite reports whether the pipeline is known to end by itself, so that a signal leaves it unfinished.
+func (p *pipeline) isFinite(s *session) bool {
+	text, exists := p.source.option("follow")
+	follows, _ := strconv.ParseBool(text) // check has refused other texts
+	return s.untilEnd || exists && !follows
+}
+
+func openBroker(ctx context.Context, dir string, log *slog.Logger) (*broker.Broker, error) {
+	b, err := broker.Open(ctx, broker.Config{Dir: dir, Logger: log})
+	if errors.Is(err, broker.ErrLocked) {
+		return nil, fmt.Errorf("the pipeline is running already in %s: %w", dir, err)
+	} else if err != nil {
+		return nil, fmt.Errorf("start the bundled broker: %w", err)
+	}
+	return b, nil
+}
+
+// reach returns the options of the cluster once it has answered: a worker would wait for it without end.
+func (p *pipeline) reach(ctx context.Context, s *session, log *slog.Logger) ([]kgo.Opt, error) {
+	if err := s.flags.Admin(ctx, func(ctx context.Context, admin *kadm.Client, _ *kgo.Client) error {
+		names := list(p.readerConfig()["topics"])
+		if !p.source.isTopic() || len(names) == 0 || s.untilEnd {
+			return nil
+		}
+		topics, err := admin.ListTopics(ctx)
+		for _, name := range names {
+			if err == nil && !topics.Has(name) {
+				log.Warn("waiting for a topic that does not exist", "topic", name)
+			}
+		}
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	return s.flags.Options()
+}
+
+// A summary counts the records of this run.
+type summary struct {
+	Sent     int64 `json:"sent"`    // into topics
+	Written  int64 `json:"written"` // by a sink connector
+	Rejected int64 `json:"rejected"`
+}
+
+func (s summary) print(w io.Writer, p *pipeline) error {
+	line := "wrote " + cli.Count(s.Written, "record")
+	if p.sink.isTopic() {
+		line = "sent " + cli.Count(s.Sent, "record")
+	}
+	if s.Rejected > 0 {
+		line += fmt.Sprint(", rejected ", s.Rejected)
+	}
+	_, err := fmt.Fprintln(w, line)
+	return err
+}
+
+// A watcher decides when a run is over.
+type watcher struct {
+	w        *connect.Worker
+	log      *slog.Logger
+	ends     bool   // when the sources are exhausted and the sinks have caught up
+	unused   string // ends the error of Drain if the source has never sent a record
+	began    time.Time
+	restarts map[string]int64 // that were logged, by task
+}
+
+// badRecord is in the failure of a task that tolerates no errors and has met one.
+const badRecord = "errors.deadletterqueue.topic.name"
+
+// settleTime is how long a task without records must have run for its failure to count as an outage, not as a mistake.
+const settleTime = 2 * time.Minute
+
+func (r *watcher) wait(ctx context.Context) (summary, error) {
+	for drained := false; ; {
+		all, err := r.w.Statuses(ctx)
+		if err == nil && drained {
+			return sum(all), nil
+		}
+		if err := r.fatal(all); err != nil {
+			return summary{}, err
+		}
+		if err == nil && r.ends && exhausted(all) {
+			err = r.w.Drain(ctx)
+			if drained = err == nil || r.unused != "" && strings.HasSuffix(err.Error(), r.unused); drained {
+				continue
+			}
+			if now, unknown := r.w.Statuses(ctx); unknown == nil && !anyRestarted(now) && ctx.Err() == nil {
+				return summary{}, err // it is no task's failure
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return summary{}, ctx.Err()
+		case <-r.w.Done():
+			return summary{}, r.w.Err()
+		case <-time.After(min(20*time.Millisecond+time.Since(r.began)/50, time.Second)):
+		}
+	}
+}
+
+// fatal returns a failure that no retry mends: of a task that has never worked, or at a bad record. It logs the others.
+func (r *watcher) fatal(all []connect.Status) error {
+	for _, s := range all {
+		for _, t := range s.Tasks {
+			id := fmt.Sprint(s.Name, "/", t.ID)
+			if t.State != connect.Failed || r.restarts[id] == t.Restarts {
+				continue
+			}
+			worked := t.Records+t.Rejected > 0 || time.Since(r.began) > settleTime
+			if !worked || strings.Contains(t.Trace, badRecord) {
+				return errors.New(t.Trace)
+			}
+			r.restarts[id] = t.Restarts
+			r.log.Error("a task has failed and is tried again", "connector", s.Name, "task", t.ID, "err", t.Trace)
+		}
+	}
+	return nil
+}
+
+func exhausted(all []connect.Status) bool {
+	for _, s := range all {
+		for _, t := range s.Tasks {
+			if t.State == connect.Failed || s.Kind == connect.KindSource && !t.Finished {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func anyRestarted(all []connect.Status) bool {
+	for _, s := range all {
+		for _, t := range s.Tasks {
+			if t.Restarts > 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func sum(all []connect.Status) (total summary) {
+	for _, s := range all {
+		for _, t := range s.Tasks {
+			if total.Rejected += t.Rejected; s.Kind == connect.KindSource {
+				total.Sent += t.Records
+			} else {
+				total.Written += t.Records
+			}
+		}
+	}
+	return total
+}
+
+// quietFailures drops the worker's line that a task will be started again: the watcher decides that, and tells.
+type quietFailures struct{ slog.Handler }
+
+func (h quietFailures) Handle(ctx context.Context, r slog.Record) error {
+	if strings.HasPrefix(r.Message, "the task has failed") {
+		return nil
+	}
+	return h.Handler.Handle(ctx, r)
+}
+
+func (h quietFailures) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return quietFailures{h.Handler.WithAttrs(attrs)}
+}

@@ -1,0 +1,246 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pipeline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/connect"
+)
+
+// A topicSource reads topics as a source. The worker commits its offsets in the transaction that writes its records,
+// so each record takes effect once.
+type topicSource struct {
+	pipeline *pipeline
+	flags    *cli.Flags
+	untilEnd bool // it is exhausted at the offsets that were the ends at its start
+}
+
+// reader stands for a sink in the config that has the topics and converters of a topicSource.
+type reader struct{}
+
+func (reader) Open(context.Context, *connect.Task) (connect.Writer, error) {
+	return nil, errors.New("a topic is no connector")
+}
+
+const resetOption = "consumer.override.auto.offset.reset"
+
+var readerOptions = []string{"topics", "key.converter", "value.converter", resetOption}
+
+func isOfReader(key string) bool { return isBelow(key, readerOptions...) }
+
+// readerConfig takes the options from both ends if the sink is a connector, which then reads the topics.
+func (p *pipeline) readerConfig() config {
+	c := chain(config{"connector.class": topicSinkClass}, only(p.source.options, readerOptions...))
+	if !p.sink.isTopic() {
+		c = chain(c, only(p.sink.options, readerOptions...))
+	}
+	return c
+}
+
+// discoveryInterval is how often a topicSource looks for new topics and partitions.
+const discoveryInterval = 5 * time.Second
+
+// A position is where a partition is read next. TopicID tells the topic from an earlier one of its name.
+type position struct {
+	Offset  int64  `json:"offset"`
+	TopicID string `json:"topic_id,omitempty"`
+}
+
+// A cursor is a partition that is being read.
+type cursor struct {
+	part connect.Part
+	position
+	end int64
+}
+
+// A reading is one run of a topicSource.
+type reading struct {
+	topicSource
+	task    *connect.Task
+	out     connect.Output
+	client  *kgo.Client
+	decode  connect.Step
+	named   []string
+	reads   func(topic string) bool
+	latest  bool // partitions without a position begin at their end
+	cursors map[connect.Partition]*cursor
+}
+
+// Read implements [connect.SourceConnector].
+func (s topicSource) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
+	options := s.pipeline.readerConfig()
+	c, err := s.pipeline.build(options)
+	if err != nil {
+		return err
+	}
+	if len(c.Topics) > 0 {
+		options["topics"] = strings.Join(c.Topics, ",") // with references resolved
+	}
+	topics, err := wholeMatch(topicsOf(options))
+	if err != nil {
+		return err
+	}
+	r := &reading{
+		topicSource: s, task: task, out: out, named: c.Topics, reads: topics.MatchString,
+		latest: strings.EqualFold(options[resetOption], "latest"), cursors: map[connect.Partition]*cursor{},
+	}
+	if r.decode, err = c.Steps(ctx); err != nil {
+		return err
+	}
+	r.client, err = s.flags.Client(ctx, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxBytes(16<<20),
+		kgo.FetchMaxWait(500*time.Millisecond), kgo.MetadataMinAge(100*time.Millisecond), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	if err != nil {
+		return err
+	}
+	defer r.client.Close()
+	return r.run(ctx)
+}
+
+func (r *reading) run(ctx context.Context) error {
+	for first := true; ctx.Err() == nil; first = false {
+		if first || !r.untilEnd {
+			if err := r.discover(ctx, first); err != nil {
+				return err
+			}
+		}
+		for due := time.Now().Add(discoveryInterval); ctx.Err() == nil && time.Now().Before(due); {
+			if err := r.out.Commit(); err != nil || r.untilEnd && r.atEnd() {
+				return err
+			}
+			if err := r.poll(ctx, due); err != nil {
+				return err
+			}
+		}
+	}
+	return ctx.Err()
+}
+
+func (r *reading) atEnd() bool {
+	for _, c := range r.cursors {
+		if c.Offset < c.end {
+			return false
+		}
+	}
+	return true
+}
+
+// discover begins to read the partitions that are new to the task.
+func (r *reading) discover(ctx context.Context, first bool) error {
+	admin := kadm.NewClient(r.client)
+	all, err := admin.ListTopics(ctx)
+	if err != nil {
+		return fmt.Errorf("list the topics: %w", err)
+	}
+	for _, name := range r.named {
+		if first && r.untilEnd && !all.Has(name) {
+			return fmt.Errorf("topic %s does not exist", name)
+		}
+	}
+	for _, t := range all.Sorted() {
+		if own := len(r.named) == 0 && strings.HasPrefix(t.Topic, "millrace-connect-"); own || !r.reads(t.Topic) {
+			continue
+		}
+		if err := r.add(ctx, admin, t, first && r.latest); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *reading) add(ctx context.Context, admin *kadm.Client, t kadm.TopicDetail, atEnd bool) error {
+	var starts, ends kadm.ListedOffsets
+	for _, n := range t.Partitions.Numbers() {
+		at, id := connect.Partition{Topic: t.Topic, Number: n}, t.ID.String()
+		c := &cursor{part: connect.PartOf("partition", fmt.Sprintf("%s:%d", t.Topic, n))}
+		if old := r.cursors[at]; old != nil && old.TopicID != id {
+			return fmt.Errorf("topic %s was deleted and created again", t.Topic)
+		} else if old != nil || !r.task.Owns(c.part) {
+			continue
+		}
+		known, err := r.out.Position(c.part, &c.position)
+		if err == nil && starts == nil {
+			starts, ends, err = bounds(ctx, admin, t.Topic)
+		}
+		if err != nil {
+			return err
+		}
+		start := starts[t.Topic][n].Offset
+		switch c.end = ends[t.Topic][n].Offset; {
+		case !known && atEnd:
+			c.position = position{c.end, id}
+		case c.TopicID != id:
+			c.position = position{start, id}
+		case c.Offset < start:
+			r.task.Log.Warn("records were deleted before they were read", "topic", t.Topic, "partition", n, "from", c.Offset, "to", start)
+			c.Offset = start
+		}
+		r.cursors[at] = c
+		r.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{t.Topic: {n: kgo.NewOffset().At(c.Offset)}})
+		if err := r.out.Mark(c.part, c.position); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func bounds(ctx context.Context, admin *kadm.Client, topic string) (starts, ends kadm.ListedOffsets, err error) {
+	if starts, err = admin.ListStartOffsets(ctx, topic); cli.OffsetsErr(starts, err) != nil {
+		return nil, nil, cli.OffsetsErr(starts, err)
+	}
+	ends, err = admin.ListCommittedOffsets(ctx, topic)
+	return starts, ends, cli.OffsetsErr(ends, err)
+}
+
+func (r *reading) poll(ctx context.Context, until time.Time) error {
+	wait, cancel := context.WithDeadline(ctx, until)
+	defer cancel()
+	fetches := r.client.PollFetches(wait)
+	for _, e := range fetches.Errors() {
+		if !errors.Is(e.Err, context.DeadlineExceeded) {
+			return fmt.Errorf("read %s: %w", e.Topic, e.Err)
+		}
+	}
+	var err error
+	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+		if err == nil && len(p.Records) > 0 {
+			err = r.send(r.cursors[connect.Partition{Topic: p.Topic, Number: p.Partition}], p.Records)
+		}
+	})
+	return err
+}
+
+func (r *reading) send(c *cursor, records []*kgo.Record) error {
+	var in, decoded connect.Record
+	for _, fetched := range records {
+		if c.Offset = fetched.Offset + 1; fetched.Attrs.IsControl() {
+			continue
+		}
+		in = connect.Record{
+			Topic: fetched.Topic, Partition: fetched.Partition, Offset: fetched.Offset,
+			Key: fetched.Key, Value: fetched.Value, Timestamp: fetched.Timestamp.UnixMilli(),
+		}
+		for _, h := range fetched.Headers {
+			in.Headers = append(in.Headers, connect.Header(h))
+		}
+		decoded = in
+		_, err := r.decode(&decoded)
+		if err == nil {
+			err = r.out.Send(decoded)
+		} else if !errors.Is(err, connect.ErrUnavailable) {
+			err = r.task.Reject(in, err)
+		}
+		if err != nil {
+			return fmt.Errorf("%s:%d at offset %d: %w", in.Topic, in.Partition, in.Offset, err)
+		}
+	}
+	return r.out.Mark(c.part, c.position)
+}
