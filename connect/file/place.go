@@ -22,6 +22,8 @@ type place struct {
 	Path  string `json:"filename"`
 	Stamp stamp  `json:"file"`
 	Whole bool   `json:"whole,omitempty"` // nothing is left while the file has this stamp
+	// Earlier are the places of other files with the same beginning. Only the part of the beginning has them.
+	Earlier []place `json:"earlier,omitempty"`
 }
 
 // An identity is the three parts under which a file's place is kept. Each has a hash of the file's beginning, which also
@@ -29,7 +31,7 @@ type place struct {
 type identity struct {
 	byName      connect.Part // finds a file that has grown, or that an editor has saved anew
 	byInode     connect.Part // finds one that was renamed
-	byBeginning connect.Part // finds one that was copied or compressed, if it was the last with this beginning
+	byBeginning connect.Part // finds one that was copied or compressed
 }
 
 func identify(e entry, beginning uint64) identity {
@@ -47,17 +49,23 @@ type places struct {
 	marked map[connect.Part]place
 }
 
+// alike is how many files with one beginning are known by that alone, such as logs that start with the same banner.
+const alike = 4
+
+// mark may commit after each part. The inode's goes first, since it is found under the old name and the new. The others
+// follow also after an error, which may only say that the task is stopped.
 func (p *places) mark(id identity, at place) error {
-	for _, part := range [...]connect.Part{id.byName, id.byInode, id.byBeginning} {
-		p.marked[part] = at
+	others, err := p.get(id.byBeginning)
+	if err != nil {
+		return err
 	}
-	// A mark may commit. The inode's place goes first, since it is found under the old name and the new.
-	for _, part := range [...]connect.Part{id.byInode, id.byName, id.byBeginning} {
-		if err := p.out.Mark(part, at); err != nil {
-			return err
-		}
-	}
-	return nil
+	others = slices.DeleteFunc(others, func(other place) bool {
+		return other.Stamp.Inode == at.Stamp.Inode && (at.Stamp.Inode != 0 || other.Path == at.Path)
+	})
+	latest := at
+	latest.Earlier = others[:min(len(others), alike-1)]
+	p.marked[id.byInode], p.marked[id.byName], p.marked[id.byBeginning] = at, at, latest
+	return cmp.Or(p.out.Mark(id.byInode, at), p.out.Mark(id.byName, at), p.out.Mark(id.byBeginning, latest))
 }
 
 func (p *places) commit() error {
@@ -65,21 +73,34 @@ func (p *places) commit() error {
 	return p.out.Commit()
 }
 
+// get returns the places that a part has.
+func (p *places) get(part connect.Part) (_ []place, err error) {
+	at, ok := p.marked[part]
+	if !ok {
+		ok, err = p.out.Position(part, &at)
+	}
+	if !ok || err != nil {
+		return nil, err
+	}
+	earlier := at.Earlier
+	at.Earlier = nil
+	return append([]place{at}, earlier...), nil
+}
+
 // candidates returns the places that may be a file's, the furthest first.
 func (p *places) candidates(id identity) (all []place, _ error) {
 	for _, part := range [...]connect.Part{id.byName, id.byInode, id.byBeginning} {
-		at, ok := p.marked[part]
-		if !ok {
-			var err error
-			if ok, err = p.out.Position(part, &at); err != nil {
-				return nil, err
+		found, err := p.get(part)
+		if err != nil {
+			return nil, err
+		}
+		for _, at := range found {
+			same := func(other place) bool {
+				return other.Path == at.Path && other.Offset == at.Offset && other.Stamp == at.Stamp
 			}
-		}
-		same := func(other place) bool {
-			return other.Path == at.Path && other.Offset == at.Offset && other.Sum == at.Sum
-		}
-		if ok && !slices.ContainsFunc(all, same) {
-			all = append(all, at)
+			if !slices.ContainsFunc(all, same) {
+				all = append(all, at)
+			}
 		}
 	}
 	slices.SortStableFunc(all, func(a, b place) int { return cmp.Compare(b.Offset, a.Offset) })

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package file_test
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/file"
+	"github.com/millrace/millrace/internal/connecttest"
+)
+
+func TestMain(m *testing.M) { connecttest.Main(m, file.Plugins()) }
+
+var background = context.Background()
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func raceDetector() bool {
+	info, _ := debug.ReadBuildInfo()
+	return slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
+
+// A scene is a folder with a source on it.
+type scene struct {
+	*testing.T
+	dir    string
+	source file.Source
+	task   *connecttest.Task
+	out    *connecttest.Output
+	taken  int       // records that run has returned
+	clock  time.Time // of the last change: a file system's own is too coarse for tests
+}
+
+func newScene(t *testing.T, source file.Source) *scene {
+	s := &scene{T: t, dir: t.TempDir(), task: connecttest.NewTask(t), out: connecttest.NewOutput(), clock: time.Now().Add(-time.Hour)}
+	source.Path, source.Poll = s.path(source.Path), time.Nanosecond
+	s.source = must(connect.Complete(source))
+	s.task.Reject = func(_ connect.Record, cause error) error { return cause }
+	return s
+}
+
+func (s *scene) path(name string) string { return filepath.Join(s.dir, name) }
+
+func (s *scene) write(name, text string)  { s.put(name, text, os.O_TRUNC) }
+func (s *scene) append(name, text string) { s.put(name, text, os.O_APPEND) }
+
+func (s *scene) put(name, text string, flag int) {
+	check(os.MkdirAll(filepath.Dir(s.path(name)), 0o755))
+	f := must(os.OpenFile(s.path(name), os.O_WRONLY|os.O_CREATE|flag, 0o644))
+	must(f.WriteString(text))
+	check(f.Close())
+	s.clock = s.clock.Add(10 * time.Millisecond)
+	check(os.Chtimes(s.path(name), s.clock, s.clock))
+}
+
+func (s *scene) read(name string) string { return string(must(os.ReadFile(s.path(name)))) }
+func (s *scene) rename(from, to string)  { must(0, os.Rename(s.path(from), s.path(to))) }
+func (s *scene) remove(name string)      { must(0, os.Remove(s.path(name))) }
+
+// run reads to the end, and returns the new records as "key=value" or "value".
+func (s *scene) run() ([]string, error) {
+	err := s.source.Read(s.Context(), s.task.Task, s.out)
+	s.out.Crash()
+	return s.fresh(), err
+}
+
+func (s *scene) fresh() (texts []string) {
+	for _, r := range s.out.Records()[s.taken:] {
+		if s.taken++; r.Key != nil {
+			texts = append(texts, string(r.Key)+"="+string(r.Value))
+		} else {
+			texts = append(texts, string(r.Value))
+		}
+	}
+	return texts
+}
+
+func (s *scene) expect(want ...string) {
+	s.Helper()
+	got, err := s.run()
+	if diff := cmp.Diff(want, got); diff != "" || err != nil {
+		s.Fatalf("error %v; records (-want +got):\n%s", err, diff)
+	}
+}
+
+// A step changes files, and says which records follow from that.
+type step struct {
+	do   func(*scene)
+	want []string
+}
+
+func then(do func(*scene), want ...string) step { return step{do, want} }
+
+// stepper is an output that calls a function at the end of each round of a source that follows.
+type stepper struct {
+	connect.Output
+	round func()
+}
+
+func (o stepper) Commit() error {
+	err := o.Output.Commit()
+	o.round()
+	return err
+}
+
+// follow takes the steps while one run of the source follows. Each gets two rounds.
+func (s *scene) follow(steps ...step) {
+	s.Helper()
+	ctx, stop := context.WithCancel(s.Context())
+	defer stop()
+	source, rounds := s.source, 0
+	source.Follow = true
+	steps[0].do(s)
+	err := source.Read(ctx, s.task.Task, stepper{s.out, func() {
+		if rounds++; rounds%2 == 1 || ctx.Err() != nil {
+			return
+		}
+		if diff := cmp.Diff(steps[rounds/2-1].want, s.fresh()); diff != "" {
+			s.Errorf("step %d (-want +got):\n%s", rounds/2, diff)
+		}
+		if rounds/2 == len(steps) {
+			stop()
+		} else {
+			steps[rounds/2].do(s)
+		}
+	}})
+	if ctx.Err() == nil {
+		s.Fatalf("step %d: %v", rounds/2+1, err)
+	}
+}
