@@ -72,6 +72,14 @@ func AppendString[T ~string | ~[]byte](dst []byte, text T) []byte {
 	return dst
 }
 
+// Float returns a number, or the string "NaN", "+Inf" or "-Inf".
+func Float(f float64, bits int) Value {
+	if math.IsNaN(f) || math.IsInf(f, 0) {
+		return String(strconv.FormatFloat(f, 'g', -1, bits))
+	}
+	return AppendFloat(nil, f, bits)
+}
+
 // AppendFloat appends the fewest digits that tell a finite f from its neighbours, with a point or an exponent.
 func AppendFloat(dst []byte, f float64, bits int) []byte {
 	if abs := math.Abs(f); abs != 0 && (abs < 1e-6 || abs >= 1e21) {

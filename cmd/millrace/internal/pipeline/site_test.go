@@ -16,6 +16,7 @@ import (
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/convert"
 	"github.com/millrace/millrace/connect/file"
 	transforms "github.com/millrace/millrace/connect/transform"
 	"github.com/millrace/millrace/internal/connecttest"
@@ -50,7 +51,7 @@ func (s tables) Read(_ context.Context, _ *connect.Task, out connect.Output) err
 }
 
 func testPlugins() connect.Plugins {
-	return slices.Concat(file.Plugins(), transforms.Plugins(), connect.Plugins{{Name: "tables", Value: tables{}}})
+	return slices.Concat(file.Plugins(), transforms.Plugins(), convert.Plugins(), connect.Plugins{{Name: "tables", Value: tables{}}})
 }
 
 func newRoot() *cobra.Command {

@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package convert
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	// Schemas import these files without a reference.
+	_ "google.golang.org/protobuf/types/known/anypb"
+	_ "google.golang.org/protobuf/types/known/durationpb"
+	_ "google.golang.org/protobuf/types/known/emptypb"
+	_ "google.golang.org/protobuf/types/known/fieldmaskpb"
+	_ "google.golang.org/protobuf/types/known/structpb"
+	_ "google.golang.org/protobuf/types/known/timestamppb"
+	_ "google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/jsondoc"
+	"github.com/millrace/millrace/internal/remote"
+	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/serde/avro"
+	"github.com/millrace/millrace/serde/jsonschema"
+	"github.com/millrace/millrace/serde/protobuf"
+)
+
+// registered is a format whose schemas are in a registry. It reads all three formats, and writes its own.
+type registered struct {
+	format sr.SchemaType
+
+	URL      string `connect:"schema.registry.url,required,secret" doc:"The registry; several addresses are separated by commas."`
+	UserInfo string `connect:"basic.auth.user.info,secret" alias:"schema.registry.basic.auth.user.info" doc:"user:password."`
+	Token    string `connect:"bearer.auth.token,secret" doc:"A token, in place of a user."`
+	CA       string `connect:"schema.registry.tls.ca" doc:"A file of certificates (PEM) to check the registry's by."`
+	Cert     string `connect:"schema.registry.tls.cert" doc:"The file of the client's certificate (PEM)."`
+	Key      string `connect:"schema.registry.tls.key" doc:"The file of its key (PEM)."`
+	Subject  string `connect:"subject" doc:"The subject whose latest schema a source writes. The default is TOPIC-key or TOPIC-value."`
+	Message  string `connect:"message" doc:"The full name of the Protobuf message that a source writes. The default is the schema's first."`
+
+	Register    bool   `connect:"auto.register.schemas" doc:"A source refuses true: its records have no schema to register."`
+	Latest      bool   `connect:"use.latest.version" doc:"Has no effect: a source always writes the latest version."`
+	BasicSource string `connect:"basic.auth.credentials.source" oneof:"USER_INFO,URL" doc:"Has no effect: both are used."`
+	TokenSource string `connect:"bearer.auth.credentials.source" oneof:"STATIC_TOKEN" doc:"Has no effect."`
+	Enhanced    bool   `connect:"enhanced.avro.schema.support" doc:"Has no effect."`
+	schemaless
+}
+
+// client returns one whose requests end with ctx.
+func (c registered) client(ctx context.Context) (_ *schemas.Client, err error) {
+	cfg := schemas.Config{URL: c.URL}
+	cfg.User, cfg.Password, _ = strings.Cut(c.UserInfo, ":")
+	if c.Token != "" {
+		cfg.Token = func(context.Context) (string, error) { return c.Token, nil }
+	}
+	if cfg.TLS, err = (access.TLS{CA: c.CA, Cert: c.Cert, Key: c.Key}).Config(); err != nil {
+		return nil, errors.New(strings.ReplaceAll(err.Error(), "--", "schema.registry.tls."))
+	}
+	client := schemas.NewClient(cfg)
+	// The client is dropped with its step, so it needs no detaching. The worker logs an outage.
+	_, err = client.Attach(&remote.User{Context: ctx, Log: slog.New(slog.DiscardHandler), Failures: new(atomic.Int64)})
+	return client, err
+}
+
+func (c registered) Decoder(ctx context.Context, key bool) (connect.Step, error) {
+	client, err := c.client(ctx)
+	if err != nil {
+		return nil, err
+	}
+	readers, header := schemas.NewReaders(client, reader), remote.ValueHeader
+	if key {
+		header = remote.KeyHeader
+	}
+	return step(key, func(r *connect.Record, data []byte) ([]byte, error) {
+		if id, ok := r.Headers.Get(header); ok {
+			data = slices.Concat(id, data)
+			r.Headers = r.Headers.Without(header)
+		}
+		text, err := readers.Decode(data)
+		if errors.Is(err, remote.ErrUnavailable) {
+			return nil, unavailable{err}
+		}
+		return orNil(text), err
+	}), nil
+}
+
+func reader(doc *schemas.Doc) (schemas.Decoder[[]byte], error) {
+	switch doc.Type {
+	case sr.TypeAvro:
+		return avro.Rows(doc)
+	case sr.TypeProtobuf:
+		return protobuf.Rows(doc)
+	default:
+		return func(payload []byte) ([]byte, error) {
+			if v, ok := jsondoc.Parse(payload); ok {
+				return v, nil
+			}
+			return nil, errors.New("it is not JSON")
+		}, nil
+	}
+}
+
+// unavailable is an error that is not the record's fault.
+type unavailable struct{ error }
+
+func (e unavailable) Unwrap() []error { return []error{connect.ErrUnavailable, e.error} }
+
+// A writer is the schema of a topic, for one run of a task.
+type writer struct {
+	prefix []byte
+	encode schemas.Encoder[[]byte]
+}
+
+func (c registered) Encoder(ctx context.Context, key bool) (connect.Step, error) {
+	if c.Register {
+		return nil, errors.New("auto.register.schemas: a source's records have no schema to register: register one, and the latest version is written")
+	}
+	client, err := c.client(ctx)
+	writers, suffix := map[string]writer{}, "-value"
+	if key {
+		suffix = "-key"
+	}
+	return step(key, func(r *connect.Record, data []byte) (_ []byte, err error) {
+		w, ok := writers[r.Topic]
+		if !ok {
+			if w, err = c.writer(ctx, client, cmp.Or(c.Subject, r.Topic+suffix)); err != nil {
+				return nil, unavailable{err}
+			}
+			writers[r.Topic] = w
+		}
+		return w.encode(append(make([]byte, 0, len(w.prefix)+len(data)), w.prefix...), data)
+	}), err
+}
+
+func (c registered) writer(ctx context.Context, client *schemas.Client, subject string) (w writer, _ error) {
+	doc, prefix, err := client.Latest(ctx, subject)
+	switch w.prefix = prefix; {
+	case err != nil:
+		return w, err
+	case doc.Type != c.format:
+		err = fmt.Errorf("its schema is %v, and the converter writes %v", doc.Type, c.format)
+	case c.format == sr.TypeAvro:
+		w.encode, err = avro.FromRows(doc)
+	case c.format == sr.TypeProtobuf:
+		w.encode, err = protobuf.FromRows(doc, c.Message)
+	default:
+		w.encode, err = jsonschema.FromRows(doc)
+	}
+	if err != nil {
+		return w, fmt.Errorf("subject %q: %w", subject, err)
+	}
+	return w, nil
+}

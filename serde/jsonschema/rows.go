@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package jsonschema
+
+import (
+	"github.com/millrace/millrace/internal/jsondoc"
+	"github.com/millrace/millrace/internal/schemas"
+)
+
+// FromRows returns a function that validates JSON, or other text as a string, and appends it. It is for the connectors of this module.
+func FromRows(doc *schemas.Doc) (schemas.Encoder[[]byte], error) {
+	s, err := compile(doc)
+	return func(dst, data []byte) ([]byte, error) {
+		text := jsondoc.Of(data)
+		return append(dst, text...), validate(s, text)
+	}, err
+}
