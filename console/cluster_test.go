@@ -80,7 +80,7 @@ func TestPagesShowAClusterWithABrokerDown(t *testing.T) {
 		if d, ok := served[cluster.Detail](t, c, "/api/topics/solo"); !ok || d.Partitions[offline.Partition].Leader != replicas.NoBroker {
 			t.Errorf("solo is %+v, want a partition without a leader", d)
 		}
-		for _, path := range []string{"/api/topics/orders/records", "/api/groups", "/api/transactions", "/api/access", "/api/subjects"} {
+		for _, path := range []string{"/api/topics/orders/records", "/api/groups", "/api/transactions", "/api/access", "/api/subjects", "/api/connectors", "/api/mirrors"} {
 			if _, ok := served[any](t, c, path); !ok {
 				t.Errorf("%s has no answer", path)
 			}

@@ -108,6 +108,8 @@ func (c *Console) serveCluster(mux *http.ServeMux, open func(...kgo.Opt) (*kgo.C
 	mux.HandleFunc("GET /api/groups/{group}", c.cluster.Group)
 	mux.HandleFunc("GET /api/access", c.cluster.Access)
 	mux.HandleFunc("GET /api/transactions", c.cluster.Transactions)
+	mux.HandleFunc("GET /api/connectors", c.cluster.Connectors)
+	mux.HandleFunc("GET /api/mirrors", c.cluster.Mirrors)
 	mux.HandleFunc("GET /api/subjects", c.cluster.Subjects)
 	mux.HandleFunc("GET /api/subjects/{subject}", c.cluster.Subject)
 	return nil

@@ -38,6 +38,7 @@ func TestPagesShowTheApplication(t *testing.T) {
 			{"group", "#/groups/shop", rows("8")},
 			{"transactions", "#/transactions", `document.body.innerText.includes("No transaction is open")`},
 			{"cluster", "#/cluster", `document.body.innerText.includes("Quorum")`},
+			{"no-connectors", "#/connectors", `/No connector runs.*No mirror/s.test(document.body.innerText)`},
 			{"no-access", "#/access", `document.body.innerText.includes("checks no ACLs")`},
 			{"schemas", "#/schemas", rows("2") + ` && document.body.innerText.includes("<script>")`},
 			{"subject", "#/schemas/orders-value", rows("2") + ` && document.querySelector("pre")?.innerText.includes("<script>")`},
@@ -125,7 +126,7 @@ func TestAClusterWithManyTopicsStaysUsable(t *testing.T) {
 	b.show(server.URL, `document.body.innerText.includes("of 10,000 topics")`, 1280, "many-topics")
 	b.run(chromedp.SendKeys("input[type=search]", "09999"))
 	b.await(`document.querySelectorAll("tbody tr").length == 1`)
-	if links := b.run(chromedp.Evaluate[int](`document.querySelectorAll("nav a").length`)); links != 6 {
+	if links := b.run(chromedp.Evaluate[int](`document.querySelectorAll("nav a").length`)); links != 7 {
 		t.Errorf("there are %d pages", links)
 	}
 }

@@ -31,7 +31,8 @@ type Cluster struct {
 	open   func(...kgo.Opt) (*kgo.Client, error)
 	texts  func(topic string) (keys, values serde.Text)
 
-	registry registry
+	registry   registry
+	heartbeats heartbeats
 }
 
 // New asks a cluster by clients that open makes. texts are the encodings of a topic's records; not valid: none are

@@ -7,6 +7,7 @@ import {Access} from './access.js'
 import {Application} from './application.js'
 import {Charts} from './charts.js'
 import {Cluster} from './cluster.js'
+import {Connectors} from './connectors.js'
 import {DeadLetters} from './letters.js'
 import {Groups} from './groups.js'
 import {Schemas} from './schemas.js'
@@ -23,6 +24,7 @@ const pages = [
   ['groups', 'Groups', Groups],
   ['transactions', 'Transactions', Transactions],
   ['cluster', 'Cluster', Cluster],
+  ['connectors', 'Connectors', Connectors],
   ['schemas', 'Schemas', Schemas],
   ['access', 'Access', Access],
 ]
