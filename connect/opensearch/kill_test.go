@@ -60,13 +60,13 @@ func (s server) indexEqualsTableAfterKills(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it starts processes")
 	}
-	rounds := 3
+	rounds := 4
 	if connecttest.Long() {
-		rounds = 12
+		rounds = 8
 	}
 	tb := &table{random: connecttest.Rand(t), big: map[int]string{}, want: map[string]string{}}
 	faults := rand.New(rand.NewPCG(tb.random.Uint64(), 0))
-	requests := make(chan struct{})
+	requests := make(chan struct{}, 10) // more are not counted
 	front := s.behindProxy(t, func(bulkAction) bool { return faults.IntN(20) == 0 }, func() bool {
 		select {
 		case requests <- struct{}{}:
@@ -85,25 +85,26 @@ func (s server) indexEqualsTableAfterKills(t *testing.T) {
 		for range 600 {
 			changes = append(changes, tb.change()...)
 		}
-		worker.Kill()
+		for len(requests) > 0 {
+			<-requests
+		}
 		if err := b.Client().ProduceSync(t.Context(), changes...).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
-		worker.Start()
 		for range 1 + tb.random.IntN(10) { // the changes need at least 15 requests
 			<-requests
 		}
 		if round%6 == 3 {
 			s.restart()
 		}
+		worker.Kill()
+		worker.Start()
+		connecttest.Await(t, "the index equals the table", func() error {
+			got, err := s.documents("table")
+			if diff := cmp.Diff(tb.want, got); err == nil && diff != "" {
+				return errors.New(diff)
+			}
+			return err
+		})
 	}
-	worker.Kill()
-	worker.Start()
-	connecttest.Await(t, "the index equals the table", func() error {
-		got, err := s.documents("table")
-		if diff := cmp.Diff(tb.want, got); err == nil && diff != "" {
-			return errors.New(diff)
-		}
-		return err
-	})
 }
