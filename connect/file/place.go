@@ -60,7 +60,7 @@ func (p *places) mark(id identity, at place) error {
 		return err
 	}
 	others = slices.DeleteFunc(others, func(other place) bool {
-		return other.Stamp.Inode == at.Stamp.Inode && (at.Stamp.Inode != 0 || other.Path == at.Path)
+		return other.Path == at.Path || at.Stamp.Inode != 0 && other.Stamp.Inode == at.Stamp.Inode
 	})
 	latest := at
 	latest.Earlier = others[:min(len(others), alike-1)]

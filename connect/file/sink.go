@@ -200,6 +200,9 @@ func (w *writer) Resume(ctx context.Context, gained []connect.Partition) (map[co
 				offsets[p] = offset
 			}
 		}
+		if len(offsets) > 0 && t.size == 0 {
+			w.task.Log.Info("the file is empty, and gets only the records that follow those written before", "file", w.path)
+		}
 		return nil
 	})
 }

@@ -39,6 +39,11 @@ func TestOnlyWhatIsNewIsSent(t *testing.T) {
 		{"UTF-16 grows", "a.log", []step{then(writes("a.log", encoded(utf16, "ä\r\n")), "ä"), then(writes("a.log", encoded(utf16, "ä\r\nö\r\n")), "ö")}},
 		{"it is truncated", "a.log", []step{then(writes("a.log", "a\nb\n"), "a", "b"), then(writes("a.log", "")), then(appends("a.log", "a\n"), "a")}},
 		{"it is replaced by a longer one", "a.log", []step{then(writes("a.log", "a\nb\n"), "a", "b"), then(writes("a.log", "a\nc\nd\n"), "a", "c", "d")}},
+		{"a new file comes to have the text of the old", "a.log", []step{
+			then(writes("a.log", "a\nb\n"), "a", "b"),
+			then(func(s *scene) { s.write("new", "a\n"); s.rename("new", "a.log") }, "a"),
+			then(appends("a.log", "b\n"), "b"),
+		}},
 		{"a character far before its end is changed", "a.log", []step{
 			then(writes("a.log", "a\n1\n"+long+"\n"), "a", "1", long), then(writes("a.log", "a\n2\n"+long+"\n"), "a", "2", long),
 		}},

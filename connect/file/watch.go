@@ -109,6 +109,13 @@ func (o *opened) fromStart() formats.File {
 	return formats.File{Name: o.path, Content: io.NewSectionReader(o.file, 0, o.Size), Growing: o.growing}
 }
 
+// endsLine reports whether the file is empty or ends with a line end.
+func (o *opened) endsLine() bool {
+	var last [1]byte
+	_, err := o.file.ReadAt(last[:], max(0, o.Size-1))
+	return err != nil || last[0] == '\n' || last[0] == '\r'
+}
+
 func (w *watch) visit(ctx context.Context, e entry) error {
 	last, known := w.seen[e.path]
 	f, err := w.open(e)
@@ -131,7 +138,7 @@ func (w *watch) visit(ctx context.Context, e entry) error {
 	}
 	id := identify(f.entry, beginning)
 	if !ok || !w.task.Owns(id.byBeginning) {
-		w.seen[e.path] = visit{stamp: f.stamp, waiting: !ok && f.growing && f.Size > 0}
+		w.seen[e.path] = visit{stamp: f.stamp, waiting: !ok && f.growing && !e.aside && !f.endsLine()}
 		return nil
 	}
 	grown := known && last.Inode == f.Inode && last.Size < f.Size
@@ -139,15 +146,20 @@ func (w *watch) visit(ctx context.Context, e entry) error {
 	if w.seen[e.path] = (visit{stamp: f.stamp, original: found.original}); err != nil || !found.read {
 		return err
 	}
+	return w.send(ctx, f, id)
+}
+
+// send sends the rest of a file from where the reader is.
+func (w *watch) send(ctx context.Context, f *opened, id identity) error {
 	mark := func(whole bool) error {
 		return w.places.mark(id, place{Position: w.reader.Position(), Path: f.path, Stamp: f.stamp, Whole: whole})
 	}
-	err = w.reader.Send(ctx, w.out, func() error { return mark(false) })
+	err := w.reader.Send(ctx, w.out, func() error { return mark(false) })
 	if _, ok := errors.AsType[*formats.FileError](err); err != nil && !ok {
 		return err
 	}
 	waiting := f.growing && w.reader.Waiting()
-	w.seen[e.path] = visit{stamp: f.stamp, waiting: waiting && err == nil}
+	w.seen[f.path] = visit{stamp: f.stamp, waiting: waiting && err == nil}
 	if markErr := mark(err == nil && !waiting); markErr != nil {
 		return markErr
 	}

@@ -76,21 +76,18 @@ func usualWidth(rows []sampled) (width, count int) {
 	return width, count
 }
 
-// bestSeparator returns the separator that gives most rows the same number of cells, and that splits a row of names
-// if another does not: in a single column of 1,5 and 2,5 the comma splits only numbers. On a tie the comma comes
-// last, since cells hold it most often.
+// bestSeparator returns the separator that splits most rows into the same number of cells. One that splits the first
+// row is ahead. On a tie the comma comes last, since cells hold it most often.
 func (s sample) bestSeparator() byte {
 	best, most := byte(','), 0
 	for _, s.separator = range []byte("\t;|,") {
 		rows := s.first()
 		width, count := usualWidth(rows)
+		if width < 2 {
+			count = 0
+		}
 		if len(rows) > 0 && len(rows[0].cells) > 1 && rows[0].err == nil {
 			count++
-		} else if width < 2 {
-			continue
-		}
-		if width < 2 {
-			count = 1
 		}
 		if count > most {
 			best, most = s.separator, count
@@ -106,7 +103,11 @@ func titleRows(rows []sampled) (n int) {
 		switch {
 		case width < 2 || r.err != nil || len(r.cells) >= width && r.width() > max(1, width/2):
 			return n
-		case r.width() == 1 && n == i, rows[i+1].afterBlank:
+		case rows[i+1].afterBlank:
+			n = i + 1
+		case len(r.cells) == 1 && width == 2 && (i+2 == len(rows) || !rows[i+1].hasAbove(rows[i+2], cell.word)):
+			return n // it may be the name of one column whose cells have commas
+		case r.width() == 1 && n == i:
 			n = i + 1
 		}
 	}

@@ -4,7 +4,6 @@ package columnar
 
 import (
 	"encoding/base64"
-	"encoding/binary"
 	"encoding/json/jsontext"
 	"math"
 	"math/big"
@@ -28,10 +27,6 @@ func leafOf(t parquet.Type) func(dst []byte, v parquet.Value) []byte {
 	case *format.UUIDType:
 		return func(dst []byte, v parquet.Value) []byte {
 			return strconv.AppendQuote(dst, uuid.UUID(v.ByteArray()).String())
-		}
-	case *format.Float16Type:
-		return func(dst []byte, v parquet.Value) []byte {
-			return appendFloat(dst, half(binary.LittleEndian.Uint16(v.ByteArray())), 32)
 		}
 	case *format.DecimalType:
 		return func(dst []byte, v parquet.Value) []byte { return appendDecimal(dst, v, int(l.Scale)) }
@@ -120,20 +115,6 @@ func appendFloat(dst []byte, f float64, bits int) []byte {
 		return strconv.AppendFloat(dst, f, 'e', -1, bits)
 	}
 	return strconv.AppendFloat(dst, f, 'f', -1, bits)
-}
-
-// half returns a number of IEEE 754's binary16.
-func half(bits uint16) float64 {
-	sign, exponent, fraction := 1-2*float64(bits>>15), int(bits>>10&0x1f), float64(bits&0x3ff)
-	switch {
-	case exponent == 0:
-		return sign * math.Ldexp(fraction, -24)
-	case exponent < 0x1f:
-		return sign * math.Ldexp(1024+fraction, exponent-25)
-	case fraction == 0:
-		return math.Inf(int(sign))
-	}
-	return math.NaN()
 }
 
 func appendDecimal(dst []byte, v parquet.Value, scale int) []byte {
