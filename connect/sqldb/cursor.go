@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/connect/internal/rows"
 )
 
 // A cursor is a task's hold on a partition. It is fenced once the entry's version is another.
@@ -108,7 +107,7 @@ func (w *writer) forgetTruncations(ctx context.Context, topics map[string]bool) 
 		for _, e := range tables {
 			state, err := stateOf[tableState](e)
 			if err == nil && topics[state.Topic] && !state.Shared {
-				state.Topic, state.Truncation = "", rows.Truncation{}
+				state.Topic, state.Truncation = "", truncation{}
 				_, err = w.ledger.save(ctx, tx, e, state)
 			}
 			if err != nil {

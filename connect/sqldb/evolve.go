@@ -36,7 +36,7 @@ func (w *writer) exclusively(ctx context.Context, t *table, do func(tx session, 
 
 // evolve takes one step to make a table fit for ops. The caller looks again afterwards.
 func (w *writer) evolve(ctx context.Context, t *table, ops []*op) (err error) {
-	truncation := t.state.Truncation
+	seen := t.state.Truncation
 	// The second attempt is for a race with another connector. The third takes no types from the source, since they
 	// may be too large for a row or a key here.
 	for _, native := range []bool{true, true, false} {
@@ -45,7 +45,7 @@ func (w *writer) evolve(ctx context.Context, t *table, ops []*op) (err error) {
 			switch {
 			case t.state.Pending != nil:
 				return d.settle(ctx, e)
-			case t.state.Truncation != truncation: // it may have overtaken the ops
+			case t.state.Truncation != seen: // it may have overtaken the ops
 				return nil
 			}
 			return d.grow(ctx, e, ops)

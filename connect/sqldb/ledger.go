@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connect/change"
-	"github.com/millrace/millrace/connect/internal/rows"
 )
 
 // A ledger is a connector's part of the table of offsets. It has an entry for each partition that the connector reads,
@@ -37,9 +36,9 @@ const wholeTable = -1
 
 // A tableState is what the tasks of a connector must agree on about a table.
 type tableState struct {
-	Topic      string          `json:"topic,omitempty"`  // the first that has written to it
-	Shared     bool            `json:"shared,omitempty"` // another has too
-	Truncation rows.Truncation `json:"truncation,omitzero"`
+	Topic      string     `json:"topic,omitempty"`  // the first that has written to it
+	Shared     bool       `json:"shared,omitempty"` // another has too
+	Truncation truncation `json:"truncation,omitzero"`
 	// Columns are those that the topic has declared, or that the sink has made for its fields. The sink drops and
 	// retypes no others.
 	Columns []change.Column `json:"columns,omitempty"`

@@ -31,9 +31,19 @@ func plain(pool *sql.DB, placeholder string) *dialect {
 }
 
 func describePlain(ctx context.Context, pool *sql.DB, t *table) error {
-	found, err := pool.QueryContext(ctx, "SELECT * FROM "+t.quoted+" WHERE 1 = 0")
+	query := "SELECT * FROM " + t.quoted + " WHERE 1 = 0"
+	found, err := pool.QueryContext(ctx, query)
+	for range pool.Stats().OpenConnections + 1 { // each connection may have cached the statement with the old columns
+		if err != nil {
+			found, err = pool.QueryContext(ctx, query)
+		}
+	}
 	if err != nil {
-		t.doubt = err // no standard error tells that a table is missing
+		// No standard error tells that a table is missing. One that the sink has made must not lose deletions to a guess.
+		if len(t.state.Columns) > 0 && !strings.HasPrefix(sqlState(err), "42") {
+			return err
+		}
+		t.doubt = err
 		return pool.PingContext(ctx)
 	}
 	defer found.Close()

@@ -6,19 +6,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-
-	"github.com/millrace/millrace/connect/internal/rows"
 )
 
 // truncate empties a table if no other partition has brought the event before, and then gives it the event's columns.
-// [rows.Truncation] explains how partitions agree.
+// Type truncation explains how partitions agree.
 //
 // The rows, the offset and the note that the table needs another shape are committed together. The DDL comes after
 // that, since MySQL would commit it alone. If the task dies in between, the next one that needs the table finds the note.
 func (w *writer) truncate(ctx context.Context, t *table, o *op) error {
 	moved := advance{}
 	at := moved.pass(o)
-	event, met := rows.TruncationOf(o.record.Value, o.time), at.Tables[t.id].Met
+	event, met := truncationOf(o.record.Value, o.time), at.Tables[t.id].Met
 	at.Tables[t.id] = progress{Met: event.Hash}
 	err := w.exclusively(ctx, t, func(tx session, e entry) error {
 		if err := moved.save(ctx, tx, w.ledger); err != nil {
@@ -27,7 +25,7 @@ func (w *writer) truncate(ctx context.Context, t *table, o *op) error {
 		if t.state.Shared || t.state.Topic != "" && t.state.Topic != at.name {
 			return refusal{errors.New("the truncation would remove rows of other topics: give each topic its own table, or set truncations=ignore")}
 		}
-		if !t.state.Truncation.Precedes(met, event) {
+		if !t.state.Truncation.precedes(met, event) {
 			return nil
 		}
 		if err := w.checkPartitions(ctx, tx, t, o); err != nil {
@@ -66,7 +64,7 @@ func (w *writer) checkPartitions(ctx context.Context, tx session, t *table, o *o
 	return nil
 }
 
-func (w *writer) empty(ctx context.Context, tx session, t *table, e entry, o *op, event rows.Truncation) error {
+func (w *writer) empty(ctx context.Context, tx session, t *table, e entry, o *op, event truncation) error {
 	if t.exists() {
 		if _, err := tx.ExecContext(ctx, "DELETE FROM "+t.quoted); err != nil {
 			return fmt.Errorf("empty table %s: %w", t.name, err)

@@ -214,7 +214,7 @@ func (w *writer) live(ops []op, moved advance) map[*table][]*op {
 		if o.record.Value == nil { // a tombstone follows its deletion
 			time = p.Latest
 		}
-		if t.state.Topic == at.name && t.state.Truncation.Covers(p.Met, time) {
+		if t.state.Topic == at.name && t.state.Truncation.covers(p.Met, time) {
 			continue
 		}
 		if p.Latest < time && (o.event || t.state.Truncation.Hash != 0) {

@@ -1,32 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package rows
+package sqldb
 
 import "github.com/cespare/xxhash/v2"
 
-// A Truncation identifies the event that has emptied a table. The zero value is none.
+// A truncation identifies the event that has emptied a table. The zero value is none.
 //
 // The event is in every partition of its topic, and partitions are read at different speeds. The first that reaches
 // it empties the target. The others are behind until they reach it too, and their rows are skipped until then, because
 // the truncation would have removed them. Times only decide for a partition that is behind: it may meet earlier
 // truncations, or lack the event since retention has removed it.
-type Truncation struct {
+type truncation struct {
 	Hash uint64 `json:"hash,string"` // of the event's bytes
 	Time int64  `json:"ms"`
 }
 
-// TruncationOf returns the identity of an event with its time.
-func TruncationOf(event []byte, time int64) Truncation {
-	return Truncation{xxhash.Sum64(event) | 1, time}
+// truncationOf returns the identity of an event with its time.
+func truncationOf(event []byte, time int64) truncation {
+	return truncation{xxhash.Sum64(event) | 1, time}
 }
 
-// Covers reports whether the target's last truncation has come after a row of that time. met is the Hash of the last
+// covers reports whether the target's last truncation has come after a row of that time. met is the Hash of the last
 // truncation that the row's partition has met.
-func (last Truncation) Covers(met uint64, time int64) bool {
+func (last truncation) covers(met uint64, time int64) bool {
 	return last.Hash != 0 && met != last.Hash && time <= last.Time
 }
 
-// Precedes reports whether next, which a partition meets now, has yet to be applied to the target.
-func (last Truncation) Precedes(met uint64, next Truncation) bool {
+// precedes reports whether next, which a partition meets now, has yet to be applied to the target.
+func (last truncation) precedes(met uint64, next truncation) bool {
 	return last.Hash == 0 || met == last.Hash || next.Hash != last.Hash && next.Time > last.Time
 }
