@@ -70,6 +70,7 @@ func main() {
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] [exactly-once] [topology or name of a workload | start | restore | latency | recovery | queries | broker | quotas | engine | patterns] ...")
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] nexmark [q0 ... q9 | q11 | q12 | q17 | q18 | table-join | foreign-key-join] ...")
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] cluster [loads | failover]")
+		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] connect [mirror | file]")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
@@ -154,8 +155,12 @@ func (b *bench) run(ctx context.Context, out string) (err error) {
 		err = os.RemoveAll(b.dir)
 	}()
 	r := &report{kind: b.kind(), machine: machine(ctx), cpus: b.cpus}
-	if b.wantsCluster() {
-		if err := b.clusters(ctx, r); err != nil { // what was measured before is kept
+	if b.wantsCluster() || b.wantsConnect() {
+		group := b.clusters
+		if b.wantsConnect() {
+			group = b.connect
+		}
+		if err := group(ctx, r); err != nil { // what was measured before is kept
 			r.failed = append(r.failed, err)
 		}
 		r.took = time.Since(b.begin)
@@ -187,7 +192,7 @@ func (b *bench) kind() string {
 	if b.scale == 1 {
 		return ""
 	}
-	if b.wantsCluster() {
+	if b.wantsCluster() || b.wantsConnect() {
 		return "short rounds and a cold JVM: good for a look, not for a claim"
 	}
 	return fmt.Sprintf("%g of the records, %d warm repetitions: good for a look, not for a claim", b.scale, b.warm)

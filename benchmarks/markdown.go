@@ -29,13 +29,15 @@ func (r *report) markdown() string {
 	switch {
 	case r.cluster != nil:
 		r.cluster.configurations(&b)
+	case r.connect != nil:
+		r.connect.configurations(&b)
 	case len(r.patterns) > 0:
 		b.WriteString("- Apache Flink 2.3.0: one job with parallelism 1, 3 GiB of heap with G1, else its defaults; Millrace: two workers, a commit a second, GOGC=400\n")
 	default:
 		r.configurations(&b)
 	}
 	fmt.Fprintf(&b, "- took %v\n\n", r.took.Round(time.Second))
-	for _, part := range []func(*strings.Builder){r.nexmarkTable, r.workloads, r.engineAlone, r.patternTable, r.restores, r.latencyTable, r.recoveryTable, r.queryTable, r.brokersAlone, r.quotaTable, r.clusterTables, r.startTable} {
+	for _, part := range []func(*strings.Builder){r.nexmarkTable, r.workloads, r.engineAlone, r.patternTable, r.restores, r.latencyTable, r.recoveryTable, r.queryTable, r.brokersAlone, r.quotaTable, r.clusterTables, r.connectTables, r.startTable} {
 		part(&b)
 	}
 	return strings.TrimRight(b.String(), "\n") + "\n"

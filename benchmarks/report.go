@@ -35,6 +35,7 @@ type report struct {
 	quotas    []quotaRun
 	loads     []brokerLoad
 	cluster   *clusterReport // nil unless the run is the group cluster
+	connect   *connectReport // nil unless the run is the group connect
 }
 
 // A row is one side of a workload.

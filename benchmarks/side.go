@@ -195,7 +195,10 @@ func streams(b *bench, _ side, w workload, n *node, data string) []string {
 
 // startOurs starts bin/millrace broker; its flush policy is Kafka's, the page cache.
 func (b *bench) startOurs(ctx context.Context) (*node, error) {
-	dir := filepath.Join(b.dir, "millrace-broker")
+	return b.startOursIn(ctx, filepath.Join(b.dir, "millrace-broker"))
+}
+
+func (b *bench) startOursIn(ctx context.Context, dir string) (*node, error) {
 	p, err := launch(ctx, dir+".log", filepath.Join(b.bin, "millrace"), "broker", "--data", dir, "--listen", "127.0.0.1:0", "--log-level", "warn")
 	if err != nil {
 		return nil, err

@@ -21,6 +21,8 @@ const (
 	flowPages, leastPages = 1 << 16, 16
 	// grace is how long the last commit may take.
 	grace = 10 * time.Second
+	// slowWrite is the time for the batches of one answer from which fewer, larger ones are sent.
+	slowWrite = 250 * time.Millisecond
 	// afterError is the pause of a partition whose leader has not answered.
 	afterError = 200 * time.Millisecond
 )
@@ -136,7 +138,7 @@ func (c *copier) ask(ctx context.Context) {
 		}
 		l.fetching = true
 		fetches[node].asked = append(fetches[node].asked, &asked{
-			lane: l, turn: l.turn, route: l.route, partition: l.key.Partition, offset: l.ahead, lastEpoch: l.aheadEpoch,
+			lane: l, turn: l.turn, route: l.route, partition: l.key.Partition, offset: l.ahead, lastEpoch: l.aheadEpoch, hurry: l.hurry,
 		})
 	}
 	for node, r := range fetches {
@@ -174,6 +176,7 @@ func (c *copier) take(r *fetch) (fresh []*asked) {
 		default:
 			if a.Next > a.offset {
 				l.ahead, l.aheadEpoch, l.served = a.Next, a.Epoch, now
+				l.pace(a.stable - a.Next)
 			}
 			l.logStart, l.stable, l.Started = a.logStart, a.stable, true
 			fresh = append(fresh, a)
@@ -184,7 +187,7 @@ func (c *copier) take(r *fetch) (fresh []*asked) {
 
 // write sends the batches of an answer, in rounds of one per partition.
 func (c *copier) write(ctx context.Context, left []*asked) error {
-	for round := 0; ; round++ {
+	for round, began := 0, time.Now(); ; round++ {
 		left = slices.DeleteFunc(left, func(a *asked) bool {
 			l := a.lane
 			if a.turn == l.turn && round == len(a.Batches) && (a.Next > a.offset || a.Next >= a.stable) {
@@ -202,7 +205,9 @@ func (c *copier) write(ctx context.Context, left []*asked) error {
 		if err := c.producer.send(ctx, parcels); err != nil {
 			return err
 		}
+		slow := time.Since(began) > slowWrite
 		for i, a := range left {
+			a.lane.hurry = a.lane.hurry || slow
 			c.note(a.lane, &a.Batches[round], parcels[i])
 		}
 	}

@@ -15,7 +15,7 @@ import (
 
 const (
 	// fetchBytes and partitionBytes bound an answer, unless its first batch is larger.
-	fetchBytes, partitionBytes = 16 << 20, 1 << 20
+	fetchBytes, partitionBytes = 4 << 20, 1 << 20
 	// worthFetching is what a broker gathers before it answers ahead of time.
 	worthFetching = 256 << 10
 )
@@ -47,6 +47,7 @@ type asked struct {
 	partition int32
 	offset    int64
 	lastEpoch int32
+	hurry     bool
 
 	// The answer.
 	repack.Fetched
@@ -103,7 +104,9 @@ func (f *flow) read(ctx context.Context, a *asked, answer *kmsg.FetchResponseTop
 	case answer.DivergingEpoch.EndOffset >= 0:
 		a.diverged, a.Next = true, answer.DivergingEpoch.EndOffset
 	default:
-		a.Fetched, err = repack.Cut(answer, a.offset, a.route.rules)
+		rules := a.route.rules
+		rules.Hurry = a.hurry
+		a.Fetched, err = repack.Cut(answer, a.offset, rules)
 	}
 	return err
 }

@@ -22,6 +22,10 @@ type lane struct {
 	notBefore  time.Time
 	served     time.Time // when an answer last had records
 
+	// A lane hurries from when one request per batch is too slow for it until it has caught up.
+	hurry  bool
+	behind int64 // offsets that the last answer with records left
+
 	logStart, stable int64 // of the source, at the last answer; stable is -1 before the first
 	unsynced         bool  // the last copy has no offset sync yet
 }
@@ -30,6 +34,12 @@ type lane struct {
 func (l *lane) rewind() {
 	l.ahead, l.aheadEpoch = l.Next, l.Epoch
 	l.turn++
+}
+
+// pace notes how many offsets an answer has left.
+func (l *lane) pace(behind int64) {
+	l.hurry = behind > 0 && (l.hurry || l.behind > 0 && behind > l.behind)
+	l.behind = behind
 }
 
 // verify starts a lane again if one of its topics is not the one that its position is about.

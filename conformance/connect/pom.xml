@@ -1,6 +1,6 @@
 <!-- SPDX-License-Identifier: Apache-2.0 -->
-<!-- MirrorMaker 2, its client and Kafka Connect's file connector, for tests and benchmarks. They run on the jars of ../pom.xml.
-     Maven Central has no newer release of these three. -->
+<!-- MirrorMaker 2's classes that read its records, for the tests of the mirror. They run on the jars of ../pom.xml.
+     Maven Central has no newer release of them. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.github.millrace</groupId>
@@ -15,8 +15,6 @@
     <dependency><groupId>org.apache.kafka</groupId><artifactId>connect-mirror</artifactId><version>${connect.version}</version>
       <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions></dependency>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>connect-mirror-client</artifactId><version>${connect.version}</version>
-      <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions></dependency>
-    <dependency><groupId>org.apache.kafka</groupId><artifactId>connect-file</artifactId><version>${connect.version}</version>
       <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions></dependency>
   </dependencies>
   <build>

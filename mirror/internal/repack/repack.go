@@ -25,8 +25,9 @@ const Via = "millrace.mirror.via"
 
 const (
 	// Batches below these sizes, in bytes, are merged if a fetch has more than fewBatches.
-	smallPlain, smallCompressed = 128 << 10, 32 << 10
-	fewBatches                  = 4
+	// Merging compressed ones costs more than their requests do, unless they are tiny.
+	small, tiny = 128 << 10, 4 << 10
+	fewBatches  = 4
 
 	// mergedBytes bounds a batch that is written here, before compression.
 	mergedBytes = 1 << 20
@@ -39,6 +40,8 @@ type Rules struct {
 	Limit int // the most bytes of a batch; only a single record may be larger
 	// If From is not nil, it is added to each record as the header [Via], and records that have come through To are left out.
 	From, To []byte
+	// Hurry merges small batches even if they must be compressed again.
+	Hurry bool
 }
 
 // A Span is records with consecutive offsets.
@@ -114,12 +117,18 @@ type cutter struct {
 }
 
 func (c *cutter) take(s *stored, many bool) error {
-	small := len(s.bytes) < smallCompressed || s.codec() == kgo.CodecNone && len(s.bytes) < smallPlain
+	merge := many && (len(s.bytes) < tiny || len(s.bytes) < small && (s.codec() == kgo.CodecNone || c.Hurry))
 	switch {
 	case s.after() <= c.out.Next:
 		return nil
 	case s.hidden:
-	case s.intact() && s.FirstOffset >= c.out.Next && c.From == nil && len(s.bytes) <= c.Limit && !(small && many):
+		if err := s.verify(); err != nil {
+			return err
+		}
+	case s.intact() && s.FirstOffset >= c.out.Next && c.From == nil && len(s.bytes) <= c.Limit && !merge:
+		if err := s.verify(); err != nil {
+			return err
+		}
 		c.flush()
 		c.out.Batches = append(c.out.Batches, Batch{Bytes: s.bytes, Spans: []Span{{s.FirstOffset, s.after() - s.FirstOffset}}, Latest: s.MaxTimestamp})
 	default:

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -78,12 +79,22 @@ func TestABatchIsPassedOnWithoutACopy(t *testing.T) {
 	}
 }
 
+func TestCompressedBatchesOfSomeSizeAreMergedOnlyInAHurry(t *testing.T) {
+	noise := make([]byte, 2*tiny)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	for hurry, want := range map[bool]int{false: 6, true: 1} {
+		if got, _ := cut(t, logOf(6, kgo.CodecZstd, plan.Header{Value: noise}), 0, Rules{Limit: 1e6, Hurry: hurry}); len(got.Batches) != want {
+			t.Errorf("hurry %v: %d batches, want %d", hurry, len(got.Batches), want)
+		}
+	}
+}
+
 func TestARecordDoesNotReturnToATopicThatItCameThrough(t *testing.T) {
 	came := plan.Header{Key: Via, Value: []byte("west")}
-	if got, records := cut(t, logOf(1, 0, came), 0, Rules{1e6, []byte("east"), []byte("west")}); len(records) > 0 || got.Next != 10 {
+	if got, records := cut(t, logOf(1, 0, came), 0, Rules{Limit: 1e6, From: []byte("east"), To: []byte("west")}); len(records) > 0 || got.Next != 10 {
 		t.Errorf("%d records return, and the next offset is %d", len(records), got.Next)
 	}
-	_, records := cut(t, logOf(1, 0, came), 0, Rules{1e6, []byte("east"), []byte("north")})
+	_, records := cut(t, logOf(1, 0, came), 0, Rules{Limit: 1e6, From: []byte("east"), To: []byte("north")})
 	if got := fmt.Sprintf("%s", records[9].Headers); got != "[{"+Via+" west} {"+Via+" east}]" {
 		t.Errorf("headers = %s", got)
 	}

@@ -45,12 +45,19 @@ func (s *stored) intact() bool {
 	return s.Attributes&^(codecBits|transactionalBit) == 0 && s.NumRecords == s.LastOffsetDelta+1
 }
 
+func (s *stored) verify() error {
+	if uint32(s.CRC) != crc32.Checksum(s.bytes[attributesAt:], castagnoli) {
+		return fmt.Errorf("%w at offset %d: its checksum is wrong", batch.ErrCorrupt, s.FirstOffset)
+	}
+	return nil
+}
+
 func (s *stored) isAbort() bool {
 	var marker kmsg.Record
 	return s.Attributes&controlBit != 0 && marker.ReadFrom(s.Records) == nil && len(marker.Key) >= 4 && binary.BigEndian.Uint16(marker.Key[2:]) == 0
 }
 
-// split returns the whole batches of an answer. After an error the batches before it are good.
+// split returns the whole batches of an answer, without verifying their checksums. After an error the batches before it are good.
 func split(answer *kmsg.FetchResponseTopicPartition) (all []stored, _ error) {
 	aborted := slices.SortedFunc(slices.Values(answer.AbortedTransactions), func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
@@ -65,7 +72,7 @@ func split(answer *kmsg.FetchResponseTopicPartition) (all []stored, _ error) {
 			return all, batch.ErrFormat
 		}
 		s := stored{bytes: src[:n:n]}
-		if n < headBytes || s.ReadFrom(s.bytes) != nil || s.after() <= s.FirstOffset || uint32(s.CRC) != crc32.Checksum(s.bytes[attributesAt:], castagnoli) {
+		if n < headBytes || s.ReadFrom(s.bytes) != nil || s.after() <= s.FirstOffset {
 			return all, fmt.Errorf("%w at offset %d", batch.ErrCorrupt, s.FirstOffset)
 		}
 		for ; len(aborted) > 0 && aborted[0].FirstOffset < s.after(); aborted = aborted[1:] {

@@ -6,6 +6,8 @@ package mirroring
 import (
 	"errors"
 	"log/slog"
+	"os"
+	"runtime/debug"
 
 	"github.com/spf13/cobra"
 
@@ -18,8 +20,9 @@ import (
 func New(shared *cli.Flags) *cobra.Command {
 	f := &flags{shared: shared}
 	var (
-		metrics string
-		level   slog.Level
+		metrics  string
+		profiles bool
+		level    slog.Level
 	)
 	cmd := &cobra.Command{
 		Use: "mirror [mm2.properties]", Short: "Copy topics between any two Kafka clusters, until SIGTERM or SIGINT",
@@ -46,7 +49,7 @@ also takes TLS and SASL. Flags win over the file.
 			if len(ignored) > 0 {
 				log.Warn("these properties have no meaning here", "names", ignored)
 			}
-			return run(cmd, mirror.Config{Flows: flows, Logger: log}, metrics)
+			return run(cmd, mirror.Config{Flows: flows, Logger: log}, metrics, profiles)
 		},
 	}
 	f.register(cmd)
@@ -54,12 +57,16 @@ also takes TLS and SASL. Flags win over the file.
 	cmd.Flags().StringArrayVar(&f.groups, "groups", nil, "regular `expressions` of the groups whose offsets are translated (default: all)")
 	cmd.Flags().BoolVar(&shared.JSON, "json", false, "log as JSON")
 	cmd.Flags().StringVar(&metrics, "metrics", "", "`host:port` of an HTTP server with /metrics (Prometheus) and /healthz; without a host 127.0.0.1; empty: none")
+	cmd.Flags().BoolVar(&profiles, "pprof", false, "serve /debug/pprof/ beside the metrics")
 	cmd.Flags().TextVar(&level, "log-level", slog.LevelInfo, "`level`: debug, info, warn or error")
 	cmd.AddCommand(newStatus(f))
 	return cmd
 }
 
-func run(cmd *cobra.Command, cfg mirror.Config, metrics string) error {
+func run(cmd *cobra.Command, cfg mirror.Config, metrics string, profiles bool) error {
+	if os.Getenv("GOGC") == "" { // little stays in the heap, and every byte that is copied passes through it
+		defer debug.SetGCPercent(debug.SetGCPercent(400))
+	}
 	collectors := monitor.NewRegistry()
 	m, err := monitor.Listen(metrics, collectors, cfg.Logger)
 	if err != nil {
@@ -69,6 +76,6 @@ func run(cmd *cobra.Command, cfg mirror.Config, metrics string) error {
 		cfg.Metrics = collectors
 		cfg.Logger.Info("metrics", "url", m.URL()+"metrics")
 	}
-	m.Serve(monitor.Checks{Healthy: func() error { return nil }}) // a restart mends nothing that the flows don't
+	m.Serve(monitor.Checks{Healthy: func() error { return nil }, Profiles: profiles}) // a restart mends nothing that the flows don't
 	return errors.Join(mirror.Run(cmd.Context(), cfg), m.Close())
 }

@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	linesTopic = "lines"
+	// sourceBatchBytes is the default of Java's producer, before compression.
+	sourceBatchBytes = 16 << 10
+)
+
+// A copyLoad is the records of one round.
+type copyLoad struct {
+	topic      string // linesTopic: they are lines of a file
+	size       int
+	lz4        bool
+	partitions int32
+	records    int
+}
+
+func (l copyLoad) String() string {
+	switch {
+	case l.topic == linesTopic:
+		return fmt.Sprintf("lines of %d B", l.size)
+	case l.lz4:
+		return fmt.Sprintf("%d B, lz4", l.size)
+	}
+	return fmt.Sprintf("%d B", l.size)
+}
+
+func copyLoads(part string, scale float64) []copyLoad {
+	n := func(records float64) int { return max(int(records*scale), 100) }
+	if part == filePart {
+		return []copyLoad{{topic: linesTopic, size: 100, partitions: 1, records: n(2e6)}}
+	}
+	return []copyLoad{
+		{topic: "small", size: 100, partitions: 6, records: n(1e6)},
+		{topic: "packed", size: 100, lz4: true, partitions: 6, records: n(1e6)},
+		{topic: "large", size: 1024, partitions: 6, records: n(2e5)},
+	}
+}
+
+// A supply gives a copier the records of a load, and checks what arrives. Record n is in partition n modulo their number.
+type supply struct {
+	load           copyLoad
+	file, copy     string
+	source, target *kgo.Client
+	words          []byte
+	fed, arrived   int
+	next           []int // the record that each partition of the copy must have next
+}
+
+func openSupply(ctx context.Context, s stage, l copyLoad, prefix string) (_ *supply, err error) {
+	f := &supply{load: l, file: s.file, copy: prefix + l.topic, words: words()}
+	for p := range int(l.partitions) {
+		f.next = append(f.next, p)
+	}
+	codec, first := kgo.NoCompression(), s.from
+	if l.lz4 {
+		codec = kgo.Lz4Compression()
+	}
+	if l.topic == linesTopic {
+		first = s.to
+	}
+	f.source, err = kgo.NewClient(kgo.SeedBrokers(first), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(sourceBatchBytes))
+	if err != nil {
+		return nil, fmt.Errorf("open a client: %w", err)
+	}
+	f.target, err = kgo.NewClient(kgo.SeedBrokers(s.to), kgo.ConsumeTopics(f.copy), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.MetadataMinAge(100*time.Millisecond), kgo.MetadataMaxAge(time.Second))
+	if err != nil {
+		f.source.Close()
+		return nil, fmt.Errorf("open a client: %w", err)
+	}
+	// Short segments let the disk be freed after each round.
+	if _, err := kadm.NewClient(f.source).CreateTopic(ctx, l.partitions, 1, map[string]*string{"segment.bytes": new("16777216")}, l.topic); err != nil {
+		f.close()
+		return nil, fmt.Errorf("make topic %s: %w", l.topic, err)
+	}
+	return f, nil
+}
+
+func (f *supply) close() {
+	f.source.Close()
+	f.target.Close()
+}
+
+// words returns text that lz4 packs to about two thirds.
+func words() (text []byte) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for len(text) < 1<<20 {
+		text = append(strconv.AppendUint(text, uint64(r.IntN(500)+1)*0x9e3779b97f4a7c15>>20, 36), ' ')
+	}
+	return text
+}
+
+func (f *supply) appendValue(dst []byte, n int) []byte {
+	dst = strconv.AppendInt(dst, 1e11+int64(n), 10)
+	at := n * 7919 % (len(f.words) - f.load.size)
+	return append(dst, f.words[at:at+f.load.size-12]...)
+}
+
+// A copyRound is what a copier used for some records.
+type copyRound struct {
+	records        int
+	cpu, compilers time.Duration // cpu is without the compilers
+	took           time.Duration
+	memory         int64
+}
+
+func (x copyRound) perRecord() float64 { return per(x.cpu, x.records) }
+
+// round adds records to the source while the copier's process is stopped, and measures it until all have arrived.
+func (f *supply) round(ctx context.Context, pid, records int) (copyRound, error) {
+	ctx, cancel := context.WithTimeout(ctx, copyPatience)
+	defer cancel()
+	resume, err := suspend(pid)
+	if err != nil {
+		return copyRound{}, err
+	}
+	err = f.add(ctx, records)
+	before, measured := spent(pid)
+	begin := time.Now()
+	if err := errors.Join(err, measured, resume()); err != nil {
+		return copyRound{}, err
+	}
+	if err := f.check(ctx); err != nil {
+		return copyRound{}, err
+	}
+	took := time.Since(begin)
+	after, err := spent(pid)
+	if err != nil {
+		return copyRound{}, err
+	}
+	return copyRound{records, after.cpu - before.cpu, after.compilers - before.compilers, took, after.memory}, f.free(ctx)
+}
+
+// spent returns what a process has used since its start.
+func spent(pid int) (copyRound, error) {
+	compilers, err := compilerTime(pid)
+	if err != nil {
+		return copyRound{}, err
+	}
+	u, err := used(pid)
+	return copyRound{cpu: u.cpu - compilers, compilers: compilers, memory: u.now}, err
+}
+
+func (f *supply) add(ctx context.Context, records int) error {
+	first := f.fed
+	f.fed += records
+	if f.load.topic == linesTopic {
+		file, err := os.OpenFile(f.file, os.O_WRONLY|os.O_APPEND, 0)
+		if err != nil {
+			return err
+		}
+		w := bufio.NewWriterSize(file, 1<<20)
+		for n := first; n < f.fed; n++ {
+			_, _ = w.Write(append(f.appendValue(w.AvailableBuffer(), n), '\n')) // Flush tells
+		}
+		return errors.Join(w.Flush(), file.Close())
+	}
+	outcome := kgo.AbortingFirstErrPromise(f.source)
+	for n := first; n < f.fed; n++ {
+		value := f.appendValue(make([]byte, 0, f.load.size), n)
+		f.source.Produce(ctx, &kgo.Record{Topic: f.load.topic, Partition: int32(n) % f.load.partitions, Value: value}, outcome.Promise())
+	}
+	return outcome.Err()
+}
+
+// check reads the copy until it has all records, each once and in its place.
+func (f *supply) check(ctx context.Context) (err error) {
+	var want []byte
+	for f.arrived < f.fed && err == nil {
+		if ctx.Err() != nil {
+			return fmt.Errorf("%d of %d records have arrived: %w", f.arrived, f.fed, context.Cause(ctx))
+		}
+		f.target.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+			if want = f.appendValue(want[:0], f.next[r.Partition]); err == nil && !bytes.Equal(r.Value, want) {
+				err = fmt.Errorf("%s-%d has %.20q at offset %d, want %.20q", r.Topic, r.Partition, r.Value, r.Offset, want)
+			}
+			f.next[r.Partition] += len(f.next)
+			f.arrived++
+		})
+	}
+	return err
+}
+
+// free deletes the records that have been checked.
+func (f *supply) free(ctx context.Context) error {
+	for client, topic := range map[*kgo.Client]string{f.source: f.load.topic, f.target: f.copy} {
+		admin := kadm.NewClient(client)
+		ends, err := admin.ListCommittedOffsets(ctx, topic)
+		if err == nil {
+			_, err = admin.DeleteRecords(ctx, ends.Offsets())
+		}
+		if err != nil {
+			return fmt.Errorf("delete the records of %s: %w", topic, err)
+		}
+	}
+	return nil
+}
