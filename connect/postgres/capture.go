@@ -26,10 +26,11 @@ type capture struct {
 	watch    watch
 	next     *snapshot // is sent once the stream has reached its point
 	warned   map[string]bool
+	busy     map[string]retry // by statement
 }
 
 func run(ctx context.Context, s Source, log *slog.Logger, out connect.Output) (err error) {
-	c := &capture{Source: s, log: log, events: change.NewEncoder(out), warned: map[string]bool{}}
+	c := &capture{Source: s, log: log, events: change.NewEncoder(out), warned: map[string]bool{}, busy: map[string]retry{}}
 	if c.includes, err = s.filter(); err != nil {
 		return err
 	}
@@ -103,7 +104,7 @@ func (c *capture) gapAtStart(s *slot, p *publication) string {
 
 // begin finds the first position. The publication comes before the slot, because the server decodes a change with the
 // catalog of its time. The slot comes before the snapshot, so that no change falls between them.
-func (c *capture) begin(ctx context.Context, s *slot) (err error) {
+func (c *capture) begin(ctx context.Context, s *slot) error {
 	entries, tables, err := c.survey(ctx)
 	if err != nil {
 		return err
@@ -116,20 +117,21 @@ func (c *capture) begin(ctx context.Context, s *slot) (err error) {
 			return err
 		}
 	}
-	var point lsn
-	if s != nil && !s.Lost && !c.snapshots() {
-		point = s.Confirmed
-	} else if point, err = c.createSlot(ctx, s); err != nil {
+	if err := c.commit(); err != nil {
 		return err
+	}
+	point, err := c.ensureSlot(ctx, s)
+	for err == nil && c.snapshots() && c.next == nil {
+		c.next, err = c.openSnapshot(ctx, tables)
+	}
+	if err != nil {
+		return err
+	}
+	if c.next != nil { // the topics begin with the snapshot
+		point = c.next.point
 	}
 	c.at = position{System: c.server.System, LSN: point}
-	if err := c.commit(); err != nil || !c.snapshots() {
-		return err
-	}
-	if c.next, err = c.openSnapshot(ctx, tables); c.next != nil {
-		c.at.reach(c.next.point) // the topics begin with the snapshot
-	}
-	return err
+	return c.commit()
 }
 
 // warn logs a message about a table once.

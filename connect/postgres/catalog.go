@@ -39,7 +39,6 @@ type table struct {
 	Attributes  int64     // changes whenever a column is altered
 	Labels      []string  // of the columns' enums, by OID
 	Member      uint32    // the OID of its entry in the publication, if it has one
-	Filter      string    // the publication's condition for rows
 }
 
 // A storage is a table or a partition.
@@ -106,32 +105,6 @@ func (t *table) selectFrom(columns []column) string {
 	return "SELECT " + strings.Join(names, ", ") + from + t.quoted()
 }
 
-// An entry is a table that could be captured.
-type entry struct {
-	name
-	OID       uint32
-	Partition bool // it is a partition, or belongs to an extension: only the user publishes it
-	Member    bool // the publication names it
-	Published bool // the stream has changes under its name
-}
-
-const listQuery = `
-SELECT n.nspname AS schema, c.relname AS table, c.oid::int8,
-	c.relispartition OR c.oid IN (SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e') AS partition,
-	c.oid IN (SELECT prrelid FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid WHERE pubname = %[1]s) AS member,
-	c.oid IN (SELECT t.relid FROM pg_publication p, pg_get_publication_tables(p.pubname::text) t WHERE pubname = %[1]s) AS published
-FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND c.oid >= 16384 AND n.nspname <> 'information_schema'
-ORDER BY 1, 2`
-
-func (c *capture) list(ctx context.Context, db *conn) ([]entry, error) {
-	entries, err := query[entry](ctx, db, fmt.Sprintf(listQuery, literal(c.Publication)))
-	if err != nil {
-		return nil, fmt.Errorf("list the tables: %w", err)
-	}
-	return entries, nil
-}
-
 // storageFields selects a storage from pg_class c.
 const storageFields = `
 (SELECT nspname FROM pg_namespace WHERE oid = c.relnamespace) AS schema, c.relname AS table, c.oid::int8,
@@ -142,7 +115,7 @@ ARRAY(SELECT attname FROM pg_index i JOIN pg_attribute ON attrelid = i.indrelid 
 
 // describeQuery reads only catalogs, so it sees the snapshot of its transaction and waits for no table.
 const describeQuery = `
-SELECT ` + storageFields + `, c.relkind = 'p' AS partitioned, r.oid::int8 AS member, {filter} AS filter, a.*,
+SELECT ` + storageFields + `, c.relkind = 'p' AS partitioned, r.oid::int8 AS member, a.*,
 	(SELECT oid::int8 FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p') AS keyid,
 	CASE WHEN c.relkind = 'p' THEN ARRAY(
 		WITH RECURSIVE tree(id) AS (SELECT c.oid UNION ALL SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id)
@@ -166,16 +139,14 @@ func (c *capture) describe(ctx context.Context, db *conn, oids ...uint32) ([]*ta
 	for i, oid := range oids {
 		list[i] = strconv.FormatUint(uint64(oid), 10)
 	}
-	filter, sent := "NULL", "(attgenerated = '')"
+	sent := "(attgenerated = '')"
 	switch {
 	case c.server.Version >= version18:
 		sent = "coalesce(attnum = ANY (r.prattrs), attgenerated = '' OR attgenerated = 's' AND p.pubgencols = 's', false)"
-		filter = "pg_get_expr(r.prqual, r.prrelid)"
 	case c.server.Version >= version15:
 		sent = "(attgenerated = '' AND coalesce(attnum = ANY (r.prattrs), true))"
-		filter = "pg_get_expr(r.prqual, r.prrelid)"
 	}
-	fill := strings.NewReplacer("{filter}", filter, "{sent}", sent, "{publication}", literal(c.Publication), "{oids}", strings.Join(list, ","))
+	fill := strings.NewReplacer("{sent}", sent, "{publication}", literal(c.Publication), "{oids}", strings.Join(list, ","))
 	tables, err := query[*table](ctx, db, fill.Replace(describeQuery))
 	if err != nil {
 		return nil, fmt.Errorf("describe the tables: %w", err)

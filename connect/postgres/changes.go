@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/millrace/millrace/connect/change"
 )
@@ -113,7 +115,7 @@ func (s *stream) lookUp(ctx context.Context, r *relation, fields []field) error 
 		return err
 	}
 	sql := r.now.selectFrom(wanted) + " WHERE " + strings.Join(conditions, " AND ") + " LIMIT 1"
-	result := s.db.pg.ExecParams(ctx, sql, nil, nil, nil, nil).Read()
+	result := s.readRow(ctx, r, sql)
 	switch err := result.Err; {
 	case inFlux(err) || hasCode(err, "22", "42") && !hasCode(err, codeNoRight): // bad data or bad SQL: the key has another type now
 		s.log.Warn("rows whose key changes lack their large values until the next snapshot", "table", r.String(), "error", err)
@@ -133,4 +135,18 @@ func (s *stream) lookUp(ctx context.Context, r *relation, fields []field) error 
 		}
 	}
 	return nil
+}
+
+// readRow runs a query. While its table is locked, it keeps the stream alive.
+func (s *stream) readRow(ctx context.Context, r *relation, sql string) *pgconn.Result {
+	for {
+		result := s.db.pg.ExecParams(ctx, sql, nil, nil, nil, nil).Read()
+		if !hasCode(result.Err, codeLocked) {
+			return result
+		}
+		s.warn(r.name, "the changes wait for a lock on the table, to read a row whose key has changed")
+		if result.Err = s.confirm(time.Now()); result.Err != nil {
+			return result
+		}
+	}
 }

@@ -26,7 +26,7 @@ func TestChanges(t *testing.T) {
 		s.settle()
 		s.ops("items", "trrccuddctc")
 		s.equal("items")
-	}}, act{"no_data sends only changes", items, func(s *scene) {
+	}}, act{"each type is the same in snapshot and stream", ownTypes, eachTypeIsTheSame}, act{"no_data sends only changes", items, func(s *scene) {
 		s.source.Snapshot = "no_data"
 		s.start()
 		s.awaitTrue("count(*) = 1 FROM pg_stat_replication JOIN pg_replication_slots ON pid = active_pid WHERE database = current_database() AND state = 'streaming'")
@@ -84,6 +84,15 @@ func TestChanges(t *testing.T) {
 			s.ops(table, "trru")
 			s.equalTo(table, "SELECT "+columns+" FROM "+table)
 		}
+	}}, act{"a table with a virtual column and no key stays writable", items, func(s *scene) {
+		if s.version() < 18 {
+			s.Skip("PostgreSQL 18 brought them")
+		}
+		s.sql("CREATE TABLE bag (n int, twice int GENERATED ALWAYS AS (2 * n)); INSERT INTO bag VALUES (1); ALTER TABLE items ADD twice int GENERATED ALWAYS AS (2 * id)")
+		s.start()
+		s.ops("items", "trr")
+		s.sql("UPDATE bag SET n = 2; UPDATE items SET name = 'x'")
+		s.equalTo("items", "SELECT id, name FROM items")
 	}}, act{"names stay text, and a child table has its own topic", `
 		CREATE TABLE "o'; ""x""\ ü" ("k'""" text PRIMARY KEY, "{oids} %s" text); INSERT INTO "o'; ""x""\ ü" VALUES ('a', ` + large + `);` +
 		items + "CREATE TABLE child () INHERITS (items); INSERT INTO child VALUES (1, 'c')", func(s *scene) {

@@ -16,8 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// lockWait is how long a statement waits for a table, unless it says otherwise. Statements of the user may queue
-// behind it, and so does the stream.
+// lockWait is how long a statement waits for a table, unless it says otherwise. The stream waits with it.
 const lockWait = 500 * time.Millisecond
 
 // settings make every session write values in the same way, whatever the server, database or role has set. Without

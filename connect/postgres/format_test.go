@@ -5,10 +5,8 @@ package postgres_test
 import (
 	"fmt"
 	"strings"
-	"testing"
 
 	"github.com/millrace/millrace/connect/change"
-	"github.com/millrace/millrace/internal/connecttest"
 )
 
 const ownTypes = `CREATE TYPE mood AS ENUM ('sad', 'very "glad"'); CREATE TYPE pair AS (n int, at timestamptz);
@@ -96,11 +94,10 @@ func sampleTable() (columns, values string) {
 // oddSettings change how a server writes values.
 var oddSettings = []string{"DateStyle=SQL,DMY", "TimeZone=Asia/Kathmandu", "IntervalStyle=sql_standard", "bytea_output=escape", "extra_float_digits=-5"}
 
-func TestEachTypeIsTheSameInSnapshotAndStream(t *testing.T) {
-	t.Parallel()
+func eachTypeIsTheSame(s *scene) {
 	columns, values := sampleTable()
 	insert := "INSERT INTO every VALUES (" + values + "); INSERT INTO every DEFAULT VALUES"
-	s := newScene(t, connecttest.Postgres(t, oddSettings...), ownTypes+"CREATE TABLE every ("+columns+");"+insert)
+	s.sql("CREATE TABLE every (" + columns + ");" + insert)
 	s.sql("ALTER DATABASE " + s.source.Prefix + " SET client_encoding = LATIN1")
 	s.url += "&client_encoding=UTF8"
 	s.start()
@@ -113,11 +110,11 @@ func TestEachTypeIsTheSameInSnapshotAndStream(t *testing.T) {
 		for i, sample := range samples {
 			want := []string{sample[2], "null"}[n%2]
 			if got := string(row[fmt.Sprint("c", i)]); got != want {
-				t.Errorf("%s: %s %s = %s, want %s", e.Op, sample[0], sample[1], got, want)
+				s.Errorf("%s: %s %s = %s, want %s", e.Op, sample[0], sample[1], got, want)
 			}
 		}
 		if got, want := e.Columns[12], (change.Column{Name: "c12", Type: change.Decimal, Native: "numeric(8,2)"}); got != want {
-			t.Errorf("%s: the column of a domain = %v, want %v", e.Op, got, want)
+			s.Errorf("%s: the column of a domain = %v, want %v", e.Op, got, want)
 		}
 	}
 }

@@ -89,6 +89,9 @@ func TestACopyIsEqualAfterKillsOfWorkerAndServers(t *testing.T) {
 		}
 		created[string(r.Key)] = true
 	}
+	if testing.Verbose() {
+		t.Log(worker.Log())
+	}
 	t.Logf("%d statements; %d rows of the ledger came as changes", done.Load(), len(created))
 }
 

@@ -101,6 +101,14 @@ type watchedOutput struct {
 	onCommit func() error
 }
 
+// Mark commits, as any mark may, unless the test wants to see the commits.
+func (w watchedOutput) Mark(part connect.Part, position any) error {
+	if err := w.Output.Mark(part, position); err != nil || w.onCommit != nil {
+		return err
+	}
+	return w.Commit()
+}
+
 func (w watchedOutput) Commit() error {
 	if w.onCommit != nil {
 		if err := w.onCommit(); err != nil {
@@ -312,7 +320,7 @@ type act struct {
 // play runs acts side by side on one server.
 func play(t *testing.T, acts ...act) {
 	t.Parallel()
-	server := connecttest.Postgres(t)
+	server := connecttest.Postgres(t, oddSettings...)
 	for _, a := range acts {
 		t.Run(a.name, func(t *testing.T) {
 			t.Parallel()

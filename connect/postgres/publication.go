@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // A publication is what the catalog says about the source's.
@@ -47,16 +48,12 @@ func (c *capture) preparePublication(ctx context.Context, p *publication) error 
 }
 
 // publish makes the publication name exactly those included tables that have a replica identity. With any other
-// table in it, the server would refuse the user's updates and deletions. A busy table is left for the next call.
+// table in it, the server would refuse the user's updates and deletions. A busy table is left for a later call.
 func (c *capture) publish(ctx context.Context, entries []entry, tables []*table) (changed bool, err error) {
 	alter := func(n name, sql string) (bool, error) {
-		err := c.alter(ctx, sql, "must own the table and the publication")
-		if inFlux(err) {
-			c.warn(n, "the table is busy, and is tried again", "error", err)
-			return false, nil
-		}
-		changed = true
-		return err == nil, err
+		done, err := c.alterTable(ctx, n, sql)
+		changed = changed || done
+		return done, err
 	}
 	wanted := map[uint32]bool{}
 	for _, t := range tables {
@@ -99,9 +96,36 @@ func (c *capture) identify(t *table, alter func(name, string) (bool, error)) (bo
 	return true, nil
 }
 
+// A retry says when a statement that has waited in vain may run again.
+type retry struct {
+	at    time.Time
+	pause time.Duration
+}
+
+// alterTable reports whether a statement has been run. The user's queries queue behind one that waits for a lock, so
+// the pauses between its attempts grow.
+func (c *capture) alterTable(ctx context.Context, n name, sql string) (bool, error) {
+	last := c.busy[sql]
+	if time.Now().Before(last.at) {
+		return false, nil
+	}
+	err := c.alter(ctx, sql, "must own the table and the publication")
+	if !inFlux(err) {
+		delete(c.busy, sql)
+		return err == nil, err
+	}
+	c.warn(n, "the table is busy, and is tried again", "error", err)
+	pause := min(max(2*last.pause, c.Poll), time.Minute)
+	c.busy[sql] = retry{time.Now().Add(pause), pause}
+	return false, nil
+}
+
+// alterWait is longer than the default deadlock_timeout, after which autovacuum gives way.
+const alterWait = 1500 * time.Millisecond
+
 // alter changes the database, and logs that. need says which right the user must have.
 func (c *capture) alter(ctx context.Context, sql, need string) error {
-	err := c.db.execAsUser(ctx, sql)
+	err := c.db.execAsUser(ctx, fmt.Sprintf("SET LOCAL lock_timeout = %d; %s", min(alterWait, c.Timeout/2).Milliseconds(), sql))
 	switch {
 	case hasCode(err, codeNoRight):
 		return fmt.Errorf("%s: %w: the user %s; or let an owner publish the tables, and set publication.autocreate.mode=disabled", sql, err, need)

@@ -114,8 +114,11 @@ func refuse(gap string) error {
 	return fmt.Errorf("%s, so changes may be missing: to begin anew with a snapshot, delete the connector's offsets or set snapshot.mode=when_needed", gap)
 }
 
-// createSlot creates the source's slot in place of old, which may be nil, and returns its consistent point.
-func (c *capture) createSlot(ctx context.Context, old *slot) (lsn, error) {
+// ensureSlot returns the position of the source's slot. It creates the slot if old is nil or lost.
+func (c *capture) ensureSlot(ctx context.Context, old *slot) (lsn, error) {
+	if old != nil && !old.Lost {
+		return old.Confirmed, nil
+	}
 	session, err := c.dialReplication(ctx)
 	if err != nil {
 		return 0, err
@@ -126,12 +129,13 @@ func (c *capture) createSlot(ctx context.Context, old *slot) (lsn, error) {
 			return 0, fmt.Errorf("drop the slot %s: %w", c.Slot, session.explain(err))
 		}
 	}
-	c.log.Info("creating the slot", "slot", c.Slot)
-	point, _, err := session.createSlot(ctx, c.Slot, c.Timeout/2, pglogrepl.CreateReplicationSlotOptions{SnapshotAction: "NOEXPORT_SNAPSHOT"})
-	if hasCode(err, codeLocked) {
-		return 0, fmt.Errorf("%w: a transaction has been open for more than half of database.timeout.ms: see pg_stat_activity", err)
+	for {
+		point, _, err := session.createSlot(ctx, c.Slot, c.Timeout/4, pglogrepl.CreateReplicationSlotOptions{SnapshotAction: "NOEXPORT_SNAPSHOT"})
+		if !hasCode(err, codeLocked) {
+			return point, err
+		}
+		c.log.Warn("the slot waits for open transactions to end: see pg_stat_activity", "slot", c.Slot)
 	}
-	return point, err
 }
 
 // createSlot returns the consistent point of a new slot, and the name of its snapshot. The server waits for each

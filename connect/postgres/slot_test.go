@@ -18,6 +18,8 @@ import (
 	"github.com/millrace/millrace/internal/connecttest"
 )
 
+var errCrash = errors.New("crash")
+
 const ownSlot = " FROM pg_replication_slots WHERE database = current_database() AND NOT temporary"
 
 // afterSnapshot stops the source once it has the rows of items, and waits until its slot is free.
@@ -33,7 +35,7 @@ func (s *scene) afterSnapshot() {
 	})
 }
 
-func TestTheSlot(t *testing.T) {
+func TestPositionsAndTheSlot(t *testing.T) {
 	refuses := func(name, want string, sql ...string) act {
 		return act{"a slot that " + name + " is refused, unless when_needed begins anew", items, func(s *scene) {
 			s.afterSnapshot()
@@ -65,7 +67,8 @@ func TestTheSlot(t *testing.T) {
 		}},
 		act{"it does not advance past what the output has committed", items, func(s *scene) {
 			s.afterSnapshot()
-			s.sql("DELETE FROM items")
+			s.sql("DELETE FROM items WHERE id = 1", "DELETE FROM items")
+			s.source.Poll = time.Hour
 			var sent atomic.Bool
 			s.onSend = func(connect.Output, change.Event) error {
 				if sent.Swap(true) {
@@ -79,6 +82,45 @@ func TestTheSlot(t *testing.T) {
 			s.onSend, s.onCommit = nil, nil
 			s.start()
 			s.ops("items", "trrdd")
+		}},
+		act{"a snapshot begins again with a truncation, for the unfinished table only", items + "CREATE TABLE many AS SELECT generate_series(1, 100) AS n", func(s *scene) {
+			s.onSend = func(_ connect.Output, e change.Event) error {
+				if string(e.After) == `{"n":70}` {
+					return errCrash
+				}
+				return nil
+			}
+			s.start()
+			s.fails("crash")
+			if n := len(s.replay("many")); n == 0 || n == 100 {
+				s.Fatalf("%d rows were committed, want a part", n)
+			}
+			s.sql("DELETE FROM many WHERE n < 10; DELETE FROM items WHERE id = 1")
+			s.onSend = nil
+			s.start()
+			s.equal("many")
+			s.ops("items", "trrd")
+		}}, act{"a transaction goes on in its middle", "CREATE TABLE many (n int)", func(s *scene) {
+			s.onSend = func(_ connect.Output, e change.Event) error {
+				if string(e.After) == `{"n":100}` || len(s.replay("many")) > 0 {
+					return errCrash
+				}
+				if e.Op == change.Create {
+					<-time.After(100 * time.Millisecond) // a slow output
+				}
+				return nil
+			}
+			s.start()
+			s.ops("many", "t")
+			s.sql("INSERT INTO many SELECT generate_series(1, 100)")
+			s.fails("crash")
+			if len(s.replay("many")) == 0 {
+				s.Fatal("nothing was committed inside the transaction")
+			}
+			s.onSend = nil
+			s.start()
+			s.ops("many", "t"+strings.Repeat("c", 100))
+			s.equal("many")
 		}},
 		act{"the heartbeat query runs again and again", "CREATE TABLE beats (n int)", func(s *scene) {
 			s.source.Heartbeat, s.source.HeartbeatQuery = 10*time.Millisecond, "INSERT INTO beats VALUES (1)"

@@ -33,7 +33,7 @@ func (c *capture) openSnapshot(ctx context.Context, tables []*table) (*snapshot,
 		return nil, err
 	}
 	defer exporter.close()
-	c.watch.wait = min(max(2*c.watch.wait, time.Second), c.Timeout/2)
+	c.watch.wait = min(max(2*c.watch.wait, time.Second), c.Timeout/4)
 	point, exported, err := exporter.createSlot(ctx, fmt.Sprint("millrace_snapshot_", exporter.pg.PID()), c.watch.wait,
 		pglogrepl.CreateReplicationSlotOptions{Temporary: true, SnapshotAction: "EXPORT_SNAPSHOT"})
 	if hasCode(err, codeLocked) {
@@ -128,13 +128,12 @@ func (c *capture) sendTable(ctx context.Context, db *conn, t *table) error {
 	if err := c.spoil(t.name); err != nil { // it stays stale if this is interrupted
 		return err
 	}
-	sql := t.selectFrom(t.Columns) + " WHERE " + cmp.Or(t.Filter, "true")
-	unchanged, err := c.lock(ctx, db, t, sql)
+	unchanged, err := c.lock(ctx, db, t)
 	if err != nil {
 		return err
 	}
 	if unchanged {
-		if err := c.sendRows(ctx, db, t, sql); err != nil {
+		if err := c.sendRows(ctx, db, t); err != nil {
 			return err
 		}
 	} else {
@@ -145,8 +144,8 @@ func (c *capture) sendTable(ctx context.Context, db *conn, t *table) error {
 
 // lock keeps a table from being altered, and reports whether it still is as the snapshot sees it. A table that was
 // rewritten or truncated after the point would seem to be empty.
-func (c *capture) lock(ctx context.Context, db *conn, t *table, sql string) (bool, error) {
-	if err := db.exec(ctx, sql+" LIMIT 0"); inFlux(err) {
+func (c *capture) lock(ctx context.Context, db *conn, t *table) (bool, error) {
+	if err := db.exec(ctx, t.selectFrom(t.Columns)+" LIMIT 0"); inFlux(err) {
 		return false, c.commit()
 	} else if err != nil {
 		return false, err
@@ -155,7 +154,11 @@ func (c *capture) lock(ctx context.Context, db *conn, t *table, sql string) (boo
 	return len(now) == 1 && reflect.DeepEqual(now[0], t), err
 }
 
-func (c *capture) sendRows(ctx context.Context, db *conn, t *table, sql string) error {
+func (c *capture) sendRows(ctx context.Context, db *conn, t *table) error {
+	filter, err := c.rowFilter(ctx, db, t)
+	if err != nil {
+		return err
+	}
 	f, err := c.formatOf(ctx, t.name, t.Columns, t.key())
 	if err != nil {
 		return err
@@ -166,6 +169,7 @@ func (c *capture) sendRows(ctx context.Context, db *conn, t *table, sql string) 
 	}
 	var row change.Row
 	count := 0
+	sql := t.selectFrom(t.Columns) + " WHERE " + cmp.Or(filter, "true")
 	rows := db.pg.ExecParams(ctx, sql, nil, nil, nil, nil) // after an error it ends with db; to close it would read all rows
 	for ; rows.NextRow(); count++ {
 		row.Reset()
@@ -186,4 +190,12 @@ func (c *capture) sendRows(ctx context.Context, db *conn, t *table, sql string) 
 	}
 	c.log.Info("snapshot ends", "table", t.String(), "rows", count)
 	return c.set(t.name, stateOf(t))
+}
+
+// rowFilter returns the publication's condition for the rows of a table that db has locked, or "".
+func (c *capture) rowFilter(ctx context.Context, db *conn, t *table) (string, error) {
+	if c.server.Version < version15 {
+		return "", nil
+	}
+	return value[string](ctx, db, fmt.Sprint("pg_get_expr(prqual, prrelid) FROM pg_publication_rel WHERE oid = ", t.Member))
 }

@@ -111,9 +111,9 @@ func (c *capture) candidates(ctx context.Context) ([]entry, []*table, error) {
 	var oids []uint32
 	for _, e := range entries {
 		switch {
-		case c.manages(e), !c.managed && e.Published && c.includes(e.name):
+		case c.manages(e), !c.managed && e.published && c.includes(e.name):
 			oids = append(oids, e.OID)
-		case !c.managed && len(c.Tables) > 0 && !e.Partition && c.includes(e.name):
+		case !c.managed && len(c.Tables) > 0 && e.ordinary() && !e.Partitioned && c.includes(e.name):
 			c.warn(e.name, "the table is included, but the publication lacks it")
 		}
 	}
@@ -123,7 +123,7 @@ func (c *capture) candidates(ctx context.Context) ([]entry, []*table, error) {
 }
 
 // manages reports whether the source is to publish a table.
-func (c *capture) manages(e entry) bool { return c.managed && !e.Partition && c.includes(e.name) }
+func (c *capture) manages(e entry) bool { return c.managed && e.ordinary() && c.includes(e.name) }
 
 // missing returns the listed tables that were dropped or renamed.
 func (c *capture) missing(entries []entry) []name {

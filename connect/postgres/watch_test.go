@@ -3,10 +3,7 @@
 package postgres_test
 
 import (
-	"errors"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/change"
@@ -28,7 +25,7 @@ func TestTablesThatChange(t *testing.T) {
 			"ALTER TABLE items ALTER n TYPE int USING n + id",
 			"ALTER TABLE items RENAME n TO m",
 			"ALTER TABLE items DROP m, ADD m int DEFAULT 1",
-			"ALTER TABLE items ALTER m TYPE mood USING 'sad'",
+			"ALTER TABLE items ALTER m DROP DEFAULT, ALTER m TYPE mood USING 'sad'",
 			"ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'",
 			"ALTER TABLE items DROP id",
 			"DROP TABLE items; CREATE TABLE items AS SELECT 1 AS one",
@@ -96,13 +93,14 @@ func TestTablesThatChange(t *testing.T) {
 		s.start()
 		s.ops("other", "trrtr")
 		s.ops("items", "trrd")
-	}}, act{"a publication of all tables is followed as it is", items + "CREATE PUBLICATION own FOR ALL TABLES", func(s *scene) {
+	}}, act{"a publication of all tables is followed as it is", items + parted + "CREATE PUBLICATION own FOR ALL TABLES", func(s *scene) {
 		s.source.Publication = "own"
 		s.start()
 		s.equal("items")
 		s.sql("CREATE TABLE log AS TABLE items", "INSERT INTO log TABLE items")
 		s.settle()
-		s.equal("log")
+		s.equal("log", "low", "leaf")
+		s.ops("parted", "")
 		s.awaitTrue("relreplident = 'd' FROM pg_class WHERE relname = 'log'")
 	}}, act{"a table that is rewritten after the point is not sent as empty", items + "CREATE TABLE a AS TABLE items", func(s *scene) {
 		s.source.SchemaChange = "ignore"
@@ -126,8 +124,29 @@ func TestTablesThatChange(t *testing.T) {
 	}})
 }
 
-func TestAnOpenTransactionDelaysASnapshotAndNotTheStream(t *testing.T) {
-	play(t, act{"its rows come once", items, func(s *scene) {
+func TestOpenTransactions(t *testing.T) {
+	play(t, act{"a lock delays the change of a key, and its large value is not lost", "CREATE TABLE docs (id int PRIMARY KEY, body text); INSERT INTO docs VALUES (1, " + large + ")", func(s *scene) {
+		s.start()
+		s.ops("docs", "tr")
+		_ = s.stop()
+		s.sql("UPDATE docs SET id = 2")
+		open := s.session()
+		open("BEGIN; LOCK docs")
+		s.start()
+		s.awaitTrue("count(*) = 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'relation'")
+		first := s.sql("SELECT to_json(now()) #>> '{}'")[0]
+		s.awaitTrue("count(*) = 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'relation' AND query_start > '" + first + "'")
+		open("COMMIT")
+		s.ops("docs", "trdc")
+		s.equal("docs")
+	}}, act{"a table that can't get its identity yet is not published", items + "CREATE TABLE bag AS TABLE items", func(s *scene) {
+		open := s.session()
+		open("BEGIN; SELECT FROM bag")
+		s.start()
+		s.equal("items")
+		open("UPDATE bag SET name = 'x'; COMMIT")
+		s.equal("bag")
+	}}, act{"one delays a snapshot and not the stream", items, func(s *scene) {
 		s.start()
 		s.equal("items")
 		_ = s.stop()
@@ -142,49 +161,5 @@ func TestAnOpenTransactionDelaysASnapshotAndNotTheStream(t *testing.T) {
 		open("COMMIT")
 		s.settle()
 		s.equal("bag")
-	}})
-}
-
-var errCrash = errors.New("crash")
-
-func TestInterruptions(t *testing.T) {
-	play(t, act{"a snapshot begins again with a truncation, for the unfinished table only", items + "CREATE TABLE many AS SELECT generate_series(1, 100) AS n", func(s *scene) {
-		s.onSend = func(_ connect.Output, e change.Event) error {
-			if string(e.After) == `{"n":70}` {
-				return errCrash
-			}
-			return nil
-		}
-		s.start()
-		s.fails("crash")
-		if n := len(s.replay("many")); n == 0 || n == 100 {
-			s.Fatalf("%d rows were committed, want a part", n)
-		}
-		s.sql("DELETE FROM many WHERE n < 10; DELETE FROM items WHERE id = 1")
-		s.onSend = nil
-		s.start()
-		s.equal("many")
-		s.ops("items", "trrd")
-	}}, act{"a transaction goes on in its middle", "CREATE TABLE many (n int)", func(s *scene) {
-		s.onSend = func(_ connect.Output, e change.Event) error {
-			if string(e.After) == `{"n":100}` || len(s.replay("many")) > 0 {
-				return errCrash
-			}
-			if e.Op == change.Create {
-				<-time.After(100 * time.Millisecond) // a slow output
-			}
-			return nil
-		}
-		s.start()
-		s.ops("many", "t")
-		s.sql("INSERT INTO many SELECT generate_series(1, 100)")
-		s.fails("crash")
-		if len(s.replay("many")) == 0 {
-			s.Fatal("nothing was committed inside the transaction")
-		}
-		s.onSend = nil
-		s.start()
-		s.ops("many", "t"+strings.Repeat("c", 100))
-		s.equal("many")
 	}})
 }

@@ -48,6 +48,7 @@ func Postgres(t testing.TB, settings ...string) *PostgresServer {
 	args := []string{"-D", "data", "-h", host, "-p", port, "-k", ""}
 	for _, s := range append([]string{
 		"wal_level=logical", "max_replication_slots=50", "max_wal_senders=50", "max_connections=200", "shared_buffers=16MB",
+		"log_min_messages=log", "log_min_error_statement=panic", "log_error_verbosity=terse",
 		"fsync=off",                       // the machine outlives kill -9
 		"dynamic_shared_memory_type=mmap", // so that kill -9 leaves nothing in /dev/shm
 	}, settings...) {

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"fmt"
+)
+
+// An entry is a table that could be captured.
+type entry struct {
+	name
+	OID         uint32
+	Parent      uint32 // if it is a partition
+	Partitioned bool
+	Extension   bool // it belongs to one
+	Member      bool // the publication names it
+	Covered     bool // the publication has all tables, or all of its schema
+	ViaRoot     bool // the publication gives the changes of partitions the name of their table
+	published   bool // the stream has changes under its name
+}
+
+// ordinary reports whether a table is one that the source may publish by itself.
+func (e entry) ordinary() bool { return e.Parent == 0 && !e.Extension }
+
+// listQuery does without pg_publication_tables, which waits for locks on the tables in some versions.
+const listQuery = `
+SELECT n.nspname AS schema, c.relname AS table, c.oid::int8, c.relkind = 'p' AS partitioned, p.pubviaroot AS viaroot,
+	(SELECT inhparent::int8 FROM pg_inherits WHERE inhrelid = c.oid AND c.relispartition) AS parent,
+	c.oid IN (SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e') AS extension,
+	EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = c.oid) AS member,
+	p.puballtables OR %s AS covered
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace LEFT JOIN pg_publication p ON p.pubname = %s
+WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND c.oid >= 16384 AND n.nspname <> 'information_schema'
+ORDER BY 1, 2`
+
+// list returns the tables of the database, by name.
+func (c *capture) list(ctx context.Context, db *conn) ([]entry, error) {
+	inSchema := "false"
+	if c.server.Version >= version15 {
+		inSchema = "EXISTS (SELECT FROM pg_publication_namespace WHERE pnpubid = p.oid AND pnnspid = n.oid)"
+	}
+	entries, err := query[entry](ctx, db, fmt.Sprintf(listQuery, inSchema, literal(c.Publication)))
+	if err != nil {
+		return nil, fmt.Errorf("list the tables: %w", err)
+	}
+	byOID := make(map[uint32]*entry, len(entries))
+	for i := range entries {
+		byOID[entries[i].OID] = &entries[i]
+	}
+	for i, e := range entries {
+		own, inherited := e.Member || e.Covered, false
+		for up := byOID[e.Parent]; up != nil; up = byOID[up.Parent] {
+			inherited = inherited || up.Member || up.Covered
+		}
+		if e.ViaRoot {
+			entries[i].published = own && !inherited
+		} else {
+			entries[i].published = (own || inherited) && !e.Partitioned
+		}
+	}
+	return entries, nil
+}
