@@ -138,22 +138,31 @@ func code(err error) uint16 {
 	return 0
 }
 
-// idleAfter is how long a socket waits for data before it calls idle.
-const idleAfter = 2 * time.Millisecond
+// How long a socket waits for data before it calls idle. The longer wait saves a commit per write to other tables.
+const (
+	idleAfter       = 25 * time.Millisecond
+	urgentIdleAfter = time.Millisecond
+)
 
 // A socket notices a server that has nothing to send, and one that has stopped answering.
 type socket struct {
 	net.Conn
 	timeout time.Duration
 	idle    func() error // if set, it is called before a longer wait
+	urgent  bool         // records wait for the next call of idle
 	err     error        // why a read has failed
 }
 
 func (s *socket) Read(p []byte) (int, error) {
 	if s.idle != nil {
-		if n, err := s.readWithin(p, idleAfter); n > 0 {
+		wait := idleAfter
+		if s.urgent {
+			wait = urgentIdleAfter
+		}
+		if n, err := s.readWithin(p, wait); n > 0 {
 			return n, err
 		}
+		s.urgent = false
 		if s.err = s.idle(); s.err != nil {
 			return 0, s.err
 		}

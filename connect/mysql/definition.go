@@ -40,6 +40,8 @@ func (s *server) define(n name) (d definition, at point, err error) {
 		}
 	} else if isGone(err) {
 		err = nil
+	} else if code(err) == proto.ER_TABLEACCESS_DENIED_ERROR {
+		err = fmt.Errorf("grant SELECT on the table, or exclude it: %w", err)
 	}
 	return d, at, errors.Join(err, s.exec("ROLLBACK"))
 }

@@ -26,6 +26,11 @@ func newLoad(db *session, random *rand.Rand) *load {
 	return l
 }
 
+// another returns a load of the same tables, for another goroutine.
+func (l *load) another(random *rand.Rand) *load {
+	return &load{l.db, rand.New(rand.NewPCG(random.Uint64(), 0)), l.samples}
+}
+
 func (l *load) steps(count int) {
 	for range count {
 		l.step()

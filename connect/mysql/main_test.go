@@ -60,7 +60,7 @@ type server struct {
 }
 
 func start(t testing.TB, flags ...string) *server {
-	s := &server{MySQLServer: connecttest.MariaDB(t, append(flags, "--sql-mode=", "--default-time-zone=-05:00")...)}
+	s := &server{MySQLServer: connecttest.MariaDB(t, append(flags, "--sql-mode=", "--secure-file-priv=", "--default-time-zone=-05:00")...)}
 	var err error
 	if s.db, err = sql.Open("mysql", "root@tcp("+s.Addr+")/"); err != nil {
 		t.Fatal(err)

@@ -156,6 +156,7 @@ func (r *reader) send(ctx context.Context, tx held, commit *transaction) error {
 	if tx.bytes == 0 {
 		return nil
 	}
+	r.binlog.conn.socket.urgent = true
 	r.encoder.At(change.Origin{Time: commit.time, File: commit.start.File, Pos: commit.start.Pos, GTID: commit.gtid})
 	apply := func(s step) (err error) {
 		switch {

@@ -34,33 +34,32 @@ func (r *reader) applyStatement(ctx context.Context, s statement) error {
 
 func (r *reader) applyTo(ctx context.Context, n name, v verb) error {
 	t := r.tables[n]
-	exists := t != nil && len(t.Columns) > 0
+	next := altered
 	switch {
-	case v == create, v == createIfMissing && !exists && (t != nil || !slices.Contains(r.listed, n)):
-		if err := r.put(created, n); err != nil {
-			return err
-		}
-		return r.resolve(ctx, r.tables[n], nil)
-	case v == drop && t != nil:
+	case v == drop && t == nil:
+		return nil
+	case v == drop:
 		if err := r.bury(t); err != nil {
 			return err
 		}
 		return r.forget(n)
-	case v == drop:
 	case v == redefine && r.snapshotsAltered():
 		r.pending = true
 		return r.put(due, n)
-	case v == redefine && (t == nil || t.State != created):
-		if err := r.put(altered, n); err != nil {
-			return err
-		}
-		return r.resolve(ctx, r.tables[n], nil)
+	case v == create, v == createIfMissing && t == nil && !slices.Contains(r.listed, n), t != nil && t.State == created:
+		next = created
+	case v == redefine:
 	case t == nil:
 		return r.meet(n)
-	case v == truncate && exists:
+	case v == truncate:
 		return r.encoder.Truncate(t.events)
+	default:
+		return nil
 	}
-	return nil
+	if err := r.put(next, n); err != nil {
+		return err
+	}
+	return r.resolve(ctx, r.tables[n], nil)
 }
 
 // meet starts to follow a table that the log tells of, but not of its creation.

@@ -3,6 +3,7 @@
 package mysql_test
 
 import (
+	"path/filepath"
 	"testing"
 )
 
@@ -58,6 +59,10 @@ func TestChangesThatTheLogDoesNotTellBringASnapshot(t *testing.T) {
 	db.exec("SET binlog_format = STATEMENT", "UPDATE t SET v = 2", "SET binlog_format = ROW")
 	r.tells("t t id v", "r t {id:1,v:2}")
 	r.logged("binlog_format=ROW")
+
+	file := filepath.Join(t.TempDir(), "rows")
+	db.exec("SELECT 1, 2 INTO OUTFILE '"+file+"'", "SET binlog_format = STATEMENT", "LOAD DATA INFILE '"+file+"' REPLACE INTO TABLE t", "SET binlog_format = ROW")
+	r.tells("t t id v", "r t {id:1,v:2}")
 
 	db.exec("SET binlog_row_image = MINIMAL", "UPDATE t SET v = 3", "SET binlog_row_image = FULL")
 	r.tells("t t id v", "r t {id:1,v:3}")

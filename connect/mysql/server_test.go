@@ -157,6 +157,9 @@ func TestALogThatCannotBeContinuedIsRefused(t *testing.T) {
 	cut(logPoint{end.File, end.Pos - 5})
 	db.exec("INSERT INTO t VALUES (2)")
 	r.tells("c t {a:1}", "c t {a:2}")
+	if s.MariaDB { // MySQL mends its log
+		r.logged("ends in half a transaction")
+	}
 
 	end = s.logEnd(t)
 	db.exec("INSERT INTO t VALUES (3)")

@@ -106,8 +106,12 @@ func (c *catalog) adopt(t *table, d definition) (err error) {
 		t.fields[i].charset = c.server.charset(one.Charset)
 		columns[i] = change.Column{Name: one.Name, Type: t.fields[i].form, Native: one.Native, Key: one.Key}
 	}
-	t.events = change.NewTable(change.Origin{Connector: "mysql", Name: c.prefix, Database: t.name.Database, Table: t.name.Table}, columns)
+	t.events = c.events(t.name, columns)
 	return nil
+}
+
+func (c *catalog) events(n name, columns []change.Column) *change.Table {
+	return change.NewTable(change.Origin{Connector: "mysql", Name: c.prefix, Database: n.Database, Table: n.Table}, columns)
 }
 
 // relabel takes the labels that the information schema can't spell from a table map.
@@ -136,7 +140,7 @@ func (c *catalog) put(s state, names ...name) error {
 	known := len(c.tables)
 	for _, n := range names {
 		if c.tables[n] == nil {
-			c.tables[n] = &table{name: n}
+			c.tables[n] = &table{name: n, events: c.events(n, nil)}
 		}
 		if err := c.set(c.tables[n], s); err != nil {
 			return err

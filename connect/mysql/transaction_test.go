@@ -3,16 +3,25 @@
 package mysql_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/connect/change"
 	"github.com/millrace/millrace/internal/connecttest"
 )
 
 func TestRowsThatWereRolledBackAreNotSent(t *testing.T) {
-	db, r := shared(t).database(t)
+	s := shared(t)
+	if !s.MariaDB { // its GTIDs forbid these transactions
+		s.set(t, "gtid_mode", "ON_PERMISSIVE")
+		s.set(t, "gtid_mode", "OFF_PERMISSIVE")
+		s.set(t, "enforce_gtid_consistency", "OFF")
+	}
+	db, r := s.database(t)
 	db.exec("CREATE TABLE t (id int PRIMARY KEY)", "CREATE TABLE m (id int) ENGINE MyISAM")
 	r.catchUp().story()
 	// After a write that can't be undone, the server logs the rows and their rollback.
@@ -47,6 +56,49 @@ func TestXATransactionsAreSentWhenTheyCommit(t *testing.T) {
 	r.tells("c t {id:1}")
 	if late != nil {
 		late.equalsSnapshot()
+	}
+}
+
+func TestSnapshotsUnderWritersMeetTheirChanges(t *testing.T) {
+	s := shared(t)
+	db, _ := s.database(t)
+	db.exec("CREATE TABLE t (id int PRIMARY KEY, n int)", "INSERT INTO t VALUES (1, 0), (2, 0)", "CREATE TABLE m (id int, n int) ENGINE MyISAM", "INSERT INTO m VALUES (1, 0)")
+	ctx, stop := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer stop()
+	for _, statements := range [][]string{
+		{"UPDATE t SET n = n + 1 WHERE id = 1", "UPDATE m SET n = n + 1"},
+		{"XA START 'x'", "UPDATE t SET n = n + 1 WHERE id = 2", "XA END 'x'", "XA PREPARE 'x'", "XA COMMIT 'x'"},
+	} {
+		writer := s.session(t, db.name)
+		wg.Go(func() {
+			for pace := time.Tick(time.Millisecond); ctx.Err() == nil; <-pace {
+				for _, statement := range statements {
+					if _, err := writer.conn.ExecContext(t.Context(), statement); err != nil {
+						t.Error(err)
+						return
+					}
+				}
+			}
+		})
+	}
+	rounds := 5
+	if connecttest.Long() {
+		rounds = 200
+	}
+	for range rounds {
+		// The replica checks that the first update of each row follows from the snapshot.
+		r, updated := s.replica(t, db.name), map[string]bool{}
+		r.until, r.crash = logPoint{File: "never"}, func() bool {
+			for _, line := range r.story() {
+				if row, _, _ := strings.Cut(line, ","); line[0] == 'u' {
+					updated[row] = true
+				}
+			}
+			return len(updated) == 3
+		}
+		wantError(t, r.read(), "crash")
 	}
 }
 
