@@ -35,32 +35,29 @@ func restartKeyOf(name string, task int) string { return restartKey + name + "-"
 
 // A definition is a connector as the worker has last read it. It does not change.
 type definition struct {
-	name   string
-	config map[string]string
-	build  func() (*Connector, error) // with the secrets of the moment
-	plugin Plugin                     // zero if the worker lacks it
-	tasks  int
-	err    error // of build; the one task then fails with it
+	name    string
+	config  map[string]string
+	plugins Plugins
+	plugin  Plugin // zero if the worker lacks it
+	tasks   int
+	err     error // of build; the one task then fails with it
 
 	target   State
 	restarts map[int]string // changes with each request to restart a task
 }
 
 func define(plugins Plugins, name string, config map[string]string) *definition {
-	d := defineBy(name, func() (*Connector, error) { return plugins.Build(name, config) })
-	d.config = config
+	d := &definition{name: name, config: config, plugins: plugins, tasks: 1, target: Running}
 	d.plugin, _ = plugins.Of(config) // err has it
-	return d
-}
-
-func defineBy(name string, build func() (*Connector, error)) *definition {
-	d := &definition{name: name, build: build, tasks: 1, target: Running}
 	var c *Connector
-	if c, d.err = build(); d.err == nil {
-		d.plugin, d.tasks = c.Plugin, c.Tasks
+	if c, d.err = d.build(); d.err == nil {
+		d.tasks = c.Tasks
 	}
 	return d
 }
+
+// build returns the connector with the secrets of the moment.
+func (d *definition) build() (*Connector, error) { return d.plugins.Build(d.name, d.config) }
 
 // runs reports whether the connector has a task of an index, and wants it to run.
 func (d *definition) runs(task int) bool { return d != nil && d.target == Running && task < d.tasks }

@@ -6,23 +6,24 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
 
 // metrics are those of a worker and of its tasks.
 type metrics struct {
-	w                                                                   *Worker
+	worker atomic.Pointer[Worker] // nil before its start
+
 	workers, state, records, rejected, filtered, commits, restarts, lag *prometheus.Desc
 }
 
-func newMetrics(w *Worker) (*metrics, error) {
-	group := prometheus.Labels{"group": w.cfg.Group}
+func newMetrics(name string) *metrics {
+	group := prometheus.Labels{"group": name}
 	ofTask := func(name, help string, more ...string) *prometheus.Desc {
 		return prometheus.NewDesc("millrace_connect_"+name, help, append([]string{"connector", "task"}, more...), group)
 	}
-	m := &metrics{
-		w:        w,
+	return &metrics{
 		workers:  prometheus.NewDesc("millrace_connect_workers", "Members of the group; 0 while this worker is none.", nil, group),
 		state:    ofTask("task_state", "1 for the state of each task of this worker.", "state"),
 		records:  ofTask("records_total", "Records that were committed: into topics by a source, into its target by a sink."),
@@ -32,13 +33,6 @@ func newMetrics(w *Worker) (*metrics, error) {
 		restarts: ofTask("task_restarts_total", "Failures after which the task was started again."),
 		lag:      ofTask("sink_lag_records", "Offsets between what a sink has read and the end of its partitions, at its last fetch."),
 	}
-	if w.cfg.Metrics == nil {
-		return m, nil
-	}
-	if err := w.cfg.Metrics.Register(m); err != nil {
-		return nil, err
-	}
-	return m, nil
 }
 
 // Describe implements [prometheus.Collector].
@@ -50,9 +44,13 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements [prometheus.Collector].
 func (m *metrics) Collect(ch chan<- prometheus.Metric) {
-	m.w.mu.Lock()
-	workers, runners := len(m.w.share.Workers), slices.Collect(maps.Values(m.w.runners))
-	m.w.mu.Unlock()
+	w := m.worker.Load()
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	workers, runners := len(w.share.Workers), slices.Collect(maps.Values(w.runners))
+	w.mu.Unlock()
 	ch <- prometheus.MustNewConstMetric(m.workers, prometheus.GaugeValue, float64(workers))
 	for _, r := range runners {
 		s := r.current()

@@ -102,6 +102,14 @@ func (s *store) all() []string {
 	return slices.Clone(s.rows)
 }
 
+// take returns the rows and forgets them.
+func (s *store) take() (rows []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	rows, s.rows = s.rows, nil
+	return rows
+}
+
 // storing is a sink that rejects values with "bad" in them. With Lose, every second flush takes effect and then fails.
 type storing struct {
 	Lose  bool `connect:"lose.answers"`
@@ -210,8 +218,11 @@ func (brackets) Decoder(context.Context, bool) (connect.Step, error) {
 
 func plugins(to *store) connect.Plugins {
 	return connect.Plugins{
-		{Name: "test", Aliases: []string{"org.example.NumbersConnector"}, Doc: "Counts.", Value: numbers{}}, {Name: "test", Value: storing{to: to}},
-		{Name: "Edit", Value: edit{}}, {Name: "ValueIs", Value: valueIs{}}, {Name: "brackets", Value: brackets{}},
+		{Name: "test", Aliases: []string{"org.example.NumbersConnector"}, Doc: "Counts.", Value: numbers{}},
+		{Name: "test", Value: storing{to: to}},
+		{Name: "Edit", Value: edit{}},
+		{Name: "ValueIs", Value: valueIs{}},
+		{Name: "brackets", Value: brackets{}},
 	}
 }
 

@@ -57,7 +57,10 @@ func (r *runner) runSource(ctx context.Context, c *Connector) error {
 	if !o.began.IsZero() && !r.dropped() {
 		o.to.abort(ctx, o.failed)
 	}
-	return cmp.Or(o.failed, err)
+	if o.failed == nil || errors.Is(err, o.failed) { // the source may have added where it was
+		return err
+	}
+	return o.failed
 }
 
 func (o *output) open() (err error) {

@@ -67,7 +67,7 @@ type Worker struct {
 	configs, offsets, statuses *table.Table // configs is nil with fixed connectors
 
 	catalog  catalog
-	metrics  *metrics
+	metrics  *metrics     // nil: none are registered
 	draining atomic.Int32 // calls of Drain
 
 	changed chan struct{} // capacity 1: wakes the supervisor
@@ -158,10 +158,14 @@ func (w *Worker) open(ctx context.Context, fixed []*definition) (err error) {
 		return err
 	}
 	w.catalog.open(fixed)
-	if err := w.refresh(ctx); err != nil {
+	if err := w.refresh(ctx); err != nil || w.cfg.Metrics == nil {
 		return err
 	}
-	w.metrics, err = newMetrics(w)
+	m := newMetrics(w.cfg.Group)
+	m.worker.Store(w)
+	if err = w.cfg.Metrics.Register(m); err == nil {
+		w.metrics = m
+	}
 	return err
 }
 
@@ -238,7 +242,7 @@ func (w *Worker) run(ctx context.Context) {
 }
 
 func (w *Worker) release() {
-	if w.metrics != nil && w.cfg.Metrics != nil {
+	if w.metrics != nil {
 		w.cfg.Metrics.Unregister(w.metrics)
 	}
 	if w.client != nil {

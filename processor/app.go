@@ -31,6 +31,8 @@ type App struct {
 	peers   *http.Client
 	client  []kgo.Opt
 
+	connectors connectors // nil: none
+
 	mu      sync.Mutex
 	beside  context.Context // of what runs for package query
 	stop    context.CancelFunc
@@ -55,6 +57,9 @@ func Start(ctx context.Context, t *Topology, cfg Config) (*App, error) {
 	}
 	a := &App{id: t.ApplicationID(), app: app, queries: cfg.Queries, peers: peers, client: ClientOptions(cfg)}
 	a.beside, a.stop = context.WithCancel(context.Background())
+	if a.connectors, _ = t.graph.Connectors.(connectors); a.connectors != nil {
+		a.runConnectors(cfg)
+	}
 	return a, nil
 }
 

@@ -91,10 +91,16 @@ func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range c.all {
 		ch <- d
 	}
+	if c.app.connectors != nil {
+		c.app.connectors.Describe(ch)
+	}
 }
 
 // Collect implements prometheus.Collector.
 func (c *collector) Collect(ch chan<- prometheus.Metric) {
+	if c.app.connectors != nil {
+		c.app.connectors.Collect(ch)
+	}
 	p := c.app.Progress()
 	c.collectInstance(ch, p)
 	running, topologies := int64(0), c.app.Engine().Plan().Topologies()

@@ -98,6 +98,7 @@ var rooms = []room{
 	{"internal/kafkatest", support, 0},
 	{"internal/brokertest", support, 0},
 	{"internal/connecttest", support, 0},
+	{"internal/sqltest", support, 0},
 	{"internal/released", support, 0},
 	{"internal/schematest", support, 0},
 	{"internal/securetest", support, 0},

@@ -30,6 +30,7 @@ type Graph struct {
 type definition struct {
 	Nodes      []*Node
 	Schemas    *remote.Uses // the serdes that have a schema registry
+	Connectors any          // of package connect, for package processor; nil: none
 	topologies []*Graph
 	stores     map[string]*Store
 	routes     map[string]*Route
@@ -174,7 +175,7 @@ func library(f runtime.Frame) bool {
 	if !ok || strings.HasSuffix(f.File, "_test.go") {
 		return false
 	}
-	for _, p := range []string{"cep", "kstream", "ktable", "processor", "topic", "internal/"} {
+	for _, p := range []string{"cep", "connect.", "kstream", "ktable", "processor", "topic", "internal/"} {
 		if strings.HasPrefix(rest, p) {
 			return true
 		}

@@ -196,6 +196,9 @@ func (a *App) fail(err error) {
 	a.failNow(err)
 }
 
+// Fail ends the App with the failure of something that runs beside it.
+func (a *App) Fail(err error) { a.failNow(err) }
+
 func (a *App) failNow(err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

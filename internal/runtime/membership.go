@@ -26,6 +26,9 @@ func (a *App) instance() string {
 	return a.dir.instance
 }
 
+// Instance returns the id of this instance, or "" if it has none that lasts.
+func (a *App) Instance() string { return a.instance() }
+
 // Is reports whether a host of the view has the id of this instance.
 func (a *App) Is(h assign.Host) bool { return h.Instance == a.instance() }
 

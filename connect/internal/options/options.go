@@ -37,9 +37,12 @@ func (o Option) Has(key string) bool {
 	return key == o.Name || slices.Contains(o.Aliases, key)
 }
 
-// Of lists the options of a struct. Other values have none.
+// Of lists the options of a struct, or of the one that value points to. Other values have none.
 func Of(value any) (all []Option) {
 	t := reflect.TypeOf(value)
+	if t != nil && t.Kind() == reflect.Pointer && !reflect.ValueOf(value).IsNil() {
+		t = t.Elem()
+	}
 	if t == nil || t.Kind() != reflect.Struct {
 		return nil
 	}
@@ -122,12 +125,15 @@ func (p Problems) Err() error {
 // are zero. It ignores unknown keys.
 func Decode(value any, config map[string]string) (_ any, problems Problems) {
 	if all := Of(value); len(all) > 0 {
-		filled := reflect.New(reflect.TypeOf(value)).Elem()
-		filled.Set(reflect.ValueOf(value))
+		given := reflect.ValueOf(value)
+		filled := reflect.New(reflect.Indirect(given).Type()).Elem()
+		filled.Set(reflect.Indirect(given))
 		for _, o := range all {
 			problems.Add(o.Name, o.fill(filled.FieldByIndex(o.field), config))
 		}
-		value = filled.Interface()
+		if value = filled.Interface(); given.Kind() == reflect.Pointer {
+			value = filled.Addr().Interface()
+		}
 	}
 	if c, ok := value.(interface{ Check() error }); ok && len(problems) == 0 {
 		problems.Add("", c.Check())
@@ -142,6 +148,7 @@ func (o Option) fill(field reflect.Value, config map[string]string) error {
 		}
 	} else if text, given := o.In(config); given {
 		if err := o.set(field, text); err != nil {
+			_ = o.set(field, o.Default) // so that later checks find no second problem
 			return err
 		}
 	}

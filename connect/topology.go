@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connect
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/remote"
+	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/topic"
+)
+
+// Source fills a topic from another system while the topology runs. The connector's keys and values, JSON or text, are
+// encoded with the topic's serdes.
+//
+//	connect.Source(t, Orders, file.Source{Path: "orders/*.csv", Follow: true})
+//
+// The instances of the application share the connector's tasks. Its name is <application>-<topic>-source, and its
+// guarantee is the application's. The test driver runs no connectors.
+func Source[K, V any](t *processor.Topology, to topic.Topic[K, V], from SourceConnector, settings ...Setting) {
+	t.Graph().Schemas.Add(remote.Writes, serde.LinkOf(to.KeySerde()), serde.LinkOf(to.ValueSerde()))
+	attach(t, KindSource, from, to.Err(), settings, serdes{to.Name(), textOf(to.KeySerde()), textOf(to.ValueSerde())})
+}
+
+// Sink writes the records of a topic to another system while the topology runs. The connector gets strings and bytes
+// as they are, and other types as JSON.
+//
+//	connect.Sink(t, Totals, sqldb.Sink{URL: os.Getenv("DATABASE_URL")})
+//
+// The connector's name is <application>-<topic>-sink. See [Source].
+func Sink[K, V any](t *processor.Topology, from topic.Topic[K, V], to SinkConnector, settings ...Setting) {
+	t.Graph().Schemas.Add(remote.Reads, serde.LinkOf(from.KeySerde()), serde.LinkOf(from.ValueSerde()))
+	attach(t, KindSink, to, from.Err(), settings, serdes{from.Name(), textOf(from.KeySerde()), textOf(from.ValueSerde())})
+}
+
+// A Setting is an option of a connector in a topology.
+type Setting struct{ option, text string }
+
+// With sets an option by its name, such as "name", "tasks.max" or "errors.deadletterqueue.topic.name".
+func With(option, text string) Setting { return Setting{option, text} }
+
+func attach(t *processor.Topology, kind Kind, connector any, wrong error, settings []Setting, format serdes) {
+	g, site := t.Graph(), plan.Site()
+	if connector == nil {
+		wrong = errors.Join(wrong, errors.New("the connector is nil"))
+	}
+	if wrong != nil {
+		g.Fail(site, "%w", wrong)
+		return
+	}
+	class, _, _ := strings.Cut(strings.TrimPrefix(fmt.Sprintf("%T", connector), "*"), ".")
+	plugins := Plugins{{Name: class, Value: connector}, {Name: "serdes", Value: format}}
+	config := map[string]string{
+		"name": g.App + "-" + format.topic + "-" + string(kind), "connector.class": class, "key.converter": "serdes", "value.converter": "serdes",
+	}
+	if kind == KindSink {
+		config["topics"] = format.topic
+	} else {
+		config["topic"] = format.topic
+	}
+	for _, s := range settings {
+		config[s.option] = s.text
+	}
+	if g.Connectors == nil {
+		g.Connectors = &attached{group: g.App + "-connect", metrics: newMetrics(g.App + "-connect")}
+	}
+	all, d := g.Connectors.(*attached), define(plugins, config["name"], config)
+	switch {
+	case d.err != nil:
+		g.Fail(site, "%w", d.err)
+	case slices.ContainsFunc(all.fixed, func(other *definition) bool { return other.name == d.name }):
+		g.Fail(site, `there is a connector %s already: tell them apart by connect.With("name", ...)`, d.name)
+	default:
+		all.fixed = append(all.fixed, d)
+	}
+}
+
+// attached are the connectors of a topology. Package processor runs them beside the application.
+type attached struct {
+	*metrics
+	group string
+	fixed []*definition
+}
+
+// Run runs a worker until ctx ends.
+func (a *attached) Run(ctx context.Context, cluster link.Config, instance string, atLeastOnce bool, log *slog.Logger) error {
+	if instance == "" {
+		instance = rand.Text()
+	}
+	w, err := start(ctx, Config{Group: a.group, ID: instance, AtLeastOnce: atLeastOnce, Logger: log}, cluster, a.fixed)
+	if err != nil {
+		return err
+	}
+	a.worker.Store(w)
+	select {
+	case <-ctx.Done():
+	case <-w.Done():
+	}
+	return w.Close()
+}
+
+// serdes is the [Converter] of a typed topic.
+type serdes struct {
+	topic        string
+	keys, values serde.Text // zero: connectors take the bytes as they are
+}
+
+func textOf[T any](s serde.Serde[T]) serde.Text {
+	if slices.Contains([]string{"string", "bytes", "none"}, s.Name) || strings.HasPrefix(s.Name, "json(") {
+		return serde.Text{}
+	}
+	return s.Text()
+}
+
+// Decoder implements [Converter].
+func (s serdes) Decoder(_ context.Context, key bool) (Step, error) {
+	return s.step(key, func(t serde.Text, data []byte) ([]byte, error) { return t.ToJSON(data) }), nil
+}
+
+// Encoder implements [Converter].
+func (s serdes) Encoder(_ context.Context, key bool) (Step, error) {
+	return s.step(key, func(t serde.Text, data []byte) ([]byte, error) { return t.FromText(string(data)) }), nil
+}
+
+func (s serdes) step(key bool, convert func(serde.Text, []byte) ([]byte, error)) Step {
+	text := s.values
+	if key {
+		text = s.keys
+	}
+	if !text.Valid() {
+		return nil
+	}
+	return func(r *Record) (keep bool, err error) {
+		data := &r.Value
+		if key {
+			data = &r.Key
+		}
+		if *data != nil {
+			*data, err = convert(text, *data)
+		}
+		if errors.Is(err, remote.ErrUnavailable) {
+			err = fmt.Errorf("%w: %w", ErrUnavailable, err)
+		}
+		return true, err
+	}
+}
