@@ -104,7 +104,7 @@ func (flags *brokerFlags) guardHTTP(listeners []broker.Endpoint, metricsAddr str
 		}
 		return nil, nil
 	}
-	if r := &flags.registry; flags.withRegistry && r.cfg.User == "" && r.tls.CA == "" {
+	if r := &flags.registry; flags.withRegistry && r.cfg.User == "" && r.http.tls.CA == "" {
 		return nil, cli.Usagef("the broker authenticates, so its registry must: give --registry-http-user and $MILLRACE_HTTP_PASSWORD, or --registry-http-ca")
 	}
 	if token := os.Getenv(envHTTPToken); token != "" {

@@ -7,6 +7,7 @@
 //	millrace registry --brokers HOST:PORT
 //	millrace console --brokers HOST:PORT
 //	millrace mirror [status] --from ALIAS=HOST:PORT --to ALIAS=HOST:PORT
+//	millrace connect [source|sink|run|test|plugins]
 //	millrace topics|groups|offsets|configs|logdirs|users ...
 //	millrace partitions list|reassign|balance|elect
 //	millrace brokers list|remove
@@ -60,7 +61,7 @@ func main() {
 // begin with.
 func newRoot(f *cli.Flags) *cobra.Command {
 	root := cli.Group("millrace", "Stream processing in Go, with a Kafka-compatible broker",
-		newBroker(), newConsole(f), newRegistry(f),
+		newBroker(), newConsole(f), newRegistry(f), newConnect(f),
 		admin.NewTopics(f), admin.NewGroups(f), admin.NewTxns(f), admin.NewOffsets(f), admin.NewConfigs(f), admin.NewLogDirs(f), admin.NewApp(f, running.Commands(f)...),
 		mirroring.New(f),
 		partitions.New(f), partitions.NewBrokers(f),

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,7 +17,6 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/monitor"
 	"github.com/millrace/millrace/internal/subjects"
 	"github.com/millrace/millrace/registry"
@@ -26,8 +24,8 @@ import (
 
 // registryFlags are the flags of a schema registry, alone or in a broker's process.
 type registryFlags struct {
-	cfg registry.Config
-	tls access.TLS
+	cfg  registry.Config
+	http httpFlags
 }
 
 // inBroker begins the names of the registry's flags in "millrace broker".
@@ -35,33 +33,21 @@ const inBroker = "registry-"
 
 // register adds the flags to f, with a prefix before each name.
 func (flags *registryFlags) register(f *pflag.FlagSet, prefix string) {
-	c, http := &flags.cfg, prefix+"http-"
-	flags.tls.Of = http
+	c := &flags.cfg
 	f.StringVar(&c.Listen, prefix+"listen", "127.0.0.1:8081", "`host:port` of the registry's API; port 0 is a free one")
 	f.StringVar(&c.Topic, prefix+"topic", subjects.DefaultTopic, "the compacted topic that holds the schemas")
 	f.StringVar(&c.Compatibility, prefix+"compatibility", "BACKWARD", "the `level` where no config sets one: NONE, or BACKWARD, FORWARD or FULL, each also with _TRANSITIVE")
-	f.StringVar(&c.User, http+"user", "", "the user that clients of the registry must give; $MILLRACE_HTTP_USER")
-	f.StringVar(&c.Password, http+"password", "", "the password of that user; better: $MILLRACE_HTTP_PASSWORD")
-	f.StringVar(&flags.tls.Cert, http+"cert", "", "`file` of the certificate (PEM) that encrypts the registry's API")
-	f.StringVar(&flags.tls.Key, http+"key", "", "`file` of its private key (PEM)")
-	f.StringVar(&flags.tls.CA, http+"ca", "", "`file` of certificates (PEM): the registry answers only clients with one of theirs")
+	flags.http.register(f, prefix, "the registry")
 }
 
 // complete reads the environment and the files that the flags name.
 func (flags *registryFlags) complete() error {
-	c := &flags.cfg
-	c.User, c.Password = cmp.Or(c.User, os.Getenv("MILLRACE_HTTP_USER")), cmp.Or(c.Password, os.Getenv("MILLRACE_HTTP_PASSWORD"))
-	switch security, err := flags.tls.Config(); {
-	case err != nil:
-		return cli.Usagef("%v", err)
-	case c.Listen == "":
+	if flags.cfg.Listen == "" {
 		return cli.Usagef("the registry's address to listen on is empty")
-	case security != nil && flags.tls.Cert == "":
-		return cli.Usagef("--%[1]sca needs --%[1]scert and --%[1]skey", flags.tls.Of)
-	case security != nil:
-		c.TLS = access.ServerOf(security)
 	}
-	return nil
+	err := flags.http.complete()
+	flags.cfg.User, flags.cfg.Password, flags.cfg.TLS = flags.http.user, flags.http.password, flags.http.server
+	return err
 }
 
 // completeInBroker is complete if the registry is switched on. If not, it refuses the registry's flags.
@@ -123,7 +109,7 @@ clients; the other flags of TLS and SASL are about the brokers.`,
 	return cmd
 }
 
-func newLogger(to io.Writer, level slog.Level, asJSON bool) *slog.Logger {
+func newLogger(to io.Writer, level slog.Leveler, asJSON bool) *slog.Logger {
 	if asJSON {
 		return slog.New(slog.NewJSONHandler(to, &slog.HandlerOptions{Level: level}))
 	}

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"crypto/tls"
+	"os"
+
+	"github.com/spf13/pflag"
+
+	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/access"
+)
+
+// httpFlags say whom an HTTP API answers, and how it is encrypted.
+type httpFlags struct {
+	user, password string
+	tls            access.TLS
+	server         *tls.Config // set by complete; nil: not encrypted
+}
+
+// register adds the flags of an API to f, with a prefix before each name.
+func (flags *httpFlags) register(f *pflag.FlagSet, prefix, api string) {
+	prefix += "http-"
+	flags.tls.Of = prefix
+	f.StringVar(&flags.user, prefix+"user", "", "the user that clients of "+api+" must give; $MILLRACE_HTTP_USER")
+	f.StringVar(&flags.password, prefix+"password", "", "the password of that user; better: $MILLRACE_HTTP_PASSWORD")
+	f.StringVar(&flags.tls.Cert, prefix+"cert", "", "`file` of the certificate (PEM) that encrypts "+api)
+	f.StringVar(&flags.tls.Key, prefix+"key", "", "`file` of its private key (PEM)")
+	f.StringVar(&flags.tls.CA, prefix+"ca", "", "`file` of certificates (PEM): "+api+" answers only clients with one of theirs")
+}
+
+// complete reads the environment and the files that the flags name.
+func (flags *httpFlags) complete() error {
+	flags.user, flags.password = cmp.Or(flags.user, os.Getenv("MILLRACE_HTTP_USER")), cmp.Or(flags.password, os.Getenv("MILLRACE_HTTP_PASSWORD"))
+	switch security, err := flags.tls.Config(); {
+	case err != nil:
+		return cli.Usagef("%v", err)
+	case (flags.user == "") != (flags.password == ""):
+		return cli.Usagef("--%[1]suser and --%[1]spassword are given together or not at all", flags.tls.Of)
+	case security != nil && flags.tls.Cert == "":
+		return cli.Usagef("--%[1]sca needs --%[1]scert and --%[1]skey", flags.tls.Of)
+	case security != nil:
+		flags.server = access.ServerOf(security)
+	}
+	return nil
+}
