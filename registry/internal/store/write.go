@@ -88,7 +88,7 @@ func (s *Store) write(ctx context.Context, d *decision) error {
 func lasting(err error) bool {
 	return slices.ContainsFunc([]error{
 		feed.ErrLost, kerr.TopicAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed, kerr.ClusterAuthorizationFailed,
-		kerr.SaslAuthenticationFailed, kerr.InvalidTransactionTimeout,
+		kerr.SaslAuthenticationFailed, kerr.InvalidTransactionTimeout, kerr.PolicyViolation,
 	}, func(target error) bool { return errors.Is(err, target) })
 }
 
