@@ -125,7 +125,7 @@ func load(ctx context.Context, t *testing.T, url string, next func() string, don
 		}
 	}
 	if db != nil {
-		db.Close(context.Background())
+		_ = db.Close(context.Background())
 	}
 }
 

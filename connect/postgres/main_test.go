@@ -27,9 +27,6 @@ import (
 
 func TestMain(m *testing.M) { connecttest.Main(m, append(postgres.Plugins(), sqldb.Plugins()...)) }
 
-// database returns the URL of an empty database, on a server of its own.
-func database(t *testing.T) string { return connecttest.Postgres(t).URL("postgres") }
-
 // try runs statements in a new session, and returns the first column of the last one's rows.
 func try(url, sql string) (column []string, err error) {
 	ctx := context.Background()
@@ -37,7 +34,7 @@ func try(url, sql string) (column []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer db.Close(ctx)
+	defer func() { _ = db.Close(ctx) }()
 	results, err := db.Exec(ctx, sql).ReadAll()
 	if err != nil {
 		return nil, fmt.Errorf("%.200s: %w", sql, err)
@@ -64,7 +61,7 @@ type scene struct {
 	url      string
 	source   postgres.Source
 	out      *connecttest.Output
-	onSend   func(connect.Output, change.Event) error // sees each event before it is sent
+	onSend   func(change.Event) error // sees each event before it is sent
 	onCommit func() error
 	stop     func() error
 	ended    chan struct{}
@@ -97,7 +94,7 @@ func (s *scene) version() int {
 
 type watchedOutput struct {
 	connect.Output
-	onSend   func(connect.Output, change.Event) error
+	onSend   func(change.Event) error
 	onCommit func() error
 }
 
@@ -121,7 +118,7 @@ func (w watchedOutput) Commit() error {
 func (w watchedOutput) Send(r connect.Record) error {
 	var e change.Event
 	if w.onSend != nil && json.Unmarshal(r.Value, &e) == nil {
-		if err := w.onSend(w.Output, e); err != nil {
+		if err := w.onSend(e); err != nil {
 			return err
 		}
 	}
@@ -302,7 +299,7 @@ func (s *scene) session() func(string) {
 	if err != nil {
 		s.Fatal(err)
 	}
-	s.Cleanup(func() { db.Close(context.Background()) })
+	s.Cleanup(func() { _ = db.Close(context.Background()) })
 	return func(sql string) {
 		s.Helper()
 		if err := db.Exec(s.Context(), sql).Close(); err != nil {

@@ -70,7 +70,7 @@ func TestPositionsAndTheSlot(t *testing.T) {
 			s.sql("DELETE FROM items WHERE id = 1", "DELETE FROM items")
 			s.source.Poll = time.Hour
 			var sent atomic.Bool
-			s.onSend = func(connect.Output, change.Event) error {
+			s.onSend = func(change.Event) error {
 				if sent.Swap(true) {
 					<-time.After(1100 * time.Millisecond) // the next step is a confirmation
 				}
@@ -84,7 +84,7 @@ func TestPositionsAndTheSlot(t *testing.T) {
 			s.ops("items", "trrdd")
 		}},
 		act{"a snapshot begins again with a truncation, for the unfinished table only", items + "CREATE TABLE many AS SELECT generate_series(1, 100) AS n", func(s *scene) {
-			s.onSend = func(_ connect.Output, e change.Event) error {
+			s.onSend = func(e change.Event) error {
 				if string(e.After) == `{"n":70}` {
 					return errCrash
 				}
@@ -101,7 +101,7 @@ func TestPositionsAndTheSlot(t *testing.T) {
 			s.equal("many")
 			s.ops("items", "trrd")
 		}}, act{"a transaction goes on in its middle", "CREATE TABLE many (n int)", func(s *scene) {
-			s.onSend = func(_ connect.Output, e change.Event) error {
+			s.onSend = func(e change.Event) error {
 				if string(e.After) == `{"n":100}` || len(s.replay("many")) > 0 {
 					return errCrash
 				}
@@ -132,7 +132,7 @@ func TestPositionsAndTheSlot(t *testing.T) {
 			s.afterSnapshot()
 			s.source.URL, s.source.Timeout, s.source.Poll = strings.Replace(s.url, s.server.Addr, addr, 1), 3*time.Second, time.Hour
 			s.sql("DELETE FROM items")
-			s.onSend = func(connect.Output, change.Event) error { mute(); return nil }
+			s.onSend = func(change.Event) error { mute(); return nil }
 			s.start()
 			s.fails("has not answered for 3s")
 		}},

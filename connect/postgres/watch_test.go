@@ -3,9 +3,9 @@
 package postgres_test
 
 import (
+	"sync"
 	"testing"
 
-	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/change"
 )
 
@@ -104,7 +104,7 @@ func TestTablesThatChange(t *testing.T) {
 		s.awaitTrue("relreplident = 'd' FROM pg_class WHERE relname = 'log'")
 	}}, act{"a table that is rewritten after the point is not sent as empty", items + "CREATE TABLE a AS TABLE items", func(s *scene) {
 		s.source.SchemaChange = "ignore"
-		s.onSend = func(_ connect.Output, e change.Event) (err error) {
+		s.onSend = func(e change.Event) (err error) {
 			if e.Source.Table == "a" && e.Op == change.Truncate {
 				_, err = try(s.url, "ALTER TABLE items ALTER id TYPE bigint")
 			}
@@ -113,7 +113,7 @@ func TestTablesThatChange(t *testing.T) {
 		s.start()
 		s.ops("items", "trr")
 	}}, act{"a snapshot stands at its place among the changes", items + "CREATE TABLE a AS TABLE items", func(s *scene) {
-		s.onSend = func(_ connect.Output, e change.Event) (err error) {
+		s.onSend = func(e change.Event) (err error) {
 			if e.Source.Table == "a" && e.Op == change.Truncate {
 				_, err = try(s.url, "INSERT INTO items VALUES (3, 'c')")
 			}
@@ -121,6 +121,20 @@ func TestTablesThatChange(t *testing.T) {
 		}
 		s.start()
 		s.ops("items", "trrc")
+	}}, act{"a stream that is behind stops at the snapshot's point", items + "CREATE TABLE wide (body text)", func(s *scene) {
+		s.start()
+		s.ops("wide", "t")
+		_ = s.stop()
+		// The server can't send this much before it is read, so its first keep-alive comes after the later insert.
+		s.sql("ALTER TABLE items ADD n int; DELETE FROM items; INSERT INTO wide SELECT repeat('x', 1 << 20) FROM generate_series(1, 16)")
+		var once sync.Once
+		s.onSend = func(change.Event) (err error) {
+			once.Do(func() { _, err = try(s.url, "INSERT INTO items VALUES (3)") })
+			return err
+		}
+		s.start()
+		s.settle()
+		s.equal("items")
 	}})
 }
 
