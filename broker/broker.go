@@ -23,6 +23,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/group"
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/metrics"
+	"github.com/millrace/millrace/broker/internal/mirror"
 	"github.com/millrace/millrace/broker/internal/quota"
 	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/broker/internal/share"
@@ -48,6 +49,7 @@ type Broker struct {
 	groups     *group.Coordinator
 	shares     *share.Coordinator
 	txns       transactions
+	mirror     *mirror.Manager
 	late       lateRequests
 	telemetry  *clientmetrics.Receiver
 	followers  configFollowers
@@ -167,6 +169,9 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	if b.cluster != nil {
 		b.startReplicas()
 	}
+	if err := b.newMirror(); err != nil {
+		return err
+	}
 	if err := b.registerMetrics(); err != nil {
 		return err
 	}
@@ -180,6 +185,8 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	for _, l := range b.listeners {
 		b.wg.Go(func() { b.server.Serve(serving, l.Listener, l.socket) })
 	}
+	b.mirror.Prepare(ctx)
+	b.wg.Go(func() { b.mirror.Run(serving) })
 	return nil
 }
 
@@ -288,6 +295,9 @@ func (b *Broker) Close() error {
 			_ = l.socket.Close()
 		}
 		b.wg.Wait()
+		if b.mirror != nil {
+			b.mirror.Close()
+		}
 		b.server.Wait()
 		if b.cluster != nil {
 			b.cluster.server.Wait()

@@ -107,7 +107,13 @@ func (b *Broker) changeConfig(ctx context.Context, r resource, change topics.Con
 		if err := topics.CheckName(r.name); err != nil {
 			return err
 		}
-		return b.topics.ChangeTopicConfig(ctx, r.name, change, dry)
+		return b.topics.ChangeTopicConfig(ctx, r.name, func(old map[string]string) (map[string]string, error) {
+			next, err := change(old)
+			if err != nil {
+				return nil, err
+			}
+			return conf.ClientChange(old, next)
+		}, dry)
 	case kmsg.ConfigResourceTypeBroker:
 		if r.name != "" {
 			if err := b.checkNode(r.name, "Node", "Unexpected broker id, expected %d, but received %s"); err != nil {

@@ -84,6 +84,9 @@ type Config struct {
 	// Cluster makes the broker one of several.
 	Cluster Cluster
 
+	// Mirror makes the broker keep copies of another cluster's topics, with equal offsets.
+	Mirror Mirror
+
 	// Listeners are further addresses, each with its own TLS and SASL.
 	Listeners []Listener
 	// FirstUsers are passwords, by the names of users. If the data directory has no user, these are stored.
@@ -262,7 +265,7 @@ func (c *Config) check() error {
 	errs = append(errs, checkSuperUsers(c.SuperUsers),
 		between("ConsumerSessionTimeout", c.ConsumerSessionTimeout, c.ConsumerMinSessionTimeout, c.ConsumerMaxSessionTimeout),
 		between("ConsumerHeartbeatInterval", c.ConsumerHeartbeatInterval, c.ConsumerMinHeartbeatInterval, c.ConsumerMaxHeartbeatInterval))
-	errs = append(errs, c.checkStreams())
+	errs = append(errs, c.checkStreams(), c.Mirror.check())
 	if c.Advertise != "" {
 		if _, _, err := splitAddr(c.Advertise); err != nil {
 			errs = append(errs, fmt.Errorf("advertised address: %w", err))

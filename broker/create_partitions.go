@@ -62,6 +62,9 @@ func (b *Broker) addPartitions(ctx context.Context, r *request, rt *kmsg.CreateP
 	if t.Internal {
 		return fmt.Errorf("%w: %q is internal", topics.ErrInvalid, t.Name)
 	}
+	if t.IsMirror() {
+		return topics.ErrMirror
+	}
 	if n := int(rt.Count) - len(t.Partitions()); rt.Assignment != nil && len(rt.Assignment) != n {
 		return refusal.New(kerr.InvalidReplicaAssignment,
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", n, len(rt.Assignment))

@@ -128,6 +128,9 @@ func (b *Broker) wanted(rt *kmsg.CreateTopicsRequestTopic) (topics.NewTopic, err
 		}
 		n.Configs[c.Name] = *c.Value
 	}
+	if _, err := conf.ClientChange(nil, n.Configs); err != nil {
+		return n, err
+	}
 	return n, b.topics.Defaults().CheckTopic(n.Configs)
 }
 
@@ -135,7 +138,7 @@ func (b *Broker) wanted(rt *kmsg.CreateTopicsRequestTopic) (topics.NewTopic, err
 func (b *Broker) createdConfigs(configs map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
 	l := &conf.Layers{Topic: configs, Defaults: b.topics.Defaults()}
 	var all []kmsg.CreateTopicsResponseTopicConfig
-	for o := range conf.Options(kmsg.ConfigResourceTypeTopic) {
+	for _, o := range l.Listed(kmsg.ConfigResourceTypeTopic) {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		value, source := l.Value(o)
 		c.Name, c.Value, c.Source = o.Topic, &value, int8(source)

@@ -60,6 +60,8 @@ func (b *Broker) deletePartitionRecords(ctx context.Context, name string, partit
 		return -1, code
 	case t.Internal:
 		return -1, codeOf(topics.ErrInvalid)
+	case t.IsMirror():
+		return -1, codeOf(topics.ErrMirror)
 	case !t.Config().Delete:
 		return -1, codeOf(errPolicy)
 	}

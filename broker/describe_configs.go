@@ -38,6 +38,7 @@ func (b *Broker) describeConfigs(_ context.Context, r *request) kmsg.Response {
 		err := b.authorize(r, acl.DescribeConfigs, rs.guard())
 		if err == nil {
 			all, err = b.configsOf(q)
+			all = append(all, b.mirrorStatus(req.Version, q)...)
 		}
 		if a.ErrorMessage = new(string); err != nil {
 			a.ErrorCode = codeOf(err)

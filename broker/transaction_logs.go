@@ -157,6 +157,9 @@ const loadPause = 10 * time.Millisecond
 func (l *txnLogs) Open() []txn.Open {
 	var all []txn.Open
 	for p := range l.topics.Partitions() {
+		if p.Topic.IsMirror() { // its transactions are the source's
+			continue
+		}
 		for _, o := range p.Log.OpenTransactions() {
 			all = append(all, txn.Open{Partition: txn.Partition{Topic: p.Topic.Name, Index: p.Index}, ProducerID: o.ProducerID, ProducerEpoch: o.ProducerEpoch, First: o.First})
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/cmd/millrace/internal/links"
 	"github.com/millrace/millrace/internal/monitor"
 )
 
@@ -34,6 +35,7 @@ type brokerFlags struct {
 
 	cluster      clusterFlags
 	security     securityFlags
+	mirror       links.Source
 	withRegistry bool
 	registry     registryFlags
 }
@@ -64,6 +66,9 @@ docs/guide/cluster.md says how to start, grow, replace and upgrade them.
 authenticate, and then all is refused that no ACL allows, except to --admin.
 docs/guide/security.md has the steps, and the configs for several listeners.
 
+--mirror-from keeps copies of another cluster's topics with equal offsets, which
+"millrace mirrors" lists and promotes. docs/guide/mirror-topics.md has the steps.
+
 --set and the file of --config take broker configs by Kafka's names
 (log.retention.ms, group.consumer.session.timeout.ms ...): those that "millrace
 configs describe broker ID --all" lists, and a few in other units
@@ -76,6 +81,9 @@ so is an unknown name. A flag wins over the file, --set over both.`,
 				return err
 			}
 			if err := flags.apply(&cfg, cmd.ErrOrStderr()); err != nil {
+				return err
+			}
+			if err := flags.mirror.Apply(&cfg.Mirror, cmd.Flags()); err != nil {
 				return err
 			}
 			if err := flags.registry.completeInBroker(flags.withRegistry, cmd.Flags()); err != nil {
@@ -118,6 +126,7 @@ func (flags *brokerFlags) register(f *pflag.FlagSet, cfg *broker.Config) {
 	f.BoolVar(&flags.withRegistry, "registry", false, "run a schema registry too")
 	flags.cluster.register(f, &cfg.Cluster)
 	flags.security.register(f)
+	flags.mirror.Register(f)
 	flags.registry.register(f, inBroker)
 }
 

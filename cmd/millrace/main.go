@@ -11,6 +11,7 @@
 //	millrace topics|groups|offsets|configs|logdirs|users ...
 //	millrace partitions list|reassign|balance|elect
 //	millrace brokers list|remove
+//	millrace mirrors list|promote|stop|resume
 //	millrace app status|topology|stores|query|snapshot|reset|rescale
 //	millrace acls list|add|remove|explain
 //	millrace topology diff OLD NEW
@@ -35,6 +36,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/admin"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/doctor"
+	"github.com/millrace/millrace/cmd/millrace/internal/links"
 	"github.com/millrace/millrace/cmd/millrace/internal/mirroring"
 	"github.com/millrace/millrace/cmd/millrace/internal/partitions"
 	"github.com/millrace/millrace/cmd/millrace/internal/perf"
@@ -64,7 +66,7 @@ func newRoot(f *cli.Flags) *cobra.Command {
 		newBroker(), newConsole(f), newRegistry(f), newConnect(f),
 		admin.NewTopics(f), admin.NewGroups(f), admin.NewTxns(f), admin.NewOffsets(f), admin.NewConfigs(f), admin.NewLogDirs(f), admin.NewApp(f, running.Commands(f)...),
 		mirroring.New(f),
-		partitions.New(f), partitions.NewBrokers(f),
+		partitions.New(f), partitions.NewBrokers(f), links.New(f),
 		topology.New(), acls.New(f), admin.NewUsers(f), admin.NewQuotas(f),
 		records.NewProduce(f), records.NewConsume(f), perf.New(f), doctor.New(f))
 	root.Long = `Stream processing in Go, with a Kafka-compatible broker.

@@ -84,6 +84,30 @@ func (s *Store) Delete(ctx context.Context, filters []acl.Filter) (deleted [][]a
 	return deleted, err
 }
 
+// Mirror adds the ACLs of a mirror's source that are within a scope. Of those that it has added earlier, it removes the
+// ones within the scope that the source has no more. ACLs that clients have created stay.
+func (s *Store) Mirror(ctx context.Context, source []acl.ACL, within func(acl.ACL) bool) (added, removed []acl.ACL, err error) {
+	err = s.meta.Change(ctx, func(m *meta.Image) (records []meta.Record, _ error) {
+		added, removed = nil, nil
+		wanted := make(map[acl.ACL]bool)
+		for _, a := range source {
+			r := recordOf(a)
+			if _, there := m.ACLs.Get(r.Key()); !there && !wanted[a] && within(a) {
+				r.Mirrored = true
+				records, added = append(records, r), append(added, a)
+			}
+			wanted[a] = true
+		}
+		for r := range m.ACLs.All() {
+			if a := aclOf(r); r.Mirrored && !wanted[a] && within(a) {
+				records, removed = append(records, meta.RemoveACL{ACL: r}), append(removed, a)
+			}
+		}
+		return records, nil
+	})
+	return added, removed, err
+}
+
 func aclOf(r meta.ACL) acl.ACL {
 	return acl.ACL{
 		Resource: acl.Resource{Type: acl.Type(r.Resource), Name: r.Name}, Pattern: r.Pattern,

@@ -102,7 +102,7 @@ func (c *Cleaner) each(ctx context.Context, fn func(p *topics.Partition, t *conf
 func (c *Cleaner) retain(ctx context.Context, now time.Time) {
 	c.each(ctx, func(p *topics.Partition, t *conf.Topic) {
 		p.Log.ExpireProducers(now)
-		if !t.Delete {
+		if !t.Delete || t.Mirror != "" { // a mirror topic deletes what its source has deleted
 			return
 		}
 		removed, err := p.Log.Retain(t.Retention(), p.Stable(), now)

@@ -32,6 +32,7 @@ var options = slices.Concat(
 	subscriptionOptions,
 	streamsOptions,
 	shareOptions,
+	mirrorOptions,
 )
 
 // basicOptions are those of topics by name, then those that only the broker has.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/broker/mirrors"
 )
 
 // A Topic has the configs that hold for a topic, its own and the broker's, by type. It never changes: a
@@ -33,6 +34,8 @@ type Topic struct {
 	TakesDeadLetters        bool // of share groups
 
 	LeaderThrottled, FollowerThrottled Throttled
+
+	Mirror mirrors.State // "": an ordinary topic
 
 	retentionMs       int64 // -1: no limit
 	retentionBytes    int64 // below 0: no limit
@@ -65,6 +68,7 @@ func (d *Defaults) ForTopic(set map[string]string) *Topic {
 	policy := Elements(v.string("cleanup.policy"))
 	t := &Topic{
 		Set:               set,
+		Mirror:            mirrors.State(set[mirrors.StateConfig]),
 		Compact:           slices.Contains(policy, "compact"),
 		Delete:            slices.Contains(policy, "delete"),
 		MaxCompactionLag:  v.duration("max.compaction.lag.ms"),

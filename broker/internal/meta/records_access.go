@@ -50,6 +50,8 @@ type ACL struct {
 	Host       string
 	Operation  kmsg.ACLOperation
 	Permission kmsg.ACLPermissionType
+
+	Mirrored bool // it was copied from the source of the mirror topics; no part of the key
 }
 
 // storedACL has the numbers of the protocol. kmsg would write names, and has none for the newest operation.
@@ -61,11 +63,12 @@ type storedACL struct {
 	Host       string `json:"host"`
 	Operation  int8   `json:"operation"`
 	Permission int8   `json:"permission"`
+	Mirrored   bool   `json:"mirrored,omitempty"`
 }
 
 // MarshalJSON writes the rule as the file has it.
 func (r ACL) MarshalJSON() ([]byte, error) {
-	return json.Marshal(storedACL{int8(r.Resource), int8(r.Pattern), r.Name, r.Principal, r.Host, int8(r.Operation), int8(r.Permission)})
+	return json.Marshal(storedACL{int8(r.Resource), int8(r.Pattern), r.Name, r.Principal, r.Host, int8(r.Operation), int8(r.Permission), r.Mirrored})
 }
 
 // UnmarshalJSON reads a rule of the file.
@@ -74,7 +77,7 @@ func (r *ACL) UnmarshalJSON(b []byte) error {
 	err := json.Unmarshal(b, &s)
 	*r = ACL{
 		kmsg.ACLResourceType(s.Resource), kmsg.ACLResourcePatternType(s.Pattern), s.Name,
-		s.Principal, s.Host, kmsg.ACLOperation(s.Operation), kmsg.ACLPermissionType(s.Permission),
+		s.Principal, s.Host, kmsg.ACLOperation(s.Operation), kmsg.ACLPermissionType(s.Permission), s.Mirrored,
 	}
 	return err
 }

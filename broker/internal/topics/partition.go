@@ -129,6 +129,9 @@ func (p *Partition) Append(batch *seglog.Batch) (seglog.Appended, error) {
 	if err := p.writable(); err != nil {
 		return seglog.Appended{}, err
 	}
+	if p.Topic.IsMirror() {
+		return seglog.Appended{}, ErrMirror
+	}
 	a, err := p.Log.AppendBatch(batch, p.Epoch, time.Now())
 	if err != nil {
 		return a, p.r.noteFault(err)
@@ -140,11 +143,12 @@ func (p *Partition) Append(batch *seglog.Batch) (seglog.Appended, error) {
 	return a, nil
 }
 
-// EndTransaction appends a marker, and returns the offset after it, or 0 if m.Before has kept it from that.
+// EndTransaction appends a marker, and returns the offset after it, or 0 if m.Before has kept it from that. A mirror
+// topic gets none: it has refused the transaction's records, and the offset is the source's.
 func (p *Partition) EndTransaction(m seglog.Marker) (end int64, err error) {
 	p.writing.RLock()
 	defer p.writing.RUnlock()
-	if err := p.writable(); err != nil {
+	if err := p.writable(); err != nil || p.Topic.IsMirror() {
 		return 0, err
 	}
 	a, ended, err := p.Log.EndTransaction(m, p.Epoch, time.Now())

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package conf
+
+import (
+	"maps"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/broker/internal/refusal"
+	"github.com/millrace/millrace/broker/mirrors"
+)
+
+// mirrorOptions are set on mirror topics, and on no others.
+var mirrorOptions = []Option{
+	{
+		Topic: mirrors.StateConfig, Type: typeStr, Unlisted: true,
+		allowed: []string{string(mirrors.Following), string(mirrors.Stopped), string(mirrors.Draining), string(mirrors.Promoting)},
+		Doc:     "What a mirror topic does: following, stopped, draining (it is promoted once it has all records) or promoting (at once).",
+	},
+	{Topic: mirrors.SourceConfig, Type: typeStr, Unlisted: true, Doc: "The ids of the cluster and the topic that a mirror topic copies. The broker sets it."},
+	{Topic: mirrors.ReasonConfig, Type: typeStr, Unlisted: true, Doc: "Why the broker has stopped a mirror topic. The broker sets it."},
+}
+
+// OfMirror reports whether only mirror topics have a config.
+func OfMirror(name string) bool { return strings.HasPrefix(name, "mirror.") }
+
+// ofSite reports whether a config of topics is about the brokers and disks of a cluster. A mirror topic has its own
+// value of it.
+func ofSite(name string) bool {
+	switch name {
+	case "min.insync.replicas", "unclean.leader.election.enable", "flush.messages", "flush.ms",
+		"leader.replication.throttled.replicas", "follower.replication.throttled.replicas":
+		return true
+	}
+	return false
+}
+
+// Mirrored returns the configs to set on a mirror topic that has old, given the description of its source. A value
+// that the source inherits from its brokers is set too if this broker has another one: after the promotion,
+// retention must not delete what the source would have kept. Values that this broker can't take are left out.
+func (d *Defaults) Mirrored(old map[string]string, source []kmsg.DescribeConfigsResponseResourceConfig) map[string]string {
+	set := make(map[string]string)
+	for name, value := range old {
+		if OfMirror(name) || ofSite(name) {
+			set[name] = value
+		}
+	}
+	for _, c := range source {
+		o := find(kmsg.ConfigResourceTypeTopic, c.Name)
+		if o == nil || o.Inert || OfMirror(c.Name) || ofSite(c.Name) || c.Value == nil || o.Check(c.Name, *c.Value) != nil {
+			continue
+		}
+		if here, _ := (&Layers{Defaults: d}).Value(o); c.Source == kmsg.ConfigSourceDynamicTopicConfig || *c.Value != here {
+			set[c.Name] = *c.Value
+		}
+	}
+	return set
+}
+
+// ClientChange returns the configs of a topic after a client has asked to change them from old to next. A mirror topic
+// stays one even if next lacks the configs that say so.
+func ClientChange(old, next map[string]string) (map[string]string, error) {
+	before, set := mirrors.State(old[mirrors.StateConfig]), make(map[string]string)
+	for name, value := range next {
+		switch was, ok := old[name]; {
+		case ok && was == value, before == "" && !OfMirror(name), ofSite(name):
+		case before == "":
+			return nil, refusal.New(ErrInvalid, "The topic is no mirror topic, and only the broker makes those: %s can't be set.", name)
+		case name != mirrors.StateConfig:
+			return nil, refusal.New(ErrInvalid, "A mirror topic has its source's configs: %s can't be set before the promotion.", name)
+		case before == mirrors.Promoting:
+			return nil, refusal.New(ErrInvalid, "The mirror topic is being promoted, which can't be undone.")
+		}
+	}
+	for name, value := range old {
+		if before != "" && !ofSite(name) {
+			set[name] = value
+		}
+	}
+	maps.Copy(set, next)
+	if state := strings.TrimSpace(set[mirrors.StateConfig]); state != "" {
+		set[mirrors.StateConfig] = state
+	}
+	if mirrors.State(set[mirrors.StateConfig]) != mirrors.Stopped {
+		delete(set, mirrors.ReasonConfig)
+	}
+	return set, nil
+}

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/broker/mirrors"
+)
+
+// nobody is the leader of a cursor that has no fetcher.
+const nobody = -1
+
+// A cursor is a partition that this broker leads, and its place in the source's log.
+type cursor struct {
+	*topics.Partition
+
+	// These are guarded by the manager's mu:
+	leader   int32 // at the source
+	failures int   // in a row
+	retry    time.Time
+	status   mirrors.Partition
+	sealed   bool // its transactions were aborted for the promotion
+
+	// These belong to the fetcher of leader, and without one to route:
+	id        [16]byte // of the source's topic
+	epoch     int32    // of the source's leader, who refuses the fetch once it has another
+	located   bool     // next is known
+	next      int64    // the offset to fetch
+	comparing bool     // next is the last offset that the log has already
+	draining  bool     // the topic was when the last fetch was sent
+}
+
+// cursorLocked returns the cursor of a partition, which it makes if there is none.
+func (m *Manager) cursorLocked(p *topics.Partition) *cursor {
+	if m.cursors[p] == nil {
+		m.cursors[p] = &cursor{Partition: p, leader: nobody, status: mirrors.Partition{SourceEnd: -1}}
+	}
+	return m.cursors[p]
+}
+
+// aim returns the partition's leader at the source, and has the cursor begin anew with it.
+func (c *cursor) aim(source *catalog) (leader int32, err error) {
+	t, err := source.sourceOf(c.Topic)
+	if err != nil {
+		return nobody, err
+	}
+	for i := range t.Partitions {
+		if p := &t.Partitions[i]; p.Partition == c.Index && p.Leader >= 0 {
+			c.id, c.epoch, c.located = t.TopicID, p.LeaderEpoch, false
+			return p.Leader, nil
+		}
+	}
+	return nobody, fmt.Errorf("partition %d has no leader at the source", c.Index)
+}
+
+// begin places the cursor in a log of the source that has the offsets from start to end.
+func (c *cursor) begin(start, end int64) error {
+	own := c.Log.LogEndOffset()
+	if end < own {
+		return fmt.Errorf("%w: its partition %d ends at offset %d, the mirror's at %d", errDiverged, c.Index, end, own)
+	}
+	c.located, c.next = true, max(own, start)
+	if c.comparing = own > max(start, c.Log.LogStartOffset()); c.comparing {
+		c.next--
+	}
+	return nil
+}
+
+// apply appends the batches of an answer, and deletes the records that the source has deleted. empty is that of
+// [answersOf].
+func (m *Manager) apply(ctx context.Context, c *cursor, p *kmsg.FetchResponseTopicPartition, empty bool) (err error) {
+	if p.ErrorCode != 0 {
+		return fmt.Errorf("fetch partition %d from the source: %w", c.Index, kerr.ErrorForCode(p.ErrorCode))
+	}
+	batches := p.RecordBatches
+	// No batch will come for offsets that were deleted, or compacted away at the end of the log.
+	void := len(batches) == 0 && (p.LogStartOffset == p.HighWatermark || empty && c.Topic.Config().Compact)
+	if c.comparing {
+		if batches, err = c.compare(batches); err != nil || c.comparing && !void {
+			return err
+		}
+		c.comparing = false
+	}
+	if err := m.skipDeleted(ctx, c, batches, p.LogStartOffset, void); err != nil {
+		return err
+	}
+	if void && p.HighWatermark > c.Log.LogEndOffset() {
+		batches = c.Log.Filler(p.HighWatermark)
+	}
+	if err := m.append(ctx, c, batches); err != nil {
+		return err
+	}
+	c.next = max(c.next, c.Log.LogEndOffset())
+	if start := min(p.LogStartOffset, c.HighWatermark()); start > c.Log.LogStartOffset() {
+		_, err = c.DeleteRecords(start)
+	}
+	return err
+}
+
+// compare checks that batches begin with the last one of the log, and returns the others. If there is no whole batch,
+// the cursor goes on comparing.
+func (c *cursor) compare(batches []byte) (rest []byte, err error) {
+	h, ok, err := seglog.FirstBatch(batches)
+	if !ok {
+		return nil, err
+	}
+	if h.BaseOffset > c.next { // the source has compacted it away
+		c.comparing = false
+		return batches, nil
+	}
+	same, err := c.Log.EndsWith(batches, h)
+	if err == nil && !same {
+		err = fmt.Errorf("%w: its partition %d has other records at offset %d than the mirror", errDiverged, c.Index, c.next)
+	}
+	c.comparing = err != nil
+	return batches[h.Length:], err
+}
+
+func (m *Manager) append(ctx context.Context, c *cursor, batches []byte) error {
+	if len(batches) == 0 {
+		return nil
+	}
+	n, err := c.Mirror(batches)
+	if err != nil {
+		return err
+	}
+	m.copied.Add(int64(n))
+	return c.Flush(ctx, c.Log.LogEndOffset())
+}
+
+// skipDeleted prepares for batches, or a void, of a source that has deleted records before they were copied: its log
+// begins at start. The markers of open transactions may be among those. So the transactions are aborted at the skipped
+// offsets, and all of it is deleted as soon as the log has passed start.
+func (m *Manager) skipDeleted(ctx context.Context, c *cursor, batches []byte, start int64, void bool) error {
+	from, to := c.Log.LogEndOffset(), start
+	if from == 0 || to <= from {
+		return nil
+	}
+	if !void {
+		h, ok, err := seglog.FirstBatch(batches)
+		if to = min(to, h.BaseOffset); !ok || to <= from {
+			return err
+		}
+	}
+	if open := len(c.Log.OpenTransactions()); int64(open) > to-from {
+		return fmt.Errorf("%w: its partition %d has deleted offsets %d to %d, which may have ended transactions", errDiverged, c.Index, from, to-1)
+	}
+	if err := c.AbortMirrored(ctx); err != nil {
+		return err
+	}
+	m.missed.Add(to - from)
+	m.log.Warn("the source has deleted records before they were mirrored", "topic", c.Topic.Name, "partition", c.Index, "from", from, "to", to)
+	return nil
+}

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/broker/mirrors"
+)
+
+const (
+	partitionBytes = 4 << 20
+	responseBytes  = 16 << 20
+	fetchWait      = 500 * time.Millisecond
+
+	earliest, latest = -2, -1 // timestamps of ListOffsets
+)
+
+// A place is a partition in an answer, which has either the name of the topic or its id.
+type place struct {
+	topic string
+	id    [16]byte
+	index int32
+}
+
+// fetchFrom copies the partitions that one broker of the source leads, until it has none or ctx ends.
+func (m *Manager) fetchFrom(ctx context.Context, leader int32) {
+	source := m.source.Broker(int(leader))
+	for cursors := m.cursorsOf(leader); len(cursors) > 0 && ctx.Err() == nil; cursors = m.cursorsOf(leader) {
+		call, cancel := context.WithTimeout(ctx, callTimeout)
+		if fresh := slices.DeleteFunc(slices.Clone(cursors), func(c *cursor) bool { return c.located }); len(fresh) > 0 {
+			m.locate(call, source, fresh)
+		} else {
+			m.fetch(call, source, cursors)
+		}
+		cancel()
+	}
+}
+
+// cursorsOf returns the cursors of a fetcher, by topic. If there are none, the fetcher must end.
+func (m *Manager) cursorsOf(leader int32) (cursors []*cursor) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, c := range m.cursors {
+		switch {
+		case c.leader != leader:
+		case c.Gone() != nil || !c.Topic.Config().Mirror.Copies():
+			c.leader, c.status.DoneWith = nobody, ""
+		default:
+			cursors = append(cursors, c)
+		}
+	}
+	m.fetching[leader] = len(cursors) > 0
+	slices.SortFunc(cursors, func(a, b *cursor) int {
+		return cmp.Or(cmp.Compare(a.Topic.Name, b.Topic.Name), cmp.Compare(a.Index, b.Index))
+	})
+	return cursors
+}
+
+// locate asks where the source's logs begin and end.
+func (m *Manager) locate(ctx context.Context, source *kgo.Broker, cursors []*cursor) {
+	starts, err := listOffsets(ctx, source, cursors, earliest)
+	var ends map[place]kmsg.ListOffsetsResponseTopicPartition
+	if err == nil {
+		ends, err = listOffsets(ctx, source, cursors, latest)
+	}
+	for _, c := range cursors {
+		start, hasStart := starts[place{topic: c.Topic.Name, index: c.Index}]
+		end, hasEnd := ends[place{topic: c.Topic.Name, index: c.Index}]
+		err := cmp.Or(err, kerr.ErrorForCode(start.ErrorCode), kerr.ErrorForCode(end.ErrorCode))
+		if err == nil && (!hasStart || !hasEnd || start.Offset < 0 || end.Offset < 0) {
+			err = errors.New("the source does not tell where its log begins and ends")
+		}
+		if err == nil {
+			err = c.begin(start.Offset, end.Offset)
+		}
+		if err != nil {
+			m.release(ctx, c, err)
+		}
+	}
+}
+
+func listOffsets(ctx context.Context, source *kgo.Broker, cursors []*cursor, at int64) (map[place]kmsg.ListOffsetsResponseTopicPartition, error) {
+	req := kmsg.NewPtrListOffsetsRequest()
+	for i, c := range cursors {
+		if i == 0 || c.Topic != cursors[i-1].Topic {
+			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: c.Topic.Name})
+		}
+		p, t := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
+		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = c.Index, c.epoch, at
+		t.Partitions = append(t.Partitions, p)
+	}
+	resp, err := req.RequestWith(ctx, source)
+	if err != nil {
+		return nil, fmt.Errorf("list the source's offsets: %w", err)
+	}
+	found := make(map[place]kmsg.ListOffsetsResponseTopicPartition)
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			found[place{topic: t.Topic, index: p.Partition}] = p
+		}
+	}
+	return found, nil
+}
+
+// fetch asks for the next batches of all cursors, and appends them. Partitions that need an fsync are written side by
+// side.
+func (m *Manager) fetch(ctx context.Context, source *kgo.Broker, cursors []*cursor) {
+	resp, err := fetchRequest(cursors).RequestWith(ctx, source)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		for _, c := range cursors {
+			m.release(ctx, c, fmt.Errorf("fetch from the source: %w", err))
+		}
+		return
+	}
+	answers, empty := answersOf(resp)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for _, c := range cursors {
+		p := cmp.Or(answers[place{topic: c.Topic.Name, index: c.Index}], answers[place{id: c.id, index: c.Index}])
+		switch {
+		case p == nil: // the source throttles
+		case len(p.RecordBatches) > 0 && c.FlushIsDue():
+			wg.Go(func() { m.take(ctx, c, p, empty) })
+		default:
+			m.take(ctx, c, p, empty)
+		}
+	}
+}
+
+// fetchRequest begins at any cursor: an answer that is full must not leave out the same ones each time.
+func fetchRequest(cursors []*cursor) *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, responseBytes, int32(fetchWait.Milliseconds())
+	first := rand.N(len(cursors))
+	for _, c := range slices.Concat(cursors[first:], cursors[:first]) {
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != c.Topic.Name {
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: c.Topic.Name, TopicID: c.id})
+		}
+		p, t := kmsg.NewFetchRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
+		p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = c.Index, c.epoch, c.next, partitionBytes
+		t.Partitions = append(t.Partitions, p)
+		c.draining = c.Topic.Config().Mirror == mirrors.Draining
+	}
+	return req
+}
+
+// answersOf returns the partitions of an answer, and whether it is without batches though it had room for some.
+func answersOf(resp *kmsg.FetchResponse) (answers map[place]*kmsg.FetchResponseTopicPartition, empty bool) {
+	answers, empty = make(map[place]*kmsg.FetchResponseTopicPartition), resp.ThrottleMillis == 0
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			answers[place{t.Topic, t.TopicID, p.Partition}], empty = p, empty && len(p.RecordBatches) == 0
+		}
+	}
+	return answers, empty
+}
+
+// take applies the answer for one partition, and notes how far it is.
+func (m *Manager) take(ctx context.Context, c *cursor, p *kmsg.FetchResponseTopicPartition, empty bool) {
+	if err := m.apply(context.WithoutCancel(ctx), c, p, empty); err != nil {
+		m.release(ctx, c, err)
+		return
+	}
+	status := mirrors.Partition{SourceEnd: p.HighWatermark, Contact: time.Now()}
+	if c.draining && !c.comparing && c.Log.LogEndOffset() >= p.HighWatermark {
+		if open := c.Log.OpenTransactions(); len(open) > 0 {
+			status.Problem = fmt.Sprintf("partition %d waits for the end of the transaction at offset %d", c.Index, open[0].First)
+		} else {
+			status.DoneWith = mirrors.Draining
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c.status, c.failures = status, 0
+}

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirror
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/broker/mirrors"
+)
+
+// errDiverged says that the source's log does not continue the mirror's. It stops the topic.
+var errDiverged = errors.New("the source has diverged")
+
+// A catalog has topics of the source.
+type catalog struct {
+	cluster string
+	topics  map[string]*kmsg.MetadataResponseTopic
+}
+
+// lookUp asks the source for the named topics, or without names for all.
+func (m *Manager) lookUp(ctx context.Context, names []string) (*catalog, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, name := range names {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := req.RequestWith(ctx, m.source)
+	if err != nil {
+		return nil, fmt.Errorf("reach the source: %w", err)
+	}
+	c := &catalog{topics: make(map[string]*kmsg.MetadataResponseTopic)}
+	if resp.ClusterID != nil {
+		c.cluster = *resp.ClusterID
+	}
+	if c.cluster == m.cfg.Topics.ClusterID {
+		return nil, fmt.Errorf("the source has the id of this cluster, %s: a cluster can't mirror itself", c.cluster)
+	}
+	for i := range resp.Topics {
+		if t := &resp.Topics[i]; t.Topic != nil {
+			c.topics[*t.Topic] = t
+		}
+	}
+	return c, nil
+}
+
+// origin returns the [mirrors.SourceConfig] of a copy of t.
+func (c *catalog) origin(t *kmsg.MetadataResponseTopic) string {
+	return c.cluster + "/" + base64.RawURLEncoding.EncodeToString(t.TopicID[:])
+}
+
+// sourceOf returns the topic that t is a copy of.
+func (c *catalog) sourceOf(t *topics.Topic) (*kmsg.MetadataResponseTopic, error) {
+	origin, found := t.Config().Set[mirrors.SourceConfig], c.topics[t.Name]
+	switch {
+	case !strings.HasPrefix(origin, c.cluster+"/"):
+		return nil, fmt.Errorf("the source is cluster %s, but the topic is a copy of %s", c.cluster, origin)
+	case found == nil || found.ErrorCode == kerr.UnknownTopicOrPartition.Code:
+		return nil, errors.New("the source has no such topic")
+	case found.ErrorCode != 0:
+		return nil, kerr.ErrorForCode(found.ErrorCode)
+	case origin != c.origin(found) && !strings.HasSuffix(origin, noTopicID):
+		return nil, fmt.Errorf("%w: its topic was deleted and created anew", errDiverged)
+	}
+	return found, nil
+}
+
+// noTopicID ends the origin of a topic that was copied from a Kafka without topic ids. It may get one by an upgrade.
+const noTopicID = "/AAAAAAAAAAAAAAAAAAAAAA"
+
+// route hands the cursors that have no fetcher to those of their leaders at the source. It starts fetchers in wg.
+func (m *Manager) route(ctx context.Context, wg *sync.WaitGroup) {
+	idle, wanted := m.idleCursors(), make(map[string]bool)
+	for _, c := range idle {
+		wanted[c.Topic.Name] = true
+	}
+	if len(idle) == 0 {
+		return
+	}
+	call, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	found, failed := m.lookUp(call, slices.Collect(maps.Keys(wanted)))
+	for _, c := range idle {
+		leader, err := int32(nobody), failed
+		if err == nil {
+			leader, err = c.aim(found)
+		}
+		if err != nil {
+			m.release(ctx, c, err)
+		} else if m.assign(c, leader) {
+			wg.Go(func() { m.fetchFrom(ctx, leader) })
+		}
+	}
+}
+
+// idleCursors returns the cursors that are due to look for a leader.
+func (m *Manager) idleCursors() (idle []*cursor) {
+	copying, now := m.topicsIn(mirrors.State.Copies), time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, t := range copying {
+		for _, p := range t.Partitions() {
+			if !p.Leads() {
+				continue
+			}
+			if c := m.cursorLocked(p); c.leader == nobody && !now.Before(c.retry) {
+				idle = append(idle, c)
+			}
+		}
+	}
+	return idle
+}
+
+// assign gives a cursor to the fetcher of a leader, and reports whether that is yet to be started.
+func (m *Manager) assign(c *cursor, leader int32) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	runs := m.fetching[leader]
+	c.leader, m.fetching[leader] = leader, true
+	return !runs
+}
+
+// release takes a cursor from its fetcher after an error. Errors are usual while a leader changes, so only one that
+// lasts is logged.
+func (m *Manager) release(ctx context.Context, c *cursor, err error) {
+	const lasting = 3
+	if errors.Is(err, errDiverged) {
+		m.stop(ctx, c.Topic, err)
+	}
+	m.mu.Lock()
+	c.leader, c.status.DoneWith, c.status.Problem = nobody, "", err.Error()
+	c.retry = time.Now().Add(min(time.Duration(c.failures)*tick, retryPause))
+	c.failures++
+	warn := c.failures == lasting
+	m.mu.Unlock()
+	if warn && ctx.Err() == nil {
+		m.log.Warn("a mirror topic can't follow its source", "topic", c.Topic.Name, "partition", c.Index, "err", err)
+	}
+}

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package seglog
+
+import (
+	"encoding/binary"
+	"fmt"
+	"time"
+)
+
+// foreignProducer is set in the producer ids of mirrored batches. This broker's ids are far below it. Else a producer
+// that has got the same id here would be fenced, or its first batches be dropped as duplicates.
+const foreignProducer = 1 << 62
+
+// Mirror appends the batches of a fetch from another cluster with their offsets, and ignores one that is cut off at the
+// end. In place, it gives them the leader epoch epoch and marks their producer ids as foreign. It returns the bytes and
+// the records of the whole batches. Errors: those of [Log.Replicate], and [ErrUnsupportedMagic].
+func (l *Log) Mirror(data []byte, epoch int32, now time.Time) (bytes int, records int64, err error) {
+	for {
+		h, ok, err := FirstBatch(data[bytes:])
+		if err != nil && bytes == 0 {
+			return 0, 0, fmt.Errorf("mirror at offset %d: %w", l.end.Load(), err)
+		}
+		if !ok { // an error comes again when its batch is the first
+			return bytes, records, l.Replicate(data[:bytes], epoch, now)
+		}
+		adopt(data[bytes:bytes+h.Length], &h, epoch)
+		bytes, records = bytes+h.Length, records+int64(h.Records)
+	}
+}
+
+// FirstBatch returns the header of the batch at the start of data, and whether that batch is whole and sound.
+func FirstBatch(data []byte) (h Header, ok bool, err error) {
+	if len(data) < lengthEnd || int64(int32(binary.BigEndian.Uint32(data[8:]))) > int64(len(data)-lengthEnd) {
+		return h, false, nil
+	}
+	if h, err = ParseHeader(data); err == nil {
+		err = checkCRC(data, &h)
+	}
+	return h, err == nil, err
+}
+
+// adopt makes a batch of another cluster one of this log.
+func adopt(batch []byte, h *Header, epoch int32) {
+	if h.LeaderEpoch = epoch; h.ProducerID < 0 {
+		binary.BigEndian.PutUint32(batch[epochAt:], uint32(epoch))
+		return
+	}
+	h.ProducerID |= foreignProducer
+	putHeader(batch, h)
+}
+
+// EndsWith reports whether the log's last batch may be a copy of the batch at the start of data, which [FirstBatch] has
+// accepted as h. Compactions on either side may have thinned it out or removed it.
+func (l *Log) EndsWith(data []byte, h Header) (bool, error) {
+	end := l.end.Load()
+	if h.NextOffset() != end {
+		return false, nil
+	}
+	last, err := l.Read(end-1, 0, end, true)
+	if err != nil || len(last.Data) == 0 {
+		return true, err
+	}
+	own, err := ParseHeader(last.Data)
+	if err != nil || own.Records == 0 || h.Records == 0 {
+		return true, err
+	}
+	adopt(data[:h.Length], &h, own.LeaderEpoch)
+	switch {
+	case own.BaseOffset != h.BaseOffset, own.ProducerID != h.ProducerID, own.BaseSequence != h.BaseSequence, own.Control() != h.Control():
+		return false, nil
+	case own.Control(): // see tellFirst
+		ours, _ := ParseMarker(&own, last.Data)
+		theirs, _ := ParseMarker(&h, data[:h.Length])
+		return ours == theirs, nil
+	default:
+		return own.CRC == h.CRC || own.compacted() || h.compacted(), nil
+	}
+}
+
+// compacted reports whether a compaction has written the batch anew.
+func (h *Header) compacted() bool { return h.Records <= h.LastOffsetDelta || h.HasDeleteHorizon() }
+
+// AbortOpen appends an abort marker for each open transaction.
+func (l *Log) AbortOpen(epoch int32, now time.Time) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, o := range l.producers.open() {
+		m := Marker{ProducerID: o.ProducerID, ProducerEpoch: o.ProducerEpoch}
+		if _, err := l.appendMarker(&m, o.First, epoch, now); err != nil {
+			return fmt.Errorf("abort the transaction at offset %d: %w", o.First, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package topics
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/broker/internal/refusal"
+)
+
+// ErrMirror refuses what would make a mirror topic differ from its source.
+var ErrMirror = refusal.New(kerr.PolicyViolation, "The topic is a mirror of another cluster's, and can only be read until it is promoted.")
+
+// ErrNotCopying says that a topic takes no batches of a source, or no more.
+var ErrNotCopying = errors.New("the topic does not copy a source")
+
+// IsMirror reports whether the topic copies another cluster's, or has and is not promoted yet.
+func (t *Topic) IsMirror() bool { return t.Config().Mirror != "" }
+
+// Mirror has the leader append batches of the topic's source: see [seglog.Log.Mirror]. The caller flushes them.
+func (p *Partition) Mirror(batches []byte) (bytes int, err error) {
+	p.writing.RLock()
+	defer p.writing.RUnlock()
+	if err := p.writable(); err != nil {
+		return 0, err
+	}
+	if !p.Topic.Config().Mirror.Copies() {
+		return 0, ErrNotCopying
+	}
+	bytes, records, err := p.Log.Mirror(batches, p.Epoch, time.Now())
+	if p.took(p.Log.LogEndOffset()); err != nil {
+		return 0, p.r.noteFault(err)
+	}
+	p.Topic.Metrics.Appended(bytes, records)
+	return bytes, nil
+}
+
+// AbortMirrored has the leader of a mirror topic abort the open transactions, whose markers will never come, and
+// secures the log. If the topic has stopped copying before the call, no batch of the source follows the markers.
+func (p *Partition) AbortMirrored(ctx context.Context) error {
+	if err := p.abortMirrored(); err != nil {
+		return err
+	}
+	return p.Secure(ctx, p.Log.LogEndOffset())
+}
+
+func (p *Partition) abortMirrored() error {
+	p.writing.Lock()
+	defer p.writing.Unlock()
+	if err := p.writable(); err != nil || !p.Topic.IsMirror() {
+		return err
+	}
+	err := p.Log.AbortOpen(p.Epoch, time.Now())
+	p.took(p.Log.LogEndOffset())
+	return p.r.noteFault(err)
+}

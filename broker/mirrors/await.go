@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirrors
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const pollEvery = 200 * time.Millisecond
+
+// AwaitPromotion blocks until none of the topics is a mirror topic any more, after [Set] has made them Draining or
+// Promoting. It fails if one of them stops or follows instead. If ctx ends first, the promotion goes on, and the error
+// says what it waits for.
+func AwaitPromotion(ctx context.Context, cl *kgo.Client, topics ...string) error {
+	const settled = 10 // polls after which all brokers know of the state that was set
+	var waits error
+	for poll := 0; len(topics) > 0; poll++ {
+		left, err := List(ctx, cl, topics...)
+		switch {
+		case ctx.Err() != nil:
+		case err != nil:
+			waits = err
+		case len(left) == 0:
+			return nil
+		default:
+			waits = describe(&left[0])
+		}
+		for _, t := range left {
+			if poll >= settled && (t.State == Stopped || t.State == Following) {
+				return describe(&t)
+			}
+		}
+		select {
+		case <-time.After(pollEvery):
+		case <-ctx.Done():
+			if waits == nil {
+				return ctx.Err()
+			}
+			return fmt.Errorf("%w: %w", waits, ctx.Err())
+		}
+	}
+	return nil
+}
+
+func describe(t *Topic) error {
+	lag := "the source has not answered"
+	if t.Lag() >= 0 {
+		lag = fmt.Sprint("its lag is ", t.Lag())
+	}
+	return fmt.Errorf("topic %s is %s: %s", t.Name, t.State, cmp.Or(t.Problem(), lag))
+}

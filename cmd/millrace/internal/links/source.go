@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package links
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/access"
+)
+
+const (
+	prefix      = "mirror-"
+	envPassword = "MILLRACE_MIRROR_PASSWORD" //nolint:gosec // the name of a variable
+)
+
+// Source has the flags of a broker that name the source of its mirror topics. It never takes the credentials that other
+// commands have from the environment: those are for this cluster.
+type Source struct {
+	mirror       broker.Mirror
+	from         string
+	acls         bool
+	tls          access.TLS
+	login        access.SASL
+	passwordFile string
+	tokens       access.Tokens
+}
+
+// Register adds the flags to f.
+func (s *Source) Register(f *pflag.FlagSet) {
+	s.tls.Of = prefix
+	f.StringVar(&s.from, prefix+"from", "", "`host:port,...` of a cluster whose topics are copied with equal offsets")
+	f.StringVar(&s.mirror.Topics, prefix+"topics", "", "`regexp` for the whole names of the topics to copy (default: all)")
+	f.StringVar(&s.mirror.Groups, prefix+"groups", "", "`regexp` for the whole names of the groups whose offsets are copied (default: all)")
+	f.BoolVar(&s.acls, prefix+"acls", true, "copy the source's ACLs, if this broker has ACLs")
+	f.DurationVar(&s.mirror.Interval, prefix+"interval", 0, "time between two looks at the source's topics, configs, ACLs and groups (default 5s)")
+	f.BoolVar(&s.tls.On, prefix+"tls", false, "connect to the source by TLS; implied by the other flags of its TLS")
+	f.StringVar(&s.tls.CA, prefix+"ca", "", "`file` of certificates (PEM) that the source's are checked by (default: the system's)")
+	f.StringVar(&s.tls.Cert, prefix+"cert", "", "`file` of the certificate (PEM) to show to the source")
+	f.StringVar(&s.tls.Key, prefix+"key", "", "`file` of its private key (PEM)")
+	f.StringVar(&s.login.Mechanism, prefix+"sasl-mechanism", "", access.Mechanisms+" (default PLAIN if there is a user)")
+	f.StringVar(&s.login.User, prefix+"user", "", "user at the source")
+	f.StringVar(&s.passwordFile, prefix+"password-file", "", "`file` with the user's password (default: $"+envPassword+")")
+	f.StringVar(&s.tokens.File, prefix+"token-file", "", "`file` with the token of OAUTHBEARER, read for each login")
+	f.StringVar(&s.tokens.URL, prefix+"token-url", "", "`URL` at which an OAuth provider gives tokens, for the client id --mirror-user and its password")
+	f.StringVar(&s.tokens.Scope, prefix+"token-scope", "", "`scopes` to ask for at --mirror-token-url")
+}
+
+// Apply sets m by the flags, which f has parsed.
+func (s *Source) Apply(m *broker.Mirror, f *pflag.FlagSet) (err error) {
+	if s.mirror.From = access.Addresses(s.from); len(s.mirror.From) == 0 {
+		f.Visit(func(given *pflag.Flag) {
+			if strings.HasPrefix(given.Name, prefix) {
+				err = cli.Usagef("--%s needs an address in --%sfrom", given.Name, prefix)
+			}
+		})
+		return err
+	}
+	security, err := s.tls.Config()
+	if err != nil {
+		return cli.Usagef("%v", err)
+	}
+	mechanism, err := s.mechanism()
+	if err != nil {
+		return cli.Usagef("%v", err)
+	}
+	*m = s.mirror
+	m.SkipACLs = !s.acls
+	if security != nil {
+		m.ClientOptions = append(m.ClientOptions, kgo.DialTLSConfig(security))
+	}
+	if mechanism != nil {
+		m.ClientOptions = append(m.ClientOptions, kgo.SASL(mechanism))
+	}
+	return nil
+}
+
+// mechanism returns nil if the flags ask for no login.
+func (s *Source) mechanism() (_ sasl.Mechanism, err error) {
+	login := s.login
+	if login.Password, err = s.password(); err != nil {
+		return nil, fmt.Errorf("--%spassword-file: %w", prefix, err)
+	}
+	switch login, err = s.tokens.Complete(login, s.tls.CA); {
+	case err != nil:
+		return nil, errors.New(strings.ReplaceAll(err.Error(), "--", "--"+prefix))
+	case login.Mechanism != "OAUTHBEARER" && (login.Mechanism != "" || s.passwordFile != "") && (login.User == "" || login.Password == ""):
+		return nil, fmt.Errorf("a login at the source needs --%suser, and --%[1]spassword-file or $%s", prefix, envPassword)
+	}
+	return login.Client()
+}
+
+func (s *Source) password() (string, error) {
+	if s.passwordFile == "" {
+		return os.Getenv(envPassword), nil
+	}
+	file, err := os.Open(s.passwordFile)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	return cli.ReadPassword(file, os.Stderr)
+}
