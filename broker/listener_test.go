@@ -129,14 +129,14 @@ func TestAPublicListenerWithoutAuthenticationSaysSo(t *testing.T) {
 	ca := securetest.NewCA(t)
 	cert := ca.Issue(t, "localhost").StoreFile
 	for l, want := range map[broker.Listener]int{
-		{Addr: "127.0.0.1:1"}:                       0,
-		{Addr: "[::1]:1", Advertise: "localhost:1"}: 0,
-		{Addr: ":1"}:          1,
-		{Addr: "192.0.2.1:1"}: 1,
-		{Addr: "127.0.0.1:1", Advertise: "broker.test:1"}:                                       1,
-		{Addr: ":1", SASL: &broker.SASL{}}:                                                      0,
-		{Addr: ":1", TLS: &broker.TLS{Cert: cert}}:                                              1,
-		{Addr: ":1", TLS: &broker.TLS{Cert: cert, ClientCA: ca.File}}:                           0,
+		{Addr: "127.0.0.1:1"}:                                         0,
+		{Addr: "[::1]:1", Advertise: "localhost:1"}:                   0,
+		{Addr: ":1"}:                                                  1,
+		{Addr: "192.0.2.1:1"}:                                         1,
+		{Addr: "127.0.0.1:1", Advertise: "broker.test:1"}:             1,
+		{Addr: ":1", SASL: &broker.SASL{}}:                            0,
+		{Addr: ":1", TLS: &broker.TLS{Cert: cert}}:                    1,
+		{Addr: ":1", TLS: &broker.TLS{Cert: cert, ClientCA: ca.File}}: 0,
 		{Addr: ":1", TLS: &broker.TLS{Cert: cert, ClientCA: ca.File, ClientCertOptional: true}}: 1,
 	} {
 		g := openGated(t, broker.Config{Listeners: []broker.Listener{l}})

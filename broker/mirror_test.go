@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -332,6 +333,30 @@ func TestBrokersThatMirrorEachOtherMakeNoLoop(t *testing.T) {
 	})
 }
 
+func TestMirrorTellsItsLagAndLastContact(t *testing.T) {
+	withMirror(t, func(t *testing.T, east, west *lone) {
+		reg := prometheus.NewRegistry()
+		west.stop()
+		west.cfg.Metrics = reg
+		west.start()
+		mustProduce(east.conn(), "t", "a")
+		awaitLog(t, west.conn(), "0:a end 1")
+		west.SetFollower("t", 0, 2, 1) // which holds the high watermark back
+		mustProduce(east.conn(), "t", "b", "c")
+		awaitMirrors(t, west.client(), "t following 2")
+		west.s.must(mirrors.Set(t.Context(), west.client(), "t", mirrors.Draining))
+		awaitMirrors(t, west.client(), "t draining 2 partition 0 waits for its replicas")
+		east.stop()
+		gone := time.Now().Unix()
+		time.Sleep(time.Minute)
+		s := scrapeOf(t, reg)
+		lag, contact := s.value("mirror_lag_records", "topic", "t"), s.value("mirror_last_contact_timestamp_seconds", "topic", "t")
+		if lag != 2 || int64(contact) > gone || int64(contact) < gone-1 {
+			t.Errorf("lag %v, last contact %v; want 2, %v", lag, contact, gone)
+		}
+	})
+}
+
 func TestMirrorEqualsItsSourceAfterCrashesOfBoth(t *testing.T) {
 	for seed := range uint64(3) {
 		withMirror(t, func(t *testing.T, east, west *lone) {
@@ -352,12 +377,30 @@ func TestMirrorEqualsItsSourceAfterCrashesOfBoth(t *testing.T) {
 	}
 }
 
+func TestMirrorFollowsTheLeadersOfTheSource(t *testing.T) {
+	inCluster(t, func(t *testing.T, s *site) {
+		s.create("t", nil, []int32{1, 2, 3})
+		west := s.lone("west", func(cfg *broker.Config) { cfg.Mirror = s.mirrorOf("b1", "west") })
+		for id, want := range []string{"0:a end 1", "0:a 1:a end 2", "0:a 1:a 2:a end 3"} {
+			s.crash(int32(id + 1))
+			time.Sleep(30 * time.Second)
+			s.must(s.client().ProduceSync(t.Context(), records("t", []string{"a"})...).FirstErr())
+			awaitLog(t, west.conn(), want)
+			s.start(int32(id + 1))
+			time.Sleep(5 * time.Second)
+		}
+	})
+}
+
 func TestAClusterMirrorsAndIsPromotedThroughFailovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, 3)
 		east := s.lone("east", nil)
 		mustCreate(east.conn(), "t", 3)
 		s.tune = func(id int32, cfg *broker.Config) { cfg.Mirror = s.mirrorOf("east", hostOf(id)) }
+		mustProduce(east.conn(), "t", "deleted", "too")
+		_, err := east.admin().DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: 2}}})
+		s.must(err)
 		s.start(1, 2, 3)
 		for id := range int32(3) {
 			for p := range int32(3) {
@@ -380,7 +423,7 @@ func TestAClusterMirrorsAndIsPromotedThroughFailovers(t *testing.T) {
 		s.crash(1)
 		s.must(mirrors.AwaitPromotion(t.Context(), s.client(), "t"))
 		s.must(s.client().ProduceSync(t.Context(), records("t", []string{"new"})...).FirstErr())
-		for p, want := range []string{"0:0 1:1 2:2 3:open 4:ABORT 5:new end 6", "0:0 1:1 2:2 end 3", "0:0 1:1 2:2 end 3"} {
+		for p, want := range []string{"2:0 3:1 4:2 5:open 6:ABORT 7:new end 8", "0:0 1:1 2:2 end 3", "0:0 1:1 2:2 end 3"} {
 			if got := []string{logOf(s.at(2), "t", int32(p)), logOf(s.at(3), "t", int32(p))}; !slices.Contains(got, want) {
 				t.Errorf("partition %d: %q, want %q", p, got, want)
 			}

@@ -321,7 +321,7 @@ func (b *Broker) report(w *appending, r *request) {
 	level := b.log.Debug
 	if isStorage(w.resp.ErrorCode) {
 		level = b.log.Error
-	} else if w.check != nil && len(w.resp.ErrorRecords) > 0 { // many clients hide the reason
+	} else if w.check != nil && len(w.resp.ErrorRecords) > 0 || errors.Is(w.err, topics.ErrMirror) { // many clients hide the reason
 		level = b.log.Warn
 	}
 	level("produce", "topic", w.part.Topic.Name, "partition", w.part.Index,

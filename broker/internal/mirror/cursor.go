@@ -35,6 +35,7 @@ type cursor struct {
 	located   bool     // next is known
 	next      int64    // the offset to fetch
 	comparing bool     // next is the last offset that the log has already
+	emptyAt   int64    // the high watermark of the last answer if that was empty, else -1
 	draining  bool     // the topic was when the last fetch was sent
 }
 
@@ -67,7 +68,7 @@ func (c *cursor) begin(start, end int64) error {
 	if end < own {
 		return fmt.Errorf("%w: its partition %d ends at offset %d, the mirror's at %d", errDiverged, c.Index, end, own)
 	}
-	c.located, c.next = true, max(own, start)
+	c.located, c.next, c.emptyAt = true, max(own, start), -1
 	if c.comparing = own > max(start, c.Log.LogStartOffset()); c.comparing {
 		c.next--
 	}
@@ -80,9 +81,7 @@ func (m *Manager) apply(ctx context.Context, c *cursor, p *kmsg.FetchResponseTop
 	if p.ErrorCode != 0 {
 		return fmt.Errorf("fetch partition %d from the source: %w", c.Index, kerr.ErrorForCode(p.ErrorCode))
 	}
-	batches := p.RecordBatches
-	// No batch will come for offsets that were deleted, or compacted away at the end of the log.
-	void := len(batches) == 0 && (p.LogStartOffset == p.HighWatermark || empty && c.Topic.Config().Compact)
+	batches, void := p.RecordBatches, c.void(p, empty)
 	if c.comparing {
 		if batches, err = c.compare(batches); err != nil || c.comparing && !void {
 			return err
@@ -103,6 +102,16 @@ func (m *Manager) apply(ctx context.Context, c *cursor, p *kmsg.FetchResponseTop
 		_, err = c.DeleteRecords(start)
 	}
 	return err
+}
+
+// void reports whether no batch will come for the offsets up to the source's high watermark: they were deleted, or
+// compacted away. The second shows only by empty answers, so it takes two in a row with the same high watermark.
+func (c *cursor) void(p *kmsg.FetchResponseTopicPartition, empty bool) bool {
+	again := empty && c.emptyAt == p.HighWatermark
+	if c.emptyAt = -1; empty {
+		c.emptyAt = p.HighWatermark
+	}
+	return len(p.RecordBatches) == 0 && p.LogStartOffset == p.HighWatermark || again && c.Topic.Config().Compact
 }
 
 // compare checks that batches begin with the last one of the log, and returns the others. If there is no whole batch,

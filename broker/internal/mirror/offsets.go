@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/broker/mirrors"
 )
 
@@ -32,7 +33,8 @@ type commit struct {
 	at     time.Time
 }
 
-// followGroups copies the offsets that the source's groups have committed for mirror topics.
+// followGroups copies the offsets that the source's groups have committed for mirror topics. It takes the topics out of
+// l that have a partition without a leader: their offsets are incomplete.
 func (m *Manager) followGroups(ctx context.Context, l look) error {
 	listed, err := kadm.NewClient(m.source).ListGroups(ctx)
 	if err != nil {
@@ -63,6 +65,9 @@ func (m *Manager) followGroups(ctx context.Context, l look) error {
 			err = cmp.Or(err, fmt.Errorf("copy the offsets of group %q: %w", group, failed))
 		}
 	}
+	maps.DeleteFunc(l.current, func(name string, _ *topics.Topic) bool {
+		return mirrored[name] == nil || slices.ContainsFunc(mirrored[name], func(p mirrors.Partition) bool { return p.End < 0 })
+	})
 	maps.DeleteFunc(m.commits, func(_ groupPartition, c commit) bool { return time.Since(c.at) > 2*renewAfter })
 	return err
 }

@@ -49,6 +49,9 @@ func (m *Manager) statusOf(p *topics.Partition, state mirrors.State) mirrors.Par
 	return s
 }
 
+// maxSeries is the number of topics with metrics of their own. The others share topic="*".
+const maxSeries = 1000
+
 func describe(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("millrace_broker_mirror_"+name, help, labels, nil)
 }
@@ -75,16 +78,23 @@ func (m *Manager) Collect(ch chan<- prometheus.Metric) {
 		return
 	}
 	counts := map[mirrors.State]int{mirrors.Following: 0, mirrors.Stopped: 0, mirrors.Draining: 0, mirrors.Promoting: 0}
-	for _, t := range all {
+	series := make(map[string][]mirrors.Partition)
+	for i, t := range all {
 		counts[t.Config().Mirror]++
-		led := mirrors.Topic{Partitions: m.Status(t)}
-		if len(led.Partitions) == 0 {
-			continue
+		label := t.Name
+		if i >= maxSeries {
+			label = "*"
 		}
+		if led := m.Status(t); len(led) > 0 {
+			series[label] = append(series[label], led...)
+		}
+	}
+	for label, partitions := range series {
+		led := mirrors.Topic{Partitions: partitions}
 		if lag := led.Lag(); lag >= 0 {
-			ch <- prometheus.MustNewConstMetric(lagDesc, prometheus.GaugeValue, float64(lag), t.Name)
+			ch <- prometheus.MustNewConstMetric(lagDesc, prometheus.GaugeValue, float64(lag), label)
 		}
-		ch <- prometheus.MustNewConstMetric(contactDesc, prometheus.GaugeValue, float64(max(0, led.Contact().Unix())), t.Name)
+		ch <- prometheus.MustNewConstMetric(contactDesc, prometheus.GaugeValue, float64(max(0, led.Contact().Unix())), label)
 	}
 	for state, n := range counts {
 		ch <- prometheus.MustNewConstMetric(topicsDesc, prometheus.GaugeValue, float64(n), string(state))
