@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/broker/internal/seglog"
@@ -34,7 +35,7 @@ func TestMirrorHasEqualOffsetsAndTakesProducersOnlyOncePromoted(t *testing.T) {
 		if p := produce(c, -1, "t", 0, batch("x")); p.ErrorCode != kerr.PolicyViolation.Code || !strings.Contains(deref(p.ErrorMessage), "mirror") {
 			t.Errorf("produce to a mirror: code %d, %s", p.ErrorCode, deref(p.ErrorMessage))
 		}
-		tx := west.client(kgo.TransactionalID("here"))
+		tx := west.client(kgo.TransactionalID("here"), kgo.MaxVersions(kversion.V3_7_0())) // adds its partitions before it produces
 		west.s.must(tx.BeginTransaction())
 		refused := tx.ProduceSync(ctx, records("t", []string{"x"})...).FirstErr()
 		west.s.must(tx.EndTransaction(ctx, kgo.TryAbort))
