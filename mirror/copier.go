@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -104,16 +105,7 @@ func (c *copier) follow(routes []route) error {
 			return err
 		}
 		for partition := range int32(len(r.from.leaders)) {
-			key := ledger.Key{Topic: r.topic, Partition: partition}
-			l := c.known[key]
-			if l == nil {
-				l = &lane{Partition: c.ledger.Of(key), key: key, stable: -1}
-				l.Next = max(l.Next, l.End().Up) // without transactions, pages may have been saved without the position
-				_, fit := l.Forward(l.End().Up - 1)
-				l.unsynced = fit == ledger.Exact && l.End().Up > 0 // the process before may have died after its commit
-				l.rewind()
-				c.known[key] = l
-			}
+			l := c.lane(ledger.Key{Topic: r.topic, Partition: partition})
 			l.route = r
 			c.verify(l)
 			c.lanes = append(c.lanes, l)
@@ -138,7 +130,7 @@ func (c *copier) ask(ctx context.Context) {
 		}
 		l.fetching = true
 		fetches[node].asked = append(fetches[node].asked, &asked{
-			lane: l, turn: l.turn, route: l.route, partition: l.key.Partition, offset: l.ahead, lastEpoch: l.aheadEpoch, hurry: l.hurry,
+			lane: l, turn: l.turn, route: l.route, partition: l.key.Partition, offset: l.ahead, lastEpoch: l.epochToCompare(), hurry: l.hurry,
 		})
 	}
 	for node, r := range fetches {
@@ -171,7 +163,7 @@ func (c *copier) take(r *fetch) (fresh []*asked) {
 		case a.err != nil:
 			c.holdUp(l, fmt.Errorf("read from %s: %w", c.source.alias, a.err))
 		case a.outside || a.diverged:
-			l.logStart = a.logStart
+			l.logStart = max(l.logStart, a.logStart)
 			c.relocate(l, a.Next, a.diverged)
 		default:
 			if a.Next > a.offset {
@@ -179,6 +171,7 @@ func (c *copier) take(r *fetch) (fresh []*asked) {
 				l.pace(a.stable - a.Next)
 			}
 			l.logStart, l.stable, l.Started = a.logStart, a.stable, true
+			l.compared = a.route.from.leader(a.partition).epoch
 			fresh = append(fresh, a)
 		}
 	}
@@ -208,22 +201,23 @@ func (c *copier) write(ctx context.Context, left []*asked) error {
 		slow := time.Since(began) > slowWrite
 		for i, a := range left {
 			a.lane.hurry = a.lane.hurry || slow
-			c.note(a.lane, &a.Batches[round], parcels[i])
+			if err := c.note(a.lane, &a.Batches[round], parcels[i]); err != nil {
+				return err
+			}
 		}
 	}
 }
 
 // note enters a batch that was sent into the ledger.
-func (c *copier) note(l *lane, b *repack.Batch, sent *parcel) {
+func (c *copier) note(l *lane, b *repack.Batch, sent *parcel) error {
 	switch {
 	case sent.refused != nil:
 		c.holdUp(l, fmt.Errorf("write to %s on %s: %w", sent.to.Topic, c.target.alias, sent.refused))
-		return
+		return nil
 	case sent.base < l.End().Down:
-		// The batch has been written, and is written again after what was lost.
-		next, _ := l.Back(sent.base)
-		c.reset(l, next, ledger.Point{Up: next, Down: sent.base + int64(sent.records)}, "the copy has lost records: copying them again")
-		return
+		// The next session aborts this batch, so that it does not precede the records that are copied again.
+		c.shortened[l.key] = sent.base
+		return fmt.Errorf("%s-%d on %s is shorter than it was", sent.to.Topic, sent.to.Partition, c.target.alias)
 	}
 	down := sent.base
 	for _, span := range b.Spans {
@@ -235,6 +229,7 @@ func (c *copier) note(l *lane, b *repack.Batch, sent *parcel) {
 	c.records[l.key.Topic] += int64(sent.records)
 	c.bytes[l.key.Topic] += int64(len(sent.bytes))
 	b.Release()
+	return nil
 }
 
 // commit saves what has changed in the ledger and ends the transaction. With no change it still shows from time to time
@@ -253,6 +248,7 @@ func (c *copier) commit(ctx context.Context, last ...ledger.Record) error {
 			return err
 		}
 		c.committed = now
+		maps.DeleteFunc(c.shortened, func(key ledger.Key, _ int64) bool { return c.known[key] != nil })
 	}
 	c.meter.commit(c.lanes, c.records, c.bytes)
 	clear(c.records)

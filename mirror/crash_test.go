@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/brokertest"
 	"github.com/millrace/millrace/mirror"
@@ -181,5 +182,45 @@ func checkCopy(t *testing.T, r *rand.Rand, from, to *site, partition int32, once
 		group, offset = group+"-back", r.Int64N(copies[len(copies)-1].Offset+2)
 		to.commit(group, name, partition, offset)
 		await(t, "unread originals", valuesFrom(copies, offset), func() []string { return from.unread(group, "orders", partition) })
+	}
+}
+
+// loseTail creates a topic on the brokers 1 and 2, and has it lose what the second call of change writes.
+func loseTail(s *site, c *brokertest.Cluster, topic string, change func()) {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = []kmsg.CreateTopicsRequestTopic{{
+		Topic: topic, NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}},
+		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "unclean.leader.election.enable", Value: new("true")}, {Name: "min.insync.replicas", Value: new("1")}},
+	}}
+	must(req.RequestWith(s.t.Context(), s.client))(s.t)
+	change()
+	c.Stop(2)
+	change()
+	c.Stop(1)
+	c.Start(2)
+}
+
+func TestRecordsThatAnUncleanElectionTakesAreTold(t *testing.T) {
+	for _, loser := range []string{"orders", "west.orders"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := brokertest.NewCluster(t)
+			three := siteAt(t, "west", brokertest.Seeds, c.Dial)
+			west, east := three, newSite(t, "east")
+			if loser != "orders" {
+				west, east, three.Alias = newSite(t, "west"), three, "east"
+				west.create("orders", 1)
+			}
+			var written []string
+			loseTail(three, c, loser, func() {
+				written = append(written, fmt.Sprint("before", len(written)))
+				west.write("orders", written[len(written)-1])
+				p := start(t, flow(west, east))
+				east.awaitValues("west.orders", written...)
+				p.stop()
+			})
+			must(0, west.connect().ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("x")}, &kgo.Record{Topic: "orders", Value: []byte("y")}).FirstErr())(t)
+			start(t, flow(west, east)).awaitLine(t, "has lost records")
+			east.awaitValues("west.orders", "before0", "before1", "x", "y") // on a source that has lost before1, x has its offset
+		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/mirror/internal/ledger"
 	"github.com/millrace/millrace/mirror/internal/repack"
 )
 
@@ -26,9 +27,9 @@ func newFetch(waitMs, minBytes int32) *kmsg.FetchRequest {
 	return req
 }
 
-func fetchOf(partition int32, from leader, offset int64, lastEpoch int32) kmsg.FetchRequestTopicPartition {
+func fetchOf(partition int32, from leader, offset int64) kmsg.FetchRequestTopicPartition {
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.LastFetchedEpoch, p.PartitionMaxBytes = partition, from.epoch, offset, lastEpoch, partitionBytes
+	p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = partition, from.epoch, offset, partitionBytes
 	return p
 }
 
@@ -46,7 +47,7 @@ type asked struct {
 	route     *route
 	partition int32
 	offset    int64
-	lastEpoch int32
+	lastEpoch int32 // of the offset before, if the leader is to be asked whether it has the same log; else -1
 	hurry     bool
 
 	// The answer.
@@ -57,7 +58,45 @@ type asked struct {
 	err              error
 }
 
+// compareLogs asks a new leader where the epochs that were read last end in its log (KIP-320). After an unclean election
+// it may have other records at offsets that were copied.
+func (f *flow) compareLogs(ctx context.Context, r *fetch) error {
+	req, byKey := kmsg.NewPtrOffsetForLeaderEpochRequest(), map[ledger.Key]*asked{}
+	req.ReplicaID = -1
+	byTopic := map[string][]kmsg.OffsetForLeaderEpochRequestTopicPartition{}
+	for _, a := range r.asked {
+		if a.lastEpoch >= 0 {
+			byKey[ledger.Key{Topic: a.route.topic, Partition: a.partition}] = a
+			byTopic[a.route.topic] = append(byTopic[a.route.topic], kmsg.OffsetForLeaderEpochRequestTopicPartition{
+				Partition: a.partition, CurrentLeaderEpoch: a.route.from.leader(a.partition).epoch, LeaderEpoch: a.lastEpoch,
+			})
+		}
+	}
+	for topic, partitions := range byTopic {
+		req.Topics = append(req.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: topic, Partitions: partitions})
+	}
+	if len(req.Topics) == 0 {
+		return nil
+	}
+	resp, err := req.RequestWith(ctx, f.source.client.Broker(int(r.node)))
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if a := byKey[ledger.Key{Topic: t.Topic, Partition: p.Partition}]; a != nil {
+				a.err, a.Next = kerr.ErrorForCode(p.ErrorCode), p.EndOffset
+				a.diverged = a.err == nil && p.EndOffset >= 0 && p.EndOffset < a.offset
+			}
+		}
+	}
+	return nil
+}
+
 func (f *flow) fetch(ctx context.Context, r *fetch) {
+	if r.err = f.compareLogs(ctx, r); r.err != nil {
+		return
+	}
 	req := newFetch(int32(max(min(f.CommitInterval.Milliseconds()/2, 500), 1)), worthFetching)
 	type name struct {
 		topic     string
@@ -65,15 +104,21 @@ func (f *flow) fetch(ctx context.Context, r *fetch) {
 		partition int32
 	}
 	byName := map[name]*asked{}
-	for i, a := range r.asked {
-		if i == 0 || a.route != r.asked[i-1].route {
+	for _, a := range r.asked {
+		if a.diverged || a.err != nil {
+			continue
+		}
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != a.route.topic {
 			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: a.route.topic, TopicID: a.route.from.id})
 		}
 		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, fetchOf(a.partition, a.route.from.leader(a.partition), a.offset, a.lastEpoch))
+		t.Partitions = append(t.Partitions, fetchOf(a.partition, a.route.from.leader(a.partition), a.offset))
 		// An answer has either the name or the id.
 		byName[name{topic: t.Topic, partition: a.partition}], byName[name{id: t.TopicID, partition: a.partition}] = a, a
 		a.err = kerr.UnknownTopicOrPartition
+	}
+	if len(req.Topics) == 0 {
+		return
 	}
 	resp, err := req.RequestWith(ctx, f.source.client.Broker(int(r.node)))
 	if err == nil {
@@ -101,8 +146,6 @@ func (f *flow) read(ctx context.Context, a *asked, answer *kmsg.FetchResponseTop
 		}
 	case answer.ErrorCode != 0:
 		return access.Needs("READ", kerr.ErrorForCode(answer.ErrorCode))
-	case answer.DivergingEpoch.EndOffset >= 0:
-		a.diverged, a.Next = true, answer.DivergingEpoch.EndOffset
 	default:
 		rules := a.route.rules
 		rules.Hurry = a.hurry

@@ -17,7 +17,8 @@ type lane struct {
 	// Fetching runs ahead of writing.
 	ahead      int64
 	aheadEpoch int32
-	turn       int // grows when ahead is set back; answers to earlier turns are dropped
+	compared   int32 // the leader epoch whose leader is known to have the log that was read
+	turn       int   // grows when ahead is set back; answers to earlier turns are dropped
 	fetching   bool
 	notBefore  time.Time
 	served     time.Time // when an answer last had records
@@ -30,10 +31,36 @@ type lane struct {
 	unsynced         bool  // the last copy has no offset sync yet
 }
 
+// lane returns the lane of a partition, which begins where the ledger says.
+func (c *copier) lane(key ledger.Key) *lane {
+	if l := c.known[key]; l != nil {
+		return l
+	}
+	l := &lane{Partition: c.ledger.Of(key), key: key, stable: -1}
+	l.Next = max(l.Next, l.End().Up) // without transactions, pages may have been saved without the position
+	_, fit := l.Forward(l.End().Up - 1)
+	l.unsynced = fit == ledger.Exact // the process before may have died after its commit
+	if end, ok := c.shortened[key]; ok {
+		next, _ := l.Back(end)
+		c.reset(l, next, ledger.Point{Up: next, Down: end}, "the copy has lost records: copying them again")
+	}
+	l.rewind()
+	c.known[key] = l
+	return l
+}
+
 // rewind makes the next fetch begin after what has been written.
 func (l *lane) rewind() {
 	l.ahead, l.aheadEpoch = l.Next, l.Epoch
 	l.turn++
+}
+
+// epochToCompare returns the epoch that was read last if a later leader has not confirmed it yet, or else -1.
+func (l *lane) epochToCompare() int32 {
+	if now := l.route.from.leader(l.key.Partition).epoch; l.aheadEpoch < now && l.compared != now {
+		return l.aheadEpoch
+	}
+	return -1
 }
 
 // pace notes how many offsets an answer has left.
@@ -78,6 +105,7 @@ func (c *copier) reset(l *lane, next int64, from ledger.Point, why string) {
 	c.log.Error(why, "topic", l.key.Topic, "partition", l.key.Partition, "position", l.Next, "next", next)
 	l.Reset(from)
 	l.Next, l.Epoch, l.Started, l.stable, l.logStart, l.unsynced = next, -1, false, -1, 0, false
+	l.compared = 0
 	l.Resets++
 	l.rewind()
 }

@@ -12,7 +12,8 @@ import (
 )
 
 // Run mirrors until ctx ends, commits what it has copied, and returns nil. It logs failures and tries again, also while
-// a cluster can't be reached. It returns an error for a mistake in cfg, and if both ends of a flow are one cluster.
+// a cluster can't be reached. It returns an error for a mistake in cfg, if both ends of a flow are one cluster, and
+// if a login or a certificate is refused before the flow has begun.
 //
 // Several processes may run the same flow. The one that started last works, and the others stand by.
 func Run(ctx context.Context, cfg Config) error {

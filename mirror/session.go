@@ -5,12 +5,15 @@ package mirror
 import (
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/mirror/internal/ledger"
@@ -28,12 +31,14 @@ type flow struct {
 	book    *tail[ledger.Ledger]
 	entered bool // the flow has been this process's at some time
 	fenced  bool // the last session ended by losing the flow
+	// shortened has the ends of copies that have lost records, until a commit has set their positions back.
+	shortened map[ledger.Key]int64
 }
 
 func openFlow(s *settings, log *slog.Logger) (_ *flow, err error) {
 	host, _ := os.Hostname()
 	f := &flow{settings: s, log: log.With("flow", s.String()), me: fmt.Sprintf("%s:%d:%.6s", host, os.Getpid(), rand.Text())}
-	f.troubles.log = f.log
+	f.troubles.log, f.shortened = f.log, map[ledger.Key]int64{}
 	if f.source, err = openSite(s.Source); err != nil {
 		return nil, err
 	}
@@ -56,6 +61,12 @@ func (f *flow) close() {
 
 var errOneCluster = errors.New("source and target are the same cluster")
 
+// isMistake reports whether an error at the start is one of the config, which no retry mends.
+func isMistake(err error) bool {
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return untrusted || errors.Is(err, errOneCluster) || errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
+}
+
 // run starts one session after another until ctx ends.
 func (f *flow) run(ctx context.Context) error {
 	const shortest, longest = 100 * time.Millisecond, 10 * time.Second
@@ -68,7 +79,7 @@ func (f *flow) run(ctx context.Context) error {
 				f.log.Warn("stopped without a last commit", "error", err)
 			}
 			return nil
-		case errors.Is(err, errOneCluster):
+		case !f.entered && isMistake(err):
 			return fmt.Errorf("mirror %s: %w", f, err)
 		case time.Since(began) > longest:
 			pause = shortest

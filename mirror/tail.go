@@ -74,7 +74,7 @@ func (t *tail[S]) fetch(ctx context.Context, from leader, waitMs int32) (*kmsg.F
 		return nil, kerr.LeaderNotAvailable
 	}
 	req := newFetch(waitMs, 1)
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.topic, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{fetchOf(0, from, t.next, -1)}}}
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.topic, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{fetchOf(0, from, t.next)}}}
 	resp, err := req.RequestWith(ctx, t.site.client.Broker(int(from.node)))
 	if err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -20,6 +21,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"software.sslmate.com/src/go-pkcs12"
 
@@ -192,6 +194,9 @@ func TestTheGuidesFileMirrorsBetweenSecuredClustersWithTheGuidesRights(t *testin
 			got := must(execute(t.Context(), append([]string{"status", name}, login...)...))(t)
 			return cmp.Diff(varying.ReplaceAllString(shown, ""), varying.ReplaceAllString(got, ""))
 		})
+	}
+	if _, err := execute(t.Context(), name, "--set", `west.sasl.jaas.config=M required username="mirror" password="wrong";`); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+		t.Errorf("mirror with a wrong password = %v, want a refusal", err)
 	}
 	_, err := execute(t.Context(), "status", name, "--set", "east.ssl.truststore.location="+securetest.NewCA(t).File, "--set", "east.ssl.endpoint.identification.algorithm=")
 	if err == nil || !strings.Contains(err.Error(), "unknown authority") {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -191,6 +192,9 @@ func TestBothWaysWithApacheKafkaUnderKills(t *testing.T) {
 	killBroker := spawn(t, log, "broker", dir, addr)
 	west, east := newSite(t, "west", addr, "east"), newSite(t, "east", kafka.Addr, "west")
 
+	onlyKafkas := []kadm.AlterConfig{{Name: "compression.lz4.level", Value: new("5")}} // must not keep the other configs from the copy
+	must(0, must(east.admin.AlterTopicConfigs(t.Context(), onlyKafkas, "orders"))(t)[0].Err)(t)
+
 	ctx, stopLoad := context.WithCancel(t.Context())
 	var load sync.WaitGroup
 	t.Cleanup(load.Wait)
@@ -264,6 +268,11 @@ func checkSites(t *testing.T, r *rand.Rand, from, to *site) string {
 		offsets = append(offsets, fmt.Sprintf("%s-%d=%d:note", name, p, copies[next].Offset))
 		ours, theirs := to.records("orders", p), from.records(to.alias+".orders", p)
 		syncs = append(syncs, fmt.Sprintf("orders-%d=%d:%d", p, ours[len(ours)-1].Offset, theirs[len(theirs)-1].Offset))
+	}
+	if configs := must(to.admin.DescribeTopicConfigs(t.Context(), name))(t)[0].Configs; !slices.ContainsFunc(configs, func(c kadm.Config) bool {
+		return c.Key == "retention.ms" && c.MaybeValue() == "123456789"
+	}) {
+		t.Errorf("%s lacks the retention of its topic", name)
 	}
 	t.Logf("%s-0 has %d records", name, len(to.records(name, 0)))
 	return fmt.Sprintf("upstream [%[1]s] hops 1\noffsets [%[3]s]\nheartbeat %[2]s->%[1]s true\nsyncs {%[4]s}\n", from.alias, to.alias, strings.Join(offsets, ", "), strings.Join(syncs, ", "))
