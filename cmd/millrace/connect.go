@@ -96,7 +96,7 @@ The commands below run one connector or one pipeline, without the API.`,
 	set.StringVar(&flags.guarantee, "guarantee", "exactly-once", "of sources: exactly-once, or at-least-once, which needs no transactions")
 	set.Int16Var(&flags.worker.ReplicationFactor, "replication-factor", 0, "replicas of the workers' topics, if they are created (default: one per broker, up to 3)")
 	set.StringVar(&flags.metrics, "metrics", "", "`host:port` of an HTTP server with /metrics (Prometheus), /healthz and /readyz; without a host 127.0.0.1; empty: none")
-	set.TextVar(&flags.level, "log-level", slog.LevelInfo, "`level`: debug, info, warn or error")
+	set.TextVar(&flags.level, "log-level", new(slog.LevelVar), "`level`: debug, info, warn or error")
 	return cmd
 }
 
