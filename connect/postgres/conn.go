@@ -32,11 +32,14 @@ WHERE name IN ('statement_timeout', 'transaction_timeout', 'idle_session_timeout
 // SQLSTATE codes.
 const (
 	codeTooManySlots = "53400"
+	codeFixed        = "55P02"
 	codeLocked       = "55P03"
 	codeDeadlock     = "40P01"
 	codeNoRight      = "42501"
 	codeNoTable      = "42P01"
 	codeNoColumn     = "42703"
+	codeNoObject     = "42704"
+	codeDuplicate    = "42710"
 	codeNoSchema     = "3F000"
 )
 
@@ -75,7 +78,10 @@ func (s Source) dial(ctx context.Context, replication bool) (*conn, error) {
 	}
 	if err := c.exec(ctx, fmt.Sprintf(settings, lockWait.Milliseconds(), s.Timeout.Milliseconds())); err != nil {
 		c.close()
-		return nil, fmt.Errorf("set up a session, which needs PostgreSQL 13 or newer: %w", err)
+		if hasCode(err, codeNoObject, codeFixed) { // an older server lacks a setting, or has it only globally
+			return nil, fmt.Errorf("PostgreSQL 13 or newer is needed: %w", err)
+		}
+		return nil, fmt.Errorf("set up a session: %w", err)
 	}
 	return c, nil
 }

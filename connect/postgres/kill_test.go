@@ -89,9 +89,6 @@ func TestACopyIsEqualAfterKillsOfWorkerAndServers(t *testing.T) {
 		}
 		created[string(r.Key)] = true
 	}
-	if testing.Verbose() {
-		t.Log(worker.Log())
-	}
 	t.Logf("%d statements; %d rows of the ledger came as changes", done.Load(), len(created))
 }
 

@@ -37,12 +37,12 @@ func (c *capture) preparePublication(ctx context.Context, p *publication) error 
 	case p == nil && !c.managed:
 		return fmt.Errorf("there is no publication %q: create it, or set publication.name or publication.autocreate.mode", c.Publication)
 	case p == nil:
-		return c.alter(ctx, "CREATE PUBLICATION "+identifier(c.Publication)+" WITH ("+options+")", "needs the right CREATE on the database")
+		return c.alter(ctx, "CREATE PUBLICATION "+identifier(c.Publication)+" WITH ("+options+")", "", "needs the right CREATE on the database")
 	case !p.Complete:
 		c.log.Warn("the publication lacks inserts, updates, deletions or truncations, and so will the topics", "publication", c.Publication)
 	}
 	if c.managed && !p.ViaRoot {
-		return c.alter(ctx, "ALTER PUBLICATION "+identifier(c.Publication)+" SET ("+options+")", "must own the publication")
+		return c.alter(ctx, "ALTER PUBLICATION "+identifier(c.Publication)+" SET ("+options+")", "", "must own the publication")
 	}
 	return nil
 }
@@ -50,8 +50,8 @@ func (c *capture) preparePublication(ctx context.Context, p *publication) error 
 // publish makes the publication name exactly those included tables that have a replica identity. With any other
 // table in it, the server would refuse the user's updates and deletions. A busy table is left for a later call.
 func (c *capture) publish(ctx context.Context, entries []entry, tables []*table) (changed bool, err error) {
-	alter := func(n name, sql string) (bool, error) {
-		done, err := c.alterTable(ctx, n, sql)
+	alter := func(n name, oid uint32, sql string) (bool, error) {
+		done, err := c.alterTable(ctx, n, oid, sql)
 		changed = changed || done
 		return done, err
 	}
@@ -69,7 +69,7 @@ func (c *capture) publish(ctx context.Context, entries []entry, tables []*table)
 		if e.Member {
 			verb = " DROP"
 		}
-		if _, err := alter(e.name, "ALTER PUBLICATION "+identifier(c.Publication)+verb+" TABLE ONLY "+e.quoted()); err != nil {
+		if _, err := alter(e.name, e.OID, "ALTER PUBLICATION "+identifier(c.Publication)+verb+" TABLE ONLY "+e.quoted()); err != nil {
 			return false, err
 		}
 	}
@@ -77,7 +77,7 @@ func (c *capture) publish(ctx context.Context, entries []entry, tables []*table)
 }
 
 // identify gives a table a replica identity if it needs one, and may get one. It reports whether the table has one.
-func (c *capture) identify(t *table, alter func(name, string) (bool, error)) (bool, error) {
+func (c *capture) identify(t *table, alter func(name, uint32, string) (bool, error)) (bool, error) {
 	lacking := t.unidentified()
 	full := len(lacking) > 0 || slices.ContainsFunc(t.parts(), func(s storage) bool { return s.Identity == fullIdentity })
 	switch {
@@ -89,7 +89,7 @@ func (c *capture) identify(t *table, alter func(name, string) (bool, error)) (bo
 		return false, nil
 	}
 	for _, s := range lacking {
-		if done, err := alter(s.name, "ALTER TABLE ONLY "+s.quoted()+" REPLICA IDENTITY FULL"); !done {
+		if done, err := alter(s.name, s.OID, "ALTER TABLE ONLY "+s.quoted()+" REPLICA IDENTITY FULL"); !done {
 			return false, err
 		}
 	}
@@ -104,13 +104,15 @@ type retry struct {
 
 // alterTable reports whether a statement has been run. The user's queries queue behind one that waits for a lock, so
 // the pauses between its attempts grow.
-func (c *capture) alterTable(ctx context.Context, n name, sql string) (bool, error) {
+func (c *capture) alterTable(ctx context.Context, n name, oid uint32, sql string) (bool, error) {
 	last := c.busy[sql]
 	if time.Now().Before(last.at) {
 		return false, nil
 	}
-	err := c.alter(ctx, sql, "must own the table and the publication")
-	if !inFlux(err) {
+	// Another table may have taken the name since the catalog was read.
+	check := fmt.Sprintf("BEGIN IF %s::regclass::oid <> %d THEN RAISE undefined_table; END IF; END", literal(n.quoted()), oid)
+	err := c.alter(ctx, sql, "DO "+literal(check), "must own the table and the publication")
+	if !inFlux(err) && !hasCode(err, codeNoObject, codeDuplicate) {
 		delete(c.busy, sql)
 		return err == nil, err
 	}
@@ -123,9 +125,10 @@ func (c *capture) alterTable(ctx context.Context, n name, sql string) (bool, err
 // alterWait is longer than the default deadlock_timeout, after which autovacuum gives way.
 const alterWait = 1500 * time.Millisecond
 
-// alter changes the database, and logs that. need says which right the user must have.
-func (c *capture) alter(ctx context.Context, sql, need string) error {
-	err := c.db.execAsUser(ctx, fmt.Sprintf("SET LOCAL lock_timeout = %d; %s", min(alterWait, c.Timeout/2).Milliseconds(), sql))
+// alter changes the database, and logs that. If check fails afterwards, the change is undone. need says
+// which right the user must have.
+func (c *capture) alter(ctx context.Context, sql, check, need string) error {
+	err := c.db.execAsUser(ctx, fmt.Sprintf("SET LOCAL lock_timeout = %d; %s; %s", min(alterWait, c.Timeout/2).Milliseconds(), sql, check))
 	switch {
 	case hasCode(err, codeNoRight):
 		return fmt.Errorf("%s: %w: the user %s; or let an owner publish the tables, and set publication.autocreate.mode=disabled", sql, err, need)

@@ -5,6 +5,7 @@ package postgres_test
 import (
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/connect/change"
 )
@@ -160,6 +161,15 @@ func TestOpenTransactions(t *testing.T) {
 		s.equal("items")
 		open("UPDATE bag SET name = 'x'; COMMIT")
 		s.equal("bag")
+	}}, act{"a table is not published in place of one that had its name", items, func(s *scene) {
+		s.source.Keyless, s.source.Poll = "skip", time.Hour
+		open := s.session()
+		open("BEGIN; LOCK items")
+		s.start()
+		s.awaitTrue("count(*) > 0 FROM pg_stat_activity WHERE datname = current_database() AND (wait_event = 'relation' OR query LIKE 'CREATE_REPL%')")
+		open("DROP TABLE items; CREATE TABLE items AS SELECT 1 AS n; COMMIT")
+		s.awaitTrue("count(*) = 1" + ownSlot)
+		s.sql("UPDATE items SET n = 2")
 	}}, act{"one delays a snapshot and not the stream", items, func(s *scene) {
 		s.start()
 		s.equal("items")
