@@ -121,9 +121,12 @@ func (g *growth) complete(d *dialect) error {
 	if len(g.wanted.Columns) == 0 {
 		return nil
 	}
-	for _, c := range g.wanted.Columns {
+	for i, c := range g.wanted.Columns {
 		if err := d.checkName(c.Name); err != nil {
 			return err
+		}
+		if g.table.exists() && g.table.column(c.Name) == nil { // only a truncation changes the primary key
+			g.wanted.Columns[i].Key = false
 		}
 	}
 	kept := slices.DeleteFunc(slices.Clone(g.state.Columns), func(c change.Column) bool {

@@ -133,8 +133,12 @@ func reshaped(s *Scene) {
 	s.Has("id|retyped|Gone", "NULL|\x00\x01|a", "1|NULL|b", "3|NULL|c")
 	s.Put(src.Columns("other int").Truncate(), src.Create(`{"other":1}`), src.Create(`{"other":1}`))
 	s.Has("other", "1", "1")
-	s.Put(src.Columns().Truncate())
-	s.Has("other")
+	s.Put(src.Columns("other int", "*id int").Create(`{"other":1,"id":1}`), src.Truncate())
+	if _, err := s.DB.Exec("INSERT INTO " + s.Name + " VALUES (1, 1), (2, 1)"); err == nil {
+		s.Error("a column that came before its truncation has not become the key")
+	}
+	s.Put(src.Create(`{"id":1}`), src.Columns().Truncate())
+	s.Has("other|id")
 }
 
 func refusedTruncations(s *Scene) {

@@ -17,6 +17,7 @@ type Event struct {
 	Time          int64 // ms since the Unix epoch; 0 if it has none
 	Source        Row
 	Columns       Value // nil if it has none
+	Withheld      bool  // Debezium's mark for a value that has not changed was taken out of a row
 }
 
 // FromDebezium reports whether Debezium has written the event. It sends a truncation to one partition only.
@@ -37,13 +38,13 @@ func (p *Parser) Event(value Row) (e Event, ok bool, err error) {
 	if columns := value.Get("columns"); !columns.Null() {
 		e.Columns = columns
 	}
-	if e.Source, err = p.member(value, "source"); err != nil {
+	if e.Source, err = p.member(&e, value, "source"); err != nil {
 		return e, true, err
 	}
-	if e.Before, err = p.member(value, "before"); err != nil {
+	if e.Before, err = p.member(&e, value, "before"); err != nil {
 		return e, true, err
 	}
-	if e.After, err = p.member(value, "after"); err != nil {
+	if e.After, err = p.member(&e, value, "after"); err != nil {
 		return e, true, err
 	}
 	if e.After == nil && e.Op != change.Delete && e.Op != change.Truncate {
@@ -69,7 +70,7 @@ func opOf(value Row) change.Op {
 	return ""
 }
 
-func (p *Parser) member(value Row, name string) (Row, error) {
+func (p *Parser) member(e *Event, value Row, name string) (Row, error) {
 	object := value.Get(name)
 	if object.Null() {
 		return nil, nil
@@ -79,6 +80,8 @@ func (p *Parser) member(value Row, name string) (Row, error) {
 		return nil, fmt.Errorf("%q of the change event: %w", name, err)
 	}
 	return slices.DeleteFunc(row, func(f Field) bool {
-		return string(f.Value) == unavailable || string(f.Value) == unavailableBytes
+		withheld := string(f.Value) == unavailable || string(f.Value) == unavailableBytes
+		e.Withheld = e.Withheld || withheld
+		return withheld
 	}), nil
 }

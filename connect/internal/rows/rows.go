@@ -70,6 +70,19 @@ func (r Row) Get(name string) Value {
 	return nil
 }
 
+// Append appends the row as a JSON object.
+func (r Row) Append(dst []byte) []byte {
+	dst = append(dst, '{')
+	for i, f := range r {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst, _ = jsontext.AppendQuote(dst, f.Name) // a name is UTF-8
+		dst = append(append(dst, ':'), f.Value...)
+	}
+	return append(dst, '}')
+}
+
 // IsObject reports whether src begins like a JSON object.
 func IsObject(src []byte) bool { return jsontext.Value(src).Kind() == '{' }
 

@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package redis
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/millrace/millrace/connect"
+)
+
+// reserved begins the keys that the sink keeps for itself.
+const reserved = "millrace:sink:"
+
+// A ledger runs commands and moves offsets in one step. A connector's offsets are a hash: the field "topic:partition"
+// holds "next owner topicID", where the owner is random, and new whenever a task takes the partition.
+type ledger struct {
+	client  *goredis.Client
+	task    *connect.Task
+	key     string
+	cursors map[connect.Partition]*cursor
+}
+
+// A cursor is a task's hold on a partition.
+type cursor struct {
+	field string
+	next  int64  // the offset of the next record, or -1
+	hold  string // the rest of the field's value
+}
+
+// A command is one of Redis, or none if it has no arguments.
+type command struct {
+	args   []any
+	record *connect.Record
+	counts bool // once it has run, the record must not come again
+}
+
+func newLedger(client *goredis.Client, task *connect.Task) *ledger {
+	return &ledger{client, task, reserved + "offsets:" + task.Connector, map[connect.Partition]*cursor{}}
+}
+
+func fieldOf(p connect.Partition) string { return p.Topic + ":" + strconv.Itoa(int(p.Number)) }
+
+// takeScript gives the field ARGV[1] the owner ARGV[2], for the topic ARGV[3], and the offset ARGV[4] unless that is
+// empty. It returns the offset, the topic's id, and whether the topic is another than before.
+const takeScript = `
+local at, id = string.match(redis.call('HGET', KEYS[1], ARGV[1]) or '-1 - ', '^(%S+) %S+ (.*)$')
+local anew = id ~= '' and ARGV[3] ~= '' and id ~= ARGV[3]
+if ARGV[4] ~= '' then at = ARGV[4] elseif anew then at = '-1' end
+if ARGV[3] ~= '' then id = ARGV[3] end
+redis.call('HSET', KEYS[1], ARGV[1], at .. ' ' .. ARGV[2] .. ' ' .. id)
+return {at, id, tostring(anew)}`
+
+func (l *ledger) take(ctx context.Context, p connect.Partition, offset string) (_ *cursor, err error) {
+	var id string
+	if l.task.TopicID != nil {
+		if id, err = l.task.TopicID(ctx, p.Topic); err != nil {
+			return nil, err
+		}
+	}
+	c, owner := &cursor{field: fieldOf(p)}, rand.Text()
+	reply, err := l.client.Eval(ctx, takeScript, []string{l.key}, c.field, owner, id, offset).StringSlice()
+	if err == nil && len(reply) != 3 {
+		err = errReply
+	}
+	if err == nil {
+		c.next, err = strconv.ParseInt(reply[0], 10, 64)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("take the offset %s in %s: %w", c.field, l.key, err)
+	}
+	if c.hold = " " + owner + " " + reply[1]; reply[2] == "true" {
+		l.task.Log.Warn("the topic was deleted and made anew: its offset in Redis is void", "topic", p.Topic, "partition", p.Number)
+	}
+	return c, nil
+}
+
+// Resume fences the former owners of partitions, and returns their offsets.
+func (l *ledger) Resume(ctx context.Context, gained []connect.Partition) (map[connect.Partition]int64, error) {
+	offsets := map[connect.Partition]int64{}
+	for _, p := range gained {
+		c, err := l.take(ctx, p, "")
+		if err != nil {
+			return nil, err
+		}
+		if l.cursors[p] = c; c.next >= 0 {
+			offsets[p] = c.next
+		}
+	}
+	return offsets, nil
+}
+
+// Move sets offsets.
+func (l *ledger) Move(ctx context.Context, offsets map[connect.Partition]int64) error {
+	for p, offset := range offsets {
+		if _, err := l.take(ctx, p, strconv.FormatInt(offset, 10)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// runScript takes the number of cursors; for each its field, offset and hold; and then for each command the number of
+// its arguments, the cursor that it moves or 0, that cursor's new offset, and the arguments. It returns how many
+// commands have run, and the error of the next.
+//
+// Redis undoes nothing, so the offsets must be written whatever fails. Memory and rights are checked by a first HSET
+// that changes nothing: once a script has written, Redis refuses it nothing for lack of memory.
+const runScript = `
+local cursors, at = tonumber(ARGV[1]), {}
+for c = 1, cursors do
+	at[c] = ARGV[3*c]
+	if redis.call('HGET', KEYS[1], ARGV[3*c-1]) ~= at[c] .. ARGV[3*c+1] then
+		return redis.error_reply('FENCED another task has taken ' .. ARGV[3*c-1] .. ' over, or Redis has lost its offset')
+	end
+end
+local function save()
+	for c = 1, cursors do redis.call('HSET', KEYS[1], ARGV[3*c-1], at[c] .. ARGV[3*c+1]) end
+end
+save()
+local i, last, done, failure = 3*cursors + 2, #ARGV, 0, ''
+while i <= last do
+	local n = tonumber(ARGV[i])
+	if n > 0 then
+		local reply = redis.pcall(unpack(ARGV, i+3, i+2+n))
+		if type(reply) == 'table' and reply.err then
+			failure = reply.err
+			break
+		end
+	end
+	at[tonumber(ARGV[i+1])] = ARGV[i+2]
+	i, done = i+3+n, done+1
+end
+save()
+return {tostring(done), failure}`
+
+// maxArguments is what Lua can unpack, with a margin.
+const maxArguments = 7000
+
+var errReply = errors.New("the reply has an unknown form")
+
+// run runs commands in order, and rejects the records that meet a key of another type.
+func (l *ledger) run(ctx context.Context, commands []command) error {
+	for len(commands) > 0 {
+		done, failure, err := l.eval(ctx, commands)
+		if err != nil {
+			return fmt.Errorf("write to Redis: %w", err)
+		}
+		if commands = commands[done:]; len(commands) == 0 {
+			break
+		}
+		failed := commands[0]
+		cause := fmt.Errorf("%s %.200q: %s", failed.args[0], failed.args[1], failure)
+		if !strings.HasPrefix(failure, "WRONGTYPE") {
+			return cause
+		}
+		if err := l.task.Reject(*failed.record, cause); err != nil {
+			return err
+		}
+		for i := 0; i < len(commands) && commands[i].record == failed.record; i++ {
+			commands[i].args = nil
+		}
+	}
+	return nil
+}
+
+func (l *ledger) eval(ctx context.Context, commands []command) (done int, failure string, err error) {
+	var used []*cursor
+	head, body := []any{nil}, make([]any, 0, 7*len(commands))
+	for _, c := range commands {
+		from := l.cursors[c.record.Origin()]
+		slot := slices.Index(used, from) + 1
+		if slot == 0 {
+			used, head = append(used, from), append(head, from.field, from.next, from.hold)
+			slot = len(used)
+		}
+		if !c.counts {
+			slot = 0
+		}
+		body = append(append(body, len(c.args), slot, c.record.Offset+1), c.args...)
+	}
+	head[0] = len(used)
+	reply, err := l.client.Eval(ctx, runScript, []string{l.key}, append(head, body...)...).StringSlice()
+	if err != nil {
+		return 0, "", err
+	}
+	if len(reply) != 2 {
+		return 0, "", errReply
+	}
+	if done, err = strconv.Atoi(reply[0]); err != nil || done < 0 || done > len(commands) {
+		return 0, "", errReply
+	}
+	for _, c := range commands[:done] {
+		if c.counts {
+			l.cursors[c.record.Origin()].next = c.record.Offset + 1
+		}
+	}
+	return done, reply[1], nil
+}

@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package redis
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/internal/rows"
+)
+
+// A writer turns records into commands. It holds none back between its calls.
+type writer struct {
+	Sink
+	*ledger
+	key    template
+	task   *connect.Task
+	parser rows.Parser
+
+	record   *connect.Record // at hand
+	commands []command
+	bytes    int
+
+	columns string // of the last change event
+	width   int    // their number
+}
+
+// Redis serves nobody else while a script runs. These keep that to a few milliseconds.
+const (
+	scriptCommands = 1000
+	scriptBytes    = 4 << 20
+)
+
+// A refusal is the fault of a record.
+type refusal struct{ error }
+
+func (w *writer) Write(ctx context.Context, records []connect.Record) error {
+	for i := range records {
+		r := &records[i]
+		if w.record = r; w.cursors[r.Origin()] == nil {
+			return fmt.Errorf("partition %d of %s is written before it is resumed", r.Partition, r.Origin().Topic)
+		}
+		err := w.translate(ctx)
+		if bad, ok := errors.AsType[refusal](err); ok {
+			if err = w.Flush(ctx); err == nil {
+				err = w.task.Reject(*r, bad.error)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		// Unless the record is appended somewhere, its commands can be repeated, and the last one counts.
+		if n := len(w.commands); n == 0 || w.commands[n-1].record != r {
+			w.add()
+		}
+		w.commands[len(w.commands)-1].counts = true
+		if w.bytes += len(r.Key) + len(r.Value); len(w.commands) >= scriptCommands || w.bytes >= scriptBytes {
+			if err := w.Flush(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return w.Flush(ctx)
+}
+
+func (w *writer) Flush(ctx context.Context) error {
+	err := w.run(ctx, w.commands)
+	clear(w.commands)
+	w.commands, w.bytes = w.commands[:0], 0
+	return err
+}
+
+func (w *writer) Close() error { return w.client.Close() }
+
+func (w *writer) add(args ...any) {
+	w.commands = append(w.commands, command{args: args, record: w.record})
+}
+
+// translate adds the commands of the record at hand. If it refuses the record, it has added none.
+func (w *writer) translate(ctx context.Context) error {
+	r := w.record
+	if r.Value == nil && (r.Key == nil || w.Tombstones == "ignore" || w.appends() && w.KeyField == "") {
+		return nil
+	}
+	row, err := w.object()
+	if err != nil {
+		return err
+	}
+	if row != nil && !w.appends() {
+		if e, ok, err := w.parser.Event(row); err != nil {
+			return refusal{err}
+		} else if ok {
+			return w.change(ctx, e)
+		}
+	}
+	key, err := w.key.fill(&w.parser, r)
+	switch {
+	case err != nil:
+		return refusal{err}
+	case w.appends():
+		return w.append(key, row)
+	case r.Value == nil:
+		w.remove(key)
+	default:
+		w.replace(key, r.Value, row)
+	}
+	return nil
+}
+
+// object returns the fields of the value, or nil if it is not a JSON object or they are not needed.
+func (w *writer) object() (rows.Row, error) {
+	if w.Type == "list" || w.Type == "stream" && w.ValueField != "" || !rows.IsObject(w.record.Value) {
+		return nil, nil
+	}
+	row, err := w.parser.Row(w.record.Value)
+	if err != nil && w.spreads() {
+		return nil, refusal{fmt.Errorf("value: %w", err)}
+	}
+	return row, nil
+}
+
+// spreads reports whether the fields of an object become fields in Redis.
+func (w *writer) spreads() bool {
+	return (w.Type == "hash" || w.Type == "stream") && w.ValueField == ""
+}
+
+// pairs returns the fields and values for a hash or an entry. Redis has no null, so such fields are left out.
+func (w *writer) pairs(value []byte, row rows.Row) []any {
+	if row == nil || !w.spreads() {
+		return []any{cmp.Or(w.ValueField, "value"), value}
+	}
+	pairs := make([]any, 0, 2*len(row))
+	for _, f := range row {
+		if !f.Value.Null() {
+			pairs = append(pairs, f.Name, f.Value.Text())
+		}
+	}
+	return pairs
+}
+
+func (w *writer) replace(key, value []byte, row rows.Row) {
+	switch {
+	case w.Type == "hash":
+		w.add("UNLINK", key)
+		w.addEach("HSET", key, w.pairs(value, row))
+		w.expire(key)
+	case w.TTL > 0:
+		w.add("SET", key, value, "PX", w.TTL.Milliseconds())
+	default:
+		w.add("SET", key, value)
+	}
+}
+
+// addEach adds as many commands as the arguments need, or none.
+func (w *writer) addEach(name string, key any, args []any) {
+	for some := range slices.Chunk(args, maxArguments) {
+		w.add(append([]any{name, key}, some...)...)
+	}
+}
+
+func (w *writer) expire(key []byte) {
+	if w.TTL > 0 {
+		w.add("PEXPIRE", key, w.TTL.Milliseconds())
+	}
+}
+
+func (w *writer) append(key []byte, row rows.Row) error {
+	args := []any{"RPUSH", key, w.record.Value}
+	if w.Type == "stream" {
+		pairs, err := w.entry(row)
+		if err != nil {
+			return refusal{err}
+		}
+		if args = []any{"XADD", key}; w.MaxLength > 0 {
+			args = append(args, "MAXLEN", w.MaxLength)
+		}
+		args = append(append(args, "*"), pairs...)
+	}
+	w.commands = append(w.commands, command{args, w.record, true})
+	if w.Type == "list" && w.MaxLength > 0 {
+		w.add("LTRIM", key, -w.MaxLength, -1)
+	}
+	w.expire(key)
+	return nil
+}
+
+// entry returns the fields and values of a stream's entry. A tombstone has only its key.
+func (w *writer) entry(row rows.Row) (pairs []any, err error) {
+	r := w.record
+	if r.Value != nil {
+		if pairs = w.pairs(r.Value, row); len(pairs) == 0 { // an entry needs a field
+			pairs = w.pairs(r.Value, nil)
+		}
+	}
+	if w.KeyField != "" && r.Key != nil {
+		for i := 0; i < len(pairs); i += 2 {
+			if pairs[i] == w.KeyField {
+				return nil, fmt.Errorf("the value has a field %q, which is the key.field", w.KeyField)
+			}
+		}
+		pairs = append(pairs, w.KeyField, r.Key)
+	}
+	if len(pairs) > maxArguments {
+		return nil, fmt.Errorf("the value has more than %d fields: set value.field", maxArguments/2)
+	}
+	return pairs, nil
+}

@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqldb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connect/change"
+)
+
+// A ddl changes a table that its transaction has to itself. Whatever it does is right to repeat after a crash.
+type ddl struct {
+	*writer
+	tx     session
+	table  *table
+	native bool // the source's own types may be used
+}
+
+// grow saves the state first: in MySQL the DDL commits it, and a crash leaves no column that the state lacks.
+func (d ddl) grow(ctx context.Context, e entry, ops []*op) error {
+	g, err := d.growthOf(d.table, ops)
+	if err != nil || !g.needed() {
+		return err
+	}
+	if _, err := d.ledger.save(ctx, d.tx, e, g.state); err != nil || len(g.wanted.Columns) == 0 {
+		return err
+	}
+	if !d.table.exists() {
+		return d.create(ctx, &g.wanted)
+	}
+	var clauses []string
+	for _, c := range g.wanted.Columns {
+		has := d.table.column(c.Name)
+		switch {
+		case has == nil:
+			definition, err := d.define(ctx, &g.wanted, c)
+			if err != nil {
+				return err
+			}
+			clauses = append(clauses, "ADD "+definition)
+		case has.kind == change.Int && c.Type == change.Decimal && c.Native == "" && d.db.retype != nil:
+			clauses = append(clauses, d.db.retype(has, d.db.columnType(c, 1), slices.Contains(d.table.primary, has), false))
+		}
+	}
+	return d.alter(ctx, clauses)
+}
+
+// settle gives an empty table the shape that is pending.
+func (d ddl) settle(ctx context.Context, e entry) error {
+	state := d.table.state
+	if err := d.reshape(ctx, state.Columns, state.Pending); err != nil {
+		return err
+	}
+	state.Columns, state.Pending = state.Pending.Columns, nil
+	_, err := d.ledger.save(ctx, d.tx, e, state)
+	return err
+}
+
+// reshape does to the table what its source has done since it had the old columns. All else stays as it is.
+func (d ddl) reshape(ctx context.Context, old []change.Column, to *shape) error {
+	t := d.table
+	if !t.exists() {
+		return d.create(ctx, to)
+	}
+	changed := slices.ContainsFunc(old, func(c change.Column) bool { return !slices.Contains(to.Columns, c) })
+	rekeyed := len(old) > 0 && !slices.Equal(keyOf(old), keyOf(to.Columns))
+	if (changed || rekeyed) && d.db.retype == nil {
+		if err := d.run(ctx, "DROP TABLE "+t.quoted); err != nil {
+			return err
+		}
+		return d.create(ctx, to)
+	}
+	var clauses []string
+	if rekeyed && t.primary != nil {
+		clauses = append(clauses, d.db.dropKey(t))
+	}
+	columns, err := d.reshapeColumns(ctx, old, to, rekeyed)
+	if err != nil {
+		return err
+	}
+	if clauses = append(clauses, columns...); rekeyed && keyOf(to.Columns) != nil {
+		clauses = append(clauses, "ADD "+d.primaryKey(to))
+	}
+	return d.alter(ctx, clauses)
+}
+
+func (d ddl) reshapeColumns(ctx context.Context, old []change.Column, to *shape, rekeyed bool) (clauses []string, err error) {
+	var dropped []*column
+	for _, c := range old {
+		if has := d.table.column(c.Name); has != nil && find(to.Columns, c.Name) == nil {
+			clauses, dropped = append(clauses, "DROP COLUMN "+has.quoted), append(dropped, has)
+		}
+	}
+	for _, c := range to.Columns {
+		typ, err := d.typeOf(ctx, to, c)
+		if err != nil {
+			return nil, err
+		}
+		switch has, was := d.table.column(c.Name), find(old, c.Name); {
+		case has == nil || slices.Contains(dropped, has):
+			clauses = append(clauses, "ADD "+d.db.quote(c.Name)+" "+typ+d.db.nullability(c.Key && rekeyed))
+		case was != nil && (*was != c || c.Key && rekeyed): // the size of a key's column may depend on their number
+			clauses = append(clauses, d.db.retype(has, typ, c.Key, true))
+		}
+	}
+	return clauses, nil
+}
+
+func (d ddl) create(ctx context.Context, s *shape) error {
+	var definitions []string
+	for _, c := range s.Columns {
+		definition, err := d.define(ctx, s, c)
+		if err != nil {
+			return err
+		}
+		definitions = append(definitions, definition)
+	}
+	if keyOf(s.Columns) != nil {
+		definitions = append(definitions, d.primaryKey(s))
+	}
+	err := d.run(ctx, "CREATE TABLE "+d.table.quoted+" ("+strings.Join(definitions, ", ")+")"+d.db.tableSuffix)
+	if err != nil && d.table.doubt != nil {
+		return errors.Join(err, d.table.doubt)
+	}
+	return err
+}
+
+func (d ddl) define(ctx context.Context, s *shape, c change.Column) (string, error) {
+	typ, err := d.typeOf(ctx, s, c)
+	return d.db.quote(c.Name) + " " + typ + d.db.nullability(c.Key), err
+}
+
+func (d ddl) typeOf(ctx context.Context, s *shape, c change.Column) (string, error) {
+	if d.native && d.db.native != nil {
+		if known, err := d.db.native(ctx, d.tx, s.Connector, c); known || err != nil {
+			return c.Native, d.db.judge(err)
+		}
+	}
+	return d.db.columnType(c, max(1, len(keyOf(s.Columns)))), nil
+}
+
+func (d ddl) primaryKey(s *shape) string {
+	names := keyOf(s.Columns)
+	for i := range names {
+		names[i] = d.db.quote(names[i])
+	}
+	return "PRIMARY KEY (" + strings.Join(names, ", ") + ")"
+}
+
+// alter runs clauses of ALTER TABLE, in one statement if the dialect can.
+func (d ddl) alter(ctx context.Context, clauses []string) error {
+	if len(clauses) > 0 && d.db.retype != nil {
+		clauses = []string{strings.Join(clauses, ", ")}
+	}
+	for _, clause := range clauses {
+		if err := d.run(ctx, "ALTER TABLE "+d.table.quoted+" "+clause); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d ddl) run(ctx context.Context, statement string) error {
+	if _, err := d.tx.ExecContext(ctx, statement); err != nil {
+		err = fmt.Errorf("%.300s: %w", statement, err)
+		if strings.HasPrefix(sqlState(err), "23") { // PostgreSQL's catalog has seen two creations at once
+			return err
+		}
+		return d.db.judge(err)
+	}
+	d.task.Log.Info("changing the table", "statement", statement)
+	return nil
+}
+
+func keyOf(columns []change.Column) (names []string) {
+	for _, c := range columns {
+		if c.Key {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
