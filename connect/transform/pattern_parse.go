@@ -23,7 +23,8 @@ type reading struct {
 func (p pattern) parseTime(text string) (time.Time, error) {
 	r := reading{rest: text, year: 1970, month: 1, day: 1}
 	for i, e := range p {
-		before, ok := r.rest, false
+		before := r.rest
+		var ok bool
 		switch {
 		case strings.IndexByte("wWF", e.letter) >= 0:
 			return time.Time{}, fmt.Errorf("the letter %c of the format can only be written", e.letter)

@@ -97,7 +97,11 @@ func round(x, places ref.Val) ref.Val {
 	case !inexact || math.IsInf(f, 0) || math.IsNaN(f):
 		return x
 	}
-	exact, _ := new(big.Rat).SetString(strconv.FormatFloat(f, 'g', -1, 64))
+	text := strconv.FormatFloat(f, 'f', -1, 64)
+	if _, fraction, _ := strings.Cut(text, "."); len(fraction) <= int(n) {
+		return x
+	}
+	exact, _ := new(big.Rat).SetString(text)
 	f, _ = strconv.ParseFloat(exact.FloatString(int(n)), 64)
 	return types.Double(f)
 }

@@ -51,7 +51,7 @@ func (p *pipeline) dryRun(ctx context.Context, s *session) error {
 	all := chain(p.sink.options, p.source.options)
 	v := &preview{
 		out: s.out, notes: s.notes, step: step, topic: p.firstTopic(), limit: s.limit, quiet: time.AfterFunc(quietTime, func() { stop(errQuiet) }),
-		tolerates: strings.EqualFold(all["errors.tolerance"], "all") || all["errors.tolerance"] == "" && all["errors.deadletterqueue.topic.name"] != "",
+		tolerates: strings.EqualFold(all["errors.tolerance"], "all") || all["errors.tolerance"] == "" && all[deadLetters] != "",
 	}
 	defer v.quiet.Stop()
 	err = p.feed(ctx, s, v)
@@ -107,9 +107,10 @@ func (v *preview) Send(r connect.Record) error {
 	if r.Topic == "" {
 		r.Topic = v.topic
 	}
+	in := r
 	switch keep, err := v.step(&r); {
 	case err != nil:
-		return v.reject(r, err)
+		return v.reject(in, fmt.Errorf("%w, in %.300s", err, show(in)))
 	case !keep:
 		v.dropped++
 		return nil

@@ -60,8 +60,12 @@ func read(path string, r io.Reader, plugins connect.Plugins) (*pipeline, error) 
 	for _, n := range l.items(top["tests"], "tests") {
 		p.tests = append(p.tests, l.test(n))
 	}
+	if prefix, exists := p.source.option("topic.prefix"); exists && prefix == "" {
+		p.source.options["topic.prefix"] = p.name
+	}
 	if len(l.errs) == 0 {
-		l.fit(top["source"], top["sink"])
+		l.checkTopics(top["source"], top["sink"])
+		l.checkClashes()
 	}
 	return p, errors.Join(l.errs...)
 }
@@ -137,33 +141,45 @@ func (l *loader) checkTopicEnd(c config, kind connect.Kind) {
 	}
 }
 
-// fit checks that the ends suit each other.
-func (l *loader) fit(source, sink *yaml.Node) {
+// checkTopics checks that records reach the sink, and don't come back.
+func (l *loader) checkTopics(source, sink *yaml.Node) {
 	p := l.p
-	if prefix, exists := p.source.option("topic.prefix"); exists && prefix == "" {
-		p.source.options["topic.prefix"] = p.name
+	read := topicsOf(p.source.options)
+	if !p.source.isTopic() && !p.sink.isTopic() {
+		read = p.topicsBetween()
 	}
-	reads, _ := wholeMatch(topicsOf(p.source.options)) // check tells of a wrong one
+	isRead := func(topic string) bool {
+		topics, err := wholeMatch(read) // pipeline.check tells of a wrong one
+		return err == nil && topic != "" && topics.MatchString(topic)
+	}
 	switch to := p.sink.options["topic"]; {
-	case p.source.isTopic() && topicsOf(p.source.options) == "":
+	case p.source.isTopic() && read == "":
 		l.fail(source, "source: it needs a type, or a topic")
 	case p.sink.isTopic() && to == "" && p.mapping["topic"] == "" && !p.source.namesTopics():
 		l.fail(sink, "sink: it needs a type, or a topic")
-	case p.sink.isTopic() && to != "" && p.source.isTopic() && reads != nil && reads.MatchString(to):
+	case p.sink.isTopic() && isRead(to):
 		l.fail(sink, "sink: the pipeline would read what it writes to %s", to)
 	case !p.sink.isTopic() && !p.source.isTopic() && p.mapping["topic"] != "" && topicsOf(p.sink.options) == "":
 		l.fail(sink, "sink: the mapping chooses topics, so the sink needs topics or topics.regex")
+	case isRead(p.source.options[deadLetters]):
+		l.fail(l.keys["source."+deadLetters], "the pipeline would read its own dead letters")
+	case isRead(p.sink.options[deadLetters]):
+		l.fail(l.keys["sink."+deadLetters], "the pipeline would read its own dead letters")
 	}
-	names := []string{"mapping", "guard", "sink-topic"}
+}
+
+// checkClashes refuses what would be lost where the options of both ends are joined.
+func (l *loader) checkClashes() {
+	p, taken := l.p, []string{"mapping", "guard", "sink-topic"}
 	for _, side := range []struct {
 		name string
 		end
 	}{{"source", p.source}, {"sink", p.sink}} {
 		for _, name := range list(side.options["transforms"]) {
-			if slices.Contains(names, name) {
+			if slices.Contains(taken, name) {
 				l.fail(l.keys[side.name+".transforms"], "transforms: the name %s is taken", name)
 			}
-			names = append(names, name)
+			taken = append(taken, name)
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(p.sink.options)) {

@@ -19,6 +19,7 @@ const (
 )
 
 var mistakes = map[string]string{
+	"name: p\nsink: {topic: out}\nsource: {topics.regex: in.*, errors.deadletterqueue.topic.name: in-dead}": "p.yaml:3: the pipeline would read its own dead letters",
 	"":                                                       "p.yaml: it is empty",
 	"- a":                                                    "p.yaml:1: a pipeline must be keys with values",
 	"name: p\nsource: {topic: in}":                           "p.yaml:1: sink is missing",

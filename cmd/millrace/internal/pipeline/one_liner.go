@@ -5,6 +5,7 @@ package pipeline
 import (
 	"cmp"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -74,7 +75,7 @@ func complete(plugins connect.Plugins, kind connect.Kind, args []string) (words 
 
 func parseEnd(plugins connect.Plugins, kind connect.Kind, args []string) (e end, err error) {
 	if strings.Contains(args[0], "=") {
-		return e, fmt.Errorf("the name of a plugin comes before the options: see millrace connect plugins")
+		return e, errors.New("the name of a plugin comes before the options: see millrace connect plugins")
 	}
 	if e.plugin, err = plugins.Find(args[0], kind); err != nil {
 		return e, err
@@ -100,16 +101,20 @@ var optionName = regexp.MustCompile(`^[\w.$-]+$`)
 // identifying are the options that say which data a connector moves, and where to. Others may change between runs
 // without the connector beginning anew.
 var identifying = []string{
-	"topic", "topics", "topics.regex", "topic.prefix", "path", "url", "listen", "table.name.format", "index",
-	"bucket", "prefix", "endpoint", "database.hostname", "database.port", "database.dbname", "slot.name",
-	"stream", "streams", "key.format", "key.prefix",
+	"topic", "topics", "topics.regex", "path", "url", "table.name.format", "index", "prefix", "endpoint",
+	"database.hostname", "database.port", "database.dbname", "slot.name",
+}
+
+// identifies adds required options, and the key that a sink writes to. A source's "key" only names a field.
+func identifies(p connect.Plugin, o connect.Option) bool {
+	return slices.Contains(identifying, o.Name) || o.Required && o.Type != "PASSWORD" || o.Name == "key" && p.Kind() == connect.KindSink
 }
 
 // defaultName returns a name such as "file-source-orders-1a2b3c4d5e6f".
 func defaultName(e end) string {
 	identity := config{}
 	for _, o := range slices.Concat(e.plugin.Options(), connect.CommonOptions(e.plugin.Kind())) {
-		if text, given := o.In(e.options); given && slices.Contains(identifying, o.Name) {
+		if text, given := o.In(e.options); given && identifies(e.plugin, o) {
 			identity[o.Name] = canonical(e, o.Name, text)
 		}
 	}
@@ -131,8 +136,8 @@ func canonical(e end, option, text string) string {
 	switch option {
 	case "topics":
 		return strings.Join(slices.Sorted(slices.Values(list(text))), ",")
-	case "path":
-		if abs, err := filepath.Abs(text); err == nil && e.plugin.Name == "file" {
+	case "path", "file":
+		if abs, err := filepath.Abs(text); err == nil && strings.HasPrefix(e.plugin.Name, "file") {
 			return abs
 		}
 	case "url":

@@ -108,18 +108,26 @@ func (p *pipeline) topicsBetween() string {
 		return named
 	}
 	if prefix, exists := p.source.option("topic.prefix"); exists {
-		return regexp.QuoteMeta(prefix) + `\..+`
+		return quote(prefix) + `\..+`
 	}
-	return regexp.QuoteMeta(p.firstTopic())
+	return quote(p.firstTopic())
 }
 
 // topicsOf returns a regular expression for the topics that a config reads.
 func topicsOf(c config) string {
 	names := list(c["topics"])
 	for i, name := range names {
-		names[i] = regexp.QuoteMeta(name)
+		names[i] = quote(name)
 	}
 	return cmp.Or(c["topics.regex"], strings.Join(names, "|"))
+}
+
+// quote returns a regular expression for the name of a topic. It leaves a reference in the name for the worker to resolve.
+func quote(name string) string {
+	if reference.MatchString(name) {
+		return name
+	}
+	return regexp.QuoteMeta(name)
 }
 
 func list(text string) []string {

@@ -135,8 +135,8 @@ type watcher struct {
 	restarts map[string]int64 // that were logged, by task
 }
 
-// badRecord is in the failure of a task that tolerates no errors and has met one.
-const badRecord = "errors.deadletterqueue.topic.name"
+// deadLetters is an option. The failure of a task that has met a bad record, and tolerates none, recommends it.
+const deadLetters = "errors.deadletterqueue.topic.name"
 
 // settleTime is how long a task without records must have run for its failure to count as an outage, not as a mistake.
 const settleTime = 2 * time.Minute
@@ -178,7 +178,7 @@ func (r *watcher) fatal(all []connect.Status) error {
 				continue
 			}
 			worked := t.Records+t.Rejected > 0 || time.Since(r.began) > settleTime
-			if !worked || strings.Contains(t.Trace, badRecord) {
+			if !worked || strings.Contains(t.Trace, deadLetters) {
 				return errors.New(t.Trace)
 			}
 			r.restarts[id] = t.Restarts

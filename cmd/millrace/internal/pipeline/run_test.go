@@ -104,6 +104,16 @@ func TestAFailureThatNoRetryMendsEndsTheCommand(t *testing.T) {
 	}
 }
 
+func TestAPipelineThatBeginsAtTheEndKeepsThatPlace(t *testing.T) {
+	b, path := connecttest.Broker(t), t.TempDir()+"/p.yaml"
+	appendTo(t, path, "name: p\nsource: {topic: in, consumer.override.auto.offset.reset: latest}\nsink: {topic: out}")
+	b.Produce(connect.Record{Topic: "in", Value: []byte("old")})
+	wantOutput(t, "run "+path+" --until-end -b "+b.Addr, "sent 0 records\n")
+	b.Produce(connect.Record{Topic: "in", Value: []byte("new")})
+	wantOutput(t, "run "+path+" --until-end -b "+b.Addr, "sent 1 record\n")
+	awaitValues(t, b, "out", "new")
+}
+
 func awaitValues(t *testing.T, b *connecttest.Cluster, topic string, want ...string) {
 	t.Helper()
 	connecttest.Await(t, topic, func() error {
@@ -149,6 +159,9 @@ func TestTheSinkGetsAllTopicsOfTheSourceOrTheRunFails(t *testing.T) {
 	appendTo(t, "some.yaml", "name: some\nsource: {type: tables}\nsink: {type: file, path: out2, topics: some.a}")
 	wantError(t, "run some.yaml", cli.ExitFailed, "topic some.b, which the sink does not read")
 	appendTo(t, "in.txt", "1\n")
+	t.Setenv("BETWEEN", "between")
+	appendTo(t, "named.yaml", "name: named\nsource: {type: file, path: in.txt, topic: '${env:BETWEEN}'}\nsink: {type: file, path: out3}")
+	wantOutput(t, "run named.yaml", "wrote 1 record\n")
 	appendTo(t, "none.yaml", files+"mapping: {filter: value > 1}")
 	wantOutput(t, "run none.yaml", "wrote 0 records\n")
 	appendTo(t, "one.yaml", "name: one\nsource: {type: tables}\nsink: {topic: both}")
@@ -160,8 +173,9 @@ func TestBetweenTopicsRecordsAreConvertedRoutedAndLaidAside(t *testing.T) {
 	b := connecttest.Broker(t)
 	t.Setenv("MILLRACE_BROKERS", b.Addr)
 	t.Chdir(t.TempDir())
+	t.Setenv("FROM", "in-.*")
 	appendTo(t, "p.yaml", `name: p
-source: {topics.regex: in-.*, value.converter: ShortConverter, errors.deadletterqueue.topic.name: dead}
+source: {topics.regex: '${env:FROM}', value.converter: ShortConverter, errors.deadletterqueue.topic.name: dead}
 mapping: {value: value + 1, topic: 'value == 9 ? "in-a" : "out"'}
 sink: {value.converter: IntegerConverter}`)
 	header := connect.Headers{{Key: "h", Value: []byte("v")}}

@@ -25,15 +25,16 @@ type topicSource struct {
 }
 
 // reader stands for a sink in the config that has the topics and converters of a topicSource.
-type reader struct{}
+type reader struct {
+	Regex string `connect:"topics.regex"`
+	Reset string `connect:"consumer.override.auto.offset.reset"`
+}
 
 func (reader) Open(context.Context, *connect.Task) (connect.Writer, error) {
 	return nil, errors.New("a topic is no connector")
 }
 
-const resetOption = "consumer.override.auto.offset.reset"
-
-var readerOptions = []string{"topics", "key.converter", "value.converter", resetOption}
+var readerOptions = []string{"topics", "key.converter", "value.converter", "consumer.override.auto.offset.reset"}
 
 func isOfReader(key string) bool { return isBelow(key, readerOptions...) }
 
@@ -77,21 +78,18 @@ type reading struct {
 
 // Read implements [connect.SourceConnector].
 func (s topicSource) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
-	options := s.pipeline.readerConfig()
-	c, err := s.pipeline.build(options)
+	c, err := s.pipeline.build(s.pipeline.readerConfig())
 	if err != nil {
 		return err
 	}
-	if len(c.Topics) > 0 {
-		options["topics"] = strings.Join(c.Topics, ",") // with references resolved
-	}
-	topics, err := wholeMatch(topicsOf(options))
+	options := c.Sink.(reader)
+	topics, err := wholeMatch(topicsOf(config{"topics": strings.Join(c.Topics, ","), "topics.regex": options.Regex}))
 	if err != nil {
 		return err
 	}
 	r := &reading{
 		topicSource: s, task: task, out: out, named: c.Topics, reads: topics.MatchString,
-		latest: strings.EqualFold(options[resetOption], "latest"), cursors: map[connect.Partition]*cursor{},
+		latest: strings.EqualFold(options.Reset, "latest"), cursors: map[connect.Partition]*cursor{},
 	}
 	if r.decode, err = c.Steps(ctx); err != nil {
 		return err
