@@ -17,7 +17,7 @@ import (
 func (w *Worker) Drain(ctx context.Context) error {
 	if err := w.await(ctx, func(all []Status) (bool, error) {
 		return !slices.ContainsFunc(all, func(s Status) bool {
-			return s.Kind == KindSource && slices.ContainsFunc(s.Tasks, func(t TaskStatus) bool { return !t.Finished || t.State != Running })
+			return s.Kind == KindSource && s.State == Running && slices.ContainsFunc(s.Tasks, func(t TaskStatus) bool { return !t.Finished || t.State != Running })
 		}), nil
 	}); err != nil {
 		return err

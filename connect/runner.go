@@ -23,7 +23,7 @@ import (
 
 const (
 	firstRetryDelay = 100 * time.Millisecond
-	// recovery is how long a task that had failed must run to count as running again, if it commits nothing.
+	// recovery is how long a task that had failed must run to count as running again, if it commits no records.
 	recovery = 5 * time.Second
 	// maxTraceBytes bounds the error in a status.
 	maxTraceBytes = 16 << 10
@@ -46,7 +46,7 @@ type runner struct {
 
 	mu       sync.Mutex
 	status   connectstatus.Task
-	failures int                  // since the last commit
+	failures int                  // since the last commit of records
 	reported map[string]time.Time // topics, and when the status topic was told that the task uses them
 }
 
@@ -183,6 +183,9 @@ func (r *runner) failed(err error, lasted, longest time.Duration) (pause time.Du
 func (r *runner) committed(n int64, topics map[string]bool) {
 	r.records.Add(n)
 	r.commits.Add(1)
+	if n == 0 { // a task that fails at the same record each time may commit before
+		return
+	}
 	r.recovered()
 	r.mu.Lock()
 	defer r.mu.Unlock()
