@@ -24,12 +24,16 @@ RACE        ?=
 # with_rocksdb sets RocksDB up (at once, if it is there) and puts CGO_CFLAGS, CGO_LDFLAGS and TAGS
 # into the environment of what follows; TAGS lacks rocksdb where RocksDB can't be had.
 with_rocksdb = env=$$(go run ./cmd/rocksdb) && eval "$$env" &&
+# The modules of the product beside the main one. $(call in,FOLDERS,COMMAND) runs a command in each, with RocksDB.
+modules      = cmd/millrace connect/mysql connect/postgres connect/redis connect/s3 otel
+in           = $(with_rocksdb) for folder in $(1); do (cd $$folder && $(2)) || exit; done
+checked      = $$TAGS,invariants
 tool         = go tool -modfile=tools/go.mod
 
 # Programs on the DSL compile in two thirds of the time without inlining. Checks build them so; benchmarks and the demo don't.
 programs     = examples/... benchmarks/... internal/usertest internal/released internal/dsltest/tables internal/dsltest/windows internal/dsltest/concurrent
 # They also leave out what only a debugger reads, and use one environment, so that all modules share what is compiled.
-test test-build test-short test-clients mutants vet lint: export GOFLAGS += -ldflags=-w -gcflags=github.com/millrace/millrace/...=-dwarf=false \
+test-main test-variants test-modules test-build test-short test-clients mutants vet lint: export GOFLAGS += -ldflags=-w -gcflags=github.com/millrace/millrace/...=-dwarf=false \
   $(programs:%='-gcflags=github.com/millrace/millrace/%=-l -dwarf=false')
 
 .PHONY: help
@@ -42,20 +46,27 @@ demo: ## the main job: word count over the Go source tree on the bundled broker;
 	go build -tags "$$TAGS" -o bin/wordcount ./examples/wordcount && \
 	exec bin/wordcount $(ARGS) "$$(go env GOROOT)/src"
 
-.PHONY: test
-test: ## all tests, with checks of invariants
-	@$(with_rocksdb) go test $(RACE) -shuffle=on -timeout $(TESTTIMEOUT) -tags "$$TAGS,invariants" ./...
-	@$(with_rocksdb) MILLRACE_LINK=records go test $(RACE) -short -timeout $(TESTTIMEOUT) -tags "$$TAGS,invariants" \
+.PHONY: test test-main test-variants test-modules
+test: test-main ## all tests, with checks of invariants
+	@$(MAKE) --no-print-directory -j2 test-variants test-modules # each mostly has one package at a time
+
+test-main:
+	@$(with_rocksdb) go test $(RACE) -shuffle=on -timeout $(TESTTIMEOUT) -tags "$(checked)" ./...
+
+test-variants:
+	@$(with_rocksdb) MILLRACE_LINK=records go test $(RACE) -short -timeout $(TESTTIMEOUT) -tags "$(checked)" \
 	  -run 'Broker|Process|Silent|TooLarge|FindsNothingLate|InstancesComeAndGo' ./internal/runtime ./internal/simtest
-	@$(with_rocksdb) TEST_GUARANTEE=exactly-once go test $(RACE) -short -timeout $(TESTTIMEOUT) -tags "$$TAGS,invariants" ./internal/runtime
+	@$(with_rocksdb) TEST_GUARANTEE=exactly-once go test $(RACE) -short -timeout $(TESTTIMEOUT) -tags "$(checked)" ./internal/runtime
 	@$(with_rocksdb) go test -tags failpoint,mutant -run 'Hit|Killed' ./internal/failpoint ./broker ./broker/internal/seglog
-	@$(with_rocksdb) cd otel && go test $(RACE) -shuffle=on ./...
 	@$(with_rocksdb) cd conformance && go test -shuffle=on ./console # with a browser, if there is one
 	@cd tools && go test ./mutants ./fuzz ./platforms ./release && CGO_ENABLED=0 go test -count=1 ./api # which reads the module by "go list", unseen by the cache
 
+test-modules:
+	@$(call in,$(modules),go test $(RACE) -shuffle=on -timeout $(TESTTIMEOUT) -tags "$(checked)" ./...)
+
 .PHONY: test-build
 test-build: ## compiles what "make test", vet and lint need, and runs nothing
-	@$(with_rocksdb) go list -export -test -tags "$$TAGS,invariants" ./... >/dev/null
+	@$(call in,. $(modules),go list -export -test -tags "$(checked)" ./... >/dev/null)
 
 .PHONY: test-short
 test-short: ## the tests that take no time, without cgo
@@ -63,7 +74,7 @@ test-short: ## the tests that take no time, without cgo
 
 .PHONY: test-long
 test-long: ## all tests, in their long form: more seeds, more kills
-	@$(with_rocksdb) MILLRACE_LONG=1 go test -count=1 -shuffle=on -timeout 4h -tags "$$TAGS,invariants" ./...
+	@$(call in,. $(modules),MILLRACE_LONG=1 go test -count=1 -shuffle=on -timeout 4h -tags "$(checked)" ./...)
 	@MILLRACE_LONG=1 $(MAKE) failpoints
 	@$(MAKE) test-short PKGS=./internal/released
 	@cd tools && MILLRACE_LONG=1 go test -count=1 ./release
@@ -80,7 +91,7 @@ test-clients: ## foreign clients on the bundled broker and on Apache Kafka, see 
 
 .PHONY: race
 race: ## all tests under the race detector
-	@$(with_rocksdb) go test -race -shuffle=on -timeout 1h -tags "$$TAGS,invariants" ./...
+	@$(call in,. $(modules),go test -race -shuffle=on -timeout 1h -tags "$(checked)" ./...)
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME, none begun after FUZZTOTAL
@@ -96,7 +107,7 @@ mutants: ## deliberate mistakes, each of which a named test must catch
 
 .PHONY: bench
 bench: bench-programs ## Millrace beside Kafka Streams and the loop by hand, in some 30 minutes; choose by ARGS=
-	@mkdir -p benchmarks/results && exec bin/bench -out benchmarks/results/$(or $(filter nexmark cluster,$(ARGS)),latest) $(ARGS)
+	@mkdir -p benchmarks/results && exec bin/bench -out benchmarks/results/$(or $(filter nexmark cluster connect,$(ARGS)),latest) $(ARGS)
 
 .PHONY: bench-quick
 bench-quick: bench-programs ## the same with a tenth of the records, within 5 minutes, for a look
@@ -126,7 +137,7 @@ platforms: ## type-checks all packages without cgo, for other systems too
 
 .PHONY: fmt
 fmt: ## formats all Go files, imports in three groups
-	$(tool) golangci-lint fmt ./...
+	$(call in,. $(modules),go tool -modfile='$(CURDIR)/tools/go.mod' golangci-lint fmt ./...)
 	cd tools && go tool golangci-lint fmt -c ../.golangci.yml ./...
 
 .PHONY: fmt-check
@@ -136,18 +147,17 @@ fmt-check: ## fails if a Go file is not formatted
 
 .PHONY: vet
 vet: ## go vet, with all tags
-	@$(with_rocksdb) go vet -tags "$$TAGS,invariants" ./... && go vet -tags failpoint,mutant ./internal/mutant ./internal/failpoint ./broker/...
+	@$(call in,. $(modules),go vet -tags "$(checked)" ./...)
+	@$(with_rocksdb) go vet -tags failpoint,mutant ./internal/mutant ./internal/failpoint ./broker/...
 	@cd tools && go vet ./...
 	@$(with_rocksdb) cd conformance && go vet ./...
-	@$(with_rocksdb) cd otel && go vet ./...
 	@$(with_rocksdb) cd benchmarks/peers && go vet ./...
 
 .PHONY: lint
 lint: ## golangci-lint; the first run builds it, which takes minutes
-	@$(with_rocksdb) $(tool) golangci-lint run --build-tags "$$TAGS,invariants" ./...
+	@$(call in,. $(modules),go tool -modfile='$(CURDIR)/tools/go.mod' golangci-lint run --build-tags "$(checked)" ./...)
 	@cd tools && go tool golangci-lint run -c ../.golangci.yml ./...
 	@$(with_rocksdb) cd conformance && go tool -modfile=../tools/go.mod golangci-lint run -c ../.golangci.yml ./...
-	@$(with_rocksdb) cd otel && go tool -modfile=../tools/go.mod golangci-lint run -c ../.golangci.yml ./...
 	@$(with_rocksdb) cd benchmarks/peers && go tool -modfile=../../tools/go.mod golangci-lint run -c ../../.golangci.yml ./...
 
 .PHONY: api
@@ -166,11 +176,11 @@ vuln: ## known vulnerabilities, where their data base answers
 
 .PHONY: tidy
 tidy: ## go.mod and go.sum of all modules
-	go mod tidy
-	cd tools && go mod tidy
-	cd conformance && go mod tidy
-	cd otel && go mod tidy
-	cd benchmarks/peers && go mod tidy
+	@$(call in,. $(modules) tools conformance benchmarks/peers,go mod tidy)
+
+.PHONY: tidy-check
+tidy-check: ## fails if a module that is released is not tidy
+	@$(call in,. $(modules),go mod tidy -diff)
 
 .PHONY: clean
 clean: ## removes bin/; the cache folder stays (see CONTRIBUTING.md)

@@ -42,6 +42,7 @@ var rooms = []room{
 	{"internal/subjects", seams, 0},
 	{"internal/feed", seams, 0},
 	{"internal/nearest", seams, 0},
+	{"internal/version", seams, 0},
 	{"internal/jsondoc", seams, 0},
 	{"internal/connectstatus", seams, 0},
 
@@ -82,7 +83,6 @@ var rooms = []room{
 	{"broker", bundled, 0},
 
 	{"internal/monitor", programs, 0},
-	{"internal/version", programs, 0},
 	{"", programs, 0},
 	{"registry", programs, 1},
 	{"cmd", programs, 1},

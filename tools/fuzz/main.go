@@ -67,8 +67,8 @@ func run(ctx context.Context, root string, each, total time.Duration, parallel i
 		if parallel > 0 {
 			args = append(args, "-parallel", strconv.Itoa(parallel))
 		}
-		cmd := exec.CommandContext(ctx, "go", append(args, "./"+t.dir)...)
-		cmd.Dir = filepath.Clean(root)
+		cmd := exec.CommandContext(ctx, "go", args...)
+		cmd.Dir = filepath.Join(root, t.dir)
 		out, err := cmd.CombinedOutput()
 		fmt.Printf("fuzz %s of %s: %s in %v\n", t.name, t.dir, verdict(err), time.Since(begin).Round(time.Second))
 		if err != nil {
@@ -121,8 +121,7 @@ type target struct {
 	dir, name string
 }
 
-// targets finds the fuzz functions in a module's tree, in order of path; nested
-// modules are not looked at.
+// targets finds the fuzz functions in a tree of modules, in order of path.
 func targets(tree fs.FS) ([]target, error) {
 	var found []target
 	err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
@@ -130,8 +129,7 @@ func targets(tree fs.FS) ([]target, error) {
 			return err
 		}
 		if d.IsDir() {
-			_, err := fs.Stat(tree, path.Join(name, "go.mod"))
-			if name != "." && (err == nil || strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata") {
+			if name != "." && (strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata") {
 				return fs.SkipDir
 			}
 			return nil

@@ -21,7 +21,7 @@ func TestTargets(t *testing.T) {
 		"tools/x/a_test.go":     file("func FuzzNested(f *testing.F) {}\n"),
 		"broker/x/wire_test.go": file("func FuzzWire(f *testing.F) {}\n"),
 	})
-	want := []target{{"broker/x", "FuzzWire"}, {"serde", "FuzzB"}, {"serde", "FuzzA"}}
+	want := []target{{"broker/x", "FuzzWire"}, {"serde", "FuzzB"}, {"serde", "FuzzA"}, {"tools/x", "FuzzNested"}}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("targets = %v, %v, want %v", got, err, want)
 	}

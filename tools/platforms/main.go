@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Platforms checks that the module compiles, its tests included, on platforms that this
+// Platforms checks that the main module and the command compile, their tests included, on platforms that this
 // machine is not. It only type-checks, from source: a build for each would take minutes.
 //
 //	go run -C tools ./platforms linux/arm64 darwin/arm64 windows/amd64
@@ -21,13 +21,15 @@ import (
 func main() {
 	failed := false
 	for _, platform := range os.Args[1:] {
-		problems, err := check("..", platform)
-		if err != nil {
-			problems = []string{err.Error()}
-		}
-		for _, p := range problems {
-			fmt.Fprintf(os.Stderr, "%s: %s\n", platform, p)
-			failed = true
+		for _, module := range []string{".", "cmd/millrace"} { // the command has all connectors
+			problems, err := check("..", module, platform)
+			if err != nil {
+				problems = []string{err.Error()}
+			}
+			for _, p := range problems {
+				fmt.Fprintf(os.Stderr, "%s: %s\n", platform, p)
+				failed = true
+			}
 		}
 	}
 	if failed {
@@ -35,8 +37,9 @@ func main() {
 	}
 }
 
-// check says what does not compile for a platform, "GOOS/GOARCH", without cgo.
-func check(root, platform string) ([]string, error) {
+// check says what does not compile for a platform, "GOOS/GOARCH", without cgo: of a module below
+// root, and of the packages below root that it imports.
+func check(root, module, platform string) ([]string, error) {
 	system, arch, ok := strings.Cut(platform, "/")
 	if !ok {
 		return nil, fmt.Errorf("want GOOS/GOARCH, such as linux/arm64")
@@ -48,7 +51,7 @@ func check(root, platform string) ([]string, error) {
 	found, err := packages.Load(&packages.Config{
 		Mode: packages.NeedName | packages.NeedFiles | packages.NeedCompiledGoFiles | packages.NeedImports | packages.NeedDeps |
 			packages.NeedTypes | packages.NeedTypesSizes | packages.NeedSyntax | packages.NeedTypesInfo | packages.NeedModule,
-		Dir: root, Tests: true, ParseFile: parseBelow(root),
+		Dir: filepath.Join(root, module), Tests: true, ParseFile: parseBelow(root),
 		Env: append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+arch),
 	}, "./...")
 	if err != nil {
@@ -56,7 +59,10 @@ func check(root, platform string) ([]string, error) {
 	}
 	seen := map[string]bool{} // a package with tests is there twice
 	var problems []string
-	for _, p := range found {
+	for p := range packages.Postorder(found) {
+		if p.Module == nil || !strings.HasPrefix(p.Module.Dir, root) {
+			continue
+		}
 		for _, e := range p.Errors {
 			if text := e.Error(); !seen[text] {
 				seen[text] = true

@@ -23,7 +23,7 @@ func TestFindsWhatDoesNotCompileElsewhere(t *testing.T) {
 		}
 	}
 	for platform, want := range map[string]string{"linux/arm64": "", "windows/amd64": "b_windows.go:3", "darwin/arm64": "undefined: b"} {
-		problems, err := check(dir, platform)
+		problems, err := check(dir, ".", platform)
 		got := strings.Join(problems, "\n")
 		if err != nil || !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: %q, %v; want %q", platform, got, err, want)

@@ -4,6 +4,9 @@
 // gives the change log's newest section the version, has the modules beside the main one
 // require it, commits, and sets the tags. It pushes nothing.
 //
+// "go install" refuses a module with replace directives. So the tagged commit lacks those of the
+// command, and a second commit puts them back.
+//
 //	make release VERSION=v0.3.0
 package main
 
@@ -12,6 +15,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,7 +26,12 @@ import (
 const mainModule = "github.com/millrace/millrace"
 
 // beside are the folders of the modules that are released with the main one.
-var beside = []string{"otel"}
+var beside = append(slices.Clone(connectors), "otel", commandDir)
+
+// connectors are those of them that the command requires.
+var connectors = []string{"connect/mysql", "connect/postgres", "connect/redis", "connect/s3"}
+
+const commandDir = "cmd/millrace"
 
 func main() {
 	if len(os.Args) != 2 {
@@ -34,7 +43,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "release:", err)
 		os.Exit(1)
 	}
-	fmt.Println("prepared: look at it with \"git show\", then \"git push --atomic origin HEAD", strings.Join(r.tags(), " ")+"\"")
+	fmt.Println("prepared: look at it with \"git log -2 -p\", then \"git push --atomic origin HEAD", strings.Join(r.tags(), " ")+"\"")
 }
 
 // A release is a version of the modules in a checkout.
@@ -74,6 +83,10 @@ func (r release) prepare(test func() error) error {
 			return err
 		}
 	}
+	drop, restore := r.commandEdits()
+	if err := r.run("go", drop...); err != nil {
+		return err
+	}
 	if err := r.run("git", "commit", "-qam", "release "+r.version); err != nil {
 		return err
 	}
@@ -82,7 +95,22 @@ func (r release) prepare(test func() error) error {
 			return err
 		}
 	}
-	return nil
+	if err := r.run("go", restore...); err != nil {
+		return err
+	}
+	return r.run("git", "commit", "-qam", "cmd/millrace: build from the checkout again after "+r.version)
+}
+
+// commandEdits returns the arguments of the go command that have the command's module require the released
+// modules, and those that have it take them from the checkout again.
+func (r release) commandEdits() (drop, restore []string) {
+	drop, restore = []string{"-C", commandDir, "mod", "edit"}, []string{"-C", commandDir, "mod", "edit"}
+	for _, dir := range append([]string{""}, connectors...) {
+		module := path.Join(mainModule, dir)
+		drop = append(drop, "-require="+module+"@"+r.version, "-dropreplace="+module)
+		restore = append(restore, "-replace="+module+"="+path.Join("../..", dir))
+	}
+	return drop, restore
 }
 
 // check says why there can be no release of this version from here.

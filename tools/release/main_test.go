@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -85,12 +86,10 @@ func TestReleasedModulesInstall(t *testing.T) {
 	if got := command(t, empty, nil, filepath.Join(bin, "millrace"), "--version"); !strings.Contains(got, r.version) {
 		t.Errorf("millrace --version prints %q, want %s in it", got, r.version)
 	}
-	if len(beside) == 0 {
-		return
-	}
+	command(t, r.dir, nil, "go", "-C", commandDir, "mod", "tidy", "-diff") // the checkout builds the command by itself again
 	command(t, empty, env, "go", "mod", "init", "example.com/empty")
 	var imports strings.Builder
-	for _, dir := range beside {
+	for _, dir := range slices.DeleteFunc(slices.Clone(beside), func(dir string) bool { return dir == commandDir }) {
 		command(t, empty, env, "go", "get", mainModule+"/"+dir+"@"+r.version)
 		fmt.Fprintf(&imports, "import _ %q\n", mainModule+"/"+dir)
 	}
@@ -133,10 +132,11 @@ func serve(t *testing.T, proxy, path, version, repo, subdir string) {
 // forget takes a version out of the cache of modules.
 func forget(t *testing.T, cache, version string) {
 	t.Helper()
-	for _, pattern := range []string{
-		mainModule + "@" + version, mainModule + "/*@" + version,
-		"cache/download/" + mainModule + "/@v/" + version + ".*", "cache/download/" + mainModule + "/*/@v/" + version + ".*",
-	} {
+	var patterns []string
+	for _, module := range []string{mainModule, mainModule + "/*", mainModule + "/*/*"} {
+		patterns = append(patterns, module+"@"+version, "cache/download/"+module+"/@v/"+version+".*")
+	}
+	for _, pattern := range patterns {
 		found, _ := filepath.Glob(filepath.Join(cache, pattern))
 		for _, path := range found {
 			if err := os.RemoveAll(path); err != nil {
