@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -221,8 +222,15 @@ func TestGuideOfTheBroker(t *testing.T) {
 // Every command has an example.
 func TestGuideIsComplete(t *testing.T) {
 	text := ""
-	for _, e := range append(examplesOf(t, guide), examplesOf(t, consoleGuide)...) {
+	for _, e := range slices.Concat(examplesOf(t, guide), examplesOf(t, consoleGuide), examplesOf(t, mirrorTopicsGuide)) {
 		text += e.command + "\n"
+	}
+	for _, page := range []string{"../../docs/guide/pipelines.md", "../../docs/guide/mirror.md"} {
+		whole, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text += string(whole)
 	}
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {

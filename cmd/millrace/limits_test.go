@@ -58,7 +58,7 @@ func TestLimits(t *testing.T) {
 		t.Errorf("%.0f goroutines more with partitions than without", n)
 	}
 
-	conns := connect(t, p.addr, s.conns)
+	conns := connectTo(t, p.addr, s.conns)
 	used := m.sample(fmt.Sprintf("%d connections", s.conns))
 	m.per("connection", written, used, s.conns, heapPerConn)
 	if n := used.fds - written.fds; n > float64(s.conns+20) {
@@ -216,8 +216,8 @@ func writeAll(ctx context.Context, t *testing.T, addr string, s scale) {
 	t.Logf("written in %v", time.Since(began).Round(time.Millisecond))
 }
 
-// connect opens connections and has a request answered on each.
-func connect(t *testing.T, addr string, n int) []*rawConn {
+// connectTo opens connections and has a request answered on each.
+func connectTo(t *testing.T, addr string, n int) []*rawConn {
 	t.Helper()
 	conns := make([]*rawConn, n)
 	t.Cleanup(func() { closeAll(conns) })
