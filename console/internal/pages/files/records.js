@@ -1,5 +1,5 @@
 // The records of a topic: the newest, a search, or those that come.
-import {useEffect, useState} from 'preact/hooks'
+import {useEffect, useRef, useState} from 'preact/hooks'
 import {address, get, post, show, useEvents} from './api.js'
 import {bytes, Failure, Field, html, number, submitted, Table, time, Value} from './parts.js'
 
@@ -42,9 +42,21 @@ export const Records = ({topic, letters, replays}) => {
     get(address(`${path}/records`, {...rest, [forward ? 'after' : 'before']: more}))
       .then(next => set(was => ({...next, records: [...was.records, ...next.records], searched: was.searched + next.searched})), error => set(was => ({...was, error})))
   }
+  // Records that come are drawn together: with a drawing for each, a slow browser falls ever further behind.
+  const come = useRef([])
+  useEffect(() => {
+    const timer = live && setInterval(() => {
+      const newest = come.current.splice(0).reverse()
+      if (newest.length) set(was => ({...was, records: [...newest, ...was.records ?? []].slice(0, 500)}))
+    }, 250)
+    return () => {
+      clearInterval(timer)
+      come.current = []
+    }
+  }, [path, question, live])
   useEvents(live && address(`${path}/tail`, {partition: question.partition, key: question.key, contains: question.contains}), {
     begin: () => set({records: []}),
-    record: r => set(was => ({...was, records: [{...r, new: true}, ...was.records.slice(0, 499)]})),
+    record: r => { if (come.current.push({...r, new: true}) > 500) come.current.shift() },
     skipped: s => set(was => ({...was, skipped: s.count})),
     problem: p => set(was => ({...was, error: new Error(p.detail)})),
   })
