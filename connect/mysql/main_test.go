@@ -37,7 +37,7 @@ func (lasting) Cleanup(f func()) { afterAll = append(afterAll, f) }
 func (lasting) Failed() bool { return false }
 
 func (l lasting) TempDir() string {
-	dir, err := os.MkdirTemp("", "mysql") //nolint:usetesting // it outlives the test
+	dir, err := os.MkdirTemp("", "mysql")
 	if err != nil {
 		l.Fatal(err)
 	}

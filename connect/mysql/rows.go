@@ -72,7 +72,7 @@ func (r *reader) sendRows(t *table, s step) error {
 	e := s.rows
 	e.Table.SignednessBitmap = nil // the fields know, and the library would make a map of it for each row
 	if err := e.DecodeData(0, s.data); err != nil {
-		return fmt.Errorf("%.120v", err) // its text goes on with the event's data
+		return fmt.Errorf("%.120s", err.Error()) // its text goes on with the event's data
 	}
 	rows := e.Rows
 	e.Rows, e.SkippedColumns = nil, nil // the event lives as long as its transaction

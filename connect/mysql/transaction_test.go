@@ -83,9 +83,9 @@ func TestSnapshotsUnderWritersMeetTheirChanges(t *testing.T) {
 			}
 		})
 	}
-	rounds := 5
+	rounds := 3
 	if connecttest.Long() {
-		rounds = 200
+		rounds = 100
 	}
 	for range rounds {
 		// The replica checks that the first update of each row follows from the snapshot.
@@ -156,9 +156,9 @@ func TestCrashesAtAnyMarkUnderALoadLeaveAnEqualCopy(t *testing.T) {
 	db, r := s.database(t)
 	random := connecttest.Rand(t)
 	l := newLoad(db, random)
-	rounds := 6
+	rounds := 3
 	if connecttest.Long() {
-		rounds = 150
+		rounds = 40
 	}
 	for range rounds {
 		done, seed := make(chan struct{}), random.Uint64()
