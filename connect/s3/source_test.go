@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -97,9 +98,7 @@ func TestADamagedObjectIsRejectedButABrokenDownloadIsNot(t *testing.T) {
 		s.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 			whole := httptest.NewRecorder()
 			next.ServeHTTP(whole, r)
-			for name, values := range whole.Header() {
-				w.Header()[name] = values
-			}
+			maps.Copy(w.Header(), whole.Header())
 			if r.URL.RawQuery == "" {
 				whole.Body.Truncate(whole.Body.Len() - 4)
 			}

@@ -131,16 +131,8 @@ func (r *Reader) next() (raw []byte, line int64, ok bool) {
 			skip = lineEnd(rest)
 		}
 		rest, line = rest[skip:], r.at.line+1
-		size, inner, empty := 0, int64(0), false
-		if r.rows != nil {
-			row := &r.rows.row
-			row.split(rest, r.rows.separator)
-			size, inner, empty = row.size, row.lineEnds, row.blank()
-		} else {
-			size = lineLength(rest)
-			empty = blank(rest[:size]) && !(r.format == Lines && r.options.BlankLines)
-		}
-		if size == len(rest) && (size == 0 || !r.final && !(r.ended && r.format == JSONL && wholeObject(rest))) {
+		size, inner, empty := r.measure(rest)
+		if size == len(rest) && !r.wholeWithoutEnd(rest) {
 			return nil, 0, false
 		}
 		if skip == 0 && r.at.line > 0 {
@@ -153,6 +145,22 @@ func (r *Reader) next() (raw []byte, line int64, ok bool) {
 			return rest[:size], line, true
 		}
 	}
+}
+
+// measure returns the size of the line or row that text begins with, the line ends in it, and whether it is left out.
+func (r *Reader) measure(text []byte) (size int, lineEnds int64, empty bool) {
+	if r.rows != nil {
+		row := &r.rows.row
+		row.split(text, r.rows.separator)
+		return row.size, row.lineEnds, row.blank()
+	}
+	size = lineLength(text)
+	return size, 0, blank(text[:size]) && !(r.format == Lines && r.options.BlankLines)
+}
+
+// wholeWithoutEnd reports whether the last text of the window is a record, though no line end follows it.
+func (r *Reader) wholeWithoutEnd(text []byte) bool {
+	return len(text) > 0 && (r.final || r.ended && r.format == JSONL && wholeObject(text))
 }
 
 func (r *Reader) send(out connect.Output, raw []byte, line int64) error {
