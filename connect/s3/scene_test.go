@@ -21,6 +21,7 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"go.etcd.io/bbolt"
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/s3"
@@ -32,9 +33,9 @@ const serverVariable = "S3TEST_SERVER"
 
 func TestMain(m *testing.M) {
 	if addr, file, ok := strings.Cut(os.Getenv(serverVariable), " "); ok {
-		// The backend answers from a memory map that a write may move, so requests take turns.
+		// The backend reads its memory map after a transaction has ended, so the map must not move, and requests take turns.
 		var turn sync.Mutex
-		fake := gofakes3.New(must(s3bolt.NewFile(file))).Server()
+		fake := gofakes3.New(s3bolt.New(must(bbolt.Open(file, 0o600, &bbolt.Options{InitialMmapSize: 1 << 30})))).Server()
 		check(http.ListenAndServe(addr, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			turn.Lock()
 			defer turn.Unlock()
