@@ -12,6 +12,8 @@ import (
 // copyTarget is the largest share of the peer's processor time that Millrace's may be.
 const copyTarget = 0.2
 
+var codecs = [...]string{"uncompressed", "gzip", "snappy", "lz4", "zstd"}
+
 // A connectReport is what the group connect has found.
 type connectReport struct {
 	warmUp   map[bool]int // rounds that do not count, by whether the copier is a peer
@@ -37,7 +39,7 @@ func (x copyRun) median() copyRound { return x.sorted()[len(x.measured)/2] }
 func (r *connectReport) configurations(b *strings.Builder) {
 	b.WriteString("- the copiers run one after the other, each on fresh single brokers of Millrace; only the copier's process is measured\n")
 	fmt.Fprintf(b, "- topics to mirror: 6 partitions, no keys, batches of %d KiB before compression\n", sourceBatchBytes>>10)
-	b.WriteString("- Millrace: its defaults; it writes in transactions, and the mirror keeps the source's compression\n")
+	b.WriteString("- Millrace: its defaults; it writes in transactions\n")
 	fmt.Fprintf(b, "- Kafka Connect: at least once, without compression, %s; %s\n", strings.Join(largeBatches, ", "), strings.Join(connectJVM, " "))
 }
 
@@ -69,15 +71,15 @@ func (r *connectReport) targetTable(b *strings.Builder) {
 }
 
 func (r *connectReport) roundTable(b *strings.Builder) {
-	heading(b, "All copiers", "| records | copier | per round | us per record | least - most | warm-up rounds | compilers, not counted | records per second | MiB resident |",
-		"|---|---|--:|--:|--:|--:|--:|--:|--:|")
+	heading(b, "All copiers", "| records | copier | writes | per round | us per record | least - most | warm-up rounds | compilers, not counted | records per second | MiB resident |",
+		"|---|---|---|--:|--:|--:|--:|--:|--:|--:|")
 	for _, x := range r.runs {
 		var warmUp []string
 		for _, round := range x.warmUp {
 			warmUp = append(warmUp, fmt.Sprintf("%.2f", round.perRecord()))
 		}
 		rounds, mid := x.sorted(), x.median()
-		fmt.Fprintf(b, "| %s | %s | %d | %.3f | %.3f - %.3f | %s | %.2f | %.0f | %d |\n", x.load, x.copier, mid.records, mid.perRecord(),
+		fmt.Fprintf(b, "| %s | %s | %s | %d | %.3f | %.3f - %.3f | %s | %.2f | %.0f | %d |\n", x.load, x.copier, codecs[mid.codec], mid.records, mid.perRecord(),
 			rounds[0].perRecord(), rounds[len(rounds)-1].perRecord(), strings.Join(warmUp, ", "), per(mid.compilers, mid.records),
 			float64(mid.records)/mid.took.Seconds(), mid.memory>>20)
 	}

@@ -61,6 +61,7 @@ type supply struct {
 	source, target *kgo.Client
 	words          []byte
 	fed, arrived   int
+	codec          uint8 // the highest that a batch of the copy has had
 	next           []int // the record that each partition of the copy must have next
 }
 
@@ -121,6 +122,7 @@ type copyRound struct {
 	cpu, compilers time.Duration // cpu is without the compilers
 	took           time.Duration
 	memory         int64
+	codec          uint8 // of the copy
 }
 
 func (x copyRound) perRecord() float64 { return per(x.cpu, x.records) }
@@ -147,7 +149,7 @@ func (f *supply) round(ctx context.Context, pid, records int) (copyRound, error)
 	if err != nil {
 		return copyRound{}, err
 	}
-	return copyRound{records, after.cpu - before.cpu, after.compilers - before.compilers, took, after.memory}, f.free(ctx)
+	return copyRound{records, after.cpu - before.cpu, after.compilers - before.compilers, took, after.memory, f.codec}, f.free(ctx)
 }
 
 // spent returns what a process has used since its start.
@@ -194,7 +196,7 @@ func (f *supply) check(ctx context.Context) (err error) {
 				err = fmt.Errorf("%s-%d has %.20q at offset %d, want %.20q", r.Topic, r.Partition, r.Value, r.Offset, want)
 			}
 			f.next[r.Partition] += len(f.next)
-			f.arrived++
+			f.arrived, f.codec = f.arrived+1, max(f.codec, r.Attrs.CompressionType())
 		})
 	}
 	return err

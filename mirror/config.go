@@ -66,7 +66,9 @@ type Flow struct {
 	// SyncGroups writes translated offsets to the groups of the target that have no members.
 	SyncGroups bool
 	NoConfigs  bool // a copy gets its topic's configs when it is created, and no later changes
-	NoACLs     bool // ACLs are not copied
+	// SourceDefaults also copies the configs that a topic has from the brokers of the source, such as their retention.
+	SourceDefaults bool
+	NoACLs         bool // ACLs are not copied
 
 	NoOffsetSyncs       bool // MirrorMaker 2's offset syncs are not written; this package does not need them
 	OffsetSyncsOnTarget bool // they are written to the target instead of the source

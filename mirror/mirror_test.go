@@ -3,7 +3,10 @@
 package mirror_test
 
 import (
+	"bytes"
+	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -108,6 +111,35 @@ func TestTopicsPartitionsAndConfigsAreFollowed(t *testing.T) {
 		await(t, "the added partition", []string{"b"}, func() []string { return valuesOf(east.read("west.orders", 2)) })
 		await(t, "changed configs", []string{"delete", "987654321", "CreateTime"}, configs)
 		await(t, "topics", []string{"heartbeats", "mm2-positions.west.internal", "west.checkpoints.internal", "west.heartbeats", "west.orders"}, east.topics)
+	})
+}
+
+// misspelling is a connection to a broker that does not know the config segment.jitter.ms.
+type misspelling struct{ net.Conn }
+
+func (c misspelling) Write(b []byte) (int, error) {
+	return c.Conn.Write(bytes.ReplaceAll(b, []byte("segment.jitter.ms"), []byte("segment.jotter.ms")))
+}
+
+func TestAConfigThatTheTargetDoesNotKnowKeepsNoOtherFromTheCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		west, east := newSite(t, "west", func(c *broker.Config) { c.MessageMaxBytes, c.SegmentBytes = 3e6, 5e6 }), newSite(t, "east")
+		for _, defaults := range []bool{false, true} {
+			topic, f := fmt.Sprint("orders-", defaults), flow(west, east)
+			west.create(topic, 1, "segment.jitter.ms", "5", "cleanup.policy", "compact")
+			west.write(topic, "a")
+			f.SourceDefaults, f.NoConfigs, f.Target.ClientOptions = defaults, defaults, []kgo.Opt{kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+				conn, err := east.dial(ctx, network, addr)
+				return misspelling{conn}, err
+			})}
+			p, name := start(t, f), "west."+topic
+			east.awaitValues(name, "a")
+			p.awaitLine(t, "change segment.jitter.ms")
+			p.stop()
+			if policy, limit, segment := east.config(name, "cleanup.policy"), east.config(name, "max.message.bytes"), east.config(name, "segment.bytes"); policy != "compact" || limit != "3000000" || (segment == "5000000") != defaults {
+				t.Errorf("%s has the policy %s, messages of %s and segments of %s bytes", name, policy, limit, segment)
+			}
+		}
 	})
 }
 

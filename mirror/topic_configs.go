@@ -28,10 +28,10 @@ type topicConfigs map[string]string
 
 // A description is the configs of a topic.
 type description struct {
-	own      topicConfigs // set for the topic itself
-	all      topicConfigs // with the broker's and the defaults
-	maxIsSet bool         // max.message.bytes is not Kafka's default
-	err      error
+	own       topicConfigs // set for the topic itself
+	inherited topicConfigs // set for its brokers
+	all       topicConfigs // with the defaults
+	err       error
 }
 
 func (d description) batchLimit() int {
@@ -55,16 +55,19 @@ func (s *site) describe(ctx context.Context, topics []string) (map[string]descri
 			return nil, fmt.Errorf("ask %s for configs: %w", s.alias, err)
 		}
 		for _, r := range resp.Resources {
-			d := description{own: topicConfigs{}, all: topicConfigs{}}
+			d := description{own: topicConfigs{}, inherited: topicConfigs{}, all: topicConfigs{}}
 			if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
 				d.err = fmt.Errorf("ask %s for the configs of %s: %w", s.alias, r.ResourceName, access.Needs("DESCRIBE_CONFIGS", err))
 			}
 			for _, c := range r.Configs {
 				d.all[c.Name] = text(c.Value)
-				if c.Source == kmsg.ConfigSourceDynamicTopicConfig && c.Value != nil && !c.ReadOnly {
+				switch {
+				case c.Value == nil || c.Source == kmsg.ConfigSourceDefaultConfig:
+				case c.Source == kmsg.ConfigSourceDynamicTopicConfig:
 					d.own[c.Name] = *c.Value
+				default:
+					d.inherited[c.Name] = *c.Value
 				}
-				d.maxIsSet = d.maxIsSet || c.Name == maxMessageBytes && c.Source != kmsg.ConfigSourceDefaultConfig
 			}
 			all[r.ResourceName] = d
 		}
@@ -80,8 +83,10 @@ func (f *follower) follows(config string) bool {
 // wanted returns the configs that the copy of a topic should have.
 func (f *follower) wanted(source description) topicConfigs {
 	wanted := maps.Clone(source.own)
-	if source.maxIsSet { // also if it is the broker's: the copy must take every record
-		wanted[maxMessageBytes] = source.all[maxMessageBytes]
+	for key, value := range source.inherited {
+		if f.SourceDefaults || key == maxMessageBytes { // the copy must take every record
+			wanted[key] = value
+		}
 	}
 	maps.DeleteFunc(wanted, func(key, _ string) bool { return !f.follows(key) })
 	return wanted

@@ -76,15 +76,17 @@ var (
 	builders     = sync.Pool{New: func() any { return new(batch.Builder) }}
 	scratches    = sync.Pool{New: func() any { return new(batch.Scratch) }}
 	decompressor = kgo.DefaultDecompressor()
-	compressors  = map[kgo.CompressionCodecType]kgo.Compressor{
-		kgo.CodecGzip: compressor(kgo.GzipCompression()), kgo.CodecSnappy: compressor(kgo.SnappyCompression()),
-		kgo.CodecLz4: compressor(kgo.Lz4Compression()), kgo.CodecZstd: compressor(kgo.ZstdCompression()),
+	// compressors are made at their first use: that of lz4 takes 8 MiB.
+	compressors = [...]func() kgo.Compressor{
+		lazy(kgo.NoCompression()), lazy(kgo.GzipCompression()), lazy(kgo.SnappyCompression()), lazy(kgo.Lz4Compression()), lazy(kgo.ZstdCompression()),
 	}
 )
 
-func compressor(codec kgo.CompressionCodec) kgo.Compressor {
-	c, _ := kgo.DefaultCompressor(codec) // it fails only for an unknown codec
-	return c
+func lazy(codec kgo.CompressionCodec) func() kgo.Compressor {
+	return sync.OnceValue(func() kgo.Compressor {
+		c, _ := kgo.DefaultCompressor(codec) // nil for no compression; it fails only for an unknown codec
+		return c
+	})
 }
 
 // Cut returns the committed records of an answer from an offset on. Batches may point into the answer. What precedes
@@ -199,7 +201,7 @@ func (c *cutter) flush() {
 		return
 	}
 	scratch := scratches.Get().(*batch.Scratch)
-	b.Bytes = b.builder.Finish(batch.Producer{}, 0, compressors[c.codec], scratch)
+	b.Bytes = b.builder.Finish(batch.Producer{}, 0, compressors[c.codec](), scratch)
 	if c.codec != kgo.CodecNone {
 		packed := bytes.Clone(b.Bytes)
 		b.Release()

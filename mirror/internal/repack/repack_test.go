@@ -26,7 +26,7 @@ func logOf(batches int, codec kgo.CompressionCodecType, headers ...plan.Header) 
 		for offset := 10 * i; offset < 10*i+10; offset++ {
 			b.Add(fmt.Append(nil, offset), make([]byte, 100), 1000+offset, headers)
 		}
-		one := b.Finish(batch.Producer{ID: 7}, 0, compressors[codec], new(batch.Scratch))
+		one := b.Finish(batch.Producer{ID: 7}, 0, compressors[codec](), new(batch.Scratch))
 		binary.BigEndian.PutUint64(one, uint64(10*i))
 		log = append(log, one...)
 	}

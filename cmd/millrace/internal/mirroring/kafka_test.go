@@ -192,9 +192,6 @@ func TestBothWaysWithApacheKafkaUnderKills(t *testing.T) {
 	killBroker := spawn(t, log, "broker", dir, addr)
 	west, east := newSite(t, "west", addr, "east"), newSite(t, "east", kafka.Addr, "west")
 
-	onlyKafkas := []kadm.AlterConfig{{Name: "compression.lz4.level", Value: new("5")}} // must not keep the other configs from the copy
-	must(0, must(east.admin.AlterTopicConfigs(t.Context(), onlyKafkas, "orders"))(t)[0].Err)(t)
-
 	ctx, stopLoad := context.WithCancel(t.Context())
 	var load sync.WaitGroup
 	t.Cleanup(load.Wait)

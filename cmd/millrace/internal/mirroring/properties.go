@@ -220,6 +220,8 @@ func (s scope) flow(source, target mirror.Cluster) mirror.Flow {
 		NoConfigs:  !s.is("sync.topic.configs.enabled", true),
 		NoACLs:     !s.is("sync.topic.acls.enabled", true),
 
+		SourceDefaults: s.oneOf("use.defaults.from", "target", "source") == "source",
+
 		NoOffsetSyncs:       !s.is("emit.offset-syncs.enabled", true),
 		OffsetSyncsOnTarget: s.oneOf("offset-syncs.topic.location", "source", "target") == "target",
 
