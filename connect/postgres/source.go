@@ -92,6 +92,9 @@ func (s Source) Check() error {
 // MaxTasks returns 1: a slot has one reader.
 func (Source) MaxTasks() int { return 1 }
 
+// Consumes returns true: reading creates a slot and a publication, and moves the slot.
+func (Source) Consumes() bool { return true }
+
 // Read sends snapshots and changes until ctx ends.
 func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
 	s, err := connect.Complete(s)
