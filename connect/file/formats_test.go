@@ -194,6 +194,19 @@ func TestLinesKeepStrayBytesAndMayBeLong(t *testing.T) {
 	s.expect(" a ", "\xff\x81\x00", long)
 }
 
+// refuser is an output whose transform fails.
+type refuser struct{ connect.Output }
+
+func (refuser) Send(connect.Record) error { return errors.New("refused") }
+
+func TestAnErrorOfTheOutputGetsFileAndLine(t *testing.T) {
+	s := newScene(t, file.Source{Path: "a.csv"})
+	s.write("a.csv", "a,b\n\n1,2\n")
+	if err := s.source.Read(t.Context(), s.task.Task, refuser{s.out}); err == nil || !strings.HasSuffix(err.Error(), "a.csv, line 3: refused") {
+		t.Errorf("error %v, want one with file and line", err)
+	}
+}
+
 // tally is an output that allocates nothing per record.
 type tally struct {
 	connect.Output

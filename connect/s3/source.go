@@ -179,8 +179,8 @@ func (s *scan) sendParquet(name string, content *download, at *place, part conne
 		key, err := s.keys.Of(row)
 		if err != nil {
 			err = s.task.Reject(connect.Record{Value: row}, fmt.Errorf("%s, row %d: %w", name, at.Line, err))
-		} else {
-			err = s.out.Send(connect.Record{Key: key, Value: row})
+		} else if err = s.out.Send(connect.Record{Key: key, Value: row}); err != nil {
+			err = fmt.Errorf("%s, row %d: %w", name, at.Line, err)
 		}
 		if err == nil && at.Line%markRows == 0 {
 			err = s.out.Mark(part, *at)

@@ -171,11 +171,19 @@ func (r *Reader) send(out connect.Output, raw []byte, line int64) error {
 	}
 	switch {
 	case err == nil:
-		return out.Send(record)
+		return r.inLine(line, out.Send(record))
 	case errors.Is(err, errHeaderAgain):
 		return nil
 	}
-	return r.task.Reject(connect.Record{Value: raw}, fmt.Errorf("%s, line %d: %w", r.file.Name, line, err))
+	return r.task.Reject(connect.Record{Value: raw}, r.inLine(line, err))
+}
+
+// inLine adds to the error of a record where that is.
+func (r *Reader) inLine(line int64, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s, line %d: %w", r.file.Name, line, err)
 }
 
 func (r *Reader) warnOfGuess(line int64) {
