@@ -64,7 +64,7 @@ func sinkCases() []sqltest.Case {
 			s.Exec("CREATE TABLE @ (n tinyint, s varchar(2))")
 			s.Put(`{"n":1.5}`, `{"n":300}`, `{"s":"abc"}`, `{"s":"😀"}`, `{"n":2.0,"s":"a"}`, `{"s":"A"}`, debeziumDeletion(`{"s":"A"}`), `{"`+strings.Repeat("n", 65)+`":1}`)
 			s.Has("n|s", "2|a")
-			s.Rejected("not a whole number", "Out of range", "too long", "Incorrect string", "can't be a name")
+			s.Rejected("not a whole number", "Out of range", "too long", "😀", "can't be a name")
 		}},
 		{Name: "decimal keys are compared with all their digits", Run: func(s *sqltest.Scene) {
 			s.Put(`{"k":100000000000000000001} => 1`, `{"k":100000000000000000002} => 2`)

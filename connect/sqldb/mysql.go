@@ -75,6 +75,7 @@ func mysqlRefuses(err error) bool {
 	m := mysqlError.FindStringSubmatch(err.Error())
 	return m != nil && (badData(m[2]) || slices.Contains([]string{
 		"1265", "1364", "1366", "1369", "1526", "3819", // a value is cut off, missing or wrong; a check; no partition takes it
+		"1267", "3988", // a character that the column's character set lacks
 		"1059", "1060", "1103", "1166", // names
 		"1063", "1064", "1071", "1074", "1097", "1117", "1118", "1170", "1291", "1425", "1426", "1427", "1439", "4161", // types and sizes
 	}, m[1]))

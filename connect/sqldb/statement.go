@@ -206,10 +206,11 @@ func (b *batch) changeOne(ctx context.Context, o *op) error {
 		return err
 	}
 	after, err := b.values(o, o.row)
-	known, set := b.given(before), []*column(nil)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	known, set := b.given(before), b.given(after)
+	switch {
 	case b.oneRow == nil:
 		return refusal{errors.New("the plain dialect can't change one row of a table without a key")}
 	case len(known) == 0:
@@ -217,7 +218,7 @@ func (b *batch) changeOne(ctx context.Context, o *op) error {
 	}
 	s := b.begin("DELETE FROM ", b.table.quoted, " WHERE ")
 	if o.action == put {
-		if set = b.given(after); len(set) == 0 {
+		if len(set) == 0 {
 			return nil
 		}
 		s = b.update(set, after)
