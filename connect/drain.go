@@ -78,7 +78,12 @@ func (w *Worker) drainSink(ctx context.Context, d *definition) error {
 	if err != nil {
 		return err
 	}
-	return w.await(ctx, func([]Status) (bool, error) {
+	return w.await(ctx, func(all []Status) (bool, error) {
+		if slices.ContainsFunc(all, func(s Status) bool {
+			return s.Name == c.Name && slices.ContainsFunc(s.Tasks, func(t TaskStatus) bool { return t.State != Running || !t.Resumed && len(parts) > 0 })
+		}) {
+			return false, nil
+		}
 		committed, err := w.sinkOffsets(ctx, c.Name)
 		return !slices.ContainsFunc(parts, func(p link.Partition) bool {
 			next, begun := committed[Partition{p.Topic, p.Num}]

@@ -102,6 +102,9 @@ func (all Plugins) Find(name string, kinds ...Kind) (Plugin, error) {
 	}
 	switch len(found) {
 	case 0:
+		if i := slices.IndexFunc(all, func(p Plugin) bool { return strings.EqualFold(p.Name, name) }); i >= 0 {
+			return Plugin{}, fmt.Errorf("%s is a %s: choose one of %s", all[i].Name, all[i].Kind(), strings.Join(known, ", "))
+		}
 		return Plugin{}, fmt.Errorf("there is no %q: choose one of %s", name, strings.Join(known, ", "))
 	case 1:
 		return found[0], nil

@@ -70,7 +70,7 @@ func (r *runner) run() {
 		longest, err := r.attempt()
 		switch {
 		case r.ctx.Err() != nil:
-			if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, errOutdated) {
+			if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, errOutdated) && !r.dropped() {
 				r.log.Warn("the task has not stopped cleanly", "err", err)
 			}
 			return
@@ -134,10 +134,10 @@ func (r *runner) watch(hard context.Context, cutOff func()) {
 	}
 }
 
-// dropped reports whether the task was stopped because another worker may be running it.
+// dropped reports whether the task was stopped because another worker may be running it, or because this one has failed.
 func (r *runner) dropped() bool {
 	cause := context.Cause(r.ctx)
-	return errors.Is(cause, errDropped) || errors.Is(cause, ErrReplaced)
+	return cause != nil && (errors.Is(cause, errDropped) || !errors.Is(cause, context.Canceled))
 }
 
 // guarded turns the panic of a connector into an error.
@@ -174,6 +174,7 @@ func (r *runner) failed(err error, lasted, longest time.Duration) (pause time.Du
 		text := err.Error()
 		s.State, s.Trace, s.RetryAt = Failed, text[:min(len(text), maxTraceBytes)], time.Now().Add(pause).UnixMilli()
 		s.Restarts++
+		s.Resumed = false
 	})
 	r.log.Error("the task has failed and will be started again", "err", err, "in", pause)
 	return pause

@@ -42,6 +42,7 @@ type sinkTask struct {
 	// mu gives the task's loop and the client's callbacks their turns. It is held while the writer works.
 	mu      sync.Mutex
 	broken  bool // nothing more may be written or committed
+	placed  bool // the group has given the task its partitions, if any
 	writer  Writer
 	step    Step
 	dead    deadLetters
@@ -76,9 +77,14 @@ func (r *runner) runSink(ctx context.Context, c *Connector) (err error) {
 	for s.poll.Err() == nil {
 		s.turn()
 	}
-	err = s.end()
+	stopped := r.ctx.Err() != nil && !r.dropped()
+	err = s.end(stopped)
+	member, _ := s.client.GroupMetadata()
 	hangUp() // before Close, which would wait for a broker that is away
 	s.client.CloseAllowingRebalance()
+	if stopped { // a failed task keeps its partitions for its next attempt
+		group.Leave(ctx, r.w.client, connectstatus.SinkGroup(c.Name), member, s.instance())
+	}
 	return err
 }
 
@@ -95,7 +101,7 @@ func (s *sinkTask) options() []kgo.Opt {
 		kgo.MetadataMaxAge(3*time.Second), kgo.FetchMaxWait(500*time.Millisecond), kgo.FetchMaxBytes(16<<20),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 		kgo.KeepControlRecords(), // so that the committed offset passes the last marker, and the lag is 0
-		kgo.AdjustFetchOffsetsFn(s.resume), kgo.OnPartitionsRevoked(s.revoked), kgo.OnPartitionsLost(s.lost),
+		kgo.OnPartitionsAssigned(s.assigned), kgo.AdjustFetchOffsetsFn(s.resume), kgo.OnPartitionsRevoked(s.revoked), kgo.OnPartitionsLost(s.lost),
 	)
 }
 
@@ -125,7 +131,12 @@ func (s *sinkTask) turn() {
 			return err
 		}
 		if drained := len(s.fetched) == 0 && s.r.w.draining.Load() > 0; drained || !time.Now().Before(s.due) {
-			return s.flush()
+			if err := s.flush(); err != nil {
+				return err
+			}
+		}
+		if s.placed && len(s.next) == 0 && !s.r.current().Resumed {
+			s.r.tell(func(t *connectstatus.Task) { t.Resumed = true })
 		}
 		return nil
 	})
@@ -289,20 +300,37 @@ func (s *sinkTask) resume(_ context.Context, offsets map[string]map[int32]kgo.Of
 			gained = append(gained, Partition{name, n})
 		}
 	}
-	target, ok := s.writer.(Resumer)
-	if !ok || len(gained) == 0 {
-		return offsets, nil
-	}
 	return offsets, s.do(func() error {
+		target, ok := s.writer.(Resumer)
+		if s.placed = true; !ok || len(gained) == 0 {
+			return nil
+		}
 		known, err := target.Resume(s.ctx, gained)
+		if err != nil {
+			return err
+		}
+		var unknown []Partition
 		for _, p := range gained {
 			if next, ok := known[p]; ok && next >= 0 {
 				offsets[p.Topic][p.Number] = kgo.NewOffset().At(next).WithEpoch(-1)
-				s.reach(p, kgo.EpochOffset{Epoch: -1, Offset: next}) // the group may be behind the target
+				s.reach(p, kgo.EpochOffset{Epoch: -1, Offset: next}) // the group may be elsewhere
+			} else if offsets[p.Topic][p.Number].EpochOffset().Offset > 0 {
+				unknown = append(unknown, p)
 			}
 		}
-		return err
+		if len(unknown) > 0 {
+			s.r.log.Warn("the target has no offsets, so the sink goes on from those of its group; to fill a new target, reset them or give the sink another name",
+				"group", connectstatus.SinkGroup(s.c.Name), "partitions", unknown)
+		}
+		return nil
 	})
+}
+
+// assigned notes an empty assignment, for which resume is not called.
+func (s *sinkTask) assigned(_ context.Context, _ *kgo.Client, gained map[string][]int32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.placed = s.placed || len(gained) == 0
 }
 
 func (s *sinkTask) revoked(_ context.Context, _ *kgo.Client, gone map[string][]int32) {
@@ -327,14 +355,11 @@ func (s *sinkTask) lost(_ context.Context, _ *kgo.Client, gone map[string][]int3
 	}
 }
 
-// end flushes and leaves the consumer group if the task was stopped. A failed task keeps its partitions for its next attempt.
-func (s *sinkTask) end() error {
+// end takes the writer from the client's callbacks, after a last flush if the task was stopped.
+func (s *sinkTask) end(stopped bool) error {
 	err := context.Cause(s.poll)
-	if s.r.ctx.Err() != nil && !s.r.dropped() {
+	if stopped {
 		err = s.do(s.flush)
-		if member, _ := s.client.GroupMetadata(); member != "" {
-			defer group.Leave(s.ctx, s.r.w.client, connectstatus.SinkGroup(s.c.Name), member, s.instance())
-		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

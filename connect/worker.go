@@ -42,7 +42,7 @@ type Config struct {
 	ID      string
 	Plugins Plugins
 	// Connectors is nil: the worker runs those of the group's config topic, which [Worker.Put] changes. Otherwise it
-	// runs these configs, by name, and shares their tasks with the workers that have them too.
+	// runs these configs, by name, and shares their tasks with the workers that have the same.
 	Connectors map[string]map[string]string
 
 	AtLeastOnce       bool          // false: sources write in transactions
@@ -66,6 +66,7 @@ type Worker struct {
 
 	configs, offsets, statuses *table.Table // configs is nil with fixed connectors
 
+	group    string // that the worker joins
 	catalog  catalog
 	metrics  *metrics     // nil: none are registered
 	draining atomic.Int32 // calls of Drain
@@ -137,7 +138,9 @@ func (w *Worker) open(ctx context.Context, fixed []*definition) (err error) {
 	if err := w.cfg.complete(names); err != nil {
 		return err
 	}
-	w.log = w.cfg.Logger
+	if w.log, w.group = w.cfg.Logger, w.cfg.Group; len(w.cfg.Connectors) > 0 {
+		w.group = connectstatus.FixedGroup(w.cfg.Group, names[0])
+	}
 	w.access.Group, w.access.Log, w.access.OnAway = w.cfg.Group, w.log, w.onAway
 	w.access.Transactions, w.access.TransactionTimeout = !w.cfg.AtLeastOnce, time.Minute
 	// The client remembers for so long that a topic is missing, which the worker then creates.
@@ -206,6 +209,29 @@ func (w *Worker) createTopics(ctx context.Context, tables []*table.Table) error 
 	return table.Create(ctx, w.cluster, cmp.Or(w.cfg.ReplicationFactor, int16(min(len(brokers), 3))), tables...)
 }
 
+// watchTopics returns an error if the topic of the offsets is deleted, as by the restart of a broker in memory. A broker
+// that has just started may lack it for a moment.
+func (w *Worker) watchTopics(ctx context.Context) error {
+	const interval, patience = time.Second, 5
+	var known link.Topic
+	for missed := 0; missed < patience; {
+		found, err := w.cluster.Topics(ctx, w.offsets.Topic)
+		switch now, ok := found[w.offsets.Topic]; {
+		case err != nil:
+		case !ok || known.Partitions > 0 && now.ID != known.ID:
+			missed++
+		default:
+			known, missed = now, 0
+		}
+		if link.Pause(ctx, interval) != nil {
+			return nil
+		}
+	}
+	return fmt.Errorf("topic %s: %w", w.offsets.Topic, errStateLost)
+}
+
+var errStateLost = errors.New("it was deleted, or this is another cluster: a new worker would begin without the offsets")
+
 // ownTopics are those that no sink's pattern matches.
 func (w *Worker) ownTopics() []string {
 	return []string{w.cfg.Group + "-configs", w.offsets.Topic, w.statuses.Topic}
@@ -218,24 +244,24 @@ const farewell = 10 * time.Second
 func (w *Worker) run(ctx context.Context) {
 	defer close(w.done)
 	member := &group.Member{
-		Client: w.client, Group: w.cfg.Group, Worker: w.cfg.ID, Session: w.cfg.Session, Log: w.log,
+		Client: w.client, Group: w.group, Worker: w.cfg.ID, Session: w.cfg.Session, Log: w.log,
 		Claim: w.claim, Joining: w.refreshInTime, Told: w.told, Wake: w.claimed,
 	}
 	inGroup, leave := context.WithCancel(context.WithoutCancel(ctx))
 	var wg sync.WaitGroup
-	wg.Go(func() {
-		if w.err = member.Run(inGroup); w.err != nil {
-			w.log.Error("the connect worker has failed", "err", w.err)
-			w.stop(w.err)
-		}
-	})
+	wg.Go(func() { w.stop(member.Run(inGroup)) })
+	wg.Go(func() { w.stop(w.watchTopics(ctx)) })
 	wg.Go(func() { w.followConfigs(ctx) })
 	w.supervise(ctx)
 	leave()
 	wg.Wait()
+	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) {
+		w.err = cause
+		w.log.Error("the connect worker has failed", "err", w.err)
+	}
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewell/2)
 	defer cancel()
-	if w.client.Flush(last) == nil { // the last statuses
+	if w.err == nil && w.client.Flush(last) == nil { // the last statuses
 		member.Leave(last)
 	}
 	w.release()
@@ -280,7 +306,7 @@ func (w *Worker) Ready() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.share.Workers) == 0 {
-		return cmp.Or(w.Err(), errors.New("the worker has not joined its group"))
+		return cmp.Or(w.Err(), errors.New("the worker is not a member of its group: it starts, or waits for a broker"))
 	}
 	return w.Err()
 }

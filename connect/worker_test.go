@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/internal/connecttest"
@@ -235,5 +236,33 @@ func TestASourceLaysAsideWhatItsTopicCannotTake(t *testing.T) {
 			}
 			return nil
 		})
+	}
+}
+
+func TestDrainOpensASinkWhoseGroupIsAtTheEnd(t *testing.T) {
+	t.Parallel()
+	b, to := connecttest.Broker(t), newStore()
+	b.Produce(connect.Record{Topic: "words", Value: []byte("a")}, connect.Record{Topic: "words", Value: []byte("b")})
+	for _, want := range [][]string{{"a", "b"}, {"b"}} {
+		w := start(t, b, connect.Config{Plugins: plugins(to), Connectors: connectors{"out": {"connector.class": "test", "topics": "words"}}})
+		must(t, w.Drain(t.Context()))
+		if got := to.take(); !slices.Equal(got, want) {
+			t.Fatalf("rows %q, want %q", got, want)
+		}
+		must(t, w.Close())
+		to.offsets[connect.Partition{Topic: "words"}] = 1 // as from a backup
+	}
+}
+
+func TestAWorkerEndsWhenItsOffsetsAreDeleted(t *testing.T) {
+	t.Parallel()
+	b := connecttest.Broker(t)
+	w := start(t, b, connect.Config{})
+	connecttest.Await(t, "the group", w.Ready)
+	_, err := kadm.NewClient(b.Client()).DeleteTopics(t.Context(), "millrace-connect-offsets", "millrace-connect-configs", "millrace-connect-status")
+	must(t, err)
+	<-w.Done()
+	if err := w.Err(); err == nil || !strings.Contains(err.Error(), "millrace-connect-offsets: it was deleted") {
+		t.Errorf("the worker ends with %v", err)
 	}
 }

@@ -31,6 +31,7 @@ import (
 	"github.com/millrace/millrace/connect/mysql"
 	"github.com/millrace/millrace/connect/opensearch"
 	"github.com/millrace/millrace/connect/postgres"
+	"github.com/millrace/millrace/connect/redis"
 	"github.com/millrace/millrace/connect/rest"
 	"github.com/millrace/millrace/connect/s3"
 	"github.com/millrace/millrace/connect/sqldb"
@@ -42,7 +43,7 @@ import (
 func bundledPlugins() connect.Plugins {
 	return slices.Concat(
 		file.Plugins(), postgres.Plugins(), mysql.Plugins(), sqldb.Plugins(), s3.Plugins(), opensearch.Plugins(), web.Plugins(),
-		mapping.Plugins(), transform.Plugins(), convert.Plugins(),
+		redis.Plugins(), mapping.Plugins(), transform.Plugins(), convert.Plugins(),
 	)
 }
 

@@ -27,6 +27,10 @@ const ProtocolType = "millrace-connect"
 // Topic returns the name of a group's status topic.
 func Topic(group string) string { return group + "-status" }
 
+// FixedGroup returns the group that workers with fixed connectors join, by the first of their names. They keep their
+// state in the topics of group, but no other worker's round waits for them.
+func FixedGroup(group, connector string) string { return group + "+" + connector }
+
 // SinkGroup returns the consumer group of a sink.
 func SinkGroup(connector string) string { return "connect-" + connector }
 
@@ -54,6 +58,7 @@ type Task struct {
 	Restarts  int64  `json:"restarts"`           // after failures, on this worker
 	RetryAt   int64  `json:"retry_at,omitempty"` // of a failed task, ms since the Unix epoch
 	Finished  bool   `json:"finished,omitempty"` // a source is exhausted
+	Resumed   bool   `json:"resumed,omitempty"`  // a sink has its partitions, and its group's offsets are not ahead of its target
 	// Records and Rejected count on this worker. The topic has them as of the last change of State.
 	Records  int64 `json:"records"`
 	Rejected int64 `json:"rejected"`
@@ -95,12 +100,15 @@ func Groups(ctx context.Context, cl *kgo.Client) ([]Group, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list the groups: %w", err)
 	}
-	var groups []Group
-	for _, name := range slices.Sorted(maps.Keys(listed)) {
-		if listed[name].ProtocolType != ProtocolType {
-			continue
+	joined := map[string][]string{}
+	for name, g := range listed {
+		if base, _, _ := strings.Cut(name, "+"); g.ProtocolType == ProtocolType {
+			joined[base] = append(joined[base], name)
 		}
-		g, err := read(ctx, cl, name)
+	}
+	var groups []Group
+	for _, name := range slices.Sorted(maps.Keys(joined)) {
+		g, err := read(ctx, cl, name, joined[name])
 		if err != nil {
 			return nil, fmt.Errorf("connectors of group %s: %w", name, err)
 		}
@@ -109,10 +117,10 @@ func Groups(ctx context.Context, cl *kgo.Client) ([]Group, error) {
 	return groups, nil
 }
 
-func read(ctx context.Context, cl *kgo.Client, group string) (Group, error) {
+func read(ctx context.Context, cl *kgo.Client, group string, joined []string) (Group, error) {
 	g := Group{Name: group}
 	req := kmsg.NewPtrDescribeGroupsRequest()
-	req.Groups = []string{group}
+	req.Groups = joined
 	described, err := req.RequestWith(ctx, cl)
 	if err != nil {
 		return g, err

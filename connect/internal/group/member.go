@@ -213,12 +213,11 @@ func encode(v any) []byte {
 
 // Leave lets the others take the tasks at once. It is called after Run.
 func (m *Member) Leave(ctx context.Context) {
-	if m.id != "" {
-		Leave(ctx, m.Client, m.Group, m.id, m.Worker)
-	}
+	Leave(ctx, m.Client, m.Group, m.id, m.Worker)
 }
 
-// Leave takes a static member out of a group, unless another has replaced it. If that fails, its session ends later.
+// Leave takes a static member out of a group, unless another has replaced it. member is "" if its join was not
+// answered yet. If the request fails, its session ends later.
 func Leave(ctx context.Context, cl *kgo.Client, group, member, instance string) {
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Group, req.MemberID = group, member

@@ -133,7 +133,9 @@ func compile(env *cel.Env, text string, want *cel.Type) (cel.Program, error) {
 	if issues.Err() != nil {
 		first := issues.Errors()[0]
 		cause := strings.TrimSuffix(first.Message, " (in container '')")
-		if strings.HasPrefix(cause, "undeclared reference") {
+		if name, ok := strings.CutPrefix(cause, "undeclared reference to '"); ok && strings.Contains(text, strings.TrimSuffix(name, "'")+"(") {
+			cause = "there is no function '" + name
+		} else if ok {
 			cause += `: the variables are value, key, headers, topic, timestamp and text; a string needs quotes, in YAML '"so"'`
 		}
 		return nil, &SyntaxError{max(first.Location.Line(), 1), max(first.Location.Column(), 0) + 1, cause}
