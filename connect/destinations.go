@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"strconv"
 	"time"
@@ -35,7 +36,7 @@ func (w *Worker) destination(ctx context.Context, t link.NewTopic, task int) (*d
 	if err := topic.CheckName(t.Name); err != nil {
 		return nil, fmt.Errorf("%w: %w", errUnfit, err)
 	}
-	partitions, err := w.ensure(ctx, t)
+	partitions, err := ensure(ctx, w.cluster, t, w.log)
 	if err != nil {
 		return nil, err
 	}
@@ -51,22 +52,23 @@ func (w *Worker) destination(ctx context.Context, t link.NewTopic, task int) (*d
 	return d, err
 }
 
-// ensure returns the number of a topic's partitions. A new topic takes a moment to be known to all brokers.
-func (w *Worker) ensure(ctx context.Context, t link.NewTopic) (int32, error) {
+// ensure creates a topic if it is missing, and returns the number of its partitions. A new topic takes a moment
+// to be known to all brokers.
+func ensure(ctx context.Context, cluster link.Cluster, t link.NewTopic, log *slog.Logger) (int32, error) {
 	for created := false; ; created = true {
-		found, err := w.cluster.Topics(ctx, t.Name)
+		found, err := cluster.Topics(ctx, t.Name)
 		if n := found[t.Name].Partitions; err != nil || n > 0 {
 			return n, err
 		}
 		if created {
 			err = link.Pause(ctx, 50*time.Millisecond)
 		} else {
-			w.log.Info("a topic is created for a connector", "topic", t.Name)
+			log.Info("a topic is created for a connector", "topic", t.Name)
 		}
 		if err != nil {
 			return 0, err
 		}
-		if err := w.cluster.CreateTopics(ctx, []link.NewTopic{t}); err != nil {
+		if err := cluster.CreateTopics(ctx, []link.NewTopic{t}); err != nil {
 			return 0, err
 		}
 	}

@@ -156,7 +156,7 @@ func (o *output) append(r *Record) (err error) {
 	if r.Partition != Everywhere {
 		return d.append(o.to.lane, r)
 	}
-	partitions, err := o.r.w.ensure(o.ctx, o.c.source.newTopic(d.name))
+	partitions, err := ensure(o.ctx, o.r.w.cluster, o.c.source.newTopic(d.name), o.r.log)
 	for p := int32(0); p < partitions && err == nil; p++ {
 		err = o.to.lane.Append(link.NewDest(d.name, p), r.Key, r.Value, r.Timestamp, r.Headers)
 	}

@@ -91,6 +91,20 @@ type attached struct {
 	fixed []*definition
 }
 
+// CreateTopics creates the topics of the sources, which the application must find when it starts.
+func (a *attached) CreateTopics(ctx context.Context, cluster link.Cluster) error {
+	for _, d := range a.fixed {
+		c, err := d.build()
+		if err == nil && c.Source != nil {
+			_, err = ensure(ctx, cluster, c.source.newTopic(c.Topic), slog.New(slog.DiscardHandler))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Run runs a worker until ctx ends.
 func (a *attached) Run(ctx context.Context, cluster link.Config, instance string, atLeastOnce bool, log *slog.Logger) error {
 	if instance == "" {

@@ -22,8 +22,17 @@ import (
 
 func TestAProgramRunsItsConnectorsAndGoesOnAfterARestart(t *testing.T) {
 	t.Parallel()
+	t.Run("with the bundled broker", func(t *testing.T) { tally(t, millrace.Config{Data: t.TempDir()}) })
+	t.Run("on a cluster that lacks the source's topic", func(t *testing.T) {
+		b := connecttest.Broker(t)
+		b.CreateTopic("totals", 2)
+		tally(t, millrace.Config{Brokers: []string{b.Addr}})
+	})
+}
+
+func tally(t *testing.T, cfg millrace.Config) {
 	type total struct{ Count int64 }
-	to, data := newStore(), t.TempDir()
+	to := newStore()
 	for _, count := range []int{3, 5} {
 		top := processor.NewTopology("tally")
 		in, out := topic.Of[int64, string]("numbers"), topic.Of[int64, total]("totals")
@@ -31,8 +40,8 @@ func TestAProgramRunsItsConnectorsAndGoesOnAfterARestart(t *testing.T) {
 		kstream.From(top, in).GroupByKey().Count("counts").MapValues(func(n int64) total { return total{n} }).To(out)
 		connect.Sink(top, out, storing{to: to, Whole: true}, connect.With("offset.flush.interval.ms", "10"))
 
-		engine := processor.Config{Guarantee: processor.ExactlyOnce, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))}
-		i, err := millrace.Start(t.Context(), top, millrace.Config{Data: data, Engine: engine})
+		cfg.Engine = processor.Config{Guarantee: processor.ExactlyOnce, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))}
+		i, err := millrace.Start(t.Context(), top, cfg)
 		must(t, err)
 		registry := prometheus.NewPedanticRegistry()
 		registry.MustRegister(i.App.Collector())

@@ -51,13 +51,17 @@ func Start(ctx context.Context, t *Topology, cfg Config) (*App, error) {
 	t.graph.Run()
 	engine, peers := cfg.runtime(), cfg.Queries.client()
 	engine.Peers = peer.Client{App: p.App, Token: cfg.Queries.Token, TLS: cfg.Queries.TLS != nil, HTTP: peers}
+	attached, _ := t.graph.Connectors.(connectors)
+	if attached != nil {
+		engine.Provide = attached.CreateTopics
+	}
 	app, err := runtime.Start(ctx, p, engine)
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", t.ApplicationID(), err)
 	}
 	a := &App{id: t.ApplicationID(), app: app, queries: cfg.Queries, peers: peers, client: ClientOptions(cfg)}
 	a.beside, a.stop = context.WithCancel(context.Background())
-	if a.connectors, _ = t.graph.Connectors.(connectors); a.connectors != nil {
+	if a.connectors = attached; attached != nil {
 		a.runConnectors(cfg)
 	}
 	return a, nil

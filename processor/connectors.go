@@ -16,6 +16,8 @@ import (
 // connectors are what package connect has attached to a topology.
 type connectors interface {
 	prometheus.Collector
+	// CreateTopics creates the topics of the sources where they are missing.
+	CreateTopics(ctx context.Context, cluster link.Cluster) error
 	// Run returns when ctx has ended and the connectors have stopped, or with the failure of their worker.
 	Run(ctx context.Context, cluster link.Config, instance string, atLeastOnce bool, log *slog.Logger) error
 }

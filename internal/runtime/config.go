@@ -3,6 +3,7 @@
 package runtime
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -62,6 +63,8 @@ type Config struct {
 
 	// Peers asks other instances at their QueryAddress whether they run. Without, only the end of a session tells.
 	Peers peer.Client
+	// Provide creates the source topics that something beside the application fills. It is called before topics are checked. Nil: none.
+	Provide func(context.Context, link.Cluster) error
 
 	// How the leader of the group deals out copies of state: see assign.Config.
 	Standbys      int    // of each stateful task, at other instances

@@ -61,6 +61,11 @@ func (a *App) findDormant() error {
 
 // setUpTopics makes and checks the application's topics.
 func (a *App) setUpTopics(ctx context.Context) error {
+	if a.cfg.Provide != nil {
+		if err := a.cfg.Provide(ctx, a.cluster); err != nil {
+			return err
+		}
+	}
 	all, was, err := a.checkRescale(ctx)
 	if err != nil {
 		return err
