@@ -83,7 +83,13 @@ func TestASourceGoesOnWhereItWasAfterKillsPausesAndOtherNumbersOfTasks(t *testin
 	last["in"]["pace"] = "0"
 	w := start(t, b, connect.Config{ID: "one", Connectors: last})
 	connecttest.Await(t, "the end of the source", func() error { return w.Drain(t.Context()) })
-	connecttest.Await(t, "all numbers", func() error { return counted(values(b.Records("numbers")), parts, count) })
+	connecttest.Await(t, "the last markers", func() error {
+		if n := len(b.Records("numbers")); n < parts*count {
+			return fmt.Errorf("%d of %d records are there", n, parts*count)
+		}
+		return nil
+	})
+	must(t, counted(values(b.Records("numbers")), parts, count))
 }
 
 func TestTasksSpreadOverWorkersAndMoveWhenOneLeaves(t *testing.T) {
