@@ -105,6 +105,9 @@ func (b *builder) build() {
 	if c.Plugin.Kind() == KindSource {
 		c.Source, c.source = value.(SourceConnector), b.decode("", sourceSettings{}).(sourceSettings)
 		c.Topic = c.source.Topic
+		if wordy, ok := value.(interface{ Compression() string }); ok && c.source.Compression == "" {
+			c.source.Compression = wordy.Compression()
+		}
 	} else {
 		c.Sink, c.sink = value.(SinkConnector), b.decode("", sinkSettings{}).(sinkSettings)
 		c.sink.check(c.settings.DeadLetters, &b.problems)

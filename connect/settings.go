@@ -59,6 +59,7 @@ type sourceSettings struct {
 	Keyless     string            `connect:"keyless.records" default:"ordered" oneof:"ordered,spread" doc:"Records without a key go to one partition for each task, or to all."`
 	ExactlyOnce string            `connect:"exactly.once.support" default:"requested" oneof:"requested,required" doc:"Required refuses a worker that uses no transactions."`
 	Boundary    string            `connect:"transaction.boundary" default:"connector" oneof:"connector,poll,interval" doc:"Has no effect: a transaction ends where the source can go on."`
+	Compression string            `connect:"producer.override.compression.type" oneof:"none,gzip,snappy,lz4,zstd" doc:"How records are compressed. The default is none, or the connector's own."`
 	Partitions  int32             `connect:"topic.creation.default.partitions" default:"-1" doc:"Of a topic that is created; -1: the broker's default."`
 	Replicas    int16             `connect:"topic.creation.default.replication.factor" default:"-1" doc:"Of a topic that is created; -1: the broker's default."`
 	Configs     map[string]string `connect:"topic.creation.default" doc:"Configs of a topic that is created, such as topic.creation.default.retention.ms."`
@@ -73,6 +74,12 @@ func (s sourceSettings) Check() error {
 		return fmt.Errorf("topic: %w", err)
 	}
 	return nil
+}
+
+func (s sourceSettings) codec() kgo.CompressionCodec {
+	return map[string]kgo.CompressionCodec{
+		"gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+	}[s.Compression] // the zero codec is none
 }
 
 // sinkSettings are the options that all sinks have.

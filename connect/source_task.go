@@ -64,6 +64,9 @@ func (r *runner) runSource(ctx context.Context, c *Connector) error {
 }
 
 func (o *output) open() (err error) {
+	if err := link.Compress(o.to.lane, o.c.source.codec()); err != nil {
+		return err
+	}
 	if o.step, err = o.c.Steps(o.ctx); err != nil {
 		return err
 	}
@@ -103,6 +106,9 @@ func (o *output) Send(r Record) error {
 	if r.Topic == "" {
 		r.Topic = o.c.Topic
 	}
+	if len(o.c.stages) == 0 {
+		return o.write(&r, &r)
+	}
 	o.record = r
 	keep, err := o.step(&o.record)
 	switch {
@@ -112,8 +118,17 @@ func (o *output) Send(r Record) error {
 		o.r.filtered.Add(1)
 		return nil
 	}
-	if err = o.append(&o.record); err != nil && errors.Is(err, errUnfit) {
-		err = o.dead.reject(o.ctx, r, atBroker, err)
+	return o.write(&o.record, &r)
+}
+
+// write appends a record. If its topic can't take it, the original that the source has sent is rejected.
+func (o *output) write(r, original *Record) error {
+	err := o.append(r)
+	if err == nil {
+		return nil
+	}
+	if errors.Is(err, errUnfit) {
+		err = o.dead.reject(o.ctx, *original, atBroker, err)
 	}
 	return o.fail(err)
 }

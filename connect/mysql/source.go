@@ -135,3 +135,6 @@ func (f filter) has(n name) bool {
 		(f.database == "" || f.database == n.Database) &&
 		passes(n.Database, f.databases, f.skipDatabases) && passes(n.String(), f.tables, f.skipTables)
 }
+
+// Compression returns "snappy": each event repeats its table's columns.
+func (Source) Compression() string { return "snappy" }

@@ -179,3 +179,6 @@ func (s Source) filter() (func(name) bool, error) {
 		return schema(n.Schema) && !notSchema(n.Schema) && table(n.String()) && !notTable(n.String())
 	}, errors.Join(errs...)
 }
+
+// Compression returns "snappy": each event repeats its table's columns.
+func (Source) Compression() string { return "snappy" }

@@ -3,9 +3,11 @@
 package formats
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"unicode/utf8"
 
 	"github.com/millrace/millrace/connect"
 )
@@ -89,8 +91,8 @@ func (r *Reader) Send(ctx context.Context, out connect.Output, mark func() error
 		var err error
 		if ok {
 			err = r.send(out, raw, line)
-		} else {
-			err = errors.Join(ctx.Err(), r.more())
+		} else if err = errors.Join(ctx.Err(), r.more()); err == nil {
+			err = r.sendPlainLines(out)
 		}
 		if offset := r.base + int64(r.done.pos); err == nil && offset-marked >= readBytes {
 			marked, err = offset, mark()
@@ -99,6 +101,31 @@ func (r *Reader) Send(ctx context.Context, out connect.Output, mark func() error
 			return err
 		}
 	}
+}
+
+// sendPlainLines sends the whole lines of the window if all are UTF-8 and end with "\n" alone, which it checks once for
+// the window and not per line. Otherwise it leaves them to next.
+func (r *Reader) sendPlainLines(out connect.Output) error {
+	rest := r.rest()
+	if r.format != Lines || r.charset.decoder != nil || r.at.line == 0 || !bytes.HasPrefix(rest, []byte("\n")) {
+		return nil
+	}
+	if rest = rest[1 : bytes.LastIndexByte(rest, '\n')+1]; bytes.IndexByte(rest, '\r') >= 0 || !utf8.Valid(rest) {
+		return nil
+	}
+	for len(rest) > 0 {
+		size := bytes.IndexByte(rest, '\n')
+		line := rest[:size]
+		rest, r.at.pos, r.at.line = rest[size+1:], r.at.pos+1+size, r.at.line+1
+		if !r.options.BlankLines && blank(line) {
+			continue
+		}
+		r.done = r.at
+		if err := out.Send(connect.Record{Value: line}); err != nil {
+			return r.inLine(r.at.line, err)
+		}
+	}
+	return nil
 }
 
 // prepare finds out what a file's name leaves open, and reports whether the file has enough for that.

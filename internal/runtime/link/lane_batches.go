@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/plan"
@@ -34,6 +35,8 @@ type batchLane struct {
 	flight *outbox.Flight // of what is appended now; belongs to the goroutine that appends
 	txn    *transactions  // nil: there are none
 
+	compressor kgo.Compressor // nil: none
+
 	failed atomic.Bool
 	mu     sync.Mutex
 	err    error // the first failure
@@ -54,9 +57,18 @@ func (k *Kafka) batchLane() *batchLane {
 }
 
 func (k *Kafka) newLane() *batchLane {
-	l := &batchLane{k: k, wake: make(chan struct{}, 1), flight: outbox.NewFlight(), box: outbox.New(k.wire.linger)}
+	l := &batchLane{k: k, wake: make(chan struct{}, 1), flight: outbox.NewFlight(), box: outbox.New(k.wire.linger), compressor: k.wire.compressor}
 	l.ctx, l.cancel = context.WithCancel(k.ctx)
 	return l
+}
+
+// Compress has a lane use another codec than its link's. It is called before the first Append. A lane that sends the
+// client's own records keeps the link's.
+func Compress(lane Lane, codec kgo.CompressionCodec) (err error) {
+	if l, ok := lane.(*batchLane); ok {
+		l.compressor, err = kgo.DefaultCompressor(codec)
+	}
+	return err
 }
 
 // open begins a lane's sending.

@@ -336,7 +336,7 @@ func (l *batchLane) send(r *outbox.Request, producer batch.Producer) []fate {
 			req.Topics = append(req.Topics, t)
 		}
 		rp := kmsg.NewProduceRequestTopicPartition()
-		rp.Partition, rp.Records = at.Num, b.Encode(producer, l.k.wire.compressor)
+		rp.Partition, rp.Records = at.Num, b.Encode(producer, l.compressor)
 		req.Topics[j].Partitions = append(req.Topics[j].Partitions, rp)
 		fates[i] = fate{end: again, err: errLacking}
 	}
