@@ -20,8 +20,8 @@ const firstService = "docs/guide/first-service.md"
 // TestFirstService does what the guide says, word by word, in an empty folder: it gets the
 // module from this repository's last commit.
 func TestFirstService(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it builds programs")
+	if os.Getenv("MILLRACE_LONG") == "" {
+		t.Skip("it compiles the module twice more: set MILLRACE_LONG=1")
 	}
 	for _, program := range []string{"git", "kcat"} {
 		if _, err := exec.LookPath(program); err != nil {
@@ -44,10 +44,8 @@ func TestFirstService(t *testing.T) {
 	s.run("go build -o with-pebble .")
 	t.Run("pebble", func(t *testing.T) { s.serves(t, "pebble") })
 	setUp := commandLine(t, firstService, "cmd/rocksdb@latest")
-	if os.Getenv("MILLRACE_LONG") != "" { // it compiles most of the module once more
-		s.run(setUp + " && go build -o with-rocksdb .")
-		t.Run("rocksdb", func(t *testing.T) { s.serves(t, "rocksdb") })
-	}
+	s.run(setUp + " && go build -o with-rocksdb .")
+	t.Run("rocksdb", func(t *testing.T) { s.serves(t, "rocksdb") })
 }
 
 // hasFile checks that the guide shows a file of examples/traffic as it is.

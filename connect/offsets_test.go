@@ -16,9 +16,10 @@ import (
 func TestStoppedConnectorsGoOnFromChangedOffsets(t *testing.T) {
 	t.Parallel()
 	t.Run("bundled", func(t *testing.T) { changeOffsets(t, connecttest.Broker(t)) })
-	if connecttest.Long() {
-		t.Run("Apache Kafka", func(t *testing.T) { changeOffsets(t, connecttest.At(t, kafkatest.Start(t).Addr)) })
-	}
+	t.Run("Apache Kafka", func(t *testing.T) {
+		kafkatest.OnlyLong(t)
+		changeOffsets(t, connecttest.At(t, kafkatest.Start(t).Addr))
+	})
 }
 
 func changeOffsets(t *testing.T, b *connecttest.Cluster) {

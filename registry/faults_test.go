@@ -28,6 +28,7 @@ func TestRegistriesShareATopic(t *testing.T) {
 		share(t, cfg)
 	})
 	t.Run("kafka", func(t *testing.T) {
+		kafkatest.OnlyLong(t)
 		share(t, registry.Config{Brokers: []string{kafkatest.Shared(t).Addr}, Topic: "shared-schemas", Logger: quiet})
 	})
 }

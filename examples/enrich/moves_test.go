@@ -66,7 +66,10 @@ func TestOrdersAreEnrichedThroughMoves(t *testing.T) {
 		defer b.Close()
 		throughMoves(newShop(t, b.Addr()))
 	})
-	t.Run("Apache Kafka", func(t *testing.T) { throughMoves(newShop(t, kafkatest.Start(t).Addr)) })
+	t.Run("Apache Kafka", func(t *testing.T) {
+		kafkatest.OnlyLong(t)
+		throughMoves(newShop(t, kafkatest.Start(t).Addr))
+	})
 }
 
 func throughMoves(s *shop) {

@@ -21,7 +21,10 @@ var brokers = map[string]func(t *testing.T) string{
 		_, addr := startBroker(t, t.TempDir(), "127.0.0.1:0")
 		return addr
 	},
-	"Apache Kafka": func(t *testing.T) string { return kafkatest.Shared(t).Addr },
+	"Apache Kafka": func(t *testing.T) string {
+		kafkatest.OnlyLong(t)
+		return kafkatest.Shared(t).Addr
+	},
 }
 
 // TestCountsEqual counts with one and with three instances, on the bundled broker

@@ -54,6 +54,7 @@ func TestOtherCluster(t *testing.T) {
 	wantLine(t, text, "left aside", "another cluster")
 
 	t.Run("Apache Kafka", func(t *testing.T) {
+		kafkatest.OnlyLong(t)
 		k := kafkatest.Shared(t)
 		reach(t, k.Addr).clean(t)
 		counts, text := p.count(k.Addr, kafka)

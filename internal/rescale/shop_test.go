@@ -59,7 +59,10 @@ func bundled(t *testing.T) link.Config {
 	return link.Config{Brokers: []string{b.Addr()}, Dialer: b.Dial}
 }
 
-func kafka(t *testing.T) link.Config { return link.Config{Brokers: []string{kafkatest.Shared(t).Addr}} }
+func kafka(t *testing.T) link.Config {
+	kafkatest.OnlyLong(t)
+	return link.Config{Brokers: []string{kafkatest.Shared(t).Addr}}
+}
 
 func newShop(t *testing.T, way link.Config, partitions int32) *shop {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)

@@ -5,6 +5,7 @@ package usertest
 import (
 	"context"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -25,6 +26,9 @@ const patience = 3 * time.Minute
 func TestOperatorsOnTheBundledBroker(t *testing.T) {
 	for _, g := range []processor.Guarantee{processor.AtLeastOnce, processor.ExactlyOnce} {
 		t.Run(g.String(), func(t *testing.T) {
+			if g == processor.ExactlyOnce && os.Getenv("MILLRACE_LONG") == "" {
+				t.Skip("TestOperatorsOnKafka has this guarantee: set MILLRACE_LONG=1 for both")
+			}
 			testOperators(t, millrace.Config{Data: t.TempDir(), Engine: processor.Config{Guarantee: g}})
 		})
 	}
