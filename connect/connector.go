@@ -11,7 +11,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor"
 )
 
 // A Record is on its way into or out of a topic.
@@ -33,10 +33,10 @@ func (r *Record) Origin() Partition { return Partition{cmp.Or(r.OriginalTopic, r
 const Everywhere int32 = -1
 
 // A Header is one header of a record. A nil Value is a null.
-type Header = plan.Header
+type Header = processor.Header
 
 // Headers are the headers of a record, in order.
-type Headers = plan.Headers
+type Headers = processor.Headers
 
 // A SourceConnector reads another system.
 type SourceConnector interface {

@@ -55,6 +55,9 @@ func list(pkgs []*types.Package) []string {
 	for _, p := range pkgs { // an alias is the name by which programs know an internal type
 		for _, name := range p.Scope().Names() {
 			if obj, ok := p.Scope().Lookup(name).(*types.TypeName); ok && obj.Exported() && obj.IsAlias() {
+				if other, ok := obj.Type().(*types.Alias).Rhs().(*types.Alias); ok && other.Obj().Pkg() != nil && !isInternal(other.Obj().Pkg().Path()) {
+					continue // it repeats a public name
+				}
 				if t, ok := types.Unalias(obj.Type()).(*types.Named); ok && t.Obj().Pkg() != nil && isInternal(t.Obj().Pkg().Path()) && a.public[t.Obj()] == "" {
 					a.public[t.Obj()] = short(p) + "." + name
 				}
