@@ -117,6 +117,7 @@ func TestGuide(t *testing.T) {
 		}
 	})
 	t.Run("on Apache Kafka", func(t *testing.T) {
+		kafkatest.OnlyLong(t)
 		run := asShell(t, kafkatest.Start(t, "auto.create.topics.enable=false",
 			"authorizer.class.name="+acl.StandardAuthorizer, "super.users=User:ANONYMOUS").Addr)
 		for _, e := range append(examplesOf(t, guide), examplesOf(t, brokerGuide)...) {

@@ -79,6 +79,7 @@ func TestSharedBrokerServesClientsAndTools(t *testing.T) {
 }
 
 func TestDataSurvivesKillAndRestart(t *testing.T) {
+	kafkatest.OnlyLong(t)
 	k := kafkatest.Start(t, "auto.create.topics.enable=false")
 	cl := client(t, k)
 	create(t, cl, "kept")
