@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 )
@@ -34,7 +35,7 @@ func Postgres(t testing.TB, settings ...string) *PostgresServer {
 		runAs = []string{Program(t, "setpriv", "util-linux"), "--reuid", id, "--regid", id, "--clear-groups", "--pdeathsig", "KILL"}
 	}
 	command := func(program string, args ...string) *exec.Cmd {
-		line := append(append(runAs[:len(runAs):len(runAs)], filepath.Join(filepath.Dir(initdb), program)), args...)
+		line := append(append(slices.Clip(runAs), filepath.Join(filepath.Dir(initdb), program)), args...)
 		cmd := exec.Command(line[0], line[1:]...)
 		cmd.Dir = dir
 		return cmd

@@ -144,7 +144,7 @@ func Main(m *testing.M, plugins connect.Plugins) {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		os.Exit(0)
 	}()
-	fmt.Fprintln(os.Stderr, work(text, plugins)) //nolint:errcheck // nobody to tell
+	fmt.Fprintln(os.Stderr, work(text, plugins))
 	os.Exit(1)
 }
 
