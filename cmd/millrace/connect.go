@@ -157,7 +157,9 @@ func (flags *connectFlags) serve(ctx context.Context, w *connect.Worker, l net.L
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 	defer cancel()
 	_ = server.Shutdown(last) // Close ends the requests that are left
-	err := server.Close()
-	<-served
-	return err
+	closed := server.Close()
+	if err := <-served; !errors.Is(err, http.ErrServerClosed) {
+		return errors.Join(err, closed)
+	}
+	return closed
 }
