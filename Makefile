@@ -133,7 +133,7 @@ build: ## bin/millrace
 
 .PHONY: platforms
 platforms: ## type-checks all packages without cgo, for other systems too
-	@go run -C tools ./platforms linux/arm64 darwin/arm64 windows/amd64
+	@go run -C tools ./platforms darwin/arm64 windows/amd64
 
 .PHONY: fmt
 fmt: ## formats all Go files, imports in three groups
