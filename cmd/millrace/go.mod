@@ -16,7 +16,7 @@ require (
 	github.com/millrace/millrace v0.0.0
 	github.com/millrace/millrace/connect/mysql v0.0.0
 	github.com/millrace/millrace/connect/postgres v0.0.0
-	github.com/millrace/millrace/connect/redis v0.0.0-00010101000000-000000000000
+	github.com/millrace/millrace/connect/redis v0.0.0
 	github.com/millrace/millrace/connect/s3 v0.0.0
 	github.com/spf13/cobra v1.10.2
 	github.com/spf13/pflag v1.0.10

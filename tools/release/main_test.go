@@ -114,10 +114,7 @@ func serve(t *testing.T, proxy, path, version, repo, subdir string) {
 	if err := errors.Join(zip.CreateFromVCS(packed, module.Version{Path: path, Version: version}, repo, tag, subdir), packed.Close()); err != nil {
 		t.Fatal(err)
 	}
-	mod, err := os.ReadFile(filepath.Join(repo, subdir, "go.mod"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	mod := []byte(command(t, repo, nil, "git", "show", tag+":"+strings.TrimPrefix(subdir+"/go.mod", "/")))
 	info, err := json.Marshal(map[string]any{"Version": version, "Time": time.Now().UTC()})
 	if err != nil {
 		t.Fatal(err)
