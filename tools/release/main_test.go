@@ -89,13 +89,15 @@ func TestReleasedModulesInstall(t *testing.T) {
 	command(t, r.dir, nil, "go", "-C", commandDir, "mod", "tidy", "-diff") // the checkout builds the command by itself again
 	command(t, empty, env, "go", "mod", "init", "example.com/empty")
 	var imports strings.Builder
+	get := []string{"get"} // at once: a later go get that raises a shared dependency leaves its sum out
 	for _, dir := range slices.DeleteFunc(slices.Clone(beside), func(dir string) bool { return dir == commandDir }) {
-		command(t, empty, env, "go", "get", mainModule+"/"+dir+"@"+r.version)
+		get = append(get, mainModule+"/"+dir+"@"+r.version)
 		fmt.Fprintf(&imports, "import _ %q\n", mainModule+"/"+dir)
 	}
 	if err := os.WriteFile(filepath.Join(empty, "main.go"), []byte("package main\n\n"+imports.String()+"\nfunc main() {}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	command(t, empty, env, "go", get...)
 	command(t, empty, env, "go", "build", ".")
 }
 
