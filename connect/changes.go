@@ -44,7 +44,7 @@ func (w *Worker) change(ctx context.Context, name, what string, fn func(*definit
 func (w *Worker) changeExisting(ctx context.Context, name, what string, fn func(*definition) ([]table.Entry, error)) error {
 	return w.change(ctx, name, what, func(d *definition) ([]table.Entry, error) {
 		if d == nil {
-			return nil, fmt.Errorf("connector %s %w", name, ErrNotFound)
+			return nil, notFound(name)
 		}
 		return fn(d)
 	})

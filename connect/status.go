@@ -43,6 +43,8 @@ type Status struct {
 // ErrNotFound says that there is no connector or task of a name.
 var ErrNotFound = errors.New("not found")
 
+func notFound(connector string) error { return fmt.Errorf("connector %s %w", connector, ErrNotFound) }
+
 // find returns a connector as the config topic has it now.
 func (w *Worker) find(ctx context.Context, name string) (*definition, error) {
 	if err := w.refresh(ctx); err != nil {
@@ -51,7 +53,7 @@ func (w *Worker) find(ctx context.Context, name string) (*definition, error) {
 	if d := w.catalog.all()[name]; d != nil {
 		return d, nil
 	}
-	return nil, fmt.Errorf("connector %s %w", name, ErrNotFound)
+	return nil, notFound(name)
 }
 
 // Status returns one connector.
@@ -87,13 +89,15 @@ func (w *Worker) statusesOf(ctx context.Context, defs map[string]*definition, pr
 		for i := range d.tasks {
 			t, ok := told[group.Task{Connector: name, Index: i}]
 			if !ok {
-				t = TaskStatus{Connector: name, ID: i, State: Unassigned}
+				t = TaskStatus{Connector: name, ID: i}
 			}
-			if active := t.State == Running || t.State == Failed; !active && d.target == Stopped {
+			switch {
+			case t.State == Running || t.State == Failed: // it has not followed yet, if it was told to pause or stop
+			case d.target == Stopped:
 				continue
-			} else if !active && d.target == Paused {
+			case d.target == Paused:
 				t.State = Paused
-			} else if !active {
+			default:
 				t.State = Unassigned
 			}
 			s.Tasks = append(s.Tasks, t)
