@@ -141,7 +141,8 @@ func TestAClientThatLeavesEndsItsFetch(t *testing.T) {
 			t.Fatalf("%d fetches wait, want 1", n)
 		}
 		c.nc.Close()
-		synctest.Wait() // no time passes
+		<-time.After(250 * time.Millisecond) // by then the broker reads beside a fetch
+		synctest.Wait()
 		if n := b.Waiters("t", 0); n != 0 {
 			t.Errorf("%d fetches wait for a client that is gone", n)
 		}

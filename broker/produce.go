@@ -17,6 +17,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/internal/acl"
 	"github.com/millrace/millrace/internal/mutant"
@@ -287,6 +288,7 @@ func flushAll(ctx context.Context, work []appending) {
 			continue
 		}
 		if len(work) == 1 {
+			server.WakePoller()
 			w.err = w.part.Flush(ctx, w.end)
 			return
 		}

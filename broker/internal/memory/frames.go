@@ -63,11 +63,12 @@ func (p *Frames) Lend(n int) []byte {
 
 // fitLocked finds the shortest free buffer that a frame of n bytes fits in, -1 if
 // there is none. Much longer ones are left: a frame that is charged n bytes is not
-// to hold a multiple of them.
+// to hold a multiple of them. Among equal ones it takes the one used last, which the
+// processor's cache may still have.
 func (p *Frames) fitLocked(n int) int {
 	best := -1
 	for i, b := range p.free {
-		if cap(b) >= n && cap(b) <= 2*n && (best < 0 || cap(b) < cap(p.free[best])) {
+		if cap(b) >= n && cap(b) <= 2*n && (best < 0 || cap(b) <= cap(p.free[best])) {
 			best = i
 		}
 	}

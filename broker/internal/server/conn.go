@@ -3,6 +3,7 @@
 package server
 
 import (
+	"bufio"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -12,7 +13,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"sync"
 	"syscall"
 	"time"
 
@@ -22,9 +22,9 @@ import (
 	"github.com/millrace/millrace/broker/internal/sasl"
 )
 
-// A Conn is the connection of one client. It has two goroutines. One reads frames, one ahead of the other, which
-// answers them in order, one at a time, as Kafka does: a fetch that waits for data delays the requests behind it
-// on this connection only. If the client disconnects while a request waits, the reader cancels the request.
+// A Conn is the connection of one client. Its goroutine reads requests and answers them in order, one at a time, as
+// Kafka does: a fetch that waits for data delays the requests behind it on this connection only. Beside a request
+// that takes time, a [lookahead] reads the next frame. It cancels the request if the client disconnects.
 type Conn struct {
 	Listener  *Listener
 	Principal string        // "User:NAME", [Anonymous] or [Program]
@@ -42,7 +42,8 @@ type Conn struct {
 	nc      net.Conn
 	quota   quota.Conn
 	log     *slog.Logger
-	frames  chan frame // without capacity: the reader is one frame ahead, no more
+	in      *bufio.Reader // of nc, after the login
+	ahead   *lookahead    // after the login
 	gone    chan struct{}
 	sending *memory.Charge // of the answer that is being sent, nil: none
 
@@ -56,6 +57,9 @@ const (
 	firstChunk   = 16 << 10
 	longestChunk = 128 << 10
 )
+
+// shortFrame is the length up to which one system call reads a frame together with its head.
+const shortFrame = 4 << 10
 
 // writeChunk is how much of an answer must be sent within RequestTimeout.
 const writeChunk = 256 << 10
@@ -94,9 +98,8 @@ func newConn(s *Server, l *Listener, nc net.Conn) *Conn {
 	}
 	return &Conn{
 		s: s, socket: nc, nc: nc, Listener: l, Principal: principal, Addr: addr.Unmap().WithZone(""), Host: "/" + host,
-		log:    s.cfg.Logger.With("client", nc.RemoteAddr().String()),
-		frames: make(chan frame),
-		gone:   make(chan struct{}),
+		log:  s.cfg.Logger.With("client", nc.RemoteAddr().String()),
+		gone: make(chan struct{}),
 	}
 }
 
@@ -135,12 +138,8 @@ func (c *Conn) run(ctx context.Context) {
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		defer cancel() // whatever is parked ends: nobody will read its answer
-		c.endedBecause(c.readFrames(ctx))
-		close(c.frames)
-	})
+	c.in = bufio.NewReaderSize(c.nc, shortFrame)
+	c.ahead = newLookahead(func() (frame, error) { return c.readOrCancel(ctx, cancel) })
 	freed := make(chan struct{})
 	context.AfterFunc(ctx, func() { // frees the reader at once, the writer soon
 		defer close(freed)
@@ -150,10 +149,7 @@ func (c *Conn) run(ctx context.Context) {
 	c.endedBecause(c.answerFrames(ctx))
 	close(c.gone)
 	cancel()
-	for f := range c.frames {
-		f.done()
-	}
-	wg.Wait()
+	c.ahead.end()
 	<-freed
 }
 
@@ -177,31 +173,13 @@ func hasLeft(err error) bool {
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-func (c *Conn) readFrames(ctx context.Context) error {
-	for ctx.Err() == nil {
-		f, err := c.readFrame(ctx)
-		if ctx.Err() != nil && err != nil {
-			return ctx.Err()
-		}
-		if err != nil {
-			return err
-		}
-		select {
-		case c.frames <- f:
-		case <-ctx.Done():
-			f.done()
-		}
-	}
-	return ctx.Err()
-}
-
 // readFrame reads one frame. The buffer grows with what arrives.
 func (c *Conn) readFrame(ctx context.Context) (frame, error) {
 	var head head
 	if err := c.deadline(ctx, c.s.cfg.IdleTimeout); err != nil {
 		return frame{}, err
 	}
-	if n, err := io.ReadFull(c.nc, head[:]); err != nil {
+	if n, err := io.ReadFull(c.in, head[:]); err != nil {
 		if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) {
 			return frame{}, errIdle
 		}
@@ -251,18 +229,20 @@ func (c *Conn) readBody(ctx context.Context, f *frame, size int) error {
 // readChunk reads n bytes of a frame of size within the time that is left, or if others wait for
 // memory within memory.HurryUp.
 func (c *Conn) readChunk(ctx context.Context, f *frame, n, size int, left time.Duration) error {
-	if err := c.deadline(ctx, left); err != nil {
-		return err
+	if c.in.Buffered() < n {
+		if err := c.deadline(ctx, left); err != nil {
+			return err
+		}
+		hurry := func() { _ = c.deadline(ctx, min(left, memory.HurryUp)) }
+		if f.charge.Waits(hurry) {
+			hurry()
+		}
+		defer f.charge.Came()
 	}
-	hurry := func() { _ = c.deadline(ctx, min(left, memory.HurryUp)) }
-	if f.charge.Waits(hurry) {
-		hurry()
-	}
-	defer f.charge.Came()
 	at := len(f.buf)
 	f.grow(n, size)
 	f.buf = f.buf[:at+n]
-	m, err := io.ReadFull(c.nc, f.buf[at:])
+	m, err := io.ReadFull(c.in, f.buf[at:])
 	f.buf = f.buf[:at+m]
 	return err
 }
@@ -280,17 +260,21 @@ func (c *Conn) deadline(ctx context.Context, d time.Duration) error {
 }
 
 func (c *Conn) answerFrames(ctx context.Context) error {
-	for f := range c.frames {
+	for {
+		f, err := c.ahead.take()
+		if err != nil {
+			return nil //nolint:nilerr // the read has logged it
+		}
+		c.ahead.beside(f.buf)
 		c.Timing.Arrive(f.arrived, len(head{})+len(f.buf))
 		a := Answer{charge: c.s.answers.Charge()}
-		err := c.answer(ctx, f.buf, &a)
+		err = c.answer(ctx, f.buf, &a)
 		f.done()
 		c.answered++
 		if err := c.finish(ctx, &a, err); err != nil {
 			return err
 		}
 	}
-	return nil
 }
 
 // finish sends and releases the answer of a handler that has returned err. An error ends the connection.

@@ -83,11 +83,11 @@ func (c *Conn) readStart(ctx context.Context, size int) ([]byte, error) {
 		return nil, err
 	}
 	start := make([]byte, min(size, usual))
-	if _, err := io.ReadFull(c.nc, start); err != nil || size <= usual {
+	if _, err := io.ReadFull(c.in, start); err != nil || size <= usual {
 		return start, err
 	}
 	need := min(size, clientIDAt+int(int16(binary.BigEndian.Uint16(start[clientIDAt-2:])))+quota.Peek)
 	start = append(start, make([]byte, max(need-usual, 0))...)
-	_, err := io.ReadFull(c.nc, start[usual:])
+	_, err := io.ReadFull(c.in, start[usual:])
 	return start, err
 }

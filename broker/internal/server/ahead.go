@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package server
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/broker/internal/memory"
+)
+
+// aheadAfter is the longest time for which a produce or a fetch waits before the next frame is read beside it.
+const aheadAfter = 250 * time.Millisecond
+
+// A lookahead reads a connection's next frame while a request is being answered, and so notices a client that
+// leaves. Most produce and fetch requests go without: the second goroutine costs the wake-up of a thread, and
+// leaves the frame in the cache of another processor.
+type lookahead struct {
+	read func() (frame, error)
+	next chan readResult
+
+	mu      sync.Mutex
+	allowed bool        // guarded by mu: the connection's own goroutine does not read
+	started bool        // guarded by mu: next will get a result
+	timer   *time.Timer // guarded by mu; nil: none runs
+}
+
+type readResult struct {
+	frame frame
+	err   error
+}
+
+func newLookahead(read func() (frame, error)) *lookahead {
+	return &lookahead{read: read, next: make(chan readResult, 1)}
+}
+
+// beside lets the next frame be read while request is answered: at once, or within aheadAfter. A timer that runs
+// is left alone, because setting one may wake a thread too.
+func (a *lookahead) beside(request []byte) {
+	if len(request) >= memory.LongFrame {
+		WakePoller()
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.allowed = true
+	if !movesRecords(request) {
+		a.startLocked()
+	} else if a.timer == nil {
+		a.timer = time.AfterFunc(aheadAfter, a.expire)
+	}
+}
+
+func (a *lookahead) expire() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.timer = nil
+	a.startLocked()
+}
+
+// startLocked starts the read, if that is allowed. take or end waits for it.
+func (a *lookahead) startLocked() {
+	if !a.allowed || a.started {
+		return
+	}
+	a.started = true
+	go func() {
+		f, err := a.read()
+		a.next <- readResult{f, err}
+	}()
+}
+
+// forbid lets no read start any more, and reports whether one has. The caller must then receive from next.
+func (a *lookahead) forbid() (started bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	started, a.allowed, a.started = a.started, false, false
+	return started
+}
+
+// take returns the next frame: the one that was read ahead, or else it reads one.
+func (a *lookahead) take() (frame, error) {
+	if !a.forbid() {
+		return a.read()
+	}
+	r := <-a.next
+	return r.frame, r.err
+}
+
+// end waits for a read that has started, and drops its frame.
+func (a *lookahead) end() {
+	if a.forbid() {
+		if r := <-a.next; r.err == nil {
+			r.frame.done()
+		}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.timer != nil {
+		a.timer.Stop()
+	}
+}
+
+// WakePoller has another thread watch the network, if one is idle. A connection's goroutine calls it before long work.
+// It may run on the thread that has watched so far, and Go's runtime replaces that one only after 10 ms.
+func WakePoller() { runtime.Gosched() }
+
+// movesRecords reports whether a request is a produce or a fetch.
+func movesRecords(request []byte) bool {
+	if len(request) < 2 {
+		return false
+	}
+	key := kmsg.Key(binary.BigEndian.Uint16(request))
+	return key == kmsg.Produce || key == kmsg.Fetch
+}
+
+// readOrCancel reads a frame. If that fails it logs why, and calls cancel: nobody will read the answer to a request
+// that waits.
+func (c *Conn) readOrCancel(ctx context.Context, cancel context.CancelFunc) (frame, error) {
+	f, err := c.readFrame(ctx)
+	if err != nil {
+		c.endedBecause(cmp.Or(ctx.Err(), err))
+		cancel()
+	}
+	return f, err
+}
