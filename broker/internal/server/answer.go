@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -56,7 +57,7 @@ func (a *Answer) TakeSlice(s *seglog.Slice) error {
 		return nil
 	}
 	at := len(a.Buf)
-	a.Buf = append(a.Buf, make([]byte, n)...)
+	a.Buf = slices.Grow(a.Buf, n)[:at+n]
 	if _, err := s.ReadAt(a.Buf[at:], 0); err != nil {
 		return err
 	}
@@ -131,6 +132,7 @@ func (c *Conn) send(ctx context.Context, a *Answer) error {
 	if len(a.pieces) == 0 {
 		return c.write(ctx, a.Buf)
 	}
+	WakePoller() // the pieces may have to come from the disk
 	w := &pieceWriter{c: c, chunk: chunks.Get().(*[]byte)}
 	defer chunks.Put(w.chunk)
 	w.n = 0
@@ -200,7 +202,9 @@ func (w *pieceWriter) slice(ctx context.Context, s *seglog.Slice) error {
 			if err := w.flush(ctx); err != nil {
 				return err
 			}
-			return w.c.inChunks(ctx, s.Len(), func(at, n int) error { return sendFile(tcp, f, from+int64(at), n) })
+			return w.c.inChunks(ctx, s.Len(), func(at, least int) (int, error) {
+				return sendFile(tcp, f, from+int64(at), least, s.Len()-at)
+			})
 		}
 	}
 	for at := 0; at < s.Len(); {
@@ -220,17 +224,17 @@ func (w *pieceWriter) slice(ctx context.Context, s *seglog.Slice) error {
 
 // write sends bytes.
 func (c *Conn) write(ctx context.Context, b []byte) error {
-	return c.inChunks(ctx, len(b), func(at, n int) error {
-		_, err := c.nc.Write(b[at : at+n])
-		return err
-	})
+	return c.inChunks(ctx, len(b), func(at, least int) (int, error) { return c.nc.Write(b[at : at+least]) })
 }
 
-// inChunks calls send for n bytes in chunks of writeChunk. Each chunk must be sent within RequestTimeout.
-func (c *Conn) inChunks(ctx context.Context, n int, send func(at, n int) error) error {
+// A sender sends at least so many bytes from a position on, and returns how many it has sent.
+type sender func(at, least int) (int, error)
+
+// inChunks calls send until n bytes are sent. Each chunk of writeChunk must be sent within RequestTimeout.
+func (c *Conn) inChunks(ctx context.Context, n int, send sender) error {
 	for at := 0; at < n; {
-		m := min(n-at, writeChunk)
-		if err := c.chunk(ctx, at, m, send); err != nil {
+		m, err := c.chunk(ctx, at, min(n-at, writeChunk), send)
+		if err != nil {
 			return fmt.Errorf("write answer: %w", err)
 		}
 		at += m
@@ -240,7 +244,7 @@ func (c *Conn) inChunks(ctx context.Context, n int, send func(at, n int) error) 
 
 // chunk sends one chunk. While others wait for the memory of a long answer, it must be sent within
 // memory.HurryUp.
-func (c *Conn) chunk(ctx context.Context, at, n int, send func(at, n int) error) error {
+func (c *Conn) chunk(ctx context.Context, at, n int, send sender) (int, error) {
 	c.writeWithin(ctx, c.s.cfg.RequestTimeout)
 	if c.sending != nil && c.sending.Bytes() > 0 {
 		hurry := func() { c.writeWithin(ctx, min(c.s.cfg.RequestTimeout, memory.HurryUp)) }

@@ -12,4 +12,4 @@ import (
 
 const canSendFile = false
 
-func sendFile(*net.TCPConn, *os.File, int64, int) error { return errors.ErrUnsupported }
+func sendFile(*net.TCPConn, *os.File, int64, int, int) (int, error) { return 0, errors.ErrUnsupported }
