@@ -137,9 +137,25 @@ func ParseHeader(b []byte) (Header, error) {
 	return h, nil
 }
 
+// checksum returns the CRC-32C of b. Long input is seldom in the processor's cache. Given 4032 bytes or more,
+// hash/crc32 on amd64 reads three distant places in turn, which the prefetcher does not follow: shorter steps are
+// faster then.
+func checksum(b []byte) (crc uint32) {
+	const (
+		long = 64 << 10
+		step = 7*504 + 8 // its blocks for shorter input, and what it may need for alignment
+	)
+	if len(b) >= long {
+		for ; len(b) > step; b = b[step:] {
+			crc = crc32.Update(crc, castagnoli, b[:step])
+		}
+	}
+	return crc32.Update(crc, castagnoli, b)
+}
+
 // checkCRC compares the CRC of a whole batch with that in its header.
 func checkCRC(batch []byte, h *Header) error {
-	if crc := crc32.Checksum(batch[attrsAt:h.Length], castagnoli); crc != h.CRC {
+	if crc := checksum(batch[attrsAt:h.Length]); crc != h.CRC {
 		return fmt.Errorf("%w: CRC-32C is %08x, the header says %08x", ErrCorruptBatch, crc, h.CRC)
 	}
 	return nil
@@ -255,6 +271,10 @@ func checkRecords(b []byte, n int32) error {
 func varint(b []byte) (int64, int) {
 	if len(b) > 0 && b[0] < 0x80 {
 		return int64(b[0]>>1) ^ -int64(b[0]&1), 1
+	}
+	if len(b) > 1 && b[1] < 0x80 {
+		u := int64(b[0]&0x7f) | int64(b[1])<<7
+		return u>>1 ^ -(u & 1), 2
 	}
 	return binary.Varint(b)
 }
