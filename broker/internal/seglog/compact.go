@@ -114,9 +114,10 @@ type Cleaner struct {
 
 	keys  *keyMap
 	pace  pace
-	batch []byte // the one that is looked at
-	out   []byte // of the segment that is written, what has no place in its file yet
-	seen  []seenKey
+	batch []byte    // the one that is looked at
+	out   []byte    // of the segment that is written, what has no place in its file yet
+	seen  []seenKey // of the batch
+	fates []fate    // of the batch's records
 }
 
 type seenKey struct {
@@ -322,6 +323,7 @@ func (w *rewrite) learnBatch(h *Header, b []byte, from int64, void bool) bool {
 	if len(w.c.seen) > m.room() && m.keys > 0 {
 		return false
 	}
+	m.warm(w.c.seen)
 	for _, k := range w.c.seen {
 		if m.room() <= 0 {
 			return false

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"hash"
+	"math/bits"
 )
 
 // A keyHash stands for a key: 128 bits of a keyed SHA-256, so that no producer
@@ -14,14 +15,16 @@ import (
 type keyHash [16]byte
 
 // A keyMap knows the latest offset of each key, for as many keys as it has room
-// for. It is an open table without deletion, as Kafka's SkimpyOffsetMap.
+// for. It is an open table without deletion. A search passes only keys of a higher rank
+// (Amble and Knuth's ordered hashing), so it is short for a missing key in a full table too.
 type keyMap struct {
-	slots []keySlot
-	keys  int
-	limit int // of keys; one slot at least stays free
-	seed  [16]byte
-	hash  hash.Hash
-	sum   [sha256.Size]byte
+	slots  []keySlot
+	keys   int
+	limit  int // of keys; one slot at least stays free
+	seed   [16]byte
+	hash   hash.Hash
+	sum    [sha256.Size]byte
+	warmed int64 // keeps the loads of warm from being compiled away
 }
 
 type keySlot struct {
@@ -70,22 +73,58 @@ func (m *keyMap) of(key []byte) keyHash {
 	return keyHash(m.hash.Sum(m.sum[:0])[:16])
 }
 
-func (m *keyMap) slot(k keyHash) *keySlot {
-	for i := binary.LittleEndian.Uint64(k[:]) % uint64(len(m.slots)); ; i = (i + 1) % uint64(len(m.slots)) {
-		if s := &m.slots[i]; s.after == 0 || s.key == k {
-			return s
+// rank orders the keys that compete for a slot.
+func (k *keyHash) rank() uint64 { return binary.LittleEndian.Uint64(k[8:]) }
+
+// home returns the slot at which the search for k begins.
+func (m *keyMap) home(k *keyHash) int {
+	i, _ := bits.Mul64(binary.LittleEndian.Uint64(k[:]), uint64(len(m.slots)))
+	return int(i)
+}
+
+// warm loads the first slots of keys into the processor's cache. In a loop this short the misses overlap.
+func (m *keyMap) warm(keys []seenKey) {
+	var sum int64
+	for i := range keys {
+		sum += m.slots[m.home(&keys[i].key)].after
+	}
+	m.warmed = sum
+}
+
+// search returns the first slot from i on that is free, has k, or has a key of a lower rank.
+func (m *keyMap) search(k *keyHash, i int) int {
+	for ; ; i++ {
+		if i == len(m.slots) {
+			i = 0
+		}
+		if s := &m.slots[i]; s.after == 0 || s.key.rank() < k.rank() || s.key == *k {
+			return i
 		}
 	}
 }
 
 // put notes that k is at offset, which is not below any put before.
 func (m *keyMap) put(k keyHash, offset int64) {
-	s := m.slot(k)
-	if s.after == 0 {
-		m.keys++
+	moving := keySlot{k, offset + 1}
+	for i := m.home(&k); ; i++ {
+		i = m.search(&moving.key, i)
+		found := m.slots[i]
+		m.slots[i] = moving
+		if found.after == 0 {
+			m.keys++
+			return
+		}
+		if found.key == moving.key {
+			return
+		}
+		moving = found
 	}
-	s.key, s.after = k, offset+1
 }
 
 // latest is the latest offset of k, -1 if it is not known.
-func (m *keyMap) latest(k keyHash) int64 { return m.slot(k).after - 1 }
+func (m *keyMap) latest(k keyHash) int64 {
+	if s := &m.slots[m.search(&k, m.home(&k))]; s.key == k {
+		return s.after - 1
+	}
+	return -1
+}

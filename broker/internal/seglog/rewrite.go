@@ -128,20 +128,12 @@ func (w *rewrite) filterMarker(h *Header, b []byte) ([]byte, error) {
 	case h.HasDeleteHorizon():
 		return nil, nil
 	}
-	return w.repack(h, b, true)
+	return w.repack(h, b, true, nil)
 }
 
 // filterRecords is filter for a batch of records. Those of an aborted transaction go.
 func (w *rewrite) filterRecords(h *Header, b []byte, aborted bool) ([]byte, error) {
-	var f filtered
-	err := EachRecord(b, func(r Record) error {
-		f.n++
-		if w.keeps(h, &r) && (!aborted || r.Offset >= w.end) {
-			f.kept++
-			f.tombstones = f.tombstones || r.Value == nil && r.Offset < w.end
-		}
-		return nil
-	})
+	f, err := w.judge(h, b, aborted)
 	if err != nil { // as in learnBatch
 		return b, nil //nolint:nilerr // told there
 	}
@@ -156,7 +148,7 @@ func (w *rewrite) filterRecords(h *Header, b []byte, aborted bool) ([]byte, erro
 	case f.kept == f.n && !horizon:
 		return b, nil
 	}
-	out, err := w.repack(h, b, horizon)
+	out, err := w.repack(h, b, horizon, w.c.fates)
 	if errors.Is(err, ErrTooLarge) { // it can't be told anew: it stays as it is
 		return b, nil
 	}
@@ -169,32 +161,77 @@ type filtered struct {
 	tombstones bool // among those that were compacted and are kept
 }
 
-// keeps tells whether a record stays: what the map does not reach, else the latest
-// of its key, unless that is a tombstone whose time is over. Records without a
-// key, from before the topic was compacted, go.
-func (w *rewrite) keeps(h *Header, r *Record) bool {
-	if r.Offset >= w.end || h.Control() {
-		return true
+// A fate says what becomes of a record.
+type fate uint8
+
+const (
+	dropped        fate = iota
+	unreached           // it stays, because the map does not reach it
+	keyedValue          // it stays if it is the latest of its key
+	keyedTombstone      // likewise
+)
+
+// fateOf returns a record's fate as far as it follows without the map. Records without a key, from before the topic
+// was compacted, go, as do tombstones whose time is over.
+func (w *rewrite) fateOf(h *Header, r *Record, aborted bool) fate {
+	switch {
+	case r.Offset >= w.end:
+		return unreached
+	case aborted || r.Key == nil:
+		return dropped
+	case r.Value != nil:
+		return keyedValue
+	case h.HasDeleteHorizon() && w.nowMs >= h.BaseTimestamp:
+		return dropped
+	default:
+		return keyedTombstone
 	}
-	if r.Key == nil {
-		return false
-	}
-	m := w.c.keys
-	latest := m.latest(m.of(r.Key))
-	if mutant.On(mutant.CompactionDropsNewest) {
-		if latest >= 0 && r.Offset >= latest {
-			return false
-		}
-	} else if r.Offset < latest {
-		return false
-	}
-	return r.Value != nil || !h.HasDeleteHorizon() || w.nowMs < h.BaseTimestamp
 }
 
-// repack writes the records of b that stay as a batch with the same offsets,
+// judge sets the cleaner's fates to those of a batch's records, and counts them.
+func (w *rewrite) judge(h *Header, b []byte, aborted bool) (filtered, error) {
+	c := w.c
+	c.fates, c.seen = c.fates[:0], c.seen[:0]
+	err := EachRecord(b, func(r Record) error {
+		fate := w.fateOf(h, &r, aborted)
+		if c.fates = append(c.fates, fate); fate >= keyedValue {
+			c.seen = append(c.seen, seenKey{c.keys.of(r.Key), r.Offset})
+		}
+		return nil
+	})
+	if err != nil {
+		return filtered{}, err
+	}
+	c.keys.warm(c.seen)
+	f, seen := filtered{n: int64(len(c.fates))}, c.seen
+	for i := range c.fates {
+		if c.fates[i] >= keyedValue {
+			if w.isSuperseded(seen[0]) {
+				c.fates[i] = dropped
+			}
+			seen = seen[1:]
+		}
+		if c.fates[i] != dropped {
+			f.kept++
+		}
+		f.tombstones = f.tombstones || c.fates[i] == keyedTombstone
+	}
+	return f, nil
+}
+
+// isSuperseded reports whether the map knows a later record of the key.
+func (w *rewrite) isSuperseded(k seenKey) bool {
+	latest := w.c.keys.latest(k.key)
+	if mutant.On(mutant.CompactionDropsNewest) {
+		return latest >= 0 && k.offset >= latest
+	}
+	return k.offset < latest
+}
+
+// repack writes the records of b that stay, all if fates is nil, as a batch with the same offsets,
 // producer, sequences and codec. With horizon, its base timestamp tells from then on
 // when its tombstones may go, as in Kafka: timestamps of records count from that.
-func (w *rewrite) repack(h *Header, b []byte, horizon bool) ([]byte, error) {
+func (w *rewrite) repack(h *Header, b []byte, horizon bool, fates []fate) ([]byte, error) {
 	nh := *h
 	if horizon {
 		nh.Attributes |= deleteHorizon
@@ -208,8 +245,9 @@ func (w *rewrite) repack(h *Header, b []byte, horizon bool) ([]byte, error) {
 	var length, rec []byte
 	var highest int64
 	nh.Records = 0
+	i := -1
 	err = EachRecord(b, func(r Record) error {
-		if !w.keeps(h, &r) {
+		if i++; fates != nil && fates[i] == dropped {
 			return nil
 		}
 		if nh.Records == 0 || r.Timestamp > highest {
