@@ -43,6 +43,7 @@ type recovery struct {
 	files dirFiles
 
 	marked  bool  // there is a checkpoint
+	point   int64 // if marked: its recovery point
 	start   int64 // log start offset
 	durable int64 // recovery point: all below was durable
 	clean   bool  // the log was closed, nothing needs a check
@@ -85,7 +86,7 @@ func (r *recovery) readMarks() error {
 	start, durable, err := l.readCheckpoint(r.files.moved)
 	switch {
 	case err == nil:
-		r.marked, r.start, r.durable = true, start, durable
+		r.marked, r.point, r.start, r.durable = true, durable, start, durable
 	case len(r.files.segments) == 0 && errors.Is(err, fs.ErrNotExist): // a new log
 	case len(r.files.segments) == 0 && errors.Is(err, errMark): // where to go on from is lost
 		return &CorruptError{File: filepath.Join(l.cfg.Dir, checkpointName), Cause: err}
@@ -502,12 +503,22 @@ func (r *recovery) sync() error {
 		}
 	}
 	l.flush.listed = created
-	err := l.writeCheckpoint(r.start, l.end.Load())
+	err := r.moveRecoveryPoint()
 	if r.marked && vfs.IsFull(err) { // the next recovery begins where this one did
 		l.cfg.Logger.Warn("the disk is full: the recovery point stays", "dir", l.cfg.Dir, "cause", err)
 		return nil
 	}
 	return err
+}
+
+// moveRecoveryPoint writes a checkpoint for the log's end, unless the one that was read says the same. The caller has
+// synced the folder.
+func (r *recovery) moveRecoveryPoint() error {
+	l := r.l
+	if end := l.end.Load(); !r.marked || r.point != end || len(l.moved) > 0 {
+		return l.writeCheckpoint(r.start, end)
+	}
+	return l.writeEpochs()
 }
 
 // readAge takes the time of a segment's first batch as its beginning.
