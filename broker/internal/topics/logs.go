@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 )
 
-// openAll opens the logs of all topics, a few at a time because each is checked after a crash.
+// openAll opens the logs of all topics, several at a time because each waits for syncs after a crash.
 func (r *Registry) openAll(ctx context.Context) error {
 	if r.cfg.Cluster {
 		r.meta.Watch(r.follow)
@@ -27,7 +27,7 @@ func (r *Registry) openAll(ctx context.Context) error {
 		}
 		return nil
 	}
-	const atOnce = 4
+	const atOnce = 16
 	var wg sync.WaitGroup
 	all := slices.Collect(r.meta.Image().Topics.All())
 	errs := make([]error, len(all))
