@@ -67,6 +67,30 @@ func TestOutcomesTellWhatDiffers(t *testing.T) {
 	}
 }
 
+func TestAgainstPairsMillraceWithTheProgramsOfAnotherFolder(t *testing.T) {
+	queries, err := nexmarkWorkloads(0.001, []string{"q0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := &bench{bin: "new", other: "old"}
+	if err := b.against(); err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, w := range []workload{workloads(0.001)[0], queries[0]} {
+		for _, s := range b.takesPart(w) {
+			got = append(got, filepath.ToSlash(s.argv(b, s, w, &node{}, "")[0])+" on "+s.on)
+		}
+	}
+	want := []string{"new/bench-app on " + ours, "old/bench-app on " + others, "new/bench-nexmark on " + ours, "old/bench-nexmark on " + others}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+	if b.only = []string{"cluster"}; b.against() == nil {
+		t.Error("a group that would ignore the other build is accepted")
+	}
+}
+
 func TestOwnUsageIsMeasured(t *testing.T) {
 	if _, err := os.Stat("/proc/self/status"); err != nil {
 		t.Skip("no /proc: benchmarks run on Linux")

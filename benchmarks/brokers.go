@@ -46,7 +46,7 @@ func (b *bench) brokers(ctx context.Context, r *report) error {
 	if b.quick {
 		acks, bytes = acks[1:], 200_000_000 // a tenth of it
 	}
-	names := slices.DeleteFunc([]string{ours, theirs}, func(name string) bool { return b.nodes[name] == nil })
+	names := slices.DeleteFunc([]string{ours, others, theirs}, func(name string) bool { return b.nodes[name] == nil })
 	for _, name := range names {
 		warm := brokerLoad{broker: name, size: 100, acks: "all", codec: "none", records: max(1000, int(200_000*b.scale))}
 		if err := b.broker(ctx, &warm); err != nil {

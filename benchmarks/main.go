@@ -28,6 +28,7 @@ import (
 // A bench is one run of everything.
 type bench struct {
 	bin    string // the folder of our programs
+	other  string // the folder of another build's programs; "" for none
 	dir    string // of all files of this run; removed at a good end
 	kafka  string // class path of Apache Kafka
 	peers  string // class path of Peer
@@ -54,6 +55,7 @@ type bench struct {
 func main() {
 	b := &bench{linger: linger, nodes: map[string]*node{}, begin: time.Now()}
 	flag.StringVar(&b.bin, "bin", "bin", "the `folder` of millrace, bench-app, bench-nexmark, bench-byhand and bench-engine.test")
+	flag.StringVar(&b.other, "against", "", "a `folder` like that of -bin: its application and broker take turns with Millrace, in place of the other sides")
 	flag.StringVar(&b.cpus, "cpus", "two", "`processors` that all programs share, as taskset takes them: 0,1; two: the first two; any")
 	flag.BoolVar(&b.quick, "quick", false, "a tenth of the records, one repetition after the first, within 5 minutes")
 	flag.BoolVar(&b.long, "all", false, "the workloads that take many minutes as well, and all repetitions, whatever time it takes")
@@ -86,7 +88,10 @@ func main() {
 	}
 	b.exactlyOnce()
 	b.settle()
-	err := b.pin()
+	err := b.against()
+	if err == nil {
+		err = b.pin()
+	}
 	if err == nil {
 		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 		err = b.run(ctx, *out)
@@ -111,6 +116,23 @@ func (b *bench) exactlyOnce() {
 	if len(b.only) == 0 {
 		b.only = []string{"count, 10 k keys, every update", "count, 10 k keys, folded", "tumbling count, 10 s", "latency", "recovery"}
 	}
+}
+
+// against replaces the sides by the first one and its twin of the other build, if there is another build.
+func (b *bench) against() error {
+	if b.other == "" {
+		return nil
+	}
+	if b.wantsCluster() || b.wantsConnect() {
+		return fmt.Errorf("-against does not work with %s: run it once with each -bin", b.only[0])
+	}
+	if b.among == nil {
+		b.among = sides()
+	}
+	twin := b.among[0]
+	twin.on = others
+	b.among = []side{b.among[0], twin}
+	return nil
 }
 
 // settle fills in what follows from the kind of run.
@@ -154,7 +176,7 @@ func (b *bench) run(ctx context.Context, out string) (err error) {
 		}
 		err = os.RemoveAll(b.dir)
 	}()
-	r := &report{kind: b.kind(), machine: machine(ctx), cpus: b.cpus}
+	r := &report{kind: b.kind(), machine: machine(ctx), cpus: b.cpus, other: b.other}
 	if b.wantsCluster() || b.wantsConnect() {
 		group := b.clusters
 		if b.wantsConnect() {
@@ -243,7 +265,7 @@ func (b *bench) startNodes(ctx context.Context, r *report) error {
 	for _, x := range []struct {
 		name   string
 		launch func(context.Context) (*node, error)
-	}{{ours, b.startOurs}, {theirs, b.startTheirs}} {
+	}{{ours, b.startOurs}, {others, b.startOthers}, {theirs, b.startTheirs}} {
 		if !b.needs(x.name) {
 			continue
 		}

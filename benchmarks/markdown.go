@@ -31,6 +31,8 @@ func (r *report) markdown() string {
 		r.cluster.configurations(&b)
 	case r.connect != nil:
 		r.connect.configurations(&b)
+	case r.other != "":
+		fmt.Fprintf(&b, "- two builds of Millrace take turns; on %s, application and broker are those of %s\n", others, r.other)
 	case len(r.patterns) > 0:
 		b.WriteString("- Apache Flink 2.3.0: one job with parallelism 1, 3 GiB of heap with G1, else its defaults; Millrace: two workers, a commit a second, GOGC=400\n")
 	default:

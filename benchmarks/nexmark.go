@@ -72,7 +72,7 @@ func (b *bench) nexmark(ctx context.Context, rows []workload, r *report) {
 
 // nexmarkTable compares the best repetitions: a JVM may still be compiling in the others.
 func (r *report) nexmarkTable(b *strings.Builder) {
-	if !r.nexmark {
+	if !r.nexmark || r.other != "" {
 		return
 	}
 	heading(b, "NEXMark: processor time of application and broker, microseconds per record read (best warm repetition of each side)",

@@ -20,6 +20,7 @@ type report struct {
 	kind      string // what a run with fewer records says of itself
 	machine   []string
 	cpus      string
+	other     string   // the folder of -against
 	left      []string // what was left out for lack of time
 	failed    []error  // of workloads after which the run went on
 	nexmark   bool     // the rows are those of the group nexmark

@@ -40,6 +40,7 @@ func (s side) String() string { return s.name + " on " + s.on }
 
 const (
 	ours   = "Millrace's broker"
+	others = "the other build's broker" // of -against; the application on it is of that build too
 	theirs = "Apache Kafka"
 	inside = "the broker in its process"
 )
@@ -165,9 +166,13 @@ func millrace(b *bench, s side, w workload, n *node, data string) []string {
 	if b.profs != "" {
 		profile = filepath.Join(b.profs, strings.ReplaceAll(s.String()+" "+w.topology+" "+w.stores, " ", "-"))
 	}
-	argv := append([]string{filepath.Join(b.bin, "bench-app")}, b.flags(w, n, data)...)
+	bin := b.bin
+	if s.on == others {
+		bin = b.other
+	}
+	argv := append([]string{filepath.Join(bin, "bench-app")}, b.flags(w, n, data)...)
 	if w.query != nil {
-		argv[0] = filepath.Join(b.bin, "bench-nexmark")
+		argv[0] = filepath.Join(bin, "bench-nexmark")
 	}
 	if s.name == byRecord {
 		argv = append([]string{"env", link.Env + "=" + link.Records}, argv...)
@@ -199,7 +204,15 @@ func (b *bench) startOurs(ctx context.Context) (*node, error) {
 }
 
 func (b *bench) startOursIn(ctx context.Context, dir string) (*node, error) {
-	p, err := launch(ctx, dir+".log", filepath.Join(b.bin, "millrace"), "broker", "--data", dir, "--listen", "127.0.0.1:0", "--log-level", "warn")
+	return startBroker(ctx, ours, b.bin, dir)
+}
+
+func (b *bench) startOthers(ctx context.Context) (*node, error) {
+	return startBroker(ctx, others, b.other, filepath.Join(b.dir, "other-broker"))
+}
+
+func startBroker(ctx context.Context, name, bin, dir string) (*node, error) {
+	p, err := launch(ctx, dir+".log", filepath.Join(bin, "millrace"), "broker", "--data", dir, "--listen", "127.0.0.1:0", "--log-level", "warn")
 	if err != nil {
 		return nil, err
 	}
@@ -207,7 +220,7 @@ func (b *bench) startOursIn(ctx context.Context, dir string) (*node, error) {
 	if err != nil {
 		return nil, errors.Join(err, p.end())
 	}
-	return &node{name: ours, addr: addr, dir: dir, pid: p.cmd.Process.Pid, stop: p.end}, nil
+	return &node{name: name, addr: addr, dir: dir, pid: p.cmd.Process.Pid, stop: p.end}, nil
 }
 
 // listening is the address of a program whose first line tells it.
