@@ -7,9 +7,12 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/benchmarks/nexmark"
@@ -28,37 +31,57 @@ func (c *contender) outcomes(ctx context.Context, w workload, id string) (map[st
 	if err != nil {
 		return nil, fmt.Errorf("ask for the end of %s: %w", id, err)
 	}
-	left := map[int32]int64{}
-	for p, o := range ends[id] {
-		if o.Offset > 0 {
-			left[p] = o.Offset
-		}
+	all := map[string]outcome{}
+	c.written = 0
+	err = read(ctx, c.node.addr, ends, func(r *kgo.Record) {
+		w.addResult(all, r)
+		c.written++
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", id, err)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.node.addr), kgo.ConsumeTopics(id),
+	return all, nil
+}
+
+// read calls each with the committed records of topics, from their start to the given ends.
+func read(ctx context.Context, brokers string, ends kadm.ListedOffsets, each func(*kgo.Record)) error {
+	if err := ends.Error(); err != nil {
+		return err
+	}
+	type partition struct {
+		topic string
+		index int32
+	}
+	left := map[partition]int64{}
+	ends.Each(func(end kadm.ListedOffset) {
+		if end.Offset > 0 {
+			left[partition{end.Topic, end.Partition}] = end.Offset
+		}
+	})
+	client, err := kgo.NewClient(kgo.SeedBrokers(brokers), kgo.ConsumeTopics(slices.Collect(maps.Keys(ends))...),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords()) // the end of a transaction is the last record
 	if err != nil {
-		return nil, fmt.Errorf("open a client: %w", err)
+		return fmt.Errorf("open a client: %w", err)
 	}
 	defer client.Close()
-	all := map[string]outcome{}
-	c.written = 0
 	for len(left) > 0 {
 		fetches := client.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
-			return nil, fmt.Errorf("read %s: %w", id, err)
+			return err
 		}
-		fetches.EachRecord(func(r *kgo.Record) {
-			if !r.Attrs.IsControl() {
-				w.addResult(all, r)
-				c.written++
+		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+			for _, r := range p.Records {
+				if !r.Attrs.IsControl() {
+					each(r)
+				}
 			}
-			if r.Offset >= left[r.Partition]-1 {
-				delete(left, r.Partition)
+			if at, n := (partition{p.Topic, p.Partition}), len(p.Records); n > 0 && p.Records[n-1].Offset >= left[at]-1 {
+				delete(left, at)
 			}
 		})
 	}
-	return all, nil
+	return nil
 }
 
 // addResult adds a result to those of its key.

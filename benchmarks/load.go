@@ -27,14 +27,9 @@ func load(ctx context.Context, brokers string, in input) error {
 	if in == (input{}) {
 		return nil
 	}
-	client, err := kgo.NewClient(
-		kgo.SeedBrokers(brokers),
-		kgo.DefaultProduceTopic(in.topic()),
-		kgo.ProducerLinger(5*time.Millisecond),
-		kgo.ProducerBatchCompression(kgo.NoCompression()),
-	)
+	client, err := producer(brokers, in.topic())
 	if err != nil {
-		return fmt.Errorf("open a client: %w", err)
+		return err
 	}
 	defer client.Close()
 	adm := kadm.NewClient(client)
@@ -43,10 +38,24 @@ func load(ctx context.Context, brokers string, in input) error {
 	} else if there.Has(in.topic()) {
 		return nil
 	}
-	if err := create(ctx, adm, in.topic()); err != nil {
+	if err := createWith(ctx, adm, in.partitions(), in.topic()); err != nil {
 		return err
 	}
 	return produce(ctx, client, in)
+}
+
+// producer opens a client that fills a topic.
+func producer(brokers, topic string) (*kgo.Client, error) {
+	client, err := kgo.NewClient(
+		kgo.SeedBrokers(brokers),
+		kgo.DefaultProduceTopic(topic),
+		kgo.ProducerLinger(5*time.Millisecond),
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
+	)
+	if err != nil {
+		return nil, fmt.Errorf("open a client: %w", err)
+	}
+	return client, nil
 }
 
 // produce writes the records of an input to the client's topic.
@@ -74,12 +83,17 @@ func produce(ctx context.Context, client *kgo.Client, in input) error {
 }
 
 func create(ctx context.Context, adm *kadm.Client, topic string) error {
-	made, err := adm.CreateTopic(ctx, partitions, 1, nil, topic)
+	return createWith(ctx, adm, partitions, topic)
+}
+
+// createWith makes topics of so many partitions each.
+func createWith(ctx context.Context, adm *kadm.Client, partitions int32, topics ...string) error {
+	made, err := adm.CreateTopics(ctx, partitions, 1, nil, topics...)
 	if err == nil {
-		err = made.Err
+		err = made.Error()
 	}
 	if err != nil {
-		return fmt.Errorf("make topic %s: %w", topic, err)
+		return fmt.Errorf("make topic %s: %w", topics[0], err)
 	}
 	return nil
 }

@@ -61,7 +61,7 @@ func main() {
 	flag.BoolVar(&b.long, "all", false, "the workloads that take many minutes as well, and all repetitions, whatever time it takes")
 	flag.Float64Var(&b.scale, "scale", 0, "the `share` of the records; 0: all, or a tenth with -quick")
 	flag.IntVar(&b.warm, "warm", 3, "repetitions after the first, which is told apart as cold; fewer, but one, where the time is short")
-	flag.DurationVar(&b.limit, "limit", 0, "the `time` that it may take; 0: 28m, or 13m30s for nexmark, or 270s with -quick, or any with -all")
+	flag.DurationVar(&b.limit, "limit", 0, "the `time` that it may take; 0: 28m, or 13m30s for nexmark, or 295s for growth, or 270s with -quick, or any with -all")
 	flag.StringVar(&b.sides, "sides", "", "only the `sides` whose name, as \"Millrace on Apache Kafka\", has this in it")
 	flag.StringVar(&b.backend, "backend", "rocksdb", "rocksdb or pebble: where Millrace keeps what Kafka Streams keeps in RocksDB")
 	flag.StringVar(&b.profs, "profiles", "", "a `folder` for CPU and allocation profiles of Millrace's runs; they cost some of the time")
@@ -73,6 +73,7 @@ func main() {
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] nexmark [q0 ... q9 | q11 | q12 | q17 | q18 | table-join | foreign-key-join] ...")
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] cluster [loads | failover]")
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] connect [mirror | file]")
+		fmt.Fprintf(flag.CommandLine.Output(), "benchmarks [flags] growth [%s] ...\n", dimensionNames())
 		flag.PrintDefaults()
 	}
 	flag.Parse()
@@ -123,7 +124,7 @@ func (b *bench) against() error {
 	if b.other == "" {
 		return nil
 	}
-	if b.wantsCluster() || b.wantsConnect() {
+	if b.standalone() != nil {
 		return fmt.Errorf("-against does not work with %s: run it once with each -bin", b.only[0])
 	}
 	if b.among == nil {
@@ -154,6 +155,8 @@ func (b *bench) settle() {
 			b.limit = 270 * time.Second
 		case b.wantsNexmark():
 			b.limit = nexmarkLimit
+		case b.wantsGrowth():
+			b.limit = growthLimit
 		default:
 			b.limit = 28 * time.Minute
 		}
@@ -177,11 +180,7 @@ func (b *bench) run(ctx context.Context, out string) (err error) {
 		err = os.RemoveAll(b.dir)
 	}()
 	r := &report{kind: b.kind(), machine: machine(ctx), cpus: b.cpus, other: b.other}
-	if b.wantsCluster() || b.wantsConnect() {
-		group := b.clusters
-		if b.wantsConnect() {
-			group = b.connect
-		}
+	if group := b.standalone(); group != nil {
 		if err := group(ctx, r); err != nil { // what was measured before is kept
 			r.failed = append(r.failed, err)
 		}
@@ -208,6 +207,20 @@ func (b *bench) run(ctx context.Context, out string) (err error) {
 	}
 	r.took = time.Since(b.begin)
 	return errors.Join(errors.Join(r.failed...), r.write(os.Stdout, out))
+}
+
+// standalone returns the group that was asked for if it starts its own brokers, and else nil.
+func (b *bench) standalone() func(context.Context, *report) error {
+	switch {
+	case b.wantsCluster():
+		return b.clusters
+	case b.wantsConnect():
+		return b.connect
+	case b.wantsGrowth():
+		return b.growth
+	default:
+		return nil
+	}
 }
 
 func (b *bench) kind() string {

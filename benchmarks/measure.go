@@ -19,6 +19,7 @@ import (
 // A sample is one repetition of one side.
 type sample struct {
 	app, broker time.Duration // processor time
+	took        time.Duration // by the clock
 	records     int
 	rate        float64 // records a second, from the first commit that was seen to the end
 	appPeak     int64   // bytes resident, the most so far
@@ -90,14 +91,23 @@ func (c *contender) repetition(ctx context.Context, w workload, id string) error
 	if err := create(ctx, c.adm, id); err != nil {
 		return err
 	}
+	if err := c.timed(ctx, w, w.input.topic(), id, func() error { return c.program.order("run "+id+" "+id, "running") }); err != nil {
+		return err
+	}
+	return c.program.order("stop", "stopped")
+}
+
+// timed adds a sample of what is used from the call of start until application id has committed the workload's records.
+func (c *contender) timed(ctx context.Context, w workload, topic, id string, start func() error) error {
 	before, err := c.used()
 	if err != nil {
 		return err
 	}
-	if err := c.program.order("run "+id+" "+id, "running"); err != nil {
+	begin := time.Now()
+	if err := start(); err != nil {
 		return err
 	}
-	rate, err := c.untilDone(ctx, w, w.input.topic(), id)
+	rate, err := c.untilDone(ctx, w, topic, id)
 	if err != nil {
 		return err
 	}
@@ -107,9 +117,9 @@ func (c *contender) repetition(ctx context.Context, w workload, id string) error
 	}
 	c.samples = append(c.samples, sample{
 		app: after[0].cpu - before[0].cpu, broker: after[1].cpu - before[1].cpu, records: w.records(), rate: rate,
-		appPeak: after[0].peak, brokerPeak: after[1].peak,
+		took: time.Since(begin), appPeak: after[0].peak, brokerPeak: after[1].peak,
 	})
-	return c.program.order("stop", "stopped")
+	return nil
 }
 
 // used is what the program and its broker have used so far. A broker in the

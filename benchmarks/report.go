@@ -37,6 +37,7 @@ type report struct {
 	loads     []brokerLoad
 	cluster   *clusterReport // nil unless the run is the group cluster
 	connect   *connectReport // nil unless the run is the group connect
+	growth    *growthReport  // nil unless the run is the group growth
 }
 
 // A row is one side of a workload.

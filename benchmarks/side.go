@@ -177,6 +177,9 @@ func millrace(b *bench, s side, w workload, n *node, data string) []string {
 	if s.name == byRecord {
 		argv = append([]string{"env", link.Env + "=" + link.Records}, argv...)
 	}
+	if w.size != 0 {
+		argv = append(argv, "-size", strconv.Itoa(w.size))
+	}
 	if n.name == inside {
 		argv = append(argv, "-broker", n.dir)
 	}

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"iter"
@@ -28,6 +29,7 @@ type workload struct {
 	memory   int64         // bytes, the same bound for all sides; 0: what each has by default
 	session  time.Duration // the group's session time-out; 0: what each has by default
 	standbys int           // copies of each state on other instances
+	size     int           // steps, or ms of a window, for the topologies of the group growth
 
 	query *nexmark.Query // nil outside the group nexmark
 }
@@ -43,6 +45,8 @@ type input struct {
 	from    time.Duration // the first timestamp, after base
 	once    bool          // each key once, in order: a table
 	full    bool          // each key comes once, mixed, before any comes again
+	length  int           // bytes of a value; 0: valueBytes
+	spread  int           // partitions of the topic; 0: partitions
 
 	// With events, the records are NEXMark's of one kind, and only their number is set above.
 	events nexmark.Generator
@@ -52,6 +56,8 @@ type input struct {
 const (
 	partitions = 4
 	valueBytes = 100
+	// recordOverhead is what a record takes in a batch beside its value: the key, lengths and deltas.
+	recordOverhead = 19
 	mixer      = 7_368_787 // a prime, so that multiples of it modulo a number of keys are all keys
 )
 
@@ -78,8 +84,16 @@ func (in input) topic() string {
 	if in.full {
 		kind = "full"
 	}
+	if in.length != 0 || in.spread != 0 {
+		kind = fmt.Sprintf("%s-%d-%d", kind, in.length, in.spread)
+	}
 	return fmt.Sprintf("%s-%d-%d-%d-%d-%d", kind, in.records, in.keys, in.every, in.step.Milliseconds(), in.from.Milliseconds())
 }
+
+func (in input) partitions() int32 { return int32(cmp.Or(in.spread, partitions)) }
+
+// bytes returns roughly how much of a log the records take.
+func (in input) bytes() int { return in.records * (cmp.Or(in.length, valueBytes) + recordOverhead) }
 
 // all returns the records of the input.
 func (in input) all() iter.Seq[nexmark.Record] {
@@ -106,7 +120,7 @@ func (in input) record(i int, r *rand.Rand) (key, value []byte, timestamp int64)
 		k = r.IntN(in.keys)
 	}
 	key = fmt.Appendf(make([]byte, 0, 9), "k%08d", k)
-	value = make([]byte, valueBytes)
+	value = make([]byte, cmp.Or(in.length, valueBytes))
 	for j := 0; j+8 <= len(value); j += 8 {
 		binary.BigEndian.PutUint64(value[j:], r.Uint64())
 	}

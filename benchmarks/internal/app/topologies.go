@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// topologies are those of Peer.java, by the same names. Keys are strings, values
-// bytes, results counts or bytes.
+// topologies are those of Peer.java, by the same names, and three that only the group growth
+// runs. Keys are strings, values bytes, results counts or bytes.
 var topologies = map[string]func(t *processor.Topology, a *app, output string){
 	"pass": func(t *processor.Topology, a *app, output string) {
 		a.stream(t).
@@ -57,6 +57,29 @@ var topologies = map[string]func(t *processor.Topology, a *app, output string){
 			return append(append(make([]byte, 0, 16), v[:8]...), w[:8]...)
 		}).To(topic.Of[string, []byte](output))
 	},
+
+	"steps": func(t *processor.Topology, a *app, output string) {
+		s := a.stream(t).MapValues(func(v []byte) int64 { return int64(v[0]) + 1 })
+		for range a.size - 1 {
+			s = s.MapValues(func(n int64) int64 { return n + 1 })
+		}
+		s.To(topic.Of[string, int64](output))
+	},
+	"open-windows": func(t *processor.Topology, a *app, output string) {
+		counts, out := a.sizedWindows(t, output)
+		counts.To(out)
+	},
+	"suppress": func(t *processor.Topology, a *app, output string) {
+		counts, out := a.sizedWindows(t, output)
+		counts.Suppress("waiting", ktable.UntilWindowCloses()).To(out)
+	},
+}
+
+// sizedWindows counts in tumbling windows of -size ms. The store keeps only the open ones.
+func (a *app) sizedWindows(t *processor.Topology, output string) (*ktable.KTable[window.Key[string], int64], topic.Topic[window.Key[string], int64]) {
+	size := time.Duration(a.size) * time.Millisecond
+	return a.stream(t).GroupByKey().Windowed(window.Tumbling(size)).Emit(a.mode()).Count("counts"),
+		topic.Of[window.Key[string], int64](output).Keys(window.TimeKey(serde.String, size))
 }
 
 // build adds the topology or the query of NEXMark that the flags name.

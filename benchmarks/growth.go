@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/internal/kafkanode"
+)
+
+const (
+	// growthLimit is the time that the group may take, unless -limit says another.
+	growthLimit = 295 * time.Second
+	// A size is repeated if its first repetition took less than repeatBelow, until the warm ones have taken repeatFor.
+	repeatBelow, repeatFor = 5 * time.Second, 1500 * time.Millisecond
+)
+
+// A dimension is something that grows tenfold twice: a row of the table of growth.
+type dimension struct {
+	name    string // on the command line
+	title   string // what the size counts
+	per     string // the unit of work, which the time is divided by
+	least   int    // the first size
+	scales  bool   // -scale shrinks the sizes; else it shrinks the records
+	measure func(*trial, context.Context) error
+}
+
+func dimensions() []dimension {
+	return []dimension{
+		{"length", "bytes of a record's value", "byte", 100, false, application(longRecords, passed)},
+		{"partitions", "partitions of an application", "record", 4, false, (*trial).partitions},
+		{"steps", "steps of a topology", "record and step", 3, false, application(manySteps, stepped)},
+		{"windows", "open windows", "record", 5000, true, application(openWindows, counts)},
+		{"suppress", "rows waiting in Suppress", "record", 5000, true, application(waitingRows, finalCounts)},
+		{"produce", "broker: partitions produced to", "record", 10, false, (*trial).produce},
+		{"fetch", "broker: consumers that fetch", "record", 1, false, (*trial).fetch},
+		{"topics", "broker: topics at a restart", "topic", 100, true, (*trial).restart},
+		{"compaction", "broker: MB compacted", "record", 15, true, (*trial).compact},
+		// Last: the largest size takes over a minute, and is the one to leave out on a slow machine.
+		{"keys", "keys of a count", "record", 100_000, true, application(manyKeys, counts)},
+	}
+}
+
+func dimensionNames() string {
+	var names []string
+	for _, d := range dimensions() {
+		names = append(names, d.name)
+	}
+	return strings.Join(names, " | ")
+}
+
+// chosenDimensions returns the named dimensions, or all if there are no names.
+func chosenDimensions(names []string) ([]dimension, error) {
+	all := dimensions()
+	for _, name := range names {
+		if !slices.ContainsFunc(all, func(d dimension) bool { return d.name == name }) {
+			return nil, fmt.Errorf("growth has no dimension %q, only %s", name, dimensionNames())
+		}
+	}
+	return slices.DeleteFunc(all, func(d dimension) bool { return len(names) > 0 && !slices.Contains(names, d.name) }), nil
+}
+
+func (d dimension) sizes(scale float64) []int {
+	n := d.least
+	if d.scales {
+		n = max(1, int(float64(n)*scale))
+	}
+	return []int{n, 10 * n, 100 * n}
+}
+
+// wantsGrowth reports whether the run is the group growth.
+func (b *bench) wantsGrowth() bool { return len(b.only) > 0 && b.only[0] == "growth" }
+
+// growth measures each dimension at its sizes. If a size fails, the report says so, and the next dimension is measured.
+func (b *bench) growth(ctx context.Context, r *report) error {
+	r.growth = &growthReport{backend: b.backend}
+	chosen, err := chosenDimensions(b.only[1:])
+	if err != nil {
+		return err
+	}
+	if b.profs != "" {
+		if err := os.MkdirAll(b.profs, 0o755); err != nil {
+			return fmt.Errorf("make a folder: %w", err)
+		}
+	}
+	ctx, cancel := context.WithDeadline(ctx, b.begin.Add(b.limit))
+	defer cancel()
+	for _, d := range chosen {
+		row, err := b.grow(ctx, d)
+		r.growth.rows = append(r.growth.rows, row)
+		switch {
+		case err == nil:
+		case errors.Is(ctx.Err(), context.DeadlineExceeded):
+			b.leaveOut(r, fmt.Sprintf("%s from %d on", d.name, d.sizes(b.scale)[len(row.points)]))
+		case ctx.Err() != nil:
+			return err
+		default:
+			b.say("failed: %v", err)
+			r.failed = append(r.failed, err)
+		}
+	}
+	return nil
+}
+
+// grow measures the sizes of a dimension up to the first that fails.
+func (b *bench) grow(ctx context.Context, d dimension) (growthRow, error) {
+	row := growthRow{dimension: d}
+	for _, size := range d.sizes(b.scale) {
+		t := &trial{bench: b, point: point{size: size}, name: fmt.Sprintf("%s-%d", d.name, size)}
+		err := d.measure(t, ctx)
+		if err = errors.Join(err, t.removeBroker()); err != nil {
+			return row, fmt.Errorf("%s: %w", t.name, err)
+		}
+		row.points = append(row.points, t.point)
+		b.say("%s: %s ns per %s, %d MiB, %d repetitions", t.name, figure(t.cost()), d.per, t.peak>>20, len(t.samples))
+	}
+	return row, nil
+}
+
+// A trial measures one size of a dimension. It has its own processes, so that their peaks of memory are its own.
+type trial struct {
+	point
+	bench  *bench
+	name   string
+	broker *ourMember
+}
+
+// records returns the share of n that -scale asks for.
+func (t *trial) records(n int) int { return max(1000, int(float64(n)*t.bench.scale)) }
+
+// startBroker starts an empty broker, in place of the one before. It serves metrics if it is asked to, or for profiles.
+func (t *trial) startBroker(ctx context.Context, metrics bool, flags ...string) error {
+	if err := t.removeBroker(); err != nil {
+		return err
+	}
+	free, err := kafkanode.FreeAddrs(2)
+	if err != nil {
+		return err
+	}
+	m := &ourMember{listen: free[0], metrics: free[1], dir: filepath.Join(t.bench.dir, t.name)}
+	m.argv = append([]string{filepath.Join(t.bench.bin, "millrace"), "broker", "--data", m.dir, "--listen", m.listen, "--log-level", "warn"}, flags...)
+	if metrics || t.bench.profs != "" {
+		m.argv = append(m.argv, "--metrics", m.metrics, "--pprof")
+	}
+	t.broker = m
+	return m.restart(ctx)
+}
+
+func (t *trial) removeBroker() error {
+	if t.broker == nil {
+		return nil
+	}
+	t.broker.kill()
+	return os.RemoveAll(t.broker.dir)
+}
+
+// touch prepares the system's memory for so many bytes of logs.
+func (t *trial) touch(bytes int) error { return touch(filepath.Join(t.bench.dir, "touched"), bytes) }
+
+// repeat calls once for the cold repetition, and for warm ones as time allows. A profile needs a warm one.
+func (t *trial) repeat(once func(rep int) error) error {
+	if err := once(0); err != nil {
+		return err
+	}
+	b := t.bench
+	if t.samples[0].took > repeatBelow && !b.long && b.profs == "" {
+		return nil
+	}
+	for rep, begin := 1, time.Now(); rep <= b.warm && (b.long || time.Since(begin) < repeatFor); rep++ {
+		if err := once(rep); err != nil {
+			return err
+		}
+	}
+	return nil
+}
