@@ -17,34 +17,35 @@ import (
 
 const (
 	// growthLimit is the time that the group may take, unless -limit says another.
-	growthLimit = 295 * time.Second
+	growthLimit = 285 * time.Second
 	// A size is repeated if its first repetition took less than repeatBelow, until the warm ones have taken repeatFor.
 	repeatBelow, repeatFor = 5 * time.Second, 1500 * time.Millisecond
 )
 
-// A dimension is something that grows tenfold twice: a row of the table of growth.
+// A dimension is something that grows tenfold: a row of the table of growth.
 type dimension struct {
 	name    string // on the command line
 	title   string // what the size counts
 	per     string // the unit of work, which the time is divided by
 	least   int    // the first size
 	scales  bool   // -scale shrinks the sizes; else it shrinks the records
+	long    bool   // the third size takes a minute or more
 	measure func(*trial, context.Context) error
 }
 
+// dimensions returns the rows in the order in which they are measured. The longest is last, where a slow machine leaves it out.
 func dimensions() []dimension {
 	return []dimension{
-		{"length", "bytes of a record's value", "byte", 100, false, application(longRecords, passed)},
-		{"partitions", "partitions of an application", "record", 4, false, (*trial).partitions},
-		{"steps", "steps of a topology", "record and step", 3, false, application(manySteps, stepped)},
-		{"windows", "open windows", "record", 5000, true, application(openWindows, counts)},
-		{"suppress", "rows waiting in Suppress", "record", 5000, true, application(waitingRows, finalCounts)},
-		{"produce", "broker: partitions produced to", "record", 10, false, (*trial).produce},
-		{"fetch", "broker: consumers that fetch", "record", 1, false, (*trial).fetch},
-		{"topics", "broker: topics at a restart", "topic", 100, true, (*trial).restart},
-		{"compaction", "broker: MB compacted", "record", 15, true, (*trial).compact},
-		// Last: the largest size takes over a minute, and is the one to leave out on a slow machine.
-		{"keys", "keys of a count", "record", 100_000, true, application(manyKeys, counts)},
+		{name: "keys", title: "keys of a count", per: "record", least: 100_000, scales: true, long: true, measure: application(manyKeys, counts)},
+		{name: "length", title: "bytes of a record's value", per: "byte", least: 100, measure: application(longRecords, passed)},
+		{name: "partitions", title: "partitions of an application", per: "record", least: 4, measure: (*trial).partitions},
+		{name: "steps", title: "steps of a topology", per: "record and step", least: 3, measure: application(manySteps, stepped)},
+		{name: "windows", title: "open windows", per: "record", least: 5000, scales: true, measure: application(openWindows, counts)},
+		{name: "suppress", title: "rows waiting in Suppress", per: "record", least: 5000, scales: true, long: true, measure: application(waitingRows, finalCounts)},
+		{name: "produce", title: "broker: partitions produced to", per: "record", least: 10, measure: (*trial).produce},
+		{name: "fetch", title: "broker: consumers that fetch", per: "record", least: 1, measure: (*trial).fetch},
+		{name: "compaction", title: "broker: MB compacted", per: "record", least: 15, scales: true, long: true, measure: (*trial).compact},
+		{name: "topics", title: "broker: topics at a restart", per: "topic", least: 100, scales: true, measure: (*trial).restart},
 	}
 }
 
@@ -67,10 +68,14 @@ func chosenDimensions(names []string) ([]dimension, error) {
 	return slices.DeleteFunc(all, func(d dimension) bool { return len(names) > 0 && !slices.Contains(names, d.name) }), nil
 }
 
-func (d dimension) sizes(scale float64) []int {
+// sizes returns the sizes of a dimension. A long one has its third only if it is named, with -all, or at a tenth of the scale.
+func (b *bench) sizes(d dimension) []int {
 	n := d.least
 	if d.scales {
-		n = max(1, int(float64(n)*scale))
+		n = max(1, int(float64(n)*b.scale))
+	}
+	if d.long && !slices.Contains(b.only, d.name) && !b.long && b.scale > 0.1 {
+		return []int{n, 10 * n}
 	}
 	return []int{n, 10 * n, 100 * n}
 }
@@ -98,7 +103,7 @@ func (b *bench) growth(ctx context.Context, r *report) error {
 		switch {
 		case err == nil:
 		case errors.Is(ctx.Err(), context.DeadlineExceeded):
-			b.leaveOut(r, fmt.Sprintf("%s from %d on", d.name, d.sizes(b.scale)[len(row.points)]))
+			b.leaveOut(r, fmt.Sprintf("%s from %d on", d.name, b.sizes(d)[len(row.points)]))
 		case ctx.Err() != nil:
 			return err
 		default:
@@ -112,7 +117,7 @@ func (b *bench) growth(ctx context.Context, r *report) error {
 // grow measures the sizes of a dimension up to the first that fails.
 func (b *bench) grow(ctx context.Context, d dimension) (growthRow, error) {
 	row := growthRow{dimension: d}
-	for _, size := range d.sizes(b.scale) {
+	for _, size := range b.sizes(d) {
 		t := &trial{bench: b, point: point{size: size}, name: fmt.Sprintf("%s-%d", d.name, size)}
 		err := d.measure(t, ctx)
 		if err = errors.Join(err, t.removeBroker()); err != nil {

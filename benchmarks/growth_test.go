@@ -44,9 +44,9 @@ func TestGrowthMarkdownShowsTheSizesThatWereMeasured(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := &report{took: 4 * time.Minute, left: []string{"length from 1000 on", "partitions from 4 on"}, growth: &growthReport{backend: "rocksdb", rows: []growthRow{
-		{all[2], []point{costing(100_000, 20<<20, 999, 400, 500, 300), costing(1_000_000, 400<<20, 1500, 900), costing(10_000_000, 600<<20, 1100)}},
-		{all[0], []point{costing(100, 100<<20, 5, 4)}},
-		{all[1], nil},
+		{all[0], []point{costing(100_000, 20<<20, 999, 400, 500, 300), costing(1_000_000, 400<<20, 1500, 900), costing(10_000_000, 600<<20, 1100)}},
+		{all[1], []point{costing(100, 100<<20, 5, 4)}},
+		{all[2], nil},
 	}}}
 	golden(t, "growth.md", r.markdown())
 }
@@ -56,11 +56,24 @@ func TestDimensionsAreChosenByName(t *testing.T) {
 	if err != nil || len(got) != 2 {
 		t.Fatalf("%d dimensions, %v", len(got), err)
 	}
-	if steps, topics := got[0].sizes(0.1), got[1].sizes(0.1); !slices.Equal(steps, []int{3, 30, 300}) || !slices.Equal(topics, []int{10, 100, 1000}) {
+	tenth := &bench{scale: 0.1}
+	if steps, topics := tenth.sizes(got[0]), tenth.sizes(got[1]); !slices.Equal(steps, []int{3, 30, 300}) || !slices.Equal(topics, []int{10, 100, 1000}) {
 		t.Errorf("at a tenth, steps are %v and topics %v", steps, topics)
 	}
 	if _, err := chosenDimensions([]string{"key"}); err == nil || !strings.Contains(err.Error(), "length | partitions") {
 		t.Errorf("an unknown name: %v", err)
+	}
+}
+
+func TestTenMillionKeysRunOnlyIfTheyAreAskedFor(t *testing.T) {
+	for b, want := range map[*bench]int{
+		{scale: 1, only: []string{"growth"}}:             1_000_000,
+		{scale: 1, only: []string{"growth", "keys"}}:     10_000_000,
+		{scale: 1, only: []string{"growth"}, long: true}: 10_000_000,
+	} {
+		if got := slices.Max(b.sizes(dimensions()[0])); got != want {
+			t.Errorf("%v, -all=%t: %d keys at most, want %d", b.only, b.long, got, want)
+		}
 	}
 }
 

@@ -58,7 +58,7 @@ const (
 	valueBytes = 100
 	// recordOverhead is what a record takes in a batch beside its value: the key, lengths and deltas.
 	recordOverhead = 19
-	mixer      = 7_368_787 // a prime, so that multiples of it modulo a number of keys are all keys
+	mixer          = 7_368_787 // a prime, so that multiples of it modulo a number of keys are all keys
 )
 
 // base is the timestamp of the first record, ms: a whole hour, so that windows
