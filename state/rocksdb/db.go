@@ -42,6 +42,8 @@ const (
 	levels = 7
 	// readaheadBytes is what a compaction reads at once of each of its inputs.
 	readaheadBytes = 256 << 10
+	// partitionBytes is the size of the pieces of filters and indexes, below that from which malloc maps memory.
+	partitionBytes = 24 << 10
 )
 
 func newShared(l limits) *shared {
@@ -84,6 +86,10 @@ func (s *shared) setTable() {
 	s.table.SetFilterPolicy(grocksdb.NewBloomFilterFull(10))
 	s.table.SetCacheIndexAndFilterBlocks(true) // so that the cache bounds them too
 	s.table.SetPinL0FilterAndIndexBlocksInCache(true)
+	// In one piece, a filter or an index that the cache has dropped would cost megabytes of reading per lookup.
+	s.table.SetIndexType(grocksdb.KTwoLevelIndexSearchIndexType)
+	s.table.SetPartitionFilters(true)
+	s.table.SetMetadataBlockSize(partitionBytes)
 }
 
 func (s *shared) setOptions(l limits) {
