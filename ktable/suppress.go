@@ -164,6 +164,7 @@ type suppressing[K, V any] struct {
 	count  int   // rows in the buffer
 	bytes  int64 // their size, if it is limited
 	first  int64 // no row has an earlier time
+	ahead  int64 // ms by which the last scan went beyond what was due, if it found nothing there
 	buf    []byte
 }
 
@@ -281,13 +282,8 @@ func (s *suppressing[K, V]) full() bool {
 func (s *suppressing[K, V]) release() error {
 	due := *s.observed - s.wait
 	if s.wait != forever && s.first <= due {
-		err := s.each(s.first, due, func(p heldPlace[K]) (bool, error) { return true, s.send(p) })
-		if err != nil {
+		if err := s.sendDue(due); err != nil {
 			return err
-		}
-		s.first = due + 1
-		if s.count == 0 {
-			s.first = math.MaxInt64
 		}
 	}
 	for s.full() {
@@ -300,6 +296,31 @@ func (s *suppressing[K, V]) release() error {
 	}
 	return nil
 }
+
+// sendDue sends on the rows up to the time due. Its scan goes further, to learn when the next row is due: twice as
+// far each time that it finds none.
+func (s *suppressing[K, V]) sendDue(due int64) error {
+	s.ahead = min(2*s.ahead+1, mostAhead)
+	to := due + s.ahead
+	next := to + 1
+	err := s.each(s.first, to, func(p heldPlace[K]) (bool, error) {
+		if p.at > due {
+			next, s.ahead = p.at, 0
+			return false, nil
+		}
+		return true, s.send(p)
+	})
+	if err != nil {
+		return err
+	}
+	if s.first = next; s.count == 0 {
+		s.first = math.MaxInt64
+	}
+	return nil
+}
+
+// mostAhead is how far a scan goes beyond what is due, at most: a minute, in ms.
+const mostAhead = 60_000
 
 // sendOldest sends the first row on. It scans spans of growing length, because a scan copies the rows
 // of the open layer in its span.
