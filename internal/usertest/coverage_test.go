@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
 	"strings"
 	"testing"
 )
@@ -92,7 +93,15 @@ func operators(p *types.Package) []*types.Func {
 
 // exports finds the compiled packages in the go command's cache.
 func exports(t *testing.T) importer.Lookup {
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-export", "-deps", "-test", "-f", "{{if .Export}}{{.ImportPath}} {{.Export}}{{end}}", ".")
+	tags := "" // those of this test, whose packages are compiled already
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, s := range info.Settings {
+			if s.Key == "-tags" {
+				tags = s.Value
+			}
+		}
+	}
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-tags", tags, "-export", "-deps", "-test", "-f", "{{if .Export}}{{.ImportPath}} {{.Export}}{{end}}", ".")
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
