@@ -38,6 +38,7 @@ func (a *App) Collector() prometheus.Collector {
 	c.takeOver = d("take_over", "1 for the phase of a take-over from Kafka Streams.", "phase")
 	c.takenOver = d("take_over_records_total", "Records that a take-over from Kafka Streams has checked or copied.")
 	c.limit = d("memory_limit_bytes", "Config.MemoryLimit.")
+	c.lagging = d("memory_lagging_bytes", "Uncommitted memory of stores that the changelogs have already, and the bases not yet.")
 	c.used = d("memory_bytes", "Memory that counts against the limit, but for the caches of the stores' backend.", "kind")
 	c.stops = d("memory_stops_total", "How often records had to wait for a commit to make room.")
 	c.scans = d("query_scans", "Scans of queries that are open.")
@@ -76,7 +77,7 @@ type collector struct {
 	registryFailures, watched, failovers            *prometheus.Desc
 	commitTime, silences, lost, misplaced           *prometheus.Desc
 	takeOver, takenOver                             *prometheus.Desc
-	limit, used, stops                              *prometheus.Desc
+	limit, used, lagging, stops                     *prometheus.Desc
 	records, dropped, streamTime, toRestore, memory *prometheus.Desc
 	restoreLeft, disk, late, stepTime               *prometheus.Desc
 	retryWaiting, postponed                         *prometheus.Desc
@@ -151,6 +152,7 @@ func (c *collector) collectInstance(ch chan<- prometheus.Metric, p Progress) {
 	}
 	gauge(ch, c.limit, p.Memory.Limit)
 	gauge(ch, c.used, p.Memory.Uncommitted, "uncommitted")
+	gauge(ch, c.lagging, p.Memory.Lagging)
 	gauge(ch, c.used, p.Memory.Cached, "cached")
 	gauge(ch, c.used, p.Memory.Queued, "queued")
 	counter(ch, c.stops, p.Memory.Stops)

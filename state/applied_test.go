@@ -86,8 +86,7 @@ func copied(t *testing.T, from state.Base) *countedBase {
 	return &countedBase{Base: to}
 }
 
-// TestRowsThatLiveShortlyAreNotWritten: their layers go to the base when newer ones have
-// told that they are gone.
+// TestRowsThatLiveShortlyAreNotWritten: they expire while their layers wait for the base.
 func TestRowsThatLiveShortlyAreNotWritten(t *testing.T) {
 	a := &aged{base: &countedBase{Base: bases(t)}}
 	a.store = openAged(a.base)
@@ -99,9 +98,6 @@ func TestRowsThatLiveShortlyAreNotWritten(t *testing.T) {
 	}
 	if a.base.puts > 0 || a.base.deletes > 0 {
 		t.Errorf("the base got %d rows and %d removals", a.base.puts, a.base.deletes)
-	}
-	if at := a.at(t); at < len(a.log)-100 || at == len(a.log) {
-		t.Errorf("the base is at %d of %d", at, len(a.log))
 	}
 	if err := a.store.Flush(); err != nil {
 		t.Fatal(err)
@@ -129,7 +125,7 @@ func TestABaseIsWhatItsHeaderSays(t *testing.T) {
 			continue
 		}
 		from := a.at(t)
-		if from < len(a.log) {
+		if 0 < from && from < len(a.log) {
 			behind++
 		}
 		again := openAged(copied(t, a.base))

@@ -18,7 +18,7 @@ type Base interface {
 	// Apply makes all of w and the header take effect, atomically. Neither is
 	// durable before Flush, but a crash never keeps one without the other.
 	Apply(w *Writes, h Header) error
-	// Load is Apply for the bulk of a restore: w is sorted by key and holds each
+	// Load is Apply for many changes, as those of a restore: w is sorted by key and holds each
 	// key once, and no ranges. It may be durable at once.
 	Load(w *Writes, h Header) error
 	// Header gives the header of the last Apply or Load; false if there was none.

@@ -14,7 +14,9 @@ type Budget struct {
 	limit  int64
 	dirty  atomic.Int64
 	cached atomic.Int64
-	stores atomic.Int64
+	// lagging is the part of dirty that is committed and waits for the bases.
+	lagging atomic.Int64
+	stores  atomic.Int64
 	// restores is how many of the stores are being restored.
 	restores atomic.Int64
 }
@@ -40,9 +42,15 @@ func (b *Budget) WriteBuffers() int64 { return b.limit / 4 }
 // free.
 func (b *Budget) Used() (dirty, cached int64) { return b.dirty.Load(), b.cached.Load() }
 
-// CommitSoon tells that layers take more than half of the part of the stores: a
-// commit makes room.
-func (b *Budget) CommitSoon() bool { return b.dirty.Load() > b.Layers()/2 }
+// Lagging is the part of the layers' bytes that is committed and waits for the bases.
+func (b *Budget) Lagging() int64 { return b.lagging.Load() }
+
+// CommitSoon tells that layers which are not committed take more than half of the room that
+// they have: a commit makes room.
+func (b *Budget) CommitSoon() bool {
+	lagging := b.lagging.Load()
+	return b.dirty.Load()-lagging > (b.Layers()-lagging)/2
+}
 
 // Full tells that layers take all of the part of the stores: processing is to stop
 // until a commit has come through.
@@ -74,13 +82,14 @@ func (b *Budget) cache(own int64) int64 {
 	}
 }
 
-// apply gives up to which size a store lets committed layers wait for the base, that is
-// allowed own by itself: all stores together a quarter of their part.
-func (b *Budget) apply(own int64) int64 {
+// lag returns the limit of a store's committed layers, which take used bytes and may take own by themselves. All stores
+// together have a third of their part. A store gets what the others leave of that, and at least an equal share.
+func (b *Budget) lag(own, used int64) int64 {
 	if b == nil {
 		return own
 	}
-	return min(own, b.Layers()/4/max(b.stores.Load(), 1))
+	all := b.Layers() / 3
+	return min(own, max(all/max(b.stores.Load(), 1), all-(b.lagging.Load()-used)))
 }
 
 // restore gives up to which size a store folds its changelog, that is allowed own by
@@ -101,9 +110,9 @@ func (b *Budget) shouldLoad() bool { return b == nil || b.restores.Load() == 0 |
 
 // A report is what a store has told its budget.
 type report struct {
-	to            *Budget // nil: there is none
-	dirty, cached int64
-	restores      bool
+	to                     *Budget // nil: there is none
+	dirty, cached, lagging int64
+	restores               bool
 }
 
 // restoring notes whether the store is being restored.
@@ -125,18 +134,19 @@ func (r *report) begin(to *Budget) {
 	}
 }
 
-func (r *report) tell(dirty, cached int64) {
+func (r *report) tell(dirty, cached, lagging int64) {
 	if r.to == nil {
 		return
 	}
 	r.to.dirty.Add(dirty - r.dirty)
 	r.to.cached.Add(cached - r.cached)
-	r.dirty, r.cached = dirty, cached
+	r.to.lagging.Add(lagging - r.lagging)
+	r.dirty, r.cached, r.lagging = dirty, cached, lagging
 }
 
 func (r *report) end() {
 	if r.to != nil {
-		r.tell(0, 0)
+		r.tell(0, 0, 0)
 		r.restoring(false)
 		r.to.stores.Add(-1)
 		r.to = nil

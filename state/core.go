@@ -6,8 +6,6 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/tidwall/btree"
-
 	"github.com/millrace/millrace/internal/invariant"
 	"github.com/millrace/millrace/internal/remote"
 	"github.com/millrace/millrace/serde"
@@ -15,10 +13,12 @@ import (
 
 // Options are the limits of one store. The zero value of a field means the default in its comment.
 type Options struct {
-	// CacheBytes limits the memory of unchanged decoded entries. The most recently used half always
-	// stays. Default 16 MiB, or the store's share of Budget if that is larger.
-	CacheBytes   int64
-	ApplyBytes   int64 // 1 MiB, 4 MiB in memory: committed layers are written to the base once they have this size
+	// CacheBytes limits the memory of unchanged decoded entries. Default 16 MiB, or the store's share of
+	// Budget if that is larger.
+	CacheBytes int64
+	// ApplyBytes limits the memory of committed layers, which are merged while they wait for the base.
+	// Default 32 MiB, or less if Budget is short.
+	ApplyBytes   int64
 	RestoreBytes int64 // 16 MiB: changelog records are folded up to this size before a bulk load
 
 	Budget *Budget // nil: no limit on the stores of the process together
@@ -26,15 +26,12 @@ type Options struct {
 	Schemas *remote.Uses // the application of the store, for serdes with a schema registry; set by processor.AddStore
 }
 
-func (o Options) withDefaults(base Base) Options {
+func (o Options) withDefaults() Options {
 	if o.CacheBytes == 0 && o.Budget == nil {
 		o.CacheBytes = defaultCache
 	}
 	if o.ApplyBytes == 0 {
-		o.ApplyBytes = 1 << 20
-		if _, ok := base.(*memoryBase); ok { // each change of it copies the blocks around
-			o.ApplyBytes = 4 << 20
-		}
+		o.ApplyBytes = 32 << 20
 	}
 	if o.RestoreBytes == 0 {
 		o.RestoreBytes = 16 << 20
@@ -57,15 +54,17 @@ type core[V any] struct {
 	clock        *clock      // nil: rows do not expire
 
 	young, old *generation[V]
-	dirty      []uint32                // entries of young that the open layer has changed, in order of their first change
-	dirtyBytes int64                   // memory of these entries
-	order      *btree.BTreeG[dirtyKey] // the same entries in key order; nil until the open layer is scanned
-	shelf      *shelf[V]               // rows by key; nil if the store has none
-	frozen     map[string][]byte       // under -tags invariants: each value as encoded when it was set
-	fold       *fold                   // not nil during a restore
-	report     report                  // what the budget knows of this store
-	keyBuf     []byte                  // the current key, encoded
-	valBuf     []byte                  // the last value read
+	dirty      []uint32          // entries of young that the open layer has changed, in order of their first change
+	dirtyBytes int64             // memory of these entries
+	order      dirtyOrder        // of the same entries, for scans
+	shelf      *shelf[V]         // rows by key; nil if the store has none
+	frozen     map[string][]byte // under -tags invariants: each value as encoded when it was set
+	fold       *fold             // not nil during a restore
+	report     report            // what the budget knows of this store
+	shared     int               // length of the common prefix of the keys at the last Seal
+	warmth     warmth
+	keyBuf     []byte // the current key, encoded
+	valBuf     []byte // the last value read
 }
 
 // A layout converts keys between the base and the changelog.
@@ -81,7 +80,7 @@ type valuesOf[V any] = serde.Serde[V]
 
 // init prepares the zero core for use.
 func (s *core[V]) init(name string, values valuesOf[V], base Base, opt Options) {
-	s.stack.init(name, base, opt.withDefaults(base))
+	s.stack.init(name, base, opt.withDefaults())
 	s.values = values
 	s.flat, s.valueLen = isFlat[V](), lengthOf[V]()
 	s.young, s.old = newGeneration[V](), newGeneration[V]()
@@ -229,13 +228,13 @@ func (s *core[V]) cached(hash uint64) *entry[V] {
 	if was == nil || was.cell.state&cellLoaded == 0 {
 		return nil
 	}
+	cell := was.cell
+	was.unload()
 	if e == nil {
 		e = s.add(hash, was.vlen)
 	}
-	index := e.cell.index
-	e.cell = was.cell
-	e.cell.index = index
-	was.unload()
+	cell.index = e.cell.index
+	e.cell = cell
 	return e
 }
 
@@ -296,14 +295,18 @@ func (s *core[V]) cacheBytes() int64 {
 	return s.report.to.cache(s.opt.CacheBytes)
 }
 
+// add adds an entry for keyBuf to the young generation. If the cache is full, entries of the old one make room.
 func (s *core[V]) add(hash uint64, vlen uint32) *entry[V] {
 	clean := s.young.bytes - s.dirtyBytes
-	if limit := s.cacheBytes(); clean > limit/2 && clean > s.dirtyBytes/2 {
-		s.rotate()
-		if s.old.bytes > limit { // it grew under a higher limit
+	if limit := s.cacheBytes(); clean+s.old.bytes > limit {
+		if clean > limit && clean > s.dirtyBytes/2 {
+			s.rotate()
+			clean = 0
+			s.memory()
+		}
+		if s.old.n > 0 && !s.old.dropFirst(limit-clean) {
 			s.old = newGeneration[V]()
 		}
-		s.memory()
 	}
 	return s.young.add(hash, s.keyBuf, vlen)
 }
@@ -337,9 +340,6 @@ func (s *core[V]) markDirty(c *Cell[V]) {
 	c.state |= cellDirty
 	s.dirty = append(s.dirty, c.index)
 	s.dirtyBytes += entryBytes(e)
-	if s.order != nil {
-		s.order.Set(dirtyKey{s.young.key(e), len(s.dirty) - 1})
-	}
 }
 
 // failed adds the store's name to an error.

@@ -13,7 +13,7 @@ import (
 // as they come and sorts at the end: a changelog consists of one sorted run per commit, and a hash
 // table would cost a cache miss per record.
 type fold struct {
-	recs  []layerRec // as those of a Layer, without the hash
+	recs  []layerRec // as those of a Layer
 	data  []byte     // as that of a Layer
 	tidy  int        // the first so many recs are sorted, each key once
 	marks []byte     // the value for marksKey, with its timestamp; nil: none

@@ -56,14 +56,15 @@ type entry[V any] struct {
 // shortKey is the length up to which a key is stored in its entry.
 const shortKey = 16
 
-// A generation is a hash table from encoded keys to cells. Entries are added, never removed. A store
-// has two: entries in use move to the young one. When that is full, the old one is dropped as a whole,
-// and the young one becomes old. Eviction so needs no list and no bookkeeping per access.
+// A generation is a hash table from encoded keys to cells. A store has two: entries in use move to the young
+// one, and the old one shrinks as that grows. When the young one fills the cache, it becomes old. Eviction so
+// needs no list and no bookkeeping per access.
 type generation[V any] struct {
 	slots  []uint64 // upper half of the hash | index + 1; 0 is free
 	chunks []*[chunkLen]entry[V]
 	n      int
-	used   int // number of slots in use
+	first  uint32 // entries before this one were dropped
+	used   int    // number of slots in use
 	keys   arena
 	bytes  int64 // memory of entries, slots, keys and estimated values
 	spare  int64 // highest value of bytes before a reset: the memory that was kept
@@ -85,13 +86,19 @@ func (g *generation[V]) find(hash uint64, key []byte) *entry[V] {
 		if slot == 0 {
 			return nil
 		}
-		if slot>>32 != tag {
+		if slot>>32 != tag || uint32(slot) <= g.first {
 			continue
 		}
 		if e := g.at(uint32(slot) - 1); bytes.Equal(g.key(e), key) {
 			return e
 		}
 	}
+}
+
+// has reports whether key has a loaded entry.
+func (g *generation[V]) has(hash uint64, key []byte) bool {
+	e := g.find(hash, key)
+	return e != nil && e.cell.state&cellLoaded != 0
 }
 
 // key returns the entry's key, valid until reset. Callers do not change it.
@@ -156,6 +163,19 @@ func (g *generation[V]) grow() {
 			g.put(e.hash, uint32(i))
 		}
 	}
+}
+
+// dropFirst drops the entries that were added first, until the memory is at most target. It reports whether any are
+// left. Slots and long keys are freed only with the whole generation.
+func (g *generation[V]) dropFirst(target int64) bool {
+	for ; g.bytes > target && int(g.first) < g.n; g.first++ {
+		e := g.at(g.first)
+		g.bytes -= int64(unsafe.Sizeof(*e)) + int64(e.vlen)
+		if e.unload(); g.first%chunkLen == chunkLen-1 {
+			g.chunks[g.first/chunkLen] = nil
+		}
+	}
+	return int(g.first) < g.n
 }
 
 // reset removes all entries and keeps the memory for new ones. Keys that were returned before become

@@ -23,10 +23,16 @@ func (s *life[V]) Commit(l *Layer, h Header) error { return s.c.commitUpTo(l, h)
 func (s *life[V]) Discard() { s.c.discard() }
 
 // Flush implements [Store].
-func (s *life[V]) Flush() error { return s.c.flush() }
+func (s *life[V]) Flush() error {
+	defer s.c.memory()
+	return s.c.flush()
+}
 
 // Apply implements [Copied].
-func (s *life[V]) Apply() error { return s.c.apply() }
+func (s *life[V]) Apply() error {
+	defer s.c.memory()
+	return s.c.apply()
+}
 
 // Checkpoint implements [Copied].
 func (s *life[V]) Checkpoint(dir string) error { return s.c.base.Checkpoint(dir) }
@@ -42,6 +48,9 @@ func (s *life[V]) Restored() error { return s.c.restored() }
 
 // Bytes implements [Store].
 func (s *life[V]) Bytes() (dirty, cached int64) { return s.c.memory() }
+
+// Lagging returns the part of the dirty Bytes that is committed and waits for the base.
+func (s *life[V]) Lagging() int64 { return s.c.laggingBytes }
 
 // Shrink implements [Store].
 func (s *life[V]) Shrink(target int64) { s.c.shrink(target) }

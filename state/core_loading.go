@@ -26,7 +26,7 @@ func (s *stack) addRestored(l *Layer) error {
 		return nil
 	}
 	s.loading, s.headerPending = &loading{layer: l, header: s.header}, false
-	s.layers, s.commitHeaders, s.committed = []*Layer{l}, []Header{s.header}, 1
+	s.layers, s.commits, s.committed = []*Layer{l}, []commit{{s.header, l.bytes()}}, 1
 	s.layerBytes += l.bytes()
 	s.publish()
 	if l.bytes() < s.opt.RestoreBytes/leastLoading || !s.opt.Budget.mayLoad() {
@@ -40,11 +40,7 @@ func load(base Base, l *Layer, h Header) error {
 	var w Writes
 	w.list = make([]Write, 0, len(l.recs))
 	for i := range l.recs {
-		if body, ok := l.body(i); ok {
-			w.Put(l.key(i), body)
-		} else {
-			w.Delete(l.key(i))
-		}
+		l.addTo(&w, i)
 	}
 	return base.Load(&w, h)
 }
@@ -89,7 +85,7 @@ func (s *stack) waitLoaded() error {
 		return fmt.Errorf("restore store %s: %w", s.name, p.err)
 	}
 	s.loading, s.top.known = nil, false
-	s.layers, s.commitHeaders = slices.Clone(s.layers[1:]), slices.Clone(s.commitHeaders[1:])
+	s.layers, s.commits = slices.Clone(s.layers[1:]), s.commits[1:]
 	s.committed--
 	s.layerBytes -= p.layer.bytes()
 	s.publish()

@@ -93,7 +93,7 @@ func (s *core[V]) entryOf(cell uint32) *entry[V] {
 // looseEntry returns a loose entry for keyBuf: a released one if possible, else a new one.
 func (s *core[V]) looseEntry() *entry[V] {
 	h := s.shelf
-	if n := len(h.free); n > 0 && s.order == nil {
+	if n := len(h.free); n > 0 && s.order.tree == nil {
 		if e := s.young.at(h.free[n-1]); int(e.klen) == len(s.keyBuf) {
 			h.free = h.free[:n-1]
 			copy(s.young.key(e), s.keyBuf)
@@ -149,7 +149,7 @@ func (s *core[V]) compactDirty() {
 		}
 	}
 	if len(kept) < len(s.dirty) {
-		s.order = nil // it refers to positions in the list
+		s.order = dirtyOrder{} // it refers to positions in the list
 	}
 	s.dirty, s.shelf.indexed = kept, len(kept)
 }

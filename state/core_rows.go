@@ -12,15 +12,9 @@ type Row[V any] struct {
 	Timestamp int64 // of the value, ms since the Unix epoch
 }
 
-// applyShelved is the default of ApplyBytes in stores with a shelf.
-const applyShelved = 8 << 20
-
-// useShelf gives the store a shelf. opt are the options that the store was opened with.
-func (s *core[V]) useShelf(opt Options) {
+// useShelf gives the store a shelf.
+func (s *core[V]) useShelf() {
 	s.shelf, s.maxCommitted, s.keepNewer = newShelf[V](), maxCommittedWithShelf, true
-	if opt.ApplyBytes == 0 {
-		s.opt.ApplyBytes = applyShelved
-	}
 }
 
 // reach returns the highest time that a row can have.

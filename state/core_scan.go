@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state/internal/keyenc"
@@ -254,65 +252,6 @@ func (sc *keyScan[K, V]) Err() error { return sc.rows.err }
 
 // Close frees the scan's resources. A second call does nothing.
 func (sc *keyScan[K, V]) Close() error { return sc.rows.close() }
-
-// dirtyKey is a key of the open layer, with the position of its entry in core.dirty.
-type dirtyKey struct {
-	key []byte
-	pos int
-}
-
-func lessKey(a, b dirtyKey) bool { return bytes.Compare(a.key, b.key) < 0 }
-
-// snapshot copies the dirty entries of [lower, upper), a range of sp.
-func (s *core[V]) snapshot(lower, upper []byte, sp *span, o Order) []openItem[V] {
-	if len(s.dirty) == 0 {
-		return nil
-	}
-	if s.order == nil {
-		s.order = btree.NewBTreeGOptions(lessKey, btree.Options{NoLocks: true})
-		for pos, index := range s.dirty {
-			if e := s.young.at(index); e.cell.state&cellFree == 0 {
-				s.order.Set(dirtyKey{s.young.key(e), pos})
-			}
-		}
-	}
-	var items []openItem[V]
-	s.order.Ascend(dirtyKey{key: lower}, func(d dirtyKey) bool {
-		if upper != nil && bytes.Compare(d.key, upper) >= 0 {
-			return false
-		}
-		c := &s.young.at(s.dirty[d.pos]).cell
-		key := d.key
-		if s.shelf != nil {
-			key = bytes.Clone(key) // Seal reuses the memory
-		}
-		items = append(items, openItem[V]{key, c.lend(), c.Timestamp, c.OK})
-		return !sp.first || !c.OK || !sp.accept(key)
-	})
-	if o == Backward {
-		slices.Reverse(items)
-	}
-	return items
-}
-
-// openItem is an entry of the open layer, copied when a scan began.
-type openItem[V any] struct {
-	k         []byte
-	value     V
-	timestamp int64
-	ok        bool
-}
-
-// openCursor reads copied entries of the open layer, in the order of the scan.
-type openCursor[V any] struct {
-	items []openItem[V]
-	at    int
-}
-
-func (c *openCursor[V]) next() (bool, error)  { c.at++; return c.at < len(c.items), nil }
-func (c *openCursor[V]) key() []byte          { return c.items[c.at].k }
-func (c *openCursor[V]) body() ([]byte, bool) { return nil, c.items[c.at].ok }
-func (c *openCursor[V]) close() error         { return nil }
 
 // bounds encodes the ends of a scan: [lower, upper); nil leaves an end open.
 func bounds[K any](keys serde.Serde[K], from, to opt.V[K]) (lower, upper []byte, err error) {

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
+	"unsafe"
 
 	"github.com/millrace/millrace/internal/invariant"
 )
@@ -23,8 +25,8 @@ func (s *core[V]) seal() (*Layer, error) {
 	if len(s.dirty) == 0 && !ticked {
 		return nil, nil
 	}
-	live, gone := s.changes()
-	l := &Layer{recs: make([]layerRec, 0, len(live)+1), data: make([]byte, 0, s.dirtyData(live)), layout: s.layout}
+	live, gone, size := s.changes()
+	l := &Layer{recs: make([]layerRec, 0, len(live)+1), data: make([]byte, 0, size), layout: s.layout}
 	if s.clock != nil {
 		l.rows, l.floor = s.clock.rows, s.clock.floor
 		s.encodeMarks(l, ticked)
@@ -32,13 +34,11 @@ func (s *core[V]) seal() (*Layer, error) {
 	if s.shelf != nil {
 		l.fresh = make([]bool, len(l.recs), cap(l.recs))
 	}
-	for _, at := range s.inKeyOrder(live) {
-		if err := s.encode(l, s.young.at(at.index)); err != nil {
-			return nil, s.failed(fmt.Errorf("seal: %w", err))
-		}
+	if err := s.encodeAll(l, live); err != nil {
+		return nil, s.failed(fmt.Errorf("seal: %w", err))
 	}
 	if s.shelf == nil { // else the shelf answers most lookups
-		l.index = makeIndex(l.recs)
+		l.makeIndex(s.seed)
 	}
 	s.addSealed(l)
 	if !s.flat && len(l.recs) > 0 {
@@ -47,11 +47,12 @@ func (s *core[V]) seal() (*Layer, error) {
 	if s.shelf != nil {
 		s.young.reset() // the shelf has the rows
 	} else {
-		for _, index := range s.dirty {
-			s.young.at(index).cell.state &^= cellDirty | cellFresh
-		}
 		for _, index := range gone {
-			s.young.at(index).unload() // Discard may turn the clock back
+			if e := s.young.at(index); s.clock != nil {
+				e.unload() // Discard may turn the clock back
+			} else {
+				e.cell.state &^= cellDirty | cellFresh
+			}
 		}
 	}
 	s.forgetDirty()
@@ -69,49 +70,75 @@ func (s *core[V]) encodeMarks(l *Layer, changed bool) {
 	if !changed {
 		return
 	}
-	r := layerRec{hash: s.hash(marksKey), off: len(l.data), klen: uint32(len(marksKey)), vlen: marksLen}
+	r := layerRec{off: len(l.data), klen: uint32(len(marksKey)), vlen: marksLen}
 	l.data = append(l.data, marksKey...)
 	l.data = m.append(l.data)
 	l.recs = append(l.recs, r)
 }
 
-// changes returns the dirty entries to seal, and those whose rows have expired, which nobody reads
-// again.
-func (s *core[V]) changes() (live, gone []uint32) {
-	live = make([]uint32, 0, len(s.dirty))
+// changes returns the dirty entries to seal in key order, and those that were added and removed, or have expired. size estimates the
+// layer's data: the live entries and the marks.
+//
+// Each pass over the entries of a large table misses the processor's cache, so this one also sets the heads for the
+// sort. It guesses that the keys share as many bytes as at the last Seal.
+func (s *core[V]) changes() (live []keyItem, gone []uint32, size int) {
+	live, size = make([]keyItem, 0, 2*len(s.dirty)), len(marksKey)+stampLen+marksLen
+	var prefix []byte
 	for _, index := range s.dirty {
 		e := s.young.at(index)
-		switch {
-		case s.clock != nil && s.clock.gone(s.young.key(e), s.clock.floor):
+		key := s.young.key(e)
+		addedAndRemoved := !e.cell.OK && e.cell.state&cellFresh != 0
+		if addedAndRemoved || s.clock != nil && s.clock.gone(key, s.clock.floor) {
 			gone = append(gone, index)
-		case !e.cell.OK && e.cell.state&cellFresh != 0: // put and removed within the layer: nothing to write
-		default:
-			live = append(live, index)
+			continue
 		}
+		if len(live) == 0 {
+			prefix = key
+		}
+		prefix = prefix[:alike(prefix, key)]
+		live = append(live, keyItem{head: head(key[min(s.shared, len(key)):]), index: index, state: e.cell.state})
+		size += len(key) + stampLen + int(e.vlen)
 	}
-	return live, gone
+	if s.flat {
+		size += len(live) * int(unsafe.Sizeof(*new(V)))
+	}
+	key := func(index uint32) []byte { return s.young.key(s.young.at(index)) }
+	if len(prefix) != s.shared {
+		s.shared = len(prefix)
+		setHeads(live, key)
+	}
+	return sortHeaded(live, key), gone, size
 }
 
-// dirtyData estimates the size of the layer's data: the dirty entries and the marks.
-func (s *core[V]) dirtyData(list []uint32) int {
-	n := len(marksKey) + stampLen + marksLen
-	for _, index := range list {
-		e := s.young.at(index)
-		n += int(e.klen) + stampLen + int(e.vlen)
-		if s.flat {
-			n += 8
+// encodeAll appends the entries to the layer and marks them as clean. After an error they are as before.
+func (s *core[V]) encodeAll(l *Layer, live []keyItem) error {
+	done := false
+	defer func() { // also if a serde panics
+		for i := 0; !done && i < len(live); i++ {
+			s.young.at(live[i].index).cell.state = live[i].state
+		}
+	}()
+	for some := range slices.Chunk(live, warmKeys) {
+		for _, it := range some { // in a loop of its own, the misses of the processor's cache overlap
+			s.young.at(it.index).cell.state &^= cellDirty | cellFresh
+		}
+		for _, it := range some {
+			if err := s.encode(l, s.young.at(it.index)); err != nil {
+				return err
+			}
+			if s.shelf != nil {
+				l.fresh = append(l.fresh, it.state&cellFresh != 0)
+			}
 		}
 	}
-	return n
+	done = true
+	return nil
 }
 
 // encode appends the entry to the layer.
 func (s *core[V]) encode(l *Layer, e *entry[V]) error {
-	r := layerRec{hash: e.hash, off: len(l.data), klen: e.klen, vlen: tombstone}
+	r := layerRec{off: len(l.data), klen: e.klen, vlen: tombstone}
 	key := s.young.key(e)
-	if e.cell.state&cellLoose != 0 {
-		r.hash = s.hash(key)
-	}
 	l.data = append(l.data, key...)
 	if !e.cell.OK {
 		l.gone++
@@ -135,9 +162,6 @@ func (s *core[V]) encode(l *Layer, e *entry[V]) error {
 		}
 	}
 	l.recs = append(l.recs, r)
-	if s.shelf != nil {
-		l.fresh = append(l.fresh, e.cell.state&cellFresh != 0)
-	}
 	return nil
 }
 
@@ -186,7 +210,7 @@ func (s *core[V]) discard() {
 	for _, l := range s.dropSealed() {
 		for i := range l.recs {
 			for _, g := range []*generation[V]{s.young, s.old} {
-				if e := g.find(l.recs[i].hash, l.key(i)); e != nil {
+				if e := g.find(s.hash(l.key(i)), l.key(i)); e != nil {
 					e.unload()
 				}
 			}
@@ -200,7 +224,7 @@ func (s *core[V]) discard() {
 }
 
 func (s *core[V]) forgetDirty() {
-	s.dirty, s.dirtyBytes, s.order = s.dirty[:0], 0, nil
+	s.dirty, s.dirtyBytes, s.order = s.dirty[:0], 0, dirtyOrder{}
 	if s.shelf != nil {
 		s.shelf.startLayer()
 	}
@@ -235,7 +259,7 @@ func (s *core[V]) memory() (dirty, cached int64) {
 	if s.fold != nil {
 		dirty += s.fold.size()
 	}
-	s.report.tell(dirty, cached)
+	s.report.tell(dirty, cached, s.laggingBytes)
 	return dirty, cached
 }
 
@@ -264,7 +288,6 @@ func (s *core[V]) shrink(target int64) {
 func (s *core[V]) close() error {
 	s.dropSealed()
 	s.forgetDirty()
-	s.order = nil
 	s.young, s.old = newGeneration[V](), newGeneration[V]()
 	if s.shelf != nil {
 		s.shelf.forget(s.reach())
@@ -334,13 +357,4 @@ func flat(t reflect.Type) bool {
 	default:
 		return t.Kind() >= reflect.Bool && t.Kind() <= reflect.Complex128
 	}
-}
-
-// inKeyOrder returns dirty entries in order of their keys.
-func (s *core[V]) inKeyOrder(list []uint32) []keyItem {
-	items := make([]keyItem, len(list), 2*len(list))
-	for i, index := range list {
-		items[i].index = index
-	}
-	return sortByKey(items, func(index uint32) []byte { return s.young.key(s.young.at(index)) })
 }

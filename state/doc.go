@@ -5,7 +5,7 @@
 //
 //	open layer        decoded values, owned by the worker     written by Set, Put, Unset, Delete
 //	sealed layers     encoded, immutable                      waiting for their changelog records
-//	committed layers  encoded, immutable                      acknowledged, written to the base in batches
+//	committed layers  encoded, immutable                      acknowledged, merged while they wait for the base
 //	base              bytes on disk or in memory              with a [Header] that says how far it is
 //
 // A read goes from top to bottom, and the newest value wins. Below the open layer there
@@ -30,9 +30,12 @@
 //
 // A key that is greater than all keys of the base is not looked for there (core_top.go).
 //
-// Committed layers are written to the base late. Several layers write a key that they all
-// change only once. In stores with a shelf, the newer half of them waits longer: most of
-// its rows are removed or expire first, and are never written (core_stack.go).
+// Committed layers wait in memory and are merged there, so the base gets a key once per many
+// commits, mostly in a finished table. In stores with a shelf, the newer half of them waits longer:
+// most of its rows are removed or expire first, and are never written (core_lag.go).
+//
+// The engine tells a store the keys of the next records. It reads their places in memory together
+// (core_warm.go), and the keys that only the base has in one call (core_ahead.go).
 //
 // The base of [Memory] keeps entries side by side in blocks of some KiB without pointers.
 // A lookup has few cache misses, and the garbage collector sees one object per block

@@ -223,23 +223,22 @@ func TestDiscardWithTwoSealedLayers(t *testing.T) {
 	}
 }
 
-func TestCommittedLayersReachTheBaseInLumps(t *testing.T) {
+func TestHotKeyReachesTheBaseOnlyByAFlush(t *testing.T) {
 	s, base := open(t, state.KeyValue[string, int64]("s"), state.Options{})
-	var applies []int64
 	for i := int64(1); i <= 20; i++ {
 		if err := s.Put("hot", i, i); err != nil {
 			t.Fatal(err)
 		}
 		commit(t, s, i)
-		if h, ok, _ := base.Header(); ok && !slices.Contains(applies, h.Position) {
-			applies = append(applies, h.Position)
+		if h, ok, _ := base.Header(); ok {
+			t.Fatalf("the base was written at %d", h.Position)
 		}
 		if v, _, _, err := s.Committed().Get("hot"); v != i || err != nil {
 			t.Fatalf("committed view has %d, %v after commit %d", v, err, i)
 		}
-	}
-	if diff := cmp.Diff([]int64{8, 16}, applies); diff != "" {
-		t.Errorf("positions at which the base was written (-want +got):\n%s", diff)
+		if n := s.Unflushed(); n != i*(3+8+8) {
+			t.Fatalf("a crash after commit %d would restore %d bytes, want those of all commits", i, n)
+		}
 	}
 	if err := s.Flush(); err != nil {
 		t.Fatal(err)
@@ -509,4 +508,24 @@ func benchKeys(n int) []string {
 		keys[i] = fmt.Sprintf("w%x", uint32(i)*2654435761)
 	}
 	return keys
+}
+
+func TestSealThatFailsLeavesTheOpenLayerAsItWas(t *testing.T) {
+	values, refuse := serde.Int, false
+	values.Append = func(dst []byte, v int) ([]byte, error) {
+		if refuse && v == 2 {
+			return dst, errors.New("refused")
+		}
+		return serde.Int.Append(dst, v)
+	}
+	s := state.OpenKeyValue("s", serde.Int, values, bases(t), state.Options{})
+	noError(t, s.Put(1, 1, 0), s.Put(2, 2, 0))
+	refuse = true
+	if _, err := s.Seal(); err == nil {
+		t.Fatal("Seal took a value that its serde refuses")
+	}
+	noError(t, s.Put(1, 3, 0), s.Put(2, 4, 0))
+	if l, err := s.Seal(); err != nil || l.Len() != 2 {
+		t.Errorf("the next Seal gave %+v, %v; want each key once", l, err)
+	}
 }

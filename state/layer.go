@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"hash/maphash"
 	"slices"
 	"sort"
 	"unsafe"
@@ -14,9 +15,11 @@ import (
 // A Layer is a sealed layer: the changes of one store between two commits, each key once, encoded, in
 // order of the encoded key. It is immutable and may be read by many goroutines.
 type Layer struct {
-	recs  []layerRec // in key order
-	index []uint32   // hash table with open addressing: position in recs + 1, 0 is free; nil: find uses binary search
-	data  []byte     // of each record: key | timestamp int64 | value
+	recs []layerRec // in key order
+	data []byte     // of each record: key | timestamp int64 | value
+	// index is a hash table with open addressing. A slot has the position in recs + 1 in its low bits, and bits of
+	// the hash in the others; 0 is free. nil: find uses binary search.
+	index []uint32
 
 	gone     int       // number of tombstones in recs
 	layout   layout    // of the keys; nil: they are the same in the changelog
@@ -29,7 +32,6 @@ type Layer struct {
 
 // layerRec says where a change lies in a layer's data.
 type layerRec struct {
-	hash uint64
 	off  int    // of the key
 	klen uint32 // bytes of the key
 	vlen int32  // bytes of the value, or tombstone
@@ -134,6 +136,15 @@ func (l *Layer) body(i int) ([]byte, bool) {
 	return l.data[start:end:end], true
 }
 
+// addTo adds a change to w.
+func (l *Layer) addTo(w *Writes, i int) {
+	if body, ok := l.body(i); ok {
+		w.Put(l.key(i), body)
+	} else {
+		w.Delete(l.key(i))
+	}
+}
+
 // find returns the position of key, or -1 if the layer does not change it.
 func (l *Layer) find(hash uint64, key []byte) int {
 	if l.index == nil {
@@ -142,13 +153,14 @@ func (l *Layer) find(hash uint64, key []byte) int {
 		}
 		return -1
 	}
-	mask := uint64(len(l.index) - 1)
-	for at := hash & mask; ; at = (at + 1) & mask {
-		i := int(l.index[at]) - 1
-		if i < 0 {
+	mask := uint32(len(l.index) - 1)
+	tag := uint32(hash>>32) &^ mask
+	for at := uint32(hash) & mask; ; at = (at + 1) & mask {
+		slot := l.index[at]
+		if slot == 0 {
 			return -1
 		}
-		if l.recs[i].hash == hash && bytes.Equal(l.key(i), key) {
+		if i := int(slot&mask) - 1; slot&^mask == tag && bytes.Equal(l.key(i), key) {
 			return i
 		}
 	}
@@ -186,24 +198,26 @@ func (l *Layer) bytes() int64 {
 // hides reports whether the row under key has expired as of the layer.
 func (l *Layer) hides(key []byte) bool { return l.rows != nil && goneRow(l.rows, key, l.floor) }
 
-// makeIndex builds the hash table of recs, at most two thirds full.
-func makeIndex(recs []layerRec) []uint32 {
+// makeIndex builds the hash table, at most two thirds full.
+func (l *Layer) makeIndex(seed maphash.Seed) {
 	size := 4
-	for size*2 < len(recs)*3 {
+	for size*2 < len(l.recs)*3 {
 		size *= 2
 	}
-	index := make([]uint32, size)
-	for i := range recs {
-		addIndex(index, recs[i].hash, i)
+	l.index = make([]uint32, size)
+	mask := uint32(size - 1)
+	var hashes [64]uint64 // computed first, so that the misses of the processor's cache overlap below
+	for from := 0; from < len(l.recs); from += len(hashes) {
+		some := hashes[:min(len(hashes), len(l.recs)-from)]
+		for i := range some {
+			some[i] = maphash.Bytes(seed, l.key(from+i))
+		}
+		for i, hash := range some {
+			at := uint32(hash) & mask
+			for l.index[at] != 0 {
+				at = (at + 1) & mask
+			}
+			l.index[at] = uint32(hash>>32)&^mask | uint32(from+i+1)
+		}
 	}
-	return index
-}
-
-func addIndex(index []uint32, hash uint64, i int) {
-	mask := uint64(len(index) - 1)
-	at := hash & mask
-	for index[at] != 0 {
-		at = (at + 1) & mask
-	}
-	index[at] = uint32(i) + 1
 }

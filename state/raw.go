@@ -192,12 +192,36 @@ func (v RawView) About() (n int64, err error) {
 	for rows.Next() {
 		if n++; n > countedRows {
 			if base, ok := v.stack.base.(Counted); ok {
-				n = max(n, base.About())
+				added, err := v.stack.addedByLayers()
+				return max(n, base.About()+added), errors.Join(v.failed(err), rows.Close())
 			}
 			return n, rows.Close()
 		}
 	}
 	return n, rows.Err()
+}
+
+// sampledRows is about how many changes of each layer addedByLayers looks at.
+const sampledRows = 256
+
+// addedByLayers estimates by how many rows the committed layers exceed the base. Any goroutine may call it.
+func (s *stack) addedByLayers() (n int64, err error) {
+	layers := s.committedView().layers
+	for i, l := range layers {
+		step := l.Len()/sampledRows + 1
+		for at := 0; at < l.Len(); at += step {
+			_, was, err := lookup(nil, layers[:i], s.base, s.hash(l.key(at)), l.key(at))
+			if err != nil {
+				return 0, err
+			}
+			if _, is := l.body(at); is && !was {
+				n += int64(step)
+			} else if was && !is {
+				n -= int64(step)
+			}
+		}
+	}
+	return n, nil
 }
 
 // Scan reads the rows of a span in the order of their places: all of one commit, and nothing of the next. They

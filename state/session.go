@@ -51,7 +51,7 @@ func OpenSession[K, V any](name string, keys serde.Serde[K], values serde.Serde[
 	if o.UntilReleased {
 		s.c.clock.hold(s.c.waitingBytes)
 	}
-	s.c.useShelf(opt)
+	s.c.useShelf()
 	s.c.shelf.reuseEntries = o.Brief
 	return s
 }

@@ -13,6 +13,7 @@ import (
 type keyItem struct {
 	head  uint64
 	index uint32
+	state uint8 // for the caller
 }
 
 // sortByKey sorts items by key, then by index. It uses the capacity behind them, which must be as large
@@ -20,24 +21,45 @@ type keyItem struct {
 // in the items.
 func sortByKey(items []keyItem, key func(index uint32) []byte) []keyItem {
 	setHeads(items, key)
-	items = sortByHead(items, items[len(items):cap(items)])
-	for from := 0; from < len(items); {
-		to := from + 1
+	return sortHeaded(items, key)
+}
+
+// sortHeaded is sortByKey for items whose heads are set.
+func sortHeaded(items []keyItem, key func(index uint32) []byte) []keyItem {
+	n := len(items)
+	sortRun(items[:n:n], items[n:2*n], key)
+	return items
+}
+
+// sortRun sorts items, and uses other, which is as long. Many items with one head are sorted by the next bytes in
+// which they differ.
+func sortRun(items, other []keyItem, key func(index uint32) []byte) {
+	copy(items, sortByHead(items, other))
+	for from, to := 0, 0; from < len(items); from = to {
 		for to < len(items) && items[to].head == items[from].head {
 			to++
 		}
-		if to > from+1 {
-			slices.SortFunc(items[from:to], func(a, b keyItem) int {
+		run := items[from:to]
+		if len(run) > fewEqual {
+			setHeads(run, key)
+			if slices.ContainsFunc(run, func(it keyItem) bool { return it.head != run[0].head }) {
+				sortRun(run, other[from:to], key)
+				continue
+			}
+		}
+		if len(run) > 1 {
+			slices.SortFunc(run, func(a, b keyItem) int {
 				if c := bytes.Compare(key(a.index), key(b.index)); c != 0 {
 					return c
 				}
 				return cmp.Compare(a.index, b.index)
 			})
 		}
-		from = to
 	}
-	return items
 }
+
+// fewEqual: up to so many items with one head are sorted by their whole keys.
+const fewEqual = 8
 
 // setHeads sets the heads of items: the eight bytes after the common prefix.
 func setHeads(items []keyItem, key func(index uint32) []byte) {

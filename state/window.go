@@ -55,6 +55,8 @@ type WindowStore[K, V any] struct {
 	keys    serde.Serde[K]
 	options WindowOptions
 	layout  keyenc.Window
+
+	lastStart int64 // of the last call of Cell
 }
 
 var _ Timed = (*WindowStore[string, int64])(nil)
@@ -69,7 +71,7 @@ func OpenWindow[K, V any](name string, keys serde.Serde[K], values serde.Serde[V
 		s.c.clock.hold(s.c.waitingBytes)
 	}
 	if w.Duplicates {
-		s.c.useShelf(opt)
+		s.c.useShelf()
 	}
 	return s
 }
@@ -109,6 +111,7 @@ func (s *WindowStore[K, V]) Cell(key K, start int64) (*Cell[V], error) {
 	if err := s.encode(key, start, 0); err != nil {
 		return nil, err
 	}
+	s.lastStart = start
 	return s.rowCell(start)
 }
 

@@ -282,9 +282,8 @@ func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 			in.committed.Store(pos.Offset)
 		}
 	}
+	w.noteDirty(s)
 	dirty, cached := s.task.StateBytes()
-	w.dirty += dirty - s.dirty
-	s.dirty = dirty
 	s.stateDirty.Store(dirty)
 	s.stateCached.Store(cached)
 	w.app.warnAhead(s, now)

@@ -170,6 +170,7 @@ func (w *worker) overMemoryLimit(now time.Time) bool {
 type MemoryUse struct {
 	Limit       int64
 	Uncommitted int64 // of stores: not committed yet, or not in the base
+	Lagging     int64 // the part of Uncommitted that is committed and waits for the bases
 	Cached      int64 // of stores: kept to answer reads
 	Queued      int64 // fetched and not processed
 	// Stops counts how often processing had to wait for a commit to make room.
@@ -179,6 +180,6 @@ type MemoryUse struct {
 func (m *memory) use() MemoryUse {
 	dirty, cached := m.budget.Used()
 	return MemoryUse{
-		Limit: m.limit, Uncommitted: dirty, Cached: cached, Queued: m.queued.Load(), Stops: m.stops.Load(),
+		Limit: m.limit, Uncommitted: dirty, Lagging: m.budget.Lagging(), Cached: cached, Queued: m.queued.Load(), Stops: m.stops.Load(),
 	}
 }

@@ -183,11 +183,16 @@ func (w *worker) tick(now time.Time) {
 // ran notes that a task may have changed its stores.
 func (w *worker) ran(s *slot) {
 	s.touched = true
+	w.noteDirty(s)
+	s.streamTime.Store(s.task.StreamTime())
+	s.noteDrops()
+}
+
+// noteDirty counts the memory of what a task has not committed.
+func (w *worker) noteDirty(s *slot) {
 	dirty := s.task.DirtyBytes()
 	w.dirty += dirty - s.dirty
 	s.dirty = dirty
-	s.streamTime.Store(s.task.StreamTime())
-	s.noteDrops()
 }
 
 // noteDrops tells what the task has dropped, and what it has given to steps for late records.

@@ -33,8 +33,9 @@ const (
 )
 
 const (
-	ingestBytes = 1 << 20 // Load writes a table of its own from this size on
-	loadLevel   = 5       // and with the options of this level
+	ingestBytes   = 512 << 10 // Load writes a table of its own from this size on
+	loadLevel     = 5         // and with the options of this level
+	mostNewTables = 16        // unless so many overlap in level 0
 )
 
 func (b *base) appendKey(dst []byte, kind byte, key []byte) []byte {
@@ -176,7 +177,7 @@ func (b *base) Load(w *state.Writes, h state.Header) error {
 	if w.Ranges() {
 		return fmt.Errorf("pebble load with a range that is deleted: %w", errors.ErrUnsupported)
 	}
-	if w.Bytes() < ingestBytes {
+	if w.Bytes() < ingestBytes || b.crowded() {
 		return b.apply(w, h)
 	}
 	if err := b.writeTable(w, h); err != nil {
@@ -188,6 +189,9 @@ func (b *base) Load(w *state.Writes, h state.Header) error {
 	b.unflushed.Add(w.Bytes()) // it may wait in memory behind older writes
 	return nil
 }
+
+// crowded reports whether compaction is behind. Pebble stops ordinary writes then, but takes any number of tables.
+func (b *base) crowded() bool { return b.db.p.Metrics().Levels[0].Sublevels >= mostNewTables }
 
 func (b *base) writeTable(w *state.Writes, h state.Header) (err error) {
 	f, err := b.db.fs.Create(b.db.loadFile(b.number), vfs.WriteCategoryUnspecified)

@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,7 +41,10 @@ const (
 )
 
 // ingestBytes is the size from which Load writes a table of its own.
-const ingestBytes = 1 << 20
+const ingestBytes = 512 << 10
+
+// mostNewTables is the number of tables in level 0 from which Load writes none.
+const mostNewTables = 16
 
 // lookKeys bounds how many keys one call of the library looks up.
 const lookKeys = 512
@@ -93,9 +98,11 @@ func (b *base) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) 
 	}
 	defer b.db.gate.Leave()
 	for from := 0; from < len(keys); from += lookKeys {
-		part := make([][]byte, 0, min(lookKeys, len(keys)-from))
-		for _, key := range keys[from:min(from+lookKeys, len(keys))] {
-			part = append(part, appendKey(nil, dataKey, key))
+		part := slices.Clone(keys[from:min(from+lookKeys, len(keys))])
+		data := make([]byte, 0, len(part)*(1+len(part[0])))
+		for i, key := range part {
+			data = appendKey(data, dataKey, key)
+			part[i] = data[len(data)-len(key)-1:]
 		}
 		values, err := b.db.r.BatchedMultiGetCF(b.db.shared.read, b.family, false, part...)
 		if err != nil {
@@ -173,7 +180,7 @@ func (b *base) apply(w *state.Writes, h state.Header) error {
 }
 
 // Load implements [state.Base]. A big load becomes one table, header included, that
-// is put into the tree as a whole and durable at once.
+// is put into the tree as a whole and durable at once, unless compaction is behind.
 func (b *base) Load(w *state.Writes, h state.Header) error {
 	if !b.db.gate.Enter() {
 		return state.ErrClosed
@@ -182,7 +189,7 @@ func (b *base) Load(w *state.Writes, h state.Header) error {
 	if w.Ranges() {
 		return fmt.Errorf("rocksdb load with a range that is deleted: %w", errors.ErrUnsupported)
 	}
-	if w.Bytes() < ingestBytes {
+	if w.Bytes() < ingestBytes || b.crowded() {
 		return b.apply(w, h)
 	}
 	if err := b.writeTable(w, h); err != nil {
@@ -191,7 +198,14 @@ func (b *base) Load(w *state.Writes, h state.Header) error {
 	if err := b.db.r.IngestExternalFileCF(b.family, []string{b.db.loadFile(b.family.ID())}, b.db.shared.ingest); err != nil {
 		return fmt.Errorf("rocksdb load: %w", classify(err))
 	}
+	malloc.Trim(time.Now())
 	return nil
+}
+
+// crowded reports whether compaction is behind. The library slows ordinary writes down then, but takes any number of tables.
+func (b *base) crowded() bool {
+	n, _ := strconv.Atoi(b.db.r.GetPropertyCF("rocksdb.num-files-at-level0", b.family)) // 0 without an answer
+	return n >= mostNewTables
 }
 
 func (b *base) writeTable(w *state.Writes, h state.Header) error {

@@ -31,7 +31,7 @@ func (t *Task) Offer(topic string, batch []plan.Raw) error {
 	if in.reading != nil {
 		in.fetched, batch = batch, in.reading.intercept(batch)
 	}
-	in.buf, in.done, in.decoded = batch, 0, false
+	in.buf, in.done, in.warmed, in.decoded = batch, 0, 0, false
 	in.wait = wait{}
 	return nil
 }

@@ -27,6 +27,9 @@ type input struct {
 	clocks   []*plan.Clock // of the steps behind the sources
 	later    []*plan.Clock // the same behind concurrent steps
 
+	warmers []warmer // see warm.go
+	warmed  int      // the stores have got the keys of buf up to here
+
 	reading *reading   // nil: no interceptor reads
 	fetched []plan.Raw // buf before the interceptors, if there are any
 
@@ -87,6 +90,7 @@ func (t *Task) buildInput(in *input) error {
 			s.in = in.reading.guard(s.in)
 		}
 	}
+	t.findWarmers(in)
 	if len(in.sources) == 1 && !in.extracts {
 		in.fastPath, in.first = in.sources[0].in.Take, int32(in.sources[0].node.ID)
 	}
@@ -157,6 +161,9 @@ func (t *Task) guarded(in *input, n int) (err error) {
 		}
 	}()
 	for in.done < n {
+		if in.done >= in.warmed {
+			t.warm(in)
+		}
 		r := &in.buf[in.done]
 		t.current.Raw = r
 		taken := false

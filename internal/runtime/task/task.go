@@ -97,6 +97,7 @@ type Task struct {
 	failure                  error // the last that a policy went on without
 	building                 bool
 	streamPuncts, wallPuncts punctuations
+	warmKeys                 [warmRecords][]byte // reused
 
 	lines   *lines // nil: the task has no concurrent step
 	held    int64  // see Hold
@@ -375,11 +376,14 @@ func (t *Task) DirtyBytes() int64 {
 	for _, s := range t.stores {
 		dirty, _ := s.Bytes()
 		sum += dirty
+		if s, ok := s.(interface{ Lagging() int64 }); ok {
+			sum -= s.Lagging()
+		}
 	}
 	return sum
 }
 
-// StateBytes is the memory of what is not committed, and of what is kept to answer
+// StateBytes is the memory of what is not in the bases, and of what is kept to answer
 // reads.
 func (t *Task) StateBytes() (dirty, cached int64) {
 	for _, s := range t.stores {

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+)
+
+// The changelog has all that is committed, so the base may lag. Committed layers wait in memory and are merged there.
+// The base gets each key once per many commits, in key order, and mostly as one finished table.
+
+// loadBytes is the size from which changes go into the base by Load. A table of its own costs less per key than Apply,
+// but has a fixed cost.
+const loadBytes = 512 << 10
+
+// boundLag keeps the committed layers within limit bytes, and few.
+func (s *stack) boundLag(limit int64) error {
+	many := s.committed >= s.maxCommitted
+	if s.laggingBytes >= limit && (many || s.loading == nil) {
+		return s.makeRoom(limit)
+	}
+	if many {
+		from := s.alikeFrom()
+		s.keepMerged(from, s.committed, s.merge(from, s.committed))
+	}
+	return nil
+}
+
+// alikeFrom returns the first of the newest committed layers that are worth merging: none is larger than those after
+// it together. A key is so copied a logarithmic number of times.
+func (s *stack) alikeFrom() int {
+	first := 0
+	if s.loading != nil {
+		first = 1
+	}
+	after := s.layers[s.committed-1].bytes()
+	from := s.committed - 2
+	for i := from; i >= first; i-- {
+		if s.layers[i].bytes() <= after {
+			from = i
+		}
+		after += s.layers[i].bytes()
+	}
+	return from
+}
+
+// makeRoom frees a quarter of limit by a merge if it can, and else writes to the base. With keepNewer it leaves the
+// newer half alone: those rows may still expire or be removed, and then are never written.
+func (s *stack) makeRoom(limit int64) error {
+	if err := s.waitLoaded(); err != nil {
+		return err
+	}
+	n, kept := s.committed, int64(0)
+	for s.keepNewer && n > 1 && s.committed-n < s.maxCommitted/2 && kept+s.layers[n-1].bytes() <= limit/2 {
+		n--
+		kept += s.layers[n].bytes()
+	}
+	m := s.merge(0, n)
+	if n > 1 && kept+m.bytes() < limit/4*3 {
+		s.keepMerged(0, n, m)
+		return nil
+	}
+	return s.write(m)
+}
+
+// apply writes all committed layers to the base.
+func (s *stack) apply() error {
+	if err := s.waitLoaded(); err != nil || !s.headerPending {
+		return err
+	}
+	return s.write(s.merge(0, s.committed))
+}
+
+// merge returns the last change of each key in the committed layers [from, to). It skips rows that have expired as of
+// the last commit, even if these layers end with an earlier one: a restore from there also restores the later
+// observed time.
+func (s *stack) merge(from, to int) merged {
+	gone := func([]byte) bool { return false }
+	if s.committed > 0 && s.layers[s.committed-1].rows != nil {
+		keep, newest := newestKeepFrom(s.layers[:s.committed]), s.layers[s.committed-1]
+		gone = func(key []byte) bool { return expired(key, keep) || newest.hides(key) }
+	}
+	return mergeLayers(s.layers[from:to], gone)
+}
+
+// keepMerged replaces the committed layers [from, to) by one.
+func (s *stack) keepMerged(from, to int, m merged) {
+	l, c := m.layer(s.seed), commit{header: s.commits[to-1].header}
+	for _, one := range s.commits[from:to] {
+		c.logged += one.logged
+	}
+	s.replace(from, to, []*Layer{l}, []commit{c})
+}
+
+// replace replaces the committed layers [from, to).
+func (s *stack) replace(from, to int, layers []*Layer, commits []commit) {
+	change := bytesOf(layers) - bytesOf(s.layers[from:to])
+	s.layerBytes += change
+	s.laggingBytes += change
+	s.committed += len(layers) - (to - from)
+	s.layers = slices.Concat(s.layers[:from], layers, s.layers[to:]) // scans may hold the old slice
+	s.commits = slices.Replace(s.commits, from, to, commits...)
+	s.publish()
+}
+
+func bytesOf(layers []*Layer) (n int64) {
+	for _, l := range layers {
+		n += l.bytes()
+	}
+	return n
+}
+
+// write hands the oldest committed layers to the base, and removes expired rows there.
+func (s *stack) write(m merged) error {
+	n, h := len(m.layers), s.header
+	if n < s.committed {
+		h = s.commits[n-1].header
+	}
+	s.ahead.forget()
+	w := m.writes()
+	if w.Len() > 0 {
+		s.top.raise(w.list[w.Len()-1].Key)
+	}
+	var err error
+	loads := w.Bytes() >= loadBytes
+	if loads {
+		err = s.base.Load(w, h)
+		w = &Writes{}
+	}
+	keep := newestKeepFrom(s.layers[:s.committed])
+	if bytes.Compare(keep, s.prunedBefore) > 0 {
+		w.DeleteRange(firstRow, keep)
+	}
+	if err == nil && (!loads || w.Ranges()) {
+		err = s.base.Apply(w, h)
+	}
+	if err != nil {
+		return fmt.Errorf("apply to store %s: %w", s.name, err)
+	}
+	s.headerPending = n < s.committed
+	if keep != nil {
+		s.prunedBefore = keep
+	}
+	s.replace(0, n, nil, nil)
+	return nil
+}
+
+// newestKeepFrom returns the keepFrom of the newest layer that has one, else nil.
+func newestKeepFrom(layers []*Layer) []byte {
+	for _, l := range slices.Backward(layers) {
+		if l.keepFrom != nil {
+			return l.keepFrom
+		}
+	}
+	return nil
+}
+
+func expired(key, keep []byte) bool {
+	return bytes.Compare(key, keep) < 0 && bytes.Compare(key, firstRow) >= 0
+}

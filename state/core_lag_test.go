@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state_test
+
+import (
+	"errors"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+func noError(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// loadedBase counts the loads of a base as well.
+type loadedBase struct {
+	countedBase
+	loads int
+}
+
+func (b *loadedBase) Load(w *state.Writes, h state.Header) error {
+	b.loads++
+	b.puts += w.Len()
+	return b.Base.Load(w, h)
+}
+
+func TestKeysThatFitAreWrittenOnceHoweverOftenTheyChange(t *testing.T) {
+	const keys, limit = 1000, 128 << 10
+	base := &loadedBase{countedBase: countedBase{Base: bases(t)}}
+	s := state.OpenKeyValue("s", serde.Int, serde.Int, base, state.Options{ApplyBytes: limit, CacheBytes: 1})
+	rnd, want := rand.New(rand.NewPCG(1, 2)), map[int]int{}
+	for position := range int64(300) {
+		for range rnd.IntN(400) {
+			key := rnd.IntN(keys)
+			n, _, _, err := s.Get(key)
+			if n != want[key] {
+				t.Fatalf("commit %d: key %d has %d, want %d", position, key, n, want[key])
+			}
+			want[key]++
+			noError(t, err, s.Put(key, n+1, 0))
+		}
+		commit(t, s, position)
+		if s.Lagging() > limit {
+			t.Fatalf("commit %d: %d bytes wait for the base", position, s.Lagging())
+		}
+	}
+	noError(t, s.Flush())
+	if base.puts != keys || s.Lagging() != 0 || s.Unflushed() != 0 {
+		t.Errorf("the base got %d rows of %d keys; %d bytes wait, %d are not durable", base.puts, keys, s.Lagging(), s.Unflushed())
+	}
+}
+
+func TestManyChangesAreLoadedAndExpiredRowsRemoved(t *testing.T) {
+	const minute, rows = 60_000, 100
+	base := &loadedBase{countedBase: countedBase{Base: bases(t)}}
+	s := state.OpenWindow("s", serde.Int, serde.String, state.WindowOptions{Retention: minute}, base, state.Options{ApplyBytes: 1})
+	for round := range int64(3) {
+		for key := range rows {
+			_, err := s.Put(key, 10*minute*round, strings.Repeat("v", 10_000), 0)
+			noError(t, err)
+		}
+		commit(t, s, round)
+	}
+	const marks = 1
+	if n := base.Base.(state.Counted).About(); base.loads != 3 || n != rows+marks {
+		t.Errorf("after %d loads the base has %d entries, want 3 loads and the last %d rows", base.loads, n, rows)
+	}
+	if h, _, err := base.Header(); h.Position != 2 || err != nil {
+		t.Errorf("the base is at %d, %v; want 2", h.Position, err)
+	}
+}
+
+func TestStoresShareTheRoomForWhatWaitsForTheirBases(t *testing.T) {
+	b := state.NewBudget(6 << 20)
+	var stores []*state.KeyValueStore[int, string]
+	for range 8 {
+		stores = append(stores, state.OpenKeyValue("s", serde.Int, serde.String, bases(t), state.Options{Budget: b}))
+	}
+	key := 0
+	fill := func(busy int) (most int64) {
+		for position := range int64(800) {
+			s := stores[int(position)%busy]
+			for range 10 {
+				key++
+				noError(t, s.Put(key, strings.Repeat("v", 500), 0))
+			}
+			commit(t, s, position)
+			dirty, _ := b.Used()
+			if most = max(most, dirty); b.CommitSoon() {
+				t.Fatalf("a commit is asked for, though all of %d bytes are committed", dirty)
+			}
+		}
+		return most
+	}
+	if most := fill(1); most < b.Layers()/4 || most > b.Layers()/3 {
+		t.Errorf("one busy store kept up to %d bytes, want nearly a third of %d", most, b.Layers())
+	}
+	if most := fill(len(stores)); most > b.Layers()/3*2 {
+		t.Errorf("all stores kept up to %d bytes of %d", most, b.Layers())
+	}
+}
+
+func TestEstimateOfRowsIncludesThoseThatWaitForTheBase(t *testing.T) {
+	const keys = 30_000
+	s, _ := open(t, state.KeyValue[int, int]("s"), state.Options{})
+	for round := range 3 { // each changes the keys before, and adds as many
+		for key := range keys / 3 * (round + 1) {
+			noError(t, s.Put(key, round, 0))
+		}
+		commit(t, s, int64(round))
+		if round == 0 {
+			noError(t, s.Flush())
+		}
+	}
+	if n, err := s.Raw().About(); n < keys*9/10 || n > keys*11/10 || err != nil {
+		t.Errorf("About = %d, %v; want about %d", n, err, keys)
+	}
+}
+
+func TestKeysThatFitTheCacheAreReadOnce(t *testing.T) {
+	const keys = 5000
+	base := &countedBase{Base: bases(t)}
+	s := state.OpenKeyValue("s", serde.Int, serde.Int, base, state.Options{CacheBytes: 90 * keys})
+	noError(t, s.Put(2*keys, 0, 0)) // the others are below it, and so looked for
+	commit(t, s, 1)
+	noError(t, s.Flush())
+	read := func(from, to int) int {
+		was := base.reads
+		for key := from; key < to; key++ {
+			_, _, _, err := s.Get(key)
+			noError(t, err)
+		}
+		return base.reads - was
+	}
+	read(0, keys)
+	if n := read(0, keys); n > 0 {
+		t.Errorf("%d of %d keys were read again", n, keys)
+	}
+	read(keys, keys*3/2)
+	if n := read(keys*3/4, keys); n > 0 {
+		t.Errorf("%d keys were read again, though older ones could have made room", n)
+	}
+	if _, cached := s.Bytes(); cached > 91*keys {
+		t.Errorf("%d bytes are cached with a limit of %d", cached, 90*keys)
+	}
+}
+
+func TestScansOfTheOpenLayerSeeKeysAddedBetweenThem(t *testing.T) {
+	s, _ := open(t, state.KeyValue[uint32, int]("s"), state.Options{})
+	rnd, want := rand.New(rand.NewPCG(1, 2)), map[uint32]bool{}
+	for range 300 {
+		key := rnd.Uint32N(500)
+		want[key] = true
+		noError(t, s.Put(key, 0, 0))
+		sc, n, last := s.All(state.Forward), 0, uint32(0)
+		for ; sc.Next(); n++ {
+			if !want[sc.Key()] || n > 0 && sc.Key() <= last {
+				t.Fatalf("key %d follows %d", sc.Key(), last)
+			}
+			last = sc.Key()
+		}
+		if noError(t, sc.Err()); n != len(want) {
+			t.Fatalf("the scan has %d keys, want %d", n, len(want))
+		}
+	}
+}

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/tidwall/btree"
+)
+
+// A dirtyOrder gives scans the keys of the open layer in order. A key costs much more in a tree than in a search of the
+// list, so keys get into the tree only once they have been searched often.
+type dirtyOrder struct {
+	tree     *btree.BTreeG[dirtyKey] // nil: it has no keys
+	sorted   int                     // entries of core.dirty before this position are in the tree
+	searched int                     // how often the others were looked at, all together
+}
+
+// searchesPerSort is about how many looks at a key cost as much as its place in the tree.
+const searchesPerSort = 16
+
+// dirtyKey is a key of the open layer, with the position of its entry in core.dirty.
+type dirtyKey struct {
+	key []byte
+	pos int
+}
+
+func lessKey(a, b dirtyKey) bool { return bytes.Compare(a.key, b.key) < 0 }
+
+// eachUnsorted calls fn for the dirty keys that are not in the tree.
+func (s *core[V]) eachUnsorted(fn func(dirtyKey)) {
+	for pos := s.order.sorted; pos < len(s.dirty); pos++ {
+		if e := s.young.at(s.dirty[pos]); e.cell.state&cellFree == 0 {
+			fn(dirtyKey{s.young.key(e), pos})
+		}
+	}
+}
+
+// dirtyKeys returns the dirty keys of [lower, upper) in order. With sp.first it may leave out keys after the first row.
+func (s *core[V]) dirtyKeys(lower, upper []byte, sp *span) (keys []dirtyKey) {
+	o := &s.order
+	unsorted := len(s.dirty) - o.sorted
+	if o.searched += unsorted; o.searched > searchesPerSort*unsorted {
+		if o.tree == nil {
+			o.tree = btree.NewBTreeGOptions(lessKey, btree.Options{NoLocks: true})
+		}
+		s.eachUnsorted(func(d dirtyKey) { o.tree.Set(d) })
+		o.sorted, o.searched = len(s.dirty), 0
+	}
+	below := func(key []byte) bool { return upper == nil || bytes.Compare(key, upper) < 0 }
+	if o.tree != nil {
+		o.tree.Ascend(dirtyKey{key: lower}, func(d dirtyKey) bool {
+			if !below(d.key) {
+				return false
+			}
+			keys = append(keys, d)
+			return !sp.first || !s.young.at(s.dirty[d.pos]).cell.OK || !sp.accept(d.key)
+		})
+	}
+	inTree := len(keys)
+	s.eachUnsorted(func(d dirtyKey) {
+		if bytes.Compare(d.key, lower) >= 0 && below(d.key) {
+			keys = append(keys, d)
+		}
+	})
+	if found := len(keys) - inTree; found > 0 {
+		o.searched += found * searchesPerSort / 4 // sorting them is part of the cost
+		slices.SortFunc(keys, func(a, b dirtyKey) int { return bytes.Compare(a.key, b.key) })
+	}
+	return keys
+}
+
+// snapshot copies the dirty entries of [lower, upper), a range of sp.
+func (s *core[V]) snapshot(lower, upper []byte, sp *span, o Order) []openItem[V] {
+	keys := s.dirtyKeys(lower, upper, sp)
+	items := make([]openItem[V], len(keys))
+	for i, d := range keys {
+		c := &s.young.at(s.dirty[d.pos]).cell
+		if s.shelf != nil {
+			d.key = bytes.Clone(d.key) // Seal reuses the memory
+		}
+		items[i] = openItem[V]{d.key, c.lend(), c.Timestamp, c.OK}
+	}
+	if o == Backward {
+		slices.Reverse(items)
+	}
+	return items
+}
+
+// openItem is an entry of the open layer, copied when a scan began.
+type openItem[V any] struct {
+	k         []byte
+	value     V
+	timestamp int64
+	ok        bool
+}
+
+// openCursor reads copied entries of the open layer, in the order of the scan.
+type openCursor[V any] struct {
+	items []openItem[V]
+	at    int
+}
+
+func (c *openCursor[V]) next() (bool, error)  { c.at++; return c.at < len(c.items), nil }
+func (c *openCursor[V]) key() []byte          { return c.items[c.at].k }
+func (c *openCursor[V]) body() ([]byte, bool) { return nil, c.items[c.at].ok }
+func (c *openCursor[V]) close() error         { return nil }

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// TestWarmChangesNoResult: the hints are right, wrong, empty and too many, and come while generations rotate.
+func TestWarmChangesNoResult(t *testing.T) {
+	run := func(warm bool) (results []int64) {
+		o := state.Options{CacheBytes: 256 << 10, ApplyBytes: 64 << 10}
+		counts := state.OpenKeyValue("s", serde.String, serde.Int64, bases(t), o)
+		windows := state.OpenWindow("s", serde.String, serde.Int64, state.WindowOptions{}, bases(t), o)
+		sessions := state.OpenSession("s", serde.String, serde.Int64, state.SessionOptions{Gap: sessionGap}, bases(t), o)
+		rnd := rand.New(rand.NewPCG(1, 2))
+		for round := range int64(400) {
+			keys := make([][]byte, rnd.IntN(100))
+			for i := range keys {
+				keys[i] = fmt.Appendf(nil, "\x00%d", rnd.IntN(30_000))
+			}
+			if hints := append([][]byte{nil, {}, []byte("other")}, keys...); warm {
+				counts.Warm(hints)
+				windows.Warm(hints)
+				sessions.Warm(hints)
+			}
+			for _, k := range keys {
+				n, _, _, err := counts.Get(string(k))
+				noError(t, err, counts.Put(string(k), n+1, 0))
+				c, err := windows.Cell(string(k), 0)
+				noError(t, err)
+				windows.Set(c, c.Value+1, 0)
+				results = append(results, n, c.Value, int64(len(bump(t, sessions, nil, string(k), round))))
+			}
+			for _, s := range []state.Store{counts, windows, sessions} {
+				commit(t, s, round)
+			}
+		}
+		return results
+	}
+	if !slices.Equal(run(false), run(true)) {
+		t.Error("the results with hints are others than without")
+	}
+}
+
+// batchedBase counts the keys that are read together as well.
+type batchedBase struct {
+	countedBase
+	together int
+}
+
+func (b *batchedBase) MultiGet(keys [][]byte, each func(int, []byte, bool)) error {
+	b.together += len(keys)
+	return b.Base.MultiGet(keys, each)
+}
+
+// coldStore has the value i under the keys of coldKey(i), all in the base and none in the cache.
+func coldStore(t *testing.T, keys int) (*state.KeyValueStore[string, int], *batchedBase) {
+	t.Helper()
+	base := &batchedBase{countedBase: countedBase{Base: bases(t)}}
+	s := state.OpenKeyValue("s", serde.String, serde.Int, base, state.Options{CacheBytes: 1, ApplyBytes: 1})
+	for i := range keys {
+		noError(t, s.Put(coldKey(i), i, 0))
+	}
+	commit(t, s, 1)
+	s.Shrink(0)
+	return s, base
+}
+
+func coldKey(i int) string { return fmt.Sprintf("%05d", i) }
+
+// hintAndRead hints at 50 keys from first on, calls between, and reads every so many of them.
+func hintAndRead(t *testing.T, s *state.KeyValueStore[string, int], first, every int, between func()) (sum int) {
+	t.Helper()
+	var hints [][]byte
+	for i := range 50 {
+		hints = append(hints, []byte(coldKey(first+i)))
+	}
+	s.Warm(hints)
+	between()
+	for i := first; i < first+50; i += every {
+		n, _, _, err := s.Get(coldKey(i))
+		noError(t, err)
+		sum += n - i
+	}
+	return sum
+}
+
+func TestColdKeysAreReadTogetherIfMostHintsAreRight(t *testing.T) {
+	for every, together := range map[int]int{1: 900, 2: 0} {
+		s, base := coldStore(t, 1000)
+		for first := 0; first < 1000; first += 50 {
+			if hintAndRead(t, s, first, every, func() {}) != 0 {
+				t.Fatalf("wrong values from key %d on", first)
+			}
+		}
+		if alone := 1000/every - together; base.together != together || base.reads > alone+1 {
+			t.Errorf("with 1 of %d hints right, %d keys were read together and %d alone; want %d and %d", every, base.together, base.reads, together, alone)
+		}
+	}
+}
+
+func TestKeyThatChangesAfterItWasReadAheadHasItsNewValue(t *testing.T) {
+	s, _ := coldStore(t, 150)
+	hintAndRead(t, s, 0, 1, func() {})
+	hintAndRead(t, s, 50, 1, func() {})
+	if more := hintAndRead(t, s, 100, 1, func() {
+		noError(t, s.Put(coldKey(120), 127, 0))
+		commit(t, s, 2)
+		s.Shrink(0)
+	}); more != 7 {
+		t.Errorf("the values grew by %d, want 7", more)
+	}
+}
