@@ -29,6 +29,8 @@ type room struct {
 var rooms = []room{
 	{"internal/vfs", seams, 0},
 	{"internal/vnet", seams, 0},
+	{"internal/crc", seams, 0},
+	{"internal/socket", seams, 0},
 	{"internal/invariant", seams, 0},
 	{"internal/mutant", seams, 0},
 	{"internal/failpoint", seams, 0},

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
+
+	"github.com/millrace/millrace/internal/crc"
 )
 
 // The layout of a v2 record batch, all big endian:
@@ -137,26 +139,10 @@ func ParseHeader(b []byte) (Header, error) {
 	return h, nil
 }
 
-// checksum returns the CRC-32C of b. Long input is seldom in the processor's cache. Given 4032 bytes or more,
-// hash/crc32 on amd64 reads three distant places in turn, which the prefetcher does not follow: shorter steps are
-// faster then.
-func checksum(b []byte) (crc uint32) {
-	const (
-		long = 64 << 10
-		step = 7*504 + 8 // its blocks for shorter input, and what it may need for alignment
-	)
-	if len(b) >= long {
-		for ; len(b) > step; b = b[step:] {
-			crc = crc32.Update(crc, castagnoli, b[:step])
-		}
-	}
-	return crc32.Update(crc, castagnoli, b)
-}
-
 // checkCRC compares the CRC of a whole batch with that in its header.
 func checkCRC(batch []byte, h *Header) error {
-	if crc := checksum(batch[attrsAt:h.Length]); crc != h.CRC {
-		return fmt.Errorf("%w: CRC-32C is %08x, the header says %08x", ErrCorruptBatch, crc, h.CRC)
+	if sum := crc.Sum(batch[attrsAt:h.Length]); sum != h.CRC {
+		return fmt.Errorf("%w: CRC-32C is %08x, the header says %08x", ErrCorruptBatch, sum, h.CRC)
 	}
 	return nil
 }
@@ -267,14 +253,16 @@ func checkRecords(b []byte, n int32) error {
 	return nil
 }
 
-// varint reads a zig-zag varint and its width, which is <= 0 if there is none.
-func varint(b []byte) (int64, int) {
-	if len(b) > 0 && b[0] < 0x80 {
-		return int64(b[0]>>1) ^ -int64(b[0]&1), 1
+// varint reads a zig-zag varint and its width, which is <= 0 if there is none. It is short enough to be inlined.
+func varint(b []byte) (v int64, width int) {
+	var u uint64
+	for i, c := range b {
+		if i == binary.MaxVarintLen64-1 && c > 1 {
+			break
+		}
+		if u |= uint64(c&0x7f) << (7 * uint(i) & 63); c < 0x80 {
+			return int64(u>>1) ^ -int64(u&1), i + 1
+		}
 	}
-	if len(b) > 1 && b[1] < 0x80 {
-		u := int64(b[0]&0x7f) | int64(b[1])<<7
-		return u>>1 ^ -(u & 1), 2
-	}
-	return binary.Varint(b)
+	return 0, 0
 }

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build !race
+
+package socket
+
+import (
+	"io"
+	"net"
+	"os"
+	"sync"
+	"syscall"
+	"unsafe"
+)
+
+const (
+	// longRead is the length from which a reader sleeps until all of it has arrived.
+	longRead = 96 << 10
+	// longestCall bounds the bytes of a system call, for whose end a garbage collection may wait.
+	longestCall = 1 << 20
+)
+
+// Quick returns c with the reads and writes of this package, if it is a TCP connection. All that c receives from now on
+// must be frames of Kafka's protocol. One goroutine may read at a time, and one may write.
+func Quick(c net.Conn) net.Conn {
+	tcp, ok := c.(*net.TCPConn)
+	if !ok {
+		return c
+	}
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return c
+	}
+	q := &conn{Conn: c, raw: raw, mark: 1}
+	q.in.try, q.out.try = q.tryRead, q.tryWrite
+	return q
+}
+
+type conn struct {
+	net.Conn
+	raw     syscall.RawConn
+	in, out call
+	frames  frames // the reader's
+	mark    int    // SO_RCVLOWAT; the reader's
+}
+
+// A call is a Read or a Write.
+type call struct {
+	try   func(fd uintptr) (done bool)
+	buf   []byte
+	n     int
+	errno syscall.Errno
+}
+
+func (c *conn) Read(b []byte) (int, error) {
+	if len(b) == 0 {
+		return 0, nil
+	}
+	c.in.buf, c.in.n, c.in.errno = b[:min(len(b), longestCall)], 0, 0
+	n, err := c.end(&c.in, "read", c.raw.Read(c.in.try))
+	if c.frames.pass(b[:n]); n == 0 && err == nil {
+		err = io.EOF
+	}
+	return n, err
+}
+
+func (c *conn) tryRead(fd uintptr) (done bool) {
+	if c.in.n, c.in.errno = transfer(syscall.SYS_READ, fd, c.in.buf); c.in.errno != syscall.EAGAIN {
+		return true
+	}
+	mark := int(min(int64(len(c.in.buf)), c.frames.left))
+	if mark < longRead || !marksWork() {
+		mark = 1
+	}
+	if mark == c.mark {
+		return false
+	}
+	// If enough bytes have arrived meanwhile, the kernel reports them when the mark is set.
+	if err := syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVLOWAT, mark); err == nil {
+		c.mark = mark
+	}
+	return false
+}
+
+// marksWork reports whether the kernel is Linux 5 or later. Before 4.18 a mark above the receive buffer is never reached.
+var marksWork = sync.OnceValue(func() bool {
+	var name syscall.Utsname
+	return syscall.Uname(&name) == nil && (name.Release[0] >= '5' || name.Release[1] != '.')
+})
+
+func (c *conn) Write(b []byte) (int, error) {
+	c.out.buf, c.out.n, c.out.errno = b, 0, 0
+	return c.end(&c.out, "write", c.raw.Write(c.out.try))
+}
+
+func (c *conn) tryWrite(fd uintptr) (done bool) {
+	for w := &c.out; w.n < len(w.buf); {
+		var n int
+		if n, w.errno = transfer(syscall.SYS_WRITE, fd, w.buf[w.n:min(len(w.buf), w.n+longestCall)]); w.errno != 0 {
+			return w.errno != syscall.EAGAIN
+		}
+		w.n += n
+	}
+	return true
+}
+
+// end returns the results of a call, with the errors of package net.
+func (c *conn) end(k *call, op string, err error) (int, error) {
+	k.buf = nil
+	if wrapped, ok := err.(*net.OpError); ok { //nolint:errorlint // of the connection itself, which names another operation
+		err = wrapped.Err
+	} else if err == nil && k.errno != 0 {
+		err = os.NewSyscallError(op, k.errno)
+	}
+	if err != nil {
+		return k.n, &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
+	}
+	return k.n, nil
+}
+
+// transfer reads or writes a socket that does not block.
+func transfer(trap, fd uintptr, b []byte) (int, syscall.Errno) {
+	for {
+		n, _, errno := syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
+		switch errno { //nolint:exhaustive // all others are failures
+		case 0:
+			return int(n), 0
+		case syscall.EINTR:
+		default:
+			return 0, errno
+		}
+	}
+}

@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build !linux || race
+
+package socket
+
+import "net"
+
+// Quick returns c. The race detector must see the system calls, because they order the goroutines of both ends.
+func Quick(c net.Conn) net.Conn { return c }
