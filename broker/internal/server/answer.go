@@ -199,7 +199,10 @@ func (w *pieceWriter) bytes(ctx context.Context, b []byte) error {
 func (w *pieceWriter) slice(ctx context.Context, s *seglog.Slice) error {
 	if tcp, ok := w.c.nc.(*net.TCPConn); ok && s.Len() >= sendfileBytes {
 		if f, from := s.File(); f != nil && canSendFile {
-			if err := w.flush(ctx); err != nil {
+			head := (*w.chunk)[:w.n]
+			w.n = 0
+			err := w.c.inChunks(ctx, len(head), func(at, least int) (int, error) { return sendAhead(tcp, head[at:at+least]) })
+			if err != nil {
 				return err
 			}
 			return w.c.inChunks(ctx, s.Len(), func(at, least int) (int, error) {
@@ -224,7 +227,7 @@ func (w *pieceWriter) slice(ctx context.Context, s *seglog.Slice) error {
 
 // write sends bytes.
 func (c *Conn) write(ctx context.Context, b []byte) error {
-	return c.inChunks(ctx, len(b), func(at, least int) (int, error) { return c.nc.Write(b[at : at+least]) })
+	return c.inChunks(ctx, len(b), func(at, least int) (int, error) { return c.quick.Write(b[at : at+least]) })
 }
 
 // A sender sends at least so many bytes from a position on, and returns how many it has sent.
