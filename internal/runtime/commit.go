@@ -113,15 +113,8 @@ func (w *worker) seal(c *commit, s *slot) error {
 		if err := w.awaitDrained(s, l); err != nil {
 			return err
 		}
-		d, left := s.store(l.Store).changelog, l.Layer.Len()
-		err := l.Layer.Each(func(ch state.Change) error {
-			var headers []plan.Header
-			if left--; left == 0 && link.RecordBytes(ch.Key, ch.Value, kept) <= w.app.maxRecord(d.Topic) {
-				headers = kept
-			}
-			return w.lane.Append(d, ch.Key, ch.Value, ch.Timestamp, headers)
-		})
-		if err != nil {
+		d := s.store(l.Store).changelog
+		if err := w.appendChanges(d, l.Layer, kept); err != nil {
 			return fmt.Errorf("task %s: changelog of store %q: %w", s.id, l.Store.Name(), err)
 		}
 		log := link.Partition{Topic: d.Topic, Num: d.Num}
@@ -141,6 +134,22 @@ func (w *worker) seal(c *commit, s *slot) error {
 		w.resumeCalls(s, c.began)
 	}
 	return nil
+}
+
+// appendChanges appends a layer to its changelog. The last record gets the headers kept, if they fit.
+func (w *worker) appendChanges(d *link.Dest, layer *state.Layer, kept []plan.Header) error {
+	left := layer.Len()
+	if lane, ok := w.lane.(link.BurstLane); ok && left >= burstRecords {
+		lane.BeginBurst()
+		defer lane.EndBurst()
+	}
+	return layer.Each(func(ch state.Change) error {
+		var headers []plan.Header
+		if left--; left == 0 && link.RecordBytes(ch.Key, ch.Value, kept) <= w.app.maxRecord(d.Topic) {
+			headers = kept
+		}
+		return w.lane.Append(d, ch.Key, ch.Value, ch.Timestamp, headers)
+	})
 }
 
 func (s *slot) store(st state.Store) *openStore {

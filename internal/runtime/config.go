@@ -40,7 +40,7 @@ type Config struct {
 	Guarantee      Guarantee     // AtLeastOnce
 	CommitInterval time.Duration // 30s, under exactly-once 100ms
 	OpenBytes      int64         // uncommitted state that brings a commit on, all stores together. 64 MiB
-	QueueBytes     int64         // fetched and not processed, for each task, before its inputs are paused. 8 MiB
+	QueueBytes     int64         // fetched and not processed, for each task, before its inputs are paused. 2 MiB
 	// MemoryLimit is the memory, in bytes, that stores, their backend, queues and what is
 	// under way to and from the brokers may take all together. A StoreOptions.Budget is
 	// used as it is, for the stores' part. DefaultMemoryLimit.
@@ -145,7 +145,7 @@ func (c Config) withDefaults() Config {
 	}
 	def(&c.CommitInterval, 30*time.Second)
 	def(&c.OpenBytes, 64<<20)
-	def(&c.QueueBytes, 8<<20)
+	def(&c.QueueBytes, 2<<20)
 	def(&c.MemoryLimit, DefaultMemoryLimit)
 	def(&c.BaseLagBytes, 64<<20)
 	def(&c.BaseLagTime, 30*time.Second)

@@ -100,7 +100,7 @@ func (a *App) join() error {
 		Assigned: a.assigned, Revoked: a.revoked, Lost: a.lost, Silent: func() { a.silences.Add(1) }, Failed: a.fail,
 		Begin: a.beginAt, Gone: a.gone,
 		Balancing:   a.balancing(reads.Subs),
-		FetchMemory: a.cfg.MemoryLimit / 16, PartitionMemory: a.partitionMemory(),
+		FetchMemory: a.cfg.MemoryLimit / 16, PartitionMemory: a.partitionMemory(), Piece: sliceRecords,
 	})
 	if err != nil {
 		return err

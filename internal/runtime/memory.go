@@ -33,7 +33,7 @@ func FetchBytes(limit int64) (all, partition int32) {
 		limit = DefaultMemoryLimit
 	}
 	all = int32(min(max(limit/32, 1<<20), 16<<20))
-	return all, int32(min(max(limit/2048, 64<<10), 1<<20))
+	return all, int32(min(max(limit/512, 64<<10), 1<<20))
 }
 
 // flightBytes is the part of a memory limit for records on their way to the brokers, in

@@ -4,6 +4,7 @@ package runtime
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -44,17 +45,32 @@ func (q *queue) push(b link.Batch) bool {
 	return true
 }
 
-// take gives the oldest batch, false if there is none.
-func (q *queue) take() (link.Batch, bool) {
+// take gives the next decoded records, none if the queue is empty. A batch stays in the queue until its last piece is
+// taken, and only that one has its Next and Bytes.
+func (q *queue) take() (link.Batch, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.batches) == 0 {
-		return link.Batch{}, false
+	for len(q.batches) > 0 {
+		head := &q.batches[0]
+		records := head.Records
+		if head.Records = nil; records == nil {
+			var err error
+			if records, err = head.More.Next(); err != nil {
+				q.drop() // nothing may be processed behind the gap
+				return link.Batch{}, fmt.Errorf("fetch %s: %w", q.input, err)
+			}
+		}
+		if !head.More.Empty() {
+			return link.Batch{Records: records}, nil
+		}
+		b := *head
+		*head, q.batches = link.Batch{}, q.batches[1:]
+		if b.Records = records; len(records) > 0 {
+			return b, nil
+		}
+		q.release(b.Bytes)
 	}
-	b := q.batches[0]
-	q.batches[0] = link.Batch{}
-	q.batches = q.batches[1:]
-	return b, true
+	return link.Batch{}, nil
 }
 
 // done says that a batch of n bytes is processed. Pause and Resume are called
@@ -63,6 +79,10 @@ func (q *queue) take() (link.Batch, bool) {
 func (q *queue) done(n int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.release(n)
+}
+
+func (q *queue) release(n int64) {
 	q.add(-n)
 	if q.paused && q.bytes <= q.limit/2 && !q.closed {
 		q.paused = false
@@ -93,6 +113,10 @@ func (q *queue) empty() (empty, paused bool) {
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.drop()
+}
+
+func (q *queue) drop() {
 	q.closed = true
 	q.batches = nil
 	q.memory.queued.Add(-q.bytes)

@@ -96,6 +96,7 @@ type slot struct {
 	discarded bool            // it ends without a commit
 	leaving   bool            // it ends with one
 	replayed  map[string]bool // dead letters since it began
+	burst     link.BurstLane  // while its slice has a burst
 }
 
 // progress is how far one input is. Offsets are next ones.
@@ -119,7 +120,24 @@ func (s *slot) closeQueues() {
 
 // pause waits before a record is tried again. A task that is dropped ends it.
 func (s *slot) pause(ms int64) error {
+	s.endBurst()
 	return link.Pause(s.abortCtx, time.Duration(ms)*time.Millisecond)
+}
+
+// endBurst lets the lane send the results so far.
+func (s *slot) endBurst() {
+	if s.burst != nil {
+		s.burst.EndBurst()
+		s.burst = nil
+	}
+}
+
+// pending returns the number of records that the task was offered and has not processed.
+func (s *slot) pending() (n int) {
+	for p := range s.inputs() {
+		n += s.task.Pending(p.Topic)
+	}
+	return n
 }
 
 // offer tells the worker that there is something to do, unless it knows.

@@ -20,6 +20,9 @@ const (
 	sliceTime    = 10 * time.Millisecond
 )
 
+// burstRecords is the number of records from which a burst of the lane pays.
+const burstRecords = 128
+
 // A worker runs its tasks, one at a time, and commits them together. What others
 // want of it comes as messages, run on its goroutine in the order of do.
 type worker struct {
@@ -273,25 +276,40 @@ func (w *worker) requeue(s *slot) {
 // there was nothing that could be processed.
 func (w *worker) process(s *slot, now time.Time) bool {
 	w.refill(s)
-	var n int
-	var ahead bool
-	var err error
-	if s.feeds {
-		n, ahead, err = w.inStep(s, now.UnixMilli())
-	} else {
-		n, err = s.task.Run(now.UnixMilli(), w.slice)
-	}
+	n, ahead, err := w.runSlice(s, now.UnixMilli())
 	if err != nil {
 		w.failed(err)
 		return true
 	}
-	if n == 0 {
+	if ended := w.notePositions(s); n == 0 && !ended { // a batch may end with records that can't be decoded
 		return ahead
 	}
 	s.processed.Add(int64(n))
+	w.ran(s)
+	s.traffic.records.Add(int64(n))
+	return true
+}
+
+// runSlice runs a slice of a task. Only a fast task with a backlog gets a burst: its results wait for the end of the slice.
+func (w *worker) runSlice(s *slot, now int64) (n int, ahead bool, err error) {
+	if lane, ok := w.lane.(link.BurstLane); ok && w.slice == sliceRecords && s.pool == nil && s.pending() >= burstRecords {
+		s.burst = lane
+		lane.BeginBurst()
+		defer s.endBurst()
+	}
+	if s.feeds {
+		return w.inStep(s, now)
+	}
+	n, err = s.task.Run(now, w.slice)
+	return n, false, err
+}
+
+// notePositions notes how far a task has come, and releases the batches that it has ended. It reports whether there was one.
+func (w *worker) notePositions(s *slot) (ended bool) {
 	for p, in := range s.inputs() {
 		at := s.task.Position(p.Topic)
 		if b := in.given; b.Records != nil && s.task.Pending(p.Topic) == 0 {
+			ended = true
 			in.queue.done(b.Bytes)
 			in.given = link.Batch{}
 			if b.Next > at && s.task.Pass(p.Topic, at, b.Next) {
@@ -305,9 +323,7 @@ func (w *worker) process(s *slot, now time.Time) bool {
 			in.position.Store(at)
 		}
 	}
-	w.ran(s)
-	s.traffic.records.Add(int64(n))
-	return true
+	return ended
 }
 
 // refill gives the task the next batch of each input that it has nothing of.
@@ -317,8 +333,12 @@ func (w *worker) refill(s *slot) {
 			continue
 		}
 		behind := in.fetched.Load() < in.end.Load() // before the queue: a batch counts as fetched once it is there
-		b, ok := in.queue.take()
-		if !ok {
+		b, err := in.queue.take()
+		if err != nil {
+			w.app.fail(err)
+			return
+		}
+		if b.Records == nil {
 			s.task.Behind(p.Topic, behind)
 			continue
 		}

@@ -57,7 +57,7 @@ func (f *fetcher) request(ctx context.Context, r *cursor.Request) ([]*cursor.Ans
 
 // decode implements [cursor.Decode], and measures how much the batches grow.
 func (f *fetcher) decode(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition) (batch.Fetched, error) {
-	got, err := decode(p, offset, rp, f.decomp)
+	got, err := decode(p, offset, rp, f.decomp, f.piece)
 	if err == nil && got.Stored > 0 {
 		f.size.add(got.Stored, got.Memory)
 	}
@@ -66,8 +66,8 @@ func (f *fetcher) decode(p Partition, offset int64, rp *kmsg.FetchResponseTopicP
 
 // decode reads the batches in a broker's answer about a partition, from an offset on. Batches before a corrupt one
 // are returned without an error, which comes with the next fetch.
-func decode(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, decomp kgo.Decompressor) (batch.Fetched, error) {
-	got, err := batch.Decode(rp.RecordBatches, offset, rp.AbortedTransactions, decomp)
+func decode(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, decomp kgo.Decompressor, piece int) (batch.Fetched, error) {
+	got, err := batch.Begin(rp.RecordBatches, offset, rp.AbortedTransactions, decomp, piece)
 	switch {
 	case got.Next > offset:
 		return got, nil

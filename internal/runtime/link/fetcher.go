@@ -33,6 +33,7 @@ type fetcher struct {
 
 	maxWait time.Duration
 	minWant int32
+	piece   int
 
 	mu      sync.Mutex
 	closed  bool
@@ -44,7 +45,7 @@ type fetcher struct {
 func newFetcher(k *Kafka, size *fetchSize, cfg *MemberConfig) *fetcher {
 	ctx, cancel := context.WithCancel(k.ctx)
 	return &fetcher{
-		link: k, size: size, goOn: cfg.Gone, gate: newGate(), ended: ctx, cancel: cancel,
+		link: k, size: size, goOn: cfg.Gone, piece: cfg.Piece, gate: newGate(), ended: ctx, cancel: cancel,
 		ready: make(chan struct{}, 1), inUse: make(chan struct{}),
 		cursors: cursor.NewSet(cfg.FetchMemory), pulls: map[cursor.Conn]chan struct{}{},
 	}

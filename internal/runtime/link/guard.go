@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/socket"
 )
 
 // guard has the connections of a link's clients write nothing that its member may not write.
@@ -27,7 +29,7 @@ func (g *guard) open(ctx context.Context, network, address string) (net.Conn, er
 	if err != nil {
 		return nil, err
 	}
-	return &guarded{Conn: conn, guard: g}, nil
+	return &guarded{Conn: socket.Quick(conn), raw: conn, guard: g}, nil
 }
 
 // abort ends the connections that have written, with what of it has not left this machine. The
@@ -38,7 +40,7 @@ func (g *guard) abort() {
 	g.writers = nil
 	g.mu.Unlock()
 	for c := range writers {
-		raw := c.Conn
+		raw := c.raw
 		if secure, ok := raw.(interface{ NetConn() net.Conn }); ok { // TLS would say goodbye first
 			raw = secure.NetConn()
 		}
@@ -53,6 +55,7 @@ func (g *guard) abort() {
 // in the client for a connection.
 type guarded struct {
 	net.Conn
+	raw   net.Conn // as it was dialed
 	guard *guard
 	wrote bool // it is one of guard.writers; of who writes
 }

@@ -34,6 +34,7 @@ type batchLane struct {
 
 	flight *outbox.Flight // of what is appended now; belongs to the goroutine that appends
 	txn    *transactions  // nil: there are none
+	burst  burst
 
 	compressor kgo.Compressor // nil: none
 
@@ -91,12 +92,22 @@ func (l *batchLane) Append(d *Dest, key, value []byte, timestamp int64, headers 
 	if d.lane != l {
 		d.lane, d.leaders, d.queues = l, nil, nil
 	}
+	if l.appendLent(d, size, key, value, timestamp, headers) {
+		return nil
+	}
+	return l.appendLocked(d, size, key, value, timestamp, headers)
+}
+
+// appendLocked appends a record of at most size bytes under the lock. In a burst it borrows the record's batch.
+func (l *batchLane) appendLocked(d *Dest, size int, key, value []byte, timestamp int64, headers []plan.Header) error {
 	if d.Num == AnyPartition && d.leaders == nil {
+		l.reclaim()
 		if err := l.describe(d); err != nil {
 			return l.fail(fmt.Errorf("produce to %s: %w", d.Topic, access.Needs("WRITE", err)))
 		}
 	}
 	l.mu.Lock()
+	l.returnCredit()
 	if l.credit < int64(size) {
 		l.mu.Unlock()
 		if err := l.fund(int64(size)); err != nil {
@@ -123,6 +134,10 @@ func (l *batchLane) Append(d *Dest, key, value []byte, timestamp int64, headers 
 		poke = l.asleep.IsZero() || due.Before(l.asleep) || full
 	}
 	q.Add(d, size, key, value, timestamp, headers)
+	if l.burst.on {
+		l.box.Lend(q)
+		l.burst.credit, l.credit = l.credit, 0
+	}
 	l.mu.Unlock()
 	if !fits && d.Num == AnyPartition {
 		d.leaders = l.k.lead.of(d.Topic) // it may have more partitions
@@ -198,6 +213,7 @@ func (l *batchLane) fund(size int64) error {
 	l.refund()
 	n := max(size, creditBytes)
 	if !l.k.budget.try(n) {
+		l.reclaim()
 		l.hurry(true)
 		err := l.k.budget.take(n, l.ctx.Done())
 		l.hurry(false)
@@ -279,12 +295,17 @@ func (l *batchLane) fail(err error) error {
 	if l.txn != nil && isFenced(err) {
 		l.k.session().doubt()
 	}
+	l.dropAndUnlock()
+	return err
+}
+
+// dropAndUnlock drops the batches and the credit of a lane that has failed. l.mu is held at the call.
+func (l *batchLane) dropAndUnlock() {
 	gone := l.box.Drop()
 	l.mu.Unlock()
 	l.refund()
 	l.release(gone)
 	l.poke()
-	return err
 }
 
 // release ends batches that were acknowledged or dropped.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/runtime/link/batch"
 )
 
 // AnyPartition asks for the partition to be chosen from the key.
@@ -126,10 +127,11 @@ type NewTopic struct {
 // receiver. The link never uses its bytes again, and its Records only after [Member.Recycle].
 type Batch struct {
 	Partition Partition
-	Records   []plan.Raw // in the order of offsets, not empty
-	Next      int64      // the offset behind them: markers of transactions and compaction leave gaps
-	End       int64      // of what could be read of the partition at the time of the fetch
-	Bytes     int64      // about the memory of Records
+	Records   []plan.Raw    // in the order of offsets, not empty
+	More      *batch.Unread // the records behind them, if MemberConfig.Piece is set; nil: none
+	Next      int64         // the offset behind all: markers of transactions and compaction leave gaps
+	End       int64         // of what could be read of the partition at the time of the fetch
+	Bytes     int64         // about the memory of Records and More
 }
 
 // MemberConfig is how a process takes part in its group.
@@ -146,6 +148,8 @@ type MemberConfig struct {
 	// PartitionMemory what is in it of one partition: less is asked for where batches grow
 	// when they are decoded. At least a batch comes, whatever it takes. 0: no bound.
 	FetchMemory, PartitionMemory int64
+	// Piece is how many records of a [Batch] may be all that is decoded, and how many its More gives at a time. 0: all are decoded.
+	Piece int
 
 	// Begin says where new partitions are read from. It is called after Assigned, before
 	// anything of them is fetched; its context ends when they are taken away. Partitions that
@@ -260,6 +264,14 @@ type PacedLane interface {
 	// Full reports whether the lane has as much as it can send soon. If so, wake gets a signal when that may have
 	// changed. It is advice: Append does not wait for it, because a commit may need more records in order to end.
 	Full(wake chan struct{}) bool
+}
+
+// A BurstLane is a [Lane] that takes many records in a row at a lower cost.
+type BurstLane interface {
+	// BeginBurst lets the lane hold back what is appended until EndBurst, even if it is due. Only Append is called between them.
+	BeginBurst()
+	// EndBurst ends a burst, if there is one.
+	EndBurst()
 }
 
 // A Reader reads one partition to an end. It belongs to one goroutine.

@@ -5,17 +5,18 @@ package batch
 import (
 	"bytes"
 	"encoding/binary"
-	"hash/crc32"
 	"math/bits"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/crc"
 	"github.com/millrace/millrace/internal/plan"
 )
 
 // A Builder makes one batch after another, in the same memory. The zero value is ready.
 type Builder struct {
 	buf     []byte // the head, to be filled in, and records
+	headers []byte // of the last record that had some
 	first   int64  // timestamp
 	latest  int64  // timestamp
 	records int32
@@ -28,40 +29,84 @@ func (b *Builder) Records() int32 { return b.records }
 func (b *Builder) Len() int { return len(b.buf) }
 
 // Cap is the memory that it holds, in bytes.
-func (b *Builder) Cap() int { return cap(b.buf) }
+func (b *Builder) Cap() int { return cap(b.buf) + cap(b.headers) }
 
 // Reset empties it.
 func (b *Builder) Reset() { b.buf, b.records = b.buf[:0], 0 }
 
 // Add encodes a record. Nil is a null. Nothing of what is given is kept.
 func (b *Builder) Add(key, value []byte, timestamp int64, headers []plan.Header) {
+	if len(headers) == 0 {
+		b.AddEncoded(key, value, timestamp, noHeaders)
+		return
+	}
+	b.headers = AppendHeaders(b.headers[:0], headers...)
+	b.AddEncoded(key, value, timestamp, b.headers)
+}
+
+var noHeaders = AppendHeaders(nil)
+
+// AppendHeaders appends the headers of a record as they stand in a batch.
+func AppendHeaders(dst []byte, headers ...plan.Header) []byte {
+	dst = binary.AppendVarint(dst, int64(len(headers)))
+	for _, h := range headers {
+		dst = append(binary.AppendVarint(dst, int64(len(h.Key))), h.Key...)
+		dst = append(binary.AppendUvarint(dst, uint64(sizeOf(h.Value))), h.Value...)
+	}
+	return dst
+}
+
+// AddEncoded is Add with headers from [AppendHeaders].
+func (b *Builder) AddEncoded(key, value []byte, timestamp int64, headers []byte) {
+	// In the usual record no number has more than four bytes. Each is written as four, and the rest is overwritten.
+	const most = 1 << 26
+	at, size, delta := len(b.buf), len(key)+len(value)+len(headers), zigzag(timestamp-b.first)
+	if b.records == 0 || uint64(size)|delta|uint64(b.records) >= most || size+framing > cap(b.buf)-at {
+		b.addAny(key, value, timestamp, headers)
+		return
+	}
+	time, n1 := spread(uint32(delta))
+	offset, n2 := spread(uint32(b.records) << 1)
+	keySize, n3 := spread(sizeOf(key))
+	valueSize, n4 := spread(sizeOf(value))
+	length, n := spread(uint32(1+n1+n2+n3+n4+size) << 1)
+	buf, le := b.buf[at:at+size+framing], binary.LittleEndian
+	le.PutUint64(buf, uint64(length)) // and the attributes
+	n++
+	le.PutUint32(buf[n:], time)
+	le.PutUint32(buf[n+n1:], offset)
+	le.PutUint32(buf[n+n1+n2:], keySize)
+	n += n1 + n2 + n3
+	n += copy(buf[n:], key)
+	le.PutUint32(buf[n:], valueSize)
+	n += n4 + copy(buf[n+n4:], value)
+	if buf[n] = headers[0]; len(headers) > 1 {
+		copy(buf[n:], headers)
+	}
+	b.buf, b.latest = b.buf[:at+n+len(headers)], max(b.latest, timestamp)
+	b.records++
+}
+
+// framing is the most bytes of a record's lengths, attributes and deltas.
+const framing = 4*binary.MaxVarintLen32 + 1 + binary.MaxVarintLen64
+
+// addAny is AddEncoded for any record.
+func (b *Builder) addAny(key, value []byte, timestamp int64, headers []byte) {
 	if b.records == 0 {
 		b.first, b.latest = timestamp, timestamp
 		b.buf = append(b.buf[:0], make([]byte, headBytes)...)
 	}
-	b.latest = max(b.latest, timestamp)
-	delta := timestamp - b.first
-	n := 1 + varintLen(delta) + varintLen(int64(b.records)) + bytesLen(key) + bytesLen(value) + varintLen(int64(len(headers)))
-	for i := range headers {
-		n += varintLen(int64(len(headers[i].Key))) + len(headers[i].Key) + bytesLen(headers[i].Value)
-	}
-	at := len(b.buf)
-	end := at + varintLen(int64(n)) + n
-	if end > cap(b.buf) { // append would grow a large batch by a quarter, and copy it five times over
+	size := len(key) + len(value) + len(headers)
+	if end := len(b.buf) + size + framing; end > cap(b.buf) { // append would grow a large batch by a quarter, and copy it five times over
 		b.buf = append(make([]byte, 0, max(end, min(2*cap(b.buf), end+mostGrowth))), b.buf...)
 	}
-	buf := b.buf[:end]
-	at = putVarint(buf, at, int64(n))
-	buf[at] = 0 // attributes
-	at = putVarint(buf, at+1, delta)
-	at = putVarint(buf, at, int64(b.records))
-	at = putBytes(buf, putBytes(buf, at, key), value)
-	at = putVarint(buf, at, int64(len(headers)))
-	for i := range headers {
-		at = putVarint(buf, at, int64(len(headers[i].Key)))
-		at = putBytes(buf, at+copy(buf[at:], headers[i].Key), headers[i].Value)
-	}
-	b.buf = buf
+	delta, offset := zigzag(timestamp-b.first), uint64(b.records)<<1
+	keySize, valueSize := uint64(sizeOf(key)), uint64(sizeOf(value))
+	buf := binary.AppendVarint(b.buf, int64(1+uvarintLen(delta)+uvarintLen(offset)+uvarintLen(keySize)+uvarintLen(valueSize)+size))
+	buf = binary.AppendUvarint(binary.AppendUvarint(append(buf, 0), delta), offset) // 0: the attributes
+	buf = append(binary.AppendUvarint(buf, keySize), key...)
+	buf = append(binary.AppendUvarint(buf, valueSize), value...)
+	b.buf, b.latest = append(buf, headers...), max(b.latest, timestamp)
 	b.records++
 }
 
@@ -110,35 +155,31 @@ func (b *Builder) Finish(p Producer, sequence int32, comp kgo.Compressor, s *Scr
 	binary.BigEndian.PutUint16(h[51:], uint16(p.Epoch))
 	binary.BigEndian.PutUint32(h[53:], uint32(sequence))
 	binary.BigEndian.PutUint32(h[57:], uint32(b.records))
-	binary.BigEndian.PutUint32(h[17:], crc32.Checksum(h[21:], castagnoli))
+	binary.BigEndian.PutUint32(h[17:], crc.Sum(h[summedAt:]))
 	return h
 }
 
-func varintLen(v int64) int { return (bits.Len64(uint64(v<<1^v>>63)|1) + 6) / 7 }
+func zigzag(v int64) uint64 { return uint64(v<<1 ^ v>>63) }
 
-func bytesLen(b []byte) int {
+// sizeOf returns the length of b, which is -1 for nil, in zigzag form.
+func sizeOf(b []byte) uint32 {
 	if b == nil {
 		return 1
 	}
-	return varintLen(int64(len(b))) + len(b)
+	return uint32(len(b)) << 1
 }
 
-// putVarint writes v at buf[at], and returns the position after it.
-func putVarint(buf []byte, at int, v int64) int {
-	u := uint64(v<<1 ^ v>>63)
-	for ; u >= 0x80; u, at = u>>7, at+1 {
-		buf[at] = byte(u) | 0x80
+// spread returns the n bytes of the varint of u, which is below 1<<28, the first one lowest.
+func spread(u uint32) (varint uint32, n int) {
+	switch {
+	case u < 1<<7:
+		return u, 1
+	case u < 1<<14:
+		return u + u&^0x7f + 0x80, 2
+	case u < 1<<21:
+		return u + u&^0x7f + u&^0x3fff<<1 + 0x8080, 3
 	}
-	buf[at] = byte(u)
-	return at + 1
+	return u + u&^0x7f + u&^0x3fff<<1 + u&^0x1fffff<<2 + 0x808080, 4
 }
 
-// putBytes writes b behind its length, which is -1 for nil.
-func putBytes(buf []byte, at int, b []byte) int {
-	n := int64(len(b))
-	if b == nil {
-		n = -1
-	}
-	at = putVarint(buf, at, n)
-	return at + copy(buf[at:], b)
-}
+func uvarintLen(u uint64) int { return (bits.Len64(u|1) + 6) / 7 }

@@ -10,12 +10,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/crc"
 	"github.com/millrace/millrace/internal/plan"
 )
 
@@ -30,6 +31,8 @@ const (
 	// lengthAfter is where what the length counts begins.
 	lengthAfter = 12
 	magicAt     = 16
+	// summedAt is where what the checksum covers begins.
+	summedAt = 21
 )
 
 const (
@@ -44,8 +47,6 @@ const (
 // RecordCost is the memory of a record besides its bytes.
 const RecordCost = 96
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 var (
 	// ErrFormat says that a batch is of an older format, which brokers before 4.0 may
 	// still have on their disks.
@@ -57,9 +58,10 @@ var (
 // A Fetched is what Decode made of the bytes of a fetch.
 type Fetched struct {
 	Records []plan.Raw // in the order of offsets
+	More    *Unread    // the records behind them, of [Begin]; nil: none
 	Next    int64      // the offset after the last batch, or where it began
 	Epoch   int32      // leader epoch of the last batch, -1 if there is none
-	Bytes   int64      // about the memory of Records
+	Bytes   int64      // about the memory of Records and More
 	// Stored is how many bytes there were of the batches, Memory what they took when decoded.
 	Stored, Memory int
 }
@@ -69,7 +71,22 @@ type Fetched struct {
 // incomplete batch at the end. The records' bytes are those of src, unless they were
 // compressed. After an error, [ErrCorrupt] or [ErrFormat], what came before it is good.
 func Decode(src []byte, from int64, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction, decomp kgo.Decompressor) (Fetched, error) {
-	f := Fetched{Next: from, Epoch: -1}
+	return Begin(src, from, aborted, decomp, 0)
+}
+
+// Begin is [Decode] that decodes only the first piece records, or all if piece is 0. It verifies all batches.
+func Begin(src []byte, from int64, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction, decomp kgo.Decompressor, piece int) (Fetched, error) {
+	piece = cmp.Or(piece, math.MaxInt)
+	return decode(room(min(count(src), piece)), src, from, aborted, decomp, piece)
+}
+
+// DecodeInto is [Decode] for batches of which none was aborted. It appends to dst, whose room must be cleared.
+func DecodeInto(dst []plan.Raw, src []byte, from int64, decomp kgo.Decompressor) (Fetched, error) {
+	return decode(slices.Grow(dst, count(src)), src, from, nil, decomp, math.MaxInt)
+}
+
+func decode(dst []plan.Raw, src []byte, from int64, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction, decomp kgo.Decompressor, piece int) (Fetched, error) {
+	f := Fetched{Records: dst, Next: from, Epoch: -1}
 	var open aborts
 	if len(aborted) > 0 {
 		open.left = slices.Clone(aborted)
@@ -77,7 +94,6 @@ func Decode(src []byte, from int64, aborted []kmsg.FetchResponseTopicPartitionAb
 			return cmp.Compare(a.FirstOffset, b.FirstOffset)
 		})
 	}
-	f.Records = room(count(src))
 	for len(src) > lengthAfter {
 		n := lengthAfter + int64(int32(binary.BigEndian.Uint32(src[8:])))
 		if n > int64(len(src)) {
@@ -90,8 +106,11 @@ func Decode(src []byte, from int64, aborted []kmsg.FetchResponseTopicPartitionAb
 			return f, fmt.Errorf("%w at offset %d: it is %d bytes long", ErrCorrupt, f.Next, n)
 		}
 		h := head(src[:headBytes:headBytes])
-		if err := f.add(h, src[headBytes:n:n], from, &open, decomp); err != nil {
-			return f, fmt.Errorf("%w at offset %d: %w", ErrCorrupt, h.base(), err)
+		if h.sum() != crc.Sum(src[summedAt:n]) {
+			return f, corruptAt(h.base(), errors.New("its checksum is wrong"))
+		}
+		if err := f.add(h, src[headBytes:n:n], from, &open, decomp, piece); err != nil {
+			return f, corruptAt(h.base(), err)
 		}
 		src = src[n:]
 	}
@@ -135,94 +154,63 @@ func (h head) latestTime() int64 { return int64(binary.BigEndian.Uint64(h[35:]))
 func (h head) producer() int64   { return int64(binary.BigEndian.Uint64(h[43:])) }
 func (h head) records() uint32   { return binary.BigEndian.Uint32(h[57:]) }
 
-// add takes a batch.
-func (f *Fetched) add(h head, body []byte, from int64, open *aborts, decomp kgo.Decompressor) error {
-	if sum := crc32.Update(crc32.Checksum(h[21:], castagnoli), castagnoli, body); sum != h.sum() {
-		return errors.New("its checksum is wrong")
-	}
+// add takes a batch, and decodes its records until there are piece of them.
+func (f *Fetched) add(h head, body []byte, from int64, open *aborts, decomp kgo.Decompressor, piece int) (err error) {
 	after := h.after()
 	if after <= h.base() {
 		return errors.New("its offsets go backwards")
 	}
-	stored := headBytes + len(body)
 	skip := open.hides(h, body) // looks at markers as well
 	if after <= from {
 		return nil // a compacted log may begin a fetch before what was asked for
 	}
 	if !skip {
+		r := run{head: h, body: body, left: h.records(), from: max(from, f.Next)}
 		if codec := h.attributes() & attrCodec; codec != 0 {
-			var err error
-			if body, err = decomp.Decompress(body, kgo.CompressionCodecType(codec)); err != nil {
+			if r.body, err = decomp.Decompress(body, kgo.CompressionCodecType(codec)); err != nil {
 				return fmt.Errorf("decompress it: %w", err)
 			}
-			f.Records = slices.Grow(f.Records, int(min(int64(h.records()), int64(len(body)/leastRecord))))
+			f.Records = slices.Grow(f.Records, min(r.most(), piece-len(f.Records)))
 		}
-		before := len(f.Records)
-		size, err := f.records(h, body, max(from, f.Next))
-		if err != nil {
-			f.Records = f.Records[:before]
+		if err := f.take(r, piece); err != nil {
 			return err
 		}
-		f.Bytes += RecordCost*int64(len(f.Records)-before) + int64(size)
-		f.Stored += stored
-		f.Memory += len(body) + RecordCost*(len(f.Records)-before)
+		f.Stored += headBytes + len(body)
 	}
 	f.Next, f.Epoch = max(f.Next, after), h.epoch()
 	return nil
 }
 
-// records adds those of a batch, and returns the bytes of their keys, values and headers.
-func (f *Fetched) records(h head, src []byte, from int64) (bytes int, _ error) {
-	base, epoch, first := h.base(), h.epoch(), h.firstTime()
-	logTime := h.attributes()&attrLogTime != 0
-	for range h.records() {
-		if n := len(f.Records); n < cap(f.Records) && !logTime {
-			raw := &f.Records[:n+1][n]
-			if size := plain(raw, src); size > 0 && base+raw.Offset >= from {
-				raw.Timestamp, raw.Offset, raw.Epoch = first+raw.Timestamp, base+raw.Offset, epoch
-				f.Records, src = f.Records[:n+1], src[size:]
-				bytes += len(raw.Key) + len(raw.Value)
-				continue
-			}
-		}
-		r := reader{src: src}
-		length := r.varint()
-		if r.failed || length < 0 || length > int64(len(r.src)) {
-			return 0, errShort
-		}
-		src = r.src[length:]
-		r.src = r.src[:length]
-		r.skip(1) // attributes, of which there are none
-		raw := plan.Raw{Timestamp: first + r.varint(), Offset: base + r.varint(), Epoch: epoch}
-		if logTime {
-			raw.Timestamp = h.latestTime()
-		}
-		raw.Key, raw.Value = r.bytes(), r.bytes()
-		n := r.varint()
-		if n < 0 || n > int64(len(r.src)/leastHeader) {
-			return 0, errShort
-		}
-		if n > 0 {
-			raw.Headers = make([]plan.Header, n)
-			for i := range raw.Headers {
-				raw.Headers[i].Key, raw.Headers[i].Value = string(r.bytes()), r.bytes()
-			}
-		}
-		if r.failed {
-			return 0, errShort
-		}
-		if raw.Offset >= from {
-			f.Records = append(f.Records, raw)
-			bytes += len(raw.Key) + len(raw.Value)
-			for _, h := range raw.Headers {
-				bytes += len(h.Key) + len(h.Value)
-			}
-		}
+// take decodes records of a run until there are piece of them, and leaves the others to More.
+func (f *Fetched) take(r run, piece int) error {
+	size := len(r.body)
+	records, err := r.read(f.Records, piece)
+	if err != nil {
+		return err
 	}
-	return bytes, nil
+	added := records[len(f.Records):]
+	for i := range added {
+		f.Bytes += memoryOf(&added[i])
+	}
+	f.Records, f.Memory = records, f.Memory+size+RecordCost*len(added)
+	if r.left > 0 {
+		if f.More == nil {
+			f.More = &Unread{piece: piece}
+		}
+		f.More.runs, f.More.records = append(f.More.runs, r), f.More.records+r.most()
+		f.Bytes += int64(len(r.body))
+	}
+	return nil
 }
 
-var errShort = errors.New("it is shorter than it says")
+// memoryOf returns about the memory of a decoded record.
+func memoryOf(r *plan.Raw) int64 {
+	n := RecordCost + len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += len(h.Key) + len(h.Value)
+	}
+	return int64(n)
+}
 
 // aborts are transactions that were aborted, while their batches go by in the order of
 // offsets.

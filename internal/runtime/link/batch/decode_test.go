@@ -27,7 +27,7 @@ type aborted = kmsg.FetchResponseTopicPartitionAbortedTransaction
 // sealed gives a batch its length and checksum.
 func sealed(b []byte) []byte {
 	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-lengthAfter))
-	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], castagnoli))
+	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
 	return b
 }
 
@@ -179,6 +179,22 @@ func TestDecodeAgreesWithTheClient(t *testing.T) {
 		if len(want)+len(got.Records) > 0 && !reflect.DeepEqual(want, got.Records) { // which is much faster
 			t.Fatalf("SEED=%d: records (-client +decoded):\n%s", seed, cmp.Diff(want, got.Records))
 		}
+		piece := 1 + l.rng.IntN(30)
+		first, err := Begin(rp.RecordBatches, from, hits, decomp, piece)
+		if err != nil || first.Next != got.Next || len(first.Records) != min(piece, len(want)) {
+			t.Fatalf("SEED=%d: the first piece of %d has %d records, next offset %d, %v", seed, piece, len(first.Records), first.Next, err)
+		}
+		all := first.Records
+		for !first.More.Empty() {
+			more, err := first.More.Next()
+			if err != nil || len(more) > piece {
+				t.Fatalf("SEED=%d: a piece of %d has %d records, %v", seed, piece, len(more), err)
+			}
+			all = append(all, more...)
+		}
+		if len(want)+len(all) > 0 && !reflect.DeepEqual(want, all) {
+			t.Fatalf("SEED=%d: records (-client +in pieces):\n%s", seed, cmp.Diff(want, all))
+		}
 	}
 }
 
@@ -277,13 +293,15 @@ func FuzzDecode(f *testing.F) {
 	decomp := uncompressed{}
 	f.Fuzz(func(t *testing.T, src []byte, from int64) {
 		if len(src) > headBytes { // else hardly any gets over the checksum
-			var got Fetched
-			_, _ = got.records(head(src[:headBytes]), src[headBytes:], from)
-			if quick := (plan.Raw{}); plain(&quick, src[headBytes:]) > 0 {
-				var slow Fetched // without room for a record, it does not call plain
-				if _, err := slow.records(headOf(1), src[headBytes:], math.MinInt64); err != nil || !reflect.DeepEqual(slow.Records[0], quick) {
-					t.Errorf("plain reads %v, the reader %v, %v", quick, slow.Records, err)
+			quick := run{head: head(src[:headBytes]), body: src[headBytes:], left: 8, from: math.MinInt64}
+			slow, lazy := quick, Unread{runs: []run{quick}, records: quick.most(), piece: 3}
+			for _, got := range quick.readPlain(make([]plan.Raw, 0, 8), 8) {
+				if want, err := slow.readAny(); err != nil || !reflect.DeepEqual(want, got) {
+					t.Errorf("readPlain reads %v, readAny %v, %v", got, want, err)
 				}
+			}
+			for !lazy.Empty() {
+				_, _ = lazy.Next()
 			}
 			_ = marker(src[headBytes:])
 			_, _ = Decode(sealed(bytes.Clone(src)), from, []aborted{{ProducerID: 1, FirstOffset: from}}, decomp)

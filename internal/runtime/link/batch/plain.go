@@ -3,52 +3,63 @@
 package batch
 
 import (
+	"encoding/binary"
+
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// plain reads the usual record without a call: one without headers whose numbers have at most four bytes. Timestamp and
-// offset are set to their deltas. It returns the size of the record, 0 for any other.
-func plain(raw *plan.Raw, src []byte) int {
-	if len(src) < 4*4+1 {
-		return 0
+// readPlain is read for the usual records, without a call: those without headers whose numbers have at most four
+// bytes. It stops at any other, near the end of the batch, and when dst is full. The room of dst must have no headers.
+func (r *run) readPlain(dst []plan.Raw, limit int) []plan.Raw {
+	if r.head.attributes()&attrLogTime != 0 {
+		return dst
 	}
-	length, at := short(src)
-	end := at + length
-	if length < 0 || end > len(src)-4*4-1 { // no look below can go beyond src
-		return 0
+	const front = 4*5 + 1 // the most bytes that are looked at before a key
+	base, epoch, first := r.head.base(), r.head.epoch(), r.head.firstTime()
+	room := dst[len(dst):min(cap(dst), limit)]
+	room = room[:min(int64(len(room)), int64(r.left))]
+	src, n := r.body, 0
+	for ; n < len(room) && len(src) >= front; n++ {
+		length, at := short(src, 0)
+		end := at + length
+		if length < 0 || end > len(src)-front { // no look below can go beyond src
+			break
+		}
+		time, a := short(src, at+1)
+		offset, b := short(src, at+1+a)
+		size, c := short(src, at+1+a+b)
+		keyAt := at + 1 + a + b + c
+		keyEnd := keyAt + max(size, 0)
+		if max(at, a, b, c) > 4 || keyEnd >= end || base+int64(offset) < r.from {
+			break
+		}
+		valueSize, d := short(src, keyEnd)
+		if d > 4 || keyEnd+d+max(valueSize, 0) != end-1 || src[end-1] != 0 {
+			break
+		}
+		raw := &room[n]
+		raw.Key, raw.Value = nullable(src, keyAt, size), nullable(src, keyEnd+d, valueSize)
+		raw.Timestamp, raw.Offset, raw.Epoch = first+int64(time), base+int64(offset), epoch
+		src = src[end:]
 	}
-	at++ // attributes
-	time, a := short(src[at:])
-	offset, b := short(src[at+a:])
-	size, c := short(src[at+a+b:])
-	if at == 1 || a == 0 || b == 0 || c == 0 {
-		return 0
-	}
-	at += a + b + c
-	raw.Timestamp, raw.Offset, raw.Key, raw.Value = int64(time), int64(offset), nil, nil
-	if at+max(size, 0) >= end {
-		return 0
-	}
-	if size >= 0 {
-		raw.Key = src[at : at+size : at+size]
-		at += size
-	}
-	size, c = short(src[at:])
-	if at += c; c == 0 || at+max(size, 0) != end-1 || src[end-1] != 0 {
-		return 0
-	}
-	if size >= 0 {
-		raw.Value = src[at : end-1 : end-1]
-	}
-	return end
+	r.body, r.left = src, r.left-uint32(n)
+	return dst[:len(dst)+n]
 }
 
-// short reads a varint from the first four bytes of b. n is 0 if it is longer.
-func short(b []byte) (v, n int) {
-	for i, c := range b[:4] {
-		if v |= int(c&0x7f) << (7 * uint(i) & 31); c < 0x80 {
-			return v>>1 ^ -(v & 1), i + 1
-		}
+// nullable returns size bytes from b[at] on, nil if size is negative.
+func nullable(b []byte, at, size int) []byte {
+	if size < 0 {
+		return nil
 	}
-	return 0, 0
+	return b[at : at+size : at+size]
+}
+
+// short reads a varint from the four bytes at b[at]. n is 5 if it is longer.
+func short(b []byte, at int) (v, n int) {
+	x := binary.LittleEndian.Uint32(b[at:])
+	for v, n = int(x&0x7f), 1; x&0x80 != 0; n++ {
+		x >>= 8
+		v |= int(x&0x7f) << (7 * uint(n) & 31)
+	}
+	return v>>1 ^ -(v & 1), n
 }

@@ -3,6 +3,7 @@
 package batch
 
 import (
+	"bytes"
 	"encoding/binary"
 	"reflect"
 	"testing"
@@ -23,9 +24,20 @@ func TestRecordsOfAllSizesAreReadAsTheyWereWritten(t *testing.T) {
 			}
 		}
 	}
-	f := Fetched{Records: make([]plan.Raw, 0, len(want))}
-	if _, err := f.records(headOf(len(want)), b.buf[headBytes:], 3); err != nil || !reflect.DeepEqual(f.Records, want[3:]) {
-		t.Errorf("%d records are read, not the %d from offset 3: %v", len(f.Records), len(want)-3, err)
+	r := run{head: headOf(len(want)), body: b.buf[headBytes:], left: uint32(len(want)), from: 3}
+	if got, err := r.read(make([]plan.Raw, 0, len(want)), len(want)); err != nil || !reflect.DeepEqual(got, want[3:]) {
+		t.Errorf("%d records are read, not the %d from offset 3: %v", len(got), len(want)-3, err)
+	}
+}
+
+func TestShortVarintsAreWrittenAsByTheStandardLibrary(t *testing.T) {
+	for edge := uint32(1); edge < 1<<28; edge <<= 1 {
+		for _, u := range []uint32{edge - 1, edge, edge | edge>>1 | 0x55, 2*edge - 1} {
+			varint, n := spread(u)
+			if got, want := binary.LittleEndian.AppendUint32(nil, varint)[:n], binary.AppendUvarint(nil, uint64(u)); !bytes.Equal(got, want) {
+				t.Errorf("%d is written as %x, want %x", u, got, want)
+			}
+		}
 	}
 }
 
@@ -67,10 +79,10 @@ func BenchmarkRecords(b *testing.B) {
 	for i := range int64(n) {
 		batch.Add(make([]byte, 8), make([]byte, 100), i/3, nil)
 	}
-	h, f := headOf(n), Fetched{Records: make([]plan.Raw, 0, n)}
+	h, room := headOf(n), make([]plan.Raw, 0, n)
 	for b.Loop() {
-		f.Records = f.Records[:0]
-		if _, err := f.records(h, batch.buf[headBytes:], 0); err != nil {
+		r := run{head: h, body: batch.buf[headBytes:], left: n}
+		if _, err := r.read(room, n); err != nil {
 			b.Fatal(err)
 		}
 	}

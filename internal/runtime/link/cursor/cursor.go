@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/runtime/link/batch"
 )
 
 // A cursor is the position at which one partition is fetched.
@@ -51,10 +52,11 @@ type cursor struct {
 // A Batch is the records of one partition that one fetch returned.
 type Batch struct {
 	Partition assign.Partition
-	Records   []plan.Raw // in the order of offsets, not empty
-	Next      int64      // the offset behind them: markers of transactions and compaction leave gaps
-	End       int64      // of what could be read of the partition at the time of the fetch
-	Bytes     int64      // about the memory of Records
+	Records   []plan.Raw    // in the order of offsets, not empty
+	More      *batch.Unread // the records behind them; nil: none
+	Next      int64         // the offset behind all: markers of transactions and compaction leave gaps
+	End       int64         // of what could be read of the partition at the time of the fetch
+	Bytes     int64         // about the memory of Records and More
 }
 
 // ahead is a batch that was fetched and not taken yet.

@@ -6,6 +6,8 @@
 //	Queue -> (HasRoom, Begin -> Add) for each record
 //	Take -> a request to a broker -> for each batch of it Remove, Retry or Replace -> Returned
 //
+// Between Lend and Reclaim, records are added without a lock (loan.go). SealAll, Cut and Amend may not be called then.
+//
 // A lane of transactions calls Cut at the end of each one. What is appended from then on waits until Release, when
 // the cluster has committed the one before.
 package outbox
@@ -41,6 +43,7 @@ type Outbox struct {
 	linger   time.Duration
 	queues   map[assign.Partition]*PartitionQueue
 	active   []*PartitionQueue // that have a batch to be sent, and none under way
+	lent     []*PartitionQueue // that are on loan
 	requests map[int32]int     // under way, by broker
 	free     []*Batch          // to be filled again
 	freeSize int               // memory of free, in bytes
@@ -57,6 +60,10 @@ type PartitionQueue struct {
 	underWay  bool     // the first of sealed is
 	active    bool     // in Outbox.active
 	sequence  int32    // of the next batch's first record
+
+	onLoan  bool // open is lent
+	overdue bool // and Take would have sent it
+	loan    loan // belongs to the goroutine that appends
 }
 
 // A Request is batches that one broker leads, one of each partition at most.
@@ -130,7 +137,7 @@ func (o *Outbox) activate(q *PartitionQueue) {
 func (q *PartitionQueue) seal() {
 	if q.open != nil {
 		q.sealed = append(q.sealed, q.open)
-		q.open = nil
+		q.open, q.overdue = nil, false
 	}
 }
 
@@ -171,6 +178,10 @@ func (o *Outbox) Take(now time.Time, leader func(assign.Partition) int32) (out [
 			if next.IsZero() || at.Before(next) {
 				next = at
 			}
+			continue
+		}
+		if q.onLoan && len(q.sealed) == 0 {
+			left, q.overdue = append(left, q), true
 			continue
 		}
 		if !o.send(&out, q, leader(q.partition)) {
@@ -264,11 +275,13 @@ func (o *Outbox) Replace(old *Batch, records [][]Record) {
 	q.sequence = old.sequence
 }
 
-// Drop takes out all batches that are not under way.
+// Drop takes out all batches that are not under way or lent.
 func (o *Outbox) Drop() []*Batch {
 	var gone []*Batch
 	for _, q := range o.queues {
-		q.seal()
+		if !q.onLoan {
+			q.seal()
+		}
 		keep := 0
 		if q.underWay {
 			keep = 1

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package link_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/runtime/link"
+)
+
+// The budget is smaller than a burst, batches are due at once, and two destinations share each partition.
+func TestBurstsKeepTheOrderOfEachPartition(t *testing.T) {
+	const parts, records = 3, 30_000
+	cfg := bundled(t)
+	cfg.MaxInFlight, cfg.Linger, cfg.Extra = 128<<10, link.NoLinger, []kgo.Opt{kgo.ProducerBatchMaxBytes(8000)}
+	k := open(t, cfg)
+	id := create(t, k, "bursts", parts, nil).ID
+	l, rng := k.Lane(), rand.New(rand.NewPCG(1, 2))
+	byKey, fixed := link.NewDest("bursts", link.AnyPartition), []*link.Dest{}
+	for num := range int32(parts) {
+		fixed = append(fixed, link.NewDest("bursts", num))
+	}
+	var want [parts][]string
+	var last [parts]int64 // offset of the fixed destination's last record
+	for i := 0; i < records; {
+		l.(link.BurstLane).BeginBurst()
+		for end := i + rng.IntN(2000); i < end; i++ {
+			key, d := fmt.Append(nil, rng.IntN(50)), byKey
+			num := link.PartitionFor(key, parts)
+			if rng.IntN(4) == 0 {
+				d, last[num] = fixed[num], int64(len(want[num]))
+			}
+			want[num] = append(want[num], fmt.Sprint(i))
+			if err := l.Append(d, key, fmt.Append(nil, i), int64(i), nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		l.(link.BurstLane).EndBurst()
+	}
+	if err := barrier(t, l); err != nil {
+		t.Fatal(err)
+	}
+	for num, values := range want {
+		got, _ := read(t, k.Read(link.Partition{Topic: "bursts", Num: int32(num)}, id, 0, int64(len(values))))
+		if len(got) != len(values) || fixed[num].Last() != last[num] {
+			t.Fatalf("partition %d has %d records and acknowledged %d, want %d and %d", num, len(got), fixed[num].Last(), len(values), last[num])
+		}
+		for i, r := range got {
+			if string(r.Value) != values[i] {
+				t.Fatalf("partition %d has %s at offset %d, want %s", num, r.Value, i, values[i])
+			}
+		}
+	}
+}
+
+func TestALaneThatIsClosedInABurstReturnsItsBudget(t *testing.T) {
+	cfg := bundled(t)
+	cfg.MaxInFlight, cfg.Linger = 128<<10, time.Minute
+	k := open(t, cfg)
+	create(t, k, "closed", 1, nil)
+	for range 5 { // each would keep a part of the budget
+		l, d := k.Lane(), link.NewDest("closed", 0)
+		l.(link.BurstLane).BeginBurst()
+		giveUp := time.AfterFunc(time.Minute, l.Close)
+		for range 3 {
+			if err := l.Append(d, nil, make([]byte, 15_000), 1, nil); err != nil {
+				t.Fatalf("the budget is used up: %v", err)
+			}
+		}
+		giveUp.Stop()
+		l.Close()
+		l.(link.BurstLane).EndBurst()
+		if err := barrier(t, l); err == nil {
+			t.Fatal("a closed lane has acknowledged its records")
+		}
+	}
+}
