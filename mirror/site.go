@@ -4,9 +4,11 @@ package mirror
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
@@ -17,6 +19,7 @@ import (
 
 	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/socket"
 )
 
 // patience is how long a request is tried again before the session ends.
@@ -37,11 +40,29 @@ func openSite(c Cluster, more ...kgo.Opt) (*site, error) {
 	if seeds := access.Addresses(c.Brokers); len(seeds) > 0 {
 		opts = append(opts, kgo.SeedBrokers(seeds...))
 	}
-	client, err := kgo.NewClient(slices.Concat(opts, c.ClientOptions, more)...)
+	client, err := openClient(slices.Concat(opts, c.ClientOptions, more))
 	if err != nil {
 		return nil, fmt.Errorf("cluster %s: %w", c.Alias, err)
 	}
 	return &site{c.Alias, client, kadm.NewClient(client)}, nil
+}
+
+// openClient opens a client whose connections without TLS are those of package socket.
+func openClient(opts []kgo.Opt) (*kgo.Client, error) {
+	given, err := kgo.NewClient(opts...) // it tells the dialer that the options amount to
+	if err != nil {
+		return nil, err
+	}
+	secure, _ := given.OptValue(kgo.DialTLSConfig).(*tls.Config)
+	dial, ok := given.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
+	if secure != nil || !ok {
+		return given, nil
+	}
+	given.Close()
+	return kgo.NewClient(append(opts, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		return socket.Quick(conn), err
+	}))...)
 }
 
 // A layout is a cluster's answer about its brokers and topics.

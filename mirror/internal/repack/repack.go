@@ -31,8 +31,8 @@ const (
 
 	// mergedBytes bounds a batch that is written here, before compression.
 	mergedBytes = 1 << 20
-	// recordFraming and headerFraming are at least what the format adds to a record and to a header.
-	recordFraming, headerFraming = 40, 10
+	// recordFraming is at least what the format adds to a record.
+	recordFraming = 40
 )
 
 // Rules say how batches are made.
@@ -72,27 +72,17 @@ type Fetched struct {
 	Epoch   int32 // the leader epoch of the offset before Next, -1 if there was no batch
 }
 
-var (
-	builders     = sync.Pool{New: func() any { return new(batch.Builder) }}
-	scratches    = sync.Pool{New: func() any { return new(batch.Scratch) }}
-	decompressor = kgo.DefaultDecompressor()
-	// compressors are made at their first use: that of lz4 takes 8 MiB.
-	compressors = [...]func() kgo.Compressor{
-		lazy(kgo.NoCompression()), lazy(kgo.GzipCompression()), lazy(kgo.SnappyCompression()), lazy(kgo.Lz4Compression()), lazy(kgo.ZstdCompression()),
-	}
-)
-
-func lazy(codec kgo.CompressionCodec) func() kgo.Compressor {
-	return sync.OnceValue(func() kgo.Compressor {
-		c, _ := kgo.DefaultCompressor(codec) // nil for no compression; it fails only for an unknown codec
-		return c
-	})
-}
+var builders = sync.Pool{New: func() any { return new(batch.Builder) }}
 
 // Cut returns the committed records of an answer from an offset on. Batches may point into the answer. What precedes
 // a corrupt batch is returned without an error, which comes with the next fetch.
 func Cut(answer *kmsg.FetchResponseTopicPartition, from int64, rules Rules) (Fetched, error) {
-	c := cutter{Rules: rules, out: Fetched{Next: from, Epoch: -1}}
+	c := cutter{Rules: rules, workspace: workspaces.Get().(*workspace), out: Fetched{Next: from, Epoch: -1}}
+	defer workspaces.Put(c.workspace)
+	if c.From != nil {
+		c.via = []plan.Header{{Key: Via, Value: c.From}}
+	}
+	c.bare = batch.AppendHeaders(nil, c.via...)
 	all, err := split(answer)
 	for i := range all {
 		if failed := c.take(&all[i], len(all) > fewBatches); failed != nil {
@@ -112,10 +102,14 @@ func Cut(answer *kmsg.FetchResponseTopicPartition, from int64, rules Rules) (Fet
 
 type cutter struct {
 	Rules
+	*workspace
 	out     Fetched
 	open    Batch // being written, if it has a builder
 	codec   kgo.CompressionCodecType
+	via     []plan.Header // those that each record gets
+	bare    []byte        // via, encoded
 	headers []plan.Header // scratch
+	encoded []byte        // scratch
 }
 
 func (c *cutter) take(s *stored, many bool) error {
@@ -134,8 +128,9 @@ func (c *cutter) take(s *stored, many bool) error {
 		c.flush()
 		c.out.Batches = append(c.out.Batches, Batch{Bytes: s.bytes, Spans: []Span{{s.FirstOffset, s.after() - s.FirstOffset}}, Latest: s.MaxTimestamp})
 	default:
-		got, err := batch.Decode(s.bytes, c.out.Next, nil, decompressor)
+		got, err := batch.DecodeInto(c.records, s.bytes, c.out.Next, c.decompressor)
 		if err != nil {
+			c.records = nil // its room is not cleared
 			return err
 		}
 		if s.codec() != c.codec {
@@ -145,7 +140,8 @@ func (c *cutter) take(s *stored, many bool) error {
 		for i := range got.Records {
 			c.add(&got.Records[i])
 		}
-		batch.Recycle(got.Records)
+		clear(got.Records)
+		c.records = got.Records[:0]
 	}
 	c.out.Next, c.out.Epoch = s.after(), s.PartitionLeaderEpoch
 	return nil
@@ -153,7 +149,7 @@ func (c *cutter) take(s *stored, many bool) error {
 
 // takeOld reads an answer that begins with messages of the formats before Kafka 0.11.
 func (c *cutter) takeOld(answer *kmsg.FetchResponseTopicPartition) error {
-	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: c.out.Next, IsolationLevel: kgo.ReadCommitted()}, answer, decompressor, nil)
+	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: c.out.Next, IsolationLevel: kgo.ReadCommitted()}, answer, kgo.DefaultDecompressor(), nil)
 	for _, r := range got.Records {
 		raw := plan.Raw{Key: r.Key, Value: r.Value, Timestamp: max(r.Timestamp.UnixMilli(), -1), Offset: r.Offset}
 		for _, h := range r.Headers {
@@ -166,18 +162,16 @@ func (c *cutter) takeOld(answer *kmsg.FetchResponseTopicPartition) error {
 }
 
 func (c *cutter) add(r *plan.Raw) {
-	headers := r.Headers
-	if c.From != nil {
-		if slices.ContainsFunc(headers, func(h plan.Header) bool { return h.Key == Via && bytes.Equal(h.Value, c.To) }) {
+	headers := c.bare
+	if len(r.Headers) > 0 {
+		if c.From != nil && slices.ContainsFunc(r.Headers, func(h plan.Header) bool { return h.Key == Via && bytes.Equal(h.Value, c.To) }) {
 			return
 		}
-		c.headers = append(append(c.headers[:0], headers...), plan.Header{Key: Via, Value: c.From})
-		headers = c.headers
+		c.headers = append(append(c.headers[:0], r.Headers...), c.via...)
+		c.encoded = batch.AppendHeaders(c.encoded[:0], c.headers...)
+		headers = c.encoded
 	}
-	size := recordFraming + len(r.Key) + len(r.Value)
-	for _, h := range headers {
-		size += headerFraming + len(h.Key) + len(h.Value)
-	}
+	size := recordFraming + len(r.Key) + len(r.Value) + len(headers)
 	b := &c.open
 	if b.builder != nil && b.builder.Len()+size > min(c.Limit, mergedBytes) {
 		c.flush()
@@ -185,7 +179,7 @@ func (c *cutter) add(r *plan.Raw) {
 	if b.builder == nil {
 		b.builder = builders.Get().(*batch.Builder)
 	}
-	b.builder.Add(r.Key, r.Value, r.Timestamp, headers)
+	b.builder.AddEncoded(r.Key, r.Value, r.Timestamp, headers)
 	b.Latest = max(b.Latest, r.Timestamp)
 	if n := len(b.Spans); n > 0 && b.Spans[n-1].First+b.Spans[n-1].Count == r.Offset {
 		b.Spans[n-1].Count++
@@ -200,13 +194,11 @@ func (c *cutter) flush() {
 	if b.builder == nil {
 		return
 	}
-	scratch := scratches.Get().(*batch.Scratch)
-	b.Bytes = b.builder.Finish(batch.Producer{}, 0, compressors[c.codec](), scratch)
+	b.Bytes = b.builder.Finish(batch.Producer{}, 0, c.compressor(c.codec), &c.scratch)
 	if c.codec != kgo.CodecNone {
 		packed := bytes.Clone(b.Bytes)
 		b.Release()
 		b.Bytes = packed
 	}
-	scratches.Put(scratch)
 	c.out.Batches, c.open = append(c.out.Batches, b), Batch{}
 }

@@ -26,7 +26,7 @@ func logOf(batches int, codec kgo.CompressionCodecType, headers ...plan.Header) 
 		for offset := 10 * i; offset < 10*i+10; offset++ {
 			b.Add(fmt.Append(nil, offset), make([]byte, 100), 1000+offset, headers)
 		}
-		one := b.Finish(batch.Producer{ID: 7}, 0, compressors[codec](), new(batch.Scratch))
+		one := b.Finish(batch.Producer{ID: 7}, 0, new(workspace).compressor(codec), new(batch.Scratch))
 		binary.BigEndian.PutUint64(one, uint64(10*i))
 		log = append(log, one...)
 	}
@@ -42,7 +42,7 @@ func cut(t *testing.T, log []byte, from int64, rules Rules) (Fetched, []*kgo.Rec
 	var all []*kgo.Record
 	for _, b := range got.Batches {
 		Adopt(b.Bytes, batch.Producer{ID: 9, Transactional: true}, 5)
-		read, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &kmsg.FetchResponseTopicPartition{RecordBatches: b.Bytes}, decompressor, nil)
+		read, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &kmsg.FetchResponseTopicPartition{RecordBatches: b.Bytes}, kgo.DefaultDecompressor(), nil)
 		if read.Err != nil || len(b.Bytes) > rules.Limit {
 			t.Fatalf("a batch of %d bytes: %v", len(b.Bytes), read.Err)
 		}
@@ -129,7 +129,7 @@ func FuzzCut(f *testing.F) {
 		log = slices.Clone(log)
 		if len(log) > headBytes { // a right checksum lets the fuzzer into the first batch
 			end := min(epochAt+int(binary.BigEndian.Uint32(log[lengthAt:])), len(log))
-			binary.BigEndian.PutUint32(log[sumAt:], crc32.Checksum(log[attributesAt:max(end, attributesAt)], castagnoli))
+			binary.BigEndian.PutUint32(log[sumAt:], crc32.Checksum(log[attributesAt:max(end, attributesAt)], crc32.MakeTable(crc32.Castagnoli)))
 		}
 		got, _ := Cut(&kmsg.FetchResponseTopicPartition{RecordBatches: log}, from, Rules{Limit: 1000})
 		for _, b := range got.Batches {

@@ -6,12 +6,12 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/crc"
 	"github.com/millrace/millrace/internal/runtime/link/batch"
 )
 
@@ -23,8 +23,6 @@ const (
 
 	codecBits, transactionalBit, controlBit = 0x07, 0x10, 0x20
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // A stored is a batch of a fetch whose records have not been read.
 type stored struct {
@@ -46,7 +44,7 @@ func (s *stored) intact() bool {
 }
 
 func (s *stored) verify() error {
-	if uint32(s.CRC) != crc32.Checksum(s.bytes[attributesAt:], castagnoli) {
+	if uint32(s.CRC) != crc.Sum(s.bytes[attributesAt:]) {
 		return fmt.Errorf("%w at offset %d: its checksum is wrong", batch.ErrCorrupt, s.FirstOffset)
 	}
 	return nil
@@ -89,6 +87,7 @@ func split(answer *kmsg.FetchResponseTopicPartition) (all []stored, _ error) {
 
 // Adopt rewrites the head of a batch in place, so that p can send it. It returns the number of its records.
 func Adopt(b []byte, p batch.Producer, sequence int32) int32 {
+	before := [headBytes]byte(b)
 	attributes := binary.BigEndian.Uint16(b[attributesAt:]) & codecBits
 	if p.Transactional {
 		attributes |= transactionalBit
@@ -99,6 +98,7 @@ func Adopt(b []byte, p batch.Producer, sequence int32) int32 {
 	binary.BigEndian.PutUint64(b[producerAt:], uint64(p.ID))
 	binary.BigEndian.PutUint16(b[producerEpochAt:], uint16(p.Epoch))
 	binary.BigEndian.PutUint32(b[sequenceAt:], uint32(sequence))
-	binary.BigEndian.PutUint32(b[sumAt:], crc32.Checksum(b[attributesAt:], castagnoli))
+	sum := crc.Rehead(binary.BigEndian.Uint32(b[sumAt:]), before[attributesAt:], b[attributesAt:headBytes], len(b)-headBytes)
+	binary.BigEndian.PutUint32(b[sumAt:], sum)
 	return int32(binary.BigEndian.Uint32(b[recordsAt:]))
 }

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package repack
+
+import (
+	"bytes"
+	"sync"
+
+	"github.com/pierrec/lz4/v4"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/link/batch"
+)
+
+// A workspace is the memory in which one batch after the other is read and compressed.
+type workspace struct {
+	records      []plan.Raw
+	plain        []byte // of the batch that was decompressed last
+	decompressor kgo.Decompressor
+	scratch      batch.Scratch
+	lz4          lz4Compressor
+}
+
+var workspaces = sync.Pool{New: func() any {
+	w := new(workspace)
+	w.decompressor = kgo.DefaultDecompressor(w)
+	return w
+}}
+
+// GetDecompressBytes implements kgo.PoolDecompressBytes.
+func (w *workspace) GetDecompressBytes([]byte, kgo.CompressionCodecType) []byte {
+	if w.plain == nil {
+		w.plain = make([]byte, mergedBytes)
+	}
+	return w.plain
+}
+
+// PutDecompressBytes implements kgo.PoolDecompressBytes.
+func (*workspace) PutDecompressBytes([]byte) {}
+
+// compressor returns that of a codec, nil for none.
+func (w *workspace) compressor(codec kgo.CompressionCodecType) kgo.Compressor {
+	if codec == kgo.CodecLz4 {
+		return &w.lz4
+	}
+	return compressors[codec]()
+}
+
+// compressors are made at their first use.
+var compressors = [...]func() kgo.Compressor{
+	kgo.CodecNone: lazy(kgo.NoCompression()), kgo.CodecGzip: lazy(kgo.GzipCompression()),
+	kgo.CodecSnappy: lazy(kgo.SnappyCompression()), kgo.CodecZstd: lazy(kgo.ZstdCompression()),
+}
+
+func lazy(codec kgo.CompressionCodec) func() kgo.Compressor {
+	return sync.OnceValue(func() kgo.Compressor {
+		c, _ := kgo.DefaultCompressor(codec) // nil for no compression; it fails only for an unknown codec
+		return c
+	})
+}
+
+// An lz4Compressor writes frames as Kafka's Java client does: blocks of 64 KiB, and no checksum beside the batch's.
+// franz-go's have one, and are copied to a buffer of 4 MiB first.
+type lz4Compressor struct{ w *lz4.Writer }
+
+// Compress implements kgo.Compressor.
+func (c *lz4Compressor) Compress(dst *bytes.Buffer, src []byte, _ ...kgo.CompressFlag) ([]byte, kgo.CompressionCodecType) {
+	if c.w == nil {
+		c.w = lz4.NewWriter(nil)
+		_ = c.w.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false)) // both are valid
+	}
+	c.w.Reset(dst)
+	if _, err := c.w.Write(src); err != nil || c.w.Close() != nil {
+		return nil, kgo.CodecError
+	}
+	return dst.Bytes(), kgo.CodecLz4
+}
