@@ -67,11 +67,11 @@ func (r *reader) end() error {
 	return nil
 }
 
-func encoding[T any](name string, write func(T, []byte) []byte, read func(reader) (T, error)) (any, error) {
+func encoding[T any](name string, write func(T, []byte) []byte, read func(src []byte) (T, error)) (any, error) {
 	return serde.Serde[T]{
 		Name:   "nexmark-" + name,
 		Append: func(dst []byte, v T) ([]byte, error) { return write(v, dst), nil },
-		Decode: func(src []byte) (T, error) { return read(reader{rest: src}) },
+		Decode: read,
 	}, nil
 }
 
@@ -81,7 +81,8 @@ func (p Person) append(dst []byte) []byte {
 
 // Serde implements [serde.Provider].
 func (Person) Serde() (any, error) {
-	return encoding("person", Person.append, func(r reader) (Person, error) {
+	return encoding("person", Person.append, func(src []byte) (Person, error) {
+		r := reader{rest: src}
 		return Person{r.number(), r.number(), r.text(), r.text(), r.text(), r.text(), r.text(), r.text()}, r.end()
 	})
 }
@@ -92,7 +93,8 @@ func (a Auction) append(dst []byte) []byte {
 
 // Serde implements [serde.Provider].
 func (Auction) Serde() (any, error) {
-	return encoding("auction", Auction.append, func(r reader) (Auction, error) {
+	return encoding("auction", Auction.append, func(src []byte) (Auction, error) {
+		r := reader{rest: src}
 		return Auction{r.number(), r.number(), r.number(), r.number(), r.number(), r.number(), r.number(), r.text(), r.text(), r.text()}, r.end()
 	})
 }
@@ -103,7 +105,8 @@ func (b Bid) append(dst []byte) []byte {
 
 // Serde implements [serde.Provider].
 func (Bid) Serde() (any, error) {
-	return encoding("bid", Bid.append, func(r reader) (Bid, error) {
+	return encoding("bid", Bid.append, func(src []byte) (Bid, error) {
+		r := reader{rest: src}
 		return Bid{r.number(), r.number(), r.number(), r.number(), r.text()}, r.end()
 	})
 }
@@ -114,7 +117,8 @@ func (t Terms) append(dst []byte) []byte {
 
 // Serde implements [serde.Provider].
 func (Terms) Serde() (any, error) {
-	return encoding("terms", Terms.append, func(r reader) (Terms, error) {
+	return encoding("terms", Terms.append, func(src []byte) (Terms, error) {
+		r := reader{rest: src}
 		return Terms{r.number(), r.number(), r.number(), r.number()}, r.end()
 	})
 }
@@ -123,7 +127,8 @@ func (o Offer) append(dst []byte) []byte { return numbers(dst, o.Bidder, o.Price
 
 // Serde implements [serde.Provider].
 func (Offer) Serde() (any, error) {
-	return encoding("offer", Offer.append, func(r reader) (Offer, error) {
+	return encoding("offer", Offer.append, func(src []byte) (Offer, error) {
+		r := reader{rest: src}
 		return Offer{r.number(), r.number(), r.number()}, r.end()
 	})
 }
@@ -132,7 +137,8 @@ func (l Listing) append(dst []byte) []byte { return texts(dst, l.Item, l.Name, l
 
 // Serde implements [serde.Provider].
 func (Listing) Serde() (any, error) {
-	return encoding("listing", Listing.append, func(r reader) (Listing, error) {
+	return encoding("listing", Listing.append, func(src []byte) (Listing, error) {
+		r := reader{rest: src}
 		return Listing{r.text(), r.text(), r.text(), r.text()}, r.end()
 	})
 }
@@ -141,7 +147,8 @@ func (t Total) append(dst []byte) []byte { return numbers(dst, t.Sum, t.Count) }
 
 // Serde implements [serde.Provider].
 func (Total) Serde() (any, error) {
-	return encoding("total", Total.append, func(r reader) (Total, error) {
+	return encoding("total", Total.append, func(src []byte) (Total, error) {
+		r := reader{rest: src}
 		return Total{r.number(), r.number()}, r.end()
 	})
 }
@@ -150,7 +157,8 @@ func (t Tally) append(dst []byte) []byte { return numbers(dst, t.Auction, t.Bids
 
 // Serde implements [serde.Provider].
 func (Tally) Serde() (any, error) {
-	return encoding("tally", Tally.append, func(r reader) (Tally, error) {
+	return encoding("tally", Tally.append, func(src []byte) (Tally, error) {
+		r := reader{rest: src}
 		return Tally{r.number(), r.number()}, r.end()
 	})
 }
@@ -159,7 +167,8 @@ func (n Newcomer) append(dst []byte) []byte { return texts(numbers(dst, n.Window
 
 // Serde implements [serde.Provider].
 func (Newcomer) Serde() (any, error) {
-	return encoding("newcomer", Newcomer.append, func(r reader) (Newcomer, error) {
+	return encoding("newcomer", Newcomer.append, func(src []byte) (Newcomer, error) {
+		r := reader{rest: src}
 		return Newcomer{r.number(), r.text()}, r.end()
 	})
 }
@@ -170,7 +179,8 @@ func (s Statistics) append(dst []byte) []byte {
 
 // Serde implements [serde.Provider].
 func (Statistics) Serde() (any, error) {
-	return encoding("statistics", Statistics.append, func(r reader) (Statistics, error) {
+	return encoding("statistics", Statistics.append, func(src []byte) (Statistics, error) {
+		r := reader{rest: src}
 		return Statistics{r.number(), r.number(), r.number(), r.number(), r.number(), r.number(), r.number(), r.number()}, r.end()
 	})
 }
@@ -179,7 +189,8 @@ func (i Interest) append(dst []byte) []byte { return numbers(dst, i.Bidder, i.Au
 
 // KeySerde implements [serde.KeyProvider].
 func (Interest) KeySerde() (any, error) {
-	return encoding("interest", Interest.append, func(r reader) (Interest, error) {
+	return encoding("interest", Interest.append, func(src []byte) (Interest, error) {
+		r := reader{rest: src}
 		return Interest{r.number(), r.number()}, r.end()
 	})
 }
@@ -188,7 +199,10 @@ func (s Sale) append(dst []byte) []byte { return s.Offer.append(s.Terms.append(d
 
 // Serde implements [serde.Provider].
 func (Sale) Serde() (any, error) {
-	return encoding("sale", Sale.append, func(r reader) (Sale, error) { return r.sale(), r.end() })
+	return encoding("sale", Sale.append, func(src []byte) (Sale, error) {
+		r := reader{rest: src}
+		return r.sale(), r.end()
+	})
 }
 
 func (all RecentSales) append(dst []byte) []byte {
@@ -200,7 +214,8 @@ func (all RecentSales) append(dst []byte) []byte {
 
 // Serde implements [serde.Provider].
 func (RecentSales) Serde() (any, error) {
-	return encoding("recent-sales", RecentSales.append, func(r reader) (all RecentSales, err error) {
+	return encoding("recent-sales", RecentSales.append, func(src []byte) (all RecentSales, err error) {
+		r := reader{rest: src}
 		for len(r.rest) > 0 {
 			all = append(all, r.sale())
 		}
