@@ -100,16 +100,16 @@ func (s *source[K, V]) take(r *plan.Raw, partitionTime, streamTime *int64) (bool
 	if r.Key == nil && s.keys.IsNull == nil || r.Value == nil && s.values.IsNull == nil {
 		return false, nil
 	}
-	key, err := s.keys.Decode(r.Key)
-	if err != nil {
+	record := processor.Record[K, V]{Timestamp: r.Timestamp, Headers: r.Headers}
+	var err error
+	if record.Key, err = s.keys.Decode(r.Key); err != nil {
 		return true, &plan.DecodeError{Err: fmt.Errorf("decode the key: %w", err)}
 	}
-	value, err := s.values.Decode(r.Value)
-	if err != nil {
+	if record.Value, err = s.values.Decode(r.Value); err != nil {
 		return true, &plan.DecodeError{Err: fmt.Errorf("decode the value: %w", err)}
 	}
 	*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
-	return true, s.next(processor.Record[K, V]{Key: key, Value: value, Timestamp: r.Timestamp, Headers: r.Headers})
+	return true, s.next(record)
 }
 
 // Sink adds a sink behind s that writes a topic. value gives what is written
