@@ -5,9 +5,7 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -102,26 +100,6 @@ func (b *bench) broker(ctx context.Context, l *brokerLoad) error {
 	}
 	if _, err := adm.DeleteTopics(ctx, topic); err != nil {
 		return fmt.Errorf("delete topic %s: %w", topic, err)
-	}
-	return nil
-}
-
-// touch has the system's memory used for n bytes of a file, and gives it back. In a
-// virtual machine what was free for some seconds may belong to the host: to write a KiB
-// to it takes 2.5 us of processor time, and 0.2 us where that was done just before. A
-// broker that deletes files at once leaves such memory to the next one, and one that
-// deletes them a minute later, as Kafka does, leaves none.
-func touch(path string, n int) error {
-	f, err := os.Create(path)
-	if err != nil {
-		return fmt.Errorf("touch memory: %w", err)
-	}
-	chunk := make([]byte, 1<<20)
-	for ; n > 0 && err == nil; n -= len(chunk) {
-		_, err = f.Write(chunk)
-	}
-	if err = errors.Join(err, f.Close(), os.Remove(path)); err != nil {
-		return fmt.Errorf("touch memory: %w", err)
 	}
 	return nil
 }

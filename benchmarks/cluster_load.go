@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -144,21 +143,12 @@ func (d *loadDriver) profile(ctx context.Context, plan clusterPlan, dir string) 
 	return nil
 }
 
-// runOnTouched is run on memory that was in use a moment ago; [touch] says why. A round outlasts the effect of touch,
-// so a file holds as much memory as the brokers will write, and shrinks as they do.
+// runOnTouched is run beside a [ballast] that holds as much memory as the brokers will write, and shrinks as they do.
 func (d *loadDriver) runOnTouched(ctx context.Context, l clusterLoad, length time.Duration) (loadRound, error) {
 	const steps, recordOverhead = 40, 32
-	chunk := make([]byte, int(float64(len(d.cluster.members)*l.batches*l.batch*(l.size+recordOverhead))*length.Seconds())/steps)
-	f, err := os.Create(d.ballast)
+	held, err := newBallast(d.ballast, int(float64(len(d.cluster.members)*l.batches*l.batch*(l.size+recordOverhead))*length.Seconds()))
 	if err != nil {
-		return loadRound{}, fmt.Errorf("touch memory: %w", err)
-	}
-	defer os.RemoveAll(d.ballast)
-	defer f.Close()
-	for range steps {
-		if _, err := f.Write(chunk); err != nil {
-			return loadRound{}, fmt.Errorf("touch memory: %w", err)
-		}
+		return loadRound{}, err
 	}
 	var shrinkErr error
 	var wg sync.WaitGroup
@@ -166,13 +156,13 @@ func (d *loadDriver) runOnTouched(ctx context.Context, l clusterLoad, length tim
 		tick := time.NewTicker(length / steps)
 		defer tick.Stop()
 		for left := steps - 1; left >= 0 && shrinkErr == nil; left-- {
-			shrinkErr = f.Truncate(int64(left * len(chunk)))
+			shrinkErr = held.shrink(float64(left) / steps)
 			<-tick.C
 		}
 	})
 	x, err := d.run(ctx, l, length)
 	wg.Wait()
-	return x, errors.Join(err, shrinkErr)
+	return x, errors.Join(err, shrinkErr, held.remove())
 }
 
 // run sends a load for a time, and returns once every record is acknowledged and read.

@@ -31,7 +31,7 @@ func (b *bench) connect(ctx context.Context, r *report) error {
 			return fmt.Errorf("connect has the parts mirror and file, not %q", part)
 		}
 	}
-	r.connect = &connectReport{warmUp: map[bool]int{false: 1, true: 4}, measured: 3}
+	r.connect = &connectReport{warmUp: map[bool]int{false: 1, true: 4}, measured: 5}
 	if b.quick {
 		r.connect.warmUp[true], r.connect.measured = 1, 1
 	}

@@ -40,7 +40,8 @@ type contender struct {
 	client  *kgo.Client
 	data    string
 	samples []sample
-	written int // records in the output that was checked
+	written int      // records in the output that was checked
+	ballast *ballast // of the repetition that runs; nil: none
 
 	launched time.Time
 }
@@ -95,6 +96,21 @@ func (c *contender) repetition(ctx context.Context, w workload, id string) error
 		return err
 	}
 	return c.program.order("stop", "stopped")
+}
+
+// ballastLead is the share of a ballast that is freed ahead of the committed records.
+const ballastLead = 0.25
+
+// repetitionOnTouched is repetition beside a [ballast] as large as the input, which shrinks as records are committed.
+func (c *contender) repetitionOnTouched(ctx context.Context, w workload, id string) (err error) {
+	if c.ballast, err = newBallast(c.data+"-ballast", min(w.input.bytes()+w.table.bytes(), 256<<20)); err != nil {
+		return err
+	}
+	defer func() { err, c.ballast = errors.Join(err, c.ballast.remove()), nil }()
+	if err := c.ballast.shrink(1 - ballastLead); err != nil {
+		return err
+	}
+	return c.repetition(ctx, w, id)
 }
 
 // timed adds a sample of what is used from the call of start until application id has committed the workload's records.
@@ -158,6 +174,9 @@ func (c *contender) untilDone(ctx context.Context, w workload, topic, group stri
 				sum += max(0, o.At)
 			}
 		})
+		if err := c.ballast.shrink(1 - ballastLead - float64(sum)/float64(w.records())); err != nil {
+			return 0, err
+		}
 		done := sum >= int64(w.records())
 		if done && w.query != nil {
 			if done, err = c.drained(ctx, group, committed); err != nil {

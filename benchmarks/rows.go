@@ -41,7 +41,7 @@ func (b *bench) measure(ctx context.Context, w workload, until time.Time, r *rep
 		begin := time.Now()
 		for i, c := range all {
 			id := fmt.Sprintf("%s-%d-%d-%d", w.topology, b.runs, i, rep)
-			if err := c.repetition(ctx, w, id); err != nil {
+			if err := c.repetitionOnTouched(ctx, w, id); err != nil {
 				return err
 			}
 			b.say("%s", progress(w, c, rep))
