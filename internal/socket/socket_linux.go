@@ -65,7 +65,10 @@ func (c *conn) Read(b []byte) (int, error) {
 }
 
 func (c *conn) tryRead(fd uintptr) (done bool) {
-	if c.in.n, c.in.errno = transfer(syscall.SYS_READ, fd, c.in.buf); c.in.errno != syscall.EAGAIN {
+	// A monitor that sleeps because the process was idle wakes up only with a call that the runtime is told of.
+	// Without it nothing would preempt the work that a new frame causes.
+	told := c.frames.left == 0
+	if c.in.n, c.in.errno = transfer(syscall.SYS_READ, fd, c.in.buf, told); c.in.errno != syscall.EAGAIN {
 		return true
 	}
 	mark := int(min(int64(len(c.in.buf)), c.frames.left))
@@ -96,7 +99,7 @@ func (c *conn) Write(b []byte) (int, error) {
 func (c *conn) tryWrite(fd uintptr) (done bool) {
 	for w := &c.out; w.n < len(w.buf); {
 		var n int
-		if n, w.errno = transfer(syscall.SYS_WRITE, fd, w.buf[w.n:min(len(w.buf), w.n+longestCall)]); w.errno != 0 {
+		if n, w.errno = transfer(syscall.SYS_WRITE, fd, w.buf[w.n:min(len(w.buf), w.n+longestCall)], false); w.errno != 0 {
 			return w.errno != syscall.EAGAIN
 		}
 		w.n += n
@@ -118,10 +121,16 @@ func (c *conn) end(k *call, op string, err error) (int, error) {
 	return k.n, nil
 }
 
-// transfer reads or writes a socket that does not block.
-func transfer(trap, fd uintptr, b []byte) (int, syscall.Errno) {
+// transfer reads or writes a socket that does not block. told says whether the runtime is told of the call.
+func transfer(trap, fd uintptr, b []byte, told bool) (int, syscall.Errno) {
 	for {
-		n, _, errno := syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
+		var n uintptr
+		var errno syscall.Errno
+		if told {
+			n, _, errno = syscall.Syscall(trap, fd, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
+		} else {
+			n, _, errno = syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
+		}
 		switch errno { //nolint:exhaustive // all others are failures
 		case 0:
 			return int(n), 0
