@@ -3,6 +3,7 @@
 package runtime_test
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/link/linktest"
+	"github.com/millrace/millrace/internal/runtime/task/tasktest"
 )
 
 // A step that takes long for each record does not keep its task from committing.
@@ -32,5 +35,38 @@ func TestSlowStepsCommitInTime(t *testing.T) {
 		}
 		c.Kill(true)
 		_ = closeApp(a)
+	})
+}
+
+// A task with two inputs decodes records for their time before it counts them as processed.
+func TestABatchThatCannotBeDecodedDoesNotHoldItsInput(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := linktest.New("cluster-1")
+		for _, topic := range []string{"a", "b", "out"} {
+			c.Create(topic, 1, nil)
+		}
+		timed := source("a")
+		input := timed.Input
+		timed.Extracts, timed.Input = true, func(env plan.Env, outs []any) (plan.Input, error) {
+			in, err := input(env, outs)
+			return plan.Input{Run: in.Run, Decode: func(r *plan.Raw, partitionTime int64) (int64, error) {
+				if string(r.Value) == "garbage" {
+					return 0, errors.New("no time")
+				}
+				return in.Decode(r, partitionTime)
+			}}, err
+		}
+		g := plan.NewGraph("app")
+		g.Add(sink("out", false), g.Add(operator("merge", tasktest.PassOn), g.Add(timed), g.Add(source("b"))))
+		app(t, c, build(t, g), func(cfg *runtime.Config) { cfg.QueueBytes, cfg.Policies[plan.Decoding].Action = 100, plan.Skip })
+		for i, value := range []string{"garbage", "garbage", "garbage", "good"} {
+			for range 20 {
+				c.Append("a", 0, plan.Raw{Key: []byte("k"), Value: []byte(value), Timestamp: 1})
+			}
+			until(t, "the commit of "+value, func() bool { return c.Committed("app", link.Partition{Topic: "a"}) == int64(20*(i+1)) })
+		}
+		if n := len(c.Records(link.Partition{Topic: "out"})); n != 20 {
+			t.Errorf("%d records are written, want the 20 good ones", n)
+		}
 	})
 }
