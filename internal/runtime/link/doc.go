@@ -8,6 +8,7 @@
 //	Cluster.Join, Member   member.go, balancer.go, session.go    member: the part in the group
 //	Member.Poll            fetcher.go, fetch.go                  cursor: what is fetched, from which broker
 //	Cluster.Lane, Append   lane_batches.go, sender.go            outbox: what is sent, and when
+//	BeginBurst             lane_burst.go                         outbox: the batches that are lent
 //	Cluster.Read           reader.go                             (restores read one partition to its end)
 //	the other methods      admin.go, offsets.go
 //	a take-over from Java  group.go, hold.go
