@@ -18,8 +18,8 @@ import (
 	"github.com/millrace/millrace/internal/socket"
 )
 
-// pair returns both ends of a TCP connection.
-func pair(t *testing.T) (near, far net.Conn) {
+// pair returns both ends of a TCP connection. Their receive buffers have a fixed size, unless that is 0.
+func pair(t *testing.T, buffer int) (near, far net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -35,6 +35,9 @@ func pair(t *testing.T) (near, far net.Conn) {
 	for _, c := range []net.Conn{near, far} {
 		t.Cleanup(func() { _ = c.Close() })
 		_ = c.SetDeadline(time.Now().Add(time.Minute))
+		if buffer > 0 {
+			_ = c.(*net.TCPConn).SetReadBuffer(buffer)
+		}
 	}
 	return socket.Quick(near), socket.Quick(far)
 }
@@ -52,8 +55,14 @@ func readFrame(c net.Conn, buf []byte) ([]byte, error) {
 
 // Each frame is answered before the next is sent, so a reader that waits for too many bytes would wait for ever.
 func TestLongAndShortFramesArriveInTurn(t *testing.T) {
+	echoFrames(t, 0)
+	echoFrames(t, 102400) // Kafka's stock size, which holds less than a reader waits for
+}
+
+func echoFrames(t *testing.T, buffer int) {
+	t.Helper()
 	const room = 10 << 20
-	near, far := pair(t)
+	near, far := pair(t, buffer)
 	sizes := []int{1, 9 << 20, 0, 96 << 10, 1, 96<<10 - 1, 1<<20 + 1, 300_000, 7, 3 << 20, 100}
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -86,7 +95,7 @@ func TestLongAndShortFramesArriveInTurn(t *testing.T) {
 }
 
 func TestALongFrameEndsWithItsConnection(t *testing.T) {
-	near, far := pair(t)
+	near, far := pair(t, 0)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() {
@@ -99,7 +108,7 @@ func TestALongFrameEndsWithItsConnection(t *testing.T) {
 }
 
 func TestErrorsAreThoseOfPackageNet(t *testing.T) {
-	near, _ := pair(t)
+	near, _ := pair(t, 0)
 	_ = near.SetDeadline(time.Now().Add(10 * time.Millisecond))
 	n, err := near.Write(make([]byte, 64<<20)) // nobody reads
 	if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "write" || !op.Timeout() || n == 64<<20 {
