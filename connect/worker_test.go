@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/internal/connecttest"
@@ -142,6 +143,23 @@ func TestTheOlderOfTwoWorkersWithOneIDEnds(t *testing.T) {
 		t.Errorf("the older ends with %v, want ErrReplaced", err)
 	}
 	connecttest.Await(t, "the group", newer.Ready)
+}
+
+func TestASourceThatIsShutOutSaysSo(t *testing.T) {
+	t.Parallel()
+	b := connecttest.Broker(t)
+	w := start(t, b, connect.Config{Connectors: connectors{"in": {"connector.class": "test", "topic": "numbers", "count": "1000000", "pace": "1ms"}}})
+	awaitStatus(t, w, "in", func(s connect.TaskStatus) bool { return s.Records > 0 })
+	open, err := kadm.NewClient(b.Client()).ListTransactions(t.Context(), nil, nil)
+	must(t, err)
+	awaitStatus(t, w, "in", func(s connect.TaskStatus) bool {
+		for id := range open {
+			req := kmsg.NewPtrInitProducerIDRequest()
+			req.TransactionalID, req.TransactionTimeoutMillis = &id, 10_000
+			_, _ = req.RequestWith(t.Context(), b.Client()) // the next look tries again
+		}
+		return strings.HasPrefix(s.Trace, "another run of source in has taken over")
+	})
 }
 
 func TestAFailedTaskTellsWhyAndReadsItsSecretAgain(t *testing.T) {
