@@ -144,7 +144,7 @@ func TestTasksAreStartedAgainOnBrokers(t *testing.T) {
 			got := a.Progress()
 			for _, task := range got.Tasks {
 				for _, in := range task.Inputs {
-					if in.Committed != in.End {
+					if in.End < 0 || in.Committed != in.End { // a task that waits for its restart knows neither
 						return false
 					}
 				}
