@@ -131,7 +131,7 @@ func transfer(trap, fd uintptr, b []byte, told bool) (int, syscall.Errno) {
 		} else {
 			n, _, errno = syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
 		}
-		switch errno { //nolint:exhaustive // all others are failures
+		switch errno {
 		case 0:
 			return int(n), 0
 		case syscall.EINTR:
