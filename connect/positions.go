@@ -11,8 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/millrace/millrace/internal/runtime/link"
 )
 
@@ -86,15 +84,11 @@ func (w *Worker) fence(ctx context.Context, connector string, from, to int) erro
 // fenced, the id is another run's.
 func (p *positionWriter) abort(ctx context.Context, failed error) {
 	p.lane.Close()
-	if !isFenced(failed) {
+	if !link.ProducerFenced(failed) {
 		ctx, cancel := context.WithTimeout(ctx, farewell)
 		defer cancel()
 		_ = p.w.fence(ctx, p.connector, p.task, p.task+1) // the next run does it too
 	}
-}
-
-func isFenced(err error) bool {
-	return errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch)
 }
 
 // takeOver makes this run the only one that can commit the task's parts, and returns the source's positions.

@@ -57,7 +57,7 @@ func (r *runner) runSource(ctx context.Context, c *Connector) error {
 	if !o.began.IsZero() && !r.dropped() {
 		o.to.abort(ctx, o.failed)
 	}
-	if isFenced(o.failed) { // where the source was does not matter
+	if link.ProducerFenced(o.failed) { // where the source was does not matter
 		return fmt.Errorf("another run of source %s has taken over, or a transaction has timed out: %w", c.Name, o.failed)
 	}
 	if o.failed == nil || errors.Is(err, o.failed) { // the source may have added where it was

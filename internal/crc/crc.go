@@ -8,13 +8,10 @@ import "hash/crc32"
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Sum returns the checksum of b.
-func Sum(b []byte) uint32 { return Update(0, b) }
-
-// Update returns the checksum of some bytes that have the checksum sum, followed by b.
 //
 // Long input is seldom in the processor's cache. Given 4032 bytes or more, hash/crc32 on amd64 reads three distant
 // places in turn, which the prefetcher does not follow: shorter steps are faster then.
-func Update(sum uint32, b []byte) uint32 {
+func Sum(b []byte) (sum uint32) {
 	const (
 		long = 64 << 10
 		step = 7*504 + 8 // its blocks for shorter input, and what it may need for alignment

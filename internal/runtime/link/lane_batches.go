@@ -292,7 +292,7 @@ func (l *batchLane) fail(err error) error {
 	}
 	l.err = err
 	l.failed.Store(true)
-	if l.txn != nil && isFenced(err) {
+	if l.txn != nil && ProducerFenced(err) {
 		l.k.session().doubt()
 	}
 	l.dropAndUnlock()

@@ -13,7 +13,7 @@ type burst struct {
 }
 
 // BeginBurst implements [BurstLane].
-func (l *batchLane) BeginBurst() { l.burst.on = l.txn == nil || !l.txn.amending }
+func (l *batchLane) BeginBurst() { l.burst.on = true }
 
 // EndBurst implements [BurstLane].
 func (l *batchLane) EndBurst() {

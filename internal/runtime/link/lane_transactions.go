@@ -202,8 +202,8 @@ func (l *batchLane) add(req *kmsg.AddPartitionsToTxnRequest) error {
 	return nil
 }
 
-// isFenced reports whether another producer has taken the transactional id: the coordinator does so when a transaction has
+// ProducerFenced reports whether another producer has taken the transactional id: the coordinator does so when a transaction has
 // lasted too long, and so does an instance that takes this one's tasks over.
-func isFenced(err error) bool {
+func ProducerFenced(err error) bool {
 	return errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch)
 }
