@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/link/batch"
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
@@ -24,7 +25,7 @@ var errReplaced = errors.New("another process has taken the flow over")
 
 // isFenced reports whether the session has lost the flow to another process, or its transaction to the timeout.
 func isFenced(err error) bool {
-	return errors.Is(err, errReplaced) || errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch)
+	return errors.Is(err, errReplaced) || link.ProducerFenced(err)
 }
 
 // refusesTransactions reports whether an error of [producer.begin] is one that a producer without an id would not get.
