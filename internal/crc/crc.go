@@ -9,14 +9,14 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Sum returns the checksum of b.
 //
-// Long input is seldom in the processor's cache. Given 4032 bytes or more, hash/crc32 on amd64 reads three distant
-// places in turn, which the prefetcher does not follow: shorter steps are faster then.
+// Long input is seldom in the processor's nearest cache. Given 4032 bytes or more, hash/crc32 on amd64 reads three
+// distant places in turn, which the prefetcher does not follow. Folding is faster then, and without it shorter steps are.
 func Sum(b []byte) (sum uint32) {
 	const (
 		long = 64 << 10
 		step = 7*504 + 8 // its blocks for shorter input, and what it may need for alignment
 	)
-	if len(b) >= long {
+	if sum, b = sumFront(b); len(b) >= long {
 		for ; len(b) > step; b = b[step:] {
 			sum = crc32.Update(sum, castagnoli, b[:step])
 		}
@@ -27,19 +27,26 @@ func Sum(b []byte) (sum uint32) {
 // Rehead returns the checksum of bytes that had the checksum sum, after their head was replaced by one of the same
 // length. rest is the number of bytes behind the head, which are not read: damage to them stays visible.
 func Rehead(sum uint32, before, after []byte, rest int) uint32 {
-	// The checksum is linear, so the heads' difference is carried over the rest as over zeros: times x^(8*rest).
-	diff := Sum(before) ^ Sum(after)
-	for i := 0; rest > 0; i, rest = i+1, rest>>1 {
-		if rest&1 != 0 {
-			diff = multiply(diff, powers[i])
-		}
-	}
-	return sum ^ diff
+	// The checksum is linear, so the heads' difference is carried over the rest as over zeros.
+	return sum ^ afterZeros(Sum(before)^Sum(after), rest)
 }
 
-// powers are x^(8 * 2^i) modulo the polynomial. The highest bit stands for x^0.
+// one is the polynomial x^0.
+const one = 1 << 31
+
+// afterZeros returns the polynomial p times x^(8*n), modulo that of the checksum.
+func afterZeros(p uint32, n int) uint32 {
+	for i := 0; n > 0; i, n = i+1, n>>1 {
+		if n&1 != 0 {
+			p = multiply(p, powers[i])
+		}
+	}
+	return p
+}
+
+// powers are x^(8 * 2^i) modulo the polynomial.
 var powers = func() (p [63]uint32) {
-	p[0] = 1 << (31 - 8)
+	p[0] = one >> 8
 	for i := 1; i < len(p); i++ {
 		p[i] = multiply(p[i-1], p[i-1])
 	}

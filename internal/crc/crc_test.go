@@ -10,10 +10,11 @@ import (
 )
 
 func TestAChecksumInStepsIsThatOfTheWhole(t *testing.T) {
-	b := make([]byte, 1<<20)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(b)
-	for n := 0; n < len(b); n += n/8 + 1 {
-		if got, want := Sum(b[:n]), crc32.Checksum(b[:n], castagnoli); got != want {
+	all := make([]byte, 3<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(all)
+	for n := 0; n < len(all)-64; n += max(1, n/8-256) {
+		b := all[n%61:][:n]
+		if got, want := Sum(b), crc32.Checksum(b, castagnoli); got != want {
 			t.Errorf("%d bytes have the checksum %08x, want %08x", n, got, want)
 		}
 	}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build !purego
+
+package crc
+
+import "golang.org/x/sys/cpu"
+
+const (
+	windowBytes = 256
+	// leastFolded is the length from which folding is faster than hash/crc32.
+	leastFolded = 4 * windowBytes
+	// mostFolded bounds the bytes of a call of assembly, which the runtime cannot preempt.
+	mostFolded = 1 << 20
+)
+
+var (
+	canFold = cpu.X86.HasAVX512F && cpu.X86.HasAVX512VPCLMULQDQ
+	// factors move the two halves of 16 bytes ahead by a window. A product of bit-reversed numbers is one bit short,
+	// and a factor in the low half of 64 bits counts as x^32 times itself.
+	factors = [2]uint64{uint64(afterZeros(one, windowBytes+4)) << 1, uint64(afterZeros(one, windowBytes-4)) << 1}
+)
+
+// sumFront returns the checksum of as much of the front of b as carry-less multiplication takes, and the rest.
+//
+// A checksum is a remainder of polynomials. So a window over the first bytes can be multiplied by the power of x that
+// moves it onto the next bytes, and be added to those, until one window with the same remainder is left.
+func sumFront(b []byte) (sum uint32, rest []byte) {
+	if !canFold || len(b) < leastFolded {
+		return 0, b
+	}
+	window := [windowBytes]byte(b)
+	for i := range 4 { // the checksum begins with all bits set
+		window[i] = ^window[i]
+	}
+	for b = b[windowBytes:]; len(b) >= windowBytes; {
+		n := min(len(b), mostFolded) &^ (windowBytes - 1)
+		fold(&window, b[:n], &factors)
+		b = b[n:]
+	}
+	return ^finish(&window), b
+}
+
+// fold moves the window over b, whose length is a positive multiple of the window's.
+//
+//go:noescape
+func fold(window *[256]byte, b []byte, factors *[2]uint64)
+
+// finish returns the remainder of the window.
+//
+//go:noescape
+func finish(window *[256]byte) uint32
