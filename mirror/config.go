@@ -27,7 +27,7 @@ type Cluster struct {
 	// Alias is the cluster's name in topics and checkpoints. All mirrors must give a cluster the same alias.
 	Alias         string
 	Brokers       string    // host:port, separated by commas
-	ClientOptions []kgo.Opt // for TLS and SASL
+	ClientOptions []kgo.Opt // for TLS and SASL; hooks are not told the bytes of batches
 }
 
 // Off is the interval of something that a flow does not do.

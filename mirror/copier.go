@@ -79,10 +79,12 @@ func (c *copier) run(ctx context.Context) error {
 		case <-ctx.Done():
 		case routes := <-c.follower.routes:
 			err = c.follow(routes)
-		case answer := <-c.answers:
-			fresh := c.take(answer)
+		case r := <-c.answers:
+			fresh := c.take(r)
 			c.ask(reading)
-			err = c.write(writing, fresh)
+			if err = c.write(writing, fresh); err == nil {
+				r.answer.Release()
+			}
 		case <-due.C:
 			err = c.commit(writing)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/mirror/internal/bypass"
 	"github.com/millrace/millrace/mirror/internal/ledger"
 	"github.com/millrace/millrace/mirror/internal/repack"
 )
@@ -35,9 +36,10 @@ func fetchOf(partition int32, from leader, offset int64) kmsg.FetchRequestTopicP
 
 // A fetch is one request to a broker of the source. Its goroutine owns it until it hands it to the copier.
 type fetch struct {
-	node  int32
-	asked []*asked
-	err   error
+	node   int32
+	asked  []*asked
+	answer *bypass.Answer // their batches may point into it
+	err    error
 }
 
 // An asked is a partition in a fetch.
@@ -120,8 +122,8 @@ func (f *flow) fetch(ctx context.Context, r *fetch) {
 	if len(req.Topics) == 0 {
 		return
 	}
-	resp, err := req.RequestWith(ctx, f.source.client.Broker(int(r.node)))
-	if err == nil {
+	resp, err := f.source.client.FetchFrom(ctx, r.node, req)
+	if r.answer = resp; err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if r.err = err; err != nil {

@@ -190,14 +190,16 @@ func (f *follower) createCopy(ctx context.Context, topic string, partitions int,
 	for key, value := range wanted {
 		configs[key] = &value
 	}
-	err := f.target.create(ctx, target, name, partitions, f.ReplicationFactor, configs)
+	created, err := f.target.create(ctx, target, name, partitions, f.ReplicationFactor, configs)
 	if errors.Is(err, kerr.InvalidConfig) {
 		// The next survey sets those that the target knows, before anything is copied.
-		err = f.target.create(ctx, target, name, partitions, f.ReplicationFactor, map[string]*string{timestampType: configs[timestampType]})
+		created, err = f.target.create(ctx, target, name, partitions, f.ReplicationFactor, map[string]*string{timestampType: configs[timestampType]})
 		f.seen[topic] = topicConfigs{}
 	}
-	if err == nil {
+	if created {
 		f.log.Info("created a copy", "topic", topic, "copy", name, "partitions", partitions)
+	}
+	if err == nil {
 		f.hurry()
 	}
 	return err

@@ -59,7 +59,7 @@ func openProducer(c Cluster) (*producer, error) {
 	for key, most := range map[kmsg.Key]int16{kmsg.Produce: 11, kmsg.AddPartitionsToTxn: 3, kmsg.EndTxn: 4} {
 		versions.SetMaxKeyVersion(key.Int16(), most)
 	}
-	s, err := openSite(c, kgo.MaxVersions(versions), kgo.RequestRetries(0), kgo.BrokerMaxWriteBytes(1<<30))
+	s, err := openSite(c, kgo.MaxVersions(versions), kgo.RequestRetries(0))
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +177,7 @@ func (p *producer) request(ctx context.Context, node int32, parcels []*parcel) {
 		t := &req.Topics[topics[c.to.Topic]]
 		byKey[c.to], t.Partitions = c, append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: c.to.Partition, Records: c.bytes})
 	}
-	resp, err := req.RequestWith(ctx, p.client.Broker(int(node)))
+	resp, err := p.client.ProduceTo(ctx, node, req)
 	if err != nil {
 		for _, c := range parcels {
 			c.err = fmt.Errorf("%w: %w", kerr.NetworkException, err)

@@ -4,11 +4,9 @@ package mirror
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"time"
 
@@ -19,7 +17,7 @@ import (
 
 	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/socket"
+	"github.com/millrace/millrace/mirror/internal/bypass"
 )
 
 // patience is how long a request is tried again before the session ends.
@@ -28,7 +26,7 @@ const patience = 30 * time.Second
 // A site is a client of a cluster.
 type site struct {
 	alias  string
-	client *kgo.Client
+	client *bypass.Client
 	admin  *kadm.Client
 }
 
@@ -40,29 +38,11 @@ func openSite(c Cluster, more ...kgo.Opt) (*site, error) {
 	if seeds := access.Addresses(c.Brokers); len(seeds) > 0 {
 		opts = append(opts, kgo.SeedBrokers(seeds...))
 	}
-	client, err := openClient(slices.Concat(opts, c.ClientOptions, more))
+	client, err := bypass.Open(slices.Concat(opts, c.ClientOptions, more)...)
 	if err != nil {
 		return nil, fmt.Errorf("cluster %s: %w", c.Alias, err)
 	}
-	return &site{c.Alias, client, kadm.NewClient(client)}, nil
-}
-
-// openClient opens a client whose connections without TLS are those of package socket.
-func openClient(opts []kgo.Opt) (*kgo.Client, error) {
-	given, err := kgo.NewClient(opts...) // it tells the dialer that the options amount to
-	if err != nil {
-		return nil, err
-	}
-	secure, _ := given.OptValue(kgo.DialTLSConfig).(*tls.Config)
-	dial, ok := given.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
-	if secure != nil || !ok {
-		return given, nil
-	}
-	given.Close()
-	return kgo.NewClient(append(opts, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := dial(ctx, network, address)
-		return socket.Quick(conn), err
-	}))...)
+	return &site{c.Alias, client, kadm.NewClient(client.Client)}, nil
 }
 
 // A layout is a cluster's answer about its brokers and topics.
@@ -128,16 +108,16 @@ func (s *site) layout(ctx context.Context, topics ...string) (layout, error) {
 	return l, nil
 }
 
-// create makes a topic, unless it exists. Without replicas it gets one per broker, up to 3.
-func (s *site) create(ctx context.Context, in layout, topic string, partitions int, replicas int16, configs map[string]*string) error {
+// create makes a topic, unless it exists, and reports whether it did. Without replicas it gets one per broker, up to 3.
+func (s *site) create(ctx context.Context, in layout, topic string, partitions int, replicas int16, configs map[string]*string) (bool, error) {
 	if replicas == 0 {
 		replicas = int16(min(len(in.brokers), 3))
 	}
 	resp, err := s.admin.CreateTopic(ctx, int32(partitions), replicas, configs, topic)
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("create topic %s on %s: %w", topic, s.alias, explain(access.Needs("CREATE", err), &resp.ErrMessage))
+		return false, fmt.Errorf("create topic %s on %s: %w", topic, s.alias, explain(access.Needs("CREATE", err), &resp.ErrMessage))
 	}
-	return nil
+	return err == nil, nil
 }
 
 // ensure creates one of the mirror's own topics, and waits until it has a leader.
@@ -150,7 +130,7 @@ func (s *site) ensure(ctx context.Context, topic string, replicas int16) error {
 		// Compaction leaves the newest segment alone, and every start reads the topic whole.
 		configs := map[string]*string{"cleanup.policy": new("compact"), "segment.bytes": new("16777216")}
 		if _, exists := l.topics[topic]; !exists {
-			if err := s.create(ctx, l, topic, 1, replicas, configs); err != nil {
+			if _, err := s.create(ctx, l, topic, 1, replicas, configs); err != nil {
 				return err
 			}
 		}

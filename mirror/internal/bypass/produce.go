@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bypass
+
+import (
+	"context"
+	"net"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// firstBatches is the first version of Produce with batches of format 2, firstIDs the first with ids of topics.
+	firstBatches, firstIDs = 3, 13
+	// leastApart is the length from which a batch is written from where it lies. Shorter ones are copied.
+	leastApart = 4 << 10
+)
+
+// ProduceTo sends a request with acknowledgements to a broker, once. Topics go by their names, and no tagged field is
+// sent. After an error the batches may still be read.
+func (c *Client) ProduceTo(ctx context.Context, node int32, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
+	p := &produce{req, ticket(c.tickets.Add(1))}
+	resp, err := c.send(ctx, node, p.ticket, p)
+	if err != nil {
+		return nil, err
+	}
+	return resp.(*kmsg.ProduceResponse), nil
+}
+
+type produce struct {
+	*kmsg.ProduceRequest
+	ticket ticket
+}
+
+func (*produce) MaxVersion() int16 { return firstIDs - 1 }
+
+func (p *produce) AppendTo(dst []byte) []byte { return p.ticket.appendTo(dst) }
+
+func (p *produce) body() (pieces net.Buffers) {
+	if p.Version < firstBatches { // the broker says what it thinks of them
+		return net.Buffers{p.ProduceRequest.AppendTo(nil)}
+	}
+	text, count, noTags := kbin.AppendNullableString, kbin.AppendArrayLen, []byte{}
+	if p.IsFlexible() {
+		text, count, noTags = kbin.AppendCompactNullableString, kbin.AppendCompactArrayLen, []byte{0}
+	}
+	b := count(kbin.AppendInt32(kbin.AppendInt16(text(nil, p.TransactionID), p.Acks), p.TimeoutMillis), len(p.Topics))
+	for _, t := range p.Topics {
+		b = count(text(b, &t.Topic), len(t.Partitions))
+		for _, part := range t.Partitions {
+			if b = count(kbin.AppendInt32(b, part.Partition), len(part.Records)); len(part.Records) < leastApart {
+				b = append(b, part.Records...)
+			} else {
+				pieces, b = append(pieces, b, part.Records), b[len(b):]
+			}
+			b = append(b, noTags...)
+		}
+		b = append(b, noTags...)
+	}
+	return append(pieces, append(b, noTags...))
+}
