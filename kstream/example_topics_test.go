@@ -85,6 +85,26 @@ func ExampleTimeBy() {
 	// ann 60000
 }
 
+func ExampleOnly() {
+	type refund struct{ Cents int64 }
+	events, out := topic.JSON[string, refund]("events"), topic.Of[string, int64]("out")
+	t := processor.NewTopology("example")
+	kstream.From(t, events, kstream.Only(func(_ string, h processor.Headers) bool { return h.Text("type") == "refund" })).
+		MapValues(func(r refund) int64 { return r.Cents }).
+		To(out)
+
+	var tb testdriver.Panics
+	defer tb.Done()
+	d := testdriver.New(&tb, t)
+	d.Pipe(topic.Of[string, string]("events"), processor.Record[string, string]{Key: "bob", Value: "<login/>"})
+	d.Pipe(events, processor.Record[string, refund]{Key: "ann", Value: refund{250}, Headers: processor.Headers{}.With("type", []byte("refund"))})
+	for _, r := range d.ReadAll(out) {
+		fmt.Println(r.Key, r.Value)
+	}
+	// Output:
+	// ann 250
+}
+
 func ExampleKStream_To() {
 	in, out := topic.Of[string, string]("in"), topic.Of[string, string]("out")
 	t := processor.NewTopology("example")

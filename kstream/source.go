@@ -17,7 +17,8 @@ import (
 type SourceOption interface{ applySource(*sourceOptions) }
 
 type sourceOptions struct {
-	time        any // a flow.TimeOf of the source's types
+	time        any   // a flow.TimeOf of the source's types
+	only        []any // each a flow.Wanted of the source's key type
 	skipInvalid bool
 	reset       plan.Reset
 }
@@ -32,6 +33,16 @@ func (f sourceOption) applySource(o *sourceOptions) { f(o) }
 // it in its partition, -1 if there are none. K and V must be the source's types.
 func TimeBy[K, V any](f func(r processor.Record[K, V], partitionTime int64) int64) SourceOption {
 	return sourceOption(func(o *sourceOptions) { o.time = f })
+}
+
+// Only passes on the records for which keep answers true, and does not decode the values of the others. That saves
+// most of the work where few records are wanted, and lets a source read one kind of event from a topic that has several.
+// K must be the source's key type.
+//
+// Like a [KStream.Filter], it counts no drop, and the records that it leaves out move stream time. With [TimeBy] they do
+// not, since their time is unknown. Several Only of one source must all hold.
+func Only[K any](keep func(key K, headers processor.Headers) bool) SourceOption {
+	return sourceOption(func(o *sourceOptions) { o.only = append(o.only, keep) })
 }
 
 // SkipInvalidTime drops and counts records with a negative timestamp. Without it they
@@ -85,9 +96,27 @@ func from[K, V any](t *processor.Topology, in topic.Topic[K, V], what string, op
 	if o.reset.AgoMs < 0 {
 		t.Graph().Fail(plan.Site(), "%s: Since was given a negative time", what)
 	}
-	s := flow.SourceAt(t, in.Name(), false, in.KeySerde(), in.ValueSerde(), times)
+	s := flow.SourceAt(t, in.Name(), false, in.KeySerde(), in.ValueSerde(), times, wantedByAll[K](t, what, o.only))
 	s.Node.SkipInvalid, s.Node.Reset = o.skipInvalid, o.reset
 	return of(s)
+}
+
+// wantedByAll joins the functions of a source's [Only]. It returns nil if there is none.
+func wantedByAll[K any](t *processor.Topology, what string, only []any) (all flow.Wanted[K]) {
+	for _, f := range only {
+		keep, ok := f.(flow.Wanted[K])
+		switch before := all; {
+		case !ok:
+			t.Graph().Fail(plan.Site(), "%s: Only was given a %T, the keys are of another type", what, f)
+		case keep == nil:
+			t.Graph().Fail(plan.Site(), "%s: Only was given no function", what)
+		case before == nil:
+			all = keep
+		default:
+			all = func(key K, headers processor.Headers) bool { return before(key, headers) && keep(key, headers) }
+		}
+	}
+	return all
 }
 
 // FromPattern begins one stream with the records of all topics whose names match: those

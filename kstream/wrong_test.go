@@ -67,6 +67,9 @@ var wrong = map[string]struct {
 	"times of another type": {func(t *processor.Topology, _ stringStream) {
 		kstream.From(t, lower, kstream.TimeBy(func(processor.Record[int64, string], int64) int64 { return 0 }))
 	}, "TimeBy was given a"},
+	"a choice by keys of another type": {func(t *processor.Topology, _ stringStream) {
+		kstream.From(t, lower, kstream.Only(func(int64, processor.Headers) bool { return true }))
+	}, "Only was given a"},
 	"two beginnings of a topic": {func(t *processor.Topology, _ stringStream) {
 		kstream.From(t, words, kstream.Latest())
 	}, "they begin at different places"},

@@ -36,6 +36,7 @@ func Queries() []Query {
 		{"q0", "pass-through", bids, Stream, 2 * million, 0, naivePassThrough},
 		{"q1", "currency conversion", bids, Stream, 2 * million, 0, naiveConversion},
 		{"q2", "selection", bids, Stream, 4 * million, 0, naiveSelection},
+		{"q2-early", "selection before values are decoded", bids, Stream, 4 * million, 0, naiveSelection},
 		{"q3", "local item suggestion", sellers, Updates, 4 * million, 0, naiveLocalItems},
 		{"q4", "average price by category", sales, Folded, 400_000, 0, naiveCategoryPrices},
 		{"q5", "hot items", bids, Folded, 400_000, 0, naiveHotItems},

@@ -14,102 +14,12 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// Source adds a source of a topic. A null that K or V cannot carry is dropped
-// and counted.
-func Source[K, V any](t *processor.Topology, topic string, internal bool, keys serde.Serde[K], values serde.Serde[V]) Stream[K, V] {
-	return SourceAt(t, topic, internal, keys, values, nil)
-}
-
 // textOf is how records are shown: keys that do not matter as whatever they are.
 func textOf[T any](s serde.Serde[T]) serde.Text {
 	if _, any := any(*new(T)).(topic.NoKey); any {
 		return serde.Guess
 	}
 	return s.Text()
-}
-
-// A TimeOf gives the event time of a record, in ms since the Unix epoch, negative to
-// drop it. partitionTime is the highest time before it in its partition, or -1.
-type TimeOf[K, V any] = func(r processor.Record[K, V], partitionTime int64) int64
-
-// SourceAt is Source with an event time other than the records' own; nil is theirs.
-func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys serde.Serde[K], values serde.Serde[V], time TimeOf[K, V]) Stream[K, V] {
-	n := &plan.Node{
-		Kind: plan.Source, Op: "source", Site: plan.Site(), Topic: topic, Internal: internal, Extracts: time != nil,
-		KeySuffix: keys.Suffix, Keys: textOf(keys), Values: textOf(values),
-	}
-	n.Input = func(env plan.Env, outs []any) (plan.Input, error) {
-		s := source[K, V]{env: env, node: n, keys: keys, values: values, time: time, next: withoutSchemaHeaders(n, Fan[K, V](env, n, outs))}
-		in := plan.Input{Decode: s.decode, Run: s.run}
-		if time == nil {
-			in.Take = s.take
-		}
-		return in, nil
-	}
-	return readsSchemas(Stream[K, V]{T: t, Node: t.Graph().Add(n), Keys: keys, Values: values})
-}
-
-// A source is the source of a task, with the record that was decoded last.
-type source[K, V any] struct {
-	env    plan.Env
-	node   *plan.Node
-	keys   serde.Serde[K]
-	values serde.Serde[V]
-	time   TimeOf[K, V]
-	next   Next[K, V]
-
-	record processor.Record[K, V]
-	null   string // what of it is null and must not be
-}
-
-func (s *source[K, V]) decode(r *plan.Raw, partitionTime int64) (int64, error) {
-	s.null = ""
-	switch {
-	case r.Key == nil && s.keys.IsNull == nil:
-		s.null = "null key"
-		return r.Timestamp, nil
-	case r.Value == nil && s.values.IsNull == nil:
-		s.null = "null value"
-		return r.Timestamp, nil
-	}
-	var err error
-	s.record.Timestamp, s.record.Headers = r.Timestamp, r.Headers
-	if s.record.Key, err = s.keys.Decode(r.Key); err != nil {
-		return 0, fmt.Errorf("decode the key: %w", err)
-	}
-	if s.record.Value, err = s.values.Decode(r.Value); err != nil {
-		return 0, fmt.Errorf("decode the value: %w", err)
-	}
-	if s.time != nil {
-		s.record.Timestamp = s.time(s.record, partitionTime)
-	}
-	return s.record.Timestamp, nil
-}
-
-func (s *source[K, V]) run() error {
-	if s.null != "" {
-		s.env.Drop(s.node, s.null)
-		return nil
-	}
-	s.record.Headers = s.env.Current().Raw.Headers // a trace may have changed them since
-	return s.next(s.record)
-}
-
-// take is decode and run in one: the record stays where the processor has it.
-func (s *source[K, V]) take(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
-	if r.Key == nil && s.keys.IsNull == nil || r.Value == nil && s.values.IsNull == nil {
-		return false, nil
-	}
-	record := processor.Record[K, V]{Timestamp: r.Timestamp, Headers: r.Headers}
-	var err error
-	if record.Key, err = s.keys.Decode(r.Key); err != nil {
-		return true, &plan.DecodeError{Err: fmt.Errorf("decode the key: %w", err)}
-	}
-	if record.Value, err = s.values.Decode(r.Value); err != nil {
-		return true, &plan.DecodeError{Err: fmt.Errorf("decode the value: %w", err)}
-	}
-	*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
-	return true, s.next(record)
 }
 
 // Sink adds a sink behind s that writes a topic. value gives what is written

@@ -159,6 +159,9 @@ type Input struct {
 	Take func(r *Raw, partitionTime, streamTime *int64) (taken bool, err error)
 }
 
+// Timeless is the time of a record that its source skips without knowing its time. It is no failure and no drop.
+const Timeless = -2
+
 // A DecodeError says that the bytes of a record are not what they must be.
 type DecodeError struct{ Err error }
 

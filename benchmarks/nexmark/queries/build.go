@@ -38,6 +38,7 @@ var programs = map[string]func(t *processor.Topology, in topics, out string){
 	"q0":               passThrough,
 	"q1":               conversion,
 	"q2":               selection,
+	"q2-early":         earlySelection,
 	"q3":               localItems,
 	"q4":               categoryPrices,
 	"q5":               hotItems,

@@ -52,6 +52,13 @@ func selection(t *processor.Topology, in topics, out string) {
 		To(topic.Of[int64, int64](out))
 }
 
+// earlySelection is query 2 with the condition in the source, which decodes only the bids that it selects.
+func earlySelection(t *processor.Topology, in topics, out string) {
+	kstream.From(t, in.bids, kstream.Only(func(id int64, _ processor.Headers) bool { return id%123 == 0 })).
+		MapValues(func(b bid) int64 { return b.Price }).
+		To(topic.Of[int64, int64](out))
+}
+
 // localItems is query 3: the auctions of one category whose seller lives in one of three states.
 func localItems(t *processor.Topology, in topics, out string) {
 	locals := kstream.From(t, in.persons).

@@ -253,6 +253,9 @@ func (t *Task) tell(now int64) {
 
 // invalidTime is Kafka's FailOnInvalidTimestamp, or what a source says instead.
 func (t *Task) invalidTime(n *plan.Node, ts int64) error {
+	if n.Extracts && ts == plan.Timeless {
+		return nil
+	}
 	if n.SkipInvalid || n.Extracts {
 		t.drop(n, "negative timestamp", 1)
 		return nil

@@ -43,6 +43,10 @@ record Nexmark(StreamsBuilder builder, String prefix, String output) implements 
           .filter((auction, b) -> auction % 123 == 0)
           .mapValues(Bid::price)
           .to(output, Produced.with(LONG, LONG));
+      case "q2-early" -> builder.stream(prefix + "-bids", Consumed.with(LONG, Serdes.ByteArray()))
+          .filter((auction, bytes) -> auction % 123 == 0)
+          .mapValues(bytes -> BID.deserializer().deserialize(null, bytes).price())
+          .to(output, Produced.with(LONG, LONG));
       case "q3" -> listings(
           auctions().filter((id, a) -> a.category() == 10).toTable(Materialized.with(LONG, AUCTION)),
           persons().filter((id, p) -> p.state().equals("OR") || p.state().equals("ID") || p.state().equals("CA"))

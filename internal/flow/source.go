@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package flow
+
+import (
+	"fmt"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+)
+
+// Source adds a source of a topic. A null that K or V cannot carry is dropped
+// and counted.
+func Source[K, V any](t *processor.Topology, topic string, internal bool, keys serde.Serde[K], values serde.Serde[V]) Stream[K, V] {
+	return SourceAt(t, topic, internal, keys, values, nil, nil)
+}
+
+// A TimeOf gives the event time of a record, in ms since the Unix epoch, negative to
+// drop it. partitionTime is the highest time before it in its partition, or -1.
+type TimeOf[K, V any] = func(r processor.Record[K, V], partitionTime int64) int64
+
+// A Wanted reports whether a source decodes the value of a record and passes it on.
+type Wanted[K any] = func(key K, headers processor.Headers) bool
+
+// SourceAt is Source with an event time other than the records' own, and for some of the records. Each may be nil.
+func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys serde.Serde[K], values serde.Serde[V], time TimeOf[K, V], wanted Wanted[K]) Stream[K, V] {
+	n := &plan.Node{
+		Kind: plan.Source, Op: "source", Site: plan.Site(), Topic: topic, Internal: internal, Extracts: time != nil,
+		KeySuffix: keys.Suffix, Keys: textOf(keys), Values: textOf(values),
+	}
+	n.Input = func(env plan.Env, outs []any) (plan.Input, error) {
+		s := source[K, V]{env: env, node: n, keys: keys, values: values, time: time, wanted: wanted, next: withoutSchemaHeaders(n, Fan[K, V](env, n, outs))}
+		in := plan.Input{Decode: s.decode, Run: s.run}
+		if time == nil {
+			if in.Take = s.take; wanted != nil {
+				in.Take = s.takeWanted
+			}
+		}
+		return in, nil
+	}
+	return readsSchemas(Stream[K, V]{T: t, Node: t.Graph().Add(n), Keys: keys, Values: values})
+}
+
+// A source is the source of a task, with the record that was decoded last.
+type source[K, V any] struct {
+	env    plan.Env
+	node   *plan.Node
+	keys   serde.Serde[K]
+	values serde.Serde[V]
+	time   TimeOf[K, V]
+	wanted Wanted[K]
+	next   Next[K, V]
+
+	record   processor.Record[K, V]
+	null     string // what of it is null and must not be
+	unwanted bool
+}
+
+func (s *source[K, V]) decode(r *plan.Raw, partitionTime int64) (int64, error) {
+	s.null, s.unwanted = "", false
+	nullValue := r.Value == nil && s.values.IsNull == nil
+	switch {
+	case r.Key == nil && s.keys.IsNull == nil:
+		s.null = "null key"
+		return r.Timestamp, nil
+	case nullValue && s.wanted == nil:
+		s.null = "null value"
+		return r.Timestamp, nil
+	}
+	var err error
+	s.record.Timestamp, s.record.Headers = r.Timestamp, r.Headers
+	if s.record.Key, err = s.keys.Decode(r.Key); err != nil {
+		return 0, fmt.Errorf("decode the key: %w", err)
+	}
+	s.unwanted = s.wanted != nil && !s.wanted(s.record.Key, r.Headers)
+	switch {
+	case s.unwanted && s.time != nil:
+		return plan.Timeless, nil
+	case s.unwanted:
+		return r.Timestamp, nil
+	case nullValue:
+		s.null = "null value"
+		return r.Timestamp, nil
+	}
+	if s.record.Value, err = s.values.Decode(r.Value); err != nil {
+		return 0, fmt.Errorf("decode the value: %w", err)
+	}
+	if s.time != nil {
+		s.record.Timestamp = max(s.time(s.record, partitionTime), -1)
+	}
+	return s.record.Timestamp, nil
+}
+
+func (s *source[K, V]) run() error {
+	if s.unwanted {
+		return nil
+	}
+	if s.null != "" {
+		s.env.Drop(s.node, s.null)
+		return nil
+	}
+	s.record.Headers = s.env.Current().Raw.Headers // a trace may have changed them since
+	return s.next(s.record)
+}
+
+// take is decode and run in one: the record stays where the processor has it.
+func (s *source[K, V]) take(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
+	if r.Key == nil && s.keys.IsNull == nil || r.Value == nil && s.values.IsNull == nil {
+		return false, nil
+	}
+	record := processor.Record[K, V]{Timestamp: r.Timestamp, Headers: r.Headers}
+	var err error
+	if record.Key, err = s.keys.Decode(r.Key); err != nil {
+		return true, &plan.DecodeError{Err: fmt.Errorf("decode the key: %w", err)}
+	}
+	if record.Value, err = s.values.Decode(r.Value); err != nil {
+		return true, &plan.DecodeError{Err: fmt.Errorf("decode the value: %w", err)}
+	}
+	*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
+	return true, s.next(record)
+}
+
+// takeWanted is take for a source that wants some of the records.
+func (s *source[K, V]) takeWanted(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
+	if r.Key == nil && s.keys.IsNull == nil || r.Value == nil && s.values.IsNull == nil {
+		return false, nil
+	}
+	key, err := s.keys.Decode(r.Key)
+	if err != nil {
+		return true, &plan.DecodeError{Err: fmt.Errorf("decode the key: %w", err)}
+	}
+	if !s.wanted(key, r.Headers) {
+		*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
+		return true, nil
+	}
+	record := processor.Record[K, V]{Key: key, Timestamp: r.Timestamp, Headers: r.Headers}
+	if record.Value, err = s.values.Decode(r.Value); err != nil {
+		return true, &plan.DecodeError{Err: fmt.Errorf("decode the value: %w", err)}
+	}
+	*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
+	return true, s.next(record)
+}
