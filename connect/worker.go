@@ -209,28 +209,38 @@ func (w *Worker) createTopics(ctx context.Context, tables []*table.Table) error 
 	return table.Create(ctx, w.cluster, cmp.Or(w.cfg.ReplicationFactor, int16(min(len(brokers), 3))), tables...)
 }
 
-// watchTopics returns an error if the topic of the offsets is deleted, as by the restart of a broker in memory. A broker
-// that has just started may lack it for a moment.
+// watchTopics returns an error that names the worker's topics that are deleted, as by the restart of a broker in memory.
+// A broker that has just started may lack them for a moment.
 func (w *Worker) watchTopics(ctx context.Context) error {
 	const interval, patience = time.Second, 5
-	var known link.Topic
+	names := []string{w.offsets.Topic, w.statuses.Topic}
+	if w.configs != nil {
+		names = append(names, w.configs.Topic)
+	}
+	known := map[string]link.Topic{}
+	var lost []error
 	for missed := 0; missed < patience; {
-		found, err := w.cluster.Topics(ctx, w.offsets.Topic)
-		switch now, ok := found[w.offsets.Topic]; {
-		case err != nil:
-		case !ok || known.Partitions > 0 && now.ID != known.ID:
-			missed++
-		default:
-			known, missed = now, 0
+		if found, err := w.cluster.Topics(ctx, names...); err == nil {
+			lost = nil
+			for _, name := range names {
+				if now, ok := found[name]; !ok || known[name].Partitions > 0 && now.ID != known[name].ID {
+					lost = append(lost, fmt.Errorf("topic %s: %w", name, errStateLost))
+				} else {
+					known[name] = now
+				}
+			}
+			if missed++; lost == nil {
+				missed = 0
+			}
 		}
 		if link.Pause(ctx, interval) != nil {
 			return nil
 		}
 	}
-	return fmt.Errorf("topic %s: %w", w.offsets.Topic, errStateLost)
+	return errors.Join(lost...)
 }
 
-var errStateLost = errors.New("it was deleted, or this is another cluster: a new worker would begin without the offsets")
+var errStateLost = errors.New("it was deleted, or this is another cluster: a new worker would begin without its records")
 
 // ownTopics are those that no sink's pattern matches.
 func (w *Worker) ownTopics() []string {

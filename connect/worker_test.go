@@ -278,15 +278,21 @@ func TestDrainOpensASinkWhoseGroupIsAtTheEnd(t *testing.T) {
 	}
 }
 
-func TestAWorkerEndsWhenItsOffsetsAreDeleted(t *testing.T) {
+func TestAWorkerEndsAndNamesItsDeletedTopic(t *testing.T) {
 	t.Parallel()
-	b := connecttest.Broker(t)
-	w := start(t, b, connect.Config{})
-	connecttest.Await(t, "the group", w.Ready)
-	_, err := kadm.NewClient(b.Client()).DeleteTopics(t.Context(), "millrace-connect-offsets", "millrace-connect-configs", "millrace-connect-status")
-	must(t, err)
-	<-w.Done()
-	if err := w.Err(); err == nil || !strings.Contains(err.Error(), "millrace-connect-offsets: it was deleted") {
-		t.Errorf("the worker ends with %v", err)
+	b, workers := connecttest.Broker(t), map[string]*connect.Worker{}
+	for _, kind := range []string{"offsets", "configs", "status"} {
+		workers[kind+"-"+kind] = start(t, b, connect.Config{Group: kind})
+	}
+	for name, w := range workers {
+		connecttest.Await(t, "the group", w.Ready)
+		_, err := kadm.NewClient(b.Client()).DeleteTopic(t.Context(), name)
+		must(t, err)
+	}
+	for name, w := range workers {
+		<-w.Done()
+		if err := w.Err(); err == nil || !strings.HasPrefix(err.Error(), "topic "+name+": it was deleted") || strings.Count(err.Error(), "deleted") > 1 {
+			t.Errorf("the worker ends with %v, want it to name only %s", err, name)
+		}
 	}
 }
