@@ -118,6 +118,11 @@ type Task struct {
 	// errors, the record goes to its dead-letter topic, if it has one, and Reject returns nil: go on without the record.
 	// Otherwise it returns an error, which the caller returns. It is called on the task's goroutine, and keeps none of r's bytes.
 	Reject func(r Record, cause error) error
+	// RejectAsync is Reject for a [Resumer] that may reject many records at a time. It does not wait for the dead letter:
+	// await does, for this one and all before it, and must have returned nil before the target commits an offset behind
+	// the record. If the task is being stopped, RejectAsync rejects nothing and returns an error, which the caller
+	// returns: the next run meets the record again. It is nil for a source, and may be nil outside of a [Worker].
+	RejectAsync func(r Record, cause error) (await func() error, err error)
 	// TopicID returns a text that changes if a topic is deleted and made anew, or "" if the cluster has none. It is
 	// for a [Resumer], whose offsets are void then.
 	TopicID func(ctx context.Context, topic string) (string, error)

@@ -46,12 +46,19 @@ type sinkTask struct {
 	writer  Writer
 	step    Step
 	dead    deadLetters
-	fetched []*kgo.Record // of the write in progress
+	fetched []*kgo.Record         // of the write in progress
+	byPlace map[place]*kgo.Record // fetched, indexed at its first rejection; nil before
 	batch   []Record
 	next    map[Partition]kgo.EpochOffset // behind what was written since the last flush
 	written int64
 	due     time.Time // of the next flush, if next has any
 	lag     map[Partition]int64
+}
+
+// A place is where a record is in its topic.
+type place struct {
+	Partition
+	offset int64
 }
 
 // runSink runs until the task is stopped or fails.
@@ -65,7 +72,9 @@ func (r *runner) runSink(ctx context.Context, c *Connector) (err error) {
 	if s.step, err = c.Steps(ctx); err != nil {
 		return err
 	}
-	if s.writer, err = c.Sink.Open(r.ctx, r.newTask(s.reject)); err != nil {
+	task := r.newTask(s.reject)
+	task.RejectAsync = s.rejectAsync
+	if s.writer, err = c.Sink.Open(r.ctx, task); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.writer.Close()) }()
@@ -153,7 +162,7 @@ func (s *sinkTask) take(fetches kgo.Fetches) error {
 			return fmt.Errorf("read %s: %w", cmp.Or(e.Topic, "the topics"), access.Needs("READ", e.Err))
 		}
 	}
-	s.fetched = s.fetched[:0]
+	s.fetched, s.byPlace = s.fetched[:0], nil
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		if len(p.Records) > 0 {
 			at, last := Partition{p.Topic, p.Partition}, p.Records[len(p.Records)-1]
@@ -204,7 +213,7 @@ func (s *sinkTask) write() error {
 		s.batch = s.batch[:len(s.batch)-1]
 	}
 	if rejected { // the target may commit offsets behind them
-		if err := link.Acknowledged(s.ctx, s.dead.lane); err != nil {
+		if err := s.awaitDeadLetters(); err != nil {
 			return err
 		}
 	}
@@ -233,20 +242,41 @@ func recordOf(r *kgo.Record) Record {
 	return Record{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Key: r.Key, Value: r.Value, Headers: headers, Timestamp: r.Timestamp.UnixMilli()}
 }
 
-// reject is the task's Reject. The dead letter is the record as its topic has it, if that is still in hand.
+// reject is the task's Reject.
 func (s *sinkTask) reject(r Record, cause error) error {
-	from := r.Origin()
-	if i := slices.IndexFunc(s.fetched, func(f *kgo.Record) bool {
-		return f.Offset == r.Offset && f.Partition == from.Number && f.Topic == from.Topic
-	}); i >= 0 {
-		r = recordOf(s.fetched[i])
+	if err := s.sendDeadLetter(r, cause); err != nil {
+		return err
+	}
+	return s.awaitDeadLetters()
+}
+
+// rejectAsync is the task's RejectAsync.
+func (s *sinkTask) rejectAsync(r Record, cause error) (await func() error, err error) {
+	if err := s.r.ctx.Err(); err != nil {
+		return nil, err
+	}
+	return s.awaitDeadLetters, s.sendDeadLetter(r, cause)
+}
+
+// sendDeadLetter sends the record as its topic has it, if that is still in hand.
+func (s *sinkTask) sendDeadLetter(r Record, cause error) error {
+	if s.byPlace == nil {
+		s.byPlace = make(map[place]*kgo.Record, len(s.fetched))
+		for _, f := range s.fetched {
+			s.byPlace[place{Partition{f.Topic, f.Partition}, f.Offset}] = f
+		}
+	}
+	if f := s.byPlace[place{r.Origin(), r.Offset}]; f != nil {
+		r = recordOf(f)
 	}
 	if err := s.dead.reject(s.ctx, r, atSink, cause); err != nil {
 		return err
 	}
 	s.written--
-	return link.Acknowledged(s.ctx, s.dead.lane)
+	return nil
 }
+
+func (s *sinkTask) awaitDeadLetters() error { return link.Acknowledged(s.ctx, s.dead.lane) }
 
 // flush makes what was written durable, and commits the offsets behind it.
 func (s *sinkTask) flush() error {

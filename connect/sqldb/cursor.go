@@ -121,15 +121,35 @@ func (w *writer) forgetTruncations(ctx context.Context, topics map[string]bool) 
 // An advance is the positions that cursors have once a transaction commits.
 type advance map[*cursor]*position
 
+// of returns the position of a cursor, which begins as the committed one.
+func (a advance) of(c *cursor) *position {
+	if a[c] == nil {
+		a[c] = c.clone()
+	}
+	return a[c]
+}
+
+func (p position) clone() *position {
+	tables := map[string]progress{}
+	maps.Copy(tables, p.Tables)
+	p.Tables = tables
+	return &p
+}
+
+// snapshot returns copies of the positions that ops would move.
+func (a advance) snapshot(ops []op) advance {
+	before := advance{}
+	for i := range ops {
+		if c := ops[i].from; before[c] == nil {
+			before[c] = a.of(c).clone()
+		}
+	}
+	return before
+}
+
 // pass moves the op's cursor behind it, and returns its new position.
 func (a advance) pass(o *op) *position {
-	at := a[o.from]
-	if at == nil {
-		at = &position{o.from.entry, o.from.cursorState}
-		at.Tables = map[string]progress{}
-		maps.Copy(at.Tables, o.from.Tables)
-		a[o.from] = at
-	}
+	at := a.of(o.from)
 	at.next, at.Source = o.record.Offset+1, cmp.Or(o.source, at.Source)
 	return at
 }

@@ -25,6 +25,9 @@ type dialect struct {
 	nullable    string // ends the definition of a column that is not part of the key
 	overriding  string // precedes VALUES
 
+	savepoints    bool     // a transaction can undo a refused statement and go on
+	checkDeferred []string // statements that check deferred constraints before the commit; it may be empty
+
 	// describe fills in the columns and keys of a table. It leaves them empty if there is no such table.
 	describe func(ctx context.Context, s session, t *table) error
 	// columnType returns the type for a column, in a table whose primary key has so many columns.

@@ -36,7 +36,7 @@ func mysql(ctx context.Context, conn *sql.Conn) (*dialect, error) {
 	err := each(ctx, conn, "SELECT collation_name FROM information_schema.collations WHERE collation_name IN ('utf8mb4_nopad_bin', 'utf8mb4_0900_bin')",
 		nil, []any{&collation}, func() {})
 	return &dialect{
-		quoteMark: "`", maxParams: 8192, foldsCase: true, shareLock: " LOCK IN SHARE MODE",
+		quoteMark: "`", maxParams: 8192, foldsCase: true, savepoints: true, shareLock: " LOCK IN SHARE MODE",
 		nullable:    " NULL", // else a TIMESTAMP may set itself
 		tableSuffix: " ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=" + collation,
 		nameFits: func(name string) bool {

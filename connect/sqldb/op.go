@@ -35,6 +35,7 @@ type op struct {
 	row    rows.Row
 	before rows.Row // the row that an event changes or deletes, or nil
 	scalar bool     // the value is not an object
+	fault  error    // why the record can't be read, until it is rejected
 
 	event    bool
 	debezium bool
@@ -42,6 +43,8 @@ type op struct {
 	shape    *shape // nil if the event has no columns
 	time     int64  // ms since the Unix epoch
 }
+
+func (o op) unreadable() bool { return o.fault != nil }
 
 // A shape is the columns that events declare. Events with equal columns share one.
 type shape struct {

@@ -28,6 +28,9 @@ func postgres() *dialect {
 		},
 		number:  func(_ *column, text string) (any, error) { return text, nil }, // the server checks the range
 		refuses: postgresRefuses,
+
+		savepoints:    true,
+		checkDeferred: []string{"SET CONSTRAINTS ALL IMMEDIATE", "SET CONSTRAINTS ALL DEFERRED"},
 	}
 	d.dropKey = func(t *table) string { return "DROP CONSTRAINT " + d.quote(t.primaryName) }
 	return d

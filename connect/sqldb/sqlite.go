@@ -18,7 +18,7 @@ import (
 
 func sqlite() *dialect {
 	return &dialect{
-		quoteMark: `"`, maxParams: 512, foldsCase: true,
+		quoteMark: `"`, maxParams: 512, foldsCase: true, savepoints: true,
 		nameFits:   func(string) bool { return true },
 		describe:   describeSQLite,
 		columnType: sqliteType,

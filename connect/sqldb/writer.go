@@ -23,6 +23,9 @@ type writer struct {
 	tables  map[name]*table
 	ops     []op // not yet committed
 	bytes   int  // of their records
+
+	deadLetters func() error // waits for those that may not be durable yet; nil if all are
+	bisecting   bool         // savepoints have failed in this flush
 }
 
 // batchBytes is the size of records at which a transaction is full.
@@ -38,23 +41,19 @@ func newWriter(s Sink, task *connect.Task, db *database) *writer {
 }
 
 func (w *writer) Write(ctx context.Context, records []connect.Record) error {
+	unreadable := false
 	for _, r := range records {
 		o := op{record: r, from: w.cursors[r.Origin()]}
 		if o.from == nil {
 			return fmt.Errorf("partition %d of %s is written before it is resumed", r.Partition, r.Origin().Topic)
 		}
-		bad := w.read(&o)
-		// A truncation has a transaction of its own, and a task that stops at a record has written all before it.
-		if bad != nil || o.action == truncate {
+		if o.fault = w.read(&o); o.unreadable() {
+			o.action, unreadable = skip, true
+		}
+		if o.action == truncate { // it has a transaction of its own
 			if err := w.Flush(ctx); err != nil {
 				return err
 			}
-		}
-		if bad != nil {
-			if err := w.task.Reject(r, bad); err != nil {
-				return err
-			}
-			o.action = skip
 		}
 		w.ops, w.bytes = append(w.ops, o), w.bytes+len(r.Key)+len(r.Value)
 		if o.action == truncate || len(w.ops) >= w.BatchSize || w.bytes >= batchBytes {
@@ -62,6 +61,9 @@ func (w *writer) Write(ctx context.Context, records []connect.Record) error {
 				return err
 			}
 		}
+	}
+	if unreadable { // during the call the task still has the records as their topics had them
+		return w.Flush(ctx)
 	}
 	return nil
 }
@@ -75,37 +77,11 @@ func (w *writer) Flush(ctx context.Context) error {
 	}
 	err := w.sift(ctx, w.ops)
 	clear(w.ops)
-	w.ops, w.bytes = w.ops[:0], 0
+	w.ops, w.bytes, w.bisecting = w.ops[:0], 0, false
 	return err
 }
 
 func (w *writer) Close() error { return w.db.close() }
-
-// sift commits ops. If the database refuses them, it commits each half in turn, down to the records that are at fault.
-// That also restores the order of the records, which a batch does not keep, and which a constraint may need.
-func (w *writer) sift(ctx context.Context, ops []op) error {
-	err := w.commit(ctx, ops)
-	if !refused(err) {
-		return err
-	}
-	if half := len(ops) / 2; half > 0 {
-		if err := w.sift(ctx, ops[:half]); err != nil {
-			return err
-		}
-		return w.sift(ctx, ops[half:])
-	}
-	if t := w.tables[ops[0].table]; t != nil { // somebody may have altered it so that the record fits
-		t.version = unread
-		if err = w.commit(ctx, ops); !refused(err) {
-			return err
-		}
-	}
-	if err := w.task.Reject(ops[0].record, fmt.Errorf("table %s: %w", ops[0].table, err)); err != nil {
-		return err
-	}
-	ops[0].action = skip
-	return w.commit(ctx, ops)
-}
 
 // An unfit is the error of a transaction that has found that a table must be changed first.
 type unfit struct {
@@ -119,6 +95,9 @@ func (u unfit) Error() string {
 
 // commit writes ops in one transaction, after it has made their tables fit.
 func (w *writer) commit(ctx context.Context, ops []op) error {
+	if err := w.awaitDeadLetters(); err != nil {
+		return err
+	}
 	tables, err := w.tablesOf(ctx, ops)
 	if err != nil {
 		return err
@@ -162,6 +141,21 @@ func (w *writer) tablesOf(ctx context.Context, ops []op) ([]*table, error) {
 }
 
 func (w *writer) apply(ctx context.Context, tx session, tables []*table, ops []op, moved advance) error {
+	if err := w.share(ctx, tx, tables); err != nil {
+		return err
+	}
+	live := w.live(ops, moved)
+	if err := moved.save(ctx, tx, w.ledger); err != nil {
+		return err
+	}
+	if err := w.checkFit(tables, live); err != nil {
+		return err
+	}
+	return w.write(ctx, tx, tables, live)
+}
+
+// share keeps other tasks from changing tables until the transaction ends, and reads those again that have changed.
+func (w *writer) share(ctx context.Context, tx session, tables []*table) error {
 	for _, t := range tables {
 		e, err := w.ledger.share(ctx, tx, t.id)
 		if err == nil && e.version != t.version {
@@ -171,10 +165,11 @@ func (w *writer) apply(ctx context.Context, tx session, tables []*table, ops []o
 			return err
 		}
 	}
-	live := w.live(ops, moved)
-	if err := moved.save(ctx, tx, w.ledger); err != nil {
-		return err
-	}
+	return nil
+}
+
+// checkFit returns an unfit if a table must be changed for its ops.
+func (w *writer) checkFit(tables []*table, live map[*table][]*op) error {
 	for _, t := range tables {
 		if g, err := w.growthOf(t, live[t]); err != nil {
 			return err
@@ -182,6 +177,10 @@ func (w *writer) apply(ctx context.Context, tx session, tables []*table, ops []o
 			return unfit{t, live[t]}
 		}
 	}
+	return nil
+}
+
+func (w *writer) write(ctx context.Context, tx session, tables []*table, live map[*table][]*op) error {
 	for _, t := range tables {
 		b := batch{dialect: w.dialect, tx: tx, table: t}
 		if err := b.write(ctx, live[t]); err != nil {

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package sqlcases has the tests of how connect/sqldb finds bad records. The modules that have the drivers run them.
+package sqlcases
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/internal/sqltest"
+)
+
+const (
+	create = "CREATE TABLE @ (n INTEGER CHECK (n >= 0))"
+	good   = `{"n":1}`
+	bad    = `{"n":-1}`
+)
+
+// partitionRow returns the query for an expression of the partition's row in the table of offsets.
+func partitionRow(s *sqltest.Scene, expression string) string {
+	return "SELECT " + expression + " FROM millrace_offsets WHERE part = 0 AND connector = '" + s.Name + "'"
+}
+
+// OneTransaction expects that 100 records, of which every tenth is refused, are committed together. The table is new,
+// and takes {"n":1}.
+func OneTransaction(s *sqltest.Scene, refused ...string) {
+	s.Helper()
+	s.Put(good)
+	before, _, err := s.Query(partitionRow(s, "version"))
+	if err != nil {
+		s.Fatal(err)
+	}
+	var texts, want []string
+	for i := range 100 {
+		if texts = append(texts, good); i%10 == 3 {
+			texts[i] = refused[i/10%len(refused)]
+			want = append(want, texts[i])
+		}
+	}
+	s.Put(texts...)
+	s.Gives("SELECT COUNT(*) FROM @", "91")
+	s.Rejected(want...)
+	// The transaction saves the row twice: to lock it, and with the offset.
+	s.Gives(partitionRow(s, "next_offset, version - "+before[0]), "101|2")
+}
+
+// Savepoints are the cases of the dialects that have them.
+func Savepoints() []sqltest.Case {
+	return []sqltest.Case{
+		{Name: "bad records of all kinds cost no transactions of their own", Run: func(s *sqltest.Scene) {
+			s.Exec(create)
+			OneTransaction(s, bad, `{"n":`, `{"":1}`, "stray")
+		}},
+		{Name: "a table grows among bad records", Run: func(s *sqltest.Scene) {
+			s.Exec(create)
+			s.Put(`{"":1}`, good, bad, `{"n":2,"m":2}`, `{`, bad, `{"n":3,"k":3}`)
+			s.Has("n|m|k", "1|NULL|NULL", "2|2|NULL", "3|NULL|3")
+			s.Rejected(`{"":1}`, bad, "not valid JSON", bad)
+		}},
+		{Name: "dead letters are awaited once for a batch", Run: func(s *sqltest.Scene) {
+			sent, awaited := 0, ""
+			s.Task.RejectAsync = func(connect.Record, error) (func() error, error) {
+				sent++
+				return func() error { awaited += strconv.Itoa(sent); return nil }, nil
+			}
+			s.Exec(create)
+			s.Put(good) // the first row of a topic has a transaction of its own
+			s.Put(bad, good, bad, `{`, good)
+			if awaited != "3" {
+				s.Errorf("the sink has waited after %q dead letters, want once after 3", awaited)
+			}
+		}},
+	}
+}
+
+// Refusals are the cases that every dialect passes.
+func Refusals() []sqltest.Case {
+	return []sqltest.Case{
+		{Name: "no offset passes a record whose dead letter fails", Run: func(s *sqltest.Scene) {
+			s.Task.RejectAsync = func(connect.Record, error) (func() error, error) {
+				return func() error { return errors.New("the broker is away") }, nil
+			}
+			s.Exec(create)
+			for _, first := range []string{bad, `{`} {
+				s.Fails(s.Open(0), "the broker is away", first, good, good)
+				s.Gives("SELECT * FROM @")
+				s.Gives(partitionRow(s, "next_offset"), "-1")
+			}
+		}},
+		{Name: "a stop commits up to the next bad record", Run: func(s *sqltest.Scene) {
+			s.Task.RejectAsync = func(r connect.Record, cause error) (func() error, error) {
+				if r.Offset > 1 {
+					return nil, context.Canceled
+				}
+				return func() error { return s.Task.Reject(r, cause) }, nil
+			}
+			s.Exec(create)
+			s.Fails(s.Open(0), context.Canceled.Error(), good, bad, `{"n":2}`, bad, `{"n":4}`, bad)
+			s.Gives("SELECT n FROM @", "1", "2")
+			s.Gives(partitionRow(s, "next_offset"), "3")
+			s.Rejected(bad)
+		}},
+		{Name: "a batch of bad records only moves the offset", Run: func(s *sqltest.Scene) {
+			s.Exec(create)
+			var texts []string
+			for i := range 7 {
+				texts = append(texts, fmt.Sprintf(`{"n":%d}`, -1-i))
+			}
+			s.Put(texts...)
+			s.Gives("SELECT * FROM @")
+			s.Gives(partitionRow(s, "next_offset"), "7")
+			s.Rejected(texts...)
+		}},
+	}
+}
