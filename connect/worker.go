@@ -143,6 +143,7 @@ func (w *Worker) open(ctx context.Context, fixed []*definition) (err error) {
 	}
 	w.access.Group, w.access.Log, w.access.OnAway = w.cfg.Group, w.log, w.onAway
 	w.access.Transactions, w.access.TransactionTimeout = !w.cfg.AtLeastOnce, time.Minute
+	w.access.NoAutoCreate = true // a broker would create a deleted topic of the worker without compaction
 	// The client remembers for so long that a topic is missing, which the worker then creates.
 	w.access.Extra = append([]kgo.Opt{kgo.MetadataMinAge(100 * time.Millisecond)}, w.access.Extra...)
 	if w.cluster, err = link.Open(w.access); err != nil {

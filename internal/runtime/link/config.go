@@ -41,6 +41,9 @@ type Config struct {
 	// Linger is how long a batch may wait for more records. 5ms; NoLinger sends at once.
 	Linger time.Duration
 
+	// NoAutoCreate keeps lanes and lookups from asking a broker to create a missing topic. A write to one fails.
+	NoAutoCreate bool
+
 	// Transactions says that lanes are transactional. Options that only the client's own way of sending knows are an error
 	// then.
 	Transactions bool

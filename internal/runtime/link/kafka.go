@@ -166,15 +166,18 @@ func (k *Kafka) clientAfter(ctx context.Context, before []kgo.Opt, after ...kgo.
 // produceOptions: the bound on what is in flight is the link's own (see budget),
 // because the client's costs a goroutine for each record that waits.
 func (k *Kafka) produceOptions() []kgo.Opt {
-	return []kgo.Opt{
+	opts := []kgo.Opt{
 		kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.RecordPartitioner(partitioner{}),
 		kgo.MaxBufferedRecords(math.MaxInt32),
 		kgo.ProducerLinger(k.cfg.Linger),
 		kgo.ProducerBatchMaxBytesFn(k.limit),
-		kgo.AllowAutoTopicCreation(), // of sinks, where the broker does that
 		kgo.UnknownTopicRetries(10),
 	}
+	if !k.cfg.NoAutoCreate {
+		opts = append(opts, kgo.AllowAutoTopicCreation()) // of sinks, where the broker does that
+	}
+	return opts
 }
 
 // Close implements [Cluster].

@@ -172,7 +172,7 @@ func (l *batchLane) partition(d *Dest, key []byte, size int) int32 {
 // topic, which may be new.
 func (l *batchLane) describe(d *Dest) error {
 	for try := 1; ; try++ {
-		leaders, err := l.k.lead.ask(l.ctx, d.Topic, nil, true)
+		leaders, err := l.k.lead.ask(l.ctx, d.Topic, nil, !l.k.cfg.NoAutoCreate)
 		switch {
 		case l.ctx.Err() != nil:
 			return ErrClosed

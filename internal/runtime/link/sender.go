@@ -258,7 +258,7 @@ func (l *batchLane) look(r *outbox.Request) []fate {
 		d := l.k.lead.of(at.Topic)
 		if d.Of(at.Num).Node < 0 {
 			var err error
-			if d, err = l.k.lead.ask(l.ctx, at.Topic, d, true); err != nil {
+			if d, err = l.k.lead.ask(l.ctx, at.Topic, d, !l.k.cfg.NoAutoCreate); err != nil {
 				fates[i] = l.judge(b, err)
 				continue
 			}
