@@ -9,7 +9,6 @@ import (
 
 	_ "github.com/jackc/pgx/v5/stdlib"
 
-	"github.com/millrace/millrace/connect/internal/sqlcases"
 	"github.com/millrace/millrace/connect/sqldb"
 	"github.com/millrace/millrace/internal/connecttest"
 	"github.com/millrace/millrace/internal/sqltest"
@@ -29,14 +28,14 @@ func TestSink(t *testing.T) {
 	t.Parallel()
 	server := connecttest.Postgres(t)
 	target := sinkTarget(t, server.URL("postgres"))
-	target.Run(t, sqltest.Rows(), sqltest.Constraints(), sqltest.Changes(), sqlcases.Refusals(), sqlcases.Savepoints(), sinkCases())
+	target.Run(t, sqltest.Rows(), sqltest.Constraints(), sqltest.Changes(), sqltest.Refusals(), sqltest.Savepoints(), sinkCases())
 	t.Run("the plain dialect", func(t *testing.T) {
 		if _, err := target.DB.Exec("CREATE DATABASE plain"); err != nil {
 			t.Fatal(err)
 		}
 		plain := sinkTarget(t, server.URL("plain"))
 		plain.Sink.Driver, plain.Sink.Dialect, plain.Sink.Placeholder = "pgx", "plain", "$1"
-		plain.Run(t, sqltest.Rows(), sqlcases.Refusals())
+		plain.Run(t, sqltest.Rows(), sqltest.Refusals())
 	})
 	t.Run("kill -9 of worker and server loses and repeats nothing", func(t *testing.T) { target.SurvivesKills(t, server.Process) })
 }
@@ -84,7 +83,7 @@ func sinkCases() []sqltest.Case {
 		}},
 		{Name: "a deferred constraint costs no transactions of its own", Run: func(s *sqltest.Scene) {
 			s.Exec("CREATE TABLE known (n int PRIMARY KEY)", "INSERT INTO known VALUES (1)", "CREATE TABLE @ (n int REFERENCES known DEFERRABLE INITIALLY DEFERRED)")
-			sqlcases.OneTransaction(s, `{"n":2}`)
+			sqltest.OneTransaction(s, `{"n":2}`)
 		}},
 		{Name: "values meet the user's types, in a schema", Run: func(s *sqltest.Scene) {
 			s.Sink.Table = "other.typed"

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package sqlcases has the tests of how connect/sqldb finds bad records. The modules that have the drivers run them.
-package sqlcases
+package sqltest
 
 import (
 	"context"
@@ -10,7 +9,6 @@ import (
 	"strconv"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/sqltest"
 )
 
 const (
@@ -20,13 +18,13 @@ const (
 )
 
 // partitionRow returns the query for an expression of the partition's row in the table of offsets.
-func partitionRow(s *sqltest.Scene, expression string) string {
+func partitionRow(s *Scene, expression string) string {
 	return "SELECT " + expression + " FROM millrace_offsets WHERE part = 0 AND connector = '" + s.Name + "'"
 }
 
 // OneTransaction expects that 100 records, of which every tenth is refused, are committed together. The table is new,
 // and takes {"n":1}.
-func OneTransaction(s *sqltest.Scene, refused ...string) {
+func OneTransaction(s *Scene, refused ...string) {
 	s.Helper()
 	s.Put(good)
 	before, _, err := s.Query(partitionRow(s, "version"))
@@ -48,19 +46,19 @@ func OneTransaction(s *sqltest.Scene, refused ...string) {
 }
 
 // Savepoints are the cases of the dialects that have them.
-func Savepoints() []sqltest.Case {
-	return []sqltest.Case{
-		{Name: "bad records of all kinds cost no transactions of their own", Run: func(s *sqltest.Scene) {
+func Savepoints() []Case {
+	return []Case{
+		{Name: "bad records of all kinds cost no transactions of their own", Run: func(s *Scene) {
 			s.Exec(create)
 			OneTransaction(s, bad, `{"n":`, `{"":1}`, "stray")
 		}},
-		{Name: "a table grows among bad records", Run: func(s *sqltest.Scene) {
+		{Name: "a table grows among bad records", Run: func(s *Scene) {
 			s.Exec(create)
 			s.Put(`{"":1}`, good, bad, `{"n":2,"m":2}`, `{`, bad, `{"n":3,"k":3}`)
 			s.Has("n|m|k", "1|NULL|NULL", "2|2|NULL", "3|NULL|3")
 			s.Rejected(`{"":1}`, bad, "not valid JSON", bad)
 		}},
-		{Name: "dead letters are awaited once for a batch", Run: func(s *sqltest.Scene) {
+		{Name: "dead letters are awaited once for a batch", Run: func(s *Scene) {
 			sent, awaited := 0, ""
 			s.Task.RejectAsync = func(connect.Record, error) (func() error, error) {
 				sent++
@@ -77,9 +75,9 @@ func Savepoints() []sqltest.Case {
 }
 
 // Refusals are the cases that every dialect passes.
-func Refusals() []sqltest.Case {
-	return []sqltest.Case{
-		{Name: "no offset passes a record whose dead letter fails", Run: func(s *sqltest.Scene) {
+func Refusals() []Case {
+	return []Case{
+		{Name: "no offset passes a record whose dead letter fails", Run: func(s *Scene) {
 			s.Task.RejectAsync = func(connect.Record, error) (func() error, error) {
 				return func() error { return errors.New("the broker is away") }, nil
 			}
@@ -90,7 +88,7 @@ func Refusals() []sqltest.Case {
 				s.Gives(partitionRow(s, "next_offset"), "-1")
 			}
 		}},
-		{Name: "a stop commits up to the next bad record", Run: func(s *sqltest.Scene) {
+		{Name: "a stop commits up to the next bad record", Run: func(s *Scene) {
 			s.Task.RejectAsync = func(r connect.Record, cause error) (func() error, error) {
 				if r.Offset > 1 {
 					return nil, context.Canceled
@@ -103,7 +101,7 @@ func Refusals() []sqltest.Case {
 			s.Gives(partitionRow(s, "next_offset"), "3")
 			s.Rejected(bad)
 		}},
-		{Name: "a batch of bad records only moves the offset", Run: func(s *sqltest.Scene) {
+		{Name: "a batch of bad records only moves the offset", Run: func(s *Scene) {
 			s.Exec(create)
 			var texts []string
 			for i := range 7 {
