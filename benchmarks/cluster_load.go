@@ -45,7 +45,8 @@ type loadRound struct {
 	records, batches int
 	cpu              time.Duration // without the compilers
 	compilers        time.Duration
-	memory           int64           // bytes resident at the end
+	memory           int64           // bytes resident at the end, with pages that the brokers share counted once
+	resident         int64           // the same with those counted for each
 	acked, read      []time.Duration // per batch, from its intended time of sending
 }
 
@@ -188,7 +189,7 @@ func (d *loadDriver) run(ctx context.Context, l clusterLoad, length time.Duratio
 	after, err := d.cluster.used()
 	return loadRound{
 		records: batches * l.batch, batches: int(d.written.Load()), acked: acked, read: read,
-		cpu: after.cpu - before.cpu, compilers: after.compilers - before.compilers, memory: after.memory,
+		cpu: after.cpu - before.cpu, compilers: after.compilers - before.compilers, memory: after.memory, resident: after.resident,
 	}, err
 }
 
@@ -262,9 +263,14 @@ func (c *cluster) used() (sum loadRound, err error) {
 		if err != nil {
 			return sum, err
 		}
+		own, err := share(pid)
+		if err != nil {
+			return sum, err
+		}
 		sum.cpu += u.cpu - compilers
 		sum.compilers += compilers
-		sum.memory += u.now
+		sum.memory += own
+		sum.resident += u.now
 	}
 	return sum, nil
 }

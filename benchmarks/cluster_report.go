@@ -54,6 +54,15 @@ func (x loadRun) memory() float64 {
 	return float64(most) / (1 << 20)
 }
 
+// resident is memory with shared pages counted for each broker.
+func (x loadRun) resident() float64 {
+	var most int64
+	for _, round := range x.measured {
+		most = max(most, round.resident)
+	}
+	return float64(most) / (1 << 20)
+}
+
 // targetTable compares the figures that both sides have.
 func (r *clusterReport) targetTable(b *strings.Builder) {
 	var rows strings.Builder
@@ -68,7 +77,7 @@ func (r *clusterReport) targetTable(b *strings.Builder) {
 		for _, their := range r.loads {
 			if our.on == ours && their.on == theirs && our.load == their.load {
 				row(our.load.String()+": us per record", 2, our.median().perRecord(), their.median().perRecord(), processorTarget)
-				row(our.load.String()+": MiB resident", 0, our.memory(), their.memory(), memoryTarget)
+				row(our.load.String()+": MiB, shared pages once", 0, our.memory(), their.memory(), memoryTarget)
 			}
 		}
 	}
@@ -90,8 +99,8 @@ func (r *clusterReport) loadTable(b *strings.Builder) {
 		return
 	}
 	heading(b, fmt.Sprintf("Replicated produce to %d partitions, with a consumer reading along; processor time and memory of the three brokers together", loadPartitions),
-		"| load | on | us per record | least - most | warm-up rounds | compilers, not counted | records per batch | MiB resident | acknowledged: p50 ms | p99 ms | consumed: p50 ms | p99 ms |",
-		"|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|")
+		"| load | on | us per record | least - most | warm-up rounds | compilers, not counted | records per batch | MiB, shared pages once | sum of resident MiB | acknowledged: p50 ms | p99 ms | consumed: p50 ms | p99 ms |",
+		"|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|")
 	for _, l := range r.plan.loads {
 		for _, x := range r.loads {
 			if x.load == l {
@@ -113,9 +122,9 @@ func (x loadRun) writeRow(b *strings.Builder) {
 		acked, read = append(acked, round.acked...), append(read, round.read...)
 	}
 	rounds, mid, ack, end := x.sorted(), x.median(), quantiles(acked), quantiles(read)
-	fmt.Fprintf(b, "| %s | %s | %.2f | %.2f - %.2f | %s | %.2f | %.0f | %.0f | %s | %s | %s | %s |\n", x.load, x.on,
+	fmt.Fprintf(b, "| %s | %s | %.2f | %.2f - %.2f | %s | %.2f | %.0f | %.0f | %.0f | %s | %s | %s | %s |\n", x.load, x.on,
 		mid.perRecord(), rounds[0].perRecord(), rounds[len(rounds)-1].perRecord(), strings.Join(warmUp, ", "), per(mid.compilers, mid.records),
-		float64(mid.records)/float64(mid.batches), x.memory(), ms(ack.p50), ms(ack.p99), ms(end.p50), ms(end.p99))
+		float64(mid.records)/float64(mid.batches), x.memory(), x.resident(), ms(ack.p50), ms(ack.p99), ms(end.p50), ms(end.p99))
 }
 
 func (r *clusterReport) failoverTable(b *strings.Builder) {

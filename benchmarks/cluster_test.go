@@ -85,7 +85,7 @@ func TestClusterReportSaysWhichTargetsAreMet(t *testing.T) {
 	rounds := func(mib int64, micros ...time.Duration) (all []loadRound) {
 		for _, us := range micros {
 			all = append(all, loadRound{
-				records: 1000, batches: 100, cpu: us * time.Millisecond, memory: mib << 20,
+				records: 1000, batches: 100, cpu: us * time.Millisecond, memory: mib << 20, resident: (mib + 60) << 20,
 				acked: []time.Duration{us * 100 * time.Microsecond}, read: []time.Duration{us * 200 * time.Microsecond},
 			})
 		}

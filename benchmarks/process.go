@@ -112,19 +112,31 @@ func used(pid int) (usage, error) {
 		return usage{}, err
 	}
 	u := usage{cpu: cpu}
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	err = readSizes(pid, "status", map[string]*int64{"VmHWM:": &u.peak, "VmRSS:": &u.now})
+	return u, err
+}
+
+// share returns the bytes that are resident for a process. A page that several have mapped is divided among them.
+func share(pid int) (bytes int64, err error) {
+	err = readSizes(pid, "smaps_rollup", map[string]*int64{"Pss:": &bytes})
+	return bytes, err
+}
+
+// readSizes sets the named sizes, in bytes, from a file about a process.
+func readSizes(pid int, file string, sizes map[string]*int64) error {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
 	if err != nil {
-		return usage{}, fmt.Errorf("measure: %w", err)
+		return fmt.Errorf("measure: %w", err)
 	}
-	for name, to := range map[string]*int64{"VmHWM:": &u.peak, "VmRSS:": &u.now} {
-		_, rest, _ := strings.Cut(string(status), name)
+	for name, to := range sizes {
+		_, rest, _ := strings.Cut(string(text), name)
 		if fields := strings.Fields(rest); len(fields) > 0 {
 			kib, err := strconv.ParseInt(fields[0], 10, 64)
 			if err != nil {
-				return usage{}, fmt.Errorf("measure: %w", err)
+				return fmt.Errorf("measure: %w", err)
 			}
 			*to = kib << 10
 		}
 	}
-	return u, nil
+	return nil
 }
