@@ -8,15 +8,18 @@ import "hash/crc32"
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Sum returns the checksum of b.
+func Sum(b []byte) uint32 { return Update(0, b) }
+
+// Update returns the checksum of bytes with the checksum sum, and b behind them.
 //
 // Long input is seldom in the processor's nearest cache. Given 4032 bytes or more, hash/crc32 on amd64 reads three
 // distant places in turn, which the prefetcher does not follow. Folding is faster then, and without it shorter steps are.
-func Sum(b []byte) (sum uint32) {
+func Update(sum uint32, b []byte) uint32 {
 	const (
 		long = 64 << 10
 		step = 7*504 + 8 // its blocks for shorter input, and what it may need for alignment
 	)
-	if sum, b = sumFront(b); len(b) >= long {
+	if sum, b = updateFront(sum, b); len(b) >= long {
 		for ; len(b) > step; b = b[step:] {
 			sum = crc32.Update(sum, castagnoli, b[:step])
 		}

@@ -16,6 +16,8 @@ func TestAChecksumInStepsIsThatOfTheWhole(t *testing.T) {
 		b := all[n%61:][:n]
 		if got, want := Sum(b), crc32.Checksum(b, castagnoli); got != want {
 			t.Errorf("%d bytes have the checksum %08x, want %08x", n, got, want)
+		} else if got = Update(Sum(b[:n/3]), b[n/3:]); got != want {
+			t.Errorf("%d bytes in two parts have the checksum %08x, want %08x", n, got, want)
 		}
 	}
 }

@@ -4,7 +4,11 @@
 
 package crc
 
-import "golang.org/x/sys/cpu"
+import (
+	"encoding/binary"
+
+	"golang.org/x/sys/cpu"
+)
 
 const (
 	windowBytes = 256
@@ -21,18 +25,16 @@ var (
 	factors = [2]uint64{uint64(afterZeros(one, windowBytes+4)) << 1, uint64(afterZeros(one, windowBytes-4)) << 1}
 )
 
-// sumFront returns the checksum of as much of the front of b as carry-less multiplication takes, and the rest.
+// updateFront is [Update] for as much of the front of b as carry-less multiplication takes. It returns the rest too.
 //
 // A checksum is a remainder of polynomials. So a window over the first bytes can be multiplied by the power of x that
 // moves it onto the next bytes, and be added to those, until one window with the same remainder is left.
-func sumFront(b []byte) (sum uint32, rest []byte) {
+func updateFront(sum uint32, b []byte) (_ uint32, rest []byte) {
 	if !canFold || len(b) < leastFolded {
-		return 0, b
+		return sum, b
 	}
 	window := [windowBytes]byte(b)
-	for i := range 4 { // the checksum begins with all bits set
-		window[i] = ^window[i]
-	}
+	binary.LittleEndian.PutUint32(window[:], binary.LittleEndian.Uint32(b)^^sum) // a checksum is the inverted remainder
 	for b = b[windowBytes:]; len(b) >= windowBytes; {
 		n := min(len(b), mostFolded) &^ (windowBytes - 1)
 		fold(&window, b[:n], &factors)

@@ -4,4 +4,4 @@
 
 package crc
 
-func sumFront(b []byte) (sum uint32, rest []byte) { return 0, b }
+func updateFront(sum uint32, b []byte) (_ uint32, rest []byte) { return sum, b }

@@ -5,7 +5,6 @@ package seglog
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"math"
 
 	"github.com/millrace/millrace/internal/crc"
@@ -44,8 +43,6 @@ const (
 	control       = 1 << 5
 	deleteHorizon = 1 << 6
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // A Codec is how the records of a batch are compressed: the low three bits of its attributes.
 type Codec uint8

@@ -4,7 +4,8 @@ package seglog
 
 import (
 	"encoding/binary"
-	"hash/crc32"
+
+	"github.com/millrace/millrace/internal/crc"
 )
 
 // A Record is one record of a batch.
@@ -102,7 +103,7 @@ func putHeader(b []byte, h *Header) {
 	be.PutUint16(b[51:], uint16(h.ProducerEpoch))
 	be.PutUint32(b[53:], uint32(h.BaseSequence))
 	be.PutUint32(b[57:], uint32(h.Records))
-	h.CRC = crc32.Checksum(b[attrsAt:], castagnoli)
+	h.CRC = crc.Sum(b[attrsAt:])
 	be.PutUint32(b[crcAt:], h.CRC)
 }
 

@@ -6,9 +6,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"path/filepath"
+
+	"github.com/millrace/millrace/internal/crc"
 )
 
 // The small files of a log, big endian:
@@ -48,7 +49,7 @@ func encodeMark(magic string, fields ...int64) []byte {
 	for _, f := range fields {
 		p = be.AppendUint64(p, uint64(f))
 	}
-	return be.AppendUint32(p, crc32.Checksum(p, castagnoli))
+	return be.AppendUint32(p, crc.Sum(p))
 }
 
 // decodeMark reads n fields, none of them negative.
@@ -56,7 +57,7 @@ func decodeMark(magic string, n int, p []byte) ([]int64, error) {
 	be := binary.BigEndian
 	end := len(p) - 4
 	if len(p) != markOverhead+8*n || string(p[:4]) != magic || be.Uint16(p[4:]) != markVersion ||
-		be.Uint32(p[end:]) != crc32.Checksum(p[:end], castagnoli) {
+		be.Uint32(p[end:]) != crc.Sum(p[:end]) {
 		return nil, errMark
 	}
 	fields := make([]int64, n)

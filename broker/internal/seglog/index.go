@@ -5,9 +5,10 @@ package seglog
 import (
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"math"
 	"sort"
+
+	"github.com/millrace/millrace/internal/crc"
 )
 
 // indexes are the two sparse indexes of a segment. Offsets are relative to the
@@ -97,7 +98,7 @@ func appendTrailer(b []byte, version uint16, entrySize, entries int, logBytes in
 	b = be.AppendUint16(b, uint16(entrySize))
 	b = be.AppendUint32(b, uint32(entries))
 	b = be.AppendUint32(b, uint32(logBytes))
-	return be.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	return be.AppendUint32(b, crc.Sum(b))
 }
 
 // entriesOf checks the trailer of an index file of a log file of logBytes, and
@@ -110,7 +111,7 @@ func entriesOf(b []byte, entrySize int, logBytes int64) (entries, aborted []byte
 	be, t := binary.BigEndian, b[n:]
 	size, version := int(be.Uint32(t[8:]))*entrySize, be.Uint16(t[4:])
 	if string(t[:4]) != indexMagic || int(be.Uint16(t[6:])) != entrySize || int64(be.Uint32(t[12:])) != logBytes ||
-		be.Uint32(t[16:]) != crc32.Checksum(b[:len(b)-4], castagnoli) ||
+		be.Uint32(t[16:]) != crc.Sum(b[:len(b)-4]) ||
 		size > n || (size == n) != (version == indexVersion) || version > indexAborted {
 		return nil, nil, errIndex
 	}

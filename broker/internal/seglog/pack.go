@@ -5,13 +5,14 @@ package seglog
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"io"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/snappy"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
+
+	"github.com/millrace/millrace/internal/crc"
 )
 
 // A Packing says how batches are to be stored. The zero value: as they come.
@@ -171,6 +172,6 @@ func stamp(batch []byte, h *Header, nowMs int64) {
 	h.MaxTimestamp, h.Attributes = nowMs, h.Attributes|logAppendTime
 	binary.BigEndian.PutUint16(batch[attrsAt:], uint16(h.Attributes))
 	binary.BigEndian.PutUint64(batch[maxTimestampAt:], uint64(nowMs))
-	h.CRC = crc32.Checksum(batch[attrsAt:h.Length], castagnoli)
+	h.CRC = crc.Sum(batch[attrsAt:h.Length])
 	binary.BigEndian.PutUint32(batch[crcAt:], h.CRC)
 }

@@ -5,9 +5,10 @@ package seglog
 import (
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"maps"
 	"slices"
+
+	"github.com/millrace/millrace/internal/crc"
 )
 
 // The producer snapshot, big endian:
@@ -70,7 +71,7 @@ func (ps *producers) encode(offset int64) []byte {
 			b = be.AppendUint64(b, uint64(p.first))
 		}
 	}
-	return be.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	return be.AppendUint32(b, crc.Sum(b))
 }
 
 // decode replaces the state with a snapshot's, whose offset must be the one given.
@@ -81,7 +82,7 @@ func (ps *producers) decode(b []byte, offset int64) error {
 	}
 	version := be.Uint16(b[4:])
 	body, sum := b[:len(b)-4], be.Uint32(b[len(b)-4:])
-	if version < snapshotPlain || version > snapshotTransaction || crc32.Checksum(body, castagnoli) != sum || int64(be.Uint64(b[6:])) != offset {
+	if version < snapshotPlain || version > snapshotTransaction || crc.Sum(body) != sum || int64(be.Uint64(b[6:])) != offset {
 		return errSnapshot
 	}
 	count, d := be.Uint32(b[14:]), decoder{b: body[snapshotHeader:]}

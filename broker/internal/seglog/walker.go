@@ -5,8 +5,9 @@ package seglog
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
+
+	"github.com/millrace/millrace/internal/crc"
 )
 
 // A walker goes over the batches of a segment by their headers. It takes nothing
@@ -77,18 +78,18 @@ func (w *walker) next() (Header, int64, error) {
 
 // checkCRC reads the whole batch h, which next returned with pos.
 func (w *walker) checkCRC(h *Header, pos int64) error {
-	var crc uint32
+	var sum uint32
 	for at, end := pos+attrsAt, pos+int64(h.Length); at < end; {
 		b, err := w.bytes(at, int(min(end-at, int64(len(w.buf)))))
 		if err != nil {
 			return err
 		}
-		crc = crc32.Update(crc, castagnoli, b)
+		sum = crc.Update(sum, b)
 		at += int64(len(b))
 	}
-	if crc != h.CRC {
+	if sum != h.CRC {
 		w.pos, w.want = pos, h.BaseOffset
-		return w.damage(fmt.Errorf("%w: CRC-32C is %08x, the header says %08x", ErrCorruptBatch, crc, h.CRC))
+		return w.damage(fmt.Errorf("%w: CRC-32C is %08x, the header says %08x", ErrCorruptBatch, sum, h.CRC))
 	}
 	return nil
 }
