@@ -146,7 +146,7 @@ func (d *loadDriver) profile(ctx context.Context, plan clusterPlan, dir string) 
 
 // runOnTouched is run beside a [ballast] that holds as much memory as the brokers will write, and shrinks as they do.
 func (d *loadDriver) runOnTouched(ctx context.Context, l clusterLoad, length time.Duration) (loadRound, error) {
-	const steps, recordOverhead = 40, 32
+	const steps = 40
 	held, err := newBallast(d.ballast, int(float64(len(d.cluster.members)*l.batches*l.batch*(l.size+recordOverhead))*length.Seconds()))
 	if err != nil {
 		return loadRound{}, err

@@ -128,20 +128,28 @@ type copyRound struct {
 func (x copyRound) perRecord() float64 { return per(x.cpu, x.records) }
 
 // round adds records to the source while the copier's process is stopped, and measures it until all have arrived.
-func (f *supply) round(ctx context.Context, pid, records int) (copyRound, error) {
+// Meanwhile a [ballast] as large as the copy shrinks: the copier's sockets take their memory where the broker does.
+func (f *supply) round(ctx context.Context, pid, records int) (_ copyRound, err error) {
 	ctx, cancel := context.WithTimeout(ctx, copyPatience)
 	defer cancel()
 	resume, err := suspend(pid)
 	if err != nil {
 		return copyRound{}, err
 	}
-	err = f.add(ctx, records)
+	var held *ballast
+	if err = f.add(ctx, records); err == nil {
+		held, err = newBallast(f.file+"-ballast", records*(f.load.size+recordOverhead))
+	}
+	if err == nil {
+		defer func() { err = errors.Join(err, held.remove()) }()
+		err = held.shrink(1 - ballastLead)
+	}
 	before, measured := spent(pid)
 	begin := time.Now()
 	if err := errors.Join(err, measured, resume()); err != nil {
 		return copyRound{}, err
 	}
-	if err := f.check(ctx); err != nil {
+	if err := f.check(ctx, func() error { return held.shrink(float64(f.fed-f.arrived)/float64(records) - ballastLead) }); err != nil {
 		return copyRound{}, err
 	}
 	took := time.Since(begin)
@@ -181,11 +189,14 @@ func (f *supply) add(ctx context.Context, records int) error {
 		value := f.appendValue(make([]byte, 0, f.load.size), n)
 		f.source.Produce(ctx, &kgo.Record{Topic: f.load.topic, Partition: int32(n) % f.load.partitions, Value: value}, outcome.Promise())
 	}
+	if err := f.source.Flush(ctx); err != nil { // a batch that was sent does not end with ctx
+		return err
+	}
 	return outcome.Err()
 }
 
-// check reads the copy until it has all records, each once and in its place.
-func (f *supply) check(ctx context.Context) (err error) {
+// check reads the copy until it has all records, each once and in its place. It calls progress after each poll.
+func (f *supply) check(ctx context.Context, progress func() error) (err error) {
 	var want []byte
 	for f.arrived < f.fed && err == nil {
 		if ctx.Err() != nil {
@@ -198,6 +209,7 @@ func (f *supply) check(ctx context.Context) (err error) {
 			f.next[r.Partition] += len(f.next)
 			f.arrived, f.codec = f.arrived+1, max(f.codec, r.Attrs.CompressionType())
 		})
+		err = errors.Join(err, progress())
 	}
 	return err
 }

@@ -25,7 +25,7 @@ func TestACopyWithALostOrRepeatedRecordDoesNotCount(t *testing.T) {
 			}
 		}
 		s.fed = 3
-		if err := s.check(t.Context()); (err == nil) != (topic == "whole") {
+		if err := s.check(t.Context(), func() error { return nil }); (err == nil) != (topic == "whole") {
 			t.Errorf("check() of %v = %v", numbers, err)
 		}
 	}
