@@ -70,7 +70,7 @@ func main() {
 	out := flag.String("out", "", "the `file` for the result, without ending: .md, .svg and .txt, for benchstat, are written")
 	flag.Usage = func() {
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] [exactly-once] [topology or name of a workload | start | restore | latency | recovery | queries | broker | quotas | engine | patterns] ...")
-		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] nexmark [q0 ... q9 | q11 | q12 | q17 | q18 | table-join | foreign-key-join] ...")
+		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] nexmark [q0 ... q9 | q2-early | q11 | q12 | q17 | q18 | table-join | foreign-key-join] ...")
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] cluster [loads | failover]")
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] connect [mirror | file]")
 		fmt.Fprintf(flag.CommandLine.Output(), "benchmarks [flags] growth [%s] ...\n", dimensionNames())
