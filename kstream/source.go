@@ -39,8 +39,8 @@ func TimeBy[K, V any](f func(r processor.Record[K, V], partitionTime int64) int6
 // most of the work where few records are wanted, and lets a source read one kind of event from a topic that has several.
 // K must be the source's key type.
 //
-// Like a [KStream.Filter], it counts no drop, and the records that it leaves out move stream time. With [TimeBy] they do
-// not, since their time is unknown. Several Only of one source must all hold.
+// Like a [KStream.Filter], it counts no drop, and the records that it leaves out move the task's stream time but close no
+// window. With [TimeBy] they move no time, since theirs is unknown. Several Only of one source must all hold.
 func Only[K any](keep func(key K, headers processor.Headers) bool) SourceOption {
 	return sourceOption(func(o *sourceOptions) { o.only = append(o.only, keep) })
 }
