@@ -91,7 +91,7 @@ func decodeOld(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, 
 	}
 	for _, r := range fp.Records {
 		got.Records = append(got.Records, raw(r))
-		got.Bytes += recordBytes(r)
+		got.Bytes += batch.MemoryOf(&got.Records[len(got.Records)-1])
 		got.Epoch = r.LeaderEpoch
 	}
 	got.Next = max(got.Next, next)

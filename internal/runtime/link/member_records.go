@@ -130,19 +130,10 @@ func batchOf(topic string, p *kgo.FetchPartition) Batch {
 	b.Records = make([]plan.Raw, len(p.Records))
 	for i, r := range p.Records {
 		b.Records[i] = raw(r)
-		b.Bytes += recordBytes(r)
+		b.Bytes += batch.MemoryOf(&b.Records[i])
 		b.Next = r.Offset + 1 // the client tells of no gaps
 	}
 	return b
-}
-
-// recordBytes is about the memory of a record.
-func recordBytes(r *kgo.Record) int64 {
-	n := batch.RecordCost + int64(len(r.Key)+len(r.Value))
-	for _, h := range r.Headers {
-		n += int64(len(h.Key) + len(h.Value))
-	}
-	return n
 }
 
 // raw gives a fetched record as the engine knows it. Its slices are those of the

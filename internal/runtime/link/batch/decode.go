@@ -190,7 +190,7 @@ func (f *Fetched) take(r run, piece int) error {
 	}
 	added := records[len(f.Records):]
 	for i := range added {
-		f.Bytes += memoryOf(&added[i])
+		f.Bytes += MemoryOf(&added[i])
 	}
 	f.Records, f.Memory = records, f.Memory+size+RecordCost*len(added)
 	if r.left > 0 {
@@ -203,8 +203,8 @@ func (f *Fetched) take(r run, piece int) error {
 	return nil
 }
 
-// memoryOf returns about the memory of a decoded record.
-func memoryOf(r *plan.Raw) int64 {
+// MemoryOf returns about the memory of a decoded record.
+func MemoryOf(r *plan.Raw) int64 {
 	n := RecordCost + len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
 		n += len(h.Key) + len(h.Value)
