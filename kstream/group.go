@@ -119,7 +119,9 @@ func inherit[K, V any](s flow.Stream[K, V], options []ktable.Option) []ktable.Op
 	return append([]ktable.Option{ktable.Values(s.Values)}, options...)
 }
 
-func counting[V any]() ktable.Steps[V, int64] { return ktable.Steps[V, int64]{Next: count[V]} }
+func counting[V any]() ktable.Steps[V, int64] {
+	return ktable.Steps[V, int64]{Next: count[V], IgnoresValues: true}
+}
 
 func count[V any](old opt.V[int64], _ V) opt.V[int64] { return opt.Some(old.Value + 1) }
 

@@ -26,6 +26,8 @@ type Steps[V, A any] struct {
 	Share func(A) A
 	// Check returns what is wrong with the steps, given the name of the results' encoding; nil: nothing is.
 	Check func(encoding string) error
+	// IgnoresValues says that the steps neither read nor keep the values that they are given.
+	IgnoresValues bool
 }
 
 // check makes an error of the topology of what Check returns.
@@ -111,7 +113,7 @@ func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V
 		a := aggregation[K, V, A]{steps: steps.in(env, n, tells && !onlyBuffered(n)), nullKey: keys.IsNull, nullValue: nullValue}
 		return a.entry(env, n, store, next)
 	}, def)
-	out.Keys, out.Node.Name = keys, name
+	out.Keys, out.Node.Name, out.Node.IgnoresValues = keys, name, steps.IgnoresValues
 	return withExpiry(&KTable[K, A]{changes: out, values: values, old: need, rows: storeRows[K, A](name), stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate})
 }
 

@@ -63,7 +63,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 		}
 		return c.process
 	}, def)
-	out.Keys = window.CountKeys(keys)
+	out.Keys, out.Node.IgnoresValues = window.CountKeys(keys), steps.IgnoresValues
 	return &KTable[window.CountKey[K], A]{changes: out, values: values, old: &oldNeed{}}
 }
 

@@ -58,7 +58,7 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 		}
 		return s.process
 	}, def)
-	out.Keys = window.SessionKeys(keys)
+	out.Keys, out.Node.IgnoresValues = window.SessionKeys(keys), steps.IgnoresValues && late == nil
 	return &KTable[window.SessionKey[K], A]{
 		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, lags: o.emit != window.OnUpdate,
 		closes: &closes[window.SessionKey[K]]{end: func(k window.SessionKey[K]) int64 { return k.End }, grace: least + 1, merge: true},

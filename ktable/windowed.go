@@ -62,7 +62,7 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 		}
 		return t.process
 	}, def)
-	out.Keys = window.Keys(keys, spec)
+	out.Keys, out.Node.IgnoresValues = window.Keys(keys, spec), steps.IgnoresValues && late == nil
 	return &KTable[window.Key[K], A]{
 		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate,
 		closes: &closes[window.Key[K]]{end: func(k window.Key[K]) int64 { return k.End }, grace: spec.GraceMs() + spec.LengthMs() - spec.SizeMs()},

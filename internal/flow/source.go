@@ -4,6 +4,9 @@ package flow
 
 import (
 	"fmt"
+	"reflect"
+	"slices"
+	"unsafe"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
@@ -31,6 +34,9 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 	}
 	n.Input = func(env plan.Env, outs []any) (plan.Input, error) {
 		s := source[K, V]{env: env, node: n, keys: keys, values: values, time: time, wanted: wanted, next: withoutSchemaHeaders(n, Fan[K, V](env, n, outs))}
+		if time == nil && !slices.ContainsFunc(n.Children, func(c *plan.Node) bool { return !c.IgnoresValues }) {
+			s.values.Decode = inPlace(values.Decode)
+		}
 		in := plan.Input{Decode: s.decode, Run: s.run}
 		if time == nil {
 			if in.Take = s.take; wanted != nil {
@@ -40,6 +46,22 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 		return in, nil
 	}
 	return readsSchemas(Stream[K, V]{T: t, Node: t.Graph().Add(n), Keys: keys, Values: values})
+}
+
+// inPlace returns decode without its copy if it is that of [serde.Bytes] or [serde.String], and else decode. A value
+// that is kept would keep the whole fetch in memory.
+func inPlace[V any](decode func([]byte) (V, error)) func([]byte) (V, error) {
+	var view any
+	switch reflect.ValueOf(decode).Pointer() {
+	case reflect.ValueOf(serde.Bytes.Decode).Pointer():
+		view = func(src []byte) ([]byte, error) { return src, nil }
+	case reflect.ValueOf(serde.String.Decode).Pointer():
+		view = func(src []byte) (string, error) { return unsafe.String(unsafe.SliceData(src), len(src)), nil }
+	}
+	if view, ok := view.(func([]byte) (V, error)); ok {
+		return view
+	}
+	return decode
 }
 
 // A source is the source of a task, with the record that was decoded last.
