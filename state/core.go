@@ -63,8 +63,9 @@ type core[V any] struct {
 	report     report            // what the budget knows of this store
 	shared     int               // length of the common prefix of the keys at the last Seal
 	warmth     warmth
-	keyBuf     []byte // the current key, encoded
-	valBuf     []byte // the last value read
+	touchValue func(V) uint64 // nil: values are not warmed
+	keyBuf     []byte         // the current key, encoded
+	valBuf     []byte         // the last value read
 }
 
 // A layout converts keys between the base and the changelog.
@@ -82,7 +83,7 @@ type valuesOf[V any] = serde.Serde[V]
 func (s *core[V]) init(name string, values valuesOf[V], base Base, opt Options) {
 	s.stack.init(name, base, opt.withDefaults())
 	s.values = values
-	s.flat, s.valueLen = isFlat[V](), lengthOf[V]()
+	s.flat, s.valueLen, s.touchValue = isFlat[V](), lengthOf[V](), touchOf[V]()
 	s.young, s.old = newGeneration[V](), newGeneration[V]()
 	s.report.begin(opt.Budget)
 	if invariant.Enabled {

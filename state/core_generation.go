@@ -138,13 +138,24 @@ func (g *generation[V]) addLoose(key []byte, vlen uint32) *entry[V] {
 
 // link puts a loose entry into the hash table.
 func (g *generation[V]) link(hash uint64, e *entry[V]) {
-	if g.used*4 >= len(g.slots)*3 {
+	if g.full() {
 		g.grow()
 	}
 	e.hash = hash
 	e.cell.state &^= cellLoose
 	g.used++
 	g.put(hash, e.cell.index)
+}
+
+// sparseSlots is the size up to which a table is kept half as full. It is in the processor's cache, where
+// mispredicted probes cost more than memory.
+const sparseSlots = 16 << 10
+
+func (g *generation[V]) full() bool {
+	if len(g.slots) < sparseSlots {
+		return g.used*8 >= len(g.slots)*3
+	}
+	return g.used*4 >= len(g.slots)*3
 }
 
 func (g *generation[V]) put(hash uint64, index uint32) {

@@ -84,7 +84,10 @@ func (s *core[V]) encodeMarks(l *Layer, changed bool) {
 func (s *core[V]) changes() (live []keyItem, gone []uint32, size int) {
 	live, size = make([]keyItem, 0, 2*len(s.dirty)), len(marksKey)+stampLen+marksLen
 	var prefix []byte
-	for _, index := range s.dirty {
+	for i, index := range s.dirty {
+		if i%warmKeys == 0 {
+			s.warmDirty(s.dirty[i:min(i+warmKeys, len(s.dirty))])
+		}
 		e := s.young.at(index)
 		key := s.young.key(e)
 		addedAndRemoved := !e.cell.OK && e.cell.state&cellFresh != 0
@@ -122,6 +125,7 @@ func (s *core[V]) encodeAll(l *Layer, live []keyItem) error {
 		for _, it := range some { // in a loop of its own, the misses of the processor's cache overlap
 			s.young.at(it.index).cell.state &^= cellDirty | cellFresh
 		}
+		s.warmOutside(some)
 		for _, it := range some {
 			if err := s.encode(l, s.young.at(it.index)); err != nil {
 				return err

@@ -255,6 +255,13 @@ func (g *held[V]) search(time, rest int64) (int, bool) {
 		return n, false // the usual case: the row is the newest
 	}
 	lo, hi := g.head, n
+	for step := 1; hi-step > lo; step *= 2 { // most rows that are looked for are among the newest
+		if g.rows[hi-step].before(time, rest) {
+			lo = hi - step + 1
+			break
+		}
+		hi -= step
+	}
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)
 		if g.rows[mid].before(time, rest) {

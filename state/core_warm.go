@@ -20,6 +20,23 @@ type warmth struct {
 	sum  uint64 // of what was read, so that the compiler keeps the reads
 }
 
+// touch reads both ends and the middle of b.
+func touch[B string | []byte](b B) uint64 {
+	if len(b) == 0 {
+		return 0
+	}
+	return uint64(b[0] + b[len(b)/2] + b[len(b)-1])
+}
+
+// touchOf returns touch for V, or nil if V is neither a string nor bytes.
+func touchOf[V any]() func(V) uint64 {
+	if f, ok := any(touch[string]).(func(V) uint64); ok {
+		return f
+	}
+	f, _ := any(touch[[]byte]).(func(V) uint64)
+	return f
+}
+
 // Warm is a hint that the keys with these encodings are looked up soon. It changes no result.
 func (s *KeyValueStore[K, V]) Warm(keys [][]byte) {
 	s.c.warm(keys, warmEntries, func(key []byte) []byte { return key })
@@ -107,8 +124,49 @@ func (s *core[V]) warmShelf(keys [][]byte) {
 			s.warmth.sum += uint64(g.rows[g.head].time + g.rows[len(g.rows)-1].time)
 		}
 	}
+	for _, e := range entries {
+		s.warmNewest(e.cell.Value.rows[e.cell.Value.head:])
+	}
 	if len(entries) == 0 {
 		s.warmth.rest = warmRest
+	}
+}
+
+// warmNewest reads what the newest rows of a key lead to: a session's entry, which the next record replaces, or the values
+// that a join meets.
+func (s *core[V]) warmNewest(rows []heldRow[V]) {
+	const newest = 3
+	switch {
+	case len(rows) == 0:
+	case s.shelf.reuseEntries:
+		if cell := rows[len(rows)-1].cell; cell > 0 && int(cell) <= s.young.n {
+			e := s.young.at(cell - 1)
+			s.warmth.sum += uint64(e.cell.state) + uint64(e.key[shortKey-1])
+		}
+	case s.touchValue != nil:
+		for i := max(len(rows)-newest, 0); i < len(rows); i++ {
+			s.warmth.sum += s.touchValue(rows[i].value)
+		}
+	}
+}
+
+// warmDirty reads entries of the young generation.
+func (s *core[V]) warmDirty(indexes []uint32) {
+	for _, index := range indexes {
+		s.warmth.sum += uint64(s.young.at(index).klen)
+	}
+}
+
+// warmOutside reads the keys and values that lie outside of their entries.
+func (s *core[V]) warmOutside(items []keyItem) {
+	for _, it := range items {
+		e := s.young.at(it.index)
+		if e.klen > shortKey {
+			s.warmth.sum += touch(s.young.key(e))
+		}
+		if s.touchValue != nil {
+			s.warmth.sum += s.touchValue(e.cell.Value)
+		}
 	}
 }
 
