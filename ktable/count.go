@@ -95,7 +95,8 @@ type pieceChange[A any] struct {
 	number    int64
 	row       countRow[A]
 	old       opt.V[A]
-	timestamp int64 // the highest of its records
+	timestamp int64                    // the highest of its records
+	cell      *state.Cell[countRow[A]] // valid until the next call on the store
 }
 
 func (c *counting[K, V, A]) process(r processor.Record[K, V]) error {
@@ -174,7 +175,7 @@ func (c *counting[K, V, A]) take(r processor.Record[K, V], head countRow[A], now
 		if err != nil {
 			return err
 		}
-		ch := pieceChange[A]{number: number, row: cell.Value, old: cell.Value.value, timestamp: r.Timestamp}
+		ch := pieceChange[A]{number: number, row: cell.Value, old: cell.Value.value, timestamp: r.Timestamp, cell: cell}
 		if cell.OK {
 			ch.timestamp = max(ch.timestamp, cell.Timestamp)
 		} else {
@@ -241,7 +242,12 @@ func (c *counting[K, V, A]) join(pieces []A) opt.V[A] {
 
 // write stores the record in hand, and drops the oldest window if it is full.
 func (c *counting[K, V, A]) write(key K, head countRow[A], full bool, now int64) error {
-	for _, ch := range c.changes {
+	changes := c.changes
+	if last := len(changes) - 1; last >= 0 && !full { // else pieces were read since
+		c.store.Set(changes[last].cell, changes[last].row, changes[last].timestamp)
+		changes = changes[:last]
+	}
+	for _, ch := range changes {
 		if err := c.store.Put(countPlace[K]{kind: countPiece, at: ch.number, key: key}, ch.row, ch.timestamp); err != nil {
 			return err
 		}
