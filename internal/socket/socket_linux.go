@@ -107,6 +107,44 @@ func (c *conn) tryWrite(fd uintptr) (done bool) {
 	return true
 }
 
+// WriteAll writes pieces with few system calls. It consumes them, like [net.Buffers.WriteTo].
+func WriteAll(to net.Conn, pieces net.Buffers) (int64, error) {
+	c, ok := to.(*conn)
+	if !ok {
+		return pieces.WriteTo(to)
+	}
+	w := &c.out
+	w.n, w.errno = 0, 0
+	n, err := c.end(w, "writev", c.raw.Write(func(fd uintptr) (done bool) {
+		var room [64]syscall.Iovec
+		for some := gather(room[:0], pieces); len(some) > 0; some = gather(room[:0], pieces) {
+			var n int
+			if n, w.errno = transfer(syscall.SYS_WRITEV, fd, some, false); w.errno != 0 {
+				return w.errno != syscall.EAGAIN
+			}
+			for w.n += n; n > 0 && n >= len(pieces[0]); pieces = pieces[1:] {
+				n -= len(pieces[0])
+			}
+			if n > 0 {
+				pieces[0] = pieces[0][n:]
+			}
+		}
+		return true
+	}))
+	return int64(n), err
+}
+
+// gather fills the room of dst with the first pieces, up to longestCall bytes.
+func gather(dst []syscall.Iovec, pieces net.Buffers) []syscall.Iovec {
+	for left := longestCall; len(pieces) > 0 && left > 0 && len(dst) < cap(dst); pieces = pieces[1:] {
+		if n := min(len(pieces[0]), left); n > 0 {
+			dst, left = append(dst, syscall.Iovec{Base: &pieces[0][0]}), left-n
+			dst[len(dst)-1].SetLen(n)
+		}
+	}
+	return dst
+}
+
 // end returns the results of a call, with the errors of package net.
 func (c *conn) end(k *call, op string, err error) (int, error) {
 	k.buf = nil
@@ -122,7 +160,7 @@ func (c *conn) end(k *call, op string, err error) (int, error) {
 }
 
 // transfer reads or writes a socket that does not block. told says whether the runtime is told of the call.
-func transfer(trap, fd uintptr, b []byte, told bool) (int, syscall.Errno) {
+func transfer[T byte | syscall.Iovec](trap, fd uintptr, b []T, told bool) (int, syscall.Errno) {
 	for {
 		var n uintptr
 		var errno syscall.Errno

@@ -122,3 +122,21 @@ func TestErrorsAreThoseOfPackageNet(t *testing.T) {
 		t.Errorf("a read after Close: %v", err)
 	}
 }
+
+func TestPiecesArriveInOrderThroughAShortBuffer(t *testing.T) {
+	near, far := pair(t, 64<<10)
+	data := make([]byte, 24<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
+	binary.BigEndian.PutUint32(data, uint32(len(data)-4))
+	pieces := slices.Concat(net.Buffers{nil, data[:3<<20], {}}, slices.Collect(slices.Chunk(data[3<<20:], 4099)), net.Buffers{{}})
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() {
+		if n, err := socket.WriteAll(near, pieces); err != nil || n != int64(len(data)) {
+			t.Errorf("wrote %d of %d bytes: %v", n, len(data), err)
+		}
+	})
+	if got, err := readFrame(far, make([]byte, len(data))); err != nil || !bytes.Equal(got, data) {
+		t.Errorf("other bytes arrived: %v", err)
+	}
+}
