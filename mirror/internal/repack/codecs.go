@@ -15,6 +15,7 @@ import (
 
 // A workspace is the memory in which one batch after the other is read and compressed.
 type workspace struct {
+	stored       []stored
 	records      []plan.Raw
 	plain        []byte // of the batch that was decompressed last
 	decompressor kgo.Decompressor

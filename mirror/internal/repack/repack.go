@@ -83,13 +83,15 @@ func Cut(answer *kmsg.FetchResponseTopicPartition, from int64, rules Rules) (Fet
 		c.via = []plan.Header{{Key: Via, Value: c.From}}
 	}
 	c.bare = batch.AppendHeaders(nil, c.via...)
-	all, err := split(answer)
+	all, err := split(c.stored[:0], answer)
 	for i := range all {
 		if failed := c.take(&all[i], len(all) > fewBatches); failed != nil {
 			err = failed
 			break
 		}
 	}
+	clear(all)
+	c.stored = all
 	if c.out.Next == from && errors.Is(err, batch.ErrFormat) {
 		err = c.takeOld(answer)
 	}

@@ -55,8 +55,8 @@ func (s *stored) isAbort() bool {
 	return s.Attributes&controlBit != 0 && marker.ReadFrom(s.Records) == nil && len(marker.Key) >= 4 && binary.BigEndian.Uint16(marker.Key[2:]) == 0
 }
 
-// split returns the whole batches of an answer, without verifying their checksums. After an error the batches before it are good.
-func split(answer *kmsg.FetchResponseTopicPartition) (all []stored, _ error) {
+// split appends the whole batches of an answer to all, without verifying their checksums. After an error the batches before it are good.
+func split(all []stored, answer *kmsg.FetchResponseTopicPartition) ([]stored, error) {
 	aborted := slices.SortedFunc(slices.Values(answer.AbortedTransactions), func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
