@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -133,9 +132,7 @@ func (b *bench) startTheirCluster(ctx context.Context) ([]member, error) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("make a folder: %w", err)
 	}
-	// compilerTime would miss the time of a compiler thread that has ended.
-	jvm := append(slices.Clone(kafkaJVM), "-XX:-UseDynamicNumberOfCompilerThreads")
-	nodes, err := kafkanode.StartCluster(ctx, kafkanode.Config{Dir: dir, JVM: jvm, Props: []string{deleteSoon}}, clusterSize)
+	nodes, err := kafkanode.StartCluster(ctx, kafkanode.Config{Dir: dir, JVM: kafkaJVM, Props: []string{deleteSoon}}, clusterSize)
 	if err != nil {
 		return nil, err
 	}

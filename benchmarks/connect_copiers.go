@@ -46,8 +46,8 @@ func copiers() []copier {
 }
 
 var (
-	// connectJVM are the options of Kafka Connect's start scripts. The last one keeps compilers from ending: see compilerTime.
-	connectJVM = slices.Concat([]string{"-Xms256M", "-Xmx2G"}, kafkaJVM[2:], []string{"-XX:-UseDynamicNumberOfCompilerThreads"})
+	// connectJVM are the options of Kafka Connect's start scripts.
+	connectJVM = slices.Concat([]string{"-Xms256M", "-Xmx2G"}, kafkaJVM[2:])
 	// largeBatches are set for Kafka Connect's producers, whose default batches of 16 KiB would cost them more.
 	largeBatches = []string{"producer.batch.size=524288", "producer.linger.ms=100"}
 )

@@ -55,7 +55,7 @@ func (r *report) configurations(b *strings.Builder) {
 	fmt.Fprintf(b, "- Millrace: MemoryLimit 512 MiB unless a row says otherwise, GOGC=400 and GOMEMLIMIT by processor.HeapLimit in the application, as README.md advises; its broker as `millrace broker` starts it\n")
 	fmt.Fprintf(b, "- Kafka Streams: at-least-once unless a row says otherwise, topology.optimization=all, record cache 0 with every update and %d MiB where results are folded; "+
 		"RocksDB as it sets it (50 MiB block cache and 3 x 16 MiB write buffers a store), bounded by one cache where a row says how much; G1 and heap as the JVM chooses\n", cacheBytes>>20)
-	fmt.Fprintf(b, "- Apache Kafka: %s, group.initial.rebalance.delay.ms=0, else its defaults\n", strings.Join(kafkaJVM, " "))
+	fmt.Fprintf(b, "- Apache Kafka: %s, group.initial.rebalance.delay.ms=0, else its defaults; its JIT compilers are not counted, those of Kafka Streams are\n", strings.Join(kafkaJVM, " "))
 	if r.nexmark {
 		b.WriteString("- keys and values of every first repetition's output were compared with a naive computation before a figure counted: all records of a stream, the final rows of a table\n")
 		return

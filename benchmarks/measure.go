@@ -141,16 +141,10 @@ func (c *contender) timed(ctx context.Context, w workload, topic, id string, sta
 // used is what the program and its broker have used so far. A broker in the
 // program's process has nothing of its own.
 func (c *contender) used() (both [2]usage, err error) {
-	if c.node.pid == 0 {
-		both[0], err = used(c.program.cmd.Process.Pid)
-		return both, err
+	if both[0], err = used(c.program.cmd.Process.Pid); err == nil && c.node.pid != 0 {
+		both[1], err = c.node.used()
 	}
-	for i, pid := range []int{c.program.cmd.Process.Pid, c.node.pid} {
-		if both[i], err = used(pid); err != nil {
-			return both, err
-		}
-	}
-	return both, nil
+	return both, err
 }
 
 // askEvery is how often the committed offsets are asked for: the end is seen so

@@ -26,6 +26,17 @@ type node struct {
 	stop func() error
 }
 
+// used measures the broker without a JVM's compilers. The sides share it, and the one that comes first would pay for them.
+func (n *node) used() (usage, error) {
+	compilers, err := compilerTime(n.pid)
+	if err != nil {
+		return usage{}, err
+	}
+	u, err := used(n.pid)
+	u.cpu -= compilers
+	return u, err
+}
+
 // A side is a program on a broker: a row of each workload.
 type side struct {
 	name  string
@@ -239,10 +250,10 @@ func (p *process) listening() (string, error) {
 	return addr, nil
 }
 
-// kafkaJVM are the options of Kafka's own start script.
+// kafkaJVM are the options of Kafka's own start script. The last one keeps compilers from ending: see compilerTime.
 var kafkaJVM = []string{
 	"-Xms1g", "-Xmx1g", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
-	"-XX:+ExplicitGCInvokesConcurrent",
+	"-XX:+ExplicitGCInvokesConcurrent", "-XX:-UseDynamicNumberOfCompilerThreads",
 }
 
 // startTheirs starts Apache Kafka.
