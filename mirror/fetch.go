@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/mirror/internal/bypass"
+	"github.com/millrace/millrace/internal/bypass"
 	"github.com/millrace/millrace/mirror/internal/ledger"
 	"github.com/millrace/millrace/mirror/internal/repack"
 )
@@ -122,7 +122,7 @@ func (f *flow) fetch(ctx context.Context, r *fetch) {
 	if len(req.Topics) == 0 {
 		return
 	}
-	resp, err := f.source.client.FetchFrom(ctx, r.node, req)
+	resp, err := f.source.client.Way.Fetch(ctx, f.source.client.Broker(int(r.node)), req)
 	if r.answer = resp; err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}

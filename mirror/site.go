@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/bypass"
 	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/mirror/internal/bypass"
 )
 
 // patience is how long a request is tried again before the session ends.

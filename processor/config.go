@@ -159,7 +159,7 @@ type Config struct {
 	// Client are further options of the franz-go client, which win over those that
 	// follow from this Config. Hooks for records or batches, a rack, and options that only the
 	// client's own producer knows make the engine fetch or send through the client's
-	// records, which costs more.
+	// records, which costs more. With hooks for reads or writes, each fetch gets new memory.
 	Client []kgo.Opt
 	// Logger gets what an operator of the application should know. slog.Default().
 	Logger *slog.Logger

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -32,16 +33,21 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 		Kind: plan.Source, Op: "source", Site: plan.Site(), Topic: topic, Internal: internal, Extracts: time != nil,
 		KeySuffix: keys.Suffix, Keys: textOf(keys), Values: textOf(values),
 	}
+	keyPointers, keysOK := pointersOf[K]()
+	valuePointers, valuesOK := pointersOf[V]()
+	keeps := new(atomic.Bool)
+	keeps.Store(!keysOK || !valuesOK)
 	n.Input = func(env plan.Env, outs []any) (plan.Input, error) {
 		s := source[K, V]{env: env, node: n, keys: keys, values: values, time: time, wanted: wanted, next: withoutSchemaHeaders(n, Fan[K, V](env, n, outs))}
+		s.keeps, s.keyPointers = keeps, keyPointers
 		if time == nil && !slices.ContainsFunc(n.Children, func(c *plan.Node) bool { return !c.IgnoresValues }) {
 			s.values.Decode = inPlace(values.Decode)
+		} else {
+			s.valuePointers = valuePointers
 		}
-		in := plan.Input{Decode: s.decode, Run: s.run}
+		in := plan.Input{Decode: s.decode, Run: s.run, Keeps: keeps.Load}
 		if time == nil {
-			if in.Take = s.take; wanted != nil {
-				in.Take = s.takeWanted
-			}
+			in.Take = s.take
 		}
 		return in, nil
 	}
@@ -74,6 +80,9 @@ type source[K, V any] struct {
 	wanted Wanted[K]
 	next   Next[K, V]
 
+	keyPointers, valuePointers pointers
+	keeps                      *atomic.Bool // see [plan.Input.Keeps]; shared by all tasks
+
 	record   processor.Record[K, V]
 	null     string // what of it is null and must not be
 	unwanted bool
@@ -93,7 +102,10 @@ func (s *source[K, V]) decode(r *plan.Raw, partitionTime int64) (int64, error) {
 	var err error
 	s.record.Timestamp, s.record.Headers = r.Timestamp, r.Headers
 	if s.record.Key, err = s.keys.Decode(r.Key); err != nil {
-		return 0, fmt.Errorf("decode the key: %w", err)
+		return 0, s.undecodable("key", err)
+	}
+	if s.keyPointers.into(unsafe.Pointer(&s.record.Key), r.Key) {
+		s.keep()
 	}
 	s.unwanted = s.wanted != nil && !s.wanted(s.record.Key, r.Headers)
 	switch {
@@ -106,7 +118,10 @@ func (s *source[K, V]) decode(r *plan.Raw, partitionTime int64) (int64, error) {
 		return r.Timestamp, nil
 	}
 	if s.record.Value, err = s.values.Decode(r.Value); err != nil {
-		return 0, fmt.Errorf("decode the value: %w", err)
+		return 0, s.undecodable("value", err)
+	}
+	if s.valuePointers.into(unsafe.Pointer(&s.record.Value), r.Value) {
+		s.keep()
 	}
 	if s.time != nil {
 		s.record.Timestamp = max(s.time(s.record, partitionTime), -1)
@@ -134,32 +149,33 @@ func (s *source[K, V]) take(r *plan.Raw, partitionTime, streamTime *int64) (bool
 	record := processor.Record[K, V]{Timestamp: r.Timestamp, Headers: r.Headers}
 	var err error
 	if record.Key, err = s.keys.Decode(r.Key); err != nil {
-		return true, &plan.DecodeError{Err: fmt.Errorf("decode the key: %w", err)}
+		return true, &plan.DecodeError{Err: s.undecodable("key", err)}
+	}
+	if s.keyPointers.into(unsafe.Pointer(&record.Key), r.Key) {
+		s.keep()
+	}
+	if s.wanted != nil && !s.wanted(record.Key, r.Headers) {
+		*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
+		return true, nil
 	}
 	if record.Value, err = s.values.Decode(r.Value); err != nil {
-		return true, &plan.DecodeError{Err: fmt.Errorf("decode the value: %w", err)}
+		return true, &plan.DecodeError{Err: s.undecodable("value", err)}
+	}
+	if s.valuePointers.into(unsafe.Pointer(&record.Value), r.Value) {
+		s.keep()
 	}
 	*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
 	return true, s.next(record)
 }
 
-// takeWanted is take for a source that wants some of the records.
-func (s *source[K, V]) takeWanted(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
-	if r.Key == nil && s.keys.IsNull == nil || r.Value == nil && s.values.IsNull == nil {
-		return false, nil
+// undecodable names the part of a record in a serde's error, which may point into it.
+func (s *source[K, V]) undecodable(part string, err error) error {
+	s.keep()
+	return fmt.Errorf("decode the %s: %w", part, err)
+}
+
+func (s *source[K, V]) keep() {
+	if !s.keeps.Load() { // a store for each record would move the cache line between workers
+		s.keeps.Store(true)
 	}
-	key, err := s.keys.Decode(r.Key)
-	if err != nil {
-		return true, &plan.DecodeError{Err: fmt.Errorf("decode the key: %w", err)}
-	}
-	if !s.wanted(key, r.Headers) {
-		*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
-		return true, nil
-	}
-	record := processor.Record[K, V]{Key: key, Timestamp: r.Timestamp, Headers: r.Headers}
-	if record.Value, err = s.values.Decode(r.Value); err != nil {
-		return true, &plan.DecodeError{Err: fmt.Errorf("decode the value: %w", err)}
-	}
-	*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
-	return true, s.next(record)
 }

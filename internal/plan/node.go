@@ -134,8 +134,8 @@ type Header struct {
 	Value []byte // nil is a null, which differs from an empty value
 }
 
-// Raw is a record as it was fetched. Its slices stay valid for as long as
-// anything holds them: fetch buffers are not recycled.
+// Raw is a record as it was fetched. Key and Value stay valid until it is processed, or for good if [Input.Keeps]
+// says so. Headers may be kept.
 type Raw struct {
 	Key, Value []byte // nil is a null
 	Headers    []Header
@@ -150,7 +150,7 @@ type Input struct {
 	// Decode reads a record and tells its time: the record's own, or what the
 	// source's extractor makes of it. partitionTime is the highest time of the
 	// records before it in its partition, -1 if there are none. The record belongs to
-	// the caller; its byte slices may be kept.
+	// the caller.
 	Decode func(r *Raw, partitionTime int64) (timestamp int64, err error)
 	// Run passes on what Decode has read last.
 	Run func() error
@@ -159,6 +159,8 @@ type Input struct {
 	// for a record that it leaves to Decode and Run, nothing done. What went wrong before
 	// time moved is a [*DecodeError].
 	Take func(r *Raw, partitionTime, streamTime *int64) (taken bool, err error)
+	// Keeps reports whether something that was decoded may point into a record's key or value. Nil: it may.
+	Keeps func() bool
 }
 
 // Timeless is the time of a record that its source skips without knowing its time. It is no failure and no drop.

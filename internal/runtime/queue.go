@@ -46,7 +46,7 @@ func (q *queue) push(b link.Batch) bool {
 }
 
 // take gives the next decoded records, none if the queue is empty. A batch stays in the queue until its last piece is
-// taken, and only that one has its Next and Bytes.
+// taken, and only that one has its Next, Bytes and Loan.
 func (q *queue) take() (link.Batch, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

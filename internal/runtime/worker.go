@@ -318,6 +318,9 @@ func (w *worker) notePositions(s *slot) (ended bool) {
 			if s.pool == nil { // else records that wait for calls point into the batch
 				w.app.member.Recycle(b.Records)
 			}
+			if !s.task.KeepsBytes(p.Topic) {
+				b.Loan.Return()
+			}
 		}
 		if at >= 0 {
 			in.position.Store(at)

@@ -3,6 +3,7 @@
 package link
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"time"
@@ -25,43 +26,71 @@ func (f *fetcher) request(ctx context.Context, r *cursor.Request) ([]*cursor.Ans
 	if r.Conn.Second {
 		client = f.client
 	}
-	var req kmsg.Request
+	broker := client.Broker(int(r.Conn.Node))
 	switch r.Kind {
 	case cursor.EpochEnds:
-		req = r.EpochRequest()
-	case cursor.Fetch:
-		all, part := f.size.bounds()
-		wait := f.maxWait
-		if r.Conn.Second {
-			wait = min(wait, secondWait<<min(r.EmptyFetches, 10))
+		resp, err := r.EpochRequest().RequestWith(ctx, broker)
+		if err != nil {
+			return nil, err
 		}
-		fetch := r.FetchRequest(part)
-		fetch.MaxWaitMillis, fetch.MinBytes, fetch.MaxBytes = int32(wait.Milliseconds()), f.minWant, all
-		req = fetch
-	case cursor.Nothing:
+		return r.EpochAnswers(resp), nil
+	case cursor.Fetch:
+		return f.fetch(ctx, broker, r)
+	default:
 		return nil, errors.New("nothing to ask")
 	}
-	resp, err := client.Broker(int(r.Conn.Node)).Request(ctx, req)
+}
+
+// fetch is request for a fetch. It measures how much the batches grow.
+func (f *fetcher) fetch(ctx context.Context, broker *kgo.Broker, r *cursor.Request) ([]*cursor.Answer, error) {
+	all, part := f.size.bounds()
+	wait := f.maxWait
+	if r.Conn.Second {
+		wait = min(wait, secondWait<<min(r.EmptyFetches, 10))
+	}
+	req := r.FetchRequest(part)
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), f.minWant, all
+	resp, loan, err := f.send(ctx, broker, req)
 	if err != nil {
 		return nil, err
 	}
-	if resp, ok := resp.(*kmsg.OffsetForLeaderEpochResponse); ok {
-		return r.EpochAnswers(resp), nil
-	}
-	fetched := resp.(*kmsg.FetchResponse)
-	if err := kerr.ErrorForCode(fetched.ErrorCode); err != nil {
+	defer loan.Return()
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return nil, err
 	}
-	return r.FetchAnswers(fetched, f.decode), nil
+	return r.FetchAnswers(resp, func(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition) (batch.Fetched, error) {
+		got, err := decode(p, offset, rp, f.decomp, f.piece)
+		if err == nil && got.Stored > 0 {
+			f.size.add(got.Stored, got.Memory)
+		}
+		if len(got.Records) > 0 {
+			got.Loan = loan.Share()
+		}
+		return got, err
+	}), nil
 }
 
-// decode implements [cursor.Decode], and measures how much the batches grow.
-func (f *fetcher) decode(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition) (batch.Fetched, error) {
-	got, err := decode(p, offset, rp, f.decomp, f.piece)
-	if err == nil && got.Stored > 0 {
-		f.size.add(got.Stored, got.Memory)
+// send sends a fetch, and returns the answer in lent memory, unless a hook of the user's counts the client's bytes.
+func (f *fetcher) send(ctx context.Context, broker *kgo.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, *batch.Loan, error) {
+	if f.counted {
+		resp, err := req.RequestWith(ctx, broker)
+		return resp, nil, err
 	}
-	return got, err
+	answer, err := f.link.guard.way.Fetch(ctx, broker, req)
+	if err != nil {
+		return nil, nil, err
+	}
+	return answer.FetchResponse, batch.NewLoan(answer.Release), nil
+}
+
+// countsBytes reports whether a hook of the user's is told the bytes of requests or answers.
+func countsBytes(h kgo.Hook) bool {
+	switch h.(type) {
+	case *reach:
+	case kgo.HookBrokerRead, kgo.HookBrokerWrite, kgo.HookBrokerE2E:
+		return true
+	}
+	return false
 }
 
 // decode reads the batches in a broker's answer about a partition, from an offset on. Batches before a corrupt one
@@ -82,7 +111,7 @@ func decodeOld(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, 
 	got := batch.Fetched{Next: offset, Epoch: -1}
 	fp, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
 		Offset: offset, IsolationLevel: kgo.ReadCommitted(), Topic: p.Topic, Partition: p.Num,
-	}, rp, decomp, func(m kgo.FetchBatchMetrics) {
+	}, own(rp), decomp, func(m kgo.FetchBatchMetrics) {
 		got.Stored += batchHead + m.CompressedBytes
 		got.Memory += m.UncompressedBytes + clientRecord*m.NumRecords
 	})
@@ -96,4 +125,11 @@ func decodeOld(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, 
 	}
 	got.Next = max(got.Next, next)
 	return got, nil
+}
+
+// own returns rp with a copy of its batches. The client's headers point into them, and must outlive a loan.
+func own(rp *kmsg.FetchResponseTopicPartition) *kmsg.FetchResponseTopicPartition {
+	copied := *rp
+	copied.RecordBatches = bytes.Clone(rp.RecordBatches)
+	return &copied
 }

@@ -60,8 +60,7 @@ func TestWhatComesOfAPartitionIsDecoded(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			f := &fetcher{decomp: kgo.DefaultDecompressor(), size: newFetchSize(0, 0)}
-			fetched, err := f.decode(Partition{Topic: "t"}, 7, &kmsg.FetchResponseTopicPartition{RecordBatches: tt.bytes})
+			fetched, err := decode(Partition{Topic: "t"}, 7, &kmsg.FetchResponseTopicPartition{RecordBatches: tt.bytes}, kgo.DefaultDecompressor(), 0)
 			if tt.fails {
 				if err == nil || kerr.IsRetriable(err) {
 					t.Errorf("error %v, want one that stays", err)

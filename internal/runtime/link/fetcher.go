@@ -34,6 +34,7 @@ type fetcher struct {
 	maxWait time.Duration
 	minWant int32
 	piece   int
+	counted bool // a hook counts the bytes of fetches
 
 	mu      sync.Mutex
 	closed  bool
@@ -64,6 +65,7 @@ func (f *fetcher) use(client *kgo.Client) {
 	}
 	f.maxWait, _ = client.OptValue(kgo.FetchMaxWait).(time.Duration)
 	f.minWant, _ = client.OptValue(kgo.FetchMinBytes).(int32)
+	f.counted = hooked(client, countsBytes)
 	close(f.inUse)
 	f.wg.Go(func() { f.listen(f.ended) })
 }

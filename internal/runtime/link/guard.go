@@ -11,13 +11,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/socket"
+	"github.com/millrace/millrace/internal/bypass"
 )
 
 // guard has the connections of a link's clients write nothing that its member may not write.
 type guard struct {
 	dial dialer
 	hold func() bool // says whether the member may not write now
+	way  bypass.Way
 
 	mu      sync.Mutex
 	writers map[*guarded]struct{} // connections that have written records or offsets
@@ -29,7 +30,7 @@ func (g *guard) open(ctx context.Context, network, address string) (net.Conn, er
 	if err != nil {
 		return nil, err
 	}
-	return &guarded{Conn: socket.Quick(conn), raw: conn, guard: g}, nil
+	return &guarded{Conn: g.way.Wrap(conn), raw: conn, guard: g}, nil
 }
 
 // abort ends the connections that have written, with what of it has not left this machine. The

@@ -124,11 +124,12 @@ type NewTopic struct {
 }
 
 // A Batch is what one fetch brought of one partition. It belongs to its
-// receiver. The link never uses its bytes again, and its Records only after [Member.Recycle].
+// receiver. The link uses its bytes again only after the Loan is returned, and its Records only after [Member.Recycle].
 type Batch struct {
 	Partition Partition
 	Records   []plan.Raw    // in the order of offsets, not empty
 	More      *batch.Unread // the records behind them, if MemberConfig.Piece is set; nil: none
+	Loan      *batch.Loan   // the memory of their keys and values; nil: it is not used again
 	Next      int64         // the offset behind all: markers of transactions and compaction leave gaps
 	End       int64         // of what could be read of the partition at the time of the fetch
 	Bytes     int64         // about the memory of Records and More

@@ -5,6 +5,7 @@ package task
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
 )
@@ -34,6 +35,13 @@ func (t *Task) Offer(topic string, batch []plan.Raw) error {
 	in.buf, in.done, in.warmed, in.decoded = batch, 0, 0, false
 	in.wait = wait{}
 	return nil
+}
+
+// KeepsBytes reports whether something may still point to the keys and values of a topic's processed records.
+func (t *Task) KeepsBytes(topic string) bool {
+	in := t.byTopic[topic]
+	return t.lines != nil || t.cfg.Trace != nil || in.reading != nil ||
+		slices.ContainsFunc(in.sources, func(s source) bool { return s.node.HasSchemas() || s.in.Keeps == nil || s.in.Keeps() })
 }
 
 // Pending is the number of records of a topic that were offered and not processed.

@@ -59,6 +59,7 @@ var (
 type Fetched struct {
 	Records []plan.Raw // in the order of offsets
 	More    *Unread    // the records behind them, of [Begin]; nil: none
+	Loan    *Loan      // the memory of their keys and values, if the caller has set it
 	Next    int64      // the offset after the last batch, or where it began
 	Epoch   int32      // leader epoch of the last batch, -1 if there is none
 	Bytes   int64      // about the memory of Records and More
@@ -68,8 +69,8 @@ type Fetched struct {
 
 // Decode reads the batches of a fetch from an offset on. What lies before the offset,
 // markers of transactions and records of those that were aborted are left out, as is an
-// incomplete batch at the end. The records' bytes are those of src, unless they were
-// compressed. After an error, [ErrCorrupt] or [ErrFormat], what came before it is good.
+// incomplete batch at the end. Keys and values point into src, unless they were
+// compressed; headers never do. After an error, [ErrCorrupt] or [ErrFormat], what came before it is good.
 func Decode(src []byte, from int64, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction, decomp kgo.Decompressor) (Fetched, error) {
 	return Begin(src, from, aborted, decomp, 0)
 }

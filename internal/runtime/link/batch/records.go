@@ -3,8 +3,10 @@
 package batch
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"unsafe"
 
 	"github.com/millrace/millrace/internal/plan"
 )
@@ -91,9 +93,10 @@ func (r *run) readAny() (plan.Raw, error) {
 		return plan.Raw{}, errShort
 	}
 	if n > 0 {
-		raw.Headers = make([]plan.Header, n)
+		raw.Headers, in.src = make([]plan.Header, n), bytes.Clone(in.src) // steps may keep headers
 		for i := range raw.Headers {
-			raw.Headers[i].Key, raw.Headers[i].Value = string(in.bytes()), in.bytes()
+			key := in.bytes() // no value reaches it, so it does not change
+			raw.Headers[i].Key, raw.Headers[i].Value = unsafe.String(unsafe.SliceData(key), len(key)), in.bytes()
 		}
 	}
 	if in.failed {

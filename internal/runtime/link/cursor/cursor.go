@@ -54,6 +54,7 @@ type Batch struct {
 	Partition assign.Partition
 	Records   []plan.Raw    // in the order of offsets, not empty
 	More      *batch.Unread // the records behind them; nil: none
+	Loan      *batch.Loan   // the memory of their keys and values
 	Next      int64         // the offset behind all: markers of transactions and compaction leave gaps
 	End       int64         // of what could be read of the partition at the time of the fetch
 	Bytes     int64         // about the memory of Records and More

@@ -143,3 +143,18 @@ func FuzzWhatAnswersNoFetchPassesUnchanged(f *testing.F) {
 		}
 	})
 }
+
+func TestReleasedMemoryServesAnswersOfAboutItsSize(t *testing.T) {
+	const n = 40 << 20 // above those of other tests
+	first := takeMemory(n)
+	giveMemory(first)
+	if takeMemory(n/4) == first || takeMemory(2*n) == first {
+		t.Error("an answer of another size got the memory")
+	}
+	if again := takeMemory(n + 100); again != first || len(*again) != n+100 {
+		t.Error("the memory was not used again")
+	}
+	if takeMemory(n) == first {
+		t.Error("two answers got the same memory")
+	}
+}

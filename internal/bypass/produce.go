@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -17,11 +18,11 @@ const (
 	leastApart = 4 << 10
 )
 
-// ProduceTo sends a request with acknowledgements to a broker, once. Topics go by their names, and no tagged field is
+// Produce sends a request with acknowledgements to a broker, once. Topics go by their names, and no tagged field is
 // sent. After an error the batches may still be read.
-func (c *Client) ProduceTo(ctx context.Context, node int32, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
-	p := &produce{req, ticket(c.tickets.Add(1))}
-	resp, err := c.send(ctx, node, p.ticket, p)
+func (w *Way) Produce(ctx context.Context, to *kgo.Broker, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
+	p := &produce{req, ticket(w.tickets.Add(1))}
+	resp, err := w.send(ctx, to, p.ticket, p)
 	if err != nil {
 		return nil, err
 	}

@@ -5,9 +5,9 @@ package bypass
 import (
 	"context"
 	"net"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -17,13 +17,10 @@ type Answer struct {
 	memory *[]byte // the frame behind its correlation id; nil if the client has read it
 }
 
-// memories holds the memory of released answers.
-var memories sync.Pool
-
-// FetchFrom sends a request to a broker, once. Its time to wait counts against the client's RequestTimeoutOverhead.
-func (c *Client) FetchFrom(ctx context.Context, node int32, req *kmsg.FetchRequest) (*Answer, error) {
-	f := &fetch{FetchRequest: req, ticket: ticket(c.tickets.Add(1))}
-	resp, err := c.send(ctx, node, f.ticket, f)
+// Fetch sends a request to a broker, once.
+func (w *Way) Fetch(ctx context.Context, to *kgo.Broker, req *kmsg.FetchRequest) (*Answer, error) {
+	f := &fetch{FetchRequest: req, ticket: ticket(w.tickets.Add(1))}
+	resp, err := w.send(ctx, to, f.ticket, f)
 	if err != nil {
 		return nil, err
 	}
@@ -33,17 +30,14 @@ func (c *Client) FetchFrom(ctx context.Context, node int32, req *kmsg.FetchReque
 // Release lets a later fetch overwrite the batches of the answer. It need not be called. A nil Answer has none.
 func (a *Answer) Release() {
 	if a != nil && a.memory != nil {
-		memories.Put(a.memory)
+		giveMemory(a.memory)
 		*a = Answer{}
 	}
 }
 
 // room gives the answer memory for n bytes, and returns it.
 func (a *Answer) room(n int) []byte {
-	if a.memory, _ = memories.Get().(*[]byte); a.memory == nil || cap(*a.memory) < n {
-		a.memory = new(make([]byte, n+n/8)) // the next answer may be a little longer
-	}
-	*a.memory = (*a.memory)[:n]
+	a.memory = takeMemory(n)
 	return *a.memory
 }
 
@@ -54,6 +48,11 @@ type fetch struct {
 }
 
 func (f *fetch) AppendTo(dst []byte) []byte { return f.ticket.appendTo(dst) }
+
+// Timeout and SetTimeout implement [kmsg.TimeoutRequest], so that the client allows for the broker's wait.
+func (f *fetch) Timeout() int32 { return f.MaxWaitMillis }
+
+func (f *fetch) SetTimeout(ms int32) { f.MaxWaitMillis = ms }
 
 func (f *fetch) body() net.Buffers { return net.Buffers{f.FetchRequest.AppendTo(nil)} }
 

@@ -25,8 +25,7 @@ const keyAt, correlationAt, clientIDAt = 4, 8, 12
 // A conn puts requests in the place of tickets. One goroutine may read at a time, and one may write.
 type conn struct {
 	net.Conn
-	raw     net.Conn  // as it was dialed: it writes many pieces with one call
-	pending *sync.Map // the Client's
+	pending *sync.Map // the Way's
 	fetches sync.Map  // those written and not answered, by correlation id
 
 	in    *bufio.Reader
@@ -36,7 +35,7 @@ type conn struct {
 
 func newConn(raw net.Conn, pending *sync.Map) *conn {
 	quick := socket.Quick(raw)
-	return &conn{Conn: quick, raw: raw, pending: pending, in: bufio.NewReader(quick)}
+	return &conn{Conn: quick, pending: pending, in: bufio.NewReader(quick)}
 }
 
 // errGivenUp is for a ticket whose caller has returned. The client closes the connection, as it does when a context
@@ -63,7 +62,7 @@ func (c *conn) Write(frame []byte) (int, error) {
 	if f, ok := req.(*fetch); ok {
 		c.fetches.Store(binary.BigEndian.Uint32(frame[correlationAt:]), f)
 	}
-	if n, err := pieces.WriteTo(c.raw); err != nil {
+	if n, err := socket.WriteAll(c.Conn, pieces); err != nil {
 		return int(min(n, int64(len(frame)-1))), err
 	}
 	return len(frame), nil

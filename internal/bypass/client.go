@@ -2,8 +2,8 @@
 
 // Package bypass moves record batches between connections and the caller's memory, past the buffers of franz-go.
 //
-// The client allocates memory for each answer, and copies each request into a buffer. For a mirror, which does little
-// else, that is a third of its work. So the client is given a request whose body is only a ticket. It connects,
+// The client allocates memory for each answer, and copies each request into a buffer. That is a third of a mirror's
+// work, and a fifth of a filter's. So the client is given a request whose body is only a ticket. It connects,
 // authenticates, chooses the version and keeps the time as always. The connection then writes the real request in the
 // ticket's place, reads a long answer to a fetch into memory that is used again, and hands the client an empty one.
 //
@@ -22,11 +22,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A Client is a client of franz-go with two more methods.
-type Client struct {
-	*kgo.Client
+// A Way carries requests past the clients whose connections it has wrapped. The zero value is ready.
+type Way struct {
 	tickets atomic.Uint32
 	pending sync.Map // of exchanges, by ticket
+}
+
+// Wrap returns what a client's dialer returns in place of raw.
+func (w *Way) Wrap(raw net.Conn) net.Conn { return newConn(raw, &w.pending) }
+
+// A Client is a client of franz-go with a Way of its own.
+type Client struct {
+	*kgo.Client
+	Way Way
 }
 
 // An exchange is a request that a ticket stands for.
@@ -50,7 +58,7 @@ func Open(opts ...kgo.Opt) (*Client, error) {
 			if err != nil {
 				return nil, err
 			}
-			return newConn(raw, &c.pending), nil
+			return c.Way.Wrap(raw), nil
 		}))...)
 	return c, err
 }
@@ -63,12 +71,12 @@ const ticketBytes = 4
 func (t ticket) appendTo(dst []byte) []byte { return binary.BigEndian.AppendUint32(dst, uint32(t)) }
 
 // send sends a request whose body is t to a broker, once.
-func (c *Client) send(ctx context.Context, node int32, t ticket, req interface {
+func (w *Way) send(ctx context.Context, to *kgo.Broker, t ticket, req interface {
 	kmsg.Request
 	exchange
 },
 ) (kmsg.Response, error) {
-	c.pending.Store(t, req)
-	defer c.pending.Delete(t)
-	return c.Broker(int(node)).Request(ctx, req)
+	w.pending.Store(t, req)
+	defer w.pending.Delete(t)
+	return to.Request(ctx, req)
 }

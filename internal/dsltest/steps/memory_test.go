@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package steps
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/topic"
+)
+
+// A backlog is 10 MB, so it takes several fetches, whose memory is used again.
+const backlogRecords = 10_000
+
+func backlogValue(i int) []byte { return bytes.Repeat(fmt.Appendf(nil, "%10d", i), 100) }
+
+// readBacklog runs a program that calls keep for each record, and checks at the end that all it has kept is intact.
+func readBacklog(t *testing.T, build func(top *processor.Topology, cfg *processor.Config, keep func([]byte))) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	must, kept := (&rig{t: t}).must, make(chan []byte, backlogRecords)
+	top := processor.NewTopology("app")
+	cfg := millrace.Config{Data: t.TempDir(), Partitions: 1, Engine: processor.Config{Logger: slog.New(slog.DiscardHandler)}}
+	build(top, &cfg.Engine, func(b []byte) { kept <- b })
+	instance, err := millrace.Start(ctx, top, cfg)
+	must(err)
+	defer func() { must(instance.Close(ctx)) }()
+	client, err := instance.NewClient(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	must(err)
+	defer client.Close()
+	records := make([]*kgo.Record, backlogRecords)
+	for i := range records {
+		v := backlogValue(i)
+		records[i] = &kgo.Record{Topic: "in", Key: v[:10], Value: v, Headers: []kgo.RecordHeader{{Key: "h", Value: v[:10]}}}
+	}
+	must(client.ProduceSync(ctx, records...).FirstErr())
+	all := make([][]byte, backlogRecords)
+	for i := range all {
+		select {
+		case all[i] = <-kept:
+		case <-ctx.Done():
+			t.Fatalf("record %d did not come", i)
+		}
+	}
+	for i, b := range all {
+		if len(b) < 10 || !bytes.HasPrefix(backlogValue(i), b) {
+			t.Fatalf("record %d has become %.20q", i, b)
+		}
+	}
+}
+
+func TestWhatAProgramKeepsOfARecordOutlivesItsFetch(t *testing.T) {
+	type record = processor.Record[[]byte, []byte]
+	in, uncopied := topic.Of[[]byte, []byte]("in"), serde.Bytes
+	uncopied.Decode = func(src []byte) ([]byte, error) { return src, nil }
+	for name, build := range map[string]func(*processor.Topology, *processor.Config, func([]byte)){
+		"a header": func(top *processor.Topology, _ *processor.Config, keep func([]byte)) {
+			kstream.From(top, in).Foreach(func(r record) { keep(r.Headers[0].Value) })
+		},
+		"a key that its serde has not copied": func(top *processor.Topology, _ *processor.Config, keep func([]byte)) {
+			kstream.From(top, in.Keys(uncopied)).Foreach(func(r record) { keep(r.Key) })
+		},
+		"such a value": func(top *processor.Topology, _ *processor.Config, keep func([]byte)) {
+			kstream.From(top, in.Values(uncopied)).Foreach(func(r record) { keep(r.Value) })
+		},
+		"such a value with a time from it": func(top *processor.Topology, _ *processor.Config, keep func([]byte)) {
+			kstream.From(top, in.Values(uncopied), kstream.TimeBy(func(record, int64) int64 { return 1 })).Foreach(func(r record) { keep(r.Value) })
+		},
+		"what an interceptor reads": func(top *processor.Topology, cfg *processor.Config, keep func([]byte)) {
+			cfg.Interceptors = []processor.Interceptor{{Read: func(r *processor.Intercepted) error { keep(r.Value); return nil }}}
+			kstream.From(top, in).Foreach(func(record) {})
+		},
+	} {
+		t.Run(name, func(t *testing.T) { readBacklog(t, build) })
+	}
+}
+
+type readBytes struct{ atomic.Int64 }
+
+func (n *readBytes) OnBrokerRead(_ kgo.BrokerMetadata, _ int16, bytes int, _, _ time.Duration, _ error) {
+	n.Add(int64(bytes))
+}
+
+func TestAHookOfTheClientIsToldTheBytesOfFetches(t *testing.T) {
+	var read readBytes
+	readBacklog(t, func(top *processor.Topology, cfg *processor.Config, keep func([]byte)) {
+		cfg.Client = []kgo.Opt{kgo.WithHooks(&read)}
+		kstream.From(top, topic.Of[[]byte, []byte]("in")).Foreach(func(r processor.Record[[]byte, []byte]) { keep(r.Value) })
+	})
+	if n := read.Load(); n < backlogRecords*1000 {
+		t.Errorf("the hook was told of %d bytes", n)
+	}
+}
