@@ -94,6 +94,9 @@ func buildSuite(t *testing.T, dir, pkg string, flags ...string) {
 // testResult is the line with which a test of the top level ends.
 var testResult = regexp.MustCompile(`(?m)--- (PASS|FAIL|SKIP): (\w+) \(.*`)
 
+// testTurn is the line before the output of a test, or of one of its subtests.
+var testTurn = regexp.MustCompile(`^=== (?:RUN|CONT|NAME) +(\w+)`)
+
 // runSuite runs a compiled test suite but for the tests of the list. Every other test must pass: none may skip itself.
 func runSuite(t *testing.T, suite *exec.Cmd, list string) {
 	t.Helper()
@@ -105,14 +108,17 @@ func runSuite(t *testing.T, suite *exec.Cmd, list string) {
 	if err := errors.Join(err, suite.Start()); err != nil {
 		t.Fatal(err)
 	}
-	var recent []string // since the last result
-	passed := 0
+	var recent []string                                  // since the last result
+	passed, speaks, said := 0, "", map[string][]string{} // tests run in parallel
 	for lines := bufio.NewReader(stdout); ; {
 		line, err := lines.ReadString('\n')
 		if err != nil {
 			break
 		}
-		recent = append(recent, line)
+		if turn := testTurn.FindStringSubmatch(line); turn != nil {
+			speaks = turn[1]
+		}
+		recent, said[speaks] = append(recent, line), append(said[speaks], line)
 		result := testResult.FindStringSubmatch(line)
 		if result == nil {
 			continue
@@ -121,7 +127,7 @@ func runSuite(t *testing.T, suite *exec.Cmd, list string) {
 			passed++
 			t.Log(strings.TrimPrefix(result[0], "--- "))
 		} else {
-			t.Errorf("%s\n%s", strings.TrimPrefix(result[0], "--- "), ends(recent))
+			t.Errorf("%s\n%s", strings.TrimPrefix(result[0], "--- "), ends(said[result[2]]))
 		}
 		recent = nil
 	}
@@ -133,7 +139,7 @@ func runSuite(t *testing.T, suite *exec.Cmd, list string) {
 
 // ends joins lines, without the middle if they are many.
 func ends(lines []string) string {
-	const kept = 60
+	const kept = 150
 	if n := len(lines); n > 2*kept {
 		lines = slices.Concat(lines[:kept], []string{fmt.Sprintf("(%d more lines)\n", n-2*kept)}, lines[n-kept:])
 	}
