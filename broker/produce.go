@@ -35,6 +35,7 @@ type appending struct {
 	check func(seglog.Record) error // the program's own, or nil
 	resp  *kmsg.ProduceResponseTopicPartition
 	first *seglog.Batch // the batch, if it is the first of a transaction: see beginTransactions
+	asks  int           // how often first has needed the transaction coordinator
 	end   int64         // offset after the batch, once appended
 	err   error
 }
@@ -49,7 +50,8 @@ func (b *Broker) produce(ctx context.Context, r *request) kmsg.Response {
 	for i := range work {
 		b.appendBatch(&work[i])
 	}
-	b.beginTransactions(ctx, req, work)
+	for b.beginTransactions(ctx, req, work) {
+	}
 	start := time.Now()
 	flushAll(context.WithoutCancel(ctx), work)
 	if req.Acks == -1 {
@@ -187,8 +189,11 @@ func (w *appending) refused(err error) {
 
 // took notes the end of an append. One that must wait for the transaction coordinator has none yet.
 func (w *appending) took(a seglog.Appended, err error) {
-	if errors.Is(err, seglog.ErrUnverified) && w.first.Ticket == 0 {
+	// The previous transaction's marker may come while the coordinator is asked, and spoils the ticket.
+	const mostAsks = 3
+	if errors.Is(err, seglog.ErrUnverified) && w.asks < mostAsks {
 		w.first.Ticket = a.Ticket
+		w.asks++
 		return
 	}
 	w.first = nil

@@ -275,8 +275,8 @@ func (b *Broker) writeMarker(ctx context.Context, m txn.Marker, p txn.Partition)
 }
 
 // beginTransactions appends the batches that begin a transaction in their partition: the coordinator is told of them, or,
-// for older clients, which tell it themselves, asked.
-func (b *Broker) beginTransactions(ctx context.Context, req *kmsg.ProduceRequest, work []appending) {
+// for older clients, which tell it themselves, asked. It reports whether there were any: some may have to ask again.
+func (b *Broker) beginTransactions(ctx context.Context, req *kmsg.ProduceRequest, work []appending) bool {
 	var first []*appending
 	var partitions []txn.Partition
 	for i := range work {
@@ -286,7 +286,7 @@ func (b *Broker) beginTransactions(ctx context.Context, req *kmsg.ProduceRequest
 		}
 	}
 	if len(first) == 0 {
-		return
+		return false
 	}
 	h := first[0].first.Header // all batches of a request are of one producer
 	codes := b.addAtCoordinator(ctx, txnAdd{
@@ -302,8 +302,10 @@ func (b *Broker) beginTransactions(ctx context.Context, req *kmsg.ProduceRequest
 			failpoint.Hit(failpoint.TxnFirstBatch)
 			continue
 		}
+		w.first = nil
 		w.refused(err)
 	}
+	return true
 }
 
 // verified is what an answer of the coordinator means for a producer.

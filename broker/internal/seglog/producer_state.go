@@ -75,8 +75,9 @@ func (ps *producers) check(b *Batch) (*sequenced, error) {
 	}
 	p := ps.byID[h.ProducerID]
 	open := p != nil && p.first >= 0
+	begins := !open || h.ProducerEpoch > p.epoch // the marker of the open one may be on its way
 	switch {
-	case !open && h.Transactional() && b.Ticket != Trusted && b.Ticket != ps.ticket(h.ProducerID):
+	case begins && h.Transactional() && b.Ticket != Trusted && b.Ticket != ps.ticket(h.ProducerID):
 		return nil, fmt.Errorf("%w: producer %d", ErrUnverified, h.ProducerID) // it may be fenced, which says more
 	case err != nil:
 		return nil, err
