@@ -125,6 +125,9 @@ func machine(ctx context.Context) []string {
 		model, _, _ := strings.Cut(rest, "\n")
 		lines[0] += ", " + model
 	}
+	if text, err := os.ReadFile("/proc/sys/net/ipv4/tcp_congestion_control"); err == nil {
+		lines = append(lines, "congestion control of TCP: "+strings.TrimSpace(string(text))+"; on loopback Millrace's brokers and applications choose reno")
+	}
 	for _, argv := range [][]string{{"java", "-version"}, {"git", "rev-parse", "--short", "HEAD"}} {
 		if text, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput(); err == nil {
 			first, _, _ := strings.Cut(string(text), "\n")

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/socket"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -74,7 +75,7 @@ type Config struct {
 	// Listen is the TCP address to listen on, "host:port", port 0 for any, without
 	// encryption or authentication. Without it and without Listeners clients come through Broker.Dial.
 	Listen string
-	// ListenFunc makes the socket of each listener: net.Listen.
+	// ListenFunc makes the socket of each listener: net.Listen, without the pacing of TCP on a loopback address.
 	ListenFunc func(network, address string) (net.Listener, error)
 	// Advertise is the "host:port" that clients of Listen are told to connect to: the
 	// address listened on, with 127.0.0.1 for an unspecified host.
@@ -236,7 +237,7 @@ func (c Config) withDefaults(ctx context.Context) (Config, error) {
 		c.now = time.Now
 	}
 	if c.ListenFunc == nil {
-		c.ListenFunc = net.Listen
+		c.ListenFunc = socket.Listen
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/socket"
 )
 
 // Config says how to reach a cluster. The zero value of a field means the
@@ -136,7 +137,7 @@ func (c *Config) options() []kgo.Opt {
 func (c *Config) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	open := c.Dialer
 	if open == nil {
-		open = (&net.Dialer{Timeout: 10 * time.Second}).DialContext
+		open = (&net.Dialer{Timeout: 10 * time.Second, Control: socket.Unpaced}).DialContext
 	}
 	conn, err := open(ctx, network, address)
 	if err != nil {
