@@ -56,6 +56,13 @@ type File interface {
 	Size() (int64, error)
 }
 
+// Reserver is what File is too where writes are cheaper into room that was set aside.
+type Reserver interface {
+	// Reserve tries to set aside room for n bytes from an offset on. The file keeps its length and content.
+	// Truncate frees what lies behind the end.
+	Reserve(offset, n int64)
+}
+
 // Spacer is what FS is too where it knows the room on its disk.
 type Spacer interface {
 	// Space is how many bytes the disk of a folder has, and how many of them can

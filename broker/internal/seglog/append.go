@@ -175,6 +175,7 @@ func (l *Log) write(s *segment, batch []byte, h *Header) error {
 		return err
 	}
 	defer s.release()
+	s.reserve(size + int64(len(batch)))
 	n, err := s.file().WriteAt(batch, size)
 	if err == nil && n < len(batch) {
 		err = io.ErrShortWrite
@@ -257,6 +258,7 @@ func (l *Log) createSegment(base int64) (*segment, error) {
 // settle makes a segment durable that was just sealed, and writes its indexes,
 // the producers' state after it, and the recovery point. It runs beside appends.
 func (l *Log) settle(s *segment, end int64, snapshot []byte) {
+	s.unreserve()
 	err := l.Flush(context.Background(), end)
 	if err == nil {
 		err = s.writeIndex(true)

@@ -47,6 +47,7 @@ type segment struct {
 
 	build     indexer // the appender's
 	firstSeen int64   // the appender's: ms of wall time at the first append, 0: not known
+	reserved  int64   // the appender's: where the room ends that was set aside
 
 	synced atomic.Int64 // bytes known to be durable
 	open   atomic.Int64 // see openAt; -1: not looked up yet
