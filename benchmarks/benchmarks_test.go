@@ -129,7 +129,7 @@ func TestReport(t *testing.T) {
 	if err := r.write(&text, ""); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(text.String(), "| count <hot> | Millrace | Millrace's broker | 2.00 | 1.00 | 3.00 | 2.00 - 4.00 | 10.00 | 1.00 |") {
+	if !strings.Contains(text.String(), "| count <hot> | Millrace | Millrace's broker | 2.00 | 1.00 | 3.00 | 2.00 - 4.00 | 10.00 | 0.00 | 1.00 |") {
 		t.Errorf("no row of the first side in\n%s", &text)
 	}
 	for d := xml.NewDecoder(strings.NewReader(r.chart())); ; {
@@ -147,7 +147,7 @@ func fixed() *report {
 		took: 25 * time.Minute, machine: []string{"linux/amd64, 2 processors"}, cpus: "0,1",
 		rows: []row{
 			{workload: "count", side: "Millrace", on: ours, cold: 2, app: 0.5, broker: 0.25, least: 0.7, total: 0.75, most: 0.8, rate: 1e6, appPeak: 50 << 20, brokerPeak: 60 << 20, times: 1},
-			{workload: "count", side: "Kafka Streams", on: theirs, cold: 60, app: 6, broker: 1.5, least: 7, total: 7.5, most: 8, rate: 1e5, appPeak: 500 << 20, brokerPeak: 1 << 30, times: 10},
+			{workload: "count", side: "Kafka Streams", on: theirs, cold: 60, compilers: 0.5, app: 6, broker: 1.5, least: 7, total: 7.5, most: 8, rate: 1e5, appPeak: 500 << 20, brokerPeak: 1 << 30, times: 10},
 		},
 		engine:    []engineRow{{"map and filter", 80, 97, 0.3}},
 		restored:  []restored{{"Millrace", ours, 1000, true, time.Second, time.Second, 2 * time.Millisecond, time.Millisecond}},

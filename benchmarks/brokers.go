@@ -107,7 +107,7 @@ func (b *bench) broker(ctx context.Context, l *brokerLoad) error {
 // perf runs one command and answers its records a second, and the broker's processor
 // time. It must have had so many records, and no errors.
 func (b *bench) perf(ctx context.Context, n *node, records int, args ...string) (brokerWork, error) {
-	before, err := n.used()
+	before, err := used(n.pid)
 	if err != nil {
 		return brokerWork{}, err
 	}
@@ -116,7 +116,7 @@ func (b *bench) perf(ctx context.Context, n *node, records int, args ...string) 
 	if err != nil {
 		return brokerWork{}, fmt.Errorf("%s: %w", strings.Join(argv, " "), err)
 	}
-	after, err := n.used()
+	after, err := used(n.pid)
 	if err != nil {
 		return brokerWork{}, err
 	}

@@ -255,10 +255,6 @@ func (c *cluster) used() (sum loadRound, err error) {
 		if err != nil {
 			return sum, err
 		}
-		compilers, err := compilerTime(pid)
-		if err != nil {
-			return sum, err
-		}
 		u, err := used(pid)
 		if err != nil {
 			return sum, err
@@ -267,8 +263,8 @@ func (c *cluster) used() (sum loadRound, err error) {
 		if err != nil {
 			return sum, err
 		}
-		sum.cpu += u.cpu - compilers
-		sum.compilers += compilers
+		sum.cpu += u.cpu
+		sum.compilers += u.compilers
 		sum.memory += own
 		sum.resident += u.now
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -23,7 +22,7 @@ const (
 // wantsConnect reports whether the run is the group connect.
 func (b *bench) wantsConnect() bool { return len(b.only) > 0 && b.only[0] == "connect" }
 
-// connect measures programs that copy records into a topic, one after the other and each on fresh brokers.
+// connect measures programs that copy records into a topic.
 func (b *bench) connect(ctx context.Context, r *report) error {
 	parts := b.only[1:]
 	for _, part := range parts {
@@ -31,13 +30,26 @@ func (b *bench) connect(ctx context.Context, r *report) error {
 			return fmt.Errorf("connect has the parts mirror and file, not %q", part)
 		}
 	}
-	r.connect = &connectReport{warmUp: map[bool]int{false: 1, true: 4}, measured: 5}
+	r.connect = &connectReport{warmUp: map[bool]int{false: 1, true: 4}, measured: 7}
 	if b.quick {
 		r.connect.warmUp[true], r.connect.measured = 1, 1
 	}
 	var errs []error
+	for _, part := range []string{mirrorPart, filePart} {
+		if len(parts) == 0 || slices.Contains(parts, part) {
+			errs = append(errs, b.compareCopiers(ctx, part, r))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// compareCopiers lets the copiers of a part take turns, so that a slow minute of the machine slows all of them.
+func (b *bench) compareCopiers(ctx context.Context, part string, r *report) (err error) {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var stages []*stage
 	for _, c := range copiers() {
-		if len(parts) > 0 && !slices.Contains(parts, c.part) || !c.isAmong(b.sides) || ctx.Err() != nil {
+		if c.part != part || !c.isAmong(b.sides) {
 			continue
 		}
 		if c.peer && b.peers == "" {
@@ -45,11 +57,32 @@ func (b *bench) connect(ctx context.Context, r *report) error {
 				return err
 			}
 		}
-		if err := b.measureCopier(ctx, c, r.connect); err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", c.name, err))
+		s := &stage{copier: c}
+		defer func() { err = s.close(err) }()
+		if err := s.open(ctx, b, fail); err != nil {
+			return fmt.Errorf("%s: %w", c.name, err)
+		}
+		stages = append(stages, s)
+	}
+	plan := r.connect
+	for round := -max(plan.warmUp[true], plan.warmUp[false]); round < plan.measured; round++ {
+		for i, load := range copyLoads(part, b.scale) {
+			for _, s := range stages {
+				if round < -plan.warmUp[s.copier.peer] {
+					continue
+				}
+				x, err := s.round(ctx, i, round >= 0)
+				if err != nil {
+					return fmt.Errorf("%s, %s: %w", s.copier.name, load, err)
+				}
+				b.say("%s, %s: %.3f us per record", s.copier.name, load, x.perRecord())
+			}
 		}
 	}
-	return errors.Join(errs...)
+	for _, s := range stages {
+		plan.runs = append(plan.runs, s.runs...)
+	}
+	return nil
 }
 
 // prepareConnect has the jars of Kafka Connect in place.
@@ -61,94 +94,4 @@ func (b *bench) prepareConnect(r *report) error {
 	b.peers = filepath.Join(dir, "*")
 	r.machine = append(r.machine, "Kafka Connect and MirrorMaker 2 "+connectVersion)
 	return kafkanode.WriteLogging(filepath.Join(b.dir, "log4j2.yaml"))
-}
-
-// A stage is where a copier works: it reads the broker from, or the file, and writes to the broker to.
-type stage struct {
-	dir, file string
-	from, to  string
-}
-
-func (b *bench) measureCopier(ctx context.Context, c copier, r *connectReport) (err error) {
-	b.runs++
-	s := stage{dir: filepath.Join(b.dir, fmt.Sprint("connect-", b.runs))}
-	s.file = filepath.Join(s.dir, "lines.txt")
-	if err := errors.Join(os.Mkdir(s.dir, 0o755), os.WriteFile(s.file, nil, 0o644)); err != nil {
-		return err
-	}
-	defer func() {
-		if err == nil {
-			err = os.RemoveAll(s.dir)
-		}
-	}()
-	for name, addr := range map[string]*string{"west": &s.from, "east": &s.to} {
-		n, failed := b.startOursIn(ctx, filepath.Join(s.dir, name))
-		if failed != nil {
-			return failed
-		}
-		defer func() { err = errors.Join(err, n.stop()) }()
-		*addr = n.addr
-	}
-	var supplies []*supply
-	for _, l := range copyLoads(c.part, b.scale) {
-		f, err := openSupply(ctx, s, l, c.prefix)
-		if err != nil {
-			return err
-		}
-		defer f.close()
-		supplies = append(supplies, f)
-	}
-	argv, err := c.command(b, s)
-	if err != nil {
-		return err
-	}
-	p, err := launch(ctx, filepath.Join(s.dir, "copier.log"), argv...)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, p.end()) }()
-	runs, err := b.copyRounds(ctx, c, p, supplies, r)
-	r.runs = append(r.runs, runs...)
-	return err
-}
-
-// copyRounds lets the loads take turns. A few records of each come first, so that no round includes the start.
-func (b *bench) copyRounds(ctx context.Context, c copier, p *process, supplies []*supply, r *connectReport) ([]copyRun, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	listening := make(chan struct{})
-	defer func() { cancel(nil); <-listening }()
-	go func() {
-		defer close(listening)
-		for ctx.Err() == nil {
-			select {
-			case _, open := <-p.lines:
-				if !open {
-					cancel(p.ended())
-				}
-			case <-ctx.Done():
-			}
-		}
-	}()
-	runs := make([]copyRun, len(supplies))
-	for i, f := range supplies {
-		runs[i] = copyRun{copier: c.name, peer: c.peer, load: f.load}
-		if _, err := f.round(ctx, p.cmd.Process.Pid, int(f.load.partitions)); err != nil {
-			return nil, fmt.Errorf("%s: %w", f.load, err)
-		}
-	}
-	for round := range r.warmUp[c.peer] + r.measured {
-		for i, f := range supplies {
-			x, err := f.round(ctx, p.cmd.Process.Pid, f.load.records)
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", f.load, err)
-			}
-			b.say("%s, %s, round %d: %.3f us per record", c.name, f.load, round+1, x.perRecord())
-			if round < r.warmUp[c.peer] {
-				runs[i].warmUp = append(runs[i].warmUp, x)
-			} else {
-				runs[i].measured = append(runs[i].measured, x)
-			}
-		}
-	}
-	return runs, nil
 }

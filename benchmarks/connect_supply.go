@@ -65,8 +65,8 @@ type supply struct {
 	next           []int // the record that each partition of the copy must have next
 }
 
-func openSupply(ctx context.Context, s stage, l copyLoad, prefix string) (_ *supply, err error) {
-	f := &supply{load: l, file: s.file, copy: prefix + l.topic, words: words()}
+func openSupply(ctx context.Context, s *stage, l copyLoad) (_ *supply, err error) {
+	f := &supply{load: l, file: s.file, copy: s.copier.prefix + l.topic, words: words()}
 	for p := range int(l.partitions) {
 		f.next = append(f.next, p)
 	}
@@ -144,7 +144,7 @@ func (f *supply) round(ctx context.Context, pid, records int) (_ copyRound, err 
 		defer func() { err = errors.Join(err, held.remove()) }()
 		err = held.shrink(1 - ballastLead)
 	}
-	before, measured := spent(pid)
+	before, measured := used(pid)
 	begin := time.Now()
 	if err := errors.Join(err, measured, resume()); err != nil {
 		return copyRound{}, err
@@ -153,21 +153,11 @@ func (f *supply) round(ctx context.Context, pid, records int) (_ copyRound, err 
 		return copyRound{}, err
 	}
 	took := time.Since(begin)
-	after, err := spent(pid)
+	after, err := used(pid)
 	if err != nil {
 		return copyRound{}, err
 	}
-	return copyRound{records, after.cpu - before.cpu, after.compilers - before.compilers, took, after.memory, f.codec}, f.free(ctx)
-}
-
-// spent returns what a process has used since its start.
-func spent(pid int) (copyRound, error) {
-	compilers, err := compilerTime(pid)
-	if err != nil {
-		return copyRound{}, err
-	}
-	u, err := used(pid)
-	return copyRound{cpu: u.cpu - compilers, compilers: compilers, memory: u.now}, err
+	return copyRound{records, after.cpu - before.cpu, after.compilers - before.compilers, took, after.now, f.codec}, f.free(ctx)
 }
 
 func (f *supply) add(ctx context.Context, records int) error {

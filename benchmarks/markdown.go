@@ -55,7 +55,7 @@ func (r *report) configurations(b *strings.Builder) {
 	fmt.Fprintf(b, "- Millrace: MemoryLimit 512 MiB unless a row says otherwise, GOGC=400 and GOMEMLIMIT by processor.HeapLimit in the application, as README.md advises; its broker as `millrace broker` starts it\n")
 	fmt.Fprintf(b, "- Kafka Streams: at-least-once unless a row says otherwise, topology.optimization=all, record cache 0 with every update and %d MiB where results are folded; "+
 		"RocksDB as it sets it (50 MiB block cache and 3 x 16 MiB write buffers a store), bounded by one cache where a row says how much; G1 and heap as the JVM chooses\n", cacheBytes>>20)
-	fmt.Fprintf(b, "- Apache Kafka: %s, group.initial.rebalance.delay.ms=0, else its defaults; its JIT compilers are not counted, those of Kafka Streams are\n", strings.Join(kafkaJVM, " "))
+	fmt.Fprintf(b, "- Apache Kafka: %s, group.initial.rebalance.delay.ms=0, else its defaults; its JIT compilers are not counted, nor are those of Kafka Streams\n", strings.Join(kafkaJVM, " "))
 	if r.nexmark {
 		b.WriteString("- keys and values of every first repetition's output were compared with a naive computation before a figure counted: all records of a stream, the final rows of a table\n")
 		return
@@ -73,8 +73,8 @@ func (r *report) workloads(b *strings.Builder) {
 		return
 	}
 	heading(b, "Processor time, microseconds a record (median of the warm repetitions)",
-		"| workload | | on | application | broker | together | least - most | cold | against Millrace | records/s | peak MiB: application | broker |",
-		"|---|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|")
+		"| workload | | on | application | broker | together | least - most | cold | compilers, not counted | against Millrace | records/s | peak MiB: application | broker |",
+		"|---|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|")
 	last := ""
 	for _, x := range r.rows {
 		name := x.workload
@@ -82,8 +82,8 @@ func (r *report) workloads(b *strings.Builder) {
 			name = ""
 		}
 		last = x.workload
-		fmt.Fprintf(b, "| %s | %s | %s | %.2f | %.2f | %.2f | %.2f - %.2f | %.2f | %.2f | %.0f | %d | %d |\n", name, x.side, x.on,
-			x.app, x.broker, x.total, x.least, x.most, x.cold, x.times, x.rate, x.appPeak>>20, x.brokerPeak>>20)
+		fmt.Fprintf(b, "| %s | %s | %s | %.2f | %.2f | %.2f | %.2f - %.2f | %.2f | %.2f | %.2f | %.0f | %d | %d |\n", name, x.side, x.on,
+			x.app, x.broker, x.total, x.least, x.most, x.cold, x.compilers, x.times, x.rate, x.appPeak>>20, x.brokerPeak>>20)
 	}
 	b.WriteString("\n")
 }

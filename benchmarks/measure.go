@@ -19,6 +19,7 @@ import (
 // A sample is one repetition of one side.
 type sample struct {
 	app, broker time.Duration // processor time
+	compilers   time.Duration // of the application, not in app
 	took        time.Duration // by the clock
 	records     int
 	rate        float64 // records a second, from the first commit that was seen to the end
@@ -133,7 +134,7 @@ func (c *contender) timed(ctx context.Context, w workload, topic, id string, sta
 	}
 	c.samples = append(c.samples, sample{
 		app: after[0].cpu - before[0].cpu, broker: after[1].cpu - before[1].cpu, records: w.records(), rate: rate,
-		took: time.Since(begin), appPeak: after[0].peak, brokerPeak: after[1].peak,
+		compilers: after[0].compilers - before[0].compilers, took: time.Since(begin), appPeak: after[0].peak, brokerPeak: after[1].peak,
 	})
 	return nil
 }
@@ -142,7 +143,7 @@ func (c *contender) timed(ctx context.Context, w workload, topic, id string, sta
 // program's process has nothing of its own.
 func (c *contender) used() (both [2]usage, err error) {
 	if both[0], err = used(c.program.cmd.Process.Pid); err == nil && c.node.pid != 0 {
-		both[1], err = c.node.used()
+		both[1], err = used(c.node.pid)
 	}
 	return both, err
 }

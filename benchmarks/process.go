@@ -97,21 +97,23 @@ func (p *process) end() error {
 	return nil
 }
 
-// usage is what a process has used: the processor time of all its threads, and
-// the most memory that it has had at a time.
+// usage is what a process has used.
 type usage struct {
-	cpu  time.Duration
-	peak int64 // bytes resident
-	now  int64 // bytes resident
+	cpu       time.Duration // of all threads but the compilers
+	compilers time.Duration // of a JVM: their work ends some time, and whatever runs first would pay for it
+	peak, now int64         // bytes resident
 }
 
 // used measures a process.
-func used(pid int) (usage, error) {
-	cpu, err := processorTime(pid)
+func used(pid int) (u usage, err error) {
+	if u.compilers, err = compilerTime(pid); err != nil {
+		return usage{}, err
+	}
+	all, err := processorTime(pid)
 	if err != nil {
 		return usage{}, err
 	}
-	u := usage{cpu: cpu}
+	u.cpu = all - u.compilers
 	err = readSizes(pid, "status", map[string]*int64{"VmHWM:": &u.peak, "VmRSS:": &u.now})
 	return u, err
 }

@@ -45,6 +45,7 @@ type row struct {
 	workload, side, on string
 	cold               float64 // us of processor time a record, the first repetition
 	app, broker        float64 // of the median warm one
+	compilers          float64 // of its application, not counted
 	least, total, most float64 // of the warm ones
 	rate               float64 // records a second, median
 	appPeak            int64
@@ -68,7 +69,7 @@ func (r *report) add(w workload, all []*contender) {
 		mid := warm[len(warm)/2]
 		row := row{
 			workload: w.name, side: c.side.name, on: c.side.on, cold: total(c.samples[0]),
-			app: mid.perRecord(mid.app), broker: mid.perRecord(mid.broker),
+			app: mid.perRecord(mid.app), broker: mid.perRecord(mid.broker), compilers: mid.perRecord(mid.compilers),
 			least: total(warm[0]), total: total(mid), most: total(warm[len(warm)-1]),
 			rate: mid.rate, appPeak: mid.appPeak, brokerPeak: mid.brokerPeak,
 			read: mid.records, written: c.written, warm: len(c.samples) - 1,

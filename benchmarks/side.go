@@ -26,17 +26,6 @@ type node struct {
 	stop func() error
 }
 
-// used measures the broker without a JVM's compilers. The sides share it, and the one that comes first would pay for them.
-func (n *node) used() (usage, error) {
-	compilers, err := compilerTime(n.pid)
-	if err != nil {
-		return usage{}, err
-	}
-	u, err := used(n.pid)
-	u.cpu -= compilers
-	return u, err
-}
-
 // A side is a program on a broker: a row of each workload.
 type side struct {
 	name  string
@@ -206,7 +195,7 @@ func byHand(b *bench, _ side, w workload, n *node, _ string) []string {
 
 // streams is a JVM as Kafka's scripts start one: G1, its own choice of heap.
 func streams(b *bench, _ side, w workload, n *node, data string) []string {
-	line := kafkanode.CommandLine(nil, filepath.Join(b.dir, "log4j2.yaml"), b.peers+string(os.PathListSeparator)+b.kafka, "Peer")
+	line := kafkanode.CommandLine([]string{lastingCompilers}, filepath.Join(b.dir, "log4j2.yaml"), b.peers+string(os.PathListSeparator)+b.kafka, "Peer")
 	return append(append([]string{"java"}, line...), append(b.flags(w, n, data), "-folded", strconv.FormatBool(w.folded), "-cache", strconv.Itoa(cacheBytes),
 		"-commit", strconv.FormatInt(commitInterval.Milliseconds(), 10), "-linger", strconv.FormatInt(b.linger.Milliseconds(), 10),
 		"-batch", strconv.Itoa(batchBytes))...)
@@ -250,11 +239,14 @@ func (p *process) listening() (string, error) {
 	return addr, nil
 }
 
-// kafkaJVM are the options of Kafka's own start script. The last one keeps compilers from ending: see compilerTime.
+// kafkaJVM are the options of Kafka's own start script, and lastingCompilers.
 var kafkaJVM = []string{
 	"-Xms1g", "-Xmx1g", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
-	"-XX:+ExplicitGCInvokesConcurrent", "-XX:-UseDynamicNumberOfCompilerThreads",
+	"-XX:+ExplicitGCInvokesConcurrent", lastingCompilers,
 }
+
+// lastingCompilers keeps the threads of a JVM's compilers from ending, so that compilerTime sees all their work.
+const lastingCompilers = "-XX:-UseDynamicNumberOfCompilerThreads"
 
 // startTheirs starts Apache Kafka.
 func (b *bench) startTheirs(ctx context.Context) (*node, error) {
