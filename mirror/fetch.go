@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// fetchBytes and partitionBytes bound an answer, unless its first batch is larger.
-	fetchBytes, partitionBytes = 4 << 20, 1 << 20
+	// fetchBytes and partitionBytes bound an answer, unless its first batch is larger. A partition's part leaves room
+	// for headers in a merged batch: what spills over costs a request of its own.
+	fetchBytes, partitionBytes = 6 << 20, 960 << 10
 	// worthFetching is what a broker gathers before it answers ahead of time.
 	worthFetching = 256 << 10
 )

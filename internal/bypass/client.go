@@ -20,6 +20,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/socket"
 )
 
 // A Way carries requests past the clients whose connections it has wrapped. The zero value is ready.
@@ -29,7 +31,7 @@ type Way struct {
 }
 
 // Wrap returns what a client's dialer returns in place of raw.
-func (w *Way) Wrap(raw net.Conn) net.Conn { return newConn(raw, &w.pending) }
+func (w *Way) Wrap(raw net.Conn) net.Conn { return newConn(socket.Quick(raw), &w.pending) }
 
 // A Client is a client of franz-go with a Way of its own.
 type Client struct {
@@ -43,7 +45,7 @@ type exchange interface {
 	body() net.Buffers
 }
 
-// Open returns a client with the given options.
+// Open returns a client with the given options. Its connections are [socket.Quiet].
 func Open(opts ...kgo.Opt) (*Client, error) {
 	given, err := kgo.NewClient(opts...) // it tells the dialer that the options amount to, with TLS
 	if err != nil {
@@ -58,7 +60,7 @@ func Open(opts ...kgo.Opt) (*Client, error) {
 			if err != nil {
 				return nil, err
 			}
-			return c.Way.Wrap(raw), nil
+			return newConn(socket.Quiet(raw), &c.Way.pending), nil
 		}))...)
 	return c, err
 }

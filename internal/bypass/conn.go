@@ -33,9 +33,8 @@ type conn struct {
 	empty []byte // what the client has not read yet of an empty answer
 }
 
-func newConn(raw net.Conn, pending *sync.Map) *conn {
-	quick := socket.Quick(raw)
-	return &conn{Conn: quick, pending: pending, in: bufio.NewReader(quick)}
+func newConn(c net.Conn, pending *sync.Map) *conn {
+	return &conn{Conn: c, pending: pending, in: bufio.NewReader(c)}
 }
 
 // errGivenUp is for a ticket whose caller has returned. The client closes the connection, as it does when a context

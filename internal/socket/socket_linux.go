@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -22,7 +24,13 @@ const (
 
 // Quick returns c with the reads and writes of this package, if it is a TCP connection. All that c receives from now on
 // must be frames of Kafka's protocol. One goroutine may read at a time, and one may write.
-func Quick(c net.Conn) net.Conn {
+func Quick(c net.Conn) net.Conn { return wrap(c, false) }
+
+// Quiet is [Quick] without waking the runtime's monitor for a new frame. If the process was idle, the work that the frame
+// causes is not preempted before the next timer is due. So that work must be short, or a ticker must run.
+func Quiet(c net.Conn) net.Conn { return wrap(c, true) }
+
+func wrap(c net.Conn, quiet bool) net.Conn {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
 		return c
@@ -31,7 +39,7 @@ func Quick(c net.Conn) net.Conn {
 	if err != nil {
 		return c
 	}
-	q := &conn{Conn: c, raw: raw, mark: 1}
+	q := &conn{Conn: c, raw: raw, quiet: quiet, mark: 1}
 	q.in.try, q.out.try = q.tryRead, q.tryWrite
 	return q
 }
@@ -39,9 +47,10 @@ func Quick(c net.Conn) net.Conn {
 type conn struct {
 	net.Conn
 	raw     syscall.RawConn
+	quiet   bool
 	in, out call
 	frames  frames // the reader's
-	mark    int    // SO_RCVLOWAT; the reader's
+	mark    int32  // SO_RCVLOWAT; the reader's
 }
 
 // A call is a Read or a Write.
@@ -67,11 +76,11 @@ func (c *conn) Read(b []byte) (int, error) {
 func (c *conn) tryRead(fd uintptr) (done bool) {
 	// A monitor that sleeps because the process was idle wakes up only with a call that the runtime is told of.
 	// Without it nothing would preempt the work that a new frame causes.
-	told := c.frames.left == 0
+	told := c.frames.left == 0 && !c.quiet
 	if c.in.n, c.in.errno = transfer(syscall.SYS_READ, fd, c.in.buf, told); c.in.errno != syscall.EAGAIN {
 		return true
 	}
-	mark := int(min(int64(len(c.in.buf)), c.frames.left))
+	mark := int32(min(int64(len(c.in.buf)), c.frames.left))
 	if mark < longRead || !marksWork() {
 		mark = 1
 	}
@@ -79,7 +88,7 @@ func (c *conn) tryRead(fd uintptr) (done bool) {
 		return false
 	}
 	// If enough bytes have arrived meanwhile, the kernel reports them when the mark is set.
-	if err := syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVLOWAT, mark); err == nil {
+	if _, _, errno := syscall.RawSyscall6(unix.SYS_SETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_RCVLOWAT, uintptr(unsafe.Pointer(&mark)), unsafe.Sizeof(mark), 0); errno == 0 {
 		c.mark = mark
 	}
 	return false

@@ -9,5 +9,8 @@ import "net"
 // Quick returns c. The race detector must see the system calls, because they order the goroutines of both ends.
 func Quick(c net.Conn) net.Conn { return c }
 
+// Quiet returns c, as [Quick] does.
+func Quiet(c net.Conn) net.Conn { return c }
+
 // WriteAll writes pieces with few system calls. It consumes them, like [net.Buffers.WriteTo].
 func WriteAll(to net.Conn, pieces net.Buffers) (int64, error) { return pieces.WriteTo(to) }

@@ -39,7 +39,7 @@ func pair(t *testing.T, buffer int) (near, far net.Conn) {
 			_ = c.(*net.TCPConn).SetReadBuffer(buffer)
 		}
 	}
-	return socket.Quick(near), socket.Quick(far)
+	return socket.Quiet(near), socket.Quick(far)
 }
 
 // readFrame reads a frame into a buffer that may be much longer.
