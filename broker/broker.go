@@ -118,20 +118,7 @@ func (b *Broker) newServer() *server.Server {
 
 // open does the I/O of Open. What it starts ends with serving.
 func (b *Broker) open(ctx, serving context.Context) (err error) {
-	if err := makeDurable(b.cfg.FS, b.cfg.Dir); err != nil {
-		return fmt.Errorf("make data directory: %w", err)
-	}
-	b.lock, err = b.cfg.FS.Lock(filepath.Join(b.cfg.Dir, "lock"))
-	if errors.Is(err, vfs.ErrLocked) {
-		return fmt.Errorf("%s: %w", b.cfg.Dir, ErrLocked)
-	}
-	if err != nil {
-		return fmt.Errorf("lock data directory: %w", err)
-	}
-	if err := checkNotKafkas(&b.cfg); err != nil {
-		return err
-	}
-	if err := topics.CheckDir(b.cfg.FS, b.cfg.Dir); err != nil {
+	if err := b.takeDir(); err != nil {
 		return err
 	}
 	if b.cfg.Cluster.enabled() {
@@ -188,6 +175,24 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	b.mirror.Prepare(ctx)
 	b.wg.Go(func() { b.mirror.Run(serving) })
 	return nil
+}
+
+// takeDir makes and locks the data directory, and checks that it is one of this broker.
+func (b *Broker) takeDir() (err error) {
+	if err := makeDurable(b.cfg.FS, b.cfg.Dir); err != nil {
+		return fmt.Errorf("make data directory: %w", err)
+	}
+	b.lock, err = b.cfg.FS.Lock(filepath.Join(b.cfg.Dir, "lock"))
+	if errors.Is(err, vfs.ErrLocked) {
+		return fmt.Errorf("%s: %w", b.cfg.Dir, ErrLocked)
+	}
+	if err != nil {
+		return fmt.Errorf("lock data directory: %w", err)
+	}
+	if err := checkNotKafkas(&b.cfg); err != nil {
+		return err
+	}
+	return topics.CheckDir(b.cfg.FS, b.cfg.Dir)
 }
 
 func (b *Broker) topicsConfig() topics.Config {
