@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/invariant"
+	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/internal/remote"
 	"github.com/millrace/millrace/serde"
 )
@@ -83,7 +84,7 @@ type valuesOf[V any] = serde.Serde[V]
 func (s *core[V]) init(name string, values valuesOf[V], base Base, opt Options) {
 	s.stack.init(name, base, opt.withDefaults())
 	s.values = values
-	s.flat, s.valueLen, s.touchValue = isFlat[V](), lengthOf[V](), touchOf[V]()
+	s.flat, s.valueLen, s.touchValue = pointers.None[V](), lengthOf[V](), touchOf[V]()
 	s.young, s.old = newGeneration[V](), newGeneration[V]()
 	s.report.begin(opt.Budget)
 	if invariant.Enabled {

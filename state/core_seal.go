@@ -329,36 +329,3 @@ func (s *core[V]) checkFrozen(key, now []byte) error {
 	}
 	return fmt.Errorf("key %x was %x, is %x: %w", key, was, now, ErrNotFrozen)
 }
-
-// lengthOf returns the function that measures a V outside its cell, or nil if V is neither a string nor
-// bytes.
-func lengthOf[V any]() func(V) int {
-	var f any
-	switch any(*new(V)).(type) {
-	case string:
-		f = func(v string) int { return len(v) }
-	case []byte:
-		f = func(v []byte) int { return len(v) }
-	}
-	length, _ := f.(func(V) int)
-	return length
-}
-
-// isFlat reports whether a V holds no pointer, so that its size is all its memory.
-func isFlat[V any]() bool { return flat(reflect.TypeFor[V]()) }
-
-func flat(t reflect.Type) bool {
-	switch t.Kind() {
-	case reflect.Array:
-		return flat(t.Elem())
-	case reflect.Struct:
-		for f := range t.Fields() {
-			if !flat(f.Type) {
-				return false
-			}
-		}
-		return true
-	default:
-		return t.Kind() >= reflect.Bool && t.Kind() <= reflect.Complex128
-	}
-}

@@ -20,23 +20,6 @@ type warmth struct {
 	sum  uint64 // of what was read, so that the compiler keeps the reads
 }
 
-// touch reads both ends and the middle of b.
-func touch[B string | []byte](b B) uint64 {
-	if len(b) == 0 {
-		return 0
-	}
-	return uint64(b[0] + b[len(b)/2] + b[len(b)-1])
-}
-
-// touchOf returns touch for V, or nil if V is neither a string nor bytes.
-func touchOf[V any]() func(V) uint64 {
-	if f, ok := any(touch[string]).(func(V) uint64); ok {
-		return f
-	}
-	f, _ := any(touch[[]byte]).(func(V) uint64)
-	return f
-}
-
 // Warm is a hint that the keys with these encodings are looked up soon. It changes no result.
 func (s *KeyValueStore[K, V]) Warm(keys [][]byte) {
 	s.c.warm(keys, warmEntries, func(key []byte) []byte { return key })

@@ -50,6 +50,7 @@ var rooms = []room{
 	{"internal/connectstatus", seams, 0},
 
 	{"internal/form", streams, 0},
+	{"internal/pointers", streams, 0},
 	{"opt", streams, 0},
 	{"serde", streams, 0},
 	{"internal/remote", streams, 0},

@@ -10,6 +10,7 @@ import (
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 )
@@ -33,8 +34,8 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 		Kind: plan.Source, Op: "source", Site: plan.Site(), Topic: topic, Internal: internal, Extracts: time != nil,
 		KeySuffix: keys.Suffix, Keys: textOf(keys), Values: textOf(values),
 	}
-	keyPointers, keysOK := pointersOf[K]()
-	valuePointers, valuesOK := pointersOf[V]()
+	keyPointers, keysOK := pointers.Of[K]()
+	valuePointers, valuesOK := pointers.Of[V]()
 	keeps := new(atomic.Bool)
 	keeps.Store(!keysOK || !valuesOK)
 	n.Input = func(env plan.Env, outs []any) (plan.Input, error) {
@@ -80,7 +81,10 @@ type source[K, V any] struct {
 	wanted Wanted[K]
 	next   Next[K, V]
 
-	keyPointers, valuePointers pointers
+	// The memory of a fetch is used again when its records are processed. A serde must not keep the bytes that it
+	// decodes, but one that does would then corrupt data silently. So each key and value is checked, and the memory
+	// is left to the garbage collector once one of them points into it.
+	keyPointers, valuePointers pointers.Offsets
 	keeps                      *atomic.Bool // see [plan.Input.Keeps]; shared by all tasks
 
 	record   processor.Record[K, V]
@@ -104,7 +108,7 @@ func (s *source[K, V]) decode(r *plan.Raw, partitionTime int64) (int64, error) {
 	if s.record.Key, err = s.keys.Decode(r.Key); err != nil {
 		return 0, s.undecodable("key", err)
 	}
-	if s.keyPointers.into(unsafe.Pointer(&s.record.Key), r.Key) {
+	if s.keyPointers.Into(unsafe.Pointer(&s.record.Key), r.Key) {
 		s.keep()
 	}
 	s.unwanted = s.wanted != nil && !s.wanted(s.record.Key, r.Headers)
@@ -120,7 +124,7 @@ func (s *source[K, V]) decode(r *plan.Raw, partitionTime int64) (int64, error) {
 	if s.record.Value, err = s.values.Decode(r.Value); err != nil {
 		return 0, s.undecodable("value", err)
 	}
-	if s.valuePointers.into(unsafe.Pointer(&s.record.Value), r.Value) {
+	if s.valuePointers.Into(unsafe.Pointer(&s.record.Value), r.Value) {
 		s.keep()
 	}
 	if s.time != nil {
@@ -151,7 +155,7 @@ func (s *source[K, V]) take(r *plan.Raw, partitionTime, streamTime *int64) (bool
 	if record.Key, err = s.keys.Decode(r.Key); err != nil {
 		return true, &plan.DecodeError{Err: s.undecodable("key", err)}
 	}
-	if s.keyPointers.into(unsafe.Pointer(&record.Key), r.Key) {
+	if s.keyPointers.Into(unsafe.Pointer(&record.Key), r.Key) {
 		s.keep()
 	}
 	if s.wanted != nil && !s.wanted(record.Key, r.Headers) {
@@ -161,7 +165,7 @@ func (s *source[K, V]) take(r *plan.Raw, partitionTime, streamTime *int64) (bool
 	if record.Value, err = s.values.Decode(r.Value); err != nil {
 		return true, &plan.DecodeError{Err: s.undecodable("value", err)}
 	}
-	if s.valuePointers.into(unsafe.Pointer(&record.Value), r.Value) {
+	if s.valuePointers.Into(unsafe.Pointer(&record.Value), r.Value) {
 		s.keep()
 	}
 	*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package flow
+// Package pointers tells where the values of a type have pointers.
+package pointers
 
 import (
 	"reflect"
@@ -8,20 +9,19 @@ import (
 	"unsafe"
 )
 
-// The memory of a fetch is used again when its records are processed. A serde must not keep the bytes that it
-// decodes, but one that does would then corrupt data silently. So a source checks each key and value, and the memory
-// is left to the garbage collector once one of them points into it.
+// Offsets are the places in a type of all pointers that a decoder could direct into its input.
+type Offsets []uintptr
 
-// pointers are the offsets in a type of all pointers that a decoder could direct into its input.
-type pointers []uintptr
-
-// pointersOf returns the pointers of T. ok is false if more can be reached through them, as in a map.
-func pointersOf[T any]() (all pointers, ok bool) {
+// Of returns the pointers of T. ok is false if more can be reached through them, as in a map.
+func Of[T any]() (all Offsets, ok bool) {
 	ok = all.add(reflect.TypeFor[T](), 0)
 	return all, ok
 }
 
-func (p *pointers) add(t reflect.Type, at uintptr) bool {
+// None reports whether a T holds no pointer, so that its size is all its memory.
+func None[T any]() bool { return pointerless(reflect.TypeFor[T]()) }
+
+func (p *Offsets) add(t reflect.Type, at uintptr) bool {
 	switch t.Kind() {
 	case reflect.Struct:
 		if t == reflect.TypeFor[time.Time]() {
@@ -62,8 +62,8 @@ func pointerless(t reflect.Type) bool {
 	}
 }
 
-// into reports whether the value at v points into src.
-func (p pointers) into(v unsafe.Pointer, src []byte) bool {
+// Into reports whether the value at v points into src.
+func (p Offsets) Into(v unsafe.Pointer, src []byte) bool {
 	for _, at := range p {
 		if *(*uintptr)(unsafe.Add(v, at))-uintptr(unsafe.Pointer(unsafe.SliceData(src))) < uintptr(len(src)) {
 			return true

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package flow
+package pointers
 
 import (
 	"testing"
@@ -11,8 +11,8 @@ import (
 )
 
 func mayPointInto[T any](v T, src []byte) bool {
-	all, ok := pointersOf[T]()
-	return !ok || all.into(unsafe.Pointer(&v), src)
+	all, ok := Of[T]()
+	return !ok || all.Into(unsafe.Pointer(&v), src)
 }
 
 func TestAValueThatPointsIntoItsBytesIsFound(t *testing.T) {
@@ -40,5 +40,15 @@ func TestAValueThatPointsIntoItsBytesIsFound(t *testing.T) {
 		if c.got != c.want {
 			t.Errorf("%s: got %t", name, c.got)
 		}
+	}
+}
+
+func TestOnlyNumbersAndWhatIsMadeOfThemHaveNoPointer(t *testing.T) {
+	type numbers struct {
+		OK   bool
+		Sums [2]struct{ N complex128 }
+	}
+	if !None[numbers]() || None[string]() || None[time.Time]() || None[[1]*int]() || None[any]() {
+		t.Error(None[numbers](), None[string](), None[time.Time](), None[[1]*int](), None[any]())
 	}
 }
