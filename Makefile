@@ -106,7 +106,7 @@ mutants: ## deliberate mistakes, each of which a named test must catch
 	@$(with_rocksdb) go run -C tools ./mutants
 
 .PHONY: bench
-bench: bench-programs ## Millrace beside Kafka Streams and the loop by hand, in some 30 minutes; choose by ARGS=
+bench: bench-programs ## Millrace beside Kafka Streams and the loop by hand, within 25 minutes; choose by ARGS=
 	@mkdir -p benchmarks/results && exec bin/bench -out benchmarks/results/$(or $(filter nexmark cluster connect growth,$(ARGS)),latest) $(ARGS)
 
 .PHONY: bench-quick
