@@ -16,7 +16,7 @@ import (
 )
 
 // aheadAfter is the longest time for which a produce or a fetch waits before the next frame is read beside it.
-const aheadAfter = time.Second
+const aheadAfter = 250 * time.Millisecond
 
 // A lookahead reads a connection's next frame while a request is being answered, and so notices a client that
 // leaves. Most produce and fetch requests go without: the second goroutine costs the wake-up of a thread, and
