@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/collector"
 	"github.com/millrace/millrace/internal/version"
 	"github.com/millrace/millrace/processor"
 )
@@ -46,8 +47,8 @@ const closeBound = 30 * time.Second
 // program's, and the variable still works. A program whose topology follows from flags of
 // its own calls [ParseFlags] first.
 //
-// Unless GOGC says otherwise, Go's collector runs as with GOGC=400: the engine keeps little
-// between records, and a collector that aims at twice of that runs all the time.
+// Unless GOGC is set, Go's collector runs as with GOGC=400 while the heap is small or full of
+// pointers, and lets less garbage gather beside large state that has none.
 func Main(t *processor.Topology) { MainWith(t, Config{}) }
 
 // MainWith is [Main] with settings that have no flag, such as policies for records that
@@ -79,9 +80,7 @@ func MainWith(t *processor.Topology, cfg Config) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(processor.HeapLimit(s.Engine.MemoryLimit))
 	}
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(400)
-	}
+	defer collector.Tune()()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := Run(ctx, t, s.Config)
 	stop()

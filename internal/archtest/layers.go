@@ -29,6 +29,7 @@ type room struct {
 var rooms = []room{
 	{"internal/vfs", seams, 0},
 	{"internal/vnet", seams, 0},
+	{"internal/collector", seams, 0},
 	{"internal/crc", seams, 0},
 	{"internal/socket", seams, 0},
 	{"internal/bypass", seams, 0},

@@ -32,6 +32,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/internal/collector"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/pebble"
@@ -76,11 +77,7 @@ func Run(argv []string, orders io.Reader, answers io.Writer, queries Queries) er
 	// franz-go compresses with Snappy by itself; the other sides do not.
 	a.cfg.Client = []kgo.Opt{kgo.ProducerLinger(a.linger), kgo.ProducerBatchCompression(kgo.NoCompression())}
 	a.cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	// What README.md advises; an engine that keeps little garbage runs a collector that
-	// is asked for a small heap all the time.
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(400)
-	}
+	defer collector.Tune()() // this and the limit: as millrace.Main
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(processor.HeapLimit(a.cfg.MemoryLimit))
 	}

@@ -43,7 +43,7 @@ func main() {
 	flag.DurationVar(&cfg.linger, "linger", 10*time.Millisecond, "the producer's linger")
 	flag.Parse()
 	cfg.brokers = strings.Split(*brokers, ",")
-	if os.Getenv("GOGC") == "" { // as Millrace's side
+	if os.Getenv("GOGC") == "" { // as Millrace's side has it for a small heap
 		debug.SetGCPercent(400)
 	}
 	if err := serve(cfg); err != nil {

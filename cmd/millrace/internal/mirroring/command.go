@@ -6,12 +6,11 @@ package mirroring
 import (
 	"errors"
 	"log/slog"
-	"os"
-	"runtime/debug"
 
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/collector"
 	"github.com/millrace/millrace/internal/monitor"
 	"github.com/millrace/millrace/mirror"
 )
@@ -64,9 +63,7 @@ also takes TLS and SASL. Flags win over the file.
 }
 
 func run(cmd *cobra.Command, cfg mirror.Config, metrics string, profiles bool) error {
-	if os.Getenv("GOGC") == "" { // little stays in the heap, and every byte that is copied passes through it
-		defer debug.SetGCPercent(debug.SetGCPercent(400))
-	}
+	defer collector.Tune()()
 	collectors := monitor.NewRegistry()
 	m, err := monitor.Listen(metrics, collectors, cfg.Logger)
 	if err != nil {

@@ -8,7 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"runtime/debug"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -16,6 +15,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/mapping"
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/internal/collector"
 )
 
 // Commands returns run, test, source, sink and plugins. Their parent must have the flags f. The mapping is added to
@@ -90,9 +90,7 @@ func (s *session) start(cmd *cobra.Command, p *pipeline) error {
 	if s.dryRun {
 		return p.dryRun(cmd.Context(), s)
 	}
-	if os.Getenv("GOGC") == "" { // little is kept between records
-		defer debug.SetGCPercent(debug.SetGCPercent(400))
-	}
+	defer collector.Tune()()
 	return p.run(cmd.Context(), s)
 }
 

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package collector_test
+
+import (
+	"runtime"
+	"runtime/metrics"
+	"testing"
+
+	"github.com/millrace/millrace/internal/collector"
+)
+
+func gogc() uint64 {
+	s := []metrics.Sample{{Name: "/gc/gogc:percent"}}
+	metrics.Read(s)
+	return s[0].Value.Uint64()
+}
+
+// settled returns GOGC once the cleanups of several cycles have run.
+func settled() uint64 {
+	for range 5 {
+		done := make(chan struct{})
+		runtime.AddCleanup(new(*byte), func(done chan struct{}) { close(done) }, done)
+		runtime.GC()
+		<-done
+	}
+	return gogc()
+}
+
+func TestOnlyAHeapThatIsSmallOrFullOfPointersGetsFourTimesItsSize(t *testing.T) {
+	t.Setenv("GOGC", "")
+	defer collector.Tune()()
+	for _, c := range []struct {
+		name        string
+		heap        func() any
+		least, most uint64
+	}{
+		{"128 MiB of bytes", func() any { return make([]byte, 128<<20) }, 45, 50},
+		{"512 MiB of bytes", func() any { return make([]byte, 512<<20) }, 25, 25},
+		{"128 MiB of pointers", func() any { return make([]*byte, 16<<20) }, 380, 400},
+		{"64 MiB of bytes", func() any { return make([]byte, 64<<20) }, 90, 100},
+		{"nothing", func() any { return nil }, 400, 400},
+	} {
+		heap := c.heap()
+		if got := settled(); got < c.least || got > c.most {
+			t.Errorf("with %s GOGC is %d, want %d to %d", c.name, got, c.least, c.most)
+		}
+		runtime.KeepAlive(heap)
+	}
+}
+
+func TestStopRestoresTheCollectorForGood(t *testing.T) {
+	t.Setenv("GOGC", "")
+	before := gogc()
+	collector.Tune()()
+	heap := make([]byte, 200<<20)
+	if got := settled(); got != before {
+		t.Errorf("GOGC is %d, and was %d", got, before)
+	}
+	runtime.KeepAlive(heap)
+}
+
+func TestGOGCOfTheEnvironmentStays(t *testing.T) {
+	t.Setenv("GOGC", "77")
+	before := gogc()
+	defer collector.Tune()()
+	heap := make([]byte, 200<<20)
+	if got := settled(); got != before {
+		t.Errorf("GOGC is %d, and was %d", got, before)
+	}
+	runtime.KeepAlive(heap)
+}
