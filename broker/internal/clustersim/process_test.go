@@ -112,6 +112,9 @@ func (p *process) drain() {
 	w := p.w
 	fx, err := p.node.Drain(p.clock())
 	w.must(err)
+	if len(fx.Messages) > 0 {
+		w.sendings++
+	}
 	for _, e := range fx.Messages {
 		if w.trace != nil {
 			w.must(json.NewEncoder(w.trace).Encode([]any{w.now, e}))

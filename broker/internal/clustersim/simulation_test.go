@@ -150,6 +150,18 @@ func TestLeadersMoveWithinASecondOfAKillAndASessionOfSilence(t *testing.T) {
 	}
 }
 
+// Each sending wakes threads at both ends, which is most of what a calm cluster costs.
+func TestACalmClusterSharesPacketsBetweenItsHeartbeats(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	w.form()
+	w.run(session)
+	w.sendings = 0
+	const rounds = 100 // of Raft's heartbeat, and for each follower its two messages together and the controller's answer
+	if w.run(rounds * session / 10); w.sendings > (rounds+1)*5 {
+		t.Errorf("the brokers have sent %d times in %d rounds", w.sendings, rounds)
+	}
+}
+
 // Its heartbeats still arrive, through the third broker or directly, but it would soon stop serving.
 func TestABrokerThatTheControllerCannotReachIsFenced(t *testing.T) {
 	for _, bothWays := range []bool{false, true} {

@@ -42,6 +42,7 @@ type world struct {
 	values    uint64 // records produced
 	wiped     bool
 	seen      map[string]int // what has happened, by kind
+	sendings  int            // steps of a node that have sent messages
 }
 
 type event struct {

@@ -3,6 +3,7 @@
 package mesh
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"net"
@@ -99,6 +100,7 @@ func (m *Mesh) pump(nc net.Conn, queue chan []byte) (broken bool) {
 	})
 	ping := time.NewTicker(m.cfg.Timeout / 4)
 	defer ping.Stop()
+	out := bufio.NewWriter(nc) // messages that wait together wake the other end once
 	for pings := 0; pings < idlePings; {
 		var message []byte
 		select {
@@ -111,7 +113,7 @@ func (m *Mesh) pump(nc net.Conn, queue chan []byte) (broken bool) {
 		case <-ended:
 			return true
 		}
-		if writeFrame(nc, message) != nil {
+		if writeFrame(out, message) != nil || len(queue) == 0 && out.Flush() != nil {
 			return true
 		}
 	}

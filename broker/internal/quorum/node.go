@@ -33,7 +33,7 @@ type Config struct {
 const (
 	sessionTicks   = 30
 	electionTicks  = 10 // of silence, before a follower gives up its leader
-	heartbeatTicks = 3  // between two heartbeats of a broker; those of Raft go out at each tick
+	heartbeatTicks = 3  // between two heartbeats of Raft. A broker sends its own with the answer, or else a tick later
 )
 
 // Tick returns the time between two calls of [Node.Tick].
@@ -223,7 +223,7 @@ func (n *Node) Tick(now time.Time) {
 
 // sendHeartbeat sends the heartbeat and the change to the leader. Without one it asks everybody.
 func (n *Node) sendHeartbeat(now time.Time) {
-	n.beat = now.Add(n.ticks(heartbeatTicks))
+	n.beat = now.Add(n.ticks(heartbeatTicks + 1))
 	n.heartbeat.Sequence++
 	h := n.heartbeat
 	h.Known, h.New, h.Deaf = n.image.Offset, n.applied == 0, now.Sub(n.answered) > n.ticks(sessionTicks/2)

@@ -47,7 +47,7 @@ var raftLogger = &raft.DefaultLogger{Logger: slog.NewLogLogger(slog.DiscardHandl
 // openRaft starts Raft from what the disk has.
 func (n *Node) openRaft() (err error) {
 	n.raft, err = raft.NewRawNode(&raft.Config{
-		ID: n.self(), ElectionTick: electionTicks, HeartbeatTick: 1, Storage: storage{n.disk.memory, n}, Applied: n.applied,
+		ID: n.self(), ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks, Storage: storage{n.disk.memory, n}, Applied: n.applied,
 		MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 16, CheckQuorum: true, PreVote: true,
 		DisableProposalForwarding: true, StepDownOnRemoval: true, Logger: raftLogger,
 	})
@@ -69,6 +69,9 @@ func (n *Node) stepRaft(now time.Time, b []byte) {
 	if s := n.raft.BasicStatus(); s.Lead == m.GetFrom() || s.GetTerm() != n.term && s.RaftState == raft.StateFollower {
 		n.patience = n.ticks(electionTicks)
 		n.campaign = now.Add(n.patience + n.jitter(n.patience/2))
+	}
+	if m.GetType() == raftpb.MsgHeartbeat {
+		n.beat = now // one packet then has both answers
 	}
 }
 

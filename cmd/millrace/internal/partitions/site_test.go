@@ -34,6 +34,13 @@ func inCluster(t *testing.T, test func(t *testing.T, s site), racks ...string) {
 	synctest.Test(t, func(t *testing.T) { test(t, site{brokertest.NewCluster(t, racks...), t}) })
 }
 
+// Start returns when all brokers know of the new one. That one is open as soon as it has applied its own registration.
+func (s site) Start(id int32) {
+	s.t.Helper()
+	s.Cluster.Start(id)
+	synctest.Wait()
+}
+
 // runWith runs a command line, and returns its standard output and its standard error.
 func (s site) runWith(ctx context.Context, stdin, line string) (out, notes string, err error) {
 	f := &cli.Flags{Dial: s.Dial}
