@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/broker/internal/mesh"
+	"github.com/millrace/millrace/internal/socket"
 )
 
 // Cluster makes a broker one of several. The zero value is a single broker. docs/guide/cluster.md has the steps.
@@ -117,7 +118,7 @@ func (c *Config) settleCluster(ctx context.Context) (err error) {
 	setDefault(&cl.ReplicaLag, 10*time.Second)
 	setDefault(&cl.PreferredLeaderInterval, 30*time.Second)
 	if cl.Dial == nil {
-		cl.Dial = new(net.Dialer).DialContext
+		cl.Dial = (&net.Dialer{Control: socket.Unpaced}).DialContext
 	}
 	cl.Peers = slices.Clone(cl.Peers)
 	for i := range cl.Peers {

@@ -27,8 +27,11 @@ const (
 func Quick(c net.Conn) net.Conn { return wrap(c, false) }
 
 // Quiet is [Quick] without waking the runtime's monitor for a new frame. If the process was idle, the work that the frame
-// causes is not preempted before the next timer is due. So that work must be short, or a ticker must run.
+// causes is not preempted before the next timer is due. So that work must be short, or begin with [WakeMonitor], or a timer must run.
 func Quiet(c net.Conn) net.Conn { return wrap(c, true) }
+
+// WakeMonitor wakes the runtime's monitor if it sleeps, by the cheapest call that the runtime is told of.
+func WakeMonitor() { _, _, _ = syscall.Syscall(syscall.SYS_GETPID, 0, 0, 0) }
 
 func wrap(c net.Conn, quiet bool) net.Conn {
 	tcp, ok := c.(*net.TCPConn)

@@ -12,5 +12,8 @@ func Quick(c net.Conn) net.Conn { return c }
 // Quiet returns c, as [Quick] does.
 func Quiet(c net.Conn) net.Conn { return c }
 
+// WakeMonitor does nothing: the calls of package net wake it.
+func WakeMonitor() {}
+
 // WriteAll writes pieces with few system calls. It consumes them, like [net.Buffers.WriteTo].
 func WriteAll(to net.Conn, pieces net.Buffers) (int64, error) { return pieces.WriteTo(to) }

@@ -114,7 +114,7 @@ func (f *fetcher) follow(ctx context.Context) (answered bool, err error) {
 	}
 	defer nc.Close()
 	defer context.AfterFunc(ctx, func() { _ = nc.Close() })()
-	c := conn{Conn: socket.Quick(nc), timeout: f.m.cfg.Timeout}
+	c := conn{Conn: socket.Quiet(nc), timeout: f.m.cfg.Timeout}
 	f.session.restart()
 	for ; ; answered = true {
 		req := f.request(time.Now())

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/memory"
+	"github.com/millrace/millrace/internal/socket"
 )
 
 // aheadAfter is the longest time for which a produce or a fetch waits before the next frame is read beside it.
@@ -50,6 +51,7 @@ func (a *lookahead) beside(request []byte) {
 	defer a.mu.Unlock()
 	a.allowed = true
 	if !movesRecords(request) {
+		socket.WakeMonitor() // the others have it woken by their files, or by the timer
 		a.startLocked()
 	} else if a.timer == nil {
 		a.timer = time.AfterFunc(aheadAfter, a.expire)

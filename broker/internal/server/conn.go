@@ -140,7 +140,7 @@ func (c *Conn) run(ctx context.Context) {
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	c.quick = socket.Quick(c.nc)
+	c.quick = socket.Quiet(c.nc)
 	c.in = bufio.NewReaderSize(c.quick, shortFrame)
 	c.ahead = newLookahead(func() (frame, error) { return c.readOrCancel(ctx, cancel) })
 	freed := make(chan struct{})
