@@ -41,8 +41,7 @@ type member interface {
 // wantsCluster reports whether the run is the group cluster.
 func (b *bench) wantsCluster() bool { return len(b.only) > 0 && b.only[0] == "cluster" }
 
-// clusters measures three brokers of Millrace and then three of Apache Kafka. The sides run one after the other,
-// because idle JVMs still compile and would delay the other side.
+// clusters measures three brokers of Millrace beside three of Apache Kafka.
 func (b *bench) clusters(ctx context.Context, r *report) error {
 	r.cluster = &clusterReport{plan: b.clusterPlan()}
 	for _, part := range b.only[1:] {
@@ -56,23 +55,38 @@ func (b *bench) clusters(ctx context.Context, r *report) error {
 		}
 		r.machine = append(r.machine, "Apache Kafka "+kafkanode.Version)
 	}
-	var errs []error
+	var all []*cluster
+	defer func() {
+		for _, c := range all {
+			c.stop()
+		}
+	}()
 	for _, side := range []struct {
 		name  string
 		start func(context.Context) ([]member, error)
 	}{{ours, b.startOurCluster}, {theirs, b.startTheirCluster}} {
-		if !b.needs(side.name) || ctx.Err() != nil {
+		if !b.needs(side.name) {
 			continue
 		}
 		members, err := side.start(ctx)
-		if err == nil {
-			b.say("%s: %d brokers serve", side.name, len(members))
-			err = b.measureCluster(ctx, &cluster{name: side.name, members: members}, r.cluster)
+		c := &cluster{name: side.name, members: members}
+		if all = append(all, c); err == nil {
+			c.admin, err = c.client(impatient()...)
 		}
-		killAll(members)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", side.name, err))
+			return c.failed(err)
 		}
+		b.say("%s: %d brokers serve", c.name, len(members))
+	}
+	if len(r.cluster.plan.loads) > 0 {
+		if err := b.loadClusters(ctx, all, r.cluster); err != nil {
+			return err
+		}
+	}
+	var errs []error
+	for _, c := range all {
+		errs = append(errs, c.failed(b.failovers(ctx, c, r.cluster)))
+		c.stop()
 	}
 	return errors.Join(errs...)
 }
@@ -86,9 +100,9 @@ type clusterPlan struct {
 	faults   []fault
 }
 
-// clusterPlan fits the group into six minutes, or into 90 s with -quick.
+// clusterPlan fits the group into seven minutes, or into 90 s with -quick.
 func (b *bench) clusterPlan() clusterPlan {
-	p := clusterPlan{loads: clusterLoads(), round: 4 * time.Second, warmUp: map[string]int{ours: 1, theirs: 8}, measured: 3, faults: faults()}
+	p := clusterPlan{loads: clusterLoads(), round: 4 * time.Second, warmUp: map[string]int{ours: 1, theirs: 8}, measured: 5, faults: faults()}
 	if b.quick {
 		p.round, p.warmUp[theirs], p.measured = 2*time.Second, 1, 1
 	}
@@ -104,17 +118,21 @@ func (b *bench) clusterPlan() clusterPlan {
 	return p
 }
 
-func (b *bench) measureCluster(ctx context.Context, c *cluster, r *clusterReport) (err error) {
-	if c.admin, err = c.client(impatient()...); err != nil {
-		return err
+// stop kills the members. It may be called again.
+func (c *cluster) stop() {
+	if c.admin != nil {
+		c.admin.Close()
 	}
-	defer c.admin.Close()
-	if len(r.plan.loads) > 0 {
-		if err := b.loadCluster(ctx, c, r); err != nil {
-			return err
-		}
+	killAll(c.members)
+	c.admin, c.members = nil, nil
+}
+
+// failed adds the cluster's name to an error.
+func (c *cluster) failed(err error) error {
+	if err == nil {
+		return nil
 	}
-	return b.failovers(ctx, c, r)
+	return fmt.Errorf("%s: %w", c.name, err)
 }
 
 func killAll(members []member) {

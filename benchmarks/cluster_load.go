@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -62,7 +63,8 @@ type loadDriver struct {
 	cluster            *cluster
 	producer, consumer *kgo.Client
 	written            batchCounter
-	ballast            string // the file of runOnTouched
+	ballast            string    // the file of runOnTouched
+	runs               []loadRun // one for each load of the plan
 }
 
 // batchCounter counts the batches that a client has produced.
@@ -73,8 +75,71 @@ func (n *batchCounter) OnProduceBatchWritten(kgo.BrokerMetadata, string, int32, 
 	n.Add(1)
 }
 
-// loadCluster runs the loads in turn, round after round, so that a JVM has compiled the code of all before any counts.
-func (b *bench) loadCluster(ctx context.Context, c *cluster, r *clusterReport) (err error) {
+// loadClusters runs the loads on all clusters. Each warms up by itself, with the loads in turn, so that a JVM has compiled the
+// code of all before any counts. Then the clusters take turns too: a machine's speed changes by half within minutes.
+func (b *bench) loadClusters(ctx context.Context, all []*cluster, r *clusterReport) error {
+	plan := r.plan
+	var drivers []*loadDriver
+	for _, c := range all {
+		d := &loadDriver{cluster: c, ballast: filepath.Join(b.dir, "ballast")}
+		defer d.close()
+		if err := d.open(ctx); err != nil {
+			return c.failed(err)
+		}
+		for _, l := range plan.loads {
+			d.runs = append(d.runs, loadRun{load: l, on: c.name})
+		}
+		drivers = append(drivers, d)
+	}
+	for _, d := range slices.Backward(drivers) { // a JVM finishes its compiling meanwhile
+		if err := b.loadRounds(ctx, plan, plan.warmUp[d.cluster.name], false, d); err != nil {
+			return err
+		}
+	}
+	if err := b.loadRounds(ctx, plan, plan.measured, true, drivers...); err != nil {
+		return err
+	}
+	for _, d := range drivers {
+		r.loads = append(r.loads, d.runs...)
+		if b.profs != "" && d.cluster.name == ours {
+			if err := d.profile(ctx, plan, b.profs); err != nil {
+				return d.cluster.failed(err)
+			}
+		}
+		d.consumer.PurgeTopicsFromClient(loadTopic)
+		if err := d.cluster.remove(ctx, loadTopic); err != nil {
+			return d.cluster.failed(err)
+		}
+	}
+	return nil
+}
+
+// loadRounds runs each load on each driver, n times over.
+func (b *bench) loadRounds(ctx context.Context, plan clusterPlan, n int, measured bool, drivers ...*loadDriver) error {
+	for round := range n {
+		for i, l := range plan.loads {
+			for turn := range drivers {
+				d := drivers[(turn+round)%len(drivers)]
+				x, err := d.runOnTouched(ctx, l, plan.round)
+				if err != nil {
+					return d.cluster.failed(fmt.Errorf("%s: %w", l, err))
+				}
+				kind, rounds := "warm-up", &d.runs[i].warmUp
+				if measured {
+					kind, rounds = "measured", &d.runs[i].measured
+				}
+				*rounds = append(*rounds, x)
+				b.say("%s: %s, %s: %.2f us per record (and compilers %.2f), %.0f records per batch, %d MiB, p99 %s ms", d.cluster.name, l, kind,
+					x.perRecord(), per(x.compilers, x.records), float64(x.records)/float64(x.batches), x.memory>>20, ms(quantiles(x.acked).p99))
+			}
+		}
+	}
+	return nil
+}
+
+// open makes the topic and connects the clients.
+func (d *loadDriver) open(ctx context.Context) (err error) {
+	c := d.cluster
 	leaders := make([]int32, loadPartitions)
 	for p := range leaders {
 		leaders[p] = int32(p%len(c.members) + 1)
@@ -82,46 +147,24 @@ func (b *bench) loadCluster(ctx context.Context, c *cluster, r *clusterReport) (
 	if err := c.create(ctx, loadTopic, leaders...); err != nil {
 		return err
 	}
-	d := &loadDriver{cluster: c, ballast: filepath.Join(b.dir, "ballast")}
 	// ProduceSync ends the linger, which only keeps the client from sending a part of a batch.
 	if d.producer, err = c.client(kgo.DefaultProduceTopic(loadTopic), kgo.ProducerLinger(time.Second), kgo.WithHooks(&d.written)); err != nil {
 		return err
 	}
-	defer d.producer.Close()
 	if d.consumer, err = c.client(kgo.ConsumeTopics(loadTopic), kgo.MetadataMinAge(retryBackoff)); err != nil {
 		return err
 	}
-	defer d.consumer.Close()
 	// One record per partition opens all connections.
-	if _, err := d.run(ctx, clusterLoad{size: 1, batch: 1, batches: 100 * loadPartitions}, 10*time.Millisecond); err != nil {
-		return err
-	}
-	plan := r.plan
-	runs := make([]loadRun, len(plan.loads))
-	for round := range plan.warmUp[c.name] + plan.measured {
-		for i, l := range plan.loads {
-			x, err := d.runOnTouched(ctx, l, plan.round)
-			if err != nil {
-				return fmt.Errorf("%s: %w", l, err)
-			}
-			runs[i].load, runs[i].on = l, c.name
-			kind, rounds := "measured", &runs[i].measured
-			if round < plan.warmUp[c.name] {
-				kind, rounds = "warm-up", &runs[i].warmUp
-			}
-			*rounds = append(*rounds, x)
-			b.say("%s: %s, %s: %.2f us per record (and compilers %.2f), %.0f records per batch, %d MiB, p99 %s ms", c.name, l, kind,
-				x.perRecord(), per(x.compilers, x.records), float64(x.records)/float64(x.batches), x.memory>>20, ms(quantiles(x.acked).p99))
+	_, err = d.run(ctx, clusterLoad{size: 1, batch: 1, batches: 100 * loadPartitions}, 10*time.Millisecond)
+	return err
+}
+
+func (d *loadDriver) close() {
+	for _, client := range []*kgo.Client{d.producer, d.consumer} {
+		if client != nil {
+			client.Close()
 		}
 	}
-	r.loads = append(r.loads, runs...)
-	if b.profs != "" && c.name == ours {
-		if err := d.profile(ctx, plan, b.profs); err != nil {
-			return err
-		}
-	}
-	d.consumer.PurgeTopicsFromClient(loadTopic)
-	return c.remove(ctx, loadTopic)
 }
 
 // profile runs each load once more, and writes a processor profile of each of Millrace's brokers to a folder.

@@ -25,7 +25,7 @@ type clusterReport struct {
 }
 
 func (r *clusterReport) configurations(b *strings.Builder) {
-	fmt.Fprintf(b, "- both sides, one after the other: %d brokers that are the controller quorum too, %[1]d replicas, min.insync.replicas=2, default timings, flushing left to the system\n", clusterSize)
+	fmt.Fprintf(b, "- both sides: %d brokers that are the controller quorum too, %[1]d replicas, min.insync.replicas=2, default timings, flushing left to the system\n", clusterSize)
 	b.WriteString("- clients: franz-go on the same processors, idempotent, acks=all, no compression\n")
 	fmt.Fprintf(b, "- Apache Kafka: %s, %s\n", strings.Join(kafkaJVM, " "), deleteSoon)
 }
@@ -108,7 +108,7 @@ func (r *clusterReport) loadTable(b *strings.Builder) {
 			}
 		}
 	}
-	fmt.Fprintf(b, "\nThe loads take turns in rounds of %v. Processor time is the median of %d measured rounds, without the threads of the JVM's compilers.\n"+
+	fmt.Fprintf(b, "\nLoads and sides take turns in rounds of %v. Processor time is the median of %d measured rounds, without the threads of the JVM's compilers.\n"+
 		"Latencies are those of all measured batches, from the intended time of sending.\n\n", r.plan.round, r.plan.measured)
 }
 

@@ -32,7 +32,13 @@ func clusterOfOne(b *bench) *cluster {
 func TestEveryBatchOfALoadIsAcknowledgedAndConsumed(t *testing.T) {
 	b := smoke(t)
 	r := &clusterReport{plan: clusterPlan{loads: clusterLoads(), round: 50 * time.Millisecond, warmUp: map[string]int{ours: 1}, measured: 1}}
-	if err := b.measureCluster(t.Context(), clusterOfOne(b), r); err != nil {
+	c := clusterOfOne(b)
+	defer c.stop()
+	var err error
+	if c.admin, err = c.client(); err != nil {
+		t.Fatal(err)
+	}
+	if err := b.loadClusters(t.Context(), []*cluster{c}, r); err != nil {
 		t.Fatal(err)
 	}
 	if len(r.loads) != len(r.plan.loads) {
