@@ -84,12 +84,28 @@ func (b *Budget) cache(own int64) int64 {
 
 // lag returns the limit of a store's committed layers, which take used bytes and may take own by themselves. All stores
 // together have a third of their part. A store gets what the others leave of that, and at least an equal share.
-func (b *Budget) lag(own, used int64) int64 {
+//
+// A cold store gets twice the equal share at the cost of the caches, while all together have less than two thirds. Layers
+// hold twice as many rows per byte, and tables of twice the size halve the base's compaction.
+func (b *Budget) lag(own, used int64, cold bool) int64 {
 	if b == nil {
 		return own
 	}
-	all := b.Layers() / 3
-	return min(own, max(all/max(b.stores.Load(), 1), all-(b.lagging.Load()-used)))
+	all, others := b.Layers()/3, b.lagging.Load()-used
+	share := all / max(b.stores.Load(), 1)
+	if cold {
+		share = max(share, min(2*share, 2*all-others))
+	}
+	return min(own, max(share, all-others))
+}
+
+// beside returns the limit of an index beside a store whose cache may take own bytes, or its share if own is 0. Unlike
+// that of the cache, the limit does not move with each commit.
+func (b *Budget) beside(own int64) int64 {
+	if b != nil && own == 0 {
+		own = max(b.Layers()/2/max(b.stores.Load(), 1), leastCache)
+	}
+	return min(own, 1<<30)
 }
 
 // restore gives up to which size a store folds its changelog, that is allowed own by

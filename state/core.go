@@ -55,6 +55,7 @@ type core[V any] struct {
 	clock        *clock      // nil: rows do not expire
 
 	young, old *generation[V]
+	rotations  uint64            // times that young was replaced or swept
 	dirty      []uint32          // entries of young that the open layer has changed, in order of their first change
 	dirtyBytes int64             // memory of these entries
 	order      dirtyOrder        // of the same entries, for scans
@@ -62,11 +63,12 @@ type core[V any] struct {
 	frozen     map[string][]byte // under -tags invariants: each value as encoded when it was set
 	fold       *fold             // not nil during a restore
 	report     report            // what the budget knows of this store
+	reserved   int64             // see [KeyValueStore.Reserve]
 	shared     int               // length of the common prefix of the keys at the last Seal
 	warmth     warmth
-	touchValue func(V) uint64 // nil: values are not warmed
-	keyBuf     []byte         // the current key, encoded
-	valBuf     []byte         // the last value read
+	warmValue  func(V) // nil: values are not warmed
+	keyBuf     []byte  // the current key, encoded
+	valBuf     []byte  // the last value read
 }
 
 // A layout converts keys between the base and the changelog.
@@ -84,7 +86,7 @@ type valuesOf[V any] = serde.Serde[V]
 func (s *core[V]) init(name string, values valuesOf[V], base Base, opt Options) {
 	s.stack.init(name, base, opt.withDefaults())
 	s.values = values
-	s.flat, s.valueLen, s.touchValue = pointers.None[V](), lengthOf[V](), touchOf[V]()
+	s.flat, s.valueLen, s.warmValue = pointers.None[V](), lengthOf[V](), prefetchOf[V]()
 	s.young, s.old = newGeneration[V](), newGeneration[V]()
 	s.report.begin(opt.Budget)
 	if invariant.Enabled {
@@ -187,7 +189,7 @@ func (s *core[V]) set(c *Cell[V], v V, timestamp int64) {
 		c.state |= cellFresh
 	}
 	c.Value, c.Timestamp, c.OK = v, timestamp, true
-	c.state &^= cellLent | cellBlind
+	c.state &^= cellLent | cellBlind | cellDropped
 	if s.shelf != nil {
 		s.updateShelf(c)
 	}
@@ -318,6 +320,7 @@ func (s *core[V]) add(hash uint64, vlen uint32) *entry[V] {
 func (s *core[V]) rotate() {
 	s.compactDirty()
 	s.old, s.young = s.young, newGeneration[V]()
+	s.rotations++
 	for i, index := range s.dirty {
 		was := s.old.at(index)
 		e := s.young.add(was.hash, s.old.key(was), was.vlen)

@@ -7,6 +7,8 @@ import (
 	"encoding/binary"
 	"slices"
 	"unsafe"
+
+	"github.com/millrace/millrace/internal/keysort"
 )
 
 // A fold collects changelog records and returns the last one of each key, in key order. It appends them
@@ -59,19 +61,19 @@ func (f *fold) sort() {
 	if f.tidy == len(f.recs) {
 		return
 	}
-	items := make([]keyItem, len(f.recs), 2*len(f.recs))
+	items := make([]keysort.Item, len(f.recs), 2*len(f.recs))
 	for i := range items {
-		items[i].index = uint32(i)
+		items[i].Index = uint32(i)
 	}
 	key := func(i uint32) []byte { return f.key(int(i)) }
-	last := lastOfEach(sortByKey(items, key), key)
+	last := keysort.LastOfEach(keysort.Sort(items, key), key)
 	size := 0
 	for _, it := range last {
-		size += f.recs[it.index].size()
+		size += f.recs[it.Index].size()
 	}
 	recs, data := make([]layerRec, 0, len(last)), make([]byte, 0, size)
 	for _, it := range last {
-		r := f.recs[it.index]
+		r := f.recs[it.Index]
 		from := r.off
 		r.off = len(data)
 		data = append(data, f.data[from:from+r.size()]...)

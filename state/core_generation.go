@@ -5,6 +5,7 @@ package state
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 	"unsafe"
 )
 
@@ -32,13 +33,14 @@ func (c *Cell[V]) lend() V {
 func (c Cell[V]) Lent() bool { return c.state&cellLent != 0 }
 
 const (
-	cellLoaded uint8 = 1 << iota // Value, Timestamp and OK are those of the store
-	cellDirty                    // changed in the open layer; such a cell is loaded, and in the young generation
-	cellFresh                    // the key had no value before the open layer
-	cellLoose                    // not in the hash table: only a row of the shelf leads to the entry
-	cellFree                     // the loose entry's row was removed: the entry may be reused
-	cellLent                     // see Lent
-	cellBlind                    // about to be written: nobody has read whether the key had a value
+	cellLoaded  uint8 = 1 << iota // Value, Timestamp and OK are those of the store
+	cellDirty                     // changed in the open layer; such a cell is loaded, and in the young generation
+	cellFresh                     // the key had no value before the open layer
+	cellLoose                     // not in the hash table: only a row of the shelf leads to the entry
+	cellFree                      // the loose entry's row was removed: the entry may be reused
+	cellLent                      // see Lent
+	cellBlind                     // about to be written: nobody has read whether the key had a value
+	cellDropped                   // see [KeyValueStore.Drop]
 )
 
 // entry is a cell with its key. It holds no pointer of its own, so that the garbage collector skips the
@@ -101,7 +103,7 @@ func (g *generation[V]) has(hash uint64, key []byte) bool {
 	return e != nil && e.cell.state&cellLoaded != 0
 }
 
-// key returns the entry's key, valid until reset. Callers do not change it.
+// key returns the entry's key, valid until reset or removeIf. Callers do not change it.
 func (g *generation[V]) key(e *entry[V]) []byte {
 	if e.klen <= shortKey {
 		return e.key[:e.klen:e.klen]
@@ -128,18 +130,22 @@ func (g *generation[V]) addLoose(key []byte, vlen uint32) *entry[V] {
 	if len(key) <= shortKey {
 		copy(e.key[:], key)
 	} else {
-		chunk, off := g.keys.add(key)
-		binary.LittleEndian.PutUint32(e.key[:], chunk)
-		binary.LittleEndian.PutUint32(e.key[4:], off)
+		e.setPlace(g.keys.add(key))
 	}
 	g.bytes += entryBytes(e)
 	return e
 }
 
+// setPlace notes where the arena has the entry's long key.
+func (e *entry[V]) setPlace(chunk, off uint32) {
+	binary.LittleEndian.PutUint32(e.key[:], chunk)
+	binary.LittleEndian.PutUint32(e.key[4:], off)
+}
+
 // link puts a loose entry into the hash table.
 func (g *generation[V]) link(hash uint64, e *entry[V]) {
 	if g.full() {
-		g.grow()
+		g.fillSlots(2 * len(g.slots))
 	}
 	e.hash = hash
 	e.cell.state &^= cellLoose
@@ -167,8 +173,13 @@ func (g *generation[V]) put(hash uint64, index uint32) {
 	g.slots[i] = hash>>32<<32 | uint64(index+1)
 }
 
-func (g *generation[V]) grow() {
-	g.slots = make([]uint64, 2*len(g.slots))
+// fillSlots makes the hash table anew, with so many slots.
+func (g *generation[V]) fillSlots(size int) {
+	if size == len(g.slots) {
+		clear(g.slots)
+	} else {
+		g.slots = make([]uint64, size)
+	}
 	for i := range g.n {
 		if e := g.at(uint32(i)); e.cell.state&cellLoose == 0 {
 			g.put(e.hash, uint32(i))
@@ -253,4 +264,11 @@ func (a *arena) reset() {
 		a.chunks[i] = a.chunks[i][:0]
 	}
 	a.last = 0
+}
+
+// rewind returns an empty arena on the memory that a has in use. It overwrites the keys of a from the first on.
+func (a *arena) rewind() arena {
+	b := arena{chunks: slices.Clone(a.chunks[:min(a.last+1, len(a.chunks))])}
+	b.reset()
+	return b
 }

@@ -120,6 +120,7 @@ func (s *stack) write(m merged) error {
 	}
 	s.ahead.forget()
 	w := m.writes()
+	s.cold, s.baseReads = 4*s.baseReads > w.Len(), 0
 	if w.Len() > 0 {
 		s.top.raise(w.list[w.Len()-1].Key)
 	}

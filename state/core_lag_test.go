@@ -57,6 +57,48 @@ func TestKeysThatFitAreWrittenOnceHoweverOftenTheyChange(t *testing.T) {
 	}
 }
 
+// deletesBase counts the deletions that a base gets.
+type deletesBase struct {
+	state.Base
+	deletes int
+}
+
+func (b *deletesBase) Apply(w *state.Writes, h state.Header) error {
+	for _, one := range w.List() {
+		if one.Delete {
+			b.deletes++
+		}
+	}
+	return b.Base.Apply(w, h)
+}
+
+func TestOnlyKeysThatTheBaseHasAreDeletedThere(t *testing.T) {
+	base := &deletesBase{Base: bases(t)}
+	s := state.OpenKeyValue("s", serde.String, serde.Int, base, state.Options{})
+	position := int64(0)
+	change := func(set bool, keys ...string) {
+		for _, key := range keys {
+			c, err := s.Cell(key)
+			if noError(t, err); set {
+				s.Set(c, 1, 0)
+			} else {
+				s.Unset(c, 0)
+			}
+		}
+		position++
+		commit(t, s, position)
+	}
+	change(true, "old", "back")
+	noError(t, s.Flush())
+	change(false, "back")
+	change(true, "old", "back", "brief")
+	change(false, "old", "back", "brief")
+	noError(t, s.Flush())
+	if n := base.Base.(state.Counted).About(); base.deletes != 2 || n != 0 {
+		t.Errorf("after %d deletions the base has %d keys, want 2 and none", base.deletes, n)
+	}
+}
+
 func TestManyChangesAreLoadedAndExpiredRowsRemoved(t *testing.T) {
 	const minute, rows = 60_000, 100
 	base := &loadedBase{countedBase: countedBase{Base: bases(t)}}
@@ -104,6 +146,32 @@ func TestStoresShareTheRoomForWhatWaitsForTheirBases(t *testing.T) {
 	}
 	if most := fill(len(stores)); most > b.Layers()/3*2 {
 		t.Errorf("all stores kept up to %d bytes of %d", most, b.Layers())
+	}
+}
+
+func TestAStoreThatReadsItsBaseWritesLargerTables(t *testing.T) {
+	writes := func(read bool) int {
+		b := state.NewBudget(12 << 20)
+		base := &loadedBase{countedBase: countedBase{Base: bases(t)}}
+		s := state.OpenKeyValue("s", serde.Int, serde.String, base, state.Options{Budget: b})
+		rnd := rand.New(rand.NewPCG(1, 2))
+		for position := range int64(400) {
+			for range 100 {
+				key := rnd.IntN(1 << 30)
+				if read {
+					_, _, _, err := s.Get(key)
+					noError(t, err)
+				}
+				noError(t, s.Put(key, strings.Repeat("v", 1000), 0))
+			}
+			if commit(t, s, position); b.CommitSoon() || b.Lagging() > b.Layers()/3*2 {
+				t.Fatalf("%d of %d bytes wait for the base", b.Lagging(), b.Layers())
+			}
+		}
+		return base.loads
+	}
+	if reading, blind := writes(true), writes(false); 3*reading > 2*blind {
+		t.Errorf("%d tables with reads, %d without", reading, blind)
 	}
 }
 

@@ -75,12 +75,15 @@ func (s *core[V]) dirtyKeys(lower, upper []byte, sp *span) (keys []dirtyKey) {
 func (s *core[V]) snapshot(lower, upper []byte, sp *span, o Order) []openItem[V] {
 	keys := s.dirtyKeys(lower, upper, sp)
 	items := make([]openItem[V], len(keys))
+	size := 0
+	for _, d := range keys {
+		size += len(d.key)
+	}
+	copies := make([]byte, 0, size) // Seal reuses the memory of keys
 	for i, d := range keys {
 		c := &s.young.at(s.dirty[d.pos]).cell
-		if s.shelf != nil {
-			d.key = bytes.Clone(d.key) // Seal reuses the memory
-		}
-		items[i] = openItem[V]{d.key, c.lend(), c.Timestamp, c.OK}
+		copies = append(copies, d.key...)
+		items[i] = openItem[V]{slices.Clip(copies[len(copies)-len(d.key):]), c.lend(), c.Timestamp, c.OK}
 	}
 	if o == Backward {
 		slices.Reverse(items)

@@ -9,10 +9,15 @@ import (
 	"math"
 	"reflect"
 	"slices"
+	"sync"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/invariant"
+	"github.com/millrace/millrace/internal/keysort"
 )
+
+// sealRooms has empty slices in which a seal sorts.
+var sealRooms = sync.Pool{New: func() any { return new([]keysort.Item) }}
 
 // seal implements [Store.Seal].
 func (s *core[V]) seal() (*Layer, error) {
@@ -25,13 +30,16 @@ func (s *core[V]) seal() (*Layer, error) {
 	if len(s.dirty) == 0 && !ticked {
 		return nil, nil
 	}
-	live, gone, size := s.changes()
+	room := sealRooms.Get().(*[]keysort.Item)
+	defer sealRooms.Put(room)
+	*room = slices.Grow(*room, 2*len(s.dirty))
+	live, gone, size := s.changes(*room)
 	l := &Layer{recs: make([]layerRec, 0, len(live)+1), data: make([]byte, 0, size), layout: s.layout}
 	if s.clock != nil {
 		l.rows, l.floor = s.clock.rows, s.clock.floor
 		s.encodeMarks(l, ticked)
 	}
-	if s.shelf != nil {
+	if s.shelf != nil || s.clock == nil { // only then cells know it
 		l.fresh = make([]bool, len(l.recs), cap(l.recs))
 	}
 	if err := s.encodeAll(l, live); err != nil {
@@ -56,6 +64,7 @@ func (s *core[V]) seal() (*Layer, error) {
 		}
 	}
 	s.forgetDirty()
+	s.sweep()
 	if s.clock != nil {
 		s.clock.sealed = s.clock.now
 	}
@@ -77,12 +86,12 @@ func (s *core[V]) encodeMarks(l *Layer, changed bool) {
 }
 
 // changes returns the dirty entries to seal in key order, and those that were added and removed, or have expired. size estimates the
-// layer's data: the live entries and the marks.
+// layer's data: the live entries and the marks. room has space for twice the dirty entries.
 //
 // Each pass over the entries of a large table misses the processor's cache, so this one also sets the heads for the
 // sort. It guesses that the keys share as many bytes as at the last Seal.
-func (s *core[V]) changes() (live []keyItem, gone []uint32, size int) {
-	live, size = make([]keyItem, 0, 2*len(s.dirty)), len(marksKey)+stampLen+marksLen
+func (s *core[V]) changes(room []keysort.Item) (live []keysort.Item, gone []uint32, size int) {
+	live, size = room, len(marksKey)+stampLen+marksLen
 	var prefix []byte
 	for i, index := range s.dirty {
 		if i%warmKeys == 0 {
@@ -98,8 +107,8 @@ func (s *core[V]) changes() (live []keyItem, gone []uint32, size int) {
 		if len(live) == 0 {
 			prefix = key
 		}
-		prefix = prefix[:alike(prefix, key)]
-		live = append(live, keyItem{head: head(key[min(s.shared, len(key)):]), index: index, state: e.cell.state})
+		prefix = prefix[:keysort.Alike(prefix, key)]
+		live = append(live, keysort.Item{Head: keysort.Head(key[min(s.shared, len(key)):]), Index: index, State: e.cell.state})
 		size += len(key) + stampLen + int(e.vlen)
 	}
 	if s.flat {
@@ -108,30 +117,30 @@ func (s *core[V]) changes() (live []keyItem, gone []uint32, size int) {
 	key := func(index uint32) []byte { return s.young.key(s.young.at(index)) }
 	if len(prefix) != s.shared {
 		s.shared = len(prefix)
-		setHeads(live, key)
+		keysort.SetHeads(live, key)
 	}
-	return sortHeaded(live, key), gone, size
+	return keysort.SortHeaded(live, key), gone, size
 }
 
 // encodeAll appends the entries to the layer and marks them as clean. After an error they are as before.
-func (s *core[V]) encodeAll(l *Layer, live []keyItem) error {
+func (s *core[V]) encodeAll(l *Layer, live []keysort.Item) error {
 	done := false
 	defer func() { // also if a serde panics
 		for i := 0; !done && i < len(live); i++ {
-			s.young.at(live[i].index).cell.state = live[i].state
+			s.young.at(live[i].Index).cell.state = live[i].State
 		}
 	}()
 	for some := range slices.Chunk(live, warmKeys) {
 		for _, it := range some { // in a loop of its own, the misses of the processor's cache overlap
-			s.young.at(it.index).cell.state &^= cellDirty | cellFresh
+			s.young.at(it.Index).cell.state &^= cellDirty | cellFresh
 		}
 		s.warmOutside(some)
 		for _, it := range some {
-			if err := s.encode(l, s.young.at(it.index)); err != nil {
+			if err := s.encode(l, s.young.at(it.Index)); err != nil {
 				return err
 			}
-			if s.shelf != nil {
-				l.fresh = append(l.fresh, it.state&cellFresh != 0)
+			if l.fresh != nil {
+				l.fresh = append(l.fresh, it.State&cellFresh != 0)
 			}
 		}
 	}
@@ -253,7 +262,7 @@ func (s *core[V]) oldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
 // memory implements [Store.Bytes], and reports to the budget.
 func (s *core[V]) memory() (dirty, cached int64) {
 	dirty, cached = s.dirtyBytes+s.layerBytes, s.young.bytes+s.old.bytes-s.dirtyBytes
-	cached += max(0, s.young.spare-s.young.bytes)
+	cached += max(0, s.young.spare-s.young.bytes) + s.reserved
 	if s.shelf != nil {
 		cached += s.shelf.memory()
 	}
@@ -293,6 +302,7 @@ func (s *core[V]) close() error {
 	s.dropSealed()
 	s.forgetDirty()
 	s.young, s.old = newGeneration[V](), newGeneration[V]()
+	s.rotations++
 	if s.shelf != nil {
 		s.shelf.forget(s.reach())
 	}

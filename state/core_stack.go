@@ -26,6 +26,8 @@ type stack struct {
 	layerBytes    int64    // memory of all layers
 	laggingBytes  int64    // memory of the committed layers, without that of a restore
 	prunedBefore  []byte   // rows before this key were removed from the base since it was opened
+	baseReads     int      // lookups that went to the base since it was last written
+	cold          bool     // before that write there were many for its rows: the state is larger than the cache
 	top           top
 	ahead         ahead
 	resumed       *marks // marks set by Resume, until the next commit
@@ -65,6 +67,7 @@ func (s *stack) lookup(dst []byte, hash uint64, key []byte) ([]byte, bool, error
 	if body, ok, found := inLayers(s.layers, hash, key); found || s.beyondBase(key) {
 		return append(dst, body...), ok, nil
 	}
+	s.baseReads++
 	if v := s.ahead.find(hash, key); v.read {
 		return append(dst, v.body...), v.ok, nil
 	}
@@ -97,7 +100,7 @@ func (s *stack) addSealed(l *Layer) {
 
 // commit marks l, the oldest layer that is not committed, as committed.
 func (s *stack) commit(l *Layer, h Header) error {
-	limit := s.opt.Budget.lag(s.opt.ApplyBytes, s.laggingBytes) // while the budget knows this size
+	limit := s.opt.Budget.lag(s.opt.ApplyBytes, s.laggingBytes, s.cold) // while the budget knows this size
 	if l != nil {
 		if s.committed >= len(s.layers) || s.layers[s.committed] != l {
 			return fmt.Errorf("commit store %s: %w", s.name, ErrOrder)

@@ -2,10 +2,15 @@
 
 package state
 
-import "github.com/millrace/millrace/state/internal/keyenc"
+import (
+	"github.com/millrace/millrace/internal/keysort"
+	"github.com/millrace/millrace/state/internal/keyenc"
+	"github.com/millrace/millrace/state/internal/prefetch"
+)
 
-// A lookup in a large table waits twice for the main memory: for the slot, and then for the entry. Warm reads these
-// places for the keys of the next records in loops without branches, where the processor overlaps the waits.
+// A lookup in a large table waits twice for the main memory: for the slot, and then for the entry. Warm goes to these
+// places for the keys of the next records in loops of their own, where the processor overlaps the waits. For the last
+// place of each lookup it does not wait at all.
 
 const (
 	warmKeys    = 64       // keys that are read together
@@ -79,10 +84,10 @@ func (s *core[V]) warmMemory(keys [][]byte, hash func([]byte) uint64) {
 	_, missing = s.old.warm(&s.warmth, missing, found[:0])
 	for _, l := range s.layers {
 		for i := 0; l.index != nil && i < len(missing); i++ {
-			s.warmth.sum += uint64(l.index[uint32(missing[i])&uint32(len(l.index)-1)])
+			prefetch.Value(&l.index[uint32(missing[i])&uint32(len(l.index)-1)])
 		}
 	}
-	if len(missing) == len(hashes) {
+	if len(missing) == len(hashes) && s.ahead.guessed == 0 { // else they are the right keys, and in the base
 		s.warmth.rest = warmRest
 	}
 }
@@ -104,7 +109,8 @@ func (s *core[V]) warmShelf(keys [][]byte) {
 	entries, _ := s.shelf.young.warm(&s.warmth, hashes, found[:0])
 	for _, e := range entries {
 		if g := &e.cell.Value; g.head < len(g.rows) {
-			s.warmth.sum += uint64(g.rows[g.head].time + g.rows[len(g.rows)-1].time)
+			prefetch.Value(&g.rows[g.head])
+			prefetch.Value(&g.rows[len(g.rows)-1])
 		}
 	}
 	for _, e := range entries {
@@ -115,7 +121,7 @@ func (s *core[V]) warmShelf(keys [][]byte) {
 	}
 }
 
-// warmNewest reads what the newest rows of a key lead to: a session's entry, which the next record replaces, or the values
+// warmNewest asks for what the newest rows of a key lead to: a session's entry, which the next record replaces, or the values
 // that a join meets.
 func (s *core[V]) warmNewest(rows []heldRow[V]) {
 	const newest = 3
@@ -123,32 +129,32 @@ func (s *core[V]) warmNewest(rows []heldRow[V]) {
 	case len(rows) == 0:
 	case s.shelf.reuseEntries:
 		if cell := rows[len(rows)-1].cell; cell > 0 && int(cell) <= s.young.n {
-			e := s.young.at(cell - 1)
-			s.warmth.sum += uint64(e.cell.state) + uint64(e.key[shortKey-1])
+			prefetch.Value(s.young.at(cell - 1))
 		}
-	case s.touchValue != nil:
+	case s.warmValue != nil:
 		for i := max(len(rows)-newest, 0); i < len(rows); i++ {
-			s.warmth.sum += s.touchValue(rows[i].value)
+			s.warmValue(rows[i].value)
 		}
 	}
 }
 
-// warmDirty reads entries of the young generation.
+// warmDirty reads entries of the young generation, and asks for their keys.
 func (s *core[V]) warmDirty(indexes []uint32) {
 	for _, index := range indexes {
 		s.warmth.sum += uint64(s.young.at(index).klen)
 	}
+	for i := 0; s.young.hasLongKeys() && i < len(indexes); i++ {
+		s.young.warmKey(s.young.at(indexes[i]))
+	}
 }
 
-// warmOutside reads the keys and values that lie outside of their entries.
-func (s *core[V]) warmOutside(items []keyItem) {
+// warmOutside asks for the keys and values that lie outside of their entries.
+func (s *core[V]) warmOutside(items []keysort.Item) {
 	for _, it := range items {
-		e := s.young.at(it.index)
-		if e.klen > shortKey {
-			s.warmth.sum += touch(s.young.key(e))
-		}
-		if s.touchValue != nil {
-			s.warmth.sum += s.touchValue(e.cell.Value)
+		e := s.young.at(it.Index)
+		s.young.warmKey(e)
+		if s.warmValue != nil {
+			s.warmValue(e.cell.Value)
 		}
 	}
 }
@@ -176,8 +182,20 @@ func (g *generation[V]) warm(w *warmth, hashes []uint64, found []*entry[V]) (_ [
 		}
 	}
 	for _, e := range found {
-		sum += uint64(e.cell.state) + uint64(e.key[shortKey-1])
+		prefetch.Value(e)
+	}
+	for i := 0; g.hasLongKeys() && i < len(found); i++ {
+		g.warmKey(found[i])
 	}
 	w.sum += sum
 	return found, missing
+}
+
+func (g *generation[V]) hasLongKeys() bool { return len(g.keys.chunks) > 0 }
+
+// warmKey asks for the entry's key, if it lies outside.
+func (g *generation[V]) warmKey(e *entry[V]) {
+	if e.klen > shortKey {
+		prefetch.Text(g.key(e))
+	}
 }

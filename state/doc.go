@@ -20,7 +20,7 @@
 // # Why reads are fast
 //
 // Decoded values stay cached after a commit, so a key in use is read from a hash table
-// without decoding (core_generation.go).
+// without decoding (core_generation.go). Expired and dropped keys are swept out of it (core_sweep.go).
 //
 // Join buffers and session stores are asked for all recent rows of a key with each record.
 // They keep these rows decoded and sorted on a shelf (core_shelf.go). The shelf knows from

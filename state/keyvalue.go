@@ -55,12 +55,52 @@ func (s *KeyValueStore[K, V]) NewCell(key K) (*Cell[V], error) {
 	return s.c.cellUnread(0)
 }
 
+// A Bookmark leads back to the cell of a key without a lookup. It may be kept for any time. The zero
+// Bookmark leads nowhere.
+type Bookmark struct {
+	rotations uint64
+	end       uint32 // index of the entry + 1
+}
+
+// Bookmark returns the bookmark of c, which Cell returned.
+func (s *KeyValueStore[K, V]) Bookmark(c *Cell[V]) Bookmark {
+	return Bookmark{s.c.rotations, c.index + 1}
+}
+
+// Bookmarked returns what Cell would return for the key of b, which is a bookmark of this store. It
+// returns nil if the key may have left the cache since.
+func (s *KeyValueStore[K, V]) Bookmarked(b Bookmark) *Cell[V] {
+	if b.rotations != s.c.rotations || b.end == 0 || int(b.end) > s.c.young.n {
+		return nil
+	}
+	if c := &s.c.young.at(b.end - 1).cell; c.state&cellLoaded != 0 {
+		return c
+	}
+	return nil
+}
+
 // Set sets the key of c, which Cell returned, to v. If v is the null of its type, Set removes the key.
 func (s *KeyValueStore[K, V]) Set(c *Cell[V], v V, timestamp int64) { s.c.set(c, v, timestamp) }
 
 // Unset removes the key of c, which Cell returned. The changelog gets a tombstone with the timestamp,
 // even if there was no value; but nothing if the first value was set after the last Seal.
 func (s *KeyValueStore[K, V]) Unset(c *Cell[V], timestamp int64) { s.c.unset(c, timestamp) }
+
+// Drop is Unset for a key that will hardly be looked up again: the cache does not keep that it has no value.
+func (s *KeyValueStore[K, V]) Drop(c *Cell[V], timestamp int64) {
+	s.c.unset(c, timestamp)
+	c.state |= cellDropped
+}
+
+// Reserve asks for so many bytes in all for an index that the caller keeps beside the store. They count as part of
+// the store's cache. If they are more than the store's share, it reserves nothing and returns false.
+func (s *KeyValueStore[K, V]) Reserve(bytes int64) bool {
+	ok := bytes <= s.c.opt.Budget.beside(s.c.opt.CacheBytes)
+	if s.c.reserved = 0; ok {
+		s.c.reserved = bytes
+	}
+	return ok
+}
 
 // OldOf returns the value that the key of c had at the last Seal, when the open layer began. For an
 // unchanged key that is the value of c. c stays valid.

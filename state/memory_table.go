@@ -5,6 +5,8 @@ package state
 import (
 	"bytes"
 	"slices"
+
+	"github.com/millrace/millrace/internal/keysort"
 )
 
 // A table is an immutable ordered map from keys to values. A change makes a new table that shares all
@@ -71,7 +73,7 @@ func (b *block) search(key []byte, from int) (int, bool) {
 	} else if c > 0 {
 		return len(b.recs), false
 	}
-	h := head(key[b.same:])
+	h := keysort.Head(key[b.same:])
 	lo, hi := from, len(b.recs)
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)
@@ -95,7 +97,7 @@ func (t *table) seek(key []byte) int {
 	} else if c > 0 {
 		return len(t.blocks) - 1
 	}
-	h := head(key[t.same:])
+	h := keysort.Head(key[t.same:])
 	lo, hi := 0, len(t.blocks) // to find the first block whose first key is greater
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)
@@ -163,16 +165,16 @@ func (t *table) without(lower, upper []byte) *table {
 // A tableMaker builds a table from an older one and changes.
 type tableMaker struct {
 	from  *table
-	at    int       // index of the first block of from that is not done
-	list  []Write   // changes
-	order []keyItem // changes to do, in key order
+	at    int            // index of the first block of from that is not done
+	list  []Write        // changes
+	order []keysort.Item // changes to do, in key order
 	next  table
 	recs  []blockRec // entries for the next blocks, without heads
 	data  []byte
 }
 
 // first returns the key of the next change.
-func (m *tableMaker) first() []byte { return m.list[m.order[0].index].Key }
+func (m *tableMaker) first() []byte { return m.list[m.order[0].Index].Key }
 
 // keep copies references to the unchanged blocks before index to.
 func (m *tableMaker) keep(to int) {
@@ -193,7 +195,7 @@ func (m *tableMaker) mergeBlock() {
 	}
 	done := 0 // number of entries of b that are done
 	for len(m.order) > 0 {
-		c := &m.list[m.order[0].index]
+		c := &m.list[m.order[0].Index]
 		if bound != nil && bytes.Compare(c.Key, bound) >= 0 {
 			break
 		}
@@ -270,9 +272,9 @@ func (m *tableMaker) block(from, to int) {
 	for i := range b.recs {
 		b.recs[i].off -= begin
 	}
-	b.same = alike(b.key(0), b.key(len(b.recs)-1))
+	b.same = keysort.Alike(b.key(0), b.key(len(b.recs)-1))
 	for i := range b.recs {
-		b.recs[i].head = head(b.key(i)[b.same:])
+		b.recs[i].head = keysort.Head(b.key(i)[b.same:])
 	}
 	m.next.blocks = append(m.next.blocks, blockRef{block: b})
 }
@@ -282,12 +284,12 @@ func (m *tableMaker) done() *table {
 	t := &m.next
 	if n := len(t.blocks); n > 0 {
 		last := t.blocks[n-1].block
-		t.same = alike(t.blocks[0].block.key(0), last.key(len(last.recs)-1))
+		t.same = keysort.Alike(t.blocks[0].block.key(0), last.key(len(last.recs)-1))
 	}
 	moved := t.same != m.from.same
 	for i := range t.blocks {
 		if r := &t.blocks[i]; moved || r.head == 0 {
-			r.head = head(r.block.key(0)[t.same:])
+			r.head = keysort.Head(r.block.key(0)[t.same:])
 		}
 	}
 	return t
@@ -295,20 +297,13 @@ func (m *tableMaker) done() *table {
 
 // sortWrites returns the last change of each key, by its position in the list, in key order. Changes
 // come in sorted runs, one per layer, which are merged.
-func sortWrites(list []Write) []keyItem {
+func sortWrites(list []Write) []keysort.Item {
 	key := func(at uint32) []byte { return list[at].Key }
-	order := make([]keyItem, len(list))
+	order := make([]keysort.Item, len(list))
 	for i := range order {
-		order[i].index = uint32(i)
+		order[i].Index = uint32(i)
 	}
-	setHeads(order, key)
-	order = mergeRuns(order, func(a, b keyItem) bool {
-		if a.head != b.head {
-			return a.head < b.head
-		}
-		return bytes.Compare(key(a.index), key(b.index)) < 0
-	})
-	return lastOfEach(order, key)
+	return keysort.LastOfEach(keysort.Merge(order, key), key)
 }
 
 // A tableScan moves through a table.

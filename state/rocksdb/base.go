@@ -209,7 +209,11 @@ func (b *base) crowded() bool {
 }
 
 func (b *base) writeTable(w *state.Writes, h state.Header) error {
-	tw := grocksdb.NewSSTFileWriter(b.db.shared.env, b.db.shared.opts)
+	opts := b.db.shared.opts
+	if w.Bytes() <= b.db.shared.memtable && b.About() > 0 { // the first table goes to the last level
+		opts = b.db.shared.load
+	}
+	tw := grocksdb.NewSSTFileWriter(b.db.shared.env, opts)
 	defer tw.Destroy()
 	if err := tw.Open(b.db.loadFile(b.family.ID())); err != nil {
 		return err

@@ -27,10 +27,12 @@ type shared struct {
 	// mostBuffers is where those who write wait for room in buffers: half of the cache
 	// is left for blocks.
 	mostBuffers int64
+	memtable    int64
 
 	table  *grocksdb.BlockBasedTableOptions
 	opts   *grocksdb.Options
 	unused *grocksdb.Options // of the family that each DB has and that no store is in
+	load   *grocksdb.Options // of loaded tables up to memtable bytes that go to level 0
 	read   *grocksdb.ReadOptions
 	write  *grocksdb.WriteOptions
 	flush  *grocksdb.FlushOptions
@@ -39,7 +41,8 @@ type shared struct {
 }
 
 const (
-	levels = 7
+	levels     = 7
+	filterBits = 10 // per key
 	// readaheadBytes is what a compaction reads at once of each of its inputs.
 	readaheadBytes = 256 << 10
 	// partitionBytes is the size of the pieces of filters and indexes, below that from which malloc maps memory.
@@ -53,6 +56,7 @@ func newShared(l limits) *shared {
 		// Charged to the cache, which gives up blocks for them: the sum is bounded.
 		buffers:     grocksdb.NewWriteBufferManagerWithCache(int(l.writeBuffers), cache, false),
 		mostBuffers: l.writeBuffers + l.blockCache/2,
+		memtable:    l.memtable(),
 		table:       grocksdb.NewDefaultBlockBasedTableOptions(),
 		opts:        grocksdb.NewDefaultOptions(),
 		unused:      grocksdb.NewDefaultOptions(),
@@ -64,6 +68,7 @@ func newShared(l limits) *shared {
 	}
 	s.setTable()
 	s.setOptions(l)
+	s.load = loadOptions()
 	s.unused.SetWriteBufferManager(s.buffers)
 	s.unused.SetBlockBasedTableFactory(s.table)
 	s.write.DisableWAL(true)
@@ -83,7 +88,7 @@ func newCache(l limits) *grocksdb.Cache {
 
 func (s *shared) setTable() {
 	s.table.SetBlockCache(s.cache)
-	s.table.SetFilterPolicy(grocksdb.NewBloomFilterFull(10))
+	s.table.SetFilterPolicy(grocksdb.NewBloomFilterFull(filterBits))
 	s.table.SetCacheIndexAndFilterBlocks(true) // so that the cache bounds them too
 	s.table.SetPinL0FilterAndIndexBlocksInCache(true)
 	// In one piece, a filter or an index that the cache has dropped would cost megabytes of reading per lookup.
@@ -116,7 +121,21 @@ func (s *shared) setOptions(l limits) {
 	s.opts.CompactionReadaheadSize(readaheadBytes)
 }
 
+// loadOptions returns the options of a table for level 0, which every lookup passes. The cache never drops filter and
+// index of a table there that is no larger than a memtable. So they can be in one piece, which is faster to search.
+func loadOptions() *grocksdb.Options {
+	table := grocksdb.NewDefaultBlockBasedTableOptions()
+	defer table.Destroy()
+	table.SetFilterPolicy(grocksdb.NewBloomFilterFull(filterBits))
+	table.SetNoBlockCache(true)
+	opts := grocksdb.NewDefaultOptions()
+	opts.SetBlockBasedTableFactory(table)
+	opts.SetCompression(grocksdb.LZ4Compression)
+	return opts
+}
+
 func (s *shared) destroy() {
+	s.load.Destroy()
 	s.env.Destroy()
 	s.ingest.Destroy()
 	s.flush.Destroy()

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package state
+// Package keysort sorts many byte strings without moving them, mostly by eight of their bytes that are kept side by side.
+package keysort
 
 import (
 	"bytes"
@@ -9,23 +10,23 @@ import (
 	"slices"
 )
 
-// A keyItem stands for the key at index while keys are sorted. head is compared first.
-type keyItem struct {
-	head  uint64
-	index uint32
-	state uint8 // for the caller
+// An Item stands for the key at Index while keys are sorted. Head is compared first.
+type Item struct {
+	Head  uint64
+	Index uint32
+	State uint8 // for the caller
 }
 
-// sortByKey sorts items by key, then by index. It uses the capacity behind them, which must be as large
+// Sort sorts items by key, then by index. It uses the capacity behind them, which must be as large
 // again. Eight bytes after the common prefix of all keys decide most comparisons; they lie side by side
 // in the items.
-func sortByKey(items []keyItem, key func(index uint32) []byte) []keyItem {
-	setHeads(items, key)
-	return sortHeaded(items, key)
+func Sort(items []Item, key func(index uint32) []byte) []Item {
+	SetHeads(items, key)
+	return SortHeaded(items, key)
 }
 
-// sortHeaded is sortByKey for items whose heads are set.
-func sortHeaded(items []keyItem, key func(index uint32) []byte) []keyItem {
+// SortHeaded is Sort for items whose heads are set.
+func SortHeaded(items []Item, key func(index uint32) []byte) []Item {
 	n := len(items)
 	sortRun(items[:n:n], items[n:2*n], key)
 	return items
@@ -33,26 +34,26 @@ func sortHeaded(items []keyItem, key func(index uint32) []byte) []keyItem {
 
 // sortRun sorts items, and uses other, which is as long. Many items with one head are sorted by the next bytes in
 // which they differ.
-func sortRun(items, other []keyItem, key func(index uint32) []byte) {
+func sortRun(items, other []Item, key func(index uint32) []byte) {
 	copy(items, sortByHead(items, other))
 	for from, to := 0, 0; from < len(items); from = to {
-		for to < len(items) && items[to].head == items[from].head {
+		for to < len(items) && items[to].Head == items[from].Head {
 			to++
 		}
 		run := items[from:to]
 		if len(run) > fewEqual {
-			setHeads(run, key)
-			if slices.ContainsFunc(run, func(it keyItem) bool { return it.head != run[0].head }) {
+			SetHeads(run, key)
+			if slices.ContainsFunc(run, func(it Item) bool { return it.Head != run[0].Head }) {
 				sortRun(run, other[from:to], key)
 				continue
 			}
 		}
 		if len(run) > 1 {
-			slices.SortFunc(run, func(a, b keyItem) int {
-				if c := bytes.Compare(key(a.index), key(b.index)); c != 0 {
+			slices.SortFunc(run, func(a, b Item) int {
+				if c := bytes.Compare(key(a.Index), key(b.Index)); c != 0 {
 					return c
 				}
-				return cmp.Compare(a.index, b.index)
+				return cmp.Compare(a.Index, b.Index)
 			})
 		}
 	}
@@ -61,19 +62,19 @@ func sortRun(items, other []keyItem, key func(index uint32) []byte) {
 // fewEqual: up to so many items with one head are sorted by their whole keys.
 const fewEqual = 8
 
-// setHeads sets the heads of items: the eight bytes after the common prefix.
-func setHeads(items []keyItem, key func(index uint32) []byte) {
+// SetHeads sets the heads of items: the eight bytes after the common prefix.
+func SetHeads(items []Item, key func(index uint32) []byte) {
 	same := commonPrefix(items, key)
 	for i := range items {
-		items[i].head = head(key(items[i].index)[same:])
+		items[i].Head = Head(key(items[i].Index)[same:])
 	}
 }
 
-// lastOfEach keeps the last of sorted items with the same key. It overwrites items.
-func lastOfEach(items []keyItem, key func(index uint32) []byte) []keyItem {
+// LastOfEach keeps the last of sorted items with the same key. It overwrites items.
+func LastOfEach(items []Item, key func(index uint32) []byte) []Item {
 	last := items[:0]
 	for i, it := range items {
-		if i+1 == len(items) || items[i+1].head != it.head || !bytes.Equal(key(items[i+1].index), key(it.index)) {
+		if i+1 == len(items) || items[i+1].Head != it.Head || !bytes.Equal(key(items[i+1].Index), key(it.Index)) {
 			last = append(last, it)
 		}
 	}
@@ -82,14 +83,14 @@ func lastOfEach(items []keyItem, key func(index uint32) []byte) []keyItem {
 
 // commonPrefix returns the length of the prefix that all keys share. In stores whose rows expire, that
 // is the segment.
-func commonPrefix(items []keyItem, key func(index uint32) []byte) int {
+func commonPrefix(items []Item, key func(index uint32) []byte) int {
 	if len(items) == 0 {
 		return 0
 	}
-	first := key(items[0].index)
+	first := key(items[0].Index)
 	n := len(first)
 	for i := range items[1:] {
-		n = alike(first[:n], key(items[i+1].index))
+		n = Alike(first[:n], key(items[i+1].Index))
 	}
 	return n
 }
@@ -99,14 +100,14 @@ const fewItems = 256
 
 // sortByHead sorts items by head, with a radix sort from the last byte on that skips bytes in which all
 // are equal. The result is in items or in other, which is as long.
-func sortByHead(items, other []keyItem) []keyItem {
+func sortByHead(items, other []Item) []Item {
 	if len(items) < fewItems {
-		slices.SortFunc(items, func(a, b keyItem) int { return cmp.Compare(a.head, b.head) })
+		slices.SortFunc(items, func(a, b Item) int { return cmp.Compare(a.Head, b.Head) })
 		return items
 	}
 	differ := uint64(0)
 	for i := range items {
-		differ |= items[i].head ^ items[0].head
+		differ |= items[i].Head ^ items[0].Head
 	}
 	for shift := 0; shift < 64; shift += 8 {
 		if differ>>shift&0xff == 0 {
@@ -114,14 +115,14 @@ func sortByHead(items, other []keyItem) []keyItem {
 		}
 		var begins [256]uint32
 		for i := range items {
-			begins[items[i].head>>shift&0xff]++
+			begins[items[i].Head>>shift&0xff]++
 		}
 		sum := uint32(0)
 		for d, n := range begins {
 			begins[d], sum = sum, sum+n
 		}
 		for i := range items {
-			d := items[i].head >> shift & 0xff
+			d := items[i].Head >> shift & 0xff
 			other[begins[d]] = items[i]
 			begins[d]++
 		}
@@ -130,9 +131,9 @@ func sortByHead(items, other []keyItem) []keyItem {
 	return items
 }
 
-// head returns the first eight bytes of key as a number of the same order. Shorter keys are padded with
+// Head returns the first eight bytes of key as a number of the same order. Shorter keys are padded with
 // zeros.
-func head(key []byte) uint64 {
+func Head(key []byte) uint64 {
 	if len(key) >= 8 {
 		return binary.BigEndian.Uint64(key)
 	}
@@ -141,8 +142,8 @@ func head(key []byte) uint64 {
 	return binary.BigEndian.Uint64(b[:])
 }
 
-// alike returns the length of the common prefix of two keys.
-func alike(a, b []byte) int {
+// Alike returns the length of the common prefix of two keys.
+func Alike(a, b []byte) int {
 	n := min(len(a), len(b))
 	for i := range n {
 		if a[i] != b[i] {
@@ -150,6 +151,17 @@ func alike(a, b []byte) int {
 		}
 	}
 	return n
+}
+
+// Merge is Sort for items that mostly come in long sorted runs. It needs no capacity behind them.
+func Merge(items []Item, key func(index uint32) []byte) []Item {
+	SetHeads(items, key)
+	return mergeRuns(items, func(a, b Item) bool {
+		if a.Head != b.Head {
+			return a.Head < b.Head
+		}
+		return bytes.Compare(key(a.Index), key(b.Index)) < 0
+	})
 }
 
 // mergeRuns sorts s and keeps the order of equal elements. It merges sorted runs in pairs.

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import "slices"
+
+// Windows expire, and rows of a buffer leave for good. Their entries would stay in the cache until it is full, and spread
+// the entries in use over far more memory than the processor's caches hold. So a seal sweeps them out.
+
+const (
+	leastSwept   = 2 << 10 // a smaller table is left as it is
+	sweepSamples = 32      // entries that tell whether a sweep is worth its cost
+)
+
+// sweep removes the useless entries of the young generation, if they are about half of it or more. No entry is dirty.
+func (s *core[V]) sweep() {
+	g := s.young
+	if g.n < leastSwept {
+		return
+	}
+	useless := func(e *entry[V]) bool {
+		return e.cell.state&(cellLoaded|cellDropped) != cellLoaded || s.clock != nil && s.clock.gone(g.key(e), s.clock.floor)
+	}
+	found := 0
+	for i := range sweepSamples {
+		if useless(g.at(uint32(i * g.n / sweepSamples))) {
+			found++
+		}
+	}
+	if found >= sweepSamples/2 {
+		g.removeIf(useless)
+		s.rotations++
+	}
+}
+
+// removeIf removes the entries for which remove returns true, and moves the others together. It keeps the memory that was in
+// use. It is for a young generation without loose entries. Keys that were returned before become invalid.
+func (g *generation[V]) removeIf(remove func(*entry[V]) bool) {
+	n, keys := g.n, g.keys.rewind()
+	g.chunks = slices.Delete(g.chunks, (n+chunkLen-1)/chunkLen, len(g.chunks))
+	g.spare, g.n, g.bytes = g.bytes, 0, 0
+	for i := range uint32(n) {
+		e := g.at(i)
+		if remove(e) {
+			*e = entry[V]{}
+			continue
+		}
+		kept := *e
+		*e = entry[V]{}
+		if kept.klen > shortKey {
+			kept.setPlace(keys.add(g.key(&kept))) // never after its old place
+		}
+		kept.cell.index = uint32(g.n)
+		*g.at(kept.cell.index) = kept
+		g.n++
+		g.bytes += entryBytes(&kept)
+	}
+	g.keys, g.used = keys, g.n
+	size := len(g.slots)
+	for size > 8*n {
+		size /= 2
+	}
+	g.fillSlots(size)
+}

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// numbered returns keys of 1 to 40 bytes: within an entry, and outside of it.
+func numbered(n int) string { return fmt.Sprint(n, strings.Repeat("-", n%35)) }
+
+func TestDroppedKeysLeaveTheCacheAndTheOthersStay(t *testing.T) {
+	const perCommit, stays = 3000, 100
+	s := state.OpenKeyValue("s", serde.String, serde.Int, bases(t), state.Options{})
+	bookmarks, most := map[int]state.Bookmark{}, int64(0)
+	for round := range 20 {
+		for n := round * perCommit; n < (round+1)*perCommit; n++ {
+			c, err := s.Cell(numbered(n))
+			noError(t, err)
+			if s.Set(c, n, 0); n%stays == 1 {
+				bookmarks[n] = s.Bookmark(c)
+			} else {
+				s.Drop(c, 0)
+			}
+		}
+		before := s.All(state.Forward)
+		commit(t, s, int64(round))
+		seen := 0
+		for key, n := range before.Seq() {
+			if seen++; key != numbered(n) {
+				t.Fatalf("a scan from before the commit has %q with %d", key, n)
+			}
+		}
+		if noError(t, before.Err()); seen != len(bookmarks) {
+			t.Fatalf("a scan has %d rows, want %d", seen, len(bookmarks))
+		}
+		for n, b := range bookmarks {
+			if c := s.Bookmarked(b); c != nil && c.Value != n {
+				t.Fatalf("the bookmark of %d leads to %d", n, c.Value)
+			}
+			c, err := s.Cell(numbered(n))
+			if noError(t, err); c.Value != n {
+				t.Fatalf("key %d has %d", n, c.Value)
+			}
+		}
+		_, cached := s.Bytes()
+		most = max(most, cached)
+	}
+	if most > 2*perCommit*120 {
+		t.Errorf("the cache took %d bytes for %d rows", most, len(bookmarks))
+	}
+}
+
+func TestExpiredWindowsLeaveTheCache(t *testing.T) {
+	const minute, keys = 60_000, 3000
+	s := state.OpenWindow("s", serde.String, serde.Int, state.WindowOptions{Retention: minute}, bases(t), state.Options{})
+	for round := range int64(20) {
+		for n := range keys {
+			_, err := s.Put(numbered(n), round*minute, n, 0)
+			noError(t, err)
+		}
+		commit(t, s, round)
+		for n := range keys {
+			v, _, ok, err := s.Get(numbered(n), round*minute)
+			if noError(t, err); !ok || v != n {
+				t.Fatalf("window %d of key %d has %d, %t", round, n, v, ok)
+			}
+		}
+	}
+	if _, cached := s.Bytes(); cached > 4*keys*130 {
+		t.Errorf("the cache takes %d bytes for %d open windows", cached, keys)
+	}
+}
