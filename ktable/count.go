@@ -92,12 +92,13 @@ type counting[K, V, A any] struct {
 
 // A pieceChange is what a record makes of a piece.
 type pieceChange[A any] struct {
-	number    int64
-	row       countRow[A]
-	old       opt.V[A]
-	timestamp int64                    // the highest of its records
-	cell      *state.Cell[countRow[A]] // valid until the next call on the store
+	number, start int64
+	old, value    opt.V[A]
+	timestamp     int64                    // the highest of its records
+	cell          *state.Cell[countRow[A]] // valid until the next call on the store
 }
+
+func (ch *pieceChange[A]) row() countRow[A] { return countRow[A]{start: ch.start, value: ch.value} }
 
 func (c *counting[K, V, A]) process(r processor.Record[K, V]) error {
 	if c.nullKey != nil && c.nullKey(r.Key) {
@@ -112,11 +113,12 @@ func (c *counting[K, V, A]) process(r processor.Record[K, V]) error {
 		return err
 	}
 	now := c.clock.Now
-	head, err := c.head(r.Key, now)
+	cell, err := c.head(r.Key, now)
 	if err != nil {
 		return err
 	}
-	if err := c.take(r, head, now); err != nil {
+	head, headCell := cell.Value, c.store.Bookmark(cell)
+	if err := c.take(&r, &head, now); err != nil {
 		return err
 	}
 	if head.count%c.every == 0 {
@@ -134,7 +136,12 @@ func (c *counting[K, V, A]) process(r processor.Record[K, V]) error {
 		}
 		result = c.join(pieces)
 	}
-	if err := c.write(r.Key, head, full, now); err != nil {
+	if err := c.write(r.Key, &head, full, now); err != nil {
+		return err
+	}
+	if cell = c.store.Bookmarked(headCell); cell != nil {
+		c.store.Set(cell, head, now)
+	} else if err := c.store.Put(countPlace[K]{kind: countHead, key: r.Key}, head, now); err != nil {
 		return err
 	}
 	switch {
@@ -148,22 +155,21 @@ func (c *counting[K, V, A]) process(r processor.Record[K, V]) error {
 	})
 }
 
-// head reads the head of a key, at the time now. One whose timer is due, and was not
+// head returns the cell of a key's head, at the time now. One whose timer is due, and was not
 // found, comes from a commit that was not finished.
-func (c *counting[K, V, A]) head(key K, now int64) (countRow[A], error) {
-	row, _, _, err := c.store.Get(countPlace[K]{kind: countHead, key: key})
-	if err != nil || row.timer == 0 || row.timer > now {
-		return row, err
+func (c *counting[K, V, A]) head(key K, now int64) (*state.Cell[countRow[A]], error) {
+	cell, err := c.store.Cell(countPlace[K]{kind: countHead, key: key})
+	if err != nil || cell.Value.timer == 0 || cell.Value.timer > now {
+		return cell, err
 	}
 	if err := c.settle(key, now); err != nil {
-		return row, err
+		return nil, err
 	}
-	row, _, _, err = c.store.Get(countPlace[K]{kind: countHead, key: key})
-	return row, err
+	return c.store.Cell(countPlace[K]{kind: countHead, key: key})
 }
 
 // take puts what r makes of its pieces into changes.
-func (c *counting[K, V, A]) take(r processor.Record[K, V], head countRow[A], now int64) error {
+func (c *counting[K, V, A]) take(r *processor.Record[K, V], head *countRow[A], now int64) error {
 	c.changes = c.changes[:0]
 	first, last := head.oldest, head.count/c.every
 	if c.unit > 0 {
@@ -171,20 +177,32 @@ func (c *counting[K, V, A]) take(r processor.Record[K, V], head countRow[A], now
 		last = first
 	}
 	for number := first; number <= last; number++ {
-		cell, err := c.store.Cell(countPlace[K]{kind: countPiece, at: number, key: r.Key})
+		cell, err := c.pieceCell(r.Key, head, number)
 		if err != nil {
 			return err
 		}
-		ch := pieceChange[A]{number: number, row: cell.Value, old: cell.Value.value, timestamp: r.Timestamp, cell: cell}
+		ch := pieceChange[A]{number: number, start: now, old: cell.Value.value, timestamp: r.Timestamp, cell: cell}
 		if cell.OK {
-			ch.timestamp = max(ch.timestamp, cell.Timestamp)
-		} else {
-			ch.row.start = now
+			ch.start, ch.timestamp = cell.Value.start, max(ch.timestamp, cell.Timestamp)
 		}
-		ch.row.value = c.steps.of(cell.Lent())(ch.old, r.Value)
+		ch.value = c.steps.of(cell.Lent())(ch.old, r.Value)
 		c.changes = append(c.changes, ch)
 	}
 	return nil
+}
+
+// pieceCell returns the cell of a piece, and notes it in the head: most records change the same piece as the one before.
+func (c *counting[K, V, A]) pieceCell(key K, head *countRow[A], number int64) (*state.Cell[countRow[A]], error) {
+	if number == head.newestAt {
+		if cell := c.store.Bookmarked(head.newest); cell != nil {
+			return cell, nil
+		}
+	}
+	cell, err := c.store.Cell(countPlace[K]{kind: countPiece, at: number, key: key})
+	if err == nil {
+		head.newest, head.newestAt = c.store.Bookmark(cell), number
+	}
+	return cell, err
 }
 
 // span gives the numbers of the pieces of a window, of a key with count records.
@@ -222,7 +240,7 @@ func (c *counting[K, V, A]) pieces(key K, w, count int64) (values []A, start, ti
 func (c *counting[K, V, A]) piece(key K, number int64) (row countRow[A], timestamp int64, ok bool, err error) {
 	for _, ch := range c.changes {
 		if ch.number == number {
-			return ch.row, ch.timestamp, true, nil
+			return ch.row(), ch.timestamp, true, nil
 		}
 	}
 	return c.store.Get(countPlace[K]{kind: countPiece, at: number, key: key})
@@ -240,15 +258,15 @@ func (c *counting[K, V, A]) join(pieces []A) opt.V[A] {
 	return opt.Some(c.merge(pieces))
 }
 
-// write stores the record in hand, and drops the oldest window if it is full.
-func (c *counting[K, V, A]) write(key K, head countRow[A], full bool, now int64) error {
+// write stores the pieces of the record in hand, drops the oldest window if it is full, and brings head up to date.
+func (c *counting[K, V, A]) write(key K, head *countRow[A], full bool, now int64) error {
 	changes := c.changes
 	if last := len(changes) - 1; last >= 0 && !full { // else pieces were read since
-		c.store.Set(changes[last].cell, changes[last].row, changes[last].timestamp)
+		c.store.Set(changes[last].cell, changes[last].row(), changes[last].timestamp)
 		changes = changes[:last]
 	}
 	for _, ch := range changes {
-		if err := c.store.Put(countPlace[K]{kind: countPiece, at: ch.number, key: key}, ch.row, ch.timestamp); err != nil {
+		if err := c.store.Put(countPlace[K]{kind: countPiece, at: ch.number, key: key}, ch.row(), ch.timestamp); err != nil {
 			return err
 		}
 	}
@@ -262,7 +280,7 @@ func (c *counting[K, V, A]) write(key K, head countRow[A], full bool, now int64)
 		head.timer = now + c.orAfter
 		c.setTimer(key, head.timer)
 	}
-	return c.store.Put(countPlace[K]{kind: countHead, key: key}, head, now)
+	return nil
 }
 
 // drop removes the pieces that no window after w has.
@@ -282,12 +300,12 @@ func (c *counting[K, V, A]) drop(key K, w, now int64) error {
 // update sends on what the record in hand has made of each window that it is in.
 func (c *counting[K, V, A]) update(r processor.Record[K, V]) error {
 	for _, ch := range c.changes {
-		if !ch.old.OK && !ch.row.value.OK {
+		if !ch.old.OK && !ch.value.OK {
 			continue
 		}
 		err := c.next(processor.Record[window.CountKey[K], flow.Change[A]]{
-			Key:   window.CountKey[K]{Key: r.Key, Start: ch.row.start, Index: ch.number},
-			Value: flow.Change[A]{Old: ch.old, New: ch.row.value}, Timestamp: ch.timestamp, Headers: r.Headers,
+			Key:   window.CountKey[K]{Key: r.Key, Start: ch.start, Index: ch.number},
+			Value: flow.Change[A]{Old: ch.old, New: ch.value}, Timestamp: ch.timestamp, Headers: r.Headers,
 		})
 		if err != nil {
 			return err

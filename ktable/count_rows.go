@@ -43,6 +43,9 @@ type countRow[A any] struct {
 	count  int64 // records of the key
 	oldest int64 // the first window that is not complete
 	timer  int64 // the time of the key's timer; 0: there is none
+	// Of a head, and not stored: the piece that the key's last record has changed.
+	newest   state.Bookmark
+	newestAt int64 // its number
 
 	start int64 // of a piece: stream time at its first record; of a head: at that of the youngest window
 	value opt.V[A]

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
 
@@ -36,7 +37,7 @@ func TestCountRowsSurviveARoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(want, got, cmp.AllowUnexported(countRow[opt.V[string]]{})); diff != "" {
+		if diff := cmp.Diff(want, got, cmp.AllowUnexported(countRow[opt.V[string]]{}, state.Bookmark{})); diff != "" {
 			t.Error(diff)
 		}
 	}
@@ -67,7 +68,7 @@ func FuzzCountRows(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(r, again, cmp.AllowUnexported(countRow[opt.V[string]]{})); diff != "" {
+		if diff := cmp.Diff(r, again, cmp.AllowUnexported(countRow[opt.V[string]]{}, state.Bookmark{})); diff != "" {
 			t.Fatal(diff)
 		}
 	})
