@@ -88,7 +88,7 @@ func (l *lives) start() {
 	l.must(err)
 	l.stores = nil
 	sub := l.plan.Subs[0]
-	o := state.Options{CacheBytes: []int64{1, 1 << 20}[l.rnd.IntN(2)], ApplyBytes: []int64{1, 1 << 20}[l.rnd.IntN(2)]}
+	o := state.Options{CacheBytes: []int64{1, 1 << 10, 1 << 20}[l.rnd.IntN(3)], ApplyBytes: []int64{1, 1 << 20}[l.rnd.IntN(2)]}
 	for _, def := range sub.Stores {
 		base, err := l.db.Base(def.Name)
 		l.must(err)

@@ -32,13 +32,14 @@ func TestSuppressIsAsTheModelThroughCrashes(t *testing.T) {
 		t.Run(backend, func(t *testing.T) {
 			rnd := seeded(t)
 			for range runs {
-				suppressRun(t, rnd, at, rnd.Int64N(40), rnd.IntN(5), length)
+				suppressRun(t, rnd, at, rnd.Int64N(40), rnd.IntN(5), 6, length)
+				suppressRun(t, rnd, at, rnd.Int64N(200), rnd.IntN(2)*30, 60, length) // more than some indexes have room for
 			}
 		})
 	}
 }
 
-func suppressRun(t *testing.T, rnd *rand.Rand, at func(string) state.Backend, limit int64, most, length int) {
+func suppressRun(t *testing.T, rnd *rand.Rand, at func(string) state.Backend, limit int64, most, keys, length int) {
 	t.Helper()
 	top := processor.NewTopology("app")
 	ktable.From(top, "st", words).Suppress("held", ktable.UntilTimeLimit(ms(limit)).MaxRecords(most)).
@@ -47,8 +48,10 @@ func suppressRun(t *testing.T, rnd *rand.Rand, at func(string) state.Backend, li
 	var input []plan.Raw
 	now := int64(0)
 	for i := range length {
-		now += rnd.Int64N(8)
-		r := plan.Raw{Key: fmt.Appendf(nil, "k%d", rnd.IntN(6)), Timestamp: max(0, now-rnd.Int64N(20))}
+		if now += rnd.Int64N(8); rnd.IntN(40) == 0 {
+			now += limit
+		}
+		r := plan.Raw{Key: fmt.Appendf(nil, "k%d", rnd.IntN(keys)), Timestamp: max(0, now-rnd.Int64N(20))}
 		if rnd.IntN(6) > 0 {
 			r.Value = fmt.Appendf(nil, "%d", i)
 		}

@@ -68,12 +68,10 @@ func atIntervals(env plan.Env, n *plan.Node, every int64, fn func() error) {
 
 // sendAll empties the buffer.
 func (s *suppressing[K, V]) sendAll() error {
-	if err := s.loadBuffer(); err != nil || s.count == 0 {
+	if err := s.buffer.load(); err != nil {
 		return err
 	}
-	err := s.each(s.first, math.MaxInt64, func(p heldPlace[K]) (bool, error) { return true, s.send(p) })
-	s.first = math.MaxInt64
-	return err
+	return s.buffer.takeUpTo(math.MaxInt64, max(*s.observed, 0), s.send)
 }
 
 // onlyBuffered reports whether all results of the aggregation n go to EmitEvery, and to one only. Then n may change a result

@@ -20,15 +20,16 @@ import (
 //
 // headers are their number, and of each the lengths and bytes of its key and value; old
 // and now are their length plus 2 and their bytes, or 0 for none, 1 for the null of their
-// type; numbers are varints. A commit that was not finished leaves rows without their
-// times in the changelog, which are mended, or times without their rows, which are passed over.
+// type; numbers are varints. Only a buffer whose index has outgrown its memory has time rows
+// (suppress_buffer.go). Any of them may be missing, or lack its row, when a task starts.
 
 // A heldPlace is the key of a row.
 type heldPlace[K any] struct {
 	timed bool
 	at    int64 // if timed
 	key   K
-	bare  bool // a bound of a scan: there is no key
+	bare  bool   // a bound of a scan: there is no key
+	row   []byte // if not nil, it replaces key: the encoded place of the key's row
 }
 
 // A held is a row's value: the latest change of a row that is held back.
@@ -54,6 +55,9 @@ func heldPlaces[K any](keys serde.Serde[K]) serde.Serde[heldPlace[K]] {
 			}
 			if p.bare {
 				return dst, nil
+			}
+			if p.row != nil {
+				return append(dst, p.row[1:]...), nil
 			}
 			return keys.Append(dst, p.key)
 		},

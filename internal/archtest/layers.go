@@ -53,6 +53,7 @@ var rooms = []room{
 	{"internal/form", streams, 0},
 	{"internal/pointers", streams, 0},
 	{"internal/keysort", streams, 0},
+	{"internal/due", streams, 0},
 	{"opt", streams, 0},
 	{"serde", streams, 0},
 	{"internal/remote", streams, 0},

@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ktable
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/millrace/millrace/internal/due"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// A buffer has the rows that a Suppress or an EmitEvery holds back in one task, and gives them out in order of time and
+// key. The rows are in a store. Their order is in an index in memory, which also tells a new key without a lookup. If the
+// index outgrows its share of the memory, time rows in the store take its place (suppress_spilled.go).
+type buffer[K, V any] struct {
+	places serde.Serde[heldPlace[K]]
+	rows   serde.Serde[held[V]]
+	store  *heldStore[K, V]
+	weighs bool // bytes is counted
+
+	loaded bool  // the fields below are valid
+	count  int   // rows in the buffer
+	bytes  int64 // their size
+	first  int64 // no row has an earlier time
+
+	index    *due.Index // of the places of all rows, and of some that were removed; nil: the store has time rows
+	reserved int64      // its memory, as the store knows it
+	coming   [64][]byte
+	warmed   int   // so many of the first places were given to the store as a hint
+	spilled  int   // length of the index when it was given up
+	ahead    int64 // ms by which the last scan of time rows went beyond what was due, if it found nothing there
+
+	row    []byte // the encoded place of the row at hand
+	valBuf []byte
+}
+
+// A heldStore is the store of a buffer.
+type heldStore[K, V any] struct {
+	*state.KeyValueStore[heldPlace[K], held[V]]
+	of     *buffer[K, V]
+	suffix int // bytes of the window at the end of a key
+	hints  []byte
+}
+
+// Warm takes the keys of the next records as a hint, and guesses that they fall into the window of the last one.
+func (s *heldStore[K, V]) Warm(keys [][]byte) {
+	b := s.of
+	if b == nil || b.count < leastWarmed || len(b.row) <= s.suffix {
+		return
+	}
+	rows, window := b.coming[:0], b.row[len(b.row)-s.suffix:]
+	s.hints = s.hints[:0]
+	for _, key := range keys[:min(len(keys), cap(rows))] {
+		from := len(s.hints)
+		s.hints = append(append(append(s.hints, 0), key...), window...)
+		rows = append(rows, s.hints[from:])
+	}
+	if b.index != nil {
+		rows = slices.DeleteFunc(rows, b.index.Lacks)
+	}
+	s.KeyValueStore.Warm(rows)
+}
+
+// leastWarmed is the number of rows up to which a buffer stays in the processor's cache.
+const leastWarmed = 1 << 10
+
+// A taker gets a row that has left the buffer.
+type taker[K, V any] func(K, held[V]) error
+
+// load reads the buffer before its first use, and again when a buffer without an index has shrunk to a quarter.
+func (b *buffer[K, V]) load() error {
+	if b.loaded && (b.index != nil || 4*b.count >= b.spilled) {
+		return nil
+	}
+	b.loaded, b.count, b.bytes, b.first, b.index, b.reserved, b.warmed = false, 0, 0, math.MaxInt64, &due.Index{}, 0, 0
+	sc := b.store.All(state.Forward)
+	defer sc.Close() //nolint:errcheck // Err has told
+	for sc.Next() {
+		p, h := sc.Key(), sc.Value()
+		if p.timed && b.index == nil {
+			break
+		}
+		if err := b.loadRow(p, h, sc.Timestamp()); err != nil {
+			return err
+		}
+	}
+	b.loaded = sc.Err() == nil
+	return sc.Err()
+}
+
+// loadRow takes note of a row of the store. Time rows come last, and the index makes them useless.
+func (b *buffer[K, V]) loadRow(p heldPlace[K], h held[V], timestamp int64) error {
+	if p.timed {
+		return b.store.Delete(p, timestamp)
+	}
+	if err := b.setRow(p.key); err != nil {
+		return err
+	}
+	size, err := b.size(h)
+	if err != nil {
+		return err
+	}
+	b.count, b.bytes, b.first = b.count+1, b.bytes+size, min(b.first, h.at)
+	if b.index == nil {
+		return b.putTime(h.at, b.row, h.timestamp)
+	}
+	return b.addToIndex(h)
+}
+
+// setRow makes the row of key the one at hand.
+func (b *buffer[K, V]) setRow(key K) error {
+	row, err := b.places.Append(b.row[:0], heldPlace[K]{key: key})
+	if err != nil {
+		return fmt.Errorf("store %s: encode key: %w", b.store.Name(), err)
+	}
+	b.row = row
+	return nil
+}
+
+// cell returns the cell of a key, for one call of set or remove.
+func (b *buffer[K, V]) cell(key K) (*state.Cell[held[V]], error) {
+	if err := b.setRow(key); err != nil {
+		return nil, err
+	}
+	if b.index != nil && b.index.Lacks(b.row) {
+		return b.store.NewCell(heldPlace[K]{row: b.row})
+	}
+	return b.store.Cell(heldPlace[K]{row: b.row})
+}
+
+// set sets the row of c. A row that is in the buffer keeps its time.
+func (b *buffer[K, V]) set(c *state.Cell[held[V]], h held[V]) error {
+	added := !c.OK
+	if b.weighs {
+		size, err := b.size(h)
+		if err != nil {
+			return err
+		}
+		if !added {
+			was, err := b.size(c.Value)
+			if err != nil {
+				return err
+			}
+			size -= was
+		}
+		b.bytes += size
+	}
+	if b.store.Set(c, h, h.timestamp); !added {
+		return nil
+	}
+	b.count, b.first = b.count+1, min(b.first, h.at)
+	if b.index == nil {
+		return b.addTime(h)
+	}
+	return b.addToIndex(h)
+}
+
+// addToIndex adds the row at hand.
+func (b *buffer[K, V]) addToIndex(h held[V]) error {
+	b.index.Add(h.at, b.row)
+	if size := b.index.Bytes(); size != b.reserved {
+		if b.reserved = size; !b.store.Reserve(size) {
+			return b.spill(h.timestamp)
+		}
+	}
+	return nil
+}
+
+// remove removes the row of c, if there is one. The index keeps its place, which is skipped when it is due.
+func (b *buffer[K, V]) remove(c *state.Cell[held[V]], timestamp int64) error {
+	if !c.OK {
+		return nil
+	}
+	at := c.Value.at
+	size, err := b.size(c.Value)
+	if err != nil {
+		return err
+	}
+	b.count, b.bytes = b.count-1, b.bytes-size
+	if b.store.Drop(c, timestamp); b.index != nil {
+		return nil
+	}
+	return b.dropTime(at, timestamp)
+}
+
+// size returns what the row at hand adds to bytes with the value h.
+func (b *buffer[K, V]) size(h held[V]) (int64, error) {
+	if !b.weighs {
+		return 0, nil
+	}
+	value, err := b.rows.Append(b.valBuf[:0], h)
+	b.valBuf = value
+	return int64(len(b.row) + len(value)), err
+}
+
+// takeUpTo gives the rows up to the time to to take. Their deletions get the timestamp.
+func (b *buffer[K, V]) takeUpTo(to, timestamp int64, take taker[K, V]) error {
+	if b.index == nil {
+		return b.scanUpTo(to, timestamp, take)
+	}
+	for b.index.Len() > 0 && b.first <= to {
+		if err := b.takeOldest(timestamp, take); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// takeOldest gives the first row to take, or only removes a place before it that has no row. The buffer is not empty.
+func (b *buffer[K, V]) takeOldest(timestamp int64, take taker[K, V]) error {
+	if b.index == nil {
+		return b.scanOldest(timestamp, take)
+	}
+	if b.warmed--; b.warmed <= 0 && b.count >= leastWarmed {
+		rows := b.index.Coming(b.coming[:])
+		b.store.KeyValueStore.Warm(rows)
+		b.warmed = len(b.coming)
+		clear(rows)
+	}
+	at, row := b.index.First()
+	b.row = append(b.row[:0], row...)
+	p, err := b.places.Decode(row)
+	if err != nil {
+		return fmt.Errorf("store %s: decode key %x: %w", b.store.Name(), row, err)
+	}
+	h, ok, err := b.removeAt(at, timestamp)
+	if err != nil {
+		return err
+	}
+	b.index.RemoveFirst()
+	if b.first = math.MaxInt64; b.index.Len() > 0 {
+		b.first = b.index.FirstTime()
+	}
+	if !ok {
+		return nil
+	}
+	return take(p.key, h)
+}
+
+// removeAt removes and returns the row at hand, if it has the time at.
+func (b *buffer[K, V]) removeAt(at, timestamp int64) (h held[V], ok bool, err error) {
+	c, err := b.store.Cell(heldPlace[K]{row: b.row})
+	if err != nil || !c.OK || c.Value.at != at {
+		return h, false, err
+	}
+	h = c.Value
+	return h, true, b.remove(c, timestamp)
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ktable
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// A bufferScene is a buffer in which key number n has the time n/10.
+type bufferScene struct {
+	*testing.T
+	*buffer[string, int]
+}
+
+func newBufferScene(t *testing.T, memory int64) *bufferScene {
+	s := &bufferScene{T: t}
+	db, err := state.Memory().Open("task")
+	s.check(err)
+	base, err := db.Base("held")
+	s.check(err)
+	places, rows := heldPlaces(serde.String), heldRows(serde.Int)
+	store := &heldStore[string, int]{KeyValueStore: state.OpenKeyValue("held", places, rows, base, state.Options{CacheBytes: memory})}
+	s.buffer = &buffer[string, int]{places: places, rows: rows, store: store}
+	store.of = s.buffer
+	return s
+}
+
+func (s *bufferScene) check(err error) {
+	if err != nil {
+		s.Helper()
+		s.Fatal(err)
+	}
+}
+
+func bufferKey(n int) string { return fmt.Sprintf("%05d", n) }
+
+// add adds the keys [from, to), the last one first.
+func (s *bufferScene) add(from, to int) {
+	for n := to - 1; n >= from; n-- {
+		s.check(s.load())
+		s.store.Warm([][]byte{[]byte(bufferKey(n)), nil, []byte(bufferKey(n + 1))})
+		c, err := s.cell(bufferKey(n))
+		s.check(err)
+		s.check(s.set(c, held[int]{at: int64(n / 10), now: opt.Some(n)}))
+	}
+}
+
+// leave expects the keys [from, to) to be those up to the time of the last.
+func (s *bufferScene) leave(from, to int) {
+	s.Helper()
+	s.check(s.load())
+	s.check(s.takeUpTo(int64((to-1)/10), 0, func(key string, h held[int]) error {
+		if key != bufferKey(from) || h.now.Value != from {
+			return fmt.Errorf("%s left with %d, want %d", key, h.now.Value, from)
+		}
+		from++
+		return nil
+	}))
+	if from != to {
+		s.Fatalf("keys left up to %d, want up to %d", from, to)
+	}
+}
+
+// has expects the store to have so many rows and time rows.
+func (s *bufferScene) has(rows, times int) {
+	s.Helper()
+	s.check(s.load())
+	got, sc := []int{0, 0}, s.store.All(state.Forward)
+	for p := range sc.Seq() {
+		if p.timed {
+			got[1]++
+		} else {
+			got[0]++
+		}
+	}
+	if s.check(sc.Err()); !slices.Equal(got, []int{rows, times}) || s.count != rows {
+		s.Fatalf("the store has %d rows and time rows, the buffer counts %d; want %d and %d", got, s.count, rows, times)
+	}
+}
+
+func TestABufferHasTimeRowsOnlyWhileItsIndexIsTooLarge(t *testing.T) {
+	s := newBufferScene(t, 64<<10)
+	s.add(0, 1500)
+	s.has(1500, 0)
+	s.add(1000, 6000)
+	s.has(6000, 6000)
+	s.loaded = false // a restart
+	s.leave(0, 4000)
+	s.has(2000, 2000)
+	s.leave(4000, 5900)
+	s.has(100, 0)
+	s.add(5950, 7500)
+	s.leave(5900, 7500)
+	s.has(0, 0)
+}
+
+func TestTimeRowsOfAnEarlierReleaseAreDeleted(t *testing.T) {
+	s := newBufferScene(t, 1<<20)
+	for n := range 30 {
+		if n < 20 {
+			s.check(s.store.Put(heldPlace[string]{key: bufferKey(n)}, held[int]{at: int64(n / 10), now: opt.Some(n)}, 0))
+		}
+		if n >= 5 { // some are missing, and some lack their rows
+			s.check(s.store.Put(heldPlace[string]{timed: true, at: int64(n / 10), key: bufferKey(n)}, held[int]{mark: true}, 0))
+		}
+	}
+	s.has(20, 0)
+	s.leave(0, 20)
+}
+
+func TestABufferThatIsRestoredIntoLessMemoryGetsTimeRows(t *testing.T) {
+	s := newBufferScene(t, 4<<10)
+	for n := range 500 {
+		s.check(s.store.Put(heldPlace[string]{key: bufferKey(n)}, held[int]{at: int64(n / 10), now: opt.Some(n)}, 0))
+	}
+	s.has(500, 500)
+	s.leave(0, 500)
+}

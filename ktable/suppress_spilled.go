@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ktable
+
+import (
+	"math"
+
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/state"
+)
+
+// A buffer whose index has outgrown its memory has a time row in the store for each row, and scans these.
+
+// spill replaces the index by time rows.
+func (b *buffer[K, V]) spill(timestamp int64) error {
+	index := b.index
+	b.index, b.spilled = nil, index.Len()
+	for at, row := range index.All() {
+		if err := b.putTime(at, row, timestamp); err != nil {
+			b.loaded = false
+			return err
+		}
+	}
+	return nil
+}
+
+// putTime writes a time row that may be there already.
+func (b *buffer[K, V]) putTime(at int64, row []byte, timestamp int64) error {
+	return b.store.Put(heldPlace[K]{timed: true, at: at, row: row}, held[V]{mark: true}, timestamp)
+}
+
+// addTime adds the time row of the row at hand. If it is deleted before the next commit, the changelog gets no tombstone.
+func (b *buffer[K, V]) addTime(h held[V]) error {
+	c, err := b.store.NewCell(heldPlace[K]{timed: true, at: h.at, row: b.row})
+	if err == nil {
+		b.store.Set(c, held[V]{mark: true}, h.timestamp)
+	}
+	return err
+}
+
+// dropTime deletes a time row of the row at hand.
+func (b *buffer[K, V]) dropTime(at, timestamp int64) error {
+	return b.store.Delete(heldPlace[K]{timed: true, at: at, row: b.row}, timestamp)
+}
+
+// mostAhead is how far a scan goes beyond what is due, at most: a minute, in ms.
+const mostAhead = 60_000
+
+// scanUpTo is takeUpTo. Its scan goes further, to learn when the next row is due: twice as far each time that it finds none.
+func (b *buffer[K, V]) scanUpTo(due, timestamp int64, take taker[K, V]) error {
+	if b.count == 0 {
+		b.first = math.MaxInt64
+		return nil
+	}
+	b.ahead = min(2*b.ahead+1, mostAhead)
+	to := min(due, math.MaxInt64-b.ahead) + b.ahead
+	next := min(to, math.MaxInt64-1) + 1
+	err := b.eachTime(b.first, to, func(p heldPlace[K]) (bool, error) {
+		if p.at > due {
+			next, b.ahead = p.at, 0
+			return false, nil
+		}
+		return true, b.takeAt(p, timestamp, take)
+	})
+	if err != nil {
+		return err
+	}
+	if b.first = next; b.count == 0 {
+		b.first = math.MaxInt64
+	}
+	return nil
+}
+
+// scanOldest is takeOldest. It scans spans of growing length, because a scan copies the rows of the open layer in its span.
+func (b *buffer[K, V]) scanOldest(timestamp int64, take taker[K, V]) error {
+	for length := int64(1); ; length *= 2 {
+		to := b.first + length - 1
+		if length <= 0 || to < b.first {
+			to = math.MaxInt64
+		}
+		found := false
+		err := b.eachTime(b.first, to, func(p heldPlace[K]) (bool, error) {
+			found, b.first = true, p.at
+			return false, b.takeAt(p, timestamp, take)
+		})
+		if err != nil || found || to == math.MaxInt64 {
+			return err
+		}
+		b.first = to + 1
+	}
+}
+
+// eachTime calls fn for the time rows between from and to, both included, in order of time and key, until fn returns false.
+func (b *buffer[K, V]) eachTime(from, to int64, fn func(heldPlace[K]) (bool, error)) error {
+	end := opt.None[heldPlace[K]]()
+	if to < math.MaxInt64 {
+		end = opt.Some(heldPlace[K]{timed: true, at: to + 1, bare: true})
+	}
+	sc := b.store.Range(opt.Some(heldPlace[K]{timed: true, at: from, bare: true}), end, state.Forward)
+	defer sc.Close() //nolint:errcheck // Err has told
+	for sc.Next() {
+		p := sc.Key()
+		if p.at > to {
+			break
+		}
+		if more, err := fn(p); err != nil || !more {
+			return err
+		}
+	}
+	return sc.Err()
+}
+
+// takeAt gives the row of a time row to take.
+func (b *buffer[K, V]) takeAt(p heldPlace[K], timestamp int64, take taker[K, V]) error {
+	if err := b.setRow(p.key); err != nil {
+		return err
+	}
+	h, ok, err := b.removeAt(p.at, timestamp)
+	switch {
+	case err != nil:
+		return err
+	case !ok:
+		return b.dropTime(p.at, timestamp)
+	}
+	return take(p.key, h)
+}
