@@ -112,6 +112,15 @@ func (s *script) shown(label string, kind kmsg.ConfigResourceType, name, config,
 	}
 }
 
+// heeded waits until the coordinators know of every change that was shown. Kafka
+// shows a change first and tells them then, but it takes no further change before.
+func (s *script) heeded(group string) {
+	const config, value = "share.auto.offset.reset", "earliest"
+	later := group + "-later"
+	s.do("", alterRequest(ofGroup, later, config, value))
+	s.shown("", ofGroup, later, config, value)
+}
+
 func altersConfigs(s *script) {
 	name := s.unique("t")
 	s.createTopic(name, 1, "retention.ms", "1000")

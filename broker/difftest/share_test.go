@@ -46,6 +46,7 @@ func (s *script) newSharer(sizes []int, configs ...string) *sharer {
 	}
 	s.do("", changeRequest(kmsg.ConfigResourceTypeGroupConfig, m.Group, changes...))
 	s.shown("", kmsg.ConfigResourceTypeGroupConfig, m.Group, changes[0].name, changes[0].value)
+	s.heeded(m.Group)
 	s.coordinator(m.Group)
 	m.join()
 	return m

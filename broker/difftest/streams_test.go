@@ -39,6 +39,7 @@ func (s *script) streamsGroup(what string, configs ...string) string {
 	configs = append(configs, "streams.initial.rebalance.delay.ms", "0", "streams.assignment.interval.ms", "0")
 	s.do("", alterRequest(kmsg.ConfigResourceTypeGroupConfig, group, configs...))
 	s.shown("", kmsg.ConfigResourceTypeGroupConfig, group, "streams.assignment.interval.ms", "0")
+	s.heeded(group)
 	return group
 }
 
