@@ -128,9 +128,11 @@ func (s *site) config(id int32) broker.Config {
 	return cfg
 }
 
-// start opens brokers at the same time.
+// start opens brokers at the same time. If they form a new cluster, it returns when all replicas are in sync:
+// the first broker that serves creates the internal topics, and the others join their ISRs a moment later.
 func (s *site) start(ids ...int32) {
 	s.t.Helper()
+	forms := len(s.disks) == 0 && len(ids) > 1
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -146,6 +148,25 @@ func (s *site) start(ids ...int32) {
 		}
 	}
 	s.must(errors.Join(errs...))
+	if forms {
+		for _, id := range ids {
+			await(s.t, 0, func() int { return s.lacking(id, len(ids)) })
+		}
+	}
+}
+
+// lacking counts the partitions that a broker tells of with fewer than n replicas in sync.
+func (s *site) lacking(id int32, n int) (partitions int) {
+	c := s.at(id)
+	defer c.nc.Close()
+	for _, t := range do[*kmsg.MetadataResponse](c, &kmsg.MetadataRequest{Version: 12}).Topics {
+		for _, p := range t.Partitions {
+			if len(p.ISR) < n {
+				partitions++
+			}
+		}
+	}
+	return partitions
 }
 
 func (s *site) must(err error) {
