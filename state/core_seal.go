@@ -9,15 +9,11 @@ import (
 	"math"
 	"reflect"
 	"slices"
-	"sync"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/invariant"
 	"github.com/millrace/millrace/internal/keysort"
 )
-
-// sealRooms has empty slices in which a seal sorts.
-var sealRooms = sync.Pool{New: func() any { return new([]keysort.Item) }}
 
 // seal implements [Store.Seal].
 func (s *core[V]) seal() (*Layer, error) {
@@ -30,10 +26,9 @@ func (s *core[V]) seal() (*Layer, error) {
 	if len(s.dirty) == 0 && !ticked {
 		return nil, nil
 	}
-	room := sealRooms.Get().(*[]keysort.Item)
-	defer sealRooms.Put(room)
-	*room = slices.Grow(*room, 2*len(s.dirty))
-	live, gone, size := s.changes(*room)
+	room := keysort.NewRoom()
+	defer room.Free()
+	live, gone, size := s.changes(room.For(len(s.dirty)))
 	l := &Layer{recs: make([]layerRec, 0, len(live)+1), data: make([]byte, 0, size), layout: s.layout}
 	if s.clock != nil {
 		l.rows, l.floor = s.clock.rows, s.clock.floor

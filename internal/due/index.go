@@ -12,7 +12,6 @@ import (
 	"encoding/binary"
 	"iter"
 	"slices"
-	"sync"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/keysort"
@@ -120,16 +119,12 @@ func (x *Index) firstRun() *run {
 	return x.runs[0]
 }
 
-// sortRooms has empty slices in which keys are sorted.
-var sortRooms = sync.Pool{New: func() any { return new([]keysort.Item) }}
-
 // sortFresh moves the fresh keys to a run.
 func (x *Index) sortFresh() {
 	f := &x.fresh
-	room := sortRooms.Get().(*[]keysort.Item)
-	defer sortRooms.Put(room)
-	*room = slices.Grow(*room, 2*len(f.ends))
-	items := (*room)[:len(f.ends)]
+	room := keysort.NewRoom()
+	defer room.Free()
+	items := room.For(len(f.ends))[:len(f.ends)]
 	for i := range items {
 		items[i].Index = uint32(i)
 	}

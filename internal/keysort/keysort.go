@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+	"sync"
 )
 
 // An Item stands for the key at Index while keys are sorted. Head is compared first.
@@ -16,6 +17,23 @@ type Item struct {
 	Index uint32
 	State uint8 // for the caller
 }
+
+var rooms = sync.Pool{New: func() any { return new(Room) }}
+
+// A Room is memory in which items are sorted.
+type Room struct{ items []Item }
+
+// NewRoom returns a room that may have been used before.
+func NewRoom() *Room { return rooms.Get().(*Room) }
+
+// For returns an empty slice with the capacity that [Sort] needs for n items. It is valid until Free.
+func (r *Room) For(n int) []Item {
+	r.items = slices.Grow(r.items, 2*n)
+	return r.items
+}
+
+// Free gives the room to the next who sorts.
+func (r *Room) Free() { rooms.Put(r) }
 
 // Sort sorts items by key, then by index. It uses the capacity behind them, which must be as large
 // again. Eight bytes after the common prefix of all keys decide most comparisons; they lie side by side
