@@ -11,6 +11,9 @@ import (
 
 // A buffer whose index has outgrown its memory has a time row in the store for each row, and scans these.
 
+// Spilled implements [plan.Buffer].
+func (s *heldStore[K, V]) Spilled() bool { return s.of != nil && s.of.loaded && s.of.index == nil }
+
 // spill replaces the index by time rows.
 func (b *buffer[K, V]) spill(timestamp int64) error {
 	index := b.index

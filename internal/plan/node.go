@@ -128,6 +128,12 @@ type Store struct {
 	topology string // that has added it
 }
 
+// A Buffer is an open store of rows that are held back.
+type Buffer interface {
+	// Spilled reports whether the order of the rows has outgrown its share of the memory, and is in the store too.
+	Spilled() bool
+}
+
 // A Header is one header of a record.
 type Header struct {
 	Key   string

@@ -166,6 +166,26 @@ func (w *worker) overMemoryLimit(now time.Time) bool {
 	return true
 }
 
+// noteSpills counts the buffers of a task that have spilled, and logs those that have changed since the last commit.
+func (a *App) noteSpills(s *slot) {
+	n := int64(0)
+	for _, o := range s.stores {
+		b, ok := o.store.(plan.Buffer)
+		was := o.spilled
+		switch o.spilled = ok && b.Spilled(); {
+		case o.spilled && !was:
+			a.log.Warn("the order of a buffer has outgrown its memory and moves to the store, which is slower: a higher MemoryLimit avoids that",
+				"task", s.id, "store", o.store.Name(), "limit", a.memory.limit)
+		case was && !o.spilled:
+			a.log.Info("the order of a buffer is in memory again", "task", s.id, "store", o.store.Name())
+		}
+		if o.spilled {
+			n++
+		}
+	}
+	s.spilled.Store(n)
+}
+
 // MemoryUse is what an App takes of its memory limit, in bytes.
 type MemoryUse struct {
 	Limit       int64

@@ -12,7 +12,10 @@ import (
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/link/linktest"
+	"github.com/millrace/millrace/ktable"
+	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/topic"
 )
 
 // spread puts n records with a key each into topic in.
@@ -82,6 +85,35 @@ func TestTheMemoryLimitHoldsWhileNothingCanBeCommitted(t *testing.T) {
 		if got := folded(c, "app-n-changelog"); len(got) != records {
 			t.Errorf("%d keys in the changelog, want %d", len(got), records)
 		}
+	})
+}
+
+func TestTheLogAndTheProgressTellOfABufferThatHasSpilled(t *testing.T) {
+	top := processor.NewTopology("app")
+	ktable.From(top, "st", topic.Of[string, string]("in")).Suppress("held", ktable.UntilTimeLimit(time.Hour)).To(topic.Of[string, string]("out"))
+	p, err := top.Graph().Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		c := cluster(1)
+		var log logBuffer
+		a := app(t, c, p, log.into, func(cfg *runtime.Config) { cfg.MemoryLimit = 1 << 20 })
+		expect := func(spilled int64, spills, returns int) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			if n := a.Progress().Tasks[0].SpilledBuffers; n != spilled || log.count("outgrown its memory") != spills || log.count("in memory again") != returns {
+				t.Fatalf("%d buffers have spilled, want %d; the log:\n%s", n, spilled, log.buf.String())
+			}
+		}
+		spread(c, 0, 100)
+		expect(0, 0, 0)
+		spread(c, 100, 15_000)
+		expect(1, 1, 0)
+		for range 2 { // the first sends all rows on, the second finds the buffer small
+			c.Append("in", 0, plan.Raw{Key: []byte("k"), Value: []byte("v"), Timestamp: time.Hour.Milliseconds()})
+		}
+		expect(0, 1, 1)
 	})
 }
 

@@ -80,6 +80,8 @@ type TaskProgress struct {
 	// StateDisk is what the stores take on disk, in bytes, as of a look every 30 s; 0 for
 	// stores in memory.
 	StateDisk int64
+	// SpilledBuffers is the number of buffers of Suppress and EmitEvery whose order has outgrown its memory, as of the last commit.
+	SpilledBuffers int64
 	// Calls has an element for each step of a running task that calls its function on other goroutines.
 	Calls []task.CallUse
 }
@@ -125,7 +127,7 @@ func (a *App) Progress() Progress {
 			ID: s.id, Running: s.phase == running, Records: s.processed.Load(),
 			Restored: s.restored.Load(), ToRestore: s.toRestore.Load(), RestoreLeft: s.left(now),
 			StreamTime: s.streamTime.Load(), StateDirty: s.stateDirty.Load(), StateCached: s.stateCached.Load(),
-			StateDisk: s.disk.Load(),
+			StateDisk: s.disk.Load(), SpilledBuffers: s.spilled.Load(),
 		}
 		if t.Running {
 			t.Calls = s.task.Calls()

@@ -66,6 +66,7 @@ type slot struct {
 	// What the worker tells of the task, after each slice or commit.
 	streamTime, stateDirty, stateCached atomic.Int64
 	disk                                atomic.Int64 // bytes, as of the last look
+	spilled                             atomic.Int64 // stores
 	dropped                             atomic.Pointer[map[task.Drop]int64]
 	lateTaken                           atomic.Pointer[map[string]int64]
 	failures                            failureLog
@@ -156,6 +157,7 @@ type openStore struct {
 	flushed   time.Time
 	last      lastCommit // that was restored
 	copied    bool       // a standby has read the changelog up to header, where the base may not be yet
+	spilled   bool       // see [plan.Buffer]; as of the last commit
 }
 
 func (a *App) newSlot(id assign.TaskID, sub *plan.Sub) *slot {
