@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -151,11 +152,11 @@ func (s *setup) fetch(ctx context.Context, tmp string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("fetch %s: %w", s.pins.artifact, cause(out, err))
 	}
-	jars, _ := filepath.Glob(filepath.Join(tmp, "*.jar"))
+	jars, _ := fs.Glob(os.DirFS(tmp), "*.jar") // the folder's name is no pattern
 	if len(jars) != 1 {
 		return "", fmt.Errorf("fetch %s: Maven left %d jars", s.pins.artifact, len(jars))
 	}
-	return jars[0], nil
+	return filepath.Join(tmp, jars[0]), nil
 }
 
 // needMaven installs the Maven client where that is ours to do.
