@@ -49,6 +49,13 @@ type Budgeted interface {
 	UseBudget(b *Budget, dbs int)
 }
 
+// An Informed is a [Backend] that opens a DB faster if it knows the stores beforehand.
+type Informed interface {
+	Backend
+	// OpenFor is Open for a DB that will be asked for the bases of these stores. It may be asked for others too.
+	OpenFor(path string, stores []string) (DB, error)
+}
+
 // An Order is the direction of a scan.
 type Order bool
 

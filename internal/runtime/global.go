@@ -312,7 +312,7 @@ func (g *global) open(ctx context.Context) error {
 }
 
 func (g *global) tryOpen(ctx context.Context, path string) (err error) {
-	if g.db, err = g.app.cfg.Stores.Open(path); errors.Is(err, state.ErrUnusable) {
+	if g.db, err = g.app.openDB(path, g.sub); errors.Is(err, state.ErrUnusable) {
 		return &errRebuild{err.Error()}
 	}
 	if err != nil {

@@ -184,7 +184,7 @@ func (a *App) tryOpen(s *slot, path string) error {
 
 // openBases opens the stores of a task from its folder.
 func (a *App) openBases(s *slot, path string) error {
-	db, err := a.cfg.Stores.Open(path)
+	db, err := a.openDB(path, s.sub)
 	if errors.Is(err, state.ErrUnusable) {
 		return &errRebuild{err.Error()}
 	}
@@ -200,6 +200,19 @@ func (a *App) openBases(s *slot, path string) error {
 		s.stores = append(s.stores, o)
 	}
 	return nil
+}
+
+// openDB opens the DB of a task of sub.
+func (a *App) openDB(path string, sub *plan.Sub) (state.DB, error) {
+	b, ok := a.cfg.Stores.(state.Informed)
+	if !ok {
+		return a.cfg.Stores.Open(path)
+	}
+	names := make([]string, len(sub.Stores))
+	for i, def := range sub.Stores {
+		names[i] = def.Name
+	}
+	return b.OpenFor(path, names)
 }
 
 func (a *App) openStore(s *slot, def *plan.Store) (*openStore, error) {

@@ -126,7 +126,11 @@ func (b *backend) UseBudget(to *state.Budget, dbs int) {
 	}
 }
 
-func (b *backend) Open(path string) (state.DB, error) {
+func (b *backend) Open(path string) (state.DB, error) { return b.OpenFor(path, nil) }
+
+// OpenFor implements [state.Informed]. RocksDB writes and parses a file with all options at each open, and again for each family
+// that is created later.
+func (b *backend) OpenFor(path string, stores []string) (state.DB, error) {
 	if !Built {
 		return nil, fmt.Errorf("open rocksdb: %w", ErrNotBuilt)
 	}
@@ -140,7 +144,7 @@ func (b *backend) Open(path string) (state.DB, error) {
 	}
 	s := b.shared
 	b.mu.Unlock()
-	db, err := openDB(full, s, func() { b.root.Leave(path) })
+	db, err := openDB(full, stores, s, func() { b.root.Leave(path) })
 	if err != nil {
 		b.root.Leave(path)
 		return nil, fmt.Errorf("open rocksdb %s: %w", full, err)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/linxGnu/grocksdb"
@@ -31,6 +32,7 @@ type shared struct {
 
 	table  *grocksdb.BlockBasedTableOptions
 	opts   *grocksdb.Options
+	large  *grocksdb.Options // opts for the open of a DB with manyTables
 	unused *grocksdb.Options // of the family that each DB has and that no store is in
 	load   *grocksdb.Options // of loaded tables up to memtable bytes that go to level 0
 	read   *grocksdb.ReadOptions
@@ -47,6 +49,9 @@ const (
 	readaheadBytes = 256 << 10
 	// partitionBytes is the size of the pieces of filters and indexes, below that from which malloc maps memory.
 	partitionBytes = 24 << 10
+	// From manyTables on, tableOpeners threads open the tables of a DB. RocksDB starts all of them for each family, even an
+	// empty one, which doubles the cost of opening a small DB.
+	manyTables, tableOpeners = 32, 16
 )
 
 func newShared(l limits) *shared {
@@ -68,6 +73,8 @@ func newShared(l limits) *shared {
 	}
 	s.setTable()
 	s.setOptions(l)
+	s.large = s.opts.Clone()
+	s.large.SetMaxFileOpeningThreads(tableOpeners)
 	s.load = loadOptions()
 	s.unused.SetWriteBufferManager(s.buffers)
 	s.unused.SetBlockBasedTableFactory(s.table)
@@ -99,6 +106,8 @@ func (s *shared) setTable() {
 
 func (s *shared) setOptions(l limits) {
 	s.opts.SetCreateIfMissing(true)
+	s.opts.SetCreateIfMissingColumnFamilies(true)
+	s.opts.SetMaxFileOpeningThreads(1)
 	s.opts.SetBlockBasedTableFactory(s.table)
 	s.opts.SetWriteBufferManager(s.buffers)
 	s.opts.SetWriteBufferSize(uint64(l.memtable()))
@@ -142,6 +151,7 @@ func (s *shared) destroy() {
 	s.write.Destroy()
 	s.read.Destroy()
 	s.unused.Destroy()
+	s.large.Destroy()
 	s.opts.Destroy()
 	s.table.Destroy()
 	s.buffers.Destroy()
@@ -159,16 +169,27 @@ type db struct {
 	left     func() // gives the folder back
 }
 
-func openDB(dir string, s *shared, left func()) (state.DB, error) {
+// openDB opens the DB in dir with all its families, and creates those of stores that are missing.
+func openDB(dir string, stores []string, s *shared, left func()) (state.DB, error) {
 	d := &db{dir: dir, shared: s, families: map[string]*grocksdb.ColumnFamilyHandle{}, bases: map[string]*base{}, left: left}
-	if err := d.removeLoads(); err != nil {
+	exists, tables, err := d.survey()
+	if err != nil {
 		return nil, err
 	}
 	names := []string{"default"}
-	if _, err := os.Stat(filepath.Join(dir, "CURRENT")); err == nil {
+	if exists {
 		if names, err = grocksdb.ListColumnFamilies(s.opts, dir); err != nil {
 			return nil, classify(err)
 		}
+	}
+	for _, name := range stores {
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	ofDB := s.opts
+	if tables >= manyTables {
+		ofDB = s.large
 	}
 	opts := make([]*grocksdb.Options, len(names))
 	for i := range opts {
@@ -177,7 +198,7 @@ func openDB(dir string, s *shared, left func()) (state.DB, error) {
 			opts[i] = s.unused
 		}
 	}
-	r, handles, err := grocksdb.OpenDbColumnFamilies(s.opts, dir, names, opts)
+	r, handles, err := grocksdb.OpenDbColumnFamilies(ofDB, dir, names, opts)
 	if err != nil {
 		return nil, classify(err)
 	}
@@ -203,13 +224,20 @@ func (d *db) loadFile(family uint32) string {
 	return filepath.Join(d.dir, fmt.Sprintf("load-%d.tmp", family))
 }
 
-// removeLoads removes what a crash has left of loads.
-func (d *db) removeLoads() error {
-	files, err := filepath.Glob(filepath.Join(d.dir, "load-*.tmp"))
+// survey reports whether the folder has a DB, and counts its tables. It removes what a crash has left of loads.
+func (d *db) survey() (exists bool, tables int, err error) {
+	files, err := os.ReadDir(d.dir)
 	for _, file := range files {
-		err = errors.Join(err, os.Remove(file))
+		switch name := file.Name(); {
+		case name == "CURRENT":
+			exists = true
+		case strings.HasSuffix(name, ".sst"):
+			tables++
+		case strings.HasPrefix(name, "load-") && strings.HasSuffix(name, ".tmp"):
+			err = errors.Join(err, os.Remove(filepath.Join(d.dir, name)))
+		}
 	}
-	return err
+	return exists, tables, err
 }
 
 // Base implements [state.DB].

@@ -14,4 +14,4 @@ func newShared(limits) *shared { return &shared{} }
 
 func (*shared) destroy() {}
 
-func openDB(string, *shared, func()) (state.DB, error) { return nil, ErrNotBuilt }
+func openDB(string, []string, *shared, func()) (state.DB, error) { return nil, ErrNotBuilt }
