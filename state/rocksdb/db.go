@@ -50,7 +50,7 @@ const (
 	// partitionBytes is the size of the pieces of filters and indexes, below that from which malloc maps memory.
 	partitionBytes = 24 << 10
 	// From manyTables on, tableOpeners threads open the tables of a DB. RocksDB starts all of them for each family, even an
-	// empty one, which doubles the cost of opening a small DB.
+	// empty one, which adds about half to the cost of opening a small DB.
 	manyTables, tableOpeners = 32, 16
 )
 
