@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -21,8 +22,8 @@ const (
 	loadPartitions = 2 * clusterSize
 )
 
-// A clusterLoad is a steady stream of equal batches that go to the partitions in turn. The rate is fixed so that both
-// sides get the same requests: at full speed a slower side would get larger batches, which cost less per record.
+// A clusterLoad is a steady stream of equal batches that go to the partitions in turn. Rate and length are fixed, so that
+// both sides get the same batches: a side that falls behind would get longer ones, which cost less per record.
 type clusterLoad struct {
 	size    int // bytes of a value
 	batch   int // records
@@ -39,6 +40,22 @@ func clusterLoads() []clusterLoad {
 
 func (l clusterLoad) String() string {
 	return fmt.Sprintf("%d B, %d records/s in batches of %d", l.size, l.batch*l.batches, l.batch)
+}
+
+// due returns the time at which a batch is sent, counted from the first.
+func (l clusterLoad) due(batch int) time.Duration {
+	return time.Duration(batch) * time.Second / time.Duration(l.batches)
+}
+
+// batchBytes returns a limit for the producer that a batch of the load is within, and one more record is not.
+func (l clusterLoad) batchBytes() int32 {
+	const header, fixed = 61, 4 // of a batch; a record's attributes, timestamp, null key and count of headers
+	n := header + l.size/2      // with room for the last record's key, and the length in the request
+	for offset := range l.batch {
+		record := fixed + kbin.VarintLen(int32(offset)) + kbin.VarintLen(int32(l.size)) + l.size
+		n += kbin.VarintLen(int32(record)) + record
+	}
+	return int32(n)
 }
 
 // A loadRound is what a load took for some seconds. Processor time and memory are those of all brokers together.
@@ -58,13 +75,14 @@ type loadRun struct {
 	warmUp, measured []loadRound
 }
 
-// A loadDriver is a producer, and a consumer that reads along.
+// A loadDriver is a producer for each load, and a consumer that reads along.
 type loadDriver struct {
-	cluster            *cluster
-	producer, consumer *kgo.Client
-	written            batchCounter
-	ballast            string    // the file of runOnTouched
-	runs               []loadRun // one for each load of the plan
+	cluster   *cluster
+	producers map[clusterLoad]*kgo.Client
+	consumer  *kgo.Client
+	written   batchCounter
+	ballast   string    // the file of runOnTouched
+	runs      []loadRun // one for each load of the plan
 }
 
 // batchCounter counts the batches that a client has produced.
@@ -81,13 +99,10 @@ func (b *bench) loadClusters(ctx context.Context, all []*cluster, r *clusterRepo
 	plan := r.plan
 	var drivers []*loadDriver
 	for _, c := range all {
-		d := &loadDriver{cluster: c, ballast: filepath.Join(b.dir, "ballast")}
+		d := &loadDriver{cluster: c, producers: make(map[clusterLoad]*kgo.Client), ballast: filepath.Join(b.dir, "ballast")}
 		defer d.close()
-		if err := d.open(ctx); err != nil {
+		if err := d.open(ctx, plan.loads); err != nil {
 			return c.failed(err)
-		}
-		for _, l := range plan.loads {
-			d.runs = append(d.runs, loadRun{load: l, on: c.name})
 		}
 		drivers = append(drivers, d)
 	}
@@ -138,7 +153,7 @@ func (b *bench) loadRounds(ctx context.Context, plan clusterPlan, n int, measure
 }
 
 // open makes the topic and connects the clients.
-func (d *loadDriver) open(ctx context.Context) (err error) {
+func (d *loadDriver) open(ctx context.Context, loads []clusterLoad) (err error) {
 	c := d.cluster
 	leaders := make([]int32, loadPartitions)
 	for p := range leaders {
@@ -147,23 +162,31 @@ func (d *loadDriver) open(ctx context.Context) (err error) {
 	if err := c.create(ctx, loadTopic, leaders...); err != nil {
 		return err
 	}
-	// ProduceSync ends the linger, which only keeps the client from sending a part of a batch.
-	if d.producer, err = c.client(kgo.DefaultProduceTopic(loadTopic), kgo.ProducerLinger(time.Second), kgo.WithHooks(&d.written)); err != nil {
-		return err
-	}
 	if d.consumer, err = c.client(kgo.ConsumeTopics(loadTopic), kgo.MetadataMinAge(retryBackoff)); err != nil {
 		return err
 	}
-	// One record per partition opens all connections.
-	_, err = d.run(ctx, clusterLoad{size: 1, batch: 1, batches: 100 * loadPartitions}, 10*time.Millisecond)
-	return err
+	for _, l := range loads {
+		// ProduceSync ends the linger, which only keeps the client from sending a part of a batch.
+		producer, err := c.client(kgo.DefaultProduceTopic(loadTopic), kgo.ProducerLinger(time.Second),
+			kgo.ProducerBatchMaxBytes(l.batchBytes()), kgo.WithHooks(&d.written))
+		if err != nil {
+			return err
+		}
+		d.producers[l], d.runs = producer, append(d.runs, loadRun{load: l, on: c.name})
+		// One batch per partition opens all connections.
+		if _, err := d.run(ctx, l, loadPartitions); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (d *loadDriver) close() {
-	for _, client := range []*kgo.Client{d.producer, d.consumer} {
-		if client != nil {
-			client.Close()
-		}
+	for _, producer := range d.producers {
+		producer.Close()
+	}
+	if d.consumer != nil {
+		d.consumer.Close()
 	}
 }
 
@@ -190,7 +213,8 @@ func (d *loadDriver) profile(ctx context.Context, plan clusterPlan, dir string) 
 // runOnTouched is run beside a [ballast] that holds as much memory as the brokers will write, and shrinks as they do.
 func (d *loadDriver) runOnTouched(ctx context.Context, l clusterLoad, length time.Duration) (loadRound, error) {
 	const steps = 40
-	held, err := newBallast(d.ballast, int(float64(len(d.cluster.members)*l.batches*l.batch*(l.size+recordOverhead))*length.Seconds()))
+	batches := int(length * time.Duration(l.batches) / time.Second)
+	held, err := newBallast(d.ballast, len(d.cluster.members)*batches*l.batch*(l.size+recordOverhead))
 	if err != nil {
 		return loadRound{}, err
 	}
@@ -204,16 +228,15 @@ func (d *loadDriver) runOnTouched(ctx context.Context, l clusterLoad, length tim
 			<-tick.C
 		}
 	})
-	x, err := d.run(ctx, l, length)
+	x, err := d.run(ctx, l, batches)
 	wg.Wait()
 	return x, errors.Join(err, shrinkErr, held.remove())
 }
 
-// run sends a load for a time, and returns once every record is acknowledged and read.
-func (d *loadDriver) run(ctx context.Context, l clusterLoad, length time.Duration) (loadRound, error) {
-	ctx, cancel := context.WithTimeout(ctx, length+clusterPatience)
+// run sends batches of a load, and returns once every record is acknowledged and read.
+func (d *loadDriver) run(ctx context.Context, l clusterLoad, batches int) (loadRound, error) {
+	ctx, cancel := context.WithTimeout(ctx, l.due(batches)+clusterPatience)
 	defer cancel()
-	batches := int(length * time.Duration(l.batches) / time.Second)
 	before, err := d.cluster.used()
 	if err != nil {
 		return loadRound{}, err
@@ -239,15 +262,14 @@ func (d *loadDriver) run(ctx context.Context, l clusterLoad, length time.Duratio
 // send produces each batch at its time, without waiting for earlier ones, and returns their latencies.
 // The key of a batch's last record is that time, counted from begin.
 func (d *loadDriver) send(ctx context.Context, l clusterLoad, batches int, begin time.Time) ([]time.Duration, error) {
-	value := make([]byte, l.size)
+	producer, value := d.producers[l], make([]byte, l.size)
 	acked, errs := make([]time.Duration, batches), make([]error, batches)
 	var wg sync.WaitGroup
 	for i := range batches {
-		records := make([]*kgo.Record, l.batch)
+		due, records := l.due(i), make([]*kgo.Record, l.batch)
 		for j := range records {
-			records[j] = &kgo.Record{Partition: int32(i % loadPartitions), Value: value}
+			records[j] = &kgo.Record{Partition: int32(i % loadPartitions), Value: value, Timestamp: begin.Add(due)}
 		}
-		due := time.Duration(i) * time.Second / time.Duration(l.batches)
 		records[l.batch-1].Key = binary.BigEndian.AppendUint64(nil, uint64(due))
 		select {
 		case <-time.After(due - time.Since(begin)):
@@ -255,12 +277,12 @@ func (d *loadDriver) send(ctx context.Context, l clusterLoad, batches int, begin
 			return nil, fmt.Errorf("produce: %w", ctx.Err())
 		}
 		wg.Go(func() {
-			errs[i] = d.producer.ProduceSync(ctx, records...).FirstErr()
+			errs[i] = producer.ProduceSync(ctx, records...).FirstErr()
 			acked[i] = time.Since(begin) - due
 		})
 	}
 	// The context does not end the wait for a batch that is on its way, but closing the client does.
-	defer context.AfterFunc(ctx, d.producer.Close)()
+	defer context.AfterFunc(ctx, producer.Close)()
 	wg.Wait()
 	for _, err := range errs {
 		if err != nil {

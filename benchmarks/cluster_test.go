@@ -55,6 +55,31 @@ func TestEveryBatchOfALoadIsAcknowledgedAndConsumed(t *testing.T) {
 	}
 }
 
+func TestASideThatFallsBehindGetsTheSameBatches(t *testing.T) {
+	c := clusterOfOne(smoke(t))
+	defer c.stop()
+	var err error
+	if c.admin, err = c.client(); err != nil {
+		t.Fatal(err)
+	}
+	loads := clusterLoads()[:2] // the batches of the last are as long as Kafka allows
+	for i := range loads {
+		loads[i].batches = 1e9 // all are due at once
+	}
+	d := &loadDriver{cluster: c, producers: make(map[clusterLoad]*kgo.Client)}
+	defer d.close()
+	if err := d.open(t.Context(), loads); err != nil {
+		t.Fatal(err)
+	}
+	for _, l := range loads {
+		// The client may send a batch before it is whole, so there may be a few more.
+		const batches = 300
+		if x, err := d.run(t.Context(), l, batches); err != nil || x.batches < batches {
+			t.Errorf("%s: %d batches were written, want %d; error: %v", l, x.batches, batches, err)
+		}
+	}
+}
+
 func TestReadBackFindsLostAndRepeatedRecords(t *testing.T) {
 	c := clusterOfOne(smoke(t))
 	for topic, numbers := range map[string][]uint64{"whole": {0, 1, 2}, "lost": {0, 2, 3}, "repeated": {0, 1, 1, 2}} {
