@@ -61,10 +61,7 @@ func (f *fold) sort() {
 	if f.tidy == len(f.recs) {
 		return
 	}
-	items := make([]keysort.Item, len(f.recs), 2*len(f.recs))
-	for i := range items {
-		items[i].Index = uint32(i)
-	}
+	items := keysort.Numbered(make([]keysort.Item, 2*len(f.recs)), len(f.recs))
 	key := func(i uint32) []byte { return f.key(int(i)) }
 	last := keysort.LastOfEach(keysort.Sort(items, key), key)
 	size := 0

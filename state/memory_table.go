@@ -299,11 +299,7 @@ func (m *tableMaker) done() *table {
 // come in sorted runs, one per layer, which are merged.
 func sortWrites(list []Write) []keysort.Item {
 	key := func(at uint32) []byte { return list[at].Key }
-	order := make([]keysort.Item, len(list))
-	for i := range order {
-		order[i].Index = uint32(i)
-	}
-	return keysort.LastOfEach(keysort.Merge(order, key), key)
+	return keysort.LastOfEach(keysort.Merge(keysort.Numbered(nil, len(list)), key), key)
 }
 
 // A tableScan moves through a table.

@@ -124,10 +124,7 @@ func (x *Index) sortFresh() {
 	f := &x.fresh
 	room := keysort.NewRoom()
 	defer room.Free()
-	items := room.For(len(f.ends))[:len(f.ends)]
-	for i := range items {
-		items[i].Index = uint32(i)
-	}
+	items := keysort.Numbered(room.For(len(f.ends)), len(f.ends))
 	r := x.emptyRun(len(f.ends), len(f.data))
 	for _, it := range keysort.Sort(items, func(i uint32) []byte { return f.entry(int(i)) }) {
 		r.data = append(r.data, f.entry(int(it.Index))...)

@@ -18,6 +18,15 @@ type Item struct {
 	State uint8 // for the caller
 }
 
+// Numbered returns items for the keys 0 to n-1, in the memory of room if that is enough.
+func Numbered(room []Item, n int) []Item {
+	items := slices.Grow(room[:0], n)[:n]
+	for i := range items {
+		items[i] = Item{Index: uint32(i)}
+	}
+	return items
+}
+
 var rooms = sync.Pool{New: func() any { return new(Room) }}
 
 // A Room is memory in which items are sorted.
