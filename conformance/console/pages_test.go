@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -14,7 +15,9 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/topic"
 )
 
 // Each page shows what the application does, on a desktop and on a phone, without an error in the browser, and markup in
@@ -61,6 +64,23 @@ func TestADeadLetterIsReplayedInABrowser(t *testing.T) {
 	b.run(chromedp.Evaluate[chromedp.Void](`[...` + first + `.querySelectorAll("button")].find(b => b.textContent == "Replay").click()`))
 	b.await(first + `?.innerText.includes("replayed")`) // it has failed again, which makes another letter
 	b.check()
+}
+
+func TestATaskWhoseBufferHasSpilledIsMarked(t *testing.T) {
+	top := processor.NewTopology("held")
+	ktable.From(top, "rows", topic.Of[string, string]("orders")).Suppress("calm", ktable.UntilTimeLimit(time.Hour)).To(topic.Of[string, string]("calm"))
+	s := openWith(t, top, "", func(cfg *millrace.Config) { cfg.Engine.MemoryLimit = 1 << 20 })
+	b := openBrowser(t)
+	const tasks = `document.querySelector("[aria-label=Tasks]")?.innerText`
+	b.show(s.ConsoleURL(), tasks+`?.includes("running") && !`+tasks+`.includes("spilled")`, 1280, "not-spilled")
+	records := make([]*kgo.Record, 40_000)
+	for n := range records {
+		records[n] = &kgo.Record{Topic: "orders", Key: fmt.Append(nil, "key ", n), Value: []byte("v")}
+	}
+	if err := s.client.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	b.show(s.ConsoleURL(), tasks+`?.includes("running 1 buffer spilled")`, 1280, "spilled")
 }
 
 // With a token a browser is asked for it, once.

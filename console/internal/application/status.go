@@ -69,6 +69,8 @@ type Task struct {
 	ToRestore   int64   `json:"toRestore"`
 	RestoreLeft float64 `json:"restoreLeft,omitzero"`
 	StateBytes  int64   `json:"stateBytes"` // on disk
+	// Spilled is the number of buffers of Suppress and EmitEvery whose order has outgrown its memory.
+	Spilled int64 `json:"spilledBuffers,omitzero"`
 }
 
 // A Standby is the copy of a task's state that an instance keeps while another one runs the task.
@@ -144,7 +146,7 @@ func StatusOf(app *processor.App) Status {
 func taskOf(t processor.TaskProgress) Task {
 	out := Task{
 		Sub: t.ID.Sub, Partition: t.ID.Partition, Running: t.Running, Records: t.Records, Inputs: inputsOf(t.Inputs),
-		Restored: t.Restored, ToRestore: t.ToRestore, RestoreLeft: t.RestoreLeft.Seconds(), StateBytes: t.StateDisk,
+		Restored: t.Restored, ToRestore: t.ToRestore, RestoreLeft: t.RestoreLeft.Seconds(), StateBytes: t.StateDisk, Spilled: t.SpilledBuffers,
 	}
 	for _, in := range t.Inputs {
 		out.Lag += in.Lag()

@@ -48,7 +48,10 @@ const Details = ({id, overview, before}) => {
     ${Object.entries(f?.reasons ?? {}).map(([reason, n]) => html`<p key=${reason} class=${f.loses ? 'bad' : 'quiet'}>${number(n)} dropped: ${reason}</p>`)}</div>`
 }
 
-const state = t => t.running ? html`<span class="good">running</span>`
+const spilled = n => n > 0 && html` <span class="warn" title="a buffer of Suppress or EmitEvery has outgrown its share of MemoryLimit, so each of its rows takes a second entry in store and changelog">${
+  number(n)} ${n === 1 ? 'buffer' : 'buffers'} spilled</span>`
+
+const state = t => t.running ? html`<span class="good">running</span>${spilled(t.spilledBuffers)}`
   : t.toRestore > t.restored ? html`<progress max=${t.toRestore} value=${t.restored} aria-label="restored" /> ${number(t.toRestore - t.restored)} records left${t.restoreLeft ? `, ${number(t.restoreLeft)} s` : ''}`
   : html`<span class="warn">starting</span>`
 
