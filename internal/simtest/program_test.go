@@ -21,7 +21,8 @@ type program struct {
 	topics []string
 }
 
-func newProgram(newer bool) program {
+// newProgram returns a program that tells counted, if that is not nil, of each record that it counts.
+func newProgram(newer bool, counted func(*plan.Current)) program {
 	g := plan.NewGraph("app")
 	count := func(name string, topics ...string) {
 		st := g.AddStore(&plan.Store{Name: name, Site: "sim:1", Open: func(b state.Base, o state.Options) state.Store {
@@ -31,7 +32,7 @@ func newProgram(newer bool) program {
 		for _, t := range topics {
 			from = append(from, g.Add(source(t)))
 		}
-		g.Add(counter(name, st), from...)
+		g.Add(counter(name, st, counted), from...)
 	}
 	count("left", "left", "right")
 	count("solo", "solo")
@@ -92,7 +93,7 @@ func matching(prefix string) *plan.Node {
 	return n
 }
 
-func counter(name string, st *plan.Store) *plan.Node {
+func counter(name string, st *plan.Store, counted func(*plan.Current)) *plan.Node {
 	return &plan.Node{
 		Kind: plan.Operator, Op: "count", Site: "sim:3", Stores: []*plan.Store{st},
 		Make: func(env plan.Env, _ []any) (any, error) {
@@ -101,6 +102,9 @@ func counter(name string, st *plan.Store) *plan.Node {
 				return nil, fmt.Errorf("store %q is of another kind", name)
 			}
 			return func(key string, at int64) error {
+				if counted != nil {
+					counted(env.Current())
+				}
 				c, err := s.Cell(key)
 				if err == nil {
 					s.Set(c, c.Value+1, at)

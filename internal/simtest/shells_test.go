@@ -4,6 +4,7 @@ package simtest
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -11,12 +12,15 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/serde"
@@ -42,6 +46,35 @@ type cabled struct {
 	mu    sync.Mutex
 	pulls []net.Conn
 	cut   bool
+	// counted has the offset after the last record of each partition. Progress can't tell it after a kill: the tasks are gone.
+	counted map[link.Partition]int64
+
+	losesCommits atomic.Bool
+	lostCommit   chan struct{} // capacity 1
+}
+
+func (c *cabled) noteCounted(r *plan.Current) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.counted[link.Partition{Topic: r.Topic, Num: r.Partition}] = r.Raw.Offset + 1
+}
+
+// A wire is a connection of an instance.
+type wire struct {
+	net.Conn
+	of *cabled
+}
+
+// Write takes a whole request, as franz-go writes them.
+func (w wire) Write(request []byte) (int, error) {
+	if !w.of.losesCommits.Load() || len(request) < 6 || kmsg.Key(binary.BigEndian.Uint16(request[4:])) != kmsg.OffsetCommit {
+		return w.Conn.Write(request)
+	}
+	select {
+	case w.of.lostCommit <- struct{}{}:
+	default:
+	}
+	return len(request), nil
 }
 
 var errCut = errors.New("the cable is cut")
@@ -49,13 +82,16 @@ var errCut = errors.New("the cable is cut")
 func (c *cabled) dial(b *broker.Broker) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := b.Dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if c.cut && err == nil {
+		if c.cut {
 			return nil, errors.Join(errCut, conn.Close())
 		}
 		c.pulls = append(c.pulls, conn)
-		return conn, err
+		return wire{conn, c}, nil
 	}
 }
 
@@ -108,8 +144,8 @@ func newShells(t *testing.T, seed uint64) *shells {
 }
 
 func (w *shells) start() {
-	c := &cabled{}
-	app, err := runtime.Start(w.t.Context(), newProgram(true).plan, runtime.Config{
+	c := &cabled{counted: map[link.Partition]int64{}, lostCommit: make(chan struct{}, 1)}
+	app, err := runtime.Start(w.t.Context(), newProgram(true, c.noteCounted).plan, runtime.Config{
 		Link:    link.Config{Brokers: w.b.Bootstrap(), Dialer: c.dial(w.b)},
 		Workers: 2, CommitInterval: 100 * time.Millisecond, SessionTimeout: shellSession,
 		Log: slog.New(slog.DiscardHandler),
@@ -122,10 +158,12 @@ func (w *shells) start() {
 }
 
 // feed produces some records.
-func (w *shells) feed(n int) {
+func (w *shells) feed(n int) { w.feedTo(shellTopics[:4], n) }
+
+func (w *shells) feedTo(topics []string, n int) {
 	var recs []*kgo.Record
 	for range n {
-		topic := shellTopics[w.rng.IntN(4)]
+		topic := topics[w.rng.IntN(len(topics))]
 		key := fmt.Sprintf("k%d", w.rng.IntN(20))
 		recs = append(recs, &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte("v")})
 		w.truth.add(subOf(topic), key, 1)
@@ -145,19 +183,22 @@ func (w *shells) mishap() {
 		w.start()
 		return
 	case k == 2:
-		c.kill(w.t)
-		committed := w.committed()
-		for _, task := range c.Progress().Tasks {
-			for _, in := range task.Inputs {
-				w.most += max(in.Position-max(committed[link.Partition{Topic: in.Topic, Num: in.Partition}].Offset, 0), 0)
-			}
-		}
+		w.kill(c)
 	default:
 		if err := c.Close(w.t.Context()); err != nil {
 			w.t.Fatal(err)
 		}
 	}
 	w.apps = append(w.apps[:i], w.apps[i+1:]...)
+}
+
+// kill kills an instance. Others may count again what it has read and not committed.
+func (w *shells) kill(c *cabled) {
+	committed := w.committed() // before another instance can go on
+	c.kill(w.t)
+	for p, next := range c.counted {
+		w.most += max(next-max(committed[p].Offset, 0), 0)
+	}
 }
 
 func (w *shells) inputs() []link.Partition {
@@ -237,10 +278,9 @@ func (w *shells) counts(store string) map[string]int64 {
 	return got
 }
 
-// check holds the counts to be the truth, or more by what was read again.
-func (w *shells) check() {
+// check holds the counts to be the truth, or more by what was read again. It returns how many are too many.
+func (w *shells) check() (over int64) {
 	w.t.Helper()
-	over := int64(0)
 	for _, store := range []string{"left", "solo"} {
 		got := w.counts(store)
 		for key, want := range w.truth[store] {
@@ -253,6 +293,7 @@ func (w *shells) check() {
 	if over > w.most {
 		w.t.Errorf("%d records too many are counted, and at most %d were read again", over, w.most)
 	}
+	return over
 }
 
 func (w *shells) close() {
@@ -294,5 +335,29 @@ func TestInstancesComeAndGo(t *testing.T) {
 			w.drained()
 			w.check()
 		})
+	}
+}
+
+// A random kill seldom falls between a commit's changelog and its offsets.
+func TestAKillInTheMiddleOfACommitRepeatsOnlyItsRecords(t *testing.T) {
+	w := newShells(t, 1)
+	defer w.close()
+	w.start()
+	w.feed(100)
+	w.drained()
+	c := w.apps[0]
+	c.losesCommits.Store(true)
+	w.feedTo([]string{"solo"}, 50)
+	select {
+	case <-c.lostCommit:
+	case <-time.After(time.Minute):
+		t.Fatal("no commit a minute later")
+	}
+	w.kill(c)
+	w.apps = nil
+	w.start()
+	w.drained()
+	if over := w.check(); over < 1 || over > 50 {
+		t.Errorf("%d records are counted twice, want 1 to 50", over)
 	}
 }

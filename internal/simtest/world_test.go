@@ -88,7 +88,7 @@ func newWorld(seed uint64) *world {
 		holders: map[assign.Partition]*process{},
 	}
 	w.rng = rand.New(rand.NewPCG(seed, 5))
-	w.programs = []program{newProgram(false), newProgram(true)}
+	w.programs = []program{newProgram(false, nil), newProgram(true, nil)}
 	for _, t := range []string{"left", "right", "solo", "pass"} {
 		w.counts[t] = int32(w.between(1, 7))
 	}
