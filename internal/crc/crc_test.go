@@ -34,3 +34,18 @@ func TestAChecksumFollowsANewHead(t *testing.T) {
 		}
 	}
 }
+
+func BenchmarkSum(b *testing.B) {
+	for _, c := range []struct {
+		name       string
+		size, from int
+	}{{"1KiB", 1 << 10, 1 << 10}, {"16KiB", 16 << 10, 16 << 10}, {"1MiB", 1 << 20, 1 << 20}, {"1MiB-uncached", 1 << 20, 256 << 20}} {
+		b.Run(c.name, func(b *testing.B) {
+			all := bytes.Repeat([]byte{1}, c.from)
+			b.SetBytes(int64(c.size))
+			for at := 0; b.Loop(); at = (at + c.size) % c.from {
+				Sum(all[at:][:c.size])
+			}
+		})
+	}
+}

@@ -13,13 +13,14 @@ import (
 const (
 	windowBytes = 256
 	// leastFolded is the length from which folding is faster than hash/crc32.
-	leastFolded = 4 * windowBytes
+	leastFolded = 8 * windowBytes
 	// mostFolded bounds the bytes of a call of assembly, which the runtime cannot preempt.
 	mostFolded = 1 << 20
 )
 
 var (
-	canFold = cpu.X86.HasAVX512F && cpu.X86.HasAVX512VPCLMULQDQ
+	canFold = cpu.X86.HasAVX2 && cpu.X86.HasSSE42 && hasVPCLMULQDQ()
+	wide    = cpu.X86.HasAVX512F
 	// factors move the two halves of 16 bytes ahead by a window. A product of bit-reversed numbers is one bit short,
 	// and a factor in the low half of 64 bits counts as x^32 times itself.
 	factors = [2]uint64{uint64(afterZeros(one, windowBytes+4)) << 1, uint64(afterZeros(one, windowBytes-4)) << 1}
@@ -37,7 +38,11 @@ func updateFront(sum uint32, b []byte) (_ uint32, rest []byte) {
 	binary.LittleEndian.PutUint32(window[:], binary.LittleEndian.Uint32(b)^^sum) // a checksum is the inverted remainder
 	for b = b[windowBytes:]; len(b) >= windowBytes; {
 		n := min(len(b), mostFolded) &^ (windowBytes - 1)
-		fold(&window, b[:n], &factors)
+		if wide {
+			fold(&window, b[:n], &factors)
+		} else {
+			foldHalf(&window, b[:n], &factors)
+		}
 		b = b[n:]
 	}
 	return ^finish(&window), b
@@ -47,6 +52,15 @@ func updateFront(sum uint32, b []byte) (_ uint32, rest []byte) {
 //
 //go:noescape
 func fold(window *[256]byte, b []byte, factors *[2]uint64)
+
+// foldHalf is fold without AVX-512. There multiplying is no faster than the CRC32 instruction, but both can run at once.
+// So that instruction reduces every other 64 bytes to a remainder, which is added to the bytes behind them.
+//
+//go:noescape
+func foldHalf(window *[256]byte, b []byte, factors *[2]uint64)
+
+// hasVPCLMULQDQ asks a processor with AVX2. Package cpu reports the instruction only together with AVX-512.
+func hasVPCLMULQDQ() bool
 
 // finish returns the remainder of the window.
 //

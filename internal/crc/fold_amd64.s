@@ -38,6 +38,75 @@ next:
 	VZEROUPPER
 	RET
 
+// REDUCE sets y, whose low half is x, to the remainder of 64 bytes plus the 32 bytes behind them.
+#define REDUCE(at, from, x, y) \
+	XORL   AX, AX            \
+	CRC32Q (at+0)(from), AX  \
+	CRC32Q (at+8)(from), AX  \
+	CRC32Q (at+16)(from), AX \
+	CRC32Q (at+24)(from), AX \
+	CRC32Q (at+32)(from), AX \
+	CRC32Q (at+40)(from), AX \
+	CRC32Q (at+48)(from), AX \
+	CRC32Q (at+56)(from), AX \
+	VMOVD  AX, x             \
+	VPXOR  (at+64)(from), y, y
+
+// HALFSTEP is STEP for 32 bytes, with the factors in Y4.
+#define HALFSTEP(acc, input) \
+	VPCLMULQDQ $0x00, Y4, acc, Y5  \
+	VPCLMULQDQ $0x11, Y4, acc, acc \
+	VPXOR      input, Y5, Y5       \
+	VPXOR      Y5, acc, acc
+
+// func foldHalf(window *[256]byte, b []byte, factors *[2]uint64)
+TEXT ·foldHalf(SB), NOSPLIT, $0-40
+	MOVQ           window+0(FP), DI
+	MOVQ           b_base+8(FP), SI
+	MOVQ           b_len+16(FP), CX
+	MOVQ           factors+32(FP), AX
+	VBROADCASTI128 (AX), Y4
+	REDUCE(0, DI, X0, Y0)
+	VMOVDQU        96(DI), Y1
+	REDUCE(128, DI, X2, Y2)
+	VMOVDQU        224(DI), Y3
+
+next:
+	PREFETCHT0 2048(SI)
+	PREFETCHT0 2112(SI)
+	PREFETCHT0 2176(SI)
+	PREFETCHT0 2240(SI)
+	REDUCE(0, SI, X6, Y6)
+	HALFSTEP(Y0, Y6)
+	HALFSTEP(Y1, 96(SI))
+	REDUCE(128, SI, X6, Y6)
+	HALFSTEP(Y2, Y6)
+	HALFSTEP(Y3, 224(SI))
+	ADDQ $256, SI
+	SUBQ $256, CX
+	JG   next
+
+	VPXOR   Y4, Y4, Y4
+	VMOVDQU Y4, 0(DI)
+	VMOVDQU Y4, 32(DI)
+	VMOVDQU Y0, 64(DI)
+	VMOVDQU Y1, 96(DI)
+	VMOVDQU Y4, 128(DI)
+	VMOVDQU Y4, 160(DI)
+	VMOVDQU Y2, 192(DI)
+	VMOVDQU Y3, 224(DI)
+	VZEROUPPER
+	RET
+
+// func hasVPCLMULQDQ() bool
+TEXT ·hasVPCLMULQDQ(SB), NOSPLIT, $0-1
+	MOVL  $7, AX
+	XORL  CX, CX
+	CPUID
+	BTL   $10, CX
+	SETCS ret+0(FP)
+	RET
+
 // func finish(window *[256]byte) uint32
 TEXT ·finish(SB), NOSPLIT, $0-12
 	MOVQ window+0(FP), SI
