@@ -56,6 +56,15 @@ func (x *indexes) floorBefore(pos, rel int64) offsetEntry {
 	return x.offsets[i-1]
 }
 
+// cut returns the last entry up to the position pos. ok is true if batches before rel go on beyond pos.
+func (x *indexes) cut(pos, rel int64) (_ offsetEntry, ok bool) {
+	i := sort.Search(len(x.offsets), func(i int) bool { return int64(x.offsets[i].pos) > pos })
+	if i == 0 || i == len(x.offsets) || int64(x.offsets[i].rel) > rel {
+		return offsetEntry{}, false
+	}
+	return x.offsets[i-1], true
+}
+
 // before names the batch at which the search for the first record of ts or later
 // may begin; ok is false if it is the segment's first.
 func (x *indexes) before(ts int64) (_ timeEntry, ok bool) {

@@ -21,9 +21,14 @@ type Slice struct {
 	NextOffset int64 // where to read on: the offset after the last batch, or after those that a compaction took away
 }
 
-// Slice is [Log.Read] without the reading: the same batches, the same errors. Of
-// the log it looks at some headers only. The caller releases the slice, unless
-// there is an error.
+// longSlice is the length from which a slice that maxBytes cuts ends at an entry of the index. Reading the headers at
+// its end would jump ahead in the file. The kernel takes that for random access and stops reading ahead, which doubles
+// the cost of a log that is not in the page cache.
+const longSlice = 64 << 10
+
+// Slice is [Log.Read] without the reading: the same batches, the same errors. A long slice may leave up to
+// IndexIntervalBytes more of maxBytes unused. Of the log it looks at some headers only. The caller releases the slice,
+// unless there is an error.
 func (l *Log) Slice(from int64, maxBytes int, limit int64, minOne bool) (Slice, error) {
 	none := Slice{NextOffset: from}
 	start, end := l.start.Load(), l.end.Load()
@@ -86,39 +91,43 @@ func (s *segment) slice(from int64, maxBytes int, limit int64, minOne bool) (_ S
 	}
 	part := Slice{seg: s, pos: pos, n: int64(h.Length), first: h.BaseOffset, NextOffset: h.NextOffset()}
 	last := pos + int64(maxBytes)
-	if err := w.skip(last, limit); err != nil {
+	x, err := s.index()
+	if err != nil {
 		return none, false, err
 	}
-	part.n, part.NextOffset = w.pos-pos, w.want
+	if e, ok := x.cut(last, limit-s.base); ok && int64(e.pos)-pos >= max(longSlice, part.n) {
+		part.n, part.NextOffset = int64(e.pos)-pos, s.base+int64(e.rel)
+		return part, true, nil
+	}
+	w.skip(x.floorBefore(last, limit-s.base))
+	part.extend(w, last, limit)
+	return part, true, nil
+}
+
+// extend ends the slice where the walker is, and adds the next batches up to the position last and the offset limit.
+func (s *Slice) extend(w *walker, last, limit int64) {
+	s.n, s.NextOffset = w.pos-s.pos, w.want
 	for w.pos < last && w.want < limit {
 		h, pos, err := w.next()
 		if err != nil || pos+int64(h.Length) > last || h.BaseOffset >= limit {
 			break // an error is for the next who reads from there
 		}
-		part.n, part.NextOffset = pos+int64(h.Length)-part.pos, h.NextOffset()
+		s.n, s.NextOffset = pos+int64(h.Length)-s.pos, h.NextOffset()
 	}
-	return part, true, nil
 }
 
-// skip jumps ahead by the index, as far as all batches on the way lie before the
-// position last and the offset limit. An entry that is not true is not followed.
-func (w *walker) skip(last, limit int64) error {
-	x, err := w.seg.index()
-	if err != nil {
-		return err
-	}
-	e := x.floorBefore(last, limit-w.seg.base)
+// skip jumps ahead to an entry of the index. An entry that is not true is not followed.
+func (w *walker) skip(e offsetEntry) {
 	if int64(e.pos) <= w.pos {
-		return nil
+		return
 	}
 	pos, want := w.pos, w.want
 	w.pos, w.want = int64(e.pos), w.seg.base+int64(e.rel)
 	if h, _, err := w.next(); err != nil || h.BaseOffset != w.seg.base+int64(e.rel) {
 		w.pos, w.want = pos, want
-		return nil //nolint:nilerr // the walk goes on without the index
+		return
 	}
 	w.pos, w.want = int64(e.pos), w.seg.base+int64(e.rel)
-	return nil
 }
 
 // Len is the number of bytes.

@@ -6,7 +6,9 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"math"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
@@ -89,5 +91,56 @@ func TestSliceOutlivesItsSegment(t *testing.T) {
 				t.Error("the file stays open after Release")
 			}
 		})
+	}
+}
+
+func TestALongSliceEndsWithoutAReadAheadInTheFile(t *testing.T) {
+	const interval, window = 4096, 8 << 10
+	var lowest, highest int64 // positions that were read
+	cfg := seglog.Config{FS: vfs.Faults(newDisk(t), func(op vfs.Op) error {
+		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Path, ".log") {
+			lowest, highest = min(lowest, op.Offset), max(highest, op.Offset)
+		}
+		return nil
+	}), SegmentBytes: 1 << 20, IndexIntervalBytes: interval}
+	rnd := rand.New(rand.NewPCG(1, 2))
+	l := open(t, cfg)
+	for range 1000 {
+		appendBatch(t, l, batch("b", 1+rnd.IntN(1+rnd.IntN(600)), 1))
+	}
+	must(t, l.Close())
+	l = open(t, cfg)
+	end, cut := l.LogEndOffset(), 0
+	for range 1000 {
+		from, maxBytes := rnd.Int64N(end), 100_000+rnd.IntN(100_000)
+		limit := from + rnd.Int64N(40_000)
+		lowest, highest = math.MaxInt64, 0
+		s, err := l.Slice(from, maxBytes, limit, true)
+		must(t, err)
+		jump := highest - lowest
+		got := make([]byte, s.Len())
+		_, err = s.ReadAt(got, 0)
+		must(t, err)
+		read := func(maxBytes int) seglog.Read {
+			r, err := l.Read(from, maxBytes, limit, true)
+			must(t, err)
+			return r
+		}
+		if same := read(s.Len()); !bytes.Equal(got, same.Data) || s.NextOffset != same.NextOffset {
+			t.Fatalf("from %d: %d bytes up to %d are not whole batches: Read has %d up to %d", from, s.Len(), s.NextOffset, len(same.Data), same.NextOffset)
+		}
+		fits, all := len(read(maxBytes).Data), len(read(2*maxBytes).Data)
+		if s.Len() > fits || s.Len() < fits-interval || fits == all && s.Len() != all {
+			t.Fatalf("from %d: the slice has %d bytes, where %d of %d fit", from, s.Len(), fits, all)
+		}
+		if all > maxBytes+50_000 {
+			if cut++; jump > window {
+				t.Fatalf("from %d: the file was read %d bytes ahead", from, jump)
+			}
+		}
+		s.Release()
+	}
+	if cut < 100 {
+		t.Errorf("only %d slices were cut by their size", cut)
 	}
 }
