@@ -293,10 +293,11 @@ func (s *core[V]) ensureEntry(hash uint64, body int) *entry[V] {
 
 // cacheBytes returns the present limit for unchanged entries.
 func (s *core[V]) cacheBytes() int64 {
-	if s.report.to == nil {
-		return s.opt.CacheBytes
+	limit := s.opt.CacheBytes
+	if s.report.to != nil {
+		limit = s.report.to.cache(limit)
 	}
-	return s.report.to.cache(s.opt.CacheBytes)
+	return max(limit-s.filter.bits.Bytes(), min(limit, leastCache))
 }
 
 // add adds an entry for keyBuf to the young generation. If the cache is full, entries of the old one make room.

@@ -124,6 +124,7 @@ func (s *stack) write(m merged) error {
 	if w.Len() > 0 {
 		s.top.raise(w.list[w.Len()-1].Key)
 	}
+	s.addToFilter(w)
 	var err error
 	loads := w.Bytes() >= loadBytes
 	if loads {

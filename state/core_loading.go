@@ -84,7 +84,8 @@ func (s *stack) waitLoaded() error {
 	if p.err != nil {
 		return fmt.Errorf("restore store %s: %w", s.name, p.err)
 	}
-	s.loading, s.top.known = nil, false
+	s.loading = nil
+	s.forgetKeys()
 	s.layers, s.commits = slices.Clone(s.layers[1:]), s.commits[1:]
 	s.committed--
 	s.layerBytes -= p.layer.bytes()

@@ -121,7 +121,7 @@ func (s *core[V]) loadFold() error {
 	if err := s.foldMarks(); err != nil {
 		return err
 	}
-	s.top.known = false
+	s.forgetKeys()
 	if err := load(s.base, s.fold.layer(), s.header); err != nil {
 		return fmt.Errorf("restore store %s: %w", s.name, err)
 	}

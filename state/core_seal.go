@@ -257,7 +257,7 @@ func (s *core[V]) oldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
 // memory implements [Store.Bytes], and reports to the budget.
 func (s *core[V]) memory() (dirty, cached int64) {
 	dirty, cached = s.dirtyBytes+s.layerBytes, s.young.bytes+s.old.bytes-s.dirtyBytes
-	cached += max(0, s.young.spare-s.young.bytes) + s.reserved
+	cached += max(0, s.young.spare-s.young.bytes) + s.reserved + s.filter.bits.Bytes()
 	if s.shelf != nil {
 		cached += s.shelf.memory()
 	}
@@ -289,6 +289,9 @@ func (s *core[V]) shrink(target int64) {
 	if _, cached := s.memory(); s.clock != nil && s.clock.waiting != nil && cached > target {
 		s.clock.waiting.dropLater()
 	}
+	if _, cached := s.memory(); cached > target {
+		s.filter.drop()
+	}
 	s.memory()
 }
 
@@ -301,6 +304,7 @@ func (s *core[V]) close() error {
 	if s.shelf != nil {
 		s.shelf.forget(s.reach())
 	}
+	s.filter.drop()
 	s.report.end()
 	if err := s.endFold(); err != nil {
 		return err

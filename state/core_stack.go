@@ -29,6 +29,7 @@ type stack struct {
 	baseReads     int      // lookups that went to the base since it was last written
 	cold          bool     // before that write there were many for its rows: the state is larger than the cache
 	top           top
+	filter        keyFilter
 	ahead         ahead
 	resumed       *marks // marks set by Resume, until the next commit
 	// loading is the last part of a restore until the base has it. It is the first of layers.
@@ -68,6 +69,16 @@ func (s *stack) lookup(dst []byte, hash uint64, key []byte) ([]byte, bool, error
 		return append(dst, body...), ok, nil
 	}
 	s.baseReads++
+	dst, ok, err := s.inBase(dst, hash, key)
+	s.countLookup(ok)
+	return dst, ok, err
+}
+
+// inBase is lookup for a key that no layer has.
+func (s *stack) inBase(dst []byte, hash uint64, key []byte) ([]byte, bool, error) {
+	if s.filter.lacks(hash, key) {
+		return dst, false, nil
+	}
 	if v := s.ahead.find(hash, key); v.read {
 		return append(dst, v.body...), v.ok, nil
 	}
@@ -91,6 +102,12 @@ func inLayers(layers []*Layer, hash uint64, key []byte) (body []byte, ok, found 
 		}
 	}
 	return nil, false, false
+}
+
+// forgetKeys drops what is known of the keys in the base. It is called when a restore writes there.
+func (s *stack) forgetKeys() {
+	s.top.known = false
+	s.filter.drop()
 }
 
 func (s *stack) addSealed(l *Layer) {

@@ -72,7 +72,7 @@ func (s *core[V]) warm(keys [][]byte, least int, row func([]byte) []byte) {
 	})
 }
 
-// warmMemory reads the places of keys in the order of a lookup: both generations, then the layers.
+// warmMemory reads the places of keys in the order of a lookup: both generations, the layers, the filter.
 func (s *core[V]) warmMemory(keys [][]byte, hash func([]byte) uint64) {
 	var room [warmKeys]uint64
 	var found [warmKeys]*entry[V]
@@ -86,6 +86,9 @@ func (s *core[V]) warmMemory(keys [][]byte, hash func([]byte) uint64) {
 		for i := 0; l.index != nil && i < len(missing); i++ {
 			prefetch.Value(&l.index[uint32(missing[i])&uint32(len(l.index)-1)])
 		}
+	}
+	for i := 0; s.filter.bits != nil && i < len(missing); i++ {
+		s.filter.bits.Prefetch(missing[i])
 	}
 	if len(missing) == len(hashes) && s.ahead.guessed == 0 { // else they are the right keys, and in the base
 		s.warmth.rest = warmRest

@@ -28,7 +28,8 @@
 // or base. Rows that come and go between two commits are reached only through the shelf,
 // and never get into the hash table (core_loose.go).
 //
-// A key that is greater than all keys of the base is not looked for there (core_top.go).
+// A key that is greater than all keys of the base is not looked for there (core_top.go). Where many
+// other keys are new, a Bloom filter spares most of their reads (core_filter.go).
 //
 // Committed layers wait in memory and are merged there, so the base gets a key once per many
 // commits, mostly in a finished table. In stores with a shelf, the newer half of them waits longer:

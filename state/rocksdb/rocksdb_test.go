@@ -32,3 +32,7 @@ func TestTimed(t *testing.T) { statetest.Timed(t, rig) }
 func TestList(t *testing.T) { statetest.List(t, rig) }
 
 func BenchmarkRestore(b *testing.B) { statetest.BenchRestore(b, rig) }
+
+func BenchmarkCold(b *testing.B) {
+	statetest.BenchCold(b, func(dir string) state.Backend { return rocksdb.At(dir) })
+}

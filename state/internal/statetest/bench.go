@@ -4,7 +4,9 @@ package statetest
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/millrace/millrace/serde"
@@ -63,4 +65,55 @@ func benchRestore(b *testing.B, r Rig, log []state.Change) {
 			b.Fatal(err)
 		}
 	}
+}
+
+// BenchCold counts in a store of five times its budget: each key once in mixed order, and then random ones. The backend
+// must have no limits of its own.
+func BenchCold(b *testing.B, at func(dir string) state.Backend) {
+	const keys, prime = 1_280_000, 7_368_787
+	for b.Loop() {
+		backend, budget := at(b.TempDir()), state.NewBudget(10<<20)
+		backend.(state.Budgeted).UseBudget(budget, 1)
+		db, err := backend.Open("task")
+		if err != nil {
+			b.Fatal(err)
+		}
+		base, err := db.Base("counts")
+		if err != nil {
+			b.Fatal(err)
+		}
+		s := state.OpenKeyValue("counts", serde.Bytes, serde.Int64, base, state.Options{Budget: budget})
+		random := rand.New(rand.NewPCG(1, 2))
+		benchCounts(b, s, "ns/new-key", keys, func(i int64) int64 { return i * prime % keys })
+		benchCounts(b, s, "ns/known-key", keys/2, func(int64) int64 { return random.Int64N(keys) })
+		if err := errors.Join(s.Close(), backend.Close()); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
+// benchCounts counts records with hints and commits as the engine makes them, and reports the time for one.
+func benchCounts(b *testing.B, s *state.KeyValueStore[[]byte, int64], unit string, records int64, key func(i int64) int64) {
+	const hinted, committed = 64, 64 * 64
+	began, next := b.Elapsed(), make([][]byte, hinted)
+	for i := int64(0); i < records; i += hinted {
+		for j := range next {
+			next[j] = fmt.Appendf(next[j][:0], "k%08d", key(i+int64(j)))
+		}
+		s.Warm(next)
+		for _, k := range next {
+			c, err := s.Cell(k)
+			if err != nil {
+				b.Fatal(err)
+			}
+			s.Set(c, c.Value+1, i)
+		}
+		if i%committed == 0 {
+			l, err := s.Seal()
+			if err := errors.Join(err, s.Commit(l, header(i))); err != nil {
+				b.Fatal(err)
+			}
+		}
+	}
+	b.ReportMetric(float64(b.Elapsed()-began)/float64(records), unit)
 }

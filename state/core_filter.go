@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/millrace/millrace/state/internal/bloom"
+)
+
+// A keyFilter tells of most keys that the base lacks them. A base on disk has a filter in each table, and asks them all
+// for each new key: an order's id, a record that is no duplicate, a key that a join does not find.
+//
+// A store makes the filter once many lookups find nothing. It scans the base in short steps, each of which costs about
+// as much as the futile lookups since the last. So a start waits for no scan, and nothing is stored. Keys that are written
+// are added. Those that are removed or expire stay, until the filter is crowded and is made anew.
+type keyFilter struct {
+	bits      *bloom.Filter // nil: there is none
+	complete  bool          // bits has all keys of the base
+	unscanned []byte        // else it has those below this one
+	scanned   int64         // keys so far
+	leastKeys int64         // what the base is taken to have, after its own estimate was too low
+	rest      int64         // steps until the base is asked for its estimate again, for which it may look at each table
+
+	lookups, absent int64 // since the last step: those beyond the layers, and those of them that found nothing
+}
+
+const (
+	filterStepEvery = 256                 // lookups that find nothing
+	filterStepKeys  = 8 * filterStepEvery // that a step scans
+	filterStepBytes = 256 << 10           // of rows, after which it ends earlier
+	filterFromKeys  = 16 << 10            // a smaller base answers fast enough
+	filterFromShare = 8                   // a filter is made if one of so many lookups finds nothing
+	filterIdle      = 256 << 10           // it is dropped after so many lookups without a step
+
+	filterRoomyBits, filterLeastBits = 64, 6    // per key of a new filter: with room to grow, and at its limit
+	filterGrowsAt, filterCrowdedAt   = 0.4, 0.7 // fill at which it is replaced by a larger one, and in any case
+)
+
+// lacks reports that the base certainly does not have the key.
+func (f *keyFilter) lacks(hash uint64, key []byte) bool {
+	return f.bits != nil && f.bits.Lacks(hash) && (f.complete || bytes.Compare(key, f.unscanned) < 0)
+}
+
+// drop frees the filter.
+func (f *keyFilter) drop() { *f = keyFilter{leastKeys: f.leastKeys, rest: f.rest} }
+
+// addToFilter notes keys that are written to the base.
+func (s *stack) addToFilter(w *Writes) {
+	for i := 0; s.filter.bits != nil && i < len(w.list); i++ {
+		if c := &w.list[i]; !c.Delete {
+			s.filter.bits.Add(s.hash(c.Key))
+		}
+	}
+}
+
+// countLookup counts a lookup beyond the layers, and works on the filter when it is time.
+func (s *stack) countLookup(found bool) {
+	f := &s.filter
+	if f.lookups++; !found {
+		f.absent++
+	}
+	switch {
+	case f.absent == filterStepEvery:
+		s.stepFilter()
+		f.lookups, f.absent = 0, 0
+	case f.lookups == filterIdle:
+		f.drop()
+	}
+}
+
+// stepFilter makes a filter or drops one that does not fit, and goes on with the scan.
+func (s *stack) stepFilter() {
+	f, limit := &s.filter, s.opt.Budget.beside(s.opt.CacheBytes)/2
+	f.rest--
+	if f.bits != nil {
+		f.dropUnfit(limit)
+	} else if base, ok := s.base.(Counted); ok && f.rest < 0 && f.lookups <= filterFromShare*f.absent {
+		f.begin(max(base.About(), f.leastKeys), limit)
+	}
+	if f.bits != nil && !f.complete && s.scanIntoFilter() != nil {
+		f.drop() // a lookup that needs the same part of the base returns the error
+	}
+}
+
+// begin makes an empty filter for so many keys, if they need one and it has room in limit bytes.
+func (f *keyFilter) begin(keys, limit int64) {
+	f.rest = max(keys, filterFromKeys) / filterStepKeys
+	if keys >= filterFromKeys && keys*filterLeastBits/8 <= limit {
+		f.bits = bloom.New(min(keys*filterRoomyBits/8, limit))
+	}
+}
+
+// dropUnfit drops a filter that is crowded, or far above its limit, which falls when more stores are opened.
+func (f *keyFilter) dropUnfit(limit int64) {
+	fill, size := f.bits.Fill(), f.bits.Bytes()
+	crowded := fill > filterCrowdedAt || fill > filterGrowsAt && 3*size <= 2*limit
+	if crowded && !f.complete {
+		f.leastKeys = 2 * f.scanned
+	}
+	if crowded || 2*size > 3*limit {
+		f.drop()
+	}
+}
+
+// scanIntoFilter adds the next keys of the base.
+func (s *stack) scanIntoFilter() error {
+	f := &s.filter
+	it, err := s.base.Iterate(f.unscanned, nil, Forward)
+	if err != nil {
+		return err
+	}
+	more := it.Next()
+	for keys, size := 0, 0; more && keys < filterStepKeys && size < filterStepBytes; more = it.Next() {
+		key := it.Key()
+		f.bits.Add(s.hash(key))
+		f.scanned++
+		keys, size = keys+1, size+len(key)+len(it.Value())
+	}
+	if more {
+		f.unscanned = bytes.Clone(it.Key())
+	} else {
+		f.complete, f.leastKeys = true, 0
+	}
+	return errors.Join(it.Err(), it.Close())
+}
