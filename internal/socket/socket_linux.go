@@ -91,10 +91,31 @@ func (c *conn) tryRead(fd uintptr) (done bool) {
 		return false
 	}
 	// If enough bytes have arrived meanwhile, the kernel reports them when the mark is set.
-	if _, _, errno := syscall.RawSyscall6(unix.SYS_SETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_RCVLOWAT, uintptr(unsafe.Pointer(&mark)), unsafe.Sizeof(mark), 0); errno == 0 {
+	if setOption(fd, unix.SOL_SOCKET, unix.SO_RCVLOWAT, mark) {
 		c.mark = mark
 	}
 	return false
+}
+
+func setOption(fd, level, name uintptr, value int32) (ok bool) {
+	_, _, errno := syscall.RawSyscall6(unix.SYS_SETSOCKOPT, fd, level, name, uintptr(unsafe.Pointer(&value)), unsafe.Sizeof(value), 0)
+	return errno == 0
+}
+
+// Cork has a connection of this package send only full packets until [Uncork]. Each short one would wake the other end.
+func Cork(c net.Conn) {
+	control(c, func(fd uintptr) { setOption(fd, unix.IPPROTO_TCP, unix.TCP_CORK, 1) })
+}
+
+// Uncork sends the bytes that [Cork] has held back.
+func Uncork(c net.Conn) {
+	control(c, func(fd uintptr) { setOption(fd, unix.IPPROTO_TCP, unix.TCP_CORK, 0) })
+}
+
+func control(c net.Conn, fn func(fd uintptr)) {
+	if c, ok := c.(*conn); ok {
+		_ = c.raw.Control(fn) // if it is closed, the next write says so
+	}
 }
 
 // marksWork reports whether the kernel is Linux 5 or later. Before 4.18 a mark above the receive buffer is never reached.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/memory"
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/socket"
 )
 
 // An Answer is a response with its length in front. It consists of bytes in memory and of pieces of logs, which
@@ -133,6 +134,8 @@ func (c *Conn) send(ctx context.Context, a *Answer) error {
 		return c.write(ctx, a.Buf)
 	}
 	WakePoller() // the pieces may have to come from the disk
+	socket.Cork(c.quick)
+	defer socket.Uncork(c.quick)
 	w := &pieceWriter{c: c, chunk: chunks.Get().(*[]byte)}
 	defer chunks.Put(w.chunk)
 	w.n = 0
@@ -199,10 +202,7 @@ func (w *pieceWriter) bytes(ctx context.Context, b []byte) error {
 func (w *pieceWriter) slice(ctx context.Context, s *seglog.Slice) error {
 	if tcp, ok := w.c.nc.(*net.TCPConn); ok && s.Len() >= sendfileBytes {
 		if f, from := s.File(); f != nil && canSendFile {
-			head := (*w.chunk)[:w.n]
-			w.n = 0
-			err := w.c.inChunks(ctx, len(head), func(at, least int) (int, error) { return sendAhead(tcp, head[at:at+least]) })
-			if err != nil {
+			if err := w.flush(ctx); err != nil {
 				return err
 			}
 			return w.c.inChunks(ctx, s.Len(), func(at, least int) (int, error) {

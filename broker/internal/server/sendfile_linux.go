@@ -3,7 +3,6 @@
 package server
 
 import (
-	"cmp"
 	"errors"
 	"io"
 	"net"
@@ -48,21 +47,4 @@ func sendFile(to *net.TCPConn, f *os.File, offset int64, least, most int) (sent 
 		})
 	})
 	return sent, errors.Join(err, werr, serr)
-}
-
-// sendAhead sends bytes that a sendFile follows at once. They share its first packet: a packet of their own would wake
-// the client for nothing. It waits until the socket takes some of them.
-func sendAhead(to *net.TCPConn, b []byte) (sent int, err error) {
-	out, err := to.SyscallConn()
-	if err != nil {
-		return 0, err
-	}
-	var serr error
-	err = out.Write(func(fd uintptr) (done bool) {
-		for serr = syscall.EINTR; errors.Is(serr, syscall.EINTR); {
-			sent, serr = syscall.SendmsgN(int(fd), b, nil, nil, syscall.MSG_MORE|syscall.MSG_NOSIGNAL)
-		}
-		return !errors.Is(serr, syscall.EAGAIN)
-	})
-	return max(sent, 0), cmp.Or(err, serr)
 }

@@ -13,5 +13,3 @@ import (
 const canSendFile = false
 
 func sendFile(*net.TCPConn, *os.File, int64, int, int) (int, error) { return 0, errors.ErrUnsupported }
-
-func sendAhead(to *net.TCPConn, b []byte) (int, error) { return to.Write(b) }

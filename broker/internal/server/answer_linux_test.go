@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build !race
+
+package server
+
+import (
+	"net"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/millrace/millrace/internal/socket"
+)
+
+// A corkWatcher notes whether a socket is corked, before each write.
+type corkWatcher struct {
+	*net.TCPConn
+	corked bool
+}
+
+func (w *corkWatcher) SetWriteDeadline(time.Time) error {
+	raw, err := w.SyscallConn()
+	if err != nil {
+		return err
+	}
+	return raw.Control(func(fd uintptr) {
+		on, _ := unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_CORK)
+		w.corked = on == 1
+	})
+}
+
+// On a socket that stayed corked, the end of each answer would wait for 200 ms.
+func TestASocketIsCorkedOnlyWhilePiecesAreSent(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	nc, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	w := &corkWatcher{TCPConn: nc.(*net.TCPConn)}
+	c := &Conn{s: new(Server), nc: w, quick: socket.Quiet(nc)}
+	for _, pieces := range [][]piece{{{at: 1}}, nil} {
+		if err := c.send(t.Context(), &Answer{Buf: []byte("ab"), pieces: pieces}); err != nil || w.corked != (pieces != nil) {
+			t.Errorf("with %d pieces: corked %v, error %v", len(pieces), w.corked, err)
+		}
+	}
+}
