@@ -176,7 +176,7 @@ func (m *Member) Report(ctx context.Context, r control.Report) {
 
 // run owns the node until the member ends, or the node fails.
 func (m *Member) run(n *quorum.Node) error {
-	ticker := time.NewTicker(m.cfg.Quorum.Tick())
+	ticker := newTicker(&m.cfg.Quorum)
 	defer ticker.Stop()
 	for {
 		select {
@@ -184,6 +184,7 @@ func (m *Member) run(n *quorum.Node) error {
 			return nil
 		case <-ticker.C:
 			n.Tick(time.Now())
+			ticker.fired = true
 		case e := <-m.events:
 			e(n, time.Now())
 			for range len(m.events) {
@@ -203,6 +204,7 @@ func (m *Member) run(n *quorum.Node) error {
 			m.cfg.Isolated()
 			return err
 		}
+		ticker.set(n.Calm(time.Now()))
 	}
 }
 

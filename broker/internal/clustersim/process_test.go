@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/broker/internal/beat"
 	"github.com/millrace/millrace/broker/internal/control"
 	"github.com/millrace/millrace/broker/internal/isr"
 	"github.com/millrace/millrace/broker/internal/meta"
@@ -96,8 +97,14 @@ func (p *process) start() {
 	w.must(err)
 	p.run++
 	p.silent, p.resume, p.updates, p.image, p.epoch, p.phase, p.replicas = false, w.now, nil, new(meta.Image), 0, control.Starting, nil
-	p.every(cfg.Tick(), func() { p.node.Tick(p.clock()) })
-	p.every(250*time.Millisecond, p.report)
+	var rested time.Duration
+	p.every(cfg.Tick(), func() {
+		if rested += cfg.Tick(); rested == cfg.Rest() || !p.node.Calm(p.clock()) {
+			rested = 0
+			p.node.Tick(p.clock())
+		}
+	})
+	p.every(beat.Period, p.report)
 	p.every(150*time.Millisecond, func() {
 		for _, r := range p.replicas {
 			r.work()

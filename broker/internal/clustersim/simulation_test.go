@@ -157,8 +157,28 @@ func TestACalmClusterSharesPacketsBetweenItsHeartbeats(t *testing.T) {
 	w.run(session)
 	w.sendings = 0
 	const rounds = 100 // of Raft's heartbeat, and for each follower its two messages together and the controller's answer
-	if w.run(rounds * session / 10); w.sendings > (rounds+1)*5 {
+	if w.run(rounds * session / 10); w.sendings > (rounds+1)*5 || w.sendings < (rounds-10)*5 {
 		t.Errorf("the brokers have sent %d times in %d rounds", w.sendings, rounds)
+	}
+}
+
+func TestNodesAreCalmUntilOneThatTheyWatchIsSilent(t *testing.T) {
+	for silent, want := range [][2]bool{{false, false}, {true, false}} { // the first is the controller
+		w := newWorld(t, 1, 3)
+		w.form()
+		w.run(session)
+		calm := func(i int) bool { p := w.brokers[i%3]; return p.node.Calm(p.clock()) }
+		if !calm(0) || !calm(1) || !calm(2) {
+			w.fail("a node of a whole cluster is not calm")
+		}
+		w.brokers[silent].node, w.brokers[silent].silent = nil, true
+		w.run(session / 5)
+		if got := [2]bool{calm(silent + 1), calm(silent + 2)}; got != want {
+			w.fail("without broker %d the next two are calm: %v, want %v", silent+1, got, want)
+		}
+		if w.run(2 * session); !calm(silent+1) || !calm(silent+2) {
+			w.fail("the others are not calm after broker %d is fenced", silent+1)
+		}
 	}
 }
 

@@ -12,12 +12,15 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/millrace/millrace/broker/internal/beat"
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
 const (
 	queueLength = 256                   // messages that wait for one address; further ones are dropped
 	redialPause = 50 * time.Millisecond // after a connection could not be made
+	// pingsPerTimeout makes their interval two beats by default.
+	pingsPerTimeout = 5
 	// idlePings is the number of pings without a message after which a connection is closed.
 	idlePings = 100
 	// slowestRate is in bytes per second. A long message has the time that it takes at this rate.
@@ -98,22 +101,37 @@ func (m *Mesh) pump(nc net.Conn, queue chan []byte) (broken bool) {
 			extend(long.Swap(0))
 		}
 	})
-	ping := time.NewTicker(m.cfg.Timeout / 4)
-	defer ping.Stop()
-	out := bufio.NewWriter(nc) // messages that wait together wake the other end once
-	for pings := 0; pings < idlePings; {
-		var message []byte
+	return m.writeQueued(bufio.NewWriter(nc), queue, ended, func(bytes int) { extend(long.Add(int64(bytes))) })
+}
+
+// writeQueued is the writing half of pump. It calls slow before a long message.
+//
+// Frames that go together wake the other end once. So while messages flow, a ping waits for the next one, for one
+// interval at most.
+func (m *Mesh) writeQueued(out *bufio.Writer, queue chan []byte, ended chan struct{}, slow func(bytes int)) (broken bool) {
+	interval := m.cfg.Timeout / pingsPerTimeout
+	timer := time.NewTimer(beat.Until(interval))
+	defer timer.Stop()
+	for pings := 0; pings < idlePings; { // that were due since the last message
+		var err error
 		select {
-		case message = <-queue:
-			if pings = 0; len(message) > slowestRate/4 {
-				extend(long.Add(int64(len(message))))
+		case message := <-queue:
+			if len(message) > slowestRate/4 {
+				slow(len(message))
 			}
-		case <-ping.C:
-			pings++
+			if err = writeFrame(out, message); err == nil && pings == 1 {
+				err = writeFrame(out, nil)
+			}
+			pings = 0
+		case <-timer.C:
+			timer.Reset(beat.Until(interval))
+			if pings++; pings > 1 {
+				err = writeFrame(out, nil)
+			}
 		case <-ended:
 			return true
 		}
-		if writeFrame(out, message) != nil || len(queue) == 0 && out.Flush() != nil {
+		if err != nil || len(queue) == 0 && out.Flush() != nil {
 			return true
 		}
 	}

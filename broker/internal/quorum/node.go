@@ -39,6 +39,9 @@ const (
 // Tick returns the time between two calls of [Node.Tick].
 func (c *Config) Tick() time.Duration { return c.Control.SessionTimeout / sessionTicks }
 
+// Rest returns the longest time between two calls of [Node.Tick] while the node is [Node.Calm].
+func (c *Config) Rest() time.Duration { return heartbeatTicks * c.Tick() }
+
 // A Node is one broker's part of the quorum. It belongs to one goroutine, which calls [Node.Drain] after each of
 // the other methods, or after several.
 type Node struct {
@@ -205,7 +208,8 @@ func (n *Node) Propose(now time.Time, c *Change) { n.change, n.beat = c, now }
 
 // Tick lets time pass.
 func (n *Node) Tick(now time.Time) {
-	if paused := now.Sub(n.ticked); paused > n.ticks(electionTicks/2) { // the messages of that time may still come
+	paused := now.Sub(n.ticked)
+	if paused > n.ticks(electionTicks/2) { // the messages of that time may still come
 		n.campaign = n.campaign.Add(paused)
 		if n.controller != nil {
 			n.controller.Resume(paused)
@@ -215,10 +219,31 @@ func (n *Node) Tick(now time.Time) {
 	switch {
 	case n.raft == nil:
 	case n.controller != nil:
-		n.raft.Tick()
+		ticks := paused.Round(n.cfg.Tick()) / n.cfg.Tick()
+		for range min(max(ticks, 1), heartbeatTicks) {
+			n.raft.Tick()
+		}
 	default:
 		n.awaitLeader(now)
 	}
+}
+
+// Calm reports whether no timeout is near: a follower has just heard its leader, or the leader all brokers that are not fenced.
+func (n *Node) Calm(now time.Time) bool {
+	near := n.ticks(electionTicks / 2)
+	heard := func(directory uint64) bool {
+		p := n.peers[directory]
+		return directory == n.self() || p != nil && now.Sub(p.heard) < near
+	}
+	if n.controller == nil {
+		return heard(n.leader) && n.campaign.Sub(now) > near
+	}
+	for b := range n.image.Brokers.All() {
+		if !b.Fenced && !heard(b.Directory) {
+			return false
+		}
+	}
+	return true
 }
 
 // sendHeartbeat sends the heartbeat and the change to the leader. Without one it asks everybody.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/millrace/millrace/broker/internal/beat"
 	"github.com/millrace/millrace/broker/internal/cluster"
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/control"
@@ -38,9 +39,6 @@ type Manager struct {
 	copied, truncations atomic.Uint64
 }
 
-// reportInterval is the time between two looks at the followers, unless there is news.
-const reportInterval = 250 * time.Millisecond
-
 // New returns a manager that does nothing before [Manager.Run].
 func New(cfg Config) *Manager { return &Manager{cfg: cfg} }
 
@@ -61,8 +59,6 @@ func (m *Manager) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	fetchers := make(map[int32]*fetcher)
-	ticker := time.NewTicker(reportInterval)
-	defer ticker.Stop()
 	for {
 		report := m.cfg.Topics.Report(ctx, time.Now())
 		report.Phase, report.Endpoints = max(report.Phase, control.Phase(m.phase.Load())), m.cfg.Endpoints
@@ -70,7 +66,7 @@ func (m *Manager) Run(ctx context.Context) {
 		m.assign(ctx, &wg, fetchers)
 		select {
 		case <-m.cfg.Topics.News.Wake:
-		case <-ticker.C:
+		case <-time.After(beat.Until(beat.Period)): // to look for followers that lag
 		case <-ctx.Done():
 			return
 		}

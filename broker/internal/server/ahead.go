@@ -12,24 +12,35 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/beat"
 	"github.com/millrace/millrace/broker/internal/memory"
 	"github.com/millrace/millrace/internal/socket"
 )
 
-// aheadAfter is the longest time for which a produce or a fetch waits before the next frame is read beside it.
-const aheadAfter = 250 * time.Millisecond
+// fewConnections is the number up to which lookaheads are timed by the beat. More at once would hold requests up.
+const fewConnections = 128
+
+// untilLook returns the time until a lookahead looks at its connection's request.
+func (s *Server) untilLook() time.Duration {
+	if s.Connections() > fewConnections {
+		return beat.Period
+	}
+	return beat.Until(beat.Period)
+}
 
 // A lookahead reads a connection's next frame while a request is being answered, and so notices a client that
 // leaves. Most produce and fetch requests go without: the second goroutine costs the wake-up of a thread, and
 // leaves the frame in the cache of another processor.
 type lookahead struct {
-	read func() (frame, error)
-	next chan readResult
+	read      func() (frame, error)
+	untilLook func() time.Duration
+	next      chan readResult
 
 	mu      sync.Mutex
 	allowed bool        // guarded by mu: the connection's own goroutine does not read
 	started bool        // guarded by mu: next will get a result
 	timer   *time.Timer // guarded by mu; nil: none runs
+	newer   bool        // guarded by mu: a request has come since the timer was set
 }
 
 type readResult struct {
@@ -37,11 +48,11 @@ type readResult struct {
 	err   error
 }
 
-func newLookahead(read func() (frame, error)) *lookahead {
-	return &lookahead{read: read, next: make(chan readResult, 1)}
+func newLookahead(read func() (frame, error), untilLook func() time.Duration) *lookahead {
+	return &lookahead{read: read, untilLook: untilLook, next: make(chan readResult, 1)}
 }
 
-// beside lets the next frame be read while request is answered: at once, or within aheadAfter. A timer that runs
+// beside lets the next frame be read while request is answered: at once, or by the second look. A timer that runs
 // is left alone, because setting one may wake a thread too.
 func (a *lookahead) beside(request []byte) {
 	if len(request) >= memory.LongFrame {
@@ -49,18 +60,24 @@ func (a *lookahead) beside(request []byte) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.allowed = true
+	a.allowed, a.newer = true, a.timer != nil
 	if !movesRecords(request) {
 		socket.WakeMonitor() // the others have it woken by their files, or by the timer
 		a.startLocked()
 	} else if a.timer == nil {
-		a.timer = time.AfterFunc(aheadAfter, a.expire)
+		a.timer = time.AfterFunc(a.untilLook(), a.look)
 	}
 }
 
-func (a *lookahead) expire() {
+// look starts the read beside a request that has lasted since the timer was set.
+func (a *lookahead) look() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.allowed && a.newer {
+		a.newer = false
+		a.timer.Reset(a.untilLook())
+		return
+	}
 	a.timer = nil
 	a.startLocked()
 }

@@ -12,6 +12,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+const aheadAfter = time.Second
+
+// counting returns a lookahead that counts its reads, and looks after aheadAfter.
+func counting(reads *atomic.Int32) *lookahead {
+	return newLookahead(func() (frame, error) { reads.Add(1); return frame{}, io.EOF }, func() time.Duration { return aheadAfter })
+}
+
+func TestOfManyFetchesOnlyOneThatLastsIsReadBeside(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var reads atomic.Int32
+		a := counting(&reads)
+		defer a.end()
+		for i, tenths := range []time.Duration{7, 7, 7, 7, 20} {
+			a.beside([]byte{0, byte(kmsg.Fetch)})
+			<-time.After(tenths * aheadAfter / 10)
+			if ahead := int(reads.Load()) > i; ahead != (tenths == 20) {
+				t.Errorf("fetch %d: read beside it: %v", i, ahead)
+			}
+			_, _ = a.take()
+		}
+	})
+}
+
 func TestTheNextFrameIsReadOnceAndBesideSlowRequestsOnly(t *testing.T) {
 	for _, c := range []struct {
 		key   kmsg.Key
@@ -26,7 +49,7 @@ func TestTheNextFrameIsReadOnceAndBesideSlowRequestsOnly(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var reads atomic.Int32
-			a := newLookahead(func() (frame, error) { reads.Add(1); return frame{}, io.EOF })
+			a := counting(&reads)
 			defer a.end()
 			for range 2 {
 				a.beside([]byte{0, byte(c.key)})

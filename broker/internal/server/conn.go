@@ -142,7 +142,7 @@ func (c *Conn) run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	c.quick = socket.Quiet(c.nc)
 	c.in = bufio.NewReaderSize(c.quick, shortFrame)
-	c.ahead = newLookahead(func() (frame, error) { return c.readOrCancel(ctx, cancel) })
+	c.ahead = newLookahead(func() (frame, error) { return c.readOrCancel(ctx, cancel) }, c.s.untilLook)
 	freed := make(chan struct{})
 	context.AfterFunc(ctx, func() { // frees the reader at once, the writer soon
 		defer close(freed)
