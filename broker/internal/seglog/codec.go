@@ -3,10 +3,12 @@
 package seglog
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/binary"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/snappy"
@@ -18,45 +20,86 @@ const (
 	maxZstdWindow = 64 << 20  // bytes a zstd frame may ask the decoder to keep
 	maxSnappyGain = 64        // no snappy block unpacks to more than its length times this
 	maxSnappyRaw  = 128 << 20 // a raw block is unpacked as a whole
+
+	unpackedBytes = 32 << 10 // of an unpacker's buffer; a longer record is copied out of it
+	keptSnappy    = 4 << 20  // the memory of a longer block is not used again
 )
 
-// decompressor returns a reader of body unpacked, and what frees it. How much
-// memory it takes is bounded by the constants above, not by body.
-func decompressor(c Codec, body []byte) (io.Reader, func(), error) {
-	src := bytes.NewReader(body)
-	switch c {
-	case CodecNone:
-		return src, func() {}, nil
-	case CodecGzip:
-		r, err := gzip.NewReader(src)
-		if err != nil {
-			return nil, nil, fmt.Errorf("%w: %w", ErrInvalidRecord, unexpected(err))
-		}
-		return r, func() {}, nil
-	case CodecSnappy:
-		r, err := newSnappyReader(body)
-		return r, func() {}, err
-	case CodecLZ4:
-		return lz4.NewReader(src), func() {}, nil
-	case CodecZstd:
-		r, err := zstd.NewReader(src, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
-			zstd.WithDecoderMaxMemory(maxBatchMemory), zstd.WithDecoderMaxWindow(maxZstdWindow))
-		if err != nil {
-			return nil, nil, fmt.Errorf("%w: %w", ErrInvalidRecord, unexpected(err))
-		}
-		return r, r.Close, nil
+// An unpacker decompresses one body at a time. It is used again: new buffers cost more than a short batch.
+// Its memory is bounded by the constants above, not by the body.
+type unpacker struct {
+	*bufio.Reader // of the first maxBatchMemory bytes
+
+	limited io.LimitedReader // R is the decompressor
+	src     bytes.Reader
+	gzip    gzip.Reader
+	snappy  snappyReader
+}
+
+var unpackers = sync.Pool{New: func() any { return &unpacker{Reader: bufio.NewReaderSize(nil, unpackedBytes)} }}
+
+// unpack returns a reader of body unpacked. The caller releases it.
+func unpack(c Codec, body []byte) (*unpacker, error) {
+	if c > CodecZstd {
+		return nil, fmt.Errorf("%w %d", ErrBadCodec, c)
 	}
-	return nil, nil, fmt.Errorf("%w %d", ErrBadCodec, c)
+	u := unpackers.Get().(*unpacker)
+	r, err := u.decompressor(c, body)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvalidRecord, unexpected(err))
+	}
+	u.limited = io.LimitedReader{R: r, N: maxBatchMemory}
+	u.Reset(&u.limited)
+	return u, nil
+}
+
+func (u *unpacker) decompressor(c Codec, body []byte) (io.Reader, error) {
+	u.src.Reset(body)
+	switch c {
+	case CodecGzip:
+		return &u.gzip, u.gzip.Reset(&u.src)
+	case CodecSnappy:
+		return &u.snappy, u.snappy.reset(body)
+	case CodecLZ4:
+		return lz4.NewReader(&u.src), nil
+	case CodecZstd: // a new one: it has a channel, which must not pass between the synctest bubbles of users' tests
+		return zstd.NewReader(&u.src, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
+			zstd.WithDecoderMaxMemory(maxBatchMemory), zstd.WithDecoderMaxWindow(maxZstdWindow))
+	case CodecNone:
+	}
+	return &u.src, nil
+}
+
+// hasMore reports whether another byte follows, also beyond the limit.
+func (u *unpacker) hasMore() bool {
+	u.limited.N++
+	_, err := u.ReadByte()
+	return err == nil
+}
+
+// release lets go of the body.
+func (u *unpacker) release() {
+	switch r := u.limited.R.(type) {
+	case *lz4.Reader:
+		r.Reset(nil) // its buffers have a pool of their own
+	case *zstd.Decoder:
+		r.Close()
+	}
+	u.src.Reset(nil)
+	u.limited.R, u.snappy.src = nil, nil
+	if cap(u.snappy.buf) <= keptSnappy {
+		unpackers.Put(u)
+	}
 }
 
 // Decompress returns body unpacked, or an [ErrTooLarge] if that is longer than limit bytes.
 func Decompress(c Codec, body []byte, limit int) ([]byte, error) {
-	r, free, err := decompressor(c, body)
+	u, err := unpack(c, body)
 	if err != nil {
 		return nil, err
 	}
-	defer free()
-	data, err := io.ReadAll(io.LimitReader(r, int64(limit)+1))
+	defer u.release()
+	data, err := io.ReadAll(io.LimitReader(u.limited.R, int64(limit)+1))
 	if len(data) > limit {
 		return nil, ErrTooLarge
 	}
@@ -77,14 +120,16 @@ type snappyReader struct {
 	buf    []byte
 }
 
-func newSnappyReader(body []byte) (*snappyReader, error) {
-	if !bytes.HasPrefix(body, xerial) {
-		return &snappyReader{src: body}, nil
+func (r *snappyReader) reset(body []byte) error {
+	*r = snappyReader{src: body, framed: bytes.HasPrefix(body, xerial), buf: r.buf}
+	if !r.framed {
+		return nil
 	}
 	if len(body) < xerialHeader {
-		return nil, fmt.Errorf("%w: snappy header of %d bytes", ErrInvalidRecord, len(body))
+		return fmt.Errorf("snappy header of %d bytes", len(body))
 	}
-	return &snappyReader{src: body[xerialHeader:], framed: true}, nil
+	r.src = body[xerialHeader:]
+	return nil
 }
 
 func (r *snappyReader) Read(p []byte) (int, error) {

@@ -128,3 +128,19 @@ func decodeProducer(d *decoder, version uint16) (id int64, p *producer) {
 	}
 	return int64(be.Uint64(head)), p
 }
+
+// A decoder reads from b; after the first mistake it is bad and reads zeros.
+type decoder struct {
+	b   []byte
+	bad bool
+}
+
+func (d *decoder) skip(n int) []byte {
+	if d.bad || n < 0 || n > len(d.b) {
+		d.bad = true
+		return nil
+	}
+	p := d.b[:n:n]
+	d.b = d.b[n:]
+	return p
+}

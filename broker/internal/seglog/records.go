@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 const (
@@ -39,16 +40,15 @@ func eachRecord(batch []byte, fn func(Record) error, toEnd bool) error {
 	if h.Codec() == CodecNone {
 		return eachPlain(&h, body, fn)
 	}
-	r, closeReader, err := decompressor(h.Codec(), body)
+	u, err := unpack(h.Codec(), body)
 	if err != nil {
 		return err
 	}
-	defer closeReader()
-	br := bufio.NewReader(io.LimitReader(r, maxBatchMemory))
-	if err := eachStreamed(&h, br, fn); err != nil || !toEnd {
+	defer u.release()
+	if err := eachStreamed(&h, u.Reader, fn); err != nil {
 		return err
 	}
-	if n, _ := io.CopyN(io.Discard, io.MultiReader(br, r), 1); n > 0 {
+	if toEnd && u.hasMore() {
 		return fmt.Errorf("%w: the batch has more than its %d records", ErrInvalidRecord, h.Records)
 	}
 	return nil
@@ -76,20 +76,13 @@ func eachPlain(h *Header, body []byte, fn func(Record) error) error {
 // eachStreamed reads the records of a decompressed stream, one at a time.
 func eachStreamed(h *Header, br *bufio.Reader, fn func(Record) error) error {
 	var rec Record
-	var buf bytes.Buffer // grows with what is there, not with what a length claims
+	var long bytes.Buffer
 	for i := range h.Records {
-		size, err := binary.ReadVarint(br)
+		b, err := nextRecord(br, &long)
 		if err != nil {
 			return fmt.Errorf("%w: record %d: %w", ErrInvalidRecord, i, unexpected(err))
 		}
-		if size < 0 || size > maxRecordBytes {
-			return fmt.Errorf("%w: record %d of %d bytes", ErrInvalidRecord, i, size)
-		}
-		buf.Reset()
-		if _, err := io.CopyN(&buf, br, size); err != nil {
-			return fmt.Errorf("%w: record %d: %w", ErrInvalidRecord, i, unexpected(err))
-		}
-		if err := rec.parse(h, buf.Bytes()); err != nil {
+		if err := rec.parse(h, b); err != nil {
 			return fmt.Errorf("record %d: %w", i, err)
 		}
 		if err := fn(rec); err != nil {
@@ -97,6 +90,25 @@ func eachStreamed(h *Header, br *bufio.Reader, fn func(Record) error) error {
 		}
 	}
 	return nil
+}
+
+// nextRecord returns a record without its length, valid until the next call. One that does not fit br's buffer is
+// copied to long, which grows with the bytes that are there, not with the length that is claimed.
+func nextRecord(br *bufio.Reader, long *bytes.Buffer) ([]byte, error) {
+	size, err := binary.ReadVarint(br)
+	switch {
+	case err != nil:
+		return nil, err
+	case size < 0 || size > maxRecordBytes:
+		return nil, fmt.Errorf("a length of %d bytes", size)
+	case size > int64(br.Size()):
+		long.Reset()
+		_, err := io.CopyN(long, br, size)
+		return long.Bytes(), err
+	}
+	b, err := br.Peek(int(size))
+	_, _ = br.Discard(len(b)) // reads nothing, so b stays
+	return b, err
 }
 
 // unexpected says io.EOF in the middle of something as what it is.
@@ -107,69 +119,63 @@ func unexpected(err error) error {
 	return err
 }
 
+var errMalformed = fmt.Errorf("%w: malformed record", ErrInvalidRecord)
+
 // parse reads a record without its length; r's slices alias b.
 func (r *Record) parse(h *Header, b []byte) error {
-	d := decoder{b: b}
-	d.skip(1)
-	timestampDelta, offsetDelta := d.varint(), d.varint()
+	if len(b) == 0 {
+		return errMalformed
+	}
+	timestampDelta, tw := varint(b[1:]) // behind the attributes
+	offsetDelta, ow := varint(b[1+tw:])
+	if tw <= 0 || ow <= 0 || offsetDelta < 0 || offsetDelta > int64(h.LastOffsetDelta) {
+		return errMalformed
+	}
 	r.Timestamp, r.Offset = h.BaseTimestamp+timestampDelta, h.BaseOffset+offsetDelta
 	if h.LogAppendTime() {
 		r.Timestamp = h.MaxTimestamp
 	}
-	if offsetDelta < 0 || offsetDelta > int64(h.LastOffsetDelta) {
-		d.bad = true
+	r.Key, b = nullable(b[1+tw+ow:])
+	r.Value, b = nullable(b)
+	if r.Headers = r.Headers[:0]; len(b) == 1 && b[0] == 0 {
+		return nil
 	}
-	r.Key, r.Value, r.Headers = d.nullable(), d.nullable(), r.Headers[:0]
-	n := d.varint()
-	if n < 0 || n > int64(len(d.b)) { // a header takes two bytes at least
-		d.bad = true
+	return r.parseHeaders(b)
+}
+
+// parseHeaders reads the end of a record. A name is copied only if the record before has another in its place.
+func (r *Record) parseHeaders(b []byte) error {
+	n, w := varint(b)
+	if w <= 0 || n < 0 {
+		return errMalformed
 	}
-	for i := int64(0); i < n && !d.bad; i++ {
-		key, value := d.nullable(), d.nullable()
-		d.bad = d.bad || key == nil
-		r.Headers = append(r.Headers, RecordHeader{Key: string(key), Value: value})
+	b = b[w:]
+	for i := range n {
+		r.Headers = slices.Grow(r.Headers, 1)[:i+1]
+		header := &r.Headers[i]
+		key, rest := nullable(b)
+		if header.Value, b = nullable(rest); key == nil || b == nil {
+			return errMalformed
+		}
+		if header.Key != string(key) {
+			header.Key = string(key)
+		}
 	}
-	if d.bad || len(d.b) != 0 {
-		return fmt.Errorf("%w: malformed record", ErrInvalidRecord)
+	if len(b) != 0 {
+		return errMalformed
 	}
 	return nil
 }
 
-// A decoder reads from b; after the first mistake it is bad and reads zeros.
-type decoder struct {
-	b   []byte
-	bad bool
-}
-
-func (d *decoder) skip(n int) []byte {
-	if d.bad || n < 0 || n > len(d.b) {
-		d.bad = true
-		return nil
+// nullable reads a length and as many bytes; -1 is nil. If b does not begin so, rest is nil.
+func nullable(b []byte) (field, rest []byte) {
+	switch n, w := varint(b); {
+	case w <= 0 || n < -1 || n > int64(len(b)-w):
+		return nil, nil
+	case n == -1:
+		return nil, b[w:]
+	default:
+		end := w + int(n)
+		return b[w:end:end], b[end:]
 	}
-	p := d.b[:n:n]
-	d.b = d.b[n:]
-	return p
-}
-
-func (d *decoder) varint() int64 {
-	v, w := varint(d.b)
-	if d.bad || w <= 0 {
-		d.bad = true
-		return 0
-	}
-	d.b = d.b[w:]
-	return v
-}
-
-// nullable reads a length and as many bytes; -1 is nil.
-func (d *decoder) nullable() []byte {
-	n := d.varint()
-	if n == -1 || d.bad {
-		return nil
-	}
-	if n < 0 || n > int64(len(d.b)) {
-		d.bad = true
-		return nil
-	}
-	return d.skip(int(n))
 }

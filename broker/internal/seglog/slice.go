@@ -22,8 +22,8 @@ type Slice struct {
 }
 
 // longSlice is the length from which a slice that maxBytes cuts ends at an entry of the index. Reading the headers at
-// its end would jump ahead in the file. The kernel takes that for random access and stops reading ahead, which doubles
-// the cost of a log that is not in the page cache.
+// its end would jump ahead in the file. The kernel takes that for random access and stops reading ahead, which adds half
+// to the cost of a log that is not in the page cache.
 const longSlice = 64 << 10
 
 // Slice is [Log.Read] without the reading: the same batches, the same errors. A long slice may leave up to

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package seglog
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+var everyCodec = map[string]Codec{"none": CodecNone, "gzip": CodecGzip, "snappy": CodecSnappy, "lz4": CodecLZ4, "zstd": CodecZstd}
+
+// changes returns records like those of a changelog.
+func changes(n int) []Record {
+	recs := make([]Record, n)
+	for i := range recs {
+		recs[i] = Record{Offset: int64(i), Timestamp: int64(i / 10), Key: fmt.Appendf(nil, "k%08d", i*7919), Value: fmt.Appendf(nil, "%8d", i%100)}
+	}
+	return recs
+}
+
+func packedWith(t testing.TB, c Codec, recs []Record) []byte {
+	t.Helper()
+	b, err := Packing{Repack: true, Codec: c, Level: 1}.Pack(OwnBatch(recs), math.MaxInt32)
+	if err != nil || b.Codec() != c {
+		t.Fatalf("packed with codec %d: %v", b.Codec(), err)
+	}
+	return b.bytes
+}
+
+func ignoreRecord(Record) error { return nil }
+
+// Decompressors are used again, so a batch that was given up must leave nothing in them.
+func TestRecordsOfAnyLengthAreReadAfterADamagedBatch(t *testing.T) {
+	recs := changes(3000)
+	for i := range 40 { // around the length of the buffer
+		recs[i*70].Value = bytes.Repeat([]byte{byte(i)}, 32<<10-i)
+		recs[i].Headers = []RecordHeader{{Key: fmt.Sprint("a", i/4), Value: []byte{byte(i)}}, {Key: ""}}[:1+i%2]
+	}
+	for name, codec := range everyCodec {
+		batch := packedWith(t, codec, recs)
+		damaged := bytes.Clone(batch)
+		clear(damaged[len(damaged)/2:])
+		if EveryRecord(damaged, ignoreRecord) == nil {
+			t.Errorf("%s: half a batch is read", name)
+		}
+		n := 0
+		err := EveryRecord(batch, func(r Record) error {
+			want := recs[n]
+			if n++; !bytes.Equal(r.Key, want.Key) || !bytes.Equal(r.Value, want.Value) || !cmp.Equal(append([]RecordHeader(nil), r.Headers...), want.Headers) {
+				return fmt.Errorf("record %d differs", n-1)
+			}
+			return nil
+		})
+		if err != nil || n != len(recs) {
+			t.Errorf("%s: %d records, %v", name, n, err)
+		}
+	}
+}
+
+func TestReadingABatchAllocatesNothingPerRecord(t *testing.T) {
+	recs := changes(5000)
+	for i := range recs {
+		recs[i].Headers = []RecordHeader{{Key: "traceparent"}}
+	}
+	for name, codec := range everyCodec {
+		batch := packedWith(t, codec, recs)
+		if n := testing.AllocsPerRun(5, func() { _ = EveryRecord(batch, ignoreRecord) }); n > 100 {
+			t.Errorf("%s: %v allocations for %d records", name, n, len(recs))
+		}
+	}
+}
+
+// BenchmarkEveryRecord is what a compacted topic adds to a produce.
+func BenchmarkEveryRecord(b *testing.B) {
+	for name, codec := range everyCodec {
+		for _, n := range []int{10, 5000} {
+			b.Run(fmt.Sprintf("%s/%d", name, n), func(b *testing.B) {
+				batch := packedWith(b, codec, changes(n))
+				for b.Loop() {
+					if err := EveryRecord(batch, ignoreRecord); err != nil {
+						b.Fatal(err)
+					}
+				}
+				b.ReportMetric(float64(b.Elapsed())/float64(b.N*n), "ns/record")
+			})
+		}
+	}
+}
