@@ -12,8 +12,8 @@ import (
 
 const (
 	windowBytes = 256
-	// leastFolded is the length from which folding is faster than hash/crc32.
-	leastFolded = 8 * windowBytes
+	// From these lengths on, fold and foldHalf are faster than hash/crc32.
+	leastFolded, leastHalfFolded = 4 * windowBytes, 8 * windowBytes
 	// mostFolded bounds the bytes of a call of assembly, which the runtime cannot preempt.
 	mostFolded = 1 << 20
 )
@@ -31,7 +31,7 @@ var (
 // A checksum is a remainder of polynomials. So a window over the first bytes can be multiplied by the power of x that
 // moves it onto the next bytes, and be added to those, until one window with the same remainder is left.
 func updateFront(sum uint32, b []byte) (_ uint32, rest []byte) {
-	if !canFold || len(b) < leastFolded {
+	if !canFold || len(b) < leastFolded || !wide && len(b) < leastHalfFolded {
 		return sum, b
 	}
 	window := [windowBytes]byte(b)
