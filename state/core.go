@@ -125,13 +125,10 @@ type wanted struct {
 	hashes []uint64
 }
 
-// want adds keyBuf to w if neither the cache nor a layer has it.
+// want adds keyBuf to w if only the base can have it.
 func (s *core[V]) want(w *wanted) {
 	hash := s.hash(s.keyBuf)
-	if s.cached(hash) != nil {
-		return
-	}
-	if _, _, found := inLayers(s.layers, hash, s.keyBuf); !found {
+	if s.cached(hash) == nil && (s.fold != nil || s.needsBase(hash, s.keyBuf)) { // fetch refuses during a restore
 		w.keys = append(w.keys, append([]byte(nil), s.keyBuf...))
 		w.hashes = append(w.hashes, hash)
 	}

@@ -39,10 +39,7 @@ func (s *stack) readAhead(hints [][]byte, wanted func(hint []byte) (hash uint64,
 	}
 	for _, hint := range hints {
 		hash, key, ok := wanted(hint)
-		if !ok || s.beyondBase(key) || s.filter.lacks(hash, key) || slices.Contains(a.hashes, hash) {
-			continue
-		}
-		if _, _, found := inLayers(s.layers, hash, key); !found {
+		if ok && s.needsBase(hash, key) && !slices.Contains(a.hashes, hash) {
 			a.hashes, a.keys, a.values = append(a.hashes, hash), append(a.keys, a.keep(key)), append(a.values, aheadValue{})
 		}
 	}

@@ -17,10 +17,11 @@ type filtered struct {
 	t     *testing.T
 	store *state.KeyValueStore[int64, int64]
 
-	estimate int64 // of About; 0: the truth
-	asked    int
-	scanErr  error
-	unknown  int64 // number of the last key that was missed; negative
+	estimate   int64 // of About; 0: the truth
+	asked      int
+	prefetched int
+	scanErr    error
+	unknown    int64 // number of the last key that was missed; negative
 }
 
 const filteredCache = 256 << 10
@@ -45,6 +46,11 @@ func (f *filtered) Iterate(lower, upper []byte, o state.Order) (state.Iterator, 
 		return nil, f.scanErr
 	}
 	return f.Base.Iterate(lower, upper, o)
+}
+
+func (f *filtered) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) error {
+	f.prefetched += len(keys)
+	return f.Base.MultiGet(keys, each)
 }
 
 func mixedKey(n int64) int64 { return n * 0x1e3779b97f4a7c15 }
@@ -167,4 +173,16 @@ func TestAScanThatFailsHidesNoKey(t *testing.T) {
 	f.find(0, 20_000)
 	f.scanErr = nil
 	f.wantFilter(6000)
+}
+
+func TestPrefetchAsksTheFilter(t *testing.T) {
+	f := openFiltered(t, 20_000)
+	f.wantFilter(3000)
+	keys := make([]int64, 200)
+	for i := range keys {
+		keys[i] = mixedKey(19_900 + int64(i))
+	}
+	if err := f.store.Prefetch(keys); err != nil || f.prefetched < 100 || f.prefetched > 110 {
+		t.Errorf("of 100 known and 100 new keys, %d are read: %v", f.prefetched, err)
+	}
 }

@@ -26,7 +26,7 @@ type stack struct {
 	layerBytes    int64    // memory of all layers
 	laggingBytes  int64    // memory of the committed layers, without that of a restore
 	prunedBefore  []byte   // rows before this key were removed from the base since it was opened
-	baseReads     int      // lookups that went to the base since it was last written
+	baseReads     int      // lookups that went to the base or its filter since it was last written
 	cold          bool     // before that write there were many for its rows: the state is larger than the cache
 	top           top
 	filter        keyFilter
@@ -72,6 +72,15 @@ func (s *stack) lookup(dst []byte, hash uint64, key []byte) ([]byte, bool, error
 	dst, ok, err := s.inBase(dst, hash, key)
 	s.countLookup(ok)
 	return dst, ok, err
+}
+
+// needsBase reports whether a lookup of key would read the base.
+func (s *stack) needsBase(hash uint64, key []byte) bool {
+	if s.beyondBase(key) || s.filter.lacks(hash, key) {
+		return false
+	}
+	_, _, found := inLayers(s.layers, hash, key)
+	return !found
 }
 
 // inBase is lookup for a key that no layer has.

@@ -41,16 +41,8 @@ func changelog(records, keys int) []state.Change {
 
 func benchRestore(b *testing.B, r Rig, log []state.Change) {
 	const batch = 20_000
-	at := r.At(b.TempDir())
-	db, err := at.Open("task")
-	if err != nil {
-		b.Fatal(err)
-	}
-	base, err := db.Base("counts")
-	if err != nil {
-		b.Fatal(err)
-	}
-	s := state.OpenKeyValue("counts", serde.Int64, serde.Int64, base, state.Options{})
+	k := r.open(b, b.TempDir())
+	s := state.OpenKeyValue("counts", serde.Int64, serde.Int64, k.base(b, "counts"), state.Options{})
 	for i := 0; i < len(log); i += batch {
 		end := min(i+batch, len(log))
 		if err := s.Restore(log[i:end], state.Header{Position: int64(end)}); err != nil {
@@ -60,7 +52,7 @@ func benchRestore(b *testing.B, r Rig, log []state.Change) {
 	if err := s.Restored(); err != nil {
 		b.Fatal(err)
 	}
-	for _, close := range []func() error{s.Close, db.Close, at.Close} {
+	for _, close := range []func() error{s.Close, k.db.Close, k.backend.Close} {
 		if err := close(); err != nil {
 			b.Fatal(err)
 		}
@@ -74,15 +66,8 @@ func BenchCold(b *testing.B, at func(dir string) state.Backend) {
 	for b.Loop() {
 		backend, budget := at(b.TempDir()), state.NewBudget(10<<20)
 		backend.(state.Budgeted).UseBudget(budget, 1)
-		db, err := backend.Open("task")
-		if err != nil {
-			b.Fatal(err)
-		}
-		base, err := db.Base("counts")
-		if err != nil {
-			b.Fatal(err)
-		}
-		s := state.OpenKeyValue("counts", serde.Bytes, serde.Int64, base, state.Options{Budget: budget})
+		k := Rig{At: func(string) state.Backend { return backend }}.open(b, "")
+		s := state.OpenKeyValue("counts", serde.Bytes, serde.Int64, k.base(b, "counts"), state.Options{Budget: budget})
 		random := rand.New(rand.NewPCG(1, 2))
 		benchCounts(b, s, "ns/new-key", keys, func(i int64) int64 { return i * prime % keys })
 		benchCounts(b, s, "ns/known-key", keys/2, func(int64) int64 { return random.Int64N(keys) })

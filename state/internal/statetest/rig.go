@@ -70,7 +70,7 @@ type task struct {
 	dir     string
 }
 
-func (r Rig) open(t *testing.T, dir string) task {
+func (r Rig) open(t testing.TB, dir string) task {
 	t.Helper()
 	b := r.At(dir)
 	db, err := b.Open(path)
@@ -80,7 +80,7 @@ func (r Rig) open(t *testing.T, dir string) task {
 	return task{b, db, dir}
 }
 
-func (k task) base(t *testing.T, name string) state.Base {
+func (k task) base(t testing.TB, name string) state.Base {
 	t.Helper()
 	b, err := k.db.Base(name)
 	if err != nil {
@@ -89,7 +89,7 @@ func (k task) base(t *testing.T, name string) state.Base {
 	return b
 }
 
-func (k task) close(t *testing.T) {
+func (k task) close(t testing.TB) {
 	t.Helper()
 	if err := errors.Join(k.db.Close(), k.backend.Close()); err != nil {
 		t.Fatalf("close: %v", err)

@@ -19,6 +19,7 @@ import (
 
 // Timed runs what window and session stores must hold to, on the bases of r.
 func Timed(t *testing.T, r Rig) {
+	t.Run("new keys beside many rows", func(t *testing.T) { newKeys(t, r) })
 	for _, retention := range []int64{0, 100_000, 300_000} {
 		for name, kind := range timedKinds(retention) {
 			t.Run(fmt.Sprintf("%s, retention %d", name, retention), func(t *testing.T) {
