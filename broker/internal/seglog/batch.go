@@ -224,32 +224,6 @@ func checkClient(h *Header) error {
 	return nil
 }
 
-// checkRecords checks that b is exactly n records with offset deltas 0, 1, ...
-func checkRecords(b []byte, n int32) error {
-	for i := range n {
-		size, w := varint(b)
-		if w <= 0 || size < 0 || size > int64(len(b)-w) {
-			return fmt.Errorf("%w: length of record %d", ErrInvalidRecord, i)
-		}
-		rec := b[w : w+int(size)]
-		b = b[w+int(size):]
-		if len(rec) == 0 {
-			return fmt.Errorf("%w: record %d is empty", ErrInvalidRecord, i)
-		}
-		_, tw := varint(rec[1:])
-		if tw <= 0 {
-			return fmt.Errorf("%w: timestamp of record %d", ErrInvalidRecord, i)
-		}
-		if delta, dw := varint(rec[1+tw:]); dw <= 0 || delta != int64(i) {
-			return fmt.Errorf("%w: offset delta of record %d", ErrInvalidRecord, i)
-		}
-	}
-	if len(b) != 0 {
-		return fmt.Errorf("%w: %d bytes follow the last record", ErrInvalidRecord, len(b))
-	}
-	return nil
-}
-
 // varint reads a zig-zag varint and its width, which is <= 0 if there is none. It is short enough to be inlined.
 func varint(b []byte) (v int64, width int) {
 	var u uint64

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/klauspost/compress/snappy"
 )
 
 var everyCodec = map[string]Codec{"none": CodecNone, "gzip": CodecGzip, "snappy": CodecSnappy, "lz4": CodecLZ4, "zstd": CodecZstd}
@@ -46,6 +47,9 @@ func TestRecordsOfAnyLengthAreReadAfterADamagedBatch(t *testing.T) {
 		clear(damaged[len(damaged)/2:])
 		if EveryRecord(damaged, ignoreRecord) == nil {
 			t.Errorf("%s: half a batch is read", name)
+		}
+		if _, err := Decompress(CodecSnappy, snappy.Encode(nil, make([]byte, 100)), 1); err == nil { // stops within a block
+			t.Error("100 bytes fit into one")
 		}
 		n := 0
 		err := EveryRecord(batch, func(r Record) error {

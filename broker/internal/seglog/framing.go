@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package seglog
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math/bits"
+)
+
+// checkRecords checks that b is exactly n records with offset deltas 0, 1, ...
+func checkRecords(b []byte, n int32) error {
+	rest, first := skipUsual(b, n)
+	return checkRecordsFrom(rest, first, n)
+}
+
+// checkRecordsFrom is checkRecords for the records from an index on.
+func checkRecordsFrom(b []byte, first, n int32) error {
+	for i := first; i < n; i++ {
+		size, w := varint(b)
+		if w <= 0 || size < 0 || size > int64(len(b)-w) {
+			return fmt.Errorf("%w: length of record %d", ErrInvalidRecord, i)
+		}
+		rec := b[w : w+int(size)]
+		b = b[w+int(size):]
+		if len(rec) == 0 {
+			return fmt.Errorf("%w: record %d is empty", ErrInvalidRecord, i)
+		}
+		_, tw := varint(rec[1:])
+		if tw <= 0 {
+			return fmt.Errorf("%w: timestamp of record %d", ErrInvalidRecord, i)
+		}
+		if delta, dw := varint(rec[1+tw:]); dw <= 0 || delta != int64(i) {
+			return fmt.Errorf("%w: offset delta of record %d", ErrInvalidRecord, i)
+		}
+	}
+	if len(b) != 0 {
+		return fmt.Errorf("%w: %d bytes follow the last record", ErrInvalidRecord, len(b))
+	}
+	return nil
+}
+
+// skipUsual passes the first of n records that checkRecords would accept, while length, timestamp delta and offset delta
+// have at most two, five and three bytes. It returns the rest and the index of its first record.
+func skipUsual(b []byte, n int32) (rest []byte, i int32) {
+	const front, more = 16, 0x80 // bytes that are looked at; the bit of a varint that goes on
+	at := 0
+	// delta is the varint of i, the first byte lowest, and mask covers its bytes.
+	for delta, mask := uint64(0), uint64(0xff); i < min(n, 1<<20) && at <= len(b)-front; i++ {
+		head := (*[front]byte)(b[at:])
+		length, w := int(head[0]), 1
+		if length >= more {
+			length, w = length-more+int(head[1])<<7, 2
+		}
+		numbers := binary.LittleEndian.Uint64(head[w+1:]) // behind the attributes
+		timeBits := bits.TrailingZeros64(^numbers&0x8080808080) + 1
+		end := at + w + length>>1
+		holdsNumbers := length&^0x3ffe == 0 && length>>1 > 8 // an odd length is negative
+		if !holdsNumbers || end > len(b) || timeBits > 40 || numbers>>(timeBits&63)&mask != delta {
+			break
+		}
+		at = end
+		if delta += 2; delta&0x7f == 0 { // a carry
+			var next [8]byte
+			mask = 1<<(8*binary.PutVarint(next[:], int64(i)+1)) - 1
+			delta = binary.LittleEndian.Uint64(next[:])
+		}
+	}
+	return b[at:], i
+}
