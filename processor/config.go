@@ -159,7 +159,8 @@ type Config struct {
 	// Client are further options of the franz-go client, which win over those that
 	// follow from this Config. Hooks for records or batches, a rack, and options that only the
 	// client's own producer knows make the engine fetch or send through the client's
-	// records, which costs more. With hooks for reads or writes, each fetch gets new memory.
+	// records, which costs more. With hooks for reads or writes, each fetch gets new memory,
+	// and each batch that is sent is copied.
 	Client []kgo.Opt
 	// Logger gets what an operator of the application should know. slog.Default().
 	Logger *slog.Logger

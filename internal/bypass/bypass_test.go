@@ -20,7 +20,7 @@ func TestAProduceRequestInPiecesIsTheClientsOwnInEveryVersion(t *testing.T) {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, 1234
 	for _, topic := range []string{"orders", "prices"} {
-		part := kmsg.ProduceRequestTopic{Topic: topic}
+		part := kmsg.ProduceRequestTopic{Topic: topic, TopicID: [16]byte{1, topic[0]}}
 		for i, n := range []int{leastApart, 1, leastApart - 1, 1 << 20, leastApart} {
 			part.Partitions = append(part.Partitions, kmsg.ProduceRequestTopicPartition{Partition: int32(i), Records: bytes.Repeat([]byte{byte(i + 1)}, n)})
 		}
@@ -33,6 +33,11 @@ func TestAProduceRequestInPiecesIsTheClientsOwnInEveryVersion(t *testing.T) {
 				t.Errorf("version %d differs", req.Version)
 			}
 		}
+	}
+	with := p.MaxVersion()
+	req.Topics[1].TopicID = [16]byte{}
+	if without := p.MaxVersion(); with != firstIDs || without != firstIDs-1 {
+		t.Errorf("the newest version is %d with all ids, and %d without one", with, without)
 	}
 }
 

@@ -5,6 +5,7 @@ package bypass
 import (
 	"context"
 	"net"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,8 +19,8 @@ const (
 	leastApart = 4 << 10
 )
 
-// Produce sends a request with acknowledgements to a broker, once. Topics go by their names, and no tagged field is
-// sent. After an error the batches may still be read.
+// Produce sends a request with acknowledgements to a broker, once. Topics go by their names unless all have an id,
+// and no tagged field is sent. After an error the batches may still be read.
 func (w *Way) Produce(ctx context.Context, to *kgo.Broker, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
 	p := &produce{req, ticket(w.tickets.Add(1))}
 	resp, err := w.send(ctx, to, p.ticket, p)
@@ -34,7 +35,12 @@ type produce struct {
 	ticket ticket
 }
 
-func (*produce) MaxVersion() int16 { return firstIDs - 1 }
+func (p *produce) MaxVersion() int16 {
+	if slices.ContainsFunc(p.Topics, func(t kmsg.ProduceRequestTopic) bool { return t.TopicID == [16]byte{} }) {
+		return firstIDs - 1
+	}
+	return firstIDs
+}
 
 func (p *produce) AppendTo(dst []byte) []byte { return p.ticket.appendTo(dst) }
 
@@ -48,7 +54,12 @@ func (p *produce) body() (pieces net.Buffers) {
 	}
 	b := count(kbin.AppendInt32(kbin.AppendInt16(text(nil, p.TransactionID), p.Acks), p.TimeoutMillis), len(p.Topics))
 	for _, t := range p.Topics {
-		b = count(text(b, &t.Topic), len(t.Partitions))
+		if p.Version < firstIDs {
+			b = text(b, &t.Topic)
+		} else {
+			b = append(b, t.TopicID[:]...)
+		}
+		b = count(b, len(t.Partitions))
 		for _, part := range t.Partitions {
 			if b = count(kbin.AppendInt32(b, part.Partition), len(part.Records)); len(part.Records) < leastApart {
 				b = append(b, part.Records...)

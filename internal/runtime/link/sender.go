@@ -29,6 +29,7 @@ type wire struct {
 	limit      func(topic string) int32 // of a batch, in bytes
 	timeoutMs  int32                    // how long a broker may wait for its replicas
 	unknown    int                      // retries while the brokers do not know the topic
+	counted    bool                     // a hook counts the bytes of requests
 }
 
 // newWire reads the client's options on sending. needs names what of them only the client's own way of sending follows, "" if
@@ -70,7 +71,7 @@ func newWire(cl *kgo.Client) (w wire, needs string, err error) {
 	if !ok1 || !ok2 || !ok3 || !ok4 || !ok5 {
 		return w, "an option of the client's that is not known here", nil
 	}
-	w = wire{linger: linger, limit: limit, timeoutMs: int32(timeout.Milliseconds()), unknown: int(unknown)}
+	w = wire{linger: linger, limit: limit, timeoutMs: int32(timeout.Milliseconds()), unknown: int(unknown), counted: hooked(cl, countsBytes)}
 	if w.compressor, _ = cl.OptValue(kgo.WithCompressor).(kgo.Compressor); w.compressor == nil {
 		if w.compressor, err = kgo.DefaultCompressor(codecs...); err != nil {
 			return w, "", fmt.Errorf("set compression up: %w", err)
@@ -340,17 +341,25 @@ func (l *batchLane) send(r *outbox.Request, producer batch.Producer) []fate {
 		req.Topics[j].Partitions = append(req.Topics[j].Partitions, rp)
 		fates[i] = fate{end: again, err: errLacking}
 	}
-	kresp, err := client.Broker(int(r.Node)).Request(l.ctx, req)
+	resp, err := l.produce(client.Broker(int(r.Node)), req)
 	if err != nil {
 		for i, b := range r.Batches {
 			fates[i] = l.judge(b, err)
 		}
 	} else {
-		l.answered(r, fates, leaders, kresp.(*kmsg.ProduceResponse))
+		l.answered(r, fates, leaders, resp)
 	}
 	stale := slices.ContainsFunc(fates, func(f fate) bool { return f.end != acked })
 	l.refresh(leaders, stale)
 	return fates
+}
+
+// produce writes the batches from where they lie, unless a hook of the user's counts the client's bytes.
+func (l *batchLane) produce(to *kgo.Broker, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
+	if l.k.wire.counted {
+		return req.RequestWith(l.ctx, to)
+	}
+	return l.k.guard.way.Produce(l.ctx, to, req)
 }
 
 var errLacking = errors.New("the broker's answer lacks it")
