@@ -144,8 +144,11 @@ func (w *worker) appendChanges(d *link.Dest, layer *state.Layer, kept []plan.Hea
 		defer lane.EndBurst()
 	}
 	return layer.Each(func(ch state.Change) error {
+		if left--; left > 0 && d.AppendInBurst(ch.Key, ch.Value, ch.Timestamp) {
+			return nil
+		}
 		var headers []plan.Header
-		if left--; left == 0 && link.RecordBytes(ch.Key, ch.Value, kept) <= w.app.maxRecord(d.Topic) {
+		if left == 0 && link.RecordBytes(ch.Key, ch.Value, kept) <= w.app.maxRecord(d.Topic) {
 			headers = kept
 		}
 		return w.lane.Append(d, ch.Key, ch.Value, ch.Timestamp, headers)

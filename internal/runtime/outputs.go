@@ -54,6 +54,8 @@ func (a *App) output(lane *link.Lane, d *link.Dest) plan.Output {
 			if n := link.RecordBytes(key, value, headers); n > limit {
 				return fmt.Errorf("%w: up to %d bytes, and topic %q takes %d", plan.ErrTooLarge, n, d.Topic, limit)
 			}
+		} else if d.AppendInBurst(key, value, timestamp) {
+			return nil
 		}
 		return (*lane).Append(d, key, value, timestamp, headers)
 	}

@@ -92,7 +92,8 @@ func (l *batchLane) Append(d *Dest, key, value []byte, timestamp int64, headers 
 	if d.lane != l {
 		d.lane, d.leaders, d.queues = l, nil, nil
 	}
-	if l.appendLent(d, size, key, value, timestamp, headers) {
+	if b := d.lent(key, size); b != nil {
+		b.Add(key, value, timestamp, headers)
 		return nil
 	}
 	return l.appendLocked(d, size, key, value, timestamp, headers)

@@ -2,7 +2,7 @@
 
 package link
 
-import "github.com/millrace/millrace/internal/plan"
+import "github.com/millrace/millrace/internal/runtime/link/batch"
 
 // A burst is the state of a [batchLane] between BeginBurst and EndBurst. It belongs to the goroutine that appends.
 // That borrows the batches that it has appended to, and the lane's credit, so that further records need no lock.
@@ -23,27 +23,46 @@ func (l *batchLane) EndBurst() {
 	}
 }
 
-// appendLent appends a record to a borrowed batch. It returns false if that needs the lock.
-func (l *batchLane) appendLent(d *Dest, size int, key, value []byte, timestamp int64, headers []plan.Header) bool {
-	if l.burst.credit < int64(size) {
-		return false
+// AppendInBurst is [Lane.Append] for a record without headers, if a burst of the destination's lane has borrowed its
+// batch. Else it returns false. It is the short way of most records, past the lane's interface.
+func (d *Dest) AppendInBurst(key, value []byte, timestamp int64) bool {
+	b := d.lent(key, RecordBytes(key, value, nil))
+	if b != nil {
+		b.AddPlain(key, value, timestamp)
+	}
+	return b != nil
+}
+
+// lent returns the borrowed batch for a record of at most size bytes, which the caller adds. It returns nil if the
+// record needs the lock.
+func (d *Dest) lent(key []byte, size int) *batch.Builder {
+	l := d.lane
+	if l == nil || l.burst.credit < int64(size) || l.failed.Load() {
+		return nil
 	}
 	i := 0
 	switch {
 	case d.Num != AnyPartition:
 	case d.leaders == nil:
-		return false
+		return nil
 	case key == nil:
 		i = int(d.sticky)
 	default:
 		i = int(d.PartitionOf(key, int32(len(d.leaders.Partitions))))
 	}
-	if i >= len(d.queues) || d.queues[i] == nil || !d.queues[i].AddLent(d, size, key, value, timestamp, headers) {
-		return false
+	if i >= len(d.queues) || d.queues[i] == nil {
+		return nil
+	}
+	b := d.queues[i].Lent(size)
+	if b == nil {
+		return nil
+	}
+	if last, _ := b.Dest().(*Dest); last != d {
+		b.SetDest(d)
 	}
 	l.burst.credit -= int64(size)
 	l.burst.spent += int64(size)
-	return true
+	return b.Builder()
 }
 
 // returnCredit returns the borrowed credit to the lane. l.mu is held.

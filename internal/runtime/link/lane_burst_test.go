@@ -3,8 +3,10 @@
 package link_test
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,6 +38,9 @@ func TestBurstsKeepTheOrderOfEachPartition(t *testing.T) {
 				d, last[num] = fixed[num], int64(len(want[num]))
 			}
 			want[num] = append(want[num], fmt.Sprint(i))
+			if i%2 == 0 && d.AppendInBurst(key, fmt.Append(nil, i), int64(i)) {
+				continue
+			}
 			if err := l.Append(d, key, fmt.Append(nil, i), int64(i), nil); err != nil {
 				t.Fatal(err)
 			}
@@ -73,10 +78,34 @@ func TestALaneThatIsClosedInABurstReturnsItsBudget(t *testing.T) {
 			}
 		}
 		giveUp.Stop()
-		l.Close()
+		if l.Close(); d.AppendInBurst(nil, nil, 1) {
+			t.Fatal("a closed lane has taken a record")
+		}
 		l.(link.BurstLane).EndBurst()
 		if err := barrier(t, l); err == nil {
 			t.Fatal("a closed lane has acknowledged its records")
 		}
+	}
+}
+
+type writtenBytes struct{ atomic.Int64 }
+
+func (n *writtenBytes) OnBrokerWrite(_ kgo.BrokerMetadata, _ int16, bytes int, _, _ time.Duration, _ error) {
+	n.Add(int64(bytes))
+}
+
+func TestAHookOfTheClientIsToldTheBytesOfBatches(t *testing.T) {
+	const size = 100_000
+	var written writtenBytes
+	cfg := bundled(t)
+	cfg.Extra = []kgo.Opt{kgo.WithHooks(&written), kgo.ProducerBatchCompression(kgo.NoCompression())}
+	k := open(t, cfg)
+	create(t, k, "counted", 1, nil)
+	l := k.Lane()
+	if err := errors.Join(l.Append(link.NewDest("counted", 0), nil, make([]byte, size), 1, nil), barrier(t, l)); err != nil {
+		t.Fatal(err)
+	}
+	if n := written.Load(); n < size {
+		t.Errorf("the hook was told of %d bytes", n)
 	}
 }

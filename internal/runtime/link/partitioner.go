@@ -2,12 +2,16 @@
 
 package link
 
-import "github.com/twmb/franz-go/pkg/kgo"
+import (
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
 
 // PartitionFor is the partition, of n, that the Java client's default partitioner
 // gives a key: the positive part of its murmur2 hash, modulo n.
 func PartitionFor(key []byte, n int32) int32 {
-	return int32(murmur2(key)&0x7fffffff) % n
+	return int32((murmur2(key) & 0x7fffffff) % uint32(n))
 }
 
 // murmur2 is Austin Appleby's 32-bit hash with the seed of Kafka's Utils.java.
@@ -18,24 +22,24 @@ func murmur2(data []byte) uint32 {
 		r    = 24
 	)
 	h := seed ^ uint32(len(data))
-	for len(data) >= 4 {
-		k := uint32(data[0]) | uint32(data[1])<<8 | uint32(data[2])<<16 | uint32(data[3])<<24
+	whole := len(data) &^ 3
+	for at := 0; at < whole; at += 4 {
+		k := binary.LittleEndian.Uint32(data[at : at+4 : at+4])
 		k *= m
 		k ^= k >> r
 		k *= m
 		h *= m
 		h ^= k
-		data = data[4:]
 	}
-	switch len(data) {
+	switch len(data) - whole {
 	case 3:
-		h ^= uint32(data[2]) << 16
+		h ^= uint32(data[whole+2]) << 16
 		fallthrough
 	case 2:
-		h ^= uint32(data[1]) << 8
+		h ^= uint32(data[whole+1]) << 8
 		fallthrough
 	case 1:
-		h ^= uint32(data[0])
+		h ^= uint32(data[whole])
 		h *= m
 	}
 	h ^= h >> 13

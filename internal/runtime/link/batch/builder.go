@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math/bits"
+	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -15,10 +16,11 @@ import (
 
 // A Builder makes one batch after another, in the same memory. The zero value is ready.
 type Builder struct {
-	buf     []byte // the head, to be filled in, and records
-	headers []byte // of the last record that had some
-	first   int64  // timestamp
-	latest  int64  // timestamp
+	buf     []byte  // the head, to be filled in, and records
+	memory  *[]byte // of buf, empty
+	headers []byte  // of the last record that had some
+	first   int64   // timestamp
+	latest  int64   // timestamp
 	records int32
 }
 
@@ -37,14 +39,15 @@ func (b *Builder) Reset() { b.buf, b.records = b.buf[:0], 0 }
 // Add encodes a record. Nil is a null. Nothing of what is given is kept.
 func (b *Builder) Add(key, value []byte, timestamp int64, headers []plan.Header) {
 	if len(headers) == 0 {
-		b.AddEncoded(key, value, timestamp, noHeaders)
+		b.AddPlain(key, value, timestamp)
 		return
 	}
 	b.headers = AppendHeaders(b.headers[:0], headers...)
 	b.AddEncoded(key, value, timestamp, b.headers)
 }
 
-var noHeaders = AppendHeaders(nil)
+// AddPlain is Add without headers.
+func (b *Builder) AddPlain(key, value []byte, timestamp int64) { b.add(key, value, timestamp, 1) }
 
 // AppendHeaders appends the headers of a record as they stand in a batch.
 func AppendHeaders(dst []byte, headers ...plan.Header) []byte {
@@ -58,47 +61,70 @@ func AppendHeaders(dst []byte, headers ...plan.Header) []byte {
 
 // AddEncoded is Add with headers from [AppendHeaders].
 func (b *Builder) AddEncoded(key, value []byte, timestamp int64, headers []byte) {
-	// In the usual record no number has more than four bytes. Each is written as four, and the rest is overwritten.
+	b.add(key, value, timestamp, len(headers))
+	copy(b.buf[len(b.buf)-len(headers):], headers)
+}
+
+// add encodes a record whose headers take tail bytes. It writes only the first of them, a zero, which means none.
+//
+// In the usual record no number has more than four bytes. Each is written as four, and the rest is overwritten. The
+// room for the whole record is checked once, so its parts are written without checks of bounds.
+func (b *Builder) add(key, value []byte, timestamp int64, tail int) {
 	const most = 1 << 26
-	at, size, delta := len(b.buf), len(key)+len(value)+len(headers), zigzag(timestamp-b.first)
-	if b.records == 0 || uint64(size)|delta|uint64(b.records) >= most || size+framing > cap(b.buf)-at {
-		b.addAny(key, value, timestamp, headers)
+	size, delta := len(key)+len(value)+tail, zigzag(timestamp-b.first)
+	if b.records == 0 || uint64(size)|delta|uint64(b.records) >= most || size+framing > cap(b.buf)-len(b.buf) {
+		b.addAny(key, value, timestamp, tail)
 		return
 	}
+	b.latest = max(b.latest, timestamp)
 	time, n1 := spread(uint32(delta))
 	offset, n2 := spread(uint32(b.records) << 1)
+	b.records++
 	keySize, n3 := spread(sizeOf(key))
 	valueSize, n4 := spread(sizeOf(value))
-	length, n := spread(uint32(1+n1+n2+n3+n4+size) << 1)
-	buf, le := b.buf[at:at+size+framing], binary.LittleEndian
-	le.PutUint64(buf, uint64(length)) // and the attributes
-	n++
-	le.PutUint32(buf[n:], time)
-	le.PutUint32(buf[n+n1:], offset)
-	le.PutUint32(buf[n+n1+n2:], keySize)
-	n += n1 + n2 + n3
-	n += copy(buf[n:], key)
-	le.PutUint32(buf[n:], valueSize)
-	n += n4 + copy(buf[n+n4:], value)
-	if buf[n] = headers[0]; len(headers) > 1 {
-		copy(buf[n:], headers)
+	size += 1 + n1 + n2 + n3 + n4
+	length, n := spread(uint32(size) << 1)
+	at := unsafe.Add(unsafe.Pointer(unsafe.SliceData(b.buf)), len(b.buf))
+	b.buf = b.buf[:len(b.buf)+n+size]
+	at = put(put(at, length, n), 0, 1) // and the attributes
+	at = put(put(put(at, time, n1), offset, n2), keySize, n3)
+	afterKey := put(unsafe.Add(at, len(key)), valueSize, n4)
+	*(*byte)(unsafe.Add(afterKey, len(value))) = 0
+	if !copyShort(at, key) {
+		copy(unsafe.Slice((*byte)(at), len(key)), key)
 	}
-	b.buf, b.latest = b.buf[:at+n+len(headers)], max(b.latest, timestamp)
-	b.records++
+	if !copyShort(afterKey, value) {
+		copy(unsafe.Slice((*byte)(afterKey), len(value)), value)
+	}
+}
+
+// put writes four bytes of a varint that has n, and returns the place behind it.
+func put(at unsafe.Pointer, varint uint32, n int) unsafe.Pointer {
+	binary.LittleEndian.PutUint32((*[4]byte)(at)[:], varint)
+	return unsafe.Add(at, n)
+}
+
+// copyShort copies src if it has 8 to 16 bytes, as most keys and numbers do. That needs no call.
+func copyShort(to unsafe.Pointer, src []byte) bool {
+	last := len(src) - 8
+	if uint(last) > 8 {
+		return false
+	}
+	from := unsafe.Pointer(unsafe.SliceData(src))
+	*(*[8]byte)(to) = *(*[8]byte)(from)
+	*(*[8]byte)(unsafe.Add(to, last)) = *(*[8]byte)(unsafe.Add(from, last))
+	return true
 }
 
 // framing is the most bytes of a record's lengths, attributes and deltas.
 const framing = 4*binary.MaxVarintLen32 + 1 + binary.MaxVarintLen64
 
-// addAny is AddEncoded for any record.
-func (b *Builder) addAny(key, value []byte, timestamp int64, headers []byte) {
+// addAny is add for any record.
+func (b *Builder) addAny(key, value []byte, timestamp int64, tail int) {
+	size := len(key) + len(value) + tail
+	b.Reserve(max(len(b.buf), headBytes) + size + framing)
 	if b.records == 0 {
-		b.first, b.latest = timestamp, timestamp
-		b.buf = append(b.buf[:0], make([]byte, headBytes)...)
-	}
-	size := len(key) + len(value) + len(headers)
-	if end := len(b.buf) + size + framing; end > cap(b.buf) { // append would grow a large batch by a quarter, and copy it five times over
-		b.buf = append(make([]byte, 0, max(end, min(2*cap(b.buf), end+mostGrowth))), b.buf...)
+		b.first, b.latest, b.buf = timestamp, timestamp, b.buf[:headBytes]
 	}
 	delta, offset := zigzag(timestamp-b.first), uint64(b.records)<<1
 	keySize, valueSize := uint64(sizeOf(key)), uint64(sizeOf(value))
@@ -106,12 +132,9 @@ func (b *Builder) addAny(key, value []byte, timestamp int64, headers []byte) {
 	buf = binary.AppendUvarint(binary.AppendUvarint(append(buf, 0), delta), offset) // 0: the attributes
 	buf = append(binary.AppendUvarint(buf, keySize), key...)
 	buf = append(binary.AppendUvarint(buf, valueSize), value...)
-	b.buf, b.latest = append(buf, headers...), max(b.latest, timestamp)
+	b.buf, b.latest = append(buf, 0)[:len(buf)+tail], max(b.latest, timestamp)
 	b.records++
 }
-
-// mostGrowth is the most room, in bytes, that a batch gets beyond its records.
-const mostGrowth = 512 << 10
 
 // A Producer is who a batch is from, for the broker to know it again (KIP-98).
 type Producer struct {
@@ -125,6 +148,9 @@ type Scratch struct {
 	packed bytes.Buffer
 	out    []byte
 }
+
+// Cap is the memory that it holds, in bytes.
+func (s *Scratch) Cap() int { return s.packed.Cap() + cap(s.out) }
 
 // Finish gives the batch that has been added, compressed if that makes it smaller. Its bytes
 // are the builder's until Reset, or the scratch's until its next use. Without a compressor, nil,

@@ -3,6 +3,8 @@
 package batch
 
 import (
+	"unsafe"
+
 	"github.com/millrace/millrace/internal/plan"
 )
 
@@ -12,56 +14,61 @@ func (r *run) readPlain(dst []plan.Raw, limit int) []plan.Raw {
 	if r.head.attributes()&attrLogTime != 0 {
 		return dst
 	}
-	const front = 32 // bytes that are looked at before a key
+	const front = 16 // bytes that may be read from the beginning of a record, or from the end of its key
 	base, epoch, first := r.head.base(), r.head.epoch(), r.head.firstTime()
 	room := dst[len(dst):min(cap(dst), limit)]
 	room = room[:min(int64(len(room)), int64(r.left))]
-	src, n := r.body, 0
-	for ; n < len(room) && len(src) >= front; n++ {
-		start := (*[front]byte)(src)
-		length, at := short(start, 0)
-		end := at + length
-		time, at := short(start, at+1)
-		offset, at := short(start, at)
-		size, at := short(start, at)
-		keyEnd := at + max(size, 0)
-		if at >= tooLong || keyEnd >= end || end > len(src)-front || base+int64(offset) < r.from {
+	src, last := unsafe.Pointer(unsafe.SliceData(r.body)), len(r.body)-front
+	n, begin := 0, 0
+	for ; n < len(room) && begin <= last; n++ {
+		length, at := short(src, begin)
+		end := at + length>>1
+		time, at := short(src, at+1)
+		offset, at := short(src, at)
+		keySize, key := short(src, at)
+		keyEnd := key + keySize>>1
+		if (length|offset)&1 != 0 || length|time|offset|keySize >= tooLong || keyEnd >= end || end > last || base+int64(offset>>1) < r.from {
 			break
 		}
-		valueSize, width := short((*[front]byte)(src[keyEnd:]), 0)
-		if width >= tooLong || keyEnd+width+max(valueSize, 0) != end-1 || src[end-1] != 0 {
+		valueSize, value := short(src, keyEnd)
+		if valueSize >= tooLong || value+valueSize>>1 != end-1 || *(*byte)(unsafe.Add(src, end-1)) != 0 {
 			break
 		}
 		raw := &room[n]
-		raw.Key, raw.Value = nullable(src, at, size), nullable(src, keyEnd+width, valueSize)
-		raw.Timestamp, raw.Offset, raw.Epoch = first+int64(time), base+int64(offset), epoch
-		src = src[end:]
+		raw.Key = unsafe.Slice((*byte)(unsafe.Add(src, key)), keySize>>1)
+		raw.Value = unsafe.Slice((*byte)(unsafe.Add(src, value)), valueSize>>1)
+		if (keySize|valueSize)&1 != 0 && !setNulls(raw, keySize, valueSize) {
+			break
+		}
+		raw.Timestamp, raw.Offset, raw.Epoch = first+int64(time>>1^-(time&1)), base+int64(offset>>1), epoch
+		begin = end
 	}
-	r.body, r.left = src, r.left-uint32(n)
+	r.body, r.left = r.body[begin:], r.left-uint32(n)
 	return dst[:len(dst)+n]
 }
 
-// nullable returns size bytes from b[at] on, nil if size is negative.
-func nullable(b []byte, at, size int) []byte {
-	if size < 0 {
-		return nil
+// setNulls sets what has the size -1 to nil. It returns false for any other negative size. Sizes are in zigzag form.
+func setNulls(raw *plan.Raw, keySize, valueSize int) bool {
+	if keySize == 1 {
+		raw.Key, keySize = nil, 0
 	}
-	return b[at : at+size : at+size]
+	if valueSize == 1 {
+		raw.Value, valueSize = nil, 0
+	}
+	return (keySize|valueSize)&1 == 0
 }
 
-// tooLong is added to a position behind a varint that short cannot read.
-const tooLong = 64
+// tooLong is the least that short returns for a varint of more than three bytes.
+const tooLong = 1 << 21
 
-// short reads a varint of up to three bytes at b[at], where at is below 16 or has tooLong added. It returns the position
-// behind it.
-func short(b *[32]byte, at int) (v, next int) {
-	v, next = int(b[at&15]), at+1
-	if v >= 0x80 {
-		if v, next = v-0x80+int(b[at&15+1])<<7, at+2; v >= 1<<14 {
-			if v, next = v-1<<14+int(b[at&15+2])<<14, at+3; v >= 1<<21 {
-				next += tooLong
-			}
-		}
+// short reads a varint of up to three bytes at src[at], and leaves it in zigzag form. It returns the position behind it.
+func short(src unsafe.Pointer, at int) (v, next int) {
+	b := (*[3]byte)(unsafe.Add(src, at))
+	if v = int(b[0]); v < 0x80 {
+		return v, at + 1
 	}
-	return v>>1 ^ -(v & 1), next
+	if v += int(b[1])<<7 - 0x80; v < 1<<14 {
+		return v, at + 2
+	}
+	return v + int(b[2])<<14 - 1<<14, at + 3
 }

@@ -30,6 +30,15 @@ func TestRecordsOfAllSizesAreReadAsTheyWereWritten(t *testing.T) {
 	}
 }
 
+func TestANegativeSizeIsANullWithoutBytes(t *testing.T) {
+	// The key has the size -2, and the value is one byte. If the key had a byte, the value would be five, and fill the record.
+	record := []byte{2 * 12, 0, 0, 0, 3, 2, 2 * 5, 0, 0, 0, 0, 0, 0}
+	r := run{head: headOf(1), body: append(record, make([]byte, 32)...), left: 1}
+	if got, err := r.read(make([]plan.Raw, 0, 1), 1); err != nil || got[0].Key != nil || len(got[0].Value) != 1 {
+		t.Errorf("the record is read as %+v: %v", got, err)
+	}
+}
+
 func TestShortVarintsAreWrittenAsByTheStandardLibrary(t *testing.T) {
 	for edge := uint32(1); edge < 1<<28; edge <<= 1 {
 		for _, u := range []uint32{edge - 1, edge, edge | edge>>1 | 0x55, 2*edge - 1} {

@@ -3,7 +3,9 @@
 package outbox
 
 import (
+	"slices"
 	"time"
+	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -31,17 +33,18 @@ type Batch struct {
 	bytes    []byte // as it is sent; nil before the first time
 	sequence int32  // of its first record, once numbered
 	numbered bool
-	due      time.Time // it is sent then, even if it is not full
-	retryAt  time.Time // it is not sent before
-	targets  []ackTarget
+	due      time.Time   // it is sent then, even if it is not full
+	retryAt  time.Time   // it is not sent before
+	dest     Destination // of the last records
+	targets  []ackTarget // of those before them
 
 	transaction int // how many were cut before the one that it belongs to
 }
 
-// An ackTarget is the destination of some records in a row, of which last is the index of the last one.
+// An ackTarget is the destination of some records in a row, which end before the index end.
 type ackTarget struct {
 	dest Destination
-	last int32
+	end  int32
 }
 
 // A Record is one of a batch that was refused.
@@ -53,14 +56,25 @@ type Record struct {
 // Partition returns the partition that the batch is for.
 func (b *Batch) Partition() assign.Partition { return b.queue.partition }
 
-func (b *Batch) add(d Destination, key, value []byte, timestamp int64, headers []plan.Header) {
-	b.builder.Add(key, value, timestamp, headers)
-	last := b.builder.Records() - 1
-	if n := len(b.targets); n > 0 && b.targets[n-1].dest == d {
-		b.targets[n-1].last = last
-	} else {
-		b.targets = append(b.targets, ackTarget{d, last})
+// Dest returns the destination of the records that are added now.
+func (b *Batch) Dest() Destination { return b.dest }
+
+// SetDest sets the destination of the records that are added from now on. At least one follows.
+func (b *Batch) SetDest(d Destination) {
+	if b.dest != nil {
+		b.targets = append(b.targets, ackTarget{b.dest, b.builder.Records()})
 	}
+	b.dest = d
+}
+
+// Builder returns what takes the records of a batch that is lent.
+func (b *Batch) Builder() *batch.Builder { return &b.builder }
+
+func (b *Batch) add(d Destination, key, value []byte, timestamp int64, headers []plan.Header) {
+	if b.dest != d {
+		b.SetDest(d)
+	}
+	b.builder.Add(key, value, timestamp, headers)
 }
 
 // Encode returns the batch as it is sent, which is the same each time. A nil compressor leaves it as it is.
@@ -74,8 +88,9 @@ func (b *Batch) Encode(producer batch.Producer, compressor kgo.Compressor) []byt
 // Acked tells the destinations of the records, of which the first has the given offset.
 func (b *Batch) Acked(first int64) {
 	for _, t := range b.targets {
-		t.dest.Acked(first + int64(t.last))
+		t.dest.Acked(first + int64(t.end) - 1)
 	}
+	b.dest.Acked(first + int64(b.builder.Records()) - 1)
 }
 
 // Records decodes the records. The batch cannot be sent afterwards.
@@ -85,19 +100,22 @@ func (b *Batch) Records() ([]Record, error) {
 		return nil, err
 	}
 	records := make([]Record, len(f.Records))
-	at := 0
+	targets := append(slices.Clip(b.targets), ackTarget{b.dest, b.builder.Records()})
 	for i, r := range f.Records {
-		for b.targets[at].last < int32(i) {
-			at++
+		for targets[0].end <= int32(i) {
+			targets = targets[1:]
 		}
-		records[i] = Record{b.targets[at].dest, r}
+		records[i] = Record{targets[0].dest, r}
 	}
 	return records, nil
 }
 
 // reset empties the batch, to be filled again.
 func (b *Batch) reset() {
-	b.builder.Reset()
+	b.builder.Release()
 	clear(b.targets)
-	*b = Batch{builder: b.builder, scratch: b.scratch, targets: b.targets[:0]}
+	*b = Batch{scratch: b.scratch, targets: b.targets[:0]}
 }
+
+// keptBytes returns the memory of an empty batch.
+func (b *Batch) keptBytes() int { return int(unsafe.Sizeof(*b)) + b.scratch.Cap() }

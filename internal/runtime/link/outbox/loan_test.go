@@ -13,7 +13,13 @@ func TestALentBatchIsSentOnceItIsReclaimed(t *testing.T) {
 	l := newLane(0)
 	l.append(0, "a", 1000)
 	q := l.Queue(assign.Partition{Topic: "t"}, 1000)
-	add := func(value string) bool { return q.AddLent(l.dest, sizeOf(value), nil, []byte(value), 1, nil) }
+	add := func(value string) bool {
+		b := q.Lent(sizeOf(value))
+		if b != nil {
+			b.Builder().AddPlain(nil, []byte(value), 1)
+		}
+		return b != nil
+	}
 	l.Lend(q)
 	if out, _ := l.take(); len(out) > 0 {
 		t.Fatalf("%v is sent while it is lent", contents(t, out[0]))

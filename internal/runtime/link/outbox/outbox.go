@@ -26,7 +26,7 @@ const (
 	requestBytes = 8 << 20
 	// maxRequests is how many requests may be under way to a broker.
 	maxRequests = 5
-	// freeBytes bounds the memory of acknowledged batches that is kept for new ones.
+	// freeBytes bounds the memory of acknowledged batches that is kept to compress new ones in.
 	freeBytes = 8 << 20
 
 	// MinBatchBytes is the least limit of a batch.
@@ -98,8 +98,11 @@ func (q *PartitionQueue) HasRoom(size int) bool {
 // Begin begins a batch, which is sent at due if it is not full before. full reports whether there are batches
 // before it.
 func (o *Outbox) Begin(q *PartitionQueue, f *Flight, now time.Time) (due time.Time, full bool) {
+	before := q.open
 	q.seal()
-	q.open = o.batch(q, f)
+	if q.open = o.batch(q, f); before != nil { // it is full, and this one is likely to be
+		q.open.builder.Reserve(before.builder.Len())
+	}
 	q.open.due = now.Add(o.linger)
 	o.activate(q)
 	return q.open.due, len(q.sealed) > 0
@@ -116,7 +119,7 @@ func (o *Outbox) batch(q *PartitionQueue, f *Flight) *Batch {
 	var b *Batch
 	if n := len(o.free); n > 0 {
 		b, o.free = o.free[n-1], o.free[:n-1]
-		o.freeSize -= b.builder.Cap()
+		o.freeSize -= b.keptBytes()
 	} else {
 		b = &Batch{}
 	}
@@ -298,10 +301,10 @@ func (o *Outbox) Drop() []*Batch {
 // request has returned.
 func (o *Outbox) Recycle(b *Batch) {
 	b.reset()
-	if o.freeSize+b.builder.Cap() > freeBytes {
+	if o.freeSize+b.keptBytes() > freeBytes {
 		return
 	}
-	o.freeSize += b.builder.Cap()
+	o.freeSize += b.keptBytes()
 	o.free = append(o.free, b)
 }
 
