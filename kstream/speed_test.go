@@ -182,6 +182,15 @@ func TestTextThatIsOnlyCountedIsNotCopied(t *testing.T) {
 	}
 }
 
+func TestShortKeysShareTheirAllocations(t *testing.T) {
+	top := processor.NewTopology("speed")
+	kstream.From(top, topic.Of[string, int64]("in")).To(topic.Of[string, int64]("out"))
+	s := speedTaskOf(t, top)
+	if got := testing.AllocsPerRun(5, func() { s.run(t, false) }); got > 500 {
+		t.Errorf("%v allocations for 5000 records with keys of 8 bytes", got)
+	}
+}
+
 // A value that points into a fetch would keep all of that in memory.
 func TestValuesThatAProgramSeesAreCopiesAlsoBesideACount(t *testing.T) {
 	type stream = *kstream.KStream[int64, []byte]

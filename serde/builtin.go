@@ -82,7 +82,9 @@ func decodeBytes(src []byte) ([]byte, error) {
 	if src == nil {
 		return nil, fmt.Errorf("bytes: %w", ErrNull)
 	}
-	return append(make([]byte, 0, len(src)), src...), nil
+	b := make([]byte, len(src)) // with the copy behind it, the compiler leaves out the zeroing
+	copy(b, src)
+	return b, nil
 }
 
 func appendBool(dst []byte, v bool) ([]byte, error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/remote"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/topic"
@@ -120,6 +121,7 @@ func DynamicSink[K, V any](s Stream[K, V], keys serde.Serde[K], values serde.Ser
 // output encodes records and sends them to out, or where to says.
 func output[K, V, W any](env plan.Env, n *plan.Node, keys serde.Serde[K], values serde.Serde[W], value func(V) (W, bool), out plan.Output, to func(processor.Record[K, V]) (plan.Output, error)) Next[K, V] {
 	kenc, venc := &encoder[K]{serde: keys, what: "key"}, &encoder[W]{serde: values, what: "value"}
+	plainKeys, plainValues := verbatim.Encodes(keys), verbatim.Encodes(values)
 	here := PlaceOf(env, n)
 	failed := func(err error) error {
 		_, err = env.Failed(n, plan.Producing, 0, err)
@@ -127,12 +129,18 @@ func output[K, V, W any](env plan.Env, n *plan.Node, keys serde.Serde[K], values
 	}
 	return withoutSchemaHeaders(n, func(r processor.Record[K, V]) error {
 		here.Enter()
-		key, err := kenc.encode(r.Key)
-		if err != nil {
+		var key, val []byte
+		var err error
+		if plainKeys {
+			key = verbatim.Bytes(&r.Key)
+		} else if key, err = kenc.encode(r.Key); err != nil {
 			return failed(err)
 		}
-		var val []byte
-		if w, ok := value(r.Value); ok {
+		switch w, ok := value(r.Value); {
+		case !ok:
+		case plainValues:
+			val = verbatim.Bytes(&w)
+		default:
 			if val, err = venc.encode(w); err != nil {
 				return failed(err)
 			}

@@ -4,13 +4,13 @@ package flow
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 	"sync/atomic"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/pointers"
+	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 )
@@ -40,12 +40,9 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 	keeps.Store(!keysOK || !valuesOK)
 	n.Input = func(env plan.Env, outs []any) (plan.Input, error) {
 		s := source[K, V]{env: env, node: n, keys: keys, values: values, time: time, wanted: wanted, next: withoutSchemaHeaders(n, Fan[K, V](env, n, outs))}
-		s.keeps, s.keyPointers = keeps, keyPointers
-		if time == nil && !slices.ContainsFunc(n.Children, func(c *plan.Node) bool { return !c.IgnoresValues }) {
-			s.values.Decode = inPlace(values.Decode)
-		} else {
-			s.valuePointers = valuePointers
-		}
+		s.keeps, s.keyPointers, s.valuePointers = keeps, keyPointers, valuePointers
+		s.plainKeys = verbatim.Decodes(keys)
+		s.viewsValues = verbatim.Decodes(values) && time == nil && !slices.ContainsFunc(n.Children, func(c *plan.Node) bool { return !c.IgnoresValues })
 		in := plan.Input{Decode: s.decode, Run: s.run, Keeps: keeps.Load}
 		if time == nil {
 			in.Take = s.take
@@ -53,22 +50,6 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 		return in, nil
 	}
 	return readsSchemas(Stream[K, V]{T: t, Node: t.Graph().Add(n), Keys: keys, Values: values})
-}
-
-// inPlace returns decode without its copy if it is that of [serde.Bytes] or [serde.String], and else decode. A value
-// that is kept would keep the whole fetch in memory.
-func inPlace[V any](decode func([]byte) (V, error)) func([]byte) (V, error) {
-	var view any
-	switch reflect.ValueOf(decode).Pointer() {
-	case reflect.ValueOf(serde.Bytes.Decode).Pointer():
-		view = func(src []byte) ([]byte, error) { return src, nil }
-	case reflect.ValueOf(serde.String.Decode).Pointer():
-		view = func(src []byte) (string, error) { return unsafe.String(unsafe.SliceData(src), len(src)), nil }
-	}
-	if view, ok := view.(func([]byte) (V, error)); ok {
-		return view
-	}
-	return decode
 }
 
 // A source is the source of a task, with the record that was decoded last.
@@ -80,6 +61,10 @@ type source[K, V any] struct {
 	time   TimeOf[K, V]
 	wanted Wanted[K]
 	next   Next[K, V]
+
+	plainKeys   bool // keys are their bytes, and short ones are copied into shortKeys
+	shortKeys   verbatim.Block
+	viewsValues bool // values are their bytes and nobody looks at them, so they stay in the fetch
 
 	// The memory of a fetch is used again when its records are processed. A serde must not keep the bytes that it
 	// decodes, but one that does would then corrupt data silently. So each key and value is checked, and the memory
@@ -105,11 +90,10 @@ func (s *source[K, V]) decode(r *plan.Raw, partitionTime int64) (int64, error) {
 	}
 	var err error
 	s.record.Timestamp, s.record.Headers = r.Timestamp, r.Headers
-	if s.record.Key, err = s.keys.Decode(r.Key); err != nil {
-		return 0, s.undecodable("key", err)
-	}
-	if s.keyPointers.Into(unsafe.Pointer(&s.record.Key), r.Key) {
-		s.keep()
+	if short := s.shortKey(r.Key); short != nil {
+		s.record.Key = verbatim.View[K](short)
+	} else if s.record.Key, err = s.key(r.Key); err != nil {
+		return 0, err
 	}
 	s.unwanted = s.wanted != nil && !s.wanted(s.record.Key, r.Headers)
 	switch {
@@ -121,11 +105,10 @@ func (s *source[K, V]) decode(r *plan.Raw, partitionTime int64) (int64, error) {
 		s.null = "null value"
 		return r.Timestamp, nil
 	}
-	if s.record.Value, err = s.values.Decode(r.Value); err != nil {
-		return 0, s.undecodable("value", err)
-	}
-	if s.valuePointers.Into(unsafe.Pointer(&s.record.Value), r.Value) {
-		s.keep()
+	if s.viewsValues {
+		s.record.Value = verbatim.View[V](r.Value)
+	} else if s.record.Value, err = s.value(r.Value); err != nil {
+		return 0, err
 	}
 	if s.time != nil {
 		s.record.Timestamp = max(s.time(s.record, partitionTime), -1)
@@ -150,26 +133,55 @@ func (s *source[K, V]) take(r *plan.Raw, partitionTime, streamTime *int64) (bool
 	if r.Key == nil && s.keys.IsNull == nil || r.Value == nil && s.values.IsNull == nil {
 		return false, nil
 	}
-	record := processor.Record[K, V]{Timestamp: r.Timestamp, Headers: r.Headers}
+	var key K
 	var err error
-	if record.Key, err = s.keys.Decode(r.Key); err != nil {
-		return true, &plan.DecodeError{Err: s.undecodable("key", err)}
+	if short := s.shortKey(r.Key); short != nil {
+		key = verbatim.View[K](short)
+	} else if key, err = s.key(r.Key); err != nil {
+		return true, &plan.DecodeError{Err: err}
 	}
-	if s.keyPointers.Into(unsafe.Pointer(&record.Key), r.Key) {
-		s.keep()
-	}
-	if s.wanted != nil && !s.wanted(record.Key, r.Headers) {
+	if s.wanted != nil && !s.wanted(key, r.Headers) {
 		*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
 		return true, nil
 	}
-	if record.Value, err = s.values.Decode(r.Value); err != nil {
-		return true, &plan.DecodeError{Err: s.undecodable("value", err)}
-	}
-	if s.valuePointers.Into(unsafe.Pointer(&record.Value), r.Value) {
-		s.keep()
+	var value V
+	if s.viewsValues {
+		value = verbatim.View[V](r.Value)
+	} else if value, err = s.value(r.Value); err != nil {
+		return true, &plan.DecodeError{Err: err}
 	}
 	*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
-	return true, s.next(record)
+	return true, s.next(processor.Record[K, V]{Key: key, Value: value, Timestamp: r.Timestamp, Headers: r.Headers})
+}
+
+// shortKey returns a copy of a key that is its bytes and is short, and nil for any other.
+func (s *source[K, V]) shortKey(src []byte) []byte {
+	if !s.plainKeys {
+		return nil
+	}
+	return s.shortKeys.Copy(src)
+}
+
+func (s *source[K, V]) key(src []byte) (K, error) {
+	key, err := s.keys.Decode(src)
+	if err != nil {
+		return key, s.undecodable("key", err)
+	}
+	if s.keyPointers.Into(unsafe.Pointer(&key), src) {
+		s.keep()
+	}
+	return key, nil
+}
+
+func (s *source[K, V]) value(src []byte) (V, error) {
+	value, err := s.values.Decode(src)
+	if err != nil {
+		return value, s.undecodable("value", err)
+	}
+	if s.valuePointers.Into(unsafe.Pointer(&value), src) {
+		s.keep()
+	}
+	return value, nil
 }
 
 // undecodable names the part of a record in a serde's error, which may point into it.

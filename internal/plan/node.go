@@ -181,5 +181,5 @@ func (e *DecodeError) Error() string { return e.Err.Error() }
 func (e *DecodeError) Unwrap() error { return e.Err }
 
 // Output appends one record to a sink's topic. Nil key or value is a null. It
-// copies key and value before it returns; headers must not change afterwards.
+// copies key and value before it returns, and does not change them; headers must not change afterwards.
 type Output func(key, value []byte, timestamp int64, headers []Header) error

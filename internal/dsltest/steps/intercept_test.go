@@ -53,6 +53,29 @@ func TestInterceptorsSeeEachRecordOnceAndNest(t *testing.T) {
 	})
 }
 
+func TestAnInterceptorThatWritesInPlaceLeavesTheProgramsValuesAlone(t *testing.T) {
+	top := processor.NewTopology("app")
+	s := kstream.From(top, in).MapValues(func(v string) string { return map[string]string{"a": "constant"}[v] })
+	s.To(out)
+	s.To(out)
+	next := func(r *processor.Intercepted) error {
+		for _, b := range [][]byte{r.Key, r.Value} {
+			if b == nil {
+				return errDown
+			}
+			for i := range b {
+				b[i]++
+			}
+		}
+		return nil
+	}
+	d := testdriver.New(t, top, processor.Config{Interceptors: []processor.Interceptor{{Write: next}}})
+	d.Pipe(in, record{})
+	d.Pipe(in, record{Key: "k", Value: "a"})
+	changed := record{Key: "l", Value: "dpotubou"}
+	equal(t, "results", d.ReadAll(out), []record{{}, {}, changed, changed})
+}
+
 func TestFailuresOfInterceptorsMeetThePolicies(t *testing.T) {
 	for want, f := range map[string]func(*processor.Intercepted) error{
 		"interceptor: down": func(*processor.Intercepted) error { return errDown },

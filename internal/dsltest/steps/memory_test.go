@@ -68,6 +68,9 @@ func TestWhatAProgramKeepsOfARecordOutlivesItsFetch(t *testing.T) {
 		"a header": func(top *processor.Topology, _ *processor.Config, keep func([]byte)) {
 			kstream.From(top, in).Foreach(func(r record) { keep(r.Headers[0].Value) })
 		},
+		"a short key": func(top *processor.Topology, _ *processor.Config, keep func([]byte)) {
+			kstream.From(top, in).Foreach(func(r record) { keep(r.Key); _ = append(r.Key, "more"...) })
+		},
 		"a key that its serde has not copied": func(top *processor.Topology, _ *processor.Config, keep func([]byte)) {
 			kstream.From(top, in.Keys(uncopied)).Foreach(func(r record) { keep(r.Key) })
 		},

@@ -88,13 +88,22 @@ func (t *Task) interceptedWay(sink *plan.Node, topic string, partition int32) pl
 	if c.calls == nil {
 		return out
 	}
+	var room []byte
 	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
+		// Interceptors may change key and value in place, and the sink's may be the memory of the program's values.
+		room = append(append(slices.Grow(room[:0], 1), key...), value...)
+		if key != nil {
+			key = room[:len(key)]
+		}
+		if value != nil {
+			value = room[len(key):]
+		}
 		r := plan.Raw{Key: key, Value: value, Timestamp: timestamp, Headers: headers, Offset: -1}
 		if err := c.run(&r); err != nil {
 			_, err = t.failed(sink, plan.Producing, 0, err)
 			return err
 		}
-		// The sink reuses its buffers, and a header may be a part of the key or the value.
+		// The room is used again, and a header may be a part of the key or the value.
 		return out(r.Key, r.Value, r.Timestamp, detached(r.Headers, key, value))
 	}
 }

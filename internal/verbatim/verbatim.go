@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package verbatim is for the serdes whose encoding is a value's own bytes: [serde.String] and [serde.Bytes], also for
+// named types. Such a value is written from where it lies, without a call of the serde.
+//
+// A program may copy a serde and replace one of its functions, so they are told by their code and not by a name.
+package verbatim
+
+import (
+	"reflect"
+	"unsafe"
+
+	"github.com/millrace/millrace/serde"
+)
+
+// Encodes reports whether [Bytes] returns what s appends, for each value.
+func Encodes[T any](s serde.Serde[T]) bool {
+	return s.IsNull == nil && (same(s.Append, serde.String.Append) || same(s.Append, serde.Bytes.Append))
+}
+
+// Decodes reports whether s decodes bytes that are not nil into a copy of what [View] returns.
+func Decodes[T any](s serde.Serde[T]) bool {
+	return s.IsNull == nil && (same(s.Decode, serde.String.Decode) || same(s.Decode, serde.Bytes.Decode))
+}
+
+func same(f, g any) bool { return reflect.ValueOf(f).Pointer() == reflect.ValueOf(g).Pointer() }
+
+// Bytes returns the memory of a string or a slice of bytes, which the caller must not change. It is not nil.
+func Bytes[T any](v *T) []byte {
+	s := *(*string)(unsafe.Pointer(v)) // a slice begins like a string
+	if len(s) == 0 {
+		return []byte{}
+	}
+	return unsafe.Slice(unsafe.StringData(s), len(s))
+}
+
+// View returns b as a string or a slice of bytes, without a copy.
+func View[T any](b []byte) T {
+	return *(*T)(unsafe.Pointer(&b))
+}
