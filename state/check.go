@@ -17,12 +17,12 @@ func (s *KeyValueStore[K, V]) CheckRow(key, value []byte) error {
 
 // CheckRow is [KeyValueStore.CheckRow]. The key is without its window.
 func (s *WindowStore[K, V]) CheckRow(key, value []byte) error {
-	return checkRow(s.keys, s.c.values, key, value)
+	return checkRow(s.keys.Serde, s.c.values, key, value)
 }
 
 // CheckRow is [KeyValueStore.CheckRow]. The key is without its session.
 func (s *SessionStore[K, V]) CheckRow(key, value []byte) error {
-	return checkRow(s.keys, s.c.values, key, value)
+	return checkRow(s.keys.Serde, s.c.values, key, value)
 }
 
 func checkRow[K, V any](keys serde.Serde[K], values serde.Serde[V], k, value []byte) error {

@@ -3,6 +3,7 @@
 package state
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 
@@ -44,7 +45,7 @@ func (o Options) withDefaults() Options {
 // store embeds a core through [life] and encodes the keys for it.
 //
 // keyBuf is an implicit argument: the methods that find, read or write an entry work on the key that
-// the kind of store has put there.
+// the kind of store has put there. Only cell takes its key, and sets keyBuf only if the cache lacks that.
 type core[V any] struct {
 	stack
 	values       serde.Serde[V]
@@ -54,21 +55,23 @@ type core[V any] struct {
 	layout       layout      // nil: keys are the same in the changelog and in the base
 	clock        *clock      // nil: rows do not expire
 
-	young, old *generation[V]
-	rotations  uint64            // times that young was replaced or swept
-	dirty      []uint32          // entries of young that the open layer has changed, in order of their first change
-	dirtyBytes int64             // memory of these entries
-	order      dirtyOrder        // of the same entries, for scans
-	shelf      *shelf[V]         // rows by key; nil if the store has none
-	frozen     map[string][]byte // under -tags invariants: each value as encoded when it was set
-	fold       *fold             // not nil during a restore
-	report     report            // what the budget knows of this store
-	reserved   int64             // see [KeyValueStore.Reserve]
-	shared     int               // length of the common prefix of the keys at the last Seal
-	warmth     warmth
-	warmValue  func(V) // nil: values are not warmed
-	keyBuf     []byte  // the current key, encoded
-	valBuf     []byte  // the last value read
+	young, old  *generation[V]
+	rotations   uint64            // times that young was replaced or swept
+	dirty       []uint32          // entries of young that the open layer has changed, in order of their first change
+	dirtyBytes  int64             // memory of these entries
+	order       dirtyOrder        // of the same entries, for scans
+	shelf       *shelf[V]         // rows by key; nil if the store has none
+	frozen      map[string][]byte // under -tags invariants: each value as encoded when it was set
+	fold        *fold             // not nil during a restore
+	report      report            // what the budget knows of this store
+	reserved    int64             // see [KeyValueStore.Reserve]
+	shared      int               // length of the common prefix of the keys at the last Seal
+	warmth      warmth
+	warmValue   func(V) // nil: values are not warmed
+	keyBuf      []byte  // the current key, encoded
+	valBuf      []byte  // the last value read
+	shelfKeyBuf []byte  // see shelfKey
+	shelfLimit  int64   // cacheBytes as of the last call of memory
 }
 
 // A layout converts keys between the base and the changelog.
@@ -94,13 +97,22 @@ func (s *core[V]) init(name string, values valuesOf[V], base Base, opt Options) 
 	}
 }
 
-// cell returns the cell of keyBuf. If it is not in the cache, its value is read from the layers and the
-// base.
-func (s *core[V]) cell() (*Cell[V], error) {
-	hash := s.hash(s.keyBuf)
-	if e := s.young.find(hash, s.keyBuf); e != nil && e.cell.state&cellLoaded != 0 {
+// cell returns the cell of key, which may be keyBuf. If it is not in the cache, its value is read from the
+// layers and the base.
+func (s *core[V]) cell(key []byte) (*Cell[V], error) {
+	if w := &s.warmth; w.next < warmKeys {
+		index := w.found[w.next] - 1
+		if w.next++; int64(index) < int64(s.young.n) {
+			if e := s.young.at(index); e.cell.state&cellLoaded != 0 && (e.hasWords(key) || bytes.Equal(s.young.key(e), key)) {
+				return &e.cell, nil
+			}
+		}
+	}
+	hash := s.hash(key)
+	if e := s.young.find(hash, key); e != nil && e.cell.state&cellLoaded != 0 {
 		return &e.cell, nil
 	}
+	s.keyBuf = append(s.keyBuf[:0], key...)
 	return s.load(hash)
 }
 
@@ -185,7 +197,13 @@ func (s *core[V]) set(c *Cell[V], v V, timestamp int64) {
 	if s.clock == nil && !c.OK && c.state&(cellDirty|cellBlind) == 0 {
 		c.state |= cellFresh
 	}
-	c.Value, c.Timestamp, c.OK = v, timestamp, true
+	c.Value, c.OK = v, true
+	s.update(c, timestamp)
+}
+
+// update notes that c has got a new value, which is not null.
+func (s *core[V]) update(c *Cell[V], timestamp int64) {
+	c.Timestamp = timestamp
 	c.state &^= cellLent | cellBlind | cellDropped
 	if s.shelf != nil {
 		s.updateShelf(c)
@@ -194,7 +212,7 @@ func (s *core[V]) set(c *Cell[V], v V, timestamp int64) {
 		s.markDirty(c)
 	}
 	if s.valueLen != nil {
-		s.setValueBytes(s.young.at(c.index), uint32(s.valueLen(v)))
+		s.setValueBytes(s.young.at(c.index), uint32(s.valueLen(c.Value)))
 	}
 	if invariant.Enabled {
 		s.freeze(c)
@@ -252,7 +270,7 @@ func (s *core[V]) load(hash uint64) (*Cell[V], error) {
 			return c, nil
 		}
 	}
-	body, ok, err := s.lookup(s.valBuf[:0], hash, s.keyBuf)
+	body, ok, err := s.lookup(s.valBuf[:0], s.uncachedLayers(), hash, s.keyBuf)
 	if err != nil {
 		return nil, s.failed(err)
 	}
@@ -317,7 +335,7 @@ func (s *core[V]) add(hash uint64, vlen uint32) *entry[V] {
 // generation.
 func (s *core[V]) rotate() {
 	s.compactDirty()
-	s.old, s.young = s.young, newGeneration[V]()
+	s.old, s.young, s.cachedLayers = s.young, newGeneration[V](), 0
 	s.rotations++
 	for i, index := range s.dirty {
 		was := s.old.at(index)
@@ -363,16 +381,4 @@ func decodeBody[V any](values serde.Serde[V], body []byte) (v V, timestamp int64
 		return v, 0, fmt.Errorf("decode value: %w", err)
 	}
 	return v, int64(binary.BigEndian.Uint64(body)), nil
-}
-
-// appendKey appends the encoded key to dst.
-func appendKey[K any](dst []byte, keys serde.Serde[K], key K) ([]byte, error) {
-	if keys.IsNull != nil && keys.IsNull(key) {
-		return dst, fmt.Errorf("key: %w", serde.ErrNull)
-	}
-	b, err := keys.Append(dst, key)
-	if err != nil {
-		return dst, fmt.Errorf("encode key: %w", err)
-	}
-	return b, nil
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // A Cell is the place of a key in a store. Callers read it and pass it back to the store that returned
-// it; only the store writes it. It is valid until the next call on the store: after that it may have
+// it; only the store writes it, but for [KeyValueStore.Update]. It is valid until the next call on the store: after that it may have
 // been evicted, or hold another key.
 type Cell[V any] struct {
 	Value     V     // the zero value if not OK
@@ -78,7 +78,11 @@ func newGeneration[V any]() *generation[V] {
 	return &generation[V]{slots: make([]uint64, 64)}
 }
 
-func (g *generation[V]) at(i uint32) *entry[V] { return &g.chunks[i/chunkLen][i%chunkLen] }
+// at returns an entry without a read of its chunk. An index expression would read the chunk's first byte, to check for
+// nil, and that is one more miss of the processor's cache.
+func (g *generation[V]) at(i uint32) *entry[V] {
+	return (*entry[V])(unsafe.Add(unsafe.Pointer(g.chunks[i/chunkLen]), uintptr(i%chunkLen)*unsafe.Sizeof(entry[V]{})))
+}
 
 func (g *generation[V]) find(hash uint64, key []byte) *entry[V] {
 	mask := uint64(len(g.slots) - 1)
@@ -91,10 +95,16 @@ func (g *generation[V]) find(hash uint64, key []byte) *entry[V] {
 		if slot>>32 != tag || uint32(slot) <= g.first {
 			continue
 		}
-		if e := g.at(uint32(slot) - 1); bytes.Equal(g.key(e), key) {
+		if e := g.at(uint32(slot) - 1); e.hasWords(key) || bytes.Equal(g.key(e), key) {
 			return e
 		}
 	}
+}
+
+// hasWords reports whether key has 8 to 16 bytes and is that of the entry. Two words hold it, which are compared without a call.
+func (e *entry[V]) hasWords(key []byte) bool {
+	last := len(key) - 8
+	return int(e.klen) == len(key) && uint(last) <= shortKey-8 && [8]byte(e.key[:]) == [8]byte(key) && [8]byte(e.key[last:]) == [8]byte(key[last:])
 }
 
 // has reports whether key has a loaded entry.

@@ -100,6 +100,11 @@ func (s *stack) replace(from, to int, layers []*Layer, commits []commit) {
 	s.layerBytes += change
 	s.laggingBytes += change
 	s.committed += len(layers) - (to - from)
+	if s.cachedLayers >= len(s.layers)-from {
+		s.cachedLayers += len(layers) - (to - from)
+	} else {
+		s.cachedLayers = min(s.cachedLayers, len(s.layers)-to)
+	}
 	s.layers = slices.Concat(s.layers[:from], layers, s.layers[to:]) // scans may hold the old slice
 	s.commits = slices.Replace(s.commits, from, to, commits...)
 	s.publish()

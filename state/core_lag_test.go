@@ -239,3 +239,40 @@ func TestScansOfTheOpenLayerSeeKeysAddedBetweenThem(t *testing.T) {
 		}
 	}
 }
+
+// A key that the cache lacks is not looked for in layers whose keys are all in the cache. Here the base has an older
+// value of each key, and keys leave the cache in every way while layers are merged and written.
+func TestAKeyThatLeavesTheCacheIsFoundInItsLayer(t *testing.T) {
+	for seed := range uint64(12) {
+		rnd, want := rand.New(rand.NewPCG(seed, 1)), map[int]int{}
+		o := state.Options{CacheBytes: []int64{0, 100 << 10, 250 << 10}[seed%3], ApplyBytes: []int64{0, 200 << 10}[seed%2]}
+		s := state.OpenKeyValue("s", serde.Int, serde.Int, bases(t), o)
+		for round := range 60 {
+			keys, drops := []int{30, 300, 4000}[rnd.IntN(3)], rnd.IntN(5) == 0
+			for range rnd.IntN(2 * keys) {
+				key := rnd.IntN(keys)
+				c, err := s.Cell(key)
+				if noError(t, err); c.Value != want[key] {
+					t.Fatalf("seed %d, round %d: key %d has %d, want %d", seed, round, key, c.Value, want[key])
+				}
+				if drops {
+					s.Drop(c, 0)
+					delete(want, key)
+				} else if rnd.IntN(2) == 0 {
+					want[key]++
+					s.Set(c, want[key], 0)
+				}
+			}
+			commit(t, s, int64(round))
+			switch rnd.IntN(12) {
+			case 0:
+				noError(t, s.Flush())
+			case 1:
+				s.Shrink(rnd.Int64N(100 << 10))
+			case 2:
+				noError(t, s.Put(rnd.IntN(30), -1, 0))
+				s.Discard()
+			}
+		}
+	}
+}

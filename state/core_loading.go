@@ -27,7 +27,7 @@ func (s *stack) addRestored(l *Layer) error {
 	}
 	s.loading, s.headerPending = &loading{layer: l, header: s.header}, false
 	s.layers, s.commits, s.committed = []*Layer{l}, []commit{{s.header, l.bytes()}}, 1
-	s.layerBytes += l.bytes()
+	s.layerBytes, s.cachedLayers = s.layerBytes+l.bytes(), 0
 	s.publish()
 	if l.bytes() < s.opt.RestoreBytes/leastLoading || !s.opt.Budget.mayLoad() {
 		return s.waitLoaded()

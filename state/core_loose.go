@@ -10,19 +10,17 @@ import (
 
 // setRow sets the row of keyBuf to v, or removes it if ok is false, without reading its old value. It
 // is for stores with a shelf: the shelf row leads to the entry, and a row that exists nowhere else gets
-// a loose one.
-func (s *core[V]) setRow(v V, ok bool, timestamp int64) error {
+// a loose one. key, time and rest are the parts of keyBuf.
+func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp int64) error {
 	if s.fold != nil {
 		return s.failed(ErrRestoring)
 	}
-	h, rows := s.shelf, s.clock.rows
-	limit := s.cacheBytes()
+	h, limit := s.shelf, s.shelfLimit
 	if h.trim(limit); h.needsIndex {
 		s.indexLoose()
 	}
-	key, time, rest := rows.Key(s.keyBuf), rows.Time(s.keyBuf), rows.Rest(s.keyBuf)
 	hash := s.hash(key)
-	p := h.seek(hash, key, time, rest, s.clock.floor)
+	p := h.seek(hash, key, time, rest)
 	fresh := p.known && !p.found && time > h.discardedUpTo
 	e := s.rowEntry(p, fresh && ok)
 	c := &e.cell
@@ -36,7 +34,7 @@ func (s *core[V]) setRow(v V, ok bool, timestamp int64) error {
 	if ok {
 		w := s.valueBytes(v)
 		if p.known {
-			h.set(p, hash, key, heldRow[V]{time: time, rest: rest, timestamp: timestamp, value: v, vlen: w, cell: c.index + 1}, limit)
+			h.set(p, hash, key, &heldRow[V]{time: time, rest: rest, timestamp: timestamp, value: v, vlen: w, cell: c.index + 1}, s.clock.floor, limit)
 		}
 		if s.valueLen != nil {
 			s.setValueBytes(e, w)

@@ -2,7 +2,12 @@
 
 package state
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/state/internal/keyenc"
+)
 
 // A Row is one of the rows of a key.
 type Row[V any] struct {
@@ -15,6 +20,14 @@ type Row[V any] struct {
 // useShelf gives the store a shelf.
 func (s *core[V]) useShelf() {
 	s.shelf, s.maxCommitted, s.keepNewer = newShelf[V](), maxCommittedWithShelf, true
+	s.shelfLimit = s.cacheBytes()
+}
+
+// shelfKey returns the encoded key of a row that the store has made, valid until the next call.
+func (s *core[V]) shelfKey(row []byte) []byte {
+	s.shelfKeyBuf = slices.Grow(s.shelfKeyBuf[:0], len(row))
+	key, _, _ := keyenc.Unescape(s.shelfKeyBuf, s.clock.rows.Key(row))
+	return key
 }
 
 // reach returns the highest time that a row can have.
@@ -30,14 +43,14 @@ func (s *core[V]) reach() int64 {
 func (s *core[V]) updateShelf(c *Cell[V]) {
 	row := s.young.key(s.young.at(c.index))
 	rows := s.clock.rows
-	key := rows.Key(row)
+	key := s.shelfKey(row)
 	hash, time, rest := s.hash(key), rows.Time(row), rows.Rest(row)
 	var fresh bool
 	if c.OK {
 		r := heldRow[V]{time: time, rest: rest, timestamp: c.Timestamp, value: c.Value, vlen: s.valueBytes(c.Value), cell: c.index + 1}
 		fresh = s.shelf.put(hash, key, r, s.clock.floor, s.cacheBytes())
 	} else {
-		fresh = s.shelf.remove(hash, key, time, rest, s.clock.floor)
+		fresh = s.shelf.remove(hash, key, time, rest)
 	}
 	if fresh && time > s.shelf.discardedUpTo && c.state&cellDirty == 0 {
 		c.state |= cellFresh
@@ -59,7 +72,7 @@ func (s *core[V]) valueBytes(v V) uint32 {
 // cellFromShelf returns the cell of keyBuf if the shelf knows its value, else nil.
 func (s *core[V]) cellFromShelf(hash uint64) *Cell[V] {
 	rows := s.clock.rows
-	key, time, rest := rows.Key(s.keyBuf), rows.Time(s.keyBuf), rows.Rest(s.keyBuf)
+	key, time, rest := s.shelfKey(s.keyBuf), rows.Time(s.keyBuf), rows.Rest(s.keyBuf)
 	held, ok := s.shelf.rowsFrom(s.hash(key), key, time)
 	if !ok {
 		return nil
@@ -78,10 +91,9 @@ func (s *core[V]) cellFromShelf(hash uint64) *Cell[V] {
 	return c
 }
 
-// heldRows returns the rows of keyBuf's key from time lo on, valid until the next call on the store. If
+// heldRows returns the rows of an encoded key from time lo on, valid until the next call on the store. If
 // the shelf lacks some, they are read from layers and base, in the span that around returns.
-func (s *core[V]) heldRows(lo int64, around func() (span, error)) ([]heldRow[V], error) {
-	key := s.clock.rows.Key(s.keyBuf)
+func (s *core[V]) heldRows(key []byte, lo int64, around func() (span, error)) ([]heldRow[V], error) {
 	hash := s.hash(key)
 	if s.shelf != nil {
 		if rows, ok := s.shelf.rowsFrom(hash, key, lo); ok {

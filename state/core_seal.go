@@ -50,6 +50,7 @@ func (s *core[V]) seal() (*Layer, error) {
 	if s.shelf != nil {
 		s.young.reset() // the shelf has the rows
 	} else {
+		s.cachedLayers++
 		for _, index := range gone {
 			if e := s.young.at(index); s.clock != nil {
 				e.unload() // Discard may turn the clock back
@@ -103,7 +104,7 @@ func (s *core[V]) changes(room []keysort.Item) (live []keysort.Item, gone []uint
 			prefix = key
 		}
 		prefix = prefix[:keysort.Alike(prefix, key)]
-		live = append(live, keysort.Item{Head: keysort.Head(key[min(s.shared, len(key)):]), Index: index, State: e.cell.state})
+		live = append(live, keysort.Item{Head: keysort.HeadAt(key, min(s.shared, len(key))), Index: index, State: e.cell.state})
 		size += len(key) + stampLen + int(e.vlen)
 	}
 	if s.flat {
@@ -245,7 +246,7 @@ func (s *core[V]) oldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
 		return c.lend(), c.Timestamp, c.OK, nil
 	}
 	e := s.young.at(c.index)
-	body, ok, err := s.lookup(s.valBuf[:0], e.hash, s.young.key(e))
+	body, ok, err := s.lookup(s.valBuf[:0], s.layers, e.hash, s.young.key(e))
 	if err != nil || !ok {
 		return v, 0, false, s.failed(err)
 	}
@@ -268,6 +269,9 @@ func (s *core[V]) memory() (dirty, cached int64) {
 		dirty += s.fold.size()
 	}
 	s.report.tell(dirty, cached, s.laggingBytes)
+	if s.shelf != nil {
+		s.shelfLimit = s.cacheBytes()
+	}
 	return dirty, cached
 }
 

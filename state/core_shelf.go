@@ -36,9 +36,8 @@ type shelf[V any] struct {
 // held are the rows of one key.
 type held[V any] struct {
 	since int64        // all rows after this time are in rows, and no others
-	rows  []heldRow[V] // in order of time and rest; those before head have expired
-	head  int
-	bytes int64 // this key's part of the shelf's youngBytes or oldBytes
+	rows  []heldRow[V] // in order of time and rest; the first ones may have expired
+	bytes int64        // this key's part of the shelf's youngBytes or oldBytes
 }
 
 // A heldRow is a row. Its time and rest are those of [rowLayout].
@@ -87,7 +86,7 @@ func (h *shelf[V]) rotate() {
 		}
 		g := &e.cell.Value
 		h.completeAfter = max(h.completeAfter, g.since)
-		if n := len(g.rows); n > g.head {
+		if n := len(g.rows); n > 0 {
 			h.completeAfter = max(h.completeAfter, g.rows[n-1].time)
 		}
 	}
@@ -132,8 +131,8 @@ type spot[V any] struct {
 	known bool // the shelf has all rows of this time: without found there is no such row
 }
 
-// seek returns the spot of a row. Rows up to floor have expired.
-func (h *shelf[V]) seek(hash uint64, key []byte, time, rest, floor int64) spot[V] {
+// seek returns the spot of a row.
+func (h *shelf[V]) seek(hash uint64, key []byte, time, rest int64) spot[V] {
 	g := h.find(hash, key)
 	if g == nil {
 		return spot[V]{known: time > h.completeAfter}
@@ -141,9 +140,6 @@ func (h *shelf[V]) seek(hash uint64, key []byte, time, rest, floor int64) spot[V
 	if time <= g.since {
 		return spot[V]{}
 	}
-	was := g.bytes
-	g.drop(floor)
-	h.youngBytes += g.bytes - was
 	at, found := g.search(time, rest)
 	return spot[V]{g, at, found, true}
 }
@@ -152,16 +148,17 @@ func (h *shelf[V]) seek(hash uint64, key []byte, time, rest, floor int64) spot[V
 // expired; limit is the memory for all rows.
 func (h *shelf[V]) put(hash uint64, key []byte, r heldRow[V], floor, limit int64) (fresh bool) {
 	h.trim(limit)
-	p := h.seek(hash, key, r.time, r.rest, floor)
+	p := h.seek(hash, key, r.time, r.rest)
 	if !p.known {
 		return false
 	}
-	h.set(p, hash, key, r, limit)
+	h.set(p, hash, key, &r, floor, limit)
 	return !p.found
 }
 
-// set writes a row to the spot that seek returned.
-func (h *shelf[V]) set(p spot[V], hash uint64, key []byte, r heldRow[V], limit int64) {
+// set writes a row to the spot that seek returned. The rows up to floor, which is before it, are dropped only if
+// their room is needed: a look at the oldest row is one more miss of the processor's cache.
+func (h *shelf[V]) set(p spot[V], hash uint64, key []byte, r *heldRow[V], floor, limit int64) {
 	g := p.held
 	if g == nil {
 		e := h.young.add(hash, key, 0)
@@ -171,11 +168,21 @@ func (h *shelf[V]) set(p spot[V], hash uint64, key []byte, r heldRow[V], limit i
 	was := g.bytes
 	if p.found {
 		g.bytes += int64(r.vlen) - int64(g.rows[p.at].vlen)
-		g.rows[p.at] = r
+		g.rows[p.at] = *r
 	} else {
 		room := cap(g.rows)
-		g.rows = slices.Insert(g.rows, p.at, r)
-		g.bytes += int64(r.vlen) + int64(cap(g.rows)-room)*int64(unsafe.Sizeof(r))
+		if len(g.rows) == room {
+			p.at -= g.drop(floor, room/4)
+		}
+		if p.at == len(g.rows) {
+			g.rows = append(g.rows, *r)
+		} else {
+			g.rows = slices.Insert(g.rows, p.at, *r)
+		}
+		g.bytes += int64(r.vlen) + int64(cap(g.rows)-room)*int64(unsafe.Sizeof(*r))
+	}
+	if g.bytes > limit/4 {
+		g.drop(floor, 0)
 	}
 	h.youngBytes += g.bytes - was
 	if g.bytes > limit/4 { // this key alone would evict all others
@@ -186,8 +193,8 @@ func (h *shelf[V]) set(p spot[V], hash uint64, key []byte, r heldRow[V], limit i
 }
 
 // remove removes a row. fresh reports that the row certainly did not exist.
-func (h *shelf[V]) remove(hash uint64, key []byte, time, rest, floor int64) (fresh bool) {
-	p := h.seek(hash, key, time, rest, floor)
+func (h *shelf[V]) remove(hash uint64, key []byte, time, rest int64) (fresh bool) {
+	p := h.seek(hash, key, time, rest)
 	h.unset(p)
 	return p.known && !p.found
 }
@@ -200,7 +207,11 @@ func (h *shelf[V]) unset(p spot[V]) {
 	g := p.held
 	g.bytes -= int64(g.rows[p.at].vlen)
 	h.youngBytes -= int64(g.rows[p.at].vlen)
-	g.rows = slices.Delete(g.rows, p.at, p.at+1)
+	last := len(g.rows) - 1
+	if p.at < last {
+		copy(g.rows[p.at:], g.rows[p.at+1:])
+	}
+	g.rows[last], g.rows = heldRow[V]{}, g.rows[:last]
 }
 
 // rowsFrom returns the rows of a key from time lo on, valid until the next call; false if the shelf
@@ -251,10 +262,10 @@ func (h *shelf[V]) fill(hash uint64, key []byte, lo int64, rows []heldRow[V], li
 // search returns the position of a row, or the one where it would be inserted.
 func (g *held[V]) search(time, rest int64) (int, bool) {
 	n := len(g.rows)
-	if n == g.head || g.rows[n-1].before(time, rest) {
+	if n == 0 || g.rows[n-1].before(time, rest) {
 		return n, false // the usual case: the row is the newest
 	}
-	lo, hi := g.head, n
+	lo, hi := 0, n
 	for step := 1; hi-step > lo; step *= 2 { // most rows that are looked for are among the newest
 		if g.rows[hi-step].before(time, rest) {
 			lo = hi - step + 1
@@ -277,17 +288,15 @@ func (r *heldRow[V]) before(time, rest int64) bool {
 	return r.time < time || r.time == time && r.rest < rest
 }
 
-// drop removes the rows up to floor. Their places are freed once they are half of all.
-func (g *held[V]) drop(floor int64) {
-	for g.head < len(g.rows) && g.rows[g.head].time <= floor {
-		g.bytes -= int64(g.rows[g.head].vlen)
-		g.rows[g.head] = heldRow[V]{}
-		g.head++
+// drop removes the rows up to floor if they are more than least, and returns how many it has removed.
+func (g *held[V]) drop(floor int64, least int) int {
+	if least >= len(g.rows) || g.rows[least].time > floor {
+		return 0
 	}
-	if g.head*2 < len(g.rows) || g.head == 0 {
-		return
+	n := 0
+	for ; n < len(g.rows) && g.rows[n].time <= floor; n++ {
+		g.bytes -= int64(g.rows[n].vlen)
 	}
-	n := copy(g.rows, g.rows[g.head:])
-	clear(g.rows[n:])
-	g.rows, g.head = g.rows[:n], 0
+	g.rows = slices.Delete(g.rows, 0, n)
+	return n
 }

@@ -325,3 +325,24 @@ func BenchmarkJoinRecord(b *testing.B) {
 		})
 	}
 }
+
+func TestExpiredRowsOfAKeyInUseMakeRoom(t *testing.T) {
+	const live, size = 100, 1000
+	for _, limit := range []int64{0, 4 * live * size * 9 / 8} { // the second holds only the rows that have not expired
+		o := state.WindowOptions{Size: 10, Retention: live, Duplicates: true}
+		b := &countedBase{Base: bases(t)}
+		s := state.OpenWindow("s", serde.String, serde.Bytes, o, b, state.Options{CacheBytes: limit})
+		s.Observe(0)
+		began := b.reads
+		for i := range int64(20 * live) {
+			_, err := s.Put("k", i, make([]byte, size), i)
+			rows, err2 := s.AppendRows(nil, "k", 0, i)
+			if noError(t, err, err2); len(rows) != int(min(i+1, live)) || b.reads != began {
+				t.Fatalf("limit %d: at %d there are %d rows, after %d reads of the base", limit, i, len(rows), b.reads-began)
+			}
+		}
+		if _, cached := s.Bytes(); cached > 3*live*size {
+			t.Errorf("limit %d: %d rows of %d bytes take %d", limit, live, size, cached)
+		}
+	}
+}

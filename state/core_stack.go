@@ -4,9 +4,10 @@ package state
 
 import (
 	"fmt"
-	"hash/maphash"
 	"slices"
 	"sync/atomic"
+
+	"github.com/millrace/millrace/state/internal/keyhash"
 )
 
 // A stack is the part of a store that handles only bytes: the base, and the sealed layers above it. It
@@ -15,9 +16,10 @@ type stack struct {
 	name          string
 	base          Base
 	opt           Options
-	seed          maphash.Seed
+	seed          *keyhash.Seed
 	layers        []*Layer // oldest first: the committed ones, then those that are sealed only
 	committed     int      // number of committed layers
+	cachedLayers  int      // number of newest layers whose keys are all in the young generation of the cache
 	commits       []commit // of each of them
 	maxCommitted  int      // at this number of committed layers, some are merged
 	keepNewer     bool     // apply only the older half of them: most rows are removed or expire before their turn
@@ -58,14 +60,19 @@ const (
 )
 
 func (s *stack) init(name string, base Base, opt Options) {
-	s.name, s.base, s.opt, s.maxCommitted, s.seed = name, base, opt, maxCommittedLayers, maphash.MakeSeed()
+	s.name, s.base, s.opt, s.maxCommitted, s.seed = name, base, opt, maxCommittedLayers, keyhash.NewSeed()
 }
 
-func (s *stack) hash(key []byte) uint64 { return maphash.Bytes(s.seed, key) }
+func (s *stack) hash(key []byte) uint64 { return s.seed.Sum(key) }
 
-// lookup appends the value of key in layers or base to dst, with its timestamp before it.
-func (s *stack) lookup(dst []byte, hash uint64, key []byte) ([]byte, bool, error) {
-	if body, ok, found := inLayers(s.layers, hash, key); found || s.beyondBase(key) {
+// uncachedLayers returns the layers that may have a key which the cache lacks. While nothing is evicted, a new key is
+// looked for in none of them.
+func (s *stack) uncachedLayers() []*Layer { return s.layers[:len(s.layers)-s.cachedLayers] }
+
+// lookup appends the value of key in layers or base to dst, with its timestamp before it. layers are all of the stack
+// that may have the key.
+func (s *stack) lookup(dst []byte, layers []*Layer, hash uint64, key []byte) ([]byte, bool, error) {
+	if body, ok, found := inLayers(layers, hash, key); found || s.beyondBase(key) {
 		return append(dst, body...), ok, nil
 	}
 	s.baseReads++
@@ -74,12 +81,12 @@ func (s *stack) lookup(dst []byte, hash uint64, key []byte) ([]byte, bool, error
 	return dst, ok, err
 }
 
-// needsBase reports whether a lookup of key would read the base.
+// needsBase reports whether a lookup of a key that the cache lacks would read the base.
 func (s *stack) needsBase(hash uint64, key []byte) bool {
 	if s.beyondBase(key) || s.filter.lacks(hash, key) {
 		return false
 	}
-	_, _, found := inLayers(s.layers, hash, key)
+	_, _, found := inLayers(s.uncachedLayers(), hash, key)
 	return !found
 }
 
@@ -186,7 +193,7 @@ func (s *stack) dropSealed() []*Layer {
 	for _, l := range dropped {
 		s.layerBytes -= l.bytes()
 	}
-	s.layers = append([]*Layer(nil), s.layers[:s.committed]...)
+	s.layers, s.cachedLayers = append([]*Layer(nil), s.layers[:s.committed]...), 0
 	return dropped
 }
 

@@ -30,6 +30,9 @@ func (s *core[V]) sweep() {
 	if found >= sweepSamples/2 {
 		g.removeIf(useless)
 		s.rotations++
+		if s.clock == nil { // rows that have expired are not looked up
+			s.cachedLayers = 0
+		}
 	}
 }
 

@@ -55,6 +55,7 @@ func (s *timedCore[V]) Resume(observed int64) {
 	m := k.now
 	m.observed = observed
 	k.set(m)
+	s.c.cachedLayers = 0
 	k.committed = m // the next Seal writes it
 	if s.c.shelf != nil {
 		s.c.shelf.forget(m.reach) // with an earlier time, expired rows exist again
@@ -101,17 +102,17 @@ func (s *timedCore[V]) rowCell(t int64) (*Cell[V], error) {
 		return &s.expired, nil
 	}
 	s.c.indexLoose()
-	return s.c.cell()
+	return s.c.cell(s.c.keyBuf)
 }
 
-// putRow sets the row of keyBuf, whose time is t, without reading it. If ok is false, it removes the
-// row.
-func (s *timedCore[V]) putRow(t int64, v V, ok bool, timestamp int64) (bool, error) {
+// putRow sets the row of keyBuf without reading it. If ok is false, it removes the row. key, t and rest are the
+// parts of keyBuf.
+func (s *timedCore[V]) putRow(key []byte, t, rest int64, v V, ok bool, timestamp int64) (bool, error) {
 	if !s.c.clock.admit(t) {
 		return false, nil
 	}
 	if s.c.shelf != nil {
-		return true, s.c.setRow(v, ok, timestamp)
+		return true, s.c.setRow(key, t, rest, v, ok, timestamp)
 	}
 	c, err := s.c.cellUnread(cellBlind)
 	if err != nil {

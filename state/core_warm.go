@@ -4,7 +4,7 @@ package state
 
 import (
 	"github.com/millrace/millrace/internal/keysort"
-	"github.com/millrace/millrace/state/internal/keyenc"
+	"github.com/millrace/millrace/state/internal/keyhash"
 	"github.com/millrace/millrace/state/internal/prefetch"
 )
 
@@ -16,6 +16,7 @@ const (
 	warmKeys    = 64       // keys that are read together
 	warmEntries = 1 << 10  // a smaller table stays in the processor's cache
 	warmWindows = 32 << 10 // the same for windows, whose keys cost more to compute
+	warmRows    = 2        // newest rows of a key on the shelf that most lookups read
 	warmRest    = 32       // calls that are skipped after one that found no key: the store may have other keys than the records
 )
 
@@ -23,12 +24,15 @@ const (
 type warmth struct {
 	rest int
 	sum  uint64 // of what was read, so that the compiler keeps the reads
+
+	// found has for each key of the last call the index + 1 of the young entry that probably is its own, or 0. If the
+	// lookups come in this order, they need neither hash nor slot.
+	found [warmKeys]uint32
+	next  uint // the first of found that no lookup has taken
 }
 
 // Warm is a hint that the keys with these encodings are looked up soon. It changes no result.
-func (s *KeyValueStore[K, V]) Warm(keys [][]byte) {
-	s.c.warm(keys, warmEntries, func(key []byte) []byte { return key })
-}
+func (s *KeyValueStore[K, V]) Warm(keys [][]byte) { s.c.warm(keys, warmEntries, nil) }
 
 // Warm is a hint that rows of the keys with these encodings are looked up soon, in the window that was used last. It
 // changes no result.
@@ -38,7 +42,7 @@ func (s *WindowStore[K, V]) Warm(keys [][]byte) {
 		return
 	}
 	s.c.warm(keys, warmWindows, func(key []byte) []byte {
-		s.c.keyBuf = s.layout.Tail(append(s.layout.Head(s.c.keyBuf[:0], s.lastStart), key...), s.lastStart, 0)
+		s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], key, s.lastStart, 0)
 		return s.c.keyBuf
 	})
 }
@@ -46,43 +50,52 @@ func (s *WindowStore[K, V]) Warm(keys [][]byte) {
 // Warm is a hint that sessions of the keys with these encodings are looked up soon. It changes no result.
 func (s *SessionStore[K, V]) Warm(keys [][]byte) { s.c.warmShelf(keys) }
 
+// A rowOf returns the key in the base for the key of a record, valid until its next call. nil: they are the same.
+type rowOf func(key []byte) []byte
+
 // hashes returns the hashes of the first keys in dst, or none while the store rests.
-func (w *warmth) hashes(dst *[warmKeys]uint64, keys [][]byte, hash func([]byte) uint64) []uint64 {
+func (w *warmth) hashes(dst *[warmKeys]uint64, keys [][]byte, row rowOf, seed *keyhash.Seed) []uint64 {
 	if w.rest > 0 {
 		w.rest--
 		return nil
 	}
 	hashes := dst[:min(len(keys), warmKeys)]
-	for i := range hashes {
-		hashes[i] = hash(keys[i])
+	for i, key := range keys[:len(hashes)] {
+		if row != nil {
+			key = row(key)
+		}
+		hashes[i] = seed.Sum(key)
 	}
 	return hashes
 }
 
-// warm prepares the lookups of keys, in memory if the cache has least entries. row returns the key in the base for one of them.
-func (s *core[V]) warm(keys [][]byte, least int, row func([]byte) []byte) {
+// warm prepares the lookups of keys, in memory if the cache has least entries.
+func (s *core[V]) warm(keys [][]byte, least int, row rowOf) {
 	keys = keys[:min(len(keys), warmKeys)]
 	if s.young.n+s.old.n >= least {
-		s.warmMemory(keys, func(key []byte) uint64 { return s.hash(row(key)) })
+		s.warmMemory(keys, row)
 	}
 	s.readAhead(keys, func(key []byte) (uint64, []byte, bool) {
-		key = row(key)
+		if row != nil {
+			key = row(key)
+		}
 		hash := s.hash(key)
 		return hash, key, !s.young.has(hash, key) && !s.old.has(hash, key)
 	})
 }
 
 // warmMemory reads the places of keys in the order of a lookup: both generations, the layers, the filter.
-func (s *core[V]) warmMemory(keys [][]byte, hash func([]byte) uint64) {
+func (s *core[V]) warmMemory(keys [][]byte, row rowOf) {
 	var room [warmKeys]uint64
-	var found [warmKeys]*entry[V]
-	hashes := s.warmth.hashes(&room, keys, hash)
+	var found [warmKeys]uint32
+	hashes := s.warmth.hashes(&room, keys, row, s.seed)
 	if len(hashes) == 0 {
 		return
 	}
-	_, missing := s.young.warm(&s.warmth, hashes, found[:0])
-	_, missing = s.old.warm(&s.warmth, missing, found[:0])
-	for _, l := range s.layers {
+	missing := s.young.warm(&s.warmth, hashes, s.warmth.found[warmKeys-len(hashes):])
+	s.warmth.next = uint(warmKeys - len(hashes))
+	missing = s.old.warm(&s.warmth, missing, found[:])
+	for _, l := range s.uncachedLayers() {
 		for i := 0; l.index != nil && i < len(missing); i++ {
 			prefetch.Value(&l.index[uint32(missing[i])&uint32(len(l.index)-1)])
 		}
@@ -95,49 +108,42 @@ func (s *core[V]) warmMemory(keys [][]byte, hash func([]byte) uint64) {
 	}
 }
 
-// warmShelf reads the places of keys on the shelf, and their first and last rows.
+// warmShelf reads the places of keys on the shelf, and their newest rows.
 func (s *core[V]) warmShelf(keys [][]byte) {
 	if s.shelf.young.n < warmEntries {
 		return
 	}
 	var room [warmKeys]uint64
-	var found [warmKeys]*entry[held[V]]
-	hashes := s.warmth.hashes(&room, keys, func(key []byte) uint64 {
-		s.keyBuf = keyenc.Escape(append(s.keyBuf[:0], key...), 0)
-		return s.hash(s.keyBuf)
-	})
+	var found [warmKeys]uint32
+	hashes := s.warmth.hashes(&room, keys, nil, s.seed)
 	if len(hashes) == 0 {
 		return
 	}
-	entries, _ := s.shelf.young.warm(&s.warmth, hashes, found[:0])
-	for _, e := range entries {
-		if g := &e.cell.Value; g.head < len(g.rows) {
-			prefetch.Value(&g.rows[g.head])
-			prefetch.Value(&g.rows[len(g.rows)-1])
+	young := s.shelf.young
+	if len(young.warm(&s.warmth, hashes, found[:])) == len(hashes) {
+		s.warmth.rest = warmRest
+		return
+	}
+	for _, end := range found[:len(hashes)] {
+		if end > 0 {
+			rows := young.at(end - 1).cell.Value.rows
+			prefetch.Slice(rows[max(len(rows)-warmRows, 0):min(len(rows)+1, cap(rows))]) // with the place of the next one
 		}
 	}
-	for _, e := range entries {
-		s.warmNewest(e.cell.Value.rows[e.cell.Value.head:])
-	}
-	if len(entries) == 0 {
-		s.warmth.rest = warmRest
+	for i := 0; s.shelf.reuseEntries && i < len(hashes); i++ {
+		if found[i] > 0 {
+			s.warmNewest(&young.at(found[i] - 1).cell.Value)
+		}
 	}
 }
 
-// warmNewest asks for what the newest rows of a key lead to: a session's entry, which the next record replaces, or the values
-// that a join meets.
-func (s *core[V]) warmNewest(rows []heldRow[V]) {
-	const newest = 3
-	switch {
-	case len(rows) == 0:
-	case s.shelf.reuseEntries:
-		if cell := rows[len(rows)-1].cell; cell > 0 && int(cell) <= s.young.n {
-			prefetch.Value(s.young.at(cell - 1))
-		}
-	case s.warmValue != nil:
-		for i := max(len(rows)-newest, 0); i < len(rows); i++ {
-			s.warmValue(rows[i].value)
-		}
+// warmNewest asks for the entry of a key's newest session, which the next record replaces.
+func (s *core[V]) warmNewest(g *held[V]) {
+	if len(g.rows) == 0 {
+		return
+	}
+	if cell := g.rows[len(g.rows)-1].cell; cell > 0 && int(cell) <= s.young.n {
+		prefetch.Value(s.young.at(cell - 1))
 	}
 }
 
@@ -162,36 +168,41 @@ func (s *core[V]) warmOutside(items []keysort.Item) {
 	}
 }
 
-// warm reads the slots and entries of hashes. It appends the entries to found, and returns the hashes that have none,
-// in the place of the given ones.
-func (g *generation[V]) warm(w *warmth, hashes []uint64, found []*entry[V]) (_ []*entry[V], missing []uint64) {
+// warm reads the slots and entries of hashes. It sets found to the index + 1 of each entry or to 0, and returns the hashes
+// that have none, in the place of the given ones.
+func (g *generation[V]) warm(w *warmth, hashes []uint64, found []uint32) (missing []uint64) {
+	found = found[:len(hashes)]
 	if g.n == 0 {
-		return found, hashes
+		clear(found)
+		return hashes
 	}
-	mask, sum := uint64(len(g.slots)-1), uint64(0)
+	slots, sum := g.slots, uint64(0)
+	mask := uint64(len(slots) - 1)
 	for _, hash := range hashes {
-		sum += g.slots[hash&mask]
-	}
-	missing = hashes[:0]
-	for _, hash := range hashes {
-		i := hash & mask
-		for g.slots[i] != 0 && g.slots[i]>>32 != hash>>32 {
-			i = (i + 1) & mask
-		}
-		if at := uint32(g.slots[i]); at > g.first {
-			found = append(found, g.at(at-1))
-		} else {
-			missing = append(missing, hash)
-		}
-	}
-	for _, e := range found {
-		prefetch.Value(e)
-	}
-	for i := 0; g.hasLongKeys() && i < len(found); i++ {
-		g.warmKey(found[i])
+		sum += slots[hash&mask]
 	}
 	w.sum += sum
-	return found, missing
+	missing = hashes[:0]
+	for n, hash := range hashes {
+		i := hash & mask
+		for slots[i] != 0 && slots[i]>>32 != hash>>32 {
+			i = (i + 1) & mask
+		}
+		if found[n] = uint32(slots[i]); found[n] <= g.first {
+			found[n], missing = 0, append(missing, hash)
+		}
+	}
+	for _, end := range found {
+		if end > 0 {
+			prefetch.Value(g.at(end - 1))
+		}
+	}
+	for i := 0; g.hasLongKeys() && i < len(found); i++ {
+		if found[i] > 0 {
+			g.warmKey(g.at(found[i] - 1))
+		}
+	}
+	return missing
 }
 
 func (g *generation[V]) hasLongKeys() bool { return len(g.keys.chunks) > 0 }

@@ -118,3 +118,31 @@ func TestKeyThatChangesAfterItWasReadAheadHasItsNewValue(t *testing.T) {
 		t.Errorf("the values grew by %d, want 7", more)
 	}
 }
+
+// A lookup takes the entry that Warm has found for it, if that is its key's and still has the value.
+func TestLookupsAfterHintsFindTheirOwnKeys(t *testing.T) {
+	s := state.OpenKeyValue("s", serde.String, serde.Int, bases(t), state.Options{})
+	key := func(n int) string { return fmt.Sprintf("%0*d", 4+n%3*7, n) } // in less than a word, in two, and in more
+	const keys = 3000
+	for n := range keys {
+		noError(t, s.Put(key(n), n, 0))
+	}
+	commit(t, s, 1)
+	rnd := rand.New(rand.NewPCG(1, 2))
+	for range 300 {
+		first, hints := rnd.IntN(keys-100), make([][]byte, 1+rnd.IntN(80))
+		for i := range hints {
+			hints[i] = []byte(key(first + i))
+		}
+		s.Warm(hints)
+		if rnd.IntN(4) == 0 {
+			noError(t, s.Put(key(first), -1, 0))
+			s.Discard()
+		}
+		for n := first + 3*rnd.IntN(2); n < first+len(hints); n++ {
+			if got, _, _, err := s.Get(key(n)); err != nil || got != n {
+				t.Fatalf("key %d has %d: %v", n, got, err)
+			}
+		}
+	}
+}

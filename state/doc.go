@@ -32,11 +32,13 @@
 // other keys are new, a Bloom filter spares most of their reads (core_filter.go).
 //
 // Committed layers wait in memory and are merged there, so the base gets a key once per many
-// commits, mostly in a finished table. In stores with a shelf, the newer half of them waits longer:
-// most of its rows are removed or expire first, and are never written (core_lag.go).
+// commits, mostly in a finished table. A new key is not looked for in layers whose keys are all
+// still cached. In stores with a shelf, the newer half of the layers waits longer: most of its rows
+// are removed or expire first, and are never written (core_lag.go).
 //
 // The engine tells a store the keys of the next records. It reads their places in memory together
-// (core_warm.go), and the keys that only the base has in one call (core_ahead.go).
+// (core_warm.go), and the keys that only the base has in one call (core_ahead.go). Lookups that come
+// in the same order go straight to these places.
 //
 // The base of [Memory] keeps entries side by side in blocks of some KiB without pointers.
 // A lookup has few cache misses, and the garbage collector sees one object per block

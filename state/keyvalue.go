@@ -5,6 +5,7 @@ package state
 import (
 	"fmt"
 
+	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -18,7 +19,8 @@ const KindKeyValue = "keyvalue"
 // It belongs to one worker, except for the view that Committed returns. It is a [Store].
 type KeyValueStore[K, V any] struct {
 	life[V]
-	keys serde.Serde[K]
+	keys  serde.Serde[K]
+	plain bool // a key is its own encoding
 }
 
 var _ Store = (*KeyValueStore[string, int64])(nil)
@@ -26,7 +28,7 @@ var _ Store = (*KeyValueStore[string, int64])(nil)
 // OpenKeyValue makes the store called name on base. It reads nothing yet. The caller checks the header
 // of the base to see whether its data are those of the store.
 func OpenKeyValue[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base Base, opt Options) *KeyValueStore[K, V] {
-	s := &KeyValueStore[K, V]{keys: keys}
+	s := &KeyValueStore[K, V]{keys: keys, plain: verbatim.Encodes(keys)}
 	s.c.init(name, values, base, opt)
 	return s
 }
@@ -41,10 +43,13 @@ func (s *KeyValueStore[K, V]) Serdes() string { return s.keys.Name + "," + s.c.v
 // base. Cell allocates nothing for a key in the cache. The cell is valid until the next call on the
 // store.
 func (s *KeyValueStore[K, V]) Cell(key K) (*Cell[V], error) {
+	if s.plain {
+		return s.c.cell(verbatim.Bytes(&key))
+	}
 	if err := s.encodeKey(key); err != nil {
 		return nil, err
 	}
-	return s.c.cell()
+	return s.c.cell(s.c.keyBuf)
 }
 
 // NewCell is Cell for a key that has no value, as the caller knows: nothing is read.
@@ -81,6 +86,10 @@ func (s *KeyValueStore[K, V]) Bookmarked(b Bookmark) *Cell[V] {
 
 // Set sets the key of c, which Cell returned, to v. If v is the null of its type, Set removes the key.
 func (s *KeyValueStore[K, V]) Set(c *Cell[V], v V, timestamp int64) { s.c.set(c, v, timestamp) }
+
+// Update is Set for a cell that has a value, after the caller has assigned to c.Value or to some of its fields. That
+// saves copies of a large struct. The new value is not null, and no call on the store comes in between.
+func (s *KeyValueStore[K, V]) Update(c *Cell[V], timestamp int64) { s.c.update(c, timestamp) }
 
 // Unset removes the key of c, which Cell returned. The changelog gets a tombstone with the timestamp,
 // even if there was no value; but nothing if the first value was set after the last Seal.
@@ -167,7 +176,7 @@ func (s *KeyValueStore[K, V]) encodeKey(key K) error {
 			return nil
 		}
 	}
-	b, err := appendKey(s.c.keyBuf[:0], s.keys, key)
+	b, err := appendKey(s.c.keyBuf[:0], &s.keys, key)
 	if err != nil {
 		return s.c.failed(err)
 	}

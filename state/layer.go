@@ -6,10 +6,11 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"hash/maphash"
 	"slices"
 	"sort"
 	"unsafe"
+
+	"github.com/millrace/millrace/state/internal/keyhash"
 )
 
 // A Layer is a sealed layer: the changes of one store between two commits, each key once, encoded, in
@@ -199,7 +200,7 @@ func (l *Layer) bytes() int64 {
 func (l *Layer) hides(key []byte) bool { return l.rows != nil && goneRow(l.rows, key, l.floor) }
 
 // makeIndex builds the hash table, at most two thirds full.
-func (l *Layer) makeIndex(seed maphash.Seed) {
+func (l *Layer) makeIndex(seed *keyhash.Seed) {
 	size := 4
 	for size*2 < len(l.recs)*3 {
 		size *= 2
@@ -210,7 +211,7 @@ func (l *Layer) makeIndex(seed maphash.Seed) {
 	for from := 0; from < len(l.recs); from += len(hashes) {
 		some := hashes[:min(len(hashes), len(l.recs)-from)]
 		for i := range some {
-			some[i] = maphash.Bytes(seed, l.key(from+i))
+			some[i] = seed.Sum(l.key(from + i))
 		}
 		for i, hash := range some {
 			at := uint32(hash) & mask

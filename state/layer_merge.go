@@ -4,9 +4,11 @@ package state
 
 import (
 	"bytes"
-	"hash/maphash"
 	"slices"
 	"unsafe"
+
+	"github.com/millrace/millrace/internal/keysort"
+	"github.com/millrace/millrace/state/internal/keyhash"
 )
 
 // A merged says where the last change of each key lies in several layers, in key order.
@@ -27,23 +29,24 @@ type pick struct {
 // added and removed again.
 func mergeLayers(layers []*Layer, gone func(key []byte) bool) merged {
 	var runs runs
-	n := 0
+	n, shared := 0, sharedPrefix(layers)
 	for i, l := range layers {
 		if n += l.Len(); l.Len() > 0 {
-			runs = slices.Insert(runs, 0, &run{key: l.key(0), layer: uint8(i)})
+			runs = slices.Insert(runs, 0, &run{layer: uint8(i)})
+			runs[0].setKey(l.key(0), shared)
 			runs.settle()
 		}
 	}
 	m := merged{layers: layers, picks: make([]pick, 0, n)}
 	for len(runs) > 0 {
-		key, p := runs[0].key, pick{at: runs[0].at, layer: runs[0].layer}
-		for more := true; more; more = len(runs) > 0 && bytes.Equal(runs[0].key, key) {
+		key, head, p := runs[0].key, runs[0].head, pick{at: runs[0].at, layer: runs[0].layer}
+		for more := true; more; more = len(runs) > 0 && runs[0].head == head && bytes.Equal(runs[0].key, key) {
 			r, l := runs[0], layers[runs[0].layer]
 			p.fresh = l.fresh != nil && l.fresh[r.at]
 			if r.at++; int(r.at) == l.Len() {
 				runs = runs[1:]
 			} else {
-				r.key = l.key(int(r.at))
+				r.setKey(l.key(int(r.at)), shared)
 				runs.settle()
 			}
 		}
@@ -55,11 +58,43 @@ func mergeLayers(layers []*Layer, gone func(key []byte) bool) merged {
 	return m
 }
 
+// sharedPrefix returns the length of the prefix that all keys of the layers have, but for those of marks.
+func sharedPrefix(layers []*Layer) int {
+	var prefix []byte
+	some := false
+	for _, l := range layers {
+		first := 0
+		if l.rows != nil && l.Len() > 0 && bytes.Equal(l.key(0), marksKey) {
+			first = 1
+		}
+		if first == l.Len() {
+			continue
+		}
+		if !some {
+			prefix, some = l.key(first), true
+		}
+		prefix = prefix[:min(keysort.Alike(prefix, l.key(first)), keysort.Alike(prefix, l.key(l.Len()-1)))]
+	}
+	return len(prefix)
+}
+
 // A run is the next record of a layer that is being merged.
 type run struct {
 	key   []byte
+	head  uint64 // the bytes behind the shared prefix, which decide most comparisons
 	at    uint32
 	layer uint8
+}
+
+// setKey sets the run's key. That of marks gets the head 0, and is the least of all.
+func (r *run) setKey(key []byte, shared int) {
+	r.key, r.head = key, keysort.HeadAt(key, min(shared, len(key)))
+}
+
+// before reports whether r comes before other.
+func (r *run) before(other *run) bool {
+	c := bytes.Compare(r.key, other.key)
+	return c < 0 || c == 0 && r.layer > other.layer
 }
 
 // runs are in order of their keys, and of equal keys the newest layer comes first.
@@ -67,19 +102,14 @@ type runs []*run
 
 // settle moves the first run to its place.
 func (rs runs) settle() {
-	r := rs[0]
-	lo, hi := 1, len(rs) // to find the first run that comes after r
-	for mid := 1; lo < hi; mid = (lo + hi) / 2 {
-		if c := bytes.Compare(r.key, rs[mid].key); c < 0 || c == 0 && r.layer > rs[mid].layer {
-			hi = mid
-		} else {
-			lo = mid + 1
+	r, at := rs[0], 0
+	for ; at+1 < len(rs); at++ {
+		if next := rs[at+1]; r.head < next.head || r.head == next.head && r.before(next) {
+			break
 		}
+		rs[at] = rs[at+1]
 	}
-	for i := 1; i < lo; i++ {
-		rs[i-1] = rs[i]
-	}
-	rs[lo-1] = r
+	rs[at] = r
 }
 
 // bytes returns about the memory of the merged layer.
@@ -89,7 +119,7 @@ func (m merged) bytes() int64 {
 }
 
 // layer copies the changes into one layer, which is of the time of the newest.
-func (m merged) layer(seed maphash.Seed) *Layer {
+func (m merged) layer(seed *keyhash.Seed) *Layer {
 	newest := m.layers[len(m.layers)-1]
 	l := &Layer{
 		recs: make([]layerRec, len(m.picks)), data: make([]byte, 0, m.data),

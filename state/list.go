@@ -229,7 +229,7 @@ func (s *ListStore[K, V]) EachKey(fn func(key K, n int) error) error {
 
 // ends returns the cell with the ends of the list of key, and makes it the current list.
 func (s *ListStore[K, V]) ends(key K) (*Cell[listRow[V]], error) {
-	b, err := appendKey(s.head[:0], s.keys, key)
+	b, err := appendKey(s.head[:0], &s.keys, key)
 	if err != nil {
 		return nil, s.c.failed(err)
 	}
@@ -244,7 +244,7 @@ func (s *ListStore[K, V]) ends(key K) (*Cell[listRow[V]], error) {
 // row returns the cell of a row of the current list.
 func (s *ListStore[K, V]) row(seq uint64) (*Cell[listRow[V]], error) {
 	s.seek(seq)
-	return s.c.cell()
+	return s.c.cell(s.c.keyBuf)
 }
 
 // value returns the cell of a value of the current list.

@@ -15,10 +15,10 @@ import (
 func (s *KeyValueStore[K, V]) EncodeKey(key K) ([]byte, error) { return encodeBound(s.keys, key) }
 
 // EncodeKey returns the bytes of a key.
-func (s *WindowStore[K, V]) EncodeKey(key K) ([]byte, error) { return encodeBound(s.keys, key) }
+func (s *WindowStore[K, V]) EncodeKey(key K) ([]byte, error) { return encodeBound(s.keys.Serde, key) }
 
 // EncodeKey returns the bytes of a key.
-func (s *SessionStore[K, V]) EncodeKey(key K) ([]byte, error) { return encodeBound(s.keys, key) }
+func (s *SessionStore[K, V]) EncodeKey(key K) ([]byte, error) { return encodeBound(s.keys.Serde, key) }
 
 // DecodeValue reads a value.
 func (s *KeyValueStore[K, V]) DecodeValue(value []byte) (V, error) {
@@ -76,7 +76,7 @@ func (s *WindowStore[K, V]) DecodeRow(place, value []byte) (key K, start int64, 
 	if err != nil {
 		return key, 0, v, err
 	}
-	key, v, err = decodeRow(s.keys, s.c.values, k, value)
+	key, v, err = decodeRow(s.keys.Serde, s.c.values, k, value)
 	return key, start, v, err
 }
 
@@ -86,7 +86,7 @@ func (s *SessionStore[K, V]) DecodeRow(place, value []byte) (key K, start, end i
 	if err != nil {
 		return key, 0, 0, v, err
 	}
-	key, v, err = decodeRow(s.keys, s.c.values, k, value)
+	key, v, err = decodeRow(s.keys.Serde, s.c.values, k, value)
 	return key, start, end, v, err
 }
 

@@ -11,14 +11,14 @@ import (
 // Await tells the store that the row of key and start is new, so that Release finds it. It is for
 // stores with UntilReleased. Cells stay valid.
 func (s *WindowStore[K, V]) Await(key K, start int64) error {
-	b, err := appendKey(s.c.keyBuf[:0], s.keys, key)
+	b, err := appendKey(s.c.keyBuf[:0], &s.keys.Serde, key)
 	return s.await(start, b, err)
 }
 
 // Await tells the store that a new session of key begins at the time at, one that joins no other.
 // Release finds it by that time, however long it grows. It is for stores with UntilReleased.
 func (s *SessionStore[K, V]) Await(key K, at int64) error {
-	b, err := appendKey(s.c.keyBuf[:0], s.keys, key)
+	b, err := appendKey(s.c.keyBuf[:0], &s.keys.Serde, key)
 	return s.await(at, b, err)
 }
 

@@ -34,7 +34,7 @@ type SessionOptions struct {
 // It belongs to one worker, except for the view that Committed returns.
 type SessionStore[K, V any] struct {
 	timedCore[V]
-	keys    serde.Serde[K]
+	keys    rowKeys[K, V]
 	options SessionOptions
 	layout  keyenc.Session
 	ended   []Row[V] // reused by Release
@@ -46,7 +46,7 @@ var _ Timed = (*SessionStore[string, int64])(nil)
 // of the base to see whether its data are those of the store.
 func OpenSession[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], o SessionOptions, base Base, opt Options) *SessionStore[K, V] {
 	length := keyenc.SegmentLength(o.Retention)
-	s := &SessionStore[K, V]{keys: keys, options: o, layout: keyenc.Session(length)}
+	s := &SessionStore[K, V]{keys: rowKeysOf[K, V](keys), options: o, layout: keyenc.Session(length)}
 	s.init(name, values, base, opt, newClock(s.layout, keptFor(o.Retention, o.Needed), length))
 	if o.UntilReleased {
 		s.c.clock.hold(s.c.waitingBytes)
@@ -72,9 +72,11 @@ func (s *SessionStore[K, V]) Options() SessionOptions { return s.options }
 // layers and the base. The cell is valid until the next call on the store. The cell of an expired
 // session is empty, and Set refuses it.
 func (s *SessionStore[K, V]) Cell(key K, start, end int64) (*Cell[V], error) {
-	if err := s.encode(key, start, end); err != nil {
+	k, err := s.keys.encode(&s.c, key)
+	if err != nil {
 		return nil, err
 	}
+	s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], k, end, start)
 	return s.rowCell(end)
 }
 
@@ -90,19 +92,23 @@ func (s *SessionStore[K, V]) Get(key K, start, end int64) (v V, timestamp int64,
 // Put sets a session to v without reading its old value. If v is the null of its type, Put removes the
 // session. It returns false if the session has expired.
 func (s *SessionStore[K, V]) Put(key K, start, end int64, v V, timestamp int64) (bool, error) {
-	if err := s.encode(key, start, end); err != nil {
+	k, err := s.keys.encode(&s.c, key)
+	if err != nil {
 		return false, err
 	}
-	return s.putRow(end, v, s.c.values.IsNull == nil || !s.c.values.IsNull(v), timestamp)
+	s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], k, end, start)
+	return s.putRow(k, end, start, v, s.c.values.IsNull == nil || !s.c.values.IsNull(v), timestamp)
 }
 
 // Remove removes a session without reading its old value. It returns false if the session has expired.
 func (s *SessionStore[K, V]) Remove(key K, start, end, timestamp int64) (bool, error) {
 	var none V
-	if err := s.encode(key, start, end); err != nil {
+	k, err := s.keys.encode(&s.c, key)
+	if err != nil {
 		return false, err
 	}
-	return s.putRow(end, none, false, timestamp)
+	s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], k, end, start)
+	return s.putRow(k, end, start, none, false, timestamp)
 }
 
 // EachDirty calls fn for each session that the open layer has changed, in order of the first change,
@@ -116,19 +122,6 @@ func (s *SessionStore[K, V]) EachDirty(fn func(key K, start, end int64, c *Cell[
 		}
 		return fn(key, start, end, c)
 	})
-}
-
-// encode sets keyBuf. It reads the clock first if necessary.
-func (s *SessionStore[K, V]) encode(key K, start, end int64) error {
-	if err := s.c.ensureClock(); err != nil {
-		return err
-	}
-	b, err := appendKey(s.layout.Head(s.c.keyBuf[:0], end), s.keys, key)
-	if err != nil {
-		return s.c.failed(err)
-	}
-	s.c.keyBuf = s.layout.Tail(b, end, start)
-	return nil
 }
 
 func (s *SessionStore[K, V]) decode(row []byte) (key K, start, end int64, err error) {

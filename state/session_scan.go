@@ -21,14 +21,15 @@ func (s *SessionStore[K, V]) FindSessions(key K, earliestEnd, latestStart int64,
 // AppendSessions appends the sessions of a forward FindSessions to dst. Recent sessions are in memory:
 // then it allocates nothing and reads neither layers nor base.
 func (s *SessionStore[K, V]) AppendSessions(dst []Row[V], key K, earliestEnd, latestStart int64) ([]Row[V], error) {
-	if err := s.encode(key, earliestEnd, earliestEnd); err != nil {
+	k, err := s.keys.encode(&s.c, key)
+	if err != nil {
 		return dst, err
 	}
 	lo, _, ok := s.c.clock.live(earliestEnd, math.MaxInt64)
 	if !ok {
 		return dst, nil
 	}
-	rows, err := s.c.heldRows(lo, func() (span, error) {
+	rows, err := s.c.heldRows(k, lo, func() (span, error) {
 		return s.span(s.c.clock, opt.Some(key), opt.Some(key), lo, math.MaxInt64)
 	})
 	if err != nil {
@@ -40,11 +41,11 @@ func (s *SessionStore[K, V]) AppendSessions(dst []Row[V], key K, earliestEnd, la
 // appendAt appends the sessions of key that contain the time at. Release calls it for sessions that are
 // hardly read again, so it does not keep them on the shelf for longer.
 func (s *SessionStore[K, V]) appendAt(dst []Row[V], key K, at int64) ([]Row[V], error) {
-	if err := s.encode(key, at, at); err != nil {
+	k, err := s.keys.encode(&s.c, key)
+	if err != nil {
 		return dst, err
 	}
-	row := s.layout.Key(s.c.keyBuf)
-	if rows, ok := s.c.shelf.peekFrom(s.c.hash(row), row, at); ok {
+	if rows, ok := s.c.shelf.peekFrom(s.c.hash(k), k, at); ok {
 		return appendHeld(dst, rows, at), nil
 	}
 	return s.AppendSessions(dst, key, at, at)
@@ -85,7 +86,7 @@ func (s *SessionStore[K, V]) All(o Order) *SessionScan[K, V] {
 
 // span returns the span of the sessions of some keys and times, without those that have expired by k.
 func (s *SessionStore[K, V]) span(k *clock, first, last opt.V[K], earliestEnd, latestStart int64) (span, error) {
-	lower, upper, err := escapedBounds(s.keys, first, last)
+	lower, upper, err := escapedBounds(s.keys.Serde, first, last)
 	if err != nil {
 		return span{}, err
 	}

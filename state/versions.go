@@ -81,7 +81,15 @@ func VersionsIn[K, V any](latest *KeyValueStore[K, V], past Store, refused func(
 	return &VersionedStore[K, V]{latest: latest, past: past.(history), refused: refused}
 }
 
-// key returns the encoding of the key that was last looked up among the latest values.
+// cell returns the cell of a key's latest value. Unlike [KeyValueStore.Cell] it always leaves the encoded key in keyBuf.
+func (s *VersionedStore[K, V]) cell(key K) (*Cell[V], error) {
+	if err := s.latest.encodeKey(key); err != nil {
+		return nil, err
+	}
+	return s.latest.c.cell(s.key())
+}
+
+// key returns the encoding of the key that cell has got last.
 func (s *VersionedStore[K, V]) key() []byte { return s.latest.c.keyBuf }
 
 // A Version is a value with the time for which it holds, in ms since the Unix epoch: from From on, and before To.
@@ -95,8 +103,11 @@ const Latest = math.MaxInt64
 
 // Get returns the latest value of key. ok is false if there is none.
 func (s *VersionedStore[K, V]) Get(key K) (v Version[V], ok bool, err error) {
-	value, from, ok, err := s.latest.Get(key)
-	return Version[V]{value, from, Latest}, ok, err
+	c, err := s.cell(key)
+	if err != nil {
+		return Version[V]{To: Latest}, false, err
+	}
+	return Version[V]{c.lend(), c.Timestamp, Latest}, c.OK, nil
 }
 
 // GetAsOf returns the value that key had at a time. ok is false if it had none, or if the time is before the history.
@@ -158,7 +169,7 @@ func (s *VersionedStore[K, V]) Write(key K, row opt.V[V], from int64) (Written[V
 		}
 		return Written[V]{Refused: true}, nil
 	}
-	c, err := s.latest.Cell(key)
+	c, err := s.cell(key)
 	if err != nil {
 		return Written[V]{}, err
 	}

@@ -52,7 +52,7 @@ func (w WindowOptions) End(start int64) int64 {
 // It belongs to one worker, except for the view that Committed returns.
 type WindowStore[K, V any] struct {
 	timedCore[V]
-	keys    serde.Serde[K]
+	keys    rowKeys[K, V]
 	options WindowOptions
 	layout  keyenc.Window
 
@@ -65,7 +65,7 @@ var _ Timed = (*WindowStore[string, int64])(nil)
 // the base to see whether its data are those of the store.
 func OpenWindow[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], w WindowOptions, base Base, opt Options) *WindowStore[K, V] {
 	length := keyenc.SegmentLength(w.Retention)
-	s := &WindowStore[K, V]{keys: keys, options: w, layout: keyenc.Window{Segment: length, ByTime: w.ByTime}}
+	s := &WindowStore[K, V]{keys: rowKeysOf[K, V](keys), options: w, layout: keyenc.Window{Segment: length, ByTime: w.ByTime}}
 	s.init(name, values, base, opt, newClock(s.layout, keptFor(w.Retention, w.Needed), length))
 	if w.UntilReleased {
 		s.c.clock.hold(s.c.waitingBytes)
@@ -108,9 +108,11 @@ func (s *WindowStore[K, V]) Cell(key K, start int64) (*Cell[V], error) {
 	if s.options.Duplicates {
 		return nil, s.c.failed(errDuplicates)
 	}
-	if err := s.encode(key, start, 0); err != nil {
+	k, err := s.keys.encode(&s.c, key)
+	if err != nil {
 		return nil, err
 	}
+	s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], k, start, 0)
 	s.lastStart = start
 	return s.rowCell(start)
 }
@@ -130,20 +132,20 @@ func (s *WindowStore[K, V]) Get(key K, start int64) (v V, timestamp int64, ok bo
 // if the row has expired.
 func (s *WindowStore[K, V]) Put(key K, start int64, v V, timestamp int64) (bool, error) {
 	null := s.c.values.IsNull != nil && s.c.values.IsNull(v)
-	if err := s.c.ensureClock(); err != nil {
+	if null && s.options.Duplicates {
+		err := s.c.ensureClock()
+		return err == nil, err
+	}
+	k, err := s.keys.encode(&s.c, key)
+	if err != nil {
 		return false, err
 	}
 	seq := uint32(0)
 	if s.options.Duplicates {
-		if null {
-			return true, nil
-		}
 		seq = s.c.clock.now.seq
 	}
-	if err := s.encode(key, start, seq); err != nil {
-		return false, err
-	}
-	ok, err := s.putRow(start, v, !null, timestamp)
+	s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], k, start, seq)
+	ok, err := s.putRow(k, start, int64(seq), v, !null, timestamp)
 	if ok && s.options.Duplicates {
 		s.c.clock.now.seq++
 	}
@@ -153,12 +155,8 @@ func (s *WindowStore[K, V]) Put(key K, start int64, v V, timestamp int64) (bool,
 // Delete removes the row of key and start without reading its old value. With Duplicates it scans for
 // all such rows. It returns false if they have expired.
 func (s *WindowStore[K, V]) Delete(key K, start, timestamp int64) (bool, error) {
-	var none V
 	if !s.options.Duplicates {
-		if err := s.encode(key, start, 0); err != nil {
-			return false, err
-		}
-		return s.putRow(start, none, false, timestamp)
+		return s.remove(key, start, 0, timestamp)
 	}
 	var seqs []uint32
 	sc := s.Fetch(key, start, start, Forward)
@@ -170,14 +168,21 @@ func (s *WindowStore[K, V]) Delete(key K, start, timestamp int64) (bool, error) 
 	}
 	live := start > s.c.clock.floor
 	for _, seq := range seqs {
-		if err := s.encode(key, start, seq); err != nil {
-			return false, err
-		}
-		if _, err := s.putRow(start, none, false, timestamp); err != nil {
+		if _, err := s.remove(key, start, seq, timestamp); err != nil {
 			return false, err
 		}
 	}
 	return live, nil
+}
+
+func (s *WindowStore[K, V]) remove(key K, start int64, seq uint32, timestamp int64) (bool, error) {
+	k, err := s.keys.encode(&s.c, key)
+	if err != nil {
+		return false, err
+	}
+	var none V
+	s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], k, start, seq)
+	return s.putRow(k, start, int64(seq), none, false, timestamp)
 }
 
 // EachDirty calls fn for each row that the open layer has changed, in order of the first change, until
@@ -191,27 +196,6 @@ func (s *WindowStore[K, V]) EachDirty(fn func(key K, start int64, c *Cell[V]) er
 		}
 		return fn(key, start, c)
 	})
-}
-
-// encode sets keyBuf. It reads the clock first if necessary.
-func (s *WindowStore[K, V]) encode(key K, start int64, seq uint32) error {
-	if err := s.c.ensureClock(); err != nil {
-		return err
-	}
-	b, err := s.appendRow(s.c.keyBuf[:0], key, start, seq)
-	if err != nil {
-		return s.c.failed(err)
-	}
-	s.c.keyBuf = b
-	return nil
-}
-
-func (s *WindowStore[K, V]) appendRow(dst []byte, key K, start int64, seq uint32) ([]byte, error) {
-	b, err := appendKey(s.layout.Head(dst, start), s.keys, key)
-	if err != nil {
-		return dst, err
-	}
-	return s.layout.Tail(b, start, seq), nil
 }
 
 func (s *WindowStore[K, V]) decode(row []byte) (key K, start int64, seq uint32, err error) {

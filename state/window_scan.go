@@ -20,14 +20,15 @@ func (s *WindowStore[K, V]) Fetch(key K, from, to int64, o Order) *WindowScan[K,
 // AppendRows appends the rows of a forward Fetch of key to dst. In a store with Duplicates, recent rows
 // are in memory: then AppendRows allocates nothing and reads neither layers nor base.
 func (s *WindowStore[K, V]) AppendRows(dst []Row[V], key K, from, to int64) ([]Row[V], error) {
-	if err := s.encode(key, from, 0); err != nil {
+	k, err := s.keys.encode(&s.c, key)
+	if err != nil {
 		return dst, err
 	}
 	lo, hi, ok := s.c.clock.live(from, to)
 	if !ok {
 		return dst, nil
 	}
-	rows, err := s.c.heldRows(lo, func() (span, error) {
+	rows, err := s.c.heldRows(k, lo, func() (span, error) {
 		return s.span(s.c.clock, opt.Some(key), opt.Some(key), lo, math.MaxInt64)
 	})
 	if err != nil {
@@ -37,6 +38,9 @@ func (s *WindowStore[K, V]) AppendRows(dst []Row[V], key K, from, to int64) ([]R
 		r := &rows[i]
 		if r.time > hi {
 			break
+		}
+		if s.c.warmValue != nil {
+			s.c.warmValue(r.value)
 		}
 		dst = append(dst, Row[V]{Start: r.time, Value: r.value, Timestamp: r.timestamp})
 	}
@@ -67,7 +71,7 @@ func (s *WindowStore[K, V]) scan(rows *rowScan[V]) *WindowScan[K, V] {
 
 // span returns the span of the rows of some keys and times, without those that have expired by k.
 func (s *WindowStore[K, V]) span(k *clock, first, last opt.V[K], from, to int64) (span, error) {
-	lower, upper, err := escapedBounds(s.keys, first, last)
+	lower, upper, err := escapedBounds(s.keys.Serde, first, last)
 	if err != nil {
 		return span{}, err
 	}

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"math/bits"
 	"slices"
 	"sync"
 )
@@ -93,7 +94,7 @@ const fewEqual = 8
 func SetHeads(items []Item, key func(index uint32) []byte) {
 	same := commonPrefix(items, key)
 	for i := range items {
-		items[i].Head = Head(key(items[i].Index)[same:])
+		items[i].Head = HeadAt(key(items[i].Index), same)
 	}
 }
 
@@ -169,10 +170,24 @@ func Head(key []byte) uint64 {
 	return binary.BigEndian.Uint64(b[:])
 }
 
+// HeadAt is Head of key[from:]. It needs no copy if the whole key has eight bytes.
+func HeadAt(key []byte, from int) uint64 {
+	if len(key) < 8 {
+		return Head(key[from:])
+	}
+	at := min(from, len(key)-8)
+	return binary.BigEndian.Uint64(key[at:]) << (8 * uint(from-at))
+}
+
 // Alike returns the length of the common prefix of two keys.
 func Alike(a, b []byte) int {
-	n := min(len(a), len(b))
-	for i := range n {
+	n, i := min(len(a), len(b)), 0
+	for ; i+8 <= n; i += 8 {
+		if differ := binary.LittleEndian.Uint64(a[i:]) ^ binary.LittleEndian.Uint64(b[i:]); differ != 0 {
+			return i + bits.TrailingZeros64(differ)/8
+		}
+	}
+	for ; i < n; i++ {
 		if a[i] != b[i] {
 			return i
 		}

@@ -42,6 +42,24 @@ func AppendTime(dst []byte, t int64) []byte {
 // Time reads what AppendTime wrote. b has at least 8 bytes.
 func Time(b []byte) int64 { return int64(binary.BigEndian.Uint64(b) ^ flipSign) }
 
+// AppendEscaped appends key, escaped and ended.
+func AppendEscaped(dst, key []byte) []byte {
+	le, at, n := binary.LittleEndian, len(dst), len(key)
+	if n >= 8 && n <= 16 && at+n+2 <= cap(dst) { // two words hold it
+		if first, last := le.Uint64(key), le.Uint64(key[n-8:]); !hasZero(first) && !hasZero(last) {
+			dst = dst[:at+n+2]
+			le.PutUint64(dst[at:], first)
+			le.PutUint64(dst[at+n-8:], last)
+			dst[at+n], dst[at+n+1] = zero, ended
+			return dst
+		}
+	}
+	return Escape(append(dst, key...), at)
+}
+
+// hasZero reports whether a byte of word is zero: the lowest such byte gains its top bit when one is subtracted from each.
+func hasZero(word uint64) bool { return (word-0x0101010101010101)&^word&0x8080808080808080 != 0 }
+
 // Escape escapes b[from:] where it is and ends it.
 func Escape(b []byte, from int) []byte {
 	if len(b)-from <= shortKey {

@@ -20,11 +20,11 @@ type row struct {
 }
 
 func (r row) window(w keyenc.Window) []byte {
-	return w.Tail(append(w.Head(nil, r.time), r.key...), r.time, r.seq)
+	return w.Append(make([]byte, 0, 64), []byte(r.key), r.time, r.seq)
 }
 
 func (r row) session(s keyenc.Session) []byte {
-	return s.Tail(append(s.Head(nil, r.time), r.key...), r.time, r.start)
+	return s.Append(make([]byte, 0, 64), []byte(r.key), r.time, r.start)
 }
 
 // TestGolden pins the bytes. Those of changelogs are what Kafka Streams 4.3 writes.
@@ -185,4 +185,21 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestKeysOfAnyLengthAreEscapedWhereverTheirZeroIs(t *testing.T) {
+	for n := range 20 {
+		for zero := -1; zero < n; zero++ {
+			key := []byte("\x01\x80\xffdefghijklmnopqrst")[:n]
+			if zero >= 0 {
+				key[zero] = 0
+			}
+			want := append(append([]byte("x"), bytes.ReplaceAll(key, []byte{0}, []byte{0, 0xff})...), 0, 1)
+			for _, room := range []int{1, n + 2, n + 3, 64} {
+				if got := keyenc.AppendEscaped(append(make([]byte, 0, room), 'x'), key); !bytes.Equal(got, want) {
+					t.Errorf("%x is escaped as %x, want %x", key, got, want)
+				}
+			}
+		}
+	}
 }

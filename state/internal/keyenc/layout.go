@@ -30,7 +30,7 @@ func SegmentOf(t, length int64) int64 {
 	return n
 }
 
-// Head begins the key of a row in dst. The encoded key follows, then Tail.
+// Head appends what the keys of all rows of a time begin with.
 func (w Window) Head(dst []byte, start int64) []byte {
 	if w.ByTime {
 		return AppendTime(dst, start)
@@ -38,9 +38,9 @@ func (w Window) Head(dst []byte, start int64) []byte {
 	return AppendTime(dst, SegmentOf(start, w.Segment))
 }
 
-// Tail ends the key of a row that Head began at the front of b.
-func (w Window) Tail(b []byte, start int64, seq uint32) []byte {
-	b = Escape(b, timeLen)
+// Append appends the key of a row, given its encoded key.
+func (w Window) Append(dst, key []byte, start int64, seq uint32) []byte {
+	b := AppendEscaped(w.Head(dst, start), key)
 	if !w.ByTime {
 		b = AppendTime(b, start)
 	}
@@ -112,8 +112,7 @@ func (w Window) FromChangelog(dst, b []byte) ([]byte, error) {
 		return dst[:0], ErrBad
 	}
 	start := int64(binary.BigEndian.Uint64(b[n:]))
-	dst = append(w.Head(dst[:0], start), b[:n]...)
-	return w.Tail(dst, start, binary.BigEndian.Uint32(b[n+timeLen:])), nil
+	return w.Append(dst[:0], b[:n], start, binary.BigEndian.Uint32(b[n+timeLen:])), nil
 }
 
 // A Session is the layout of the keys of a session store: the length of a segment
@@ -122,14 +121,14 @@ type Session int64
 
 const sessionLeast = timeLen + 2 + 2*timeLen
 
-// Head begins the key of a row in dst. The encoded key follows, then Tail.
+// Head appends what the keys of all rows of a time begin with.
 func (s Session) Head(dst []byte, end int64) []byte {
 	return AppendTime(dst, SegmentOf(end, int64(s)))
 }
 
-// Tail ends the key of a row that Head began at the front of b.
-func (s Session) Tail(b []byte, end, start int64) []byte {
-	return AppendTime(AppendTime(Escape(b, timeLen), end), start)
+// Append appends the key of a row, given its encoded key.
+func (s Session) Append(dst, key []byte, end, start int64) []byte {
+	return AppendTime(AppendTime(AppendEscaped(s.Head(dst, end), key), end), start)
 }
 
 // Least is the length of the shortest key of a row.
@@ -181,8 +180,7 @@ func (s Session) FromChangelog(dst, b []byte) ([]byte, error) {
 		return dst[:0], ErrBad
 	}
 	end := int64(binary.BigEndian.Uint64(b[n:]))
-	dst = append(s.Head(dst[:0], end), b[:n]...)
-	return s.Tail(dst, end, int64(binary.BigEndian.Uint64(b[n+timeLen:]))), nil
+	return s.Append(dst[:0], b[:n], end, int64(binary.BigEndian.Uint64(b[n+timeLen:]))), nil
 }
 
 // ParseList takes the key of a list's row apart. key is a part of b, or written
