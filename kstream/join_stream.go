@@ -117,9 +117,9 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 		side(l, "join-left", func(v L) sided[L, R] { return sided[L, R]{left: opt.Some(v), isLeft: true} }),
 		side(r, "join-right", func(v R) sided[L, R] { return sided[L, R]{right: opt.Some(v)} }),
 	)
-	out := flow.Then(both, kind.String(), name, func(env plan.Env, n *plan.Node, next flow.Next[K, Out]) flow.Next[K, sided[L, R]] {
+	out := flow.Step(both, kind.String(), func(env plan.Env, n *plan.Node, next flow.Next[K, Out]) flow.Next[K, sided[L, R]] {
 		j := &streamJoin[K, L, R, Out]{
-			env: env, node: n, kind: kind, nullKey: keys.IsNull, f: f, next: flow.Guard(env, n, next),
+			here: flow.PlaceOf(env, n), env: env, node: n, kind: kind, nullKey: keys.IsNull, f: f, next: flow.Guard(env, n, next),
 			observed: env.Observed(n), grace: within.GraceMs(),
 		}
 		j.left = joinSide[K, L]{
@@ -136,7 +136,7 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 		}
 		return j.process
 	}, stores...)
-	out.Keys = keys
+	out.Keys, out.Node.Name = keys, name
 	out.Rekeyed = false
 	return of(out)
 }
@@ -186,6 +186,7 @@ func joinBuffer[K, V any](t *processor.Topology, name string, keys serde.Serde[K
 
 // A streamJoin is a join of two streams in one task.
 type streamJoin[K, L, R, Out any] struct {
+	here     flow.Place
 	env      plan.Env
 	node     *plan.Node
 	kind     joinKind
@@ -212,17 +213,18 @@ type joinSide[K, V any] struct {
 }
 
 func (j *streamJoin[K, L, R, Out]) process(r processor.Record[K, sided[L, R]]) error {
+	j.here.Enter()
 	if r.Value.isLeft {
-		return processSide(j, r, &j.left, &j.right, r.Value.left,
+		return processSide(j, &r, &j.left, &j.right, r.Value.left,
 			func(l opt.V[L], r opt.V[R]) (opt.V[L], opt.V[R]) { return l, r })
 	}
-	return processSide(j, r, &j.right, &j.left, r.Value.right,
+	return processSide(j, &r, &j.right, &j.left, r.Value.right,
 		func(r opt.V[R], l opt.V[L]) (opt.V[L], opt.V[R]) { return l, r })
 }
 
 // processSide processes a record of the stream own: it stores the record, sends on the unmatched
 // records that are due, and joins the record with the other stream.
-func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r processor.Record[K, sided[L, R]], own *joinSide[K, V], other *joinSide[K, O], v opt.V[V], order func(opt.V[V], opt.V[O]) (opt.V[L], opt.V[R])) error {
+func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, sided[L, R]], own *joinSide[K, V], other *joinSide[K, O], v opt.V[V], order func(opt.V[V], opt.V[O]) (opt.V[L], opt.V[R])) error {
 	*j.observed = max(*j.observed, r.Timestamp)
 	if own.null != nil && own.null(v.Value) {
 		j.env.Drop(j.node, "null value")
@@ -239,6 +241,11 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r processo
 		j.env.Drop(j.node, "null key")
 		return nil
 	}
+	// The matches are read first, so that their values are on the way to the processor's cache during the Put.
+	var err error
+	if other.met, err = other.store.AppendRows(other.met[:0], r.Key, max(0, r.Timestamp-own.before), max(0, r.Timestamp+own.after)); err != nil {
+		return err
+	}
 	if _, err := own.store.Put(r.Key, r.Timestamp, v.Value, r.Timestamp); err != nil {
 		return err
 	}
@@ -247,9 +254,8 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r processo
 			return err
 		}
 	}
-	matched, err := joinMatches(j, &r, own, other, v, order)
-	switch {
-	case err != nil || matched || !own.outer:
+	switch err := joinMatches(j, r, other, v, order); {
+	case err != nil || len(other.met) > 0 || !own.outer:
 		return err
 	case max(0, r.Timestamp+own.after)+j.grace < *j.observed: // no match can follow
 		return alone()
@@ -258,26 +264,21 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r processo
 	}
 }
 
-// joinMatches sends on a result for each record of the stream other that r meets, and reports whether
-// there was one.
-func joinMatches[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, sided[L, R]], own *joinSide[K, V], other *joinSide[K, O], v opt.V[V], order func(opt.V[V], opt.V[O]) (opt.V[L], opt.V[R])) (matched bool, err error) {
-	from, to := max(0, r.Timestamp-own.before), max(0, r.Timestamp+own.after)
-	if other.met, err = other.store.AppendRows(other.met[:0], r.Key, from, to); err != nil {
-		return false, err
-	}
+// joinMatches sends on a result for each record of the stream other that r has met.
+func joinMatches[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, sided[L, R]], other *joinSide[K, O], v opt.V[V], order func(opt.V[V], opt.V[O]) (opt.V[L], opt.V[R])) error {
 	for i := range other.met {
 		row := &other.met[i]
 		if other.outer {
 			if err := j.unmatched.remove(r.Key, row.Start, !r.Value.isLeft); err != nil {
-				return true, err
+				return err
 			}
 		}
 		l, rt := order(v, opt.Some(row.Value))
 		if err := j.emit(r.Key, l, rt, max(r.Timestamp, row.Start), r.Headers); err != nil {
-			return true, err
+			return err
 		}
 	}
-	return len(other.met) > 0, nil
+	return nil
 }
 
 // emit sends one result on, unless the joiner fails.

@@ -146,13 +146,13 @@ func (a aggregation[K, V, A]) entry(env plan.Env, n *plan.Node, store *state.Key
 			ts = max(ts, c.Timestamp)
 		}
 		now := a.steps.of(c.Lent())(old, r.Value)
+		// The call copies the result in wider pieces than it was written in. Right after the writes, that stalls the processor.
+		result := processor.Record[K, flow.Change[A]]{Key: r.Key, Value: flow.Change[A]{Old: old, New: now}, Timestamp: ts, Headers: r.Headers}
 		set(store, c, now, ts)
 		if next == nil {
 			return nil
 		}
-		return next(processor.Record[K, flow.Change[A]]{
-			Key: r.Key, Value: flow.Change[A]{Old: old, New: now}, Timestamp: ts, Headers: r.Headers,
-		})
+		return next(result)
 	}
 }
 

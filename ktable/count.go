@@ -3,6 +3,7 @@
 package ktable
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/millrace/millrace/internal/flow"
@@ -44,9 +45,9 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 		},
 	})
 	nullValue := in.NullValue()
-	out := flow.Then(in, op, name, func(env plan.Env, n *plan.Node, next flow.Next[window.CountKey[K], flow.Change[A]]) flow.Next[K, V] {
+	out := flow.Step(in, op, func(env plan.Env, n *plan.Node, next flow.Next[window.CountKey[K], flow.Change[A]]) flow.Next[K, V] {
 		c := &counting[K, V, A]{
-			env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue,
+			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue,
 			size: spec.Size(), every: spec.Step(), unit: unit, orAfter: spec.OrAfterMs(), steps: steps.in(env, n, tells(o.emit, n, 0)), merge: merge, emit: o.emit,
 			store: env.Store(name).(*state.KeyValueStore[countPlace[K], countRow[A]]),
 			next:  flow.Guard(env, n, sharing(steps, next)),
@@ -63,7 +64,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 		}
 		return c.process
 	}, def)
-	out.Keys, out.Node.IgnoresValues = window.CountKeys(keys), steps.IgnoresValues
+	out.Keys, out.Node.Name, out.Node.IgnoresValues = window.CountKeys(keys), name, steps.IgnoresValues
 	return &KTable[window.CountKey[K], A]{changes: out, values: values, old: &oldNeed{}}
 }
 
@@ -74,6 +75,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 // unit, for each pane of that many records. Functions of the program are called before
 // a record changes anything: one that fails leaves the state as it was.
 type counting[K, V, A any] struct {
+	here                       flow.Place
 	env                        plan.Env
 	node                       *plan.Node
 	nullKey                    func(K) bool // nil where K has no null
@@ -101,6 +103,7 @@ type pieceChange[A any] struct {
 func (ch *pieceChange[A]) row() countRow[A] { return countRow[A]{start: ch.start, value: ch.value} }
 
 func (c *counting[K, V, A]) process(r processor.Record[K, V]) error {
+	c.here.Enter()
 	if c.nullKey != nil && c.nullKey(r.Key) {
 		c.env.Drop(c.node, "null key")
 		return nil
@@ -109,14 +112,44 @@ func (c *counting[K, V, A]) process(r processor.Record[K, V]) error {
 		c.env.Drop(c.node, "null value")
 		return nil
 	}
-	if err := c.clock.Ring(r.Timestamp); err != nil {
-		return err
+	if c.clock.See(r.Timestamp) {
+		if err := c.expire(c.clock.Now); err != nil {
+			return err
+		}
 	}
 	now := c.clock.Now
 	cell, err := c.head(r.Key, now)
 	if err != nil {
 		return err
 	}
+	if piece := c.onlyPiece(&cell.Value); piece != nil {
+		piece.Value.value = c.steps.of(piece.Lent())(piece.Value.value, r.Value)
+		c.store.Update(piece, max(piece.Timestamp, r.Timestamp))
+		cell.Value.count++
+		c.store.Update(cell, now)
+		return nil
+	}
+	return c.count(r, cell, now)
+}
+
+// onlyPiece returns the cell of a piece if the key's next record does nothing but change that one, as most do: it begins
+// and ends no window, sets no timer, and is not sent on. Else it returns nil.
+func (c *counting[K, V, A]) onlyPiece(head *countRow[A]) *state.Cell[countRow[A]] {
+	if c.emit == window.OnUpdate || c.orAfter > 0 && head.timer == 0 || head.count+1 == head.oldest*c.every+c.size {
+		return nil
+	}
+	length := cmp.Or(c.unit, c.every) // records from the beginning of one piece to that of the next
+	if head.count <= head.newestAt*length || head.count >= (head.newestAt+1)*length || c.unit == 0 && head.newestAt != head.oldest {
+		return nil
+	}
+	if piece := c.store.Bookmarked(head.newest); piece != nil && piece.OK {
+		return piece
+	}
+	return nil
+}
+
+// count takes any record into its windows. cell is that of its key's head.
+func (c *counting[K, V, A]) count(r processor.Record[K, V], cell *state.Cell[countRow[A]], now int64) (err error) {
 	head, headCell := cell.Value, c.store.Bookmark(cell)
 	if err := c.take(&r, &head, now); err != nil {
 		return err
