@@ -311,6 +311,20 @@ func TestLeaderEpochs(t *testing.T) {
 	}
 }
 
+func TestALogWritesItsLeaderEpochsOnceItHasSome(t *testing.T) {
+	cfg := seglog.Config{FS: newDisk(t)}
+	for records, want := range []bool{false, true} {
+		l := open(t, cfg)
+		for range records {
+			appendBatch(t, l, batch("a", 1, 0))
+		}
+		must(t, l.Close())
+		if _, err := cfg.FS.Stat(dir + "/leader-epoch-checkpoint"); (err == nil) != want {
+			t.Errorf("with %d records the file is there: %v, want %v", records, err == nil, want)
+		}
+	}
+}
+
 func TestDeleteRecords(t *testing.T) {
 	m := newDisk(t)
 	cfg := seglog.Config{FS: m, SegmentBytes: 300}

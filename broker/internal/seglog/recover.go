@@ -190,8 +190,9 @@ func (r *recovery) loadEpochs() error {
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
 			l.cfg.Logger.Warn("rebuild leader epochs", "dir", l.cfg.Dir, "cause", err)
+			l.epochs.dirty = true // a file that is missing is written once there is an epoch
 		}
-		r.from, l.epochs.dirty = r.start, true
+		r.from = r.start
 	}
 	r.known = r.snapshot
 	if r.snapshot < 0 {
