@@ -181,11 +181,13 @@ func (h *shelf[V]) set(p spot[V], hash uint64, key []byte, r *heldRow[V], floor,
 		}
 		g.bytes += int64(r.vlen) + int64(cap(g.rows)-room)*int64(unsafe.Sizeof(*r))
 	}
-	if g.bytes > limit/4 {
+	most := limit / 4
+	if g.bytes > most {
 		g.drop(floor, 0)
+		most -= most / 8 // with less room than that, nearly each row would move all others
 	}
 	h.youngBytes += g.bytes - was
-	if g.bytes > limit/4 { // this key alone would evict all others
+	if g.bytes > most { // this key alone would evict all others
 		h.youngBytes -= g.bytes
 		*g = held[V]{since: g.rows[len(g.rows)-1].time}
 		h.needsIndex = true

@@ -328,7 +328,7 @@ func BenchmarkJoinRecord(b *testing.B) {
 
 func TestExpiredRowsOfAKeyInUseMakeRoom(t *testing.T) {
 	const live, size = 100, 1000
-	for _, limit := range []int64{0, 4 * live * size * 9 / 8} { // the second holds only the rows that have not expired
+	for _, limit := range []int64{0, 4 * live * size * 13 / 10} { // the second has little room for expired rows
 		o := state.WindowOptions{Size: 10, Retention: live, Duplicates: true}
 		b := &countedBase{Base: bases(t)}
 		s := state.OpenWindow("s", serde.String, serde.Bytes, o, b, state.Options{CacheBytes: limit})
