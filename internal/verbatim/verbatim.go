@@ -3,11 +3,12 @@
 // Package verbatim is for the serdes whose encoding is a value's own bytes: [serde.String] and [serde.Bytes], also for
 // named types. Such a value is written from where it lies, without a call of the serde.
 //
-// A program may copy a serde and replace one of its functions, so they are told by their code and not by a name.
+// A program may copy a serde and replace one of its functions, so they are told by their functions and not by Name.
 package verbatim
 
 import (
 	"reflect"
+	"runtime"
 	"unsafe"
 
 	"github.com/millrace/millrace/serde"
@@ -15,15 +16,19 @@ import (
 
 // Encodes reports whether [Bytes] returns what s appends, for each value.
 func Encodes[T any](s serde.Serde[T]) bool {
-	return s.IsNull == nil && (same(s.Append, serde.String.Append) || same(s.Append, serde.Bytes.Append))
+	return s.IsNull == nil && (is(s.Append, "appendString") || is(s.Append, "appendBytes"))
 }
 
 // Decodes reports whether s decodes bytes that are not nil into a copy of what [View] returns.
 func Decodes[T any](s serde.Serde[T]) bool {
-	return s.IsNull == nil && (same(s.Decode, serde.String.Decode) || same(s.Decode, serde.Bytes.Decode))
+	return s.IsNull == nil && (is(s.Decode, "decodeString") || is(s.Decode, "decodeBytes"))
 }
 
-func same(f, g any) bool { return reflect.ValueOf(f).Pointer() == reflect.ValueOf(g).Pointer() }
+// is reports whether f is the function of that name in package serde. A program may assign to the variables there, even
+// before this package is initialized.
+func is(f any, name string) bool {
+	return runtime.FuncForPC(reflect.ValueOf(f).Pointer()).Name() == reflect.TypeOf(serde.String).PkgPath()+"."+name
+}
 
 // Bytes returns the memory of a string or a slice of bytes, which the caller must not change. It is not nil.
 func Bytes[T any](v *T) []byte {

@@ -67,3 +67,13 @@ func TestCopiesInABlockLeaveEachOtherAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestFunctionsThatAProgramAssignsToABuiltInSerdeAreCalled(t *testing.T) {
+	original := serde.String
+	defer func() { serde.String = original }()
+	serde.String.Append = func(dst []byte, v string) ([]byte, error) { return append(dst, v+"!"...), nil }
+	serde.String.Decode = func(src []byte) (string, error) { return string(bytes.ToUpper(src)), nil }
+	if both(serde.String) != [2]bool{} || both(original) != [2]bool{true, true} {
+		t.Errorf("verbatim: the changed serde %v, the original %v", both(serde.String), both(original))
+	}
+}
