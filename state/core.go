@@ -120,6 +120,7 @@ func (s *core[V]) cell(key []byte) (*Cell[V], error) {
 // the cell before it reads it, and 0 if the key has no value.
 func (s *core[V]) cellUnread(state uint8) (*Cell[V], error) {
 	hash := s.hash(s.keyBuf)
+	s.warmth.lookedUp(hash)
 	e := s.cached(hash)
 	if e == nil {
 		if s.fold != nil {
@@ -259,6 +260,7 @@ func (s *core[V]) cached(hash uint64) *entry[V] {
 
 // load returns the cell of keyBuf if the young generation does not have it.
 func (s *core[V]) load(hash uint64) (*Cell[V], error) {
+	s.warmth.lookedUp(hash)
 	if e := s.cached(hash); e != nil {
 		return &e.cell, nil
 	}

@@ -47,9 +47,9 @@ func (f *keyFilter) lacks(hash uint64, key []byte) bool {
 func (f *keyFilter) drop() { *f = keyFilter{leastKeys: f.leastKeys, rest: f.rest} }
 
 // addToFilter notes keys that are written to the base.
-func (s *stack) addToFilter(w *Writes) {
-	for i := 0; s.filter.bits != nil && i < len(w.list); i++ {
-		if c := &w.list[i]; !c.Delete {
+func (s *stack) addToFilter(m *merged) {
+	for i := 0; s.filter.bits != nil && i < len(m.picks); i++ {
+		if c := m.write(m.picks[i]); !c.Delete {
 			s.filter.bits.Add(s.hash(c.Key))
 		}
 	}

@@ -17,6 +17,7 @@ const loadBytes = 512 << 10
 
 // boundLag keeps the committed layers within limit bytes, and few.
 func (s *stack) boundLag(limit int64) error {
+	s.dropExpired()
 	many := s.committed >= s.maxCommitted
 	if s.laggingBytes >= limit && (many || s.loading == nil) {
 		return s.makeRoom(limit)
@@ -26,6 +27,22 @@ func (s *stack) boundLag(limit int64) error {
 		s.keepMerged(from, s.committed, s.merge(from, s.committed))
 	}
 	return nil
+}
+
+// dropExpired frees the oldest committed layers if all their rows have expired. One layer with their marks and their
+// header takes their place.
+func (s *stack) dropExpired() {
+	if s.committed == 0 || s.loading != nil {
+		return
+	}
+	_, floor, expires := s.layers[s.committed-1].Times()
+	n, rows := 0, 0
+	for ; expires && n < s.committed && s.layers[n].marks.reach <= floor; n++ {
+		rows += s.layers[n].Len() - s.layers[n].firstRow()
+	}
+	if rows > 0 {
+		s.keepMerged(0, n, marksOf(s.layers[:n]))
+	}
 }
 
 // alikeFrom returns the first of the newest committed layers that are worth merging: none is larger than those after
@@ -76,7 +93,7 @@ func (s *stack) apply() error {
 // merge returns the last change of each key in the committed layers [from, to). It skips rows that have expired as of
 // the last commit, even if these layers end with an earlier one: a restore from there also restores the later
 // observed time.
-func (s *stack) merge(from, to int) merged {
+func (s *stack) merge(from, to int) *merged {
 	gone := func([]byte) bool { return false }
 	if s.committed > 0 && s.layers[s.committed-1].rows != nil {
 		keep, newest := newestKeepFrom(s.layers[:s.committed]), s.layers[s.committed-1]
@@ -86,7 +103,7 @@ func (s *stack) merge(from, to int) merged {
 }
 
 // keepMerged replaces the committed layers [from, to) by one.
-func (s *stack) keepMerged(from, to int, m merged) {
+func (s *stack) keepMerged(from, to int, m *merged) {
 	l, c := m.layer(s.seed), commit{header: s.commits[to-1].header}
 	for _, one := range s.commits[from:to] {
 		c.logged += one.logged
@@ -118,7 +135,7 @@ func bytesOf(layers []*Layer) (n int64) {
 }
 
 // write hands the oldest committed layers to the base, and removes expired rows there.
-func (s *stack) write(m merged) error {
+func (s *stack) write(m *merged) error {
 	n, h := len(m.layers), s.header
 	if n < s.committed {
 		h = s.commits[n-1].header
@@ -127,9 +144,9 @@ func (s *stack) write(m merged) error {
 	w := m.writes()
 	s.cold, s.baseReads = 4*s.baseReads > w.Len(), 0
 	if w.Len() > 0 {
-		s.top.raise(w.list[w.Len()-1].Key)
+		s.top.raise(m.write(m.picks[w.Len()-1]).Key)
 	}
-	s.addToFilter(w)
+	s.addToFilter(m)
 	var err error
 	loads := w.Bytes() >= loadBytes
 	if loads {

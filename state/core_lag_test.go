@@ -5,8 +5,11 @@ package state_test
 import (
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -274,5 +277,76 @@ func TestAKeyThatLeavesTheCacheIsFoundInItsLayer(t *testing.T) {
 				s.Discard()
 			}
 		}
+	}
+}
+
+func TestLayersOfExpiredRowsAreFreedAtOnce(t *testing.T) {
+	const live, size = 5, 10_000
+	o, base := state.WindowOptions{Size: 1, Retention: live, Duplicates: true}, bases(t)
+	s := state.OpenWindow("s", serde.String, serde.Bytes, o, base, state.Options{})
+	for at := range int64(100) {
+		_, err := s.Put("k", at, make([]byte, size), at)
+		noError(t, err)
+		commit(t, s, at)
+		sc, rows := s.Fetch("k", 0, at, state.Forward), int64(0)
+		for sc.Next() {
+			rows++
+		}
+		if noError(t, sc.Err()); rows != min(at+1, live) || s.Lagging() > (live+1)*size {
+			t.Fatalf("at %d there are %d rows, and %d bytes wait for the base", at, rows, s.Lagging())
+		}
+	}
+	s.Observe(1000) // all rows expire, and only the time is left
+	commit(t, s, 100)
+	if s.Lagging() > size || s.Unflushed() < 100*size {
+		t.Errorf("%d bytes wait for the base, and a crash would replay %d", s.Lagging(), s.Unflushed())
+	}
+	noError(t, s.Close())
+	h, _, err := base.Header()
+	s = state.OpenWindow("s", serde.String, serde.Bytes, o, base, state.Options{})
+	if noError(t, err); h.Position != 100 || s.ObservedTime() != 1000 {
+		t.Errorf("the base stands at offset %d and time %d, want 100 and 1000", h.Position, s.ObservedTime())
+	}
+}
+
+// inspectedBase shows what is applied to a function first.
+type inspectedBase struct {
+	state.Base
+	inspect func(*state.Writes)
+}
+
+func (b inspectedBase) Apply(w *state.Writes, h state.Header) error {
+	b.inspect(w)
+	return b.Base.Apply(w, h)
+}
+
+func TestABaseOfAProgramSeesTheWritesOfAStoreLikeAnyOthers(t *testing.T) {
+	var want state.Writes
+	want.Put([]byte("a"), []byte("\x00\x00\x00\x00\x00\x00\x00\x02new"))
+	want.Delete([]byte("b"))
+	want.Put([]byte("own"), []byte("row"))
+	calls := 0
+	s := state.OpenKeyValue("s", serde.String, serde.String, inspectedBase{bases(t), func(w *state.Writes) {
+		calls++
+		w.Put([]byte("own"), []byte("row"))
+		spare := *w
+		for _, got := range [][]state.Write{slices.Collect(w.All()), w.List(), w.List(), slices.Collect(w.All())} {
+			if diff := cmp.Diff(want.List(), got); diff != "" {
+				t.Errorf("writes (-want +got):\n%s", diff)
+			}
+		}
+		if spare.Len() != want.Len() || w.Len() != want.Len() || w.Bytes() != want.Bytes() {
+			t.Errorf("%d and %d writes of %d bytes, want %d of %d", spare.Len(), w.Len(), w.Bytes(), want.Len(), want.Bytes())
+		}
+		if spare.Reset(); spare.Len() != 0 {
+			t.Errorf("%d writes after Reset", spare.Len())
+		}
+	}}, state.Options{})
+	noError(t, s.Put("a", "old", 1), s.Delete("b", 1))
+	commit(t, s, 1)
+	noError(t, s.Put("a", "new", 2))
+	commit(t, s, 2)
+	if noError(t, s.Flush()); calls != 1 {
+		t.Errorf("the base was written %d times, want once", calls)
 	}
 }

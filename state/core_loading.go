@@ -36,14 +36,7 @@ func (s *stack) addRestored(l *Layer) error {
 }
 
 // load writes a layer into a base that holds all that came before the layer.
-func load(base Base, l *Layer, h Header) error {
-	var w Writes
-	w.list = make([]Write, 0, len(l.recs))
-	for i := range l.recs {
-		l.addTo(&w, i)
-	}
-	return base.Load(&w, h)
-}
+func load(base Base, l *Layer, h Header) error { return base.Load(allOf(l).writes(), h) }
 
 // start loads the layer in a goroutine, which waitLoaded waits for.
 func (p *loading) start(base Base) {

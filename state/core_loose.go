@@ -20,6 +20,7 @@ func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp i
 		s.indexLoose()
 	}
 	hash := s.hash(key)
+	s.warmth.lookedUp(hash)
 	p := h.seek(hash, key, time, rest)
 	fresh := p.known && !p.found && time > h.discardedUpTo
 	e := s.rowEntry(p, fresh && ok)

@@ -96,6 +96,7 @@ func (s *core[V]) cellFromShelf(hash uint64) *Cell[V] {
 func (s *core[V]) heldRows(key []byte, lo int64, around func() (span, error)) ([]heldRow[V], error) {
 	hash := s.hash(key)
 	if s.shelf != nil {
+		s.warmth.lookedUp(hash)
 		if rows, ok := s.shelf.rowsFrom(hash, key, lo); ok {
 			return rows, nil
 		}

@@ -41,7 +41,7 @@ func (s *core[V]) seal() (*Layer, error) {
 		return nil, s.failed(fmt.Errorf("seal: %w", err))
 	}
 	if s.shelf == nil { // else the shelf answers most lookups
-		l.makeIndex(s.seed)
+		l.allowIndex(s.seed)
 	}
 	s.addSealed(l)
 	if !s.flat && len(l.recs) > 0 {

@@ -68,7 +68,9 @@ func (h *shelf[V]) forget(completeAfter int64) {
 func (h *shelf[V]) startLayer() { h.indexed, h.free, h.needsIndex = 0, h.free[:0], false }
 
 // memory returns the memory of the whole shelf.
-func (h *shelf[V]) memory() int64 { return h.youngBytes + h.oldBytes + h.young.bytes + h.old.bytes }
+func (h *shelf[V]) memory() int64 {
+	return h.youngBytes + h.oldBytes + max(h.young.bytes, h.young.spare) + h.old.bytes
+}
 
 // trim rotates the generations if the young one takes more than half of limit.
 func (h *shelf[V]) trim(limit int64) {
@@ -84,11 +86,7 @@ func (h *shelf[V]) rotate() {
 		if !e.cell.OK {
 			continue // it has moved to the young generation
 		}
-		g := &e.cell.Value
-		h.completeAfter = max(h.completeAfter, g.since)
-		if n := len(g.rows); n > 0 {
-			h.completeAfter = max(h.completeAfter, g.rows[n-1].time)
-		}
+		h.completeAfter = max(h.completeAfter, e.cell.Value.newest())
 	}
 	h.old, h.young = h.young, newGeneration[held[V]]()
 	h.oldBytes, h.youngBytes, h.needsIndex = h.youngBytes, 0, true
@@ -172,7 +170,7 @@ func (h *shelf[V]) set(p spot[V], hash uint64, key []byte, r *heldRow[V], floor,
 	} else {
 		room := cap(g.rows)
 		if len(g.rows) == room {
-			p.at -= g.drop(floor, room/4)
+			p.at -= g.makeRoom(floor)
 		}
 		if p.at == len(g.rows) {
 			g.rows = append(g.rows, *r)
@@ -261,6 +259,14 @@ func (h *shelf[V]) fill(hash uint64, key []byte, lo int64, rows []heldRow[V], li
 	h.needsIndex = true
 }
 
+// newest returns a time after which the key has no row.
+func (g *held[V]) newest() int64 {
+	if n := len(g.rows); n > 0 {
+		return max(g.since, g.rows[n-1].time)
+	}
+	return g.since
+}
+
 // search returns the position of a row, or the one where it would be inserted.
 func (g *held[V]) search(time, rest int64) (int, bool) {
 	n := len(g.rows)
@@ -288,6 +294,17 @@ func (g *held[V]) search(time, rest int64) (int, bool) {
 
 func (r *heldRow[V]) before(time, rest int64) bool {
 	return r.time < time || r.time == time && r.rest < rest
+}
+
+// makeRoom makes room for a row, and returns how many rows up to floor it has removed for that. The slice grows by half
+// only: its spare room fills with expired rows, which keep their values.
+func (g *held[V]) makeRoom(floor int64) int {
+	n := len(g.rows)
+	dropped := g.drop(floor, n/8)
+	if dropped == 0 && n >= 4 {
+		g.rows = append(slices.Grow([]heldRow[V](nil), n+n/2), g.rows...)
+	}
+	return dropped
 }
 
 // drop removes the rows up to floor if they are more than least, and returns how many it has removed.

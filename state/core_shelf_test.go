@@ -4,6 +4,8 @@ package state_test
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"strconv"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -271,6 +273,49 @@ func TestShelfHotPathAllocatesNothingInTheLongRun(t *testing.T) {
 			t.Errorf("%s: %v allocations for %d records and a commit", name, got, records)
 		}
 	}
+}
+
+// A join keeps two rows per key on average here. Expired ones wait in the spare room of each key's slice.
+func TestKeysWithFewRowsKeepFewExpiredOnes(t *testing.T) {
+	const keys, live, size = 500, 1000, 1000
+	o := state.WindowOptions{Size: 10, Retention: live, Duplicates: true}
+	s := state.OpenWindow("s", serde.Int, serde.Bytes, o, bases(t), state.Options{})
+	rnd, value := rand.New(rand.NewPCG(1, 2)), make([]byte, size)
+	for at := range int64(20 * live) {
+		_, err := s.Put(rnd.IntN(keys), at, value, at)
+		if noError(t, err); at%100 == 99 {
+			commit(t, s, at)
+		}
+	}
+	if _, cached := s.Bytes(); cached > 3*live*size {
+		t.Errorf("%d rows of %d bytes take %d", live, size, cached)
+	}
+}
+
+// BenchmarkJoinOfIDs is a record of a join whose keys never come again, with the engine's hints and default memory.
+func BenchmarkJoinOfIDs(b *testing.B) {
+	const hinted, live = 64, 10_000
+	o := state.WindowOptions{Size: live, Retention: live, Duplicates: true}
+	s := state.OpenWindow("s", serde.Bytes, serde.Bytes, o, bases(b), state.Options{Budget: state.NewBudget(384 << 20)})
+	next, most := make([][]byte, hinted), int64(0)
+	for at := int64(0); b.Loop(); at++ {
+		if at%hinted == 0 {
+			for i := range next {
+				next[i] = strconv.AppendInt(next[i][:0], (at+int64(i))*7_368_787%1e12, 10)
+			}
+			s.Warm(next)
+		}
+		_, err := s.AppendRows(nil, next[at%hinted], at-live/2, at+live/2)
+		if _, err2 := s.Put(next[at%hinted], at, make([]byte, 100), at); err != nil || err2 != nil {
+			b.Fatal(err, err2)
+		}
+		if at%5000 == 0 {
+			commit(b, s, at)
+			dirty, cached := s.Bytes()
+			most = max(most, dirty+cached)
+		}
+	}
+	b.ReportMetric(float64(most)/(1<<20), "peak-MiB")
 }
 
 // BenchmarkSessionRecord is a record that makes a session longer, with a commit every

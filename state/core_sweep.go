@@ -14,26 +14,49 @@ const (
 
 // sweep removes the useless entries of the young generation, if they are about half of it or more. No entry is dirty.
 func (s *core[V]) sweep() {
-	g := s.young
-	if g.n < leastSwept {
+	if s.shelf != nil {
+		s.shelf.sweep(s.clock.floor)
 		return
 	}
+	g := s.young
 	useless := func(e *entry[V]) bool {
 		return e.cell.state&(cellLoaded|cellDropped) != cellLoaded || s.clock != nil && s.clock.gone(g.key(e), s.clock.floor)
 	}
-	found := 0
-	for i := range sweepSamples {
-		if useless(g.at(uint32(i * g.n / sweepSamples))) {
-			found++
-		}
-	}
-	if found >= sweepSamples/2 {
+	if g.mostly(useless) {
 		g.removeIf(useless)
 		s.rotations++
 		if s.clock == nil { // rows that have expired are not looked up
 			s.cachedLayers = 0
 		}
 	}
+}
+
+// sweep removes the keys whose rows have all expired, if they are about half of the young generation or more. Such are
+// the ids of orders in a join: they never come again, and so their rows are never dropped for newer ones.
+func (h *shelf[V]) sweep(floor int64) {
+	expired := func(e *entry[held[V]]) bool { return e.cell.Value.newest() <= floor }
+	if h.completeAfter > floor || !h.young.mostly(expired) { // until then, a key without rows spares a read
+		return
+	}
+	h.young.removeIf(func(e *entry[held[V]]) bool {
+		if !expired(e) {
+			return false
+		}
+		h.youngBytes -= e.cell.Value.bytes
+		h.completeAfter = max(h.completeAfter, e.cell.Value.newest())
+		return true
+	})
+}
+
+// mostly reports whether the table is large enough for a sweep, and half of a sample of its entries are useless.
+func (g *generation[V]) mostly(useless func(*entry[V]) bool) bool {
+	found := 0
+	for i := 0; g.n >= leastSwept && i < sweepSamples; i++ {
+		if useless(g.at(uint32(i * g.n / sweepSamples))) {
+			found++
+		}
+	}
+	return found >= sweepSamples/2
 }
 
 // removeIf removes the entries for which remove returns true, and moves the others together. It keeps the memory that was in

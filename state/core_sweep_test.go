@@ -76,3 +76,27 @@ func TestExpiredWindowsLeaveTheCache(t *testing.T) {
 		t.Errorf("the cache takes %d bytes for %d open windows", cached, keys)
 	}
 }
+
+func TestKeysThatNeverComeAgainLeaveTheShelf(t *testing.T) {
+	const live, perCommit = 3000, 1000
+	b := &countedBase{Base: bases(t)}
+	s := state.OpenWindow("s", serde.String, serde.Int, state.WindowOptions{Size: 10, Retention: live, Duplicates: true}, b, state.Options{})
+	s.Observe(0)
+	began := b.reads
+	for n := range 20 * live {
+		_, err := s.Put(numbered(n), int64(n), n, 0)
+		if noError(t, err); n%perCommit != 0 {
+			continue
+		}
+		commit(t, s, int64(n))
+		for old := max(n-live-10, 0); old <= n; old++ {
+			rows, err := s.AppendRows(nil, numbered(old), 0, int64(n))
+			if noError(t, err); (len(rows) == 1 && rows[0].Value == old) != (old > n-live) {
+				t.Fatalf("at %d key %d has %v", n, old, rows)
+			}
+		}
+	}
+	if _, cached := s.Bytes(); cached > 3*live*200 || b.reads != began {
+		t.Errorf("%d rows take %d bytes, after %d reads of the base", live, cached, b.reads-began)
+	}
+}

@@ -22,13 +22,24 @@ const (
 
 // A warmth is what Warm keeps between calls.
 type warmth struct {
-	rest int
-	sum  uint64 // of what was read, so that the compiler keeps the reads
+	rest  int
+	probe uint64 // hash of the last key before the rest
+	sum   uint64 // of what was read, so that the compiler keeps the reads
 
 	// found has for each key of the last call the index + 1 of the young entry that probably is its own, or 0. If the
 	// lookups come in this order, they need neither hash nor slot.
 	found [warmKeys]uint32
 	next  uint // the first of found that no lookup has taken
+}
+
+// pause skips the next calls of Warm, whose last one has found none of hashes.
+func (w *warmth) pause(hashes []uint64) { w.rest, w.probe = warmRest, hashes[len(hashes)-1] }
+
+// lookedUp ends a pause if the hints were right after all: the keys are new, or only in the base.
+func (w *warmth) lookedUp(hash uint64) {
+	if hash == w.probe {
+		w.rest = 0
+	}
 }
 
 // Warm is a hint that the keys with these encodings are looked up soon. It changes no result.
@@ -96,15 +107,13 @@ func (s *core[V]) warmMemory(keys [][]byte, row rowOf) {
 	s.warmth.next = uint(warmKeys - len(hashes))
 	missing = s.old.warm(&s.warmth, missing, found[:])
 	for _, l := range s.uncachedLayers() {
-		for i := 0; l.index != nil && i < len(missing); i++ {
-			prefetch.Value(&l.index[uint32(missing[i])&uint32(len(l.index)-1)])
-		}
+		l.warm(missing)
 	}
 	for i := 0; s.filter.bits != nil && i < len(missing); i++ {
 		s.filter.bits.Prefetch(missing[i])
 	}
 	if len(missing) == len(hashes) && s.ahead.guessed == 0 { // else they are the right keys, and in the base
-		s.warmth.rest = warmRest
+		s.warmth.pause(hashes)
 	}
 }
 
@@ -121,7 +130,7 @@ func (s *core[V]) warmShelf(keys [][]byte) {
 	}
 	young := s.shelf.young
 	if len(young.warm(&s.warmth, hashes, found[:])) == len(hashes) {
-		s.warmth.rest = warmRest
+		s.warmth.pause(hashes)
 		return
 	}
 	for _, end := range found[:len(hashes)] {

@@ -26,7 +26,7 @@
 // They keep these rows decoded and sorted on a shelf (core_shelf.go). The shelf knows from
 // which time on it is complete, so that a key without recent rows costs no read of layers
 // or base. Rows that come and go between two commits are reached only through the shelf,
-// and never get into the hash table (core_loose.go).
+// and never get into the hash table (core_loose.go). Keys whose rows have all expired are swept off it.
 //
 // A key that is greater than all keys of the base is not looked for there (core_top.go). Where many
 // other keys are new, a Bloom filter spares most of their reads (core_filter.go).
@@ -34,7 +34,8 @@
 // Committed layers wait in memory and are merged there, so the base gets a key once per many
 // commits, mostly in a finished table. A new key is not looked for in layers whose keys are all
 // still cached. In stores with a shelf, the newer half of the layers waits longer: most of its rows
-// are removed or expire first, and are never written (core_lag.go).
+// are removed or expire first, and are never written (core_lag.go). A layer is freed once all its rows
+// have expired, and gets a hash table only if many lookups reach it (layer_index.go).
 //
 // The engine tells a store the keys of the next records. It reads their places in memory together
 // (core_warm.go), and the keys that only the base has in one call (core_ahead.go). Lookups that come

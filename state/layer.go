@@ -9,18 +9,14 @@ import (
 	"slices"
 	"sort"
 	"unsafe"
-
-	"github.com/millrace/millrace/state/internal/keyhash"
 )
 
 // A Layer is a sealed layer: the changes of one store between two commits, each key once, encoded, in
 // order of the encoded key. It is immutable and may be read by many goroutines.
 type Layer struct {
-	recs []layerRec // in key order
-	data []byte     // of each record: key | timestamp int64 | value
-	// index is a hash table with open addressing. A slot has the position in recs + 1 in its low bits, and bits of
-	// the hash in the others; 0 is free. nil: find uses binary search.
-	index []uint32
+	recs  []layerRec // in key order
+	data  []byte     // of each record: key | timestamp int64 | value
+	index layerIndex
 
 	gone     int       // number of tombstones in recs
 	layout   layout    // of the keys; nil: they are the same in the changelog
@@ -137,34 +133,12 @@ func (l *Layer) body(i int) ([]byte, bool) {
 	return l.data[start:end:end], true
 }
 
-// addTo adds a change to w.
-func (l *Layer) addTo(w *Writes, i int) {
-	if body, ok := l.body(i); ok {
-		w.Put(l.key(i), body)
-	} else {
-		w.Delete(l.key(i))
+// firstRow returns the position of the first record that does not hold the store's marks.
+func (l *Layer) firstRow() int {
+	if l.rows != nil && l.Len() > 0 && bytes.Equal(l.key(0), marksKey) {
+		return 1
 	}
-}
-
-// find returns the position of key, or -1 if the layer does not change it.
-func (l *Layer) find(hash uint64, key []byte) int {
-	if l.index == nil {
-		if i := l.seek(key); i < len(l.recs) && bytes.Equal(l.key(i), key) {
-			return i
-		}
-		return -1
-	}
-	mask := uint32(len(l.index) - 1)
-	tag := uint32(hash>>32) &^ mask
-	for at := uint32(hash) & mask; ; at = (at + 1) & mask {
-		slot := l.index[at]
-		if slot == 0 {
-			return -1
-		}
-		if i := int(slot&mask) - 1; slot&^mask == tag && bytes.Equal(l.key(i), key) {
-			return i
-		}
-	}
+	return 0
 }
 
 // seek returns the position of the first record whose key is not less than key. nil is less than every
@@ -193,32 +167,8 @@ func (l *Layer) within(lower, upper []byte) (lo, hi int) {
 
 // bytes returns the layer's memory.
 func (l *Layer) bytes() int64 {
-	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(layerRec{})) + int64(len(l.index))*4 + int64(cap(l.fresh))
+	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(layerRec{})) + int64(l.index.size)*4 + int64(cap(l.fresh))
 }
 
 // hides reports whether the row under key has expired as of the layer.
 func (l *Layer) hides(key []byte) bool { return l.rows != nil && goneRow(l.rows, key, l.floor) }
-
-// makeIndex builds the hash table, at most two thirds full.
-func (l *Layer) makeIndex(seed *keyhash.Seed) {
-	size := 4
-	for size*2 < len(l.recs)*3 {
-		size *= 2
-	}
-	l.index = make([]uint32, size)
-	mask := uint32(size - 1)
-	var hashes [64]uint64 // computed first, so that the misses of the processor's cache overlap below
-	for from := 0; from < len(l.recs); from += len(hashes) {
-		some := hashes[:min(len(hashes), len(l.recs)-from)]
-		for i := range some {
-			some[i] = seed.Sum(l.key(from + i))
-		}
-		for i, hash := range some {
-			at := uint32(hash) & mask
-			for l.index[at] != 0 {
-				at = (at + 1) & mask
-			}
-			l.index[at] = uint32(hash>>32)&^mask | uint32(from+i+1)
-		}
-	}
-}

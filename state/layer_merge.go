@@ -13,9 +13,19 @@ import (
 
 // A merged says where the last change of each key lies in several layers, in key order.
 type merged struct {
-	layers []*Layer // oldest first
-	picks  []pick
-	data   int // bytes of the picked records
+	layers     []*Layer // oldest first
+	picks      []pick
+	data       int // bytes of the picked records
+	tombstones int // among them
+}
+
+// add picks the record r.
+func (m *merged) add(p pick, r *layerRec) {
+	m.picks = append(m.picks, p)
+	m.data += r.size()
+	if r.vlen == tombstone {
+		m.tombstones++
+	}
 }
 
 // A pick is a record of one of the layers.
@@ -27,7 +37,7 @@ type pick struct {
 
 // mergeLayers merges layers, which are given oldest first. It skips keys for which gone returns true, and keys that were
 // added and removed again.
-func mergeLayers(layers []*Layer, gone func(key []byte) bool) merged {
+func mergeLayers(layers []*Layer, gone func(key []byte) bool) *merged {
 	var runs runs
 	n, shared := 0, sharedPrefix(layers)
 	for i, l := range layers {
@@ -37,7 +47,7 @@ func mergeLayers(layers []*Layer, gone func(key []byte) bool) merged {
 			runs.settle()
 		}
 	}
-	m := merged{layers: layers, picks: make([]pick, 0, n)}
+	m := &merged{layers: layers, picks: make([]pick, 0, n)}
 	for len(runs) > 0 {
 		key, head, p := runs[0].key, runs[0].head, pick{at: runs[0].at, layer: runs[0].layer}
 		for more := true; more; more = len(runs) > 0 && runs[0].head == head && bytes.Equal(runs[0].key, key) {
@@ -51,8 +61,28 @@ func mergeLayers(layers []*Layer, gone func(key []byte) bool) merged {
 			}
 		}
 		if r := &layers[p.layer].recs[p.at]; (r.vlen != tombstone || !p.fresh) && !gone(key) {
-			m.picks = append(m.picks, p)
-			m.data += r.size()
+			m.add(p, r)
+		}
+	}
+	return m
+}
+
+// allOf picks each record of a layer.
+func allOf(l *Layer) *merged {
+	m := &merged{layers: []*Layer{l}, picks: make([]pick, 0, l.Len())}
+	for i := range l.recs {
+		m.add(pick{at: uint32(i)}, &l.recs[i])
+	}
+	return m
+}
+
+// marksOf merges layers whose rows have all expired, without a look at these.
+func marksOf(layers []*Layer) *merged {
+	m := &merged{layers: layers}
+	for i, l := range slices.Backward(layers) {
+		if l.firstRow() > 0 {
+			m.add(pick{layer: uint8(i)}, &l.recs[0])
+			break
 		}
 	}
 	return m
@@ -63,10 +93,7 @@ func sharedPrefix(layers []*Layer) int {
 	var prefix []byte
 	some := false
 	for _, l := range layers {
-		first := 0
-		if l.rows != nil && l.Len() > 0 && bytes.Equal(l.key(0), marksKey) {
-			first = 1
-		}
+		first := l.firstRow()
 		if first == l.Len() {
 			continue
 		}
@@ -113,13 +140,13 @@ func (rs runs) settle() {
 }
 
 // bytes returns about the memory of the merged layer.
-func (m merged) bytes() int64 {
+func (m *merged) bytes() int64 {
 	const index = 8 // per record, on average
 	return int64(m.data) + int64(len(m.picks))*(int64(unsafe.Sizeof(layerRec{}))+index)
 }
 
 // layer copies the changes into one layer, which is of the time of the newest.
-func (m merged) layer(seed *keyhash.Seed) *Layer {
+func (m *merged) layer(seed *keyhash.Seed) *Layer {
 	newest := m.layers[len(m.layers)-1]
 	l := &Layer{
 		recs: make([]layerRec, len(m.picks)), data: make([]byte, 0, m.data),
@@ -137,17 +164,20 @@ func (m merged) layer(seed *keyhash.Seed) *Layer {
 			l.fresh[i] = p.fresh
 		}
 	}
-	if newest.index != nil {
-		l.makeIndex(seed)
+	if newest.index.size > 0 {
+		l.allowIndex(seed)
 	}
 	return l
 }
 
 // writes returns the changes as a base takes them.
-func (m merged) writes() *Writes {
-	w := &Writes{list: make([]Write, 0, len(m.picks)+1)}
-	for _, p := range m.picks {
-		m.layers[p.layer].addTo(w, int(p.at))
-	}
-	return w
+func (m *merged) writes() *Writes {
+	return &Writes{merged: *m, bytes: int64(m.data - m.tombstones*stampLen)}
+}
+
+// write returns a picked record as a base takes it.
+func (m *merged) write(p pick) Write {
+	l := m.layers[p.layer]
+	body, ok := l.body(int(p.at))
+	return Write{Key: l.key(int(p.at)), Value: body, Delete: !ok}
 }

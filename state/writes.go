@@ -2,6 +2,11 @@
 
 package state
 
+import (
+	"iter"
+	"slices"
+)
+
 // A Write is one change of a base: Value under Key, or nothing under Key if Delete,
 // or nothing under all keys of [Key, Value) if Range.
 type Write struct {
@@ -15,6 +20,7 @@ type Write struct {
 // base's Apply or Load has returned. Of several writes to a key the last counts.
 // The zero value is ready. Not safe for concurrent use.
 type Writes struct {
+	merged merged // the first changes, which stay in their layers: a Write takes more memory than a short row
 	list   []Write
 	bytes  int64
 	ranges bool
@@ -43,17 +49,39 @@ func (w *Writes) DeleteRange(lower, upper []byte) {
 func (w *Writes) Ranges() bool { return w.ranges }
 
 // Len is the number of changes.
-func (w *Writes) Len() int { return len(w.list) }
+func (w *Writes) Len() int { return len(w.merged.picks) + len(w.list) }
 
 // Bytes is the length of all keys and values.
 func (w *Writes) Bytes() int64 { return w.bytes }
 
+// All returns the changes in the order in which they were added. Unlike [Writes.List], it needs no memory for them.
+func (w *Writes) All() iter.Seq[Write] {
+	return func(yield func(Write) bool) {
+		for _, p := range w.merged.picks {
+			if !yield(w.merged.write(p)) {
+				return
+			}
+		}
+		for _, c := range w.list {
+			if !yield(c) {
+				return
+			}
+		}
+	}
+}
+
 // List gives the changes in the order in which they were added. It is valid until
 // the next call of another method.
-func (w *Writes) List() []Write { return w.list }
+func (w *Writes) List() []Write {
+	if len(w.merged.picks) > 0 {
+		w.list = slices.AppendSeq(make([]Write, 0, w.Len()), w.All())
+		w.merged = merged{}
+	}
+	return w.list
+}
 
 // Reset empties w and keeps its memory.
 func (w *Writes) Reset() {
 	clear(w.list)
-	w.list, w.bytes, w.ranges = w.list[:0], 0, false
+	*w = Writes{list: w.list[:0]}
 }

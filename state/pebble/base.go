@@ -142,7 +142,7 @@ func (b *base) apply(w *state.Writes, h state.Header) error {
 	batch := b.db.p.NewBatchWithSize(int(w.Bytes()) + 16*w.Len() + 256)
 	defer batch.Close()
 	var key []byte
-	for _, c := range w.List() {
+	for c := range w.All() {
 		var err error
 		key = b.appendKey(key[:0], dataKey, c.Key)
 		switch {
@@ -207,7 +207,7 @@ func (b *base) writeTable(w *state.Writes, h state.Header) (err error) {
 	if err := tw.Set(key, h.Append(nil)); err != nil {
 		return err
 	}
-	for _, c := range w.List() {
+	for c := range w.All() {
 		key = b.appendKey(key[:0], dataKey, c.Key)
 		if c.Delete {
 			err = tw.Delete(key)

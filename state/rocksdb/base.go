@@ -150,7 +150,7 @@ func (b *base) Apply(w *state.Writes, h state.Header) error {
 
 func (b *base) apply(w *state.Writes, h state.Header) error {
 	list := newBatch(b.family.ID())
-	for _, c := range w.List() {
+	for c := range w.All() {
 		switch {
 		case c.Range:
 			list.deleteRange(c.Key, c.Value)
@@ -222,7 +222,7 @@ func (b *base) writeTable(w *state.Writes, h state.Header) error {
 		return err
 	}
 	var key []byte
-	for _, c := range w.List() {
+	for c := range w.All() {
 		var err error
 		key = appendKey(key[:0], dataKey, c.Key)
 		if c.Delete {
