@@ -22,11 +22,15 @@ const (
 	leastPercent = 25
 	// usualRoom is the garbage, in bytes, that makes the fixed time of a cycle negligible.
 	usualRoom = 64 << 20
+	// usualHeap is the size to which that garbage may fill the heap. A program with so much state spends longer on a
+	// record, so the same cycles are a smaller part of its time.
+	usualHeap = 176 << 20
 )
 
 // percent returns the GOGC for a heap of live bytes, of which a cycle has to scan some.
 func percent(live, scanned uint64) int {
-	room := max(usualRoom, scanned*mostPercent/100)
+	usual := min(usualRoom, usualHeap-min(live, usualHeap))
+	room := max(usual, scanned*mostPercent/100)
 	return int(min(max(room*100/max(live, 1), leastPercent), mostPercent))
 }
 

@@ -35,7 +35,7 @@ func TestOnlyAHeapThatIsSmallOrFullOfPointersGetsFourTimesItsSize(t *testing.T) 
 		heap        func() any
 		least, most uint64
 	}{
-		{"128 MiB of bytes", func() any { return make([]byte, 128<<20) }, 45, 50},
+		{"128 MiB of bytes", func() any { return make([]byte, 128<<20) }, 32, 37},
 		{"512 MiB of bytes", func() any { return make([]byte, 512<<20) }, 25, 25},
 		{"128 MiB of pointers", func() any { return make([]*byte, 16<<20) }, 380, 400},
 		{"64 MiB of bytes", func() any { return make([]byte, 64<<20) }, 90, 100},
