@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -30,46 +31,76 @@ type brokerLoad struct {
 	produce, hot, cold brokerWork
 }
 
+// bareCalls stands for a broker in the rows of [bare].
+const bareCalls = "bare system calls"
+
 // brokerWork is what one command took.
 type brokerWork struct {
 	rate float64       // records a second
 	cpu  time.Duration // processor time of the broker
 }
 
-// brokers runs "millrace perf" against both brokers; what a load of each takes first
-// is not counted.
-func (b *bench) brokers(ctx context.Context, r *report) error {
+// brokerLoads returns the loads of one round: the brokers take turns, and the bare system calls follow each size.
+func (b *bench) brokerLoads() (loads []brokerLoad) {
 	acks := []string{"1", "all"}
 	bytes := 100_000_000.0
 	if b.quick {
 		acks, bytes = acks[1:], 200_000_000 // a tenth of it
 	}
 	names := slices.DeleteFunc([]string{ours, others, theirs}, func(name string) bool { return b.nodes[name] == nil })
-	for _, name := range names {
-		warm := brokerLoad{broker: name, size: 100, acks: "all", codec: "none", records: max(1000, int(200_000*b.scale))}
-		if err := b.broker(ctx, &warm); err != nil {
-			return err
-		}
-	}
 	for _, size := range []int{100, 1024} {
+		records := max(1000, int(bytes*b.scale)/size)
 		for _, acks := range acks {
 			for _, codec := range []string{"none", "lz4"} {
 				for _, name := range names {
-					l := brokerLoad{broker: name, size: size, acks: acks, codec: codec, records: max(1000, int(bytes*b.scale)/size)}
-					if err := b.broker(ctx, &l); err != nil {
-						return err
-					}
-					r.loads = append(r.loads, l)
-					b.say("%s alone, %d B, acks %s, %s: produce %.0f records/s, fetch %.0f, cold %.0f",
-						l.broker, l.size, l.acks, l.codec, l.produce.rate, l.hot.rate, l.cold.rate)
+					loads = append(loads, brokerLoad{broker: name, size: size, acks: acks, codec: codec, records: records})
 				}
 			}
 		}
+		loads = append(loads, brokerLoad{broker: bareCalls, size: size, codec: "none", records: records})
+	}
+	return loads
+}
+
+// brokers runs "millrace perf" against the brokers. As many rounds warm them up as are measured after that.
+func (b *bench) brokers(ctx context.Context, r *report) error {
+	loads := b.brokerLoads()
+	measured := make([][]brokerLoad, len(loads))
+	for round := range b.warm + max(b.warm, 1) {
+		for i, l := range loads {
+			if err := b.broker(ctx, &l); err != nil {
+				return err
+			}
+			if round >= b.warm {
+				measured[i] = append(measured[i], l)
+			}
+			b.say("round %d, %s, %d B, acks %s, %s: produce %.3f us a record, fetch %.3f, cold %.3f", round, l.broker, l.size, l.acks, l.codec,
+				per(l.produce.cpu, l.records), per(l.hot.cpu, l.records), per(l.cold.cpu, l.records))
+		}
+	}
+	for _, rounds := range measured {
+		r.loads = append(r.loads, medianLoad(rounds))
 	}
 	return nil
 }
 
+// medianLoad returns the median of each work in the rounds of a load, which it reorders.
+func medianLoad(rounds []brokerLoad) brokerLoad {
+	median := func(of func(brokerLoad) brokerWork) brokerWork {
+		slices.SortFunc(rounds, func(x, y brokerLoad) int { return cmp.Compare(of(x).cpu, of(y).cpu) })
+		return of(rounds[len(rounds)/2])
+	}
+	l := rounds[0]
+	l.produce = median(func(x brokerLoad) brokerWork { return x.produce })
+	l.hot = median(func(x brokerLoad) brokerWork { return x.hot })
+	l.cold = median(func(x brokerLoad) brokerWork { return x.cold })
+	return l
+}
+
 func (b *bench) broker(ctx context.Context, l *brokerLoad) error {
+	if l.broker == bareCalls {
+		return bare(ctx, filepath.Join(b.dir, "bare"), l)
+	}
 	n := b.nodes[l.broker]
 	b.runs++
 	topic := fmt.Sprintf("perf-%d", b.runs)

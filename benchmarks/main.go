@@ -334,8 +334,16 @@ func (b *bench) all(ctx context.Context, r *report) error {
 	for _, part := range []struct {
 		name string
 		run  func(context.Context, *report) error
-	}{{"restore", b.restores}, {"latency", b.latencies}, {"recovery", b.recoveries}, {"queries", b.queries}, {"broker", b.brokers}, {"quotas", b.quotas}} {
-		if !b.wants(part.name) || (part.name == "recovery" || part.name == "quotas") && len(b.only) == 0 {
+		own  bool // a group of its own, which runs only if it is named
+	}{
+		{"restore", b.restores, false},
+		{"latency", b.latencies, false},
+		{"recovery", b.recoveries, true},
+		{"queries", b.queries, true},
+		{"broker", b.brokers, true},
+		{"quotas", b.quotas, true},
+	} {
+		if !b.wants(part.name) || part.own && len(b.only) == 0 {
 			continue
 		}
 		if time.Since(b.begin) > b.limit {

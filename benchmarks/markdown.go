@@ -171,7 +171,7 @@ func (r *report) brokersAlone(b *strings.Builder) {
 	if len(r.loads) == 0 {
 		return
 	}
-	heading(b, "Broker alone, one client (`millrace perf`); us are the broker's processor time a record",
+	heading(b, "Broker alone, one client (`millrace perf`); us are the broker's processor time a record, the median of the warm rounds",
 		"| broker | size B | acks | codec | produce records/s | us | fetch, hot records/s | us | fetch, cold records/s | us |",
 		"|---|--:|---|---|--:|--:|--:|--:|--:|--:|")
 	for _, l := range r.loads {

@@ -5,6 +5,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"time"
 )
@@ -20,6 +21,11 @@ func compilerTime(pid int) (time.Duration, error) { return processorTime(pid) }
 // suspend works on Linux only.
 func suspend(int) (resume func() error, err error) {
 	return nil, errors.New("suspend a process: Linux is needed")
+}
+
+// bare works on Linux only.
+func bare(context.Context, string, *brokerLoad) error {
+	return errors.New("bare system calls: Linux is needed")
 }
 
 // drop does nothing: the benchmarks measure on Linux.

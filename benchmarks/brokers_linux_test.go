@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"os"
+	"testing"
+)
+
+func TestBareCallsAreMeasuredForEachSizeAndLeaveNoFile(t *testing.T) {
+	b, r := &bench{dir: t.TempDir(), scale: 0.025, warm: 1}, &report{}
+	if err := b.brokers(t.Context(), r); err != nil || len(r.loads) != 2 {
+		t.Fatalf("%d loads, want one of each size: %v", len(r.loads), err)
+	}
+	for _, l := range r.loads {
+		if l.broker != bareCalls || min(l.produce.rate, l.hot.rate, l.cold.rate) <= 0 {
+			t.Errorf("nothing was measured: %+v", l)
+		}
+	}
+	if left, err := os.ReadDir(b.dir); err != nil || len(left) > 0 {
+		t.Errorf("left behind: %v, %v", left, err)
+	}
+}
+
+func TestEachWorkOfALoadHasItsOwnMedian(t *testing.T) {
+	one, two, three := brokerWork{30, 1}, brokerWork{20, 2}, brokerWork{10, 3}
+	got := medianLoad([]brokerLoad{{produce: two, hot: one, cold: three}, {produce: three, hot: two, cold: one}, {produce: one, hot: three, cold: two}})
+	if want := (brokerLoad{produce: two, hot: two, cold: two}); got != want {
+		t.Errorf("medianLoad = %+v, want %+v", got, want)
+	}
+}
