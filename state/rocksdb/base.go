@@ -5,13 +5,13 @@
 package rocksdb
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,7 +32,9 @@ type base struct {
 	db        *db
 	family    *grocksdb.ColumnFamilyHandle
 	unflushed atomic.Int64
-	pending   atomic.Bool // something was applied since the last Flush, if only a header
+	pending   atomic.Bool  // something was applied since the last Flush, if only a header
+	scans     atomic.Int64 // iterators since the last loaded table
+	patient   bool         // see paceCompaction
 }
 
 const (
@@ -43,11 +45,8 @@ const (
 // ingestBytes is the size from which Load writes a table of its own.
 const ingestBytes = 512 << 10
 
-// mostNewTables is the number of tables in level 0 from which Load writes none.
-const mostNewTables = 16
-
-// lookKeys bounds how many keys one call of the library looks up.
-const lookKeys = 512
+// lookKeys bounds how many keys one call of the library looks up. Each holds its block in memory meanwhile.
+const lookKeys = 64
 
 func appendKey(dst []byte, kind byte, key []byte) []byte {
 	return append(append(dst, kind), key...)
@@ -97,6 +96,8 @@ func (b *base) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) 
 		return state.ErrClosed
 	}
 	defer b.db.gate.Leave()
+	sorted := slices.IsSortedFunc(keys, bytes.Compare)
+	read := b.db.shared.readOf(len(keys))
 	for from := 0; from < len(keys); from += lookKeys {
 		part := slices.Clone(keys[from:min(from+lookKeys, len(keys))])
 		data := make([]byte, 0, len(part)*(1+len(part[0])))
@@ -104,7 +105,7 @@ func (b *base) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) 
 			data = appendKey(data, dataKey, key)
 			part[i] = data[len(data)-len(key)-1:]
 		}
-		values, err := b.db.r.BatchedMultiGetCF(b.db.shared.read, b.family, false, part...)
+		values, err := b.db.r.BatchedMultiGetCF(read, b.family, sorted, part...)
 		if err != nil {
 			return fmt.Errorf("rocksdb multi-get: %w", classify(err))
 		}
@@ -125,6 +126,7 @@ func (b *base) Iterate(lower, upper []byte, o state.Order) (state.Iterator, erro
 	if !b.db.gate.Enter() {
 		return nil, state.ErrClosed
 	}
+	b.scans.Add(1)
 	i := &iterator{db: b.db, order: o, opts: grocksdb.NewDefaultReadOptions()}
 	from, to := appendKey(nil, dataKey, lower), []byte{dataKey + 1}
 	if upper != nil {
@@ -189,9 +191,10 @@ func (b *base) Load(w *state.Writes, h state.Header) error {
 	if w.Ranges() {
 		return fmt.Errorf("rocksdb load with a range that is deleted: %w", errors.ErrUnsupported)
 	}
-	if w.Bytes() < ingestBytes || b.crowded() {
+	if w.Bytes() < ingestBytes || b.newTables() >= mostNewTables {
 		return b.apply(w, h)
 	}
+	b.paceCompaction(w.Len())
 	if err := b.writeTable(w, h); err != nil {
 		return fmt.Errorf("rocksdb load: %w", classify(err))
 	}
@@ -200,12 +203,6 @@ func (b *base) Load(w *state.Writes, h state.Header) error {
 	}
 	malloc.Trim(time.Now())
 	return nil
-}
-
-// crowded reports whether compaction is behind. The library slows ordinary writes down then, but takes any number of tables.
-func (b *base) crowded() bool {
-	n, _ := strconv.Atoi(b.db.r.GetPropertyCF("rocksdb.num-files-at-level0", b.family)) // 0 without an answer
-	return n >= mostNewTables
 }
 
 func (b *base) writeTable(w *state.Writes, h state.Header) error {
@@ -309,6 +306,7 @@ type iterator struct {
 	pins  runtime.Pinner     // the bounds
 	order state.Order
 	begun bool
+	valid bool
 }
 
 func (i *iterator) Next() bool {
@@ -320,15 +318,15 @@ func (i *iterator) Next() bool {
 		i.it.SeekToLast()
 	case !i.begun:
 		i.it.SeekToFirst()
-	case !i.it.Valid():
+	case !i.valid:
 		return false
 	case i.order == state.Backward:
 		i.it.Prev()
 	default:
 		i.it.Next()
 	}
-	i.begun = true
-	return i.it.Valid()
+	i.begun, i.valid = true, i.it.Valid()
+	return i.valid
 }
 
 func (i *iterator) Key() []byte   { return i.it.Key().Data()[1:] }

@@ -7,6 +7,7 @@ package rocksdb
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -36,6 +37,7 @@ type shared struct {
 	unused *grocksdb.Options // of the family that each DB has and that no store is in
 	load   *grocksdb.Options // of loaded tables up to memtable bytes that go to level 0
 	read   *grocksdb.ReadOptions
+	pass   *grocksdb.ReadOptions // read that leaves no block in the cache
 	write  *grocksdb.WriteOptions
 	flush  *grocksdb.FlushOptions
 	ingest *grocksdb.IngestExternalFileOptions
@@ -66,6 +68,7 @@ func newShared(l limits) *shared {
 		opts:        grocksdb.NewDefaultOptions(),
 		unused:      grocksdb.NewDefaultOptions(),
 		read:        grocksdb.NewDefaultReadOptions(),
+		pass:        grocksdb.NewDefaultReadOptions(),
 		write:       grocksdb.NewDefaultWriteOptions(),
 		flush:       grocksdb.NewDefaultFlushOptions(),
 		ingest:      grocksdb.NewDefaultIngestExternalFileOptions(),
@@ -78,6 +81,7 @@ func newShared(l limits) *shared {
 	s.load = loadOptions()
 	s.unused.SetWriteBufferManager(s.buffers)
 	s.unused.SetBlockBasedTableFactory(s.table)
+	s.pass.SetFillCache(false)
 	s.write.DisableWAL(true)
 	s.ingest.SetMoveFiles(true)
 	return s
@@ -143,12 +147,23 @@ func loadOptions() *grocksdb.Options {
 	return opts
 }
 
+// readOf returns the options for a read of so many keys. A full cache gets the blocks of one long read in fillEvery: most
+// would leave it unused, and those that are needed often get in soon enough.
+func (s *shared) readOf(keys int) *grocksdb.ReadOptions {
+	const fillEvery = 8
+	if keys > lookKeys && rand.IntN(fillEvery) > 0 && s.cache.GetUsage() > s.cache.GetCapacity()/8*7 {
+		return s.pass
+	}
+	return s.read
+}
+
 func (s *shared) destroy() {
 	s.load.Destroy()
 	s.env.Destroy()
 	s.ingest.Destroy()
 	s.flush.Destroy()
 	s.write.Destroy()
+	s.pass.Destroy()
 	s.read.Destroy()
 	s.unused.Destroy()
 	s.large.Destroy()

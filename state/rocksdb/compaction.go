@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build rocksdb && cgo
+
+package rocksdb
+
+import "strconv"
+
+// Numbers of tables in level 0.
+const (
+	eagerTables   = 4 // start a compaction, by the library's default
+	patientTables = 8 // start one in a base that is seldom scanned
+	// From mostNewTables on, compaction is behind and Load writes no table. The library slows ordinary writes down then,
+	// but takes any number of tables.
+	mostNewTables = 16
+)
+
+// rowsPerScan is the number of written rows per scan from which patience saves more than it costs.
+const rowsPerScan = 32
+
+// newTables returns the number of tables in level 0.
+func (b *base) newTables() int {
+	n, _ := strconv.Atoi(b.db.r.GetPropertyCF("rocksdb.num-files-at-level0", b.family)) // 0 without an answer
+	return n
+}
+
+// paceCompaction is called before a table of so many rows is loaded. A compaction of level 0 rewrites the whole level below,
+// so twice the tables halve its cost per row. A lookup passes a table by its filter, but a scan reads a block of each.
+func (b *base) paceCompaction(rows int) {
+	patient := b.scans.Swap(0)*rowsPerScan < int64(rows)
+	if patient == b.patient || b.newTables() < eagerTables-1 { // each change writes a file of options
+		return
+	}
+	tables := eagerTables
+	if patient {
+		tables = patientTables
+	}
+	if b.db.r.SetOptionsCF(b.family, []string{"level0_file_num_compaction_trigger"}, []string{strconv.Itoa(tables)}) == nil {
+		b.patient = patient // else the next load tries again
+	}
+}
