@@ -3,6 +3,7 @@
 package pebble
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -79,14 +80,25 @@ func (b *base) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) 
 		return state.ErrClosed
 	}
 	defer b.db.gate.Leave()
+	it, err := b.db.p.NewIter(nil) // ascending keys find it at the right index, and often at the right block
+	if err != nil {
+		return fmt.Errorf("pebble multi-get: %w", classify(err))
+	}
 	var buf []byte
 	for i, key := range keys {
-		value, ok, err := b.get(buf[:0], dataKey, key)
-		if err != nil {
-			return err
+		var value []byte
+		buf = b.appendKey(buf[:0], dataKey, key)
+		ok := it.SeekPrefixGE(buf) // the prefix is the whole key
+		if err = it.Error(); ok {
+			value, err = it.ValueAndErr()
 		}
-		buf = value
+		if err != nil {
+			break
+		}
 		each(i, value, ok)
+	}
+	if err := cmp.Or(err, it.Close()); err != nil {
+		return fmt.Errorf("pebble multi-get: %w", classify(err))
 	}
 	return nil
 }

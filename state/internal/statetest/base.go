@@ -218,6 +218,9 @@ func (m *model) compare(t *testing.T, rnd *rand.Rand) {
 			t.Fatalf("get %q = %q, %v, %v; want %q, %v", key, got, ok, err, want, has)
 		}
 	}
+	if rnd.IntN(2) == 0 {
+		slices.SortFunc(keys, slices.Compare)
+	}
 	seen := 0
 	err = m.base.MultiGet(keys, func(i int, value []byte, ok bool) {
 		want, has := m.now[string(keys[i])]
@@ -487,6 +490,20 @@ func loadOver(t *testing.T, r Rig) {
 	if n := len(contents(t, b)); n != 290 {
 		t.Errorf("%d entries, want 290", n)
 	}
+	var keys [][]byte
+	for i := range 620 { // each twice, and some behind the last
+		keys = append(keys, fmt.Appendf(nil, "big%03d", i/2))
+	}
+	var got []byte
+	err := b.MultiGet(keys, func(_ int, v []byte, ok bool) {
+		if !ok {
+			v = []byte("-")
+		}
+		got = append(got, v[0])
+	})
+	if none := strings.Repeat("-", 20); err != nil || string(got) != none+strings.Repeat("3", 580)+none {
+		t.Errorf("the values of a multi-get begin with %s, %v", got, err)
+	}
 }
 
 func about(t *testing.T, r Rig) {
@@ -629,6 +646,7 @@ func healed(t *testing.T, b state.Backend) {
 
 // damaged cuts or removes one kind of file after another.
 func damaged(t *testing.T, r Rig) {
+	t.Run("a changed byte", func(t *testing.T) { rotten(t, r) })
 	for _, c := range []struct{ name, pattern string }{
 		{"no table", "*.sst"}, {"no manifest", "MANIFEST*"},
 	} {
@@ -656,6 +674,39 @@ func damaged(t *testing.T, r Rig) {
 			}
 			healed(t, backend)
 		})
+	}
+}
+
+// rotten: a block that fails its checksum must not look like a key that is not there.
+func rotten(t *testing.T, r Rig) {
+	k := r.open(t, t.TempDir())
+	if err := k.base(t, "s").Load(bulk("1"), header(1)); err != nil {
+		t.Fatal(err)
+	}
+	k.close(t)
+	names, _ := filepath.Glob(filepath.Join(k.dir, path, "*.sst")) // the pattern is valid
+	for _, name := range names {
+		data, err := os.ReadFile(name)
+		if len(data) > 8<<10 {
+			data[len(data)/4]++
+		}
+		if err := errors.Join(err, os.WriteFile(name, data, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	k = r.open(t, k.dir)
+	defer k.close(t)
+	var keys [][]byte
+	for c := range bulk("1").All() {
+		keys = append(keys, c.Key)
+	}
+	err := k.base(t, "s").MultiGet(keys, func(i int, _ []byte, ok bool) {
+		if !ok {
+			t.Errorf("%s is missing", keys[i])
+		}
+	})
+	if !errors.Is(err, state.ErrUnusable) {
+		t.Errorf("got %v, want ErrUnusable", err)
 	}
 }
 
