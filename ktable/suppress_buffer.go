@@ -4,6 +4,7 @@ package ktable
 
 import (
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 
@@ -44,6 +45,9 @@ type heldStore[K, V any] struct {
 	suffix int // bytes of the window at the end of a key
 	hints  []byte
 }
+
+// WarmAhead hides that of the embedded store, which would take the keys of records for those of rows.
+func (s *heldStore[K, V]) WarmAhead(keys [][]byte, _ iter.Seq[[]byte]) { s.Warm(keys) }
 
 // Warm takes the keys of the next records as a hint, and guesses that they fall into the window of the last one.
 func (s *heldStore[K, V]) Warm(keys [][]byte) {

@@ -62,6 +62,7 @@ func (a *App) Collector() prometheus.Collector {
 	c.standbyLag = d("standby_lag_records", "Changelog offsets that the copy of a task's state lacks, while another instance runs the task.", "task", "kind")
 	c.memory = d("task_state_bytes", "Memory of the task's stores as of the last commit.", "task", "kind")
 	c.disk = d("task_state_disk_bytes", "Files of the task's stores, as of a look every 30 s.", "task")
+	c.misses = d("task_state_misses_total", "Lookups of keys that the task's stores did not have cached, by how they were answered.", "task", "kind")
 	c.spilled = d("task_spilled_buffers", "Buffers of Suppress and EmitEvery whose order has outgrown its memory.", "task")
 	c.lag = d("input_lag_records", "Offsets of an input not processed yet.", "task", "topic", "partition")
 	c.globalLag = d("global_lag_records", "Offsets of a global table's topic not read yet, as of the last look.", "topic", "partition")
@@ -81,7 +82,7 @@ type collector struct {
 	limit, used, lagging, stops                     *prometheus.Desc
 	records, dropped, streamTime, toRestore, memory *prometheus.Desc
 	restoreLeft, disk, spilled, late, stepTime      *prometheus.Desc
-	retryWaiting, postponed                         *prometheus.Desc
+	retryWaiting, postponed, misses                 *prometheus.Desc
 	calls, callTime, callRetries                    *prometheus.Desc
 	lag, uncommitted, globalLag                     *prometheus.Desc
 	scans, oldestScan, demanded, standbyLag         *prometheus.Desc
@@ -192,6 +193,9 @@ func (c *collector) collectTask(ch chan<- prometheus.Metric, id string, t TaskPr
 	gauge(ch, c.memory, t.StateDirty, id, "uncommitted")
 	gauge(ch, c.memory, t.StateCached, id, "cached")
 	gauge(ch, c.disk, t.StateDisk, id)
+	counter(ch, c.misses, t.StateMisses.Filtered, id, "filtered")
+	counter(ch, c.misses, t.StateMisses.Batched, id, "batched")
+	counter(ch, c.misses, t.StateMisses.Single, id, "single")
 	gauge(ch, c.spilled, t.SpilledBuffers, id)
 	for _, in := range t.Inputs {
 		partition := strconv.Itoa(int(in.Partition))

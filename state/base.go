@@ -10,7 +10,7 @@ type Base interface {
 	// AppendGet appends the value of key to dst. ok is false if there is none.
 	AppendGet(dst, key []byte) (_ []byte, ok bool, err error)
 	// MultiGet looks up many keys in one call and calls each once for every key, in
-	// the order of keys. value is valid only during the call.
+	// the order of keys. value is valid only during the call. Ascending keys cost least.
 	MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) error
 	// Iterate opens an iterator over the keys of [lower, upper); nil leaves an end
 	// open. It sees the base as it was at this call, and must be closed.

@@ -314,7 +314,7 @@ func (s *core[V]) cacheBytes() int64 {
 	if s.report.to != nil {
 		limit = s.report.to.cache(limit)
 	}
-	return max(limit-s.filter.bits.Bytes(), min(limit, leastCache))
+	return max(limit-s.filter.bits.Bytes()-s.ahead.list.memory(), min(limit, leastCache))
 }
 
 // add adds an entry for keyBuf to the young generation. If the cache is full, entries of the old one make room.

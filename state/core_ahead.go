@@ -2,74 +2,110 @@
 
 package state
 
-import (
-	"bytes"
-	"slices"
-)
+import "iter"
 
-// An ahead lists the keys of the next records that only the base can have. One call of the base reads them for less
-// than a call each. The keys are guesses, so they are read only while most of the last list was asked for.
+// An ahead has the keys of the next records that only the base can have. Read together and in key order, they share
+// the base's filters, indexes and blocks: the more keys, the less each costs. The keys are guesses. So they are read only
+// if most of the last list was asked for, and a list is at most twice as long as that part.
 type ahead struct {
-	hashes []uint64
-	keys   [][]byte // in data
-	values []aheadValue
-	data   []byte
+	list aheadList
+	fit  int // keys for which the next list has memory, by the values of the last one
 
-	lookups int // that went beyond the layers since the list was made
+	span    int // hints that the list was made of
+	hinted  int // hints since it was made
+	lookups int // that went beyond the layers since then
 	guessed int // those of them that are in the list
 }
 
-// An aheadValue is what the base has for a key of the list.
-type aheadValue struct {
-	body     []byte // in data
-	ok, read bool
-}
-
 const (
-	leastAhead = 8       // lookups in the base between two hints, below which no list is made
-	aheadBytes = 1 << 18 // no value is kept once the list has this size
+	leastAhead = 8        // a list is made if one of so many hints led to a lookup in the base
+	mostAhead  = 16 << 10 // keys of a list
+
+	leastAheadBytes, mostAheadBytes = 256 << 10, 8 << 20 // bounds of a list's limit, which follows the store's memory
+	spareAheadBytes                 = 16 << 10           // kept while no list is needed
 )
 
-// readAhead makes the list anew, of the keys that wanted returns: those in the base for hints that the cache lacks.
-func (s *stack) readAhead(hints [][]byte, wanted func(hint []byte) (hash uint64, key []byte, ok bool)) {
+// readAhead takes the keys of the next records, and makes a new list when the last one is used up. later may be nil.
+func (s *core[V]) readAhead(next [][]byte, later iter.Seq[[]byte], row rowOf) {
 	a := &s.ahead
-	busy, right := a.lookups >= leastAhead, a.guessed > 0 && 4*a.guessed >= 3*len(a.keys)
-	if a.forget(); !busy {
+	if a.hinted+len(next)/2 < a.span {
+		a.hinted += len(next)
 		return
 	}
-	for _, hint := range hints {
-		hash, key, ok := wanted(hint)
-		if ok && s.needsBase(hash, key) && !slices.Contains(a.hashes, hash) {
-			a.hashes, a.keys, a.values = append(a.hashes, hash), append(a.keys, a.keep(key)), append(a.values, aheadValue{})
-		}
+	busy := a.lookups*leastAhead >= max(a.hinted, warmKeys)
+	right := a.guessed > 0 && 4*a.guessed >= 3*len(a.list.rows)
+	most := min(2*a.guessed, a.fit, mostAhead)
+	a.span, a.hinted, a.lookups, a.guessed = 0, len(next), 0, 0
+	if !busy {
+		a.forget()
+		return
 	}
-	if right {
-		_ = s.base.MultiGet(a.keys, func(i int, body []byte, ok bool) { // the lookup itself meets the error again
-			if len(a.data)+len(body) <= aheadBytes {
-				a.values[i] = aheadValue{a.keep(body), ok, true}
-			}
-		})
+	a.list.reset(most + warmKeys)
+	if s.listAhead(next, row); !right {
+		return
+	}
+	limit := int(min(max(s.opt.Budget.beside(s.opt.CacheBytes)/4, leastAheadBytes), mostAheadBytes))
+	if later != nil && len(a.list.rows) < most {
+		s.listLater(later, row, most, limit)
+	}
+	keys := a.list.size()
+	filled := a.list.read(s.base, limit)
+	if a.fit = 0; filled > 0 {
+		a.fit = limit / 8 * 7 / (keys/len(a.list.rows) + (a.list.size()-keys)/filled)
 	}
 }
 
-// keep returns a copy of b.
-func (a *ahead) keep(b []byte) []byte {
-	a.data = append(a.data, b...)
-	return a.data[len(a.data)-len(b):]
+// listAhead lists the keys of those hints whose lookup would read the base.
+func (s *core[V]) listAhead(hints [][]byte, row rowOf) {
+	s.ahead.span += len(hints)
+	for _, key := range hints {
+		key = row.of(key)
+		if hash := s.hash(key); !s.young.has(hash, key) && !s.old.has(hash, key) && s.needsBase(hash, key) {
+			s.ahead.list.add(hash, key)
+		}
+	}
+}
+
+// listLater takes hints until the list has most keys or limit bytes, or too few of them are for the base.
+func (s *core[V]) listLater(later iter.Seq[[]byte], row rowOf, most, limit int) {
+	a, hints := &s.ahead, make([][]byte, 0, warmKeys)
+	for hint := range later {
+		if hints = append(hints, hint); len(hints) < warmKeys {
+			continue
+		}
+		var hashes [warmKeys]uint64
+		var found [warmKeys]uint32
+		s.warmPlaces(s.hashesOf(&hashes, hints, row), found[:])
+		s.listAhead(hints, row)
+		if hints = hints[:0]; len(a.list.rows) >= most || a.list.size() >= limit || a.span >= most*leastAhead {
+			return
+		}
+	}
+	s.listAhead(hints, row)
 }
 
 // find counts a lookup in the base, and returns its result if it was read ahead.
-func (a *ahead) find(hash uint64, key []byte) aheadValue {
+func (a *ahead) find(hash uint64, key []byte) (body []byte, ok, read bool) {
 	a.lookups++
-	i := slices.Index(a.hashes, hash)
-	if i < 0 || !bytes.Equal(a.keys[i], key) {
-		return aheadValue{}
+	r := a.list.find(hash, key)
+	if r == nil {
+		return nil, false, false
 	}
 	a.guessed++
-	return a.values[i]
+	return a.list.at(r.body), r.ok, r.read
 }
 
-// forget empties the list. It is called before the base changes.
+// outdate is called before a key changes in the base.
+func (a *ahead) outdate(hash uint64, key []byte) {
+	if r := a.list.find(hash, key); r != nil {
+		r.read = false
+	}
+}
+
+// forget empties the list. It is called before the base changes in any other way.
 func (a *ahead) forget() {
-	*a = ahead{hashes: a.hashes[:0], keys: a.keys[:0], values: a.values[:0], data: a.data[:0]}
+	if a.list.memory() > spareAheadBytes {
+		a.list = aheadList{}
+	}
+	a.list.rows, a.span = a.list.rows[:0], 0
 }

@@ -46,15 +46,6 @@ func (f *keyFilter) lacks(hash uint64, key []byte) bool {
 // drop frees the filter.
 func (f *keyFilter) drop() { *f = keyFilter{leastKeys: f.leastKeys, rest: f.rest} }
 
-// addToFilter notes keys that are written to the base.
-func (s *stack) addToFilter(m *merged) {
-	for i := 0; s.filter.bits != nil && i < len(m.picks); i++ {
-		if c := m.write(m.picks[i]); !c.Delete {
-			s.filter.bits.Add(s.hash(c.Key))
-		}
-	}
-}
-
 // countLookup counts a lookup beyond the layers, and works on the filter when it is time.
 func (s *stack) countLookup(found bool) {
 	f := &s.filter
@@ -88,7 +79,11 @@ func (s *stack) stepFilter() {
 func (f *keyFilter) begin(keys, limit int64) {
 	f.rest = max(keys, filterFromKeys) / filterStepKeys
 	if keys >= filterFromKeys && keys*filterLeastBits/8 <= limit {
-		f.bits = bloom.New(min(keys*filterRoomyBits/8, limit))
+		size := keys * filterRoomyBits / 8
+		if size > limit/4 { // a step to the limit would not be worth its scan
+			size = limit
+		}
+		f.bits = bloom.New(size)
 	}
 }
 

@@ -91,8 +91,9 @@ func (f *filtered) miss(keys int) int {
 func (f *filtered) wantFilter(after int) {
 	f.t.Helper()
 	f.miss(after)
-	if reads := f.miss(2000); reads > 200 {
-		f.t.Errorf("%d of 2000 new keys are looked for in the base", reads)
+	before := f.store.Misses().Filtered
+	if reads, spared := f.miss(2000), f.store.Misses().Filtered-before; reads > 200 || spared < 1800 {
+		f.t.Errorf("%d of 2000 new keys are looked for in the base, and %d count as filtered", reads, spared)
 	}
 }
 

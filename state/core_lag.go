@@ -140,13 +140,12 @@ func (s *stack) write(m *merged) error {
 	if n < s.committed {
 		h = s.commits[n-1].header
 	}
-	s.ahead.forget()
 	w := m.writes()
 	s.cold, s.baseReads = 4*s.baseReads > w.Len(), 0
 	if w.Len() > 0 {
 		s.top.raise(m.write(m.picks[w.Len()-1]).Key)
 	}
-	s.addToFilter(m)
+	s.noteWritten(m)
 	var err error
 	loads := w.Bytes() >= loadBytes
 	if loads {
@@ -156,6 +155,7 @@ func (s *stack) write(m *merged) error {
 	keep := newestKeepFrom(s.layers[:s.committed])
 	if bytes.Compare(keep, s.prunedBefore) > 0 {
 		w.DeleteRange(firstRow, keep)
+		s.ahead.forget()
 	}
 	if err == nil && (!loads || w.Ranges()) {
 		err = s.base.Apply(w, h)
@@ -169,6 +169,21 @@ func (s *stack) write(m *merged) error {
 	}
 	s.replace(0, n, nil, nil)
 	return nil
+}
+
+// noteWritten tells the filter and the keys that were read ahead of changes to the base.
+func (s *stack) noteWritten(m *merged) {
+	if s.filter.bits == nil && len(s.ahead.list.rows) == 0 {
+		return
+	}
+	for _, p := range m.picks {
+		c := m.write(p)
+		hash := s.hash(c.Key)
+		s.ahead.outdate(hash, c.Key)
+		if s.filter.bits != nil && !c.Delete {
+			s.filter.bits.Add(hash)
+		}
+	}
 }
 
 // newestKeepFrom returns the keepFrom of the newest layer that has one, else nil.

@@ -52,6 +52,17 @@ func (s *life[V]) Bytes() (dirty, cached int64) { return s.c.memory() }
 // Lagging returns the part of the dirty Bytes that is committed and waits for the base.
 func (s *life[V]) Lagging() int64 { return s.c.laggingBytes }
 
+// Misses counts the lookups of a store that found their key neither in the cache nor in a layer. Scans and queries are
+// not counted, nor are keys greater than all in the base.
+type Misses struct {
+	Filtered int64 // the Bloom filter knew that the key is new
+	Batched  int64 // the base was read ahead, for many keys in one call
+	Single   int64 // the base was read for this key alone
+}
+
+// Misses returns the counts since the store was opened.
+func (s *life[V]) Misses() Misses { return s.c.misses }
+
 // Shrink implements [Store].
 func (s *life[V]) Shrink(target int64) { s.c.shrink(target) }
 

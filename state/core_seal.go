@@ -258,7 +258,7 @@ func (s *core[V]) oldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
 // memory implements [Store.Bytes], and reports to the budget.
 func (s *core[V]) memory() (dirty, cached int64) {
 	dirty, cached = s.dirtyBytes+s.layerBytes, s.young.bytes+s.old.bytes-s.dirtyBytes
-	cached += max(0, s.young.spare-s.young.bytes) + s.reserved + s.filter.bits.Bytes()
+	cached += max(0, s.young.spare-s.young.bytes) + s.reserved + s.filter.bits.Bytes() + s.ahead.list.memory()
 	if s.shelf != nil {
 		cached += s.shelf.memory()
 	}
@@ -295,6 +295,7 @@ func (s *core[V]) shrink(target int64) {
 	}
 	if _, cached := s.memory(); cached > target {
 		s.filter.drop()
+		s.ahead = ahead{}
 	}
 	s.memory()
 }
@@ -309,6 +310,7 @@ func (s *core[V]) close() error {
 		s.shelf.forget(s.reach())
 	}
 	s.filter.drop()
+	s.ahead = ahead{}
 	s.report.end()
 	if err := s.endFold(); err != nil {
 		return err

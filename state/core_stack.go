@@ -30,6 +30,7 @@ type stack struct {
 	prunedBefore  []byte   // rows before this key were removed from the base since it was opened
 	baseReads     int      // lookups that went to the base or its filter since it was last written
 	cold          bool     // before that write there were many for its rows: the state is larger than the cache
+	misses        Misses
 	top           top
 	filter        keyFilter
 	ahead         ahead
@@ -93,11 +94,14 @@ func (s *stack) needsBase(hash uint64, key []byte) bool {
 // inBase is lookup for a key that no layer has.
 func (s *stack) inBase(dst []byte, hash uint64, key []byte) ([]byte, bool, error) {
 	if s.filter.lacks(hash, key) {
+		s.misses.Filtered++
 		return dst, false, nil
 	}
-	if v := s.ahead.find(hash, key); v.read {
-		return append(dst, v.body...), v.ok, nil
+	if body, ok, read := s.ahead.find(hash, key); read {
+		s.misses.Batched++
+		return append(dst, body...), ok, nil
 	}
+	s.misses.Single++
 	return s.base.AppendGet(dst, key)
 }
 
@@ -124,6 +128,7 @@ func inLayers(layers []*Layer, hash uint64, key []byte) (body []byte, ok, found 
 func (s *stack) forgetKeys() {
 	s.top.known = false
 	s.filter.drop()
+	s.ahead.forget()
 }
 
 func (s *stack) addSealed(l *Layer) {

@@ -3,8 +3,9 @@
 package state
 
 import (
+	"iter"
+
 	"github.com/millrace/millrace/internal/keysort"
-	"github.com/millrace/millrace/state/internal/keyhash"
 	"github.com/millrace/millrace/state/internal/prefetch"
 )
 
@@ -43,19 +44,31 @@ func (w *warmth) lookedUp(hash uint64) {
 }
 
 // Warm is a hint that the keys with these encodings are looked up soon. It changes no result.
-func (s *KeyValueStore[K, V]) Warm(keys [][]byte) { s.c.warm(keys, warmEntries, nil) }
+func (s *KeyValueStore[K, V]) Warm(keys [][]byte) { s.WarmAhead(keys, nil) }
+
+// WarmAhead is Warm for a caller that knows more keys: later yields those of its next calls, which stay valid until this one
+// returns. A store that often reads its base takes thousands of them now and then, and reads them together.
+func (s *KeyValueStore[K, V]) WarmAhead(keys [][]byte, later iter.Seq[[]byte]) {
+	s.c.warm(keys, later, warmEntries, nil)
+}
 
 // Warm is a hint that rows of the keys with these encodings are looked up soon, in the window that was used last. It
 // changes no result.
-func (s *WindowStore[K, V]) Warm(keys [][]byte) {
+func (s *WindowStore[K, V]) Warm(keys [][]byte) { s.WarmAhead(keys, nil) }
+
+// WarmAhead is Warm with the keys of the next calls: see [KeyValueStore.WarmAhead].
+func (s *WindowStore[K, V]) WarmAhead(keys [][]byte, later iter.Seq[[]byte]) {
 	if s.c.shelf != nil {
 		s.c.warmShelf(keys)
 		return
 	}
-	s.c.warm(keys, warmWindows, func(key []byte) []byte {
-		s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], key, s.lastStart, 0)
-		return s.c.keyBuf
-	})
+	if s.lastRow == nil {
+		s.lastRow = func(key []byte) []byte {
+			s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], key, s.lastStart, 0)
+			return s.c.keyBuf
+		}
+	}
+	s.c.warm(keys, later, warmWindows, s.lastRow)
 }
 
 // Warm is a hint that sessions of the keys with these encodings are looked up soon. It changes no result.
@@ -64,70 +77,73 @@ func (s *SessionStore[K, V]) Warm(keys [][]byte) { s.c.warmShelf(keys) }
 // A rowOf returns the key in the base for the key of a record, valid until its next call. nil: they are the same.
 type rowOf func(key []byte) []byte
 
-// hashes returns the hashes of the first keys in dst, or none while the store rests.
-func (w *warmth) hashes(dst *[warmKeys]uint64, keys [][]byte, row rowOf, seed *keyhash.Seed) []uint64 {
-	if w.rest > 0 {
-		w.rest--
-		return nil
+func (row rowOf) of(key []byte) []byte {
+	if row == nil {
+		return key
 	}
+	return row(key)
+}
+
+// rests reports whether this call of Warm is skipped.
+func (w *warmth) rests() bool {
+	if w.rest == 0 {
+		return false
+	}
+	w.rest--
+	return true
+}
+
+// hashesOf returns the hashes of the first keys in dst.
+func (s *stack) hashesOf(dst *[warmKeys]uint64, keys [][]byte, row rowOf) []uint64 {
 	hashes := dst[:min(len(keys), warmKeys)]
 	for i, key := range keys[:len(hashes)] {
-		if row != nil {
-			key = row(key)
-		}
-		hashes[i] = seed.Sum(key)
+		hashes[i] = s.seed.Sum(row.of(key))
 	}
 	return hashes
 }
 
 // warm prepares the lookups of keys, in memory if the cache has least entries.
-func (s *core[V]) warm(keys [][]byte, least int, row rowOf) {
+func (s *core[V]) warm(keys [][]byte, later iter.Seq[[]byte], least int, row rowOf) {
 	keys = keys[:min(len(keys), warmKeys)]
-	if s.young.n+s.old.n >= least {
+	if s.young.n+s.old.n >= least && len(keys) > 0 && !s.warmth.rests() {
 		s.warmMemory(keys, row)
 	}
-	s.readAhead(keys, func(key []byte) (uint64, []byte, bool) {
-		if row != nil {
-			key = row(key)
-		}
-		hash := s.hash(key)
-		return hash, key, !s.young.has(hash, key) && !s.old.has(hash, key)
-	})
+	s.readAhead(keys, later, row)
 }
 
-// warmMemory reads the places of keys in the order of a lookup: both generations, the layers, the filter.
+// warmMemory reads the places of keys, and notes their entries for the lookups.
 func (s *core[V]) warmMemory(keys [][]byte, row rowOf) {
 	var room [warmKeys]uint64
-	var found [warmKeys]uint32
-	hashes := s.warmth.hashes(&room, keys, row, s.seed)
-	if len(hashes) == 0 {
-		return
-	}
-	missing := s.young.warm(&s.warmth, hashes, s.warmth.found[warmKeys-len(hashes):])
+	hashes := s.hashesOf(&room, keys, row)
 	s.warmth.next = uint(warmKeys - len(hashes))
-	missing = s.old.warm(&s.warmth, missing, found[:])
+	if s.warmPlaces(hashes, s.warmth.found[s.warmth.next:]) == 0 && s.ahead.guessed == 0 { // else they are the right keys, and in the base
+		s.warmth.pause(hashes)
+	}
+}
+
+// warmPlaces reads the places of hashes in the order of a lookup: both generations, the layers, the filter. It sets found
+// to their young entries, and returns how many of them the cache has. It removes these from hashes.
+func (s *core[V]) warmPlaces(hashes []uint64, found []uint32) (cached int) {
+	var old [warmKeys]uint32
+	missing := s.young.warm(&s.warmth, hashes, found)
+	missing = s.old.warm(&s.warmth, missing, old[:])
 	for _, l := range s.uncachedLayers() {
 		l.warm(missing)
 	}
 	for i := 0; s.filter.bits != nil && i < len(missing); i++ {
 		s.filter.bits.Prefetch(missing[i])
 	}
-	if len(missing) == len(hashes) && s.ahead.guessed == 0 { // else they are the right keys, and in the base
-		s.warmth.pause(hashes)
-	}
+	return len(hashes) - len(missing)
 }
 
 // warmShelf reads the places of keys on the shelf, and their newest rows.
 func (s *core[V]) warmShelf(keys [][]byte) {
-	if s.shelf.young.n < warmEntries {
+	if s.shelf.young.n < warmEntries || len(keys) == 0 || s.warmth.rests() {
 		return
 	}
 	var room [warmKeys]uint64
 	var found [warmKeys]uint32
-	hashes := s.warmth.hashes(&room, keys, nil, s.seed)
-	if len(hashes) == 0 {
-		return
-	}
+	hashes := s.hashesOf(&room, keys, nil)
 	young := s.shelf.young
 	if len(young.warm(&s.warmth, hashes, found[:])) == len(hashes) {
 		s.warmth.pause(hashes)

@@ -38,8 +38,8 @@
 // have expired, and gets a hash table only if many lookups reach it (layer_index.go).
 //
 // The engine tells a store the keys of the next records. It reads their places in memory together
-// (core_warm.go), and the keys that only the base has in one call (core_ahead.go). Lookups that come
-// in the same order go straight to these places.
+// (core_warm.go), and lookups that come in the same order go straight to these places. Keys that only
+// the base has are read in key order, for thousands of fetched records at a time (core_ahead.go).
 //
 // The base of [Memory] keeps entries side by side in blocks of some KiB without pointers.
 // A lookup has few cache misses, and the garbage collector sees one object per block

@@ -298,6 +298,7 @@ func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 	dirty, cached := s.task.StateBytes()
 	s.stateDirty.Store(dirty)
 	s.stateCached.Store(cached)
+	s.misses.note(s.stores)
 	w.app.noteSpills(s)
 	w.app.warnAhead(s, now)
 	return w.flush(s, func(o *openStore) bool { return o.store.Unflushed() >= w.app.cfg.BaseLagBytes }, now)

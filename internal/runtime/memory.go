@@ -186,6 +186,26 @@ func (a *App) noteSpills(s *slot) {
 	s.spilled.Store(n)
 }
 
+// misses is the sum of the [state.Misses] of a task's stores. The worker writes it at each commit.
+type misses struct{ filtered, batched, single atomic.Int64 }
+
+func (m *misses) note(stores []*openStore) {
+	var filtered, batched, single int64
+	for _, o := range stores {
+		if s, ok := o.store.(interface{ Misses() state.Misses }); ok {
+			n := s.Misses()
+			filtered, batched, single = filtered+n.Filtered, batched+n.Batched, single+n.Single
+		}
+	}
+	m.filtered.Store(filtered)
+	m.batched.Store(batched)
+	m.single.Store(single)
+}
+
+func (m *misses) load() state.Misses {
+	return state.Misses{Filtered: m.filtered.Load(), Batched: m.batched.Load(), Single: m.single.Load()}
+}
+
 // MemoryUse is what an App takes of its memory limit, in bytes.
 type MemoryUse struct {
 	Limit       int64

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/link/linktest"
+	"github.com/millrace/millrace/internal/runtime/task/tasktest"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
@@ -165,6 +166,20 @@ func TestARoomierMemoryWakesTheWorkersThatWait(t *testing.T) {
 		}
 		if err := closeApp(a); err != nil {
 			t.Fatal(err)
+		}
+	})
+}
+
+func TestStateBeyondTheMemoryLimitIsReadInBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const keys = 30_000
+		c := cluster(1)
+		spread(c, 0, keys)
+		spread(c, 0, keys)
+		a := app(t, c, tasktest.Counting(t, "n"), func(cfg *runtime.Config) { cfg.MemoryLimit = 1 << 20 })
+		time.Sleep(time.Minute)
+		if p := a.Progress().Tasks[0]; p.Records != 2*keys || p.StateMisses.Batched < keys*3/4 || p.StateMisses.Single == 0 {
+			t.Errorf("%d records had %+v", p.Records, p.StateMisses)
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/internal/runtime/takeover"
 	"github.com/millrace/millrace/internal/runtime/task"
+	"github.com/millrace/millrace/state"
 )
 
 // Progress is how far an instance is, at one moment.
@@ -82,6 +83,8 @@ type TaskProgress struct {
 	StateDisk int64
 	// SpilledBuffers is the number of buffers of Suppress and EmitEvery whose order has outgrown its memory, as of the last commit.
 	SpilledBuffers int64
+	// StateMisses counts the lookups of keys that the stores did not have in memory, as of the last commit.
+	StateMisses state.Misses
 	// Calls has an element for each step of a running task that calls its function on other goroutines.
 	Calls []task.CallUse
 }
@@ -127,7 +130,7 @@ func (a *App) Progress() Progress {
 			ID: s.id, Running: s.phase == running, Records: s.processed.Load(),
 			Restored: s.restored.Load(), ToRestore: s.toRestore.Load(), RestoreLeft: s.left(now),
 			StreamTime: s.streamTime.Load(), StateDirty: s.stateDirty.Load(), StateCached: s.stateCached.Load(),
-			StateDisk: s.disk.Load(), SpilledBuffers: s.spilled.Load(),
+			StateDisk: s.disk.Load(), SpilledBuffers: s.spilled.Load(), StateMisses: s.misses.load(),
 		}
 		if t.Running {
 			t.Calls = s.task.Calls()

@@ -73,6 +73,23 @@ func (q *queue) take() (link.Batch, error) {
 	return link.Batch{}, nil
 }
 
+// Keys yields the keys of the records that take will give. Only the goroutine that takes may call it.
+func (q *queue) Keys(yield func(key []byte) bool) {
+	q.mu.Lock()
+	batches := q.batches // only take changes its elements
+	q.mu.Unlock()
+	for _, b := range batches {
+		for i := range b.Records {
+			if !yield(b.Records[i].Key) {
+				return
+			}
+		}
+		if !b.More.Keys(yield) {
+			return
+		}
+	}
+}
+
 // done says that a batch of n bytes is processed. Pause and Resume are called
 // under the lock, in the order of what they answer to: they only take the
 // client's short lock.

@@ -3,8 +3,10 @@
 package runtime
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/millrace/millrace/internal/crc"
@@ -18,8 +20,8 @@ func queueOf(t *testing.T, claimed uint32) *queue {
 	q := &queue{pressure: newPressure(), memory: &memory{}, limit: 1 << 20}
 	for _, n := range []uint32{claimed, 5} {
 		var b batch.Builder
-		for range 5 {
-			b.Add(nil, []byte("v"), 1, nil)
+		for i := range byte(5) {
+			b.Add([]byte{'a' + i}, []byte("v"), 1, nil)
 		}
 		bytes := b.Finish(batch.Producer{}, 0, nil, nil)
 		binary.BigEndian.PutUint32(bytes[57:], n)
@@ -55,5 +57,19 @@ func TestNothingIsTakenBehindRecordsThatCannotBeDecoded(t *testing.T) {
 	}
 	if b, _ := q.take(); !errors.Is(err, batch.ErrCorrupt) || b.Records != nil {
 		t.Errorf("a batch that lacks a record gives %v, and then %d records", err, len(b.Records))
+	}
+}
+
+func TestAQueueShowsTheKeysThatAreNotTaken(t *testing.T) {
+	for claimed, left := range map[uint32][]string{5: {"abcdeabcde", "cdeabcde", "eabcde", "abcde", "cde", "e", ""}, 6: {"abcde"}} {
+		q := queueOf(t, claimed)
+		for _, want := range left {
+			if got := bytes.Join(slices.Collect(q.Keys), nil); string(got) != want {
+				t.Fatalf("the keys are %s, want %s", got, want)
+			}
+			if _, err := q.take(); err != nil {
+				t.Fatal(err)
+			}
+		}
 	}
 }

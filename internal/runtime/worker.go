@@ -353,6 +353,7 @@ func (w *worker) refill(s *slot) {
 			w.failed(err)
 			return
 		}
+		s.task.Foresee(p.Topic, in.queue)
 		s.fetchSchemas(p.Topic)
 	}
 }

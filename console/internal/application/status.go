@@ -71,6 +71,8 @@ type Task struct {
 	StateBytes  int64   `json:"stateBytes"` // on disk
 	// Spilled is the number of buffers of Suppress and EmitEvery whose order has outgrown its memory.
 	Spilled int64 `json:"spilledBuffers,omitzero"`
+	// ColdReads is the number of lookups for which the stores read their backend.
+	ColdReads int64 `json:"coldReads,omitzero"`
 }
 
 // A Standby is the copy of a task's state that an instance keeps while another one runs the task.
@@ -147,6 +149,7 @@ func taskOf(t processor.TaskProgress) Task {
 	out := Task{
 		Sub: t.ID.Sub, Partition: t.ID.Partition, Running: t.Running, Records: t.Records, Inputs: inputsOf(t.Inputs),
 		Restored: t.Restored, ToRestore: t.ToRestore, RestoreLeft: t.RestoreLeft.Seconds(), StateBytes: t.StateDisk, Spilled: t.SpilledBuffers,
+		ColdReads: t.StateMisses.Batched + t.StateMisses.Single,
 	}
 	for _, in := range t.Inputs {
 		out.Lag += in.Lag()

@@ -27,8 +27,7 @@ type input struct {
 	clocks   []*plan.Clock // of the steps behind the sources
 	later    []*plan.Clock // the same behind concurrent steps
 
-	warmers []warmer // see warm.go
-	warmed  int      // the stores have got the keys of buf up to here
+	hints
 
 	reading *reading   // nil: no interceptor reads
 	fetched []plan.Raw // buf before the interceptors, if there are any

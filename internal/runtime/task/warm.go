@@ -3,6 +3,7 @@
 package task
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -11,8 +12,37 @@ import (
 // A warmer is a store that takes the keys of the next records as a hint.
 type warmer interface{ Warm(keys [][]byte) }
 
-// warmRecords is how many keys the stores get at a time.
-const warmRecords = 64
+// A farWarmer is a warmer that also has a use for the keys behind those.
+type farWarmer interface {
+	WarmAhead(keys [][]byte, later iter.Seq[[]byte])
+}
+
+// A Queue has the records of an input that were fetched, and will be offered.
+type Queue interface {
+	Keys(yield func(key []byte) bool)
+}
+
+// hints is what an input needs to tell its stores the next keys.
+type hints struct {
+	warmers []func(keys [][]byte)
+	warmed  int   // the stores have got the keys of buf up to here
+	queue   Queue // nil: unknown
+
+	since  int64 // time of day from which hinted counts
+	hinted int64
+	before int64 // keys per foresight, before that time
+}
+
+const (
+	// warmRecords is how many keys the stores get at a time.
+	warmRecords = 64
+	// A store sees as many later keys as the input has processed in foresight ms. The worker commits nothing and runs no
+	// other task while the store reads them, however slow its disk is.
+	foresight = 200
+)
+
+// Foresee tells the task where the next batches of a topic wait.
+func (t *Task) Foresee(topic string, q Queue) { t.byTopic[topic].queue = q }
 
 // findWarmers notes the stores that the records of an input reach.
 func (t *Task) findWarmers(in *input) {
@@ -29,10 +59,20 @@ func (t *Task) findWarmers(in *input) {
 		seen[n], next = true, append(next, n.Children...)
 		for _, def := range n.Stores {
 			if w, ok := t.byName[def.Name].(warmer); ok && !slices.Contains(names, def.Name) {
-				in.warmers, names = append(in.warmers, w), append(names, def.Name)
+				in.warmers, names = append(in.warmers, in.hinting(w)), append(names, def.Name)
 			}
 		}
 	}
+}
+
+// hinting returns the function that gives keys to a store.
+func (in *input) hinting(w warmer) func(keys [][]byte) {
+	far, ok := w.(farWarmer)
+	if !ok {
+		return w.Warm
+	}
+	later := in.laterKeys
+	return func(keys [][]byte) { far.WarmAhead(keys, later) }
 }
 
 // warm gives the keys of the next records to the input's stores.
@@ -46,8 +86,29 @@ func (t *Task) warm(in *input) {
 	for i := range keys {
 		keys[i] = in.buf[in.done+i].Key
 	}
-	for _, w := range in.warmers {
-		w.Warm(keys)
+	if took := t.now - in.since; took >= foresight {
+		in.since, in.hinted, in.before = t.now, 0, in.hinted*foresight/took
+	}
+	in.hinted += int64(len(keys))
+	for _, warm := range in.warmers {
+		warm(keys)
 	}
 	clear(keys) // they hold a fetch's memory
+}
+
+// laterKeys yields the keys behind those that the stores have got, up to the foresight.
+func (in *input) laterKeys(yield func(key []byte) bool) {
+	left := max(in.before, in.hinted)
+	next := func(key []byte) bool {
+		left--
+		return yield(key) && left > 0
+	}
+	for i := in.warmed; i < len(in.buf); i++ {
+		if !next(in.buf[i].Key) {
+			return
+		}
+	}
+	if in.queue != nil {
+		in.queue.Keys(next)
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/millrace/millrace/serde"
@@ -79,13 +80,14 @@ func BenchCold(b *testing.B, at func(dir string) state.Backend) {
 
 // benchCounts counts records with hints and commits as the engine makes them, and reports the time for one.
 func benchCounts(b *testing.B, s *state.KeyValueStore[[]byte, int64], unit string, records int64, key func(i int64) int64) {
-	const hinted, committed = 64, 64 * 64
-	began, next := b.Elapsed(), make([][]byte, hinted)
+	const hinted, committed, fetched = 64, 4096, 8192
+	began, fetch := b.Elapsed(), make([][]byte, fetched)
 	for i := int64(0); i < records; i += hinted {
-		for j := range next {
-			next[j] = fmt.Appendf(next[j][:0], "k%08d", key(i+int64(j)))
+		for j := 0; i%fetched == 0 && j < fetched; j++ {
+			fetch[j] = fmt.Appendf(fetch[j][:0], "k%08d", key(i+int64(j)))
 		}
-		s.Warm(next)
+		next := fetch[i%fetched:][:hinted]
+		s.WarmAhead(next, slices.Values(fetch[i%fetched+hinted:]))
 		for _, k := range next {
 			c, err := s.Cell(k)
 			if err != nil {

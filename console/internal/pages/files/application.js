@@ -88,6 +88,7 @@ export const Application = ({topology}) => {
       ...topologies.size ? [['Topology', t => topologies.get(t.subTopology) ?? '–', 'text']] : [],
       ['Task', t => `${t.subTopology}-${t.partition}`, 'text'], ['Instance', t => t.instance, 'text'], ['State', state], ['Lag', t => number(t.lag), 'n'],
       ['Records', t => number(t.records), 'n'], ['Stream time', t => t.streamTime === undefined ? '–' : html`<span class=${t.streamTime > t.now + 5000 && 'warn'} title=${t.streamTime > t.now + 5000 ? 'ahead of the clock: what comes until then is late for windows' : null}>${time(t.streamTime)}</span>`, 'n'], ['On disk', t => bytes(t.stateBytes), 'n'],
+      ['Cold reads', t => number(t.coldReads ?? 0), 'n'],
     ]} />
     ${tasks.length > 500 && html`<p class="quiet">The first 500 of ${number(tasks.length)} tasks.</p>`}`
 }

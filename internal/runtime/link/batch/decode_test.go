@@ -184,6 +184,11 @@ func TestDecodeAgreesWithTheClient(t *testing.T) {
 		if err != nil || first.Next != got.Next || len(first.Records) != min(piece, len(want)) {
 			t.Fatalf("SEED=%d: the first piece of %d has %d records, next offset %d, %v", seed, piece, len(first.Records), first.Next, err)
 		}
+		var keys [][]byte
+		ended := first.More.Keys(func(key []byte) bool { keys = append(keys, key); return true })
+		if !ended || !slices.EqualFunc(keys, want[len(first.Records):], func(key []byte, r plan.Raw) bool { return string(key) == string(r.Key) }) {
+			t.Fatalf("SEED=%d: the keys behind the first piece are %q", seed, keys)
+		}
 		all := first.Records
 		for !first.More.Empty() {
 			more, err := first.More.Next()
@@ -300,6 +305,7 @@ func FuzzDecode(f *testing.F) {
 					t.Errorf("readPlain reads %v, readAny %v, %v", got, want, err)
 				}
 			}
+			lazy.Keys(func([]byte) bool { return true })
 			for !lazy.Empty() {
 				_, _ = lazy.Next()
 			}

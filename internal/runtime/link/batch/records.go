@@ -38,6 +38,26 @@ func (u *Unread) Next() ([]plan.Raw, error) {
 	return records, nil
 }
 
+// Keys yields the keys of the records without taking them, and reports whether it has come to their end. It stops at
+// damage, which Next reports in its turn. A nil Unread has none.
+func (u *Unread) Keys(yield func(key []byte) bool) bool {
+	if u == nil {
+		return true
+	}
+	for _, r := range u.runs {
+		for all := (reader{src: r.body}); r.left > 0; r.left-- {
+			in := reader{src: all.bytes()}
+			in.skip(1)  // attributes
+			in.varint() // time
+			offset := r.head.base() + in.varint()
+			if key := in.bytes(); in.failed || offset >= r.from && !yield(key) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // Empty reports whether all records are decoded. A nil Unread is empty.
 func (u *Unread) Empty() bool { return u == nil || len(u.runs) == 0 }
 

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package task
+
+import (
+	"iter"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// greedy is a store that takes all keys that it is shown.
+type greedy struct{ keys [][]byte }
+
+func (g *greedy) Warm(keys [][]byte) { g.keys = slices.Clone(keys) }
+
+func (g *greedy) WarmAhead(keys [][]byte, later iter.Seq[[]byte]) {
+	g.keys = slices.AppendSeq(slices.Clone(keys), later)
+}
+
+// numbersFrom is an endless queue.
+type numbersFrom int
+
+func (n numbersFrom) Keys(yield func([]byte) bool) {
+	for yield([]byte(strconv.Itoa(int(n)))) {
+		n++
+	}
+}
+
+func TestAStoreSeesAsFarAsTheTaskComesInItsForesight(t *testing.T) {
+	for msPerHint, later := range map[int64]int{10: 20 * warmRecords, 100: 2 * warmRecords, 5000: warmRecords} {
+		var store greedy
+		tk, in := &Task{}, &input{}
+		for i := range 50 * warmRecords {
+			in.buf = append(in.buf, plan.Raw{Key: []byte(strconv.Itoa(i))})
+		}
+		in.warmers, in.queue = append(in.warmers, in.hinting(&store)), numbersFrom(len(in.buf))
+		for ; in.done < len(in.buf); in.done, tk.now = in.warmed, tk.now+msPerHint {
+			tk.warm(in)
+			for i, key := range store.keys {
+				if string(key) != strconv.Itoa(in.done+i) {
+					t.Fatalf("key %d after record %d is %s", i, in.done, key)
+				}
+			}
+		}
+		if got := len(store.keys) - warmRecords; got != later {
+			t.Errorf("with a hint every %d ms the store sees %d later keys, want %d", msPerHint, got, later)
+		}
+	}
+}

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state_test
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// sweptBase counts the passes in key order that its batched reads make.
+type sweptBase struct {
+	state.Base
+	last         []byte
+	passes, keys int
+	err          error
+}
+
+func (b *sweptBase) MultiGet(keys [][]byte, each func(int, []byte, bool)) error {
+	if b.err != nil {
+		return b.err
+	}
+	for _, key := range keys {
+		if b.keys++; bytes.Compare(key, b.last) < 0 {
+			b.passes++
+		}
+		b.last = bytes.Clone(key)
+	}
+	return b.Base.MultiGet(keys, each)
+}
+
+// A backlog is a store whose rows are all in the base, and their keys in mixed order.
+type backlog struct {
+	*state.KeyValueStore[[]byte, []byte]
+	base *sweptBase
+	keys [][]byte
+}
+
+func newBacklog(t *testing.T, keys, valueBytes int) backlog {
+	t.Helper()
+	b := backlog{base: &sweptBase{Base: bases(t)}}
+	b.KeyValueStore = state.OpenKeyValue("s", serde.Bytes, serde.Bytes, b.base, state.Options{CacheBytes: 1, ApplyBytes: 1})
+	for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(keys) {
+		key := []byte(coldKey(i))
+		b.keys = append(b.keys, key)
+		noError(t, b.Put(key, append(make([]byte, valueBytes), key...), 0))
+	}
+	commit(t, b, 1)
+	b.Shrink(0)
+	return b
+}
+
+// each calls fn for each key, after hints as the engine gives them.
+func (b backlog) each(fn func(i int, key []byte)) {
+	for i, key := range b.keys {
+		if end := min(i+64, len(b.keys)); i%64 == 0 {
+			b.WarmAhead(b.keys[i:end], slices.Values(b.keys[end:]))
+		}
+		fn(i, key)
+	}
+}
+
+func (b backlog) read(t *testing.T, key []byte) {
+	t.Helper()
+	if v, _, _, err := b.Get(key); err != nil || !bytes.HasSuffix(v, key) {
+		t.Fatalf("key %s has %.20q: %v", key, v, err)
+	}
+}
+
+func TestABacklogIsReadInFewPassesOverTheBase(t *testing.T) {
+	b := newBacklog(t, 20_000, 0)
+	b.each(func(_ int, key []byte) { b.read(t, key) })
+	if m := b.Misses(); b.base.passes > 15 || m != (state.Misses{Batched: 20_000 - 128, Single: 128}) || b.base.keys != int(m.Batched) {
+		t.Errorf("%d keys were read in %d passes, for %+v", b.base.keys, b.base.passes, m)
+	}
+}
+
+func TestLargeValuesAreReadAheadWithinTheLimit(t *testing.T) {
+	b, most := newBacklog(t, 5000, 1000), int64(0)
+	b.each(func(_ int, key []byte) {
+		b.read(t, key)
+		_, cached := b.Bytes()
+		most = max(most, cached)
+	})
+	if m := b.Misses(); most < 200<<10 || most > 400<<10 || m.Batched < 4500 || b.base.keys > 5000 {
+		t.Errorf("%d bytes were cached, and %d keys read, for %+v", most, b.base.keys, m)
+	}
+	b.Shrink(0)
+	if _, cached := b.Bytes(); cached > 0 {
+		t.Errorf("%d bytes are left after Shrink", cached)
+	}
+}
+
+func TestReadingAheadEndsWhenTheHintsGoWrong(t *testing.T) {
+	b := newBacklog(t, 20_000, 0)
+	b.each(func(i int, key []byte) {
+		if i < 1000 || i%2 == 0 {
+			b.read(t, key)
+		}
+	})
+	if b.base.keys > 3000 {
+		t.Errorf("%d keys were read ahead, after 1000 right hints", b.base.keys)
+	}
+}
+
+func TestKeysAreReadAloneAfterAFailedReadAhead(t *testing.T) {
+	b := newBacklog(t, 1000, 0)
+	b.base.err = errors.New("no answer")
+	b.each(func(_ int, key []byte) { b.read(t, key) })
+}
+
+// Keys come again, and are set or removed unread. Commits write them to the base and the cache forgets them, while the list has
+// their old values.
+func TestLookupsSeeWritesThatCameAfterTheReadAhead(t *testing.T) {
+	b, model, rnd := newBacklog(t, 8000, 0), map[string][]byte{}, rand.New(rand.NewPCG(3, 4))
+	for _, key := range b.keys {
+		model[string(key)] = key
+	}
+	for range 30_000 {
+		b.keys = append(b.keys, b.keys[rnd.IntN(8000)])
+	}
+	b.each(func(i int, key []byte) {
+		if v, _, ok, err := b.Get(key); err != nil || ok != (model[string(key)] != nil) || !bytes.Equal(v, model[string(key)]) {
+			t.Fatalf("lookup %d: key %s has %q, want %q: %v", i, key, v, model[string(key)], err)
+		}
+		if rnd.IntN(8) == 0 {
+			key = b.keys[(i+rnd.IntN(500))%len(b.keys)]
+		}
+		if rnd.IntN(5) == 0 {
+			delete(model, string(key))
+			noError(t, b.Delete(key, 0))
+		} else {
+			model[string(key)] = []byte(coldKey(i))
+			noError(t, b.Put(key, model[string(key)], 0))
+		}
+		if i%100 == 0 {
+			commit(t, b, int64(i+2))
+		}
+	})
+	if m := b.Misses(); m.Batched < m.Single {
+		t.Errorf("few keys were read ahead: %+v", m)
+	}
+}
