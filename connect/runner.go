@@ -54,7 +54,7 @@ func newRunner(ctx context.Context, w *Worker, task group.Task, d *definition) *
 	r := &runner{
 		w: w, task: task, def: d, log: w.log.With("connector", task.Connector, "task", task.Index), reported: map[string]time.Time{},
 		status: connectstatus.Task{
-			Connector: task.Connector, ID: task.Index, Type: string(d.plugin.Kind()), Class: d.plugin.Class(), Worker: w.cfg.ID, State: Unassigned,
+			Connector: task.Connector, ID: task.Index, Type: string(d.plugin.Kind()), Class: d.plugin.Class(), Worker: w.cfg.ID, State: Running,
 		},
 	}
 	r.ctx, r.stop = context.WithCancelCause(ctx)

@@ -19,16 +19,18 @@ func (w *Worker) told(share group.Share) {
 	signal(w.changed)
 }
 
-// claim returns what the worker says to its group.
+// claim returns what the worker says to its group. Tasks that it no longer offers leave its share at once: the coming
+// round takes them away, and would stop one that was resumed in between.
 func (w *Worker) claim() (c group.Claim) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	all := w.catalog.all()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		for i := 0; all[name].runs(i); i++ {
 			c.Offers = append(c.Offers, group.Task{Connector: name, Index: i})
 		}
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	w.share.Tasks = slices.DeleteFunc(w.share.Tasks, func(t group.Task) bool { return !all[t.Connector].runs(t.Index) })
 	c.Holds = slices.AppendSeq(slices.Clone(w.share.Tasks), maps.Keys(w.runners))
 	slices.SortFunc(c.Holds, group.Task.Compare)
 	c.Holds = slices.Compact(c.Holds)
@@ -60,9 +62,9 @@ func (w *Worker) supervise(ctx context.Context) {
 
 // reconcile stops the runners that are outdated, and returns new ones. A task's new runner waits until its old one has ended.
 func (w *Worker) reconcile(ctx context.Context) (fresh []*runner) {
-	all := w.catalog.all()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	all := w.catalog.all() // under the lock, so that no task starts after a status has shown it paused
 	for task, r := range w.runners {
 		_, mine := slices.BinarySearchFunc(w.share.Tasks, task, group.Task.Compare)
 		switch {
