@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -22,6 +23,8 @@ type latency struct {
 	rate           int // records a second
 	p50, p99, p999 time.Duration
 	worst          time.Duration
+	usual          time.Duration // p99 of the median round
+	cpu            float64       // µs of processor time per record, of application and broker
 }
 
 const (
@@ -31,61 +34,122 @@ const (
 )
 
 // latencies drives the pass-through with linger 0, at 2,000 records a second, and at
-// half of what the slowest side has reached in this run.
+// 50,000 or half of what the slowest side has reached in this run.
 func (b *bench) latencies(ctx context.Context, r *report) error {
 	linger := b.linger
 	b.linger = 0
 	defer func() { b.linger = linger }()
 	rates := []int{latencyRate}
-	if half := r.slowest("pass-through map+filter") / 2; half > latencyRate && !b.quick {
+	if half := cmp.Or(r.slowest("pass-through map+filter")/2, latencyMost); half > latencyRate && !b.quick {
 		rates = append(rates, min(half, latencyMost))
 	}
-	seconds := 20
+	rounds := 11
 	if b.quick {
-		seconds = 6
+		rounds = 3
 	}
 	w := workload{name: "latency", topology: "pass", stores: "memory", byHand: true, inside: true}
 	for _, rate := range rates {
-		for _, s := range b.takesPart(w) {
-			if err := b.latency(ctx, w, s, rate, seconds, r); err != nil {
-				return err
-			}
+		if err := b.latency(ctx, w, b.takesPart(w), rate, rounds, r); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-func (b *bench) latency(ctx context.Context, w workload, s side, rate, seconds int, r *report) (err error) {
-	// A topic that is empty: its name comes from a number of keys that no other has.
-	in := input{keys: 10_000 + b.runs, every: 1, step: time.Millisecond}
-	w.input = in
-	if n := b.nodes[s.on]; n != nil {
-		if err := fill(ctx, n.addr, w); err != nil {
+// latency warms each side up for as many seconds as there are rounds. Then the sides take turns, for a second each: the
+// host has slow spells of many seconds, which would else fall on one side.
+func (b *bench) latency(ctx context.Context, w workload, sides []side, rate, rounds int, r *report) (err error) {
+	var all []*driven
+	defer func() {
+		for _, d := range all {
+			err = errors.Join(err, d.end(ctx))
+		}
+	}()
+	for _, s := range sides {
+		d, err := b.startDriven(ctx, w, s)
+		if err != nil {
+			return err
+		}
+		all = append(all, d)
+		if _, err := d.drive(ctx, rate, rounds); err != nil {
 			return err
 		}
 	}
-	c, err := b.enter(ctx, w, s)
+	for round := range rounds {
+		for i := range all {
+			if err := all[(i+round)%len(all)].round(ctx, rate); err != nil {
+				return err
+			}
+		}
+	}
+	for _, d := range all {
+		l := quantiles(d.times)
+		l.side, l.on, l.rate, l.usual, l.cpu = d.side.name, d.side.on, rate, quantiles(d.p99s).p50, per(d.cpu, rate*rounds)
+		r.latencies = append(r.latencies, l)
+		b.say("latency at %d records/s: %s: p50 %v, p99 %v, p99.9 %v", rate, d.side, l.p50, l.p99, l.p999)
+	}
+	return nil
+}
+
+// A driven is a side's running pass-through, with the client that writes its input and reads its output.
+type driven struct {
+	*contender
+	id     string
+	input  input
+	driver *kgo.Client
+
+	times []time.Duration // of all rounds
+	p99s  []time.Duration // by round
+	cpu   time.Duration
+}
+
+func (b *bench) startDriven(ctx context.Context, w workload, s side) (d *driven, err error) {
+	// A topic that is empty: its name comes from a number of keys that no other has.
+	w.input = input{keys: 10_000 + b.runs, every: 1, step: time.Millisecond}
+	if n := b.nodes[s.on]; n != nil {
+		if err := fill(ctx, n.addr, w); err != nil {
+			return nil, err
+		}
+	}
+	d = &driven{id: fmt.Sprintf("latency-%d", b.runs), input: w.input}
+	if d.contender, err = b.enter(ctx, w, s); err != nil {
+		return nil, err
+	}
+	if err = create(ctx, d.adm, d.id); err == nil {
+		err = d.program.order("run "+d.id+" "+d.id, "running")
+	}
+	if err == nil {
+		d.driver, err = kgo.NewClient(
+			kgo.SeedBrokers(d.node.addr), kgo.DefaultProduceTopic(d.input.topic()), kgo.ProducerLinger(0),
+			kgo.ProducerBatchCompression(kgo.NoCompression()),
+			kgo.ConsumeTopics(d.id), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		)
+	}
+	if err != nil {
+		return nil, errors.Join(err, d.leave())
+	}
+	return d, nil
+}
+
+func (d *driven) end(ctx context.Context) error {
+	d.driver.Close()
+	return errors.Join(d.program.order("stop", "stopped"), d.remove(ctx, d.id), d.leave())
+}
+
+// round measures for a second.
+func (d *driven) round(ctx context.Context, rate int) error {
+	before, err := d.used()
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, c.leave()) }()
-	id := fmt.Sprintf("latency-%d", b.runs)
-	if err := create(ctx, c.adm, id); err != nil {
-		return err
-	}
-	if err := c.program.order("run "+id+" "+id, "running"); err != nil {
-		return err
-	}
-	// The first half warms up and does not count.
-	times, err := drive(ctx, c.node.addr, in, id, rate, seconds)
+	times, err := d.drive(ctx, rate, 1)
 	if err != nil {
 		return err
 	}
-	l := quantiles(times[len(times)/2:])
-	l.side, l.on, l.rate = s.name, s.on, rate
-	r.latencies = append(r.latencies, l)
-	b.say("latency at %d records/s: %s: p50 %v, p99 %v, p99.9 %v", rate, s, l.p50, l.p99, l.p999)
-	return errors.Join(c.program.order("stop", "stopped"), c.remove(ctx, id))
+	after, err := d.used()
+	d.times, d.p99s = append(d.times, times...), append(d.p99s, quantiles(times).p99)
+	d.cpu += after[0].cpu - before[0].cpu + after[1].cpu - before[1].cpu
+	return err
 }
 
 // quantiles sorts times.
@@ -97,22 +161,13 @@ func quantiles(times []time.Duration) latency {
 
 // drive sends records on time, whatever happens to those before, and returns the
 // latencies of those that pass lets through, in the order of their arrival.
-func drive(ctx context.Context, addr string, in input, output string, rate, seconds int) ([]time.Duration, error) {
+func (d *driven) drive(ctx context.Context, rate, seconds int) ([]time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(seconds)*time.Second+time.Minute)
 	defer cancel()
-	client, err := kgo.NewClient(
-		kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(in.topic()), kgo.ProducerLinger(0),
-		kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.ConsumeTopics(output), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-	)
-	if err != nil {
-		return nil, fmt.Errorf("open a client: %w", err)
-	}
-	defer client.Close()
-	total := rate * seconds
+	total := rate * seconds / 10 * 10 // pass drops each tenth
 	done := make(chan error, 1)
-	go func() { done <- send(ctx, client, in, rate, total) }()
-	times, err := receive(ctx, client, total-total/10) // pass drops each tenth
+	go func() { done <- send(ctx, d.driver, d.input, rate, total) }()
+	times, err := receive(ctx, d.driver, total-total/10)
 	return times, errors.Join(err, <-done)
 }
 

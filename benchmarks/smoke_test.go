@@ -211,10 +211,10 @@ func TestLatencyIsMeasuredFromTheIntendedTime(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	w := workload{name: "latency", topology: "pass", stores: "memory"}
-	if err := b.latency(ctx, w, b.withoutKafka()[0], 200, 1, r); err != nil {
+	if err := b.latency(ctx, w, b.withoutKafka()[:1], 200, 1, r); err != nil {
 		t.Fatal(err)
 	}
-	if l := r.latencies[0]; l.p50 <= 0 || l.p99 < l.p50 || l.worst < l.p99 {
+	if l := r.latencies[0]; l.p50 <= 0 || l.p99 < l.p50 || l.worst < l.p99 || l.usual != l.p99 {
 		t.Errorf("latency = %+v", l)
 	}
 }
