@@ -30,9 +30,6 @@ func Quick(c net.Conn) net.Conn { return wrap(c, false) }
 // causes is not preempted before the next timer is due. So that work must be short, or begin with [WakeMonitor], or a timer must run.
 func Quiet(c net.Conn) net.Conn { return wrap(c, true) }
 
-// WakeMonitor wakes the runtime's monitor if it sleeps, by the cheapest call that the runtime is told of.
-func WakeMonitor() { _, _, _ = syscall.Syscall(syscall.SYS_GETPID, 0, 0, 0) }
-
 func wrap(c net.Conn, quiet bool) net.Conn {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
@@ -77,10 +74,10 @@ func (c *conn) Read(b []byte) (int, error) {
 }
 
 func (c *conn) tryRead(fd uintptr) (done bool) {
-	// A monitor that sleeps because the process was idle wakes up only with a call that the runtime is told of.
-	// Without it nothing would preempt the work that a new frame causes.
-	told := c.frames.left == 0 && !c.quiet
-	if c.in.n, c.in.errno = transfer(syscall.SYS_READ, fd, c.in.buf, told); c.in.errno != syscall.EAGAIN {
+	if c.in.n, c.in.errno = transfer(syscall.SYS_READ, fd, c.in.buf); c.in.errno != syscall.EAGAIN {
+		if !c.quiet {
+			alertMonitor() // else nothing might preempt the work that the frame causes
+		}
 		return true
 	}
 	mark := int32(min(int64(len(c.in.buf)), c.frames.left))
@@ -132,7 +129,7 @@ func (c *conn) Write(b []byte) (int, error) {
 func (c *conn) tryWrite(fd uintptr) (done bool) {
 	for w := &c.out; w.n < len(w.buf); {
 		var n int
-		if n, w.errno = transfer(syscall.SYS_WRITE, fd, w.buf[w.n:min(len(w.buf), w.n+longestCall)], false); w.errno != 0 {
+		if n, w.errno = transfer(syscall.SYS_WRITE, fd, w.buf[w.n:min(len(w.buf), w.n+longestCall)]); w.errno != 0 {
 			return w.errno != syscall.EAGAIN
 		}
 		w.n += n
@@ -152,7 +149,7 @@ func WriteAll(to net.Conn, pieces net.Buffers) (int64, error) {
 		var room [64]syscall.Iovec
 		for some := gather(room[:0], pieces); len(some) > 0; some = gather(room[:0], pieces) {
 			var n int
-			if n, w.errno = transfer(syscall.SYS_WRITEV, fd, some, false); w.errno != 0 {
+			if n, w.errno = transfer(syscall.SYS_WRITEV, fd, some); w.errno != 0 {
 				return w.errno != syscall.EAGAIN
 			}
 			for w.n += n; n > 0 && n >= len(pieces[0]); pieces = pieces[1:] {
@@ -192,16 +189,10 @@ func (c *conn) end(k *call, op string, err error) (int, error) {
 	return k.n, nil
 }
 
-// transfer reads or writes a socket that does not block. told says whether the runtime is told of the call.
-func transfer[T byte | syscall.Iovec](trap, fd uintptr, b []T, told bool) (int, syscall.Errno) {
+// transfer reads or writes a socket that does not block. The runtime is not told of the call.
+func transfer[T byte | syscall.Iovec](trap, fd uintptr, b []T) (int, syscall.Errno) {
 	for {
-		var n uintptr
-		var errno syscall.Errno
-		if told {
-			n, _, errno = syscall.Syscall(trap, fd, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
-		} else {
-			n, _, errno = syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
-		}
+		n, _, errno := syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
 		switch errno {
 		case 0:
 			return int(n), 0
