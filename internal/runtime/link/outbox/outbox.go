@@ -45,6 +45,7 @@ type Outbox struct {
 	active   []*PartitionQueue // that have a batch to be sent, and none under way
 	lent     []*PartitionQueue // that are on loan
 	requests map[int32]int     // under way, by broker
+	lingered []int32           // brokers; reused by Take
 	free     []*Batch          // to be filled again
 	freeSize int               // memory of free, in bytes
 
@@ -168,32 +169,40 @@ func (o *Outbox) sendAt(q *PartitionQueue) time.Time {
 
 // Take returns the requests to be sent now, to the brokers that leader names. They are under way until Returned.
 // The lane calls it again at next, if that is not zero, and after each event.
+//
+// When a batch has lingered, its request takes along the other batches for that broker. Else each partition would keep
+// a rhythm of its own, and cost a request per linger.
 func (o *Outbox) Take(now time.Time, leader func(assign.Partition) int32) (out []*Request, next time.Time) {
-	left := o.active[:0]
+	o.lingered = o.lingered[:0]
 	for _, q := range o.active {
-		if q.first().transaction > o.releases && !mutant.On(mutant.SendBeforeCommit) {
-			left = append(left, q)
-			continue
+		if len(q.sealed) == 0 && !o.held(q) && !q.open.due.After(now) {
+			if node := leader(q.partition); !slices.Contains(o.lingered, node) {
+				o.lingered = append(o.lingered, node)
+			}
 		}
-		at := o.sendAt(q)
-		if at.After(now) {
-			left = append(left, q)
+	}
+	o.active = slices.DeleteFunc(o.active, func(q *PartitionQueue) (sent bool) {
+		open := len(q.sealed) == 0
+		along := open && len(o.lingered) > 0 && slices.Contains(o.lingered, leader(q.partition))
+		switch at := o.sendAt(q); {
+		case o.held(q):
+		case at.After(now) && !along:
 			if next.IsZero() || at.Before(next) {
 				next = at
 			}
-			continue
+		case open && q.onLoan:
+			q.overdue = true
+		default:
+			return o.send(&out, q, leader(q.partition)) // or else when a request has returned
 		}
-		if q.onLoan && len(q.sealed) == 0 {
-			left, q.overdue = append(left, q), true
-			continue
-		}
-		if !o.send(&out, q, leader(q.partition)) {
-			left = append(left, q) // until a request has returned
-		}
-	}
-	clear(o.active[len(left):])
-	o.active = left
+		return false
+	})
 	return out, next
+}
+
+// held reports whether the first batch of an active queue waits for the commit of an earlier transaction.
+func (o *Outbox) held(q *PartitionQueue) bool {
+	return q.first().transaction > o.releases && !mutant.On(mutant.SendBeforeCommit)
 }
 
 // send puts the first batch of a queue into a request. It returns false if too many are under way to the broker.

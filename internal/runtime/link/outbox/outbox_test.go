@@ -99,11 +99,12 @@ func TestABatchWaitsForItsLinger(t *testing.T) {
 	l.now = l.now.Add(9 * time.Millisecond)
 	l.append(0, "b", 1000)
 	l.append(1, "c", 1000)
+	l.append(2, "d", 1000)
 	l.expect(t, "after 9 ms")
 	l.now = l.now.Add(time.Millisecond)
-	l.expect(t, "after 10 ms", []string{"0@0", "a", "b"})
+	l.expect(t, "after 10 ms, with the other batch for its broker", []string{"0@0", "a", "b", "1@0", "c"})
 	l.SealAll()
-	l.expect(t, "at a barrier", []string{"1@0", "c"})
+	l.expect(t, "at a barrier", []string{"2@0", "d"})
 }
 
 func TestAFullBatchWaitsForNothing(t *testing.T) {
