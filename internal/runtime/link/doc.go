@@ -16,6 +16,6 @@
 // Members and lanes use franz-go for connections and requests, and read and write record batches themselves
 // (package batch). The second way is the client's own records: member_records.go and lane_records.go. It is taken
 // if [Config].ByRecord is set, or an option that only the client knows. leaders.go knows which broker leads a
-// partition, guard.go keeps a member that may have lost its partitions from writing, and budget.go bounds what
-// all lanes have in flight.
+// partition, guard.go keeps a member that may have lost its partitions from writing, pool.go gives lanes
+// connections of their own, and budget.go bounds what all lanes have in flight.
 package link

@@ -22,7 +22,8 @@ import (
 // Kafka is a [Cluster] over the Kafka protocol.
 type Kafka struct {
 	cfg    Config
-	main   *kgo.Client // produces and administers
+	main   *kgo.Client // administers, fetches, and produces the client's own records
+	pool   pool        // of lanes without transactions
 	reads  *kgo.Client // restores: its fetches must not queue behind the member's
 	budget *budget
 	reach  *reach
@@ -197,8 +198,10 @@ func (k *Kafka) Close() {
 	}
 	k.budget.close()
 	if t := k.txn.Load(); t != nil {
+		t.pool.close()
 		t.Close()
 	}
+	k.pool.close()
 	k.main.Close()
 	k.reads.Close()
 }

@@ -36,6 +36,7 @@ type batchLane struct {
 	txn    *transactions  // nil: there are none
 	burst  burst
 
+	client     *kgo.Client    // that it produces with; set before the first request
 	compressor kgo.Compressor // nil: none
 
 	failed atomic.Bool

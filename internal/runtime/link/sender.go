@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -21,75 +19,6 @@ import (
 	"github.com/millrace/millrace/internal/runtime/link/cursor"
 	"github.com/millrace/millrace/internal/runtime/link/outbox"
 )
-
-// wire is how all lanes of a link send their batches.
-type wire struct {
-	compressor kgo.Compressor // nil: none
-	linger     time.Duration
-	limit      func(topic string) int32 // of a batch, in bytes
-	timeoutMs  int32                    // how long a broker may wait for its replicas
-	unknown    int                      // retries while the brokers do not know the topic
-	counted    bool                     // a hook counts the bytes of requests
-}
-
-// newWire reads the client's options on sending. needs names what of them only the client's own way of sending follows, "" if
-// there is nothing.
-func newWire(cl *kgo.Client) (w wire, needs string, err error) {
-	for _, o := range []struct {
-		name   string
-		option any
-		usual  any
-	}{
-		{"kgo.DisableIdempotentWrite", kgo.DisableIdempotentWrite, false},
-		{"kgo.RequiredAcks", kgo.RequiredAcks, kgo.AllISRAcks()},
-		{"kgo.TransactionalID", kgo.TransactionalID, ""},
-		{"kgo.RecordPartitioner", kgo.RecordPartitioner, partitioner{}},
-		{"kgo.StreamingCompression", kgo.StreamingCompression, false},
-		{"kgo.ManualFlushing", kgo.ManualFlushing, false},
-		{"kgo.RecordRetries", kgo.RecordRetries, int64(math.MaxInt64)},
-		{"kgo.RecordDeliveryTimeout", kgo.RecordDeliveryTimeout, time.Duration(0)},
-	} {
-		if cl.OptValue(o.option) != o.usual {
-			return w, o.name, nil
-		}
-	}
-	if hooked(cl, func(h kgo.Hook) bool {
-		switch h.(type) {
-		case kgo.HookProduceBatchWritten, kgo.HookProduceRecordBuffered, kgo.HookProduceRecordPartitioned,
-			kgo.HookProduceRecordUnbuffered:
-			return true
-		}
-		return false
-	}) {
-		return w, "a hook of kgo.WithHooks for records or batches", nil
-	}
-	linger, ok1 := cl.OptValue(kgo.ProducerLinger).(time.Duration)
-	limit, ok2 := cl.OptValue(kgo.ProducerBatchMaxBytesFn).(func(string) int32)
-	timeout, ok3 := cl.OptValue(kgo.ProduceRequestTimeout).(time.Duration)
-	unknown, ok4 := cl.OptValue(kgo.UnknownTopicRetries).(int64)
-	codecs, ok5 := cl.OptValue(kgo.ProducerBatchCompression).([]kgo.CompressionCodec)
-	if !ok1 || !ok2 || !ok3 || !ok4 || !ok5 {
-		return w, "an option of the client's that is not known here", nil
-	}
-	w = wire{linger: linger, limit: limit, timeoutMs: int32(timeout.Milliseconds()), unknown: int(unknown), counted: hooked(cl, countsBytes)}
-	if w.compressor, _ = cl.OptValue(kgo.WithCompressor).(kgo.Compressor); w.compressor == nil {
-		if w.compressor, err = kgo.DefaultCompressor(codecs...); err != nil {
-			return w, "", fmt.Errorf("set compression up: %w", err)
-		}
-	}
-	return w, "", nil
-}
-
-// hooked reports whether a client has a hook of a kind.
-func hooked(cl *kgo.Client, kind func(kgo.Hook) bool) bool {
-	hooks := reflect.ValueOf(cl.OptValue(kgo.WithHooks)) // its type is not exported
-	for i := range hooks.Len() {
-		if kind(hooks.Index(i).Interface()) {
-			return true
-		}
-	}
-	return false
-}
 
 // identify asks for a producer id. It waits until a broker can be reached.
 func (k *Kafka) identify(ctx context.Context) (batch.Producer, error) {
@@ -130,14 +59,32 @@ func (l *batchLane) identify() error {
 	return err
 }
 
-// run sends what the outbox says until the lane has failed or is closed.
+// run gets the lane a producer id and a client, and sends with them.
 func (l *batchLane) run() {
-	var requests sync.WaitGroup
-	defer requests.Wait()
-	if err := l.identify(); err != nil {
+	err := l.identify()
+	if err == nil {
+		l.client, err = l.pool().borrow(l.ctx, l.k)
+	}
+	if err != nil {
 		_ = l.fail(l.cause(err))
 		return
 	}
+	defer l.pool().giveBack(l.client)
+	l.sendAll()
+}
+
+// pool returns the clients that speak the lane's versions of requests.
+func (l *batchLane) pool() *pool {
+	if l.txn != nil {
+		return &l.txn.client.pool
+	}
+	return &l.k.pool
+}
+
+// sendAll sends what the outbox says until the lane has failed or is closed.
+func (l *batchLane) sendAll() {
+	var requests sync.WaitGroup
+	defer requests.Wait()
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for !l.failed.Load() {
@@ -310,9 +257,8 @@ func (l *batchLane) send(r *outbox.Request, producer batch.Producer) []fate {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, l.k.wire.timeoutMs
 	fates := make([]fate, len(r.Batches))
-	client := l.k.main
 	if l.txn != nil {
-		client, req.TransactionID = l.txn.client.Client, &l.txn.id
+		req.TransactionID = &l.txn.id
 		if err := l.announce(r, producer); err != nil {
 			for i, b := range r.Batches {
 				fates[i] = l.judge(b, err)
@@ -341,7 +287,7 @@ func (l *batchLane) send(r *outbox.Request, producer batch.Producer) []fate {
 		req.Topics[j].Partitions = append(req.Topics[j].Partitions, rp)
 		fates[i] = fate{end: again, err: errLacking}
 	}
-	resp, err := l.produce(client.Broker(int(r.Node)), req)
+	resp, err := l.produce(l.client.Broker(int(r.Node)), req)
 	if err != nil {
 		for i, b := range r.Batches {
 			fates[i] = l.judge(b, err)
@@ -417,6 +363,9 @@ func (l *batchLane) acknowledged(b *outbox.Batch, rp *kmsg.ProduceResponseTopicP
 
 // refresh looks leaders up again if a batch has failed, or if the cached answers are old.
 func (l *batchLane) refresh(leaders map[string]*cursor.TopicLeaders, stale bool) {
+	if stale {
+		l.client.ForceMetadataRefresh() // it keeps the addresses of brokers itself
+	}
 	now := time.Now()
 	for topic, d := range leaders {
 		if stale || outdated(d, now) {

@@ -22,6 +22,7 @@ import (
 // A txnClient sends the requests of transactions, in the versions that fit the transactions of the cluster.
 type txnClient struct {
 	*kgo.Client
+	pool pool // of their lanes
 	// announces is set for clusters whose transactions are of version 0 or 1: partitions are added to a transaction before
 	// anything is written there, and a producer keeps its epoch. Since version 2 (KIP-890) writing adds them, and
 	// each transaction has an epoch of its own.
@@ -55,7 +56,8 @@ func (k *Kafka) transactional(ctx context.Context) (*txnClient, error) {
 		limits[kmsg.TxnOffsetCommit.Int16()], limits[kmsg.Produce.Int16()], limits[kmsg.EndTxn.Int16()] = 4, 11, 4
 	}
 	capVersions(versions, func(key int16) (most int16, ok bool) { most, ok = limits[key]; return most, ok })
-	if t.Client, err = k.clientAfter(k.ctx, k.produceOptions(), kgo.MaxVersions(versions)); err != nil {
+	t.pool.options = []kgo.Opt{kgo.MaxVersions(versions)}
+	if t.Client, err = k.clientAfter(k.ctx, k.produceOptions(), t.pool.options...); err != nil {
 		return nil, fmt.Errorf("make the client for transactions: %w", err)
 	}
 	k.txn.Store(t)
