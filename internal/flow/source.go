@@ -41,8 +41,8 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 	n.Input = func(env plan.Env, outs []any) (plan.Input, error) {
 		s := source[K, V]{env: env, node: n, keys: keys, values: values, time: time, wanted: wanted, next: withoutSchemaHeaders(n, Fan[K, V](env, n, outs))}
 		s.keeps, s.keyPointers, s.valuePointers = keeps, keyPointers, valuePointers
-		s.plainKeys = verbatim.Decodes(keys)
-		s.viewsValues = verbatim.Decodes(values) && time == nil && !slices.ContainsFunc(n.Children, func(c *plan.Node) bool { return !c.IgnoresValues })
+		s.plainKeys, s.plainValues = verbatim.Decodes(keys), verbatim.Decodes(values)
+		s.viewsValues = s.plainValues && time == nil && !slices.ContainsFunc(n.Children, func(c *plan.Node) bool { return !c.IgnoresValues })
 		in := plan.Input{Decode: s.decode, Run: s.run, Keeps: keeps.Load}
 		if time == nil {
 			in.Take = s.take
@@ -64,7 +64,8 @@ type source[K, V any] struct {
 
 	plainKeys   bool // keys are their bytes, and short ones are copied into shortKeys
 	shortKeys   verbatim.Block
-	viewsValues bool // values are their bytes and nobody looks at them, so they stay in the fetch
+	plainValues bool // values are their bytes
+	viewsValues bool // and nobody looks at them, so they stay in the fetch
 
 	// The memory of a fetch is used again when its records are processed. A serde must not keep the bytes that it
 	// decodes, but one that does would then corrupt data silently. So each key and value is checked, and the memory
@@ -147,6 +148,8 @@ func (s *source[K, V]) take(r *plan.Raw, partitionTime, streamTime *int64) (bool
 	var value V
 	if s.viewsValues {
 		value = verbatim.View[V](r.Value)
+	} else if s.plainValues {
+		value = verbatim.View[V](verbatim.Clone(r.Value))
 	} else if value, err = s.value(r.Value); err != nil {
 		return true, &plan.DecodeError{Err: err}
 	}

@@ -43,3 +43,10 @@ func Bytes[T any](v *T) []byte {
 func View[T any](b []byte) T {
 	return *(*T)(unsafe.Pointer(&b))
 }
+
+// Clone returns a copy of src, which is not nil.
+func Clone(src []byte) []byte {
+	b := make([]byte, len(src)) // with the copy behind it, the compiler leaves out the zeroing
+	copy(b, src)
+	return b
+}
