@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/internal/remote"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state/internal/prefetch"
 )
 
 // Options are the limits of one store. The zero value of a field means the default in its comment.
@@ -67,11 +68,11 @@ type core[V any] struct {
 	reserved    int64             // see [KeyValueStore.Reserve]
 	shared      int               // length of the common prefix of the keys at the last Seal
 	warmth      warmth
-	warmValue   func(V) // nil: values are not warmed
-	keyBuf      []byte  // the current key, encoded
-	valBuf      []byte  // the last value read
-	shelfKeyBuf []byte  // see shelfKey
-	shelfLimit  int64   // cacheBytes as of the last call of memory
+	warmValue   func(*V) // nil: values are not warmed
+	keyBuf      []byte   // the current key, encoded
+	valBuf      []byte   // the last value read
+	shelfKeyBuf []byte   // see shelfKey
+	shelfLimit  int64    // cacheBytes as of the last call of memory
 }
 
 // A layout converts keys between the base and the changelog.
@@ -89,7 +90,7 @@ type valuesOf[V any] = serde.Serde[V]
 func (s *core[V]) init(name string, values valuesOf[V], base Base, opt Options) {
 	s.stack.init(name, base, opt.withDefaults())
 	s.values = values
-	s.flat, s.valueLen, s.warmValue = pointers.None[V](), lengthOf[V](), prefetchOf[V]()
+	s.flat, s.valueLen, s.warmValue = pointers.None[V](), lengthOf[V](), prefetch.Behind[V]()
 	s.young, s.old = newGeneration[V](), newGeneration[V]()
 	s.report.begin(opt.Budget)
 	if invariant.Enabled {

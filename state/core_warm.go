@@ -121,8 +121,8 @@ func (s *core[V]) warmMemory(keys [][]byte, row rowOf) {
 	}
 }
 
-// warmPlaces reads the places of hashes in the order of a lookup: both generations, the layers, the filter. It sets found
-// to their young entries, and returns how many of them the cache has. It removes these from hashes.
+// warmPlaces reads the places of hashes in the order of a lookup: both generations, the layers, the filter, the values. It
+// sets found to their young entries, and returns how many of them the cache has. It removes these from hashes.
 func (s *core[V]) warmPlaces(hashes []uint64, found []uint32) (cached int) {
 	var old [warmKeys]uint32
 	missing := s.young.warm(&s.warmth, hashes, found)
@@ -132,6 +132,11 @@ func (s *core[V]) warmPlaces(hashes []uint64, found []uint32) (cached int) {
 	}
 	for i := 0; s.filter.bits != nil && i < len(missing); i++ {
 		s.filter.bits.Prefetch(missing[i])
+	}
+	for i := 0; s.warmValue != nil && i < len(hashes); i++ {
+		if found[i] > 0 {
+			s.warmValue(&s.young.at(found[i] - 1).cell.Value)
+		}
 	}
 	return len(hashes) - len(missing)
 }
@@ -188,7 +193,7 @@ func (s *core[V]) warmOutside(items []keysort.Item) {
 		e := s.young.at(it.Index)
 		s.young.warmKey(e)
 		if s.warmValue != nil {
-			s.warmValue(e.cell.Value)
+			s.warmValue(&e.cell.Value)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func (s *WindowStore[K, V]) AppendRows(dst []Row[V], key K, from, to int64) ([]R
 			break
 		}
 		if s.c.warmValue != nil {
-			s.c.warmValue(r.value)
+			s.c.warmValue(&r.value)
 		}
 		dst = append(dst, Row[V]{Start: r.time, Value: r.value, Timestamp: r.timestamp})
 	}
