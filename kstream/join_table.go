@@ -53,9 +53,10 @@ func joinTable[K, V, V2, R any](s *KStream[K, V], t *ktable.KTable[K, V2], op st
 		in = inOrder(in, o.name, o.grace)
 	}
 	nullKey, nullValue := in.KeySerde(op).IsNull, in.NullValue()
-	out := flow.Then(in, op, "", func(env plan.Env, n *plan.Node, next flow.Next[K, R]) flow.Next[K, V] {
-		find := row(env)
+	out := flow.Step(in, op, func(env plan.Env, n *plan.Node, next flow.Next[K, R]) flow.Next[K, V] {
+		here, find := flow.PlaceOf(env, n), row(env)
 		return func(r processor.Record[K, V]) error {
+			here.Enter()
 			if nullValue != nil && nullValue(r.Value) {
 				env.Drop(n, "null value")
 				return nil

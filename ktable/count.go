@@ -62,7 +62,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 			env.AtCommit(n, c.timers.Save)
 			c.clock.Due = c.timers.Next()
 		}
-		return c.process
+		return func(r processor.Record[K, V]) error { return c.process(&r) }
 	}, def)
 	out.Keys, out.Node.Name, out.Node.IgnoresValues = window.CountKeys(keys), name, steps.IgnoresValues
 	return &KTable[window.CountKey[K], A]{changes: out, values: values, old: &oldNeed{}}
@@ -102,7 +102,7 @@ type pieceChange[A any] struct {
 
 func (ch *pieceChange[A]) row() countRow[A] { return countRow[A]{start: ch.start, value: ch.value} }
 
-func (c *counting[K, V, A]) process(r processor.Record[K, V]) error {
+func (c *counting[K, V, A]) process(r *processor.Record[K, V]) error {
 	c.here.Enter()
 	if c.nullKey != nil && c.nullKey(r.Key) {
 		c.env.Drop(c.node, "null key")
@@ -149,9 +149,9 @@ func (c *counting[K, V, A]) onlyPiece(head *countRow[A]) *state.Cell[countRow[A]
 }
 
 // count takes any record into its windows. cell is that of its key's head.
-func (c *counting[K, V, A]) count(r processor.Record[K, V], cell *state.Cell[countRow[A]], now int64) (err error) {
+func (c *counting[K, V, A]) count(r *processor.Record[K, V], cell *state.Cell[countRow[A]], now int64) (err error) {
 	head, headCell := cell.Value, c.store.Bookmark(cell)
-	if err := c.take(&r, &head, now); err != nil {
+	if err := c.take(r, &head, now); err != nil {
 		return err
 	}
 	if head.count%c.every == 0 {
@@ -331,7 +331,7 @@ func (c *counting[K, V, A]) drop(key K, w, now int64) error {
 }
 
 // update sends on what the record in hand has made of each window that it is in.
-func (c *counting[K, V, A]) update(r processor.Record[K, V]) error {
+func (c *counting[K, V, A]) update(r *processor.Record[K, V]) error {
 	for _, ch := range c.changes {
 		if !ch.old.OK && !ch.value.OK {
 			continue

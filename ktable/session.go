@@ -56,7 +56,7 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 		if o.emit == window.OnCommit {
 			env.AtCommit(n, func() error { return s.emitDirty(need) })
 		}
-		return s.process
+		return func(r processor.Record[K, V]) error { return s.process(&r) }
 	}, def)
 	out.Keys, out.Node.IgnoresValues = window.SessionKeys(keys), steps.IgnoresValues && late == nil
 	return &KTable[window.SessionKey[K], A]{
@@ -96,7 +96,7 @@ type sessionAggregation[K, V, A any] struct {
 // A session is the time from its first record to its last.
 type session struct{ start, end int64 }
 
-func (s *sessionAggregation[K, V, A]) process(r processor.Record[K, V]) error {
+func (s *sessionAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
 	s.here.Enter()
 	if s.nullKey != nil && s.nullKey(r.Key) {
 		s.env.Drop(s.node, "null key")
@@ -123,22 +123,22 @@ func (s *sessionAggregation[K, V, A]) process(r processor.Record[K, V]) error {
 	if s.emit != window.OnClose {
 		return nil
 	}
-	return s.emitClosed(r, open)
+	return s.emitClosed(r.Headers, open)
 }
 
 // atTime closes sessions while all inputs are idle.
 func (s *sessionAggregation[K, V, A]) atTime(streamTime int64) error {
 	*s.observed = max(*s.observed, streamTime)
-	return s.emitClosed(processor.Record[K, V]{}, *s.observed-s.spec.GraceMs()-s.spec.GapMs())
+	return s.emitClosed(nil, *s.observed-s.spec.GraceMs()-s.spec.GapMs())
 }
 
 // take puts the session of r in place, unless it has closed.
-func (s *sessionAggregation[K, V, A]) take(r processor.Record[K, V], now session, old opt.V[A], open int64) error {
+func (s *sessionAggregation[K, V, A]) take(r *processor.Record[K, V], now session, old opt.V[A], open int64) error {
 	switch {
 	case now.end >= open:
 		return s.replace(r, now, old)
 	case s.late != nil:
-		return s.late(r)
+		return s.late(*r)
 	}
 	s.env.DropLate(s.node, open-now.end)
 	return nil
@@ -146,7 +146,7 @@ func (s *sessionAggregation[K, V, A]) take(r processor.Record[K, V], now session
 
 // find gathers the open sessions that r touches: one that ends before open takes nothing,
 // whether the store still has it or not.
-func (s *sessionAggregation[K, V, A]) find(r processor.Record[K, V], open int64) error {
+func (s *sessionAggregation[K, V, A]) find(r *processor.Record[K, V], open int64) error {
 	var err error
 	s.joined, err = s.store.AppendSessions(s.joined[:0], r.Key, max(open, r.Timestamp-s.spec.GapMs()), r.Timestamp+s.spec.GapMs())
 	return err
@@ -154,7 +154,7 @@ func (s *sessionAggregation[K, V, A]) find(r processor.Record[K, V], open int64)
 
 // replace puts the session now, with r taken into it, in the place of those that
 // it joins. A session that r leaves as long as it was is updated in its place.
-func (s *sessionAggregation[K, V, A]) replace(r processor.Record[K, V], now session, old opt.V[A]) error {
+func (s *sessionAggregation[K, V, A]) replace(r *processor.Record[K, V], now session, old opt.V[A]) error {
 	grown := now.start != r.Timestamp || now.end != r.Timestamp
 	var before opt.V[A]
 	for _, j := range s.joined {
@@ -186,7 +186,7 @@ func (s *sessionAggregation[K, V, A]) replace(r processor.Record[K, V], now sess
 }
 
 // update sends a change of a session on, if that is what is asked for.
-func (s *sessionAggregation[K, V, A]) update(r processor.Record[K, V], at session, old, now opt.V[A]) error {
+func (s *sessionAggregation[K, V, A]) update(r *processor.Record[K, V], at session, old, now opt.V[A]) error {
 	if s.emit != window.OnUpdate {
 		return nil
 	}
@@ -198,11 +198,11 @@ func (s *sessionAggregation[K, V, A]) update(r processor.Record[K, V], at sessio
 
 // emitClosed sends on the sessions that have closed: those that end before open, but
 // for those that were sent on before.
-func (s *sessionAggregation[K, V, A]) emitClosed(r processor.Record[K, V], open int64) error {
+func (s *sessionAggregation[K, V, A]) emitClosed(headers []processor.Header, open int64) error {
 	if !s.closing.look(open) {
 		return nil
 	}
-	s.headers = r.Headers
+	s.headers = headers
 	return s.store.Release(open-1, s.close)
 }
 

@@ -39,7 +39,7 @@ type slidingRow[A any] struct {
 	value       A
 }
 
-func (s *slidingAggregation[K, V, A]) process(r processor.Record[K, V]) error {
+func (s *slidingAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
 	s.here.Enter()
 	switch {
 	case s.nullKey != nil && s.nullKey(r.Key):
@@ -53,7 +53,7 @@ func (s *slidingAggregation[K, V, A]) process(r processor.Record[K, V]) error {
 	closed := *s.observed - s.grace
 	switch late := r.Timestamp+s.length <= closed; {
 	case late && s.late != nil:
-		return s.late(r)
+		return s.late(*r)
 	case late:
 		s.env.DropLate(s.node, closed-r.Timestamp-s.length+1)
 		return nil
@@ -64,12 +64,12 @@ func (s *slidingAggregation[K, V, A]) process(r processor.Record[K, V]) error {
 	if s.emit != window.OnClose {
 		return nil
 	}
-	return s.emitClosed(r, closed)
+	return s.emitClosed(r.Headers, closed)
 }
 
 // slide takes r into the windows that exist and hold it, the latest first, and begins
 // those that it needs.
-func (s *slidingAggregation[K, V, A]) slide(r processor.Record[K, V], closed int64) error {
+func (s *slidingAggregation[K, V, A]) slide(r *processor.Record[K, V], closed int64) error {
 	if err := s.find(r.Key, max(0, r.Timestamp-2*s.size), r.Timestamp+1); err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (s *slidingAggregation[K, V, A]) slide(r processor.Record[K, V], closed int
 
 // early is slide for a record so close to the epoch that the window which begins there
 // is the one that ends with it.
-func (s *slidingAggregation[K, V, A]) early(r processor.Record[K, V], closed int64) error {
+func (s *slidingAggregation[K, V, A]) early(r *processor.Record[K, V], closed int64) error {
 	var right, first opt.V[slidingRow[A]]
 	for _, w := range s.found {
 		switch {
@@ -166,7 +166,7 @@ func (s *slidingAggregation[K, V, A]) exists(start int64) bool {
 
 // begin makes the window that begins at start, with what from holds and r, unless it
 // is there.
-func (s *slidingAggregation[K, V, A]) begin(r processor.Record[K, V], start int64, from opt.V[slidingRow[A]], closed int64) error {
+func (s *slidingAggregation[K, V, A]) begin(r *processor.Record[K, V], start int64, from opt.V[slidingRow[A]], closed int64) error {
 	if s.exists(start) {
 		return nil
 	}
@@ -175,7 +175,7 @@ func (s *slidingAggregation[K, V, A]) begin(r processor.Record[K, V], start int6
 
 // after makes the window that begins just after r, unless it is there or holds
 // nothing: what of holds is all after r.
-func (s *slidingAggregation[K, V, A]) after(r processor.Record[K, V], of opt.V[slidingRow[A]]) error {
+func (s *slidingAggregation[K, V, A]) after(r *processor.Record[K, V], of opt.V[slidingRow[A]]) error {
 	start := r.Timestamp + 1
 	if !of.OK || of.Value.last <= r.Timestamp || s.exists(start) {
 		return nil
@@ -185,7 +185,7 @@ func (s *slidingAggregation[K, V, A]) after(r processor.Record[K, V], of opt.V[s
 
 // put takes r into the window that begins at start and holds what from holds, unless it
 // has closed.
-func (s *slidingAggregation[K, V, A]) put(r processor.Record[K, V], start int64, from opt.V[slidingRow[A]], closed int64) error {
+func (s *slidingAggregation[K, V, A]) put(r *processor.Record[K, V], start int64, from opt.V[slidingRow[A]], closed int64) error {
 	if start+s.length <= closed {
 		s.env.DropLate(s.node, closed-start-s.length+1)
 		return nil
@@ -198,7 +198,7 @@ func (s *slidingAggregation[K, V, A]) put(r processor.Record[K, V], start int64,
 }
 
 // set puts a result in place and sends it on, if that is what is asked for.
-func (s *slidingAggregation[K, V, A]) set(r processor.Record[K, V], start int64, old, now opt.V[A], ts int64) error {
+func (s *slidingAggregation[K, V, A]) set(r *processor.Record[K, V], start int64, old, now opt.V[A], ts int64) error {
 	s.store.Observe(start)
 	var err error
 	if s.emit == window.OnClose && !old.OK {

@@ -58,9 +58,10 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 			env.AtCommit(n, func() error { return t.emitDirty(need) })
 		}
 		if spec.IsSliding() {
-			return (&slidingAggregation[K, V, A]{timeAggregation: t, nullValue: in.NullValue()}).process
+			s := &slidingAggregation[K, V, A]{timeAggregation: t, nullValue: in.NullValue()}
+			return func(r processor.Record[K, V]) error { return s.process(&r) }
 		}
-		return t.process
+		return func(r processor.Record[K, V]) error { return t.process(&r) }
 	}, def)
 	out.Keys, out.Node.IgnoresValues = window.Keys(keys, spec), steps.IgnoresValues && late == nil
 	return &KTable[window.Key[K], A]{
@@ -121,7 +122,7 @@ type timeAggregation[K, V, A any] struct {
 	close          func(key K, start int64, result A, timestamp int64) error
 }
 
-func (t *timeAggregation[K, V, A]) process(r processor.Record[K, V]) error {
+func (t *timeAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
 	t.here.Enter()
 	if t.nullKey != nil && t.nullKey(r.Key) {
 		t.env.Drop(t.node, "null key")
@@ -135,17 +136,17 @@ func (t *timeAggregation[K, V, A]) process(r processor.Record[K, V]) error {
 	if t.emit != window.OnClose {
 		return nil
 	}
-	return t.emitClosed(r, closed)
+	return t.emitClosed(r.Headers, closed)
 }
 
 // atTime closes windows while all inputs are idle.
 func (t *timeAggregation[K, V, A]) atTime(streamTime int64) error {
 	*t.observed = max(*t.observed, streamTime)
-	return t.emitClosed(processor.Record[K, V]{}, *t.observed-t.grace)
+	return t.emitClosed(nil, *t.observed-t.grace)
 }
 
 // take takes r into its windows that are not closed.
-func (t *timeAggregation[K, V, A]) take(r processor.Record[K, V], closed int64) error {
+func (t *timeAggregation[K, V, A]) take(r *processor.Record[K, V], closed int64) error {
 	var first, last, length int64
 	if t.calendar == nil {
 		first, last = t.spec.Starts(r.Timestamp)
@@ -155,7 +156,7 @@ func (t *timeAggregation[K, V, A]) take(r processor.Record[K, V], closed int64) 
 		first, last, length = start, start, end-start
 	}
 	if t.late != nil && last+length <= closed {
-		return t.late(r)
+		return t.late(*r)
 	}
 	for start := first; start <= last; start += t.advance {
 		if start+length <= closed {
@@ -170,7 +171,7 @@ func (t *timeAggregation[K, V, A]) take(r processor.Record[K, V], closed int64) 
 }
 
 // update takes r into the window from start to end.
-func (t *timeAggregation[K, V, A]) update(r processor.Record[K, V], start, end int64) error {
+func (t *timeAggregation[K, V, A]) update(r *processor.Record[K, V], start, end int64) error {
 	t.store.Observe(start)
 	c, err := t.store.Cell(r.Key, start)
 	if err != nil {
@@ -220,11 +221,11 @@ func (t *timeAggregation[K, V, A]) lastEnded(closed int64) int64 {
 
 // emitClosed sends on the windows that have closed: those that end up to closed, but
 // for those that were sent on before.
-func (t *timeAggregation[K, V, A]) emitClosed(r processor.Record[K, V], closed int64) error {
+func (t *timeAggregation[K, V, A]) emitClosed(headers []processor.Header, closed int64) error {
 	if !t.closing.look(closed) {
 		return nil
 	}
-	t.headers = r.Headers
+	t.headers = headers
 	return t.store.Release(t.lastEnded(closed), t.close)
 }
 
