@@ -134,6 +134,11 @@ func (b *Broker) beginFetch(principal string, req *kmsg.FetchRequest) (_ *fetchi
 	if req.SessionID != 0 {
 		b.sessions.remove(req.SessionID, principal)
 	}
+	parts := 0
+	for i := range req.Topics {
+		parts += len(req.Topics[i].Partitions)
+	}
+	f.parts = make([]fetchPart, 0, parts)
 	eachWanted(req, func(k partKey, w wanted) {
 		f.parts = append(f.parts, fetchPart{partKey: k, wanted: w, part: b.find(req, k)})
 	})
@@ -216,8 +221,12 @@ func (f *fetching) park(ctx context.Context, have int) {
 		if !f.follower || f.b.cfg.Cluster.Rack != "" {
 			f.parts[i].part.Watch(w)
 		}
-		defer f.parts[i].part.Unwatch(w)
 	}
+	defer func() {
+		for i := range f.parts {
+			f.parts[i].part.Unwatch(w)
+		}
+	}()
 	timer := time.NewTimer(time.Duration(f.req.MaxWaitMillis) * time.Millisecond)
 	defer timer.Stop()
 	for !f.ready(have) {

@@ -122,6 +122,7 @@ func (b *Broker) plan(r *request, req *kmsg.ProduceRequest, resp *kmsg.ProduceRe
 			err = b.authorizeFound(r, acl.Write, req.Version >= 13, rt.Topic, t)
 		}
 		text := message(err)
+		work = slices.Grow(work, len(rt.Partitions))
 		for j := range rt.Partitions {
 			ap := &at.Partitions[j]
 			ap.Default()
