@@ -5,6 +5,7 @@ package cursor
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,26 +30,43 @@ type Answer struct {
 	hasBytes bool  // even if there is no whole batch in them
 }
 
+// noRecords is the answer about each partition that has nothing new, as most of many have.
+var noRecords = &Answer{Fetched: batch.Fetched{Next: math.MinInt64}}
+
 // refusal returns the answer for an error.
 func refusal(err error) *Answer {
 	return &Answer{err: err, retriable: kerr.IsRetriable(err), outOfRange: errors.Is(err, kerr.OffsetOutOfRange)}
 }
 
-// index returns the indexes of the items by partition.
-func (r *Request) index() map[assign.Partition]int {
-	at := make(map[assign.Partition]int, len(r.items))
-	for i := range r.items {
-		at[r.items[i].Partition] = i
+// A finder finds the items of a request by partition. It needs no index while they are asked for in their order.
+type finder struct {
+	items []Item
+	next  int
+	index map[assign.Partition]int
+}
+
+func (f *finder) find(p assign.Partition) (i int, ok bool) {
+	if f.next < len(f.items) && f.items[f.next].Partition == p {
+		f.next++
+		return f.next - 1, true
 	}
-	return at
+	if f.index == nil {
+		f.index = make(map[assign.Partition]int, len(f.items))
+		for i := range f.items {
+			f.index[f.items[i].Partition] = i
+		}
+	}
+	i, ok = f.index[p]
+	f.next = i + 1
+	return i, ok
 }
 
 // EpochAnswers reads the response to an EpochRequest.
 func (r *Request) EpochAnswers(resp *kmsg.OffsetForLeaderEpochResponse) []*Answer {
-	answers, at := make([]*Answer, len(r.items)), r.index()
+	answers, at := make([]*Answer, len(r.items)), finder{items: r.items}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			i, ok := at[assign.Partition{Topic: t.Topic, Num: p.Partition}]
+			i, ok := at.find(assign.Partition{Topic: t.Topic, Num: p.Partition})
 			if !ok {
 				continue
 			}
@@ -77,10 +95,10 @@ type Decode func(p assign.Partition, offset int64, rp *kmsg.FetchResponseTopicPa
 
 // FetchAnswers reads the response to a FetchRequest.
 func (r *Request) FetchAnswers(resp *kmsg.FetchResponse, decode Decode) []*Answer {
-	answers, at := make([]*Answer, len(r.items)), r.index()
+	answers, at := make([]*Answer, len(r.items)), finder{items: r.items}
 	names := map[[16]byte]string{}
-	for i := range r.items {
-		names[r.items[i].id] = r.items[i].Partition.Topic
+	for run := range r.runs {
+		names[run[0].id] = run[0].Partition.Topic
 	}
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
@@ -90,7 +108,7 @@ func (r *Request) FetchAnswers(resp *kmsg.FetchResponse, decode Decode) []*Answe
 		}
 		for k := range t.Partitions {
 			rp := &t.Partitions[k]
-			if i, ok := at[assign.Partition{Topic: name, Num: rp.Partition}]; ok && answers[i] == nil {
+			if i, ok := at.find(assign.Partition{Topic: name, Num: rp.Partition}); ok && answers[i] == nil {
 				answers[i] = r.items[i].answer(rp, decode)
 			}
 		}
@@ -103,7 +121,10 @@ func (it *Item) answer(rp *kmsg.FetchResponseTopicPartition, decode Decode) *Ans
 	if err := kerr.ErrorForCode(rp.ErrorCode); err != nil {
 		return refusal(err)
 	}
-	a := &Answer{end: rp.HighWatermark, hasBytes: len(rp.RecordBatches) > 0}
+	if len(rp.RecordBatches) == 0 {
+		return noRecords
+	}
+	a := &Answer{end: rp.HighWatermark, hasBytes: true}
 	if rp.LastStableOffset >= 0 {
 		a.end = rp.LastStableOffset
 	}

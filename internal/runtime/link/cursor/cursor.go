@@ -87,8 +87,9 @@ type Set struct {
 	keepBytes int64 // bounds keptBytes; 0: no bound
 	keptBytes int64 // memory of what paused cursors have ahead
 
-	fetching map[Conn]bool   // a fetch is under way
-	lookups  map[string]bool // topics whose leaders are being looked up
+	fetchable []*cursor       // reused by Next
+	fetching  map[Conn]bool   // a fetch is under way
+	lookups   map[string]bool // topics whose leaders are being looked up
 
 	// Since the last call of Take:
 	errs []error

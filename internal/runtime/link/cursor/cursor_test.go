@@ -5,6 +5,7 @@ package cursor
 import (
 	"cmp"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -537,9 +538,39 @@ func TestWhatMayBeReadEndsAtTheLastStableOffset(t *testing.T) {
 		return batch.Fetched{}, nil
 	}
 	for stable, want := range map[int64]int64{-1: 20, 15: 15} {
-		a := new(Item).answer(&kmsg.FetchResponseTopicPartition{HighWatermark: 20, LastStableOffset: stable}, decode)
+		a := new(Item).answer(&kmsg.FetchResponseTopicPartition{HighWatermark: 20, LastStableOffset: stable, RecordBatches: []byte{0}}, decode)
 		if a.end != want {
 			t.Errorf("with %d as the last stable offset the end is %d, want %d", stable, a.end, want)
+		}
+	}
+}
+
+func TestAnswersFindTheirPartitionsInAnyOrder(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(1, 2))
+	for round := range 100 {
+		var r Request
+		for i := range 9 {
+			topic := byte(rnd.IntN(3))
+			r.items = append(r.items, Item{Partition: assign.Partition{Topic: string('a' + topic), Num: int32(i)}, id: [16]byte{topic}, Offset: int64(10 + i)})
+		}
+		var resp kmsg.FetchResponse
+		for _, topic := range r.FetchRequest(1).Topics {
+			var parts []kmsg.FetchResponseTopicPartition
+			for _, p := range topic.Partitions {
+				parts = append(parts, kmsg.FetchResponseTopicPartition{Partition: p.Partition, RecordBatches: []byte{byte(p.FetchOffset)}})
+			}
+			if round%2 == 1 {
+				parts = append(parts, kmsg.FetchResponseTopicPartition{Partition: 99}) // not asked for
+				rnd.Shuffle(len(parts), func(i, j int) { parts[i], parts[j] = parts[j], parts[i] })
+			}
+			resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{TopicID: topic.TopicID, Partitions: parts})
+		}
+		for i, a := range r.FetchAnswers(&resp, func(_ assign.Partition, _ int64, rp *kmsg.FetchResponseTopicPartition) (batch.Fetched, error) {
+			return batch.Fetched{Next: int64(rp.RecordBatches[0])}, nil
+		}) {
+			if a == nil || a.Next != int64(10+i) {
+				t.Fatalf("round %d: item %d has the answer %+v", round, i, a)
+			}
 		}
 	}
 }

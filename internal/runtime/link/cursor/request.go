@@ -3,6 +3,8 @@
 package cursor
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/runtime/assign"
@@ -48,7 +50,8 @@ func (s *Set) Next(conn Conn) Request {
 		return r
 	}
 	blocked := false
-	var checks, fetches []*cursor
+	var checks []*cursor
+	fetches := s.fetchable[:0]
 	for i := range s.order {
 		c := s.order[(i+s.turn)%len(s.order)]
 		switch {
@@ -62,6 +65,7 @@ func (s *Set) Next(conn Conn) Request {
 			fetches = append(fetches, c)
 		}
 	}
+	s.fetchable = fetches
 	var those []*cursor
 	switch {
 	case len(checks) > 0:
@@ -71,6 +75,7 @@ func (s *Set) Next(conn Conn) Request {
 		s.turn = (s.turn + 1) % len(s.order)
 		s.fetching[conn] = true
 	}
+	r.items = slices.Grow(r.items, len(those))
 	for i, c := range those {
 		c.busy = true
 		if i == 0 || c.emptyFetches < r.EmptyFetches {
@@ -85,15 +90,30 @@ func (c *cursor) item() Item {
 	return Item{Partition: c.part, term: c.term, id: c.id, leaderEpoch: c.leader.Epoch, Offset: c.offset, Epoch: c.epoch}
 }
 
+// runs yields the items of one topic that stand together. Appending to a run does not change the request.
+func (r *Request) runs(yield func([]Item) bool) {
+	for rest := r.items; len(rest) > 0; {
+		n := 1
+		for n < len(rest) && rest[n].Partition.Topic == rest[0].Partition.Topic && rest[n].id == rest[0].id {
+			n++
+		}
+		if !yield(rest[:n:n]) {
+			return
+		}
+		rest = rest[n:]
+	}
+}
+
 // byTopic calls f for each topic of a request with its items.
 func (r *Request) byTopic(f func(topic string, id [16]byte, items []Item)) {
 	var order []string
 	by := map[string][]Item{}
-	for _, it := range r.items {
-		if by[it.Partition.Topic] == nil {
-			order = append(order, it.Partition.Topic)
+	for run := range r.runs {
+		if topic := run[0].Partition.Topic; by[topic] == nil {
+			order, by[topic] = append(order, topic), run
+		} else {
+			by[topic] = append(by[topic], run...)
 		}
-		by[it.Partition.Topic] = append(by[it.Partition.Topic], it)
 	}
 	for _, topic := range order {
 		f(topic, by[topic][0].id, by[topic])
@@ -124,7 +144,7 @@ func (r *Request) FetchRequest(partitionBytes int32) *kmsg.FetchRequest {
 	req.ReplicaID, req.IsolationLevel, req.SessionEpoch = -1, 1, -1
 	r.byTopic(func(topic string, id [16]byte, items []Item) {
 		t := kmsg.NewFetchRequestTopic()
-		t.Topic, t.TopicID = topic, id
+		t.Topic, t.TopicID, t.Partitions = topic, id, slices.Grow(t.Partitions, len(items))
 		for _, it := range items {
 			p := kmsg.NewFetchRequestTopicPartition()
 			p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = it.Partition.Num, it.leaderEpoch, it.Offset, partitionBytes
