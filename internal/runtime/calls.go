@@ -36,7 +36,7 @@ func (w *worker) collect() {
 			w.failed(err)
 			return
 		}
-		if moved {
+		if w.expect(s); moved {
 			w.ran(s)
 			s.offer()
 			if s.feeds {

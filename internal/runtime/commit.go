@@ -46,8 +46,12 @@ func (w *worker) commitIfDue(now time.Time, idle bool) {
 	if w.inFlight != nil {
 		return
 	}
-	early, ok := w.mayCommitAt()
-	if now.Sub(w.lastCommit) < w.app.cfg.CommitInterval && w.dirty < w.openBytes() && !w.shouldCommitEarly() && !(idle && ok && !now.Before(early)) {
+	early := false
+	if idle {
+		at, ok := w.mayCommitAt()
+		early = ok && !now.Before(at)
+	}
+	if now.Sub(w.lastCommit) < w.app.cfg.CommitInterval && w.dirty < w.openBytes() && !w.shouldCommitEarly() && !early {
 		if len(demanded) > 0 {
 			if w.startCommit(demanded); w.inFlight != nil {
 				w.app.demanded.Add(1)
@@ -79,6 +83,7 @@ func (w *worker) startCommit(slots []*slot) {
 	if w.txn != nil {
 		slots = w.touched()
 	}
+	defer w.expect(slices.Concat(slots, w.calling)...)
 	if len(w.calling) > 0 {
 		var err error
 		if slots, err = w.withoutCalls(slots, time.Now()); err != nil {
@@ -289,8 +294,8 @@ func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 		return err
 	}
 	s.noteLogs()
-	for part, pos := range c.offsets {
-		if in := s.inputs()[part]; in != nil {
+	for part, in := range s.inputs() {
+		if pos, ok := c.offsets[part]; ok {
 			in.committed.Store(pos.Offset)
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/task"
 )
 
 // A worker looks at the clock and at its messages after so many records, or fewer if they take longer than sliceTime: a
@@ -54,6 +53,7 @@ type worker struct {
 	took        [2]time.Duration // how long the last one and the one before took
 	demands     []*demand
 	demandedAt  time.Time // when the next commit for one of them may begin; zero: none would meet any
+	tickAt      int64     // no task is due before, ms since the Unix epoch
 	dirty       int64
 	stopped     bool
 	slice       int         // records between two looks at the clock
@@ -102,9 +102,12 @@ func (w *worker) run(ctx context.Context) {
 		if !began.IsZero() {
 			w.slice = nextSlice(w.slice, now.Sub(began))
 		}
+		ticks := now.UnixMilli() != began.UnixMilli() // one in each millisecond is enough for a busy worker
 		began = time.Time{}
 		if !w.app.paused.Load() {
-			w.tick(now)
+			if ticks {
+				w.tick(now)
+			}
 			worked = w.step(now)
 		}
 		w.commitIfDue(now, !worked)
@@ -132,55 +135,6 @@ func nextSlice(records int, took time.Duration) int {
 		return min(2*records, sliceRecords)
 	}
 	return records
-}
-
-// untilDue is the time to the next commit or punctuation, or to the end of a task's
-// wait for an input. A commit in flight wakes the worker itself.
-func (w *worker) untilDue(now time.Time) time.Duration {
-	d := w.app.cfg.CommitInterval
-	if w.inFlight == nil {
-		d = w.lastCommit.Add(d).Sub(now)
-		if !w.demandedAt.IsZero() {
-			d = min(d, w.demandedAt.Sub(now))
-		}
-		if at, ok := w.mayCommitAt(); ok {
-			d = min(d, at.Sub(now))
-		}
-	}
-	if w.app.paused.Load() || w.laneFull {
-		return max(d, 0)
-	}
-	if w.waits { // for others, which may get stuck
-		d = min(d, stuckAfter*time.Millisecond)
-	}
-	for _, s := range w.slots {
-		if next := min(s.task.NextWall(), s.task.NextRun()); next != task.Never && !s.leaving {
-			d = min(d, time.UnixMilli(next).Sub(now))
-		}
-	}
-	return max(d, 0)
-}
-
-// tick tells the tasks the time.
-func (w *worker) tick(now time.Time) {
-	ms := now.UnixMilli()
-	for _, s := range w.slots {
-		if s.leaving || s.discarded {
-			continue
-		}
-		if s.task.NextRun() <= ms {
-			s.retrySchemas(ms)
-			s.offer()
-		}
-		if s.task.NextWall() > ms {
-			continue
-		}
-		if _, err := s.task.Punctuate(ms); err != nil {
-			w.failed(err)
-			return
-		}
-		w.ran(s)
-	}
 }
 
 // ran notes that a task may have changed its stores.
@@ -220,6 +174,7 @@ func (w *worker) takeMessages() {
 	w.mu.Unlock()
 	for _, fn := range inbox {
 		fn()
+		w.tickAt = 0 // it may have run any task
 	}
 }
 
@@ -275,6 +230,7 @@ func (w *worker) requeue(s *slot) {
 // process gives the task what has come and runs a slice of it. false means that
 // there was nothing that could be processed.
 func (w *worker) process(s *slot, now time.Time) bool {
+	defer w.expect(s)
 	w.refill(s)
 	n, ahead, err := w.runSlice(s, now.UnixMilli())
 	if err != nil {
