@@ -23,7 +23,7 @@ type latency struct {
 	rate           int // records a second
 	p50, p99, p999 time.Duration
 	worst          time.Duration
-	usual          time.Duration // p99 of the median round
+	usual          time.Duration // p99 of the median turn
 	cpu            float64       // µs of processor time per record, of application and broker
 }
 
@@ -77,7 +77,7 @@ func (b *bench) latency(ctx context.Context, w workload, sides []side, rate, rou
 	}
 	for round := range rounds {
 		for i := range all {
-			if err := all[(i+round)%len(all)].round(ctx, rate); err != nil {
+			if err := all[(i+round)%len(all)].turn(ctx, rate); err != nil {
 				return err
 			}
 		}
@@ -98,8 +98,8 @@ type driven struct {
 	input  input
 	driver *kgo.Client
 
-	times []time.Duration // of all rounds
-	p99s  []time.Duration // by round
+	times []time.Duration // of all turns
+	p99s  []time.Duration // by turn
 	cpu   time.Duration
 }
 
@@ -136,8 +136,8 @@ func (d *driven) end(ctx context.Context) error {
 	return errors.Join(d.program.order("stop", "stopped"), d.remove(ctx, d.id), d.leave())
 }
 
-// round measures for a second.
-func (d *driven) round(ctx context.Context, rate int) error {
+// turn measures for a second.
+func (d *driven) turn(ctx context.Context, rate int) error {
 	before, err := d.used()
 	if err != nil {
 		return err
