@@ -114,10 +114,10 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 		stores = append(stores, unmatchedStore(left.end.T, shared, keys, lefts, rights))
 	}
 	both := flow.Merge(
-		side(l, "join-left", func(s *sided[L, R]) *opt.V[L] { s.isLeft = true; return &s.left }),
-		side(r, "join-right", func(s *sided[L, R]) *opt.V[R] { return &s.right }),
+		side(l, "join-left", func(v L) sided[L, R] { return sided[L, R]{left: opt.Some(v), isLeft: true} }),
+		side(r, "join-right", func(v R) sided[L, R] { return sided[L, R]{right: opt.Some(v)} }),
 	)
-	out := flow.Step(both, kind.String(), func(env plan.Env, n *plan.Node, next flow.Next[K, Out]) flow.Next[K, *sided[L, R]] {
+	out := flow.Step(both, kind.String(), func(env plan.Env, n *plan.Node, next flow.Next[K, Out]) flow.Next[K, sided[L, R]] {
 		j := &streamJoin[K, L, R, Out]{
 			here: flow.PlaceOf(env, n), env: env, node: n, kind: kind, nullKey: keys.IsNull, f: f, next: flow.Guard(env, n, next),
 			observed: env.Observed(n), grace: within.GraceMs(),
@@ -134,7 +134,7 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 			j.unmatched = newUnmatched[K, L, R](env, n, shared, within)
 			env.AtTime(n, j.atTime)
 		}
-		return func(r processor.Record[K, *sided[L, R]]) error { return j.process(&r) }
+		return j.process
 	}, stores...)
 	out.Keys, out.Node.Name = keys, name
 	out.Rekeyed = false
@@ -161,14 +161,10 @@ type sided[L, R any] struct {
 	isLeft bool
 }
 
-// side marks the records of a stream. They all point to one sided, which mark prepares, returning its place for their values.
-func side[K, V, L, R any](s flow.Stream[K, V], op string, mark func(*sided[L, R]) *opt.V[V]) flow.Stream[K, *sided[L, R]] {
-	return flow.Step(s, op, func(_ plan.Env, _ *plan.Node, next flow.Next[K, *sided[L, R]]) flow.Next[K, V] {
-		marked := new(sided[L, R])
-		value := mark(marked)
+func side[K, V, L, R any](s flow.Stream[K, V], op string, of func(V) sided[L, R]) flow.Stream[K, sided[L, R]] {
+	return flow.Step(s, op, func(_ plan.Env, _ *plan.Node, next flow.Next[K, sided[L, R]]) flow.Next[K, V] {
 		return func(r processor.Record[K, V]) error {
-			value.Value, value.OK = r.Value, true
-			return next(processor.Record[K, *sided[L, R]]{Key: r.Key, Value: marked, Timestamp: r.Timestamp, Headers: r.Headers})
+			return next(processor.Record[K, sided[L, R]]{Key: r.Key, Value: of(r.Value), Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	})
 }
@@ -216,19 +212,19 @@ type joinSide[K, V any] struct {
 	met []state.Row[V] // matches of a record of the other stream; reused
 }
 
-func (j *streamJoin[K, L, R, Out]) process(r *processor.Record[K, *sided[L, R]]) error {
+func (j *streamJoin[K, L, R, Out]) process(r processor.Record[K, sided[L, R]]) error {
 	j.here.Enter()
 	if r.Value.isLeft {
-		return processSide(j, r, &j.left, &j.right, r.Value.left,
+		return processSide(j, &r, &j.left, &j.right, r.Value.left,
 			func(l opt.V[L], r opt.V[R]) (opt.V[L], opt.V[R]) { return l, r })
 	}
-	return processSide(j, r, &j.right, &j.left, r.Value.right,
+	return processSide(j, &r, &j.right, &j.left, r.Value.right,
 		func(r opt.V[R], l opt.V[L]) (opt.V[L], opt.V[R]) { return l, r })
 }
 
 // processSide processes a record of the stream own: it stores the record, sends on the unmatched
 // records that are due, and joins the record with the other stream.
-func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, *sided[L, R]], own *joinSide[K, V], other *joinSide[K, O], v opt.V[V], order func(opt.V[V], opt.V[O]) (opt.V[L], opt.V[R])) error {
+func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, sided[L, R]], own *joinSide[K, V], other *joinSide[K, O], v opt.V[V], order func(opt.V[V], opt.V[O]) (opt.V[L], opt.V[R])) error {
 	*j.observed = max(*j.observed, r.Timestamp)
 	if own.null != nil && own.null(v.Value) {
 		j.env.Drop(j.node, "null value")
@@ -264,12 +260,12 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 	case max(0, r.Timestamp+own.after)+j.grace < *j.observed: // no match can follow
 		return alone()
 	default:
-		return j.unmatched.add(r.Key, r.Timestamp, *r.Value)
+		return j.unmatched.add(r.Key, r.Timestamp, r.Value)
 	}
 }
 
 // joinMatches sends on a result for each record of the stream other that r has met.
-func joinMatches[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, *sided[L, R]], other *joinSide[K, O], v opt.V[V], order func(opt.V[V], opt.V[O]) (opt.V[L], opt.V[R])) error {
+func joinMatches[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, sided[L, R]], other *joinSide[K, O], v opt.V[V], order func(opt.V[V], opt.V[O]) (opt.V[L], opt.V[R])) error {
 	for i := range other.met {
 		row := &other.met[i]
 		if other.outer {
