@@ -148,7 +148,7 @@ func (s *source[K, V]) take(r *plan.Raw, partitionTime, streamTime *int64) (bool
 	var value V
 	if s.viewsValues {
 		value = verbatim.View[V](r.Value)
-	} else if s.plainValues {
+	} else if s.plainValues && len(r.Value) > 1 { // a shorter string needs no allocation
 		value = verbatim.View[V](verbatim.Clone(r.Value))
 	} else if value, err = s.value(r.Value); err != nil {
 		return true, &plan.DecodeError{Err: err}
