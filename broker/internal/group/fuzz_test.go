@@ -4,7 +4,9 @@ package group
 
 import (
 	"bytes"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -65,6 +67,14 @@ func FuzzReplay(f *testing.F) {
 	for _, r := range modernRecords(cg) {
 		seeds = append(seeds, Record{Key: r.Key})
 	}
+	share := newShareGroup()
+	*share.member("a") = shareMember{
+		rack: kmsg.StringPtr("r"), client: Client{"a", "/10.0.0.1"}, topics: []string{"t", "u"},
+		epoch: 2, previousEpoch: 1, assigned: partitions{one: {0}}, target: partitions{one: {0, 1}},
+	}
+	streams := newStreamsBench(f)
+	streams.settle(staticCounter("a", "one"))
+	seeds = slices.Concat(seeds, kindRecords(f, c.setKind("s", share)), streams.log)
 	for _, r := range seeds {
 		f.Add(r.Key, r.Value)
 	}
@@ -78,6 +88,7 @@ func FuzzReplay(f *testing.F) {
 		}
 		var again []Record
 		for _, g := range c.groups {
+			again = append(again, kindRecords(t, g)...)
 			if g.modern != nil {
 				again = append(again, modernRecords(g)...)
 			}
@@ -91,6 +102,11 @@ func FuzzReplay(f *testing.F) {
 		second := replayed(t, testConfig(nil), again)
 		if diff := cmp.Diff(settledImages(c, nil), settledImages(second, nil), compareUnexported); diff != "" {
 			t.Fatalf("a restored group is written as another (-first +second):\n%s", diff)
+		}
+		for id, g := range c.groups {
+			if diff := cmp.Diff(kindRecords(t, g), kindRecords(t, second.groups[id])); diff != "" {
+				t.Fatalf("a restored %s group is written as another (-first +second):\n%s", g.kind.typeName(), diff)
+			}
 		}
 		now := time.UnixMilli(1_700_000_000_000)
 		c.loaded(now)
@@ -122,6 +138,34 @@ func modernRecords(g *group) []Record {
 	}
 	for expr, topics := range mod.regexes {
 		recs = append(recs, regexRecord(g.id, expr, topics, 1))
+	}
+	return recs
+}
+
+// kindRecords returns all that the log must have of a share or streams group.
+func kindRecords(t testing.TB, g *group) (recs []Record) {
+	switch s := g.kind.(type) {
+	case nil:
+	case *shareGroup:
+		recs = append(recs, s.epochRecord(g.id), s.targetEpochRecord(g.id))
+		for _, id := range s.ids() {
+			m := s.members[id]
+			recs = append(recs, m.record(g.id, id), m.targetRecord(g.id, id), m.currentRecord(g.id, id))
+		}
+	case *streamsGroup:
+		recs = append(recs, streamsEpochRecord(g.id, s), streamsTargetEpochRecord(g.id, s))
+		if s.topology != nil {
+			recs = append(recs, streamsTopologyRecord(g.id, s.topology, s.description))
+		}
+		for _, id := range slices.Sorted(maps.Keys(s.members)) {
+			m := s.members[id]
+			recs = append(recs, streamsMemberRecord(g.id, id, m.streamsMeta), streamsCurrentRecord(g.id, m))
+		}
+		for _, id := range slices.Sorted(maps.Keys(s.targets)) {
+			recs = append(recs, streamsTargetRecord(g.id, id, s.targets[id]))
+		}
+	default:
+		t.Fatalf("kindRecords can't write a %T", s)
 	}
 	return recs
 }
