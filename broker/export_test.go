@@ -48,6 +48,11 @@ func (b *Broker) Waiters(topic string, partition int32) int {
 	return b.topics.Named(topic).Partition(partition).Waiters()
 }
 
+// IdleIn is the number of fetch sessions that have set a partition aside.
+func (b *Broker) IdleIn(topic string, partition int32) int {
+	return b.topics.Named(topic).Partition(partition).Watchlists()
+}
+
 // RequestMemoryInUse is what all requests hold now.
 func (b *Broker) RequestMemoryInUse() int64 { return b.server.RequestMemory() }
 

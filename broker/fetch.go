@@ -27,7 +27,9 @@ type fetching struct {
 	follower bool          // it comes from another broker of the cluster
 	parked   bool          // it has waited, and is read again
 	full     bool          // all partitions are answered, not only those with news
-	parts    []fetchPart   // those asked for, in the order of the answer
+	parts    []fetchPart   // those asked for but the idle ones, in the order of the answer
+	asked    int           // partitions, with the idle ones
+	room     int           // the sum of their limits
 	quota    int           // the most bytes that the quota of the client allows
 	first    int           // the one that is read first; the others follow, round
 }
@@ -48,6 +50,8 @@ type wanted struct {
 	lastEpoch   int32 // of the last batch it has, -1: not said
 	start       int64 // log start offset of a follower
 }
+
+func (w wanted) room() int { return max(int(w.maxBytes), 0) }
 
 // fetchPart is one partition of a request and what is answered for it.
 type fetchPart struct {
@@ -88,7 +92,7 @@ func (b *Broker) fetch(ctx context.Context, r *request) kmsg.Response {
 	f.quota = r.usage.FetchBytes()
 	f.authorize(r)
 	size, failed := f.read()
-	if !failed && size < f.minBytes() && req.MaxWaitMillis > 0 && len(f.parts) > 0 {
+	if !failed && size < f.minBytes() && req.MaxWaitMillis > 0 && f.asked > 0 {
 		f.release()
 		start := time.Now()
 		f.park(ctx, size)
@@ -134,13 +138,13 @@ func (b *Broker) beginFetch(principal string, req *kmsg.FetchRequest) (_ *fetchi
 	if req.SessionID != 0 {
 		b.sessions.remove(req.SessionID, principal)
 	}
-	parts := 0
 	for i := range req.Topics {
-		parts += len(req.Topics[i].Partitions)
+		f.asked += len(req.Topics[i].Partitions)
 	}
-	f.parts = make([]fetchPart, 0, parts)
+	f.parts = make([]fetchPart, 0, f.asked)
 	eachWanted(req, func(k partKey, w wanted) {
 		f.parts = append(f.parts, fetchPart{partKey: k, wanted: w, part: b.find(req, k)})
+		f.room += w.room()
 	})
 	if req.SessionEpoch == firstEpoch {
 		b.sessions.begin(f, principal)
@@ -214,28 +218,35 @@ func (f *fetching) release() {
 // patience does. have is the size of what the last read found.
 func (f *fetching) park(ctx context.Context, have int) {
 	w := topics.NewWaiter()
-	for i := range f.parts {
-		if f.follower {
-			f.parts[i].part.WatchLog(w)
-		}
-		if !f.follower || f.b.cfg.Cluster.Rack != "" {
-			f.parts[i].part.Watch(w)
-		}
+	if f.session != nil {
+		f.session.idle.Notify(w)
 	}
-	defer func() {
-		for i := range f.parts {
-			f.parts[i].part.Unwatch(w)
-		}
-	}()
+	f.watch(f.parts, w)
+	defer f.each(func(p *fetchPart) { p.part.Unwatch(w) })
 	timer := time.NewTimer(time.Duration(f.req.MaxWaitMillis) * time.Millisecond)
 	defer timer.Stop()
-	for !f.ready(have) {
+	for {
+		if f.watch(f.addChanged(), w); f.ready(have) {
+			return
+		}
 		select {
 		case <-w.Wake:
 		case <-timer.C:
 			return
 		case <-ctx.Done():
 			return
+		}
+	}
+}
+
+// watch has parts wake w.
+func (f *fetching) watch(parts []fetchPart, w *topics.Waiter) {
+	for i := range parts {
+		if f.follower {
+			parts[i].part.WatchLog(w)
+		}
+		if !f.follower || f.b.cfg.Cluster.Rack != "" {
+			parts[i].part.Watch(w)
 		}
 	}
 }
@@ -257,11 +268,7 @@ func (f *fetching) end(p *fetchPart) int64 {
 // minBytes is how long an answer must be to be sent before the client's patience ends:
 // no longer than the client's limits and the broker's own allow it to become.
 func (f *fetching) minBytes() int {
-	all := 0
-	for i := range f.parts {
-		all += max(int(f.parts[i].maxBytes), 0)
-	}
-	return min(int(f.req.MinBytes), max(min(all, f.maxBytes()), 1))
+	return min(int(f.req.MinBytes), max(min(f.room, f.maxBytes()), 1))
 }
 
 func (f *fetching) maxBytes() int { return min(int(f.req.MaxBytes), f.b.cfg.FetchMaxBytes, f.quota) }

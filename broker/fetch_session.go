@@ -5,6 +5,7 @@ package broker
 import (
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,8 @@ const (
 	firstEpoch = 0  // a full fetch, which may begin a session
 	finalEpoch = -1 // a full fetch, which ends the session
 )
+
+func nextEpoch(epoch int32) int32 { return epoch%math.MaxInt32 + 1 }
 
 // sessionAge is how long a session is safe from another that wants its place:
 // from its last use, or if the other is larger from its beginning.
@@ -58,10 +61,13 @@ type fetchSession struct {
 	began, used time.Time // guarded by the mu of fetchSessions
 	size        int       // of parts, as counted there; guarded by it too
 
-	mu    sync.Mutex
-	epoch int32 // of the next request
-	order []*sessionPart
-	parts map[partKey]*sessionPart
+	mu       sync.Mutex
+	epoch    int32 // of the next request
+	parts    map[partKey]*sessionPart
+	room     int            // the sum of their limits
+	order    []*sessionPart // those that are not idle
+	idle     topics.Watchlist[*sessionPart]
+	reviewed time.Time // when the idle ones were last read
 }
 
 // A sessionPart is a partition of a session. Its fields are guarded by the mu of
@@ -72,6 +78,13 @@ type sessionPart struct {
 	part              *topics.Partition // as found the last time
 	toldHW, toldStart atomic.Int64      // the high watermark and the log start offset that the client was told; read without mu
 	gone              bool              // no longer in the session
+	idle              bool              // see fetch_idle.go
+	served            bool              // with records, by the answer that is being made
+	seen              int64             // as in fetchPart, when it became idle
+}
+
+func (m *sessionPart) fetchPart() fetchPart {
+	return fetchPart{partKey: m.key, wanted: m.want, part: m.part, member: m, seen: m.seen}
 }
 
 // begin makes a session of a full fetch, if there is room for one.
@@ -79,8 +92,8 @@ func (ss *fetchSessions) begin(f *fetching, principal string) {
 	s := &fetchSession{owner: principal, byID: byID(f.req), epoch: 1, parts: make(map[partKey]*sessionPart, len(f.parts))}
 	for i := range f.parts {
 		p := &f.parts[i]
-		p.member = s.add(p.partKey)
-		p.member.want, p.member.part = p.wanted, p.part
+		p.member = s.put(p.partKey, p.wanted)
+		p.member.part = p.part
 	}
 	if ss.insert(s, time.Now()) {
 		f.session = s
@@ -91,8 +104,8 @@ func (ss *fetchSessions) begin(f *fetching, principal string) {
 	}
 }
 
-// add returns the partition of the session with the key, a new one if need be.
-func (s *fetchSession) add(k partKey) *sessionPart {
+// put notes what the client wants of a partition, which it adds if need be.
+func (s *fetchSession) put(k partKey, w wanted) *sessionPart {
 	p := s.parts[k]
 	if p == nil {
 		p = &sessionPart{key: k}
@@ -101,6 +114,9 @@ func (s *fetchSession) add(k partKey) *sessionPart {
 		s.parts[k] = p
 		s.order = append(s.order, p)
 	}
+	s.disturb(p)
+	s.room += w.room() - p.want.room()
+	p.want = w
 	return p
 }
 
@@ -109,7 +125,12 @@ func (ss *fetchSessions) insert(s *fetchSession, now time.Time) bool {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
 	s.size = len(s.order)
-	if ss.parts+s.size > maxSessionParts || len(ss.byID) >= ss.slots && !ss.evictLocked(s.size, now) && s.owner != server.Peer {
+	for ss.parts+s.size > maxSessionParts {
+		if s.size > maxSessionParts || !ss.evictLocked(s.size, now) {
+			return false
+		}
+	}
+	if len(ss.byID) >= ss.slots && !ss.evictLocked(s.size, now) && s.owner != server.Peer {
 		return false
 	}
 	for s.id == 0 || ss.byID[s.id] != nil {
@@ -149,6 +170,7 @@ func (ss *fetchSessions) removeLocked(s *fetchSession) {
 	if ss.byID[s.id] == s {
 		delete(ss.byID, s.id)
 		ss.parts -= s.size
+		s.idle.Close()
 	}
 }
 
@@ -190,7 +212,8 @@ func (ss *fetchSessions) resized(s *fetchSession, size int) (alive bool) {
 
 // resume takes up the session of an incremental fetch.
 func (ss *fetchSessions) resume(f *fetching, principal string) (code int16) {
-	s := ss.use(f.req.SessionID, time.Now())
+	now := time.Now()
+	s := ss.use(f.req.SessionID, now)
 	if s == nil || s.owner != principal {
 		return kerr.FetchSessionIDNotFound.Code
 	}
@@ -202,30 +225,30 @@ func (ss *fetchSessions) resume(f *fetching, principal string) (code int16) {
 	case s.epoch != f.req.SessionEpoch:
 		return kerr.InvalidFetchSessionEpoch.Code
 	}
-	if s.epoch++; s.epoch < 0 {
-		s.epoch = 1
-	}
+	s.epoch = nextEpoch(s.epoch)
 	s.change(f.req)
-	alive := ss.resized(s, len(s.order))
-	if !alive && len(s.order) > 0 {
+	s.review(now)
+	s.takeChanged()
+	alive := ss.resized(s, len(s.parts))
+	if !alive && len(s.parts) > 0 {
 		return kerr.FetchSessionIDNotFound.Code // no room: the client begins anew
 	}
 	if alive {
 		f.session = s
 	}
-	f.parts = make([]fetchPart, len(s.order))
+	f.parts, f.asked, f.room = make([]fetchPart, len(s.order)), len(s.parts), s.room
 	for i, m := range s.order {
 		if m.part == nil || m.part.Gone() != nil {
 			m.part = f.b.find(f.req, m.key)
 		}
-		f.parts[i] = fetchPart{partKey: m.key, wanted: m.want, part: m.part, member: m}
+		f.parts[i] = m.fetchPart()
 	}
 	return 0
 }
 
 // change adds and forgets partitions as a request says. The mu is held.
 func (s *fetchSession) change(req *kmsg.FetchRequest) {
-	eachWanted(req, func(k partKey, w wanted) { s.add(k).want = w })
+	eachWanted(req, func(k partKey, w wanted) { s.put(k, w) })
 	forgotten := false
 	for i := range req.ForgottenTopics {
 		t := &req.ForgottenTopics[i]
@@ -233,24 +256,15 @@ func (s *fetchSession) change(req *kmsg.FetchRequest) {
 			k := keyOf(req, t.Topic, t.TopicID, partition)
 			if p := s.parts[k]; p != nil {
 				p.gone, forgotten = true, true
+				s.disturb(p)
+				s.room -= p.want.room()
 				delete(s.parts, k)
 			}
 		}
 	}
 	if forgotten {
-		s.order = keep(s.order, func(p *sessionPart) bool { return !p.gone })
+		s.order = slices.DeleteFunc(s.order, func(p *sessionPart) bool { return p.gone })
 	}
-}
-
-// keep is a new slice with what keep is true for.
-func keep(all []*sessionPart, keep func(*sessionPart) bool) []*sessionPart {
-	some := make([]*sessionPart, 0, len(all))
-	for _, p := range all {
-		if keep(p) {
-			some = append(some, p)
-		}
-	}
-	return some
 }
 
 // news decides which partitions the client is told of, notes what it was told, and
@@ -258,23 +272,36 @@ func keep(all []*sessionPart, keep func(*sessionPart) bool) []*sessionPart {
 func (s *fetchSession) news(f *fetching) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	served := make(map[*sessionPart]bool)
 	some := f.parts[:0]
 	for i := range f.parts {
 		p := &f.parts[i]
 		m := p.member
 		hw, start := m.toldHW.Swap(p.hw), m.toldStart.Swap(p.logStart) // -1 with an error: what comes after it is news
 		news := f.full || p.code != 0 || p.diverged != nil || p.nearest != 0 || p.bytes() > 0 || p.hw != hw || p.logStart != start
-		if p.slice.Len() > 0 {
-			served[m] = true
+		if !news {
+			s.setAside(f, p)
+			continue
 		}
-		if news {
-			some = append(some, *p)
-		}
+		m.served = p.slice.Len() > 0
+		some = append(some, *p)
 	}
 	f.parts = some
-	if len(served) > 0 && len(served) < len(s.order) {
-		front := keep(s.order, func(m *sessionPart) bool { return !served[m] })
-		s.order = append(front, keep(s.order, func(m *sessionPart) bool { return served[m] })...)
+	s.reorder()
+}
+
+// reorder takes idle partitions out of order, and moves served ones to its end.
+func (s *fetchSession) reorder() {
+	var served []*sessionPart
+	all := s.order
+	s.order = s.order[:0]
+	for _, m := range all {
+		switch {
+		case m.idle:
+		case m.served:
+			m.served, served = false, append(served, m)
+		default:
+			s.order = append(s.order, m)
+		}
 	}
+	s.order = append(s.order, served...)
 }

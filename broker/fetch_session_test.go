@@ -24,6 +24,8 @@ type fetcher struct {
 	topic     topicID
 	id, epoch int32
 	maxBytes  int32
+	minBytes  int32
+	wait      time.Duration
 }
 
 // ask fetches: at has the offsets of partitions to set, drop those to forget.
@@ -31,6 +33,7 @@ func (f *fetcher) ask(at map[int32]int64, drop ...int32) *kmsg.FetchResponse {
 	f.t.Helper()
 	req := withVersion(kmsg.NewPtrFetchRequest(), f.version)
 	req.MaxBytes, req.SessionID, req.SessionEpoch = f.maxBytes, f.id, f.epoch
+	req.MinBytes, req.MaxWaitMillis = f.minBytes, int32(f.wait.Milliseconds())
 	rt := kmsg.NewFetchRequestTopic()
 	rt.Topic, rt.TopicID = f.name, f.topic
 	for p := range int32(100) {
@@ -255,6 +258,27 @@ func TestFetchSessionsAreBounded(t *testing.T) {
 		}
 		if n, parts := b.FetchSessions(); n != 3 || parts != 5+2+8 {
 			t.Errorf("%d sessions with %d partitions", n, parts)
+		}
+	})
+}
+
+func TestUnusedFetchSessionsMakeRoomForPartitions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := dial(t, open(t, broker.Config{IdleTimeout: time.Hour}))
+		req := withVersion(kmsg.NewPtrFetchRequest(), 12)
+		req.SessionEpoch, req.Topics = 0, []kmsg.FetchRequestTopic{{Topic: "t"}}
+		for p := range int32(10_000) {
+			req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.FetchRequestTopicPartition{Partition: p})
+		}
+		begins := func() bool { return do[*kmsg.FetchResponse](c, req).SessionID != 0 }
+		for i := range 51 {
+			if got := begins(); got != (i < 50) {
+				t.Fatalf("session %d begins: %t", i+1, got)
+			}
+		}
+		time.Sleep(3 * time.Minute)
+		if !begins() {
+			t.Error("no session, although none of the others is used")
 		}
 	})
 }

@@ -56,9 +56,10 @@ type Partition struct {
 	visible  int64 // bytes appended in this run that are below the high watermark, about
 	settled  int64 // those below the last stable offset, about
 	waiters  waiters
-	tails    waiters // those that watch the log itself
-	deleting int     // calls of AwaitDeletion under way
-	gone     error   // why it takes no more writes; written under writing too
+	tails    waiters     // those that watch the log itself
+	lists    []watchlist // that hold it
+	deleting int         // calls of AwaitDeletion under way
+	gone     error       // why it takes no more writes; written under writing too
 }
 
 // newPartition returns a partition in a state, with log as its replica if that is not nil. hw is a high watermark
@@ -222,6 +223,7 @@ func (p *Partition) DeleteRecords(upTo int64) (int64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.tails.wake()
+	p.leaveListsLocked()
 	return start, err
 }
 
@@ -248,4 +250,5 @@ func (p *Partition) drop(why error) {
 	p.gone = why
 	p.waiters.wake()
 	p.tails.wake()
+	p.leaveListsLocked()
 }

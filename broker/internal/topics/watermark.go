@@ -25,6 +25,7 @@ func (p *Partition) raiseLocked(hw int64) {
 		p.stable, p.settled = stable, max(p.settled+1, before)
 	}
 	p.waiters.wake()
+	p.leaveListsLocked()
 }
 
 // HighWatermark returns the offset below which all records are acknowledged. That of a follower lags behind the
