@@ -14,11 +14,16 @@ import (
 	"github.com/millrace/millrace/internal/access"
 )
 
+// cluster returns the metadata without any topic.
+func (k *Kafka) cluster(ctx context.Context) (*kmsg.MetadataResponse, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{} // nil would ask for all
+	return req.RequestWith(ctx, asker{k.main})
+}
+
 // ID implements [Cluster].
 func (k *Kafka) ID(ctx context.Context) (string, error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{}
-	resp, err := req.RequestWith(ctx, asker{k.main})
+	resp, err := k.cluster(ctx)
 	if err != nil {
 		return "", fmt.Errorf("ask for the cluster id: %w", err)
 	}

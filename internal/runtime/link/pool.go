@@ -11,7 +11,6 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // maxPooled bounds the clients of a pool, and with them the connections that produce to a broker.
@@ -51,9 +50,7 @@ func (p *pool) borrow(ctx context.Context, k *Kafka) (*kgo.Client, error) {
 // seeds returns the addresses for a new client: those of the cluster's brokers, then the configured ones, which may
 // have gone since the link was opened.
 func (k *Kafka) seeds(ctx context.Context) ([]string, error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{} // nil would ask for all
-	resp, err := req.RequestWith(ctx, asker{k.main})
+	resp, err := k.cluster(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("ask for the addresses of the brokers: %w", err)
 	}
