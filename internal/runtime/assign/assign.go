@@ -246,6 +246,7 @@ func (id TaskID) compare(to TaskID) int {
 	return cmp.Or(cmp.Compare(id.Sub, to.Sub), cmp.Compare(id.Partition, to.Partition))
 }
 
-func (p Partition) compare(to Partition) int {
+// Compare orders partitions by topic and number.
+func (p Partition) Compare(to Partition) int {
 	return cmp.Or(cmp.Compare(p.Topic, to.Topic), cmp.Compare(p.Num, to.Num))
 }

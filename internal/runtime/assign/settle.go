@@ -35,7 +35,7 @@ func (p *problem) settle() Plan {
 	}
 	for i := range plan.Shares {
 		s := &plan.Shares[i]
-		slices.SortFunc(s.Partitions, Partition.compare)
+		slices.SortFunc(s.Partitions, Partition.Compare)
 		slices.SortFunc(s.Warmup, TaskID.compare)
 	}
 	plan.View = p.view(plan.Shares)

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -21,7 +20,7 @@ import (
 const secondWait = 100 * time.Millisecond
 
 // request sends a request and returns the broker's answers to it.
-func (f *fetcher) request(ctx context.Context, r *cursor.Request) ([]*cursor.Answer, error) {
+func (f *fetcher) request(ctx context.Context, session *cursor.Session, r *cursor.Request) ([]*cursor.Answer, error) {
 	client := f.link.main // it looks the leaders up, and so knows the addresses of brokers
 	if r.Conn.Second {
 		client = f.client
@@ -35,30 +34,32 @@ func (f *fetcher) request(ctx context.Context, r *cursor.Request) ([]*cursor.Ans
 		}
 		return r.EpochAnswers(resp), nil
 	case cursor.Fetch:
-		return f.fetch(ctx, broker, r)
+		answers, err := f.fetch(ctx, broker, session, r)
+		if errors.Is(err, cursor.ErrSessionLost) {
+			f.link.cfg.Log.Debug("a fetch names all its partitions again", "node", r.Conn.Node, "err", err)
+			return f.fetch(ctx, broker, session, r)
+		}
+		return answers, err
 	default:
 		return nil, errors.New("nothing to ask")
 	}
 }
 
 // fetch is request for a fetch. It measures how much the batches grow.
-func (f *fetcher) fetch(ctx context.Context, broker *kgo.Broker, r *cursor.Request) ([]*cursor.Answer, error) {
+func (f *fetcher) fetch(ctx context.Context, broker *kgo.Broker, session *cursor.Session, r *cursor.Request) ([]*cursor.Answer, error) {
 	all, part := f.size.bounds()
 	wait := f.maxWait
 	if r.Conn.Second {
 		wait = min(wait, secondWait<<min(r.EmptyFetches, 10))
 	}
-	req := r.FetchRequest(part)
+	req := session.Request(r, part)
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), f.minWant, all
 	resp, loan, err := f.send(ctx, broker, req)
 	if err != nil {
 		return nil, err
 	}
 	defer loan.Return()
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return nil, err
-	}
-	return r.FetchAnswers(resp, func(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition) (batch.Fetched, error) {
+	return session.Answers(r, resp, func(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition) (batch.Fetched, error) {
 		got, err := decode(p, offset, rp, f.decomp, f.piece)
 		if err == nil && got.Stored > 0 {
 			f.size.add(got.Stored, got.Memory)
@@ -67,7 +68,7 @@ func (f *fetcher) fetch(ctx context.Context, broker *kgo.Broker, r *cursor.Reque
 			got.Loan = loan.Share()
 		}
 		return got, err
-	}), nil
+	})
 }
 
 // send sends a fetch, and returns the answer in lent memory, unless a hook of the user's counts the client's bytes.

@@ -172,7 +172,10 @@ func (f *fetcher) pull(ctx context.Context, conn cursor.Conn, wake chan struct{}
 	select {
 	case <-f.inUse:
 	case <-ctx.Done():
+		return
 	}
+	var session cursor.Session
+	session.Disabled, _ = f.client.OptValue(kgo.DisableFetchSessions).(bool)
 	for ctx.Err() == nil {
 		f.mu.Lock()
 		r := f.cursors.Next(conn)
@@ -189,7 +192,7 @@ func (f *fetcher) pull(ctx context.Context, conn cursor.Conn, wake chan struct{}
 			}
 			continue
 		}
-		answers, err := f.request(ctx, &r)
+		answers, err := f.request(ctx, &session, &r)
 		if err != nil {
 			f.link.cfg.Log.Debug("a broker does not answer a member's fetches", "node", conn.Node, "err", err)
 			if conn.Second {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sort"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -38,35 +39,18 @@ func refusal(err error) *Answer {
 	return &Answer{err: err, retriable: kerr.IsRetriable(err), outOfRange: errors.Is(err, kerr.OffsetOutOfRange)}
 }
 
-// A finder finds the items of a request by partition. It needs no index while they are asked for in their order.
-type finder struct {
-	items []Item
-	next  int
-	index map[assign.Partition]int
-}
-
-func (f *finder) find(p assign.Partition) (i int, ok bool) {
-	if f.next < len(f.items) && f.items[f.next].Partition == p {
-		f.next++
-		return f.next - 1, true
-	}
-	if f.index == nil {
-		f.index = make(map[assign.Partition]int, len(f.items))
-		for i := range f.items {
-			f.index[f.items[i].Partition] = i
-		}
-	}
-	i, ok = f.index[p]
-	f.next = i + 1
-	return i, ok
+// find returns the place of a partition among the items.
+func (r *Request) find(topic string, num int32) (i int, ok bool) {
+	p := assign.Partition{Topic: topic, Num: num}
+	return sort.Find(len(r.items), func(i int) int { return p.Compare(r.items[i].Partition) })
 }
 
 // EpochAnswers reads the response to an EpochRequest.
 func (r *Request) EpochAnswers(resp *kmsg.OffsetForLeaderEpochResponse) []*Answer {
-	answers, at := make([]*Answer, len(r.items)), finder{items: r.items}
+	answers := make([]*Answer, len(r.items))
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			i, ok := at.find(assign.Partition{Topic: t.Topic, Num: p.Partition})
+			i, ok := r.find(t.Topic, p.Partition)
 			if !ok {
 				continue
 			}
@@ -93,11 +77,11 @@ func (r *Request) Truncated(answers []*Answer, f func(p assign.Partition, was, t
 // Decode reads the batches in a broker's answer about a partition, from an offset on.
 type Decode func(p assign.Partition, offset int64, rp *kmsg.FetchResponseTopicPartition) (batch.Fetched, error)
 
-// FetchAnswers reads the response to a FetchRequest.
-func (r *Request) FetchAnswers(resp *kmsg.FetchResponse, decode Decode) []*Answer {
-	answers, at := make([]*Answer, len(r.items)), finder{items: r.items}
+// fetchAnswers reads the response to a fetch. Partitions that it leaves out get nil.
+func (r *Request) fetchAnswers(resp *kmsg.FetchResponse, decode Decode) []*Answer {
+	answers := make([]*Answer, len(r.items))
 	names := map[[16]byte]string{}
-	for run := range r.runs {
+	for run := range byTopic(r.items) {
 		names[run[0].id] = run[0].Partition.Topic
 	}
 	for i := range resp.Topics {
@@ -108,7 +92,7 @@ func (r *Request) FetchAnswers(resp *kmsg.FetchResponse, decode Decode) []*Answe
 		}
 		for k := range t.Partitions {
 			rp := &t.Partitions[k]
-			if i, ok := at.find(assign.Partition{Topic: name, Num: rp.Partition}); ok && answers[i] == nil {
+			if i, ok := r.find(name, rp.Partition); ok && answers[i] == nil {
 				answers[i] = r.items[i].answer(rp, decode)
 			}
 		}
@@ -148,15 +132,16 @@ func (s *Set) Done(r *Request, answers []*Answer) {
 	for i, a := range answers {
 		progress = progress || a != nil && a.Next > r.items[i].Offset
 	}
-	for i, it := range r.items {
-		c := s.current(it)
+	for i := range r.items {
+		it := &r.items[i]
+		c := it.current()
 		if c == nil {
 			continue
 		}
 		c.busy = false
 		switch {
 		case answers == nil, answers[i] == nil, answers[i].retriable:
-			c.needLeader()
+			s.needLeader(c)
 		case answers[i].outOfRange:
 			s.loseOffset(c)
 		case answers[i].err != nil:
@@ -178,7 +163,7 @@ func (s *Set) loseOffset(c *cursor) {
 	s.discard(c)
 	c.begun, c.checkEpoch = false, false
 	s.outOfRange = append(s.outOfRange, c.item())
-	c.needLeader() // whose lookup delays the next try, in case that is out of range as well
+	s.needLeader(c) // whose lookup delays the next try, in case that is out of range as well
 }
 
 // checked takes the end of an epoch. If the leader's log ends before the cursor, the cursor goes back to where the
@@ -195,11 +180,11 @@ func (s *Set) checked(c *cursor, a *Answer) {
 
 // fetched moves a cursor behind what was fetched. If it was paused meanwhile, the records are kept as long as
 // keepBytes allows, and fetched again otherwise.
-func (s *Set) fetched(c *cursor, conn Conn, it Item, a *Answer, progress bool) {
+func (s *Set) fetched(c *cursor, conn Conn, it *Item, a *Answer, progress bool) {
 	c.pinned = true // only a fetch names the topic by its id
 	if a.Next <= it.Offset {
 		if a.hasBytes && !progress {
-			c.needLeader() // an incomplete batch: the lookup delays the next try
+			s.needLeader(c) // an incomplete batch: the lookup delays the next try
 			return
 		}
 		c.emptyFetches++

@@ -79,8 +79,7 @@ type Conn struct {
 // A Set is the cursors of a member. Its methods may not be called concurrently.
 type Set struct {
 	parts map[assign.Partition]*cursor
-	order []*cursor // of the partitions in a request, which begins with the one at turn
-	turn  int
+	order []*cursor // sorted by partition
 	ready []*cursor // with something ahead, in the order in which it came; some may have lost it since
 	terms uint64    // the highest term of a cursor
 
@@ -89,11 +88,13 @@ type Set struct {
 
 	fetchable []*cursor       // reused by Next
 	fetching  map[Conn]bool   // a fetch is under way
+	turns     map[Conn]uint   // fetches so far
 	lookups   map[string]bool // topics whose leaders are being looked up
 
 	// Since the last call of Take:
 	errs []error
 	// Since the last call of Effects:
+	leaderless bool // a cursor has become so
 	outOfRange []Item
 	wake       []int32 // brokers for which Next may return a request
 }
@@ -103,7 +104,7 @@ type Set struct {
 func NewSet(keepBytes int64) *Set {
 	return &Set{
 		parts: map[assign.Partition]*cursor{}, keepBytes: keepBytes,
-		fetching: map[Conn]bool{}, lookups: map[string]bool{},
+		fetching: map[Conn]bool{}, turns: map[Conn]uint{}, lookups: map[string]bool{},
 	}
 }
 
@@ -131,6 +132,8 @@ func (s *Set) Assign(parts []assign.Partition) {
 		s.parts[p] = c
 		s.order = append(s.order, c)
 	}
+	slices.SortFunc(s.order, func(a, b *cursor) int { return a.part.Compare(b.part) })
+	s.leaderless = true
 }
 
 // Drop removes partitions.
@@ -171,7 +174,7 @@ func (s *Set) Begin(p assign.Partition, offset int64, epoch int32) {
 // Replace is Begin for an offset that was out of range. It does nothing if the partition was moved,
 // or dropped, since.
 func (s *Set) Replace(it Item, offset int64, epoch int32) {
-	if s.current(it) != nil {
+	if it.current() != nil {
 		s.Begin(it.Partition, offset, epoch)
 	}
 }
@@ -179,15 +182,15 @@ func (s *Set) Replace(it Item, offset int64, epoch int32) {
 // ReplaceFailed ends a partition for whose offset no other one was found, unless the partition was
 // moved, or dropped, since.
 func (s *Set) ReplaceFailed(it Item, err error) {
-	if c := s.current(it); c != nil {
+	if c := it.current(); c != nil {
 		s.fail(c, err)
 	}
 }
 
 // current returns the cursor of an item, nil if it was moved or dropped since.
-func (s *Set) current(it Item) *cursor {
-	if c := s.parts[it.Partition]; c != nil && c.term == it.term {
-		return c
+func (it *Item) current() *cursor {
+	if it.cursor.term == it.term {
+		return it.cursor
 	}
 	return nil
 }
@@ -296,13 +299,17 @@ func (s *Set) fail(c *cursor, err error) {
 }
 
 // needLeader has the leader looked up after a failure.
-func (c *cursor) needLeader() {
-	c.leaderless = true
+func (s *Set) needLeader(c *cursor) {
+	c.leaderless, s.leaderless = true, true
 	c.tries++
 }
 
 // startLookups returns the topics of leaderless cursors whose leaders are not being looked up yet.
 func (s *Set) startLookups() []string {
+	if !s.leaderless {
+		return nil
+	}
+	s.leaderless = false
 	var topics []string
 	for _, c := range s.order {
 		if c.leaderless && !c.failed && !s.lookups[c.part.Topic] {

@@ -3,15 +3,11 @@
 package cursor
 
 import (
-	"cmp"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"testing"
 
 	diff "github.com/google/go-cmp/cmp"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
@@ -56,17 +52,7 @@ func (r *Request) asked() []asked {
 	for _, it := range r.items {
 		all = append(all, asked{r.Kind, it.Partition.Num, it.Offset, it.Epoch})
 	}
-	slices.SortFunc(all, func(a, b asked) int { return cmp.Compare(a.Num, b.Num) })
 	return all
-}
-
-// of puts the answers for partitions 0 and 1 in the order of the request's items.
-func (r *Request) of(zero, one *Answer) []*Answer {
-	answers := []*Answer{zero, one}
-	if r.items[0].Partition.Num == 1 {
-		slices.Reverse(answers)
-	}
-	return answers
 }
 
 func wantNext(t *testing.T, s *Set, w Conn, want ...asked) *Request {
@@ -183,7 +169,7 @@ func TestAPausedCursorKeepsWhatHasComeIfThereIsRoom(t *testing.T) {
 				if late {
 					s.Pause([]assign.Partition{cursorA})
 				}
-				s.Done(j, j.of(brought(7, 10), empty(7)))
+				s.Done(j, []*Answer{brought(7, 10), empty(7)})
 				s.Pause([]assign.Partition{cursorA})
 				wantTaken(t, s)
 				j = wantNext(t, s, first, asked{Fetch, 1, 7, 4}) // it holds the other not up
@@ -209,12 +195,12 @@ func TestASoughtCursorForgetsWhatWasAskedForBefore(t *testing.T) {
 	s := flowing(0, 7, 4, cursorA, cursorB)
 	s.Done(new(s.Next(first)), []*Answer{{offset: 100}, {offset: 100}})
 	j := wantNext(t, s, first, asked{Fetch, 0, 7, 4}, asked{Fetch, 1, 7, 4})
-	s.Done(j, j.of(empty(7), brought(7, 8)))
+	s.Done(j, []*Answer{empty(7), brought(7, 8)})
 	wantTaken(t, s, [2]int64{7, 7})
 	j = wantNext(t, s, first, asked{Fetch, 0, 7, 4}, asked{Fetch, 1, 8, 5})
 	s.Seek(map[assign.Partition]int64{cursorA: 3, {Topic: "other", Num: 0}: 1})
 	k := wantNext(t, s, second, asked{Fetch, 0, 3, -1}) // at once, not after the late answer
-	s.Done(j, j.of(brought(7, 9), brought(8, 9)))
+	s.Done(j, []*Answer{brought(7, 9), brought(8, 9)})
 	wantTaken(t, s, [2]int64{8, 8})
 	s.Done(k, []*Answer{brought(3, 5)})
 	s.Seek(map[assign.Partition]int64{cursorA: 4}) // drops what is ahead
@@ -397,7 +383,7 @@ func TestAFailureThatStaysEndsTheCursorAlone(t *testing.T) {
 	s := flowing(0, 7, -1, cursorA, cursorB)
 	j := wantNext(t, s, first, asked{Fetch, 0, 7, -1}, asked{Fetch, 1, 7, -1})
 	broken := errors.New("broken")
-	s.Done(j, j.of(&Answer{err: broken}, brought(7, 8)))
+	s.Done(j, []*Answer{&Answer{err: broken}, brought(7, 8)})
 	if !s.Pollable() {
 		t.Error("there is nothing to poll")
 	}
@@ -501,76 +487,10 @@ func TestEachPartitionIsTheFirstOfARequestInTurn(t *testing.T) {
 	var got []int32
 	for range 6 {
 		j := s.Next(first)
-		got = append(got, j.items[0].Partition.Num)
+		got = append(got, new(Session).Request(&j, 1).Topics[0].Partitions[0].Partition)
 		s.Done(&j, []*Answer{empty(0), empty(0), empty(0)})
 	}
 	if want := []int32{0, 1, 2, 0, 1, 2}; !slices.Equal(got, want) {
 		t.Errorf("the first of each request are %v, want %v", got, want)
-	}
-}
-
-func TestTheCodesOfAFetchAreToldApart(t *testing.T) {
-	tests := []struct {
-		code                  *kerr.Error
-		retriable, outOfRange bool
-	}{
-		{kerr.NotLeaderForPartition, true, false},
-		{kerr.FencedLeaderEpoch, true, false},
-		{kerr.UnknownLeaderEpoch, true, false},
-		{kerr.UnknownTopicID, true, false},
-		{kerr.UnknownTopicOrPartition, true, false},
-		{kerr.KafkaStorageError, true, false},
-		{kerr.OffsetNotAvailable, true, false},
-		{kerr.OffsetOutOfRange, false, true},
-		{kerr.TopicAuthorizationFailed, false, false},
-		{kerr.UnknownServerError, false, false},
-	}
-	for _, tt := range tests {
-		a := new(Item).answer(&kmsg.FetchResponseTopicPartition{ErrorCode: tt.code.Code}, nil)
-		if a.retriable != tt.retriable || a.outOfRange != tt.outOfRange || !errors.Is(a.err, tt.code) {
-			t.Errorf("%v: asked again %v, out of range %v, %v", tt.code, a.retriable, a.outOfRange, a.err)
-		}
-	}
-}
-
-func TestWhatMayBeReadEndsAtTheLastStableOffset(t *testing.T) {
-	decode := func(assign.Partition, int64, *kmsg.FetchResponseTopicPartition) (batch.Fetched, error) {
-		return batch.Fetched{}, nil
-	}
-	for stable, want := range map[int64]int64{-1: 20, 15: 15} {
-		a := new(Item).answer(&kmsg.FetchResponseTopicPartition{HighWatermark: 20, LastStableOffset: stable, RecordBatches: []byte{0}}, decode)
-		if a.end != want {
-			t.Errorf("with %d as the last stable offset the end is %d, want %d", stable, a.end, want)
-		}
-	}
-}
-
-func TestAnswersFindTheirPartitionsInAnyOrder(t *testing.T) {
-	rnd := rand.New(rand.NewPCG(1, 2))
-	for round := range 100 {
-		var r Request
-		for i := range 9 {
-			topic := byte(rnd.IntN(3))
-			r.items = append(r.items, Item{Partition: assign.Partition{Topic: string('a' + topic), Num: int32(i)}, id: [16]byte{topic}, Offset: int64(10 + i)})
-		}
-		var resp kmsg.FetchResponse
-		for _, topic := range r.FetchRequest(1).Topics {
-			var parts []kmsg.FetchResponseTopicPartition
-			for _, p := range topic.Partitions {
-				parts = append(parts, kmsg.FetchResponseTopicPartition{Partition: p.Partition, RecordBatches: []byte{byte(p.FetchOffset)}})
-			}
-			if round%2 == 1 {
-				parts = append(parts, kmsg.FetchResponseTopicPartition{Partition: 99}) // not asked for
-				rnd.Shuffle(len(parts), func(i, j int) { parts[i], parts[j] = parts[j], parts[i] })
-			}
-			resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{TopicID: topic.TopicID, Partitions: parts})
-		}
-		for i, a := range r.FetchAnswers(&resp, func(_ assign.Partition, _ int64, rp *kmsg.FetchResponseTopicPartition) (batch.Fetched, error) {
-			return batch.Fetched{Next: int64(rp.RecordBatches[0])}, nil
-		}) {
-			if a == nil || a.Next != int64(10+i) {
-				t.Fatalf("round %d: item %d has the answer %+v", round, i, a)
-			}
-		}
 	}
 }

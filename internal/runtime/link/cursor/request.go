@@ -3,6 +3,7 @@
 package cursor
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,7 +30,8 @@ type Request struct {
 	// EmptyFetches is how many fetches in a row have returned nothing, of the partition with the fewest.
 	EmptyFetches int
 
-	items []Item
+	items []Item // in the order of their partitions
+	turn  uint   // counts the fetches of the connection
 }
 
 // An Item is a partition in a request.
@@ -38,6 +40,7 @@ type Item struct {
 	Offset    int64
 	Epoch     int32 // leader epoch of the record before Offset, -1 if unknown
 
+	cursor      *cursor
 	term        uint64 // of the cursor
 	id          [16]byte
 	leaderEpoch int32
@@ -52,8 +55,7 @@ func (s *Set) Next(conn Conn) Request {
 	blocked := false
 	var checks []*cursor
 	fetches := s.fetchable[:0]
-	for i := range s.order {
-		c := s.order[(i+s.turn)%len(s.order)]
+	for _, c := range s.order {
 		switch {
 		case c.leader.Node != conn.Node:
 		case c.ahead != nil:
@@ -72,7 +74,8 @@ func (s *Set) Next(conn Conn) Request {
 		r.Kind, those = EpochEnds, checks
 	case len(fetches) > 0 && !blocked:
 		r.Kind, those = Fetch, fetches
-		s.turn = (s.turn + 1) % len(s.order)
+		r.turn = s.turns[conn]
+		s.turns[conn]++
 		s.fetching[conn] = true
 	}
 	r.items = slices.Grow(r.items, len(those))
@@ -87,36 +90,22 @@ func (s *Set) Next(conn Conn) Request {
 }
 
 func (c *cursor) item() Item {
-	return Item{Partition: c.part, term: c.term, id: c.id, leaderEpoch: c.leader.Epoch, Offset: c.offset, Epoch: c.epoch}
+	return Item{Partition: c.part, cursor: c, term: c.term, id: c.id, leaderEpoch: c.leader.Epoch, Offset: c.offset, Epoch: c.epoch}
 }
 
-// runs yields the items of one topic that stand together. Appending to a run does not change the request.
-func (r *Request) runs(yield func([]Item) bool) {
-	for rest := r.items; len(rest) > 0; {
-		n := 1
-		for n < len(rest) && rest[n].Partition.Topic == rest[0].Partition.Topic && rest[n].id == rest[0].id {
-			n++
+// byTopic yields the items of each topic, which stand together.
+func byTopic(items []Item) iter.Seq[[]Item] {
+	return func(yield func([]Item) bool) {
+		for rest := items; len(rest) > 0; {
+			n := 1
+			for n < len(rest) && rest[n].Partition.Topic == rest[0].Partition.Topic && rest[n].id == rest[0].id {
+				n++
+			}
+			if !yield(rest[:n]) {
+				return
+			}
+			rest = rest[n:]
 		}
-		if !yield(rest[:n:n]) {
-			return
-		}
-		rest = rest[n:]
-	}
-}
-
-// byTopic calls f for each topic of a request with its items.
-func (r *Request) byTopic(f func(topic string, id [16]byte, items []Item)) {
-	var order []string
-	by := map[string][]Item{}
-	for run := range r.runs {
-		if topic := run[0].Partition.Topic; by[topic] == nil {
-			order, by[topic] = append(order, topic), run
-		} else {
-			by[topic] = append(by[topic], run...)
-		}
-	}
-	for _, topic := range order {
-		f(topic, by[topic][0].id, by[topic])
 	}
 }
 
@@ -124,33 +113,46 @@ func (r *Request) byTopic(f func(topic string, id [16]byte, items []Item)) {
 func (r *Request) EpochRequest() *kmsg.OffsetForLeaderEpochRequest {
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.ReplicaID = -1
-	r.byTopic(func(topic string, _ [16]byte, items []Item) {
+	for items := range byTopic(r.items) {
 		t := kmsg.NewOffsetForLeaderEpochRequestTopic()
-		t.Topic = topic
+		t.Topic = items[0].Partition.Topic
 		for _, it := range items {
 			p := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 			p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = it.Partition.Num, it.leaderEpoch, it.Epoch
 			t.Partitions = append(t.Partitions, p)
 		}
 		req.Topics = append(req.Topics, t)
-	})
+	}
 	return req
 }
 
-// FetchRequest returns a request of the kind Fetch as it is sent, but for how long the broker may wait and
-// how much it may return. partitionBytes bounds what it returns of each partition.
-func (r *Request) FetchRequest(partitionBytes int32) *kmsg.FetchRequest {
-	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.IsolationLevel, req.SessionEpoch = -1, 1, -1
-	r.byTopic(func(topic string, id [16]byte, items []Item) {
+// fetchTopics returns items as a fetch names them. A broker fills its answer from the first one on, so turn chooses that.
+func fetchTopics(items []Item, turn uint, partitionBytes int32) (topics []kmsg.FetchRequestTopic) {
+	if len(items) == 0 {
+		return nil
+	}
+	first, firstTopic := int(turn%uint(len(items))), 0
+	for run := range byTopic(items) {
 		t := kmsg.NewFetchRequestTopic()
-		t.Topic, t.TopicID, t.Partitions = topic, id, slices.Grow(t.Partitions, len(items))
-		for _, it := range items {
-			p := kmsg.NewFetchRequestTopicPartition()
+		t.Topic, t.TopicID, t.Partitions = run[0].Partition.Topic, run[0].id, slices.Grow(t.Partitions, len(run))
+		for i := range run {
+			it, p := &run[i], kmsg.NewFetchRequestTopicPartition()
 			p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = it.Partition.Num, it.leaderEpoch, it.Offset, partitionBytes
 			t.Partitions = append(t.Partitions, p)
 		}
-		req.Topics = append(req.Topics, t)
-	})
-	return req
+		if 0 <= first && first < len(run) {
+			firstTopic = len(topics)
+			rotate(t.Partitions, first)
+		}
+		topics, first = append(topics, t), first-len(run)
+	}
+	rotate(topics, firstTopic)
+	return topics
+}
+
+// rotate moves the first n elements to the end.
+func rotate[T any](s []T, n int) {
+	slices.Reverse(s[:n])
+	slices.Reverse(s[n:])
+	slices.Reverse(s)
 }
