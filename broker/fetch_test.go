@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/broker/internal/beat"
 )
 
 // parked returns a request that waits for min bytes for up to ten minutes.
@@ -141,7 +142,7 @@ func TestAClientThatLeavesEndsItsFetch(t *testing.T) {
 			t.Fatalf("%d fetches wait, want 1", n)
 		}
 		c.nc.Close()
-		<-time.After(250 * time.Millisecond) // by then the broker reads beside a fetch
+		<-time.After(beat.Period) // by then the broker reads beside a fetch
 		synctest.Wait()
 		if n := b.Waiters("t", 0); n != 0 {
 			t.Errorf("%d fetches wait for a client that is gone", n)
