@@ -183,3 +183,31 @@ func TestPartitionsLetGoOfASessionThatForgetsThemOrEnds(t *testing.T) {
 		t.Error("a partition keeps a session that has ended")
 	}
 }
+
+func TestAPartitionThatALimitHasLeftOutIsNotIdle(t *testing.T) {
+	b := open(t, broker.Config{})
+	f := idleSession(t, b, dial(t, b))
+	for p := range int32(4) {
+		put(f.client, p, "v")
+	}
+	f.maxBytes = 1
+	var at map[int32]int64
+	for p := range int32(4) {
+		if got := told(t, f.ask(at)); !slices.Contains(got, fmt.Sprintf("%d: 1 records, code 0", p)) {
+			t.Fatalf("fetched %q, want the record of partition %d", got, p)
+		}
+		at = map[int32]int64{p: 1}
+	}
+}
+
+func TestFollowersHaveNoIdlePartitions(t *testing.T) {
+	inCluster(t, func(t *testing.T, s *site) {
+		s.create("t", nil, slices.Repeat([][]int32{all3}, idleParts)...)
+		for range 10 {
+			time.Sleep(time.Second)
+			if n := s.brokers[1].IdleIn("t", 0); n != 0 {
+				t.Fatalf("idle in %d sessions", n)
+			}
+		}
+	})
+}

@@ -476,7 +476,7 @@ func TestATopicThatMayNotBeSeenEndsItsCursors(t *testing.T) {
 
 // A broker fills its answer from the first partition on.
 func TestEachPartitionIsTheFirstOfARequestInTurn(t *testing.T) {
-	parts := []assign.Partition{{Topic: "t", Num: 0}, {Topic: "t", Num: 1}, {Topic: "t", Num: 2}}
+	parts := []assign.Partition{{Topic: "t", Num: 2}, {Topic: "t", Num: 0}, {Topic: "t", Num: 1}}
 	s := NewSet(0)
 	s.Assign(parts)
 	s.SetLeaders("t", &TopicLeaders{Partitions: []Leader{{1, 5}, {1, 5}, {1, 5}}})
