@@ -123,7 +123,7 @@ func (it *Item) answer(rp *kmsg.FetchResponseTopicPartition, decode Decode) *Ans
 // nil if the broker did not answer at all.
 func (s *Set) Done(r *Request, answers []*Answer) {
 	if r.Kind == Fetch {
-		delete(s.fetching, r.Conn)
+		s.line(r.Conn).fetching = false
 	}
 	if r.Conn.Second { // its partitions are free for the first connection, whose fetch may have ended meanwhile
 		s.touch(r.Conn.Node)
@@ -138,7 +138,7 @@ func (s *Set) Done(r *Request, answers []*Answer) {
 		if c == nil {
 			continue
 		}
-		c.busy = false
+		s.free(c)
 		switch {
 		case answers == nil, answers[i] == nil, answers[i].retriable:
 			s.needLeader(c)

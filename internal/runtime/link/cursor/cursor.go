@@ -86,10 +86,9 @@ type Set struct {
 	keepBytes int64 // bounds keptBytes; 0: no bound
 	keptBytes int64 // memory of what paused cursors have ahead
 
-	fetchable []*cursor       // reused by Next
-	fetching  map[Conn]bool   // a fetch is under way
-	turns     map[Conn]uint   // fetches so far
-	lookups   map[string]bool // topics whose leaders are being looked up
+	lines   map[Conn]*line
+	busy    int             // cursors in requests
+	lookups map[string]bool // topics whose leaders are being looked up
 
 	// Since the last call of Take:
 	errs []error
@@ -104,7 +103,7 @@ type Set struct {
 func NewSet(keepBytes int64) *Set {
 	return &Set{
 		parts: map[assign.Partition]*cursor{}, keepBytes: keepBytes,
-		fetching: map[Conn]bool{}, turns: map[Conn]uint{}, lookups: map[string]bool{},
+		lines: map[Conn]*line{}, lookups: map[string]bool{},
 	}
 }
 
@@ -151,7 +150,8 @@ func (s *Set) Drop(parts []assign.Partition) {
 // discard drops what a cursor has ahead, and has the answer that is under way ignored.
 func (s *Set) discard(c *cursor) {
 	s.terms++
-	c.term, c.busy, c.emptyFetches = s.terms, false, 0
+	s.free(c)
+	c.term, c.emptyFetches = s.terms, 0
 	if c.ahead != nil && c.paused {
 		s.keptBytes -= c.ahead.memory
 	}

@@ -46,47 +46,64 @@ type Item struct {
 	leaderEpoch int32
 }
 
+// A line is the state of a connection.
+type line struct {
+	fetching bool      // a fetch is under way
+	turn     uint      // counts the fetches
+	items    [2][]Item // memory for even and odd turns: a Session keeps the items of the last one
+}
+
+func (s *Set) line(conn Conn) *line {
+	if s.lines[conn] == nil {
+		s.lines[conn] = new(line)
+	}
+	return s.lines[conn]
+}
+
 // Next returns the request to be sent over a connection now. Done ends it.
 func (s *Set) Next(conn Conn) Request {
-	r := Request{Conn: conn}
-	if conn.Second && !s.fetching[Conn{Node: conn.Node}] {
-		return r
+	if conn.Second && !s.line(Conn{Node: conn.Node}).fetching || s.busy == len(s.order) {
+		return Request{Conn: conn}
 	}
-	blocked := false
-	var checks []*cursor
-	fetches := s.fetchable[:0]
+	blocked := slices.ContainsFunc(s.ready, func(c *cursor) bool { return c.flows() && c.ahead.conn == conn })
+	l := s.line(conn)
+	var checks []Item
+	fetches := l.items[l.turn%2][:0]
 	for _, c := range s.order {
 		switch {
-		case c.leader.Node != conn.Node:
-		case c.ahead != nil:
-			blocked = blocked || c.flows() && c.ahead.conn == conn
+		case c.leader.Node != conn.Node || c.ahead != nil:
 		case c.leaderless || c.busy || c.failed || !c.begun:
 		case c.checkEpoch:
-			checks = append(checks, c)
-		case !c.paused:
-			fetches = append(fetches, c)
+			checks = append(checks, c.item())
+		case !c.paused && !blocked:
+			fetches = append(fetches, c.item())
 		}
 	}
-	s.fetchable = fetches
-	var those []*cursor
+	r := Request{Conn: conn, turn: l.turn}
 	switch {
 	case len(checks) > 0:
-		r.Kind, those = EpochEnds, checks
-	case len(fetches) > 0 && !blocked:
-		r.Kind, those = Fetch, fetches
-		r.turn = s.turns[conn]
-		s.turns[conn]++
-		s.fetching[conn] = true
+		r.Kind, r.items = EpochEnds, checks
+	case len(fetches) > 0:
+		r.Kind, r.items = Fetch, fetches
+		l.items[l.turn%2], l.fetching = fetches, true
+		l.turn++
 	}
-	r.items = slices.Grow(r.items, len(those))
-	for i, c := range those {
-		c.busy = true
-		if i == 0 || c.emptyFetches < r.EmptyFetches {
+	for i := range r.items {
+		c := r.items[i].cursor
+		if c.busy = true; i == 0 || c.emptyFetches < r.EmptyFetches {
 			r.EmptyFetches = c.emptyFetches
 		}
-		r.items = append(r.items, c.item())
 	}
+	s.busy += len(r.items)
 	return r
+}
+
+// free takes a cursor out of the request that is under way, if it is in one.
+func (s *Set) free(c *cursor) {
+	if c.busy {
+		c.busy = false
+		s.busy--
+	}
 }
 
 func (c *cursor) item() Item {

@@ -191,7 +191,11 @@ func (w *walk) check() {
 			}
 		}
 	}
+	busy := 0
 	for _, c := range w.s.order {
+		if c.busy {
+			busy++
+		}
 		under := false
 		for i := range w.jobs {
 			for _, it := range w.jobs[i].items {
@@ -204,6 +208,9 @@ func (w *walk) check() {
 		if c.leaderless && !c.failed && !w.s.lookups[c.part.Topic] {
 			w.t.Fatalf("nobody asks for the leader of %v", c.part)
 		}
+	}
+	if busy != w.s.busy {
+		w.t.Fatalf("%d cursors are busy, and %d counted", busy, w.s.busy)
 	}
 }
 
