@@ -95,7 +95,8 @@ func (s *slot) beginSeal(now time.Time) error {
 	if s.discarded || s.task.Sealing() {
 		return nil
 	}
-	s.sealBegan, s.touched = now, true
+	s.sealBegan = now
+	s.touch()
 	return s.task.BeginSeal()
 }
 

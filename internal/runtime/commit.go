@@ -66,16 +66,6 @@ func (w *worker) commitIfDue(now time.Time, idle bool) {
 	}
 }
 
-func (w *worker) touched() []*slot {
-	var touched []*slot
-	for _, s := range w.slots {
-		if s.touched {
-			touched = append(touched, s)
-		}
-	}
-	return touched
-}
-
 // startCommit seals tasks, appends their changelogs, and hands the rest to the
 // committer: processing goes on in new layers. A transaction has the records of all tasks of the worker, so it
 // takes all that have done something. Tasks that wait for calls are committed later: see calls.go.
@@ -309,11 +299,18 @@ func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 	return w.flush(s, func(o *openStore) bool { return o.store.Unflushed() >= w.app.cfg.BaseLagBytes }, now)
 }
 
-// flushOld makes durable what has waited long enough.
+// flushLooks is how often at most a worker looks at all its stores within Config.BaseLagTime.
+const flushLooks = 32
+
+// flushOld makes durable what has waited long enough, or will have before the next look.
 func (w *worker) flushOld(now time.Time) {
+	if now.Before(w.flushAt) {
+		return
+	}
+	w.flushAt = now.Add(w.app.cfg.BaseLagTime / flushLooks)
 	for _, s := range w.slots {
 		err := w.flush(s, func(o *openStore) bool {
-			return o.store.Unflushed() > 0 && now.Sub(o.flushed) >= w.app.cfg.BaseLagTime
+			return w.flushAt.Sub(o.flushed) >= w.app.cfg.BaseLagTime && o.store.Unflushed() > 0
 		}, now)
 		if err != nil {
 			w.failed(err)

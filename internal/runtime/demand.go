@@ -86,7 +86,7 @@ func (w *worker) demanded(now time.Time) []*slot {
 		return false
 	})
 	var due []*slot
-	for _, s := range w.slots {
+	for _, s := range w.active {
 		waits := func(d *demand) bool { return d.slot == s && d.isProcessed() }
 		if !s.touched || !watched && !slices.ContainsFunc(w.demands, waits) {
 			continue

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -181,15 +182,10 @@ const restAfter = 4
 // mayCommitAt returns when a worker that has nothing else to do commits before the interval is over: others wait for its
 // results. ok is false if nothing is gained by that, if calls run, or if steps fold what comes between two commits.
 func (w *worker) mayCommitAt() (at time.Time, ok bool) {
-	if w.txn == nil {
+	if w.txn == nil || len(w.folding) > 0 || slices.ContainsFunc(w.calling, func(s *slot) bool { return s.task.Busy() }) {
 		return at, false
 	}
-	for _, s := range w.slots {
-		ok = ok || s.touched
-		if s.task.Folds() || s.task.Busy() {
-			return at, false
-		}
-	}
+	ok = slices.ContainsFunc(w.active, func(s *slot) bool { return s.touched })
 	return w.committed.Add(restAfter * min(w.took[0], w.took[1])), ok
 }
 

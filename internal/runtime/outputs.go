@@ -75,7 +75,7 @@ func (w *worker) afterRefusal(s *slot, then func() error) {
 			w.failed(err)
 			return
 		}
-		s.touched = true
+		s.touch()
 		s.noteDrops()
 	})
 }

@@ -4,6 +4,7 @@ package runtime
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -112,6 +113,9 @@ type bound struct{ to, young int64 }
 
 func (b bound) allows(next int64) bool { return next <= b.to || next > b.young }
 
+// youngOnly is within every bound of the time now, and needs no look at other tasks.
+func youngOnly(now int64) bound { return bound{math.MinInt64, now - stride} }
+
 // A front has the bound of the tasks of a topology, and that of the last of them, which waits for nobody but the next.
 type front struct {
 	topology   string
@@ -172,7 +176,7 @@ func (a *App) runnable(list []*slot, now int64) int {
 	for range 2 {
 		fronts := make([]front, 0, 8)
 		for at, s := range list {
-			if !s.feeds || s.pace.next == task.Never {
+			if !s.feeds || s.pace.next == task.Never || youngOnly(now).allows(s.pace.next) {
 				return at
 			}
 			i := slices.IndexFunc(fronts, func(f front) bool { return f.topology == s.sub.Topology })
@@ -211,10 +215,13 @@ func (s *slot) dry() (n int) {
 // inStep runs a slice of a task that others keep step with, in parts. ahead says that it has more, which
 // waits for them.
 func (w *worker) inStep(s *slot, now int64) (n int, ahead bool, err error) {
-	to := w.app.frontOf(s.sub.Topology, now).boundOf(s)
+	to := youngOnly(now)
 	// Once an input has run dry, the others must wait until refill has looked for more of it.
 	for dry := s.dry(); n < w.slice && s.dry() == dry; {
 		next := w.look(s, now)
+		if to == youngOnly(now) && !to.allows(next) {
+			to = w.app.frontOf(s.sub.Topology, now).boundOf(s)
+		}
 		if next != task.Never && !to.allows(next) {
 			return n, true, nil
 		}
@@ -236,6 +243,7 @@ func (w *worker) look(s *slot, now int64) int64 {
 		return next
 	}
 	s.pace.next, s.pace.open = next, min(next, s.task.Unfinished())
+	w.activate(s)
 	if was := s.pace.head.Load(); len(w.app.workers) == 1 || was == task.Never || was > now-stride {
 		s.pace.tell(s.pace.open, now) // its own records follow in one lane, or nobody waits for it
 		w.app.stepped()
@@ -246,16 +254,21 @@ func (w *worker) look(s *slot, now int64) int64 {
 // tellOthers says how far this worker's tasks are, once the broker has what they have written: batches of
 // different workers overtake each other. It is called when there is nothing else to do.
 func (w *worker) tellOthers() {
+	if w.telling.Load() {
+		return
+	}
+	w.rest()
 	var list []*slot
 	var next []int64
-	for _, s := range w.slots {
-		if s.feeds && s.pace.open != s.pace.head.Load() {
+	for _, s := range w.active {
+		if s.untold() {
 			list, next = append(list, s), append(next, s.pace.open)
 		}
 	}
-	if len(list) == 0 || !w.telling.CompareAndSwap(false, true) {
+	if len(list) == 0 {
 		return
 	}
+	w.telling.Store(true)
 	w.lane.Barrier(func(error) {
 		now := time.Now().UnixMilli()
 		for i, s := range list {

@@ -80,6 +80,7 @@ type slot struct {
 
 	// The worker's, once it has it.
 	started bool
+	resting bool  // it is among the worker's slots, and not among the active ones
 	part    *Part // for queries
 	// ahead is how far inputs were when the stores were written last, where the group has committed less: what
 	// comes up to there is processed again.

@@ -46,6 +46,8 @@ type worker struct {
 	// Its own.
 	slots       []*slot
 	calling     []*slot      // of slots, those with concurrent steps
+	folding     []*slot      // those with steps that send at a commit
+	active      []*slot      // those that do not rest
 	inFlight    *commit      // at most one
 	commits     chan *commit // to its committer; capacity 1, so that sending never blocks
 	lastCommit  time.Time
@@ -53,6 +55,7 @@ type worker struct {
 	took        [2]time.Duration // how long the last one and the one before took
 	demands     []*demand
 	demandedAt  time.Time // when the next commit for one of them may begin; zero: none would meet any
+	flushAt     time.Time // of the next look for stores to flush
 	tickAt      int64     // no task is due before, ms since the Unix epoch
 	dirty       int64
 	stopped     bool
@@ -139,7 +142,7 @@ func nextSlice(records int, took time.Duration) int {
 
 // ran notes that a task may have changed its stores.
 func (w *worker) ran(s *slot) {
-	s.touched = true
+	s.touch()
 	w.noteDirty(s)
 	s.streamTime.Store(s.task.StreamTime())
 	s.noteDrops()
@@ -328,7 +331,10 @@ func (w *worker) openBytes() int64 { return w.app.cfg.OpenBytes / int64(len(w.ap
 
 // start takes a restored task over.
 func (w *worker) start(s *slot) {
-	w.slots = append(w.slots, s)
+	w.slots, w.active = append(w.slots, s), append(w.active, s)
+	if s.task.Folds() {
+		w.folding = append(w.folding, s)
+	}
 	if s.pool != nil {
 		w.calling = append(w.calling, s)
 	}
@@ -376,8 +382,10 @@ func (w *worker) discard(s *slot) {
 
 // finish gives a task's partitions back, and has its stores closed elsewhere.
 func (w *worker) finish(s *slot) {
-	w.slots = slices.DeleteFunc(w.slots, func(x *slot) bool { return x == s })
-	w.calling = slices.DeleteFunc(w.calling, func(x *slot) bool { return x == s })
+	for _, list := range []*[]*slot{&w.slots, &w.calling, &w.folding, &w.active} {
+		*list = slices.DeleteFunc(*list, func(x *slot) bool { return x == s })
+	}
+	s.resting = false
 	w.dirty -= s.dirty
 	s.part.end()
 	close(s.released)
