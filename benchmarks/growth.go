@@ -44,6 +44,7 @@ func dimensions() []dimension {
 		{name: "suppress", title: "rows waiting in Suppress", per: "record", least: 5000, scales: true, long: true, measure: application(waitingRows, finalCounts)},
 		{name: "produce", title: "broker: partitions produced to", per: "record", least: 10, measure: (*trial).produce},
 		{name: "fetch", title: "broker: consumers that fetch", per: "record", least: 1, measure: (*trial).fetch},
+		{name: "idle", title: "broker: idle partitions of a consumer", per: "record", least: 20, measure: (*trial).idle},
 		{name: "compaction", title: "broker: MB compacted", per: "record", least: 15, scales: true, long: true, measure: (*trial).compact},
 		{name: "topics", title: "broker: topics at a restart", per: "topic", least: 100, scales: true, measure: (*trial).restart},
 	}

@@ -191,12 +191,17 @@ func (t *trial) compacted(ctx context.Context) error {
 	return err
 }
 
-// openTopic starts a broker with the empty topic of an input, and returns a producer for it.
-func (t *trial) openTopic(ctx context.Context, in input, metrics bool, flags ...string) (*kgo.Client, error) {
+// createTopic starts a broker with the empty topic of an input.
+func (t *trial) createTopic(ctx context.Context, in input, metrics bool, flags ...string) error {
 	if err := t.startBroker(ctx, metrics, flags...); err != nil {
-		return nil, err
+		return err
 	}
-	if err := t.withClient(func(c *kgo.Client) error { return createWith(ctx, kadm.NewClient(c), in.partitions(), in.topic()) }); err != nil {
+	return t.withClient(func(c *kgo.Client) error { return createWith(ctx, kadm.NewClient(c), in.partitions(), in.topic()) })
+}
+
+// openTopic is createTopic, and returns a producer for the topic.
+func (t *trial) openTopic(ctx context.Context, in input, metrics bool, flags ...string) (*kgo.Client, error) {
+	if err := t.createTopic(ctx, in, metrics, flags...); err != nil {
 		return nil, err
 	}
 	return producer(t.broker.listen, in.topic())
