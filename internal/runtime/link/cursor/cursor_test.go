@@ -383,7 +383,7 @@ func TestAFailureThatStaysEndsTheCursorAlone(t *testing.T) {
 	s := flowing(0, 7, -1, cursorA, cursorB)
 	j := wantNext(t, s, first, asked{Fetch, 0, 7, -1}, asked{Fetch, 1, 7, -1})
 	broken := errors.New("broken")
-	s.Done(j, []*Answer{&Answer{err: broken}, brought(7, 8)})
+	s.Done(j, []*Answer{{err: broken}, brought(7, 8)})
 	if !s.Pollable() {
 		t.Error("there is nothing to poll")
 	}

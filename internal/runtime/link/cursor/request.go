@@ -23,7 +23,7 @@ const (
 	Fetch
 )
 
-// A Request is one to be sent to a broker.
+// A Request is one to be sent to a broker. The next fetch but one of its connection overwrites it.
 type Request struct {
 	Kind Kind
 	Conn Conn
