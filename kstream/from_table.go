@@ -20,6 +20,6 @@ func FromTable[K, V any](t *ktable.KTable[K, V]) *KStream[K, opt.V[V]] {
 			return next(processor.Record[K, opt.V[V]]{Key: r.Key, Value: r.Value.New, Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	})
-	out.Keys = changes.Keys
+	out.Keys, out.Node.Use.BorrowsKeys = changes.Keys, true
 	return of(out)
 }

@@ -29,7 +29,7 @@ func (s *KStream[K, V]) MapValues[V2 any](f func(V) V2) *KStream[K, V2] {
 			return next(processor.Record[K, V2]{Key: r.Key, Value: f(r.Value), Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	}))
-	out.end.Keys = s.end.Keys
+	out.end.Keys, out.end.Node.Use.BorrowsKeys = s.end.Keys, true
 	return out
 }
 

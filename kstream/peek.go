@@ -17,5 +17,6 @@ func (s *KStream[K, V]) Peek(look func(processor.Record[K, V])) *KStream[K, V] {
 			return next(r)
 		}
 	})
+	out.Node.Use.Forgets = false // the function is called for what it does on the side
 	return of(out.Same(s.end))
 }

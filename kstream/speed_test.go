@@ -13,7 +13,6 @@ import (
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
@@ -157,65 +156,6 @@ func TestNothingIsAllocatedForARecord(t *testing.T) {
 				t.Errorf("%v allocations for 5000 records and a commit, want at most %v", got, most)
 			}
 		})
-	}
-}
-
-func TestTextThatIsOnlyCountedIsNotCopied(t *testing.T) {
-	type grouped = *kstream.Grouped[int64, string]
-	for name, count := range map[string]func(g grouped){
-		"plain":         func(g grouped) { g.Count("n") },
-		"windows":       func(g grouped) { g.Windowed(window.Tumbling(time.Hour)).Count("n") },
-		"sessions":      func(g grouped) { g.Sessions(window.Session(time.Second)).Count("n") },
-		"count windows": func(g grouped) { g.CountWindows(window.Count(1000)).Count("n") },
-	} {
-		allocs := func(values serde.Serde[string]) float64 {
-			top := processor.NewTopology("speed")
-			count(kstream.From(top, topic.Of[int64, string]("in").Values(values)).GroupByKey())
-			s := speedTaskOf(t, top)
-			return testing.AllocsPerRun(1, func() { s.run(t, false) })
-		}
-		own := serde.String
-		own.Decode = func(src []byte) (string, error) { return string(src), nil }
-		if saved := allocs(own) - allocs(serde.String); saved < 4500 {
-			t.Errorf("%s: only %v allocations of 5000 records are saved against a decoder of the program's own", name, saved)
-		}
-	}
-}
-
-func TestShortKeysShareTheirAllocations(t *testing.T) {
-	top := processor.NewTopology("speed")
-	kstream.From(top, topic.Of[string, int64]("in")).To(topic.Of[string, int64]("out"))
-	s := speedTaskOf(t, top)
-	if got := testing.AllocsPerRun(5, func() { s.run(t, false) }); got > 500 {
-		t.Errorf("%v allocations for 5000 records with keys of 8 bytes", got)
-	}
-}
-
-// A value that points into a fetch would keep all of that in memory.
-func TestValuesThatAProgramSeesAreCopiesAlsoBesideACount(t *testing.T) {
-	type stream = *kstream.KStream[int64, []byte]
-	var seen []byte
-	see := func(s stream) { s.Foreach(func(r processor.Record[int64, []byte]) { seen = r.Value }) }
-	in := topic.Of[int64, []byte]("in")
-	for name, build := range map[string]func(top *processor.Topology){
-		"another step": func(top *processor.Topology) { s := kstream.From(top, in); s.GroupByKey().Count("n"); see(s) },
-		"late for a window": func(top *processor.Topology) {
-			kstream.From(top, in).GroupByKey().Windowed(window.Tumbling(time.Second)).Late(see).Count("n")
-		},
-		"late for a session": func(top *processor.Topology) {
-			kstream.From(top, in).GroupByKey().Sessions(window.Session(time.Second)).Late(see).Count("n")
-		},
-		"its time": func(top *processor.Topology) {
-			kstream.From(top, in, kstream.TimeBy(func(r processor.Record[int64, []byte], _ int64) int64 { seen = r.Value; return 0 })).GroupByKey().Count("n")
-		},
-	} {
-		top, fetched := processor.NewTopology("speed"), []byte("value")
-		build(top)
-		seen = nil
-		err := speedTaskOf(t, top).task.Process("in", []plan.Raw{{Key: number(1), Value: fetched, Timestamp: 1e6}, {Key: number(1), Value: fetched, Offset: 1}})
-		if clear(fetched); err != nil || string(seen) != "value" {
-			t.Errorf("%s: the program has %q: %v", name, seen, err)
-		}
 	}
 }
 

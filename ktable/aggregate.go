@@ -8,8 +8,10 @@ import (
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/form"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
@@ -83,6 +85,11 @@ func tells(emit window.EmitMode, n *plan.Node, aside int) bool {
 	return emit == window.OnUpdate && len(n.Children) > aside
 }
 
+// useOf returns what an aggregation does with its records. Results that it sends later take their keys from the store.
+func useOf[K, V, A any](keys serde.Serde[K], steps Steps[V, A], emit window.EmitMode) plan.Use {
+	return plan.Use{IgnoresValues: steps.IgnoresValues, BorrowsKeys: verbatim.Encodes(keys), CopiesKeys: emit != window.OnUpdate}
+}
+
 // Aggregate adds an aggregation of a grouped stream with a store of that name.
 // It is what the methods of kstream.Grouped stand on. A result's timestamp is
 // the highest of the values that went into it.
@@ -113,7 +120,7 @@ func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V
 		a := aggregation[K, V, A]{steps: steps.in(env, n, tells && !onlyBuffered(n)), nullKey: keys.IsNull, nullValue: nullValue}
 		return a.entry(env, n, store, next)
 	}, def)
-	out.Keys, out.Node.Name, out.Node.IgnoresValues = keys, name, steps.IgnoresValues
+	out.Keys, out.Node.Name, out.Node.Use = keys, name, useOf(keys, steps, o.emit)
 	return withExpiry(&KTable[K, A]{changes: out, values: values, old: need, rows: storeRows[K, A](name), stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate})
 }
 

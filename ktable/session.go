@@ -58,7 +58,10 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 		}
 		return func(r processor.Record[K, V]) error { return s.process(&r) }
 	}, def)
-	out.Keys, out.Node.IgnoresValues = window.SessionKeys(keys), steps.IgnoresValues && late == nil
+	out.Keys = window.SessionKeys(keys)
+	if late == nil {
+		out.Node.Use = useOf(keys, steps, o.emit)
+	}
 	return &KTable[window.SessionKey[K], A]{
 		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, lags: o.emit != window.OnUpdate,
 		closes: &closes[window.SessionKey[K]]{end: func(k window.SessionKey[K]) int64 { return k.End }, grace: least + 1, merge: true},

@@ -63,7 +63,10 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 		}
 		return func(r processor.Record[K, V]) error { return t.process(&r) }
 	}, def)
-	out.Keys, out.Node.IgnoresValues = window.Keys(keys, spec), steps.IgnoresValues && late == nil
+	out.Keys = window.Keys(keys, spec)
+	if late == nil {
+		out.Node.Use = useOf(keys, steps, o.emit)
+	}
 	return &KTable[window.Key[K], A]{
 		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate,
 		closes: &closes[window.Key[K]]{end: func(k window.Key[K]) int64 { return k.End }, grace: spec.GraceMs() + spec.LengthMs() - spec.SizeMs()},

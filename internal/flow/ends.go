@@ -33,6 +33,7 @@ func Sink[K, V, W any](s Stream[K, V], topic string, internal bool, keys serde.S
 	}
 	writesSchemas(s.T, n, remote.Writes, serde.LinkOf(keys), serde.LinkOf(values))
 	n.ByHome = !internal && keys.Suffix == 0 && s.Keys.Suffix > 0
+	n.Use = plan.Use{Forgets: true, BorrowsKeys: verbatim.Encodes(keys) && !n.ByHome}
 	n.Make = func(env plan.Env, _ []any) (any, error) {
 		if n.ByHome {
 			return output(env, n, keys, values, value, nil, chosen(env, n, homes[K, V](s.Keys))), nil

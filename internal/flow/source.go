@@ -4,10 +4,10 @@ package flow
 
 import (
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/millrace/millrace/internal/invariant"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/internal/verbatim"
@@ -42,9 +42,16 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 		s := source[K, V]{env: env, node: n, keys: keys, values: values, time: time, wanted: wanted, next: withoutSchemaHeaders(n, Fan[K, V](env, n, outs))}
 		s.keeps, s.keyPointers, s.valuePointers = keeps, keyPointers, valuePointers
 		s.plainKeys, s.plainValues = verbatim.Decodes(keys), verbatim.Decodes(values)
-		s.viewsValues = s.plainValues && time == nil && !slices.ContainsFunc(n.Children, func(c *plan.Node) bool { return !c.IgnoresValues })
+		s.viewsValues = s.plainValues && time == nil && n.ValuesUnread()
+		s.sharesValues = s.plainValues && n.RecordsForgotten()
+		s.lendsKeys = s.plainKeys && wanted == nil && !env.Concurrent() && n.KeysBorrowed()
+		if invariant.Enabled && s.lendsKeys {
+			s.next = spoilingKeys(s.next)
+		}
 		in := plan.Input{Decode: s.decode, Run: s.run, Keeps: keeps.Load}
-		if time == nil {
+		if s.lendsKeys && s.viewsValues {
+			in.Take = takeViews(s.next)
+		} else if time == nil {
 			in.Take = s.take
 		}
 		return in, nil
@@ -62,10 +69,13 @@ type source[K, V any] struct {
 	wanted Wanted[K]
 	next   Next[K, V]
 
-	plainKeys   bool // keys are their bytes, and short ones are copied into shortKeys
-	shortKeys   verbatim.Block
-	plainValues bool // values are their bytes
-	viewsValues bool // and nobody looks at them, so they stay in the fetch
+	plainKeys    bool // keys are their bytes, and short ones are copied into shortKeys
+	shortKeys    verbatim.Block
+	lendsKeys    bool // and nobody keeps them, so take leaves them in the fetch
+	plainValues  bool // values are their bytes
+	viewsValues  bool // and nobody looks at them, so they stay in the fetch
+	sharesValues bool // or no step keeps them, so take copies them into slab
+	slab         verbatim.Slab
 
 	// The memory of a fetch is used again when its records are processed. A serde must not keep the bytes that it
 	// decodes, but one that does would then corrupt data silently. So each key and value is checked, and the memory
@@ -136,7 +146,9 @@ func (s *source[K, V]) take(r *plan.Raw, partitionTime, streamTime *int64) (bool
 	}
 	var key K
 	var err error
-	if short := s.shortKey(r.Key); short != nil {
+	if s.lendsKeys {
+		key = verbatim.View[K](r.Key)
+	} else if short := s.shortKey(r.Key); short != nil {
 		key = verbatim.View[K](short)
 	} else if key, err = s.key(r.Key); err != nil {
 		return true, &plan.DecodeError{Err: err}
@@ -148,6 +160,8 @@ func (s *source[K, V]) take(r *plan.Raw, partitionTime, streamTime *int64) (bool
 	var value V
 	if s.viewsValues {
 		value = verbatim.View[V](r.Value)
+	} else if s.sharesValues && len(r.Value) > 0 {
+		value = verbatim.View[V](s.slab.Copy(r.Value))
 	} else if s.plainValues && len(r.Value) > 1 { // a shorter string needs no allocation
 		value = verbatim.View[V](verbatim.Clone(r.Value))
 	} else if value, err = s.value(r.Value); err != nil {
@@ -155,6 +169,29 @@ func (s *source[K, V]) take(r *plan.Raw, partitionTime, streamTime *int64) (bool
 	}
 	*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
 	return true, s.next(processor.Record[K, V]{Key: key, Value: value, Timestamp: r.Timestamp, Headers: r.Headers})
+}
+
+// takeViews returns take for a source that copies neither keys nor values.
+//
+//go:noinline
+func takeViews[K, V any](next Next[K, V]) func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
+	return func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
+		if r.Key == nil || r.Value == nil {
+			return false, nil
+		}
+		*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
+		return true, next(processor.Record[K, V]{Key: verbatim.View[K](r.Key), Value: verbatim.View[V](r.Value), Timestamp: r.Timestamp, Headers: r.Headers})
+	}
+}
+
+// spoilingKeys wipes each key after its steps, so that tests show a step that keeps a key against its [plan.Use].
+func spoilingKeys[K, V any](next Next[K, V]) Next[K, V] {
+	return func(r processor.Record[K, V]) error {
+		lent := verbatim.Clone(verbatim.Bytes(&r.Key))
+		defer clear(lent)
+		r.Key = verbatim.View[K](lent)
+		return next(r)
+	}
 }
 
 // shortKey returns a copy of a key that is its bytes and is short, and nil for any other.

@@ -52,6 +52,8 @@ type Env interface {
 	// Calls returns the way into the concurrent step n. Calls with equal keys run one after another;
 	// a nil key equals none. The task forwards each result, or applies the policy to the failure.
 	Calls(n *Node) func(c Call, key []byte) error
+	// Concurrent reports whether the task has a concurrent step. Records may then wait before any of its steps.
+	Concurrent() bool
 
 	// StreamTime is the highest time of the records that the task has seen, or NoTime.
 	StreamTime() int64

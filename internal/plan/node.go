@@ -57,8 +57,8 @@ type Node struct {
 	Strewn bool
 	// OwnState says that an operator may keep state or timers outside of stores.
 	OwnState bool
-	// IgnoresValues says that an operator neither keeps the values of its records nor passes them on.
-	IgnoresValues bool
+	// Use says what an operator or a sink does with the keys and values of its records.
+	Use Use
 	// Returns says that the records of a source come back to the partition that has asked for them, whatever their key.
 	Returns bool
 	// Retracts says that an operator takes values out of aggregates: a record that counts twice leaves them wrong for good.

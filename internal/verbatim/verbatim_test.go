@@ -68,6 +68,22 @@ func TestCopiesInABlockLeaveEachOtherAlone(t *testing.T) {
 	}
 }
 
+func TestCopiesInASlabLeaveEachOtherAlone(t *testing.T) {
+	var slab verbatim.Slab
+	var copies [][]byte
+	value := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, 1+i*7%1500) }
+	for i := range 3000 {
+		src := value(i)
+		copies = append(copies, slab.Copy(src))
+		clear(src)
+	}
+	for i, c := range copies {
+		if _ = append(c, "more"...); !bytes.Equal(c, value(i)) {
+			t.Fatalf("copy %d is %v, want %v", i, c, value(i))
+		}
+	}
+}
+
 func TestFunctionsThatAProgramAssignsToABuiltInSerdeAreCalled(t *testing.T) {
 	original := serde.String
 	defer func() { serde.String = original }()

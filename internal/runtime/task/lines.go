@@ -94,6 +94,8 @@ func newLines(t *Task) *lines {
 	return l
 }
 
+func (e env) Concurrent() bool { return e.t.lines != nil }
+
 // level returns that of a node.
 func (t *Task) level(n *plan.Node) int {
 	if t.lines == nil {

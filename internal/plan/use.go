@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package plan
+
+import "slices"
+
+// A Use says what a step does with the keys and values of its records. By it, a source knows which copies it can spare.
+// The zero value promises nothing.
+type Use struct {
+	// IgnoresValues says that the step neither reads nor keeps values, and does not pass them on.
+	IgnoresValues bool
+	// Forgets says that the step keeps nothing of a record, and calls the program only to compute its results.
+	Forgets bool
+	// BorrowsKeys says that the step neither keeps keys nor shows them to the program, which includes its serdes.
+	BorrowsKeys bool
+	// CopiesKeys says that the keys of its results share no memory with those of its records.
+	CopiesKeys bool
+}
+
+// ValuesUnread reports whether nothing behind n looks at the values that n sends on.
+func (n *Node) ValuesUnread() bool {
+	return !slices.ContainsFunc(n.Children, func(c *Node) bool { return !c.Use.IgnoresValues })
+}
+
+// RecordsForgotten reports whether no step behind n keeps anything of the records that n sends on.
+func (n *Node) RecordsForgotten() bool {
+	return n.allBehind(func(u Use) (holds, ends bool) { return u.Forgets, false })
+}
+
+// KeysBorrowed reports whether the memory of a key that n sends on is free again when that call returns.
+func (n *Node) KeysBorrowed() bool {
+	return n.allBehind(func(u Use) (holds, ends bool) { return u.BorrowsKeys, u.CopiesKeys })
+}
+
+// allBehind reports whether a test holds for the steps behind n, as far as those at which it ends.
+func (n *Node) allBehind(test func(Use) (holds, ends bool)) bool {
+	seen := map[*Node]bool{}
+	var fails func(*Node) bool
+	fails = func(c *Node) bool {
+		if seen[c] {
+			return false
+		}
+		seen[c] = true
+		holds, ends := test(c.Use)
+		return !holds || !ends && slices.ContainsFunc(c.Children, fails)
+	}
+	return !slices.ContainsFunc(n.Children, fails)
+}
