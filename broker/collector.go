@@ -28,6 +28,7 @@ type collector struct {
 // descs are the names of the metrics, as docs/guide/metrics.md tells them.
 type descs struct {
 	info, connections, accepted, refused, memory, memoryLimit                 *prometheus.Desc
+	sessions, sessionParts, sessionsEvicted, sessionsRefused                  *prometheus.Desc
 	requests, requestBytes, responseBytes, requestSeconds                     *prometheus.Desc
 	topicInBytes, topicInRecords, topicOutBytes, topicOutRecords, topicBad    *prometheus.Desc
 	topics, partitions, underReplicated, offline, topicPartitions, topicBytes *prometheus.Desc
@@ -53,6 +54,11 @@ func newCollector(b *Broker) *collector {
 		refused:     d("connections_refused_total", "Connections that were closed at once, being too many."),
 		memory:      d("request_memory_bytes", "Bytes of all requests that are read or handled."),
 		memoryLimit: d("request_memory_limit_bytes", "What request_memory_bytes may come to."),
+
+		sessions:        d("fetch_sessions", "Fetch sessions that the broker keeps."),
+		sessionParts:    d("fetch_session_partitions", "Partitions in all fetch sessions."),
+		sessionsEvicted: d("fetch_sessions_evicted_total", "Fetch sessions that were ended to make room for another."),
+		sessionsRefused: d("fetch_sessions_refused_total", "Fetches that asked for a session and found no room."),
 
 		requests:       d("requests_total", "Requests that were answered.", "api"),
 		requestBytes:   d("request_bytes_total", "Bytes of requests, as framed.", "api"),
@@ -125,6 +131,11 @@ func (c *collector) node(ch chan<- prometheus.Metric) {
 	gauge(ch, c.desc.connections, b.server.Connections())
 	counter(ch, c.desc.accepted, m.accepted.Load())
 	counter(ch, c.desc.refused, m.refused.Load())
+	sessions, parts, evicted, refused := b.sessions.counts()
+	gauge(ch, c.desc.sessions, sessions)
+	gauge(ch, c.desc.sessionParts, parts)
+	counter(ch, c.desc.sessionsEvicted, evicted)
+	counter(ch, c.desc.sessionsRefused, refused)
 	gauge(ch, c.desc.memory, b.server.RequestMemory())
 	gauge(ch, c.desc.memoryLimit, b.cfg.RequestMemory)
 	ch <- m.flushes.Metric(c.desc.flushSeconds)

@@ -73,9 +73,8 @@ func (b *Broker) HandleFrame(ctx context.Context, nc net.Conn, frame []byte) ([]
 
 // FetchSessions is how many there are, and how many partitions they have.
 func (b *Broker) FetchSessions() (n, partitions int) {
-	b.sessions.mu.Lock()
-	defer b.sessions.mu.Unlock()
-	return len(b.sessions.byID), b.sessions.parts
+	n, partitions, _, _ = b.sessions.counts()
+	return n, partitions
 }
 
 // SetFetchEpoch sets the epoch that a fetch session waits for.

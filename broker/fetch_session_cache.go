@@ -5,6 +5,7 @@ package broker
 import (
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,30 +20,28 @@ const sessionAge = 2 * time.Minute
 // 200 bytes.
 const maxSessionParts = 500_000
 
-// fetchSessions has the sessions. Lock order: a session's mu, its own, a partition's.
+// fetchSessions has the sessions. Lock order: a session's mu, then its own.
 type fetchSessions struct {
 	slots int
 
-	mu    sync.Mutex
-	byID  map[int32]*fetchSession
-	parts int // of all sessions
+	mu               sync.Mutex
+	byID             map[int32]*fetchSession
+	parts            int             // of all sessions
+	removed          []*fetchSession // since mu was taken
+	evicted, refused uint64
 }
 
 func newFetchSessions(slots int) *fetchSessions {
 	return &fetchSessions{slots: slots, byID: make(map[int32]*fetchSession)}
 }
 
-// insert gives s an id and a place, that of another if all are taken. A follower gets one in any case.
+// insert gives s an id and a place, that of others if there is no room.
 func (ss *fetchSessions) insert(s *fetchSession, now time.Time) bool {
 	ss.mu.Lock()
-	defer ss.mu.Unlock()
+	defer ss.unlock()
 	s.size = len(s.order)
-	for ss.parts+s.size > maxSessionParts {
-		if s.size > maxSessionParts || !ss.evictLocked(s.size, now) {
-			return false
-		}
-	}
-	if len(ss.byID) >= ss.slots && !ss.evictLocked(s.size, now) && s.owner != server.Peer {
+	if !ss.makeRoomLocked(s, now) {
+		ss.refused++
 		return false
 	}
 	for s.id == 0 || ss.byID[s.id] != nil {
@@ -54,34 +53,55 @@ func (ss *fetchSessions) insert(s *fetchSession, now time.Time) bool {
 	return true
 }
 
-// evictLocked makes room for a session of size partitions: it ends the one that
-// was not used for longest, if that is long, else the smallest of those that are
-// old, if that is smaller.
-func (ss *fetchSessions) evictLocked(size int, now time.Time) bool {
-	var idle, small *fetchSession
-	for _, s := range ss.byID {
-		if idle == nil || s.used.Before(idle.used) {
-			idle = s
-		}
-		if now.Sub(s.began) > sessionAge && (small == nil || s.size < small.size) {
-			small = s
+// makeRoomLocked evicts as many sessions as s needs, or none if it would not fit even then. A follower needs no free slot.
+func (ss *fetchSessions) makeRoomLocked(s *fetchSession, now time.Time) bool {
+	excess := ss.parts + s.size - maxSessionParts
+	if excess <= 0 && len(ss.byID) < ss.slots {
+		return true
+	}
+	victims := ss.evictableLocked(s.size, now)
+	for i, last := range victims {
+		if excess -= last.size; excess <= 0 {
+			for _, v := range victims[:i+1] {
+				ss.removeLocked(v)
+				ss.evicted++
+			}
+			return true
 		}
 	}
-	switch {
-	case idle != nil && now.Sub(idle.used) > sessionAge:
-		ss.removeLocked(idle)
-	case small != nil && small.size < size:
-		ss.removeLocked(small)
-	default:
-		return false
-	}
-	return true
+	return excess <= 0 && s.owner == server.Peer
 }
 
+// evictableLocked returns the sessions that give way to one of size partitions: first the unused ones from the longest
+// unused, then those that are old and smaller, from the smallest.
+func (ss *fetchSessions) evictableLocked(size int, now time.Time) []*fetchSession {
+	var unused, smaller []*fetchSession
+	for _, s := range ss.byID {
+		if now.Sub(s.used) > sessionAge {
+			unused = append(unused, s)
+		} else if now.Sub(s.began) > sessionAge && s.size < size {
+			smaller = append(smaller, s)
+		}
+	}
+	slices.SortFunc(unused, func(a, b *fetchSession) int { return a.used.Compare(b.used) })
+	slices.SortFunc(smaller, func(a, b *fetchSession) int { return a.size - b.size })
+	return append(unused, smaller...)
+}
+
+// removeLocked ends a session of the cache. The caller releases mu by unlock.
 func (ss *fetchSessions) removeLocked(s *fetchSession) {
-	if ss.byID[s.id] == s {
-		delete(ss.byID, s.id)
-		ss.parts -= s.size
+	delete(ss.byID, s.id)
+	ss.parts -= s.size
+	ss.removed = append(ss.removed, s)
+}
+
+// unlock releases mu, and then the idle partitions of removed sessions. That takes each partition's lock, for which the
+// fetches of other sessions must not wait.
+func (ss *fetchSessions) unlock() {
+	removed := ss.removed
+	ss.removed = nil
+	ss.mu.Unlock()
+	for _, s := range removed {
 		s.idle.Close()
 	}
 }
@@ -89,10 +109,17 @@ func (ss *fetchSessions) removeLocked(s *fetchSession) {
 // remove ends a session.
 func (ss *fetchSessions) remove(id int32, principal string) {
 	ss.mu.Lock()
-	defer ss.mu.Unlock()
+	defer ss.unlock()
 	if s := ss.byID[id]; s != nil && s.owner == principal {
 		ss.removeLocked(s)
 	}
+}
+
+// counts returns the figures of the cache.
+func (ss *fetchSessions) counts() (sessions, parts int, evicted, refused uint64) {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	return len(ss.byID), ss.parts, ss.evicted, ss.refused
 }
 
 // use finds a session and notes that it is used.
@@ -110,7 +137,7 @@ func (ss *fetchSessions) use(id int32, now time.Time) *fetchSession {
 // or for which there is no room.
 func (ss *fetchSessions) resized(s *fetchSession, size int) (alive bool) {
 	ss.mu.Lock()
-	defer ss.mu.Unlock()
+	defer ss.unlock()
 	if ss.byID[s.id] != s {
 		return false
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -224,7 +225,8 @@ func TestFetchIsFair(t *testing.T) {
 // The cache has room for few sessions, and takes that of who does not use it.
 func TestFetchSessionsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := open(t, broker.Config{FetchSessions: 3, IdleTimeout: time.Hour})
+		reg := prometheus.NewPedanticRegistry()
+		b := open(t, broker.Config{Metrics: reg, FetchSessions: 3, IdleTimeout: time.Hour})
 		c := dial(t, b)
 		id := mustCreate(c, "t", 10)
 		begin := func(partitions int32) *fetcher {
@@ -259,28 +261,54 @@ func TestFetchSessionsAreBounded(t *testing.T) {
 		if n, parts := b.FetchSessions(); n != 3 || parts != 5+2+8 {
 			t.Errorf("%d sessions with %d partitions", n, parts)
 		}
+		for name, want := range map[string]float64{"sessions": 3, "session_partitions": 15, "sessions_evicted_total": 2, "sessions_refused_total": 2} {
+			if got := scrapeOf(t, reg).value("fetch_" + name); got != want {
+				t.Errorf("fetch_%s is %v, want %v", name, got, want)
+			}
+		}
 	})
 }
 
 func TestUnusedFetchSessionsMakeRoomForPartitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := dial(t, open(t, broker.Config{IdleTimeout: time.Hour}))
-		req := withVersion(kmsg.NewPtrFetchRequest(), 12)
-		req.SessionEpoch, req.Topics = 0, []kmsg.FetchRequestTopic{{Topic: "t"}}
-		for p := range int32(10_000) {
-			req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.FetchRequestTopicPartition{Partition: p})
-		}
-		begins := func() bool { return do[*kmsg.FetchResponse](c, req).SessionID != 0 }
 		for i := range 51 {
-			if got := begins(); got != (i < 50) {
+			if got := beginsSession(c, 10_000); got != (i < 50) {
 				t.Fatalf("session %d begins: %t", i+1, got)
 			}
 		}
 		time.Sleep(3 * time.Minute)
-		if !begins() {
+		if !beginsSession(c, 10_000) {
 			t.Error("no session, although none of the others is used")
 		}
 	})
+}
+
+func TestAFetchSessionThatDoesNotFitEvictsNone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := open(t, broker.Config{IdleTimeout: time.Hour})
+		c := dial(t, b)
+		beginsSession(c, 1)
+		time.Sleep(3 * time.Minute)
+		for range 49 {
+			beginsSession(c, 10_000)
+		}
+		beginsSession(c, 9_999)
+		began := beginsSession(c, 2)
+		if n, _ := b.FetchSessions(); began || n != 51 {
+			t.Errorf("%d sessions of 51 are left; a new one began: %t", n, began)
+		}
+	})
+}
+
+// beginsSession reports whether a fetch of so many partitions gets a session.
+func beginsSession(c *client, partitions int32) bool {
+	req := withVersion(kmsg.NewPtrFetchRequest(), 12)
+	req.SessionEpoch, req.Topics = 0, []kmsg.FetchRequestTopic{{Topic: "t"}}
+	for p := range partitions {
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.FetchRequestTopicPartition{Partition: p})
+	}
+	return do[*kmsg.FetchResponse](c, req).SessionID != 0
 }
 
 func TestFetchSessionEpochsWrap(t *testing.T) {
