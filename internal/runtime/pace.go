@@ -176,7 +176,7 @@ func (a *App) runnable(list []*slot, now int64) int {
 	for range 2 {
 		fronts := make([]front, 0, 8)
 		for at, s := range list {
-			if !s.feeds || s.pace.next == task.Never || youngOnly(now).allows(s.pace.next) {
+			if !s.feeds || youngOnly(now).allows(s.pace.next) {
 				return at
 			}
 			i := slices.IndexFunc(fronts, func(f front) bool { return f.topology == s.sub.Topology })
@@ -222,7 +222,7 @@ func (w *worker) inStep(s *slot, now int64) (n int, ahead bool, err error) {
 		if to == youngOnly(now) && !to.allows(next) {
 			to = w.app.frontOf(s.sub.Topology, now).boundOf(s)
 		}
-		if next != task.Never && !to.allows(next) {
+		if !to.allows(next) {
 			return n, true, nil
 		}
 		done, err := s.task.Run(now, max(1, s.task.Outside(to.to, to.young, w.slice-n)))

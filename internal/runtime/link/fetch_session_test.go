@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -43,12 +44,19 @@ func (c sessionBreaker) Write(frame []byte) (int, error) {
 	return c.Conn.Write(req.AppendTo(slices.Clone(frame[:head])))
 }
 
-func TestAMemberReadsManyPartitionsInSessionsThatBreak(t *testing.T) {
+func TestAMemberReadsManyPartitionsInSessionsThatBreak(t *testing.T) { readManyPartitions(t, true) }
+
+func TestFetchSessionsCanBeTurnedOff(t *testing.T) { readManyPartitions(t, false) }
+
+func readManyPartitions(t *testing.T, sessions bool) {
 	onBrokers(t, func(t *testing.T, cfg link.Config) {
 		if cfg.ByRecord {
 			t.Skip("those sessions are the client's")
 		}
-		cfg.Group += "-sessions"
+		cfg.Group += fmt.Sprint("-sessions-", sessions)
+		if !sessions {
+			cfg.Extra = append(cfg.Extra, kgo.DisableFetchSessions())
+		}
 		topic, k, dial := cfg.Group, open(t, cfg), cfg.Dialer
 		create(t, k, topic, 40, nil)
 		if dial == nil {
@@ -70,7 +78,7 @@ func TestAMemberReadsManyPartitionsInSessionsThatBreak(t *testing.T) {
 			s.Resume(p)
 			s.wantRead(t, fmt.Sprint(i))
 		}
-		if n := incremental.Load(); n < 20 {
+		if n := incremental.Load(); sessions && n < 20 || !sessions && n > 0 {
 			t.Errorf("%d fetches were incremental", n)
 		}
 		if err := s.Leave(within(t, time.Minute), false); err != nil {

@@ -3,7 +3,6 @@
 package linktest
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -107,7 +106,7 @@ func (g *group) run() {
 					added = append(added, p)
 				}
 			}
-			slices.SortFunc(added, compare)
+			slices.SortFunc(added, link.Partition.Compare)
 			for _, p := range added {
 				m.owned[p] = &fetching{next: -1, paused: true}
 			}
@@ -205,10 +204,6 @@ func (m *member) joins(d assign.Data, generation int32) assign.Member {
 	return j
 }
 
-func compare(a, b link.Partition) int {
-	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Num, b.Num))
-}
-
 // begin has the member say where new partitions begin. Under the lock, but for the member's part.
 func (m *member) begin(parts []link.Partition) {
 	if len(parts) == 0 || m.left || m.k.closed || m.k.killed {
@@ -288,7 +283,7 @@ func (m *member) fetch() (batches []link.Batch, gone []link.Partition) {
 	for p := range m.owned {
 		parts = append(parts, p)
 	}
-	slices.SortFunc(parts, compare)
+	slices.SortFunc(parts, link.Partition.Compare)
 	for _, p := range parts {
 		f, l := m.owned[p], m.g.c.log(p)
 		if f.paused || l == nil || f.next < 0 {
@@ -344,7 +339,7 @@ func (c *Cluster) Paused(groupID string) []link.Partition {
 			}
 		}
 	}
-	slices.SortFunc(parts, compare)
+	slices.SortFunc(parts, link.Partition.Compare)
 	return parts
 }
 
