@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/invariant"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/task"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -150,12 +151,6 @@ func TestKeysThatAProgramSeesOutliveTheirFetch(t *testing.T) {
 		"late for a session": func(in, _ textStream) {
 			in.GroupByKey().Sessions(window.Session(time.Second)).Emit(window.OnClose).Late(each).Count("n")
 		},
-		"a count that waits for calls": func(in, other textStream) {
-			counts := in.GroupByKey().Count("n", ktable.Emit(window.OnCommit))
-			other.MapValuesAsync(2, func(_ context.Context, _, v string) (string, error) { return v, nil }).
-				JoinTable(counts, func(v string, _ int64) string { return v })
-			seeKeys(counts, see)
-		},
 		"each update": func(in, _ textStream) { seeKeys(in.GroupByKey().Count("n"), see) },
 	}
 	for mode, emit := range map[string]window.EmitMode{"update": window.OnUpdate, "commit": window.OnCommit, "close": window.OnClose} {
@@ -196,6 +191,45 @@ func TestKeysThatAProgramSeesOutliveTheirFetch(t *testing.T) {
 	top = processor.NewTopology("speed")
 	kstream.From(top, textTopic("in"), kstream.Only(func(k string, _ processor.Headers) bool { see(k); return true })).To(out)
 	check("Only", speedTaskOf(t, top))
+}
+
+// A lazyPool runs its jobs only when the task waits for them.
+type lazyPool struct {
+	jobs []*task.Job
+	done *task.Job
+}
+
+func (p *lazyPool) Start(j *task.Job) { p.jobs = append(p.jobs, j) }
+
+func (p *lazyPool) Poll() (j *task.Job) {
+	j, p.done = p.done, nil
+	return j
+}
+
+func (p *lazyPool) Wait() error {
+	p.done, p.jobs = p.jobs[0], p.jobs[1:]
+	p.done.Run(context.Background(), nil)
+	return nil
+}
+
+func TestAKeyThatWaitsForTheCallsOfAnotherSourceIsACopy(t *testing.T) {
+	top := processor.NewTopology("speed")
+	counts := kstream.From(top, textTopic("in")).GroupByKey().Count("n", ktable.Emit(window.OnCommit))
+	kstream.From(top, textTopic("other")).MapValuesAsync(2, func(_ context.Context, _, v string) (string, error) { return v, nil }).
+		JoinTable(counts, func(v string, _ int64) string { return v })
+	var seen string
+	seeKeys(counts, func(key string) { seen = key })
+	s := speedTaskWith(t, top, &lazyPool{})
+	for _, name := range []string{"other", "in"} {
+		fetched := []byte("key")
+		if err := s.task.Process(name, []plan.Raw{{Key: fetched, Value: []byte("v")}}); err != nil || !s.task.Busy() {
+			t.Fatalf("the record of %s does not wait: %v", name, err)
+		}
+		clear(fetched)
+	}
+	if _, err := s.task.Seal(); err != nil || seen != "key" {
+		t.Errorf("%q was counted: %v", seen, err)
+	}
 }
 
 func TestValuesShareAllocationsUnlessAStepMayKeepThem(t *testing.T) {

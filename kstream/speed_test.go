@@ -75,6 +75,11 @@ func newSpeedTask(t testing.TB, build func(in, other *kstream.KStream[int64, int
 
 func speedTaskOf(t testing.TB, top *processor.Topology) *speedTask {
 	t.Helper()
+	return speedTaskWith(t, top, nil)
+}
+
+func speedTaskWith(t testing.TB, top *processor.Topology, pool task.Pool) *speedTask {
+	t.Helper()
 	p, err := top.Graph().Build()
 	if err != nil {
 		t.Fatal(err)
@@ -97,7 +102,7 @@ func speedTaskOf(t testing.TB, top *processor.Topology) *speedTask {
 			}
 			stores = append(stores, def.Open(base, state.Options{}))
 		}
-		if s.task, err = task.New(task.Config{Sub: sub, Stores: stores, Out: nowhere{}}); err != nil {
+		if s.task, err = task.New(task.Config{Sub: sub, Stores: stores, Out: nowhere{}, Pool: pool}); err != nil {
 			t.Fatal(err)
 		}
 	}
