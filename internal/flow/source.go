@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"unsafe"
 
-	"github.com/millrace/millrace/internal/invariant"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/internal/verbatim"
@@ -41,13 +40,7 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 	n.Input = func(env plan.Env, outs []any) (plan.Input, error) {
 		s := source[K, V]{env: env, node: n, keys: keys, values: values, time: time, wanted: wanted, next: withoutSchemaHeaders(n, Fan[K, V](env, n, outs))}
 		s.keeps, s.keyPointers, s.valuePointers = keeps, keyPointers, valuePointers
-		s.plainKeys, s.plainValues = verbatim.Decodes(keys), verbatim.Decodes(values)
-		s.viewsValues = s.plainValues && time == nil && n.ValuesUnread()
-		s.sharesValues = s.plainValues && n.RecordsForgotten()
-		s.lendsKeys = s.plainKeys && wanted == nil && !env.Concurrent() && n.KeysBorrowed()
-		if invariant.Enabled && s.lendsKeys {
-			s.next = spoilingKeys(s.next)
-		}
+		s.spareCopies()
 		in := plan.Input{Decode: s.decode, Run: s.run, Keeps: keeps.Load}
 		if s.lendsKeys && s.viewsValues {
 			in.Take = takeViews(s.next)
@@ -169,29 +162,6 @@ func (s *source[K, V]) take(r *plan.Raw, partitionTime, streamTime *int64) (bool
 	}
 	*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
 	return true, s.next(processor.Record[K, V]{Key: key, Value: value, Timestamp: r.Timestamp, Headers: r.Headers})
-}
-
-// takeViews returns take for a source that copies neither keys nor values.
-//
-//go:noinline
-func takeViews[K, V any](next Next[K, V]) func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
-	return func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
-		if r.Key == nil || r.Value == nil {
-			return false, nil
-		}
-		*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
-		return true, next(processor.Record[K, V]{Key: verbatim.View[K](r.Key), Value: verbatim.View[V](r.Value), Timestamp: r.Timestamp, Headers: r.Headers})
-	}
-}
-
-// spoilingKeys wipes each key after its steps, so that tests show a step that keeps a key against its [plan.Use].
-func spoilingKeys[K, V any](next Next[K, V]) Next[K, V] {
-	return func(r processor.Record[K, V]) error {
-		lent := verbatim.Clone(verbatim.Bytes(&r.Key))
-		defer clear(lent)
-		r.Key = verbatim.View[K](lent)
-		return next(r)
-	}
 }
 
 // shortKey returns a copy of a key that is its bytes and is short, and nil for any other.
