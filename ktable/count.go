@@ -45,11 +45,10 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 			return state.OpenKeyValue(name, places, rows, base, opt)
 		},
 	})
-	nullValue, use := in.NullValue(), useOf(keys, steps, o.emit)
-	use.BorrowsKeys = use.BorrowsKeys && spec.OrAfterMs() == 0 // timers keep their keys
+	nullValue := in.NullValue()
 	out := flow.Step(in, op, func(env plan.Env, n *plan.Node, next flow.Next[window.CountKey[K], flow.Change[A]]) flow.Next[K, V] {
 		c := &counting[K, V, A]{
-			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue, borrowsKeys: use.BorrowsKeys,
+			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue,
 			size: spec.Size(), every: spec.Step(), unit: unit, orAfter: spec.OrAfterMs(), steps: steps.in(env, n, tells(o.emit, n, 0)), merge: merge, emit: o.emit,
 			store: env.Store(name).(*state.KeyValueStore[countPlace[K], countRow[A]]),
 			next:  flow.Guard(env, n, sharing(steps, next)),
@@ -66,7 +65,10 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 		}
 		return func(r processor.Record[K, V]) error { return c.process(&r) }
 	}, def)
-	out.Keys, out.Node.Name, out.Node.Use = window.CountKeys(keys), name, use
+	out.Keys, out.Node.Name, out.Node.Use = window.CountKeys(keys), name, useOf(keys, steps, o.emit)
+	if spec.OrAfterMs() != 0 { // timers keep their keys
+		out.Node.Use.BorrowsKeys = false
+	}
 	return &KTable[window.CountKey[K], A]{changes: out, values: values, old: &oldNeed{}}
 }
 
@@ -82,7 +84,6 @@ type counting[K, V, A any] struct {
 	node                       *plan.Node
 	nullKey                    func(K) bool // nil where K has no null
 	nullValue                  func(V) bool // nil where V has no null
-	borrowsKeys                bool
 	size, every, unit, orAfter int64
 	steps                      Steps[V, A]
 	merge                      func([]A) A
@@ -185,7 +186,7 @@ func (c *counting[K, V, A]) count(r *processor.Record[K, V], cell *state.Cell[co
 		return c.update(r)
 	case !full || !result.OK:
 		return nil
-	case c.borrowsKeys:
+	case c.node.Use.BorrowsKeys: // the steps behind may keep the key
 		w.Key = verbatim.View[K](verbatim.Clone(verbatim.Bytes(&w.Key)))
 	}
 	return c.next(processor.Record[window.CountKey[K], flow.Change[A]]{

@@ -19,7 +19,7 @@ type Use struct {
 
 // ValuesUnread reports whether nothing behind n looks at the values that n sends on.
 func (n *Node) ValuesUnread() bool {
-	return !slices.ContainsFunc(n.Children, func(c *Node) bool { return !c.Use.IgnoresValues })
+	return n.allBehind(func(u Use) (holds, ends bool) { return u.IgnoresValues, true })
 }
 
 // RecordsForgotten reports whether no step behind n keeps anything of the records that n sends on.
