@@ -56,8 +56,10 @@ type File interface {
 	Size() (int64, error)
 }
 
-// Reserver is what File is too where writes are cheaper into room that was set aside.
-type Reserver interface {
+// Adviser is a File whose reads and writes get cheaper if the system knows of them before.
+type Adviser interface {
+	// ReadInOrder announces that the file is mostly read from front to back.
+	ReadInOrder()
 	// Reserve tries to set aside room for n bytes from an offset on. The file keeps its length and content.
 	// Truncate frees what lies behind the end.
 	Reserve(offset, n int64)

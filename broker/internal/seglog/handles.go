@@ -147,6 +147,9 @@ func (h *handle) openLocked(flag int) error {
 	if err != nil {
 		return fmt.Errorf("open segment: %w", err)
 	}
+	if f, ok := f.(vfs.Adviser); ok {
+		f.ReadInOrder()
+	}
 	h.f = f
 	h.pins++ // not to be evicted while it comes
 	h.files.add(h)

@@ -29,8 +29,11 @@ func TestOnlyALongActiveSegmentHasRoomSetAside(t *testing.T) {
 	for l.Size() < 19*mib {
 		appendBatch(t, l, batch("x", 10_000, 0))
 		length, spare := first()
-		if most = max(most, spare); length != l.Size() || spare > length/8+slack || length < 8*mib && spare > slack {
+		if most = max(most, spare); length != l.Size() || spare > max(length/8, 2*mib)+slack || length < 8*mib && spare > slack {
 			t.Fatalf("a log of %d bytes has a file of %d, and %d behind it", l.Size(), length, spare)
+		}
+		if length > 8*mib && (length+spare)%(2*mib) > slack {
+			t.Fatalf("the room ends at %d, within a large page", length+spare)
 		}
 	}
 	if most < mib {

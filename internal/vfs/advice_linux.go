@@ -4,7 +4,12 @@ package vfs
 
 import "golang.org/x/sys/unix"
 
-var _ Reserver = osFile{}
+var _ Adviser = osFile{}
+
+// ReadInOrder doubles how far the kernel may read ahead, which halves the requests to the disk.
+func (f osFile) ReadInOrder() {
+	_ = control(f.File, func(fd int) error { return unix.Fadvise(fd, 0, 0, unix.FADV_SEQUENTIAL) })
+}
 
 // Reserve acts on ext4 alone, which else accounts for each block as it is written. XFS looks ahead by itself, and
 // Btrfs would not compress what is written to reserved blocks.
