@@ -155,7 +155,7 @@ func (s *segment) walkFrom(offset int64) (*walker, error) {
 	if err != nil {
 		return nil, err
 	}
-	w, err := s.walkAt(x.floor(offset - s.base))
+	w, err := s.walkAt(x.floor(offset-s.base), offset-s.base)
 	if err == nil {
 		return w, nil
 	}
@@ -166,10 +166,11 @@ func (s *segment) walkFrom(offset int64) (*walker, error) {
 	return newWalker(s, int64(e.pos), s.base+int64(e.rel), s.size.Load(), lookupWindow), nil
 }
 
-// walkAt returns a walker on the batch that an entry of the index names; a
-// *CorruptError if it is not there. The first batch is not looked at.
-func (s *segment) walkAt(e offsetEntry) (*walker, error) {
+// walkAt returns a walker on the batch that an entry of the index names, on the way to the relative offset
+// goal; a *CorruptError if it is not there. The first batch is not looked at.
+func (s *segment) walkAt(e offsetEntry, goal int64) (*walker, error) {
 	w := newWalker(s, int64(e.pos), s.base+int64(e.rel), s.size.Load(), lookupWindow)
+	w.alone = int64(e.rel) == goal
 	if e.pos == 0 {
 		return w, nil
 	}
@@ -189,7 +190,7 @@ func (s *segment) walkAt(e offsetEntry) (*walker, error) {
 // checkTime looks at the batch that an entry of the time index names: a
 // *CorruptError says that the entry is not true, or how to find the batch is not.
 func (s *segment) checkTime(x *indexes, e timeEntry) error {
-	w, err := s.walkAt(x.floor(int64(e.rel)))
+	w, err := s.walkAt(x.floor(int64(e.rel)), int64(e.rel))
 	if err != nil {
 		return err
 	}

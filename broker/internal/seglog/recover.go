@@ -312,7 +312,7 @@ func (r *recovery) checkIndex(s *segment, x *indexes) error {
 	}
 	defer s.release()
 	if m := len(x.offsets); m > 0 {
-		if _, err := s.walkAt(x.offsets[m-1]); err != nil {
+		if _, err := s.walkAt(x.offsets[m-1], int64(x.offsets[m-1].rel)); err != nil {
 			return err
 		}
 	}

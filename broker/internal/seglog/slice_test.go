@@ -144,3 +144,29 @@ func TestALongSliceEndsWithoutAReadAheadInTheFile(t *testing.T) {
 		t.Errorf("only %d slices were cut by their size", cut)
 	}
 }
+
+func TestSlicesOfLongBatchesReadOnlyHeaders(t *testing.T) {
+	var longest int
+	cfg := seglog.Config{FS: vfs.Faults(newDisk(t), func(op vfs.Op) error {
+		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Path, ".log") {
+			longest = max(longest, op.N)
+		}
+		return nil
+	})}
+	l := open(t, cfg)
+	for range 50 {
+		appendBatch(t, l, batch("b", 2000, 1))
+	}
+	for _, maxBytes := range []int{1, 60_000, 300_000} {
+		var bytes int64
+		for from, end := int64(0), l.LogEndOffset(); from < end; {
+			s, err := l.Slice(from, maxBytes, end, true)
+			must(t, err)
+			from, bytes = s.NextOffset, bytes+int64(s.Len())
+			s.Release()
+		}
+		if bytes != l.Size() || longest != seglog.HeaderSize {
+			t.Errorf("slices of %d bytes have %d of %d, by reads of up to %d", maxBytes, bytes, l.Size(), longest)
+		}
+	}
+}

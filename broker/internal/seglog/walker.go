@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/millrace/millrace/internal/crc"
 )
@@ -22,11 +23,12 @@ type walker struct {
 
 	window []byte // bytes of the file from at on
 	at     int64
-	buf    []byte
+	span   int64 // how much is read at once
+	alone  bool  // the next header is read alone, since no other one is likely to be needed within span
 }
 
-// What a walker reads at once: for a look-up several small batches or the header
-// of a long one, for a scan of a whole file as much as makes the calls cheap.
+// What a walker reads at once: for a look-up several small batches, for a scan of a whole
+// file as much as makes the calls cheap.
 const (
 	lookupWindow = 8 << 10
 	scanWindow   = 256 << 10
@@ -35,10 +37,7 @@ const (
 // newWalker walks from the batch at pos, whose offset must be want, to end. The
 // caller has acquired s.
 func newWalker(s *segment, pos, want, end int64, window int) *walker {
-	return &walker{
-		seg: s, pos: pos, want: want, end: end, sparse: s.log.sparse.Load(),
-		buf: make([]byte, min(int64(window), max(0, end-pos))),
-	}
+	return &walker{seg: s, pos: pos, want: want, end: end, sparse: s.log.sparse.Load(), span: int64(window)}
 }
 
 // follows tells whether a batch at base may come where want is the next offset.
@@ -56,7 +55,11 @@ func (w *walker) next() (Header, int64, error) {
 	if w.end-w.pos < HeaderSize {
 		return Header{}, w.pos, w.damage(fmt.Errorf("%d bytes are no header", w.end-w.pos))
 	}
-	b, err := w.bytes(w.pos, HeaderSize)
+	span := w.span
+	if w.alone {
+		span = HeaderSize
+	}
+	b, err := w.bytes(w.pos, HeaderSize, span)
 	if err != nil {
 		return Header{}, w.pos, err
 	}
@@ -72,7 +75,7 @@ func (w *walker) next() (Header, int64, error) {
 		return h, w.pos, w.damage(fmt.Errorf("offset %d is too far into the segment", h.LastOffset()))
 	}
 	pos := w.pos
-	w.pos, w.want = pos+int64(h.Length), h.NextOffset()
+	w.pos, w.want, w.alone = pos+int64(h.Length), h.NextOffset(), int64(h.Length) >= w.span
 	return h, pos, nil
 }
 
@@ -80,7 +83,7 @@ func (w *walker) next() (Header, int64, error) {
 func (w *walker) checkCRC(h *Header, pos int64) error {
 	var sum uint32
 	for at, end := pos+attrsAt, pos+int64(h.Length); at < end; {
-		b, err := w.bytes(at, int(min(end-at, int64(len(w.buf)))))
+		b, err := w.bytes(at, int(min(end-at, w.span)), w.span)
 		if err != nil {
 			return err
 		}
@@ -94,11 +97,13 @@ func (w *walker) checkCRC(h *Header, pos int64) error {
 	return nil
 }
 
-// bytes returns n bytes at pos, at most a window: valid until the next call.
-func (w *walker) bytes(pos int64, n int) ([]byte, error) {
+// bytes returns n bytes at pos, valid until the next call. If it has to read, it reads up to span bytes, n or more.
+func (w *walker) bytes(pos int64, n int, span int64) ([]byte, error) {
 	if pos < w.at || pos+int64(n) > w.at+int64(len(w.window)) {
-		got, err := w.seg.file().ReadAt(w.buf[:min(int64(len(w.buf)), w.end-pos)], pos)
-		w.at, w.window = pos, w.buf[:got]
+		size := int(min(span, w.end-pos))
+		buf := slices.Grow(w.window[:0], size)[:size]
+		got, err := w.seg.file().ReadAt(buf, pos)
+		w.at, w.window = pos, buf[:got]
 		if got < n {
 			if err == nil || errors.Is(err, io.EOF) {
 				return nil, w.damage(io.ErrUnexpectedEOF)
