@@ -104,16 +104,23 @@ func (f *fetcher) do(event func(s *cursor.Set)) {
 		f.wg.Go(func() { f.replace(f.ended, it) })
 	}
 	for _, node := range effects.Nodes {
-		for _, conn := range []cursor.Conn{{Node: node}, {Node: node, Second: true}} {
-			wake := f.pulls[conn]
-			if wake == nil {
-				wake = make(chan struct{}, 1)
-				f.pulls[conn] = wake
-				f.wg.Go(func() { f.pull(f.ended, conn, wake) })
-			}
-			signal(wake)
-		}
+		f.wakeLocked(cursor.Conn{Node: node})
+		f.wakeLocked(cursor.Conn{Node: node, Second: true})
 	}
+}
+
+// wakeLocked has a connection's goroutine look for a request, if there may be one. The first call starts it.
+func (f *fetcher) wakeLocked(conn cursor.Conn) {
+	if f.cursors.Idle(conn) {
+		return
+	}
+	wake := f.pulls[conn]
+	if wake == nil {
+		wake = make(chan struct{}, 1)
+		f.pulls[conn] = wake
+		f.wg.Go(func() { f.pull(f.ended, conn, wake) })
+	}
+	signal(wake)
 }
 
 func signal(c chan struct{}) {
@@ -179,11 +186,6 @@ func (f *fetcher) pull(ctx context.Context, conn cursor.Conn, wake chan struct{}
 	for ctx.Err() == nil {
 		f.mu.Lock()
 		r := f.cursors.Next(conn)
-		if r.Kind == cursor.Fetch && !conn.Second {
-			if second := f.pulls[cursor.Conn{Node: conn.Node, Second: true}]; second != nil {
-				signal(second) // partitions that are resumed from now on are fetched there
-			}
-		}
 		f.mu.Unlock()
 		if r.Kind == cursor.Nothing {
 			select {

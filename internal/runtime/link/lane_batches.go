@@ -133,7 +133,7 @@ func (l *batchLane) appendLocked(d *Dest, size int, key, value []byte, timestamp
 	fits, poke := q.HasRoom(size), false
 	if !fits {
 		due, full := l.box.Begin(q, l.flight, time.Now())
-		poke = l.asleep.IsZero() || due.Before(l.asleep) || full
+		poke = !q.UnderWay() && (l.asleep.IsZero() || due.Before(l.asleep) || full)
 	}
 	q.Add(d, size, key, value, timestamp, headers)
 	if l.burst.on {

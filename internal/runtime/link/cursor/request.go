@@ -60,9 +60,14 @@ func (s *Set) line(conn Conn) *line {
 	return s.lines[conn]
 }
 
+// Idle reports whether Next has nothing for a connection, as far as that is known without a pass over the partitions.
+func (s *Set) Idle(conn Conn) bool {
+	return conn.Second && !s.line(Conn{Node: conn.Node}).fetching || s.busy == len(s.order)
+}
+
 // Next returns the request to be sent over a connection now. Done ends it.
 func (s *Set) Next(conn Conn) Request {
-	if conn.Second && !s.line(Conn{Node: conn.Node}).fetching || s.busy == len(s.order) {
+	if s.Idle(conn) {
 		return Request{Conn: conn}
 	}
 	blocked := slices.ContainsFunc(s.ready, func(c *cursor) bool { return c.flows() && c.ahead.conn == conn })

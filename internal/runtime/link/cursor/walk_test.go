@@ -47,7 +47,9 @@ func (w *walk) did() {
 	w.asking = append(w.asking, effects.Leaderless...)
 	w.gone = append(w.gone, effects.OutOfRange...)
 	for _, node := range effects.Nodes {
-		w.awake[Conn{Node: node}], w.awake[Conn{Node: node, Second: true}] = true, true
+		for _, v := range []Conn{{Node: node}, {Node: node, Second: true}} {
+			w.awake[v] = w.awake[v] || !w.s.Idle(v)
+		}
 	}
 }
 
@@ -74,9 +76,6 @@ func (w *walk) pull(v Conn) {
 		return
 	}
 	w.jobs = append(w.jobs, j)
-	if j.Kind == Fetch && !v.Second {
-		w.awake[Conn{Node: v.Node, Second: true}] = true
-	}
 }
 
 // one picks some of the partitions.

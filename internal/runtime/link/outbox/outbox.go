@@ -96,6 +96,9 @@ func (q *PartitionQueue) HasRoom(size int) bool {
 	return q.open != nil && q.open.builder.Len()+size <= q.limit
 }
 
+// UnderWay reports whether a batch of the queue is in a request. Take leaves the queue out until that has returned.
+func (q *PartitionQueue) UnderWay() bool { return q.underWay }
+
 // Begin begins a batch, which is sent at due if it is not full before. full reports whether there are batches
 // before it.
 func (o *Outbox) Begin(q *PartitionQueue, f *Flight, now time.Time) (due time.Time, full bool) {
