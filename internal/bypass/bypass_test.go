@@ -29,7 +29,7 @@ func TestAProduceRequestInPiecesIsTheClientsOwnInEveryVersion(t *testing.T) {
 	p := &produce{ProduceRequest: req}
 	for req.Version = 0; req.Version <= p.MaxVersion(); req.Version++ {
 		for _, req.TransactionID = range []*string{nil, new("id")} {
-			if !bytes.Equal(bytes.Join(p.body(), nil), req.AppendTo(nil)) {
+			if !bytes.Equal(bytes.Join(p.encode([]byte("head")), nil), req.AppendTo([]byte("head"))) {
 				t.Errorf("version %d differs", req.Version)
 			}
 		}

@@ -41,8 +41,8 @@ type Client struct {
 
 // An exchange is a request that a ticket stands for.
 type exchange interface {
-	// body returns the encoded request, without its header.
-	body() net.Buffers
+	// encode returns the request behind a copy of its header.
+	encode(head []byte) net.Buffers
 }
 
 // Open returns a client with the given options. Its connections are [socket.Quiet].

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -46,13 +45,12 @@ func (c *conn) Write(frame []byte) (int, error) {
 	if !hasTicket(frame) {
 		return c.Conn.Write(frame)
 	}
-	head := slices.Clone(frame[:len(frame)-ticketBytes])
+	head := frame[:len(frame)-ticketBytes]
 	req, ok := c.pending.Load(ticket(binary.BigEndian.Uint32(frame[len(head):])))
 	if !ok {
 		return 0, errGivenUp
 	}
-	pieces := req.(exchange).body()
-	pieces[0] = append(head, pieces[0]...)
+	pieces := req.(exchange).encode(head)
 	length := -keyAt
 	for _, piece := range pieces {
 		length += len(piece)

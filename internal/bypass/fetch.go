@@ -54,7 +54,10 @@ func (f *fetch) Timeout() int32 { return f.MaxWaitMillis }
 
 func (f *fetch) SetTimeout(ms int32) { f.MaxWaitMillis = ms }
 
-func (f *fetch) body() net.Buffers { return net.Buffers{f.FetchRequest.AppendTo(nil)} }
+func (f *fetch) encode(head []byte) net.Buffers {
+	const usual = 512 // bytes
+	return net.Buffers{f.FetchRequest.AppendTo(append(make([]byte, 0, usual), head...))}
+}
 
 func (f *fetch) ResponseKind() kmsg.Response {
 	f.answer.FetchResponse = f.FetchRequest.ResponseKind().(*kmsg.FetchResponse)

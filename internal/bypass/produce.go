@@ -44,15 +44,31 @@ func (p *produce) MaxVersion() int16 {
 
 func (p *produce) AppendTo(dst []byte) []byte { return p.ticket.appendTo(dst) }
 
-func (p *produce) body() (pieces net.Buffers) {
+// copiedBytes estimates how much of the request is encoded or copied.
+func (p *produce) copiedBytes() int {
+	const ofRequest, ofTopic, ofPartition = 128, 24, 10
+	n := ofRequest
+	for _, t := range p.Topics {
+		n += ofTopic + len(t.Topic) + ofPartition*len(t.Partitions)
+		for _, part := range t.Partitions {
+			if len(part.Records) < leastApart {
+				n += len(part.Records)
+			}
+		}
+	}
+	return n
+}
+
+func (p *produce) encode(head []byte) (pieces net.Buffers) {
+	b := append(make([]byte, 0, len(head)+p.copiedBytes()), head...)
 	if p.Version < firstBatches { // the broker says what it thinks of them
-		return net.Buffers{p.ProduceRequest.AppendTo(nil)}
+		return net.Buffers{p.ProduceRequest.AppendTo(b)}
 	}
 	text, count, noTags := kbin.AppendNullableString, kbin.AppendArrayLen, []byte{}
 	if p.IsFlexible() {
 		text, count, noTags = kbin.AppendCompactNullableString, kbin.AppendCompactArrayLen, []byte{0}
 	}
-	b := count(kbin.AppendInt32(kbin.AppendInt16(text(nil, p.TransactionID), p.Acks), p.TimeoutMillis), len(p.Topics))
+	b = count(kbin.AppendInt32(kbin.AppendInt16(text(b, p.TransactionID), p.Acks), p.TimeoutMillis), len(p.Topics))
 	for _, t := range p.Topics {
 		if p.Version < firstIDs {
 			b = text(b, &t.Topic)
