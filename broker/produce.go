@@ -305,6 +305,9 @@ func flushAll(ctx context.Context, work []appending) {
 
 // awaitAll waits for the high watermark of all partitions.
 func awaitAll(ctx context.Context, work []appending, timeout time.Duration) {
+	if !slices.ContainsFunc(work, func(w appending) bool { return w.err == nil && w.part.HighWatermark() < w.end }) {
+		return // as always without followers; a timer would be a thirtieth of a short request's cost
+	}
 	ctx, cancel := context.WithTimeout(ctx, max(timeout, 0))
 	defer cancel()
 	for i := range work {
