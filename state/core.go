@@ -315,7 +315,11 @@ func (s *core[V]) cacheBytes() int64 {
 	if s.report.to != nil {
 		limit = s.report.to.cache(limit)
 	}
-	return max(limit-s.filter.bits.Bytes()-s.ahead.list.memory(), min(limit, leastCache))
+	beside := s.filter.bits.Bytes() + s.ahead.list.memory()
+	if s.shelf != nil {
+		beside += min(s.shelf.times.Bytes(), limit/2) // without a shelf, even a partner of a moment ago is read
+	}
+	return max(limit-beside, min(limit, leastCache))
 }
 
 // add adds an entry for keyBuf to the young generation. If the cache is full, entries of the old one make room.

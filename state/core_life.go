@@ -55,7 +55,7 @@ func (s *life[V]) Lagging() int64 { return s.c.laggingBytes }
 // Misses counts the lookups of a store that found their key neither in the cache nor in a layer. Scans and queries are
 // not counted, nor are keys greater than all in the base.
 type Misses struct {
-	Filtered int64 // the Bloom filter knew that the key is new
+	Filtered int64 // a filter knew that the key is new, or has no rows of the time
 	Batched  int64 // the base was read ahead, for many keys in one call
 	Single   int64 // the base was read for this key alone
 }

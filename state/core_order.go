@@ -73,6 +73,9 @@ func (s *core[V]) dirtyKeys(lower, upper []byte, sp *span) (keys []dirtyKey) {
 
 // snapshot copies the dirty entries of [lower, upper), a range of sp.
 func (s *core[V]) snapshot(lower, upper []byte, sp *span, o Order) []openItem[V] {
+	if sp.unchanged {
+		return nil
+	}
 	keys := s.dirtyKeys(lower, upper, sp)
 	items := make([]openItem[V], len(keys))
 	size := 0

@@ -4,6 +4,7 @@ package state
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/millrace/millrace/state/internal/keyenc"
@@ -20,7 +21,12 @@ type Row[V any] struct {
 // useShelf gives the store a shelf.
 func (s *core[V]) useShelf() {
 	s.shelf, s.maxCommitted, s.keepNewer = newShelf[V](), maxCommittedWithShelf, true
-	s.shelfLimit = s.cacheBytes()
+	s.limitShelf()
+}
+
+// limitShelf brings the limits of the shelf up to date.
+func (s *core[V]) limitShelf() {
+	s.shelfLimit, s.shelf.timesLimit = s.cacheBytes(), s.opt.Budget.beside(s.opt.CacheBytes)/2
 }
 
 // shelfKey returns the encoded key of a row that the store has made, valid until the next call.
@@ -73,8 +79,8 @@ func (s *core[V]) valueBytes(v V) uint32 {
 func (s *core[V]) cellFromShelf(hash uint64) *Cell[V] {
 	rows := s.clock.rows
 	key, time, rest := s.shelfKey(s.keyBuf), rows.Time(s.keyBuf), rows.Rest(s.keyBuf)
-	held, ok := s.shelf.rowsFrom(s.hash(key), key, time)
-	if !ok {
+	held, since := s.shelf.rowsFrom(s.hash(key), key, time)
+	if time <= since {
 		return nil
 	}
 	e := s.ensureEntry(hash, stampLen)
@@ -92,32 +98,55 @@ func (s *core[V]) cellFromShelf(hash uint64) *Cell[V] {
 }
 
 // heldRows returns the rows of an encoded key from time lo on, valid until the next call on the store. If
-// the shelf lacks some, they are read from layers and base, in the span that around returns.
-func (s *core[V]) heldRows(key []byte, lo int64, around func() (span, error)) ([]heldRow[V], error) {
+// the shelf lacks those up to a time, they are read from layers and base, in the span that upTo returns.
+func (s *core[V]) heldRows(key []byte, lo int64, upTo func(hi int64) (span, error)) ([]heldRow[V], error) {
+	if s.shelf == nil {
+		return s.readRows(key, math.MaxInt64, upTo)
+	}
 	hash := s.hash(key)
-	if s.shelf != nil {
-		s.warmth.lookedUp(hash)
-		if rows, ok := s.shelf.rowsFrom(hash, key, lo); ok {
-			return rows, nil
+	s.warmth.lookedUp(hash)
+	lo = max(lo, never+1) // no row has that time, and fill needs the one before
+	newer, since := s.shelf.rowsFrom(hash, key, lo)
+	if lo > since {
+		if len(newer) == 0 && lo <= s.shelf.times.Newest() {
+			s.misses.Filtered++
+		}
+		return newer, nil
+	}
+	return s.missingRows(hash, key, lo, since, newer, upTo)
+}
+
+// missingRows is heldRows where the shelf has only the newer rows, those after since.
+func (s *core[V]) missingRows(hash uint64, key []byte, lo, since int64, newer []heldRow[V], upTo func(hi int64) (span, error)) ([]heldRow[V], error) {
+	s.misses.Single++
+	defer s.memory()
+	if lo > s.shelf.completeAfter {
+		if rows, err := s.recall(hash, key); rows != nil || err != nil {
+			return rows, err
 		}
 	}
-	sp, err := around()
+	rows, err := s.readRows(key, since, upTo)
 	if err != nil {
-		return nil, s.failed(err)
+		return nil, err
 	}
-	rows, err := s.readRows(sp)
-	if err != nil || s.shelf == nil {
-		return rows, err
+	rows = append(rows, newer...)
+	if limit := s.cacheBytes(); fitsShelf(rows, limit) {
+		s.shelf.fill(hash, key, lo, rows, limit)
 	}
-	s.shelf.fill(hash, key, lo, rows, s.cacheBytes())
-	s.memory()
+	if len(rows) == len(newer) {
+		s.countFutile(lo)
+	}
 	return rows, nil
 }
 
-// readRows reads the rows of one key from layers and base.
-func (s *core[V]) readRows(sp span) (list []heldRow[V], err error) {
-	rows := s.clock.rows
-	sc := s.openScan(sp, Forward)
+// readRows reads the rows of one key up to hi from layers and base. The shelf has none of them.
+func (s *core[V]) readRows(key []byte, hi int64, upTo func(hi int64) (span, error)) (list []heldRow[V], err error) {
+	sp, err := upTo(hi)
+	if err != nil {
+		return nil, s.failed(err)
+	}
+	sp.unchanged = s.shelf != nil && !s.shelf.hidden
+	rows, sc := s.clock.rows, s.openScanOf(s.layersWith(key), sp, Forward)
 	for sc.next() {
 		if len(sc.key) < rows.Least() {
 			sc.fail(fmt.Errorf("key %x: %w", sc.key, ErrDamaged))

@@ -15,9 +15,10 @@ import (
 
 // A span says where the rows of a scan lie.
 type span struct {
-	ranges []keyRange            // in key order
-	accept func(key []byte) bool // selects rows within the ranges; nil: all
-	first  bool                  // only the first row is read, forward
+	ranges    []keyRange            // in key order
+	accept    func(key []byte) bool // selects rows within the ranges; nil: all
+	first     bool                  // only the first row is read, forward
+	unchanged bool                  // the open layer has none of the rows
 }
 
 // keyRange is [lower, upper); nil leaves an end open.
@@ -96,7 +97,10 @@ type rowScan[V any] struct {
 }
 
 // openScan opens a scan of the store as it is now, open layer included.
-func (s *core[V]) openScan(sp span, o Order) *rowScan[V] {
+func (s *core[V]) openScan(sp span, o Order) *rowScan[V] { return s.openScanOf(s.layers, sp, o) }
+
+// openScanOf is openScan where only the given layers may have rows of the span.
+func (s *core[V]) openScanOf(layers []*Layer, sp span, o Order) *rowScan[V] {
 	sc := &rowScan[V]{name: s.name, values: s.values, accept: sp.accept}
 	if s.fold != nil {
 		sc.fail(ErrRestoring)
@@ -109,8 +113,8 @@ func (s *core[V]) openScan(sp span, o Order) *rowScan[V] {
 			m.add(&openCursor[V]{items: items, at: -1})
 		}
 		if s.beyondBase(r.lower) {
-			m.layers(s.layers, r.lower, r.upper, o)
-		} else if err := m.stack(s.layers, s.base, r.lower, r.upper, o); err != nil {
+			m.layers(layers, r.lower, r.upper, o)
+		} else if err := m.stack(layers, s.base, r.lower, r.upper, o); err != nil {
 			sc.fail(err)
 			return sc
 		}

@@ -270,7 +270,7 @@ func (s *core[V]) memory() (dirty, cached int64) {
 	}
 	s.report.tell(dirty, cached, s.laggingBytes)
 	if s.shelf != nil {
-		s.shelfLimit = s.cacheBytes()
+		s.limitShelf()
 	}
 	return dirty, cached
 }
@@ -288,7 +288,10 @@ func (s *core[V]) shrink(target int64) {
 		s.shelf.rotate()
 	}
 	if _, cached := s.memory(); s.shelf != nil && cached > target {
-		s.shelf.forget(s.reach())
+		s.shelf.rotate()
+	}
+	if _, cached := s.memory(); s.shelf != nil && cached > target {
+		s.shelf.dropTimes()
 	}
 	if _, cached := s.memory(); s.clock != nil && s.clock.waiting != nil && cached > target {
 		s.clock.waiting.dropLater()

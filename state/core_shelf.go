@@ -12,14 +12,14 @@ import (
 // each record have one: join buffers and session stores. Every change of a row, also in the open layer,
 // is made here as well.
 //
-// The shelf knows which rows it lacks: each row later than completeAfter is here. A key that is not
-// here therefore has no later rows, and neither layers nor base are read. If records arrive roughly in
-// order of time, that answers nearly all lookups. Keys that have not been used for long are dropped
-// with their generation, which raises completeAfter.
+// The shelf knows which rows it lacks: of each key it has all rows after some time. A lookup from a later
+// time on reads neither layers nor base. If records arrive roughly in order of time, that answers nearly
+// all lookups. Keys that have not been used for long are evicted with their generation (core_evicted.go).
 type shelf[V any] struct {
 	young, old           *generation[held[V]]
 	youngBytes, oldBytes int64 // memory of the rows in the young and in the old generation
-	completeAfter        int64
+	sessions             bool  // the rest of a row is a time
+	evictions
 	// discardedUpTo is the latest time of rows that were dropped before they were committed. The
 	// changelog may still hold them, so their removal has to be written.
 	discardedUpTo int64
@@ -30,6 +30,8 @@ type shelf[V any] struct {
 	indexed      int      // entries of core.dirty before this position are in the hash table
 	free         []uint32 // loose entries whose rows were removed
 	needsIndex   bool     // rows that led to loose entries may have been dropped: these must get into the hash table
+	hidden       bool     // the layer may have changes of rows that the shelf lacks
+	rotated      bool     // the old generation may have changes of the layer
 	reuseEntries bool     // an entry whose row was put and removed within the layer serves the next row
 }
 
@@ -61,15 +63,20 @@ func newShelf[V any]() *shelf[V] {
 // forget drops all rows. Rows up to completeAfter may exist in layers and base.
 func (h *shelf[V]) forget(completeAfter int64) {
 	h.young, h.old = newGeneration[held[V]](), newGeneration[held[V]]()
-	h.completeAfter, h.youngBytes, h.oldBytes, h.needsIndex = completeAfter, 0, 0, true
+	h.youngBytes, h.oldBytes, h.needsIndex, h.hidden = 0, 0, true, true
+	h.evictions = evictions{
+		completeAfter: completeAfter, unsurveyed: completeAfter, timesLimit: h.timesLimit, expiredUpTo: never, askedFrom: notAsked,
+	}
 }
 
 // startLayer resets what belongs to the open layer.
-func (h *shelf[V]) startLayer() { h.indexed, h.free, h.needsIndex = 0, h.free[:0], false }
+func (h *shelf[V]) startLayer() {
+	h.indexed, h.free, h.needsIndex, h.hidden, h.rotated = 0, h.free[:0], false, false, false
+}
 
 // memory returns the memory of the whole shelf.
 func (h *shelf[V]) memory() int64 {
-	return h.youngBytes + h.oldBytes + max(h.young.bytes, h.young.spare) + h.old.bytes
+	return h.youngBytes + h.oldBytes + max(h.young.bytes, h.young.spare) + h.old.bytes + h.times.Bytes()
 }
 
 // trim rotates the generations if the young one takes more than half of limit.
@@ -81,13 +88,8 @@ func (h *shelf[V]) trim(limit int64) {
 
 // rotate drops the old generation, and the young one becomes old.
 func (h *shelf[V]) rotate() {
-	for i := range h.old.n {
-		e := h.old.at(uint32(i))
-		if !e.cell.OK {
-			continue // it has moved to the young generation
-		}
-		h.completeAfter = max(h.completeAfter, e.cell.Value.newest())
-	}
+	h.evict(h.old)
+	h.hidden, h.rotated = h.hidden || h.rotated, true
 	h.old, h.young = h.young, newGeneration[held[V]]()
 	h.oldBytes, h.youngBytes, h.needsIndex = h.youngBytes, 0, true
 }
@@ -110,13 +112,13 @@ func (h *shelf[V]) find(hash uint64, key []byte) *held[V] {
 	return &e.cell.Value
 }
 
-// add returns the rows of a key, which it adds if it is not here.
+// add returns the rows of a key, which it adds if it is not here. The caller sets them.
 func (h *shelf[V]) add(hash uint64, key []byte) *held[V] {
 	if g := h.find(hash, key); g != nil {
 		return g
 	}
 	e := h.young.add(hash, key, 0)
-	e.cell.Value, e.cell.OK = held[V]{since: h.completeAfter}, true
+	e.cell.OK = true
 	return &e.cell.Value
 }
 
@@ -129,13 +131,15 @@ type spot[V any] struct {
 	known bool // the shelf has all rows of this time: without found there is no such row
 }
 
-// seek returns the spot of a row.
+// seek returns the spot of a row that is about to change.
 func (h *shelf[V]) seek(hash uint64, key []byte, time, rest int64) spot[V] {
 	g := h.find(hash, key)
-	if g == nil {
-		return spot[V]{known: time > h.completeAfter}
+	if g == nil && time > h.sinceOf(hash) {
+		return spot[V]{known: true}
 	}
-	if time <= g.since {
+	if g == nil || time <= g.since {
+		h.hidden = true
+		h.times.DropNote(hash)
 		return spot[V]{}
 	}
 	at, found := g.search(time, rest)
@@ -161,7 +165,7 @@ func (h *shelf[V]) set(p spot[V], hash uint64, key []byte, r *heldRow[V], floor,
 	if g == nil {
 		e := h.young.add(hash, key, 0)
 		g = &e.cell.Value
-		*g, e.cell.OK = held[V]{since: h.completeAfter}, true
+		*g, e.cell.OK = held[V]{since: h.sinceOf(hash)}, true
 	}
 	was := g.bytes
 	if p.found {
@@ -188,7 +192,7 @@ func (h *shelf[V]) set(p spot[V], hash uint64, key []byte, r *heldRow[V], floor,
 	if g.bytes > most { // this key alone would evict all others
 		h.youngBytes -= g.bytes
 		*g = held[V]{since: g.rows[len(g.rows)-1].time}
-		h.needsIndex = true
+		h.needsIndex, h.hidden = true, true
 	}
 }
 
@@ -214,21 +218,19 @@ func (h *shelf[V]) unset(p spot[V]) {
 	g.rows[last], g.rows = heldRow[V]{}, g.rows[:last]
 }
 
-// rowsFrom returns the rows of a key from time lo on, valid until the next call; false if the shelf
-// does not have them all.
-func (h *shelf[V]) rowsFrom(hash uint64, key []byte, lo int64) ([]heldRow[V], bool) {
+// rowsFrom returns the rows of a key from time lo on, valid until the next call. Those up to since are missing.
+func (h *shelf[V]) rowsFrom(hash uint64, key []byte, lo int64) (rows []heldRow[V], since int64) {
+	h.askedFrom = min(h.askedFrom, lo)
 	g := h.find(hash, key)
 	if g == nil {
-		return nil, lo > h.completeAfter
-	}
-	if lo <= g.since {
-		return nil, false
+		return nil, h.sinceOf(hash)
 	}
 	at, _ := g.search(lo, math.MinInt64)
-	return g.rows[at:], true
+	return g.rows[at:], g.since
 }
 
-// peekFrom is rowsFrom without moving the key to the young generation: it is hardly used again.
+// peekFrom is rowsFrom without moving the key to the young generation: it is hardly used again. It returns
+// false if rows may be missing.
 func (h *shelf[V]) peekFrom(hash uint64, key []byte, lo int64) ([]heldRow[V], bool) {
 	e := h.young.find(hash, key)
 	if e == nil {
@@ -242,21 +244,23 @@ func (h *shelf[V]) peekFrom(hash uint64, key []byte, lo int64) ([]heldRow[V], bo
 	return g.rows[at:], true
 }
 
-// fill stores rows, which are all rows of a key from time lo on, and keeps the slice. If they take more
-// than an eighth of limit, it does nothing.
+// fill stores rows, which are all rows of a key from time lo on, and keeps the slice. They fit the shelf.
 func (h *shelf[V]) fill(hash uint64, key []byte, lo int64, rows []heldRow[V], limit int64) {
+	h.trim(limit)
+	g, n := h.add(hash, key), rowBytes(rows)
+	h.youngBytes += n - g.bytes
+	*g = held[V]{since: lo - 1, rows: rows, bytes: n}
+}
+
+// fitsShelf reports whether rows that were read are worth their place on a shelf of limit bytes.
+func fitsShelf[V any](rows []heldRow[V], limit int64) bool { return rowBytes(rows) <= limit/8 }
+
+func rowBytes[V any](rows []heldRow[V]) int64 {
 	n := int64(cap(rows)) * int64(unsafe.Sizeof(heldRow[V]{}))
 	for i := range rows {
 		n += int64(rows[i].vlen)
 	}
-	if n > limit/8 {
-		return
-	}
-	h.trim(limit)
-	g := h.add(hash, key)
-	h.youngBytes += n - g.bytes
-	*g = held[V]{since: lo - 1, rows: rows, bytes: n}
-	h.needsIndex = true
+	return n
 }
 
 // newest returns a time after which the key has no row.

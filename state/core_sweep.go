@@ -15,6 +15,7 @@ const (
 // sweep removes the useless entries of the young generation, if they are about half of it or more. No entry is dirty.
 func (s *core[V]) sweep() {
 	if s.shelf != nil {
+		s.shelf.expire(s.clock.floor)
 		s.shelf.sweep(s.clock.floor)
 		return
 	}

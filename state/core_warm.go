@@ -147,10 +147,12 @@ func (s *core[V]) warmShelf(keys [][]byte) {
 		return
 	}
 	var room [warmKeys]uint64
-	var found [warmKeys]uint32
+	var found, old [warmKeys]uint32
 	hashes := s.hashesOf(&room, keys, nil)
 	young := s.shelf.young
-	if len(young.warm(&s.warmth, hashes, found[:])) == len(hashes) {
+	missing := young.warm(&s.warmth, hashes, found[:])
+	s.shelf.times.Prefetch(s.shelf.old.warm(&s.warmth, missing, old[:]))
+	if len(missing) == len(hashes) {
 		s.warmth.pause(hashes)
 		return
 	}

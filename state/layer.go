@@ -17,6 +17,7 @@ type Layer struct {
 	recs  []layerRec // in key order
 	data  []byte     // of each record: key | timestamp int64 | value
 	index layerIndex
+	keys  layerKeys // only the store's worker uses it
 
 	gone     int       // number of tombstones in recs
 	layout   layout    // of the keys; nil: they are the same in the changelog
@@ -167,7 +168,7 @@ func (l *Layer) within(lower, upper []byte) (lo, hi int) {
 
 // bytes returns the layer's memory.
 func (l *Layer) bytes() int64 {
-	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(layerRec{})) + int64(l.index.size)*4 + int64(cap(l.fresh))
+	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(layerRec{})) + int64(l.index.size)*4 + l.keysBytes() + int64(cap(l.fresh))
 }
 
 // hides reports whether the row under key has expired as of the layer.

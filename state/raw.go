@@ -89,7 +89,7 @@ func (s *SessionStore[K, V]) Raw() RawView {
 
 // Places implements [Readable].
 func (s *SessionStore[K, V]) Places(q Span) func([]byte) ([]byte, bool, error) {
-	return places(s.layout, 8, acceptSessions(s.layout, q.From, q.To, escaped(q.First), escaped(q.Last)))
+	return places(s.layout, 8, acceptSessions(s.layout, q.From, math.MaxInt64, q.To, escaped(q.First), escaped(q.Last)))
 }
 
 func places(l layout, before int, accept func(row []byte) bool) func([]byte) ([]byte, bool, error) {
@@ -137,7 +137,7 @@ func sessionRanges(layout keyenc.Session, k *clock, q Span) (span, int) {
 		return span{}, 0
 	}
 	lower, upper := escaped(q.First), escaped(q.Last)
-	sp := span{accept: acceptSessions(layout, lo, q.To, lower, upper)}
+	sp := span{accept: acceptSessions(layout, lo, math.MaxInt64, q.To, lower, upper)}
 	sp.eachSegment(k, lo, hi, lower, upper)
 	return sp, 8
 }

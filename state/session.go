@@ -52,7 +52,7 @@ func OpenSession[K, V any](name string, keys serde.Serde[K], values serde.Serde[
 		s.c.clock.hold(s.c.waitingBytes)
 	}
 	s.c.useShelf()
-	s.c.shelf.reuseEntries = o.Brief
+	s.c.shelf.sessions, s.c.shelf.reuseEntries = true, o.Brief
 	return s
 }
 

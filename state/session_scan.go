@@ -29,8 +29,8 @@ func (s *SessionStore[K, V]) AppendSessions(dst []Row[V], key K, earliestEnd, la
 	if !ok {
 		return dst, nil
 	}
-	rows, err := s.c.heldRows(k, lo, func() (span, error) {
-		return s.span(s.c.clock, opt.Some(key), opt.Some(key), lo, math.MaxInt64)
+	rows, err := s.c.heldRows(k, lo, func(hi int64) (span, error) {
+		return s.span(s.c.clock, opt.Some(key), opt.Some(key), lo, hi, math.MaxInt64)
 	})
 	if err != nil {
 		return dst, err
@@ -71,7 +71,7 @@ func (s *SessionStore[K, V]) Fetch(key K, o Order) *SessionScan[K, V] {
 // minute.
 func (s *SessionStore[K, V]) FindRange(first, last opt.V[K], earliestEnd, latestStart int64, o Order) *SessionScan[K, V] {
 	return s.scan(s.c.openTimed(o, func(k *clock) (span, error) {
-		return s.span(k, first, last, earliestEnd, latestStart)
+		return s.span(k, first, last, earliestEnd, math.MaxInt64, latestStart)
 	}))
 }
 
@@ -85,29 +85,30 @@ func (s *SessionStore[K, V]) All(o Order) *SessionScan[K, V] {
 }
 
 // span returns the span of the sessions of some keys and times, without those that have expired by k.
-func (s *SessionStore[K, V]) span(k *clock, first, last opt.V[K], earliestEnd, latestStart int64) (span, error) {
+func (s *SessionStore[K, V]) span(k *clock, first, last opt.V[K], earliestEnd, latestEnd, latestStart int64) (span, error) {
 	lower, upper, err := escapedBounds(s.keys.Serde, first, last)
 	if err != nil {
 		return span{}, err
 	}
-	lo, hi, ok := k.live(earliestEnd, math.MaxInt64)
+	lo, hi, ok := k.live(earliestEnd, latestEnd)
 	if !ok {
 		return span{}, nil
 	}
-	sp := span{accept: acceptSessions(s.layout, lo, latestStart, lower, upper)}
+	sp := span{accept: acceptSessions(s.layout, lo, latestEnd, latestStart, lower, upper)}
 	one := first.OK && last.OK && bytes.Equal(lower, upper)
 	sp.segments(k, lo, hi, lower, upper, one)
 	return sp, nil
 }
 
-// acceptSessions selects the sessions that end at lo or later and start at latestStart or earlier, of the keys
+// acceptSessions selects the sessions that end in [lo, hi] and start at latestStart or earlier, of the keys
 // within lower and upper, which are escaped.
-func acceptSessions(layout keyenc.Session, lo, latestStart int64, lower, upper []byte) func(row []byte) bool {
+func acceptSessions(layout keyenc.Session, lo, hi, latestStart int64, lower, upper []byte) func(row []byte) bool {
 	return func(row []byte) bool {
 		if len(row) < layout.Least() {
 			return true // damaged: decode reports it
 		}
-		return layout.Time(row) >= lo && layout.Start(row) <= latestStart && between(row[8:], lower, upper)
+		end := layout.Time(row)
+		return end >= lo && end <= hi && layout.Start(row) <= latestStart && between(row[8:], lower, upper)
 	}
 }
 
@@ -131,7 +132,7 @@ func (v SessionView[K, V]) FindSessions(key K, earliestEnd, latestStart int64, o
 func (v SessionView[K, V]) FindRange(first, last opt.V[K], earliestEnd, latestStart int64, o Order) *SessionScan[K, V] {
 	s := v.s
 	return s.scan(s.c.openTimedView(o, func(k *clock) (span, error) {
-		return s.span(k, first, last, earliestEnd, latestStart)
+		return s.span(k, first, last, earliestEnd, math.MaxInt64, latestStart)
 	}))
 }
 

@@ -28,8 +28,8 @@ func (s *WindowStore[K, V]) AppendRows(dst []Row[V], key K, from, to int64) ([]R
 	if !ok {
 		return dst, nil
 	}
-	rows, err := s.c.heldRows(k, lo, func() (span, error) {
-		return s.span(s.c.clock, opt.Some(key), opt.Some(key), lo, math.MaxInt64)
+	rows, err := s.c.heldRows(k, lo, func(hi int64) (span, error) {
+		return s.span(s.c.clock, opt.Some(key), opt.Some(key), lo, hi)
 	})
 	if err != nil {
 		return dst, err

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"math"
+
+	"github.com/millrace/millrace/state/internal/keyenc"
+	"github.com/millrace/millrace/state/internal/latest"
+)
+
+// The window of a join or the gap of a session often spans more rows than the shelf holds. Most keys that are looked up
+// then still have no row outside it: they are new, or their partner came a moment ago. So the shelf remembers the time of
+// each evicted key's newest row, in 18 to 32 bytes. Only lookups that reach back to this time read
+// layers and base. If the key has only that row, it is read by its whole key: unlike a scan, that skips the
+// base's other tables.
+
+// evictions is what a shelf knows of the keys that it does not have.
+type evictions struct {
+	completeAfter int64        // no such key has a later row, unless times says so
+	times         latest.Table // by the hash of the key; a note is that of noteOf
+	timesLimit    int64        // bytes
+	expiredUpTo   int64        // as of the last Seal
+	askedFrom     int64        // earliest time of the lookups since the last eviction; notAsked: there was none
+
+	unsurveyed int64 // rows up to this time were there when the shelf began, and no pass was tried (core_survey.go)
+	futile     int64 // scans of them that found nothing
+}
+
+const notAsked = math.MaxInt64
+
+// sinceOf returns a time after which a key that is not on the shelf has no row.
+func (v *evictions) sinceOf(hash uint64) int64 {
+	time, _ := v.times.Of(hash)
+	return max(v.completeAfter, time)
+}
+
+// dropTimes frees the table of times.
+func (v *evictions) dropTimes() {
+	v.completeAfter, v.times = max(v.completeAfter, v.times.Newest()), latest.Table{}
+}
+
+// expire notes that the rows up to floor have expired.
+func (v *evictions) expire(floor int64) {
+	if v.expiredUpTo = floor; v.times.Newest() <= floor {
+		v.dropTimes()
+	}
+}
+
+// stale returns the time up to which rows are hardly asked for any more.
+func (v *evictions) stale() int64 {
+	stale := max(v.completeAfter, v.expiredUpTo)
+	if v.askedFrom > stale && v.askedFrom != notAsked {
+		return v.askedFrom - 1
+	}
+	return stale
+}
+
+// evict notes the keys of a generation that is dropped.
+func (h *shelf[V]) evict(g *generation[held[V]]) {
+	stale, newest, wanted := h.stale(), h.times.Newest(), 0
+	h.askedFrom = notAsked
+	for i := range uint32(g.n) {
+		if c := &g.at(i).cell; c.OK { // else it has moved to the young generation
+			time := c.Value.newest()
+			if newest = max(newest, time); time > stale {
+				wanted++
+			}
+		}
+	}
+	if newest <= stale || !h.times.Reserve(wanted, stale, h.timesLimit) {
+		h.completeAfter = max(h.completeAfter, newest)
+		h.dropTimes()
+		return
+	}
+	h.completeAfter = stale
+	for i := range uint32(g.n) {
+		if e := g.at(i); e.cell.OK && e.cell.Value.newest() > stale {
+			h.times.Raise(e.hash, e.cell.Value.newest(), h.noteOf(&e.cell.Value))
+		}
+	}
+}
+
+// noteOf returns the note of a key's only row after completeAfter, or 0 if the key may have more.
+func (h *shelf[V]) noteOf(g *held[V]) uint32 {
+	n := len(g.rows)
+	if g.since > h.completeAfter || n == 0 || n > 1 && g.rows[n-2].time > h.completeAfter {
+		return 0
+	}
+	return h.note(g.rows[n-1].time, g.rows[n-1].rest)
+}
+
+// note returns the short rest of a row + 1, or 0 if that is too large.
+func (h *shelf[V]) note(time, rest int64) uint32 {
+	if short := h.shortRest(time, rest); uint64(short) < math.MaxUint32 {
+		return uint32(short) + 1
+	}
+	return 0
+}
+
+// shortRest turns the rest of a row into a small number, and back: the start of a session becomes its length.
+func (h *shelf[V]) shortRest(time, rest int64) int64 {
+	if h.sessions {
+		return time - rest
+	}
+	return rest
+}
+
+// recall brings an evicted key back to the shelf, if it has only one row after completeAfter. It returns that row, or nil
+// if the key needs a scan.
+func (s *core[V]) recall(hash uint64, key []byte) ([]heldRow[V], error) {
+	h := s.shelf
+	time, note := h.times.Of(hash)
+	if note == 0 || h.find(hash, key) != nil {
+		return nil, nil
+	}
+	r := heldRow[V]{time: time, rest: h.shortRest(time, int64(note-1))}
+	if ok, err := s.readRow(key, &r); !ok {
+		return nil, err // the note may be another key's
+	}
+	rows := []heldRow[V]{r}
+	if limit := s.cacheBytes(); fitsShelf(rows, limit) {
+		h.times.Remove(hash) // so that the key's next eviction has a note too
+		h.fill(hash, key, h.completeAfter+1, rows, limit)
+	}
+	return rows, nil
+}
+
+// readRow reads the row of a key that has the time and the rest of r, and reports whether it exists.
+func (s *core[V]) readRow(key []byte, r *heldRow[V]) (bool, error) {
+	switch layout := s.clock.rows.(type) {
+	case keyenc.Window:
+		s.keyBuf = layout.Append(s.keyBuf[:0], key, r.time, uint32(r.rest))
+	case keyenc.Session:
+		s.keyBuf = layout.Append(s.keyBuf[:0], key, r.time, r.rest)
+	}
+	hash := s.hash(s.keyBuf)
+	if s.shelf.hidden {
+		s.indexLoose()
+		if e := s.young.find(hash, s.keyBuf); e != nil && e.cell.state&cellDirty != 0 {
+			r.value, r.timestamp, r.vlen = e.cell.lend(), e.cell.Timestamp, e.vlen
+			return e.cell.OK, nil
+		}
+	}
+	body, ok, err := lookup(s.valBuf[:0], s.layersWith(key), s.base, hash, s.keyBuf)
+	if err != nil || !ok {
+		return false, s.failed(err)
+	}
+	s.valBuf = body
+	r.value, r.timestamp, err = decodeBody(s.values, body)
+	r.vlen = s.valueBytes(r.value)
+	return err == nil, s.failed(err)
+}

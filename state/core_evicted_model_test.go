@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state/internal/keyhash"
+)
+
+// twins returns keys in pairs that the table of times can't tell apart.
+func twins(seed *keyhash.Seed, n int) (keys []string) {
+	seen := map[uint64]int{}
+	for i := 0; len(keys) < n; i++ {
+		tag := seed.Sum([]byte(strconv.Itoa(i))) >> 32
+		if other, ok := seen[tag]; ok {
+			keys = append(keys, strconv.Itoa(other), strconv.Itoa(i))
+		}
+		seen[tag] = i
+	}
+	return keys
+}
+
+// A shelved is a join buffer or a session store beside its model.
+type shelved struct {
+	*timedCore[int64]
+	t        *testing.T
+	rnd      *rand.Rand
+	buffer   *WindowStore[string, int64]
+	sessions *SessionStore[string, int64]
+
+	rows, committed map[string][]Row[int64]
+}
+
+func (s *shelved) must(_ bool, err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func timeOfRow(r Row[int64]) int64 { return max(r.Start, r.End) }
+
+func (s *shelved) put(key string, at int64) {
+	r := Row[int64]{Start: at, Value: s.rnd.Int64(), Timestamp: at}
+	if s.buffer != nil {
+		s.must(s.buffer.Put(key, at, r.Value, at))
+	} else {
+		r.Start, r.End = at-[]int64{0, 0, 7, 1 << 32}[s.rnd.IntN(4)], at
+		if s.drop(key, r); s.rnd.IntN(5) > 0 {
+			s.must(s.sessions.Put(key, r.Start, at, r.Value, at))
+		} else {
+			c, err := s.sessions.Cell(key, r.Start, at)
+			s.must(err == nil && s.Set(c, r.Value, at), err)
+		}
+	}
+	s.rows[key] = append(slices.Clone(s.rows[key]), r)
+	slices.SortStableFunc(s.rows[key], func(a, b Row[int64]) int {
+		return cmp.Or(cmp.Compare(a.End, b.End), cmp.Compare(a.Start, b.Start))
+	})
+}
+
+func (s *shelved) drop(key string, r Row[int64]) {
+	s.rows[key] = slices.DeleteFunc(slices.Clone(s.rows[key]), func(o Row[int64]) bool { return o.Start == r.Start && o.End == r.End })
+}
+
+func (s *shelved) removeNewest(key string) {
+	if len(s.rows[key]) == 0 {
+		return
+	}
+	r := s.rows[key][len(s.rows[key])-1]
+	if s.drop(key, r); s.buffer != nil {
+		s.must(s.buffer.Delete(key, r.Start, 0))
+	} else {
+		s.must(s.sessions.Remove(key, r.Start, r.End, 0))
+	}
+}
+
+func (s *shelved) check(key string, from int64) {
+	list := s.sessions.AppendSessions
+	if s.buffer != nil {
+		list = s.buffer.AppendRows
+	}
+	want := slices.DeleteFunc(slices.Clone(s.rows[key]), func(r Row[int64]) bool { return timeOfRow(r) < from || timeOfRow(r) <= s.c.clock.floor })
+	if got, err := list(nil, key, from, math.MaxInt64); err != nil || !slices.Equal(got, want) {
+		s.t.Fatalf("key %s from %d has %v, %v; want %v", key, from, got, err, want)
+	}
+}
+
+func (s *shelved) step(key string, now, window int64) {
+	switch n := s.rnd.IntN(1000); {
+	case n < 300:
+		s.put(key, now)
+	case n < 350:
+		s.put(key, now-s.rnd.Int64N(2*window))
+	case n < 352: // too many for the shelf
+		for i := range int64(60) {
+			s.put(key, now-i)
+		}
+	case n < 450:
+		s.removeNewest(key)
+	case n < 470:
+		l, err := s.Seal()
+		s.must(true, cmp.Or(err, s.Commit(l, Header{})))
+		s.committed = maps.Clone(s.rows)
+	case n < 471:
+		s.Discard()
+		s.rows = maps.Clone(s.committed)
+	case n < 473:
+		s.Shrink(s.rnd.Int64N(4000))
+	case n < 490:
+		s.c.shelf.futile = surveyEvery - 1
+	case n < 495:
+		s.check(key, now-s.rnd.Int64N(4*window))
+	default:
+		s.check(key, now-window)
+	}
+}
+
+func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
+	hashes := keyhash.NewSeed()
+	keys := twins(hashes, 40)
+	for i := range 60 {
+		keys = append(keys, "key\x00"+strconv.Itoa(i))
+	}
+	for seed := range uint64(48) {
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
+			s := &shelved{t: t, rnd: rand.New(rand.NewPCG(seed, 1)), rows: map[string][]Row[int64]{}, committed: map[string][]Row[int64]{}}
+			db, err := Memory().Open("task")
+			s.must(true, err)
+			defer db.Close()
+			base, err := db.Base("s")
+			s.must(true, err)
+			o, window := Options{CacheBytes: 3000 + s.rnd.Int64N(9000), ApplyBytes: 1 << s.rnd.IntN(17)}, 4+s.rnd.Int64N(20)
+			if kept := s.rnd.Int64N(4) * window; seed%2 == 0 {
+				s.buffer = OpenWindow("s", serde.String, serde.Int64, WindowOptions{Retention: kept, Duplicates: true, ByTime: seed%8 == 0}, base, o)
+				s.timedCore = &s.buffer.timedCore
+			} else {
+				s.sessions = OpenSession("s", serde.String, serde.Int64, SessionOptions{Retention: kept, Brief: seed%4 == 1}, base, o)
+				s.timedCore = &s.sessions.timedCore
+			}
+			s.c.seed = hashes
+			for i := range int64(10_000) {
+				s.step(keys[s.rnd.IntN(len(keys))], 59_900+i/40, window) // across the end of a segment
+			}
+			if m := s.Misses(); m.Filtered == 0 || m.Single == 0 {
+				t.Errorf("the run has not reached the evicted keys: %+v", m)
+			}
+		})
+	}
+}

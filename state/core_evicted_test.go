@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// orders is a join buffer whose window spans several times more rows than its shelf holds, and its base. Order n has the time n.
+type orders struct {
+	countedBase
+	t       *testing.T
+	store   *state.WindowStore[int64, int64]
+	window  int64
+	next    int64
+	scans   int
+	passErr error // of a scan without an end
+}
+
+const ordersCache = 512 << 10
+
+func openOrders(t *testing.T, window int64) *orders {
+	t.Helper()
+	o := &orders{countedBase: countedBase{Base: bases(t)}, t: t, window: window}
+	o.reopen()
+	return o
+}
+
+func (o *orders) reopen() {
+	w := state.WindowOptions{Retention: 2 * o.window, Duplicates: true}
+	o.store = state.OpenWindow("s", serde.Int64, serde.Int64, w, o, state.Options{CacheBytes: ordersCache, ApplyBytes: 1})
+}
+
+func (o *orders) Iterate(lower, upper []byte, order state.Order) (state.Iterator, error) {
+	if o.scans++; lower != nil && upper == nil && o.passErr != nil {
+		return nil, o.passErr
+	}
+	return o.Base.Iterate(lower, upper, order)
+}
+
+// run puts n orders. With each it looks for one that is not there, and for the one from so long ago. It returns the reads
+// of single rows and the scans of the base.
+func (o *orders) run(n, ago int64) (reads, scans int) {
+	o.t.Helper()
+	o.reads, o.scans = 0, 0
+	for end := o.next + n; o.next < end; o.next++ {
+		now := o.next
+		if _, err := o.store.Put(mixedKey(now), now, now, now); err != nil {
+			o.t.Fatal(err)
+		}
+		for _, id := range []int64{-1 - now, now - ago} {
+			rows, err := o.store.AppendRows(nil, mixedKey(id), now-o.window, now+o.window)
+			if found := len(rows) == 1 && rows[0].Value == id; err != nil || id >= 0 && !found || id < 0 && len(rows) > 0 {
+				o.t.Fatalf("at %d order %d has %v, %v", now, id, rows, err)
+			}
+		}
+		if now%100 == 99 {
+			commit(o.t, o.store, now)
+		}
+		if _, cached := o.store.Bytes(); cached > ordersCache*3/2 {
+			o.t.Fatalf("at %d the cache takes %d bytes", now, cached)
+		}
+	}
+	return o.reads, o.scans
+}
+
+// few is more than the lookups that meet another key's hash.
+const few = 20
+
+func TestAJoinBeyondItsShelfReadsOnlyTheRowsThatItMeets(t *testing.T) {
+	o := openOrders(t, 10_000)
+	if reads, scans := o.run(40_000, 50); reads > few || scans > few || o.store.Misses().Filtered < 30_000 {
+		t.Errorf("recent partners cost %d reads and %d scans, counted as %+v", reads, scans, o.store.Misses())
+	}
+	if reads, scans := o.run(5000, 9000); reads < 5000-few || scans > few || o.store.Misses().Single < 5000 {
+		t.Errorf("5000 old partners cost %d reads and %d scans, counted as %+v", reads, scans, o.store.Misses())
+	}
+}
+
+func TestAJoinWithTooManyKeysForItsMemoryFindsThemAll(t *testing.T) {
+	o := openOrders(t, 30_000)
+	o.run(35_000, 20_000)
+	o.reopen()
+	if _, scans := o.run(3000, 20_000); scans < 6000 {
+		t.Errorf("%d scans: the keys were not too many", scans)
+	}
+}
+
+func TestAJoinLearnsItsKeysAfterARestart(t *testing.T) {
+	for _, passErr := range []error{nil, errors.New("no pass")} {
+		o := openOrders(t, 10_000)
+		o.run(15_000, 50)
+		o.reopen()
+		o.passErr = passErr
+		o.run(1100, 9000)
+		if _, scans := o.run(3000, 9000); (scans > few) != (passErr != nil) {
+			t.Errorf("%d scans after a pass that ended with %v", scans, passErr)
+		}
+	}
+}
+
+func TestEvictedSessionsAreReadWithoutAScan(t *testing.T) {
+	const keys = 8000
+	base := &orders{countedBase: countedBase{Base: bases(t)}}
+	s := state.OpenSession("s", serde.String, serde.Int64, state.SessionOptions{Gap: sessionGap}, base, state.Options{CacheBytes: ordersCache, ApplyBytes: 1})
+	for i := range int64(4 * keys) {
+		if met := bump(t, s, nil, fmt.Sprint(i%keys), i/10); i >= keys && (len(met) != 1 || met[0].Value != i/keys) {
+			t.Fatalf("record %d meets %v", i, met)
+		}
+		if i%100 == 99 {
+			commit(t, s, i)
+		}
+	}
+	if base.reads < 3*keys-few || base.scans > few {
+		t.Errorf("%d reads and %d scans", base.reads, base.scans)
+	}
+}
