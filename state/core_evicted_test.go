@@ -120,3 +120,31 @@ func TestEvictedSessionsAreReadWithoutAScan(t *testing.T) {
 		t.Errorf("%d reads and %d scans", base.reads, base.scans)
 	}
 }
+
+// At some number of rows the key outgrows its share of the shelf, which then has only those that follow.
+func TestAKeyTooLargeForTheShelfKeepsAllItsRows(t *testing.T) {
+	for _, others := range []int64{0, 80} { // they evict it
+		for n := int64(1); n <= 80; n++ {
+			t.Run(fmt.Sprintf("%d rows, %d other keys", n, others), func(t *testing.T) {
+				w := state.WindowOptions{Retention: 1000, Duplicates: true}
+				s := state.OpenWindow("s", serde.Int64, serde.Int64, w, bases(t), state.Options{CacheBytes: 8000})
+				put := func(key, at int64) {
+					if _, err := s.Put(key, at, at, at); err != nil {
+						t.Fatal(err)
+					}
+				}
+				put(-1, 0)
+				commit(t, s, 0)
+				for at := range n {
+					put(0, 1+at)
+				}
+				for key := range others {
+					put(1+key, n)
+				}
+				if rows, err := s.AppendRows(nil, 0, 1, n); err != nil || int64(len(rows)) != n {
+					t.Errorf("the key has %d rows, %v", len(rows), err)
+				}
+			})
+		}
+	}
+}
