@@ -20,24 +20,17 @@ import (
 // one that begins there.
 type slidingAggregation[K, V, A any] struct {
 	*timeAggregation[K, V, A]
-	nullValue func(V) bool // nil where V has no null
-	found     []slidingRow[A]
+	nullValue func(V) bool   // nil where V has no null
+	found     []state.Row[A] // windows that exist; the timestamp is that of their last record
 	// latest is the window that the record in hand has set last. A window that begins just after the record before and
 	// ends with this one is begun twice, and the second change needs the first result as its old value.
-	latest opt.V[slidingRow[A]]
+	latest opt.V[state.Row[A]]
 }
 
 // neededBySliding is how long after its start a window's row may be read, in ms, for
 // another one that begins. A record may be size + grace older than the newest. It begins
 // windows with what those hold that began up to size + 1 before it.
 func neededBySliding(spec window.TimeSpec) int64 { return 2*spec.LengthMs() + spec.GraceMs() }
-
-// A slidingRow is a window that exists: its first ms, and its result, whose timestamp
-// is that of its last record.
-type slidingRow[A any] struct {
-	start, last int64
-	value       A
-}
 
 func (s *slidingAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
 	s.here.Enter()
@@ -76,15 +69,15 @@ func (s *slidingAggregation[K, V, A]) slide(r *processor.Record[K, V], closed in
 	if r.Timestamp < s.size {
 		return s.early(r, closed)
 	}
-	var right, left opt.V[slidingRow[A]]
+	var right, left opt.V[state.Row[A]]
 	for _, w := range slices.Backward(s.found) {
-		switch end := w.start + s.size; {
-		case w.start > r.Timestamp:
+		switch end := w.Start + s.size; {
+		case w.Start > r.Timestamp:
 		case end >= r.Timestamp:
 			if end > r.Timestamp && !right.OK {
 				right = opt.Some(w)
 			}
-			if err := s.put(r, w.start, opt.Some(w), closed); err != nil {
+			if err := s.put(r, w.Start, opt.Some(w), closed); err != nil {
 				return err
 			}
 		case !left.OK:
@@ -93,12 +86,12 @@ func (s *slidingAggregation[K, V, A]) slide(r *processor.Record[K, V], closed in
 	}
 	before, ok := s.before(r.Timestamp)
 	if ok && before+1+s.size >= r.Timestamp {
-		if err := s.begin(r, before+1, opt.None[slidingRow[A]](), closed); err != nil {
+		if err := s.begin(r, before+1, opt.None[state.Row[A]](), closed); err != nil {
 			return err
 		}
 	}
 	if !ok || before < r.Timestamp-s.size {
-		left = opt.None[slidingRow[A]]() // its last record is before the window that ends with r
+		left = opt.None[state.Row[A]]() // its last record is before the window that ends with r
 	}
 	if err := s.begin(r, r.Timestamp-s.size, left, closed); err != nil {
 		return err
@@ -109,14 +102,14 @@ func (s *slidingAggregation[K, V, A]) slide(r *processor.Record[K, V], closed in
 // early is slide for a record so close to the epoch that the window which begins there
 // is the one that ends with it.
 func (s *slidingAggregation[K, V, A]) early(r *processor.Record[K, V], closed int64) error {
-	var right, first opt.V[slidingRow[A]]
+	var right, first opt.V[state.Row[A]]
 	for _, w := range s.found {
 		switch {
-		case w.start == 0:
+		case w.Start == 0:
 			first = opt.Some(w)
-		case w.start <= r.Timestamp:
+		case w.Start <= r.Timestamp:
 			right = opt.Some(w)
-			if err := s.put(r, w.start, right, closed); err != nil {
+			if err := s.put(r, w.Start, right, closed); err != nil {
 				return err
 			}
 		}
@@ -127,8 +120,8 @@ func (s *slidingAggregation[K, V, A]) early(r *processor.Record[K, V], closed in
 	if err := s.after(r, right); err != nil {
 		return err
 	}
-	if first.OK && first.Value.last < r.Timestamp {
-		if err := s.begin(r, first.Value.last+1, opt.None[slidingRow[A]](), closed); err != nil {
+	if first.OK && first.Value.Timestamp < r.Timestamp {
+		if err := s.begin(r, first.Value.Timestamp+1, opt.None[state.Row[A]](), closed); err != nil {
 			return err
 		}
 	}
@@ -136,37 +129,33 @@ func (s *slidingAggregation[K, V, A]) early(r *processor.Record[K, V], closed in
 }
 
 // find gathers the windows of key that begin from from to to, in order.
-func (s *slidingAggregation[K, V, A]) find(key K, from, to int64) error {
-	s.found, s.latest.OK = s.found[:0], false
-	sc := s.store.Fetch(key, from, to, state.Forward)
-	defer sc.Close() //nolint:errcheck // Err has told
-	for sc.Next() {
-		s.found = append(s.found, slidingRow[A]{sc.Start(), sc.Timestamp(), sc.Value()})
-	}
-	return sc.Err()
+func (s *slidingAggregation[K, V, A]) find(key K, from, to int64) (err error) {
+	s.latest.OK = false
+	s.found, err = s.store.AppendRows(s.found[:0], key, from, to)
+	return err
 }
 
 // before gives the time of the last record before t, as Kafka Streams finds it: that of
 // the latest window found which ended before t, else of the one that ends with it.
 func (s *slidingAggregation[K, V, A]) before(t int64) (last int64, ok bool) {
 	for _, w := range slices.Backward(s.found) {
-		switch end := w.start + s.size; {
+		switch end := w.Start + s.size; {
 		case end < t:
-			return w.last, true
-		case end == t && w.last < t:
-			last, ok = w.last, true
+			return w.Timestamp, true
+		case end == t && w.Timestamp < t:
+			last, ok = w.Timestamp, true
 		}
 	}
 	return last, ok
 }
 
 func (s *slidingAggregation[K, V, A]) exists(start int64) bool {
-	return slices.ContainsFunc(s.found, func(w slidingRow[A]) bool { return w.start == start })
+	return slices.ContainsFunc(s.found, func(w state.Row[A]) bool { return w.Start == start })
 }
 
 // begin makes the window that begins at start, with what from holds and r, unless it
 // is there.
-func (s *slidingAggregation[K, V, A]) begin(r *processor.Record[K, V], start int64, from opt.V[slidingRow[A]], closed int64) error {
+func (s *slidingAggregation[K, V, A]) begin(r *processor.Record[K, V], start int64, from opt.V[state.Row[A]], closed int64) error {
 	if s.exists(start) {
 		return nil
 	}
@@ -175,24 +164,24 @@ func (s *slidingAggregation[K, V, A]) begin(r *processor.Record[K, V], start int
 
 // after makes the window that begins just after r, unless it is there or holds
 // nothing: what of holds is all after r.
-func (s *slidingAggregation[K, V, A]) after(r *processor.Record[K, V], of opt.V[slidingRow[A]]) error {
+func (s *slidingAggregation[K, V, A]) after(r *processor.Record[K, V], of opt.V[state.Row[A]]) error {
 	start := r.Timestamp + 1
-	if !of.OK || of.Value.last <= r.Timestamp || s.exists(start) {
+	if !of.OK || of.Value.Timestamp <= r.Timestamp || s.exists(start) {
 		return nil
 	}
-	return s.set(r, start, opt.None[A](), opt.Some(of.Value.value), of.Value.last)
+	return s.set(r, start, opt.None[A](), opt.Some(of.Value.Value), of.Value.Timestamp)
 }
 
 // put takes r into the window that begins at start and holds what from holds, unless it
 // has closed.
-func (s *slidingAggregation[K, V, A]) put(r *processor.Record[K, V], start int64, from opt.V[slidingRow[A]], closed int64) error {
+func (s *slidingAggregation[K, V, A]) put(r *processor.Record[K, V], start int64, from opt.V[state.Row[A]], closed int64) error {
 	if start+s.length <= closed {
 		s.env.DropLate(s.node, closed-start-s.length+1)
 		return nil
 	}
-	was, old, ts := opt.V[A]{Value: from.Value.value, OK: from.OK}, opt.None[A](), r.Timestamp
-	if from.OK && from.Value.start == start {
-		old, ts = was, max(ts, from.Value.last)
+	was, old, ts := opt.V[A]{Value: from.Value.Value, OK: from.OK}, opt.None[A](), r.Timestamp
+	if from.OK && from.Value.Start == start {
+		old, ts = was, max(ts, from.Value.Timestamp)
 	}
 	return s.set(r, start, old, s.steps.Next(was, r.Value), ts)
 }
@@ -214,10 +203,10 @@ func (s *slidingAggregation[K, V, A]) set(r *processor.Record[K, V], start int64
 	if err != nil || s.emit != window.OnUpdate {
 		return err
 	}
-	if s.latest.OK && s.latest.Value.start == start {
-		old = opt.Some(s.latest.Value.value)
+	if s.latest.OK && s.latest.Value.Start == start {
+		old = opt.Some(s.latest.Value.Value)
 	}
-	s.latest = opt.V[slidingRow[A]]{Value: slidingRow[A]{start, ts, now.Value}, OK: now.OK}
+	s.latest = opt.V[state.Row[A]]{Value: state.Row[A]{Start: start, Value: now.Value, Timestamp: ts}, OK: now.OK}
 	return s.next(processor.Record[window.Key[K], flow.Change[A]]{
 		Key: s.key(r.Key, start), Value: flow.Change[A]{Old: old, New: now}, Timestamp: ts, Headers: r.Headers,
 	})

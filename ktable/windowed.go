@@ -88,7 +88,7 @@ func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[
 	case spec.IsCalendar():
 		w.Calendar, w.Needed = spec, neededByCalendar(spec)
 	case spec.IsSliding():
-		w.Needed = neededBySliding(spec)
+		w.Needed, w.Listed = neededBySliding(spec), true
 	default:
 		doneAfter, advance = spec.LengthMs(), spec.AdvanceMs()
 	}

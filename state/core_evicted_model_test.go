@@ -28,7 +28,7 @@ func twins(seed *keyhash.Seed, n int) (keys []string) {
 	return keys
 }
 
-// A shelved is a join buffer or a session store beside its model.
+// A shelved is a join buffer, a listed window store or a session store beside its model.
 type shelved struct {
 	*timedCore[int64]
 	t        *testing.T
@@ -51,7 +51,7 @@ func timeOfRow(r Row[int64]) int64 { return max(r.Start, r.End) }
 func (s *shelved) put(key string, at int64) {
 	r := Row[int64]{Start: at, Value: s.rnd.Int64(), Timestamp: at}
 	if s.buffer != nil {
-		s.must(s.buffer.Put(key, at, r.Value, at))
+		s.putWindow(key, r)
 	} else {
 		r.Start, r.End = at-[]int64{0, 0, 7, 1 << 32}[s.rnd.IntN(4)], at
 		if s.drop(key, r); s.rnd.IntN(5) > 0 {
@@ -65,6 +65,18 @@ func (s *shelved) put(key string, at int64) {
 	slices.SortStableFunc(s.rows[key], func(a, b Row[int64]) int {
 		return cmp.Or(cmp.Compare(a.End, b.End), cmp.Compare(a.Start, b.Start))
 	})
+}
+
+func (s *shelved) putWindow(key string, r Row[int64]) {
+	if s.buffer.options.Listed {
+		s.drop(key, r)
+		if s.rnd.IntN(5) == 0 {
+			c, err := s.buffer.Cell(key, r.Start)
+			s.must(err == nil && s.Set(c, r.Value, r.Start), err)
+			return
+		}
+	}
+	s.must(s.buffer.Put(key, r.Start, r.Value, r.Start))
 }
 
 func (s *shelved) drop(key string, r Row[int64]) {
@@ -91,6 +103,11 @@ func (s *shelved) check(key string, from int64) {
 	want := slices.DeleteFunc(slices.Clone(s.rows[key]), func(r Row[int64]) bool { return timeOfRow(r) < from || timeOfRow(r) <= s.c.clock.floor })
 	if got, err := list(nil, key, from, math.MaxInt64); err != nil || !slices.Equal(got, want) {
 		s.t.Fatalf("key %s from %d has %v, %v; want %v", key, from, got, err, want)
+	}
+	if len(want) > 0 && s.buffer != nil && s.buffer.options.Listed && s.rnd.IntN(5) == 0 {
+		if v, _, _, err := s.buffer.Get(key, want[0].Start); v != want[0].Value {
+			s.t.Fatalf("key %s has %d, %v; want %v", key, v, err, want[0])
+		}
 	}
 }
 
@@ -140,7 +157,8 @@ func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
 			s.must(true, err)
 			o, window := Options{CacheBytes: 3000 + s.rnd.Int64N(9000), ApplyBytes: 1 << s.rnd.IntN(17)}, 4+s.rnd.Int64N(20)
 			if kept := s.rnd.Int64N(4) * window; seed%2 == 0 {
-				s.buffer = OpenWindow("s", serde.String, serde.Int64, WindowOptions{Retention: kept, Duplicates: true, ByTime: seed%8 == 0}, base, o)
+				w := WindowOptions{Retention: kept, Duplicates: seed%3 > 0, Listed: seed%3 == 0, ByTime: seed%8 == 0}
+				s.buffer = OpenWindow("s", serde.String, serde.Int64, w, base, o)
 				s.timedCore = &s.buffer.timedCore
 			} else {
 				s.sessions = OpenSession("s", serde.String, serde.Int64, SessionOptions{Retention: kept, Brief: seed%4 == 1}, base, o)

@@ -9,7 +9,7 @@ import (
 )
 
 // A shelf holds decoded rows, sorted by time under each key. Stores that read the rows of one key with
-// each record have one: join buffers and session stores. Every change of a row, also in the open layer,
+// each record have one: join buffers, sessions and sliding windows. Every change of a row, also in the open layer,
 // is made here as well.
 //
 // The shelf knows which rows it lacks: of each key it has all rows after some time. A lookup from a later

@@ -22,7 +22,7 @@
 // Decoded values stay cached after a commit, so a key in use is read from a hash table
 // without decoding (core_generation.go). Expired and dropped keys are swept out of it (core_sweep.go).
 //
-// Join buffers and session stores are asked for all recent rows of a key with each record.
+// Join buffers, sessions and sliding windows are asked for all recent rows of a key with each record.
 // They keep these rows decoded and sorted on a shelf (core_shelf.go). The shelf knows from
 // which time on it is complete, so that a key without recent rows costs no read of layers
 // or base. Rows that come and go between two commits are reached only through the shelf,

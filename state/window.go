@@ -34,6 +34,9 @@ type WindowOptions struct {
 	ByTime bool
 	// Calendar is the rule of calendar windows, whose lengths differ from Size. It is zero for others.
 	Calendar window.TimeSpec
+	// Listed keeps the recent rows of each key together in memory, for a step that calls AppendRows with each
+	// record. Duplicates implies it. It changes nothing that is stored.
+	Listed bool
 }
 
 // End returns the end of the window that begins at start.
@@ -71,7 +74,7 @@ func OpenWindow[K, V any](name string, keys serde.Serde[K], values serde.Serde[V
 	if w.UntilReleased {
 		s.c.clock.hold(s.c.waitingBytes)
 	}
-	if w.Duplicates {
+	if w.Duplicates || w.Listed {
 		s.c.useShelf()
 	}
 	return s

@@ -17,7 +17,7 @@ func (s *WindowStore[K, V]) Fetch(key K, from, to int64, o Order) *WindowScan[K,
 	return s.FetchRange(opt.Some(key), opt.Some(key), from, to, o)
 }
 
-// AppendRows appends the rows of a forward Fetch of key to dst. In a store with Duplicates, recent rows
+// AppendRows appends the rows of a forward Fetch of key to dst. In a store that is Listed, recent rows
 // are in memory: then AppendRows allocates nothing and reads neither layers nor base.
 func (s *WindowStore[K, V]) AppendRows(dst []Row[V], key K, from, to int64) ([]Row[V], error) {
 	k, err := s.keys.encode(&s.c, key)

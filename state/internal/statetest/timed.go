@@ -73,6 +73,7 @@ func (m *timed) gone(t, retention int64) bool {
 type timedKind struct {
 	open       func(base state.Base, o state.Options) timedStore
 	duplicates bool
+	listed     bool
 	segment    int64 // rows lie in order of it first; 0: in order of time
 	record     func(r row) []byte
 	parse      func(key []byte) row

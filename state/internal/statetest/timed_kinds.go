@@ -21,11 +21,11 @@ func segmentOf(retention int64) int64 {
 func timedKinds(retention int64) map[string]timedKind {
 	kinds := map[string]timedKind{}
 	for name, o := range map[string]state.WindowOptions{
-		"windows": {}, "windows by time": {ByTime: true},
+		"windows": {}, "listed windows": {Listed: true}, "windows by time": {ByTime: true},
 		"windows with duplicates": {Duplicates: true}, "windows with duplicates by time": {Duplicates: true, ByTime: true},
 	} {
 		o.Size, o.Retention = 10_000, retention
-		k := timedKind{duplicates: o.Duplicates, segment: segmentOf(retention), record: windowRecord, parse: parseWindow}
+		k := timedKind{duplicates: o.Duplicates, listed: o.Listed, segment: segmentOf(retention), record: windowRecord, parse: parseWindow}
 		if o.ByTime {
 			k.segment = 0
 		}

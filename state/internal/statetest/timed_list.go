@@ -39,7 +39,7 @@ func (s *timedRun) lists(t *testing.T) {
 func (s *timedRun) unwritten(r row, got []state.Change) bool {
 	_, is := s.now.rows[r]
 	_, was := s.before.rows[r]
-	if is || was || !s.kind.duplicates && !s.kind.session {
+	if is || was || !s.kind.duplicates && !s.kind.session && !s.kind.listed {
 		return false
 	}
 	key := s.kind.record(r)
