@@ -42,6 +42,9 @@ var speedTopologies = []struct {
 	{"hopping", 0.1, func(in, _ *kstream.KStream[int64, int64]) {
 		in.GroupByKey().Windowed(window.Hopping(time.Minute, 10*time.Second)).Count("n", ktable.Retention(time.Hour))
 	}},
+	{"sliding", 0.02, func(in, _ *kstream.KStream[int64, int64]) {
+		in.GroupByKey().Windowed(window.Sliding(time.Second)).Emit(window.OnClose).Count("n")
+	}},
 	{"session", 0.02, func(in, _ *kstream.KStream[int64, int64]) {
 		in.GroupByKey().Sessions(window.Session(time.Second)).Count("n", ktable.Retention(time.Minute))
 	}},

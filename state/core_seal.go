@@ -263,7 +263,7 @@ func (s *core[V]) memory() (dirty, cached int64) {
 		cached += s.shelf.memory()
 	}
 	if s.clock != nil && s.clock.waiting != nil {
-		cached += s.clock.waiting.bytes()
+		cached += s.clock.waiting.keys.Bytes()
 	}
 	if s.fold != nil {
 		dirty += s.fold.size()

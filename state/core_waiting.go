@@ -7,20 +7,18 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"unsafe"
 
+	"github.com/millrace/millrace/state/internal/agenda"
 	"github.com/millrace/millrace/state/internal/keyenc"
 )
 
-// A waiting is the index of rows that wait for Release: a heap in memory, by the time at which Release
+// A waiting is the index of rows that wait for Release, by the time at which Release
 // has to check them. It may lack later rows. A scan of the store finds these once their time has come.
 type waiting struct {
-	heap         []waitingRow
-	completeUpTo int64  // the heap has all waiting rows up to this time, and no others
-	keys         int64  // length of all keys
-	chunk        []byte // the next keys are copied here
+	keys         agenda.Agenda
+	completeUpTo int64 // keys has all waiting rows up to this time, and no others
 	limit        func() int64
-	ended        []waitingRow // rows taken from the heap for Release, in its order
+	ended        []waitingRow // rows taken from keys for Release, in its order
 	given        int          // so many of ended were returned
 }
 
@@ -30,138 +28,82 @@ type waitingRow struct {
 	key  []byte // encoded
 }
 
-func (a waitingRow) less(b waitingRow) bool {
-	return a.time < b.time || a.time == b.time && bytes.Compare(a.key, b.key) < 0
-}
-
-const keyChunk = 4 << 10
+const (
+	endedBytes = 32      // of a waitingRow
+	keptEnded  = 8 << 10 // a longer list of them is not kept for the next Release
+)
 
 // add adds a row of a key.
 func (w *waiting) add(time int64, key []byte) {
 	if time > w.completeUpTo {
 		return
 	}
-	if len(w.chunk)+len(key) > cap(w.chunk) {
-		w.chunk = make([]byte, 0, max(keyChunk, len(key)))
-	}
-	from := len(w.chunk)
-	w.chunk = append(w.chunk, key...)
-	w.keys += int64(len(key))
-	w.push(waitingRow{time, w.chunk[from:len(w.chunk):len(w.chunk)]})
-	if w.bytes() > w.limit() {
+	was := w.keys.Bytes()
+	if w.keys.Add(time, key); w.keys.Bytes() > was && w.keys.Bytes() > w.limit() {
 		w.dropLater()
 	}
 }
 
-func (w *waiting) bytes() int64 {
-	return int64(cap(w.heap))*int64(unsafe.Sizeof(waitingRow{})) + w.keys
-}
-
 // dropLater drops the later half of the rows, or more.
 func (w *waiting) dropLater() {
-	slices.SortFunc(w.heap, func(a, b waitingRow) int {
-		switch {
-		case a.less(b):
-			return -1
-		case b.less(a):
-			return 1
-		}
-		return 0
-	})
-	n := len(w.heap) / 2
-	if n == len(w.heap) {
-		return
+	if from, ok := w.keys.Cut(w.keys.Bytes() / 2); ok {
+		w.completeUpTo = from - 1
 	}
-	w.completeUpTo = w.heap[n].time - 1
-	for n > 0 && w.heap[n-1].time > w.completeUpTo {
-		n--
-	}
-	kept := make([]waitingRow, n)
-	w.keys, w.chunk = 0, nil
-	for i, r := range w.heap[:n] { // a sorted slice is a heap
-		kept[i] = waitingRow{r.time, bytes.Clone(r.key)}
-		w.keys += int64(len(r.key))
-	}
-	w.heap = kept
 }
 
 // due reports whether the index has a row to check by the time to.
-func (w *waiting) due(to int64) bool {
-	return w.given < len(w.ended) || len(w.heap) > 0 && w.heap[0].time <= to
+func (w *waiting) due(to int64) bool { return w.given < len(w.ended) || w.keys.Due(to) }
+
+// takeDue moves the rows that have ended by the time to from keys to ended. It sorts them by
+// segment, key and time, as a scan of the store does. has reports whether a row has ended; if not, it
+// has added the row again with a later time. If the rows are too many for the limit, it leaves all to the scan.
+func (w *waiting) takeDue(to, segment int64, has func(waitingRow) (bool, error)) (failed error) {
+	w.ended, w.given = w.ended[:0], 0
+	n := w.keys.Count(to)
+	if int64(n)*endedBytes > w.limit() {
+		from, _ := w.keys.Cut(0)
+		w.completeUpTo = from - 1
+		return nil
+	}
+	w.ended = slices.Grow(w.ended, n)
+	for w.keys.Due(to) {
+		w.keys.Take(func(time int64, key []byte) {
+			ok, err := has(waitingRow{time, key})
+			if failed = cmp.Or(failed, err); ok && err == nil {
+				w.ended = append(w.ended, waitingRow{time, key})
+			}
+		})
+	}
+	if len(w.ended) > 0 && w.ended[0].time != w.ended[len(w.ended)-1].time {
+		sortAsScanned(w.ended, segment)
+	}
+	return failed
 }
 
-// takeDue moves the rows that have ended by the time to from the heap to ended. It sorts them by
-// segment, key and time, as a scan of the store does. has reports whether a row has ended; if not, it
-// has added the row again with a later time.
-func (w *waiting) takeDue(to, segment int64, has func(waitingRow) (bool, error)) error {
-	w.ended, w.given = w.ended[:0], 0
-	for len(w.heap) > 0 && w.heap[0].time <= to {
-		r := w.pop()
-		if ok, err := has(r); err != nil {
-			return err
-		} else if ok {
-			w.ended = append(w.ended, r)
-		}
-	}
-	slices.SortFunc(w.ended, func(a, b waitingRow) int {
+func sortAsScanned(rows []waitingRow, segment int64) {
+	slices.SortFunc(rows, func(a, b waitingRow) int {
 		if c := cmp.Compare(keyenc.SegmentOf(a.time, segment), keyenc.SegmentOf(b.time, segment)); c != 0 {
 			return c
 		}
-		if c := bytes.Compare(a.key, b.key); c != 0 {
-			return c
-		}
-		return cmp.Compare(a.time, b.time)
+		return cmp.Or(bytes.Compare(a.key, b.key), cmp.Compare(a.time, b.time))
 	})
+}
+
+// giveEnded calls give for the rows of ended that were not returned yet. prepare gets them before, some at a time.
+func (w *waiting) giveEnded(prepare func([]waitingRow), give func(waitingRow) error) error {
+	for some := range slices.Chunk(w.ended[w.given:], warmKeys) {
+		prepare(some)
+		for _, r := range some {
+			w.given++
+			if err := give(r); err != nil {
+				return err
+			}
+		}
+	}
+	if clear(w.ended); cap(w.ended) > keptEnded {
+		w.ended, w.given = nil, 0
+	}
 	return nil
-}
-
-func (w *waiting) push(r waitingRow) {
-	w.heap = append(w.heap, r)
-	at := len(w.heap) - 1
-	for at > 0 {
-		up := (at - 1) / 2
-		if !r.less(w.heap[up]) {
-			break
-		}
-		w.heap[at], at = w.heap[up], up
-	}
-	w.heap[at] = r
-}
-
-// pop removes and returns the first row, with its duplicates.
-func (w *waiting) pop() waitingRow {
-	first := w.heap[0]
-	for len(w.heap) > 0 && w.heap[0].time == first.time && bytes.Equal(w.heap[0].key, first.key) {
-		w.removeFirst()
-	}
-	return first
-}
-
-func (w *waiting) removeFirst() {
-	w.keys -= int64(len(w.heap[0].key))
-	n := len(w.heap) - 1
-	r := w.heap[n]
-	w.heap[n] = waitingRow{}
-	w.heap = w.heap[:n]
-	if n == 0 {
-		w.chunk = w.chunk[:0:0]
-		return
-	}
-	at := 0
-	for {
-		down := 2*at + 1
-		if down >= n {
-			break
-		}
-		if down+1 < n && w.heap[down+1].less(w.heap[down]) {
-			down++
-		}
-		if !w.heap[down].less(r) {
-			break
-		}
-		w.heap[at], at = w.heap[down], down
-	}
-	w.heap[at] = r
 }
 
 // reset prepares the index of a store in which no row up to released waits. empty says that the store
@@ -180,7 +122,7 @@ func (k *clock) hold(limit func() int64) {
 }
 
 // waitingBytes returns the memory limit of the index: half of the cache's.
-func (s *core[V]) waitingBytes() int64 { return s.cacheBytes() / 2 }
+func (s *core[V]) waitingBytes() int64 { return min(s.cacheBytes()/2, agenda.MostBytes) }
 
 // release lets rows up to the time t expire.
 func (k *clock) release(t int64) {
@@ -201,7 +143,7 @@ func (k *clock) releaseIfNoneDue(to int64) bool {
 // releaseAll calls give for each row of the index that has ended by the time to, then scan for the rows
 // after the time up to which the index is complete. If give fails or panics at a row, the next call
 // goes on with the row after it.
-func (k *clock) releaseAll(to int64, has func(waitingRow) (bool, error), give func(waitingRow) error, scan func(after int64) error) error {
+func (k *clock) releaseAll(to int64, has func(waitingRow) (bool, error), prepare func([]waitingRow), give func(waitingRow) error, scan func(after int64) error) error {
 	w := k.waiting
 	for w.due(to) {
 		if w.given == len(w.ended) {
@@ -209,11 +151,8 @@ func (k *clock) releaseAll(to int64, has func(waitingRow) (bool, error), give fu
 				return err
 			}
 		}
-		for w.given < len(w.ended) {
-			w.given++
-			if err := give(w.ended[w.given-1]); err != nil {
-				return err
-			}
+		if err := w.giveEnded(prepare, give); err != nil {
+			return err
 		}
 	}
 	if after := w.completeUpTo; to > after {

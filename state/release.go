@@ -35,13 +35,17 @@ func (s *WindowStore[K, V]) Release(to int64, fn func(key K, start int64, v V, t
 		if err != nil {
 			return s.c.failed(err)
 		}
-		c, err := s.Cell(key, r.time)
+		if row := s.onShelf(r); row != nil {
+			return fn(key, r.time, row.value, row.timestamp)
+		}
+		s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], r.key, r.time, 0)
+		c, err := s.rowCell(r.time)
 		if err != nil || !c.OK {
 			return err
 		}
 		return fn(key, r.time, c.lend(), c.Timestamp)
 	}
-	return k.releaseAll(to, has, give, func(after int64) error {
+	return k.releaseAll(to, has, s.prepare, give, func(after int64) error {
 		sc := s.FetchAll(after+1, math.MaxInt64, Forward)
 		defer sc.Close() //nolint:errcheck // Err has told
 		for sc.Next() {
@@ -59,21 +63,50 @@ func (s *WindowStore[K, V]) Release(to int64, fn func(key K, start int64, v V, t
 	})
 }
 
+// onShelf returns a row if the shelf has it, else nil.
+func (s *WindowStore[K, V]) onShelf(r waitingRow) *heldRow[V] {
+	if !s.options.Listed {
+		return nil
+	}
+	if rows, _ := s.c.shelf.peekFrom(s.c.hash(r.key), r.key, r.time); len(rows) > 0 && rows[0].time == r.time {
+		return &rows[0]
+	}
+	return nil
+}
+
+// prepare reads the places of up to warmKeys rows together, and those rows that only the base has.
+func (s *WindowStore[K, V]) prepare(rows []waitingRow) {
+	if s.c.shelf != nil {
+		return
+	}
+	var hashes [warmKeys]uint64
+	var found [warmKeys]uint32
+	for i, r := range rows {
+		s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], r.key, r.time, 0)
+		hashes[i] = s.c.hash(s.c.keyBuf)
+	}
+	if s.c.warmPlaces(hashes[:len(rows)], found[:]) == len(rows) {
+		return
+	}
+	var w wanted
+	for i, r := range rows {
+		if found[i] == 0 {
+			s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], r.key, r.time, 0)
+			s.c.want(&w)
+		}
+	}
+	s.c.misses.Batched += int64(len(w.keys))
+	_ = s.c.fetch(&w) // the lookup of the row returns the error
+}
+
 // Release is [WindowStore.Release] by the ends of sessions.
 func (s *SessionStore[K, V]) Release(to int64, fn func(key K, start, end int64, v V, timestamp int64) error) error {
 	k := s.c.clock
 	if k.releaseIfNoneDue(to) {
 		return nil
 	}
-	at := func(r waitingRow) (key K, err error) { // sets s.ended to the sessions that contain the time of r
-		if key, err = s.keys.Decode(r.key); err != nil {
-			return key, s.c.failed(err)
-		}
-		s.ended, err = s.appendAt(s.ended[:0], key, r.time)
-		return key, err
-	}
 	has := func(r waitingRow) (ended bool, err error) {
-		_, err = at(r)
+		s.ended, err = s.appendAt(s.ended[:0], r.key, r.time)
 		for _, row := range s.ended {
 			if row.End > r.time { // the session has grown
 				k.waiting.add(row.End, r.key)
@@ -84,8 +117,11 @@ func (s *SessionStore[K, V]) Release(to int64, fn func(key K, start, end int64, 
 		return ended, err
 	}
 	give := func(r waitingRow) error {
-		key, err := at(r)
+		key, err := s.keys.Decode(r.key)
 		if err != nil {
+			return s.c.failed(err)
+		}
+		if s.ended, err = s.appendAt(s.ended[:0], r.key, r.time); err != nil {
 			return err
 		}
 		for _, row := range s.ended {
@@ -98,7 +134,7 @@ func (s *SessionStore[K, V]) Release(to int64, fn func(key K, start, end int64, 
 		}
 		return nil
 	}
-	return k.releaseAll(to, has, give, func(after int64) error {
+	return k.releaseAll(to, has, func([]waitingRow) {}, give, func(after int64) error {
 		sc := s.FindRange(opt.None[K](), opt.None[K](), after+1, math.MaxInt64, Forward)
 		defer sc.Close() //nolint:errcheck // Err has told
 		for sc.Next() {

@@ -3,6 +3,7 @@
 package state_test
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -97,5 +98,69 @@ func TestReleaseGivesOutEachRowOnce(t *testing.T) {
 				t.Error(diff)
 			}
 		})
+	}
+}
+
+// waitingWindows returns a store with three windows of so many keys, all in its base.
+func waitingWindows(t *testing.T, keys, cache int64, listed bool) (*state.WindowStore[int64, int64], *orders) {
+	t.Helper()
+	base := &orders{countedBase: countedBase{Base: bases(t)}}
+	w := state.WindowOptions{Size: 10, Retention: 10, UntilReleased: true, Listed: listed}
+	s := state.OpenWindow("s", serde.Int64, serde.Int64, w, base, state.Options{CacheBytes: cache, ApplyBytes: 1})
+	s.Released(state.NoTime)
+	for i := range 3 * keys {
+		key, start := i*7919%keys, i/keys*10
+		_, err := s.Put(key, start, key+start, start)
+		if err = errors.Join(err, s.Await(key, start)); err != nil {
+			t.Fatal(err)
+		}
+		if i%100 == 99 {
+			commit(t, s, i)
+		}
+	}
+	base.scans = 0
+	return s, base
+}
+
+func TestReleaseHasTheOrderOfAScan(t *testing.T) {
+	for _, listed := range []bool{false, true} {
+		for cache, scanned := range map[int64]bool{128 << 10: true, 4 << 20: false} { // the smaller has the index, but not its sort
+			s, base := waitingWindows(t, 1000, cache, listed)
+			if _, err := s.Delete(999, 10, 0); err != nil {
+				t.Fatal(err)
+			}
+			var got, want [][3]int64
+			err := s.Release(20, func(key, start, v, _ int64) error {
+				got = append(got, [3]int64{key, start, v})
+				return nil
+			})
+			for i := range int64(3000) {
+				want = append(want, [3]int64{i / 3, i % 3 * 10, i/3 + i%3*10})
+			}
+			if err != nil || !slices.Equal(got, slices.Delete(want, 2998, 2999)) || base.scans > 0 != scanned {
+				t.Errorf("listed %v, cache %d: %d rows by %d scans, %v", listed, cache, len(got), base.scans, err)
+			}
+		}
+	}
+}
+
+func TestReleaseReadsRowsTogetherAndGoesOnAfterAFailure(t *testing.T) {
+	const keys = 5000
+	s, _ := waitingWindows(t, keys, 512<<10, false)
+	next, failure := int64(0), errors.New("failure")
+	take := func(key, _, v, _ int64) error {
+		if key != next || v != key {
+			t.Fatalf("key %d has %d, want key %d", key, v, next)
+		}
+		if next++; next == 100 {
+			return failure
+		}
+		return nil
+	}
+	if first, second := s.Release(0, take), s.Release(0, take); !errors.Is(first, failure) || second != nil || next != keys {
+		t.Fatalf("%d rows, after %v and %v", next, first, second)
+	}
+	if m := s.Misses(); m.Batched < keys/2 || m.Single > few {
+		t.Errorf("the rows were read as %+v", m)
 	}
 }

@@ -38,15 +38,15 @@ func (s *SessionStore[K, V]) AppendSessions(dst []Row[V], key K, earliestEnd, la
 	return appendHeld(dst, rows, latestStart), nil
 }
 
-// appendAt appends the sessions of key that contain the time at. Release calls it for sessions that are
+// appendAt appends the sessions of an encoded key that contain the time at. Release calls it for sessions that are
 // hardly read again, so it does not keep them on the shelf for longer.
-func (s *SessionStore[K, V]) appendAt(dst []Row[V], key K, at int64) ([]Row[V], error) {
-	k, err := s.keys.encode(&s.c, key)
-	if err != nil {
-		return dst, err
-	}
+func (s *SessionStore[K, V]) appendAt(dst []Row[V], k []byte, at int64) ([]Row[V], error) {
 	if rows, ok := s.c.shelf.peekFrom(s.c.hash(k), k, at); ok {
 		return appendHeld(dst, rows, at), nil
+	}
+	key, err := s.keys.Decode(k)
+	if err != nil {
+		return dst, s.c.failed(err)
 	}
 	return s.AppendSessions(dst, key, at, at)
 }

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package agenda keeps keys until their times. A time with few keys, as the end of a session, has an entry in a heap for
+// each. The many keys that share the end of a window lie side by side on a page, and are sorted once, when they are taken.
+package agenda
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+)
+
+// MostBytes is the size above which an agenda has to be cut: positions on a page have 32 bits.
+const MostBytes = 1 << 30
+
+const (
+	entryBytes = 40 // with its share of the heap's spare room
+	chunkBytes = 4 << 10
+	crowd      = 32 // keys of one time, after which it gets a page
+	tallyBits  = 6
+)
+
+// An Agenda has encoded keys by time. The zero value is empty.
+type Agenda struct {
+	heap    heap
+	pages   map[int64]*page
+	tallies [1 << tallyBits]struct{ time, keys int64 } // of recent times without a page, by their hash
+	bytes   int64
+	chunk   []byte   // the next keys of entries are copied here
+	taken   [][]byte // reused by Take
+}
+
+// Bytes returns the agenda's memory.
+func (a *Agenda) Bytes() int64 { return a.bytes }
+
+// Add adds a copy of key.
+func (a *Agenda) Add(time int64, key []byte) {
+	if p := a.pages[time]; p != nil {
+		a.bytes += p.add(key)
+		return
+	}
+	a.addEntry(time, key)
+	t := &a.tallies[uint64(time)*0x9e3779b97f4a7c15>>(64-tallyBits)]
+	if t.time != time {
+		t.time, t.keys = time, 0
+	}
+	if t.keys++; t.keys >= crowd {
+		a.addPage(time, &page{})
+	}
+}
+
+func (a *Agenda) addEntry(time int64, key []byte) {
+	if len(key) >= len(a.chunk) {
+		a.chunk = make([]byte, max(len(key), chunkBytes))
+	}
+	n := copy(a.chunk, key)
+	a.heap.push(entry{time, a.chunk[:n:n]})
+	a.chunk = a.chunk[n:]
+	a.bytes += entryBytes + int64(n)
+}
+
+func (a *Agenda) addPage(time int64, p *page) {
+	if a.pages == nil {
+		a.pages = map[int64]*page{}
+	}
+	a.pages[time] = p
+	a.heap.push(entry{time: time})
+	a.bytes += p.bytes()
+}
+
+func (a *Agenda) bytesOf(e entry) int64 {
+	if e.key == nil {
+		return a.pages[e.time].bytes()
+	}
+	return entryBytes + int64(len(e.key))
+}
+
+// Due reports whether there is a key up to a time.
+func (a *Agenda) Due(to int64) bool { return len(a.heap) > 0 && a.heap[0].time <= to }
+
+// Count returns the number of keys up to a time, each as often as it was added.
+func (a *Agenda) Count(to int64) int { return a.countFrom(0, to) }
+
+func (a *Agenda) countFrom(i int, to int64) int {
+	if i >= len(a.heap) || a.heap[i].time > to {
+		return 0
+	}
+	n := 1
+	if e := a.heap[i]; e.key == nil {
+		n = a.pages[e.time].n
+	}
+	return n + a.countFrom(2*i+1, to) + a.countFrom(2*i+2, to)
+}
+
+// Take removes the earliest time, and calls fn once for each of its keys, in their order. fn may keep the key, and may
+// call Add and Cut.
+func (a *Agenda) Take(fn func(time int64, key []byte)) {
+	time, keys := a.heap[0].time, a.taken[:0]
+	for a.Due(time) {
+		e := a.heap.pop()
+		if a.bytes -= a.bytesOf(e); e.key != nil {
+			keys = append(keys, e.key)
+		}
+	}
+	a.taken = keys
+	if p := a.pages[time]; p != nil {
+		delete(a.pages, time)
+		for _, key := range keys {
+			p.add(key)
+		}
+		p.each(func(key []byte) { fn(time, key) })
+		return
+	}
+	if len(keys) > 1 {
+		slices.SortFunc(keys, bytes.Compare)
+		keys = slices.CompactFunc(keys, bytes.Equal)
+	}
+	for _, key := range keys {
+		fn(time, key)
+	}
+}
+
+// Cut keeps the earliest times that fit into limit bytes. It returns the first time that it has dropped, if there is one.
+func (a *Agenda) Cut(limit int64) (from int64, ok bool) {
+	slices.SortFunc(a.heap, func(a, b entry) int { return cmp.Compare(a.time, b.time) }) // which is a heap, too
+	over := slices.IndexFunc(a.heap, func(e entry) bool {
+		limit -= a.bytesOf(e)
+		return limit < 0
+	})
+	if over < 0 {
+		return 0, false
+	}
+	entries, pages := a.heap, a.pages
+	*a, from = Agenda{heap: make(heap, 0, over)}, entries[over].time
+	for i := 0; entries[i].time < from; i++ {
+		if e := entries[i]; e.key == nil {
+			a.addPage(e.time, pages[e.time])
+		} else {
+			a.addEntry(e.time, e.key)
+		}
+	}
+	return from, true
+}
