@@ -148,6 +148,11 @@ func workloads(scale float64) []workload {
 	left := input{records: n(250_000), keys: 25_000, every: 10, step: 2 * time.Millisecond}
 	right := left
 	right.from = time.Millisecond
+	// Orders and their payments: each key comes once in each stream, and a window has more rows than the cache.
+	orders := input{records: n(1_000_000), keys: n(1_000_000), every: 100, step: 2 * time.Millisecond, full: true}
+	paidSoon, paidLate := orders, orders
+	paidSoon.from, paidLate.from = 201*time.Millisecond, 4501*time.Millisecond
+	visits := input{records: n(2_000_000), keys: n(1_000_000), every: 100, step: time.Millisecond}
 	cold := input{records: n(30_000_000), keys: n(20_000_000), every: 10, step: time.Millisecond, full: true}
 	// A row of the store takes some 40 B: the state is four times this.
 	coldMemory := int64(float64(200<<20) * scale)
@@ -169,6 +174,10 @@ func workloads(scale float64) []workload {
 		{name: "count windows of 100 records", topology: "count-window", folded: true, stores: "rocksdb", input: batches},
 		{name: "stream-table join", topology: "stream-table", stores: "rocksdb", input: warm, table: users},
 		{name: "stream-stream join, 5 s", topology: "stream-stream", stores: "rocksdb", input: left, table: right},
+		{name: "join, 1 M keys, partner soon", topology: "stream-stream", stores: "rocksdb", input: orders, table: paidSoon, long: true},
+		{name: "join, 1 M keys, partner late", topology: "stream-stream", stores: "rocksdb", input: orders, table: paidLate, long: true},
+		{name: "sliding count, 5 s", topology: "sliding", stores: "rocksdb", input: bursts, long: true},
+		{name: "sessions, 1 M keys", topology: "session", stores: "rocksdb", input: visits, long: true},
 	}
 }
 

@@ -37,6 +37,9 @@ var topologies = map[string]func(t *processor.Topology, a *app, output string){
 	"hopping": func(t *processor.Topology, a *app, output string) {
 		a.windowed(t, window.Hopping(time.Minute, 10*time.Second), output)
 	},
+	"sliding": func(t *processor.Topology, a *app, output string) {
+		a.windowed(t, window.Sliding(5*time.Second), output)
+	},
 	"session": func(t *processor.Topology, a *app, output string) {
 		out := topic.Of[window.SessionKey[string], int64](output).Keys(window.SessionKeys(serde.String))
 		a.stream(t).GroupByKey().Sessions(window.Session(5*time.Second)).Emit(a.mode()).
