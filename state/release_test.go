@@ -164,3 +164,20 @@ func TestReleaseReadsRowsTogetherAndGoesOnAfterAFailure(t *testing.T) {
 		t.Errorf("the rows were read as %+v", m)
 	}
 }
+
+func TestReleaseFailsRatherThanSkipDuplicates(t *testing.T) {
+	for _, listed := range []bool{false, true} {
+		w := state.WindowOptions{UntilReleased: true, Duplicates: true, Listed: listed}
+		s := state.OpenWindow("s", serde.Int64, serde.Int64, w, bases(t), state.Options{})
+		s.Released(state.NoTime)
+		for v := range int64(2) {
+			_, err := s.Put(1, 0, v, 0)
+			if err = errors.Join(err, s.Await(1, 0)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := s.Release(0, func(_, _, _, _ int64) error { return nil }); err == nil {
+			t.Errorf("listed %v: no error", listed)
+		}
+	}
+}
