@@ -103,7 +103,8 @@ type clock struct {
 	refused   int64    // number of changes refused because their row had expired
 	err       error    // of a read in a method that returns no error: Seal returns it
 
-	restored marks // of the rows seen during a restore
+	restored  marks // of the rows seen during a restore
+	inherited int64 // no row that was there at the start, or was restored, has a later time
 }
 
 func newClock(rows rowLayout, retention, segment int64) *clock {
@@ -190,7 +191,7 @@ func (s *core[V]) readClock() error {
 	}
 	m = m.withObserved()
 	early := k.now.observed // from an Observe whose read failed
-	k.sealed, k.committed, k.written = m, m, m
+	k.sealed, k.committed, k.written, k.inherited = m, m, m, m.reach
 	k.set(m)
 	k.observe(early)
 	k.loaded, k.err = true, nil

@@ -118,7 +118,11 @@ func (s *VersionedStore[K, V]) GetAsOf(key K, at int64) (v Version[V], ok bool, 
 	if !s.past.covers(at) {
 		return Version[V]{}, false, nil
 	}
-	p, to, ok, err := s.past.endsAfter(s.key(), at)
+	since := int64(Latest)
+	if ok {
+		since = v.From
+	}
+	p, to, ok, err := s.past.endsAfter(s.key(), at, since)
 	if err != nil || !ok || p.from > at || !p.ok {
 		return Version[V]{}, false, err
 	}
@@ -132,7 +136,7 @@ func (s *VersionedStore[K, V]) ChangedAfter(key K, at int64) (bool, error) {
 	if err != nil || ok {
 		return v.From > at, err
 	}
-	_, _, ok, err = s.past.endsAfter(s.key(), at)
+	_, _, ok, err = s.past.endsAfter(s.key(), at, Latest)
 	return ok, err
 }
 

@@ -20,8 +20,9 @@ type history interface {
 	admit(at int64) (late int64)
 	// covers reports whether a time is within the history.
 	covers(at int64) bool
-	// endsAfter returns the first earlier value of key that ended after a time, and when.
-	endsAfter(key []byte, at int64) (p pastValue, to int64, ok bool, err error)
+	// endsAfter returns the first earlier value of key that ended after a time, and when. since is as for insert,
+	// and after that time.
+	endsAfter(key []byte, at, since int64) (p pastValue, to int64, ok bool, err error)
 	// keep adds a value that ended at the time to.
 	keep(key []byte, p pastValue, to int64) error
 	// insert adds a value before the next one of key, and returns when that begins. since is when the latest value began,
@@ -41,8 +42,9 @@ type pastValue struct {
 // A pastStore is a history in a window store: the start of a row is the time when its value ended.
 type pastStore struct {
 	*WindowStore[[]byte, pastValue]
-	of   Past
-	room []byte // for the next values, which saves an allocation for each
+	of      Past
+	deleted int64  // time of the latest deletion since the store was opened
+	room    []byte // for the next values, which saves an allocation for each
 }
 
 // openPast opens a history.
@@ -51,7 +53,7 @@ type pastStore struct {
 func openPast(h Past, base Base, opt Options) Store {
 	encoded := serde.Serde[[]byte]{Name: h.keys, Append: serde.Bytes.Append, Decode: serde.Bytes.Decode}
 	rows := serde.Serde[pastValue]{Name: "past(" + h.values + ")", Append: appendPast, Decode: decodePast}
-	return &pastStore{of: h, WindowStore: OpenWindow(h.Name(), encoded, rows, WindowOptions{Retention: max(h.history.Milliseconds(), 1)}, base, opt)}
+	return &pastStore{of: h, deleted: NoTime, WindowStore: OpenWindow(h.Name(), encoded, rows, WindowOptions{Retention: max(h.history.Milliseconds(), 1)}, base, opt)}
 }
 
 // appendPast encodes a row:
@@ -99,10 +101,35 @@ func (s *pastStore) covers(at int64) bool {
 	return observed == NoTime || at >= observed-s.options.Retention
 }
 
-func (s *pastStore) endsAfter(key []byte, at int64) (p pastValue, to int64, ok bool, err error) {
+// mostSteps is how many lookups of earlier values cost less than a scan.
+const mostSteps = 4
+
+// A value ends when the next one begins, unless its key is deleted. So endsAfter steps back from the latest value, and scans
+// only if the time is many values behind, or before a deletion.
+func (s *pastStore) endsAfter(key []byte, at, since int64) (p pastValue, to int64, ok bool, err error) {
 	if at >= s.ObservedTime() {
 		return p, 0, false, nil
 	}
+	for steps := 0; since < Latest; steps++ {
+		if steps == mostSteps {
+			return s.scanAfter(key, at)
+		}
+		before, _, found, err := s.Get(key, since)
+		if err != nil || found && before.from <= at {
+			return before, since, found, err
+		}
+		if !found {
+			break
+		}
+		p, to, ok, since = before, since, true, before.from
+	}
+	if at < max(s.deleted, s.c.clock.inherited) {
+		return s.scanAfter(key, at)
+	}
+	return p, to, ok, nil
+}
+
+func (s *pastStore) scanAfter(key []byte, at int64) (p pastValue, to int64, ok bool, err error) {
 	sc := s.scan(s.c.openTimed(Forward, func(k *clock) (span, error) {
 		sp, err := s.span(k, opt.Some(key), opt.Some(key), at+1, math.MaxInt64)
 		sp.first = true
@@ -127,7 +154,7 @@ func (s *pastStore) keep(key []byte, p pastValue, to int64) error {
 }
 
 func (s *pastStore) insert(key []byte, p pastValue, since int64) (int64, error) {
-	next, to, ok, err := s.endsAfter(key, p.from)
+	next, to, ok, err := s.endsAfter(key, p.from, since)
 	switch {
 	case err != nil || !ok && since == Latest:
 		return Latest, err
@@ -144,6 +171,7 @@ func (s *pastStore) insert(key []byte, p pastValue, since int64) (int64, error) 
 }
 
 func (s *pastStore) end(key []byte, at int64) error {
+	s.deleted = max(s.deleted, at)
 	_, _, ok, err := s.Get(key, at)
 	if err != nil || ok {
 		return err

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state_test
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// openVersions opens a versioned store. save commits it, which writes all rows to the bases.
+func openVersions(t *testing.T, latest, past state.Base) (s *state.VersionedStore[int, int], save func()) {
+	t.Helper()
+	o := state.Options{ApplyBytes: 1}
+	rows := state.OpenKeyValue("s", serde.Int, serde.Int, latest, o)
+	history, err := state.Versions[int, int]("s", time.Hour).Past().Open(past, o)
+	noError(t, err)
+	return state.VersionsIn(rows, history, nil), func() {
+		commit(t, rows, 1)
+		commit(t, history, 1)
+	}
+}
+
+// Changes come out of order. Deletions and restarts are rare, so that most lookups are of a time after the last one.
+func TestEachTimeHasTheValueOfTheLastChangeBeforeIt(t *testing.T) {
+	rnd, latest, past := rand.New(rand.NewPCG(1, 2)), bases(t), bases(t)
+	s, save := openVersions(t, latest, past)
+	model := map[int]map[int64]opt.V[int]{}
+	for now := 100; now < 20_000; now++ {
+		pick := func() (key int, at int64) { return now/40 + rnd.IntN(4), int64(now - rnd.IntN(30)) }
+		key, at := pick()
+		if model[key] == nil {
+			model[key] = map[int64]opt.V[int]{}
+		}
+		model[key][at] = opt.V[int]{Value: now, OK: rnd.IntN(25) > 0}
+		_, err := s.Write(key, model[key][at], at)
+		if noError(t, err); rnd.IntN(60) == 0 {
+			save()
+			s, save = openVersions(t, latest, past)
+		}
+		key, at = pick()
+		want := state.Version[int]{To: state.Latest}
+		for time, v := range model[key] {
+			if time > at {
+				want.To = min(want.To, time)
+			} else if time > want.From {
+				want.From, want.Value = time, v.Value
+			}
+		}
+		if got, ok, err := s.GetAsOf(key, at); err != nil || ok != model[key][want.From].OK || ok && got != want {
+			t.Fatalf("at %d key %d has %v, %v, %v; its changes are %v", at, key, got, ok, err, model[key])
+		}
+		if changed, err := s.ChangedAfter(key, at); err != nil || changed != (want.To < state.Latest) {
+			t.Fatalf("key %d has changed after %d: %v, %v; its changes are %v", key, at, changed, err, model[key])
+		}
+	}
+}
+
+func TestRecentVersionsAreFoundWithoutAScan(t *testing.T) {
+	past := &orders{countedBase: countedBase{Base: bases(t)}}
+	s, save := openVersions(t, bases(t), past)
+	for at := range 300 {
+		_, _, err := s.Put(2*(at%100), at, int64(at))
+		noError(t, err)
+	}
+	save()
+	for i := range 200 * 6 {
+		key, at := i%200, i/200*50
+		if _, ok, err := s.GetAsOf(key, int64(at)); err != nil || ok != (key%2 == 0 && at >= key/2) {
+			t.Fatalf("key %d has a value at %d: %v, %v", key, at, ok, err)
+		}
+	}
+	if past.scans > 1 { // for the last key of the base
+		t.Errorf("%d scans", past.scans)
+	}
+}
