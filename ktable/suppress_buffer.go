@@ -30,9 +30,10 @@ type buffer[K, V any] struct {
 	index    *due.Index // of the places of all rows, and of some that were removed; nil: the store has time rows
 	reserved int64      // its memory, as the store knows it
 	coming   [64][]byte
-	warmed   int   // so many of the first places were given to the store as a hint
-	spilled  int   // length of the index when it was given up
-	ahead    int64 // ms by which the last scan of time rows went beyond what was due, if it found nothing there
+	warm     state.Warmer // takes them
+	warmed   int          // so many of the first places were given to the store as a hint
+	spilled  int          // length of the index when it was given up
+	ahead    int64        // ms by which the last scan of time rows went beyond what was due, if it found nothing there
 
 	row    []byte // the encoded place of the row at hand
 	valBuf []byte
@@ -46,11 +47,14 @@ type heldStore[K, V any] struct {
 	hints  []byte
 }
 
-// WarmAhead hides that of the embedded store, which would take the keys of records for those of rows.
-func (s *heldStore[K, V]) WarmAhead(keys [][]byte, _ iter.Seq[[]byte]) { s.Warm(keys) }
+// Warmer hides that of the embedded store, which would take the keys of records for those of rows.
+func (s *heldStore[K, V]) Warmer() state.Warmer {
+	warm := s.KeyValueStore.Warmer()
+	return func(keys [][]byte, _ iter.Seq[[]byte]) { s.warmRows(warm, keys) }
+}
 
-// Warm takes the keys of the next records as a hint, and guesses that they fall into the window of the last one.
-func (s *heldStore[K, V]) Warm(keys [][]byte) {
+// warmRows takes the keys of the next records as a hint, and guesses that they fall into the window of the last one.
+func (s *heldStore[K, V]) warmRows(warm state.Warmer, keys [][]byte) {
 	b := s.of
 	if b == nil || b.count < leastWarmed || len(b.row) <= s.suffix {
 		return
@@ -65,7 +69,7 @@ func (s *heldStore[K, V]) Warm(keys [][]byte) {
 	if b.index != nil {
 		rows = slices.DeleteFunc(rows, b.index.Lacks)
 	}
-	s.KeyValueStore.Warm(rows)
+	warm(rows, nil)
 }
 
 // leastWarmed is the number of rows up to which a buffer stays in the processor's cache.
@@ -79,6 +83,7 @@ func (b *buffer[K, V]) load() error {
 	if b.loaded && (b.index != nil || 4*b.count >= b.spilled) {
 		return nil
 	}
+	b.warm = b.store.KeyValueStore.Warmer()
 	b.loaded, b.count, b.bytes, b.first, b.index, b.reserved, b.warmed = false, 0, 0, math.MaxInt64, &due.Index{}, 0, 0
 	sc := b.store.All(state.Forward)
 	defer sc.Close() //nolint:errcheck // Err has told
@@ -220,7 +225,7 @@ func (b *buffer[K, V]) takeOldest(timestamp int64, take taker[K, V]) error {
 	}
 	if b.warmed--; b.warmed <= 0 && b.count >= leastWarmed {
 		rows := b.index.Coming(b.coming[:])
-		b.store.KeyValueStore.Warm(rows)
+		b.warm(rows, nil)
 		b.warmed = len(b.coming)
 		clear(rows)
 	}

@@ -31,6 +31,8 @@ const (
 	aheadRowBytes = int(unsafe.Sizeof(aheadRow{})) + 12 // with its slots, on average
 	aheadPosition = 1<<16 - 1                           // the bits of a slot that have the position
 	aheadBatch    = 256                                 // keys in one call of the base
+
+	spareAheadBytes = 16 << 10 // kept while no list is needed
 )
 
 // reset empties the list, and makes room for so many keys.
@@ -38,6 +40,13 @@ func (l *aheadList) reset(keys int) {
 	size := 1 << bits.Len(uint(keys+keys/2))
 	l.rows, l.data, l.slots = l.rows[:0], l.data[:0], slices.Grow(l.slots[:0], size)[:size]
 	clear(l.slots)
+}
+
+// free empties the list, and frees its memory unless that is little.
+func (l *aheadList) free() {
+	if l.rows = l.rows[:0]; l.memory() > spareAheadBytes {
+		*l = aheadList{}
+	}
 }
 
 // slot returns the slot of key, or the free one where it belongs.

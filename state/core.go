@@ -315,7 +315,7 @@ func (s *core[V]) cacheBytes() int64 {
 	if s.report.to != nil {
 		limit = s.report.to.cache(limit)
 	}
-	beside := s.filter.bits.Bytes() + s.ahead.list.memory()
+	beside := s.filter.bits.Bytes() + s.ahead.bytes
 	if s.shelf != nil {
 		beside += min(s.shelf.times.Bytes(), limit/2) // without a shelf, even a partner of a moment ago is read
 	}

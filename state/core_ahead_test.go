@@ -56,14 +56,7 @@ func newBacklog(t *testing.T, keys, valueBytes int) backlog {
 }
 
 // each calls fn for each key, after hints as the engine gives them.
-func (b backlog) each(fn func(i int, key []byte)) {
-	for i, key := range b.keys {
-		if end := min(i+64, len(b.keys)); i%64 == 0 {
-			b.WarmAhead(b.keys[i:end], slices.Values(b.keys[end:]))
-		}
-		fn(i, key)
-	}
-}
+func (b backlog) each(fn func(i int, key []byte)) { b.inTurn(1, fn) }
 
 func (b backlog) read(t *testing.T, key []byte) {
 	t.Helper()
@@ -124,7 +117,8 @@ func TestLookupsSeeWritesThatCameAfterTheReadAhead(t *testing.T) {
 	for range 30_000 {
 		b.keys = append(b.keys, b.keys[rnd.IntN(8000)])
 	}
-	b.each(func(i int, key []byte) {
+	commits := int64(1)
+	b.inTurn(2, func(i int, key []byte) {
 		if v, _, ok, err := b.Get(key); err != nil || ok != (model[string(key)] != nil) || !bytes.Equal(v, model[string(key)]) {
 			t.Fatalf("lookup %d: key %s has %q, want %q: %v", i, key, v, model[string(key)], err)
 		}
@@ -139,10 +133,63 @@ func TestLookupsSeeWritesThatCameAfterTheReadAhead(t *testing.T) {
 			noError(t, b.Put(key, model[string(key)], 0))
 		}
 		if i%100 == 0 {
-			commit(t, b, int64(i+2))
+			commits++
+			commit(t, b, commits)
 		}
 	})
 	if m := b.Misses(); m.Batched < m.Single {
 		t.Errorf("few keys were read ahead: %+v", m)
+	}
+}
+
+// inTurn calls fn for each key, as if the keys were spread over so many inputs, each with its warmer.
+func (b backlog) inTurn(inputs int, fn func(i int, key []byte)) {
+	n, warmers := len(b.keys)/inputs, make([]state.Warmer, inputs)
+	for in := range warmers {
+		warmers[in] = b.Warmer()
+	}
+	for i := range n {
+		for in, warm := range warmers {
+			keys := b.keys[in*n:][:n]
+			if end := min(i+64, n); i%64 == 0 {
+				warm(keys[i:end], slices.Values(keys[end:]))
+			}
+			fn(in*n+i, keys[i])
+		}
+	}
+}
+
+func TestEachInputIsReadAheadUnlessItsOwnHintsAreWrong(t *testing.T) {
+	b := newBacklog(t, 15_000, 0)
+	b.inTurn(3, func(i int, key []byte) {
+		if i >= 5000 {
+			b.read(t, key)
+		}
+	})
+	if m := b.Misses(); m.Batched < 9500 || b.base.keys != int(m.Batched) {
+		t.Errorf("%d keys were read, for %+v", b.base.keys, m)
+	}
+}
+
+func TestManyInputsShareTheMemoryForReadingAhead(t *testing.T) {
+	b, most := newBacklog(t, 40_000, 200), int64(0)
+	b.inTurn(20, func(_ int, key []byte) {
+		b.read(t, key)
+		_, cached := b.Bytes()
+		most = max(most, cached)
+	})
+	if m := b.Misses(); most > 512<<10 || m.Batched < 10_000 {
+		t.Errorf("%d bytes were cached, for %+v", most, m)
+	}
+}
+
+func TestInputsThatHaveEndedMakeRoomForOthers(t *testing.T) {
+	b := newBacklog(t, 20_000, 0)
+	read := func(_ int, key []byte) { b.read(t, key) }
+	b.inTurn(8, read)
+	b.keys = slices.Repeat(b.keys, 4)
+	before := b.Misses().Batched
+	if b.each(read); b.Misses().Batched-before < 10_000 {
+		t.Errorf("%d lookups of the last input were read ahead", b.Misses().Batched-before)
 	}
 }

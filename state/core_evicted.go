@@ -22,6 +22,7 @@ type evictions struct {
 	timesLimit    int64        // bytes
 	expiredUpTo   int64        // as of the last Seal
 	askedFrom     int64        // earliest time of the lookups since the last eviction; notAsked: there was none
+	askedLast     int64        // earliest time of the last lookup that the shelf could not answer
 
 	unsurveyed int64 // rows up to this time were there when the shelf began, and no pass was tried (core_survey.go)
 	futile     int64 // scans of them that found nothing
@@ -126,15 +127,31 @@ func (s *core[V]) recall(hash uint64, key []byte) ([]heldRow[V], error) {
 	return rows, nil
 }
 
-// readRow reads the row of a key that has the time and the rest of r, and reports whether it exists.
-func (s *core[V]) readRow(key []byte, r *heldRow[V]) (bool, error) {
+// evictedRow returns the row that a lookup of a key would probably recall from the base, and its hash.
+func (s *core[V]) evictedRow(key []byte) (row []byte, hash uint64, ok bool) {
+	h := s.shelf
+	time, note := h.times.Of(s.hash(key))
+	if note == 0 || time < h.askedLast || time > s.writtenUpTo {
+		return nil, 0, false
+	}
+	hash = s.encodeRow(key, time, h.shortRest(time, int64(note-1)))
+	return s.keyBuf, hash, true
+}
+
+// encodeRow sets keyBuf, and returns its hash.
+func (s *core[V]) encodeRow(key []byte, time, rest int64) uint64 {
 	switch layout := s.clock.rows.(type) {
 	case keyenc.Window:
-		s.keyBuf = layout.Append(s.keyBuf[:0], key, r.time, uint32(r.rest))
+		s.keyBuf = layout.Append(s.keyBuf[:0], key, time, uint32(rest))
 	case keyenc.Session:
-		s.keyBuf = layout.Append(s.keyBuf[:0], key, r.time, r.rest)
+		s.keyBuf = layout.Append(s.keyBuf[:0], key, time, rest)
 	}
-	hash := s.hash(s.keyBuf)
+	return s.hash(s.keyBuf)
+}
+
+// readRow reads the row of a key that has the time and the rest of r, and reports whether it exists.
+func (s *core[V]) readRow(key []byte, r *heldRow[V]) (ok bool, err error) {
+	hash := s.encodeRow(key, r.time, r.rest)
 	if s.shelf.hidden {
 		s.indexLoose()
 		if e := s.young.find(hash, s.keyBuf); e != nil && e.cell.state&cellDirty != 0 {
@@ -142,7 +159,10 @@ func (s *core[V]) readRow(key []byte, r *heldRow[V]) (bool, error) {
 			return e.cell.OK, nil
 		}
 	}
-	body, ok, err := lookup(s.valBuf[:0], s.layersWith(key), s.base, hash, s.keyBuf)
+	body, ok, found := inLayers(s.layersWith(key), hash, s.keyBuf)
+	if body = append(s.valBuf[:0], body...); !found {
+		body, ok, err = s.readBase(body, hash, s.keyBuf)
+	}
 	if err != nil || !ok {
 		return false, s.failed(err)
 	}

@@ -5,6 +5,7 @@ package state_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/millrace/millrace/serde"
@@ -146,5 +147,26 @@ func TestAKeyTooLargeForTheShelfKeepsAllItsRows(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestEvictedSessionsAreReadAhead(t *testing.T) {
+	const keys = 5000
+	s := state.OpenSession("s", serde.String, serde.Int64, state.SessionOptions{Gap: sessionGap}, bases(t), state.Options{CacheBytes: ordersCache, ApplyBytes: 1})
+	warm, hints := s.Warmer(), make([][]byte, 4*keys)
+	for i := range hints {
+		hints[i] = fmt.Append(nil, i%keys)
+	}
+	for i := range int64(len(hints)) {
+		if i%50 == 0 {
+			commit(t, s, i)
+			warm(hints[i:i+50], slices.Values(hints[i+50:]))
+		}
+		if met := bump(t, s, nil, string(hints[i]), i/10); i >= keys && (len(met) != 1 || met[0].Value != i/keys) {
+			t.Fatalf("record %d meets %v", i, met)
+		}
+	}
+	if m := s.Misses(); m.Batched < 2*keys {
+		t.Errorf("the lookups were %+v", m)
 	}
 }

@@ -144,6 +144,7 @@ func (s *stack) write(m *merged) error {
 	s.cold, s.baseReads = 4*s.baseReads > w.Len(), 0
 	if w.Len() > 0 {
 		s.top.raise(m.write(m.picks[w.Len()-1]).Key)
+		s.writtenUpTo = s.layers[n-1].marks.reach
 	}
 	s.noteWritten(m)
 	var err error
@@ -173,7 +174,7 @@ func (s *stack) write(m *merged) error {
 
 // noteWritten tells the filter and the keys that were read ahead of changes to the base.
 func (s *stack) noteWritten(m *merged) {
-	if s.filter.bits == nil && len(s.ahead.list.rows) == 0 {
+	if s.filter.bits == nil && len(s.ahead.lanes) == 0 {
 		return
 	}
 	for _, p := range m.picks {

@@ -118,13 +118,14 @@ func (s *core[V]) heldRows(key []byte, lo int64, upTo func(hi int64) (span, erro
 
 // missingRows is heldRows where the shelf has only the newer rows, those after since.
 func (s *core[V]) missingRows(hash uint64, key []byte, lo, since int64, newer []heldRow[V], upTo func(hi int64) (span, error)) ([]heldRow[V], error) {
-	s.misses.Single++
+	s.shelf.askedLast = lo
 	defer s.memory()
 	if lo > s.shelf.completeAfter {
 		if rows, err := s.recall(hash, key); rows != nil || err != nil {
 			return rows, err
 		}
 	}
+	s.misses.Single++
 	rows, err := s.readRows(key, since, upTo)
 	if err != nil {
 		return nil, err

@@ -258,7 +258,7 @@ func (s *core[V]) oldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
 // memory implements [Store.Bytes], and reports to the budget.
 func (s *core[V]) memory() (dirty, cached int64) {
 	dirty, cached = s.dirtyBytes+s.layerBytes, s.young.bytes+s.old.bytes-s.dirtyBytes
-	cached += max(0, s.young.spare-s.young.bytes) + s.reserved + s.filter.bits.Bytes() + s.ahead.list.memory()
+	cached += max(0, s.young.spare-s.young.bytes) + s.reserved + s.filter.bits.Bytes() + s.ahead.bytes
 	if s.shelf != nil {
 		cached += s.shelf.memory()
 	}
@@ -298,7 +298,7 @@ func (s *core[V]) shrink(target int64) {
 	}
 	if _, cached := s.memory(); cached > target {
 		s.filter.drop()
-		s.ahead = ahead{}
+		s.ahead.forget()
 	}
 	s.memory()
 }
@@ -313,7 +313,7 @@ func (s *core[V]) close() error {
 		s.shelf.forget(s.reach())
 	}
 	s.filter.drop()
-	s.ahead = ahead{}
+	s.ahead.forget()
 	s.report.end()
 	if err := s.endFold(); err != nil {
 		return err

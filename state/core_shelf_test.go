@@ -297,13 +297,13 @@ func BenchmarkJoinOfIDs(b *testing.B) {
 	const hinted, live = 64, 10_000
 	o := state.WindowOptions{Size: live, Retention: live, Duplicates: true}
 	s := state.OpenWindow("s", serde.Bytes, serde.Bytes, o, bases(b), state.Options{Budget: state.NewBudget(384 << 20)})
-	next, most := make([][]byte, hinted), int64(0)
+	next, most, warm := make([][]byte, hinted), int64(0), s.Warmer()
 	for at := int64(0); b.Loop(); at++ {
 		if at%hinted == 0 {
 			for i := range next {
 				next[i] = strconv.AppendInt(next[i][:0], (at+int64(i))*7_368_787%1e12, 10)
 			}
-			s.Warm(next)
+			warm(next, nil)
 		}
 		_, err := s.AppendRows(nil, next[at%hinted], at-live/2, at+live/2)
 		if _, err2 := s.Put(next[at%hinted], at, make([]byte, 100), at); err != nil || err2 != nil {

@@ -28,6 +28,7 @@ type stack struct {
 	layerBytes    int64    // memory of all layers
 	laggingBytes  int64    // memory of the committed layers, without that of a restore
 	prunedBefore  []byte   // rows before this key were removed from the base since it was opened
+	writtenUpTo   int64    // with a clock: the highest time of the rows that were last written to the base
 	baseReads     int      // lookups that went to the base or its filter since it was last written
 	cold          bool     // before that write there were many for its rows: the state is larger than the cache
 	misses        Misses
@@ -62,6 +63,7 @@ const (
 
 func (s *stack) init(name string, base Base, opt Options) {
 	s.name, s.base, s.opt, s.maxCommitted, s.seed = name, base, opt, maxCommittedLayers, keyhash.NewSeed()
+	s.writtenUpTo = Latest
 }
 
 func (s *stack) hash(key []byte) uint64 { return s.seed.Sum(key) }
@@ -97,6 +99,11 @@ func (s *stack) inBase(dst []byte, hash uint64, key []byte) ([]byte, bool, error
 		s.misses.Filtered++
 		return dst, false, nil
 	}
+	return s.readBase(dst, hash, key)
+}
+
+// readBase reads a key from the base, unless that was done ahead.
+func (s *stack) readBase(dst []byte, hash uint64, key []byte) ([]byte, bool, error) {
 	if body, ok, read := s.ahead.find(hash, key); read {
 		s.misses.Batched++
 		return append(dst, body...), ok, nil

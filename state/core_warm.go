@@ -43,37 +43,6 @@ func (w *warmth) lookedUp(hash uint64) {
 	}
 }
 
-// Warm is a hint that the keys with these encodings are looked up soon. It changes no result.
-func (s *KeyValueStore[K, V]) Warm(keys [][]byte) { s.WarmAhead(keys, nil) }
-
-// WarmAhead is Warm for a caller that knows more keys: later yields those of its next calls, which stay valid until this one
-// returns. A store that often reads its base takes thousands of them now and then, and reads them together.
-func (s *KeyValueStore[K, V]) WarmAhead(keys [][]byte, later iter.Seq[[]byte]) {
-	s.c.warm(keys, later, warmEntries, nil)
-}
-
-// Warm is a hint that rows of the keys with these encodings are looked up soon, in the window that was used last. It
-// changes no result.
-func (s *WindowStore[K, V]) Warm(keys [][]byte) { s.WarmAhead(keys, nil) }
-
-// WarmAhead is Warm with the keys of the next calls: see [KeyValueStore.WarmAhead].
-func (s *WindowStore[K, V]) WarmAhead(keys [][]byte, later iter.Seq[[]byte]) {
-	if s.c.shelf != nil {
-		s.c.warmShelf(keys)
-		return
-	}
-	if s.lastRow == nil {
-		s.lastRow = func(key []byte) []byte {
-			s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], key, s.lastStart, 0)
-			return s.c.keyBuf
-		}
-	}
-	s.c.warm(keys, later, warmWindows, s.lastRow)
-}
-
-// Warm is a hint that sessions of the keys with these encodings are looked up soon. It changes no result.
-func (s *SessionStore[K, V]) Warm(keys [][]byte) { s.c.warmShelf(keys) }
-
 // A rowOf returns the key in the base for the key of a record, valid until its next call. nil: they are the same.
 type rowOf func(key []byte) []byte
 
@@ -103,21 +72,31 @@ func (s *stack) hashesOf(dst *[warmKeys]uint64, keys [][]byte, row rowOf) []uint
 }
 
 // warm prepares the lookups of keys, in memory if the cache has least entries.
-func (s *core[V]) warm(keys [][]byte, later iter.Seq[[]byte], least int, row rowOf) {
-	keys = keys[:min(len(keys), warmKeys)]
+func (s *core[V]) warm(l *lane, keys [][]byte, later iter.Seq[[]byte], least int) {
 	if s.young.n+s.old.n >= least && len(keys) > 0 && !s.warmth.rests() {
-		s.warmMemory(keys, row)
+		s.warmMemory(l, keys)
 	}
-	s.readAhead(keys, later, row)
+	s.readAhead(l, keys, later)
 }
 
 // warmMemory reads the places of keys, and notes their entries for the lookups.
-func (s *core[V]) warmMemory(keys [][]byte, row rowOf) {
+func (s *core[V]) warmMemory(l *lane, keys [][]byte) {
 	var room [warmKeys]uint64
-	hashes := s.hashesOf(&room, keys, row)
+	hashes := s.hashesOf(&room, keys, l.row)
 	s.warmth.next = uint(warmKeys - len(hashes))
-	if s.warmPlaces(hashes, s.warmth.found[s.warmth.next:]) == 0 && s.ahead.guessed == 0 { // else they are the right keys, and in the base
+	if s.warmPlaces(hashes, s.warmth.found[s.warmth.next:]) == 0 && l.guessed == 0 { // else they are the right keys, and in the base
 		s.warmth.pause(hashes)
+	}
+}
+
+// warmOnly reads the places of keys, and notes nothing.
+func (s *core[V]) warmOnly(keys [][]byte, row rowOf) {
+	var room [warmKeys]uint64
+	var found [warmKeys]uint32
+	if hashes := s.hashesOf(&room, keys, row); s.shelf == nil {
+		s.warmPlaces(hashes, found[:])
+	} else {
+		s.shelf.times.Prefetch(hashes)
 	}
 }
 

@@ -19,6 +19,7 @@ func TestWarmChangesNoResult(t *testing.T) {
 		counts := state.OpenKeyValue("s", serde.String, serde.Int64, bases(t), o)
 		windows := state.OpenWindow("s", serde.String, serde.Int64, state.WindowOptions{}, bases(t), o)
 		sessions := state.OpenSession("s", serde.String, serde.Int64, state.SessionOptions{Gap: sessionGap}, bases(t), o)
+		warmers := []state.Warmer{counts.Warmer(), counts.WarmerOf(nil, nil), windows.Warmer(), sessions.Warmer()}
 		rnd := rand.New(rand.NewPCG(1, 2))
 		for round := range int64(400) {
 			keys := make([][]byte, rnd.IntN(100))
@@ -26,9 +27,9 @@ func TestWarmChangesNoResult(t *testing.T) {
 				keys[i] = fmt.Appendf(nil, "\x00%d", rnd.IntN(30_000))
 			}
 			if hints := append([][]byte{nil, {}, []byte("other")}, keys...); warm {
-				counts.Warm(hints)
-				windows.Warm(hints)
-				sessions.Warm(hints)
+				for _, w := range warmers {
+					w(hints, nil)
+				}
 			}
 			for _, k := range keys {
 				n, _, _, err := counts.Get(string(k))
@@ -60,8 +61,13 @@ func (b *batchedBase) MultiGet(keys [][]byte, each func(int, []byte, bool)) erro
 	return b.Base.MultiGet(keys, each)
 }
 
+type warmedStore struct {
+	*state.KeyValueStore[string, int]
+	warm state.Warmer
+}
+
 // coldStore has the value i under the keys of coldKey(i), all in the base and none in the cache.
-func coldStore(t *testing.T, keys int) (*state.KeyValueStore[string, int], *batchedBase) {
+func coldStore(t *testing.T, keys int) (warmedStore, *batchedBase) {
 	t.Helper()
 	base := &batchedBase{countedBase: countedBase{Base: bases(t)}}
 	s := state.OpenKeyValue("s", serde.String, serde.Int, base, state.Options{CacheBytes: 1, ApplyBytes: 1})
@@ -70,19 +76,19 @@ func coldStore(t *testing.T, keys int) (*state.KeyValueStore[string, int], *batc
 	}
 	commit(t, s, 1)
 	s.Shrink(0)
-	return s, base
+	return warmedStore{s, s.Warmer()}, base
 }
 
 func coldKey(i int) string { return fmt.Sprintf("%05d", i) }
 
 // hintAndRead hints at 50 keys from first on, calls between, and reads every so many of them.
-func hintAndRead(t *testing.T, s *state.KeyValueStore[string, int], first, every int, between func()) (sum int) {
+func hintAndRead(t *testing.T, s warmedStore, first, every int, between func()) (sum int) {
 	t.Helper()
 	var hints [][]byte
 	for i := range 50 {
 		hints = append(hints, []byte(coldKey(first+i)))
 	}
-	s.Warm(hints)
+	s.warm(hints, nil)
 	between()
 	for i := first; i < first+50; i += every {
 		n, _, _, err := s.Get(coldKey(i))
@@ -129,12 +135,13 @@ func TestLookupsAfterHintsFindTheirOwnKeys(t *testing.T) {
 	}
 	commit(t, s, 1)
 	rnd := rand.New(rand.NewPCG(1, 2))
+	warm := s.Warmer()
 	for range 300 {
 		first, hints := rnd.IntN(keys-100), make([][]byte, 1+rnd.IntN(80))
 		for i := range hints {
 			hints[i] = []byte(key(first + i))
 		}
-		s.Warm(hints)
+		warm(hints, nil)
 		if rnd.IntN(4) == 0 {
 			noError(t, s.Put(key(first), -1, 0))
 			s.Discard()

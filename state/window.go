@@ -60,7 +60,6 @@ type WindowStore[K, V any] struct {
 	layout  keyenc.Window
 
 	lastStart int64 // of the last call of Cell
-	lastRow   rowOf // the rows of that window
 }
 
 var _ Timed = (*WindowStore[string, int64])(nil)

@@ -124,9 +124,14 @@ type Store struct {
 	Java Java
 	// Open makes the store of one task over its base.
 	Open func(base state.Base, opt state.Options) state.Store
+	// Warmers returns what takes the keys of one input's next records, if they are not the keys of the store's lookups.
+	Warmers func(open state.Store) []state.Warmer
 
 	topology string // that has added it
 }
+
+// NoWarmers is the Warmers of a store that is seldom read by the keys of the records.
+func NoWarmers(state.Store) []state.Warmer { return nil }
 
 // A Buffer is an open store of rows that are held back.
 type Buffer interface {

@@ -7,15 +7,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/state"
 )
-
-// A warmer is a store that takes the keys of the next records as a hint.
-type warmer interface{ Warm(keys [][]byte) }
-
-// A farWarmer is a warmer that also has a use for the keys behind those.
-type farWarmer interface {
-	WarmAhead(keys [][]byte, later iter.Seq[[]byte])
-}
 
 // A Queue has the records of an input that were fetched, and will be offered.
 type Queue interface {
@@ -24,9 +17,10 @@ type Queue interface {
 
 // hints is what an input needs to tell its stores the next keys.
 type hints struct {
-	warmers []func(keys [][]byte)
-	warmed  int   // the stores have got the keys of buf up to here
-	queue   Queue // nil: unknown
+	warmers  []state.Warmer
+	foreseen iter.Seq[[]byte] // laterKeys, bound once
+	warmed   int              // the stores have got the keys of buf up to here
+	queue    Queue            // nil: unknown
 
 	since  int64 // time of day from which hinted counts
 	hinted int64
@@ -46,6 +40,7 @@ func (t *Task) Foresee(topic string, q Queue) { t.byTopic[topic].queue = q }
 
 // findWarmers notes the stores that the records of an input reach.
 func (t *Task) findWarmers(in *input) {
+	in.foreseen = in.laterKeys
 	var next []*plan.Node
 	var names []string
 	for _, s := range in.sources {
@@ -58,21 +53,22 @@ func (t *Task) findWarmers(in *input) {
 		}
 		seen[n], next = true, append(next, n.Children...)
 		for _, def := range n.Stores {
-			if w, ok := t.byName[def.Name].(warmer); ok && !slices.Contains(names, def.Name) {
-				in.warmers, names = append(in.warmers, in.hinting(w)), append(names, def.Name)
+			if open, ok := t.byName[def.Name]; ok && !slices.Contains(names, def.Name) {
+				in.warmers, names = append(in.warmers, warmersOf(def, open)...), append(names, def.Name)
 			}
 		}
 	}
 }
 
-// hinting returns the function that gives keys to a store.
-func (in *input) hinting(w warmer) func(keys [][]byte) {
-	far, ok := w.(farWarmer)
-	if !ok {
-		return w.Warm
+// warmersOf returns new warmers of an open store.
+func warmersOf(def *plan.Store, open state.Store) []state.Warmer {
+	if def.Warmers != nil {
+		return def.Warmers(open)
 	}
-	later := in.laterKeys
-	return func(keys [][]byte) { far.WarmAhead(keys, later) }
+	if w, ok := open.(interface{ Warmer() state.Warmer }); ok {
+		return []state.Warmer{w.Warmer()}
+	}
+	return nil
 }
 
 // warm gives the keys of the next records to the input's stores.
@@ -91,7 +87,7 @@ func (t *Task) warm(in *input) {
 	}
 	in.hinted += int64(len(keys))
 	for _, warm := range in.warmers {
-		warm(keys)
+		warm(keys, in.foreseen)
 	}
 	clear(keys) // they hold a fetch's memory
 }

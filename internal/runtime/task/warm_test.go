@@ -14,9 +14,7 @@ import (
 // greedy is a store that takes all keys that it is shown.
 type greedy struct{ keys [][]byte }
 
-func (g *greedy) Warm(keys [][]byte) { g.keys = slices.Clone(keys) }
-
-func (g *greedy) WarmAhead(keys [][]byte, later iter.Seq[[]byte]) {
+func (g *greedy) warm(keys [][]byte, later iter.Seq[[]byte]) {
 	g.keys = slices.AppendSeq(slices.Clone(keys), later)
 }
 
@@ -36,7 +34,7 @@ func TestAStoreSeesAsFarAsTheTaskComesInItsForesight(t *testing.T) {
 		for i := range 50 * warmRecords {
 			in.buf = append(in.buf, plan.Raw{Key: []byte(strconv.Itoa(i))})
 		}
-		in.warmers, in.queue = append(in.warmers, in.hinting(&store)), numbersFrom(len(in.buf))
+		in.warmers, in.foreseen, in.queue = append(in.warmers, store.warm), in.laterKeys, numbersFrom(len(in.buf))
 		for ; in.done < len(in.buf); in.done, tk.now = in.warmed, tk.now+msPerHint {
 			tk.warm(in)
 			for i, key := range store.keys {

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import "iter"
+
+// A Warmer takes the encoded keys of a store's next lookups, up to 64, as a hint. It changes no result. later, if not nil,
+// yields the keys of its next calls, which stay valid until this one returns. A store that often reads its base takes
+// thousands of them now and then, and reads them together.
+//
+// Each sequence of lookups needs a Warmer of its own. The engine has one for each input that leads to a store.
+type Warmer func(keys [][]byte, later iter.Seq[[]byte])
+
+// Warmer returns a new [Warmer].
+func (s *KeyValueStore[K, V]) Warmer() Warmer { return s.c.warmer(warmEntries, nil) }
+
+// WarmerOf returns a new [Warmer] for lookups that are mixed with others. The encoded key of each is a hint between
+// prefix and suffix.
+func (s *KeyValueStore[K, V]) WarmerOf(prefix, suffix []byte) Warmer {
+	l := s.c.newLane(func(key []byte) []byte {
+		s.c.keyBuf = append(append(append(s.c.keyBuf[:0], prefix...), key...), suffix...)
+		return s.c.keyBuf
+	})
+	return func(keys [][]byte, later iter.Seq[[]byte]) {
+		if s.c.young.n+s.c.old.n >= warmWindows {
+			s.c.warmOnly(keys, l.row)
+		}
+		s.c.readAhead(l, keys, later)
+	}
+}
+
+// Warmer returns a new [Warmer] for rows in the window that was used last, or for AppendRows if the store is Listed.
+func (s *WindowStore[K, V]) Warmer() Warmer {
+	if s.c.shelf != nil {
+		return s.c.shelfWarmer()
+	}
+	return s.c.warmer(warmWindows, func(key []byte) []byte {
+		s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], key, s.lastStart, 0)
+		return s.c.keyBuf
+	})
+}
+
+// Warmer returns a new [Warmer].
+func (s *SessionStore[K, V]) Warmer() Warmer { return s.c.shelfWarmer() }
+
+// warmer returns a Warmer whose lookups mostly follow each other. It prepares a cache of least entries.
+func (s *core[V]) warmer(least int, row rowOf) Warmer {
+	l := s.newLane(row)
+	return func(keys [][]byte, later iter.Seq[[]byte]) { s.warm(l, keys, later, least) }
+}
+
+func (s *core[V]) shelfWarmer() Warmer {
+	l := &lane{cold: s.evictedRow}
+	return func(keys [][]byte, later iter.Seq[[]byte]) {
+		s.warmShelf(keys)
+		s.readAhead(l, keys, later)
+	}
+}
