@@ -20,11 +20,14 @@ const most = 1 << 16
 type Queue[R any] struct {
 	scan func(fn func(at, number int64, row R) bool) error
 	save func(at, number int64, row R) error
-	heap []entry[R]
-	// known is a time up to which all rows of the store are in the heap. Later ones need not be.
+	// Most rows are added in their order. They wait in run, from position head on, and the others in heap.
+	run, heap []entry[R]
+	head      int
+	// known is a time up to which all rows of the store are in memory. Later ones need not be.
 	known int64
 	new   int   // entries that are not in the store
 	err   error // of save, for Save
+	herald[R]
 }
 
 type entry[R any] struct {
@@ -35,6 +38,10 @@ type entry[R any] struct {
 
 func (a *entry[R]) compare(b *entry[R]) int {
 	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.number, b.number))
+}
+
+func (a *entry[R]) before(b *entry[R]) bool {
+	return a.at < b.at || a.at == b.at && a.number < b.number
 }
 
 // NewQueue returns a queue of the rows that are in the store. scan calls fn for them, the earliest
@@ -55,20 +62,32 @@ func (q *Queue[R]) Add(at, number int64, row R) {
 	if e.new {
 		q.new++
 	}
+	if n := len(q.run); n > q.head && e.before(&q.run[n-1]) {
+		q.push(e)
+	} else {
+		if n == cap(q.run) && q.head > n/4 {
+			q.run, q.head = slices.Delete(q.run, 0, q.head), 0
+		}
+		q.run = append(q.run, e)
+	}
+	if len(q.run)-q.head+len(q.heap) > most+most/2 {
+		q.forget()
+	}
+}
+
+// push adds an entry to the heap.
+func (q *Queue[R]) push(e entry[R]) {
 	q.heap = append(q.heap, e)
 	i := len(q.heap) - 1
 	for i > 0 {
 		parent := (i - 1) / 2
-		if q.heap[parent].compare(&e) <= 0 {
+		if !e.before(&q.heap[parent]) {
 			break
 		}
 		q.heap[i] = q.heap[parent]
 		i = parent
 	}
 	q.heap[i] = e
-	if len(q.heap) > most+most/2 {
-		q.forget()
-	}
 }
 
 // keep puts an entry into the store, unless it is there.
@@ -85,6 +104,9 @@ func (q *Queue[R]) Save() error {
 		for i := range q.heap {
 			q.keep(&q.heap[i])
 		}
+		for i := q.head; i < len(q.run); i++ {
+			q.keep(&q.run[i])
+		}
 		q.new = 0
 	}
 	return q.err
@@ -92,23 +114,35 @@ func (q *Queue[R]) Save() error {
 
 // forget drops the later rows from memory.
 func (q *Queue[R]) forget() {
-	slices.SortFunc(q.heap, func(a, b entry[R]) int { return a.compare(&b) }) // which is a heap, too
-	q.known = q.heap[most].at - 1
-	for i := most; i < len(q.heap); i++ {
-		if q.heap[i].new {
+	all := append(slices.Delete(q.run, 0, q.head), q.heap...)
+	slices.SortFunc(all, func(a, b entry[R]) int { return a.compare(&b) })
+	q.known = all[most].at - 1
+	for i := most; i < len(all); i++ {
+		if all[i].new {
 			q.new--
-			q.keep(&q.heap[i])
+			q.keep(&all[i])
 		}
 	}
-	clear(q.heap[most:])
-	q.heap = q.heap[:most]
+	clear(all[most:])
+	q.run, q.head, q.heap = all[:most], 0, nil
+}
+
+// first returns the earliest entry in memory, or nil.
+func (q *Queue[R]) first() (e *entry[R], inRun bool) {
+	switch {
+	case q.head < len(q.run) && (len(q.heap) == 0 || !q.heap[0].before(&q.run[q.head])):
+		return &q.run[q.head], true
+	case len(q.heap) > 0:
+		return &q.heap[0], false
+	}
+	return nil, false
 }
 
 // Next returns a time that is not after that of the first row, Never if there is none.
 func (q *Queue[R]) Next() int64 {
-	switch {
-	case len(q.heap) > 0:
-		return q.heap[0].at
+	switch first, _ := q.first(); {
+	case first != nil:
+		return first.at
 	case q.known == Never:
 		return Never
 	}
@@ -124,35 +158,44 @@ type Due[R any] struct {
 
 // Take takes out the first row if its time is not after now.
 func (q *Queue[R]) Take(now int64) (d Due[R], ok bool, err error) {
-	if len(q.heap) == 0 && q.known < now {
+	if q.known < now && q.head == len(q.run) && len(q.heap) == 0 {
 		if err := q.load(); err != nil {
 			return d, false, err
 		}
 	}
-	if len(q.heap) == 0 || q.heap[0].at > now {
+	first, inRun := q.first()
+	if first == nil || first.at > now {
 		return d, false, nil
 	}
-	first, last := q.heap[0], q.heap[len(q.heap)-1]
-	q.heap[len(q.heap)-1] = entry[R]{}
-	q.heap = q.heap[:len(q.heap)-1]
-	if len(q.heap) > 0 {
-		q.sink(last)
-	}
-	if first.new {
+	if d = (Due[R]{first.row, first.at, !first.new}); first.new {
 		q.new--
 	}
-	return Due[R]{first.row, first.at, !first.new}, true, nil
+	if !inRun {
+		q.pop()
+		return d, true, nil
+	}
+	if q.announced--; q.announced <= 0 {
+		q.announce()
+	}
+	*first = entry[R]{}
+	q.head++
+	return d, true, nil
 }
 
-// sink puts an entry in the place of the first one, or below it.
-func (q *Queue[R]) sink(e entry[R]) {
+// pop removes the first entry of the heap.
+func (q *Queue[R]) pop() {
+	last := len(q.heap) - 1
+	e := q.heap[last]
+	if q.heap[last], q.heap = (entry[R]{}), q.heap[:last]; last == 0 {
+		return
+	}
 	i := 0
 	for 2*i+1 < len(q.heap) {
 		child := 2*i + 1
-		if child+1 < len(q.heap) && q.heap[child].compare(&q.heap[child+1]) > 0 {
+		if child+1 < len(q.heap) && q.heap[child+1].before(&q.heap[child]) {
 			child++
 		}
-		if e.compare(&q.heap[child]) <= 0 {
+		if !q.heap[child].before(&e) {
 			break
 		}
 		q.heap[i] = q.heap[child]
@@ -163,17 +206,17 @@ func (q *Queue[R]) sink(e entry[R]) {
 
 // load reads the first rows from the store.
 func (q *Queue[R]) load() error {
-	q.known = Never
+	q.run, q.head, q.known = q.run[:0], 0, Never
 	err := q.scan(func(at, number int64, row R) bool {
-		if len(q.heap) == most {
+		if len(q.run) == most {
 			q.known = at - 1
 			return false
 		}
-		q.heap = append(q.heap, entry[R]{at, number, row, false})
+		q.run = append(q.run, entry[R]{at, number, row, false})
 		return true
 	})
 	if err != nil {
-		q.heap, q.known = nil, -1
+		q.run, q.known = nil, -1
 	}
 	return err
 }
