@@ -91,6 +91,7 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		Open: func(base state.Base, opt state.Options) state.Store {
 			return state.OpenKeyValue(name, rowKeys(keys), rowValues(values, machines, name, o.drop), base, opt)
 		},
+		Warmers: plan.NoWarmers,
 	})
 	nullValue := in.NullValue()
 	out := flow.ThenAside(in, "detect", name, "late", aside, func(env plan.Env, n *plan.Node, next flow.Next[K, found[V]], late flow.Next[K, V]) flow.Next[K, V] {
@@ -112,6 +113,7 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		d.timers = timers.NewQueue(func(fn func(at, number int64, row K) bool) error {
 			return d.scan(timerRow, func(at rowKey[K]) bool { return fn(at.at, 0, at.key) })
 		}, d.saveTimer)
+		d.announce(keys)
 		env.AtCommit(n, d.timers.Save)
 		d.loadPresent()
 		d.clock = env.Clock(n, d.advance)

@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/timers"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
 
@@ -56,6 +57,13 @@ func (d *detection[K, V]) advance(now int64) error {
 	}
 	d.clock.Due = d.wakeAt(min(d.early.Next(), d.timers.Next()))
 	return nil
+}
+
+// announce has the queues tell the store which rows are read next.
+func (d *detection[K, V]) announce(keys serde.Serde[K]) {
+	places := rowKeys(keys)
+	d.early.Announce(func(dst []byte, _ int64, at rowKey[K]) ([]byte, error) { return places.Append(dst, at) }, d.store.WarmerOf(nil, nil))
+	d.timers.Announce(func(dst []byte, _ int64, key K) ([]byte, error) { return keys.Append(dst, key) }, d.store.WarmerOf([]byte{keyRow}, nil))
 }
 
 // wakeAt is when a time is closed.

@@ -55,6 +55,7 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 		Open: func(base state.Base, opt state.Options) state.Store {
 			return state.OpenKeyValue(store, places, packed.Records(keys, values), base, opt)
 		},
+		Warmers: plan.NoWarmers,
 	})
 	nullValue := in.NullValue()
 	out := flow.Then(in, "in-order", store, func(env plan.Env, n *plan.Node, next flow.Next[K, V]) flow.Next[K, V] {
@@ -122,6 +123,7 @@ func (o *ordering[K, V]) release(now int64) error {
 			return err
 		}
 		o.queue = timers.NewQueue(o.scan, nil)
+		o.queue.Announce(func(dst []byte, at int64, seq uint64) ([]byte, error) { return places.Append(dst, place{at, seq}) }, o.store.WarmerOf(nil, nil))
 	}
 	*o.observed = max(*o.observed, now)
 	for {

@@ -44,6 +44,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 		Open: func(base state.Base, opt state.Options) state.Store {
 			return state.OpenKeyValue(name, places, rows, base, opt)
 		},
+		Warmers: countWarmers[K, A],
 	})
 	nullValue := in.NullValue()
 	out := flow.Step(in, op, func(env plan.Env, n *plan.Node, next flow.Next[window.CountKey[K], flow.Change[A]]) flow.Next[K, V] {
@@ -60,6 +61,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 		c.clock = env.Clock(n, c.expire)
 		if c.orAfter > 0 {
 			c.timers = timers.NewQueue(c.scanTimers, c.saveTimer)
+			c.timers.Announce(func(dst []byte, _ int64, key K) ([]byte, error) { return keys.Append(dst, key) }, countWarmers[K, A](c.store)...)
 			env.AtCommit(n, c.timers.Save)
 			c.clock.Due = c.timers.Next()
 		}

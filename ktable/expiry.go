@@ -40,12 +40,16 @@ func expiry[K, V, A any](in flow.Stream[K, V], rows *plan.Store, life opt.V[time
 	alarms.Rows = plan.Rows{Format: plan.ExpiryRows, Suffix: keys.Suffix}
 	rows.Rules.RetentionMs = ms
 	alarms.Java = plan.Java{}
+	alarms.Warmers = func(open state.Store) []state.Warmer {
+		return []state.Warmer{open.(*state.KeyValueStore[[]byte, int64]).WarmerOf([]byte{timersByKey}, nil)}
+	}
 	rows.Drains = true // no record that is read again would send a lost deletion
 	deletions := flow.Then(in, "expire", alarms.Name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[A]]) flow.Next[K, V] {
 		e := &expiring[K, A]{
 			life: ms, keys: keys, rows: env.Store(rows.Name).(*state.KeyValueStore[K, A]),
 			timers: newKeyTimers(env.Store(alarms.Name).(*state.KeyValueStore[[]byte, int64])),
 		}
+		e.timers.queue.Announce(func(dst []byte, _ int64, key []byte) ([]byte, error) { return append(dst, key...), nil }, e.rows.WarmerOf(nil, nil))
 		if tells {
 			e.next = flow.Guard(env, n, next)
 		}
@@ -85,6 +89,7 @@ type expiring[K, V any] struct {
 	key    []byte                       // encoded; reused
 
 	swept    opt.V[K] // where the sweep goes on
+	allTimed bool     // the sweep has ended
 	endSweep func()
 }
 
@@ -92,6 +97,9 @@ type expiring[K, V any] struct {
 func (e *expiring[K, V]) before(key K, timestamp, now int64) (err error) {
 	if err := e.expire(now); err != nil || e.keys.IsNull != nil && e.keys.IsNull(key) {
 		return err
+	}
+	if c, err := e.rows.Cell(key); e.allTimed && err == nil && c.OK && c.Timestamp <= timestamp { // the next step reports an error
+		return nil
 	}
 	if e.key, err = e.keys.Append(e.key[:0], key); err != nil {
 		return err
@@ -120,11 +128,14 @@ func (e *expiring[K, V]) check(encoded []byte, at int64) error {
 		return fmt.Errorf("decode the key of a row that expires: %w", err)
 	}
 	c, err := e.rows.Cell(key)
-	if err != nil || !c.OK {
+	if err != nil {
 		return err
 	}
-	if c.Timestamp > at {
-		return e.timers.set(encoded, c.Timestamp)
+	if c.OK && c.Timestamp > at {
+		return e.timers.move(encoded, at, c.Timestamp)
+	}
+	if err := e.timers.remove(encoded, at); err != nil || !c.OK {
+		return err
 	}
 	r := processor.Record[K, flow.Change[V]]{Key: key, Value: flow.Change[V]{Old: opt.Some(c.Value)}, Timestamp: c.Timestamp + e.life}
 	if e.rows.Unset(c, r.Timestamp); e.next == nil {
@@ -144,6 +155,7 @@ func (e *expiring[K, V]) sweep(now int64) (err error) {
 	for range sweepRows {
 		if !sc.Next() {
 			e.endSweep()
+			e.allTimed = sc.Err() == nil
 			break
 		}
 		e.swept = opt.Some(sc.Key())

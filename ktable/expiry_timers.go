@@ -79,27 +79,29 @@ func (t *keyTimers) enqueue(key []byte, at int64) error {
 	return nil
 }
 
-// take removes the earliest timer if it is not after now.
+// take takes the earliest timer out of the order of time, if it is not after now. It may be void. The caller moves or
+// removes it.
 func (t *keyTimers) take(now int64) (key []byte, at int64, ok bool, err error) {
-	for {
-		due, ok, err := t.queue.Take(now)
-		if err != nil || !ok {
-			return nil, 0, false, err
-		}
-		t.from = due.At
-		if err := t.store.Delete(t.byTime(due.Row, due.At), due.At); err != nil {
-			return nil, 0, false, err
-		}
-		c, err := t.store.Cell(t.byKey(due.Row))
-		if err != nil {
-			return nil, 0, false, err
-		}
-		if c.OK && c.Value == due.At {
-			t.store.Unset(c, due.At)
-			return due.Row, due.At, true, nil
-		}
+	due, ok, err := t.queue.Take(now)
+	if err != nil || !ok {
+		return nil, 0, false, err
 	}
+	t.from = due.At
+	return due.Row, due.At, true, t.store.Delete(t.byTime(due.Row, due.At), due.At)
 }
+
+// move moves a timer that was taken to a later time, unless it is void.
+func (t *keyTimers) move(key []byte, at, to int64) error {
+	c, err := t.store.Cell(t.byKey(key))
+	if err != nil || !c.OK || c.Value != at {
+		return err
+	}
+	t.store.Set(c, to, to)
+	return t.enqueue(key, to)
+}
+
+// remove makes all timers of key void.
+func (t *keyTimers) remove(key []byte, at int64) error { return t.store.Delete(t.byKey(key), at) }
 
 // scan calls fn for the timers in the store, the earliest first, until it answers false.
 func (t *keyTimers) scan(fn func(at, number int64, key []byte) bool) error {

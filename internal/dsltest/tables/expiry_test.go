@@ -114,3 +114,29 @@ func TestRowsThatAreOlderThanTheOptionExpire(t *testing.T) {
 	d.Pipe(withNulls("in"), change{Key: "new", Value: opt.Some("v"), Timestamp: n})
 	same(t, "rows", 10, len(d.All(state.KeyValue[string, string]("rows"))))
 }
+
+// Each change that is older than its row adds a timer. Those of a key that never expires must not pile up.
+func TestAKeyKeepsOneTimer(t *testing.T) {
+	top := processor.NewTopology("app")
+	ktable.FromWith(top, "rows", named("in"), ktable.Expire(ms(20)))
+	run := lives.New(t, lives.Seeded(t), top, lives.Config{})
+	for _, at := range []int64{110, 107, 104, 101} {
+		send(run, []input{{"in", change{Key: "a", Value: opt.Some("v"), Timestamp: at}}})
+	}
+	for at := range int64(50) {
+		send(run, []input{{"in", change{Key: "a", Value: opt.Some("v"), Timestamp: 111 + at}}})
+	}
+	same(t, "rows of timers", 2, run.Rows("rows-expiry"))
+}
+
+func TestAnOlderChangeShortensTheLifeOfARow(t *testing.T) {
+	top := processor.NewTopology("app")
+	ktable.FromWith(top, "rows", named("in"), ktable.Expire(ms(20)))
+	d := testdriver.New(t, top, processor.Config{})
+	d.AdvanceWallClock(time.Second) // the pass over the rows ends
+	for _, c := range []change{{Key: "a", Timestamp: 110}, {Key: "a", Timestamp: 100}, {Key: "b", Timestamp: 120}} {
+		c.Value = opt.Some("v")
+		d.Pipe(withNulls("in"), c)
+	}
+	same(t, "rows", 1, len(d.All(state.KeyValue[string, string]("rows"))))
+}

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package runtime_test
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/millrace/millrace/cep"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime"
+	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/ktable"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/topic"
+	"github.com/millrace/millrace/window"
+)
+
+// Each key has two records, far apart. Its rows leave the cache while they wait for the second one, or for their time.
+func TestRowsThatHaveWaitedAreReadInBatches(t *testing.T) {
+	const keys, wait = 15_000, 10_000
+	const after = wait * time.Millisecond
+	type stream = *kstream.KStream[string, string]
+	texts, counts := topic.Of[string, string], topic.Of[window.CountKey[string], int64]("out")
+	for name, tc := range map[string]struct {
+		build            func(*processor.Topology, stream)
+		results, batched int
+	}{
+		"count windows": {func(_ *processor.Topology, s stream) {
+			s.GroupByKey().CountWindows(window.Count(2)).Count("n").To(counts)
+		}, keys, 30_000},
+		"count windows that end in time": {func(_ *processor.Topology, s stream) {
+			s.GroupByKey().CountWindows(window.Count(2).OrAfter(after)).Count("n").To(counts)
+		}, 2*keys - wait, 60_000},
+		"rows that expire": {func(_ *processor.Topology, s stream) {
+			s.GroupByKey().Count("n", ktable.Expire(after)).To(topic.Of[string, int64]("out"))
+		}, 4*keys - wait, 52_000},
+		"grace of a join": {func(top *processor.Topology, s stream) {
+			rows := ktable.FromWith(top, "rows", texts("table"), ktable.Versioned(time.Hour))
+			s.LeftJoinTable(rows, func(v string, _ opt.V[string]) string { return v }, kstream.Named("j"), kstream.Grace(after)).To(texts("out"))
+		}, 2*keys - wait, 15_000},
+		"patterns": {func(_ *processor.Topology, s stream) {
+			all, text := func(string) bool { return true }, func(cep.Match[string]) string { return "v" }
+			_, expired := cep.DetectExpired(s.GroupByKey(), "p", cep.Begin("a", all).FollowedBy("b", all).Within(after), text, text)
+			expired.To(texts("out"))
+		}, 2*keys - wait, 15_000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, top := cluster(1), processor.NewTopology("app")
+				c.Create("table", 1, nil)
+				for i := range 2 * keys {
+					c.Append("in", 0, plan.Raw{Key: fmt.Append(nil, i%keys), Value: []byte("v"), Timestamp: int64(1 + i)})
+				}
+				tc.build(top, kstream.From(top, texts("in")))
+				p, err := top.Graph().Build()
+				if err != nil {
+					t.Fatal(err)
+				}
+				a := app(t, c, p, func(cfg *runtime.Config) { cfg.MemoryLimit = 1 << 20 })
+				time.Sleep(10 * time.Second)
+				m, n := a.Progress().Tasks[0].StateMisses, len(c.Records(link.Partition{Topic: "out"}))
+				if n != tc.results || int(m.Batched) < tc.batched {
+					t.Errorf("%d results had %+v; want %d, and at least %d in batches", n, m, tc.results, tc.batched)
+				}
+			})
+		})
+	}
+}
