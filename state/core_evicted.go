@@ -11,7 +11,7 @@ import (
 
 // The window of a join or the gap of a session often spans more rows than the shelf holds. Most keys that are looked up
 // then still have no row outside it: they are new, or their partner came a moment ago. So the shelf remembers the time of
-// each evicted key's newest row, in 18 to 32 bytes. Only lookups that reach back to this time read
+// each evicted key's newest row, in 18 to 32 bytes, or roughly in 2. Only lookups that reach back to this time read
 // layers and base. If the key has only that row, it is read by its whole key: unlike a scan, that skips the
 // base's other tables.
 

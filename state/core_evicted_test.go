@@ -18,6 +18,7 @@ type orders struct {
 	t       *testing.T
 	store   *state.WindowStore[int64, int64]
 	window  int64
+	cache   int64
 	next    int64
 	scans   int
 	passErr error // of a scan without an end
@@ -27,14 +28,14 @@ const ordersCache = 512 << 10
 
 func openOrders(t *testing.T, window int64) *orders {
 	t.Helper()
-	o := &orders{countedBase: countedBase{Base: bases(t)}, t: t, window: window}
+	o := &orders{countedBase: countedBase{Base: bases(t)}, t: t, window: window, cache: ordersCache}
 	o.reopen()
 	return o
 }
 
 func (o *orders) reopen() {
 	w := state.WindowOptions{Retention: 2 * o.window, Duplicates: true}
-	o.store = state.OpenWindow("s", serde.Int64, serde.Int64, w, o, state.Options{CacheBytes: ordersCache, ApplyBytes: 1})
+	o.store = state.OpenWindow("s", serde.Int64, serde.Int64, w, o, state.Options{CacheBytes: o.cache, ApplyBytes: 1})
 }
 
 func (o *orders) Iterate(lower, upper []byte, order state.Order) (state.Iterator, error) {
@@ -83,8 +84,22 @@ func TestAJoinBeyondItsShelfReadsOnlyTheRowsThatItMeets(t *testing.T) {
 	}
 }
 
+func TestAJoinWithTooManyKeysForTheirTimesSeldomScansForNewOnes(t *testing.T) {
+	o := openOrders(t, 40_000)
+	if _, scans := o.run(50_000, 50); scans > 5000 {
+		t.Errorf("50,000 new keys cost %d scans", scans)
+	}
+	o.reopen()
+	o.run(3000, 30_000)
+	if _, scans := o.run(3000, 50); scans > 600 {
+		t.Errorf("after a restart, 3000 new keys cost %d scans", scans)
+	}
+}
+
 func TestAJoinWithTooManyKeysForItsMemoryFindsThemAll(t *testing.T) {
 	o := openOrders(t, 30_000)
+	o.cache = 32 << 10
+	o.reopen()
 	o.run(35_000, 20_000)
 	o.reopen()
 	if _, scans := o.run(3000, 20_000); scans < 6000 {

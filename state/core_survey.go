@@ -48,10 +48,13 @@ func (s *core[V]) survey(after int64) (known evictions, ok bool) {
 			return known, all.err == nil
 		}
 		row := c.key()
-		if len(row) < layout.Least() || !known.times.Reserve(1, after, h.timesLimit) {
+		if len(row) < layout.Least() {
 			break
 		}
 		if time := layout.Time(row); time > after {
+			if !known.times.Reserve(1, after, h.timesLimit) {
+				break
+			}
 			known.times.Raise(s.hash(s.shelfKey(row)), time, h.note(time, layout.Rest(row)))
 		}
 		body, _ := c.body()

@@ -6,122 +6,106 @@ package latest
 
 import (
 	"math"
+	"slices"
 
-	"github.com/millrace/millrace/state/internal/prefetch"
+	"github.com/millrace/millrace/state/internal/bloom"
 )
 
 // Never is the time of a key that has none.
 const Never = math.MinInt64
 
+// A Table has a time for each hash. That time is exact, and may have a note, until the table is full. Then its hashes move to
+// an era, where they take a tenth of the memory. The zero value is empty, and has no room.
+type Table struct {
+	exact
+	eras []era
+}
+
+// An era has hashes that came one after another. They all count as having the latest of their times.
+type era struct {
+	hashes  *bloom.Filter
+	n, room int
+	newest  int64
+}
+
 const (
-	slotBytes = 4 + 8 + 4
-	// In eighths of the slots: a table is made anew at full, and is then at most crowded.
-	full, crowded = 7, 6
+	eraBits  = 12 // per hash
+	eraShare = 3  // a new era has room for at least one in so many of the hashes of all: a lookup asks each era
 )
 
-// A Table has a time for each hash, and a note for as long as nothing else is said of it. The zero value is empty, and has no room.
-type Table struct {
-	tags   []uint32 // addressed openly; 0 is free. Apart from times, since most lookups find nothing
-	times  []int64
-	notes  []uint32
-	used   int
-	stale  int64 // of the last Reserve
-	newest int64
+// spread makes a hash for a filter. The exact table, whose hashes move to an era, has only their tags.
+func spread(tag uint32) uint64 {
+	h := uint64(tag) * 0x9e3779b97f4a7c15
+	return h ^ h>>32
 }
 
 // Bytes returns the table's memory.
-func (t *Table) Bytes() int64 { return slotBytes * int64(len(t.tags)) }
+func (t *Table) Bytes() int64 { return t.exact.Bytes() + t.erasBytes() }
+
+func (t *Table) erasBytes() (n int64) {
+	for i := range t.eras {
+		n += t.eras[i].hashes.Bytes()
+	}
+	return n
+}
 
 // Newest returns a time that no hash exceeds.
 func (t *Table) Newest() int64 {
-	if t.used == 0 {
-		return Never
+	newest := t.exact.Newest()
+	for i := range t.eras {
+		newest = max(newest, t.eras[i].newest)
 	}
-	return t.newest
+	return newest
 }
 
 // Of returns the time of a hash, and its note or 0.
 func (t *Table) Of(hash uint64) (time int64, note uint32) {
-	if t.used > 0 {
-		if i := t.slot(tagOf(hash)); t.tags[i] != 0 {
-			return t.times[i], t.notes[i]
+	time, note = t.exact.Of(hash)
+	for i := range t.eras {
+		if e := &t.eras[i]; !e.hashes.Lacks(spread(tagOf(hash))) {
+			time, note = max(time, e.newest), 0
 		}
 	}
-	return Never, 0
+	return time, note
 }
 
 // Prefetch is a hint that the hashes are looked up soon.
 func (t *Table) Prefetch(hashes []uint64) {
-	for i := 0; t.used > 0 && i < len(hashes); i++ {
-		prefetch.Value(&t.tags[t.home(tagOf(hashes[i]))])
+	t.exact.Prefetch(hashes)
+	for i := range t.eras {
+		for _, hash := range hashes {
+			t.eras[i].hashes.Prefetch(spread(tagOf(hash)))
+		}
 	}
 }
 
-// Raise sets the time and the note of a hash. If it has a time that is not stale, it keeps the later one and no note.
-// [Table.Reserve] has made room for it.
-func (t *Table) Raise(hash uint64, time int64, note uint32) {
-	t.newest = max(t.Newest(), time)
-	tag := tagOf(hash)
-	i := t.slot(tag)
-	if t.tags[i] == 0 {
-		t.used++
-	} else if t.times[i] > t.stale {
-		time, note = max(t.times[i], time), 0
-	}
-	t.tags[i], t.times[i], t.notes[i] = tag, time, note
-}
-
-// DropNote removes the note of a hash.
-func (t *Table) DropNote(hash uint64) {
-	if t.used > 0 {
-		t.notes[t.slot(tagOf(hash))] = 0
-	}
-}
-
-// Remove removes the time and the note of a hash that has them. A later Reserve frees their room.
-func (t *Table) Remove(hash uint64) {
-	i := t.slot(tagOf(hash))
-	t.times[i], t.notes[i] = Never, 0
-}
-
-// Reserve makes room for n more hashes, for which it may drop those whose time is up to stale. If that takes more
-// than limit bytes, it changes nothing and returns false.
+// Reserve makes room for n more hashes, for which it may drop those whose time is up to stale. It returns false if that
+// takes more than limit bytes.
 func (t *Table) Reserve(n int, stale, limit int64) bool {
-	if 8*(t.used+n) <= full*len(t.tags) && t.Bytes() <= limit {
-		t.stale = stale
+	t.eras = slices.DeleteFunc(t.eras, func(e era) bool { return e.newest <= stale })
+	if t.exact.Reserve(n, stale, limit-t.erasBytes()) {
 		return true
 	}
-	for i, tag := range t.tags {
-		if tag != 0 && t.times[i] > stale {
-			n++
-		}
-	}
-	size := int(min(2*int64(n), limit/slotBytes))
-	if 8*n > crowded*size {
-		return false
-	}
-	old := *t
-	*t = Table{tags: make([]uint32, size), times: make([]int64, size), notes: make([]uint32, size), stale: stale}
-	for i, tag := range old.tags {
-		if tag != 0 && old.times[i] > stale {
-			t.Raise(uint64(tag)<<32, old.times[i], old.notes[i])
-		}
-	}
-	return true
+	t.spill(stale)
+	return t.exact.Reserve(n, stale, limit-t.erasBytes())
 }
 
-func tagOf(hash uint64) uint32 { return max(uint32(hash>>32), 1) }
-
-// home keeps the order of tags, so a new table is filled from front to back.
-func (t *Table) home(tag uint32) int { return int(uint64(tag) * uint64(len(t.tags)) >> 32) }
-
-// slot returns the slot of a tag, or the free one for it.
-func (t *Table) slot(tag uint32) int {
-	i := t.home(tag)
-	for t.tags[i] != 0 && t.tags[i] != tag {
-		if i++; i == len(t.tags) {
-			i = 0
+// spill moves the hashes of the exact table to an era, unless they are stale.
+func (t *Table) spill(stale int64) {
+	all, left := 0, -1
+	for _, e := range t.eras {
+		all, left = all+e.n, e.room-e.n
+	}
+	if t.used > left {
+		room := max(t.used, all/eraShare)
+		t.eras = append(t.eras, era{hashes: bloom.New(int64(room) * eraBits / 8), room: room, newest: Never})
+	}
+	e := &t.eras[len(t.eras)-1]
+	for i, tag := range t.tags {
+		if tag != 0 && t.times[i] > stale {
+			e.hashes.Add(spread(tag))
+			e.n, e.newest = e.n+1, max(e.newest, t.times[i])
 		}
 	}
-	return i
+	t.exact = exact{}
 }
