@@ -98,13 +98,20 @@ func (e *expiring[K, V]) before(key K, timestamp, now int64) (err error) {
 	if err := e.expire(now); err != nil || e.keys.IsNull != nil && e.keys.IsNull(key) {
 		return err
 	}
-	if c, err := e.rows.Cell(key); e.allTimed && err == nil && c.OK && c.Timestamp <= timestamp { // the next step reports an error
+	if e.allTimed && e.hasRowUpTo(key, timestamp) {
 		return nil
 	}
 	if e.key, err = e.keys.Append(e.key[:0], key); err != nil {
 		return err
 	}
 	return e.timers.set(e.key, timestamp)
+}
+
+// hasRowUpTo reports whether key has a row that is not after timestamp. It leaves an error to the next step, which reads
+// the same row.
+func (e *expiring[K, V]) hasRowUpTo(key K, timestamp int64) bool {
+	c, err := e.rows.Cell(key)
+	return err == nil && c.OK && c.Timestamp <= timestamp
 }
 
 // expire deletes the rows whose life is over.

@@ -62,7 +62,7 @@ func TestRowsThatHaveWaitedAreReadInBatches(t *testing.T) {
 					t.Fatal(err)
 				}
 				a := app(t, c, p, func(cfg *runtime.Config) { cfg.MemoryLimit = 1 << 20 })
-				time.Sleep(10 * time.Second)
+				time.Sleep(10 * time.Second) // synctest's clock: it moves only while the application waits
 				m, n := a.Progress().Tasks[0].StateMisses, len(c.Records(link.Partition{Topic: "out"}))
 				if n != tc.results || int(m.Batched) < tc.batched {
 					t.Errorf("%d results had %+v; want %d, and at least %d in batches", n, m, tc.results, tc.batched)
