@@ -11,6 +11,8 @@ import (
 	"fmt"
 	"reflect"
 	"sync"
+
+	"github.com/millrace/millrace/serde/internal/quickjson"
 )
 
 // A JSONOption changes how [JSON] reads.
@@ -39,10 +41,10 @@ func JSON[T any](options ...JSONOption) Serde[T] { return jsonOf[T](false, optio
 
 func jsonOf[T any](key bool, options []JSONOption) Serde[T] {
 	t := reflect.TypeFor[T]()
-	c := &jsonCodec[T]{name: "json(" + pointee(t).String() + ")", err: jsonShape(t, key), reading: reading}
+	c := &jsonCodec[T]{name: "json(" + pointee(t).String() + ")", err: jsonShape(t, key), reading: reading, quick: quickjson.Takes(t)}
 	for _, o := range options {
 		if o == OnlyKnownFields {
-			c.reading = json.JoinOptions(c.reading, json.RejectUnknownMembers(true))
+			c.reading, c.onlyKnown = json.JoinOptions(c.reading, json.RejectUnknownMembers(true)), true
 		}
 	}
 	s := Serde[T]{Name: c.name, Append: c.append, Decode: c.decode, Err: c.err}
@@ -86,24 +88,11 @@ func wholeNumber(d *jsontext.Decoder, v *any) error {
 
 // jsonCodec writes and reads values of T as JSON.
 type jsonCodec[T any] struct {
-	name    string
-	err     error // why there is no JSON of T
-	reading json.Options
-	places  sync.Pool // of *T, which hold the zero value
-}
-
-// place returns a zero T. It goes back by leave.
-func (c *jsonCodec[T]) place() *T {
-	if p, ok := c.places.Get().(*T); ok {
-		return p
-	}
-	return new(T)
-}
-
-func (c *jsonCodec[T]) leave(p *T) {
-	var zero T
-	*p = zero
-	c.places.Put(p)
+	name             string
+	err              error // why there is no JSON of T
+	reading          json.Options
+	quick, onlyKnown bool
+	places           places[T]
 }
 
 // outputs holds buffers, each without memory of its own between two uses.
@@ -113,13 +102,17 @@ func (c *jsonCodec[T]) append(dst []byte, v T) ([]byte, error) {
 	if c.err != nil {
 		return dst, c.err
 	}
-	out, p := outputs.Get().(*bytes.Buffer), c.place()
+	out, p := outputs.Get().(*bytes.Buffer), c.places.get()
 	*out, *p = *bytes.NewBuffer(dst), v
-	err := json.MarshalWrite(out, p, writing)
+	var err error
+	if !c.quick || !quickjson.Write(out, p) {
+		out.Truncate(len(dst))
+		err = json.MarshalWrite(out, p, writing)
+	}
 	written := out.Bytes()
 	*out = bytes.Buffer{}
 	outputs.Put(out)
-	c.leave(p)
+	c.places.put(p)
 	if err != nil {
 		return dst, fmt.Errorf("%s: %w", c.name, jsonError{err, nil})
 	}
@@ -139,12 +132,13 @@ func (c *jsonCodec[T]) decode(src []byte) (v T, err error) {
 	if src == nil || bytes.Equal(bytes.TrimSpace(text), null) {
 		return v, c.noNull(src == nil)
 	}
-	p := c.place()
-	err = json.Unmarshal(text, p, c.reading)
-	v = *p
-	c.leave(p)
-	if err != nil {
-		var none T
+	var none T
+	p := c.places.get()
+	if !c.quick || !quickjson.Read(text, p, c.onlyKnown) {
+		*p = none
+		err = json.Unmarshal(text, p, c.reading)
+	}
+	if v = c.places.put(p); err != nil {
 		return none, fmt.Errorf("%s: %w", c.name, jsonError{err, text})
 	}
 	return v, nil

@@ -9,6 +9,8 @@ import (
 	"sync"
 
 	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/millrace/millrace/serde/internal/quickpack"
 )
 
 // packed returns the MessagePack serde of T.
@@ -29,31 +31,49 @@ func packed[T any](t reflect.Type, key bool) (Serde[T], error) {
 	if err := p.try(t); err != nil {
 		return Serde[T]{}, err
 	}
-	s := Serde[T]{
-		Name:   p.name,
-		Append: func(dst []byte, v T) ([]byte, error) { return p.append(dst, any(&v)) },
-		Decode: func(src []byte) (v T, err error) {
-			if src == nil {
-				return v, fmt.Errorf("%s: %w", p.name, ErrNull)
-			}
-			err = p.decode(src, any(&v))
-			return v, err
-		},
-	}
+	p.plan = sync.OnceValue(func() *quickpack.Plan { return p.makePlan(t) })
+	c := &packCodec[T]{packer: p, pointer: pointer}
+	s := Serde[T]{Name: p.name, Append: c.append, Decode: c.decode}
 	if pointer {
 		s.IsNull = isNilPointer[T]
-		s.Append = func(dst []byte, v T) ([]byte, error) { return p.append(dst, any(v)) }
-		s.Decode = func(src []byte) (v T, err error) {
-			if src == nil {
-				return v, nil
-			}
-			if err = p.decode(src, any(&v)); err == nil && isNilPointer(v) {
-				err = fmt.Errorf("%s: a MessagePack nil, want a struct", p.name)
-			}
-			return v, err
-		}
 	}
 	return s, nil
+}
+
+// packCodec writes and reads values of T as MessagePack.
+type packCodec[T any] struct {
+	packer  *packer
+	pointer bool
+	places  places[T]
+}
+
+func (c *packCodec[T]) append(dst []byte, v T) ([]byte, error) {
+	at := c.places.get()
+	*at = v
+	dst, err := c.packer.append(dst, at)
+	c.places.put(at)
+	return dst, err
+}
+
+func (c *packCodec[T]) decode(src []byte) (v T, err error) {
+	p := c.packer
+	switch {
+	case src == nil && c.pointer:
+		return v, nil
+	case src == nil:
+		return v, fmt.Errorf("%s: %w", p.name, ErrNull)
+	}
+	at := c.places.get()
+	if err = p.read(src, at); err == nil && p.key {
+		err = p.canonical(src, at)
+	}
+	if v = *at; !p.shape.methods { // a method may have kept the address of a field
+		c.places.put(at)
+	}
+	if err == nil && c.pointer && isNilPointer(v) {
+		err = fmt.Errorf("%s: a MessagePack nil, want a struct", p.name)
+	}
+	return v, err
 }
 
 // A packer encodes and decodes one type by MessagePack. It guards the library,
@@ -62,6 +82,7 @@ type packer struct {
 	name  string
 	key   bool
 	shape shape
+	plan  func() *quickpack.Plan
 }
 
 // try encodes and decodes a zero value, to meet here what the library does not
@@ -73,9 +94,9 @@ func (p *packer) try(t reflect.Type) (err error) {
 		}
 	}()
 	t = pointee(t)
-	b, err := p.append(nil, reflect.New(t).Interface())
+	b, err := p.appendAny(nil, reflect.New(t))
 	if err == nil {
-		err = p.decode(b, reflect.New(t).Interface())
+		err = p.readWhole(b, reflect.New(t).Interface())
 	}
 	if err != nil {
 		return none(t, "%v", err)
@@ -83,7 +104,7 @@ func (p *packer) try(t reflect.Type) (err error) {
 	return nil
 }
 
-// encoders holds encoders, for append and for canonical.
+// encoders holds encoders, for appendAny and for canonical.
 var encoders = sync.Pool{New: func() any {
 	e := &encoder{}
 	e.enc = msgpack.NewEncoder(&e.out)
@@ -113,8 +134,8 @@ func (o *output) WriteByte(c byte) error {
 	return nil
 }
 
-// append appends the encoding of what v points to.
-func (p *packer) append(dst []byte, v any) ([]byte, error) {
+// appendAny appends v by the library.
+func (p *packer) appendAny(dst []byte, v reflect.Value) ([]byte, error) {
 	e := encoders.Get().(*encoder)
 	e.out.b = dst
 	b, err := p.encode(e, v)
@@ -126,15 +147,14 @@ func (p *packer) append(dst []byte, v any) ([]byte, error) {
 	return b, nil
 }
 
-// encode appends the encoding of what v points to to the buffer of e, which it
-// returns.
-func (p *packer) encode(e *encoder, v any) ([]byte, error) {
+// encode appends v to the buffer of e, which it returns.
+func (p *packer) encode(e *encoder, v reflect.Value) ([]byte, error) {
 	start := len(e.out.b)
 	e.enc.Reset(&e.out)
 	e.enc.UseCompactInts(true)
 	e.enc.UseArrayEncodedStructs(p.key)
 	e.enc.SetSortMapKeys(true)
-	if err := e.enc.Encode(v); err != nil {
+	if err := e.enc.EncodeValue(v); err != nil {
 		return nil, fmt.Errorf("%s: %w", p.name, err)
 	}
 	if p.shape.recursive {
@@ -160,8 +180,8 @@ type decoder struct {
 	in  input
 }
 
-// decode reads all of src into what v points to.
-func (p *packer) decode(src []byte, v any) error {
+// readWhole reads all of src into what v points to, by the library.
+func (p *packer) readWhole(src []byte, v any) error {
 	n, err := skip(src)
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.name, err)
@@ -173,31 +193,37 @@ func (p *packer) decode(src []byte, v any) error {
 		}
 		return fmt.Errorf("%s: %d bytes after the value%s", p.name, len(src)-n, hint)
 	}
+	return p.run(src, func(d *msgpack.Decoder) error { return d.Decode(v) })
+}
+
+// readAny reads the value at the start of src into v by the library, and returns the rest.
+func (p *packer) readAny(src []byte, v reflect.Value) ([]byte, error) {
+	n, err := skip(src)
+	if err != nil {
+		return nil, err
+	}
+	return src[n:], p.run(src[:n], func(d *msgpack.Decoder) error { return d.DecodeValue(v) })
+}
+
+// run calls read with a decoder of src, which has passed skip. The library panics on some input, such as a nil in the
+// place of a time; so may the methods of a type that are called with it.
+func (p *packer) run(src []byte, read func(*msgpack.Decoder) error) (err error) {
+	defer func() {
+		if r := recover(); r != nil {
+			err = fmt.Errorf("%s: the decoder panicked: %v", p.name, r)
+		}
+	}()
 	d := decoders.Get().(*decoder)
 	d.in = input{src: src, guard: p.shape.maps}
-	if err := d.run(v); err != nil {
+	d.dec.Reset(&d.in)
+	if err := read(d.dec); err != nil {
 		return fmt.Errorf("%s: %w", p.name, err) // d may be anywhere: it is not used again
 	}
 	d.in = input{}
 	if len(src) <= maxKept {
 		decoders.Put(d)
 	}
-	if p.key {
-		return p.canonical(src, v)
-	}
 	return nil
-}
-
-// run decodes into v. The library panics on some input, such as a nil in the
-// place of a time; so may the methods of a type that are called with it.
-func (d *decoder) run(v any) (err error) {
-	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("the decoder panicked: %v", r)
-		}
-	}()
-	d.dec.Reset(&d.in)
-	return d.dec.Decode(v)
 }
 
 // canonical returns an error if src is not how v is written here: numbers may
@@ -205,13 +231,11 @@ func (d *decoder) run(v any) (err error) {
 // another than its equal.
 func (p *packer) canonical(src []byte, v any) error {
 	e := encoders.Get().(*encoder)
-	e.out.b = e.scratch[:0]
-	b, err := p.encode(e, v)
+	b, err := p.append(e.scratch[:0], v)
 	if err != nil {
 		return err
 	}
 	same := bytes.Equal(b, src)
-	e.out.b = nil
 	if cap(b) <= maxKept {
 		e.scratch = b
 	}

@@ -19,6 +19,7 @@ type shape struct {
 	maps      bool   // there is a map in it
 	unsorted  bool   // there is a map that the encoder does not sort
 	recursive bool   // it can be nested to any depth
+	methods   bool   // a type in it writes or reads itself
 }
 
 // shapeOf walks through t and returns its shape, or why MessagePack cannot
@@ -250,6 +251,7 @@ func (w *walker) own(t reflect.Type, path string, addressable bool) (bool, error
 	if p.Implements(messageType) {
 		return false, fmt.Errorf("%s is a protobuf message inside another type", path)
 	}
+	w.shape.methods = w.shape.methods || marshalsItself(t)
 	for _, m := range marshallings {
 		if !p.Implements(m.encode) {
 			continue

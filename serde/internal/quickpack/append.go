@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package quickpack
+
+import (
+	"reflect"
+	"time"
+
+	"github.com/tinylib/msgp/msgp"
+)
+
+// Append appends v, which is addressable.
+func (p *Plan) Append(dst []byte, v reflect.Value) (_ []byte, ok bool) {
+	switch p.way {
+	case asBool:
+		return msgp.AppendBool(dst, v.Bool()), true
+	case asInt:
+		return appendInt(dst, v.Int()), true
+	case asUint:
+		return msgp.AppendUint64(dst, v.Uint()), true
+	case asFloat32:
+		return msgp.AppendFloat32(dst, float32(v.Float())), true
+	case asFloat64:
+		return msgp.AppendFloat64(dst, v.Float()), true
+	case asString:
+		return msgp.AppendString(dst, v.String()), true
+	case asTime:
+		if t, _ := reflect.TypeAssert[time.Time](v); t.Unix() != 0 { // the libraries choose different lengths for that
+			return msgp.AppendTimeExt(dst, t), true
+		}
+	case asStruct:
+		return p.appendStruct(dst, v)
+	case asBytes, asPointer, asSlice:
+		return p.appendNilable(dst, v)
+	case byLibrary:
+	}
+	dst, err := p.rules.Append(dst, v)
+	return dst, err == nil
+}
+
+func appendInt(dst []byte, n int64) []byte {
+	if n >= 0 {
+		return msgp.AppendUint64(dst, uint64(n))
+	}
+	return msgp.AppendInt64(dst, n)
+}
+
+func (p *Plan) appendStruct(dst []byte, v reflect.Value) (_ []byte, ok bool) {
+	dst, ok = append(dst, p.head...), true
+	for i := 0; ok && i < len(p.fields); i++ {
+		f := &p.fields[i]
+		dst, ok = f.plan.Append(append(dst, f.name...), v.Field(f.index))
+	}
+	return dst, ok
+}
+
+func (p *Plan) appendNilable(dst []byte, v reflect.Value) (_ []byte, ok bool) {
+	switch {
+	case v.IsNil():
+		return msgp.AppendNil(dst), true
+	case p.way == asBytes:
+		return msgp.AppendBytes(dst, v.Bytes()), true
+	case p.way == asPointer:
+		return p.elem.Append(dst, v.Elem())
+	}
+	dst, ok = msgp.AppendArrayHeader(dst, uint32(v.Len())), true
+	for i := 0; ok && i < v.Len(); i++ {
+		dst, ok = p.elem.Append(dst, v.Index(i))
+	}
+	return dst, ok
+}

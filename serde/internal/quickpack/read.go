@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package quickpack
+
+import (
+	"bytes"
+	"reflect"
+	"time"
+
+	"github.com/tinylib/msgp/msgp"
+)
+
+// Read reads the value at the start of src into v, which is zero. It keeps nothing of src. After a failure, v may have a
+// part of the value.
+func (p *Plan) Read(src []byte, v reflect.Value) (rest []byte, ok bool) {
+	switch p.way {
+	case asBool:
+		b, rest, err := msgp.ReadBoolBytes(src)
+		v.SetBool(b)
+		return rest, err == nil
+	case asInt:
+		n, rest, err := msgp.ReadInt64Bytes(src)
+		v.SetInt(n)
+		return rest, err == nil
+	case asUint:
+		n, rest, err := msgp.ReadUint64Bytes(src)
+		v.SetUint(n)
+		return rest, err == nil
+	case asFloat32:
+		f, rest, err := msgp.ReadFloat32Bytes(src)
+		v.SetFloat(float64(f))
+		return rest, err == nil
+	case asFloat64:
+		f, rest, err := msgp.ReadFloat64Bytes(src)
+		v.SetFloat(f)
+		return rest, err == nil
+	case asString:
+		text, rest, err := msgp.ReadStringZC(src)
+		v.SetString(string(text))
+		return rest, err == nil
+	case asTime:
+		return readTime(src, v)
+	case asStruct:
+		return p.readStruct(src, v)
+	case asBytes, asPointer, asSlice:
+		return p.readNilable(src, v)
+	case byLibrary:
+	}
+	rest, err := p.rules.Read(src, v)
+	return rest, err == nil
+}
+
+// The heads of the standard's times, of 4, 8 and 12 bytes. Package msgp also reads an extension of its own.
+const time32, time64, time96 = "\xd6\xff", "\xd7\xff", "\xc7\x0c\xff"
+
+func readTime(src []byte, v reflect.Value) (rest []byte, ok bool) {
+	t, rest, err := msgp.ReadTimeBytes(src)
+	if to, _ := reflect.TypeAssert[*time.Time](v.Addr()); !t.IsZero() { // the zero time has no location
+		*to = t
+	}
+	return rest, err == nil && (string(src[:2]) == time64 || string(src[:2]) == time32 || string(src[:3]) == time96)
+}
+
+func (p *Plan) readStruct(src []byte, v reflect.Value) (rest []byte, ok bool) {
+	rest, ok = bytes.CutPrefix(src, p.head)
+	for i := 0; ok && i < len(p.fields); i++ {
+		f := &p.fields[i]
+		if rest, ok = bytes.CutPrefix(rest, f.name); ok {
+			rest, ok = f.plan.Read(rest, v.Field(f.index))
+		}
+	}
+	return rest, ok
+}
+
+func (p *Plan) readNilable(src []byte, v reflect.Value) (rest []byte, ok bool) {
+	switch {
+	case msgp.IsNil(src):
+		return src[1:], true
+	case p.way == asBytes:
+		b, rest, err := msgp.ReadBytesZC(src)
+		v.SetBytes(bytes.Clone(b))
+		return rest, err == nil
+	case p.way == asPointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		return p.elem.Read(src, v.Elem())
+	}
+	n, rest, err := msgp.ReadArrayHeaderBytes(src)
+	if ok = err == nil && int64(n) <= int64(len(rest)); !ok {
+		return nil, false
+	}
+	if n == 0 {
+		v.Set(reflect.MakeSlice(v.Type(), 0, 0))
+	}
+	v.Grow(int(n))
+	v.SetLen(int(n))
+	for i := 0; ok && i < int(n); i++ {
+		rest, ok = p.elem.Read(rest, v.Index(i))
+	}
+	return rest, ok
+}

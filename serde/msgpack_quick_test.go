@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package serde
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/vmihailenco/msgpack/v5"
+)
+
+var packPieces = []string{
+	"\xc0", "\x80", "\x90", "\xa0", "\xff", "\x05", "\xc4\x00", "\xd0\x80", "\xcd\x01\x00", "\xca\x3f\x80\x00\x00", "\xdd\xff\xff\xff\xff",
+	"\xcf\xff\xff\xff\xff\xff\xff\xff\xff", "\xcb\x3f\xf0\x00\x00\x00\x00\x00\x01", "\xd6\xff\x00\x00\x00\x01",
+}
+
+// packCase draws a type. The library must agree with all that its plan writes and accepts.
+func packCase(t *testing.T, seed uint64, src []byte) (planned bool) {
+	d, key := drawer{rand.New(rand.NewPCG(seed, 0)), "msgpack", []string{""}, valueLeaves}, seed%4 == 0
+	if key {
+		d.leaves = keyLeaves
+	}
+	if seed%5 == 0 {
+		d.options = append(d.options, "", "", ",omitempty")
+	}
+	typ := pick(d, d.structType, d.structType, d.anyType)(2)
+	sh, err := shapeOf(typ, key)
+	p := &packer{key: key, shape: sh}
+	if err != nil || p.try(typ) != nil || p.makePlan(typ) == nil {
+		return false
+	}
+	plan := p.makePlan(typ)
+	read := func(src []byte) bool {
+		got, want, lent := reflect.New(typ), reflect.New(typ).Interface(), bytes.Clone(src)
+		if rest, ok := plan.Read(lent, got.Elem()); !ok || len(rest) > 0 {
+			return false
+		}
+		clear(lent)
+		if err := p.readWhole(src, want); err != nil || !equalButNaN(got.Interface(), want) {
+			t.Fatalf("seed %d: %v reads % x as\n%#v, want\n%#v, %v", seed, typ, src, got, want, err)
+		}
+		return true
+	}
+	read(src)
+	for range 4 {
+		v := d.value(typ)
+		got, ok := plan.Append(nil, v)
+		want, err := p.appendAny(nil, v.Addr())
+		if ok != (err == nil) || ok && !bytes.Equal(got, want) {
+			t.Fatalf("seed %d: %v is written as\n% x, want\n% x, %v", seed, typ, got, want, err)
+		}
+		if !read(want) && p.readWhole(want, reflect.New(typ).Interface()) == nil {
+			t.Fatalf("seed %d: the plan of %v refuses its own % x", seed, typ, want)
+		}
+		for range 16 {
+			read(d.damage(want, packPieces...))
+		}
+	}
+	return true
+}
+
+func equalButNaN(a, b any) bool {
+	all := cmp.Exporter(func(reflect.Type) bool { return true })
+	return reflect.DeepEqual(a, b) || !cmp.Equal(a, a, all) && cmp.Equal(a, b, all, cmpopts.EquateNaNs())
+}
+
+func TestPlansAgreeWithTheLibrary(t *testing.T) {
+	planned := 0
+	for seed := range uint64(3000) {
+		if packCase(t, seed, nil) {
+			planned++
+		}
+	}
+	if planned < 1400 {
+		t.Errorf("only %d of 3000 types have a plan", planned)
+	}
+}
+
+func FuzzPlansAgreeWithTheLibrary(f *testing.F) {
+	f.Add(uint16(1), []byte("\x81\xa1A\x91\x01"))
+	f.Fuzz(func(t *testing.T, seed uint16, src []byte) { packCase(t, uint64(seed%4096), src) }) // types are never freed
+}
+
+func TestAnExtensionThatIsRegisteredAfterTheSerdeWasMadeIsUsed(t *testing.T) {
+	type money struct{ Cents byte }
+	s, err := For[[]money]()
+	if err != nil {
+		t.Fatal(err)
+	}
+	msgpack.RegisterExtEncoder(7, money{}, func(_ *msgpack.Encoder, v reflect.Value) ([]byte, error) {
+		return []byte{v.Interface().(money).Cents}, nil
+	})
+	defer msgpack.UnregisterExt(7)
+	if b, err := s.Encode([]money{{3}}); err != nil || string(b) != "\x91\xd4\x07\x03" {
+		t.Errorf("% x, %v", b, err)
+	}
+}
+
+// inline points into itself.
+type inline struct {
+	room [8]byte
+	text []byte
+}
+
+func (s inline) MarshalBinary() ([]byte, error)  { return s.text, nil }
+func (s *inline) UnmarshalBinary(b []byte) error { s.text = append(s.room[:0], b...); return nil }
+
+func TestADecodedValueMayPointIntoItself(t *testing.T) {
+	s, _ := For[struct{ A inline }]()
+	first, _ := s.Decode([]byte("\x81\xa1A\xc4\x03one"))
+	second, _ := s.Decode([]byte("\x81\xa1A\xc4\x03two"))
+	if got := fmt.Sprintf("%s %s", first.A.text, second.A.text); got != "one two" {
+		t.Errorf("%q", got)
+	}
+}
+
+func TestAStructOfNumbersIsWrittenAndReadWithoutAnAllocation(t *testing.T) {
+	value, _ := For[Common]()
+	key, _ := ForKey[Common]()
+	for _, s := range []Serde[Common]{value, key, JSON[Common]()} {
+		var b []byte
+		least := 1.0
+		for range 200 { // under the race detector, a pool drops a quarter of what it gets
+			least = min(least, testing.AllocsPerRun(1, func() {
+				b, _ = s.Append(b[:0], Common{1, 300})
+				if v, err := s.Decode(b); err != nil || v != (Common{1, 300}) {
+					t.Fatal(v, err)
+				}
+			}))
+		}
+		if least > 0 {
+			t.Errorf("%s allocates", s.Name)
+		}
+	}
+}
