@@ -296,6 +296,7 @@ func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 	s.misses.note(s.stores)
 	w.app.noteSpills(s)
 	w.app.warnAhead(s, now)
+	w.vouch(time.Now().UnixMilli()) // the stores may have written to their bases
 	return w.flush(s, func(o *openStore) bool { return o.store.Unflushed() >= w.app.cfg.BaseLagBytes }, now)
 }
 
@@ -329,6 +330,7 @@ func (w *worker) flush(s *slot, due func(*openStore) bool, now time.Time) error 
 			return fmt.Errorf("task %s: flush store %q: %w", s.id, o.store.Name(), err)
 		}
 		o.flushed = now
+		w.vouch(time.Now().UnixMilli())
 	}
 	return nil
 }

@@ -20,9 +20,6 @@ import (
 // there is nothing left to put in order. Topologies share no repartition topic, so the backlog of one does not hold up another.
 const stride = 1000 // ms
 
-// stuckAfter is how long others wait for a task that does not go on: for a commit, a retry or the broker.
-const stuckAfter = 5000 // ms
-
 // awaited stands in pace.moved while one of an instance's first tasks is restored, if there are windows behind a repartition
 // topic. Others wait however long that takes: nothing has run yet that it would hold up.
 const awaited = task.Never
@@ -32,7 +29,7 @@ type pace struct {
 	next  int64        // of the next record; never: there is none. The worker's own
 	open  int64        // next, or that of an earlier record that waits for a call. The worker's own
 	head  atomic.Int64 // open, as others know it: all before is in the repartition topics
-	moved atomic.Int64 // when head changed last, in ms since the Unix epoch
+	moved atomic.Int64 // when head changed last or its worker vouched for it, in ms since the Unix epoch
 }
 
 func (p *pace) tell(head, now int64) {
@@ -135,7 +132,7 @@ func (a *App) frontOf(topology string, now int64) front {
 	first, second := task.Never, task.Never
 	for _, s := range a.walking() {
 		at := s.pace.head.Load()
-		if at == task.Never || s.sub.Topology != topology || now-s.pace.moved.Load() > stuckAfter {
+		if at == task.Never || s.sub.Topology != topology || a.stuck.isStuck(s) {
 			continue
 		}
 		if at < first {
@@ -252,7 +249,7 @@ func (w *worker) look(s *slot, now int64) int64 {
 }
 
 // tellOthers says how far this worker's tasks are, once the broker has what they have written: batches of
-// different workers overtake each other. It is called when there is nothing else to do.
+// different workers overtake each other. It is called when there is nothing else to do, and once per beat.
 func (w *worker) tellOthers() {
 	if w.telling.Load() {
 		return

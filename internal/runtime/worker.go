@@ -63,6 +63,7 @@ type worker struct {
 	laneFull    bool        // at the last step
 	waits       bool        // all that is ready waits for tasks that it keeps step with
 	telling     atomic.Bool // a barrier is under way that tells others how far its tasks are
+	vouched     int64       // when it last vouched for its tasks, ms since the Unix epoch
 	failure     error       // of tasks that are to be started again, when inFlight has ended
 	failures    int         // one after the other
 	lastFailure time.Time
@@ -192,6 +193,8 @@ func (w *worker) step(now time.Time) bool {
 		w.slice = 1 // a whole slice of large records may be many times the room that comes
 		return false
 	}
+	w.app.advanceStuck(now.UnixMilli())
+	w.vouch(now.UnixMilli())
 	s := w.next(now)
 	if s == nil {
 		return false

@@ -43,7 +43,7 @@ func (w *worker) untilDue(now time.Time) time.Duration {
 		return max(d, 0)
 	}
 	if w.waits { // for others, which may get stuck
-		d = min(d, stuckAfter*time.Millisecond)
+		d = min(d, beat*time.Millisecond)
 	}
 	if w.tickAt != task.Never {
 		d = min(d, time.UnixMilli(w.tickAt).Sub(now))
