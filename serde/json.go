@@ -102,21 +102,28 @@ func (c *jsonCodec[T]) append(dst []byte, v T) ([]byte, error) {
 	if c.err != nil {
 		return dst, c.err
 	}
-	out, p := outputs.Get().(*bytes.Buffer), c.places.get()
-	*out, *p = *bytes.NewBuffer(dst), v
-	var err error
-	if !c.quick || !quickjson.Write(out, p) {
-		out.Truncate(len(dst))
-		err = json.MarshalWrite(out, p, writing)
-	}
-	written := out.Bytes()
-	*out = bytes.Buffer{}
-	outputs.Put(out)
-	c.places.put(p)
-	if err != nil {
+	p := c.places.get()
+	*p = v
+	written, err := appendJSON(dst, p, c.quick)
+	if c.places.put(p); err != nil {
 		return dst, fmt.Errorf("%s: %w", c.name, jsonError{err, nil})
 	}
 	return written, nil
+}
+
+// appendJSON appends what p points to. It is not generic: in a package that does not import bytes, NewBuffer would not be
+// inlined, and would allocate.
+func appendJSON(dst []byte, p any, quick bool) (written []byte, err error) {
+	out := outputs.Get().(*bytes.Buffer)
+	*out = *bytes.NewBuffer(dst)
+	if !quick || !quickjson.Write(out, p) {
+		out.Truncate(len(dst))
+		err = json.MarshalWrite(out, p, writing)
+	}
+	written = out.Bytes()
+	*out = bytes.Buffer{}
+	outputs.Put(out)
+	return written, err
 }
 
 var (
