@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math/bits"
+	"sync"
 	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -143,14 +144,14 @@ type Producer struct {
 	Transactional bool
 }
 
-// A Scratch is memory that batches are compressed in, one after the other.
-type Scratch struct {
-	packed bytes.Buffer
-	out    []byte
-}
+// A Scratch is the memory of compressed batches, one after the other.
+type Scratch struct{ out Builder }
 
-// Cap is the memory that it holds, in bytes.
-func (s *Scratch) Cap() int { return s.packed.Cap() + cap(s.out) }
+// packers are the buffers of compressors. They need room for the worst case, which is more than the batch itself.
+var packers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// Release gives the memory to others.
+func (s *Scratch) Release() { s.out.Release() }
 
 // Finish gives the batch that has been added, compressed if that makes it smaller. Its bytes
 // are the builder's until Reset, or the scratch's until its next use. Without a compressor, nil,
@@ -158,11 +159,13 @@ func (s *Scratch) Cap() int { return s.packed.Cap() + cap(s.out) }
 func (b *Builder) Finish(p Producer, sequence int32, comp kgo.Compressor, s *Scratch) []byte {
 	h, codec := b.buf, kgo.CodecNone
 	if comp != nil {
-		s.packed.Reset()
-		packed, with := comp.Compress(&s.packed, h[headBytes:])
+		room := packers.Get().(*bytes.Buffer)
+		defer packers.Put(room)
+		room.Reset()
+		packed, with := comp.Compress(room, h[headBytes:])
 		if with > kgo.CodecNone && len(packed) < len(h)-headBytes {
-			s.out = append(append(s.out[:0], h[:headBytes]...), packed...)
-			h, codec = s.out, with
+			s.out.Reserve(headBytes + len(packed))
+			h, codec = append(append(s.out.buf[:0], h[:headBytes]...), packed...), with
 		}
 	}
 	clear(h[:8]) // base offset

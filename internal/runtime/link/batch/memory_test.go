@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // Batches grow through all sizes and beyond the largest, in memory that others have used.
@@ -39,5 +41,28 @@ func TestBuildersThatShareTheirMemoryKeepTheirOwnRecords(t *testing.T) {
 		}
 		b.Release()
 		added[i] = nil
+	}
+}
+
+// A lane has many batches under way. None may keep the room that the compressor needed.
+func TestCompressedBatchesKeepTheirOwnBytesAndLittleMore(t *testing.T) {
+	snappy, _ := kgo.DefaultCompressor(kgo.SnappyCompression())
+	var scratches [4]Scratch
+	for round := range 3 {
+		var sent, values [len(scratches)][]byte
+		for i := range scratches {
+			var b Builder
+			values[i] = bytes.Repeat([]byte{byte(round), byte(i)}, 100_000>>(3*round))
+			b.AddPlain(nil, values[i], 0)
+			sent[i] = b.Finish(Producer{}, 0, snappy, &scratches[i])
+			b.Release()
+		}
+		for i, batch := range sent {
+			got, err := Decode(batch, 0, nil, kgo.DefaultDecompressor())
+			if err != nil || !bytes.Equal(got.Records[0].Value, values[i]) || cap(batch) > len(values[i])/8 {
+				t.Fatalf("batch %d of round %d holds %d bytes for %d, or has another value: %v", i, round, cap(batch), len(values[i]), err)
+			}
+			scratches[i].Release()
+		}
 	}
 }

@@ -5,7 +5,6 @@ package outbox
 import (
 	"slices"
 	"time"
-	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -113,9 +112,7 @@ func (b *Batch) Records() ([]Record, error) {
 // reset empties the batch, to be filled again.
 func (b *Batch) reset() {
 	b.builder.Release()
+	b.scratch.Release()
 	clear(b.targets)
-	*b = Batch{scratch: b.scratch, targets: b.targets[:0]}
+	*b = Batch{targets: b.targets[:0]}
 }
-
-// keptBytes returns the memory of an empty batch.
-func (b *Batch) keptBytes() int { return int(unsafe.Sizeof(*b)) + b.scratch.Cap() }

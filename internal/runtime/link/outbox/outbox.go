@@ -26,8 +26,8 @@ const (
 	requestBytes = 8 << 20
 	// maxRequests is how many requests may be under way to a broker.
 	maxRequests = 5
-	// freeBytes bounds the memory of acknowledged batches that is kept to compress new ones in.
-	freeBytes = 8 << 20
+	// mostFree bounds the acknowledged batches that are kept for new ones.
+	mostFree = 16 << 10
 
 	// MinBatchBytes is the least limit of a batch.
 	MinBatchBytes = 512
@@ -47,7 +47,6 @@ type Outbox struct {
 	requests map[int32]int     // under way, by broker
 	lingered []int32           // brokers; reused by Take
 	free     []*Batch          // to be filled again
-	freeSize int               // memory of free, in bytes
 
 	cuts, releases int // transactions that were cut, and of these the committed ones
 }
@@ -123,7 +122,6 @@ func (o *Outbox) batch(q *PartitionQueue, f *Flight) *Batch {
 	var b *Batch
 	if n := len(o.free); n > 0 {
 		b, o.free = o.free[n-1], o.free[:n-1]
-		o.freeSize -= b.keptBytes()
 	} else {
 		b = &Batch{}
 	}
@@ -312,12 +310,9 @@ func (o *Outbox) Drop() []*Batch {
 // Recycle keeps the memory of a batch for a new one, unless there is enough. The batch was taken out, and its
 // request has returned.
 func (o *Outbox) Recycle(b *Batch) {
-	b.reset()
-	if o.freeSize+b.keptBytes() > freeBytes {
-		return
+	if b.reset(); len(o.free) < mostFree {
+		o.free = append(o.free, b)
 	}
-	o.freeSize += b.keptBytes()
-	o.free = append(o.free, b)
 }
 
 // sequenceAfter follows Kafka: after the highest int32 comes 0.
