@@ -29,6 +29,7 @@ func AddVersions[K, V any](t *Topology, h state.Versioned[K, V]) *Versions[K, V]
 	}
 	v := &Versions[K, V]{AddStore(t, h.Latest()), AddStore(t, h.PastIn(t.graph.Schemas))}
 	v.latest.def.Java, v.past.def.Java = plan.Java{}, plan.Java{} // Kafka Streams has all versions in one changelog
+	v.past.def.Warmers = plan.NoWarmers
 	return v
 }
 
