@@ -81,15 +81,19 @@ func TestBudget(t *testing.T) {
 func TestAnIndexBesideAStoreCountsAsItsCache(t *testing.T) {
 	b := state.NewBudget(8 << 20)
 	s, _ := open(t, state.KeyValue[int64, int64]("a"), state.Options{Budget: b})
-	open(t, state.KeyValue[int64, int64]("b"), state.Options{Budget: b})
+	other, _ := open(t, state.KeyValue[int64, int64]("b"), state.Options{Budget: b})
+	if !other.Reserve(1 << 20) {
+		t.Fatal("the first index has no room")
+	}
+	other.Bytes()
 	for _, size := range []int64{1 << 20, 1<<20 + 1} {
 		ok, want := s.Reserve(size), size
 		if size > 1<<20 {
 			want = 0
 		}
 		s.Bytes()
-		if _, cached := b.Used(); ok != (want > 0) || cached != want {
-			t.Errorf("Reserve(%d) = %t, and %d bytes are used; want %d", size, ok, cached, want)
+		if _, cached := b.Used(); ok != (want > 0) || cached != 1<<20+want {
+			t.Errorf("Reserve(%d) = %t, and %d bytes are used; want %d", size, ok, cached, 1<<20+want)
 		}
 	}
 }

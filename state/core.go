@@ -16,8 +16,8 @@ import (
 
 // Options are the limits of one store. The zero value of a field means the default in its comment.
 type Options struct {
-	// CacheBytes limits the memory of unchanged decoded entries. Default 16 MiB, or the store's share of
-	// Budget if that is larger.
+	// CacheBytes limits the memory of unchanged decoded entries. Default: the store's share of Budget,
+	// or 16 MiB without one.
 	CacheBytes int64
 	// ApplyBytes limits the memory of committed layers, which are merged while they wait for the base.
 	// Default 32 MiB, or less if Budget is short.
@@ -64,7 +64,6 @@ type core[V any] struct {
 	shelf       *shelf[V]         // rows by key; nil if the store has none
 	frozen      map[string][]byte // under -tags invariants: each value as encoded when it was set
 	fold        *fold             // not nil during a restore
-	report      report            // what the budget knows of this store
 	reserved    int64             // see [KeyValueStore.Reserve]
 	shared      int               // length of the common prefix of the keys at the last Seal
 	warmth      warmth
@@ -92,7 +91,6 @@ func (s *core[V]) init(name string, values valuesOf[V], base Base, opt Options) 
 	s.values = values
 	s.flat, s.valueLen, s.warmValue = pointers.None[V](), lengthOf[V](), prefetch.Behind[V]()
 	s.young, s.old = newGeneration[V](), newGeneration[V]()
-	s.report.begin(opt.Budget)
 	if invariant.Enabled {
 		s.frozen = map[string][]byte{}
 	}
@@ -307,52 +305,6 @@ func (s *core[V]) ensureEntry(hash uint64, body int) *entry[V] {
 		vlen = uint32(body - stampLen)
 	}
 	return s.add(hash, vlen)
-}
-
-// cacheBytes returns the present limit for unchanged entries.
-func (s *core[V]) cacheBytes() int64 {
-	limit := s.opt.CacheBytes
-	if s.report.to != nil {
-		limit = s.report.to.cache(limit)
-	}
-	beside := s.filter.bits.Bytes() + s.ahead.bytes
-	if s.shelf != nil {
-		beside += min(s.shelf.times.Bytes(), limit/2) // without a shelf, even a partner of a moment ago is read
-	}
-	return max(limit-beside, min(limit, leastCache))
-}
-
-// add adds an entry for keyBuf to the young generation. If the cache is full, entries of the old one make room.
-func (s *core[V]) add(hash uint64, vlen uint32) *entry[V] {
-	clean := s.young.bytes - s.dirtyBytes
-	if limit := s.cacheBytes(); clean+s.old.bytes > limit {
-		if clean > limit && clean > s.dirtyBytes/2 {
-			s.rotate()
-			clean = 0
-			s.memory()
-		}
-		if s.old.n > 0 && !s.old.dropFirst(limit-clean) {
-			s.old = newGeneration[V]()
-		}
-	}
-	return s.young.add(hash, s.keyBuf, vlen)
-}
-
-// rotate drops the old generation, and the young one becomes old. Dirty entries move to the new young
-// generation.
-func (s *core[V]) rotate() {
-	s.compactDirty()
-	s.old, s.young, s.cachedLayers = s.young, newGeneration[V](), 0
-	s.rotations++
-	for i, index := range s.dirty {
-		was := s.old.at(index)
-		e := s.young.add(was.hash, s.old.key(was), was.vlen)
-		index := e.cell.index
-		e.cell, e.removed = was.cell, was.removed
-		e.cell.index = index
-		s.dirty[i] = index
-		was.unload()
-	}
 }
 
 // markDirty adds c to the changes of the open layer.

@@ -66,7 +66,7 @@ func (s *core[V]) readAhead(l *lane, next [][]byte, later iter.Seq[[]byte]) {
 	}
 	l.list.reset(most + warmKeys)
 	if l.add(next); right {
-		limit := min(max(s.opt.Budget.beside(s.opt.CacheBytes)/4, leastAheadBytes), mostAheadBytes)
+		limit := min(max(s.share.beside(s.opt.CacheBytes)/4, leastAheadBytes), mostAheadBytes)
 		s.readList(l, later, most, int(max(limit-a.bytes, limit/int64(len(a.lanes)+1))))
 	}
 	a.lanes, a.bytes = append(a.lanes, l), a.bytes+l.list.memory()

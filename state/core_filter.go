@@ -63,7 +63,7 @@ func (s *stack) countLookup(found bool) {
 
 // stepFilter makes a filter or drops one that does not fit, and goes on with the scan.
 func (s *stack) stepFilter() {
-	f, limit := &s.filter, s.opt.Budget.beside(s.opt.CacheBytes)/2
+	f, limit := &s.filter, s.share.beside(s.opt.CacheBytes)/2
 	f.rest--
 	if f.bits != nil {
 		f.dropUnfit(limit)

@@ -244,7 +244,7 @@ type arena struct {
 
 const (
 	minArenaChunk = 4 << 10
-	maxArenaChunk = 256 << 10
+	maxArenaChunk = 32 << 10
 )
 
 func (a *arena) at(chunk, off, n uint32) []byte {

@@ -66,5 +66,9 @@ func (s *life[V]) Misses() Misses { return s.c.misses }
 // Shrink implements [Store].
 func (s *life[V]) Shrink(target int64) { s.c.shrink(target) }
 
+// Trim evicts entries if the [Budget] is crowded and the store has more than its share, because others have grown. A store
+// that gets new keys does so by itself.
+func (s *life[V]) Trim() { s.c.trim() }
+
 // Close implements [Store].
 func (s *life[V]) Close() error { return s.c.close() }

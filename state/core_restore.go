@@ -12,7 +12,7 @@ import (
 func (s *core[V]) restore(recs []Change, h Header) error {
 	if s.fold == nil {
 		s.fold = &fold{}
-		s.report.restoring(true)
+		s.share.restoring(true)
 	}
 	for _, c := range recs {
 		if err := s.foldChange(c); err != nil {
@@ -64,7 +64,7 @@ func (s *core[V]) restored() error {
 	}
 	l := s.fold.layer()
 	s.fold = nil
-	s.report.restoring(false)
+	s.share.restoring(false)
 	if err := s.addRestored(l); err != nil {
 		return err
 	}

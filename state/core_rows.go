@@ -26,7 +26,7 @@ func (s *core[V]) useShelf() {
 
 // limitShelf brings the limits of the shelf up to date.
 func (s *core[V]) limitShelf() {
-	s.shelfLimit, s.shelf.timesLimit = s.cacheBytes(), s.opt.Budget.beside(s.opt.CacheBytes)/2
+	s.shelfLimit, s.shelf.timesLimit = s.cacheBytes(), s.share.beside(s.opt.CacheBytes)/2
 }
 
 // shelfKey returns the encoded key of a row that the store has made, valid until the next call.

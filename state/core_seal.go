@@ -255,54 +255,6 @@ func (s *core[V]) oldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
 	return v, timestamp, err == nil, s.failed(err)
 }
 
-// memory implements [Store.Bytes], and reports to the budget.
-func (s *core[V]) memory() (dirty, cached int64) {
-	dirty, cached = s.dirtyBytes+s.layerBytes, s.young.bytes+s.old.bytes-s.dirtyBytes
-	cached += max(0, s.young.spare-s.young.bytes) + s.reserved + s.filter.bits.Bytes() + s.ahead.bytes
-	if s.shelf != nil {
-		cached += s.shelf.memory()
-	}
-	if s.clock != nil && s.clock.waiting != nil {
-		cached += s.clock.waiting.keys.Bytes()
-	}
-	if s.fold != nil {
-		dirty += s.fold.size()
-	}
-	s.report.tell(dirty, cached, s.laggingBytes)
-	if s.shelf != nil {
-		s.limitShelf()
-	}
-	return dirty, cached
-}
-
-// shrink implements [Store.Shrink].
-func (s *core[V]) shrink(target int64) {
-	if _, cached := s.memory(); cached > target {
-		s.old = newGeneration[V]()
-	}
-	if _, cached := s.memory(); cached > target {
-		s.rotate()
-		s.old = newGeneration[V]()
-	}
-	if _, cached := s.memory(); s.shelf != nil && cached > target {
-		s.shelf.rotate()
-	}
-	if _, cached := s.memory(); s.shelf != nil && cached > target {
-		s.shelf.rotate()
-	}
-	if _, cached := s.memory(); s.shelf != nil && cached > target {
-		s.shelf.dropTimes()
-	}
-	if _, cached := s.memory(); s.clock != nil && s.clock.waiting != nil && cached > target {
-		s.clock.waiting.dropLater()
-	}
-	if _, cached := s.memory(); cached > target {
-		s.filter.drop()
-		s.ahead.forget()
-	}
-	s.memory()
-}
-
 // close implements [Store.Close].
 func (s *core[V]) close() error {
 	s.dropSealed()
@@ -314,7 +266,7 @@ func (s *core[V]) close() error {
 	}
 	s.filter.drop()
 	s.ahead.forget()
-	s.report.end()
+	s.share.end()
 	if err := s.endFold(); err != nil {
 		return err
 	}

@@ -86,6 +86,13 @@ func (h *shelf[V]) trim(limit int64) {
 	}
 }
 
+// trimIdle rotates the generations if both together take more than limit.
+func (h *shelf[V]) trimIdle(limit int64) {
+	if h.memory()-h.times.Bytes() > limit {
+		h.rotate()
+	}
+}
+
 // rotate drops the old generation, and the young one becomes old.
 func (h *shelf[V]) rotate() {
 	h.evict(h.old)

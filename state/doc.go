@@ -22,6 +22,8 @@
 // Decoded values stay cached after a commit, so a key in use is read from a hash table
 // without decoding (core_generation.go). Expired and dropped keys are swept out of it (core_sweep.go).
 //
+// Stores divide their [Budget] by their size, so small ones leave their part to the large ones (budget_share.go).
+//
 // Join buffers, sessions and sliding windows are asked for all recent rows of a key with each record.
 // They keep these rows decoded and sorted on a shelf (core_shelf.go). The shelf knows from
 // which time on it is complete, so that a key without recent rows costs no read of layers

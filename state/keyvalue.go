@@ -104,7 +104,7 @@ func (s *KeyValueStore[K, V]) Drop(c *Cell[V], timestamp int64) {
 // Reserve asks for so many bytes in all for an index that the caller keeps beside the store. They count as part of
 // the store's cache. If they are more than the store's share, it reserves nothing and returns false.
 func (s *KeyValueStore[K, V]) Reserve(bytes int64) bool {
-	ok := bytes <= s.c.opt.Budget.beside(s.c.opt.CacheBytes)
+	ok := bytes <= s.c.share.beside(s.c.opt.CacheBytes)
 	if s.c.reserved = 0; ok {
 		s.c.reserved = bytes
 	}

@@ -290,9 +290,7 @@ func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 		}
 	}
 	w.noteDirty(s)
-	dirty, cached := s.task.StateBytes()
-	s.stateDirty.Store(dirty)
-	s.stateCached.Store(cached)
+	s.noteStateBytes()
 	s.misses.note(s.stores)
 	w.app.noteSpills(s)
 	w.app.warnAhead(s, now)

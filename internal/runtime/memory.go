@@ -52,7 +52,9 @@ type memory struct {
 	queued atomic.Int64 // bytes fetched and not processed
 	waited atomic.Bool  // a worker waits for room
 	stops  atomic.Int64 // how often one had to
-	told   atomic.Int64 // when the log was told of it, in ns since the Unix epoch
+	told   lastTime     // when the log was told of it
+
+	trimmed lastTime // when the workers were asked to trim their stores
 }
 
 // newMemory makes the budget.
@@ -110,10 +112,14 @@ func (m *memory) full() bool {
 // toldEvery is the time between two lines of the log about memory that is full.
 const toldEvery = time.Minute
 
-// tellOften says whether the log is to be told at now.
-func (m *memory) tellOften(now time.Time) bool {
-	last := m.told.Load()
-	return now.UnixNano()-last >= int64(toldEvery) && m.told.CompareAndSwap(last, now.UnixNano())
+// A lastTime is when one of several goroutines has done something last, in ns since the Unix epoch.
+type lastTime struct{ at atomic.Int64 }
+
+// due reports whether the caller is to do it again at now.
+func (t *lastTime) due(now time.Time, every time.Duration) bool {
+	last := t.at.Load()
+	since := now.UnixNano() - last
+	return (since >= int64(every) || since < -int64(every)) && t.at.CompareAndSwap(last, now.UnixNano()) // a clock may be set back
 }
 
 // wakeWaiting wakes the workers that wait for room.
@@ -158,12 +164,50 @@ func (w *worker) overMemoryLimit(now time.Time) bool {
 	if !m.full() {
 		return false
 	}
-	if m.tellOften(now) {
+	if m.told.due(now, toldEvery) {
 		dirty, _ := m.budget.Used()
 		w.app.log.Warn("the memory limit is reached: records wait until what is processed is committed",
 			"limit", m.limit, "uncommitted", dirty)
 	}
 	return true
+}
+
+// trimEvery is the least time between two passes over all stores.
+const trimEvery = 100 * time.Millisecond
+
+// trimCaches has all workers trim their stores if the budget is crowded. An idle store does not notice that others grow.
+func (a *App) trimCaches(now time.Time) {
+	if !a.memory.budget.Crowded() || !a.memory.trimmed.due(now, trimEvery) {
+		return
+	}
+	for _, w := range a.workers {
+		if !w.trimming.Swap(true) {
+			w.do(w.trim)
+		}
+	}
+}
+
+func (w *worker) trim() {
+	w.trimming.Store(false)
+	for _, s := range w.slots {
+		trimStores(s.stores)
+		s.noteStateBytes()
+	}
+}
+
+func trimStores(stores []*openStore) {
+	for _, o := range stores {
+		if store, ok := o.store.(interface{ Trim() }); ok {
+			store.Trim()
+		}
+	}
+}
+
+// noteStateBytes publishes the memory of a task's stores.
+func (s *slot) noteStateBytes() {
+	dirty, cached := s.task.StateBytes()
+	s.stateDirty.Store(dirty)
+	s.stateCached.Store(cached)
 }
 
 // noteSpills counts the buffers of a task that have spilled, and logs those that have changed since the last commit.

@@ -36,6 +36,7 @@ type worker struct {
 
 	watched  atomic.Int64 // until when somebody waits for each commit, ns since the Unix epoch
 	refusals atomic.Bool  // something follows refused records: see afterLetters
+	trimming atomic.Bool  // trim is in the inbox
 
 	mu         sync.Mutex
 	laneClosed bool // for good
@@ -248,6 +249,7 @@ func (w *worker) process(s *slot, now time.Time) bool {
 	}
 	s.processed.Add(int64(n))
 	w.ran(s)
+	w.app.trimCaches(now)
 	s.traffic.records.Add(int64(n))
 	return true
 }

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+// cacheBytes returns the present limit for unchanged entries.
+func (s *core[V]) cacheBytes() int64 {
+	limit := s.share.cache(s.opt.CacheBytes)
+	beside := s.filter.bits.Bytes() + s.ahead.bytes + min(s.reserved, limit/2)
+	if s.shelf != nil {
+		beside += min(s.shelf.times.Bytes(), limit/2) // without a shelf, even a partner of a moment ago is read
+	}
+	return max(limit-beside, min(limit, leastCache))
+}
+
+// add adds an entry for keyBuf to the young generation. If the cache is full, entries of the old one make room.
+func (s *core[V]) add(hash uint64, vlen uint32) *entry[V] {
+	if limit := s.cacheBytes(); s.young.bytes-s.dirtyBytes+s.old.bytes > limit {
+		s.evict(limit)
+	}
+	return s.young.add(hash, s.keyBuf, vlen)
+}
+
+// evict drops the oldest unchanged entries, until the others take about limit bytes.
+func (s *core[V]) evict(limit int64) {
+	clean := s.young.bytes - s.dirtyBytes
+	if clean > limit && clean > s.dirtyBytes/2 {
+		s.rotate()
+		clean = 0
+		s.memory()
+	}
+	if s.old.n > 0 && !s.old.dropFirst(limit-clean) {
+		s.old = newGeneration[V]()
+	}
+}
+
+// rotate drops the old generation, and the young one becomes old. Dirty entries move to the new young
+// generation.
+func (s *core[V]) rotate() {
+	s.compactDirty()
+	s.old, s.young, s.cachedLayers = s.young, newGeneration[V](), 0
+	s.rotations++
+	for i, index := range s.dirty {
+		was := s.old.at(index)
+		e := s.young.add(was.hash, s.old.key(was), was.vlen)
+		index := e.cell.index
+		e.cell, e.removed = was.cell, was.removed
+		e.cell.index = index
+		s.dirty[i] = index
+		was.unload()
+	}
+}
+
+// memory implements [Store.Bytes], and reports to the budget.
+func (s *core[V]) memory() (dirty, cached int64) {
+	dirty, cached = s.dirtyBytes+s.layerBytes, s.young.bytes+s.old.bytes-s.dirtyBytes
+	cached += max(0, s.young.spare-s.young.bytes) + s.reserved + s.filter.bits.Bytes() + s.ahead.bytes
+	if s.shelf != nil {
+		cached += s.shelf.memory()
+	}
+	if s.clock != nil && s.clock.waiting != nil {
+		cached += s.clock.waiting.keys.Bytes()
+	}
+	if s.fold != nil {
+		dirty += s.fold.size()
+	}
+	s.share.tell(dirty, s.dirtyBytes, cached, s.laggingBytes)
+	if s.shelf != nil {
+		s.limitShelf()
+	}
+	return dirty, cached
+}
+
+// shrink implements [Store.Shrink].
+func (s *core[V]) shrink(target int64) {
+	if _, cached := s.memory(); cached > target {
+		s.old = newGeneration[V]()
+	}
+	if _, cached := s.memory(); cached > target {
+		s.rotate()
+		s.old = newGeneration[V]()
+	}
+	if _, cached := s.memory(); s.shelf != nil && cached > target {
+		s.shelf.rotate()
+	}
+	if _, cached := s.memory(); s.shelf != nil && cached > target {
+		s.shelf.rotate()
+	}
+	if _, cached := s.memory(); s.shelf != nil && cached > target {
+		s.shelf.dropTimes()
+	}
+	if _, cached := s.memory(); s.clock != nil && s.clock.waiting != nil && cached > target {
+		s.clock.waiting.dropLater()
+	}
+	if _, cached := s.memory(); cached > target {
+		s.filter.drop()
+		s.ahead.forget()
+	}
+	s.memory()
+}
+
+// trim is shrink for a store with more than its share. It keeps the newer entries, and the indexes.
+func (s *core[V]) trim() {
+	if s.memory(); !s.share.exceeded() {
+		return
+	}
+	target := s.share.steady()
+	if s.shelf != nil {
+		s.shelf.trimIdle(target)
+	} else {
+		s.evict(target)
+	}
+	if s.filter.bits != nil {
+		s.filter.dropUnfit(s.share.beside(s.opt.CacheBytes) / 2)
+	}
+	s.memory()
+}
