@@ -30,10 +30,11 @@ type buffer[K, V any] struct {
 	index    *due.Index // of the places of all rows, and of some that were removed; nil: the store has time rows
 	reserved int64      // its memory, as the store knows it
 	coming   [64][]byte
-	warm     state.Warmer // takes them
-	warmed   int          // so many of the first places were given to the store as a hint
-	spilled  int          // length of the index when it was given up
-	ahead    int64        // ms by which the last scan of time rows went beyond what was due, if it found nothing there
+	warm     state.Warmer     // takes them
+	later    iter.Seq[[]byte] // the places after them
+	warmed   int              // so many of the first places were given to the store as a hint
+	spilled  int              // length of the index when it was given up
+	ahead    int64            // ms by which the last scan of time rows went beyond what was due, if it found nothing there
 
 	row    []byte // the encoded place of the row at hand
 	valBuf []byte
@@ -85,6 +86,7 @@ func (b *buffer[K, V]) load() error {
 	}
 	b.warm = b.store.KeyValueStore.Warmer()
 	b.loaded, b.count, b.bytes, b.first, b.index, b.reserved, b.warmed = false, 0, 0, math.MaxInt64, &due.Index{}, 0, 0
+	b.later = b.index.Later(len(b.coming))
 	sc := b.store.All(state.Forward)
 	defer sc.Close() //nolint:errcheck // Err has told
 	for sc.Next() {
@@ -170,12 +172,19 @@ func (b *buffer[K, V]) set(c *state.Cell[held[V]], h held[V]) error {
 // addToIndex adds the row at hand.
 func (b *buffer[K, V]) addToIndex(h held[V]) error {
 	b.index.Add(h.at, b.row)
-	if size := b.index.Bytes(); size != b.reserved {
-		if b.reserved = size; !b.store.Reserve(size) {
-			return b.spill(h.timestamp)
-		}
+	if b.index.Bytes() == b.reserved || b.reserve() {
+		return nil
 	}
-	return nil
+	if b.index.Shrink(); b.reserve() {
+		return nil
+	}
+	return b.spill(h.timestamp)
+}
+
+// reserve reports whether the store has room for the index.
+func (b *buffer[K, V]) reserve() bool {
+	b.reserved = b.index.Bytes()
+	return b.store.Reserve(b.reserved)
 }
 
 // remove removes the row of c, if there is one. The index keeps its place, which is skipped when it is due.
@@ -225,7 +234,7 @@ func (b *buffer[K, V]) takeOldest(timestamp int64, take taker[K, V]) error {
 	}
 	if b.warmed--; b.warmed <= 0 && b.count >= leastWarmed {
 		rows := b.index.Coming(b.coming[:])
-		b.warm(rows, nil)
+		b.warm(rows, b.later)
 		b.warmed = len(b.coming)
 		clear(rows)
 	}

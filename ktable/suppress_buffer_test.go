@@ -122,3 +122,14 @@ func TestABufferThatIsRestoredIntoLessMemoryGetsTimeRows(t *testing.T) {
 	s.has(500, 500)
 	s.leave(0, 500)
 }
+
+// Each time, most rows leave together, and the others stay for the next window.
+func TestRowsThatHaveLeftDoNotMakeAnIndexTooLarge(t *testing.T) {
+	s := newBufferScene(t, 64<<10)
+	s.add(0, 200)
+	for from := 0; from < 10_000; from += 2000 {
+		s.add(from+200, from+2200)
+		s.has(2200, 0)
+		s.leave(from, from+2000)
+	}
+}

@@ -17,7 +17,7 @@ func (s *heldStore[K, V]) Spilled() bool { return s.of != nil && s.of.loaded && 
 // spill replaces the index by time rows.
 func (b *buffer[K, V]) spill(timestamp int64) error {
 	index := b.index
-	b.index, b.spilled = nil, index.Len()
+	b.index, b.later, b.spilled = nil, nil, index.Len()
 	for at, row := range index.All() {
 		if err := b.putTime(at, row, timestamp); err != nil {
 			b.loaded = false

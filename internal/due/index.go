@@ -52,6 +52,17 @@ func (x *Index) Add(at int64, key []byte) {
 	x.len++
 }
 
+// Shrink frees the memory of keys that have left, and that which is kept for later ones. After a sort, each can be as
+// much as the memory in use.
+func (x *Index) Shrink() {
+	x.fresh.shrink()
+	x.spare, x.sorted = nil, 0
+	for _, r := range x.runs {
+		r.shrink()
+		x.sorted += r.bytes()
+	}
+}
+
 // Lacks reports whether key is certainly not in the index. It does for most keys that were never added.
 func (x *Index) Lacks(key []byte) bool { return x.filter.lacks(key) }
 
@@ -67,6 +78,18 @@ func (x *Index) FirstTime() int64 {
 func (x *Index) First() (at int64, key []byte) {
 	e := x.firstRun().first()
 	return timeOf(e), e[timeLen:]
+}
+
+// Later returns a guess of the keys that follow the first n, as of each use. The index must have a key then.
+func (x *Index) Later(n int) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		r := x.firstRun()
+		for i := r.taken + n; i < len(r.ends); i++ {
+			if !yield(r.entry(i)[timeLen:]) {
+				return
+			}
+		}
+	}
 }
 
 // Coming fills keys with a guess of the first keys, and returns the part that it has filled.
@@ -171,6 +194,21 @@ func (r *run) entry(i int) []byte {
 }
 
 func (r *run) first() []byte { return r.entry(r.taken) }
+
+// shrink copies the entries that are left, if they take less than half of the memory.
+func (r *run) shrink() {
+	from := uint32(0)
+	if r.taken > 0 {
+		from = r.ends[r.taken-1]
+	}
+	if 2*len(r.data[from:]) >= cap(r.data) {
+		return
+	}
+	*r = run{data: append([]byte(nil), r.data[from:]...), ends: append([]uint32(nil), r.ends[r.taken:]...)}
+	for i := range r.ends {
+		r.ends[i] -= from
+	}
+}
 
 func (r *run) bytes() int64 {
 	return int64(unsafe.Sizeof(*r)) + int64(cap(r.data)) + 4*int64(cap(r.ends))

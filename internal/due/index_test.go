@@ -3,6 +3,7 @@
 package due_test
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
@@ -41,6 +42,9 @@ func TestKeysLeaveByTimeAndThenByTheirBytes(t *testing.T) {
 				i, _ := slices.BinarySearchFunc(want, e, compare)
 				want = slices.Insert(want, i, e)
 				leaving := rnd.IntN(2)
+				if rnd.IntN(50) == 0 {
+					x.Shrink()
+				}
 				if step%1000 == 999 {
 					checkAll(t, &x, want)
 					leaving = len(want) - rnd.IntN(2)*100
@@ -71,6 +75,10 @@ func checkAll(t *testing.T, x *due.Index, want []entry) {
 	}
 	if coming := x.Coming(make([][]byte, 3)); string(coming[0]) != want[0].key {
 		t.Fatalf("%q is coming, want %q", coming[0], want[0].key)
+	}
+	coming := x.Coming(make([][]byte, len(want)))
+	if later := slices.Collect(x.Later(1)); !slices.EqualFunc(later, coming[1:], bytes.Equal) {
+		t.Fatalf("%q come later, want %q", later, coming[1:])
 	}
 }
 

@@ -4,6 +4,7 @@ package runtime_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,6 +40,10 @@ func TestRowsThatHaveWaitedAreReadInBatches(t *testing.T) {
 		"rows that expire": {func(_ *processor.Topology, s stream) {
 			s.GroupByKey().Count("n", ktable.Expire(after)).To(topic.Of[string, int64]("out"))
 		}, 4*keys - wait, 52_000},
+		"suppressed rows": {func(_ *processor.Topology, s stream) {
+			long := s.MapValues(func(v string) string { return strings.Repeat(v, 200) })
+			long.ToTable("rows").Suppress("held", ktable.UntilTimeLimit(after/4)).To(texts("out"))
+		}, 2*keys - wait/4, 30_000},
 		"grace of a join": {func(top *processor.Topology, s stream) {
 			rows := ktable.FromWith(top, "rows", texts("table"), ktable.Versioned(time.Hour))
 			s.LeftJoinTable(rows, func(v string, _ opt.V[string]) string { return v }, kstream.Named("j"), kstream.Grace(after)).To(texts("out"))
