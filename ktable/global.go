@@ -41,9 +41,11 @@ func Global[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]) 
 	rows := flow.Source(t, in.Name(), false, in.KeySerde(), serde.Wrap(in.ValueSerde(), rowSerde[V]))
 	rows.Node.Global = true
 	keys := rows.KeySerde(fmt.Sprintf("store %q", name))
-	def := keyValue(t, name, keys, serde.Kept(in.ValueSerde(), t.Graph().Schemas, false))
+	values := serde.Kept(in.ValueSerde(), t.Graph().Schemas, false)
+	def := keyValue(t, name, keys, values)
+	def.Open = func(base state.Base, o state.Options) state.Store { return openGlobal(name, keys, values, base, o) }
 	flow.Then(rows, "global-table", name, func(env plan.Env, n *plan.Node, _ flow.Next[K, opt.V[V]]) flow.Next[K, opt.V[V]] {
-		store := env.Store(name).(*state.KeyValueStore[K, V])
+		store := env.Store(name).(*globalStore[K, V]).KeyValueStore
 		return func(r processor.Record[K, opt.V[V]]) error {
 			if keys.IsNull != nil && keys.IsNull(r.Key) {
 				env.Drop(n, "null key")
@@ -61,11 +63,5 @@ func (g *GlobalTable[K, V]) OwnStore() *plan.Store { return g.own }
 // Lookup is how a task looks rows up, and the encoding of their keys, for the DSL
 // packages of this module.
 func (g *GlobalTable[K, V]) Lookup() (rows func(plan.Env) Rows[K, V], keys serde.Serde[K]) {
-	return func(env plan.Env) Rows[K, V] {
-		view := env.Global(g.name).(*state.KeyValueStore[K, V]).Committed()
-		return func(key K) (opt.V[V], int64, error) {
-			v, timestamp, ok, err := view.Get(key)
-			return opt.V[V]{Value: v, OK: ok}, timestamp, err
-		}
-	}, g.keys
+	return func(env plan.Env) Rows[K, V] { return env.Global(g.name).(*globalStore[K, V]).rows() }, g.keys
 }

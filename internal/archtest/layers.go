@@ -54,6 +54,7 @@ var rooms = []room{
 	{"internal/pointers", streams, 0},
 	{"internal/keysort", streams, 0},
 	{"internal/due", streams, 0},
+	{"internal/rowcache", streams, 0},
 	{"opt", streams, 0},
 	{"serde", streams, 0},
 	{"internal/verbatim", streams, 0},

@@ -21,6 +21,26 @@ func Of[T any]() (all Offsets, ok bool) {
 // None reports whether a T holds no pointer, so that its size is all its memory.
 func None[T any]() bool { return pointerless(reflect.TypeFor[T]()) }
 
+// Immutable reports whether the holder of a copy of a T cannot change the original: it has only numbers, strings and times.
+func Immutable[T any]() bool { return immutable(reflect.TypeFor[T]()) }
+
+func immutable(t reflect.Type) bool {
+	switch {
+	case t.Kind() == reflect.String || t == reflect.TypeFor[time.Time]():
+		return true
+	case t.Kind() == reflect.Array:
+		return immutable(t.Elem())
+	case t.Kind() != reflect.Struct:
+		return pointerless(t)
+	}
+	for f := range t.Fields() {
+		if !immutable(f.Type) {
+			return false
+		}
+	}
+	return true
+}
+
 func (p *Offsets) add(t reflect.Type, at uintptr) bool {
 	switch t.Kind() {
 	case reflect.Struct:

@@ -52,3 +52,14 @@ func TestOnlyNumbersAndWhatIsMadeOfThemHaveNoPointer(t *testing.T) {
 		t.Error(None[numbers](), None[string](), None[time.Time](), None[[1]*int](), None[any]())
 	}
 }
+
+func TestValuesWithoutSlicesMapsAndPointersAreImmutable(t *testing.T) {
+	type product struct {
+		Names [2]string
+		Since opt.V[time.Time]
+		Price float64
+	}
+	if !Immutable[product]() || Immutable[*product]() || Immutable[opt.V[[]byte]]() || Immutable[[1]map[int]int]() || Immutable[any]() {
+		t.Error(Immutable[product](), Immutable[*product](), Immutable[opt.V[[]byte]](), Immutable[[1]map[int]int](), Immutable[any]())
+	}
+}

@@ -112,6 +112,7 @@ func (a *App) closeGlobals() {
 // run reads on until ctx ends. A failure ends the App.
 func (g *global) run(ctx context.Context) {
 	for ctx.Err() == nil {
+		trimStores(g.stores)
 		moved, err := g.update(ctx)
 		if err == nil && time.Since(g.notedAt) >= g.app.cfg.BaseLagTime {
 			err = g.note()

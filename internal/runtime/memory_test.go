@@ -4,6 +4,7 @@ package runtime_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/link/linktest"
 	"github.com/millrace/millrace/internal/runtime/task/tasktest"
+	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
@@ -180,6 +182,52 @@ func TestStateBeyondTheMemoryLimitIsReadInBatches(t *testing.T) {
 		time.Sleep(time.Minute)
 		if p := a.Progress().Tasks[0]; p.Records != 2*keys || p.StateMisses.Batched < keys*3/4 || p.StateMisses.Single == 0 {
 			t.Errorf("%d records had %+v", p.Records, p.StateMisses)
+		}
+	})
+}
+
+// The tasks get their records one after the other, and then have nothing to do. No commit wakes their workers.
+func TestIdleTasksGiveTheirCachesBackToOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit, tasks = 4 << 20, 4
+		c := cluster(tasks)
+		a := app(t, c, counting(t, "n"), func(cfg *runtime.Config) { cfg.MemoryLimit, cfg.Workers, cfg.CommitInterval = limit, tasks, time.Hour })
+		for task := range int32(tasks) {
+			for i := range 20_000 {
+				if c.Append("in", task, plan.Raw{Key: fmt.Append(nil, i), Value: []byte("v")}); i%1000 == 999 {
+					time.Sleep(time.Second) // synctest's clock
+				}
+			}
+			if m := a.Progress().Memory; m.Cached < limit/16 || m.Cached > limit*3/8 {
+				t.Errorf("%d tasks cache %d bytes", task+1, m.Cached)
+			}
+		}
+	})
+}
+
+func TestTheCacheOfAGlobalTableGrowsWithItsLookupsAndWithinTheLimit(t *testing.T) {
+	const rows, limit = 20_000, 16 << 20
+	p := defined(t, func(top *processor.Topology) {
+		table := ktable.Global(top, "rows", plain("g"))
+		kstream.From(top, plain("in")).JoinGlobal(table, func(k, _ string) string { return k }, func(_, row string) string { return row }).To(plain("out"))
+	})
+	synctest.Test(t, func(t *testing.T) {
+		c := cluster(2)
+		c.Create("g", 1, nil)
+		for i := range rows {
+			setRow(c, fmt.Sprintf("key-%06d", i), strings.Repeat("v", 100))
+		}
+		a := app(t, c, p, func(cfg *runtime.Config) { cfg.MemoryLimit = limit })
+		time.Sleep(time.Second) // synctest's clock
+		if cached := a.Progress().Memory.Cached; cached > 256<<10 {
+			t.Errorf("%d bytes are cached before any lookup", cached)
+		}
+		for range 3 {
+			spread(c, 0, rows)
+			time.Sleep(time.Second)
+		}
+		if cached, n := a.Progress().Memory.Cached, len(c.Records(link.Partition{Topic: "out"})); cached < 1<<20 || cached > limit*3/16 || n != 3*rows {
+			t.Errorf("%d bytes are cached after %d results", cached, n)
 		}
 	})
 }
