@@ -74,7 +74,7 @@ func (a *App) setUpTopics(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := topics.AwaitOutputs(ctx, a.cluster, a.plan, a.cfg.Policies); err != nil {
+	if err := topics.AwaitOutputs(ctx, a.cluster, a.plan, a.cfg.Policies, s.Made); err != nil {
 		return err
 	}
 	a.warn(s.Findings)

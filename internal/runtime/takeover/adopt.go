@@ -14,7 +14,7 @@ import (
 
 // adopt makes all changes of a take-over.
 func (s *survey) adopt(ctx context.Context, h *link.Holder) error {
-	if err := topics.AwaitOutputs(ctx, s.Cluster, s.Plan, s.Policies); err != nil {
+	if err := topics.AwaitOutputs(ctx, s.Cluster, s.Plan, s.Policies, 0); err != nil {
 		return err
 	}
 	if err := topics.Adopt(ctx, s.Cluster, s.Plan, s.topics); err != nil && ctx.Err() == nil {

@@ -49,8 +49,10 @@ func Limits(ctx context.Context, c link.Cluster, p *plan.Plan, log *slog.Logger)
 // AwaitOutputs waits until the topics that are written by name exist. Brokers that create
 // topics on demand take a moment to do so; elsewhere the error names what is missing,
 // which would else be known at the first record, and end the application there.
-func AwaitOutputs(ctx context.Context, c link.Cluster, p *plan.Plan, policies plan.Policies) error {
-	names := p.Written(policies)
+//
+// made is the number of partitions that were just created. Apache Kafka shows no further topic until it has all their logs.
+func AwaitOutputs(ctx context.Context, c link.Cluster, p *plan.Plan, policies plan.Policies, made int) error {
+	names, tries := p.Written(policies), min(outputTries+made/2, mostOutputTries)
 	for try := 0; ; try++ {
 		found, err := c.Outputs(ctx, names...)
 		if err != nil {
@@ -60,7 +62,7 @@ func AwaitOutputs(ctx context.Context, c link.Cluster, p *plan.Plan, policies pl
 		if len(missing) == 0 {
 			return nil
 		}
-		if try == outputTries {
+		if try == tries {
 			return &Error{fmt.Errorf("the application writes to topics that do not exist, and the brokers do not create them on demand: create %q before it is started", missing)}
 		}
 		if err := link.Pause(ctx, 100*time.Millisecond); err != nil {
@@ -69,5 +71,5 @@ func AwaitOutputs(ctx context.Context, c link.Cluster, p *plan.Plan, policies pl
 	}
 }
 
-// outputTries is how often topics are looked for that brokers may be creating.
-const outputTries = 20
+// How often topics are looked for that brokers may be creating: usually, and at most.
+const outputTries, mostOutputTries = 20, 600

@@ -38,7 +38,10 @@ func SetUp(ctx context.Context, c link.Cluster, p *plan.Plan, replication int16)
 	if err := Create(ctx, c, create); err != nil {
 		return nil, err
 	}
-	made := len(s.missing) > 0
+	made := 0
+	for _, t := range create {
+		made += int(t.Partitions)
+	}
 	for try := 0; len(s.missing) > 0; try++ { // a new topic takes a moment to be known everywhere
 		if try > 0 {
 			if err := link.Pause(ctx, 50*time.Millisecond); err != nil {
@@ -48,10 +51,11 @@ func SetUp(ctx context.Context, c link.Cluster, p *plan.Plan, replication int16)
 		if s, err = survey(ctx, c, p); err != nil {
 			return nil, err
 		}
-		if err := s.fatal(); made && err != nil { // another instance may have been first, with another version
+		if err := s.fatal(); err != nil { // another instance may have been first, with another version
 			return nil, &Error{err}
 		}
 	}
+	s.Made = made
 	return s, nil
 }
 

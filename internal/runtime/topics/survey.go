@@ -41,6 +41,7 @@ type Survey struct {
 	Counts   map[string]int32 // of partitions: as they are, or as they are to be
 	groups   [][]string       // of source topics whose records meet
 	Findings []Finding
+	Made     int // partitions of the topics that SetUp has just created
 	missing  []plan.Internal
 }
 
