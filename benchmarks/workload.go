@@ -174,6 +174,7 @@ func workloads(scale float64) []workload {
 		{name: "count windows of 100 records", topology: "count-window", folded: true, stores: "rocksdb", input: batches},
 		{name: "stream-table join", topology: "stream-table", stores: "rocksdb", input: warm, table: users},
 		{name: "stream-stream join, 5 s", topology: "stream-stream", stores: "rocksdb", input: left, table: right},
+		{name: "join with a global table", topology: "stream-global", stores: "rocksdb", input: hot, table: users, long: true},
 		{name: "join, 1 M keys, partner soon", topology: "stream-stream", stores: "rocksdb", input: orders, table: paidSoon, long: true},
 		{name: "join, 1 M keys, partner late", topology: "stream-stream", stores: "rocksdb", input: orders, table: paidLate, long: true},
 		{name: "sliding count, 5 s", topology: "sliding", stores: "rocksdb", input: bursts, long: true},
@@ -181,8 +182,13 @@ func workloads(scale float64) []workload {
 	}
 }
 
-// records is how many a run of the workload processes.
-func (w workload) records() int { return w.input.records + w.table.records }
+// records is how many a run of the workload processes and commits.
+func (w workload) records() int {
+	if w.topology == "stream-global" { // a global table has no offsets in the group
+		return w.input.records
+	}
+	return w.input.records + w.table.records
+}
 
 // chosen are the workloads whose topology or name is among the given ones, or
 // all, but for the long ones if they are not asked for.

@@ -47,12 +47,11 @@ var topologies = map[string]func(t *processor.Topology, a *app, output string){
 	},
 	"stream-table": func(t *processor.Topology, a *app, output string) {
 		users := ktable.From(t, "users", topic.Of[string, []byte](a.table))
-		a.stream(t).LeftJoinTable(users, func(v []byte, u opt.V[[]byte]) []byte {
-			if !u.OK {
-				return v[:8]
-			}
-			return append(append(make([]byte, 0, 16), v[:8]...), u.Value[:8]...)
-		}).To(topic.Of[string, []byte](output))
+		a.stream(t).LeftJoinTable(users, withUser).To(topic.Of[string, []byte](output))
+	},
+	"stream-global": func(t *processor.Topology, a *app, output string) {
+		users := ktable.Global(t, "users", topic.Of[string, []byte](a.table))
+		a.stream(t).LeftJoinGlobal(users, func(key string, _ []byte) string { return key }, withUser).To(topic.Of[string, []byte](output))
 	},
 	"stream-stream": func(t *processor.Topology, a *app, output string) {
 		right := kstream.From(t, topic.Of[string, []byte](a.table))
@@ -76,6 +75,13 @@ var topologies = map[string]func(t *processor.Topology, a *app, output string){
 		counts, out := a.sizedWindows(t, output)
 		counts.Suppress("waiting", ktable.UntilWindowCloses()).To(out)
 	},
+}
+
+func withUser(v []byte, u opt.V[[]byte]) []byte {
+	if !u.OK {
+		return v[:8]
+	}
+	return append(append(make([]byte, 0, 16), v[:8]...), u.Value[:8]...)
 }
 
 // sizedWindows counts in tumbling windows of -size ms. The store keeps only the open ones.

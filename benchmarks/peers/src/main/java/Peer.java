@@ -206,6 +206,8 @@ public final class Peer {
           .toStream().to(output, Produced.with(WindowedSerdes.sessionWindowedSerdeFrom(String.class), Serdes.Long()));
       case "stream-table" -> in.leftJoin(b.<String, byte[]>table(flags.get("table"), Materialized.as("users")), Peer::joined)
           .to(output);
+      case "stream-global" -> in.leftJoin(b.<String, byte[]>globalTable(flags.get("table"), Materialized.as("users")),
+          (key, value) -> key, Peer::joined).to(output);
       case "stream-stream" -> in.join(b.<String, byte[]>stream(flags.get("table")), Peer::joined,
               JoinWindows.ofTimeDifferenceWithNoGrace(Duration.ofSeconds(5)), StreamJoined.<String, byte[], byte[]>as("both"))
           .to(output);
