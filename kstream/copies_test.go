@@ -256,3 +256,11 @@ func TestValuesShareAllocationsUnlessAStepMayKeepThem(t *testing.T) {
 		}
 	}
 }
+
+func TestAJoinWithAGlobalTableKeepsNothingOfItsRecords(t *testing.T) {
+	top, first := processor.NewTopology("speed"), func(a, _ string) string { return a }
+	kstream.From(top, textTopic("in")).JoinGlobal(ktable.Global(top, "g", textTopic("g")), first, first).To(textTopic("out"))
+	if !top.Graph().Nodes[0].RecordsForgotten() {
+		t.Error("the source copies each value")
+	}
+}
