@@ -49,6 +49,9 @@ func (s *globalStore[K, V]) Commit(l *state.Layer, h state.Header) error {
 	return err
 }
 
+// Unwrap returns the embedded store, for queries and the test driver.
+func (s *globalStore[K, V]) Unwrap() state.Store { return s.KeyValueStore }
+
 // Trim fits the cache to the keys in use, and to the store's share of the memory.
 func (s *globalStore[K, V]) Trim() {
 	s.cache.Fit(s.Reserve)

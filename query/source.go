@@ -49,6 +49,9 @@ func sourceOf[S state.Store](app *processor.App, def *plan.Store, right string) 
 		return s, codec
 	}
 	opened := def.Empty()
+	if outer, ok := opened.(interface{ Unwrap() state.Store }); ok {
+		opened = outer.Unwrap()
+	}
 	s.upgrades = form.Upgrades(opened.Serdes())
 	codec, ok := opened.(S)
 	if !ok {
