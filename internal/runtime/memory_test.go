@@ -186,12 +186,14 @@ func TestStateBeyondTheMemoryLimitIsReadInBatches(t *testing.T) {
 	})
 }
 
-// The tasks get their records one after the other, and then have nothing to do. No commit wakes their workers.
+// The tasks get their records one after the other, and then have nothing to do.
 func TestIdleTasksGiveTheirCachesBackToOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit, tasks = 4 << 20, 4
 		c := cluster(tasks)
-		a := app(t, c, counting(t, "n"), func(cfg *runtime.Config) { cfg.MemoryLimit, cfg.Workers, cfg.CommitInterval = limit, tasks, time.Hour })
+		a := app(t, c, counting(t, "n"), func(cfg *runtime.Config) {
+			cfg.MemoryLimit, cfg.Workers, cfg.StoreOptions.ApplyBytes = limit, tasks, 1 // no layers wait beside the caches
+		})
 		for task := range int32(tasks) {
 			for i := range 20_000 {
 				if c.Append("in", task, plan.Raw{Key: fmt.Append(nil, i), Value: []byte("v")}); i%1000 == 999 {
