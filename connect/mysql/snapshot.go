@@ -111,50 +111,6 @@ func (r *reader) snapshotNothing(t *table, d definition, at point) error {
 	return r.set(t, created)
 }
 
-// freeze gives c a view of a table that stays as it is, and returns the point of the log that the view equals.
-func (r *reader) freeze(c *conn, n name, engine string) (at point, err error) {
-	const begin = "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY"
-	switch {
-	case engine != "InnoDB": // it keeps no versions of rows
-		if err := c.exec("LOCK TABLES " + n.quoted() + " READ"); err != nil {
-			return at, fmt.Errorf("a table of %s needs a lock, and the user the privilege LOCK TABLES: %w", engine, err)
-		}
-		return r.server.logEnd()
-	case c.mariaDB():
-		if err = c.exec(begin); err == nil {
-			at, err = c.viewPoint()
-		}
-	default: // MySQL does not tell the point of a view, so writers must wait while it is taken
-		if err := r.server.exec("FLUSH TABLES " + n.quoted() + " WITH READ LOCK"); err != nil {
-			return at, fmt.Errorf("MySQL needs a short lock, and the user the privileges RELOAD and LOCK TABLES: %w", err)
-		}
-		if err = c.exec(begin); err == nil {
-			at, err = r.server.logEnd()
-		}
-		err = errors.Join(err, r.server.exec("UNLOCK TABLES"))
-	}
-	if err != nil {
-		return at, err
-	}
-	return at, c.hold(n)
-}
-
-// viewPoint returns the point of a consistent snapshot of MariaDB. It asks until two answers agree, as a guard against
-// the SHOW STATUS of another session, which shares these variables.
-func (c *conn) viewPoint() (point, error) {
-	for last := (point{}); ; {
-		status, err := c.variables("SHOW SESSION STATUS LIKE 'binlog_snapshot_%'")
-		if err != nil {
-			return last, err
-		}
-		at, err := parsePoint(status["binlog_snapshot_file"], status["binlog_snapshot_position"])
-		if err != nil || at == last {
-			return at, err
-		}
-		last = at
-	}
-}
-
 // copyRows sends a truncation and all rows, as they come.
 func (r *reader) copyRows(c *conn, t *table, at point) (count int, err error) {
 	selected := make([]string, len(t.fields))

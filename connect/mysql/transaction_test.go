@@ -59,6 +59,24 @@ func TestXATransactionsAreSentWhenTheyCommit(t *testing.T) {
 	}
 }
 
+func TestASnapshotOfMariaDBBesideAPreparedTransactionHoldsUpCommits(t *testing.T) {
+	s := shared(t)
+	if !s.MariaDB {
+		t.Skip("MySQL's snapshots always take a lock")
+	}
+	db, r := s.database(t)
+	user := db.name + "@'127.0.0.1'"
+	db.exec("CREATE TABLE t SELECT 1 AS a", "CREATE USER "+user+" IDENTIFIED BY 'p'", "GRANT SELECT ON "+db.name+".* TO "+user,
+		"GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO "+user)
+	r.source.User, r.source.Password = db.name, "p"
+	x := s.session(t, db.name)
+	x.exec("XA START 'x'", "INSERT INTO t VALUES (2)", "XA END 'x'", "XA PREPARE 'x'")
+	defer x.exec("XA ROLLBACK 'x'") // it would wait for a lock that was not given back
+	wantError(t, r.run(), "XA transactions MariaDB needs a short lock, and the user the privilege RELOAD")
+	db.exec("GRANT RELOAD ON *.* TO " + user)
+	r.tells("t t a", "r t {a:1}")
+}
+
 func TestSnapshotsUnderWritersMeetTheirChanges(t *testing.T) {
 	s := shared(t)
 	db, _ := s.database(t)
