@@ -205,35 +205,6 @@ func (b *base) Load(w *state.Writes, h state.Header) error {
 	return nil
 }
 
-func (b *base) writeTable(w *state.Writes, h state.Header) error {
-	opts := b.db.shared.opts
-	if w.Bytes() <= b.db.shared.memtable && b.About() > 0 { // the first table goes to the last level
-		opts = b.db.shared.load
-	}
-	tw := grocksdb.NewSSTFileWriter(b.db.shared.env, opts)
-	defer tw.Destroy()
-	if err := tw.Open(b.db.loadFile(b.family.ID())); err != nil {
-		return err
-	}
-	if err := tw.Put([]byte{headerKey}, h.Append(nil)); err != nil {
-		return err
-	}
-	var key []byte
-	for c := range w.All() {
-		var err error
-		key = appendKey(key[:0], dataKey, c.Key)
-		if c.Delete {
-			err = tw.Delete(key)
-		} else {
-			err = tw.Put(key, c.Value)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return tw.Finish()
-}
-
 // Header implements [state.Base].
 func (b *base) Header() (state.Header, bool, error) {
 	if !b.db.gate.Enter() {

@@ -28,7 +28,7 @@ func (b *base) newTables() int {
 // so twice the tables halve its cost per row. A lookup passes a table by its filter, but a scan reads a block of each.
 func (b *base) paceCompaction(rows int) {
 	patient := b.scans.Swap(0)*rowsPerScan < int64(rows)
-	if patient == b.patient || b.newTables() < eagerTables-1 { // each change writes a file of options
+	if patient == b.patient || b.newTables() < eagerTables-2 { // each change writes a file of options. A load may add the memtable too
 		return
 	}
 	tables := eagerTables

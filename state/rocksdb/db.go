@@ -35,7 +35,6 @@ type shared struct {
 	opts   *grocksdb.Options
 	large  *grocksdb.Options // opts for the open of a DB with manyTables
 	unused *grocksdb.Options // of the family that each DB has and that no store is in
-	load   *grocksdb.Options // of loaded tables up to memtable bytes that go to level 0
 	read   *grocksdb.ReadOptions
 	pass   *grocksdb.ReadOptions // read that leaves no block in the cache
 	write  *grocksdb.WriteOptions
@@ -78,7 +77,6 @@ func newShared(l limits) *shared {
 	s.setOptions(l)
 	s.large = s.opts.Clone()
 	s.large.SetMaxFileOpeningThreads(tableOpeners)
-	s.load = loadOptions()
 	s.unused.SetWriteBufferManager(s.buffers)
 	s.unused.SetBlockBasedTableFactory(s.table)
 	s.pass.SetFillCache(false)
@@ -134,19 +132,6 @@ func (s *shared) setOptions(l limits) {
 	s.opts.CompactionReadaheadSize(readaheadBytes)
 }
 
-// loadOptions returns the options of a table for level 0, which every lookup passes. The cache never drops filter and
-// index of a table there that is no larger than a memtable. So they can be in one piece, which is faster to search.
-func loadOptions() *grocksdb.Options {
-	table := grocksdb.NewDefaultBlockBasedTableOptions()
-	defer table.Destroy()
-	table.SetFilterPolicy(grocksdb.NewBloomFilterFull(filterBits))
-	table.SetNoBlockCache(true)
-	opts := grocksdb.NewDefaultOptions()
-	opts.SetBlockBasedTableFactory(table)
-	opts.SetCompression(grocksdb.LZ4Compression)
-	return opts
-}
-
 // readOf returns the options for a read of so many keys. A full cache gets the blocks of one long read in fillEvery: most
 // would leave it unused, and those that are needed often get in soon enough.
 func (s *shared) readOf(keys int) *grocksdb.ReadOptions {
@@ -158,7 +143,6 @@ func (s *shared) readOf(keys int) *grocksdb.ReadOptions {
 }
 
 func (s *shared) destroy() {
-	s.load.Destroy()
 	s.env.Destroy()
 	s.ingest.Destroy()
 	s.flush.Destroy()

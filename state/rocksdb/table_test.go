@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build rocksdb && cgo
+
+package rocksdb
+
+import (
+	"bytes"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"testing"
+
+	"github.com/linxGnu/grocksdb"
+
+	"github.com/millrace/millrace/state"
+)
+
+// A loaded is a base that gets plain tables, beside its model.
+type loaded struct {
+	*base
+	t       *testing.T
+	rnd     *rand.Rand
+	backend state.Backend
+	rows    map[string][]byte // nil: removed
+}
+
+func newLoaded(t *testing.T) *loaded {
+	l := &loaded{t: t, rnd: rand.New(rand.NewPCG(1, 2)), backend: At(t.TempDir()), rows: map[string][]byte{}}
+	t.Cleanup(func() { l.must(l.backend.Close()) })
+	l.open()
+	return l
+}
+
+func (l *loaded) must(err error) {
+	l.t.Helper()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+func (l *loaded) open() {
+	d, err := l.backend.Open("x")
+	l.must(err)
+	b, err := d.Base("store")
+	l.must(err)
+	l.base = b.(*base)
+}
+
+// some returns bytes of any length, mostly few, of which many keys share their first.
+func (l *loaded) some(most int) []byte {
+	b := make([]byte, l.rnd.IntN(1<<l.rnd.IntN(most)))
+	for i := range b {
+		b[i] = []byte{0, 1, 0x7f, 0x80, 0xff, byte(l.rnd.Uint32())}[l.rnd.IntN(6)]
+	}
+	return b
+}
+
+func (l *loaded) load(position int64) {
+	changes := map[string][]byte{"large": bytes.Repeat([]byte{byte(position)}, ingestBytes)}
+	for range 5000 {
+		key := string(l.some(10))
+		if changes[key] = l.some(14); l.rnd.IntN(5) == 0 {
+			changes[key] = nil
+		}
+	}
+	var w state.Writes
+	for _, key := range slices.Sorted(maps.Keys(changes)) {
+		if changes[key] == nil {
+			w.Delete([]byte(key))
+		} else {
+			w.Put([]byte(key), changes[key])
+		}
+	}
+	l.must(l.Load(&w, state.Header{Position: position}))
+	maps.Copy(l.rows, changes)
+}
+
+func (l *loaded) check(position int64) {
+	l.t.Helper()
+	if h, _, err := l.Header(); err != nil || h.Position != position {
+		l.t.Fatalf("the header is %+v, %v", h, err)
+	}
+	var keys, live [][]byte
+	for _, key := range slices.Sorted(maps.Keys(l.rows)) {
+		if keys = append(keys, []byte(key)); l.rows[key] != nil {
+			live = append(live, []byte(key))
+		}
+	}
+	found := func(key, value []byte, ok bool) {
+		if want := l.rows[string(key)]; ok != (want != nil) || !bytes.Equal(value, want) {
+			l.t.Fatalf("key %x has %d bytes, %v; want %d", key, len(value), ok, len(want))
+		}
+	}
+	l.must(l.MultiGet(keys, func(i int, value []byte, ok bool) { found(keys[i], value, ok) }))
+	for _, key := range keys {
+		value, ok, err := l.AppendGet(nil, key)
+		l.must(err)
+		found(key, value, ok)
+	}
+	for _, order := range []state.Order{state.Forward, state.Backward} {
+		it, err := l.Iterate(nil, nil, order)
+		l.must(err)
+		var got [][]byte
+		for it.Next() {
+			got = append(got, bytes.Clone(it.Key()))
+			found(it.Key(), it.Value(), true)
+		}
+		if l.must(it.Close()); !slices.EqualFunc(got, live, bytes.Equal) {
+			l.t.Fatalf("a scan has %d keys, want %d", len(got), len(live))
+		}
+		slices.Reverse(live)
+	}
+}
+
+func TestRocksDBReadsAndCompactsPlainTables(t *testing.T) {
+	l := newLoaded(t)
+	for position := range int64(3) {
+		l.load(position)
+		l.check(position)
+	}
+	if l.Unflushed() > 0 || l.newTables() != 2 {
+		t.Fatalf("the loads have left %d bytes in memory, and %d tables in level 0", l.Unflushed(), l.newTables())
+	}
+	l.must(l.db.Close())
+	l.open()
+	l.check(2)
+	l.db.r.CompactRangeCF(l.family, grocksdb.Range{})
+	if l.check(2); l.newTables() > 0 {
+		t.Error("the tables were not compacted")
+	}
+}
+
+func TestTheFilterOfAPlainTableSparesMostReadsOfOtherKeys(t *testing.T) {
+	const bloomTableHits, bloomTableMisses = 44, 45 // rocksdb_bloom_sst_hit_count and its neighbour, in the library's c.h
+	l := newLoaded(t)
+	l.load(1)
+	runtime.LockOSThread() // the counters are the thread's
+	defer runtime.UnlockOSThread()
+	grocksdb.SetPerfLevel(grocksdb.KEnableCount)
+	defer grocksdb.SetPerfLevel(grocksdb.KDisable)
+	counters := grocksdb.NewPerfContext()
+	defer counters.Destroy()
+	counters.Reset()
+	for n := range 10_000 {
+		_, _, err := l.AppendGet(nil, []byte{'o', 't', 'h', 'e', 'r', byte(n), byte(n >> 8)})
+		l.must(err)
+	}
+	if hits, misses := counters.Metric(bloomTableHits), counters.Metric(bloomTableMisses); hits > 300 || hits+misses != 10_000 {
+		t.Errorf("the filter has let %d keys pass, and refused %d", hits, misses)
+	}
+}
+
+func TestDamageInAPlainTableIsFound(t *testing.T) {
+	l := newLoaded(t)
+	l.load(1)
+	dir := l.db.dir
+	l.must(l.db.Close())
+	files, err := filepath.Glob(filepath.Join(dir, "*.sst"))
+	l.must(err)
+	table, err := os.ReadFile(files[0])
+	l.must(err)
+	table[len(table)/2] ^= 1
+	l.must(os.WriteFile(files[0], table, 0o644))
+	l.open()
+	it, err := l.Iterate(nil, nil, state.Forward)
+	l.must(err)
+	for it.Next() {
+	}
+	if err := it.Close(); !errors.Is(err, state.ErrUnusable) {
+		t.Errorf("the scan has ended with %v", err)
+	}
+}
