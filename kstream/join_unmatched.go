@@ -65,11 +65,7 @@ func (u *unmatched[K, L, R]) remove(key K, at int64, left bool) error {
 	if at < u.first {
 		return nil
 	}
-	c, err := u.store.Cell(waitKey[K]{at: at, left: left, key: key})
-	if err == nil && c.OK {
-		u.store.Unset(c, at)
-	}
-	return err
+	return u.store.DeleteIfAny(waitKey[K]{at: at, left: left, key: key}, at)
 }
 
 // due calls emit for what can meet nothing any more at the time observed, in order of
@@ -159,7 +155,7 @@ type waiting[L, R any] struct {
 // unmatchedStore registers the store of what has met nothing yet.
 func unmatchedStore[K, L, R any](t *processor.Topology, name string, keys serde.Serde[K], lefts serde.Serde[L], rights serde.Serde[R]) *plan.Store {
 	return t.Graph().AddStore(&plan.Store{
-		Name: name, Site: plan.Site(), Drains: true, Rows: plan.Rows{Format: plan.UnmatchedRows, Suffix: keys.Suffix},
+		Name: name, Site: plan.Site(), Drains: true, Warmers: plan.NoWarmers, Rows: plan.Rows{Format: plan.UnmatchedRows, Suffix: keys.Suffix},
 		Open: func(base state.Base, opt state.Options) state.Store {
 			return state.OpenKeyValue(name, waitKeys(keys), waitingValues(lefts, rights), base, opt)
 		},

@@ -144,6 +144,28 @@ func (s *KeyValueStore[K, V]) Delete(key K, timestamp int64) error {
 	return err
 }
 
+// DeleteIfAny is Delete, but does nothing if the store knows without a read of the base that key has no value.
+func (s *KeyValueStore[K, V]) DeleteIfAny(key K, timestamp int64) error {
+	if err := s.encodeKey(key); err != nil {
+		return err
+	}
+	hash := s.c.hash(s.c.keyBuf)
+	if e := s.c.cached(hash); e != nil {
+		if e.cell.OK {
+			s.c.unset(&e.cell, timestamp)
+		}
+		return nil
+	}
+	if s.c.fold != nil || s.c.needsBase(hash, s.c.keyBuf) {
+		return s.Delete(key, timestamp)
+	}
+	c, err := s.c.load(hash)
+	if err == nil && c.OK {
+		s.c.unset(c, timestamp)
+	}
+	return err
+}
+
 // Prefetch reads the keys that are not in the cache, in one call of the base.
 func (s *KeyValueStore[K, V]) Prefetch(keys []K) error {
 	var w wanted

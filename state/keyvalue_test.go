@@ -529,3 +529,46 @@ func TestSealThatFailsLeavesTheOpenLayerAsItWas(t *testing.T) {
 		t.Errorf("the next Seal gave %+v, %v; want each key once", l, err)
 	}
 }
+
+func TestDeleteIfAnyReadsNoBaseAndSparesNeedlessTombstones(t *testing.T) {
+	base := &countedBase{Base: bases(t)}
+	s := state.OpenKeyValue("s", serde.String, serde.Int64, base, state.Options{})
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	put := func(key string) {
+		must(s.Put(key, 1, 1))
+		commit(t, s, 1)
+	}
+	put("in base")
+	must(s.Flush())
+	put("in layer")
+	put("gone in layer")
+	must(s.Delete("gone in layer", 1))
+	commit(t, s, 1)
+	s.Shrink(0)
+	put("in cache")
+	for _, key := range []string{"absent in cache", "zz"} {
+		_, _, _, err := s.Get(key)
+		must(err)
+	}
+	base.reads = 0
+	for _, key := range []string{"in base", "in layer", "gone in layer", "in cache", "absent in cache", "z beyond the base"} {
+		must(s.DeleteIfAny(key, 2))
+	}
+	l, err := s.Seal()
+	must(err)
+	var gone []string
+	must(l.Each(func(c state.Change) error {
+		if c.Value == nil {
+			gone = append(gone, string(c.Key))
+		}
+		return nil
+	}))
+	if want := []string{"in layer", "in cache", "in base"}; !slices.Equal(gone, want) || base.reads > 0 {
+		t.Errorf("after %d reads, the tombstones are %q, want %q", base.reads, gone, want)
+	}
+}
