@@ -62,6 +62,15 @@ func (r *share) cache(own int64) int64 {
 	}
 }
 
+// room is cache for a store whose layers take dirty bytes, and which keeps some of them as its cache. The limit of both
+// together does not move with the layers of other stores.
+func (r *share) room(own, dirty int64) int64 {
+	if r.of == nil || own > 0 {
+		return r.cache(own)
+	}
+	return r.part(r.of.Layers()*3/4) - dirty
+}
+
 // exceeded reports whether the budget is crowded, and the store's cache larger than its part could be, even without layers.
 func (r *share) exceeded() bool {
 	return r.of != nil && r.of.Crowded() && r.cached > max(r.part(r.of.Layers()*3/4), leastCache)

@@ -4,6 +4,7 @@ package state
 
 import (
 	"math"
+	"slices"
 
 	"github.com/millrace/millrace/state/internal/keyenc"
 	"github.com/millrace/millrace/state/internal/latest"
@@ -23,6 +24,7 @@ type evictions struct {
 	expiredUpTo   int64        // as of the last Seal
 	askedFrom     int64        // earliest time of the lookups since the last eviction; notAsked: there was none
 	askedLast     int64        // earliest time of the last lookup that the shelf could not answer
+	skips         bool         // first rows skip the shelf until the next review, and times has room for them
 
 	unsurveyed int64 // rows up to this time were there when the shelf began, and no pass was tried (core_survey.go)
 	futile     int64 // scans of them that found nothing
@@ -38,7 +40,7 @@ func (v *evictions) sinceOf(hash uint64) int64 {
 
 // dropTimes frees the table of times.
 func (v *evictions) dropTimes() {
-	v.completeAfter, v.times = max(v.completeAfter, v.times.Newest()), latest.Table{}
+	v.completeAfter, v.times, v.skips = max(v.completeAfter, v.times.Newest()), latest.Table{}, false
 }
 
 // expire notes that the rows up to floor have expired.
@@ -68,6 +70,9 @@ func (h *shelf[V]) evict(g *generation[held[V]]) {
 				wanted++
 			}
 		}
+	}
+	if h.skips {
+		wanted += h.lone.left
 	}
 	if newest <= stale || !h.times.Reserve(wanted, stale, h.timesLimit) {
 		h.completeAfter = max(h.completeAfter, newest)
@@ -107,22 +112,28 @@ func (h *shelf[V]) shortRest(time, rest int64) int64 {
 	return rest
 }
 
-// recall brings an evicted key back to the shelf, if it has only one row after completeAfter. It returns that row, or nil
-// if the key needs a scan.
-func (s *core[V]) recall(hash uint64, key []byte) ([]heldRow[V], error) {
+// recall reads the row that the shelf lacks of a key, if there is only one after completeAfter. newer are the key's rows
+// after since. It returns all of them, or nil if the key needs a scan.
+func (s *core[V]) recall(hash uint64, key []byte, since int64, newer []heldRow[V]) ([]heldRow[V], error) {
 	h := s.shelf
 	time, note := h.times.Of(hash)
-	if note == 0 || h.find(hash, key) != nil {
+	// Where rows have no numbers, the note of another key could fit a row of one that is on the shelf.
+	if note == 0 || time != since || !h.numbered && h.find(hash, key) != nil {
 		return nil, nil
 	}
-	r := heldRow[V]{time: time, rest: h.shortRest(time, int64(note-1))}
-	if ok, err := s.readRow(key, &r); !ok {
+	r := &h.recalled[0]
+	*r = heldRow[V]{time: time, rest: h.shortRest(time, int64(note-1))}
+	if ok, err := s.readRow(key, r); !ok {
 		return nil, err // the note may be another key's
 	}
-	rows := []heldRow[V]{r}
+	if s.countRecall(r.rest); h.skips && len(newer) == 0 && h.times.FirstUse(hash) {
+		return h.recalled[:], nil
+	}
+	rows := slices.Concat(h.recalled[:], newer)
 	if limit := s.cacheBytes(); fitsShelf(rows, limit) {
 		h.times.Remove(hash) // so that the key's next eviction has a note too
 		h.fill(hash, key, h.completeAfter+1, rows, limit)
+		s.memory()
 	}
 	return rows, nil
 }
@@ -131,37 +142,33 @@ func (s *core[V]) recall(hash uint64, key []byte) ([]heldRow[V], error) {
 func (s *core[V]) evictedRow(key []byte) (row []byte, hash uint64, ok bool) {
 	h := s.shelf
 	time, note := h.times.Of(s.hash(key))
-	if note == 0 || time < h.askedLast || time > s.writtenUpTo {
+	if note == 0 || time < h.askedLast || time > s.writtenUpTo || h.numbered && s.layerOf(note-1) != nil {
 		return nil, 0, false
 	}
-	hash = s.encodeRow(key, time, h.shortRest(time, int64(note-1)))
-	return s.keyBuf, hash, true
+	s.encodeRow(key, time, h.shortRest(time, int64(note-1)))
+	return s.keyBuf, s.hash(s.keyBuf), true
 }
 
-// encodeRow sets keyBuf, and returns its hash.
-func (s *core[V]) encodeRow(key []byte, time, rest int64) uint64 {
+// encodeRow sets keyBuf.
+func (s *core[V]) encodeRow(key []byte, time, rest int64) {
 	switch layout := s.clock.rows.(type) {
 	case keyenc.Window:
 		s.keyBuf = layout.Append(s.keyBuf[:0], key, time, uint32(rest))
 	case keyenc.Session:
 		s.keyBuf = layout.Append(s.keyBuf[:0], key, time, rest)
 	}
-	return s.hash(s.keyBuf)
 }
 
 // readRow reads the row of a key that has the time and the rest of r, and reports whether it exists.
 func (s *core[V]) readRow(key []byte, r *heldRow[V]) (ok bool, err error) {
-	hash := s.encodeRow(key, r.time, r.rest)
-	if s.shelf.hidden {
-		s.indexLoose()
-		if e := s.young.find(hash, s.keyBuf); e != nil && e.cell.state&cellDirty != 0 {
-			r.value, r.timestamp, r.vlen = e.cell.lend(), e.cell.Timestamp, e.vlen
-			return e.cell.OK, nil
-		}
+	s.encodeRow(key, r.time, r.rest)
+	if e := s.openRow(r.rest); e != nil {
+		r.value, r.timestamp, r.vlen = e.cell.lend(), e.cell.Timestamp, e.vlen
+		return e.cell.OK, nil
 	}
-	body, ok, found := inLayers(s.layersWith(key), hash, s.keyBuf)
+	body, ok, found := s.sealedRow(key, r.rest)
 	if body = append(s.valBuf[:0], body...); !found {
-		body, ok, err = s.readBase(body, hash, s.keyBuf)
+		body, ok, err = s.readBase(body, s.hash(s.keyBuf), s.keyBuf)
 	}
 	if err != nil || !ok {
 		return false, s.failed(err)

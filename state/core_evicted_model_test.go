@@ -36,7 +36,18 @@ type shelved struct {
 	buffer   *WindowStore[string, int64]
 	sessions *SessionStore[string, int64]
 
+	wraps           bool // the numbers of rows wrap around
 	rows, committed map[string][]Row[int64]
+}
+
+func newShelved(t *testing.T, seed uint64) (*shelved, Base) {
+	s := &shelved{t: t, rnd: rand.New(rand.NewPCG(seed, 1)), rows: map[string][]Row[int64]{}, committed: map[string][]Row[int64]{}}
+	db, err := Memory().Open("task")
+	s.must(true, err)
+	t.Cleanup(func() { db.Close() })
+	base, err := db.Base("s")
+	s.must(true, err)
+	return s, base
 }
 
 func (s *shelved) must(_ bool, err error) {
@@ -101,7 +112,13 @@ func (s *shelved) check(key string, from int64) {
 		list = s.buffer.AppendRows
 	}
 	want := slices.DeleteFunc(slices.Clone(s.rows[key]), func(r Row[int64]) bool { return timeOfRow(r) < from || timeOfRow(r) <= s.c.clock.floor })
-	if got, err := list(nil, key, from, math.MaxInt64); err != nil || !slices.Equal(got, want) {
+	got, err := list(nil, key, from, math.MaxInt64)
+	if s.wraps { // then rows of one time are not in order of their Put
+		for _, rows := range [][]Row[int64]{got, want} {
+			slices.SortFunc(rows, func(a, b Row[int64]) int { return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(a.Value, b.Value)) })
+		}
+	}
+	if err != nil || !slices.Equal(got, want) {
 		s.t.Fatalf("key %s from %d has %v, %v; want %v", key, from, got, err, want)
 	}
 	if len(want) > 0 && s.buffer != nil && s.buffer.options.Listed && s.rnd.IntN(5) == 0 {
@@ -109,6 +126,12 @@ func (s *shelved) check(key string, from int64) {
 			s.t.Fatalf("key %s has %d, %v; want %v", key, v, err, want[0])
 		}
 	}
+}
+
+func (s *shelved) commit() {
+	l, err := s.Seal()
+	s.must(true, cmp.Or(err, s.Commit(l, Header{})))
+	s.committed = maps.Clone(s.rows)
 }
 
 func (s *shelved) step(key string, now, window int64) {
@@ -124,9 +147,7 @@ func (s *shelved) step(key string, now, window int64) {
 	case n < 450:
 		s.removeNewest(key)
 	case n < 470:
-		l, err := s.Seal()
-		s.must(true, cmp.Or(err, s.Commit(l, Header{})))
-		s.committed = maps.Clone(s.rows)
+		s.commit()
 	case n < 471:
 		s.Discard()
 		s.rows = maps.Clone(s.committed)
@@ -149,12 +170,7 @@ func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
 	}
 	for seed := range uint64(48) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-			s := &shelved{t: t, rnd: rand.New(rand.NewPCG(seed, 1)), rows: map[string][]Row[int64]{}, committed: map[string][]Row[int64]{}}
-			db, err := Memory().Open("task")
-			s.must(true, err)
-			defer db.Close()
-			base, err := db.Base("s")
-			s.must(true, err)
+			s, base := newShelved(t, seed)
 			o, window := Options{CacheBytes: 3000 + s.rnd.Int64N(9000), ApplyBytes: 1 << s.rnd.IntN(17)}, 4+s.rnd.Int64N(20)
 			if kept := s.rnd.Int64N(4) * window; seed%2 == 0 {
 				w := WindowOptions{Retention: kept, Duplicates: seed%3 > 0, Listed: seed%3 == 0, ByTime: seed%8 == 0}
@@ -170,6 +186,41 @@ func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
 			}
 			if m := s.Misses(); m.Filtered == 0 || m.Single == 0 {
 				t.Errorf("the run has not reached the evicted keys: %+v", m)
+			}
+		})
+	}
+}
+
+func TestLookupsAreRightWhileFirstRowsSkipTheShelf(t *testing.T) {
+	hashes := keyhash.NewSeed()
+	keys := twins(hashes, 100)
+	for i := range 300 {
+		keys = slices.Insert(keys, i*4/3&^1, "key\x00"+strconv.Itoa(i))
+	}
+	for seed := range uint64(32) {
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
+			s, base := newShelved(t, seed)
+			o, window := Options{CacheBytes: 4000 + s.rnd.Int64N(30_000), ApplyBytes: 1 << s.rnd.IntN(17)}, 4+s.rnd.Int64N(20)
+			w := WindowOptions{Retention: s.rnd.Int64N(4) * window, Duplicates: true, ByTime: seed%8 == 0}
+			s.buffer = OpenWindow("s", serde.String, serde.Int64, w, base, o)
+			s.timedCore, s.buffer.c.seed = &s.buffer.timedCore, hashes
+			if s.wraps = seed%4 == 1; s.wraps {
+				s.put("first", 59_900)
+				s.c.clock.now.seq = math.MaxUint32 - 1000
+				s.commit()
+			}
+			skipping := 0
+			for i := range 10_000 { // a few keys at a time, each for about four steps
+				if h := s.c.shelf; s.rnd.IntN(500) > 0 {
+					h.lone.firsts = h.lone.period
+				}
+				s.step(keys[(i/4+s.rnd.IntN(30))%len(keys)], 59_900+int64(i)/40, window)
+				if s.c.shelf.skippedFrom != noneSkipped {
+					skipping++
+				}
+			}
+			if skipping < 1000 {
+				t.Errorf("rows have skipped the shelf in only %d steps", skipping)
 			}
 		})
 	}

@@ -70,7 +70,7 @@ func (s *stack) makeRoom(limit int64) error {
 		return err
 	}
 	n, kept := s.committed, int64(0)
-	for s.keepNewer && n > 1 && s.committed-n < s.maxCommitted/2 && kept+s.layers[n-1].bytes() <= limit/2 {
+	for s.keepNewer && !s.written.wanted && n > 1 && s.committed-n < s.maxCommitted/2 && kept+s.layers[n-1].bytes() <= limit/2 {
 		n--
 		kept += s.layers[n].bytes()
 	}
@@ -168,6 +168,7 @@ func (s *stack) write(m *merged) error {
 	if keep != nil {
 		s.prunedBefore = keep
 	}
+	s.written.add(m.layers)
 	s.replace(0, n, nil, nil)
 	return nil
 }

@@ -16,7 +16,10 @@ func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp i
 		return s.failed(ErrRestoring)
 	}
 	h, limit := s.shelf, s.shelfLimit
-	if h.trim(limit); h.needsIndex {
+	if h.numbered && h.lone.left <= 0 {
+		s.review()
+	}
+	if h.trim(limit); h.needsIndex || !ok && h.skippedFrom != noneSkipped {
 		s.indexLoose()
 	}
 	hash := s.hash(key)
@@ -34,7 +37,7 @@ func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp i
 	}
 	if ok {
 		w := s.valueBytes(v)
-		if p.known {
+		if skipped := h.numbered && h.skip(p, hash, time, rest); p.known && !skipped {
 			h.set(p, hash, key, &heldRow[V]{time: time, rest: rest, timestamp: timestamp, value: v, vlen: w, cell: c.index + 1}, s.clock.floor, limit)
 		}
 		if s.valueLen != nil {

@@ -9,6 +9,9 @@ func (s *core[V]) cacheBytes() int64 {
 	if s.shelf != nil {
 		beside += min(s.shelf.times.Bytes(), limit/2) // without a shelf, even a partner of a moment ago is read
 	}
+	if s.written.wanted {
+		beside += (limit - beside) / 2
+	}
 	return max(limit-beside, min(limit, leastCache))
 }
 
@@ -63,6 +66,10 @@ func (s *core[V]) memory() (dirty, cached int64) {
 	if s.fold != nil {
 		dirty += s.fold.size()
 	}
+	if len(s.written.layers) > 0 {
+		s.written.trim(max(s.shelf.completeAfter, s.clock.floor), s.share.room(s.opt.CacheBytes, dirty)-cached)
+		cached += s.written.bytes
+	}
 	s.share.tell(dirty, s.dirtyBytes, cached, s.laggingBytes)
 	if s.shelf != nil {
 		s.limitShelf()
@@ -73,7 +80,7 @@ func (s *core[V]) memory() (dirty, cached int64) {
 // shrink implements [Store.Shrink].
 func (s *core[V]) shrink(target int64) {
 	if _, cached := s.memory(); cached > target {
-		s.old = newGeneration[V]()
+		s.old, s.written = newGeneration[V](), written{}
 	}
 	if _, cached := s.memory(); cached > target {
 		s.rotate()

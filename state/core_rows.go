@@ -108,7 +108,9 @@ func (s *core[V]) heldRows(key []byte, lo int64, upTo func(hi int64) (span, erro
 	lo = max(lo, never+1) // no row has that time, and fill needs the one before
 	newer, since := s.shelf.rowsFrom(hash, key, lo)
 	if lo > since {
-		if len(newer) == 0 && lo <= s.shelf.times.Newest() {
+		if len(newer) > 0 {
+			s.shelf.lone.met++
+		} else if lo <= s.shelf.times.Newest() {
 			s.misses.Filtered++
 		}
 		return newer, nil
@@ -119,12 +121,12 @@ func (s *core[V]) heldRows(key []byte, lo int64, upTo func(hi int64) (span, erro
 // missingRows is heldRows where the shelf has only the newer rows, those after since.
 func (s *core[V]) missingRows(hash uint64, key []byte, lo, since int64, newer []heldRow[V], upTo func(hi int64) (span, error)) ([]heldRow[V], error) {
 	s.shelf.askedLast = lo
-	defer s.memory()
 	if lo > s.shelf.completeAfter {
-		if rows, err := s.recall(hash, key); rows != nil || err != nil {
+		if rows, err := s.recall(hash, key, since, newer); rows != nil || err != nil {
 			return rows, err
 		}
 	}
+	defer s.memory()
 	s.misses.Single++
 	rows, err := s.readRows(key, since, upTo)
 	if err != nil {
@@ -132,6 +134,7 @@ func (s *core[V]) missingRows(hash uint64, key []byte, lo, since int64, newer []
 	}
 	rows = append(rows, newer...)
 	if limit := s.cacheBytes(); fitsShelf(rows, limit) {
+		s.shelf.times.DropNote(hash) // changes on the shelf would not reach it
 		s.shelf.fill(hash, key, lo, rows, limit)
 	}
 	if len(rows) == len(newer) {
@@ -146,7 +149,7 @@ func (s *core[V]) readRows(key []byte, hi int64, upTo func(hi int64) (span, erro
 	if err != nil {
 		return nil, s.failed(err)
 	}
-	sp.unchanged = s.shelf != nil && !s.shelf.hidden
+	sp.unchanged = s.shelf != nil && !s.shelf.hidden && hi < s.shelf.skippedFrom
 	rows, sc := s.clock.rows, s.openScanOf(s.layersWith(key), sp, Forward)
 	for sc.next() {
 		if len(sc.key) < rows.Least() {

@@ -42,6 +42,8 @@ func (s *core[V]) seal() (*Layer, error) {
 	}
 	if s.shelf == nil { // else the shelf answers most lookups
 		l.allowIndex(s.seed)
+	} else {
+		l.numbers = layerNumbers{from: s.clock.sealed.seq, count: s.clock.now.seq - s.clock.sealed.seq}
 	}
 	s.addSealed(l)
 	if !s.flat && len(l.recs) > 0 {
@@ -265,6 +267,7 @@ func (s *core[V]) close() error {
 		s.shelf.forget(s.reach())
 	}
 	s.filter.drop()
+	s.written = written{}
 	s.ahead.forget()
 	s.share.end()
 	if err := s.endFold(); err != nil {

@@ -19,6 +19,10 @@ type shelf[V any] struct {
 	young, old           *generation[held[V]]
 	youngBytes, oldBytes int64 // memory of the rows in the young and in the old generation
 	sessions             bool  // the rest of a row is a time
+	numbered             bool  // the rest of a row is its number, which no other row of the store has
+	lone                 lone
+	oldUpTo              int64         // highest time of a row when review last rotated the generations
+	recalled             [1]heldRow[V] // what recall has read last
 	evictions
 	// discardedUpTo is the latest time of rows that were dropped before they were committed. The
 	// changelog may still hold them, so their removal has to be written.
@@ -31,6 +35,7 @@ type shelf[V any] struct {
 	free         []uint32 // loose entries whose rows were removed
 	needsIndex   bool     // rows that led to loose entries may have been dropped: these must get into the hash table
 	hidden       bool     // the layer may have changes of rows that the shelf lacks
+	skippedFrom  int64    // earliest time of the layer's rows that have skipped the shelf (core_lone.go)
 	rotated      bool     // the old generation may have changes of the layer
 	reuseEntries bool     // an entry whose row was put and removed within the layer serves the next row
 }
@@ -55,7 +60,7 @@ type heldRow[V any] struct {
 const never = math.MinInt64
 
 func newShelf[V any]() *shelf[V] {
-	h := &shelf[V]{discardedUpTo: never}
+	h := &shelf[V]{discardedUpTo: never, oldUpTo: never, skippedFrom: noneSkipped}
 	h.forget(never)
 	return h
 }
@@ -72,6 +77,7 @@ func (h *shelf[V]) forget(completeAfter int64) {
 // startLayer resets what belongs to the open layer.
 func (h *shelf[V]) startLayer() {
 	h.indexed, h.free, h.needsIndex, h.hidden, h.rotated = 0, h.free[:0], false, false, false
+	h.skippedFrom = noneSkipped
 }
 
 // memory returns the memory of the whole shelf.
@@ -136,13 +142,16 @@ type spot[V any] struct {
 	at    int      // position in held.rows
 	found bool
 	known bool // the shelf has all rows of this time: without found there is no such row
+	first bool // the key has no row at all after completeAfter
 }
 
 // seek returns the spot of a row that is about to change.
 func (h *shelf[V]) seek(hash uint64, key []byte, time, rest int64) spot[V] {
 	g := h.find(hash, key)
-	if g == nil && time > h.sinceOf(hash) {
-		return spot[V]{known: true}
+	if g == nil {
+		if since := h.sinceOf(hash); time > since {
+			return spot[V]{known: true, first: since == h.completeAfter}
+		}
 	}
 	if g == nil || time <= g.since {
 		h.hidden = true
@@ -150,7 +159,7 @@ func (h *shelf[V]) seek(hash uint64, key []byte, time, rest int64) spot[V] {
 		return spot[V]{}
 	}
 	at, found := g.search(time, rest)
-	return spot[V]{g, at, found, true}
+	return spot[V]{held: g, at: at, found: found, known: true}
 }
 
 // put adds or replaces a row. fresh reports that the row certainly did not exist. Rows up to floor have

@@ -32,6 +32,7 @@ type stack struct {
 	writtenUpTo   int64    // with a clock: the highest time of the rows that were last written to the base
 	baseReads     int      // lookups that went to the base or its filter since it was last written
 	cold          bool     // before that write there were many for its rows: the state is larger than the cache
+	written       written
 	misses        Misses
 	top           top
 	filter        keyFilter
@@ -135,7 +136,7 @@ func inLayers(layers []*Layer, hash uint64, key []byte) (body []byte, ok, found 
 
 // forgetKeys drops what is known of the keys in the base. It is called when a restore writes there.
 func (s *stack) forgetKeys() {
-	s.top.known = false
+	s.top.known, s.written = false, written{}
 	s.filter.drop()
 	s.ahead.forget()
 }

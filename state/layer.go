@@ -9,15 +9,18 @@ import (
 	"slices"
 	"sort"
 	"unsafe"
+
+	"github.com/millrace/millrace/state/internal/prefetch"
 )
 
 // A Layer is a sealed layer: the changes of one store between two commits, each key once, encoded, in
 // order of the encoded key. It is immutable and may be read by many goroutines.
 type Layer struct {
-	recs  []layerRec // in key order
-	data  []byte     // of each record: key | timestamp int64 | value
-	index layerIndex
-	keys  layerKeys // only the store's worker uses it
+	recs    []layerRec // in key order
+	data    []byte     // of each record: key | timestamp int64 | value
+	index   layerIndex
+	keys    layerKeys    // only the store's worker uses it
+	numbers layerNumbers // the same
 
 	gone     int       // number of tombstones in recs
 	layout   layout    // of the keys; nil: they are the same in the changelog
@@ -118,6 +121,14 @@ func (l *Layer) key(i int) []byte {
 	return l.data[r.off:end:end]
 }
 
+// warmRecord asks for a record, if the layer has so many.
+func (l *Layer) warmRecord(i int) {
+	if i < len(l.recs) {
+		r := &l.recs[i]
+		prefetch.Text(l.data[r.off : r.off+r.size()])
+	}
+}
+
 func (l *Layer) stamp(i int) int64 {
 	r := &l.recs[i]
 	return int64(binary.BigEndian.Uint64(l.data[r.off+int(r.klen):]))
@@ -168,7 +179,7 @@ func (l *Layer) within(lower, upper []byte) (lo, hi int) {
 
 // bytes returns the layer's memory.
 func (l *Layer) bytes() int64 {
-	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(layerRec{})) + int64(l.index.size)*4 + l.keysBytes() + int64(cap(l.fresh))
+	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(layerRec{})) + int64(l.index.size)*4 + l.keysBytes() + l.numbersBytes() + int64(cap(l.fresh))
 }
 
 // hides reports whether the row under key has expired as of the layer.

@@ -35,6 +35,9 @@ type pick struct {
 	fresh bool // the key did not exist before these layers
 }
 
+// mergeAhead is how many records of each layer are on their way to the processor's cache. By itself it follows only a few layers.
+const mergeAhead = 4
+
 // mergeLayers merges layers, which are given oldest first. It skips keys for which gone returns true, and keys that were
 // added and removed again.
 func mergeLayers(layers []*Layer, gone func(key []byte) bool) *merged {
@@ -56,6 +59,7 @@ func mergeLayers(layers []*Layer, gone func(key []byte) bool) *merged {
 			if r.at++; int(r.at) == l.Len() {
 				runs = runs[1:]
 			} else {
+				l.warmRecord(int(r.at) + mergeAhead)
 				r.setKey(l.key(int(r.at)), shared)
 				runs.settle()
 			}
@@ -152,6 +156,8 @@ func (m *merged) layer(seed *keyhash.Seed) *Layer {
 		recs: make([]layerRec, len(m.picks)), data: make([]byte, 0, m.data),
 		layout: newest.layout, marks: newest.marks, keepFrom: newestKeepFrom(m.layers), rows: newest.rows, floor: newest.floor,
 	}
+	l.numbers.from = m.layers[0].numbers.from
+	l.numbers.count = newest.numbers.from + newest.numbers.count - l.numbers.from
 	if newest.fresh != nil {
 		l.fresh = make([]bool, len(m.picks))
 	}

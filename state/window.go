@@ -75,6 +75,7 @@ func OpenWindow[K, V any](name string, keys serde.Serde[K], values serde.Serde[V
 	}
 	if w.Duplicates || w.Listed {
 		s.c.useShelf()
+		s.c.shelf.numbered = w.Duplicates
 	}
 	return s
 }

@@ -15,6 +15,7 @@ type exact struct {
 	tags   []uint32 // addressed openly; 0 is free. Apart from times, since most lookups find nothing
 	times  []int64
 	notes  []uint32
+	seen   []uint8 // a bit per slot: see FirstUse
 	used   int
 	stale  int64 // of the last Reserve
 	newest int64
@@ -69,6 +70,14 @@ func (t *exact) DropNote(hash uint64) {
 	}
 }
 
+// FirstUse reports whether this is the first call for a hash that has a note. It may say so again after a Reserve.
+func (t *exact) FirstUse(hash uint64) bool {
+	i := t.slot(tagOf(hash))
+	was := t.seen[i/8]
+	t.seen[i/8] |= 1 << (i % 8)
+	return t.seen[i/8] != was
+}
+
 // Remove removes the time and the note of a hash that has them. A later Reserve frees their room.
 func (t *exact) Remove(hash uint64) {
 	i := t.slot(tagOf(hash))
@@ -92,7 +101,7 @@ func (t *exact) Reserve(n int, stale, limit int64) bool {
 		return false
 	}
 	old := *t
-	*t = exact{tags: make([]uint32, size), times: make([]int64, size), notes: make([]uint32, size), stale: stale}
+	*t = exact{tags: make([]uint32, size), times: make([]int64, size), notes: make([]uint32, size), seen: make([]uint8, size/8+1), stale: stale}
 	for i, tag := range old.tags {
 		if tag != 0 && old.times[i] > stale {
 			t.Raise(uint64(tag)<<32, old.times[i], old.notes[i])

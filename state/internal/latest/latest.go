@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/state/internal/bloom"
+	"github.com/millrace/millrace/state/internal/prefetch"
 )
 
 // Never is the time of a key that has none.
@@ -40,9 +41,10 @@ func spread(tag uint32) uint64 {
 }
 
 // Bytes returns the table's memory.
-func (t *Table) Bytes() int64 { return t.exact.Bytes() + t.erasBytes() }
+func (t *Table) Bytes() int64 { return t.exact.Bytes() + t.RoughBytes() }
 
-func (t *Table) erasBytes() (n int64) {
+// RoughBytes returns the memory of the eras.
+func (t *Table) RoughBytes() (n int64) {
 	for i := range t.eras {
 		n += t.eras[i].hashes.Bytes()
 	}
@@ -79,15 +81,25 @@ func (t *Table) Prefetch(hashes []uint64) {
 	}
 }
 
+// PrefetchAll is Prefetch for hashes that probably have a time, or get one.
+func (t *Table) PrefetchAll(hashes []uint64) {
+	t.Prefetch(hashes)
+	for i := 0; t.used > 0 && i < len(hashes); i++ {
+		at := t.home(tagOf(hashes[i]))
+		prefetch.Value(&t.times[at])
+		prefetch.Value(&t.notes[at])
+	}
+}
+
 // Reserve makes room for n more hashes, for which it may drop those whose time is up to stale. It returns false if that
 // takes more than limit bytes.
 func (t *Table) Reserve(n int, stale, limit int64) bool {
 	t.eras = slices.DeleteFunc(t.eras, func(e era) bool { return e.newest <= stale })
-	if t.exact.Reserve(n, stale, limit-t.erasBytes()) {
+	if t.exact.Reserve(n, stale, limit-t.RoughBytes()) {
 		return true
 	}
 	t.spill(stale)
-	return t.exact.Reserve(n, stale, limit-t.erasBytes())
+	return t.exact.Reserve(n, stale, limit-t.RoughBytes())
 }
 
 // spill moves the hashes of the exact table to an era, unless they are stale.
