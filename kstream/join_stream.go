@@ -131,7 +131,7 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 			before: within.AfterMs(), after: within.BeforeMs(), outer: kind == outerJoin,
 		}
 		if kind != innerJoin {
-			j.unmatched = newUnmatched[K, L, R](env, n, shared, within)
+			j.unmatched = newUnmatched[K, L, R](env, n, shared, kind, within)
 			env.AtTime(n, j.atTime)
 		}
 		return j.process

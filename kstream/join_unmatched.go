@@ -21,9 +21,10 @@ import (
 // follows KStreamKStreamJoin.emitNonJoinedOuterRecords of Kafka Streams, with its
 // order and with its rule of when to look.
 type unmatched[K, L, R any] struct {
-	env    plan.Env
-	within window.JoinSpec
-	store  *state.KeyValueStore[waitKey[K], waiting[L, R]]
+	env      plan.Env
+	within   window.JoinSpec
+	onlyLeft bool // no record of the right stream waits
+	store    *state.KeyValueStore[waitKey[K], waiting[L, R]]
 	// oldest is the time of the oldest record that waits, as far as the last look went,
 	// or NoTime. It is committed: the next look depends on it.
 	oldest *int64
@@ -33,9 +34,9 @@ type unmatched[K, L, R any] struct {
 	nextLook int64
 }
 
-func newUnmatched[K, L, R any](env plan.Env, n *plan.Node, store string, within window.JoinSpec) *unmatched[K, L, R] {
+func newUnmatched[K, L, R any](env plan.Env, n *plan.Node, store string, kind joinKind, within window.JoinSpec) *unmatched[K, L, R] {
 	return &unmatched[K, L, R]{
-		env: env, within: within, store: env.Store(store).(*state.KeyValueStore[waitKey[K], waiting[L, R]]),
+		env: env, within: within, onlyLeft: kind == leftJoin, store: env.Store(store).(*state.KeyValueStore[waitKey[K], waiting[L, R]]),
 		oldest: env.Observed(&plan.Node{Name: store + " oldest"}), // no other name has a space,
 	}
 }
@@ -89,7 +90,9 @@ func (u *unmatched[K, L, R]) due(observed, after int64, emit func(key K, l opt.V
 		}
 		if u.open(k, observed) {
 			openLeft, openRight = openLeft || k.left, openRight || !k.left
-			kept = min(kept, k.at)
+			if kept = min(kept, k.at); u.onlyLeft {
+				return u.skipOpen(kept)
+			}
 			if openLeft && openRight && len(w.left)+len(w.right) > 1 {
 				break // each value counts: the look ends at the second one
 			}
@@ -111,6 +114,16 @@ func (u *unmatched[K, L, R]) due(observed, after int64, emit func(key K, l opt.V
 	}
 	if sc.Err() == nil {
 		u.first = kept
+	}
+	return sc.Err()
+}
+
+// skipOpen ends a look at the first open record, where all later ones are open too. The look would go on to the last one.
+func (u *unmatched[K, L, R]) skipOpen(first int64) error {
+	sc := u.store.Range(opt.Some(waitKey[K]{at: first, bare: true}), opt.None[waitKey[K]](), state.Backward)
+	defer sc.Close() //nolint:errcheck // Err has told
+	if sc.Next() {
+		*u.oldest, u.first = sc.Key().at, first
 	}
 	return sc.Err()
 }
