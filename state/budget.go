@@ -34,6 +34,12 @@ func (b *Budget) Limit() int64 { return b.limit }
 // the entries that they keep decoded.
 func (b *Budget) Layers() int64 { return b.limit / 2 }
 
+// atWork is what stores at work keep of Layers, in bytes. The rest is room for the layers of the next commit.
+func (b *Budget) atWork() int64 { return b.Layers() * 3 / 4 }
+
+// mayLag is the part of Layers for those that are committed, in bytes. Cold stores may take twice as much.
+func (b *Budget) mayLag() int64 { return b.Layers() / 3 }
+
 // BlockCache is the part of a backend's cache of blocks in bytes.
 func (b *Budget) BlockCache() int64 { return b.limit / 4 }
 
@@ -59,7 +65,7 @@ func (b *Budget) CommitSoon() bool {
 func (b *Budget) Full() bool { return b.dirty.Load() >= b.Layers() }
 
 // Crowded reports whether caches and layers take well more than stores at work would keep: idle ones are to be trimmed.
-func (b *Budget) Crowded() bool { return b.dirty.Load()+b.cached.Load() > b.Layers()/8*7 }
+func (b *Budget) Crowded() bool { return b.dirty.Load()+b.cached.Load() > (b.atWork()+b.Layers())/2 }
 
 // restore gives up to which size a store folds its changelog, that is allowed own by
 // itself: several may be restored at once, while others are at work.

@@ -51,7 +51,7 @@ func (r *share) cache(own int64) int64 {
 		return own
 	}
 	dirty, cached := b.Used()
-	left := b.Layers()*3/4 - dirty
+	left := b.atWork() - dirty
 	switch part := max(r.part(left), leastCache); {
 	case own == 0:
 		return part
@@ -68,12 +68,12 @@ func (r *share) room(own, dirty int64) int64 {
 	if r.of == nil || own > 0 {
 		return r.cache(own)
 	}
-	return r.part(r.of.Layers()*3/4) - dirty
+	return r.part(r.of.atWork()) - dirty
 }
 
 // exceeded reports whether the budget is crowded, and the store's cache larger than its part could be, even without layers.
 func (r *share) exceeded() bool {
-	return r.of != nil && r.of.Crowded() && r.cached > max(r.part(r.of.Layers()*3/4), leastCache)
+	return r.of != nil && r.of.Crowded() && r.cached > max(r.part(r.of.atWork()), leastCache)
 }
 
 // lag returns the limit of a store's committed layers, which take used bytes and may take own by themselves. All stores
@@ -87,7 +87,7 @@ func (r *share) lag(own, used int64, cold bool) int64 {
 	if b == nil {
 		return own
 	}
-	all, others := b.Layers()/3, b.lagging.Load()-used
+	all, others := b.mayLag(), b.lagging.Load()-used
 	part := r.part(all)
 	if cold {
 		part *= 2
