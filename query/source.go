@@ -48,10 +48,7 @@ func sourceOf[S state.Store](app *processor.App, def *plan.Store, right string) 
 	if s.err != nil {
 		return s, codec
 	}
-	opened := def.Empty()
-	if outer, ok := opened.(interface{ Unwrap() state.Store }); ok {
-		opened = outer.Unwrap()
-	}
+	opened := plan.Unwrapped(def.Empty())
 	s.upgrades = form.Upgrades(opened.Serdes())
 	codec, ok := opened.(S)
 	if !ok {

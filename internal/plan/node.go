@@ -130,6 +130,14 @@ type Store struct {
 	topology string // that has added it
 }
 
+// Unwrapped returns the store that has the rows of an open one, which may have a cache around it.
+func Unwrapped(open state.Store) state.Store {
+	if outer, ok := open.(interface{ Unwrap() state.Store }); ok {
+		return outer.Unwrap()
+	}
+	return open
+}
+
 // NoWarmers is the Warmers of a store that is seldom read by the keys of the records.
 func NoWarmers(state.Store) []state.Warmer { return nil }
 

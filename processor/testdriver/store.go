@@ -3,6 +3,7 @@
 package testdriver
 
 import (
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/state"
 )
 
@@ -87,11 +88,7 @@ func (d *Driver) AllSessions[K, V any](h state.Sessions[K, V]) []WindowEntry[K, 
 // storeOf returns an open store by name. It ends the test if the store is of another type.
 func storeOf[S state.Store](d *Driver, name string) (S, bool) {
 	d.tb.Helper()
-	found := d.find(name)
-	if outer, ok := found.(interface{ Unwrap() state.Store }); ok {
-		found = outer.Unwrap()
-	}
-	s, ok := found.(S)
+	s, ok := plan.Unwrapped(d.find(name)).(S)
 	if !ok {
 		d.tb.Fatalf("store %q is not of the handle's types", name)
 	}
