@@ -215,13 +215,39 @@ func TestLookupsAreRightWhileFirstRowsSkipTheShelf(t *testing.T) {
 					h.lone.firsts = h.lone.period
 				}
 				s.step(keys[(i/4+s.rnd.IntN(30))%len(keys)], 59_900+int64(i)/40, window)
-				if s.c.shelf.skippedFrom != noneSkipped {
+				h := s.c.shelf
+				if h.skippedFrom != noneSkipped {
 					skipping++
+				}
+				if times := h.times; h.skips && (!times.Reserve(h.lone.left, h.completeAfter, math.MaxInt64) || times.Bytes() != h.times.Bytes()) {
+					t.Fatalf("the table of times has no room for %d rows", h.lone.left)
 				}
 			}
 			if skipping < 1000 {
 				t.Errorf("rows have skipped the shelf in only %d steps", skipping)
 			}
 		})
+	}
+}
+
+// At some number of rows the key outgrows its share of the shelf. Its first row is then no longer the only one elsewhere.
+func TestAKeyThatSkippedTheShelfAndOutgrowsItKeepsAllItsRows(t *testing.T) {
+	for n := range int64(120) {
+		s, base := newShelved(t, 0)
+		s.buffer = OpenWindow("s", serde.String, serde.Int64, WindowOptions{Duplicates: true}, base, Options{CacheBytes: 16_000})
+		s.timedCore = &s.buffer.timedCore
+		for i := range 100 {
+			s.put(strconv.Itoa(i), 5)
+			s.check("none", 5)
+		}
+		s.put("later", 10)
+		s.put("at once", 10)
+		s.check("at once", 0) // a scan brings it to the shelf
+		for i := range n {
+			s.put("later", 11+i)
+			s.put("at once", 10)
+		}
+		s.check("later", 5)
+		s.check("at once", 5)
 	}
 }

@@ -30,7 +30,8 @@
 // or base. Rows that come and go between two commits are reached only through the shelf,
 // and never get into the hash table (core_loose.go). Keys whose rows have all expired are swept off it.
 // Of a key that is evicted, it keeps the time of the newest row (core_evicted.go). After a restart, one
-// pass over the rows finds these times again (core_survey.go).
+// pass over the rows finds these times again (core_survey.go). Where the keys of a join have one row each, these rows
+// skip the shelf, and are read from the layers by their numbers (core_lone.go).
 //
 // A key that is greater than all keys of the base is not looked for there (core_top.go). Where many
 // other keys are new, a Bloom filter spares most of their reads (core_filter.go).
