@@ -137,10 +137,15 @@ type wanted struct {
 	hashes []uint64
 }
 
+// onlyBaseKnows reports whether a lookup of keyBuf would read the base, or be refused during a restore.
+func (s *core[V]) onlyBaseKnows(hash uint64) bool {
+	return s.cached(hash) == nil && (s.fold != nil || s.needsBase(hash, s.keyBuf))
+}
+
 // want adds keyBuf to w if only the base can have it.
 func (s *core[V]) want(w *wanted) {
 	hash := s.hash(s.keyBuf)
-	if s.cached(hash) == nil && (s.fold != nil || s.needsBase(hash, s.keyBuf)) { // fetch refuses during a restore
+	if s.onlyBaseKnows(hash) { // fetch refuses during a restore
 		w.keys = append(w.keys, append([]byte(nil), s.keyBuf...))
 		w.hashes = append(w.hashes, hash)
 	}

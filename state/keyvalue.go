@@ -150,13 +150,7 @@ func (s *KeyValueStore[K, V]) DeleteIfAny(key K, timestamp int64) error {
 		return err
 	}
 	hash := s.c.hash(s.c.keyBuf)
-	if e := s.c.cached(hash); e != nil {
-		if e.cell.OK {
-			s.c.unset(&e.cell, timestamp)
-		}
-		return nil
-	}
-	if s.c.fold != nil || s.c.needsBase(hash, s.c.keyBuf) {
+	if s.c.onlyBaseKnows(hash) {
 		return s.Delete(key, timestamp)
 	}
 	c, err := s.c.load(hash)
