@@ -2,15 +2,13 @@
 
 package state
 
-import (
-	"math"
-	"slices"
-)
+import "math"
 
 // In many joins a key has one row, and one record of the other stream meets it: an order and its payment. On the shelf
 // such a row takes more than twice its size, beside its copy in a layer. So while nearly all keys are new, a key's first row
 // skips the shelf, and is noted as if it had been evicted. Its number leads to it in the open layer or a sealed one
-// (layer_numbers.go), and the cache keeps layers that the base already has. The row comes to the shelf when it is read the second time, or together with later rows of its key.
+// (layer_numbers.go), and the cache keeps layers that the base already has (core_written.go). The row comes to the shelf
+// when it is read the second time, or together with later rows of its key.
 
 const (
 	// A store reviews whether rows skip the shelf after so many of them, and sooner if its shelf is small.
@@ -111,26 +109,4 @@ func (s *stack) layerOf(number uint32) *Layer {
 		return l
 	}
 	return layerOf(s.written.layers, number)
-}
-
-// written are layers that the base has, and that are kept for the rows that have skipped the shelf.
-type written struct {
-	wanted bool
-	layers []*Layer // oldest first
-	bytes  int64
-}
-
-func (w *written) add(layers []*Layer) {
-	if w.wanted {
-		w.layers, w.bytes = append(w.layers, layers...), w.bytes+bytesOf(layers)
-	}
-}
-
-// trim drops the layers whose rows are all up to a time, and more of the oldest until the others take at most limit bytes.
-func (w *written) trim(upTo, limit int64) {
-	n := 0
-	for ; n < len(w.layers) && (w.bytes > limit || w.layers[n].marks.reach <= upTo); n++ {
-		w.bytes -= w.layers[n].bytes()
-	}
-	w.layers = slices.Delete(w.layers, 0, n)
 }
