@@ -135,6 +135,23 @@ func TestRocksDBReadsAndCompactsPlainTables(t *testing.T) {
 	}
 }
 
+func TestALoadBeyondAMemtableIsCompressed(t *testing.T) {
+	l := newLoaded(t)
+	l.load(1)
+	l.db.shared.memtable = ingestBytes
+	l.load(2)
+	l.check(2)
+	files, err := filepath.Glob(filepath.Join(l.db.dir, "*.sst"))
+	l.must(err)
+	for i, file := range files {
+		table, err := os.ReadFile(file)
+		l.must(err)
+		if plain := bytes.Contains(table, bytes.Repeat([]byte{byte(i + 1)}, ingestBytes)); len(files) != 2 || plain != (i == 0) {
+			t.Errorf("table %d of %d has its large value as it is: %v", i+1, len(files), plain)
+		}
+	}
+}
+
 func TestTheFilterOfAPlainTableSparesMostReadsOfOtherKeys(t *testing.T) {
 	const bloomTableHits, bloomTableMisses = 44, 45 // rocksdb_bloom_sst_hit_count and its neighbour, in the library's c.h
 	l := newLoaded(t)
