@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -35,6 +34,7 @@ type base struct {
 	pending   atomic.Bool  // something was applied since the last Flush, if only a header
 	scans     atomic.Int64 // iterators since the last loaded table
 	patient   bool         // see paceCompaction
+	spare     spare
 }
 
 const (
@@ -121,32 +121,13 @@ func (b *base) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) 
 	return nil
 }
 
-// Iterate implements [state.Base].
-func (b *base) Iterate(lower, upper []byte, o state.Order) (state.Iterator, error) {
-	if !b.db.gate.Enter() {
-		return nil, state.ErrClosed
-	}
-	b.scans.Add(1)
-	i := &iterator{db: b.db, order: o, opts: grocksdb.NewDefaultReadOptions()}
-	from, to := appendKey(nil, dataKey, lower), []byte{dataKey + 1}
-	if upper != nil {
-		to = appendKey(nil, dataKey, upper)
-	}
-	// The library keeps the bounds, not copies.
-	i.pins.Pin(&from[0])
-	i.pins.Pin(&to[0])
-	i.opts.SetIterateLowerBound(from)
-	i.opts.SetIterateUpperBound(to)
-	i.it = b.db.r.NewIteratorCF(i.opts, b.family)
-	return i, nil
-}
-
 // Apply implements [state.Base].
 func (b *base) Apply(w *state.Writes, h state.Header) error {
 	if !b.db.gate.Enter() {
 		return state.ErrClosed
 	}
 	defer b.db.gate.Leave()
+	defer b.spare.writing()()
 	return b.apply(w, h)
 }
 
@@ -188,6 +169,7 @@ func (b *base) Load(w *state.Writes, h state.Header) error {
 		return state.ErrClosed
 	}
 	defer b.db.gate.Leave()
+	defer b.spare.writing()()
 	if w.Ranges() {
 		return fmt.Errorf("rocksdb load with a range that is deleted: %w", errors.ErrUnsupported)
 	}
@@ -220,6 +202,7 @@ func (b *base) Flush() error {
 		return state.ErrClosed
 	}
 	defer b.db.gate.Leave()
+	defer b.spare.writing()() // a cursor would keep the write buffer
 	return b.flush()
 }
 
@@ -267,61 +250,4 @@ func markCheckpoint(dir string) error {
 		return err
 	}
 	return vfs.OS{}.SyncDir(dir)
-}
-
-// iterator walks over the entries of one store.
-type iterator struct {
-	db    *db
-	opts  *grocksdb.ReadOptions
-	it    *grocksdb.Iterator // nil after Close
-	pins  runtime.Pinner     // the bounds
-	order state.Order
-	begun bool
-	valid bool
-}
-
-func (i *iterator) Next() bool {
-	if i.it == nil {
-		return false
-	}
-	switch {
-	case !i.begun && i.order == state.Backward:
-		i.it.SeekToLast()
-	case !i.begun:
-		i.it.SeekToFirst()
-	case !i.valid:
-		return false
-	case i.order == state.Backward:
-		i.it.Prev()
-	default:
-		i.it.Next()
-	}
-	i.begun, i.valid = true, i.it.Valid()
-	return i.valid
-}
-
-func (i *iterator) Key() []byte   { return i.it.Key().Data()[1:] }
-func (i *iterator) Value() []byte { return i.it.Value().Data() }
-
-func (i *iterator) Err() error {
-	if i.it == nil {
-		return nil
-	}
-	if err := i.it.Err(); err != nil {
-		return fmt.Errorf("rocksdb iterate: %w", classify(err))
-	}
-	return nil
-}
-
-func (i *iterator) Close() error {
-	if i.it == nil {
-		return nil
-	}
-	err := i.Err()
-	i.it.Close()
-	i.opts.Destroy()
-	i.pins.Unpin()
-	i.it = nil
-	i.db.gate.Leave()
-	return err
 }

@@ -268,6 +268,7 @@ func (d *db) Close() error {
 	}
 	var errs []error
 	for _, b := range d.bases {
+		b.spare.drop()
 		if b.Unflushed() > 0 || b.pending.Load() {
 			errs = append(errs, d.r.FlushCF(b.family, d.shared.flush))
 		}

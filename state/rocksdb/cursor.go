@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build rocksdb && cgo
+
+package rocksdb
+
+import (
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"github.com/linxGnu/grocksdb"
+)
+
+// A cursor is an iterator of the library. It has a part for each table, so to make and destroy one costs as much as a short
+// scan. A base is seldom written, and until then the next scan takes the cursor of the last one, with other bounds.
+type cursor struct {
+	it       *grocksdb.Iterator
+	opts     *grocksdb.ReadOptions
+	version  int64 // of the base
+	from, to []byte
+	pins     runtime.Pinner // the library keeps the bounds, not copies
+}
+
+// spareLife bounds how long a cursor is used again. It holds on to tables that a compaction has replaced.
+const spareLife = time.Second
+
+// A spare has the cursor that no scan uses. Its methods are called inside the gate of the DB, or after that was closed.
+type spare struct {
+	cursor  atomic.Pointer[cursor]
+	version atomic.Int64 // odd during a write
+	timed   atomic.Bool  // a timer will end the version
+}
+
+// cursorFor returns a cursor over the entries of [lower, upper).
+func (b *base) cursorFor(lower, upper []byte) *cursor {
+	c, version := b.spare.cursor.Swap(nil), b.spare.version.Load()
+	if c != nil && c.version == version {
+		c.setBounds(lower, upper)
+		return c
+	}
+	c.destroy()
+	c = &cursor{opts: grocksdb.NewDefaultReadOptions(), version: version}
+	c.setBounds(lower, upper)
+	c.it = b.db.r.NewIteratorCF(c.opts, b.family)
+	if b.spare.timed.CompareAndSwap(false, true) {
+		time.AfterFunc(spareLife, b.endSpare)
+	}
+	return c
+}
+
+// endSpare is called by the timer. The gate makes Close wait for it.
+func (b *base) endSpare() {
+	if b.db.gate.Enter() {
+		defer b.db.gate.Leave()
+		b.spare.timed.Store(false)
+		b.spare.advance(2)
+	}
+}
+
+// keep takes the cursor of a scan that has ended.
+func (s *spare) keep(c *cursor) {
+	if c.version%2 == 1 {
+		c.destroy()
+		return
+	}
+	s.cursor.Swap(c).destroy()
+	if c.version != s.version.Load() {
+		s.drop()
+	}
+}
+
+// writing is called before the base is written, and its result afterwards.
+func (s *spare) writing() (done func()) {
+	s.advance(1)
+	return func() { s.advance(1) }
+}
+
+func (s *spare) advance(by int64) {
+	s.version.Add(by)
+	s.drop()
+}
+
+func (s *spare) drop() { s.cursor.Swap(nil).destroy() }
+
+// setBounds takes effect with the next seek.
+func (c *cursor) setBounds(lower, upper []byte) {
+	c.pins.Unpin()
+	c.from, c.to = appendKey(c.from[:0], dataKey, lower), appendKey(c.to[:0], dataKey, upper)
+	if upper == nil {
+		c.to[0] = dataKey + 1
+	}
+	c.pins.Pin(&c.from[0])
+	c.pins.Pin(&c.to[0])
+	c.opts.SetIterateLowerBound(c.from)
+	c.opts.SetIterateUpperBound(c.to)
+}
+
+// destroy does nothing for nil.
+func (c *cursor) destroy() {
+	if c != nil {
+		c.it.Close()
+		c.opts.Destroy()
+		c.pins.Unpin()
+	}
+}
