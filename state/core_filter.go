@@ -106,13 +106,13 @@ func (s *stack) scanIntoFilter() error {
 	if err != nil {
 		return err
 	}
-	more := it.Next()
-	for keys, size := 0, 0; more && keys < filterStepKeys && size < filterStepBytes; more = it.Next() {
+	more, hashes := it.Next(), make([]uint64, 0, filterStepKeys)
+	for size := 0; more && len(hashes) < filterStepKeys && size < filterStepBytes; more = it.Next() {
 		key := it.Key()
-		f.bits.Add(s.hash(key))
-		f.scanned++
-		keys, size = keys+1, size+len(key)+len(it.Value())
+		hashes, size = append(hashes, s.hash(key)), size+len(key)+len(it.Value())
 	}
+	f.bits.AddAll(hashes)
+	f.scanned += int64(len(hashes))
 	if more {
 		f.unscanned = bytes.Clone(it.Key())
 	} else {

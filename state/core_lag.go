@@ -178,12 +178,18 @@ func (s *stack) noteWritten(m *merged) {
 	if s.filter.bits == nil && len(s.ahead.lanes) == 0 {
 		return
 	}
-	for _, p := range m.picks {
-		c := m.write(p)
-		hash := s.hash(c.Key)
-		s.ahead.outdate(hash, c.Key)
-		if s.filter.bits != nil && !c.Delete {
-			s.filter.bits.Add(hash)
+	set := make([]uint64, 0, warmKeys)
+	for picks := range slices.Chunk(m.picks, warmKeys) {
+		set = set[:0]
+		for _, p := range picks {
+			c := m.write(p)
+			hash := s.hash(c.Key)
+			if s.ahead.outdate(hash, c.Key); !c.Delete {
+				set = append(set, hash)
+			}
+		}
+		if s.filter.bits != nil {
+			s.filter.bits.AddAll(set)
 		}
 	}
 }

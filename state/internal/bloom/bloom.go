@@ -34,6 +34,13 @@ func (f *Filter) Add(hash uint64) {
 	*w |= m
 }
 
+// AddAll adds hashes. Their misses of the processor's cache overlap.
+func (f *Filter) AddAll(hashes []uint64) {
+	for _, hash := range hashes {
+		f.Add(hash)
+	}
+}
+
 // Lacks reports that the hash was certainly not added.
 func (f *Filter) Lacks(hash uint64) bool { return mask(hash)&^*f.word(hash) != 0 }
 

@@ -11,6 +11,8 @@ import (
 type filter struct {
 	bits  []byte
 	lines uint32
+	// waiting are hashes whose bits are not set yet. In a loop of their own, the misses of the processor's cache overlap.
+	waiting []uint32
 }
 
 const (
@@ -18,23 +20,34 @@ const (
 	probes    = 6
 	lineBytes = 64
 	filterEnd = 1 + 4 // probes | lines
+
+	mostWaiting = 256
 )
 
 func newFilter(rows int) filter {
 	lines := rows*keyBits/(8*lineBytes) + 1 | 1 // odd, so that all bits of a hash choose the line
-	return filter{make([]byte, lines*lineBytes, lines*lineBytes+filterEnd), uint32(lines)}
+	return filter{bits: make([]byte, lines*lineBytes, lines*lineBytes+filterEnd), lines: uint32(lines)}
 }
 
 func (f *filter) add(key []byte) {
-	h := hash(key)
-	line, step := (*[lineBytes]byte)(f.bits[int(h%f.lines)*lineBytes:]), bits.RotateLeft32(h, 15)
-	for range probes {
-		line[h/8%lineBytes] |= 1 << (h % 8)
-		h += step
+	if f.waiting = append(f.waiting, hash(key)); len(f.waiting) == mostWaiting {
+		f.setBits()
 	}
 }
 
+func (f *filter) setBits() {
+	for _, h := range f.waiting {
+		line, step := (*[lineBytes]byte)(f.bits[int(h%f.lines)*lineBytes:]), bits.RotateLeft32(h, 15)
+		for range probes {
+			line[h/8%lineBytes] |= 1 << (h % 8)
+			h += step
+		}
+	}
+	f.waiting = f.waiting[:0]
+}
+
 func (f *filter) finish() []byte {
+	f.setBits()
 	return binary.LittleEndian.AppendUint32(append(f.bits, probes), f.lines)
 }
 
