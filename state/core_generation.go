@@ -198,12 +198,16 @@ func (g *generation[V]) fillSlots(size int) {
 }
 
 // dropFirst drops the entries that were added first, until the memory is at most target. It reports whether any are
-// left. Slots and long keys are freed only with the whole generation.
-func (g *generation[V]) dropFirst(target int64) bool {
+// left. Slots and long keys are freed only with the whole generation. A chunk that becomes empty goes to heir, if that has
+// none to spare.
+func (g *generation[V]) dropFirst(target int64, heir *generation[V]) bool {
 	for ; g.bytes > target && int(g.first) < g.n; g.first++ {
 		e := g.at(g.first)
 		g.bytes -= int64(unsafe.Sizeof(*e)) + int64(e.vlen)
 		if e.unload(); g.first%chunkLen == chunkLen-1 {
+			if len(heir.chunks) <= heir.n/chunkLen+1 {
+				heir.chunks = append(heir.chunks, g.chunks[g.first/chunkLen])
+			}
 			g.chunks[g.first/chunkLen] = nil
 		}
 	}

@@ -31,7 +31,7 @@ func (s *core[V]) evict(limit int64) {
 		clean = 0
 		s.memory()
 	}
-	if s.old.n > 0 && !s.old.dropFirst(limit-clean) {
+	if s.old.n > 0 && !s.old.dropFirst(limit-clean, s.young) {
 		s.old = newGeneration[V]()
 	}
 }
