@@ -91,6 +91,7 @@ func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[
 		w.Needed, w.Listed = neededBySliding(spec), true
 	default:
 		doneAfter, advance = spec.LengthMs(), spec.AdvanceMs()
+		w.Advance = advance
 	}
 	return t.Graph().AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: closingRows(name, keys.Suffix, o, doneAfter),

@@ -18,8 +18,8 @@ type ahead struct {
 // A lane follows one sequence of hints, such as the records of one input: sequences move at different speeds, and one may be
 // wrong. Its keys are read only if most of its last list was asked for, and a list is at most twice as long as that part.
 type lane struct {
-	row  rowOf
-	cold func(hint []byte) (key []byte, hash uint64, ok bool) // the key that the hint's lookup would read from the base
+	rows rowsOf
+	cold func(row []byte) (key []byte, hash uint64, ok bool) // the key that the row's lookup would read from the base
 	list aheadList
 	fit  int // keys for which the next list has memory, by the values of the last one
 
@@ -40,11 +40,10 @@ const (
 )
 
 // newLane returns a lane for lookups of single rows.
-func (s *core[V]) newLane(row rowOf) *lane {
-	return &lane{row: row, cold: func(hint []byte) ([]byte, uint64, bool) {
-		key := row.of(hint)
+func (s *core[V]) newLane(rows rowsOf) *lane {
+	return &lane{rows: rows, cold: func(key []byte) ([]byte, uint64, bool) {
 		hash := s.hash(key)
-		return key, hash, !s.young.has(hash, key) && !s.old.has(hash, key) && s.needsBase(hash, key)
+		return key, hash, !s.filter.lacks(hash, key) && !s.young.has(hash, key) && !s.old.has(hash, key) && s.needsBase(hash, key)
 	}}
 }
 
@@ -64,7 +63,7 @@ func (s *core[V]) readAhead(l *lane, next [][]byte, later iter.Seq[[]byte]) {
 		l.list.free()
 		return
 	}
-	l.list.reset(most + warmKeys)
+	l.list.reset(most + warmKeys*(l.rows.more+1))
 	if l.add(next); right {
 		limit := min(max(s.share.beside(s.opt.CacheBytes)/4, leastAheadBytes), mostAheadBytes)
 		s.readList(l, later, most, int(max(limit-a.bytes, limit/int64(len(a.lanes)+1))))
@@ -88,8 +87,10 @@ func (s *core[V]) readList(l *lane, later iter.Seq[[]byte], most, limit int) {
 func (l *lane) add(hints [][]byte) {
 	l.span += len(hints)
 	for _, hint := range hints {
-		if key, hash, ok := l.cold(hint); ok {
-			l.list.add(hash, key)
+		for n := range l.rows.more + 1 {
+			if key, hash, ok := l.cold(l.rows.row(hint, n)); ok {
+				l.list.add(hash, key)
+			}
 		}
 	}
 }
@@ -101,7 +102,7 @@ func (s *core[V]) listLater(l *lane, later iter.Seq[[]byte], most, limit int) {
 		if hints = append(hints, hint); len(hints) < warmKeys {
 			continue
 		}
-		s.warmOnly(hints, l.row)
+		s.warmCold(hints, l.rows)
 		l.add(hints)
 		if hints = hints[:0]; len(l.list.rows) >= most || l.list.size() >= limit || l.span >= most*leastAhead {
 			return

@@ -193,3 +193,33 @@ func TestInputsThatHaveEndedMakeRoomForOthers(t *testing.T) {
 		t.Errorf("%d lookups of the last input were read ahead", b.Misses().Batched-before)
 	}
 }
+
+func TestAllHoppingWindowsOfAKeyAreReadAhead(t *testing.T) {
+	const keys, windows, advance = 3000, 6, 10
+	o := state.WindowOptions{Size: windows * advance, Advance: advance}
+	s := state.OpenWindow("s", serde.String, serde.Int, o, bases(t), state.Options{CacheBytes: 1, ApplyBytes: 1})
+	var hints [][]byte
+	for i := range keys {
+		hints = append(hints, []byte(coldKey(i)))
+		for w := range windows {
+			_, err := s.Put(coldKey(i), int64(w*advance), i+w, 0)
+			noError(t, err)
+		}
+	}
+	commit(t, s, 1)
+	s.Shrink(0)
+	warm := s.Warmer()
+	for i := range keys {
+		if end := min(i+64, keys); i%64 == 0 {
+			warm(hints[i:end], slices.Values(hints[end:]))
+		}
+		for w := range windows {
+			if v, _, _, err := s.Get(coldKey(i), int64(w*advance)); err != nil || v != i+w {
+				t.Fatalf("window %d of key %d has %d: %v", w, i, v, err)
+			}
+		}
+	}
+	if m := s.Misses(); m.Batched < keys*windows*9/10 {
+		t.Errorf("few of %d rows were read ahead: %+v", keys*windows, m)
+	}
+}

@@ -4,6 +4,7 @@ package state
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/millrace/millrace/internal/keysort"
 	"github.com/millrace/millrace/state/internal/prefetch"
@@ -27,10 +28,11 @@ type warmth struct {
 	probe uint64 // hash of the last key before the rest
 	sum   uint64 // of what was read, so that the compiler keeps the reads
 
-	// found has for each key of the last call the index + 1 of the young entry that probably is its own, or 0. If the
+	// found has for each row of the last call the index + 1 of the young entry that probably is its own, or 0. If the
 	// lookups come in this order, they need neither hash nor slot.
-	found [warmKeys]uint32
-	next  uint // the first of found that no lookup has taken
+	found  []uint32
+	next   uint     // the first of found that no lookup has taken
+	hashes []uint64 // reused by hashesOf
 }
 
 // pause skips the next calls of Warm, whose last one has found none of hashes.
@@ -43,14 +45,18 @@ func (w *warmth) lookedUp(hash uint64) {
 	}
 }
 
-// A rowOf returns the key in the base for the key of a record, valid until its next call. nil: they are the same.
-type rowOf func(key []byte) []byte
+// rowsOf tells which rows a record looks up. The zero value: one, under the record's key.
+type rowsOf struct {
+	more int // rows after the first
+	// nth returns the key in the base of one of them, valid until its next call.
+	nth func(key []byte, n int) []byte
+}
 
-func (row rowOf) of(key []byte) []byte {
-	if row == nil {
+func (r rowsOf) row(key []byte, n int) []byte {
+	if r.nth == nil {
 		return key
 	}
-	return row(key)
+	return r.nth(key, n)
 }
 
 // rests reports whether this call of Warm is skipped.
@@ -62,12 +68,15 @@ func (w *warmth) rests() bool {
 	return true
 }
 
-// hashesOf returns the hashes of the first keys in dst.
-func (s *stack) hashesOf(dst *[warmKeys]uint64, keys [][]byte, row rowOf) []uint64 {
-	hashes := dst[:min(len(keys), warmKeys)]
-	for i, key := range keys[:len(hashes)] {
-		hashes[i] = s.seed.Sum(row.of(key))
+// hashesOf returns the hashes of the rows of the first keys, valid until its next call.
+func (s *core[V]) hashesOf(keys [][]byte, rows rowsOf) []uint64 {
+	hashes := s.warmth.hashes[:0]
+	for _, key := range keys[:min(len(keys), warmKeys)] {
+		for n := range rows.more + 1 {
+			hashes = append(hashes, s.seed.Sum(rows.row(key, n)))
+		}
 	}
+	s.warmth.hashes = hashes
 	return hashes
 }
 
@@ -81,23 +90,39 @@ func (s *core[V]) warm(l *lane, keys [][]byte, later iter.Seq[[]byte], least int
 
 // warmMemory reads the places of keys, and notes their entries for the lookups.
 func (s *core[V]) warmMemory(l *lane, keys [][]byte) {
-	var room [warmKeys]uint64
-	hashes := s.hashesOf(&room, keys, l.row)
-	s.warmth.next = uint(warmKeys - len(hashes))
-	if s.warmPlaces(hashes, s.warmth.found[s.warmth.next:]) == 0 && l.guessed == 0 { // else they are the right keys, and in the base
-		s.warmth.pause(hashes)
+	w, hashes, cached := &s.warmth, s.hashesOf(keys, l.rows), 0
+	w.found, w.next = slices.Grow(w.found[:0], len(hashes))[:len(hashes)], 0
+	for from := 0; from < len(hashes); from += warmKeys {
+		cached += s.warmPlaces(hashes[from:min(from+warmKeys, len(hashes))], w.found[from:])
+	}
+	if cached == 0 && l.guessed == 0 { // else they are the right keys, and in the base
+		w.pause(hashes)
 	}
 }
 
-// warmOnly reads the places of keys, and notes nothing.
-func (s *core[V]) warmOnly(keys [][]byte, row rowOf) {
-	var room [warmKeys]uint64
+// warmOnly reads the places of hashes, and notes nothing.
+func (s *core[V]) warmOnly(hashes []uint64) {
 	var found [warmKeys]uint32
-	if hashes := s.hashesOf(&room, keys, row); s.shelf == nil {
-		s.warmPlaces(hashes, found[:])
-	} else {
-		s.shelf.times.Prefetch(hashes)
+	for some := range slices.Chunk(hashes, warmKeys) {
+		s.warmPlaces(some, found[:])
 	}
+}
+
+// warmCold reads the places that tell whether the rows of keys would be read from the base. Of most new keys, the filter
+// alone tells that.
+func (s *core[V]) warmCold(keys [][]byte, rows rowsOf) {
+	hashes := s.hashesOf(keys, rows)
+	if s.shelf != nil {
+		s.shelf.times.Prefetch(hashes)
+		return
+	}
+	if s.filter.complete {
+		for _, hash := range hashes {
+			s.filter.bits.Prefetch(hash)
+		}
+		hashes = slices.DeleteFunc(hashes, s.filter.bits.Lacks)
+	}
+	s.warmOnly(hashes)
 }
 
 // warmPlaces reads the places of hashes in the order of a lookup: both generations, the layers, the filter, the values. It
@@ -125,9 +150,8 @@ func (s *core[V]) warmShelf(keys [][]byte) {
 	if !s.shelf.skips && (s.shelf.young.n < warmEntries || len(keys) == 0 || s.warmth.rests()) {
 		return
 	}
-	var room [warmKeys]uint64
 	var found, old [warmKeys]uint32
-	hashes := s.hashesOf(&room, keys, nil)
+	hashes := s.hashesOf(keys, rowsOf{})
 	young := s.shelf.young
 	missing := young.warm(&s.warmth, hashes, found[:])
 	if evicted := s.shelf.old.warm(&s.warmth, missing, old[:]); s.shelf.skips {

@@ -12,40 +12,48 @@ import "iter"
 type Warmer func(keys [][]byte, later iter.Seq[[]byte])
 
 // Warmer returns a new [Warmer].
-func (s *KeyValueStore[K, V]) Warmer() Warmer { return s.c.warmer(warmEntries, nil) }
+func (s *KeyValueStore[K, V]) Warmer() Warmer { return s.c.warmer(warmEntries, rowsOf{}) }
 
 // WarmerOf returns a new [Warmer] for lookups that are mixed with others. The encoded key of each is a hint between
 // prefix and suffix.
 func (s *KeyValueStore[K, V]) WarmerOf(prefix, suffix []byte) Warmer {
-	l := s.c.newLane(func(key []byte) []byte {
+	l := s.c.newLane(rowsOf{nth: func(key []byte, _ int) []byte {
 		s.c.keyBuf = append(append(append(s.c.keyBuf[:0], prefix...), key...), suffix...)
 		return s.c.keyBuf
-	})
+	}})
 	return func(keys [][]byte, later iter.Seq[[]byte]) {
 		if s.c.young.n+s.c.old.n >= warmWindows {
-			s.c.warmOnly(keys, l.row)
+			s.c.warmOnly(s.c.hashesOf(keys, l.rows))
 		}
 		s.c.readAhead(l, keys, later)
 	}
 }
 
-// Warmer returns a new [Warmer] for rows in the window that was used last, or for AppendRows if the store is Listed.
+// Warmer returns a new [Warmer] for rows in the window that was used last, and with an Advance in the earlier ones that
+// overlap it. If the store is Listed, it is for AppendRows.
 func (s *WindowStore[K, V]) Warmer() Warmer {
 	if s.c.shelf != nil {
 		return s.c.shelfWarmer()
 	}
-	return s.c.warmer(warmWindows, func(key []byte) []byte {
-		s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], key, s.lastStart, 0)
+	more := 0
+	if o := s.options; o.Advance > 0 {
+		more = int(min(max(o.Size/o.Advance, 1), mostWarmedWindows)) - 1
+	}
+	return s.c.warmer(warmWindows, rowsOf{more: more, nth: func(key []byte, n int) []byte {
+		s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], key, s.lastStart-int64(more-n)*s.options.Advance, 0)
 		return s.c.keyBuf
-	})
+	}})
 }
+
+// mostWarmedWindows limits the rows of a hint, so that those of one call stay in the processor's cache.
+const mostWarmedWindows = 64
 
 // Warmer returns a new [Warmer].
 func (s *SessionStore[K, V]) Warmer() Warmer { return s.c.shelfWarmer() }
 
 // warmer returns a Warmer whose lookups mostly follow each other. It prepares a cache of least entries.
-func (s *core[V]) warmer(least int, row rowOf) Warmer {
-	l := s.newLane(row)
+func (s *core[V]) warmer(least int, rows rowsOf) Warmer {
+	l := s.newLane(rows)
 	return func(keys [][]byte, later iter.Seq[[]byte]) { s.warm(l, keys, later, least) }
 }
 

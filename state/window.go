@@ -37,6 +37,9 @@ type WindowOptions struct {
 	// Listed keeps the recent rows of each key together in memory, for a step that calls AppendRows with each
 	// record. Duplicates implies it. It changes nothing that is stored.
 	Listed bool
+	// Advance is the time between the starts of hopping windows, in ms. It is a hint that each record looks up its rows in
+	// all of them, the earliest first. It changes nothing that is stored.
+	Advance int64
 }
 
 // End returns the end of the window that begins at start.
