@@ -9,7 +9,7 @@ import (
 )
 
 // setRow sets the row of keyBuf to v, or removes it if ok is false, without reading its old value. It
-// is for stores with a shelf: the shelf row leads to the entry, and a row that exists nowhere else gets
+// is for stores with a shelf: the shelf row leads to the entry, so most rows get
 // a loose one. key, time and rest are the parts of keyBuf.
 func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp int64) error {
 	if s.fold != nil {
@@ -65,7 +65,8 @@ func (s *core[V]) rowEntry(p spot[V], fresh bool) *entry[V] {
 	if !p.known {
 		s.indexLoose()
 	}
-	if fresh && s.young.used == 0 && s.old.n == 0 {
+	// With an empty hash table, the shelf leads to all entries. One that may be reused must not stand for an older row.
+	if (fresh || p.found && !s.shelf.reuseEntries) && s.young.used == 0 && s.old.n == 0 {
 		return s.looseEntry()
 	}
 	hash := s.hash(s.keyBuf)

@@ -247,8 +247,8 @@ func (s *core[V]) oldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
 	if c.state&cellDirty == 0 {
 		return c.lend(), c.Timestamp, c.OK, nil
 	}
-	e := s.young.at(c.index)
-	body, ok, err := s.lookup(s.valBuf[:0], s.layers, e.hash, s.young.key(e))
+	key := s.young.key(s.young.at(c.index))
+	body, ok, err := s.lookup(s.valBuf[:0], s.layers, s.hash(key), key) // a loose entry has no hash
 	if err != nil || !ok {
 		return v, 0, false, s.failed(err)
 	}
