@@ -90,6 +90,7 @@ type rowLayout interface {
 type clock struct {
 	rows      rowLayout
 	retention int64 // ms; 0: rows never expire
+	needed    int64 // ms for which the store's own step reads a row; 0: until it expires
 	segment   int64 // ms: expired rows are removed from the base by whole segments
 
 	loaded    bool // now has been read from the store
@@ -128,6 +129,16 @@ func (k *clock) floorOf(observed int64) int64 {
 		return NoTime
 	}
 	return min(observed-k.retention, k.released)
+}
+
+// unneeded returns the time up to which rows have expired, or are kept only for queries. The latest records of sliding
+// windows look half as far back again as they need.
+func (k *clock) unneeded() int64 {
+	span := k.needed + k.needed/2
+	if span <= 0 || k.now.observed < NoTime+span {
+		return k.floor
+	}
+	return max(k.floor, min(k.now.observed-span, k.released))
 }
 
 // set replaces the present marks.

@@ -21,7 +21,7 @@ type evictions struct {
 	completeAfter int64        // no such key has a later row, unless times says so
 	times         latest.Table // by the hash of the key; a note is that of noteOf
 	timesLimit    int64        // bytes
-	expiredUpTo   int64        // as of the last Seal
+	unneededUpTo  int64        // by the clock at the last Seal; never if the open layer has changed such a row
 	askedFrom     int64        // earliest time of the lookups since the last eviction; notAsked: there was none
 	askedLast     int64        // earliest time of the last lookup that the shelf could not answer
 	skips         bool         // first rows skip the shelf until the next review, and times has room for them
@@ -43,16 +43,16 @@ func (v *evictions) dropTimes() {
 	v.completeAfter, v.times, v.skips = max(v.completeAfter, v.times.Newest()), latest.Table{}, false
 }
 
-// expire notes that the rows up to floor have expired.
+// expire notes that the rows up to floor have expired, or are not needed any more.
 func (v *evictions) expire(floor int64) {
-	if v.expiredUpTo = floor; v.times.Newest() <= floor {
+	if v.unneededUpTo = floor; v.times.Newest() <= floor {
 		v.dropTimes()
 	}
 }
 
 // stale returns the time up to which rows are hardly asked for any more.
 func (v *evictions) stale() int64 {
-	stale := max(v.completeAfter, v.expiredUpTo)
+	stale := max(v.completeAfter, v.unneededUpTo)
 	if v.askedFrom > stale && v.askedFrom != notAsked {
 		return v.askedFrom - 1
 	}

@@ -172,12 +172,12 @@ func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			s, base := newShelved(t, seed)
 			o, window := Options{CacheBytes: 3000 + s.rnd.Int64N(9000), ApplyBytes: 1 << s.rnd.IntN(17)}, 4+s.rnd.Int64N(20)
-			if kept := s.rnd.Int64N(4) * window; seed%2 == 0 {
-				w := WindowOptions{Retention: kept, Duplicates: seed%3 > 0, Listed: seed%3 == 0, ByTime: seed%8 == 0}
+			if kept, needed := s.rnd.Int64N(4)*window, s.rnd.Int64N(3)*window/2; seed%2 == 0 {
+				w := WindowOptions{Retention: kept, Needed: needed, Duplicates: seed%3 > 0, Listed: seed%3 == 0, ByTime: seed%8 == 0}
 				s.buffer = OpenWindow("s", serde.String, serde.Int64, w, base, o)
 				s.timedCore = &s.buffer.timedCore
 			} else {
-				s.sessions = OpenSession("s", serde.String, serde.Int64, SessionOptions{Retention: kept, Brief: seed%4 == 1}, base, o)
+				s.sessions = OpenSession("s", serde.String, serde.Int64, SessionOptions{Retention: kept, Needed: needed, Brief: seed%4 == 1}, base, o)
 				s.timedCore = &s.sessions.timedCore
 			}
 			s.c.seed = hashes
@@ -186,6 +186,26 @@ func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
 			}
 			if m := s.Misses(); m.Filtered == 0 || m.Single == 0 {
 				t.Errorf("the run has not reached the evicted keys: %+v", m)
+			}
+		})
+	}
+}
+
+// The shelf has room, so that no eviction hides a row that was lost when it was dropped as unneeded.
+func TestLookupsAreRightWhileUnneededRowsLeaveTheShelf(t *testing.T) {
+	for seed := range uint64(12) {
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
+			s, base := newShelved(t, seed)
+			const window = 8
+			if seed%3 == 0 {
+				s.sessions = OpenSession("s", serde.String, serde.Int64, SessionOptions{Needed: window / 2, Brief: seed%2 == 0}, base, Options{})
+				s.timedCore = &s.sessions.timedCore
+			} else {
+				s.buffer = OpenWindow("s", serde.String, serde.Int64, WindowOptions{Needed: window / 2, Listed: true}, base, Options{})
+				s.timedCore = &s.buffer.timedCore
+			}
+			for i := range int64(10_000) {
+				s.step(strconv.Itoa(s.rnd.IntN(5)), 59_900+i/10, window)
 			}
 		})
 	}

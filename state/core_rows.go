@@ -18,8 +18,9 @@ type Row[V any] struct {
 	Timestamp int64 // of the value, ms since the Unix epoch
 }
 
-// useShelf gives the store a shelf.
-func (s *core[V]) useShelf() {
+// useShelf gives the store a shelf, for rows that are needed for so many ms.
+func (s *core[V]) useShelf(needed int64) {
+	s.clock.needed = needed
 	s.shelf, s.maxCommitted, s.keepNewer = newShelf[V](), maxCommittedWithShelf, true
 	s.limitShelf()
 }

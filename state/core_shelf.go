@@ -70,7 +70,7 @@ func (h *shelf[V]) forget(completeAfter int64) {
 	h.young, h.old = newGeneration[held[V]](), newGeneration[held[V]]()
 	h.youngBytes, h.oldBytes, h.needsIndex, h.hidden = 0, 0, true, true
 	h.evictions = evictions{
-		completeAfter: completeAfter, unsurveyed: completeAfter, timesLimit: h.timesLimit, expiredUpTo: never, askedFrom: notAsked,
+		completeAfter: completeAfter, unsurveyed: completeAfter, timesLimit: h.timesLimit, unneededUpTo: never, askedFrom: notAsked,
 	}
 }
 
@@ -147,6 +147,9 @@ type spot[V any] struct {
 
 // seek returns the spot of a row that is about to change.
 func (h *shelf[V]) seek(hash uint64, key []byte, time, rest int64) spot[V] {
+	if time <= h.unneededUpTo { // only the shelf may know of the change
+		h.unneededUpTo = never
+	}
 	g := h.find(hash, key)
 	if g == nil {
 		if since := h.sinceOf(hash); time > since {
@@ -174,11 +177,11 @@ func (h *shelf[V]) put(hash uint64, key []byte, r heldRow[V], floor, limit int64
 	return !p.found
 }
 
-// set writes a row to the spot that seek returned. The rows up to floor, which is before it, are dropped only if
-// their room is needed: a look at the oldest row is one more miss of the processor's cache.
+// set writes a row to the spot that seek returned. The rows up to floor, which is before it, and unneeded ones are
+// dropped only for their room: a look at the oldest row is one more miss of the processor's cache.
 func (h *shelf[V]) set(p spot[V], hash uint64, key []byte, r *heldRow[V], floor, limit int64) {
 	g := p.held
-	if g == nil {
+	if floor = max(floor, h.unneededUpTo); g == nil {
 		e := h.young.add(hash, key, 0)
 		g = &e.cell.Value
 		*g, e.cell.OK = held[V]{since: h.sinceOf(hash)}, true
@@ -336,6 +339,7 @@ func (g *held[V]) drop(floor int64, least int) int {
 	for ; n < len(g.rows) && g.rows[n].time <= floor; n++ {
 		g.bytes -= int64(g.rows[n].vlen)
 	}
+	g.since = g.rows[n-1].time
 	g.rows = slices.Delete(g.rows, 0, n)
 	return n
 }

@@ -15,8 +15,9 @@ const (
 // sweep removes the useless entries of the young generation, if they are about half of it or more. No entry is dirty.
 func (s *core[V]) sweep() {
 	if s.shelf != nil {
-		s.shelf.expire(s.clock.floor)
-		s.shelf.sweep(s.clock.floor)
+		unneeded := s.clock.unneeded()
+		s.shelf.expire(unneeded)
+		s.shelf.sweep(unneeded)
 		return
 	}
 	g := s.young
@@ -32,7 +33,7 @@ func (s *core[V]) sweep() {
 	}
 }
 
-// sweep removes the keys whose rows have all expired, if they are about half of the young generation or more. Such are
+// sweep removes the keys whose rows are all up to floor, if they are about half of the young generation or more. Such are
 // the ids of orders in a join: they never come again, and so their rows are never dropped for newer ones.
 func (h *shelf[V]) sweep(floor int64) {
 	expired := func(e *entry[held[V]]) bool { return e.cell.Value.newest() <= floor }

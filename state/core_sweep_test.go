@@ -100,3 +100,29 @@ func TestKeysThatNeverComeAgainLeaveTheShelf(t *testing.T) {
 		t.Errorf("%d rows take %d bytes, after %d reads of the base", live, cached, b.reads-began)
 	}
 }
+
+func TestRowsThatOnlyQueriesNeedLeaveTheShelf(t *testing.T) {
+	const needed, rows = 1000, 60_000
+	for _, keys := range []int{10, rows} { // they come again and again, or once
+		b := &countedBase{Base: bases(t)}
+		s := state.OpenWindow("s", serde.String, serde.Int, state.WindowOptions{Needed: needed, Listed: true}, b, state.Options{ApplyBytes: 1})
+		s.Observe(0)
+		for n := range rows {
+			key := numbered(n % keys)
+			found, err := s.AppendRows(nil, key, int64(n-needed), int64(n))
+			if noError(t, err); len(found) != min(n, needed)/keys {
+				t.Fatalf("at %d key %s has %d rows", n, key, len(found))
+			}
+			_, err = s.Put(key, int64(n), n, 0)
+			if noError(t, err); n%500 == 0 {
+				commit(t, s, int64(n))
+			}
+		}
+		if _, cached := s.Bytes(); cached > 1<<20 || s.Misses().Single > 0 {
+			t.Errorf("%d keys take %d bytes, after %+v", keys, cached, s.Misses())
+		}
+		if all, err := s.AppendRows(nil, numbered(0), 0, rows); err != nil || len(all) != rows/keys {
+			t.Errorf("the first of %d keys has %d rows: %v", keys, len(all), err)
+		}
+	}
+}

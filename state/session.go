@@ -51,7 +51,7 @@ func OpenSession[K, V any](name string, keys serde.Serde[K], values serde.Serde[
 	if o.UntilReleased {
 		s.c.clock.hold(s.c.waitingBytes)
 	}
-	s.c.useShelf()
+	s.c.useShelf(o.Needed)
 	s.c.shelf.sessions, s.c.shelf.reuseEntries = true, o.Brief
 	return s
 }

@@ -22,7 +22,7 @@ type WindowOptions struct {
 	// more after its start. 0: rows are kept for ever.
 	Retention int64
 	// Needed is the least time that rows are kept, in ms. A shorter Retention counts as Needed, except
-	// for 0. The layout of keys does not depend on it.
+	// for 0. The layout of keys does not depend on it. A Listed store may drop older rows from its cache.
 	Needed int64
 	// UntilReleased keeps each row, whatever its time, until Release has returned it.
 	UntilReleased bool
@@ -77,7 +77,7 @@ func OpenWindow[K, V any](name string, keys serde.Serde[K], values serde.Serde[V
 		s.c.clock.hold(s.c.waitingBytes)
 	}
 	if w.Duplicates || w.Listed {
-		s.c.useShelf()
+		s.c.useShelf(w.Needed)
 		s.c.shelf.numbered = w.Duplicates
 	}
 	return s
