@@ -4,6 +4,7 @@ package state
 
 import (
 	"bytes"
+	"math"
 
 	"github.com/millrace/millrace/internal/invariant"
 )
@@ -26,7 +27,7 @@ func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp i
 	s.warmth.lookedUp(hash)
 	p := h.seek(hash, key, time, rest)
 	fresh := p.known && !p.found && time > h.discardedUpTo
-	e := s.rowEntry(p, fresh && ok)
+	e := s.rowEntry(p, time, fresh && ok)
 	c := &e.cell
 	c.Value, c.Timestamp, c.OK = v, timestamp, ok
 	if c.state&cellDirty == 0 {
@@ -46,7 +47,7 @@ func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp i
 	} else {
 		c.Timestamp, e.removed = 0, timestamp
 		h.unset(p)
-		s.releaseEntry(e)
+		s.releaseEntry(e, time)
 	}
 	if invariant.Enabled {
 		s.freeze(c)
@@ -56,7 +57,7 @@ func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp i
 
 // rowEntry returns the entry of keyBuf, whose row is at p, and adds it if there is none. fresh reports
 // that the row is put, and did not exist before the open layer.
-func (s *core[V]) rowEntry(p spot[V], fresh bool) *entry[V] {
+func (s *core[V]) rowEntry(p spot[V], time int64, fresh bool) *entry[V] {
 	if p.found {
 		if e := s.entryOf(p.held.rows[p.at].cell); e != nil {
 			return e
@@ -65,10 +66,12 @@ func (s *core[V]) rowEntry(p spot[V], fresh bool) *entry[V] {
 	if !p.known {
 		s.indexLoose()
 	}
-	// With an empty hash table, the shelf leads to all entries. One that may be reused must not stand for an older row.
-	if (fresh || p.found && !s.shelf.reuseEntries) && s.young.used == 0 && s.old.n == 0 {
+	// The shelf leads to all entries that the hash table lacks. One that may be reused must not stand for an older row.
+	h := s.shelf
+	if (fresh || p.found && !h.reuseEntries) && time > h.hashedUpTo && s.old.n == 0 {
 		return s.looseEntry()
 	}
+	h.hashedUpTo = max(h.hashedUpTo, time)
 	hash := s.hash(s.keyBuf)
 	if e := s.cached(hash); e != nil {
 		return e
@@ -95,6 +98,9 @@ func (s *core[V]) entryOf(cell uint32) *entry[V] {
 
 // looseEntry returns a loose entry for keyBuf: a released one if possible, else a new one.
 func (s *core[V]) looseEntry() *entry[V] {
+	if invariant.Enabled {
+		invariant.Check(!s.young.has(s.hash(s.keyBuf), s.keyBuf), "store %s: a second entry for a row", s.name)
+	}
 	h := s.shelf
 	if n := len(h.free); n > 0 && s.order.tree == nil {
 		if e := s.young.at(h.free[n-1]); int(e.klen) == len(s.keyBuf) {
@@ -111,13 +117,14 @@ func (s *core[V]) looseEntry() *entry[V] {
 
 // releaseEntry is called after an entry's row was removed from the shelf, which was the only way to a
 // loose entry. The entry is reused, or gets into the hash table.
-func (s *core[V]) releaseEntry(e *entry[V]) {
+func (s *core[V]) releaseEntry(e *entry[V], time int64) {
 	switch h := s.shelf; {
 	case e.cell.state&cellLoose == 0:
 	case h.reuseEntries:
 		e.cell.state |= cellFree
 		h.free = append(h.free, e.cell.index)
 	default:
+		h.hashedUpTo = max(h.hashedUpTo, time)
 		s.young.link(s.hash(s.young.key(e)), e)
 	}
 }
@@ -133,7 +140,7 @@ func (s *core[V]) indexLoose() {
 			s.young.link(s.hash(s.young.key(e)), e)
 		}
 	}
-	h.indexed, h.free, h.needsIndex = len(s.dirty), h.free[:0], false
+	h.indexed, h.free, h.needsIndex, h.hashedUpTo = len(s.dirty), h.free[:0], false, math.MaxInt64
 }
 
 // compactDirty removes released entries from the list of changes, and puts all others into the hash

@@ -32,6 +32,7 @@ type shelf[V any] struct {
 	// reached only through a shelf row. Most rows that are put are new, and most that are removed were
 	// put recently, so the hash table would rarely be used.
 	indexed      int      // entries of core.dirty before this position are in the hash table
+	hashedUpTo   int64    // no entry in the hash table has a later time
 	free         []uint32 // loose entries whose rows were removed
 	needsIndex   bool     // rows that led to loose entries may have been dropped: these must get into the hash table
 	hidden       bool     // the layer may have changes of rows that the shelf lacks
@@ -60,7 +61,7 @@ type heldRow[V any] struct {
 const never = math.MinInt64
 
 func newShelf[V any]() *shelf[V] {
-	h := &shelf[V]{discardedUpTo: never, oldUpTo: never, skippedFrom: noneSkipped}
+	h := &shelf[V]{discardedUpTo: never, oldUpTo: never, skippedFrom: noneSkipped, hashedUpTo: never}
 	h.forget(never)
 	return h
 }
@@ -77,7 +78,7 @@ func (h *shelf[V]) forget(completeAfter int64) {
 // startLayer resets what belongs to the open layer.
 func (h *shelf[V]) startLayer() {
 	h.indexed, h.free, h.needsIndex, h.hidden, h.rotated = 0, h.free[:0], false, false, false
-	h.skippedFrom = noneSkipped
+	h.skippedFrom, h.hashedUpTo = noneSkipped, never
 }
 
 // memory returns the memory of the whole shelf.
@@ -88,7 +89,16 @@ func (h *shelf[V]) memory() int64 {
 // trim rotates the generations if the young one takes more than half of limit.
 func (h *shelf[V]) trim(limit int64) {
 	if h.youngBytes+h.young.bytes > limit/2 {
-		h.rotate()
+		h.recycle(limit)
+	}
+}
+
+// recycle is rotate for a shelf that goes on growing: the young generation gets the table of the dropped one, if that fits.
+func (h *shelf[V]) recycle(limit int64) {
+	dropped := h.old
+	if h.rotate(); max(dropped.bytes, dropped.spare) <= limit/2 {
+		dropped.reset()
+		h.young = dropped
 	}
 }
 
