@@ -264,3 +264,29 @@ func (r *looseRun) commit(step int64) {
 	}
 	r.before, r.dirty = maps.Clone(r.now), map[place]bool{}
 }
+
+// The new rows make the store build a filter of its base, which needs the hash of each key.
+func TestOldValuesOfListedRowsAreFoundBehindAFilter(t *testing.T) {
+	const keys = 20_000
+	s := state.OpenWindow("s", serde.String, serde.Int, state.WindowOptions{Listed: true}, bases(t), state.Options{ApplyBytes: 1})
+	s.Observe(0)
+	for round := range 2 {
+		for n := range keys {
+			for start := range int64(round + 1) {
+				_, err := s.Put(coldKey(n), start, n+round, 0)
+				noError(t, err)
+			}
+		}
+		noError(t, s.EachDirty(func(key string, start int64, c *state.Cell[int]) error {
+			old, _, ok, err := s.OldOf(c)
+			if ok != (start < int64(round)) || ok && old != c.Value-1 {
+				t.Fatalf("window %d of key %s has %d, and had %d, %t", start, key, c.Value, old, ok)
+			}
+			return err
+		}))
+		commit(t, s, int64(round))
+	}
+	if m := s.Misses(); m.Filtered == 0 {
+		t.Errorf("there was no filter: %+v", m)
+	}
+}
