@@ -22,8 +22,6 @@ import (
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/bloom"
-	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/state"
@@ -143,13 +141,13 @@ func openDB(fsys vfs.FS, full string, b *backend) (*db, error) {
 		return nil, err
 	}
 	opts := &pebble.Options{
-		FS:                          fsys,
+		FS:                          bufferedTables{fsys},
 		Cache:                       b.blocks(),
 		DisableWAL:                  true,
 		FormatMajorVersion:          pebble.FormatColumnarBlocks,
 		MemTableSize:                uint64(b.memtableBytes),
 		MemTableStopWritesThreshold: 4,
-		L0CompactionThreshold:       4,
+		L0CompactionThreshold:       2 * patientTables, // Pebble counts each twice
 		L0StopWritesThreshold:       24,
 		Logger:                      quiet{},
 		EventListener: &pebble.EventListener{
@@ -158,19 +156,14 @@ func openDB(fsys vfs.FS, full string, b *backend) (*db, error) {
 			FlushEnd:       d.flushEnd,
 		},
 	}
-	for i := range opts.Levels {
-		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
-		opts.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
-		if i < 2 {
-			opts.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
-		}
-	}
+	d.setLevels(opts)
 	d.opts = opts
 	p, err := pebble.Open(full, opts)
 	if err != nil {
 		return nil, classify(err)
 	}
 	d.p = p
+	d.measure()
 	if err := d.readDirectory(); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}

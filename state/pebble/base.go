@@ -33,11 +33,8 @@ const (
 	prefixLen = 5
 )
 
-const (
-	ingestBytes   = 512 << 10 // Load writes a table of its own from this size on
-	loadLevel     = 5         // and with the options of this level
-	mostNewTables = 16        // unless so many overlap in level 0
-)
+// ingestBytes is the size from which Load writes a table of its own.
+const ingestBytes = 512 << 10
 
 func (b *base) appendKey(dst []byte, kind byte, key []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, b.number)
@@ -189,7 +186,7 @@ func (b *base) Load(w *state.Writes, h state.Header) error {
 	if w.Ranges() {
 		return fmt.Errorf("pebble load with a range that is deleted: %w", errors.ErrUnsupported)
 	}
-	if w.Bytes() < ingestBytes || b.crowded() {
+	if w.Bytes() < ingestBytes || b.db.measure() >= mostNewTables {
 		return b.apply(w, h)
 	}
 	if err := b.writeTable(w, h); err != nil {
@@ -202,9 +199,6 @@ func (b *base) Load(w *state.Writes, h state.Header) error {
 	return nil
 }
 
-// crowded reports whether compaction is behind. Pebble stops ordinary writes then, but takes any number of tables.
-func (b *base) crowded() bool { return b.db.p.Metrics().Levels[0].Sublevels >= mostNewTables }
-
 func (b *base) writeTable(w *state.Writes, h state.Header) (err error) {
 	f, err := b.db.fs.Create(b.db.loadFile(b.number), vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -212,8 +206,8 @@ func (b *base) writeTable(w *state.Writes, h state.Header) (err error) {
 	}
 	// Not the options of the lowest level: in a table written with those a deletion
 	// hides nothing.
-	opts := b.db.opts.MakeWriterOptions(loadLevel, b.db.p.TableFormat())
-	tw := sstable.NewWriter(objstorageprovider.NewFileWritable(f), opts)
+	opts := b.db.opts.MakeWriterOptions(0, b.db.p.TableFormat())
+	tw := sstable.NewWriter(objstorageprovider.NewFileWritable(buffered(f)), opts)
 	defer func() { err = errors.Join(err, tw.Close()) }()
 	key := b.appendKey(nil, headerKey, nil)
 	if err := tw.Set(key, h.Append(nil)); err != nil {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -35,6 +36,7 @@ type db struct {
 	flushed chan error // a flush has failed; one place, so that Pebble never waits
 	numbers map[string]uint32
 	bases   map[string]*base
+	large   atomic.Bool // see plainBytes
 	left    func() // gives the folder back
 }
 
@@ -125,6 +127,7 @@ func (d *db) flush() error {
 	for b, n := range bases {
 		b.unflushed.Add(-n)
 	}
+	d.measure()
 	return nil
 }
 

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pebble
+
+import (
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/sstable"
+)
+
+// Numbers of tables that overlap in level 0.
+const (
+	// patientTables start a compaction, which rewrites the whole level below. A lookup passes a table by its filter. Where
+	// scans meet many, Pebble compacts them earlier.
+	patientTables = 6
+	// From mostNewTables on, compaction is behind and Load writes no table. Pebble stops ordinary writes a little later, but
+	// takes any number of tables.
+	mostNewTables = 16
+)
+
+const (
+	filterBits = 10       // per key
+	indexBytes = 32 << 10 // of a piece of a table's index
+	// Up to plainBytes of tables, the last level is the one that each compaction of level 0 rewrites.
+	plainBytes = 64 << 20
+)
+
+// setLevels sets the options of tables. Only the last level of a large DB is compressed: it has nine tenths of the rows,
+// and the other tables are soon rewritten.
+func (d *db) setLevels(opts *pebble.Options) {
+	opts.LBaseMaxBytes = plainBytes
+	for i := range opts.Levels {
+		level, last := &opts.Levels[i], i == len(opts.Levels)-1
+		level.FilterPolicy, level.IndexBlockSize = bloom.FilterPolicy(filterBits), indexBytes
+		level.Compression = func() *sstable.CompressionProfile {
+			if last && d.large.Load() {
+				return sstable.SnappyCompression
+			}
+			return sstable.NoCompression
+		}
+	}
+}
+
+// measure notes whether the DB is large, and returns how many tables overlap in level 0. A DB that compression has made
+// small again stays large until it is closed.
+func (d *db) measure() (newTables int) {
+	m := d.p.Metrics()
+	if m.Total().TablesSize > plainBytes {
+		d.large.Store(true)
+	}
+	return int(m.Levels[0].Sublevels)
+}
