@@ -14,7 +14,8 @@ import (
 //
 // A store makes the filter once many lookups find nothing. It scans the base in short steps, each of which costs about
 // as much as the futile lookups since the last. So a start waits for no scan, and nothing is stored. Keys that are written
-// are added. Those that are removed or expire stay, until the filter is crowded and is made anew.
+// are added. Those that are removed or expire stay, until the filter is crowded and is made anew. A base whose first write
+// is large gets its filter then, without a scan.
 type keyFilter struct {
 	bits      *bloom.Filter // nil: there is none
 	complete  bool          // bits has all keys of the base
@@ -22,6 +23,7 @@ type keyFilter struct {
 	scanned   int64         // keys so far
 	leastKeys int64         // what the base is taken to have, after its own estimate was too low
 	rest      int64         // steps until the base is asked for its estimate again, for which it may look at each table
+	onTrial   bool          // it was made for a first write, and no step has followed
 
 	lookups, absent int64 // since the last step: those beyond the layers, and those of them that found nothing
 }
@@ -64,7 +66,7 @@ func (s *stack) countLookup(found bool) {
 // stepFilter makes a filter or drops one that does not fit, and goes on with the scan.
 func (s *stack) stepFilter() {
 	f, limit := &s.filter, s.share.beside(s.opt.CacheBytes)/2
-	f.rest--
+	f.rest, f.onTrial = f.rest-1, false
 	if f.bits != nil {
 		f.dropUnfit(limit)
 	} else if base, ok := s.base.(Counted); ok && f.rest < 0 && f.lookups <= filterFromShare*f.absent {
@@ -72,6 +74,18 @@ func (s *stack) stepFilter() {
 	}
 	if f.bits != nil && !f.complete && s.scanIntoFilter() != nil {
 		f.drop() // a lookup that needs the same part of the base returns the error
+	}
+}
+
+// filterBefore is called before so many rows are written. It makes a filter for an empty base, if many of the rows were looked
+// for. The next write drops it unless it was needed: keys may come in ascending order.
+func (s *stack) filterBefore(rows int64) {
+	switch f := &s.filter; {
+	case f.onTrial && rows >= filterFromKeys:
+		f.drop()
+	case f.bits == nil && s.top.known && s.top.empty && s.top.passed*filterFromShare >= rows:
+		f.begin(rows, s.share.beside(s.opt.CacheBytes)/2)
+		f.complete, f.onTrial = f.bits != nil, f.bits != nil
 	}
 }
 

@@ -187,3 +187,46 @@ func TestPrefetchAsksTheFilter(t *testing.T) {
 		t.Errorf("of 100 known and 100 new keys, %d are read: %v", f.prefetched, err)
 	}
 }
+
+// firstWrite looks for so many new keys in an empty store, and then writes 20,000 rows. A scan of the base would fail.
+func firstWrite(t *testing.T, lookups int) *filtered {
+	f := openFiltered(t, 0)
+	f.scanErr = errors.New("no scan")
+	f.miss(lookups)
+	f.put(0, 20_000)
+	return f
+}
+
+func TestAFirstWriteAfterManyLookupsGivesAFilterWithoutAScan(t *testing.T) {
+	f := firstWrite(t, 3000)
+	f.wantFilter(0)
+	f.put(20_000, 40_000)
+	f.wantFilter(0)
+	f.find(0, 40_000)
+}
+
+func TestAFirstWriteLeavesNoFilterThatNobodyAsks(t *testing.T) {
+	few, unused := firstWrite(t, 100), firstWrite(t, 3000)
+	unused.put(20_000, 40_000)
+	for _, f := range []*filtered{few, unused} {
+		if f.miss(100); f.store.Misses().Filtered > 0 {
+			t.Errorf("a filter has answered: %+v", f.store.Misses())
+		}
+	}
+}
+
+func TestOnlyAnEmptyBaseGetsAFilterWithoutAScan(t *testing.T) {
+	f := openFiltered(t, 0)
+	f.miss(3000)
+	f.put(0, 100)
+	f.put(100, 20_000)
+	f.find(0, 20_000)
+	f.store = state.OpenKeyValue("s", serde.Int64, serde.Int64, f, state.Options{CacheBytes: filteredCache, ApplyBytes: 1})
+	for n := range int64(3000) { // above all keys
+		if _, _, ok, err := f.store.Get(-1 - n); ok || err != nil {
+			t.Fatal(ok, err)
+		}
+	}
+	f.put(20_000, 40_000)
+	f.find(0, 40_000)
+}

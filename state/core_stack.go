@@ -78,8 +78,12 @@ func (s *stack) uncachedLayers() []*Layer { return s.layers[:len(s.layers)-s.cac
 // lookup appends the value of key in layers or base to dst, with its timestamp before it. layers are all of the stack
 // that may have the key.
 func (s *stack) lookup(dst []byte, layers []*Layer, hash uint64, key []byte) ([]byte, bool, error) {
-	if body, ok, found := inLayers(layers, hash, key); found || s.beyondBase(key) {
+	if body, ok, found := inLayers(layers, hash, key); found {
 		return append(dst, body...), ok, nil
+	}
+	if s.beyondBase(key) {
+		s.top.passed++
+		return dst, false, nil
 	}
 	s.baseReads++
 	dst, ok, err := s.inBase(dst, hash, key)

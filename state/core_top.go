@@ -10,8 +10,10 @@ import (
 // A top is an upper bound of the keys in a base. New keys often come in ascending order: ids from a counter or a
 // clock, and rows of a new segment of time. Looking for a key above the bound costs no read of the base.
 type top struct {
-	key   []byte
-	known bool // false until the base is asked, and after a restore has written to it
+	key    []byte
+	empty  bool  // the base has no key
+	passed int64 // lookups that ended here
+	known  bool  // false until the base is asked, and after a restore has written to it
 }
 
 // beyondBase reports whether the base has neither key nor a greater one. After an error it reports false, and leaves
@@ -22,7 +24,7 @@ func (s *stack) beyondBase(key []byte) bool {
 		if err != nil {
 			return false
 		}
-		if s.top.key = s.top.key[:0]; it.Next() {
+		if s.top.key, s.top.empty = s.top.key[:0], !it.Next(); !s.top.empty {
 			s.top.key = append(s.top.key, it.Key()...)
 		}
 		s.top.known = errors.Join(it.Err(), it.Close()) == nil
@@ -32,7 +34,7 @@ func (s *stack) beyondBase(key []byte) bool {
 
 // raise notes a key that is written to the base.
 func (t *top) raise(key []byte) {
-	if bytes.Compare(key, t.key) > 0 {
+	if t.empty = false; bytes.Compare(key, t.key) > 0 {
 		t.key = append(t.key[:0], key...)
 	}
 }
