@@ -168,13 +168,16 @@ func (l *Layer) within(lower, upper []byte) (lo, hi int) {
 	if n == 0 || bytes.Compare(l.key(n-1), lower) < 0 {
 		return n, n
 	}
-	switch lo = l.seek(lower); {
-	case upper == nil:
+	if lo = l.seek(lower); upper == nil {
 		return lo, n
-	case bytes.Compare(l.key(lo), upper) >= 0:
-		return lo, lo
 	}
-	return lo, l.seek(upper)
+	// Most ranges are short. Their end is found in growing steps, among records that the search has just read.
+	beyond := func(i int) bool { return bytes.Compare(l.key(i), upper) >= 0 }
+	from, step := lo, 1
+	for ; from+step <= n && !beyond(from+step-1); step *= 2 {
+		from += step
+	}
+	return lo, from + sort.Search(min(step-1, n-from), func(i int) bool { return beyond(from + i) })
 }
 
 // bytes returns the layer's memory.
