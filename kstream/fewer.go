@@ -27,7 +27,7 @@ func (s *KStream[K, V]) DropDuplicates[ID any](name string, within time.Duration
 	needFunction(s.end.T, what, id != nil)
 	keys, ids := s.end.KeySerde(what), idSerde[ID](s.end.T, what)
 	store := passed.AddStore(s.end.T.Graph(), name, fmt.Sprintf("id(%s,%s)", keys.Name, ids.Name), period(s.end.T, what, within), 2)
-	store.Rows = plan.Rows{Format: plan.DuplicateRows, Suffix: keys.Suffix}
+	store.Rows, store.Warmers = plan.Rows{Format: plan.DuplicateRows, Suffix: keys.Suffix}, plan.NoWarmers
 	return thinned(s, what, "drop-duplicates", "duplicate", store, keys, (*passed.Marks).First, func(b []byte, k K, v V) ([]byte, error) {
 		x, length := id(k, v), len(b)
 		if ids.IsNull != nil && ids.IsNull(x) {

@@ -115,6 +115,28 @@ func (s *core[V]) cell(key []byte) (*Cell[V], error) {
 	return s.load(hash)
 }
 
+// cellIfAny is cell for keyBuf. If that has no value, it returns nil and leaves the cache as it is.
+func (s *core[V]) cellIfAny() (*Cell[V], error) {
+	hash := s.hash(s.keyBuf)
+	for _, g := range [...]*generation[V]{s.young, s.old} {
+		if e := g.find(hash, s.keyBuf); e == nil || e.cell.state&cellLoaded == 0 {
+			continue
+		} else if !e.cell.OK {
+			return nil, nil
+		}
+		return &s.cached(hash).cell, nil
+	}
+	if s.fold != nil {
+		return nil, s.failed(ErrRestoring)
+	}
+	body, ok, err := s.lookup(s.valBuf[:0], s.uncachedLayers(), hash, s.keyBuf)
+	if err != nil || !ok {
+		return nil, s.failed(err)
+	}
+	s.valBuf = body
+	return s.fill(hash, body, true)
+}
+
 // cellUnread returns the cell of keyBuf without reading layers or base. state is cellBlind if the caller sets
 // the cell before it reads it, and 0 if the key has no value.
 func (s *core[V]) cellUnread(state uint8) (*Cell[V], error) {

@@ -105,7 +105,10 @@ func (s *WindowStore[K, V]) Serdes() string {
 // Options returns the options that the store was opened with.
 func (s *WindowStore[K, V]) Options() WindowOptions { return s.options }
 
-var errDuplicates = errors.New("state: not for a store that keeps duplicates")
+var (
+	errDuplicates = errors.New("state: not for a store that keeps duplicates")
+	errListed     = errors.New("state: not for a store that lists the rows of each key")
+)
 
 // Cell returns the cell of the row of key and start. If the row is not in the cache, its value is read
 // from the layers and the base. Cell allocates nothing for a row in the cache. The cell is valid until
@@ -132,6 +135,20 @@ func (s *WindowStore[K, V]) Get(key K, start int64) (v V, timestamp int64, ok bo
 		return v, 0, false, err
 	}
 	return c.lend(), c.Timestamp, c.OK, nil
+}
+
+// CellIfAny is Cell for a row that seldom exists. If there is none, it returns nil: the cache does not keep that, and
+// cells stay valid. Not for Listed stores.
+func (s *WindowStore[K, V]) CellIfAny(key K, start int64) (*Cell[V], error) {
+	if s.c.shelf != nil {
+		return nil, s.c.failed(errListed)
+	}
+	k, err := s.keys.encode(&s.c, key)
+	if err != nil || start <= s.c.clock.floor {
+		return nil, err
+	}
+	s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], k, start, 0)
+	return s.c.cellIfAny()
 }
 
 // Put sets the row of key and start to v without reading its old value. With Duplicates it adds a row.

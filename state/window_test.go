@@ -462,3 +462,33 @@ func BenchmarkListAppend(b *testing.B) {
 		}
 	}
 }
+
+func TestCellIfAnyFindsRowsWhereverTheyAreAndKeepsNoOthers(t *testing.T) {
+	s := openWindow(t, state.WindowOptions{Size: 10, Retention: 100})
+	find := func(key, want string) {
+		t.Helper()
+		if c, err := s.CellIfAny(key, 10); err != nil || (c == nil) != (want == "") || c != nil && c.Value != want {
+			t.Fatalf("CellIfAny(%q) = %+v, %v; want %q", key, c, err, want)
+		}
+	}
+	put(t, s, "a", 10, true)
+	put(t, s, "removed", 10, true)
+	if _, err := s.Delete("removed", 10, 10); err != nil {
+		t.Fatal(err)
+	}
+	for _, sink := range []func(){func() {}, func() { commit(t, s, 1) }, func() { s.Shrink(0) }, func() { _ = s.Flush(); s.Shrink(0) }} {
+		sink()
+		find("a", "a10")
+		_, before := s.Bytes()
+		find("removed", "")
+		find("never", "")
+		if _, after := s.Bytes(); after != before {
+			t.Errorf("rows that do not exist take %d bytes", after-before)
+		}
+	}
+	s.Observe(110)
+	find("a", "")
+	if _, err := openWindow(t, state.WindowOptions{Listed: true}).CellIfAny("a", 0); err == nil {
+		t.Error("a listed store does not refuse")
+	}
+}

@@ -74,13 +74,28 @@ func Open(env plan.Env, name string) *Marks {
 // must keep two periods.
 func (m *Marks) First(key []byte, timestamp int64) (bool, error) {
 	now, start := m.observe(timestamp)
-	for at := start; at >= max(start-m.period, 0); at -= m.period {
-		c, err := m.store.Cell(key, at)
-		if err != nil || c.OK && now-c.Value.n < m.period && !m.uncommitted(c.Value) {
-			return false, err
-		}
+	c, err := m.store.Cell(key, start)
+	if err != nil || m.blocks(c, now) {
+		return false, err
+	}
+	var before *state.Cell[mark]
+	if start >= m.period {
+		before, err = m.store.CellIfAny(key, start-m.period)
+	}
+	switch {
+	case err != nil:
+		return false, err
+	case before == nil:
+		return m.store.Set(c, m.mark(now), now), nil
+	case m.blocks(before, now):
+		return false, nil
 	}
 	return m.store.Put(key, start, m.mark(now), now)
+}
+
+// blocks reports whether a cell has the mark of another record, which has passed less than a period ago.
+func (m *Marks) blocks(c *state.Cell[mark], now int64) bool {
+	return c.OK && now-c.Value.n < m.period && !m.uncommitted(c.Value)
 }
 
 // Count reports whether fewer than most records of the key have passed in the present period, and if so counts this one.
