@@ -77,6 +77,7 @@ func rowSerde[V any](values serde.Serde[V]) serde.Serde[opt.V[V]] {
 
 // rowsOf keeps rows in a store and sends on their changes. It follows KTableSource
 // of Kafka Streams: a row that comes with an older timestamp counts all the same.
+// The old row is read only if a later step needs it.
 func rowsOf[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Serde[V], o tableOptions) *KTable[K, V] {
 	o.refuse(in.T, "a table that aggregates nothing", "DeleteIf")
 	if o.history.OK {
@@ -84,7 +85,7 @@ func rowsOf[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Ser
 	}
 	what := fmt.Sprintf("store %q", name)
 	keys := in.KeySerde(what)
-	def := keyValue(in.T, name, keys, values)
+	def, need := keyValue(in.T, name, keys, values), &oldNeed{}
 	withExpiry := expiry[K, opt.V[V], V](in, def, o.life, true)
 	out := flow.Then(in, "table", name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, opt.V[V]] {
 		store := env.Store(name).(*state.KeyValueStore[K, V])
@@ -93,19 +94,24 @@ func rowsOf[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Ser
 				env.Drop(n, "null key")
 				return nil
 			}
-			c, err := store.Cell(r.Key)
-			if err != nil {
+			var old opt.V[V]
+			if need.on {
+				c, err := store.Cell(r.Key)
+				if err != nil {
+					return err
+				}
+				old = opt.V[V]{Value: c.Value, OK: c.OK}
+				set(store, c, r.Value, r.Timestamp)
+			} else if err := put(store, r.Key, r.Value, r.Timestamp); err != nil {
 				return err
 			}
-			old := opt.V[V]{Value: c.Value, OK: c.OK}
-			set(store, c, r.Value, r.Timestamp)
 			return next(processor.Record[K, flow.Change[V]]{
 				Key: r.Key, Value: flow.Change[V]{Old: old, New: r.Value}, Timestamp: r.Timestamp, Headers: r.Headers,
 			})
 		}
 	}, def)
 	out.Keys = keys
-	return withExpiry(&KTable[K, V]{changes: out, values: values, old: &oldNeed{}, rows: storeRows[K, V](name), stores: []*plan.Store{def}, own: def})
+	return withExpiry(&KTable[K, V]{changes: out, values: values, old: need, rows: storeRows[K, V](name), stores: []*plan.Store{def}, own: def})
 }
 
 // set puts a row, or deletes it.

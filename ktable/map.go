@@ -16,10 +16,9 @@ import (
 // Filter is the table of the rows for which keep answers true. A row that was kept
 // and is not any more is deleted. With [Store] the result has a store of its own.
 func (t *KTable[K, V]) Filter(keep func(K, V) bool, options ...Option) *KTable[K, V] {
-	o := gather(options)
-	return mapRows(t, "filter", t.values, func(k K, v V) opt.V[V] {
+	return leavingOut(mapRows(t, "filter", t.values, func(k K, v V) opt.V[V] {
 		return opt.V[V]{Value: v, OK: keep(k, v)}
-	}, o)
+	}, gather(options)), t)
 }
 
 // MapValues is the table whose values are f of these. With [Store] the result has
@@ -31,7 +30,15 @@ func (t *KTable[K, V]) MapValues[V2 any](f func(V) V2, options ...Option) *KTabl
 // MapRows is MapValues for a function that looks at the key as well, and that may
 // leave a row out.
 func (t *KTable[K, V]) MapRows[V2 any](f func(K, V) opt.V[V2], options ...Option) *KTable[K, V2] {
-	return mapRows(t, "map-values", serde.Serde[V2]{}, f, gather(options))
+	return leavingOut(mapRows(t, "map-values", serde.Serde[V2]{}, f, gather(options)), t)
+}
+
+// leavingOut returns t, which lacks some rows of from. Its step needs the old values to tell a row that was left out before.
+func leavingOut[K, V, V2 any](t *KTable[K, V2], from *KTable[K, V]) *KTable[K, V2] {
+	if from.rows != nil {
+		t.old.require()
+	}
+	return t
 }
 
 // mapRows follows KTableFilter and KTableMapValues of Kafka Streams, but for rows that are
@@ -55,9 +62,6 @@ func mapRows[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], f 
 		known = valuesOf[V2](t.changes.T, o, fmt.Sprintf("store %q", o.store))
 	}
 	need := &oldNeed{of: []*oldNeed{t.old}}
-	if t.rows != nil {
-		need.require()
-	}
 	rows, asOf, defs := mapped(t.rows, apply), mappedAsOf(t.asOf, apply), t.stores
 	var own *plan.Store
 	var uses []*plan.Store

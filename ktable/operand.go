@@ -19,7 +19,8 @@ func operand[K, V any](t *KTable[K, V]) *KTable[K, V] {
 	if isNull == nil {
 		return t
 	}
-	return mapRows(t, "without-nulls", t.values, func(_ K, v V) opt.V[V] { return opt.V[V]{Value: v, OK: !isNull(v)} }, tableOptions{})
+	notNull := func(_ K, v V) opt.V[V] { return opt.V[V]{Value: v, OK: !isNull(v)} }
+	return leavingOut(mapRows(t, "without-nulls", t.values, notNull, tableOptions{}), t)
 }
 
 // keptIf is operand. If needed is true, the rows are first kept in a store of that name.

@@ -76,3 +76,30 @@ func TestRowsThatHaveWaitedAreReadInBatches(t *testing.T) {
 		})
 	}
 }
+
+func TestATableReadsOldRowsOnlyForALaterStep(t *testing.T) {
+	const keys = 15_000
+	for _, filters := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c, top := cluster(1), processor.NewTopology("app")
+			for i := range 2 * keys {
+				c.Append("in", 0, plan.Raw{Key: fmt.Append(nil, i%keys), Value: []byte("v"), Timestamp: int64(1 + i)})
+			}
+			rows := ktable.From(top, "rows", topic.Of[string, string]("in"))
+			if filters {
+				rows = rows.Filter(func(_, v string) bool { return v != "" })
+			}
+			rows.To(topic.Of[string, string]("out"))
+			p, err := top.Graph().Build()
+			if err != nil {
+				t.Fatal(err)
+			}
+			a := app(t, c, p, func(cfg *runtime.Config) { cfg.MemoryLimit = 1 << 20 })
+			time.Sleep(10 * time.Second) // synctest's clock
+			m, n := a.Progress().Tasks[0].StateMisses, len(c.Records(link.Partition{Topic: "out"}))
+			if n != 2*keys || m.Batched+m.Single > 0 != filters {
+				t.Errorf("with a filter: %v; %d results had %+v", filters, n, m)
+			}
+		})
+	}
+}
