@@ -119,12 +119,13 @@ func (s *core[V]) cell(key []byte) (*Cell[V], error) {
 func (s *core[V]) cellIfAny() (*Cell[V], error) {
 	hash := s.hash(s.keyBuf)
 	for _, g := range [...]*generation[V]{s.young, s.old} {
-		if e := g.find(hash, s.keyBuf); e == nil || e.cell.state&cellLoaded == 0 {
-			continue
-		} else if !e.cell.OK {
+		switch e := g.find(hash, s.keyBuf); {
+		case e == nil || e.cell.state&cellLoaded == 0:
+		case e.cell.OK:
+			return &s.cached(hash).cell, nil
+		default:
 			return nil, nil
 		}
-		return &s.cached(hash).cell, nil
 	}
 	if s.fold != nil {
 		return nil, s.failed(ErrRestoring)

@@ -220,6 +220,7 @@ func TestOnlyAnEmptyBaseGetsAFilterWithoutAScan(t *testing.T) {
 	f.miss(3000)
 	f.put(0, 100)
 	f.put(100, 20_000)
+	f.miss(10_000) // their entries evict the others
 	f.find(0, 20_000)
 	f.store = state.OpenKeyValue("s", serde.Int64, serde.Int64, f, state.Options{CacheBytes: filteredCache, ApplyBytes: 1})
 	for n := range int64(3000) { // above all keys
