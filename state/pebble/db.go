@@ -37,7 +37,7 @@ type db struct {
 	numbers map[string]uint32
 	bases   map[string]*base
 	large   atomic.Bool // see plainBytes
-	left    func() // gives the folder back
+	left    func()      // gives the folder back
 }
 
 const directory = uint32(0)

@@ -35,9 +35,12 @@ type bufferedFile struct {
 func buffered(f vfs.File) vfs.File { return &bufferedFile{f, bufio.NewWriterSize(f, tableBufferBytes)} }
 
 func (f *bufferedFile) Write(p []byte) (int, error) { return f.w.Write(p) }
-func (f *bufferedFile) Sync() error                 { return errors.Join(f.w.Flush(), f.File.Sync()) }
-func (f *bufferedFile) SyncData() error             { return errors.Join(f.w.Flush(), f.File.SyncData()) }
-func (f *bufferedFile) Close() error                { return errors.Join(f.w.Flush(), f.File.Close()) }
+
+func (f *bufferedFile) Sync() error { return errors.Join(f.w.Flush(), f.File.Sync()) }
+
+func (f *bufferedFile) SyncData() error { return errors.Join(f.w.Flush(), f.File.SyncData()) }
+
+func (f *bufferedFile) Close() error { return errors.Join(f.w.Flush(), f.File.Close()) }
 
 func (f *bufferedFile) SyncTo(length int64) (fullSync bool, err error) {
 	if err := f.w.Flush(); err != nil {
