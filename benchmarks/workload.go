@@ -143,6 +143,8 @@ func workloads(scale float64) []workload {
 	// All before the stream: which of two records with the same timestamp a task of
 	// Kafka Streams takes first is not defined.
 	users := input{records: 10_000, keys: 10_000, every: 1, from: -time.Minute, once: true}
+	customers := users // more than the cache holds
+	customers.records, customers.keys = million.keys, million.keys
 	// Two streams that never have the same timestamp, so that the order in which
 	// they are joined is one; a record meets some two of the other stream.
 	left := input{records: n(250_000), keys: 25_000, every: 10, step: 2 * time.Millisecond}
@@ -175,6 +177,7 @@ func workloads(scale float64) []workload {
 		{name: "stream-table join", topology: "stream-table", stores: "rocksdb", input: warm, table: users},
 		{name: "stream-stream join, 5 s", topology: "stream-stream", stores: "rocksdb", input: left, table: right},
 		{name: "join with a global table", topology: "stream-global", stores: "rocksdb", input: hot, table: users, long: true},
+		{name: "join with a table of 1 M rows", topology: "stream-table", stores: "rocksdb", input: million, table: customers, long: true},
 		{name: "join, 1 M keys, partner soon", topology: "stream-stream", stores: "rocksdb", input: orders, table: paidSoon, long: true},
 		{name: "join, 1 M keys, partner late", topology: "stream-stream", stores: "rocksdb", input: orders, table: paidLate, long: true},
 		{name: "sliding count, 5 s", topology: "sliding", stores: "rocksdb", input: bursts, long: true},
