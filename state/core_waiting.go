@@ -18,8 +18,9 @@ type waiting struct {
 	keys         agenda.Agenda
 	completeUpTo int64 // keys has all waiting rows up to this time, and no others
 	limit        func() int64
-	ended        []waitingRow // rows taken from keys for Release, in its order
-	given        int          // so many of ended were returned
+	soon         func(keys [][]byte) // gets keys shortly before they are due
+	ended        []waitingRow        // rows taken from keys for Release, in its order
+	given        int                 // so many of ended were returned
 }
 
 // A waitingRow is an entry of the index. A session may have a later end by now.
@@ -67,7 +68,7 @@ func (w *waiting) takeDue(to, segment int64, has func(waitingRow) (bool, error))
 	}
 	w.ended = slices.Grow(w.ended, n)
 	for w.keys.Due(to) {
-		w.keys.Take(func(time int64, key []byte) {
+		w.keys.Take(w.soon, func(time int64, key []byte) {
 			ok, err := has(waitingRow{time, key})
 			if failed = cmp.Or(failed, err); ok && err == nil {
 				w.ended = append(w.ended, waitingRow{time, key})
@@ -109,16 +110,16 @@ func (w *waiting) giveEnded(prepare func([]waitingRow), give func(waitingRow) er
 // reset prepares the index of a store in which no row up to released waits. empty says that the store
 // has no rows at all.
 func (w *waiting) reset(released int64, empty bool) {
-	*w = waiting{completeUpTo: released, limit: w.limit}
+	*w = waiting{completeUpTo: released, limit: w.limit, soon: w.soon}
 	if empty {
 		w.completeUpTo = math.MaxInt64
 	}
 }
 
 // hold makes all rows wait for Release.
-func (k *clock) hold(limit func() int64) {
+func (k *clock) hold(limit func() int64, soon func([][]byte)) {
 	k.released = NoTime
-	k.waiting = &waiting{completeUpTo: NoTime, limit: limit}
+	k.waiting = &waiting{completeUpTo: NoTime, limit: limit, soon: soon}
 }
 
 // waitingBytes returns the memory limit of the index: half of the cache's.

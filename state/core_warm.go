@@ -173,6 +173,36 @@ func (s *core[V]) warmShelf(keys [][]byte) {
 	}
 }
 
+// warmDue reads the places of keys on the shelf whose rows are soon released, and these rows.
+func (s *core[V]) warmDue(keys [][]byte) {
+	h := s.shelf
+	if h == nil || h.young.n+h.old.n < warmEntries {
+		return
+	}
+	var found [2][warmKeys]uint32
+	missing := h.young.warm(&s.warmth, s.hashesOf(keys, rowsOf{}), found[0][:])
+	h.times.Prefetch(h.old.warm(&s.warmth, missing, found[1][:]))
+	for i, g := range [...]*generation[held[V]]{h.young, h.old} {
+		for _, end := range found[i][:min(len(keys), warmKeys)] {
+			if end > 0 {
+				prefetch.Slice(g.at(end - 1).cell.Value.rows)
+			}
+		}
+	}
+}
+
+// warmEnded is warmDue once more, for a part of a long list of rows: they have left the processor's cache since.
+func (s *core[V]) warmEnded(rows []waitingRow) {
+	if len(rows) < warmKeys {
+		return
+	}
+	var keys [warmKeys][]byte
+	for i, r := range rows {
+		keys[i] = r.key
+	}
+	s.warmDue(keys[:])
+}
+
 // warmSkipped reads the times of hashes, and the rows that these lead to in sealed layers.
 func (s *core[V]) warmSkipped(hashes []uint64) {
 	type row struct {

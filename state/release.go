@@ -76,6 +76,7 @@ func (s *WindowStore[K, V]) onShelf(r waitingRow) *heldRow[V] {
 // prepare reads the places of up to warmKeys rows together, and those rows that only the base has.
 func (s *WindowStore[K, V]) prepare(rows []waitingRow) {
 	if s.c.shelf != nil {
+		s.c.warmEnded(rows)
 		return
 	}
 	var hashes [warmKeys]uint64
@@ -133,7 +134,7 @@ func (s *SessionStore[K, V]) Release(to int64, fn func(key K, start, end int64, 
 		}
 		return nil
 	}
-	return k.releaseAll(to, has, func([]waitingRow) {}, give, func(after int64) error {
+	return k.releaseAll(to, has, s.c.warmEnded, give, func(after int64) error {
 		sc := s.FindRange(opt.None[K](), opt.None[K](), after+1, math.MaxInt64, Forward)
 		defer sc.Close() //nolint:errcheck // Err has told
 		for sc.Next() {

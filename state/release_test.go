@@ -181,3 +181,43 @@ func TestReleaseFailsRatherThanSkipDuplicates(t *testing.T) {
 		}
 	}
 }
+
+// So many keys are read ahead, from both generations of the shelf. Every third session grows while it waits.
+func TestManySessionsAreReleasedOnceAtTheirEnds(t *testing.T) {
+	const keys, gap = 20_000, 6000
+	for _, step := range []int64{1, 1000} {
+		s := state.OpenSession("s", serde.Int64, serde.Int64, state.SessionOptions{Retention: gap, UntilReleased: true}, bases(t), state.Options{CacheBytes: 2 << 20})
+		s.Released(state.NoTime)
+		want, got := map[int64][]int64{}, map[int64][]int64{}
+		must := func(_ bool, err error) {
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		release := func(to int64) {
+			must(true, s.Release(to, func(key, _, end, _, _ int64) error {
+				if got[key] = append(got[key], end); end > to || end < to-step && to < keys {
+					t.Fatalf("a session that ends at %d is released at %d", end, to)
+				}
+				return nil
+			}))
+		}
+		for key := range int64(keys) {
+			now := key / step * step
+			must(true, s.Await(key, now))
+			must(s.Put(key, now, now, 1, now))
+			want[key] = []int64{now}
+			if old := key - gap/2; old >= 0 && old%3 == 0 {
+				start := want[old][0]
+				must(s.Remove(old, start, start, now))
+				must(s.Put(old, start, now, 2, now))
+				want[old] = []int64{now}
+			}
+			release(now - gap)
+		}
+		release(keys)
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("times in steps of %d: %s", step, diff)
+		}
+	}
+}

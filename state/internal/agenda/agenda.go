@@ -6,12 +6,14 @@ package agenda
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 )
 
 // MostBytes is the size above which an agenda has to be cut: positions on a page have 32 bits.
 const MostBytes = 1 << 30
+
+// Ahead is the number of keys that Take announces together, at most.
+const Ahead = 64
 
 const (
 	entryBytes = 40 // with its share of the heap's spare room
@@ -22,12 +24,12 @@ const (
 
 // An Agenda has encoded keys by time. The zero value is empty.
 type Agenda struct {
-	heap    heap
+	queue   queue
 	pages   map[int64]*page
 	tallies [1 << tallyBits]struct{ time, keys int64 } // of recent times without a page, by their hash
 	bytes   int64
 	chunk   []byte   // the next keys of entries are copied here
-	taken   [][]byte // reused by Take
+	taken   [][]byte // reused
 }
 
 // Bytes returns the agenda's memory.
@@ -54,7 +56,7 @@ func (a *Agenda) addEntry(time int64, key []byte) {
 		a.chunk = make([]byte, max(len(key), chunkBytes))
 	}
 	n := copy(a.chunk, key)
-	a.heap.push(entry{time, a.chunk[:n:n]})
+	a.queue.heap.push(entry{time, a.chunk[:n:n]})
 	a.chunk = a.chunk[n:]
 	a.bytes += entryBytes + int64(n)
 }
@@ -64,7 +66,7 @@ func (a *Agenda) addPage(time int64, p *page) {
 		a.pages = map[int64]*page{}
 	}
 	a.pages[time] = p
-	a.heap.push(entry{time: time})
+	a.queue.heap.push(entry{time: time})
 	a.bytes += p.bytes()
 }
 
@@ -76,28 +78,45 @@ func (a *Agenda) bytesOf(e entry) int64 {
 }
 
 // Due reports whether there is a key up to a time.
-func (a *Agenda) Due(to int64) bool { return len(a.heap) > 0 && a.heap[0].time <= to }
+func (a *Agenda) Due(to int64) bool {
+	e := a.queue.first()
+	return e != nil && e.time <= to
+}
 
 // Count returns the number of keys up to a time, each as often as it was added.
-func (a *Agenda) Count(to int64) int { return a.countFrom(0, to) }
+func (a *Agenda) Count(to int64) int {
+	n := a.countFrom(0, to)
+	for _, e := range a.queue.front[a.queue.gone:] {
+		if e.time > to {
+			break
+		}
+		n += a.keysOf(e)
+	}
+	return n
+}
 
 func (a *Agenda) countFrom(i int, to int64) int {
-	if i >= len(a.heap) || a.heap[i].time > to {
+	h := a.queue.heap
+	if i >= len(h) || h[i].time > to {
 		return 0
 	}
-	n := 1
-	if e := a.heap[i]; e.key == nil {
-		n = a.pages[e.time].n
+	return a.keysOf(h[i]) + a.countFrom(2*i+1, to) + a.countFrom(2*i+2, to)
+}
+
+func (a *Agenda) keysOf(e entry) int {
+	if e.key == nil {
+		return a.pages[e.time].n
 	}
-	return n + a.countFrom(2*i+1, to) + a.countFrom(2*i+2, to)
+	return 1
 }
 
 // Take removes the earliest time, and calls fn once for each of its keys, in their order. fn may keep the key, and may
-// call Add and Cut.
-func (a *Agenda) Take(fn func(time int64, key []byte)) {
-	time, keys := a.heap[0].time, a.taken[:0]
+// call Add and Cut. soon gets most keys shortly before, several at a time, also those of the next calls.
+func (a *Agenda) Take(soon func(keys [][]byte), fn func(time int64, key []byte)) {
+	a.announce(soon)
+	time, keys := a.queue.first().time, a.taken[:0]
 	for a.Due(time) {
-		e := a.heap.pop()
+		e := a.queue.pop()
 		if a.bytes -= a.bytesOf(e); e.key != nil {
 			keys = append(keys, e.key)
 		}
@@ -108,7 +127,8 @@ func (a *Agenda) Take(fn func(time int64, key []byte)) {
 		for _, key := range keys {
 			p.add(key)
 		}
-		p.each(func(key []byte) { fn(time, key) })
+		a.taken = slices.Grow(keys[:0], Ahead)
+		p.each(a.taken, soon, func(key []byte) { fn(time, key) })
 		return
 	}
 	if len(keys) > 1 {
@@ -120,18 +140,30 @@ func (a *Agenda) Take(fn func(time int64, key []byte)) {
 	}
 }
 
+// announce gives soon the keys of the earliest entries, unless it has got them before.
+func (a *Agenda) announce(soon func([][]byte)) {
+	for some := range slices.Chunk(a.queue.advance(Ahead/2), Ahead) {
+		a.taken = a.taken[:0]
+		for _, e := range some {
+			if e.key != nil && a.pages[e.time] == nil {
+				a.taken = append(a.taken, e.key)
+			}
+		}
+		soon(a.taken)
+	}
+}
+
 // Cut keeps the earliest times that fit into limit bytes. It returns the first time that it has dropped, if there is one.
 func (a *Agenda) Cut(limit int64) (from int64, ok bool) {
-	slices.SortFunc(a.heap, func(a, b entry) int { return cmp.Compare(a.time, b.time) }) // which is a heap, too
-	over := slices.IndexFunc(a.heap, func(e entry) bool {
+	entries, pages := a.queue.sorted(), a.pages
+	over := slices.IndexFunc(entries, func(e entry) bool {
 		limit -= a.bytesOf(e)
 		return limit < 0
 	})
 	if over < 0 {
 		return 0, false
 	}
-	entries, pages := a.heap, a.pages
-	*a, from = Agenda{heap: make(heap, 0, over)}, entries[over].time
+	*a, from = Agenda{queue: queue{heap: make(heap, 0, over)}}, entries[over].time
 	for i := 0; entries[i].time < from; i++ {
 		if e := entries[i]; e.key == nil {
 			a.addPage(e.time, pages[e.time])

@@ -3,6 +3,7 @@
 package agenda_test
 
 import (
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -44,7 +45,7 @@ func TestKeysComeOnceByTimeAndInOrder(t *testing.T) {
 			want := slices.Compact(slices.Sorted(slices.Values(model[times[0]])))
 			delete(model, times[0])
 			var got [][]byte
-			a.Take(func(time int64, key []byte) {
+			a.Take(func([][]byte) {}, func(time int64, key []byte) {
 				if time == times[0] {
 					got = append(got, key)
 				}
@@ -58,6 +59,34 @@ func TestKeysComeOnceByTimeAndInOrder(t *testing.T) {
 		}
 		if a.Bytes() != 0 {
 			t.Errorf("seed %d: an empty agenda has %d bytes", seed, a.Bytes())
+		}
+	}
+}
+
+func TestKeysAreAnnouncedOnceShortlyBeforeTheyAreTaken(t *testing.T) {
+	const keys = 3000
+	for _, perTime := range []int{1, 20, 1000} {
+		var a agenda.Agenda
+		for _, n := range rand.New(rand.NewPCG(1, 1)).Perm(keys) {
+			a.Add(int64(n/perTime), fmt.Append(nil, n))
+		}
+		pending, announced, calls := map[string]bool{}, 0, 0
+		soon := func(some [][]byte) {
+			for _, key := range some {
+				pending[string(key)] = true
+			}
+			announced, calls = announced+len(some), calls+1
+		}
+		for a.Due(keys) {
+			a.Take(soon, func(_ int64, key []byte) {
+				if !pending[string(key)] || len(pending) > agenda.Ahead {
+					t.Fatalf("%d keys of a time: %s is taken after %v", perTime, key, pending)
+				}
+				delete(pending, string(key))
+			})
+		}
+		if announced != keys || calls > keys/20 {
+			t.Errorf("%d keys of a time: %d of %d are announced in %d calls", perTime, announced, keys, calls)
 		}
 	}
 }

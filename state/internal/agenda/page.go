@@ -4,6 +4,7 @@ package agenda
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/millrace/millrace/internal/keysort"
 )
@@ -34,8 +35,8 @@ func (p *page) at(i uint32) (key []byte, next uint32) {
 	return p.keys[i:next:next], next
 }
 
-// each calls fn once for each key, in their order.
-func (p *page) each(fn func(key []byte)) {
+// each calls fn once for each key, in their order. soon gets them before, in keys, which has room for Ahead.
+func (p *page) each(keys [][]byte, soon func(keys [][]byte), fn func(key []byte)) {
 	key := func(i uint32) []byte {
 		key, _ := p.at(i)
 		return key
@@ -46,7 +47,15 @@ func (p *page) each(fn func(key []byte)) {
 	for i := uint32(0); len(items) < p.n; _, i = p.at(i) {
 		items = append(items, keysort.Item{Index: i})
 	}
-	for _, it := range keysort.LastOfEach(keysort.Sort(items, key), key) {
-		fn(key(it.Index))
+	for some := range slices.Chunk(keysort.LastOfEach(keysort.Sort(items, key), key), Ahead) {
+		keys = keys[:0]
+		for _, it := range some {
+			keys = append(keys, key(it.Index))
+		}
+		soon(keys)
+		for _, key := range keys {
+			fn(key)
+		}
 	}
+	clear(keys[:Ahead]) // they would keep the page
 }
