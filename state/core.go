@@ -138,6 +138,19 @@ func (s *core[V]) cellIfAny() (*Cell[V], error) {
 	return s.fill(hash, body, true)
 }
 
+// cellToSet is cell for keyBuf, if the caller sets the cell before it reads it.
+func (s *core[V]) cellToSet() (*Cell[V], error) {
+	if w := &s.warmth; w.nextSet < uint(len(w.found)) {
+		index := w.found[w.nextSet] - 1
+		if w.nextSet++; int64(index) < int64(s.young.n) {
+			if e := s.young.at(index); e.cell.state&cellLoaded != 0 && (e.hasWords(s.keyBuf) || bytes.Equal(s.young.key(e), s.keyBuf)) {
+				return &e.cell, nil
+			}
+		}
+	}
+	return s.cellUnread(cellBlind)
+}
+
 // cellUnread returns the cell of keyBuf without reading layers or base. state is cellBlind if the caller sets
 // the cell before it reads it, and 0 if the key has no value.
 func (s *core[V]) cellUnread(state uint8) (*Cell[V], error) {

@@ -30,9 +30,10 @@ type warmth struct {
 
 	// found has for each row of the last call the index + 1 of the young entry that probably is its own, or 0. If the
 	// lookups come in this order, they need neither hash nor slot.
-	found  []uint32
-	next   uint     // the first of found that no lookup has taken
-	hashes []uint64 // reused by hashesOf
+	found   []uint32
+	next    uint     // the first of found that no lookup has taken
+	nextSet uint     // the same for writes that read nothing: a record may make one after its lookup
+	hashes  []uint64 // reused by hashesOf
 }
 
 // pause skips the next calls of Warm, whose last one has found none of hashes.
@@ -91,7 +92,7 @@ func (s *core[V]) warm(l *lane, keys [][]byte, later iter.Seq[[]byte], least int
 // warmMemory reads the places of keys, and notes their entries for the lookups.
 func (s *core[V]) warmMemory(l *lane, keys [][]byte) {
 	w, hashes, cached := &s.warmth, s.hashesOf(keys, l.rows), 0
-	w.found, w.next = slices.Grow(w.found[:0], len(hashes))[:len(hashes)], 0
+	w.found, w.next, w.nextSet = slices.Grow(w.found[:0], len(hashes))[:len(hashes)], 0, 0
 	for from := 0; from < len(hashes); from += warmKeys {
 		cached += s.warmPlaces(hashes[from:min(from+warmKeys, len(hashes))], w.found[from:])
 	}

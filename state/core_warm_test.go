@@ -153,3 +153,33 @@ func TestLookupsAfterHintsFindTheirOwnKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestWritesAfterHintsChangeTheirOwnKeys(t *testing.T) {
+	s, want := state.OpenKeyValue("s", serde.Int, serde.Int, bases(t), state.Options{}), make([]int, 3000)
+	for n := range want {
+		noError(t, s.Put(n, 0, 0))
+	}
+	commit(t, s, 1)
+	rnd, warm := rand.New(rand.NewPCG(1, 2)), s.Warmer()
+	for round := range 300 {
+		first, hints := rnd.IntN(len(want)-100), make([][]byte, 1+rnd.IntN(80))
+		for i := range hints {
+			hints[i], _ = serde.Int.Append(nil, first+i)
+		}
+		warm(hints, nil)
+		if rnd.IntN(4) == 0 {
+			noError(t, s.Put(first, -1, 0))
+			s.Discard()
+		}
+		for n := first + rnd.IntN(3); n < first+len(hints); n++ {
+			noError(t, s.Put(n, round, 0))
+			want[n] = round
+		}
+		commit(t, s, int64(2+round))
+	}
+	for n := range want {
+		if got, _, _, err := s.Committed().Get(n); err != nil || got != want[n] {
+			t.Fatalf("key %d has %d, want %d: %v", n, got, want[n], err)
+		}
+	}
+}

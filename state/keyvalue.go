@@ -205,5 +205,5 @@ func (s *KeyValueStore[K, V]) blind(key K) (*Cell[V], error) {
 	if err := s.encodeKey(key); err != nil {
 		return nil, err
 	}
-	return s.c.cellUnread(cellBlind)
+	return s.c.cellToSet()
 }
