@@ -85,17 +85,17 @@ func rowsOf[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Ser
 	}
 	what := fmt.Sprintf("store %q", name)
 	keys := in.KeySerde(what)
-	def, need := keyValue(in.T, name, keys, values), &oldNeed{}
+	def, need := keyValue(in.T, name, keys, values), &oldNeed{foresees: true}
 	withExpiry := expiry[K, opt.V[V], V](in, def, o.life, true)
 	out := flow.Then(in, "table", name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, opt.V[V]] {
-		store := env.Store(name).(*state.KeyValueStore[K, V])
+		store, reads := env.Store(name).(*state.KeyValueStore[K, V]), oldReads{need: need}
 		return func(r processor.Record[K, opt.V[V]]) error {
 			if keys.IsNull != nil && keys.IsNull(r.Key) {
 				env.Drop(n, "null key")
 				return nil
 			}
 			var old opt.V[V]
-			if need.on {
+			if reads.next(!r.Value.OK || values.IsNull != nil && values.IsNull(r.Value.Value)) {
 				c, err := store.Cell(r.Key)
 				if err != nil {
 					return err

@@ -101,7 +101,7 @@ func joinSide[K, V, O, R any](t *KTable[K, V], op string, alone, vague bool, oth
 		t.old.requireAll()
 	}
 	if alone {
-		t.old.require()
+		t.old.requireOfDeletions()
 	}
 	return flow.Then(t.changes, op, "", func(env plan.Env, _ *plan.Node, next flow.Next[K, flow.Change[R]]) flow.Next[K, flow.Change[V]] {
 		rows := other(env)

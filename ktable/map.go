@@ -78,7 +78,7 @@ func mapRows[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], f 
 		}
 		return func(r processor.Record[K, flow.Change[V]]) error {
 			c := flow.Change[V2]{New: apply(r.Key, r.Value.New)}
-			if need.on {
+			if need.on || need.deletions {
 				c.Old = apply(r.Key, r.Value.Old)
 				if !t.vague && !need.all && t.history == nil && !c.Old.OK && !c.New.OK && (op == "filter" || r.Value.New.OK) {
 					return nil

@@ -20,7 +20,11 @@ func operand[K, V any](t *KTable[K, V]) *KTable[K, V] {
 		return t
 	}
 	notNull := func(_ K, v V) opt.V[V] { return opt.V[V]{Value: v, OK: !isNull(v)} }
-	return leavingOut(mapRows(t, "without-nulls", t.values, notNull, tableOptions{}), t)
+	out := mapRows(t, "without-nulls", t.values, notNull, tableOptions{})
+	if out.old.foresees = true; t.rows != nil {
+		out.old.requireOfDeletions() // see leavingOut
+	}
+	return out
 }
 
 // keptIf is operand. If needed is true, the rows are first kept in a store of that name.

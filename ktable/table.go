@@ -56,31 +56,6 @@ func (t *KTable[K, V]) Lookup() (rows func(plan.Env) Rows[K, V], stores []*plan.
 // OwnStore is the store that has the table's rows, nil if they are made of another table's, for package query.
 func (t *KTable[K, V]) OwnStore() *plan.Store { return t.own }
 
-// An oldNeed says whether anyone needs the old values in a table's changes, and so
-// in those of the tables it is made of. It is settled when the topology is defined.
-type oldNeed struct {
-	on  bool
-	all bool // changes from no row to no row are needed too: a join may have seen a row in between
-	of  []*oldNeed
-}
-
-func (o *oldNeed) require() {
-	if o.on {
-		return
-	}
-	o.on = true
-	for _, up := range o.of {
-		up.require()
-	}
-}
-
-func (o *oldNeed) requireAll() {
-	o.all = true
-	for _, up := range o.of {
-		up.requireAll()
-	}
-}
-
 // Changes is the table's stream of changes, for the DSL packages of this module.
 func (t *KTable[K, V]) Changes() flow.Stream[K, flow.Change[V]] { return t.changes }
 

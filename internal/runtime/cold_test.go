@@ -79,17 +79,26 @@ func TestRowsThatHaveWaitedAreReadInBatches(t *testing.T) {
 
 func TestATableReadsOldRowsOnlyForALaterStep(t *testing.T) {
 	const keys = 15_000
-	for _, filters := range []bool{false, true} {
+	type table = *ktable.KTable[string, []byte]
+	other := func(top *processor.Topology) table {
+		return ktable.From(top, "other", topic.Of[string, []byte]("other"))
+	}
+	for name, step := range map[string]func(*processor.Topology, table) table{
+		"none": func(_ *processor.Topology, rows table) table { return rows },
+		"filter": func(_ *processor.Topology, rows table) table {
+			return rows.Filter(func(_ string, v []byte) bool { return len(v) > 0 })
+		},
+		"left join": func(top *processor.Topology, rows table) table {
+			return rows.LeftJoin(other(top), func(v []byte, _ opt.V[[]byte]) []byte { return v })
+		},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			c, top := cluster(1), processor.NewTopology("app")
+			c.Create("other", 1, nil)
 			for i := range 2 * keys {
 				c.Append("in", 0, plan.Raw{Key: fmt.Append(nil, i%keys), Value: []byte("v"), Timestamp: int64(1 + i)})
 			}
-			rows := ktable.From(top, "rows", topic.Of[string, string]("in"))
-			if filters {
-				rows = rows.Filter(func(_, v string) bool { return v != "" })
-			}
-			rows.To(topic.Of[string, string]("out"))
+			step(top, ktable.From(top, "rows", topic.Of[string, []byte]("in"))).To(topic.Of[string, []byte]("out"))
 			p, err := top.Graph().Build()
 			if err != nil {
 				t.Fatal(err)
@@ -97,8 +106,8 @@ func TestATableReadsOldRowsOnlyForALaterStep(t *testing.T) {
 			a := app(t, c, p, func(cfg *runtime.Config) { cfg.MemoryLimit = 1 << 20 })
 			time.Sleep(10 * time.Second) // synctest's clock
 			m, n := a.Progress().Tasks[0].StateMisses, len(c.Records(link.Partition{Topic: "out"}))
-			if n != 2*keys || m.Batched+m.Single > 0 != filters {
-				t.Errorf("with a filter: %v; %d results had %+v", filters, n, m)
+			if n != 2*keys || m.Batched+m.Single > 0 != (name == "filter") {
+				t.Errorf("%s: %d results had %+v", name, n, m)
 			}
 		})
 	}
