@@ -174,6 +174,9 @@ func TestWritesAfterHintsChangeTheirOwnKeys(t *testing.T) {
 		for n := first + rnd.IntN(3); n < first+len(hints); n++ {
 			noError(t, s.Put(n, round, 0))
 			want[n] = round
+			if got, _, _, err := s.Get(n); err != nil || got != round {
+				t.Fatalf("key %d has %d after a Put of %d: %v", n, got, round, err)
+			}
 		}
 		commit(t, s, int64(2+round))
 	}
