@@ -138,7 +138,8 @@ func (s *core[V]) cellIfAny() (*Cell[V], error) {
 	return s.fill(hash, body, true)
 }
 
-// cellToSet is cell for keyBuf, if the caller sets the cell before it reads it.
+// cellToSet is cell for keyBuf, if the caller sets the cell before it reads it. It repeats the first look of cell, so that
+// no lookup pays for a call.
 func (s *core[V]) cellToSet() (*Cell[V], error) {
 	if w := &s.warmth; w.nextSet < uint(len(w.found)) {
 		index := w.found[w.nextSet] - 1

@@ -213,7 +213,7 @@ func (s *core[V]) discard() {
 	s.forgetDirty()
 	if s.clock != nil && s.clock.loaded {
 		if s.clock.waiting != nil {
-			s.clock.hold(s.waitingBytes, s.warmDue) // Release may have returned some rows since the commit
+			s.hold() // Release may have returned some rows since the commit
 		}
 		s.clock.set(s.clock.committed)
 		s.clock.sealed = s.clock.written

@@ -117,9 +117,9 @@ func (w *waiting) reset(released int64, empty bool) {
 }
 
 // hold makes all rows wait for Release.
-func (k *clock) hold(limit func() int64, soon func([][]byte)) {
-	k.released = NoTime
-	k.waiting = &waiting{completeUpTo: NoTime, limit: limit, soon: soon}
+func (s *core[V]) hold() {
+	s.clock.released = NoTime
+	s.clock.waiting = &waiting{completeUpTo: NoTime, limit: s.waitingBytes, soon: s.warmDue}
 }
 
 // waitingBytes returns the memory limit of the index: half of the cache's.

@@ -49,7 +49,7 @@ func OpenSession[K, V any](name string, keys serde.Serde[K], values serde.Serde[
 	s := &SessionStore[K, V]{keys: rowKeysOf[K, V](keys), options: o, layout: keyenc.Session(length)}
 	s.init(name, values, base, opt, newClock(s.layout, keptFor(o.Retention, o.Needed), length))
 	if o.UntilReleased {
-		s.c.clock.hold(s.c.waitingBytes, s.c.warmDue)
+		s.c.hold()
 	}
 	s.c.useShelf(o.Needed)
 	s.c.shelf.sessions, s.c.shelf.reuseEntries = true, o.Brief

@@ -74,7 +74,7 @@ func OpenWindow[K, V any](name string, keys serde.Serde[K], values serde.Serde[V
 	s := &WindowStore[K, V]{keys: rowKeysOf[K, V](keys), options: w, layout: keyenc.Window{Segment: length, ByTime: w.ByTime}}
 	s.init(name, values, base, opt, newClock(s.layout, keptFor(w.Retention, w.Needed), length))
 	if w.UntilReleased {
-		s.c.clock.hold(s.c.waitingBytes, s.c.warmDue)
+		s.c.hold()
 	}
 	if w.Duplicates || w.Listed {
 		s.c.useShelf(w.Needed)
