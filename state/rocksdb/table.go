@@ -6,6 +6,7 @@ package rocksdb
 
 import (
 	"errors"
+	"io"
 	"os"
 
 	"github.com/linxGnu/grocksdb"
@@ -70,5 +71,19 @@ func (s *shared) writeCompressed(path string, w *state.Writes, h state.Header) e
 			return err
 		}
 	}
-	return tw.Finish()
+	if err := tw.Finish(); err != nil {
+		return err
+	}
+	return readThrough(path)
+}
+
+// readThrough brings a file into the page cache, from which the library's writer removes it. Lookups would read it from the
+// disk block by block.
+func readThrough(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(io.Discard, f)
+	return errors.Join(err, f.Close())
 }
