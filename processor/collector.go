@@ -196,6 +196,7 @@ func (c *collector) collectTask(ch chan<- prometheus.Metric, id string, t TaskPr
 	counter(ch, c.misses, t.StateMisses.Filtered, id, "filtered")
 	counter(ch, c.misses, t.StateMisses.Batched, id, "batched")
 	counter(ch, c.misses, t.StateMisses.Single, id, "single")
+	counter(ch, c.misses, t.StateMisses.Packed, id, "packed")
 	gauge(ch, c.spilled, t.SpilledBuffers, id)
 	for _, in := range t.Inputs {
 		partition := strconv.Itoa(int(in.Partition))

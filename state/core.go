@@ -99,6 +99,7 @@ func (s *core[V]) init(name string, values valuesOf[V], base Base, opt Options) 
 // cell returns the cell of key, which may be keyBuf. If it is not in the cache, its value is read from the
 // layers and the base.
 func (s *core[V]) cell(key []byte) (*Cell[V], error) {
+	s.lookups++
 	if w := &s.warmth; w.next < uint(len(w.found)) {
 		index := w.found[w.next] - 1
 		if w.next++; int64(index) < int64(s.young.n) {

@@ -174,23 +174,30 @@ func (s *stack) write(m *merged) error {
 	return nil
 }
 
-// noteWritten tells the filter and the keys that were read ahead of changes to the base.
+// noteWritten tells the filter, the packed rows and the keys that were read ahead of changes to the base.
 func (s *stack) noteWritten(m *merged) {
-	if s.filter.bits == nil && len(s.ahead.lanes) == 0 {
+	if s.filter.bits == nil && s.packed.rows == nil && len(s.ahead.lanes) == 0 {
 		return
 	}
-	set := make([]uint64, 0, warmKeys)
+	var hashes [warmKeys]uint64
+	set, limit := make([]uint64, 0, warmKeys), s.packLimit()
 	for picks := range slices.Chunk(m.picks, warmKeys) {
 		set = set[:0]
-		for _, p := range picks {
+		for i, p := range picks {
 			c := m.write(p)
-			hash := s.hash(c.Key)
-			if s.ahead.outdate(hash, c.Key); !c.Delete {
-				set = append(set, hash)
+			hashes[i] = s.hash(c.Key)
+			if s.ahead.outdate(hashes[i], c.Key); !c.Delete {
+				set = append(set, hashes[i])
 			}
 		}
 		if s.filter.bits != nil {
 			s.filter.bits.AddAll(set)
+		}
+		if s.packed.rows != nil {
+			s.packed.rows.Prefetch(hashes[:len(picks)])
+			for i, p := range picks {
+				s.packed.note(hashes[i], m.write(p), limit)
+			}
 		}
 	}
 }

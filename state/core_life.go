@@ -58,6 +58,7 @@ type Misses struct {
 	Filtered int64 // a filter knew that the key is new, or has no rows of the time
 	Batched  int64 // the base was read ahead, for many keys in one call
 	Single   int64 // the base was read for this key alone
+	Packed   int64 // an encoded copy of the base's rows in memory had the answer
 }
 
 // Misses returns the counts since the store was opened.

@@ -12,12 +12,16 @@ func (s *core[V]) cacheBytes() int64 {
 	if s.written.wanted {
 		beside += (limit - beside) / 2
 	}
+	if s.packed.rows != nil {
+		beside = min(beside+s.packed.rows.Bytes(), limit/16*15)
+	}
 	return max(limit-beside, min(limit, leastCache))
 }
 
 // add adds an entry for keyBuf to the young generation. If the cache is full, entries of the old one make room.
 func (s *core[V]) add(hash uint64, vlen uint32) *entry[V] {
 	if limit := s.cacheBytes(); s.young.bytes-s.dirtyBytes+s.old.bytes > limit {
+		s.packing.period.evicted = true
 		s.evict(limit)
 	}
 	return s.young.add(hash, s.keyBuf, vlen)
@@ -55,8 +59,11 @@ func (s *core[V]) rotate() {
 
 // memory implements [Store.Bytes], and reports to the budget.
 func (s *core[V]) memory() (dirty, cached int64) {
+	if s.packed.rows != nil && s.packed.rows.Bytes() > s.packLimit()/8*9 { // the limit falls when other stores grow
+		s.endPacking()
+	}
 	dirty, cached = s.dirtyBytes+s.layerBytes, s.young.bytes+s.old.bytes-s.dirtyBytes
-	cached += max(0, s.young.spare-s.young.bytes) + s.reserved + s.filter.bits.Bytes() + s.ahead.bytes
+	cached += max(0, s.young.spare-s.young.bytes) + s.reserved + s.filter.bits.Bytes() + s.ahead.bytes + s.packed.rows.Bytes()
 	if s.shelf != nil {
 		cached += s.shelf.memory()
 	}
@@ -100,6 +107,7 @@ func (s *core[V]) shrink(target int64) {
 	}
 	if _, cached := s.memory(); cached > target {
 		s.filter.drop()
+		s.packed.drop()
 		s.ahead.forget()
 	}
 	s.memory()

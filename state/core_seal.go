@@ -248,7 +248,12 @@ func (s *core[V]) oldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
 		return c.lend(), c.Timestamp, c.OK, nil
 	}
 	key := s.young.key(s.young.at(c.index))
-	body, ok, err := s.lookup(s.valBuf[:0], s.layers, s.hash(key), key) // a loose entry has no hash
+	return s.decoded(s.layers, s.hash(key), key) // a loose entry has no hash
+}
+
+// decoded returns the value of key in layers or base.
+func (s *core[V]) decoded(layers []*Layer, hash uint64, key []byte) (v V, timestamp int64, ok bool, err error) {
+	body, ok, err := s.lookup(s.valBuf[:0], layers, hash, key)
 	if err != nil || !ok {
 		return v, 0, false, s.failed(err)
 	}
@@ -266,9 +271,7 @@ func (s *core[V]) close() error {
 	if s.shelf != nil {
 		s.shelf.forget(s.reach())
 	}
-	s.filter.drop()
-	s.written = written{}
-	s.ahead.forget()
+	s.forgetKeys()
 	s.share.end()
 	if err := s.endFold(); err != nil {
 		return err

@@ -32,7 +32,10 @@ type stack struct {
 	writtenUpTo   int64    // with a clock: the highest time of the rows that were last written to the base
 	baseReads     int      // lookups that went to the base or its filter since it was last written
 	cold          bool     // before that write there were many for its rows: the state is larger than the cache
+	lookups       int64    // of single keys, wherever they are found
 	written       written
+	packed        packed
+	packing       packing
 	misses        Misses
 	top           top
 	filter        keyFilter
@@ -85,15 +88,28 @@ func (s *stack) lookup(dst []byte, layers []*Layer, hash uint64, key []byte) ([]
 		s.top.passed++
 		return dst, false, nil
 	}
+	if s.packed.rows != nil {
+		s.countPacked(hash)
+	}
+	if body, ok, known := s.packed.find(hash, key); known {
+		s.misses.Packed++
+		return append(dst, body...), ok, nil
+	}
 	s.baseReads++
+	from := len(dst)
 	dst, ok, err := s.inBase(dst, hash, key)
-	s.countLookup(ok)
+	if s.countLookup(ok); ok {
+		s.countRead(len(key), len(dst)-from)
+	}
 	return dst, ok, err
 }
 
 // needsBase reports whether a lookup of a key that the cache lacks would read the base.
 func (s *stack) needsBase(hash uint64, key []byte) bool {
 	if s.beyondBase(key) || s.filter.lacks(hash, key) {
+		return false
+	}
+	if _, _, known := s.packed.find(hash, key); known {
 		return false
 	}
 	_, _, found := inLayers(s.uncachedLayers(), hash, key)
@@ -142,6 +158,7 @@ func inLayers(layers []*Layer, hash uint64, key []byte) (body []byte, ok, found 
 func (s *stack) forgetKeys() {
 	s.top.known, s.written = false, written{}
 	s.filter.drop()
+	s.packed.drop()
 	s.ahead.forget()
 }
 
@@ -152,7 +169,7 @@ func (s *stack) addSealed(l *Layer) {
 
 // commit marks l, the oldest layer that is not committed, as committed.
 func (s *stack) commit(l *Layer, h Header) error {
-	limit := s.share.lag(s.opt.ApplyBytes, s.laggingBytes, s.cold) // while the budget knows this size
+	limit := s.lagBesidePack(s.share.lag(s.opt.ApplyBytes, s.laggingBytes, s.cold)) // while the budget knows this size
 	if l != nil {
 		if s.committed >= len(s.layers) || s.layers[s.committed] != l {
 			return fmt.Errorf("commit store %s: %w", s.name, ErrOrder)

@@ -132,9 +132,7 @@ func (s *core[V]) warmPlaces(hashes []uint64, found []uint32) (cached int) {
 	var old [warmKeys]uint32
 	missing := s.young.warm(&s.warmth, hashes, found)
 	missing = s.old.warm(&s.warmth, missing, old[:])
-	for _, l := range s.uncachedLayers() {
-		l.warm(missing)
-	}
+	missing = warmLayers(s.uncachedLayers(), missing)
 	for i := 0; s.filter.bits != nil && i < len(missing); i++ {
 		s.filter.bits.Prefetch(missing[i])
 	}
@@ -143,7 +141,10 @@ func (s *core[V]) warmPlaces(hashes []uint64, found []uint32) (cached int) {
 			s.warmValue(&s.young.at(found[i] - 1).cell.Value)
 		}
 	}
-	return len(hashes) - len(missing)
+	if s.packed.rows != nil {
+		cached = s.packed.rows.Prefetch(missing)
+	}
+	return cached + len(hashes) - len(missing)
 }
 
 // warmShelf reads the places of keys on the shelf, and their newest rows.

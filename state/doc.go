@@ -36,6 +36,9 @@
 // A key that is greater than all keys of the base is not looked for there (core_top.go). Where many
 // other keys are new, a Bloom filter spares most of their reads (core_filter.go).
 //
+// A key-value store that has outgrown its cache by little keeps the rows of its base encoded in memory, where more of
+// them fit (core_packed.go), as long as that pays (core_packing.go).
+//
 // Committed layers wait in memory and are merged there, so the base gets a key once per many
 // commits, mostly in a finished table. A new key is not looked for in layers whose keys are all
 // still cached. In stores with a shelf, the newer half of the layers waits longer: most of its rows

@@ -30,6 +30,7 @@ var _ Store = (*KeyValueStore[string, int64])(nil)
 func OpenKeyValue[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base Base, opt Options) *KeyValueStore[K, V] {
 	s := &KeyValueStore[K, V]{keys: keys, plain: verbatim.Encodes(keys)}
 	s.c.init(name, values, base, opt)
+	s.c.allowPacking()
 	return s
 }
 
@@ -119,6 +120,12 @@ func (s *KeyValueStore[K, V]) OldOf(c *Cell[V]) (v V, timestamp int64, ok bool, 
 
 // Get returns the value of key. ok is false if there is none.
 func (s *KeyValueStore[K, V]) Get(key K) (v V, timestamp int64, ok bool, err error) {
+	if s.c.passesCache() {
+		if err := s.encodeKey(key); err != nil {
+			return v, 0, false, err
+		}
+		return s.c.peek()
+	}
 	c, err := s.Cell(key)
 	if err != nil {
 		return v, 0, false, err

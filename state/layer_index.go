@@ -4,6 +4,7 @@ package state
 
 import (
 	"bytes"
+	"slices"
 	"sync/atomic"
 
 	"github.com/millrace/millrace/state/internal/keyhash"
@@ -82,10 +83,45 @@ func (l *Layer) makeIndex() {
 	l.index.slots.Store(&slots)
 }
 
-// warm asks for the slots of hashes, if there is a table.
-func (l *Layer) warm(hashes []uint64) {
-	slots := l.index.slots.Load()
-	for i := 0; slots != nil && i < len(hashes); i++ {
-		prefetch.Value(&(*slots)[uint32(hashes[i])&uint32(len(*slots)-1)])
+// warmLayers asks for the newest records of at most warmKeys hashes, in those layers that have a table. It returns the hashes that
+// have none, in the place of the given ones.
+func warmLayers(layers []*Layer, hashes []uint64) (missing []uint64) {
+	for _, l := range layers {
+		slots := l.index.slots.Load()
+		for i := 0; slots != nil && i < len(hashes); i++ {
+			prefetch.Value(&(*slots)[uint32(hashes[i])&uint32(len(*slots)-1)])
+		}
 	}
+	var found [warmKeys]struct{ layer, at int32 }
+	n := 0
+	for layer, l := range slices.Backward(layers) {
+		slots := l.index.slots.Load()
+		if slots == nil {
+			continue
+		}
+		missing = hashes[:0]
+		for _, hash := range hashes {
+			if at := firstAlike(*slots, hash); at < 0 {
+				missing = append(missing, hash)
+			} else {
+				prefetch.Value(&l.recs[at])
+				found[n].layer, found[n].at, n = int32(layer), int32(at), n+1
+			}
+		}
+		hashes = missing
+	}
+	for _, f := range found[:n] {
+		layers[f.layer].warmRecord(int(f.at))
+	}
+	return hashes
+}
+
+// firstAlike returns the position of the first record whose slot fits to hash, or -1.
+func firstAlike(slots []uint32, hash uint64) int {
+	mask := uint32(len(slots) - 1)
+	at := uint32(hash) & mask
+	for slots[at] != 0 && slots[at]&^mask != uint32(hash>>32)&^mask {
+		at = (at + 1) & mask
+	}
+	return int(slots[at]&mask) - 1
 }

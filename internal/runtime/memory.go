@@ -231,23 +231,27 @@ func (a *App) noteSpills(s *slot) {
 }
 
 // misses is the sum of the [state.Misses] of a task's stores. The worker writes it at each commit.
-type misses struct{ filtered, batched, single atomic.Int64 }
+type misses struct{ filtered, batched, single, packed atomic.Int64 }
 
 func (m *misses) note(stores []*openStore) {
-	var filtered, batched, single int64
+	var sum state.Misses
 	for _, o := range stores {
 		if s, ok := o.store.(interface{ Misses() state.Misses }); ok {
 			n := s.Misses()
-			filtered, batched, single = filtered+n.Filtered, batched+n.Batched, single+n.Single
+			sum.Filtered += n.Filtered
+			sum.Batched += n.Batched
+			sum.Single += n.Single
+			sum.Packed += n.Packed
 		}
 	}
-	m.filtered.Store(filtered)
-	m.batched.Store(batched)
-	m.single.Store(single)
+	m.filtered.Store(sum.Filtered)
+	m.batched.Store(sum.Batched)
+	m.single.Store(sum.Single)
+	m.packed.Store(sum.Packed)
 }
 
 func (m *misses) load() state.Misses {
-	return state.Misses{Filtered: m.filtered.Load(), Batched: m.batched.Load(), Single: m.single.Load()}
+	return state.Misses{Filtered: m.filtered.Load(), Batched: m.batched.Load(), Single: m.single.Load(), Packed: m.packed.Load()}
 }
 
 // MemoryUse is what an App takes of its memory limit, in bytes.

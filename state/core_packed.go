@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/millrace/millrace/state/internal/distinct"
+	"github.com/millrace/millrace/state/internal/pack"
+)
+
+// A packed is an encoded copy of the rows of a base on disk. It takes the place of most of the decoded cache, and holds up to
+// twice as many rows. A lookup there costs a tenth of a read of the base, and the decoding.
+//
+// The base is scanned into it in steps between reads, and later writes to the base change it too. Nothing is evicted: rows
+// that do not fit stay outside. core_packing.go decides when a store has one.
+type packed struct {
+	rows      *pack.Table // nil: there are none
+	scanning  bool
+	unscanned []byte // the key at which the scan goes on
+	partial   bool   // a row did not fit
+
+	lookups int              // that have come as far as the packed rows
+	inUse   distinct.Counter // their keys
+}
+
+const (
+	packStepRows    = 4 << 10 // that a step of the scan takes
+	packAdmitsOneOf = 17      // see passesCache; a prime, so that few rounds of keys keep step with it
+)
+
+// complete reports whether the base has no other rows.
+func (p *packed) complete() bool { return p.rows != nil && !p.scanning && !p.partial }
+
+// find returns what the base has under key, if that is known.
+func (p *packed) find(hash uint64, key []byte) (body []byte, ok, known bool) {
+	if p.rows == nil {
+		return nil, false, false
+	}
+	body, ok = p.rows.Get(hash, key)
+	return body, ok, ok || p.complete()
+}
+
+// note copies a change of the base.
+func (p *packed) note(hash uint64, c Write, limit int64) {
+	if c.Delete {
+		p.rows.Delete(hash, c.Key)
+	} else if !p.rows.Put(hash, c.Key, c.Value, limit) {
+		p.partial = true
+	}
+}
+
+func (p *packed) drop() { *p = packed{} }
+
+// packLimit returns the limit of the packed rows. The rest of the store's part is for the rows that are used most.
+func (s *stack) packLimit() int64 { return s.share.room(s.opt.CacheBytes, 0) / 16 * 15 }
+
+// lagBesidePack returns the limit of the committed layers, which have to make room for packed rows.
+func (s *stack) lagBesidePack(usual int64) int64 {
+	if s.packed.rows == nil || s.opt.CacheBytes > 0 {
+		return usual
+	}
+	room := s.packLimit()
+	return min(usual, max(room-s.packed.rows.Bytes(), room/8))
+}
+
+// scanIntoPack adds the next rows of the base. The scan ends with the base or with the room.
+func (s *stack) scanIntoPack() error {
+	p, limit := &s.packed, s.packLimit()
+	it, err := s.base.Iterate(p.unscanned, nil, Forward)
+	if err != nil {
+		return err
+	}
+	more := it.Next()
+	for n := 0; more && n < packStepRows; n++ {
+		key, body := it.Key(), it.Value()
+		fits := p.rows.Put(s.hash(key), key, body, limit)
+		p.partial = p.partial || !fits
+		more = (fits || len(key)+len(body) > pack.LongestRow) && it.Next()
+	}
+	if p.scanning = more; more {
+		p.unscanned = bytes.Clone(it.Key())
+	}
+	if err := errors.Join(it.Err(), it.Close()); err != nil {
+		return err
+	}
+	if p.complete() {
+		s.filter.drop()
+	}
+	return nil
+}
+
+// passesCache reports whether the next lookup, which only reads, is to leave its row out of the cache. Beside packed rows,
+// adding a row and evicting another cost more than most rows save. One that is often read gets in soon enough.
+func (s *stack) passesCache() bool { return s.packed.rows != nil && s.lookups%packAdmitsOneOf != 0 }
+
+// peek returns the value of keyBuf, and adds nothing to the cache.
+func (s *core[V]) peek() (v V, timestamp int64, ok bool, err error) {
+	hash := s.hash(s.keyBuf)
+	s.lookups++
+	s.warmth.next++
+	s.warmth.lookedUp(hash)
+	if e := s.cached(hash); e != nil {
+		return e.cell.lend(), e.cell.Timestamp, e.cell.OK, nil
+	}
+	if s.fold != nil {
+		return v, 0, false, s.failed(ErrRestoring)
+	}
+	return s.decoded(s.uncachedLayers(), hash, s.keyBuf)
+}

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package distinct estimates how many different hashes it has seen, in 512 bytes.
+package distinct
+
+// A Counter keeps the greatest hash of each of 128 classes: the more there are, the nearer it comes to the end of the range.
+// The zero value has seen none.
+type Counter struct{ greatest [128]uint32 }
+
+// Add counts a hash, unless it was counted before.
+func (c *Counter) Add(hash uint64) {
+	class := &c.greatest[hash%uint64(len(c.greatest))]
+	*class = max(*class, uint32(hash>>32))
+}
+
+// About returns the number of different hashes. From a thousand on, it is seldom off by more than a quarter.
+func (c *Counter) About() int64 {
+	const classes, end = int64(len(c.greatest)), 1 << 32
+	gaps := int64(0)
+	for _, greatest := range c.greatest {
+		gaps += end - int64(greatest)
+	}
+	return classes*classes*end/gaps - classes
+}
