@@ -7,6 +7,8 @@ import (
 	"encoding/binary"
 	"slices"
 	"unsafe"
+
+	"github.com/millrace/millrace/state/internal/prefetch"
 )
 
 // A Cell is the place of a key in a store. Callers read it and pass it back to the store that returned
@@ -188,7 +190,7 @@ func (g *generation[V]) fillSlots(size int) {
 	if size == len(g.slots) {
 		clear(g.slots)
 	} else {
-		g.slots = make([]uint64, size)
+		g.slots = prefetch.Zeros[uint64](size)
 	}
 	for i := range g.n {
 		if e := g.at(uint32(i)); e.cell.state&cellLoose == 0 {

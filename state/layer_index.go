@@ -64,7 +64,7 @@ func (l *Layer) search(key []byte) int {
 }
 
 func (l *Layer) makeIndex() {
-	slots := make([]uint32, l.index.size)
+	slots := prefetch.Zeros[uint32](l.index.size)
 	mask := uint32(len(slots) - 1)
 	var hashes [64]uint64 // computed first, so that the misses of the processor's cache overlap below
 	for from := 0; from < len(l.recs); from += len(hashes) {

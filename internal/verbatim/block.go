@@ -22,7 +22,9 @@ func (b *Block) Copy(src []byte) []byte {
 		return nil
 	}
 	if b.left < n {
-		b.bytes, b.left = new([blockBytes]byte), blockBytes
+		fresh := new([blockBytes]byte)
+		fresh[0] = src[0] // before the check for nil reads it: a new page that is read first costs two faults
+		b.bytes, b.left = fresh, blockBytes
 	}
 	dst := b.bytes[blockBytes-b.left:][:n:n]
 	if b.left -= n; n >= 8 && n <= 16 { // two words hold it, which are copied without a call

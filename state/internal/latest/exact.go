@@ -101,7 +101,7 @@ func (t *exact) Reserve(n int, stale, limit int64) bool {
 		return false
 	}
 	old := *t
-	*t = exact{tags: make([]uint32, size), times: make([]int64, size), notes: make([]uint32, size), seen: make([]uint8, size/8+1), stale: stale}
+	*t = exact{tags: prefetch.Zeros[uint32](size), times: make([]int64, size), notes: make([]uint32, size), seen: make([]uint8, size/8+1), stale: stale}
 	for i, tag := range old.tags {
 		if tag != 0 && old.times[i] > stale {
 			t.Raise(uint64(tag)<<32, old.times[i], old.notes[i])

@@ -184,7 +184,7 @@ func (t *Table) roomForSlot(limit int64) bool {
 	if t.Bytes()+int64(len(old))/2*8 > limit {
 		return false
 	}
-	t.slots = make([]uint64, len(old)+len(old)/2)
+	t.slots = prefetch.Zeros[uint64](len(old) + len(old)/2)
 	for _, slot := range old {
 		if slot != 0 {
 			t.link(slot)
