@@ -178,6 +178,7 @@ func workloads(scale float64) []workload {
 		{name: "stream-stream join, 5 s", topology: "stream-stream", stores: "rocksdb", input: left, table: right},
 		{name: "join with a global table", topology: "stream-global", stores: "rocksdb", input: hot, table: users, long: true},
 		{name: "join with a table of 1 M rows", topology: "stream-table", stores: "rocksdb", input: million, table: customers, long: true},
+		{name: "join with a global table of 1 M rows", topology: "stream-global", stores: "rocksdb", input: million, table: customers, long: true},
 		{name: "join, 1 M keys, partner soon", topology: "stream-stream", stores: "rocksdb", input: orders, table: paidSoon, long: true},
 		{name: "join, 1 M keys, partner late", topology: "stream-stream", stores: "rocksdb", input: orders, table: paidLate, long: true},
 		{name: "sliding count, 5 s", topology: "sliding", stores: "rocksdb", input: bursts, long: true},

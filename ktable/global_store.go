@@ -4,6 +4,7 @@ package ktable
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/internal/rowcache"
@@ -16,10 +17,12 @@ import (
 // the embedded store would serve only the writer, so its memory goes to one that the tasks share.
 type globalStore[K, V any] struct {
 	*state.KeyValueStore[K, V]
+	raw     state.RawView
 	keys    serde.Serde[K]
 	values  serde.Serde[V]
 	cache   *rowcache.Cache[globalRow[V]]
-	decoded bool // the cache has values, not their bytes: a joiner cannot change them
+	decoded bool  // the cache has values, not their bytes: a joiner cannot change them
+	packing int64 // while PackView needs more calls: its limit
 }
 
 // A globalRow is a cached row, or the lack of one.
@@ -30,8 +33,9 @@ type globalRow[V any] struct {
 }
 
 func openGlobal[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base state.Base, o state.Options) *globalStore[K, V] {
+	store := state.OpenKeyValue(name, keys, values, base, o)
 	return &globalStore[K, V]{
-		KeyValueStore: state.OpenKeyValue(name, keys, values, base, o), keys: keys, values: values,
+		KeyValueStore: store, raw: store.Raw(), keys: keys, values: values,
 		cache: rowcache.New[globalRow[V]](), decoded: pointers.Immutable[V](),
 	}
 }
@@ -52,9 +56,21 @@ func (s *globalStore[K, V]) Commit(l *state.Layer, h state.Header) error {
 // Unwrap returns the embedded store, for queries and the test driver.
 func (s *globalStore[K, V]) Unwrap() state.Store { return s.KeyValueStore }
 
-// Trim fits the cache to the keys in use, and to the store's share of the memory.
+// packedPerCached bounds the packed rows by the cache that lookups have outgrown: few rows of a large table may be in use.
+const packedPerCached = 16
+
+// Trim fits the cache to the keys in use, and to the store's share of the memory. Packed rows are smaller and faster to find.
+// But they are decoded for each lookup, so values that the cache has decoded are packed only when it cannot grow.
 func (s *globalStore[K, V]) Trim() {
-	s.cache.Fit(s.Reserve)
+	switch outgrown, enlarged := s.cache.Fit(s.Reserve); {
+	case outgrown > 0 && !enlarged:
+		s.packing = math.MaxInt64
+	case outgrown > 0 && !s.decoded:
+		s.packing = max(s.packing, packedPerCached*outgrown)
+	}
+	if s.packing > 0 && !s.PackView(s.packing) {
+		s.packing = 0
+	}
 	s.Bytes() // tells the budget
 }
 
@@ -66,34 +82,45 @@ func (s *globalStore[K, V]) rows() Rows[K, V] {
 		if err != nil {
 			return none, 0, fmt.Errorf("store %s: encode key: %w", s.Name(), err)
 		}
-		encoded = b
-		row, err := s.cache.Get(encoded, read)
-		if err == nil && !s.decoded {
-			err = s.decode(&row)
+		if encoded = b; !s.decoded {
+			if value, timestamp, ok, known := s.raw.Packed(encoded); known {
+				return s.decode(value, timestamp, ok)
+			}
 		}
+		row, err := s.cache.Get(encoded, read)
 		if err != nil {
 			return none, 0, err
 		}
-		return row.value, row.timestamp, nil
+		if s.decoded {
+			return row.value, row.timestamp, nil
+		}
+		return s.decode(row.encoded, row.timestamp, row.value.OK)
 	}
 }
 
 // read returns a committed row as it is cached, and the memory that it points to.
 func (s *globalStore[K, V]) read(key []byte) (row globalRow[V], bytes int, err error) {
-	row.encoded, row.timestamp, row.value.OK, err = s.Raw().Get(key)
-	if bytes = cap(row.encoded); err == nil && s.decoded {
-		err = s.decode(&row)
-		row.encoded = nil
+	if !s.decoded {
+		row.encoded, row.timestamp, row.value.OK, err = s.raw.Get(key)
+		return row, cap(row.encoded), err
 	}
-	return row, bytes, err
+	value, timestamp, ok, known := s.raw.Packed(key)
+	if !known {
+		value, timestamp, ok, err = s.raw.Get(key)
+	}
+	if err == nil {
+		row.value, row.timestamp, err = s.decode(value, timestamp, ok)
+	}
+	return row, len(value), err
 }
 
-func (s *globalStore[K, V]) decode(row *globalRow[V]) (err error) {
-	if !row.value.OK {
-		return nil
+func (s *globalStore[K, V]) decode(value []byte, timestamp int64, ok bool) (row opt.V[V], _ int64, err error) {
+	if !ok {
+		return row, 0, nil
 	}
-	if row.value.Value, err = s.values.Decode(row.encoded); err != nil {
-		return fmt.Errorf("store %s: decode value: %w", s.Name(), err)
+	v, err := s.values.Decode(value)
+	if err != nil {
+		return row, 0, fmt.Errorf("store %s: decode value: %w", s.Name(), err)
 	}
-	return nil
+	return opt.Some(v), timestamp, nil
 }

@@ -4,6 +4,7 @@ package ktable
 
 import (
 	"errors"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -11,17 +12,33 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
+// A readBase counts its reads.
+type readBase struct {
+	state.Base
+	reads int
+}
+
+func (b *readBase) About() int64 { return b.Base.(state.Counted).About() }
+
+func (b *readBase) AppendGet(dst, key []byte) ([]byte, bool, error) {
+	b.reads++
+	return b.Base.AppendGet(dst, key)
+}
+
 // globalOf returns a global store, and a function that commits a change of it.
 func globalOf[V any](t *testing.T, values serde.Serde[V]) (*globalStore[string, V], func(error)) {
+	return globalOn(t, values, &readBase{}, state.Options{})
+}
+
+func globalOn[V any](t *testing.T, values serde.Serde[V], base *readBase, o state.Options) (*globalStore[string, V], func(error)) {
 	db, err := state.Memory().Open("global")
 	if err != nil {
 		t.Fatal(err)
 	}
-	base, err := db.Base("g")
-	if err != nil {
+	if base.Base, err = db.Base("g"); err != nil {
 		t.Fatal(err)
 	}
-	s := openGlobal("g", serde.String, values, base, state.Options{})
+	s := openGlobal("g", serde.String, values, base, o)
 	return s, func(changed error) {
 		t.Helper()
 		l, err := s.Seal()
@@ -79,5 +96,41 @@ func TestALookupNamesTheGlobalTableWhoseRowCannotBeDecoded(t *testing.T) {
 		if row, _, err := s.rows()("k"); row.OK || !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "store g") {
 			t.Errorf("the row is %v, %v", row, err)
 		}
+	}
+}
+
+func TestAGlobalTableThatFitsOnlyPackedIsNotReadAgain(t *testing.T) {
+	t.Run("cached decoded", func(t *testing.T) { lookUpAll(t, serde.String) })
+	t.Run("cached encoded", func(t *testing.T) { lookUpAll(t, serde.Bytes) })
+}
+
+func lookUpAll[V string | []byte](t *testing.T, values serde.Serde[V]) {
+	const keys = 30_000
+	base := &readBase{}
+	s, commit := globalOn(t, values, base, state.Options{CacheBytes: 2 << 20})
+	rows, want := s.rows(), map[string]string{}
+	put := func(n int, value string) error {
+		want[strconv.Itoa(n)] = value
+		return s.Put(strconv.Itoa(n), V(value), int64(n))
+	}
+	for n := range keys {
+		if err := put(n, "first"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for round := range 6 {
+		delete(want, strconv.Itoa(100+round))
+		commit(errors.Join(put(round, "second"), put(keys+round, "new"), s.Delete(strconv.Itoa(100+round), 0)))
+		s.Trim()
+		base.reads = 0
+		for n := range 2 * keys {
+			row, timestamp, err := rows(strconv.Itoa(n))
+			if value, has := want[strconv.Itoa(n)]; string(row.Value) != value || row.OK != has || has && timestamp != int64(n) || err != nil {
+				t.Fatalf("round %d: row %d is %v at %d, %v; want %q", round, n, row, timestamp, err, value)
+			}
+		}
+	}
+	if base.reads > 100 {
+		t.Errorf("%d lookups read the base", base.reads)
 	}
 }

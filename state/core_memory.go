@@ -59,11 +59,9 @@ func (s *core[V]) rotate() {
 
 // memory implements [Store.Bytes], and reports to the budget.
 func (s *core[V]) memory() (dirty, cached int64) {
-	if s.packed.rows != nil && s.packed.rows.Bytes() > s.packLimit()/8*9 { // the limit falls when other stores grow
-		s.endPacking()
-	}
+	s.dropUnfitPack()
 	dirty, cached = s.dirtyBytes+s.layerBytes, s.young.bytes+s.old.bytes-s.dirtyBytes
-	cached += max(0, s.young.spare-s.young.bytes) + s.reserved + s.filter.bits.Bytes() + s.ahead.bytes + s.packed.rows.Bytes()
+	cached += max(0, s.young.spare-s.young.bytes) + s.reserved + s.filter.bits.Bytes() + s.ahead.bytes + s.packedBytes()
 	if s.shelf != nil {
 		cached += s.shelf.memory()
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 
 	"github.com/millrace/millrace/state/internal/distinct"
+	"github.com/millrace/millrace/state/internal/keyhash"
 	"github.com/millrace/millrace/state/internal/pack"
 )
 
@@ -27,6 +28,7 @@ type packed struct {
 
 const (
 	packStepRows    = 4 << 10 // that a step of the scan takes
+	packStepBytes   = 4 << 20 // after which it ends earlier
 	packAdmitsOneOf = 17      // see passesCache; a prime, so that few rounds of keys keep step with it
 )
 
@@ -51,44 +53,48 @@ func (p *packed) note(hash uint64, c Write, limit int64) {
 	}
 }
 
-func (p *packed) drop() { *p = packed{} }
-
-// packLimit returns the limit of the packed rows. The rest of the store's part is for the rows that are used most.
-func (s *stack) packLimit() int64 { return s.share.room(s.opt.CacheBytes, 0) / 16 * 15 }
-
-// lagBesidePack returns the limit of the committed layers, which have to make room for packed rows.
-func (s *stack) lagBesidePack(usual int64) int64 {
-	if s.packed.rows == nil || s.opt.CacheBytes > 0 {
-		return usual
-	}
-	room := s.packLimit()
-	return min(usual, max(room-s.packed.rows.Bytes(), room/8))
-}
-
-// scanIntoPack adds the next rows of the base. The scan ends with the base or with the room.
-func (s *stack) scanIntoPack() error {
-	p, limit := &s.packed, s.packLimit()
-	it, err := s.base.Iterate(p.unscanned, nil, Forward)
+// scan adds the next rows of the base. It ends with the base or with the room.
+func (p *packed) scan(base Base, seed *keyhash.Seed, limit int64) error {
+	it, err := base.Iterate(p.unscanned, nil, Forward)
 	if err != nil {
 		return err
 	}
 	more := it.Next()
-	for n := 0; more && n < packStepRows; n++ {
+	for n, size := 0, 0; more && n < packStepRows && size < packStepBytes; n++ {
 		key, body := it.Key(), it.Value()
-		fits := p.rows.Put(s.hash(key), key, body, limit)
-		p.partial = p.partial || !fits
+		fits := p.rows.Put(seed.Sum(key), key, body, limit)
+		p.partial, size = p.partial || !fits, size+len(key)+len(body)
 		more = (fits || len(key)+len(body) > pack.LongestRow) && it.Next()
 	}
 	if p.scanning = more; more {
 		p.unscanned = bytes.Clone(it.Key())
 	}
-	if err := errors.Join(it.Err(), it.Close()); err != nil {
-		return err
+	return errors.Join(it.Err(), it.Close())
+}
+
+func (p *packed) drop() { *p = packed{} }
+
+// packLimit returns the limit of the packed rows. The rest of the store's part is for the rows that are used most.
+func (s *stack) packLimit() int64 { return s.share.room(s.opt.CacheBytes, 0) / 16 * 15 }
+
+// packedBytes returns the memory of the packed rows, also those of the view.
+func (s *stack) packedBytes() int64 { return s.packed.rows.Bytes() + s.packedView.bytes() }
+
+// dropUnfitPack drops packed rows that are well above their limit, which falls when other stores grow.
+func (s *stack) dropUnfitPack() {
+	if packed := s.packedBytes(); packed > 0 && packed > s.packLimit()/8*9 {
+		s.packedView.drop()
+		s.endPacking()
 	}
-	if p.complete() {
-		s.filter.drop()
+}
+
+// lagBesidePack returns the limit of the committed layers, which have to make room for packed rows.
+func (s *stack) lagBesidePack(usual int64) int64 {
+	if s.packedBytes() == 0 || s.opt.CacheBytes > 0 {
+		return usual
 	}
-	return nil
+	room := s.packLimit()
+	return min(usual, max(room-s.packedBytes(), room/8))
 }
 
 // passesCache reports whether the next lookup, which only reads, is to leave its row out of the cache. Beside packed rows,

@@ -124,8 +124,7 @@ func TestRestoredRowsAreNotHiddenByPackedOnes(t *testing.T) {
 	p.wantPacked(16_000)
 	var log []state.Change
 	for n := int64(16_000); n < 17_000; n++ {
-		key, _ := serde.Int64.Append(nil, mixedKey(n))
-		p.rows[n], log = "restored", append(log, state.Change{Key: key, Value: []byte("restored"), Timestamp: n})
+		p.rows[n], log = "restored", append(log, state.Change{Key: encodedKey(n), Value: []byte("restored"), Timestamp: n})
 	}
 	noError(t, p.store.Restore(log, state.Header{Position: 2}), p.store.Restored(), p.store.Flush())
 	p.wantPacked(17_000)

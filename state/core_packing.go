@@ -53,8 +53,10 @@ func (s *stack) countRead(keyBytes, bodyBytes int) {
 	p.reads, p.keyBytes, p.bodyBytes = p.reads+1, p.keyBytes+int64(keyBytes), p.bodyBytes+int64(bodyBytes)
 	switch {
 	case s.packed.scanning && p.reads >= packStepReads:
-		if s.scanIntoPack() != nil {
+		if s.packed.scan(s.base, s.seed, s.packLimit()) != nil {
 			s.endPacking() // a lookup that needs the same part of the base returns the error
+		} else if s.packed.complete() {
+			s.filter.drop()
 		}
 	case p.reads < packPeriodReads:
 		return

@@ -11,7 +11,7 @@ import (
 )
 
 // A stack is the part of a store that handles only bytes: the base, and the sealed layers above it. It
-// belongs to the worker, except for view.
+// belongs to the worker, except for view and what packedView has ready.
 type stack struct {
 	name          string
 	base          Base
@@ -36,6 +36,7 @@ type stack struct {
 	written       written
 	packed        packed
 	packing       packing
+	packedView    packedView
 	misses        Misses
 	top           top
 	filter        keyFilter
@@ -159,6 +160,7 @@ func (s *stack) forgetKeys() {
 	s.top.known, s.written = false, written{}
 	s.filter.drop()
 	s.packed.drop()
+	s.packedView.drop()
 	s.ahead.forget()
 }
 
@@ -174,6 +176,7 @@ func (s *stack) commit(l *Layer, h Header) error {
 		if s.committed >= len(s.layers) || s.layers[s.committed] != l {
 			return fmt.Errorf("commit store %s: %w", s.name, ErrOrder)
 		}
+		s.markView(l)
 		s.committed++
 		s.commits = append(s.commits, commit{h, int64(len(l.data))})
 		s.laggingBytes += l.bytes()

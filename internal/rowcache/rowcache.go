@@ -101,12 +101,12 @@ func (c *Cache[R]) Forget(keys iter.Seq[[]byte]) {
 }
 
 // Fit enlarges a full cache and shrinks one that has lost its memory; either is empty afterwards. reserve reports whether
-// the cache may have so many bytes in all.
-func (c *Cache[R]) Fit(reserve func(bytes int64) bool) {
+// the cache may have so many bytes in all. If rows were refused, Fit returns the room that was too small, else 0.
+func (c *Cache[R]) Fit(reserve func(bytes int64) bool) (outgrown int64, enlarged bool) {
 	t := c.table.Load()
 	room, refused := t.room, t.refused.Load()
 	if refused > 0 {
-		room *= 4
+		outgrown, room = room, 4*room
 	}
 	for !reserve(room) && room > leastRoom {
 		room /= 2
@@ -114,4 +114,5 @@ func (c *Cache[R]) Fit(reserve func(bytes int64) bool) {
 	if room != t.room || refused > refusedRooms*room {
 		c.renew(room)
 	}
+	return outgrown, room > t.room
 }

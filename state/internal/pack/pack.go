@@ -24,7 +24,7 @@ const (
 	removed    = 1 << 15            // in the first of them
 )
 
-// A Table maps keys to values. Its methods take the key's hash by the seed of [New]. Not for concurrent use.
+// A Table maps keys to values. Its methods take the key's hash by the seed of [New]. Many goroutines may read a table that none changes.
 type Table struct {
 	seed   *keyhash.Seed
 	slots  []uint64 // addressed openly: upper half of the hash | place of the row + 1; 0 is free
@@ -45,8 +45,13 @@ func New(seed *keyhash.Seed) *Table {
 	return &Table{seed: seed, slots: make([]uint64, 64), chunks: []chunk{{data: make([]byte, 0, chunkLen)}}}
 }
 
-// Len returns the number of rows.
-func (t *Table) Len() int { return t.n }
+// Len returns the number of rows. That of a nil table is 0.
+func (t *Table) Len() int {
+	if t == nil {
+		return 0
+	}
+	return t.n
+}
 
 // Bytes returns the table's memory. That of a nil table is 0.
 func (t *Table) Bytes() int64 {

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"encoding/binary"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/state/internal/pack"
+)
+
+// A packedView has [packed] rows for the readers of a committed view. They take no lock, so the rows never change once the scan
+// has ended. A commit marks its keys instead, and readers look for those in layers and base.
+type packedView struct {
+	rows     *markedRows                // nil: there are none
+	ready    atomic.Pointer[markedRows] // the same, once the scan has ended
+	rowBytes int64                      // usual memory of a row in the last scan
+}
+
+// markedRows are packed rows with the keys that have changed since their scan began.
+type markedRows struct {
+	packed
+	expected int64           // rows, by the base's estimate
+	marks    []atomic.Uint32 // a bit for each class of hashes
+	marked   int64           // bits that are set
+}
+
+const (
+	viewSteps      = 64 // of the scan, in one call
+	viewMarkBits   = 8  // per row
+	viewStaleShare = 16 // rows are packed anew once one of so many has changed
+)
+
+// PackView is for a caller whose readers often use [RawView.Get]. If the committed rows fit into most bytes and into the store's
+// share of the memory, it packs them for [RawView.Packed], some 250,000 in one call. It returns true while more calls are
+// needed. A later call packs the rows anew if many have changed. After a failure of the base there are no packed rows, and the
+// next read or write there returns the error.
+func (s *KeyValueStore[K, V]) PackView(most int64) (more bool) {
+	defer s.c.memory()
+	most = min(most, s.c.packLimit()/8*9) // the estimate may be too high
+	return s.c.beginView(most) && s.c.scanView(most)
+}
+
+// Packed is [RawView.Get] for the rows of [KeyValueStore.PackView]. known is false if they do not tell. The caller does not
+// change value.
+func (v RawView) Packed(key []byte) (value []byte, timestamp int64, ok, known bool) {
+	rows := v.stack.packedView.ready.Load()
+	if rows == nil {
+		return nil, 0, false, false
+	}
+	hash := v.stack.hash(key)
+	if word, bit := rows.markOf(hash); word.Load()&bit != 0 {
+		return nil, 0, false, false
+	}
+	body, ok, known := rows.find(hash, key)
+	if len(body) < stampLen {
+		return nil, 0, false, known && !ok // Get names the damage
+	}
+	return body[stampLen:], int64(binary.BigEndian.Uint64(body)), true, true
+}
+
+// beginView begins a scan if that is worth it, and reports whether one goes on.
+func (s *stack) beginView(most int64) bool {
+	v := &s.packedView
+	if v.rows != nil && (v.rows.scanning || v.rows.marked*viewStaleShare < v.rows.expected) {
+		return v.rows.scanning
+	}
+	base, counted := s.base.(Counted)
+	if !counted || s.packing.entryBytes == 0 || !v.fit(base.About(), most) || s.apply() != nil {
+		return false
+	}
+	v.drop()
+	rows := base.About()
+	v.rows = &markedRows{packed: packed{rows: pack.New(s.seed), scanning: true}, expected: rows, marks: make([]atomic.Uint32, rows*viewMarkBits/32+1)}
+	return true
+}
+
+// fit reports whether so many rows would take at most so many bytes.
+func (v *packedView) fit(rows, most int64) bool { return rows*max(v.rowBytes, pack.RowBytes) <= most }
+
+// scanView takes the next steps of the scan, and reports whether it goes on.
+func (s *stack) scanView(most int64) bool {
+	v := &s.packedView
+	for i := 0; i < viewSteps && v.rows.scanning; i++ {
+		err := v.rows.scan(s.base, s.seed, s.packLimit())
+		if v.rowBytes = v.rows.rows.Bytes() / int64(v.rows.rows.Len()+1); err != nil || !v.fit(v.rows.expected, most) {
+			v.drop()
+			return false
+		}
+	}
+	if !v.rows.scanning {
+		v.ready.Store(v.rows)
+	}
+	return v.rows.scanning
+}
+
+// markView marks the keys of a layer, before readers see it.
+func (s *stack) markView(l *Layer) {
+	rows := s.packedView.rows
+	for i := 0; rows != nil && i < l.Len(); i++ {
+		if word, bit := rows.markOf(s.hash(l.key(i))); word.Or(bit)&bit == 0 {
+			rows.marked++
+		}
+	}
+}
+
+func (r *markedRows) markOf(hash uint64) (word *atomic.Uint32, bit uint32) {
+	return &r.marks[uint64(uint32(hash))*uint64(len(r.marks))>>32], 1 << (hash >> 32 % 32)
+}
+
+func (v *packedView) bytes() int64 {
+	if v.rows == nil {
+		return 0
+	}
+	return v.rows.rows.Bytes() + 4*int64(len(v.rows.marks))
+}
+
+func (v *packedView) drop() {
+	v.rows = nil
+	v.ready.Store(nil)
+}

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state_test
+
+import (
+	"errors"
+	"math"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+func encodedKey(n int64) []byte {
+	key, _ := serde.Int64.Append(nil, mixedKey(n))
+	return key
+}
+
+// viewed checks what the packed view says of the keys below a number, and returns the share that it knows.
+func (p *packing) viewed(below int64) float64 {
+	p.t.Helper()
+	told := 0
+	for n := range below {
+		got, timestamp, ok, known := p.store.Raw().Packed(encodedKey(n))
+		if want, has := p.rows[n]; known && (string(got) != want || ok != has || ok && timestamp != n) {
+			p.t.Fatalf("key %d has %q at %d, %v, want %q", n, got, timestamp, ok, want)
+		}
+		if known {
+			told++
+		}
+	}
+	return float64(told) / float64(below)
+}
+
+func TestAPackedViewKnowsTheRowsThatHaveNotChanged(t *testing.T) {
+	p := packingOf(t, 10_000)
+	p.put(10_000, "only in a layer")
+	commit(t, p.store, 2)
+	if p.viewed(20_000) > 0 || p.store.PackView(math.MaxInt64) || p.viewed(20_000) < 1 {
+		t.Fatal("one call does not take the view from no row to all")
+	}
+	for round := range int64(20) {
+		p.put(round, strings.Repeat("long", 2000))
+		delete(p.rows, 100+round)
+		noError(t, p.store.Delete(mixedKey(100+round), 0))
+		for n := range int64(100) {
+			p.put(9000+100*round+n, "changed or new")
+		}
+		commit(t, p.store, 3+round)
+		p.viewed(20_000)
+		if p.store.PackView(math.MaxInt64); p.viewed(10_000) < 0.9 {
+			t.Fatalf("round %d: the view knows %.2f of the rows", round, p.viewed(10_000))
+		}
+	}
+	noError(t, p.store.Close())
+	if p.viewed(10_000) > 0 {
+		t.Error("a closed store has a packed view")
+	}
+}
+
+func TestAViewIsNotPackedWithoutRoomOrAfterAFailure(t *testing.T) {
+	large, limited, failing := packingOf(t, 30_000), packingOf(t, 10_000), packingOf(t, 10_000)
+	failing.scanErr = errors.New("bad block")
+	for p, most := range map[*packing]int64{large: math.MaxInt64, limited: 400 << 10, failing: math.MaxInt64} {
+		more := p.store.PackView(most)
+		if _, cached := p.store.Bytes(); more || cached > 0 || p.viewed(10_000) > 0 {
+			t.Errorf("%d rows within %d bytes: the view takes %d", len(p.rows), most, cached)
+		}
+	}
+}
+
+func TestAPackedViewTakesTheRoomOfAReservation(t *testing.T) {
+	p := packingOf(t, 12_000)
+	p.store.PackView(math.MaxInt64)
+	if p.store.Reserve(packingCache/2) || !p.store.Reserve(packingCache/4) {
+		t.Error("the reservations do not fit to the room beside the view")
+	}
+}
+
+func TestARestoreEndsAPackedView(t *testing.T) {
+	p := openPacking(t, serde.String, state.Options{RestoreBytes: 1 << 10}, 1000)
+	p.store.PackView(math.MaxInt64)
+	p.rows[0] = strings.Repeat("restored", 20) // enough to wait in a layer
+	log := []state.Change{{Key: encodedKey(0), Value: []byte(p.rows[0])}}
+	noError(t, p.store.Restore(log, state.Header{Position: 2}), p.store.Restored())
+	p.viewed(1000)
+}
+
+func TestReadersOfAPackedViewSeeEachCommit(t *testing.T) {
+	const keys = 300_000 // more than one call packs
+	p := openPacking(t, serde.String, state.Options{CacheBytes: 32 << 20}, keys)
+	var committed atomic.Int64 // rounds; each changes the key of its number
+	var readers sync.WaitGroup
+	readers.Go(func() {
+		for n := int64(0); n < 50; n = committed.Load() {
+			if got, _, _, known := p.store.Raw().Packed(encodedKey(n)); n > 0 && known && string(got) != strconv.FormatInt(n, 10) {
+				t.Errorf("key %d has %q after its commit", n, got)
+				return
+			}
+		}
+	})
+	calls := 0
+	for round := int64(1); round <= 50; round++ {
+		if p.store.PackView(math.MaxInt64) {
+			calls++
+		}
+		p.put(round, strconv.FormatInt(round, 10))
+		commit(t, p.store, 1+round)
+		committed.Store(round)
+	}
+	readers.Wait()
+	if known := p.viewed(keys); calls != 1 || known < 0.99 {
+		t.Errorf("%d calls have asked for more, and the view knows %.2f of the rows", calls, known)
+	}
+}
