@@ -57,7 +57,7 @@ func (s *globalStore[K, V]) Commit(l *state.Layer, h state.Header) error {
 func (s *globalStore[K, V]) Unwrap() state.Store { return s.KeyValueStore }
 
 // packedPerCached bounds the packed rows by the cache that lookups have outgrown: few rows of a large table may be in use.
-const packedPerCached = 16
+const packedPerCached = 64
 
 // Trim fits the cache to the keys in use, and to the store's share of the memory. Packed rows are smaller and faster to find.
 // But they are decoded for each lookup, so values that the cache has decoded are packed only when it cannot grow.
