@@ -17,6 +17,7 @@ type Budget struct {
 	cached atomic.Int64
 	// lagging is the part of dirty that is committed and waits for the bases.
 	lagging atomic.Int64
+	packed  atomic.Int64 // the part of cached that does not shrink as layers grow
 	stores  atomic.Int64
 	claims  atomic.Int64 // of all stores: see share
 	// restores is how many of the stores are being restored.
@@ -57,7 +58,7 @@ func (b *Budget) Lagging() int64 { return b.lagging.Load() }
 // they have: a commit makes room.
 func (b *Budget) CommitSoon() bool {
 	lagging := b.lagging.Load()
-	return b.dirty.Load()-lagging > (b.Layers()-lagging)/2
+	return b.dirty.Load()-lagging > max(b.Layers()-lagging-b.packed.Load(), b.Layers()/8)/2
 }
 
 // Full tells that layers take all of the part of the stores: processing is to stop

@@ -10,6 +10,7 @@ import "sync/atomic"
 type share struct {
 	of                     *Budget // nil: there is none
 	dirty, cached, lagging int64   // as the budget knows them
+	packed                 int64   // the same
 	restores               bool
 	peak                   int64 // most bytes of decoded rows and indexes so far: evictions do not make a store small
 	claim                  int64 // up to wholeClaim
@@ -117,7 +118,7 @@ func (r *share) restoring(is bool) {
 }
 
 // tell reports the store's memory to the budget. open is the part of dirty that is not sealed.
-func (r *share) tell(dirty, open, cached, lagging int64) {
+func (r *share) tell(dirty, open, cached, lagging, packed int64) {
 	b := r.of
 	if b == nil {
 		return
@@ -127,6 +128,7 @@ func (r *share) tell(dirty, open, cached, lagging int64) {
 	report(&b.dirty, &r.dirty, dirty)
 	report(&b.cached, &r.cached, cached)
 	report(&b.lagging, &r.lagging, lagging)
+	report(&b.packed, &r.packed, packed)
 }
 
 // report changes a store's term of a sum.
@@ -143,7 +145,7 @@ func (r *share) end() {
 		return
 	}
 	r.peak = 0
-	r.tell(0, 0, 0, 0)
+	r.tell(0, 0, 0, 0, 0)
 	r.restoring(false)
 	r.of.stores.Add(-1)
 	r.of = nil

@@ -75,7 +75,7 @@ func (s *core[V]) memory() (dirty, cached int64) {
 		s.written.trim(max(s.shelf.completeAfter, s.clock.floor), s.share.room(s.opt.CacheBytes, dirty)-cached)
 		cached += s.written.bytes
 	}
-	s.share.tell(dirty, s.dirtyBytes, cached, s.laggingBytes)
+	s.share.tell(dirty, s.dirtyBytes, cached, s.laggingBytes, s.packedBytes())
 	if s.shelf != nil {
 		s.limitShelf()
 	}

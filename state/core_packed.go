@@ -80,9 +80,10 @@ func (s *stack) packLimit() int64 { return s.share.room(s.opt.CacheBytes, 0) / 1
 // packedBytes returns the memory of the packed rows, also those of the view.
 func (s *stack) packedBytes() int64 { return s.packed.rows.Bytes() + s.packedView.bytes() }
 
-// dropUnfitPack drops packed rows that are well above their limit, which falls when other stores grow.
+// dropUnfitPack drops packed rows that are well above their limit, which falls when other stores grow. It also does
+// so when layers take all memory, as they do while the brokers are away.
 func (s *stack) dropUnfitPack() {
-	if packed := s.packedBytes(); packed > 0 && packed > s.packLimit()/8*9 {
+	if packed := s.packedBytes(); packed > 0 && (packed > s.packLimit()/8*9 || s.opt.Budget != nil && s.opt.Budget.Full()) {
 		s.packedView.drop()
 		s.endPacking()
 	}

@@ -212,3 +212,26 @@ func TestPackedRowsStayWithinTheBudget(t *testing.T) {
 		t.Error("the packed rows of an idle store leave no room for another")
 	}
 }
+
+func TestChangesBesidePackedRowsAreCommittedSooner(t *testing.T) {
+	budget := state.NewBudget(packingCache * 8 / 3)
+	p := openPacking(t, serde.String, state.Options{Budget: budget}, 16_000)
+	p.wantPacked(16_000)
+	n := int64(0)
+	change := func() (dirty, cached int64) {
+		p.put(n, "changed")
+		n++
+		return p.store.Bytes()
+	}
+	for !budget.CommitSoon() {
+		if dirty, cached := change(); dirty+cached > budget.Layers() {
+			t.Fatalf("no commit is asked for with %d bytes of changes beside a cache of %d", dirty, cached)
+		}
+	}
+	for !budget.Full() {
+		change()
+	}
+	if _, cached := change(); cached > packingCache/4 {
+		t.Errorf("the cache keeps %d bytes of a full budget", cached)
+	}
+}
