@@ -21,7 +21,9 @@ type packed struct {
 	scanning  bool
 	unscanned []byte // the key at which the scan goes on
 	partial   bool   // a row did not fit
+	rowBytes  int64  // usual memory of the rows in the last step of the scan
 
+	written int64            // rows that the base has got since the scan began
 	lookups int              // that have come as far as the packed rows
 	inUse   distinct.Counter // their keys
 }
@@ -46,7 +48,7 @@ func (p *packed) find(hash uint64, key []byte) (body []byte, ok, known bool) {
 
 // note copies a change of the base.
 func (p *packed) note(hash uint64, c Write, limit int64) {
-	if c.Delete {
+	if p.written++; c.Delete {
 		p.rows.Delete(hash, c.Key)
 	} else if !p.rows.Put(hash, c.Key, c.Value, limit) {
 		p.partial = true
@@ -59,14 +61,14 @@ func (p *packed) scan(base Base, seed *keyhash.Seed, limit int64) error {
 	if err != nil {
 		return err
 	}
-	more := it.Next()
-	for n, size := 0, 0; more && n < packStepRows && size < packStepBytes; n++ {
+	more, n, size := it.Next(), 0, 0
+	for ; more && n < packStepRows && size < packStepBytes; n++ {
 		key, body := it.Key(), it.Value()
 		fits := p.rows.Put(seed.Sum(key), key, body, limit)
 		p.partial, size = p.partial || !fits, size+len(key)+len(body)
 		more = (fits || len(key)+len(body) > pack.LongestRow) && it.Next()
 	}
-	if p.scanning = more; more {
+	if p.scanning, p.rowBytes = more, int64(size/max(n, 1))+pack.RowBytes; more {
 		p.unscanned = bytes.Clone(it.Key())
 	}
 	return errors.Join(it.Err(), it.Close())

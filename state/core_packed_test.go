@@ -175,6 +175,22 @@ func TestPackedRowsGoWhenOthersAreInUse(t *testing.T) {
 	}
 }
 
+func TestAStoreThatIsWrittenMuchPacksOnlyIfNearlyAllFits(t *testing.T) {
+	for keys, packs := range map[int64]bool{16_000: true, 24_000: false} {
+		p := packingOf(t, keys)
+		for round := range int64(200) {
+			for range 500 {
+				p.look(1, keys)
+				p.put(p.rnd.Int64N(keys), fmt.Sprintf("%020d", round))
+			}
+			commit(t, p.store, 2+round)
+		}
+		if _, packed := p.look(1000, keys); packed > 0 != packs {
+			t.Errorf("%d keys: %.2f of the lookups find packed rows", keys, packed)
+		}
+	}
+}
+
 func TestRowsThatAreCostlyToDecodeStayDecoded(t *testing.T) {
 	type row struct{ Text string }
 	base := &packing{countedBase: countedBase{Base: bases(t)}}

@@ -18,7 +18,8 @@ type packing struct {
 	period packPeriod
 	rest   int64 // periods until the next try
 
-	decodedBytes int64   // of a usual row when the try began
+	began        int64   // stack.lookups, when the try began
+	decodedBytes int64   // of a usual row at that time
 	mostReads    float64 // per lookup, with which the try is worth it
 }
 
@@ -38,6 +39,8 @@ const (
 
 	// The costs of a row in about ns: from the base, from the packed rows, and for each byte that is decoded.
 	baseCost, packedCost, decodeCost = 2500, 200, 5
+	// What a written row costs more, in reads of the base: packed rows leave little room for layers, so the base compacts more often.
+	writeCost = 0.4
 )
 
 // allowPacking is for a store whose rows do not expire. A base in memory is hardly slower than packed rows.
@@ -61,7 +64,7 @@ func (s *stack) countRead(keyBytes, bodyBytes int) {
 	case p.reads < packPeriodReads:
 		return
 	case s.packed.rows != nil:
-		if p.readsPer(s.lookups) > s.packing.mostReads {
+		if writes := float64(s.packed.written) / float64(s.lookups-s.packing.began+1); p.readsPer(s.lookups)+writeCost*writes > s.packing.mostReads {
 			s.endPacking()
 		}
 	case s.packing.rest > 0:
@@ -101,7 +104,7 @@ func (s *stack) tryPacking() {
 	}
 	rows, limit := base.About(), s.packLimit()
 	if size := rows * (key + body + pack.RowBytes); !s.fitDecoded(rows) && (size <= limit || size <= 2*limit && k.period.evicted) {
-		s.packed = packed{rows: pack.New(s.seed), scanning: true}
+		s.packed, k.began = packed{rows: pack.New(s.seed), scanning: true}, s.lookups
 	}
 }
 

@@ -65,11 +65,11 @@ func (s *stack) beginView(most int64) bool {
 	if v.rows != nil && (v.rows.scanning || v.rows.marked*viewStaleShare < v.rows.expected) {
 		return v.rows.scanning
 	}
+	v.drop()
 	base, counted := s.base.(Counted)
 	if !counted || s.packing.entryBytes == 0 || !v.fit(base.About(), most) || s.apply() != nil {
 		return false
 	}
-	v.drop()
 	rows := base.About()
 	v.rows = &markedRows{packed: packed{rows: pack.New(s.seed), scanning: true}, expected: rows, marks: make([]atomic.Uint32, rows*viewMarkBits/32+1)}
 	return true
@@ -83,7 +83,7 @@ func (s *stack) scanView(most int64) bool {
 	v := &s.packedView
 	for i := 0; i < viewSteps && v.rows.scanning; i++ {
 		err := v.rows.scan(s.base, s.seed, s.packLimit())
-		if v.rowBytes = v.rows.rows.Bytes() / int64(v.rows.rows.Len()+1); err != nil || !v.fit(v.rows.expected, most) {
+		if v.rowBytes = v.rows.rowBytes; err != nil || !v.fit(v.rows.expected, most) {
 			v.drop()
 			return false
 		}

@@ -62,6 +62,18 @@ func TestAPackedViewKnowsTheRowsThatHaveNotChanged(t *testing.T) {
 	}
 }
 
+func TestAViewThatWasPackedWithOneRowIsPackedWithMany(t *testing.T) {
+	p := packingOf(t, 1)
+	p.store.PackView(math.MaxInt64)
+	for n := range int64(10_000) {
+		p.put(n, "later")
+	}
+	commit(t, p.store, 2)
+	if p.store.PackView(math.MaxInt64); p.viewed(10_000) < 1 {
+		t.Errorf("the view knows %.2f of the rows", p.viewed(10_000))
+	}
+}
+
 func TestAViewIsNotPackedWithoutRoomOrAfterAFailure(t *testing.T) {
 	large, limited, failing := packingOf(t, 30_000), packingOf(t, 10_000), packingOf(t, 10_000)
 	failing.scanErr = errors.New("bad block")
