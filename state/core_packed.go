@@ -21,7 +21,8 @@ type packed struct {
 	scanning  bool
 	unscanned []byte // the key at which the scan goes on
 	partial   bool   // a row did not fit
-	rowBytes  int64  // usual memory of the rows in the last step of the scan
+
+	scanned, scannedBytes int64 // rows so far, and their keys and values
 
 	written int64            // rows that the base has got since the scan began
 	lookups int              // that have come as far as the packed rows
@@ -68,7 +69,8 @@ func (p *packed) scan(base Base, seed *keyhash.Seed, limit int64) error {
 		p.partial, size = p.partial || !fits, size+len(key)+len(body)
 		more = (fits || len(key)+len(body) > pack.LongestRow) && it.Next()
 	}
-	if p.scanning, p.rowBytes = more, int64(size/max(n, 1))+pack.RowBytes; more {
+	p.scanned, p.scannedBytes = p.scanned+int64(n), p.scannedBytes+int64(size)
+	if p.scanning = more; more {
 		p.unscanned = bytes.Clone(it.Key())
 	}
 	return errors.Join(it.Err(), it.Close())

@@ -14,7 +14,8 @@ import (
 type packedView struct {
 	rows     *markedRows                // nil: there are none
 	ready    atomic.Pointer[markedRows] // the same, once the scan has ended
-	rowBytes int64                      // usual memory of a row in the last scan
+	rowBytes int64                      // usual key and value of a row in the last scan
+	unpaid   atomic.Int64               // calls of [RawView.Get] until these have cost as much as that scan
 }
 
 // markedRows are packed rows with the keys that have changed since their scan began.
@@ -29,12 +30,13 @@ const (
 	viewSteps      = 64 // of the scan, in one call
 	viewMarkBits   = 8  // per row
 	viewStaleShare = 16 // rows are packed anew once one of so many has changed
+	viewRowsPerGet = 8  // that a scan takes in the time of one lookup
 )
 
 // PackView is for a caller whose readers often use [RawView.Get]. If the committed rows fit into most bytes and into the store's
 // share of the memory, it packs them for [RawView.Packed], some 250,000 in one call. It returns true while more calls are
-// needed. A later call packs the rows anew if many have changed. After a failure of the base there are no packed rows, and the
-// next read or write there returns the error.
+// needed. A later call packs the rows anew if many have changed, and Get has often been called since. After a failure of the
+// base there are no packed rows, and the next read or write there returns the error.
 func (s *KeyValueStore[K, V]) PackView(most int64) (more bool) {
 	defer s.c.memory()
 	most = min(most, s.c.packLimit()/8*9) // the estimate may be too high
@@ -65,25 +67,29 @@ func (s *stack) beginView(most int64) bool {
 	if v.rows != nil && (v.rows.scanning || v.rows.marked*viewStaleShare < v.rows.expected) {
 		return v.rows.scanning
 	}
+	if v.unpaid.Load() > 0 {
+		return false
+	}
 	v.drop()
 	base, counted := s.base.(Counted)
 	if !counted || s.packing.entryBytes == 0 || !v.fit(base.About(), most) || s.apply() != nil {
 		return false
 	}
 	rows := base.About()
+	v.unpaid.Store(rows / viewRowsPerGet)
 	v.rows = &markedRows{packed: packed{rows: pack.New(s.seed), scanning: true}, expected: rows, marks: make([]atomic.Uint32, rows*viewMarkBits/32+1)}
 	return true
 }
 
 // fit reports whether so many rows would take at most so many bytes.
-func (v *packedView) fit(rows, most int64) bool { return rows*max(v.rowBytes, pack.RowBytes) <= most }
+func (v *packedView) fit(rows, most int64) bool { return rows*(v.rowBytes+pack.RowBytes) <= most }
 
 // scanView takes the next steps of the scan, and reports whether it goes on.
 func (s *stack) scanView(most int64) bool {
 	v := &s.packedView
 	for i := 0; i < viewSteps && v.rows.scanning; i++ {
 		err := v.rows.scan(s.base, s.seed, s.packLimit())
-		if v.rowBytes = v.rows.rowBytes; err != nil || !v.fit(v.rows.expected, most) {
+		if v.rowBytes = v.rows.scannedBytes / max(v.rows.scanned, 1); err != nil || !v.fit(v.rows.expected, most) {
 			v.drop()
 			return false
 		}

@@ -20,7 +20,7 @@ func encodedKey(n int64) []byte {
 	return key
 }
 
-// viewed checks what the packed view says of the keys below a number, and returns the share that it knows.
+// viewed checks what the packed view says of the keys below a number, and returns the share that it knows. It gets the others.
 func (p *packing) viewed(below int64) float64 {
 	p.t.Helper()
 	told := 0
@@ -31,6 +31,8 @@ func (p *packing) viewed(below int64) float64 {
 		}
 		if known {
 			told++
+		} else {
+			_, _, _, _ = p.store.Raw().Get(encodedKey(n))
 		}
 	}
 	return float64(told) / float64(below)
@@ -71,6 +73,21 @@ func TestAViewThatWasPackedWithOneRowIsPackedWithMany(t *testing.T) {
 	commit(t, p.store, 2)
 	if p.store.PackView(math.MaxInt64); p.viewed(10_000) < 1 {
 		t.Errorf("the view knows %.2f of the rows", p.viewed(10_000))
+	}
+}
+
+func TestAViewIsNotPackedAnewForFewReaders(t *testing.T) {
+	p := packingOf(t, 10_000)
+	p.store.PackView(math.MaxInt64)
+	for n := range int64(5000) {
+		p.put(n, "changed")
+	}
+	commit(t, p.store, 2)
+	for _, want := range []float64{0, 1} {
+		p.store.PackView(math.MaxInt64)
+		if known := p.viewed(5000); known != want {
+			t.Errorf("the view knows %.2f of the changed rows, want %v", known, want)
+		}
 	}
 }
 

@@ -163,6 +163,9 @@ func (sp *span) eachSegment(k *clock, lo, hi int64, lower, upper []byte) {
 // Get returns the value of an encoded key, which the caller owns. ok is false if there is none. Only for
 // key-value stores.
 func (v RawView) Get(key []byte) (value []byte, timestamp int64, ok bool, err error) {
+	if unpaid := &v.stack.packedView.unpaid; unpaid.Load() > 0 {
+		unpaid.Add(-1)
+	}
 	body, ok, err := lookup(nil, v.stack.committedView().layers, v.stack.base, v.stack.hash(key), key)
 	if err == nil && ok && len(body) < stampLen {
 		err = ErrDamaged
