@@ -81,13 +81,15 @@ func (p *packed) drop() { *p = packed{} }
 // packLimit returns the limit of the packed rows. The rest of the store's part is for the rows that are used most.
 func (s *stack) packLimit() int64 { return s.share.room(s.opt.CacheBytes, 0) / 16 * 15 }
 
+// packCeiling returns the size at which packed rows are dropped. It is above their limit, which moves with the other stores.
+func (s *stack) packCeiling() int64 { return s.packLimit() / 8 * 9 }
+
 // packedBytes returns the memory of the packed rows, also those of the view.
 func (s *stack) packedBytes() int64 { return s.packed.rows.Bytes() + s.packedView.bytes() }
 
-// dropUnfitPack drops packed rows that are well above their limit, which falls when other stores grow. It also does
-// so when layers take all memory, as they do while the brokers are away.
+// dropUnfitPack drops packed rows above their ceiling, or when layers take all memory, as they do while the brokers are away.
 func (s *stack) dropUnfitPack() {
-	if packed := s.packedBytes(); packed > 0 && (packed > s.packLimit()/8*9 || s.opt.Budget != nil && s.opt.Budget.Full()) {
+	if packed := s.packedBytes(); packed > 0 && (packed > s.packCeiling() || s.opt.Budget != nil && s.opt.Budget.Full()) {
 		s.packedView.drop()
 		s.endPacking()
 	}

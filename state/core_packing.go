@@ -64,7 +64,7 @@ func (s *stack) countRead(keyBytes, bodyBytes int) {
 	case p.reads < packPeriodReads:
 		return
 	case s.packed.rows != nil:
-		if writes := float64(s.packed.written) / float64(s.lookups-s.packing.began+1); p.readsPer(s.lookups)+writeCost*writes > s.packing.mostReads {
+		if !s.packPays() {
 			s.endPacking()
 		}
 	case s.packing.rest > 0:
@@ -73,6 +73,13 @@ func (s *stack) countRead(keyBytes, bodyBytes int) {
 		s.tryPacking()
 	}
 	*p = packPeriod{began: s.lookups}
+}
+
+// packPays reports whether the reads that remain and the writes cost little enough beside packed rows.
+func (s *stack) packPays() bool {
+	k := &s.packing
+	writes := float64(s.packed.written) / float64(s.lookups-k.began+1)
+	return k.period.readsPer(s.lookups)+writeCost*writes <= k.mostReads
 }
 
 // readsPer returns the share of the period's lookups that have read the base.
@@ -96,7 +103,8 @@ func (s *stack) tryPacking() {
 	if reads < 1.5*cost {
 		return
 	}
-	if k.decodedBytes, k.mostReads = k.entryBytes, 0.75*reads-cost; key > shortKey {
+	k.decodedBytes, k.mostReads = k.entryBytes, 0.75*reads-cost
+	if key > shortKey {
 		k.decodedBytes += key
 	}
 	if k.outside {

@@ -39,7 +39,7 @@ const (
 // base there are no packed rows, and the next read or write there returns the error.
 func (s *KeyValueStore[K, V]) PackView(most int64) (more bool) {
 	defer s.c.memory()
-	most = min(most, s.c.packLimit()/8*9) // the estimate may be too high
+	most = min(most, s.c.packCeiling()) // the estimate may be too high
 	return s.c.beginView(most) && s.c.scanView(most)
 }
 
