@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"unsafe"
 
 	"github.com/millrace/millrace/internal/invariant"
 	"github.com/millrace/millrace/internal/pointers"
@@ -52,7 +53,7 @@ type core[V any] struct {
 	values       serde.Serde[V]
 	flat         bool        // V holds no pointer: all its memory is in the entry
 	valueLen     func(V) int // memory of a value outside its entry, if that is cheap to compute; nil: known once Seal has encoded it
-	typicalBytes uint32      // average size in the last sealed layer: the estimate for values that are not encoded yet
+	typicalBytes uint32      // of the last sealed values, on average: the estimate for those that are not encoded yet
 	layout       layout      // nil: keys are the same in the changelog and in the base
 	clock        *clock      // nil: rows do not expire
 
@@ -90,7 +91,7 @@ func (s *core[V]) init(name string, values valuesOf[V], base Base, opt Options) 
 	s.stack.init(name, base, opt.withDefaults())
 	s.values = values
 	s.flat, s.valueLen, s.warmValue = pointers.None[V](), lengthOf[V](), prefetch.Behind[V]()
-	s.young, s.old = newGeneration[V](), newGeneration[V]()
+	s.young, s.old, s.typicalBytes = newGeneration[V](), newGeneration[V](), uint32(unsafe.Sizeof(*new(V)))
 	if invariant.Enabled {
 		s.frozen = map[string][]byte{}
 	}
@@ -356,7 +357,7 @@ func (s *core[V]) markDirty(c *Cell[V]) {
 	if invariant.Enabled { // building the arguments allocates
 		invariant.Check(&e.cell == c, "store %s: cell used after the store moved on", s.name)
 	}
-	if e.vlen == 0 && c.OK {
+	if !s.flat && e.vlen == 0 && c.OK {
 		s.young.bytes += int64(s.typicalBytes)
 		e.vlen = s.typicalBytes
 	}

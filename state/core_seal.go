@@ -4,12 +4,12 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math"
 	"reflect"
 	"slices"
-	"unsafe"
 
 	"github.com/millrace/millrace/internal/invariant"
 	"github.com/millrace/millrace/internal/keysort"
@@ -46,9 +46,7 @@ func (s *core[V]) seal() (*Layer, error) {
 		l.numbers = layerNumbers{from: s.clock.sealed.seq, count: s.clock.now.seq - s.clock.sealed.seq}
 	}
 	s.addSealed(l)
-	if !s.flat && len(l.recs) > 0 {
-		s.typicalBytes = uint32(len(l.data) / len(l.recs))
-	}
+	s.noteTypical(l.recs[len(l.recs)-len(live):])
 	if s.shelf != nil {
 		s.young.reset() // the shelf has the rows
 	} else {
@@ -68,6 +66,19 @@ func (s *core[V]) seal() (*Layer, error) {
 	}
 	s.memory()
 	return l, nil
+}
+
+// noteTypical notes the average size of the values of recs, if they have any.
+func (s *core[V]) noteTypical(recs []layerRec) {
+	values, size := 0, 0
+	for _, r := range recs {
+		if r.vlen != tombstone {
+			values, size = values+1, size+int(r.vlen)
+		}
+	}
+	if values > 0 {
+		s.typicalBytes = uint32((size + values - 1) / values)
+	}
 }
 
 // encodeMarks sets the layer's marks, and writes them as its first record if they have changed.
@@ -91,6 +102,7 @@ func (s *core[V]) encodeMarks(l *Layer, changed bool) {
 func (s *core[V]) changes(room []keysort.Item) (live []keysort.Item, gone []uint32, size int) {
 	live, size = room, len(marksKey)+stampLen+marksLen
 	var prefix []byte
+	values := 0 // bytes
 	for i, index := range s.dirty {
 		if i%warmKeys == 0 {
 			s.warmDirty(s.dirty[i:min(i+warmKeys, len(s.dirty))])
@@ -107,10 +119,12 @@ func (s *core[V]) changes(room []keysort.Item) (live []keysort.Item, gone []uint
 		}
 		prefix = prefix[:keysort.Alike(prefix, key)]
 		live = append(live, keysort.Item{Head: keysort.HeadAt(key, min(s.shared, len(key))), Index: index, State: e.cell.state})
-		size += len(key) + stampLen + int(e.vlen)
+		if size += len(key) + stampLen; e.cell.OK {
+			values += int(cmp.Or(e.vlen, s.typicalBytes))
+		}
 	}
-	if s.flat {
-		size += len(live) * int(unsafe.Sizeof(*new(V)))
+	if size += values; s.valueLen == nil {
+		size += values / 16 // they may have grown
 	}
 	key := func(index uint32) []byte { return s.young.key(s.young.at(index)) }
 	if len(prefix) != s.shared {
