@@ -64,7 +64,7 @@ func (h *shelf[V]) evict(g *generation[held[V]]) {
 	stale, newest, wanted := h.stale(), h.times.Newest(), 0
 	h.askedFrom = notAsked
 	for i := range uint32(g.n) {
-		if c := &g.at(i).cell; c.OK { // else it has moved to the young generation
+		if c := &g.at(i).cell; c.OK { // else it has moved to another generation
 			time := c.Value.newest()
 			if newest = max(newest, time); time > stale {
 				wanted++

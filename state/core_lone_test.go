@@ -150,7 +150,7 @@ func TestWrittenLayersStayWithinTheCacheWhileTheirRowsAreAskedFor(t *testing.T) 
 	}{{64 << 20, true}, {8 << 20, true}, {4 << 20, false}} {
 		budget := state.NewBudget(c.budget)
 		j := openLone(t, state.Options{Budget: budget, ApplyBytes: 1}, loneText)
-		j.run(3*loneWindow, loneWindow-10)
+		j.run(4*loneWindow, loneWindow-10) // until the rows from before the first review have left the shelf
 		j.run(loneWindow, loneWindow-10)
 		if dirty, cached := budget.Used(); j.reads <= few != c.fits || dirty+cached > min(budget.Layers()*3/4, 170*loneWindow) {
 			t.Errorf("in %d bytes the store takes %d, and has read its base %d times", c.budget, dirty+cached, j.reads)

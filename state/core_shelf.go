@@ -3,6 +3,7 @@
 package state
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"unsafe"
@@ -86,10 +87,11 @@ func (h *shelf[V]) memory() int64 {
 	return h.youngBytes + h.oldBytes + max(h.young.bytes, h.young.spare) + h.old.bytes + h.times.Bytes()
 }
 
-// trim rotates the generations if the young one takes more than half of limit.
+// trim rotates the generations if both together take more than limit, and the young one more than half of it.
 func (h *shelf[V]) trim(limit int64) {
-	if h.youngBytes+h.young.bytes > limit/2 {
+	if young := h.youngBytes + h.young.bytes; young > limit/2 && young+h.oldBytes+h.old.bytes > limit {
 		h.recycle(limit)
+		h.thin(limit)
 	}
 }
 
@@ -106,6 +108,7 @@ func (h *shelf[V]) recycle(limit int64) {
 func (h *shelf[V]) trimIdle(limit int64) {
 	if h.memory()-h.times.Bytes() > limit {
 		h.rotate()
+		h.thin(limit)
 	}
 }
 
@@ -115,6 +118,28 @@ func (h *shelf[V]) rotate() {
 	h.hidden, h.rotated = h.hidden || h.rotated, true
 	h.old, h.young = h.young, newGeneration[held[V]]()
 	h.oldBytes, h.youngBytes, h.needsIndex = h.youngBytes, 0, true
+}
+
+// thin is called after a rotation, and leaves the old generation about half of limit. It evicts the keys whose newest rows are the oldest.
+func (h *shelf[V]) thin(limit int64) {
+	byAge := func(a, b *entry[held[V]]) int {
+		return cmp.Or(cmp.Compare(a.cell.Value.newest(), b.cell.Value.newest()), cmp.Compare(a.cell.index, b.cell.index))
+	}
+	for size := h.oldBytes + h.old.bytes; size > limit/8*5; size = h.oldBytes + h.old.bytes {
+		all, sample := h.old, make([]*entry[held[V]], 64)
+		for i := range sample {
+			sample[i] = all.at(uint32(i * all.n / len(sample)))
+		}
+		slices.SortFunc(sample, byAge)
+		last := sample[int64(len(sample)-1)*(size-limit/2)/size]
+		h.old, h.oldBytes, h.hidden = newGeneration[held[V]](), 0, true
+		for i := range uint32(all.n) {
+			if e := all.at(i); byAge(e, last) > 0 {
+				h.oldBytes += moveKey(h.old, e, all.key(e)).bytes
+			}
+		}
+		h.evict(all)
+	}
 }
 
 // find returns the rows of a key, or nil if the key is not here. They move to the young generation.
@@ -127,12 +152,18 @@ func (h *shelf[V]) find(hash uint64, key []byte) *held[V] {
 	if was == nil || !was.cell.OK {
 		return nil
 	}
-	e = h.young.add(hash, key, 0)
-	e.cell.Value, e.cell.OK = was.cell.Value, true
-	h.youngBytes += e.cell.Value.bytes
-	h.oldBytes -= e.cell.Value.bytes
+	g := moveKey(h.young, was, key)
+	h.youngBytes += g.bytes
+	h.oldBytes -= g.bytes
+	return g
+}
+
+// moveKey moves the rows of a key from their entry to another generation.
+func moveKey[V any](to *generation[held[V]], was *entry[held[V]], key []byte) *held[V] {
+	c := &to.add(was.hash, key, 0).cell
+	c.Value, c.OK = was.cell.Value, true
 	was.unload()
-	return &e.cell.Value
+	return &c.Value
 }
 
 // add returns the rows of a key, which it adds if it is not here. The caller sets them.
