@@ -76,7 +76,6 @@ func (s *stack) beginView(most int64) bool {
 		return false
 	}
 	rows := base.About()
-	v.unpaid.Store(rows / viewRowsPerGet)
 	v.rows = &markedRows{packed: packed{rows: pack.New(s.seed), scanning: true}, expected: rows, marks: make([]atomic.Uint32, rows*viewMarkBits/32+1)}
 	return true
 }
@@ -89,6 +88,7 @@ func (s *stack) scanView(most int64) bool {
 	v := &s.packedView
 	for i := 0; i < viewSteps && v.rows.scanning; i++ {
 		err := v.rows.scan(s.base, s.seed, s.packLimit())
+		v.unpaid.Store(v.rows.scanned / viewRowsPerGet)
 		if v.rowBytes = v.rows.scannedBytes / max(v.rows.scanned, 1); err != nil || !v.fit(v.rows.expected, most) {
 			v.drop()
 			return false

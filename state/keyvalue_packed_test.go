@@ -91,6 +91,18 @@ func TestAViewIsNotPackedAnewForFewReaders(t *testing.T) {
 	}
 }
 
+func TestAScanThatEndsEarlyDelaysTheNextOnlyByItsCost(t *testing.T) {
+	const keys = 40_000
+	p := openPacking(t, serde.String, state.Options{CacheBytes: 8 << 20, ApplyBytes: 20 << 10}, keys)
+	p.store.PackView(20 * keys) // the first rows show that all take more
+	if known := p.viewed(keys / 40); known > 0 {
+		t.Fatalf("the view knows %.2f of the rows without room for them", known)
+	}
+	if p.store.PackView(math.MaxInt64); p.viewed(keys) < 1 {
+		t.Error("with room the view is not packed")
+	}
+}
+
 func TestAViewIsNotPackedWithoutRoomOrAfterAFailure(t *testing.T) {
 	large, limited, failing := packingOf(t, 30_000), packingOf(t, 10_000), packingOf(t, 10_000)
 	failing.scanErr = errors.New("bad block")
