@@ -102,7 +102,7 @@ func (s *core[V]) cellFromShelf(hash uint64) *Cell[V] {
 // the shelf lacks those up to a time, they are read from layers and base, in the span that upTo returns.
 func (s *core[V]) heldRows(key []byte, lo int64, upTo func(hi int64) (span, error)) ([]heldRow[V], error) {
 	if s.shelf == nil {
-		return s.readRows(key, math.MaxInt64, upTo)
+		return s.readRows(key, lo, math.MaxInt64, upTo)
 	}
 	hash := s.hash(key)
 	s.warmth.lookedUp(hash)
@@ -129,7 +129,7 @@ func (s *core[V]) missingRows(hash uint64, key []byte, lo, since int64, newer []
 	}
 	defer s.memory()
 	s.misses.Single++
-	rows, err := s.readRows(key, since, upTo)
+	rows, err := s.readRows(key, lo, since, upTo)
 	if err != nil {
 		return nil, err
 	}
@@ -144,13 +144,14 @@ func (s *core[V]) missingRows(hash uint64, key []byte, lo, since int64, newer []
 	return rows, nil
 }
 
-// readRows reads the rows of one key up to hi from layers and base. The shelf has none of them.
-func (s *core[V]) readRows(key []byte, hi int64, upTo func(hi int64) (span, error)) (list []heldRow[V], err error) {
+// readRows reads the rows of one key from lo to hi from layers and base. The shelf has none of them.
+func (s *core[V]) readRows(key []byte, lo, hi int64, upTo func(hi int64) (span, error)) (list []heldRow[V], err error) {
 	sp, err := upTo(hi)
 	if err != nil {
 		return nil, s.failed(err)
 	}
 	sp.unchanged = s.shelf != nil && !s.shelf.hidden && hi < s.shelf.skippedFrom
+	sp.unwritten = lo > s.writtenUpTo
 	rows, sc := s.clock.rows, s.openScanOf(s.layersWith(key), sp, Forward)
 	for sc.next() {
 		if len(sc.key) < rows.Least() {

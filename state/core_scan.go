@@ -19,6 +19,7 @@ type span struct {
 	accept    func(key []byte) bool // selects rows within the ranges; nil: all
 	first     bool                  // only the first row is read, forward
 	unchanged bool                  // the open layer has none of the rows
+	unwritten bool                  // the base has none
 }
 
 // keyRange is [lower, upper); nil leaves an end open.
@@ -112,7 +113,7 @@ func (s *core[V]) openScanOf(layers []*Layer, sp span, o Order) *rowScan[V] {
 		if items := s.snapshot(r.lower, r.upper, &sp, o); len(items) > 0 {
 			m.add(&openCursor[V]{items: items, at: -1})
 		}
-		if s.beyondBase(r.lower) {
+		if sp.unwritten || s.beyondBase(r.lower) {
 			m.layers(layers, r.lower, r.upper, o)
 		} else if err := m.stack(layers, s.base, r.lower, r.upper, o); err != nil {
 			sc.fail(err)

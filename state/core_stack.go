@@ -29,7 +29,7 @@ type stack struct {
 	layerBytes    int64    // memory of all layers
 	laggingBytes  int64    // memory of the committed layers, without that of a restore
 	prunedBefore  []byte   // rows before this key were removed from the base since it was opened
-	writtenUpTo   int64    // with a clock: the highest time of the rows that were last written to the base
+	writtenUpTo   int64    // with a clock: no row of the base has a later time
 	baseReads     int      // lookups that went to the base or its filter since it was last written
 	cold          bool     // before that write there were many for its rows: the state is larger than the cache
 	lookups       int64    // of single keys, wherever they are found
@@ -157,7 +157,7 @@ func inLayers(layers []*Layer, hash uint64, key []byte) (body []byte, ok, found 
 
 // forgetKeys drops what is known of the keys in the base. It is called when a restore writes there.
 func (s *stack) forgetKeys() {
-	s.top.known, s.written = false, written{}
+	s.top.known, s.written, s.writtenUpTo = false, written{}, Latest
 	s.filter.drop()
 	s.packed.drop()
 	s.packedView.drop()
