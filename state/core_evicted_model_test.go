@@ -168,7 +168,7 @@ func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
 	for i := range 60 {
 		keys = append(keys, "key\x00"+strconv.Itoa(i))
 	}
-	for seed := range uint64(48) {
+	for seed := range uint64(72) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			s, base := newShelved(t, seed)
 			o, window := Options{CacheBytes: 3000 + s.rnd.Int64N(9000), ApplyBytes: 1 << s.rnd.IntN(17)}, 4+s.rnd.Int64N(20)
@@ -182,6 +182,9 @@ func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
 			}
 			s.c.seed = hashes
 			for i := range int64(10_000) {
+				if seed >= 48 { // each late record comes as a surprise
+					s.c.shelf.demand.behind = [2]uint64{}
+				}
 				s.step(keys[s.rnd.IntN(len(keys))], 59_900+i/40, window) // across the end of a segment
 			}
 			if m := s.Misses(); m.Filtered == 0 || m.Single == 0 {

@@ -3,7 +3,6 @@
 package state
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"unsafe"
@@ -15,7 +14,7 @@ import (
 //
 // The shelf knows which rows it lacks: of each key it has all rows after some time. A lookup from a later
 // time on reads neither layers nor base. If records arrive roughly in order of time, that answers nearly
-// all lookups. Keys that have not been used for long are evicted with their generation (core_evicted.go).
+// all lookups. Keys that have not been used for long are evicted with their generation (core_thin.go, core_evicted.go).
 type shelf[V any] struct {
 	young, old           *generation[held[V]]
 	youngBytes, oldBytes int64 // memory of the rows in the young and in the old generation
@@ -24,6 +23,7 @@ type shelf[V any] struct {
 	lone                 lone
 	oldUpTo              int64         // highest time of a row when review last rotated the generations
 	recalled             [1]heldRow[V] // what recall has read last
+	demand               demand
 	evictions
 	// discardedUpTo is the latest time of rows that were dropped before they were committed. The
 	// changelog may still hold them, so their removal has to be written.
@@ -71,6 +71,7 @@ func newShelf[V any]() *shelf[V] {
 func (h *shelf[V]) forget(completeAfter int64) {
 	h.young, h.old = newGeneration[held[V]](), newGeneration[held[V]]()
 	h.youngBytes, h.oldBytes, h.needsIndex, h.hidden = 0, 0, true, true
+	h.demand = demand{front: never, released: never}
 	h.evictions = evictions{
 		completeAfter: completeAfter, unsurveyed: completeAfter, timesLimit: h.timesLimit, unneededUpTo: never, askedFrom: notAsked,
 	}
@@ -84,12 +85,14 @@ func (h *shelf[V]) startLayer() {
 
 // memory returns the memory of the whole shelf.
 func (h *shelf[V]) memory() int64 {
-	return h.youngBytes + h.oldBytes + max(h.young.bytes, h.young.spare) + h.old.bytes + h.times.Bytes()
+	return h.youngBytes + max(h.young.bytes, h.young.spare) + h.oldMemory() + h.times.Bytes()
 }
+
+func (h *shelf[V]) oldMemory() int64 { return h.oldBytes + h.old.bytes }
 
 // trim rotates the generations if both together take more than limit, and the young one more than half of it.
 func (h *shelf[V]) trim(limit int64) {
-	if young := h.youngBytes + h.young.bytes; young > limit/2 && young+h.oldBytes+h.old.bytes > limit {
+	if young := h.youngBytes + h.young.bytes; young > limit/2 && young+h.oldMemory() > limit {
 		h.recycle(limit)
 		h.thin(limit)
 	}
@@ -115,31 +118,10 @@ func (h *shelf[V]) trimIdle(limit int64) {
 // rotate drops the old generation, and the young one becomes old.
 func (h *shelf[V]) rotate() {
 	h.evict(h.old)
+	h.demand.turn()
 	h.hidden, h.rotated = h.hidden || h.rotated, true
 	h.old, h.young = h.young, newGeneration[held[V]]()
 	h.oldBytes, h.youngBytes, h.needsIndex = h.youngBytes, 0, true
-}
-
-// thin is called after a rotation, and leaves the old generation about half of limit. It evicts the keys whose newest rows are the oldest.
-func (h *shelf[V]) thin(limit int64) {
-	byAge := func(a, b *entry[held[V]]) int {
-		return cmp.Or(cmp.Compare(a.cell.Value.newest(), b.cell.Value.newest()), cmp.Compare(a.cell.index, b.cell.index))
-	}
-	for size := h.oldBytes + h.old.bytes; size > limit/8*5; size = h.oldBytes + h.old.bytes {
-		all, sample := h.old, make([]*entry[held[V]], 64)
-		for i := range sample {
-			sample[i] = all.at(uint32(i * all.n / len(sample)))
-		}
-		slices.SortFunc(sample, byAge)
-		last := sample[int64(len(sample)-1)*(size-limit/2)/size]
-		h.old, h.oldBytes, h.hidden = newGeneration[held[V]](), 0, true
-		for i := range uint32(all.n) {
-			if e := all.at(i); byAge(e, last) > 0 {
-				h.oldBytes += moveKey(h.old, e, all.key(e)).bytes
-			}
-		}
-		h.evict(all)
-	}
 }
 
 // find returns the rows of a key, or nil if the key is not here. They move to the young generation.
@@ -281,6 +263,7 @@ func (h *shelf[V]) unset(p spot[V]) {
 // rowsFrom returns the rows of a key from time lo on, valid until the next call. Those up to since are missing.
 func (h *shelf[V]) rowsFrom(hash uint64, key []byte, lo int64) (rows []heldRow[V], since int64) {
 	h.askedFrom = min(h.askedFrom, lo)
+	h.demand.note(lo)
 	g := h.find(hash, key)
 	if g == nil {
 		return nil, h.sinceOf(hash)

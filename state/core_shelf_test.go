@@ -212,50 +212,6 @@ func TestShelfKeepsWithinItsMemory(t *testing.T) {
 	}
 }
 
-// visit takes a record of each of n keys from first on into their sessions, 100 per ms from at on, and returns the reads of the base.
-func visit(t *testing.T, s *state.SessionStore[string, int64], b *countedBase, first, n int, at int64) int {
-	t.Helper()
-	began := b.reads
-	for i := range n {
-		if bump(t, s, nil, strconv.Itoa(first+i), at+int64(i/100)); i%100 == 99 {
-			commit(t, s, at+int64(i))
-		}
-	}
-	return b.reads - began
-}
-
-// shelfKeys have one session each, and fill most of a shelf of shelfBytes.
-const shelfKeys, shelfBytes = 6000, 1 << 20
-
-func TestKeysThatFitTheShelfStayOnIt(t *testing.T) {
-	s, b := openSessions(t, state.Options{CacheBytes: shelfBytes, ApplyBytes: 1})
-	visit(t, s, b, 0, shelfKeys, 0)
-	if _, cached := s.Bytes(); cached < shelfBytes*3/4 || cached > shelfBytes {
-		t.Fatalf("the keys take %d bytes of %d", cached, shelfBytes)
-	}
-	for round := range int64(3) {
-		if reads := visit(t, s, b, 0, shelfKeys, 100+100*round); reads > 0 {
-			t.Errorf("round %d has read the base %d times", round, reads)
-		}
-	}
-}
-
-func TestAFullShelfKeepsTheKeysWithTheNewestRows(t *testing.T) {
-	s, b := openSessions(t, state.Options{CacheBytes: shelfBytes, ApplyBytes: 1})
-	visit(t, s, b, 0, shelfKeys, 0)
-	visit(t, s, b, 0, 500, 100)
-	visit(t, s, b, shelfKeys, shelfKeys/4, 200)
-	if _, cached := s.Bytes(); cached > shelfBytes*7/8 {
-		t.Errorf("%d bytes of %d are cached after the shelf was full", cached, shelfBytes)
-	}
-	if reads := visit(t, s, b, 0, 500, 300); reads > 0 {
-		t.Errorf("the keys that came first and again cost %d reads", reads)
-	}
-	if reads := visit(t, s, b, 500, 500, 400); reads < 400 {
-		t.Errorf("the keys with the oldest rows cost only %d reads", reads)
-	}
-}
-
 func TestOneKeyDoesNotDriveAllOthersOut(t *testing.T) {
 	o := state.WindowOptions{Size: 10, Retention: 1 << 40, Duplicates: true}
 	b := &countedBase{Base: bases(t)}
