@@ -10,7 +10,8 @@ import (
 // A store keeps its rows longer than lookups reach back: those of a join about twice as long. A shelf with room keeps them
 // too, for a late record. A full one drops them first, and then the keys whose newest rows are the oldest.
 
-// A demand tells which rows the lookups have passed.
+// A demand tells which rows the lookups have passed. Its answer is later than [evictions.stale], and more often wrong. That
+// costs a scan only for a key that had such rows, not for every new key.
 type demand struct {
 	front int64 // highest time from which a lookup has read; never if there was none
 	// behind is the most by which a lookup began before front, in ms: since the last rotation, and between the last two.
