@@ -274,3 +274,28 @@ func TestAKeyThatSkippedTheShelfAndOutgrowsItKeepsAllItsRows(t *testing.T) {
 		s.check("at once", 5)
 	}
 }
+
+// The note that the eviction leaves would say that the key has one row, also after it has got another.
+func TestAKeyThatIsEvictedToMakeRoomForItsOwnRowsKeepsThemAll(t *testing.T) {
+	s, base := newShelved(t, 1)
+	s.buffer = OpenWindow("s", serde.String, serde.Int64, WindowOptions{Duplicates: true}, base, Options{CacheBytes: 64 << 10})
+	s.timedCore = &s.buffer.timedCore
+	s.put("first", 10)
+	s.commit()
+	s.Discard() // the shelf begins after this row
+	s.put("k", 100)
+	h := s.c.shelf
+	for i := range 100 {
+		s.put(strconv.Itoa(i), 200)
+	}
+	s.commit()
+	s.c.opt.CacheBytes = h.memory() - 1
+	s.check("k", 0)
+	if h.times.Newest() < 100 {
+		t.Fatal("no key was evicted")
+	}
+	s.put("k", 50)
+	g := h.find(s.c.hash([]byte("k")), []byte("k"))
+	h.youngBytes -= g.shed(100)
+	s.check("k", 20)
+}

@@ -135,7 +135,6 @@ func (s *core[V]) missingRows(hash uint64, key []byte, lo, since int64, newer []
 	}
 	rows = append(rows, newer...)
 	if limit := s.cacheBytes(); fitsShelf(rows, limit) {
-		s.shelf.times.DropNote(hash) // changes on the shelf would not reach it
 		s.shelf.fill(hash, key, lo, rows, limit)
 	}
 	if len(rows) == len(newer) {

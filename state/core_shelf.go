@@ -289,7 +289,8 @@ func (h *shelf[V]) peekFrom(hash uint64, key []byte, lo int64) ([]heldRow[V], bo
 
 // fill stores rows, which are all rows of a key from time lo on, and keeps the slice. They fit the shelf.
 func (h *shelf[V]) fill(hash uint64, key []byte, lo int64, rows []heldRow[V], limit int64) {
-	h.trim(limit)
+	h.trim(limit)          // may evict this key
+	h.times.DropNote(hash) // changes on the shelf would not reach it
 	g, n := h.add(hash, key), rowBytes(rows)
 	h.youngBytes += n - g.bytes
 	*g = held[V]{since: lo - 1, rows: rows, bytes: n}
