@@ -34,10 +34,14 @@ type globalRow[V any] struct {
 
 func openGlobal[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base state.Base, o state.Options) *globalStore[K, V] {
 	store := state.OpenKeyValue(name, keys, values, base, o)
-	return &globalStore[K, V]{
+	s := &globalStore[K, V]{
 		KeyValueStore: store, raw: store.Raw(), keys: keys, values: values,
 		cache: rowcache.New[globalRow[V]](), decoded: pointers.Immutable[V](),
 	}
+	if store.PackEarly() {
+		s.packing = math.MaxInt64
+	}
+	return s
 }
 
 // Commit implements [state.Store].

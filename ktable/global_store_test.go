@@ -31,12 +31,14 @@ func globalOf[V any](t *testing.T, values serde.Serde[V]) (*globalStore[string, 
 }
 
 func globalOn[V any](t *testing.T, values serde.Serde[V], base *readBase, o state.Options) (*globalStore[string, V], func(error)) {
-	db, err := state.Memory().Open("global")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if base.Base, err = db.Base("g"); err != nil {
-		t.Fatal(err)
+	if base.Base == nil {
+		db, err := state.Memory().Open("global")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if base.Base, err = db.Base("g"); err != nil {
+			t.Fatal(err)
+		}
 	}
 	s := openGlobal("g", serde.String, values, base, o)
 	return s, func(changed error) {
@@ -100,15 +102,31 @@ func TestALookupNamesTheGlobalTableWhoseRowCannotBeDecoded(t *testing.T) {
 }
 
 func TestAGlobalTableThatFitsOnlyPackedIsNotReadAgain(t *testing.T) {
-	t.Run("cached decoded", func(t *testing.T) { lookUpAll(t, serde.String) })
-	t.Run("cached encoded", func(t *testing.T) { lookUpAll(t, serde.Bytes) })
+	for name, restart := range map[string]bool{"first start": false, "restart": true} {
+		t.Run(name+", cached decoded", func(t *testing.T) { lookUpAll(t, serde.String, restart) })
+		t.Run(name+", cached encoded", func(t *testing.T) { lookUpAll(t, serde.Bytes, restart) })
+	}
 }
 
-func lookUpAll[V string | []byte](t *testing.T, values serde.Serde[V]) {
-	const keys = 30_000
+func TestANewGlobalTableIsLookedUpWithoutReads(t *testing.T) {
 	base := &readBase{}
-	s, commit := globalOn(t, values, base, state.Options{CacheBytes: 2 << 20})
-	rows, want := s.rows(), map[string]string{}
+	s, commit := globalOn(t, serde.String, base, state.Options{})
+	for n := range 100 {
+		commit(s.Put(strconv.Itoa(n), "row", 1))
+	}
+	s.Trim()
+	for n := range 200 {
+		if row, _, err := s.rows()(strconv.Itoa(n)); row.OK != (n < 100) || err != nil || base.reads > 0 {
+			t.Fatalf("row %d is %v, %v, after %d reads of the base", n, row, err, base.reads)
+		}
+	}
+}
+
+func lookUpAll[V string | []byte](t *testing.T, values serde.Serde[V], restart bool) {
+	const keys = 30_000
+	base, options := &readBase{}, state.Options{CacheBytes: 2 << 20}
+	s, commit := globalOn(t, values, base, options)
+	want := map[string]string{}
 	put := func(n int, value string) error {
 		want[strconv.Itoa(n)] = value
 		return s.Put(strconv.Itoa(n), V(value), int64(n))
@@ -118,6 +136,11 @@ func lookUpAll[V string | []byte](t *testing.T, values serde.Serde[V]) {
 			t.Fatal(err)
 		}
 	}
+	if restart {
+		commit(nil)
+		s, commit = globalOn(t, values, base, options)
+	}
+	rows := s.rows()
 	for round := range 6 {
 		delete(want, strconv.Itoa(100+round))
 		commit(errors.Join(put(round, "second"), put(keys+round, "new"), s.Delete(strconv.Itoa(100+round), 0)))

@@ -176,7 +176,11 @@ func (s *stack) write(m *merged) error {
 
 // noteWritten tells the filter, the packed rows and the keys that were read ahead of changes to the base.
 func (s *stack) noteWritten(m *merged) {
-	if s.filter.bits == nil && s.packed.rows == nil && len(s.ahead.lanes) == 0 {
+	packed := &s.packed
+	if s.packedView.follows() {
+		packed = &s.packedView.rows.packed
+	}
+	if s.filter.bits == nil && packed.rows == nil && len(s.ahead.lanes) == 0 {
 		return
 	}
 	var hashes [warmKeys]uint64
@@ -193,12 +197,15 @@ func (s *stack) noteWritten(m *merged) {
 		if s.filter.bits != nil {
 			s.filter.bits.AddAll(set)
 		}
-		if s.packed.rows != nil {
-			s.packed.rows.Prefetch(hashes[:len(picks)])
+		if packed.rows != nil {
+			packed.rows.Prefetch(hashes[:len(picks)])
 			for i, p := range picks {
-				s.packed.note(hashes[i], m.write(p), limit)
+				packed.note(hashes[i], m.write(p), limit)
 			}
 		}
+	}
+	if s.packedView.follows() && packed.partial {
+		s.dropView()
 	}
 }
 

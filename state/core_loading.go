@@ -25,7 +25,7 @@ func (s *stack) addRestored(l *Layer) error {
 	if !s.headerPending {
 		return nil
 	}
-	s.packedView.drop()
+	s.dropView()
 	s.loading, s.headerPending = &loading{layer: l, header: s.header}, false
 	s.layers, s.commits, s.committed = []*Layer{l}, []commit{{s.header, l.bytes()}}, 1
 	s.layerBytes, s.cachedLayers = s.layerBytes+l.bytes(), 0

@@ -90,7 +90,7 @@ func (s *stack) packedBytes() int64 { return s.packed.rows.Bytes() + s.packedVie
 // dropUnfitPack drops packed rows above their ceiling, or when layers take all memory, as they do while the brokers are away.
 func (s *stack) dropUnfitPack() {
 	if packed := s.packedBytes(); packed > 0 && (packed > s.packCeiling() || s.opt.Budget != nil && s.opt.Budget.Full()) {
-		s.packedView.drop()
+		s.dropView()
 		s.endPacking()
 	}
 }

@@ -160,7 +160,7 @@ func (s *stack) forgetKeys() {
 	s.top.known, s.written, s.writtenUpTo = false, written{}, Latest
 	s.filter.drop()
 	s.packed.drop()
-	s.packedView.drop()
+	s.dropView()
 	s.ahead.forget()
 }
 

@@ -32,6 +32,12 @@ func (s *stack) beyondBase(key []byte) bool {
 	return s.top.known && bytes.Compare(key, s.top.key) > 0
 }
 
+// emptyBase reports whether the base certainly has no key.
+func (s *stack) emptyBase() bool {
+	s.beyondBase(nil)
+	return s.top.known && s.top.empty
+}
+
 // raise notes a key that is written to the base.
 func (t *top) raise(key []byte) {
 	if t.empty = false; bytes.Compare(key, t.key) > 0 {

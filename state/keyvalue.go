@@ -106,8 +106,10 @@ func (s *KeyValueStore[K, V]) Drop(c *Cell[V], timestamp int64) {
 // the store's cache. If they are more than the store's share, it reserves nothing and returns false.
 func (s *KeyValueStore[K, V]) Reserve(bytes int64) bool {
 	ok := bytes <= s.c.share.beside(s.c.opt.CacheBytes)
-	if packed := s.c.packedView.bytes(); packed > 0 {
-		ok = ok && bytes <= s.c.share.room(s.c.opt.CacheBytes, 0)-packed
+	if v := &s.c.packedView; ok && v.rows != nil && bytes > s.c.share.room(s.c.opt.CacheBytes, 0)-v.bytes() {
+		if ok = v.rows.early; ok {
+			s.c.dropView()
+		}
 	}
 	if s.c.reserved = 0; ok {
 		s.c.reserved = bytes

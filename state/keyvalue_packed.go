@@ -22,8 +22,9 @@ type packedView struct {
 type markedRows struct {
 	packed
 	expected int64           // rows, by the base's estimate
-	marks    []atomic.Uint32 // a bit for each class of hashes
+	marks    []atomic.Uint32 // a bit for each class of hashes; nil while the rows follow the writes to the base
 	marked   int64           // bits that are set
+	early    bool            // they were packed before any reader needed them
 }
 
 const (
@@ -33,12 +34,25 @@ const (
 	viewRowsPerGet = 8  // that a scan takes in the time of one lookup
 )
 
+// PackEarly has a store that is still empty pack the rows that it writes to its base, so that the next call of
+// [KeyValueStore.PackView] needs no scan. It reports whether the store does so. These rows give way to
+// [KeyValueStore.Reserve], and are dropped if one does not fit.
+func (s *KeyValueStore[K, V]) PackEarly() bool {
+	c := &s.c
+	if c.packing.entryBytes == 0 || !c.emptyBase() {
+		return false
+	}
+	c.packedView.rows = &markedRows{packed: packed{rows: pack.New(c.seed)}, early: true}
+	return true
+}
+
 // PackView is for a caller whose readers often use [RawView.Get]. If the committed rows fit into most bytes and into the store's
 // share of the memory, it packs them for [RawView.Packed], some 250,000 in one call. It returns true while more calls are
 // needed. A later call packs the rows anew if many have changed, and Get has often been called since. After a failure of the
 // base there are no packed rows, and the next read or write there returns the error.
 func (s *KeyValueStore[K, V]) PackView(most int64) (more bool) {
 	defer s.c.memory()
+	s.c.endEarly()
 	most = min(most, s.c.packCeiling()) // the estimate may be too high
 	return s.c.beginView(most) && s.c.scanView(most)
 }
@@ -61,6 +75,21 @@ func (v RawView) Packed(key []byte) (value []byte, timestamp int64, ok, known bo
 	return body[stampLen:], int64(binary.BigEndian.Uint64(body)), true, true
 }
 
+// follows reports whether the rows get the writes to the base. Readers do not see them yet.
+func (v *packedView) follows() bool { return v.rows != nil && v.rows.marks == nil }
+
+// endEarly gives rows that follow the base to the readers.
+func (s *stack) endEarly() {
+	v := &s.packedView
+	if v.follows() && s.apply() != nil {
+		s.dropView()
+	}
+	if v.follows() {
+		v.rows.expect(int64(v.rows.rows.Len()))
+		v.ready.Store(v.rows)
+	}
+}
+
 // beginView begins a scan if that is worth it, and reports whether one goes on.
 func (s *stack) beginView(most int64) bool {
 	v := &s.packedView
@@ -70,14 +99,18 @@ func (s *stack) beginView(most int64) bool {
 	if v.unpaid.Load() > 0 {
 		return false
 	}
-	v.drop()
+	s.dropView()
 	base, counted := s.base.(Counted)
 	if !counted || s.packing.entryBytes == 0 || !v.fit(base.About(), most) || s.apply() != nil {
 		return false
 	}
-	rows := base.About()
-	v.rows = &markedRows{packed: packed{rows: pack.New(s.seed), scanning: true}, expected: rows, marks: make([]atomic.Uint32, rows*viewMarkBits/32+1)}
+	v.rows = &markedRows{packed: packed{rows: pack.New(s.seed), scanning: true}}
+	v.rows.expect(base.About())
 	return true
+}
+
+func (r *markedRows) expect(rows int64) {
+	r.expected, r.marks = rows, make([]atomic.Uint32, rows*viewMarkBits/32+1)
 }
 
 // fit reports whether so many rows would take at most so many bytes.
@@ -90,7 +123,7 @@ func (s *stack) scanView(most int64) bool {
 		err := v.rows.scan(s.base, s.seed, s.packLimit())
 		v.unpaid.Store(v.rows.scanned / viewRowsPerGet)
 		if v.rowBytes = v.rows.scannedBytes / max(v.rows.scanned, 1); err != nil || !v.fit(v.rows.expected, most) {
-			v.drop()
+			s.dropView()
 			return false
 		}
 	}
@@ -103,7 +136,7 @@ func (s *stack) scanView(most int64) bool {
 // markView marks the keys of a layer, before readers see it.
 func (s *stack) markView(l *Layer) {
 	rows := s.packedView.rows
-	for i := 0; rows != nil && i < l.Len(); i++ {
+	for i := 0; rows != nil && rows.marks != nil && i < l.Len(); i++ {
 		if word, bit := rows.markOf(s.hash(l.key(i))); word.Or(bit)&bit == 0 {
 			rows.marked++
 		}
@@ -121,7 +154,12 @@ func (v *packedView) bytes() int64 {
 	return v.rows.rows.Bytes() + 4*int64(len(v.rows.marks))
 }
 
-func (v *packedView) drop() {
+// dropView drops the packed rows of the view. Early ones leave the store no claim on memory.
+func (s *stack) dropView() {
+	v := &s.packedView
+	if v.rows != nil && v.rows.early {
+		s.share.peak = 0
+	}
 	v.rows = nil
 	v.ready.Store(nil)
 }

@@ -4,6 +4,7 @@ package state_test
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"strconv"
 	"strings"
@@ -119,6 +120,71 @@ func TestAPackedViewTakesTheRoomOfAReservation(t *testing.T) {
 	p.store.PackView(math.MaxInt64)
 	if p.store.Reserve(packingCache/2) || !p.store.Reserve(packingCache/4) {
 		t.Error("the reservations do not fit to the room beside the view")
+	}
+}
+
+// packedEarly returns a store that was asked to pack its first keys. A scan of its base fails.
+func packedEarly(t *testing.T, o state.Options, keys int64) *packing {
+	p := openPacking(t, serde.String, o, 0)
+	if p.scanErr = errors.New("scanned"); !p.store.PackEarly() {
+		t.Fatal("an empty store does not pack early")
+	}
+	for n := range keys {
+		if p.put(n, fmt.Sprintf("%020d", n)); n%500 == 0 {
+			commit(t, p.store, 2+n)
+		}
+	}
+	commit(t, p.store, 2+keys)
+	return p
+}
+
+func TestRowsThatArePackedEarlyNeedNoScan(t *testing.T) {
+	p := packedEarly(t, state.Options{CacheBytes: packingCache, ApplyBytes: 20 << 10}, 10_000)
+	p.put(1, "changed")
+	delete(p.rows, 2)
+	noError(t, p.store.Delete(mixedKey(2), 0))
+	commit(t, p.store, 20_000)
+	if p.viewed(20_000) > 0 || p.store.PackView(math.MaxInt64) || p.viewed(20_000) < 1 {
+		t.Fatal("one call does not take the view from no row to all")
+	}
+	p.put(3, "changed later")
+	commit(t, p.store, 20_001)
+	noError(t, p.store.Flush())
+	if known := p.viewed(10_000); known < 0.99 || known == 1 {
+		t.Errorf("after one change the view knows %v of the rows", known)
+	}
+	if !p.store.Reserve(packingCache/4) || p.viewed(10_000) == 0 || !p.store.Reserve(packingCache) || p.viewed(10_000) > 0 {
+		t.Error("the rows do not stay beside a small reservation, and go for a large one")
+	}
+}
+
+func TestOnlyAnEmptyStorePacksEarly(t *testing.T) {
+	if packingOf(t, 1).store.PackEarly() {
+		t.Error("a store with a row packs early")
+	}
+}
+
+func TestEarlyRowsThatDoNotFitLeaveTheirMemoryToOthers(t *testing.T) {
+	keptBeside := func(keys int64) int64 {
+		o := state.Options{Budget: state.NewBudget(4 * packingCache)}
+		p := openPacking(t, serde.String, o, 0)
+		p.store.PackEarly()
+		for n := range keys {
+			if p.put(n, fmt.Sprintf("%020d", n)); n%100 == 0 {
+				commit(t, p.store, 2+n)
+				p.store.Shrink(0)
+			}
+		}
+		commit(t, p.store, 2+keys)
+		noError(t, p.store.Flush())
+		p.store.Shrink(0)
+		other := state.OpenKeyValue("other", serde.Int64, serde.Int64, bases(t), o)
+		fill(t, other, 50_000)
+		_, cached := other.Bytes()
+		return cached
+	}
+	if few, many := keptBeside(1), keptBeside(50_000); many < few*3/4 {
+		t.Errorf("another store keeps %d bytes, and %d beside a store of one row", many, few)
 	}
 }
 
