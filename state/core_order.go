@@ -37,8 +37,8 @@ func (s *core[V]) eachUnsorted(fn func(dirtyKey)) {
 	}
 }
 
-// dirtyKeys returns the dirty keys of [lower, upper) in order. With sp.first it may leave out keys after the first row.
-func (s *core[V]) dirtyKeys(lower, upper []byte, sp *span) (keys []dirtyKey) {
+// dirtyKeys returns the dirty keys of r in the order of a scan. With sp.most it may leave out keys after so many rows.
+func (s *core[V]) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 	o := &s.order
 	unsorted := len(s.dirty) - o.sorted
 	if o.searched += unsorted; o.searched > searchesPerSort*unsorted {
@@ -48,35 +48,63 @@ func (s *core[V]) dirtyKeys(lower, upper []byte, sp *span) (keys []dirtyKey) {
 		s.eachUnsorted(func(d dirtyKey) { o.tree.Set(d) })
 		o.sorted, o.searched = len(s.dirty), 0
 	}
-	below := func(key []byte) bool { return upper == nil || bytes.Compare(key, upper) < 0 }
+	var keys []dirtyKey
 	if o.tree != nil {
-		o.tree.Ascend(dirtyKey{key: lower}, func(d dirtyKey) bool {
-			if !below(d.key) {
-				return false
-			}
-			keys = append(keys, d)
-			return !sp.first || !s.young.at(s.dirty[d.pos]).cell.OK || !sp.accept(d.key)
-		})
+		keys, r = s.sortedKeys(r, sp, order)
 	}
 	inTree := len(keys)
 	s.eachUnsorted(func(d dirtyKey) {
-		if bytes.Compare(d.key, lower) >= 0 && below(d.key) {
+		if r.has(d.key) {
 			keys = append(keys, d)
 		}
 	})
 	if found := len(keys) - inTree; found > 0 {
 		o.searched += found * searchesPerSort / 4 // sorting them is part of the cost
 		slices.SortFunc(keys, func(a, b dirtyKey) int { return bytes.Compare(a.key, b.key) })
+		if order == Backward {
+			slices.Reverse(keys)
+		}
 	}
 	return keys
 }
 
-// snapshot copies the dirty entries of [lower, upper), a range of sp.
-func (s *core[V]) snapshot(lower, upper []byte, sp *span, o Order) []openItem[V] {
+// sortedKeys is dirtyKeys for those in the tree. It also returns the part of r that the scan can reach.
+func (s *core[V]) sortedKeys(r keyRange, sp *span, order Order) (keys []dirtyKey, reached keyRange) {
+	rows := 0
+	take := func(d dirtyKey) bool {
+		if !r.has(d.key) {
+			return order == Backward && bytes.Equal(d.key, r.upper)
+		}
+		keys = append(keys, d)
+		if sp.most > 0 && s.young.at(s.dirty[d.pos]).cell.OK && (sp.accept == nil || sp.accept(d.key)) {
+			rows++
+		}
+		return rows == 0 || rows < sp.most
+	}
+	switch tree := s.order.tree; {
+	case order == Forward:
+		tree.Ascend(dirtyKey{key: r.lower}, take)
+	case r.upper == nil:
+		tree.Reverse(take)
+	default:
+		tree.Descend(dirtyKey{key: r.upper}, take)
+	}
+	switch {
+	case rows == 0 || rows < sp.most:
+	case order == Forward:
+		r.upper = keys[len(keys)-1].key
+	default:
+		r.lower = keys[len(keys)-1].key
+	}
+	return keys, r
+}
+
+// snapshot copies the dirty entries of r, a range of sp.
+func (s *core[V]) snapshot(r keyRange, sp *span, o Order) []openItem[V] {
 	if sp.unchanged {
 		return nil
 	}
-	keys := s.dirtyKeys(lower, upper, sp)
+	keys := s.dirtyKeys(r, sp, o)
 	items := make([]openItem[V], len(keys))
 	size := 0
 	for _, d := range keys {
@@ -87,9 +115,6 @@ func (s *core[V]) snapshot(lower, upper []byte, sp *span, o Order) []openItem[V]
 		c := &s.young.at(s.dirty[d.pos]).cell
 		copies = append(copies, d.key...)
 		items[i] = openItem[V]{slices.Clip(copies[len(copies)-len(d.key):]), c.lend(), c.Timestamp, c.OK}
-	}
-	if o == Backward {
-		slices.Reverse(items)
 	}
 	return items
 }

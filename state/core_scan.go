@@ -17,13 +17,17 @@ import (
 type span struct {
 	ranges    []keyRange            // in key order
 	accept    func(key []byte) bool // selects rows within the ranges; nil: all
-	first     bool                  // only the first row is read, forward
+	most      int                   // rows that are read; 0: all
 	unchanged bool                  // the open layer has none of the rows
 	unwritten bool                  // the base has none
 }
 
 // keyRange is [lower, upper); nil leaves an end open.
 type keyRange struct{ lower, upper []byte }
+
+func (r keyRange) has(key []byte) bool {
+	return bytes.Compare(key, r.lower) >= 0 && (r.upper == nil || bytes.Compare(key, r.upper) < 0)
+}
 
 func (sp *span) add(lower, upper []byte) {
 	sp.ranges = append(sp.ranges, keyRange{lower, upper})
@@ -92,6 +96,8 @@ type rowScan[V any] struct {
 	accept func(key []byte) bool
 	err    error
 
+	given, most int // rows so far, and that of the span
+
 	key       []byte // valid until next
 	value     V
 	timestamp int64
@@ -102,7 +108,7 @@ func (s *core[V]) openScan(sp span, o Order) *rowScan[V] { return s.openScanOf(s
 
 // openScanOf is openScan where only the given layers may have rows of the span.
 func (s *core[V]) openScanOf(layers []*Layer, sp span, o Order) *rowScan[V] {
-	sc := &rowScan[V]{name: s.name, values: s.values, accept: sp.accept}
+	sc := &rowScan[V]{name: s.name, values: s.values, accept: sp.accept, most: sp.most}
 	if s.fold != nil {
 		sc.fail(ErrRestoring)
 		return sc
@@ -110,7 +116,7 @@ func (s *core[V]) openScanOf(layers []*Layer, sp span, o Order) *rowScan[V] {
 	for _, r := range ordered(sp.ranges, o) {
 		m := &merge{order: o}
 		sc.parts = append(sc.parts, m)
-		if items := s.snapshot(r.lower, r.upper, &sp, o); len(items) > 0 {
+		if items := s.snapshot(r, &sp, o); len(items) > 0 {
 			m.add(&openCursor[V]{items: items, at: -1})
 		}
 		if sp.unwritten || s.beyondBase(r.lower) {
@@ -181,6 +187,9 @@ func ordered(ranges []keyRange, o Order) []keyRange {
 
 // next moves to the next row. At the end, or after an error, it frees all resources.
 func (sc *rowScan[V]) next() bool {
+	if sc.most > 0 && sc.given == sc.most && sc.err == nil {
+		sc.err = sc.close()
+	}
 	for sc.err == nil && len(sc.parts) > 0 {
 		m := sc.parts[0]
 		c, ok := m.next()
@@ -194,6 +203,7 @@ func (sc *rowScan[V]) next() bool {
 			continue
 		}
 		if sc.accept == nil || sc.accept(c.key()) {
+			sc.given++
 			return sc.read(c)
 		}
 	}

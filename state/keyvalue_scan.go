@@ -21,13 +21,26 @@ func (s *KeyValueStore[K, V]) All(o Order) *Scan[K, V] {
 // at this call, not what is changed later, through the same store either. It must be closed unless it
 // is read to its end: the base on disk cannot close before.
 func (s *KeyValueStore[K, V]) Range(from, to opt.V[K], o Order) *Scan[K, V] {
+	return s.rangeOf(0, from, to, o)
+}
+
+// First is Range for at most n entries. Range begins by copying all keys between its bounds that have changed since the
+// last commit, so a step that often reads the head of a long queue uses First.
+func (s *KeyValueStore[K, V]) First(n int, from, to opt.V[K], o Order) *Scan[K, V] {
+	if n < 1 {
+		return s.scan(&rowScan[V]{})
+	}
+	return s.rangeOf(n, from, to, o)
+}
+
+func (s *KeyValueStore[K, V]) rangeOf(most int, from, to opt.V[K], o Order) *Scan[K, V] {
 	lower, upper, err := bounds(s.keys, from, to)
 	if err != nil {
 		rows := &rowScan[V]{name: s.c.name}
 		rows.fail(err)
 		return s.scan(rows)
 	}
-	return s.scan(s.c.openScan(span{ranges: []keyRange{{lower, upper}}}, o))
+	return s.scan(s.c.openScan(span{ranges: []keyRange{{lower, upper}}, most: most}, o))
 }
 
 // Prefix scans the keys whose encodings begin with prefix, in order of their encodings. See Range.

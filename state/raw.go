@@ -62,10 +62,7 @@ func (s *KeyValueStore[K, V]) Raw() RawView {
 // Places implements [Readable].
 func (s *KeyValueStore[K, V]) Places(q Span) func([]byte) ([]byte, bool, error) {
 	sp, _ := keyValueRanges(nil, q)
-	r := sp.ranges[0]
-	return func(record []byte) ([]byte, bool, error) {
-		return record, bytes.Compare(record, r.lower) >= 0 && (r.upper == nil || bytes.Compare(record, r.upper) < 0), nil
-	}
+	return func(record []byte) ([]byte, bool, error) { return record, sp.ranges[0].has(record), nil }
 }
 
 // Raw implements [Readable].

@@ -132,7 +132,7 @@ func (s *pastStore) endsAfter(key []byte, at, since int64) (p pastValue, to int6
 func (s *pastStore) scanAfter(key []byte, at int64) (p pastValue, to int64, ok bool, err error) {
 	sc := s.scan(s.c.openTimed(Forward, func(k *clock) (span, error) {
 		sp, err := s.span(k, opt.Some(key), opt.Some(key), at+1, math.MaxInt64)
-		sp.first = true
+		sp.most = 1
 		return sp, err
 	}))
 	defer sc.Close()
