@@ -3,16 +3,11 @@
 package kstream
 
 import (
-	"encoding/binary"
-	"errors"
-	"fmt"
 	"math"
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
@@ -21,24 +16,31 @@ import (
 // follows KStreamKStreamJoin.emitNonJoinedOuterRecords of Kafka Streams, with its
 // order and with its rule of when to look.
 type unmatched[K, L, R any] struct {
-	env      plan.Env
-	within   window.JoinSpec
-	onlyLeft bool // no record of the right stream waits
-	store    *state.KeyValueStore[waitKey[K], waiting[L, R]]
+	env    plan.Env
+	within window.JoinSpec
+	store  *state.KeyValueStore[waitKey[K], waiting[L, R]]
+	lines  []line[K, L, R] // one in a left join, else the right and the left one
 	// oldest is the time of the oldest record that waits, as far as the last look went,
 	// or NoTime. It is committed: the next look depends on it.
 	oldest *int64
-	// first bounds the times of all records that wait from below: looks begin there.
-	first int64
+	// No record that waits is later than newest. If isNewest, one has that time.
+	newest   int64
+	isNewest bool
 	// nextLook is the wall time before which there is none.
 	nextLook int64
 }
 
 func newUnmatched[K, L, R any](env plan.Env, n *plan.Node, store string, kind joinKind, within window.JoinSpec) *unmatched[K, L, R] {
-	return &unmatched[K, L, R]{
-		env: env, within: within, onlyLeft: kind == leftJoin, store: env.Store(store).(*state.KeyValueStore[waitKey[K], waiting[L, R]]),
+	u := &unmatched[K, L, R]{
+		env: env, within: within, store: env.Store(store).(*state.KeyValueStore[waitKey[K], waiting[L, R]]), newest: math.MaxInt64,
 		oldest: env.Observed(&plan.Node{Name: store + " oldest"}), // no other name has a space,
 	}
+	start := waitKey[K]{bare: true}
+	u.lines = []line[K, L, R]{{store: u.store, from: start}}
+	if kind != leftJoin {
+		u.lines = []line[K, L, R]{{store: u.store, from: start, left: opt.Some(false)}, {store: u.store, from: start, left: opt.Some(true)}}
+	}
+	return u
 }
 
 // add keeps the value of a record that has met nothing.
@@ -54,7 +56,12 @@ func (u *unmatched[K, L, R]) add(key K, at int64, v sided[L, R]) error {
 		w.right = append(slices.Clip(w.right), v.right.Value)
 	}
 	u.store.Set(c, w, at)
-	u.first = min(u.first, at)
+	for i := range u.lines {
+		u.lines[i].added(at, v.isLeft)
+	}
+	if at >= u.newest {
+		u.newest, u.isNewest = at, true
+	}
 	if *u.oldest == plan.NoTime || at < *u.oldest {
 		*u.oldest = at
 	}
@@ -63,9 +70,17 @@ func (u *unmatched[K, L, R]) add(key K, at int64, v sided[L, R]) error {
 
 // remove drops the values of one side under a key and time: they have met something.
 func (u *unmatched[K, L, R]) remove(key K, at int64, left bool) error {
-	if at < u.first {
+	own := &u.lines[0]
+	if left {
+		own = &u.lines[len(u.lines)-1]
+	}
+	if at < own.begin() {
 		return nil
 	}
+	for i := range u.lines {
+		u.lines[i].removed(at)
+	}
+	u.isNewest = u.isNewest && at != u.newest
 	return u.store.DeleteIfAny(waitKey[K]{at: at, left: left, key: key}, at)
 }
 
@@ -76,28 +91,15 @@ func (u *unmatched[K, L, R]) due(observed, after int64, emit func(key K, l opt.V
 	if *u.oldest == plan.NoTime || *u.oldest+after+u.within.GraceMs() >= observed || !u.mayLook() {
 		return nil
 	}
-	sc := u.store.Range(opt.Some(waitKey[K]{at: u.first, bare: true}), opt.None[waitKey[K]](), state.Forward)
-	defer sc.Close() //nolint:errcheck // Err has told
-	*u.oldest = plan.NoTime
-	kept := int64(math.MaxInt64) // the first that stays
-	var openLeft, openRight bool
-	for sc.Next() {
-		k, w := sc.Key(), sc.Value()
-		*u.oldest = k.at
-		if openLeft && openRight {
-			kept = min(kept, k.at)
-			break
+	for last := plan.NoTime; ; {
+		l, err := u.firstClosed(observed)
+		if err != nil {
+			return err
 		}
-		if u.open(k, observed) {
-			openLeft, openRight = openLeft || k.left, openRight || !k.left
-			if kept = min(kept, k.at); u.onlyLeft {
-				return u.skipOpen(kept)
-			}
-			if openLeft && openRight && len(w.left)+len(w.right) > 1 {
-				break // each value counts: the look ends at the second one
-			}
-			continue
+		if l == nil {
+			return u.endLook(last)
 		}
+		k, w := l.rows[0].waitKey, l.rows[0].waiting
 		for _, v := range w.left {
 			if err := emit(k.key, opt.Some(v), opt.None[R](), k.at); err != nil {
 				return err
@@ -111,19 +113,61 @@ func (u *unmatched[K, L, R]) due(observed, after int64, emit func(key K, l opt.V
 		if err := u.store.Delete(k, k.at); err != nil {
 			return err
 		}
+		l.pass()
+		last, u.isNewest = k.at, u.isNewest && k.at != u.newest
 	}
-	if sc.Err() == nil {
-		u.first = kept
-	}
-	return sc.Err()
 }
 
-// skipOpen ends a look at the first open record, where all later ones are open too. The look would go on to the last one.
-func (u *unmatched[K, L, R]) skipOpen(first int64) error {
-	sc := u.store.Range(opt.Some(waitKey[K]{at: first, bare: true}), opt.None[waitKey[K]](), state.Backward)
-	defer sc.Close() //nolint:errcheck // Err has told
+// firstClosed moves each line to its first row, and returns the one whose row is due first, or nil.
+func (u *unmatched[K, L, R]) firstClosed(observed int64) (first *line[K, L, R], _ error) {
+	for i := range u.lines {
+		l := &u.lines[i]
+		if err := l.seek(); err != nil {
+			return nil, err
+		}
+		if len(l.rows) > 0 && !u.open(l.rows[0].waitKey, observed) && (first == nil || l.begin() < first.begin()) {
+			first = l
+		}
+	}
+	return first, nil
+}
+
+// endLook sets oldest to where a look of Kafka Streams ends: at the value after the first open ones of both sides, or
+// else at the last one. last is the time of the last row that this look has sent on.
+func (u *unmatched[K, L, R]) endLook(last int64) error {
+	var later *line[K, L, R]
+	open := 0
+	for i := range u.lines {
+		if l := &u.lines[i]; len(l.rows) > 0 {
+			if open++; later == nil || l.begin() >= later.begin() {
+				later = l
+			}
+		}
+	}
+	var err error
+	switch open {
+	case 1:
+		err = u.findNewest(later.begin())
+		last = max(last, u.newest)
+	case 2:
+		last, err = later.secondTime()
+	}
+	if err == nil {
+		*u.oldest = last
+	}
+	return err
+}
+
+// findNewest makes newest the time of a row. There is one from the time from on.
+func (u *unmatched[K, L, R]) findNewest(from int64) error {
+	if u.isNewest {
+		return nil
+	}
+	end := waitKey[K]{at: u.newest + 1, bare: true} // unsigned in the encoding, so it does not wrap
+	sc := u.store.First(1, opt.Some(waitKey[K]{at: from, bare: true}), opt.Some(end), state.Backward)
+	defer sc.Close()
 	if sc.Next() {
-		*u.oldest, u.first = sc.Key().at, first
+		u.newest, u.isNewest = sc.Key().at, true
 	}
 	return sc.Err()
 }
@@ -149,114 +193,4 @@ func (u *unmatched[K, L, R]) mayLook() bool {
 	}
 	u.nextLook = now + interval
 	return true
-}
-
-// A waitKey is where values wait: those of one side, one key and one time.
-type waitKey[K any] struct {
-	at   int64
-	left bool
-	key  K
-	bare bool // only the time: a bound
-}
-
-// waiting are values of one side.
-type waiting[L, R any] struct {
-	left  []L
-	right []R
-}
-
-// unmatchedStore registers the store of what has met nothing yet.
-func unmatchedStore[K, L, R any](t *processor.Topology, name string, keys serde.Serde[K], lefts serde.Serde[L], rights serde.Serde[R]) *plan.Store {
-	return t.Graph().AddStore(&plan.Store{
-		Name: name, Site: plan.Site(), Drains: true, Warmers: plan.NoWarmers, Rows: plan.Rows{Format: plan.UnmatchedRows, Suffix: keys.Suffix},
-		Open: func(base state.Base, opt state.Options) state.Store {
-			return state.OpenKeyValue(name, waitKeys(keys), waitingValues(lefts, rights), base, opt)
-		},
-	})
-}
-
-// waitKeys is the encoding of waitKey, which sorts as looks go:
-//
-//	time int64 | 1 if left, else 0 | key
-func waitKeys[K any](keys serde.Serde[K]) serde.Serde[waitKey[K]] {
-	return serde.Serde[waitKey[K]]{
-		Name: "waiting(" + keys.Name + ")",
-		Append: func(dst []byte, k waitKey[K]) ([]byte, error) {
-			dst = binary.BigEndian.AppendUint64(dst, uint64(k.at))
-			if k.bare {
-				return dst, nil
-			}
-			left := byte(0)
-			if k.left {
-				left = 1
-			}
-			return keys.Append(append(dst, left), k.key)
-		},
-		Decode: func(b []byte) (k waitKey[K], err error) {
-			if len(b) < 9 {
-				return k, errShortWait
-			}
-			k.at, k.left = int64(binary.BigEndian.Uint64(b)), b[8] != 0
-			k.key, err = keys.Decode(b[9:])
-			return k, err
-		},
-	}
-}
-
-var errShortWait = errors.New("join: the bytes of waiting records are cut off")
-
-// waitingValues is the encoding of waiting:
-//
-//	1 if left, else 0 | of each value: length uint32, bytes
-func waitingValues[L, R any](lefts serde.Serde[L], rights serde.Serde[R]) serde.Serde[waiting[L, R]] {
-	return serde.Serde[waiting[L, R]]{
-		Name: fmt.Sprintf("waiting(%s,%s)", lefts.Name, rights.Name),
-		Append: func(dst []byte, w waiting[L, R]) ([]byte, error) {
-			if len(w.left) > 0 {
-				return appendWaiting(append(dst, 1), lefts, w.left)
-			}
-			return appendWaiting(append(dst, 0), rights, w.right)
-		},
-		Decode: func(b []byte) (w waiting[L, R], err error) {
-			if len(b) == 0 {
-				return w, errShortWait
-			}
-			if b[0] == 1 {
-				w.left, err = parseWaiting(b[1:], lefts)
-			} else {
-				w.right, err = parseWaiting(b[1:], rights)
-			}
-			return w, err
-		},
-	}
-}
-
-func appendWaiting[V any](dst []byte, s serde.Serde[V], values []V) (_ []byte, err error) {
-	for _, v := range values {
-		at := len(dst)
-		if dst, err = s.Append(append(dst, 0, 0, 0, 0), v); err != nil {
-			return dst, err
-		}
-		n := len(dst) - at - 4
-		if n > math.MaxInt32 {
-			return dst, fmt.Errorf("value of %d bytes", n)
-		}
-		binary.BigEndian.PutUint32(dst[at:], uint32(n))
-	}
-	return dst, nil
-}
-
-func parseWaiting[V any](b []byte, s serde.Serde[V]) (values []V, err error) {
-	for len(b) > 0 {
-		if len(b) < 4 || uint64(len(b)-4) < uint64(binary.BigEndian.Uint32(b)) {
-			return nil, errShortWait
-		}
-		n := 4 + int(binary.BigEndian.Uint32(b))
-		v, err := s.Decode(b[4:n:n])
-		if err != nil {
-			return nil, err
-		}
-		values, b = append(values, v), b[n:]
-	}
-	return values, nil
 }
