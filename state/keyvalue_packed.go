@@ -16,13 +16,14 @@ type packedView struct {
 	ready    atomic.Pointer[markedRows] // the same, once the scan has ended
 	rowBytes int64                      // usual key and value of a row in the last scan
 	unpaid   atomic.Int64               // calls of [RawView.Get] until these have cost as much as that scan
+	filling  bool                       // from PackEarly to the next PackView
 }
 
 // markedRows are packed rows with the keys that have changed since their scan began.
 type markedRows struct {
 	packed
 	expected int64           // rows, by the base's estimate
-	marks    []atomic.Uint32 // a bit for each class of hashes; nil while the rows follow the writes to the base
+	marks    []atomic.Uint32 // a bit for each class of hashes
 	marked   int64           // bits that are set
 	early    bool            // they were packed before any reader needed them
 }
@@ -34,15 +35,15 @@ const (
 	viewRowsPerGet = 8  // that a scan takes in the time of one lookup
 )
 
-// PackEarly has a store that is still empty pack the rows that it writes to its base, so that the next call of
-// [KeyValueStore.PackView] needs no scan. It reports whether the store does so. These rows give way to
-// [KeyValueStore.Reserve], and are dropped if one does not fit.
+// PackEarly has a store that is still empty pack the rows that it writes to its base, and reports whether it does so.
+// The next call of [KeyValueStore.PackView] only gives them to the readers. They give way to [KeyValueStore.Reserve], and are
+// dropped if one does not fit.
 func (s *KeyValueStore[K, V]) PackEarly() bool {
 	c := &s.c
 	if c.packing.entryBytes == 0 || !c.emptyBase() {
 		return false
 	}
-	c.packedView.rows = &markedRows{packed: packed{rows: pack.New(c.seed)}, early: true}
+	c.packedView.rows, c.packedView.filling = &markedRows{packed: packed{rows: pack.New(c.seed)}, early: true}, true
 	return true
 }
 
@@ -52,7 +53,10 @@ func (s *KeyValueStore[K, V]) PackEarly() bool {
 // base there are no packed rows, and the next read or write there returns the error.
 func (s *KeyValueStore[K, V]) PackView(most int64) (more bool) {
 	defer s.c.memory()
-	s.c.endEarly()
+	if s.c.packedView.filling {
+		s.c.endEarly()
+		return false
+	}
 	most = min(most, s.c.packCeiling()) // the estimate may be too high
 	return s.c.beginView(most) && s.c.scanView(most)
 }
@@ -76,7 +80,7 @@ func (v RawView) Packed(key []byte) (value []byte, timestamp int64, ok, known bo
 }
 
 // follows reports whether the rows get the writes to the base. Readers do not see them yet.
-func (v *packedView) follows() bool { return v.rows != nil && v.rows.marks == nil }
+func (v *packedView) follows() bool { return v.filling && v.rows != nil }
 
 // endEarly gives rows that follow the base to the readers.
 func (s *stack) endEarly() {
@@ -88,6 +92,7 @@ func (s *stack) endEarly() {
 		v.rows.expect(int64(v.rows.rows.Len()))
 		v.ready.Store(v.rows)
 	}
+	v.filling = false
 }
 
 // beginView begins a scan if that is worth it, and reports whether one goes on.
@@ -136,7 +141,7 @@ func (s *stack) scanView(most int64) bool {
 // markView marks the keys of a layer, before readers see it.
 func (s *stack) markView(l *Layer) {
 	rows := s.packedView.rows
-	for i := 0; rows != nil && rows.marks != nil && i < l.Len(); i++ {
+	for i := 0; rows != nil && !s.packedView.filling && i < l.Len(); i++ {
 		if word, bit := rows.markOf(s.hash(l.key(i))); word.Or(bit)&bit == 0 {
 			rows.marked++
 		}

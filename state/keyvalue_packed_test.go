@@ -158,6 +158,16 @@ func TestRowsThatArePackedEarlyNeedNoScan(t *testing.T) {
 	}
 }
 
+func TestEarlyRowsThatWereDroppedAreNotScannedUnasked(t *testing.T) {
+	p := packedEarly(t, state.Options{}, 100)
+	p.put(0, strings.Repeat("too long to pack", 1000))
+	commit(t, p.store, 200)
+	noError(t, p.store.Flush())
+	if p.scanErr = nil; p.store.PackView(math.MaxInt64) || p.viewed(100) > 0 {
+		t.Error("the view has rows")
+	}
+}
+
 func TestOnlyAnEmptyStorePacksEarly(t *testing.T) {
 	if packingOf(t, 1).store.PackEarly() {
 		t.Error("a store with a row packs early")
