@@ -158,8 +158,5 @@ func (s *core[V]) compactDirty() {
 			kept = append(kept, index)
 		}
 	}
-	if len(kept) < len(s.dirty) {
-		s.order = dirtyOrder{} // it refers to positions in the list
-	}
 	s.dirty, s.shelf.indexed = kept, len(kept)
 }

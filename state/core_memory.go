@@ -44,6 +44,7 @@ func (s *core[V]) evict(limit int64) {
 // generation.
 func (s *core[V]) rotate() {
 	s.compactDirty()
+	s.order = dirtyOrder{} // its keys lie in entries whose memory is used again
 	s.old, s.young, s.cachedLayers = s.young, newGeneration[V](), 0
 	s.rotations++
 	for i, index := range s.dirty {

@@ -53,6 +53,24 @@ func TestFirstIsTheBeginningOfRange(t *testing.T) {
 	}
 }
 
+func TestAScanSeesAllChangesAfterTheCacheWasRenewed(t *testing.T) {
+	s, _ := open(t, state.KeyValue[int64, int64]("s"), state.Options{CacheBytes: 256 << 10})
+	var want []int64
+	for key := range int64(100) {
+		want = append(want, key)
+		noError(t, s.Put(key, key, 0))
+	}
+	for round := range int64(100) {
+		if got := keysOf(t, s.All(state.Forward)); !slices.Equal(got, want) {
+			t.Fatalf("round %d: the keys are %v", round, got)
+		}
+		for n := range int64(500) {
+			_, _, _, err := s.Get(1000 + 500*round + n)
+			noError(t, err)
+		}
+	}
+}
+
 func TestFirstCopiesFewOfManyChanges(t *testing.T) {
 	for _, order := range []state.Order{state.Forward, state.Backward} {
 		s, _ := open(t, state.KeyValue[int64, int64]("s"), state.Options{})
