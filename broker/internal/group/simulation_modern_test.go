@@ -77,6 +77,8 @@ type mixed struct {
 	committed uint64
 	held      []reply
 
+	assigned int32 // generation of the last assignment by a leader
+
 	size, born byte // partitions and incarnation of topic t
 	pure       bool // no classic clients: they know topics by name, so only without them t is made anew
 
@@ -98,6 +100,7 @@ type mixedClient struct {
 	tell     bool // what it has is to be told with the next heartbeat
 	stable   bool // classic: has synced
 	leader   bool
+	dealt    byte              // partitions of its last assignment as the leader
 	assign   map[string][]byte // to send with the next sync, by the leader
 	syncs    bool              // the next request is a sync
 	regex    bool
@@ -135,7 +138,7 @@ func newMixed(t *testing.T, seed uint64) *mixed {
 
 func (w *mixed) setTopics() {
 	w.topics = NewTopics([]Topic{{"t", [16]byte{1, w.born}, int32(w.size)}, {"u", [16]byte{2}, 3}})
-	w.step(topicsEvent{w.topics})
+	w.take(w.step(topicsEvent{w.topics})) // timers may be due
 }
 
 func (w *mixed) act() {
@@ -179,7 +182,7 @@ func (w *mixed) checkOwners() {
 	}
 	for _, c := range w.clients {
 		m := g.modern.members[c.id]
-		if m == nil || m.classic != nil != c.classic {
+		if m == nil || m.classic != nil != c.classic || w.passedOver(c) {
 			continue
 		}
 		for p := range c.has {
@@ -190,10 +193,19 @@ func (w *mixed) checkOwners() {
 	}
 }
 
+// passedOver reports whether a leader has assigned partitions without waiting for c. A static member stays in the group
+// then, and its old generation fences it.
+func (w *mixed) passedOver(c *mixedClient) bool {
+	return c.classic && c.instance != nil && c.epoch < w.assigned
+}
+
 // settle ends all faults: the living must come to have all partitions.
 func (w *mixed) settle() {
 	for round := 0; round < 600 && !w.atRest(); round++ {
 		for _, c := range w.clients {
+			if c.leader && c.dealt != w.size { // it sees new partitions, and rejoins
+				c.stable = false
+			}
 			w.clientActs(c)
 			w.checkOwners()
 		}
@@ -259,6 +271,8 @@ func (w *mixed) take(fx effects) {
 			w.upgrades++
 		case "consumer group becomes a classic group":
 			w.downgrades++
+		case "group is stable":
+			w.assigned = n.generation
 		}
 	}
 	w.commits = append(w.commits, commitsIn(fx.records)...)
@@ -553,7 +567,7 @@ func (w *mixed) grant(c *mixedClient, p partitionID) {
 		if other == c || !other.has[p] || g == nil {
 			continue
 		}
-		if g.modern != nil && g.modern.members[other.id] != nil {
+		if g.modern != nil && g.modern.members[other.id] != nil && !w.passedOver(other) {
 			w.t.Fatalf("%v is given to %s, but %s works on it\n%s", p, c.id, other.id, g.modern.dump())
 		}
 		if g.modern == nil && g.byID[other.id] != nil && other.epoch == c.epoch {
@@ -585,7 +599,7 @@ func (w *mixed) joined(c *mixedClient, b *kmsg.JoinGroupResponse) {
 		id := b.Members[w.rng.IntN(len(b.Members))].MemberID
 		byID[id] = append(byID[id], p)
 	}
-	c.assign = make(map[string][]byte)
+	c.assign, c.dealt = make(map[string][]byte), w.size
 	for id, of := range byID {
 		a := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "t", Partitions: of}}}
 		c.assign[id] = a.AppendTo(nil)
