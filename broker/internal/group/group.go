@@ -48,6 +48,7 @@ type group struct {
 	protocolType string     // "" if the group never had a member
 	protocol     string     // chosen protocol; "" if none
 	generation   int32
+	abandoned    bool   // a generation has ended without assignments since the members got theirs
 	leader       string // member id; "" if none
 	leaderless   bool   // restored from before the first rebalance after a downgrade
 

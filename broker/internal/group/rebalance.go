@@ -17,9 +17,10 @@ func (c *core) rebalanceOrComplete(g *group, reason string) {
 // prepareRebalance begins the join phase.
 func (c *core) prepareRebalance(g *group, reason string) {
 	if g.state == stateCompleting {
-		// Those who wait for an assignment of this generation must rejoin.
+		// Those who wait for an assignment of this generation must rejoin. Unlike in Kafka, the last
+		// assignment stays: members may still work on it, and an upgrade must not give it to others.
+		g.abandoned = true
 		for _, m := range g.members {
-			m.assignment = nil
 			c.answerSync(g, m, errRebalanceInProgress)
 		}
 	}

@@ -246,6 +246,19 @@ func (s *script) show(prefix string, fx effects) {
 	}
 }
 
+// scriptAssignment encodes partitions such as orders/0+orders/1 as consumers do. Other text stays as it is.
+func scriptAssignment(text string) string {
+	if !strings.Contains(text, "/") {
+		return text
+	}
+	var a kmsg.ConsumerMemberAssignment
+	for w := range strings.SplitSeq(text, "+") {
+		tp := parsePartition(w)
+		a.Topics = append(a.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: tp.topic, Partitions: []int32{tp.partition}})
+	}
+	return string(a.AppendTo(nil))
+}
+
 // event makes the event of a command, for the token of it.
 func (s *script) event(a args) event {
 	c := s.client(a.name)
@@ -289,7 +302,7 @@ func (s *script) event(a args) event {
 		assign := map[string]string{}
 		for kv := range strings.SplitSeq(a.str("assign", ""), ",") {
 			if id, what, ok := strings.Cut(kv, ":"); ok {
-				assign[id] = what
+				assign[id] = scriptAssignment(what)
 			}
 		}
 		req := syncRequest(group, member, generation, assign)

@@ -73,8 +73,9 @@ func (e syncEvent) check(g *group) int16 {
 // assign stores the leader's assignment. Members that it left out get an empty
 // one; ids that are no members are passed over.
 func (e syncEvent) assign(c *core, g *group) {
-	for _, m := range g.members {
-		m.assignment = nil
+	before := make([][]byte, len(g.members))
+	for i, m := range g.members {
+		before[i], m.assignment = m.assignment, nil
 	}
 	for _, a := range e.req.GroupAssignment {
 		if m := g.byID[a.MemberID]; m != nil {
@@ -82,11 +83,11 @@ func (e syncEvent) assign(c *core, g *group) {
 		}
 	}
 	g.transition(c, stateStable)
-	if !c.emitGroup(g) {
+	if g.abandoned = !c.emitGroup(g); g.abandoned {
 		// Nothing is stored: as if the leader had not synced, but it must
 		// not come back with the same assignment.
-		for _, m := range g.members {
-			m.assignment = nil
+		for i, m := range g.members {
+			m.assignment = before[i]
 			c.answerSync(g, m, errUnknownServerError)
 		}
 		c.prepareRebalance(g, "the assignment does not fit into a record")
