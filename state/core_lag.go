@@ -143,11 +143,13 @@ func (s *stack) write(m *merged) error {
 	w := m.writes()
 	s.cold, s.baseReads = 4*s.baseReads > w.Len(), 0
 	if w.Len() > 0 {
+		s.packBefore(w, m.write(m.picks[0]).Key)
 		s.filterBefore(int64(w.Len()))
 		s.top.raise(m.write(m.picks[w.Len()-1]).Key)
 		s.writtenUpTo = s.layers[n-1].marks.reach
 	}
 	s.noteWritten(m)
+	s.dropIdleEarly()
 	var err error
 	loads := w.Bytes() >= loadBytes
 	if loads {

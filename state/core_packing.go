@@ -14,6 +14,7 @@ type packing struct {
 	entryBytes int64 // of a decoded row in the cache; 0: the store does not pack
 	outside    bool  // its value takes memory beside that
 	decodes    bool  // that is more than a copy
+	expected   bool  // see [KeyValueStore.ExpectLookups]
 
 	period packPeriod
 	rest   int64 // periods until the next try
@@ -103,17 +104,23 @@ func (s *stack) tryPacking() {
 	if reads < 1.5*cost {
 		return
 	}
-	k.decodedBytes, k.mostReads = k.entryBytes, 0.75*reads-cost
-	if key > shortKey {
-		k.decodedBytes += key
-	}
-	if k.outside {
-		k.decodedBytes += body - stampLen
-	}
+	k.decodedBytes, k.mostReads = k.decoded(key, body), 0.75*reads-cost
 	rows, limit := base.About(), s.packLimit()
 	if size := rows * (key + body + pack.RowBytes); !s.fitDecoded(rows) && (size <= limit || size <= 2*limit && k.period.evicted) {
 		s.packed, k.began = packed{rows: pack.New(s.seed), scanning: true}, s.lookups
 	}
+}
+
+// decoded returns the memory of a row in the cache.
+func (k *packing) decoded(keyBytes, bodyBytes int64) int64 {
+	n := k.entryBytes
+	if keyBytes > shortKey {
+		n += keyBytes
+	}
+	if k.outside {
+		n += bodyBytes - stampLen
+	}
+	return n
 }
 
 // fitDecoded reports whether the cache would hold so many usual rows, were there no packed ones.

@@ -47,9 +47,12 @@ func (s *core[V]) seal() (*Layer, error) {
 	}
 	s.addSealed(l)
 	s.noteTypical(l.recs[len(l.recs)-len(live):])
-	if s.shelf != nil {
+	switch {
+	case s.shelf != nil:
 		s.young.reset() // the shelf has the rows
-	} else {
+	case s.filling():
+		s.dropSealedEntries()
+	default:
 		s.cachedLayers++
 		for _, index := range gone {
 			if e := s.young.at(index); s.clock != nil {

@@ -39,7 +39,7 @@
 //
 // A key-value store that has outgrown its cache by little keeps the rows of its base encoded in memory, where more of
 // them fit (core_packed.go), as long as that pays (core_packing.go). Readers of the committed view can have such rows
-// too (keyvalue_packed.go).
+// too (keyvalue_packed.go). The new table of a join is packed while it is filled (core_filling.go).
 //
 // Committed layers wait in memory and are merged there, so the base gets a key once per many
 // commits, mostly in a finished table. A new key is not looked for in layers whose keys are all

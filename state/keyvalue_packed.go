@@ -25,7 +25,6 @@ type markedRows struct {
 	expected int64           // rows, by the base's estimate
 	marks    []atomic.Uint32 // a bit for each class of hashes
 	marked   int64           // bits that are set
-	early    bool            // they were packed before any reader needed them
 }
 
 const (
@@ -43,7 +42,7 @@ func (s *KeyValueStore[K, V]) PackEarly() bool {
 	if c.packing.entryBytes == 0 || !c.emptyBase() {
 		return false
 	}
-	c.packedView.rows, c.packedView.filling = &markedRows{packed: packed{rows: pack.New(c.seed)}, early: true}, true
+	c.packedView.rows, c.packedView.filling = &markedRows{packed: packed{rows: pack.New(c.seed), early: true}}, true
 	return true
 }
 
