@@ -156,5 +156,5 @@ func (w *CogroupedCounts[K, A]) Emit(mode window.EmitMode) *CogroupedCounts[K, A
 
 // Aggregate folds the values of each window from what init returns.
 func (w *CogroupedCounts[K, A]) Aggregate(name string, init func() A, options ...ktable.Option) *ktable.KTable[window.CountKey[K], A] {
-	return ktable.AggregateCount(w.from.merged(), "aggregate", name, w.spec, aggregate(w.from.aggregator(init)), nil, withEmit(w.emit, options)...)
+	return ktable.AggregateCount(w.from.merged(), "aggregate", name, w.spec, aggregate(w.from.aggregator(init)), ktable.Merging[A]{}, withEmit(w.emit, options)...)
 }

@@ -56,15 +56,17 @@ func (w *CountWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...kta
 		}
 		return result
 	}
-	return ktable.AggregateCount(w.stream, "reduce", name, w.spec, reduce(f), join, inherit(w.stream, withEmit(w.emit, options))...)
+	// With panes of one record, a function that is not associative works too, and programs may rely on that.
+	merge := ktable.Merging[V]{Join: join, Nests: w.spec.Pane() > 1}
+	return ktable.AggregateCount(w.stream, "reduce", name, w.spec, reduce(f), merge, inherit(w.stream, withEmit(w.emit, options))...)
 }
 
 // Aggregate folds the values of each window with an aggregator of package agg, starting from its Init.
 // If windows overlap and the aggregator can merge, each record changes one aggregate, and each result
-// merges size/step of them. Otherwise each record changes the aggregates of all size/step windows that
-// it is in.
+// merges a few: about 20 for a size/step of 1,000. Otherwise each record changes the aggregates of all
+// size/step windows that it is in.
 func (w *CountWindowed[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.Option) *ktable.KTable[window.CountKey[K], A] {
-	var join func([]A) A
+	var join ktable.Merging[A]
 	if m, ok := a.(agg.WithMerge[V, A]); ok {
 		join = panes(m)
 	}
@@ -74,17 +76,17 @@ func (w *CountWindowed[K, V]) Aggregate[A any](name string, a agg.Any[V, A], opt
 // Fold is an aggregation that may also have no result: see [Grouped.Fold]. A complete window without a
 // result is not sent on.
 func (w *CountWindowed[K, V]) Fold[A any](name string, f func(opt.V[A], V) opt.V[A], options ...ktable.Option) *ktable.KTable[window.CountKey[K], A] {
-	return ktable.AggregateCount(w.stream, "aggregate", name, w.spec, ktable.Steps[V, A]{Next: f}, nil, withEmit(w.emit, options)...)
+	return ktable.AggregateCount(w.stream, "aggregate", name, w.spec, ktable.Steps[V, A]{Next: f}, ktable.Merging[A]{}, withEmit(w.emit, options)...)
 }
 
 // panes merges the aggregates of a window's panes, one or more, into a new one that shares no memory
 // with them.
-func panes[V, A any](a agg.WithMerge[V, A]) func([]A) A {
-	return func(pieces []A) A {
+func panes[V, A any](a agg.WithMerge[V, A]) ktable.Merging[A] {
+	return ktable.Merging[A]{Nests: true, Join: func(pieces []A) A {
 		result := a.Own(pieces[0])
 		for _, p := range pieces[1:] {
 			result = a.CombineOwned(result, p)
 		}
 		return result
-	}
+	}}
 }

@@ -171,13 +171,9 @@ func countRun(t *testing.T, rnd *rand.Rand, at func(string) state.Backend, build
 		spec = spec.OrAfter(ms(1 + rnd.Int64N(60)))
 	}
 	emit := []window.EmitMode{window.OnUpdate, window.OnClose, window.OnClose}[rnd.IntN(3)]
-	model := countModel{
-		size: spec.Size(), every: spec.Step(), orAfter: spec.OrAfterMs(), emit: emit,
-		keys: map[string]*modelKey{}, out: map[string][]string{},
-	}
 	var input []plan.Raw
 	time := rnd.Int64N(50)
-	for i := range length {
+	for range length {
 		time += rnd.Int64N(8)
 		if rnd.IntN(30) == 0 {
 			time += rnd.Int64N(200)
@@ -187,6 +183,18 @@ func countRun(t *testing.T, rnd *rand.Rand, at func(string) state.Backend, build
 			r.Value = []byte("-")
 		}
 		input = append(input, r)
+	}
+	compareCounts(t, rnd, at, build, spec, emit, input)
+}
+
+// compareCounts runs the input through commits and crashes, and through the model.
+func compareCounts(t *testing.T, rnd *rand.Rand, at func(string) state.Backend, build func(letterWindows) letterTable, spec window.CountSpec, emit window.EmitMode, input []plan.Raw) {
+	t.Helper()
+	model := countModel{
+		size: spec.Size(), every: spec.Step(), orAfter: spec.OrAfterMs(), emit: emit,
+		keys: map[string]*modelKey{}, out: map[string][]string{},
+	}
+	for i, r := range input {
 		model.process(i, string(r.Key), string(r.Value), r.Timestamp)
 	}
 	l := newLives(t, rnd, at, letterTopology(spec, emit, build), input)

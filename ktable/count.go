@@ -7,11 +7,13 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/panes"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/timers"
 	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
@@ -19,11 +21,10 @@ import (
 // AggregateCount adds an aggregation of a grouped stream over windows of records, with
 // a store of that name. It is what the methods of kstream.CountWindowed stand on.
 //
-// merge joins the results of pieces of a window, in order; it leaves them as they were.
-// With it, and where windows overlap and only complete ones are sent on, the store has a
+// With merge, and where windows overlap and only complete ones are sent on, the store has a
 // result for each pane, as large as all windows can be put together from; a record then
 // changes one of them. Without it there is a result for each window.
-func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec window.CountSpec, steps Steps[V, A], merge func([]A) A, options ...Option) *KTable[window.CountKey[K], A] {
+func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec window.CountSpec, steps Steps[V, A], merge Merging[A], options ...Option) *KTable[window.CountKey[K], A] {
 	o := gather(options)
 	what := fmt.Sprintf("store %q", name)
 	keys, values := in.KeySerde(what), valuesOf[A](in.T, o, what)
@@ -34,7 +35,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 		in.T.Graph().Fail(plan.Site(), "%s: a retention is for windows of time; a count window is kept until it is complete", what)
 	}
 	unit := int64(0)
-	if merge != nil && o.emit == window.OnClose && spec.Step() < spec.Size() {
+	if merge.Join != nil && o.emit == window.OnClose && spec.Step() < spec.Size() {
 		unit = spec.Pane()
 	}
 	places, rows := countPlaces(keys), countRows(values, name, spec, unit)
@@ -50,11 +51,15 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 	out := flow.Step(in, op, func(env plan.Env, n *plan.Node, next flow.Next[window.CountKey[K], flow.Change[A]]) flow.Next[K, V] {
 		c := &counting[K, V, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue,
-			size: spec.Size(), every: spec.Step(), unit: unit, orAfter: spec.OrAfterMs(), steps: steps.in(env, n, tells(o.emit, n, 0)), merge: merge, emit: o.emit,
+			size: spec.Size(), every: spec.Step(), unit: unit, orAfter: spec.OrAfterMs(), steps: steps.in(env, n, tells(o.emit, n, 0)), emit: o.emit,
+			keys: keys, merge: &panes.Merger[A]{Join: merge.Join},
 			store: env.Store(name).(*state.KeyValueStore[countPlace[K], countRow[A]]),
 			next:  flow.Guard(env, n, sharing(steps, next)),
 		}
 		c.finish = flow.Guard(env, n, c.finished)
+		if merge.Nests && unit > 0 && c.size/c.every >= leastOverlap {
+			c.keepMerged(values)
+		}
 		if o.emit == window.OnCommit {
 			env.AtCommit(n, c.emitDirty)
 		}
@@ -88,11 +93,14 @@ type counting[K, V, A any] struct {
 	nullValue                  func(V) bool // nil where V has no null
 	size, every, unit, orAfter int64
 	steps                      Steps[V, A]
-	merge                      func([]A) A
+	merge                      *panes.Merger[A]
+	merged                     *panes.Cache[A] // nil: each result reads all its panes
+	keys                       serde.Serde[K]
+	encoded                    []byte // a key; reused
 	emit                       window.EmitMode
 	store                      *state.KeyValueStore[countPlace[K], countRow[A]]
 	next                       flow.Next[window.CountKey[K], flow.Change[A]]
-	finish                     flow.Next[window.CountKey[K], []A]
+	finish                     flow.Next[window.CountKey[K], int64]
 	changes                    []pieceChange[A] // of the record in hand
 	timers                     *timers.Queue[K] // of keys, if windows end in time
 	clock                      *plan.Clock
@@ -166,14 +174,12 @@ func (c *counting[K, V, A]) count(r *processor.Record[K, V], cell *state.Cell[co
 	head.count++
 	w := window.CountKey[K]{Key: r.Key, Index: head.oldest}
 	full := head.count == w.Index*c.every+c.size
-	var result opt.V[A]
-	var timestamp int64
+	var result panes.Part[A]
 	if full {
-		var pieces []A
-		if pieces, w.Start, timestamp, err = c.pieces(r.Key, w.Index, head.count); err != nil {
+		if result, err = c.result(r.Key, w.Index, head.count); err != nil {
 			return err
 		}
-		result = c.join(pieces)
+		w.Start = result.Start
 	}
 	if err := c.write(r.Key, &head, full, now); err != nil {
 		return err
@@ -186,13 +192,13 @@ func (c *counting[K, V, A]) count(r *processor.Record[K, V], cell *state.Cell[co
 	switch {
 	case c.emit == window.OnUpdate:
 		return c.update(r)
-	case !full || !result.OK:
+	case !result.Value.OK:
 		return nil
 	case c.node.Use.BorrowsKeys: // the steps behind may keep the key
 		w.Key = verbatim.View[K](verbatim.Clone(verbatim.Bytes(&w.Key)))
 	}
 	return c.next(processor.Record[window.CountKey[K], flow.Change[A]]{
-		Key: w, Value: flow.Change[A]{New: result}, Timestamp: timestamp, Headers: r.Headers,
+		Key: w, Value: flow.Change[A]{New: result.Value}, Timestamp: result.Timestamp, Headers: r.Headers,
 	})
 }
 
@@ -244,59 +250,6 @@ func (c *counting[K, V, A]) pieceCell(key K, head *countRow[A], number int64) (*
 		head.newest, head.newestAt = c.store.Bookmark(cell), number
 	}
 	return cell, err
-}
-
-// span gives the numbers of the pieces of a window, of a key with count records.
-func (c *counting[K, V, A]) span(w, count int64) (first, last int64) {
-	if c.unit == 0 {
-		return w, w
-	}
-	return w * c.every / c.unit, (min(w*c.every+c.size, count) - 1) / c.unit
-}
-
-// pieces gives the results in the pieces of a window, as the record in hand leaves
-// them, the stream time when the window began, and the highest timestamp in it.
-func (c *counting[K, V, A]) pieces(key K, w, count int64) (values []A, start, timestamp int64, err error) {
-	first, last := c.span(w, count)
-	for number := first; number <= last; number++ {
-		row, ts, ok, err := c.piece(key, number)
-		if err != nil {
-			return nil, 0, 0, err
-		}
-		if !ok { // the commit that wrote it was not finished
-			continue
-		}
-		if number == first {
-			start = row.start
-		}
-		timestamp = max(timestamp, ts)
-		if row.value.OK {
-			values = append(values, row.value.Value)
-		}
-	}
-	return values, start, timestamp, nil
-}
-
-// piece reads a piece as the record in hand leaves it.
-func (c *counting[K, V, A]) piece(key K, number int64) (row countRow[A], timestamp int64, ok bool, err error) {
-	for _, ch := range c.changes {
-		if ch.number == number {
-			return ch.row(), ch.timestamp, true, nil
-		}
-	}
-	return c.store.Get(countPlace[K]{kind: countPiece, at: number, key: key})
-}
-
-// join makes one result of those of a window's pieces. A pane goes on after it, also one
-// that is alone since others are missing.
-func (c *counting[K, V, A]) join(pieces []A) opt.V[A] {
-	switch {
-	case len(pieces) == 0:
-		return opt.None[A]()
-	case c.unit == 0:
-		return opt.Some(pieces[0])
-	}
-	return opt.Some(c.merge(pieces))
 }
 
 // write stores the pieces of the record in hand, drops the oldest window if it is full, and brings head up to date.
@@ -353,17 +306,6 @@ func (c *counting[K, V, A]) update(r *processor.Record[K, V]) error {
 		}
 	}
 	return nil
-}
-
-// finished sends on the result of a window whose time is over.
-func (c *counting[K, V, A]) finished(r processor.Record[window.CountKey[K], []A]) error {
-	result := c.join(r.Value)
-	if !result.OK {
-		return nil
-	}
-	return c.next(processor.Record[window.CountKey[K], flow.Change[A]]{
-		Key: r.Key, Value: flow.Change[A]{New: result}, Timestamp: r.Timestamp,
-	})
 }
 
 // emitDirty sends on the latest result of each window that the open layer has changed

@@ -3,8 +3,10 @@
 package ktable
 
 import (
+	"errors"
 	"math"
 
+	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
@@ -46,40 +48,46 @@ func (c *counting[K, V, A]) settle(key K, now int64) error {
 	if err != nil || !ok {
 		return err
 	}
-	var over []processor.Record[window.CountKey[K], []A]
 	end := head.start + c.orAfter // of the youngest window
 	for begun := (head.count + c.every - 1) / c.every; head.oldest < begun; head.oldest++ {
-		values, start, timestamp, err := c.pieces(key, head.oldest, head.count)
+		number, _ := c.span(head.oldest, head.count)
+		first, err := c.piece(key, number)
 		if err != nil {
 			return err
 		}
-		if start+c.orAfter > now {
-			end = start + c.orAfter
+		if first.Start+c.orAfter > now {
+			end = first.Start + c.orAfter
 			break
 		}
-		over = append(over, processor.Record[window.CountKey[K], []A]{
-			Key: window.CountKey[K]{Key: key, Start: start, Index: head.oldest}, Value: values, Timestamp: timestamp,
-		})
+		if c.emit != window.OnUpdate {
+			w := window.CountKey[K]{Key: key, Start: first.Start, Index: head.oldest}
+			if err := c.finish(processor.Record[window.CountKey[K], int64]{Key: w, Value: head.count}); err != nil {
+				return err
+			}
+		}
 		if err := c.drop(key, head.oldest, now); err != nil {
 			return err
 		}
 	}
-	if err := c.putHead(key, head, end, now); err != nil || c.emit == window.OnUpdate {
+	return c.putHead(key, head, end, now)
+}
+
+// finished sends on the result of a window whose time is over. The value of r is the number of its key's records.
+func (c *counting[K, V, A]) finished(r processor.Record[window.CountKey[K], int64]) error {
+	result, err := c.result(r.Key.Key, r.Key.Index, r.Value)
+	if err != nil || !result.Value.OK {
 		return err
 	}
-	for _, r := range over {
-		if err := c.finish(r); err != nil {
-			return err
-		}
-	}
-	return nil
+	return c.next(processor.Record[window.CountKey[K], flow.Change[A]]{
+		Key: r.Key, Value: flow.Change[A]{New: result.Value}, Timestamp: result.Timestamp,
+	})
 }
 
 // putHead stores a key's head with a timer at end, or forgets the key.
 func (c *counting[K, V, A]) putHead(key K, head countRow[A], end, now int64) error {
 	place := countPlace[K]{kind: countHead, key: key}
 	if end <= now {
-		return c.store.Delete(place, now)
+		return errors.Join(c.forgetMerged(key), c.store.Delete(place, now))
 	}
 	head.timer = end
 	c.setTimer(key, end)

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kstream_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/processor/testdriver"
+	"github.com/millrace/millrace/window"
+)
+
+func TestMovingCountWindowsAreThoseOfTheModel(t *testing.T) {
+	rnd := seeded(t)
+	for _, spec := range []window.CountSpec{
+		window.Count(16).Every(1), window.Count(150).Every(1), window.Count(100).Every(3), window.Count(140).Every(2),
+		window.Count(40).Every(1).OrAfter(ms(80)), window.Count(200).Every(2).OrAfter(ms(300)),
+	} {
+		var input []plan.Raw
+		for i := range int64(800) {
+			at := i + i/500*1000 + rnd.Int64N(20)
+			input = append(input, plan.Raw{Key: []byte{byte('x' + rnd.IntN(2))}, Value: []byte{byte('a' + rnd.IntN(26))}, Timestamp: at})
+		}
+		build := concatenations["merging aggregate"]
+		if spec.Pane() > 1 {
+			build = concatenations["reduce"]
+		}
+		compareCounts(t, rnd, backends()["memory"], build, spec, window.OnClose, input)
+	}
+}
+
+func mergingLetters(t *testing.T, spec window.CountSpec, merge func(a, b string) string) *testdriver.Driver {
+	return testdriver.New(t, letterTopology(spec, window.OnClose, func(w letterWindows) letterTable {
+		return w.Aggregate("st", agg.Of(func() string { return "" }, func(a, v string) string { return a + v }).Merge(merge))
+	}), processor.Config{OnProcessError: processor.Skip()})
+}
+
+func TestAMovingWindowOfAThousandRecordsTakesFewMerges(t *testing.T) {
+	merges := 0
+	d := mergingLetters(t, window.Count(1000).Every(1).OrAfter(ms(10)), func(a, _ string) string { merges++; return a })
+	sendLetters(d, 1, "k", strings.Repeat("a", 2000))
+	sendLetters(d, 10_000, "k", "-")
+	if results := len(readWindows(d)); results != 2000 || merges > 25*results {
+		t.Errorf("%d results took %d merges", results, merges)
+	}
+}
+
+func TestAKeyThatWasForgottenMeetsNoneOfItsOldPanes(t *testing.T) {
+	d := mergingLetters(t, window.Count(20).Every(1).OrAfter(ms(100)), func(a, b string) string { return a + b })
+	sendLetters(d, 1, "k", "aaaaaaaaa")
+	sendLetters(d, 1000, "k", strings.Repeat("b", 20))
+	if got, want := readWindows(d), "k0 "+strings.Repeat("b", 20); !slices.Contains(got, want) {
+		t.Errorf("got %v, want %v in it", got, want)
+	}
+}
+
+func TestARecordWhoseMergePanicsIsInNoMovingWindow(t *testing.T) {
+	d := mergingLetters(t, window.Count(16).Every(1), func(a, b string) string {
+		if len(a+b) == 16 && strings.HasSuffix(b, "!") {
+			panic("no")
+		}
+		return a + b
+	})
+	sendLetters(d, 1, "k", "abcdefghijklmno!p!q")
+	if got, want := readWindows(d), []string{"k0 abcdefghijklmnop", "k1 bcdefghijklmnopq"}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestReduceGetsPanesOfOneRecordOneByOne(t *testing.T) {
+	d := testdriver.New(t, letterTopology(window.Count(20).Every(1), window.OnClose, func(w letterWindows) letterTable {
+		return w.Reduce("st", func(a, b string) string { return a + b[:1] })
+	}))
+	sendLetters(d, 1, "k", "abcdefghijklmnopqrst")
+	if got, want := readWindows(d), []string{"k0 abcdefghijklmnopqrst"}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

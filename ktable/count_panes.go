@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ktable
+
+import (
+	"github.com/millrace/millrace/internal/panes"
+	"github.com/millrace/millrace/serde"
+)
+
+// A Merging tells how the panes of a count window become its result, for the DSL packages of this module.
+type Merging[A any] struct {
+	// Join merges aggregates in their order. It leaves them as they were, and does not keep the slice. nil: there are no panes.
+	Join func([]A) A
+	// Nests is true if Join may get its own results.
+	Nests bool
+}
+
+// leastOverlap is the number of windows of a record from which merged panes are worth keeping.
+const leastOverlap = 16
+
+// keepMerged has the aggregation keep merged panes, within the memory of its store.
+func (c *counting[K, V, A]) keepMerged(values serde.Serde[A]) {
+	var encoded []byte
+	c.merged = panes.NewCache(c.merge, c.store.Reserve, func(a A) int {
+		encoded, _ = values.Append(encoded[:0], a) // only for its size
+		return len(encoded)
+	})
+}
+
+// span gives the numbers of the pieces of a window, of a key with count records.
+func (c *counting[K, V, A]) span(w, count int64) (first, last int64) {
+	if c.unit == 0 {
+		return w, w
+	}
+	return w * c.every / c.unit, (min(w*c.every+c.size, count) - 1) / c.unit
+}
+
+// result returns a window as the record in hand leaves it.
+func (c *counting[K, V, A]) result(key K, w, count int64) (_ panes.Part[A], err error) {
+	first, last := c.span(w, count)
+	if c.unit == 0 {
+		return c.piece(key, first)
+	}
+	read := func(number int64) (panes.Part[A], error) { return c.piece(key, number) }
+	if c.merged == nil {
+		return c.merge.Each(first, last, read)
+	}
+	if c.encoded, err = c.keys.Append(c.encoded[:0], key); err != nil {
+		return panes.Part[A]{}, err
+	}
+	return c.merged.Window(c.encoded, first, last, read)
+}
+
+// piece reads a piece as the record in hand leaves it. It is empty if the commit that wrote it was not finished.
+func (c *counting[K, V, A]) piece(key K, number int64) (panes.Part[A], error) {
+	for i := range c.changes {
+		if ch := &c.changes[i]; ch.number == number {
+			return panes.Part[A]{Value: ch.value, Start: ch.start, Timestamp: ch.timestamp}, nil
+		}
+	}
+	row, timestamp, ok, err := c.store.Get(countPlace[K]{kind: countPiece, at: number, key: key})
+	if !ok {
+		return panes.Part[A]{}, err
+	}
+	return panes.Part[A]{Value: row.value, Start: row.start, Timestamp: timestamp}, nil
+}
+
+// forgetMerged is called when a key is forgotten: its next pane has the number 0 again.
+func (c *counting[K, V, A]) forgetMerged(key K) (err error) {
+	if c.merged != nil {
+		c.encoded, err = c.keys.Append(c.encoded[:0], key)
+		c.merged.Forget(c.encoded)
+	}
+	return err
+}
