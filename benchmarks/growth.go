@@ -41,6 +41,7 @@ func dimensions() []dimension {
 		{name: "partitions", title: "partitions of an application", per: "record", least: 4, measure: (*trial).partitions},
 		{name: "steps", title: "steps of a topology", per: "record and step", least: 3, measure: application(manySteps, stepped)},
 		{name: "windows", title: "open windows", per: "record", least: 5000, scales: true, measure: application(openWindows, counts)},
+		{name: "overlap", title: "records of a moving count window", per: "record", least: 10, measure: application(movingWindows, moved)},
 		{name: "suppress", title: "rows waiting in Suppress", per: "record", least: 5000, scales: true, long: true, measure: application(waitingRows, finalCounts)},
 		{name: "produce", title: "broker: partitions produced to", per: "record", least: 10, measure: (*trial).produce},
 		{name: "fetch", title: "broker: consumers that fetch", per: "record", least: 1, measure: (*trial).fetch},

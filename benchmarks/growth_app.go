@@ -35,6 +35,11 @@ func openWindows(t *trial) workload {
 	return workload{topology: "open-windows", stores: "rocksdb", size: keys, input: in}
 }
 
+// movingWindows has few keys, so that nearly each record completes a window at each size.
+func movingWindows(t *trial) workload {
+	return workload{topology: "moving", stores: "rocksdb", size: t.size, input: input{records: t.records(500_000), keys: 20, every: 10, step: time.Millisecond}}
+}
+
 func waitingRows(t *trial) workload {
 	w := openWindows(t)
 	w.topology = "suppress"

@@ -105,6 +105,19 @@ func stepped(w workload) (d digest) {
 	return d
 }
 
+// moved returns the digest of the results of the topology moving.
+func moved(w workload) (d digest) {
+	times := make([][]int64, w.input.keys)
+	for r := range w.input.all() {
+		k := keyIndex(r.Key)
+		times[k] = append(times[k], r.Time)
+		if index := len(times[k]) - w.size; index >= 0 {
+			d.add(withNumber(withNumber(r.Key, times[k][index]), int64(index)), withNumber(nil, int64(w.size)), r.Time)
+		}
+	}
+	return d
+}
+
 // counts returns the digest of every update of a count, in windows if the workload has a size.
 func counts(w workload) digest {
 	updates, _ := count(w)

@@ -113,6 +113,7 @@ func (r *growthReport) factorTable(b *strings.Builder) {
 - Time is that of application and broker, without the application's start. In the broker's rows it is the broker's alone.
 - Memory is the peak of the application, or of the broker in its rows, divided by the size. It includes the process's fixed part, which lowers the factors of small sizes.
 - Counts send every update on. Keys get 1.5 records each, windows about two. Suppress holds the same windows' counts until they close.
+- A moving count window begins with each record of its key, so as many overlap as one has records.
 - Long records pass through a map and a filter. Each step of a topology adds one to a number.
 - The producer holds 10,000 records at most, so more partitions mean shorter batches. One topic is fetched 100 times, each time over a new connection.
 - Of a consumer's idle partitions one gets records, one at a time. Each costs a produce, and a fetch in a session.

@@ -29,7 +29,7 @@ type workload struct {
 	memory   int64         // bytes, the same bound for all sides; 0: what each has by default
 	session  time.Duration // the group's session time-out; 0: what each has by default
 	standbys int           // copies of each state on other instances
-	size     int           // steps, or ms of a window, for the topologies of the group growth
+	size     int           // steps, or ms or records of a window, for the topologies of the group growth
 
 	query *nexmark.Query // nil outside the group nexmark
 }

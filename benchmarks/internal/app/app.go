@@ -51,7 +51,7 @@ func Run(argv []string, orders io.Reader, answers io.Writer, queries Queries) er
 	flags.StringVar(&a.input, "input", "", "the input topic")
 	flags.StringVar(&a.table, "table", "", "the topic of the other side of a join")
 	flags.StringVar(&a.nexmark, "nexmark", "", "the `prefix` of the input topics of a query of NEXMark")
-	flags.IntVar(&a.size, "size", 1, "the steps of the topology steps; the window of open-windows and suppress, in ms")
+	flags.IntVar(&a.size, "size", 1, "the steps of the topology steps; the window of open-windows and suppress, in ms; of moving, in records")
 	flags.BoolVar(&a.folded, "folded", false, "send results on once a commit, not with every update")
 	flags.StringVar(&a.stores, "stores", "memory", "memory, rocksdb or pebble")
 	flags.StringVar(&a.data, "data", "", "the folder of the stores")

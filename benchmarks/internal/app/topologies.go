@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// topologies are those of Peer.java, by the same names, and three that only the group growth
+// topologies are those of Peer.java, by the same names, and four that only the group growth
 // runs. Keys are strings, values bytes, results counts or bytes.
 var topologies = map[string]func(t *processor.Topology, a *app, output string){
 	"pass": func(t *processor.Topology, a *app, output string) {
@@ -70,6 +70,10 @@ var topologies = map[string]func(t *processor.Topology, a *app, output string){
 	"open-windows": func(t *processor.Topology, a *app, output string) {
 		counts, out := a.sizedWindows(t, output)
 		counts.To(out)
+	},
+	"moving": func(t *processor.Topology, a *app, output string) {
+		out := topic.Of[window.CountKey[string], int64](output).Keys(window.CountKeys(serde.String))
+		a.stream(t).GroupByKey().CountWindows(window.Count(a.size).Every(1)).Count("counts").To(out)
 	},
 	"suppress": func(t *processor.Topology, a *app, output string) {
 		counts, out := a.sizedWindows(t, output)
