@@ -56,6 +56,7 @@ var rooms = []room{
 	{"internal/due", streams, 0},
 	{"internal/rowcache", streams, 0},
 	{"opt", streams, 0},
+	{"internal/panes", streams, 0},
 	{"serde", streams, 0},
 	{"internal/verbatim", streams, 0},
 	{"internal/remote", streams, 0},
