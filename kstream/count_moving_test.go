@@ -9,8 +9,10 @@ import (
 
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
+	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/window"
 )
 
@@ -77,6 +79,25 @@ func TestReduceGetsPanesOfOneRecordOneByOne(t *testing.T) {
 	}))
 	sendLetters(d, 1, "k", "abcdefghijklmnopqrst")
 	if got, want := readWindows(d), []string{"k0 abcdefghijklmnopqrst"}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestMergedPanesThatAreNullAreNotEncoded(t *testing.T) {
+	values := serde.String
+	values.IsNull = func(s string) bool { return s == "" }
+	values.Append = func(dst []byte, s string) ([]byte, error) {
+		if s == "" {
+			t.Error("Append got a null")
+		}
+		return append(dst, s...), nil
+	}
+	join := func(a, b string) string { return a + strings.Trim(b, "a") }
+	d := testdriver.New(t, letterTopology(window.Count(16).Every(1), window.OnClose, func(w letterWindows) letterTable {
+		return w.Aggregate("st", agg.Of(func() string { return "" }, join).Merge(join), ktable.Values(values))
+	}))
+	sendLetters(d, 1, "k", strings.Repeat("a", 15)+"b")
+	if got, want := readWindows(d), []string{"k0 b"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -58,7 +58,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 		}
 		c.finish = flow.Guard(env, n, c.finished)
 		if merge.Nests && unit > 0 && c.size/c.every >= leastOverlap {
-			c.keepMerged(values)
+			c.keepMerged(rows)
 		}
 		if o.emit == window.OnCommit {
 			env.AtCommit(n, c.emitDirty)

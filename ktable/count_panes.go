@@ -4,6 +4,7 @@ package ktable
 
 import (
 	"github.com/millrace/millrace/internal/panes"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -19,10 +20,10 @@ type Merging[A any] struct {
 const leastOverlap = 16
 
 // keepMerged has the aggregation keep merged panes, within the memory of its store.
-func (c *counting[K, V, A]) keepMerged(values serde.Serde[A]) {
+func (c *counting[K, V, A]) keepMerged(rows serde.Serde[countRow[A]]) {
 	var encoded []byte
 	c.merged = panes.NewCache(c.merge, c.store.Reserve, func(a A) int {
-		encoded, _ = values.Append(encoded[:0], a) // only for its size
+		encoded, _ = rows.Append(encoded[:0], countRow[A]{value: opt.Some(a)}) // only for its size
 		return len(encoded)
 	})
 }
