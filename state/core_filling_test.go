@@ -4,6 +4,7 @@ package state_test
 
 import (
 	"fmt"
+	"math"
 	"testing"
 
 	"github.com/millrace/millrace/serde"
@@ -85,5 +86,18 @@ func TestRowsPackedEarlyGiveWayIfTheKeysInUseFitDecoded(t *testing.T) {
 		if _, packed := p.look(1000, inUse); packed > 0 != stay {
 			t.Errorf("with %d keys in use, %.2f of the lookups find packed rows", inUse, packed)
 		}
+	}
+}
+
+func TestAStoreWithBothHintsFindsAllItsRows(t *testing.T) {
+	for keys := int64(8000); keys <= 16_000; keys += 1000 {
+		p := emptyTable(t)
+		p.store.ExpectLookups()
+		p.store.PackEarly()
+		p.fill(keys, keys)
+		noError(t, p.store.Flush())
+		p.look(2000, keys)
+		p.store.PackView(math.MaxInt64)
+		p.viewed(keys)
 	}
 }

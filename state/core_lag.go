@@ -178,11 +178,14 @@ func (s *stack) write(m *merged) error {
 
 // noteWritten tells the filter, the packed rows and the keys that were read ahead of changes to the base.
 func (s *stack) noteWritten(m *merged) {
-	packed := &s.packed
-	if s.packedView.follows() {
-		packed = &s.packedView.rows.packed
+	followers := make([]*packed, 0, 2)
+	if s.packed.rows != nil {
+		followers = append(followers, &s.packed)
 	}
-	if s.filter.bits == nil && packed.rows == nil && len(s.ahead.lanes) == 0 {
+	if s.packedView.follows() {
+		followers = append(followers, &s.packedView.rows.packed)
+	}
+	if s.filter.bits == nil && len(followers) == 0 && len(s.ahead.lanes) == 0 {
 		return
 	}
 	var hashes [warmKeys]uint64
@@ -199,14 +202,14 @@ func (s *stack) noteWritten(m *merged) {
 		if s.filter.bits != nil {
 			s.filter.bits.AddAll(set)
 		}
-		if packed.rows != nil {
+		for _, packed := range followers {
 			packed.rows.Prefetch(hashes[:len(picks)])
 			for i, p := range picks {
 				packed.note(hashes[i], m.write(p), limit)
 			}
 		}
 	}
-	if s.packedView.follows() && packed.partial {
+	if s.packedView.follows() && s.packedView.rows.partial {
 		s.dropView()
 	}
 }
