@@ -193,6 +193,10 @@ func (s *script) command(line string) {
 		s.topics = parseTopics(a.words)
 		s.step(topicsEvent{s.topics})
 		return
+	case "limit":
+		n := a.num("record", 0)
+		s.core.cfg.MaxRecordBytes, s.twin.cfg.MaxRecordBytes = n, n
+		return
 	case "topic-deleted":
 		s.show("", s.step(topicDeletedEvent{a.name}))
 		return
