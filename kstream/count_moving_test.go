@@ -73,6 +73,23 @@ func TestARecordWhoseMergePanicsIsInNoMovingWindow(t *testing.T) {
 	}
 }
 
+func TestAWindowThatFailsAsItsTimeEndsLeavesTheOthersWhole(t *testing.T) {
+	for _, size := range []int{5, 20} {
+		d := mergingLetters(t, window.Count(size).Every(1).OrAfter(ms(100)), func(a, b string) string {
+			if a+b == "bcd" {
+				panic("no")
+			}
+			return a + b
+		})
+		sendLetters(d, 1, "k", "abcd")
+		sendLetters(d, 1000, "k", "xy")
+		sendLetters(d, 2000, "k", "-")
+		if got, want := readWindows(d), []string{"k0 abcd", "k2 cd", "k3 d", "k0 xy", "k1 y"}; !slices.Equal(got, want) {
+			t.Errorf("size %d: got %v, want %v", size, got, want)
+		}
+	}
+}
+
 func TestReduceGetsPanesOfOneRecordOneByOne(t *testing.T) {
 	d := testdriver.New(t, letterTopology(window.Count(20).Every(1), window.OnClose, func(w letterWindows) letterTable {
 		return w.Reduce("st", func(a, b string) string { return a + b[:1] })
