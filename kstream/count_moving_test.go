@@ -13,12 +13,31 @@ import (
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
+
+const shortTextBytes = 40
+
+// A shortText has no pointers, so its single panes are kept in memory too.
+type shortText struct{ Letters [shortTextBytes]byte }
+
+func (s shortText) text() string { return strings.TrimRight(string(s.Letters[:]), "\x00") }
+
+func (s shortText) add(more string) shortText {
+	copy(s.Letters[len(s.text()):], more)
+	return s
+}
+
+func shortTexts(w letterWindows) letterTable {
+	a := agg.Of(func() shortText { return shortText{} }, shortText.add).Merge(func(a, b shortText) shortText { return a.add(b.text()) })
+	return w.Aggregate("st", a, ktable.Values(serde.JSON[shortText]())).MapValues(shortText.text)
+}
 
 func TestMovingCountWindowsAreThoseOfTheModel(t *testing.T) {
 	rnd := seeded(t)
 	for _, spec := range []window.CountSpec{
+		window.Count(4).Every(1), window.Count(21).Every(2), window.Count(12).Every(1).OrAfter(ms(25)),
 		window.Count(16).Every(1), window.Count(150).Every(1), window.Count(100).Every(3), window.Count(140).Every(2),
 		window.Count(40).Every(1).OrAfter(ms(80)), window.Count(200).Every(2).OrAfter(ms(300)),
 	} {
@@ -27,11 +46,13 @@ func TestMovingCountWindowsAreThoseOfTheModel(t *testing.T) {
 			at := i + i/500*1000 + rnd.Int64N(20)
 			input = append(input, plan.Raw{Key: []byte{byte('x' + rnd.IntN(2))}, Value: []byte{byte('a' + rnd.IntN(26))}, Timestamp: at})
 		}
-		build := concatenations["merging aggregate"]
-		if spec.Pane() > 1 {
-			build = concatenations["reduce"]
+		builds := []func(letterWindows) letterTable{concatenations["merging aggregate"], concatenations["reduce"]}
+		if spec.Size() <= shortTextBytes {
+			builds = append(builds, shortTexts)
 		}
-		compareCounts(t, rnd, backends()["memory"], build, spec, window.OnClose, input)
+		for _, build := range builds {
+			compareCounts(t, rnd, backends()["memory"], build, spec, window.OnClose, input)
+		}
 	}
 }
 
@@ -52,11 +73,13 @@ func TestAMovingWindowOfAThousandRecordsTakesFewMerges(t *testing.T) {
 }
 
 func TestAKeyThatWasForgottenMeetsNoneOfItsOldPanes(t *testing.T) {
-	d := mergingLetters(t, window.Count(20).Every(1).OrAfter(ms(100)), func(a, b string) string { return a + b })
-	sendLetters(d, 1, "k", "aaaaaaaaa")
-	sendLetters(d, 1000, "k", strings.Repeat("b", 20))
-	if got, want := readWindows(d), "k0 "+strings.Repeat("b", 20); !slices.Contains(got, want) {
-		t.Errorf("got %v, want %v in it", got, want)
+	for _, size := range []int{9, 20} {
+		d := testdriver.New(t, letterTopology(window.Count(size).Every(1).OrAfter(ms(100)), window.OnClose, shortTexts))
+		sendLetters(d, 1, "k", "aaaaaaaaa")
+		sendLetters(d, 1000, "k", strings.Repeat("b", size))
+		if got, want := readWindows(d), "k0 "+strings.Repeat("b", size); !slices.Contains(got, want) {
+			t.Errorf("got %v, want %v in it", got, want)
+		}
 	}
 }
 
@@ -116,5 +139,44 @@ func TestMergedPanesThatAreNullAreNotEncoded(t *testing.T) {
 	sendLetters(d, 1, "k", strings.Repeat("a", 15)+"b")
 	if got, want := readWindows(d), []string{"k0 b"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+// keyLetters returns a record of one key for each letter.
+func keyLetters(text string) (input []plan.Raw) {
+	for _, c := range []byte(text) {
+		input = append(input, plan.Raw{Key: []byte("k"), Value: []byte{c}, Timestamp: 1})
+	}
+	return input
+}
+
+func TestPanesThatHaveLeftTheirWindowsLeaveTheCache(t *testing.T) {
+	top := letterTopology(window.Count(10).Every(1), window.OnClose, concatenations["reduce"])
+	l := newLives(t, seeded(t), backends()["memory"], top, keyLetters(strings.Repeat("a", 60_000)))
+	l.stop()
+	l.cacheBytes = 1 << 30
+	l.start()
+	defer l.stop()
+	for some := range slices.Chunk(l.input, 3000) {
+		l.must(l.task.Process(l.plan.Subs[0].Name, some))
+		l.commit()
+	}
+	if _, cached := l.stores[0].Bytes(); cached > 2<<20 {
+		t.Errorf("the cache takes %d bytes for ten panes", cached)
+	}
+}
+
+// An unfinished commit may remove a key's head and leave its panes.
+func TestAKeyWithoutAHeadMeetsNoneOfItsStoredPanes(t *testing.T) {
+	top := letterTopology(window.Count(3).Every(1).OrAfter(ms(100)), window.OnClose, concatenations["reduce"])
+	input := keyLetters("abxyz")
+	l := newLives(t, seeded(t), backends()["memory"], top, input)
+	l.input = input[:2]
+	l.run()
+	l.logs["st"] = append(l.logs["st"], state.Change{Key: []byte("\x01k")})
+	l.input = input
+	l.start()
+	if outs := l.run(); len(outs) != 1 || string(outs[0].Value) != "xyz" {
+		t.Errorf("got %v, want only xyz", outs)
 	}
 }

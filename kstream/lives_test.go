@@ -3,6 +3,7 @@
 package kstream_test
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"math/rand/v2"
@@ -39,6 +40,7 @@ type lives struct {
 	outs      []lifeOut
 	kept      int // of outs
 
+	cacheBytes   int64 // 0: it differs from life to life
 	emitInterval int64
 	wall         int64  // the time of day
 	last         func() // at the end of the input
@@ -89,6 +91,7 @@ func (l *lives) start() {
 	l.stores = nil
 	sub := l.plan.Subs[0]
 	o := state.Options{CacheBytes: []int64{1, 1 << 10, 1 << 20}[l.rnd.IntN(3)], ApplyBytes: []int64{1, 1 << 20}[l.rnd.IntN(2)]}
+	o.CacheBytes = cmp.Or(l.cacheBytes, o.CacheBytes)
 	for _, def := range sub.Stores {
 		base, err := l.db.Base(def.Name)
 		l.must(err)

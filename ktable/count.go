@@ -57,7 +57,8 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 			next:  flow.Guard(env, n, sharing(steps, next)),
 		}
 		c.finish = flow.Guard(env, n, c.finished)
-		if merge.Nests && unit > 0 && c.size/c.every >= leastOverlap {
+		if overlap := c.size / c.every; unit > 0 && overlap >= leastKept {
+			c.nests = merge.Nests && overlap >= leastNested
 			c.keepMerged(rows)
 		}
 		if o.emit == window.OnCommit {
@@ -95,6 +96,7 @@ type counting[K, V, A any] struct {
 	steps                      Steps[V, A]
 	merge                      *panes.Merger[A]
 	merged                     *panes.Cache[A] // nil: each result reads all its panes
+	nests                      bool            // results are made of merged panes
 	keys                       serde.Serde[K]
 	encoded                    []byte // a key; reused
 	emit                       window.EmitMode
@@ -239,13 +241,18 @@ func (c *counting[K, V, A]) take(r *processor.Record[K, V], head *countRow[A], n
 }
 
 // pieceCell returns the cell of a piece, and notes it in the head: most records change the same piece as the one before.
-func (c *counting[K, V, A]) pieceCell(key K, head *countRow[A], number int64) (*state.Cell[countRow[A]], error) {
+func (c *counting[K, V, A]) pieceCell(key K, head *countRow[A], number int64) (cell *state.Cell[countRow[A]], err error) {
 	if number == head.newestAt {
 		if cell := c.store.Bookmarked(head.newest); cell != nil {
 			return cell, nil
 		}
 	}
-	cell, err := c.store.Cell(countPlace[K]{kind: countPiece, at: number, key: key})
+	place := countPlace[K]{kind: countPiece, at: number, key: key}
+	if head.count == number*cmp.Or(c.unit, c.every) { // its first record
+		cell, err = c.store.NewCell(place)
+	} else {
+		cell, err = c.store.Cell(place)
+	}
 	if err == nil {
 		head.newest, head.newestAt = c.store.Bookmark(cell), number
 	}
@@ -284,7 +291,7 @@ func (c *counting[K, V, A]) drop(key K, w, now int64) error {
 		first, end = w*c.every/c.unit, (w+1)*c.every/c.unit
 	}
 	for number := first; number < end; number++ {
-		if err := c.store.Delete(countPlace[K]{kind: countPiece, at: number, key: key}, now); err != nil {
+		if err := c.store.DropKey(countPlace[K]{kind: countPiece, at: number, key: key}, now); err != nil {
 			return err
 		}
 	}

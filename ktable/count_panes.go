@@ -16,10 +16,10 @@ type Merging[A any] struct {
 	Nests bool
 }
 
-// leastOverlap is the number of windows of a record from which merged panes are worth keeping.
-const leastOverlap = 16
+// The numbers of windows of a record from which panes are worth keeping beside the store, and merged ones.
+const leastKept, leastNested = 4, 16
 
-// keepMerged has the aggregation keep merged panes, within the memory of its store.
+// keepMerged has the aggregation keep single and merged panes, within the memory of its store.
 func (c *counting[K, V, A]) keepMerged(rows serde.Serde[countRow[A]]) {
 	var encoded []byte
 	c.merged = panes.NewCache(c.merge, c.store.Reserve, func(a A) int {
@@ -49,7 +49,10 @@ func (c *counting[K, V, A]) result(key K, w, count int64) (_ panes.Part[A], err 
 	if c.encoded, err = c.keys.Append(c.encoded[:0], key); err != nil {
 		return panes.Part[A]{}, err
 	}
-	return c.merged.Window(c.encoded, first, last, read)
+	if c.nests {
+		return c.merged.Window(c.encoded, first, last, read)
+	}
+	return c.merged.Each(c.encoded, first, last, read)
 }
 
 // piece reads a piece as the record in hand leaves it. It is empty if the commit that wrote it was not finished.

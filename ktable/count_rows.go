@@ -22,7 +22,7 @@ import (
 //
 // A commit writes them in this order, and one that was not finished leaves the first
 // of them in the changelog: timers that find nothing to do, heads without their newest
-// pieces, but no key without a timer.
+// pieces, but no key without a timer. Pieces without a head are overwritten when their key gets as far.
 const (
 	countTimer = iota
 	countHead

@@ -156,6 +156,15 @@ func (s *KeyValueStore[K, V]) Delete(key K, timestamp int64) error {
 	return err
 }
 
+// DropKey is Delete for a key that will hardly be looked up again: see [KeyValueStore.Drop].
+func (s *KeyValueStore[K, V]) DropKey(key K, timestamp int64) error {
+	c, err := s.blind(key)
+	if err == nil {
+		s.Drop(c, timestamp)
+	}
+	return err
+}
+
 // DeleteIfAny is Delete, but does nothing if the store knows without a read of the base that key has no value.
 func (s *KeyValueStore[K, V]) DeleteIfAny(key K, timestamp int64) error {
 	if err := s.encodeKey(key); err != nil {

@@ -19,10 +19,13 @@ type bracketing struct {
 	reserved int64
 }
 
-func newBracketing(limit int64) *bracketing {
+func length(s string) int { return len(s) }
+
+// newBracketing returns a cache. Without weigh it keeps single panes, as for values without pointers.
+func newBracketing(limit int64, weigh func(string) int) *bracketing {
 	b := &bracketing{}
 	m := &panes.Merger[string]{Join: func(parts []string) string { return "(" + strings.Join(parts, "") + ")" }}
-	b.Cache = panes.NewCache(m, func(bytes int64) bool { b.reserved = bytes; return bytes <= limit }, func(s string) int { return len(s) })
+	b.Cache = panes.NewCache(m, func(bytes int64) bool { b.reserved = bytes; return bytes <= limit }, weigh)
 	return b
 }
 
@@ -35,17 +38,26 @@ func pane(number int64) (panes.Part[string], error) {
 	return p, nil
 }
 
+// A merging is one of the two ways to a window.
+type merging func(c *bracketing, key []byte, first, last int64, read panes.Reader[string]) (panes.Part[string], error)
+
 func TestAWindowIsTheSameWhateverIsCached(t *testing.T) {
+	t.Run("of blocks", func(t *testing.T) { compareWindows(t, (*bracketing).Window, length) })
+	t.Run("of both", func(t *testing.T) { compareWindows(t, (*bracketing).Window, nil) })
+	t.Run("of panes", func(t *testing.T) { compareWindows(t, (*bracketing).Each, nil) })
+}
+
+func compareWindows(t *testing.T, window merging, weigh func(string) int) {
 	rnd, failure := rand.New(rand.NewPCG(1, 2)), errors.New("bad block")
 	unbracket := strings.NewReplacer("(", "", ")", "")
 	for _, limit := range []int64{0, 20 << 10, 1 << 30} {
-		c, firsts := newBracketing(limit), [3]int64{}
+		c, firsts := newBracketing(limit, weigh), [3]int64{}
 		for range 600 {
 			k := rnd.IntN(len(firsts))
 			firsts[k] += rnd.Int64N(2 << rnd.IntN(8))
 			key, first, last := []byte{byte(k)}, firsts[k], firsts[k]+rnd.Int64N(2<<rnd.IntN(10))
 			broken := max(first, last-rnd.Int64N(20))
-			_, err := c.Window(key, first, last, func(n int64) (panes.Part[string], error) {
+			_, err := window(c, key, first, last, func(n int64) (panes.Part[string], error) {
 				if n >= broken {
 					return panes.Part[string]{}, failure
 				}
@@ -54,8 +66,8 @@ func TestAWindowIsTheSameWhateverIsCached(t *testing.T) {
 			if !errors.Is(err, failure) {
 				t.Fatalf("panes %d to %d: error %v, but the last one can't be read", first, last, err)
 			}
-			got, _ := c.Window(key, first, last, pane)
-			if fresh, _ := newBracketing(0).Window(key, first, last, pane); got != fresh {
+			got, _ := window(c, key, first, last, pane)
+			if fresh, _ := window(newBracketing(0, weigh), key, first, last, pane); got != fresh {
 				t.Fatalf("panes %d to %d are %v, and in a new cache %v", first, last, got, fresh)
 			}
 			want := panes.Part[string]{Start: first}
@@ -78,7 +90,7 @@ func TestAWindowIsTheSameWhateverIsCached(t *testing.T) {
 }
 
 func TestMemoryFollowsTheWindowAndItsValues(t *testing.T) {
-	c, text := newBracketing(1<<30), strings.Repeat("x", 100)
+	c, text := newBracketing(1<<30, length), strings.Repeat("x", 100)
 	for first := range int64(2000) {
 		_, _ = c.Window(nil, first, first+49, func(int64) (panes.Part[string], error) { return panes.Part[string]{Value: opt.Some(text)}, nil })
 		if c.reserved < 4000 || c.reserved > 6000 {

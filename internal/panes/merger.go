@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package panes merges the numbered panes of overlapping windows into results. A [Merger] reads each pane of a window. A
-// [Cache] keeps blocks of merged panes, so that the cost of a result grows with the logarithm of their number.
+// [Cache] keeps blocks of merged panes, so that the cost of a result grows with the logarithm of their number, and single ones.
 package panes
 
 import "github.com/millrace/millrace/opt"

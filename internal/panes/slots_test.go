@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package panes_test
+
+import (
+	"testing"
+
+	"github.com/millrace/millrace/internal/panes"
+)
+
+// move has the windows of some keys move by one pane, and returns the reads per window of the second half of the way.
+func (b *bracketing) move(window merging, keys string, size int64) float64 {
+	const steps = 1000
+	reads := 0
+	for first := range int64(2 * steps) {
+		if first == steps {
+			reads = 0
+		}
+		for _, k := range []byte(keys) {
+			_, _ = window(b, []byte{k}, first, first+size-1, func(n int64) (panes.Part[string], error) { reads++; return pane(n) })
+		}
+	}
+	return float64(reads) / float64(steps*len(keys))
+}
+
+func TestAWindowThatMovesByOnePaneReadsOnlyItsEnds(t *testing.T) {
+	for _, size := range []int64{10, 16, 17, 100} {
+		each, blocks := newBracketing(1<<30, nil).move((*bracketing).Each, "ab", size), newBracketing(1<<30, nil).move((*bracketing).Window, "ab", size)
+		if each != 2 || blocks > 3 {
+			t.Errorf("a window of %d panes takes %v reads, and %v with blocks", size, each, blocks)
+		}
+	}
+}
+
+func TestSinglePanesGetAnEighthOfTheMemoryAndGoToTheKeysInUse(t *testing.T) {
+	const limit = 48 << 10
+	c := newBracketing(limit, nil)
+	if reads := c.move((*bracketing).Each, "abcdefghijklmnop", 10); reads < 4 || reads > 8 || c.reserved > limit/8 {
+		t.Errorf("too many keys take %v reads per window, and %d bytes", reads, c.reserved)
+	}
+	if reads := c.move((*bracketing).Each, "xy", 10); reads != 2 {
+		t.Errorf("new keys take %v reads per window", reads)
+	}
+}
