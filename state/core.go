@@ -67,6 +67,7 @@ type core[V any] struct {
 	fold        *fold             // not nil during a restore
 	reserved    int64             // see [KeyValueStore.Reserve]
 	shared      int               // length of the common prefix of the keys at the last Seal
+	churn       churn
 	warmth      warmth
 	warmValue   func(*V) // nil: values are not warmed
 	keyBuf      []byte   // the current key, encoded
@@ -238,8 +239,13 @@ func (s *core[V]) set(c *Cell[V], v V, timestamp int64) {
 		s.unset(c, timestamp)
 		return
 	}
-	if s.clock == nil && !c.OK && c.state&(cellDirty|cellBlind) == 0 {
-		c.state |= cellFresh
+	if s.clock == nil && !c.OK {
+		if c.state&cellDropped != 0 {
+			s.revive(c)
+		}
+		if c.state&(cellDirty|cellBlind) == 0 {
+			c.state |= cellFresh
+		}
 	}
 	c.Value, c.OK = v, true
 	s.update(c, timestamp)
@@ -275,6 +281,9 @@ func (s *core[V]) unset(c *Cell[V], timestamp int64) {
 		s.markDirty(c)
 	}
 	s.young.at(c.index).removed = timestamp
+	if s.churn.expected && !c.returned {
+		s.drop(c)
+	}
 	if invariant.Enabled {
 		s.freeze(c)
 	}

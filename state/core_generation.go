@@ -19,8 +19,9 @@ type Cell[V any] struct {
 	Timestamp int64 // of the value, ms since the Unix epoch; undefined if not OK
 	OK        bool  // the key has a value
 
-	state uint8
-	index uint32 // of the entry in its generation
+	state    uint8
+	returned bool   // the key was set after it was dropped
+	index    uint32 // of the entry in its generation
 }
 
 // lend returns Value to a caller who may keep it.

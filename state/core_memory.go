@@ -20,6 +20,9 @@ func (s *core[V]) cacheBytes() int64 {
 
 // add adds an entry for keyBuf to the young generation. If the cache is full, entries of the old one make room.
 func (s *core[V]) add(hash uint64, vlen uint32) *entry[V] {
+	if s.mostlyVoid() {
+		s.forgetVoid()
+	}
 	if limit := s.cacheBytes(); s.young.bytes-s.dirtyBytes+s.old.bytes > limit {
 		s.packing.period.evicted = true
 		s.evict(limit)

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/tidwall/btree"
+
+	"github.com/millrace/millrace/internal/keysort"
 )
 
 // A dirtyOrder gives scans the keys of the open layer in order. A key costs much more in a tree than in a search of the
@@ -37,16 +39,29 @@ func (s *core[V]) eachUnsorted(fn func(dirtyKey)) {
 	}
 }
 
+// sortDirty puts all dirty keys into the tree. In their order, that takes few comparisons.
+func (s *core[V]) sortDirty() {
+	o := &s.order
+	if o.tree == nil {
+		o.tree = btree.NewBTreeGOptions(lessKey, btree.Options{NoLocks: true})
+	}
+	room := keysort.NewRoom()
+	defer room.Free()
+	items := room.For(len(s.dirty) - o.sorted)
+	s.eachUnsorted(func(d dirtyKey) { items = append(items, keysort.Item{Index: uint32(d.pos)}) })
+	key := func(pos uint32) []byte { return s.young.key(s.young.at(s.dirty[pos])) }
+	for _, it := range keysort.Sort(items, key) {
+		o.tree.Load(dirtyKey{key(it.Index), int(it.Index)})
+	}
+	o.sorted, o.searched = len(s.dirty), 0
+}
+
 // dirtyKeys returns the dirty keys of r in the order of a scan. With sp.most it may leave out keys after so many rows.
 func (s *core[V]) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
-	o := &s.order
+	o, whole := &s.order, r
 	unsorted := len(s.dirty) - o.sorted
 	if o.searched += unsorted; o.searched > searchesPerSort*unsorted {
-		if o.tree == nil {
-			o.tree = btree.NewBTreeGOptions(lessKey, btree.Options{NoLocks: true})
-		}
-		s.eachUnsorted(func(d dirtyKey) { o.tree.Set(d) })
-		o.sorted, o.searched = len(s.dirty), 0
+		s.sortDirty()
 	}
 	var keys []dirtyKey
 	if o.tree != nil {
@@ -58,7 +73,11 @@ func (s *core[V]) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 			keys = append(keys, d)
 		}
 	})
-	if found := len(keys) - inTree; found > 0 {
+	switch found := len(keys) - inTree; {
+	case sp.most > 0 && found > max(sp.most, unsorted/4): // the tree spares copies of those that the scan does not reach
+		s.sortDirty()
+		keys, _ = s.sortedKeys(whole, sp, order)
+	case found > 0:
 		o.searched += found * searchesPerSort / 4 // sorting them is part of the cost
 		slices.SortFunc(keys, func(a, b dirtyKey) int { return bytes.Compare(a.key, b.key) })
 		if order == Backward {

@@ -252,7 +252,7 @@ func (s *core[V]) discard() {
 }
 
 func (s *core[V]) forgetDirty() {
-	s.dirty, s.dirtyBytes, s.order = s.dirty[:0], 0, dirtyOrder{}
+	s.dirty, s.dirtyBytes, s.order, s.churn.void = s.dirty[:0], 0, dirtyOrder{}, 0
 	if s.shelf != nil {
 		s.shelf.startLayer()
 	}

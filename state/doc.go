@@ -21,6 +21,7 @@
 //
 // Decoded values stay cached after a commit, so a key in use is read from a hash table
 // without decoding (core_generation.go). Expired and dropped keys are swept out of it (core_sweep.go).
+// Where keys come and go, that does not wait for a commit (core_churn.go).
 //
 // Stores divide their [Budget] by their size, so small ones leave their part to the large ones (budget_share.go).
 //

@@ -99,7 +99,7 @@ func (s *KeyValueStore[K, V]) Unset(c *Cell[V], timestamp int64) { s.c.unset(c, 
 // Drop is Unset for a key that will hardly be looked up again: the cache does not keep that it has no value.
 func (s *KeyValueStore[K, V]) Drop(c *Cell[V], timestamp int64) {
 	s.c.unset(c, timestamp)
-	c.state |= cellDropped
+	s.c.drop(c)
 }
 
 // Reserve asks for so many bytes in all for an index that the caller keeps beside the store. They count as part of

@@ -87,3 +87,22 @@ func TestFirstCopiesFewOfManyChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestReadingAQueueInPartsCopiesEachChangeOnce(t *testing.T) {
+	s, _ := open(t, state.KeyValue[int64, int64]("s"), state.Options{})
+	const keys, part = 20_000, 100
+	for key := range int64(keys) {
+		noError(t, s.Put(key, key, 0))
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for from := int64(0); from < keys; from += part {
+		if got := keysOf(t, s.First(part, opt.Some(from), opt.None[int64](), state.Forward)); len(got) != part || got[0] != from {
+			t.Fatalf("from %d on the keys are %v", from, got)
+		}
+	}
+	runtime.ReadMemStats(&after)
+	if each := (after.TotalAlloc - before.TotalAlloc) / keys; each > 700 {
+		t.Errorf("a key costs %d bytes", each)
+	}
+}
