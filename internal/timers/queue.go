@@ -100,14 +100,17 @@ func (q *Queue[R]) keep(e *entry[R]) {
 // Save puts the rows into the store that are not there yet. It is called before each commit: what was added
 // and taken out since the last one never gets there.
 func (q *Queue[R]) Save() error {
-	if q.new > 0 {
-		for i := range q.heap {
-			q.keep(&q.heap[i])
+	last := len(q.run)
+	for last > q.head && q.run[last-1].new { // mostly these are all
+		last--
+	}
+	for _, part := range [...][]entry[R]{q.run[last:], q.heap, q.run[q.head:last]} {
+		for i := 0; q.new > 0 && i < len(part); i++ {
+			if part[i].new {
+				q.new--
+				q.keep(&part[i])
+			}
 		}
-		for i := q.head; i < len(q.run); i++ {
-			q.keep(&q.run[i])
-		}
-		q.new = 0
 	}
 	return q.err
 }
