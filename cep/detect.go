@@ -107,17 +107,16 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 				d.starts.add(step)
 			}
 		}
-		d.early = timers.NewQueue(func(fn func(at, number int64, row rowKey[K]) bool) error {
-			return d.scan(earlyRow, func(at rowKey[K]) bool { return fn(at.at, at.number, at) })
-		}, nil)
+		d.store.ExpectChurn()
+		d.early = newEarlyEvents(d.store, keys)
 		d.timers = timers.NewQueue(func(fn func(at, number int64, row K) bool) error {
-			return d.scan(timerRow, func(at rowKey[K]) bool { return fn(at.at, 0, at.key) })
+			return scan(d.store, timerRow, state.Backward, func(at rowKey[K]) bool { return fn(at.at, 0, at.key) })
 		}, d.saveTimer)
-		d.announce(keys)
+		d.timers.Announce(func(dst []byte, _ int64, key K) ([]byte, error) { return keys.Append(dst, key) }, d.store.WarmerOf([]byte{keyRow}, nil))
 		env.AtCommit(n, d.timers.Save)
 		d.loadPresent()
 		d.clock = env.Clock(n, d.advance)
-		d.clock.Due = d.wakeAt(min(d.early.Next(), d.timers.Next()))
+		d.clock.Due = d.wakeAt(min(d.early.queue.Next(), d.timers.Next()))
 		return d.process
 	}, def)
 	out.Keys = keys
@@ -170,14 +169,13 @@ type detection[K, V any] struct {
 	next    flow.Next[K, found[V]]
 	late    flow.Next[K, V]
 
-	origins  origins
-	unplaced int64                    // early events without an origin, so far
-	early    *timers.Queue[rowKey[K]] // events
-	timers   *timers.Queue[K]         // of keys
-	clock    *plan.Clock
-	free     spares[*row[V]]
-	others   []partials[V] // memory that nobody uses
-	results  []result[V]
+	origins origins
+	early   *earlyEvents[K, V]
+	timers  *timers.Queue[K] // of keys
+	clock   *plan.Clock
+	free    spares[*row[V]]
+	others  []partials[V] // memory that nobody uses
+	results []result[V]
 }
 
 func (d *detection[K, V]) process(r processor.Record[K, V]) error {
@@ -195,9 +193,10 @@ func (d *detection[K, V]) process(r processor.Record[K, V]) error {
 		if r.Timestamp < now-d.lateness {
 			return d.tooLate(r, now-d.lateness-r.Timestamp)
 		}
-		if err := d.keepEarly(r, d.origins.next()); err != nil {
+		if err := d.early.add(&r, d.origins.next()); err != nil {
 			return err
 		}
+		d.clock.Before(d.wakeAt(r.Timestamp))
 	}
 	if err := d.clock.Ring(r.Timestamp); err != nil {
 		return err

@@ -65,7 +65,7 @@ func rowKeys[K any](keys serde.Serde[K]) serde.Serde[rowKey[K]] {
 			return keys.Append(dst, r.key)
 		},
 		Decode: func(src []byte) (r rowKey[K], err error) {
-			head := map[byte]int{timerRow: 9, earlyRow: 17, keyRow: 1}
+			head := [...]int{timerRow: 9, earlyRow: 17, keyRow: 1}
 			if len(src) == 0 || src[0] > keyRow || len(src) < head[src[0]] {
 				return r, fmt.Errorf("key of a pattern's state, %d bytes: %w", len(src), state.ErrDamaged)
 			}
@@ -159,40 +159,28 @@ func (p *partials[T]) encode(dst []byte, events serde.Serde[T], patterns []*mach
 	dst = binary.BigEndian.AppendUint64(dst, patterns[p.pattern].fingerprint)
 	begin := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
-	var nodes []*node[T]
+	nodes := make([]*node[T], 0, usualNodes)
+	for i := range p.open {
+		nodes = numberNodes(nodes, p.open[i].node)
+	}
+	for i := range p.done {
+		nodes = numberNodes(nodes, p.done[i].node)
+	}
 	defer func() {
 		for _, n := range nodes {
 			n.id = 0
 		}
 	}()
-	gather := func(n *node[T]) {
-		from := len(nodes)
-		for ; n != nil && n.id == 0; n = n.before {
-			n.id = -1
-			nodes = append(nodes, n)
-		}
-		for i, j := from, len(nodes)-1; i < j; i, j = i+1, j-1 {
-			nodes[i], nodes[j] = nodes[j], nodes[i]
-		}
-		for i := from; i < len(nodes); i++ {
-			nodes[i].id = int32(i + 1)
-		}
-	}
-	for i := range p.open {
-		gather(p.open[i].node)
-	}
-	for i := range p.done {
-		gather(p.done[i].node)
-	}
 	dst = ints(dst, p.next, int64(len(nodes)))
-	var event []byte
 	for _, n := range nodes {
+		dst = ints(dst, idOf(n.before), int64(n.stage), n.number, n.time)
+		from := len(dst)
 		var err error
-		if event, err = events.Append(event[:0], n.event); err != nil {
+		if dst, err = events.Append(dst, n.event); err != nil {
 			return dst, err
 		}
-		dst = ints(dst, idOf(n.before), int64(n.stage), n.number, n.time, int64(len(event)))
-		dst = append(dst, event...)
+		var length [binary.MaxVarintLen64]byte
+		dst = slices.Insert(dst, from, ints(length[:0], int64(len(dst)-from))...)
 	}
 	dst = ints(dst, int64(len(p.open)))
 	for i := range p.open {
@@ -205,6 +193,22 @@ func (p *partials[T]) encode(dst []byte, events serde.Serde[T], patterns []*mach
 	}
 	binary.BigEndian.PutUint32(dst[begin:], uint32(len(dst)-begin-4))
 	return dst, nil
+}
+
+// usualNodes are encoded without an allocation.
+const usualNodes = 32
+
+// numberNodes appends the nodes up to n that have no id yet, the first one first, and gives them their ids.
+func numberNodes[T any](nodes []*node[T], n *node[T]) []*node[T] {
+	from := len(nodes)
+	for ; n != nil && n.id == 0; n = n.before {
+		nodes = append(nodes, n)
+	}
+	slices.Reverse(nodes[from:])
+	for i := from; i < len(nodes); i++ {
+		nodes[i].id = int32(i + 1)
+	}
+	return nodes
 }
 
 func idOf[T any](n *node[T]) int64 {

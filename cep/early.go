@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cep
+
+import (
+	"math"
+
+	"github.com/millrace/millrace/internal/timers"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// earlyEvents are the events of a task that earlier ones may still come before. Each is a row of the detection's store.
+type earlyEvents[K, V any] struct {
+	store    *state.KeyValueStore[rowKey[K], *row[V]]
+	queue    *timers.Queue[earlyKey[K]]
+	restored int64     // no event from before the task's start is later
+	unplaced int64     // events without an origin, so far
+	free     []*row[V] // each with room for an event
+}
+
+// maxFreeEvents is about how many events fall due at once, where timestamps are coarse.
+const maxFreeEvents = 1024
+
+// An earlyKey tells the events of one time apart.
+type earlyKey[K any] struct {
+	number int64
+	key    K
+}
+
+func (k earlyKey[K]) at(time int64) rowKey[K] {
+	return rowKey[K]{kind: earlyRow, at: time, number: k.number, key: k.key}
+}
+
+func newEarlyEvents[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], keys serde.Serde[K]) *earlyEvents[K, V] {
+	e, places := &earlyEvents[K, V]{store: store, restored: math.MinInt64}, rowKeys(keys)
+	if scan(store, earlyRow, state.Forward, func(latest rowKey[K]) bool { e.restored = latest.at; return false }) != nil {
+		e.restored = timers.Never // the read of that row returns the error
+	}
+	e.queue = timers.NewQueue(func(fn func(at, number int64, row earlyKey[K]) bool) error {
+		return scan(store, earlyRow, state.Backward, func(k rowKey[K]) bool { return fn(k.at, k.number, earlyKey[K]{k.number, k.key}) })
+	}, nil)
+	e.queue.Announce(func(dst []byte, at int64, k earlyKey[K]) ([]byte, error) { return places.Append(dst, k.at(at)) }, store.WarmerOf(nil, nil))
+	return e
+}
+
+// add keeps an event. One that is processed again after a crash gets the row that it had.
+func (e *earlyEvents[K, V]) add(r *processor.Record[K, V], from origin) error {
+	k := earlyKey[K]{int64(from), r.Key}
+	var c *state.Cell[*row[V]]
+	for c == nil || c.OK && from < 0 {
+		if from < 0 { // any free row, behind those from before
+			e.unplaced++
+			k.number = math.MinInt64 + e.unplaced
+		}
+		var err error
+		if c, err = e.cell(k.at(r.Timestamp)); err != nil {
+			return err
+		}
+	}
+	if !c.OK {
+		e.queue.Add(r.Timestamp, k.number, k)
+	}
+	kept := e.emptyRow()
+	*kept.event = r.Value
+	e.store.Set(c, kept, r.Timestamp)
+	return nil
+}
+
+// cell returns the cell for an event that this task has not added yet.
+func (e *earlyEvents[K, V]) cell(k rowKey[K]) (*state.Cell[*row[V]], error) {
+	if k.at > e.restored {
+		return e.store.NewCell(k)
+	}
+	return e.store.Cell(k)
+}
+
+func (e *earlyEvents[K, V]) emptyRow() (r *row[V]) {
+	last := len(e.free) - 1
+	if last < 0 {
+		return &row[V]{event: new(V)}
+	}
+	r, e.free = e.free[last], e.free[:last]
+	return r
+}
+
+// take moves the earliest event to r, if it is not after a time.
+func (e *earlyEvents[K, V]) take(r *processor.Record[K, V], upTo int64) (from origin, ok bool, err error) {
+	for {
+		due, ok, err := e.queue.Take(upTo)
+		if err != nil || !ok {
+			return 0, false, err
+		}
+		c, err := e.store.Cell(due.Row.at(due.At))
+		if err != nil {
+			return 0, false, err
+		}
+		if !c.OK {
+			continue
+		}
+		r.Key, r.Value, r.Timestamp = due.Row.key, *c.Value.event, due.At
+		if !c.Lent() && len(e.free) < maxFreeEvents {
+			*c.Value.event = *new(V)
+			e.free = append(e.free, c.Value)
+		}
+		e.store.Drop(c, due.At)
+		return origin(due.Row.number), true, nil
+	}
+}

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cep_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/millrace/millrace/cep"
+	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/processor/testdriver"
+	"github.com/millrace/millrace/state/pebble"
+)
+
+func pairs(lateness time.Duration) *processor.Topology {
+	topology := processor.NewTopology("pairs")
+	ab := cep.Begin("a", is("a")).FollowedBy("b", is("b")).Within(time.Minute)
+	cep.Detect(kstream.From(topology, logins).GroupByKey(), "ab", ab, text, cep.Lateness(lateness)).To(alerts)
+	return topology
+}
+
+func TestEventsOutOfOrderMatchAsIfTheyWereSorted(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(1, 2))
+	var events []input
+	for second := range 20_000 {
+		events = append(events, input{second + 1, fmt.Sprint(second/10 + rnd.IntN(5)), []string{"a", "b"}[rnd.IntN(2)], fmt.Sprint(second)})
+	}
+	sorted, mixed := testdriver.New(t, pairs(0)), testdriver.New(t, pairs(100*time.Second))
+	pipe(sorted, events...)
+	for some := range slices.Chunk(events, 100) {
+		rnd.Shuffle(len(some), func(i, j int) { some[i], some[j] = some[j], some[i] })
+		if pipe(mixed, some...); rnd.IntN(40) == 0 {
+			mixed.Commit()
+		}
+	}
+	pipe(mixed, input{30_000, "end", "", ""})
+	if got, want := read(mixed, alerts), read(sorted, alerts); len(want) < 1000 || !slices.Equal(got, want) {
+		t.Errorf("%d matches, want %d", len(got), len(want))
+	}
+}
+
+// Each driver begins with the offset 0, as a task does whose commit has written its state and not its offsets.
+func TestEventsThatWaitAndAreProcessedAgainCountOnce(t *testing.T) {
+	waiting := []input{{1, "k", "a", "1"}, {2, "k", "a", "2"}, {3, "k", "b", "3"}}
+	stores := pebble.At(t.TempDir())
+	defer stores.Close()
+	for _, life := range []struct {
+		name   string
+		events []input
+		want   []string
+	}{
+		{"they wait", waiting, nil},
+		{"they come again", append(waiting, input{20, "other", "", ""}), []string{"3 k a:a-1 b:b-3", "3 k a:a-2 b:b-3"}},
+		{"they are gone", []input{{40, "other", "", ""}}, nil},
+	} {
+		t.Run(life.name, func(t *testing.T) {
+			d := testdriver.New(t, pairs(10*time.Second), processor.Config{Stores: stores})
+			pipe(d, life.events...)
+			if diff := cmp.Diff(life.want, read(d, alerts)); diff != "" {
+				t.Error(diff)
+			}
+			d.Commit()
+		})
+	}
+}
