@@ -63,6 +63,7 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 			wait: wait.Milliseconds(), keys: keys, observed: env.Observed(n), next: flow.Guard(env, n, next),
 			store: env.Store(store).(*state.KeyValueStore[place, processor.Record[K, V]]),
 		}
+		o.store.ExpectChurn()
 		env.AtTime(n, o.release)
 		return func(r processor.Record[K, V]) error {
 			if keys.IsNull != nil && keys.IsNull(r.Key) || nullValue != nil && nullValue(r.Value) {

@@ -35,6 +35,7 @@ func newUnmatched[K, L, R any](env plan.Env, n *plan.Node, store string, kind jo
 		env: env, within: within, store: env.Store(store).(*state.KeyValueStore[waitKey[K], waiting[L, R]]), newest: math.MaxInt64,
 		oldest: env.Observed(&plan.Node{Name: store + " oldest"}), // no other name has a space,
 	}
+	u.store.ExpectChurn()
 	start := waitKey[K]{bare: true}
 	u.lines = []line[K, L, R]{{store: u.store, from: start}}
 	if kind != leftJoin {

@@ -56,6 +56,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 			store: env.Store(name).(*state.KeyValueStore[countPlace[K], countRow[A]]),
 			next:  flow.Guard(env, n, sharing(steps, next)),
 		}
+		c.store.ExpectChurn()
 		c.finish = flow.Guard(env, n, c.finished)
 		if overlap := c.size / c.every; unit > 0 && overlap >= leastKept {
 			c.nests = merge.Nests && overlap >= leastNested

@@ -50,7 +50,8 @@ func expiry[K, V, A any](in flow.Stream[K, V], rows *plan.Store, life opt.V[time
 			timers: newKeyTimers(env.Store(alarms.Name).(*state.KeyValueStore[[]byte, int64])),
 		}
 		e.timers.queue.Announce(func(dst []byte, _ int64, key []byte) ([]byte, error) { return append(dst, key...), nil }, e.rows.WarmerOf(nil, nil))
-		if tells {
+		if tells { // else the next commit finds each deletion in the store
+			e.rows.ExpectChurn()
 			e.next = flow.Guard(env, n, next)
 		}
 		env.Schedule(n, plan.Schedule{Every: 1, Start: plan.NoTime}, e.expire)

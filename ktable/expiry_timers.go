@@ -31,6 +31,7 @@ const (
 )
 
 func newKeyTimers(store *state.KeyValueStore[[]byte, int64]) *keyTimers {
+	store.ExpectChurn()
 	t := &keyTimers{store: store}
 	t.queue = timers.NewQueue(t.scan, nil)
 	return t

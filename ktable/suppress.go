@@ -117,6 +117,7 @@ func buffered[K, V any](t *KTable[K, V], op, name string, setUp func(plan.Env, *
 			null: values.IsNull, observed: env.Observed(n), next: flow.Guard(env, n, next),
 			buffer: buffer[K, V]{places: places, rows: rows, store: env.Store(name).(*heldStore[K, V])},
 		}
+		s.buffer.store.ExpectChurn()
 		setUp(env, n, s)
 		s.buffer.weighs, s.buffer.store.of = s.until.bytes > 0, &s.buffer
 		env.AtTime(n, s.atTime)
