@@ -88,16 +88,14 @@ func TestAKeyThatHasComeBackStaysCached(t *testing.T) {
 	}
 }
 
-func TestAForgottenKeyDoesNotGetItsOldValueBack(t *testing.T) {
-	s := openChurning(t, state.Options{})
+func TestAKeyThatWasRemovedBeforeTheHintDoesNotGetItsValueBack(t *testing.T) {
+	s := churning{state.OpenKeyValue("s", serde.String, serde.Int, bases(t), state.Options{}), t}
 	s.add(0)
 	commit(t, s, 1)
 	noError(t, s.Flush())
-	s.Shrink(0)
 	noError(t, s.Delete(numbered(0), 0))
 	commit(t, s, 2)
-	s.add(0)
-	s.Discard()
+	s.ExpectChurn()
 	s.pass(0, 5000)
 	if _, _, ok, err := s.Get(numbered(0)); ok || err != nil {
 		t.Errorf("the key has a value: %t, %v", ok, err)

@@ -118,3 +118,21 @@ func TestARowThatCannotBeStoredIsTold(t *testing.T) {
 		t.Errorf("Save answers %v", err)
 	}
 }
+
+func TestSaveFindsNewRowsBeforeStoredOnes(t *testing.T) {
+	store := rows{}
+	for n := range int64(most) {
+		store[waiting{2, n}] = true
+	}
+	q := NewQueue(store.scan, func(_, _ int64, row waiting) error {
+		store[row] = true
+		return nil
+	})
+	const added = most/2 + 1 // the queue sorts them in, and forgets later ones
+	for n := range int64(added) {
+		q.Add(1, n, waiting{1, n})
+	}
+	if err := q.Save(); err != nil || len(store) != most+added {
+		t.Errorf("%d of %d rows are stored: %v", len(store), most+added, err)
+	}
+}
