@@ -15,9 +15,9 @@ import (
 type earlyEvents[K, V any] struct {
 	store    *state.KeyValueStore[rowKey[K], *row[V]]
 	queue    *timers.Queue[earlyKey[K]]
-	restored int64     // no event from before the task's start is later
-	unplaced int64     // events without an origin, so far
-	free     []*row[V] // each with room for an event
+	restored int64           // no event from before the task's start is later
+	unplaced int64           // events without an origin, so far
+	free     spares[*row[V]] // each with room for an event
 }
 
 // maxFreeEvents is about how many events fall due at once, where timestamps are coarse.
@@ -62,7 +62,10 @@ func (e *earlyEvents[K, V]) add(r *processor.Record[K, V], from origin) error {
 	if !c.OK {
 		e.queue.Add(r.Timestamp, k.number, k)
 	}
-	kept := e.emptyRow()
+	kept := e.free.take()
+	if kept == nil {
+		kept = &row[V]{event: new(V)}
+	}
 	*kept.event = r.Value
 	e.store.Set(c, kept, r.Timestamp)
 	return nil
@@ -74,15 +77,6 @@ func (e *earlyEvents[K, V]) cell(k rowKey[K]) (*state.Cell[*row[V]], error) {
 		return e.store.NewCell(k)
 	}
 	return e.store.Cell(k)
-}
-
-func (e *earlyEvents[K, V]) emptyRow() (r *row[V]) {
-	last := len(e.free) - 1
-	if last < 0 {
-		return &row[V]{event: new(V)}
-	}
-	r, e.free = e.free[last], e.free[:last]
-	return r
 }
 
 // take moves the earliest event to r, if it is not after a time.
@@ -100,9 +94,9 @@ func (e *earlyEvents[K, V]) take(r *processor.Record[K, V], upTo int64) (from or
 			continue
 		}
 		r.Key, r.Value, r.Timestamp = due.Row.key, *c.Value.event, due.At
-		if !c.Lent() && len(e.free) < maxFreeEvents {
+		if !c.Lent() {
 			*c.Value.event = *new(V)
-			e.free = append(e.free, c.Value)
+			e.free.giveUpTo(c.Value, maxFreeEvents)
 		}
 		e.store.Drop(c, due.At)
 		return origin(due.Row.number), true, nil

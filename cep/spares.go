@@ -17,8 +17,10 @@ func (s *spares[T]) take() (one T) {
 	return one
 }
 
-func (s *spares[T]) give(one T) {
-	if len(s.all) < maxSpares {
+func (s *spares[T]) give(one T) { s.giveUpTo(one, maxSpares) }
+
+func (s *spares[T]) giveUpTo(one T, most int) {
+	if len(s.all) < most {
 		s.all = append(s.all, one)
 	}
 }
