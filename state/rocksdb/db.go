@@ -40,7 +40,6 @@ type shared struct {
 	write  *grocksdb.WriteOptions
 	flush  *grocksdb.FlushOptions
 	ingest *grocksdb.IngestExternalFileOptions
-	env    *grocksdb.EnvOptions
 }
 
 const (
@@ -71,7 +70,6 @@ func newShared(l limits) *shared {
 		write:       grocksdb.NewDefaultWriteOptions(),
 		flush:       grocksdb.NewDefaultFlushOptions(),
 		ingest:      grocksdb.NewDefaultIngestExternalFileOptions(),
-		env:         grocksdb.NewDefaultEnvOptions(),
 	}
 	s.setTable()
 	s.setOptions(l)
@@ -117,7 +115,7 @@ func (s *shared) setOptions(l limits) {
 	s.opts.SetMemtableWholeKeyFiltering(true)
 	s.opts.SetMemTablePrefixBloomSizeRatio(0.01)
 	s.opts.SetAllowConcurrentMemtableWrites(false) // one writer a task
-	s.opts.SetCompression(grocksdb.LZ4Compression) // of tables that are loaded
+	s.opts.SetCompression(grocksdb.LZ4Compression)
 	perLevel := make([]grocksdb.CompressionType, levels)
 	for i := range perLevel {
 		perLevel[i] = grocksdb.LZ4Compression
@@ -143,7 +141,6 @@ func (s *shared) readOf(keys int) *grocksdb.ReadOptions {
 }
 
 func (s *shared) destroy() {
-	s.env.Destroy()
 	s.ingest.Destroy()
 	s.flush.Destroy()
 	s.write.Destroy()

@@ -6,10 +6,7 @@ package rocksdb
 
 import (
 	"errors"
-	"io"
 	"os"
-
-	"github.com/linxGnu/grocksdb"
 
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/rocksdb/internal/sst"
@@ -24,19 +21,15 @@ const plainFirstBytes = 16 << 20
 // passes, and are soon compacted. The cache never drops filter and index of a table there that is no larger than a memtable.
 // So such a table is a plain one: not compressed, with both in one piece, which is faster to write and to search.
 func (b *base) writeTable(w *state.Writes, h state.Header) error {
-	path := b.db.loadFile(b.family.ID())
+	format := sst.Format{Compressed: true, PieceBytes: partitionBytes}
 	if w.Bytes() <= b.db.shared.memtable && (w.Bytes() <= plainFirstBytes || b.About() > 0) {
-		return writePlain(path, w, h)
+		format = sst.Format{}
 	}
-	return b.db.shared.writeCompressed(path, w, h)
-}
-
-func writePlain(path string, w *state.Writes, h state.Header) error {
-	f, err := os.Create(path)
+	f, err := os.Create(b.db.loadFile(b.family.ID()))
 	if err != nil {
 		return err
 	}
-	tw := sst.NewWriter(f, 1+w.Len())
+	tw := sst.NewWriter(f, 1+w.Len(), format)
 	tw.Put([]byte{headerKey}, h.Append(nil))
 	var key []byte
 	for c := range w.All() {
@@ -47,43 +40,4 @@ func writePlain(path string, w *state.Writes, h state.Header) error {
 		}
 	}
 	return errors.Join(tw.Finish(), f.Sync(), f.Close())
-}
-
-func (s *shared) writeCompressed(path string, w *state.Writes, h state.Header) error {
-	tw := grocksdb.NewSSTFileWriter(s.env, s.opts)
-	defer tw.Destroy()
-	if err := tw.Open(path); err != nil {
-		return err
-	}
-	if err := tw.Put([]byte{headerKey}, h.Append(nil)); err != nil {
-		return err
-	}
-	var key []byte
-	for c := range w.All() {
-		var err error
-		key = appendKey(key[:0], dataKey, c.Key)
-		if c.Delete {
-			err = tw.Delete(key)
-		} else {
-			err = tw.Put(key, c.Value)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if err := tw.Finish(); err != nil {
-		return err
-	}
-	return readThrough(path)
-}
-
-// readThrough brings a file into the page cache, from which the library's writer removes it. Lookups would read it from the
-// disk block by block.
-func readThrough(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(io.Discard, f)
-	return errors.Join(err, f.Close())
 }

@@ -7,6 +7,7 @@ package rocksdb
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -20,20 +21,30 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A loaded is a base that gets plain tables, beside its model.
+// A loaded is a base that gets tables, beside its model.
 type loaded struct {
 	*base
-	t       *testing.T
+	t       testing.TB
 	rnd     *rand.Rand
 	backend state.Backend
 	rows    map[string][]byte // nil: removed
 }
 
-func newLoaded(t *testing.T) *loaded {
+func newLoaded(t testing.TB) *loaded {
 	l := &loaded{t: t, rnd: rand.New(rand.NewPCG(1, 2)), backend: At(t.TempDir()), rows: map[string][]byte{}}
 	t.Cleanup(func() { l.must(l.backend.Close()) })
 	l.open()
 	return l
+}
+
+// inBothFormats runs a test with plain tables, and with those for loads beyond a memtable.
+func inBothFormats(t *testing.T, test func(*testing.T, *loaded)) {
+	t.Run("plain", func(t *testing.T) { test(t, newLoaded(t)) })
+	t.Run("compressed", func(t *testing.T) {
+		l := newLoaded(t)
+		l.db.shared.memtable = 0
+		test(t, l)
+	})
 }
 
 func (l *loaded) must(err error) {
@@ -68,6 +79,23 @@ func (l *loaded) load(position int64) {
 			changes[key] = nil
 		}
 	}
+	l.loadRows(changes, position)
+}
+
+// loadMany loads a table whose filter and index have several pieces. Stretches of its rows do not compress.
+func (l *loaded) loadMany() {
+	changes := map[string][]byte{}
+	for n := range 45_000 {
+		value := make([]byte, 200)
+		for i := 0; n/1000%2 == 0 && i < len(value); i++ {
+			value[i] = byte(l.rnd.Uint32())
+		}
+		changes[fmt.Sprintf("row-%06d%s", n, l.some(4))] = value
+	}
+	l.loadRows(changes, 1)
+}
+
+func (l *loaded) loadRows(changes map[string][]byte, position int64) {
 	var w state.Writes
 	for _, key := range slices.Sorted(maps.Keys(changes)) {
 		if changes[key] == nil {
@@ -78,6 +106,13 @@ func (l *loaded) load(position int64) {
 	}
 	l.must(l.Load(&w, state.Header{Position: position}))
 	maps.Copy(l.rows, changes)
+}
+
+func (l *loaded) keys() (keys [][]byte) {
+	for key := range l.rows {
+		keys = append(keys, []byte(key))
+	}
+	return keys
 }
 
 func (l *loaded) check(position int64) {
@@ -117,22 +152,23 @@ func (l *loaded) check(position int64) {
 	}
 }
 
-func TestRocksDBReadsAndCompactsPlainTables(t *testing.T) {
-	l := newLoaded(t)
-	for position := range int64(3) {
-		l.load(position)
-		l.check(position)
-	}
-	if l.Unflushed() > 0 || l.newTables() != 2 {
-		t.Fatalf("the loads have left %d bytes in memory, and %d tables in level 0", l.Unflushed(), l.newTables())
-	}
-	l.must(l.db.Close())
-	l.open()
-	l.check(2)
-	l.db.r.CompactRangeCF(l.family, grocksdb.Range{})
-	if l.check(2); l.newTables() > 0 {
-		t.Error("the tables were not compacted")
-	}
+func TestRocksDBReadsAndCompactsLoadedTables(t *testing.T) {
+	inBothFormats(t, func(t *testing.T, l *loaded) {
+		for position := range int64(3) {
+			l.load(position)
+			l.check(position)
+		}
+		if l.Unflushed() > 0 || l.newTables() != 2 {
+			t.Fatalf("the loads have left %d bytes in memory, and %d tables in level 0", l.Unflushed(), l.newTables())
+		}
+		l.must(l.db.Close())
+		l.open()
+		l.check(2)
+		l.db.r.CompactRangeCF(l.family, grocksdb.Range{})
+		if l.check(2); l.newTables() > 0 {
+			t.Error("the tables were not compacted")
+		}
+	})
 }
 
 func TestALoadBeyondAMemtableIsCompressed(t *testing.T) {
@@ -152,43 +188,86 @@ func TestALoadBeyondAMemtableIsCompressed(t *testing.T) {
 	}
 }
 
-func TestTheFilterOfAPlainTableSparesMostReadsOfOtherKeys(t *testing.T) {
+func TestTheFilterOfATableSparesMostReadsOfOtherKeys(t *testing.T) {
 	const bloomTableHits, bloomTableMisses = 44, 45 // rocksdb_bloom_sst_hit_count and its neighbour, in the library's c.h
-	l := newLoaded(t)
-	l.load(1)
-	runtime.LockOSThread() // the counters are the thread's
-	defer runtime.UnlockOSThread()
-	grocksdb.SetPerfLevel(grocksdb.KEnableCount)
-	defer grocksdb.SetPerfLevel(grocksdb.KDisable)
-	counters := grocksdb.NewPerfContext()
-	defer counters.Destroy()
-	counters.Reset()
-	for n := range 10_000 {
-		_, _, err := l.AppendGet(nil, []byte{'o', 't', 'h', 'e', 'r', byte(n), byte(n >> 8)})
+	inBothFormats(t, func(t *testing.T, l *loaded) {
+		l.loadMany()
+		counters := countReads(t)
+		for n := range 10_000 {
+			_, _, err := l.AppendGet(nil, fmt.Appendf(nil, "row-%06d-other", 4*n))
+			l.must(err)
+		}
+		if hits, misses := counters.Metric(bloomTableHits), counters.Metric(bloomTableMisses); hits > 300 || hits+misses != 10_000 {
+			t.Errorf("the filter has let %d keys pass, and refused %d", hits, misses)
+		}
+	})
+}
+
+func TestDamageInATableIsFound(t *testing.T) {
+	inBothFormats(t, func(t *testing.T, l *loaded) {
+		l.load(1)
+		dir := l.db.dir
+		l.must(l.db.Close())
+		files, err := filepath.Glob(filepath.Join(dir, "*.sst"))
 		l.must(err)
+		table, err := os.ReadFile(files[0])
+		l.must(err)
+		table[len(table)/2] ^= 1
+		l.must(os.WriteFile(files[0], table, 0o644))
+		l.open()
+		it, err := l.Iterate(nil, nil, state.Forward)
+		l.must(err)
+		for it.Next() {
+		}
+		if err := it.Close(); !errors.Is(err, state.ErrUnusable) {
+			t.Errorf("the scan has ended with %v", err)
+		}
+		keys := l.keys()
+		err = l.MultiGet(keys, func(i int, value []byte, ok bool) {
+			if want := l.rows[string(keys[i])]; ok != (want != nil) || !bytes.Equal(value, want) {
+				t.Errorf("key %x has a wrong value", keys[i])
+			}
+		})
+		if !errors.Is(err, state.ErrUnusable) {
+			t.Errorf("the lookups have ended with %v", err)
+		}
+	})
+}
+
+func TestEveryRowOfATableInPiecesIsFound(t *testing.T) {
+	l := newLoaded(t)
+	l.db.shared.memtable = 0
+	for range 2 { // to the last level, and to level 0
+		l.loadMany()
 	}
-	if hits, misses := counters.Metric(bloomTableHits), counters.Metric(bloomTableMisses); hits > 300 || hits+misses != 10_000 {
-		t.Errorf("the filter has let %d keys pass, and refused %d", hits, misses)
+	l.check(1)
+}
+
+func TestALookupReadsOnlyPiecesOfFilterAndIndex(t *testing.T) {
+	l := newLoaded(t)
+	l.db.shared.memtable = 0
+	l.loadMany()
+	l.must(l.db.Close())
+	l.open()
+	l.db.shared.cache.SetCapacity(0)
+	const blockReadBytes = 3 // rocksdb_block_read_byte, in the library's c.h
+	counters := countReads(t)
+	_, ok, err := l.AppendGet(nil, []byte(slices.Min(slices.Collect(maps.Keys(l.rows)))))
+	if read := counters.Metric(blockReadBytes); !ok || read == 0 || read > 5*partitionBytes/2 {
+		t.Errorf("the lookup has read %d bytes: %v, %v", read, ok, err)
 	}
 }
 
-func TestDamageInAPlainTableIsFound(t *testing.T) {
-	l := newLoaded(t)
-	l.load(1)
-	dir := l.db.dir
-	l.must(l.db.Close())
-	files, err := filepath.Glob(filepath.Join(dir, "*.sst"))
-	l.must(err)
-	table, err := os.ReadFile(files[0])
-	l.must(err)
-	table[len(table)/2] ^= 1
-	l.must(os.WriteFile(files[0], table, 0o644))
-	l.open()
-	it, err := l.Iterate(nil, nil, state.Forward)
-	l.must(err)
-	for it.Next() {
-	}
-	if err := it.Close(); !errors.Is(err, state.ErrUnusable) {
-		t.Errorf("the scan has ended with %v", err)
-	}
+// countReads returns what the library counts for the rest of a test.
+func countReads(t *testing.T) *grocksdb.PerfContext {
+	runtime.LockOSThread() // the counters are the thread's
+	grocksdb.SetPerfLevel(grocksdb.KEnableCount)
+	counters := grocksdb.NewPerfContext()
+	counters.Reset()
+	t.Cleanup(func() {
+		counters.Destroy()
+		grocksdb.SetPerfLevel(grocksdb.KDisable)
+		runtime.UnlockOSThread()
+	})
+	return counters
 }

@@ -48,21 +48,32 @@ func listOf(values map[string][]byte) (list []byte) {
 	return appendRestarts(list, starts)
 }
 
-// Names in the list of a table's parts.
-const (
-	filterName     = "fullfilter.rocksdb.BuiltinBloomFilter"
-	propertiesName = "rocksdb.properties"
-)
+// propertiesName and filterName are in the list of a table's parts.
+const propertiesName = "rocksdb.properties"
 
-// propertiesOf returns the block that tells RocksDB how to read the table, and what is in it.
-func propertiesOf(c counts, blocks int, filter, index handle) []byte {
+func (f Format) filterName() string {
+	if f.PieceBytes > 0 {
+		return "partitionedfilter.rocksdb.BuiltinBloomFilter"
+	}
+	return "fullfilter.rocksdb.BuiltinBloomFilter"
+}
+
+// properties returns the block that tells RocksDB how to read the table, and what is in it.
+func (f Format) properties(c counts, filter, index handle) []byte {
 	number := func(n int) []byte { return binary.AppendUvarint(nil, uint64(n)) }
-	const sessionLen = 20
+	const sessionLen, oneLevel, twoLevels = 20, 0, 2
+	compression, indexType := "NoCompression", uint32(oneLevel)
+	if f.Compressed {
+		compression = "LZ4"
+	}
+	if f.PieceBytes > 0 {
+		indexType = twoLevels
+	}
 	return listOf(map[string][]byte{
 		"rocksdb.comparator":                            []byte("leveldb.BytewiseComparator"),
-		"rocksdb.compression":                           []byte("NoCompression"),
+		"rocksdb.compression":                           []byte(compression),
 		"rocksdb.filter.policy":                         []byte("bloomfilter"),
-		"rocksdb.block.based.table.index.type":          make([]byte, 4), // one level, searched by halves
+		"rocksdb.block.based.table.index.type":          binary.LittleEndian.AppendUint32(nil, indexType),
 		"rocksdb.block.based.table.whole.key.filtering": []byte("1"),
 		"rocksdb.block.based.table.prefix.filtering":    []byte("0"),
 		"rocksdb.index.key.is.user.key":                 number(1),
@@ -80,7 +91,7 @@ func propertiesOf(c counts, blocks int, filter, index handle) []byte {
 		"rocksdb.deleted.keys":       number(c.deletions),
 		"rocksdb.raw.key.size":       number(c.keyBytes),
 		"rocksdb.raw.value.size":     number(c.valueBytes),
-		"rocksdb.num.data.blocks":    number(blocks),
+		"rocksdb.num.data.blocks":    number(c.blocks),
 		"rocksdb.data.size":          number(filter.offset),
 		"rocksdb.tail.start.offset":  number(filter.offset),
 		"rocksdb.filter.size":        number(filter.size),
