@@ -98,25 +98,13 @@ func (b *base) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) 
 	defer b.db.gate.Leave()
 	sorted := slices.IsSortedFunc(keys, bytes.Compare)
 	read := b.db.shared.readOf(len(keys))
+	l := lookups.Get().(*lookup)
+	defer lookups.Put(l)
 	for from := 0; from < len(keys); from += lookKeys {
-		part := slices.Clone(keys[from:min(from+lookKeys, len(keys))])
-		data := make([]byte, 0, len(part)*(1+len(part[0])))
-		for i, key := range part {
-			data = appendKey(data, dataKey, key)
-			part[i] = data[len(data)-len(key)-1:]
-		}
-		values, err := b.db.r.BatchedMultiGetCF(read, b.family, sorted, part...)
-		if err != nil {
+		part := keys[from:min(from+lookKeys, len(keys))]
+		if err := l.read(b, read, part, sorted, func(i int, value []byte, ok bool) { each(from+i, value, ok) }); err != nil {
 			return fmt.Errorf("rocksdb multi-get: %w", classify(err))
 		}
-		for i, value := range values {
-			if value.Exists() {
-				each(from+i, value.Data(), true)
-			} else {
-				each(from+i, nil, false)
-			}
-		}
-		values.Destroy()
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 // scan. A base is seldom written, and until then the next scan takes the cursor of the last one, with other bounds.
 type cursor struct {
 	it       *grocksdb.Iterator
+	native   nativeIterator // of it
 	opts     *grocksdb.ReadOptions
 	version  int64 // of the base
 	from, to []byte
@@ -43,6 +44,7 @@ func (b *base) cursorFor(lower, upper []byte) *cursor {
 	c = &cursor{opts: grocksdb.NewDefaultReadOptions(), version: version}
 	c.setBounds(lower, upper)
 	c.it = b.db.r.NewIteratorCF(c.opts, b.family)
+	c.native = nativeIteratorOf(c.it)
 	if b.spare.timed.CompareAndSwap(false, true) {
 		time.AfterFunc(spareLife, b.endSpare)
 	}

@@ -25,43 +25,21 @@ type iterator struct {
 	c            *cursor // nil after Close
 	order        state.Order
 	begun, valid bool
-	// key and value are nil until they are asked for. A merge asks several times, and each call of the library costs.
-	key, value []byte
+	key, value   []byte
 }
 
 func (i *iterator) Next() bool {
-	if i.c == nil {
+	if i.c == nil || i.begun && !i.valid {
 		return false
 	}
-	switch it := i.c.it; {
-	case !i.begun && i.order == state.Backward:
-		it.SeekToLast()
-	case !i.begun:
-		it.SeekToFirst()
-	case !i.valid:
-		return false
-	case i.order == state.Backward:
-		it.Prev()
-	default:
-		it.Next()
-	}
-	i.begun, i.valid, i.key, i.value = true, i.c.it.Valid(), nil, nil
+	i.key, i.value, i.valid = i.c.native.step(i.begun, i.order == state.Backward)
+	i.begun = true
 	return i.valid
 }
 
-func (i *iterator) Key() []byte {
-	if i.key == nil {
-		i.key = i.c.it.Key().Data()
-	}
-	return i.key[1:]
-}
+func (i *iterator) Key() []byte { return i.key[1:] }
 
-func (i *iterator) Value() []byte {
-	if i.value == nil {
-		i.value = i.c.it.Value().Data()
-	}
-	return i.value
-}
+func (i *iterator) Value() []byte { return i.value }
 
 func (i *iterator) Err() error {
 	if i.c == nil || i.valid { // an error ends the walk
