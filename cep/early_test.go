@@ -69,3 +69,25 @@ func TestEventsThatWaitAndAreProcessedAgainCountOnce(t *testing.T) {
 		})
 	}
 }
+
+// An origin tells only 4096 events of a record apart.
+func TestEventsWithoutAnOriginAllWaitAcrossARestart(t *testing.T) {
+	stores := pebble.At(t.TempDir())
+	defer stores.Close()
+	var got []string
+	for _, events := range [][]input{{{1, "k", "a", "1"}}, {{1, "k", "a", "2"}, {2, "k", "b", "3"}, {20, "other", "", ""}}} {
+		t.Run("life", func(t *testing.T) {
+			topology := processor.NewTopology("pairs")
+			many := kstream.From(topology, logins).FlatMapValues(func(l login) []login { return append(make([]login, 5000), l) })
+			ab := cep.Begin("a", is("a")).FollowedBy("b", is("b")).Within(time.Minute)
+			cep.Detect(many.GroupByKey(), "ab", ab, text, cep.Lateness(10*time.Second)).To(alerts)
+			d := testdriver.New(t, topology, processor.Config{Stores: stores})
+			pipe(d, events...)
+			got = append(got, read(d, alerts)...)
+			d.Commit()
+		})
+	}
+	if diff := cmp.Diff([]string{"2 k a:a-1 b:b-3", "2 k a:a-2 b:b-3"}, got); diff != "" {
+		t.Error(diff)
+	}
+}
