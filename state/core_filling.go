@@ -14,7 +14,7 @@ func (s *KeyValueStore[K, V]) ExpectLookups() { s.c.packing.expected = s.c.packi
 
 // filling reports whether the store has outgrown its cache, and still waits for its first lookup.
 func (s *stack) filling() bool {
-	return s.packing.expected && s.lookups == 0 && s.packing.period.evicted
+	return s.packing.expected && s.packing.outgrown && s.lookups == 0
 }
 
 // dropSealedEntries empties the cache at the end of a Seal. It keeps the memory for the next open layer.
@@ -27,10 +27,11 @@ func (s *core[V]) dropSealedEntries() {
 	s.rotations++
 }
 
-// packBefore is called before w is written, with one of its keys. It begins to pack if the base is empty.
+// packBefore is called before w is written, with one of its keys. It begins to pack if the base is empty. The base lags, so lookups
+// may have begun.
 func (s *stack) packBefore(w *Writes, key []byte) {
 	row, keyBytes := w.Bytes()/int64(w.Len()), int64(len(key))
-	if s.filling() && row <= packUsualRow && s.emptyBase() {
+	if s.packing.expected && s.packing.outgrown && row <= packUsualRow && s.emptyBase() {
 		s.packed = packed{rows: pack.New(s.seed), early: true}
 		s.packing.decodedBytes = s.packing.decoded(keyBytes, max(row-keyBytes, stampLen))
 	}

@@ -60,6 +60,18 @@ func TestANewTableIsPackedWhileItIsFilled(t *testing.T) {
 	}
 }
 
+func TestANewTableIsPackedIfLookupsBeginBeforeItsBaseIsWritten(t *testing.T) {
+	p := openPacking(t, serde.String, state.Options{CacheBytes: packingCache}, 0)
+	p.store.ExpectLookups()
+	p.fill(16_000, 16_000)
+	p.look(500, 16_000)
+	p.fill(1000, 16_000)
+	noError(t, p.store.Flush())
+	if read, packed := p.look(2000, 16_000); read > 0 || packed < 0.8 {
+		t.Errorf("%.2f of the lookups read the base, and %.2f packed rows", read, packed)
+	}
+}
+
 func TestATableThatIsFilledFindsRowsInLayersAndInAnOlderBase(t *testing.T) {
 	for _, older := range []bool{false, true} {
 		for changes := int64(8500); changes < 30_000; changes += 1500 {

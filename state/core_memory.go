@@ -25,6 +25,7 @@ func (s *core[V]) add(hash uint64, vlen uint32) *entry[V] {
 	}
 	if limit := s.cacheBytes(); s.young.bytes-s.dirtyBytes+s.old.bytes > limit {
 		s.packing.period.evicted = true
+		s.packing.outgrown = s.packing.outgrown || s.lookups == 0
 		s.evict(limit)
 	}
 	return s.young.add(hash, s.keyBuf, vlen)

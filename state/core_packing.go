@@ -15,6 +15,7 @@ type packing struct {
 	outside    bool  // its value takes memory beside that
 	decodes    bool  // that is more than a copy
 	expected   bool  // see [KeyValueStore.ExpectLookups]
+	outgrown   bool  // the cache was full before the first lookup
 
 	period packPeriod
 	rest   int64 // periods until the next try
