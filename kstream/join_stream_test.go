@@ -151,6 +151,37 @@ func TestAJoinerThatPanicsDoesNotHoldTheOthersUp(t *testing.T) {
 	}
 }
 
+func TestAPanicBehindAJoinLosesOneResult(t *testing.T) {
+	top := processor.NewTopology("app")
+	stream(top, "l").LeftJoin("j", stream(top, "r"), within(10, 10, 0), func(x text, y opt.V[text]) text {
+		if x.Value == "worse" {
+			panic("in the joiner")
+		}
+		return bothLeft(x, y)
+	}).MapValues(func(v text) text {
+		if v.Value == "bad+r1" {
+			panic("behind the join")
+		}
+		return v
+	}).OnError(processor.Skip()).To(out)
+	d := testdriver.New(t, top)
+	for _, v := range []string{"l1", "bad", "l2", "worse"} {
+		if err := d.PipeBytes("l", processor.Record[[]byte, []byte]{Key: []byte("x"), Value: []byte(v), Timestamp: 1}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if d.PipeBytes("r", processor.Record[[]byte, []byte]{Key: []byte("x"), Value: []byte("r1"), Timestamp: 2}) == nil {
+		t.Error("the joiner's panic has met the policy of the step behind it")
+	}
+	var got []string
+	for _, r := range d.ReadAll(out) {
+		got = append(got, r.Value.Value)
+	}
+	if want := []string{"l1+r1", "l2+r1"}; !slices.Equal(got, want) {
+		t.Errorf("results are %q, want %q", got, want)
+	}
+}
+
 // A rule of no time at all joins records of the same millisecond, as long as neither stream
 // has gone on.
 func TestRecordsOfTheSameMillisecondMeet(t *testing.T) {
