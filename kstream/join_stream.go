@@ -28,8 +28,8 @@ import (
 // It follows KStreamKStreamJoin of Kafka Streams: even a late record is joined with all records that
 // the store of the other stream still has.
 func (s *KStream[K, V]) Join[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(V, V2) R) *KStream[K, R] {
-	return joinStreams(s, other, innerJoin, name, within, func(p *pair[V, V2]) (R, error) {
-		return f(p.left.Value, p.right.Value), nil
+	return joinStreams(s, other, innerJoin, name, within, func(v opt.V[V], v2 opt.V[V2]) (R, error) {
+		return f(v.Value, v2.Value), nil
 	})
 }
 
@@ -37,39 +37,37 @@ func (s *KStream[K, V]) Join[V2, R any](name string, other *KStream[K, V2], with
 // time has passed the span and the grace period, so that no match can follow. A record with a null key
 // makes its result at once. Unmatched records are kept in the store <name>-left-shared-join-store.
 func (s *KStream[K, V]) LeftJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(V, opt.V[V2]) R) *KStream[K, R] {
-	return joinStreams(s, other, leftJoin, name, within, func(p *pair[V, V2]) (R, error) {
-		return f(p.left.Value, p.right), nil
+	return joinStreams(s, other, leftJoin, name, within, func(v opt.V[V], v2 opt.V[V2]) (R, error) {
+		return f(v.Value, v2), nil
 	})
 }
 
 // OuterJoin is LeftJoin for the records of both streams: f gets one of the values, or both. Unmatched
 // records are kept in the store <name>-outer-shared-join-store.
 func (s *KStream[K, V]) OuterJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(opt.V[V], opt.V[V2]) R) *KStream[K, R] {
-	return joinStreams(s, other, outerJoin, name, within, func(p *pair[V, V2]) (R, error) {
-		return f(p.left, p.right), nil
+	return joinStreams(s, other, outerJoin, name, within, func(v opt.V[V], v2 opt.V[V2]) (R, error) {
+		return f(v, v2), nil
 	})
 }
 
 // TryJoin is [KStream.Join] for a function that may fail: see [KStream.OnError]. A failure loses one
 // result.
 func (s *KStream[K, V]) TryJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(V, V2) (R, error)) *KStream[K, R] {
-	return joinStreams(s, other, innerJoin, name, within, func(p *pair[V, V2]) (R, error) {
-		return f(p.left.Value, p.right.Value)
+	return joinStreams(s, other, innerJoin, name, within, func(v opt.V[V], v2 opt.V[V2]) (R, error) {
+		return f(v.Value, v2.Value)
 	})
 }
 
 // TryLeftJoin is [KStream.LeftJoin] for a function that may fail, like TryJoin.
 func (s *KStream[K, V]) TryLeftJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(V, opt.V[V2]) (R, error)) *KStream[K, R] {
-	return joinStreams(s, other, leftJoin, name, within, func(p *pair[V, V2]) (R, error) {
-		return f(p.left.Value, p.right)
+	return joinStreams(s, other, leftJoin, name, within, func(v opt.V[V], v2 opt.V[V2]) (R, error) {
+		return f(v.Value, v2)
 	})
 }
 
 // TryOuterJoin is [KStream.OuterJoin] for a function that may fail, like TryJoin.
 func (s *KStream[K, V]) TryOuterJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(opt.V[V], opt.V[V2]) (R, error)) *KStream[K, R] {
-	return joinStreams(s, other, outerJoin, name, within, func(p *pair[V, V2]) (R, error) {
-		return f(p.left, p.right)
-	})
+	return joinStreams(s, other, outerJoin, name, within, f)
 }
 
 // A joinKind says which records make a result without a match.
@@ -97,7 +95,7 @@ func (k joinKind) stores(name string) (this, other, shared string) {
 
 // joinStreams adds a join. A step behind each stream marks its records with their side, and a step
 // behind both joins them.
-func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], kind joinKind, name string, within window.JoinSpec, f func(*pair[L, R]) (Out, error)) *KStream[K, Out] {
+func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], kind joinKind, name string, within window.JoinSpec, f func(opt.V[L], opt.V[R]) (Out, error)) *KStream[K, Out] {
 	flow.Check(left.end.T, within.Check())
 	if kind == innerJoin {
 		left.needKeys()
@@ -116,20 +114,20 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 		stores = append(stores, unmatchedStore(left.end.T, shared, keys, lefts, rights))
 	}
 	both := flow.Merge(
-		side(l, "join-left", func(v *L) sided[L, R] { return sided[L, R]{left: v} }),
-		side(r, "join-right", func(v *R) sided[L, R] { return sided[L, R]{right: v} }),
+		side(l, "join-left", func(v L) sided[L, R] { return sided[L, R]{left: opt.Some(v), isLeft: true} }),
+		side(r, "join-right", func(v R) sided[L, R] { return sided[L, R]{right: opt.Some(v)} }),
 	)
 	out := flow.Step(both, kind.String(), func(env plan.Env, n *plan.Node, next flow.Next[K, Out]) flow.Next[K, sided[L, R]] {
 		j := &streamJoin[K, L, R, Out]{
-			here: flow.PlaceOf(env, n), env: env, node: n, kind: kind, nullKey: keys.IsNull, f: f, next: next,
+			here: flow.PlaceOf(env, n), env: env, node: n, kind: kind, nullKey: keys.IsNull, f: f, next: flow.Guard(env, n, next),
 			observed: env.Observed(n), grace: within.GraceMs(),
 		}
 		j.left = joinSide[K, L]{
-			store: env.Store(this).(*state.WindowStore[K, L]), null: lefts.IsNull, argument: &j.pair.left,
+			store: env.Store(this).(*state.WindowStore[K, L]), null: lefts.IsNull,
 			before: within.BeforeMs(), after: within.AfterMs(), outer: kind != innerJoin,
 		}
 		j.right = joinSide[K, R]{
-			store: env.Store(other).(*state.WindowStore[K, R]), null: rights.IsNull, argument: &j.pair.right,
+			store: env.Store(other).(*state.WindowStore[K, R]), null: rights.IsNull,
 			before: within.AfterMs(), after: within.BeforeMs(), outer: kind == outerJoin,
 		}
 		if kind != innerJoin {
@@ -156,29 +154,20 @@ func joinInput[K, V any](s flow.Stream[K, V], topic string, nulls bool) flow.Str
 	}
 }
 
-// A sided points to a value of one of two streams, until the join returns. A record with both values would not fit the registers of a call.
+// A sided is a value of one of two streams: left if isLeft is true. It is a copy, because the record waits on its way to the
+// join if the other stream has slow calls.
 type sided[L, R any] struct {
-	left  *L
-	right *R
+	left   opt.V[L]
+	right  opt.V[R]
+	isLeft bool
 }
 
-func (v sided[L, R]) isLeft() bool { return v.left != nil }
-
-func side[K, V, L, R any](s flow.Stream[K, V], op string, of func(*V) sided[L, R]) flow.Stream[K, sided[L, R]] {
+func side[K, V, L, R any](s flow.Stream[K, V], op string, of func(V) sided[L, R]) flow.Stream[K, sided[L, R]] {
 	return flow.Step(s, op, func(_ plan.Env, _ *plan.Node, next flow.Next[K, sided[L, R]]) flow.Next[K, V] {
-		value := new(V)
-		marked := of(value)
 		return func(r processor.Record[K, V]) error {
-			*value = r.Value
-			return next(processor.Record[K, sided[L, R]]{Key: r.Key, Value: marked, Timestamp: r.Timestamp, Headers: r.Headers})
+			return next(processor.Record[K, sided[L, R]]{Key: r.Key, Value: of(r.Value), Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	})
-}
-
-// A pair has the arguments of a joiner.
-type pair[L, R any] struct {
-	left  opt.V[L]
-	right opt.V[R]
 }
 
 // joinBuffer registers the store that keeps the records of one stream.
@@ -203,8 +192,7 @@ type streamJoin[K, L, R, Out any] struct {
 	node     *plan.Node
 	kind     joinKind
 	nullKey  func(K) bool // nil if K has no null
-	f        func(*pair[L, R]) (Out, error)
-	pair     pair[L, R] // of the next result
+	f        func(opt.V[L], opt.V[R]) (Out, error)
 	next     flow.Next[K, Out]
 	observed *int64 // highest timestamp seen in either stream
 	grace    int64
@@ -219,7 +207,6 @@ type streamJoin[K, L, R, Out any] struct {
 type joinSide[K, V any] struct {
 	store         *state.WindowStore[K, V]
 	null          func(V) bool // nil if V has no null
-	argument      *opt.V[V]    // its part of the pair
 	before, after int64        // ms
 	outer         bool         // its records make a result without a match
 
@@ -228,23 +215,25 @@ type joinSide[K, V any] struct {
 
 func (j *streamJoin[K, L, R, Out]) process(r processor.Record[K, sided[L, R]]) error {
 	j.here.Enter()
-	if r.Value.isLeft() {
-		return processSide(j, &r, &j.left, &j.right, r.Value.left)
+	if r.Value.isLeft {
+		return processSide(j, &r, &j.left, &j.right, r.Value.left,
+			func(l opt.V[L], r opt.V[R]) (opt.V[L], opt.V[R]) { return l, r })
 	}
-	return processSide(j, &r, &j.right, &j.left, r.Value.right)
+	return processSide(j, &r, &j.right, &j.left, r.Value.right,
+		func(r opt.V[R], l opt.V[L]) (opt.V[L], opt.V[R]) { return l, r })
 }
 
 // processSide processes a record of the stream own: it stores the record, sends on the unmatched
 // records that are due, and joins the record with the other stream.
-func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, sided[L, R]], own *joinSide[K, V], other *joinSide[K, O], v *V) error {
+func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, sided[L, R]], own *joinSide[K, V], other *joinSide[K, O], v opt.V[V], order func(opt.V[V], opt.V[O]) (opt.V[L], opt.V[R])) error {
 	*j.observed = max(*j.observed, r.Timestamp)
-	if own.null != nil && own.null(*v) {
+	if own.null != nil && own.null(v.Value) {
 		j.env.Drop(j.node, "null value")
 		return nil
 	}
 	alone := func() error {
-		*own.argument, *other.argument = opt.Some(*v), opt.None[O]()
-		return j.emit(r.Key, r.Timestamp, r.Headers)
+		l, rt := order(v, opt.None[O]())
+		return j.emit(r.Key, l, rt, r.Timestamp, r.Headers)
 	}
 	if j.nullKey != nil && j.nullKey(r.Key) {
 		if own.outer {
@@ -258,7 +247,7 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 	if other.met, err = other.store.AppendRows(other.met[:0], r.Key, max(0, r.Timestamp-own.before), max(0, r.Timestamp+own.after)); err != nil {
 		return err
 	}
-	if _, err := own.store.Put(r.Key, r.Timestamp, *v, r.Timestamp); err != nil {
+	if _, err := own.store.Put(r.Key, r.Timestamp, v.Value, r.Timestamp); err != nil {
 		return err
 	}
 	if r.Timestamp == *j.observed && j.unmatched != nil {
@@ -266,8 +255,7 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 			return err
 		}
 	}
-	own.argument.Value, own.argument.OK = *v, true
-	switch err := joinMatches(j, r, other); {
+	switch err := joinMatches(j, r, other, v, order); {
 	case err != nil || len(other.met) > 0 || !own.outer:
 		return err
 	case max(0, r.Timestamp+own.after)+j.grace < *j.observed: // no match can follow
@@ -277,39 +265,46 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 	}
 }
 
-// joinMatches sends on a result for each record of the stream other that r has met. The pair has the value of r.
-func joinMatches[K, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, sided[L, R]], other *joinSide[K, O]) error {
+// joinMatches sends on a result for each record of the stream other that r has met.
+func joinMatches[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, sided[L, R]], other *joinSide[K, O], v opt.V[V], order func(opt.V[V], opt.V[O]) (opt.V[L], opt.V[R])) error {
 	for i := range other.met {
 		row := &other.met[i]
 		if other.outer {
-			if err := j.unmatched.remove(r.Key, row.Start, !r.Value.isLeft()); err != nil {
+			if err := j.unmatched.remove(r.Key, row.Start, !r.Value.isLeft); err != nil {
 				return err
 			}
 		}
-		other.argument.Value, other.argument.OK = row.Value, true
-		if err := j.emit(r.Key, max(r.Timestamp, row.Start), r.Headers); err != nil {
+		l, rt := order(v, opt.Some(row.Value))
+		if err := j.emit(r.Key, l, rt, max(r.Timestamp, row.Start), r.Headers); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// emit sends the result of the pair on, unless the joiner fails. It recovers a panic of the joiner or of a later step, so that
-// the other results are still sent on, and that emitDue does not call the joiner for the same record again.
-func (j *streamJoin[K, L, R, Out]) emit(key K, timestamp int64, headers []processor.Header) (err error) {
+// emit sends one result on, unless the joiner fails.
+func (j *streamJoin[K, L, R, Out]) emit(key K, l opt.V[L], r opt.V[R], timestamp int64, headers []processor.Header) error {
+	out, ok, err := j.result(l, r)
+	if err != nil || !ok {
+		return err
+	}
+	return j.next(processor.Record[K, Out]{Key: key, Value: out, Timestamp: timestamp, Headers: headers})
+}
+
+// result calls the joiner. It recovers a panic, so that the other results are still sent on, and that
+// emitDue does not call the joiner for the same record again.
+func (j *streamJoin[K, L, R, Out]) result(l opt.V[L], r opt.V[R]) (out Out, ok bool, err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			err = j.env.Panicked(v)
+			ok, err = false, j.env.Panicked(v)
 		}
-		j.here.Resume()
 	}()
 	for try := 1; ; try++ {
-		out, err := j.f(&j.pair)
-		if err == nil {
-			return j.next(processor.Record[K, Out]{Key: key, Value: out, Timestamp: timestamp, Headers: headers})
+		if out, err = j.f(l, r); err == nil {
+			return out, true, nil
 		}
 		if again, err := j.env.Failed(j.node, plan.Processing, try, err); !again {
-			return err
+			return out, false, err
 		}
 	}
 }
@@ -324,7 +319,6 @@ func (j *streamJoin[K, L, R, Out]) atTime(streamTime int64) error {
 // unmatched.due decides whether to look for any.
 func (j *streamJoin[K, L, R, Out]) emitDue(after int64, headers []processor.Header) error {
 	return j.unmatched.due(*j.observed, after, func(key K, l opt.V[L], r opt.V[R], timestamp int64) error {
-		j.pair = pair[L, R]{l, r}
-		return j.emit(key, timestamp, headers)
+		return j.emit(key, l, r, timestamp, headers)
 	})
 }

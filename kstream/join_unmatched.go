@@ -46,19 +46,19 @@ func newUnmatched[K, L, R any](env plan.Env, n *plan.Node, store string, kind jo
 
 // add keeps the value of a record that has met nothing.
 func (u *unmatched[K, L, R]) add(key K, at int64, v sided[L, R]) error {
-	c, err := u.store.Cell(waitKey[K]{at: at, left: v.isLeft(), key: key})
+	c, err := u.store.Cell(waitKey[K]{at: at, left: v.isLeft, key: key})
 	if err != nil {
 		return err
 	}
 	w := c.Value
-	if v.isLeft() {
-		w.left = append(slices.Clip(w.left), *v.left) // what a store was given stays as it is
+	if v.isLeft {
+		w.left = append(slices.Clip(w.left), v.left.Value) // what a store was given stays as it is
 	} else {
-		w.right = append(slices.Clip(w.right), *v.right)
+		w.right = append(slices.Clip(w.right), v.right.Value)
 	}
 	u.store.Set(c, w, at)
 	for i := range u.lines {
-		u.lines[i].added(at, v.isLeft())
+		u.lines[i].added(at, v.isLeft)
 	}
 	if at >= u.newest {
 		u.newest, u.isNewest = at, true
