@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/cep"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
 	"github.com/millrace/millrace/topic"
@@ -69,5 +70,18 @@ func TestRowsThatHaveGoneTakeNoMemoryBeforeACommit(t *testing.T) {
 		if each := heapPerRecord(t, keys, build) - driver; each > 40 {
 			t.Errorf("%s: each record leaves %d bytes", name, each)
 		}
+	}
+}
+
+func TestRecordsThatALeftJoinHasGivenUpTakeNoMoreMemoryThanInAnInnerJoin(t *testing.T) {
+	other := topic.Of[string, string]("other")
+	inner := heapPerRecord(t, math.MaxInt, func(topology *processor.Topology, s *kstream.KStream[string, string]) {
+		s.Join("join", kstream.From(topology, other), within(10, 10, 0), func(v, _ string) string { return v })
+	})
+	left := heapPerRecord(t, math.MaxInt, func(topology *processor.Topology, s *kstream.KStream[string, string]) {
+		s.LeftJoin("join", kstream.From(topology, other), within(10, 10, 0), func(v string, _ opt.V[string]) string { return v })
+	})
+	if left-inner > 100 {
+		t.Errorf("each record leaves %d bytes, and %d in an inner join", left, inner)
 	}
 }
