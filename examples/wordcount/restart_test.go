@@ -3,10 +3,12 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -61,6 +63,7 @@ func restartsInTurn(t *testing.T, addr string) {
 	feed.until("the others go on", func() bool { return marks[0].beyond() && marks[1].beyond() }, first.p, third.p)
 	second = newInstanceOn(t, data, nil, addr, "--stay")
 	feed.until("the second instance runs its tasks again", func() bool { return second.runs() == shares[1] && second.counts() }, first.p, second.p, third.p)
+	feed.until("the group knows the second one's new address", func() bool { return c.knowsAddress(second) }, first.p, second.p, third.p)
 	sameTasks(t, "an instance that was interrupted is back", before, c.assigned(t), marks)
 
 	marks = []mark{first.mark(), second.mark()}
@@ -70,6 +73,7 @@ func restartsInTurn(t *testing.T, addr string) {
 	feed.until("the others go on", func() bool { return marks[0].beyond() && marks[1].beyond() }, first.p, second.p)
 	third = newInstance(t, nil, addr, "--instance", "third")
 	feed.until("the third instance runs its tasks again", func() bool { return third.runs() == shares[2] && third.counts() }, first.p, second.p, third.p)
+	feed.until("the group knows the third one's new address", func() bool { return c.knowsAddress(third) }, first.p, second.p, third.p)
 	sameTasks(t, "an instance that was killed is back", before, c.assigned(t), marks)
 
 	feed.upTo(1)
@@ -139,6 +143,24 @@ func sameTasks(t *testing.T, when string, before, after map[string][]string, mar
 			}
 		}
 	}
+}
+
+var consoleAddress = regexp.MustCompile(`console: http://(\S+)/`)
+
+// knowsAddress reports whether the rebalance is over that an instance begins at a new port. If another one died
+// before, the rebalance would wait for the end of its session, and so would all commits.
+func (c *cluster) knowsAddress(i *instance) bool {
+	i.t.Helper()
+	groups, err := c.admin.DescribeGroups(bounded(i.t), group)
+	if err != nil {
+		i.t.Fatal(err)
+	}
+	g, address := groups[group], consoleAddress.FindStringSubmatch(i.p.output(i.t))
+	if g.State != "Stable" || address == nil {
+		return false
+	}
+	told, ok := g.Members[0].Assigned.AsConsumer()
+	return ok && bytes.Contains(told.UserData, []byte(address[1]))
 }
 
 // assigned gives the partitions of the group's members, by instance id.
