@@ -210,3 +210,12 @@ func (c *cluster) clean(t *testing.T) {
 		return true
 	})
 }
+
+func (c *cluster) describeGroup(t *testing.T) kadm.DescribedGroup {
+	t.Helper()
+	groups, err := c.admin.DescribeGroups(bounded(t), group)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return groups[group]
+}

@@ -177,11 +177,7 @@ func (m *moves) waiting() bool { return m.described().State == "PreparingRebalan
 
 func (m *moves) described() kadm.DescribedGroup {
 	m.t.Helper()
-	groups, err := m.c.admin.DescribeGroups(bounded(m.t), group)
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	return groups[group]
+	return m.c.describeGroup(m.t)
 }
 
 // note finds out what the kill has left. Where its session has ended already, others may

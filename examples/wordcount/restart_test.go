@@ -151,11 +151,7 @@ var consoleAddress = regexp.MustCompile(`console: http://(\S+)/`)
 // before, the rebalance would wait for the end of its session, and so would all commits.
 func (c *cluster) knowsAddress(i *instance) bool {
 	i.t.Helper()
-	groups, err := c.admin.DescribeGroups(bounded(i.t), group)
-	if err != nil {
-		i.t.Fatal(err)
-	}
-	g, address := groups[group], consoleAddress.FindStringSubmatch(i.p.output(i.t))
+	g, address := c.describeGroup(i.t), consoleAddress.FindStringSubmatch(i.p.output(i.t))
 	if g.State != "Stable" || address == nil {
 		return false
 	}
@@ -166,12 +162,8 @@ func (c *cluster) knowsAddress(i *instance) bool {
 // assigned gives the partitions of the group's members, by instance id.
 func (c *cluster) assigned(t *testing.T) map[string][]string {
 	t.Helper()
-	groups, err := c.admin.DescribeGroups(bounded(t), group)
-	if err != nil {
-		t.Fatal(err)
-	}
 	by := map[string][]string{}
-	for _, m := range groups[group].Members {
+	for _, m := range c.describeGroup(t).Members {
 		id := m.MemberID
 		if m.InstanceID != nil {
 			id = *m.InstanceID
