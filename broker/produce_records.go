@@ -35,16 +35,20 @@ func checkRecords(w *appending, h *seglog.Header, cfg *conf.Topic) (seglog.Batch
 	if w.check == nil && !c.keys && !c.stamped && c.longest == math.MaxInt && c.earliest <= 0 && h.MaxTimestamp <= c.latest {
 		return valid, nil
 	}
-	index := int32(0)
-	err := seglog.EveryRecord(w.batch, func(r seglog.Record) error {
+	keyed, read := seglog.Keyed{Earliest: c.earliest, Latest: c.latest}, int32(0)
+	skip := &keyed
+	if w.check != nil || c.stamped || c.longest < seglog.KeyedBytes {
+		skip = nil
+	}
+	err := seglog.EveryRecord(w.batch, skip, func(r seglog.Record) error {
 		err := c.check(w, &r)
 		if err == nil && w.check != nil && c.bad < maxErrorRecords {
 			err = w.check(r)
 		}
 		if err != nil {
-			c.note(w, index, err)
+			c.note(w, keyed.Passed+read, err)
 		}
-		index++
+		read++
 		return nil
 	})
 	if err == nil {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -273,6 +274,17 @@ func TestHighWatermarkWaitsForFollowers(t *testing.T) {
 			t.Errorf("it took %v, want the request's 5s", took)
 		}
 	})
+}
+
+func TestACompactedTopicNamesTheRecordsWithoutAKey(t *testing.T) {
+	c := dial(t, open(t, broker.Config{}))
+	mustCreate(c, "t", 1, "cleanup.policy", "compact")
+	recs := slices.Repeat([]seglog.Record{{Key: []byte("key"), Value: []byte("value")}}, 100)
+	recs[20].Headers, recs[40].Key, recs[70].Key = []seglog.RecordHeader{{Key: "h"}}, nil, nil
+	p := produce(c, -1, "t", 0, seglog.BuildBatch(recs))
+	if bad := p.ErrorRecords; p.ErrorCode != kerr.InvalidRecord.Code || len(bad) != 2 || bad[0].RelativeOffset != 40 || bad[1].RelativeOffset != 70 {
+		t.Errorf("code %d, %+v; want the records 40 and 70 refused", p.ErrorCode, bad)
+	}
 }
 
 // A topic can bound what a packed record may unpack to.

@@ -22,13 +22,16 @@ const (
 // checked. All codecs are read, snappy both raw and in xerial's framing. Memory is
 // bounded by the longest record (at most 64 MiB) whatever the batch claims. Errors:
 // [ErrCorruptBatch], [ErrUnsupportedMagic], [ErrBadCodec], [ErrInvalidRecord].
-func EachRecord(batch []byte, fn func(Record) error) error { return eachRecord(batch, fn, false) }
+func EachRecord(batch []byte, fn func(Record) error) error { return eachRecord(batch, fn, nil, false) }
 
 // EveryRecord is EachRecord for a batch that [ValidateBatch] has passed and that is not stored yet. It also refuses
-// compressed bytes behind the records that the header counts: some consumers would read them.
-func EveryRecord(batch []byte, fn func(Record) error) error { return eachRecord(batch, fn, true) }
+// compressed bytes behind the records that the header counts: some consumers would read them. fn may not get the records
+// that skip describes, if that is not nil.
+func EveryRecord(batch []byte, skip *Keyed, fn func(Record) error) error {
+	return eachRecord(batch, fn, skip, true)
+}
 
-func eachRecord(batch []byte, fn func(Record) error, toEnd bool) error {
+func eachRecord(batch []byte, fn func(Record) error, skip *Keyed, toEnd bool) error {
 	h, err := ParseHeader(batch)
 	if err != nil {
 		return err
@@ -38,14 +41,14 @@ func eachRecord(batch []byte, fn func(Record) error, toEnd bool) error {
 	}
 	body := batch[HeaderSize:h.Length]
 	if h.Codec() == CodecNone {
-		return eachPlain(&h, body, fn)
+		return eachPlain(&h, body, skip, fn)
 	}
 	u, err := unpack(h.Codec(), body)
 	if err != nil {
 		return err
 	}
 	defer u.release()
-	if err := eachStreamed(&h, u.Reader, fn); err != nil {
+	if err := eachStreamed(&h, u.Reader, skip, fn); err != nil {
 		return err
 	}
 	if toEnd && u.hasMore() {
@@ -55,9 +58,13 @@ func eachRecord(batch []byte, fn func(Record) error, toEnd bool) error {
 }
 
 // eachPlain reads the records of an uncompressed batch where they lie.
-func eachPlain(h *Header, body []byte, fn func(Record) error) error {
+func eachPlain(h *Header, body []byte, skip *Keyed, fn func(Record) error) error {
 	var rec Record
-	for i := range h.Records {
+	for i := int32(0); i < h.Records; i++ {
+		if skip != nil && len(rec.Headers) == 0 { // else the next one probably has headers too
+			bytes, records := skip.pass(h, body, h.Records-i-1)
+			body, i = body[bytes:], i+records
+		}
 		size, w := varint(body)
 		if w <= 0 || size < 0 || size > int64(len(body)-w) {
 			return fmt.Errorf("%w: length of record %d", ErrInvalidRecord, i)
@@ -74,10 +81,16 @@ func eachPlain(h *Header, body []byte, fn func(Record) error) error {
 }
 
 // eachStreamed reads the records of a decompressed stream, one at a time.
-func eachStreamed(h *Header, br *bufio.Reader, fn func(Record) error) error {
+func eachStreamed(h *Header, br *bufio.Reader, skip *Keyed, fn func(Record) error) error {
 	var rec Record
 	var long bytes.Buffer
-	for i := range h.Records {
+	for i := int32(0); i < h.Records; i++ {
+		if skip != nil && len(rec.Headers) == 0 {
+			buffered, _ := br.Peek(br.Buffered()) // neither call reads
+			bytes, records := skip.pass(h, buffered, h.Records-i-1)
+			_, _ = br.Discard(bytes)
+			i += records
+		}
 		b, err := nextRecord(br, &long)
 		if err != nil {
 			return fmt.Errorf("%w: record %d: %w", ErrInvalidRecord, i, unexpected(err))

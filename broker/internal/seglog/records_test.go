@@ -45,14 +45,14 @@ func TestRecordsOfAnyLengthAreReadAfterADamagedBatch(t *testing.T) {
 		batch := packedWith(t, codec, recs)
 		damaged := bytes.Clone(batch)
 		clear(damaged[len(damaged)/2:])
-		if EveryRecord(damaged, ignoreRecord) == nil {
+		if EveryRecord(damaged, nil, ignoreRecord) == nil {
 			t.Errorf("%s: half a batch is read", name)
 		}
 		if _, err := Decompress(CodecSnappy, snappy.Encode(nil, make([]byte, 100)), 1); err == nil { // stops within a block
 			t.Error("100 bytes fit into one")
 		}
 		n := 0
-		err := EveryRecord(batch, func(r Record) error {
+		err := EveryRecord(batch, nil, func(r Record) error {
 			want := recs[n]
 			if n++; !bytes.Equal(r.Key, want.Key) || !bytes.Equal(r.Value, want.Value) || !cmp.Equal(append([]RecordHeader(nil), r.Headers...), want.Headers) {
 				return fmt.Errorf("record %d differs", n-1)
@@ -72,7 +72,7 @@ func TestReadingABatchAllocatesNothingPerRecord(t *testing.T) {
 	}
 	for name, codec := range everyCodec {
 		batch := packedWith(t, codec, recs)
-		if n := testing.AllocsPerRun(5, func() { _ = EveryRecord(batch, ignoreRecord) }); n > 100 {
+		if n := testing.AllocsPerRun(5, func() { _ = EveryRecord(batch, nil, ignoreRecord) }); n > 100 {
 			t.Errorf("%s: %v allocations for %d records", name, n, len(recs))
 		}
 	}
@@ -85,7 +85,7 @@ func BenchmarkEveryRecord(b *testing.B) {
 			b.Run(fmt.Sprintf("%s/%d", name, n), func(b *testing.B) {
 				batch := packedWith(b, codec, changes(n))
 				for b.Loop() {
-					if err := EveryRecord(batch, ignoreRecord); err != nil {
+					if err := EveryRecord(batch, &Keyed{Latest: math.MaxInt64}, ignoreRecord); err != nil {
 						b.Fatal(err)
 					}
 				}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package seglog
+
+import (
+	"encoding/binary"
+	"math/bits"
+)
+
+// Keyed describes the records of which a compacted topic needs to know no more: they are well-formed, and have a key, no
+// headers, at most [KeyedBytes], and a timestamp within bounds. Passing them takes a fraction of the time of parsing them.
+type Keyed struct {
+	Earliest, Latest int64 // ms, both included
+	Passed           int32 // records so far
+}
+
+// KeyedBytes is the length of the longest record that [Keyed] describes.
+const KeyedBytes = 1 << 13
+
+// pass passes at most so many such records at the front of b. It may stop before any of them.
+func (k *Keyed) pass(h *Header, b []byte, most int32) (bytes int, records int32) {
+	const front = 24 // bytes that are looked at
+	if h.LogAppendTime() {
+		return 0, 0
+	}
+	for ; records < most && bytes <= len(b)-front; records++ {
+		head := (*[front]byte)(b[bytes:])
+		length, w := twoBytes(head[0], head[1])
+		time, tw := fiveBytes(binary.LittleEndian.Uint64(head[w+1:])) // behind the attributes
+		at := w + 1 + tw
+		offset, ow := fiveBytes(binary.LittleEndian.Uint64(head[at&15:]))
+		at += ow
+		keySize, kw := twoBytes(head[at&15], head[at&15+1])
+		end, keyEnd := bytes+w+length>>1, bytes+at+kw+keySize>>1
+		// An odd number is negative, and one of two bytes that goes on is too large.
+		if (length|keySize)&^0x3ffe != 0 || tw > 5 || ow > 5 || offset&1 != 0 || end > len(b) || keyEnd+2 > end {
+			break
+		}
+		valueSize, vw := twoBytes(b[keyEnd], b[keyEnd+1])
+		timestamp := h.BaseTimestamp + (time>>1 ^ -(time & 1))
+		if valueSize != 1 && valueSize&^0x3ffe != 0 || keyEnd+vw+valueSize>>1 != end-1 || b[end-1] != 0 ||
+			offset>>1 > int64(h.LastOffsetDelta) || timestamp < k.Earliest || timestamp > k.Latest {
+			break
+		}
+		bytes = end
+	}
+	k.Passed += records
+	return bytes, records
+}
+
+// twoBytes returns a varint of up to two bytes in zigzag form, and its width. A longer one is 1<<14 or more.
+func twoBytes(first, second byte) (v, width int) {
+	if first < 0x80 {
+		return int(first), 1
+	}
+	return int(first) - 0x80 + int(second)<<7, 2
+}
+
+// fiveBytes returns the varint at the low end of a word in zigzag form, and its width. If that is above five, v is undefined.
+func fiveBytes(word uint64) (v int64, width int) {
+	last := bits.TrailingZeros64(^word&0x8080808080 | 0x80<<40)
+	word &= 1<<(last&63) - 1
+	return int64(word&0x7f | word>>1&(0x7f<<7) | word>>2&(0x7f<<14) | word>>3&(0x7f<<21) | word>>4&(0x7f<<28)), last/8 + 1
+}
