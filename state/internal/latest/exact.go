@@ -12,14 +12,24 @@ const (
 
 // An exact table has a time for each hash, and a note for as long as nothing else is said of it. The zero value is empty, and has no room.
 type exact struct {
-	tags   []uint32 // addressed openly; 0 is free. Apart from times, since most lookups find nothing
-	times  []int64
-	notes  []uint32
-	seen   []uint8 // a bit per slot: see FirstUse
+	tags   []uint32 // addressed openly; 0 is free. Apart from facts, since most lookups find nothing
+	facts  []fact
 	used   int
 	stale  int64 // of the last Reserve
 	newest int64
 }
+
+// A fact is what a slot says of its hash. The halves of the time need no padding.
+type fact struct {
+	time [2]uint32
+	note uint32
+}
+
+func factOf(time int64, note uint32) fact {
+	return fact{[2]uint32{uint32(time), uint32(time >> 32)}, note}
+}
+
+func (f *fact) at() int64 { return int64(f.time[1])<<32 | int64(f.time[0]) }
 
 // Bytes returns the table's memory.
 func (t *exact) Bytes() int64 { return slotBytes * int64(len(t.tags)) }
@@ -36,7 +46,7 @@ func (t *exact) Newest() int64 {
 func (t *exact) Of(hash uint64) (time int64, note uint32) {
 	if t.used > 0 {
 		if i := t.slot(tagOf(hash)); t.tags[i] != 0 {
-			return t.times[i], t.notes[i]
+			return t.facts[i].at(), t.facts[i].note
 		}
 	}
 	return Never, 0
@@ -57,31 +67,30 @@ func (t *exact) Raise(hash uint64, time int64, note uint32) {
 	i := t.slot(tag)
 	if t.tags[i] == 0 {
 		t.used++
-	} else if t.times[i] > t.stale {
-		time, note = max(t.times[i], time), 0
+	} else if was := t.facts[i].at(); was > t.stale {
+		time, note = max(was, time), 0
 	}
-	t.tags[i], t.times[i], t.notes[i] = tag, time, note
+	t.tags[i], t.facts[i] = tag|t.tags[i]&seen, factOf(time, note)
 }
 
 // DropNote removes the note of a hash.
 func (t *exact) DropNote(hash uint64) {
 	if t.used > 0 {
-		t.notes[t.slot(tagOf(hash))] = 0
+		t.facts[t.slot(tagOf(hash))].note = 0
 	}
 }
 
 // FirstUse reports whether this is the first call for a hash that has a note. It may say so again after a Reserve.
 func (t *exact) FirstUse(hash uint64) bool {
 	i := t.slot(tagOf(hash))
-	was := t.seen[i/8]
-	t.seen[i/8] |= 1 << (i % 8)
-	return t.seen[i/8] != was
+	first := t.tags[i]&seen == 0
+	t.tags[i] |= seen
+	return first
 }
 
 // Remove removes the time and the note of a hash that has them. A later Reserve frees their room.
 func (t *exact) Remove(hash uint64) {
-	i := t.slot(tagOf(hash))
-	t.times[i], t.notes[i] = Never, 0
+	t.facts[t.slot(tagOf(hash))] = factOf(Never, 0)
 }
 
 // Reserve makes room for n more hashes, for which it may drop those whose time is up to stale. If that takes more
@@ -92,7 +101,7 @@ func (t *exact) Reserve(n int, stale, limit int64) bool {
 		return true
 	}
 	for i, tag := range t.tags {
-		if tag != 0 && t.times[i] > stale {
+		if tag != 0 && t.facts[i].at() > stale {
 			n++
 		}
 	}
@@ -101,16 +110,19 @@ func (t *exact) Reserve(n int, stale, limit int64) bool {
 		return false
 	}
 	old := *t
-	*t = exact{tags: prefetch.Zeros[uint32](size), times: make([]int64, size), notes: make([]uint32, size), seen: make([]uint8, size/8+1), stale: stale}
+	*t = exact{tags: prefetch.Zeros[uint32](size), facts: make([]fact, size), stale: stale}
 	for i, tag := range old.tags {
-		if tag != 0 && old.times[i] > stale {
-			t.Raise(uint64(tag)<<32, old.times[i], old.notes[i])
+		if f := &old.facts[i]; tag != 0 && f.at() > stale {
+			t.Raise(uint64(tag)<<32, f.at(), f.note)
 		}
 	}
 	return true
 }
 
-func tagOf(hash uint64) uint32 { return max(uint32(hash>>32), 1) }
+// seen is the bit beside a tag that FirstUse sets.
+const seen = 1
+
+func tagOf(hash uint64) uint32 { return max(uint32(hash>>32)&^seen, seen+1) }
 
 // home keeps the order of tags, so a new table is filled from front to back.
 func (t *exact) home(tag uint32) int { return int(uint64(tag) * uint64(len(t.tags)) >> 32) }
@@ -118,7 +130,7 @@ func (t *exact) home(tag uint32) int { return int(uint64(tag) * uint64(len(t.tag
 // slot returns the slot of a tag, or the free one for it.
 func (t *exact) slot(tag uint32) int {
 	i := t.home(tag)
-	for t.tags[i] != 0 && t.tags[i] != tag {
+	for t.tags[i] != 0 && t.tags[i]&^seen != tag {
 		if i++; i == len(t.tags) {
 			i = 0
 		}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package latest keeps the latest time of many keys in little memory. It knows a key by 32 bits of its hash, so an answer
+// Package latest keeps the latest time of many keys in little memory. It knows a key by 31 bits of its hash, so an answer
 // may be that of another key: too late, but never too early.
 package latest
 
@@ -85,9 +85,7 @@ func (t *Table) Prefetch(hashes []uint64) {
 func (t *Table) PrefetchAll(hashes []uint64) {
 	t.Prefetch(hashes)
 	for i := 0; t.used > 0 && i < len(hashes); i++ {
-		at := t.home(tagOf(hashes[i]))
-		prefetch.Value(&t.times[at])
-		prefetch.Value(&t.notes[at])
+		prefetch.Value(&t.facts[t.home(tagOf(hashes[i]))])
 	}
 }
 
@@ -114,9 +112,9 @@ func (t *Table) spill(stale int64) {
 	}
 	e := &t.eras[len(t.eras)-1]
 	for i, tag := range t.tags {
-		if tag != 0 && t.times[i] > stale {
-			e.hashes.Add(spread(tag))
-			e.n, e.newest = e.n+1, max(e.newest, t.times[i])
+		if time := t.facts[i].at(); tag != 0 && time > stale {
+			e.hashes.Add(spread(tag &^ seen))
+			e.n, e.newest = e.n+1, max(e.newest, time)
 		}
 	}
 	t.exact = exact{}
