@@ -203,3 +203,16 @@ func TestKeysOfAnyLengthAreEscapedWhereverTheirZeroIs(t *testing.T) {
 		}
 	}
 }
+
+func TestASegmentBeginsAtAMultipleOfItsLength(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(1, 2))
+	for range 100_000 {
+		length := 1 + rnd.Int64N(1<<rnd.IntN(62))
+		n := rnd.Int64N(1<<rnd.IntN(62)) / length * int64(1-2*rnd.IntN(2))
+		for at, want := range map[int64]int64{n*length - 1: n - 1, n * length: n, n*length + length - 1: n} {
+			if got := keyenc.SegmentOf(at, length); got != want {
+				t.Fatalf("SegmentOf(%d, %d) = %d, want %d", at, length, got, want)
+			}
+		}
+	}
+}

@@ -23,6 +23,9 @@ func SegmentLength(retention int64) int64 {
 
 // SegmentOf is the number of the segment of t.
 func SegmentOf(t, length int64) int64 {
+	if uint64(t|length) < 1<<52 { // the quotient is exact enough, and older processors divide floats four times as fast
+		return int64(float64(t) / float64(length))
+	}
 	n := t / length
 	if t%length < 0 {
 		n--
