@@ -61,7 +61,8 @@ type core[V any] struct {
 	rotations   uint64            // times that young was replaced or swept
 	dirty       []uint32          // entries of young that the open layer has changed, in order of their first change
 	dirtyBytes  int64             // memory of these entries
-	order       dirtyOrder        // of the same entries, for scans
+	journal     journal[V]        // the open layer in place of these entries
+	order       dirtyOrder        // of the entries or the journal, for scans
 	shelf       *shelf[V]         // rows by key; nil if the store has none
 	frozen      map[string][]byte // under -tags invariants: each value as encoded when it was set
 	fold        *fold             // not nil during a restore
@@ -212,9 +213,13 @@ func (s *core[V]) fetch(w *wanted) error {
 	return s.failed(err)
 }
 
+// changed returns the number of keys that the open layer has changed.
+func (s *core[V]) changed() int { return len(s.dirty) + s.journal.len() }
+
 // eachDirty calls fn for each key that the open layer has changed, in order of the first change, until
 // fn fails.
 func (s *core[V]) eachDirty(fn func(key []byte, c *Cell[V]) error) error {
+	s.spillJournal()
 	for _, index := range s.dirty {
 		e := s.young.at(index)
 		if e.cell.state&cellFree != 0 {

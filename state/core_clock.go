@@ -23,7 +23,10 @@ func (m *marks) noteRestored(t int64, seq uint32) {
 	m.reach, m.seq = max(m.reach, t), max(m.seq, seq+1)
 }
 
-const marksLen = 8 + 8 + 4
+const (
+	marksLen   = 8 + 8 + 4
+	marksBytes = 1 + stampLen + marksLen // of their record in a layer
+)
 
 var noMarks = marks{observed: NoTime, reach: NoTime}
 

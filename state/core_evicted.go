@@ -162,6 +162,9 @@ func (s *core[V]) encodeRow(key []byte, time, rest int64) {
 // readRow reads the row of a key that has the time and the rest of r, and reports whether it exists.
 func (s *core[V]) readRow(key []byte, r *heldRow[V]) (ok bool, err error) {
 	s.encodeRow(key, r.time, r.rest)
+	if s.readJournal(r) {
+		return true, nil
+	}
 	if e := s.openRow(r.rest); e != nil {
 		r.value, r.timestamp, r.vlen = e.cell.lend(), e.cell.Timestamp, e.vlen
 		return e.cell.OK, nil

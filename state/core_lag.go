@@ -171,7 +171,7 @@ func (s *stack) write(m *merged) error {
 	if keep != nil {
 		s.prunedBefore = keep
 	}
-	s.written.add(m.layers)
+	s.written.add(s.layers[:n])
 	s.replace(0, n, nil, nil)
 	return nil
 }

@@ -11,7 +11,7 @@ type life[V any] struct{ c core[V] }
 func (s *life[V]) Name() string { return s.c.name }
 
 // Dirty returns the number of keys that the open layer has changed.
-func (s *life[V]) Dirty() int { return len(s.c.dirty) }
+func (s *life[V]) Dirty() int { return s.c.changed() }
 
 // Seal implements [Store].
 func (s *life[V]) Seal() (*Layer, error) { return s.c.seal() }

@@ -75,14 +75,11 @@ func (s *core[V]) countRecall(number int64) {
 	}
 }
 
-// openRow returns the open layer's change of the row in keyBuf, which the shelf lacks, or nil.
+// openRow returns the dirty entry of the row in keyBuf, which the shelf lacks, or nil.
 func (s *core[V]) openRow(rest int64) *entry[V] {
 	first, end := s.clock.sealed.seq, s.clock.now.seq
-	if nth := uint32(rest) - first; s.shelf.numbered && nth < end-first {
-		if e := s.entryOf(nth + 1); e != nil { // entries and numbers are in step, unless rows were removed
-			return e
-		}
-	} else if !s.shelf.hidden {
+	isNew := s.shelf.numbered && uint32(rest)-first < end-first
+	if len(s.dirty) == 0 || !isNew && !s.shelf.hidden {
 		return nil
 	}
 	s.indexLoose()

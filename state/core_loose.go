@@ -16,17 +16,13 @@ func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp i
 	if s.fold != nil {
 		return s.failed(ErrRestoring)
 	}
-	h, limit := s.shelf, s.shelfLimit
-	if h.numbered && h.lone.left <= 0 {
-		s.review()
-	}
-	if h.trim(limit); h.needsIndex || !ok && h.skippedFrom != noneSkipped {
+	s.spillJournal()
+	h := s.shelf
+	hash, p := s.spotOf(key, time, rest)
+	if h.needsIndex || !ok && h.skippedFrom != noneSkipped {
 		s.indexLoose()
 	}
-	hash := s.hash(key)
-	s.warmth.lookedUp(hash)
-	p := h.seek(hash, key, time, rest)
-	fresh := p.known && !p.found && time > h.discardedUpTo
+	fresh := h.isFresh(p, time)
 	e := s.rowEntry(p, time, fresh && ok)
 	c := &e.cell
 	c.Value, c.Timestamp, c.OK = v, timestamp, ok
@@ -39,7 +35,9 @@ func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp i
 	if ok {
 		w := s.valueBytes(v)
 		if skipped := h.numbered && h.skip(p, hash, time, rest); p.known && !skipped {
-			h.set(p, hash, key, &heldRow[V]{time: time, rest: rest, timestamp: timestamp, value: v, vlen: w, cell: c.index + 1}, s.clock.floor, limit)
+			var r heldRow[V] // see assign
+			r.time, r.rest, r.timestamp, r.value, r.vlen, r.cell = time, rest, timestamp, v, w, c.index+1
+			h.set(p, hash, key, &r, s.clock.floor, s.shelfLimit)
 		}
 		if s.valueLen != nil {
 			s.setValueBytes(e, w)
@@ -53,6 +51,23 @@ func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp i
 		s.freeze(c)
 	}
 	return nil
+}
+
+// spotOf makes room on the shelf for a row that is about to change, and returns the hash of its key and its spot.
+func (s *core[V]) spotOf(key []byte, time, rest int64) (hash uint64, p spot[V]) {
+	h := s.shelf
+	if h.numbered && h.lone.left <= 0 {
+		s.review()
+	}
+	h.trim(s.shelfLimit)
+	hash = s.hash(key)
+	s.warmth.lookedUp(hash)
+	return hash, h.seek(hash, key, time, rest)
+}
+
+// isFresh reports whether the row of a time at p certainly does not exist, not even in the changelog.
+func (h *shelf[V]) isFresh(p spot[V], time int64) bool {
+	return p.known && !p.found && time > h.discardedUpTo
 }
 
 // rowEntry returns the entry of keyBuf, whose row is at p, and adds it if there is none. fresh reports

@@ -65,7 +65,9 @@ func (s *core[V]) rotate() {
 // memory implements [Store.Bytes], and reports to the budget.
 func (s *core[V]) memory() (dirty, cached int64) {
 	s.dropUnfitPack()
-	dirty, cached = s.dirtyBytes+s.layerBytes, s.young.bytes+s.old.bytes-s.dirtyBytes
+	open, spare := s.journal.bytes()
+	open += s.dirtyBytes
+	dirty, cached = open+s.layerBytes, s.young.bytes+s.old.bytes-s.dirtyBytes+spare
 	cached += max(0, s.young.spare-s.young.bytes) + s.reserved + s.filter.bits.Bytes() + s.ahead.bytes + s.packedBytes()
 	if s.shelf != nil {
 		cached += s.shelf.memory()
@@ -80,7 +82,7 @@ func (s *core[V]) memory() (dirty, cached int64) {
 		s.written.trim(max(s.shelf.completeAfter, s.clock.floor), s.share.room(s.opt.CacheBytes, dirty)-cached)
 		cached += s.written.bytes
 	}
-	s.share.tell(dirty, s.dirtyBytes, cached, s.laggingBytes, s.packedBytes())
+	s.share.tell(dirty, open, cached, s.laggingBytes, s.packedBytes())
 	if s.shelf != nil {
 		s.limitShelf()
 	}
@@ -95,6 +97,7 @@ func (s *core[V]) shrink(target int64) {
 	if _, cached := s.memory(); cached > target {
 		s.rotate()
 		s.old = newGeneration[V]()
+		s.journal.freeSpare()
 	}
 	if _, cached := s.memory(); s.shelf != nil && cached > target {
 		s.shelf.rotate()

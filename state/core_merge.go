@@ -46,6 +46,7 @@ func (m *merge) stack(layers []*Layer, base Base, lower, upper []byte, o Order) 
 func (m *merge) layers(layers []*Layer, lower, upper []byte, o Order) {
 	m.order = o
 	for _, l := range slices.Backward(layers) {
+		l = l.inOrder()
 		if lo, hi := l.within(lower, upper); lo < hi {
 			m.add(newLayerCursor(l, lo, hi, o))
 		}

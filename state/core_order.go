@@ -15,14 +15,14 @@ import (
 // list, so keys get into the tree only once they have been searched often.
 type dirtyOrder struct {
 	tree     *btree.BTreeG[dirtyKey] // nil: it has no keys
-	sorted   int                     // entries of core.dirty before this position are in the tree
+	sorted   int                     // changes before this position are in the tree
 	searched int                     // how often the others were looked at, all together
 }
 
 // searchesPerSort is about how many looks at a key cost as much as its place in the tree.
 const searchesPerSort = 16
 
-// dirtyKey is a key of the open layer, with the position of its entry in core.dirty.
+// dirtyKey is a key of the open layer, with its position in core.dirty or in the journal.
 type dirtyKey struct {
 	key []byte
 	pos int
@@ -37,6 +37,9 @@ func (s *core[V]) eachUnsorted(fn func(dirtyKey)) {
 			fn(dirtyKey{s.young.key(e), pos})
 		}
 	}
+	for pos := s.order.sorted; pos < s.journal.len(); pos++ {
+		fn(dirtyKey{s.journal.rows.key(pos), pos})
+	}
 }
 
 // sortDirty puts all dirty keys into the tree. In their order, that takes few comparisons.
@@ -47,19 +50,22 @@ func (s *core[V]) sortDirty() {
 	}
 	room := keysort.NewRoom()
 	defer room.Free()
-	items := room.For(len(s.dirty) - o.sorted)
+	items := room.For(s.changed() - o.sorted)
 	s.eachUnsorted(func(d dirtyKey) { items = append(items, keysort.Item{Index: uint32(d.pos)}) })
 	key := func(pos uint32) []byte { return s.young.key(s.young.at(s.dirty[pos])) }
+	if s.journal.len() > 0 {
+		key = func(pos uint32) []byte { return s.journal.rows.key(int(pos)) }
+	}
 	for _, it := range keysort.Sort(items, key) {
 		o.tree.Load(dirtyKey{key(it.Index), int(it.Index)})
 	}
-	o.sorted, o.searched = len(s.dirty), 0
+	o.sorted, o.searched = s.changed(), 0
 }
 
 // dirtyKeys returns the dirty keys of r in the order of a scan. With sp.most it may leave out keys after so many rows.
 func (s *core[V]) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 	o, whole := &s.order, r
-	unsorted := len(s.dirty) - o.sorted
+	unsorted := s.changed() - o.sorted
 	if o.searched += unsorted; o.searched > searchesPerSort*unsorted {
 		s.sortDirty()
 	}
@@ -118,7 +124,7 @@ func (s *core[V]) sortedKeys(r keyRange, sp *span, order Order) (keys []dirtyKey
 	return keys, r
 }
 
-// snapshot copies the dirty entries of r, a range of sp.
+// snapshot copies the open layer's changes in r, a range of sp.
 func (s *core[V]) snapshot(r keyRange, sp *span, o Order) []openItem[V] {
 	if sp.unchanged {
 		return nil
@@ -131,9 +137,14 @@ func (s *core[V]) snapshot(r keyRange, sp *span, o Order) []openItem[V] {
 	}
 	copies := make([]byte, 0, size) // Seal reuses the memory of keys
 	for i, d := range keys {
-		c := &s.young.at(s.dirty[d.pos]).cell
 		copies = append(copies, d.key...)
-		items[i] = openItem[V]{slices.Clip(copies[len(copies)-len(d.key):]), c.lend(), c.Timestamp, c.OK}
+		key := slices.Clip(copies[len(copies)-len(d.key):])
+		if j := &s.journal; j.len() > 0 {
+			items[i] = openItem[V]{key, j.values[d.pos], j.rows.stamp(d.pos), true}
+			continue
+		}
+		c := &s.young.at(s.dirty[d.pos]).cell
+		items[i] = openItem[V]{key, c.lend(), c.Timestamp, c.OK}
 	}
 	return items
 }

@@ -23,30 +23,20 @@ func (s *core[V]) seal() (*Layer, error) {
 	// Without an observed time the store has no rows of its own, and the marks in the changelog may
 	// stay.
 	ticked := s.clock != nil && s.clock.loaded && s.clock.now != s.clock.sealed && s.clock.now.observed != NoTime
-	if len(s.dirty) == 0 && !ticked {
+	if s.changed() == 0 && !ticked {
 		return nil, nil
 	}
-	room := keysort.NewRoom()
-	defer room.Free()
-	live, gone, size := s.changes(room.For(len(s.dirty)))
-	l := &Layer{recs: make([]layerRec, 0, len(live)+1), data: make([]byte, 0, size), layout: s.layout}
-	if s.clock != nil {
-		l.rows, l.floor = s.clock.rows, s.clock.floor
-		s.encodeMarks(l, ticked)
-	}
-	if s.shelf != nil || s.clock == nil { // only then cells know it
-		l.fresh = make([]bool, len(l.recs), cap(l.recs))
-	}
-	if err := s.encodeAll(l, live); err != nil {
+	l, gone, err := s.encodeOpen(ticked)
+	if err != nil {
 		return nil, s.failed(fmt.Errorf("seal: %w", err))
 	}
 	if s.shelf == nil { // else the shelf answers most lookups
 		l.allowIndex(s.seed)
 	} else {
-		l.numbers = layerNumbers{from: s.clock.sealed.seq, count: s.clock.now.seq - s.clock.sealed.seq}
+		l.numbers.from, l.numbers.count = s.clock.sealed.seq, s.clock.now.seq-s.clock.sealed.seq
 	}
 	s.addSealed(l)
-	s.noteTypical(l.recs[len(l.recs)-len(live):])
+	s.noteTypical(l.recs[l.firstRow():])
 	switch {
 	case s.shelf != nil:
 		s.young.reset() // the shelf has the rows
@@ -69,6 +59,32 @@ func (s *core[V]) seal() (*Layer, error) {
 	}
 	s.memory()
 	return l, nil
+}
+
+// encodeOpen returns the open layer as a Layer, and the dirty entries that this lacks.
+func (s *core[V]) encodeOpen(ticked bool) (l *Layer, gone []uint32, err error) {
+	if s.journal.len() > 0 {
+		l, err = s.sealJournal(ticked)
+		return l, nil, err
+	}
+	room := keysort.NewRoom()
+	defer room.Free()
+	live, gone, size := s.changes(room.For(len(s.dirty)))
+	l = s.newLayer(len(live), make([]byte, 0, size), ticked)
+	return l, gone, s.encodeAll(l, live)
+}
+
+// newLayer returns a layer with room for so many rows. If the marks have changed, it appends them to data as its first record.
+func (s *core[V]) newLayer(rows int, data []byte, ticked bool) *Layer {
+	l := &Layer{recs: make([]layerRec, 0, rows+1), data: data, layout: s.layout}
+	if s.clock != nil {
+		l.rows, l.floor = s.clock.rows, s.clock.floor
+		s.encodeMarks(l, ticked)
+	}
+	if s.shelf != nil || s.clock == nil { // only then cells know it
+		l.fresh = make([]bool, len(l.recs), cap(l.recs))
+	}
+	return l
 }
 
 // noteTypical notes the average size of the values of recs, if they have any.
@@ -103,7 +119,7 @@ func (s *core[V]) encodeMarks(l *Layer, changed bool) {
 // Each pass over the entries of a large table misses the processor's cache, so this one also sets the heads for the
 // sort. It guesses that the keys share as many bytes as at the last Seal.
 func (s *core[V]) changes(room []keysort.Item) (live []keysort.Item, gone []uint32, size int) {
-	live, size = room, len(marksKey)+stampLen+marksLen
+	live, size = room, marksBytes
 	var prefix []byte
 	values := 0 // bytes
 	for i, index := range s.dirty {
@@ -253,6 +269,7 @@ func (s *core[V]) discard() {
 
 func (s *core[V]) forgetDirty() {
 	s.dirty, s.dirtyBytes, s.order, s.churn.void = s.dirty[:0], 0, dirtyOrder{}, 0
+	s.journal.reset()
 	if s.shelf != nil {
 		s.shelf.startLayer()
 	}
@@ -283,7 +300,7 @@ func (s *core[V]) decoded(layers []*Layer, hash uint64, key []byte) (v V, timest
 func (s *core[V]) close() error {
 	s.dropSealed()
 	s.forgetDirty()
-	s.young, s.old = newGeneration[V](), newGeneration[V]()
+	s.young, s.old, s.journal = newGeneration[V](), newGeneration[V](), journal[V]{}
 	s.rotations++
 	if s.shelf != nil {
 		s.shelf.forget(s.reach())

@@ -58,6 +58,12 @@ type heldRow[V any] struct {
 	cell       uint32 // index of its entry in the open layer + 1. The entry may be that of another row by now
 }
 
+// assign is *r = *from for a row that was just written. The compiler copies a whole struct in wider words than it has written
+// it in, and the processor then waits until all earlier writes have reached its cache.
+func (r *heldRow[V]) assign(from *heldRow[V]) {
+	r.time, r.rest, r.timestamp, r.value, r.vlen, r.cell = from.time, from.rest, from.timestamp, from.value, from.vlen, from.cell
+}
+
 // never is before all times.
 const never = math.MinInt64
 
@@ -161,8 +167,13 @@ func (h *shelf[V]) add(hash uint64, key []byte) *held[V] {
 // A spot is the place of a row on the shelf, or the place where it would be inserted. It is valid until
 // the next call.
 type spot[V any] struct {
-	held  *held[V] // rows of the key; nil: there are none here
-	at    int      // position in held.rows
+	held *held[V] // rows of the key; nil: there are none here
+	at   int      // position in held.rows
+	finding
+}
+
+// A finding is what the shelf knows of a row. With more than four fields, the compiler would keep a spot out of registers.
+type finding struct {
 	found bool
 	known bool // the shelf has all rows of this time: without found there is no such row
 	first bool // the key has no row at all after completeAfter
@@ -176,7 +187,7 @@ func (h *shelf[V]) seek(hash uint64, key []byte, time, rest int64) spot[V] {
 	g := h.find(hash, key)
 	if g == nil {
 		if since := h.sinceOf(hash); time > since {
-			return spot[V]{known: true, first: since == h.completeAfter}
+			return spot[V]{finding: finding{known: true, first: since == h.completeAfter}}
 		}
 	}
 	if g == nil || time <= g.since {
@@ -185,7 +196,7 @@ func (h *shelf[V]) seek(hash uint64, key []byte, time, rest int64) spot[V] {
 		return spot[V]{}
 	}
 	at, found := g.search(time, rest)
-	return spot[V]{held: g, at: at, found: found, known: true}
+	return spot[V]{g, at, finding{found: found, known: true}}
 }
 
 // put adds or replaces a row. fresh reports that the row certainly did not exist. Rows up to floor have
@@ -212,19 +223,18 @@ func (h *shelf[V]) set(p spot[V], hash uint64, key []byte, r *heldRow[V], floor,
 	was := g.bytes
 	if p.found {
 		g.bytes += int64(r.vlen) - int64(g.rows[p.at].vlen)
-		g.rows[p.at] = *r
 	} else {
 		room := cap(g.rows)
 		if len(g.rows) == room {
 			p.at -= g.makeRoom(floor)
 		}
-		if p.at == len(g.rows) {
-			g.rows = append(g.rows, *r)
-		} else {
-			g.rows = slices.Insert(g.rows, p.at, *r)
+		n := len(g.rows)
+		if g.rows = slices.Grow(g.rows, 1)[:n+1]; p.at < n {
+			copy(g.rows[p.at+1:], g.rows[p.at:])
 		}
 		g.bytes += int64(r.vlen) + int64(cap(g.rows)-room)*int64(unsafe.Sizeof(*r))
 	}
+	g.rows[p.at].assign(r)
 	most := limit / 4
 	if g.bytes > most {
 		g.drop(floor, 0)

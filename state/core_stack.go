@@ -147,6 +147,7 @@ func lookup(dst []byte, layers []*Layer, base Base, hash uint64, key []byte) ([]
 // inLayers returns the newest change of key; ok is false for a removal, and found if there is no change.
 func inLayers(layers []*Layer, hash uint64, key []byte) (body []byte, ok, found bool) {
 	for _, l := range slices.Backward(layers) {
+		l = l.inOrder()
 		if at := l.find(hash, key); at >= 0 {
 			body, ok = l.body(at)
 			return body, ok, true

@@ -209,7 +209,7 @@ func (s *core[V]) warmEnded(rows []waitingRow) {
 func (s *core[V]) warmSkipped(hashes []uint64) {
 	type row struct {
 		l  *Layer
-		at *uint32
+		at int
 	}
 	rows := make([]row, 0, warmKeys)
 	s.shelf.times.PrefetchAll(hashes)
@@ -221,10 +221,10 @@ func (s *core[V]) warmSkipped(hashes []uint64) {
 		}
 	}
 	for _, r := range rows {
-		prefetch.Value(&r.l.recs[*r.at])
+		prefetch.Value(&r.l.recs[r.at])
 	}
 	for _, r := range rows {
-		r.l.warmRecord(int(*r.at))
+		r.l.warmRecord(r.at)
 	}
 }
 

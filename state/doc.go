@@ -35,6 +35,9 @@
 // pass over the rows finds these times again (core_survey.go). Where the keys of a join have one row each, these rows
 // skip the shelf, and are read from the layers by their numbers (core_lone.go).
 //
+// A join buffer only adds rows, so it encodes each at once, into a journal that becomes its layer (core_journal.go). Such a
+// layer is sorted only if a scan or a merge comes before its rows have expired (layer_order.go).
+//
 // A key that is greater than all keys of the base is not looked for there (core_top.go). Where many
 // other keys are new, a Bloom filter spares most of their reads (core_filter.go).
 //

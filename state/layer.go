@@ -10,14 +10,16 @@ import (
 	"sort"
 	"unsafe"
 
+	"github.com/millrace/millrace/internal/invariant"
 	"github.com/millrace/millrace/state/internal/prefetch"
 )
 
-// A Layer is a sealed layer: the changes of one store between two commits, each key once, encoded, in
-// order of the encoded key. It is immutable and may be read by many goroutines.
+// A Layer is a sealed layer: the changes of one store between two commits, each key once, encoded.
+// It is immutable and may be read by many goroutines.
 type Layer struct {
-	recs    []layerRec // in key order
-	data    []byte     // of each record: key | timestamp int64 | value
+	recs    []layerRec   // in key order, unless sorted is set
+	data    []byte       // of each record: key | timestamp int64 | value
+	sorted  *sortedLayer // nil: recs are in key order
 	index   layerIndex
 	keys    layerKeys    // only the store's worker uses it
 	numbers layerNumbers // the same
@@ -44,6 +46,8 @@ func (r *layerRec) size() int { return int(r.klen) + stampLen + max(int(r.vlen),
 const (
 	tombstone = int32(-1)
 	stampLen  = 8 // the timestamp before each value
+
+	placeBytes = int64(unsafe.Sizeof(layerRec{})) + 1 // of a record in recs and fresh
 )
 
 // Len returns the number of changed keys.
@@ -54,12 +58,12 @@ func (l *Layer) Len() int { return len(l.recs) }
 func (l *Layer) Times() (newest, gone int64, ok bool) { return l.marks.reach, l.floor, l.rows != nil }
 
 // Each calls fn for every change until fn fails: first for the keys that are set, in order of the keys
-// in the base, then in reverse order for those that are removed, last for a store's observed time.
+// in the base, then in reverse order for those that are removed, last for a store's observed time. New rows
+// of a store with duplicates may come in the order of their Put.
 // Without transactions a changelog may end in the middle of a commit. In this order it then has too
 // many rows rather than too few, for example while rows are merged into one. The slices of c never
 // change. Keeping one keeps the memory of the whole layer.
 func (l *Layer) Each(fn func(c Change) error) error {
-	last := -1
 	gone := make([]int, 0, l.gone)
 	var keys []byte // keys of the changelog, which are not longer
 	if l.layout != nil {
@@ -69,28 +73,22 @@ func (l *Layer) Each(fn func(c Change) error) error {
 		}
 		keys = make([]byte, 0, n)
 	}
-	emit := func(i int) error {
-		c := l.change(i)
+	emit := func(i int) (err error) {
+		key := l.key(i)
 		if l.layout != nil {
 			from := len(keys)
-			var err error
-			if keys, err = l.layout.AppendChangelog(keys, c.Key); err != nil {
-				return fmt.Errorf("key %x: %w", c.Key, err)
+			if keys, err = l.layout.AppendChangelog(keys, key); err != nil {
+				return fmt.Errorf("key %x: %w", key, err)
 			}
-			c.Key = keys[from:len(keys):len(keys)]
+			key = keys[from:len(keys):len(keys)]
 		}
-		return fn(c)
+		return fn(Change{Key: key, Value: l.value(i), Timestamp: l.stamp(i)})
 	}
-	for i := range l.recs {
-		if l.layout != nil && bytes.Equal(l.key(i), marksKey) {
-			last = i
-			continue
-		}
+	first := l.firstRow()
+	for i := first; i < l.Len(); i++ {
 		if l.recs[i].vlen == tombstone {
 			gone = append(gone, i)
-			continue
-		}
-		if err := emit(i); err != nil {
+		} else if err := emit(i); err != nil {
 			return err
 		}
 	}
@@ -99,26 +97,33 @@ func (l *Layer) Each(fn func(c Change) error) error {
 			return err
 		}
 	}
-	if last < 0 {
+	if first == 0 {
 		return nil
 	}
-	c := l.change(last)
-	c.Key = marksRecord
-	return fn(c)
+	return fn(Change{Key: marksRecord, Value: l.value(0), Timestamp: l.stamp(0)})
 }
 
-func (l *Layer) change(i int) Change {
-	c := Change{Key: l.key(i), Timestamp: l.stamp(i)}
-	if body, ok := l.body(i); ok {
-		c.Value = body[stampLen:]
+// value returns nil for a tombstone.
+func (l *Layer) value(i int) []byte {
+	r := &l.recs[i]
+	if r.vlen == tombstone {
+		return nil
 	}
-	return c
+	end := r.off + r.size()
+	return l.data[end-int(r.vlen) : end : end]
 }
 
 func (l *Layer) key(i int) []byte {
 	r := &l.recs[i]
 	end := r.off + int(r.klen)
 	return l.data[r.off:end:end]
+}
+
+// add appends a copy of another layer's record.
+func (l *Layer) add(from *Layer, i int) {
+	r := from.recs[i]
+	l.recs = append(l.recs, layerRec{off: len(l.data), klen: r.klen, vlen: r.vlen})
+	l.data = append(l.data, from.data[r.off:r.off+r.size()]...)
 }
 
 // warmRecord asks for a record, if the layer has so many.
@@ -156,6 +161,7 @@ func (l *Layer) firstRow() int {
 // seek returns the position of the first record whose key is not less than key. nil is less than every
 // key.
 func (l *Layer) seek(key []byte) int {
+	invariant.Check(l.sorted == nil, "a search in a layer that is not in key order")
 	if key == nil {
 		return 0
 	}
@@ -182,7 +188,7 @@ func (l *Layer) within(lower, upper []byte) (lo, hi int) {
 
 // bytes returns the layer's memory.
 func (l *Layer) bytes() int64 {
-	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(layerRec{})) + int64(l.index.size)*4 + l.keysBytes() + l.numbersBytes() + int64(cap(l.fresh))
+	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(layerRec{})) + int64(l.index.size)*4 + l.keysBytes() + l.numbersBytes() + l.sortedBytes() + int64(cap(l.fresh))
 }
 
 // hides reports whether the row under key has expired as of the layer.

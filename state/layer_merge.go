@@ -42,6 +42,7 @@ const mergeAhead = 4
 // added and removed again.
 func mergeLayers(layers []*Layer, gone func(key []byte) bool) *merged {
 	var runs runs
+	layers = allInOrder(layers)
 	n, shared := 0, sharedPrefix(layers)
 	for i, l := range layers {
 		if n += l.Len(); l.Len() > 0 {
@@ -153,7 +154,7 @@ func (m *merged) bytes() int64 {
 func (m *merged) layer(seed *keyhash.Seed) *Layer {
 	newest := m.layers[len(m.layers)-1]
 	l := &Layer{
-		recs: make([]layerRec, len(m.picks)), data: make([]byte, 0, m.data),
+		recs: make([]layerRec, 0, len(m.picks)), data: make([]byte, 0, m.data),
 		layout: newest.layout, marks: newest.marks, keepFrom: newestKeepFrom(m.layers), rows: newest.rows, floor: newest.floor,
 	}
 	l.numbers.from = m.layers[0].numbers.from
@@ -162,10 +163,8 @@ func (m *merged) layer(seed *keyhash.Seed) *Layer {
 		l.fresh = make([]bool, len(m.picks))
 	}
 	for i, p := range m.picks {
-		from := m.layers[p.layer]
-		r := from.recs[p.at]
-		l.recs[i] = layerRec{off: len(l.data), klen: r.klen, vlen: r.vlen}
-		l.data = append(l.data, from.data[r.off:r.off+r.size()]...)
+		m.warmAfter(i)
+		l.add(m.layers[p.layer], int(p.at))
 		if l.fresh != nil {
 			l.fresh[i] = p.fresh
 		}
@@ -174,6 +173,16 @@ func (m *merged) layer(seed *keyhash.Seed) *Layer {
 		l.allowIndex(seed)
 	}
 	return l
+}
+
+// pickAhead is how many picked records are on their way to the processor's cache.
+const pickAhead = 8
+
+// warmAfter asks for a record that is picked soon after pick i. The data of a journal's layer are not in key order.
+func (m *merged) warmAfter(i int) {
+	if i += pickAhead; i < len(m.picks) {
+		m.layers[m.picks[i].layer].warmRecord(int(m.picks[i].at))
+	}
 }
 
 // writes returns the changes as a base takes them.

@@ -18,8 +18,8 @@ type Store interface {
 	// Serdes names the encodings of key and value: the fingerprint in a [Header].
 	Serdes() string
 
-	// Seal ends the open layer: every changed key is encoded once, and stands in
-	// key order in the layer that is returned. Nil if nothing changed. Values stay
+	// Seal ends the open layer: every changed key is encoded once, and stands
+	// in the layer that is returned. Nil if nothing changed. Values stay
 	// decoded in the cache. After an error the open layer is as it was.
 	Seal() (*Layer, error)
 	// Commit says that l, the oldest layer that is sealed and not committed, is

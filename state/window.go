@@ -164,16 +164,22 @@ func (s *WindowStore[K, V]) Put(key K, start int64, v V, timestamp int64) (bool,
 	if err != nil {
 		return false, err
 	}
-	seq := uint32(0)
-	if s.options.Duplicates {
-		seq = s.c.clock.now.seq
+	if !s.options.Duplicates {
+		s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], k, start, 0)
+		return s.putRow(k, start, 0, v, !null, timestamp)
 	}
-	s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], k, start, seq)
-	ok, err := s.putRow(k, start, int64(seq), v, !null, timestamp)
-	if ok && s.options.Duplicates {
-		s.c.clock.now.seq++
+	if !s.c.clock.admit(start) {
+		return false, nil
 	}
-	return ok, err
+	if !s.c.appendRow(s.layout, k, start, v, timestamp) {
+		seq := s.c.clock.now.seq
+		s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], k, start, seq)
+		if err := s.c.setRow(k, start, int64(seq), v, true, timestamp); err != nil {
+			return false, err
+		}
+	}
+	s.c.clock.now.seq++
+	return true, nil
 }
 
 // Delete removes the row of key and start without reading its old value. With Duplicates it scans for

@@ -5,6 +5,7 @@ package state
 import (
 	"bytes"
 	"math"
+	"slices"
 
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/state/internal/keyenc"
@@ -42,7 +43,9 @@ func (s *WindowStore[K, V]) AppendRows(dst []Row[V], key K, from, to int64) ([]R
 		if s.c.warmValue != nil {
 			s.c.warmValue(&r.value)
 		}
-		dst = append(dst, Row[V]{Start: r.time, Value: r.value, Timestamp: r.timestamp})
+		dst = slices.Grow(dst, 1)[:len(dst)+1]
+		row := &dst[len(dst)-1] // see heldRow.assign
+		row.Start, row.End, row.Value, row.Timestamp = r.time, 0, r.value, r.timestamp
 	}
 	return dst, nil
 }

@@ -57,7 +57,8 @@ func (w *Writes) Bytes() int64 { return w.bytes }
 // All returns the changes in the order in which they were added. Unlike [Writes.List], it needs no memory for them.
 func (w *Writes) All() iter.Seq[Write] {
 	return func(yield func(Write) bool) {
-		for _, p := range w.merged.picks {
+		for i, p := range w.merged.picks {
+			w.merged.warmAfter(i)
 			if !yield(w.merged.write(p)) {
 				return
 			}

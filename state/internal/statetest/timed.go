@@ -458,6 +458,14 @@ func (s *timedRun) sealed1(t *testing.T, got []state.Change) {
 		value = binary.BigEndian.AppendUint32(value, m.seq)
 		want = append(want, state.Change{Key: []byte("clock"), Value: value, Timestamp: max(m.observed, 0)})
 	}
+	if s.kind.duplicates { // new rows may come in any order
+		got = slices.Clone(got)
+		n := slices.IndexFunc(got, func(c state.Change) bool { return c.Value == nil || string(c.Key) == "clock" })
+		if n < 0 {
+			n = len(got)
+		}
+		slices.SortFunc(got[:n], func(a, b state.Change) int { return s.compare(s.kind.parse(a.Key), s.kind.parse(b.Key)) })
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Fatalf("sealed at %d (-want +got):\n%s", m.observed, diff)
 	}
