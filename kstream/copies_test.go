@@ -99,6 +99,9 @@ func TestKeysThatOnlyStoresAndSinksSeeAreNotCopied(t *testing.T) {
 			in.MapValues(func(v string) string { return v }).Merge(other).To(textTopic("out"))
 		},
 		"count": func(in, _ textStream) { in.GroupByKey().Count("n").To(counts) },
+		"a join of streams": func(in, other textStream) {
+			in.Join("j", other, window.Within(time.Second), func(v, _ string) string { return v }).To(textTopic("out"))
+		},
 		"folded, then seen": func(in, _ textStream) {
 			seeKeys(in.GroupByKey().Reduce("n", func(a, _ string) string { return a }, folded), func(string) {})
 		},
@@ -152,6 +155,9 @@ func TestKeysThatAProgramSeesOutliveTheirFetch(t *testing.T) {
 			in.GroupByKey().Sessions(window.Session(time.Second)).Emit(window.OnClose).Late(each).Count("n")
 		},
 		"each update": func(in, _ textStream) { seeKeys(in.GroupByKey().Count("n"), see) },
+		"behind a join": func(in, other textStream) {
+			each(in.LeftJoin("j", other, window.Within(time.Second), func(v string, _ opt.V[string]) string { return v }))
+		},
 	}
 	for mode, emit := range map[string]window.EmitMode{"update": window.OnUpdate, "commit": window.OnCommit, "close": window.OnClose} {
 		for kind, spec := range map[string]window.TimeSpec{"tumbling": window.Tumbling(time.Second), "sliding": window.Sliding(time.Second)} {
@@ -188,6 +194,9 @@ func TestKeysThatAProgramSeesOutliveTheirFetch(t *testing.T) {
 	top := processor.NewTopology("speed")
 	kstream.From(top, textTopic("in").Keys(own)).GroupByKey().Count("n")
 	check("the serde of a store", speedTaskOf(t, top))
+	top = processor.NewTopology("speed")
+	kstream.From(top, textTopic("in").Keys(own)).Join("j", kstream.From(top, textTopic("other")), window.Within(time.Second), func(v, _ string) string { return v })
+	check("the serde of a join", speedTaskOf(t, top))
 	top = processor.NewTopology("speed")
 	kstream.From(top, textTopic("in"), kstream.Only(func(k string, _ processor.Headers) bool { see(k); return true })).To(out)
 	check("Only", speedTaskOf(t, top))

@@ -13,6 +13,7 @@ import (
 // small ones that the steps call for each record.
 var _ = func(here flow.Place, at *plan.At, clock *plan.Clock, offsets pointers.Offsets) bool {
 	here.Enter()
+	here.Resume()
 	at.Resume(0)
 	return clock.See(0) && offsets.Into(nil, nil)
 }

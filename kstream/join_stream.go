@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -28,8 +29,8 @@ import (
 // It follows KStreamKStreamJoin of Kafka Streams: even a late record is joined with all records that
 // the store of the other stream still has.
 func (s *KStream[K, V]) Join[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(V, V2) R) *KStream[K, R] {
-	return joinStreams(s, other, innerJoin, name, within, func(v opt.V[V], v2 opt.V[V2]) (R, error) {
-		return f(v.Value, v2.Value), nil
+	return joinStreams(s, other, innerJoin, name, within, func(p *pair[V, V2]) (R, error) {
+		return f(p.left.Value, p.right.Value), nil
 	})
 }
 
@@ -37,37 +38,39 @@ func (s *KStream[K, V]) Join[V2, R any](name string, other *KStream[K, V2], with
 // time has passed the span and the grace period, so that no match can follow. A record with a null key
 // makes its result at once. Unmatched records are kept in the store <name>-left-shared-join-store.
 func (s *KStream[K, V]) LeftJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(V, opt.V[V2]) R) *KStream[K, R] {
-	return joinStreams(s, other, leftJoin, name, within, func(v opt.V[V], v2 opt.V[V2]) (R, error) {
-		return f(v.Value, v2), nil
+	return joinStreams(s, other, leftJoin, name, within, func(p *pair[V, V2]) (R, error) {
+		return f(p.left.Value, p.right), nil
 	})
 }
 
 // OuterJoin is LeftJoin for the records of both streams: f gets one of the values, or both. Unmatched
 // records are kept in the store <name>-outer-shared-join-store.
 func (s *KStream[K, V]) OuterJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(opt.V[V], opt.V[V2]) R) *KStream[K, R] {
-	return joinStreams(s, other, outerJoin, name, within, func(v opt.V[V], v2 opt.V[V2]) (R, error) {
-		return f(v, v2), nil
+	return joinStreams(s, other, outerJoin, name, within, func(p *pair[V, V2]) (R, error) {
+		return f(p.left, p.right), nil
 	})
 }
 
 // TryJoin is [KStream.Join] for a function that may fail: see [KStream.OnError]. A failure loses one
 // result.
 func (s *KStream[K, V]) TryJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(V, V2) (R, error)) *KStream[K, R] {
-	return joinStreams(s, other, innerJoin, name, within, func(v opt.V[V], v2 opt.V[V2]) (R, error) {
-		return f(v.Value, v2.Value)
+	return joinStreams(s, other, innerJoin, name, within, func(p *pair[V, V2]) (R, error) {
+		return f(p.left.Value, p.right.Value)
 	})
 }
 
 // TryLeftJoin is [KStream.LeftJoin] for a function that may fail, like TryJoin.
 func (s *KStream[K, V]) TryLeftJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(V, opt.V[V2]) (R, error)) *KStream[K, R] {
-	return joinStreams(s, other, leftJoin, name, within, func(v opt.V[V], v2 opt.V[V2]) (R, error) {
-		return f(v.Value, v2)
+	return joinStreams(s, other, leftJoin, name, within, func(p *pair[V, V2]) (R, error) {
+		return f(p.left.Value, p.right)
 	})
 }
 
 // TryOuterJoin is [KStream.OuterJoin] for a function that may fail, like TryJoin.
 func (s *KStream[K, V]) TryOuterJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(opt.V[V], opt.V[V2]) (R, error)) *KStream[K, R] {
-	return joinStreams(s, other, outerJoin, name, within, f)
+	return joinStreams(s, other, outerJoin, name, within, func(p *pair[V, V2]) (R, error) {
+		return f(p.left, p.right)
+	})
 }
 
 // A joinKind says which records make a result without a match.
@@ -95,7 +98,7 @@ func (k joinKind) stores(name string) (this, other, shared string) {
 
 // joinStreams adds a join. A step behind each stream marks its records with their side, and a step
 // behind both joins them.
-func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], kind joinKind, name string, within window.JoinSpec, f func(opt.V[L], opt.V[R]) (Out, error)) *KStream[K, Out] {
+func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], kind joinKind, name string, within window.JoinSpec, f func(*pair[L, R]) (Out, error)) *KStream[K, Out] {
 	flow.Check(left.end.T, within.Check())
 	if kind == innerJoin {
 		left.needKeys()
@@ -114,12 +117,12 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 		stores = append(stores, unmatchedStore(left.end.T, shared, keys, lefts, rights))
 	}
 	both := flow.Merge(
-		side(l, "join-left", func(v L) sided[L, R] { return sided[L, R]{left: opt.Some(v), isLeft: true} }),
-		side(r, "join-right", func(v R) sided[L, R] { return sided[L, R]{right: opt.Some(v)} }),
+		side(l, "join-left", func(p *pair[L, R]) *opt.V[L] { return &p.left }),
+		side(r, "join-right", func(p *pair[L, R]) *opt.V[R] { return &p.right }),
 	)
-	out := flow.Step(both, kind.String(), func(env plan.Env, n *plan.Node, next flow.Next[K, Out]) flow.Next[K, sided[L, R]] {
+	out := flow.Step(both, kind.String(), func(env plan.Env, n *plan.Node, next flow.Next[K, Out]) flow.Next[K, *sided[L, R]] {
 		j := &streamJoin[K, L, R, Out]{
-			here: flow.PlaceOf(env, n), env: env, node: n, kind: kind, nullKey: keys.IsNull, f: f, next: flow.Guard(env, n, next),
+			here: flow.PlaceOf(env, n), env: env, node: n, kind: kind, nullKey: keys.IsNull, f: f, next: next,
 			observed: env.Observed(n), grace: within.GraceMs(),
 		}
 		j.left = joinSide[K, L]{
@@ -137,7 +140,7 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 		return j.process
 	}, stores...)
 	out.Keys, out.Node.Name = keys, name
-	out.Rekeyed = false
+	out.Rekeyed, out.Node.Use.BorrowsKeys = false, verbatim.Encodes(keys)
 	return of(out)
 }
 
@@ -154,20 +157,32 @@ func joinInput[K, V any](s flow.Stream[K, V], topic string, nulls bool) flow.Str
 	}
 }
 
-// A sided is a value of one of two streams: left if isLeft is true. It is a copy, because the record waits on its way to the
-// join if the other stream has slow calls.
-type sided[L, R any] struct {
-	left   opt.V[L]
-	right  opt.V[R]
-	isLeft bool
+// A pair has the arguments of a joiner.
+type pair[L, R any] struct {
+	left  opt.V[L]
+	right opt.V[R]
 }
 
-func side[K, V, L, R any](s flow.Stream[K, V], op string, of func(V) sided[L, R]) flow.Stream[K, sided[L, R]] {
-	return flow.Step(s, op, func(_ plan.Env, _ *plan.Node, next flow.Next[K, sided[L, R]]) flow.Next[K, V] {
+// A sided carries a value of one of two streams to their join, which adds the other one. A record with the pair itself would
+// not fit the registers of a call. Several may be under way: records wait before the join if the other stream has slow calls.
+type sided[L, R any] struct {
+	pair[L, R]
+	spares *plan.Spares[sided[L, R]] // where the join returns it
+}
+
+// side adds the step that puts each value of s into a part of a sided.
+func side[K, V, L, R any](s flow.Stream[K, V], op string, part func(*pair[L, R]) *opt.V[V]) flow.Stream[K, *sided[L, R]] {
+	out := flow.Step(s, op, func(_ plan.Env, _ *plan.Node, next flow.Next[K, *sided[L, R]]) flow.Next[K, V] {
+		spares := new(plan.Spares[sided[L, R]])
 		return func(r processor.Record[K, V]) error {
-			return next(processor.Record[K, sided[L, R]]{Key: r.Key, Value: of(r.Value), Timestamp: r.Timestamp, Headers: r.Headers})
+			v := spares.Get()
+			own := part(&v.pair)
+			own.Value, own.OK, v.spares = r.Value, true, spares
+			return next(processor.Record[K, *sided[L, R]]{Key: r.Key, Value: v, Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	})
+	out.Node.Use.BorrowsKeys = true
+	return out
 }
 
 // joinBuffer registers the store that keeps the records of one stream.
@@ -192,7 +207,7 @@ type streamJoin[K, L, R, Out any] struct {
 	node     *plan.Node
 	kind     joinKind
 	nullKey  func(K) bool // nil if K has no null
-	f        func(opt.V[L], opt.V[R]) (Out, error)
+	f        func(*pair[L, R]) (Out, error)
 	next     flow.Next[K, Out]
 	observed *int64 // highest timestamp seen in either stream
 	grace    int64
@@ -213,31 +228,30 @@ type joinSide[K, V any] struct {
 	met []state.Row[V] // matches of a record of the other stream; reused
 }
 
-func (j *streamJoin[K, L, R, Out]) process(r processor.Record[K, sided[L, R]]) error {
+func (j *streamJoin[K, L, R, Out]) process(r processor.Record[K, *sided[L, R]]) (err error) {
 	j.here.Enter()
-	if r.Value.isLeft {
-		return processSide(j, &r, &j.left, &j.right, r.Value.left,
-			func(l opt.V[L], r opt.V[R]) (opt.V[L], opt.V[R]) { return l, r })
+	v := r.Value
+	if v.left.OK {
+		err = processSide(j, &r, &j.left, &j.right, &v.left.Value, &v.right)
+	} else {
+		err = processSide(j, &r, &j.right, &j.left, &v.right.Value, &v.left)
 	}
-	return processSide(j, &r, &j.right, &j.left, r.Value.right,
-		func(r opt.V[R], l opt.V[L]) (opt.V[L], opt.V[R]) { return l, r })
+	v.pair = pair[L, R]{}
+	v.spares.Put(v)
+	return err
 }
 
 // processSide processes a record of the stream own: it stores the record, sends on the unmatched
-// records that are due, and joins the record with the other stream.
-func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, sided[L, R]], own *joinSide[K, V], other *joinSide[K, O], v opt.V[V], order func(opt.V[V], opt.V[O]) (opt.V[L], opt.V[R])) error {
+// records that are due, and joins the record with the other stream. v and partner are the parts of the record's pair.
+func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, *sided[L, R]], own *joinSide[K, V], other *joinSide[K, O], v *V, partner *opt.V[O]) error {
 	*j.observed = max(*j.observed, r.Timestamp)
-	if own.null != nil && own.null(v.Value) {
+	if own.null != nil && own.null(*v) {
 		j.env.Drop(j.node, "null value")
 		return nil
 	}
-	alone := func() error {
-		l, rt := order(v, opt.None[O]())
-		return j.emit(r.Key, l, rt, r.Timestamp, r.Headers)
-	}
 	if j.nullKey != nil && j.nullKey(r.Key) {
 		if own.outer {
-			return alone()
+			return j.emit(r.Key, &r.Value.pair, r.Timestamp, r.Headers)
 		}
 		j.env.Drop(j.node, "null key")
 		return nil
@@ -247,7 +261,7 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 	if other.met, err = other.store.AppendRows(other.met[:0], r.Key, max(0, r.Timestamp-own.before), max(0, r.Timestamp+own.after)); err != nil {
 		return err
 	}
-	if _, err := own.store.Put(r.Key, r.Timestamp, v.Value, r.Timestamp); err != nil {
+	if _, err := own.store.Put(r.Key, r.Timestamp, *v, r.Timestamp); err != nil {
 		return err
 	}
 	if r.Timestamp == *j.observed && j.unmatched != nil {
@@ -255,56 +269,50 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 			return err
 		}
 	}
-	switch err := joinMatches(j, r, other, v, order); {
-	case err != nil || len(other.met) > 0 || !own.outer:
-		return err
+	switch {
+	case len(other.met) > 0 || !own.outer:
+		return joinMatches(j, r, other, partner)
 	case max(0, r.Timestamp+own.after)+j.grace < *j.observed: // no match can follow
-		return alone()
+		return j.emit(r.Key, &r.Value.pair, r.Timestamp, r.Headers)
 	default:
-		return j.unmatched.add(r.Key, r.Timestamp, r.Value)
+		return j.unmatched.add(r.Key, r.Timestamp, &r.Value.pair)
 	}
 }
 
 // joinMatches sends on a result for each record of the stream other that r has met.
-func joinMatches[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, sided[L, R]], other *joinSide[K, O], v opt.V[V], order func(opt.V[V], opt.V[O]) (opt.V[L], opt.V[R])) error {
+func joinMatches[K, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, *sided[L, R]], other *joinSide[K, O], partner *opt.V[O]) error {
+	isRight := r.Value.right.OK
 	for i := range other.met {
 		row := &other.met[i]
 		if other.outer {
-			if err := j.unmatched.remove(r.Key, row.Start, !r.Value.isLeft); err != nil {
+			if err := j.unmatched.remove(r.Key, row.Start, isRight); err != nil {
 				return err
 			}
 		}
-		l, rt := order(v, opt.Some(row.Value))
-		if err := j.emit(r.Key, l, rt, max(r.Timestamp, row.Start), r.Headers); err != nil {
+		partner.Value, partner.OK = row.Value, true
+		if err := j.emit(r.Key, &r.Value.pair, max(r.Timestamp, row.Start), r.Headers); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// emit sends one result on, unless the joiner fails.
-func (j *streamJoin[K, L, R, Out]) emit(key K, l opt.V[L], r opt.V[R], timestamp int64, headers []processor.Header) error {
-	out, ok, err := j.result(l, r)
-	if err != nil || !ok {
-		return err
-	}
-	return j.next(processor.Record[K, Out]{Key: key, Value: out, Timestamp: timestamp, Headers: headers})
-}
-
-// result calls the joiner. It recovers a panic, so that the other results are still sent on, and that
-// emitDue does not call the joiner for the same record again.
-func (j *streamJoin[K, L, R, Out]) result(l opt.V[L], r opt.V[R]) (out Out, ok bool, err error) {
+// emit sends the result of a pair on, unless the joiner fails. It recovers a panic of the joiner or of a later step, so that
+// the other results are still sent on, and that emitDue does not call the joiner for the same record again.
+func (j *streamJoin[K, L, R, Out]) emit(key K, p *pair[L, R], timestamp int64, headers []processor.Header) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			ok, err = false, j.env.Panicked(v)
+			err = j.env.Panicked(v)
 		}
+		j.here.Resume()
 	}()
 	for try := 1; ; try++ {
-		if out, err = j.f(l, r); err == nil {
-			return out, true, nil
+		out, err := j.f(p)
+		if err == nil {
+			return j.next(processor.Record[K, Out]{Key: key, Value: out, Timestamp: timestamp, Headers: headers})
 		}
 		if again, err := j.env.Failed(j.node, plan.Processing, try, err); !again {
-			return out, false, err
+			return err
 		}
 	}
 }
@@ -318,7 +326,7 @@ func (j *streamJoin[K, L, R, Out]) atTime(streamTime int64) error {
 // emitDue sends on unmatched records that no match can follow any more. after is the bound by which
 // unmatched.due decides whether to look for any.
 func (j *streamJoin[K, L, R, Out]) emitDue(after int64, headers []processor.Header) error {
-	return j.unmatched.due(*j.observed, after, func(key K, l opt.V[L], r opt.V[R], timestamp int64) error {
-		return j.emit(key, l, r, timestamp, headers)
+	return j.unmatched.due(*j.observed, after, func(key K, p *pair[L, R], timestamp int64) error {
+		return j.emit(key, p, timestamp, headers)
 	})
 }

@@ -28,6 +28,7 @@ type unmatched[K, L, R any] struct {
 	isNewest bool
 	// nextLook is the wall time before which there is none.
 	nextLook int64
+	alone    pair[L, R] // the last that was due
 }
 
 func newUnmatched[K, L, R any](env plan.Env, n *plan.Node, store string, kind joinKind, within window.JoinSpec) *unmatched[K, L, R] {
@@ -45,20 +46,20 @@ func newUnmatched[K, L, R any](env plan.Env, n *plan.Node, store string, kind jo
 }
 
 // add keeps the value of a record that has met nothing.
-func (u *unmatched[K, L, R]) add(key K, at int64, v sided[L, R]) error {
-	c, err := u.store.Cell(waitKey[K]{at: at, left: v.isLeft, key: key})
+func (u *unmatched[K, L, R]) add(key K, at int64, v *pair[L, R]) error {
+	c, err := u.store.Cell(waitKey[K]{at: at, left: v.left.OK, key: key})
 	if err != nil {
 		return err
 	}
 	w := c.Value
-	if v.isLeft {
+	if v.left.OK {
 		w.left = append(slices.Clip(w.left), v.left.Value) // what a store was given stays as it is
 	} else {
 		w.right = append(slices.Clip(w.right), v.right.Value)
 	}
 	u.store.Set(c, w, at)
 	for i := range u.lines {
-		u.lines[i].added(at, v.isLeft)
+		u.lines[i].added(at, v.left.OK)
 	}
 	if at >= u.newest {
 		u.newest, u.isNewest = at, true
@@ -88,7 +89,7 @@ func (u *unmatched[K, L, R]) remove(key K, at int64, left bool) error {
 // due calls emit for what can meet nothing any more at the time observed, in order of
 // time, right before left, and key. It looks only if the oldest record is out of
 // bounds for one that has come with the bound after.
-func (u *unmatched[K, L, R]) due(observed, after int64, emit func(key K, l opt.V[L], r opt.V[R], at int64) error) error {
+func (u *unmatched[K, L, R]) due(observed, after int64, emit func(key K, p *pair[L, R], at int64) error) error {
 	if *u.oldest == plan.NoTime || *u.oldest+after+u.within.GraceMs() >= observed || !u.mayLook() {
 		return nil
 	}
@@ -102,12 +103,14 @@ func (u *unmatched[K, L, R]) due(observed, after int64, emit func(key K, l opt.V
 		}
 		k, w := l.rows[0].waitKey, l.rows[0].waiting
 		for _, v := range w.left {
-			if err := emit(k.key, opt.Some(v), opt.None[R](), k.at); err != nil {
+			u.alone = pair[L, R]{left: opt.Some(v)}
+			if err := emit(k.key, &u.alone, k.at); err != nil {
 				return err
 			}
 		}
 		for _, v := range w.right {
-			if err := emit(k.key, opt.None[L](), opt.Some(v), k.at); err != nil {
+			u.alone = pair[L, R]{right: opt.Some(v)}
+			if err := emit(k.key, &u.alone, k.at); err != nil {
 				return err
 			}
 		}

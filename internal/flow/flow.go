@@ -156,6 +156,9 @@ func PlaceOf(env plan.Env, n *plan.Node) Place { return Place{env.At(), int32(n.
 // Enter notes it.
 func (p Place) Enter() { p.at.Enter(p.id) }
 
+// Resume notes that the node goes on after those behind it.
+func (p Place) Resume() { p.at.Resume(p.id) }
+
 // KeySerde is the encoding of s's keys, found by type if none was given. A type
 // without one becomes an error of the topology.
 func (s Stream[K, V]) KeySerde(what string) serde.Serde[K] {
