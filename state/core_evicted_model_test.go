@@ -229,6 +229,7 @@ func TestLookupsAreRightWhileFirstRowsSkipTheShelf(t *testing.T) {
 			s.timedCore, s.buffer.c.seed = &s.buffer.timedCore, hashes
 			if s.wraps = seed%4 == 1; s.wraps {
 				s.put("first", 59_900)
+				s.commit()
 				s.c.clock.now.seq = math.MaxUint32 - 1000
 				s.commit()
 			}
