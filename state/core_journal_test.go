@@ -203,3 +203,16 @@ func TestReadersAndTheWorkerSortALayerAtOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestADuplicateThatIsDeletedInALaterLayerNeverReachesTheBase(t *testing.T) {
+	base := &deletesBase{Base: bases(t)}
+	b := buffer{t, state.OpenWindow("s", serde.String, serde.String, state.WindowOptions{Duplicates: true}, base, state.Options{})}
+	b.put("b@1", "a@1")
+	b.wantChangelog("b@1", "a@1")
+	_, err := b.Delete("b", 1, 2)
+	b.wantChangelog("-")
+	if noError(t, err, b.Flush()); base.deletes > 0 {
+		t.Errorf("the base has got %d deletions", base.deletes)
+	}
+	b.wantRows(b.All(state.Forward), "a@1")
+}
