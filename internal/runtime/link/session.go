@@ -122,7 +122,8 @@ func (s *session) beat(ctx context.Context) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.lease.Answer(err) && !s.leaving.Load() {
+	// The answer to a join may still be on its way. If the partitions are lost with the generation, the client says so.
+	if s.lease.Answer(err) && !s.leaving.Load() && !errors.Is(err, kerr.IllegalGeneration) {
 		s.log.Warn("the group has given this instance's partitions to others: what was not sent yet is dropped", "cause", err)
 	}
 	now = time.Now()
