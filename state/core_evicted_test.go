@@ -71,7 +71,8 @@ func (o *orders) run(n, ago int64) (reads, scans int) {
 	return o.reads, o.scans
 }
 
-// few is more than the lookups that meet another key's hash.
+// few is more than the keys that meet another key's hash. The seed differs in each run. Such a key may cost a scan, or stay on
+// the shelf and save a read.
 const few = 20
 
 func TestAJoinBeyondItsShelfReadsOnlyTheRowsThatItMeets(t *testing.T) {
@@ -79,7 +80,7 @@ func TestAJoinBeyondItsShelfReadsOnlyTheRowsThatItMeets(t *testing.T) {
 	if reads, scans := o.run(40_000, 50); reads > few || scans > few || o.store.Misses().Filtered < 30_000 {
 		t.Errorf("recent partners cost %d reads and %d scans, counted as %+v", reads, scans, o.store.Misses())
 	}
-	if reads, scans := o.run(5000, 9000); reads < 5000-few || scans > few || o.store.Misses().Single < 5000 {
+	if reads, scans := o.run(5000, 9000); reads < 5000-few || scans > few || o.store.Misses().Single < 5000-few {
 		t.Errorf("5000 old partners cost %d reads and %d scans, counted as %+v", reads, scans, o.store.Misses())
 	}
 }
