@@ -122,8 +122,7 @@ func (s *session) beat(ctx context.Context) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// The answer to a join may still be on its way. If the partitions are lost with the generation, the client says so.
-	if s.lease.Answer(err) && !s.leaving.Load() && !errors.Is(err, kerr.IllegalGeneration) {
+	if s.lease.Answer(err) && !s.leaving.Load() {
 		s.log.Warn("the group has given this instance's partitions to others: what was not sent yet is dropped", "cause", err)
 	}
 	now = time.Now()

@@ -33,7 +33,8 @@ func NewLease(session, rebalance time.Duration) Lease {
 func (l *Lease) Ask(now time.Time) { l.asked = now }
 
 // Answer takes the group's answer to the last heartbeat. It reports whether the group has told
-// that the member's generation is over for it.
+// that the member is out. A generation that is over only ends the lease: the answer to the member's
+// join may still be on its way.
 func (l *Lease) Answer(err error) (evicted bool) {
 	asked := l.asked
 	l.asked = time.Time{}
@@ -46,7 +47,9 @@ func (l *Lease) Answer(err error) (evicted bool) {
 		if l.settled.IsZero() {
 			l.settled = asked
 		}
-	case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.IllegalGeneration), errors.Is(err, kerr.FencedInstanceID):
+	case errors.Is(err, kerr.IllegalGeneration):
+		l.End()
+	case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.FencedInstanceID):
 		evicted = !l.heard.IsZero()
 		l.End()
 	}

@@ -48,12 +48,12 @@ func TestALeaseEndsASessionAfterTheLastHeartbeatWasSent(t *testing.T) {
 
 // What the group gave away comes back with a new generation alone.
 func TestAnEvictedMemberMayNotWrite(t *testing.T) {
-	for _, err := range []error{kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.FencedInstanceID} {
+	for err, out := range map[error]bool{kerr.UnknownMemberID: true, kerr.FencedInstanceID: true, kerr.IllegalGeneration: false} {
 		l, now := member.NewLease(session, rebalance), time.Now()
 		beat(&l, now, nil)
 		l.Ask(now.Add(time.Second))
-		if !l.Answer(err) || l.Holds(now.Add(time.Second)) {
-			t.Errorf("%v leaves the lease as it was", err)
+		if evicted := l.Answer(err); evicted != out || l.Holds(now.Add(time.Second)) {
+			t.Errorf("after %v: evicted %t, the lease holds %t", err, evicted, l.Holds(now.Add(time.Second)))
 		}
 		beat(&l, now.Add(2*time.Second), nil)
 		if !l.Holds(now.Add(2 * time.Second)) {
