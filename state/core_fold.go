@@ -15,26 +15,25 @@ import (
 // as they come and sorts at the end: a changelog consists of one sorted run per commit, and a hash
 // table would cost a cache miss per record.
 type fold struct {
-	recs  []layerRec // as those of a Layer
-	data  []byte     // as that of a Layer
-	tidy  int        // the first so many recs are sorted, each key once
-	marks []byte     // the value for marksKey, with its timestamp; nil: none
+	rows  Layer  // only recs and data
+	tidy  int    // the first so many rows are sorted, each key once
+	marks []byte // the value for marksKey, with its timestamp; nil: none
 }
 
 // add appends a record. It keeps none of its slices.
 func (f *fold) add(c Change) {
-	n := len(f.recs)
-	if f.tidy == n && (n == 0 || bytes.Compare(f.key(n-1), c.Key) < 0) {
+	l := &f.rows
+	if n := l.Len(); f.tidy == n && (n == 0 || bytes.Compare(l.key(n-1), c.Key) < 0) {
 		f.tidy++
 	}
-	r := layerRec{off: len(f.data), klen: uint32(len(c.Key)), vlen: tombstone}
+	r := layerRec{off: len(l.data), klen: uint32(len(c.Key)), vlen: tombstone}
 	if c.Value != nil {
 		r.vlen = int32(len(c.Value))
 	}
-	f.recs = append(room(f.recs, 1), r)
-	f.data = append(room(f.data, len(c.Key)+stampLen+len(c.Value)), c.Key...)
-	f.data = binary.BigEndian.AppendUint64(f.data, uint64(c.Timestamp))
-	f.data = append(f.data, c.Value...)
+	l.recs = append(room(l.recs, 1), r)
+	l.data = append(room(l.data, len(c.Key)+stampLen+len(c.Value)), c.Key...)
+	l.data = binary.BigEndian.AppendUint64(l.data, uint64(c.Timestamp))
+	l.data = append(l.data, c.Value...)
 }
 
 // room returns s with capacity for n more. It doubles the capacity: append grows large slices by less,
@@ -46,43 +45,35 @@ func room[E any](s []E, n int) []E {
 	return slices.Grow(s, max(n, len(s), 1024))
 }
 
-func (f *fold) key(i int) []byte {
-	r := &f.recs[i]
-	return f.data[r.off : r.off+int(r.klen)]
-}
-
 // size returns the memory in use.
 func (f *fold) size() int64 {
-	return int64(len(f.data)) + int64(len(f.recs))*int64(unsafe.Sizeof(layerRec{}))
+	return int64(len(f.rows.data)) + int64(f.rows.Len())*int64(unsafe.Sizeof(layerRec{}))
 }
 
 // sort leaves the last record of each key, in key order.
 func (f *fold) sort() {
-	if f.tidy == len(f.recs) {
+	l := &f.rows
+	if f.tidy == l.Len() {
 		return
 	}
-	items := keysort.Numbered(make([]keysort.Item, 2*len(f.recs)), len(f.recs))
-	key := func(i uint32) []byte { return f.key(int(i)) }
+	items := keysort.Numbered(make([]keysort.Item, 2*l.Len()), l.Len())
+	key := func(i uint32) []byte { return l.key(int(i)) }
 	last := keysort.LastOfEach(keysort.Sort(items, key), key)
 	size := 0
 	for _, it := range last {
-		size += f.recs[it.Index].size()
+		size += l.recs[it.Index].size()
 	}
-	recs, data := make([]layerRec, 0, len(last)), make([]byte, 0, size)
+	sorted := Layer{recs: make([]layerRec, 0, len(last)), data: make([]byte, 0, size)}
 	for _, it := range last {
-		r := f.recs[it.Index]
-		from := r.off
-		r.off = len(data)
-		data = append(data, f.data[from:from+r.size()]...)
-		recs = append(recs, r)
+		sorted.add(l, int(it.Index))
 	}
-	f.recs, f.data, f.tidy = recs, data, len(recs)
+	l.recs, l.data, f.tidy = sorted.recs, sorted.data, sorted.Len()
 }
 
 // layer returns the folded records and empties the fold.
 func (f *fold) layer() *Layer {
 	f.sort()
-	l := &Layer{recs: f.recs, data: f.data}
+	l := &Layer{recs: f.rows.recs, data: f.rows.data}
 	if f.marks != nil { // they sort before all rows
 		l.recs = slices.Insert(l.recs, 0, layerRec{
 			off: len(l.data), klen: uint32(len(marksKey)), vlen: int32(len(f.marks) - stampLen),
