@@ -35,8 +35,8 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 			next = flow.Guard(env, n, next)
 		}
 		t := &timeAggregation[K, V, A]{
-			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, spec: spec, size: spec.SizeMs(), length: spec.LengthMs(), emit: o.emit,
-			grace: spec.GraceMs(), advance: spec.AdvanceMs(),
+			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, size: spec.SizeMs(), length: spec.LengthMs(), emit: o.emit,
+			grace: spec.GraceMs(), advance: spec.AdvanceMs(), starts: starts{spec: spec},
 			store: env.Store(name).(*state.WindowStore[K, A]), observed: env.Observed(n), next: next, late: late,
 		}
 		if spec.IsCalendar() {
@@ -109,7 +109,7 @@ type timeAggregation[K, V, A any] struct {
 	env            plan.Env
 	node           *plan.Node
 	nullKey        func(K) bool // nil where K has no null
-	spec           window.TimeSpec
+	starts         starts
 	calendar       *calendar // nil if the windows have one size
 	grace, advance int64
 	size           int64
@@ -153,7 +153,7 @@ func (t *timeAggregation[K, V, A]) atTime(streamTime int64) error {
 func (t *timeAggregation[K, V, A]) take(r *processor.Record[K, V], closed int64) error {
 	var first, last, length int64
 	if t.calendar == nil {
-		first, last = t.spec.Starts(r.Timestamp)
+		first, last = t.starts.of(r.Timestamp)
 		length = t.length
 	} else {
 		start, end := t.calendar.bounds(r.Timestamp)
