@@ -17,7 +17,8 @@ import (
 const (
 	warmKeys    = 64       // keys that are read together
 	warmEntries = 1 << 10  // a smaller table stays in the processor's cache
-	warmWindows = 32 << 10 // the same for windows, whose keys cost more to compute
+	warmWindows = 8 << 10  // the same for windows, whose keys cost more to compute
+	warmMixed   = 32 << 10 // the same for lookups that are mixed with others: each is hashed and sought twice
 	warmRows    = 2        // newest rows of a key on the shelf that most lookups read
 	warmRest    = 32       // calls that are skipped after one that found no key: the store may have other keys than the records
 )

@@ -22,7 +22,7 @@ func (s *KeyValueStore[K, V]) WarmerOf(prefix, suffix []byte) Warmer {
 		return s.c.keyBuf
 	}})
 	return func(keys [][]byte, later iter.Seq[[]byte]) {
-		if s.c.young.n+s.c.old.n >= warmWindows {
+		if s.c.young.n+s.c.old.n >= warmMixed {
 			s.c.warmOnly(s.c.hashesOf(keys, l.rows))
 		}
 		s.c.readAhead(l, keys, later)
