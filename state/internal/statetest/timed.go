@@ -458,7 +458,7 @@ func (s *timedRun) sealed1(t *testing.T, got []state.Change) {
 		value = binary.BigEndian.AppendUint32(value, m.seq)
 		want = append(want, state.Change{Key: []byte("clock"), Value: value, Timestamp: max(m.observed, 0)})
 	}
-	if s.kind.duplicates { // new rows may come in any order
+	if s.kind.duplicates && len(m.removed) == 0 { // a layer of new rows only may have any order
 		got = slices.Clone(got)
 		n := slices.IndexFunc(got, func(c state.Change) bool { return c.Value == nil || string(c.Key) == "clock" })
 		if n < 0 {
