@@ -70,8 +70,16 @@ func TestThePrivilegesOfTheManualSuffice(t *testing.T) {
 	r.tells("t t", "t u b", "c u {b:2}")
 }
 
+// An ear hears what clients send, before the server does.
+type ear func(sent []byte)
+
+func (e ear) Write(sent []byte) (int, error) {
+	e(sent)
+	return len(sent), nil
+}
+
 // relay passes connections on to a server until ctx ends. Then they stay open, and silent.
-func relay(ctx context.Context, t *testing.T, to string) string {
+func relay(ctx context.Context, t *testing.T, to string, hear ear) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -91,7 +99,7 @@ func relay(ctx context.Context, t *testing.T, to string) string {
 			if out, err := net.Dial("tcp", to); err == nil {
 				context.AfterFunc(ctx, func() { out.Close() })
 				wg.Go(func() { _, _ = io.Copy(in, out) })
-				wg.Go(func() { _, _ = io.Copy(out, in) })
+				wg.Go(func() { _, _ = io.Copy(out, io.TeeReader(in, hear)) })
 			}
 		}
 	})
@@ -105,7 +113,7 @@ func TestAServerThatFallsSilentFailsTheTask(t *testing.T) {
 	db.exec("CREATE TABLE t (a int)")
 	ctx, silence := context.WithCancel(t.Context())
 	defer silence()
-	r.source.URL, r.source.Timeout = "mysql://root@"+relay(ctx, t, s.Addr)+"/"+db.name, time.Second
+	r.source.URL, r.source.Timeout = "mysql://root@"+relay(ctx, t, s.Addr, func([]byte) {})+"/"+db.name, time.Second
 	r.crash = func() bool {
 		if len(r.events) > 0 {
 			silence()

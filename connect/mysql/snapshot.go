@@ -62,7 +62,7 @@ func (r *reader) retry(ctx context.Context, try func() error) error {
 }
 
 func (r *reader) snapshot(c *conn, t *table) (err error) {
-	if err := r.out.Commit(); err != nil { // locks may take a while
+	if err := r.commit(); err != nil { // locks may take a while, and an earlier try may have sent records
 		return err
 	}
 	d, at, err := r.server.define(t.name)

@@ -3,10 +3,12 @@
 package mysql_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -167,6 +169,23 @@ func TestAnInterruptedSnapshotBeginsAgainWithItsTable(t *testing.T) {
 	r.crash = func() bool { return false }
 	db.exec("DELETE FROM b WHERE n > 1", "INSERT INTO a VALUES (2)")
 	r.tells("t b n", "r b {n:1}", "c a {n:2}")
+}
+
+func TestASnapshotBeginsAgainIfItsTableIsRebuiltUnderItsView(t *testing.T) {
+	s := shared(t)
+	db, r := s.database(t)
+	db.exec("CREATE TABLE t SELECT 1 AS n")
+	var views atomic.Int32
+	var rebuild sync.Once
+	addr := relay(t.Context(), t, s.Addr, func(sent []byte) {
+		if bytes.Contains(sent, []byte("CONSISTENT SNAPSHOT")) {
+			views.Add(1)
+		} else if views.Load() > 0 && bytes.Contains(sent, []byte("LIMIT 0")) { // it locks the table
+			rebuild.Do(func() { db.exec("TRUNCATE t", "INSERT INTO t VALUES (2)") })
+		}
+	})
+	r.source.URL, r.source.SSLMode = "mysql://root@"+addr+"/"+db.name, "disabled"
+	r.tells("t t n", "t t n", "r t {n:2}")
 }
 
 func TestCrashesAtAnyMarkUnderALoadLeaveAnEqualCopy(t *testing.T) {
