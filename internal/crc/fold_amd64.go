@@ -12,15 +12,16 @@ import (
 
 const (
 	windowBytes = 256
-	// From these lengths on, fold and foldHalf are faster than hash/crc32.
+	// From these lengths on, fold and its narrower forms are faster than hash/crc32.
 	leastFolded, leastHalfFolded = 4 * windowBytes, 8 * windowBytes
 	// mostFolded bounds the bytes of a call of assembly, which the runtime cannot preempt.
 	mostFolded = 1 << 20
 )
 
 var (
-	canFold = cpu.X86.HasAVX2 && cpu.X86.HasSSE42 && hasVPCLMULQDQ()
-	wide    = cpu.X86.HasAVX512F
+	canFold = cpu.X86.HasAVX2 && cpu.X86.HasSSE42 && cpu.X86.HasPCLMULQDQ
+	vectors = canFold && hasVPCLMULQDQ()
+	wide    = vectors && cpu.X86.HasAVX512F
 	// factors move the two halves of 16 bytes ahead by a window. A product of bit-reversed numbers is one bit short,
 	// and a factor in the low half of 64 bits counts as x^32 times itself.
 	factors = [2]uint64{uint64(afterZeros(one, windowBytes+4)) << 1, uint64(afterZeros(one, windowBytes-4)) << 1}
@@ -38,10 +39,13 @@ func updateFront(sum uint32, b []byte) (_ uint32, rest []byte) {
 	binary.LittleEndian.PutUint32(window[:], binary.LittleEndian.Uint32(b)^^sum) // a checksum is the inverted remainder
 	for b = b[windowBytes:]; len(b) >= windowBytes; {
 		n := min(len(b), mostFolded) &^ (windowBytes - 1)
-		if wide {
+		switch {
+		case wide:
 			fold(&window, b[:n], &factors)
-		} else {
+		case vectors:
 			foldHalf(&window, b[:n], &factors)
+		default:
+			foldQuarter(&window, b[:n], &factors)
 		}
 		b = b[n:]
 	}
@@ -58,6 +62,11 @@ func fold(window *[256]byte, b []byte, factors *[2]uint64)
 //
 //go:noescape
 func foldHalf(window *[256]byte, b []byte, factors *[2]uint64)
+
+// foldQuarter is foldHalf for processors that multiply only 16 bytes at a time.
+//
+//go:noescape
+func foldQuarter(window *[256]byte, b []byte, factors *[2]uint64)
 
 // hasVPCLMULQDQ asks a processor with AVX2. Package cpu reports the instruction only together with AVX-512.
 func hasVPCLMULQDQ() bool

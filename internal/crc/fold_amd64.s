@@ -38,7 +38,7 @@ next:
 	VZEROUPPER
 	RET
 
-// REDUCE sets y, whose low half is x, to the remainder of 64 bytes plus the 32 bytes behind them.
+// REDUCE sets y, which is x or has it as its low half, to the remainder of 64 bytes plus the bytes behind them.
 #define REDUCE(at, from, x, y) \
 	XORL   AX, AX            \
 	CRC32Q (at+0)(from), AX  \
@@ -95,6 +95,64 @@ next:
 	VMOVDQU Y4, 160(DI)
 	VMOVDQU Y2, 192(DI)
 	VMOVDQU Y3, 224(DI)
+	VZEROUPPER
+	RET
+
+// QUARTERSTEP is STEP for 16 bytes, with the factors in X8.
+#define QUARTERSTEP(acc, input) \
+	VPCLMULQDQ $0x00, X8, acc, X9  \
+	VPCLMULQDQ $0x11, X8, acc, acc \
+	VPXOR      input, X9, X9       \
+	VPXOR      X9, acc, acc
+
+// func foldQuarter(window *[256]byte, b []byte, factors *[2]uint64)
+TEXT ·foldQuarter(SB), NOSPLIT, $0-40
+	MOVQ    window+0(FP), DI
+	MOVQ    b_base+8(FP), SI
+	MOVQ    b_len+16(FP), CX
+	MOVQ    factors+32(FP), AX
+	VMOVDQU (AX), X8
+	REDUCE(0, DI, X0, X0)
+	VMOVDQU 80(DI), X1
+	VMOVDQU 96(DI), X2
+	VMOVDQU 112(DI), X3
+	REDUCE(128, DI, X4, X4)
+	VMOVDQU 208(DI), X5
+	VMOVDQU 224(DI), X6
+	VMOVDQU 240(DI), X7
+
+next:
+	PREFETCHT0 2048(SI)
+	PREFETCHT0 2112(SI)
+	PREFETCHT0 2176(SI)
+	PREFETCHT0 2240(SI)
+	REDUCE(0, SI, X10, X10)
+	QUARTERSTEP(X0, X10)
+	QUARTERSTEP(X1, 80(SI))
+	QUARTERSTEP(X2, 96(SI))
+	QUARTERSTEP(X3, 112(SI))
+	REDUCE(128, SI, X10, X10)
+	QUARTERSTEP(X4, X10)
+	QUARTERSTEP(X5, 208(SI))
+	QUARTERSTEP(X6, 224(SI))
+	QUARTERSTEP(X7, 240(SI))
+	ADDQ $256, SI
+	SUBQ $256, CX
+	JG   next
+
+	VPXOR   X8, X8, X8
+	VMOVDQU Y8, 0(DI)
+	VMOVDQU Y8, 32(DI)
+	VMOVDQU X0, 64(DI)
+	VMOVDQU X1, 80(DI)
+	VMOVDQU X2, 96(DI)
+	VMOVDQU X3, 112(DI)
+	VMOVDQU Y8, 128(DI)
+	VMOVDQU Y8, 160(DI)
+	VMOVDQU X4, 192(DI)
+	VMOVDQU X5, 208(DI)
+	VMOVDQU X6, 224(DI)
+	VMOVDQU X7, 240(DI)
 	VZEROUPPER
 	RET
 

@@ -7,10 +7,11 @@ package crc
 import "testing"
 
 func TestProcessorsWithFewerInstructionsGetTheSameChecksums(t *testing.T) {
-	for name, has := range map[string]*bool{"no AVX-512": &wide, "no VPCLMULQDQ": &canFold} {
-		was := *has
-		*has = false
-		t.Run(name, TestAChecksumInStepsIsThatOfTheWhole)
-		*has = was
-	}
+	defer func(a, b, c bool) { wide, vectors, canFold = a, b, c }(wide, vectors, canFold)
+	wide = false
+	t.Run("no AVX-512", TestAChecksumInStepsIsThatOfTheWhole)
+	vectors = false
+	t.Run("no VPCLMULQDQ", TestAChecksumInStepsIsThatOfTheWhole)
+	canFold = false
+	t.Run("no AVX2", TestAChecksumInStepsIsThatOfTheWhole)
 }
