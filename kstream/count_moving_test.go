@@ -40,6 +40,7 @@ func TestMovingCountWindowsAreThoseOfTheModel(t *testing.T) {
 		window.Count(4).Every(1), window.Count(21).Every(2), window.Count(12).Every(1).OrAfter(ms(25)),
 		window.Count(16).Every(1), window.Count(150).Every(1), window.Count(100).Every(3), window.Count(140).Every(2),
 		window.Count(40).Every(1).OrAfter(ms(80)), window.Count(200).Every(2).OrAfter(ms(300)),
+		window.Count(20).Every(4).OrAfter(ms(40)), window.Count(40).Every(2).OrAfter(ms(80)),
 	} {
 		var input []plan.Raw
 		for i := range int64(800) {
@@ -92,6 +93,24 @@ func TestARecordWhoseMergePanicsIsInNoMovingWindow(t *testing.T) {
 	})
 	sendLetters(d, 1, "k", "abcdefghijklmno!p!q")
 	if got, want := readWindows(d), []string{"k0 abcdefghijklmnop", "k1 bcdefghijklmnopq"}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestARecordWhoseMergePanicsLeavesNoPaneInMemory(t *testing.T) {
+	a := agg.Of(func() shortText { return shortText{} }, shortText.add).Merge(func(a, b shortText) shortText {
+		if b.text() == "!" {
+			panic("no")
+		}
+		return a.add(b.text())
+	})
+	d := testdriver.New(t, letterTopology(window.Count(16).Every(1).OrAfter(ms(100)), window.OnClose, func(w letterWindows) letterTable {
+		return w.Aggregate("st", a, ktable.Values(serde.JSON[shortText]())).MapValues(shortText.text)
+	}), processor.Config{OnProcessError: processor.Skip()})
+	sendLetters(d, 1, "k", "a")
+	sendLetters(d, 50, "k", "bcdefghijklmno!")
+	sendLetters(d, 120, "k", "pq") // the first window has ended, so "p" completes none
+	if got, want := readWindows(d), []string{"k0 abcdefghijklmno", "k1 bcdefghijklmnopq"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -113,8 +113,7 @@ type counting[K, V, A any] struct {
 type pieceChange[A any] struct {
 	number, start int64
 	old, value    opt.V[A]
-	timestamp     int64                    // the highest of its records
-	cell          *state.Cell[countRow[A]] // valid until the next call on the store
+	timestamp     int64 // the highest of its records
 }
 
 func (ch *pieceChange[A]) row() countRow[A] { return countRow[A]{start: ch.start, value: ch.value} }
@@ -231,7 +230,7 @@ func (c *counting[K, V, A]) take(r *processor.Record[K, V], head *countRow[A], n
 		if err != nil {
 			return err
 		}
-		ch := pieceChange[A]{number: number, start: now, old: cell.Value.value, timestamp: r.Timestamp, cell: cell}
+		ch := pieceChange[A]{number: number, start: now, old: cell.Value.value, timestamp: r.Timestamp}
 		if cell.OK {
 			ch.start, ch.timestamp = cell.Value.start, max(ch.timestamp, cell.Timestamp)
 		}
@@ -263,8 +262,8 @@ func (c *counting[K, V, A]) pieceCell(key K, head *countRow[A], number int64) (c
 // write stores the pieces of the record in hand, drops the oldest window if it is full, and brings head up to date.
 func (c *counting[K, V, A]) write(key K, head *countRow[A], full bool, now int64) error {
 	changes := c.changes
-	if last := len(changes) - 1; last >= 0 && !full { // else pieces were read since
-		c.store.Set(changes[last].cell, changes[last].row(), changes[last].timestamp)
+	if last, cell := len(changes)-1, c.store.Bookmarked(head.newest); last >= 0 && cell != nil {
+		c.store.Set(cell, changes[last].row(), changes[last].timestamp)
 		changes = changes[:last]
 	}
 	for _, ch := range changes {

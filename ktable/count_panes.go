@@ -42,17 +42,18 @@ func (c *counting[K, V, A]) result(key K, w, count int64) (_ panes.Part[A], err 
 	if c.unit == 0 {
 		return c.piece(key, first)
 	}
+	span := panes.Span{First: first, Last: last, Whole: (last+1)*c.unit <= count}
 	read := func(number int64) (panes.Part[A], error) { return c.piece(key, number) }
 	if c.merged == nil {
-		return c.merge.Each(first, last, read)
+		return c.merge.Each(span, read)
 	}
 	if c.encoded, err = c.keys.Append(c.encoded[:0], key); err != nil {
 		return panes.Part[A]{}, err
 	}
 	if c.nests {
-		return c.merged.Window(c.encoded, first, last, read)
+		return c.merged.Window(c.encoded, span, read)
 	}
-	return c.merged.Each(c.encoded, first, last, read)
+	return c.merged.Each(c.encoded, span, read)
 }
 
 // piece reads a piece as the record in hand leaves it. It is empty if the commit that wrote it was not finished.

@@ -39,7 +39,7 @@ func pane(number int64) (panes.Part[string], error) {
 }
 
 // A merging is one of the two ways to a window.
-type merging func(c *bracketing, key []byte, first, last int64, read panes.Reader[string]) (panes.Part[string], error)
+type merging func(c *bracketing, key []byte, w panes.Span, read panes.Reader[string]) (panes.Part[string], error)
 
 func TestAWindowIsTheSameWhateverIsCached(t *testing.T) {
 	t.Run("of blocks", func(t *testing.T) { compareWindows(t, (*bracketing).Window, length) })
@@ -56,8 +56,9 @@ func compareWindows(t *testing.T, window merging, weigh func(string) int) {
 			k := rnd.IntN(len(firsts))
 			firsts[k] += rnd.Int64N(2 << rnd.IntN(8))
 			key, first, last := []byte{byte(k)}, firsts[k], firsts[k]+rnd.Int64N(2<<rnd.IntN(10))
+			w := panes.Span{First: first, Last: last, Whole: rnd.IntN(2) == 0}
 			broken := max(first, last-rnd.Int64N(20))
-			_, err := window(c, key, first, last, func(n int64) (panes.Part[string], error) {
+			_, err := window(c, key, w, func(n int64) (panes.Part[string], error) {
 				if n >= broken {
 					return panes.Part[string]{}, failure
 				}
@@ -66,8 +67,8 @@ func compareWindows(t *testing.T, window merging, weigh func(string) int) {
 			if !errors.Is(err, failure) {
 				t.Fatalf("panes %d to %d: error %v, but the last one can't be read", first, last, err)
 			}
-			got, _ := window(c, key, first, last, pane)
-			if fresh, _ := window(newBracketing(0, weigh), key, first, last, pane); got != fresh {
+			got, _ := window(c, key, w, pane)
+			if fresh, _ := window(newBracketing(0, weigh), key, w, pane); got != fresh {
 				t.Fatalf("panes %d to %d are %v, and in a new cache %v", first, last, got, fresh)
 			}
 			want := panes.Part[string]{Start: first}
@@ -92,9 +93,28 @@ func compareWindows(t *testing.T, window merging, weigh func(string) int) {
 func TestMemoryFollowsTheWindowAndItsValues(t *testing.T) {
 	c, text := newBracketing(1<<30, length), strings.Repeat("x", 100)
 	for first := range int64(2000) {
-		_, _ = c.Window(nil, first, first+49, func(int64) (panes.Part[string], error) { return panes.Part[string]{Value: opt.Some(text)}, nil })
+		_, _ = c.Window(nil, panes.Span{First: first, Last: first + 49}, func(int64) (panes.Part[string], error) { return panes.Part[string]{Value: opt.Some(text)}, nil })
 		if c.reserved < 4000 || c.reserved > 6000 {
 			t.Fatalf("%d bytes are reserved for window %d, which has 5000", c.reserved, first)
 		}
+	}
+}
+
+func TestValuesWithPointersAreCopiedLittleMoreThanOnceForAWindow(t *testing.T) {
+	const windows, size = 2000, 50
+	copied := 0
+	m := &panes.Merger[string]{Join: func(parts []string) string {
+		all := strings.Join(parts, "")
+		copied += len(all)
+		return all
+	}}
+	c := panes.NewCache(m, func(int64) bool { return true }, length)
+	for first := range int64(windows) {
+		_, _ = c.Window(nil, panes.Span{First: first, Last: first + size - 1}, func(int64) (panes.Part[string], error) {
+			return panes.Part[string]{Value: opt.Some("x")}, nil
+		})
+	}
+	if copied > windows*size*11/10 {
+		t.Errorf("a window of %d bytes copies %d", size, copied/windows)
 	}
 }

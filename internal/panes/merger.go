@@ -13,6 +13,12 @@ type Part[A any] struct {
 	Timestamp int64 // the highest
 }
 
+// A Span is the panes of a window, from First to Last.
+type Span struct {
+	First, Last int64
+	Whole       bool // once the result is made, the last pane does not change any more
+}
+
 // A Reader returns the pane with a number.
 type Reader[A any] func(number int64) (Part[A], error)
 
@@ -24,11 +30,11 @@ type Merger[A any] struct {
 	values []A // of the sums that have begun, the innermost last
 }
 
-// Each merges the panes from first to last in one call of Join.
-func (m *Merger[A]) Each(first, last int64, read Reader[A]) (Part[A], error) {
+// Each merges the panes of a window in one call of Join.
+func (m *Merger[A]) Each(w Span, read Reader[A]) (Part[A], error) {
 	m.values = m.values[:0]
 	var s sum
-	for number := first; number <= last; number++ {
+	for number := w.First; number <= w.Last; number++ {
 		p, err := read(number)
 		if err != nil {
 			return p, err

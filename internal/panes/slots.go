@@ -20,23 +20,25 @@ type slot[A any] struct {
 	end int64 // its number + 1; 0: it is empty
 }
 
-// Each is [Merger.Each] for the panes of a key. Those before last must not change any more, until [Cache.Forget].
-func (c *Cache[A]) Each(key []byte, first, last int64, read Reader[A]) (Part[A], error) {
-	if last-first < leastSlots || c.weigh != nil {
-		return c.merger.Each(first, last, read)
+// Each is [Merger.Each] for the panes of a key. Those before the last must not change any more, until [Cache.Forget].
+func (c *Cache[A]) Each(key []byte, w Span, read Reader[A]) (Part[A], error) {
+	n := w.Last - w.First
+	if n < leastSlots || c.weigh != nil {
+		return c.merger.Each(w, read)
 	}
 	t := c.keys[string(key)]
-	if t == nil || int64(len(t.slots)) < last-first {
-		if !c.roomFor(last - first) {
+	if t == nil || int64(len(t.slots)) < n {
+		if !c.roomFor(n) {
 			c.refuse()
-			return c.merger.Each(first, last, read)
+			return c.merger.Each(w, read)
 		}
-		t = c.treeFrom(key, first)
-		c.setSlots(t, last-first)
+		t = c.treeFrom(key, w.First)
+		c.setSlots(t, n)
 	}
 	c.merger.values = c.merger.values[:0]
 	var s sum
-	for at, i := first, int(first%int64(len(t.slots))); at < last; at++ {
+	i := int(w.First % int64(len(t.slots)))
+	for at := w.First; at < w.Last; at++ {
 		if err := c.addKept(&s, &t.slots[i], at, read); err != nil {
 			return Part[A]{}, err
 		}
@@ -44,21 +46,25 @@ func (c *Cache[A]) Each(key []byte, first, last int64, read Reader[A]) (Part[A],
 			i = 0
 		}
 	}
-	return c.end(&s, last, read)
+	return c.end(&s, t.slots[i:], w, read)
 }
 
-// addPane adds a pane of a window of blocks to s.
-func (c *Cache[A]) addPane(s *sum, t *tree[A], number int64, read Reader[A]) error {
-	i := int(number % blockParts)
-	if number >= t.back {
-		i += blockParts
+// addPanes adds the panes [from, to) to s. Their slots are the first ones, unless there are none.
+func (c *Cache[A]) addPanes(s *sum, slots []slot[A], from, to int64, read Reader[A]) error {
+	for i := range int(to - from) {
+		if i < len(slots) {
+			if err := c.addKept(s, &slots[i], from+int64(i), read); err != nil {
+				return err
+			}
+			continue
+		}
+		p, err := read(from + int64(i))
+		if err != nil {
+			return err
+		}
+		c.merger.add(s, &p)
 	}
-	if i < len(t.slots) {
-		return c.addKept(s, &t.slots[i], number, read)
-	}
-	p, err := read(number)
-	c.merger.add(s, &p)
-	return err
+	return nil
 }
 
 // addKept adds a pane to s, and reads it only if its slot has another.
@@ -76,7 +82,7 @@ func (c *Cache[A]) addKept(s *sum, in *slot[A], number int64, read Reader[A]) er
 
 // roomFor reports whether a key may get so many slots.
 func (c *Cache[A]) roomFor(slots int64) bool {
-	ok := c.reserve(slotsShare * (c.bytes + keyBytes + slots*int64(unsafe.Sizeof(slot[A]{}))))
+	ok := c.reserve(slotsShare * (c.bytes + keyBytes[A]() + slots*int64(unsafe.Sizeof(slot[A]{}))))
 	c.reserve(c.reserved)
 	return ok
 }
