@@ -52,12 +52,12 @@ next:
 	VMOVD  AX, x             \
 	VPXOR  (at+64)(from), y, y
 
-// HALFSTEP is STEP for 32 bytes, with the factors in Y4.
-#define HALFSTEP(acc, input) \
-	VPCLMULQDQ $0x00, Y4, acc, Y5  \
-	VPCLMULQDQ $0x11, Y4, acc, acc \
-	VPXOR      input, Y5, Y5       \
-	VPXOR      Y5, acc, acc
+// NARROWSTEP is STEP for registers of 32 or 16 bytes, without AVX-512.
+#define NARROWSTEP(factors, tmp, acc, input) \
+	VPCLMULQDQ $0x00, factors, acc, tmp \
+	VPCLMULQDQ $0x11, factors, acc, acc \
+	VPXOR      input, tmp, tmp          \
+	VPXOR      tmp, acc, acc
 
 // func foldHalf(window *[256]byte, b []byte, factors *[2]uint64)
 TEXT ·foldHalf(SB), NOSPLIT, $0-40
@@ -77,11 +77,11 @@ next:
 	PREFETCHT0 2176(SI)
 	PREFETCHT0 2240(SI)
 	REDUCE(0, SI, X6, Y6)
-	HALFSTEP(Y0, Y6)
-	HALFSTEP(Y1, 96(SI))
+	NARROWSTEP(Y4, Y5, Y0, Y6)
+	NARROWSTEP(Y4, Y5, Y1, 96(SI))
 	REDUCE(128, SI, X6, Y6)
-	HALFSTEP(Y2, Y6)
-	HALFSTEP(Y3, 224(SI))
+	NARROWSTEP(Y4, Y5, Y2, Y6)
+	NARROWSTEP(Y4, Y5, Y3, 224(SI))
 	ADDQ $256, SI
 	SUBQ $256, CX
 	JG   next
@@ -97,13 +97,6 @@ next:
 	VMOVDQU Y3, 224(DI)
 	VZEROUPPER
 	RET
-
-// QUARTERSTEP is STEP for 16 bytes, with the factors in X8.
-#define QUARTERSTEP(acc, input) \
-	VPCLMULQDQ $0x00, X8, acc, X9  \
-	VPCLMULQDQ $0x11, X8, acc, acc \
-	VPXOR      input, X9, X9       \
-	VPXOR      X9, acc, acc
 
 // func foldQuarter(window *[256]byte, b []byte, factors *[2]uint64)
 TEXT ·foldQuarter(SB), NOSPLIT, $0-40
@@ -127,15 +120,15 @@ next:
 	PREFETCHT0 2176(SI)
 	PREFETCHT0 2240(SI)
 	REDUCE(0, SI, X10, X10)
-	QUARTERSTEP(X0, X10)
-	QUARTERSTEP(X1, 80(SI))
-	QUARTERSTEP(X2, 96(SI))
-	QUARTERSTEP(X3, 112(SI))
+	NARROWSTEP(X8, X9, X0, X10)
+	NARROWSTEP(X8, X9, X1, 80(SI))
+	NARROWSTEP(X8, X9, X2, 96(SI))
+	NARROWSTEP(X8, X9, X3, 112(SI))
 	REDUCE(128, SI, X10, X10)
-	QUARTERSTEP(X4, X10)
-	QUARTERSTEP(X5, 208(SI))
-	QUARTERSTEP(X6, 224(SI))
-	QUARTERSTEP(X7, 240(SI))
+	NARROWSTEP(X8, X9, X4, X10)
+	NARROWSTEP(X8, X9, X5, 208(SI))
+	NARROWSTEP(X8, X9, X6, 224(SI))
+	NARROWSTEP(X8, X9, X7, 240(SI))
 	ADDQ $256, SI
 	SUBQ $256, CX
 	JG   next
