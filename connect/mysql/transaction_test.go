@@ -175,13 +175,19 @@ func TestASnapshotBeginsAgainIfItsTableIsRebuiltUnderItsView(t *testing.T) {
 	s := shared(t)
 	db, r := s.database(t)
 	db.exec("CREATE TABLE t SELECT 1 AS n")
-	var views atomic.Int32
+	var viewed atomic.Bool
 	var rebuild sync.Once
 	addr := relay(t.Context(), t, s.Addr, func(sent []byte) {
 		if bytes.Contains(sent, []byte("CONSISTENT SNAPSHOT")) {
-			views.Add(1)
-		} else if views.Load() > 0 && bytes.Contains(sent, []byte("LIMIT 0")) { // it locks the table
-			rebuild.Do(func() { db.exec("TRUNCATE t", "INSERT INTO t VALUES (2)") })
+			viewed.Store(true)
+		} else if viewed.Load() && bytes.Contains(sent, []byte("LIMIT 0")) { // it locks the table
+			rebuild.Do(func() {
+				for _, statement := range []string{"TRUNCATE t", "INSERT INTO t VALUES (2)"} {
+					if _, err := db.conn.ExecContext(t.Context(), statement); err != nil {
+						t.Errorf("%s: %v", statement, err) // not Fatal: this is the relay's goroutine
+					}
+				}
+			})
 		}
 	})
 	r.source.URL, r.source.SSLMode = "mysql://root@"+addr+"/"+db.name, "disabled"
