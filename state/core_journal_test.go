@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/invariant"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -75,7 +76,7 @@ func TestDuplicatesAreLoggedInTheirOrderAndScannedByKey(t *testing.T) {
 	b.wantChangelog("c@5", "a@7", "b@1", "a@2")
 	b.put("z@9", "b@9", "y@9", "x@9") // in the same memory
 	b.wantRows(open, "c@5", "b@1", "a@7", "a@2")
-	b.wantRows(b.Fetch("b", 0, 9, state.Forward), "b@1", "b@9")
+	b.wantRows(b.FetchRange(opt.Some("b"), opt.Some("b"), 0, 9, state.Forward), "b@1", "b@9")
 	b.wantRows(b.Committed().Fetch("a", 0, 9, state.Forward), "a@2", "a@7")
 	b.wantChangelog("z@9", "b@9", "y@9", "x@9")
 	noError(t, b.Flush())

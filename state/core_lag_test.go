@@ -288,7 +288,7 @@ func TestLayersOfExpiredRowsAreFreedAtOnce(t *testing.T) {
 		_, err := s.Put("k", at, make([]byte, size), at)
 		noError(t, err)
 		commit(t, s, at)
-		sc, rows := s.Fetch("k", 0, at, state.Forward), int64(0)
+		sc, rows := s.FetchAll(0, at, state.Forward), int64(0)
 		for sc.Next() {
 			rows++
 		}

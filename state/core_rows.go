@@ -3,6 +3,7 @@
 package state
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -152,7 +153,10 @@ func (s *core[V]) readRows(key []byte, lo, hi int64, upTo func(hi int64) (span, 
 	sp.unchanged = s.shelf != nil && !s.shelf.hidden && hi < s.shelf.skippedFrom
 	sp.unwritten = lo > s.writtenUpTo
 	rows, sc := s.clock.rows, s.openScanOf(s.layersWith(key), sp, Forward)
-	for sc.next() {
+	for size := 0; sc.next(); size += int(list[len(list)-1].vlen) {
+		if sp.few && (len(list) == mostHeld || size > mostHeldBytes) {
+			return nil, errors.Join(errMany, sc.close())
+		}
 		if len(sc.key) < rows.Least() {
 			sc.fail(fmt.Errorf("key %x: %w", sc.key, ErrDamaged))
 			break

@@ -18,6 +18,7 @@ type span struct {
 	ranges    []keyRange            // in key order
 	accept    func(key []byte) bool // selects rows within the ranges; nil: all
 	most      int                   // rows that are read; 0: all
+	few       bool                  // readRows gives up at more rows than heldScan takes
 	unchanged bool                  // the open layer has none of the rows
 	unwritten bool                  // the base has none
 }
@@ -92,7 +93,8 @@ func successor(prefix []byte) []byte {
 type rowScan[V any] struct {
 	name   string
 	values serde.Serde[V]
-	parts  []*merge // one per range, in the order of the scan
+	parts  []*merge     // one per range, in the order of the scan
+	held   []heldRow[V] // in place of parts: the rows that are left (core_held_scan.go)
 	accept func(key []byte) bool
 	err    error
 
@@ -240,7 +242,7 @@ func (sc *rowScan[V]) close() error {
 	for _, m := range sc.parts {
 		errs = append(errs, m.close())
 	}
-	sc.parts = nil
+	sc.parts, sc.held = nil, nil
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("scan store %s: %w", sc.name, err)
 	}

@@ -28,7 +28,8 @@
 // Join buffers, sessions and sliding windows are asked for all recent rows of a key with each record.
 // They keep these rows decoded and sorted on a shelf (core_shelf.go). The shelf knows from
 // which time on it is complete, so that a key without recent rows costs no read of layers
-// or base. Rows that come and go between two commits are reached only through the shelf,
+// or base. Short scans of one key copy its rows from there (core_held_scan.go).
+// Rows that come and go between two commits are reached only through the shelf,
 // and never get into the hash table (core_loose.go). Keys whose rows have all expired are swept off it.
 // A full shelf drops the rows that lookups have passed before it evicts keys (core_thin.go).
 // Of a key that is evicted, it keeps the time of the newest row (core_evicted.go). After a restart, one
@@ -42,7 +43,8 @@
 // other keys are new, a Bloom filter spares most of their reads (core_filter.go).
 //
 // A key-value store that has outgrown its cache by little keeps the rows of its base encoded in memory, where more of
-// them fit (core_packed.go), as long as that pays (core_packing.go). Readers of the committed view can have such rows
+// them fit (core_packed.go), as long as that pays (core_packing.go). While all fit, they also stand in for the
+// committed layers. Readers of the committed view can have such rows
 // too (keyvalue_packed.go). The new table of a join is packed while it is filled (core_filling.go).
 //
 // Committed layers wait in memory and are merged there, so the base gets a key once per many

@@ -15,6 +15,11 @@ import (
 // latestStart - gap. The scan sees the store as it is at this call, open layer included, and no later
 // changes. It must be closed unless it is read to its end.
 func (s *SessionStore[K, V]) FindSessions(key K, earliestEnd, latestStart int64, o Order) *SessionScan[K, V] {
+	if held, ok := s.keys.heldScan(&s.c, key, earliestEnd, math.MaxInt64, latestStart, o, func(lo, hi int64) (span, error) {
+		return s.span(s.c.clock, opt.Some(key), opt.Some(key), lo, hi, math.MaxInt64)
+	}); ok {
+		return &SessionScan[K, V]{keyScan: held, s: s}
+	}
 	return s.FindRange(opt.Some(key), opt.Some(key), earliestEnd, latestStart, o)
 }
 
@@ -146,6 +151,10 @@ type SessionScan[K, V any] struct {
 // Next moves to the next session. It returns false at the end or after an error, which Err returns; the
 // scan has then freed its resources.
 func (sc *SessionScan[K, V]) Next() bool {
+	if r := sc.rows.nextHeld(); r != nil {
+		sc.start, sc.end = r.rest, r.time
+		return true
+	}
 	if !sc.rows.next() {
 		return false
 	}

@@ -34,8 +34,8 @@ type WindowOptions struct {
 	ByTime bool
 	// Calendar is the rule of calendar windows, whose lengths differ from Size. It is zero for others.
 	Calendar window.TimeSpec
-	// Listed keeps the recent rows of each key together in memory, for a step that calls AppendRows with each
-	// record. Duplicates implies it. It changes nothing that is stored.
+	// Listed keeps the recent rows of each key together in memory, for a step that calls Fetch or AppendRows with
+	// each record. Duplicates implies it. It changes nothing that is stored.
 	Listed bool
 	// Advance is the time between the starts of hopping windows, in ms. It is a hint that each record looks up its rows in
 	// all of them, the earliest first. It changes nothing that is stored.

@@ -85,7 +85,7 @@ func (s windowStore) eachDirty(fn func(r row, c *state.Cell[string]) error) erro
 
 func (s windowStore) scan(first, last opt.V[string], from, to int64, o state.Order) rowScan {
 	switch {
-	case first.OK && first == last:
+	case first.OK && first == last && from%4 != 0: // Fetch may not read the layers
 		return windowScan{s.Fetch(first.Value, from, to, o)}
 	case !first.OK && !last.OK:
 		return windowScan{s.FetchAll(from, to, o)}
@@ -131,7 +131,7 @@ func (s sessionStore) eachDirty(fn func(r row, c *state.Cell[string]) error) err
 }
 
 func (s sessionStore) scan(first, last opt.V[string], from, to int64, o state.Order) rowScan {
-	if first.OK && first == last {
+	if first.OK && first == last && from%4 != 0 { // FindSessions may not read the layers
 		return sessionScan{s.FindSessions(first.Value, from, to, o)}
 	}
 	return sessionScan{s.FindRange(first, last, from, to, o)}
