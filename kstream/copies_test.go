@@ -5,6 +5,7 @@ package kstream_test
 import (
 	"bytes"
 	"context"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -271,5 +272,49 @@ func TestAJoinWithAGlobalTableKeepsNothingOfItsRecords(t *testing.T) {
 	kstream.From(top, textTopic("in")).JoinGlobal(ktable.Global(top, "g", textTopic("g")), first, first).To(textTopic("out"))
 	if !top.Graph().Nodes[0].RecordsForgotten() {
 		t.Error("the source copies each value")
+	}
+}
+
+func TestHeadersAreCopiedOnlyIfAStepMayKeepThem(t *testing.T) {
+	type record = processor.Record[string, string]
+	out, first := textTopic("out"), func(a, _ string) string { return a }
+	read := func(_, v string, _ processor.Headers) string { return v }
+	for name, c := range map[string]struct {
+		copied bool
+		build  func(in, other textStream)
+	}{
+		"count":            {false, func(in, _ textStream) { in.GroupByKey().Count("n") }},
+		"read for a sink":  {false, func(in, _ textStream) { in.MapValuesWithHeaders(read).To(out) }},
+		"read for a table": {true, func(in, _ textStream) { in.MapValuesWithHeaders(read).ToTable("t") }},
+		"peek":             {true, func(in, _ textStream) { in.Peek(func(record) {}) }},
+		"foreach":          {true, func(in, _ textStream) { in.Foreach(func(record) {}) }},
+		"try foreach":      {true, func(in, _ textStream) { in.TryForeach(func(record) error { return nil }) }},
+		"process": {true, func(in, _ textStream) {
+			in.Process("p", func(*processor.Context[string, string], record) error { return nil })
+		}},
+		"suppress": {true, func(in, _ textStream) { in.GroupByKey().Count("n").Suppress("s", ktable.UntilTimeLimit(time.Hour)) }},
+		"suppress per commit": {true, func(in, _ textStream) {
+			in.GroupByKey().Count("n", ktable.Emit(window.OnCommit)).Suppress("s", ktable.UntilTimeLimit(time.Hour))
+		}},
+		"grace": {true, func(in, other textStream) {
+			in.JoinTable(other.ToTable("t", ktable.Versioned(time.Hour)), first, kstream.Grace(time.Minute), kstream.Named("j"))
+		}},
+	} {
+		for _, twice := range []bool{false, true} { // two sources of a topic take another way through the task
+			top := processor.NewTopology("speed")
+			c.build(kstream.From(top, textTopic("in")), kstream.From(top, textTopic("other")))
+			if twice {
+				kstream.From(top, textTopic("in")).To(out)
+			}
+			headers := []plan.Header{{Key: "a", Value: []byte("b")}, {Key: "null"}, {Value: []byte{}}}
+			fetched := []plan.Raw{{Key: []byte("k"), Value: []byte("v"), Headers: headers}}
+			if err := speedTaskOf(t, top).task.Process("in", fetched); err != nil {
+				t.Fatal(err)
+			}
+			got := fetched[0].Headers
+			if copied := &got[0].Value[0] != &headers[0].Value[0]; copied != c.copied || !reflect.DeepEqual(got, headers) {
+				t.Errorf("%s, read twice %t: the headers are %q, and copied: %t", name, twice, got, copied)
+			}
+		}
 	}
 }

@@ -37,7 +37,7 @@ func (s *KStream[K, V]) MapValuesWithHeaders[V2 any](f func(K, V, processor.Head
 			return next(processor.Record[K, V2]{Key: r.Key, Value: f(r.Key, r.Value, slices.Clip(r.Headers)), Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	})
-	out.Keys = s.end.Keys
+	out.Keys, out.Node.Use.TakesHeaders = s.end.Keys, true
 	return of(out)
 }
 

@@ -72,6 +72,7 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 			return o.process(r)
 		}
 	}, def)
+	out.Node.Use.TakesHeaders = true
 	return out.Same(in)
 }
 

@@ -4,6 +4,7 @@ package kstream
 
 import (
 	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -17,6 +18,6 @@ func (s *KStream[K, V]) Peek(look func(processor.Record[K, V])) *KStream[K, V] {
 			return next(r)
 		}
 	})
-	out.Node.Use.Forgets = false // the function is called for what it does on the side
+	out.Node.Use = plan.Use{TakesHeaders: true} // the function is called for what it does on the side
 	return of(out.Same(s.end))
 }

@@ -43,7 +43,7 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 		s.spareCopies()
 		in := plan.Input{Decode: s.decode, Run: s.run, Keeps: keeps.Load}
 		if s.lendsKeys && s.viewsValues {
-			in.Take = takeViews(s.next)
+			in.Take = takeViews(s.next, s.keepsHeaders)
 		} else if time == nil {
 			in.Take = s.take
 		}
@@ -69,6 +69,7 @@ type source[K, V any] struct {
 	viewsValues  bool // and nobody looks at them, so they stay in the fetch
 	sharesValues bool // or no step keeps them, so take copies them into slab
 	slab         verbatim.Slab
+	keepsHeaders bool // a step may, so each record gets its own
 
 	// The memory of a fetch is used again when its records are processed. A serde must not keep the bytes that it
 	// decodes, but one that does would then corrupt data silently. So each key and value is checked, and the memory
@@ -128,7 +129,9 @@ func (s *source[K, V]) run() error {
 		s.env.Drop(s.node, s.null)
 		return nil
 	}
-	s.record.Headers = s.env.Current().Raw.Headers // a trace may have changed them since
+	raw := s.env.Current().Raw
+	ownHeaders(raw, s.keepsHeaders)
+	s.record.Headers = raw.Headers // a trace may have changed them since
 	return s.next(s.record)
 }
 
@@ -160,6 +163,7 @@ func (s *source[K, V]) take(r *plan.Raw, partitionTime, streamTime *int64) (bool
 	} else if value, err = s.value(r.Value); err != nil {
 		return true, &plan.DecodeError{Err: err}
 	}
+	ownHeaders(r, s.keepsHeaders)
 	*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
 	return true, s.next(processor.Record[K, V]{Key: key, Value: value, Timestamp: r.Timestamp, Headers: r.Headers})
 }

@@ -12,6 +12,7 @@ import (
 // spareCopies decides which strings and bytes need no allocation of their own, by the [plan.Use] of the steps behind s.
 func (s *source[K, V]) spareCopies() {
 	s.plainKeys, s.plainValues = verbatim.Decodes(s.keys), verbatim.Decodes(s.values)
+	s.keepsHeaders = s.node.HeadersKept()
 	if s.time != nil { // the program sees each record
 		return
 	}
@@ -27,13 +28,21 @@ func (s *source[K, V]) spareCopies() {
 // would not be.
 //
 //go:noinline
-func takeViews[K, V any](next Next[K, V]) func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
+func takeViews[K, V any](next Next[K, V], keepsHeaders bool) func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
 	return func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
 		if r.Key == nil || r.Value == nil {
 			return false, nil
 		}
+		ownHeaders(r, keepsHeaders)
 		*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
 		return true, next(processor.Record[K, V]{Key: verbatim.View[K](r.Key), Value: verbatim.View[V](r.Value), Timestamp: r.Timestamp, Headers: r.Headers})
+	}
+}
+
+// ownHeaders gives the headers of r memory of their own, if they are kept. As fetched, they hold that of many records.
+func ownHeaders(r *plan.Raw, kept bool) {
+	if kept && len(r.Headers) > 0 {
+		r.Headers = plan.CloneHeaders(r.Headers)
 	}
 }
 

@@ -2,7 +2,10 @@
 
 package plan
 
-import "slices"
+import (
+	"slices"
+	"unsafe"
+)
 
 // Headers are the headers of a record, in order. A name may occur several times. Records share their headers, so no
 // method changes them in place.
@@ -46,4 +49,21 @@ func (h Headers) others(name string) Headers {
 		}
 	}
 	return others
+}
+
+// CloneHeaders returns a copy that shares no memory with headers.
+func CloneHeaders(headers []Header) []Header {
+	size := 0
+	for _, h := range headers {
+		size += len(h.Key) + len(h.Value)
+	}
+	clone, own := make([]Header, len(headers)), make([]byte, size)
+	for i, h := range headers {
+		n := copy(own, h.Key)
+		if clone[i].Key, own = unsafe.String(unsafe.SliceData(own), n), own[n:]; h.Value != nil {
+			n = copy(own, h.Value)
+			clone[i].Value, own = own[:n:n], own[n:]
+		}
+	}
+	return clone
 }

@@ -15,6 +15,8 @@ type Use struct {
 	BorrowsKeys bool
 	// CopiesKeys says that the keys of its results share no memory with those of its records.
 	CopiesKeys bool
+	// TakesHeaders is no promise but a warning: the step keeps headers, or gives them to a function that may.
+	TakesHeaders bool
 }
 
 // ValuesUnread reports whether nothing behind n looks at the values that n sends on.
@@ -25,6 +27,11 @@ func (n *Node) ValuesUnread() bool {
 // RecordsForgotten reports whether no step behind n keeps anything of the records that n sends on.
 func (n *Node) RecordsForgotten() bool {
 	return n.allBehind(func(u Use) (holds, ends bool) { return u.Forgets, false })
+}
+
+// HeadersKept reports whether a step behind n may keep the headers of the records that n sends on.
+func (n *Node) HeadersKept() bool {
+	return !n.RecordsForgotten() && !n.allBehind(func(u Use) (holds, ends bool) { return !u.TakesHeaders, false })
 }
 
 // KeysBorrowed reports whether the memory of a key that n sends on is free again when that call returns.

@@ -3,7 +3,6 @@
 package link
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"time"
@@ -60,12 +59,9 @@ func (f *fetcher) fetch(ctx context.Context, broker *kgo.Broker, session *cursor
 	}
 	defer loan.Return()
 	return session.Answers(r, resp, func(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition) (batch.Fetched, error) {
-		got, err := decode(p, offset, rp, f.decomp, f.piece)
+		got, err := f.decoder.decode(p, offset, rp, loan)
 		if err == nil && got.Stored > 0 {
 			f.size.add(got.Stored, got.Memory)
-		}
-		if len(got.Records) > 0 {
-			got.Loan = loan.Share()
 		}
 		return got, err
 	})
@@ -92,45 +88,4 @@ func countsBytes(h kgo.Hook) bool {
 		return true
 	}
 	return false
-}
-
-// decode reads the batches in a broker's answer about a partition, from an offset on. Batches before a corrupt one
-// are returned without an error, which comes with the next fetch.
-func decode(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, decomp kgo.Decompressor, piece int) (batch.Fetched, error) {
-	got, err := batch.Begin(rp.RecordBatches, offset, rp.AbortedTransactions, decomp, piece)
-	switch {
-	case got.Next > offset:
-		return got, nil
-	case errors.Is(err, batch.ErrFormat):
-		return decodeOld(p, offset, rp, decomp)
-	}
-	return got, err
-}
-
-// decodeOld is decode if the first batch has a format before version 2.
-func decodeOld(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, decomp kgo.Decompressor) (batch.Fetched, error) {
-	got := batch.Fetched{Next: offset, Epoch: -1}
-	fp, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
-		Offset: offset, IsolationLevel: kgo.ReadCommitted(), Topic: p.Topic, Partition: p.Num,
-	}, own(rp), decomp, func(m kgo.FetchBatchMetrics) {
-		got.Stored += batchHead + m.CompressedBytes
-		got.Memory += m.UncompressedBytes + clientRecord*m.NumRecords
-	})
-	if fp.Err != nil && len(fp.Records) == 0 {
-		return got, fp.Err
-	}
-	for _, r := range fp.Records {
-		got.Records = append(got.Records, raw(r))
-		got.Bytes += batch.MemoryOf(&got.Records[len(got.Records)-1])
-		got.Epoch = r.LeaderEpoch
-	}
-	got.Next = max(got.Next, next)
-	return got, nil
-}
-
-// own returns rp with a copy of its batches. The client's headers point into them, and must outlive a loan.
-func own(rp *kmsg.FetchResponseTopicPartition) *kmsg.FetchResponseTopicPartition {
-	copied := *rp
-	copied.RecordBatches = bytes.Clone(rp.RecordBatches)
-	return &copied
 }

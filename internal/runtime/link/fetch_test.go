@@ -60,7 +60,7 @@ func TestWhatComesOfAPartitionIsDecoded(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			fetched, err := decode(Partition{Topic: "t"}, 7, &kmsg.FetchResponseTopicPartition{RecordBatches: tt.bytes}, kgo.DefaultDecompressor(), 0)
+			fetched, err := decoder{decomp: kgo.DefaultDecompressor(), unpacks: true}.decode(Partition{Topic: "t"}, 7, &kmsg.FetchResponseTopicPartition{RecordBatches: tt.bytes}, nil)
 			if tt.fails {
 				if err == nil || kerr.IsRetriable(err) {
 					t.Errorf("error %v, want one that stays", err)

@@ -21,7 +21,6 @@ import (
 type fetcher struct {
 	link   *Kafka
 	size   *fetchSize
-	decomp kgo.Decompressor
 	goOn   func(ctx context.Context, p Partition, at Position) (Position, error) // where a partition is read on whose offset is out of range
 	gate   *gate
 	cancel context.CancelFunc
@@ -33,7 +32,7 @@ type fetcher struct {
 
 	maxWait time.Duration
 	minWant int32
-	piece   int
+	decoder decoder
 	counted bool // a hook counts the bytes of fetches
 
 	mu      sync.Mutex
@@ -46,7 +45,7 @@ type fetcher struct {
 func newFetcher(k *Kafka, size *fetchSize, cfg *MemberConfig) *fetcher {
 	ctx, cancel := context.WithCancel(k.ctx)
 	return &fetcher{
-		link: k, size: size, goOn: cfg.Gone, piece: cfg.Piece, gate: newGate(), ended: ctx, cancel: cancel,
+		link: k, size: size, goOn: cfg.Gone, decoder: decoder{piece: cfg.Piece}, gate: newGate(), ended: ctx, cancel: cancel,
 		ready: make(chan struct{}, 1), inUse: make(chan struct{}),
 		cursors: cursor.NewSet(cfg.FetchMemory), pulls: map[cursor.Conn]chan struct{}{},
 	}
@@ -59,10 +58,7 @@ func (f *fetcher) options() []kgo.Opt { return nil }
 func (f *fetcher) use(client *kgo.Client) {
 	f.client = client
 	f.size.use(client)
-	f.decomp, _ = client.OptValue(kgo.WithDecompressor).(kgo.Decompressor)
-	if f.decomp == nil {
-		f.decomp = kgo.DefaultDecompressor()
-	}
+	f.decoder = newDecoder(client, f.decoder.piece)
 	f.maxWait, _ = client.OptValue(kgo.FetchMaxWait).(time.Duration)
 	f.minWant, _ = client.OptValue(kgo.FetchMinBytes).(int32)
 	f.counted = hooked(client, countsBytes)

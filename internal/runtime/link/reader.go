@@ -113,7 +113,7 @@ func (r *reader) take(rp *kmsg.FetchResponseTopicPartition) ([]plan.Raw, error) 
 	if err != nil {
 		return nil, err
 	}
-	got, err := decode(r.part, r.next.Offset, rp, r.decomp, 0)
+	got, err := decoder{decomp: r.decomp}.decode(r.part, r.next.Offset, rp, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,6 @@ import (
 type Builder struct {
 	buf     []byte  // the head, to be filled in, and records
 	memory  *[]byte // of buf, empty
-	headers []byte  // of the last record that had some
 	first   int64   // timestamp
 	latest  int64   // timestamp
 	records int32
@@ -32,7 +31,7 @@ func (b *Builder) Records() int32 { return b.records }
 func (b *Builder) Len() int { return len(b.buf) }
 
 // Cap is the memory that it holds, in bytes.
-func (b *Builder) Cap() int { return cap(b.buf) + cap(b.headers) }
+func (b *Builder) Cap() int { return cap(b.buf) }
 
 // Reset empties it.
 func (b *Builder) Reset() { b.buf, b.records = b.buf[:0], 0 }
@@ -43,22 +42,13 @@ func (b *Builder) Add(key, value []byte, timestamp int64, headers []plan.Header)
 		b.AddPlain(key, value, timestamp)
 		return
 	}
-	b.headers = AppendHeaders(b.headers[:0], headers...)
-	b.AddEncoded(key, value, timestamp, b.headers)
+	tail := headersLen(headers)
+	b.add(key, value, timestamp, tail)
+	AppendHeaders(b.buf[:len(b.buf)-tail], headers...)
 }
 
 // AddPlain is Add without headers.
 func (b *Builder) AddPlain(key, value []byte, timestamp int64) { b.add(key, value, timestamp, 1) }
-
-// AppendHeaders appends the headers of a record as they stand in a batch.
-func AppendHeaders(dst []byte, headers ...plan.Header) []byte {
-	dst = binary.AppendVarint(dst, int64(len(headers)))
-	for _, h := range headers {
-		dst = append(binary.AppendVarint(dst, int64(len(h.Key))), h.Key...)
-		dst = append(binary.AppendUvarint(dst, uint64(sizeOf(h.Value))), h.Value...)
-	}
-	return dst
-}
 
 // AddEncoded is Add with headers from [AppendHeaders].
 func (b *Builder) AddEncoded(key, value []byte, timestamp int64, headers []byte) {

@@ -78,12 +78,12 @@ func Decode(src []byte, from int64, aborted []kmsg.FetchResponseTopicPartitionAb
 // Begin is [Decode] that decodes only the first piece records, or all if piece is 0. It verifies all batches.
 func Begin(src []byte, from int64, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction, decomp kgo.Decompressor, piece int) (Fetched, error) {
 	piece = cmp.Or(piece, math.MaxInt)
-	return decode(room(min(count(src), piece)), src, from, aborted, decomp, piece)
+	return decode(room(min(count(src, piece), piece)), src, from, aborted, decomp, piece)
 }
 
 // DecodeInto is [Decode] for batches of which none was aborted. It appends to dst, whose room must be cleared.
 func DecodeInto(dst []plan.Raw, src []byte, from int64, decomp kgo.Decompressor) (Fetched, error) {
-	return decode(slices.Grow(dst, count(src)), src, from, nil, decomp, math.MaxInt)
+	return decode(slices.Grow(dst, count(src, math.MaxInt)), src, from, nil, decomp, math.MaxInt)
 }
 
 func decode(dst []plan.Raw, src []byte, from int64, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction, decomp kgo.Decompressor, piece int) (Fetched, error) {
@@ -110,7 +110,7 @@ func decode(dst []plan.Raw, src []byte, from int64, aborted []kmsg.FetchResponse
 		if h.sum() != crc.Sum(src[summedAt:n]) {
 			return f, corruptAt(h.base(), errors.New("its checksum is wrong"))
 		}
-		if err := f.add(h, src[headBytes:n:n], from, &open, decomp, piece); err != nil {
+		if err := f.add(h, src[headBytes:n:len(src)], from, &open, decomp, piece); err != nil {
 			return f, corruptAt(h.base(), err)
 		}
 		src = src[n:]
@@ -119,10 +119,10 @@ func decode(dst []plan.Raw, src []byte, from int64, aborted []kmsg.FetchResponse
 }
 
 // count is how many records the whole batches of a fetch say that they have, never more
-// than there is room for.
-func count(src []byte) int {
+// than there is room for. It stops at enough of them.
+func count(src []byte, enough int) int {
 	records := 0
-	for len(src) >= headBytes {
+	for len(src) >= headBytes && records < enough {
 		n := lengthAfter + int64(int32(binary.BigEndian.Uint32(src[8:])))
 		if n < headBytes || n > int64(len(src)) {
 			break

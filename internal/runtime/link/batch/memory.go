@@ -26,25 +26,32 @@ func (b *Builder) Reserve(n int) {
 	if n <= cap(b.buf) {
 		return
 	}
-	var memory *[]byte
-	if shift := max(bits.Len(uint(n-1)), leastShift); shift > mostShift {
-		memory = new(make([]byte, 0, n+mostGrowth))
-	} else if memory, _ = memories[shift-leastShift].Get().(*[]byte); memory == nil {
-		memory = new(make([]byte, 0, 1<<shift))
-	}
+	memory := takeMemory(n)
 	buf := append(*memory, b.buf...)
-	b.free()
+	giveMemory(b.memory)
 	b.buf, b.memory = buf, memory
 }
 
 // Release empties the builder, and gives its memory to others.
 func (b *Builder) Release() {
-	b.free()
+	giveMemory(b.memory)
 	*b = Builder{}
 }
 
-func (b *Builder) free() {
-	if b.memory != nil && cap(*b.memory) <= 1<<mostShift {
-		memories[bits.Len(uint(cap(*b.memory)-1))-leastShift].Put(b.memory)
+// takeMemory returns an empty slice with room for n bytes.
+func takeMemory(n int) *[]byte {
+	shift := max(bits.Len(uint(n-1)), leastShift)
+	if shift > mostShift {
+		return new(make([]byte, 0, n+mostGrowth))
+	}
+	if memory, ok := memories[shift-leastShift].Get().(*[]byte); ok {
+		return memory
+	}
+	return new(make([]byte, 0, 1<<shift))
+}
+
+func giveMemory(memory *[]byte) {
+	if memory != nil && cap(*memory) <= 1<<mostShift {
+		memories[bits.Len(uint(cap(*memory)-1))-leastShift].Put(memory)
 	}
 }

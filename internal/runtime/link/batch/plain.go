@@ -8,17 +8,14 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// readPlain is read for the usual records, without a call: those without headers whose numbers have at most three
-// bytes. It stops at any other, near the end of the batch, and when dst is full. The room of dst must have no headers.
-func (r *run) readPlain(dst []plan.Raw, limit int) []plan.Raw {
-	if r.head.attributes()&attrLogTime != 0 {
-		return dst
-	}
+// readPlain is read for the usual records, whose numbers have at most three bytes. Only headers cost it a call. It stops at
+// any other record, near the end of the body's capacity, and when dst is full. The room of dst must have no headers.
+func (r *run) readPlain(dst []plan.Raw, limit int, slab *headerSlab) []plan.Raw {
 	const front = 16 // bytes that may be read from the beginning of a record, or from the end of its key
 	base, epoch, first := r.head.base(), r.head.epoch(), r.head.firstTime()
 	room := dst[len(dst):min(cap(dst), limit)]
 	room = room[:min(int64(len(room)), int64(r.left))]
-	src, last := unsafe.Pointer(unsafe.SliceData(r.body)), len(r.body)-front
+	src, last := unsafe.Pointer(unsafe.SliceData(r.body)), min(len(r.body), cap(r.body)-front)
 	n, begin := 0, 0
 	for ; n < len(room) && begin <= last; n++ {
 		length, at := short(src, begin)
@@ -31,7 +28,8 @@ func (r *run) readPlain(dst []plan.Raw, limit int) []plan.Raw {
 			break
 		}
 		valueSize, value := short(src, keyEnd)
-		if valueSize >= tooLong || value+valueSize>>1 != end-1 || *(*byte)(unsafe.Add(src, end-1)) != 0 {
+		tail := value + valueSize>>1
+		if valueSize >= tooLong || tail >= end {
 			break
 		}
 		raw := &room[n]
@@ -41,6 +39,11 @@ func (r *run) readPlain(dst []plan.Raw, limit int) []plan.Raw {
 			break
 		}
 		raw.Timestamp, raw.Offset, raw.Epoch = first+int64(time>>1^-(time&1)), base+int64(offset>>1), epoch
+		if *(*byte)(unsafe.Add(src, tail)) != 0 {
+			if raw.Headers = slab.read(r.body[tail:end], len(room)-n); raw.Headers == nil {
+				break
+			}
+		}
 		begin = end
 	}
 	r.body, r.left = r.body[begin:], r.left-uint32(n)

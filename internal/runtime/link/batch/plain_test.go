@@ -84,15 +84,20 @@ func headOf(n int) head {
 
 func BenchmarkRecords(b *testing.B) {
 	const n = 5000
-	var batch Builder
-	for i := range int64(n) {
-		batch.Add(make([]byte, 8), make([]byte, 100), i/3, nil)
-	}
-	h, room := headOf(n), make([]plan.Raw, 0, n)
-	for b.Loop() {
-		r := run{head: h, body: batch.buf[headBytes:], left: n}
-		if _, err := r.read(room, n); err != nil {
-			b.Fatal(err)
+	traced := []plan.Header{{Key: "traceparent", Value: make([]byte, 55)}, {Key: "content-type", Value: make([]byte, 16)}}
+	for name, headers := range map[string][]plan.Header{"plain": nil, "headers": traced} {
+		var batch Builder
+		for i := range int64(n) {
+			batch.Add(make([]byte, 8), make([]byte, 100), i/3, headers)
 		}
+		h, room := headOf(n), make([]plan.Raw, 0, n)
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				r := run{head: h, body: batch.buf[headBytes:], left: n}
+				if _, err := r.read(room, n); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }

@@ -68,7 +68,7 @@ func corruptAt(offset int64, err error) error {
 // A run is the records of one batch that are left to be decoded.
 type run struct {
 	head head
-	body []byte // not compressed
+	body []byte // not compressed; the capacity behind it may be read
 	left uint32
 	from int64 // records before this offset are left out
 }
@@ -78,8 +78,10 @@ func (r *run) most() int { return int(min(int64(r.left), int64(len(r.body)/least
 
 // read appends records to dst until that has limit of them, or the run ends.
 func (r *run) read(dst []plan.Raw, limit int) ([]plan.Raw, error) {
+	var slab headerSlab
+	first := len(dst)
 	for r.left > 0 && len(dst) < limit {
-		if dst = r.readPlain(dst, limit); r.left == 0 || len(dst) == limit {
+		if dst = r.readPlain(dst, limit, &slab); r.left == 0 || len(dst) == limit {
 			break
 		}
 		raw, err := r.readAny()
@@ -89,6 +91,9 @@ func (r *run) read(dst []plan.Raw, limit int) ([]plan.Raw, error) {
 		if raw.Offset >= r.from {
 			dst = append(dst, raw)
 		}
+	}
+	for i := first; r.head.attributes()&attrLogTime != 0 && i < len(dst); i++ {
+		dst[i].Timestamp = r.head.latestTime()
 	}
 	return dst, nil
 }
@@ -104,9 +109,6 @@ func (r *run) readAny() (plan.Raw, error) {
 	r.left--
 	in.skip(1) // attributes, of which there are none
 	raw := plan.Raw{Timestamp: r.head.firstTime() + in.varint(), Offset: r.head.base() + in.varint(), Epoch: r.head.epoch()}
-	if r.head.attributes()&attrLogTime != 0 {
-		raw.Timestamp = r.head.latestTime()
-	}
 	raw.Key, raw.Value = in.bytes(), in.bytes()
 	n := in.varint()
 	if n < 0 || n > int64(len(in.src)/leastHeader) {
