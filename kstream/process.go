@@ -24,17 +24,8 @@ func (s *KStream[K, V]) Process[K2, V2 any](name string, f func(pc *processor.Co
 // There it looks stores up and schedules punctuations. What the closure keeps in
 // variables is lost when the task moves or is restarted: what must last is in stores.
 func (s *KStream[K, V]) ProcessWith[K2, V2 any](name string, open func(pc *processor.Context[K2, V2]) (func(processor.Record[K, V]) error, error), stores ...processor.StoreRef) *KStream[K2, V2] {
-	out := flow.ThenTry(s.end, "process", name, func(env plan.Env, n *plan.Node, next flow.Next[K2, V2]) (flow.Next[K, V], error) {
-		f, err := open(processor.NewContext(env, n, inTime(env, n, next)))
-		if err != nil {
-			return nil, err
-		}
-		return tried(env, n, f), nil
-	}, definitions(stores)...)
+	out := process(s, "process", name, open, false, stores)
 	out.Rekeyed = true
-	out.Node.OwnState = true
-	out.Node.Strewn = s.end.Rekeyed && len(stores) > 0
-	retry.Allow(s.end, out.Node)
 	return of(out)
 }
 
@@ -50,59 +41,75 @@ func (s *KStream[K, V]) ProcessValues[V2 any](name string, f func(pc *processor.
 
 // ProcessValuesWith is ProcessWith for a step that keeps the key, as ProcessValues.
 func (s *KStream[K, V]) ProcessValuesWith[V2 any](name string, open func(pc *processor.Context[K, V2]) (func(processor.Record[K, V]) error, error), stores ...processor.StoreRef) *KStream[K, V2] {
-	out := flow.ThenTry(s.end, "process-values", name, func(env plan.Env, n *plan.Node, next flow.Next[K, V2]) (flow.Next[K, V], error) {
-		var hand *K // the key of the record in hand
-		forward := inTime(env, n, next)
-		f, err := open(processor.NewContext(env, n, func(r processor.Record[K, V2]) error {
-			if hand != nil {
-				r.Key = *hand
-			}
-			return forward(r)
-		}))
-		if err != nil {
-			return nil, err
-		}
-		var key K
-		step := tried(env, n, f)
-		return func(r processor.Record[K, V]) error {
-			key, hand = r.Key, &key
-			defer func() { hand = nil }() // also when f panics
-			return step(r)
-		}, nil
-	}, definitions(stores)...)
+	out := process(s, "process-values", name, open, true, stores)
 	out.Keys = s.end.Keys
-	out.Node.OwnState = true
-	out.Node.Strewn = s.end.Rekeyed && len(stores) > 0
-	retry.Allow(s.end, out.Node)
 	return of(out)
 }
 
-// inTime sends records on, but for those whose time no step behind can reckon with: they
+// process adds a step of the program's own. With keepsKey, K2 is K. Each closure on a record's way copies it, so there
+// is one in front of the program's function and one behind it.
+func process[K, V, K2, V2 any](s *KStream[K, V], op, name string, open func(*processor.Context[K2, V2]) (func(processor.Record[K, V]) error, error), keepsKey bool, stores []processor.StoreRef) flow.Stream[K2, V2] {
+	out := flow.StepTry(s.end, op, name, func(env plan.Env, n *plan.Node, next flow.Next[K2, V2]) (flow.Next[K, V], error) {
+		var key K // of the record in hand
+		way, here := &wayOn[K2]{}, flow.PlaceOf(env, n)
+		if keepsKey {
+			way.key = any(&key).(*K2)
+		}
+		f, err := open(processor.NewContext(env, n, forwarding(env, n, way, next)))
+		return func(r processor.Record[K, V]) error {
+			if here.Enter(); keepsKey {
+				key, way.inHand = r.Key, true
+				defer func() { way.inHand = false }() // also when f panics
+			}
+			if err := f(r); err != nil {
+				return triedAgain(env, n, f, r, err)
+			}
+			return nil
+		}, err
+	}, definitions(stores)...)
+	out.Node.OwnState, out.Node.Use.TakesHeaders = true, true
+	out.Node.Strewn = s.end.Rekeyed && len(stores) > 0
+	retry.Allow(s.end, out.Node)
+	return out
+}
+
+// A wayOn has the key that replaces those of forwarded records, while a step that keeps keys has a record in hand.
+type wayOn[K any] struct {
+	key    *K
+	inHand bool
+}
+
+// forwarding sends records on as [flow.Guard] does, but for those whose time no step behind can reckon with: they
 // meet the step's policy.
-func inTime[K, V any](env plan.Env, n *plan.Node, next flow.Next[K, V]) flow.Next[K, V] {
-	next = flow.Guard(env, n, next)
-	return func(r processor.Record[K, V]) error {
+func forwarding[K, V any](env plan.Env, n *plan.Node, way *wayOn[K], next flow.Next[K, V]) flow.Next[K, V] {
+	here := flow.PlaceOf(env, n)
+	return func(r processor.Record[K, V]) (err error) {
 		if err := plan.CheckTime(r.Timestamp); err != nil {
 			_, err = env.Failed(n, plan.Processing, 0, err)
 			return err
 		}
+		if way.inHand {
+			r.Key = *way.key
+		}
+		defer func() {
+			if v := recover(); v != nil {
+				err = env.Panicked(v)
+			}
+			here.Resume()
+		}()
 		return next(r)
 	}
 }
 
-// tried is f with its errors given to the node's policy.
-func tried[K, V any](env plan.Env, n *plan.Node, f func(processor.Record[K, V]) error) flow.Next[K, V] {
-	return func(r processor.Record[K, V]) error {
-		for try := 1; ; try++ {
-			err := f(r)
-			if err == nil {
-				return nil
-			}
-			if again, err := env.Failed(n, plan.Processing, try, err); !again {
-				return err
-			}
+// triedAgain gives the first error of f to the node's policy, and calls f again as long as that says so.
+func triedAgain[K, V any](env plan.Env, n *plan.Node, f func(processor.Record[K, V]) error, r processor.Record[K, V], err error) error {
+	for try := 1; err != nil; try++ {
+		if again, err := env.Failed(n, plan.Processing, try, err); !again {
+			return err
 		}
+		err = f(r)
 	}
+	return nil
 }
 
 func definitions(stores []processor.StoreRef) []*plan.Store {

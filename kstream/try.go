@@ -99,8 +99,9 @@ func (s *KStream[K, V]) TryFlatMapValues[V2 any](f func(V) ([]V2, error)) *KStre
 // becomes of its record then: see [OnError].
 func (s *KStream[K, V]) TryForeach(do func(processor.Record[K, V]) error, options ...EndOption) {
 	out := flow.Then(s.end, "foreach", "", func(env plan.Env, n *plan.Node, _ flow.Next[K, V]) flow.Next[K, V] {
-		return tried(env, n, do)
+		return func(r processor.Record[K, V]) error { return triedAgain(env, n, do, r, do(r)) }
 	})
+	out.Node.Use.TakesHeaders = true
 	retry.Allow(s.end, out.Node)
 	gatherEnd(options).end(s.end.T.Graph(), out.Node)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/state"
 )
 
 // A Context is what a low-level step sees of the engine, in one task: where its
@@ -16,6 +17,12 @@ type Context[K, V any] struct {
 	env     plan.Env
 	node    *plan.Node
 	forward func(Record[K, V]) error
+	stores  []foundStore // so far: a step asks for its few stores with each record
+}
+
+type foundStore struct {
+	def  *plan.Store
+	open state.Store
 }
 
 // NewContext makes the context of a node, for the DSL packages of this module.
@@ -102,5 +109,18 @@ func (pc *Context[K, V]) schedule(s plan.Schedule, fn func(int64) error, options
 }
 
 func (pc *Context[K, V]) scope() plan.Env { return pc.env }
+
+func (pc *Context[K, V]) store(def *plan.Store) state.Store {
+	for i := range pc.stores {
+		if pc.stores[i].def == def {
+			return pc.stores[i].open
+		}
+	}
+	open := pc.env.Store(def.Name)
+	if open != nil {
+		pc.stores = append(pc.stores, foundStore{def, open})
+	}
+	return open
+}
 
 func (pc *Context[K, V]) dropLate(by int64) { pc.env.DropLate(pc.node, by) }

@@ -68,13 +68,13 @@ func tryOpen[S state.Store](h StoreHandle[S], opt state.Options) error {
 // A Scope is the context of any step.
 type Scope interface {
 	scope() plan.Env
+	store(def *plan.Store) state.Store
 	dropLate(by int64)
 }
 
-// In gives the store of the task that a step runs in. It looks the store up: a step
-// that is made by ProcessWith does so once a task. The step must have been given the
+// In gives the store of the task that a step runs in. The step must have been given the
 // store.
-func (s *Store[S]) In(pc Scope) S { return pc.scope().Store(s.def.Name).(S) }
+func (s *Store[S]) In(pc Scope) S { return pc.store(s.def).(S) }
 
 // A StoreRef is a store of any kind, as steps are given it.
 type StoreRef interface{ Plan() *plan.Store }

@@ -85,28 +85,19 @@ func Guard[K, V any](env plan.Env, n *plan.Node, next Next[K, V]) Next[K, V] {
 // the stack to the next Guard or Fan above, so an operator that does not end with a
 // call of next gives [Guard] the way on.
 func Then[K, V, K2, V2 any](s Stream[K, V], op, name string, build func(env plan.Env, n *plan.Node, next Next[K2, V2]) Next[K, V], stores ...*plan.Store) Stream[K2, V2] {
-	return ThenTry(s, op, name, func(env plan.Env, n *plan.Node, next Next[K2, V2]) (Next[K, V], error) {
-		return build(env, n, next), nil
+	return StepTry(s, op, name, func(env plan.Env, n *plan.Node, next Next[K2, V2]) (Next[K, V], error) {
+		return entered(PlaceOf(env, n), build(env, n, next)), nil
 	}, stores...)
 }
 
-// ThenTry is Then for an operator whose building may fail.
-func ThenTry[K, V, K2, V2 any](s Stream[K, V], op, name string, build func(env plan.Env, n *plan.Node, next Next[K2, V2]) (Next[K, V], error), stores ...*plan.Store) Stream[K2, V2] {
-	n := &plan.Node{
-		Kind: plan.Operator, Op: op, Name: name, Site: plan.Site(), Stores: stores,
+// entered is entry for a node that does not note by itself that it runs. If it were inlined, Enter would not be.
+//
+//go:noinline
+func entered[K, V any](here Place, entry Next[K, V]) Next[K, V] {
+	return func(r processor.Record[K, V]) error {
+		here.Enter()
+		return entry(r)
 	}
-	n.Make = func(env plan.Env, outs []any) (any, error) {
-		entry, err := build(env, n, Fan[K2, V2](env, n, outs))
-		if err != nil {
-			return nil, err
-		}
-		at, id := env.At(), int32(n.ID)
-		return func(r processor.Record[K, V]) error {
-			at.Enter(id)
-			return entry(r)
-		}, nil
-	}
-	return Stream[K2, V2]{T: s.T, Node: s.T.Graph().Add(n, s.Node), Rekeyed: s.Rekeyed}
 }
 
 // ThenAside is Then for an operator that has a second way on: for records of its input
@@ -137,10 +128,15 @@ func ThenAside[K, V, K2, V2 any](s Stream[K, V], op, name, aside string, use fun
 // Step is Then for an operator that notes by itself, at each record, that it is the
 // one that runs, as [plan.Env.At] says: it saves a call.
 func Step[K, V, K2, V2 any](s Stream[K, V], op string, build func(env plan.Env, n *plan.Node, next Next[K2, V2]) Next[K, V], stores ...*plan.Store) Stream[K2, V2] {
-	n := &plan.Node{Kind: plan.Operator, Op: op, Site: plan.Site(), Stores: stores}
-	n.Make = func(env plan.Env, outs []any) (any, error) {
-		return build(env, n, Fan[K2, V2](env, n, outs)), nil
-	}
+	return StepTry(s, op, "", func(env plan.Env, n *plan.Node, next Next[K2, V2]) (Next[K, V], error) {
+		return build(env, n, next), nil
+	}, stores...)
+}
+
+// StepTry is Step for an operator whose building may fail.
+func StepTry[K, V, K2, V2 any](s Stream[K, V], op, name string, build func(env plan.Env, n *plan.Node, next Next[K2, V2]) (Next[K, V], error), stores ...*plan.Store) Stream[K2, V2] {
+	n := &plan.Node{Kind: plan.Operator, Op: op, Name: name, Site: plan.Site(), Stores: stores}
+	n.Make = func(env plan.Env, outs []any) (any, error) { return build(env, n, Fan[K2, V2](env, n, outs)) }
 	return Stream[K2, V2]{T: s.T, Node: s.T.Graph().Add(n, s.Node), Rekeyed: s.Rekeyed}
 }
 
