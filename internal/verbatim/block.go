@@ -5,7 +5,7 @@ package verbatim
 const (
 	// blockBytes is small, since a copy that a program keeps holds its whole block in memory.
 	blockBytes = 128
-	shortBytes = 32
+	shortBytes = 40 // a UUID has 36
 )
 
 // A Block holds copies of short keys side by side, so that several of them share one allocation. Its memory is never used

@@ -16,7 +16,7 @@ type Slab struct {
 func (s *Slab) Copy(src []byte) []byte {
 	n := len(src)
 	switch {
-	case n <= shortBytes:
+	case n <= blockBytes/4:
 		return s.short.Copy(src)
 	case n > slabBytes/4:
 		return Clone(src)

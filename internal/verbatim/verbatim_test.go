@@ -53,7 +53,7 @@ func TestCopiesInABlockLeaveEachOtherAlone(t *testing.T) {
 			src[j] = byte(i + j)
 		}
 		c := block.Copy(src)
-		if short := len(src) > 0 && len(src) <= 32; (c != nil) != short {
+		if short := len(src) > 0 && len(src) <= 40; (c != nil) != short {
 			t.Fatalf("the copy of %d bytes is %v", len(src), c)
 		}
 		if c != nil {
