@@ -98,6 +98,9 @@ func (w workload) addResult(all map[string]outcome, r *kgo.Record) {
 	if table {
 		was = outcome{}
 	}
+	if w.folded { // such results have headers only in Kafka Streams
+		r.Headers = nil
+	}
 	all[string(r.Key)] = outcome{was.records + 1, roll(was.hash, r)}
 }
 
@@ -126,7 +129,7 @@ func expected(w workload) map[string]outcome {
 	return all
 }
 
-// roll hashes a record, null value and timestamp included, onto what came before.
+// roll hashes a record, null value, timestamp and headers included, onto what came before.
 func roll(before uint64, r *kgo.Record) uint64 {
 	h := fnv.New64a()
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 128), before)
@@ -135,6 +138,9 @@ func roll(before uint64, r *kgo.Record) uint64 {
 		b = append(b, 0)
 	} else {
 		b = append(append(b, 1), r.Value...)
+	}
+	for _, header := range r.Headers {
+		b = append(append(b, header.Key...), header.Value...)
 	}
 	_, _ = h.Write(b) // never fails
 	return h.Sum64()

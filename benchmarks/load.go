@@ -27,7 +27,7 @@ func load(ctx context.Context, brokers string, in input) error {
 	if in == (input{}) {
 		return nil
 	}
-	client, err := producer(brokers, in.topic())
+	client, err := producer(brokers, in.topic(), in.wire.options()...)
 	if err != nil {
 		return err
 	}
@@ -45,24 +45,42 @@ func load(ctx context.Context, brokers string, in input) error {
 }
 
 // producer opens a client that fills a topic.
-func producer(brokers, topic string) (*kgo.Client, error) {
-	client, err := kgo.NewClient(
+func producer(brokers, topic string, options ...kgo.Opt) (*kgo.Client, error) {
+	client, err := kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(brokers),
 		kgo.DefaultProduceTopic(topic),
 		kgo.ProducerLinger(5*time.Millisecond),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
-	)
+	}, options...)...)
 	if err != nil {
 		return nil, fmt.Errorf("open a client: %w", err)
 	}
 	return client, nil
 }
 
+var compressions = map[string]kgo.CompressionCodec{
+	"lz4": kgo.Lz4Compression(), "snappy": kgo.SnappyCompression(), "zstd": kgo.ZstdCompression(),
+}
+
+// options returns those of a producer that writes so.
+func (w wire) options() (options []kgo.Opt) {
+	if w.codec != "" {
+		options = append(options, kgo.ProducerBatchCompression(compressions[w.codec]))
+	}
+	if w.batch > 0 {
+		options = append(options, kgo.ProducerBatchMaxBytes(w.batch))
+	}
+	return options
+}
+
 // produce writes the records of an input to the client's topic.
 func produce(ctx context.Context, client *kgo.Client, in input) error {
 	failed := make(chan error, 1)
+	i := 0
 	for r := range in.all() {
-		client.Produce(ctx, &kgo.Record{Key: r.Key, Value: r.Value, Timestamp: time.UnixMilli(r.Time)}, func(_ *kgo.Record, err error) {
+		record := &kgo.Record{Key: r.Key, Value: r.Value, Headers: in.headers(i), Timestamp: time.UnixMilli(r.Time)}
+		i++
+		client.Produce(ctx, record, func(_ *kgo.Record, err error) {
 			if err != nil {
 				select {
 				case failed <- err:

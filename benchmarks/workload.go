@@ -11,6 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/millrace/millrace/benchmarks/nexmark"
 )
 
@@ -47,10 +49,19 @@ type input struct {
 	full    bool          // each key comes once, mixed, before any comes again
 	length  int           // bytes of a value; 0: valueBytes
 	spread  int           // partitions of the topic; 0: partitions
+	wire    wire
 
 	// With events, the records are NEXMark's of one kind, and only their number is set above.
 	events nexmark.Generator
 	kind   nexmark.Kind
+}
+
+// A wire is how a producer has written an input. The zero value: large batches, not compressed, without headers.
+type wire struct {
+	uuids   bool   // keys have 36 bytes
+	headers bool   // each record has a trace's context and a content type
+	codec   string // of compressions; the values are then text
+	batch   int32  // most bytes of a batch, not compressed; 0: the client's default
 }
 
 const (
@@ -87,6 +98,9 @@ func (in input) topic() string {
 	if in.length != 0 || in.spread != 0 {
 		kind = fmt.Sprintf("%s-%d-%d", kind, in.length, in.spread)
 	}
+	if in.wire != (wire{}) {
+		kind = fmt.Sprintf("%s-%t-%t-%s-%d", kind, in.wire.uuids, in.wire.headers, in.wire.codec, in.wire.batch)
+	}
 	return fmt.Sprintf("%s-%d-%d-%d-%d-%d", kind, in.records, in.keys, in.every, in.step.Milliseconds(), in.from.Milliseconds())
 }
 
@@ -120,12 +134,46 @@ func (in input) record(i int, r *rand.Rand) (key, value []byte, timestamp int64)
 		k = r.IntN(in.keys)
 	}
 	key = fmt.Appendf(make([]byte, 0, 9), "k%08d", k)
+	if in.wire.uuids {
+		a, b := uint64(k+1)*0x9e3779b97f4a7c15, uint64(k+1)*0xc2b2ae3d27d4eb4f
+		key = fmt.Appendf(nil, "%08x-%04x-%04x-%04x-%012x", a>>32, a>>16&0xffff, a&0xffff, b>>48, b<<16>>16)
+	}
 	value = make([]byte, cmp.Or(in.length, valueBytes))
 	for j := 0; j+8 <= len(value); j += 8 {
 		binary.BigEndian.PutUint64(value[j:], r.Uint64())
 	}
+	if in.wire.codec != "" {
+		asText(value)
+	}
 	value[0] = "0123456789"[i%10] // the topology pass drops the records with a 0
 	return key, value, base + in.from.Milliseconds() + int64(i/in.every)*in.step.Milliseconds()
+}
+
+// asText turns random bytes into text that compresses to about a third, as JSON does.
+func asText(value []byte) {
+	const form = `{"order":########,"customer":"c######","status":"paid","price":###.##,"currency":"EUR","items":#}   `
+	for i, random := range value {
+		if value[i] = form[i%len(form)]; value[i] == '#' {
+			value[i] = '0' + random%10
+		}
+	}
+}
+
+// headers returns those of the i-th record.
+func (in input) headers(i int) []kgo.RecordHeader {
+	if !in.wire.headers {
+		return nil
+	}
+	return []kgo.RecordHeader{
+		{Key: "traceparent", Value: fmt.Appendf(nil, "00-%032x-%016x-01", uint64(i)*mixer, i)},
+		{Key: "content-type", Value: []byte("application/json")},
+	}
+}
+
+// written returns the input as a producer with other settings writes it.
+func (in input) written(w wire) input {
+	in.wire = w
+	return in
 }
 
 // workloads are those of the table. scale is the share of the records: 1 for all.
@@ -158,6 +206,7 @@ func workloads(scale float64) []workload {
 	cold := input{records: n(30_000_000), keys: n(20_000_000), every: 10, step: time.Millisecond, full: true}
 	// A row of the store takes some 40 B: the state is four times this.
 	coldMemory := int64(float64(200<<20) * scale)
+	const usualBatch = 16 << 10 // of Kafka's Java producer
 	return []workload{
 		{name: "pass-through map+filter", topology: "pass", stores: "memory", byHand: true, inside: true, input: hot},
 		{name: "count, 10 k keys, every update", topology: "count", stores: "rocksdb", byHand: true, inside: true, input: warm},
@@ -183,6 +232,13 @@ func workloads(scale float64) []workload {
 		{name: "join, 1 M keys, partner late", topology: "stream-stream", stores: "rocksdb", input: orders, table: paidLate, long: true},
 		{name: "sliding count, 5 s", topology: "sliding", stores: "rocksdb", input: bursts, long: true},
 		{name: "sessions, 1 M keys", topology: "session", stores: "rocksdb", input: visits, long: true},
+		{name: "pass-through, 2 headers", topology: "pass", stores: "memory", byHand: true, input: hot.written(wire{headers: true}), long: true},
+		{name: "tumbling count, UUIDs", topology: "tumbling", stores: "rocksdb", input: windows.written(wire{uuids: true}), long: true},
+		{name: "count, folded, 2 headers", topology: "count", folded: true, stores: "rocksdb", input: hot.written(wire{headers: true}), long: true},
+		{name: "count, folded, lz4", topology: "count", folded: true, stores: "rocksdb", input: hot.written(wire{codec: "lz4", batch: usualBatch}), long: true},
+		{name: "count, folded, snappy", topology: "count", folded: true, stores: "rocksdb", input: hot.written(wire{codec: "snappy", batch: usualBatch}), long: true},
+		{name: "count, folded, zstd", topology: "count", folded: true, stores: "rocksdb", input: hot.written(wire{codec: "zstd", batch: usualBatch}), long: true},
+		{name: "count, folded, batches of 3", topology: "count", folded: true, stores: "rocksdb", input: warm.written(wire{batch: 512}), long: true},
 	}
 }
 
