@@ -43,8 +43,7 @@
 // other keys are new, a Bloom filter spares most of their reads (core_filter.go).
 //
 // A key-value store that has outgrown its cache by little keeps the rows of its base encoded in memory, where more of
-// them fit (core_packed.go), as long as that pays (core_packing.go). While all fit, they also stand in for the
-// committed layers. Readers of the committed view can have such rows
+// them fit (core_packed.go), as long as that pays (core_packing.go). Readers of the committed view can have such rows
 // too (keyvalue_packed.go). The new table of a join is packed while it is filled (core_filling.go).
 //
 // Committed layers wait in memory and are merged there, so the base gets a key once per many
