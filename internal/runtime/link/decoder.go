@@ -5,7 +5,6 @@ package link
 import (
 	"bytes"
 	"errors"
-	"reflect"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,38 +14,28 @@ import (
 
 // A decoder reads the batches of fetches.
 type decoder struct {
-	decomp  kgo.Decompressor
-	unpacks bool // a [batch.Unpacker] may take its place
-	piece   int  // see [MemberConfig.Piece]
+	decomp    kgo.Decompressor
+	unpackers batch.Unpackers // lends memory if it is the pool of decomp
+	piece     int             // see [MemberConfig.Piece]
 }
 
-// newDecoder returns a decoder that follows the client's options.
-func newDecoder(client *kgo.Client, piece int) decoder {
-	usual := kgo.DefaultDecompressor()
-	decomp, ok := client.OptValue(kgo.WithDecompressor).(kgo.Decompressor)
-	if !ok {
-		decomp = usual
-	}
-	unpacks := reflect.TypeOf(decomp) == reflect.TypeOf(usual) && client.OptValue(kgo.MaxDecompressBatchBytes) == batch.MostUnpacked
-	return decoder{decomp, unpacks, piece}
+// option returns what the decoder needs of a client that it follows.
+func (d *decoder) option() kgo.Opt { return kgo.WithPools(&d.unpackers) }
+
+// follow makes the decoder decompress as the client's options say.
+func (d *decoder) follow(client *kgo.Client) {
+	d.decomp, _ = client.OptValue(kgo.WithDecompressor).(kgo.Decompressor) // a client always has one
 }
 
 // decode reads the batches in a broker's answer about a partition, from an offset on. Batches before a corrupt one
 // are returned without an error, which comes with the next fetch. loan is that of the answer, or nil.
-func (d decoder) decode(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, loan *batch.Loan) (batch.Fetched, error) {
-	decomp := d.decomp
-	var unpacker *batch.Unpacker
-	if d.unpacks {
-		unpacker = batch.NewUnpacker(len(rp.RecordBatches))
-		decomp = unpacker
-	}
-	got, err := batch.Begin(rp.RecordBatches, offset, rp.AbortedTransactions, decomp, d.piece)
+func (d *decoder) decode(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, loan *batch.Loan) (batch.Fetched, error) {
+	unpacker := d.unpackers.For(d.decomp, len(rp.RecordBatches))
+	got, err := batch.Begin(rp.RecordBatches, offset, rp.AbortedTransactions, unpacker, d.piece)
 	if len(got.Records) > 0 {
 		got.Loan = loan.Share()
 	}
-	if d.unpacks {
-		unpacker.End(&got)
-	}
+	unpacker.End(&got)
 	switch {
 	case got.Next > offset:
 		return got, nil

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/runtime/link/batch"
@@ -16,7 +15,10 @@ import (
 
 // message is one of format 1, as brokers before 4.0 may still have it.
 func message(offset int64, value string) []byte {
-	m := kmsg.MessageV1{Offset: offset, Magic: 1, Timestamp: 1234, Key: []byte("k"), Value: []byte(value)}
+	return encoded(kmsg.MessageV1{Offset: offset, Magic: 1, Timestamp: 1234, Key: []byte("k"), Value: []byte(value)})
+}
+
+func encoded(m kmsg.MessageV1) []byte {
 	b := m.AppendTo(nil)
 	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
 	binary.BigEndian.PutUint32(b[12:], crc32.ChecksumIEEE(b[16:]))
@@ -60,7 +62,7 @@ func TestWhatComesOfAPartitionIsDecoded(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			fetched, err := decoder{decomp: kgo.DefaultDecompressor(), unpacks: true}.decode(Partition{Topic: "t"}, 7, &kmsg.FetchResponseTopicPartition{RecordBatches: tt.bytes}, nil)
+			fetched, err := decoderWith(t).decode(Partition{Topic: "t"}, 7, &kmsg.FetchResponseTopicPartition{RecordBatches: tt.bytes}, nil)
 			if tt.fails {
 				if err == nil || kerr.IsRetriable(err) {
 					t.Errorf("error %v, want one that stays", err)

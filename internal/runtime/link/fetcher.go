@@ -51,14 +51,14 @@ func newFetcher(k *Kafka, size *fetchSize, cfg *MemberConfig) *fetcher {
 	}
 }
 
-// options implements intake: it has a gate of its own.
-func (f *fetcher) options() []kgo.Opt { return nil }
+// options implements intake.
+func (f *fetcher) options() []kgo.Opt { return []kgo.Opt{f.decoder.option()} }
 
 // use sets the group's client. Its options on fetches count here too. It fetches nothing itself.
 func (f *fetcher) use(client *kgo.Client) {
 	f.client = client
 	f.size.use(client)
-	f.decoder = newDecoder(client, f.decoder.piece)
+	f.decoder.follow(client)
 	f.maxWait, _ = client.OptValue(kgo.FetchMaxWait).(time.Duration)
 	f.minWant, _ = client.OptValue(kgo.FetchMinBytes).(int32)
 	f.counted = hooked(client, countsBytes)

@@ -24,23 +24,23 @@ const restoreBytes = 8 << 20
 // reader is a [Reader] that sends its fetches itself: the client's consumer does
 // not tell its position behind markers and gaps, and that is where a restore ends.
 type reader struct {
-	client *kgo.Client
-	part   Partition
-	id     [16]byte
-	next   Position
-	end    int64
-	leader int32 // -1: to be asked for
-	failed int   // tries since the last success
-	decomp kgo.Decompressor
-	memory int64 // that a fetch may take
-	growth growth
+	client  *kgo.Client
+	part    Partition
+	id      [16]byte
+	next    Position
+	end     int64
+	leader  int32 // -1: to be asked for
+	failed  int   // tries since the last success
+	decoder decoder
+	memory  int64 // that a fetch may take
+	growth  growth
 }
 
 // Read implements [Cluster].
 func (k *Kafka) Read(p Partition, id [16]byte, from, end int64) Reader {
 	return &reader{
 		client: k.reads, part: p, id: id, next: Position{Offset: from, Epoch: -1}, end: end, leader: -1,
-		decomp: kgo.DefaultDecompressor(), memory: k.cfg.ReadMemory, growth: newGrowth(),
+		decoder: decoder{decomp: kgo.DefaultDecompressor()}, memory: k.cfg.ReadMemory, growth: newGrowth(),
 	}
 }
 
@@ -113,7 +113,7 @@ func (r *reader) take(rp *kmsg.FetchResponseTopicPartition) ([]plan.Raw, error) 
 	if err != nil {
 		return nil, err
 	}
-	got, err := decoder{decomp: r.decomp}.decode(r.part, r.next.Offset, rp, nil)
+	got, err := r.decoder.decode(r.part, r.next.Offset, rp, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -11,43 +11,64 @@ import (
 	"github.com/millrace/millrace/internal/invariant"
 )
 
-// MostUnpacked is the limit of a decompressed batch in bytes: the default of kgo.MaxDecompressBatchBytes.
-const MostUnpacked = 1 << 30
+// Unpackers is the pool of a client's decompressor, which keeps the client's limit and codecs. It finds the [Unpacker]
+// that is at work on a batch. Other batches get new memory. The zero value is ready.
+type Unpackers struct {
+	mu   sync.Mutex
+	busy map[*byte]*Unpacker // by the compressed bytes
+}
+
+// GetDecompressBytes implements kgo.PoolDecompressBytes.
+func (p *Unpackers) GetDecompressBytes(src []byte, _ kgo.CompressionCodecType) []byte {
+	p.mu.Lock()
+	u := p.busy[unsafe.SliceData(src)]
+	p.mu.Unlock()
+	if u == nil {
+		return nil
+	}
+	return u.room(len(src))
+}
+
+// PutDecompressBytes implements kgo.PoolDecompressBytes.
+func (*Unpackers) PutDecompressBytes([]byte) {}
+
+func (p *Unpackers) enter(src []byte, u *Unpacker) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.busy == nil {
+		p.busy = map[*byte]*Unpacker{}
+	}
+	p.busy[unsafe.SliceData(src)] = u
+}
+
+func (p *Unpackers) leave(src []byte) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.busy, unsafe.SliceData(src))
+}
+
+// For returns the Unpacker of a fetch of so many bytes. Unless codecs has p as its pool, each batch gets new memory.
+func (p *Unpackers) For(codecs kgo.Decompressor, fetched int) *Unpacker {
+	return &Unpacker{pool: p, codecs: codecs, left: fetched}
+}
 
 // An Unpacker decompresses the batches of one partition's fetch side by side, into memory that is used again. The first
 // batch gets memory of its own, and tells how much the others need.
 type Unpacker struct {
-	codecs kgo.Decompressor // writes to free
-	left   int              // bytes of the fetch that may still come
-	growth float64          // of the last batch
-	free   []byte           // empty; its capacity is the rest of the newest memory
+	pool   *Unpackers
+	codecs kgo.Decompressor
+	left   int     // bytes of the fetch that may still come
+	growth float64 // of the last batch
+	free   []byte  // empty; its capacity is the rest of the newest memory
 	taken  []*[]byte
 	spare  int // bytes of taken that hold no batch
 }
 
-var unpackers = sync.Pool{New: func() any {
-	u := new(Unpacker)
-	u.codecs = kgo.DefaultDecompressor(u)
-	return u
-}}
-
-// NewUnpacker returns one for a fetch of so many bytes.
-func NewUnpacker(fetched int) *Unpacker {
-	u := unpackers.Get().(*Unpacker)
-	*u = Unpacker{codecs: u.codecs, left: fetched}
-	return u
-}
-
 // Decompress implements kgo.Decompressor.
 func (u *Unpacker) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	if need := u.estimate(len(src)); need > cap(u.free) && need <= 1<<mostShift {
-		memory := takeMemory(min(max(need, u.estimate(u.left)), 1<<mostShift))
-		u.free, u.taken, u.spare = *memory, append(u.taken, memory), u.spare+cap(*memory)
-	}
+	u.pool.enter(src, u)
+	defer u.pool.leave(src)
 	plain, err := u.codecs.Decompress(src, codec)
-	if len(plain) > MostUnpacked {
-		return nil, kgo.ErrMaxDecompress
-	}
 	if unsafe.SliceData(plain) == unsafe.SliceData(u.free) {
 		u.free, u.spare = plain[len(plain):], u.spare-len(plain)
 	}
@@ -55,13 +76,16 @@ func (u *Unpacker) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byt
 	return plain, err
 }
 
+// room returns the memory for a batch of so many compressed bytes.
+func (u *Unpacker) room(compressed int) []byte {
+	if need := u.estimate(compressed); need > cap(u.free) && need <= 1<<mostShift {
+		memory := takeMemory(min(max(need, u.estimate(u.left)), 1<<mostShift))
+		u.free, u.taken, u.spare = *memory, append(u.taken, memory), u.spare+cap(*memory)
+	}
+	return u.free
+}
+
 func (u *Unpacker) estimate(compressed int) int { return int(float64(compressed) * u.growth * 9 / 8) }
-
-// GetDecompressBytes implements kgo.PoolDecompressBytes.
-func (u *Unpacker) GetDecompressBytes([]byte, kgo.CompressionCodecType) []byte { return u.free }
-
-// PutDecompressBytes implements kgo.PoolDecompressBytes.
-func (*Unpacker) PutDecompressBytes([]byte) {}
 
 // End gives f the memory of its batches: with its loan, and in its bytes. The Unpacker is not used afterwards.
 func (u *Unpacker) End(f *Fetched) {
@@ -77,6 +101,4 @@ func (u *Unpacker) End(f *Fetched) {
 			}
 		})
 	}
-	u.free, u.taken = nil, nil
-	unpackers.Put(u)
 }

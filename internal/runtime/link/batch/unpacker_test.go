@@ -27,9 +27,14 @@ func compressedFetch(comp kgo.Compressor, r *rand.Rand, lengths ...int) (src []b
 	return src, values
 }
 
+func newUnpacker(fetched int) *Unpacker {
+	pool := new(Unpackers)
+	return pool.For(kgo.DefaultDecompressor(pool), fetched)
+}
+
 func unpacked(t *testing.T, src []byte, loan *Loan) Fetched {
 	t.Helper()
-	u := NewUnpacker(len(src))
+	u := newUnpacker(len(src))
 	f, err := Decode(src, 0, nil, u)
 	if err != nil {
 		t.Fatal(err)
@@ -71,7 +76,7 @@ func TestUnpackedBatchesLieSideBySideAndTheirMemoryCounts(t *testing.T) {
 	}
 	for _, comp := range compressors[4:] {
 		src, _ := compressedFetch(comp, rand.New(rand.NewPCG(1, 2)), lengths...)
-		u, returned := NewUnpacker(len(src)), false
+		u, returned := newUnpacker(len(src)), false
 		f, err := Decode(src, 0, nil, u)
 		taken := 0
 		for _, memory := range u.taken {
