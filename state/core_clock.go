@@ -108,13 +108,14 @@ type clock struct {
 	err       error    // of a read in a method that returns no error: Seal returns it
 
 	restored  marks // of the rows seen during a restore
+	discarded int64 // see shelf.discardedUpTo
 	inherited int64 // no row that was there at the start, or was restored, has a later time
 }
 
 func newClock(rows rowLayout, retention, segment int64) *clock {
 	return &clock{
 		rows: rows, retention: retention, segment: segment, released: math.MaxInt64,
-		now: noMarks, floor: NoTime, restored: noMarks,
+		now: noMarks, floor: NoTime, restored: noMarks, discarded: never,
 	}
 }
 

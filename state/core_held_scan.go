@@ -18,23 +18,25 @@ const (
 
 var errMany = errors.New("too many rows to read at once")
 
-// heldScan opens a scan of an encoded key's rows from the shelf: those with a time in [from, to] and a rest up to mostRest. It
+// copyHeld opens a scan of an encoded key's rows from the shelf: those with a time in [from, to] and a rest up to mostRest. It
 // returns nil if they need a scan of the layers, which then reports any error. upTo returns the span of the times from lo to hi.
-func (s *core[V]) heldScan(key []byte, from, to, mostRest int64, o Order, upTo func(lo, hi int64) (span, error)) *rowScan[V] {
+func (s *core[V]) copyHeld(key []byte, from, to, mostRest int64, o Order, upTo func(lo, hi int64) (span, error)) *rowScan[V] {
 	lo, hi, ok := s.clock.live(from, to)
 	if !ok || s.fold != nil {
 		return nil
 	}
 	h := s.shelf
+	resting := h.scanRest > 0
 	rows, err := s.heldRows(key, lo, func(since int64) (span, error) {
-		if h.scanRest--; h.scanRest >= 0 {
+		if resting {
+			h.scanRest--
 			return span{}, errMany
 		}
 		sp, err := upTo(lo, since)
 		sp.few = true
 		return sp, err
 	})
-	if errors.Is(err, errMany) && h.scanRest < 0 {
+	if errors.Is(err, errMany) && !resting {
 		h.scanRest = heldRest
 	}
 	if err != nil || len(rows) > mostHeld && rows[mostHeld].time <= hi {
@@ -66,7 +68,7 @@ func (sc *rowScan[V]) nextHeld() *heldRow[V] {
 	return r
 }
 
-// heldScan is [core.heldScan] for a key of the store's type. It also returns the key as the scan gives it.
+// heldScan is [core.copyHeld] for a key of the store's type. It also returns the key as the scan gives it.
 func (k *rowKeys[K, V]) heldScan(s *core[V], key K, from, to, mostRest int64, o Order, upTo func(lo, hi int64) (span, error)) (sc keyScan[K, V], ok bool) {
 	if s.shelf == nil {
 		return sc, false
@@ -75,7 +77,7 @@ func (k *rowKeys[K, V]) heldScan(s *core[V], key K, from, to, mostRest int64, o 
 	if err != nil {
 		return sc, false
 	}
-	if sc.rows = s.heldScan(encoded, from, to, mostRest, o, upTo); sc.rows == nil {
+	if sc.rows = s.copyHeld(encoded, from, to, mostRest, o, upTo); sc.rows == nil {
 		return sc, false
 	}
 	if len(sc.rows.held) > 0 {

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A fetching is a Listed store whose rows are all in its base. It counts the values that it decodes.
+// A fetching is a window store whose rows are all in its base. It counts the values that it decodes.
 type fetching struct {
 	*state.WindowStore[string, []byte]
 	t       *testing.T
@@ -17,9 +17,13 @@ type fetching struct {
 }
 
 func openFetching(t *testing.T, valueBytes int, rows map[string]int64) *fetching {
+	return openFetchingWith(t, state.WindowOptions{Listed: true}, valueBytes, rows)
+}
+
+func openFetchingWith(t *testing.T, o state.WindowOptions, valueBytes int, rows map[string]int64) *fetching {
 	f, values := &fetching{t: t}, serde.Bytes
 	values.Decode = func(b []byte) ([]byte, error) { f.decoded++; return serde.Bytes.Decode(b) }
-	f.WindowStore = state.OpenWindow("s", serde.String, values, state.WindowOptions{Listed: true}, bases(t), state.Options{})
+	f.WindowStore = state.OpenWindow("s", serde.String, values, o, bases(t), state.Options{})
 	for key, n := range rows {
 		for at := range n {
 			_, err := f.Put(key, at, make([]byte, valueBytes), at)

@@ -18,7 +18,7 @@ type span struct {
 	ranges    []keyRange            // in key order
 	accept    func(key []byte) bool // selects rows within the ranges; nil: all
 	most      int                   // rows that are read; 0: all
-	few       bool                  // readRows gives up at more rows than heldScan takes
+	few       bool                  // readRows gives up at more rows than copyHeld takes
 	unchanged bool                  // the open layer has none of the rows
 	unwritten bool                  // the base has none
 }

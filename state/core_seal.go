@@ -234,7 +234,9 @@ func (s *core[V]) commitUpTo(l *Layer, h Header) error {
 
 // discard implements [Store.Discard].
 func (s *core[V]) discard() {
-	reach := s.reach()
+	if s.clock != nil {
+		s.clock.discarded = max(s.clock.discarded, s.reach())
+	}
 	if s.shelf != nil { // the values are on the shelf or in the remaining layers
 		s.young.reset()
 		s.old = newGeneration[V]()
@@ -262,7 +264,7 @@ func (s *core[V]) discard() {
 	}
 	if s.shelf != nil {
 		s.shelf.forget(s.reach())
-		s.shelf.discardedUpTo = max(s.shelf.discardedUpTo, reach)
+		s.shelf.discardedUpTo = s.clock.discarded
 	}
 	s.memory()
 }

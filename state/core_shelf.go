@@ -24,7 +24,7 @@ type shelf[V any] struct {
 	oldUpTo              int64         // highest time of a row when review last rotated the generations
 	recalled             [1]heldRow[V] // what recall has read last
 	demand               demand
-	scanRest             int64 // scans that are still to read nothing for the shelf, if above 0
+	scanRest             int64 // scans that are still to read nothing for the shelf
 	evictions
 	// discardedUpTo is the latest time of rows that were dropped before they were committed. The
 	// changelog may still hold them, so their removal has to be written.

@@ -28,7 +28,8 @@
 // Join buffers, sessions and sliding windows are asked for all recent rows of a key with each record.
 // They keep these rows decoded and sorted on a shelf (core_shelf.go). The shelf knows from
 // which time on it is complete, so that a key without recent rows costs no read of layers
-// or base. Short scans of one key copy its rows from there (core_held_scan.go).
+// or base. Short scans of one key copy its rows from there (core_held_scan.go). Any other window store
+// takes a shelf once it is fetched often (window_listing.go).
 // Rows that come and go between two commits are reached only through the shelf,
 // and never get into the hash table (core_loose.go). Keys whose rows have all expired are swept off it.
 // A full shelf drops the rows that lookups have passed before it evicts keys (core_thin.go).

@@ -64,7 +64,7 @@ func (s *WindowStore[K, V]) Release(to int64, fn func(key K, start int64, v V, t
 
 // onShelf returns a row if the shelf has it, else nil.
 func (s *WindowStore[K, V]) onShelf(r waitingRow) *heldRow[V] {
-	if !s.options.Listed || s.options.Duplicates { // Cell refuses those
+	if s.c.shelf == nil || s.options.Duplicates { // Cell refuses those
 		return nil
 	}
 	if rows, _ := s.c.shelf.peekFrom(s.c.hash(r.key), r.key, r.time); len(rows) > 0 && rows[0].time == r.time {

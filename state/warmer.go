@@ -30,19 +30,27 @@ func (s *KeyValueStore[K, V]) WarmerOf(prefix, suffix []byte) Warmer {
 }
 
 // Warmer returns a new [Warmer] for rows in the window that was used last, and with an Advance in the earlier ones that
-// overlap it. If the store is Listed, it is for AppendRows.
+// overlap it. While the store lists the rows of each key, it is for Fetch and AppendRows.
 func (s *WindowStore[K, V]) Warmer() Warmer {
+	listed := s.c.shelfWarmer()
 	if s.c.shelf != nil {
-		return s.c.shelfWarmer()
+		return listed
 	}
 	more := 0
 	if o := s.options; o.Advance > 0 {
 		more = int(min(max(o.Size/o.Advance, 1), mostWarmedWindows)) - 1
 	}
-	return s.c.warmer(warmWindows, rowsOf{more: more, nth: func(key []byte, n int) []byte {
+	single := s.c.warmer(warmWindows, rowsOf{more: more, nth: func(key []byte, n int) []byte {
 		s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], key, s.lastStart-int64(more-n)*s.options.Advance, 0)
 		return s.c.keyBuf
 	}})
+	return func(keys [][]byte, later iter.Seq[[]byte]) {
+		if s.c.shelf != nil { // window_listing.go
+			listed(keys, later)
+		} else {
+			single(keys, later)
+		}
+	}
 }
 
 // mostWarmedWindows limits the rows of a hint, so that those of one call stay in the processor's cache.

@@ -35,7 +35,8 @@ type WindowOptions struct {
 	// Calendar is the rule of calendar windows, whose lengths differ from Size. It is zero for others.
 	Calendar window.TimeSpec
 	// Listed keeps the recent rows of each key together in memory, for a step that calls Fetch or AppendRows with
-	// each record. Duplicates implies it. It changes nothing that is stored.
+	// each record. Duplicates implies it. Without it a store begins to do so after a commit, once such calls are
+	// frequent. It changes nothing that is stored.
 	Listed bool
 	// Advance is the time between the starts of hopping windows, in ms. It is a hint that each record looks up its rows in
 	// all of them, the earliest first. It changes nothing that is stored.
@@ -63,6 +64,7 @@ type WindowStore[K, V any] struct {
 	layout  keyenc.Window
 
 	lastStart int64 // of the last call of Cell
+	listing   listing
 }
 
 var _ Timed = (*WindowStore[string, int64])(nil)
@@ -105,10 +107,7 @@ func (s *WindowStore[K, V]) Serdes() string {
 // Options returns the options that the store was opened with.
 func (s *WindowStore[K, V]) Options() WindowOptions { return s.options }
 
-var (
-	errDuplicates = errors.New("state: not for a store that keeps duplicates")
-	errListed     = errors.New("state: not for a store that lists the rows of each key")
-)
+var errDuplicates = errors.New("state: not for a store that keeps duplicates")
 
 // Cell returns the cell of the row of key and start. If the row is not in the cache, its value is read
 // from the layers and the base. Cell allocates nothing for a row in the cache. The cell is valid until
@@ -138,16 +137,17 @@ func (s *WindowStore[K, V]) Get(key K, start int64) (v V, timestamp int64, ok bo
 }
 
 // CellIfAny is Cell for a row that seldom exists. If there is none, it returns nil: the cache does not keep that, and
-// cells stay valid. Not for Listed stores.
+// cells stay valid. Not for stores with Duplicates.
 func (s *WindowStore[K, V]) CellIfAny(key K, start int64) (*Cell[V], error) {
-	if s.c.shelf != nil {
-		return nil, s.c.failed(errListed)
+	if s.options.Duplicates {
+		return nil, s.c.failed(errDuplicates)
 	}
 	k, err := s.keys.encode(&s.c, key)
 	if err != nil || start <= s.c.clock.floor {
 		return nil, err
 	}
 	s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], k, start, 0)
+	s.c.indexLoose()
 	return s.c.cellIfAny()
 }
 

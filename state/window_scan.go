@@ -13,9 +13,10 @@ import (
 
 // Fetch scans the rows of key whose start is in [from, to], in order of start and, with Duplicates, of
 // their Put. The scan sees the store as it is at this call, open layer included, and no later changes.
-// It must be closed unless it is read to its end. In a store that is Listed, up to 256 recent rows come
-// from memory, at a tenth of the cost.
+// It must be closed unless it is read to its end. In a store that is Listed or often fetched, up to 256
+// recent rows come from memory, at a tenth of the cost.
 func (s *WindowStore[K, V]) Fetch(key K, from, to int64, o Order) *WindowScan[K, V] {
+	s.listing.fetches++
 	if held, ok := s.keys.heldScan(&s.c, key, from, to, math.MaxInt64, o, func(lo, hi int64) (span, error) {
 		return s.span(s.c.clock, opt.Some(key), opt.Some(key), lo, hi)
 	}); ok {
@@ -24,9 +25,10 @@ func (s *WindowStore[K, V]) Fetch(key K, from, to int64, o Order) *WindowScan[K,
 	return s.FetchRange(opt.Some(key), opt.Some(key), from, to, o)
 }
 
-// AppendRows appends the rows of a forward Fetch of key to dst. In a store that is Listed, recent rows
-// are in memory: then AppendRows allocates nothing and reads neither layers nor base.
+// AppendRows appends the rows of a forward Fetch of key to dst. In a store that is Listed or often fetched,
+// recent rows are in memory: then AppendRows allocates nothing and reads neither layers nor base.
 func (s *WindowStore[K, V]) AppendRows(dst []Row[V], key K, from, to int64) ([]Row[V], error) {
+	s.listing.fetches++
 	k, err := s.keys.encode(&s.c, key)
 	if err != nil {
 		return dst, err

@@ -464,18 +464,25 @@ func BenchmarkListAppend(b *testing.B) {
 }
 
 func TestCellIfAnyFindsRowsWhereverTheyAreAndKeepsNoOthers(t *testing.T) {
-	s := openWindow(t, state.WindowOptions{Size: 10, Retention: 100})
+	findRowsIfAny(t, openWindow(t, state.WindowOptions{Size: 10, Retention: 100}))
+	findRowsIfAny(t, openWindow(t, state.WindowOptions{Size: 10, Retention: 100, Listed: true}))
+	if _, err := openWindow(t, state.WindowOptions{Duplicates: true}).CellIfAny("a", 0); err == nil {
+		t.Error("a store with duplicates does not refuse")
+	}
+}
+
+func findRowsIfAny(t *testing.T, s *state.WindowStore[string, string]) {
 	find := func(key, want string) {
 		t.Helper()
 		if c, err := s.CellIfAny(key, 10); err != nil || (c == nil) != (want == "") || c != nil && c.Value != want {
 			t.Fatalf("CellIfAny(%q) = %+v, %v; want %q", key, c, err, want)
 		}
 	}
-	put(t, s, "a", 10, true)
 	put(t, s, "removed", 10, true)
 	if _, err := s.Delete("removed", 10, 10); err != nil {
 		t.Fatal(err)
 	}
+	put(t, s, "a", 10, true)
 	for _, sink := range []func(){func() {}, func() { commit(t, s, 1) }, func() { s.Shrink(0) }, func() { _ = s.Flush(); s.Shrink(0) }} {
 		sink()
 		find("a", "a10")
@@ -488,7 +495,4 @@ func TestCellIfAnyFindsRowsWhereverTheyAreAndKeepsNoOthers(t *testing.T) {
 	}
 	s.Observe(110)
 	find("a", "")
-	if _, err := openWindow(t, state.WindowOptions{Listed: true}).CellIfAny("a", 0); err == nil {
-		t.Error("a listed store does not refuse")
-	}
 }

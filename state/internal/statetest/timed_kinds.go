@@ -18,19 +18,22 @@ func segmentOf(retention int64) int64 {
 	return max(retention/2, 60_000)
 }
 
+// fetchedWindows is the kind that becomes listed while it is used.
+const fetchedWindows = "often fetched windows"
+
 func timedKinds(retention int64) map[string]timedKind {
 	kinds := map[string]timedKind{}
 	for name, o := range map[string]state.WindowOptions{
-		"windows": {}, "listed windows": {Listed: true}, "windows by time": {ByTime: true},
+		"windows": {}, "listed windows": {Listed: true}, "windows by time": {ByTime: true}, fetchedWindows: {},
 		"windows with duplicates": {Duplicates: true}, "windows with duplicates by time": {Duplicates: true, ByTime: true},
 	} {
 		o.Size, o.Retention = 10_000, retention
-		k := timedKind{duplicates: o.Duplicates, listed: o.Listed, segment: segmentOf(retention), record: windowRecord, parse: parseWindow}
+		k := timedKind{duplicates: o.Duplicates, listed: o.Listed || name == fetchedWindows, segment: segmentOf(retention), record: windowRecord, parse: parseWindow}
 		if o.ByTime {
 			k.segment = 0
 		}
 		k.open = func(base state.Base, opt state.Options) timedStore {
-			return windowStore{state.OpenWindow("s", serde.String, serde.String, o, base, opt)}
+			return windowStore{state.OpenWindow("s", serde.String, serde.String, o, base, opt), name == fetchedWindows}
 		}
 		kinds[name] = k
 	}
@@ -70,6 +73,21 @@ func parseSession(b []byte) row {
 
 type windowStore struct {
 	*state.WindowStore[string, string]
+	often bool // it is fetched so often that it lists its rows; else it never does so by itself
+}
+
+// weigh makes further calls beside one that fetches.
+func (s windowStore) weigh() {
+	if o := s.Options(); o.Listed || o.Duplicates {
+		return
+	}
+	for range 20 {
+		if s.often {
+			_, _ = s.AppendRows(nil, "", 1, 0)
+		} else {
+			_, _ = s.Cell("", 1<<60)
+		}
+	}
 }
 
 func (s windowStore) put(r row, v string, ts int64) (bool, error) { return s.Put(r.Key, r.Time, v, ts) }
@@ -86,6 +104,7 @@ func (s windowStore) eachDirty(fn func(r row, c *state.Cell[string]) error) erro
 func (s windowStore) scan(first, last opt.V[string], from, to int64, o state.Order) rowScan {
 	switch {
 	case first.OK && first == last && from%4 != 0: // Fetch may not read the layers
+		s.weigh()
 		return windowScan{s.Fetch(first.Value, from, to, o)}
 	case !first.OK && !last.OK:
 		return windowScan{s.FetchAll(from, to, o)}
@@ -99,6 +118,7 @@ func (s windowStore) view(first, last opt.V[string], from, to int64, o state.Ord
 }
 
 func (s windowStore) list(key string, from, to int64) ([]state.Row[string], error) {
+	s.weigh()
 	return s.AppendRows(nil, key, from, to)
 }
 
