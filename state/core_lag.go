@@ -18,6 +18,7 @@ const loadBytes = 512 << 10
 // boundLag keeps the committed layers within limit bytes, and few.
 func (s *stack) boundLag(limit int64) error {
 	s.dropExpired()
+	s.mergeScanned()
 	many := s.committed >= s.maxCommitted
 	if s.laggingBytes >= limit && (many || s.loading == nil) {
 		return s.makeRoom(limit)
@@ -27,6 +28,23 @@ func (s *stack) boundLag(limit int64) error {
 		s.keepMerged(from, s.committed, s.merge(from, s.committed))
 	}
 	return nil
+}
+
+// mergedPerSearch is about how many records are merged in the time that a scan spends on one more layer.
+const mergedPerSearch = 6
+
+// mergeScanned merges the newest committed layers if the scans since the last commit have spent more on their number.
+func (s *stack) mergeScanned() {
+	scans, from, size := s.scans, s.committed, 0
+	s.scans = 0
+	for i := s.committed - 1; i > 0 || i == 0 && s.loading == nil; i-- {
+		if size += s.layers[i].Len(); size < scans*mergedPerSearch*(s.committed-1-i) {
+			from = i
+		}
+	}
+	if from < s.committed {
+		s.keepMerged(from, s.committed, s.merge(from, s.committed))
+	}
 }
 
 // dropExpired frees the oldest committed layers if all their rows have expired. One layer with their marks and their

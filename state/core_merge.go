@@ -4,150 +4,151 @@ package state
 
 import (
 	"bytes"
-	"errors"
 	"slices"
 )
 
-// A cursor reads one source of a scan, in the order of the scan. It starts before the first entry.
-type cursor interface {
-	next() (bool, error)
-	key() []byte          // valid until next
-	body() ([]byte, bool) // timestamp and value, valid until next; false for a removed key
-	close() error
+// A cursor reads one source of a scan: records of a layer, or the base.
+type cursor struct {
+	key []byte // valid until the merge moves on
+	age int    // of two with one key, the lower counts
+
+	layer   *records // nil for the base
+	at, end int      // positions in the layer: at moves toward end, and never reaches it
+	base    Iterator // nil for a layer
 }
 
-// A merge reads several cursors as one. If several have a key, the one added first counts. Removed keys
-// are skipped. Each step compares all cursors: there are few.
+// next moves to the next entry, and reports whether there is one.
+func (c *cursor) next() (bool, error) {
+	if c.layer == nil {
+		if !c.base.Next() {
+			return false, c.base.Err()
+		}
+		c.key = c.base.Key()
+		return true, nil
+	}
+	if c.at < c.end {
+		c.at++
+	} else {
+		c.at--
+	}
+	if c.at == c.end {
+		return false, nil
+	}
+	c.key = c.layer.key(c.at)
+	return true, nil
+}
+
+func (c *cursor) removed() bool { return c.layer != nil && c.layer.recs[c.at].vlen == tombstone }
+
+// body returns timestamp and value of a key that is not removed, valid until the merge moves on.
+func (c *cursor) body() []byte {
+	if c.layer == nil {
+		return c.base.Value()
+	}
+	body, _ := c.layer.body(c.at)
+	return body
+}
+
+// A merge reads several sources as one. If several have a key, the one added first counts. Removed keys are skipped.
 type merge struct {
-	cursors []cursor // those not at their end; newest source first
-	all     []cursor // to be closed
+	cursors []cursor // those not at their end; once begun, in the order of their keys and ages
+	base    Iterator // to be closed
 	order   Order
-	last    int // position in cursors of the one that next returned
 	begun   bool
 	err     error
 }
 
-func (m *merge) add(c cursor) {
+// addLayer adds the records [lo, hi) of a layer. At most more sources follow.
+func (m *merge) addLayer(l *records, lo, hi, more int) {
+	if m.cursors == nil {
+		m.cursors = make([]cursor, 0, min(1+more, usualSources))
+	}
+	c := cursor{age: len(m.cursors), layer: l, at: lo - 1, end: hi}
+	if m.order == Backward {
+		c.at, c.end = c.end, c.at
+	}
 	m.cursors = append(m.cursors, c)
-	m.all = append(m.all, c)
 }
 
-// stack adds cursors over the layers, which are given oldest first, and the base.
-func (m *merge) stack(layers []*Layer, base Base, lower, upper []byte, o Order) error {
-	it, err := base.Iterate(lower, upper, o)
-	if err != nil {
-		return err
+// usualSources is how many layers and bases have a part in most short scans.
+const usualSources = 4
+
+// stack adds the layers, which are given oldest first, and the base, which may be nil.
+func (m *merge) stack(layers []*Layer, base Base, r keyRange) error {
+	if base != nil {
+		it, err := base.Iterate(r.lower, r.upper, m.order)
+		if err != nil {
+			return err
+		}
+		m.base = it
 	}
-	m.layers(layers, lower, upper, o)
-	m.add(baseCursor{it})
+	for i, l := range slices.Backward(layers) {
+		l = l.inOrder()
+		if lo, hi := l.within(r.lower, r.upper); lo < hi {
+			m.addLayer(&l.records, lo, hi, i+1)
+		}
+	}
+	if m.base != nil {
+		m.cursors = append(m.cursors, cursor{age: len(m.cursors), base: m.base})
+	}
 	return nil
 }
 
-func (m *merge) layers(layers []*Layer, lower, upper []byte, o Order) {
-	m.order = o
-	for _, l := range slices.Backward(layers) {
-		l = l.inOrder()
-		if lo, hi := l.within(lower, upper); lo < hi {
-			m.add(newLayerCursor(l, lo, hi, o))
-		}
-	}
-}
-
-// next returns the cursor whose entry is the next one.
-func (m *merge) next() (cursor, bool) {
+// next returns the cursor at the next entry, valid until the next call, or nil at the end and after an error.
+func (m *merge) next() *cursor {
 	for m.err == nil {
 		if !m.begun {
 			m.begun = true
-			m.step(func(cursor) bool { return true })
+			for i := range slices.Backward(m.cursors) {
+				m.move(i)
+			}
 		} else if len(m.cursors) > 0 {
-			key := m.cursors[m.last].key()
-			// The cursor returned last moves on after the others, which are compared with its key.
-			given := m.cursors[m.last]
-			m.step(func(c cursor) bool { return c != given && bytes.Equal(c.key(), key) })
-			m.step(func(c cursor) bool { return c == given })
+			for len(m.cursors) > 1 && bytes.Equal(m.cursors[1].key, m.cursors[0].key) {
+				m.move(1)
+			}
+			m.move(0)
 		}
 		if m.err != nil || len(m.cursors) == 0 {
-			return nil, false
+			break
 		}
-		m.last = 0
-		for i, c := range m.cursors {
-			if d := bytes.Compare(c.key(), m.cursors[m.last].key()); d < 0 == (m.order == Forward) && d != 0 {
-				m.last = i
-			}
-		}
-		if _, ok := m.cursors[m.last].body(); ok {
-			return m.cursors[m.last], true
+		if c := &m.cursors[0]; !c.removed() {
+			return c
 		}
 	}
-	return nil, false
+	return nil
 }
 
-// step moves the cursors for which which returns true, and drops those at their end.
-func (m *merge) step(which func(c cursor) bool) {
-	kept := m.cursors[:0]
-	for _, c := range m.cursors {
-		if which(c) {
-			ok, err := c.next()
-			if err != nil && m.err == nil {
-				m.err = err
-			}
-			if !ok {
-				continue
-			}
+// move takes a cursor to its next entry, and to its place among those behind it.
+func (m *merge) move(i int) {
+	cs := m.cursors[i:]
+	if ok, err := cs[0].next(); !ok {
+		if m.cursors = slices.Delete(m.cursors, i, i+1); m.err == nil {
+			m.err = err
 		}
-		kept = append(kept, c)
+		return
 	}
-	m.cursors = kept
-}
-
-func (m *merge) close() error {
-	var errs []error
-	for _, c := range m.all {
-		errs = append(errs, c.close())
+	to := 0
+	for to+1 < len(cs) && m.before(&cs[to+1], &cs[0]) {
+		to++
 	}
-	m.all, m.cursors, m.begun = nil, nil, true
-	return errors.Join(errs...)
-}
-
-// layerCursor reads the records [lo, hi) of a layer.
-type layerCursor struct {
-	l      *Layer
-	lo, hi int
-	at     int
-	order  Order
-}
-
-func newLayerCursor(l *Layer, lo, hi int, o Order) *layerCursor {
-	c := &layerCursor{l: l, lo: lo, hi: hi, at: lo - 1, order: o}
-	if o == Backward {
-		c.at = c.hi
+	if to > 0 {
+		moved := cs[0]
+		copy(cs[:to], cs[1:])
+		cs[to] = moved
 	}
-	return c
 }
 
-func (c *layerCursor) next() (bool, error) {
-	if c.order == Backward {
-		c.at--
-	} else {
-		c.at++
+func (m *merge) before(a, b *cursor) bool {
+	if d := bytes.Compare(a.key, b.key); d != 0 {
+		return d < 0 == (m.order == Forward)
 	}
-	return c.at >= c.lo && c.at < c.hi, nil
+	return a.age < b.age
 }
 
-func (c *layerCursor) key() []byte          { return c.l.key(c.at) }
-func (c *layerCursor) body() ([]byte, bool) { return c.l.body(c.at) }
-func (c *layerCursor) close() error         { return nil }
-
-// baseCursor reads a base.
-type baseCursor struct{ it Iterator }
-
-func (c baseCursor) next() (bool, error) {
-	if c.it.Next() {
-		return true, nil
+func (m *merge) close() (err error) {
+	if m.base != nil {
+		err = m.base.Close()
 	}
-	return false, c.it.Err()
+	m.base, m.cursors, m.begun = nil, nil, true
+	return err
 }
-
-func (c baseCursor) key() []byte          { return c.it.Key() }
-func (c baseCursor) body() ([]byte, bool) { return c.it.Value(), true }
-func (c baseCursor) close() error         { return c.it.Close() }

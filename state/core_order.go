@@ -4,6 +4,7 @@ package state
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 
 	"github.com/tidwall/btree"
@@ -15,39 +16,49 @@ import (
 // list, so keys get into the tree only once they have been searched often.
 type dirtyOrder struct {
 	tree     *btree.BTreeG[dirtyKey] // nil: it has no keys
+	stem     stem                    // of the keys in the tree
 	sorted   int                     // changes before this position are in the tree
 	searched int                     // how often the others were looked at, all together
+	found    []dirtyKey              // of the last scan; the next one uses its memory
 }
 
 // searchesPerSort is about how many looks at a key cost as much as its place in the tree.
 const searchesPerSort = 16
 
+// fewUnsorted: where scans are frequent and find only so many new keys, these go into the tree at once.
+const fewUnsorted = 4
+
 // dirtyKey is a key of the open layer, with its position in core.dirty or in the journal.
 type dirtyKey struct {
-	key []byte
-	pos int
+	key  []byte
+	pos  int
+	head uint64 // set for the tree
 }
 
-func lessKey(a, b dirtyKey) bool { return bytes.Compare(a.key, b.key) < 0 }
+func lessKey(a, b dirtyKey) bool {
+	return a.head < b.head || a.head == b.head && bytes.Compare(a.key, b.key) < 0
+}
+
+// inTree returns a key as the tree has it.
+func (o *dirtyOrder) inTree(key []byte, pos int) dirtyKey {
+	return dirtyKey{key, pos, o.stem.head(key)}
+}
 
 // eachUnsorted calls fn for the dirty keys that are not in the tree.
 func (s *core[V]) eachUnsorted(fn func(dirtyKey)) {
 	for pos := s.order.sorted; pos < len(s.dirty); pos++ {
 		if e := s.young.at(s.dirty[pos]); e.cell.state&cellFree == 0 {
-			fn(dirtyKey{s.young.key(e), pos})
+			fn(dirtyKey{key: s.young.key(e), pos: pos})
 		}
 	}
 	for pos := s.order.sorted; pos < s.journal.len(); pos++ {
-		fn(dirtyKey{s.journal.rows.key(pos), pos})
+		fn(dirtyKey{key: s.journal.rows.key(pos), pos: pos})
 	}
 }
 
 // sortDirty puts all dirty keys into the tree. In their order, that takes few comparisons.
 func (s *core[V]) sortDirty() {
 	o := &s.order
-	if o.tree == nil {
-		o.tree = btree.NewBTreeGOptions(lessKey, btree.Options{NoLocks: true})
-	}
 	room := keysort.NewRoom()
 	defer room.Free()
 	items := room.For(s.changed() - o.sorted)
@@ -56,30 +67,41 @@ func (s *core[V]) sortDirty() {
 	if s.journal.len() > 0 {
 		key = func(pos uint32) []byte { return s.journal.rows.key(int(pos)) }
 	}
-	for _, it := range keysort.Sort(items, key) {
-		o.tree.Load(dirtyKey{key(it.Index), int(it.Index)})
+	if items = keysort.Sort(items, key); o.tree == nil {
+		o.tree = btree.NewBTreeGOptions(lessKey, btree.Options{NoLocks: true})
+		if len(items) > 0 {
+			first := key(items[0].Index)
+			o.stem = first[:min(keysort.Alike(first, key(items[len(items)-1].Index)), s.shared)]
+		}
+	}
+	for _, it := range items {
+		o.tree.Load(o.inTree(key(it.Index), int(it.Index)))
 	}
 	o.sorted, o.searched = s.changed(), 0
 }
 
-// dirtyKeys returns the dirty keys of r in the order of a scan. With sp.most it may leave out keys after so many rows.
+// dirtyKeys returns the dirty keys of r in the order of a scan, valid until its next call. With sp.most it may leave out
+// keys after so many rows.
 func (s *core[V]) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 	o, whole := &s.order, r
 	unsorted := s.changed() - o.sorted
 	if o.searched += unsorted; o.searched > searchesPerSort*unsorted {
 		s.sortDirty()
+	} else if o.tree != nil && unsorted <= fewUnsorted {
+		s.eachUnsorted(func(d dirtyKey) { o.tree.Set(o.inTree(d.key, d.pos)) })
+		o.sorted, o.searched = s.changed(), 0
 	}
-	var keys []dirtyKey
+	keys := o.found[:0]
 	if o.tree != nil {
 		keys, r = s.sortedKeys(r, sp, order)
 	}
-	inTree := len(keys)
+	sorted := len(keys)
 	s.eachUnsorted(func(d dirtyKey) {
 		if r.has(d.key) {
 			keys = append(keys, d)
 		}
 	})
-	switch found := len(keys) - inTree; {
+	switch found := len(keys) - sorted; {
 	case sp.most > 0 && found > max(sp.most, unsorted/4): // the tree spares copies of those that the scan does not reach
 		s.sortDirty()
 		keys, _ = s.sortedKeys(whole, sp, order)
@@ -94,8 +116,8 @@ func (s *core[V]) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 }
 
 // sortedKeys is dirtyKeys for those in the tree. It also returns the part of r that the scan can reach.
-func (s *core[V]) sortedKeys(r keyRange, sp *span, order Order) (keys []dirtyKey, reached keyRange) {
-	rows := 0
+func (s *core[V]) sortedKeys(r keyRange, sp *span, order Order) ([]dirtyKey, keyRange) {
+	keys, rows := s.order.found[:0], 0
 	take := func(d dirtyKey) bool {
 		if !r.has(d.key) {
 			return order == Backward && bytes.Equal(d.key, r.upper)
@@ -108,11 +130,11 @@ func (s *core[V]) sortedKeys(r keyRange, sp *span, order Order) (keys []dirtyKey
 	}
 	switch tree := s.order.tree; {
 	case order == Forward:
-		tree.Ascend(dirtyKey{key: r.lower}, take)
+		tree.Ascend(s.order.inTree(r.lower, 0), take)
 	case r.upper == nil:
 		tree.Reverse(take)
 	default:
-		tree.Descend(dirtyKey{key: r.upper}, take)
+		tree.Descend(s.order.inTree(r.upper, 0), take)
 	}
 	switch {
 	case rows == 0 || rows < sp.most:
@@ -124,46 +146,39 @@ func (s *core[V]) sortedKeys(r keyRange, sp *span, order Order) (keys []dirtyKey
 	return keys, r
 }
 
-// snapshot copies the open layer's changes in r, a range of sp.
-func (s *core[V]) snapshot(r keyRange, sp *span, o Order) []openItem[V] {
+// A snapshot is a copy of changes of the open layer, made when a scan began.
+type snapshot[V any] struct {
+	records // in key order, with empty values
+	values  []V
+}
+
+// snapshot copies the open layer's changes in r, a range of sp. It returns nil if there are none.
+func (s *core[V]) snapshot(r keyRange, sp *span, o Order) *snapshot[V] {
 	if sp.unchanged {
 		return nil
 	}
-	keys := s.dirtyKeys(r, sp, o)
-	items := make([]openItem[V], len(keys))
-	size := 0
+	keys, size := s.dirtyKeys(r, sp, o), 0
+	if len(keys) == 0 {
+		return nil
+	}
+	if s.order.found = keys; o == Backward {
+		slices.Reverse(keys)
+	}
 	for _, d := range keys {
-		size += len(d.key)
+		size += len(d.key) + stampLen
 	}
-	copies := make([]byte, 0, size) // Seal reuses the memory of keys
+	recs, data, values := make([]layerRec, len(keys)), make([]byte, 0, size), make([]V, len(keys))
 	for i, d := range keys {
-		copies = append(copies, d.key...)
-		key := slices.Clip(copies[len(copies)-len(d.key):])
+		recs[i] = layerRec{off: len(data), klen: uint32(len(d.key))}
+		var timestamp int64
 		if j := &s.journal; j.len() > 0 {
-			items[i] = openItem[V]{key, j.values[d.pos], j.rows.stamp(d.pos), true}
-			continue
+			values[i], timestamp = j.values[d.pos], j.rows.stamp(d.pos)
+		} else if c := &s.young.at(s.dirty[d.pos]).cell; c.OK {
+			values[i], timestamp = c.lend(), c.Timestamp
+		} else {
+			recs[i].vlen = tombstone
 		}
-		c := &s.young.at(s.dirty[d.pos]).cell
-		items[i] = openItem[V]{key, c.lend(), c.Timestamp, c.OK}
+		data = binary.BigEndian.AppendUint64(append(data, d.key...), uint64(timestamp)) // Seal reuses the memory of keys
 	}
-	return items
+	return &snapshot[V]{records{recs, data}, values}
 }
-
-// openItem is an entry of the open layer, copied when a scan began.
-type openItem[V any] struct {
-	k         []byte
-	value     V
-	timestamp int64
-	ok        bool
-}
-
-// openCursor reads copied entries of the open layer, in the order of the scan.
-type openCursor[V any] struct {
-	items []openItem[V]
-	at    int
-}
-
-func (c *openCursor[V]) next() (bool, error)  { c.at++; return c.at < len(c.items), nil }
-func (c *openCursor[V]) key() []byte          { return c.items[c.at].k }
-func (c *openCursor[V]) body() ([]byte, bool) { return nil, c.items[c.at].ok }
-func (c *openCursor[V]) close() error         { return nil }

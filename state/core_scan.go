@@ -89,11 +89,17 @@ func successor(prefix []byte) []byte {
 	return nil
 }
 
+// A part is one range of a scan.
+type part[V any] struct {
+	merge
+	open *snapshot[V] // the source of age 0; nil: the open layer has no key of the range
+}
+
 // A rowScan reads encoded keys and decoded values.
 type rowScan[V any] struct {
 	name   string
 	values serde.Serde[V]
-	parts  []*merge     // one per range, in the order of the scan
+	parts  []part[V]    // one per range, in the order of the scan
 	held   []heldRow[V] // in place of parts: the rows that are left (core_held_scan.go)
 	accept func(key []byte) bool
 	err    error
@@ -106,7 +112,12 @@ type rowScan[V any] struct {
 }
 
 // openScan opens a scan of the store as it is now, open layer included.
-func (s *core[V]) openScan(sp span, o Order) *rowScan[V] { return s.openScanOf(s.layers, sp, o) }
+func (s *core[V]) openScan(sp span, o Order) *rowScan[V] {
+	if s.shelf == nil { // else the layers are many on purpose
+		s.scans += len(sp.ranges)
+	}
+	return s.openScanOf(s.layers, sp, o)
+}
 
 // openScanOf is openScan where only the given layers may have rows of the span.
 func (s *core[V]) openScanOf(layers []*Layer, sp span, o Order) *rowScan[V] {
@@ -115,15 +126,16 @@ func (s *core[V]) openScanOf(layers []*Layer, sp span, o Order) *rowScan[V] {
 		sc.fail(ErrRestoring)
 		return sc
 	}
-	for _, r := range ordered(sp.ranges, o) {
-		m := &merge{order: o}
-		sc.parts = append(sc.parts, m)
-		if items := s.snapshot(r, &sp, o); len(items) > 0 {
-			m.add(&openCursor[V]{items: items, at: -1})
+	sc.parts = make([]part[V], len(sp.ranges))
+	for i, r := range ordered(sp.ranges, o) {
+		p, base := &sc.parts[i], s.base
+		if p.order, p.open = o, s.snapshot(r, &sp, o); p.open != nil {
+			p.addLayer(&p.open.records, 0, len(p.open.values), len(layers)+1)
 		}
 		if sp.unwritten || s.beyondBase(r.lower) {
-			m.layers(layers, r.lower, r.upper, o)
-		} else if err := m.stack(layers, s.base, r.lower, r.upper, o); err != nil {
+			base = nil
+		}
+		if err := p.stack(layers, base, r); err != nil {
 			sc.fail(err)
 			return sc
 		}
@@ -169,11 +181,10 @@ func (s *core[V]) openLayers(sc *rowScan[V], seen committedLayers, o Order, wher
 	if err != nil {
 		return err
 	}
-	sc.accept = sp.accept
-	for _, r := range ordered(sp.ranges, o) {
-		m := &merge{order: o}
-		sc.parts = append(sc.parts, m)
-		if err := m.stack(seen.layers, s.base, r.lower, r.upper, o); err != nil {
+	sc.accept, sc.parts = sp.accept, make([]part[V], len(sp.ranges))
+	for i, r := range ordered(sp.ranges, o) {
+		sc.parts[i].order = o
+		if err := sc.parts[i].stack(seen.layers, s.base, r); err != nil {
 			return err
 		}
 	}
@@ -193,9 +204,9 @@ func (sc *rowScan[V]) next() bool {
 		sc.err = sc.close()
 	}
 	for sc.err == nil && len(sc.parts) > 0 {
-		m := sc.parts[0]
-		c, ok := m.next()
-		if !ok {
+		m := &sc.parts[0]
+		c := m.next()
+		if c == nil {
 			err := m.err
 			if closing := m.close(); err == nil {
 				err = closing
@@ -204,7 +215,7 @@ func (sc *rowScan[V]) next() bool {
 			sc.fail(err)
 			continue
 		}
-		if sc.accept == nil || sc.accept(c.key()) {
+		if sc.accept == nil || sc.accept(c.key) {
 			sc.given++
 			return sc.read(c)
 		}
@@ -212,16 +223,14 @@ func (sc *rowScan[V]) next() bool {
 	return false
 }
 
-func (sc *rowScan[V]) read(c cursor) bool {
-	sc.key = c.key()
-	if open, ok := c.(*openCursor[V]); ok {
-		it := &open.items[open.at]
-		sc.value, sc.timestamp = it.value, it.timestamp
+func (sc *rowScan[V]) read(c *cursor) bool {
+	sc.key = c.key
+	if open := sc.parts[0].open; open != nil && c.age == 0 {
+		sc.value, sc.timestamp = open.values[c.at], open.stamp(c.at)
 		return true
 	}
-	body, _ := c.body()
 	var err error
-	if sc.value, sc.timestamp, err = decodeBody(sc.values, body); err != nil {
+	if sc.value, sc.timestamp, err = decodeBody(sc.values, c.body()); err != nil {
 		sc.fail(fmt.Errorf("key %x: %w", sc.key, err))
 		return false
 	}
@@ -238,12 +247,11 @@ func (sc *rowScan[V]) fail(err error) {
 }
 
 func (sc *rowScan[V]) close() error {
-	var errs []error
-	for _, m := range sc.parts {
-		errs = append(errs, m.close())
+	var err error
+	for i := range sc.parts {
+		err = errors.Join(err, sc.parts[i].close())
 	}
-	sc.parts, sc.held = nil, nil
-	if err := errors.Join(errs...); err != nil {
+	if sc.parts, sc.held = nil, nil; err != nil {
 		return fmt.Errorf("scan store %s: %w", sc.name, err)
 	}
 	return nil

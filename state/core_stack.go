@@ -33,6 +33,7 @@ type stack struct {
 	baseReads     int      // lookups that went to the base or its filter since it was last written
 	cold          bool     // before that write there were many for its rows: the state is larger than the cache
 	lookups       int64    // of single keys, wherever they are found
+	scans         int      // ranges that the worker has scanned since the last commit
 	written       written
 	packed        packed
 	packing       packing

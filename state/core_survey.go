@@ -42,12 +42,12 @@ func (s *core[V]) survey(after int64) (known evictions, ok bool) {
 		return known, false
 	}
 	known.completeAfter = after
-	for all, rows, size := sc.parts[0], 0, 0; rows < surveyRows && size < surveyBytes; rows++ {
-		c, more := all.next()
-		if !more {
+	for all, rows, size := &sc.parts[0], 0, 0; rows < surveyRows && size < surveyBytes; rows++ {
+		c := all.next()
+		if c == nil {
 			return known, all.err == nil
 		}
-		row := c.key()
+		row := c.key
 		if len(row) < layout.Least() {
 			break
 		}
@@ -57,8 +57,7 @@ func (s *core[V]) survey(after int64) (known evictions, ok bool) {
 			}
 			known.times.Raise(s.hash(s.shelfKey(row)), time, h.note(time, layout.Rest(row)))
 		}
-		body, _ := c.body()
-		size += len(row) + len(body)
+		size += len(row) + len(c.body())
 	}
 	return known, false
 }

@@ -53,6 +53,9 @@
 // are removed or expire first, and are never written (core_lag.go). A layer is freed once all its rows
 // have expired, and gets a hash table only if many lookups reach it (layer_index.go).
 //
+// A scan searches each layer. Where scans are frequent, layers are merged early (core_lag.go), and a sample of
+// their keys shortens the searches (layer_heads.go).
+//
 // The engine tells a store the keys of the next records ([Warmer]). It reads their places in memory together
 // (core_warm.go), and lookups that come in the same order go straight to these places. Keys that only
 // the base has are read in key order, for thousands of fetched records at a time (core_ahead.go).

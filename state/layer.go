@@ -17,10 +17,10 @@ import (
 // A Layer is a sealed layer: the changes of one store between two commits, each key once, encoded.
 // It is immutable and may be read by many goroutines.
 type Layer struct {
-	recs    []layerRec   // in key order, unless sorted is set
-	data    []byte       // of each record: key | timestamp int64 | value
+	records              // in key order, unless sorted is set
 	sorted  *sortedLayer // nil: recs are in key order
 	index   layerIndex
+	heads   layerHeads
 	keys    layerKeys    // only the store's worker uses it
 	numbers layerNumbers // the same
 
@@ -31,6 +31,12 @@ type Layer struct {
 	rows     rowLayout // layout of the keys if the store has a clock; else nil
 	floor    int64     // rows up to this time have expired
 	fresh    []bool    // of each record: the key did not exist before the layer; nil: unknown
+}
+
+// records are encoded changes.
+type records struct {
+	recs []layerRec
+	data []byte // of each record: key | timestamp int64 | value
 }
 
 // layerRec says where a change lies in a layer's data.
@@ -113,7 +119,7 @@ func (l *Layer) value(i int) []byte {
 	return l.data[end-int(r.vlen) : end : end]
 }
 
-func (l *Layer) key(i int) []byte {
+func (l *records) key(i int) []byte {
 	r := &l.recs[i]
 	end := r.off + int(r.klen)
 	return l.data[r.off:end:end]
@@ -134,13 +140,13 @@ func (l *Layer) warmRecord(i int) {
 	}
 }
 
-func (l *Layer) stamp(i int) int64 {
+func (l *records) stamp(i int) int64 {
 	r := &l.recs[i]
 	return int64(binary.BigEndian.Uint64(l.data[r.off+int(r.klen):]))
 }
 
 // body returns timestamp and value as a base stores them; false for a tombstone.
-func (l *Layer) body(i int) ([]byte, bool) {
+func (l *records) body(i int) ([]byte, bool) {
 	r := &l.recs[i]
 	if r.vlen == tombstone {
 		return nil, false
@@ -165,7 +171,8 @@ func (l *Layer) seek(key []byte) int {
 	if key == nil {
 		return 0
 	}
-	return sort.Search(len(l.recs), func(i int) bool { return bytes.Compare(l.key(i), key) >= 0 })
+	lo, hi := l.narrow(key)
+	return lo + sort.Search(hi-lo, func(i int) bool { return bytes.Compare(l.key(lo+i), key) >= 0 })
 }
 
 // within returns the positions [lo, hi) of the keys of [lower, upper); nil leaves an end open.
@@ -188,7 +195,7 @@ func (l *Layer) within(lower, upper []byte) (lo, hi int) {
 
 // bytes returns the layer's memory.
 func (l *Layer) bytes() int64 {
-	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(layerRec{})) + int64(l.index.size)*4 + l.keysBytes() + l.numbersBytes() + l.sortedBytes() + int64(cap(l.fresh))
+	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(layerRec{})) + int64(l.index.size)*4 + l.headsBytes() + l.keysBytes() + l.numbersBytes() + l.sortedBytes() + int64(cap(l.fresh))
 }
 
 // hides reports whether the row under key has expired as of the layer.

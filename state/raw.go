@@ -246,7 +246,7 @@ func (v RawView) Scan(s Span) (RawRows, error) {
 		for _, r := range sp.ranges {
 			part := &rawRange{view: v, accept: sp.accept, before: before, rows: merge{order: s.Order}}
 			parts = append(parts, part)
-			if err := part.rows.stack(seen.layers, v.stack.base, r.lower, r.upper, s.Order); err != nil {
+			if err := part.rows.stack(seen.layers, v.stack.base, r); err != nil {
 				return err
 			}
 		}
@@ -264,21 +264,21 @@ type rawRange struct {
 	accept func(row []byte) bool
 	before int // bytes of a row's key before its place
 	rows   merge
-	row    cursor
+	row    *cursor
 	body   []byte
 	err    error
 }
 
 func (r *rawRange) Next() bool {
 	for r.err == nil {
-		row, ok := r.rows.next()
-		if !ok {
+		row := r.rows.next()
+		if row == nil {
 			r.err = r.view.failed(r.rows.err)
 			return false
 		}
-		key := row.key()
+		key := row.key
 		r.row = row
-		if r.body, _ = row.body(); len(key) < r.before || len(r.body) < stampLen {
+		if r.body = row.body(); len(key) < r.before || len(r.body) < stampLen {
 			r.err = r.view.failed(fmt.Errorf("row %x: %w", key, ErrDamaged))
 			return false
 		}
@@ -289,7 +289,7 @@ func (r *rawRange) Next() bool {
 	return false
 }
 
-func (r *rawRange) Place() []byte    { return r.row.key()[r.before:] }
+func (r *rawRange) Place() []byte    { return r.row.key[r.before:] }
 func (r *rawRange) Value() []byte    { return r.body[stampLen:] }
 func (r *rawRange) Timestamp() int64 { return int64(binary.BigEndian.Uint64(r.body)) }
 func (r *rawRange) Err() error       { return r.err }
