@@ -3,38 +3,30 @@
 package agg
 
 import (
-	"bytes"
-	"encoding/binary"
 	"math"
-	"sync"
-
-	"github.com/tidwall/btree"
+	"slices"
+	"sync/atomic"
 )
 
 // A bag is a sorted multiset of byte strings. A clone shares its nodes with the original until one of them changes, so
 // a clone and a change together cost O(log n). The nil bag is empty.
 type bag struct {
-	tree    *btree.BTreeG[item]
-	total   int64      // of all counts
-	cloning sync.Mutex // a clone marks the nodes of tree as shared, and several goroutines may hold a result
+	root   node
+	keys   int
+	frozen atomic.Bool // it was cloned, so a change makes a new bag. Several goroutines may hold a result
 }
 
 type item struct {
-	key   []byte
-	count int64 // at least 1
+	key   []byte // valid until the bag changes
+	count int64  // at least 1
 }
-
-// degree keeps the nodes short that a change after a clone has to copy.
-const degree = 8
-
-func before(a, b item) bool { return bytes.Compare(a.key, b.key) < 0 }
 
 // distinct returns the number of different keys.
 func (b *bag) distinct() int {
 	if b == nil {
 		return 0
 	}
-	return b.tree.Len()
+	return b.keys
 }
 
 // size returns the sum of all counts.
@@ -42,49 +34,45 @@ func (b *bag) size() int64 {
 	if b == nil {
 		return 0
 	}
-	return b.total
+	return b.root.total
 }
 
 // all yields the items in ascending order.
 func (b *bag) all(yield func(item) bool) {
 	if b != nil {
-		b.tree.Scan(yield)
+		b.root.each(yield)
 	}
 }
+
+// nth returns the key at an index below size, where each key stands as often as it counts.
+func (b *bag) nth(index int64) []byte { return b.root.nth(index) }
 
 // last returns the greatest key of a bag that is not empty.
-func (b *bag) last() []byte {
-	it, _ := b.tree.Max()
-	return it.key
-}
+func (b *bag) last() []byte { return b.nth(b.size() - 1) }
 
 func (b *bag) clone() *bag {
-	if b == nil {
-		return nil
+	if b != nil && !b.frozen.Load() {
+		b.frozen.Store(true)
 	}
-	b.cloning.Lock()
-	defer b.cloning.Unlock()
-	return &bag{tree: b.tree.Copy(), total: b.total}
+	return b
 }
 
-// add changes the count of key by n, and returns b, or a new bag if b is nil. It does not keep key. A count never falls
-// below 0, because under at-least-once a removal may come twice.
+// add changes the count of key by n, and returns b or a new bag. It does not keep key. A count never falls below 0,
+// because under at-least-once a removal may come twice.
 func (b *bag) add(key []byte, n int64) *bag {
-	if b == nil {
-		b = &bag{tree: btree.NewBTreeGOptions(before, btree.Options{Degree: degree, NoLocks: true})}
-	}
-	it, known := b.tree.Get(item{key: key})
-	n = max(n, -it.count)
-	it.count += n
-	b.total += n
 	switch {
-	case n == 0:
-	case it.count == 0:
-		b.tree.Delete(it)
-	case known:
-		b.tree.Set(it)
-	default:
-		b.tree.Set(item{bytes.Clone(key), n})
+	case b == nil:
+		b = new(bag)
+	case b.frozen.Load():
+		b = &bag{root: b.root, keys: b.keys}
+		b.root.owned = false
+	}
+	b.keys += b.root.add(key, n)
+	if right := b.root.split(); right.total > 0 {
+		b.root = node{below: []node{b.root, right}, total: b.root.total + right.total, owned: true}
+	}
+	for len(b.root.below) == 1 {
+		b.root = b.root.below[0]
 	}
 	return b
 }
@@ -102,11 +90,10 @@ func (b *bag) merge(other *bag) *bag {
 
 // appendTo appends of each item its count, the length of its key, and the key.
 func (b *bag) appendTo(dst []byte) []byte {
-	for it := range b.all {
-		dst = binary.AppendUvarint(dst, uint64(it.count))
-		dst = append(binary.AppendUvarint(dst, uint64(len(it.key))), it.key...)
+	if b == nil {
+		return dst
 	}
-	return dst
+	return b.root.appendTo(slices.Grow(dst, b.root.bytes()))
 }
 
 // readBag reads what appendTo has written. accept checks each key, and returns the one to keep.

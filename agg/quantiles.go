@@ -104,13 +104,9 @@ func (d Distribution) Quantile(q float64) float64 {
 		if x, ok := d.summary.Quantiles[quantileName(q)]; ok {
 			return x
 		}
-	} else if checkQuantiles(q) == nil {
+	} else if checkQuantiles(q) == nil && d.Count() > 0 {
 		index := max(int64(math.Ceil(q*float64(d.Count())*(1-1e-15)))-1, 0) // 0.07*100 is a little more than 7
-		for it := range d.bins.all {
-			if index -= it.count; index < 0 {
-				return valueOf(binary.BigEndian.Uint32(it.key))
-			}
-		}
+		return valueOf(binary.BigEndian.Uint32(d.bins.nth(min(index, d.Count()-1))))
 	}
 	return math.NaN()
 }

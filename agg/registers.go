@@ -3,8 +3,10 @@
 package agg
 
 import (
+	"encoding/binary"
 	"math"
 	"math/bits"
+	"slices"
 )
 
 const (
@@ -60,11 +62,23 @@ func (r *registers) with(hashes ...uint64) *registers {
 	return next
 }
 
+// eachAbove calls fn for the registers that are higher than those of other, in their order. It compares eight at a time.
+func (r *registers) eachAbove(other *registers, fn func(i int, rank byte)) {
+	const tops = 0x8080808080808080 // no rank has this bit
+	for p, page := range r.pages {
+		for at := 0; at < pageSize && page != other.pages[p]; at += 8 {
+			ours, theirs := binary.LittleEndian.Uint64(page[at:]), binary.LittleEndian.Uint64(other.pages[p][at:])
+			for above := ^((theirs | tops) - ours) & tops; above != 0; above &= above - 1 {
+				i := at + bits.TrailingZeros64(above)/8
+				fn(p*pageSize+i, page[i])
+			}
+		}
+	}
+}
+
 func (r *registers) merge(other *registers) *registers {
 	next := r
-	for i := range registerCount {
-		next = next.raise(r, i, other.at(i))
-	}
+	other.eachAbove(r, func(i int, rank byte) { next = next.raise(r, i, rank) })
 	return next
 }
 
@@ -86,16 +100,19 @@ func (r *registers) estimate() int64 {
 
 // appendTo appends a byte for each register that is not 0, and for each run of the others.
 func (r *registers) appendTo(dst []byte) []byte {
-	for i := range registerCount {
-		switch rank, last := r.at(i), len(dst)-1; {
-		case rank > 0:
-			dst = append(dst, rank)
-		case i > 0 && dst[last] >= zeroRun && dst[last] < math.MaxUint8:
-			dst[last]++
-		default:
-			dst = append(dst, zeroRun)
+	const longestRun = math.MaxUint8 - zeroRun + 1
+	dst = slices.Grow(dst, min(2*(registerCount-int(r.ranks[0]))+registerCount/longestRun+1, registerCount))
+	next := 0
+	zerosUpTo := func(i int) {
+		for ; next < i; next += longestRun {
+			dst = append(dst, byte(zeroRun+min(i-next, longestRun)-1))
 		}
 	}
+	r.eachAbove(noRegisters, func(i int, rank byte) {
+		zerosUpTo(i)
+		dst, next = append(dst, rank), i+1
+	})
+	zerosUpTo(registerCount)
 	return dst
 }
 
