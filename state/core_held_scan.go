@@ -18,14 +18,13 @@ const (
 
 var errMany = errors.New("too many rows to read at once")
 
-// copyHeld opens a scan of an encoded key's rows from the shelf: those with a time in [from, to] and a rest up to mostRest. It
-// returns nil if they need a scan of the layers, which then reports any error. upTo returns the span of the times from lo to hi.
-func (s *core[V]) copyHeld(key []byte, from, to, mostRest int64, o Order, upTo func(lo, hi int64) (span, error)) *rowScan[V] {
-	lo, hi, ok := s.clock.live(from, to)
-	if !ok || s.fold != nil {
-		return nil
-	}
+// fewRows is heldRows unless it would read many rows. It returns false if they need a scan of the layers, which then reports
+// any error. upTo returns the span of the times from lo to hi.
+func (s *core[V]) fewRows(key []byte, lo int64, upTo func(lo, hi int64) (span, error)) ([]heldRow[V], bool) {
 	h := s.shelf
+	if h == nil || s.fold != nil {
+		return nil, false
+	}
 	resting := h.scanRest > 0
 	rows, err := s.heldRows(key, lo, func(since int64) (span, error) {
 		if resting {
@@ -39,7 +38,18 @@ func (s *core[V]) copyHeld(key []byte, from, to, mostRest int64, o Order, upTo f
 	if errors.Is(err, errMany) && !resting {
 		h.scanRest = heldRest
 	}
-	if err != nil || len(rows) > mostHeld && rows[mostHeld].time <= hi {
+	return rows, err == nil
+}
+
+// copyHeld opens a scan of an encoded key's rows from the shelf: those with a time in [from, to] and a rest up to mostRest. It
+// returns nil where fewRows returns false, and for many rows.
+func (s *core[V]) copyHeld(key []byte, from, to, mostRest int64, o Order, upTo func(lo, hi int64) (span, error)) *rowScan[V] {
+	lo, hi, ok := s.clock.live(from, to)
+	if !ok {
+		return nil
+	}
+	rows, ok := s.fewRows(key, lo, upTo)
+	if !ok || len(rows) > mostHeld && rows[mostHeld].time <= hi {
 		return nil
 	}
 	n := 0

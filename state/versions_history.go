@@ -105,10 +105,13 @@ func (s *pastStore) covers(at int64) bool {
 const mostSteps = 4
 
 // A value ends when the next one begins, unless its key is deleted. So endsAfter steps back from the latest value, and scans
-// only if the time is many values behind, or before a deletion.
+// only if the time is many values behind, or before a deletion. Where it often does, the store lists the values of each key.
 func (s *pastStore) endsAfter(key []byte, at, since int64) (p pastValue, to int64, ok bool, err error) {
 	if at >= s.ObservedTime() {
 		return p, 0, false, nil
+	}
+	if s.c.shelf != nil {
+		return s.listedAfter(key, at)
 	}
 	for steps := 0; since < Latest; steps++ {
 		if steps == mostSteps {
@@ -129,7 +132,25 @@ func (s *pastStore) endsAfter(key []byte, at, since int64) (p pastValue, to int6
 	return p, to, ok, nil
 }
 
+func (s *pastStore) listedAfter(key []byte, at int64) (p pastValue, to int64, ok bool, err error) {
+	lo, _, ok := s.c.clock.live(at+1, math.MaxInt64)
+	if !ok {
+		return p, 0, false, nil
+	}
+	rows, ok := s.c.fewRows(key, lo, func(lo, hi int64) (span, error) {
+		return s.span(s.c.clock, opt.Some(key), opt.Some(key), lo, hi)
+	})
+	switch {
+	case !ok:
+		return s.scanAfter(key, at)
+	case len(rows) == 0:
+		return p, 0, false, nil
+	}
+	return rows[0].value, rows[0].time, true, nil
+}
+
 func (s *pastStore) scanAfter(key []byte, at int64) (p pastValue, to int64, ok bool, err error) {
+	s.listing.fetches++
 	sc := s.scan(s.c.openTimed(Forward, func(k *clock) (span, error) {
 		sp, err := s.span(k, opt.Some(key), opt.Some(key), at+1, math.MaxInt64)
 		sp.most = 1

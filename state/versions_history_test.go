@@ -27,11 +27,17 @@ func openVersions(t *testing.T, latest, past state.Base) (s *state.VersionedStor
 
 // Changes come out of order. Deletions and restarts are rare, so that most lookups are of a time after the last one.
 func TestEachTimeHasTheValueOfTheLastChangeBeforeIt(t *testing.T) {
+	t.Run("few values back", func(t *testing.T) { lookUpVersions(t, 30, 1) })
+	t.Run("many values back, which the history then lists", func(t *testing.T) { lookUpVersions(t, 300, 30) })
+}
+
+// lookUpVersions changes and asks for times up to back ms ago. It restarts the store after one of so many commits.
+func lookUpVersions(t *testing.T, back, commits int) {
 	rnd, latest, past := rand.New(rand.NewPCG(1, 2)), bases(t), bases(t)
 	s, save := openVersions(t, latest, past)
 	model := map[int]map[int64]opt.V[int]{}
-	for now := 100; now < 20_000; now++ {
-		pick := func() (key int, at int64) { return now/40 + rnd.IntN(4), int64(now - rnd.IntN(30)) }
+	for now := 1000; now < 20_000; now++ {
+		pick := func() (key int, at int64) { return now/(back*4/3) + rnd.IntN(4), int64(now - rnd.IntN(back)) }
 		key, at := pick()
 		if model[key] == nil {
 			model[key] = map[int64]opt.V[int]{}
@@ -39,8 +45,9 @@ func TestEachTimeHasTheValueOfTheLastChangeBeforeIt(t *testing.T) {
 		model[key][at] = opt.V[int]{Value: now, OK: rnd.IntN(25) > 0}
 		_, err := s.Write(key, model[key][at], at)
 		if noError(t, err); rnd.IntN(60) == 0 {
-			save()
-			s, save = openVersions(t, latest, past)
+			if save(); rnd.IntN(commits) == 0 {
+				s, save = openVersions(t, latest, past)
+			}
 		}
 		key, at = pick()
 		want := state.Version[int]{To: state.Latest}
@@ -76,5 +83,24 @@ func TestRecentVersionsAreFoundWithoutAScan(t *testing.T) {
 	}
 	if past.scans > 1 { // for the last key of the base
 		t.Errorf("%d scans", past.scans)
+	}
+}
+
+func TestOldVersionsThatAreOftenAskedForAreFoundWithoutAScan(t *testing.T) {
+	past := &orders{countedBase: countedBase{Base: bases(t)}}
+	s, save := openVersions(t, bases(t), past)
+	var scans [10]int
+	for at := range 1000 {
+		_, _, err := s.Put(1, at, int64(at))
+		before := past.scans
+		if v, ok, err2 := s.GetAsOf(1, int64(at/2)); err != nil || err2 != nil || !ok || v.Value != at/2 {
+			t.Fatalf("the value at %d is %v, %t: %v, %v", at/2, v, ok, err, err2)
+		}
+		if scans[at/100] += past.scans - before; at%10 == 0 {
+			save()
+		}
+	}
+	if scans[0] < 50 || scans[9] > 0 {
+		t.Errorf("scans per 100 lookups: %v", scans)
 	}
 }
