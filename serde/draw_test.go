@@ -26,6 +26,12 @@ type drawer struct {
 type (
 	label   string
 	level   uint8
+	ratio   float32
+	flag    bool
+	tags    []string
+	blob    []byte
+	labels  map[string]string
+	counts  map[label]ratio
 	shouted struct{ text string } // has methods, by pointer
 	Common  struct{ A, Z int }
 	derived struct {
@@ -54,7 +60,7 @@ var (
 		label(""), time.May,
 		shouted{},
 	}
-	valueLeaves = slices.Concat(keyLeaves, []any{"", 0.0, float32(0), []byte{}, []level{}, derived{hidden: 1}})
+	valueLeaves = slices.Concat(keyLeaves, []any{"", 0.0, float32(0), []byte{}, []level{}, derived{hidden: 1}, ratio(0), flag(false), tags{}, blob{}, labels{}, counts{}})
 )
 
 func pick[T any](d drawer, from ...T) T { return from[d.IntN(len(from))] }

@@ -15,7 +15,9 @@ func (p *packer) makePlan(t reflect.Type) *quickpack.Plan {
 	if p.shape.recursive {
 		return nil
 	}
-	return quickpack.For(t, &quickpack.Rules{Arrays: p.key, Sorted: p.shape.unsorted, Own: marshalsItself, Append: p.appendAny, Read: p.readAny})
+	return quickpack.For(t, &quickpack.Rules{
+		Arrays: p.key, Sorted: p.shape.unsorted, Own: marshalsItself, Registered: registered, Append: p.appendAny, Read: p.readAny,
+	})
 }
 
 func marshalsItself(t reflect.Type) bool {

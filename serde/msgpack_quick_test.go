@@ -7,10 +7,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/google/uuid"
 	"github.com/vmihailenco/msgpack/v5"
 )
 
@@ -66,7 +69,8 @@ func packCase(t *testing.T, seed uint64, src []byte) (planned bool) {
 
 func equalButNaN(a, b any) bool {
 	all := cmp.Exporter(func(reflect.Type) bool { return true })
-	return reflect.DeepEqual(a, b) || !cmp.Equal(a, a, all) && cmp.Equal(a, b, all, cmpopts.EquateNaNs())
+	return reflect.DeepEqual(a, b) || !cmp.Equal(a, a, all) && cmp.Equal(a, b, all, cmpopts.EquateNaNs(),
+		cmp.Transformer("float", func(r ratio) float32 { return float32(r) }))
 }
 
 func TestPlansAgreeWithTheLibrary(t *testing.T) {
@@ -101,6 +105,45 @@ func TestAnExtensionThatIsRegisteredAfterTheSerdeWasMadeIsUsed(t *testing.T) {
 	}
 }
 
+type (
+	upperOut string
+	lowerIn  string
+	summed   []int
+)
+
+func TestFunctionsThatAreRegisteredForANamedTypeAreUsed(t *testing.T) {
+	msgpack.Register(upperOut(""), func(e *msgpack.Encoder, v reflect.Value) error { return e.EncodeString(strings.ToUpper(v.String())) }, nil)
+	msgpack.Register(lowerIn(""), nil, func(d *msgpack.Decoder, v reflect.Value) error {
+		text, err := d.DecodeString()
+		v.SetString(strings.ToLower(text))
+		return err
+	})
+	type both struct {
+		A upperOut
+		B lowerIn
+	}
+	s, _ := For[both]()
+	b, _ := s.Encode(both{"one", "TWO"})
+	if got, err := s.Decode(b); err != nil || got != (both{"ONE", "two"}) {
+		t.Errorf("%v, %v", got, err)
+	}
+	msgpack.Register(new(summed), func(e *msgpack.Encoder, v reflect.Value) error {
+		if v.IsNil() || v.Elem().Len() != 2 {
+			return e.EncodeNil()
+		}
+		return e.Encode([]int64{v.Elem().Index(0).Int() + v.Elem().Index(1).Int()})
+	}, nil)
+	sums, _ := For[summed]()
+	if b, err := sums.Encode(summed{1, 2}); string(b) != "\x91\x03" {
+		t.Errorf("with a function for the pointer: % x, %v", b, err)
+	}
+	for _, plain := range []any{new(label), new(*Common), uuid.UUID{}, []byte{}, "", 0, 0.0, label(""), level(0), ratio(0), flag(false), tags{}, labels{}, counts{}, time.Second} {
+		if registered(reflect.TypeOf(plain)) {
+			t.Errorf("%T counts as registered", plain)
+		}
+	}
+}
+
 // inline points into itself.
 type inline struct {
 	room [8]byte
@@ -116,6 +159,10 @@ func TestADecodedValueMayPointIntoItself(t *testing.T) {
 	second, _ := s.Decode([]byte("\x81\xa1A\xc4\x03two"))
 	if got := fmt.Sprintf("%s %s", first.A.text, second.A.text); got != "one two" {
 		t.Errorf("%q", got)
+	}
+	inMap, _ := For[map[int]struct{ A inline }]()
+	if m, _ := inMap.Decode([]byte("\x82\x01\x81\xa1A\xc4\x03one\x02\x81\xa1A\xc4\x03two")); string(m[1].A.text) != "one" || string(m[2].A.text) != "two" {
+		t.Errorf("%v", m)
 	}
 }
 
@@ -137,4 +184,37 @@ func TestAStructOfNumbersIsWrittenAndReadWithoutAnAllocation(t *testing.T) {
 			t.Errorf("%s allocates", s.Name)
 		}
 	}
+}
+
+func BenchmarkMessagePack(b *testing.B) {
+	timePacking(b, "counts", map[string]int64{"a": 1, "b": 20, "c": 300, "d": 4, "e": 5, "f": 6, "g": 7, "h": 8})
+	timePacking(b, "labels", struct {
+		ID     uuid.UUID
+		Labels map[string]string
+	}{uuid.UUID{1}, map[string]string{"region": "west", "tier": "gold", "channel": "web"}})
+	timePacking(b, "named", struct {
+		A, B label
+		C    level
+	}{"one", "two", 3})
+	timePacking(b, "plain", struct {
+		A, B string
+		C    uint8
+	}{"one", "two", 3})
+}
+
+func timePacking[T any](b *testing.B, name string, v T) {
+	s, _ := For[T]()
+	encoded, _ := s.Encode(v)
+	b.Run(name+"/append", func(b *testing.B) {
+		b.ReportAllocs()
+		for b.Loop() {
+			encoded, _ = s.Append(encoded[:0], v)
+		}
+	})
+	b.Run(name+"/decode", func(b *testing.B) {
+		b.ReportAllocs()
+		for b.Loop() {
+			_, _ = s.Decode(encoded)
+		}
+	})
 }

@@ -28,9 +28,11 @@ func (p *Plan) Append(dst []byte, v reflect.Value) (_ []byte, ok bool) {
 		if t, _ := reflect.TypeAssert[time.Time](v); t.Unix() != 0 { // the libraries choose different lengths for that
 			return msgp.AppendTimeExt(dst, t), true
 		}
+	case asUUID:
+		return msgp.AppendBytes(dst, v.Bytes()), true
 	case asStruct:
 		return p.appendStruct(dst, v)
-	case asBytes, asPointer, asSlice:
+	case asBytes, asPointer, asSlice, asMap:
 		return p.appendNilable(dst, v)
 	case byLibrary:
 	}
@@ -62,6 +64,8 @@ func (p *Plan) appendNilable(dst []byte, v reflect.Value) (_ []byte, ok bool) {
 		return msgp.AppendBytes(dst, v.Bytes()), true
 	case p.way == asPointer:
 		return p.elem.Append(dst, v.Elem())
+	case p.way == asMap:
+		return p.appendMap(dst, v)
 	}
 	dst, ok = msgp.AppendArrayHeader(dst, uint32(v.Len())), true
 	for i := 0; ok && i < v.Len(); i++ {

@@ -3,8 +3,8 @@
 // Package quickpack writes and reads MessagePack by a plan that is made once per type. The general library looks up each
 // type and each field's name for every value, and takes each byte through an interface.
 //
-// That library defines the bytes. A plan writes the same, and leaves to it all parts but structs, slices, pointers and the
-// basic types. It reads only structs with exactly its own fields, in their order. It has no errors of its own: after a
+// That library defines the bytes. A plan writes the same, and leaves to it all parts but structs, slices, maps, pointers,
+// times, UUIDs and the basic kinds. It reads only structs with exactly its own fields, in their order. It has no errors of its own: after a
 // failure, the caller asks the library.
 package quickpack
 
@@ -13,19 +13,22 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/tinylib/msgp/msgp"
 )
 
 // Rules describe the general library, as it is set up for one type.
 type Rules struct {
 	Arrays bool // structs are arrays of their fields, without names
-	Sorted bool // fields are in the order of their encoded names
+	Sorted bool // fields and the entries of maps are in the order of their encoded names
 
-	Own    func(reflect.Type) bool                           // reports whether a type has methods to write or read itself
-	Append func(dst []byte, v reflect.Value) ([]byte, error) // appends a value
-	Read   func(src []byte, v reflect.Value) ([]byte, error) // reads the value at the start of src, and returns the rest
+	Own        func(reflect.Type) bool                           // reports whether a type has methods to write or read itself
+	Registered func(reflect.Type) bool                           // reports whether the program has given the library functions for a type that is no struct
+	Append     func(dst []byte, v reflect.Value) ([]byte, error) // appends a value
+	Read       func(src []byte, v reflect.Value) ([]byte, error) // reads the value at the start of src, and returns the rest
 
 	plans map[reflect.Type]*Plan
 }
@@ -34,9 +37,11 @@ type Rules struct {
 type Plan struct {
 	way    way
 	rules  *Rules
-	elem   *Plan   // of a pointer or a slice
-	head   []byte  // of a struct
-	fields []field // of a struct
+	elem   *Plan     // of a pointer, a slice or a map
+	key    *Plan     // of a map
+	rooms  sync.Pool // of a map: *mapRoom
+	head   []byte    // of a struct
+	fields []field   // of a struct
 }
 
 type field struct {
@@ -57,18 +62,22 @@ const (
 	asString
 	asBytes
 	asTime
+	asUUID
 	asPointer
 	asSlice
+	asMap
 	asStruct
 )
 
-var basic = map[reflect.Type]way{
-	reflect.TypeFor[bool](): asBool, reflect.TypeFor[float32](): asFloat32, reflect.TypeFor[float64](): asFloat64,
-	reflect.TypeFor[string](): asString, reflect.TypeFor[[]byte](): asBytes, reflect.TypeFor[time.Time](): asTime,
-	reflect.TypeFor[int](): asInt, reflect.TypeFor[int8](): asInt, reflect.TypeFor[int16](): asInt,
-	reflect.TypeFor[int32](): asInt, reflect.TypeFor[int64](): asInt, reflect.TypeFor[time.Duration](): asInt,
-	reflect.TypeFor[uint](): asUint, reflect.TypeFor[uint8](): asUint, reflect.TypeFor[uint16](): asUint,
-	reflect.TypeFor[uint32](): asUint, reflect.TypeFor[uint64](): asUint,
+// ofType has the types whose way does not follow from their kind.
+var ofType = map[reflect.Type]way{
+	reflect.TypeFor[[]byte](): asBytes, reflect.TypeFor[time.Time](): asTime, reflect.TypeFor[uuid.UUID](): asUUID,
+}
+
+var ofKind = map[reflect.Kind]way{
+	reflect.Bool: asBool, reflect.Float32: asFloat32, reflect.Float64: asFloat64, reflect.String: asString,
+	reflect.Int: asInt, reflect.Int8: asInt, reflect.Int16: asInt, reflect.Int32: asInt, reflect.Int64: asInt,
+	reflect.Uint: asUint, reflect.Uint8: asUint, reflect.Uint16: asUint, reflect.Uint32: asUint, reflect.Uint64: asUint,
 }
 
 // For returns the plan of a type that does not contain itself, or nil if the library would do all the work.
@@ -84,19 +93,22 @@ func (r *Rules) plan(t reflect.Type) *Plan {
 	if p := r.plans[t]; p != nil {
 		return p
 	}
-	p := &Plan{way: basic[t], rules: r}
+	p := &Plan{way: ofType[t], rules: r}
 	r.plans[t] = p
 	switch kind := t.Kind(); {
 	case p.way != byLibrary || r.Own(t):
 	case kind == reflect.Struct:
 		p.planStruct(t)
-	case t.Name() != "": // a program may have registered functions for it
-	case kind == reflect.Pointer:
+	case kind == reflect.Pointer && t.Name() == "":
 		p.planAround(t.Elem(), asPointer)
-	case kind == reflect.Slice:
+	case kind == reflect.Slice && t.Elem().Kind() != reflect.Uint8:
 		p.planAround(t.Elem(), asSlice)
+	case kind == reflect.Map:
+		p.planMap(t)
+	default:
+		p.way = ofKind[kind]
 	}
-	if p.way != byLibrary && !p.agrees(reflect.New(t).Elem()) {
+	if p.way != byLibrary && (!p.agrees(reflect.New(t).Elem()) || t.Kind() != reflect.Struct && (r.Registered(t) || r.Registered(reflect.PointerTo(t)))) {
 		p.way = byLibrary
 	}
 	return p

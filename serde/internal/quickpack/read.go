@@ -40,9 +40,12 @@ func (p *Plan) Read(src []byte, v reflect.Value) (rest []byte, ok bool) {
 		return rest, err == nil
 	case asTime:
 		return readTime(src, v)
+	case asUUID:
+		b, rest, err := msgp.ReadBytesZC(src)
+		return rest, err == nil && len(b) == v.Len() && copy(v.Bytes(), b) > 0
 	case asStruct:
 		return p.readStruct(src, v)
-	case asBytes, asPointer, asSlice:
+	case asBytes, asPointer, asSlice, asMap:
 		return p.readNilable(src, v)
 	case byLibrary:
 	}
@@ -83,6 +86,8 @@ func (p *Plan) readNilable(src []byte, v reflect.Value) (rest []byte, ok bool) {
 	case p.way == asPointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		return p.elem.Read(src, v.Elem())
+	case p.way == asMap:
+		return p.readMap(src, v)
 	}
 	n, rest, err := msgp.ReadArrayHeaderBytes(src)
 	if ok = err == nil && int64(n) <= int64(len(rest)); !ok {
