@@ -3,6 +3,7 @@
 package state_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/millrace/millrace/state"
@@ -87,5 +88,24 @@ func TestRowsAreReleasedOnceAcrossTheListing(t *testing.T) {
 	}
 	if next != 250 {
 		t.Errorf("%d rows are released", next)
+	}
+}
+
+func TestWhatWasCachedBeforeTheListingHidesNoChange(t *testing.T) {
+	s := openWindow(t, state.WindowOptions{})
+	put(t, s, "k", 1, true)
+	for range 100 {
+		_, _, _, err := s.Get("k", 5)
+		noError(t, err, s.Fetch("k", 0, 9, state.Forward).Close())
+	}
+	commit(t, s, 1)
+	for _, start := range []int64{5, 0} {
+		put(t, s, "k", start, true)
+		for range 2 {
+			if v, _, _, err := s.Get("k", start); err != nil || v != fmt.Sprint("k", start) {
+				t.Errorf("row %d is %q, %v", start, v, err)
+			}
+			commit(t, s, 2)
+		}
 	}
 }
