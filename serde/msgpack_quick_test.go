@@ -137,7 +137,7 @@ func TestFunctionsThatAreRegisteredForANamedTypeAreUsed(t *testing.T) {
 	if b, err := sums.Encode(summed{1, 2}); string(b) != "\x91\x03" {
 		t.Errorf("with a function for the pointer: % x, %v", b, err)
 	}
-	for _, plain := range []any{new(label), new(*Common), uuid.UUID{}, []byte{}, "", 0, 0.0, label(""), level(0), ratio(0), flag(false), tags{}, labels{}, counts{}, time.Second} {
+	for _, plain := range []any{new(label), new(*Common), new(time.Time), new(*time.Time), uuid.UUID{}, []byte{}, "", 0, 0.0, label(""), level(0), ratio(0), flag(false), tags{}, labels{}, counts{}, time.Second} {
 		if registered(reflect.TypeOf(plain)) {
 			t.Errorf("%T counts as registered", plain)
 		}
