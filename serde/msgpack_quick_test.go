@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -217,4 +218,27 @@ func timePacking[T any](b *testing.B, name string, v T) {
 			_, _ = s.Decode(encoded)
 		}
 	})
+}
+
+func TestADamagedLengthGetsNoMemory(t *testing.T) {
+	type wide struct{ A, B, C, D string }
+	type row struct {
+		M map[string]wide
+		S []wide
+	}
+	s, err := For[row]()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const claim = "\x00\x20\x00\x00" // two million
+	for _, head := range []string{"\x82\xa1M\xdf" + claim, "\x82\xa1M\xc0\xa1S\xdd" + claim} {
+		src := append([]byte(head), bytes.Repeat([]byte{0xc1}, 5<<20)...)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := s.Decode(src)
+		runtime.ReadMemStats(&after)
+		if spent := after.TotalAlloc - before.TotalAlloc; err == nil || spent > uint64(len(src)) {
+			t.Errorf("%q: %d bytes were allocated: %v", head, spent, err)
+		}
+	}
 }

@@ -71,7 +71,7 @@ func (p *Plan) appendMap(dst []byte, v reflect.Value) (_ []byte, ok bool) {
 
 func (p *Plan) readMap(src []byte, v reflect.Value) (rest []byte, ok bool) {
 	n, rest, err := msgp.ReadMapHeaderBytes(src)
-	if ok = err == nil && 2*int64(n) <= int64(len(rest)); !ok {
+	if ok = err == nil && n <= mostClaimed && 2*int(n) <= len(rest); !ok {
 		return nil, false
 	}
 	v.Set(reflect.MakeMapWithSize(v.Type(), int(n)))

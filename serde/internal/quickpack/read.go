@@ -10,6 +10,10 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
+// mostClaimed is the most entries of a map or a slice that get their memory before they are read, as in the library. The
+// length may be damaged.
+const mostClaimed = 1_000_000
+
 // Read reads the value at the start of src into v, which is zero. It keeps nothing of src. After a failure, v may have a
 // part of the value.
 func (p *Plan) Read(src []byte, v reflect.Value) (rest []byte, ok bool) {
@@ -90,7 +94,7 @@ func (p *Plan) readNilable(src []byte, v reflect.Value) (rest []byte, ok bool) {
 		return p.readMap(src, v)
 	}
 	n, rest, err := msgp.ReadArrayHeaderBytes(src)
-	if ok = err == nil && int64(n) <= int64(len(rest)); !ok {
+	if ok = err == nil && n <= mostClaimed && int(n) <= len(rest); !ok {
 		return nil, false
 	}
 	if n == 0 {
