@@ -110,6 +110,31 @@ func (s *core[V]) warmOnly(hashes []uint64) {
 	}
 }
 
+// readTogether reads the places of n rows, and from the base those that only it has. It returns how many these are. seek
+// puts the key of a row into keyBuf.
+func (s *core[V]) readTogether(n int, seek func(i int)) (read int, err error) {
+	var w wanted
+	var hashes [warmKeys]uint64
+	var found [warmKeys]uint32
+	for from := 0; from < n; from += warmKeys {
+		some := min(n-from, warmKeys)
+		for i := range some {
+			seek(from + i)
+			hashes[i] = s.hash(s.keyBuf)
+		}
+		if s.warmPlaces(hashes[:some], found[:]) == some {
+			continue
+		}
+		for i := range some {
+			if found[i] == 0 {
+				seek(from + i)
+				s.want(&w)
+			}
+		}
+	}
+	return len(w.keys), s.fetch(&w)
+}
+
 // warmCold reads the places that tell whether the rows of keys would be read from the base. Of most new keys, the filter
 // alone tells that.
 func (s *core[V]) warmCold(keys [][]byte, rows rowsOf) {

@@ -167,11 +167,16 @@ func (l *Layer) firstRow() int {
 // seek returns the position of the first record whose key is not less than key. nil is less than every
 // key.
 func (l *Layer) seek(key []byte) int {
-	invariant.Check(l.sorted == nil, "a search in a layer that is not in key order")
 	if key == nil {
 		return 0
 	}
 	lo, hi := l.narrow(key)
+	return l.seekBetween(key, lo, hi)
+}
+
+// seekBetween is seek for a position from lo to hi.
+func (l *Layer) seekBetween(key []byte, lo, hi int) int {
+	invariant.Check(l.sorted == nil, "a search in a layer that is not in key order")
 	return lo + sort.Search(hi-lo, func(i int) bool { return bytes.Compare(l.key(lo+i), key) >= 0 })
 }
 

@@ -55,6 +55,18 @@ func TestHeadsLeaveFewKeysToCompare(t *testing.T) {
 	}
 }
 
+func TestLookupsMakeNoHeadsWhereATableComes(t *testing.T) {
+	s, l := filled(t, 20_000)
+	for i := range 1000 {
+		if key := l.key(i); l.find(s.c.hash(key), key) != i {
+			t.Fatalf("key %d is not found", i)
+		}
+	}
+	if l.index.slots.Load() == nil || l.heads.made.Load() != nil {
+		t.Errorf("table: %t, heads: %t", l.index.slots.Load() != nil, l.heads.made.Load() != nil)
+	}
+}
+
 func TestLayersAreMergedEarlyIfScansSpendMoreOnThem(t *testing.T) {
 	for scans, want := range map[int]int{0: 6, 5: 6, 500: 2} {
 		s, l := filled(t, 20_000)

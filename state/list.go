@@ -148,7 +148,7 @@ func (s *ListStore[K, V]) Each(key K, fn func(v V, timestamp int64) error) error
 		return err
 	}
 	row := ends.Value
-	if err := s.prepare(row.head, row.tail); err != nil {
+	if _, err := s.c.readTogether(int(row.tail-row.head), func(i int) { s.seek(row.head + uint64(i)) }); err != nil {
 		return err
 	}
 	for at := row.head; at < row.tail; at++ {
@@ -161,28 +161,6 @@ func (s *ListStore[K, V]) Each(key K, fn func(v V, timestamp int64) error) error
 		}
 	}
 	return nil
-}
-
-// prepare reads the places of the values [from, to) of the current list together, and those values that only the base has.
-func (s *ListStore[K, V]) prepare(from, to uint64) error {
-	var w wanted
-	var hashes [warmKeys]uint64
-	var found [warmKeys]uint32
-	for ; from < to; from += warmKeys {
-		n := min(to-from, warmKeys)
-		for i := range n {
-			s.seek(from + i)
-			hashes[i] = s.c.hash(s.c.keyBuf)
-		}
-		s.c.warmPlaces(hashes[:n], found[:])
-		for i := range n {
-			if found[i] == 0 {
-				s.seek(from + i)
-				s.c.want(&w)
-			}
-		}
-	}
-	return s.c.fetch(&w)
 }
 
 // DropFront removes the first n values of the list of key, or all if there are fewer, without reading

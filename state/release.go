@@ -79,24 +79,10 @@ func (s *WindowStore[K, V]) prepare(rows []waitingRow) {
 		s.c.warmEnded(rows)
 		return
 	}
-	var hashes [warmKeys]uint64
-	var found [warmKeys]uint32
-	for i, r := range rows {
-		s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], r.key, r.time, 0)
-		hashes[i] = s.c.hash(s.c.keyBuf)
-	}
-	if s.c.warmPlaces(hashes[:len(rows)], found[:]) == len(rows) {
-		return
-	}
-	var w wanted
-	for i, r := range rows {
-		if found[i] == 0 {
-			s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], r.key, r.time, 0)
-			s.c.want(&w)
-		}
-	}
-	s.c.misses.Batched += int64(len(w.keys))
-	_ = s.c.fetch(&w) // the lookup of the row returns the error
+	read, _ := s.c.readTogether(len(rows), func(i int) { // the lookup of the row returns the error
+		s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], rows[i].key, rows[i].time, 0)
+	})
+	s.c.misses.Batched += int64(read)
 }
 
 // Release is [WindowStore.Release] by the ends of sessions.
