@@ -3,6 +3,7 @@
 package agg
 
 import (
+	"bytes"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -77,10 +78,21 @@ func (b *bag) add(key []byte, n int64) *bag {
 	return b
 }
 
+// passesPerAdd is about how many items are copied in the time of one add.
+const passesPerAdd = 12
+
 // merge returns the bag of the items of both, at the cost of the smaller one. It may change b, but not other.
 func (b *bag) merge(other *bag) *bag {
 	if b.distinct() < other.distinct() {
 		b, other = other.clone(), b
+	}
+	if other.distinct() > 1 && other.distinct()*passesPerAdd > b.distinct() {
+		s := newScratch()
+		defer s.free()
+		first := b.appendTo(s.bytes)
+		both := other.appendTo(first)
+		s.bytes = appendMerged(both, both[:len(first)], both[len(first):])
+		return bagOf(s.bytes[len(both):])
 	}
 	for it := range other.all {
 		b = b.add(it.key, it.count)
@@ -98,6 +110,10 @@ func (b *bag) appendTo(dst []byte) []byte {
 
 // readBag reads what appendTo has written. accept checks each key, and returns the one to keep.
 func readBag(src []byte, accept func(key []byte) ([]byte, error)) (b *bag, err error) {
+	sorted := newScratch() // until a key is out of order: accept may change keys
+	defer sorted.free()
+	var last []byte
+	var total int64
 	for len(src) > 0 {
 		var count, length int64
 		if count, src, err = readNumber(src); err != nil {
@@ -106,14 +122,26 @@ func readBag(src []byte, accept func(key []byte) ([]byte, error)) (b *bag, err e
 		if length, src, err = readNumber(src); err != nil {
 			return nil, err
 		}
-		if count == 0 || count > math.MaxInt64-b.size() || length > int64(len(src)) {
+		if count == 0 || count > math.MaxInt64-total || length > int64(len(src)) {
 			return nil, errDamaged
 		}
 		key, err := accept(src[:length])
 		if err != nil {
 			return nil, err
 		}
-		b, src = b.add(key, count), src[length:]
+		src, total = src[length:], total+count
+		if b == nil && (len(sorted.bytes) == 0 || bytes.Compare(last, key) < 0) {
+			sorted.bytes = appendItem(sorted.bytes, item{key, count})
+			last = sorted.bytes[len(sorted.bytes)-len(key):]
+			continue
+		}
+		if b == nil {
+			b = bagOf(sorted.bytes)
+		}
+		b = b.add(key, count)
+	}
+	if b == nil && total > 0 {
+		b = bagOf(sorted.bytes)
 	}
 	return b, nil
 }

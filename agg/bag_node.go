@@ -139,7 +139,7 @@ func (n *node) splitItems() (right node) {
 	for kept := last.count; len(rest) > 0; kept += last.count {
 		it, behind := cutItem(rest)
 		if len(rest) <= len(n.items)/2 || len(behind) == 0 {
-			right = node{from: string(it.key[:keysort.Alike(last.key, it.key)+1]), items: bytes.Clone(rest), total: n.total - kept}
+			right = node{from: between(last.key, it.key), items: bytes.Clone(rest), total: n.total - kept}
 			n.items = bytes.Clone(n.items[:len(n.items)-len(rest)])
 			break
 		}
@@ -147,6 +147,9 @@ func (n *node) splitItems() (right node) {
 	}
 	return right
 }
+
+// between returns the shortest key that is greater than low, and not greater than high.
+func between(low, high []byte) string { return string(high[:keysort.Alike(low, high)+1]) }
 
 func (n *node) each(yield func(item) bool) bool {
 	for left := n.items; len(left) > 0; {

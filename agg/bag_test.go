@@ -5,8 +5,10 @@ package agg
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -70,7 +72,12 @@ func TestBagsAndTheirClonesChangeApart(t *testing.T) {
 					delete(m.counts, string(last))
 					m.bag = m.bag.add(last, -m.bag.size())
 				}
-			case op < 20:
+			case op < 16:
+				var err error
+				if m.bag, err = readBag(m.bag.appendTo(nil), func(key []byte) ([]byte, error) { return key, nil }); err != nil {
+					t.Fatal(err)
+				}
+			case op < 22:
 				m.check(t)
 			default:
 				m.add(keys[rnd.IntN(len(keys))], []int64{1, 1, 1, 127, -1, -200}[rnd.IntN(6)])
@@ -79,6 +86,35 @@ func TestBagsAndTheirClonesChangeApart(t *testing.T) {
 		for _, m := range all {
 			m.check(t)
 		}
+	}
+}
+
+func TestKeysThatChangeWhenTheyAreReadFindTheirPlace(t *testing.T) {
+	for _, kept := range []int{0, 1, 500, 999, 1000} {
+		var stored *bag
+		m, read := modelled{counts: map[string]int64{}}, 0
+		for i := range 1000 {
+			stored = stored.add(fmt.Appendf(nil, "%04d", i), 2)
+		}
+		var err error
+		m.bag, err = readBag(stored.appendTo(nil), func(key []byte) ([]byte, error) {
+			if read++; read > kept { // the first is the one before it again
+				key = fmt.Appendf(nil, "%04d", (2*kept-read+1000)%1000)
+			}
+			m.counts[string(key)] += 2
+			return key, nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.check(t)
+	}
+}
+
+func TestCountsBeyondAnInt64AreDamage(t *testing.T) {
+	stored := appendItem(appendItem(nil, item{[]byte("a"), math.MaxInt64}), item{[]byte("b"), 1})
+	if _, err := readBag(stored, func(key []byte) ([]byte, error) { return key, nil }); !errors.Is(err, errDamaged) {
+		t.Errorf("got %v", err)
 	}
 }
 

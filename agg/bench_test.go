@@ -61,3 +61,28 @@ func BenchmarkMergeOfEstimates(b *testing.B) {
 		g.Combine(all, some)
 	}
 }
+
+func BenchmarkMergeAndRead(b *testing.B) {
+	g := agg.DistinctCount(func(n int) int { return n })
+	for _, sizes := range [][2]int{{20, 2}, {20, 20}, {1000, 90}, {1000, 1000}} {
+		var both [2]agg.Distinct
+		for i, size := range sizes {
+			for n := range size {
+				both[i] = g.Add(both[i], n*(7+i)%2003)
+			}
+		}
+		b.Run(fmt.Sprintf("merge %d and %d", sizes[0], sizes[1]), func(b *testing.B) {
+			for b.Loop() {
+				g.Combine(both[0], both[1])
+			}
+		})
+		stored, _ := both[1].MarshalBinary()
+		b.Run(fmt.Sprint("read ", sizes[1]), func(b *testing.B) {
+			for b.Loop() {
+				if err := both[1].UnmarshalBinary(stored); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}
