@@ -3,6 +3,7 @@
 package serde
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -60,7 +61,8 @@ var (
 		label(""), time.May,
 		shouted{},
 	}
-	valueLeaves = slices.Concat(keyLeaves, []any{"", 0.0, float32(0), []byte{}, []level{}, derived{hidden: 1}, ratio(0), flag(false), tags{}, blob{}, labels{}, counts{}})
+	dynamicLeaves = []any{"", false, 0, int64(0), 0.0, json.Number(""), []any{}, map[string]any{}, streamed{}, &shouted{}}
+	valueLeaves   = slices.Concat(keyLeaves, []any{"", 0.0, float32(0), []byte{}, []level{}, derived{hidden: 1}, ratio(0), flag(false), tags{}, blob{}, labels{}, counts{}})
 )
 
 func pick[T any](d drawer, from ...T) T { return from[d.IntN(len(from))] }
@@ -110,6 +112,12 @@ func (d drawer) value(t reflect.Type) reflect.Value {
 	case t == timeType:
 		at := time.Unix(d.number()%(1<<35), pick[int64](d, 0, 5e8, 999999999))
 		v.Set(reflect.ValueOf(at.In(pick(d, time.UTC, time.FixedZone("", -5400)))))
+	case t == reflect.TypeFor[any]():
+		v.Set(d.value(reflect.TypeOf(pick(d, pick(d, d.leaves...), pick(d, dynamicLeaves...), pick(d, dynamicLeaves...)))))
+	case t == reflect.TypeFor[json.Number]() && d.IntN(20) > 0:
+		v.SetString(pick(d, "0", "-0", "12", "1.50", "1E+400", "-1e-2", pick(d, "01", "+1", "1 ", "1,2", "e", "true", `"1"`)))
+	case t == reflect.TypeFor[json.RawMessage]() && d.IntN(20) > 0:
+		v.SetBytes([]byte(pick(d, "null", " 1.0 ", `"\u0061\/< "`, `{"b": [1, {}], "a":"", "a":"\n"}`, "[]", `""`, pick(d, "", "1 2", "\"\xff\"", `"\ud800"`))))
 	case kind == reflect.Bool:
 		v.SetBool(true)
 	case v.CanInt():

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"sync"
 
 	"github.com/millrace/millrace/serde/internal/quickjson"
@@ -41,12 +42,9 @@ func JSON[T any](options ...JSONOption) Serde[T] { return jsonOf[T](false, optio
 
 func jsonOf[T any](key bool, options []JSONOption) Serde[T] {
 	t := reflect.TypeFor[T]()
-	c := &jsonCodec[T]{name: "json(" + pointee(t).String() + ")", err: jsonShape(t, key), reading: reading, quick: quickjson.Takes(t)}
-	for _, o := range options {
-		if o == OnlyKnownFields {
-			c.reading, c.onlyKnown = json.JoinOptions(c.reading, json.RejectUnknownMembers(true)), true
-		}
-	}
+	c := &jsonCodec[T]{name: "json(" + pointee(t).String() + ")", err: jsonShape(t, key)}
+	onlyKnown := slices.Contains(options, OnlyKnownFields)
+	c.reading, c.quick = json.JoinOptions(reading, json.RejectUnknownMembers(onlyKnown)), quickjson.For(t, onlyKnown)
 	s := Serde[T]{Name: c.name, Append: c.append, Decode: c.decode, Err: c.err}
 	if t.Kind() == reflect.Pointer {
 		s.IsNull = isNilPointer[T]
@@ -68,9 +66,7 @@ func JSONKey[T any]() (Serde[T], error) {
 
 // The way of encoding/json, but for what the comment of JSON lists.
 var (
-	writing = json.JoinOptions(jsonv1.DefaultOptionsV1(),
-		json.Deterministic(true), jsonv1.ReportErrorsWithLegacySemantics(false), jsontext.AllowInvalidUTF8(false),
-		jsontext.EscapeForHTML(false), jsontext.EscapeForJS(false))
+	writing = quickjson.Writing
 	reading = json.JoinOptions(jsonv1.DefaultOptionsV1(),
 		jsonv1.ReportErrorsWithLegacySemantics(false), jsontext.AllowInvalidUTF8(false), jsonv1.UnmarshalArrayFromAnyLength(false),
 		json.WithUnmarshalers(json.UnmarshalFromFunc(wholeNumber)))
@@ -88,11 +84,11 @@ func wholeNumber(d *jsontext.Decoder, v *any) error {
 
 // jsonCodec writes and reads values of T as JSON.
 type jsonCodec[T any] struct {
-	name             string
-	err              error // why there is no JSON of T
-	reading          json.Options
-	quick, onlyKnown bool
-	places           places[T]
+	name    string
+	err     error // why there is no JSON of T
+	reading json.Options
+	quick   *quickjson.Codec
+	places  places[T]
 }
 
 // outputs holds buffers, each without memory of its own between two uses.
@@ -113,10 +109,10 @@ func (c *jsonCodec[T]) append(dst []byte, v T) ([]byte, error) {
 
 // appendJSON appends what p points to. It is not generic: in a package that does not import bytes, NewBuffer would not be
 // inlined, and would allocate.
-func appendJSON(dst []byte, p any, quick bool) (written []byte, err error) {
+func appendJSON(dst []byte, p any, quick *quickjson.Codec) (written []byte, err error) {
 	out := outputs.Get().(*bytes.Buffer)
 	*out = *bytes.NewBuffer(dst)
-	if !quick || !quickjson.Write(out, p) {
+	if !quick.Write(out, p) {
 		out.Truncate(len(dst))
 		err = json.MarshalWrite(out, p, writing)
 	}
@@ -141,7 +137,7 @@ func (c *jsonCodec[T]) decode(src []byte) (v T, err error) {
 	}
 	var none T
 	p := c.places.get()
-	if !c.quick || !quickjson.Read(text, p, c.onlyKnown) {
+	if !c.quick.Read(text, p) {
 		*p = none
 		err = json.Unmarshal(text, p, c.reading)
 	}

@@ -194,3 +194,32 @@ func BenchmarkJSON(b *testing.B) {
 		}
 	})
 }
+
+func BenchmarkJSONOfAnyShape(b *testing.B) {
+	type envelope[T any] struct {
+		ID   string `json:"id"`
+		Data T      `json:"data"`
+	}
+	text := []byte(`{"id":"0123456789abcdef","data":{"status":"new","lines":[{"sku":"a-1","n":1,"price":9.5},{"sku":"b-22","n":7,"price":19.99}]}}`)
+	measureJSON[map[string]any](b, "map", text)
+	measureJSON[envelope[any]](b, "any", text)
+	measureJSON[envelope[json.RawMessage]](b, "raw", text)
+}
+
+func measureJSON[T any](b *testing.B, name string, text []byte) {
+	s, buf := serde.JSON[T](), make([]byte, 0, 512)
+	v, err := s.Decode(text)
+	b.Run(name+"/decode", func(b *testing.B) {
+		for b.Loop() && err == nil {
+			v, err = s.Decode(text)
+		}
+	})
+	b.Run(name+"/encode", func(b *testing.B) {
+		for b.Loop() && err == nil {
+			_, err = s.Append(buf, v)
+		}
+	})
+	if err != nil {
+		b.Fatal(err)
+	}
+}

@@ -14,11 +14,18 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strings"
+	"sync/atomic"
 
 	jsonv1 "github.com/goccy/go-json"
 	"github.com/goccy/go-json/jsontext"
 	"github.com/goccy/go-json/v2"
 )
+
+// Writing has the standard library's options for package serde: those of encoding/json, but for what serde.JSON lists.
+var Writing = std.JoinOptions(stdv1.DefaultOptionsV1(),
+	std.Deterministic(true), stdv1.ReportErrorsWithLegacySemantics(false), stdtext.AllowInvalidUTF8(false),
+	stdtext.EscapeForHTML(false), stdtext.EscapeForJS(false))
 
 // The options are those of package serde, in this library's types.
 var (
@@ -27,22 +34,51 @@ var (
 		jsontext.EscapeForHTML(false), jsontext.EscapeForJS(false))
 	reading = json.JoinOptions(jsonv1.DefaultOptionsV1(),
 		jsonv1.ReportErrorsWithLegacySemantics(false), jsontext.AllowInvalidUTF8(false), jsonv1.UnmarshalArrayFromAnyLength(false))
-	readingKnown = json.JoinOptions(reading, json.RejectUnknownMembers(true))
 )
 
-// Write writes what v points to. After a failure, out may have a part of it.
-func Write(out *bytes.Buffer, v any) (ok bool) { return json.MarshalWrite(out, v, writing) == nil }
-
-// Read reads text into what v points to. After a failure, that may have a part of it.
-func Read(text []byte, v any, onlyKnownFields bool) (ok bool) {
-	if onlyKnownFields {
-		return json.Unmarshal(text, v, readingKnown) == nil
-	}
-	return json.Unmarshal(text, v, reading) == nil
+// A Codec writes and reads the values of one type. Any goroutine may use it. The nil Codec fails.
+type Codec struct {
+	writing, reading json.Options
+	// exact reads only texts whose names are all those of fields, in the same case. That takes a third less time.
+	exact   json.Options
+	inexact atomic.Bool // a text had another name, so its producer will write more of them
 }
 
-// Takes reports whether values of t may be given to Write and Read.
-func Takes(t reflect.Type) bool { return takes(t, map[reflect.Type]bool{}) }
+// For returns the codec of t, or nil if the libraries may differ on t.
+func For(t reflect.Type, onlyKnownFields bool) *Codec {
+	seen := map[reflect.Type]bool{}
+	if !takes(t, seen) {
+		return nil
+	}
+	c := &Codec{writing: writing, reading: json.JoinOptions(reading, json.RejectUnknownMembers(onlyKnownFields))}
+	if seen[anyType] { // with functions, each call looks its type up
+		c.writing, c.reading = json.JoinOptions(c.writing, json.WithMarshalers(anyWriters)), json.JoinOptions(c.reading, json.WithUnmarshalers(anyReaders))
+	}
+	c.exact = json.JoinOptions(c.reading, json.RejectUnknownMembers(true), json.MatchCaseInsensitiveNames(false))
+	return c
+}
+
+// Write writes what p points to. After a failure, out may have a part of it.
+func (c *Codec) Write(out *bytes.Buffer, p any) (ok bool) {
+	return c != nil && json.MarshalWrite(out, p, c.writing) == nil
+}
+
+// Read reads text into the zero value that p points to. After a failure, that may have a part of it.
+func (c *Codec) Read(text []byte, p any) (ok bool) {
+	switch {
+	case c == nil:
+		return false
+	case c.inexact.Load():
+		return json.Unmarshal(text, p, c.reading) == nil
+	case json.Unmarshal(text, p, c.exact) == nil:
+		return true
+	}
+	reflect.ValueOf(p).Elem().SetZero()
+	if ok = json.Unmarshal(text, p, c.reading) == nil; ok {
+		c.inexact.Store(true)
+	}
+	return ok
+}
 
 var (
 	// Each library calls only those of these methods that take its own encoder and decoder.
@@ -50,7 +86,7 @@ var (
 		reflect.TypeFor[std.MarshalerTo](), reflect.TypeFor[std.UnmarshalerFrom](),
 		reflect.TypeFor[json.MarshalerTo](), reflect.TypeFor[json.UnmarshalerFrom](),
 	}
-	special  = []reflect.Type{reflect.TypeFor[stdtext.Value](), reflect.TypeFor[stdv1.Number]()}
+	anyType  = reflect.TypeFor[any]()
 	usualTag = regexp.MustCompile(`^[\pL\d_.@$-]*(,omitempty|,omitzero|,string)*$`)
 )
 
@@ -59,11 +95,14 @@ func takes(t reflect.Type, seen map[reflect.Type]bool) bool {
 		return true
 	}
 	seen[t] = true
-	if slices.Contains(special, t) || slices.ContainsFunc(streaming, reflect.PointerTo(t).Implements) {
+	if t == anyType || t == reflect.TypeFor[stdtext.Value]() {
+		return true
+	}
+	if t == reflect.TypeFor[stdv1.Number]() || slices.ContainsFunc(streaming, reflect.PointerTo(t).Implements) {
 		return false
 	}
 	switch t.Kind() {
-	case reflect.Interface: // it may hold any type
+	case reflect.Interface: // only any has functions of its own
 		return false
 	case reflect.Map:
 		return takes(t.Key(), seen) && takes(t.Elem(), seen)
@@ -73,10 +112,18 @@ func takes(t reflect.Type, seen map[reflect.Type]bool) bool {
 		for f := range t.Fields() {
 			tag := f.Tag.Get("json")
 			written := tag != "-" && (f.IsExported() || f.Anonymous)
-			if !usualTag.MatchString(tag) || written && !takes(f.Type, seen) {
+			if !usualTag.MatchString(tag) || strings.Contains(tag, ",string") && hasParts(f.Type) || written && !takes(f.Type, seen) {
 				return false
 			}
 		}
 	}
 	return true
+}
+
+// hasParts reports whether t is, or points to, a map, a slice or an interface.
+func hasParts(t reflect.Type) bool {
+	for t.Kind() == reflect.Pointer && t.Name() == "" {
+		t = t.Elem()
+	}
+	return slices.Contains([]reflect.Kind{reflect.Map, reflect.Slice, reflect.Interface, reflect.Pointer}, t.Kind())
 }

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package jsontape
+
+import (
+	"encoding/json"
+	"encoding/json/jsontext"
+	"strings"
+)
+
+// Any returns a value as package encoding/json reads it into an any, with numbers as [json.Number]. It shares no memory
+// with the text.
+func (t *Tape) Any(i int) any {
+	switch t.Kind(i) {
+	case jsontext.KindBeginObject:
+		return t.Members(i, nil)
+	case jsontext.KindBeginArray:
+		elements := make([]any, 0, t.Len(i))
+		for e := i + 1; e < t.Next(i); e = t.Next(e) {
+			elements = append(elements, t.Any(e))
+		}
+		return elements
+	case jsontext.KindString:
+		return t.ownString(i)
+	case jsontext.KindNumber:
+		return json.Number(strings.Clone(t.Text(i)))
+	case jsontext.KindNull:
+		return nil
+	default:
+		return t.Kind(i) == jsontext.KindTrue
+	}
+}
+
+// Members adds those of an object to a map, which may be nil. Of two with one name the last counts.
+func (t *Tape) Members(i int, to map[string]any) map[string]any {
+	if to == nil {
+		to = make(map[string]any, t.Len(i))
+	}
+	for name := i + 1; name < t.Next(i); name = t.Next(name + 1) {
+		to[t.ownString(name)] = t.Any(name + 1)
+	}
+	return to
+}

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package jsontape lists where the values of a JSON text lie, so that they can be visited in any order without
+// allocations. It checks no syntax: the text is one that a library has just written or accepted.
+package jsontape
+
+import (
+	"encoding/json/jsontext"
+	"strings"
+	"sync"
+	"unsafe"
+)
+
+// A Tape has the values of a text in the order of their beginnings. They are named by their index, and 0 is the
+// whole. The parts of i are i+1, Next(i+1) and so on, up to Next(i). An object's parts are names and values in turn.
+type Tape struct {
+	text   string
+	values []value
+}
+
+type value struct {
+	from, to int // in the text
+	next     int // the first value that is no part of this one
+	parts    int
+	escaped  bool // a string with a backslash
+}
+
+// maxKept is the most values after which a tape is used again.
+const maxKept = 16 << 10
+
+var tapes = sync.Pool{New: func() any { return new(Tape) }}
+
+// Of returns the tape of valid JSON. The text must not change until [Tape.Free].
+func Of(text []byte) *Tape {
+	t := tapes.Get().(*Tape)
+	t.text = view(text)
+	t.scan()
+	return t
+}
+
+func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+
+// Free ends the use of t and of the strings that it has returned.
+func (t *Tape) Free() {
+	if t.text = ""; cap(t.values) <= maxKept {
+		tapes.Put(t)
+	}
+}
+
+// between has the bytes that stand between values, and those that close one.
+var between = [256]bool{' ': true, '\t': true, '\n': true, '\r': true, ',': true, ':': true, ']': true, '}': true}
+
+func (t *Tape) scan() {
+	text, values := t.text, t.values[:0]
+	open := -1 // the innermost array or object; until it is closed, its next is the one around it
+	for at := 0; at < len(text); {
+		c := text[at]
+		v := value{from: at, next: len(values) + 1}
+		if at++; between[c] {
+			if c == ']' || c == '}' {
+				closed := &values[open]
+				open, closed.to, closed.next = closed.next, at, len(values)
+			}
+			continue
+		}
+		if open >= 0 {
+			values[open].parts++
+		}
+		switch c {
+		case '[', '{':
+			v.next, open = open, len(values)
+		case '"':
+			at, v.escaped = endOfString(text, at)
+		default:
+			for at < len(text) && !between[text[at]] {
+				at++
+			}
+		}
+		v.to = at
+		values = append(values, v)
+	}
+	t.values = values
+}
+
+// endOfString returns the position behind the quote that closes a string.
+func endOfString(text string, at int) (end int, escaped bool) {
+	for ; text[at] != '"'; at++ {
+		if text[at] == '\\' {
+			at, escaped = at+1, true
+		}
+	}
+	return at + 1, escaped
+}
+
+// Kind returns the kind of a value.
+func (t *Tape) Kind(i int) jsontext.Kind {
+	if c := t.text[t.values[i].from]; c > '9' || c == '"' {
+		return jsontext.Kind(c)
+	}
+	return jsontext.KindNumber
+}
+
+// Next returns the value behind i and its parts.
+func (t *Tape) Next(i int) int { return t.values[i].next }
+
+// Len returns the number of an array's elements or of an object's members.
+func (t *Tape) Len(i int) int {
+	if t.Kind(i) == jsontext.KindBeginObject {
+		return t.values[i].parts / 2
+	}
+	return t.values[i].parts
+}
+
+// Text returns a value as it is written. It is a part of the text.
+func (t *Tape) Text(i int) string { return t.text[t.values[i].from:t.values[i].to] }
+
+// String returns the content of a string. It may be a part of the text.
+func (t *Tape) String(i int) string {
+	v := &t.values[i]
+	if !v.escaped {
+		return t.text[v.from+1 : v.to-1]
+	}
+	content, _ := jsontext.AppendUnquote(make([]byte, 0, v.to-v.from), t.Text(i)) // it is valid
+	return view(content)
+}
+
+// ownString is String in memory of its own.
+func (t *Tape) ownString(i int) string {
+	if t.values[i].escaped {
+		return t.String(i)
+	}
+	return strings.Clone(t.String(i))
+}
