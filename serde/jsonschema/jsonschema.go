@@ -23,6 +23,7 @@ import (
 	"github.com/millrace/millrace/internal/remote"
 	"github.com/millrace/millrace/internal/schemas"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/serde/internal/quickschema"
 	"github.com/millrace/millrace/serde/schema"
 	"github.com/millrace/millrace/topic"
 )
@@ -100,13 +101,20 @@ func (c codec[T]) writer(doc *schemas.Doc) (schemas.Encoder[T], error) {
 		return c.plain.Append, nil
 	}
 	s, err := c.fit(doc)
+	if err != nil {
+		return nil, err
+	}
+	quick := quickschema.Of(s)
 	return func(dst []byte, v T) ([]byte, error) {
 		out, err := c.plain.Append(dst, v)
 		if err != nil {
 			return dst, err
 		}
+		if quick.Accepts(out[len(dst):]) {
+			return out, nil
+		}
 		return out, validate(s, out[len(dst):])
-	}, err
+	}, nil
 }
 
 func validate(s *jsonschema.Schema, text []byte) error {

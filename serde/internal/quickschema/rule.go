@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package quickschema checks JSON against a compiled JSON Schema without making Go values of it.
+//
+// The library defines the result. So this package has no errors of its own: the caller asks the library about each text
+// that it does not accept.
+package quickschema
+
+import (
+	"encoding/json/jsontext"
+	"math"
+	"math/big"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+)
+
+// A Rule is a schema. Any goroutine may use it. The nil Rule accepts nothing.
+type Rule struct {
+	// own has the keywords that are about the value itself, and name no other schema. The library judges them where
+	// the fields below don't tell.
+	own *jsonschema.Schema
+	// asksLibrary has the kinds of values about which own says more than the fields below.
+	kinds, asksLibrary kinds
+
+	whole       bool            // numbers are integers
+	least, most limit           // of numbers
+	choices     map[string]bool // of strings; nil: all
+
+	members    map[string]member
+	required   int // members that are
+	patterns   []pattern
+	additional *Rule // for the other members; nil: they are free
+	items      *Rule
+
+	all, any, one        []*Rule
+	not, when, then, els *Rule
+}
+
+type member struct {
+	rule     *Rule // nil: it is only required
+	required int   // its number among those, from 1; 0: it is not
+}
+
+type pattern struct {
+	names jsonschema.Regexp
+	rule  *Rule
+}
+
+// A limit is a bound as the nearest float64. Rounding keeps the order, so only a number with the same float64 is in doubt.
+type limit struct {
+	at       float64
+	included bool // and a whole number
+}
+
+// kinds is a set of kinds of JSON values.
+type kinds uint8
+
+const (
+	null kinds = 1 << iota
+	boolean
+	number
+	text
+	array
+	object
+	allKinds = 1<<iota - 1
+)
+
+var (
+	kindsByName = map[string]kinds{"null": null, "boolean": boolean, "number": number, "integer": number, "string": text, "array": array, "object": object}
+	kindsByByte = [256]kinds{
+		jsontext.KindNull: null, jsontext.KindFalse: boolean, jsontext.KindTrue: boolean, jsontext.KindNumber: number,
+		jsontext.KindString: text, jsontext.KindBeginArray: array, jsontext.KindBeginObject: object,
+	}
+)
+
+// Of returns the rule of s, or nil if s has a keyword that this package lacks.
+func Of(s *jsonschema.Schema) *Rule {
+	c := compiler{rules: map[*jsonschema.Schema]*Rule{}}
+	if r := c.rule(s); !c.lacks {
+		return r
+	}
+	return nil
+}
+
+type compiler struct {
+	rules map[*jsonschema.Schema]*Rule
+	lacks bool
+}
+
+// rule returns nil for nil.
+func (c *compiler) rule(s *jsonschema.Schema) *Rule {
+	r := c.rules[s]
+	if r != nil || s == nil {
+		return r
+	}
+	r = new(Rule)
+	if c.rules[s] = r; s.Bool != nil {
+		s = &jsonschema.Schema{Bool: s.Bool}
+	} else if s.Ref != nil && s.DraftVersion < 2019 { // the library looks at no other keywords then
+		s = &jsonschema.Schema{Ref: s.Ref, Types: s.Types, Const: s.Const, Enum: s.Enum, Format: s.Format}
+	}
+	c.lacks = c.lacks || isRare(s)
+	r.setOwn(s)
+	c.setMembers(r, s)
+	if r.items = c.rule(s.Items2020); s.Items != nil {
+		one, ok := s.Items.(*jsonschema.Schema)
+		r.items, c.lacks = c.rule(one), c.lacks || !ok
+	}
+	if r.all, r.any, r.one = c.each(s.AllOf), c.each(s.AnyOf), c.each(s.OneOf); s.Ref != nil {
+		r.all = append(r.all, c.rule(s.Ref))
+	}
+	r.not, r.when, r.then, r.els = c.rule(s.Not), c.rule(s.If), c.rule(s.Then), c.rule(s.Else)
+	return r
+}
+
+func isRare(s *jsonschema.Schema) bool {
+	return s.RecursiveRef != nil || s.DynamicRef != nil || s.UnevaluatedProperties != nil || s.UnevaluatedItems != nil ||
+		s.PropertyNames != nil || s.Dependencies != nil || s.DependentSchemas != nil ||
+		s.Contains != nil || s.PrefixItems != nil || s.AdditionalItems != nil ||
+		s.ContentEncoding != nil || s.ContentMediaType != nil || s.Extensions != nil
+}
+
+func (c *compiler) each(schemas []*jsonschema.Schema) (rules []*Rule) {
+	for _, s := range schemas {
+		rules = append(rules, c.rule(s))
+	}
+	return rules
+}
+
+func (c *compiler) setMembers(r *Rule, s *jsonschema.Schema) {
+	r.members = map[string]member{}
+	for name, of := range s.Properties {
+		r.members[name] = member{rule: c.rule(of)}
+	}
+	for _, name := range s.Required {
+		if m := r.members[name]; m.required == 0 {
+			r.required++
+			r.members[name] = member{m.rule, r.required}
+		}
+	}
+	for names, of := range s.PatternProperties {
+		r.patterns = append(r.patterns, pattern{names, c.rule(of)})
+	}
+	switch additional := s.AdditionalProperties.(type) {
+	case bool:
+		r.additional = c.rule(&jsonschema.Schema{Bool: &additional})
+	case *jsonschema.Schema:
+		r.additional = c.rule(additional)
+	}
+}
+
+func (r *Rule) setOwn(s *jsonschema.Schema) {
+	r.own = &jsonschema.Schema{
+		DraftVersion: s.DraftVersion, Types: s.Types, Const: s.Const, Enum: s.Enum, Format: s.Format,
+		MinLength: s.MinLength, MaxLength: s.MaxLength, Pattern: s.Pattern,
+		Minimum: s.Minimum, Maximum: s.Maximum, ExclusiveMinimum: s.ExclusiveMinimum, ExclusiveMaximum: s.ExclusiveMaximum, MultipleOf: s.MultipleOf,
+		MinItems: s.MinItems, MaxItems: s.MaxItems, UniqueItems: s.UniqueItems,
+		MinProperties: s.MinProperties, MaxProperties: s.MaxProperties, DependentRequired: s.DependentRequired,
+	}
+	r.setKinds(s)
+	r.least = nearer(limitOf(s.Minimum, true, -1), limitOf(s.ExclusiveMinimum, false, -1), math.Max)
+	r.most = nearer(limitOf(s.Maximum, true, 1), limitOf(s.ExclusiveMaximum, false, 1), math.Min)
+	if s.Const != nil {
+		r.choose([]any{*s.Const})
+	}
+	if s.Enum != nil {
+		r.choose(s.Enum.Values)
+	}
+	if s.MultipleOf != nil {
+		r.asksLibrary |= number
+	}
+	if s.UniqueItems {
+		r.asksLibrary |= array
+	}
+	if s.MinProperties != nil || s.MaxProperties != nil || s.DependentRequired != nil {
+		r.asksLibrary |= object
+	}
+}
+
+func (r *Rule) setKinds(s *jsonschema.Schema) {
+	if s.Types == nil {
+		if s.Bool == nil || *s.Bool {
+			r.kinds = allKinds
+		}
+		return
+	}
+	r.whole = true
+	for _, name := range s.Types.ToStrings() {
+		r.kinds, r.whole = r.kinds|kindsByName[name], r.whole && name != "number"
+	}
+}
+
+// choose allows no other values than these.
+func (r *Rule) choose(values []any) {
+	choices := map[string]bool{}
+	for _, v := range values {
+		if s, ok := v.(string); ok && (r.choices == nil || r.choices[s]) {
+			choices[s] = true
+		}
+	}
+	r.choices, r.asksLibrary = choices, r.asksLibrary|allKinds&^text
+}
+
+// limitOf returns the infinity of a sign for nil.
+func limitOf(bound *big.Rat, included bool, sign int) limit {
+	if bound == nil {
+		return limit{at: math.Inf(sign)}
+	}
+	at, _ := bound.Float64()
+	return limit{at, included && bound.IsInt()}
+}
+
+func nearer(a, b limit, pick func(x, y float64) float64) limit {
+	if pick(a.at, b.at) == b.at { // the exclusive one, if both are the same
+		return b
+	}
+	return a
+}
