@@ -136,11 +136,7 @@ func (d drawer) value(t reflect.Type) reflect.Value {
 			v.SetMapIndex(d.value(t.Key()), d.value(t.Elem()))
 		}
 	case kind == reflect.Struct:
-		for f, field := range v.Fields() {
-			if f.IsExported() {
-				field.Set(d.value(f.Type))
-			}
-		}
+		d.fill(v)
 	case kind == reflect.Slice:
 		v.Set(reflect.MakeSlice(t, pick(d, 0, 1, 1, 1, 2, 2, 3, 16), 16))
 		fallthrough
@@ -150,6 +146,17 @@ func (d drawer) value(t reflect.Type) reflect.Value {
 		}
 	}
 	return v
+}
+
+// fill draws the fields of a struct.
+func (d drawer) fill(v reflect.Value) {
+	for f, field := range v.Fields() {
+		if f.IsExported() {
+			field.Set(d.value(f.Type))
+		} else if f.Anonymous {
+			d.fill(field)
+		}
+	}
 }
 
 // damage replaces a few bytes of a copy of b.

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,14 +24,56 @@ var packPieces = []string{
 	"\xcf\xff\xff\xff\xff\xff\xff\xff\xff", "\xcb\x3f\xf0\x00\x00\x00\x00\x00\x01", "\xd6\xff\x00\x00\x00\x01",
 }
 
+type (
+	never  int // its zero is not left out
+	Sparse struct {
+		B string    `msgpack:",omitempty"`
+		T time.Time `msgpack:"t,omitempty"`
+	}
+	private struct {
+		Sparse
+		C int
+	}
+)
+
+func (n never) IsZero() bool { return n == 1 }
+
+var embedders = []any{
+	private{},
+	struct {
+		Y int
+		Common
+		private
+	}{},
+	struct {
+		*Common
+		B int
+	}{},
+	struct {
+		Common `msgpack:"c"`
+		label  string
+	}{},
+	struct {
+		A int
+		Common
+	}{},
+	struct {
+		N int `msgpack:"Common"`
+		Common
+	}{},
+}
+
 // packCase draws a type. The library must agree with all that its plan writes and accepts.
 func packCase(t *testing.T, seed uint64, src []byte) (planned bool) {
 	d, key := drawer{rand.New(rand.NewPCG(seed, 0)), "msgpack", []string{""}, valueLeaves}, seed%4 == 0
 	if key {
 		d.leaves = keyLeaves
 	}
-	if seed%5 == 0 {
-		d.options = append(d.options, "", "", ",omitempty")
+	if seed%5 < 2 {
+		d.options = append(d.options, "", ",omitempty", ",omitempty")
+	}
+	if seed%3 == 0 {
+		d.leaves = slices.Concat(d.leaves, embedders, []any{[3]byte{}, never(0)})
 	}
 	typ := pick(d, d.structType, d.structType, d.anyType)(2)
 	sh, err := shapeOf(typ, key)
@@ -193,6 +236,19 @@ func BenchmarkMessagePack(b *testing.B) {
 		ID     uuid.UUID
 		Labels map[string]string
 	}{uuid.UUID{1}, map[string]string{"region": "west", "tier": "gold", "channel": "web"}})
+	type embedding struct {
+		Common
+		Name string
+	}
+	timePacking(b, "embedded", embedding{Common{1, 300}, "one"})
+	timePacking(b, "omitempty", struct {
+		A, B string `msgpack:",omitempty"`
+		N    int    `msgpack:",omitempty"`
+	}{"one", "", 3})
+	timePacking(b, "arrays", struct {
+		Hash  [20]byte
+		Place [2]float64
+	}{[20]byte{1}, [2]float64{1.5, 2}})
 	timePacking(b, "named", struct {
 		A, B label
 		C    level

@@ -28,8 +28,10 @@ func (p *Plan) Append(dst []byte, v reflect.Value) (_ []byte, ok bool) {
 		if t, _ := reflect.TypeAssert[time.Time](v); t.Unix() != 0 { // the libraries choose different lengths for that
 			return msgp.AppendTimeExt(dst, t), true
 		}
-	case asUUID:
+	case asByteArray:
 		return msgp.AppendBytes(dst, v.Bytes()), true
+	case asArray:
+		return p.appendElements(dst, v)
 	case asStruct:
 		return p.appendStruct(dst, v)
 	case asBytes, asPointer, asSlice, asMap:
@@ -47,15 +49,6 @@ func appendInt(dst []byte, n int64) []byte {
 	return msgp.AppendInt64(dst, n)
 }
 
-func (p *Plan) appendStruct(dst []byte, v reflect.Value) (_ []byte, ok bool) {
-	dst, ok = append(dst, p.head...), true
-	for i := 0; ok && i < len(p.fields); i++ {
-		f := &p.fields[i]
-		dst, ok = f.plan.Append(append(dst, f.name...), v.Field(f.index))
-	}
-	return dst, ok
-}
-
 func (p *Plan) appendNilable(dst []byte, v reflect.Value) (_ []byte, ok bool) {
 	switch {
 	case v.IsNil():
@@ -67,6 +60,10 @@ func (p *Plan) appendNilable(dst []byte, v reflect.Value) (_ []byte, ok bool) {
 	case p.way == asMap:
 		return p.appendMap(dst, v)
 	}
+	return p.appendElements(dst, v)
+}
+
+func (p *Plan) appendElements(dst []byte, v reflect.Value) (_ []byte, ok bool) {
 	dst, ok = msgp.AppendArrayHeader(dst, uint32(v.Len())), true
 	for i := 0; ok && i < v.Len(); i++ {
 		dst, ok = p.elem.Append(dst, v.Index(i))

@@ -27,7 +27,7 @@ type entry struct {
 const mostKept = 64 << 10
 
 func (p *Plan) planMap(t reflect.Type) {
-	if p.key = p.rules.plan(t.Key()); p.key.way == asString || p.key.way == asInt || p.key.way == asUint || p.key.way == asUUID {
+	if p.key = p.rules.plan(t.Key()); p.key.way == asString || p.key.way == asInt || p.key.way == asUint || p.key.way == asByteArray {
 		p.planAround(t.Elem(), asMap)
 		p.rooms.New = func() any { return &mapRoom{key: reflect.New(t.Key()).Elem(), value: reflect.New(t.Elem()).Elem()} }
 	}

@@ -3,21 +3,18 @@
 // Package quickpack writes and reads MessagePack by a plan that is made once per type. The general library looks up each
 // type and each field's name for every value, and takes each byte through an interface.
 //
-// That library defines the bytes. A plan writes the same, and leaves to it all parts but structs, slices, maps, pointers,
-// times, UUIDs and the basic kinds. It reads only structs with exactly its own fields, in their order. It has no errors of its own: after a
-// failure, the caller asks the library.
+// That library defines the bytes. A plan writes the same, and leaves to it all parts but structs, slices, arrays, maps,
+// pointers, times, UUIDs and the basic kinds. It reads only structs with its own fields or some of them, in their order. It
+// has no errors of its own: after a failure, the caller asks the library.
 package quickpack
 
 import (
 	"bytes"
 	"reflect"
-	"regexp"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/tinylib/msgp/msgp"
 )
 
 // Rules describe the general library, as it is set up for one type.
@@ -37,17 +34,12 @@ type Rules struct {
 type Plan struct {
 	way    way
 	rules  *Rules
-	elem   *Plan     // of a pointer, a slice or a map
+	elem   *Plan     // of a pointer, a slice, an array or a map
 	key    *Plan     // of a map
 	rooms  sync.Pool // of a map: *mapRoom
-	head   []byte    // of a struct
 	fields []field   // of a struct
-}
-
-type field struct {
-	name  []byte // encoded; empty in an array
-	index int
-	plan  *Plan
+	head   []byte    // of a struct with all its fields
+	omits  bool      // one of fields may be left out
 }
 
 type way uint8
@@ -62,16 +54,17 @@ const (
 	asString
 	asBytes
 	asTime
-	asUUID
+	asByteArray
 	asPointer
 	asSlice
+	asArray
 	asMap
 	asStruct
 )
 
 // ofType has the types whose way does not follow from their kind.
 var ofType = map[reflect.Type]way{
-	reflect.TypeFor[[]byte](): asBytes, reflect.TypeFor[time.Time](): asTime, reflect.TypeFor[uuid.UUID](): asUUID,
+	reflect.TypeFor[[]byte](): asBytes, reflect.TypeFor[time.Time](): asTime, reflect.TypeFor[uuid.UUID](): asByteArray,
 }
 
 var ofKind = map[reflect.Kind]way{
@@ -103,6 +96,10 @@ func (r *Rules) plan(t reflect.Type) *Plan {
 		p.planAround(t.Elem(), asPointer)
 	case kind == reflect.Slice && t.Elem().Kind() != reflect.Uint8:
 		p.planAround(t.Elem(), asSlice)
+	case kind == reflect.Array && t.Elem().Kind() != reflect.Uint8:
+		p.planAround(t.Elem(), asArray)
+	case kind == reflect.Array && t.Len() > 0 && t.Elem() == reflect.TypeFor[byte]():
+		p.way = asByteArray
 	case kind == reflect.Map:
 		p.planMap(t)
 	default:
@@ -117,34 +114,6 @@ func (r *Rules) plan(t reflect.Type) *Plan {
 func (p *Plan) planAround(elem reflect.Type, w way) {
 	if p.elem = p.rules.plan(elem); p.elem.way != byLibrary {
 		p.way = w
-	}
-}
-
-var onlyName = regexp.MustCompile(`^[\w-]*$`)
-
-func (p *Plan) planStruct(t reflect.Type) {
-	for f := range t.Fields() {
-		name := f.Tag.Get("msgpack")
-		switch {
-		case f.Anonymous || !onlyName.MatchString(name):
-			return
-		case name == "-" || !f.IsExported():
-			continue
-		case name == "":
-			name = f.Name
-		}
-		one := field{index: f.Index[0], plan: p.rules.plan(f.Type)}
-		if !p.rules.Arrays {
-			one.name = msgp.AppendString(nil, name)
-		}
-		p.fields = append(p.fields, one)
-	}
-	if p.rules.Sorted {
-		slices.SortStableFunc(p.fields, func(a, b field) int { return bytes.Compare(a.name, b.name) })
-	}
-	p.way, p.head = asStruct, msgp.AppendMapHeader(nil, uint32(len(p.fields)))
-	if p.rules.Arrays {
-		p.head = msgp.AppendArrayHeader(nil, uint32(len(p.fields)))
 	}
 }
 

@@ -44,9 +44,15 @@ func (p *Plan) Read(src []byte, v reflect.Value) (rest []byte, ok bool) {
 		return rest, err == nil
 	case asTime:
 		return readTime(src, v)
-	case asUUID:
+	case asByteArray:
 		b, rest, err := msgp.ReadBytesZC(src)
 		return rest, err == nil && len(b) == v.Len() && copy(v.Bytes(), b) > 0
+	case asArray:
+		n, rest, err := msgp.ReadArrayHeaderBytes(src)
+		if err != nil || int64(n) != int64(v.Len()) {
+			return nil, false
+		}
+		return p.readElements(rest, v)
 	case asStruct:
 		return p.readStruct(src, v)
 	case asBytes, asPointer, asSlice, asMap:
@@ -68,17 +74,6 @@ func readTime(src []byte, v reflect.Value) (rest []byte, ok bool) {
 	return rest, err == nil && (string(src[:2]) == time64 || string(src[:2]) == time32 || string(src[:3]) == time96)
 }
 
-func (p *Plan) readStruct(src []byte, v reflect.Value) (rest []byte, ok bool) {
-	rest, ok = bytes.CutPrefix(src, p.head)
-	for i := 0; ok && i < len(p.fields); i++ {
-		f := &p.fields[i]
-		if rest, ok = bytes.CutPrefix(rest, f.name); ok {
-			rest, ok = f.plan.Read(rest, v.Field(f.index))
-		}
-	}
-	return rest, ok
-}
-
 func (p *Plan) readNilable(src []byte, v reflect.Value) (rest []byte, ok bool) {
 	switch {
 	case msgp.IsNil(src):
@@ -94,7 +89,7 @@ func (p *Plan) readNilable(src []byte, v reflect.Value) (rest []byte, ok bool) {
 		return p.readMap(src, v)
 	}
 	n, rest, err := msgp.ReadArrayHeaderBytes(src)
-	if ok = err == nil && n <= mostClaimed && int(n) <= len(rest); !ok {
+	if err != nil || n > mostClaimed || int(n) > len(rest) {
 		return nil, false
 	}
 	if n == 0 {
@@ -102,7 +97,12 @@ func (p *Plan) readNilable(src []byte, v reflect.Value) (rest []byte, ok bool) {
 	}
 	v.Grow(int(n))
 	v.SetLen(int(n))
-	for i := 0; ok && i < int(n); i++ {
+	return p.readElements(rest, v)
+}
+
+func (p *Plan) readElements(src []byte, v reflect.Value) (rest []byte, ok bool) {
+	rest, ok = src, true
+	for i := 0; ok && i < v.Len(); i++ {
 		rest, ok = p.elem.Read(rest, v.Index(i))
 	}
 	return rest, ok
