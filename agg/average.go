@@ -4,7 +4,9 @@ package agg
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"math"
+	"strconv"
 )
 
 // Average computes the arithmetic mean of f of the values. NaNs and infinities are left out. The sum is a float64, which
@@ -32,11 +34,12 @@ func (m Mean) Value() float64 {
 
 // MarshalJSON returns {"mean":4.5,"sum":9,"count":2}.
 func (m Mean) MarshalJSON() ([]byte, error) {
-	type fields Mean
-	return json.Marshal(struct {
-		Mean float64 `json:"mean"`
-		fields
-	}{m.Value(), fields(m)})
+	if !finite(m.Sum) {
+		return json.Marshal(m.Sum) // for its error
+	}
+	text := jsontext.AppendFloat(append(make([]byte, 0, 96), `{"mean":`...), m.Value(), 64)
+	text = jsontext.AppendFloat(append(text, `,"sum":`...), m.Sum, 64)
+	return append(strconv.AppendInt(append(text, `,"count":`...), m.Count, 10), '}'), nil
 }
 
 func (m Mean) add(x float64, n int64) Mean {

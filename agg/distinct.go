@@ -4,6 +4,7 @@ package agg
 
 import (
 	"encoding/json"
+	"strconv"
 
 	"github.com/millrace/millrace/serde"
 )
@@ -40,6 +41,12 @@ type countSummary struct {
 	Count int64 `json:"count"`
 }
 
+// beginJSON returns an object up to its member "count", with memory for so many more bytes. Results are written with each
+// record, and package json would take several times as long.
+func beginJSON(count int64, more int) []byte {
+	return strconv.AppendInt(append(make([]byte, 0, 24+more), `{"count":`...), count, 10)
+}
+
 // Count returns the number of different ids.
 func (d Distinct) Count() int64 {
 	if d.summary != nil {
@@ -58,7 +65,7 @@ func (d Distinct) merge(other Distinct) Distinct {
 }
 
 // MarshalJSON returns {"count":3}.
-func (d Distinct) MarshalJSON() ([]byte, error) { return json.Marshal(countSummary{d.Count()}) }
+func (d Distinct) MarshalJSON() ([]byte, error) { return append(beginJSON(d.Count(), 1), '}'), nil }
 
 // UnmarshalJSON reads a result, to which no values can be added.
 func (d *Distinct) UnmarshalJSON(src []byte) error {

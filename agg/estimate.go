@@ -60,7 +60,11 @@ func (e Estimate) with(hash uint64) Estimate {
 	if known {
 		return e
 	}
-	hashes := slices.Concat(e.hashes[:i], []uint64{hash}, e.hashes[i:])
+	return estimateOf(slices.Concat(e.hashes[:i], []uint64{hash}, e.hashes[i:]))
+}
+
+// estimateOf keeps hashes, which are ascending.
+func estimateOf(hashes []uint64) Estimate {
 	if len(hashes) <= maxHashes {
 		return Estimate{hashes: hashes}
 	}
@@ -77,14 +81,29 @@ func (e Estimate) merge(other Estimate) Estimate {
 	case other.registers != nil || len(e.hashes) < len(other.hashes):
 		return other.merge(e)
 	}
-	for _, hash := range other.hashes {
-		e = e.with(hash)
+	if len(other.hashes) == 0 {
+		return e
 	}
-	return e
+	return estimateOf(union(e.hashes, other.hashes))
+}
+
+// union returns the numbers of both ascending lists, each once.
+func union(a, b []uint64) []uint64 {
+	both := make([]uint64, 0, len(a)+len(b))
+	for len(a) > 0 && len(b) > 0 {
+		least := min(a[0], b[0])
+		if both = append(both, least); a[0] == least {
+			a = a[1:]
+		}
+		if b[0] == least {
+			b = b[1:]
+		}
+	}
+	return append(append(both, a...), b...)
 }
 
 // MarshalJSON returns {"count":3}.
-func (e Estimate) MarshalJSON() ([]byte, error) { return json.Marshal(countSummary{e.Count()}) }
+func (e Estimate) MarshalJSON() ([]byte, error) { return append(beginJSON(e.Count(), 1), '}'), nil }
 
 // UnmarshalJSON reads a result, to which no values can be added.
 func (e *Estimate) UnmarshalJSON(src []byte) error {
@@ -100,7 +119,7 @@ func (e Estimate) MarshalBinary() ([]byte, error) {
 	case e.registers != nil:
 		return e.registers.appendTo([]byte{formatRegisters}), nil
 	}
-	return binary.Append([]byte{formatItems}, binary.BigEndian, e.hashes)
+	return binary.Append(append(make([]byte, 0, 1+8*len(e.hashes)), formatItems), binary.BigEndian, e.hashes)
 }
 
 // UnmarshalBinary reads what MarshalBinary has returned.

@@ -3,8 +3,10 @@
 package agg
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"math"
 	"slices"
@@ -133,13 +135,16 @@ func (d Distribution) MarshalJSON() ([]byte, error) {
 	if d.summary != nil {
 		return json.Marshal(d.summary)
 	}
-	s := quantileSummary{d.Count(), map[string]float64{}}
-	for _, q := range d.shown {
+	shown := append(make([]float64, 0, 8), d.shown...)
+	slices.Sort(shown) // and so are their names
+	text := append(beginJSON(d.Count(), 16+32*len(shown)), `,"quantiles":{`...)
+	for _, q := range slices.Compact(shown) {
 		if x := d.Quantile(q); finite(x) {
-			s.Quantiles[quantileName(q)] = x
+			text = strconv.AppendFloat(append(text, '"'), q, 'f', -1, 64)
+			text = append(jsontext.AppendFloat(append(text, `":`...), x, 64), ',')
 		}
 	}
-	return json.Marshal(s)
+	return append(bytes.TrimSuffix(text, []byte(",")), "}}"...), nil
 }
 
 // UnmarshalJSON reads a result, to which no values can be added.
@@ -153,8 +158,11 @@ func (d Distribution) MarshalBinary() ([]byte, error) {
 	if d.summary != nil {
 		return d.MarshalJSON()
 	}
-	dst, err := binary.Append(binary.AppendUvarint([]byte{formatItems}, uint64(len(d.shown))), binary.BigEndian, d.shown)
-	return d.bins.appendTo(dst), err
+	dst := binary.AppendUvarint(append(make([]byte, 0, 64), formatItems), uint64(len(d.shown)))
+	for _, q := range d.shown {
+		dst = binary.BigEndian.AppendUint64(dst, math.Float64bits(q))
+	}
+	return d.bins.appendTo(dst), nil
 }
 
 // UnmarshalBinary reads what MarshalBinary has returned.

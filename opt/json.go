@@ -2,12 +2,21 @@
 
 package opt
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"encoding/json/jsontext"
+	"math"
+	"strconv"
+	"strings"
+)
 
 // MarshalJSON writes the value as JSON, or null.
 func (o V[T]) MarshalJSON() ([]byte, error) {
 	if !o.OK {
 		return []byte("null"), nil
+	}
+	if text := basicJSON(o.Value); text != nil {
+		return text, nil
 	}
 	return json.Marshal(o.Value)
 }
@@ -18,9 +27,73 @@ func (o *V[T]) UnmarshalJSON(src []byte) error {
 	if string(src) == "null" {
 		return nil
 	}
+	if o.OK = readBasic(src, &o.Value); o.OK {
+		return nil
+	}
 	if err := json.Unmarshal(src, &o.Value); err != nil {
 		return err
 	}
 	o.OK = true
 	return nil
+}
+
+// A call of package json costs several times as much as a number or a short string does. So the functions below take the
+// usual types, where its result is certain.
+
+// basicJSON returns nil for any other value.
+func basicJSON(v any) []byte {
+	switch v := v.(type) {
+	case bool:
+		return strconv.AppendBool(nil, v)
+	case int:
+		return strconv.AppendInt(nil, int64(v), 10)
+	case int64:
+		return strconv.AppendInt(nil, v, 10)
+	case float64:
+		if !math.IsNaN(v) && !math.IsInf(v, 0) {
+			return jsontext.AppendFloat(make([]byte, 0, 24), v, 64)
+		}
+	case string:
+		if isPlain(v) {
+			return append(append(append(make([]byte, 0, len(v)+2), '"'), v...), '"')
+		}
+	}
+	return nil
+}
+
+// readBasic reads valid JSON into what p points to, and reports whether it has.
+func readBasic(src []byte, p any) bool {
+	switch p := p.(type) {
+	case *int:
+		n, err := strconv.Atoi(string(src))
+		return setIf(err == nil, p, n)
+	case *int64:
+		n, err := strconv.ParseInt(string(src), 10, 64)
+		return setIf(err == nil, p, n)
+	case *float64:
+		x, err := strconv.ParseFloat(string(src), 64)
+		return setIf(err == nil, p, x)
+	case *bool:
+		return setIf(string(src) == "true" || string(src) == "false", p, string(src) == "true")
+	case *string:
+		if len(src) >= 2 && src[0] == '"' {
+			text := string(src[1 : len(src)-1])
+			return setIf(isPlain(text), p, text)
+		}
+	}
+	return false
+}
+
+func setIf[T any](ok bool, p *T, v T) bool {
+	if ok {
+		*p = v
+	}
+	return ok
+}
+
+// isPlain reports whether text is ASCII that package json does not escape.
+func isPlain(text string) bool {
+	return !strings.ContainsFunc(text, func(c rune) bool {
+		return c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&'
+	})
 }
