@@ -111,6 +111,7 @@ func (d drawer) value(t reflect.Type) reflect.Value {
 	case d.IntN(6) == 0:
 	case t == timeType:
 		at := time.Unix(d.number()%(1<<35), pick[int64](d, 0, 5e8, 999999999))
+		at = pick(d, at, at, at, at, at, time.Time{})
 		v.Set(reflect.ValueOf(at.In(pick(d, time.UTC, time.FixedZone("", -5400)))))
 	case t == reflect.TypeFor[any]():
 		v.Set(d.value(reflect.TypeOf(pick(d, pick(d, d.leaves...), pick(d, dynamicLeaves...), pick(d, dynamicLeaves...)))))

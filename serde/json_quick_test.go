@@ -149,11 +149,12 @@ func TestNamesInAnotherCaseAreReadBetweenExactOnes(t *testing.T) {
 
 func TestAnAnyThatJSONCannotCarryIsAnError(t *testing.T) {
 	members, elements := map[string]any{}, []any{nil}
-	members["self"], elements[0] = members, elements
+	ring, byMap := new(holder), new(holder)
+	members["self"], elements[0], ring.A, byMap.A = members, elements, ring, map[string]any{"self": byMap}
 	for _, c := range []struct {
 		v    any
 		want string
-	}{{members, "cycle"}, {elements, "cycle"}, {[]any{math.NaN()}, "NaN"}, {math.Inf(-1), "Inf"}, {map[string]any{"\xff": 1}, "UTF-8"}} {
+	}{{members, "cycle"}, {elements, "cycle"}, {ring, "cycle"}, {byMap, "cycle"}, {[]any{math.NaN()}, "NaN"}, {math.Inf(-1), "Inf"}, {map[string]any{"\xff": 1}, "UTF-8"}} {
 		if _, err := JSON[any]().Encode(c.v); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%T: %.100v, want %s", c.v, err, c.want)
 		}

@@ -204,6 +204,17 @@ func BenchmarkJSONOfAnyShape(b *testing.B) {
 	measureJSON[map[string]any](b, "map", text)
 	measureJSON[envelope[any]](b, "any", text)
 	measureJSON[envelope[json.RawMessage]](b, "raw", text)
+	items := []item{{9.5, 1}, {19.99, 7}, {3, 2}}
+	for i, data := range []any{items, map[string]any{"items": items}, sale{Customer: "customer-123", Items: items}} {
+		s, buf := serde.JSON[envelope[any]](), make([]byte, 0, 512)
+		b.Run([]string{"structs", "structs in a map", "struct with an any"}[i]+"/encode", func(b *testing.B) {
+			for b.Loop() {
+				if _, err := s.Append(buf, envelope[any]{"0123456789abcdef", data}); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
 }
 
 func measureJSON[T any](b *testing.B, name string, text []byte) {

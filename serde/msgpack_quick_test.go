@@ -20,12 +20,12 @@ import (
 )
 
 var packPieces = []string{
-	"\xc0", "\x80", "\x90", "\xa0", "\xff", "\x05", "\xc4\x00", "\xd0\x80", "\xcd\x01\x00", "\xca\x3f\x80\x00\x00", "\xdd\xff\xff\xff\xff",
+	"\xc0", "\x80", "\x81", "\x82", "\x90", "\xa0", "\xff", "\x05", "\xc4\x00", "\xd0\x80", "\xcd\x01\x00", "\xca\x3f\x80\x00\x00", "\xdd\xff\xff\xff\xff",
 	"\xcf\xff\xff\xff\xff\xff\xff\xff\xff", "\xcb\x3f\xf0\x00\x00\x00\x00\x00\x01", "\xd6\xff\x00\x00\x00\x01",
 }
 
 type (
-	never  int // its zero is not left out
+	little int
 	Sparse struct {
 		B string    `msgpack:",omitempty"`
 		T time.Time `msgpack:"t,omitempty"`
@@ -36,7 +36,7 @@ type (
 	}
 )
 
-func (n never) IsZero() bool { return n == 1 }
+func (n little) IsZero() bool { return n < 2 }
 
 var embedders = []any{
 	private{},
@@ -58,6 +58,10 @@ var embedders = []any{
 		Common
 	}{},
 	struct {
+		Common
+		A int
+	}{},
+	struct {
 		N int `msgpack:"Common"`
 		Common
 	}{},
@@ -73,7 +77,7 @@ func packCase(t *testing.T, seed uint64, src []byte) (planned bool) {
 		d.options = append(d.options, "", ",omitempty", ",omitempty")
 	}
 	if seed%3 == 0 {
-		d.leaves = slices.Concat(d.leaves, embedders, []any{[3]byte{}, never(0)})
+		d.leaves = slices.Concat(d.leaves, embedders, []any{[3]byte{}, little(0)})
 	}
 	typ := pick(d, d.structType, d.structType, d.anyType)(2)
 	sh, err := shapeOf(typ, key)

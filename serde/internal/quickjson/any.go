@@ -8,9 +8,11 @@ import (
 	std "encoding/json/v2"
 	"errors"
 	"math"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/goccy/go-json/jsontext"
 	"github.com/goccy/go-json/v2"
@@ -53,6 +55,13 @@ func readMembers(text []byte, v *map[string]any) error {
 }
 
 func writeAny(e *jsontext.Encoder, v any) error {
+	switch v.(type) {
+	case map[string]any, []any:
+	default:
+		if verdictOn(v).taken {
+			return errors.ErrUnsupported // the library goes on with it
+		}
+	}
 	text, err := appendAny(e.AvailableBuffer(), v, maxDepth)
 	if err != nil {
 		return err
@@ -95,8 +104,31 @@ func appendAny(dst []byte, v any, depth int) ([]byte, error) {
 			return appendMembers(dst, v, depth)
 		}
 	}
-	text, err := std.Marshal(v, Writing)
+	var text []byte
+	var err error
+	if verdictOn(v) == (verdict{taken: true}) { // a call that could come back here would miss a cycle
+		text, err = json.Marshal(v, writing)
+	} else {
+		text, err = std.Marshal(v, Writing)
+	}
 	return append(dst, text...), err
+}
+
+// A verdict says how the library may write a type that is met in an any.
+type verdict struct{ taken, hasAny bool }
+
+// verdicts holds them by type.
+var verdicts sync.Map
+
+func verdictOn(v any) verdict {
+	t := reflect.TypeOf(v)
+	known, ok := verdicts.Load(t)
+	if !ok {
+		seen := map[reflect.Type]bool{}
+		taken := t != nil && takes(t, seen)
+		known, _ = verdicts.LoadOrStore(t, verdict{taken, seen[anyType]})
+	}
+	return known.(verdict)
 }
 
 // isOneNumber reports whether text is a number, if it is JSON at all.
