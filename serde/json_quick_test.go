@@ -160,7 +160,7 @@ func TestAnAnyThatJSONCannotCarryIsAnError(t *testing.T) {
 		}
 	}
 	type quoted struct {
-		M *map[string]any `json:",string"`
+		M *map[string]any `json:",string"` //nolint:staticcheck // the mistake under test
 	}
 	if text, err := JSON[quoted]().Encode(quoted{&map[string]any{}}); err == nil {
 		t.Errorf("a map with the option string is written as %s", text)
