@@ -159,6 +159,9 @@ func TestAnAnyThatJSONCannotCarryIsAnError(t *testing.T) {
 			t.Errorf("%T: %.100v, want %s", c.v, err, c.want)
 		}
 	}
+	if text, err := JSON[map[any]int]().Encode(map[any]int{1.5: 1}); err == nil {
+		t.Errorf("a float in an any is written as a name: %s", text)
+	}
 	type quoted struct {
 		M *map[string]any `json:",string"` //nolint:staticcheck // the mistake under test
 	}

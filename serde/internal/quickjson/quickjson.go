@@ -105,7 +105,7 @@ func takes(t reflect.Type, seen map[reflect.Type]bool) bool {
 	case reflect.Interface: // only any has functions of its own
 		return false
 	case reflect.Map:
-		return takes(t.Key(), seen) && takes(t.Elem(), seen)
+		return t.Key() != anyType && takes(t.Key(), seen) && takes(t.Elem(), seen)
 	case reflect.Pointer, reflect.Slice, reflect.Array:
 		return takes(t.Elem(), seen)
 	case reflect.Struct:
