@@ -61,30 +61,32 @@ func basicJSON(v any) []byte {
 	return nil
 }
 
-// readBasic reads valid JSON into what p points to, and reports whether it has.
+// readBasic reads src into what p points to, and reports whether it has.
 func readBasic(src []byte, p any) bool {
 	switch p := p.(type) {
 	case *int:
 		n, err := strconv.Atoi(string(src))
-		return setIf(err == nil, p, n)
+		return setIfValid(err == nil, src, p, n)
 	case *int64:
 		n, err := strconv.ParseInt(string(src), 10, 64)
-		return setIf(err == nil, p, n)
+		return setIfValid(err == nil, src, p, n)
 	case *float64:
 		x, err := strconv.ParseFloat(string(src), 64)
-		return setIf(err == nil, p, x)
+		return setIfValid(err == nil, src, p, x)
 	case *bool:
-		return setIf(string(src) == "true" || string(src) == "false", p, string(src) == "true")
+		return setIfValid(string(src) == "true" || string(src) == "false", src, p, string(src) == "true")
 	case *string:
 		if len(src) >= 2 && src[0] == '"' {
 			text := string(src[1 : len(src)-1])
-			return setIf(isPlain(text), p, text)
+			return setIfValid(isPlain(text), src, p, text)
 		}
 	}
 	return false
 }
 
-func setIf[T any](ok bool, p *T, v T) bool {
+// setIfValid stores v, which was parsed from src, if that is JSON: package strconv also reads +1 and NaN.
+func setIfValid[T any](parsed bool, src []byte, p *T, v T) bool {
+	ok := parsed && json.Valid(src)
 	if ok {
 		*p = v
 	}

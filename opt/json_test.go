@@ -19,7 +19,7 @@ func sameJSON[T comparable](t *testing.T, values ...T) {
 			t.Errorf("%#v is written as %s, %v; want %s, %v", v, got, err, want, wantErr)
 		}
 	}
-	for _, text := range append(strings.Fields(`0 -0 1 1.0 1e2 -1.5 1e400 9223372036854775807 9223372036854775808 true false [] {} "" "1" "NaN" "a" "<é>" "\n" "\u0061" "\""`), "\"\xff\"", ` "a"`, `"a" `, "1 ") {
+	for _, text := range append(strings.Fields(`0 -0 1 1.0 1e2 -1.5 1e400 9223372036854775807 9223372036854775808 +1 01 1. .5 0x10 NaN Inf "ab true false [] {} "" "1" "NaN" "a" "<é>" "\n" "\u0061" "\""`), "\"\xff\"", ` "a"`, `"a" `, "1 ") {
 		var got opt.V[T]
 		var want T
 		err, wantErr := got.UnmarshalJSON([]byte(text)), json.Unmarshal([]byte(text), &want)
