@@ -30,6 +30,7 @@ func (a *App) Collector() prometheus.Collector {
 	c.commitTime = d("commit_seconds", "How long commits have taken, from sealing the stores until the offsets are committed.")
 	c.restarts = d("restarts_total", "Restarts of tasks after a failure.")
 	c.registryFailures = d("registry_failures_total", "Requests that a schema registry did not answer.")
+	c.fetchRests = d("fetch_rests_total", "Pauses between fetches of a steady flow, in which its records wait at the brokers.")
 	c.silences = d("silences_total", "How often nothing could be written because the group had not answered for a session.")
 	c.watched = d("watched_instances", "Other instances whose death this one would notice before their sessions end.")
 	c.failovers = d("failovers_total", "Deaths of other instances that this one has noticed before their sessions ended.")
@@ -78,6 +79,7 @@ type collector struct {
 	state, paused, tasks, commits, restarts         *prometheus.Desc
 	registryFailures, watched, failovers            *prometheus.Desc
 	commitTime, silences, lost, misplaced           *prometheus.Desc
+	fetchRests                                      *prometheus.Desc
 	takeOver, takenOver                             *prometheus.Desc
 	limit, used, lagging, stops                     *prometheus.Desc
 	records, dropped, streamTime, toRestore, memory *prometheus.Desc
@@ -144,6 +146,7 @@ func (c *collector) collectInstance(ch chan<- prometheus.Metric, p Progress) {
 	counter(ch, c.restarts, p.Restarts)
 	counter(ch, c.registryFailures, p.RegistryFailures)
 	counter(ch, c.silences, p.Silences)
+	counter(ch, c.fetchRests, p.FetchRests)
 	gauge(ch, c.watched, p.Watched)
 	counter(ch, c.failovers, p.Failovers)
 	counter(ch, c.lost, p.Dropped)

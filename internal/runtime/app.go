@@ -46,6 +46,7 @@ type App struct {
 	restarts   atomic.Int64 // of tasks after failures
 	dropped    atomic.Int64 // tasks that had to end without a commit
 	silences   atomic.Int64 // see link.MemberConfig.Silent
+	fetchRests atomic.Int64 // see link.MemberConfig.Rested
 	watched    atomic.Int64 // other instances that answer: see failover.go
 	failovers  atomic.Int64 // those that have died
 	snapshots  snapshots

@@ -98,7 +98,7 @@ func (a *App) join() error {
 		Topics: reads.Topics, Instance: a.instance(),
 		SessionTimeout: a.cfg.SessionTimeout, RebalanceTimeout: a.cfg.RebalanceTimeout,
 		Assigned: a.assigned, Revoked: a.revoked, Lost: a.lost, Silent: func() { a.silences.Add(1) }, Failed: a.fail,
-		Begin: a.beginAt, Gone: a.gone,
+		Begin: a.beginAt, Gone: a.gone, Rested: func() { a.fetchRests.Add(1) },
 		Balancing:   a.balancing(reads.Subs),
 		FetchMemory: a.cfg.MemoryLimit / 16, PartitionMemory: a.partitionMemory(), Piece: sliceRecords,
 	})

@@ -103,8 +103,8 @@ func (w *worker) run(ctx context.Context) {
 			return
 		}
 		w.collect()
-		now, worked := time.Now(), false
-		if !began.IsZero() {
+		now, busy, worked := time.Now(), !began.IsZero(), false
+		if busy {
 			w.slice = nextSlice(w.slice, now.Sub(began))
 		}
 		ticks := now.UnixMilli() != began.UnixMilli() // one in each millisecond is enough for a busy worker
@@ -121,6 +121,9 @@ func (w *worker) run(ctx context.Context) {
 			continue
 		}
 		w.tellOthers()
+		if lane, ok := w.lane.(link.PacedLane); ok && busy {
+			lane.Idle(time.Now())
+		}
 		timer.Reset(w.untilDue(now))
 		select {
 		case <-w.wake:

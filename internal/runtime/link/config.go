@@ -39,7 +39,7 @@ type Config struct {
 	// ReadMemory is what one fetch of a Reader may take in memory, in bytes: less is asked
 	// for where batches grow when they are decoded. At least a batch comes. 64 MiB.
 	ReadMemory int64
-	// Linger is how long a batch may wait for more records. 5ms; NoLinger sends at once.
+	// Linger is how long a batch may wait for more records, or a steady flow for the next fetch. 5ms; with NoLinger nothing waits.
 	Linger time.Duration
 
 	// NoAutoCreate keeps lanes and lookups from asking a broker to create a missing topic. A write to one fails.

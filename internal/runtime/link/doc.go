@@ -6,7 +6,7 @@
 //
 //	engine                 here                                  what decides, without I/O
 //	Cluster.Join, Member   member.go, balancer.go, session.go    member: the part in the group
-//	Member.Poll            fetcher.go, fetch.go                  cursor: what is fetched, from which broker
+//	Member.Poll            fetcher.go, fetch.go                  cursor: what is fetched, from which broker; rhythm: when
 //	Cluster.Lane, Append   lane_batches.go, sender.go            outbox: what is sent, and when
 //	BeginBurst             lane_burst.go                         outbox: the batches that are lent
 //	Cluster.Read           reader.go                             (restores read one partition to its end)

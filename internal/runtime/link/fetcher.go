@@ -13,15 +13,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/runtime/link/cursor"
+	"github.com/millrace/millrace/internal/runtime/link/rhythm"
 )
 
 // A fetcher fetches the batches of a member's partitions. A [cursor.Set] decides what is fetched. The fetcher has a
 // goroutine for each connection to a broker, which sends the Set's requests (pull), and one for each topic whose
-// leaders are being looked up (ask). Each connection is at most one answer ahead of Poll.
+// leaders are being looked up (ask). Each connection is at most one answer ahead of Poll. In a steady flow they
+// rest between fetches, as a [rhythm.Rhythm] says.
 type fetcher struct {
 	link   *Kafka
 	size   *fetchSize
 	goOn   func(ctx context.Context, p Partition, at Position) (Position, error) // where a partition is read on whose offset is out of range
+	rested func()
 	gate   *gate
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -38,6 +41,7 @@ type fetcher struct {
 	mu      sync.Mutex
 	closed  bool
 	cursors *cursor.Set
+	rhythm  *rhythm.Rhythm
 	pulls   map[cursor.Conn]chan struct{} // capacity 1: wakes the goroutine of a connection
 }
 
@@ -45,9 +49,9 @@ type fetcher struct {
 func newFetcher(k *Kafka, size *fetchSize, cfg *MemberConfig) *fetcher {
 	ctx, cancel := context.WithCancel(k.ctx)
 	return &fetcher{
-		link: k, size: size, goOn: cfg.Gone, decoder: decoder{piece: cfg.Piece}, gate: newGate(), ended: ctx, cancel: cancel,
+		link: k, size: size, goOn: cfg.Gone, rested: cfg.Rested, decoder: decoder{piece: cfg.Piece}, gate: newGate(), ended: ctx, cancel: cancel,
 		ready: make(chan struct{}, 1), inUse: make(chan struct{}),
-		cursors: cursor.NewSet(cfg.FetchMemory), pulls: map[cursor.Conn]chan struct{}{},
+		cursors: cursor.NewSet(cfg.FetchMemory), rhythm: rhythm.New(k.wire.linger), pulls: map[cursor.Conn]chan struct{}{},
 	}
 }
 
@@ -114,7 +118,8 @@ func (f *fetcher) wakeLocked(conn cursor.Conn) {
 	if wake == nil {
 		wake = make(chan struct{}, 1)
 		f.pulls[conn] = wake
-		f.wg.Go(func() { f.pull(f.ended, conn, wake) })
+		line := f.rhythm.Line()
+		f.wg.Go(func() { f.pull(f.ended, conn, line, wake) })
 	}
 	signal(wake)
 }
@@ -171,7 +176,7 @@ func (f *fetcher) replace(ctx context.Context, it cursor.Item) {
 }
 
 // pull sends the requests for a connection, one at a time.
-func (f *fetcher) pull(ctx context.Context, conn cursor.Conn, wake chan struct{}) {
+func (f *fetcher) pull(ctx context.Context, conn cursor.Conn, line *rhythm.Line, wake chan struct{}) {
 	select {
 	case <-f.inUse:
 	case <-ctx.Done():
@@ -180,12 +185,18 @@ func (f *fetcher) pull(ctx context.Context, conn cursor.Conn, wake chan struct{}
 	var session cursor.Session
 	session.Disabled, _ = f.client.OptValue(kgo.DisableFetchSessions).(bool)
 	for ctx.Err() == nil {
+		var r cursor.Request
+		now := time.Now()
 		f.mu.Lock()
-		r := f.cursors.Next(conn)
+		rest := f.rhythm.Rest(line, now)
+		if rest == 0 {
+			r = f.cursors.Next(conn)
+		}
 		f.mu.Unlock()
 		if r.Kind == cursor.Nothing {
 			select {
 			case <-wake:
+			case <-after(rest):
 			case <-ctx.Done():
 			}
 			continue
@@ -199,9 +210,32 @@ func (f *fetcher) pull(ctx context.Context, conn cursor.Conn, wake chan struct{}
 		}
 		if ctx.Err() == nil {
 			r.Truncated(answers, func(p Partition, was, to int64) { warnCut(f.link.cfg.Log, p, was, to) })
-			f.do(func(s *cursor.Set) { s.Done(&r, answers) })
+			f.done(&r, answers, line, now)
 		}
 	}
+}
+
+// after is [time.After], but 0 means never.
+func after(d time.Duration) <-chan time.Time {
+	if d == 0 {
+		return nil
+	}
+	return time.After(d)
+}
+
+// done ends a request that began at the given time.
+func (f *fetcher) done(r *cursor.Request, answers []*cursor.Answer, line *rhythm.Line, began time.Time) {
+	now := time.Now()
+	most, _ := f.size.bounds()
+	records, behind := cursor.Yield(answers, most)
+	f.do(func(s *cursor.Set) {
+		s.Done(r, answers)
+		if f.rhythm.Answered(line, rhythm.Answer{Took: now.Sub(began), Records: records, Behind: behind}, now) {
+			for conn := range f.pulls {
+				f.wakeLocked(conn)
+			}
+		}
+	})
 }
 
 // warnCut logs that records were read which are not in the log any more.
@@ -217,16 +251,24 @@ func (f *fetcher) poll(ctx context.Context) ([]Batch, error) {
 			return nil, ErrClosed
 		}
 		f.mu.Lock()
-		some := f.cursors.Pollable()
+		some, hold := f.cursors.Pollable(), time.Duration(0)
+		if some {
+			hold = f.rhythm.Hold(time.Now())
+		}
 		f.mu.Unlock()
-		if some || ctx.Err() != nil {
+		if some && hold == 0 || ctx.Err() != nil {
 			first := f.gate.poll()
 			if ctx.Err() != nil {
 				return nil, context.Cause(ctx)
 			}
 			var taken []cursor.Batch
 			var errs []error
-			f.do(func(s *cursor.Set) { taken, errs = s.Take() })
+			f.do(func(s *cursor.Set) {
+				taken, errs = s.Take()
+				if f.rhythm.Polled(time.Now()) && f.rested != nil {
+					f.rested()
+				}
+			})
 			if len(taken)+len(errs) > 0 {
 				batches := make([]Batch, len(taken))
 				for i, b := range taken {
@@ -240,6 +282,7 @@ func (f *fetcher) poll(ctx context.Context) ([]Batch, error) {
 		}
 		select {
 		case <-f.ready:
+		case <-after(hold):
 		case <-ctx.Done():
 		case <-f.ended.Done():
 		}

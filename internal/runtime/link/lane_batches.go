@@ -267,6 +267,16 @@ func (l *batchLane) Full(wake chan struct{}) bool {
 	return full
 }
 
+// Idle implements [PacedLane].
+func (l *batchLane) Idle(now time.Time) {
+	l.mu.Lock()
+	due := l.box.Idle(now)
+	l.mu.Unlock()
+	if due {
+		l.poke()
+	}
+}
+
 // Barrier implements [Lane].
 func (l *batchLane) Barrier(done func(error)) {
 	l.refund()

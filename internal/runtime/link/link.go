@@ -176,6 +176,8 @@ type MemberConfig struct {
 	// answered for a session: it may have given the partitions away. It must not block. Nil:
 	// it is not asked for.
 	Silent func()
+	// Rested is called, if it is set, when records of a steady flow begin to wait at the brokers. It does not block.
+	Rested func()
 }
 
 // A Subscription is what a member reads.
@@ -265,6 +267,8 @@ type PacedLane interface {
 	// Full reports whether the lane has as much as it can send soon. If so, wake gets a signal when that may have
 	// changed. It is advice: Append does not wait for it, because a commit may need more records in order to end.
 	Full(wake chan struct{}) bool
+	// Idle says that its user has run out of records, so that batches need not wait for more.
+	Idle(now time.Time)
 }
 
 // A BurstLane is a [Lane] that takes many records in a row at a lower cost.

@@ -119,6 +119,17 @@ func (it *Item) answer(rp *kmsg.FetchResponseTopicPartition, decode Decode) *Ans
 	return a
 }
 
+// Yield returns how many records the answers to a fetch of up to maxBytes have at least, and whether the broker may have more.
+func Yield(answers []*Answer, maxBytes int32) (records int, behind bool) {
+	stored := 0
+	for _, a := range answers {
+		if a != nil && a.hasBytes {
+			records, stored, behind = records+len(a.Records), stored+a.Stored, behind || a.Next < a.end
+		}
+	}
+	return records, behind || stored >= int(maxBytes)/2 // partitions that did not fit have no bytes
+}
+
 // Done ends a request. It takes an answer for each partition, nil for one that the broker left out; answers is
 // nil if the broker did not answer at all.
 func (s *Set) Done(r *Request, answers []*Answer) {

@@ -51,6 +51,26 @@ func TestWhatMayBeReadEndsAtTheLastStableOffset(t *testing.T) {
 	}
 }
 
+func TestAFetchIsBehindIfAPartitionHasMoreOrMayNotHaveFitted(t *testing.T) {
+	of := func(next, end int64, stored int) *Answer {
+		a := brought(0, next)
+		a.end, a.Stored, a.hasBytes = end, stored, true
+		return a
+	}
+	for name, c := range map[string]struct {
+		answers []*Answer
+		behind  bool
+	}{
+		"all there is":   {[]*Answer{of(2, 2, 100), nil, noRecords, of(3, 3, 100)}, false},
+		"one has more":   {[]*Answer{of(2, 9, 100), of(3, 3, 100)}, true},
+		"half the limit": {[]*Answer{of(2, 2, 300), of(3, 3, 200), noRecords}, true},
+	} {
+		if records, behind := Yield(c.answers, 1000); records != 5 || behind != c.behind {
+			t.Errorf("%s: %d records, behind: %v", name, records, behind)
+		}
+	}
+}
+
 func TestAnswersFindTheirPartitionsInAnyOrder(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for round := range 100 {

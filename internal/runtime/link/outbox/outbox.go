@@ -48,6 +48,9 @@ type Outbox struct {
 	lingered []int32           // brokers; reused by Take
 	free     []*Batch          // to be filled again
 
+	cutShort time.Time // batches that are due by then linger no more
+	nextIdle time.Time // Idle does nothing before
+
 	cuts, releases int // transactions that were cut, and of these the committed ones
 }
 
@@ -157,12 +160,25 @@ func (o *Outbox) SealAll() bool {
 	return some
 }
 
+// Idle ends the lingering of all batches, on average at most once per linger. It reports whether Take may have a
+// request now. The batches stay open: one that waits for a request to return still takes records.
+func (o *Outbox) Idle(now time.Time) bool {
+	if o.linger == 0 || now.Before(o.nextIdle) {
+		return false
+	}
+	if earliest := now.Add(-o.linger / 2); o.nextIdle.Before(earliest) { // calls a linger apart may each be a little early
+		o.nextIdle = earliest
+	}
+	o.nextIdle, o.cutShort = o.nextIdle.Add(o.linger), now.Add(o.linger)
+	return len(o.active) > 0
+}
+
 // sendAt returns when the first batch of an active queue may be sent.
 func (o *Outbox) sendAt(q *PartitionQueue) time.Time {
 	switch {
 	case len(q.sealed) > 0:
 		return q.sealed[0].retryAt
-	case o.Hurry:
+	case o.Hurry, !q.open.due.After(o.cutShort):
 		return time.Time{}
 	}
 	return q.open.due

@@ -107,6 +107,45 @@ func TestABatchWaitsForItsLinger(t *testing.T) {
 	l.expect(t, "at a barrier", []string{"2@0", "d"})
 }
 
+func TestAnIdleLaneSendsAtOnceButNoMoreOftenThanItLingers(t *testing.T) {
+	l, sent := newLane(10*time.Millisecond), 0
+	offer := func(after time.Duration) (atOnce bool) {
+		l.now = l.now.Add(after)
+		l.append(0, "a", 100_000)
+		woken := l.Idle(l.now)
+		out, _ := l.take()
+		l.finish(out)
+		sent += len(out)
+		return woken && len(out) == 1
+	}
+	for i, ms := range []time.Duration{0, 10, 12, 7, 11, 9, 1000} {
+		if !offer(ms * time.Millisecond) {
+			t.Fatalf("batch %d lingers", i)
+		}
+	}
+	sent = 0
+	for range 1000 {
+		offer(time.Millisecond)
+	}
+	if sent < 99 || sent > 101 {
+		t.Errorf("%d requests in 100 lingers", sent)
+	}
+}
+
+func TestTheBatchOfAnIdleLaneTakesRecordsUntilItCanBeSent(t *testing.T) {
+	l := newLane(10 * time.Millisecond)
+	var first []*Request
+	for i, v := range []string{"a", "b", "c"} {
+		l.now = l.now.Add(6 * time.Millisecond)
+		l.append(0, v, 1000)
+		if l.Idle(l.now); i == 0 {
+			first = l.expect(t, "at once", []string{"0@0", "a"})
+		}
+	}
+	l.finish(first)
+	l.expect(t, "when the request has returned", []string{"0@1", "b", "c"})
+}
+
 func TestAFullBatchWaitsForNothing(t *testing.T) {
 	l := newLane(time.Hour)
 	size := sizeOf("a")
