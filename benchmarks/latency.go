@@ -24,7 +24,8 @@ type latency struct {
 	p50, p99, p999 time.Duration
 	worst          time.Duration
 	usual          time.Duration // p99 of the median turn
-	cpu            float64       // µs of processor time per record, of application and broker
+	linger         time.Duration
+	app, broker    float64 // µs of processor time per record
 }
 
 const (
@@ -33,12 +34,19 @@ const (
 	latencyMost = 50_000 // what the driver can do beside, on the same processors
 )
 
-// latencies drives the pass-through with linger 0, at 2,000 records a second, and at
-// 50,000 or half of what the slowest side has reached in this run.
-func (b *bench) latencies(ctx context.Context, r *report) error {
-	linger := b.linger
-	b.linger = 0
-	defer func() { b.linger = linger }()
+// latencies drives the pass-through without a linger.
+func (b *bench) latencies(ctx context.Context, r *report) error { return b.flows(ctx, 0, r) }
+
+// steadyFlows drives the pass-through with Millrace's default linger.
+func (b *bench) steadyFlows(ctx context.Context, r *report) error {
+	return b.flows(ctx, 5*time.Millisecond, r)
+}
+
+// flows drives the pass-through at 2,000 records a second, and at 50,000 or half of what the slowest side has reached in
+// this run.
+func (b *bench) flows(ctx context.Context, linger time.Duration, r *report) error {
+	defer func(was time.Duration) { b.linger = was }(b.linger)
+	b.linger = linger
 	rates := []int{latencyRate}
 	if half := cmp.Or(r.slowest("pass-through map+filter")/2, latencyMost); half > latencyRate && !b.quick {
 		rates = append(rates, min(half, latencyMost))
@@ -57,7 +65,8 @@ func (b *bench) latencies(ctx context.Context, r *report) error {
 }
 
 // latency warms each side up for as many seconds as there are rounds. Then the sides take turns, for a second each: the
-// host has slow spells of many seconds, which would else fall on one side.
+// host has slow spells of many seconds, which would else fall on one side. The order is shuffled: Apache Kafka's collector
+// stops it every few seconds, and would keep time with a fixed one.
 func (b *bench) latency(ctx context.Context, w workload, sides []side, rate, rounds int, r *report) (err error) {
 	var all []*driven
 	defer func() {
@@ -75,16 +84,17 @@ func (b *bench) latency(ctx context.Context, w workload, sides []side, rate, rou
 			return err
 		}
 	}
-	for round := range rounds {
-		for i := range all {
-			if err := all[(i+round)%len(all)].turn(ctx, rate); err != nil {
+	for range rounds {
+		for _, i := range rand.Perm(len(all)) {
+			if err := all[i].turn(ctx, rate); err != nil {
 				return err
 			}
 		}
 	}
 	for _, d := range all {
 		l := quantiles(d.times)
-		l.side, l.on, l.rate, l.usual, l.cpu = d.side.name, d.side.on, rate, quantiles(d.p99s).p50, per(d.cpu, rate*rounds)
+		l.side, l.on, l.rate, l.usual = d.side.name, d.side.on, rate, quantiles(d.p99s).p50
+		l.linger, l.app, l.broker = b.linger, per(d.cpu[0], rate*rounds), per(d.cpu[1], rate*rounds)
 		r.latencies = append(r.latencies, l)
 		b.say("latency at %d records/s: %s: p50 %v, p99 %v, p99.9 %v", rate, d.side, l.p50, l.p99, l.p999)
 	}
@@ -98,9 +108,9 @@ type driven struct {
 	input  input
 	driver *kgo.Client
 
-	times []time.Duration // of all turns
-	p99s  []time.Duration // by turn
-	cpu   time.Duration
+	times []time.Duration  // of all turns
+	p99s  []time.Duration  // by turn
+	cpu   [2]time.Duration // of application and broker
 }
 
 func (b *bench) startDriven(ctx context.Context, w workload, s side) (d *driven, err error) {
@@ -148,7 +158,9 @@ func (d *driven) turn(ctx context.Context, rate int) error {
 	}
 	after, err := d.used()
 	d.times, d.p99s = append(d.times, times...), append(d.p99s, quantiles(times).p99)
-	d.cpu += after[0].cpu - before[0].cpu + after[1].cpu - before[1].cpu
+	for i := range d.cpu {
+		d.cpu[i] += after[i].cpu - before[i].cpu
+	}
 	return err
 }
 

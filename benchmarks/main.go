@@ -69,7 +69,7 @@ func main() {
 	ways := flag.Bool("links", false, "Millrace by record batches and by the client's records, in place of the others")
 	out := flag.String("out", "", "the `file` for the result, without ending: .md, .svg and .txt, for benchstat, are written")
 	flag.Usage = func() {
-		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] [exactly-once] [topology or name of a workload | start | restore | latency | recovery | queries | broker | quotas | engine | patterns] ...")
+		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] [exactly-once] [topology or name of a workload | start | restore | latency | steady | recovery | queries | broker | quotas | engine | patterns] ...")
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] nexmark [q0 ... q9 | q2-early | q11 | q12 | q17 | q18 | table-join | foreign-key-join] ...")
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] cluster [loads | failover]")
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] connect [mirror | file]")
@@ -338,6 +338,7 @@ func (b *bench) all(ctx context.Context, r *report) error {
 	}{
 		{"restore", b.restores, false},
 		{"latency", b.latencies, false},
+		{"steady", b.steadyFlows, true},
 		{"recovery", b.recoveries, true},
 		{"queries", b.queries, true},
 		{"broker", b.brokers, true},
