@@ -26,6 +26,10 @@ import (
 // idleTime is how long a sink that is being drained must have got nothing before it flushes early.
 const idleTime = 200 * time.Millisecond
 
+// gatherTime is the least time between the writes of a sink that has caught up, or a tenth of its flush interval if that
+// is less. Else a steady flow takes a fetch and a write for every few records.
+const gatherTime = 10 * time.Millisecond
+
 // firstWrite is the most records in the first write of an attempt.
 const firstWrite = 250
 
@@ -84,7 +88,9 @@ func (r *runner) runSink(ctx context.Context, c *Connector) (err error) {
 		return err
 	}
 	for s.poll.Err() == nil {
-		s.turn()
+		if began := time.Now(); s.turn() {
+			_ = link.Pause(s.poll, min(gatherTime, c.sink.FlushEvery/10)-time.Since(began)) // the loop sees a stop
+		}
 	}
 	stopped := r.ctx.Err() != nil && !r.dropped()
 	err = s.end(stopped)
@@ -129,16 +135,18 @@ func (s *sinkTask) do(fn func() error) error {
 	return err
 }
 
-// turn waits for records, writes them, and flushes if that is due.
-func (s *sinkTask) turn() {
+// turn waits for records, writes them, and flushes if that is due. It reports whether the sink has caught up.
+func (s *sinkTask) turn() (caughtUp bool) {
 	ctx, cancel := context.WithTimeout(s.poll, idleTime)
 	defer cancel()
 	fetches := s.client.PollRecords(ctx, s.most)
 	defer s.client.AllowRebalance()
 	_ = s.do(func() error { // poll has the error
+		most := s.most
 		if err := s.take(fetches); err != nil {
 			return err
 		}
+		caughtUp = len(s.fetched) < most && s.r.lag.Load() == 0
 		if drained := len(s.fetched) == 0 && s.r.w.draining.Load() > 0; drained || !time.Now().Before(s.due) {
 			if err := s.flush(); err != nil {
 				return err
@@ -149,6 +157,7 @@ func (s *sinkTask) turn() {
 		}
 		return nil
 	})
+	return caughtUp
 }
 
 func (s *sinkTask) take(fetches kgo.Fetches) error {
