@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/link/rhythm"
 	"github.com/millrace/millrace/internal/runtime/task"
 )
 
@@ -51,13 +52,29 @@ func widestStrides(p *plan.Plan) map[string]int64 {
 		for _, n := range sub.Nodes {
 			for _, st := range n.Stores {
 				half := cmp.Or(st.Rules.GraceMs/2, task.Never)
-				if st.Rules.Windows != "" && slices.ContainsFunc(n.Upstream(), func(up *plan.Node) bool { return up.Internal }) {
+				if st.Rules.Windows != "" && repartitioned(n) {
 					strides[sub.Topology] = min(half, cmp.Or(strides[sub.Topology], half))
 				}
 			}
 		}
 	}
 	return strides
+}
+
+// repartitioned reports whether a step gets records of a repartition topic.
+func repartitioned(n *plan.Node) bool {
+	return slices.ContainsFunc(n.Upstream(), func(up *plan.Node) bool { return up.Internal })
+}
+
+// needsPromptFetches reports whether a step may drop records that a repartition topic has put a few ms out of order. A
+// rest between fetches would add to them, because each task then writes the records of the whole rest in a row.
+func needsPromptFetches(p *plan.Plan) bool {
+	strict := func(st *plan.Store) bool {
+		return st.Rows.Format == plan.PatternRows || st.Rules.Windows != "" && st.Rules.GraceMs < rhythm.MostPeriod.Milliseconds()
+	}
+	return slices.ContainsFunc(p.Subs, func(sub *plan.Sub) bool {
+		return slices.ContainsFunc(sub.Nodes, func(n *plan.Node) bool { return slices.ContainsFunc(n.Stores, strict) && repartitioned(n) })
+	})
 }
 
 // enter has others keep step with a task that is about to begin, and leave ends that. Under App.mu.

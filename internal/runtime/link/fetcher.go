@@ -48,10 +48,14 @@ type fetcher struct {
 // newFetcher makes a fetcher. It asks for nothing before use.
 func newFetcher(k *Kafka, size *fetchSize, cfg *MemberConfig) *fetcher {
 	ctx, cancel := context.WithCancel(k.ctx)
+	var linger time.Duration
+	if cfg.Rested != nil {
+		linger = k.wire.linger
+	}
 	return &fetcher{
 		link: k, size: size, goOn: cfg.Gone, rested: cfg.Rested, decoder: decoder{piece: cfg.Piece}, gate: newGate(), ended: ctx, cancel: cancel,
 		ready: make(chan struct{}, 1), inUse: make(chan struct{}),
-		cursors: cursor.NewSet(cfg.FetchMemory), rhythm: rhythm.New(k.wire.linger), pulls: map[cursor.Conn]chan struct{}{},
+		cursors: cursor.NewSet(cfg.FetchMemory), rhythm: rhythm.New(linger), pulls: map[cursor.Conn]chan struct{}{},
 	}
 }
 
@@ -265,7 +269,7 @@ func (f *fetcher) poll(ctx context.Context) ([]Batch, error) {
 			var errs []error
 			f.do(func(s *cursor.Set) {
 				taken, errs = s.Take()
-				if f.rhythm.Polled(time.Now()) && f.rested != nil {
+				if f.rhythm.Polled(time.Now()) {
 					f.rested()
 				}
 			})

@@ -176,7 +176,8 @@ type MemberConfig struct {
 	// answered for a session: it may have given the partitions away. It must not block. Nil:
 	// it is not asked for.
 	Silent func()
-	// Rested is called, if it is set, when records of a steady flow begin to wait at the brokers. It does not block.
+	// Rested is called when the records of a steady flow begin to wait at the brokers. It must not block. Nil: they do
+	// not wait there.
 	Rested func()
 }
 

@@ -17,9 +17,12 @@ import (
 	"time"
 )
 
+// MostPeriod bounds a rest. Below it, the period is the linger.
+const MostPeriod = 10 * time.Millisecond
+
 const (
-	// The period is the linger, within these bounds. Go's timers are up to a millisecond late.
-	leastPeriod, mostPeriod = 2 * time.Millisecond, 10 * time.Millisecond
+	// leastPeriod is the shortest linger with rests: Go's timers are up to a millisecond late.
+	leastPeriod = 2 * time.Millisecond
 
 	// A connection gets a point for each prompt answer, and rests if it has enough.
 	enoughPoints, mostPoints = 128, 160
@@ -61,7 +64,7 @@ func New(linger time.Duration) *Rhythm {
 	if linger < leastPeriod {
 		return &Rhythm{}
 	}
-	return &Rhythm{period: min(linger, mostPeriod)}
+	return &Rhythm{period: min(linger, MostPeriod)}
 }
 
 // Line adds a connection.
