@@ -30,16 +30,17 @@ func (s telling) Write(_ context.Context, records []connect.Record) error {
 
 // writesOf returns in how many writes a sink gets the records that produce sends, and how long after their sending it
 // has all, on the clock of a bubble.
-func writesOf(t *testing.T, options config, produce func(send func(bytes int))) (writes int, after time.Duration) {
+func writesOf(t *testing.T, partitions int32, options config, produce func(send func(bytes int))) (writes int, after time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		quiet := slog.New(slog.DiscardHandler)
 		b, err := broker.Open(t.Context(), broker.Config{Logger: quiet})
 		must(t, err)
 		defer b.Close()
-		client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.Dialer(b.Dial), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.Dialer(b.Dial), kgo.ProducerLinger(0),
+			kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		must(t, err)
 		defer client.Close()
-		_, err = kadm.NewClient(client).CreateTopic(t.Context(), 1, 1, nil, "in")
+		_, err = kadm.NewClient(client).CreateTopic(t.Context(), partitions, 1, nil, "in")
 		must(t, err)
 		options["connector.class"], options["topics"] = "telling", "in"
 		sink := telling{make(chan int, 10_000)}
@@ -72,7 +73,7 @@ const idleOffset = 55 * time.Millisecond
 
 func TestASinkGathersASteadyFlowForATenthOfItsFlushIntervalAtMost(t *testing.T) {
 	for interval, gather := range map[string]time.Duration{"1h": 10 * time.Millisecond, "50ms": 5 * time.Millisecond} {
-		writes, after := writesOf(t, config{"offset.flush.interval.ms": interval}, func(send func(int)) {
+		writes, after := writesOf(t, 1, config{"offset.flush.interval.ms": interval}, func(send func(int)) {
 			for range 1000 {
 				time.Sleep(time.Millisecond)
 				send(1)
@@ -85,10 +86,13 @@ func TestASinkGathersASteadyFlowForATenthOfItsFlushIntervalAtMost(t *testing.T) 
 }
 
 func TestASinkDoesNotPauseInABacklog(t *testing.T) {
-	for name, bytes := range map[string]int{"more than a write takes": 1, "more than a fetch brings": 600_000} {
-		writes, after := writesOf(t, config{"consumer.override.max.poll.records": "2"}, func(send func(int)) {
+	for name, c := range map[string]struct {
+		partitions int32
+		bytes      int
+	}{"more partitions than a write takes": {40, 1}, "more than a fetch brings": {1, 600_000}} {
+		writes, after := writesOf(t, c.partitions, config{"consumer.override.max.poll.records": "2"}, func(send func(int)) {
 			for range 40 {
-				send(bytes)
+				send(c.bytes)
 			}
 		})
 		if writes < 20 || after > 30*time.Millisecond {

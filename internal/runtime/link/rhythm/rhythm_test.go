@@ -220,6 +220,29 @@ func TestARareRecordNeitherWaitsForARestNorOvertakesThoseThatDo(t *testing.T) {
 	}
 }
 
+func TestRestsThatEndEarlyDoNotCountAsVain(t *testing.T) {
+	busy := &broker{every: 29 * step, trip: 2 * step}
+	newFlow(linger, busy, &broker{every: 123 * step, trip: 2 * step}).settled()
+	if busy.fetches > 400 {
+		t.Errorf("%d fetches", busy.fetches)
+	}
+}
+
+func TestAnIdleConnectionNeitherRestsNorEndsARest(t *testing.T) {
+	busy := dense(4 * step)
+	f := newFlow(linger, busy).settled()
+	for f.Rest(busy.line, f.now) == 0 {
+		f.run(1)
+	}
+	idle := f.Line()
+	if f.Answered(idle, Answer{Took: time.Second}, f.now) || f.Rest(busy.line, f.now) == 0 {
+		t.Error("its empty answer ends the rest")
+	}
+	if rest := f.Rest(idle, f.now); rest > 0 {
+		t.Errorf("it rests for %v", rest)
+	}
+}
+
 func TestABrokerThatFallsSilentIsWaitedForOnce(t *testing.T) {
 	a, b := dense(4*step), dense(4*step)
 	f := newFlow(linger, a, b).settled()
