@@ -107,7 +107,7 @@ mutants: ## deliberate mistakes, each of which a named test must catch
 
 .PHONY: bench
 bench: bench-programs ## Millrace beside Kafka Streams and the loop by hand, within 25 minutes; choose by ARGS=
-	@mkdir -p benchmarks/results && exec bin/bench -out benchmarks/results/$(or $(filter nexmark cluster connect growth broker queries,$(ARGS)),latest) $(ARGS)
+	@mkdir -p benchmarks/results && exec bin/bench -out benchmarks/results/$(or $(filter nexmark cluster connect growth broker queries steady,$(ARGS)),latest) $(ARGS)
 
 .PHONY: bench-quick
 bench-quick: bench-programs ## the same with a tenth of the records, within 5 minutes, for a look
