@@ -99,22 +99,6 @@ func setOption(fd, level, name uintptr, value int32) (ok bool) {
 	return errno == 0
 }
 
-// Cork has a connection of this package send only full packets until [Uncork]. Each short one would wake the other end.
-func Cork(c net.Conn) {
-	control(c, func(fd uintptr) { setOption(fd, unix.IPPROTO_TCP, unix.TCP_CORK, 1) })
-}
-
-// Uncork sends the bytes that [Cork] has held back.
-func Uncork(c net.Conn) {
-	control(c, func(fd uintptr) { setOption(fd, unix.IPPROTO_TCP, unix.TCP_CORK, 0) })
-}
-
-func control(c net.Conn, fn func(fd uintptr)) {
-	if c, ok := c.(*conn); ok {
-		_ = c.raw.Control(fn) // if it is closed, the next write says so
-	}
-}
-
 // marksWork reports whether the kernel is Linux 5 or later. Before 4.18 a mark above the receive buffer is never reached.
 var marksWork = sync.OnceValue(func() bool {
 	var name syscall.Utsname
@@ -141,6 +125,10 @@ func (c *conn) tryWrite(fd uintptr) (done bool) {
 func WriteAll(to net.Conn, pieces net.Buffers) (int64, error) {
 	c, ok := to.(*conn)
 	if !ok {
+		if len(pieces) > 1 || len(pieces) == 1 && len(pieces[0]) > TLSRecord {
+			Cork(to)
+			defer Uncork(to)
+		}
 		return pieces.WriteTo(to)
 	}
 	w := &c.out

@@ -130,12 +130,14 @@ func (a *Answer) AppendResponse(correlationID int32, resp kmsg.Response) {
 func (c *Conn) send(ctx context.Context, a *Answer) error {
 	c.sending = &a.charge
 	defer func() { c.sending = nil }()
+	if len(a.pieces) > 0 || c.Listener.TLS != nil && len(a.Buf) > socket.TLSRecord {
+		socket.Cork(c.quick)
+		defer socket.Uncork(c.quick)
+	}
 	if len(a.pieces) == 0 {
 		return c.write(ctx, a.Buf)
 	}
 	WakePoller() // the pieces may have to come from the disk
-	socket.Cork(c.quick)
-	defer socket.Uncork(c.quick)
 	w := &pieceWriter{c: c, chunk: chunks.Get().(*[]byte)}
 	defer chunks.Put(w.chunk)
 	w.n = 0

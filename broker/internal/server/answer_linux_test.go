@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/millrace/millrace/broker/internal/certs"
 	"github.com/millrace/millrace/internal/socket"
 )
 
@@ -32,7 +33,7 @@ func (w *corkWatcher) SetWriteDeadline(time.Time) error {
 }
 
 // On a socket that stayed corked, the end of each answer would wait for 200 ms.
-func TestASocketIsCorkedOnlyWhilePiecesAreSent(t *testing.T) {
+func TestASocketIsCorkedOnlyWhileAnAnswerTakesSeveralWrites(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -45,9 +46,18 @@ func TestASocketIsCorkedOnlyWhilePiecesAreSent(t *testing.T) {
 	defer nc.Close()
 	w := &corkWatcher{TCPConn: nc.(*net.TCPConn)}
 	c := &Conn{s: new(Server), nc: w, quick: socket.Quiet(nc)}
-	for _, pieces := range [][]piece{{{at: 1}}, nil} {
-		if err := c.send(t.Context(), &Answer{Buf: []byte("ab"), pieces: pieces}); err != nil || w.corked != (pieces != nil) {
-			t.Errorf("with %d pieces: corked %v, error %v", len(pieces), w.corked, err)
+	plain, secure, long := new(Listener), &Listener{TLS: new(certs.Store)}, make([]byte, socket.TLSRecord+1)
+	for i, a := range []struct {
+		listener *Listener
+		buf      []byte
+		pieces   []piece
+		corked   bool
+	}{
+		{plain, []byte("ab"), []piece{{at: 1}}, true}, {plain, long, nil, false}, {secure, long, nil, true}, {secure, []byte("ab"), nil, false},
+	} {
+		c.Listener = a.listener
+		if err := c.send(t.Context(), &Answer{Buf: a.buf, pieces: a.pieces}); err != nil || w.corked != a.corked {
+			t.Errorf("answer %d: corked %v, error %v", i, w.corked, err)
 		}
 	}
 }
