@@ -66,7 +66,7 @@ func (b *bench) flows(ctx context.Context, linger time.Duration, r *report) erro
 
 // latency warms each side up for as many seconds as there are rounds. Then the sides take turns, for a second each: the
 // host has slow spells of many seconds, which would else fall on one side. The order is shuffled: Apache Kafka's collector
-// stops it every few seconds, and would keep time with a fixed one.
+// stops it every few seconds, and could keep time with a fixed one.
 func (b *bench) latency(ctx context.Context, w workload, sides []side, rate, rounds int, r *report) (err error) {
 	var all []*driven
 	defer func() {
