@@ -267,8 +267,12 @@ func (l *batchLane) Full(wake chan struct{}) bool {
 	return full
 }
 
-// Idle implements [PacedLane].
+// Idle implements [PacedLane]. A transaction gains nothing by it: its records count from its commit on, which would
+// have to wait for one more request.
 func (l *batchLane) Idle(now time.Time) {
+	if l.txn != nil {
+		return
+	}
 	l.mu.Lock()
 	due := l.box.Idle(now)
 	l.mu.Unlock()

@@ -135,3 +135,24 @@ func TestABacklogIsFetchedWithoutRests(t *testing.T) {
 		}
 	}, kgo.FetchMaxPartitionBytes(4<<10))
 }
+
+func TestAnIdleLaneSendsAtOnceUnlessItsRecordsWaitForACommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := watched(t, func() {})
+		txn := k.TransactionalLane("t")
+		if err := txn.Begin(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		for l, atOnce := range map[link.Lane]bool{k.Lane(): true, txn: false} {
+			acknowledged(t, l)
+			d := link.NewDest("out", 0)
+			if err := l.Append(d, nil, []byte("v"), 1, nil); err != nil {
+				t.Fatal(err)
+			}
+			l.(link.PacedLane).Idle(time.Now())
+			if synctest.Wait(); d.Last() >= 0 != atOnce {
+				t.Errorf("the record has the offset %d; is it to be sent at once? %v", d.Last(), atOnce)
+			}
+		}
+	})
+}
