@@ -15,9 +15,9 @@ type growth struct{ memory, fetched float64 }
 
 const (
 	// firstGrowth is what is assumed before anything is known, and firstBytes how
-	// much weight that has.
-	firstGrowth = 8
-	firstBytes  = 64 << 10
+	// much weight that has. It is high, so that the first fetches err on the short side.
+	firstGrowth = 32
+	firstBytes  = 16 << 10
 	// knownBytes is how much of what came last counts, about.
 	knownBytes = 1 << 20
 
