@@ -94,16 +94,15 @@ func (a *App) setUpTopics(ctx context.Context) error {
 func (a *App) join() error {
 	known := a.topics.Load()
 	reads := known.Subscription(a.plan)
-	rested := func() { a.fetchRests.Add(1) }
-	if needsPromptFetches(a.plan) {
-		rested = nil
+	rests := !needsPromptFetches(a.plan)
+	if !rests {
 		a.log.Debug("a steady flow is fetched without rests: behind a repartition topic there are patterns, or windows without a grace period")
 	}
 	member, err := a.cluster.Join(link.MemberConfig{
 		Topics: reads.Topics, Instance: a.instance(),
 		SessionTimeout: a.cfg.SessionTimeout, RebalanceTimeout: a.cfg.RebalanceTimeout,
 		Assigned: a.assigned, Revoked: a.revoked, Lost: a.lost, Silent: func() { a.silences.Add(1) }, Failed: a.fail,
-		Begin: a.beginAt, Gone: a.gone, Rested: rested,
+		Begin: a.beginAt, Gone: a.gone, Rests: rests, Rested: func() { a.fetchRests.Add(1) },
 		Balancing:   a.balancing(reads.Subs),
 		FetchMemory: a.cfg.MemoryLimit / 16, PartitionMemory: a.partitionMemory(), Piece: sliceRecords,
 	})

@@ -53,6 +53,7 @@ func (f *fetcher) fetch(ctx context.Context, broker *kgo.Broker, session *cursor
 	}
 	req := session.Request(r, part)
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), f.minWant, all
+	r.MaxBytes = all
 	resp, loan, err := f.send(ctx, broker, req)
 	if err != nil {
 		return nil, err

@@ -49,7 +49,7 @@ type fetcher struct {
 func newFetcher(k *Kafka, size *fetchSize, cfg *MemberConfig) *fetcher {
 	ctx, cancel := context.WithCancel(k.ctx)
 	var linger time.Duration
-	if cfg.Rested != nil {
+	if cfg.Rests {
 		linger = k.wire.linger
 	}
 	return &fetcher{
@@ -230,8 +230,7 @@ func after(d time.Duration) <-chan time.Time {
 // done ends a request that began at the given time.
 func (f *fetcher) done(r *cursor.Request, answers []*cursor.Answer, line *rhythm.Line, began time.Time) {
 	now := time.Now()
-	most, _ := f.size.bounds()
-	records, behind := cursor.Yield(answers, most)
+	records, behind := cursor.Yield(answers, r.MaxBytes)
 	f.do(func(s *cursor.Set) {
 		s.Done(r, answers)
 		if f.rhythm.Answered(line, rhythm.Answer{Took: now.Sub(began), Records: records, Behind: behind}, now) {

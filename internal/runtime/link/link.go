@@ -176,8 +176,9 @@ type MemberConfig struct {
 	// answered for a session: it may have given the partitions away. It must not block. Nil:
 	// it is not asked for.
 	Silent func()
-	// Rested is called when the records of a steady flow begin to wait at the brokers. It must not block. Nil: they do
-	// not wait there.
+	// Rests has the records of a steady flow wait at the brokers for the producer's linger.
+	Rests bool
+	// Rested is called when they begin to wait. It must not block. It is required with Rests.
 	Rested func()
 }
 

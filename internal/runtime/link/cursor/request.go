@@ -29,6 +29,8 @@ type Request struct {
 	Conn Conn
 	// EmptyFetches is how many fetches in a row have returned nothing, of the partition with the fewest.
 	EmptyFetches int
+	// MaxBytes is the bound on the answer that a fetch was sent with. The sender sets it.
+	MaxBytes int32
 
 	items []Item // in the order of their partitions
 	turn  uint   // counts the fetches of the connection
