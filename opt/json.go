@@ -74,7 +74,10 @@ func readBasic(src []byte, p any) bool {
 		x, err := strconv.ParseFloat(string(src), 64)
 		return setIfValid(err == nil, src, p, x)
 	case *bool:
-		return setIfValid(string(src) == "true" || string(src) == "false", src, p, string(src) == "true")
+		if text := string(src); text == "true" || text == "false" {
+			*p = text == "true"
+			return true
+		}
 	case *string:
 		if len(src) >= 2 && src[0] == '"' {
 			text := string(src[1 : len(src)-1])
