@@ -93,7 +93,16 @@ func (r *share) lag(own, used int64, cold bool) int64 {
 	if cold {
 		part *= 2
 	}
-	return min(own, max(all/b.stores.Load(), all-others, min(part, 2*all-others)))
+	return max(r.leastLag(own, used), min(own, part, 2*all-others))
+}
+
+// leastLag is lag without the store's part: what the others leave, or an equal share.
+func (r *share) leastLag(own, used int64) int64 {
+	b := r.of
+	if b == nil {
+		return own
+	}
+	return min(own, max(b.mayLag()/b.stores.Load(), b.mayLag()-b.lagging.Load()+used))
 }
 
 // beside returns the limit of an index beside a store whose cache may take own bytes, or its part if own is 0.

@@ -66,6 +66,7 @@ type core[V any] struct {
 	shelf       *shelf[V]         // rows by key; nil if the store has none
 	frozen      map[string][]byte // under -tags invariants: each value as encoded when it was set
 	fold        *fold             // not nil during a restore
+	following   *following        // not nil if that is a follower's
 	reserved    int64             // see [KeyValueStore.Reserve]
 	shared      int               // length of the common prefix of the keys at the last Seal
 	churn       churn

@@ -18,6 +18,7 @@ type fold struct {
 	rows  Layer  // only recs and data
 	tidy  int    // the first so many rows are sorted, each key once
 	marks []byte // the value for marksKey, with its timestamp; nil: none
+	added int64  // bytes of all records, also of the replaced ones
 }
 
 // add appends a record. It keeps none of its slices.
@@ -34,6 +35,7 @@ func (f *fold) add(c Change) {
 	l.data = append(room(l.data, len(c.Key)+stampLen+len(c.Value)), c.Key...)
 	l.data = binary.BigEndian.AppendUint64(l.data, uint64(c.Timestamp))
 	l.data = append(l.data, c.Value...)
+	f.added += int64(r.size())
 }
 
 // room returns s with capacity for n more. It doubles the capacity: append grows large slices by less,
@@ -52,13 +54,20 @@ func (f *fold) size() int64 {
 
 // sort leaves the last record of each key, in key order.
 func (f *fold) sort() {
-	l := &f.rows
-	if f.tidy == l.Len() {
-		return
+	if f.tidy < f.rows.Len() {
+		f.sortWithout(nil)
 	}
+}
+
+// sortWithout is sort, but leaves out the last records that needless, if any, returns true for.
+func (f *fold) sortWithout(needless func(key []byte, removed bool) bool) {
+	l := &f.rows
 	items := keysort.Numbered(make([]keysort.Item, 2*l.Len()), l.Len())
 	key := func(i uint32) []byte { return l.key(int(i)) }
 	last := keysort.LastOfEach(keysort.Sort(items, key), key)
+	if needless != nil {
+		last = slices.DeleteFunc(last, func(it keysort.Item) bool { return needless(key(it.Index), l.recs[it.Index].vlen == tombstone) })
+	}
 	size := 0
 	for _, it := range last {
 		size += l.recs[it.Index].size()

@@ -24,13 +24,18 @@ func (s *life[V]) Discard() { s.c.discard() }
 
 // Flush implements [Store].
 func (s *life[V]) Flush() error {
-	defer s.c.memory()
+	if err := s.Apply(); err != nil {
+		return err
+	}
 	return s.c.flush()
 }
 
 // Apply implements [Copied].
 func (s *life[V]) Apply() error {
 	defer s.c.memory()
+	if err := s.c.applyFold(); err != nil {
+		return err
+	}
 	return s.c.apply()
 }
 
@@ -38,10 +43,18 @@ func (s *life[V]) Apply() error {
 func (s *life[V]) Checkpoint(dir string) error { return s.c.base.Checkpoint(dir) }
 
 // Unflushed implements [Store].
-func (s *life[V]) Unflushed() int64 { return s.c.unflushed() }
+func (s *life[V]) Unflushed() int64 {
+	if s.c.fold != nil {
+		return s.c.unflushed() + s.c.fold.added
+	}
+	return s.c.unflushed()
+}
 
 // Restore implements [Store].
 func (s *life[V]) Restore(recs []Change, h Header) error { return s.c.restore(recs, h) }
+
+// Follow implements [Follower].
+func (s *life[V]) Follow(observed int64) { s.c.follow(observed) }
 
 // Restored implements [Store].
 func (s *life[V]) Restored() error { return s.c.restored() }

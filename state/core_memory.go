@@ -75,7 +75,10 @@ func (s *core[V]) memory() (dirty, cached int64) {
 	if s.clock != nil && s.clock.waiting != nil {
 		cached += s.clock.waiting.keys.Bytes()
 	}
-	if s.fold != nil {
+	if s.following != nil {
+		s.laggingBytes = s.fold.rows.bytes()
+		dirty += s.laggingBytes
+	} else if s.fold != nil {
 		dirty += s.fold.size()
 	}
 	if len(s.written.layers) > 0 {

@@ -22,6 +22,10 @@ func (s *core[V]) restore(recs []Change, h Header) error {
 	s.header, s.headerPending = h, true
 	s.memory()
 	limit := s.opt.Budget.restore(s.opt.RestoreBytes)
+	if s.following != nil {
+		defer s.memory()
+		return s.boundFollowed(limit)
+	}
 	if s.fold.size() < limit {
 		return nil
 	}
@@ -63,7 +67,7 @@ func (s *core[V]) restored() error {
 		return err
 	}
 	l := s.fold.layer()
-	s.fold = nil
+	s.fold, s.following, s.laggingBytes = nil, nil, 0
 	s.share.restoring(false)
 	if err := s.addRestored(l); err != nil {
 		return err
@@ -81,9 +85,19 @@ func (s *core[V]) endFold() error {
 	if s.fold == nil {
 		return nil
 	}
-	defer func() { s.fold, s.headerPending = nil, false }()
-	if !s.headerPending {
+	defer func() { s.fold, s.following, s.laggingBytes, s.headerPending = nil, nil, 0, false }()
+	return s.applyFold()
+}
+
+// applyFold hands all that was restored so far to the base. The restore may go on.
+func (s *core[V]) applyFold() error {
+	if s.fold == nil || !s.headerPending {
 		return nil
+	}
+	if s.following != nil {
+		if err := s.thinFollowed(); err != nil {
+			return err
+		}
 	}
 	return s.loadFold()
 }
@@ -122,7 +136,11 @@ func (s *core[V]) loadFold() error {
 		return err
 	}
 	s.forgetKeys()
-	if err := load(s.base, s.fold.layer(), s.header); err != nil {
+	err := load(s.base, s.fold.layer(), s.header)
+	if err == nil {
+		err = s.pruneFollowed()
+	}
+	if err != nil {
 		return fmt.Errorf("restore store %s: %w", s.name, err)
 	}
 	s.headerPending = false

@@ -64,6 +64,16 @@ type Copied interface {
 	Checkpoint(dir string) error
 }
 
+// A Follower is a [Store] whose restore may go on for any time, as that of a standby does. All stores of this package are.
+type Follower interface {
+	// Follow is called before the first Restore, and again as the time goes on. Until Restored, the records wait for the base
+	// as committed layers do; Apply and Flush hand them over. Rows that have expired at the observed time leave the base
+	// then, even those that wait for Release: the store must never be resumed at an earlier time. With [NoTime] all stay.
+	Follow(observed int64)
+	// Apply is that of [Copied].
+	Apply() error
+}
+
 // A Change is one record of a changelog.
 type Change struct {
 	Key, Value []byte // Value nil: a tombstone

@@ -75,6 +75,7 @@ type standby struct {
 
 // A follower is how a standby reads the changelog of one store.
 type follower struct {
+	store  state.Follower
 	part   link.Partition
 	reader link.Reader // used as long as all goes well: a new one looks for the leader
 	epoch  int32       // the leader epoch in which the log was last known to hold what was read
@@ -300,7 +301,7 @@ func (c *standby) follow() error {
 			say.Info("a standby of a task has caught up", "records", s.logs.Load()-c.first, "took", time.Since(c.began))
 		}
 		c.probe(lag)
-		if err := c.flushOld(time.Now()); err != nil {
+		if err := c.boundLag(time.Now()); err != nil {
 			return err
 		}
 		if link.Pause(s.ctx, c.all.interval()) != nil {
@@ -325,7 +326,7 @@ func (c *standby) openStores() error {
 	c.logs = make([]follower, len(s.stores))
 	var logs []link.Partition
 	for i, o := range s.stores {
-		c.logs[i] = follower{part: link.Partition{Topic: o.header.Changelog, Num: o.header.Partition}, epoch: state.NoEpoch}
+		c.logs[i] = follower{store: c.follower(i), part: link.Partition{Topic: o.header.Changelog, Num: o.header.Partition}, epoch: state.NoEpoch}
 		logs = append(logs, c.logs[i].part)
 	}
 	ranges, err := a.cluster.Ranges(s.ctx, logs)
@@ -342,6 +343,7 @@ func (c *standby) openStores() error {
 		return err
 	}
 	s.noteLogs()
+	c.expire()
 	c.open = true
 	return nil
 }
@@ -373,7 +375,7 @@ func (c *standby) readUpTo(i int, end int64) error {
 	o := s.stores[i]
 	for o.header.Position < end && s.ctx.Err() == nil {
 		if a.memory.budget.Full() { // tasks that run come first
-			if err := c.unload(i); err != nil {
+			if err := c.unload(); err != nil {
 				return err
 			}
 			_ = link.Pause(s.ctx, copyEvery)
@@ -384,15 +386,13 @@ func (c *standby) readUpTo(i int, end int64) error {
 		if read, err := c.read(i); err != nil || !read {
 			return err
 		}
-		if a.memory.budget.CommitSoon() {
-			if err := c.unload(i); err != nil {
-				return err
-			}
-		}
 	}
 	o.header.AppliedAt = time.Now().UnixMilli()
 	c.changes = nil
-	return c.unload(i)
+	if plain, ok := c.logs[i].store.(reopened); ok {
+		return plain.Apply()
+	}
+	return nil
 }
 
 // read fetches once from a changelog. false: nothing came in time, or the standby is ended.
@@ -430,36 +430,6 @@ func (c *standby) read(i int) (bool, error) {
 	o.last.inputs = bytes.Clone(o.last.inputs)
 	s.noteLogs()
 	return true, nil
-}
-
-// flushOld makes durable what has waited long enough, as workers do for their tasks.
-func (c *standby) flushOld(now time.Time) error {
-	for _, o := range c.slot.stores {
-		if o.base.Unflushed() == 0 || now.Sub(o.flushed) < c.all.app.cfg.BaseLagTime {
-			continue
-		}
-		if err := o.base.Flush(); err != nil {
-			return fmt.Errorf("flush store %q: %w", o.store.Name(), err)
-		}
-		o.flushed = now
-	}
-	return nil
-}
-
-// unload writes to the base what a store holds in memory, so that standbys that wait for records take none. A store that
-// is being restored does so when it is closed.
-func (c *standby) unload(i int) error {
-	a, o := c.all.app, c.slot.stores[i]
-	if dirty, _ := o.store.Bytes(); dirty == 0 {
-		return nil
-	}
-	err := o.store.Close()
-	o.store = c.slot.sub.Stores[i].Open(o.base, a.cfg.StoreOptions)
-	if err != nil {
-		return fmt.Errorf("write store %q: %w", o.store.Name(), err)
-	}
-	a.wakeWaiting()
-	return nil
 }
 
 // probe has the group rebalance if the task may move here now. It also does so if there was no rebalance for a long time:

@@ -80,6 +80,25 @@ func (t *Task) resume() {
 	}
 }
 
+// SettledTime returns the time by which rows of a store have expired for good, given the committed offsets of its task:
+// no task resumes at an earlier one, or has such rows still to send. It is NoTime if the offsets do not tell.
+func SettledTime(store *plan.Store, metadata []string) int64 {
+	highest := func(name string) int64 {
+		at := plan.NoTime
+		for _, text := range metadata {
+			m, _ := decodeTimes(text)
+			if t, ok := m.observed[HashName(name)]; ok {
+				at = max(at, t)
+			}
+		}
+		return at
+	}
+	if store.Rows.Sent != "" {
+		return min(highest(storeTime(store.Name)), highest(store.Rows.Sent))
+	}
+	return highest(storeTime(store.Name))
+}
+
 // timedStores lists the stores whose rows expire.
 func (t *Task) timedStores() []state.Timed {
 	var list []state.Timed

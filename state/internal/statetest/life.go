@@ -168,12 +168,7 @@ func (l *life[M]) reopen(t *testing.T) {
 	if at > l.end {
 		t.Fatalf("base came back at %d; committed up to %d", at, l.end)
 	}
-	for at < l.end {
-		n := min(l.end-at, 1+l.rnd.IntN(40))
-		must(t, l.store.Restore(l.changelog[at:at+n], header(int64(at+n))))
-		at += n
-	}
-	must(t, l.store.Restored())
+	restore(t, l.rnd, l.store, l.changelog[:l.end], at, l.settled())
 	if l.rnd.IntN(2) == 0 {
 		return // its base may not have all yet
 	}
@@ -181,4 +176,29 @@ func (l *life[M]) reopen(t *testing.T) {
 	if h, _, err := l.base.Header(); err != nil || h.Position != int64(l.end) {
 		t.Fatalf("restored up to %d, %v; want %d", h.Position, err, l.end)
 	}
+}
+
+// settled returns the observed time of the last commit.
+func (l *life[M]) settled() int64 {
+	if m, ok := any(l.committed).(*timed); ok {
+		return m.observed
+	}
+	return state.NoTime
+}
+
+// restore gives a store its changelog from a position on, half of the times as a standby does.
+func restore(t *testing.T, rnd *rand.Rand, s state.Store, changelog []state.Change, at int, settled int64) {
+	t.Helper()
+	follows := rnd.IntN(2) == 0
+	if follows {
+		s.(state.Follower).Follow(settled)
+	}
+	for at < len(changelog) {
+		n := min(len(changelog)-at, 1+rnd.IntN(40))
+		must(t, s.Restore(changelog[at:at+n], header(int64(at+n))))
+		if at += n; follows && rnd.IntN(3) == 0 {
+			must(t, s.Flush())
+		}
+	}
+	must(t, s.Restored())
 }

@@ -379,12 +379,7 @@ func (s *storeRun[V]) reopen(t *testing.T) {
 	if at > s.end {
 		t.Fatalf("base came back at %d; committed up to %d", at, s.end)
 	}
-	for at < s.end {
-		n := min(s.end-at, 1+s.rnd.IntN(40))
-		must(t, s.store.Restore(s.changelog[at:at+n], header(int64(at+n))))
-		at += n
-	}
-	must(t, s.store.Restored())
+	restore(t, s.rnd, s.store, s.changelog[:s.end], at, state.NoTime)
 	if s.rnd.IntN(2) == 0 {
 		return // its base may not have all yet
 	}

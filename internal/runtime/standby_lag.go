@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package runtime
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/task"
+	"github.com/millrace/millrace/state"
+)
+
+// The bases of a standby lag as those of a task do, and lose their expired rows as those do.
+
+// timesTimeout bounds the wait for offsets that the transaction of a task holds.
+const timesTimeout = 2 * time.Second
+
+// follower returns a store of the standby as a follower.
+func (c *standby) follower(i int) state.Follower {
+	o := c.slot.stores[i]
+	if f, ok := o.store.(state.Follower); ok {
+		return f
+	}
+	return reopened{o, c.slot.sub.Stores[i], &c.all.app.cfg.StoreOptions}
+}
+
+// A reopened is a store of the program's own that hides the methods of a follower. Its base does not lag, and keeps expired
+// rows until a task has it.
+type reopened struct {
+	*openStore
+	def *plan.Store
+	opt *state.Options
+}
+
+// Follow implements [state.Follower].
+func (reopened) Follow(int64) {}
+
+// Apply implements [state.Follower]. A store that is being restored writes to its base when it is closed.
+func (r reopened) Apply() error {
+	if dirty, _ := r.store.Bytes(); dirty == 0 {
+		return nil
+	}
+	err := r.store.Close()
+	r.store = r.def.Open(r.base, *r.opt)
+	if err != nil {
+		return fmt.Errorf("close store %q: %w", r.def.Name, err)
+	}
+	return nil
+}
+
+// boundLag makes durable what has waited long enough or has grown too large, and makes room if tasks have none.
+func (c *standby) boundLag(now time.Time) error {
+	a := c.all.app
+	due := func(o *openStore) bool {
+		n := o.store.Unflushed()
+		return n >= a.cfg.BaseLagBytes || n > 0 && now.Sub(o.flushed) >= a.cfg.BaseLagTime
+	}
+	if slices.ContainsFunc(c.slot.stores, due) {
+		c.expire()
+	}
+	for _, o := range c.slot.stores {
+		if !due(o) || c.slot.ctx.Err() != nil { // a task may be waiting for the stores
+			continue
+		}
+		if err := o.store.Flush(); err != nil {
+			return fmt.Errorf("flush store %q: %w", o.store.Name(), err)
+		}
+		o.flushed = now
+		a.wakeWaiting()
+	}
+	if a.memory.budget.Full() {
+		return c.unload()
+	}
+	return nil
+}
+
+// unload hands the bases what the stores hold in memory.
+func (c *standby) unload() error {
+	for i, l := range c.logs {
+		if err := l.store.Apply(); err != nil {
+			return fmt.Errorf("write store %q: %w", c.slot.stores[i].store.Name(), err)
+		}
+	}
+	c.all.app.wakeWaiting()
+	return nil
+}
+
+// expire tells the stores by which time their rows have expired. The changelogs do not say that: without transactions, they
+// may end with a time that is never committed.
+func (c *standby) expire() {
+	var metadata []string
+	if slices.ContainsFunc(c.slot.stores, func(o *openStore) bool { _, timed := o.store.(state.Timed); return timed }) {
+		metadata = c.committedMetadata()
+	}
+	for i, l := range c.logs {
+		l.store.Follow(task.SettledTime(c.slot.sub.Stores[i], metadata))
+	}
+}
+
+// committedMetadata returns that of the task's offsets, or none if the group does not answer.
+func (c *standby) committedMetadata() (metadata []string) {
+	a, s := c.all.app, c.slot
+	var inputs []link.Partition
+	topics := a.topics.Load()
+	for _, topic := range s.sub.Topics(topics.Matches) {
+		if s.id.Partition < topics.Topics[topic].Partitions {
+			inputs = append(inputs, link.Partition{Topic: topic, Num: s.id.Partition})
+		}
+	}
+	if len(inputs) == 0 { // the answer would have all offsets of the group
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, timesTimeout)
+	defer cancel()
+	offsets, err := a.cluster.Committed(ctx, inputs)
+	if err != nil && s.ctx.Err() == nil {
+		a.log.Debug("a standby keeps expired rows until the group tells its offsets", "task", s.id, "err", err)
+	}
+	for _, at := range offsets {
+		metadata = append(metadata, at.Metadata)
+	}
+	return metadata
+}

@@ -1,0 +1,249 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package runtime_test
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime"
+	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/link/linktest"
+	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/state"
+)
+
+// A pair is an instance that runs the only task, and one that has its standby on a disk.
+type pair struct {
+	c             *linktest.Cluster
+	disk          *disk
+	first, second *runtime.App
+	read          atomic.Int64 // by the second, of changelogs
+}
+
+func newPair(t *testing.T, p *plan.Plan, first, second func(*runtime.Config)) *pair {
+	t.Helper()
+	r := &pair{c: cluster(1), disk: newDisk("")}
+	r.first = app(t, r.c, p, withStandbys("first", new(atomic.Int64), first))
+	until(t, "the first runs the task", func() bool { return running(r.first) == 1 })
+	r.second = app(t, r.c, p, withStandbys("second", &r.read, onDisk(r.disk), second))
+	until(t, "the second has a standby", func() bool { return len(copies(r.second)) == 1 })
+	return r
+}
+
+func asItIs(*runtime.Config) {}
+
+// rows counts those in the bases of the standby.
+func (r *pair) rows() (n int) {
+	r.disk.mu.Lock()
+	defer r.disk.mu.Unlock()
+	for _, b := range r.disk.bases {
+		n += len(b.now.data)
+	}
+	return n
+}
+
+// failOver kills the first instance, and waits until the second has processed all.
+func (r *pair) failOver(t *testing.T) {
+	t.Helper()
+	r.c.KillClient("first", false)
+	until(t, "the second runs the task", func() bool { return running(r.second) == 1 })
+	committed(t, r.c)
+}
+
+func TestTheBaseOfAStandbyLags(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newPair(t, counting(t, "n"), asItIs, asItIs)
+		var writes atomic.Int64
+		r.disk.mu.Lock()
+		r.disk.fault = func(step, _ string) error {
+			if step == "apply" {
+				writes.Add(1)
+			}
+			return nil
+		}
+		r.disk.mu.Unlock()
+		for range 70 {
+			fillKeys(r.c, 100)
+			time.Sleep(time.Second)
+		}
+		time.Sleep(2 * time.Second)
+		if n := writes.Load(); n != 2 {
+			t.Errorf("the base was written %d times in 72 s, want once in 30 s", n)
+		}
+		if use := r.second.Progress().Memory; use.Lagging == 0 || use.Lagging != use.Uncommitted {
+			t.Errorf("the memory of the standby is not told as lagging: %+v", use)
+		}
+		before := r.read.Load()
+		r.failOver(t)
+		if n := r.read.Load() - before; n > 0 {
+			t.Errorf("the task reads %d records that the standby had", n)
+		}
+		fillKeys(r.c, 100)
+		committed(t, r.c)
+		if diff := cmp.Diff(counts(100, 71), folded(r.c, "app-n-changelog")); diff != "" {
+			t.Errorf("counts (-want +got):\n%s", diff)
+		}
+	})
+}
+
+func TestAStandbyWritesItsBaseEarlyWhenTasksLackMemoryOrMuchWaits(t *testing.T) {
+	for _, full := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			budget := state.NewBudget(8 << 20)
+			r := newPair(t, counting(t, "n"), asItIs, func(cfg *runtime.Config) {
+				cfg.StoreOptions.Budget, cfg.BaseLagBytes = budget, 10_000
+			})
+			fillKeys(r.c, 100)
+			time.Sleep(2 * time.Second)
+			if n := r.rows(); n != 0 {
+				t.Fatalf("the base has %d rows at once", n)
+			}
+			want := 100
+			if full {
+				defer fillBudget(t, budget)()
+			} else {
+				want = 1000
+				fillKeys(r.c, want)
+			}
+			time.Sleep(2 * time.Second)
+			if n := r.rows(); n != want {
+				t.Errorf("with full memory %v: the base has %d rows, want %d", full, n, want)
+			}
+		})
+	}
+}
+
+// fillBudget takes all memory for layers, until the function that it returns is called.
+func fillBudget(t *testing.T, budget *state.Budget) (free func()) {
+	t.Helper()
+	db, _ := state.Memory().Open("other")
+	base, _ := db.Base("other")
+	s, err := state.KeyValue[int64, []byte]("other").Open(base, state.Options{Budget: budget})
+	if err == nil {
+		err = s.Put(1, make([]byte, budget.Layers()), 0)
+	}
+	if s.Bytes(); err != nil || !budget.Full() {
+		t.Fatalf("the budget is not full: %v", err)
+	}
+	return func() {
+		if err := errors.Join(s.Close(), db.Close()); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// The last records of the first instance move the time far ahead, and are in the changelog but not committed. With
+// heldBack, it also commits times at which it has not sent its closed windows yet.
+func TestAStandbyLosesTheRowsThatHaveExpiredAndNoOthers(t *testing.T) {
+	const records = 600
+	run := func(t *testing.T, p *plan.Plan, crash, heldBack bool) (results map[string]string, rows int) {
+		r := newPair(t, p, func(cfg *runtime.Config) {
+			if heldBack {
+				cfg.EmitInterval = time.Hour
+			}
+		}, func(cfg *runtime.Config) { cfg.BaseLagTime = 2 * time.Second })
+		at, id := int64(0), 0
+		add := func(after int64) {
+			at, id = at+after, id+1
+			r.c.Append("in", 0, plan.Raw{Key: []byte{byte('a' + id%3)}, Value: fmt.Appendf(nil, "%04d", id), Timestamp: at})
+		}
+		for i := range records {
+			if i%20 == 0 {
+				at += time.Minute.Milliseconds()
+				time.Sleep(time.Second)
+			}
+			add(15)
+		}
+		time.Sleep(5 * time.Second)
+		rows = r.rows()
+		var hung atomic.Bool
+		dead := make(chan struct{})
+		r.c.Fault(func(step string, _ link.Partition) error {
+			if crash && step == "commit" && !hung.Swap(true) {
+				<-dead
+			}
+			return nil
+		})
+		add(1)
+		add(1)
+		add(time.Hour.Milliseconds())
+		time.Sleep(5 * time.Second)
+		if crash {
+			r.c.KillClient("first", false)
+			close(dead)
+			r.failOver(t)
+		}
+		return lastResults(r.c), rows
+	}
+	for _, name := range []string{"tumbling, on update", "hopping, on close", "session, on update", "session, on close", "inner join", "outer join"} {
+		t.Run(name, func(t *testing.T) {
+			p := defined(t, func(top *processor.Topology) { windowedCases[name](top, kstream.From(top, plain("in"))) })
+			var want map[string]string
+			synctest.Test(t, func(t *testing.T) {
+				var rows int
+				if want, rows = run(t, p, false, false); rows < 3 || rows > records/10 {
+					t.Errorf("the standby has %d rows, want those of the last of 30 minutes", rows)
+				}
+			})
+			for _, heldBack := range []bool{false, true} {
+				synctest.Test(t, func(t *testing.T) {
+					got, _ := run(t, p, true, heldBack)
+					if diff := cmp.Diff(want, got); diff != "" || len(want) < 50 {
+						t.Errorf("held back %v: %d results (-without +with a crash):\n%s", heldBack, len(want), diff)
+					}
+				})
+			}
+		})
+	}
+}
+
+// A wrapped is a store of a program's own, which has only the methods of the interface.
+type wrapped struct {
+	state.Store
+	rows *state.KeyValueStore[string, int64]
+}
+
+type wrappedHandle struct{}
+
+func (wrappedHandle) Name() string { return "n" }
+
+func (wrappedHandle) Open(base state.Base, opt state.Options) (wrapped, error) {
+	s, err := state.KeyValue[string, int64]("n").Open(base, opt)
+	return wrapped{s, s}, err
+}
+
+func TestAStoreOfTheProgramsOwnHasAStandby(t *testing.T) {
+	p := defined(t, func(top *processor.Topology) {
+		store := processor.AddStore(top, wrappedHandle{})
+		kstream.From(top, plain("in")).Process("count", func(pc *processor.Context[string, string], r processor.Record[string, string]) error {
+			rows := store.In(pc).rows
+			n, _, _, err := rows.Get(r.Key)
+			return errors.Join(err, rows.Put(r.Key, n+1, r.Timestamp))
+		}, store)
+	})
+	synctest.Test(t, func(t *testing.T) {
+		r := newPair(t, p, asItIs, asItIs)
+		for range 2 {
+			fillKeys(r.c, 100)
+			time.Sleep(2 * time.Second)
+		}
+		if n, use := r.rows(), r.second.Progress().Memory; n != 100 || use.Uncommitted != 0 {
+			t.Errorf("the base has %d rows, and %d B are in memory; want 100 and 0", n, use.Uncommitted)
+		}
+		r.failOver(t)
+		fillKeys(r.c, 100)
+		committed(t, r.c)
+		if diff := cmp.Diff(counts(100, 3), folded(r.c, "app-n-changelog")); diff != "" {
+			t.Errorf("counts (-want +got):\n%s", diff)
+		}
+	})
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state_test
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// A loadCounter counts the loads of a base, and their changes.
+type loadCounter struct {
+	state.Base
+	loads, changes int
+}
+
+func (b *loadCounter) Load(w *state.Writes, h state.Header) error {
+	b.loads, b.changes = b.loads+1, b.changes+w.Len()
+	return b.Base.Load(w, h)
+}
+
+func newLoadCounter(t *testing.T) *loadCounter {
+	t.Helper()
+	db, _ := state.Memory().Open("task")
+	base, err := db.Base("s")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &loadCounter{Base: base}
+}
+
+func TestFollowersShareTheMemoryOfCommittedLayers(t *testing.T) {
+	for _, c := range []struct {
+		name                 string
+		stores, keys, writes int
+		most                 int64
+	}{
+		{"few keys", 1, 1000, 0, 2 << 20},
+		{"many keys", 1, 1 << 30, 2, 16 << 20},
+		{"many stores", 20, 1 << 30, 30, 24 << 20},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			budget := state.NewBudget(128 << 20)
+			base := newLoadCounter(t)
+			stores := make([]*state.KeyValueStore[string, int64], c.stores)
+			for i := range stores {
+				stores[i] = state.OpenKeyValue("s", serde.String, serde.Int64, base, state.Options{Budget: budget})
+				stores[i].Follow(state.NoTime)
+				defer stores[i].Close()
+			}
+			some := make([]state.Change, 1000)
+			for n := 0; n < 250_000; {
+				for i := range some {
+					some[i], n = state.Change{Key: fmt.Appendf(nil, "k%08d", n%c.keys), Value: make([]byte, 8)}, n+1
+				}
+				for _, s := range stores {
+					if err := s.Restore(some, state.Header{Position: int64(n)}); err != nil {
+						t.Fatal(err)
+					}
+				}
+				if dirty, _ := budget.Used(); dirty > c.most || dirty != budget.Lagging() {
+					t.Fatalf("after %d records %d B are used and %d B lag, want the same, at most %d", n, dirty, budget.Lagging(), c.most)
+				}
+			}
+			if base.loads > c.writes*c.stores {
+				t.Errorf("%d loads, want at most %d for each store", base.loads, c.writes)
+			}
+			for _, s := range stores {
+				if err := errors.Join(s.Restored(), s.Flush()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if dirty, _ := budget.Used(); dirty != 0 || budget.Lagging() != 0 {
+				t.Errorf("at the end %d B are used and %d B lag", dirty, budget.Lagging())
+			}
+		})
+	}
+}
+
+func TestAFollowerWritesOnlyTombstonesOfRowsThatTheBaseMayHave(t *testing.T) {
+	base := newLoadCounter(t)
+	s := state.OpenSession("s", serde.String, serde.Int64, state.SessionOptions{}, base, state.Options{})
+	s.Follow(state.NoTime)
+	key := func(end uint64) []byte {
+		return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte("k"), end), 0)
+	}
+	for end := uint64(1); end <= 200; end++ { // a session that grows with each record
+		err := s.Restore([]state.Change{{Key: key(end), Value: make([]byte, 8)}, {Key: key(end - 1)}}, state.Header{Position: int64(2 * end)})
+		if end%100 == 0 {
+			err = errors.Join(err, s.Apply())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if base.changes != 5 {
+		t.Errorf("%d changes were written, want twice the marks and the session, and one tombstone", base.changes)
+	}
+	rows, err := base.Iterate([]byte{0, 0}, nil, state.Forward)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := 0
+	for rows.Next() {
+		n++
+	}
+	if err := errors.Join(rows.Close(), s.Close()); err != nil || n != 1 {
+		t.Errorf("the base has %d sessions (%v), want 1", n, err)
+	}
+}
