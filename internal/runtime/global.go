@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -18,8 +18,8 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// globalPoll is how often an updater that has nothing to do asks for the ends of its
-// topic.
+// globalPoll is the time between two rounds of an updater. It also passes after a round that has read something: each
+// has a request per partition with news, so without the rest a steady flow would keep a processor busy.
 const globalPoll = 100 * time.Millisecond
 
 // A global is what keeps the global stores of one topic up to date: it reads all
@@ -52,6 +52,7 @@ type global struct {
 type globalPart struct {
 	link.Partition
 	position, end atomic.Int64
+	reader        link.Reader // at position; kept as long as all goes well, because a new one looks for the leader
 	epoch         int32 // leader epoch of the last record that was read
 	leads         int32 // that of the leader, when its log was last seen to hold what was read
 	cut           bool  // it was read again from the start, and the stores may have rows that no log has
@@ -70,7 +71,7 @@ func (a *App) openGlobals(ctx context.Context) error {
 		began := time.Now()
 		err := g.open(ctx)
 		if err == nil {
-			_, err = g.update(ctx)
+			err = g.update(ctx)
 		}
 		if err == nil {
 			err = g.note()
@@ -113,7 +114,7 @@ func (a *App) closeGlobals() {
 func (g *global) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		trimStores(g.stores)
-		moved, err := g.update(ctx)
+		err := g.update(ctx)
 		if err == nil && time.Since(g.notedAt) >= g.app.cfg.BaseLagTime {
 			err = g.note()
 		}
@@ -123,21 +124,19 @@ func (g *global) run(ctx context.Context) {
 			}
 			return
 		}
-		if !moved {
-			_ = link.Pause(ctx, globalPoll) // the loop's condition tells
-		}
+		_ = link.Pause(ctx, globalPoll) // the loop's condition tells
 	}
 }
 
 // update reads all partitions to where they end when it begins.
-func (g *global) update(ctx context.Context) (moved bool, err error) {
+func (g *global) update(ctx context.Context) error {
 	parts := make([]link.Partition, len(g.parts))
 	for i, p := range g.parts {
 		parts[i] = p.Partition
 	}
 	ends, err := g.app.cluster.Ends(ctx, parts)
 	if err != nil {
-		return false, err
+		return err
 	}
 	for _, p := range g.parts {
 		end, ok := ends[p.Partition]
@@ -146,20 +145,17 @@ func (g *global) update(ctx context.Context) (moved bool, err error) {
 		}
 		p.end.Store(end.Offset)
 		if err := g.compare(ctx, p, end); err != nil {
-			return moved, err
+			return err
 		}
-		if p.position.Load() < end.Offset {
-			moved = true
-			err := g.read(ctx, p, end.Offset)
-			if gone, ok := errors.AsType[*link.OutOfRangeError](err); ok {
-				err = g.again(ctx, p, gone.Error())
-			}
-			if err != nil {
-				return moved, err
-			}
+		err := g.read(ctx, p, end.Offset)
+		if gone, ok := errors.AsType[*link.OutOfRangeError](err); ok {
+			err = g.again(ctx, p, gone.Error())
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return moved, nil
+	return nil
 }
 
 // compare finds out whether the log still has what was read of a partition.
@@ -192,17 +188,17 @@ func (g *global) again(ctx context.Context, p *globalPart, cause string) error {
 	}
 	g.app.log.Warn("a partition of a global table is read again from the start of its log", "topic", p.Topic, "partition", p.Num, "cause", cause)
 	p.position.Store(ranges[p.Partition].Start)
-	p.epoch, p.cut, g.unnoted = state.NoEpoch, true, true
+	p.reader, p.epoch, p.cut, g.unnoted = nil, state.NoEpoch, true, true
 	return nil
 }
 
+// read reads a partition up to end, or a little further. After an error, it is read again from its start or not at all.
 func (g *global) read(ctx context.Context, p *globalPart, end int64) error {
-	r := g.app.cluster.Read(p.Partition, g.app.topics.Load().Topics[p.Topic].ID, p.position.Load(), end)
-	for {
-		recs, next, err := r.Next(ctx)
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
+	if p.reader == nil {
+		p.reader = g.app.cluster.Read(p.Partition, g.app.topics.Load().Topics[p.Topic].ID, p.position.Load(), math.MaxInt64)
+	}
+	for p.position.Load() < end {
+		recs, next, err := p.reader.Next(ctx)
 		if err != nil {
 			return err
 		}
@@ -218,6 +214,7 @@ func (g *global) read(ctx context.Context, p *globalPart, end int64) error {
 				return fmt.Errorf("partition %d: %w", p.Num, err)
 			}
 		}
+		p.end.Store(max(end, next.Offset))
 		p.position.Store(next.Offset)
 		if next.Epoch >= 0 {
 			p.epoch = next.Epoch
@@ -229,6 +226,7 @@ func (g *global) read(ctx context.Context, p *globalPart, end int64) error {
 			}
 		}
 	}
+	return nil
 }
 
 // apply puts records into the stores, where tasks see them when it returns.

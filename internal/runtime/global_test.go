@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -116,6 +117,55 @@ func TestGlobalTablesFollowTheirTopic(t *testing.T) {
 	until(t, "the new rows", func() bool {
 		got := ask(t, c, "k7", "k200")
 		return got["k7"] == "new" && got["k200"] == "newer"
+	})
+}
+
+// opening counts the readers that an instance opens, each of which asks for a leader.
+type opening struct {
+	link.Cluster
+	readers *atomic.Int64
+}
+
+func (o opening) Read(p link.Partition, id [16]byte, from, end int64) link.Reader {
+	o.readers.Add(1)
+	return o.Cluster.Read(p, id, from, end)
+}
+
+func TestASteadyFlowIsReadIntoAGlobalTableTenTimesPerSecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := globalCluster()
+		var readers, reads atomic.Int64
+		a := app(t, c, lookingUp(t), func(cfg *runtime.Config) {
+			cfg.Connect = func(lc link.Config) (link.Cluster, error) {
+				k, err := c.Connect(lc)
+				return opening{k, &readers}, err
+			}
+		})
+		time.Sleep(time.Second)
+		c.Fault(func(step string, p link.Partition) error {
+			if step == "read" && p.Topic == "g" {
+				reads.Add(1)
+				time.Sleep(time.Millisecond) // records come meanwhile
+			}
+			return nil
+		})
+		readers.Store(0)
+		for i := range 1000 {
+			setRow(c, "k"+strconv.Itoa(i%100), strconv.Itoa(i))
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(110 * time.Millisecond)
+		for _, in := range a.Progress().Globals {
+			if end := int64(len(c.Records(link.Partition{Topic: "g", Num: in.Partition}))); in.Position != end || in.End != end {
+				t.Errorf("partition %d is at %d of %d, want %d", in.Partition, in.Position, in.End, end)
+			}
+		}
+		if reads.Load() > 3*11 || readers.Load() > 0 {
+			t.Errorf("%d reads of 3 partitions in a second, by %d new readers", reads.Load(), readers.Load())
+		}
+		if got := ask(t, c, "k99"); got["k99"] != "999" {
+			t.Errorf("the last row is %q", got["k99"])
+		}
 	})
 }
 
