@@ -7,6 +7,3 @@
 // this package does not tell the runtime of it. A reader of a long frame also sleeps until all of it has arrived, and
 // is not woken for each packet. On loopback addresses, packets are not paced.
 package socket
-
-// TLSRecord is the most bytes that TLS writes with one system call. Unless the connection is corked, each call is a packet.
-const TLSRecord = 16 << 10
