@@ -203,7 +203,7 @@ func (s *step) save(j *Job) (err error) {
 // ofStore is deferred. It turns an error of the store, or a panic of its serdes, into one that ends the task.
 func (s *step) ofStore(err *error) {
 	if v := recover(); v != nil {
-		*err = newPanic(v)
+		*err = s.t.panics.describe(v)
 	}
 	if *err != nil {
 		*err = s.t.stepError(s.node, *err)

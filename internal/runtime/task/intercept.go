@@ -41,13 +41,14 @@ type chain struct {
 	calls  []func(*Intercepted) error
 	place  Intercepted // without a record
 	record Intercepted // kept here, so that a call allocates nothing
+	panics *panics
 }
 
 // run changes r, unless an interceptor fails.
 func (c *chain) run(r *plan.Raw) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			err = newPanic(v)
+			err = c.panics.describe(v)
 		}
 		if err != nil {
 			err = fmt.Errorf("interceptor: %w", err)
@@ -79,7 +80,7 @@ func (c *chain) run(r *plan.Raw) (err error) {
 // of that in which Read takes them off.
 func (t *Task) interceptedWay(sink *plan.Node, topic string, partition int32) plan.Output {
 	out := t.way(sink, topic, partition)
-	c := &chain{place: Intercepted{Topic: topic, Partition: -1, Internal: sink.Internal}}
+	c := &chain{panics: &t.panics, place: Intercepted{Topic: topic, Partition: -1, Internal: sink.Internal}}
 	for _, x := range slices.Backward(t.cfg.Interceptors) {
 		if x.Write != nil {
 			c.calls = append(c.calls, x.Write)
@@ -132,7 +133,7 @@ type reading struct {
 
 // newReading returns nil if no interceptor reads.
 func (t *Task) newReading(source *plan.Node, topic string) *reading {
-	c := chain{place: Intercepted{Topic: topic, Partition: t.id.Partition, Internal: source.Internal}}
+	c := chain{panics: &t.panics, place: Intercepted{Topic: topic, Partition: t.id.Partition, Internal: source.Internal}}
 	if source.Global {
 		c.place.Partition = -1 // one task reads all partitions
 	}

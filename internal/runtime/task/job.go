@@ -63,7 +63,7 @@ func (j *Job) Run(ctx context.Context, pause func(ms int64) error) {
 func (j *Job) try(ctx context.Context, c plan.Call) (panicked bool, err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			panicked, err = true, newPanic(v)
+			panicked, err = true, j.step.t.panics.describe(v)
 		}
 	}()
 	timeout := j.Node().Calls.Timeout

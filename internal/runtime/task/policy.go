@@ -83,7 +83,7 @@ func (t *Task) pause(p *plan.Policy, try int) error {
 // tried again: what was done before it would be done twice.
 func (t *Task) panicked(v any) error {
 	n := t.nodes[t.at.Node]
-	_, err := t.failed(n, t.stageOf(n), 0, newPanic(v))
+	_, err := t.failed(n, t.stageOf(n), 0, t.panics.describe(v))
 	return err
 }
 

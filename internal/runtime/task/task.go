@@ -95,6 +95,7 @@ type Task struct {
 	idle                     spell
 	records                  int64
 	failure                  error // the last that a policy went on without
+	panics                   panics
 	building                 bool
 	streamPuncts, wallPuncts punctuations
 	warmKeys                 [warmRecords][]byte // reused

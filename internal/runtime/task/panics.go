@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package task
+
+import (
+	"fmt"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync/atomic"
+)
+
+// A PanicError is a panic of user code.
+type PanicError struct {
+	Value any
+	Site  string // file:line of the innermost call outside of this module and Go's runtime
+	// Stack is as [debug.Stack] prints it. If the same calls panic again, goroutine and arguments may be those of the first time.
+	Stack []byte
+}
+
+func (e *PanicError) Error() string {
+	if e.Site == "" {
+		return fmt.Sprintf("panic: %v", e.Value)
+	}
+	return fmt.Sprintf("panic at %s: %v", e.Site, e.Value)
+}
+
+// Unwrap gives the value of the panic, if that is an error.
+func (e *PanicError) Unwrap() error {
+	err, _ := e.Value.(error)
+	return err
+}
+
+// panics remembers where the last panics were. Printing a stack takes as long as hundreds of records, and a mistake that
+// panics once mostly does so for many. Any goroutine may use it.
+type panics struct {
+	traces [8]atomic.Pointer[trace]
+	made   atomic.Uint32
+}
+
+type trace struct {
+	calls []uintptr
+	site  string
+	stack []byte
+}
+
+// describe describes a panic; it is called by the deferred function that recovered it.
+func (p *panics) describe(v any) *PanicError {
+	var room [100]uintptr // as many as a stack is printed with in full
+	calls := room[:runtime.Callers(3, room[:])]
+	t := p.find(calls)
+	if t == nil || len(calls) == len(room) {
+		t = &trace{calls: slices.Clone(calls), stack: debug.Stack()}
+		t.site = siteOf(t.calls)
+		p.traces[p.made.Add(1)%uint32(len(p.traces))].Store(t)
+	}
+	return &PanicError{Value: v, Site: t.site, Stack: slices.Clone(t.stack)}
+}
+
+func (p *panics) find(calls []uintptr) *trace {
+	for i := range p.traces {
+		if t := p.traces[i].Load(); t != nil && slices.Equal(t.calls, calls) {
+			return t
+		}
+	}
+	return nil
+}
+
+// siteOf returns the Site of a [PanicError].
+func siteOf(calls []uintptr) (site string) {
+	frames := runtime.CallersFrames(calls)
+	for more := true; more; {
+		var f runtime.Frame
+		f, more = frames.Next()
+		if f.File == "" || strings.HasPrefix(f.Function, "runtime.") {
+			continue
+		}
+		if !ours(f) {
+			return fmt.Sprintf("%s:%d", f.File, f.Line)
+		}
+		if site == "" {
+			site = fmt.Sprintf("%s:%d", f.File, f.Line) // at least where it began
+		}
+	}
+	return site
+}
+
+const module = "github.com/millrace/millrace/"
+
+// ours tells the library's own frames from those of programs, tests among them.
+func ours(f runtime.Frame) bool {
+	rest, ok := strings.CutPrefix(f.Function, module)
+	if !ok || strings.HasSuffix(f.File, "_test.go") {
+		return false
+	}
+	for _, programs := range []string{"examples/", "benchmarks/", "cmd/"} {
+		if strings.HasPrefix(rest, programs) {
+			return false
+		}
+	}
+	return true
+}
