@@ -29,7 +29,7 @@ type GlobalTable[K, V any] struct {
 // in it, and is the store's changelog, so it should be compacted.
 //
 // An instance reads all partitions, to where they end, before its tasks begin, and goes
-// on reading in the background: a record of a stream meets what has come by then, whatever
+// on reading every 100 ms: a record of a stream meets what has come by then, whatever
 // its timestamp. A record that cannot be decoded meets Config.OnDecodeError, which may
 // be Fail or Skip here. Partitions that the topic is given later are read from the next
 // start on.

@@ -53,6 +53,8 @@
 // are removed or expire first, and are never written (core_lag.go). A layer is freed once all its rows
 // have expired, and gets a hash table only if many lookups reach it (layer_index.go).
 //
+// The records that a standby restores wait for the base in the same way (core_follow.go).
+//
 // A scan searches each layer. Where scans are frequent, layers are merged early (core_lag.go), and a sample of
 // their keys shortens the searches (layer_heads.go).
 //

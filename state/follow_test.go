@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -111,4 +112,42 @@ func TestAFollowerWritesOnlyTombstonesOfRowsThatTheBaseMayHave(t *testing.T) {
 	if err := errors.Join(rows.Close(), s.Close()); err != nil || n != 1 {
 		t.Errorf("the base has %d sessions (%v), want 1", n, err)
 	}
+}
+
+func TestAFollowerDoesNotWriteRowsThatExpireWhileTheyWait(t *testing.T) {
+	base := newLoadCounter(t)
+	s := state.OpenWindow("s", serde.String, serde.Int64, state.WindowOptions{Size: 1, Retention: 10}, base, state.Options{})
+	s.Follow(state.NoTime)
+	for start := range uint64(100) {
+		key := append(binary.BigEndian.AppendUint64([]byte("k"), start), 0, 0, 0, 0)
+		if err := s.Restore([]state.Change{{Key: key, Value: make([]byte, 8)}}, state.Header{Position: int64(start + 1)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.Follow(99)
+	s.Follow(state.NoTime) // the group has not answered
+	if err := s.Close(); err != nil || base.changes != 11 {
+		t.Errorf("%d changes were written (%v), want the marks and 10 windows", base.changes, err)
+	}
+}
+
+// The last part of a restore goes to its base once no other store is being restored.
+func TestNoRestoreWaitsForAFollower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		opt := state.Options{Budget: state.NewBudget(128 << 20)}
+		follower := state.OpenKeyValue("s", serde.String, serde.Bytes, newLoadCounter(t), opt)
+		follower.Follow(state.NoTime)
+		base := newLoadCounter(t)
+		s := state.OpenKeyValue("s", serde.String, serde.Bytes, base, opt)
+		large, h := []state.Change{{Key: []byte("k"), Value: make([]byte, 2<<20)}}, state.Header{Position: 1}
+		if err := errors.Join(follower.Restore(large, h), s.Restore(large, h), s.Restored(), s.Commit(nil, h)); err != nil {
+			t.Fatal(err)
+		}
+		if synctest.Wait(); base.loads != 1 {
+			t.Errorf("%d loads, want 1", base.loads)
+		}
+		if err := errors.Join(s.Close(), follower.Close()); err != nil {
+			t.Error(err)
+		}
+	})
 }
