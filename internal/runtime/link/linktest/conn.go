@@ -307,7 +307,7 @@ func (r *reader) Next(ctx context.Context) (recs []plan.Raw, _ link.Position, er
 	if r.next.Offset >= r.end {
 		return nil, r.next, io.EOF
 	}
-	err = r.k.do(ctx, "read", r.p, func() {
+	derr := r.k.do(ctx, "read", r.p, func() {
 		l := r.k.c.log(r.p)
 		if r.next.Offset < l.start {
 			err = &link.OutOfRangeError{Partition: r.p, Offset: r.next.Offset}
@@ -318,6 +318,9 @@ func (r *reader) Next(ctx context.Context) (recs []plan.Raw, _ link.Position, er
 			r.next.Epoch = recs[n-1].Epoch
 		}
 	})
+	if derr != nil {
+		err = derr
+	}
 	return recs, r.next, err
 }
 
