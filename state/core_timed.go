@@ -64,6 +64,14 @@ func (s *timedCore[V]) Resume(observed int64) {
 	s.c.publish()
 }
 
+// Outlived reports whether all rows of the base, and all that were restored since, have expired at the observed time. It is
+// called before Restored. Such a store lacks nothing that the expired front of its changelog had.
+func (s *timedCore[V]) Outlived(observed int64) (bool, error) {
+	k := s.c.clock.at(marks{observed: observed})
+	inBase, err := s.c.readMarks(nil)
+	return err == nil && max(inBase.reach, s.c.clock.restored.reach) <= k.floor, s.c.failed(err)
+}
+
 // Refused returns how many changes were refused since the store was opened, because their row had
 // expired.
 func (s *timedCore[V]) Refused() int64 { return s.c.clock.refused }

@@ -252,6 +252,7 @@ func (a *App) startOf(s *slot, o *openStore, log link.Range) (int64, error) {
 	if err := a.changedStore(s.id, o.store.Name(), have, o.header); err != nil {
 		return 0, err
 	}
+	a.skipExpired(s, o, &have, log)
 	cause, err := checker{a.cluster, time.Now()}.misfit(s.ctx, upgradedHeader(have, o.header), o.header, log)
 	if err != nil {
 		return 0, fmt.Errorf("check the base of store %q: %w", o.store.Name(), err)

@@ -330,6 +330,9 @@ func (c *standby) openStores() error {
 		logs = append(logs, c.logs[i].part)
 	}
 	ranges, err := a.cluster.Ranges(s.ctx, logs)
+	if err == nil {
+		c.expire() // after the ranges: the front of a changelog is deleted after a commit
+	}
 	for i, o := range s.stores {
 		if err == nil {
 			_, err = a.startOf(s, o, ranges[logs[i]])
@@ -343,7 +346,6 @@ func (c *standby) openStores() error {
 		return err
 	}
 	s.noteLogs()
-	c.expire()
 	c.open = true
 	return nil
 }
@@ -416,7 +418,7 @@ func (c *standby) read(i int) (bool, error) {
 	if err != nil {
 		l.reader = nil
 		if _, ok := errors.AsType[*link.OutOfRangeError](err); ok {
-			return false, &errRebuild{fmt.Sprintf("store %q: %v", o.store.Name(), err)}
+			return true, c.overtaken(i, err)
 		}
 		if ctx.Err() != nil {
 			return false, nil

@@ -92,17 +92,17 @@ func (c *standby) unload() error {
 // expire tells the stores by which time their rows have expired. The changelogs do not say that: without transactions, they
 // may end with a time that is never committed.
 func (c *standby) expire() {
-	var metadata []string
-	if slices.ContainsFunc(c.slot.stores, func(o *openStore) bool { _, timed := o.store.(state.Timed); return timed }) {
-		metadata = c.committedMetadata()
+	s := c.slot
+	if slices.ContainsFunc(s.stores, func(o *openStore) bool { _, timed := o.store.(state.Timed); return timed }) {
+		s.origins = c.committed()
 	}
 	for i, l := range c.logs {
-		l.store.Follow(task.SettledTime(c.slot.sub.Stores[i], metadata))
+		l.store.Follow(task.SettledTime(s.sub.Stores[i], s.origins))
 	}
 }
 
-// committedMetadata returns that of the task's offsets, or none if the group does not answer.
-func (c *standby) committedMetadata() (metadata []string) {
+// committed returns the metadata of the task's offsets, or none if the group does not answer.
+func (c *standby) committed() map[string]task.Origin {
 	a, s := c.all.app, c.slot
 	var inputs []link.Partition
 	topics := a.topics.Load()
@@ -120,8 +120,30 @@ func (c *standby) committedMetadata() (metadata []string) {
 	if err != nil && s.ctx.Err() == nil {
 		a.log.Debug("a standby keeps expired rows until the group tells its offsets", "task", s.id, "err", err)
 	}
-	for _, at := range offsets {
-		metadata = append(metadata, at.Metadata)
+	origins := map[string]task.Origin{}
+	for p, at := range offsets {
+		origins[p.Topic] = task.Origin{Metadata: at.Metadata}
 	}
-	return metadata
+	return origins
+}
+
+// overtaken handles a changelog that lacks the position of its store. In a backlog, rows expire and are deleted from it
+// before the standby looks again.
+func (c *standby) overtaken(i int, cause error) error {
+	a, s := c.all.app, c.slot
+	o, log := s.stores[i], c.logs[i].part
+	ranges, err := a.cluster.Ranges(s.ctx, []link.Partition{log})
+	if err == nil {
+		c.expire()
+	}
+	switch {
+	case s.ctx.Err() != nil:
+		return nil
+	case err != nil:
+		return fmt.Errorf("look for the start of the changelog of store %q: %w", o.store.Name(), err)
+	case !a.skipExpired(s, o, &o.header, ranges[log]):
+		return &errRebuild{fmt.Sprintf("store %q: %v", o.store.Name(), cause)}
+	}
+	s.noteLogs()
+	return nil
 }

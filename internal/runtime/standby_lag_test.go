@@ -206,6 +206,111 @@ func TestAStandbyLosesTheRowsThatHaveExpiredAndNoOthers(t *testing.T) {
 	}
 }
 
+// windowsAndTotals has a store whose changelog is deleted from the front, and one that only grows.
+func windowsAndTotals(t *testing.T, name string) *plan.Plan {
+	return defined(t, func(top *processor.Topology) {
+		in := kstream.From(top, plain("in"))
+		windowedCases[name](top, in)
+		in.GroupByKey().Count("n")
+	})
+}
+
+// hurry adds a minute of records, of which a changelog of windows keeps the last ones.
+func hurry(c *linktest.Cluster, minute int) {
+	for i := minute * 100; i < (minute+1)*100; i++ {
+		c.Append("in", 0, plan.Raw{Key: []byte{byte('a' + i%3)}, Value: fmt.Appendf(nil, "%04d", i), Timestamp: int64(i/10*6000 + i%10*15)})
+		if i%10 == 9 {
+			time.Sleep(60 * time.Millisecond)
+		}
+	}
+}
+
+func purging(cfg *runtime.Config) { cfg.PurgeInterval = 100 * time.Millisecond }
+
+func TestStoresAreKeptIfTheChangelogLacksOnlyExpiredRows(t *testing.T) {
+	for _, name := range []string{"tumbling, on update", "hopping, on close", "session, on close", "inner join"} {
+		p := windowsAndTotals(t, name)
+		var want map[string]string
+		synctest.Test(t, func(t *testing.T) {
+			c := cluster(1)
+			app(t, c, p)
+			for minute := range 6 {
+				hurry(c, minute)
+			}
+			committed(t, c)
+			want = lastResults(c)
+		})
+		check := func(t *testing.T, c *linktest.Cluster, d *disk) {
+			hurry(c, 5)
+			committed(t, c)
+			if diff := cmp.Diff(want, lastResults(c)); diff != "" || len(d.causes) > 0 {
+				t.Errorf("set aside: %q; results (-want +got):\n%s", d.causes, diff)
+			}
+		}
+		t.Run(name+", of a standby", func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newPair(t, p, purging, asItIs)
+				for minute := range 5 {
+					hurry(r.c, minute)
+				}
+				r.failOver(t)
+				check(t, r.c, r.disk)
+			})
+		})
+		t.Run(name+", after a crash", func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, d := cluster(1), newDisk("")
+				a := app(t, c, p, onDisk(d), purging)
+				hurry(c, 0)
+				time.Sleep(time.Minute) // the bases are flushed
+				for minute := 1; minute < 5; minute++ {
+					hurry(c, minute)
+				}
+				d.crash()
+				c.Kill(false)
+				_ = closeApp(a)
+				d.recover(false)
+				app(t, c, p, onDisk(d), purging)
+				check(t, c, d)
+			})
+		})
+	}
+}
+
+func TestStoresAreSetAsideIfTheChangelogLacksRowsThatMayBeOpen(t *testing.T) {
+	for _, loaded := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newPair(t, windowsAndTotals(t, "tumbling, on update"), asItIs, asItIs)
+			add := func(at int64) {
+				r.c.Append("in", 0, plan.Raw{Key: []byte("a"), Value: []byte("v"), Timestamp: at})
+				time.Sleep(200 * time.Millisecond)
+			}
+			add(1000)
+			until(t, "the standby has just looked", func() bool { return r.read.Load() > 0 })
+			if loaded {
+				time.Sleep(time.Minute)
+				if err := closeApp(r.second); err != nil {
+					t.Fatal(err)
+				}
+			}
+			add(1001)
+			add(1002)
+			log := link.Partition{Topic: "app-st-changelog"}
+			records := r.c.Records(log)
+			r.c.DeleteBefore(log, records[len(records)-1].Offset)
+			if loaded {
+				app(t, r.c, windowsAndTotals(t, "tumbling, on update"), withStandbys("again", &r.read, onDisk(r.disk)))
+			}
+			time.Sleep(5 * time.Second)
+			r.disk.mu.Lock()
+			defer r.disk.mu.Unlock()
+			if len(r.disk.causes) != 1 {
+				t.Errorf("with the rows in the base %v: set aside for %q, want once", loaded, r.disk.causes)
+			}
+		})
+	}
+}
+
 // A wrapped is a store of a program's own, which has only the methods of the interface.
 type wrapped struct {
 	state.Store

@@ -80,23 +80,30 @@ func (t *Task) resume() {
 	}
 }
 
-// SettledTime returns the time by which rows of a store have expired for good, given the committed offsets of its task:
-// no task resumes at an earlier one, or has such rows still to send. It is NoTime if the offsets do not tell.
-func SettledTime(store *plan.Store, metadata []string) int64 {
-	highest := func(name string) int64 {
-		at := plan.NoTime
-		for _, text := range metadata {
-			m, _ := decodeTimes(text)
-			if t, ok := m.observed[HashName(name)]; ok {
-				at = max(at, t)
-			}
-		}
-		return at
-	}
+// ObservedTime returns the time that a store had observed when the offsets of its task were committed, or NoTime.
+func ObservedTime(store string, origins map[string]Origin) int64 {
+	return committedTime(storeTime(store), origins)
+}
+
+// SettledTime returns the time by which rows of a store have expired for good: no task resumes at an earlier one, or has
+// such rows still to send. It is NoTime if the offsets do not tell.
+func SettledTime(store *plan.Store, origins map[string]Origin) int64 {
+	at := ObservedTime(store.Name, origins)
 	if store.Rows.Sent != "" {
-		return min(highest(storeTime(store.Name)), highest(store.Rows.Sent))
+		at = min(at, committedTime(store.Rows.Sent, origins))
 	}
-	return highest(storeTime(store.Name))
+	return at
+}
+
+func committedTime(name string, origins map[string]Origin) int64 {
+	at := plan.NoTime
+	for _, origin := range origins {
+		m, _ := decodeTimes(origin.Metadata)
+		if t, ok := m.observed[HashName(name)]; ok {
+			at = max(at, t)
+		}
+	}
+	return at
 }
 
 // timedStores lists the stores whose rows expire.
