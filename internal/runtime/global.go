@@ -53,9 +53,9 @@ type globalPart struct {
 	link.Partition
 	position, end atomic.Int64
 	reader        link.Reader // at position; kept as long as all goes well, because a new one looks for the leader
-	epoch         int32 // leader epoch of the last record that was read
-	leads         int32 // that of the leader, when its log was last seen to hold what was read
-	cut           bool  // it was read again from the start, and the stores may have rows that no log has
+	epoch         int32       // leader epoch of the last record that was read
+	leads         int32       // that of the leader, when its log was last seen to hold what was read
+	cut           bool        // it was read again from the start, and the stores may have rows that no log has
 }
 
 // openGlobals opens the global stores and reads their topics to where they end now.
