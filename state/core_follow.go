@@ -2,10 +2,7 @@
 
 package state
 
-import (
-	"bytes"
-	"fmt"
-)
+import "fmt"
 
 // The restore of a standby has no end. Its fold waits for the base as committed layers do, within their memory: a table for each
 // second of the changelog would keep the base compacting. No commit removes its expired rows, so each write to the base does.
@@ -68,24 +65,6 @@ func (s *core[V]) thinFollowed() error {
 		t := k.rows.Time(key)
 		return t <= k.floor || removed && t > inBase.reach
 	})
-	return nil
-}
-
-// pruneFollowed removes expired rows from the base, which has all that was restored.
-func (s *core[V]) pruneFollowed() error {
-	if s.following == nil || s.clock == nil {
-		return nil
-	}
-	keep := s.followedClock().keepFrom(s.following.observed)
-	if bytes.Compare(keep, s.prunedBefore) <= 0 {
-		return nil
-	}
-	var w Writes
-	w.DeleteRange(firstRow, keep)
-	if err := s.base.Apply(&w, s.header); err != nil {
-		return err
-	}
-	s.prunedBefore = keep
 	return nil
 }
 

@@ -4,6 +4,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -169,28 +170,36 @@ func (s *stack) write(m *merged) error {
 	s.noteWritten(m)
 	s.dropIdleEarly()
 	var err error
-	loads := w.Bytes() >= loadBytes
-	if loads {
-		err = s.base.Load(w, h)
-		w = &Writes{}
+	if w.Bytes() >= loadBytes {
+		err, w = s.base.Load(w, h), nil
 	}
-	keep := newestKeepFrom(s.layers[:s.committed])
-	if bytes.Compare(keep, s.prunedBefore) > 0 {
-		w.DeleteRange(firstRow, keep)
-		s.ahead.forget()
-	}
-	if err == nil && (!loads || w.Ranges()) {
-		err = s.base.Apply(w, h)
+	if err == nil {
+		err = s.applyAndPrune(w, h, newestKeepFrom(s.layers[:s.committed]))
 	}
 	if err != nil {
 		return fmt.Errorf("apply to store %s: %w", s.name, err)
 	}
 	s.headerPending = n < s.committed
+	s.written.add(s.layers[:n])
+	s.replace(0, n, nil, nil)
+	return nil
+}
+
+// applyAndPrune applies w to the base, and removes the rows before keep in the same step. Both may be nil.
+func (s *stack) applyAndPrune(w *Writes, h Header, keep []byte) error {
+	if bytes.Compare(keep, s.prunedBefore) > 0 {
+		w = cmp.Or(w, &Writes{})
+		w.DeleteRange(firstRow, keep)
+		s.ahead.forget()
+	}
+	if w != nil {
+		if err := s.base.Apply(w, h); err != nil {
+			return err
+		}
+	}
 	if keep != nil {
 		s.prunedBefore = keep
 	}
-	s.written.add(s.layers[:n])
-	s.replace(0, n, nil, nil)
 	return nil
 }
 

@@ -2,6 +2,8 @@
 
 package state
 
+import "fmt"
+
 // life is embedded in every kind of store. It holds the core and has the methods of [Store]. If a kind
 // embedded the core itself, Go would promote all methods of the core, and compile each of them for
 // every pair of key and value types in a program.
@@ -27,7 +29,10 @@ func (s *life[V]) Flush() error {
 	if err := s.Apply(); err != nil {
 		return err
 	}
-	return s.c.flush()
+	if err := s.c.base.Flush(); err != nil {
+		return fmt.Errorf("flush store %s: %w", s.c.name, err)
+	}
+	return nil
 }
 
 // Apply implements [Copied].

@@ -137,8 +137,8 @@ func (s *core[V]) loadFold() error {
 	}
 	s.forgetKeys()
 	err := load(s.base, s.fold.layer(), s.header)
-	if err == nil {
-		err = s.pruneFollowed()
+	if err == nil && s.following != nil && s.clock != nil {
+		err = s.applyAndPrune(nil, s.header, s.followedClock().keepFrom(s.following.observed))
 	}
 	if err != nil {
 		return fmt.Errorf("restore store %s: %w", s.name, err)

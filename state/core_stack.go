@@ -238,16 +238,6 @@ func (s *stack) dropSealed() []*Layer {
 	return dropped
 }
 
-func (s *stack) flush() error {
-	if err := s.apply(); err != nil {
-		return err
-	}
-	if err := s.base.Flush(); err != nil {
-		return fmt.Errorf("flush store %s: %w", s.name, err)
-	}
-	return nil
-}
-
 func (s *stack) unflushed() int64 {
 	s.pollLoading()
 	n := s.base.Unflushed()
