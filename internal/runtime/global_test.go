@@ -120,17 +120,6 @@ func TestGlobalTablesFollowTheirTopic(t *testing.T) {
 	})
 }
 
-// opening counts the readers that an instance opens, each of which asks for a leader.
-type opening struct {
-	link.Cluster
-	readers *atomic.Int64
-}
-
-func (o opening) Read(p link.Partition, id [16]byte, from, end int64) link.Reader {
-	o.readers.Add(1)
-	return o.Cluster.Read(p, id, from, end)
-}
-
 func TestASteadyFlowIsReadIntoAGlobalTableTenTimesPerSecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := globalCluster()
@@ -138,7 +127,7 @@ func TestASteadyFlowIsReadIntoAGlobalTableTenTimesPerSecond(t *testing.T) {
 		a := app(t, c, lookingUp(t), func(cfg *runtime.Config) {
 			cfg.Connect = func(lc link.Config) (link.Cluster, error) {
 				k, err := c.Connect(lc)
-				return opening{k, &readers}, err
+				return reading{Cluster: k, readers: &readers, records: new(atomic.Int64)}, err
 			}
 		})
 		time.Sleep(time.Second)

@@ -22,13 +22,14 @@ import (
 	"github.com/millrace/millrace/internal/runtime/link/linktest"
 )
 
-// reading counts the records that an instance reads of changelogs.
+// reading counts the readers of changelogs and global tables that an instance opens, and their records.
 type reading struct {
 	link.Cluster
-	records *atomic.Int64
+	readers, records *atomic.Int64
 }
 
 func (r reading) Read(p link.Partition, id [16]byte, from, end int64) link.Reader {
+	r.readers.Add(1)
 	return countedReader{r.Cluster.Read(p, id, from, end), r.records}
 }
 
@@ -50,7 +51,7 @@ func withStandbys(id string, read *atomic.Int64, with ...func(*runtime.Config)) 
 		connect := cfg.Connect
 		cfg.Connect = func(lc link.Config) (link.Cluster, error) {
 			k, err := connect(lc)
-			return reading{k, read}, err
+			return reading{Cluster: k, readers: new(atomic.Int64), records: read}, err
 		}
 		for _, w := range with {
 			w(cfg)

@@ -78,7 +78,7 @@ type Task struct {
 	asides         map[*plan.Node]int64   // late records that the program got, by the step that did not take them
 	aside          int64                  // all of them
 	times          map[string]*int64      // what operators have observed, by their names
-	committedTimes map[uint64]int64       // the same, and stores' times, as committed, by the hashes of names
+	committedTimes namedTimes             // the same, and stores' times, as committed
 	resumed        bool                   // committedTimes is what a task of ours has committed
 	fresh          bool                   // nothing was ever committed
 	number         int64                  // of the last commit that was begun
@@ -204,7 +204,7 @@ func New(cfg Config) (*Task, error) {
 		drops:          map[drop]*dropCount{},
 		asides:         map[*plan.Node]int64{},
 		times:          map[string]*int64{},
-		committedTimes: map[uint64]int64{},
+		committedTimes: namedTimes{},
 		dead:           map[string]plan.Output{},
 		current:        plan.Current{Partition: cfg.Partition},
 		now:            cfg.Now,

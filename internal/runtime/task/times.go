@@ -52,11 +52,7 @@ func (t *Task) restoreTimes(starts map[string]Origin) {
 		t.resumed = true
 		in.time = m.partition
 		t.streamTime = max(t.streamTime, m.stream)
-		for name, at := range m.observed {
-			if old, ok := t.committedTimes[name]; !ok || at > old {
-				t.committedTimes[name] = at
-			}
-		}
+		t.committedTimes.raise(m.observed)
 		if n, ok := m.observed[HashName(numberName)]; ok {
 			t.number = max(t.number, n)
 		}
@@ -72,38 +68,53 @@ func (t *Task) resume() {
 		return
 	}
 	for _, s := range t.timedStores() {
-		at, ok := t.committedTimes[HashName(storeTime(s.Name()))]
-		if !ok {
-			at = state.NoTime
-		}
-		s.Resume(at)
+		s.Resume(t.committedTimes.of(storeTime(s.Name())))
 	}
 }
 
 // ObservedTime returns the time that a store had observed when the offsets of its task were committed, or NoTime.
 func ObservedTime(store string, origins map[string]Origin) int64 {
-	return committedTime(storeTime(store), origins)
+	return timesOf(origins).of(storeTime(store))
 }
 
 // SettledTime returns the time by which rows of a store have expired for good: no task resumes at an earlier one, or has
 // such rows still to send. It is NoTime if the offsets do not tell.
 func SettledTime(store *plan.Store, origins map[string]Origin) int64 {
-	at := ObservedTime(store.Name, origins)
+	times := timesOf(origins)
+	at := times.of(storeTime(store.Name))
 	if store.Rows.Sent != "" {
-		at = min(at, committedTime(store.Rows.Sent, origins))
+		at = min(at, times.of(store.Rows.Sent))
 	}
 	return at
 }
 
-func committedTime(name string, origins map[string]Origin) int64 {
-	at := plan.NoTime
+// namedTimes are the committed times of steps and stores, by the hashes of their names.
+type namedTimes map[uint64]int64
+
+func timesOf(origins map[string]Origin) namedTimes {
+	times := namedTimes{}
 	for _, origin := range origins {
 		m, _ := decodeTimes(origin.Metadata)
-		if t, ok := m.observed[HashName(name)]; ok {
-			at = max(at, t)
+		times.raise(m.observed)
+	}
+	return times
+}
+
+// raise adds the times of one input. The highest of each name counts.
+func (n namedTimes) raise(observed map[uint64]int64) {
+	for name, at := range observed {
+		if old, ok := n[name]; !ok || at > old {
+			n[name] = at
 		}
 	}
-	return at
+}
+
+// of returns the time of a name, or NoTime.
+func (n namedTimes) of(name string) int64 {
+	if at, ok := n[HashName(name)]; ok {
+		return at
+	}
+	return plan.NoTime
 }
 
 // timedStores lists the stores whose rows expire.
@@ -126,11 +137,7 @@ func storeTime(store string) string { return "store " + store }
 func (t *Task) observed(name string) *int64 {
 	at := t.times[name]
 	if at == nil {
-		at = new(int64)
-		*at = plan.NoTime
-		if was, ok := t.committedTimes[HashName(name)]; ok {
-			*at = was
-		}
+		at = new(t.committedTimes.of(name))
 		t.times[name] = at
 	}
 	return at
