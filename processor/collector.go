@@ -44,6 +44,8 @@ func (a *App) Collector() prometheus.Collector {
 	c.stops = d("memory_stops_total", "How often records had to wait for a commit to make room.")
 	c.scans = d("query_scans", "Scans of queries that are open.")
 	c.oldestScan = d("query_scan_oldest_seconds", "Since when the oldest of them is open.")
+	c.watches = d("query_watches", "Watches of queries that are open.")
+	c.watchesBehind = d("query_watches_behind", "Watches that have fallen behind, and read a changelog by themselves.")
 	c.demanded = d("query_commits_total", "Commits that queries have brought on.")
 	c.copiedTasks = d("snapshot_tasks_total", "Tasks whose state was copied by snapshots.")
 	c.copiedBytes = d("snapshot_bytes_total", "Bytes of files that snapshots have fetched.")
@@ -87,6 +89,7 @@ type collector struct {
 	retryWaiting, postponed, misses                 *prometheus.Desc
 	calls, callTime, callRetries                    *prometheus.Desc
 	lag, uncommitted, globalLag                     *prometheus.Desc
+	watches, watchesBehind                          *prometheus.Desc
 	scans, oldestScan, demanded, standbyLag         *prometheus.Desc
 	copiedTasks, copiedBytes                        *prometheus.Desc
 }
@@ -163,6 +166,8 @@ func (c *collector) collectInstance(ch chan<- prometheus.Metric, p Progress) {
 	counter(ch, c.stops, p.Memory.Stops)
 	gauge(ch, c.scans, int64(p.Queries.Scans))
 	ch <- prometheus.MustNewConstMetric(c.oldestScan, prometheus.GaugeValue, p.Queries.Oldest.Seconds())
+	gauge(ch, c.watches, p.Queries.Watches)
+	gauge(ch, c.watchesBehind, p.Queries.WatchesBehind)
 	counter(ch, c.demanded, p.Queries.Commits)
 	counter(ch, c.copiedTasks, p.Snapshots.Tasks)
 	counter(ch, c.copiedBytes, p.Snapshots.Bytes)

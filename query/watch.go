@@ -6,14 +6,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
-	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/query/internal/fanout"
 	"github.com/millrace/millrace/state"
 )
 
@@ -23,9 +20,6 @@ type Change[K, V any] struct {
 	Deleted   bool
 	Present   bool // the row was there when the watch began, and this is no change
 }
-
-// watchEvery is the time between two calls that tell owners of a watch.
-const watchEvery = 3 * time.Second
 
 // watch gives the rows that a query wants, and then their changes: from the changelogs of the store, behind what the
 // rows have. So neither a slow reader nor a task that moves is in anybody's way.
@@ -37,7 +31,7 @@ func watch[K, V any](ctx context.Context, s *source, codec state.Readable, given
 		}
 		w, err := want()
 		if err == nil {
-			err = s.watch(ctx, w.span, codec.Places(w.span), optionsOf(given), func(c rawChange) (bool, error) {
+			err = s.watch(ctx, codec, w.span, optionsOf(given), func(c rawChange) (bool, error) {
 				row, err := decode(c.place, c.value, c.timestamp)
 				return err == nil && yield(Change[K, V]{row, c.value == nil, c.present}, nil), err
 			})
@@ -55,10 +49,8 @@ type rawChange struct {
 }
 
 // watch calls each for the rows of a span and their changes until it returns false.
-func (s *source) watch(ctx context.Context, span state.Span, placeOf func(record []byte) ([]byte, bool, error), o *options, each func(rawChange) (bool, error)) error {
+func (s *source) watch(ctx context.Context, codec state.Readable, span state.Span, o *options, each func(rawChange) (bool, error)) error {
 	ctx, stop := context.WithCancelCause(ctx)
-	var telling sync.WaitGroup
-	defer telling.Wait()
 	defer stop(nil)
 	var rows state.RawRows
 	var next changelogs
@@ -76,14 +68,21 @@ func (s *source) watch(ctx context.Context, span state.Span, placeOf func(record
 	if err != nil {
 		return err
 	}
-	telling.Go(func() { stop(s.tellOwners(ctx, next)) })
+	f, err := s.openFeed(codec, next)
+	if err != nil {
+		return errors.Join(err, rows.Close())
+	}
+	defer f.close()
+	defer context.AfterFunc(f.ctx, func() { stop(context.Cause(f.ctx)) })()
+	defer s.app.CountWatch()()
 	if on, err := s.present(rows, each); !on {
 		return err
 	}
 	if o.caughtUp != nil {
 		o.caughtUp()
 	}
-	return s.follow(ctx, next, placeOf, each)
+	w := follower{f, fanout.NewSubscriber(span.First, span.Upper()), codec.Places(span), each}
+	return w.follow(ctx, next)
 }
 
 // present gives the rows that there are.
@@ -100,38 +99,96 @@ func (s *source) present(rows state.RawRows, each func(rawChange) (bool, error))
 	return true, nil
 }
 
-// follow gives what comes in the changelogs.
-func (s *source) follow(ctx context.Context, from changelogs, placeOf func(record []byte) ([]byte, bool, error), each func(rawChange) (bool, error)) error {
-	topic, at := s.app.Plan().Changelog(s.name), map[int32]kgo.Offset{}
-	for partition, offset := range from {
-		at[partition] = kgo.NewOffset().At(offset)
-	}
-	client, err := s.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: at}), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	if err != nil {
-		return err
-	}
-	defer client.Close()
+// A follower is a watch that has given the rows that there were.
+type follower struct {
+	feed       *feed
+	subscriber *fanout.Subscriber
+	placeOf    func(record []byte) ([]byte, bool, error)
+	each       func(rawChange) (bool, error)
+}
+
+// follow gives what comes in the changelogs from some offsets on: from the feed, or by itself while it is behind that.
+func (w follower) follow(ctx context.Context, from changelogs) error {
+	defer w.feed.Leave(w.subscriber)
 	for {
-		fetches := client.PollFetches(ctx)
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		if err := fetches.Err(); err != nil {
-			return fmt.Errorf("follow the changes of store %q: %w", s.name, err)
-		}
-		for _, r := range latest(fetches.Records()) {
-			place, ok, err := placeOf(r.Key)
-			if err != nil {
+		missed, joined := w.feed.Join(w.subscriber, from)
+		var err error
+		if !joined {
+			if missed, joined, err = w.catchUp(ctx, from); !joined {
 				return err
 			}
-			if !ok {
-				continue
-			}
-			if on, err := each(rawChange{place, r.Value, r.Timestamp.UnixMilli(), false}); !on {
-				return err
-			}
+		}
+		if on, err := w.give(latest(missed)); !on {
+			return err
+		}
+		if from, err = w.receive(ctx); from == nil {
+			return err
 		}
 	}
+}
+
+// receive gives what the feed deals. If the feed drops the watch, it returns where to go on. Else the watch has ended.
+func (w follower) receive(ctx context.Context) (behind changelogs, err error) {
+	for behind == nil {
+		select {
+		case <-w.subscriber.Ready():
+		case <-ctx.Done():
+		}
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		d := w.feed.Take(w.subscriber)
+		if d.Piled {
+			d.Records = latest(d.Records)
+		}
+		if on, err := w.give(d.Records); !on {
+			return nil, err
+		}
+		behind = d.Behind
+	}
+	return behind, nil
+}
+
+// catchUp reads the changelogs with a client of its own until it has joined the feed, or the watch has ended.
+func (w follower) catchUp(ctx context.Context, at changelogs) (missed []*kgo.Record, joined bool, err error) {
+	log, err := w.feed.source.openChangelog(at)
+	if err != nil {
+		return nil, false, err
+	}
+	defer log.client.Close()
+	defer w.feed.source.app.CountWatchBehind()()
+	for !joined {
+		batches, err := log.poll(ctx)
+		if err != nil {
+			return nil, false, err
+		}
+		var records []*kgo.Record
+		for _, b := range batches {
+			records, at[b.Partition] = append(records, b.Records...), b.Next
+		}
+		if on, err := w.give(latest(records)); !on {
+			return nil, false, err
+		}
+		missed, joined = w.feed.Join(w.subscriber, at)
+	}
+	return missed, true, nil
+}
+
+// give gives the changes of the wanted rows among some records.
+func (w follower) give(records []*kgo.Record) (on bool, err error) {
+	for _, r := range records {
+		place, ok, err := w.placeOf(r.Key)
+		if err != nil {
+			return false, err
+		}
+		if !ok {
+			continue
+		}
+		if on, err := w.each(rawChange{place, r.Value, r.Timestamp.UnixMilli(), false}); !on {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // latest leaves the last one of the changes of each row: a slow reader gets no more.
@@ -150,33 +207,4 @@ func latest(records []*kgo.Record) []*kgo.Record {
 		}
 	}
 	return kept
-}
-
-// tellOwners has the owners of tasks commit soon, until ctx or the application ends.
-func (s *source) tellOwners(ctx context.Context, of changelogs) error {
-	again := time.NewTicker(watchEvery)
-	defer again.Stop()
-	for {
-		remote := map[string][]assign.TaskID{}
-		var here []assign.TaskID
-		for partition := range of {
-			id := s.task(partition)
-			if _, err := s.app.Part(id); err == nil {
-				here = append(here, id)
-			} else if owner, err := s.owner(id, err); err == nil {
-				remote[owner] = append(remote[owner], id)
-			}
-		}
-		s.app.Watch(here)
-		for owner, tasks := range remote {
-			_ = s.peers.watch(ctx, owner, tasks) // told again soon; until then changes come with the usual commits
-		}
-		select {
-		case <-again.C:
-		case <-s.app.Done():
-			return s.ended()
-		case <-ctx.Done():
-			return nil
-		}
-	}
 }

@@ -54,6 +54,17 @@ type Span struct {
 	Order    Order
 }
 
+// Upper returns the first encoded key after those of the span, or nil if its end is open.
+func (s Span) Upper() []byte {
+	switch {
+	case s.Prefix:
+		return successor(bytes.Clone(s.First))
+	case s.Last != nil:
+		return append(bytes.Clone(s.Last), 0)
+	}
+	return nil
+}
+
 // Raw implements [Readable].
 func (s *KeyValueStore[K, V]) Raw() RawView {
 	return RawView{stack: &s.c.stack, ranges: keyValueRanges}
@@ -103,14 +114,7 @@ func places(l layout, before int, accept func(row []byte) bool) func([]byte) ([]
 }
 
 func keyValueRanges(_ *clock, q Span) (span, int) {
-	upper := q.Last
-	switch {
-	case q.Prefix:
-		upper = successor(bytes.Clone(q.First))
-	case upper != nil:
-		upper = append(bytes.Clone(upper), 0) // the first key after it
-	}
-	return span{ranges: []keyRange{{q.First, upper}}}, 0
+	return span{ranges: []keyRange{{q.First, q.Upper()}}}, 0
 }
 
 func windowRanges(layout keyenc.Window, k *clock, q Span) (span, int) {

@@ -42,6 +42,8 @@ type App struct {
 	commits    atomic.Int64 // that ended well
 	committing atomic.Int64 // ns that they took
 	demanded   atomic.Int64 // commits that queries have brought on
+	watches    atomic.Int64 // of queries, open now
+	behind     atomic.Int64 // those that read a changelog by themselves
 	allForms   formsCheck
 	restarts   atomic.Int64 // of tasks after failures
 	dropped    atomic.Int64 // tasks that had to end without a commit

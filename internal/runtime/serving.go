@@ -139,10 +139,23 @@ type QueryUse struct {
 	Scans   int           // open now
 	Oldest  time.Duration // since when the first of these is open
 	Commits int64         // brought on by queries, before their time
+	// Watches are open now. Of these, WatchesBehind read a changelog by themselves.
+	Watches, WatchesBehind int64
+}
+
+// CountWatch counts a watch until end is called.
+func (a *App) CountWatch() (end func()) { return countOpen(&a.watches) }
+
+// CountWatchBehind counts a watch that reads a changelog by itself, until end is called.
+func (a *App) CountWatchBehind() (end func()) { return countOpen(&a.behind) }
+
+func countOpen(n *atomic.Int64) (end func()) {
+	n.Add(1)
+	return func() { n.Add(-1) }
 }
 
 func (a *App) queryUse(now time.Time) QueryUse {
-	u := QueryUse{Commits: a.demanded.Load()}
+	u := QueryUse{Commits: a.demanded.Load(), Watches: a.watches.Load(), WatchesBehind: a.behind.Load()}
 	a.served.Range(func(_, served any) bool {
 		p := served.(*Part)
 		p.mu.Lock()

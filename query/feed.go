@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package query
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/internal/runtime"
+	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/query/internal/fanout"
+	"github.com/millrace/millrace/state"
+)
+
+// watchEvery is the time between two calls that tell owners of a watch.
+const watchEvery = 3 * time.Second
+
+var feedLimits = fanout.Limits{Recent: 8 << 20, Waiting: 4 << 20}
+
+// A feed reads the changelog of a store for all its watches on an instance, and has its tasks commit soon. The first
+// watch starts it, and the last one ends it and waits for it.
+type feed struct {
+	*fanout.Fanout
+	source  *source
+	log     *changelog
+	ctx     context.Context // its cause ends the watches
+	stop    context.CancelCauseFunc
+	running sync.WaitGroup
+	grown   chan struct{} // receives when partitions were added
+
+	// Guarded by feeds.mu.
+	watches    int
+	partitions []int32
+}
+
+type feedName struct {
+	app   *runtime.App
+	store string
+}
+
+// feeds are those that run. They are not in the source: a program may make a handle for each request.
+var feeds = struct {
+	mu sync.Mutex
+	of map[feedName]*feed
+}{of: map[feedName]*feed{}}
+
+// openFeed returns the feed of the store. It begins to read the partitions of from that it lacks.
+func (s *source) openFeed(codec state.Readable, from changelogs) (*feed, error) {
+	feeds.mu.Lock()
+	defer feeds.mu.Unlock()
+	name := feedName{s.app, s.name}
+	f := feeds.of[name]
+	if f == nil || f.ctx.Err() != nil {
+		log, err := s.openChangelog(nil)
+		if err != nil {
+			return nil, err
+		}
+		f = &feed{Fanout: fanout.New(keyOf(codec), feedLimits), source: s, log: log, grown: make(chan struct{}, 1)}
+		f.ctx, f.stop = context.WithCancelCause(context.Background())
+		f.running.Go(func() { f.stop(f.read()) })
+		f.running.Go(func() { f.stop(f.tellOwners()) })
+		feeds.of[name] = f
+	}
+	f.watches++
+	if added := f.Cover(from); len(added) > 0 {
+		f.log.add(added)
+		f.partitions = slices.AppendSeq(f.partitions, maps.Keys(added))
+		select {
+		case f.grown <- struct{}{}:
+		default:
+		}
+	}
+	return f, nil
+}
+
+// close is called by each watch that has opened the feed.
+func (f *feed) close() {
+	feeds.mu.Lock()
+	f.watches--
+	last, name := f.watches == 0, feedName{f.source.app, f.source.name}
+	if last && feeds.of[name] == f {
+		delete(feeds.of, name)
+	}
+	feeds.mu.Unlock()
+	if last {
+		f.stop(nil)
+		f.running.Wait()
+		f.log.client.Close()
+	}
+}
+
+// keyOf returns a function that finds the encoded key of a row in the key of its changelog's record.
+func keyOf(codec state.Readable) func(record []byte) ([]byte, bool, error) {
+	placeOf := codec.Places(state.Span{From: math.MinInt64, To: math.MaxInt64})
+	return func(record []byte) ([]byte, bool, error) {
+		place, ok, err := placeOf(record)
+		if err != nil || !ok {
+			return nil, false, err
+		}
+		key, _, _, err := codec.Split(place)
+		return key, err == nil, err
+	}
+}
+
+func (f *feed) read() error {
+	for {
+		batches, err := f.log.poll(f.ctx)
+		if err == nil {
+			err = f.Add(batches)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// tellOwners has the owners of tasks commit soon, until the feed or the application ends.
+func (f *feed) tellOwners() error {
+	s := f.source
+	again := time.NewTicker(watchEvery)
+	defer again.Stop()
+	for {
+		select {
+		case <-f.grown:
+		case <-again.C:
+		case <-s.app.Done():
+			return s.ended()
+		case <-f.ctx.Done():
+			return nil
+		}
+		feeds.mu.Lock()
+		partitions := f.partitions
+		feeds.mu.Unlock()
+		remote := map[string][]assign.TaskID{}
+		var here []assign.TaskID
+		for _, partition := range partitions {
+			id := s.task(partition)
+			if _, err := s.app.Part(id); err == nil {
+				here = append(here, id)
+			} else if owner, err := s.owner(id, err); err == nil {
+				remote[owner] = append(remote[owner], id)
+			}
+		}
+		s.app.Watch(here)
+		for owner, tasks := range remote {
+			_ = s.peers.watch(f.ctx, owner, tasks) // told again soon; until then changes come with the usual commits
+		}
+	}
+}
