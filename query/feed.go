@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/query/internal/fanout"
 	"github.com/millrace/millrace/state"
@@ -32,28 +31,16 @@ type feed struct {
 	running sync.WaitGroup
 	grown   chan struct{} // receives when partitions were added
 
-	// Guarded by feeds.mu.
+	// Guarded by source.feedMu.
 	watches    int
 	partitions []int32
 }
 
-type feedName struct {
-	app   *runtime.App
-	store string
-}
-
-// feeds are those that run. They are not in the source: a program may make a handle for each request.
-var feeds = struct {
-	mu sync.Mutex
-	of map[feedName]*feed
-}{of: map[feedName]*feed{}}
-
 // openFeed returns the feed of the store. It begins to read the partitions of from that it lacks.
 func (s *source) openFeed(codec state.Readable, from changelogs) (*feed, error) {
-	feeds.mu.Lock()
-	defer feeds.mu.Unlock()
-	name := feedName{s.app, s.name}
-	f := feeds.of[name]
+	s.feedMu.Lock()
+	defer s.feedMu.Unlock()
+	f := s.feed
 	if f == nil || f.ctx.Err() != nil {
 		log, err := s.openChangelog(nil)
 		if err != nil {
@@ -63,7 +50,7 @@ func (s *source) openFeed(codec state.Readable, from changelogs) (*feed, error) 
 		f.ctx, f.stop = context.WithCancelCause(context.Background())
 		f.running.Go(func() { f.stop(f.read()) })
 		f.running.Go(func() { f.stop(f.tellOwners()) })
-		feeds.of[name] = f
+		s.feed = f
 	}
 	f.watches++
 	if added := f.Cover(from); len(added) > 0 {
@@ -79,13 +66,14 @@ func (s *source) openFeed(codec state.Readable, from changelogs) (*feed, error) 
 
 // close is called by each watch that has opened the feed.
 func (f *feed) close() {
-	feeds.mu.Lock()
+	s := f.source
+	s.feedMu.Lock()
 	f.watches--
-	last, name := f.watches == 0, feedName{f.source.app, f.source.name}
-	if last && feeds.of[name] == f {
-		delete(feeds.of, name)
+	last := f.watches == 0
+	if last && s.feed == f {
+		s.feed = nil
 	}
-	feeds.mu.Unlock()
+	s.feedMu.Unlock()
 	if last {
 		f.stop(nil)
 		f.running.Wait()
@@ -132,9 +120,9 @@ func (f *feed) tellOwners() error {
 		case <-f.ctx.Done():
 			return nil
 		}
-		feeds.mu.Lock()
+		s.feedMu.Lock()
 		partitions := f.partitions
-		feeds.mu.Unlock()
+		s.feedMu.Unlock()
 		remote := map[string][]assign.TaskID{}
 		var here []assign.TaskID
 		for _, partition := range partitions {

@@ -3,7 +3,6 @@
 package query
 
 import (
-	"bytes"
 	"context"
 	"errors"
 
@@ -11,49 +10,120 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// get looks a key up. A key of this instance costs little more than its store does.
-func (s *source) get(ctx context.Context, key []byte, o *options) (value []byte, timestamp int64, ok bool, err error) {
-	if s.err != nil {
-		return nil, 0, false, s.err
-	}
-	if ctx.Err() != nil {
-		return nil, 0, false, context.Cause(ctx)
-	}
-	if n, sure, err := s.partitions(); err == nil && len(o.after) == 0 {
-		value, timestamp, ok, err = s.getHere(runtime.PartitionFor(key, n), key)
-		if _, elsewhere := errors.AsType[*UnavailableError](err); elsewhere && !o.here && !s.global {
-			value, timestamp, ok, err = s.getElsewhere(ctx, runtime.PartitionFor(key, n), key)
-		}
-		if err == nil && (ok || sure) {
-			return value, timestamp, ok, nil
-		}
-	}
-	rows, err := s.open(ctx, wanted{state.Span{First: key, Last: key}, key}, o)
-	if err != nil {
-		return nil, 0, false, err
-	}
-	defer rows.Close()
-	if !rows.Next() {
-		return nil, 0, false, rows.Err()
-	}
-	return bytes.Clone(rows.Value()), rows.Timestamp(), true, nil
+// An answer is the row of a key, if ok.
+type answer struct {
+	value     []byte
+	timestamp int64
+	ok        bool
 }
 
-func (s *source) getHere(partition int32, key []byte) (value []byte, timestamp int64, ok bool, err error) {
-	h, err := s.hold(partition)
+// get looks a key up. A key of this instance costs little more than its store does.
+func (s *source) get(ctx context.Context, key []byte, o *options) (row answer, err error) {
+	if s.err != nil {
+		return row, s.err
+	}
+	if ctx.Err() != nil {
+		return row, context.Cause(ctx)
+	}
+	err = s.retry(ctx, o, func() (err error) {
+		row, err = s.tryGet(ctx, key, o)
+		return err
+	})
+	return row, err
+}
+
+func (s *source) tryGet(ctx context.Context, key []byte, o *options) (answer, error) {
+	n, sure, err := s.partitions()
 	if err != nil {
-		return nil, 0, false, err
+		return answer{}, err
 	}
-	if value, timestamp, ok, err = h.view.Get(key); err == nil {
-		err = h.part.Check()
+	home := runtime.PartitionFor(key, n)
+	if len(o.after) > 0 {
+		if err := s.reach(ctx, o.after, []int32{home}); err != nil {
+			return answer{}, err
+		}
 	}
-	return value, timestamp, ok, err
+	row, err := s.getAtHome(ctx, key, home, o)
+	if err != nil || row.ok || sure {
+		return row, err
+	}
+	return s.getAstray(ctx, key, home, n, o)
+}
+
+// getAtHome looks in the partition of the key's hash.
+func (s *source) getAtHome(ctx context.Context, key []byte, home int32, o *options) (answer, error) {
+	h, err := s.hold(home)
+	if err == nil {
+		return h.get(key)
+	}
+	if !unavailable(err) || o.here || s.global {
+		return answer{}, err
+	}
+	owner, err := s.owner(s.task(home), err)
+	if err != nil {
+		return answer{}, err
+	}
+	l, err := s.lookups.wait(ctx, s.lookups.add(lookupLine{owner, home}, lookup{key: key}))
+	return l.answer, err
+}
+
+// getAstray looks in the other partitions of n.
+func (s *source) getAstray(ctx context.Context, key []byte, home, n int32, o *options) (answer, error) {
+	remote := map[string][]int32{}
+	for p := range n {
+		if p == home {
+			continue
+		}
+		switch h, err := s.hold(p); {
+		case err == nil:
+			if row, err := h.get(key); err != nil || row.ok {
+				return row, err
+			}
+		case !unavailable(err):
+			return answer{}, err
+		case !o.here:
+			owner, err := s.owner(s.task(p), err)
+			if err != nil {
+				return answer{}, err
+			}
+			remote[owner] = append(remote[owner], p)
+		}
+	}
+	return s.askAll(ctx, key, remote)
+}
+
+// askAll asks some instances side by side for a key in some of their partitions.
+func (s *source) askAll(ctx context.Context, key []byte, remote map[string][]int32) (row answer, failed error) {
+	var tickets []*ticket[lookup]
+	for owner, partitions := range remote {
+		tickets = append(tickets, s.lookups.add(lookupLine{owner, anyPartition}, lookup{key: key, partitions: partitions}))
+	}
+	for _, t := range tickets {
+		if l, err := s.lookups.wait(ctx, t); err != nil {
+			failed = err
+		} else if l.ok {
+			row = l.answer
+		}
+	}
+	return row, failed
+}
+
+func unavailable(err error) bool {
+	_, is := errors.AsType[*UnavailableError](err)
+	return is
 }
 
 // A held is the store in a task of this instance.
 type held struct {
 	part *runtime.Part
 	view state.RawView
+}
+
+func (h held) get(key []byte) (row answer, err error) {
+	if row.value, row.timestamp, row.ok, err = h.view.Get(key); err == nil {
+		err = h.part.Check()
+	}
+	return row, err
 }
 
 // hold finds the store in a task, and remembers it for the next query.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"sync"
 	"time"
 
@@ -111,11 +112,18 @@ func (h *handler) open(q question, next changelogs) (state.RawRows, error) {
 		}
 		parts = append(parts, part)
 	}
-	if q.Keys != nil && len(parts) == 1 {
-		view, err := parts[0].View(q.Store)
-		return &found{view: view, part: parts[0], keys: q.Keys}, err
+	if q.Keys == nil {
+		return scanParts(parts, q.Store, q.Span, next)
 	}
-	return scanParts(parts, q.Store, q.Span, next)
+	rows := &found{keys: q.Keys}
+	for _, part := range parts {
+		view, err := part.View(q.Store)
+		if err != nil {
+			return nil, err
+		}
+		rows.tasks = append(rows.tasks, held{part, view})
+	}
+	return rows, nil
 }
 
 // committed answers when a task has committed its inputs.
@@ -132,6 +140,8 @@ func (h *handler) committed(w http.ResponseWriter, r *http.Request) {
 	_ = errors.Join(control.SetReadDeadline(time.Time{}), control.SetWriteDeadline(time.Time{}))
 	if err := h.app.AwaitCommitted(r.Context(), p.Task, upTo); err != nil {
 		answerProblem(w, http.StatusServiceUnavailable, err)
+	} else if part, err := h.app.Part(p.Task); err == nil && len(p.UpTo) == 1 {
+		w.Header().Set(committedHeader, strconv.FormatInt(part.Committed(p.UpTo[0].Partition), 10))
 	}
 }
 

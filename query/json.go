@@ -101,11 +101,11 @@ func (r JSONRows) Get(ctx context.Context, which Selection, options ...Option) (
 	if err != nil {
 		return row, false, err
 	}
-	value, timestamp, ok, err := r.source.get(ctx, w.key, optionsOf(options))
-	if err != nil || !ok {
+	raw, err := r.source.get(ctx, w.key, optionsOf(options))
+	if err != nil || !raw.ok {
 		return row, false, err
 	}
-	row, err = r.decode(w.key, value, timestamp)
+	row, err = r.decode(w.key, raw.value, raw.timestamp)
 	return row, err == nil, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 
 	"github.com/millrace/millrace/internal/peer"
 	"github.com/millrace/millrace/internal/runtime/assign"
@@ -28,12 +29,16 @@ const (
 // nextHeader has the changelogs of an answer to a question with Watched, as JSON.
 const nextHeader = "Millrace-Next"
 
+// committedHeader has the offset up to which the input of a progress with one input is committed. Older versions do
+// not send it.
+const committedHeader = "Millrace-Committed"
+
 // A question is for rows of tasks that the one who is asked has.
 type question struct {
 	Sub, Store string
 	Partitions []int32
 	Span       state.Span
-	Keys       [][]byte `json:",omitempty"` // only these, of one partition; Span is not used
+	Keys       [][]byte `json:",omitempty"` // only these; Span is not used
 	Watched    bool
 	Upgrades   int `json:",omitempty"` // of the store's values, that the one who asks can read
 }
@@ -89,17 +94,15 @@ func (p peers) watch(ctx context.Context, addr string, tasks []assign.TaskID) er
 	return resp.Body.Close()
 }
 
-// await waits until a task of the instance at an address has committed.
-func (p peers) await(ctx context.Context, addr string, id assign.TaskID, upTo offsets) error {
-	wanted := progress{Task: id}
-	for at, offset := range upTo {
-		wanted.UpTo = append(wanted.UpTo, reached{at, offset})
-	}
-	resp, err := p.post(ctx, addr, committedPath, wanted)
+// await waits until a task of the instance at an address has committed an input. It returns how far, or 0 if the
+// instance does not tell.
+func (p peers) await(ctx context.Context, addr string, id assign.TaskID, upTo reached) (committed int64, err error) {
+	resp, err := p.post(ctx, addr, committedPath, progress{id, []reached{upTo}})
 	if err != nil {
-		return err
+		return 0, err
 	}
-	return resp.Body.Close()
+	committed, _ = strconv.ParseInt(resp.Header.Get(committedHeader), 10, 64)
+	return committed, resp.Body.Close()
 }
 
 func (p peers) post(ctx context.Context, addr, path string, what any) (*http.Response, error) {

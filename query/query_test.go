@@ -50,7 +50,7 @@ func startThree(t testing.TB) []counter {
 }
 
 // awaitShares waits until each of three instances runs its third of the tasks. No task moves after that.
-func awaitShares(ctx context.Context, t *testing.T, all []counter) {
+func awaitShares(ctx context.Context, t testing.TB, all []counter) {
 	t.Helper()
 	const share = 2 * 6 / 3 // two sub-topologies of six partitions
 	waits := func(c counter) bool {

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -39,7 +40,7 @@ func (s *source) reach(ctx context.Context, after []position, partitions []int32
 		needs[p] = max(needs[p], at.offset+1)
 	}
 	for hops := longest(way); len(needs) > 0 && hops > 0; hops-- {
-		err := s.awaitTasks(ctx, way, needs)
+		err := s.awaitInputs(ctx, way, needs)
 		if err == nil {
 			needs, err = s.endsBehind(ctx, way, needs, partitions)
 		}
@@ -79,15 +80,47 @@ func (s *source) endsBehind(ctx context.Context, way []*plan.Sub, done offsets, 
 		}
 		next = append(next, parts...)
 	}
-	needs := offsets{}
 	if len(next) == 0 {
-		return needs, nil
+		return nil, nil
 	}
-	ends, err := s.app.Ends(ctx, next)
-	for p, end := range ends {
-		needs[p] = end.Offset
+	var line assign.Partition // an open transaction in one partition must not hold up the lookups in others
+	if len(next) == 1 {
+		line = next[0]
 	}
-	return needs, err
+	wanted, err := s.ends.wait(ctx, s.ends.add(line, endsWanted{partitions: next}))
+	return wanted.ends, err
+}
+
+// endsWanted are partitions whose ends a query waits for.
+type endsWanted struct {
+	partitions []assign.Partition
+	ends       offsets
+}
+
+// listEnds asks the brokers for the ends that some queries want.
+func (s *source) listEnds(ctx context.Context, _ assign.Partition, all []*endsWanted) error {
+	partitions := map[assign.Partition]bool{}
+	for _, w := range all {
+		for _, p := range w.partitions {
+			partitions[p] = true
+		}
+	}
+	ends, err := s.app.Ends(ctx, slices.Collect(maps.Keys(partitions)))
+	if ctx.Err() != nil {
+		return s.ended()
+	}
+	if err != nil {
+		return err
+	}
+	for _, w := range all {
+		w.ends = offsets{}
+		for _, p := range w.partitions {
+			if end, ok := ends[p]; ok {
+				w.ends[p] = end.Offset
+			}
+		}
+	}
+	return nil
 }
 
 // behind lists the topics on a way that the reader of a topic writes.
@@ -175,48 +208,4 @@ func (s *source) partitionsOf(topic string, last bool, asked []int32) ([]assign.
 		parts = append(parts, assign.Partition{Topic: topic, Num: p})
 	}
 	return parts, err
-}
-
-// awaitTasks waits until tasks have committed their inputs up to offsets.
-func (s *source) awaitTasks(ctx context.Context, way []*plan.Sub, upTo offsets) error {
-	tasks := map[assign.TaskID]offsets{}
-	for p, offset := range upTo {
-		id := assign.TaskID{Sub: readerOf(way, p.Topic).Name, Partition: p.Num}
-		if tasks[id] == nil {
-			tasks[id] = offsets{}
-		}
-		tasks[id][p] = offset
-	}
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	errs := make(chan error, len(tasks))
-	for id, upTo := range tasks {
-		go func() { // the loop below waits for it
-			err := s.awaitTask(ctx, id, upTo)
-			if err != nil {
-				err = fmt.Errorf("wait for the commit of task %s: %w", id, err)
-			}
-			errs <- err
-		}()
-	}
-	var first error
-	for range tasks {
-		if err := <-errs; err != nil && first == nil {
-			first = err
-			stop()
-		}
-	}
-	return first
-}
-
-func (s *source) awaitTask(ctx context.Context, id assign.TaskID, upTo offsets) error {
-	_, err := s.app.Part(id)
-	if err == nil {
-		return s.app.AwaitCommitted(ctx, id, upTo)
-	}
-	owner, err := s.owner(id, err)
-	if err != nil {
-		return err
-	}
-	return s.peers.await(ctx, owner, id, upTo)
 }

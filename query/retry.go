@@ -86,6 +86,5 @@ func passes(err error) bool {
 	if errors.Is(err, ErrBrokenOff) {
 		return false
 	}
-	_, elsewhere := errors.AsType[*UnavailableError](err)
-	return elsewhere || errors.Is(err, ErrAway) || errors.Is(err, errBehind) || errors.Is(err, state.ErrClosed)
+	return unavailable(err) || errors.Is(err, ErrAway) || errors.Is(err, errBehind) || errors.Is(err, state.ErrClosed)
 }

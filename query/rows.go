@@ -91,12 +91,12 @@ func (r Rows[K, V]) get(ctx context.Context, key K, o *options) (row Row[K, V], 
 	if err != nil {
 		return row, false, err
 	}
-	value, timestamp, ok, err := r.source.get(ctx, k, o)
-	if err != nil || !ok {
+	raw, err := r.source.get(ctx, k, o)
+	if err != nil || !raw.ok {
 		return row, false, err
 	}
-	row.Key, row.Timestamp = key, timestamp
-	row.Value, err = r.codec.DecodeValue(value)
+	row.Key, row.Timestamp = key, raw.timestamp
+	row.Value, err = r.codec.DecodeValue(raw.value)
 	return row, err == nil, err
 }
 

@@ -64,15 +64,7 @@ func scan[R any](ctx context.Context, s *source, given []Option, want func() (wa
 	}
 }
 
-// open begins to read the rows wanted, of all partitions that may have some.
-func (s *source) open(ctx context.Context, w wanted, o *options) (rows state.RawRows, err error) {
-	err = s.retry(ctx, o, func() error {
-		rows, err = s.tryOpen(ctx, w, o)
-		return err
-	})
-	return rows, err
-}
-
+// tryOpen begins to read the rows wanted, of all partitions that may have some.
 func (s *source) tryOpen(ctx context.Context, w wanted, o *options) (state.RawRows, error) {
 	n, sure, err := s.partitions()
 	if err != nil {

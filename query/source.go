@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -19,42 +20,61 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A source is a store of an application, as one of its instances asks for it.
+// A source is a store of an application, as one of its instances asks for it. All handles of the store share it: a
+// program may make one for each request.
 type source struct {
-	app     *runtime.App
-	peers   peers
-	client  func(...kgo.Opt) (*kgo.Client, error)
-	name    string
-	sub     *plan.Sub
-	global  bool
-	beside  func(func(context.Context)) bool // runs something until the application ends
-	lookups lookups
+	app    *runtime.App
+	peers  peers
+	client func(...kgo.Opt) (*kgo.Client, error)
+	beside func(func(context.Context)) bool // runs something until the application ends
+	err    error                            // why it can't be asked
+
+	name     string
+	sub      *plan.Sub
+	global   bool
+	codec    state.Store // an empty one that reads and writes rows
+	upgrades int         // of its values
+
+	lookups *gatherer[lookupLine, lookup]
+	ends    *gatherer[assign.Partition, endsWanted]
+	waits   commitWaits
 	owners  atomic.Pointer[owners]
 	here    atomic.Pointer[map[int32]held] // by partition
-	err     error                          // why it can't be asked
 
-	upgrades int // of its values
+	feedMu sync.Mutex
+	feed   *feed // nil while nobody watches
 }
 
-// sourceOf finds a store by its definition, and opens an empty one that reads and writes rows. right is what makes
-// handles of a store of another kind.
-func sourceOf[S state.Store](app *processor.App, def *plan.Store, right string) (*source, S) {
-	var codec S
+// sourceOf finds a store by its definition, and returns its codec too. right is what makes handles of a store of
+// another kind.
+func sourceOf[S state.Store](app *processor.App, def *plan.Store, right string) (s *source, codec S) {
 	if app == nil {
 		return &source{err: errors.New("there is no application to ask")}, codec
 	}
-	s := &source{app: app.Engine(), peers: peersOf(app), client: app.NewClient, beside: app.Beside, lookups: lookups{lines: map[int32]*line{}}}
-	s.err = s.find(def)
-	if s.err != nil {
-		return s, codec
-	}
-	opened := plan.Unwrapped(def.Empty())
-	s.upgrades = form.Upgrades(opened.Serdes())
-	codec, ok := opened.(S)
+	known, ok := app.Engine().Sources.Load(def)
 	if !ok {
-		s.err = fmt.Errorf("store %q is one of %ss: ask it by query.%s", def.Name, opened.Kind(), right)
+		if s = newSource(app, def); s.err != nil {
+			return s, codec
+		}
+		known, _ = app.Engine().Sources.LoadOrStore(def, s)
+	}
+	s = known.(*source)
+	if codec, ok = s.codec.(S); !ok {
+		return &source{err: fmt.Errorf("store %q is one of %ss: ask it by query.%s", def.Name, s.codec.Kind(), right)}, codec
 	}
 	return s, codec
+}
+
+func newSource(app *processor.App, def *plan.Store) *source {
+	s := &source{app: app.Engine(), peers: peersOf(app), client: app.NewClient, beside: app.Beside}
+	if s.err = s.find(def); s.err != nil {
+		return s
+	}
+	s.codec = plan.Unwrapped(def.Empty())
+	s.upgrades = form.Upgrades(s.codec.Serdes())
+	s.lookups, s.ends = newGatherer(s, s.lookUp), newGatherer(s, s.listEnds)
+	s.waits.open = map[ownedInput][]*commitWait{}
+	return s
 }
 
 func (s *source) find(def *plan.Store) error {

@@ -33,9 +33,11 @@ func sent(rows [][]byte) []byte {
 	return append(b, 0)
 }
 
+func rowsOf(answer []byte) state.RawRows { return newRowReader(io.NopCloser(bytes.NewReader(answer))) }
+
 // read gives the rows of an answer.
 func read(answer []byte) (rows [][]byte, err error) {
-	in := newRowReader(io.NopCloser(bytes.NewReader(answer)))
+	in := rowsOf(answer)
 	for in.Next() {
 		rows = append(rows, bytes.Clone(in.Place()), bytes.Clone(in.Value()))
 	}

@@ -28,6 +28,9 @@ type App struct {
 	dir  *dataDir
 	life *lifecycle
 
+	// Sources belongs to package query: what its handles of a store share.
+	Sources sync.Map
+
 	hard       context.Context // its end ends everything at once
 	stopHard   context.CancelCauseFunc
 	closeReq   chan struct{} // closed: close in good order

@@ -46,6 +46,17 @@ func (a *App) AwaitCommitted(ctx context.Context, id assign.TaskID, upTo map[lin
 	return p.Check()
 }
 
+// Committed returns the offset up to which the task has committed an input, or -1. Queries see all that the records
+// before it have done.
+func (p *Part) Committed(input link.Partition) int64 {
+	if p.slot != nil {
+		if in := p.slot.inputs()[input]; in != nil {
+			return in.committed.Load()
+		}
+	}
+	return -1
+}
+
 // Ends gives the ends of partitions: all that was committed before the call lies before them.
 func (a *App) Ends(ctx context.Context, parts []link.Partition) (map[link.Partition]link.Position, error) {
 	if a.cfg.Guarantee != ExactlyOnce {

@@ -75,6 +75,47 @@ func watchRounds(b *testing.B, watches int, whole bool) {
 	b.ReportMetric(float64(opening.Microseconds())/float64(watches), "µs/opening")
 }
 
+// BenchmarkManyCallers has 1000 callers ask one of three instances: for absent keys, or for what each has just written.
+// It reports the processor time per query of the whole process.
+func BenchmarkManyCallers(b *testing.B) {
+	all := startThree(b)
+	awaitShares(b.Context(), b, all)
+	at := all[0]
+	after := func(rows query.Rows[string, int64]) func(string) error {
+		return func(key string) error {
+			r, err := at.client.ProduceSync(b.Context(), &kgo.Record{Topic: clicks.Name(), Key: []byte(key), Value: []byte(key)}).First()
+			if err == nil {
+				_, _, err = rows.Get(b.Context(), key, query.After(r.Topic, r.Partition, r.Offset))
+			}
+			return err
+		}
+	}
+	b.Run("absent", func(b *testing.B) {
+		call(b, func(key string) error { _, _, err := at.users.Get(b.Context(), "no "+key); return err })
+	})
+	b.Run("after", func(b *testing.B) { call(b, after(at.users)) })
+	b.Run("after, behind GroupBy", func(b *testing.B) { call(b, after(at.pages)) })
+}
+
+func call(b *testing.B, ask func(key string) error) {
+	const callers, each = 1000, 10
+	began := processorTime(b)
+	for b.Loop() {
+		var calling sync.WaitGroup
+		for n := range callers {
+			calling.Go(func() {
+				for range each {
+					if err := ask(fmt.Sprint("key", n)); err != nil {
+						b.Error(err)
+					}
+				}
+			})
+		}
+		calling.Wait()
+	}
+	b.ReportMetric(float64(processorTime(b)-began)/float64(b.N*callers*each), "ns/query")
+}
+
 func processorTime(b *testing.B) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package query
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/assign"
+)
+
+// awaitInputs waits until tasks have committed their inputs up to offsets. It waits side by side, because each wait
+// brings a commit on.
+func (s *source) awaitInputs(ctx context.Context, way []*plan.Sub, upTo offsets) error {
+	await := func(ctx context.Context, at reached) error {
+		id := assign.TaskID{Sub: readerOf(way, at.Partition.Topic).Name, Partition: at.Partition.Num}
+		if err := s.awaitTask(ctx, id, at); err != nil {
+			return fmt.Errorf("wait for the commit of task %s: %w", id, err)
+		}
+		return nil
+	}
+	if len(upTo) == 1 {
+		for input, offset := range upTo {
+			return await(ctx, reached{input, offset})
+		}
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	errs := make(chan error, len(upTo))
+	for input, offset := range upTo {
+		go func() { errs <- await(ctx, reached{input, offset}) }() // the loop below waits for it
+	}
+	var first error
+	for range upTo {
+		if err := <-errs; err != nil && first == nil {
+			first = err
+			stop()
+		}
+	}
+	return first
+}
+
+// awaitTask has the owner of a task wait for the commit of an input.
+func (s *source) awaitTask(ctx context.Context, id assign.TaskID, at reached) error {
+	part, err := s.app.Part(id)
+	if err == nil {
+		if part.Committed(at.Partition) >= at.Offset {
+			return nil
+		}
+		return s.waits.await(ctx, ownedInput{"", at.Partition}, at.Offset, func() (int64, error) {
+			err := s.app.AwaitCommitted(ctx, id, offsets{at.Partition: at.Offset})
+			return part.Committed(at.Partition), err
+		})
+	}
+	owner, err := s.owner(id, err)
+	if err != nil {
+		return err
+	}
+	return s.waits.await(ctx, ownedInput{owner, at.Partition}, at.Offset, func() (int64, error) { return s.peers.await(ctx, owner, id, at) })
+}
+
+// An ownedInput is an input at an instance: a wait at a former owner may hang.
+type ownedInput struct {
+	owner string // "": this instance
+	assign.Partition
+}
+
+// commitWaits are the waits that owners of tasks know of. Each costs a look in every turn of a worker, and perhaps a
+// request. So a caller follows a wait for an earlier offset, which learns how far the commit has come. It never follows
+// one for a later offset, which may not exist.
+type commitWaits struct {
+	mu   sync.Mutex
+	open map[ownedInput][]*commitWait // by falling offsets
+}
+
+type commitWait struct {
+	offset    int64
+	committed int64 // set when done is closed; -1 after an error
+	done      chan struct{}
+}
+
+// await waits until an input is committed up to an offset. It may call ask, which waits for that as long as ctx lasts,
+// and returns how far the input is committed.
+func (c *commitWaits) await(ctx context.Context, input ownedInput, offset int64, ask func() (int64, error)) error {
+	for {
+		w, own := c.join(input, offset)
+		if own {
+			committed, err := ask()
+			if err == nil {
+				w.committed = max(committed, offset)
+			}
+			c.end(input, w)
+			return err
+		}
+		select {
+		case <-w.done:
+		case <-ctx.Done():
+			_, err := ask() // its error says what the task lacks
+			return err
+		}
+		if w.committed >= offset {
+			return nil
+		}
+	}
+}
+
+// join returns a wait to follow, or a new one that the caller must ask for and end.
+func (c *commitWaits) join(input ownedInput, offset int64) (w *commitWait, own bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	open := c.open[input]
+	if i := slices.IndexFunc(open, func(w *commitWait) bool { return w.offset <= offset }); i >= 0 {
+		return open[i], false
+	}
+	w = &commitWait{offset: offset, committed: -1, done: make(chan struct{})}
+	c.open[input] = append(open, w)
+	return w, true
+}
+
+func (c *commitWaits) end(input ownedInput, w *commitWait) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.open[input] = slices.DeleteFunc(c.open[input], func(other *commitWait) bool { return other == w })
+	if len(c.open[input]) == 0 {
+		delete(c.open, input)
+	}
+	close(w.done)
+}
