@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/change"
+	"github.com/millrace/millrace/connect/internal/pace"
 )
 
 const (
@@ -64,10 +65,15 @@ func capture(ctx context.Context, s Source, log *slog.Logger, out connect.Output
 		return err
 	}
 	replicaID := func() uint32 { return rand.Uint32() | 1<<31 }
+	var rounds pace.Pace
+	caughtUp := func() error {
+		defer rounds.Rest(ctx)
+		return out.Commit()
+	}
 	r := &reader{
 		Source: s, log: log, encoder: change.NewEncoder(out), prepared: map[string]held{}, pending: true,
 		catalog: catalog{out: out, server: srv, prefix: s.Prefix, tables: map[name]*table{}},
-		binlog:  binlog{server: srv, id: cmp.Or(s.ServerID, replicaID()), idle: out.Commit},
+		binlog:  binlog{server: srv, id: cmp.Or(s.ServerID, replicaID()), idle: caughtUp},
 		again:   binlog{server: srv, id: replicaID(), idle: out.Commit},
 		ahead:   lookahead{binlog: binlog{server: srv, id: replicaID()}, last: map[name]point{}},
 	}

@@ -13,13 +13,14 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/millrace/millrace/connect/change"
+	"github.com/millrace/millrace/connect/internal/pace"
 )
 
 const (
 	// confirmEvery is how often the position is committed, also inside a transaction, and confirmed to the server.
 	confirmEvery = time.Second
 	// lull is how long the server must be silent for changes to be committed at once.
-	lull = 2 * time.Millisecond
+	lull = time.Millisecond
 )
 
 // A stream is one connection to the slot.
@@ -29,6 +30,7 @@ type stream struct {
 	relations map[uint32]*relation
 	confirmAt time.Time
 	unsettled bool // changes have come since the last lull
+	pace      pace.Pace
 
 	open    bool // between Begin and Commit
 	begin   pglogrepl.BeginMessage
@@ -114,7 +116,10 @@ func (s *stream) step(ctx context.Context) error {
 		return fmt.Errorf("read the slot %s: %w", s.Slot, s.session.explain(err))
 	case s.unsettled:
 		s.unsettled = false
-		return s.commit()
+		if err := s.commit(); err != nil || s.open {
+			return err
+		}
+		s.pace.Rest(ctx)
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/internal/pace"
 )
 
 // Source reads Redis Streams into the connector's topic. It changes nothing in Redis, which must be version 7 or newer.
@@ -44,6 +45,7 @@ func (s Source) MaxTasks() int { return max(1, len(s.Streams)) }
 // A reader is one run of a task.
 type reader struct {
 	Source
+	pace    pace.Pace
 	client  *goredis.Client
 	task    *connect.Task
 	out     connect.Output
@@ -104,6 +106,7 @@ func (r *reader) round(ctx context.Context) error {
 	if err := r.out.Commit(); err != nil {
 		return err
 	}
+	r.pace.Rest(ctx)
 	return r.wait(ctx)
 }
 
