@@ -24,6 +24,11 @@ const (
 	responseBytes  = 16 << 20
 	fetchWait      = 500 * time.Millisecond
 
+	// After an answer of less than gatherBytes, the next fetch begins gatherTime after the last one began. Else a steady
+	// flow takes a fetch and a write for each batch.
+	gatherBytes = 256 << 10
+	gatherTime  = 10 * time.Millisecond
+
 	earliest, latest = -2, -1 // timestamps of ListOffsets
 )
 
@@ -41,8 +46,11 @@ func (m *Manager) fetchFrom(ctx context.Context, leader int32) {
 		call, cancel := context.WithTimeout(ctx, callTimeout)
 		if fresh := slices.DeleteFunc(slices.Clone(cursors), func(c *cursor) bool { return c.located }); len(fresh) > 0 {
 			m.locate(call, source, fresh)
-		} else {
-			m.fetch(call, source, cursors)
+		} else if gathered := time.After(gatherTime); m.fetch(call, source, cursors) < gatherBytes {
+			select {
+			case <-gathered:
+			case <-ctx.Done():
+			}
 		}
 		cancel()
 	}
@@ -115,8 +123,8 @@ func listOffsets(ctx context.Context, source *kgo.Broker, cursors []*cursor, at 
 }
 
 // fetch asks for the next batches of all cursors, and appends them. Partitions that need an fsync are written side by
-// side.
-func (m *Manager) fetch(ctx context.Context, source *kgo.Broker, cursors []*cursor) {
+// side. It returns the bytes of the batches.
+func (m *Manager) fetch(ctx context.Context, source *kgo.Broker, cursors []*cursor) (size int) {
 	resp, err := fetchRequest(cursors).RequestWith(ctx, source)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
@@ -125,21 +133,23 @@ func (m *Manager) fetch(ctx context.Context, source *kgo.Broker, cursors []*curs
 		for _, c := range cursors {
 			m.release(ctx, c, fmt.Errorf("fetch from the source: %w", err))
 		}
-		return
+		return 0
 	}
 	answers, empty := answersOf(resp)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for _, c := range cursors {
 		p := cmp.Or(answers[place{topic: c.Topic.Name, index: c.Index}], answers[place{id: c.id, index: c.Index}])
-		switch {
-		case p == nil: // the source throttles
-		case len(p.RecordBatches) > 0 && c.FlushIsDue():
+		if p == nil { // the source throttles
+			continue
+		}
+		if size += len(p.RecordBatches); len(p.RecordBatches) > 0 && c.FlushIsDue() {
 			wg.Go(func() { m.take(ctx, c, p, empty) })
-		default:
+		} else {
 			m.take(ctx, c, p, empty)
 		}
 	}
+	return size
 }
 
 // fetchRequest begins at any cursor: an answer that is full must not leave out the same ones each time.
