@@ -26,10 +26,11 @@ type Queries struct {
 	TLS *tls.Config
 }
 
-// client makes the connections to the other instances.
+// client makes the connections to the other instances. Each open scan has one. If there are more of them than may be
+// idle, a busy service closes and opens connections all the time.
 func (q Queries) client() *http.Client {
 	return &http.Client{Transport: &http.Transport{
-		TLSClientConfig: q.TLS, MaxIdleConnsPerHost: 64, IdleConnTimeout: time.Minute, DisableCompression: true,
+		TLSClientConfig: q.TLS, MaxIdleConnsPerHost: 1024, IdleConnTimeout: time.Minute, DisableCompression: true,
 	}}
 }
 
