@@ -135,7 +135,9 @@ func (f *feed) tellOwners() error {
 		}
 		s.app.Watch(here)
 		for owner, tasks := range remote {
-			_ = s.peers.watch(f.ctx, owner, tasks) // told again soon; until then changes come with the usual commits
+			ctx, cancel := context.WithTimeout(f.ctx, watchEvery) // an owner that hangs must not keep the others untold
+			_ = s.peers.watch(ctx, owner, tasks)                  // told again soon; until then changes come with the usual commits
+			cancel()
 		}
 	}
 }

@@ -85,6 +85,9 @@ func (g *gatherer[Line, Item]) serve(ctx context.Context, name Line, at *line[It
 			items = append(items, &t.item)
 		}
 		err := g.ask(ctx, name, items)
+		if err != nil && ctx.Err() != nil {
+			err = g.source.ended()
+		}
 		for _, t := range tickets {
 			t.err = err
 			close(t.done)

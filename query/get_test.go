@@ -64,6 +64,25 @@ func TestAKeyIsFoundInAnyPartition(t *testing.T) {
 	}
 }
 
+func TestManyLongKeysAreLookedUpAtOnce(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	all := startThree(t)
+	awaitShares(ctx, t, all)
+	long := strings.Repeat("k", 256<<10)
+	var keys []string
+	var written []query.Option
+	for n := range 100 {
+		if keys = append(keys, fmt.Sprint(n, long)); n%10 == 0 {
+			partition, offset := all[0].put(t, clicks, keys[n], "p", 1)
+			written = append(written, query.After(clicks.Name(), partition, offset))
+		}
+	}
+	if rows, err := all[0].users.GetAll(ctx, keys, written...); len(rows) != len(written) || err != nil {
+		t.Errorf("got %d rows, %.200v", len(rows), err)
+	}
+}
+
 func TestAnOwnerTellsHowFarItHasCommitted(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

@@ -4,6 +4,7 @@ package query
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,8 +29,18 @@ type lookupLine struct {
 // anyPartition is in the line of keys that are not in their own partition.
 const anyPartition = -1
 
+// keyBytesAtOnce keeps a question below maxQuestion.
+const keyBytesAtOnce = maxQuestion / 8
+
 // lookUp asks an instance for keys.
-func (s *source) lookUp(ctx context.Context, line lookupLine, all []*lookup) (err error) {
+func (s *source) lookUp(ctx context.Context, line lookupLine, all []*lookup) error {
+	size := 0
+	for _, l := range all {
+		size += len(l.key)
+	}
+	if half := len(all) / 2; size > keyBytesAtOnce && half > 0 {
+		return cmp.Or(s.lookUp(ctx, line, all[:half]), s.lookUp(ctx, line, all[half:]))
+	}
 	slices.SortFunc(all, func(a, b *lookup) int { return bytes.Compare(a.key, b.key) })
 	q := question{Sub: s.sub.Name, Store: s.name, Upgrades: s.upgrades}
 	for _, l := range all {

@@ -106,9 +106,6 @@ func (s *source) listEnds(ctx context.Context, _ assign.Partition, all []*endsWa
 		}
 	}
 	ends, err := s.app.Ends(ctx, slices.Collect(maps.Keys(partitions)))
-	if ctx.Err() != nil {
-		return s.ended()
-	}
 	if err != nil {
 		return err
 	}
