@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/machine"
 	"github.com/millrace/millrace/broker/mirrors"
 )
 
@@ -46,11 +47,8 @@ func (m *Manager) fetchFrom(ctx context.Context, leader int32) {
 		call, cancel := context.WithTimeout(ctx, callTimeout)
 		if fresh := slices.DeleteFunc(slices.Clone(cursors), func(c *cursor) bool { return c.located }); len(fresh) > 0 {
 			m.locate(call, source, fresh)
-		} else if gathered := time.After(gatherTime); m.fetch(call, source, cursors) < gatherBytes {
-			select {
-			case <-gathered:
-			case <-ctx.Done():
-			}
+		} else if began := time.Now(); m.fetch(call, source, cursors) < gatherBytes {
+			machine.Pause(ctx, gatherTime-time.Since(began))
 		}
 		cancel()
 	}
