@@ -2,7 +2,10 @@
 
 package serde
 
-import "reflect"
+import (
+	"reflect"
+	"unsafe"
+)
 
 // For finds the serde for values of T by its type. The first line that fits
 // holds:
@@ -54,31 +57,48 @@ func ForKey[T any]() (Serde[T], error) { return find(true, packed[T]) }
 
 // find looks for a serde by type. last makes that of a type that no other line fits.
 func find[T any](key bool, last func(t reflect.Type, key bool) (Serde[T], error)) (Serde[T], error) {
-	if s, ok, err := provided[T](key); ok || err != nil {
-		return s, err
-	}
 	t := reflect.TypeFor[T]()
+	got, ok, err := provided(t, key)
+	if ok {
+		if s, _ := got.(Serde[T]); s.Valid() {
+			return s, nil
+		}
+		err = none(t, "its method returns %T, want a valid %v", got, reflect.TypeFor[Serde[T]]())
+	}
+	if err != nil {
+		return Serde[T]{}, err
+	}
+	switch builtin, m, err := knownEncoding(t, key); {
+	case err != nil:
+		return Serde[T]{}, err
+	case builtin != nil:
+		return *(*Serde[T])(builtin), nil
+	case m != nil:
+		return marshaled[T](m), nil
+	}
+	return last(t, key)
+}
+
+// knownEncoding returns the built-in serde that fits t, or its marshaler, or neither.
+func knownEncoding(t reflect.Type, key bool) (builtin unsafe.Pointer, m *marshaler, err error) {
 	if key {
 		if err := keyKind(t); err != nil {
-			return Serde[T]{}, err
+			return nil, nil, err
 		}
 	}
 	if s := exact(t); s != nil {
-		return *(*Serde[T])(s), nil
+		return s, nil, nil
 	}
 	if err := pointerKind(t); err != nil {
-		return Serde[T]{}, err
+		return nil, nil, err
 	}
-	if s, ok, err := protobuf[T](t, key); ok || err != nil {
-		return s, err
+	if m, err := protobuf(t, key); m != nil || err != nil {
+		return nil, m, err
 	}
-	if s, ok, err := binaryOwn[T](t); ok || err != nil {
-		return s, err
+	if m, err := binaryOwn(t); m != nil || err != nil {
+		return nil, m, err
 	}
-	if s := byKind(t); s != nil {
-		return *(*Serde[T])(s), nil
-	}
-	return last(t, key)
+	return byKind(t), nil, nil
 }
 
 // keyKind refuses what cannot be a key, whatever it holds and marshals.

@@ -15,26 +15,13 @@ import (
 
 // packed returns the MessagePack serde of T.
 func packed[T any](t reflect.Type, key bool) (Serde[T], error) {
-	pointer := t.Kind() == reflect.Pointer
-	if pointer && t.Elem().Kind() != reflect.Struct {
-		return Serde[T]{}, none(t, "a value that can be absent is an opt.V[%v]", t.Elem())
-	}
-	sh, err := shapeOf(t, key)
+	p, err := newPacker(t, key)
 	if err != nil {
 		return Serde[T]{}, err
 	}
-	p := &packer{name: "msgpack(" + pointee(t).String() + ")", key: key, shape: sh}
-	if key {
-		// Without names in the bytes, the names and types are the encoding.
-		p.name = "msgpack-key(" + sh.layout + ")"
-	}
-	if err := p.try(t); err != nil {
-		return Serde[T]{}, err
-	}
-	p.plan = sync.OnceValue(func() *quickpack.Plan { return p.makePlan(t) })
-	c := &packCodec[T]{packer: p, pointer: pointer}
+	c := &packCodec[T]{packer: p, pointer: t.Kind() == reflect.Pointer}
 	s := Serde[T]{Name: p.name, Append: c.append, Decode: c.decode}
-	if pointer {
+	if c.pointer {
 		s.IsNull = isNilPointer[T]
 	}
 	return s, nil
@@ -83,6 +70,26 @@ type packer struct {
 	key   bool
 	shape shape
 	plan  func() *quickpack.Plan
+}
+
+func newPacker(t reflect.Type, key bool) (*packer, error) {
+	if t.Kind() == reflect.Pointer && t.Elem().Kind() != reflect.Struct {
+		return nil, none(t, "a value that can be absent is an opt.V[%v]", t.Elem())
+	}
+	sh, err := shapeOf(t, key)
+	if err != nil {
+		return nil, err
+	}
+	p := &packer{name: "msgpack(" + pointee(t).String() + ")", key: key, shape: sh}
+	if key {
+		// Without names in the bytes, the names and types are the encoding.
+		p.name = "msgpack-key(" + sh.layout + ")"
+	}
+	if err := p.try(t); err != nil {
+		return nil, err
+	}
+	p.plan = sync.OnceValue(func() *quickpack.Plan { return p.makePlan(t) })
+	return p, nil
 }
 
 // try encodes and decodes a zero value, to meet here what the library does not

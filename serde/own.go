@@ -5,10 +5,8 @@ package serde
 import (
 	"encoding"
 	"errors"
-	"fmt"
 	"reflect"
 	"runtime"
-	"unsafe"
 )
 
 var (
@@ -17,104 +15,46 @@ var (
 	unmarshalerType = reflect.TypeFor[encoding.BinaryUnmarshaler]()
 )
 
-// binaryOwn returns the serde of a T that marshals itself by the interfaces of
-// package encoding, with methods on T or on *T.
-func binaryOwn[T any](t reflect.Type) (s Serde[T], ok bool, err error) {
+// binaryOwn returns the marshaler of a type that marshals itself by the interfaces of
+// package encoding, with methods on t or on its pointer. It returns nil for other types.
+func binaryOwn(t reflect.Type) (*marshaler, error) {
 	holder := t // the type with the methods of both receivers: always a pointer
 	if t.Kind() != reflect.Pointer {
 		holder = reflect.PointerTo(t)
 	}
 	appends := holder.Implements(appenderType)
 	if t.Kind() == reflect.Interface || !appends && !holder.Implements(marshalerType) {
-		return s, false, nil
+		return nil, nil
 	}
 	if !holder.Implements(unmarshalerType) {
-		return s, false, none(t, "it has MarshalBinary or AppendBinary, but no UnmarshalBinary")
+		return nil, none(t, "it has MarshalBinary or AppendBinary, but no UnmarshalBinary")
 	}
+	m := &marshaler{name: "binary(" + pointee(t).String() + ")", marshal: marshalBinary, unmarshal: unmarshalBinary}
 	promoted := promotedMarshalBinary
 	if appends {
-		promoted = promotedAppendBinary
+		m.marshal, promoted = appendBinary, promotedAppendBinary
 	}
 	if err := whole(holder.Elem(), promoted); err != nil {
-		return s, false, none(t, "%v", err)
+		return nil, none(t, "%v", err)
 	}
-	o := own{name: "binary(" + pointee(t).String() + ")", appends: appends}
 	if t.Kind() == reflect.Pointer {
-		return ownPointer[T](t, o), true, nil
+		m.fresh = func() any { return reflect.New(t.Elem()).Interface() }
 	}
-	return ownValue[T](o), true, nil
+	return m, nil
 }
 
-func ownValue[T any](o own) Serde[T] {
-	return Serde[T]{
-		Name:   o.name,
-		Append: func(dst []byte, v T) ([]byte, error) { return o.append(dst, any(&v)) },
-		Decode: func(src []byte) (v T, err error) {
-			if src == nil {
-				return v, fmt.Errorf("%s: %w", o.name, ErrNull)
-			}
-			err = o.decode(src, any(&v))
-			return v, err
-		},
-	}
+func appendBinary(dst []byte, p any) ([]byte, error) {
+	return p.(encoding.BinaryAppender).AppendBinary(dst)
 }
 
-func ownPointer[T any](t reflect.Type, o own) Serde[T] {
-	return Serde[T]{
-		Name:   o.name,
-		IsNull: isNilPointer[T],
-		Append: func(dst []byte, v T) ([]byte, error) { return o.append(dst, any(v)) },
-		Decode: func(src []byte) (v T, err error) {
-			if src == nil {
-				return v, nil
-			}
-			p := reflect.New(t.Elem())
-			if err := o.decode(src, p.Interface()); err != nil {
-				return v, err
-			}
-			return p.Interface().(T), nil
-		},
-	}
-}
-
-// own calls the methods of a type that marshals itself.
-type own struct {
-	name    string
-	appends bool // it has AppendBinary
-}
-
-func (o own) append(dst []byte, p any) ([]byte, error) {
-	if o.appends {
-		b, err := p.(encoding.BinaryAppender).AppendBinary(dst)
-		if err != nil {
-			return dst, fmt.Errorf("%s: %w", o.name, err)
-		}
-		return b, nil
-	}
+func marshalBinary(dst []byte, p any) ([]byte, error) {
 	b, err := p.(encoding.BinaryMarshaler).MarshalBinary()
-	if err != nil {
-		return dst, fmt.Errorf("%s: %w", o.name, err)
-	}
-	return append(dst, b...), nil
+	return append(dst, b...), err
 }
 
-func (o own) decode(src []byte, p any) error {
-	if err := p.(encoding.BinaryUnmarshaler).UnmarshalBinary(src); err != nil {
-		return fmt.Errorf("%s: %w", o.name, err)
-	}
-	return nil
+func unmarshalBinary(src []byte, p any) error {
+	return p.(encoding.BinaryUnmarshaler).UnmarshalBinary(src)
 }
-
-// pointee returns what t points to, or t itself.
-func pointee(t reflect.Type) reflect.Type {
-	if t.Kind() == reflect.Pointer {
-		return t.Elem()
-	}
-	return t
-}
-
-// isNilPointer tells whether v, of a pointer type, is nil.
-func isNilPointer[T any](v T) bool { return *(*unsafe.Pointer)(unsafe.Pointer(&v)) == nil }
 
 // whole refuses a struct that has its marshalling from an embedded field, which
 // knows nothing of the other fields: they would be lost without a word.

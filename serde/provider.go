@@ -23,44 +23,25 @@ type KeyProvider interface {
 	KeySerde() (any, error)
 }
 
-// provided returns the serde that T brings along; ok is false if it has none.
-func provided[T any](key bool) (s Serde[T], ok bool, err error) {
-	call := func() (any, error) { return nil, nil }
-	switch p := receiver[T]().(type) {
-	case KeyProvider:
-		if !key {
-			if pv, isValue := p.(Provider); isValue {
-				call, ok = pv.Serde, true
-			}
-			break
-		}
-		call, ok = p.KeySerde, true
-	case Provider:
-		if key {
-			return s, false, none(reflect.TypeFor[T](), "it has a method Serde, but none named KeySerde")
-		}
-		call, ok = p.Serde, true
+// provided returns what the method of a type that brings its serde along returns. ok is false if it has no such method.
+func provided(t reflect.Type, key bool) (got any, ok bool, err error) {
+	values, ofValues := receiver(t).(Provider)
+	keys, ofKeys := receiver(t).(KeyProvider)
+	switch {
+	case key && ofKeys:
+		got, err = keys.KeySerde()
+	case key && ofValues:
+		return nil, false, none(t, "it has a method Serde, but none named KeySerde")
+	case ofValues:
+		got, err = values.Serde()
+	default:
+		return nil, false, nil
 	}
-	if !ok {
-		return s, false, nil
-	}
-	got, err := call()
 	if err != nil {
-		return s, true, fmt.Errorf("serde: %v: %w", reflect.TypeFor[T](), err)
+		return nil, false, fmt.Errorf("serde: %v: %w", t, err)
 	}
-	s, right := got.(Serde[T])
-	if !right || !s.Valid() {
-		return Serde[T]{}, true, none(reflect.TypeFor[T](), "its method returns %T, want a valid %T", got, s)
-	}
-	return s, true, nil
+	return got, true, nil
 }
 
-// receiver returns a value with all methods that a value of T can be called
-// with: a pointer to a zero T, or for a pointer type T a pointer to a zero
-// value of what it points to.
-func receiver[T any]() any {
-	if t := reflect.TypeFor[T](); t.Kind() == reflect.Pointer {
-		return reflect.New(t.Elem()).Interface()
-	}
-	return any(new(T))
-}
+// receiver returns a pointer to a zero value, which has all methods that a value of t can be called with.
+func receiver(t reflect.Type) any { return reflect.New(pointee(t)).Interface() }

@@ -32,7 +32,7 @@ func Upgrade[A, B any](f func(A) B) Serde[B] { return found[A]().Then(f) }
 //
 //	serde.Upgrade(toV2).Then(toV3)
 func (s Serde[T]) Then[B any](f func(T) B) Serde[B] {
-	if _, own := receiver[B]().(Provider); own { // its method may be the caller
+	if _, own := receiver(reflect.TypeFor[B]()).(Provider); own { // its method may be the caller
 		return failed[B](fmt.Errorf("%v brings its own serde: name that with UpgradeWith", reflect.TypeFor[B]()))
 	}
 	return UpgradeWith(s, f, found[B]())
