@@ -84,7 +84,7 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 			in.T.Graph().Fail(plan.Site(), "%s: Late has a stream of other types than the pattern", what)
 		}
 	}
-	keys, values := in.KeySerde(what), in.ValueSerde(what)
+	keys, values := flow.KeySerde(in, what), flow.ValueSerde(in, what)
 	def := in.T.Graph().AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: plan.Rows{Format: plan.PatternRows, Suffix: keys.Suffix},
 		Rules: plan.Rules{Stamps: stamps(machines), DropsOthers: o.drop},
@@ -93,7 +93,7 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		},
 		Warmers: plan.NoWarmers,
 	})
-	nullValue := in.NullValue()
+	nullValue := flow.NullValue(in)
 	out := flow.ThenAside(in, "detect", name, "late", aside, func(env plan.Env, n *plan.Node, next flow.Next[K, found[V]], late flow.Next[K, V]) flow.Next[K, V] {
 		d := &detection[K, V]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue, settings: o, look: &look[V]{}, present: newPresent(keys), origins: origins{env: env, hashes: map[string]origin{}},

@@ -49,7 +49,7 @@ func (c *Cogrouped[K, A]) And[V any](g *Grouped[K, V], add func(A, V) A) *Cogrou
 // partsOf makes parts of the values of a stream. There is one function for each task: an aggregation calls it before it
 // takes the next record.
 func partsOf[K, V, A any](s flow.Stream[K, V], add func(A, V) A) flow.Stream[K, part[A]] {
-	isNull := s.NullValue()
+	isNull := flow.NullValue(s)
 	out := flow.Then(s, "cogroup", "", func(_ plan.Env, _ *plan.Node, next flow.Next[K, part[A]]) flow.Next[K, V] {
 		var value V
 		p := part[A]{add: func(a A) A { return add(a, value) }}

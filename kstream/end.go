@@ -80,6 +80,6 @@ func (s *KStream[K, V]) To(out topic.Topic[K, V], options ...EndOption) {
 // the stream: see Keys and Values. The topics must exist when the first record comes;
 // a name that no topic can have is a failure of the record.
 func (s *KStream[K, V]) ToChosen(choose func(processor.Record[K, V]) string, options ...EndOption) {
-	keys, values := s.end.TopicSerdes("chosen topics")
+	keys, values := flow.TopicSerdes(s.end, "chosen topics")
 	gatherEnd(options).end(s.end.T.Graph(), flow.DynamicSink(s.end, keys, values, choose))
 }

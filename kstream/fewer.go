@@ -25,7 +25,7 @@ import (
 func (s *KStream[K, V]) DropDuplicates[ID any](name string, within time.Duration, id func(K, V) ID) *KStream[K, V] {
 	what := fmt.Sprintf("DropDuplicates %q", name)
 	needFunction(s.end.T, what, id != nil)
-	keys, ids := s.end.KeySerde(what), idSerde[ID](s.end.T, what)
+	keys, ids := flow.KeySerde(s.end, what), idSerde[ID](s.end.T, what)
 	store := passed.AddStore(s.end.T.Graph(), name, fmt.Sprintf("id(%s,%s)", keys.Name, ids.Name), period(s.end.T, what, within), 2)
 	store.Rows, store.Warmers = plan.Rows{Format: plan.DuplicateRows, Suffix: keys.Suffix}, plan.NoWarmers
 	return thinned(s, what, "drop-duplicates", "duplicate", store, keys, (*passed.Marks).First, func(b []byte, k K, v V) ([]byte, error) {
@@ -50,7 +50,7 @@ func (s *KStream[K, V]) Throttle[D interface{ time.Duration }](name string, reco
 	if records < 1 {
 		flow.Check(s.end.T, fmt.Errorf("%s: %d records per period, at least 1 is needed", what, records))
 	}
-	keys := s.end.KeySerde(what)
+	keys := flow.KeySerde(s.end, what)
 	store := passed.AddStore(s.end.T.Graph(), name, keys.Name, period(s.end.T, what, time.Duration(per)), 1)
 	store.Rows = plan.Rows{Format: plan.ThrottleRows, Suffix: keys.Suffix}
 	return thinned(s, what, "throttle", "throttled", store, keys, func(m *passed.Marks, key []byte, at int64) (bool, error) {
@@ -98,7 +98,7 @@ func thinned[K, V any](s *KStream[K, V], what, op, reason string, store *plan.St
 			return next(r)
 		}
 	}, store)
-	return of(out.Same(in))
+	return of(flow.Same(out, in))
 }
 
 // unencoded gives a record whose bytes a step needs, and cannot get, to the step's policy.

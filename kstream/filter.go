@@ -18,5 +18,5 @@ func (s *KStream[K, V]) Filter(keep func(K, V) bool) *KStream[K, V] {
 			return next(r)
 		}
 	})
-	return of(out.Same(s.end))
+	return of(flow.Same(out, s.end))
 }

@@ -25,7 +25,7 @@ func (s *KStream[K, V]) MapHeaders[H ~[]processor.Header](f func(K, V, processor
 			return next(r)
 		}
 	})
-	return of(out.Same(s.end))
+	return of(flow.Same(out, s.end))
 }
 
 // MapValuesWithHeaders is [KStream.MapValuesWithKey] for a function that reads the headers as well.
@@ -54,7 +54,7 @@ func (s *KStream[K, V]) FilterWithHeaders[B interface{ bool }](keep func(K, V, p
 			return next(r)
 		}
 	})
-	return of(out.Same(s.end))
+	return of(flow.Same(out, s.end))
 }
 
 // needFunction notes an error if an operator was given no function.

@@ -6,6 +6,7 @@ import (
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/pointers"
+	"github.com/millrace/millrace/internal/verbatim"
 )
 
 // The generic steps are compiled in the program's package. There the compiler can inline a function of an internal
@@ -15,5 +16,6 @@ var _ = func(here flow.Place, at *plan.At, clock *plan.Clock, offsets pointers.O
 	here.Enter()
 	here.Resume()
 	at.Resume(0)
-	return clock.See(0) && offsets.Into(nil, nil)
+	clock.Before(0)
+	return clock.See(0) && offsets.Into(nil, verbatim.Clone(nil))
 }

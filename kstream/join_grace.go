@@ -49,7 +49,7 @@ func (o streamOptions) checkGrace(history time.Duration) error {
 // timestamps. Records with a null key or value pass: they meet no row.
 func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) flow.Stream[K, V] {
 	store, what := name+"-waiting", fmt.Sprintf("join %q", name)
-	keys, values := in.KeySerde(what), in.ValueSerde(what)
+	keys, values := flow.KeySerde(in, what), flow.ValueSerde(in, what)
 	def := in.T.Graph().AddStore(&plan.Store{
 		Name: store, Site: plan.Site(), Drains: true, Rows: plan.Rows{Format: plan.WaitingRows, Suffix: keys.Suffix},
 		Open: func(base state.Base, opt state.Options) state.Store {
@@ -57,7 +57,7 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 		},
 		Warmers: plan.NoWarmers,
 	})
-	nullValue := in.NullValue()
+	nullValue := flow.NullValue(in)
 	out := flow.Then(in, "in-order", store, func(env plan.Env, n *plan.Node, next flow.Next[K, V]) flow.Next[K, V] {
 		o := &ordering[K, V]{
 			wait: wait.Milliseconds(), keys: keys, observed: env.Observed(n), next: flow.Guard(env, n, next),
@@ -73,7 +73,7 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 		}
 	}, def)
 	out.Node.Use.TakesHeaders = true
-	return out.Same(in)
+	return flow.Same(out, in)
 }
 
 // An ordering is an inOrder in one task.

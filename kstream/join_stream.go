@@ -109,9 +109,9 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 		l.Keys = r.Keys
 	}
 	this, other, shared := kind.stores(name)
-	keys := l.KeySerde(fmt.Sprintf("store %q", this))
-	lefts := l.ValueSerde(fmt.Sprintf("store %q", this))
-	rights := r.ValueSerde(fmt.Sprintf("store %q", other))
+	keys := flow.KeySerde(l, fmt.Sprintf("store %q", this))
+	lefts := flow.ValueSerde(l, fmt.Sprintf("store %q", this))
+	rights := flow.ValueSerde(r, fmt.Sprintf("store %q", other))
 	stores := []*plan.Store{joinBuffer(left.end.T, this, keys, lefts, within), joinBuffer(left.end.T, other, keys, rights, within)}
 	if kind != innerJoin {
 		stores = append(stores, unmatchedStore(left.end.T, shared, keys, lefts, rights))

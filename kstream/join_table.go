@@ -52,7 +52,7 @@ func joinTable[K, V, V2, R any](s *KStream[K, V], t *ktable.KTable[K, V2], op st
 		flow.Check(in.T, o.checkGrace(history))
 		in = inOrder(in, o.name, o.grace)
 	}
-	nullKey, nullValue := in.KeySerde(op).IsNull, in.NullValue()
+	nullKey, nullValue := flow.KeySerde(in, op).IsNull, flow.NullValue(in)
 	out := flow.Step(in, op, func(env plan.Env, n *plan.Node, next flow.Next[K, R]) flow.Next[K, V] {
 		here, find := flow.PlaceOf(env, n), row(env)
 		return func(r processor.Record[K, V]) error {

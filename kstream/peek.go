@@ -19,5 +19,5 @@ func (s *KStream[K, V]) Peek(look func(processor.Record[K, V])) *KStream[K, V] {
 		}
 	})
 	out.Node.Use = plan.Use{TakesHeaders: true} // the function is called for what it does on the side
-	return of(out.Same(s.end))
+	return of(flow.Same(out, s.end))
 }

@@ -18,7 +18,7 @@ import (
 // and value, so a record has the same fate after a crash, on every instance and in every run. A smaller sample is a part of a
 // larger one. The type parameter has the method compiled only where it is called.
 func (s *KStream[K, V]) Sample[F interface{ float64 }](share F) *KStream[K, V] {
-	keys, values := s.end.KeySerde("Sample"), s.end.ValueSerde("Sample")
+	keys, values := flow.KeySerde(s.end, "Sample"), flow.ValueSerde(s.end, "Sample")
 	return sampled(s, "Sample", float64(share), func(b []byte, r processor.Record[K, V]) ([]byte, error) {
 		b, err := appendUnlessNull(b, &keys, r.Key)
 		if err != nil {
@@ -62,7 +62,7 @@ func sampled[K, V any](s *KStream[K, V], what string, share float64, encode func
 			return next(r)
 		}
 	})
-	return of(out.Same(s.end))
+	return of(flow.Same(out, s.end))
 }
 
 func appendUnlessNull[T any](b []byte, s *serde.Serde[T], v T) ([]byte, error) {

@@ -76,7 +76,7 @@ func (s *KStream[K, V]) TryFilter(keep func(K, V) (bool, error)) *KStream[K, V] 
 			}
 			return next(r)
 		})
-	return of(out.Same(s.end))
+	return of(flow.Same(out, s.end))
 }
 
 // TryFlatMapValues is [KStream.FlatMapValues] for a function that may fail: see

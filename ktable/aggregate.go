@@ -96,7 +96,7 @@ func useOf[K, V, A any](keys serde.Serde[K], steps Steps[V, A], emit window.Emit
 func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V, A], options ...Option) *KTable[K, A] {
 	o := gather(options)
 	what := fmt.Sprintf("store %q", name)
-	keys, values := in.KeySerde(what), valuesOf[A](in.T, o, what)
+	keys, values := flow.KeySerde(in, what), valuesOf[A](in.T, o, what)
 	steps.check(in.T, values.Name, what)
 	steps = deleting(in.T, steps, o, what)
 	if o.history.OK {
@@ -104,7 +104,7 @@ func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V
 	}
 	def := keyValue(in.T, name, keys, values)
 	need := &oldNeed{}
-	nullValue := in.NullValue()
+	nullValue := flow.NullValue(in)
 	withExpiry := expiry[K, V, A](in, def, o.life, o.emit != window.OnCommit)
 	out := flow.Step(in, op, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[A]]) flow.Next[K, V] {
 		store := env.Store(name).(*state.KeyValueStore[K, A])

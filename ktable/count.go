@@ -27,7 +27,7 @@ import (
 func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec window.CountSpec, steps Steps[V, A], merge Merging[A], options ...Option) *KTable[window.CountKey[K], A] {
 	o := gather(options)
 	what := fmt.Sprintf("store %q", name)
-	keys, values := in.KeySerde(what), valuesOf[A](in.T, o, what)
+	keys, values := flow.KeySerde(in, what), valuesOf[A](in.T, o, what)
 	o.refuse(in.T, "count windows", "Versioned", "Expire")
 	steps.check(in.T, values.Name, what)
 	steps = deleting(in.T, steps, o, what)
@@ -47,7 +47,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 		},
 		Warmers: countWarmers[K, A],
 	})
-	nullValue := in.NullValue()
+	nullValue := flow.NullValue(in)
 	out := flow.Step(in, op, func(env plan.Env, n *plan.Node, next flow.Next[window.CountKey[K], flow.Change[A]]) flow.Next[K, V] {
 		c := &counting[K, V, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue,

@@ -36,20 +36,13 @@ func expiry[K, V, A any](in flow.Stream[K, V], rows *plan.Store, life opt.V[time
 	if ms < 1 {
 		in.T.Graph().Fail(plan.Site(), "%s: rows can't expire after %s, which is less than a millisecond", what, life.Value)
 	}
-	keys, alarms := in.KeySerde(what), keyValue(in.T, rows.Name+"-expiry", rawBytes, serde.Int64)
-	alarms.Rows = plan.Rows{Format: plan.ExpiryRows, Suffix: keys.Suffix}
+	keys := flow.KeySerde(in, what)
+	alarms := addKeyTimers(in.T, rows.Name+"-expiry", keys.Suffix)
 	rows.Rules.RetentionMs = ms
-	alarms.Java = plan.Java{}
-	alarms.Warmers = func(open state.Store) []state.Warmer {
-		return []state.Warmer{open.(*state.KeyValueStore[[]byte, int64]).WarmerOf([]byte{timersByKey}, nil)}
-	}
 	rows.Drains = true // no record that is read again would send a lost deletion
 	deletions := flow.Then(in, "expire", alarms.Name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[A]]) flow.Next[K, V] {
-		e := &expiring[K, A]{
-			life: ms, keys: keys, rows: env.Store(rows.Name).(*state.KeyValueStore[K, A]),
-			timers: newKeyTimers(env.Store(alarms.Name).(*state.KeyValueStore[[]byte, int64])),
-		}
-		e.timers.queue.Announce(func(dst []byte, _ int64, key []byte) ([]byte, error) { return append(dst, key...), nil }, e.rows.WarmerOf(nil, nil))
+		e := &expiring[K, A]{life: ms, keys: keys, rows: env.Store(rows.Name).(*state.KeyValueStore[K, A])}
+		e.timers = openKeyTimers(env.Store(alarms.Name), e.rows.WarmerOf(nil, nil))
 		if tells { // else the next commit finds each deletion in the store
 			e.rows.ExpectChurn()
 			e.next = flow.Guard(env, n, next)
@@ -85,7 +78,7 @@ type expiring[K, V any] struct {
 	life   int64
 	keys   serde.Serde[K]
 	rows   *state.KeyValueStore[K, V]
-	timers *keyTimers
+	timers rowTimers
 	next   flow.Next[K, flow.Change[V]] // nil: the table sends its changes on at commits
 	key    []byte                       // encoded; reused
 

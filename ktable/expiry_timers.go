@@ -8,10 +8,22 @@ import (
 	"math"
 	"slices"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/timers"
 	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
+
+// rowTimers are keyTimers behind an interface, so that programs do not compile their store.
+type rowTimers interface {
+	set(key []byte, at int64) error
+	repair(key []byte, at int64) error
+	take(now int64) (key []byte, at int64, ok bool, err error)
+	move(key []byte, at, to int64) error
+	remove(key []byte, at int64) error
+}
 
 // keyTimers has one timer for each encoded key. A timer is two rows of a store, whose values are its time:
 //
@@ -30,10 +42,26 @@ const (
 	timerKeyAt = 1 + 8
 )
 
-func newKeyTimers(store *state.KeyValueStore[[]byte, int64]) *keyTimers {
-	store.ExpectChurn()
-	t := &keyTimers{store: store}
+// addKeyTimers registers their store. suffix is that of the keys' serde.
+//
+//go:noinline
+func addKeyTimers(t *processor.Topology, name string, suffix int) *plan.Store {
+	def := keyValue(t, name, rawBytes, serde.Int64)
+	def.Rows, def.Java = plan.Rows{Format: plan.ExpiryRows, Suffix: suffix}, plan.Java{}
+	def.Warmers = func(open state.Store) []state.Warmer {
+		return []state.Warmer{open.(*state.KeyValueStore[[]byte, int64]).WarmerOf([]byte{timersByKey}, nil)}
+	}
+	return def
+}
+
+// openKeyTimers returns the timers in a store of addKeyTimers. rows is told the keys that are due soon.
+//
+//go:noinline
+func openKeyTimers(open state.Store, rows state.Warmer) rowTimers {
+	t := &keyTimers{store: open.(*state.KeyValueStore[[]byte, int64])}
+	t.store.ExpectChurn()
 	t.queue = timers.NewQueue(t.scan, nil)
+	t.queue.Announce(func(dst []byte, _ int64, key []byte) ([]byte, error) { return append(dst, key...), nil }, rows)
 	return t
 }
 

@@ -47,7 +47,7 @@ func FromStream[K, V any](in flow.Stream[K, V], name string, options ...Option) 
 	if o.values == nil {
 		o.values = in.Values
 	}
-	isNull := in.NullValue()
+	isNull := flow.NullValue(in)
 	rows := flow.Then(in, "to-rows", "", func(_ plan.Env, _ *plan.Node, next flow.Next[K, opt.V[V]]) flow.Next[K, V] {
 		return func(r processor.Record[K, V]) error {
 			return next(processor.Record[K, opt.V[V]]{
@@ -84,7 +84,7 @@ func rowsOf[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Ser
 		return versionedRows(in, name, values, o)
 	}
 	what := fmt.Sprintf("store %q", name)
-	keys := in.KeySerde(what)
+	keys := flow.KeySerde(in, what)
 	def, need := keyValue(in.T, name, keys, values), &oldNeed{foresees: true}
 	withExpiry := expiry[K, opt.V[V], V](in, def, o.life, true)
 	out := flow.Then(in, "table", name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, opt.V[V]] {

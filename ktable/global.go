@@ -40,7 +40,7 @@ func Global[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]) 
 	}
 	rows := flow.Source(t, in.Name(), false, in.KeySerde(), serde.Wrap(in.ValueSerde(), rowSerde[V]))
 	rows.Node.Global = true
-	keys := rows.KeySerde(fmt.Sprintf("store %q", name))
+	keys := flow.KeySerde(rows, fmt.Sprintf("store %q", name))
 	values := serde.Kept(in.ValueSerde(), t.Graph().Schemas, false)
 	def := keyValue(t, name, keys, values)
 	def.Open = func(base state.Base, o state.Options) state.Store { return openGlobal(name, keys, values, base, o) }

@@ -58,7 +58,7 @@ func (t *KTable[K, V]) GroupBy[K2 any](name string, f func(K, V) K2, options ...
 		t.changes.T.Graph().Fail(plan.Site(), "%s: Keys was given %T, the keys are of another type", what, o.keys)
 	}
 	keyed := flow.Stream[K2, flow.Change[V]]{T: t.changes.T, Keys: keys}
-	keys = keyed.KeySerde(what)
+	keys = flow.KeySerde(keyed, what)
 	grouped := flow.Then(from.changes, "group-by", "", func(env plan.Env, n *plan.Node, next flow.Next[K2, flow.Change[V]]) flow.Next[K, flow.Change[V]] {
 		g := &grouping[K, K2, V]{of: keying[K, V, K2]{f, keys}, next: flow.Guard(env, n, next)}
 		return g.process

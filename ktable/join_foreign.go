@@ -49,7 +49,7 @@ func joinForeign[K, V, K2, V2, R any](t *KTable[K, V], name string, other *KTabl
 	what, top := fmt.Sprintf("join %q", name), t.changes.T
 	t, other = keptIf(t.vague || t.lags || t.rows == nil, t, name+"-rows"), keptIf(other.rows == nil, other, name+"-other-rows")
 	t.old.require()
-	keys, foreign := t.changes.KeySerde(what), keying[K, V, K2]{keyOf, other.changes.KeySerde(what)}
+	keys, foreign := flow.KeySerde(t.changes, what), keying[K, V, K2]{keyOf, flow.KeySerde(other.changes, what)}
 	ask, answer := top.Graph().Repartition(name+"-subscription"), top.Graph().Repartition(name+"-answer")
 	answers := answerSerde(flow.Values(top, other.values, what))
 

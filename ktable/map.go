@@ -66,7 +66,7 @@ func mapRows[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], f 
 	var own *plan.Store
 	var uses []*plan.Store
 	if o.store != "" {
-		keys := t.changes.KeySerde(fmt.Sprintf("store %q", o.store))
+		keys := flow.KeySerde(t.changes, fmt.Sprintf("store %q", o.store))
 		own = keyValue(t.changes.T, o.store, keys, known)
 		uses = []*plan.Store{own}
 		rows, asOf, defs = storeRows[K, V2](o.store), nil, uses

@@ -15,7 +15,7 @@ import (
 // has returned the null of its type, as stores have it.
 func operand[K, V any](t *KTable[K, V]) *KTable[K, V] {
 	t = latest(t)
-	isNull := flow.Stream[K, V]{Values: t.values}.NullValue()
+	isNull := flow.NullValue(flow.Stream[K, V]{Values: t.values})
 	if isNull == nil {
 		return t
 	}

@@ -25,7 +25,7 @@ import (
 func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec window.SessionSpec, late func(flow.Stream[K, V]), init func() opt.V[A], steps Steps[V, A], merge func(A, A) A, options ...Option) *KTable[window.SessionKey[K], A] {
 	o := gather(options)
 	what := fmt.Sprintf("store %q", name)
-	keys, values := in.KeySerde(what), valuesOf[A](in.T, o, what)
+	keys, values := flow.KeySerde(in, what), valuesOf[A](in.T, o, what)
 	steps.check(in.T, values.Name, what)
 	steps = deleting(in.T, steps, o, what)
 	least := spec.GapMs() + spec.GraceMs()

@@ -100,7 +100,7 @@ func (t *KTable[K, V]) Suppress[S interface{ Suppression }](name string, until S
 // buffered adds a step that holds the changes of t back in a store. setUp says, in each task, when they are sent on.
 func buffered[K, V any](t *KTable[K, V], op, name string, setUp func(plan.Env, *plan.Node, *suppressing[K, V])) *KTable[K, V] {
 	what := fmt.Sprintf("store %q", name)
-	keys, values := t.changes.KeySerde(what), flow.Values(t.changes.T, t.values, what)
+	keys, values := flow.KeySerde(t.changes, what), flow.Values(t.changes.T, t.values, what)
 	places, rows := heldPlaces(keys), heldRows(values)
 	def := keyValue(t.changes.T, name, places, rows)
 	def.Drains, def.Rows = true, plan.Rows{Format: plan.HeldRows, Suffix: keys.Suffix}

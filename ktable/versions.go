@@ -52,7 +52,7 @@ func latest[K, V any](t *KTable[K, V]) *KTable[K, V] {
 	}
 	out := *t
 	out.history = nil
-	out.changes = flow.Then(t.changes, "latest", "", func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, flow.Change[V]] {
+	changes := flow.Then(t.changes, "latest", "", func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, flow.Change[V]] {
 		changedAfter := t.history.changedAfter(env)
 		return func(r processor.Record[K, flow.Change[V]]) error {
 			outdated, err := changedAfter(r.Key, r.Timestamp)
@@ -65,7 +65,8 @@ func latest[K, V any](t *KTable[K, V]) *KTable[K, V] {
 			}
 			return next(r)
 		}
-	}, t.stores...).Same(t.changes)
+	}, t.stores...)
+	out.changes = flow.Same(changes, t.changes)
 	return &out
 }
 
@@ -124,7 +125,7 @@ func (v *versions[K, V]) write(env plan.Env, n *plan.Node, next flow.Next[K, flo
 
 // versionedRows is rowsOf for a table with versions.
 func versionedRows[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Serde[V], o tableOptions) *KTable[K, V] {
-	keys := in.KeySerde(fmt.Sprintf("store %q", name))
+	keys := flow.KeySerde(in, fmt.Sprintf("store %q", name))
 	v := addVersions(in.T, name, keys, values, o)
 	out := flow.Then(in, "table", name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, opt.V[V]] {
 		write := v.write(env, n, next)
@@ -141,7 +142,7 @@ func versionedRows[K, V any](in flow.Stream[K, opt.V[V]], name string, values se
 
 // aggregateVersions is Aggregate for a table with versions.
 func aggregateVersions[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V, A], values serde.Serde[A], o tableOptions) *KTable[K, A] {
-	keys, nullValue := in.KeySerde(fmt.Sprintf("store %q", name)), in.NullValue()
+	keys, nullValue := flow.KeySerde(in, fmt.Sprintf("store %q", name)), flow.NullValue(in)
 	v := addVersions(in.T, name, keys, values, o)
 	out := flow.Then(in, op, name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[A]]) flow.Next[K, V] {
 		write, rows := v.write(env, n, next), storeRows[K, A](name)(env)

@@ -24,7 +24,7 @@ import (
 func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec window.TimeSpec, late func(flow.Stream[K, V]), steps Steps[V, A], options ...Option) *KTable[window.Key[K], A] {
 	o := gather(options)
 	what := fmt.Sprintf("store %q", name)
-	keys, values := in.KeySerde(what), valuesOf[A](in.T, o, what)
+	keys, values := flow.KeySerde(in, what), valuesOf[A](in.T, o, what)
 	steps.check(in.T, values.Name, what)
 	steps = deleting(in.T, steps, o, what)
 	def := windowStore(in.T, name, keys, values, spec, o)
@@ -58,7 +58,7 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 			env.AtCommit(n, func() error { return t.emitDirty(need) })
 		}
 		if spec.IsSliding() {
-			s := &slidingAggregation[K, V, A]{timeAggregation: t, nullValue: in.NullValue()}
+			s := &slidingAggregation[K, V, A]{timeAggregation: t, nullValue: flow.NullValue(in)}
 			return func(r processor.Record[K, V]) error { return s.process(&r) }
 		}
 		return func(r processor.Record[K, V]) error { return t.process(&r) }

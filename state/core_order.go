@@ -7,19 +7,17 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/millrace/millrace/internal/keysort"
 )
 
 // A dirtyOrder gives scans the keys of the open layer in order. A key costs much more in a tree than in a search of the
 // list, so keys get into the tree only once they have been searched often.
 type dirtyOrder struct {
-	tree     *btree.BTreeG[dirtyKey] // nil: it has no keys
-	stem     stem                    // of the keys in the tree
-	sorted   int                     // changes before this position are in the tree
-	searched int                     // how often the others were looked at, all together
-	found    []dirtyKey              // of the last scan; the next one uses its memory
+	tree     *keyTree   // nil: it has no keys
+	stem     stem       // of the keys in the tree
+	sorted   int        // changes before this position are in the tree
+	searched int        // how often the others were looked at, all together
+	found    []dirtyKey // of the last scan; the next one uses its memory
 }
 
 // searchesPerSort is about how many looks at a key cost as much as its place in the tree.
@@ -33,10 +31,6 @@ type dirtyKey struct {
 	key  []byte
 	pos  int
 	head uint64 // set for the tree
-}
-
-func lessKey(a, b dirtyKey) bool {
-	return a.head < b.head || a.head == b.head && bytes.Compare(a.key, b.key) < 0
 }
 
 // inTree returns a key as the tree has it.
@@ -68,14 +62,14 @@ func (s *core[V]) sortDirty() {
 		key = func(pos uint32) []byte { return s.journal.rows.key(int(pos)) }
 	}
 	if items = keysort.Sort(items, key); o.tree == nil {
-		o.tree = btree.NewBTreeGOptions(lessKey, btree.Options{NoLocks: true})
+		o.tree = newKeyTree()
 		if len(items) > 0 {
 			first := key(items[0].Index)
 			o.stem = first[:min(keysort.Alike(first, key(items[len(items)-1].Index)), s.shared)]
 		}
 	}
 	for _, it := range items {
-		o.tree.Load(o.inTree(key(it.Index), int(it.Index)))
+		o.tree.load(o.inTree(key(it.Index), int(it.Index)))
 	}
 	o.sorted, o.searched = s.changed(), 0
 }
@@ -88,7 +82,7 @@ func (s *core[V]) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 	if o.searched += unsorted; o.searched > searchesPerSort*unsorted {
 		s.sortDirty()
 	} else if o.tree != nil && unsorted <= fewUnsorted {
-		s.eachUnsorted(func(d dirtyKey) { o.tree.Set(o.inTree(d.key, d.pos)) })
+		s.eachUnsorted(func(d dirtyKey) { o.tree.set(o.inTree(d.key, d.pos)) })
 		o.sorted, o.searched = s.changed(), 0
 	}
 	keys := o.found[:0]
@@ -128,14 +122,11 @@ func (s *core[V]) sortedKeys(r keyRange, sp *span, order Order) ([]dirtyKey, key
 		}
 		return rows == 0 || rows < sp.most
 	}
-	switch tree := s.order.tree; {
-	case order == Forward:
-		tree.Ascend(s.order.inTree(r.lower, 0), take)
-	case r.upper == nil:
-		tree.Reverse(take)
-	default:
-		tree.Descend(s.order.inTree(r.upper, 0), take)
+	first := r.lower
+	if order == Backward {
+		first = r.upper
 	}
+	s.order.tree.walk(s.order.inTree(first, 0), order, take)
 	switch {
 	case rows == 0 || rows < sp.most:
 	case order == Forward:

@@ -20,12 +20,12 @@ type handle[K, V any] struct {
 // Name is the store's name.
 func (h handle[K, V]) Name() string { return h.name }
 
-// kept returns h with the serdes that the store of an application uses.
-func (h handle[K, V]) kept(opt Options) handle[K, V] {
+// keptSerdes returns the serdes that the store of an application uses.
+func keptSerdes[K, V any](h handle[K, V], opt Options) (serde.Serde[K], serde.Serde[V], error) {
 	if keys, values, err := h.Serdes(); err == nil {
 		h.keys, h.values = serde.Kept(keys, opt.Schemas, true), serde.Kept(values, opt.Schemas, false)
 	}
-	return h
+	return h.Serdes()
 }
 
 // Serdes gives the serdes of the store. Errors are those of serde.For.
@@ -76,7 +76,7 @@ func (h KV[K, V]) Values(s serde.Serde[V]) KV[K, V] {
 
 // Open makes the store on base, as [OpenKeyValue] does.
 func (h KV[K, V]) Open(base Base, opt Options) (*KeyValueStore[K, V], error) {
-	keys, values, err := h.kept(opt).Serdes()
+	keys, values, err := keptSerdes(h.handle, opt)
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func (h Windows[K, V]) Values(s serde.Serde[V]) Windows[K, V] {
 
 // Open makes the store on base, as [OpenWindow] does.
 func (h Windows[K, V]) Open(base Base, opt Options) (*WindowStore[K, V], error) {
-	keys, values, err := h.kept(opt).Serdes()
+	keys, values, err := keptSerdes(h.handle, opt)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (h Sessions[K, V]) Values(s serde.Serde[V]) Sessions[K, V] {
 
 // Open makes the store on base, as [OpenSession] does.
 func (h Sessions[K, V]) Open(base Base, opt Options) (*SessionStore[K, V], error) {
-	keys, values, err := h.kept(opt).Serdes()
+	keys, values, err := keptSerdes(h.handle, opt)
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +172,7 @@ func (h Lists[K, V]) Values(s serde.Serde[V]) Lists[K, V] {
 
 // Open makes the store on base, as [OpenList] does.
 func (h Lists[K, V]) Open(base Base, opt Options) (*ListStore[K, V], error) {
-	keys, values, err := h.kept(opt).Serdes()
+	keys, values, err := keptSerdes(h.handle, opt)
 	if err != nil {
 		return nil, err
 	}

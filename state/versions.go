@@ -46,7 +46,7 @@ func (h Versioned[K, V]) Past() Past { return h.PastIn(nil) }
 
 // PastIn is Past for the store of an application. It is for the packages of this module.
 func (h Versioned[K, V]) PastIn(app *remote.Uses) Past {
-	keys, values, _ := h.kept(Options{Schemas: app}).Serdes() // Latest tells the error
+	keys, values, _ := keptSerdes(h.handle, Options{Schemas: app}) // Latest tells the error
 	return Past{h.name, keys.Name, values.Name, keys.Text(), values.Text(), h.history}
 }
 

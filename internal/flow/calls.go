@@ -16,7 +16,7 @@ import (
 func Concurrent[K, V, V2 any](s Stream[K, V], op string, calls plan.Calls, f func(context.Context, K, V) (V2, error)) Stream[K, V2] {
 	var keys serde.Serde[K]
 	if calls.ByKey {
-		keys = s.KeySerde(op + " tells keys apart by their encoding")
+		keys = KeySerde(s, op+" tells keys apart by their encoding")
 	}
 	out := Then(s, op, "", func(env plan.Env, n *plan.Node, next Next[K, V2]) Next[K, V] {
 		step := &caller[K, V, V2]{f: f, next: next}

@@ -121,7 +121,7 @@ func ThenAside[K, V, K2, V2 any](s Stream[K, V], op, name, aside string, use fun
 			return late(r)
 		}), nil
 	}
-	use(side.Same(s))
+	use(Same(side, s))
 	return out
 }
 
@@ -157,13 +157,13 @@ func (p Place) Resume() { p.at.Resume(p.id) }
 
 // KeySerde is the encoding of s's keys, found by type if none was given. A type
 // without one becomes an error of the topology.
-func (s Stream[K, V]) KeySerde(what string) serde.Serde[K] {
+func KeySerde[K, V any](s Stream[K, V], what string) serde.Serde[K] {
 	Check(s.T, form.CheckKeys(s.Keys.Name))
 	return kept(s.T, find(s.T, s.Keys, serde.ForKey[K], what+": key"), true)
 }
 
 // ValueSerde is the encoding of s's values, as KeySerde.
-func (s Stream[K, V]) ValueSerde(what string) serde.Serde[V] {
+func ValueSerde[K, V any](s Stream[K, V], what string) serde.Serde[V] {
 	return Values(s.T, s.Values, what)
 }
 
@@ -186,7 +186,7 @@ func find[T any](t *processor.Topology, known serde.Serde[T], byType func() (ser
 }
 
 // NullValue tells a value of s that is the null of its type; nil if the type has none.
-func (s Stream[K, V]) NullValue() func(V) bool {
+func NullValue[K, V any](s Stream[K, V]) func(V) bool {
 	if s.Values.Valid() {
 		return s.Values.IsNull
 	}
@@ -194,8 +194,8 @@ func (s Stream[K, V]) NullValue() func(V) bool {
 	return byType.IsNull
 }
 
-// Same carries s's encodings over to the result of an operator that keeps both types.
-func (s Stream[K, V]) Same(from Stream[K, V]) Stream[K, V] {
+// Same returns s with the encodings of from: for the result of an operator that keeps both types.
+func Same[K, V any](s, from Stream[K, V]) Stream[K, V] {
 	s.Keys, s.Values = from.Keys, from.Values
 	return s
 }

@@ -55,7 +55,7 @@ func repartition[K, V any](s Stream[K, V], name string, partitions int32, nullKe
 	if name == "" {
 		g.Fail(plan.Site(), "the key has changed, so the records go through a repartition topic, which needs a name: the option kstream.Named(\"by-customer\") gives it one")
 	}
-	keys, values := s.KeySerde(what), s.ValueSerde(what)
+	keys, values := KeySerde(s, what), ValueSerde(s, what)
 	route := g.AddRoute(name, &plan.Route{
 		From: s.Node, Keys: keys.Name, Values: values.Name, Partitions: partitions, DropsNullKeys: keys.Nullable() && !nullKeys,
 	})
@@ -70,7 +70,7 @@ func repartition[K, V any](s Stream[K, V], name string, partitions int32, nullKe
 }
 
 func withoutNullKeys[K, V any](s Stream[K, V], isNull func(K) bool) Stream[K, V] {
-	return Then(s, "filter", "", func(env plan.Env, n *plan.Node, next Next[K, V]) Next[K, V] {
+	out := Then(s, "filter", "", func(env plan.Env, n *plan.Node, next Next[K, V]) Next[K, V] {
 		return func(r processor.Record[K, V]) error {
 			if isNull(r.Key) {
 				env.Drop(n, "null key before a repartition topic")
@@ -78,5 +78,6 @@ func withoutNullKeys[K, V any](s Stream[K, V], isNull func(K) bool) Stream[K, V]
 			}
 			return next(r)
 		}
-	}).Same(s)
+	})
+	return Same(out, s)
 }

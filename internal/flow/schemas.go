@@ -123,7 +123,7 @@ func kept[T any](t *processor.Topology, s serde.Serde[T], key bool) serde.Serde[
 }
 
 // TopicSerdes is KeySerde and ValueSerde for records that leave the application.
-func (s Stream[K, V]) TopicSerdes(what string) (serde.Serde[K], serde.Serde[V]) {
+func TopicSerdes[K, V any](s Stream[K, V], what string) (serde.Serde[K], serde.Serde[V]) {
 	Check(s.T, form.CheckKeys(s.Keys.Name))
 	keys, values := find(s.T, s.Keys, serde.ForKey[K], what+": key"), serde.Plain(find(s.T, s.Values, serde.For[V], what+": value"))
 	if s.Values.Err == nil { // else it is reported already

@@ -45,7 +45,7 @@ func Split[K, V any](s Stream[K, V], n int, choose func(K, V) int) []Stream[K, V
 	split.Node = s.T.Graph().Add(node, s.Node)
 	branches := make([]Stream[K, V], n)
 	for i := range branches {
-		branches[i] = Then(split, "branch", "", func(_ plan.Env, _ *plan.Node, next Next[K, V]) Next[K, V] { return next }).Same(s)
+		branches[i] = Same(Then(split, "branch", "", func(_ plan.Env, _ *plan.Node, next Next[K, V]) Next[K, V] { return next }), s)
 		branches[i].Node.Use.Forgets = true
 	}
 	return branches

@@ -63,7 +63,7 @@ func storeName(n *plan.Node) string {
 func Allow[K, V any](in flow.Stream[K, V], n *plan.Node) {
 	n.RetryLater = func(store string) {
 		what := fmt.Sprintf("RetryLater: store %q", store)
-		keys, values, build := in.KeySerde(what), in.ValueSerde(what), n.Make
+		keys, values, build := flow.KeySerde(in, what), flow.ValueSerde(in, what), n.Make
 		addStore(in.T.Graph(), n, store, keys.Suffix, rows(keys.Name, values.Name))
 		n.Make = func(env plan.Env, outs []any) (any, error) {
 			s := &step[K, V]{keys: keys, values: values, buf: []byte{}, here: flow.PlaceOf(env, n)}
@@ -78,6 +78,7 @@ func Allow[K, V any](in flow.Stream[K, V], n *plan.Node) {
 	}
 }
 
+//go:noinline
 func addStore(g *plan.Graph, n *plan.Node, name string, suffix int, values serde.Serde[[]byte]) {
 	n.Stores = append(n.Stores, g.AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Drains: true, Rows: plan.Rows{Format: plan.RetryRows, Suffix: suffix},

@@ -35,8 +35,8 @@ type global struct {
 	task   *task.Task
 	db     state.DB
 	stores []*openStore
-	part   *Part                               // for queries
-	noted  *state.KeyValueStore[int32, []byte] // by partition: a state.Header
+	part   *Part // for queries
+	noted  positionStore
 	parts  []*globalPart
 
 	failures failureLog
@@ -46,6 +46,14 @@ type global struct {
 
 	lane   link.Lane // for dead letters; nil before the first one
 	buried bool      // one was sent, and is not known to be there
+}
+
+// A positionStore has a state.Header for each partition. It is an interface, so that the packages that use an App do not
+// compile the store.
+type positionStore interface {
+	state.Store
+	Get(partition int32) (header []byte, timestamp int64, ok bool, err error)
+	Put(partition int32, header []byte, timestamp int64) error
 }
 
 // A globalPart is a partition of a global store's topic.

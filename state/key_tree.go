@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"bytes"
+
+	"github.com/tidwall/btree"
+)
+
+// A keyTree holds dirty keys in order. It hides the library's generic type, which every package that uses a store would
+// compile again: see docs/internals/decisions/generic-methods.md.
+type keyTree struct{ hidden any } // a *dirtyTree
+
+type dirtyTree = btree.BTreeG[dirtyKey]
+
+//go:noinline
+func newKeyTree() *keyTree {
+	return &keyTree{btree.NewBTreeGOptions(lessKey, btree.Options{NoLocks: true})}
+}
+
+func lessKey(a, b dirtyKey) bool {
+	return a.head < b.head || a.head == b.head && bytes.Compare(a.key, b.key) < 0
+}
+
+//go:noinline
+func (t *keyTree) set(d dirtyKey) { t.hidden.(*dirtyTree).Set(d) }
+
+// load is set for a key that is probably the greatest.
+//
+//go:noinline
+func (t *keyTree) load(d dirtyKey) { t.hidden.(*dirtyTree).Load(d) }
+
+// walk calls take for the keys from first on, until it returns false. A backward walk without a first key begins with
+// the greatest.
+//
+//go:noinline
+func (t *keyTree) walk(first dirtyKey, order Order, take func(dirtyKey) bool) {
+	switch tree := t.hidden.(*dirtyTree); {
+	case order == Forward:
+		tree.Ascend(first, take)
+	case first.key == nil:
+		tree.Reverse(take)
+	default:
+		tree.Descend(first, take)
+	}
+}
