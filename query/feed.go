@@ -4,9 +4,7 @@ package query
 
 import (
 	"context"
-	"maps"
 	"math"
-	"slices"
 	"sync"
 	"time"
 
@@ -31,9 +29,7 @@ type feed struct {
 	running sync.WaitGroup
 	grown   chan struct{} // receives when partitions were added
 
-	// Guarded by source.feedMu.
-	watches    int
-	partitions []int32
+	watches int // guarded by source.feedMu
 }
 
 // openFeed returns the feed of the store. It begins to read the partitions of from that it lacks.
@@ -55,7 +51,6 @@ func (s *source) openFeed(codec state.Readable, from changelogs) (*feed, error) 
 	f.watches++
 	if added := f.Cover(from); len(added) > 0 {
 		f.log.add(added)
-		f.partitions = slices.AppendSeq(f.partitions, maps.Keys(added))
 		select {
 		case f.grown <- struct{}{}:
 		default:
@@ -120,12 +115,9 @@ func (f *feed) tellOwners() error {
 		case <-f.ctx.Done():
 			return nil
 		}
-		s.feedMu.Lock()
-		partitions := f.partitions
-		s.feedMu.Unlock()
 		remote := map[string][]assign.TaskID{}
 		var here []assign.TaskID
-		for _, partition := range partitions {
+		for _, partition := range f.Covered() {
 			id := s.task(partition)
 			if _, err := s.app.Part(id); err == nil {
 				here = append(here, id)

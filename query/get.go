@@ -69,25 +69,18 @@ func (s *source) getAtHome(ctx context.Context, key []byte, home int32, o *optio
 
 // getAstray looks in the other partitions of n.
 func (s *source) getAstray(ctx context.Context, key []byte, home, n int32, o *options) (answer, error) {
-	remote := map[string][]int32{}
-	for p := range n {
-		if p == home {
-			continue
-		}
-		switch h, err := s.hold(p); {
-		case err == nil:
-			if row, err := h.get(key); err != nil || row.ok {
-				return row, err
-			}
-		case !unavailable(err):
+	here, remote, failed := s.spread(s.astray(home, n, o), o)
+	for _, part := range here {
+		h, err := s.hold(part.Partition())
+		if err != nil {
 			return answer{}, err
-		case !o.here:
-			owner, err := s.owner(s.task(p), err)
-			if err != nil {
-				return answer{}, err
-			}
-			remote[owner] = append(remote[owner], p)
 		}
+		if row, err := h.get(key); err != nil || row.ok {
+			return row, err
+		}
+	}
+	if failed != nil {
+		return answer{}, failed
 	}
 	return s.askAll(ctx, key, remote)
 }

@@ -116,7 +116,7 @@ func (r JSONRows) Rows(ctx context.Context, which Selection, options ...Option) 
 
 // Watch gives what Rows does, and then each change, until ctx ends.
 func (r JSONRows) Watch(ctx context.Context, which Selection, options ...Option) iter.Seq2[Change[JSONKey, jsontext.Value], error] {
-	return watch(ctx, r.source, r.codec, options, func() (wanted, error) { return r.want(which) }, r.decode)
+	return watch(ctx, r.source, options, func() (wanted, error) { return r.want(which) }, r.decode)
 }
 
 func (r JSONRows) want(which Selection) (w wanted, err error) {

@@ -4,7 +4,6 @@ package query
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +38,10 @@ func (s *source) lookUp(ctx context.Context, line lookupLine, all []*lookup) err
 		size += len(l.key)
 	}
 	if half := len(all) / 2; size > keyBytesAtOnce && half > 0 {
-		return cmp.Or(s.lookUp(ctx, line, all[:half]), s.lookUp(ctx, line, all[half:]))
+		if err := s.lookUp(ctx, line, all[:half]); err != nil {
+			return err
+		}
+		return s.lookUp(ctx, line, all[half:])
 	}
 	slices.SortFunc(all, func(a, b *lookup) int { return bytes.Compare(a.key, b.key) })
 	q := question{Sub: s.sub.Name, Store: s.name, Upgrades: s.upgrades}

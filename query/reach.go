@@ -28,7 +28,7 @@ func (s *source) reach(ctx context.Context, after []position, partitions []int32
 	if s.global {
 		return s.reachGlobal(after)
 	}
-	way, needs := s.way(), offsets{}
+	way, needs := s.way, offsets{}
 	for _, at := range after {
 		if readerOf(way, at.topic) == nil {
 			return fmt.Errorf("%w: store %q has nothing of topic %q", ErrQuestion, s.name, at.topic)
@@ -39,7 +39,7 @@ func (s *source) reach(ctx context.Context, after []position, partitions []int32
 		p := assign.Partition{Topic: at.topic, Num: at.partition}
 		needs[p] = max(needs[p], at.offset+1)
 	}
-	for hops := longest(way); len(needs) > 0 && hops > 0; hops-- {
+	for hops := s.hops; len(needs) > 0 && hops > 0; hops-- {
 		err := s.awaitInputs(ctx, way, needs)
 		if err == nil {
 			needs, err = s.endsBehind(ctx, way, needs, partitions)
@@ -154,8 +154,8 @@ func (s *source) reachGlobal(after []position) error {
 	return nil
 }
 
-// way lists the sub-topologies that records pass to the store.
-func (s *source) way() []*plan.Sub {
+// wayTo lists those of all sub-topologies that records pass to the last one.
+func wayTo(last *plan.Sub, all []*plan.Sub) []*plan.Sub {
 	var way []*plan.Sub
 	seen := map[*plan.Sub]bool{}
 	var visit func(sub *plan.Sub)
@@ -164,14 +164,14 @@ func (s *source) way() []*plan.Sub {
 			return
 		}
 		seen[sub] = true
-		for _, up := range s.app.Plan().Subs {
+		for _, up := range all {
 			if len(between(up, sub)) > 0 {
 				visit(up)
 			}
 		}
 		way = append(way, sub)
 	}
-	visit(s.sub)
+	visit(last)
 	return way
 }
 

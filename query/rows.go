@@ -120,7 +120,7 @@ func (r Rows[K, V]) Range(ctx context.Context, from, to opt.V[K], options ...Opt
 // Watch gives the rows from a key to another one, both included, and then each change of them, until ctx ends.
 // While somebody watches, commits come soon.
 func (r Rows[K, V]) Watch(ctx context.Context, from, to opt.V[K], options ...Option) iter.Seq2[Change[K, V], error] {
-	return watch(ctx, r.source, r.codec, options, r.between(from, to), r.decode)
+	return watch(ctx, r.source, options, r.between(from, to), r.decode)
 }
 
 func (r Rows[K, V]) between(from, to opt.V[K]) func() (wanted, error) {

@@ -3,6 +3,7 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -70,8 +71,8 @@ func (s *source) tryOpen(ctx context.Context, w wanted, o *options) (state.RawRo
 	if err != nil {
 		return nil, err
 	}
-	all := allOf(n)
 	if w.key == nil {
+		all := allOf(n)
 		if err := s.reach(ctx, o.after, all); err != nil {
 			return nil, err
 		}
@@ -91,7 +92,7 @@ func (s *source) tryOpen(ctx context.Context, w wanted, o *options) (state.RawRo
 	if err := first.Err(); err != nil {
 		return nil, err
 	}
-	return s.openParts(ctx, slices.Delete(all, int(home), int(home)+1), w.span, o, nil)
+	return s.openParts(ctx, s.astray(home, n, o), w.span, o, nil)
 }
 
 func allOf(n int32) []int32 {
@@ -123,27 +124,37 @@ func (s *source) openParts(ctx context.Context, partitions []int32, span state.S
 	return rows, nil
 }
 
-// spread finds who has some partitions: this instance, and others by their addresses.
-func (s *source) spread(partitions []int32, o *options) (here []*runtime.Part, remote map[string][]int32, err error) {
+// astray lists the partitions of n in which a key may be that its own partition lacks.
+func (s *source) astray(home, n int32, o *options) []int32 {
+	return slices.DeleteFunc(allOf(n), func(p int32) bool {
+		if p == home || !o.here {
+			return p == home
+		}
+		_, err := s.part(p)
+		return err != nil
+	})
+}
+
+// spread finds who has some partitions: this instance, and others by their addresses. If a partition has no owner, it
+// returns the others and an error.
+func (s *source) spread(partitions []int32, o *options) (here []*runtime.Part, remote map[string][]int32, failed error) {
 	remote = map[string][]int32{}
 	for _, p := range partitions {
 		part, err := s.part(p)
 		switch {
 		case err == nil:
 			here = append(here, part)
-			continue
 		case !o.here:
 			var owner string
 			if owner, err = s.owner(s.task(p), err); err == nil {
 				remote[owner] = append(remote[owner], p)
-				continue
 			}
 		case len(partitions) > 1:
 			continue
 		}
-		return nil, nil, err
+		failed = cmp.Or(failed, err)
 	}
-	return here, remote, nil
+	return here, remote, failed
 }
 
 // changelogs are offsets by partition.

@@ -34,6 +34,8 @@ type source struct {
 	global   bool
 	codec    state.Store // an empty one that reads and writes rows
 	upgrades int         // of its values
+	way      []*plan.Sub // the sub-topologies that records pass to the store
+	hops     int         // the most topics that a record passes on the way
 
 	lookups *gatherer[lookupLine, lookup]
 	ends    *gatherer[assign.Partition, endsWanted]
@@ -72,6 +74,8 @@ func newSource(app *processor.App, def *plan.Store) *source {
 	}
 	s.codec = plan.Unwrapped(def.Empty())
 	s.upgrades = form.Upgrades(s.codec.Serdes())
+	s.way = wayTo(s.sub, s.app.Plan().Subs)
+	s.hops = longest(s.way)
 	s.lookups, s.ends = newGatherer(s, s.lookUp), newGatherer(s, s.listEnds)
 	s.waits.open = map[ownedInput][]*commitWait{}
 	return s

@@ -21,7 +21,7 @@ type Change[K, V any] struct {
 
 // watch gives the rows that a query wants, and then their changes: from the changelogs of the store, behind what the
 // rows have. So neither a slow reader nor a task that moves is in anybody's way.
-func watch[K, V any](ctx context.Context, s *source, codec state.Readable, given []Option, want func() (wanted, error), decode func(place, value []byte, timestamp int64) (Row[K, V], error)) iter.Seq2[Change[K, V], error] {
+func watch[K, V any](ctx context.Context, s *source, given []Option, want func() (wanted, error), decode func(place, value []byte, timestamp int64) (Row[K, V], error)) iter.Seq2[Change[K, V], error] {
 	return func(yield func(Change[K, V], error) bool) {
 		if err := cmp.Or(s.err, context.Cause(ctx)); err != nil {
 			yield(Change[K, V]{}, err)
@@ -29,7 +29,7 @@ func watch[K, V any](ctx context.Context, s *source, codec state.Readable, given
 		}
 		w, err := want()
 		if err == nil {
-			err = s.watch(ctx, codec, w.span, optionsOf(given), func(c rawChange) (bool, error) {
+			err = s.watch(ctx, w.span, optionsOf(given), func(c rawChange) (bool, error) {
 				row, err := decode(c.place, c.value, c.timestamp)
 				return err == nil && yield(Change[K, V]{row, c.value == nil, c.present}, nil), err
 			})
@@ -47,7 +47,7 @@ type rawChange struct {
 }
 
 // watch calls each for the rows of a span and their changes until it returns false.
-func (s *source) watch(ctx context.Context, codec state.Readable, span state.Span, o *options, each func(rawChange) (bool, error)) error {
+func (s *source) watch(ctx context.Context, span state.Span, o *options, each func(rawChange) (bool, error)) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	var rows state.RawRows
@@ -66,6 +66,7 @@ func (s *source) watch(ctx context.Context, codec state.Readable, span state.Spa
 	if err != nil {
 		return err
 	}
+	codec := s.codec.(state.Readable)
 	f, err := s.openFeed(codec, next)
 	if err != nil {
 		return errors.Join(err, rows.Close())

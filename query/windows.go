@@ -24,7 +24,7 @@ type WindowRows[K, V any] struct {
 // Windows asks app for an aggregation over time windows.
 func Windows[K, V any](app *processor.App, t *ktable.KTable[window.Key[K], V]) WindowRows[K, V] {
 	s, codec := sourceOf[*state.WindowStore[K, V]](app, t.OwnStore(), "Table")
-	return WindowRows[K, V]{timedRows[K, window.Key[K], V]{s, codec, codec.EncodeKey, func(place, value []byte, timestamp int64) (row Row[window.Key[K], V], err error) {
+	return WindowRows[K, V]{timedRows[K, window.Key[K], V]{s, codec.EncodeKey, func(place, value []byte, timestamp int64) (row Row[window.Key[K], V], err error) {
 		row.Timestamp = timestamp
 		row.Key.Key, row.Key.Start, row.Value, err = codec.DecodeRow(place, value)
 		row.Key.End = codec.Options().End(row.Key.Start)
@@ -50,7 +50,7 @@ type SessionRows[K, V any] struct {
 // Sessions asks app for an aggregation over sessions.
 func Sessions[K, V any](app *processor.App, t *ktable.KTable[window.SessionKey[K], V]) SessionRows[K, V] {
 	s, codec := sourceOf[*state.SessionStore[K, V]](app, t.OwnStore(), "Table")
-	return SessionRows[K, V]{timedRows[K, window.SessionKey[K], V]{s, codec, codec.EncodeKey, func(place, value []byte, timestamp int64) (row Row[window.SessionKey[K], V], err error) {
+	return SessionRows[K, V]{timedRows[K, window.SessionKey[K], V]{s, codec.EncodeKey, func(place, value []byte, timestamp int64) (row Row[window.SessionKey[K], V], err error) {
 		row.Timestamp = timestamp
 		row.Key.Key, row.Key.Start, row.Key.End, row.Value, err = codec.DecodeRow(place, value)
 		return row, err
@@ -60,7 +60,6 @@ func Sessions[K, V any](app *processor.App, t *ktable.KTable[window.SessionKey[K
 // timedRows is what tables of windows and of sessions have in common. W is a key with its time.
 type timedRows[K, W, V any] struct {
 	source *source
-	codec  state.Readable
 	encode func(K) ([]byte, error)
 	decode func(place, value []byte, timestamp int64) (Row[W, V], error)
 }
@@ -88,7 +87,7 @@ func (r timedRows[K, W, V]) All(ctx context.Context, options ...Option) iter.Seq
 // Watch gives what Range does, and then each change, until ctx ends. While somebody watches, commits come soon. What
 // expires goes without a change.
 func (r timedRows[K, W, V]) Watch(ctx context.Context, first, last opt.V[K], from, to time.Time, options ...Option) iter.Seq2[Change[W, V], error] {
-	return watch(ctx, r.source, r.codec, options, func() (wanted, error) { return r.between(first, last, from, to) }, r.decode)
+	return watch(ctx, r.source, options, func() (wanted, error) { return r.between(first, last, from, to) }, r.decode)
 }
 
 func (r timedRows[K, W, V]) between(first, last opt.V[K], from, to time.Time) (w wanted, err error) {

@@ -9,6 +9,7 @@ package fanout
 
 import (
 	"bytes"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -95,6 +96,13 @@ func (f *Fanout) Cover(from Offsets) Offsets {
 		}
 	}
 	return added
+}
+
+// Covered returns the partitions that Cover has added.
+func (f *Fanout) Covered() []int32 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Sorted(maps.Keys(f.next))
 }
 
 // Join subscribes s to covered partitions from some offsets on. It returns the records from there that were dealt
