@@ -16,6 +16,7 @@ import (
 // A span says where the rows of a scan lie.
 type span struct {
 	ranges    []keyRange            // in key order
+	only      []byte                // in place of ranges, for a RawView: the key of the one row that the span can have
 	accept    func(key []byte) bool // selects rows within the ranges; nil: all
 	most      int                   // rows that are read; 0: all
 	few       bool                  // readRows gives up at more rows than copyHeld takes
@@ -45,14 +46,18 @@ func (sp *span) segments(k *clock, lo, hi int64, lower, upper []byte, one bool) 
 		return
 	}
 	for _, n := range list {
-		from := append(keyenc.AppendTime(nil, n), lower...)
-		to := successor(append(keyenc.AppendTime(nil, n), upper...))
-		if one {
-			to = successor(keyenc.AppendTime(append(keyenc.AppendTime(nil, n), upper...), hi))
-			from = keyenc.AppendTime(from, lo)
-		}
-		sp.add(from, to)
+		sp.addSegment(n, lo, hi, lower, upper, one)
 	}
+}
+
+// addSegment adds the range in segment n; see segments.
+func (sp *span) addSegment(n, lo, hi int64, lower, upper []byte, one bool) {
+	from := append(keyenc.AppendTime(make([]byte, 0, len(lower)+16), n), lower...)
+	to := append(keyenc.AppendTime(make([]byte, 0, len(upper)+16), n), upper...)
+	if one {
+		from, to = keyenc.AppendTime(from, lo), keyenc.AppendTime(to, hi)
+	}
+	sp.add(from, successor(to))
 }
 
 // escapedBounds encodes the first and the last key of a scan; nil leaves an end open.

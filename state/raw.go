@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state/internal/keyenc"
@@ -78,7 +77,7 @@ func (s *KeyValueStore[K, V]) Places(q Span) func([]byte) ([]byte, bool, error) 
 
 // Raw implements [Readable].
 func (s *WindowStore[K, V]) Raw() RawView {
-	return RawView{&s.c.stack, s.c.clock, func(k *clock, q Span) (span, int) { return windowRanges(s.layout, k, q) }}
+	return RawView{&s.c.stack, s.c.clock, func(k *clock, q Span) (span, int) { return windowRanges(s.layout, s.options.Duplicates, k, q) }}
 }
 
 // Places implements [Readable].
@@ -117,20 +116,28 @@ func keyValueRanges(_ *clock, q Span) (span, int) {
 	return span{ranges: []keyRange{{q.First, q.Upper()}}}, 0
 }
 
-func windowRanges(layout keyenc.Window, k *clock, q Span) (span, int) {
+func windowRanges(layout keyenc.Window, duplicates bool, k *clock, q Span) (sp span, before int) {
 	lo, hi, ok := k.live(q.From, q.To)
 	if !ok {
 		return span{}, 0
 	}
+	if !layout.ByTime {
+		before = 8
+	}
+	if lo == hi && !duplicates && oneKey(q.First, q.Last) {
+		return span{only: layout.Append(nil, q.First, lo, 0)}, before
+	}
 	lower, upper := escaped(q.First), escaped(q.Last)
-	sp := span{accept: acceptWindows(layout, lo, hi, lower, upper)}
+	sp.accept = acceptWindows(layout, lo, hi, lower, upper)
 	if layout.ByTime {
 		sp.add(layout.Head(nil, lo), successor(layout.Head(nil, hi)))
-		return sp, 0
+	} else {
+		sp.eachSegment(k, lo, hi, lower, upper)
 	}
-	sp.eachSegment(k, lo, hi, lower, upper)
-	return sp, 8
+	return sp, before
 }
+
+func oneKey(first, last []byte) bool { return first != nil && last != nil && bytes.Equal(first, last) }
 
 func sessionRanges(layout keyenc.Session, k *clock, q Span) (span, int) {
 	lo, hi, ok := k.live(q.From, math.MaxInt64)
@@ -156,8 +163,7 @@ func escaped(key []byte) []byte {
 func (sp *span) eachSegment(k *clock, lo, hi int64, lower, upper []byte) {
 	last := keyenc.SegmentOf(hi, k.segment)
 	for n := keyenc.SegmentOf(lo, k.segment); n <= last; n++ {
-		head := keyenc.AppendTime(nil, n)
-		sp.add(slices.Concat(head, lower), successor(slices.Concat(head, upper)))
+		sp.addSegment(n, lo, hi, lower, upper, oneKey(lower, upper))
 	}
 }
 
@@ -167,14 +173,20 @@ func (v RawView) Get(key []byte) (value []byte, timestamp int64, ok bool, err er
 	if unpaid := &v.stack.packedView.unpaid; unpaid.Load() > 0 {
 		unpaid.Add(-1)
 	}
-	body, ok, err := lookup(nil, v.stack.committedView().layers, v.stack.base, v.stack.hash(key), key)
-	if err == nil && ok && len(body) < stampLen {
-		err = ErrDamaged
-	}
-	if err != nil || !ok {
+	body, ok, err := v.body(v.stack.committedView(), key)
+	if !ok {
 		return nil, 0, false, v.failed(err)
 	}
 	return body[stampLen:], int64(binary.BigEndian.Uint64(body)), true, nil
+}
+
+// body returns the timestamp and value of the row with a key of the base.
+func (v RawView) body(seen committedLayers, key []byte) (body []byte, ok bool, err error) {
+	body, ok, err = lookup(nil, seen.layers, v.stack.base, v.stack.hash(key), key)
+	if err == nil && ok && len(body) < stampLen {
+		err = ErrDamaged
+	}
+	return body, ok && err == nil, err
 }
 
 func (v RawView) failed(err error) error {
@@ -247,6 +259,13 @@ func (v RawView) Scan(s Span) (RawRows, error) {
 			k = k.at(m)
 		}
 		sp, before := v.ranges(k, s)
+		if sp.only != nil {
+			body, ok, err := v.body(seen, sp.only)
+			if ok {
+				parts = append(parts, &rawRow{place: sp.only[before:], body: body})
+			}
+			return err
+		}
 		for _, r := range sp.ranges {
 			part := &rawRange{view: v, accept: sp.accept, before: before, rows: merge{order: s.Order}}
 			parts = append(parts, part)
@@ -261,40 +280,3 @@ func (v RawView) Scan(s Span) (RawRows, error) {
 	}
 	return MergeRows(s.Order, parts...), nil
 }
-
-// A rawRange reads a range of a base and of the layers above it.
-type rawRange struct {
-	view   RawView
-	accept func(row []byte) bool
-	before int // bytes of a row's key before its place
-	rows   merge
-	row    *cursor
-	body   []byte
-	err    error
-}
-
-func (r *rawRange) Next() bool {
-	for r.err == nil {
-		row := r.rows.next()
-		if row == nil {
-			r.err = r.view.failed(r.rows.err)
-			return false
-		}
-		key := row.key
-		r.row = row
-		if r.body = row.body(); len(key) < r.before || len(r.body) < stampLen {
-			r.err = r.view.failed(fmt.Errorf("row %x: %w", key, ErrDamaged))
-			return false
-		}
-		if r.accept == nil || r.accept(key) {
-			return true
-		}
-	}
-	return false
-}
-
-func (r *rawRange) Place() []byte    { return r.row.key[r.before:] }
-func (r *rawRange) Value() []byte    { return r.body[stampLen:] }
-func (r *rawRange) Timestamp() int64 { return int64(binary.BigEndian.Uint64(r.body)) }
-func (r *rawRange) Err() error       { return r.err }
-func (r *rawRange) Close() error     { return r.view.failed(r.rows.close()) }

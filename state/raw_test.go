@@ -111,3 +111,64 @@ func compareRaw(t *testing.T, s state.Readable, order state.Order, want []string
 		t.Errorf("%s: %v\ngot  %q\nwant %q", s.Kind(), err, got, want)
 	}
 }
+
+// Spans of one key have ranges of their own, and a single window is looked up. Both give what a scan of all rows has.
+func TestRawRowsOfOneKeyAreThoseAmongAll(t *testing.T) {
+	const kept, step = 240_000, 10_000
+	for seed := range uint64(12) {
+		rnd := rand.New(rand.NewPCG(seed, 2))
+		options := state.WindowOptions{Retention: kept, Size: 10, ByTime: seed%3 == 1, Duplicates: seed%3 == 2}
+		w := openWindow(t, options)
+		s := state.OpenSession("s", serde.String, serde.String, state.SessionOptions{Retention: kept}, bases(t), state.Options{})
+		keys := []string{"", "k", "k\x00", "kk", "\xff"}
+		for n := range int64(8) {
+			for i := range 40 {
+				key, start := keys[rnd.IntN(len(keys))], rnd.Int64N((n+1)*10)*step
+				_, err := w.Put(key, start, fmt.Sprint(n, i), start+1)
+				if err == nil && i%5 == 0 && !options.Duplicates {
+					_, err = w.Delete(key, start-step, 1)
+				}
+				if err == nil {
+					_, err = s.Put(key, start, start+rnd.Int64N(3)*step, fmt.Sprint(n, i), start+1)
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			for _, of := range []state.Readable{w, s} {
+				if notePlaces(t, of, map[string]bool{}, n); n%3 == 0 {
+					if err := of.Flush(); err != nil {
+						t.Fatal(err)
+					}
+				}
+				for range 100 {
+					key, from := []byte(keys[rnd.IntN(len(keys))]), (n*10+12-rnd.Int64N(40))*step
+					all := state.Span{From: from, To: from + rnd.Int64N(2)*rnd.Int64N(20)*step, Order: rnd.IntN(2) == 0}
+					one := all
+					one.First, one.Last = key, key
+					if got, want := rawRowsOf(t, of, one, key), rawRowsOf(t, of, all, key); !slices.Equal(got, want) {
+						t.Fatalf("seed %d, %s, %+v:\ngot  %q\nwant %q", seed, of.Kind(), one, got, want)
+					}
+				}
+			}
+		}
+	}
+}
+
+// rawRowsOf returns the rows of a key in a span.
+func rawRowsOf(t *testing.T, s state.Readable, span state.Span, key []byte) (texts []string) {
+	t.Helper()
+	rows, err := s.Raw().Scan(span)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for rows.Next() {
+		if its, _, _, err := s.Split(rows.Place()); err != nil || span.First != nil || bytes.Equal(its, key) {
+			texts = append(texts, fmt.Sprintf("%x %s %d %v", rows.Place(), rows.Value(), rows.Timestamp(), err))
+		}
+	}
+	if err := rows.Err(); err != nil {
+		t.Fatal(err)
+	}
+	return texts
+}
