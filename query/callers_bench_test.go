@@ -7,6 +7,7 @@ package query_test
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"sync"
 	"syscall"
 	"testing"
@@ -95,6 +96,30 @@ func BenchmarkManyCallers(b *testing.B) {
 	})
 	b.Run("after", func(b *testing.B) { call(b, after(at.users)) })
 	b.Run("after, behind GroupBy", func(b *testing.B) { call(b, after(at.pages)) })
+}
+
+// BenchmarkManyCallersOfWindows is BenchmarkManyCallers for keys with a window in each of 600 minutes.
+func BenchmarkManyCallersOfWindows(b *testing.B) {
+	ctx := b.Context()
+	at := startTimed(ctx, b, func(h http.Handler) http.Handler { return h })[0]
+	var users []string
+	for n := range 1000 {
+		users = append(users, fmt.Sprint("key", n))
+	}
+	clickEachMinute(ctx, b, at, users, func(int) int { return 600 })
+	b.Run("one window", func(b *testing.B) {
+		call(b, func(key string) error { _, _, err := at.windows.Get(ctx, key, minute(300)); return err })
+	})
+	b.Run("absent", func(b *testing.B) {
+		call(b, func(key string) error { _, _, err := at.windows.Get(ctx, "no "+key, minute(300)); return err })
+	})
+	b.Run("last ten", func(b *testing.B) {
+		call(b, func(key string) (err error) {
+			for _, err = range at.windows.Fetch(ctx, key, minute(591), time.Time{}) {
+			}
+			return err
+		})
+	})
 }
 
 func call(b *testing.B, ask func(key string) error) {

@@ -104,6 +104,11 @@ func (h *handler) rows(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *handler) open(q question, next changelogs) (state.RawRows, error) {
+	if q.Scans != nil {
+		return &scanned{scans: q.Scans, open: func(partitions []int32, span state.Span) (state.RawRows, error) {
+			return h.open(question{Sub: q.Sub, Store: q.Store, Partitions: partitions, Span: span}, nil)
+		}}, nil
+	}
 	var parts []*runtime.Part
 	for _, p := range q.Partitions {
 		part, err := h.app.Part(assign.TaskID{Sub: q.Sub, Partition: p})

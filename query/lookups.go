@@ -19,7 +19,7 @@ type lookup struct {
 	answer
 }
 
-// A lookupLine names the lookups that can share a question.
+// A lookupLine names the lookups, or scans of one key, that can share a question.
 type lookupLine struct {
 	owner     string
 	partition int32
@@ -44,7 +44,7 @@ func (s *source) lookUp(ctx context.Context, line lookupLine, all []*lookup) err
 		return s.lookUp(ctx, line, all[half:])
 	}
 	slices.SortFunc(all, func(a, b *lookup) int { return bytes.Compare(a.key, b.key) })
-	q := question{Sub: s.sub.Name, Store: s.name, Upgrades: s.upgrades}
+	q := s.question()
 	for _, l := range all {
 		q.Keys, q.Partitions = append(q.Keys, l.key), append(q.Partitions, l.partitions...)
 	}

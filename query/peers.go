@@ -38,7 +38,8 @@ type question struct {
 	Sub, Store string
 	Partitions []int32
 	Span       state.Span
-	Keys       [][]byte `json:",omitempty"` // only these; Span is not used
+	Keys       [][]byte   `json:",omitempty"` // only these; Span is not used
+	Scans      []*keyScan `json:",omitempty"` // only these, each with its own partitions
 	Watched    bool
 	Upgrades   int `json:",omitempty"` // of the store's values, that the one who asks can read
 }

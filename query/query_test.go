@@ -53,8 +53,14 @@ func startThree(t testing.TB) []counter {
 func awaitShares(ctx context.Context, t testing.TB, all []counter) {
 	t.Helper()
 	const share = 2 * 6 / 3 // two sub-topologies of six partitions
-	waits := func(c counter) bool {
-		p := c.App.Progress()
+	awaitTasks(ctx, t, share, all[0].App, all[1].App, all[2].App)
+}
+
+// awaitTasks waits until each instance runs so many tasks.
+func awaitTasks(ctx context.Context, t testing.TB, share int, all ...*processor.App) {
+	t.Helper()
+	waits := func(app *processor.App) bool {
+		p := app.Progress()
 		return p.State != processor.Running || len(p.Tasks) != share
 	}
 	for again := time.Tick(5 * time.Millisecond); slices.ContainsFunc(all, waits); <-again {

@@ -76,13 +76,13 @@ func (s *source) tryOpen(ctx context.Context, w wanted, o *options) (state.RawRo
 		if err := s.reach(ctx, o.after, all); err != nil {
 			return nil, err
 		}
-		return s.openParts(ctx, all, w.span, o, nil)
+		return s.openParts(ctx, all, w, o, nil)
 	}
 	home := runtime.PartitionFor(w.key, n)
 	if err := s.reach(ctx, o.after, []int32{home}); err != nil {
 		return nil, err
 	}
-	first, err := s.openParts(ctx, []int32{home}, w.span, o, nil)
+	first, err := s.openParts(ctx, []int32{home}, w, o, nil)
 	if err != nil || sure || n == 1 {
 		return first, err
 	}
@@ -92,7 +92,7 @@ func (s *source) tryOpen(ctx context.Context, w wanted, o *options) (state.RawRo
 	if err := first.Err(); err != nil {
 		return nil, err
 	}
-	return s.openParts(ctx, s.astray(home, n, o), w.span, o, nil)
+	return s.openParts(ctx, s.astray(home, n, o), w, o, nil)
 }
 
 func allOf(n int32) []int32 {
@@ -105,21 +105,21 @@ func allOf(n int32) []int32 {
 
 // openParts begins to read some partitions. next, if not nil, gets the offsets of their changelogs at which the changes
 // begin that the rows do not have.
-func (s *source) openParts(ctx context.Context, partitions []int32, span state.Span, o *options, next changelogs) (state.RawRows, error) {
+func (s *source) openParts(ctx context.Context, partitions []int32, w wanted, o *options, next changelogs) (state.RawRows, error) {
 	here, remote, err := s.spread(partitions, o)
 	if err != nil {
 		return nil, err
 	}
-	rows, err := scanParts(here, s.name, span, next)
+	rows, err := scanParts(here, s.name, w.span, next)
 	if err != nil {
 		return nil, err
 	}
 	for owner, its := range remote {
-		more, err := s.peers.ask(ctx, owner, question{Sub: s.sub.Name, Store: s.name, Upgrades: s.upgrades, Partitions: its, Span: span, Watched: next != nil}, next)
+		more, err := s.scanAt(ctx, owner, its, w, next)
 		if err != nil {
 			return nil, errors.Join(err, rows.Close())
 		}
-		rows = state.MergeRows(span.Order, rows, more)
+		rows = state.MergeRows(w.span.Order, rows, more)
 	}
 	return rows, nil
 }

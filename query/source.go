@@ -38,6 +38,7 @@ type source struct {
 	hops     int         // the most topics that a record passes on the way
 
 	lookups *gatherer[lookupLine, lookup]
+	scans   *gatherer[lookupLine, keyScan]
 	ends    *gatherer[assign.Partition, endsWanted]
 	waits   commitWaits
 	owners  atomic.Pointer[owners]
@@ -76,7 +77,7 @@ func newSource(app *processor.App, def *plan.Store) *source {
 	s.upgrades = form.Upgrades(s.codec.Serdes())
 	s.way = wayTo(s.sub, s.app.Plan().Subs)
 	s.hops = longest(s.way)
-	s.lookups, s.ends = newGatherer(s, s.lookUp), newGatherer(s, s.listEnds)
+	s.lookups, s.scans, s.ends = newGatherer(s, s.lookUp), newGatherer(s, s.scanKeys), newGatherer(s, s.listEnds)
 	s.waits.open = map[ownedInput][]*commitWait{}
 	return s
 }
@@ -97,6 +98,11 @@ func (s *source) find(def *plan.Store) error {
 
 func (s *source) task(partition int32) assign.TaskID {
 	return assign.TaskID{Sub: s.sub.Name, Partition: partition}
+}
+
+// question returns one about the store, which asks for nothing yet.
+func (s *source) question() question {
+	return question{Sub: s.sub.Name, Store: s.name, Upgrades: s.upgrades}
 }
 
 // part gives a partition of the store, if this instance has it.

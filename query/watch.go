@@ -59,7 +59,7 @@ func (s *source) watch(ctx context.Context, span state.Span, o *options, each fu
 		}
 		if err == nil {
 			next = changelogs{}
-			rows, err = s.openParts(ctx, allOf(n), span, o, next)
+			rows, err = s.openParts(ctx, allOf(n), wanted{span: span}, o, next)
 		}
 		return err
 	})

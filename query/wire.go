@@ -4,10 +4,12 @@ package query
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 
 	"github.com/millrace/millrace/state"
 )
@@ -35,15 +37,25 @@ var errCut = errors.New("the answer of another instance was cut off")
 // A rowReader reads rows that another instance sends.
 type rowReader struct {
 	body         io.ReadCloser
-	in           *bufio.Reader
+	in           byteReader
 	place, value []byte
 	timestamp    int64
 	ended        bool
 	err          error
 }
 
+type byteReader interface {
+	io.Reader
+	io.ByteReader
+}
+
 func newRowReader(body io.ReadCloser) *rowReader {
 	return &rowReader{body: body, in: bufio.NewReader(body), place: []byte{}, value: []byte{}} // an empty key is not nil
+}
+
+// rowsIn reads rows that have come whole.
+func rowsIn(sent []byte) *rowReader {
+	return &rowReader{body: http.NoBody, in: bytes.NewReader(sent), place: []byte{}, value: []byte{}}
 }
 
 func (r *rowReader) Next() bool {
@@ -99,7 +111,7 @@ func (r *rowReader) Err() error       { return r.err }
 // Close lets the connection be used again if all was read.
 func (r *rowReader) Close() error {
 	if r.ended {
-		_, _ = io.Copy(io.Discard, io.LimitReader(r.in, 1)) // the end of the body, which the connection waits for
+		_, _ = r.in.ReadByte() // the end of the body, which the connection waits for
 	}
 	return r.body.Close()
 }
