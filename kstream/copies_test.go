@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/invariant"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/task"
@@ -244,6 +245,7 @@ func TestAKeyThatWaitsForTheCallsOfAnotherSourceIsACopy(t *testing.T) {
 
 func TestValuesShareAllocationsUnlessAStepMayKeepThem(t *testing.T) {
 	out, all := textTopic("out"), func(_, _ string) bool { return true }
+	length := func(v string) int64 { return int64(len(v)) }
 	for name, c := range map[string]struct {
 		shared bool
 		build  func(in, other textStream)
@@ -253,15 +255,24 @@ func TestValuesShareAllocationsUnlessAStepMayKeepThem(t *testing.T) {
 		"table join": {true, func(in, other textStream) {
 			in.LeftJoinTable(other.ToTable("t"), func(v string, _ opt.V[string]) string { return v }).To(out)
 		}},
-		"peek":                    {false, func(in, _ textStream) { in.Peek(func(processor.Record[string, string]) {}).To(out) }},
-		"a store behind a filter": {false, func(in, _ textStream) { in.Filter(all).ToTable("t") }},
-		"a store beside a sink":   {false, func(in, _ textStream) { in.Filter(all).To(out); in.ToTable("t") }},
+		"a store of numbers behind a map": {true, func(in, _ textStream) { in.MapValues(length).ToTable("t") }},
+		"the same with keys":              {true, func(in, _ textStream) { in.MapValuesWithKey(func(_, v string) int64 { return length(v) }).ToTable("t") }},
+		"the same with errors": {true, func(in, _ textStream) {
+			in.TryMapValues(func(v string) (int64, error) { return length(v), nil }).ToTable("t")
+		}},
+		"a sum":                      {true, func(in, _ textStream) { in.GroupByKey().Aggregate("n", agg.Sum(length)) }},
+		"a count beside a sink":      {true, func(in, _ textStream) { in.GroupByKey().Count("n"); in.To(out) }},
+		"a store of parts of values": {false, func(in, _ textStream) { in.MapValues(func(v string) string { return v[1:] }).ToTable("t") }},
+		"an aggregate of texts":      {false, func(in, _ textStream) { in.GroupByKey().Reduce("n", func(_, v string) string { return v }) }},
+		"peek":                       {false, func(in, _ textStream) { in.Peek(func(processor.Record[string, string]) {}).To(out) }},
+		"a store behind a filter":    {false, func(in, _ textStream) { in.Filter(all).ToTable("t") }},
+		"a store beside a sink":      {false, func(in, _ textStream) { in.Filter(all).To(out); in.ToTable("t") }},
 	} {
 		s, source := textTask(t, c.build)
 		for i := range s.batch[0] {
 			s.batch[0][i].Value = make([]byte, 100)
 		}
-		if got := testing.AllocsPerRun(2, func() { s.run(t, false) }); got < 1000 != c.shared || source.RecordsForgotten() != c.shared {
+		if got := testing.AllocsPerRun(2, func() { s.run(t, false) }); got < 1000 != c.shared || source.ValuesForgotten() != c.shared {
 			t.Errorf("%s: %v allocations for 5000 values of 100 bytes, want them shared: %t", name, got, c.shared)
 		}
 	}

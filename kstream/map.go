@@ -4,6 +4,7 @@ package kstream
 
 import (
 	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -30,6 +31,7 @@ func (s *KStream[K, V]) MapValues[V2 any](f func(V) V2) *KStream[K, V2] {
 		}
 	}))
 	out.end.Keys, out.end.Node.Use.BorrowsKeys = s.end.Keys, true
+	out.end.Node.Use.DigestsValues = pointers.None[V2]()
 	return out
 }
 
@@ -42,7 +44,7 @@ func (s *KStream[K, V]) MapValuesWithKey[V2 any](f func(K, V) V2) *KStream[K, V2
 			return next(processor.Record[K, V2]{Key: r.Key, Value: f(r.Key, r.Value), Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	}))
-	out.end.Keys = s.end.Keys
+	out.end.Keys, out.end.Node.Use.DigestsValues = s.end.Keys, pointers.None[V2]()
 	return out
 }
 

@@ -5,6 +5,7 @@ package kstream
 import (
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/internal/retry"
 	"github.com/millrace/millrace/processor"
 )
@@ -63,7 +64,7 @@ func (s *KStream[K, V]) TryMapValues[V2 any](f func(V) (V2, error)) *KStream[K, 
 		func(r processor.Record[K, V], v V2, next flow.Next[K, V2]) error {
 			return next(processor.Record[K, V2]{Key: r.Key, Value: v, Timestamp: r.Timestamp, Headers: r.Headers})
 		}))
-	out.end.Keys = s.end.Keys
+	out.end.Keys, out.end.Node.Use.DigestsValues = s.end.Keys, pointers.None[V2]()
 	return out
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/form"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
@@ -87,7 +88,10 @@ func tells(emit window.EmitMode, n *plan.Node, aside int) bool {
 
 // useOf returns what an aggregation does with its records. Results that it sends later take their keys from the store.
 func useOf[K, V, A any](keys serde.Serde[K], steps Steps[V, A], emit window.EmitMode) plan.Use {
-	return plan.Use{IgnoresValues: steps.IgnoresValues, BorrowsKeys: verbatim.Encodes(keys), CopiesKeys: emit != window.OnUpdate}
+	return plan.Use{
+		IgnoresValues: steps.IgnoresValues, DigestsValues: pointers.None[A](),
+		BorrowsKeys: verbatim.Encodes(keys), CopiesKeys: emit != window.OnUpdate,
+	}
 }
 
 // Aggregate adds an aggregation of a grouped stream with a store of that name.

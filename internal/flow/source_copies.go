@@ -17,7 +17,7 @@ func (s *source[K, V]) spareCopies() {
 		return
 	}
 	s.viewsValues = s.plainValues && s.node.ValuesUnread()
-	s.sharesValues = s.plainValues && s.node.RecordsForgotten()
+	s.sharesValues = s.plainValues && s.node.ValuesForgotten()
 	s.lendsKeys = s.plainKeys && s.wanted == nil && !s.env.Concurrent() && s.node.KeysBorrowed()
 	if invariant.Enabled && s.lendsKeys {
 		s.next = spoilingKeys(s.next)

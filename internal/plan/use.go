@@ -9,6 +9,8 @@ import "slices"
 type Use struct {
 	// IgnoresValues says that the step neither reads nor keeps values, and does not pass them on.
 	IgnoresValues bool
+	// DigestsValues says that neither the state nor the results of the step can point into a value.
+	DigestsValues bool
 	// Forgets says that the step keeps nothing of a record, and calls the program only to compute its results.
 	Forgets bool
 	// BorrowsKeys says that the step neither keeps keys nor shows them to the program, which includes its serdes.
@@ -22,6 +24,14 @@ type Use struct {
 // ValuesUnread reports whether nothing behind n looks at the values that n sends on.
 func (n *Node) ValuesUnread() bool {
 	return n.allBehind(func(u Use) (holds, ends bool) { return u.IgnoresValues, true })
+}
+
+// ValuesForgotten reports whether no step behind n keeps anything of the values that n sends on.
+func (n *Node) ValuesForgotten() bool {
+	return n.allBehind(func(u Use) (holds, ends bool) {
+		ends = u.IgnoresValues || u.DigestsValues
+		return ends || u.Forgets, ends
+	})
 }
 
 // RecordsForgotten reports whether no step behind n keeps anything of the records that n sends on.
