@@ -2,9 +2,24 @@
 
 package processor
 
-import "github.com/millrace/millrace/state"
+import (
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/pointers"
+	"github.com/millrace/millrace/internal/verbatim"
+	"github.com/millrace/millrace/state"
+)
 
-// The stores are compiled in the program's package, which need not import state. There the compiler can inline a function
-// only if one of the program's imports declares it or has inlined it. So this function, which nobody calls, has each kind
-// of store compiled here.
-var _ = func(*state.KeyValueStore[string, int64], *state.WindowStore[string, int64], *state.SessionStore[string, int64]) {}
+// Generic steps and stores are compiled in the program's package. There the compiler can inline a function only if one of the
+// program's imports declares it or has inlined it. Nobody calls the functions here.
+
+// This one has each kind of store compiled.
+var _ = func(*state.KeyValueStore[string, int64], *state.WindowStore[string, int64], *state.SessionStore[string, int64]) {
+}
+
+// This one has the small functions that the steps call for each record.
+var _ = func(r *plan.Raw, at *plan.At, clock *plan.Clock, offsets pointers.Offsets) bool {
+	plan.OwnHeaders(r, true)
+	at.Resume(0)
+	clock.Before(0)
+	return clock.See(0) && offsets.Into(nil, verbatim.Clone(nil))
+}

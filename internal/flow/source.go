@@ -130,7 +130,7 @@ func (s *source[K, V]) run() error {
 		return nil
 	}
 	raw := s.env.Current().Raw
-	ownHeaders(raw, s.keepsHeaders)
+	plan.OwnHeaders(raw, s.keepsHeaders)
 	s.record.Headers = raw.Headers // a trace may have changed them since
 	return s.next(s.record)
 }
@@ -163,7 +163,7 @@ func (s *source[K, V]) take(r *plan.Raw, partitionTime, streamTime *int64) (bool
 	} else if value, err = s.value(r.Value); err != nil {
 		return true, &plan.DecodeError{Err: err}
 	}
-	ownHeaders(r, s.keepsHeaders)
+	plan.OwnHeaders(r, s.keepsHeaders)
 	*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
 	return true, s.next(processor.Record[K, V]{Key: key, Value: value, Timestamp: r.Timestamp, Headers: r.Headers})
 }

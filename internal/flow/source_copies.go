@@ -33,16 +33,9 @@ func takeViews[K, V any](next Next[K, V], keepsHeaders bool) func(r *plan.Raw, p
 		if r.Key == nil || r.Value == nil {
 			return false, nil
 		}
-		ownHeaders(r, keepsHeaders)
+		plan.OwnHeaders(r, keepsHeaders)
 		*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
 		return true, next(processor.Record[K, V]{Key: verbatim.View[K](r.Key), Value: verbatim.View[V](r.Value), Timestamp: r.Timestamp, Headers: r.Headers})
-	}
-}
-
-// ownHeaders gives the headers of r memory of their own, if they are kept. As fetched, they hold that of many records.
-func ownHeaders(r *plan.Raw, kept bool) {
-	if kept && len(r.Headers) > 0 {
-		r.Headers = plan.CloneHeaders(r.Headers)
 	}
 }
 

@@ -51,6 +51,13 @@ func (h Headers) others(name string) Headers {
 	return others
 }
 
+// OwnHeaders gives the headers of r memory of their own, if they are kept. As fetched, they hold that of many records.
+func OwnHeaders(r *Raw, kept bool) {
+	if kept && len(r.Headers) > 0 {
+		r.Headers = CloneHeaders(r.Headers)
+	}
+}
+
 // CloneHeaders returns a copy that shares no memory with headers.
 func CloneHeaders(headers []Header) []Header {
 	size := 0
