@@ -25,19 +25,22 @@ import (
 
 // Stores answers for what is in the stores of an application.
 type Stores struct {
-	app   *processor.App
-	scans chan struct{} // a place for each that is open
+	app            *processor.App
+	scans, watches places
 
 	mu    sync.Mutex
 	known map[string]query.JSONRows
 }
 
-// maxScans is how many scans and watches may be open at once.
-const maxScans = 100
+// So many may be open at once. A scan holds on to a commit of each partition; a watch does so only at its start.
+const (
+	maxScans   = 100
+	maxWatches = 1000
+)
 
 // NewStores asks app.
 func NewStores(app *processor.App) *Stores {
-	return &Stores{app: app, scans: make(chan struct{}, maxScans), known: map[string]query.JSONRows{}}
+	return &Stores{app: app, scans: make(places, maxScans), watches: make(places, maxWatches), known: map[string]query.JSONRows{}}
 }
 
 // A Store is a store of the topology.
@@ -145,14 +148,18 @@ func (s *Stores) Get(w http.ResponseWriter, r *http.Request) {
 // Rows answers with rows, a line each.
 func (s *Stores) Rows(w http.ResponseWriter, r *http.Request) {
 	rows, q, ok := s.read(w, r)
-	if !ok || !s.begin(w) {
+	if !ok {
 		return
 	}
-	defer s.end()
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	late := time.AfterFunc(q.timeout, func() { cancel(context.DeadlineExceeded) }) // for the first row, or none
 	defer late.Stop()
+	if !s.scans.await(ctx) {
+		reply.Fail(w, tooMany(maxScans, "scans"))
+		return
+	}
+	defer s.scans.leave()
 	var lines *reply.Lines
 	for row, err := range rows.Rows(ctx, q.which, q.options...) {
 		late.Stop()
@@ -182,10 +189,14 @@ func (s *Stores) Rows(w http.ResponseWriter, r *http.Request) {
 // Watch answers with rows, and then with each change, as events.
 func (s *Stores) Watch(w http.ResponseWriter, r *http.Request) {
 	rows, q, ok := s.read(w, r)
-	if !ok || !s.begin(w) {
+	if !ok {
 		return
 	}
-	defer s.end()
+	if !s.watches.take() {
+		reply.Fail(w, tooMany(maxWatches, "watches"))
+		return
+	}
+	defer s.watches.leave()
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	events := reply.NewEvents(w)
@@ -229,18 +240,6 @@ func (s *Stores) Count(w http.ResponseWriter, r *http.Request) {
 type Count struct {
 	Rows int64 `json:"rows"`
 }
-
-func (s *Stores) begin(w http.ResponseWriter) bool {
-	select {
-	case s.scans <- struct{}{}:
-		return true
-	default:
-		reply.Fail(w, reply.NewProblem(http.StatusTooManyRequests, "too-many-scans", fmt.Errorf("%d scans and watches are open, as many as may be", maxScans)))
-		return false
-	}
-}
-
-func (s *Stores) end() { <-s.scans }
 
 // read finds the store of a request, and what it asks. If that fails it answers.
 func (s *Stores) read(w http.ResponseWriter, r *http.Request) (query.JSONRows, question, bool) {

@@ -14,16 +14,17 @@ type Events struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
 
-	mu    sync.Mutex
-	out   []byte
-	err   error // the reader has gone
-	quiet time.Time
+	mu  sync.Mutex
+	out []byte
+	err error // the reader has gone
 
+	news chan struct{} // receives when out is no longer empty
 	stop chan struct{}
 	done chan struct{}
 }
 
 const (
+	// flushEvery is the least time between two writes, but for those of a full buffer.
 	flushEvery = 50 * time.Millisecond
 	// quietTime is after how long without an event a comment is sent, so that nothing on the way takes the
 	// connection for dead.
@@ -35,7 +36,7 @@ func NewEvents(w http.ResponseWriter) *Events {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Accel-Buffering", "no")
-	e := &Events{w: w, control: http.NewResponseController(w), quiet: time.Now(), stop: make(chan struct{}), done: make(chan struct{})}
+	e := &Events{w: w, control: http.NewResponseController(w), news: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{})}
 	w.WriteHeader(http.StatusOK)
 	_ = e.control.SetReadDeadline(time.Time{}) // which would end the answer
 	_ = e.control.Flush()
@@ -51,6 +52,12 @@ func (e *Events) Send(event string, v any) error {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if len(e.out) == 0 {
+		select {
+		case e.news <- struct{}{}:
+		default:
+		}
+	}
 	e.out = append(append(append(append(append(e.out, "event: "...), event...), "\ndata: "...), text...), "\n\n"...)
 	if len(e.out) >= sendBytes {
 		e.send()
@@ -58,25 +65,35 @@ func (e *Events) Send(event string, v any) error {
 	return e.err
 }
 
-// run sends what has come, and comments where nothing comes.
+// run sends what has come, and comments where nothing comes. In between it does not wake up.
 func (e *Events) run() {
 	defer close(e.done)
-	tick := time.NewTicker(flushEvery)
-	defer tick.Stop()
+	timer := time.NewTimer(quietTime)
+	defer timer.Stop()
 	for {
+		quiet := false
 		select {
 		case <-e.stop:
 			return
-		case now := <-tick.C:
-			e.mu.Lock()
-			if len(e.out) == 0 && now.Sub(e.quiet) >= quietTime {
-				e.out = append(e.out, ":\n\n"...)
-			}
-			if len(e.out) > 0 {
-				e.send()
-			}
-			e.mu.Unlock()
+		case <-e.news:
+		case <-timer.C:
+			quiet = true
 		}
+		e.mu.Lock()
+		if quiet && len(e.out) == 0 {
+			e.out = append(e.out, ":\n\n"...)
+		}
+		if len(e.out) > 0 {
+			e.send()
+		}
+		e.mu.Unlock()
+		timer.Reset(flushEvery)
+		select {
+		case <-e.stop:
+			return
+		case <-timer.C:
+		}
+		timer.Reset(quietTime - flushEvery)
 	}
 }
 
@@ -88,7 +105,7 @@ func (e *Events) send() {
 			e.err = e.control.Flush()
 		}
 	}
-	e.out, e.quiet = e.out[:0], time.Now()
+	e.out = e.out[:0]
 }
 
 // Close sends the rest and ends the answer.
