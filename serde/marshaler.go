@@ -34,9 +34,11 @@ func marshaled[T any](m *marshaler) Serde[T] {
 		Name:   m.name,
 		IsNull: isNilPointer[T],
 		Append: func(dst []byte, v T) ([]byte, error) { return m.append(dst, v) },
-		Decode: func(src []byte) (T, error) {
+		Decode: func(src []byte) (v T, err error) {
 			p, err := m.decodeFresh(src)
-			v, _ := p.(T)
+			if p != nil {
+				v = p.(T)
+			}
 			return v, err
 		},
 	}
