@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/internal/peer"
 	"github.com/millrace/millrace/internal/runtime"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/query"
 )
 
@@ -61,6 +62,35 @@ func TestAKeyIsFoundInAnyPartition(t *testing.T) {
 				t.Errorf("instance %d alone answers %v, %v for key %s in partition %d; it has %v", i, ok, err, r.Key, r.Partition, here)
 			}
 		}
+	}
+}
+
+func TestOfTwoPartitionsTheKeysOwnSaysAloneThatItIsAbsent(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	first := startCounter(t, millrace.Config{Listen: "127.0.0.1:0", HTTP: "127.0.0.1:0", Partitions: 2})
+	second := startCounter(t, millrace.Config{Brokers: []string{first.BrokerAddr()}, HTTP: "127.0.0.1:0"})
+	awaitTasks(ctx, t, 2, first.App, second.App)
+	answers := 0
+	for _, at := range []counter{first, second} {
+		if _, _, err := at.users.Get(ctx, "nobody"); err != nil { // waits until both tasks answer
+			t.Fatal(err)
+		}
+		users, err := query.JSON(at.App, "users")
+		if err != nil {
+			t.Fatal(err)
+		}
+		var scanErr error
+		for _, scanErr = range users.Rows(ctx, query.Selection{Key: opt.Some("nobody")}, query.Here()) {
+		}
+		if _, _, err = at.users.Get(ctx, "nobody", query.Here()); (err == nil) != (scanErr == nil) {
+			t.Errorf("the lookup gives %v, and the scan %v", err, scanErr)
+		} else if err == nil {
+			answers++
+		}
+	}
+	if answers != 1 {
+		t.Errorf("%d instances answer", answers)
 	}
 }
 

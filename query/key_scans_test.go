@@ -117,7 +117,7 @@ func TestManyCallersGetTheWindowsAndSessionsOfTheirKeys(t *testing.T) {
 			h.ServeHTTP(w, r)
 		})
 	})
-	const long, ordinary = 6, 12 // the first users that are so
+	const long, ordinary = 6, 12 // the first users that are so; those before have many windows
 	users := []string{""}
 	for n := 1; n < 60; n++ {
 		if users = append(users, fmt.Sprint("user", n)); n >= long && n < ordinary {
@@ -131,24 +131,23 @@ func TestManyCallersGetTheWindowsAndSessionsOfTheirKeys(t *testing.T) {
 		return (user + 4) % 7
 	}
 	clickEachMinute(ctx, t, all[0], users, minutes)
-	askFrom := func(first int) {
+	// ask reports whether a scan had a question of its own.
+	ask := func(first, end int) bool {
+		alone.Store(0)
 		var callers sync.WaitGroup
-		for n := first; n < len(users); n++ {
+		for n := first; n < end; n++ {
 			for _, at := range all {
 				callers.Go(func() { checkMinutes(ctx, t, at, users[n], minutes(n)) })
 			}
 		}
 		callers.Wait()
+		return alone.Load() > 0
 	}
-	alone.Store(0)
-	if askFrom(ordinary); alone.Load() > 0 {
-		t.Errorf("%d short scans had a question of their own", alone.Load())
-	}
-	if askFrom(0); alone.Load() == 0 {
-		t.Error("no long scan had a question of its own")
+	if many, longKey, short := ask(0, long), ask(long, ordinary), ask(ordinary, len(users)); !many || !longKey || short {
+		t.Errorf("a question of their own: for many rows %t, for a long key %t, for others %t", many, longKey, short)
 	}
 	older.Store(true)
-	askFrom(0)
+	ask(0, len(users))
 }
 
 // checkMinutes asks for a user who has clicked in the minutes from 1 to last.

@@ -112,7 +112,7 @@ func compareRaw(t *testing.T, s state.Readable, order state.Order, want []string
 	}
 }
 
-// Spans of one key have ranges of their own, and a single window is looked up. Both give what a scan of all rows has.
+// Spans of one key have ranges of their own, and a single window is looked up. They, and spans of two keys, give what a scan of all rows has.
 func TestRawRowsOfOneKeyAreThoseAmongAll(t *testing.T) {
 	const kept, step = 240_000, 10_000
 	for seed := range uint64(12) {
@@ -120,7 +120,7 @@ func TestRawRowsOfOneKeyAreThoseAmongAll(t *testing.T) {
 		options := state.WindowOptions{Retention: kept, Size: 10, ByTime: seed%3 == 1, Duplicates: seed%3 == 2}
 		w := openWindow(t, options)
 		s := state.OpenSession("s", serde.String, serde.String, state.SessionOptions{Retention: kept}, bases(t), state.Options{})
-		keys := []string{"", "k", "k\x00", "kk", "\xff"}
+		keys := []string{"", "k", "k\x00", "kk", "\xff"} // in order
 		for n := range int64(8) {
 			for i := range 40 {
 				key, start := keys[rnd.IntN(len(keys))], rnd.Int64N((n+1)*10)*step
@@ -142,12 +142,12 @@ func TestRawRowsOfOneKeyAreThoseAmongAll(t *testing.T) {
 					}
 				}
 				for range 100 {
-					key, from := []byte(keys[rnd.IntN(len(keys))]), (n*10+12-rnd.Int64N(40))*step
+					first, from := rnd.IntN(len(keys)-1), (n*10+12-rnd.Int64N(40))*step
 					all := state.Span{From: from, To: from + rnd.Int64N(2)*rnd.Int64N(20)*step, Order: rnd.IntN(2) == 0}
-					one := all
-					one.First, one.Last = key, key
-					if got, want := rawRowsOf(t, of, one, key), rawRowsOf(t, of, all, key); !slices.Equal(got, want) {
-						t.Fatalf("seed %d, %s, %+v:\ngot  %q\nwant %q", seed, of.Kind(), one, got, want)
+					some, wanted := all, keys[first:first+1+rnd.IntN(4)/3]
+					some.First, some.Last = []byte(wanted[0]), []byte(wanted[len(wanted)-1])
+					if got, want := rawRowsOf(t, of, some, keys), rawRowsOf(t, of, all, wanted); !slices.Equal(got, want) {
+						t.Fatalf("seed %d, %s, %+v:\ngot  %q\nwant %q", seed, of.Kind(), some, got, want)
 					}
 				}
 			}
@@ -155,15 +155,15 @@ func TestRawRowsOfOneKeyAreThoseAmongAll(t *testing.T) {
 	}
 }
 
-// rawRowsOf returns the rows of a key in a span.
-func rawRowsOf(t *testing.T, s state.Readable, span state.Span, key []byte) (texts []string) {
+// rawRowsOf returns the rows of some keys in a span.
+func rawRowsOf(t *testing.T, s state.Readable, span state.Span, keys []string) (texts []string) {
 	t.Helper()
 	rows, err := s.Raw().Scan(span)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for rows.Next() {
-		if its, _, _, err := s.Split(rows.Place()); err != nil || span.First != nil || bytes.Equal(its, key) {
+		if its, _, _, err := s.Split(rows.Place()); err != nil || slices.Contains(keys, string(its)) {
 			texts = append(texts, fmt.Sprintf("%x %s %d %v", rows.Place(), rows.Value(), rows.Timestamp(), err))
 		}
 	}
