@@ -269,10 +269,14 @@ func TestValuesShareAllocationsUnlessAStepMayKeepThem(t *testing.T) {
 		"a store beside a sink":      {false, func(in, _ textStream) { in.Filter(all).To(out); in.ToTable("t") }},
 	} {
 		s, source := textTask(t, c.build)
-		for i := range s.batch[0] {
-			s.batch[0][i].Value = make([]byte, 100)
+		allocations := func(valueBytes int) float64 {
+			for i := range s.batch[0] {
+				s.batch[0][i].Value = make([]byte, valueBytes)
+			}
+			return testing.AllocsPerRun(2, func() { s.run(t, false) })
 		}
-		if got := testing.AllocsPerRun(2, func() { s.run(t, false) }); got < 1000 != c.shared || source.ValuesForgotten() != c.shared {
+		others := allocations(1) // such a string needs none, but the checks of invariants do
+		if got := allocations(100) - others; got < 1000 != c.shared || source.ValuesForgotten() != c.shared {
 			t.Errorf("%s: %v allocations for 5000 values of 100 bytes, want them shared: %t", name, got, c.shared)
 		}
 	}

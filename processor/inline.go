@@ -5,7 +5,6 @@ package processor
 import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/pointers"
-	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/state"
 )
 
@@ -16,10 +15,9 @@ import (
 var _ = func(*state.KeyValueStore[string, int64], *state.WindowStore[string, int64], *state.SessionStore[string, int64]) {
 }
 
-// This one has the small functions that the steps call for each record.
-var _ = func(r *plan.Raw, at *plan.At, clock *plan.Clock, offsets pointers.Offsets) bool {
-	plan.OwnHeaders(r, true)
+// This one has the small methods that the steps call for each record.
+var _ = func(at *plan.At, clock *plan.Clock, offsets pointers.Offsets) bool {
 	at.Resume(0)
 	clock.Before(0)
-	return clock.See(0) && offsets.Into(nil, verbatim.Clone(nil))
+	return clock.See(0) && offsets.Into(nil, nil)
 }

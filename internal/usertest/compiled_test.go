@@ -25,7 +25,7 @@ func TestAProgramCompilesItsOwnStoresAndInlinesTheirHelpers(t *testing.T) {
 			t.Errorf("the program compiles %s: a type that it uses leads to that", foreign)
 		}
 	}
-	for _, helper := range []string{"state.(*arena).at", "state.(*warmth).lookedUp", "internal/flow.Place.Enter", "internal/plan.OwnHeaders"} {
+	for _, helper := range []string{"state.(*arena).at", "state.(*warmth).lookedUp", "internal/flow.Place.Enter", "internal/plan.OwnHeaders", "internal/plan.(*Clock).See"} {
 		if strings.Contains(symbols, " U github.com/millrace/millrace/"+helper+"\n") {
 			t.Errorf("the program calls %s, which none of its imports has inlined", helper)
 		}
