@@ -245,7 +245,6 @@ func TestAKeyThatWaitsForTheCallsOfAnotherSourceIsACopy(t *testing.T) {
 
 func TestValuesShareAllocationsUnlessAStepMayKeepThem(t *testing.T) {
 	out, all := textTopic("out"), func(_, _ string) bool { return true }
-	length := func(v string) int64 { return int64(len(v)) }
 	for name, c := range map[string]struct {
 		shared bool
 		build  func(in, other textStream)
@@ -255,6 +254,26 @@ func TestValuesShareAllocationsUnlessAStepMayKeepThem(t *testing.T) {
 		"table join": {true, func(in, other textStream) {
 			in.LeftJoinTable(other.ToTable("t"), func(v string, _ opt.V[string]) string { return v }).To(out)
 		}},
+		"peek":                    {false, func(in, _ textStream) { in.Peek(func(processor.Record[string, string]) {}).To(out) }},
+		"a store behind a filter": {false, func(in, _ textStream) { in.Filter(all).ToTable("t") }},
+		"a store beside a sink":   {false, func(in, _ textStream) { in.Filter(all).To(out); in.ToTable("t") }},
+	} {
+		s, source := textTask(t, c.build)
+		for i := range s.batch[0] {
+			s.batch[0][i].Value = make([]byte, 100)
+		}
+		if got := testing.AllocsPerRun(2, func() { s.run(t, false) }); got < 1000 != c.shared || source.RecordsForgotten() != c.shared || source.ValuesForgotten() != c.shared {
+			t.Errorf("%s: %v allocations for 5000 values of 100 bytes, want them shared: %t", name, got, c.shared)
+		}
+	}
+}
+
+func TestValuesThatBecomeNumbersShareAllocations(t *testing.T) {
+	out, length := textTopic("out"), func(v string) int64 { return int64(len(v)) }
+	for name, c := range map[string]struct {
+		shared bool
+		build  func(in, other textStream)
+	}{
 		"a store of numbers behind a map": {true, func(in, _ textStream) { in.MapValues(length).ToTable("t") }},
 		"the same with keys":              {true, func(in, _ textStream) { in.MapValuesWithKey(func(_, v string) int64 { return length(v) }).ToTable("t") }},
 		"the same with errors": {true, func(in, _ textStream) {
@@ -264,9 +283,6 @@ func TestValuesShareAllocationsUnlessAStepMayKeepThem(t *testing.T) {
 		"a count beside a sink":      {true, func(in, _ textStream) { in.GroupByKey().Count("n"); in.To(out) }},
 		"a store of parts of values": {false, func(in, _ textStream) { in.MapValues(func(v string) string { return v[1:] }).ToTable("t") }},
 		"an aggregate of texts":      {false, func(in, _ textStream) { in.GroupByKey().Reduce("n", func(_, v string) string { return v }) }},
-		"peek":                       {false, func(in, _ textStream) { in.Peek(func(processor.Record[string, string]) {}).To(out) }},
-		"a store behind a filter":    {false, func(in, _ textStream) { in.Filter(all).ToTable("t") }},
-		"a store beside a sink":      {false, func(in, _ textStream) { in.Filter(all).To(out); in.ToTable("t") }},
 	} {
 		s, source := textTask(t, c.build)
 		allocations := func(valueBytes int) float64 {
