@@ -25,8 +25,9 @@ type KeyProvider interface {
 
 // provided returns what the method of a type that brings its serde along returns. ok is false if it has no such method.
 func provided(t reflect.Type, key bool) (got any, ok bool, err error) {
-	values, ofValues := receiver(t).(Provider)
-	keys, ofKeys := receiver(t).(KeyProvider)
+	zero := receiver(t)
+	values, ofValues := zero.(Provider)
+	keys, ofKeys := zero.(KeyProvider)
 	switch {
 	case key && ofKeys:
 		got, err = keys.KeySerde()

@@ -36,9 +36,9 @@ func (sp *span) add(lower, upper []byte) {
 }
 
 // segments adds the ranges of the times from lo to hi, in a store whose rows are ordered by segment,
-// key, time. lower and upper are escaped keys; nil leaves an end open. one says that they are the same
-// key: then the times limit the ranges as well.
-func (sp *span) segments(k *clock, lo, hi int64, lower, upper []byte, one bool) {
+// key, time. lower and upper are escaped keys; nil leaves an end open. If they are the same
+// key, the times limit the ranges as well.
+func (sp *span) segments(k *clock, lo, hi int64, lower, upper []byte) {
 	list, few := k.segments(lo, hi)
 	if !few || lower == nil && upper == nil {
 		first, last := keyenc.SegmentOf(lo, k.segment), keyenc.SegmentOf(hi, k.segment)
@@ -46,19 +46,21 @@ func (sp *span) segments(k *clock, lo, hi int64, lower, upper []byte, one bool) 
 		return
 	}
 	for _, n := range list {
-		sp.addSegment(n, lo, hi, lower, upper, one)
+		sp.addSegment(n, lo, hi, lower, upper)
 	}
 }
 
 // addSegment adds the range in segment n; see segments.
-func (sp *span) addSegment(n, lo, hi int64, lower, upper []byte, one bool) {
+func (sp *span) addSegment(n, lo, hi int64, lower, upper []byte) {
 	from := append(keyenc.AppendTime(make([]byte, 0, len(lower)+16), n), lower...)
 	to := append(keyenc.AppendTime(make([]byte, 0, len(upper)+16), n), upper...)
-	if one {
+	if oneKey(lower, upper) {
 		from, to = keyenc.AppendTime(from, lo), keyenc.AppendTime(to, hi)
 	}
 	sp.add(from, successor(to))
 }
+
+func oneKey(first, last []byte) bool { return first != nil && last != nil && bytes.Equal(first, last) }
 
 // escapedBounds encodes the first and the last key of a scan; nil leaves an end open.
 func escapedBounds[K any](keys serde.Serde[K], first, last opt.V[K]) (lower, upper []byte, err error) {

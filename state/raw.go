@@ -137,8 +137,6 @@ func windowRanges(layout keyenc.Window, duplicates bool, k *clock, q Span) (sp s
 	return sp, before
 }
 
-func oneKey(first, last []byte) bool { return first != nil && last != nil && bytes.Equal(first, last) }
-
 func sessionRanges(layout keyenc.Session, k *clock, q Span) (span, int) {
 	lo, hi, ok := k.live(q.From, math.MaxInt64)
 	if !ok {
@@ -163,7 +161,7 @@ func escaped(key []byte) []byte {
 func (sp *span) eachSegment(k *clock, lo, hi int64, lower, upper []byte) {
 	last := keyenc.SegmentOf(hi, k.segment)
 	for n := keyenc.SegmentOf(lo, k.segment); n <= last; n++ {
-		sp.addSegment(n, lo, hi, lower, upper, oneKey(lower, upper))
+		sp.addSegment(n, lo, hi, lower, upper)
 	}
 }
 

@@ -3,7 +3,6 @@
 package state
 
 import (
-	"bytes"
 	"math"
 
 	"github.com/millrace/millrace/opt"
@@ -100,8 +99,7 @@ func (s *SessionStore[K, V]) span(k *clock, first, last opt.V[K], earliestEnd, l
 		return span{}, nil
 	}
 	sp := span{accept: acceptSessions(s.layout, lo, latestEnd, latestStart, lower, upper)}
-	one := first.OK && last.OK && bytes.Equal(lower, upper)
-	sp.segments(k, lo, hi, lower, upper, one)
+	sp.segments(k, lo, hi, lower, upper)
 	return sp, nil
 }
 

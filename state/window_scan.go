@@ -3,7 +3,6 @@
 package state
 
 import (
-	"bytes"
 	"math"
 	"slices"
 
@@ -95,8 +94,7 @@ func (s *WindowStore[K, V]) span(k *clock, first, last opt.V[K], from, to int64)
 		sp.add(s.layout.Head(nil, lo), successor(s.layout.Head(nil, hi)))
 		return sp, nil
 	}
-	one := first.OK && last.OK && bytes.Equal(lower, upper)
-	sp.segments(k, lo, hi, lower, upper, one)
+	sp.segments(k, lo, hi, lower, upper)
 	return sp, nil
 }
 
