@@ -50,6 +50,7 @@ var rooms = []room{
 	{"internal/jsondoc", seams, 0},
 	{"internal/connectstatus", seams, 0},
 
+	{"internal/blocks", streams, 0},
 	{"internal/form", streams, 0},
 	{"internal/pointers", streams, 0},
 	{"internal/keysort", streams, 0},

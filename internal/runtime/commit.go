@@ -146,6 +146,7 @@ func (w *worker) appendChanges(d *link.Dest, layer *state.Layer, kept []plan.Hea
 		if left == 0 && link.RecordBytes(ch.Key, ch.Value, kept) <= w.app.maxRecord(d.Topic) {
 			headers = kept
 		}
+		d.Following = left
 		return w.lane.Append(d, ch.Key, ch.Value, ch.Timestamp, headers)
 	})
 }

@@ -24,6 +24,9 @@ type Dest struct {
 	// of its batch: nil goes on without it, an error fails the lane. It is called on a
 	// goroutine of the link's and must not block. Without it such a record fails the lane.
 	Refused func(Refused) error
+	// Following is how many records the caller appends right after the next one, if it knows. A new batch then gets
+	// its memory at once, and is not copied as it grows.
+	Following int
 
 	last atomic.Int64
 	ack  func(*kgo.Record, error)
@@ -33,6 +36,7 @@ type Dest struct {
 	leaders *cursor.TopicLeaders     // if Num is AnyPartition
 	queues  []*outbox.PartitionQueue // by partition, or that of Num alone
 	sticky  int32                    // for records without a key, until its batch is full
+	modulus modulus                  // the number of partitions that PartitionOf has got last
 }
 
 // NewDest makes a destination.
@@ -45,7 +49,10 @@ func NewDest(topic string, partition int32) *Dest {
 
 // PartitionOf is the partition, of n, for a record with a key.
 func (d *Dest) PartitionOf(key []byte, n int32) int32 {
-	return PartitionFor(key[:max(0, len(key)-d.KeySuffix)], n)
+	if d.modulus.n != uint64(n) {
+		d.modulus = newModulus(n)
+	}
+	return d.modulus.of(keyHash(key[:max(0, len(key)-d.KeySuffix)]))
 }
 
 // Last is the offset of the last acknowledged record, -1 if there is none yet. It

@@ -100,6 +100,9 @@ func (l *batchLane) Append(d *Dest, key, value []byte, timestamp int64, headers 
 	return l.appendLocked(d, size, key, value, timestamp, headers)
 }
 
+// usualFraming is the bytes of a record in a batch beside its key and value.
+const usualFraming = 10
+
 // appendLocked appends a record of at most size bytes under the lock. In a burst it borrows the record's batch.
 func (l *batchLane) appendLocked(d *Dest, size int, key, value []byte, timestamp int64, headers []plan.Header) error {
 	if d.Num == AnyPartition && d.leaders == nil {
@@ -132,7 +135,7 @@ func (l *batchLane) appendLocked(d *Dest, size int, key, value []byte, timestamp
 	}
 	fits, poke := q.HasRoom(size), false
 	if !fits {
-		due, full := l.box.Begin(q, l.flight, time.Now())
+		due, full := l.box.Begin(q, l.flight, time.Now(), int64(d.Following)*int64(len(key)+len(value)+usualFraming))
 		poke = !q.UnderWay() && (l.asleep.IsZero() || due.Before(l.asleep) || full)
 	}
 	q.Add(d, size, key, value, timestamp, headers)

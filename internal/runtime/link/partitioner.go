@@ -4,14 +4,30 @@ package link
 
 import (
 	"encoding/binary"
+	"math"
+	"math/bits"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // PartitionFor is the partition, of n, that the Java client's default partitioner
 // gives a key: the positive part of its murmur2 hash, modulo n.
-func PartitionFor(key []byte, n int32) int32 {
-	return int32((murmur2(key) & 0x7fffffff) % uint32(n))
+func PartitionFor(key []byte, n int32) int32 { return int32(keyHash(key) % uint32(n)) }
+
+func keyHash(key []byte) uint32 { return murmur2(key) & 0x7fffffff }
+
+// A modulus gives remainders by two multiplications, which take a quarter of the time of a division on older processors
+// (Lemire, Kaser and Kurz, "Faster remainder by direct computation").
+type modulus struct {
+	n       uint64
+	inverse uint64 // 2^64 / n, rounded up
+}
+
+func newModulus(n int32) modulus { return modulus{uint64(n), math.MaxUint64/uint64(n) + 1} }
+
+func (m modulus) of(hash uint32) int32 {
+	rest, _ := bits.Mul64(m.inverse*uint64(hash), m.n)
+	return int32(rest)
 }
 
 // murmur2 is Austin Appleby's 32-bit hash with the seed of Kafka's Utils.java.

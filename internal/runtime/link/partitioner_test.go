@@ -3,6 +3,8 @@
 package link
 
 import (
+	"encoding/binary"
+	"math"
 	"math/rand/v2"
 	"testing"
 
@@ -43,6 +45,18 @@ func TestKeysGoWhereTheClientsOwnPartitionerSendsThem(t *testing.T) {
 	}
 	if got := ours.Partition(&kgo.Record{Key: []byte("k"), Partition: 3}, 50); got != 3 {
 		t.Errorf("a record for partition 3 goes to %d", got)
+	}
+}
+
+func TestADestinationChoosesTheSamePartitionWhileTheirNumberChanges(t *testing.T) {
+	d, rnd := NewDest("t", AnyPartition), rand.New(rand.NewPCG(1, 2))
+	for _, n := range []int32{1, 2, 3, 4, 3, 12, 1000, 1 << 16, 99_991, math.MaxInt32} {
+		for range 2000 {
+			key := binary.BigEndian.AppendUint64(nil, rnd.Uint64())
+			if got, want := d.PartitionOf(key, n), PartitionFor(key, n); got != want {
+				t.Fatalf("key %x of %d partitions: %d, want %d", key, n, got, want)
+			}
+		}
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/blocks"
 )
 
 // Batches grow through all sizes and beyond the largest, in memory that others have used.
@@ -36,7 +38,7 @@ func TestBuildersThatShareTheirMemoryKeepTheirOwnRecords(t *testing.T) {
 				t.Fatalf("record %d is %x: %.20x, want %.20x", n, r.Key, r.Value, added[i][n])
 			}
 		}
-		if b.Cap() > max(2*(b.Len()+framing), 1<<leastShift) {
+		if b.Cap() > max(2*(b.Len()+framing), blocks.Least) {
 			t.Fatalf("a batch of %d bytes holds %d", b.Len(), b.Cap())
 		}
 		b.Release()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/blocks"
 	"github.com/millrace/millrace/internal/invariant"
 )
 
@@ -78,8 +79,8 @@ func (u *Unpacker) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byt
 
 // room returns the memory for a batch of so many compressed bytes.
 func (u *Unpacker) room(compressed int) []byte {
-	if need := u.estimate(compressed); need > cap(u.free) && need <= 1<<mostShift {
-		memory := takeMemory(min(max(need, u.estimate(u.left)), 1<<mostShift))
+	if need := u.estimate(compressed); need > cap(u.free) && need <= blocks.Most {
+		memory := blocks.Take(min(max(need, u.estimate(u.left)), blocks.Most))
 		u.free, u.taken, u.spare = *memory, append(u.taken, memory), u.spare+cap(*memory)
 	}
 	return u.free
@@ -97,7 +98,7 @@ func (u *Unpacker) End(f *Fetched) {
 				if invariant.Enabled { // a test notices who still reads it
 					clear((*memory)[:cap(*memory)])
 				}
-				giveMemory(memory)
+				blocks.Give(memory)
 			}
 		})
 	}

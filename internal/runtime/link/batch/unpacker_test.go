@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/blocks"
 )
 
 // compressedFetch returns batches of one record each, with values of these lengths.
@@ -50,7 +52,7 @@ func TestUnpackedBatchesStayUntilTheirLoanIsReturned(t *testing.T) {
 		var held []Fetched
 		var want [][][]byte
 		for round := range 6 {
-			src, values := compressedFetch(comp, r, 3000, 100, 3000, 200_000, 9000, 1<<mostShift, 500, 500, 700_000, 700_000)
+			src, values := compressedFetch(comp, r, 3000, 100, 3000, 200_000, 9000, blocks.Most, 500, 500, 700_000, 700_000)
 			f := unpacked(t, src, nil)
 			if round%2 == 0 {
 				f.Loan.Return()

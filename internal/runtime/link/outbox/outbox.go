@@ -16,6 +16,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/blocks"
 	"github.com/millrace/millrace/internal/mutant"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
@@ -101,14 +102,16 @@ func (q *PartitionQueue) HasRoom(size int) bool {
 // UnderWay reports whether a batch of the queue is in a request. Take leaves the queue out until that has returned.
 func (q *PartitionQueue) UnderWay() bool { return q.underWay }
 
-// Begin begins a batch, which is sent at due if it is not full before. full reports whether there are batches
-// before it.
-func (o *Outbox) Begin(q *PartitionQueue, f *Flight, now time.Time) (due time.Time, full bool) {
-	before := q.open
-	q.seal()
-	if q.open = o.batch(q, f); before != nil { // it is full, and this one is likely to be
-		q.open.builder.Reserve(before.builder.Len())
+// Begin begins a batch, which is sent at due if it is not full before. expected is about how many bytes
+// follow at once, 0 if that is unknown. full reports whether there are batches before it.
+func (o *Outbox) Begin(q *PartitionQueue, f *Flight, now time.Time, expected int64) (due time.Time, full bool) {
+	room := int(min(expected, int64(q.limit), blocks.Most))
+	if room == 0 && q.open != nil { // it is full, and this one is likely to be
+		room = q.open.builder.Len()
 	}
+	q.seal()
+	q.open = o.batch(q, f)
+	q.open.builder.Reserve(room)
 	q.open.due = now.Add(o.linger)
 	o.activate(q)
 	return q.open.due, len(q.sealed) > 0

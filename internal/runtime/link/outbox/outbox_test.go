@@ -43,7 +43,7 @@ func (l *lane) append(num int32, value string, limit int) {
 	q := l.Queue(assign.Partition{Topic: "t", Num: num}, limit)
 	size := sizeOf(value)
 	if !q.HasRoom(size) {
-		l.Begin(q, l.flight, l.now)
+		l.Begin(q, l.flight, l.now, 0)
 	}
 	q.Add(l.dest, size, nil, []byte(value), 1, nil)
 }
@@ -313,6 +313,25 @@ func TestNothingIsLostTwiceOrOvertakes(t *testing.T) {
 	}
 }
 
+func TestANewBatchHasRoomForWhatIsExpectedWithinItsLimit(t *testing.T) {
+	for _, c := range []struct {
+		limit    int
+		expected int64
+		room     int
+	}{
+		{limit: 1 << 20},
+		{limit: 1 << 20, expected: 60_000, room: 64 << 10},
+		{limit: 16 << 10, expected: 60_000, room: 16 << 10},
+		{limit: 1<<20 + 12, expected: 1 << 40, room: 1 << 20}, // Kafka's default; larger memory is not used again
+	} {
+		o := New(0)
+		q := o.Queue(assign.Partition{Topic: "t"}, c.limit)
+		if o.Begin(q, NewFlight(), time.Time{}, c.expected); q.open.builder.Cap() != c.room {
+			t.Errorf("%+v: the batch has room for %d bytes", c, q.open.builder.Cap())
+		}
+	}
+}
+
 // BenchmarkAppend is what a record costs a lane until its batch is sent, of two sinks in turn.
 func BenchmarkAppend(b *testing.B) {
 	o := New(0)
@@ -323,7 +342,7 @@ func BenchmarkAppend(b *testing.B) {
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		if !q.HasRoom(size) {
-			o.Begin(q, f, time.Time{})
+			o.Begin(q, f, time.Time{}, 0)
 			for _, b := range q.sealed {
 				o.Recycle(b)
 			}
