@@ -11,61 +11,47 @@ import (
 
 	"github.com/millrace/millrace/internal/invariant"
 	"github.com/millrace/millrace/state/internal/keyenc"
-	"github.com/millrace/millrace/state/internal/prefetch"
 )
 
 // A join buffer adds rows and changes none. So its open layer needs no entries: each row is encoded when it is put, while
-// its value is in the processor's cache, and Seal copies all of them in one piece. The layer stays in the order of Put
+// its value is in the processor's cache, and Seal copies them block by block. The layer stays in the order of Put
 // (layer_order.go). A call that needs entries, such as Delete, turns the rows into entries until the next Seal.
 
 // A journal is the open layer of a store with duplicates. It has rows only while the store has no dirty entries.
 type journal[V any] struct {
-	rows      Layer // only recs, data and fresh; a row's position is its number less that of the first
-	values    []V   // of each row
-	earliest  int64 // time of a row; undefined without rows
-	unshelved int64 // memory of the values that the shelf does not have
-	kept      int64 // capacity at the last reset
+	rows      journalRows // a row's position is its number less that of the first
+	values    []V         // of each row
+	fresh     []bool      // of each row: it did not exist before
+	earliest  int64       // time of a row; undefined without rows
+	unshelved int64       // memory of the values that the shelf does not have
+	kept      int         // capacity of values at the last reset
 }
-
-const (
-	journalAhead = 512     // bytes behind the last row that are on their way to the processor's cache
-	journalRoom  = 4 << 10 // bytes behind it that are free before a Put
-)
 
 func (j *journal[V]) len() int { return len(j.values) }
 
-// size returns the memory of so many rows with so much data.
-func (j *journal[V]) size(rows, data int) int64 {
-	return int64(rows)*(placeBytes+int64(unsafe.Sizeof(j.values[0]))) + int64(data)
-}
-
-func (j *journal[V]) used() int64     { return j.size(j.len(), len(j.rows.data)) }
-func (j *journal[V]) capacity() int64 { return j.size(cap(j.values), cap(j.rows.data)) }
-
 // bytes returns the memory of the open layer, and what earlier layers have left beyond that.
 func (j *journal[V]) bytes() (open, spare int64) {
-	if j.capacity() > j.kept {
-		return j.capacity() + j.unshelved, 0
+	perRow, rows := placeBytes+int64(unsafe.Sizeof(j.values[0])), j.len()
+	if cap(j.values) > j.kept {
+		rows = cap(j.values)
 	}
-	return j.used() + j.unshelved, j.capacity() - j.used()
+	return int64(rows)*perRow + int64(j.rows.held) + j.unshelved, int64(cap(j.values)-rows) * perRow
 }
 
-// reset removes all rows. It keeps their memory, unless they have used little of it.
+// reset removes all rows. It keeps the memory of their lists, unless they have used little of it.
 func (j *journal[V]) reset() {
-	if j.used() < j.capacity()/16 {
+	j.rows.reset()
+	if j.len() < cap(j.values)/16 {
 		*j = journal[V]{}
 	}
 	clear(j.values)
-	l := &j.rows
-	l.recs, l.data, l.fresh, j.values = l.recs[:0], l.data[:0], l.fresh[:0], j.values[:0]
-	j.unshelved, j.kept = 0, j.capacity()
+	j.values, j.fresh, j.unshelved, j.kept = j.values[:0], j.fresh[:0], 0, cap(j.values)
 }
 
 // freeSpare frees what earlier layers have left.
 func (j *journal[V]) freeSpare() {
 	if _, spare := j.bytes(); spare > 0 {
-		l := &j.rows
-		l.recs, l.data, l.fresh = append([]layerRec(nil), l.recs...), append([]byte(nil), l.data...), append([]bool(nil), l.fresh...)
+		j.rows.recs, j.fresh = append([]journalRec(nil), j.rows.recs...), append([]bool(nil), j.fresh...)
 		j.values, j.kept = append([]V(nil), j.values...), 0
 	}
 }
@@ -76,28 +62,23 @@ func (s *core[V]) appendRow(layout keyenc.Window, key []byte, time int64, v V, t
 	if len(s.dirty) > 0 || s.fold != nil {
 		return false
 	}
-	j, l, number := &s.journal, &s.journal.rows, s.clock.now.seq
-	l.data = room(l.data, journalRoom)
-	data := layout.Append(l.data, key, time, number)
-	r := layerRec{off: len(l.data), klen: uint32(len(data) - len(l.data))}
+	j, number := &s.journal, s.clock.now.seq
+	data := layout.Append(j.rows.room(), key, time, number)
+	klen := len(data)
 	data, err := s.values.Append(binary.BigEndian.AppendUint64(data, uint64(timestamp)), v)
-	size := len(data) - r.off - int(r.klen) - stampLen
-	if err != nil || size > math.MaxInt32 {
+	if err != nil || len(data) > math.MaxInt32 {
 		return false
 	}
-	r.vlen = int32(size)
 	var row heldRow[V] // see assign
 	row.time, row.rest, row.timestamp, row.value, row.vlen = time, int64(number), timestamp, v, s.valueBytes(v)
 	fresh := s.shelveNew(key, &row)
 	if j.len() == 0 || time < j.earliest {
 		j.earliest = time
 	}
-	l.data, l.recs, l.fresh, j.values = data, append(l.recs, r), append(l.fresh, fresh), append(j.values, v)
-	if next := len(data) + journalAhead; next+r.size() <= cap(data) {
-		prefetch.Text(data[next : next+r.size()])
-	}
+	j.rows.add(data, klen)
+	j.fresh, j.values = append(j.fresh, fresh), append(j.values, v)
 	if invariant.Enabled {
-		s.frozen[string(l.key(j.len()-1))] = slices.Clone(l.value(j.len() - 1))
+		s.frozen[string(data[:klen])] = slices.Clone(data[klen+stampLen:])
 	}
 	return true
 }
@@ -107,7 +88,7 @@ func (s *core[V]) shelveNew(key []byte, r *heldRow[V]) (fresh bool) {
 	h := s.shelf
 	hash, p := s.spotOf(key, r.time, r.rest)
 	if skipped := h.skip(p, hash, r.time, r.rest); p.known && !skipped {
-		h.set(p, hash, key, r, s.clock.floor, s.shelfLimit)
+		h.set(p, hash, key, r, s.spareUpTo(r.time), s.shelfLimit)
 	} else {
 		s.journal.unshelved += int64(r.vlen)
 	}
@@ -126,7 +107,7 @@ func (s *core[V]) readJournal(r *heldRow[V]) bool {
 
 // sealJournal returns the layer of the journal's rows that have not expired.
 func (s *core[V]) sealJournal(ticked bool) (*Layer, error) {
-	j, rows := &s.journal, &s.journal.rows
+	j := &s.journal
 	if invariant.Enabled {
 		if err := s.checkJournal(); err != nil {
 			return nil, err
@@ -135,9 +116,9 @@ func (s *core[V]) sealJournal(ticked bool) (*Layer, error) {
 	if j.earliest <= s.clock.floor {
 		return s.sealUnexpired(ticked), nil
 	}
-	l := s.newLayer(j.len(), rows.data, ticked)
-	l.data = slices.Clone(l.data) // unlike make, this does not clear the memory first
-	l.recs, l.fresh = append(l.recs, rows.recs...), append(l.fresh, rows.fresh...)
+	l := s.newLayer(j.len(), nil, ticked)
+	j.rows.appendAllTo(&l.records)
+	l.fresh = append(l.fresh, j.fresh...)
 	l.sorted, l.numbers.inStep = new(sortedLayer), true
 	return l, nil
 }
@@ -158,17 +139,18 @@ func (s *core[V]) checkJournal() error {
 
 // sealUnexpired is sealJournal where some rows have expired.
 func (s *core[V]) sealUnexpired(ticked bool) *Layer {
-	rows, size := &s.journal.rows, marksBytes
-	var live []int
-	for i := range rows.recs {
-		if !s.clock.gone(rows.key(i), s.clock.floor) {
-			live, size = append(live, i), size+rows.recs[i].size()
+	j, live, size := &s.journal, 0, marksBytes
+	for i, r := range j.rows.recs {
+		if !s.clock.gone(j.rows.key(i), s.clock.floor) {
+			live, size = live+1, size+r.size()
 		}
 	}
-	l := s.newLayer(len(live), make([]byte, 0, size), ticked)
-	for _, i := range live {
-		l.add(rows, i)
-		l.fresh = append(l.fresh, rows.fresh[i])
+	l := s.newLayer(live, make([]byte, 0, size), ticked)
+	for i, fresh := range j.fresh {
+		if !s.clock.gone(j.rows.key(i), s.clock.floor) {
+			j.rows.appendTo(&l.records, i)
+			l.fresh = append(l.fresh, fresh)
+		}
 	}
 	l.sorted = new(sortedLayer)
 	return l
@@ -184,11 +166,12 @@ func (s *core[V]) spillJournal() {
 		e := s.young.addLoose(j.rows.key(i), s.valueBytes(v))
 		c := &e.cell
 		c.Value, c.Timestamp, c.OK = v, j.rows.stamp(i), true
-		if c.state |= cellLoaded | cellLent; j.rows.fresh[i] {
+		if c.state |= cellLoaded | cellLent; j.fresh[i] {
 			c.state |= cellFresh
 		}
 		s.markDirty(c)
 	}
 	s.indexLoose() // no shelf row leads to them
+	j.rows.reset()
 	s.journal, s.order = journal[V]{}, dirtyOrder{}
 }

@@ -5,6 +5,7 @@ package state_test
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -159,7 +160,7 @@ func TestADuplicateThatIsChangedAfterItsPutFailsTheSeal(t *testing.T) {
 }
 
 func TestTheMemoryOfDuplicatesIsCountedAndFreed(t *testing.T) {
-	const rows, size = 1000, 1000
+	const rows, size, listBytes = 1000, 1000, 32
 	b := openBuffer(t, serde.String)
 	fill := func() {
 		for range rows {
@@ -172,6 +173,9 @@ func TestTheMemoryOfDuplicatesIsCountedAndFreed(t *testing.T) {
 		t.Errorf("%d open rows take %d bytes", b.Dirty(), dirty)
 	}
 	commit(t, b, 1)
+	if _, cached := b.Bytes(); cached > rows*size*5/4 {
+		t.Errorf("the commit leaves %d bytes: more than the shelf's rows", cached)
+	}
 	b.put("a@2")
 	b.Shrink(0)
 	if _, cached := b.Bytes(); cached > 10*size {
@@ -183,8 +187,36 @@ func TestTheMemoryOfDuplicatesIsCountedAndFreed(t *testing.T) {
 	_, busy := b.Bytes()
 	b.put("a@3")
 	commit(t, b, 3)
-	if _, calm := b.Bytes(); calm > busy-rows*size {
+	if _, calm := b.Bytes(); calm > busy-rows*listBytes {
 		t.Errorf("a commit of one row leaves %d of %d bytes", calm, busy)
+	}
+}
+
+// The buffers take turns, so each gets memory that the other has used.
+func TestDuplicatesOfAnyLengthStayWhole(t *testing.T) {
+	moving := serde.String
+	moving.Append = func(dst []byte, v string) ([]byte, error) { return append(slices.Clone(dst), v...), nil }
+	rng := rand.New(rand.NewPCG(1, 2))
+	buffers := []buffer{openBuffer(t, serde.String), openBuffer(t, moving)}
+	var open [2][]string
+	for n := range 3000 {
+		i := rng.IntN(len(buffers))
+		b, value := buffers[i], strings.Repeat(string(rune('a'+n%26)), 1+rng.IntN(200))
+		if rng.IntN(30) == 0 {
+			value = strings.Repeat(value[:1], 1+rng.IntN(1<<rng.IntN(22)))
+		}
+		key := fmt.Sprint("k", n)
+		_, err := b.Put(key, 1, value, 1)
+		if noError(t, err); n%7 == 0 {
+			b.wantRows(b.FetchRange(opt.Some(key), opt.Some(key), 0, 9, state.Forward), value)
+		}
+		if open[i] = append(open[i], value); rng.IntN(300) == 0 {
+			b.wantChangelog(open[i]...)
+			open[i] = nil
+		}
+	}
+	for i, b := range buffers {
+		b.wantChangelog(open[i]...)
 	}
 }
 

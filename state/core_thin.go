@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// A store keeps its rows longer than lookups reach back: those of a join about twice as long. A shelf with room keeps them
-// too, for a late record. A full one drops them first, and then the keys whose newest rows are the oldest.
+// A store keeps its rows longer than lookups reach back: those of a join about twice as long. A join buffer gives their
+// room to new rows of their key. A full shelf drops them all, and then the keys whose newest rows are the oldest.
 
 // A demand tells which rows the lookups have passed. Its answer is later than [evictions.stale], and more often wrong. That
 // costs a scan only for a key that had such rows, not for every new key.
@@ -33,12 +33,20 @@ func (d *demand) passed() int64 {
 	if d.front == never {
 		return never
 	}
-	return min(d.front-int64(max(d.behind[0], d.behind[1]))-1, d.released)
+	return d.front - int64(max(d.behind[0], d.behind[1])) - 1
+}
+
+// spareUpTo returns the time up to which a key's rows may give their room to a row of the journal at time.
+func (s *core[V]) spareUpTo(time int64) int64 {
+	h := s.shelf
+	passed := min(h.demand.passed(), s.clock.released, time-1)
+	h.hidden = h.hidden || passed > s.clock.floor
+	return max(passed, s.clock.floor)
 }
 
 // thin is called after a rotation, and leaves the old generation about half of limit.
 func (h *shelf[V]) thin(limit int64) {
-	most, passed := limit/8*5, h.demand.passed()
+	most, passed := limit/8*5, min(h.demand.passed(), h.demand.released)
 	if h.oldMemory() <= most {
 		return
 	}

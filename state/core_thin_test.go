@@ -93,6 +93,37 @@ func TestAFullShelfDropsTheRowsThatLookupsHavePassed(t *testing.T) {
 	}
 }
 
+func TestAJoinBufferGivesTheRoomOfPassedRowsToNewOnes(t *testing.T) {
+	const keys, rounds, rowBytes = 100, 200, 40
+	for _, commits := range []bool{false, true} {
+		s := state.OpenWindow("s", serde.Int64, serde.Int64, state.WindowOptions{Duplicates: true}, bases(t), state.Options{})
+		put := func(key, at int64) {
+			_, err := s.Put(key, at, at, at)
+			noError(t, err)
+		}
+		want := func(key, from int64, n int) {
+			t.Helper()
+			if rows, err := s.AppendRows(nil, key, from, keys*rounds); err != nil || len(rows) != n {
+				t.Fatalf("key %d has %d rows from %d on, %v; want %d", key, len(rows), from, err, n)
+			}
+		}
+		for at := range int64(keys * rounds) {
+			want(at%keys, at-2*keys, min(2, int(at/keys)))
+			if put(at%keys, at); commits && at%1000 == 499 {
+				commit(t, s, at)
+			}
+		}
+		if _, cached := s.Bytes(); cached > keys*rounds*rowBytes/4 || s.Misses().Single > 0 {
+			t.Errorf("the cache has %d bytes, and has missed %+v", cached, s.Misses())
+		}
+		for at := range int64(10) { // older than the rows that would make room
+			put(2, at)
+		}
+		want(1, 0, rounds)
+		want(2, 0, rounds+10)
+	}
+}
+
 func TestAFullShelfKeepsTheRowsThatWaitForRelease(t *testing.T) {
 	w, back := state.WindowOptions{Listed: true, UntilReleased: true}, func(int64) int64 { return 2 }
 	released := 0
