@@ -29,13 +29,13 @@ type Topic[K, V any] struct {
 // Of returns the topic of that name, its serdes found by type: serde.ForKey
 // for the keys and serde.For for the values, which writes structs as MessagePack. For
 // structs in JSON there is [JSON], for the keys of windows that Kafka Streams reads
-// [Windowed] and [Sessions].
+// [Windowed] and [Sessions]. With [NoKey] the keys do not matter.
 //
 // It does not fail: what is wrong is told by Err, and with it by the check of the
 // topology that uses the topic.
 func Of[K, V any](name string) Topic[K, V] {
 	t := Topic[K, V]{name: name, pc: caller()}
-	t.keys, t.keyErr = serde.ForKey[K]()
+	t.keys, t.keyErr = keysBy(serde.ForKey[K])
 	t.values, t.valueErr = byType[V]()
 	return t.placed()
 }
@@ -45,11 +45,7 @@ func Of[K, V any](name string) Topic[K, V] {
 // arrays are JSON, too: see [serde.JSONKey]. With [NoKey] the keys do not matter.
 func JSON[K, V any](name string, options ...serde.JSONOption) Topic[K, V] {
 	t := Topic[K, V]{name: name, pc: caller()}
-	if none, ok := any(noKey).(serde.Serde[K]); ok {
-		t.keys = none
-	} else {
-		t.keys, t.keyErr = serde.JSONKey[K]()
-	}
+	t.keys, t.keyErr = keysBy(serde.JSONKey[K])
 	return t.Values(serde.JSON[V](options...))
 }
 
@@ -59,12 +55,9 @@ func (t Topic[K, V]) placed() Topic[K, V] {
 	return t
 }
 
-// At is [Of] for the packages of this module that make topics for their callers. With [NoKey] the keys do not matter.
+// At is [Of] for the packages of this module that make topics for their callers.
 func At[K, V any](p remote.Place) Topic[K, V] {
 	t := Of[K, V](p.Topic)
-	if none, ok := any(noKey).(serde.Serde[K]); ok {
-		t = t.Keys(none)
-	}
 	var pcs [1]uintptr
 	runtime.Callers(3, pcs[:])
 	t.pc = pcs[0]

@@ -11,9 +11,17 @@ type NoKey struct{}
 // Unkeyed is the topic of that name whose keys do not matter; V is encoded as
 // in [Of].
 func Unkeyed[V any](name string) Topic[NoKey, V] {
-	t := Of[NoKey, V](name).Keys(noKey)
+	t := Of[NoKey, V](name)
 	t.pc = caller()
 	return t
+}
+
+// keysBy returns the serde of NoKey, or for any other type the one that find returns.
+func keysBy[K any](find func() (serde.Serde[K], error)) (serde.Serde[K], error) {
+	if none, ok := any(noKey).(serde.Serde[K]); ok {
+		return none, nil
+	}
+	return find()
 }
 
 var noKey = serde.Serde[NoKey]{

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -26,5 +27,20 @@ func TestUnkeyedReadsAnyKeyAndWritesNone(t *testing.T) {
 	}
 	if b, err := lines.KeySerde().Encode(topic.NoKey{}); b != nil || err != nil {
 		t.Errorf("the key is written as %q, %v, want a null", b, err)
+	}
+}
+
+func TestNoKeyMeansTheSameInEachKindOfTopic(t *testing.T) {
+	for name, keys := range map[string]serde.Serde[topic.NoKey]{
+		"Of":       topic.Of[topic.NoKey, string]("t").KeySerde(),
+		"JSON":     topic.JSON[topic.NoKey, string]("t").KeySerde(),
+		"Matching": topic.Matching[topic.NoKey, string]("t.*").KeySerde(),
+	} {
+		if _, err := keys.Decode([]byte("any")); err != nil {
+			t.Errorf("%s refuses a key: %v", name, err)
+		}
+		if b, err := keys.Encode(topic.NoKey{}); b != nil || err != nil {
+			t.Errorf("%s writes the key as %q, %v, want a null", name, b, err)
+		}
 	}
 }
