@@ -34,9 +34,9 @@ type Dest struct {
 	// Used by batchLane:
 	lane    *batchLane
 	leaders *cursor.TopicLeaders     // if Num is AnyPartition
+	modulus modulus                  // the number of their partitions
 	queues  []*outbox.PartitionQueue // by partition, or that of Num alone
 	sticky  int32                    // for records without a key, until its batch is full
-	modulus modulus                  // the number of partitions that PartitionOf has got last
 }
 
 // NewDest makes a destination.
@@ -49,10 +49,17 @@ func NewDest(topic string, partition int32) *Dest {
 
 // PartitionOf is the partition, of n, for a record with a key.
 func (d *Dest) PartitionOf(key []byte, n int32) int32 {
-	if d.modulus.n != uint64(n) {
-		d.modulus = newModulus(n)
+	return PartitionFor(d.hashed(key), n)
+}
+
+// hashed returns the part of a key that decides on its partition.
+func (d *Dest) hashed(key []byte) []byte { return key[:max(0, len(key)-d.KeySuffix)] }
+
+// setLeaders takes an answer about the topic. Without partitions in it, the next record asks again.
+func (d *Dest) setLeaders(leaders *cursor.TopicLeaders) {
+	if d.leaders = nil; leaders != nil && len(leaders.Partitions) > 0 {
+		d.leaders, d.modulus = leaders, newModulus(len(leaders.Partitions))
 	}
-	return d.modulus.of(keyHash(key[:max(0, len(key)-d.KeySuffix)]))
 }
 
 // Last is the offset of the last acknowledged record, -1 if there is none yet. It

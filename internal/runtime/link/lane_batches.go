@@ -145,7 +145,7 @@ func (l *batchLane) appendLocked(d *Dest, size int, key, value []byte, timestamp
 	}
 	l.mu.Unlock()
 	if !fits && d.Num == AnyPartition {
-		d.leaders = l.k.lead.of(d.Topic) // it may have more partitions
+		d.setLeaders(l.k.lead.of(d.Topic)) // it may have more partitions
 	}
 	if poke {
 		l.poke()
@@ -182,7 +182,7 @@ func (l *batchLane) describe(d *Dest) error {
 		case l.ctx.Err() != nil:
 			return ErrClosed
 		case err == nil && len(leaders.Partitions) > 0:
-			d.leaders = leaders
+			d.setLeaders(leaders)
 			return nil
 		case err != nil && !kerr.IsRetriable(err), UnknownTopic(err) && try > l.k.wire.unknown:
 			return err

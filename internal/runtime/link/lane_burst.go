@@ -48,7 +48,7 @@ func (d *Dest) lent(key []byte, size int) *batch.Builder {
 	case key == nil:
 		i = int(d.sticky)
 	default:
-		i = int(d.PartitionOf(key, int32(len(d.leaders.Partitions))))
+		i = int(d.modulus.of(keyHash(d.hashed(key))))
 	}
 	if i >= len(d.queues) || d.queues[i] == nil {
 		return nil

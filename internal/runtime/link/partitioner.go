@@ -23,7 +23,7 @@ type modulus struct {
 	inverse uint64 // 2^64 / n, rounded up
 }
 
-func newModulus(n int32) modulus { return modulus{uint64(n), math.MaxUint64/uint64(n) + 1} }
+func newModulus(n int) modulus { return modulus{uint64(n), math.MaxUint64/uint64(n) + 1} }
 
 func (m modulus) of(hash uint32) int32 {
 	rest, _ := bits.Mul64(m.inverse*uint64(hash), m.n)

@@ -3,7 +3,6 @@
 package link
 
 import (
-	"encoding/binary"
 	"math"
 	"math/rand/v2"
 	"testing"
@@ -48,13 +47,16 @@ func TestKeysGoWhereTheClientsOwnPartitionerSendsThem(t *testing.T) {
 	}
 }
 
-func TestADestinationChoosesTheSamePartitionWhileTheirNumberChanges(t *testing.T) {
-	d, rnd := NewDest("t", AnyPartition), rand.New(rand.NewPCG(1, 2))
-	for _, n := range []int32{1, 2, 3, 4, 3, 12, 1000, 1 << 16, 99_991, math.MaxInt32} {
+func TestAModulusGivesTheRemainderOfAnyHash(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(1, 2))
+	for _, n := range []uint32{1, 2, 3, 4, 12, 1000, 1 << 16, 99_991, math.MaxInt32} {
+		hashes := []uint32{0, n - 1, n, math.MaxInt32}
 		for range 2000 {
-			key := binary.BigEndian.AppendUint64(nil, rnd.Uint64())
-			if got, want := d.PartitionOf(key, n), PartitionFor(key, n); got != want {
-				t.Fatalf("key %x of %d partitions: %d, want %d", key, n, got, want)
+			hashes = append(hashes, rnd.Uint32()>>1)
+		}
+		for _, hash := range hashes {
+			if got := newModulus(int(n)).of(hash); got != int32(hash%n) {
+				t.Fatalf("%d modulo %d is %d, want %d", hash, n, got, hash%n)
 			}
 		}
 	}
