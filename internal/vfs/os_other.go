@@ -11,8 +11,17 @@ import (
 	"syscall"
 )
 
+// openFile is os.OpenFile for files and folders. That offers each to the poller of the network, in five system calls.
 func openFile(name string, flag int, perm fs.FileMode) (*os.File, error) {
-	return os.OpenFile(name, flag, perm)
+	for {
+		fd, err := syscall.Open(name, flag|syscall.O_CLOEXEC, uint32(perm.Perm()))
+		if err == nil {
+			return os.NewFile(uintptr(fd), name), nil
+		}
+		if !errors.Is(err, syscall.EINTR) {
+			return nil, &fs.PathError{Op: "open", Path: name, Err: err}
+		}
+	}
 }
 
 func removeFile(name string) error { return os.Remove(name) }
@@ -20,7 +29,7 @@ func removeFile(name string) error { return os.Remove(name) }
 func renameFile(from, to string) error { return os.Rename(from, to) }
 
 func syncDir(name string) error {
-	d, err := os.Open(name)
+	d, err := openFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
