@@ -312,6 +312,17 @@ func (g *group) partitions() []topicPartition {
 	})
 }
 
+// partitionsOf returns the partitions of a topic that have an offset, in order.
+func (g *group) partitionsOf(topic string) (partitions []int32) {
+	for tp := range g.offsets {
+		if tp.topic == topic {
+			partitions = append(partitions, tp.partition)
+		}
+	}
+	slices.Sort(partitions)
+	return partitions
+}
+
 // A topicDeletedEvent drops the offsets of a topic in all groups. It has no
 // reply.
 type topicDeletedEvent struct{ topic string }
@@ -322,10 +333,8 @@ func (e topicDeletedEvent) apply(c *core) {
 	}
 	for _, id := range c.groupIDs() {
 		g := c.groups[id]
-		for _, tp := range g.partitions() {
-			if tp.topic == e.topic {
-				c.dropOffset(g, tp)
-			}
+		for _, partition := range g.partitionsOf(e.topic) {
+			c.dropOffset(g, topicPartition{e.topic, partition})
 		}
 		c.dropIfGone(g)
 	}
