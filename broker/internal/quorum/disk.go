@@ -121,8 +121,20 @@ func OpenDisk(fsys vfs.FS, dir string, directory uint64) (*Disk, error) {
 		if err := d.load(b); err != nil {
 			return nil, fmt.Errorf("%s is damaged: %w; with an empty data directory the broker copies all from the others", d.name, err)
 		}
+		if err := d.sync(); err != nil {
+			return nil, fmt.Errorf("sync metadata: %w", err)
+		}
 	}
 	return d, nil
+}
+
+// sync makes durable what a killed process has left in the page cache: Raft tells others that it has what was loaded.
+func (d *Disk) sync() error {
+	f, err := d.fs.OpenFile(d.name, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close(), d.list())
 }
 
 func readAll(fsys vfs.FS, name string) ([]byte, error) {
