@@ -281,23 +281,30 @@ func (l *Log) settleAll() error {
 	for _, s := range segs {
 		errs = append(errs, s.writeIndex(false))
 	}
+	if err := errors.Join(append(errs, l.checkpointAtEnd(end))...); err != nil {
+		return fmt.Errorf("close log: %w", err)
+	}
+	// No sync: all that the mark vouches for is durable, and without the mark the next Open is only slower.
+	last := segs[len(segs)-1]
+	if err := writeFile(l.cfg.FS, filepath.Join(l.cfg.Dir, cleanName), encodeMark(cleanMagic, end, last.base, last.size.Load())); err != nil {
+		return fmt.Errorf("close log: %w", err)
+	}
+	return nil
+}
+
+// checkpointAtEnd writes a snapshot and a checkpoint for the end of a log that takes no more appends, unless it has them.
+func (l *Log) checkpointAtEnd(end int64) error {
+	l.meta.Lock()
+	defer l.meta.Unlock()
+	if l.covered.Load() == end && l.recovery.Load() == end && len(l.moved) == 0 {
+		return l.writeEpochs()
+	}
 	l.mu.Lock()
 	snapshot := l.producers.encode(end)
 	l.mu.Unlock()
-	l.meta.Lock()
-	defer l.meta.Unlock()
-	errs = append(errs, l.writeSnapshot(end, snapshot), l.writeCheckpoint(l.start.Load(), end))
-	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("close log: %w", err)
+	if err := errors.Join(l.writeSnapshot(end, snapshot), l.writeCheckpoint(l.start.Load(), end)); err != nil {
+		return err
 	}
 	l.pruneSnapshots()
-	last := segs[len(segs)-1]
-	mark := encodeMark(cleanMagic, end, last.base, last.size.Load())
-	if err := replaceFile(l.cfg.FS, filepath.Join(l.cfg.Dir, cleanName), mark); err != nil {
-		return fmt.Errorf("close log: %w", err)
-	}
-	if err := l.cfg.FS.SyncDir(l.cfg.Dir); err != nil {
-		return fmt.Errorf("close log: %w", err)
-	}
 	return nil
 }

@@ -426,7 +426,6 @@ func TestFlushesAreShared(t *testing.T) {
 		}
 		return nil
 	})
-	go func() { <-syncs; release <- struct{}{} }() // of Open
 	l := open(t, seglog.Config{FS: fsys, Flush: seglog.FlushPolicy{Mode: seglog.FlushBatch}})
 	defer close(release)
 	var wg sync.WaitGroup

@@ -10,8 +10,6 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
-
-	"github.com/millrace/millrace/internal/vfs"
 )
 
 // Open opens the log in cfg.Dir, or makes an empty one. After an unclean stop it
@@ -51,6 +49,8 @@ type recovery struct {
 	lastLen int64 // if clean: its bytes
 	from    int64 // where the scan of batch headers begins
 	gone    int   // of so many segments, all below the log start offset, something is missing
+	checked int64 // bytes of the batches above the recovery point
+	torn    bool  // the log was cut
 
 	snapshot int64 // of the producers' state, -1 if there is none
 	known    int64 // the producers' state is loaded up to here
@@ -346,6 +346,7 @@ func (r *recovery) scanSegment(s *segment) (int64, error) {
 			if err := w.checkCRC(&h, pos); err != nil {
 				return 0, err
 			}
+			r.checked += int64(h.Length)
 		}
 		s.add(&h, pos)
 		if err := r.replay(s, w, &h, pos); err != nil {
@@ -407,6 +408,7 @@ func (r *recovery) cut(i int, keep bool, damage *CorruptError) error {
 	l.cfg.Logger.Warn("log was torn and is cut", "file", damage.File, "position", damage.Position, "offset", damage.Offset,
 		"bytes", lost, "segments", len(gone), "cause", damage.Cause)
 	l.end.Store(damage.Offset)
+	r.torn = true
 	return nil
 }
 
@@ -472,54 +474,6 @@ func (r *recovery) removeStale() error {
 		}
 	}
 	return nil
-}
-
-// sync makes durable what an unclean stop left, and moves the recovery point to
-// the end. The indexes of sealed segments that were scanned go to their files.
-func (r *recovery) sync() error {
-	l := r.l
-	for i, s := range r.segs {
-		if sealed := i < len(r.segs)-1; sealed && s.idx != nil {
-			if err := s.writeIndex(true); vfs.IsFull(err) {
-				l.cfg.Logger.Warn("the disk is full: an index stays in memory", "file", s.path, "cause", err)
-			} else if err != nil {
-				return err
-			}
-		}
-		if !r.clean && s.idx != nil {
-			if err := s.sync(); err != nil {
-				return err
-			}
-		}
-		s.synced.Store(s.size.Load())
-	}
-	l.recovery.Store(r.durable)
-	if r.clean {
-		return nil
-	}
-	created := l.flush.created.Load()
-	for _, dir := range []string{l.cfg.Dir, filepath.Dir(l.cfg.Dir)} { // the folder itself may be new
-		if err := l.cfg.FS.SyncDir(dir); err != nil {
-			return err
-		}
-	}
-	l.flush.listed = created
-	err := r.moveRecoveryPoint()
-	if r.marked && vfs.IsFull(err) { // the next recovery begins where this one did
-		l.cfg.Logger.Warn("the disk is full: the recovery point stays", "dir", l.cfg.Dir, "cause", err)
-		return nil
-	}
-	return err
-}
-
-// moveRecoveryPoint writes a checkpoint for the log's end, unless the one that was read says the same. The caller has
-// synced the folder.
-func (r *recovery) moveRecoveryPoint() error {
-	l := r.l
-	if end := l.end.Load(); !r.marked || r.point != end || len(l.moved) > 0 {
-		return l.writeCheckpoint(r.start, end)
-	}
-	return l.writeEpochs()
 }
 
 // readAge takes the time of a segment's first batch as its beginning.

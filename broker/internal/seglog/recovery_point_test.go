@@ -3,42 +3,162 @@
 package seglog
 
 import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
 	"path/filepath"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
 )
 
-// checkpointCounter counts the checkpoints that are written.
-type checkpointCounter struct {
-	vfs.FS
-	written int
-}
-
-func (c *checkpointCounter) Rename(from, to string) error {
-	if filepath.Base(to) == checkpointName {
-		c.written++
+func appendValues(l *Log, sizes ...int) error {
+	for _, size := range sizes {
+		if _, err := l.Append(BuildBatch([]Record{{Value: make([]byte, size)}}), 0, time.Now()); err != nil {
+			return err
+		}
 	}
-	return c.FS.Rename(from, to)
+	return nil
 }
 
-func TestARecoveryWritesACheckpointOnlyIfTheLogHasGrown(t *testing.T) {
-	disk := &checkpointCounter{FS: vfs.NewMem()}
-	for i, run := range []struct{ checkpoints, appends int }{{1, 0}, {0, 2}, {1, 0}, {0, 0}} {
-		disk.written = 0
-		l, err := Open(Config{FS: disk, Dir: "/log"})
+// With thousands of partitions, syncs are most of the time of a start and a stop.
+func TestOpenAndCloseSyncOnlyWhatHasChanged(t *testing.T) {
+	var synced []string
+	disk := vfs.Faults(vfs.NewMem(), func(op vfs.Op) error {
+		if op.Kind == vfs.OpSync || op.Kind == vfs.OpSyncDir {
+			synced = append(synced, strings.TrimLeft(strings.TrimSuffix(filepath.Base(op.Path), tempSuffix), "0123456789."))
+		}
+		return nil
+	})
+	want := func(when, names string) {
+		t.Helper()
+		if got := strings.Join(synced, " "); got != names {
+			t.Errorf("%s: synced %q, want %q", when, got, names)
+		}
+	}
+	for _, life := range []struct {
+		after, opening string
+		point          int64
+		appends        []int
+		torn           bool
+		closes         bool
+		closing        string
+	}{
+		{after: "nothing", opening: "topic checkpoint folder"},
+		{after: "an empty life", opening: "folder", appends: []int{1}},
+		{after: "the first batch", opening: "log folder " + epochsName + " folder", appends: []int{shortTail / 2}},
+		{after: "a short tail", opening: "log folder", appends: []int{shortTail / 2}},
+		{after: "two short tails", opening: "log folder checkpoint folder", point: 3},
+		{after: "an idle life", opening: "folder", point: 3, closes: true, closing: "snapshot checkpoint folder"},
+		{after: "a stop that only lacked a snapshot", point: 3, torn: true},
+		{after: "a torn write", opening: "log folder", point: 3, appends: []int{1}, closes: true, closing: "log snapshot checkpoint folder"},
+		{after: "a clean stop", point: 4, closes: true},
+		{after: "an idle life and a clean stop", point: 4},
+	} {
+		synced = nil
+		l, err := Open(Config{FS: disk, Dir: "/topic/folder", Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, point, err := l.readCheckpoint(nil); err != nil || point != l.LogEndOffset() || disk.written != run.checkpoints {
-			t.Errorf("run %d: recovery point %d after %d checkpoints (%v), want %d after %d", i, point, disk.written, err, l.LogEndOffset(), run.checkpoints)
+		want("after "+life.after, life.opening)
+		if _, point, err := l.readCheckpoint(nil); err != nil || point != life.point {
+			t.Errorf("after %s: recovery point %d (%v), want %d", life.after, point, err, life.point)
 		}
-		for range run.appends {
-			if _, err := l.Append(BuildBatch([]Record{{Value: []byte("v")}}), 0, time.Now()); err != nil {
-				t.Error(err)
-			}
+		synced, err = nil, appendValues(l, life.appends...)
+		if life.closes {
+			err = errors.Join(err, l.Close())
+			want("the stop after "+life.after, life.closing)
+		}
+		if l.abandon(); life.torn {
+			f, _ := disk.OpenFile(fileName(l.cfg.Dir, 0, logSuffix), os.O_RDWR, 0)
+			_, err = f.WriteAt([]byte("torn"), l.Size())
+			err = errors.Join(err, f.Close())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// Only segments below the recovery point are compacted.
+func TestARecoveryMovesItsPointPastAllSealedSegments(t *testing.T) {
+	mem := vfs.NewMem()
+	cfg := Config{FS: mem, Dir: "/log", SegmentBytes: 1000, Logger: slog.New(slog.DiscardHandler)}
+	cfg.FS = vfs.Faults(mem, func(op vfs.Op) error {
+		if op.Kind == vfs.OpCreate && strings.Contains(op.Path, snapshotSuffix) {
+			return errors.New("the segment is not settled")
+		}
+		return nil
+	})
+	for _, want := range []int64{0, 3} {
+		l, err := Open(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := l.recovery.Load(); got != want {
+			t.Errorf("the recovery point is %d, want %d", got, want)
+		}
+		if err := appendValues(l, 600, 600, 600); err != nil {
+			t.Error(err)
 		}
 		l.abandon()
+	}
+}
+
+// liveAndStop does all that changes a log's files. It ends at the first error.
+func liveAndStop(cfg Config) {
+	l, err := Open(cfg)
+	for _, step := range []func(){
+		func() { err = appendValues(l, 300, 300, 300, 300, 300) },
+		func() { _, err = l.DeleteRecords(3) },
+		func() { l, err = l.Truncate(4) },
+		func() { err = errors.Join(appendValues(l, 300), l.Close()) },
+		func() { l, err = Open(cfg) },
+		func() { l, err = l.Reset(20) },
+		func() { err = errors.Join(appendValues(l, 300), l.Close()) },
+	} {
+		if err == nil {
+			step()
+		}
+	}
+	if l != nil {
+		l.abandon()
+	}
+}
+
+// What a killed process has written may be in the page cache only. Once it is read again, it must not get lost.
+func TestWhatARecoveryFindsAfterAKillSurvivesACrashOfTheMachine(t *testing.T) {
+	for last, killed := int64(0), true; killed; last++ {
+		disk, ops := vfs.NewCrashMem(), atomic.Int64{}
+		cfg := Config{Dir: "/log", SegmentBytes: 1000, Logger: slog.New(slog.DiscardHandler)}
+		pageCache := vfs.Faults(disk, func(vfs.Op) error { return nil }) // a sync that does not reach it loses nothing
+		cfg.FS = vfs.Faults(pageCache, func(vfs.Op) error {
+			if ops.Add(1) > last {
+				return errors.New("killed")
+			}
+			return nil
+		})
+		liveAndStop(cfg)
+		killed = ops.Load() > last
+		look := func(disk vfs.FS) string {
+			cfg.FS = disk
+			l, err := Open(cfg)
+			if err != nil {
+				t.Fatalf("killed after %d operations: %v", last, err)
+			}
+			defer l.abandon()
+			return fmt.Sprintf("offsets %d to %d", l.LogStartOffset(), l.LogEndOffset())
+		}
+		found := look(disk)
+		for seed := range uint64(20) {
+			if got := look(disk.Crash(rand.New(rand.NewPCG(seed, 1)))); got != found {
+				t.Fatalf("killed after %d operations, the log had %s, and after a crash %s", last, found, got)
+			}
+		}
 	}
 }

@@ -104,6 +104,9 @@ func (l *Log) Reset(start int64) (*Log, error) {
 	}
 	err := l.cfg.FS.MkdirAll(l.cfg.Dir, dirPerm)
 	if err == nil {
+		err = l.cfg.FS.SyncDir(filepath.Dir(l.cfg.Dir)) // Open takes a folder with a checkpoint for durable
+	}
+	if err == nil {
 		err = replaceFile(l.cfg.FS, filepath.Join(l.cfg.Dir, checkpointName), encodeMark(checkpointMagic, start, start))
 	}
 	if err != nil {
