@@ -39,7 +39,7 @@ func (d *demand) passed() int64 {
 // spareUpTo returns the time up to which a key's rows may give their room to a row of the journal at time.
 func (s *core[V]) spareUpTo(time int64) int64 {
 	h := s.shelf
-	passed := min(h.demand.passed(), s.clock.released, time-1)
+	passed := min(h.demand.passed(), time-1)
 	h.hidden = h.hidden || passed > s.clock.floor
 	return max(passed, s.clock.floor)
 }
