@@ -32,7 +32,7 @@
 // takes a shelf once it is fetched often (window_listing.go).
 // Rows that come and go between two commits are reached only through the shelf,
 // and never get into the hash table (core_loose.go). Keys whose rows have all expired are swept off it.
-// A full shelf drops the rows that lookups have passed before it evicts keys (core_thin.go).
+// A full shelf drops the rows that lookups have passed before it evicts keys; that of a join buffer does not wait until then (core_thin.go).
 // Of a key that is evicted, it keeps the time of the newest row (core_evicted.go). After a restart, one
 // pass over the rows finds these times again (core_survey.go). Where the keys of a join have one row each, these rows
 // skip the shelf, and are read from the layers by their numbers (core_lone.go).

@@ -15,9 +15,10 @@ const (
 	leastShift = 8
 	mostShift  = 20
 
-	// Least is the capacity of the smallest block, and Most that of the largest one that is used again.
+	// Least is the capacity of the smallest block.
 	Least = 1 << leastShift
-	Most  = 1 << mostShift
+	// Most is the capacity of the largest block that is used again.
+	Most = 1 << mostShift
 
 	// mostGrowth is the room, in bytes, that a block above Most gets beyond what was asked for.
 	mostGrowth = 512 << 10

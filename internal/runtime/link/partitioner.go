@@ -16,7 +16,7 @@ func PartitionFor(key []byte, n int32) int32 { return int32(keyHash(key) % uint3
 
 func keyHash(key []byte) uint32 { return murmur2(key) & 0x7fffffff }
 
-// A modulus gives remainders by two multiplications, which take a quarter of the time of a division on older processors
+// A modulus gives remainders by two multiplications, which are much faster than a division on older processors
 // (Lemire, Kaser and Kurz, "Faster remainder by direct computation").
 type modulus struct {
 	n       uint64
