@@ -158,6 +158,11 @@ func (r *recovery) loadProducers() error {
 // log start offset and the snapshot: a crash came before their removal was done.
 func (r *recovery) openSegments() error {
 	l, bases := r.l, r.files.segments
+	if len(bases) > 1 && bases[1] <= r.start {
+		if err := l.cfg.FS.SyncDir(l.cfg.Dir); err != nil { // a killed process may not have synced the checkpoint's name
+			return err
+		}
+	}
 	for len(bases) > 1 && bases[1] <= min(r.start, r.snapshot) {
 		if err := removeFiles(l.cfg.FS, l.cfg.Dir, bases[0]); err != nil {
 			return err

@@ -3,6 +3,7 @@
 package seglog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -19,7 +20,8 @@ import (
 
 func appendValues(l *Log, sizes ...int) error {
 	for _, size := range sizes {
-		if _, err := l.Append(BuildBatch([]Record{{Value: make([]byte, size)}}), 0, time.Now()); err != nil {
+		record := Record{Key: fmt.Append(nil, l.LogEndOffset()), Value: make([]byte, size)} // no compaction removes it
+		if _, err := l.Append(BuildBatch([]Record{record}), 0, time.Now()); err != nil {
 			return err
 		}
 	}
@@ -115,10 +117,13 @@ func liveAndStop(cfg Config) {
 	l, err := Open(cfg)
 	for _, step := range []func(){
 		func() { err = appendValues(l, 300, 300, 300, 300, 300) },
-		func() { _, err = l.DeleteRecords(3) },
+		func() { l.wg.Wait(); _, err = l.DeleteRecords(3) }, // once the sealed segments are settled
 		func() { l, err = l.Truncate(4) },
 		func() { err = errors.Join(appendValues(l, 300), l.Close()) },
 		func() { l, err = Open(cfg) },
+		func() { err = errors.Join(appendValues(l, 300, 300, 300, 300), l.Close()) },
+		func() { cfg.SegmentBytes *= 10; l, err = Open(cfg) },
+		func() { _, err = (&Cleaner{}).Compact(context.Background(), l, Compaction{Limit: 20}, time.Now()) },
 		func() { l, err = l.Reset(20) },
 		func() { err = errors.Join(appendValues(l, 300), l.Close()) },
 	} {
@@ -146,17 +151,29 @@ func TestWhatARecoveryFindsAfterAKillSurvivesACrashOfTheMachine(t *testing.T) {
 		liveAndStop(cfg)
 		killed = ops.Load() > last
 		look := func(disk vfs.FS) string {
+			cfg := cfg
 			cfg.FS = disk
 			l, err := Open(cfg)
 			if err != nil {
 				t.Fatalf("killed after %d operations: %v", last, err)
 			}
 			defer l.abandon()
+			for at := l.LogStartOffset(); at < l.LogEndOffset(); at++ {
+				if r, err := l.Read(at, 1, at+1, true); err != nil || len(r.Data) == 0 {
+					t.Fatalf("killed after %d operations: offset %d is lost: %v", last, at, err)
+				}
+			}
 			return fmt.Sprintf("offsets %d to %d", l.LogStartOffset(), l.LogEndOffset())
 		}
-		found := look(disk)
-		for seed := range uint64(20) {
-			if got := look(disk.Crash(rand.New(rand.NewPCG(seed, 1)))); got != found {
+		rng := rand.New(rand.NewPCG(1, 2))
+		found := look(vfs.Faults(disk, func(op vfs.Op) error {
+			for i := 0; i < 24 && op.Kind == vfs.OpSyncDir; i++ {
+				look(disk.Crash(rng)) // in the middle of the recovery
+			}
+			return nil
+		}))
+		for range 20 {
+			if got := look(disk.Crash(rng)); got != found {
 				t.Fatalf("killed after %d operations, the log had %s, and after a crash %s", last, found, got)
 			}
 		}

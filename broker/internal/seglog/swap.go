@@ -142,6 +142,9 @@ func (r *recovery) completeSwaps() error {
 	if len(r.files.swaps) == 0 {
 		return nil
 	}
+	if err := l.cfg.FS.SyncDir(l.cfg.Dir); err != nil { // a killed process may not have synced a swap's name
+		return fmt.Errorf("complete a compaction: %w", err)
+	}
 	for _, w := range r.files.swaps {
 		for _, base := range r.files.segments {
 			if base < w.base || base >= w.end {
