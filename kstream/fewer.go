@@ -12,7 +12,6 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/topic"
 )
 
 // DropDuplicates drops and counts a record if one with the same key and the same id has passed less than within ago. The time
@@ -64,7 +63,7 @@ func thinned[K, V any](s *KStream[K, V], what, op, reason string, store *plan.St
 	passes func(m *passed.Marks, key []byte, timestamp int64) (bool, error), extend func([]byte, K, V) ([]byte, error),
 ) *KStream[K, V] {
 	in := s.end
-	if _, none := any(*new(K)).(topic.NoKey); none {
+	if s.keyless() {
 		flow.Check(in.T, fmt.Errorf("%s works by key, and the records have none (topic.NoKey): SelectKey gives them some", what))
 	}
 	if in.Rekeyed {

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -64,10 +65,15 @@ func (s *KStream[K, V]) GroupByKey(options ...Option) *Grouped[K, V] {
 
 // needKeys notes an error if the records have no keys: they would all be dropped.
 func (s *KStream[K, V]) needKeys() {
-	var key K
-	if _, none := any(key).(topic.NoKey); none {
+	if s.keyless() {
 		flow.Check(s.end.T, errors.New("the records have no keys (topic.NoKey) and would all be dropped: GroupBy or SelectKey gives them some"))
 	}
+}
+
+// keyless reports whether all keys are null. A NoKey is a real key if its encoding says so, or is found by its type.
+func (s *KStream[K, V]) keyless() bool {
+	keys, ok := any(s.end.Keys).(serde.Serde[topic.NoKey])
+	return ok && keys.IsNull != nil && keys.IsNull(topic.NoKey{})
 }
 
 // partitioned is the stream with its records in the partitions of their keys.

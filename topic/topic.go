@@ -29,13 +29,16 @@ type Topic[K, V any] struct {
 // Of returns the topic of that name, its serdes found by type: serde.ForKey
 // for the keys and serde.For for the values, which writes structs as MessagePack. For
 // structs in JSON there is [JSON], for the keys of windows that Kafka Streams reads
-// [Windowed] and [Sessions]. With [NoKey] the keys do not matter.
+// [Windowed] and [Sessions]. For a topic without keys there is [Unkeyed].
 //
 // It does not fail: what is wrong is told by Err, and with it by the check of the
 // topology that uses the topic.
 func Of[K, V any](name string) Topic[K, V] {
 	t := Topic[K, V]{name: name, pc: caller()}
-	t.keys, t.keyErr = keysBy(serde.ForKey[K])
+	t.keys, t.keyErr = serde.ForKey[K]()
+	if keys, ok := any(&t.keys).(*serde.Serde[NoKey]); ok {
+		readAnyKey(keys)
+	}
 	t.values, t.valueErr = byType[V]()
 	return t.placed()
 }
@@ -45,8 +48,8 @@ func Of[K, V any](name string) Topic[K, V] {
 // arrays are JSON, too: see [serde.JSONKey]. With [NoKey] the keys do not matter.
 func JSON[K, V any](name string, options ...serde.JSONOption) Topic[K, V] {
 	t := Topic[K, V]{name: name, pc: caller()}
-	t.keys, t.keyErr = keysBy(serde.JSONKey[K])
-	return t.Values(serde.JSON[V](options...))
+	t.keys, t.keyErr = serde.JSONKey[K]()
+	return t.nullForNoKey().Values(serde.JSON[V](options...))
 }
 
 // placed tells serdes with a schema registry the name of the topic.
@@ -55,9 +58,9 @@ func (t Topic[K, V]) placed() Topic[K, V] {
 	return t
 }
 
-// At is [Of] for the packages of this module that make topics for their callers.
+// At is [Of] for the packages of this module that make topics for their callers. With [NoKey] the keys do not matter.
 func At[K, V any](p remote.Place) Topic[K, V] {
-	t := Of[K, V](p.Topic)
+	t := Of[K, V](p.Topic).nullForNoKey()
 	var pcs [1]uintptr
 	runtime.Callers(3, pcs[:])
 	t.pc = pcs[0]

@@ -30,17 +30,19 @@ func TestUnkeyedReadsAnyKeyAndWritesNone(t *testing.T) {
 	}
 }
 
-func TestNoKeyMeansTheSameInEachKindOfTopic(t *testing.T) {
+func TestNoKeyReadsAnyKeyInEachKindOfTopic(t *testing.T) {
 	for name, keys := range map[string]serde.Serde[topic.NoKey]{
 		"Of":       topic.Of[topic.NoKey, string]("t").KeySerde(),
 		"JSON":     topic.JSON[topic.NoKey, string]("t").KeySerde(),
 		"Matching": topic.Matching[topic.NoKey, string]("t.*").KeySerde(),
 	} {
-		if _, err := keys.Decode([]byte("any")); err != nil {
-			t.Errorf("%s refuses a key: %v", name, err)
+		for _, key := range [][]byte{nil, {}, []byte("any")} {
+			if _, err := keys.Decode(key); err != nil || !keys.Nullable() {
+				t.Errorf("%s refuses the key %q: %v", name, key, err)
+			}
 		}
-		if b, err := keys.Encode(topic.NoKey{}); b != nil || err != nil {
-			t.Errorf("%s writes the key as %q, %v, want a null", name, b, err)
-		}
+	}
+	if b, err := topic.JSON[topic.NoKey, string]("t").KeySerde().Encode(topic.NoKey{}); b != nil || err != nil {
+		t.Errorf("JSON writes the key as %q, %v, want a null", b, err)
 	}
 }
