@@ -23,13 +23,31 @@ func TestCrashAtEveryEffect(t *testing.T) {
 	const effects = 600 // more than the script has
 	for seed := range uint64(3) {
 		for at := 1; at < effects; at += 2 {
-			crashed, acked, done := crashScript(t, at, seed)
+			killed, acked, done := crashScript(t, at)
 			if done {
 				break
 			}
-			checkCrashed(t, fmt.Sprintf("crash at effect %d, seed %d", at, seed), crashed, acked)
+			when, rng := fmt.Sprintf("effect %d, seed %d", at, seed), rand.New(rand.NewPCG(seed, uint64(at)))
+			checkCrashed(t, "crash at "+when, killed.Crash(rng), acked)
+			crashed := crashWithin(killed, rng, func() { checkCrashed(t, "kill at "+when, killed, acked) })
+			checkCrashed(t, "crash after a kill at "+when, crashed, acked)
 		}
 	}
+}
+
+// crashWithin returns the disk as a crash leaves it at any effect of a restart.
+func crashWithin(disk *vfs.CrashMem, rng *rand.Rand, restart func()) *vfs.CrashMem {
+	var mu sync.Mutex
+	chosen := disk.Kill()
+	disk.OnEffect(func(n int) {
+		mu.Lock()
+		defer mu.Unlock()
+		if rng.IntN(n+1) == 0 { // each with the same chance
+			chosen = disk.Kill()
+		}
+	})
+	restart()
+	return chosen.Crash(rng)
 }
 
 // known is what was acknowledged before a crash.
@@ -38,10 +56,10 @@ type known struct {
 	producerID                 int64
 }
 
-// crashScript creates and deletes topics and returns the disk as a crash at the
+// crashScript creates and deletes topics and returns the disk as a kill at the
 // given effect leaves it, with what was acknowledged by then. done is true if
 // the script ended before.
-func crashScript(t *testing.T, at int, seed uint64) (crashed *vfs.CrashMem, acked known, done bool) {
+func crashScript(t *testing.T, at int) (killed *vfs.CrashMem, acked known, done bool) {
 	mem := vfs.NewCrashMem()
 	var mu sync.Mutex
 	live := known{created: map[string]bool{}, deleted: map[string]bool{}, produced: map[string]bool{}, producerID: -1}
@@ -49,7 +67,7 @@ func crashScript(t *testing.T, at int, seed uint64) (crashed *vfs.CrashMem, acke
 		if n == at {
 			mu.Lock()
 			defer mu.Unlock()
-			crashed = mem.Crash(rand.New(rand.NewPCG(seed, uint64(at))))
+			killed = mem.Kill()
 			acked = known{created: cloneSet(live.created), deleted: cloneSet(live.deleted), produced: cloneSet(live.produced), producerID: live.producerID}
 		}
 	})
@@ -81,7 +99,7 @@ func crashScript(t *testing.T, at int, seed uint64) (crashed *vfs.CrashMem, acke
 	note(func() { live.created["d"] = true })
 	mu.Lock()
 	defer mu.Unlock()
-	return crashed, acked, crashed == nil
+	return killed, acked, killed == nil
 }
 
 func crashConfig(fsys vfs.FS) broker.Config {

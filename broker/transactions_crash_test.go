@@ -157,6 +157,7 @@ func stableOffset(c *client, group, topic string) int64 {
 // TestPowerCutTearsNoTransaction lets the power fail at each effect of a disk that was only flushed where the broker says
 // so. Each transaction is there in all of its partitions and with its offsets, or in none; all that a client was told to
 // be committed is there, and nothing of an aborted one. None stays open, and the next one can begin.
+// The same holds if the broker is killed at that effect, and the power fails during or after its restart.
 func TestPowerCutTearsNoTransaction(t *testing.T) {
 	const effects = 1000 // more than the script has
 	seeds, step := uint64(1), 3
@@ -166,23 +167,44 @@ func TestPowerCutTearsNoTransaction(t *testing.T) {
 	for seed := range seeds {
 		for version := 1; version <= 2; version++ {
 			for at := 1; at < effects; at += step {
-				crashed, told, done := transactionScript(t, version, at, seed)
+				killed, told, done := transactionScript(t, version, at)
 				if done {
 					break
 				}
-				checkTransactions(t, fmt.Sprintf("seed %d, version %d, power cut at effect %d", seed, version, at), crashed, told)
+				when, rng := fmt.Sprintf("seed %d, version %d, effect %d", seed, version, at), rand.New(rand.NewPCG(seed, uint64(at)))
+				checkTransactions(t, when+", power cut", killed.Crash(rng), told)
+				var read []string
+				var after *vfs.CrashMem
+				during := crashWithin(killed, rng, func() { read, after = readAfterRestart(t, killed) })
+				checkTransactions(t, when+", kill, power cut in the restart", during, told)
+				checkTransactions(t, when+", kill, power cut after a read", after.Crash(rng), read)
 			}
 		}
 	}
+}
+
+// readAfterRestart returns the committed values that a restart finds, and the disk as it is when they have been read.
+func readAfterRestart(t *testing.T, disk *vfs.CrashMem) ([]string, *vfs.CrashMem) {
+	t.Helper()
+	b, err := broker.Open(context.Background(), transactionsConfig(disk))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	c := dial(t, b)
+	create(c, "a", 1) // it may be there
+	newTransactor(c, "tx", 2)
+	read, _ := committedValues(c, "a")
+	return read, disk.Kill()
 }
 
 func transactionsConfig(fsys vfs.FS) broker.Config {
 	return broker.Config{FS: fsys, Dir: "/d", OffsetsPartitions: 1, TransactionPartitions: 1, Logger: quiet}
 }
 
-// transactionScript runs six transactions and returns the disk as a power cut at the given effect leaves it, with those
+// transactionScript runs six transactions and returns the disk as a kill at the given effect leaves it, with those
 // that clients had been told to be committed by then. done is true if it ended before.
-func transactionScript(t *testing.T, version, at int, seed uint64) (crashed *vfs.CrashMem, told []string, done bool) {
+func transactionScript(t *testing.T, version, at int) (killed *vfs.CrashMem, told []string, done bool) {
 	mem := vfs.NewCrashMem()
 	var mu sync.Mutex
 	var committed []string
@@ -190,7 +212,7 @@ func transactionScript(t *testing.T, version, at int, seed uint64) (crashed *vfs
 		if n == at {
 			mu.Lock()
 			defer mu.Unlock()
-			crashed, told = mem.Crash(rand.New(rand.NewPCG(seed, uint64(at)))), slices.Clone(committed)
+			killed, told = mem.Kill(), slices.Clone(committed)
 		}
 	})
 	b, err := broker.Open(context.Background(), transactionsConfig(mem))
@@ -223,7 +245,7 @@ func transactionScript(t *testing.T, version, at int, seed uint64) (crashed *vfs
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	return crashed, told, crashed == nil
+	return killed, told, killed == nil
 }
 
 func checkTransactions(t *testing.T, when string, disk *vfs.CrashMem, told []string) {

@@ -111,6 +111,38 @@ func TestCrashOfFolders(t *testing.T) {
 	}
 }
 
+func TestAKillKeepsEverythingAndMakesNothingDurable(t *testing.T) {
+	m := vfs.NewCrashMem()
+	f := create(t, m, "/old")
+	write(t, f, 0, "a")
+	must(t, f.Sync())
+	must(t, m.SyncDir("/"))
+	write(t, f, 1, "b")
+	must(t, m.Rename("/old", "/new"))
+	show := func(m *vfs.CrashMem) string {
+		files, err := m.ReadDir("/")
+		must(t, err)
+		return files[0].Name() + " " + read(t, m, "/"+files[0].Name())
+	}
+	killed := m.Kill()
+	must(t, f.Sync())
+	must(t, m.SyncDir("/"))
+	write(t, f, 0, "later")
+	if got := show(killed); got != "new ab" {
+		t.Errorf("after the kill: %q", got)
+	}
+	seen := outcomes(killed, show)
+	for _, want := range []string{"old a", "old ab", "new a", "new ab"} {
+		if seen[want] == 0 {
+			t.Errorf("no crash after the kill left %q; there were %v", want, seen)
+		}
+	}
+	must(t, killed.SyncDir("/"))
+	if seen := outcomes(killed, show); seen["old a"] > 0 {
+		t.Errorf("a sync after the kill has not kept the name: %v", seen)
+	}
+}
+
 func TestFailedSyncLosesForGood(t *testing.T) {
 	m := vfs.NewCrashMem()
 	fail := false

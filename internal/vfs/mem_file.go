@@ -177,9 +177,7 @@ func (n *node) sync() {
 // replay goes back to the durable content and then over the edits that are not
 // lost, with what each wrote, oldest first.
 func (n *node) replay(apply func(c *content, e *edit, wrote []byte)) *content {
-	c := &content{}
-	c.writeAt(n.content.bytes(0, n.content.size), 0)
-	c.resize(n.content.size)
+	c := new(n.content.clone())
 	wrote := make([][]byte, len(n.edits))
 	for i := len(n.edits) - 1; i >= 0; i-- {
 		e := n.edits[i]
@@ -221,6 +219,12 @@ const chunkSize = 64 << 10
 type content struct {
 	chunks [][]byte
 	size   int64
+}
+
+func (c *content) clone() content {
+	var clone content
+	clone.writeAt(c.bytes(0, c.size), 0)
+	return clone
 }
 
 // readAt fills p from off on as far as there are bytes.

@@ -4,7 +4,6 @@ package quorum
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
@@ -64,28 +63,17 @@ func TestNoCrashLosesAnEntryThatWasSaved(t *testing.T) {
 }
 
 func TestWhatIsLoadedAfterAKillSurvivesACrashOfTheMachine(t *testing.T) {
-	for _, unsynced := range []vfs.OpKind{vfs.OpSync, vfs.OpSyncDir} {
-		fsys, killed := vfs.NewCrashMem(), false
-		pageCache := vfs.Faults(fsys, func(vfs.Op) error { return nil }) // a sync that does not reach it loses nothing
-		d := newDisk(t, vfs.Faults(pageCache, func(op vfs.Op) error {
-			if killed && op.Kind == unsynced {
-				return errors.New("killed")
-			}
-			return nil
-		}))
-		fill(t, d, 2, func(uint64) {})
-		killed = true
-		write := map[vfs.OpKind]func(*save) error{vfs.OpSync: d.append, vfs.OpSyncDir: d.replace}[unsynced]
-		self := d.Self
-		if self.CleanEpoch = 5; write(&save{Self: &self}) == nil || newDisk(t, fsys).Self != self {
-			t.Fatal("the kill has not come between the write and its sync")
-		}
-		for seed := range uint64(20) {
-			if got := newDisk(t, fsys.Crash(rand.New(rand.NewPCG(seed, 1)))).Self; got != self {
-				t.Fatalf("%+v was loaded, and after a crash %+v", self, got)
+	fsys, rng := vfs.NewCrashMem(), rand.New(rand.NewPCG(1, 2))
+	fsys.OnEffect(func(n int) {
+		killed := fsys.Kill()
+		loaded := newDisk(t, killed).lastIndex()
+		for range 5 {
+			if got := newDisk(t, killed.Crash(rng)).lastIndex(); got != loaded {
+				t.Fatalf("killed after effect %d: entries up to %d were loaded, and after a crash up to %d", n, loaded, got)
 			}
 		}
-	}
+	})
+	fill(t, newDisk(t, fsys), 20, func(uint64) {})
 }
 
 func TestAFullDiskStillTakesSomeChanges(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"time"
 
@@ -113,7 +113,7 @@ func TestARecoveryMovesItsPointPastAllSealedSegments(t *testing.T) {
 }
 
 // liveAndStop does all that changes a log's files. It ends at the first error.
-func liveAndStop(cfg Config) {
+func liveAndStop(cfg Config) error {
 	l, err := Open(cfg)
 	for _, step := range []func(){
 		func() { err = appendValues(l, 300, 300, 300, 300, 300) },
@@ -131,50 +131,47 @@ func liveAndStop(cfg Config) {
 			step()
 		}
 	}
-	if l != nil {
-		l.abandon()
-	}
+	return err
 }
 
 // What a killed process has written may be in the page cache only. Once it is read again, it must not get lost.
 func TestWhatARecoveryFindsAfterAKillSurvivesACrashOfTheMachine(t *testing.T) {
-	for last, killed := int64(0), true; killed; last++ {
-		disk, ops := vfs.NewCrashMem(), atomic.Int64{}
-		cfg := Config{Dir: "/log", SegmentBytes: 1000, Logger: slog.New(slog.DiscardHandler)}
-		pageCache := vfs.Faults(disk, func(vfs.Op) error { return nil }) // a sync that does not reach it loses nothing
-		cfg.FS = vfs.Faults(pageCache, func(vfs.Op) error {
-			if ops.Add(1) > last {
-				return errors.New("killed")
-			}
-			return nil
-		})
-		liveAndStop(cfg)
-		killed = ops.Load() > last
+	disk, rng := vfs.NewCrashMem(), rand.New(rand.NewPCG(1, 2))
+	cfg := Config{FS: disk, Dir: "/log", SegmentBytes: 1000, Logger: slog.New(slog.DiscardHandler)}
+	var mu sync.Mutex
+	var kills []*vfs.CrashMem
+	disk.OnEffect(func(int) {
+		mu.Lock()
+		defer mu.Unlock()
+		kills = append(kills, disk.Kill())
+	})
+	if err := liveAndStop(cfg); err != nil {
+		t.Fatal(err)
+	}
+	for n, killed := range kills {
 		look := func(disk vfs.FS) string {
-			cfg := cfg
 			cfg.FS = disk
 			l, err := Open(cfg)
 			if err != nil {
-				t.Fatalf("killed after %d operations: %v", last, err)
+				t.Fatalf("killed after effect %d: %v", n+1, err)
 			}
 			defer l.abandon()
 			for at := l.LogStartOffset(); at < l.LogEndOffset(); at++ {
 				if r, err := l.Read(at, 1, at+1, true); err != nil || len(r.Data) == 0 {
-					t.Fatalf("killed after %d operations: offset %d is lost: %v", last, at, err)
+					t.Fatalf("killed after effect %d: offset %d is lost: %v", n+1, at, err)
 				}
 			}
 			return fmt.Sprintf("offsets %d to %d", l.LogStartOffset(), l.LogEndOffset())
 		}
-		rng := rand.New(rand.NewPCG(1, 2))
-		found := look(vfs.Faults(disk, func(op vfs.Op) error {
+		found := look(vfs.Faults(killed, func(op vfs.Op) error {
 			for i := 0; i < 24 && op.Kind == vfs.OpSyncDir; i++ {
-				look(disk.Crash(rng)) // in the middle of the recovery
+				look(killed.Crash(rng)) // in the middle of the recovery
 			}
 			return nil
 		}))
 		for range 20 {
-			if got := look(disk.Crash(rng)); got != found {
-				t.Fatalf("killed after %d operations, the log had %s, and after a crash %s", last, found, got)
+			if got := look(killed.Crash(rng)); got != found {
+				t.Fatalf("killed after effect %d, the log had %s, and after a crash %s", n+1, found, got)
 			}
 		}
 	}
