@@ -203,7 +203,7 @@ func (w *writer) Resume(ctx context.Context, gained []connect.Partition) (map[co
 		if len(offsets) > 0 && t.size == 0 {
 			w.task.Log.Info("the file is empty, and gets only the records that follow those written before", "file", w.path)
 		}
-		return nil
+		return w.disk.SyncDir(filepath.Dir(w.path)) // a killed process may not have synced the ledger's name
 	})
 }
 

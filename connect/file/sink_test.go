@@ -126,17 +126,24 @@ func TestTheSinkSurvivesALossOfPowerAtEachStep(t *testing.T) {
 		}
 		return began
 	}
-	disk := vfs.NewCrashMem()
-	var flushed int64
-	disk.OnEffect(func(step int) {
+	crash := func(when string, disk *vfs.CrashMem, flushed int64) {
 		for range 10 {
 			after := disk.Crash(rng)
 			began := finish(after, func(int64) {})
 			f := must(after.OpenFile("/a.csv", os.O_RDONLY, 0))
 			if got := string(must(io.ReadAll(io.NewSectionReader(f, 0, 1<<20)))); got != "n\n0\n1\n2\n3\n4\n5\n6\n7\n8\n" || began < flushed {
-				t.Fatalf("after a crash at step %d with %d records flushed: %q, resumed at %d", step, flushed, got, began)
+				t.Fatalf("after a crash %s with %d records flushed: %q, resumed at %d", when, flushed, got, began)
 			}
 		}
+	}
+	disk := vfs.NewCrashMem()
+	var flushed int64
+	disk.OnEffect(func(step int) {
+		crash(fmt.Sprintf("at step %d", step), disk, flushed)
+		killed, flushed := disk.Kill(), flushed
+		killed.OnEffect(func(later int) { crash(fmt.Sprintf("%d steps after a kill at step %d", later, step), killed, flushed) })
+		finish(killed, func(next int64) { flushed = next })
+		crash(fmt.Sprintf("at the end, after a kill at step %d", step), killed, records)
 	})
 	finish(disk, func(next int64) { flushed = next })
 }
