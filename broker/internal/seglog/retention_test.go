@@ -142,7 +142,7 @@ func TestDeletedFilesStayForTheirDelay(t *testing.T) {
 // counting counts the files that are open, and the bytes that are read from log files.
 type counting struct {
 	vfs.FS
-	open, most, read atomic.Int64
+	open, opened, most, read atomic.Int64
 }
 
 type countingFile struct {
@@ -157,6 +157,9 @@ func (c *counting) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, 
 		return nil, err
 	}
 	isLog := strings.Contains(name, ".log")
+	if isLog {
+		c.opened.Add(1)
+	}
 	if n := c.open.Add(1); isLog && n > c.most.Load() {
 		c.most.Store(n)
 	}
@@ -174,6 +177,23 @@ func (f *countingFile) ReadAt(p []byte, off int64) (int, error) {
 		f.fs.read.Add(int64(n))
 	}
 	return n, err
+}
+
+func TestALookupByTimeOpensOnlyTheSegmentOfItsRecord(t *testing.T) {
+	const segments = 20
+	disk := &counting{FS: newDisk(t)}
+	l := open(t, seglog.Config{FS: disk, SegmentBytes: 1000, Handles: seglog.NewHandles(1)})
+	for i := range int64(segments) {
+		appendBatch(t, l, kvBatch(10*i, nil, "k="+strings.Repeat("x", 800)))
+	}
+	settled(t, l)
+	for _, tt := range []struct{ ts, offset, opens int64 }{{95, 10, 1}, {150, 15, 1}, {0, 0, 1}, {10 * segments, -1, 0}} {
+		disk.opened.Store(0)
+		offset, _, _, _, err := l.OffsetForTimestamp(tt.ts, segments)
+		if n := disk.opened.Load(); err != nil || offset != tt.offset || n > tt.opens {
+			t.Errorf("time %d: offset %d (%v) after opening %d segments, want %d after %d", tt.ts, offset, err, n, tt.offset, tt.opens)
+		}
+	}
 }
 
 // TestOpenFilesAreBounded reads and appends to many segments of several logs at

@@ -15,7 +15,11 @@ import (
 // decoded, which is their producer's fault, the batch itself is the answer.
 func (l *Log) OffsetForTimestamp(ts, limit int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
 	f := find{ts: ts, start: l.start.Load(), limit: min(limit, l.end.Load())}
-	err = l.eachFrom(f.start, func(s *segment) (bool, error) {
+	from := max(f.start, l.earlierUpTo(ts, f.limit))
+	if from >= f.limit && !l.closed.Load() {
+		return -1, -1, -1, false, nil
+	}
+	err = l.eachFrom(from, func(s *segment) (bool, error) {
 		if s.base >= f.limit {
 			return true, nil
 		}
@@ -32,6 +36,19 @@ func (l *Log) OffsetForTimestamp(ts, limit int64) (offset, timestamp int64, epoc
 		return -1, -1, -1, false, nil
 	}
 	return f.offset, f.timestamp, f.epoch, true, nil
+}
+
+// earlierUpTo returns an offset below which all records are known to be earlier than ts, or limit. It opens no file.
+func (l *Log) earlierUpTo(ts, limit int64) int64 {
+	for _, s := range *l.segs.Load() {
+		s.mu.Lock()
+		earlier := s.hasMax && s.max.ts < ts
+		s.mu.Unlock()
+		if !earlier && s.size.Load() > 0 {
+			return s.base
+		}
+	}
+	return limit
 }
 
 // MaxTimestamp finds the record with the highest timestamp below limit, the first
