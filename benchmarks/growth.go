@@ -92,11 +92,6 @@ func (b *bench) growth(ctx context.Context, r *report) error {
 	if err != nil {
 		return err
 	}
-	if b.profs != "" {
-		if err := os.MkdirAll(b.profs, 0o755); err != nil {
-			return fmt.Errorf("make a folder: %w", err)
-		}
-	}
 	ctx, cancel := context.WithDeadline(ctx, b.begin.Add(b.limit))
 	defer cancel()
 	for _, d := range chosen {

@@ -169,6 +169,11 @@ func (b *bench) run(ctx context.Context, out string) (err error) {
 			return err
 		}
 	}
+	if b.profs != "" {
+		if err := os.MkdirAll(b.profs, 0o755); err != nil {
+			return fmt.Errorf("make the folder for profiles: %w", err)
+		}
+	}
 	if b.dir, err = os.MkdirTemp("", "millrace-bench-"); err != nil {
 		return fmt.Errorf("make a folder: %w", err)
 	}
