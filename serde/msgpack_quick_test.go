@@ -302,3 +302,32 @@ func TestADamagedLengthGetsNoMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestFunctionsThatAreRegisteredForAStructAreUsed(t *testing.T) {
+	type (
+		cents   struct{ Amount int }
+		written cents
+		read    cents
+	)
+	msgpack.Register(written{}, func(e *msgpack.Encoder, v reflect.Value) error {
+		return e.Encode(cents{v.Interface().(written).Amount * 100})
+	}, nil)
+	msgpack.Register(read{}, nil, func(d *msgpack.Decoder, v reflect.Value) error {
+		var c cents
+		err := d.Decode(&c)
+		v.Set(reflect.ValueOf(read{c.Amount / 10}))
+		return err
+	})
+	type both struct {
+		A written
+		B read
+	}
+	s, _ := For[both]()
+	b, _ := s.Encode(both{written{2}, read{30}})
+	if got, err := s.Decode(b); err != nil || got != (both{written{200}, read{3}}) {
+		t.Errorf("%v, %v", got, err)
+	}
+	if registered(reflect.TypeFor[both]()) || registered(reflect.TypeFor[time.Time]()) {
+		t.Error("a struct is left to the library for the functions of its fields, or for the library's own")
+	}
+}

@@ -11,22 +11,26 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// registered reports whether a program may have given the library its own functions for t, which is no struct. The library
-// does not tell. But such a function writes or reads, and is on the stack then.
+// registered reports whether a program may have given the library its own functions for t. The library does not tell.
+// But such a function is on the stack when the first byte is written or read. Later bytes may be those of fields.
 func registered(t reflect.Type) (foreign bool) {
-	defer func() { foreign = recover() != nil || foreign }()
-	var s spy
+	var out, in spy
+	defer func() {
+		_ = recover() // a field's methods need not work on a zero value
+		foreign = !out.byLibrary || !in.byLibrary
+	}()
 	v := reflect.New(t).Elem()
-	err := msgpack.NewEncoder(&s).EncodeValue(v)
-	wrote := s.calls
-	return err != nil || msgpack.NewDecoder(&s).DecodeValue(v) != nil || wrote == 0 || s.calls == wrote || s.foreign
+	if msgpack.NewEncoder(&out).EncodeValue(v) == nil {
+		in.Buffer = out.Buffer
+		_ = msgpack.NewDecoder(&in).DecodeValue(v)
+	}
+	return
 }
 
-// A spy is a buffer that notes whether code outside the library lies between it and [registered].
+// A spy is a buffer that notes whether only the library lies between its first call and [registered].
 type spy struct {
 	bytes.Buffer
-	calls   int
-	foreign bool
+	called, byLibrary bool
 }
 
 func (s *spy) WriteByte(c byte) error      { s.look(); return s.Buffer.WriteByte(c) }
@@ -34,6 +38,9 @@ func (s *spy) Write(p []byte) (int, error) { s.look(); return s.Buffer.Write(p) 
 func (s *spy) ReadByte() (byte, error)     { s.look(); return s.Buffer.ReadByte() }
 
 func (s *spy) look() {
+	if s.called {
+		return
+	}
 	const ownFrames = 3 // Callers, look and the method
 	library, end := reflect.TypeFor[msgpack.Encoder]().PkgPath()+".", reflect.TypeFor[spy]().PkgPath()+".registered"
 	stack := make([]uintptr, 32)
@@ -42,5 +49,5 @@ func (s *spy) look() {
 	for strings.HasPrefix(f.Function, library) {
 		f, _ = frames.Next()
 	}
-	s.calls, s.foreign = s.calls+1, s.foreign || f.Function != end
+	s.called, s.byLibrary = true, f.Function == end
 }

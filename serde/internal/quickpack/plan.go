@@ -23,7 +23,7 @@ type Rules struct {
 	Sorted bool // fields and the entries of maps are in the order of their encoded names
 
 	Own        func(reflect.Type) bool                           // reports whether a type has methods to write or read itself
-	Registered func(reflect.Type) bool                           // reports whether the program has given the library functions for a type that is no struct
+	Registered func(reflect.Type) bool                           // reports whether the program has given the library functions for a type
 	Append     func(dst []byte, v reflect.Value) ([]byte, error) // appends a value
 	Read       func(src []byte, v reflect.Value) ([]byte, error) // reads the value at the start of src, and returns the rest
 
@@ -105,7 +105,7 @@ func (r *Rules) plan(t reflect.Type) *Plan {
 	default:
 		p.way = ofKind[kind]
 	}
-	if p.way != byLibrary && (!p.agrees(reflect.New(t).Elem()) || t.Kind() != reflect.Struct && (r.Registered(t) || r.Registered(reflect.PointerTo(t)))) {
+	if p.way != byLibrary && (!p.agrees(reflect.New(t).Elem()) || r.Registered(t) || r.Registered(reflect.PointerTo(t))) {
 		p.way = byLibrary
 	}
 	return p
