@@ -59,7 +59,7 @@ func MainWith(t *processor.Topology, cfg Config) {
 	heard := parsed
 	if heard == nil {
 		alone := !flag.Parsed()
-		heard = s.parse(name, alone)
+		heard = s.parse(name) // also after the program's own parse, which has not known these flags
 		if err := checkNoArgs(flag.Args()); alone && err != nil {
 			exit(name, err, 2)
 		}
@@ -96,17 +96,14 @@ var parsed said
 // topology: those of [Main] are read with them. Arguments behind the flags are the
 // program's, in flag.Args.
 func ParseFlags() {
-	parsed = new(settings).parse(filepath.Base(os.Args[0]), true)
+	parsed = new(settings).parse(filepath.Base(os.Args[0]))
 }
 
-// parse reads the environment and, unless the program has done that, the flags.
-func (s *settings) parse(name string, flags bool) said {
+// parse reads the environment and the flags.
+func (s *settings) parse(name string) said {
 	heard, err := s.hear(flag.CommandLine, os.Getenv)
 	if err != nil {
 		exit(name, err, 2)
-	}
-	if !flags {
-		return heard
 	}
 	if flag.CommandLine.ErrorHandling() != flag.ExitOnError { // the program wants to be told
 		flag.Parse()

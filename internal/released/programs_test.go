@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"flag"
 	"go/ast"
 	"go/doc"
 	"go/parser"
@@ -41,6 +42,9 @@ const programVar = "RELEASED_TEST_PROGRAM"
 func TestMain(m *testing.M) {
 	switch os.Getenv(programVar) {
 	case "hello":
+		hello.Main()
+	case "hello after a parse": // as programs with glog do
+		_ = flag.CommandLine.Parse(nil)
 		hello.Main()
 	case "wordcount":
 		wordcount.Main()
@@ -108,6 +112,16 @@ func TestTheFirstProgramOfTheReleaseWorks(t *testing.T) {
 		for r := range fetches.RecordsAll() {
 			counts[string(r.Key)] = binary.BigEndian.Uint64(r.Value)
 		}
+	}
+}
+
+func TestMainTakesItsFlagsAfterTheProgramHasParsedItsOwn(t *testing.T) {
+	t.Parallel()
+	cmd, out := program(t, "hello after a parse", "--describe=dot")
+	cmd.Env = append(cmd.Env, "MILLRACE_LISTEN=no address") // without the flag it ends at once
+	cmd.Dir = t.TempDir()
+	if err := cmd.Run(); err != nil || !strings.Contains(out.String(), "digraph") {
+		t.Errorf("%v:\n%s", err, out)
 	}
 }
 
