@@ -106,7 +106,10 @@ func (a *App) findStarts(ctx context.Context, parts []link.Partition) (map[link.
 		return found, err
 	}
 	for _, p := range parts {
-		s := start{end: ranges[p].End, err: lost[p]}
+		s := start{end: ranges[p].End}
+		if s.end > 0 { // else it had no offset to lose: timers have written the state
+			s.err = lost[p]
+		}
 		at, ok := committed[p]
 		s.committed = ok
 		if !ok {

@@ -76,6 +76,22 @@ func TestStateWithoutOffsetsAndPositionsIsRefused(t *testing.T) {
 	}
 }
 
+func TestStateOfATaskWhoseInputNeverHadARecordNeedsNoOffsets(t *testing.T) {
+	c := cluster(1)
+	c.Create("app-n-changelog", 1, nil)
+	c.Append("app-n-changelog", 0, plan.Raw{Key: []byte("k0"), Value: appendInt64(2)}) // as a timer does
+	a := app(t, c, counting(t, "n"))
+	until(t, "the app runs or ends", func() bool { return a.State() == runtime.Running || a.Err() != nil })
+	if err := a.Err(); err != nil {
+		t.Fatal(err)
+	}
+	fill(c, 1)
+	committed(t, c)
+	if got := folded(c, "app-n-changelog")["k0"]; got != 3 {
+		t.Errorf("k0 is %d, want 3", got)
+	}
+}
+
 // collected gathers letters, in order.
 func collected() agg.Aggregator[string, string] {
 	return agg.Of(func() string { return "" }, func(a, v string) string {
