@@ -84,21 +84,9 @@ func joinForeign[K, V, K2, V2, R any](t *KTable[K, V], name string, other *KTabl
 	} else {
 		subscriptions = flow.Merge(subscriptions, askAgain(back, rows, stores, keys, foreign))
 	}
-	sink := flow.Sink(subscriptions, ask, true, foreign.keys, subscriptionSerde, func(s subscription) (subscription, bool) { return s, true })
-	sink.KeySuffix = placedWithout(other.changes.Node, foreign.keys.Suffix)
+	flow.Sink(subscriptions, ask, true, foreign.keys, subscriptionSerde, func(s subscription) (subscription, bool) { return s, true })
 	results.Keys = keys
 	return result(what, o, &KTable[K, R]{changes: results, old: &oldNeed{}, vague: true})
-}
-
-// placedWithout returns how many bytes at the end of the keys that reach n had no part in the choice of their partition:
-// those of their window, suffix, unless they came through a repartition topic with it.
-func placedWithout(n *plan.Node, suffix int) int {
-	for _, up := range n.Upstream() {
-		if up.Kind == plan.Source && up.Internal {
-			return max(suffix-up.KeySuffix, 0)
-		}
-	}
-	return suffix
 }
 
 // subscribing sends subscriptions for the changes of the left table, in one task.

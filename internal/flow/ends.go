@@ -28,7 +28,7 @@ func textOf[T any](s serde.Serde[T]) serde.Text {
 // partition of the key, also where the topic's encoding does not tell the two apart.
 func Sink[K, V, W any](s Stream[K, V], topic string, internal bool, keys serde.Serde[K], values serde.Serde[W], value func(V) (W, bool)) *plan.Node {
 	n := &plan.Node{Kind: plan.Sink, Op: "sink", Site: plan.Site(), Topic: topic, Internal: internal, Keys: textOf(keys), Values: textOf(values)}
-	if !internal { // a repartition topic brings windows together as its reader knows them
+	if !internal { // that of a repartition topic follows from the topics that it meets
 		n.KeySuffix = keys.Suffix
 	}
 	writesSchemas(s.T, n, remote.Writes, serde.LinkOf(keys), serde.LinkOf(values))

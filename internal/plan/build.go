@@ -70,6 +70,7 @@ func (g *Graph) Build() (*Plan, error) {
 			s.Loose = append(s.Loose, n)
 		}
 	}
+	g.placeWindows(p)
 	return p, nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"runtime"
 	"strings"
+	"sync"
 
 	"github.com/millrace/millrace/internal/form"
 	"github.com/millrace/millrace/internal/remote"
@@ -36,6 +37,7 @@ type definition struct {
 	routes     map[string]*Route
 	errs       []error
 	runs       bool
+	placing    sync.Mutex // see placeWindows
 
 	encodings []form.Encoding // of values, for the description
 }

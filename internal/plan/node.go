@@ -47,6 +47,9 @@ type Node struct {
 	// KeySuffix is how many bytes at the end of the keys of a source or a sink say nothing about
 	// the partition: those of a window.
 	KeySuffix int
+	// ZeroKey returns the bytes that stand for a source's key of the zero value, without a window; nil if they are not
+	// known.
+	ZeroKey func() []byte
 	// Keys and Values are the encodings of the records of a source or a sink, for who shows them. Not valid: none are
 	// known.
 	Keys, Values serde.Text

@@ -143,7 +143,24 @@ func survey(ctx context.Context, c link.Cluster, p *plan.Plan) (*Survey, error) 
 	}
 	s.groups = p.Copartitioned(matches)
 	s.settleCounts(internals, s.groups)
+	s.checkKeyEncodings(p)
 	return s, s.checkInternals(ctx, c, internals)
+}
+
+// checkKeyEncodings finds topics whose records would miss their partners. Of a repartition topic that is certain.
+func (s *Survey) checkKeyEncodings(p *plan.Plan) {
+	for _, c := range p.KeyConflicts() {
+		names, others := s.Matches.Of(c.Source), s.Matches.Of(c.Other)
+		if len(names) == 0 || len(others) == 0 || s.Counts[names[0]] < 2 || names[0] == others[0] {
+			continue
+		}
+		help := "call Keys with the other side's encoding (Topic.KeySerde, window.TimeKey) on the stream, after its key has changed"
+		if !c.Source.Internal {
+			help = "unless their producers see to that, call Keys with the other side's encoding on its stream, and then Repartition"
+		}
+		s.add(c.Source.Internal, names[0], "(%s) encodes its keys as %s and topic %q, whose records it meets, as %s, so equal keys lie in different partitions: %s",
+			c.Source.Site, c.Source.Keys.Encoding().Name(), others[0], c.Other.Keys.Encoding().Name(), help)
+	}
 }
 
 // checkInternals finds which internal topics are missing, and which do not fit.

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package topologies_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/millrace/millrace/internal/lives"
+	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/ktable"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/topic"
+	"github.com/millrace/millrace/window"
+)
+
+type (
+	hour    = window.Key[string]
+	hourly  = *ktable.KTable[hour, int64]
+	account struct{ Name string }
+)
+
+var hourKeys = window.TimeKey(serde.String, time.Hour)
+
+func firstHour(_, name string) hour { return hour{Key: name, End: time.Hour.Milliseconds()} }
+
+func toAccount(_, name string) account { return account{name} }
+
+func countHours(g *kstream.Grouped[string, string]) hourly {
+	return g.Windowed(window.Tumbling(time.Hour)).Count("hours")
+}
+
+// through passes a table through a topic.
+func through(t *processor.Topology, via topic.Topic[hour, int64]) hourly {
+	countHours(from(t, "rows").GroupByKey()).To(via)
+	return ktable.From(t, "copy", via)
+}
+
+func TestARepartitionedStreamFindsTheWindowsOfATable(t *testing.T) {
+	for name, tt := range map[string]struct {
+		table func(*processor.Topology) hourly
+		keys  serde.Serde[hour]
+	}{
+		"counted here": {func(t *processor.Topology) hourly { return countHours(from(t, "rows").GroupByKey()) }, hourKeys},
+		"counted after a repartition topic": {func(t *processor.Topology) hourly {
+			return countHours(from(t, "rows").GroupBy("names", byValue))
+		}, hourKeys},
+		"repartitioned with its windows": {func(t *processor.Topology) hourly {
+			return from(t, "rows").SelectKey(firstHour).Keys(hourKeys).GroupByKey(kstream.Named("whole")).Count("hours")
+		}, hourKeys},
+		"from a topic of windows": {func(t *processor.Topology) hourly {
+			return through(t, topic.Windowed[string, int64]("via", time.Hour))
+		}, hourKeys},
+		"from a topic of structs":        {table: func(t *processor.Topology) hourly { return through(t, topic.Of[hour, int64]("via")) }},
+		"from a topic of structs by key": {func(t *processor.Topology) hourly { return through(t, topic.Of[hour, int64]("via")) }, hourKeys},
+	} {
+		t.Run(name, func(t *testing.T) {
+			const names = 40
+			top, found := processor.NewTopology("app"), topic.Of[hour, int64]("found")
+			from(top, "asks").SelectKey(firstHour).Keys(tt.keys).
+				JoinTable(tt.table(top), func(_ string, n int64) int64 { return n }, kstream.Named("by-hour")).To(found)
+			run := lives.New(t, lives.Seeded(t), top, lives.Config{Partitions: 4})
+			for _, to := range []string{"rows", "asks"} {
+				for i := range names {
+					name := fmt.Sprint("name ", i)
+					run.Send(text(to), processor.Record[string, string]{Key: name, Value: name, Timestamp: 1})
+				}
+				run.Settle()
+			}
+			if got := len(run.Read(found)); got != names {
+				t.Errorf("%d of %d records have found their window", got, names)
+			}
+			p, err := top.Graph().Build()
+			check(t, err)
+			if conflicts := p.KeyConflicts(); len(conflicts) > 0 {
+				t.Errorf("the start would refuse %s", conflicts[0].Source.Topic)
+			}
+		})
+	}
+}
+
+// The stores behind such a topic have their rows by that hash.
+func TestARepartitionTopicThatMeetsNothingHashesTheWindowToo(t *testing.T) {
+	top := processor.NewTopology("app")
+	from(top, "rows").SelectKey(firstHour).Keys(hourKeys).Repartition("whole").GroupByKey().Count("hours")
+	p, err := top.Graph().Build()
+	check(t, err)
+	sink := p.Subs[0].Nodes[len(p.Subs[0].Nodes)-1]
+	if sink.Topic != "app-whole-repartition" || sink.KeySuffix != 0 {
+		t.Errorf("%q leaves %d bytes out of its hash", sink.Topic, sink.KeySuffix)
+	}
+}
+
+func TestKeysThatCannotMeetAreFoundBeforeTheStart(t *testing.T) {
+	accounts := topic.JSON[account, string]("accounts")
+	renamed := accounts.KeySerde()
+	renamed.Name = "my own"
+	joined := func(keys serde.Serde[account]) func(*processor.Topology) {
+		return func(t *processor.Topology) {
+			from(t, "asks").SelectKey(toAccount).Keys(keys).JoinTable(ktable.From(t, "rows", accounts), concat, kstream.Named("by"))
+		}
+	}
+	for name, tt := range map[string]struct {
+		define     func(*processor.Topology)
+		partitions int32
+		finding    string
+	}{
+		"by type and JSON":     {joined(serde.Serde[account]{}), 2, `as msgpack-key({Name string}) and topic "accounts", whose records it meets, as json`},
+		"one partition":        {joined(serde.Serde[account]{}), 1, ""},
+		"the topic's encoding": {joined(accounts.KeySerde()), 2, ""},
+		"the same bytes":       {joined(renamed), 2, ""},
+		"windows by type": {func(t *processor.Topology) {
+			from(t, "asks").SelectKey(firstHour).JoinTable(countHours(from(t, "rows").GroupByKey()), func(string, int64) int { return 0 }, kstream.Named("by"))
+		}, 2, `topic "rows", whose records it meets, as string`},
+		"two repartition topics": {func(t *processor.Topology) {
+			other := from(t, "rows").SelectKey(toAccount).Keys(accounts.KeySerde())
+			from(t, "asks").SelectKey(toAccount).Join("by", other, window.Within(time.Second), concat)
+		}, 2, `topic "app-by-left-repartition", whose records it meets`},
+		"two named topics": {func(t *processor.Topology) {
+			kstream.From(t, topic.Of[account, string]("asks")).JoinTable(ktable.From(t, "rows", accounts), concat)
+		}, 2, "unless their producers see to that"},
+		"a store of the program's own": {func(t *processor.Topology) {
+			shared := processor.AddStore(t, state.KeyValue[string, string]("shared"))
+			from(t, "rows").Process("a", func(*processor.Context[string, string], processor.Record[string, string]) error { return nil }, shared)
+			from(t, "asks").SelectKey(toAccount).Repartition("by").
+				Process("b", func(*processor.Context[string, string], processor.Record[account, string]) error { return nil }, shared)
+		}, 2, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, top := newCluster(t), processor.NewTopology("app")
+			tt.define(top)
+			_, err := kadm.NewClient(c.client).CreateTopics(c.ctx, tt.partitions, 1, nil, "asks", "rows", accounts.Name())
+			check(t, err)
+			findings, err := top.Preflight(c.ctx, processor.Config{Brokers: []string{c.broker.Addr()}, Logger: c.log})
+			check(t, err)
+			findings = slices.DeleteFunc(findings, func(f processor.Finding) bool { return strings.Contains(f.Problem, "it is created") })
+			if len(findings) != min(len(tt.finding), 1) {
+				t.Fatalf("found %v, want %q", findings, tt.finding)
+			}
+			for _, f := range findings {
+				if !strings.Contains(f.Problem, tt.finding) || f.Fatal != strings.HasSuffix(f.Topic, "-repartition") {
+					t.Errorf("found %v (fatal: %v), want %q", f, f.Fatal, tt.finding)
+				}
+			}
+		})
+	}
+}
