@@ -25,9 +25,9 @@ func TestRecordsAreCountedUnderOneNoKey(t *testing.T) {
 	shared, named := topic.Of[topic.NoKey, string]("shared"), topic.Of[string, string]("named")
 	counts := topic.Of[topic.NoKey, int64]("counts")
 	top := processor.NewTopology("totals")
-	kstream.From(top, shared).GroupByKey().Count("of-shared").ToStream().To(counts)
+	kstream.From(top, shared).GroupByKey().Count("of-shared").To(counts)
 	kstream.From(top, named).SelectKey(func(string, string) topic.NoKey { return topic.NoKey{} }).
-		GroupByKey(kstream.Named("all")).Count("of-named").ToStream().To(counts)
+		GroupByKey(kstream.Named("all")).Count("of-named").To(counts)
 	d := testdriver.New(t, top)
 	for range 2 {
 		d.Pipe(shared, processor.Record[topic.NoKey, string]{Value: "x"})
