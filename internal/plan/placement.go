@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// keyGroups returns the groups of sources whose records meet by their keys. It leaves out steps of the program's own,
-// which may use a store in any way.
+// keyGroups returns the groups of sources whose records meet by their keys. It leaves out the program's own steps
+// and stores of failed records: the keys may have changed before those.
 func (s *Sub) keyGroups() [][]*Node {
 	if len(s.Sources) < 2 {
 		return nil
@@ -17,7 +17,7 @@ func (s *Sub) keyGroups() [][]*Node {
 	for _, st := range s.Stores {
 		met := map[*Node]bool{}
 		for n := range s.using(st) {
-			if !n.OwnState && n.Calls == nil && n.RetryLater == nil {
+			if !n.OwnState && st.Rows.Format != RetryRows {
 				for _, up := range n.Upstream() {
 					met[up] = true
 				}

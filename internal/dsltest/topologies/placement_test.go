@@ -12,10 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/millrace/millrace/internal/lives"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/serde/avro"
+	"github.com/millrace/millrace/serde/schema"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
@@ -86,15 +90,47 @@ func TestARepartitionedStreamFindsTheWindowsOfATable(t *testing.T) {
 	}
 }
 
-// The stores behind such a topic have their rows by that hash.
-func TestARepartitionTopicThatMeetsNothingHashesTheWindowToo(t *testing.T) {
-	top := processor.NewTopology("app")
-	from(top, "rows").SelectKey(firstHour).Keys(hourKeys).Repartition("whole").GroupByKey().Count("hours")
-	p, err := top.Graph().Build()
-	check(t, err)
-	sink := p.Subs[0].Nodes[len(p.Subs[0].Nodes)-1]
-	if sink.Topic != "app-whole-repartition" || sink.KeySuffix != 0 {
-		t.Errorf("%q leaves %d bytes out of its hash", sink.Topic, sink.KeySuffix)
+// Stores have their rows by that hash, so it must not change without need.
+func TestARepartitionTopicHashesTheWindowUnlessItMeetsATopicThatDoesNot(t *testing.T) {
+	whole := func(t *processor.Topology, name string) hourly {
+		return from(t, name).SelectKey(firstHour).Keys(hourKeys).GroupByKey(kstream.Named(name)).Count(name)
+	}
+	home := func(t *processor.Topology) hourly { return countHours(from(t, "rows").GroupByKey()) }
+	add, same := func(a, b int64) int64 { return a + b }, func(k hour, _ int64) hour { return k }
+	for name, tt := range map[string]struct {
+		define  func(*processor.Topology)
+		without string // topics that leave the window out
+	}{
+		"alone":          {func(t *processor.Topology) { whole(t, "a") }, ""},
+		"with its like":  {func(t *processor.Topology) { whole(t, "a").Join(whole(t, "b"), add) }, ""},
+		"with a table":   {func(t *processor.Topology) { whole(t, "a").Join(home(t), add) }, "a"},
+		"by foreign key": {func(t *processor.Topology) { whole(t, "a").JoinForeign("f", home(t), same, add) }, "f-subscription"},
+		"through another": {func(t *processor.Topology) {
+			a, b, row := whole(t, "a"), whole(t, "b"), func(_ opt.V[int64], n int64) int64 { return n }
+			kstream.FromTable(a).JoinTable(b, row)
+			kstream.FromTable(home(t)).JoinTable(a, row)
+		}, "a b"},
+		"after a join by foreign key": {func(t *processor.Topology) {
+			whole(t, "a").JoinForeign("f", whole(t, "b"), same, add, ktable.Store("f")).Join(whole(t, "c"), add)
+		}, ""},
+		"only in a store of failed records": {func(t *processor.Topology) {
+			kstream.FromTable(whole(t, "a")).Merge(kstream.FromTable(home(t))).
+				TryMapValues(func(opt.V[int64]) (int64, error) { return 0, nil }).OnError(processor.Fail().RetryLater(time.Second))
+		}, ""},
+	} {
+		top := processor.NewTopology("app")
+		tt.define(top)
+		_, err := top.Graph().Build()
+		check(t, err)
+		var without []string
+		for _, n := range top.Graph().Nodes {
+			if n.Kind == plan.Sink && n.KeySuffix > 0 {
+				without = append(without, strings.TrimSuffix(strings.TrimPrefix(n.Topic, "app-"), "-repartition"))
+			}
+		}
+		if got := strings.Join(without, " "); got != tt.without {
+			t.Errorf("%s: %q leave the window out, want %q", name, got, tt.without)
+		}
 	}
 }
 
@@ -150,5 +186,19 @@ func TestKeysThatCannotMeetAreFoundBeforeTheStart(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestKeysWithASchemaAreComparedWithoutTheRegistry(t *testing.T) {
+	keys := avro.Serde[account](schema.NewRegistry(schema.Config{URL: "http://127.0.0.1:0"}))
+	for want, given := range []serde.Serde[account]{keys, {}} {
+		top := processor.NewTopology("app")
+		from(top, "asks").SelectKey(toAccount).Keys(given).
+			JoinTable(ktable.From(top, "rows", topic.Of[account, string]("accounts").Keys(keys)), concat, kstream.Named("by"))
+		p, err := top.Graph().Build()
+		check(t, err)
+		if got := len(p.KeyConflicts()); got != want {
+			t.Errorf("%d conflicts with keys as %q, want %d", got, given.Name, want)
+		}
 	}
 }
