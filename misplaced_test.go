@@ -93,6 +93,39 @@ func TestAJoinTellsOfKeysInOtherPartitions(t *testing.T) {
 	}
 }
 
+// The store has the key as the application encodes it, but the producer's bytes have chosen the partition.
+func TestAJoinTellsOfJSONKeysWithOtherSpaces(t *testing.T) {
+	t.Parallel()
+	type id struct{ N int }
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	top, log := processor.NewTopology("shop"), &lines{}
+	kstream.From(top, topic.JSON[id, int]("orders")).JoinTable(ktable.From(top, "users", topic.JSON[id, int]("users")), func(a, b int) int { return a + b })
+	in, err := millrace.Start(ctx, top, millrace.Config{Partitions: 4, Engine: processor.Config{Logger: slog.New(slog.NewTextHandler(log, nil))}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer in.Close(context.Background())
+	client, err := in.NewClient()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	var records []*kgo.Record
+	for i := range 50 {
+		records = append(records,
+			&kgo.Record{Topic: "users", Key: fmt.Appendf(nil, `{"N": %d}`, i), Value: []byte("1")},
+			&kgo.Record{Topic: "orders", Key: fmt.Appendf(nil, `{"N":%d}`, i), Value: []byte("1")})
+	}
+	if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "all records are processed", func() bool { return in.App.Progress().Records == int64(len(records)) })
+	if text := log.String(); !strings.Contains(text, "topics=[users] joined_with=orders") {
+		t.Errorf("no warning of the users:\n%s", text)
+	}
+}
+
 // TestCommandsPutKeysWhereJoinsFindThem reads the commands of pages and examples.
 func TestCommandsPutKeysWhereJoinsFindThem(t *testing.T) {
 	files := []string{"README.md"}

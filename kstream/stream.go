@@ -24,6 +24,9 @@ func of[K, V any](s flow.Stream[K, V]) *KStream[K, V] { return &KStream[K, V]{s}
 // Keys says how the stream's keys are encoded, where they leave the task: in a
 // repartition topic, a store, a changelog. Without it the encoding is found by type.
 func (s *KStream[K, V]) Keys(keys serde.Serde[K]) *KStream[K, V] {
+	if !s.end.Rekeyed && keys.Name != s.end.Keys.Name {
+		s.end.Node.Recoded = true
+	}
 	next := *s
 	next.end.Keys = keys
 	return &next

@@ -37,7 +37,7 @@ func (s *source) tryGet(ctx context.Context, key []byte, o *options) (answer, er
 	if err != nil {
 		return answer{}, err
 	}
-	home := runtime.PartitionFor(key, n)
+	home := s.homeOf(key, n)
 	if len(o.after) > 0 {
 		if err := s.reach(ctx, o.after, []int32{home}); err != nil {
 			return answer{}, err
@@ -69,7 +69,11 @@ func (s *source) getAtHome(ctx context.Context, key []byte, home int32, o *optio
 
 // getAstray looks in the other partitions of n.
 func (s *source) getAstray(ctx context.Context, key []byte, home, n int32, o *options) (answer, error) {
-	here, remote, failed := s.spread(s.astray(home, n, o), o)
+	others := s.astray(home, n, o)
+	if err := s.reach(ctx, o.after, others); err != nil {
+		return answer{}, err
+	}
+	here, remote, failed := s.spread(others, o)
 	for _, part := range here {
 		h, err := s.hold(part.Partition())
 		if err != nil {

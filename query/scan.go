@@ -78,7 +78,7 @@ func (s *source) tryOpen(ctx context.Context, w wanted, o *options) (state.RawRo
 		}
 		return s.openParts(ctx, all, w, o, nil)
 	}
-	home := runtime.PartitionFor(w.key, n)
+	home := s.homeOf(w.key, n)
 	if err := s.reach(ctx, o.after, []int32{home}); err != nil {
 		return nil, err
 	}
@@ -92,7 +92,11 @@ func (s *source) tryOpen(ctx context.Context, w wanted, o *options) (state.RawRo
 	if err := first.Err(); err != nil {
 		return nil, err
 	}
-	return s.openParts(ctx, s.astray(home, n, o), w, o, nil)
+	others := s.astray(home, n, o)
+	if err := s.reach(ctx, o.after, others); err != nil {
+		return nil, err
+	}
+	return s.openParts(ctx, others, w, o, nil)
 }
 
 func allOf(n int32) []int32 {

@@ -31,6 +31,7 @@ type source struct {
 
 	name     string
 	sub      *plan.Sub
+	home     plan.Home
 	global   bool
 	codec    state.Store // an empty one that reads and writes rows
 	upgrades int         // of its values
@@ -73,7 +74,7 @@ func newSource(app *processor.App, def *plan.Store) *source {
 	if s.err = s.find(def); s.err != nil {
 		return s
 	}
-	s.codec = plan.Unwrapped(def.Empty())
+	s.home, s.codec = s.sub.Home(def), plan.Unwrapped(def.Empty())
 	s.upgrades = form.Upgrades(s.codec.Serdes())
 	s.way = wayTo(s.sub, s.app.Plan().Subs)
 	s.hops = longest(s.way)
@@ -119,7 +120,12 @@ func (s *source) partitions() (n int32, sure bool, err error) {
 		return 1, true, nil
 	}
 	tasks, err := s.app.Tasks(s.sub)
-	return max(tasks.Partitions, 1), tasks.Ours, err
+	return max(tasks.Partitions, 1), tasks.Ours && s.home.Exact, err
+}
+
+// homeOf returns the partition, of n, that a key's hash says.
+func (s *source) homeOf(key []byte, n int32) int32 {
+	return runtime.PartitionFor(key[:max(len(key)-s.home.Suffix, 0)], n)
 }
 
 // restoring reports whether this instance will have a task that it can't answer for yet.

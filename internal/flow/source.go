@@ -31,7 +31,7 @@ type Wanted[K any] = func(key K, headers processor.Headers) bool
 func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys serde.Serde[K], values serde.Serde[V], time TimeOf[K, V], wanted Wanted[K]) Stream[K, V] {
 	n := &plan.Node{
 		Kind: plan.Source, Op: "source", Site: plan.Site(), Topic: topic, Internal: internal, Extracts: time != nil,
-		KeySuffix: keys.Suffix, ZeroKey: zeroKey(keys, internal), Keys: textOf(keys), Values: textOf(values),
+		KeySuffix: keys.Suffix, ZeroKey: zeroKey(keys, internal), OwnKey: ownKey(keys), Keys: textOf(keys), Values: textOf(values),
 	}
 	keyPointers, keysOK := pointers.Of[K]()
 	valuePointers, valuesOK := pointers.Of[V]()

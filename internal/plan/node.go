@@ -50,6 +50,10 @@ type Node struct {
 	// ZeroKey returns the bytes that stand for a source's key of the zero value, without a window; nil if they are not
 	// known.
 	ZeroKey func() []byte
+	// OwnKey returns a key of a source as the application writes it, or as it is if that is not known.
+	OwnKey func(key []byte) []byte
+	// Recoded says that later steps encode the node's keys in another way than the one that has chosen their partition.
+	Recoded bool
 	// Keys and Values are the encodings of the records of a source or a sink, for who shows them. Not valid: none are
 	// known.
 	Keys, Values serde.Text

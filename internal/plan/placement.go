@@ -4,16 +4,15 @@ package plan
 
 import (
 	"bytes"
+	"math"
 	"slices"
 )
 
-// keyGroups returns the groups of sources whose records meet by their keys. It leaves out the program's own steps
-// and stores of failed records: the keys may have changed before those.
-func (s *Sub) keyGroups() [][]*Node {
-	if len(s.Sources) < 2 {
-		return nil
-	}
-	var groups [][]*Node
+// A keyGroup is sources whose records meet by their keys.
+type keyGroup []*Node
+
+// keyGroups leaves out the program's own steps and stores of failed records: the keys may have changed before those.
+func (s *Sub) keyGroups() (groups []keyGroup) {
 	for _, st := range s.Stores {
 		met := map[*Node]bool{}
 		for n := range s.using(st) {
@@ -23,19 +22,53 @@ func (s *Sub) keyGroups() [][]*Node {
 				}
 			}
 		}
-		groups = slices.DeleteFunc(groups, func(g []*Node) bool {
+		groups = slices.DeleteFunc(groups, func(g keyGroup) bool {
 			joined := slices.ContainsFunc(g, func(n *Node) bool { return met[n] })
 			for _, n := range g {
 				met[n] = met[n] || joined
 			}
 			return joined
 		})
-		groups = append(groups, slices.DeleteFunc(slices.Clone(s.Sources), func(n *Node) bool { return !met[n] }))
+		if g := slices.DeleteFunc(slices.Clone(s.Sources), func(n *Node) bool { return !met[n] }); len(g) > 0 {
+			groups = append(groups, g)
+		}
 	}
-	for i, g := range groups {
-		groups[i] = slices.DeleteFunc(g, func(n *Node) bool { return n.Returns })
+	return groups
+}
+
+// hashed returns how many bytes of windows count for the partition in all topics of g.
+func (g keyGroup) hashed() int {
+	least := math.MaxInt
+	for _, n := range g {
+		if !n.Internal {
+			return 0
+		} else if !n.Returns {
+			least = min(least, n.KeySuffix)
+		}
 	}
-	return slices.DeleteFunc(groups, func(g []*Node) bool { return len(g) < 2 })
+	return least
+}
+
+// A Home says in which partition a store has the row of a key.
+type Home struct {
+	Suffix int // bytes at the end of the key that are not hashed
+	// Exact says that the store has the keys of its records, as the topics before it encode them.
+	Exact bool
+}
+
+// Home returns that of one of s's stores.
+func (s *Sub) Home(st *Store) Home {
+	home := Home{Suffix: st.Rows.Suffix, Exact: !st.Rows.OwnKeys}
+	groups := s.keyGroups()
+	for n := range s.using(st) {
+		for _, up := range n.Upstream() {
+			if i := slices.IndexFunc(groups, func(g keyGroup) bool { return slices.Contains(g, up) }); i >= 0 {
+				home.Suffix = max(st.Rows.Suffix-groups[i].hashed(), 0)
+			}
+		}
+	}
+	home.Exact = home.Exact && !slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Recoded })
+	return home
 }
 
 // placeWindows lets windowed keys that meet have one partition. A repartition topic hashes the window with its key,
@@ -61,20 +94,15 @@ func (g *Graph) placeWindows(p *Plan) {
 }
 
 // placeFor lets a sink put keys where the group of its topic's source has them.
-func (n *Node) placeFor(source *Node, group []*Node) {
-	hashed := source.KeySuffix // bytes of windows that count in all topics of the group
-	for _, peer := range group {
-		if !peer.Internal {
-			hashed = 0
-			continue
-		}
-		hashed = min(hashed, peer.KeySuffix)
-		if n.ByHome && peer.Keys.Encoding().Name() == source.Keys.Encoding().Name() {
-			n.ByHome = false // the repartition topic cannot tell key and window apart
-		}
-	}
-	if suffix := source.KeySuffix - hashed; n.Internal && n.KeySuffix != suffix {
+func (n *Node) placeFor(source *Node, group keyGroup) {
+	if suffix := max(source.KeySuffix-group.hashed(), 0); n.Internal && !source.Returns && n.KeySuffix != suffix {
 		n.KeySuffix = suffix
+	}
+	alike := func(peer *Node) bool {
+		return peer.Internal && peer.Keys.Encoding().Name() == source.Keys.Encoding().Name()
+	}
+	if n.ByHome && slices.ContainsFunc(group, alike) {
+		n.ByHome = false // the repartition topic cannot tell key and window apart
 	}
 }
 
@@ -86,11 +114,14 @@ type KeyConflict struct{ Source, Other *Node }
 func (p *Plan) KeyConflicts() (all []KeyConflict) {
 	for _, s := range p.Subs {
 		for _, group := range s.keyGroups() {
+			if len(group) == 1 {
+				continue // its serde is not asked
+			}
 			var encodings []*Node // the first source with each
 			for _, internal := range []bool{false, true} {
 				for _, n := range group {
 					same := func(peer *Node) bool { return bytes.Equal(peer.ZeroKey(), n.ZeroKey()) }
-					if n.Internal == internal && n.ZeroKey != nil && n.ZeroKey() != nil && !slices.ContainsFunc(encodings, same) {
+					if n.Internal == internal && !n.Returns && n.ZeroKey != nil && n.ZeroKey() != nil && !slices.ContainsFunc(encodings, same) {
 						encodings = append(encodings, n)
 					}
 				}

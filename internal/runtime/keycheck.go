@@ -68,7 +68,7 @@ func (s *keySample) add(hash uint64, key []byte, partition, n int32) {
 func (a *App) checkKeys(p link.Partition, in *progress, batch []plan.Raw) {
 	known := a.topics.Load()
 	group := known.Group(p.Topic)
-	if !a.keys.sample(p, in, batch, known.Topics[p.Topic].Partitions, known.KeySuffix(p.Topic)) {
+	if !a.keys.sample(p, in, batch, known) {
 		return
 	}
 	home, away := a.keys.judge(group, known)
@@ -81,12 +81,12 @@ func (a *App) checkKeys(p link.Partition, in *progress, batch []plan.Raw) {
 		step = task.Describe(n)
 	}
 	a.log.Warn("records with equal keys do not meet: they lie in different partitions. Most likely a producer hashes keys otherwise than Kafka's Java clients, as kcat and others on librdkafka do: "+
-		"set partitioner=murmur2_random there and write the topic anew, or Repartition its stream",
+		"set partitioner=murmur2_random there and write the topic anew, or Repartition its stream. That also helps if its JSON keys have other spaces or another order of fields",
 		"topics", away, "joined_with", home, "step", step)
 }
 
 // sample counts keys of a batch until enough are known. It reports whether there was a new one.
-func (c *keyCheck) sample(p link.Partition, in *progress, batch []plan.Raw, partitions int32, suffix int) bool {
+func (c *keyCheck) sample(p link.Partition, in *progress, batch []plan.Raw, known *topics.Set) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.topics == nil {
@@ -107,8 +107,8 @@ func (c *keyCheck) sample(p link.Partition, in *progress, batch []plan.Raw, part
 		}
 		if key := batch[i].Key; key != nil {
 			in.unchecked--
-			key = key[:max(0, len(key)-suffix)]
-			s.add(maphash.Bytes(c.seed, key), key, p.Num, partitions)
+			key = known.HashedKey(p.Topic, key)
+			s.add(maphash.Bytes(c.seed, key), key, p.Num, known.Topics[p.Topic].Partitions)
 		}
 	}
 	return len(s.seen) > before

@@ -159,6 +159,11 @@ func TestKeysThatCannotMeetAreFoundBeforeTheStart(t *testing.T) {
 			other := from(t, "rows").SelectKey(toAccount).Keys(accounts.KeySerde())
 			from(t, "asks").SelectKey(toAccount).Join("by", other, window.Within(time.Second), concat)
 		}, 2, `topic "app-by-left-repartition", whose records it meets`},
+		"optional keys": {func(t *processor.Topology) {
+			optional := topic.Of[opt.V[account], string]("accounts").Keys(opt.Serde(accounts.KeySerde()))
+			from(t, "asks").SelectKey(func(_, name string) opt.V[account] { return opt.Some(account{name}) }).
+				JoinTable(ktable.From(t, "rows", optional), concat, kstream.Named("by"))
+		}, 2, "give the side whose key was changed"},
 		"two named topics": {func(t *processor.Topology) {
 			kstream.From(t, topic.Of[account, string]("asks")).JoinTable(ktable.From(t, "rows", accounts), concat)
 		}, 2, "unless their producers see to that"},

@@ -123,12 +123,13 @@ func (t *Set) Group(topic string) []string {
 	return nil
 }
 
-// KeySuffix is that of the topic's source.
-func (t *Set) KeySuffix(topic string) int {
+// HashedKey returns the bytes by which the engine would choose the partition of a key of a source topic.
+func (t *Set) HashedKey(topic string, key []byte) []byte {
 	for _, n := range t.Subs[topic].Sources {
-		if n.Reads(topic) {
-			return n.KeySuffix
+		if n.Reads(topic) && n.OwnKey != nil {
+			key = n.OwnKey(key)
+			return key[:max(0, len(key)-n.KeySuffix)]
 		}
 	}
-	return 0
+	return key
 }

@@ -154,7 +154,7 @@ func (s *Survey) checkKeyEncodings(p *plan.Plan) {
 		if len(names) == 0 || len(others) == 0 || s.Counts[names[0]] < 2 || names[0] == others[0] {
 			continue
 		}
-		help := "call Keys with the other side's encoding (Topic.KeySerde, window.TimeKey) on the stream, after its key has changed"
+		help := "give the side whose key was changed the other's encoding (Topic.KeySerde, window.TimeKey), by KStream.Keys or the option ktable.Keys"
 		if !c.Source.Internal {
 			help = "unless their producers see to that, call Keys with the other side's encoding on its stream, and then Repartition"
 		}
