@@ -27,7 +27,7 @@ const (
 // MaxVersions is how many versions an encoding may have.
 const MaxVersions = 100
 
-// maxForms bounds the result of Readable. The store of an outer join has two encodings, whose names multiply.
+// maxForms bounds the result of beforeUpgrades. The store of an outer join has two encodings, whose names multiply.
 const maxForms = 1 << 16
 
 // A Version is an encoding without upgrades, and the type that it encodes.
@@ -95,14 +95,33 @@ func Uses(form, encoding string) bool {
 	return strings.Contains(before, encoding) || versions != nil && (join(versions) == encoding || Uses(after, encoding))
 }
 
-// Readable returns a form or the name of an encoding, followed by all that it may have been before its upgrades.
+// asReleased gives types of package processor the names that stores of the first release have for them. They are
+// aliases, whose names follow the internal package that defines them.
+var asReleased = strings.NewReplacer(
+	"assign.TaskID", "runtime.TaskID",
+	"task.Drop", "runtime.Drop",
+	"task.PanicError", "runtime.PanicError",
+	"task.RecordError", "runtime.RecordError",
+	"topics.Finding", "runtime.Finding",
+)
+
+// Readable returns a form or the name of an encoding, followed by all that it may have been before its upgrades, or in
+// the first release.
 func Readable(text string) []string {
+	all := beforeUpgrades(text)
+	if old := asReleased.Replace(text); old != text {
+		all = append(all, beforeUpgrades(old)...)
+	}
+	return all
+}
+
+func beforeUpgrades(text string) []string {
 	before, versions, after := cut(text)
 	if versions == nil {
 		return []string{text}
 	}
 	var all []string
-	rests := Readable(after)
+	rests := beforeUpgrades(after)
 	for _, name := range earlier(versions) {
 		for _, rest := range rests[:min(len(rests), maxForms-len(all))] {
 			all = append(all, before+name+rest)
