@@ -194,6 +194,19 @@ func TestKeysThatCannotMeetAreFoundBeforeTheStart(t *testing.T) {
 	}
 }
 
+func TestAnApplicationThatHasRunGoesOnWithKeysThatCannotMeet(t *testing.T) {
+	c, top := newCluster(t), processor.NewTopology("app")
+	from(top, "asks").SelectKey(toAccount).JoinTable(ktable.From(top, "rows", topic.JSON[account, string]("accounts")), concat, kstream.Named("by"))
+	_, err := kadm.NewClient(c.client).CreateTopics(c.ctx, 2, 1, nil, "asks", "accounts", "app-by-repartition")
+	check(t, err)
+	findings, err := top.Preflight(c.ctx, processor.Config{Brokers: []string{c.broker.Addr()}, Logger: c.log})
+	check(t, err)
+	i := slices.IndexFunc(findings, func(f processor.Finding) bool { return strings.Contains(f.Problem, "whose records it meets") })
+	if i < 0 || findings[i].Fatal {
+		t.Errorf("found %+v, want a warning of the keys", findings)
+	}
+}
+
 func TestKeysWithASchemaAreComparedWithoutTheRegistry(t *testing.T) {
 	keys := avro.Serde[account](schema.NewRegistry(schema.Config{URL: "http://127.0.0.1:0"}))
 	for want, given := range []serde.Serde[account]{keys, {}} {

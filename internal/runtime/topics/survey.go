@@ -147,7 +147,8 @@ func survey(ctx context.Context, c link.Cluster, p *plan.Plan) (*Survey, error) 
 	return s, s.checkInternals(ctx, c, internals)
 }
 
-// checkKeyEncodings finds topics whose records would miss their partners. Of a repartition topic that is certain.
+// checkKeyEncodings finds topics whose records would miss their partners. Of a repartition topic that is certain,
+// so it is not created. An application that already has it goes on: its other results may be needed.
 func (s *Survey) checkKeyEncodings(p *plan.Plan) {
 	for _, c := range p.KeyConflicts() {
 		names, others := s.Matches.Of(c.Source), s.Matches.Of(c.Other)
@@ -158,7 +159,8 @@ func (s *Survey) checkKeyEncodings(p *plan.Plan) {
 		if !c.Source.Internal {
 			help = "unless their producers see to that, call Keys with the other side's encoding on its stream, and then Repartition"
 		}
-		s.add(c.Source.Internal, names[0], "(%s) encodes its keys as %s and topic %q, whose records it meets, as %s, so equal keys lie in different partitions: %s",
+		_, exists := s.Found[names[0]]
+		s.add(!exists, names[0], "(%s) encodes its keys as %s and topic %q, whose records it meets, as %s, so equal keys lie in different partitions: %s",
 			c.Source.Site, c.Source.Keys.Encoding().Name(), others[0], c.Other.Keys.Encoding().Name(), help)
 	}
 }
