@@ -61,6 +61,7 @@ type PartitionQueue struct {
 	limit     int // of a batch, in bytes
 	open      *Batch
 	sealed    []*Batch // before open, in order
+	lastBytes int      // of the batch that was sealed last
 	underWay  bool     // the first of sealed is
 	active    bool     // in Outbox.active
 	sequence  int32    // of the next batch's first record
@@ -106,10 +107,10 @@ func (q *PartitionQueue) UnderWay() bool { return q.underWay }
 // follow at once, 0 if that is unknown. full reports whether there are batches before it.
 func (o *Outbox) Begin(q *PartitionQueue, f *Flight, now time.Time, expected int64) (due time.Time, full bool) {
 	room := int(min(expected, int64(q.limit), blocks.Most))
-	if room == 0 && q.open != nil { // it is full, and this one is likely to be
-		room = q.open.builder.Len()
-	}
 	q.seal()
+	if room == 0 && len(q.sealed) > 0 { // the queue is busy, so this batch is likely to be as long as the last
+		room = q.lastBytes
+	}
 	q.open = o.batch(q, f)
 	q.open.builder.Reserve(room)
 	q.open.due = now.Add(o.linger)
@@ -147,7 +148,7 @@ func (o *Outbox) activate(q *PartitionQueue) {
 // seal ends the open batch.
 func (q *PartitionQueue) seal() {
 	if q.open != nil {
-		q.sealed = append(q.sealed, q.open)
+		q.sealed, q.lastBytes = append(q.sealed, q.open), q.open.builder.Len()
 		q.open, q.overdue = nil, false
 	}
 }

@@ -332,6 +332,24 @@ func TestANewBatchHasRoomForWhatIsExpectedWithinItsLimit(t *testing.T) {
 	}
 }
 
+// If quiet partitions did so too, one record for each could take as much memory as their longest batches together.
+func TestANewBatchHasRoomLikeTheLastWhileThatIsNotAcknowledged(t *testing.T) {
+	for acknowledged, room := range map[bool]int{false: 64 << 10, true: 0} {
+		o, f := New(0), NewFlight()
+		q := o.Queue(assign.Partition{Topic: "t"}, 1<<20)
+		o.Begin(q, f, time.Time{}, 0)
+		q.Add(&sink{}, 60_100, nil, make([]byte, 60_000), 0, nil)
+		sent, _ := o.Take(time.Time{}, func(assign.Partition) int32 { return 0 })
+		if acknowledged {
+			o.Remove(sent[0].Batches[0])
+			o.Returned(sent[0])
+		}
+		if o.Begin(q, f, time.Time{}, 0); q.open.builder.Cap() != room {
+			t.Errorf("acknowledged %v: the next batch has room for %d bytes, want %d", acknowledged, q.open.builder.Cap(), room)
+		}
+	}
+}
+
 // BenchmarkAppend is what a record costs a lane until its batch is sent, of two sinks in turn.
 func BenchmarkAppend(b *testing.B) {
 	o := New(0)
