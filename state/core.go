@@ -10,9 +10,9 @@ import (
 
 	"github.com/millrace/millrace/internal/invariant"
 	"github.com/millrace/millrace/internal/pointers"
+	"github.com/millrace/millrace/internal/prefetch"
 	"github.com/millrace/millrace/internal/remote"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state/internal/prefetch"
 )
 
 // Options are the limits of one store. The zero value of a field means the default in its comment.

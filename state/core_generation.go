@@ -8,7 +8,7 @@ import (
 	"slices"
 	"unsafe"
 
-	"github.com/millrace/millrace/state/internal/prefetch"
+	"github.com/millrace/millrace/internal/prefetch"
 )
 
 // A Cell is the place of a key in a store. Callers read it and pass it back to the store that returned

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/internal/invariant"
 	"github.com/millrace/millrace/internal/keysort"
+	"github.com/millrace/millrace/internal/prefetch"
 )
 
 // seal implements [Store.Seal].
@@ -126,6 +127,9 @@ func (s *core[V]) changes(room []keysort.Item) (live []keysort.Item, gone []uint
 		if i%warmKeys == 0 {
 			s.warmDirty(s.dirty[i:min(i+warmKeys, len(s.dirty))])
 		}
+		if next := i + warmKeys; next < len(s.dirty) {
+			prefetch.Value(s.young.at(s.dirty[next]))
+		}
 		e := s.young.at(index)
 		key := s.young.key(e)
 		addedAndRemoved := !e.cell.OK && e.cell.state&cellFresh != 0
@@ -161,12 +165,17 @@ func (s *core[V]) encodeAll(l *Layer, live []keysort.Item) error {
 			s.young.at(live[i].Index).cell.state = live[i].State
 		}
 	}()
+	next := warmKeys // the entry that is asked for while one is encoded
 	for some := range slices.Chunk(live, warmKeys) {
 		for _, it := range some { // in a loop of its own, the misses of the processor's cache overlap
 			s.young.at(it.Index).cell.state &^= cellDirty | cellFresh
 		}
 		s.warmOutside(some)
 		for _, it := range some {
+			if next < len(live) {
+				prefetch.Value(s.young.at(live[next].Index))
+				next++
+			}
 			if err := s.encode(l, s.young.at(it.Index)); err != nil {
 				return err
 			}

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/keysort"
-	"github.com/millrace/millrace/state/internal/prefetch"
+	"github.com/millrace/millrace/internal/prefetch"
 )
 
 // A lookup in a large table waits twice for the main memory: for the slot, and then for the entry. Warm goes to these

@@ -53,6 +53,7 @@ var rooms = []room{
 	{"internal/blocks", streams, 0},
 	{"internal/form", streams, 0},
 	{"internal/pointers", streams, 0},
+	{"internal/prefetch", streams, 0},
 	{"internal/keysort", streams, 0},
 	{"internal/due", streams, 0},
 	{"internal/rowcache", streams, 0},

@@ -320,7 +320,8 @@ func (w *worker) refill(s *slot) {
 			w.failed(err)
 			return
 		}
-		s.task.Foresee(p.Topic, in.queue)
+		unread, perRecord := b.More.Memory()
+		s.task.Foresee(p.Topic, in.queue, unread, perRecord)
 		s.fetchSchemas(p.Topic)
 	}
 }

@@ -2,6 +2,8 @@
 
 package verbatim
 
+import "github.com/millrace/millrace/internal/prefetch"
+
 const (
 	// blockBytes is small, since a copy that a program keeps holds its whole block in memory.
 	blockBytes = 128
@@ -23,7 +25,8 @@ func (b *Block) Copy(src []byte) []byte {
 	}
 	if b.left < n {
 		fresh := new([blockBytes]byte)
-		fresh[0] = src[0] // before the check for nil reads it: a new page that is read first costs two faults
+		fresh[0] = src[0]                       // before the check for nil reads it: a new page that is read first costs two faults
+		prefetch.ForWrite(fresh[:], blockBytes) // see Clone
 		b.bytes, b.left = fresh, blockBytes
 	}
 	dst := b.bytes[blockBytes-b.left:][:n:n]

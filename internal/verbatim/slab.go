@@ -2,6 +2,8 @@
 
 package verbatim
 
+import "github.com/millrace/millrace/internal/prefetch"
+
 // slabBytes is the smallest size for which Go's allocator takes two pages at a time.
 const slabBytes = 1408
 
@@ -25,6 +27,7 @@ func (s *Slab) Copy(src []byte) []byte {
 	}
 	dst := s.bytes[slabBytes-s.left:][:n:n]
 	s.left -= n
+	prefetch.ForWrite(dst, slabBytes) // the same place in the next slab; see Clone
 	copy(dst, src)
 	return dst
 }

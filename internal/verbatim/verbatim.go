@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"unsafe"
 
+	"github.com/millrace/millrace/internal/prefetch"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -45,8 +46,12 @@ func View[T any](b []byte) T {
 }
 
 // Clone returns a copy of src, which is not nil.
+//
+// Go mostly places allocations of one size behind each other, in memory that has left the processor's cache since the
+// last collection. So each copy asks for the memory of later ones.
 func Clone(src []byte) []byte {
 	b := make([]byte, len(src)) // with the copy behind it, the compiler leaves out the zeroing
 	copy(b, src)
+	prefetch.ForWrite(b, len(b)+prefetch.WriteBytes)
 	return b
 }

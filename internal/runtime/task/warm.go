@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/prefetch"
 	"github.com/millrace/millrace/state"
 )
 
@@ -15,12 +16,13 @@ type Queue interface {
 	Keys(yield func(key []byte) bool)
 }
 
-// hints is what an input needs to tell its stores the next keys.
+// hints is what an input needs to tell its stores the next keys, and the processor the next bytes.
 type hints struct {
 	warmers  []state.Warmer
 	foreseen iter.Seq[[]byte] // laterKeys, bound once
 	warmed   int              // the stores have got the keys of buf up to here
 	queue    Queue            // nil: unknown
+	unread   prefetch.Walk    // over the bytes of the records behind buf
 
 	since  int64 // time of day from which hinted counts
 	hinted int64
@@ -33,10 +35,21 @@ const (
 	// A store sees as many later keys as the input has processed in foresight ms. The worker commits nothing and runs no
 	// other task while the store reads them, however slow its disk is.
 	foresight = 200
+	// walkRecords is how many records are processed between two steps over unread bytes.
+	walkRecords = 4
+	// mostWalked is the length of records up to which that pays. Decoding skips most lines of a longer one.
+	mostWalked = 256
 )
 
-// Foresee tells the task where the next batches of a topic wait.
-func (t *Task) Foresee(topic string, q Queue) { t.byTopic[topic].queue = q }
+// Foresee tells the task where the next batches of a topic wait, and which bytes are decoded next. The task brings these
+// into the processor's cache while it processes the offered records.
+func (t *Task) Foresee(topic string, q Queue, unread []byte, perRecord int) {
+	if perRecord > mostWalked {
+		unread = nil
+	}
+	in := t.byTopic[topic]
+	in.queue, in.unread = q, prefetch.NewWalk(unread, walkRecords*perRecord)
+}
 
 // findWarmers notes the stores that the records of an input reach.
 func (t *Task) findWarmers(in *input) {

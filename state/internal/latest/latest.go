@@ -8,8 +8,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/millrace/millrace/internal/prefetch"
 	"github.com/millrace/millrace/state/internal/bloom"
-	"github.com/millrace/millrace/state/internal/prefetch"
 )
 
 // Never is the time of a key that has none.

@@ -27,6 +27,14 @@ func Text[T string | []byte](b T) {
 	}
 }
 
+// WriteBytes is how much [ForWrite] asks for.
+const WriteBytes = 256
+
+// ForWrite asks for memory that is written soon, from b[at] on. That may lie beyond the capacity of b.
+//
+// A write that misses the cache holds up all later ones. So a profile shows its time in the functions that follow.
+func ForWrite(b []byte, at int) { forWrite(unsafe.Pointer(unsafe.SliceData(b)), at) }
+
 // mostPointers bounds the pointers of a value that are followed. A program may read only one of many.
 const mostPointers = 4
 
