@@ -105,7 +105,11 @@ func TestAJoinTellsOfJSONKeysWithOtherSpaces(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer in.Close(context.Background())
+	defer func() {
+		if err := in.Close(context.Background()); err != nil {
+			t.Error(err)
+		}
+	}()
 	client, err := in.NewClient()
 	if err != nil {
 		t.Fatal(err)

@@ -48,8 +48,11 @@ func ownKey[K any](keys serde.Serde[K]) func([]byte) []byte {
 		if serde.LinkOf(keys) != nil { // it could wait for the registry
 			return src
 		}
-		own = src
-		defer func() { _ = recover() }() // the task reports what is wrong with the record
+		defer func() {
+			if recover() != nil { // the task reports what is wrong with the record
+				own = src
+			}
+		}()
 		if key, err := keys.Decode(src); err == nil {
 			if b, err := keys.Encode(key); err == nil && b != nil {
 				return b
