@@ -69,8 +69,8 @@ func (s *source) getAtHome(ctx context.Context, key []byte, home int32, o *optio
 
 // getAstray looks in the other partitions of n.
 func (s *source) getAstray(ctx context.Context, key []byte, home, n int32, o *options) (answer, error) {
-	others := s.astray(home, n, o)
-	if err := s.reach(ctx, o.after, others); err != nil {
+	others, err := s.astray(ctx, home, n, o)
+	if err != nil {
 		return answer{}, err
 	}
 	here, remote, failed := s.spread(others, o)

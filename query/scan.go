@@ -92,8 +92,8 @@ func (s *source) tryOpen(ctx context.Context, w wanted, o *options) (state.RawRo
 	if err := first.Err(); err != nil {
 		return nil, err
 	}
-	others := s.astray(home, n, o)
-	if err := s.reach(ctx, o.after, others); err != nil {
+	others, err := s.astray(ctx, home, n, o)
+	if err != nil {
 		return nil, err
 	}
 	return s.openParts(ctx, others, w, o, nil)
@@ -128,15 +128,16 @@ func (s *source) openParts(ctx context.Context, partitions []int32, w wanted, o 
 	return rows, nil
 }
 
-// astray lists the partitions of n in which a key may be that its own partition lacks.
-func (s *source) astray(home, n int32, o *options) []int32 {
-	return slices.DeleteFunc(allOf(n), func(p int32) bool {
+// astray lists the partitions of n in which a key may be that its own partition lacks, and waits until they are as far as o asks.
+func (s *source) astray(ctx context.Context, home, n int32, o *options) ([]int32, error) {
+	others := slices.DeleteFunc(allOf(n), func(p int32) bool {
 		if p == home || !o.here {
 			return p == home
 		}
 		_, err := s.part(p)
 		return err != nil
 	})
+	return others, s.reach(ctx, o.after, others)
 }
 
 // spread finds who has some partitions: this instance, and others by their addresses. If a partition has no owner, it
