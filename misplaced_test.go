@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
@@ -95,6 +96,12 @@ func TestAJoinTellsOfKeysInOtherPartitions(t *testing.T) {
 
 // The store has the key as the application encodes it, but the producer's bytes have chosen the partition.
 func TestAJoinTellsOfJSONKeysWithOtherSpaces(t *testing.T) {
+	t.Run("on one side", func(t *testing.T) { joinWithSpacedUsers(t, `{"N":%d}`, 0) })
+	t.Run("on both sides, by two hashes", func(t *testing.T) { joinWithSpacedUsers(t, `{"N": %d}`, 1) })
+}
+
+// joinWithSpacedUsers expects a warning of users that lie shift partitions behind those of their bytes.
+func joinWithSpacedUsers(t *testing.T, orderKey string, shift int32) {
 	t.Parallel()
 	type id struct{ N int }
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -110,16 +117,17 @@ func TestAJoinTellsOfJSONKeysWithOtherSpaces(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	client, err := in.NewClient()
+	client, err := in.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
 	var records []*kgo.Record
 	for i := range 50 {
+		user, order := fmt.Appendf(nil, `{"N": %d}`, i), fmt.Appendf(nil, orderKey, i)
 		records = append(records,
-			&kgo.Record{Topic: "users", Key: fmt.Appendf(nil, `{"N": %d}`, i), Value: []byte("1")},
-			&kgo.Record{Topic: "orders", Key: fmt.Appendf(nil, `{"N":%d}`, i), Value: []byte("1")})
+			&kgo.Record{Topic: "users", Partition: (link.PartitionFor(user, 4) + shift) % 4, Key: user, Value: []byte("1")},
+			&kgo.Record{Topic: "orders", Partition: link.PartitionFor(order, 4), Key: order, Value: []byte("1")})
 	}
 	if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
 		t.Fatal(err)

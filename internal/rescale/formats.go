@@ -3,101 +3,44 @@
 package rescale
 
 import (
-	"bytes"
 	"encoding/binary"
 	"math"
 
 	"github.com/millrace/millrace/internal/packed"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/retry"
+	"github.com/millrace/millrace/internal/runtime/layout"
 	"github.com/millrace/millrace/internal/runtime/task"
 	"github.com/millrace/millrace/state"
 )
 
 // A format is what a rescale knows of the records of a changelog. docs/reference/store.md describes them.
 type format struct {
-	// key returns that of the record which has made a row; false: the row is damaged.
-	key func(*plan.Raw) ([]byte, bool)
 	// adapt changes the parts of a row that speak of its old partition; false: the row is damaged.
 	adapt func(*rowMover, *plan.Raw) bool
 	// timeAt is where the time of a row begins, counted from the end of its key; 0: the store has no clock.
 	timeAt int
-	// numbered says that keys end with a number of the task's, and that the key of the record is in the value.
-	numbered bool
+	// numbered is set if keys end with a number of the task's. It finds the key of the record in the value.
+	numbered layout.RowKey
 	// anywhere says that a row is right in any partition.
 	anywhere bool
 }
 
-// The lengths of what follows the key in rows of windows and sessions.
-const windowEnd, sessionEnd = 8 + 4, 8 + 8
-
 var formats = map[plan.RowFormat]format{
-	plan.KeyValueRows:     {key: margins{}.key},
-	plan.WindowRows:       {key: margins{0, windowEnd}.key, timeAt: windowEnd},
-	plan.SessionRows:      {key: margins{0, sessionEnd}.key, timeAt: sessionEnd},
-	plan.ListRows:         {key: listKey},
-	plan.HeldRows:         {key: byFirstByte{{1, 0}, {9, 0}}.key},
-	plan.CountRows:        {key: byFirstByte{{9, 0}, {1, 0}, {1, 8}}.key},
-	plan.ExpiryRows:       {key: byFirstByte{{9, 0}, {1, 0}}.key},
-	plan.PatternRows:      {key: byFirstByte{{9, 0}, {17, 0}, {1, 0}}.key, adapt: forgetOrigin},
-	plan.UnmatchedRows:    {key: margins{9, 0}.key},
-	plan.WaitingRows:      {key: waitingKey, adapt: renumber, numbered: true},
-	plan.RetryRows:        {key: retry.KeyOf, adapt: renumber, numbered: true, anywhere: true},
-	plan.ThrottleRows:     {key: margins{0, windowEnd}.key, adapt: forgetOffset, timeAt: windowEnd},
-	plan.DuplicateRows:    {key: duplicateKey, adapt: forgetOffset, timeAt: windowEnd},
-	plan.SubscriptionRows: {key: foreignKey, adapt: readdress},
-}
-
-// margins are the numbers of bytes before and behind the key of the record, in that of a row.
-type margins struct{ before, behind int }
-
-func (m margins) key(r *plan.Raw) ([]byte, bool) {
-	if len(r.Key) < m.before+m.behind {
-		return nil, false
-	}
-	return r.Key[m.before : len(r.Key)-m.behind], true
-}
-
-// byFirstByte has the margins of each kind of row.
-type byFirstByte []margins
-
-func (kinds byFirstByte) key(r *plan.Raw) ([]byte, bool) {
-	if len(r.Key) == 0 || int(r.Key[0]) >= len(kinds) {
-		return nil, false
-	}
-	return kinds[r.Key[0]].key(r)
-}
-
-func listKey(r *plan.Raw) ([]byte, bool) {
-	escaped, ok := margins{0, 2 + 8}.key(r)
-	if bytes.IndexByte(escaped, 0) < 0 {
-		return escaped, ok
-	}
-	return bytes.ReplaceAll(escaped, []byte{0, 0xff}, []byte{0}), ok
-}
-
-func duplicateKey(r *plan.Raw) ([]byte, bool) {
-	withID, ok := margins{0, 4 + windowEnd}.key(r)
-	if !ok {
-		return nil, false
-	}
-	return front(withID, r.Key[len(withID):])
-}
-
-func foreignKey(r *plan.Raw) ([]byte, bool) {
-	if len(r.Key) < 4 {
-		return nil, false
-	}
-	return front(r.Key[4:], r.Key)
-}
-
-// front returns as many bytes of b as the uint32 in length says.
-func front(b, length []byte) ([]byte, bool) {
-	n := binary.BigEndian.Uint32(length)
-	if uint64(n) > uint64(len(b)) {
-		return nil, false
-	}
-	return b[:n], true
+	plan.KeyValueRows:     {},
+	plan.WindowRows:       {timeAt: layout.WindowEnd},
+	plan.SessionRows:      {timeAt: layout.SessionEnd},
+	plan.ListRows:         {},
+	plan.HeldRows:         {},
+	plan.CountRows:        {},
+	plan.ExpiryRows:       {},
+	plan.PatternRows:      {adapt: forgetOrigin},
+	plan.UnmatchedRows:    {},
+	plan.WaitingRows:      {numbered: waitingKey, adapt: renumber},
+	plan.RetryRows:        {numbered: retry.KeyOf, adapt: renumber, anywhere: true},
+	plan.ThrottleRows:     {adapt: forgetOffset, timeAt: layout.WindowEnd},
+	plan.DuplicateRows:    {adapt: forgetOffset, timeAt: layout.WindowEnd},
+	plan.SubscriptionRows: {adapt: readdress},
 }
 
 func waitingKey(r *plan.Raw) ([]byte, bool) {

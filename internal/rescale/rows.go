@@ -69,9 +69,9 @@ func (m *rowMover) move(r *plan.Raw) error {
 		if m.clock.Value, m.clock.OK = parseClock(r.Value); !m.clock.OK {
 			return m.damaged(r)
 		}
-	case m.format.numbered && r.Value == nil:
+	case m.format.numbered != nil && r.Value == nil:
 		delete(m.numbered, string(r.Key))
-	case m.format.numbered:
+	case m.format.numbered != nil:
 		m.numbered[string(r.Key)] = &plan.Raw{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Timestamp: r.Timestamp, Offset: r.Offset}
 	default:
 		return m.place(r)
@@ -80,7 +80,11 @@ func (m *rowMover) move(r *plan.Raw) error {
 }
 
 func (m *rowMover) place(r *plan.Raw) error {
-	key, ok := m.format.key(r)
+	keyOf := m.format.numbered
+	if keyOf == nil {
+		keyOf = layout.RowKeys[m.store.Rows.Format]
+	}
+	key, ok := keyOf(r)
 	if !ok || m.format.adapt != nil && !m.format.adapt(m, r) {
 		return m.damaged(r)
 	}

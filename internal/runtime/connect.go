@@ -4,7 +4,10 @@ package runtime
 
 import (
 	"context"
+	"maps"
+	"slices"
 
+	"github.com/millrace/millrace/internal/runtime/layout"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/topics"
 )
@@ -84,9 +87,32 @@ func (a *App) setUpTopics(ctx context.Context) error {
 	known := topics.NewSet(a.plan, s, nil)
 	known.Limits = topics.Limits(ctx, a.cluster, a.plan, a.log)
 	known.AddBacklogs(a.plan.App, all)
+	if err := a.keepPlacings(ctx, known); err != nil {
+		return err
+	}
 	a.topics.Store(known)
 	a.layout = was
 	a.publishLayout(ctx)
+	return nil
+}
+
+// keepPlacings has windowed keys go on to the partitions that have their rows, where the plan would move them.
+func (a *App) keepPlacings(ctx context.Context, known *topics.Set) error {
+	for _, other := range a.plan.OtherPlacings() {
+		stores, err := layout.Placed(ctx, a.cluster, a.plan, other, known.Topics)
+		if err != nil {
+			return err
+		}
+		if len(stores) == 0 {
+			continue
+		}
+		known.Keep(other)
+		if other.Misses {
+			a.log.Warn("a join by windowed keys misses rows: stores were filled by the hash of key and window, and stay so, while the other side lies by the key alone. "+
+				"Give these stores and repartition topics new names, or reset the application",
+				"stores", stores, "topics", slices.Sorted(maps.Keys(other.Suffixes)))
+		}
+	}
 	return nil
 }
 

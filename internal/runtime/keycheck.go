@@ -43,24 +43,20 @@ type keyCheck struct {
 
 // A keySample is what was seen of a topic's keys.
 type keySample struct {
-	keyCount
-	seen map[uint64]struct{} // hashes of the keys
-	told bool
+	own, read keyCount        // by the bytes that the engine would write, and by those of the producer
+	seen      map[uint64]bool // hashes of the keys
+	told      bool
 }
 
 // A keyCount is how many different keys of a topic lie where murmur2 puts them, and elsewhere.
 type keyCount struct{ home, away int }
 
-// add counts a key that was read from a partition, of n, unless it was seen before.
-func (s *keySample) add(hash uint64, key []byte, partition, n int32) {
-	if _, ok := s.seen[hash]; ok {
-		return
-	}
-	s.seen[hash] = struct{}{}
+// add counts a key that was read from a partition, of n.
+func (c *keyCount) add(key []byte, partition, n int32) {
 	if link.PartitionFor(key, n) == partition {
-		s.home++
+		c.home++
 	} else {
-		s.away++
+		c.away++
 	}
 }
 
@@ -94,7 +90,7 @@ func (c *keyCheck) sample(p link.Partition, in *progress, batch []plan.Raw, know
 	}
 	s := c.topics[p.Topic]
 	if s == nil {
-		s = &keySample{seen: map[uint64]struct{}{}}
+		s = &keySample{seen: map[uint64]bool{}}
 		c.topics[p.Topic] = s
 	}
 	before := len(s.seen)
@@ -107,8 +103,12 @@ func (c *keyCheck) sample(p link.Partition, in *progress, batch []plan.Raw, know
 		}
 		if key := batch[i].Key; key != nil {
 			in.unchecked--
-			key = known.HashedKey(p.Topic, key)
-			s.add(maphash.Bytes(c.seed, key), key, p.Num, known.Topics[p.Topic].Partitions)
+			read, own := known.HashedKey(p.Topic, key)
+			if hash := maphash.Bytes(c.seed, own); !s.seen[hash] {
+				s.seen[hash] = true
+				s.own.add(own, p.Num, known.Topics[p.Topic].Partitions)
+				s.read.add(read, p.Num, known.Topics[p.Topic].Partitions)
+			}
 		}
 	}
 	return len(s.seen) > before
@@ -118,15 +118,18 @@ func (c *keyCheck) sample(p link.Partition, in *progress, batch []plan.Raw, know
 func (c *keyCheck) judge(group []string, known *topics.Set) (home string, away []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	counts := make([]keyCount, len(group))
+	own, read := make([]keyCount, len(group)), make([]keyCount, len(group))
 	for i, topic := range group {
 		if s := c.topics[topic]; s != nil {
-			counts[i] = s.keyCount
+			own[i], read[i] = s.own, s.read
 		} else if known.Hashed(topic) {
-			counts[i] = keyCount{home: sampledKeys}
+			own[i] = keyCount{home: sampledKeys}
 		}
 	}
-	at, misplaced := strangers(counts, known.Topics[group[0]].Partitions)
+	at, misplaced := strangers(own, known.Topics[group[0]].Partitions)
+	if at < 0 { // all producers may write their keys otherwise than the engine
+		at, misplaced = strangers(read, known.Topics[group[0]].Partitions)
+	}
 	for _, i := range misplaced {
 		if s := c.topics[group[i]]; !s.told {
 			s.told = true

@@ -32,7 +32,7 @@ func (o laneOutputs) Partitions(topic string) int32 {
 // OutputOf implements [SinkOutputs].
 func (o laneOutputs) OutputOf(to task.Way) plan.Output {
 	d := link.NewDest(to.Topic, to.Partition)
-	d.KeySuffix = to.KeySuffix
+	d.KeySuffix = o.worker.app.topics.Load().KeySuffix(to.Topic, to.KeySuffix)
 	if to.Refused != nil {
 		d.Refused = func(r link.Refused) error {
 			then, err := to.Refused(task.Refused{Partition: r.Partition, Record: r.Record, TooNew: r.TooNew(), Err: r.Err})

@@ -55,7 +55,7 @@ func (a *App) checkRescale(ctx context.Context) (map[string]link.Topic, *layout.
 // leaves nothing there.
 func (a *App) publishLayout(ctx context.Context) {
 	was, known := a.layout, a.topics.Load()
-	now := layout.Of(a.plan, known.Matches, known.Topics)
+	now := layout.Of(a.plan, known)
 	if was != nil {
 		now.Past = was.Past
 	}

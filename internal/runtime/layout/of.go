@@ -7,11 +7,12 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/topics"
 )
 
 // Of describes a plan whose topics are set up.
-func Of(p *plan.Plan, m plan.Matches, found map[string]link.Topic) *Layout {
+func Of(p *plan.Plan, known *topics.Set) *Layout {
+	m := known.Matches
 	d := describer{
 		Layout:  &Layout{Version: Version, Sources: map[string]Source{}, Internals: p.Internals(m), Groups: p.Copartitioned(m)},
 		readers: map[string]*plan.Node{}, writers: map[string]*plan.Node{},
@@ -27,7 +28,8 @@ func Of(p *plan.Plan, m plan.Matches, found map[string]link.Topic) *Layout {
 		for _, n := range sub.Sources {
 			for _, topic := range m.Of(n) {
 				d.readers[topic] = n
-				d.Sources[topic] = Source{sub.Name, found[topic].Partitions, n.Internal, n.Reset, Place{topic, cmp.Or(d.writers[topic], n).KeySuffix}}
+				place := Place{topic, known.KeySuffix(topic, cmp.Or(d.writers[topic], n).KeySuffix)}
+				d.Sources[topic] = Source{sub.Name, known.Topics[topic].Partitions, n.Internal, n.Reset, place}
 			}
 		}
 		for _, def := range sub.Stores {
@@ -53,10 +55,15 @@ type describer struct {
 
 func (d describer) addStore(def *plan.Store, changelog, feeder string) {
 	rows := def.Rows
-	if rows.Format == "" {
-		rows.Format = plan.RowFormat(def.Empty().Kind())
-	}
+	rows.Format = formatOf(def)
 	d.Stores = append(d.Stores, Store{def.Name, changelog, rows, d.place(feeder, rows.Suffix)})
+}
+
+func formatOf(def *plan.Store) plan.RowFormat {
+	if def.Rows.Format != "" {
+		return def.Rows.Format
+	}
+	return plan.RowFormat(def.Empty().Kind())
 }
 
 // place returns that of keys with a suffix, in the stores that a topic reaches. If a window has come through a repartition
@@ -82,8 +89,8 @@ func feeder(sub *plan.Sub, def *plan.Store, m plan.Matches) string {
 			continue
 		}
 		for _, up := range n.Upstream() {
-			if topics := m.Of(up); len(topics) > 0 {
-				return topics[0]
+			if names := m.Of(up); len(names) > 0 {
+				return names[0]
 			}
 		}
 	}

@@ -26,12 +26,13 @@ type Set struct {
 	Base map[string]int32
 	// Backlogs are the topics of [plan.BacklogTopic] that there were at the start, each with its input.
 	Backlogs map[string]string
+	kept     []plan.OtherPlacing
 }
 
 // Tasks are those of a sub-topology.
 type Tasks struct {
 	Partitions int32
-	// Ours says that nobody else writes what they read: each key is in the partition that its hash says.
+	// Ours says that nobody else writes what they read: each key is in the partition that the plan says.
 	Ours bool
 }
 
@@ -69,6 +70,9 @@ func NewSet(p *plan.Plan, s *Survey, before *Set) *Set {
 		return t
 	}
 	t.Base, t.Backlogs = before.Base, before.Backlogs
+	for _, other := range before.kept {
+		t.Keep(other)
+	}
 	for name, was := range before.Topics { // sinks keep the partitions that tasks have chosen from
 		if _, source := t.Subs[name]; !source {
 			t.Topics[name] = was
@@ -78,6 +82,22 @@ func NewSet(p *plan.Plan, s *Survey, before *Set) *Set {
 		t.Subs[name], t.Internal[name] = before.Subs[name], true
 	}
 	return t
+}
+
+// Keep has windowed keys go where stores already have their rows. It is called before the set is shared.
+func (t *Set) Keep(other plan.OtherPlacing) {
+	t.kept = append(t.kept, other)
+	t.Tasks[other.Sub] = Tasks{Partitions: t.Tasks[other.Sub].Partitions, Ours: false}
+}
+
+// KeySuffix returns how many bytes at the end of a key are not hashed when it is written to a topic.
+func (t *Set) KeySuffix(topic string, planned int) int {
+	for _, other := range t.kept {
+		if suffix, ok := other.Suffixes[topic]; ok {
+			return suffix
+		}
+	}
+	return planned
 }
 
 // Has tells whether a partition is one of a source's, as far as it is known.
@@ -123,13 +143,14 @@ func (t *Set) Group(topic string) []string {
 	return nil
 }
 
-// HashedKey returns the bytes by which the engine would choose the partition of a key of a source topic.
-func (t *Set) HashedKey(topic string, key []byte) []byte {
+// HashedKey returns the bytes of a source topic's key that choose its partition: as it was read, and as the engine would
+// write it.
+func (t *Set) HashedKey(topic string, key []byte) (read, own []byte) {
 	for _, n := range t.Subs[topic].Sources {
 		if n.Reads(topic) && n.OwnKey != nil {
-			key = n.OwnKey(key)
-			return key[:max(0, len(key)-n.KeySuffix)]
+			own = n.OwnKey(key)
+			return key[:max(0, len(key)-n.KeySuffix)], own[:max(0, len(own)-n.KeySuffix)]
 		}
 	}
-	return key
+	return key, key
 }

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package plan
+
+import "slices"
+
+// An OtherPlacing is where an earlier version of the program, or an earlier release, may have put the windowed keys of
+// some repartition topics: with their windows hashed where the plan leaves them out, or the other way round.
+type OtherPlacing struct {
+	Sub      *Sub
+	Suffixes map[string]int // of the topics' sinks, by topic
+	Stores   []MovedStore   // that only these topics fill
+	Misses   bool           // records then miss their partners of other topics
+}
+
+// A MovedStore has its rows elsewhere under an [OtherPlacing].
+type MovedStore struct {
+	*Store
+	Planned, Other int  // bytes at the end of a key that are not hashed
+	Exact          bool // see [Home]
+}
+
+// OtherPlacings returns those that would move the rows of a store.
+func (p *Plan) OtherPlacings() (all []OtherPlacing) {
+	for _, s := range p.Subs {
+		if !slices.ContainsFunc(s.Sources, (*Node).repartitionsWindows) {
+			continue
+		}
+		groups := s.keyGroups()
+		grouped := slices.Concat(groups...)
+		for _, n := range s.Sources {
+			if !slices.Contains(grouped, n) { // it may fill a store of the program's own
+				groups = append(groups, keyGroup{n})
+			}
+		}
+		for _, group := range groups {
+			if other := s.otherPlacing(group); len(other.Stores) > 0 {
+				all = append(all, other)
+			}
+		}
+	}
+	return all
+}
+
+func (n *Node) repartitionsWindows() bool { return n.Internal && !n.Returns && n.KeySuffix > 0 }
+
+func (s *Sub) otherPlacing(group keyGroup) OtherPlacing {
+	windowed := slices.DeleteFunc(slices.Clone(group), func(n *Node) bool { return !n.repartitionsWindows() })
+	planned, whole, hashed := group.hashed(), windowed.hashed(), 0
+	other := OtherPlacing{Sub: s, Suffixes: map[string]int{}, Misses: planned < whole}
+	if other.Misses {
+		hashed = whole
+	}
+	for _, n := range windowed {
+		other.Suffixes[n.Topic] = n.KeySuffix - hashed
+	}
+	for _, st := range s.Stores {
+		if s.filledBy(st, windowed) {
+			suffix := max(st.Rows.Suffix, whole) // a store of the program's own tells none
+			other.Stores = append(other.Stores, MovedStore{st, suffix - planned, suffix - hashed, s.Home(st).Exact && suffix == st.Rows.Suffix})
+		}
+	}
+	return other
+}
+
+// filledBy reports whether only records of g reach the first step that uses a store. Later ones may be joins that read it.
+func (s *Sub) filledBy(st *Store, g keyGroup) bool {
+	first := slices.IndexFunc(s.Nodes, func(n *Node) bool { return slices.Contains(n.Stores, st) })
+	if first < 0 {
+		return false
+	}
+	sources := slices.DeleteFunc(s.Nodes[first].Upstream(), func(n *Node) bool { return n.Kind != Source })
+	return len(sources) > 0 && !slices.ContainsFunc(sources, func(n *Node) bool { return !slices.Contains(g, n) })
+}
