@@ -25,6 +25,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/metrics"
 	"github.com/millrace/millrace/broker/internal/mirror"
 	"github.com/millrace/millrace/broker/internal/quota"
+	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/broker/internal/share"
 	"github.com/millrace/millrace/broker/internal/topics"
@@ -56,6 +57,7 @@ type Broker struct {
 	ids        *topics.ProducerIDs
 	server     *server.Server
 	sessions   *fetchSessions
+	unpackers  seglog.Unpackers // for produced batches
 	quotas     *quota.Manager
 	unknown    unknownTopics // was asked for
 	apis       map[int16]*api

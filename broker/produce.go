@@ -38,6 +38,8 @@ type appending struct {
 	asks  int           // how often first has needed the transaction coordinator
 	end   int64         // offset after the batch, once appended
 	err   error
+
+	unpackers *seglog.Unpackers // the broker's
 }
 
 func (b *Broker) produce(ctx context.Context, r *request) kmsg.Response {
@@ -137,7 +139,7 @@ func (b *Broker) plan(r *request, req *kmsg.ProduceRequest, resp *kmsg.ProduceRe
 			default:
 				work = append(work, appending{
 					part: t.Partition(ap.Partition), batch: rt.Partitions[j].Records, all: req.Acks == -1, old: req.Version < 7, resp: ap,
-					check: b.programCheck(r, t.Name, ap.Partition),
+					check: b.programCheck(r, t.Name, ap.Partition), unpackers: &b.unpackers,
 				})
 			}
 		}
@@ -219,7 +221,7 @@ func tryAppend(w *appending) (seglog.Appended, error) {
 	cfg := w.part.Topic.Config()
 	batch, err := checkBatch(w, cfg)
 	if err == nil {
-		batch, err = cfg.Packing.Pack(batch, cfg.MaxMessageBytes)
+		batch, err = w.unpackers.Pack(cfg.Packing, batch, cfg.MaxMessageBytes)
 	}
 	if err != nil {
 		return seglog.Appended{}, err

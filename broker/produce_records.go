@@ -40,7 +40,7 @@ func checkRecords(w *appending, h *seglog.Header, cfg *conf.Topic) (seglog.Batch
 	if w.check != nil || c.stamped || c.longest < seglog.KeyedBytes {
 		skip = nil
 	}
-	err := seglog.EveryRecord(w.batch, skip, func(r seglog.Record) error {
+	err := w.unpackers.EveryRecord(w.batch, skip, func(r seglog.Record) error {
 		err := c.check(w, &r)
 		if err == nil && w.check != nil && c.bad < maxErrorRecords {
 			err = w.check(r)

@@ -22,7 +22,7 @@ const (
 	maxSnappyRaw  = 128 << 20 // a raw block is unpacked as a whole
 
 	unpackedBytes = 32 << 10 // of an unpacker's buffer; a longer record is copied out of it
-	keptSnappy    = 4 << 20  // the memory of a longer block is not used again
+	keptBytes     = 4 << 20  // the memory of a longer block, window or record is not used again
 )
 
 // An unpacker decompresses one body at a time. It is used again: new buffers cost more than a short batch.
@@ -30,20 +30,31 @@ const (
 type unpacker struct {
 	*bufio.Reader // of the first maxBatchMemory bytes
 
-	limited io.LimitedReader // R is the decompressor
-	src     bytes.Reader
-	gzip    gzip.Reader
-	snappy  snappyReader
+	limited   io.LimitedReader // R is the decompressor
+	src       bytes.Reader
+	gzip      gzip.Reader
+	snappy    snappyReader
+	zstd      *zstd.Decoder
+	keepsZstd bool
+	from      *Unpackers
 }
 
-var unpackers = sync.Pool{New: func() any { return &unpacker{Reader: bufio.NewReaderSize(nil, unpackedBytes)} }}
+// Unpackers keeps decoders for one owner, such as a broker. The zero value is ready, and safe for concurrent use.
+type Unpackers struct{ pool sync.Pool }
+
+// sharedUnpackers serves callers that read few batches. It keeps no decoder of zstd: that has a channel, which must not
+// pass between the synctest bubbles of users' tests.
+var sharedUnpackers Unpackers
 
 // unpack returns a reader of body unpacked. The caller releases it.
-func unpack(c Codec, body []byte) (*unpacker, error) {
+func unpack(from *Unpackers, c Codec, body []byte) (*unpacker, error) {
 	if c > CodecZstd {
 		return nil, fmt.Errorf("%w %d", ErrBadCodec, c)
 	}
-	u := unpackers.Get().(*unpacker)
+	u, ok := from.pool.Get().(*unpacker)
+	if !ok {
+		u = &unpacker{Reader: bufio.NewReaderSize(nil, unpackedBytes), from: from}
+	}
 	r, err := u.decompressor(c, body)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalidRecord, unexpected(err))
@@ -53,7 +64,7 @@ func unpack(c Codec, body []byte) (*unpacker, error) {
 	return u, nil
 }
 
-func (u *unpacker) decompressor(c Codec, body []byte) (io.Reader, error) {
+func (u *unpacker) decompressor(c Codec, body []byte) (_ io.Reader, err error) {
 	u.src.Reset(body)
 	switch c {
 	case CodecGzip:
@@ -62,9 +73,15 @@ func (u *unpacker) decompressor(c Codec, body []byte) (io.Reader, error) {
 		return &u.snappy, u.snappy.reset(body)
 	case CodecLZ4:
 		return lz4.NewReader(&u.src), nil
-	case CodecZstd: // a new one: it has a channel, which must not pass between the synctest bubbles of users' tests
-		return zstd.NewReader(&u.src, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
+	case CodecZstd:
+		var h zstd.Header
+		u.keepsZstd = u.from != &sharedUnpackers && h.Decode(body) == nil && max(h.WindowSize, h.FrameContentSize) <= keptBytes
+		if u.zstd != nil {
+			return u.zstd, u.zstd.Reset(&u.src)
+		}
+		u.zstd, err = zstd.NewReader(&u.src, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 			zstd.WithDecoderMaxMemory(maxBatchMemory), zstd.WithDecoderMaxWindow(maxZstdWindow))
+		return u.zstd, err
 	case CodecNone:
 	}
 	return &u.src, nil
@@ -83,18 +100,21 @@ func (u *unpacker) release() {
 	case *lz4.Reader:
 		r.Reset(nil) // its buffers have a pool of their own
 	case *zstd.Decoder:
-		r.Close()
+		if !u.keepsZstd {
+			r.Close()
+			u.zstd = nil
+		}
 	}
 	u.src.Reset(nil)
 	u.limited.R, u.snappy.src = nil, nil
-	if cap(u.snappy.buf) <= keptSnappy {
-		unpackers.Put(u)
+	if cap(u.snappy.buf) <= keptBytes {
+		u.from.pool.Put(u)
 	}
 }
 
 // Decompress returns body unpacked, or an [ErrTooLarge] if that is longer than limit bytes.
 func Decompress(c Codec, body []byte, limit int) ([]byte, error) {
-	u, err := unpack(c, body)
+	u, err := unpack(&sharedUnpackers, c, body)
 	if err != nil {
 		return nil, err
 	}

@@ -3,13 +3,11 @@
 package seglog
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math"
-	"slices"
 	"time"
 )
 
@@ -112,12 +110,15 @@ type Cleaner struct {
 	// WriteBytes is how much is written at a time: 1 MiB.
 	WriteBytes int
 
-	keys  *keyMap
-	pace  pace
-	batch []byte    // the one that is looked at
-	out   []byte    // of the segment that is written, what has no place in its file yet
-	seen  []seenKey // of the batch
-	fates []fate    // of the batch's records
+	keys      keyMap
+	hasher    *keyHasher
+	unpackers Unpackers
+	pace      pace
+	window    []byte    // of the segment that is read
+	batch     []byte    // the one that was packed anew
+	out       []byte    // of the segment that is written, what has no place in its file yet
+	seen      []seenKey // of the batch
+	fates     []fate    // of the batch's records
 }
 
 type seenKey struct {
@@ -156,10 +157,8 @@ func (c *Cleaner) Compact(ctx context.Context, l *Log, p Compaction, now time.Ti
 		case <-ctx.Done():
 		}
 	})
-	if c.keys == nil {
-		c.keys = newKeyMap()
-	}
-	defer c.keys.shrink()
+	c.hasher = newKeyHasher()
+	defer func() { c.keys, c.hasher = keyMap{}, nil }()
 	c.pace = pace{rate: c.BytesPerSecond}
 	upTo, err := l.cleanableUpTo(*l.segs.Load(), p, now)
 	if err == nil {
@@ -276,65 +275,6 @@ func (l *Log) lastOffsets() map[int64]int64 {
 	return last
 }
 
-// learn puts the keys from offset from on into the map, until it is full or upTo
-// is reached, and sets end.
-func (w *rewrite) learn(ctx context.Context, segs []*segment, from, upTo int64) error {
-	m := w.c.keys
-	m.reset(upTo-from, w.c.mapBytes(), cmp.Or(w.c.LoadFactor, defaultLoadFactor))
-	w.end = from
-	o := outcomes{aborted: w.aborted}
-	for i, s := range segs[:len(segs)-1] {
-		if segs[i+1].base <= from {
-			continue
-		}
-		if s.base >= upTo {
-			break
-		}
-		full := false
-		err := w.eachBatch(ctx, s, from, func(h *Header, b []byte) (bool, error) {
-			full = !w.learnBatch(h, b, from, h.Control() || o.isAborted(h))
-			return !full, nil
-		})
-		if err != nil || full {
-			return err
-		}
-		w.end = segs[i+1].base
-	}
-	return nil
-}
-
-// learnBatch puts the keys of a batch into the map, unless it is void, and sets end
-// after it. It is false if there was no room for all of them.
-func (w *rewrite) learnBatch(h *Header, b []byte, from int64, void bool) bool {
-	m := w.c.keys
-	w.c.seen = w.c.seen[:0]
-	if !void {
-		err := EachRecord(b, func(r Record) error {
-			if r.Key != nil && r.Offset >= from {
-				w.c.seen = append(w.c.seen, seenKey{m.of(r.Key), r.Offset})
-			}
-			return nil
-		})
-		if err != nil { // its producer's fault: it stays as it is, and nothing makes way for it
-			w.log.cfg.Logger.Warn("a batch can't be compacted", "dir", w.log.cfg.Dir, "offset", h.BaseOffset, "cause", err)
-			w.c.seen = w.c.seen[:0]
-		}
-	}
-	if len(w.c.seen) > m.room() && m.keys > 0 {
-		return false
-	}
-	m.warm(w.c.seen)
-	for _, k := range w.c.seen {
-		if m.room() <= 0 {
-			return false
-		}
-		m.put(k.key, k.offset)
-		w.end = k.offset + 1
-	}
-	w.end = h.NextOffset()
-	return true
-}
-
 func (c *Cleaner) mapBytes() int64 {
 	if c.MapBytes <= 0 {
 		return defaultMapBytes
@@ -343,35 +283,35 @@ func (c *Cleaner) mapBytes() int64 {
 }
 
 // eachBatch calls fn for the batches of s that end after from, whole and checked,
-// until it is false.
+// until it is false. A batch whose records the map has all replaced is not read: fn gets nil.
 func (w *rewrite) eachBatch(ctx context.Context, s *segment, from int64, fn func(*Header, []byte) (bool, error)) error {
 	if err := s.acquire(); err != nil {
 		return err
 	}
 	defer s.release()
 	walk := newWalker(s, 0, s.base, s.size.Load(), scanWindow)
+	walk.window = w.c.window[:0]
+	defer func() { w.c.window = walk.window }()
+	var h Header // escapes to fn
 	for {
-		h, pos, err := walk.next()
+		next, pos, err := walk.next()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		if h.LastOffset() < from {
+		if h = next; h.LastOffset() < from {
 			continue
 		}
 		if err := w.c.pace.wait(ctx, h.Length); err != nil {
 			return err
 		}
-		b := slices.Grow(w.c.batch[:0], h.Length)[:h.Length]
-		w.c.batch = b
-		err = readFull(s.file(), b, pos)
-		if err == nil {
-			err = checkCRC(b, &h)
-		}
-		if err != nil {
-			return &CorruptError{File: s.path, Position: pos, Offset: h.BaseOffset, Cause: err}
+		var b []byte
+		if !w.c.keys.allReplaced(&h) {
+			if b, err = walk.batch(&h, pos); err != nil {
+				return err
+			}
 		}
 		if more, err := fn(&h, b); err != nil || !more {
 			return err

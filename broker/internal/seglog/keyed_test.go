@@ -18,7 +18,7 @@ func oddRecords(batch []byte, skips bool) (odd []int32, passed int32, err error)
 	if !skips {
 		skip = nil
 	}
-	err = EveryRecord(batch, skip, func(r Record) error {
+	err = testUnpackers.EveryRecord(batch, skip, func(r Record) error {
 		if r.Key == nil || len(r.Headers) > 0 || r.Bytes() > KeyedBytes || r.Timestamp < keyedFrom || r.Timestamp > keyedUpTo {
 			odd = append(odd, keyed.Passed+read)
 		}

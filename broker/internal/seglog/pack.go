@@ -5,12 +5,7 @@ package seglog
 import (
 	"encoding/binary"
 	"fmt"
-	"io"
-
-	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/snappy"
-	"github.com/klauspost/compress/zstd"
-	"github.com/pierrec/lz4/v4"
+	"sync"
 
 	"github.com/millrace/millrace/internal/crc"
 )
@@ -28,49 +23,101 @@ type Packing struct {
 //
 // Errors: those of [EachRecord], and [ErrTooLarge].
 func (p Packing) Pack(batch Batch, maxBytes int) (Batch, error) {
+	return sharedUnpackers.Pack(p, batch, maxBytes)
+}
+
+// Pack is [Packing.Pack] with u's decoders.
+func (u *Unpackers) Pack(p Packing, batch Batch, maxBytes int) (Batch, error) {
 	if !p.Repack || batch.Codec() == p.Codec {
 		return batch, nil
 	}
-	out := &bounded{b: make([]byte, HeaderSize, min(batch.Length*2, maxBytes)), max: maxBytes}
-	w, err := p.compressor(out)
+	w, err := p.begin(batch.Header, make([]byte, 0, min(batch.Length, maxBytes)), maxBytes)
 	if err != nil {
 		return Batch{}, err
 	}
-	h := batch.Header
-	if err := repack(w, &h, batch.bytes); err != nil {
-		return Batch{}, err
-	}
-	if err := w.Close(); err != nil {
-		return Batch{}, err
-	}
-	h.Length = len(out.b)
-	h.Attributes = h.Attributes&^7 | int16(p.Codec)
-	putHeader(out.b, &h)
-	return Batch{Header: h, bytes: out.b}, nil
-}
-
-// repack writes the records of batch to w, and their highest timestamp into h.
-func repack(w io.Writer, h *Header, batch []byte) error {
-	var length, rec []byte
-	n, highest := 0, h.BaseTimestamp
-	err := EachRecord(batch, func(r Record) error {
-		if n == 0 || r.Timestamp > highest {
-			highest = r.Timestamp
-		}
-		if r.Offset != h.BaseOffset+int64(n) {
+	err = u.EachRecord(batch.bytes, func(r Record) error {
+		if n := w.header.Records; r.Offset != batch.BaseOffset+int64(n) {
 			return fmt.Errorf("%w: offset delta of record %d", ErrInvalidRecord, n)
 		}
-		rec = appendRecord(rec[:0], &r, h.BaseTimestamp, n)
-		length = binary.AppendVarint(length[:0], int64(len(rec)))
-		n++
-		if _, err := w.Write(length); err != nil {
-			return err
-		}
-		_, err := w.Write(rec)
-		return err
+		return w.add(&r)
 	})
-	h.MaxTimestamp = highest
+	if err != nil {
+		return Batch{}, err
+	}
+	return w.finish()
+}
+
+// A packer makes one batch at a time. It is used again: a new compressor costs as much as hundreds of records.
+type packer struct {
+	pool       *sync.Pool
+	compressor compressor
+	header     Header
+	out        bounded
+	record     []byte
+	pending    []byte // records for the compressor's next write
+}
+
+const pendingBytes = 32 << 10
+
+// packers has a *sync.Pool for each Packing.
+var packers sync.Map
+
+// begin begins a batch like h, of at most maxBytes, in the memory of buf.
+func (p Packing) begin(h Header, buf []byte, maxBytes int) (*packer, error) {
+	pool, ok := packers.Load(p)
+	if !ok {
+		pool, _ = packers.LoadOrStore(p, new(sync.Pool))
+	}
+	w, ok := pool.(*sync.Pool).Get().(*packer)
+	if !ok {
+		c, err := p.compressor()
+		if err != nil {
+			return nil, err
+		}
+		w = &packer{pool: pool.(*sync.Pool), compressor: c}
+	}
+	h.Records, h.Attributes = 0, h.Attributes&^7|int16(p.Codec)
+	w.header, w.out = h, bounded{append(buf[:0], make([]byte, HeaderSize)...), maxBytes}
+	w.compressor.Reset(&w.out)
+	return w, nil
+}
+
+// add adds a record, which keeps its offset. After an error the packer is left to the collector.
+func (w *packer) add(r *Record) error {
+	h := &w.header
+	if h.Records == 0 || r.Timestamp > h.MaxTimestamp {
+		h.MaxTimestamp = r.Timestamp
+	}
+	h.Records++
+	w.record = appendRecord(w.record[:0], r, h.BaseTimestamp, int(r.Offset-h.BaseOffset))
+	w.pending = append(binary.AppendVarint(w.pending, int64(len(w.record))), w.record...)
+	if len(w.pending) < pendingBytes {
+		return nil
+	}
+	return w.flush()
+}
+
+func (w *packer) flush() error {
+	_, err := w.compressor.Write(w.pending)
+	w.pending = w.pending[:0]
 	return err
+}
+
+// finish returns the batch, and gives the packer back.
+func (w *packer) finish() (Batch, error) {
+	if err := w.flush(); err != nil {
+		return Batch{}, err
+	}
+	if err := w.compressor.Close(); err != nil {
+		return Batch{}, err
+	}
+	b := Batch{Header: w.header, bytes: w.out.b}
+	b.Length = len(b.bytes)
+	putHeader(b.bytes, &b.Header)
+	if w.out.b = nil; cap(w.pending) <= keptBytes {
+		w.pool.Put(w)
+	}
+	return b, nil
 }
 
 // bounded collects bytes, up to max of them.
@@ -85,85 +132,6 @@ func (w *bounded) Write(p []byte) (int, error) {
 	}
 	w.b = append(w.b, p...)
 	return len(p), nil
-}
-
-// packBlock is how many bytes LZ4 and snappy pack at a time, as Kafka does.
-const (
-	lz4Block    = lz4.Block64Kb
-	snappyBlock = 32 << 10
-	lz4Fast     = 9 // Kafka's default level stands for LZ4's fast method
-)
-
-// compressor returns a writer that packs into out what it is given until Close.
-func (p Packing) compressor(out io.Writer) (io.WriteCloser, error) {
-	switch p.Codec {
-	case CodecNone:
-		return plain{out}, nil
-	case CodecGzip:
-		return gzip.NewWriterLevel(out, p.Level)
-	case CodecSnappy:
-		return newSnappyWriter(out)
-	case CodecLZ4:
-		w := lz4.NewWriter(out)
-		level := lz4.Fast
-		if p.Level != lz4Fast {
-			level = lz4.Level1 << min(max(p.Level-1, 0), 8)
-		}
-		return w, w.Apply(lz4.BlockSizeOption(lz4Block), lz4.CompressionLevelOption(level), lz4.ConcurrencyOption(1))
-	case CodecZstd:
-		return zstd.NewWriter(out, zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true),
-			zstd.WithWindowSize(zstdWindow), zstd.WithEncoderLevel(zstd.EncoderLevelFromZstd(p.Level)))
-	default:
-		return nil, fmt.Errorf("%w %d", ErrBadCodec, p.Codec)
-	}
-}
-
-const zstdWindow = 1 << 20
-
-type plain struct{ io.Writer }
-
-func (plain) Close() error { return nil }
-
-// A snappyWriter packs in xerial's framing, which all clients read.
-type snappyWriter struct {
-	out        io.Writer
-	block, buf []byte
-}
-
-func newSnappyWriter(out io.Writer) (*snappyWriter, error) {
-	head := append([]byte(nil), xerial...)
-	head = binary.BigEndian.AppendUint32(head, 1) // version, and the lowest that can read it
-	head = binary.BigEndian.AppendUint32(head, 1)
-	_, err := out.Write(head)
-	return &snappyWriter{out: out, block: make([]byte, 0, snappyBlock)}, err
-}
-
-func (w *snappyWriter) Write(p []byte) (int, error) {
-	n := len(p)
-	for len(p) > 0 {
-		take := min(len(p), snappyBlock-len(w.block))
-		w.block, p = append(w.block, p[:take]...), p[take:]
-		if len(w.block) == snappyBlock {
-			if err := w.Close(); err != nil {
-				return 0, err
-			}
-		}
-	}
-	return n, nil
-}
-
-// Close writes what was collected as a block.
-func (w *snappyWriter) Close() error {
-	if len(w.block) == 0 {
-		return nil
-	}
-	w.buf = snappy.Encode(w.buf[:cap(w.buf)], w.block)
-	w.block = w.block[:0]
-	if _, err := w.out.Write(binary.BigEndian.AppendUint32(nil, uint32(len(w.buf)))); err != nil {
-		return err
-	}
-	_, err := w.out.Write(w.buf)
-	return err
 }
 
 // stamp gives all records of a batch the time of its append, as Kafka does: by

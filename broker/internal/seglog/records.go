@@ -22,16 +22,23 @@ const (
 // checked. All codecs are read, snappy both raw and in xerial's framing. Memory is
 // bounded by the longest record (at most 64 MiB) whatever the batch claims. Errors:
 // [ErrCorruptBatch], [ErrUnsupportedMagic], [ErrBadCodec], [ErrInvalidRecord].
-func EachRecord(batch []byte, fn func(Record) error) error { return eachRecord(batch, fn, nil, false) }
+func EachRecord(batch []byte, fn func(Record) error) error {
+	return sharedUnpackers.EachRecord(batch, fn)
+}
+
+// EachRecord is [EachRecord] with u's decoders.
+func (u *Unpackers) EachRecord(batch []byte, fn func(Record) error) error {
+	return eachRecord(u, batch, fn, nil, false)
+}
 
 // EveryRecord is EachRecord for a batch that [ValidateBatch] has passed and that is not stored yet. It also refuses
 // compressed bytes behind the records that the header counts: some consumers would read them. fn may not get the records
 // that skip describes, if that is not nil.
-func EveryRecord(batch []byte, skip *Keyed, fn func(Record) error) error {
-	return eachRecord(batch, fn, skip, true)
+func (u *Unpackers) EveryRecord(batch []byte, skip *Keyed, fn func(Record) error) error {
+	return eachRecord(u, batch, fn, skip, true)
 }
 
-func eachRecord(batch []byte, fn func(Record) error, skip *Keyed, toEnd bool) error {
+func eachRecord(from *Unpackers, batch []byte, fn func(Record) error, skip *Keyed, toEnd bool) error {
 	h, err := ParseHeader(batch)
 	if err != nil {
 		return err
@@ -43,7 +50,7 @@ func eachRecord(batch []byte, fn func(Record) error, skip *Keyed, toEnd bool) er
 	if h.Codec() == CodecNone {
 		return eachPlain(&h, body, skip, fn)
 	}
-	u, err := unpack(h.Codec(), body)
+	u, err := unpack(from, h.Codec(), body)
 	if err != nil {
 		return err
 	}

@@ -4,9 +4,11 @@ package seglog
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/klauspost/compress/snappy"
@@ -32,6 +34,8 @@ func packedWith(t testing.TB, c Codec, recs []Record) []byte {
 	return b.bytes
 }
 
+var testUnpackers Unpackers
+
 func ignoreRecord(Record) error { return nil }
 
 // Decompressors are used again, so a batch that was given up must leave nothing in them.
@@ -45,14 +49,14 @@ func TestRecordsOfAnyLengthAreReadAfterADamagedBatch(t *testing.T) {
 		batch := packedWith(t, codec, recs)
 		damaged := bytes.Clone(batch)
 		clear(damaged[len(damaged)/2:])
-		if EveryRecord(damaged, nil, ignoreRecord) == nil {
+		if testUnpackers.EveryRecord(damaged, nil, ignoreRecord) == nil {
 			t.Errorf("%s: half a batch is read", name)
 		}
 		if _, err := Decompress(CodecSnappy, snappy.Encode(nil, make([]byte, 100)), 1); err == nil { // stops within a block
 			t.Error("100 bytes fit into one")
 		}
 		n := 0
-		err := EveryRecord(batch, nil, func(r Record) error {
+		err := testUnpackers.EveryRecord(batch, nil, func(r Record) error {
 			want := recs[n]
 			if n++; !bytes.Equal(r.Key, want.Key) || !bytes.Equal(r.Value, want.Value) || !cmp.Equal(append([]RecordHeader(nil), r.Headers...), want.Headers) {
 				return fmt.Errorf("record %d differs", n-1)
@@ -72,7 +76,7 @@ func TestReadingABatchAllocatesNothingPerRecord(t *testing.T) {
 	}
 	for name, codec := range everyCodec {
 		batch := packedWith(t, codec, recs)
-		if n := testing.AllocsPerRun(5, func() { _ = EveryRecord(batch, nil, ignoreRecord) }); n > 100 {
+		if n := testing.AllocsPerRun(5, func() { _ = testUnpackers.EveryRecord(batch, nil, ignoreRecord) }); n > 100 {
 			t.Errorf("%s: %v allocations for %d records", name, n, len(recs))
 		}
 	}
@@ -85,7 +89,7 @@ func BenchmarkEveryRecord(b *testing.B) {
 			b.Run(fmt.Sprintf("%s/%d", name, n), func(b *testing.B) {
 				batch := packedWith(b, codec, changes(n))
 				for b.Loop() {
-					if err := EveryRecord(batch, &Keyed{Latest: math.MaxInt64}, ignoreRecord); err != nil {
+					if err := testUnpackers.EveryRecord(batch, &Keyed{Latest: math.MaxInt64}, ignoreRecord); err != nil {
 						b.Fatal(err)
 					}
 				}
@@ -93,4 +97,59 @@ func BenchmarkEveryRecord(b *testing.B) {
 			})
 		}
 	}
+}
+
+// Users' tests start brokers in one synctest bubble after the other.
+func TestABatchIsPackedAlikeAfterOthersAndInAnyBubble(t *testing.T) {
+	short, long := changes(3), changes(20_000)
+	for name, codec := range everyCodec {
+		want := packedWith(t, codec, short)
+		for range 2 {
+			synctest.Test(t, func(t *testing.T) {
+				_, err := Packing{Repack: true, Codec: codec, Level: 1}.Pack(OwnBatch(long), 1000)
+				if codec != CodecNone && !errors.Is(err, ErrTooLarge) {
+					t.Errorf("%s: a long batch: %v", name, err)
+				}
+				if err := EachRecord(packedWith(t, codec, long), ignoreRecord); err != nil {
+					t.Errorf("%s: %v", name, err)
+				}
+				if got := packedWith(t, codec, short); !bytes.Equal(got, want) {
+					t.Errorf("%s: %x, want %x", name, got, want)
+				}
+			})
+		}
+	}
+}
+
+// The least of several tries counts, since a pool may drop what it has.
+func TestCodecsAreNotMadeAnewForEachBatch(t *testing.T) {
+	var u Unpackers
+	batch := OwnBatch(changes(10))
+	for name, codec := range everyCodec {
+		least := math.Inf(1)
+		for range 50 {
+			least = min(least, testing.AllocsPerRun(1, func() {
+				packed, err := u.Pack(Packing{Repack: true, Codec: codec, Level: 1}, batch, 1<<20)
+				if err != nil || u.EachRecord(packed.bytes, ignoreRecord) != nil {
+					t.Fatalf("%s: %v", name, err)
+				}
+			}))
+		}
+		if least > 9 {
+			t.Errorf("%s: %v allocations per batch", name, least)
+		}
+	}
+}
+
+// PackedAsTheyAre returns a compressed batch whose records have the offsets that they say, counted from its first.
+func PackedAsTheyAre(recs []Record) ([]byte, error) {
+	w, err := defaultPacking(CodecSnappy).begin(OwnBatch(recs).Header, nil, 1<<20)
+	for i := 0; err == nil && i < len(recs); i++ {
+		err = w.add(&recs[i])
+	}
+	if err != nil {
+		return nil, err
+	}
+	b, err := w.finish()
+	return b.bytes, err
 }

@@ -5,7 +5,6 @@ package seglog
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -177,7 +176,7 @@ func (w *rewrite) fateOf(h *Header, r *Record, aborted bool) fate {
 	switch {
 	case r.Offset >= w.end:
 		return unreached
-	case aborted || r.Key == nil:
+	case aborted || r.Key == nil || mutant.On(mutant.CompactionDropsNewest):
 		return dropped
 	case r.Value != nil:
 		return keyedValue
@@ -188,28 +187,37 @@ func (w *rewrite) fateOf(h *Header, r *Record, aborted bool) fate {
 	}
 }
 
-// judge sets the cleaner's fates to those of a batch's records, and counts them.
+// judge sets the cleaner's fates to those of a batch's records, and counts them. b is nil if all are replaced.
 func (w *rewrite) judge(h *Header, b []byte, aborted bool) (filtered, error) {
+	if b == nil {
+		return filtered{n: int64(h.Records)}, nil
+	}
 	c := w.c
+	_, first := c.keys.replaced(h.BaseOffset)
+	_, last := c.keys.replaced(h.LastOffset())
+	marked := first && last
 	c.fates, c.seen = c.fates[:0], c.seen[:0]
-	err := EachRecord(b, func(r Record) error {
+	err := c.unpackers.EachRecord(b, func(r Record) error {
 		fate := w.fateOf(h, &r, aborted)
-		if c.fates = append(c.fates, fate); fate >= keyedValue {
-			c.seen = append(c.seen, seenKey{c.keys.of(r.Key), r.Offset})
+		if replaced, _ := c.keys.replaced(r.Offset); replaced {
+			fate = dropped
+		} else if fate >= keyedValue && !marked {
+			c.seen = append(c.seen, seenKey{c.hasher.of(r.Key), r.Offset})
 		}
+		c.fates = append(c.fates, fate)
 		return nil
 	})
 	if err != nil {
 		return filtered{}, err
 	}
-	c.keys.warm(c.seen)
-	f, seen := filtered{n: int64(len(c.fates))}, c.seen
+	f, next := filtered{n: int64(len(c.fates))}, 0
 	for i := range c.fates {
-		if c.fates[i] >= keyedValue {
-			if w.isSuperseded(seen[0]) {
+		if c.fates[i] >= keyedValue && !marked {
+			c.keys.askAhead(c.seen, next)
+			if k := c.seen[next]; k.offset < c.keys.latest(k.key) {
 				c.fates[i] = dropped
 			}
-			seen = seen[1:]
+			next++
 		}
 		if c.fates[i] != dropped {
 			f.kept++
@@ -217,15 +225,6 @@ func (w *rewrite) judge(h *Header, b []byte, aborted bool) (filtered, error) {
 		f.tombstones = f.tombstones || c.fates[i] == keyedTombstone
 	}
 	return f, nil
-}
-
-// isSuperseded reports whether the map knows a later record of the key.
-func (w *rewrite) isSuperseded(k seenKey) bool {
-	latest := w.c.keys.latest(k.key)
-	if mutant.On(mutant.CompactionDropsNewest) {
-		return latest >= 0 && k.offset >= latest
-	}
-	return k.offset < latest
 }
 
 // repack writes the records of b that stay, all if fates is nil, as a batch with the same offsets,
@@ -237,43 +236,23 @@ func (w *rewrite) repack(h *Header, b []byte, horizon bool, fates []fate) ([]byt
 		nh.Attributes |= deleteHorizon
 		nh.BaseTimestamp = w.nowMs + w.p.TombstoneLifetime.Milliseconds()
 	}
-	out := &bounded{b: make([]byte, HeaderSize, h.Length), max: max(w.log.cfg.MaxBatchBytes, 2*h.Length)}
-	pack, err := defaultPacking(h.Codec()).compressor(out)
+	p, err := defaultPacking(h.Codec()).begin(nh, w.c.batch, max(w.log.cfg.MaxBatchBytes, 2*h.Length))
 	if err != nil {
 		return nil, err
 	}
-	var length, rec []byte
-	var highest int64
-	nh.Records = 0
 	i := -1
-	err = EachRecord(b, func(r Record) error {
+	err = w.c.unpackers.EachRecord(b, func(r Record) error {
 		if i++; fates != nil && fates[i] == dropped {
 			return nil
 		}
-		if nh.Records == 0 || r.Timestamp > highest {
-			highest = r.Timestamp
-		}
-		nh.Records++
-		rec = appendRecord(rec[:0], &r, nh.BaseTimestamp, int(r.Offset-h.BaseOffset))
-		length = binary.AppendVarint(length[:0], int64(len(rec)))
-		if _, err := pack.Write(length); err != nil {
-			return err
-		}
-		_, err := pack.Write(rec)
-		return err
+		return p.add(&r)
 	})
-	if err == nil {
-		err = pack.Close()
-	}
 	if err != nil {
 		return nil, err
 	}
-	if !h.LogAppendTime() {
-		nh.MaxTimestamp = highest
-	}
-	nh.Length = len(out.b)
-	putHeader(out.b, &nh)
-	return out.b, nil
+	out, err := p.finish()
+	w.c.batch = out.bytes
+	return out.bytes, err
 }
 
 // defaultPacking packs with a codec at Kafka's default level.

@@ -97,6 +97,18 @@ func (w *walker) checkCRC(h *Header, pos int64) error {
 	return nil
 }
 
+// batch returns the batch h, which next returned with pos, after a check of its CRC. It is valid until the next call.
+func (w *walker) batch(h *Header, pos int64) ([]byte, error) {
+	b, err := w.bytes(pos, h.Length, max(w.span, int64(h.Length)))
+	if err == nil {
+		err = checkCRC(b, h)
+	}
+	if err != nil {
+		return nil, &CorruptError{File: w.seg.path, Position: pos, Offset: h.BaseOffset, Cause: err}
+	}
+	return b, nil
+}
+
 // bytes returns n bytes at pos, valid until the next call. If it has to read, it reads up to span bytes, n or more.
 func (w *walker) bytes(pos int64, n int, span int64) ([]byte, error) {
 	if pos < w.at || pos+int64(n) > w.at+int64(len(w.window)) {

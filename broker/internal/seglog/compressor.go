@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package seglog
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/snappy"
+	"github.com/klauspost/compress/zstd"
+	"github.com/pierrec/lz4/v4"
+)
+
+// packBlock is how many bytes LZ4 and snappy pack at a time, as Kafka does.
+const (
+	lz4Block    = lz4.Block64Kb
+	snappyBlock = 32 << 10
+	lz4Fast     = 9 // Kafka's default level stands for LZ4's fast method
+)
+
+// A compressor packs what it is given between Reset and Close. None may use a channel: they pass between the synctest
+// bubbles of users' tests.
+type compressor interface {
+	io.WriteCloser
+	Reset(out io.Writer)
+}
+
+func (p Packing) compressor() (compressor, error) {
+	switch p.Codec {
+	case CodecNone:
+		return new(plain), nil
+	case CodecGzip:
+		return gzip.NewWriterLevel(nil, p.Level)
+	case CodecSnappy:
+		return &snappyWriter{block: make([]byte, 0, snappyBlock)}, nil
+	case CodecLZ4:
+		w := lz4.NewWriter(nil)
+		level := lz4.Fast
+		if p.Level != lz4Fast {
+			level = lz4.Level1 << min(max(p.Level-1, 0), 8)
+		}
+		return w, w.Apply(lz4.BlockSizeOption(lz4Block), lz4.CompressionLevelOption(level), lz4.ConcurrencyOption(1))
+	case CodecZstd:
+		return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true),
+			zstd.WithWindowSize(zstdWindow), zstd.WithEncoderLevel(zstd.EncoderLevelFromZstd(p.Level)))
+	default:
+		return nil, fmt.Errorf("%w %d", ErrBadCodec, p.Codec)
+	}
+}
+
+const zstdWindow = 1 << 20
+
+type plain struct{ io.Writer }
+
+func (p *plain) Reset(out io.Writer) { p.Writer = out }
+func (*plain) Close() error          { return nil }
+
+// A snappyWriter packs in xerial's framing, which all clients read.
+type snappyWriter struct {
+	out        io.Writer
+	block, buf []byte
+	front      []byte // what goes before the next block
+}
+
+func (w *snappyWriter) Reset(out io.Writer) {
+	w.out, w.block = out, w.block[:0]
+	w.front = append(append(w.front[:0], xerial...), 0, 0, 0, 1, 0, 0, 0, 1) // version, and the lowest that can read it
+}
+
+func (w *snappyWriter) Write(p []byte) (int, error) {
+	n := len(p)
+	for len(p) > 0 {
+		take := min(len(p), snappyBlock-len(w.block))
+		w.block, p = append(w.block, p[:take]...), p[take:]
+		if len(w.block) == snappyBlock {
+			if err := w.Close(); err != nil {
+				return 0, err
+			}
+		}
+	}
+	return n, nil
+}
+
+// Close writes what was collected as a block.
+func (w *snappyWriter) Close() error {
+	if len(w.block) == 0 {
+		return nil
+	}
+	w.buf = snappy.Encode(w.buf[:cap(w.buf)], w.block)
+	front := binary.BigEndian.AppendUint32(w.front, uint32(len(w.buf)))
+	w.block, w.front = w.block[:0], front[:0]
+	if _, err := w.out.Write(front); err != nil {
+		return err
+	}
+	_, err := w.out.Write(w.buf)
+	return err
+}

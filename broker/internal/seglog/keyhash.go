@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package seglog
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
+)
+
+// A keyHash stands for a key. It depends on a secret, so no producer can make two keys that are taken for one.
+type keyHash struct {
+	rank uint64 // orders the keys that compete for a slot
+	more uint32
+	home uint32 // chooses the first slot, and is not kept there
+}
+
+// A keyHasher computes the CBC-MAC of a key's length, as a varint, and its bytes. That is a pseudorandom function as long
+// as no message is the beginning of another, which the length ensures.
+type keyHasher struct {
+	cipher  cipher.Block
+	message []byte
+}
+
+// A key of more than longKey bytes is shortened by SHA-256 first, which costs less per byte and more per call.
+const longKey = 128
+
+func newKeyHasher() *keyHasher {
+	var secret [16]byte
+	rand.Read(secret[:])
+	c, _ := aes.NewCipher(secret[:]) // fails only for another length
+	return &keyHasher{cipher: c}
+}
+
+func (h *keyHasher) of(key []byte) keyHash {
+	const size = aes.BlockSize
+	le := binary.LittleEndian
+	m := binary.AppendUvarint(h.message[:0], uint64(len(key)))
+	if len(key) > longKey {
+		digest := sha256.Sum256(key)
+		key = digest[:]
+	}
+	m = append(append(m, key...), make([]byte, size-1)...)
+	h.message = m
+	sum := m[:size]
+	h.cipher.Encrypt(sum, sum)
+	for m = m[size:]; len(m) >= size; m = m[size:] {
+		le.PutUint64(sum, le.Uint64(sum)^le.Uint64(m))
+		le.PutUint64(sum[8:], le.Uint64(sum[8:])^le.Uint64(m[8:]))
+		h.cipher.Encrypt(sum, sum)
+	}
+	return keyHash{le.Uint64(sum), le.Uint32(sum[8:]), le.Uint32(sum[12:])}
+}
