@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/internal/acl"
 	"github.com/millrace/millrace/internal/mutant"
+	"github.com/millrace/millrace/internal/prefetch"
 )
 
 // Produce (0), versions 3-13; 0-2 are announced and refused, as by Kafka 4.
@@ -50,6 +51,7 @@ func (b *Broker) produce(ctx context.Context, r *request) kmsg.Response {
 		return b.answerBeforeAppend(work, resp)
 	}
 	for i := range work {
+		askAhead(work[i+1:])
 		b.appendBatch(&work[i])
 	}
 	for b.beginTransactions(ctx, req, work) {
@@ -209,6 +211,18 @@ func (w *appending) took(a seglog.Appended, err error) {
 	if a.Duplicate {
 		w.resp.LogAppendTime = a.MaxTimestamp // as in Kafka, whatever the topic's timestamps are
 	}
+}
+
+// askAhead prepares the next appends of a request. With hundreds of partitions, each has left the processor's cache since its
+// last batch.
+func askAhead(next []appending) {
+	if len(next) < topics.AheadSteps {
+		return
+	}
+	for step := range topics.AheadSteps {
+		next[topics.AheadSteps-1-step].part.AskAhead(step)
+	}
+	prefetch.Text(next[0].batch)
 }
 
 func tryAppend(w *appending) (seglog.Appended, error) {

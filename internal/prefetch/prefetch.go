@@ -13,6 +13,9 @@ import (
 // Value asks for both ends and the middle of *v.
 func Value[T any](v *T) { lines(unsafe.Pointer(v), int(unsafe.Sizeof(*v))) }
 
+// Whole asks for all of *v, for a use that is some microseconds away.
+func Whole[T any](v *T) { forLater(unsafe.Pointer(v), int(unsafe.Sizeof(*v))) }
+
 // Slice asks for both ends and the middle of the elements of s.
 func Slice[T any](s []T) {
 	if len(s) > 0 {

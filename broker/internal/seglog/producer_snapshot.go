@@ -97,7 +97,7 @@ func (ps *producers) decode(b []byte, offset int64) error {
 	if len(d.b) != 0 {
 		return errSnapshot
 	}
-	ps.byID = byID
+	ps.byID, ps.recent = byID, nil
 	return nil
 }
 

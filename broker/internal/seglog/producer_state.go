@@ -21,6 +21,17 @@ const keptBatches = 5
 type producers struct {
 	byID  map[int64]*producer
 	swept int64 // ms: when the silent ones were last dropped
+
+	recent   *producer // what find has returned last
+	recentID int64
+}
+
+// find returns the producer of a batch, nil if it is not known. Most batches follow one of the same producer.
+func (ps *producers) find(id int64) *producer {
+	if ps.recent == nil || ps.recentID != id {
+		ps.recent, ps.recentID = ps.byID[id], id
+	}
+	return ps.recent
 }
 
 // A producer is one producer's epoch and its last batches, oldest first. There are
@@ -73,7 +84,7 @@ func (ps *producers) check(b *Batch) (*sequenced, error) {
 	if original != nil || errors.Is(err, ErrInvalidProducerEpoch) {
 		return original, err
 	}
-	p := ps.byID[h.ProducerID]
+	p := ps.find(h.ProducerID)
 	open := p != nil && p.first >= 0
 	begins := !open || h.ProducerEpoch > p.epoch // the marker of the open one may be on its way
 	switch {
@@ -150,7 +161,7 @@ func (ps *producers) open() []OpenTransaction {
 // A producer that is not known, be it new or forgotten, may begin with any sequence
 // (KIP-360), but not after a batch that was refused: that one would lose its place.
 func (ps *producers) checkSequence(h *Header) (*sequenced, error) {
-	p := ps.byID[h.ProducerID]
+	p := ps.find(h.ProducerID)
 	if h.ProducerID < 0 || p == nil {
 		return nil, nil
 	}
@@ -196,7 +207,7 @@ func (ps *producers) refuse(h *Header, nowMs int64) {
 	if h.ProducerID < 0 || h.ProducerEpoch < 0 || h.BaseSequence < 0 {
 		return
 	}
-	p := ps.byID[h.ProducerID]
+	p := ps.find(h.ProducerID)
 	switch {
 	case p == nil:
 		p = newProducer(h.ProducerEpoch, nowMs)
@@ -214,7 +225,7 @@ func (ps *producers) update(h *Header, nowMs int64) (begins bool) {
 	if h.ProducerID < 0 || h.Control() {
 		return false
 	}
-	p := ps.byID[h.ProducerID]
+	p := ps.find(h.ProducerID)
 	if p == nil {
 		p = newProducer(h.ProducerEpoch, nowMs)
 		ps.byID[h.ProducerID] = p
@@ -247,7 +258,7 @@ func (ps *producers) sweep(nowMs, expiryMs int64) {
 	if nowMs-ps.swept < expiryMs/10 && nowMs >= ps.swept {
 		return
 	}
-	ps.swept = nowMs
+	ps.swept, ps.recent = nowMs, nil
 	for id, p := range ps.byID {
 		if p.lastSeen == 0 {
 			p.lastSeen = nowMs
