@@ -8,13 +8,9 @@ import (
 	"github.com/millrace/millrace/internal/invariant"
 )
 
-// Buffers of frames and answers are reused up to pooledBytes, those of short
-// frames by themselves: a fetch that is parked holds its frame, and is not to hold
-// what a long produce has left behind.
-const (
-	shortBytes  = 2 << 10
-	pooledBytes = 1 << 20
-)
+// Buffers of frames below [LongFrame] are reused, those of short frames by themselves: a fetch that is parked
+// holds its frame, and is not to hold what a long produce has left behind.
+const shortBytes = 2 << 10
 
 var (
 	shortBuffers = newBuffers(shortBytes)
@@ -39,10 +35,9 @@ func PutBuffer(b *[]byte) {
 		clear(*b) // what still aliases it fails at once
 	}
 	*b = (*b)[:0]
-	switch {
-	case cap(*b) <= shortBytes:
+	if cap(*b) <= shortBytes {
 		shortBuffers.Put(b)
-	case cap(*b) <= pooledBytes:
+	} else {
 		longBuffers.Put(b)
 	}
 }

@@ -23,7 +23,7 @@ import (
 // stay on the disk until they are sent: a long answer to a slow client takes little memory.
 type Answer struct {
 	Buf     []byte
-	pooled  *[]byte       // whose buf was; nil: none yet
+	room    *room         // where Buf and pieces come from; nil: none yet
 	pieces  []piece       // in order
 	outside int           // bytes of all pieces
 	inline  int           // bytes of slices that were read into buf
@@ -35,6 +35,18 @@ type piece struct {
 	at    int
 	slice seglog.Slice
 }
+
+// A room is the memory of an answer, kept for the next one. Frames have their own, or they would hold buffers that
+// answers have grown.
+type room struct {
+	buf    []byte
+	pieces []piece
+}
+
+var rooms = sync.Pool{New: func() any { return &room{buf: make([]byte, 0, 16<<10)} }}
+
+// keptRoom is the length of the longest buffer that is kept. It bounds the pieces too: each has its head there.
+const keptRoom = 1 << 20
 
 // A pieceResponse appends itself to an answer, with pieces of logs.
 type pieceResponse interface {
@@ -96,20 +108,19 @@ func (a *Answer) release() {
 	for i := range a.pieces {
 		a.pieces[i].slice.Release()
 	}
-	a.pieces, a.outside, a.inline = nil, 0, 0
-	if a.pooled != nil {
-		*a.pooled = a.Buf
-		memory.PutBuffer(a.pooled)
-		a.pooled, a.Buf = nil, nil
+	if a.room != nil && cap(a.Buf) <= keptRoom {
+		*a.room = room{a.Buf[:0], a.pieces[:0]}
+		rooms.Put(a.room)
 	}
+	a.room, a.Buf, a.pieces, a.outside, a.inline = nil, nil, nil, 0, 0
 }
 
 // AppendResponse appends a response with its length and header. The header of an ApiVersions response never
 // has tagged fields, because the client may not know them yet.
 func (a *Answer) AppendResponse(correlationID int32, resp kmsg.Response) {
 	if a.Buf == nil { // not before: a request may be parked for long
-		a.pooled = memory.GetBuffer(inlineBytes)
-		a.Buf = (*a.pooled)[:0]
+		a.room = rooms.Get().(*room)
+		a.Buf, a.pieces = a.room.buf, a.room.pieces
 	}
 	at := a.size()
 	start := len(a.Buf)
