@@ -27,6 +27,7 @@ type fetching struct {
 	follower bool          // it comes from another broker of the cluster
 	parked   bool          // it has waited, and is read again
 	full     bool          // all partitions are answered, not only those with news
+	kept     *[]fetchPart  // of spareParts
 	parts    []fetchPart   // those asked for but the idle ones, in the order of the answer
 	asked    int           // partitions, with the idle ones
 	room     int           // the sum of their limits
@@ -141,7 +142,7 @@ func (b *Broker) beginFetch(principal string, req *kmsg.FetchRequest) (_ *fetchi
 	for i := range req.Topics {
 		f.asked += len(req.Topics[i].Partitions)
 	}
-	f.parts = make([]fetchPart, 0, f.asked)
+	f.makeRoom(f.asked)
 	eachWanted(req, func(k partKey, w wanted) {
 		f.parts = append(f.parts, fetchPart{partKey: k, wanted: w, part: b.find(req, k)})
 		f.room += w.room()

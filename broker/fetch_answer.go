@@ -21,6 +21,7 @@ type fetchAnswer struct {
 	b                   *Broker
 	listener            *server.Listener
 	topics              []fetchedTopic
+	parts               *[]fetchPart // of spareParts; topics point into it
 	committed           bool // of isolation level read_committed
 	replica             bool // the request claims to be a follower's
 }
@@ -33,21 +34,23 @@ type fetchedTopic struct {
 
 // finish makes the answer, and notes in the session what it tells.
 func (f *fetching) finish(resp *kmsg.FetchResponse, l *server.Listener) *fetchAnswer {
+	*f.kept = f.parts // with those that news leaves out
 	if f.session != nil {
 		resp.SessionID = f.session.id
 		f.session.news(f)
 	}
-	a := &fetchAnswer{FetchResponse: resp, b: f.b, listener: l, committed: f.committed(), replica: f.replica()}
+	a := &fetchAnswer{FetchResponse: resp, b: f.b, listener: l, parts: f.kept, committed: f.committed(), replica: f.replica()}
 	at := make(map[partKey]int)
+	n := -1
 	for i := range f.parts {
 		p := &f.parts[i]
 		k := p.partKey
-		k.partition = 0
-		n, ok := at[k]
-		if !ok {
-			n = len(a.topics)
-			at[k] = n
-			a.topics = append(a.topics, fetchedTopic{key: k})
+		if k.partition = 0; n < 0 || a.topics[n].key != k {
+			var ok bool
+			if n, ok = at[k]; !ok {
+				n, at[k] = len(a.topics), len(a.topics)
+				a.topics = append(a.topics, fetchedTopic{key: k})
+			}
 		}
 		a.topics[n].parts = append(a.topics[n].parts, p)
 	}
@@ -55,8 +58,9 @@ func (f *fetching) finish(resp *kmsg.FetchResponse, l *server.Listener) *fetchAn
 }
 
 // AppendPieces appends the answer's fields to out, in the shape of its version, and
-// hands it the slices.
+// hands it the slices. It is the last use of the answer.
 func (a *fetchAnswer) AppendPieces(out *server.Answer) {
+	defer spare(a.parts)
 	version, flexible := a.Version, a.IsFlexible()
 	b := kbin.AppendInt32(out.Buf, a.ThrottleMillis)
 	if version >= 7 {

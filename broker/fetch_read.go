@@ -34,8 +34,10 @@ func (f *fetching) each(fn func(p *fetchPart)) {
 // otherwise. size is that of the answer, but a partition that has more than its limit
 // lets through counts as all that the limit allows, as if a batch could be cut.
 func (f *fetching) read() (size int, failed bool) {
-	left, found := f.maxBytes(), false
+	left, found, next := f.maxBytes(), false, f.first
 	f.each(func(p *fetchPart) {
+		next++
+		topics.AskAhead(len(f.parts)-next, false, func(i int) *topics.Partition { return f.parts[next+i].part })
 		p.reset()
 		limit := min(int(p.maxBytes), left)
 		p.code = f.readPartition(p, limit, !found)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/prefetch"
 )
 
 // Incremental fetch sessions (KIP-227): the broker remembers what a client asks
@@ -123,12 +124,16 @@ func (ss *fetchSessions) resume(f *fetching, principal string) (code int16) {
 	if alive {
 		f.session = s
 	}
-	f.parts, f.asked, f.room = make([]fetchPart, len(s.order)), len(s.parts), s.room
+	f.asked, f.room = len(s.parts), s.room
+	f.makeRoom(len(s.order))
 	for i, m := range s.order {
+		if ahead := i + 4; ahead < len(s.order) {
+			prefetch.Whole(s.order[ahead].part)
+		}
 		if m.part == nil || m.part.Gone() != nil {
 			m.part = f.b.find(f.req, m.key)
 		}
-		f.parts[i] = m.fetchPart()
+		f.parts = append(f.parts, m.fetchPart())
 	}
 	return 0
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/internal/acl"
 	"github.com/millrace/millrace/internal/mutant"
-	"github.com/millrace/millrace/internal/prefetch"
 )
 
 // Produce (0), versions 3-13; 0-2 are announced and refused, as by Kafka 4.
@@ -51,7 +50,7 @@ func (b *Broker) produce(ctx context.Context, r *request) kmsg.Response {
 		return b.answerBeforeAppend(work, resp)
 	}
 	for i := range work {
-		askAhead(work[i+1:])
+		topics.AskAhead(len(work)-i-1, true, func(j int) *topics.Partition { return work[i+1+j].part })
 		b.appendBatch(&work[i])
 	}
 	for b.beginTransactions(ctx, req, work) {
@@ -76,15 +75,12 @@ func (b *Broker) produce(ctx context.Context, r *request) kmsg.Response {
 // lastOfEach leaves the last batch for a partition that is named several times, as
 // Kafka does: of the others nothing comes, an answer included.
 func lastOfEach(t *kmsg.ProduceRequestTopic) {
-	if len(t.Partitions) < 2 {
+	if len(t.Partitions) < 2 || surelyDistinct(t.Partitions) {
 		return
 	}
 	last := make(map[int32]int, len(t.Partitions))
 	for j := range t.Partitions {
 		last[t.Partitions[j].Partition] = j
-	}
-	if len(last) == len(t.Partitions) {
-		return
 	}
 	kept := t.Partitions[:0]
 	for j, p := range t.Partitions {
@@ -93,6 +89,20 @@ func lastOfEach(t *kmsg.ProduceRequestTopic) {
 		}
 	}
 	t.Partitions = kept
+}
+
+// surelyDistinct reports whether the partitions differ in the low bits of their numbers, which takes no map.
+func surelyDistinct(partitions []kmsg.ProduceRequestTopicPartition) bool {
+	var seen [64]uint64
+	for i := range partitions {
+		n := uint32(partitions[i].Partition)
+		word, bit := &seen[n/64%64], uint64(1)<<(n%64)
+		if *word&bit != 0 {
+			return false
+		}
+		*word |= bit
+	}
+	return true
 }
 
 // firstError is an error of an answer that will not be sent: the connection is
@@ -213,18 +223,6 @@ func (w *appending) took(a seglog.Appended, err error) {
 	}
 }
 
-// askAhead prepares the next appends of a request. With hundreds of partitions, each has left the processor's cache since its
-// last batch.
-func askAhead(next []appending) {
-	if len(next) < topics.AheadSteps {
-		return
-	}
-	for step := range topics.AheadSteps {
-		next[topics.AheadSteps-1-step].part.AskAhead(step)
-	}
-	prefetch.Text(next[0].batch)
-}
-
 func tryAppend(w *appending) (seglog.Appended, error) {
 	if !w.part.Leads() {
 		return seglog.Appended{}, topics.ErrNotLeader
@@ -240,8 +238,10 @@ func tryAppend(w *appending) (seglog.Appended, error) {
 	if err != nil {
 		return seglog.Appended{}, err
 	}
-	w.first = &batch
 	a, err := w.part.Append(&batch)
+	if errors.Is(err, seglog.ErrUnverified) {
+		w.first = new(batch)
+	}
 	if err != nil {
 		return a, fmt.Errorf("append: %w", err)
 	}

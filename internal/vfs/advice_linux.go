@@ -11,6 +11,17 @@ func (f osFile) ReadInOrder() {
 	_ = control(f.File, func(fd int) error { return unix.Fadvise(fd, 0, 0, unix.FADV_SEQUENTIAL) })
 }
 
+// SkipAccessTimes works for the file's owner alone. Even with relatime, the first read after each write changes the inode.
+func (f osFile) SkipAccessTimes() {
+	_ = control(f.File, func(fd int) error {
+		flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
+		if err == nil {
+			_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, flags|unix.O_NOATIME)
+		}
+		return err
+	})
+}
+
 // Reserve acts on ext4 alone, which else accounts for each block as it is written. XFS looks ahead by itself, and
 // Btrfs would not compress what is written to reserved blocks.
 func (f osFile) Reserve(offset, n int64) {

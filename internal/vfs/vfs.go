@@ -60,6 +60,8 @@ type File interface {
 type Adviser interface {
 	// ReadInOrder announces that the file is mostly read from front to back.
 	ReadInOrder()
+	// SkipAccessTimes announces that nobody needs to know when the file was read.
+	SkipAccessTimes()
 	// Reserve tries to set aside room for n bytes from an offset on. The file keeps its length and content.
 	// Truncate frees what lies behind the end.
 	Reserve(offset, n int64)

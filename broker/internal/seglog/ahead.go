@@ -7,34 +7,37 @@ import "github.com/millrace/millrace/internal/prefetch"
 // AheadSteps is the number of steps of [Log.AskAhead].
 const AheadSteps = 5
 
-// AskAhead asks the processor for memory that the next append needs. Each step, from 0, follows the pointers that the one
-// before has brought, so the caller does other work between them. It waits for no lock.
-func (l *Log) AskAhead(step int) {
+// AskAhead asks the processor for memory that an append, or a read of the last batches, will need. Each step, from 0, follows
+// the pointers that the one before has brought, so the caller does other work between them. It waits for no lock.
+func (l *Log) AskAhead(step int, appends bool) {
 	if step == 0 {
 		prefetch.Whole(l)
 		return
 	}
-	if !l.mu.TryLock() {
-		return
-	}
-	defer l.mu.Unlock()
-	switch segs := l.segs.Load(); {
-	case l.closing:
-	case step == 1:
-		prefetch.Value(segs)
-		prefetch.Value(l.producers.recent)
-	case step == 2:
-		prefetch.Slice(*segs)
-		if p := l.producers.recent; p != nil {
+	if appends && step <= 2 && l.mu.TryLock() {
+		if p := l.producers.recent; step == 1 {
+			prefetch.Value(p)
+		} else if p != nil {
 			prefetch.Slice(p.batches)
 		}
+		l.mu.Unlock()
+	}
+	switch segs := l.segs.Load(); {
+	case step == 1:
+		prefetch.Value(segs)
+	case step == 2:
+		prefetch.Slice(*segs)
 	case step == 3:
 		prefetch.Whole(l.active())
 	default:
-		if s := l.active(); s.mu.TryLock() {
-			prefetch.Value(s.idx)
-			prefetch.Slice(s.tail[len(s.tail):cap(s.tail)])
-			s.mu.Unlock()
-		}
+		l.active().askAhead()
+	}
+}
+
+func (s *segment) askAhead() {
+	if s.mu.TryLock() {
+		prefetch.Value(s.idx)
+		prefetch.Slice(s.tail[max(len(s.tail)-1, 0):min(len(s.tail)+1, cap(s.tail))])
+		s.mu.Unlock()
 	}
 }

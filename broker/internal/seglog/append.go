@@ -194,7 +194,7 @@ func (l *Log) write(s *segment, batch []byte, h *Header) error {
 	}
 	failpoint.Hit(failpoint.AfterAppend)
 	s.add(h, size)
-	s.remember(h, size)
+	s.remember(h, batch, size)
 	s.size.Store(size + int64(len(batch)))
 	return nil
 }

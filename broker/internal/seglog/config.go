@@ -26,6 +26,7 @@ type Config struct {
 	ProducerExpiry     time.Duration // 24 h (producer.id.expiration.ms): silence after which a producer is forgotten
 	FileDeleteDelay    time.Duration // none (file.delete.delay.ms: 60 s): how long the file of a removed segment stays
 	Handles            *Handles      // of its own, with room for 64: what bounds the open files of this log and others
+	Recent             *Recent       // none: what keeps short batches in memory, of this log and others
 	Logger             *slog.Logger  // none: nothing is logged
 
 	// OnFlush is told how long each sync took and how it ended. It may be called

@@ -149,6 +149,7 @@ func (h *handle) openLocked(flag int) error {
 	}
 	if f, ok := f.(vfs.Adviser); ok {
 		f.ReadInOrder()
+		f.SkipAccessTimes()
 	}
 	h.f = f
 	h.pins++ // not to be evicted while it comes

@@ -61,6 +61,8 @@ type segment struct {
 	max     timeEntry   // guarded by mu: highest timestamp, its batch; valid if hasMax
 	hasMax  bool        // guarded by mu
 	tail    []tailBatch // guarded by mu: the last batches of this run, while it is the active one
+
+	followed int // guarded by mu: how many more batches are copied to [Recent]
 }
 
 func fileName(dir string, offset int64, suffix string) string {

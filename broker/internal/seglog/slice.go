@@ -140,7 +140,7 @@ func (s *Slice) ReadAt(p []byte, off int64) (int, error) {
 		return 0, fmt.Errorf("read a slice at %d: %w", off, ErrOffsetOutOfRange)
 	}
 	want := p[:max(0, min(int64(len(p)), s.n-off))]
-	if len(want) > 0 {
+	if len(want) > 0 && !s.seg.readTail(want, s.pos+off) {
 		if err := readFull(s.seg.file(), want, s.pos+off); err != nil {
 			return 0, &CorruptError{File: s.seg.path, Position: s.pos + off, Offset: s.NextOffset, Cause: err}
 		}

@@ -2,8 +2,6 @@
 
 package seglog
 
-import "slices"
-
 // tailBatches is how many of its last batches a segment remembers. Followers and consumers that keep up read among them.
 const tailBatches = 16
 
@@ -11,16 +9,22 @@ const tailBatches = 16
 type tailBatch struct {
 	first, next int64 // offsets
 	pos, end    int64 // bytes
+	place       int64 // of its copy in [Recent], or noPlace
 }
 
 // remember notes the batch that was just written at pos. It is the appender's.
-func (s *segment) remember(h *Header, pos int64) {
+func (s *segment) remember(h *Header, batch []byte, pos int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.tail) == tailBatches {
 		s.tail = append(s.tail[:0], s.tail[tailBatches/2:]...)
 	}
-	s.tail = append(s.tail, tailBatch{h.BaseOffset, h.NextOffset(), pos, pos + int64(h.Length)})
+	place := int64(noPlace)
+	if s.followed > 0 {
+		s.followed--
+		place = s.log.cfg.Recent.add(batch)
+	}
+	s.tail = append(s.tail, tailBatch{h.BaseOffset, h.NextOffset(), pos, pos + int64(h.Length), place})
 }
 
 // sliceTail is [segment.slice] without a read of the file. It reports false unless one of the last batches holds from,
@@ -28,8 +32,11 @@ func (s *segment) remember(h *Header, pos int64) {
 func (s *segment) sliceTail(from int64, maxBytes int, limit int64) (Slice, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := slices.IndexFunc(s.tail, func(b tailBatch) bool { return b.first <= from && from < b.next })
-	if i < 0 {
+	i := len(s.tail) - 1
+	for i >= 0 && s.tail[i].first > from {
+		i--
+	}
+	if i < 0 || from >= s.tail[i].next {
 		return Slice{}, false
 	}
 	part := Slice{seg: s, pos: s.tail[i].pos, first: s.tail[i].first}
@@ -40,4 +47,29 @@ func (s *segment) sliceTail(from int64, maxBytes int, limit int64) (Slice, bool)
 		part.n, part.NextOffset = b.end-part.pos, b.next
 	}
 	return part, part.n > 0
+}
+
+// readTail fills p with the bytes at pos from their copies. It reports false unless they all have one. A read among the last
+// batches has the next ones copied.
+func (s *segment) readTail(p []byte, pos int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := len(s.tail) - 1
+	for i >= 0 && s.tail[i].pos > pos {
+		i--
+	}
+	if i < 0 {
+		return false
+	}
+	s.followed = tailBatches
+	for _, b := range s.tail[i:] {
+		n := min(int64(len(p)), b.end-pos)
+		if b.place == noPlace || !s.log.cfg.Recent.read(p[:n], b.place+pos-b.pos) {
+			return false
+		}
+		if p, pos = p[n:], pos+n; len(p) == 0 {
+			return true
+		}
+	}
+	return false
 }

@@ -7,19 +7,22 @@ import (
 	"github.com/millrace/millrace/internal/prefetch"
 )
 
-// AheadSteps is the number of steps of [Partition.AskAhead].
-const AheadSteps = 1 + seglog.AheadSteps
-
-// AskAhead is [seglog.Log.AskAhead] for the partition and its log.
-func (p *Partition) AskAhead(step int) {
-	if step == 0 {
-		prefetch.Whole(p)
+// AskAhead is called before the work on each partition of a request, and asks the processor for the memory of the next ones.
+// With hundreds of partitions, each has left its cache since the last request. next returns the i-th of those left, or nil.
+func AskAhead(left int, appends bool, next func(i int) *Partition) {
+	if left <= seglog.AheadSteps {
 		return
 	}
-	if step == 1 {
-		prefetch.Value(p.lead)
+	if p := next(seglog.AheadSteps); p != nil {
+		prefetch.Whole(p)
 	}
-	if p.Log != nil {
-		p.Log.AskAhead(step - 1)
+	for step := range seglog.AheadSteps {
+		p := next(seglog.AheadSteps - 1 - step)
+		if p == nil || p.Log == nil {
+			continue
+		}
+		if p.Log.AskAhead(step, appends); step == 0 && appends {
+			prefetch.Value(p.lead)
+		}
 	}
 }

@@ -112,7 +112,7 @@ func inParallel(n int, fn func(i int) error) error {
 
 func (r *Registry) openLog(t *Topic, dir string) (*seglog.Log, error) {
 	cfg := seglog.Config{
-		FS: r.cfg.FS, Dir: dir, Logger: r.log, Handles: r.Handles, OnFlush: r.cfg.OnFlush,
+		FS: r.cfg.FS, Dir: dir, Logger: r.log, Handles: r.Handles, Recent: r.Recent, OnFlush: r.cfg.OnFlush,
 		MaxBatchBytes: r.cfg.MaxBatchBytes,
 	}
 	return seglog.Open(cfg.With(t.Config().Tuning(r.cfg.Flush)))

@@ -24,6 +24,9 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 )
 
+// recentBytes holds two batches of 1 KiB for each of 2000 partitions.
+const recentBytes = 4 << 20
+
 // Errors of the registry. Each has a code of the protocol.
 var (
 	ErrExists     = errors.New("topic exists")
@@ -61,6 +64,7 @@ type Config struct {
 type Registry struct {
 	ClusterID string          // never changes
 	Handles   *seglog.Handles // the open files of all logs
+	Recent    *seglog.Recent  // their last short batches
 
 	News *Waiter // woken when the result of [Registry.Report] or the roles of partitions may have changed
 
@@ -97,8 +101,8 @@ func Open(ctx context.Context, cfg Config) (*Registry, error) {
 		cfg: cfg, log: cfg.Logger, meta: cfg.Meta, ClusterID: cfg.Meta.Image().ClusterID,
 		News:    NewWaiter(),
 		turn:    make(chan struct{}, 1),
-		Handles: seglog.NewHandles(cfg.MaxOpenSegments),
-		byName:  make(map[string]*Topic), byID: make(map[ID]*Topic),
+		Handles: seglog.NewHandles(cfg.MaxOpenSegments), Recent: seglog.NewRecent(recentBytes),
+		byName: make(map[string]*Topic), byID: make(map[ID]*Topic),
 	}
 	r.SetStatic(cfg.Static)
 	r.plainGroup = r.defaults.Load().ForGroup(nil)
