@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -303,20 +302,16 @@ func checkFrame(b []byte) error {
 // flushAll has the flush policy acknowledge what was appended, of all
 // partitions at once: their fsyncs share the disk's.
 func flushAll(ctx context.Context, work []appending) {
-	var wg sync.WaitGroup
+	var due []topics.Sync
 	for i := range work {
-		w := &work[i]
-		if w.err != nil || !w.part.FlushIsDue() {
-			continue
+		if w := &work[i]; w.err == nil && w.part.FlushIsDue() {
+			due = append(due, topics.Sync{Part: w.part, End: w.end, Err: &w.err})
 		}
-		if len(work) == 1 {
-			server.WakePoller()
-			w.err = w.part.Flush(ctx, w.end)
-			return
-		}
-		wg.Go(func() { w.err = w.part.Flush(ctx, w.end) })
 	}
-	wg.Wait()
+	if len(due) > 0 {
+		server.WakePoller()
+		topics.SyncAll(ctx, due)
+	}
 }
 
 // awaitAll waits for the high watermark of all partitions.

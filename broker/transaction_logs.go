@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -61,7 +60,7 @@ func (l *txnLogs) find(p txn.Partition) *topics.Partition {
 func (l *txnLogs) work(ctx context.Context, w txnWork) ([]int64, error) {
 	ends, errs := make([]int64, len(w.Places)), make([]error, len(w.Places))
 	parts := make([]*topics.Partition, len(w.Places))
-	var wg sync.WaitGroup
+	var due []topics.Sync
 	for i, p := range w.Places {
 		switch part := l.find(p.Partition); {
 		case part == nil:
@@ -69,14 +68,18 @@ func (l *txnLogs) work(ctx context.Context, w txnWork) ([]int64, error) {
 		case !part.Leads():
 			errs[i] = topics.ErrNotLeader
 		case w.Marker == nil:
-			parts[i], ends[i] = part, part.Log.LogEndOffset()
-			wg.Go(func() { errs[i] = part.Secure(ctx, ends[i]) })
+			if parts[i], ends[i] = part, part.Log.LogEndOffset(); part.SecureIsDue() {
+				due = append(due, topics.Sync{Part: part, End: ends[i], Err: &errs[i]})
+			}
 		default:
-			errs[i] = l.markOnce(ctx, part, &w, i)
+			var end int64
+			if end, errs[i] = l.markOnce(ctx, part, &w, i); end > 0 && part.FlushIsDue() {
+				due = append(due, topics.Sync{Part: part, End: end, Err: &errs[i]})
+			}
 			parts[i], ends[i] = part, part.Log.LogEndOffset()
 		}
 	}
-	wg.Wait()
+	topics.SyncAll(ctx, due)
 	for i, part := range parts {
 		if part != nil && errs[i] == nil && l.cluster != nil && !endedForGood(part, w.Places[i].Before) {
 			errs[i] = part.AwaitHighWatermark(ctx, ends[i])
@@ -96,41 +99,37 @@ func endedForGood(part *topics.Partition, before int64) bool {
 	return before != 0 && part.KnowsHighWatermark() && part.Stable() >= before
 }
 
-// markOnce writes the marker of w into its place i, unless a newer one is there.
-func (l *txnLogs) markOnce(ctx context.Context, part *topics.Partition, w *txnWork, i int) error {
+// markOnce is mark for the marker of w and its place i, unless a newer one is there.
+func (l *txnLogs) markOnce(ctx context.Context, part *topics.Partition, w *txnWork, i int) (end int64, err error) {
 	p, marker := w.Places[i], markerAt(*w.Marker, w.Places[i])
 	if i < len(w.Tickets) {
 		if marker.Ticket = w.Tickets[i].Ticket; w.Tickets[i].LeaderEpoch != part.Epoch {
-			return topics.ErrNotLeader
+			return 0, topics.ErrNotLeader
 		}
 	}
-	err := l.mark(ctx, part, marker)
+	end, err = l.mark(ctx, part, marker)
 	if errors.Is(err, seglog.ErrInvalidProducerEpoch) || errors.Is(err, seglog.ErrCoordinatorFenced) {
 		l.log.Warn("a newer producer or coordinator has ended the transaction", "topic", p.Topic, "partition", p.Index, "err", err)
-		return nil
+		return 0, nil
 	}
 	failpoint.Hit(failpoint.TxnMarker)
-	return err
+	return end, err
 }
 
 func markerAt(m txn.Marker, p txn.Place) seglog.Marker {
 	return seglog.Marker{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit, Before: p.Before}
 }
 
-// mark writes one marker.
-func (l *txnLogs) mark(ctx context.Context, part *topics.Partition, m seglog.Marker) error {
+// mark writes one marker. Unless end is 0, the caller flushes the partition up to there.
+func (l *txnLogs) mark(ctx context.Context, part *topics.Partition, m seglog.Marker) (end int64, err error) {
 	if part.Topic.Name == offsetsTopic {
 		ticket := part.Log.Ticket(m.ProducerID)
 		if err := l.endOffsets(ctx, part, m); err != nil || l.cluster == nil || ticket != part.Log.Ticket(m.ProducerID) {
-			return err
+			return 0, err
 		}
 		m.Ticket = ticket // no group had offsets of it, but the marker must fence late ones
 	}
-	end, err := part.EndTransaction(m)
-	if err != nil || end == 0 {
-		return err
-	}
-	return part.Flush(ctx, end)
+	return part.EndTransaction(m)
 }
 
 // endOffsets has the group coordinator end a transaction, which writes the marker if a group has offsets of it.

@@ -268,7 +268,11 @@ func (b *Broker) writeMarker(ctx context.Context, m txn.Marker, p txn.Partition)
 	if !part.Leads() {
 		return kerr.NotLeaderForPartition.Code
 	}
-	if err := logs.mark(ctx, part, markerAt(m, txn.Place{})); err != nil || b.cluster == nil {
+	end, err := logs.mark(ctx, part, markerAt(m, txn.Place{}))
+	if end > 0 {
+		err = part.Flush(ctx, end)
+	}
+	if err != nil || b.cluster == nil {
 		return codeOf(err)
 	}
 	return codeOf(part.AwaitInSync(ctx, part.Log.LogEndOffset()))

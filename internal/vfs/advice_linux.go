@@ -22,6 +22,11 @@ func (f osFile) SkipAccessTimes() {
 	})
 }
 
+// BeginSync must not ask to wait: that would take a write's error away from the next sync.
+func (f osFile) BeginSync(offset int64) {
+	_ = control(f.File, func(fd int) error { return unix.SyncFileRange(fd, offset, 0, unix.SYNC_FILE_RANGE_WRITE) })
+}
+
 // Reserve acts on ext4 alone, which else accounts for each block as it is written. XFS looks ahead by itself, and
 // Btrfs would not compress what is written to reserved blocks.
 func (f osFile) Reserve(offset, n int64) {

@@ -62,6 +62,8 @@ type Adviser interface {
 	ReadInOrder()
 	// SkipAccessTimes announces that nobody needs to know when the file was read.
 	SkipAccessTimes()
+	// BeginSync starts writing the bytes from an offset on to the disk. It promises nothing: Sync reports what has failed.
+	BeginSync(offset int64)
 	// Reserve tries to set aside room for n bytes from an offset on. The file keeps its length and content.
 	// Truncate frees what lies behind the end.
 	Reserve(offset, n int64)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/internal/failpoint"
 	"github.com/millrace/millrace/internal/mutant"
+	"github.com/millrace/millrace/internal/vfs"
 )
 
 // A flusher lets those who wait for the disk share one sync: who comes while one
@@ -70,6 +71,23 @@ func (l *Log) Flush(ctx context.Context, upTo int64) error {
 		}
 	}
 	return nil
+}
+
+// shortFlush is the most bytes that BeginFlush hands to the disk. More keep a processor busy, so each log's own sync does that.
+const shortFlush = 256 << 10
+
+// BeginFlush starts writing a short unsynced end of the log, and does not wait for it. If a caller does so for several
+// logs before it flushes them, one change of the file system's journal covers them all.
+func (l *Log) BeginFlush() {
+	s := l.active()
+	from := s.synced.Load()
+	if n := s.size.Load() - from; n <= 0 || n > shortFlush || s.acquire() != nil {
+		return
+	}
+	defer s.release()
+	if f, ok := s.file().(vfs.Adviser); ok {
+		f.BeginSync(from)
+	}
 }
 
 // sync is Flush of everything, without a bound on the wait.

@@ -171,41 +171,6 @@ func (p *Partition) took(end int64) {
 	}
 }
 
-// FlushIsDue reports whether the flush policy, or flush.messages of the topic, wants an fsync before the next
-// acknowledgement.
-func (p *Partition) FlushIsDue() bool {
-	return p.fsync || p.Log.LogEndOffset()-p.Log.FlushedOffset() >= p.Topic.Config().FlushMessages
-}
-
-// Flush syncs the log up to end, if that is due. ctx must not end when the client disconnects: others wait
-// for the high watermark too.
-func (p *Partition) Flush(ctx context.Context, end int64) error {
-	if !p.FlushIsDue() {
-		return nil
-	}
-	return p.sync(ctx, end)
-}
-
-// Secure is [Partition.Flush] for records that must outlast the crash of a machine, whatever the flush policy is.
-// It syncs them, unless the high watermark waits for a copy on another broker.
-func (p *Partition) Secure(ctx context.Context, end int64) error {
-	if p.State().MinISR > 1 {
-		return p.Flush(ctx, end)
-	}
-	return p.sync(ctx, end)
-}
-
-func (p *Partition) sync(ctx context.Context, end int64) error {
-	if err := p.Log.Flush(ctx, end); err != nil || !p.fsync {
-		return p.r.noteFault(err)
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.local = max(p.local, p.Log.FlushedOffset())
-	p.advanceLocked()
-	return nil
-}
-
 // DeleteRecords deletes the records before upTo, which must not be above the high watermark; -1 stands for
 // the high watermark. It returns the new log start offset.
 func (p *Partition) DeleteRecords(upTo int64) (int64, error) {
