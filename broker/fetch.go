@@ -215,43 +215,6 @@ func (f *fetching) release() {
 	}
 }
 
-// park waits until enough has become visible, something ends, or the client's
-// patience does. have is the size of what the last read found.
-func (f *fetching) park(ctx context.Context, have int) {
-	w := topics.NewWaiter()
-	if f.session != nil {
-		f.session.idle.Notify(w)
-	}
-	f.watch(f.parts, w)
-	defer f.each(func(p *fetchPart) { p.part.Unwatch(w) })
-	timer := time.NewTimer(time.Duration(f.req.MaxWaitMillis) * time.Millisecond)
-	defer timer.Stop()
-	for {
-		if f.watch(f.addChanged(), w); f.ready(have) {
-			return
-		}
-		select {
-		case <-w.Wake:
-		case <-timer.C:
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// watch has parts wake w.
-func (f *fetching) watch(parts []fetchPart, w *topics.Waiter) {
-	for i := range parts {
-		if f.follower {
-			parts[i].part.WatchLog(w)
-		}
-		if !f.follower || f.b.cfg.Cluster.Rack != "" {
-			parts[i].part.Watch(w)
-		}
-	}
-}
-
 // committed tells whether the client reads what is committed only.
 func (f *fetching) committed() bool { return f.req.IsolationLevel == 1 }
 
@@ -273,18 +236,3 @@ func (f *fetching) minBytes() int {
 }
 
 func (f *fetching) maxBytes() int { return min(int(f.req.MaxBytes), f.b.cfg.FetchMaxBytes, f.quota) }
-
-// ready estimates without reading whether the answer would be long enough.
-func (f *fetching) ready(have int) bool {
-	size := int64(have)
-	for i := range f.parts {
-		p := &f.parts[i]
-		if p.part.Gone() != nil || f.follower && f.followerHasNews(p) {
-			return true
-		}
-		if !f.follower {
-			size += p.part.VisibleBytes(f.committed()) - p.seen
-		}
-	}
-	return size >= int64(f.minBytes())
-}

@@ -213,7 +213,9 @@ func (p *Partition) drop(why error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.gone = why
-	p.waiters.wake()
+	for w := range p.waiters {
+		w.satisfy()
+	}
 	p.tails.wake()
 	p.leaveListsLocked()
 }

@@ -2,16 +2,44 @@
 
 package topics
 
+import "sync/atomic"
+
 // A Waiter waits until the high watermarks of partitions move. A fetch without enough data and a produce with
 // acks=all have one. Each time it is woken, it checks its own condition again.
 type Waiter struct {
 	// Wake gets a value when a watermark has moved. Its capacity is 1: a move during
 	// the check is not missed, and a partition never blocks on a waiter.
 	Wake chan struct{}
+
+	committed bool         // it counts the bytes below the last stable offset, not the high watermark
+	missing   atomic.Int64 // bytes until moves wake it
 }
 
 // NewWaiter returns a waiter that watches no partition yet.
 func NewWaiter() *Waiter { return &Waiter{Wake: make(chan struct{}, 1)} }
+
+// NewByteWaiter returns a waiter that sleeps until so many more bytes are visible, as [Partition.VisibleBytes] counts
+// them. The partitions add them up, so a wait costs by the appends, whatever the number of partitions.
+func NewByteWaiter(bytes int64, committed bool) *Waiter {
+	w := NewWaiter()
+	w.committed = committed
+	w.missing.Store(bytes)
+	return w
+}
+
+// Satisfied reports whether the bytes have come, or a watched partition is gone.
+func (w *Waiter) Satisfied() bool { return w.missing.Load() <= 0 }
+
+func (w *Waiter) count(bytes int64) {
+	if w.missing.Add(-bytes) <= 0 {
+		w.Signal()
+	}
+}
+
+func (w *Waiter) satisfy() {
+	w.missing.Store(0)
+	w.Signal()
+}
 
 // Signal wakes the waiter, and never blocks.
 func (w *Waiter) Signal() {
@@ -37,11 +65,32 @@ func (ws *waiters) wake() {
 	}
 }
 
+// count tells the waiters of a move by so many bytes, below the high watermark and below the last stable offset.
+func (ws *waiters) count(visible, settled int64) {
+	for w := range *ws {
+		if w.committed {
+			w.count(settled)
+		} else {
+			w.count(visible)
+		}
+	}
+}
+
 // Watch makes p wake w whenever its high watermark moves, until Unwatch.
 func (p *Partition) Watch(w *Waiter) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.waiters.add(w)
+}
+
+// WatchBytes is Watch for a waiter of [NewByteWaiter]. It counts the bytes since [Partition.VisibleBytes] has returned seen.
+func (p *Partition) WatchBytes(w *Waiter, seen int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.waiters.add(w)
+	if w.count(p.visibleLocked(w.committed) - seen); p.gone != nil {
+		w.satisfy()
+	}
 }
 
 // WatchLog makes p wake w whenever its log end offset or log start offset moves, until Unwatch.
@@ -51,7 +100,7 @@ func (p *Partition) WatchLog(w *Waiter) {
 	p.tails.add(w)
 }
 
-// Unwatch ends Watch and WatchLog.
+// Unwatch ends Watch, WatchBytes and WatchLog.
 func (p *Partition) Unwatch(w *Waiter) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

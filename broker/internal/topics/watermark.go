@@ -17,6 +17,7 @@ func (p *Partition) raiseLocked(hw int64) {
 	if hw <= p.hw || p.gone != nil {
 		return
 	}
+	visible, settled := p.visible, p.settled
 	p.hw, p.visible = hw, max(p.visible+1, p.Log.AppendedBytes())
 	if stable, before := p.Log.Stable(hw); stable > p.stable {
 		if before < 0 {
@@ -24,7 +25,7 @@ func (p *Partition) raiseLocked(hw int64) {
 		}
 		p.stable, p.settled = stable, max(p.settled+1, before)
 	}
-	p.waiters.wake()
+	p.waiters.count(p.visible-visible, p.settled-settled)
 	p.leaveListsLocked()
 }
 
@@ -51,10 +52,14 @@ func (p *Partition) Stable() int64 {
 }
 
 // VisibleBytes returns how many bytes have come below the high watermark since the start, or with committed,
-// below the last stable offset. A fetch that waits compares two calls to learn how much it could return.
+// below the last stable offset. A fetch that waits learns from their growth how much it could return.
 func (p *Partition) VisibleBytes(committed bool) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	return p.visibleLocked(committed)
+}
+
+func (p *Partition) visibleLocked(committed bool) int64 {
 	if committed {
 		return p.settled
 	}
