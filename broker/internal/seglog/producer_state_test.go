@@ -156,6 +156,15 @@ func TestSilentProducersAreForgotten(t *testing.T) {
 	}
 }
 
+func TestTheProducerOfTheLastBatchIsForgottenToo(t *testing.T) {
+	l := open(t, seglog.Config{FS: newDisk(t), ProducerExpiry: time.Hour})
+	for seq := range int32(2) {
+		appendBatch(t, l, batch("x", 1, 0, seglog.WithProducer(1, 0, seq)))
+	}
+	_, err := l.Append(batch("x", 1, 0, seglog.WithProducer(1, 0, 5)), 0, epochStart.Add(2*time.Hour))
+	must(t, err)
+}
+
 func TestDeletedRecordsAreStillKnownAsDuplicates(t *testing.T) {
 	cfg := seglog.Config{FS: newDisk(t), SegmentBytes: 250}
 	l := open(t, cfg)
