@@ -44,6 +44,7 @@ func dimensions() []dimension {
 		{name: "overlap", title: "records of a moving count window", per: "record", least: 10, measure: application(movingWindows, moved)},
 		{name: "suppress", title: "rows waiting in Suppress", per: "record", least: 5000, scales: true, long: true, measure: application(waitingRows, finalCounts)},
 		{name: "produce", title: "broker: partitions produced to", per: "record", least: 10, measure: (*trial).produce},
+		{name: "follow", title: "broker: partitions with short batches and a reader", per: "record", least: 10, measure: (*trial).follow},
 		{name: "fetch", title: "broker: consumers that fetch", per: "record", least: 1, measure: (*trial).fetch},
 		{name: "idle", title: "broker: idle partitions of a consumer", per: "record", least: 20, measure: (*trial).idle},
 		{name: "compaction", title: "broker: MB compacted", per: "record", least: 15, scales: true, long: true, measure: (*trial).compact},

@@ -116,6 +116,7 @@ func (r *growthReport) factorTable(b *strings.Builder) {
 - A moving count window begins with each record of its key, so as many overlap as one has records.
 - Long records pass through a map and a filter. Each step of a topology adds one to a number.
 - The producer holds 10,000 records at most, so more partitions mean shorter batches. One topic is fetched 100 times, each time over a new connection.
+- With a reader, each request brings ten records for each partition, and the next follows when they are read.
 - Of a consumer's idle partitions one gets records, one at a time. Each costs a produce, and a fetch in a session.
 - The restart follows a record to each topic and a kill -9. Compaction drops half of the records of one partition.
 - The third size of keys, suppress and compaction takes a minute or more each. It runs if the dimension is named, as in "growth keys", or with -all.
