@@ -140,11 +140,14 @@ func openDB(fsys vfs.FS, full string, b *backend) (*db, error) {
 	if err := d.removeLoads(); err != nil {
 		return nil, err
 	}
+	if err := d.markFormat(); err != nil {
+		return nil, err
+	}
 	opts := &pebble.Options{
 		FS:                          bufferedTables{fsys},
 		Cache:                       b.blocks(),
 		DisableWAL:                  true,
-		FormatMajorVersion:          pebble.FormatColumnarBlocks,
+		FormatMajorVersion:          format,
 		MemTableSize:                uint64(b.memtableBytes),
 		MemTableStopWritesThreshold: 4,
 		L0CompactionThreshold:       2 * patientTables, // Pebble counts each twice

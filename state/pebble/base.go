@@ -24,6 +24,7 @@ import (
 type base struct {
 	db        *db
 	number    uint32
+	numbered  atomic.Bool // number is durable
 	unflushed atomic.Int64
 }
 
@@ -188,6 +189,11 @@ func (b *base) Load(w *state.Writes, h state.Header) error {
 	}
 	if w.Bytes() < ingestBytes || b.db.measure() >= mostNewTables {
 		return b.apply(w, h)
+	}
+	if !b.numbered.Load() {
+		if err := b.db.flush(); err != nil {
+			return fmt.Errorf("pebble load: %w", err)
+		}
 	}
 	if err := b.writeTable(w, h); err != nil {
 		return fmt.Errorf("pebble load: %w", err)

@@ -24,8 +24,8 @@ import (
 //	store uint32 | 1 | key  an entry of it
 //	0 uint32 | name         the number of the store with this name, uint32
 //
-// A store gets its number when it is first asked for, durably, before anything is
-// written under it: a table that is loaded may be durable before older writes.
+// A store gets its number when it is first asked for. Writes become durable in their order, but a table that is loaded
+// may overtake them, so the number is flushed before the store's first one.
 type db struct {
 	dir     string
 	fs      vfs.FS
@@ -85,6 +85,7 @@ func (d *db) Base(name string) (state.Base, error) {
 		}
 	}
 	b := &base{db: d, number: number}
+	b.numbered.Store(ok)
 	d.bases[name] = b
 	return b, nil
 }
@@ -97,9 +98,6 @@ func (d *db) addStore(name string) (uint32, error) {
 	number++
 	key := append(binary.BigEndian.AppendUint32(nil, directory), name...)
 	if err := d.p.Set(key, binary.BigEndian.AppendUint32(nil, number), pebble.NoSync); err != nil {
-		return 0, err
-	}
-	if err := d.flush(); err != nil {
 		return 0, err
 	}
 	d.numbers[name] = number
@@ -126,6 +124,7 @@ func (d *db) flush() error {
 	}
 	for b, n := range bases {
 		b.unflushed.Add(-n)
+		b.numbered.Store(true)
 	}
 	d.measure()
 	return nil
