@@ -17,7 +17,7 @@ import (
 
 const (
 	// growthLimit is the time that the group may take, unless -limit says another.
-	growthLimit = 285 * time.Second
+	growthLimit = 8 * time.Minute
 	// A size is repeated if its first repetition took less than repeatBelow, until the warm ones have taken repeatFor.
 	repeatBelow, repeatFor = 5 * time.Second, 1500 * time.Millisecond
 )

@@ -61,7 +61,7 @@ func main() {
 	flag.BoolVar(&b.long, "all", false, "the workloads that take many minutes as well, and all repetitions, whatever time it takes")
 	flag.Float64Var(&b.scale, "scale", 0, "the `share` of the records; 0: all, or a tenth with -quick")
 	flag.IntVar(&b.warm, "warm", 3, "repetitions after the first, which is told apart as cold; fewer, but one, where the time is short")
-	flag.DurationVar(&b.limit, "limit", 0, "the `time` that it may take; 0: 24m, or 13m30s for nexmark, or 285s for growth, or 270s with -quick, or any with -all")
+	flag.DurationVar(&b.limit, "limit", 0, "the `time` that it may take; 0: 24m, or 13m30s for nexmark, or 8m for growth, or 270s with -quick, or any with -all")
 	flag.StringVar(&b.sides, "sides", "", "only the `sides` whose name, as \"Millrace on Apache Kafka\", has this in it")
 	flag.StringVar(&b.backend, "backend", "rocksdb", "rocksdb or pebble: where Millrace keeps what Kafka Streams keeps in RocksDB")
 	flag.StringVar(&b.profs, "profiles", "", "a `folder` for CPU and allocation profiles of Millrace's runs; they cost some of the time")
