@@ -8,7 +8,7 @@
 // its leader's batches ([Log.Replicate]), and removes those that the leader lacks ([Log.Truncate]).
 //
 // Locks are taken in this order: Log.meta, Log.mu, those of a segment, that of a handle,
-// that of Handles.
+// that of Handles. That of [Recent] is only tried.
 //
 // The files and the rules of recovery are in docs/reference/log.md.
 package seglog
