@@ -22,8 +22,8 @@ type fetchAnswer struct {
 	listener            *server.Listener
 	topics              []fetchedTopic
 	parts               *[]fetchPart // of spareParts; topics point into it
-	committed           bool // of isolation level read_committed
-	replica             bool // the request claims to be a follower's
+	committed           bool         // of isolation level read_committed
+	replica             bool         // the request claims to be a follower's
 }
 
 // A fetchedTopic has the partitions of one topic, in the order of the answer.

@@ -22,12 +22,12 @@ func (l *Log) AskAhead(step int, appends bool) {
 		}
 		l.mu.Unlock()
 	}
-	switch segs := l.segs.Load(); {
-	case step == 1:
+	switch segs := l.segs.Load(); step {
+	case 1:
 		prefetch.Value(segs)
-	case step == 2:
+	case 2:
 		prefetch.Slice(*segs)
-	case step == 3:
+	case 3:
 		prefetch.Whole(l.active())
 	default:
 		l.active().askAhead()

@@ -13,7 +13,10 @@ import (
 type RowKey func(*plan.Raw) ([]byte, bool)
 
 // The lengths of what follows the key in rows of windows and sessions.
-const WindowEnd, SessionEnd = 8 + 4, 8 + 8
+const (
+	WindowEnd  = 8 + 4
+	SessionEnd = 8 + 8
+)
 
 // RowKeys has the formats whose rows have that key in their own. docs/reference/store.md describes them.
 var RowKeys = map[plan.RowFormat]RowKey{
