@@ -31,6 +31,8 @@ var rooms = []room{
 	{"internal/vnet", seams, 0},
 	{"internal/collector", seams, 0},
 	{"internal/crc", seams, 0},
+	{"internal/pointers", seams, 0},
+	{"internal/prefetch", seams, 0},
 	{"internal/socket", seams, 0},
 	{"internal/bypass", seams, 0},
 	{"internal/invariant", seams, 0},
@@ -52,8 +54,6 @@ var rooms = []room{
 
 	{"internal/blocks", streams, 0},
 	{"internal/form", streams, 0},
-	{"internal/pointers", streams, 0},
-	{"internal/prefetch", streams, 0},
 	{"internal/keysort", streams, 0},
 	{"internal/due", streams, 0},
 	{"internal/rowcache", streams, 0},
