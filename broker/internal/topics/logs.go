@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/millrace/millrace/broker/internal/meta"
@@ -28,23 +27,16 @@ func (r *Registry) openAll(ctx context.Context) error {
 		return nil
 	}
 	const atOnce = 16
-	var wg sync.WaitGroup
 	all := slices.Collect(r.meta.Image().Topics.All())
 	errs := make([]error, len(all))
-	slots := make(chan struct{}, atOnce)
-	for i, tm := range all {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			t := r.newTopicOf(tm)
-			r.warnOfMissing(t, tm.Partitions)
-			var parts []*Partition
-			if parts, errs[i] = r.extend(ctx, t, &tm); errs[i] == nil {
-				r.publish(t, parts)
-			}
-		})
-	}
-	wg.Wait()
+	sideBySide(len(all), atOnce, func(i int) {
+		t := r.newTopicOf(all[i])
+		r.warnOfMissing(t, all[i].Partitions)
+		var parts []*Partition
+		if parts, errs[i] = r.extend(ctx, t, &all[i]); errs[i] == nil {
+			r.publish(t, parts)
+		}
+	})
 	return errors.Join(errs...)
 }
 
@@ -66,7 +58,7 @@ func (r *Registry) extend(ctx context.Context, t *Topic, tm *meta.Topic) ([]*Par
 	opened := make([]*Partition, int(tm.Partitions)-len(old))
 	dir := r.topicDir(t.ID)
 	var made atomic.Bool
-	err := inParallel(len(opened), func(i int) (err error) {
+	err := untilError(len(opened), func(i int) (err error) {
 		at := len(old) + i
 		pdir := r.partitionDir(t.ID, at)
 		if _, err := r.cfg.FS.Stat(pdir); err != nil {
@@ -85,29 +77,6 @@ func (r *Registry) extend(ctx context.Context, t *Topic, tm *meta.Topic) ([]*Par
 		return nil, errors.Join(err, closeLogs(opened))
 	}
 	return append(slices.Clone(old), opened...), nil
-}
-
-// inParallel calls fn for 0 to n-1 until one call fails. If n is large, several goroutines do so: most of the
-// time is spent in syncs.
-func inParallel(n int, fn func(i int) error) error {
-	const atOnce, each = 16, 8 // most goroutines, and calls for each
-	var next atomic.Int64
-	var failed atomic.Pointer[error]
-	var wg sync.WaitGroup
-	for range min((n+each-1)/each, atOnce) {
-		wg.Go(func() {
-			for i := int(next.Add(1)) - 1; i < n && failed.Load() == nil; i = int(next.Add(1)) - 1 {
-				if err := fn(i); err != nil {
-					failed.CompareAndSwap(nil, &err)
-				}
-			}
-		})
-	}
-	wg.Wait()
-	if err := failed.Load(); err != nil {
-		return *err
-	}
-	return nil
 }
 
 func (r *Registry) openLog(t *Topic, dir string) (*seglog.Log, error) {
@@ -133,23 +102,15 @@ func (r *Registry) openPartition(ctx context.Context, t *Topic, state meta.Parti
 // closeLogs closes the logs of partitions, a few at a time because each may wait for an fsync.
 func closeLogs(parts []*Partition) error {
 	const atOnce = 8
-	var wg sync.WaitGroup
 	errs := make([]error, len(parts))
-	slots := make(chan struct{}, atOnce)
-	for i, p := range parts {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			if p.drop(seglog.ErrClosed); p.Log == nil {
-				errs[i] = p.broken
-				return
-			}
-			if err := p.Log.Close(); err != nil {
-				errs[i] = fmt.Errorf("close %s-%d: %w", p.Topic.Name, p.Index, err)
-			}
-		})
-	}
-	wg.Wait()
+	sideBySide(len(parts), atOnce, func(i int) {
+		p := parts[i]
+		if p.drop(seglog.ErrClosed); p.Log == nil {
+			errs[i] = p.broken
+		} else if err := p.Log.Close(); err != nil {
+			errs[i] = fmt.Errorf("close %s-%d: %w", p.Topic.Name, p.Index, err)
+		}
+	})
 	return errors.Join(errs...)
 }
 

@@ -97,7 +97,7 @@ func (r *Registry) recast(m *meta.Image, casts []*cast) {
 			}
 		}
 	}
-	_ = inParallel(len(jobs), func(i int) error { jobs[i](); return nil })
+	sideBySide(len(jobs), openers(len(jobs)), func(i int) { jobs[i]() })
 	for _, c := range casts {
 		if !slices.Equal(c.parts, c.topic.Partitions()) {
 			r.publish(c.topic, c.parts)

@@ -2,11 +2,7 @@
 
 package topics
 
-import (
-	"context"
-	"sync"
-	"sync/atomic"
-)
+import "context"
 
 // FlushIsDue reports whether the flush policy, or flush.messages of the topic, wants an fsync before the next
 // acknowledgement.
@@ -63,17 +59,5 @@ func SyncAll(ctx context.Context, syncs []Sync) {
 			s.Part.Log.BeginFlush()
 		}
 	}
-	var next atomic.Int64
-	work := func() {
-		for i := next.Add(1); i <= int64(len(syncs)); i = next.Add(1) {
-			s := syncs[i-1]
-			*s.Err = s.Part.sync(ctx, s.End)
-		}
-	}
-	var wg sync.WaitGroup
-	for range min(len(syncs), syncsAtOnce) - 1 {
-		wg.Go(work)
-	}
-	work()
-	wg.Wait()
+	sideBySide(len(syncs), syncsAtOnce, func(i int) { *syncs[i].Err = syncs[i].Part.sync(ctx, syncs[i].End) })
 }
