@@ -12,11 +12,7 @@ import (
 // park waits until enough has become visible, something ends, or the client's
 // patience does. have is the size of what the last read found.
 func (f *fetching) park(ctx context.Context, have int) {
-	missing := f.minBytes() - have
-	if f.follower { // any news end its wait
-		missing = 0
-	}
-	w := topics.NewByteWaiter(int64(missing), f.committed())
+	w := f.waiter(have)
 	if f.session != nil {
 		f.session.idle.Notify(w)
 	}
@@ -36,6 +32,13 @@ func (f *fetching) park(ctx context.Context, have int) {
 			return
 		}
 	}
+}
+
+func (f *fetching) waiter(have int) *topics.Waiter {
+	if f.follower { // any news end its wait
+		return topics.NewWaiter()
+	}
+	return topics.NewByteWaiter(int64(f.minBytes()-have), f.committed())
 }
 
 // watch has parts wake w.
