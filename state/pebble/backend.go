@@ -19,6 +19,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -137,10 +138,7 @@ func (b *backend) Close() error {
 // openDB opens the DB in the folder full of fsys.
 func openDB(fsys vfs.FS, full string, b *backend) (*db, error) {
 	d := &db{dir: full, fs: fsys, flushed: make(chan error, 1), bases: map[string]*base{}}
-	if err := d.removeLoads(); err != nil {
-		return nil, err
-	}
-	if err := d.markFormat(); err != nil {
+	if err := d.prepareFolder(); err != nil {
 		return nil, err
 	}
 	opts := &pebble.Options{
@@ -186,11 +184,17 @@ func (d *db) loadFile(number uint32) string {
 	return filepath.Join(d.dir, fmt.Sprintf("load-%d.tmp", number))
 }
 
-// removeLoads removes what a crash has left of loads.
-func (d *db) removeLoads() error {
+// prepareFolder creates the folder if it is missing, and removes what a crash has left of loads.
+func (d *db) prepareFolder() error {
 	files, err := d.fs.List(d.dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		err = d.fs.MkdirAll(d.dir, 0o755)
+	}
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(files, func(name string) bool { return name != folder.KindFile }) {
+		return d.markFormat()
 	}
 	for _, file := range files {
 		if ok, _ := filepath.Match("load-*.tmp", file); ok {
