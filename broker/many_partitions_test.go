@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -209,3 +210,48 @@ func TestAFailedSyncFailsItsPartitionAlone(t *testing.T) {
 }
 
 func topicFolder(id topicID) string { return fmt.Sprintf("/topics/%x", id[:]) }
+
+func TestAFollowerSyncsManyPartitionsOnFewThreadsBeforeItAcknowledges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const partitions, mostThreads = 100, 32
+		var mu sync.Mutex
+		var running, most int
+		synced := map[string]bool{}
+		s := newSite(t, 3)
+		s.tune = func(id int32, cfg *broker.Config) {
+			if id != 2 {
+				return
+			}
+			cfg.Flush.Mode = broker.FlushBatch
+			cfg.FS = vfs.Faults(cfg.FS, func(op vfs.Op) error {
+				if op.Kind != vfs.OpSync || !strings.HasSuffix(op.Path, ".log") || !strings.Contains(op.Path, "/topics/") {
+					return nil
+				}
+				mu.Lock()
+				running++
+				most = max(most, running)
+				mu.Unlock()
+				time.Sleep(10 * time.Millisecond) // the simulated disk's time
+				mu.Lock()
+				defer mu.Unlock()
+				running, synced[op.Path] = running-1, true
+				return nil
+			})
+		}
+		s.start(all3...)
+		s.create("t", nil, slices.Repeat([][]int32{{1, 2}}, partitions)...)
+		mustProduce(s.at(1), "t", "the follower is there")
+		mu.Lock()
+		most, synced = 0, map[string]bool{}
+		mu.Unlock()
+		resp := do[*kmsg.ProduceResponse](s.at(1), toEach(produceRequest(9, -1, "t", topicID{}, 0, batch("a")), partitions))
+		for _, p := range resp.Topics[0].Partitions {
+			s.must(kerr.ErrorForCode(p.ErrorCode))
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if len(synced) != partitions || most < 2 || most > mostThreads {
+			t.Errorf("%d of %d logs were synced, %d at a time; want all, and 2 to %d at a time", len(synced), partitions, most, mostThreads)
+		}
+	})
+}

@@ -48,6 +48,7 @@ type fetcher struct {
 	copies  []*replica
 	byID    map[meta.PartitionID]*replica
 	session session
+	taken   []topics.Copy // reused by take
 }
 
 // A replica is a partition as its fetcher knows it.
@@ -165,44 +166,56 @@ func (f *fetcher) request(now time.Time) *kmsg.FetchRequest {
 	return req
 }
 
-// take applies an answer. Partitions that need an fsync are written side by side.
+// take applies an answer. The records of all partitions are copied together, so that they share the disk's flushes.
 func (f *fetcher) take(ctx context.Context, resp *kmsg.FetchResponse) {
-	var wg sync.WaitGroup
-	defer wg.Wait()
+	copies := f.taken[:0]
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			switch r := f.byID[meta.PartitionID{Topic: t.TopicID, Index: p.Partition}]; {
 			case r == nil:
-			case len(p.RecordBatches) > 0 && r.FlushIsDue():
-				wg.Go(func() { f.settle(r, f.apply(ctx, r, p)) })
+			case p.ErrorCode != 0 || p.DivergingEpoch.EndOffset >= 0:
+				f.settle(r, f.refused(ctx, r, p))
 			default:
-				f.settle(r, f.apply(ctx, r, p))
+				f.count(r, len(p.RecordBatches))
+				copies = append(copies, topics.Copy{
+					Part: r.Partition, Batches: p.RecordBatches, HighWatermark: p.HighWatermark, LogStart: p.LogStartOffset,
+				})
 			}
 		}
 	}
+	topics.Replicate(ctx, copies)
+	for i := range copies {
+		c := &copies[i]
+		f.settle(f.byID[meta.PartitionID{Topic: c.Part.Topic.ID, Index: c.Part.Index}], c.Err)
+	}
+	clear(copies) // they hold the answer's memory
+	f.taken = copies
 }
 
 // errReplaced pauses a replica until the manager assigns the partition that has taken its place.
 var errReplaced = errors.New("the partition was replaced")
 
-func (f *fetcher) apply(ctx context.Context, r *replica, p *kmsg.FetchResponseTopicPartition) error {
+// refused handles an answer without records, and returns why the replica pauses.
+func (f *fetcher) refused(ctx context.Context, r *replica, p *kmsg.FetchResponseTopicPartition) error {
 	switch {
 	case p.ErrorCode == kerr.OffsetOutOfRange.Code && p.LogStartOffset >= 0:
 		f.m.truncations.Add(1)
 		return cmp.Or(r.Reset(ctx, p.LogStartOffset), errReplaced)
 	case p.ErrorCode != 0:
 		return kerr.ErrorForCode(p.ErrorCode)
-	case p.DivergingEpoch.EndOffset >= 0:
-		f.m.truncations.Add(1)
-		return cmp.Or(r.Truncate(ctx, isr.EpochEnd{Epoch: p.DivergingEpoch.Epoch, End: p.DivergingEpoch.EndOffset}), errReplaced)
 	}
-	f.m.copied.Add(uint64(len(p.RecordBatches)))
+	f.m.truncations.Add(1)
+	return cmp.Or(r.Truncate(ctx, isr.EpochEnd{Epoch: p.DivergingEpoch.Epoch, End: p.DivergingEpoch.EndOffset}), errReplaced)
+}
+
+// count notes bytes that were fetched for a replica.
+func (f *fetcher) count(r *replica, bytes int) {
+	f.m.copied.Add(uint64(bytes))
 	if r.throttled {
-		f.m.Inbound.Charge(len(p.RecordBatches))
+		f.m.Inbound.Charge(bytes)
 	}
-	return r.Replicate(ctx, p.RecordBatches, p.HighWatermark, p.LogStartOffset)
 }
 
 // settle pauses a replica after an error. Errors are usual while a change of leader spreads, so only one that lasts is

@@ -17,19 +17,54 @@ import (
 // Follows reports whether this broker has a replica that is to copy another broker's.
 func (p *Partition) Follows() bool { return p.Log != nil && p.lead == nil && p.Leader != meta.NoLeader }
 
-// Replicate appends the batches that the leader has answered a fetch with, and takes over its high watermark and log
-// start offset. When it returns, the flush policy holds for the batches: the next fetch acknowledges them.
-func (p *Partition) Replicate(ctx context.Context, batches []byte, hw, start int64) error {
+// A Copy is the leader's answer to a fetch of one partition. [Replicate] puts the outcome into Err.
+type Copy struct {
+	Part                    *Partition
+	Batches                 []byte
+	HighWatermark, LogStart int64
+	Err                     error
+
+	flushErr error
+}
+
+// Replicate appends the batches of copies, and takes over the leader's high watermarks and log start offsets. When it
+// returns, the flush policy holds for the batches: the next fetch acknowledges them.
+func Replicate(ctx context.Context, copies []Copy) {
+	var due []Sync
+	for i := range copies {
+		c := &copies[i]
+		if len(c.Batches) == 0 {
+			continue
+		}
+		c.Err = c.Part.appendCopy(c.Batches)
+		if c.Part.FlushIsDue() { // after an error too: it may have left the first batches
+			due = append(due, Sync{Part: c.Part, End: c.Part.Log.LogEndOffset(), Err: &c.flushErr})
+		}
+	}
+	SyncAll(ctx, due)
+	for i := range copies {
+		c := &copies[i]
+		if c.Err = errors.Join(c.Err, c.flushErr); c.Err == nil {
+			c.Err = c.Part.followLeader(c.HighWatermark, c.LogStart)
+		}
+	}
+}
+
+func (p *Partition) appendCopy(batches []byte) error {
 	p.writing.RLock()
 	defer p.writing.RUnlock()
 	if p.gone != nil {
 		return p.gone
 	}
-	if len(batches) > 0 {
-		err := p.Log.Replicate(batches, p.Epoch, time.Now())
-		if err := errors.Join(p.r.noteFault(err), p.Flush(ctx, p.Log.LogEndOffset())); err != nil {
-			return err
-		}
+	return p.r.noteFault(p.Log.Replicate(batches, p.Epoch, time.Now()))
+}
+
+// followLeader takes over the leader's high watermark and log start offset, as far as the log reaches.
+func (p *Partition) followLeader(hw, start int64) error {
+	p.writing.RLock()
+	defer p.writing.RUnlock()
+	if p.gone != nil {
+		return p.gone
 	}
 	hw = min(hw, p.Log.LogEndOffset())
 	p.mu.Lock()
