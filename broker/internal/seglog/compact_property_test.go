@@ -30,6 +30,7 @@ type mixedLog struct {
 type mixedRecord struct {
 	text string // "key=value", "key" for a tombstone
 	void bool   // of an aborted transaction, or a marker
+	txn  bool   // of a transaction
 }
 
 type sentOne struct {
@@ -71,14 +72,17 @@ func writeMixed(t testing.TB, disk vfs.FS, rng *rand.Rand) *mixedLog {
 				for _, at := range open {
 					m.records[at].void = n == 1
 				}
-				open = nil
 			}
 			var opts []seglog.BatchOption
 			if id >= 0 {
 				opts = append(opts, seglog.WithProducer(id, 0, seqs[id]))
 			}
-			b := kvBatch(epochStart.UnixMilli()+int64(len(m.records)), opts, kvs...)
 			at := int64(len(m.records))
+			b := kvBatch(epochStart.UnixMilli()+at, opts, kvs...)
+			if attrs&attrControl != 0 {
+				b = markerBatch(kv(kvs[0], epochStart.UnixMilli()+at), int64(open[0]), base, opts)
+				open = nil
+			}
 			binary.BigEndian.PutUint64(b, uint64(at))
 			b[22] |= attrs
 			binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
@@ -87,13 +91,22 @@ func writeMixed(t testing.TB, disk vfs.FS, rng *rand.Rand) *mixedLog {
 				m.last[id] = sentOne{at, append([]byte(nil), b...)}
 			}
 			for _, s := range kvs {
-				m.records = append(m.records, mixedRecord{s, attrs&attrControl != 0})
+				m.records = append(m.records, mixedRecord{s, attrs&attrControl != 0, attrs&attrTransactional != 0})
 			}
 			file1 = append(file1, b...)
 		}
 		writeFile(t, disk, file(base, ".log"), file1)
 	}
 	return m
+}
+
+// markerBatch builds the batch of a marker in the segment at base. If its transaction began in an earlier segment,
+// the format requires the header "first".
+func markerBatch(r seglog.Record, first, base int64, opts []seglog.BatchOption) []byte {
+	if first < base {
+		r.Headers = []seglog.RecordHeader{{Key: "first", Value: binary.BigEndian.AppendUint64(nil, uint64(first))}}
+	}
+	return seglog.BuildBatch([]seglog.Record{r}, opts...)
 }
 
 // check compares what is read from an offset on: the latest record of each key, in
@@ -151,6 +164,9 @@ func (m *mixedLog) checkAborted(l *seglog.Log, from int64, there map[int64]bool)
 		if r.void && !told {
 			return fmt.Errorf("from %d: offset %d is not said to be aborted", from, at)
 		}
+		if r.txn && !r.void && told {
+			return fmt.Errorf("from %d: offset %d is committed, but said to be aborted", from, at)
+		}
 	}
 	return nil
 }
@@ -176,11 +192,14 @@ func (m *mixedLog) checkAll(t testing.TB, l *seglog.Log, when string, gone bool)
 // that fails, and by a crash. Whatever is left tells the latest of each key from each
 // offset on, and so does what the next compaction makes of it.
 func TestCompactedLogTellsTheLatest(t *testing.T) {
-	seeds, step := uint64(1), 4
+	seeds, step := []uint64{0, 2}, 4 // seed 2 aborts a transaction that spans segments
 	if os.Getenv("MILLRACE_LONG") != "" {
-		seeds, step = 30, 1
+		seeds, step = make([]uint64, 30), 1
+		for i := range seeds {
+			seeds[i] = uint64(i)
+		}
 	}
-	for seed := range seeds {
+	for _, seed := range seeds {
 		for _, how := range []string{"cancel", "fault", "crash"} {
 			t.Run(fmt.Sprintf("seed=%d/%s", seed, how), func(t *testing.T) {
 				for at := 1; ; at += step {
