@@ -131,10 +131,6 @@ func (tr *trace) goOnAfterCrash(rng *rand.Rand) {
 	disk.Limit(tr.limit)
 	tr.open()
 	start, end := tr.log.LogStartOffset(), tr.log.LogEndOffset()
-	if int(end) > len(tr.values) { // it begins anew behind a gap: so does the producer
-		tr.values = append(tr.values, make([]string, int(end)-len(tr.values))...)
-		tr.id++
-	}
 	tr.values, tr.durable, tr.minStart, tr.maxStart = tr.values[:end], end, start, start
 	tr.batches = slices.DeleteFunc(tr.batches, func(s sent) bool { return s.next > end })
 }
@@ -239,7 +235,7 @@ func (tr *trace) compare(l *seglog.Log, durable int64) error {
 func (tr *trace) goOn(l *seglog.Log) error {
 	end := l.LogEndOffset()
 	for _, s := range tr.batches {
-		if s.next != end || s.base < l.LogStartOffset() {
+		if s.next != end {
 			continue
 		}
 		a, err := l.Append(bytes.Clone(s.bytes), 1000, time.Now())

@@ -86,6 +86,52 @@ func outlives(t *testing.T, at int, remove func(t *testing.T, l *seglog.Log)) bo
 	return true
 }
 
+// TestProducersOutliveADeletionOfUnsyncedRecords deletes records of the active segment that no sync has covered, and
+// crashes. The log still counts their offsets, so it must recognize a retry and accept the next batch.
+func TestProducersOutliveADeletionOfUnsyncedRecords(t *testing.T) {
+	last := batch("last", 1, 0, seglog.WithProducer(7, 0, 3))
+	disk := newDisk(t)
+	l := open(t, seglog.Config{FS: disk})
+	appendBatch(t, l, batch("first", 3, 0, seglog.WithProducer(7, 0, 0)))
+	flush(t, l)
+	appendBatch(t, l, bytes.Clone(last))
+	_, err := l.DeleteRecords(4)
+	must(t, err)
+	for seed := range uint64(20) {
+		rng := rand.New(rand.NewPCG(seed, 3))
+		crashed := disk
+		for restart := range 2 {
+			crashed = crashed.Crash(rng)
+			l = open(t, seglog.Config{FS: crashed})
+			a, err := l.Append(bytes.Clone(last), 0, epochStart)
+			if err != nil || !a.Duplicate || a.BaseOffset != 3 {
+				t.Fatalf("seed %d, start %d: the last batch again: %+v, %v, want a duplicate at 3", seed, restart, a, err)
+			}
+		}
+		if a := appendBatch(t, l, batch("next", 1, 0, seglog.WithProducer(7, 0, 4))); a.BaseOffset != 4 {
+			t.Fatalf("seed %d: the next batch is at %d, want 4", seed, a.BaseOffset)
+		}
+	}
+}
+
+// TestALogThatEndsBelowItsStartBeginsThere cuts off deleted records of the active segment: their offsets are not used again.
+func TestALogThatEndsBelowItsStartBeginsThere(t *testing.T) {
+	disk := newDisk(t)
+	l := open(t, seglog.Config{FS: disk})
+	first := batch("first", 3, 0)
+	appendBatch(t, l, first)
+	appendBatch(t, l, batch("lost", 1, 0))
+	_, err := l.DeleteRecords(4)
+	must(t, err)
+	crashed := disk.Crash(rand.New(rand.NewPCG(1, 3)))
+	writeFile(t, crashed, file(0, ".log"), first)
+	l = open(t, seglog.Config{FS: crashed})
+	appendBatch(t, l, batch("next", 1, 0))
+	if diff := cmp.Diff([]string{"4=next/0"}, values(t, l, l.LogStartOffset())); diff != "" {
+		t.Fatal(diff)
+	}
+}
+
 // TestWhatIsBelowTheLogStartIsNoDamage puts segments back that were removed, some of
 // them or damaged, without a snapshot that would tell that they may go.
 func TestWhatIsBelowTheLogStartIsNoDamage(t *testing.T) {

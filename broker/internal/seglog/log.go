@@ -97,7 +97,8 @@ func (l *Log) EndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64)
 
 // DeleteRecords moves the log start offset up to upTo, durably, and removes the
 // segments that lie below it. It answers the log start offset, which never moves
-// back. Errors: [ErrOffsetOutOfRange] over the log end offset, [ErrClosed].
+// back. The records below upTo are synced first. Errors: [ErrOffsetOutOfRange] over
+// the log end offset, [ErrClosed], and those of [Log.Flush].
 func (l *Log) DeleteRecords(upTo int64) (logStartOffset int64, err error) {
 	l.meta.Lock()
 	defer l.meta.Unlock()
@@ -109,6 +110,11 @@ func (l *Log) DeleteRecords(upTo int64) (logStartOffset int64, err error) {
 		return start, fmt.Errorf("delete records up to %d: %w: log ends at %d", upTo, ErrOffsetOutOfRange, l.end.Load())
 	case upTo <= start:
 		return start, nil
+	}
+	// A recovery learns the producers' sequences from the batches. If a crash kept the new log start offset and lost
+	// batches below it, a retry of one of them would be written again at a later offset.
+	if err := l.Flush(context.Background(), upTo); err != nil {
+		return start, fmt.Errorf("delete records up to %d: %w", upTo, err)
 	}
 	if err := l.moveStart(upTo); err != nil {
 		return start, fmt.Errorf("delete records up to %d: %w", upTo, err)
