@@ -82,7 +82,7 @@ func (t *Table) Read(ctx context.Context, prefixes ...string) (map[string][]byte
 func (t *Table) catchUp(ctx context.Context) error {
 	news, err := t.reader.Read(ctx)
 	for ; err != nil; news, err = t.reader.Read(ctx) {
-		if _, refused := errors.AsType[*kerr.Error](err); !kerr.IsRetriable(err) && (refused || !kgo.IsRetryableBrokerErr(err)) {
+		if _, refused := errors.AsType[*kerr.Error](err); !kerr.IsRetriable(err) && (refused || !link.Unreached(err)) {
 			return access.Needs("READ", err)
 		}
 		if link.Pause(ctx, 100*time.Millisecond) != nil {

@@ -67,7 +67,7 @@ func (r *reader) Next(ctx context.Context) ([]plan.Raw, Position, error) {
 }
 
 func retriable(err error) bool {
-	return kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err) || errors.Is(err, errNoLeader)
+	return kerr.IsRetriable(err) || Unreached(err) || errors.Is(err, errNoLeader)
 }
 
 var errNoLeader = errors.New("the partition has no leader")

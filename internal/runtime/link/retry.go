@@ -5,6 +5,7 @@ package link
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -44,6 +45,12 @@ func Pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
+// Unreached reports whether a request has failed on its way to a broker, and another try may succeed. That includes a
+// broker that has left the metadata since it was chosen, for which the client exports no error.
+func Unreached(err error) bool {
+	return kgo.IsRetryableBrokerErr(err) || err != nil && strings.HasSuffix(err.Error(), "unknown broker")
+}
+
 // asker sends requests, and waits until a broker can be reached. The client waits too, but it gives up after a few
 // tries on requests that it splits by leader or coordinator. If the context ends meanwhile, the error is the
 // context's, with the last failure.
@@ -53,7 +60,7 @@ type asker struct{ client *kgo.Client }
 func (a asker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	for try := 1; ; try++ {
 		resp, err := a.client.Request(ctx, req)
-		if kgo.IsRetryableBrokerErr(err) && wait(ctx, try) == nil {
+		if Unreached(err) && wait(ctx, try) == nil {
 			continue
 		}
 		if err != nil && ctx.Err() != nil {

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package link_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/millrace/millrace/internal/brokertest"
+	"github.com/millrace/millrace/internal/runtime/link"
+)
+
+func TestAReaderGoesOnAfterItsLeaderHasLeftTheMetadata(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const partitions = 3 // each broker leads one
+		c := brokertest.NewCluster(t)
+		time.Sleep(time.Minute) // all brokers serve
+		k := open(t, link.Config{Brokers: strings.Split(brokertest.Seeds, ","), Dialer: c.Dial, Group: "g"})
+		ctx := within(t, 10*time.Minute)
+		if err := k.CreateTopics(ctx, []link.NewTopic{{Name: "t", Partitions: partitions, Replication: 3}}); err != nil {
+			t.Fatal(err)
+		}
+		info := create(t, k, "t", partitions, nil)
+		l := k.Lane()
+		var readers []link.Reader
+		for p := range int32(partitions) {
+			readers = append(readers, k.Read(link.Partition{Topic: "t", Num: p}, info.ID, 0, 2))
+		}
+		round := func(value string) {
+			t.Helper()
+			written(t, l, "t", value, value, value)
+			if err := barrier(t, l); err != nil {
+				t.Fatal(err)
+			}
+			// A new reader looks its leader up, and the client of all readers forgets the brokers that are gone.
+			read(t, k.Read(link.Partition{Topic: "t"}, info.ID, 0, 1))
+			for p, r := range readers {
+				if got, _, err := r.Next(ctx); err != nil || len(got) != 1 || string(got[0].Value) != value {
+					t.Fatalf("partition %d gives %d records, want %q: %v", p, len(got), value, err)
+				}
+			}
+		}
+		round("a")
+		c.Stop(2)
+		time.Sleep(time.Minute)
+		round("b")
+	})
+}
