@@ -84,6 +84,8 @@ type App struct {
 	workers      []*worker
 	// transactions is the prefix of the workers' transactional ids: see exactly.go.
 	transactions string
+	txnTimeout   atomic.Int64 // in ns, of the lanes that are opened next: see exactly_timeout.go
+	awake        atomic.Int64 // ns that the process has run, in coarse steps; only under exactly-once
 	joined       chan struct{}
 	unsure       chan struct{} // capacity 1: the watcher is to look at the topics now
 
@@ -144,6 +146,7 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 	lc.OnThrottle = func(d time.Duration) { a.throttle.note(log, d) }
 	lc.Transactions, lc.TransactionTimeout = cfg.Guarantee == ExactlyOnce, transactionTimeout(p, &cfg.Policies, cfg.SessionTimeout)
 	if lc.Transactions {
+		a.txnTimeout.Store(int64(lc.TransactionTimeout))
 		warnOfLongCalls(log, p, &cfg.Policies, lc.TransactionTimeout)
 	}
 	if a.cluster, err = cfg.Connect(lc); err != nil {

@@ -146,6 +146,9 @@ func (a *App) join() error {
 		a.wg.Go(func() { w.run(a.hard) })
 		a.wg.Go(func() { w.runCommits(a.hard) })
 	}
+	if a.cfg.Guarantee == ExactlyOnce {
+		a.wg.Go(func() { a.countAwake(a.hard) })
+	}
 	close(a.joined)
 	a.wg.Go(func() {
 		if link.Pause(a.hard, earlyEnd) == nil {

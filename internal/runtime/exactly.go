@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/task"
 )
@@ -52,32 +51,6 @@ func transactions(app, instance string) string {
 	return app + "/" + instance + "/"
 }
 
-const (
-	// recordTime is how long a record may take without its transaction being lost, beside the waits between its tries.
-	// Readers of the results wait as long for an instance that dies and does not come back.
-	recordTime = 30 * time.Second
-	// longestTransaction is what brokers allow by default (transaction.max.timeout.ms).
-	longestTransaction = 15 * time.Minute
-)
-
-// transactionTimeout is how long transactions may last: no longer than the group waits for an instance, so that none outlives
-// the membership in which it began.
-func transactionTimeout(p *plan.Plan, policies *plan.Policies, session time.Duration) time.Duration {
-	const most = longestTransaction - recordTime
-	longest := int64(0)
-	note := func(policy *plan.Policy) { longest = max(longest, task.LongestWait(policy, most.Milliseconds())) }
-	for i := range policies {
-		note(&policies[i])
-	}
-	for _, sub := range p.Subs {
-		for _, n := range sub.Nodes {
-			note(n.Policy)
-			longest = max(longest, min(longestCall(n, policies), most).Milliseconds())
-		}
-	}
-	return min(recordTime+time.Duration(longest)*time.Millisecond, session)
-}
-
 // warnRetractions tells of steps that need exactly-once more than others, if the application lacks it.
 func (a *App) warnRetractions() {
 	for _, s := range a.plan.Subs {
@@ -94,7 +67,8 @@ func (w *worker) openLane() {
 	w.txn, w.opened = nil, make(chan struct{})
 	if w.app.cfg.Guarantee == ExactlyOnce {
 		w.txn = w.app.cluster.TransactionalLane(w.app.transactions + strconv.Itoa(w.number))
-		w.lane = w.txn
+		w.lane, w.txnTimeout = w.txn, time.Duration(w.app.txnTimeout.Load())
+		w.txn.Lengthen(w.txnTimeout)
 		return
 	}
 	w.lane = w.app.cluster.Lane()

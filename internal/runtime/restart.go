@@ -65,6 +65,9 @@ func retryable(err error) bool {
 func (w *worker) restart() {
 	err := w.failure
 	w.failure = nil
+	if link.Renewable(err) && !errors.Is(err, link.ErrGivenAway) {
+		w.lengthenTransactions()
+	}
 	if !w.newLane() {
 		w.app.fail(err)
 		return

@@ -60,13 +60,15 @@ type worker struct {
 	tickAt      int64     // no task is due before, ms since the Unix epoch
 	dirty       int64
 	stopped     bool
-	slice       int         // records between two looks at the clock
-	laneFull    bool        // at the last step
-	waits       bool        // all that is ready waits for tasks that it keeps step with
-	telling     atomic.Bool // a barrier is under way that tells others how far its tasks are
-	vouched     int64       // when it last vouched for its tasks, ms since the Unix epoch
-	failure     error       // of tasks that are to be started again, when inFlight has ended
-	failures    int         // one after the other
+	slice       int           // records between two looks at the clock
+	laneFull    bool          // at the last step
+	waits       bool          // all that is ready waits for tasks that it keeps step with
+	telling     atomic.Bool   // a barrier is under way that tells others how far its tasks are
+	vouched     int64         // when it last vouched for its tasks, ms since the Unix epoch
+	txnTimeout  time.Duration // of the lane
+	turns       turns
+	failure     error // of tasks that are to be started again, when inFlight has ended
+	failures    int   // one after the other
 	lastFailure time.Time
 }
 
@@ -98,6 +100,7 @@ func (w *worker) run(ctx context.Context) {
 	defer timer.Stop()
 	var began time.Time // of the last slice; zero: there was none
 	for {
+		w.beginTurn()
 		w.takeMessages()
 		if w.stopped || ctx.Err() != nil {
 			return
@@ -116,6 +119,7 @@ func (w *worker) run(ctx context.Context) {
 			worked = w.step(now)
 		}
 		w.commitIfDue(now, !worked)
+		w.timeTurn()
 		if worked {
 			began = now
 			continue

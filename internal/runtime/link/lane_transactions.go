@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,6 +19,7 @@ import (
 // transactions are what a [batchLane] has to be a [TransactionalLane].
 type transactions struct {
 	id        string
+	timeout   time.Duration // that is asked for
 	beginning chan struct{} // capacity 1: holds one while a producer id is asked for
 	begun     chan struct{} // closed when there is one
 	client    *txnClient    // set before begun is closed
@@ -34,11 +36,15 @@ type transactions struct {
 func (k *Kafka) TransactionalLane(id string) TransactionalLane {
 	l := k.newLane()
 	l.txn = &transactions{
-		id: id, beginning: make(chan struct{}, 1), begun: make(chan struct{}), other: outbox.NewFlight(), added: map[Partition]bool{},
+		id: id, timeout: k.cfg.TransactionTimeout,
+		beginning: make(chan struct{}, 1), begun: make(chan struct{}), other: outbox.NewFlight(), added: map[Partition]bool{},
 	}
 	k.open(l)
 	return l
 }
+
+// Lengthen implements [TransactionalLane].
+func (l *batchLane) Lengthen(timeout time.Duration) { l.txn.timeout = max(l.txn.timeout, timeout) }
 
 // Begin implements [TransactionalLane].
 func (l *batchLane) Begin(ctx context.Context) error {
@@ -54,7 +60,12 @@ func (l *batchLane) Begin(ctx context.Context) error {
 	if err := l.failure(); err != nil || t.client != nil {
 		return err
 	}
-	producer, err := l.k.initTransactions(ctx, t.id)
+	producer, err := l.k.initTransactions(ctx, t.id, t.timeout)
+	for errors.Is(err, kerr.InvalidTransactionTimeout) && t.timeout > l.k.cfg.TransactionTimeout {
+		l.k.cfg.Log.Warn("the brokers' transaction.max.timeout.ms is below the time that transactions ask for", "timeout", t.timeout)
+		t.timeout = max(t.timeout/2, l.k.cfg.TransactionTimeout)
+		producer, err = l.k.initTransactions(ctx, t.id, t.timeout)
+	}
 	if err != nil {
 		return l.cause(err)
 	}

@@ -254,6 +254,8 @@ type TransactionalLane interface {
 	// Begin ends what earlier lanes of the same id have left open. It is called before committed offsets are read: an
 	// earlier lane can't commit any after it. Later calls return nil, or the lane's failure.
 	Begin(ctx context.Context) error
+	// Lengthen, before Begin, asks for a time-out above [Config.TransactionTimeout]. The lane gets less if the cluster refuses it.
+	Lengthen(timeout time.Duration)
 	// Cut ends the open transaction. What is appended from now on belongs to the next one, and is sent once this one is
 	// committed.
 	Cut()

@@ -106,7 +106,7 @@ func retryTxn(ctx context.Context, err error, n int) bool {
 
 // initTransactions ends the transaction that is open under a transactional id, and whoever has opened it can write nothing
 // more. It returns the producer id for the next one.
-func (k *Kafka) initTransactions(ctx context.Context, id string) (batch.Producer, error) {
+func (k *Kafka) initTransactions(ctx context.Context, id string, timeout time.Duration) (batch.Producer, error) {
 	t, err := k.transactional(ctx)
 	for try := 1; err == nil; try++ {
 		for waited := true; waited && err == nil; {
@@ -116,7 +116,7 @@ func (k *Kafka) initTransactions(ctx context.Context, id string) (batch.Producer
 			break
 		}
 		req := kmsg.NewPtrInitProducerIDRequest()
-		req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(k.cfg.TransactionTimeout.Milliseconds())
+		req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(timeout.Milliseconds())
 		req.ProducerID, req.ProducerEpoch = -1, -1
 		var resp *kmsg.InitProducerIDResponse
 		if resp, err = req.RequestWith(ctx, asker{t.Client}); err != nil {
@@ -157,7 +157,7 @@ func (k *Kafka) Fence(ctx context.Context, prefix string, from int) error {
 			}
 			known = true
 			if s.State == "Ongoing" {
-				if _, err := k.initTransactions(ctx, s.TransactionalID); err != nil {
+				if _, err := k.initTransactions(ctx, s.TransactionalID, k.cfg.TransactionTimeout); err != nil {
 					return err
 				}
 			}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -89,6 +90,9 @@ func (l *txnLane) abort(err error) {
 	l.k.c.finish(l.open, false)
 	l.cut, l.open, l.held = nil, nil, nil
 }
+
+// Lengthen changes nothing: transactions of this cluster never time out.
+func (l *txnLane) Lengthen(time.Duration) {}
 
 func (l *txnLane) Begin(ctx context.Context) error {
 	err := l.k.do(ctx, "begin", link.Partition{}, func() {
