@@ -109,8 +109,8 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		}
 		d.store.ExpectChurn()
 		d.early = newEarlyEvents(d.store, keys)
-		d.timers = timers.NewQueue(func(fn func(at, number int64, row K) bool) error {
-			return scan(d.store, timerRow, state.Backward, func(at rowKey[K]) bool { return fn(at.at, 0, at.key) })
+		d.timers = timers.NewQueue(func(from int64, fn func(at, number int64, row K) bool) error {
+			return scan(d.store, timerRow, from, state.Backward, func(at rowKey[K]) bool { return fn(at.at, 0, at.key) })
 		}, d.saveTimer)
 		d.timers.Announce(func(dst []byte, _ int64, key K) ([]byte, error) { return keys.Append(dst, key) }, d.store.WarmerOf([]byte{keyRow}, nil))
 		env.AtCommit(n, d.timers.Save)

@@ -77,11 +77,19 @@ func (d *detection[K, V]) settle(key K, now int64) error {
 	return d.send(key, nil)
 }
 
-// scan calls fn for the rows of a kind until it answers false. Backward, the earliest comes first.
-func scan[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], kind byte, order state.Order, fn func(at rowKey[K]) bool) error {
-	sc := store.Range(
-		opt.Some(rowKey[K]{kind: kind, at: math.MaxInt64, number: math.MaxInt64, bare: true}),
-		opt.Some(rowKey[K]{kind: kind + 1, at: math.MaxInt64, number: math.MaxInt64, bare: true}), order)
+// allTimes is the beginning of a scan that skips no row.
+const allTimes = math.MinInt64
+
+// scan calls fn for the rows of a kind whose time is not before from, until it answers false. Backward, the earliest comes first.
+func scan[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], kind byte, from int64, order state.Order, fn func(at rowKey[K]) bool) error {
+	first := rowKey[K]{kind: kind, at: math.MaxInt64, number: math.MaxInt64, bare: true}
+	end := first
+	if from == allTimes {
+		end.kind++
+	} else {
+		end.at = from - 1
+	}
+	sc := store.Range(opt.Some(first), opt.Some(end), order)
 	defer sc.Close() //nolint:errcheck // Err has told
 	for sc.Next() {
 		if at := sc.Key(); at.kind == kind && !fn(at) {
@@ -94,7 +102,7 @@ func scan[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], kind byte, o
 // loadPresent counts the keys with partial matches that are in the store. Where there are too many, or some
 // cannot be read, which is told when their events come, each event has a look into the store.
 func (d *detection[K, V]) loadPresent() {
-	err := scan(d.store, keyRow, state.Backward, func(at rowKey[K]) bool {
+	err := scan(d.store, keyRow, allTimes, state.Backward, func(at rowKey[K]) bool {
 		if d.present.n == mostCounts/8 || d.present.add(at.key) != nil {
 			d.present.fill()
 			return false

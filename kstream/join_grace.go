@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -85,7 +86,6 @@ type ordering[K, V any] struct {
 	next     flow.Next[K, V]
 
 	queue *timers.Queue[uint64] // of the numbers of the records that wait; nil until the first use
-	first int64                 // no record that waits has an earlier timestamp
 	seq   uint64                // the number of the next one
 	due   []dueRecord[K, V]     // reused
 	buf   []byte                // their keys
@@ -109,9 +109,9 @@ func (o *ordering[K, V]) process(r processor.Record[K, V]) error {
 	return nil
 }
 
-// scan calls fn for the records that wait, the earliest first, until it answers false.
-func (o *ordering[K, V]) scan(fn func(at, number int64, seq uint64) bool) error {
-	sc := o.store.Range(opt.Some(place{at: o.first}), opt.None[place](), state.Forward)
+// scan is the [timers.Scan] of the records that wait.
+func (o *ordering[K, V]) scan(from int64, fn func(at, number int64, seq uint64) bool) error {
+	sc := o.store.Range(opt.Some(place{at: from}), opt.None[place](), state.Forward)
 	defer sc.Close()
 	for sc.Next() && fn(sc.Key().at, int64(sc.Key().seq), sc.Key().seq) {
 	}
@@ -121,7 +121,7 @@ func (o *ordering[K, V]) scan(fn func(at, number int64, seq uint64) bool) error 
 // release sends on the records that have waited long enough.
 func (o *ordering[K, V]) release(now int64) error {
 	if o.queue == nil {
-		if err := o.scan(func(_, _ int64, seq uint64) bool { o.seq = max(o.seq, seq+1); return true }); err != nil {
+		if err := o.scan(math.MinInt64, func(_, _ int64, seq uint64) bool { o.seq = max(o.seq, seq+1); return true }); err != nil {
 			return err
 		}
 		o.queue = timers.NewQueue(o.scan, nil)
@@ -145,7 +145,7 @@ func (o *ordering[K, V]) release(now int64) error {
 func (o *ordering[K, V]) takeFirst() error {
 	clear(o.due)
 	o.due, o.buf = o.due[:0], o.buf[:0]
-	for until := *o.observed - o.wait; ; until = o.first {
+	for until := *o.observed - o.wait; ; {
 		next, ok, err := o.queue.Take(until)
 		if err != nil || !ok {
 			slices.SortStableFunc(o.due, func(a, b dueRecord[K, V]) int { return bytes.Compare(a.key, b.key) })
@@ -156,7 +156,7 @@ func (o *ordering[K, V]) takeFirst() error {
 			return err
 		}
 		r, from := c.Value, len(o.buf)
-		r.Timestamp, o.first = next.At, next.At
+		r.Timestamp, until = next.At, next.At
 		o.store.Unset(c, next.At)
 		if o.buf, err = o.keys.Append(o.buf, r.Key); err != nil {
 			return err

@@ -105,11 +105,11 @@ func (c *counting[K, V, A]) saveTimer(at, _ int64, key K) error {
 	return c.store.Put(countPlace[K]{kind: countTimer, at: at, key: key}, countRow[A]{timer: at}, c.clock.Now)
 }
 
-// scanTimers calls fn for the timers in the store, the earliest first, until it answers false.
-func (c *counting[K, V, A]) scanTimers(fn func(at, number int64, key K) bool) error {
+// scanTimers is the [timers.Scan] of the timers in the store.
+func (c *counting[K, V, A]) scanTimers(from int64, fn func(at, number int64, key K) bool) error {
 	sc := c.store.Range(
 		opt.Some(countPlace[K]{kind: countTimer, at: math.MaxInt64, bare: true}),
-		opt.Some(countPlace[K]{kind: countTimer, at: -1, bare: true}), state.Backward)
+		opt.Some(countPlace[K]{kind: countTimer, at: max(from, 0) - 1, bare: true}), state.Backward)
 	defer sc.Close() //nolint:errcheck // Err has told
 	for sc.Next() {
 		if p := sc.Key(); !fn(p.at, 0, p.key) {

@@ -32,7 +32,6 @@ type rowTimers interface {
 type keyTimers struct {
 	store *state.KeyValueStore[[]byte, int64]
 	queue *timers.Queue[[]byte]
-	from  int64  // no timer is earlier
 	row   []byte // a key of the store; reused
 }
 
@@ -103,7 +102,6 @@ func (t *keyTimers) enqueue(key []byte, at int64) error {
 		return err
 	}
 	t.store.Set(c, at, at)
-	t.from = min(t.from, at)
 	t.queue.Add(at, 0, append([]byte{}, key...))
 	return nil
 }
@@ -115,7 +113,6 @@ func (t *keyTimers) take(now int64) (key []byte, at int64, ok bool, err error) {
 	if err != nil || !ok {
 		return nil, 0, false, err
 	}
-	t.from = due.At
 	return due.Row, due.At, true, t.store.Delete(t.byTime(due.Row, due.At), due.At)
 }
 
@@ -132,9 +129,9 @@ func (t *keyTimers) move(key []byte, at, to int64) error {
 // remove makes all timers of key void.
 func (t *keyTimers) remove(key []byte, at int64) error { return t.store.Delete(t.byKey(key), at) }
 
-// scan calls fn for the timers in the store, the earliest first, until it answers false.
-func (t *keyTimers) scan(fn func(at, number int64, key []byte) bool) error {
-	first := slices.Clone(t.byTime(nil, t.from))
+// scan is the [timers.Scan] of the timers in the store.
+func (t *keyTimers) scan(from int64, fn func(at, number int64, key []byte) bool) error {
+	first := slices.Clone(t.byTime(nil, max(from, 0)))
 	sc := t.store.Range(opt.Some(first), opt.Some(t.byTime(nil, math.MaxInt64)), state.Forward)
 	defer sc.Close()
 	for sc.Next() {

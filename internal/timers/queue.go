@@ -18,7 +18,7 @@ const most = 1 << 16
 
 // A Queue has the rows of a store that wait for a time, the earliest first.
 type Queue[R any] struct {
-	scan func(fn func(at, number int64, row R) bool) error
+	scan Scan[R]
 	save func(at, number int64, row R) error
 	// Most rows are added in their order. They wait in run, from position head on, and the others in heap.
 	run, heap []entry[R]
@@ -44,9 +44,11 @@ func (a *entry[R]) before(b *entry[R]) bool {
 	return a.at < b.at || a.at == b.at && a.number < b.number
 }
 
-// NewQueue returns a queue of the rows that are in the store. scan calls fn for them, the earliest
-// first, until it answers false. save puts a row into the store; nil: that is done before Add.
-func NewQueue[R any](scan func(fn func(at, number int64, row R) bool) error, save func(at, number int64, row R) error) *Queue[R] {
+// A Scan calls fn for the rows of a store whose time is not before from, the earliest first, until fn returns false.
+type Scan[R any] = func(from int64, fn func(at, number int64, row R) bool) error
+
+// NewQueue returns a queue of the rows that are in the store. save puts a row into the store; nil: that is done before Add.
+func NewQueue[R any](scan Scan[R], save func(at, number int64, row R) error) *Queue[R] {
 	q := &Queue[R]{scan: scan, save: save}
 	_ = q.load() // what fails is tried again, and told, by Take
 	return q
@@ -207,10 +209,15 @@ func (q *Queue[R]) pop() {
 	q.heap[i] = e
 }
 
-// load reads the first rows from the store.
+// load reads the first rows from the store. It begins behind those that were taken: a scan would pass all their tombstones
+// again with each load.
 func (q *Queue[R]) load() error {
+	from := int64(math.MinInt64)
+	if q.known > 0 {
+		from = q.known + 1
+	}
 	q.run, q.head, q.known = q.run[:0], 0, Never
-	err := q.scan(func(at, number int64, row R) bool {
+	err := q.scan(from, func(at, number int64, row R) bool {
 		if len(q.run) == most {
 			q.known = at - 1
 			return false

@@ -15,10 +15,12 @@ type waiting struct{ at, number int64 }
 // rows are a store.
 type rows map[waiting]bool
 
-func (s rows) scan(fn func(at, number int64, row waiting) bool) error {
+func (s rows) scan(from int64, fn func(at, number int64, row waiting) bool) error {
 	all := make([]waiting, 0, len(s))
 	for r := range s {
-		all = append(all, r)
+		if r.at >= from {
+			all = append(all, r)
+		}
 	}
 	slices.SortFunc(all, func(a, b waiting) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.number, b.number)) })
 	for _, r := range all {
@@ -134,5 +136,29 @@ func TestSaveFindsNewRowsBeforeStoredOnes(t *testing.T) {
 	}
 	if err := q.Save(); err != nil || len(store) != most+added {
 		t.Errorf("%d of %d rows are stored: %v", len(store), most+added, err)
+	}
+}
+
+// A store keeps a tombstone of each row that was taken, and a scan passes those in its range.
+func TestRowsThatFallDueTogetherArePassedOnce(t *testing.T) {
+	const n, perTime = 10 * most, 7
+	taken, passed := int64(0), int64(0)
+	q := NewQueue(func(from int64, fn func(at, number int64, row struct{}) bool) error {
+		for i := max(from, 0) * perTime; i < n && (i < taken || fn(i/perTime, i, struct{}{})); i++ {
+			passed++
+		}
+		return nil
+	}, nil)
+	for ; ; taken++ {
+		d, ok, err := q.Take(n)
+		if err != nil || ok && d.At != taken/perTime {
+			t.Fatalf("row %d: %+v, %v", taken, d, err)
+		}
+		if !ok {
+			break
+		}
+	}
+	if taken != n || passed > n+n/100 {
+		t.Errorf("%d of %d rows were taken, and scans passed %d", taken, n, passed)
 	}
 }
