@@ -30,8 +30,10 @@ in           = $(with_rocksdb) for folder in $(1); do (cd $$folder && $(2)) || e
 checked      = $$TAGS,invariants
 tool         = go tool -modfile=tools/go.mod
 
-# Programs on the DSL compile in two thirds of the time without inlining. Checks build them so; benchmarks and the demo don't.
-programs     = examples/... benchmarks/... internal/usertest internal/released internal/dsltest/tables internal/dsltest/windows internal/dsltest/concurrent
+# Programs on the DSL compile in two thirds of the time without inlining. Checks build them so, and the packages whose
+# tests are many such programs; benchmarks and the demo don't.
+programs     = examples/... benchmarks/... internal/usertest internal/released/... internal/schematest internal/rescale \
+  $(addprefix internal/dsltest/,tables windows concurrent topologies) internal/runtime/takeover processor/topodiff kstream query console
 # They also leave out what only a debugger reads, and use one environment, so that all modules share what is compiled.
 test-main test-variants test-modules test-build test-short test-clients mutants vet lint: export GOFLAGS += -ldflags=-w -gcflags=github.com/millrace/millrace/...=-dwarf=false \
   $(programs:%='-gcflags=github.com/millrace/millrace/%=-l -dwarf=false')
