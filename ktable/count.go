@@ -52,7 +52,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 		c := &counting[K, V, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue,
 			size: spec.Size(), every: spec.Step(), unit: unit, orAfter: spec.OrAfterMs(), steps: steps.in(env, n, tells(o.emit, n, 0)), emit: o.emit,
-			keys: keys, merge: &panes.Merger[A]{Join: merge.Join},
+			length: cmp.Or(unit, spec.Step()), keys: keys, plainKeys: verbatim.Encodes(keys), merge: &panes.Merger[A]{Join: merge.Join},
 			store: env.Store(name).(*state.KeyValueStore[countPlace[K], countRow[A]]),
 			next:  flow.Guard(env, n, sharing(steps, next)),
 		}
@@ -94,11 +94,13 @@ type counting[K, V, A any] struct {
 	nullKey                    func(K) bool // nil where K has no null
 	nullValue                  func(V) bool // nil where V has no null
 	size, every, unit, orAfter int64
+	length                     int64 // records from the beginning of one piece to that of the next
 	steps                      Steps[V, A]
 	merge                      *panes.Merger[A]
 	merged                     *panes.Cache[A] // nil: each result reads all its panes
 	nests                      bool            // results are made of merged panes
 	keys                       serde.Serde[K]
+	plainKeys                  bool   // a key is its own encoding
 	encoded                    []byte // a key; reused
 	emit                       window.EmitMode
 	store                      *state.KeyValueStore[countPlace[K], countRow[A]]
@@ -154,8 +156,7 @@ func (c *counting[K, V, A]) onlyPiece(head *countRow[A]) *state.Cell[countRow[A]
 	if c.emit == window.OnUpdate || c.orAfter > 0 && head.timer == 0 || head.count+1 == head.oldest*c.every+c.size {
 		return nil
 	}
-	length := cmp.Or(c.unit, c.every) // records from the beginning of one piece to that of the next
-	if head.count <= head.newestAt*length || head.count >= (head.newestAt+1)*length || c.unit == 0 && head.newestAt != head.oldest {
+	if has := head.count - head.newestAt*c.length; has <= 0 || has >= c.length || c.unit == 0 && head.newestAt != head.oldest {
 		return nil
 	}
 	if piece := c.store.Bookmarked(head.newest); piece != nil && piece.OK {
@@ -206,8 +207,13 @@ func (c *counting[K, V, A]) count(r *processor.Record[K, V], cell *state.Cell[co
 
 // head returns the cell of a key's head, at the time now. One whose timer is due, and was not
 // found, comes from a commit that was not finished.
-func (c *counting[K, V, A]) head(key K, now int64) (*state.Cell[countRow[A]], error) {
-	cell, err := c.store.Cell(countPlace[K]{kind: countHead, key: key})
+func (c *counting[K, V, A]) head(key K, now int64) (cell *state.Cell[countRow[A]], err error) {
+	if c.plainKeys {
+		c.encoded = append(append(c.encoded[:0], countHead), verbatim.Bytes(&key)...)
+		cell, err = c.store.CellAt(c.encoded)
+	} else {
+		cell, err = c.store.Cell(countPlace[K]{kind: countHead, key: key})
+	}
 	if err != nil || cell.Value.timer == 0 || cell.Value.timer > now {
 		return cell, err
 	}
@@ -248,7 +254,7 @@ func (c *counting[K, V, A]) pieceCell(key K, head *countRow[A], number int64) (c
 		}
 	}
 	place := countPlace[K]{kind: countPiece, at: number, key: key}
-	if head.count == number*cmp.Or(c.unit, c.every) { // its first record
+	if head.count == number*c.length { // its first record
 		cell, err = c.store.NewCell(place)
 	} else {
 		cell, err = c.store.Cell(place)

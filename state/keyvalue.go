@@ -53,6 +53,10 @@ func (s *KeyValueStore[K, V]) Cell(key K) (*Cell[V], error) {
 	return s.c.cell(s.c.keyBuf)
 }
 
+// CellAt is Cell for a key that the caller has encoded, with fewer calls than a serde that wraps another one takes. It is
+// for the packages of this module.
+func (s *KeyValueStore[K, V]) CellAt(encoded []byte) (*Cell[V], error) { return s.c.cell(encoded) }
+
 // NewCell is Cell for a key that has no value, as the caller knows: nothing is read.
 func (s *KeyValueStore[K, V]) NewCell(key K) (*Cell[V], error) {
 	if err := s.encodeKey(key); err != nil {

@@ -26,17 +26,9 @@ func (t *Task) listen(in *input) {
 // leads reports whether records go from one node to another.
 func leads(from, to *plan.Node) bool { return slices.Contains(to.Upstream(), from) }
 
-// ring runs what is due by the clocks behind an input, after a record of it.
-func (t *Task) ring(in *input, r *plan.Raw) error {
-	for _, c := range in.clocks {
-		if !c.See(in.time) {
-			continue
-		}
-		if err := t.afterRecord(in, r, func() error {
-			return t.run(c.Node, func() error { return c.Run(c.Now) })
-		}); err != nil {
-			return err
-		}
-	}
-	return nil
+// ring runs what is due by a clock, after a record of the input that moves it.
+func (t *Task) ring(c *plan.Clock, in *input, r *plan.Raw) error {
+	return t.afterRecord(in, r, func() error {
+		return t.run(c.Node, func() error { return c.Run(c.Now) })
+	})
 }

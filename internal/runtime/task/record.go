@@ -193,8 +193,11 @@ func (t *Task) guarded(in *input, n int) (err error) {
 				return err
 			}
 		}
-		if len(in.clocks) > 0 {
-			if err := t.ring(in, r); err != nil {
+		for _, c := range in.clocks {
+			if !c.See(in.time) {
+				continue
+			}
+			if err := t.ring(c, in, r); err != nil {
 				return err
 			}
 		}
