@@ -104,7 +104,7 @@ func TestARecordThatOutlastsItsTransactionGetsALongerOne(t *testing.T) {
 	})
 }
 
-func TestALongerTransactionStaysWithinTheLimitOfTheBrokers(t *testing.T) {
+func TestALongerTransactionStaysWithinTheLimitOfTheCluster(t *testing.T) {
 	withLongRecords(t, broker.Config{TransactionMaxTimeout: 100 * time.Second}, func(ctx context.Context, l *longRecord) {
 		l.pass(ctx, 50, 2, time.Minute)
 	})
