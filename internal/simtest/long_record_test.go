@@ -51,7 +51,7 @@ func withLongRecords(t *testing.T, cfg broker.Config, test func(context.Context,
 				n, _ := strconv.Atoi(v)
 				return numbers(n)
 			}).
-			Peek(func(processor.Record[string, string]) { time.Sleep(time.Second) }).
+			Peek(func(processor.Record[string, string]) { time.Sleep(time.Second) }). // the simulated work of a result
 			To(topic.Of[string, string]("out"))
 		app, err := processor.Start(ctx, top, processor.Config{
 			Brokers: b.Bootstrap(), Client: []kgo.Opt{kgo.Dialer(b.Dial)}, Guarantee: processor.ExactlyOnce, Workers: 1, InstanceID: "i", Logger: cfg.Logger,
@@ -113,7 +113,7 @@ func TestALongerTransactionStaysWithinTheLimitOfTheCluster(t *testing.T) {
 func TestATransactionThatAnotherHasEndedDoesNotMakeTheNextOnesLonger(t *testing.T) {
 	withLongRecords(t, broker.Config{}, func(ctx context.Context, l *longRecord) {
 		l.pass(ctx, 20, 1, 30*time.Second)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // simulated: the long record lies more than a time-out back
 		fence := &kmsg.InitProducerIDRequest{TransactionalID: new("app/i/0"), TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1}
 		l.must(fence.RequestWith(ctx, l.cl))
 		l.pass(ctx, 2, 2, 30*time.Second)

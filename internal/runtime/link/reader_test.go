@@ -44,7 +44,7 @@ func TestAReaderGoesOnAfterItsLeaderHasLeftTheMetadata(t *testing.T) {
 		}
 		round("a")
 		c.Stop(2)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // simulated: the broker leaves the metadata, and others lead its partitions
 		round("b")
 	})
 }
