@@ -13,7 +13,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"runtime/debug"
 	"strconv"
 	"strings"
 	"syscall"
@@ -77,9 +76,7 @@ func MainWith(t *processor.Topology, cfg Config) {
 		}
 		return
 	}
-	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(processor.HeapLimit(s.Engine.MemoryLimit))
-	}
+	defer collector.Limit(processor.HeapLimit(s.Engine.MemoryLimit))()
 	defer collector.Tune()()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := Run(ctx, t, s.Config)

@@ -39,13 +39,41 @@ func Tune() (stop func()) {
 	if os.Getenv("GOGC") != "" {
 		return func() {}
 	}
-	t := &tuner{before: debug.SetGCPercent(mostPercent)}
+	before := debug.SetGCPercent(mostPercent)
+	return afterEachCycle(func() {
+		debug.SetGCPercent(percent(read("/gc/heap/live:bytes"), read("/gc/scan/total:bytes")))
+	}, func() { debug.SetGCPercent(before) })
+}
+
+// Limit sets the limit of the heap, until stop restores it. If the environment has GOMEMLIMIT, it does nothing.
+//
+// Above its limit the collector runs without a break, takes half of the processors and frees nothing. That happens with stores
+// in memory, or with large data of the program's own. So the limit stays a quarter above the live heap.
+func Limit(bytes int64) (stop func()) {
+	if os.Getenv("GOMEMLIMIT") != "" {
+		return func() {}
+	}
+	before := debug.SetMemoryLimit(bytes)
+	return afterEachCycle(func() {
+		debug.SetMemoryLimit(max(bytes, int64(read("/gc/heap/live:bytes"))*(100+leastPercent)/100))
+	}, func() { debug.SetMemoryLimit(before) })
+}
+
+func read(metric string) uint64 {
+	s := []metrics.Sample{{Name: metric}}
+	metrics.Read(s)
+	return s[0].Value.Uint64()
+}
+
+// afterEachCycle calls set after each cycle, until stop calls restore.
+func afterEachCycle(set, restore func()) (stop func()) {
+	t := &tuner{set: set, restore: restore}
 	t.awaitCycle()
 	return t.stop
 }
 
 type tuner struct {
-	before int
+	set, restore func()
 
 	mu      sync.Mutex
 	stopped bool // guarded by mu
@@ -61,9 +89,7 @@ func (t *tuner) adjust() {
 	if t.stopped {
 		return
 	}
-	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
-	metrics.Read(heap)
-	debug.SetGCPercent(percent(heap[0].Value.Uint64(), heap[1].Value.Uint64()))
+	t.set()
 	t.awaitCycle()
 }
 
@@ -71,5 +97,5 @@ func (t *tuner) stop() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.stopped = true
-	debug.SetGCPercent(t.before)
+	t.restore()
 }

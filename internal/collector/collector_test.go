@@ -4,6 +4,7 @@ package collector_test
 
 import (
 	"runtime"
+	"runtime/debug"
 	"runtime/metrics"
 	"testing"
 
@@ -69,4 +70,24 @@ func TestGOGCOfTheEnvironmentStays(t *testing.T) {
 		t.Errorf("GOGC is %d, and was %d", got, before)
 	}
 	runtime.KeepAlive(heap)
+}
+
+func TestTheLimitStaysAboveALiveHeapThatHasOutgrownIt(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "")
+	limit := func() int64 { settled(); return debug.SetMemoryLimit(-1) >> 20 }
+	before, stop := limit(), collector.Limit(64<<20)
+	heap := make([]byte, 200<<20)
+	if got := limit(); got < 250 || got > 260 {
+		t.Errorf("with 200 MiB the limit is %d MiB", got)
+	}
+	runtime.KeepAlive(heap)
+	if got := limit(); got != 64 {
+		t.Errorf("without them it is %d MiB", got)
+	}
+	stop()
+	t.Setenv("GOMEMLIMIT", "1GiB")
+	defer collector.Limit(64 << 20)()
+	if got := limit(); got != before {
+		t.Errorf("after stop, and with GOMEMLIMIT, it is %d MiB; it was %d", got, before)
+	}
 }

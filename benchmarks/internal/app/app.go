@@ -24,7 +24,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"strings"
 	"time"
 
@@ -78,9 +77,7 @@ func Run(argv []string, orders io.Reader, answers io.Writer, queries Queries) er
 	a.cfg.Client = []kgo.Opt{kgo.ProducerLinger(a.linger), kgo.ProducerBatchCompression(kgo.NoCompression())}
 	a.cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	defer collector.Tune()() // this and the limit: as millrace.Main
-	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(processor.HeapLimit(a.cfg.MemoryLimit))
-	}
+	defer collector.Limit(processor.HeapLimit(a.cfg.MemoryLimit))()
 	err := a.startBroker(*dir)
 	if err == nil {
 		err = a.serve(orders)
