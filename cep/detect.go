@@ -109,14 +109,14 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		}
 		d.store.ExpectChurn()
 		d.early = newEarlyEvents(d.store, keys)
-		d.timers = timers.NewQueue(func(from int64, fn func(at, number int64, row K) bool) error {
-			return scan(d.store, timerRow, from, state.Backward, func(at rowKey[K]) bool { return fn(at.at, 0, at.key) })
-		}, d.saveTimer)
+		d.timers = timers.NewQueue(d.scanTimers, d.saveTimer)
 		d.timers.Announce(func(dst []byte, _ int64, key K) ([]byte, error) { return keys.Append(dst, key) }, d.store.WarmerOf([]byte{keyRow}, nil))
 		env.AtCommit(n, d.timers.Save)
 		d.loadPresent()
 		d.clock = env.Clock(n, d.advance)
 		d.clock.Due = d.wakeAt(min(d.early.queue.Next(), d.timers.Next()))
+		d.portions = d.clock.Portions(d.crowded)
+		env.InPortions(n, &d.portions)
 		return d.process
 	}, def)
 	out.Keys = keys
@@ -176,6 +176,8 @@ type detection[K, V any] struct {
 	free    spares[*row[V]]
 	others  []partials[V] // memory that nobody uses
 	results []result[V]
+
+	portions plan.Portions
 }
 
 func (d *detection[K, V]) process(r processor.Record[K, V]) error {

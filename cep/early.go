@@ -35,11 +35,15 @@ func (k earlyKey[K]) at(time int64) rowKey[K] {
 
 func newEarlyEvents[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], keys serde.Serde[K]) *earlyEvents[K, V] {
 	e, places := &earlyEvents[K, V]{store: store, restored: math.MinInt64}, rowKeys(keys)
-	if scan(store, earlyRow, allTimes, state.Forward, func(latest rowKey[K]) bool { e.restored = latest.at; return false }) != nil {
+	if scan(store, earlyRow, rowsFrom[K](earlyRow, allTimes), state.Forward, func(latest rowKey[K]) bool { e.restored = latest.at; return false }) != nil {
 		e.restored = timers.Never // the read of that row returns the error
 	}
-	e.queue = timers.NewQueue(func(from int64, fn func(at, number int64, row earlyKey[K]) bool) error {
-		return scan(store, earlyRow, from, state.Backward, func(k rowKey[K]) bool { return fn(k.at, k.number, earlyKey[K]{k.number, k.key}) })
+	e.queue = timers.NewQueue(func(from int64, first *earlyKey[K], fn func(at, number int64, row earlyKey[K]) bool) error {
+		begin := rowsFrom[K](earlyRow, from)
+		if first != nil {
+			begin = first.at(from)
+		}
+		return scan(store, earlyRow, begin, state.Backward, func(k rowKey[K]) bool { return fn(k.at, k.number, earlyKey[K]{k.number, k.key}) })
 	}, nil)
 	e.queue.Announce(func(dst []byte, at int64, k earlyKey[K]) ([]byte, error) { return places.Append(dst, k.at(at)) }, store.WarmerOf(nil, nil))
 	return e

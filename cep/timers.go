@@ -27,7 +27,7 @@ func (d *detection[K, V]) advance(now int64) error {
 		if !ok {
 			break
 		}
-		if err := d.take(&event, from); err != nil {
+		if err := d.take(&event, from); err != nil || d.portions.EndsAfter(1) {
 			return err
 		}
 	}
@@ -44,12 +44,17 @@ func (d *detection[K, V]) advance(now int64) error {
 				return err
 			}
 		}
-		if err := d.settle(timer.Row, closed); err != nil {
+		if err := d.settle(timer.Row, closed); err != nil || d.portions.EndsAfter(1) {
 			return err
 		}
 	}
 	d.clock.Due = d.wakeAt(min(d.early.queue.Next(), d.timers.Next()))
 	return nil
+}
+
+// crowded is the Crowded of the step's portions.
+func (d *detection[K, V]) crowded(rows int) int64 {
+	return d.wakeAt(min(d.early.queue.Crowded(rows), d.timers.Crowded(rows)))
 }
 
 // wakeAt is when a time is closed.
@@ -63,6 +68,15 @@ func (d *detection[K, V]) wakeAt(at int64) int64 {
 // saveTimer puts a timer into the store.
 func (d *detection[K, V]) saveTimer(at, _ int64, key K) error {
 	return d.store.Put(rowKey[K]{kind: timerRow, at: at, key: key}, nil, at)
+}
+
+// scanTimers is the [timers.Scan] of the timers in the store.
+func (d *detection[K, V]) scanTimers(from int64, first *K, fn func(at, number int64, key K) bool) error {
+	begin := rowsFrom[K](timerRow, from)
+	if first != nil {
+		begin = rowKey[K]{kind: timerRow, at: from, key: *first}
+	}
+	return scan(d.store, timerRow, begin, state.Backward, func(at rowKey[K]) bool { return fn(at.at, 0, at.key) })
 }
 
 // settle ends what is over of a key, and sets its timer anew.
@@ -80,16 +94,17 @@ func (d *detection[K, V]) settle(key K, now int64) error {
 // allTimes is the beginning of a scan that skips no row.
 const allTimes = math.MinInt64
 
-// scan calls fn for the rows of a kind whose time is not before from, until it answers false. Backward, the earliest comes first.
-func scan[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], kind byte, from int64, order state.Order, fn func(at rowKey[K]) bool) error {
-	first := rowKey[K]{kind: kind, at: math.MaxInt64, number: math.MaxInt64, bare: true}
-	end := first
+// rowsFrom returns the bound of a scan for the rows of a kind whose time is not before from.
+func rowsFrom[K any](kind byte, from int64) rowKey[K] {
 	if from == allTimes {
-		end.kind++
-	} else {
-		end.at = from - 1
+		return rowKey[K]{kind: kind + 1, at: math.MaxInt64, number: math.MaxInt64, bare: true}
 	}
-	sc := store.Range(opt.Some(first), opt.Some(end), order)
+	return rowKey[K]{kind: kind, at: from - 1, number: math.MaxInt64, bare: true}
+}
+
+// scan calls fn for the rows of a kind that are not earlier than from, until it answers false. Backward, the earliest comes first.
+func scan[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], kind byte, from rowKey[K], order state.Order, fn func(at rowKey[K]) bool) error {
+	sc := store.Range(opt.Some(rowKey[K]{kind: kind, at: math.MaxInt64, number: math.MaxInt64, bare: true}), opt.Some(from), order)
 	defer sc.Close() //nolint:errcheck // Err has told
 	for sc.Next() {
 		if at := sc.Key(); at.kind == kind && !fn(at) {
@@ -102,7 +117,7 @@ func scan[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], kind byte, f
 // loadPresent counts the keys with partial matches that are in the store. Where there are too many, or some
 // cannot be read, which is told when their events come, each event has a look into the store.
 func (d *detection[K, V]) loadPresent() {
-	err := scan(d.store, keyRow, allTimes, state.Backward, func(at rowKey[K]) bool {
+	err := scan(d.store, keyRow, rowsFrom[K](keyRow, allTimes), state.Backward, func(at rowKey[K]) bool {
 		if d.present.n == mostCounts/8 || d.present.add(at.key) != nil {
 			d.present.fill()
 			return false

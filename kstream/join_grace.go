@@ -66,9 +66,11 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 		}
 		o.store.ExpectChurn()
 		env.AtTime(n, o.release)
+		o.portions.Rest = func() error { return o.release(*o.observed) }
+		env.InPortions(n, &o.portions)
 		return func(r processor.Record[K, V]) error {
 			if keys.IsNull != nil && keys.IsNull(r.Key) || nullValue != nil && nullValue(r.Value) {
-				return o.next(r)
+				return o.pass(r)
 			}
 			return o.process(r)
 		}
@@ -89,6 +91,8 @@ type ordering[K, V any] struct {
 	seq   uint64                // the number of the next one
 	due   []dueRecord[K, V]     // reused
 	buf   []byte                // their keys
+
+	portions plan.Portions
 }
 
 func (o *ordering[K, V]) process(r processor.Record[K, V]) error {
@@ -96,7 +100,7 @@ func (o *ordering[K, V]) process(r processor.Record[K, V]) error {
 		return err
 	}
 	if r.Timestamp <= *o.observed-o.wait {
-		return o.next(r)
+		return o.pass(r)
 	}
 	c, err := o.store.NewCell(place{r.Timestamp, o.seq})
 	if err != nil {
@@ -109,9 +113,23 @@ func (o *ordering[K, V]) process(r processor.Record[K, V]) error {
 	return nil
 }
 
+// pass sends on a record that does not wait, after the due ones that a portion has left.
+func (o *ordering[K, V]) pass(r processor.Record[K, V]) error {
+	if o.portions.Stopped {
+		if err := o.sendDue(nil); err != nil {
+			return err
+		}
+	}
+	return o.next(r)
+}
+
 // scan is the [timers.Scan] of the records that wait.
-func (o *ordering[K, V]) scan(from int64, fn func(at, number int64, seq uint64) bool) error {
-	sc := o.store.Range(opt.Some(place{at: from}), opt.None[place](), state.Forward)
+func (o *ordering[K, V]) scan(from int64, first *uint64, fn func(at, number int64, seq uint64) bool) error {
+	begin := place{at: from}
+	if first != nil {
+		begin.seq = *first
+	}
+	sc := o.store.Range(opt.Some(begin), opt.None[place](), state.Forward)
 	defer sc.Close()
 	for sc.Next() && fn(sc.Key().at, int64(sc.Key().seq), sc.Key().seq) {
 	}
@@ -120,14 +138,21 @@ func (o *ordering[K, V]) scan(from int64, fn func(at, number int64, seq uint64) 
 
 // release sends on the records that have waited long enough.
 func (o *ordering[K, V]) release(now int64) error {
+	if *o.observed = max(*o.observed, now); o.portions.Stopped && o.queue != nil {
+		return nil
+	}
+	return o.sendDue(&o.portions)
+}
+
+// sendDue sends on a portion of the due records, or all if p is nil.
+func (o *ordering[K, V]) sendDue(p *plan.Portions) error {
 	if o.queue == nil {
-		if err := o.scan(math.MinInt64, func(_, _ int64, seq uint64) bool { o.seq = max(o.seq, seq+1); return true }); err != nil {
+		if err := o.scan(math.MinInt64, nil, func(_, _ int64, seq uint64) bool { o.seq = max(o.seq, seq+1); return true }); err != nil {
 			return err
 		}
 		o.queue = timers.NewQueue(o.scan, nil)
 		o.queue.Announce(func(dst []byte, at int64, seq uint64) ([]byte, error) { return places.Append(dst, place{at, seq}) }, o.store.WarmerOf(nil, nil))
 	}
-	*o.observed = max(*o.observed, now)
 	for {
 		if err := o.takeFirst(); err != nil || len(o.due) == 0 {
 			return err
@@ -136,6 +161,9 @@ func (o *ordering[K, V]) release(now int64) error {
 			if err := o.next(o.due[i].Record); err != nil {
 				return err
 			}
+		}
+		if p.EndsAfter(len(o.due)) {
+			return nil
 		}
 	}
 }

@@ -136,6 +136,8 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 		if kind != innerJoin {
 			j.unmatched = newUnmatched[K, L, R](env, n, shared, kind, within)
 			env.AtTime(n, j.atTime)
+			j.portions.Rest = func() error { return j.emitRest(&j.portions) }
+			env.InPortions(n, &j.portions)
 		}
 		return j.process
 	}, stores...)
@@ -215,6 +217,8 @@ type streamJoin[K, L, R, Out any] struct {
 	right    joinSide[K, R]
 
 	unmatched *unmatched[K, L, R] // nil in an inner join
+	portions  plan.Portions
+	headers   []processor.Header // of the record whose look has stopped; a restart loses them
 }
 
 // A joinSide is one of the two streams of a join. before and after limit the timestamps of the other
@@ -230,6 +234,11 @@ type joinSide[K, V any] struct {
 
 func (j *streamJoin[K, L, R, Out]) process(r processor.Record[K, *sided[L, R]]) (err error) {
 	j.here.Enter()
+	if j.portions.Stopped {
+		if err := j.emitRest(nil); err != nil {
+			return err
+		}
+	}
 	v := r.Value
 	if v.left.OK {
 		err = processSide(j, &r, &j.left, &j.right, &v.left.Value, &v.right)
@@ -265,7 +274,11 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 		return err
 	}
 	if r.Timestamp == *j.observed && j.unmatched != nil {
-		if err := j.emitDue(own.after, r.Headers); err != nil {
+		p := &j.portions
+		if len(other.met) > 0 || own.after+j.grace < 0 { // the record's own results must not overtake
+			p = nil
+		}
+		if err := j.emitDue(own.after, r.Headers, p); err != nil {
 			return err
 		}
 	}
@@ -320,13 +333,28 @@ func (j *streamJoin[K, L, R, Out]) emit(key K, p *pair[L, R], timestamp int64, h
 // atTime advances stream time while all inputs are idle.
 func (j *streamJoin[K, L, R, Out]) atTime(streamTime int64) error {
 	*j.observed = max(*j.observed, streamTime)
-	return j.emitDue(min(j.left.after, j.right.after), nil)
+	return j.emitDue(min(j.left.after, j.right.after), nil, &j.portions)
 }
 
 // emitDue sends on unmatched records that no match can follow any more. after is the bound by which
 // unmatched.due decides whether to look for any.
-func (j *streamJoin[K, L, R, Out]) emitDue(after int64, headers []processor.Header) error {
-	return j.unmatched.due(*j.observed, after, func(key K, p *pair[L, R], timestamp int64) error {
+func (j *streamJoin[K, L, R, Out]) emitDue(after int64, headers []processor.Header, portions *plan.Portions) error {
+	err := j.unmatched.due(*j.observed, after, portions, func(key K, p *pair[L, R], timestamp int64) error {
 		return j.emit(key, p, timestamp, headers)
 	})
+	if j.portions.Stopped {
+		if j.headers = nil; len(headers) > 0 {
+			j.headers = plan.CloneHeaders(headers)
+		}
+	}
+	return err
+}
+
+// emitRest goes on with a look that has stopped.
+func (j *streamJoin[K, L, R, Out]) emitRest(portions *plan.Portions) error {
+	j.portions.Stopped = false
+	_, err := j.unmatched.sendClosed(*j.observed, portions, func(key K, p *pair[L, R], timestamp int64) error {
+		return j.emit(key, p, timestamp, j.headers)
+	})
+	return err
 }

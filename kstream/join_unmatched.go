@@ -89,37 +89,71 @@ func (u *unmatched[K, L, R]) remove(key K, at int64, left bool) error {
 // due calls emit for what can meet nothing any more at the time observed, in order of
 // time, right before left, and key. It looks only if the oldest record is out of
 // bounds for one that has come with the bound after.
-func (u *unmatched[K, L, R]) due(observed, after int64, emit func(key K, p *pair[L, R], at int64) error) error {
+func (u *unmatched[K, L, R]) due(observed, after int64, p *plan.Portions, emit emitter[K, L, R]) error {
 	if *u.oldest == plan.NoTime || *u.oldest+after+u.within.GraceMs() >= observed || !u.mayLook() {
 		return nil
 	}
+	last, err := u.sendClosed(observed, p, emit)
+	switch {
+	case err != nil:
+		return err
+	case p != nil && p.Stopped:
+		return u.endLookEarly(observed, last)
+	}
+	return u.endLook(u.lines, last)
+}
+
+type emitter[K, L, R any] = func(key K, p *pair[L, R], at int64) error
+
+// sendClosed sends on a portion of the due rows, or all if p is nil. It returns the time of the last one, or NoTime.
+func (u *unmatched[K, L, R]) sendClosed(observed int64, p *plan.Portions, emit emitter[K, L, R]) (int64, error) {
 	for last := plan.NoTime; ; {
 		l, err := u.firstClosed(observed)
-		if err != nil {
-			return err
-		}
-		if l == nil {
-			return u.endLook(last)
+		if err != nil || l == nil {
+			return last, err
 		}
 		k, w := l.rows[0].waitKey, l.rows[0].waiting
 		for _, v := range w.left {
 			u.alone = pair[L, R]{left: opt.Some(v)}
 			if err := emit(k.key, &u.alone, k.at); err != nil {
-				return err
+				return last, err
 			}
 		}
 		for _, v := range w.right {
 			u.alone = pair[L, R]{right: opt.Some(v)}
 			if err := emit(k.key, &u.alone, k.at); err != nil {
-				return err
+				return last, err
 			}
 		}
 		if err := u.store.Delete(k, k.at); err != nil {
-			return err
+			return last, err
 		}
 		l.pass()
 		last, u.isNewest = k.at, u.isNewest && k.at != u.newest
+		if p.EndsAfter(1) {
+			return last, nil
+		}
 	}
+}
+
+// endLookEarly is endLook for a look that has left due rows to later portions. By then the record in hand waits too, which
+// must not count.
+func (u *unmatched[K, L, R]) endLookEarly(observed, last int64) error {
+	open := make([]line[K, L, R], len(u.lines))
+	for i := range open {
+		l := &u.lines[i]
+		open[i] = line[K, L, R]{store: u.store, left: l.left, from: waitKey[K]{at: max(0, observed-u.waitOf(l.takes(true))), bare: true}}
+		if err := open[i].seek(); err != nil {
+			return err
+		}
+	}
+	if err := u.findNewest(last); err != nil {
+		return err
+	}
+	if u.isNewest {
+		last = max(last, u.newest)
+	}
+	return u.endLook(open, last)
 }
 
 // firstClosed moves each line to its first row, and returns the one whose row is due first, or nil.
@@ -138,11 +172,11 @@ func (u *unmatched[K, L, R]) firstClosed(observed int64) (first *line[K, L, R], 
 
 // endLook sets oldest to where a look of Kafka Streams ends: at the value after the first open ones of both sides, or
 // else at the last one. last is the time of the last row that this look has sent on.
-func (u *unmatched[K, L, R]) endLook(last int64) error {
+func (u *unmatched[K, L, R]) endLook(lines []line[K, L, R], last int64) error {
 	var later *line[K, L, R]
 	open := 0
-	for i := range u.lines {
-		if l := &u.lines[i]; len(l.rows) > 0 {
+	for i := range lines {
+		if l := &lines[i]; len(l.rows) > 0 {
 			if open++; later == nil || l.begin() >= later.begin() {
 				later = l
 			}
@@ -162,7 +196,7 @@ func (u *unmatched[K, L, R]) endLook(last int64) error {
 	return err
 }
 
-// findNewest makes newest the time of a row. There is one from the time from on.
+// findNewest makes newest the time of a row, if there is one from the time from on.
 func (u *unmatched[K, L, R]) findNewest(from int64) error {
 	if u.isNewest {
 		return nil
@@ -178,11 +212,15 @@ func (u *unmatched[K, L, R]) findNewest(from int64) error {
 
 // open tells whether a record may still meet one of the other side.
 func (u *unmatched[K, L, R]) open(k waitKey[K], observed int64) bool {
-	after := u.within.AfterMs()
-	if !k.left {
-		after = u.within.BeforeMs()
+	return k.at+u.waitOf(k.left) >= observed
+}
+
+// waitOf returns for how long the records of a side stay open.
+func (u *unmatched[K, L, R]) waitOf(left bool) int64 {
+	if left {
+		return u.within.AfterMs() + u.within.GraceMs()
 	}
-	return k.at+after+u.within.GraceMs() >= observed
+	return u.within.BeforeMs() + u.within.GraceMs()
 }
 
 // mayLook holds the interval between looks, by the time of day.

@@ -70,7 +70,8 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 			c.timers = timers.NewQueue(c.scanTimers, c.saveTimer)
 			c.timers.Announce(func(dst []byte, _ int64, key K) ([]byte, error) { return keys.Append(dst, key) }, countWarmers[K, A](c.store)...)
 			env.AtCommit(n, c.timers.Save)
-			c.clock.Due = c.timers.Next()
+			c.clock.Due, c.portions = c.timers.Next(), c.clock.Portions(c.timers.Crowded)
+			env.InPortions(n, &c.portions)
 		}
 		return func(r processor.Record[K, V]) error { return c.process(&r) }
 	}, def)
@@ -109,6 +110,7 @@ type counting[K, V, A any] struct {
 	changes                    []pieceChange[A] // of the record in hand
 	timers                     *timers.Queue[K] // of keys, if windows end in time
 	clock                      *plan.Clock
+	portions                   plan.Portions
 }
 
 // A pieceChange is what a record makes of a piece.

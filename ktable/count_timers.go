@@ -34,7 +34,7 @@ func (c *counting[K, V, A]) expire(now int64) error {
 				return err
 			}
 		}
-		if err := c.settle(timer.Row, now); err != nil {
+		if err := c.settle(timer.Row, now); err != nil || c.portions.EndsAfter(1) {
 			return err
 		}
 	}
@@ -106,10 +106,12 @@ func (c *counting[K, V, A]) saveTimer(at, _ int64, key K) error {
 }
 
 // scanTimers is the [timers.Scan] of the timers in the store.
-func (c *counting[K, V, A]) scanTimers(from int64, fn func(at, number int64, key K) bool) error {
-	sc := c.store.Range(
-		opt.Some(countPlace[K]{kind: countTimer, at: math.MaxInt64, bare: true}),
-		opt.Some(countPlace[K]{kind: countTimer, at: max(from, 0) - 1, bare: true}), state.Backward)
+func (c *counting[K, V, A]) scanTimers(from int64, first *K, fn func(at, number int64, key K) bool) error {
+	begin := countPlace[K]{kind: countTimer, at: max(from, 0) - 1, bare: true}
+	if first != nil {
+		begin = countPlace[K]{kind: countTimer, at: from, key: *first}
+	}
+	sc := c.store.Range(opt.Some(countPlace[K]{kind: countTimer, at: math.MaxInt64, bare: true}), opt.Some(begin), state.Backward)
 	defer sc.Close() //nolint:errcheck // Err has told
 	for sc.Next() {
 		if p := sc.Key(); !fn(p.at, 0, p.key) {

@@ -4,6 +4,7 @@ package ktable
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/millrace/millrace/internal/flow"
@@ -47,6 +48,10 @@ func expiry[K, V, A any](in flow.Stream[K, V], rows *plan.Store, life opt.V[time
 			e.rows.ExpectChurn()
 			e.next = flow.Guard(env, n, next)
 		}
+		e.portions.Rest = func() error { return e.expire(env.StreamTime()) }
+		e.portions.Crowded = func(rows int) int64 { return e.crowded(rows, env.StreamTime()) }
+		env.InPortions(n, &e.portions)
+		env.AtTime(n, e.expire)
 		env.Schedule(n, plan.Schedule{Every: 1, Start: plan.NoTime}, e.expire)
 		e.endSweep = env.Schedule(n, plan.Schedule{Wall: true, Every: sweepEvery, Start: plan.NoTime}, func(int64) error { return e.sweep(env.StreamTime()) })
 		return func(r processor.Record[K, V]) error { return e.before(r.Key, r.Timestamp, env.StreamTime()) }
@@ -85,6 +90,8 @@ type expiring[K, V any] struct {
 	swept    opt.V[K] // where the sweep goes on
 	allTimed bool     // the sweep has ended
 	endSweep func()
+
+	portions plan.Portions
 }
 
 // before runs before a record changes the row of key.
@@ -115,11 +122,19 @@ func (e *expiring[K, V]) expire(now int64) error {
 		if err == nil && ok {
 			err = e.check(encoded, at)
 		}
-		if err != nil || !ok {
+		if err != nil || !ok || e.portions.EndsAfter(1) {
 			return err
 		}
 	}
 	return nil
+}
+
+// crowded is the Crowded of the step's portions. If a new version has shortened the life, a record of any time finds them due.
+func (e *expiring[K, V]) crowded(rows int, now int64) int64 {
+	if at := min(e.timers.crowded(rows), math.MaxInt64-e.life) + e.life; at > now {
+		return at
+	}
+	return 0
 }
 
 // check deletes the row of a timer that is due, or moves the timer if the row is younger.

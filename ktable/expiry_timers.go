@@ -23,6 +23,7 @@ type rowTimers interface {
 	take(now int64) (key []byte, at int64, ok bool, err error)
 	move(key []byte, at, to int64) error
 	remove(key []byte, at int64) error
+	crowded(rows int) int64
 }
 
 // keyTimers has one timer for each encoded key. A timer is two rows of a store, whose values are its time:
@@ -129,10 +130,15 @@ func (t *keyTimers) move(key []byte, at, to int64) error {
 // remove makes all timers of key void.
 func (t *keyTimers) remove(key []byte, at int64) error { return t.store.Delete(t.byKey(key), at) }
 
+func (t *keyTimers) crowded(rows int) int64 { return t.queue.Crowded(rows) }
+
 // scan is the [timers.Scan] of the timers in the store.
-func (t *keyTimers) scan(from int64, fn func(at, number int64, key []byte) bool) error {
-	first := slices.Clone(t.byTime(nil, max(from, 0)))
-	sc := t.store.Range(opt.Some(first), opt.Some(t.byTime(nil, math.MaxInt64)), state.Forward)
+func (t *keyTimers) scan(from int64, first *[]byte, fn func(at, number int64, key []byte) bool) error {
+	begin := slices.Clone(t.byTime(nil, max(from, 0)))
+	if first != nil {
+		begin = append(begin, *first...)
+	}
+	sc := t.store.Range(opt.Some(begin), opt.Some(t.byTime(nil, math.MaxInt64)), state.Forward)
 	defer sc.Close()
 	for sc.Next() {
 		if len(sc.Key()) < timerKeyAt {

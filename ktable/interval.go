@@ -47,31 +47,36 @@ func (t *KTable[K, V]) EmitEvery[D interface{ time.Duration }](name string, inte
 		if t.inPlace {
 			s.lend = t.rows(env)
 		}
-		atIntervals(env, n, every.Milliseconds(), s.sendAll)
+		s.emptyAtIntervals(env, n, every.Milliseconds())
 	})
 	out.own = t.own
 	return out
 }
 
-// atIntervals runs fn whenever the time of day passes a multiple of every. The time of the last run is committed, so a
-// task makes up for a run that it has missed, and restarts do not put the next one off.
-func atIntervals(env plan.Env, n *plan.Node, every int64, fn func() error) {
+// emptyAtIntervals sends all rows on whenever the time of day passes a multiple of every. The time of the last whole run is
+// committed, so a task makes up for a run that it has missed, and restarts do not put the next one off.
+func (s *suppressing[K, V]) emptyAtIntervals(env plan.Env, n *plan.Node, every int64) {
 	last := env.Observed(&plan.Node{Name: n.Name + " interval"}) // no name of a step has a space
 	if *last == plan.NoTime || *last > env.WallTime() {
 		*last = env.WallTime()
 	}
 	env.Schedule(n, plan.Schedule{Wall: true, Every: every, Start: (*last/every + 1) * every}, func(now int64) error {
-		*last = now
-		return fn()
+		if err := s.buffer.load(); err != nil {
+			return err
+		}
+		s.emptied = func() { *last = now }
+		return s.sendAll()
 	})
 }
 
-// sendAll empties the buffer.
+// sendAll empties the buffer, or stops after a portion.
 func (s *suppressing[K, V]) sendAll() error {
-	if err := s.buffer.load(); err != nil {
-		return err
+	err := s.buffer.takeUpTo(math.MaxInt64, max(*s.observed, 0), &s.portions, s.send)
+	if !s.portions.Stopped {
+		s.emptied()
+		s.emptied = nil
 	}
-	return s.buffer.takeUpTo(math.MaxInt64, max(*s.observed, 0), s.send)
+	return err
 }
 
 // onlyBuffered reports whether all results of the aggregation n go to EmitEvery, and to one only. Then n may change a result

@@ -121,6 +121,8 @@ func buffered[K, V any](t *KTable[K, V], op, name string, setUp func(plan.Env, *
 		setUp(env, n, s)
 		s.buffer.weighs, s.buffer.store.of = s.until.bytes > 0, &s.buffer
 		env.AtTime(n, s.atTime)
+		s.portions.Rest = s.rest
+		env.InPortions(n, &s.portions)
 		return s.process
 	}, def)
 	out.Keys, out.Node.Use.TakesHeaders = keys, true
@@ -161,15 +163,56 @@ type suppressing[K, V any] struct {
 	observed  *int64        // highest timestamp seen
 	next      flow.Next[K, flow.Change[V]]
 	buffer    buffer[K, V]
+	portions  plan.Portions
+	emptied   func() // if set, all rows are being sent on, and it is called at the end
 }
 
 func (s *suppressing[K, V]) process(r processor.Record[K, flow.Change[V]]) error {
+	if s.portions.Stopped {
+		if err := s.keepOrder(r.Key, r.Timestamp); err != nil {
+			return err
+		}
+	}
 	*s.observed = max(*s.observed, r.Timestamp)
 	if err := s.buffer.load(); err != nil {
 		return err
 	}
 	if err := s.hold(r); err != nil {
 		return err
+	}
+	return s.release()
+}
+
+// keepOrder sends on all due rows that a portion has left, if a change would replace or overtake one of them.
+func (s *suppressing[K, V]) keepOrder(key K, at int64) error {
+	if err := s.buffer.load(); err != nil {
+		return err
+	}
+	c, err := s.buffer.cell(key)
+	if err != nil {
+		return err
+	}
+	if s.windowEnd != nil {
+		at = s.windowEnd(key)
+	}
+	if c.OK {
+		at = min(at, c.Value.at)
+	}
+	if at > *s.observed-s.wait {
+		return nil
+	}
+	return s.sendDue(nil)
+}
+
+// rest sends on the next portion.
+func (s *suppressing[K, V]) rest() error {
+	if !s.buffer.loaded { // a spilled buffer stays so: an index would have all its time rows deleted at once
+		if err := s.buffer.read(true); err != nil {
+			return err
+		}
+	}
+	if s.emptied != nil {
+		return s.sendAll()
 	}
 	return s.release()
 }
@@ -207,8 +250,13 @@ func (s *suppressing[K, V]) full() bool {
 
 // release sends on the rows that are due, and then the oldest while the buffer is too full.
 func (s *suppressing[K, V]) release() error {
-	if due := *s.observed - s.wait; s.wait != forever && s.buffer.first <= due {
-		if err := s.buffer.takeUpTo(due, max(*s.observed, 0), s.send); err != nil {
+	if s.hasDue() && !s.portions.Stopped {
+		if err := s.sendDue(&s.portions); err != nil {
+			return err
+		}
+	}
+	if s.portions.Stopped && s.full() { // due rows do not count
+		if err := s.sendDue(nil); err != nil {
 			return err
 		}
 	}
@@ -221,6 +269,18 @@ func (s *suppressing[K, V]) release() error {
 		}
 	}
 	return nil
+}
+
+func (s *suppressing[K, V]) hasDue() bool {
+	return s.wait != forever && s.buffer.first <= *s.observed-s.wait
+}
+
+// sendDue sends on a portion of the due rows, or all if p is nil.
+func (s *suppressing[K, V]) sendDue(p *plan.Portions) error {
+	if !s.hasDue() {
+		return nil
+	}
+	return s.buffer.takeUpTo(*s.observed-s.wait, max(*s.observed, 0), p, s.send)
 }
 
 // send sends a row on that has left the buffer.

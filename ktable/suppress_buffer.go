@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/due"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -35,6 +36,8 @@ type buffer[K, V any] struct {
 	warmed   int              // so many of the first places were given to the store as a hint
 	spilled  int              // length of the index when it was given up
 	ahead    int64            // ms by which the last scan of time rows went beyond what was due, if it found nothing there
+	passed   heldPlace[K]     // if it has a row: no time row of its time is before it, but many tombstones may be
+	batch    []heldPlace[K]   // due rows that a scan has found, with the times of their time rows
 
 	row    []byte // the encoded place of the row at hand
 	valBuf []byte
@@ -78,48 +81,6 @@ const leastWarmed = 1 << 10
 
 // A taker gets a row that has left the buffer.
 type taker[K, V any] func(K, held[V]) error
-
-// load reads the buffer before its first use, and again when a buffer without an index has shrunk to a quarter.
-func (b *buffer[K, V]) load() error {
-	if b.loaded && (b.index != nil || 4*b.count >= b.spilled) {
-		return nil
-	}
-	b.warm = b.store.KeyValueStore.Warmer()
-	b.loaded, b.count, b.bytes, b.first, b.index, b.reserved, b.warmed = false, 0, 0, math.MaxInt64, &due.Index{}, 0, 0
-	b.later = b.index.Later(len(b.coming))
-	sc := b.store.All(state.Forward)
-	defer sc.Close() //nolint:errcheck // Err has told
-	for sc.Next() {
-		p, h := sc.Key(), sc.Value()
-		if p.timed && b.index == nil {
-			break
-		}
-		if err := b.loadRow(p, h, sc.Timestamp()); err != nil {
-			return err
-		}
-	}
-	b.loaded = sc.Err() == nil
-	return sc.Err()
-}
-
-// loadRow takes note of a row of the store. Time rows come last, and the index makes them useless.
-func (b *buffer[K, V]) loadRow(p heldPlace[K], h held[V], timestamp int64) error {
-	if p.timed {
-		return b.store.Delete(p, timestamp)
-	}
-	if err := b.setRow(p.key); err != nil {
-		return err
-	}
-	size, err := b.size(h)
-	if err != nil {
-		return err
-	}
-	b.count, b.bytes, b.first = b.count+1, b.bytes+size, min(b.first, h.at)
-	if b.index == nil {
-		return b.putTime(h.at, b.row, h.timestamp)
-	}
-	return b.addToIndex(h)
-}
 
 // setRow makes the row of key the one at hand.
 func (b *buffer[K, V]) setRow(key K) error {
@@ -166,19 +127,20 @@ func (b *buffer[K, V]) set(c *state.Cell[held[V]], h held[V]) error {
 	if b.index == nil {
 		return b.addTime(h)
 	}
-	return b.addToIndex(h)
+	if !b.addToIndex(h) {
+		return b.spill(h.timestamp)
+	}
+	return nil
 }
 
-// addToIndex adds the row at hand.
-func (b *buffer[K, V]) addToIndex(h held[V]) error {
+// addToIndex adds the row at hand, and reports whether the index still fits.
+func (b *buffer[K, V]) addToIndex(h held[V]) bool {
 	b.index.Add(h.at, b.row)
 	if b.index.Bytes() == b.reserved || b.reserve() {
-		return nil
+		return true
 	}
-	if b.index.Shrink(); b.reserve() {
-		return nil
-	}
-	return b.spill(h.timestamp)
+	b.index.Shrink()
+	return b.reserve()
 }
 
 // reserve reports whether the store has room for the index.
@@ -214,13 +176,13 @@ func (b *buffer[K, V]) size(h held[V]) (int64, error) {
 	return int64(len(b.row) + len(value)), err
 }
 
-// takeUpTo gives the rows up to the time to to take. Their deletions get the timestamp.
-func (b *buffer[K, V]) takeUpTo(to, timestamp int64, take taker[K, V]) error {
+// takeUpTo gives the rows up to the time to to take, until the portion ends. Their deletions get the timestamp.
+func (b *buffer[K, V]) takeUpTo(to, timestamp int64, p *plan.Portions, take taker[K, V]) error {
 	if b.index == nil {
-		return b.scanUpTo(to, timestamp, take)
+		return b.scanUpTo(to, timestamp, p, take)
 	}
 	for b.index.Len() > 0 && b.first <= to {
-		if err := b.takeOldest(timestamp, take); err != nil {
+		if err := b.takeOldest(timestamp, take); err != nil || p.EndsAfter(1) {
 			return err
 		}
 	}

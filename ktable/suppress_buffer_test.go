@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -55,7 +56,7 @@ func (s *bufferScene) add(from, to int) {
 func (s *bufferScene) leave(from, to int) {
 	s.Helper()
 	s.check(s.load())
-	s.check(s.takeUpTo(int64((to-1)/10), 0, func(key string, h held[int]) error {
+	s.check(s.takeUpTo(int64((to-1)/10), 0, nil, func(key string, h held[int]) error {
 		if key != bufferKey(from) || h.now.Value != from {
 			return fmt.Errorf("%s left with %d, want %d", key, h.now.Value, from)
 		}
@@ -132,4 +133,51 @@ func TestRowsThatHaveLeftDoNotMakeAnIndexTooLarge(t *testing.T) {
 		s.has(2200, 0)
 		s.leave(from, from+2000)
 	}
+}
+
+// changes commits, and returns the number of rows that have changed since the last time.
+func (s *bufferScene) changes() int {
+	l, err := s.store.Seal()
+	if s.check(err); l == nil {
+		return 0
+	}
+	defer func() { s.check(s.store.Commit(l, state.Header{})) }()
+	return l.Len()
+}
+
+func TestARestartWritesLittleMoreThanTheTimeRowsThatAreMissing(t *testing.T) {
+	s := newBufferScene(t, 64<<10)
+	s.add(0, 6000)
+	for missing, most := range []int{0, 30} {
+		if missing > 0 {
+			s.check(s.store.Delete(heldPlace[string]{timed: true, at: 7, key: bufferKey(77)}, 0))
+		}
+		s.changes()
+		s.loaded = false
+		if s.has(6000, 6000); s.changes() > most {
+			t.Errorf("with %d missing, more than %d rows were written", missing, most)
+		}
+	}
+}
+
+func TestARestartBetweenPortionsKeepsTheTimeRows(t *testing.T) {
+	s := newBufferScene(t, 64<<10)
+	s.add(0, 6000)
+	s.leave(0, 5000)
+	s.changes()
+	if s.check(s.read(true)); s.changes() > 0 {
+		t.Error("rows were written")
+	}
+	s.leave(5000, 6000)
+}
+
+func TestASpilledBufferFindsARowThatIsAddedWhereAPortionHasPassed(t *testing.T) {
+	s := newBufferScene(t, 64<<10)
+	s.add(0, 6000)
+	for _, rows := range []int{303, 2} {
+		s.check(s.takeUpTo(1000, 0, &plan.Portions{Left: rows, Stop: func() bool { return true }}, func(string, held[int]) error { return nil }))
+	}
+	s.has(5695, 5695)
+	s.add(301, 305)
+	s.leave(301, 6000)
 }

@@ -4,7 +4,9 @@ package ktable
 
 import (
 	"math"
+	"slices"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/state"
 )
@@ -17,7 +19,7 @@ func (s *heldStore[K, V]) Spilled() bool { return s.of != nil && s.of.loaded && 
 // spill replaces the index by time rows.
 func (b *buffer[K, V]) spill(timestamp int64) error {
 	index := b.index
-	b.index, b.later, b.spilled = nil, nil, index.Len()
+	b.dropIndex()
 	for at, row := range index.All() {
 		if err := b.putTime(at, row, timestamp); err != nil {
 			b.loaded = false
@@ -27,6 +29,12 @@ func (b *buffer[K, V]) spill(timestamp int64) error {
 	return nil
 }
 
+func (b *buffer[K, V]) dropIndex() {
+	b.spilled = b.index.Len()
+	b.index, b.later, b.passed.row = nil, nil, nil
+	b.store.Reserve(0)
+}
+
 // putTime writes a time row that may be there already.
 func (b *buffer[K, V]) putTime(at int64, row []byte, timestamp int64) error {
 	return b.store.Put(heldPlace[K]{timed: true, at: at, row: row}, held[V]{mark: true}, timestamp)
@@ -34,6 +42,9 @@ func (b *buffer[K, V]) putTime(at int64, row []byte, timestamp int64) error {
 
 // addTime adds the time row of the row at hand. If it is deleted before the next commit, the changelog gets no tombstone.
 func (b *buffer[K, V]) addTime(h held[V]) error {
+	if h.at == b.passed.at {
+		b.passed.row = nil
+	}
 	c, err := b.store.NewCell(heldPlace[K]{timed: true, at: h.at, row: b.row})
 	if err == nil {
 		b.store.Set(c, held[V]{mark: true}, h.timestamp)
@@ -50,7 +61,7 @@ func (b *buffer[K, V]) dropTime(at, timestamp int64) error {
 const mostAhead = 60_000
 
 // scanUpTo is takeUpTo. Its scan goes further, to learn when the next row is due: twice as far each time that it finds none.
-func (b *buffer[K, V]) scanUpTo(due, timestamp int64, take taker[K, V]) error {
+func (b *buffer[K, V]) scanUpTo(due, timestamp int64, portions *plan.Portions, take taker[K, V]) error {
 	if b.count == 0 {
 		b.first = math.MaxInt64
 		return nil
@@ -58,20 +69,48 @@ func (b *buffer[K, V]) scanUpTo(due, timestamp int64, take taker[K, V]) error {
 	b.ahead = min(2*b.ahead+1, mostAhead)
 	to := min(due, math.MaxInt64-b.ahead) + b.ahead
 	next := min(to, math.MaxInt64-1) + 1
+	stopped := false
+	b.batch = b.batch[:0]
 	err := b.eachTime(b.first, to, func(p heldPlace[K]) (bool, error) {
 		if p.at > due {
 			next, b.ahead = p.at, 0
 			return false, nil
 		}
-		return true, b.takeAt(p, timestamp, take)
+		b.batch = append(b.batch, heldPlace[K]{at: p.at, key: p.key})
+		if stopped = portions.EndsAfter(1); stopped {
+			next = p.at
+		} else if len(b.batch) == batchRows {
+			return true, b.takeBatch(timestamp, take)
+		}
+		return !stopped, nil
 	})
+	if err == nil {
+		err = b.takeBatch(timestamp, take)
+	}
 	if err != nil {
 		return err
+	}
+	if stopped {
+		b.passed = heldPlace[K]{timed: true, at: next, row: slices.Clone(b.row)}
 	}
 	if b.first = next; b.count == 0 {
 		b.first = math.MaxInt64
 	}
 	return nil
+}
+
+// batchRows are read from the base together. Those of one window are neighbours there.
+const batchRows = 256
+
+// takeBatch gives the rows of the batch to take, and empties it.
+func (b *buffer[K, V]) takeBatch(timestamp int64, take taker[K, V]) error {
+	batch := b.batch
+	b.batch = batch[:0]
+	err := b.store.Prefetch(batch)
+	for i := 0; i < len(batch) && err == nil; i++ {
+		err = b.takeAt(batch[i], timestamp, take)
+	}
+	return err
 }
 
 // scanOldest is takeOldest. It scans spans of growing length, because a scan copies the rows of the open layer in its span.
@@ -99,7 +138,11 @@ func (b *buffer[K, V]) eachTime(from, to int64, fn func(heldPlace[K]) (bool, err
 	if to < math.MaxInt64 {
 		end = opt.Some(heldPlace[K]{timed: true, at: to + 1, bare: true})
 	}
-	sc := b.store.Range(opt.Some(heldPlace[K]{timed: true, at: from, bare: true}), end, state.Forward)
+	begin := heldPlace[K]{timed: true, at: from, bare: true}
+	if b.passed.row != nil && b.passed.at == from {
+		begin = b.passed
+	}
+	sc := b.store.Range(opt.Some(begin), end, state.Forward)
 	defer sc.Close() //nolint:errcheck // Err has told
 	for sc.Next() {
 		p := sc.Key()

@@ -66,6 +66,7 @@ func (a *App) Collector() prometheus.Collector {
 	c.memory = d("task_state_bytes", "Memory of the task's stores as of the last commit.", "task", "kind")
 	c.disk = d("task_state_disk_bytes", "Files of the task's stores, as of a look every 30 s.", "task")
 	c.misses = d("task_state_misses_total", "Lookups of keys that the task's stores did not have cached, by how they were answered.", "task", "kind")
+	c.portions = d("task_portions", "Portions of due rows that the task has sent on while its records wait; 0 if they do not.", "task")
 	c.spilled = d("task_spilled_buffers", "Buffers of Suppress and EmitEvery whose order has outgrown its memory.", "task")
 	c.lag = d("input_lag_records", "Offsets of an input not processed yet.", "task", "topic", "partition")
 	c.globalLag = d("global_lag_records", "Offsets of a global table's topic not read yet, as of the last look.", "topic", "partition")
@@ -77,21 +78,21 @@ type collector struct {
 	app *App
 	all []*prometheus.Desc
 
-	guarantee, topology                             *prometheus.Desc
-	state, paused, tasks, commits, restarts         *prometheus.Desc
-	registryFailures, watched, failovers            *prometheus.Desc
-	commitTime, silences, lost, misplaced           *prometheus.Desc
-	fetchRests                                      *prometheus.Desc
-	takeOver, takenOver                             *prometheus.Desc
-	limit, used, lagging, stops                     *prometheus.Desc
-	records, dropped, streamTime, toRestore, memory *prometheus.Desc
-	restoreLeft, disk, spilled, late, stepTime      *prometheus.Desc
-	retryWaiting, postponed, misses                 *prometheus.Desc
-	calls, callTime, callRetries                    *prometheus.Desc
-	lag, uncommitted, globalLag                     *prometheus.Desc
-	watches, watchesBehind                          *prometheus.Desc
-	scans, oldestScan, demanded, standbyLag         *prometheus.Desc
-	copiedTasks, copiedBytes                        *prometheus.Desc
+	guarantee, topology                                  *prometheus.Desc
+	state, paused, tasks, commits, restarts              *prometheus.Desc
+	registryFailures, watched, failovers                 *prometheus.Desc
+	commitTime, silences, lost, misplaced                *prometheus.Desc
+	fetchRests                                           *prometheus.Desc
+	takeOver, takenOver                                  *prometheus.Desc
+	limit, used, lagging, stops                          *prometheus.Desc
+	records, dropped, streamTime, toRestore, memory      *prometheus.Desc
+	restoreLeft, disk, spilled, portions, late, stepTime *prometheus.Desc
+	retryWaiting, postponed, misses                      *prometheus.Desc
+	calls, callTime, callRetries                         *prometheus.Desc
+	lag, uncommitted, globalLag                          *prometheus.Desc
+	watches, watchesBehind                               *prometheus.Desc
+	scans, oldestScan, demanded, standbyLag              *prometheus.Desc
+	copiedTasks, copiedBytes                             *prometheus.Desc
 }
 
 // Describe implements prometheus.Collector.
@@ -206,6 +207,7 @@ func (c *collector) collectTask(ch chan<- prometheus.Metric, id string, t TaskPr
 	counter(ch, c.misses, t.StateMisses.Single, id, "single")
 	counter(ch, c.misses, t.StateMisses.Packed, id, "packed")
 	gauge(ch, c.spilled, t.SpilledBuffers, id)
+	gauge(ch, c.portions, t.Portions, id)
 	for _, in := range t.Inputs {
 		partition := strconv.Itoa(int(in.Partition))
 		gauge(ch, c.lag, in.Lag(), id, in.Topic, partition)

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
 )
@@ -81,6 +82,28 @@ func TestATaskWhoseBufferHasSpilledIsMarked(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.show(s.ConsoleURL(), tasks+`?.includes("running 1 buffer spilled")`, 1280, "spilled")
+}
+
+func TestATaskThatSendsPortionsIsMarked(t *testing.T) {
+	top, sent, seen := processor.NewTopology("held"), 0, make(chan struct{})
+	held := ktable.From(top, "rows", topic.Of[string, string]("orders")).Suppress("calm", ktable.UntilTimeLimit(time.Hour))
+	kstream.FromTable(held).Foreach(func(processor.Record[string, opt.V[string]]) {
+		if sent++; sent == 3000 {
+			<-seen
+		}
+	})
+	s := openWith(t, top, "", func(cfg *millrace.Config) { cfg.Engine.MemoryLimit, cfg.Engine.Workers = 4<<20, 1 })
+	defer close(seen)
+	b := openBrowser(t)
+	records := make([]*kgo.Record, 20_000)
+	for n := range records {
+		records[n] = &kgo.Record{Topic: "orders", Key: fmt.Append(nil, "key ", n), Value: []byte("v"), Timestamp: time.Now().Add(-2 * time.Hour)}
+	}
+	records[len(records)-1].Timestamp = time.Now()
+	if err := s.client.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	b.show(s.ConsoleURL(), `document.querySelector("[aria-label=Tasks]")?.innerText.includes("sending due rows")`, 1280, "portions")
 }
 
 // With a token a browser is asked for it, once.

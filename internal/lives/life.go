@@ -29,6 +29,7 @@ type life struct {
 	next    map[string]int64 // offset, by topic
 	written []written        // since the last commit
 	dirty   bool             // there is something to commit
+	burst   int              // records written in the call at hand
 }
 
 type written struct {
@@ -47,7 +48,7 @@ func (l *life) start() {
 	r := l.run
 	cfg := task.Config{
 		App: l.app, Sub: l.sub, Partition: l.index, Stores: l.restore(), Out: l, Start: maps.Clone(l.committed),
-		Now: r.wall, SourceIdleness: 1, ConfirmEvery: math.MaxInt64,
+		Now: r.wall, SourceIdleness: 1, ConfirmEvery: math.MaxInt64, Portion: r.rnd.IntN(4),
 	}
 	if r.cfg.Task != nil {
 		r.cfg.Task(&cfg)
@@ -101,6 +102,8 @@ func (l *life) OutputOf(way task.Way) plan.Output {
 		if to.index == task.AnyPartition {
 			to.index = l.run.PartitionOf(key[:max(len(key)-way.KeySuffix, 0)])
 		}
+		l.burst++
+		l.run.burst = max(l.run.burst, l.burst)
 		l.written = append(l.written, written{to, plan.Raw{Key: slices.Clone(key), Value: slices.Clone(value), Headers: headers, Timestamp: timestamp}})
 		return nil
 	}
@@ -124,7 +127,25 @@ func (l *life) ready() (names []string) {
 	return names
 }
 
+// unfinished reports whether the task has portions to run, or a record that has waited for them.
+func (l *life) unfinished() bool {
+	return l.task.Unfinished() || slices.ContainsFunc(l.sub.Topics(nil), func(name string) bool { return l.task.Pending(name) > 0 })
+}
+
+func (l *life) goOn() {
+	if l.dirty, l.burst = true, 0; l.task.Unfinished() {
+		l.run.must(l.task.Continue(l.run.wall))
+		l.punctuate()
+		return
+	}
+	l.task.BeginPortion()
+	_, err := l.task.Run(l.run.wall, 1)
+	l.run.must(err)
+}
+
 func (l *life) process(topic string) {
+	l.burst = 0
+	l.task.BeginPortion()
 	l.run.must(l.task.Process(topic, []plan.Raw{l.run.topics[partition{topic, l.index}][l.next[topic]].Raw}))
 	_, err := l.task.Collect(l.run.wall)
 	l.run.must(err)
@@ -133,6 +154,7 @@ func (l *life) process(topic string) {
 }
 
 func (l *life) punctuate() {
+	l.burst = 0
 	ran, err := l.task.Punctuate(l.run.wall)
 	l.run.must(err)
 	l.dirty = l.dirty || ran

@@ -31,6 +31,7 @@ type Config struct {
 	Partitions int32                          // of each topic
 	Stores     func(dir string) state.Backend // see [Backends]
 	Task       func(*task.Config)             // changes what a task is made of, such as its policies
+	Calm       bool                           // tasks crash only by [Run.Crash]
 }
 
 // A Run is a topology with its topics. A task takes the records of [Run.Send] in the order in which they were sent, also
@@ -44,6 +45,7 @@ type Run struct {
 	topics map[partition][]record // committed
 	sent   int
 	wall   int64 // the time of day, in ms
+	burst  int
 }
 
 type partition struct {
@@ -121,14 +123,16 @@ func (r *Run) append(p partition, rec record) {
 func (r *Run) Settle() {
 	r.t.Helper()
 	for {
-		busy := slices.DeleteFunc(slices.Clone(r.lives), func(l *life) bool { return !l.dirty && len(l.ready()) == 0 })
+		busy := slices.DeleteFunc(slices.Clone(r.lives), func(l *life) bool { return !l.dirty && !l.unfinished() && len(l.ready()) == 0 })
 		if len(busy) == 0 {
 			return
 		}
 		l := busy[r.rnd.IntN(len(busy))]
 		switch ready, dice := l.ready(), r.rnd.IntN(16); {
-		case dice == 0:
+		case dice == 0 && !r.cfg.Calm:
 			l.crash()
+		case dice > 3 && l.unfinished():
+			l.goOn()
 		case dice <= 3 || len(ready) == 0:
 			l.commit()
 		default:
@@ -156,10 +160,13 @@ func (r *Run) Idle(d time.Duration) {
 		r.wall += by
 		for _, l := range r.lives {
 			for _, name := range l.sub.Topics(nil) {
+				l.burst = 0
 				_, err := l.task.Confirm(r.wall, name)
 				r.must(err)
 			}
-			l.commit()
+			for l.commit(); l.unfinished(); l.commit() { // a crash would begin the idle time anew
+				l.goOn()
+			}
 		}
 	}
 	r.Settle()
@@ -188,6 +195,9 @@ func (r *Run) Read[K, V any](from topic.Topic[K, V]) []processor.Record[K, V] {
 	}
 	return all
 }
+
+// Burst returns the most records that a task has written without a chance to commit in between.
+func (r *Run) Burst() int { return r.burst }
 
 // Rows returns the number of rows that the changelog of a store has after a compaction.
 func (r *Run) Rows(store string) int {

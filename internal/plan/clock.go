@@ -28,3 +28,8 @@ func (c *Clock) Ring(at int64) error {
 
 // Before has Run called at a time, if that is earlier.
 func (c *Clock) Before(at int64) { c.Due = min(c.Due, at) }
+
+// Portions returns those of a step whose rows fall due by this clock.
+func (c *Clock) Portions(crowded func(rows int) int64) Portions {
+	return Portions{Rest: func() error { return c.Ring(c.Now) }, Crowded: crowded, Clock: c}
+}

@@ -72,6 +72,8 @@ type Env interface {
 	AtTime(n *Node, fn func(streamTime int64) error)
 	// Clock gives a step its clock, which calls run when it is due.
 	Clock(n *Node, run func(now int64) error) *Clock
+	// InPortions registers the portions of n, which must have a name.
+	InPortions(n *Node, p *Portions)
 	// Schedule registers fn to run again and again. It may be called at any time.
 	Schedule(n *Node, s Schedule, fn func(at int64) error) (cancel func())
 
@@ -97,7 +99,7 @@ type Current struct {
 	Raw       *Raw // nil outside of a record, as at a commit or a punctuation
 	// Fetched is the batch of Raw before interceptors changed it, nil without them.
 	Fetched []Raw
-	// Again says that the record comes out of the order of offsets: it is retried later, or replayed.
+	// Again says that the record comes out of the order of offsets: it is retried later, replayed, or waits for [Portions].
 	Again bool
 }
 

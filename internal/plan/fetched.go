@@ -17,3 +17,18 @@ func (c *Current) AsFetched() *Raw {
 	}
 	return c.Raw
 }
+
+// Kept returns a copy for work that goes on outside of the record's turn. It shares no memory with the fetch.
+func (c *Current) Kept() Current {
+	if c.Raw == nil {
+		return *c
+	}
+	return Current{Topic: c.Topic, Partition: c.Partition, Raw: new(c.Raw.clone()), Fetched: []Raw{c.AsFetched().clone()}, Again: c.Again}
+}
+
+func (r *Raw) clone() Raw {
+	own := *r
+	own.Key, own.Value = slices.Clone(r.Key), slices.Clone(r.Value)
+	OwnHeaders(&own, true)
+	return own
+}

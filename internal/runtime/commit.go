@@ -286,7 +286,7 @@ func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 	}
 	s.noteLogs()
 	for part, in := range s.inputs() {
-		if pos, ok := c.offsets[part]; ok {
+		if pos, ok := c.offsets[part]; ok && !p.sealed.Unfinished {
 			in.committed.Store(pos.Offset)
 		}
 	}

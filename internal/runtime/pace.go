@@ -241,7 +241,7 @@ func (w *worker) inStep(s *slot, now int64) (n int, ahead bool, err error) {
 		}
 		done, err := s.task.Run(now, max(1, s.task.Outside(to.to, to.young, w.slice-n)))
 		n += done
-		if err != nil || done == 0 {
+		if err != nil || done == 0 || s.task.Unfinished() {
 			return n, false, err
 		}
 	}
@@ -256,7 +256,7 @@ func (w *worker) look(s *slot, now int64) int64 {
 	if next == task.Never && s.behind() {
 		return next
 	}
-	s.pace.next, s.pace.open = next, min(next, s.task.Unfinished())
+	s.pace.next, s.pace.open = next, min(next, s.task.OldestCall())
 	w.activate(s)
 	if was := s.pace.head.Load(); len(w.app.workers) == 1 || was == task.Never || was > now-stride {
 		s.pace.tell(s.pace.open, now) // its own records follow in one lane, or nobody waits for it

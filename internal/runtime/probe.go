@@ -144,7 +144,9 @@ func (s *slot) pass(p link.Partition, from, to int64) (moved bool) {
 	if !s.task.Pass(p.Topic, from, to) {
 		return false
 	}
-	s.inputs()[p].position.Store(to)
+	if !s.task.Unfinished() {
+		s.inputs()[p].position.Store(to)
+	}
 	return true
 }
 

@@ -85,6 +85,9 @@ type TaskProgress struct {
 	StateDisk int64
 	// SpilledBuffers is the number of buffers of Suppress and EmitEvery whose order has outgrown its memory, as of the last commit.
 	SpilledBuffers int64
+	// Portions is above 0 while the task's records wait for many rows that are due at once. It counts the portions of them
+	// that were sent on.
+	Portions int64
 	// StateMisses counts the lookups of keys that the stores did not have in memory, as of the last commit.
 	StateMisses state.Misses
 	// Calls has an element for each step of a running task that calls its function on other goroutines.
@@ -132,7 +135,7 @@ func (a *App) Progress() Progress {
 			ID: s.id, Running: s.phase == running, Records: s.processed.Load(),
 			Restored: s.restored.Load(), ToRestore: s.toRestore.Load(), RestoreLeft: s.left(now),
 			StreamTime: s.streamTime.Load(), StateDirty: s.stateDirty.Load(), StateCached: s.stateCached.Load(),
-			StateDisk: s.disk.Load(), SpilledBuffers: s.spilled.Load(), StateMisses: s.misses.load(),
+			StateDisk: s.disk.Load(), SpilledBuffers: s.spilled.Load(), Portions: s.portions.count.Load(), StateMisses: s.misses.load(),
 		}
 		if t.Running {
 			t.Calls = s.task.Calls()

@@ -67,6 +67,7 @@ type slot struct {
 	streamTime, stateDirty, stateCached atomic.Int64
 	disk                                atomic.Int64 // bytes, as of the last look
 	spilled                             atomic.Int64 // stores
+	portions                            portionRun
 	misses                              misses
 	dropped                             atomic.Pointer[map[task.Drop]int64]
 	lateTaken                           atomic.Pointer[map[string]int64]

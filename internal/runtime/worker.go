@@ -245,14 +245,19 @@ func (w *worker) requeue(s *slot) {
 // there was nothing that could be processed.
 func (w *worker) process(s *slot, now time.Time) bool {
 	defer w.expect(s)
+	if s.task.Unfinished() {
+		w.runPortion(s, now)
+		return true
+	}
 	w.refill(s)
+	s.task.BeginPortion()
 	n, ahead, err := w.runSlice(s, now.UnixMilli())
 	if err != nil {
 		w.failed(err)
 		return true
 	}
 	if ended := w.notePositions(s); n == 0 && !ended { // a batch may end with records that can't be decoded
-		return ahead
+		return ahead || s.task.Unfinished()
 	}
 	s.processed.Add(int64(n))
 	w.ran(s)
@@ -293,7 +298,7 @@ func (w *worker) notePositions(s *slot) (ended bool) {
 				b.Loan.Return()
 			}
 		}
-		if at >= 0 {
+		if at >= 0 && !s.task.Unfinished() {
 			in.position.Store(at)
 		}
 	}
@@ -354,6 +359,9 @@ func (w *worker) start(s *slot) {
 	now := time.Now()
 	for _, st := range s.stores {
 		st.flushed = now
+	}
+	if s.task.Unfinished() {
+		s.holdPositions()
 	}
 	s.noteLogs()
 	s.started = true

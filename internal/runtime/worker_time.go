@@ -76,7 +76,9 @@ func (w *worker) tick(now time.Time) {
 				w.failed(err)
 				return
 			}
-			w.ran(s)
+			if w.ran(s); s.task.Unfinished() {
+				s.offer()
+			}
 		}
 		next = min(next, s.dueAt())
 	}

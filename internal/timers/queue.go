@@ -25,8 +25,10 @@ type Queue[R any] struct {
 	head      int
 	// known is a time up to which all rows of the store are in memory. Later ones need not be.
 	known int64
-	new   int   // entries that are not in the store
-	err   error // of save, for Save
+	// unread is the first row that the last load has left, of the time after known. It is nil if another may be before it.
+	unread *R
+	new    int   // entries that are not in the store
+	err    error // of save, for Save
 	herald[R]
 }
 
@@ -44,8 +46,9 @@ func (a *entry[R]) before(b *entry[R]) bool {
 	return a.at < b.at || a.at == b.at && a.number < b.number
 }
 
-// A Scan calls fn for the rows of a store whose time is not before from, the earliest first, until fn returns false.
-type Scan[R any] = func(from int64, fn func(at, number int64, row R) bool) error
+// A Scan calls fn for the rows of a store whose time is not before from, the earliest first, until fn returns false. If first
+// is not nil, it may begin at that row of the time from.
+type Scan[R any] = func(from int64, first *R, fn func(at, number int64, row R) bool) error
 
 // NewQueue returns a queue of the rows that are in the store. save puts a row into the store; nil: that is done before Add.
 func NewQueue[R any](scan Scan[R], save func(at, number int64, row R) error) *Queue[R] {
@@ -58,6 +61,9 @@ func NewQueue[R any](scan Scan[R], save func(at, number int64, row R) error) *Qu
 func (q *Queue[R]) Add(at, number int64, row R) {
 	e := entry[R]{at, number, row, q.save != nil}
 	if at > q.known {
+		if at == q.known+1 {
+			q.unread = nil
+		}
 		q.keep(&e)
 		return
 	}
@@ -121,7 +127,7 @@ func (q *Queue[R]) Save() error {
 func (q *Queue[R]) forget() {
 	all := append(slices.Delete(q.run, 0, q.head), q.heap...)
 	slices.SortFunc(all, func(a, b entry[R]) int { return a.compare(&b) })
-	q.known = all[most].at - 1
+	q.known, q.unread = all[most].at-1, nil
 	for i := most; i < len(all); i++ {
 		if all[i].new {
 			q.new--
@@ -152,6 +158,19 @@ func (q *Queue[R]) Next() int64 {
 		return Never
 	}
 	return q.known + 1
+}
+
+// Crowded returns a time at which more than about so many rows may be due, or Never. It is after that of a Take that
+// found none.
+func (q *Queue[R]) Crowded(rows int) int64 {
+	at := min(q.known, Never-1) + 1
+	if i := q.head + rows; i < len(q.run) {
+		at = min(at, q.run[i].at)
+	}
+	if rows < len(q.heap) {
+		at = min(at, q.heap[rows].at)
+	}
+	return at
 }
 
 // A Due row is one whose time has come.
@@ -212,14 +231,14 @@ func (q *Queue[R]) pop() {
 // load reads the first rows from the store. It begins behind those that were taken: a scan would pass all their tombstones
 // again with each load.
 func (q *Queue[R]) load() error {
-	from := int64(math.MinInt64)
+	from, first := int64(math.MinInt64), (*R)(nil)
 	if q.known > 0 {
-		from = q.known + 1
+		from, first = q.known+1, q.unread
 	}
 	q.run, q.head, q.known = q.run[:0], 0, Never
-	err := q.scan(from, func(at, number int64, row R) bool {
+	err := q.scan(from, first, func(at, number int64, row R) bool {
 		if len(q.run) == most {
-			q.known = at - 1
+			q.known, q.unread = at-1, new(row)
 			return false
 		}
 		q.run = append(q.run, entry[R]{at, number, row, false})

@@ -15,10 +15,10 @@ type waiting struct{ at, number int64 }
 // rows are a store.
 type rows map[waiting]bool
 
-func (s rows) scan(from int64, fn func(at, number int64, row waiting) bool) error {
+func (s rows) scan(from int64, first *waiting, fn func(at, number int64, row waiting) bool) error {
 	all := make([]waiting, 0, len(s))
 	for r := range s {
-		if r.at >= from {
+		if r.at > from || r.at == from && (first == nil || r.number >= first.number) {
 			all = append(all, r)
 		}
 	}
@@ -141,17 +141,17 @@ func TestSaveFindsNewRowsBeforeStoredOnes(t *testing.T) {
 
 // A store keeps a tombstone of each row that was taken, and a scan passes those in its range.
 func TestRowsThatFallDueTogetherArePassedOnce(t *testing.T) {
-	const n, perTime = 10 * most, 7
+	const n, perTime = 10 * most, 3*most + 7
 	taken, passed := int64(0), int64(0)
-	q := NewQueue(func(from int64, fn func(at, number int64, row struct{}) bool) error {
-		for i := max(from, 0) * perTime; i < n && (i < taken || fn(i/perTime, i, struct{}{})); i++ {
+	q := NewQueue(func(_ int64, first *int64, fn func(at, number, row int64) bool) error {
+		for i := *cmp.Or(first, new(int64)); i < n && (i < taken || fn(10+i/perTime, i, i)); i++ {
 			passed++
 		}
 		return nil
 	}, nil)
 	for ; ; taken++ {
 		d, ok, err := q.Take(n)
-		if err != nil || ok && d.At != taken/perTime {
+		if err != nil || ok && d.Row != taken {
 			t.Fatalf("row %d: %+v, %v", taken, d, err)
 		}
 		if !ok {
@@ -160,5 +160,24 @@ func TestRowsThatFallDueTogetherArePassedOnce(t *testing.T) {
 	}
 	if taken != n || passed > n+n/100 {
 		t.Errorf("%d of %d rows were taken, and scans passed %d", taken, n, passed)
+	}
+}
+
+func TestARowThatIsAddedBeforeTheFirstUnreadOneIsFound(t *testing.T) {
+	store := rows{}
+	for n := range int64(most + 1) {
+		store[waiting{5, n}] = true
+	}
+	q := NewQueue(store.scan, nil)
+	store[waiting{5, -1}] = true
+	q.Add(5, -1, waiting{5, -1})
+	if at := q.Crowded(2 * most); at != 5 {
+		t.Errorf("Crowded = %d, want the time of the unread rows", at)
+	}
+	for d, ok, _ := q.Take(5); ok; d, ok, _ = q.Take(5) {
+		delete(store, d.Row)
+	}
+	if len(store) > 0 {
+		t.Errorf("%d rows are left", len(store))
 	}
 }

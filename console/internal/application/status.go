@@ -71,6 +71,8 @@ type Task struct {
 	StateBytes  int64   `json:"stateBytes"` // on disk
 	// Spilled is the number of buffers of Suppress and EmitEvery whose order has outgrown its memory.
 	Spilled int64 `json:"spilledBuffers,omitzero"`
+	// Portions is above 0 while the task's records wait for many rows that are due at once.
+	Portions int64 `json:"portions,omitzero"`
 	// ColdReads is the number of lookups for which the stores read their backend.
 	ColdReads int64 `json:"coldReads,omitzero"`
 }
@@ -148,7 +150,7 @@ func StatusOf(app *processor.App) Status {
 func taskOf(t processor.TaskProgress) Task {
 	out := Task{
 		Sub: t.ID.Sub, Partition: t.ID.Partition, Running: t.Running, Records: t.Records, Inputs: inputsOf(t.Inputs),
-		Restored: t.Restored, ToRestore: t.ToRestore, RestoreLeft: t.RestoreLeft.Seconds(), StateBytes: t.StateDisk, Spilled: t.SpilledBuffers,
+		Restored: t.Restored, ToRestore: t.ToRestore, RestoreLeft: t.RestoreLeft.Seconds(), StateBytes: t.StateDisk, Spilled: t.SpilledBuffers, Portions: t.Portions,
 		ColdReads: t.StateMisses.Batched + t.StateMisses.Single,
 	}
 	for _, in := range t.Inputs {

@@ -27,6 +27,10 @@ func TestOneRecordEndsAllThatWaitsOnceAndInOrder(t *testing.T) {
 			kstream.FromTable(in.GroupByKey().CountWindows(window.Count(2).OrAfter(time.Hour)).Reduce("w", concat)).
 				Foreach(func(r processor.Record[window.CountKey[string], text]) { out(r.Value.Value) })
 		},
+		"Expire": func(_ *processor.Topology, in stream, out func(string)) {
+			kstream.FromTable(in.GroupByKey().Reduce("r", concat, ktable.Expire(time.Hour))).
+				Filter(func(_ string, v text) bool { return !v.OK }).Foreach(func(r change) { out(r.Key) })
+		},
 		"patterns": func(_ *processor.Topology, in stream, out func(string)) {
 			silent := cep.Begin("first", always).NotFollowedBy("second", always).Within(time.Hour)
 			cep.Detect(in.GroupByKey(), "p", silent, first).Foreach(func(r processor.Record[string, string]) { out(r.Value) })

@@ -11,6 +11,7 @@
 //	New        with the stores, restored, and the committed offsets
 //	Offer      with each fetched batch, when the last one of its topic is processed
 //	Run        to process records, the oldest of all inputs first
+//	Continue   in place of Run, while the task is Unfinished
 //	Punctuate  when the time that NextWall returns has come
 //	Collect    when a job of its Pool has run
 //	Seal       at a commit: the changes since the last one, for the changelogs
@@ -23,6 +24,7 @@
 //	record.go     a record's way through its source
 //	env.go        what nodes may ask of their task
 //	punctuate.go  timers
+//	portions.go   commits between the results of one record
 //	policy.go     failures: retries, skips and dead letters
 //	calls.go      concurrent steps: which calls run when
 //	lines.go      the order of records and time behind such steps

@@ -106,7 +106,7 @@ func (t *Task) Behind(topic string, behind bool) {
 // Run processes up to limit records at the time of day now, in ms since the Unix
 // epoch: the input whose next record is the oldest comes first. It stops when an
 // input has run dry that may have more: n < limit means that the task needs another
-// batch, or until to wait for one, which NextRun tells, or that it waits for calls.
+// batch, or until to wait for one, which NextRun tells, or that it waits for calls or is unfinished.
 func (t *Task) Run(now int64, limit int) (n int, err error) {
 	t.tell(now)
 	most := limit
@@ -130,7 +130,7 @@ func (t *Task) Run(now int64, limit int) (n int, err error) {
 			n += in.done - from
 		}
 		if err != nil {
-			return n, err
+			return n, unlessStopped(err)
 		}
 		if in.buf == nil {
 			return n, nil // the owner may have more of it
@@ -328,9 +328,19 @@ func (t *Task) Doubt(topic string) { t.byTopic[topic].idleSince = 0 }
 func (t *Task) advance(to int64) error {
 	t.current = plan.Current{Partition: t.id.Partition}
 	t.streamTime = max(t.streamTime, to)
-	for _, h := range t.timed {
-		if err := t.inTurn(h.node, func() error { return h.run(t.streamTime) }); err != nil {
+	t.BeginPortion()
+	return t.runTimed(t.timed)
+}
+
+// runTimed tells steps the stream time, and then runs the punctuations.
+func (t *Task) runTimed(steps []timed) error {
+	for i, h := range steps {
+		if err := t.runStoppable(h.node, func() error { return h.run(t.streamTime) }); err != nil {
 			return err
+		}
+		if t.Unfinished() {
+			t.portions.then = func() error { return t.runTimed(steps[i+1:]) }
+			return nil
 		}
 	}
 	if err := t.punctuate(&t.streamPuncts, t.streamTime); err != nil || t.lines == nil {

@@ -279,7 +279,7 @@ func (t *Task) Busy() bool {
 	return t.lines != nil && slices.ContainsFunc(t.lines.steps, func(s *step) bool { return t.lines.all[s.level].held > 0 })
 }
 
-// blocked reports whether input and punctuations have to wait for Collect or Seal.
+// blocked reports whether input and punctuations have to wait for Continue, Collect or Seal.
 func (t *Task) blocked() bool {
-	return t.lines != nil && (t.sealing || t.lines.full(0) || t.WantsCommit())
+	return t.portions.pending || t.lines != nil && (t.sealing || t.lines.full(0) || t.WantsCommit())
 }

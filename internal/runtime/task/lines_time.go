@@ -75,10 +75,10 @@ func (l *lines) atLevel(level int, fn func(int64) error) func(int64) error {
 	}
 }
 
-// Unfinished is the timestamp that tasks which keep step with this one wait for: that of the oldest record
+// OldestCall is the timestamp that tasks which keep step with this one wait for: that of the oldest record
 // that waits for a call, or a time without end. The usual time of the calls is added. Without that, tasks
 // whose calls take longer than a stride could not work off a backlog.
-func (t *Task) Unfinished() int64 {
+func (t *Task) OldestCall() int64 {
 	if t.lines == nil {
 		return Never
 	}

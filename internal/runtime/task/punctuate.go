@@ -79,7 +79,7 @@ func (t *Task) schedule(n *plan.Node, s plan.Schedule, fn func(int64) error) (ca
 		clock = &t.lines.all[level-1].puncts
 	}
 	if !s.Wall && t.building && t.streamTime != plan.NoTime {
-		x.due = x.after(t.streamTime) // what was due has run before the task was restored
+		x.due = x.after(t.punctuatedUpTo()) // what was due has run before the task was restored
 	}
 	x.seq = clock.seq
 	clock.seq++
@@ -92,10 +92,14 @@ func (t *Task) schedule(n *plan.Node, s plan.Schedule, fn func(int64) error) (ca
 
 // punctuate runs what is due.
 func (t *Task) punctuate(clock *punctuations, now int64) error {
-	for len(clock.list) > 0 && clock.due <= now {
+	for len(clock.list) > 0 && clock.due <= now && !t.Unfinished() {
 		x := clock.list[0]
 		clock.remove(x)
+		if clock == &t.wallPuncts { // a restart could not tell which of the others have run
+			t.portions.called = x.node
+		}
 		err := t.run(x.node, func() error { return x.run(now) })
+		t.portions.called = nil
 		if !x.cancelled {
 			x.due = x.after(now)
 			clock.add(x)
@@ -115,6 +119,7 @@ func (t *Task) Punctuate(now int64) (ran bool, err error) {
 		return false, nil
 	}
 	t.current = plan.Current{Partition: t.id.Partition}
+	t.BeginPortion()
 	return true, t.punctuate(&t.wallPuncts, t.now)
 }
 

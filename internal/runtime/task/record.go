@@ -27,6 +27,10 @@ type input struct {
 	clocks   []*plan.Clock // of the steps behind the sources
 	later    []*plan.Clock // the same behind concurrent steps
 
+	early     []*portioned // steps whose portions may come before a record
+	crowdedAt int64        // records from this time on wait for those
+	endTrace  func(error)  // of such a record, or nil
+
 	hints
 
 	reading *reading   // nil: no interceptor reads
@@ -48,7 +52,7 @@ type source struct {
 }
 
 func (t *Task) addInput(topic string) *input {
-	in := &input{topic: topic, shown: cmp.Or(t.cfg.Backlogs[topic], topic), time: -1, next: Position{-1, -1}}
+	in := &input{topic: topic, shown: cmp.Or(t.cfg.Backlogs[topic], topic), time: -1, next: Position{-1, -1}, crowdedAt: Never}
 	in.backlog = in.shown != topic
 	for _, n := range t.cfg.Sub.Sources {
 		if n.Reads(in.shown) {
@@ -112,17 +116,18 @@ func (t *Task) AddInput(topic string, start map[string]Origin) error {
 		return fmt.Errorf("task %s: %w", t.id, err)
 	}
 	t.listen(in)
+	t.planPortions(in)
 	return nil
 }
 
 // Process runs a batch of records of one of the task's topics, in order, without a
 // look at the other topics. An error ends it with a *[RecordError]; the records
-// before that one are processed.
+// before that one are processed. If the task becomes unfinished, the rest is left to Run.
 func (t *Task) Process(topic string, batch []plan.Raw) error {
 	if err := t.Offer(topic, batch); err != nil {
 		return err
 	}
-	return t.drain(t.byTopic[topic], len(batch))
+	return unlessStopped(t.drain(t.byTopic[topic], len(batch)))
 }
 
 // drain processes records of an input up to buf[n]. A panic that its policy gets
@@ -169,7 +174,7 @@ func (t *Task) guarded(in *input, n int) (err error) {
 		r := &in.buf[in.done]
 		t.current.Raw = r
 		taken := false
-		if in.fastPath != nil && t.src == 0 && uint64(r.Timestamp) <= uint64(t.latest) { // and not negative
+		if in.fastPath != nil && t.src == 0 && uint64(r.Timestamp) <= uint64(t.latest) && r.Timestamp < in.crowdedAt { // and not negative
 			var err error
 			t.at.Enter(in.first)
 			if taken, err = in.fastPath(r, &in.time, &t.streamTime); err != nil {
@@ -188,6 +193,10 @@ func (t *Task) guarded(in *input, n int) (err error) {
 		}
 		in.done++
 		t.records++
+		if t.portions.pending {
+			t.portions.then = t.runTimers
+			return errStopped
+		}
 		if len(t.streamPuncts.list) > 0 && t.streamPuncts.due <= t.streamTime {
 			if err := t.afterRecord(in, r, func() error { return t.punctuate(&t.streamPuncts, t.streamTime) }); err != nil {
 				return err
@@ -237,6 +246,9 @@ func (t *Task) take(in *input, s *source, r *plan.Raw) error {
 		_, err := t.failed(s.node, plan.Decoding, 0, fmt.Errorf("its time, %s, is more than %s ahead of the clock",
 			time.UnixMilli(ts).UTC().Format(time.RFC3339), time.Duration(t.cfg.MaxAhead)*time.Millisecond))
 		return err
+	}
+	if ts >= in.crowdedAt && t.src == 0 {
+		return t.stopBefore(in, ts)
 	}
 	in.time = max(in.time, ts)
 	t.streamTime = max(t.streamTime, ts)

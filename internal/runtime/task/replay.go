@@ -30,6 +30,11 @@ func (t *Task) Replay(l Letter) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNoReplay, err)
 	}
+	for t.Unfinished() {
+		if err := t.Continue(t.now); err != nil {
+			return err
+		}
+	}
 	if err := t.settle(); err != nil { // the letter overtakes no record
 		return err
 	}

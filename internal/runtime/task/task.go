@@ -100,6 +100,8 @@ type Task struct {
 	streamPuncts, wallPuncts punctuations
 	warmKeys                 [warmRecords][]byte // reused
 
+	portions portions
+
 	lines   *lines // nil: the task has no concurrent step
 	held    int64  // see Hold
 	sealing bool   // between BeginSeal and Seal
@@ -156,6 +158,10 @@ type Config struct {
 	Global func(name string) state.Store
 	// EmitInterval is that of [plan.Env].
 	EmitInterval int64
+
+	// Portion is the number of due rows after which a step stops, so that the owner can commit: see [Task.Unfinished].
+	// 0: no step stops.
+	Portion int
 
 	// MaxAhead is how far, in ms, the time of a record may be ahead of the time of day. 0: any.
 	MaxAhead int64
@@ -235,6 +241,7 @@ func New(cfg Config) (*Task, error) {
 	if err := t.build(cfg.Sub.Nodes); err != nil {
 		return nil, fmt.Errorf("task %s: %w", t.id, err)
 	}
+	t.resumePortions()
 	if err := t.checkKeyIDs(); err != nil {
 		return nil, err
 	}
@@ -275,6 +282,7 @@ func (t *Task) build(nodes []*plan.Node) error {
 	slices.SortStableFunc(t.clocks, func(a, b *plan.Clock) int { return byID(a.Node, b.Node) })
 	for _, in := range t.inputs {
 		t.listen(in)
+		t.planPortions(in)
 	}
 	if t.lines != nil {
 		t.lines.quota = newQuota(t.hooks, t.lines.steps)
@@ -305,6 +313,8 @@ type Sealed struct {
 	Number int64               // of the commit: higher than those of all before
 	// Metadata is what the task knows of time, to be committed with the offsets.
 	Metadata map[string]string // by topic
+	// Unfinished says that records before Next may have further results.
+	Unfinished bool
 }
 
 // A SealedLayer is the changes of one store between two commits.
@@ -327,7 +337,7 @@ func (t *Task) Seal() (*Sealed, error) {
 		return nil, err
 	}
 	t.number++
-	sealed := &Sealed{Next: map[string]Position{}, Metadata: map[string]string{}, Number: t.number}
+	sealed := &Sealed{Next: map[string]Position{}, Metadata: map[string]string{}, Number: t.number, Unfinished: t.Unfinished()}
 	for _, in := range t.inputs {
 		if in.next.Offset >= 0 {
 			sealed.Next[in.topic] = in.next

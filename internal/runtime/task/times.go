@@ -21,7 +21,7 @@ import (
 // with times as int64 in ms and names as their FNV-1a hash in 8 bytes, big endian:
 // those of operators, and those of stores whose rows expire, which storeTime makes. Under
 // the names that storeForm makes stand the forms of stores in place of times, as many as
-// there is room for, and under that of numberName the number of the commit.
+// there is room for, and under that of numberName the number of the commit. See also markStopped.
 // Every input has the task's part; the highest of what is found counts.
 const (
 	timesMagic   = "Mr"
@@ -165,6 +165,7 @@ func (t *Task) metadata(in *input) string {
 		times[storeTime(s.Name())] = s.ObservedTime()
 	}
 	times[numberName] = t.number
+	t.markStopped(times)
 	m := committedTimes{partition: in.time, stream: t.streamTime, observed: make(map[uint64]int64, len(times))}
 	for name, at := range times {
 		m.observed[HashName(name)] = at

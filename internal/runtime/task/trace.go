@@ -4,6 +4,7 @@ package task
 
 import (
 	"cmp"
+	"errors"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
@@ -31,12 +32,23 @@ func (t *Task) traced(in *input) error {
 	if t.src == 0 { // else decoding it has failed before its turn
 		t.failure = nil
 	}
-	ended, at := t.begin(in), in.done
+	ended, at := in.endTrace, in.done
+	if in.endTrace = nil; ended == nil {
+		ended = t.begin(in)
+	}
 	for in.done == at { // a panic ends one source of the record, and the next one follows
-		if err := t.guarded(in, at+1); err != nil {
+		err := t.guarded(in, at+1)
+		switch {
+		case err == nil:
+			continue
+		case !errors.Is(err, errStopped):
 			ended(err)
-			return err
+		case in.done == at:
+			in.endTrace = ended
+		default:
+			ended(t.failure)
 		}
+		return err
 	}
 	ended(t.failure)
 	return nil

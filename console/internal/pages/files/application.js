@@ -51,7 +51,9 @@ const Details = ({id, overview, before}) => {
 const spilled = n => n > 0 && html` <span class="warn" title="a buffer of Suppress or EmitEvery has outgrown its share of MemoryLimit, so each of its rows takes a second entry in store and changelog">${
   number(n)} ${n === 1 ? 'buffer' : 'buffers'} spilled</span>`
 
-const state = t => t.running ? html`<span class="good">running</span>${spilled(t.spilledBuffers)}`
+const portions = n => n > 0 && html` <span class="warn" title="many windows or rows are due at once, and the task's records wait until they are sent on">sending due rows</span>`
+
+const state = t => t.running ? html`<span class="good">running</span>${spilled(t.spilledBuffers)}${portions(t.portions)}`
   : t.toRestore > t.restored ? html`<progress max=${t.toRestore} value=${t.restored} aria-label="restored" /> ${number(t.toRestore - t.restored)} records left${t.restoreLeft ? `, ${number(t.restoreLeft)} s` : ''}`
   : html`<span class="warn">starting</span>`
 

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package runtime_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime"
+	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/ktable"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+)
+
+const dueRows = 30_000
+
+// slowlyTo sends changes on in 0.25 ms of simulated time each, so that a test can look in between.
+func slowlyTo(rows *ktable.KTable[string, string]) texts {
+	return kstream.FromTable(rows).MapValues(func(v opt.V[string]) string { time.Sleep(time.Millisecond / 4); return v.Value })
+}
+
+func smallPortions(cfg *runtime.Config) {
+	cfg.MemoryLimit, cfg.CommitInterval, cfg.PurgeInterval = 4<<20, time.Second, time.Hour
+}
+
+func TestARecordCountsAsProcessedAfterItsLastPortion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := defined(t, func(top *processor.Topology) {
+			slowlyTo(ktable.From(top, "st", plain("in")).Suppress("held", ktable.UntilTimeLimit(time.Hour))).To(plain("out"))
+		})
+		c := cluster(1)
+		spread(c, 0, dueRows)
+		c.Append("in", 0, plan.Raw{Key: []byte("k"), Value: []byte("v"), Timestamp: time.Hour.Milliseconds()})
+		for range 2 { // the second instance finds no record, only the mark
+			a := app(t, c, p, smallPortions)
+			until(t, "portions are sent on", func() bool { return running(a) == 1 && a.Progress().Tasks[0].Portions >= 4 })
+			if in := a.Progress().Tasks[0].Inputs[0]; in.Lag() == 0 || in.Committed > dueRows {
+				t.Errorf("between two portions the input is at %+v", in)
+			}
+			if err := closeApp(a); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var log logBuffer
+		a := app(t, c, p, smallPortions, log.into)
+		until(t, "the record is committed", func() bool { return running(a) == 1 && a.Progress().Tasks[0].Inputs[0].Committed > dueRows })
+		if n, at := len(c.Records(link.Partition{Topic: "out"})), a.Progress(); n != dueRows || at.Lag() > 0 || at.Tasks[0].Portions > 0 {
+			t.Errorf("%d results, want %d; the task: %+v", n, dueRows, at.Tasks[0])
+		}
+		if log.count("many rows are due") != 1 || log.count("due rows are sent on") != 1 {
+			t.Errorf("the log:\n%s", log.buf.String())
+		}
+	})
+}
+
+func TestAnIntervalSendsAllPortionsWithoutARecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := cluster(1)
+		spread(c, 0, 3000)
+		app(t, c, defined(t, func(top *processor.Topology) {
+			ktable.From(top, "st", plain("in")).EmitEvery("held", 5*time.Second).To(plain("out"))
+		}), smallPortions)
+		until(t, "all rows are sent on", func() bool { return len(c.Records(link.Partition{Topic: "out"})) == 3000 })
+	})
+}
+
+// Partition 1 has one later result, which a window behind the repartition topic must get last.
+func TestTasksKeepStepWithOneThatSendsPortions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const rows = 10_000
+		c := cluster(2)
+		put := func(partition int32, key int, at time.Duration) {
+			c.Append("in", partition, plan.Raw{Key: appendInt64(int64(key)), Value: []byte("v"), Timestamp: time.Now().Add(at - 10*time.Hour).UnixMilli()})
+		}
+		for key := range rows {
+			put(0, key, 0)
+		}
+		put(0, -1, 2*time.Hour)
+		put(1, -2, 3*time.Hour)
+		put(1, -3, 5*time.Hour)
+		app(t, c, defined(t, func(top *processor.Topology) {
+			slowlyTo(ktable.From(top, "st", plain("in")).Suppress("held", ktable.UntilTimeLimit(time.Hour))).
+				SelectKey(func(_, v string) string { return v }).Repartition("by").To(plain("out"))
+		}), smallPortions, func(cfg *runtime.Config) { cfg.Workers = 1 })
+		out := link.Partition{Topic: "out"}
+		until(t, "all results are there", func() bool { return len(c.Records(out)) == rows+1 })
+		if all := c.Records(out); all[rows].Timestamp == all[0].Timestamp {
+			t.Error("the later result has overtaken portions")
+		}
+	})
+}

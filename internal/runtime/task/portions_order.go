@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package task
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// Portions move a step's due rows past the rest of a record's work. That is allowed where the two never meet: in no step,
+// store or topic. Elsewhere the step does all at once. Two orders can differ for results that come before the record: they
+// precede all its punctuations, and a pattern with lateness sorts them first among the events of their millisecond.
+
+// planPortions decides which steps may stop within a record, and which may run before one.
+func (t *Task) planPortions(in *input) {
+	in.early = nil
+	if t.portionRows() == 0 {
+		return
+	}
+	isSource := func(n *plan.Node) bool {
+		return slices.ContainsFunc(in.sources, func(s source) bool { return s.node == n })
+	}
+	oneTime := len(in.sources) == 1 || !in.extracts
+	for _, s := range t.portions.steps {
+		fed := slices.ContainsFunc(s.node.Upstream(), isSource)
+		switch {
+		case s.Crowded == nil:
+			s.mayWait = s.mayWait && (!fed || t.isApart(s, isSource))
+		case !oneTime || s.Clock != nil && (!fed || slices.ContainsFunc(s.node.Upstream()[1:], t.mayBackdate)):
+		case t.isApart(s, func(n *plan.Node) bool { return isSource(n) || t.mayPunctuate(n) }):
+			in.early = append(in.early, s)
+		}
+	}
+}
+
+// mayBackdate reports whether a node may send on records that are older than the one that it has got.
+func (t *Task) mayBackdate(n *plan.Node) bool {
+	return n.OwnState || slices.ContainsFunc(t.timed, func(h timed) bool { return h.node == n }) ||
+		slices.ContainsFunc(n.Stores, func(st *plan.Store) bool { return st.Rules.Windows != "" })
+}
+
+// mayPunctuate reports whether a node may run after a record of any input.
+func (t *Task) mayPunctuate(n *plan.Node) bool {
+	return n.OwnState || slices.ContainsFunc(t.streamPuncts.list, func(x *punctuation) bool { return x.node == n })
+}
+
+// isApart reports whether the results of a step meet nothing else that comes from the nodes for which runs holds.
+func (t *Task) isApart(s *portioned, runs func(*plan.Node) bool) bool {
+	// A step that goes by stream time expires the rows of a table. It runs before its sibling that writes them, and the
+	// lookups of joins skip expired rows.
+	expires := func(n *plan.Node) bool {
+		return s.Crowded != nil && s.Clock == nil && !n.OwnState && shareStore(n, s.node)
+	}
+	isFirst := func(n *plan.Node) bool { return n == s.node || expires(n) && slices.Equal(n.Parents, s.node.Parents) }
+	own := t.reached(isFirst)
+	for other := range t.reached(runs) {
+		if own[other] {
+			continue
+		}
+		for n := range own {
+			if isFirst(n) && (expires(other) || !shareStore(n, other)) {
+				continue
+			}
+			if slices.Contains(n.Parents, other) || shareStore(n, other) || shareTopic(n, other) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// reached returns the nodes for which from holds, and all behind them.
+func (t *Task) reached(from func(*plan.Node) bool) map[*plan.Node]bool {
+	all := map[*plan.Node]bool{}
+	for _, n := range t.cfg.Sub.Nodes { // parents come first
+		if from(n) || slices.ContainsFunc(n.Parents, func(p *plan.Node) bool { return all[p] }) {
+			all[n] = true
+		}
+	}
+	return all
+}
+
+// shareStore reports whether two nodes have a store that one of them may change.
+func shareStore(a, b *plan.Node) bool {
+	if a.Use.Forgets && b.Use.Forgets {
+		return false
+	}
+	return slices.ContainsFunc(a.Stores, func(st *plan.Store) bool { return slices.Contains(b.Stores, st) })
+}
+
+// shareTopic reports whether two nodes may write to one topic. A sink without a topic chooses one for each record.
+func shareTopic(a, b *plan.Node) bool {
+	return a.Kind == plan.Sink && b.Kind == plan.Sink && (a.Topic == b.Topic || a.Topic == "" || b.Topic == "")
+}
