@@ -86,7 +86,7 @@ func TestATaskWhoseBufferHasSpilledIsMarked(t *testing.T) {
 
 func TestATaskThatSendsPortionsIsMarked(t *testing.T) {
 	top, sent, seen := processor.NewTopology("held"), 0, make(chan struct{})
-	held := ktable.From(top, "rows", topic.Of[string, string]("orders")).Suppress("calm", ktable.UntilTimeLimit(time.Hour))
+	held := ktable.From(top, "rows", topic.Of[string, string]("orders")).Suppress("calm", ktable.UntilTimeLimit(20*time.Minute))
 	kstream.FromTable(held).Foreach(func(processor.Record[string, opt.V[string]]) {
 		if sent++; sent == 3000 {
 			<-seen
@@ -97,9 +97,9 @@ func TestATaskThatSendsPortionsIsMarked(t *testing.T) {
 	b := openBrowser(t)
 	records := make([]*kgo.Record, 20_000)
 	for n := range records {
-		records[n] = &kgo.Record{Topic: "orders", Key: fmt.Append(nil, "key ", n), Value: []byte("v"), Timestamp: time.Now().Add(-2 * time.Hour)}
+		records[n] = &kgo.Record{Topic: "orders", Key: fmt.Append(nil, "key ", n), Value: []byte("v")}
 	}
-	records[len(records)-1].Timestamp = time.Now()
+	records[len(records)-1].Timestamp = time.Now().Add(40 * time.Minute)
 	if err := s.client.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}

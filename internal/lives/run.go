@@ -159,14 +159,15 @@ func (r *Run) Idle(d time.Duration) {
 	for _, by := range []int64{1, d.Milliseconds()} {
 		r.wall += by
 		for _, l := range r.lives {
+			for l.unfinished() { // without a crash, which would begin the idle time anew
+				l.goOn()
+			}
 			for _, name := range l.sub.Topics(nil) {
 				l.burst = 0
 				_, err := l.task.Confirm(r.wall, name)
 				r.must(err)
 			}
-			for l.commit(); l.unfinished(); l.commit() { // a crash would begin the idle time anew
-				l.goOn()
-			}
+			l.commit()
 		}
 	}
 	r.Settle()

@@ -93,3 +93,22 @@ func TestTasksKeepStepWithOneThatSendsPortions(t *testing.T) {
 		}
 	})
 }
+
+func TestALoneRecordIsProcessedAfterThePortionsBeforeIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const rows = 3000
+		c := cluster(1)
+		spread(c, 0, rows)
+		a := app(t, c, defined(t, func(top *processor.Topology) {
+			ktable.FromWith(top, "st", plain("in"), ktable.Expire(time.Hour)).To(plain("out"))
+		}), smallPortions)
+		until(t, "the rows are read", func() bool { return a.Progress().Records == rows })
+		synctest.Wait()
+		c.Append("in", 0, plan.Raw{Key: []byte("last"), Value: []byte("v"), Timestamp: 2 * time.Hour.Milliseconds()})
+		out := link.Partition{Topic: "out"}
+		until(t, "all results are there", func() bool { return len(c.Records(out)) == 2*rows+1 })
+		if key := c.Records(out)[2*rows].Key; string(key) != "last" {
+			t.Errorf("the last result is of %s", key)
+		}
+	})
+}

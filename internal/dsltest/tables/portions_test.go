@@ -263,3 +263,46 @@ func TestPortionsBelongToTheRecordThatMadeThemDue(t *testing.T) {
 		})
 	}
 }
+
+func TestARecordThatWaitsForPortionsIsDecodedOnce(t *testing.T) {
+	top, calls := processor.NewTopology("app"), 0
+	in := kstream.From(top, named("in"), kstream.TimeBy(func(r record, _ int64) int64 { calls++; return r.Timestamp }))
+	holding["pattern"](site{in: in, name: "step"}).To(named("out"))
+	run := lives.New(t, lives.Seeded(t), top, lives.Config{Calm: true, Task: func(c *task.Config) { c.Portion = portion }})
+	fill(run)
+	jump(run)
+	same(t, "calls of TimeBy, results at once", []int{dueRows + 1, portion}, []int{calls, run.Burst()})
+}
+
+func TestRowsThatAPortionHasLeftDoNotFillABuffer(t *testing.T) {
+	run := inPortions(t, lives.Seeded(t), lives.Config{}, portion, func(s site) {
+		s.in.GroupByKey().Reduce("last", lastText).Suppress("held", ktable.UntilTimeLimit(hold).MaxBytes(3000).FailWhenFull()).To(named("out"))
+	})
+	fill(run)
+	send(run, []input{{"in", change{Key: "large", Value: opt.Some(string(make([]byte, 2900))), Timestamp: 10_000}}})
+	same(t, "results", dueRows, len(run.Read(named("out"))))
+}
+
+// A pattern skips events that it has had from the same offset before a crash.
+func TestAPatternTakesAllPortionsOfARecordThatIsReadAgain(t *testing.T) {
+	run := inPortions(t, rand.New(rand.NewPCG(1, 0)), lives.Config{}, 1, func(s site) {
+		cep.Detect(holding["Lateness"](s).GroupByKey(), "pairs", cep.Begin("first", anyText).Next("second", anyText).Within(time.Hour), firstText).To(named("out"))
+	})
+	send(run, slices.Repeat([]input{{"in", change{Key: "k", Value: opt.Some("v"), Timestamp: 1}}}, dueRows))
+	jump(run)
+	same(t, "pairs", dueRows-1, len(run.Read(named("out"))))
+}
+
+func TestPortionsDoNotOvertakeAPunctuationOfAnotherInput(t *testing.T) {
+	var results [2][]record
+	for i := range results {
+		run := inPortions(t, lives.Seeded(t), lives.Config{}, i*portion, func(s site) {
+			s.in = s.in.Filter(func(k, _ string) bool { return k != "last" })
+			holding["pattern"](s).Merge(ticking(s.other)).To(named("out"))
+		})
+		fill(run)
+		jump(run)
+		results[i] = run.Read(named("out"))
+	}
+	same(t, "results", results[0], results[1])
+}

@@ -339,7 +339,7 @@ func (t *Task) runTimed(steps []timed) error {
 			return err
 		}
 		if t.Unfinished() {
-			t.portions.then = func() error { return t.runTimed(steps[i+1:]) }
+			t.portions.idle, t.portions.then = true, func() error { return t.runTimed(steps[i+1:]) }
 			return nil
 		}
 	}

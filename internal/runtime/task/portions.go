@@ -29,7 +29,7 @@ func unlessStopped(err error) error {
 }
 
 // mostStopped bounds the marks, which take the room that maxObserved leaves in the metadata.
-const mostStopped = 8
+const mostStopped = 7
 
 // askAgainRows is the number of rows after which a step that may not stop asks again.
 const askAgainRows = 1 << 10
@@ -48,6 +48,7 @@ type portions struct {
 	pending bool         // the fields below are valid
 	current plan.Current // a copy of the record that has made the rows due, if there is one
 	before  int64        // the time of the record that waits, or NoTime
+	idle    bool         // a pause has moved stream time, and not all steps know it yet
 	then    func() error // follows the last portion; may be nil
 }
 
@@ -57,8 +58,11 @@ func (e env) InPortions(n *plan.Node, p *plan.Portions) {
 	t.portions.steps = append(t.portions.steps, s)
 }
 
-// punctuatedName stands for the stream time up to which the punctuations of an unfinished task have run.
-const punctuatedName = "punctuated up to"
+// The names that an unfinished task commits.
+const (
+	punctuatedName = "punctuated up to" // the stream time up to which punctuations have run
+	idleName       = "idle portions"    // see portions.idle
+)
 
 // stoppedName is the name of a step's mark.
 func stoppedName(n *plan.Node) string { return "stopped " + n.Name }
@@ -69,6 +73,9 @@ func (t *Task) markStopped(times map[string]int64) {
 		return
 	}
 	times[punctuatedName] = max(-1, min(t.streamTime, t.streamPuncts.next()-1))
+	if t.portions.idle {
+		times[idleName] = 0
+	}
 	for _, s := range t.portions.steps {
 		if t.isMarked(s) {
 			times[stoppedName(s.node)] = 0
@@ -94,6 +101,9 @@ func (t *Task) resumePortions() {
 	p.pending, p.current, p.before, p.then = true, t.current, plan.NoTime, t.runTimers
 	for _, s := range p.steps {
 		s.Stopped = t.committedTimes.of(stoppedName(s.node)) != plan.NoTime
+	}
+	if p.idle = t.committedTimes.of(idleName) != plan.NoTime; p.idle {
+		p.then = func() error { return t.runTimed(t.timed) } // steps that have had this time find nothing to do
 	}
 }
 
