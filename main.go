@@ -47,7 +47,8 @@ const closeBound = 30 * time.Second
 // its own calls [ParseFlags] first.
 //
 // Unless GOGC is set, Go's collector runs as with GOGC=400 while the heap is small or full of
-// pointers, and lets less garbage gather beside large state that has none.
+// pointers, and lets less garbage gather beside large state that has none. A call of debug.SetGCPercent or
+// debug.SetMemoryLimit while Main runs ends its care for that setting.
 func Main(t *processor.Topology) { MainWith(t, Config{}) }
 
 // MainWith is [Main] with settings that have no flag, such as policies for records that

@@ -34,29 +34,24 @@ func percent(live, scanned uint64) int {
 	return int(min(max(room*100/max(live, 1), leastPercent), mostPercent))
 }
 
-// Tune sets GOGC anew after each cycle, until stop restores it. If the environment has GOGC, it does nothing.
+// Tune sets GOGC anew after each cycle, until stop restores it or the program sets its own. If the environment has GOGC,
+// it does nothing.
 func Tune() (stop func()) {
-	if os.Getenv("GOGC") != "" {
-		return func() {}
-	}
-	before := debug.SetGCPercent(mostPercent)
-	return afterEachCycle(func() {
-		debug.SetGCPercent(percent(read("/gc/heap/live:bytes"), read("/gc/scan/total:bytes")))
-	}, func() { debug.SetGCPercent(before) })
+	swap := func(to int64) int64 { return int64(debug.SetGCPercent(int(to))) }
+	return keep("GOGC", swap, mostPercent, func() int64 {
+		return int64(percent(read("/gc/heap/live:bytes"), read("/gc/scan/total:bytes")))
+	})
 }
 
-// Limit sets the limit of the heap, until stop restores it. If the environment has GOMEMLIMIT, it does nothing.
+// Limit sets the limit of the heap, until stop restores it or the program sets its own. If the environment has GOMEMLIMIT,
+// it does nothing.
 //
 // Above its limit the collector runs without a break, takes half of the processors and frees nothing. That happens with stores
 // in memory, or with large data of the program's own. So the limit stays a quarter above the live heap.
 func Limit(bytes int64) (stop func()) {
-	if os.Getenv("GOMEMLIMIT") != "" {
-		return func() {}
-	}
-	before := debug.SetMemoryLimit(bytes)
-	return afterEachCycle(func() {
-		debug.SetMemoryLimit(max(bytes, int64(read("/gc/heap/live:bytes"))*(100+leastPercent)/100))
-	}, func() { debug.SetMemoryLimit(before) })
+	return keep("GOMEMLIMIT", debug.SetMemoryLimit, bytes, func() int64 {
+		return max(bytes, int64(read("/gc/heap/live:bytes"))*(100+leastPercent)/100)
+	})
 }
 
 func read(metric string) uint64 {
@@ -65,18 +60,30 @@ func read(metric string) uint64 {
 	return s[0].Value.Uint64()
 }
 
-// afterEachCycle calls set after each cycle, until stop calls restore.
-func afterEachCycle(set, restore func()) (stop func()) {
-	t := &tuner{set: set, restore: restore}
+// keep sets a setting of the collector to first, and to next after each cycle, unless the environment has the variable.
+func keep(variable string, swap func(int64) int64, first int64, next func() int64) (stop func()) {
+	if os.Getenv(variable) != "" {
+		return func() {}
+	}
+	t := &tuner{swap: swap, next: next, last: first}
+	before := swap(first)
 	t.awaitCycle()
-	return t.stop
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.set(before)
+		t.ended = true
+	}
 }
 
+// A tuner keeps one setting of the collector.
 type tuner struct {
-	set, restore func()
+	swap func(to int64) (was int64)
+	next func() int64
 
-	mu      sync.Mutex
-	stopped bool // guarded by mu
+	mu    sync.Mutex
+	last  int64 // the value that the tuner has set
+	ended bool
 }
 
 // awaitCycle leaves garbage whose cleanup is called after the next cycle. An object with a pointer shares its place
@@ -86,16 +93,19 @@ func (t *tuner) awaitCycle() { runtime.AddCleanup(new(*byte), (*tuner).adjust, t
 func (t *tuner) adjust() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.stopped {
-		return
+	if t.set(t.next()); !t.ended {
+		t.awaitCycle()
 	}
-	t.set()
-	t.awaitCycle()
 }
 
-func (t *tuner) stop() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.stopped = true
-	t.restore()
+// set changes the setting. If the program has changed it since the last call, its value stays and the tuner ends.
+func (t *tuner) set(to int64) {
+	if t.ended {
+		return
+	}
+	if was := t.swap(to); was != t.last {
+		t.swap(was)
+		t.ended = true
+	}
+	t.last = to
 }

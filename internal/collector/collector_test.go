@@ -91,3 +91,23 @@ func TestTheLimitStaysAboveALiveHeapThatHasOutgrownIt(t *testing.T) {
 		t.Errorf("after stop, and with GOMEMLIMIT, it is %d MiB; it was %d", got, before)
 	}
 }
+
+func TestSettingsThatTheProgramMakesLaterStay(t *testing.T) {
+	t.Setenv("GOGC", "")
+	t.Setenv("GOMEMLIMIT", "")
+	defer debug.SetGCPercent(int(gogc()))
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	stopTune, stopLimit := collector.Tune(), collector.Limit(64<<20)
+	debug.SetGCPercent(555)
+	debug.SetMemoryLimit(3 << 30)
+	check := func(when string) {
+		t.Helper()
+		if percent, limit := settled(), debug.SetMemoryLimit(-1); percent != 555 || limit != 3<<30 {
+			t.Errorf("%s GOGC is %d and the limit %d, want the program's 555 and 3 GiB", when, percent, limit)
+		}
+	}
+	check("after some cycles")
+	stopTune()
+	stopLimit()
+	check("after stop")
+}
