@@ -53,7 +53,7 @@ func (l *Log) AppendBatch(b *Batch, epoch int32, now time.Time) (Appended, error
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	a, err := l.append(b, epoch, now)
+	a, err := l.append(b, nil, epoch, now)
 	if stamped {
 		a.LogAppendTime = a.MaxTimestamp
 	}
@@ -63,7 +63,8 @@ func (l *Log) AppendBatch(b *Batch, epoch int32, now time.Time) (Appended, error
 	return a, nil
 }
 
-func (l *Log) append(b *Batch, epoch int32, now time.Time) (Appended, error) {
+// append checks a batch and writes it to s, or to the segment of activeFor if s is nil. The caller holds mu.
+func (l *Log) append(b *Batch, s *segment, epoch int32, now time.Time) (Appended, error) {
 	if err := l.writable(); err != nil {
 		return Appended{}, err
 	}
@@ -83,9 +84,10 @@ func (l *Log) append(b *Batch, epoch int32, now time.Time) (Appended, error) {
 	if latest := l.epochs.latest(); epoch < latest {
 		return a, fmt.Errorf("%w: %d, the log has %d", ErrStaleLeaderEpoch, epoch, latest)
 	}
-	s, err := l.activeFor(h, nowMs)
-	if err != nil {
-		return a, err
+	if s == nil {
+		if s, err = l.activeFor(h, nowMs); err != nil {
+			return a, err
+		}
 	}
 	h.BaseOffset, h.LeaderEpoch = l.end.Load(), epoch
 	a.BaseOffset, a.LastOffset = h.BaseOffset, h.LastOffset()

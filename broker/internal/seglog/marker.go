@@ -64,7 +64,7 @@ func (l *Log) appendMarker(m *Marker, first int64, epoch int32, now time.Time) (
 		return Appended{}, err
 	}
 	batch := m.encode(&h, first, first >= 0 && first < s.base, now.UnixMilli())
-	return l.append(&Batch{Header: h, bytes: batch}, epoch, now)
+	return l.append(&Batch{Header: h, bytes: batch}, s, epoch, now)
 }
 
 // header is that of the control batch, as long as it gets at most.

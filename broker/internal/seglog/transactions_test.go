@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -326,6 +328,36 @@ func TestAbortedRecordsAreCompacted(t *testing.T) {
 	if markers != 1 {
 		t.Errorf("%d markers are left, want that of the record alone", markers)
 	}
+}
+
+// Only its marker tells the index of a segment where an aborted transaction of an earlier segment began.
+func TestAbortedRecordsStayHiddenIfSegmentBytesChangesDuringTheirMarker(t *testing.T) {
+	disk := newDisk(t)
+	x := newTxnLog(t, seglog.Config{FS: disk})
+	var ended atomic.Bool
+	var changes atomic.Int64
+	var tuner sync.WaitGroup
+	tuner.Go(func() {
+		for !ended.Load() {
+			_ = x.l.Tune(seglog.Tuning{SegmentBytes: []int64{100, 1 << 20}[changes.Add(1)%2]}) // both are valid
+		}
+	})
+	for round, met := 0, 0; round < 3000 && met < 100; round++ { // on a busy machine the two seldom run at once
+		x.send(1, 1, false)
+		before := changes.Load()
+		if x.end(1, false); changes.Load() > before {
+			met++
+		}
+	}
+	ended.Store(true)
+	tuner.Wait()
+	must(t, x.l.Close())
+	removeIndexes(t, disk)
+	x.l = open(t, x.cfg)
+	if got := committed(t, x.l, 0, 1<<20); len(got) > 0 {
+		t.Errorf("%d aborted records are read", len(got))
+	}
+	must(t, x.l.Close())
 }
 
 // removeIndexes removes all index files.
