@@ -141,25 +141,39 @@ func TestSaveFindsNewRowsBeforeStoredOnes(t *testing.T) {
 
 // A store keeps a tombstone of each row that was taken, and a scan passes those in its range.
 func TestRowsThatFallDueTogetherArePassedOnce(t *testing.T) {
-	const n, perTime = 10 * most, 3*most + 7
-	taken, passed := int64(0), int64(0)
-	q := NewQueue(func(_ int64, first *int64, fn func(at, number, row int64) bool) error {
-		for i := *cmp.Or(first, new(int64)); i < n && (i < taken || fn(10+i/perTime, i, i)); i++ {
-			passed++
-		}
-		return nil
-	}, nil)
-	for ; ; taken++ {
-		d, ok, err := q.Take(n)
-		if err != nil || ok && d.Row != taken {
-			t.Fatalf("row %d: %+v, %v", taken, d, err)
-		}
-		if !ok {
-			break
-		}
-	}
-	if taken != n || passed > n+n/100 {
-		t.Errorf("%d of %d rows were taken, and scans passed %d", taken, n, passed)
+	const n, earliest = 10 * most, 10
+	for name, c := range map[string]struct {
+		perTime   int64
+		usesFirst bool
+	}{
+		"few of each time, by a scan that goes by the time alone": {7, false},
+		"more of one time than memory has":                        {3*most + 7, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			taken, passed := int64(0), int64(0)
+			q := NewQueue(func(from int64, first *int64, fn func(at, number, row int64) bool) error {
+				i := (max(from, earliest) - earliest) * c.perTime
+				if first != nil && c.usesFirst {
+					i = *first
+				}
+				for ; i < n && (i < taken || fn(earliest+i/c.perTime, i, i)); i++ {
+					passed++
+				}
+				return nil
+			}, nil)
+			for ; ; taken++ {
+				d, ok, err := q.Take(n)
+				if err != nil || ok && (d.Row != taken || d.At != earliest+taken/c.perTime) {
+					t.Fatalf("row %d: %+v, %v", taken, d, err)
+				}
+				if !ok {
+					break
+				}
+			}
+			if taken != n || passed > n+n/100 {
+				t.Errorf("%d of %d rows were taken, and scans passed %d", taken, n, passed)
+			}
+		})
 	}
 }
 
