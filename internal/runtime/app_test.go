@@ -441,25 +441,27 @@ func TestTopicsThatDoNotFitAreRefused(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			c := linktest.New("c")
-			c.Create("out", 1, nil)
-			tt.topics(c)
-			p := counting(t, "n")
-			findings, err := runtime.Preflight(t.Context(), p, runtime.Config{Connect: c.Connect})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if len(findings) != 1 || findings[0].Fatal != tt.fatal || !strings.Contains(findings[0].String(), tt.want) {
-				t.Errorf("Preflight found %v, want %q, fatal %v", findings, tt.want, tt.fatal)
-			}
-			if !tt.fatal {
-				return
-			}
-			a := app(t, c, p)
-			<-a.Done()
-			if err := a.Err(); err == nil || !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("error %v does not contain %q", err, tt.want)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				c := linktest.New("c")
+				c.Create("out", 1, nil)
+				tt.topics(c)
+				p := counting(t, "n")
+				findings, err := runtime.Preflight(t.Context(), p, runtime.Config{Connect: c.Connect})
+				if err != nil {
+					t.Fatal(err)
+				}
+				if len(findings) != 1 || findings[0].Fatal != tt.fatal || !strings.Contains(findings[0].String(), tt.want) {
+					t.Errorf("Preflight found %v, want %q, fatal %v", findings, tt.want, tt.fatal)
+				}
+				if !tt.fatal {
+					return
+				}
+				a := app(t, c, p)
+				<-a.Done()
+				if err := a.Err(); err == nil || !strings.Contains(err.Error(), tt.want) {
+					t.Errorf("error %v does not contain %q", err, tt.want)
+				}
+			})
 		})
 	}
 }

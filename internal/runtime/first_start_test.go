@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/internal/runtime/link/linktest"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
@@ -34,4 +35,20 @@ func TestOutputsAreAwaitedLongerBehindManyNewPartitions(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Apache Kafka confirms a new topic a moment before its brokers list it.
+func TestASourceTopicThatShowsRightAfterTheStartIsRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := linktest.New("c")
+		c.Create("out", 1, nil)
+		a := app(t, c, counting(t, "n"))
+		time.Sleep(time.Second) // simulated
+		c.Create("in", 2, nil)
+		fill(c, 10)
+		until(t, "the records are processed", func() bool { return a.Err() != nil || a.Progress().Records == 10 })
+		if err := a.Err(); err != nil {
+			t.Error(err)
+		}
+	})
 }

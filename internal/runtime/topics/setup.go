@@ -17,7 +17,7 @@ import (
 // SetUp makes the internal topics that are missing and checks those that are
 // there.
 func SetUp(ctx context.Context, c link.Cluster, p *plan.Plan, replication int16) (*Survey, error) {
-	s, err := survey(ctx, c, p)
+	s, err := settledSurvey(ctx, c, p)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ func SetUp(ctx context.Context, c link.Cluster, p *plan.Plan, replication int16)
 				return nil, err
 			}
 		}
-		if s, err = survey(ctx, c, p); err != nil {
+		if s, err = settledSurvey(ctx, c, p); err != nil {
 			return nil, err
 		}
 		if err := s.fatal(); err != nil { // another instance may have been first, with another version
@@ -57,6 +57,25 @@ func SetUp(ctx context.Context, c link.Cluster, p *plan.Plan, replication int16)
 	}
 	s.Made = made
 	return s, nil
+}
+
+// The controller confirms a new topic before the brokers have heard of it. Their answers are asked again so often.
+const (
+	absentTries = 20
+	absentPause = 100 * time.Millisecond
+)
+
+// settledSurvey is survey, but gives topics that were created just now the time to show.
+func settledSurvey(ctx context.Context, c link.Cluster, p *plan.Plan) (*Survey, error) {
+	for try := 0; ; try++ {
+		s, err := survey(ctx, c, p)
+		if err != nil || !s.absent || try == absentTries {
+			return s, err
+		}
+		if err := link.Pause(ctx, absentPause); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // A Error is what is wrong with the topics: waiting does not help.

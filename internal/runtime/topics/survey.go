@@ -43,6 +43,7 @@ type Survey struct {
 	Findings []Finding
 	Made     int // partitions of the topics that SetUp has just created
 	missing  []plan.Internal
+	absent   bool // a topic is missing that the application does not create
 }
 
 func (s *Survey) add(fatal bool, topic, format string, args ...any) {
@@ -128,6 +129,7 @@ func survey(ctx context.Context, c link.Cluster, p *plan.Plan) (*Survey, error) 
 	for _, name := range slices.Sorted(maps.Keys(external)) {
 		t, ok := s.Found[name]
 		if !ok {
+			s.absent = true
 			s.add(true, name, "does not exist: it is a source topic, to be created before the application is started")
 			continue
 		}
@@ -135,6 +137,7 @@ func survey(ctx context.Context, c link.Cluster, p *plan.Plan) (*Survey, error) 
 	}
 	for _, name := range slices.Sorted(maps.Keys(chosen)) {
 		if _, ok := s.Found[name]; !ok && chosen[name] {
+			s.absent = true
 			s.add(true, name, "does not exist: records are put into partitions of it that the program chooses, so it is to be created before the application is started")
 		}
 	}
