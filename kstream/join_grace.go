@@ -168,16 +168,21 @@ func (o *ordering[K, V]) sendDue(p *plan.Portions) error {
 	}
 }
 
-// takeFirst moves the records of the earliest timestamp to o.due, if they have waited long enough. They are in the order of
-// their keys, as in Kafka Streams.
+// mostSorted bounds the records that are sorted together. A bulk import can give millions of them one timestamp.
+const mostSorted = 1 << 14
+
+// takeFirst moves up to mostSorted records of the earliest timestamp to o.due, if they have waited long enough. They are in
+// the order of their keys, as in Kafka Streams.
 func (o *ordering[K, V]) takeFirst() error {
 	clear(o.due)
 	o.due, o.buf = o.due[:0], o.buf[:0]
-	for until := *o.observed - o.wait; ; {
+	for until := *o.observed - o.wait; len(o.due) < mostSorted; {
 		next, ok, err := o.queue.Take(until)
-		if err != nil || !ok {
-			slices.SortStableFunc(o.due, func(a, b dueRecord[K, V]) int { return bytes.Compare(a.key, b.key) })
+		if err != nil {
 			return err
+		}
+		if !ok {
+			break
 		}
 		c, err := o.store.Cell(place{next.At, next.Row})
 		if err != nil {
@@ -191,6 +196,8 @@ func (o *ordering[K, V]) takeFirst() error {
 		}
 		o.due = append(o.due, dueRecord[K, V]{r, o.buf[from:]})
 	}
+	slices.SortStableFunc(o.due, func(a, b dueRecord[K, V]) int { return bytes.Compare(a.key, b.key) })
+	return nil
 }
 
 type dueRecord[K, V any] struct {

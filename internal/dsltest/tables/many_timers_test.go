@@ -20,8 +20,6 @@ import (
 func TestOneRecordEndsAllThatWaitsOnceAndInOrder(t *testing.T) {
 	const n, perTime = 140_000, 7
 	type stream = *kstream.KStream[string, string]
-	always := func(string) bool { return true }
-	first := func(m cep.Match[string]) string { v, _ := m.Last("first"); return v }
 	for name, step := range map[string]func(*processor.Topology, stream, func(string)){
 		"count windows": func(_ *processor.Topology, in stream, out func(string)) {
 			kstream.FromTable(in.GroupByKey().CountWindows(window.Count(2).OrAfter(time.Hour)).Reduce("w", concat)).
@@ -32,11 +30,11 @@ func TestOneRecordEndsAllThatWaitsOnceAndInOrder(t *testing.T) {
 				Filter(func(_ string, v text) bool { return !v.OK }).Foreach(func(r change) { out(r.Key) })
 		},
 		"patterns": func(_ *processor.Topology, in stream, out func(string)) {
-			silent := cep.Begin("first", always).NotFollowedBy("second", always).Within(time.Hour)
-			cep.Detect(in.GroupByKey(), "p", silent, first).Foreach(func(r processor.Record[string, string]) { out(r.Value) })
+			silent := cep.Begin("first", anyText).NotFollowedBy("second", anyText).Within(time.Hour)
+			cep.Detect(in.GroupByKey(), "p", silent, firstText).Foreach(func(r processor.Record[string, string]) { out(r.Value) })
 		},
 		"early events": func(_ *processor.Topology, in stream, out func(string)) {
-			cep.Detect(in.GroupByKey(), "p", cep.Begin("first", always).Within(time.Second), first, cep.Lateness(time.Hour)).
+			cep.Detect(in.GroupByKey(), "p", cep.Begin("first", anyText).Within(time.Second), firstText, cep.Lateness(time.Hour)).
 				Foreach(func(r processor.Record[string, string]) { out(r.Value) })
 		},
 		"a join with grace": func(top *processor.Topology, in stream, out func(string)) {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -264,7 +265,7 @@ func TestPortionsBelongToTheRecordThatMadeThemDue(t *testing.T) {
 	}
 }
 
-func TestARecordThatWaitsForPortionsIsDecodedOnce(t *testing.T) {
+func TestTimeByIsCalledOnceForARecordThatWaitsForPortions(t *testing.T) {
 	top, calls := processor.NewTopology("app"), 0
 	in := kstream.From(top, named("in"), kstream.TimeBy(func(r record, _ int64) int64 { calls++; return r.Timestamp }))
 	holding["pattern"](site{in: in, name: "step"}).To(named("out"))
@@ -272,6 +273,25 @@ func TestARecordThatWaitsForPortionsIsDecodedOnce(t *testing.T) {
 	fill(run)
 	jump(run)
 	same(t, "calls of TimeBy, results at once", []int{dueRows + 1, portion}, []int{calls, run.Burst()})
+}
+
+func TestRecordsOfOneMillisecondLeaveGraceInPortions(t *testing.T) {
+	const sorted, keys = 1 << 14, 1000
+	run := inPortions(t, lives.Seeded(t), lives.Config{Calm: true}, portion, func(s site) { holding["Grace"](s).To(named("out")) })
+	want := make([]record, 2*sorted+keys)
+	for i := range want {
+		want[i] = record{Key: fmt.Sprint(i * 7 % keys), Value: fmt.Sprint(i), Timestamp: 1}
+		run.Send(named("in"), want[i])
+		want[i].Value += "+"
+	}
+	jump(run)
+	for part := range slices.Chunk(want, sorted) {
+		slices.SortStableFunc(part, func(a, b record) int { return strings.Compare(a.Key, b.Key) })
+	}
+	equal := func(a, b record) bool { return a.Key == b.Key && a.Value == b.Value }
+	if got := run.Read(named("out")); !slices.EqualFunc(got, want, equal) || run.Burst() > sorted {
+		t.Errorf("%d results, %d at once; want %d, sorted by key in parts of %d", len(got), run.Burst(), len(want), sorted)
+	}
 }
 
 func TestRowsThatAPortionHasLeftDoNotFillABuffer(t *testing.T) {
