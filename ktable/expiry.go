@@ -50,6 +50,7 @@ func expiry[K, V, A any](in flow.Stream[K, V], rows *plan.Store, life opt.V[time
 		}
 		e.portions.Rest = func() error { return e.expire(env.StreamTime()) }
 		e.portions.Crowded = func(rows int) int64 { return e.crowded(rows, env.StreamTime()) }
+		e.portions.Expires = true
 		env.InPortions(n, &e.portions)
 		env.AtTime(n, e.expire)
 		env.Schedule(n, plan.Schedule{Every: 1, Start: plan.NoTime}, e.expire)

@@ -13,6 +13,9 @@ type Portions struct {
 	Crowded func(rows int) int64
 	// Clock has the time of Crowded. Nil: that is stream time.
 	Clock *Clock
+	// Expires says that the due rows are those of a table. The step runs before its sibling that writes them, and the
+	// lookups of joins skip expired rows, so neither sees when it deletes them.
+	Expires bool
 
 	// Stopped says that a call of Rest is to come. A step that has done the rest by itself may reset it.
 	Stopped bool

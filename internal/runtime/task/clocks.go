@@ -12,7 +12,7 @@ import (
 func (t *Task) listen(in *input) {
 	in.clocks, in.later = nil, nil
 	for _, c := range t.clocks {
-		if slices.ContainsFunc(in.sources, func(s source) bool { return leads(s.node, c.Node) }) {
+		if in.feeds(c.Node) {
 			c.Now = max(c.Now, in.time)
 			if t.level(c.Node) > 0 {
 				in.later = append(in.later, c)
@@ -23,8 +23,12 @@ func (t *Task) listen(in *input) {
 	}
 }
 
-// leads reports whether records go from one node to another.
-func leads(from, to *plan.Node) bool { return slices.Contains(to.Upstream(), from) }
+// feeds reports whether the records of an input come to a node.
+func (in *input) feeds(n *plan.Node) bool { return slices.ContainsFunc(n.Upstream(), in.hasSource) }
+
+func (in *input) hasSource(n *plan.Node) bool {
+	return slices.ContainsFunc(in.sources, func(s source) bool { return s.node == n })
+}
 
 // ring runs what is due by a clock, after a record of the input that moves it.
 func (t *Task) ring(c *plan.Clock, in *input, r *plan.Raw) error {

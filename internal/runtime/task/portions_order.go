@@ -18,17 +18,14 @@ func (t *Task) planPortions(in *input) {
 	if t.portionRows() == 0 {
 		return
 	}
-	isSource := func(n *plan.Node) bool {
-		return slices.ContainsFunc(in.sources, func(s source) bool { return s.node == n })
-	}
 	oneTime := len(in.sources) == 1 || !in.extracts
 	for _, s := range t.portions.steps {
-		fed := slices.ContainsFunc(s.node.Upstream(), isSource)
+		fed := in.feeds(s.node)
 		switch {
 		case s.Crowded == nil:
-			s.mayWait = s.mayWait && (!fed || t.isApart(s, isSource))
+			s.mayWait = s.mayWait && (!fed || t.isApart(s, in.hasSource))
 		case !oneTime || s.Clock != nil && (!fed || slices.ContainsFunc(s.node.Upstream()[1:], t.mayBackdate)):
-		case t.isApart(s, func(n *plan.Node) bool { return isSource(n) || t.mayPunctuate(n) }):
+		case t.isApart(s, func(n *plan.Node) bool { return in.hasSource(n) || t.mayPunctuate(n) }):
 			in.early = append(in.early, s)
 		}
 	}
@@ -47,11 +44,7 @@ func (t *Task) mayPunctuate(n *plan.Node) bool {
 
 // isApart reports whether the results of a step meet nothing else that comes from the nodes for which runs holds.
 func (t *Task) isApart(s *portioned, runs func(*plan.Node) bool) bool {
-	// A step that goes by stream time expires the rows of a table. It runs before its sibling that writes them, and the
-	// lookups of joins skip expired rows.
-	expires := func(n *plan.Node) bool {
-		return s.Crowded != nil && s.Clock == nil && !n.OwnState && shareStore(n, s.node)
-	}
+	expires := func(n *plan.Node) bool { return s.Expires && !n.OwnState && shareStore(n, s.node) }
 	isFirst := func(n *plan.Node) bool { return n == s.node || expires(n) && slices.Equal(n.Parents, s.node.Parents) }
 	own := t.reached(isFirst)
 	for other := range t.reached(runs) {

@@ -61,7 +61,7 @@ type quota struct {
 func newQuota(hooks []hook, steps []*step) quota {
 	q := quota{records: Never}
 	for _, s := range steps {
-		if slices.ContainsFunc(hooks, func(h hook) bool { return h.node != s.node && leads(h.node, s.node) }) {
+		if slices.ContainsFunc(hooks, func(h hook) bool { return h.node != s.node && slices.Contains(s.node.Upstream(), h.node) }) {
 			q.steps, q.made = append(q.steps, s), append(q.made, 0)
 			q.records = min(q.records, int64(s.depth*s.node.Calls.Limit))
 		}
