@@ -11,7 +11,8 @@ import "github.com/millrace/millrace/internal/runtime/task"
 // headers that the record goes on with: r.Headers, or a copy with the context of a span. Steps see
 // them, and results and dead letters carry them. If ended is not nil, it is called when all steps of
 // the task have processed the record, with the timers by stream time that the record made due. err is
-// the failure that ended the task, or the last one at the record that a policy went on without.
+// the failure that ended the task, or the last one at the record that a policy went on without. If the task
+// leaves the instance while the record waits for a call or for portions, ended gets an error that says so.
 //
 // The path behind a repartition topic belongs to another task, which begins with the record anew. What
 // brokers refuse later is not told. Records of global tables are not traced. Workers call a Trace concurrently, and records wait for it:

@@ -327,6 +327,9 @@ func (a *App) closeSlot(s *slot) {
 	a.noteDormant(s)
 	s.abort()
 	s.pool.join()
+	if s.task != nil {
+		s.task.EndTraces()
+	}
 	s.failures.tell(a.log, time.Now(), true)
 	err := a.closeStores(s)
 	a.wakeWaiting()

@@ -265,7 +265,14 @@ func TestCallsAreCancelledAndAwaited(t *testing.T) {
 		},
 	} {
 		engine(t, name, func(r *rig) {
-			var running, ended atomic.Int64
+			var running, ended, cutTraces atomic.Int64
+			r.cfg.Trace = func(taken processor.Taken) ([]processor.Header, func(error)) {
+				return taken.Headers, func(err error) {
+					if err != nil {
+						cutTraces.Add(1)
+					}
+				}
+			}
 			r.send(0, record{Key: "a"})
 			r.start(func(s stream) stream {
 				return s.MapValuesAsync(4, func(ctx context.Context, _ string, _ int64) (int64, error) {
@@ -282,6 +289,7 @@ func TestCallsAreCancelledAndAwaited(t *testing.T) {
 			pass(time.Second)
 			end(r)
 			equal(r.T, "ended calls, offset and dead letters", []int64{ended.Load(), r.committed(0), int64(len(r.read("dead")))}, []int64{1, 0, 0})
+			equal(r.T, "traces that have ended with an error", cutTraces.Load(), int64(1))
 		})
 	}
 }

@@ -3,6 +3,7 @@
 package task
 
 import (
+	"container/list"
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -31,8 +32,9 @@ type lines struct {
 	levels map[*plan.Node]int
 	all    []line // all[i] leads from level i to the next
 	steps  []*step
-	timed  int   // the last level that may need to know the time
-	span   *span // of the record in hand; nil: it is not traced
+	timed  int       // the last level that may need to know the time
+	span   *span     // of the record in hand; nil: it is not traced
+	spans  list.List // those that have not ended
 	spare  plan.Spares[entry]
 	quota  quota
 }
@@ -186,7 +188,7 @@ func (l *lines) deliver(e *entry) (err error) {
 	if timed {
 		t.watch.stop()
 	}
-	e.span.leave(t.failure, err)
+	l.leave(e.span, t.failure, err)
 	t.current, t.streamTime, l.span, t.failure = current, streamTime, span, failure
 	t.at.Resume(node)
 	*e = entry{}

@@ -4,6 +4,7 @@ package task
 
 import (
 	"cmp"
+	"container/list"
 	"errors"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -26,6 +27,22 @@ type Taken struct {
 // on with. ended, if not nil, is called once the task has done all that follows from the record. err
 // is what ended the task, or the last failure at the record that a policy went on without.
 type Trace = func(r Taken) (headers []plan.Header, ended func(err error))
+
+// errLeft ends the traces of records that a task has begun when it ends.
+var errLeft = errors.New("the task has ended before the record was processed: its next owner takes the record again")
+
+// EndTraces ends the traces of records that wait for portions or for calls. The owner calls it when it lets the task go.
+func (t *Task) EndTraces() {
+	for _, in := range t.inputs {
+		if ended := in.endTrace; ended != nil {
+			in.endTrace = nil
+			ended(errLeft)
+		}
+	}
+	for t.lines != nil && t.lines.spans.Len() > 0 {
+		t.lines.leave(t.lines.spans.Front().Value.(*span), nil, errLeft)
+	}
+}
 
 // traced processes the next record of an input between the two calls of the Trace.
 func (t *Task) traced(in *input) error {
@@ -75,26 +92,28 @@ type span struct {
 	ended   func(error)
 	open    int
 	failure error
+	listed  *list.Element // in lines.spans
 }
 
 // follow makes a span of the record in hand. It returns what is called in place of ended.
 func (l *lines) follow(ended func(error)) func(error) {
 	s := &span{ended: ended, open: 1}
-	l.span = s
+	l.span, s.listed = s, l.spans.PushBack(s)
 	return func(err error) {
 		l.span = nil
-		s.leave(err, nil)
+		l.leave(s, err, nil)
 	}
 }
 
-// leave notes that a part of the record is processed. fatal ends the task, and so the span.
-func (s *span) leave(failure, fatal error) {
+// leave notes that a part of a span's record is processed. fatal ends the task, and so the span.
+func (l *lines) leave(s *span, failure, fatal error) {
 	if s == nil || s.open == 0 {
 		return
 	}
 	s.failure = cmp.Or(fatal, failure, s.failure)
 	if s.open--; s.open == 0 || fatal != nil {
 		s.open = 0
+		l.spans.Remove(s.listed)
 		s.ended(s.failure)
 	}
 }
