@@ -111,25 +111,6 @@ func (w *worker) resumeCalls(s *slot, now time.Time) {
 	s.endWaits()
 }
 
-// betweenSeals has the worker run fn when the task may take a record: not after the hooks of a commit have run.
-func (s *slot) betweenSeals(fn func()) {
-	s.worker.do(func() {
-		if s.started && !s.discarded && s.task.Sealing() {
-			s.afterSeal = append(s.afterSeal, fn)
-			return
-		}
-		fn()
-	})
-}
-
-// endWaits gives the functions of betweenSeals another turn.
-func (s *slot) endWaits() {
-	for _, fn := range s.afterSeal {
-		s.betweenSeals(fn)
-	}
-	s.afterSeal = nil
-}
-
 // longestCall is how long the tries of one record may take in n, with the waits between them; 0 without a time-out.
 func longestCall(n *plan.Node, policies *plan.Policies) time.Duration {
 	if n.Calls == nil || n.Calls.Timeout == 0 {

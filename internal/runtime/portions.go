@@ -42,6 +42,7 @@ func (w *worker) runPortion(s *slot, now time.Time) {
 			w.app.log.Info("the due rows are sent on", "task", s.id, "portions", n+1, "took", time.Since(s.portions.began))
 		}
 		w.notePositions(s)
+		s.endWaits()
 		return
 	}
 	switch s.portions.count.Add(1) {

@@ -3,6 +3,9 @@
 package runtime_test
 
 import (
+	"context"
+	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +13,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/link/linktest"
+	"github.com/millrace/millrace/internal/runtime/task"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -109,6 +114,94 @@ func TestALoneRecordIsProcessedAfterThePortionsBeforeIt(t *testing.T) {
 		until(t, "all results are there", func() bool { return len(c.Records(out)) == 2*rows+1 })
 		if key := c.Records(out)[2*rows].Key; string(key) != "last" {
 			t.Errorf("the last result is of %s", key)
+		}
+	})
+}
+
+// betweenPortions starts an application with one dead letter, and returns while a record's portions are sent on.
+func betweenPortions(t *testing.T) (*runtime.App, *linktest.Cluster) {
+	c := cluster(1)
+	c.Create("letters", 1, nil)
+	var failed atomic.Bool
+	a := app(t, c, defined(t, func(top *processor.Topology) {
+		slowlyTo(ktable.From(top, "st", plain("in")).Suppress("held", ktable.UntilTimeLimit(time.Hour))).To(plain("out"))
+		kstream.From(top, plain("in")).TryMapValues(func(v string) (string, error) {
+			if !failed.Swap(true) {
+				return "", errors.New("the service is down")
+			}
+			return v, nil
+		}).OnError(processor.DeadLetter("letters"))
+	}), smallPortions, func(cfg *runtime.Config) { cfg.Guarantee = runtime.ExactlyOnce })
+	spread(c, 0, dueRows)
+	c.Append("in", 0, plan.Raw{Key: []byte("k"), Value: []byte("v"), Timestamp: time.Hour.Milliseconds()})
+	until(t, "portions are sent on", func() bool { return running(a) == 1 && a.Progress().Tasks[0].Portions >= 8 })
+	return a, c
+}
+
+func beginReplay(t *testing.T, a *runtime.App) <-chan error {
+	replayed := make(chan error, 1)
+	go func() {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		replayed <- a.Replay(ctx, link.Partition{Topic: "letters"}, 0)
+	}()
+	return replayed
+}
+
+func TestAReplayWaitsForTheLastPortion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, c := betweenPortions(t)
+		replayed, out := beginReplay(t, a), link.Partition{Topic: "out"}
+		until(t, "later portions are committed by themselves", func() bool { n := len(c.Records(out)); return n > dueRows/2 && n < dueRows })
+		if err := <-replayed; err != nil {
+			t.Fatal(err)
+		}
+		if n, left := len(c.Records(out)), a.Progress().Tasks[0].Portions; n != dueRows || left != 0 {
+			t.Errorf("after the replay: %d results and %d portions, want %d and none", n, left, dueRows)
+		}
+	})
+}
+
+func TestAReplayThatWaitsForPortionsEndsWithItsTask(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, _ := betweenPortions(t)
+		replayed, from := beginReplay(t, a), a.Progress().Tasks[0].Portions
+		until(t, "further portions are sent on", func() bool { return a.Progress().Tasks[0].Portions > from+4 })
+		if err := closeApp(a); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-replayed; !errors.As(err, new(*runtime.ElsewhereError)) {
+			t.Errorf("Replay = %v, want that the task is elsewhere", err)
+		}
+	})
+}
+
+func TestTheTraceOfARecordThatWaitsForPortionsEndsWithItsTask(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := cluster(1)
+		spread(c, 0, dueRows)
+		c.Append("in", 0, plan.Raw{Key: []byte("last"), Value: []byte("v"), Timestamp: 2 * time.Hour.Milliseconds()})
+		var ends []error
+		a := app(t, c, defined(t, func(top *processor.Topology) {
+			kstream.FromTable(ktable.FromWith(top, "st", plain("in"), ktable.Expire(time.Hour))).Foreach(func(r processor.Record[string, opt.V[string]]) {
+				if !r.Value.OK {
+					time.Sleep(time.Millisecond / 4) // simulated, so that the test can stop in between
+				}
+			})
+		}), smallPortions, func(cfg *runtime.Config) {
+			cfg.Trace = func(r task.Taken) ([]plan.Header, func(error)) {
+				if string(r.Key) != "last" {
+					return r.Headers, nil
+				}
+				return r.Headers, func(err error) { ends = append(ends, err) }
+			}
+		})
+		until(t, "portions are sent on", func() bool { return running(a) == 1 && a.Progress().Tasks[0].Portions >= 4 })
+		if err := closeApp(a); err != nil {
+			t.Fatal(err)
+		}
+		if len(ends) != 1 || ends[0] == nil {
+			t.Errorf("the trace has ended with %v, want one error", ends)
 		}
 	})
 }

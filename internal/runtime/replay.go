@@ -69,7 +69,7 @@ func (a *App) Replay(ctx context.Context, at link.Partition, offset int64) error
 		return err
 	}
 	s, answer := part.slot, make(chan error, 1)
-	s.betweenSeals(func() { answer <- s.worker.replay(s, letter, name) })
+	s.betweenRecords(func() { answer <- s.worker.replay(s, letter, name) })
 	select {
 	case err = <-answer:
 	case <-ctx.Done():
@@ -79,6 +79,26 @@ func (a *App) Replay(ctx context.Context, at link.Partition, offset int64) error
 		return err
 	}
 	return a.awaitReplay(ctx, s, name)
+}
+
+// betweenRecords has the worker run fn when the task may take a record, or is gone: not after the hooks of a commit have run,
+// and not between portions.
+func (s *slot) betweenRecords(fn func()) {
+	s.worker.do(func() {
+		if s.started && !s.leaving && !s.discarded && (s.task.Sealing() || s.task.Unfinished()) {
+			s.waiting = append(s.waiting, fn)
+			return
+		}
+		fn()
+	})
+}
+
+// endWaits gives the functions of betweenRecords another turn.
+func (s *slot) endWaits() {
+	for _, fn := range s.waiting {
+		s.betweenRecords(fn)
+	}
+	s.waiting = nil
 }
 
 // letter reads a dead letter.

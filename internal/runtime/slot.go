@@ -77,7 +77,7 @@ type slot struct {
 	pool      *pool     // nil: it has none
 	sealBegan time.Time // when the last commit began to wait for calls
 	workUntil time.Time // with a backlog, commits are put off until then
-	afterSeal []func()  // see betweenSeals
+	waiting   []func()  // see betweenRecords
 
 	// The worker's, once it has it.
 	started bool

@@ -384,6 +384,7 @@ func (w *worker) end(s *slot, drop bool) {
 		return
 	}
 	s.leaving = true
+	s.endWaits()
 	switch {
 	case w.inFlight.has(s): // finishCommit goes on
 	case !s.touched:

@@ -17,6 +17,7 @@ var ErrNoReplay = errors.New("the dead letter can't be replayed")
 
 // Replay processes a dead letter again, from the step that failed on: the steps before it run once more, and all other
 // steps behind them get nothing. Time does not move. If it fails again, the policies apply as they did.
+// The task must be neither sealing nor unfinished.
 func (t *Task) Replay(l Letter) error {
 	n, err := t.stepOf(l.Step)
 	if err != nil {
@@ -29,11 +30,6 @@ func (t *Task) Replay(l Letter) error {
 	in, source, err := t.inputTo(n, l.From.Topic)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNoReplay, err)
-	}
-	for t.Unfinished() {
-		if err := t.Continue(t.now); err != nil {
-			return err
-		}
 	}
 	if err := t.settle(); err != nil { // the letter overtakes no record
 		return err
