@@ -20,13 +20,13 @@ var errMany = errors.New("too many rows to read at once")
 
 // fewRows is heldRows unless it would read many rows. It returns false if they need a scan of the layers, which then reports
 // any error. upTo returns the span of the times from lo to hi.
-func (s *core[V]) fewRows(key []byte, lo int64, upTo func(lo, hi int64) (span, error)) ([]heldRow[V], bool) {
+func (s *core[V]) fewRows(key []byte, lo, hi int64, upTo func(lo, hi int64) (span, error)) ([]heldRow[V], bool) {
 	h := s.shelf
 	if h == nil || s.fold != nil {
 		return nil, false
 	}
 	resting := h.scanRest > 0
-	rows, err := s.heldRows(key, lo, func(since int64) (span, error) {
+	rows, end, err := s.heldRows(key, lo, hi, func(since int64) (span, error) {
 		if resting {
 			h.scanRest--
 			return span{}, errMany
@@ -38,7 +38,7 @@ func (s *core[V]) fewRows(key []byte, lo int64, upTo func(lo, hi int64) (span, e
 	if errors.Is(err, errMany) && !resting {
 		h.scanRest = heldRest
 	}
-	return rows, err == nil
+	return rows, err == nil && end >= hi
 }
 
 // copyHeld opens a scan of an encoded key's rows from the shelf: those with a time in [from, to] and a rest up to mostRest. It
@@ -48,7 +48,7 @@ func (s *core[V]) copyHeld(key []byte, from, to, mostRest int64, o Order, upTo f
 	if !ok {
 		return nil
 	}
-	rows, ok := s.fewRows(key, lo, upTo)
+	rows, ok := s.fewRows(key, lo, hi, upTo)
 	if !ok || len(rows) > mostHeld && rows[mostHeld].time <= hi {
 		return nil
 	}

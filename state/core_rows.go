@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"unsafe"
 
 	"github.com/millrace/millrace/state/internal/keyenc"
 )
@@ -99,11 +100,12 @@ func (s *core[V]) cellFromShelf(hash uint64) *Cell[V] {
 	return c
 }
 
-// heldRows returns the rows of an encoded key from time lo on, valid until the next call on the store. If
-// the shelf lacks those up to a time, they are read from layers and base, in the span that upTo returns.
-func (s *core[V]) heldRows(key []byte, lo int64, upTo func(hi int64) (span, error)) ([]heldRow[V], error) {
+// heldRows returns the rows of an encoded key from time lo to end, valid until the next call on the store. end is hi or later,
+// unless the rows up to hi fill more than a page (core_long.go). If the shelf lacks those up to a time, they are read from
+// layers and base, in the span that upTo returns.
+func (s *core[V]) heldRows(key []byte, lo, hi int64, upTo func(hi int64) (span, error)) (rows []heldRow[V], end int64, err error) {
 	if s.shelf == nil {
-		return s.readRows(key, lo, math.MaxInt64, upTo)
+		return s.readRows(key, lo, hi, upTo)
 	}
 	hash := s.hash(key)
 	s.warmth.lookedUp(hash)
@@ -115,55 +117,65 @@ func (s *core[V]) heldRows(key []byte, lo int64, upTo func(hi int64) (span, erro
 		} else if lo <= s.shelf.times.Newest() {
 			s.misses.Filtered++
 		}
-		return newer, nil
+		return newer, math.MaxInt64, nil
 	}
-	return s.missingRows(hash, key, lo, since, newer, upTo)
+	return s.missingRows(hash, key, lo, hi, since, newer, upTo)
 }
 
 // missingRows is heldRows where the shelf has only the newer rows, those after since.
-func (s *core[V]) missingRows(hash uint64, key []byte, lo, since int64, newer []heldRow[V], upTo func(hi int64) (span, error)) ([]heldRow[V], error) {
-	s.shelf.askedLast = lo
-	if lo > s.shelf.completeAfter {
+func (s *core[V]) missingRows(hash uint64, key []byte, lo, hi, since int64, newer []heldRow[V], upTo func(hi int64) (span, error)) ([]heldRow[V], int64, error) {
+	h := s.shelf
+	h.askedLast = lo
+	if lo > h.completeAfter {
 		if rows, err := s.recall(hash, key, since, newer); rows != nil || err != nil {
-			return rows, err
+			return rows, math.MaxInt64, err
 		}
 	}
 	defer s.memory()
-	s.misses.Single++
-	rows, err := s.readRows(key, lo, since, upTo)
+	if s.misses.Single++; h.long.has(hash) {
+		return s.longRows(hash, key, lo, hi, since, newer, upTo)
+	}
+	rows, end, err := s.readRows(key, lo, since, upTo)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	rows = append(rows, newer...)
-	if limit := s.cacheBytes(); fitsShelf(rows, limit) {
-		s.shelf.fill(hash, key, lo, rows, limit)
+	if end == since {
+		rows, end = append(rows, newer...), math.MaxInt64
 	}
-	if len(rows) == len(newer) {
+	if limit := s.cacheBytes(); end == math.MaxInt64 && fitsShelf(rows, limit) {
+		h.fill(hash, key, lo, rows, limit)
+	} else {
+		h.long.add(hash, rowBytes(rows))
+	}
+	if end == math.MaxInt64 && len(rows) == len(newer) {
 		s.countFutile(lo)
 	}
-	return rows, nil
+	return rows, end, nil
 }
 
-// readRows reads the rows of one key from lo to hi from layers and base. The shelf has none of them.
-func (s *core[V]) readRows(key []byte, lo, hi int64, upTo func(hi int64) (span, error)) (list []heldRow[V], err error) {
+// readRows reads the rows of one key from lo to end from layers and base. The shelf has none of them. end is hi, unless a page
+// is full before.
+func (s *core[V]) readRows(key []byte, lo, hi int64, upTo func(hi int64) (span, error)) (list []heldRow[V], end int64, err error) {
 	sp, err := upTo(hi)
 	if err != nil {
-		return nil, s.failed(err)
+		return nil, 0, s.failed(err)
 	}
 	sp.unchanged = s.shelf != nil && !s.shelf.hidden && hi < s.shelf.skippedFrom
 	sp.unwritten = lo > s.writtenUpTo
-	rows, sc := s.clock.rows, s.openScanOf(s.layersWith(key), sp, Forward)
-	for size := 0; sc.next(); size += int(list[len(list)-1].vlen) {
+	rows, page, sc := s.clock.rows, s.pageBytes(), s.openScanOf(s.layersWith(key), sp, Forward)
+	for size := int64(0); sc.next(); size += int64(list[len(list)-1].vlen) {
 		if sp.few && (len(list) == mostHeld || size > mostHeldBytes) {
-			return nil, errors.Join(errMany, sc.close())
+			return nil, 0, errors.Join(errMany, sc.close())
 		}
 		if len(sc.key) < rows.Least() {
 			sc.fail(fmt.Errorf("key %x: %w", sc.key, ErrDamaged))
 			break
 		}
-		list = append(list, heldRow[V]{
-			time: rows.Time(sc.key), rest: rows.Rest(sc.key), timestamp: sc.timestamp, value: sc.value, vlen: s.valueBytes(sc.value),
-		})
+		time := rows.Time(sc.key)
+		if n := len(list); size+int64(n)*int64(unsafe.Sizeof(list[0])) > page && time > list[n-1].time {
+			return list, time - 1, sc.close()
+		}
+		list = append(list, heldRow[V]{time: time, rest: rows.Rest(sc.key), timestamp: sc.timestamp, value: sc.value, vlen: s.valueBytes(sc.value)})
 	}
-	return list, sc.err
+	return list, hi, sc.err
 }

@@ -24,6 +24,7 @@ type shelf[V any] struct {
 	oldUpTo              int64         // highest time of a row when review last rotated the generations
 	recalled             [1]heldRow[V] // what recall has read last
 	demand               demand
+	long                 longKeys
 	scanRest             int64 // scans that are still to read nothing for the shelf
 	evictions
 	// discardedUpTo is the latest time of rows that were dropped before they were committed. The
@@ -191,13 +192,14 @@ func (h *shelf[V]) seek(hash uint64, key []byte, time, rest int64) spot[V] {
 			return spot[V]{finding: finding{known: true, first: since == h.completeAfter}}
 		}
 	}
-	if g == nil || time <= g.since {
-		h.hidden = true
-		h.times.DropNote(hash)
-		return spot[V]{}
+	if g != nil && time > g.since {
+		if at, found := g.search(time, rest); found || len(g.rows)-at <= mostMoved || !h.shorten(hash, g, at) {
+			return spot[V]{g, at, finding{found: found, known: true}}
+		}
 	}
-	at, found := g.search(time, rest)
-	return spot[V]{g, at, finding{found: found, known: true}}
+	h.hidden = true
+	h.times.DropNote(hash)
+	return spot[V]{}
 }
 
 // put adds or replaces a row. fresh reports that the row certainly did not exist. Rows up to floor have

@@ -35,7 +35,8 @@
 // A full shelf drops the rows that lookups have passed before it evicts keys; that of a join buffer does not wait until then (core_thin.go).
 // Of a key that is evicted, it keeps the time of the newest row (core_evicted.go). After a restart, one
 // pass over the rows finds these times again (core_survey.go). Where the keys of a join have one row each, these rows
-// skip the shelf, and are read from the layers by their numbers (core_lone.go).
+// skip the shelf, and are read from the layers by their numbers (core_lone.go). Of a key with very many rows, the shelf has
+// only the newest, and lookups read the others by pages (core_long.go).
 //
 // A join buffer only adds rows, so it encodes each at once, into a journal that becomes its layer (core_journal.go). Such a
 // layer is sorted only if a scan or a merge comes before its rows have expired (layer_order.go).

@@ -33,13 +33,18 @@ func (s *SessionStore[K, V]) AppendSessions(dst []Row[V], key K, earliestEnd, la
 	if !ok {
 		return dst, nil
 	}
-	rows, err := s.c.heldRows(k, lo, func(hi int64) (span, error) {
-		return s.span(s.c.clock, opt.Some(key), opt.Some(key), lo, hi, math.MaxInt64)
-	})
-	if err != nil {
-		return dst, err
+	for {
+		rows, end, err := s.c.heldRows(k, lo, math.MaxInt64, func(hi int64) (span, error) {
+			return s.span(s.c.clock, opt.Some(key), opt.Some(key), lo, hi, math.MaxInt64)
+		})
+		if err != nil {
+			return dst, err
+		}
+		if dst = appendHeld(dst, rows, latestStart); end == math.MaxInt64 {
+			return dst, nil
+		}
+		lo = end + 1
 	}
-	return appendHeld(dst, rows, latestStart), nil
 }
 
 // appendAt appends the sessions of an encoded key that contain the time at. Release calls it for sessions that are

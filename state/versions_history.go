@@ -137,7 +137,7 @@ func (s *pastStore) listedAfter(key []byte, at int64) (p pastValue, to int64, ok
 	if !ok {
 		return p, 0, false, nil
 	}
-	rows, ok := s.c.fewRows(key, lo, func(lo, hi int64) (span, error) {
+	rows, ok := s.c.fewRows(key, lo, math.MaxInt64, func(lo, hi int64) (span, error) {
 		return s.span(s.c.clock, opt.Some(key), opt.Some(key), lo, hi)
 	})
 	switch {

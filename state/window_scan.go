@@ -27,21 +27,35 @@ func (s *WindowStore[K, V]) Fetch(key K, from, to int64, o Order) *WindowScan[K,
 // AppendRows appends the rows of a forward Fetch of key to dst. In a store that is Listed or often fetched,
 // recent rows are in memory: then AppendRows allocates nothing and reads neither layers nor base.
 func (s *WindowStore[K, V]) AppendRows(dst []Row[V], key K, from, to int64) ([]Row[V], error) {
+	for {
+		rows, end, err := s.AppendFirstRows(dst, key, from, to)
+		if err != nil || end == to {
+			return rows, err
+		}
+		s.listing.fetches-- // all pages count as one
+		dst, from = rows, end+1
+	}
+}
+
+// AppendFirstRows is AppendRows for a key that may have more rows than memory holds. It appends those that start up to
+// end. If end is before to, it has appended at least one, and a call from end+1 goes on.
+func (s *WindowStore[K, V]) AppendFirstRows(dst []Row[V], key K, from, to int64) (_ []Row[V], end int64, _ error) {
 	s.listing.fetches++
 	k, err := s.keys.encode(&s.c, key)
 	if err != nil {
-		return dst, err
+		return dst, to, err
 	}
 	lo, hi, ok := s.c.clock.live(from, to)
 	if !ok {
-		return dst, nil
+		return dst, to, nil
 	}
-	rows, err := s.c.heldRows(k, lo, func(hi int64) (span, error) {
+	rows, end, err := s.c.heldRows(k, lo, hi, func(hi int64) (span, error) {
 		return s.span(s.c.clock, opt.Some(key), opt.Some(key), lo, hi)
 	})
 	if err != nil {
-		return dst, err
+		return dst, to, err
 	}
+	had := len(dst)
 	for i := range rows {
 		r := &rows[i]
 		if r.time > hi {
@@ -54,7 +68,13 @@ func (s *WindowStore[K, V]) AppendRows(dst []Row[V], key K, from, to int64) ([]R
 		row := &dst[len(dst)-1] // see heldRow.assign
 		row.Start, row.End, row.Value, row.Timestamp = r.time, 0, r.value, r.timestamp
 	}
-	return dst, nil
+	if s.c.shelf != nil {
+		s.c.shelf.long.list(len(dst) - had)
+	}
+	if end >= hi {
+		end = to
+	}
+	return dst, end, nil
 }
 
 // FetchAll scans the rows of all keys whose start is in [from, to], in the order of the base: by
