@@ -34,6 +34,8 @@ type buffer[K, V any] struct {
 	warm     state.Warmer     // takes them
 	later    iter.Seq[[]byte] // the places after them
 	warmed   int              // so many of the first places were given to the store as a hint
+	moving   *due.List        // places of the index that are still to get a time row; nil: it does not spill
+	movedAt  int64            // first, when the spill began
 	spilled  int              // length of the index when it was given up
 	ahead    int64            // ms by which the last scan of time rows went beyond what was due, if it found nothing there
 	passed   heldPlace[K]     // if it has a row: no time row of its time is before it, but many tombstones may be
@@ -127,10 +129,10 @@ func (b *buffer[K, V]) set(c *state.Cell[held[V]], h held[V]) error {
 	if b.index == nil {
 		return b.addTime(h)
 	}
-	if !b.addToIndex(h) {
-		return b.spill(h.timestamp)
+	if fits := b.addToIndex(h); fits && b.moving == nil {
+		return nil
 	}
-	return nil
+	return b.spill(h)
 }
 
 // addToIndex adds the row at hand, and reports whether the index still fits.
@@ -160,7 +162,7 @@ func (b *buffer[K, V]) remove(c *state.Cell[held[V]], timestamp int64) error {
 		return err
 	}
 	b.count, b.bytes = b.count-1, b.bytes-size
-	if b.store.Drop(c, timestamp); b.index != nil {
+	if b.store.Drop(c, timestamp); b.index != nil && b.moving == nil {
 		return nil
 	}
 	return b.dropTime(at, timestamp)

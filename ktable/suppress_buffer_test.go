@@ -181,3 +181,45 @@ func TestASpilledBufferFindsARowThatIsAddedWhereAPortionHasPassed(t *testing.T) 
 	s.add(301, 305)
 	s.leave(301, 6000)
 }
+
+// beginSpill adds rows from key number n on, until the buffer begins to spill. It returns the next number.
+func (s *bufferScene) beginSpill(n int) int {
+	for ; s.moving == nil; n++ {
+		s.add(n, n+1)
+	}
+	return n
+}
+
+func TestABufferWritesItsTimeRowsAFewWithEachNewRow(t *testing.T) {
+	s := newBufferScene(t, 64<<10)
+	for n := range 6000 {
+		if s.add(n, n+1); s.changes() > 2+movedPerRow {
+			t.Fatalf("row %d has changed more than %d rows of the store", n, 2+movedPerRow)
+		}
+	}
+	s.has(6000, 6000)
+	s.leave(0, 6000)
+}
+
+func TestRowsLeaveInOrderWhileABufferSpills(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		s := newBufferScene(t, 64<<10)
+		n := s.beginSpill(0)
+		s.add(n, n+50)
+		s.leave(0, 1000)
+		s.loaded = !restart
+		s.add(n+50, 6000)
+		s.has(5000, 5000)
+		s.leave(1000, 6000)
+		s.has(0, 0)
+	}
+}
+
+func TestABufferThatEmptiesWhileItSpillsGetsItsIndexBack(t *testing.T) {
+	s := newBufferScene(t, 64<<10)
+	n := s.beginSpill(0) / 10 * 10
+	s.leave(0, n)
+	rows := s.count + n/movedPerRow + 2
+	s.add(n, n+rows)
+	s.has(rows, 0)
+}

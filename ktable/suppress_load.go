@@ -22,7 +22,7 @@ func (b *buffer[K, V]) load() error {
 func (b *buffer[K, V]) read(keepTimes bool) error {
 	b.warm = b.store.KeyValueStore.Warmer()
 	b.loaded, b.count, b.bytes, b.first, b.index, b.reserved, b.warmed = false, 0, 0, math.MaxInt64, &due.Index{}, 0, 0
-	b.later = b.index.Later(len(b.coming))
+	b.later, b.moving = b.index.Later(len(b.coming)), nil
 	pairs := &pairing{seed: maphash.MakeSeed()}
 	err := b.eachRow(func(p heldPlace[K], h held[V], timestamp int64) error {
 		switch {

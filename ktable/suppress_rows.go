@@ -21,7 +21,7 @@ import (
 // headers are their number, and of each the lengths and bytes of its key and value; old
 // and now are their length plus 2 and their bytes, or 0 for none, 1 for the null of their
 // type; numbers are varints. Only a buffer whose index has outgrown its memory has time rows
-// (suppress_buffer.go). Any of them may be missing, or lack its row, when a task starts.
+// (suppress_spilled.go). Any of them may be missing, or lack its row, when a task starts.
 
 // A heldPlace is the key of a row.
 type heldPlace[K any] struct {

@@ -16,22 +16,38 @@ import (
 // Spilled implements [plan.Buffer].
 func (s *heldStore[K, V]) Spilled() bool { return s.of != nil && s.of.loaded && s.of.index == nil }
 
-// spill replaces the index by time rows.
-func (b *buffer[K, V]) spill(timestamp int64) error {
-	index := b.index
-	b.dropIndex()
-	for at, row := range index.All() {
-		if err := b.putTime(at, row, timestamp); err != nil {
-			b.loaded = false
-			return err
+// movedPerRow is the number of older rows that get their time row with each new one. All at once, they would take several times
+// the index's memory until the next commit.
+const movedPerRow = 8
+
+// spill is called for each new row h from the one at which the index has outgrown its memory. The index stays in use until all
+// rows have a time row.
+func (b *buffer[K, V]) spill(h held[V]) error {
+	var err error
+	if b.moving == nil {
+		b.moving, b.movedAt = b.index.List(), b.first
+	} else {
+		err = b.addTime(h)
+	}
+	for n := 0; n < movedPerRow && err == nil; n++ {
+		at, row, ok := b.moving.Take()
+		if !ok {
+			began := b.moving.Len()
+			b.dropIndex()
+			b.first, b.spilled = min(b.first, b.movedAt), max(b.spilled, began) // scans find the time rows of rows that have left
+			return nil
+		}
+		if at >= b.first {
+			err = b.putTime(at, row, h.timestamp)
 		}
 	}
-	return nil
+	b.loaded = err == nil
+	return err
 }
 
 func (b *buffer[K, V]) dropIndex() {
 	b.spilled = b.index.Len()
-	b.index, b.later, b.passed.row = nil, nil, nil
+	b.index, b.moving, b.later, b.passed.row = nil, nil, nil, nil
 	b.store.Reserve(0)
 }
 

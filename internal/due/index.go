@@ -44,8 +44,7 @@ func (x *Index) Add(at int64, key []byte) {
 	}
 	x.filter.add(key)
 	f := &x.fresh
-	f.data = append(binary.BigEndian.AppendUint64(f.data, uint64(at)^signBit), key...)
-	f.ends = append(f.ends, uint32(len(f.data)))
+	f.add(at, key)
 	if last := len(f.ends) - 1; last == 0 || bytes.Compare(f.entry(last), f.entry(x.least)) < 0 {
 		x.least = last
 	}
@@ -130,6 +129,31 @@ func (x *Index) All() iter.Seq2[int64, []byte] {
 	}
 }
 
+// A List is a copy of the keys of an index, in no order.
+type List struct{ keys run }
+
+// List returns the keys as they are now.
+func (x *Index) List() *List {
+	l := &List{run{ends: make([]uint32, 0, x.len)}}
+	for at, key := range x.All() {
+		l.keys.add(at, key)
+	}
+	return l
+}
+
+// Len returns the number of keys that the list began with.
+func (l *List) Len() int { return len(l.keys.ends) }
+
+// Take removes a key and returns it with its time. ok is false if none is left.
+func (l *List) Take() (at int64, key []byte, ok bool) {
+	if l.keys.taken == l.Len() {
+		return 0, nil, false
+	}
+	e := l.keys.first()
+	l.keys.taken++
+	return timeOf(e), e[timeLen:], true
+}
+
 func (x *Index) freshIsFirst() bool {
 	return len(x.fresh.ends) > 0 && (len(x.runs) == 0 || bytes.Compare(x.fresh.entry(x.least), x.runs[0].first()) < 0)
 }
@@ -184,6 +208,11 @@ type run struct {
 	data  []byte
 	ends  []uint32 // of each entry in data
 	taken int      // so many entries were removed
+}
+
+func (r *run) add(at int64, key []byte) {
+	r.data = append(binary.BigEndian.AppendUint64(r.data, uint64(at)^signBit), key...)
+	r.ends = append(r.ends, uint32(len(r.data)))
 }
 
 func (r *run) entry(i int) []byte {
