@@ -61,7 +61,7 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 	nullValue := flow.NullValue(in)
 	out := flow.Then(in, "in-order", store, func(env plan.Env, n *plan.Node, next flow.Next[K, V]) flow.Next[K, V] {
 		o := &ordering[K, V]{
-			wait: wait.Milliseconds(), keys: keys, observed: env.Observed(n), next: flow.Guard(env, n, next),
+			wait: wait.Milliseconds(), keys: keys, values: values, observed: env.Observed(n), next: flow.Guard(env, n, next),
 			store: env.Store(store).(*state.KeyValueStore[place, processor.Record[K, V]]),
 		}
 		o.store.ExpectChurn()
@@ -83,6 +83,7 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 type ordering[K, V any] struct {
 	wait     int64
 	keys     serde.Serde[K]
+	values   serde.Serde[V]
 	observed *int64 // highest timestamp seen
 	store    *state.KeyValueStore[place, processor.Record[K, V]]
 	next     flow.Next[K, V]
@@ -91,6 +92,8 @@ type ordering[K, V any] struct {
 	seq   uint64                // the number of the next one
 	due   []dueRecord[K, V]     // reused
 	buf   []byte                // their keys
+
+	encoded []byte // reused by sizeOf
 
 	portions plan.Portions
 }
@@ -168,15 +171,19 @@ func (o *ordering[K, V]) sendDue(p *plan.Portions) error {
 	}
 }
 
-// mostSorted bounds the records that are sorted together. A bulk import can give millions of them one timestamp.
-const mostSorted = 1 << 14
+// The bounds of the records that are sorted together: a bulk import can give millions of them one timestamp. The bytes are those
+// of the encoded values, after the first few.
+const (
+	mostSorted, mostSortedBytes = 1 << 14, 16 << 20
+	fewSorted                   = 32
+)
 
-// takeFirst moves up to mostSorted records of the earliest timestamp to o.due, if they have waited long enough. They are in
-// the order of their keys, as in Kafka Streams.
+// takeFirst moves the first records of the earliest timestamp to o.due, if they have waited long enough. They are in the order
+// of their keys, as in Kafka Streams.
 func (o *ordering[K, V]) takeFirst() error {
 	clear(o.due)
 	o.due, o.buf = o.due[:0], o.buf[:0]
-	for until := *o.observed - o.wait; len(o.due) < mostSorted; {
+	for until, size := *o.observed-o.wait, 0; len(o.due) < mostSorted && size < mostSortedBytes; {
 		next, ok, err := o.queue.Take(until)
 		if err != nil {
 			return err
@@ -194,10 +201,18 @@ func (o *ordering[K, V]) takeFirst() error {
 		if o.buf, err = o.keys.Append(o.buf, r.Key); err != nil {
 			return err
 		}
-		o.due = append(o.due, dueRecord[K, V]{r, o.buf[from:]})
+		if o.due = append(o.due, dueRecord[K, V]{r, o.buf[from:]}); len(o.due) > fewSorted {
+			size += o.sizeOf(r.Value)
+		}
 	}
 	slices.SortStableFunc(o.due, func(a, b dueRecord[K, V]) int { return bytes.Compare(a.key, b.key) })
 	return nil
+}
+
+// sizeOf returns the bytes of an encoded value. One that cannot be encoded counts for nothing.
+func (o *ordering[K, V]) sizeOf(v V) int {
+	o.encoded, _ = o.values.Append(o.encoded[:0], v)
+	return len(o.encoded)
 }
 
 type dueRecord[K, V any] struct {

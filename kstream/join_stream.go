@@ -229,7 +229,15 @@ type joinSide[K, V any] struct {
 	before, after int64        // ms
 	outer         bool         // its records make a result without a match
 
-	met []state.Row[V] // matches of a record of the other stream; reused
+	met    []state.Row[V] // matches of a record of the other stream; reused
+	metTo  int64          // met has those up to this time
+	lastAt int64          // the latest time that a match can have
+}
+
+// meet finds the first matches from a time on. A key can have more than memory holds.
+func (s *joinSide[K, V]) meet(key K, from int64) (err error) {
+	s.met, s.metTo, err = s.store.AppendFirstRows(s.met[:0], key, from, s.lastAt)
+	return err
 }
 
 func (j *streamJoin[K, L, R, Out]) process(r processor.Record[K, *sided[L, R]]) (err error) {
@@ -266,8 +274,8 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 		return nil
 	}
 	// The matches are read first, so that their values are on the way to the processor's cache during the Put.
-	var err error
-	if other.met, err = other.store.AppendRows(other.met[:0], r.Key, max(0, r.Timestamp-own.before), max(0, r.Timestamp+own.after)); err != nil {
+	other.lastAt = max(0, r.Timestamp+own.after)
+	if err := other.meet(r.Key, max(0, r.Timestamp-own.before)); err != nil {
 		return err
 	}
 	if _, err := own.store.Put(r.Key, r.Timestamp, *v, r.Timestamp); err != nil {
@@ -285,7 +293,7 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 	switch {
 	case len(other.met) > 0 || !own.outer:
 		return joinMatches(j, r, other, partner)
-	case max(0, r.Timestamp+own.after)+j.grace < *j.observed: // no match can follow
+	case other.lastAt+j.grace < *j.observed: // no match can follow
 		return j.emit(r.Key, &r.Value.pair, r.Timestamp, r.Headers)
 	default:
 		return j.unmatched.add(r.Key, r.Timestamp, &r.Value.pair)
@@ -295,19 +303,26 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 // joinMatches sends on a result for each record of the stream other that r has met.
 func joinMatches[K, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, *sided[L, R]], other *joinSide[K, O], partner *opt.V[O]) error {
 	isRight := r.Value.right.OK
-	for i := range other.met {
-		row := &other.met[i]
-		if other.outer {
-			if err := j.unmatched.remove(r.Key, row.Start, isRight); err != nil {
+	for {
+		for i := range other.met {
+			row := &other.met[i]
+			if other.outer {
+				if err := j.unmatched.remove(r.Key, row.Start, isRight); err != nil {
+					return err
+				}
+			}
+			partner.Value, partner.OK = row.Value, true
+			if err := j.emit(r.Key, &r.Value.pair, max(r.Timestamp, row.Start), r.Headers); err != nil {
 				return err
 			}
 		}
-		partner.Value, partner.OK = row.Value, true
-		if err := j.emit(r.Key, &r.Value.pair, max(r.Timestamp, row.Start), r.Headers); err != nil {
+		if other.metTo == other.lastAt {
+			return nil
+		}
+		if err := other.meet(r.Key, other.metTo+1); err != nil {
 			return err
 		}
 	}
-	return nil
 }
 
 // emit sends the result of a pair on, unless the joiner fails. It recovers a panic of the joiner or of a later step, so that

@@ -294,6 +294,37 @@ func TestRecordsOfOneMillisecondLeaveGraceInPortions(t *testing.T) {
 	}
 }
 
+func TestLargeRecordsOfOneMillisecondLeaveGraceInSmallerPortions(t *testing.T) {
+	const records, mostAtOnce = 200, 32 + 64
+	run := inPortions(t, lives.Seeded(t), lives.Config{Calm: true}, portion, func(s site) {
+		holding["Grace"](s).MapValues(func(v string) string { return v[:1] }).To(named("out"))
+	})
+	large := strings.Repeat("v", 256<<10)
+	for i := range records {
+		run.Send(named("in"), record{Key: fmt.Sprint(i), Value: large, Timestamp: 1})
+	}
+	jump(run)
+	same(t, "results, and results at once", []int{records, mostAtOnce}, []int{len(run.Read(named("out"))), run.Burst()})
+}
+
+func TestARecordMeetsMorePartnersThanMemoryHolds(t *testing.T) {
+	const partners = 400
+	for _, join := range []string{"LeftJoin", "OuterJoin"} {
+		run := inPortions(t, lives.Seeded(t), lives.Config{Calm: true}, 0, func(s site) {
+			holding[join](s).MapValues(func(v string) string { return v[:3] + v[len(v)-2:] }).To(named("out"))
+		})
+		want := make([]record, partners)
+		for i := range want {
+			run.Send(named("in"), record{Key: "k", Value: fmt.Sprintf("%03d", i) + strings.Repeat("v", 32<<10), Timestamp: int64(i / 8)})
+			want[i] = record{Key: "k", Value: fmt.Sprintf("%03d+r", i), Timestamp: 60}
+		}
+		run.Settle()
+		run.Send(named("other"), record{Key: "k", Value: "r", Timestamp: 60})
+		jump(run)
+		same(t, join, want, run.Read(named("out")))
+	}
+}
+
 func TestRowsThatAPortionHasLeftDoNotFillABuffer(t *testing.T) {
 	run := inPortions(t, lives.Seeded(t), lives.Config{}, portion, func(s site) {
 		s.in.GroupByKey().Reduce("last", lastText).Suppress("held", ktable.UntilTimeLimit(hold).MaxBytes(3000).FailWhenFull()).To(named("out"))
