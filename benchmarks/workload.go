@@ -184,7 +184,7 @@ func workloads(scale float64) []workload {
 	million := input{records: n(1_500_000), keys: n(1_000_000), every: 10, step: time.Millisecond}
 	// 100 records of a key in a window of 10 s: a result is an update of a hot row.
 	windows := input{records: n(500_000), keys: 1_000, every: 10, step: time.Millisecond}
-	batches := windows // 5000 windows
+	batches := hot // 20,000 windows
 	batches.keys = 100
 	hops := input{records: n(250_000), keys: 1_000, every: 5, step: time.Millisecond}
 	bursts := input{records: n(500_000), keys: 10_000, every: 10, step: 5 * time.Millisecond}
