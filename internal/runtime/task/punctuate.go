@@ -3,9 +3,8 @@
 package task
 
 import (
-	"cmp"
+	"container/heap"
 	"math"
-	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
 )
@@ -13,9 +12,9 @@ import (
 // Never is when a clock without punctuations brings the next one.
 const Never int64 = math.MaxInt64
 
-// punctuations are those of one clock, the next one first.
+// punctuations are those of one clock. A step may have one for each key.
 type punctuations struct {
-	list []*punctuation
+	list byDue
 	due  int64 // of the first; meaningless if there is none
 	seq  int
 }
@@ -30,6 +29,35 @@ type punctuation struct {
 	every     int64
 	run       func(at int64) error
 	cancelled bool
+	place     int // in the heap; -1 while it runs, and once it is cancelled
+}
+
+// byDue is a heap with the next punctuation first.
+type byDue []*punctuation
+
+func (h *byDue) Len() int { return len(*h) }
+
+func (h *byDue) Less(i, j int) bool {
+	a, b := (*h)[i], (*h)[j]
+	return a.due < b.due || a.due == b.due && a.seq < b.seq
+}
+
+func (h *byDue) Swap(i, j int) {
+	l := *h
+	l[i], l[j] = l[j], l[i]
+	l[i].place, l[j].place = i, j
+}
+
+func (h *byDue) Push(v any) {
+	x, _ := v.(*punctuation)
+	x.place, *h = len(*h), append(*h, x)
+}
+
+func (h *byDue) Pop() any {
+	l, last := *h, len(*h)-1
+	x := l[last]
+	x.place, l[last], *h = -1, nil, l[:last]
+	return x
 }
 
 func (p *punctuations) next() int64 {
@@ -40,16 +68,15 @@ func (p *punctuations) next() int64 {
 }
 
 func (p *punctuations) add(x *punctuation) {
-	i, _ := slices.BinarySearchFunc(p.list, x, func(a, b *punctuation) int {
-		return cmp.Or(cmp.Compare(a.due, b.due), cmp.Compare(a.seq, b.seq))
-	})
-	p.list = slices.Insert(p.list, i, x)
+	heap.Push(&p.list, x)
 	p.due = p.list[0].due
 }
 
 func (p *punctuations) remove(x *punctuation) {
-	p.list = slices.DeleteFunc(p.list, func(y *punctuation) bool { return x == y })
-	if len(p.list) > 0 {
+	if x.place < 0 {
+		return
+	}
+	if heap.Remove(&p.list, x.place); len(p.list) > 0 {
 		p.due = p.list[0].due
 	}
 }
