@@ -61,7 +61,7 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 	nullValue := flow.NullValue(in)
 	out := flow.Then(in, "in-order", store, func(env plan.Env, n *plan.Node, next flow.Next[K, V]) flow.Next[K, V] {
 		o := &ordering[K, V]{
-			wait: wait.Milliseconds(), keys: keys, values: values, observed: env.Observed(n), next: flow.Guard(env, n, next),
+			wait: wait.Milliseconds(), keys: keys, observed: env.Observed(n), next: flow.Guard(env, n, next),
 			store: env.Store(store).(*state.KeyValueStore[place, processor.Record[K, V]]),
 		}
 		o.store.ExpectChurn()
@@ -83,7 +83,6 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 type ordering[K, V any] struct {
 	wait     int64
 	keys     serde.Serde[K]
-	values   serde.Serde[V]
 	observed *int64 // highest timestamp seen
 	store    *state.KeyValueStore[place, processor.Record[K, V]]
 	next     flow.Next[K, V]
@@ -92,8 +91,6 @@ type ordering[K, V any] struct {
 	seq   uint64                // the number of the next one
 	due   []dueRecord[K, V]     // reused
 	buf   []byte                // their keys
-
-	encoded []byte // reused by sizeOf
 
 	portions plan.Portions
 }
@@ -172,11 +169,8 @@ func (o *ordering[K, V]) sendDue(p *plan.Portions) error {
 }
 
 // The bounds of the records that are sorted together: a bulk import can give millions of them one timestamp. The bytes are those
-// of the encoded values, after the first few.
-const (
-	mostSorted, mostSortedBytes = 1 << 14, 16 << 20
-	fewSorted                   = 32
-)
+// of records from before the last commit. The others are in memory anyway.
+const mostSorted, mostSortedBytes = 1 << 14, 16 << 20
 
 // takeFirst moves the first records of the earliest timestamp to o.due, if they have waited long enough. They are in the order
 // of their keys, as in Kafka Streams.
@@ -197,22 +191,15 @@ func (o *ordering[K, V]) takeFirst() error {
 		}
 		r, from := c.Value, len(o.buf)
 		r.Timestamp, until = next.At, next.At
+		size += o.store.SealedBytes(c)
 		o.store.Unset(c, next.At)
 		if o.buf, err = o.keys.Append(o.buf, r.Key); err != nil {
 			return err
 		}
-		if o.due = append(o.due, dueRecord[K, V]{r, o.buf[from:]}); len(o.due) > fewSorted {
-			size += o.sizeOf(r.Value)
-		}
+		o.due = append(o.due, dueRecord[K, V]{r, o.buf[from:]})
 	}
 	slices.SortStableFunc(o.due, func(a, b dueRecord[K, V]) int { return bytes.Compare(a.key, b.key) })
 	return nil
-}
-
-// sizeOf returns the bytes of an encoded value. One that cannot be encoded counts for nothing.
-func (o *ordering[K, V]) sizeOf(v V) int {
-	o.encoded, _ = o.values.Append(o.encoded[:0], v)
-	return len(o.encoded)
 }
 
 type dueRecord[K, V any] struct {

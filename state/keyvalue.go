@@ -127,6 +127,15 @@ func (s *KeyValueStore[K, V]) OldOf(c *Cell[V]) (v V, timestamp int64, ok bool, 
 	return s.c.oldOf(c)
 }
 
+// SealedBytes returns the length of the encoded value of c, which Cell returned. It returns 0 if the value was set after the
+// last Seal, or if its type holds no pointer.
+func (s *KeyValueStore[K, V]) SealedBytes(c *Cell[V]) int {
+	if !c.OK || c.state&cellDirty != 0 {
+		return 0
+	}
+	return int(s.c.young.at(c.index).vlen)
+}
+
 // Get returns the value of key. ok is false if there is none.
 func (s *KeyValueStore[K, V]) Get(key K) (v V, timestamp int64, ok bool, err error) {
 	if s.c.passesCache() {

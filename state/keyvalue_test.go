@@ -572,3 +572,25 @@ func TestDeleteIfAnyReadsNoBaseAndSparesNeedlessTombstones(t *testing.T) {
 		t.Errorf("after %d reads, the tombstones are %q, want %q", base.reads, gone, want)
 	}
 }
+
+func TestACellKnowsTheBytesOfItsValueFromTheSealOn(t *testing.T) {
+	s, _ := open(t, state.KeyValue[string, []int]("lists"), state.Options{})
+	sealed := func(key string) int {
+		c, err := s.Cell(key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s.SealedBytes(c)
+	}
+	if err := s.Put("k", []int{1, 2, 3}, 1); err != nil {
+		t.Fatal(err)
+	}
+	got := []int{sealed("k")}
+	commit(t, s, 1)
+	got = append(got, sealed("k"))
+	s.Shrink(0)
+	got = append(got, sealed("k"), sealed("absent"))
+	if want := []int{0, 4, 4, 0}; !slices.Equal(got, want) { // a byte for the length, and one for each number
+		t.Errorf("before the seal, after it, read again, and of an absent key: %v, want %v", got, want)
+	}
+}

@@ -295,7 +295,7 @@ func TestRecordsOfOneMillisecondLeaveGraceInPortions(t *testing.T) {
 }
 
 func TestLargeRecordsOfOneMillisecondLeaveGraceInSmallerPortions(t *testing.T) {
-	const records, mostAtOnce = 200, 32 + 64
+	const records, mostAtOnce = 200, 64
 	run := inPortions(t, lives.Seeded(t), lives.Config{Calm: true}, portion, func(s site) {
 		holding["Grace"](s).MapValues(func(v string) string { return v[:1] }).To(named("out"))
 	})
@@ -303,6 +303,7 @@ func TestLargeRecordsOfOneMillisecondLeaveGraceInSmallerPortions(t *testing.T) {
 	for i := range records {
 		run.Send(named("in"), record{Key: fmt.Sprint(i), Value: large, Timestamp: 1})
 	}
+	run.Settle()
 	jump(run)
 	same(t, "results, and results at once", []int{records, mostAtOnce}, []int{len(run.Read(named("out"))), run.Burst()})
 }
