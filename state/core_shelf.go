@@ -25,7 +25,7 @@ type shelf[V any] struct {
 	recalled             [1]heldRow[V] // what recall has read last
 	demand               demand
 	long                 longKeys
-	scanRest             int64 // scans that are still to read nothing for the shelf
+	scanRest             int64 // scans that are still to read nothing for the shelf, of any key: too many have over mostHeld rows to note each
 	evictions
 	// discardedUpTo is the latest time of rows that were dropped before they were committed. The
 	// changelog may still hold them, so their removal has to be written.

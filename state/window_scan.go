@@ -32,7 +32,6 @@ func (s *WindowStore[K, V]) AppendRows(dst []Row[V], key K, from, to int64) ([]R
 		if err != nil || end == to {
 			return rows, err
 		}
-		s.listing.fetches-- // all pages count as one
 		dst, from = rows, end+1
 	}
 }

@@ -35,11 +35,11 @@ func (s *timedRun) lists(t *testing.T) {
 }
 
 // unwritten tells whether the removal of a row that was put and removed between two
-// seals is not in what was sealed. A store may leave it out.
+// seals is not in what was sealed. A store with a shelf may leave it out, and any may have taken one.
 func (s *timedRun) unwritten(r row, got []state.Change) bool {
 	_, is := s.now.rows[r]
 	_, was := s.before.rows[r]
-	if is || was || !s.kind.duplicates && !s.kind.session && !s.kind.listed {
+	if is || was {
 		return false
 	}
 	key := s.kind.record(r)
