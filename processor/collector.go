@@ -206,6 +206,7 @@ func (c *collector) collectTask(ch chan<- prometheus.Metric, id string, t TaskPr
 	counter(ch, c.misses, t.StateMisses.Batched, id, "batched")
 	counter(ch, c.misses, t.StateMisses.Single, id, "single")
 	counter(ch, c.misses, t.StateMisses.Packed, id, "packed")
+	counter(ch, c.misses, t.StateMisses.Long, id, "long")
 	gauge(ch, c.spilled, t.SpilledBuffers, id)
 	gauge(ch, c.portions, t.Portions, id)
 	for _, in := range t.Inputs {

@@ -77,6 +77,7 @@ type Misses struct {
 	Batched  int64 // the base was read ahead, for many keys in one call
 	Single   int64 // the base was read for this key alone
 	Packed   int64 // an encoded copy of the base's rows in memory had the answer
+	Long     int64 // the key has too many rows to keep them in memory: some were read by a scan
 }
 
 // Misses returns the counts since the store was opened.

@@ -37,6 +37,9 @@ func TestNarrowLookupsOfALongKeyReadLittleMoreThanTheirRows(t *testing.T) {
 	if *decoded > 20*lookups {
 		t.Errorf("%d lookups of two rows have decoded %d", lookups, *decoded)
 	}
+	if m := s.buffer.Misses(); m.Long < lookups/2 || m.Long+m.Single > lookups {
+		t.Errorf("%d lookups count as %+v", lookups, m)
+	}
 }
 
 func TestAllRowsOfALongKeyComeByPages(t *testing.T) {

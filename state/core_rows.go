@@ -132,9 +132,11 @@ func (s *core[V]) missingRows(hash uint64, key []byte, lo, hi, since int64, newe
 		}
 	}
 	defer s.memory()
-	if s.misses.Single++; h.long.has(hash) {
+	if h.long.has(hash) {
+		s.misses.Long++
 		return s.longRows(hash, key, lo, hi, since, newer, upTo)
 	}
+	s.misses.Single++
 	rows, end, err := s.readRows(key, lo, since, upTo)
 	if err != nil {
 		return nil, 0, err

@@ -231,7 +231,7 @@ func (a *App) noteSpills(s *slot) {
 }
 
 // misses is the sum of the [state.Misses] of a task's stores. The worker writes it at each commit.
-type misses struct{ filtered, batched, single, packed atomic.Int64 }
+type misses struct{ filtered, batched, single, packed, long atomic.Int64 }
 
 func (m *misses) note(stores []*openStore) {
 	var sum state.Misses
@@ -242,16 +242,18 @@ func (m *misses) note(stores []*openStore) {
 			sum.Batched += n.Batched
 			sum.Single += n.Single
 			sum.Packed += n.Packed
+			sum.Long += n.Long
 		}
 	}
 	m.filtered.Store(sum.Filtered)
 	m.batched.Store(sum.Batched)
 	m.single.Store(sum.Single)
 	m.packed.Store(sum.Packed)
+	m.long.Store(sum.Long)
 }
 
 func (m *misses) load() state.Misses {
-	return state.Misses{Filtered: m.filtered.Load(), Batched: m.batched.Load(), Single: m.single.Load(), Packed: m.packed.Load()}
+	return state.Misses{Filtered: m.filtered.Load(), Batched: m.batched.Load(), Single: m.single.Load(), Packed: m.packed.Load(), Long: m.long.Load()}
 }
 
 // MemoryUse is what an App takes of its memory limit, in bytes.

@@ -151,7 +151,7 @@ func taskOf(t processor.TaskProgress) Task {
 	out := Task{
 		Sub: t.ID.Sub, Partition: t.ID.Partition, Running: t.Running, Records: t.Records, Inputs: inputsOf(t.Inputs),
 		Restored: t.Restored, ToRestore: t.ToRestore, RestoreLeft: t.RestoreLeft.Seconds(), StateBytes: t.StateDisk, Spilled: t.SpilledBuffers, Portions: t.Portions,
-		ColdReads: t.StateMisses.Batched + t.StateMisses.Single,
+		ColdReads: t.StateMisses.Batched + t.StateMisses.Single + t.StateMisses.Long,
 	}
 	for _, in := range t.Inputs {
 		out.Lag += in.Lag()
