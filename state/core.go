@@ -64,12 +64,14 @@ type core[V any] struct {
 	journal     journal[V]        // the open layer in place of these entries
 	order       dirtyOrder        // of the entries or the journal, for scans
 	shelf       *shelf[V]         // rows by key; nil if the store has none
+	live        *liveRows[V]      // all rows in key order; nil unless scans of the layers have wasted much
 	frozen      map[string][]byte // under -tags invariants: each value as encoded when it was set
 	fold        *fold             // not nil during a restore
 	following   *following        // not nil if that is a follower's
 	reserved    int64             // see [KeyValueStore.Reserve]
 	shared      int               // length of the common prefix of the keys at the last Seal
 	churn       churn
+	waste       scanWaste
 	warmth      warmth
 	warmValue   func(*V) // nil: values are not warmed
 	keyBuf      []byte   // the current key, encoded
@@ -263,6 +265,8 @@ func (s *core[V]) update(c *Cell[V], timestamp int64) {
 	c.state &^= cellLent | cellBlind | cellDropped
 	if s.shelf != nil {
 		s.updateShelf(c)
+	} else if s.live != nil {
+		s.updateLive(c)
 	}
 	if c.state&cellDirty == 0 {
 		s.markDirty(c)
@@ -282,6 +286,8 @@ func (s *core[V]) unset(c *Cell[V], timestamp int64) {
 	c.state &^= cellBlind
 	if s.shelf != nil {
 		s.updateShelf(c)
+	} else if s.live != nil {
+		s.updateLive(c)
 	}
 	if c.state&cellDirty == 0 {
 		s.markDirty(c)

@@ -5,7 +5,7 @@ package state
 // cacheBytes returns the present limit for unchanged entries.
 func (s *core[V]) cacheBytes() int64 {
 	limit := s.share.cache(s.opt.CacheBytes)
-	beside := s.filter.bits.Bytes() + s.ahead.bytes + min(s.reserved, limit/2)
+	beside := s.filter.bits.Bytes() + s.ahead.bytes + min(s.reserved, limit/2) + s.liveBytes()
 	if s.shelf != nil {
 		beside += min(s.shelf.times.Bytes(), limit/2) // without a shelf, even a partner of a moment ago is read
 	}
@@ -68,7 +68,7 @@ func (s *core[V]) memory() (dirty, cached int64) {
 	open, spare := s.journal.bytes()
 	open += s.dirtyBytes
 	dirty, cached = open+s.layerBytes, s.young.bytes+s.old.bytes-s.dirtyBytes+spare
-	cached += max(0, s.young.spare-s.young.bytes) + s.reserved + s.filter.bits.Bytes() + s.ahead.bytes + s.packedBytes()
+	cached += max(0, s.young.spare-s.young.bytes) + s.reserved + s.filter.bits.Bytes() + s.ahead.bytes + s.packedBytes() + s.liveBytes()
 	if s.shelf != nil {
 		cached += s.shelf.memory()
 	}
@@ -118,6 +118,7 @@ func (s *core[V]) shrink(target int64) {
 		s.filter.drop()
 		s.packed.drop()
 		s.ahead.forget()
+		s.live = nil
 	}
 	s.memory()
 }
@@ -132,6 +133,9 @@ func (s *core[V]) trim() {
 		s.shelf.trimIdle(target)
 	} else {
 		s.evict(target)
+	}
+	if s.liveBytes() > s.liveLimit() {
+		s.live = nil
 	}
 	if s.filter.bits != nil {
 		s.filter.dropUnfit(s.share.beside(s.opt.CacheBytes) / 2)

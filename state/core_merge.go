@@ -55,6 +55,7 @@ type merge struct {
 	base    Iterator // to be closed
 	order   Order
 	begun   bool
+	removed int // keys that were skipped
 	err     error
 }
 
@@ -114,6 +115,7 @@ func (m *merge) next() *cursor {
 		if c := &m.cursors[0]; !c.removed() {
 			return c
 		}
+		m.removed++
 	}
 	return nil
 }

@@ -62,7 +62,7 @@ func (s *core[V]) sortDirty() {
 		key = func(pos uint32) []byte { return s.journal.rows.key(int(pos)) }
 	}
 	if items = keysort.Sort(items, key); o.tree == nil {
-		o.tree = newKeyTree()
+		o.tree = newKeyTree(usualDegree)
 		if len(items) > 0 {
 			first := key(items[0].Index)
 			o.stem = first[:min(keysort.Alike(first, key(items[len(items)-1].Index)), s.shared)]

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
@@ -109,7 +110,11 @@ type rowScan[V any] struct {
 	parts  []part[V]    // one per range, in the order of the scan
 	held   []heldRow[V] // in place of parts: the rows that are left (core_held_scan.go)
 	accept func(key []byte) bool
+	waste  *atomic.Int64 // gets the keys that the scan has passed or copied in vain; may be nil
 	err    error
+
+	live     *liveScan // in place of parts
+	liveRows []liveRow[V]
 
 	given, most int // rows so far, and that of the span
 
@@ -210,12 +215,15 @@ func (sc *rowScan[V]) next() bool {
 	if sc.most > 0 && sc.given == sc.most && sc.err == nil {
 		sc.err = sc.close()
 	}
+	if sc.live != nil {
+		return sc.nextLive()
+	}
 	for sc.err == nil && len(sc.parts) > 0 {
 		m := &sc.parts[0]
 		c := m.next()
 		if c == nil {
 			err := m.err
-			if closing := m.close(); err == nil {
+			if closing := sc.closePart(m); err == nil {
 				err = closing
 			}
 			sc.parts = sc.parts[1:]
@@ -256,12 +264,23 @@ func (sc *rowScan[V]) fail(err error) {
 func (sc *rowScan[V]) close() error {
 	var err error
 	for i := range sc.parts {
-		err = errors.Join(err, sc.parts[i].close())
+		err = errors.Join(err, sc.closePart(&sc.parts[i]))
 	}
-	if sc.parts, sc.held = nil, nil; err != nil {
+	if sc.parts, sc.held, sc.live, sc.liveRows = nil, nil, nil, nil; err != nil {
 		return fmt.Errorf("scan store %s: %w", sc.name, err)
 	}
 	return nil
+}
+
+func (sc *rowScan[V]) closePart(p *part[V]) error {
+	wasted := p.removed
+	if p.open != nil {
+		wasted += max(len(p.open.values)-sc.given, 0)
+	}
+	if sc.waste != nil && wasted > 0 {
+		sc.waste.Add(int64(wasted))
+	}
+	return p.close()
 }
 
 // A keyScan is the common part of the scans of all kinds of store. The kind's own Next decodes the key.

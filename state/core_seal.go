@@ -243,7 +243,7 @@ func (s *core[V]) commitUpTo(l *Layer, h Header) error {
 
 // discard implements [Store.Discard].
 func (s *core[V]) discard() {
-	if s.clock != nil {
+	if s.live = nil; s.clock != nil {
 		s.clock.discarded = max(s.clock.discarded, s.reach())
 	}
 	if s.shelf != nil { // the values are on the shelf or in the remaining layers
@@ -311,7 +311,7 @@ func (s *core[V]) decoded(layers []*Layer, hash uint64, key []byte) (v V, timest
 func (s *core[V]) close() error {
 	s.dropSealed()
 	s.forgetDirty()
-	s.young, s.old, s.journal = newGeneration[V](), newGeneration[V](), journal[V]{}
+	s.young, s.old, s.journal, s.live = newGeneration[V](), newGeneration[V](), journal[V]{}, nil
 	s.rotations++
 	if s.shelf != nil {
 		s.shelf.forget(s.reach())

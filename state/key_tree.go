@@ -8,23 +8,42 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// A keyTree holds dirty keys in order. It hides the library's generic type, which every package that uses a store would
+// A keyTree holds dirty or live keys in order. It hides the library's generic type, which every package that uses a store would
 // compile again: see docs/internals/decisions/generic-methods.md.
 type keyTree struct{ hidden any } // a *dirtyTree
 
 type dirtyTree = btree.BTreeG[dirtyKey]
 
+// Half the children of a node, at most. After a copy of a tree, a change copies the nodes on its path.
+const usualDegree, copiedDegree = 32, 8
+
 //go:noinline
-func newKeyTree() *keyTree {
-	return &keyTree{btree.NewBTreeGOptions(lessKey, btree.Options{NoLocks: true})}
+func newKeyTree(degree int) *keyTree {
+	return &keyTree{btree.NewBTreeGOptions(lessKey, btree.Options{NoLocks: true, Degree: degree})}
 }
 
 func lessKey(a, b dirtyKey) bool {
 	return a.head < b.head || a.head == b.head && bytes.Compare(a.key, b.key) < 0
 }
 
+// set reports whether the key is new.
+//
 //go:noinline
-func (t *keyTree) set(d dirtyKey) { t.hidden.(*dirtyTree).Set(d) }
+func (t *keyTree) set(d dirtyKey) bool {
+	_, replaced := t.hidden.(*dirtyTree).Set(d)
+	return !replaced
+}
+
+//go:noinline
+func (t *keyTree) remove(d dirtyKey) { t.hidden.(*dirtyTree).Delete(d) }
+
+//go:noinline
+func (t *keyTree) len() int { return t.hidden.(*dirtyTree).Len() }
+
+// copy returns a tree that later changes of t do not reach. They share the nodes until then.
+//
+//go:noinline
+func (t *keyTree) copy() *keyTree { return &keyTree{t.hidden.(*dirtyTree).Copy()} }
 
 // load is set for a key that is probably the greatest.
 //

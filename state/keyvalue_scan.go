@@ -20,6 +20,9 @@ func (s *KeyValueStore[K, V]) All(o Order) *Scan[K, V] {
 // negative numbers come last). An absent bound leaves that end open. The scan sees the store as it is
 // at this call, not what is changed later, through the same store either. It must be closed unless it
 // is read to its end: the base on disk cannot close before.
+//
+// A scan passes the keys that were removed between its bounds. Where that has cost much and the rows fit an eighth of the
+// cache, the store keeps them in order in memory, and scans read only those.
 func (s *KeyValueStore[K, V]) Range(from, to opt.V[K], o Order) *Scan[K, V] {
 	return s.rangeOf(0, from, to, o)
 }
@@ -40,13 +43,13 @@ func (s *KeyValueStore[K, V]) rangeOf(most int, from, to opt.V[K], o Order) *Sca
 		rows.fail(err)
 		return s.scan(rows)
 	}
-	return s.scan(s.c.openScan(span{ranges: []keyRange{{lower, upper}}, most: most}, o))
+	return s.scan(s.c.openRange(keyRange{lower, upper}, most, o))
 }
 
 // Prefix scans the keys whose encodings begin with prefix, in order of their encodings. See Range.
 func (s *KeyValueStore[K, V]) Prefix(prefix []byte, o Order) *Scan[K, V] {
 	r := keyRange{bytes.Clone(prefix), successor(bytes.Clone(prefix))}
-	return s.scan(s.c.openScan(span{ranges: []keyRange{r}}, o))
+	return s.scan(s.c.openRange(r, 0, o))
 }
 
 func (s *KeyValueStore[K, V]) scan(rows *rowScan[V]) *Scan[K, V] {

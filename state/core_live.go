@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"sync/atomic"
+	"unsafe"
+
+	"github.com/millrace/millrace/internal/invariant"
+)
+
+// A scan passes every removed key between its bounds, and begins with a copy of the open layer's changes there. In a buffer
+// or a queue, that soon is a thousand times the rows that it returns. Once scans have wasted enough in these ways, a
+// key-value store gathers all its rows in a tree, if they fit, and scans read only this. It gives the tree up when keeping it
+// current has cost more than scans have gained.
+
+// Costs, in removed keys that a scan passes in the same time.
+const (
+	costOfGathered = 8  // a row that is read into the tree
+	costOfChange   = 4  // a change of the tree
+	costOfOpening  = 32 // a scan of layers and base without any row
+)
+
+// The waste after which a store tries to gather its rows. It doubles with each try.
+const leastPatience, mostPatience = 1 << 12, 1 << 26
+
+// A scanWaste is what the scans of the layers have wasted since the last try.
+type scanWaste struct {
+	keys     atomic.Int64 // added when a scan ends
+	scans    int64
+	patience int64
+}
+
+// take returns the waste and its average for a scan, and starts anew. It returns false while that is too little for a try.
+func (w *scanWaste) take() (all, each int64, ok bool) {
+	least := int64(leastPatience)
+	if invariant.Enabled { // so that all tests of scans meet the tree
+		least = 16
+	}
+	if all = w.keys.Load(); all < max(w.patience, least) {
+		return 0, 0, false
+	}
+	each = all / max(w.scans, 1)
+	w.keys.Add(-all)
+	w.scans, w.patience = 0, min(2*max(w.patience, least), mostPatience)
+	return all, each, true
+}
+
+// liveRows are all rows of a store, open layer included. Keys and rows are only appended, so a scan needs no more than
+// a copy of the tree, whose nodes are copied when they change.
+type liveRows[V any] struct {
+	tree  *keyTree // pos is the index in rows
+	keys  arena
+	rows  []liveRow[V] // also those that were replaced or removed since
+	bytes int64
+
+	gain       int64 // of a scan
+	credit     int64 // what scans have gained, less what changes have cost
+	mostCredit int64
+}
+
+type liveRow[V any] struct {
+	value     V
+	timestamp int64
+	vlen      uint32 // memory of the value outside the row
+}
+
+// add appends a row, and returns its key for the tree.
+func (l *liveRows[V]) add(key []byte, r liveRow[V]) dirtyKey {
+	chunk, off := l.keys.add(key)
+	l.rows = append(l.rows, r)
+	l.bytes += int64(len(key)) + int64(r.vlen) + 2*int64(unsafe.Sizeof(r)+unsafe.Sizeof(dirtyKey{})) // with spare room
+	return liveKey(l.keys.at(chunk, off, uint32(len(key))), len(l.rows)-1)
+}
+
+func liveKey(key []byte, pos int) dirtyKey { return dirtyKey{key, pos, stem(nil).head(key)} }
+
+// repack frees the rows that were replaced or removed.
+func (l *liveRows[V]) repack() {
+	tree, rows := l.tree, l.rows
+	l.tree, l.keys, l.rows, l.bytes = newKeyTree(copiedDegree), arena{}, make([]liveRow[V], 0, tree.len()+fewStale), 0
+	tree.walk(dirtyKey{}, Forward, func(d dirtyKey) bool {
+		l.tree.load(l.add(d.key, rows[d.pos]))
+		return true
+	})
+}
+
+// fewStale rows that were replaced or removed are not worth a repack.
+const fewStale = 64
+
+// liveLimit returns the most memory of the live rows.
+func (s *core[V]) liveLimit() int64 { return s.share.cache(s.opt.CacheBytes) / 4 }
+
+func (s *core[V]) liveBytes() int64 {
+	if s.live == nil {
+		return 0
+	}
+	return s.live.bytes
+}
+
+// openRange opens a scan of a key-value store, for most rows unless that is 0.
+func (s *core[V]) openRange(r keyRange, most int, o Order) *rowScan[V] {
+	if s.live == nil {
+		if all, each, ok := s.waste.take(); ok {
+			s.gather(all, each)
+		}
+	}
+	if l := s.live; l != nil {
+		l.credit = min(l.credit+l.gain, l.mostCredit)
+		return &rowScan[V]{name: s.name, most: most, live: openLiveScan(l.tree, r, o), liveRows: l.rows}
+	}
+	s.waste.scans++
+	sc := s.openScan(span{ranges: []keyRange{r}, most: most}, o)
+	sc.waste = &s.waste.keys
+	return sc
+}
+
+// gather reads all rows into the tree, unless that would cost more than scans have wasted. It leaves an error to the scan
+// that meets it.
+func (s *core[V]) gather(wasted, each int64) {
+	l := &liveRows[V]{tree: newKeyTree(copiedDegree), gain: each + costOfOpening, credit: wasted, mostCredit: max(wasted, 8*each)}
+	sc := s.openScanOf(s.layers, span{ranges: []keyRange{{}}}, Forward)
+	defer sc.close() //nolint:errcheck // only after a return before the end
+	for limit := s.liveLimit() / 2; sc.next(); {
+		l.tree.load(l.add(sc.key, liveRow[V]{sc.value, sc.timestamp, s.valueBytes(sc.value)}))
+		if l.bytes > limit || int64(len(l.rows)) > max(wasted/costOfGathered, fewStale) {
+			return
+		}
+	}
+	if sc.err == nil {
+		s.live = l
+	}
+}
+
+// updateLive makes a change of c in the live rows as well. It is called before markDirty.
+func (s *core[V]) updateLive(c *Cell[V]) {
+	l, key := s.live, s.young.key(s.young.at(c.index))
+	if !c.OK {
+		l.tree.remove(liveKey(key, 0))
+	} else if l.tree.set(l.add(key, liveRow[V]{c.lend(), c.Timestamp, s.valueBytes(c.Value)})) && c.state&cellDirty == 0 {
+		c.state |= cellFresh // Put has not looked. If the row leaves before the next Seal, it needs no tombstone
+	}
+	limit := s.liveLimit()
+	full := l.bytes > limit
+	if full || len(l.rows) > 4*l.tree.len()+fewStale {
+		l.repack()
+	}
+	if l.credit -= costOfChange; l.credit < 0 || full && l.bytes > limit/4*3 {
+		s.live = nil
+	}
+}
