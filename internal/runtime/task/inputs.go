@@ -4,7 +4,6 @@ package task
 
 import (
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -109,6 +108,7 @@ func (t *Task) Behind(topic string, behind bool) {
 // batch, or until to wait for one, which NextRun tells, or that it waits for calls or is unfinished.
 func (t *Task) Run(now int64, limit int) (n int, err error) {
 	t.tell(now)
+	t.heads = t.heads[:0]
 	most := limit
 	if t.lines != nil {
 		most = 1 // any record may fill a concurrent step
@@ -137,55 +137,6 @@ func (t *Task) Run(now int64, limit int) (n int, err error) {
 		}
 	}
 	return n, nil
-}
-
-// pick chooses the input to go on with, and for how many records at most. None:
-// there is nothing, or something that is waited for.
-func (t *Task) pick(now int64, limit int) (*input, int, error) {
-	if len(t.live) == 1 {
-		in := t.live[0]
-		if len(in.buf) == 0 {
-			return nil, 0, nil
-		}
-		return in, min(limit, len(in.buf)-in.done), nil
-	}
-	var first *input
-	var at int64
-	second := int64(math.MaxInt64)
-	for _, in := range t.live {
-		ts, ok, err := t.peek(in)
-		switch {
-		case err != nil:
-			return nil, 0, err
-		case !ok:
-			continue
-		case first == nil || ts < at:
-			if first != nil {
-				second = min(second, at)
-			}
-			first, at = in, ts
-		default:
-			second = min(second, ts)
-		}
-	}
-	if first == nil || t.waits(now) {
-		return nil, 0, nil
-	}
-	return first, first.until(second, limit), nil
-}
-
-// until is how many records of in come before time end, at least one.
-func (in *input) until(end int64, limit int) int {
-	if in.extracts {
-		return 1
-	}
-	rest := in.buf[in.done:min(len(in.buf), in.done+limit)]
-	for i := 1; i < len(rest); i++ {
-		if rest[i].Timestamp > end {
-			return i
-		}
-	}
-	return len(rest)
 }
 
 // peek gives the time of an input's next record. Records that cannot be decoded are

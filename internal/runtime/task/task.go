@@ -69,6 +69,7 @@ type Task struct {
 	outs           map[*plan.Node][]any // of sources: the entries of their children
 	inputs         []*input             // in the order of their first sources, those of a pattern in order of their names
 	live           []*input             // those of them that records are taken from
+	heads          heads                // of those, during a call of Run
 	byTopic        map[string]*input
 	hooks          []hook
 	timed          []timed
