@@ -5,7 +5,6 @@ package link
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,10 +12,6 @@ import (
 	"github.com/millrace/millrace/internal/runtime/link/batch"
 	"github.com/millrace/millrace/internal/runtime/link/cursor"
 )
-
-// secondWait is how long the broker may wait for records at first on a second connection. A partition that is
-// resumed meanwhile waits no longer than that to be fetched. It doubles with each empty fetch.
-const secondWait = 100 * time.Millisecond
 
 // request sends a request and returns the broker's answers to it.
 func (f *fetcher) request(ctx context.Context, session *cursor.Session, r *cursor.Request) ([]*cursor.Answer, error) {
@@ -47,12 +42,8 @@ func (f *fetcher) request(ctx context.Context, session *cursor.Session, r *curso
 // fetch is request for a fetch. It measures how much the batches grow.
 func (f *fetcher) fetch(ctx context.Context, broker *kgo.Broker, session *cursor.Session, r *cursor.Request) ([]*cursor.Answer, error) {
 	all, part := f.size.bounds()
-	wait := f.maxWait
-	if r.Conn.Second {
-		wait = min(wait, secondWait<<min(r.EmptyFetches, 10))
-	}
 	req := session.Request(r, part)
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), f.minWant, all
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(r.Wait(f.maxWait).Milliseconds()), f.minWant, all
 	r.MaxBytes = all
 	resp, loan, err := f.send(ctx, broker, req)
 	if err != nil {

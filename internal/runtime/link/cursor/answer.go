@@ -133,15 +133,15 @@ func Yield(answers []*Answer, maxBytes int32) (records int, behind bool) {
 // Done ends a request. It takes an answer for each partition, nil for one that the broker left out; answers is
 // nil if the broker did not answer at all.
 func (s *Set) Done(r *Request, answers []*Answer) {
-	if r.Kind == Fetch {
-		s.line(r.Conn).fetching = false
-	}
 	if r.Conn.Second { // its partitions are free for the first connection, whose fetch may have ended meanwhile
 		s.touch(r.Conn.Node)
 	}
 	progress := false
 	for i, a := range answers {
 		progress = progress || a != nil && a.Next > r.items[i].Offset
+	}
+	if r.Kind == Fetch {
+		s.line(r.Conn).ended(progress)
 	}
 	for i := range r.items {
 		it := &r.items[i]
@@ -202,7 +202,7 @@ func (s *Set) fetched(c *cursor, conn Conn, it *Item, a *Answer, progress bool) 
 		c.tries = 0
 		return
 	}
-	if len(a.Records) > 0 {
+	if c.end = a.end; len(a.Records) > 0 {
 		memory := int64(a.Memory)
 		if c.paused && s.keepBytes > 0 && s.keptBytes+memory > s.keepBytes {
 			return

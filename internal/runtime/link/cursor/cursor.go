@@ -33,6 +33,7 @@ type cursor struct {
 	moved  bool // something was fetched since it was assigned
 
 	offset     int64 // to be fetched next
+	end        int64 // of what could be read at the last fetch that brought records
 	epoch      int32 // leader epoch of the record before offset, -1 if unknown
 	checkEpoch bool  // ask the leader first whether its log has that record (KIP-320)
 

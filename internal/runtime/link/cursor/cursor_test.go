@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	diff "github.com/google/go-cmp/cmp"
 
@@ -330,19 +331,60 @@ func TestACursorThatBeginsToFlowTakesTheSecondWay(t *testing.T) {
 		t.Error("the broker's ways are not told")
 	}
 	k := wantNext(t, s, second, asked{Fetch, 1, 7, -1})
-	if k.EmptyFetches != 0 {
-		t.Errorf("it has brought nothing %d times before its first", k.EmptyFetches)
-	}
+	wantWait(t, j, time.Second)
+	wantWait(t, k, secondWait)
 	s.Done(k, []*Answer{empty(7)})
 	k = wantNext(t, s, second, asked{Fetch, 1, 7, -1})
-	if k.EmptyFetches != 1 {
-		t.Errorf("it has brought nothing %d times, want 1", k.EmptyFetches)
-	}
+	wantWait(t, k, 2*secondWait)
 	s.Done(k, []*Answer{brought(7, 8)})
 	wantNext(t, s, second) // one answer ahead here too
 	s.Done(j, []*Answer{empty(7)})
 	wantTaken(t, s, [2]int64{7, 7})
 	wantNext(t, s, first, asked{Fetch, 0, 7, -1}, asked{Fetch, 1, 8, 5})
+}
+
+func wantWait(t *testing.T, r *Request, want time.Duration) {
+	t.Helper()
+	if got := r.Wait(time.Second); got != want {
+		t.Errorf("the broker may wait %v, want %v", got, want)
+	}
+}
+
+// Idle partitions may occupy both connections, and a partition with a backlog would wait for one of them after each pause.
+func TestTheSecondWayWaitsBrieflyWhileAnotherPartitionHasABacklog(t *testing.T) {
+	cursorC := assign.Partition{Topic: "t", Num: 2}
+	for name, backlog := range map[string]func(s *Set, fetch *Request){
+		"by its end": func(s *Set, fetch *Request) {
+			more := brought(7, 8)
+			more.end = 100
+			s.Done(fetch, []*Answer{more})
+			wantTaken(t, s, [2]int64{7, 7})
+			s.Resume([]assign.Partition{cursorB})
+			wantNext(t, s, first, asked{Fetch, 0, 8, 5}, asked{Fetch, 1, 7, -1})
+		},
+		"by its pause": func(s *Set, fetch *Request) {
+			s.Done(fetch, []*Answer{brought(7, 8)})
+			s.Pause([]assign.Partition{cursorA})
+			s.Resume([]assign.Partition{cursorB})
+			wantNext(t, s, first, asked{Fetch, 1, 7, -1})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := flowing(0, 7, -1, cursorA, cursorB, cursorC)
+			s.SetLeaders("t", &TopicLeaders{ID: [16]byte{1}, Partitions: slices.Repeat([]Leader{{1, 5}}, 3)})
+			s.Pause([]assign.Partition{cursorB, cursorC})
+			backlog(s, wantNext(t, s, first, asked{Fetch, 0, 7, -1}))
+			s.Resume([]assign.Partition{cursorC})
+			for _, want := range []time.Duration{backlogWait, 2 * backlogWait, 3 * backlogWait} {
+				k := wantNext(t, s, second, asked{Fetch, 2, 7, -1})
+				wantWait(t, k, want)
+				s.Done(k, []*Answer{empty(7)})
+			}
+			s.Done(wantNext(t, s, second, asked{Fetch, 2, 7, -1}), []*Answer{brought(7, 8)})
+			wantTaken(t, s, [2]int64{7, 7})
+			wantWait(t, wantNext(t, s, second, asked{Fetch, 2, 8, 5}), backlogWait)
+		})
+	}
 }
 
 func TestAFailureThatPassesHasTheLeadersAskedForAgain(t *testing.T) {

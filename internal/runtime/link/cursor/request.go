@@ -5,6 +5,7 @@ package cursor
 import (
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -27,13 +28,32 @@ const (
 type Request struct {
 	Kind Kind
 	Conn Conn
-	// EmptyFetches is how many fetches in a row have returned nothing, of the partition with the fewest.
-	EmptyFetches int
 	// MaxBytes is the bound on the answer that a fetch was sent with. The sender sets it.
 	MaxBytes int32
 
 	items []Item // in the order of their partitions
 	turn  uint   // counts the fetches of the connection
+
+	emptyFetches int  // in a row, of the partition with the fewest
+	idleFetches  int  // in a row, of the connection
+	backlog      bool // of any partition at this broker
+}
+
+// While a fetch waits on the second connection, a partition that is resumed has no way to the broker.
+const (
+	secondWait  = 100 * time.Millisecond // doubles with each empty fetch
+	backlogWait = 2 * time.Millisecond   // in its place while a backlog is worked off; each empty fetch adds as much
+)
+
+// Wait returns how long the broker may wait for records, up to most.
+func (r *Request) Wait(most time.Duration) time.Duration {
+	switch {
+	case !r.Conn.Second:
+		return most
+	case r.backlog:
+		return min(most, backlogWait*time.Duration(1+r.idleFetches))
+	}
+	return min(most, secondWait<<min(r.emptyFetches, 10))
 }
 
 // An Item is a partition in a request.
@@ -52,7 +72,15 @@ type Item struct {
 type line struct {
 	fetching bool      // a fetch is under way
 	turn     uint      // counts the fetches
+	idle     int       // fetches in a row that returned nothing
 	items    [2][]Item // memory for even and odd turns: a Session keeps the items of the last one
+}
+
+// ended is called for each fetch. progress reports whether it has moved a partition on.
+func (l *line) ended(progress bool) {
+	if l.fetching, l.idle = false, l.idle+1; progress {
+		l.idle = 0
+	}
 }
 
 func (s *Set) line(conn Conn) *line {
@@ -76,7 +104,9 @@ func (s *Set) Next(conn Conn) Request {
 	l := s.line(conn)
 	var checks []Item
 	fetches := l.items[l.turn%2][:0]
+	r := Request{Conn: conn, turn: l.turn, idleFetches: l.idle}
 	for _, c := range s.order {
+		r.backlog = r.backlog || c.leader.Node == conn.Node && c.hasBacklog()
 		switch {
 		case c.leader.Node != conn.Node || c.ahead != nil:
 		case c.leaderless || c.busy || c.failed || !c.begun:
@@ -86,7 +116,6 @@ func (s *Set) Next(conn Conn) Request {
 			fetches = append(fetches, c.item())
 		}
 	}
-	r := Request{Conn: conn, turn: l.turn}
 	switch {
 	case len(checks) > 0:
 		r.Kind, r.items = EpochEnds, checks
@@ -97,8 +126,8 @@ func (s *Set) Next(conn Conn) Request {
 	}
 	for i := range r.items {
 		c := r.items[i].cursor
-		if c.busy = true; i == 0 || c.emptyFetches < r.EmptyFetches {
-			r.EmptyFetches = c.emptyFetches
+		if c.busy = true; i == 0 || c.emptyFetches < r.emptyFetches {
+			r.emptyFetches = c.emptyFetches
 		}
 	}
 	s.busy += len(r.items)
@@ -112,6 +141,9 @@ func (s *Set) free(c *cursor) {
 		s.busy--
 	}
 }
+
+// hasBacklog reports whether the broker has more of a partition, or may get more while its task is busy.
+func (c *cursor) hasBacklog() bool { return c.offset < c.end || c.paused && c.moved }
 
 func (c *cursor) item() Item {
 	return Item{Partition: c.part, cursor: c, term: c.term, id: c.id, leaderEpoch: c.leader.Epoch, Offset: c.offset, Epoch: c.epoch}
