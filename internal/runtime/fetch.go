@@ -15,9 +15,7 @@ func (a *App) fetch(ctx context.Context) {
 		if !a.pressure.ease(ctx) {
 			a.mu.Lock()
 			for _, s := range a.slots {
-				for _, in := range s.inputs() {
-					in.queue.hold()
-				}
+				s.holdFull()
 			}
 			a.mu.Unlock()
 		}
@@ -35,6 +33,13 @@ func (a *App) fetch(ctx context.Context) {
 			a.fail(err)
 			return
 		}
+	}
+}
+
+// holdFull pauses the inputs whose queues are full, so that the fetch loop does not wait for them.
+func (s *slot) holdFull() {
+	for _, in := range s.inputs() {
+		in.queue.hold()
 	}
 }
 

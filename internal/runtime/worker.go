@@ -205,6 +205,9 @@ func (w *worker) step(now time.Time) bool {
 	w.vouch(now.UnixMilli())
 	s := w.next(now)
 	if s == nil {
+		for i := 0; w.waits && i < len(w.slots); i++ {
+			w.slots[i].holdFull() // they wait for a task whose records the fetch loop may have yet to poll
+		}
 		return false
 	}
 	if !s.started || s.leaving || s.discarded {
@@ -217,6 +220,8 @@ func (w *worker) step(now time.Time) bool {
 	s.listed.Store(false)
 	if w.refillable(s) { // something came between the look and the line above
 		s.offer()
+	} else {
+		s.holdFull() // they may wait for another input, whose records the fetch loop has yet to poll
 	}
 	return true
 }
