@@ -129,7 +129,7 @@ func (l *life) ready() (names []string) {
 
 // unfinished reports whether the task has portions to run, or a record that has waited for them.
 func (l *life) unfinished() bool {
-	return l.task.Unfinished() || slices.ContainsFunc(l.sub.Topics(nil), func(name string) bool { return l.task.Pending(name) > 0 })
+	return l.task.Unfinished() || slices.ContainsFunc(l.sub.Topics(nil), func(name string) bool { return l.task.Input(name).Pending() > 0 })
 }
 
 func (l *life) goOn() {

@@ -216,16 +216,6 @@ func (s *slot) behind() bool {
 	return false
 }
 
-// dry returns the number of inputs of which the task has no records.
-func (s *slot) dry() (n int) {
-	for p := range s.inputs() {
-		if s.task.Pending(p.Topic) == 0 {
-			n++
-		}
-	}
-	return n
-}
-
 // inStep runs a slice of a task that others keep step with, in parts. ahead says that it has more, which
 // waits for them.
 func (w *worker) inStep(s *slot, now int64) (n int, ahead bool, err error) {

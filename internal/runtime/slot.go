@@ -87,6 +87,7 @@ type slot struct {
 	// comes up to there is processed again.
 	ahead     map[link.Partition]int64
 	task      *task.Task
+	supplied  []supply // see supplies
 	db        state.DB
 	stores    []*openStore
 	origins   map[string]task.Origin // where its inputs stood when it was located
@@ -134,14 +135,6 @@ func (s *slot) endBurst() {
 		s.burst.EndBurst()
 		s.burst = nil
 	}
-}
-
-// pending returns the number of records that the task was offered and has not processed.
-func (s *slot) pending() (n int) {
-	for p := range s.inputs() {
-		n += s.task.Pending(p.Topic)
-	}
-	return n
 }
 
 // offer tells the worker that there is something to do, unless it knows.

@@ -43,14 +43,17 @@ func (t *Task) KeepsBytes(topic string) bool {
 		slices.ContainsFunc(in.sources, func(s source) bool { return s.node.HasSchemas() || s.in.Keeps == nil || s.in.Keeps() })
 }
 
-// Pending is the number of records of a topic that were offered and not processed.
-func (t *Task) Pending(topic string) int {
-	in := t.byTopic[topic]
-	return len(in.buf) - in.done
-}
+// An Input shows how far a task is with one of its topics, as long as the task lasts.
+type Input struct{ of *input }
 
-// Position is the next offset of a topic, -1 if nothing was read yet.
-func (t *Task) Position(topic string) int64 { return t.byTopic[topic].next.Offset }
+// Input returns that of a topic.
+func (t *Task) Input(topic string) Input { return Input{t.byTopic[topic]} }
+
+// Pending is the number of records that were offered and not processed.
+func (in Input) Pending() int { return len(in.of.buf) - in.of.done }
+
+// Position is the next offset, -1 if nothing was read yet.
+func (in Input) Position() int64 { return in.of.next.Offset }
 
 // Pass says that a topic has no records from an offset to another: those of markers, of aborted transactions, or
 // that compaction has removed. false: the task does not stand there.

@@ -229,8 +229,8 @@ func TestTimesAreTakenUpFromWhatWasCommitted(t *testing.T) {
 		tk := taskWith(t, joined(t), &outputs{}, func(c *task.Config) {
 			c.Start = map[string]task.Origin{"a": {Position: task.Position{Offset: 3}, Metadata: foreign}}
 		})
-		if tk.StreamTime() != plan.NoTime || tk.Position("a") != 3 {
-			t.Errorf("metadata %q: stream time %d, position %d; want none and 3", foreign, tk.StreamTime(), tk.Position("a"))
+		if tk.StreamTime() != plan.NoTime || tk.Input("a").Position() != 3 {
+			t.Errorf("metadata %q: stream time %d, position %d; want none and 3", foreign, tk.StreamTime(), tk.Input("a").Position())
 		}
 	}
 }

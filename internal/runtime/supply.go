@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package runtime
+
+import (
+	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/task"
+)
+
+// A supply is an input as the worker sees it, which passes all inputs of a task several times for each slice.
+type supply struct {
+	*progress
+	part   link.Partition
+	inTask task.Input
+}
+
+// supplies returns those of all inputs of a task that its worker has.
+func (s *slot) supplies() []supply {
+	if ins := s.inputs(); len(s.supplied) != len(ins) { // inputs are only added
+		s.supplied = make([]supply, 0, len(ins))
+		for p, in := range ins {
+			s.supplied = append(s.supplied, supply{in, p, s.task.Input(p.Topic)})
+		}
+	}
+	return s.supplied
+}
+
+// notePositions notes how far a task has come, and releases the batches that it has ended. It reports whether there was one.
+func (w *worker) notePositions(s *slot) (ended bool) {
+	for _, in := range s.supplies() {
+		at := in.inTask.Position()
+		if b := in.given; b.Records != nil && in.inTask.Pending() == 0 {
+			ended = true
+			in.queue.done(b.Bytes)
+			in.given = link.Batch{}
+			if b.Next > at && s.task.Pass(in.part.Topic, at, b.Next) {
+				at = b.Next
+			}
+			if s.pool == nil { // else records that wait for calls point into the batch
+				w.app.member.Recycle(b.Records)
+			}
+			if !s.task.KeepsBytes(in.part.Topic) {
+				b.Loan.Return()
+			}
+		}
+		if at >= 0 && at != in.position.Load() && !s.task.Unfinished() {
+			in.position.Store(at)
+		}
+	}
+	return ended
+}
+
+// refill gives the task the next batch of each input that it has nothing of.
+func (w *worker) refill(s *slot) {
+	for _, in := range s.supplies() {
+		if in.inTask.Pending() > 0 {
+			continue
+		}
+		behind := in.fetched.Load() < in.end.Load() // before the queue: a batch counts as fetched once it is there
+		b, err := in.queue.take()
+		if err != nil {
+			w.app.fail(err)
+			return
+		}
+		if b.Records == nil {
+			s.task.Behind(in.part.Topic, behind)
+			continue
+		}
+		in.given = b
+		if in.unchecked > 0 {
+			w.app.checkKeys(in.part, in.progress, b.Records)
+		}
+		if err := s.task.Offer(in.part.Topic, b.Records); err != nil {
+			w.failed(err)
+			return
+		}
+		unread, perRecord := b.More.Memory()
+		s.task.Foresee(in.part.Topic, in.queue, unread, perRecord)
+		s.fetchSchemas(in.part.Topic)
+	}
+}
+
+func (w *worker) refillable(s *slot) bool {
+	for _, in := range s.supplies() {
+		if in.inTask.Pending() > 0 {
+			continue
+		}
+		if empty, _ := in.queue.empty(); !empty {
+			return true
+		}
+	}
+	return false
+}
+
+// pending returns the number of records that the task was offered and has not processed.
+func (s *slot) pending() (n int) {
+	for _, in := range s.supplies() {
+		n += in.inTask.Pending()
+	}
+	return n
+}
+
+// dry returns the number of inputs of which the task has no records.
+func (s *slot) dry() (n int) {
+	for _, in := range s.supplies() {
+		if in.inTask.Pending() == 0 {
+			n++
+		}
+	}
+	return n
+}
