@@ -61,3 +61,34 @@ func (a *ahead) close() {
 	a.stop()
 	a.reads.Wait()
 }
+
+// A short changelog takes little but its round trips, so some are read before their turn.
+const mostEarly, shortOffsets = 8, 10_000
+
+// aheads are the readers of a task's changelogs, which are restored one after the other.
+type aheads struct {
+	count   int
+	offsets func(i int) int64 // that are to be read
+	open    func(i int) *ahead
+
+	opened  int
+	waiting []*ahead
+}
+
+// next returns the reader of the next changelog, which the caller closes.
+func (as *aheads) next() *ahead {
+	for len(as.waiting) == 0 || as.opened < as.count && len(as.waiting) <= mostEarly && as.offsets(as.opened) <= shortOffsets {
+		as.waiting = append(as.waiting, as.open(as.opened))
+		as.opened++
+	}
+	a := as.waiting[0]
+	as.waiting = as.waiting[1:]
+	return a
+}
+
+// close ends those that next has not returned.
+func (as *aheads) close() {
+	for _, a := range as.waiting {
+		a.close()
+	}
+}

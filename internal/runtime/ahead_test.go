@@ -65,6 +65,32 @@ func TestReadingAheadEndsWithWhoReads(t *testing.T) {
 	})
 }
 
+func TestOnlyShortChangelogsAreReadBeforeTheirTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const long = mostEarly + 2
+		var all []*ahead
+		as := aheads{
+			count:   long + 3,
+			offsets: func(i int) int64 { return shortOffsets + map[int]int64{long: 1}[i] },
+			open:    func(int) *ahead { all = append(all, readAhead(t.Context(), stuck{})); return all[len(all)-1] },
+		}
+		for i := range long + 1 {
+			want := min(i+1+mostEarly, long)
+			if i == long {
+				want = as.count
+			}
+			a := as.next()
+			if a.close(); a != all[i] || len(all) != want {
+				t.Errorf("at the turn of changelog %d, %d are read, want %d", i, len(all), want)
+			}
+		}
+		as.close()
+		for _, a := range all {
+			a.reads.Wait()
+		}
+	})
+}
+
 // stuck is a reader that gets no answer.
 type stuck struct{}
 

@@ -173,8 +173,15 @@ func (a *App) tryOpen(s *slot, path string) error {
 		return err
 	}
 	s.beginRestore()
+	reads := aheads{
+		count: len(logs), offsets: func(i int) int64 { return ranges[logs[i]].End - from[i] },
+		open: func(i int) *ahead {
+			return readAhead(s.ctx, a.cluster.Read(logs[i], s.stores[i].header.ChangelogID, from[i], ranges[logs[i]].End))
+		},
+	}
+	defer reads.close()
 	for i, o := range s.stores {
-		if err := a.restore(s, o, from[i], ranges[logs[i]].End); err != nil {
+		if err := a.restore(s, o, reads.next(), from[i]); err != nil {
 			return err
 		}
 	}
@@ -264,11 +271,9 @@ func (a *App) startOf(s *slot, o *openStore, log link.Range) (int64, error) {
 	return have.Position, nil
 }
 
-// restore reads a changelog up to its end, as it was when the restore began.
-func (a *App) restore(s *slot, o *openStore, from, end int64) error {
-	part := link.Partition{Topic: o.header.Changelog, Num: o.header.Partition}
+// restore reads a changelog up to its end, as it was when the restore began, and closes r.
+func (a *App) restore(s *slot, o *openStore, r *ahead, from int64) error {
 	began := time.Now()
-	r := readAhead(s.ctx, a.cluster.Read(part, o.header.ChangelogID, from, end))
 	defer r.close()
 	var changes []state.Change
 	for {
@@ -297,7 +302,7 @@ func (a *App) restore(s *slot, o *openStore, from, end int64) error {
 	if err := o.store.Restored(); err != nil {
 		return fmt.Errorf("restore store %q: %w", o.store.Name(), err)
 	}
-	a.log.Debug("store restored", "task", s.id, "store", o.store.Name(), "offset", end, "took", time.Since(began))
+	a.log.Debug("store restored", "task", s.id, "store", o.store.Name(), "offset", from, "took", time.Since(began))
 	return nil
 }
 
