@@ -205,6 +205,9 @@ func TestRowsLeaveInOrderWhileABufferSpills(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		s := newBufferScene(t, 64<<10)
 		n := s.beginSpill(0)
+		if !(&heldStore[string, int]{of: s.buffer}).Spilled() {
+			t.Error("the move is not reported before its end")
+		}
 		s.add(n, n+50)
 		s.leave(0, 1000)
 		s.loaded = !restart

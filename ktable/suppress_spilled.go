@@ -13,8 +13,10 @@ import (
 
 // A buffer whose index has outgrown its memory has a time row in the store for each row, and scans these.
 
-// Spilled implements [plan.Buffer].
-func (s *heldStore[K, V]) Spilled() bool { return s.of != nil && s.of.loaded && s.of.index == nil }
+// Spilled implements [plan.Buffer]. It holds from the beginning of the move.
+func (s *heldStore[K, V]) Spilled() bool {
+	return s.of != nil && s.of.loaded && (s.of.index == nil || s.of.moving != nil)
+}
 
 // movedPerRow is the number of older rows that get their time row with each new one. All at once, they would take several times
 // the index's memory until the next commit.
