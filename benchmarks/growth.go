@@ -40,6 +40,7 @@ func dimensions() []dimension {
 		{name: "length", title: "bytes of a record's value", per: "byte", least: 100, measure: application(longRecords, passed)},
 		{name: "partitions", title: "partitions of an application", per: "record", least: 4, measure: (*trial).partitions},
 		{name: "steps", title: "steps of a topology", per: "record and step", least: 3, measure: application(manySteps, stepped)},
+		{name: "inputs", title: "topics that a task reads", per: "record", least: 2, measure: application(manyInputs, counts)},
 		{name: "windows", title: "open windows", per: "record", least: 5000, scales: true, measure: application(openWindows, counts)},
 		{name: "overlap", title: "records of a moving count window", per: "record", least: 10, measure: application(movingWindows, moved)},
 		{name: "suppress", title: "rows waiting in Suppress", per: "record", least: 5000, scales: true, long: true, measure: application(waitingRows, finalCounts)},

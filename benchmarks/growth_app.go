@@ -25,6 +25,11 @@ func manySteps(t *trial) workload {
 	return workload{topology: "steps", stores: "memory", size: t.size, input: input{records: t.records(500_000), keys: 10_000, every: 10, step: time.Millisecond}}
 }
 
+// manyInputs has each record in another topic than the one before. The counts are right only if they are merged by time.
+func manyInputs(t *trial) workload {
+	return workload{topology: "inputs", stores: "memory", input: input{records: t.records(1_000_000), keys: 10_000, every: 1, step: time.Millisecond, topics: t.size}}
+}
+
 // openWindows counts in a series of tumbling windows, each with two records per key on average. A seventh of the keys
 // then gets none, so there are so many more keys. At least two windows are full, and a few records close the last.
 func openWindows(t *trial) workload {

@@ -191,12 +191,12 @@ func (t *trial) compacted(ctx context.Context) error {
 	return err
 }
 
-// createTopic starts a broker with the empty topic of an input.
+// createTopic starts a broker with the empty topics of an input.
 func (t *trial) createTopic(ctx context.Context, in input, metrics bool, flags ...string) error {
 	if err := t.startBroker(ctx, metrics, flags...); err != nil {
 		return err
 	}
-	return t.withClient(func(c *kgo.Client) error { return createWith(ctx, kadm.NewClient(c), in.partitions(), in.topic()) })
+	return t.withClient(func(c *kgo.Client) error { return createWith(ctx, kadm.NewClient(c), in.partitions(), in.names()...) })
 }
 
 // openTopic is createTopic, and returns a producer for the topic.

@@ -114,7 +114,7 @@ func (r *growthReport) factorTable(b *strings.Builder) {
 - Memory is the peak of the application, or of the broker in its rows, divided by the size. It includes the process's fixed part, which lowers the factors of small sizes.
 - Counts send every update on. Keys get 1.5 records each, windows about two. Suppress holds the same windows' counts until they close.
 - A moving count window begins with each record of its key, so as many overlap as one has records.
-- Long records pass through a map and a filter. Each step of a topology adds one to a number.
+- Long records pass through a map and a filter. Each step of a topology adds one to a number. The topics of a task get the records in turn, and are counted together.
 - The producer holds 10,000 records at most, so more partitions mean shorter batches. One topic is fetched 100 times, each time over a new connection.
 - With a reader, each request brings ten records for each partition, and the next follows when they are read.
 - Of a consumer's idle partitions one gets records, one at a time. Each costs a produce, and a fetch in a session.

@@ -73,12 +73,15 @@ func (w wire) options() (options []kgo.Opt) {
 	return options
 }
 
-// produce writes the records of an input to the client's topic.
+// produce writes the records of an input to the client's topic, or to its own if it has several.
 func produce(ctx context.Context, client *kgo.Client, in input) error {
 	failed := make(chan error, 1)
-	i := 0
+	i, names := 0, in.names()
 	for r := range in.all() {
 		record := &kgo.Record{Key: r.Key, Value: r.Value, Headers: in.headers(i), Timestamp: time.UnixMilli(r.Time)}
+		if len(names) > 1 {
+			record.Topic = names[i%len(names)]
+		}
 		i++
 		client.Produce(ctx, record, func(_ *kgo.Record, err error) {
 			if err != nil {

@@ -165,7 +165,7 @@ func (c *contender) untilDone(ctx context.Context, w workload, topic, group stri
 		}
 		var sum int64
 		committed.Each(func(o kadm.OffsetResponse) {
-			if o.Topic == topic || o.Topic == w.table.topic() {
+			if first, _, _ := strings.Cut(o.Topic, "."); o.Topic == topic || first == topic || o.Topic == w.table.topic() {
 				sum += max(0, o.At)
 			}
 		})

@@ -49,6 +49,7 @@ type input struct {
 	full    bool          // each key comes once, mixed, before any comes again
 	length  int           // bytes of a value; 0: valueBytes
 	spread  int           // partitions of the topic; 0: partitions
+	topics  int           // more than one: the records go to them in turn
 	wire    wire
 
 	// With events, the records are NEXMark's of one kind, and only their number is set above.
@@ -102,6 +103,15 @@ func (in input) topic() string {
 		kind = fmt.Sprintf("%s-%t-%t-%s-%d", kind, in.wire.uuids, in.wire.headers, in.wire.codec, in.wire.batch)
 	}
 	return fmt.Sprintf("%s-%d-%d-%d-%d-%d", kind, in.records, in.keys, in.every, in.step.Milliseconds(), in.from.Milliseconds())
+}
+
+// names returns the topics of the input. All begin with its topic.
+func (in input) names() []string {
+	names := []string{in.topic()}
+	for i := 1; i < in.topics; i++ {
+		names = append(names, fmt.Sprintf("%s.%d", names[0], i))
+	}
+	return names
 }
 
 func (in input) partitions() int32 { return int32(cmp.Or(in.spread, partitions)) }

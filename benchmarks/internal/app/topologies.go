@@ -4,6 +4,7 @@ package app
 
 import (
 	"fmt"
+	"regexp"
 	"time"
 
 	"github.com/millrace/millrace/kstream"
@@ -15,7 +16,7 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// topologies are those of Peer.java, by the same names, and four that only the group growth
+// topologies are those of Peer.java, by the same names, and five that only the group growth
 // runs. Keys are strings, values bytes, results counts or bytes.
 var topologies = map[string]func(t *processor.Topology, a *app, output string){
 	"pass": func(t *processor.Topology, a *app, output string) {
@@ -66,6 +67,10 @@ var topologies = map[string]func(t *processor.Topology, a *app, output string){
 			s = s.MapValues(func(n int64) int64 { return n + 1 })
 		}
 		s.To(topic.Of[string, int64](output))
+	},
+	"inputs": func(t *processor.Topology, a *app, output string) {
+		all := topic.Matching[string, []byte](regexp.QuoteMeta(a.input) + `(\.\d+)?`)
+		kstream.FromPattern(t, all).GroupByKey().Count("counts", a.emit()).To(topic.Of[string, int64](output))
 	},
 	"open-windows": func(t *processor.Topology, a *app, output string) {
 		counts, out := a.sizedWindows(t, output)
