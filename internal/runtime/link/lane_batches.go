@@ -262,9 +262,9 @@ func (l *batchLane) Full(wake chan struct{}) bool {
 	if full {
 		l.waiter = wake
 	}
-	sealed := full && l.box.SealAll() // nothing is gained by lingering
+	due := full && l.box.EndLinger(time.Now()) // sealed batches of a few records would take a round trip each
 	l.mu.Unlock()
-	if sealed {
+	if due {
 		l.poke()
 	}
 	return full

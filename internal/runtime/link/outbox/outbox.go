@@ -164,8 +164,14 @@ func (o *Outbox) SealAll() bool {
 	return some
 }
 
-// Idle ends the lingering of all batches, on average at most once per linger. It reports whether Take may have a
-// request now. The batches stay open: one that waits for a request to return still takes records.
+// EndLinger ends the lingering of all batches. It reports whether Take may have a request now. The batches stay open:
+// one that waits for a request to return still takes records.
+func (o *Outbox) EndLinger(now time.Time) bool {
+	o.cutShort = now.Add(o.linger)
+	return len(o.active) > 0
+}
+
+// Idle is EndLinger, on average at most once per linger.
 func (o *Outbox) Idle(now time.Time) bool {
 	if o.linger == 0 || now.Before(o.nextIdle) {
 		return false
@@ -173,8 +179,8 @@ func (o *Outbox) Idle(now time.Time) bool {
 	if earliest := now.Add(-o.linger / 2); o.nextIdle.Before(earliest) { // calls a linger apart may each be a little early
 		o.nextIdle = earliest
 	}
-	o.nextIdle, o.cutShort = o.nextIdle.Add(o.linger), now.Add(o.linger)
-	return len(o.active) > 0
+	o.nextIdle = o.nextIdle.Add(o.linger)
+	return o.EndLinger(now)
 }
 
 // sendAt returns when the first batch of an active queue may be sent.
