@@ -3,6 +3,7 @@
 package cursor
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -29,6 +30,7 @@ type Answer struct {
 	batch.Fetched
 	end      int64 // of what may be read
 	hasBytes bool  // even if there is no whole batch in them
+	first    int32 // bytes of the first batch
 }
 
 // noRecords is the answer about each partition that has nothing new, as most of many have.
@@ -112,6 +114,9 @@ func (it *Item) answer(rp *kmsg.FetchResponseTopicPartition, decode Decode) *Ans
 	if rp.LastStableOffset >= 0 {
 		a.end = rp.LastStableOffset
 	}
+	if b := rp.RecordBatches; len(b) >= lengthEnd {
+		a.first = lengthEnd + int32(min(binary.BigEndian.Uint32(b[lengthEnd-4:]), mostBatch))
+	}
 	var err error
 	if a.Fetched, err = decode(it.Partition, it.Offset, rp); err != nil {
 		return refusal(err)
@@ -142,6 +147,7 @@ func (s *Set) Done(r *Request, answers []*Answer) {
 	}
 	if r.Kind == Fetch {
 		s.line(r.Conn).ended(progress)
+		s.noteBatches(r.items, answers)
 	}
 	for i := range r.items {
 		it := &r.items[i]

@@ -44,6 +44,8 @@ type cursor struct {
 	leaderless   bool          // the leader has to be looked up
 	tries        int           // failures in a row of lookups and requests
 
+	batchBytes *int32 // of its topic: see noteBatches
+
 	busy         bool // in a request that is under way
 	emptyFetches int  // in a row that returned nothing
 	queued       bool // in Set.ready
@@ -87,6 +89,8 @@ type Set struct {
 	keepBytes int64 // bounds keptBytes; 0: no bound
 	keptBytes int64 // memory of what paused cursors have ahead
 
+	batchBytes map[string]*int32 // by topic
+
 	lines   map[Conn]*line
 	busy    int             // cursors in requests
 	lookups map[string]bool // topics whose leaders are being looked up
@@ -104,7 +108,7 @@ type Set struct {
 func NewSet(keepBytes int64) *Set {
 	return &Set{
 		parts: map[assign.Partition]*cursor{}, keepBytes: keepBytes,
-		lines: map[Conn]*line{}, lookups: map[string]bool{},
+		batchBytes: map[string]*int32{}, lines: map[Conn]*line{}, lookups: map[string]bool{},
 	}
 }
 
@@ -127,7 +131,7 @@ func (s *Set) Effects() Effects {
 func (s *Set) Assign(parts []assign.Partition) {
 	s.Drop(parts)
 	for _, p := range parts {
-		c := &cursor{part: p, paused: true, leaderless: true, offset: -1, epoch: -1, leader: Leader{-1, -1}}
+		c := &cursor{part: p, paused: true, leaderless: true, offset: -1, epoch: -1, leader: Leader{-1, -1}, batchBytes: s.batchBytesOf(p.Topic)}
 		s.discard(c)
 		s.parts[p] = c
 		s.order = append(s.order, c)

@@ -66,6 +66,7 @@ type Item struct {
 	term        uint64 // of the cursor
 	id          [16]byte
 	leaderEpoch int32
+	batchBytes  int32 // is asked for at least
 }
 
 // A line is the state of a connection.
@@ -146,7 +147,7 @@ func (s *Set) free(c *cursor) {
 func (c *cursor) hasBacklog() bool { return c.offset < c.end || c.paused && c.moved }
 
 func (c *cursor) item() Item {
-	return Item{Partition: c.part, cursor: c, term: c.term, id: c.id, leaderEpoch: c.leader.Epoch, Offset: c.offset, Epoch: c.epoch}
+	return Item{Partition: c.part, cursor: c, term: c.term, id: c.id, leaderEpoch: c.leader.Epoch, Offset: c.offset, Epoch: c.epoch, batchBytes: *c.batchBytes}
 }
 
 // byTopic yields the items of each topic, which stand together.
@@ -193,7 +194,7 @@ func fetchTopics(items []Item, turn uint, partitionBytes int32) (topics []kmsg.F
 		t.Topic, t.TopicID, t.Partitions = run[0].Partition.Topic, run[0].id, slices.Grow(t.Partitions, len(run))
 		for i := range run {
 			it, p := &run[i], kmsg.NewFetchRequestTopicPartition()
-			p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = it.Partition.Num, it.leaderEpoch, it.Offset, partitionBytes
+			p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = it.Partition.Num, it.leaderEpoch, it.Offset, max(partitionBytes, it.batchBytes)
 			t.Partitions = append(t.Partitions, p)
 		}
 		if 0 <= first && first < len(run) {

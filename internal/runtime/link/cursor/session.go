@@ -71,7 +71,7 @@ func differences(known, items []Item) (changed, dropped []Item, ok bool) {
 			if was.id != is.id {
 				return nil, nil, false
 			}
-			if was.Offset != is.Offset || was.leaderEpoch != is.leaderEpoch {
+			if was.Offset != is.Offset || was.leaderEpoch != is.leaderEpoch || was.batchBytes != is.batchBytes {
 				changed = append(changed, *is)
 			}
 			known, items = known[1:], items[1:]

@@ -3,6 +3,7 @@
 package cursor
 
 import (
+	"encoding/binary"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/runtime/link/batch"
 )
 
 // A keeper is a broker's side of one session. It has no records.
@@ -142,5 +144,39 @@ func TestPartitionsOfAllTopicsComeFirstInTurn(t *testing.T) {
 		if got := (assign.Partition{Topic: topics[0].Topic, Num: topics[0].Partitions[0].Partition}); got != it.Partition || len(topics) != 3 {
 			t.Errorf("turn %d: %d topics, beginning with %v", turn, len(topics), got)
 		}
+	}
+}
+
+func TestAPartitionIsAskedForAWholeBatchOfItsTopic(t *testing.T) {
+	const share, most = 20_000, 1 << 20
+	s, session := flowing(0, 7, -1, cursorA, cursorB), new(Session)
+	decode := func(_ assign.Partition, offset int64, _ *kmsg.FetchResponseTopicPartition) (batch.Fetched, error) {
+		return brought(offset, offset+1).Fetched, nil
+	}
+	for _, tt := range []struct{ batch, want int32 }{{300_000, 512 << 10}, {0, 512 << 10}, {5_000_000, most}, {1 << 14, share}, {100, share}} {
+		r := s.Next(first)
+		answers := []*Answer{noRecords, noRecords}
+		if tt.batch > 0 {
+			head := binary.BigEndian.AppendUint32(make([]byte, 8), uint32(tt.batch-12))
+			answers[0] = r.items[0].answer(&kmsg.FetchResponseTopicPartition{RecordBatches: head}, decode)
+		}
+		s.Done(&r, answers)
+		taken(t, s)
+		r = s.Next(first)
+		r.Bound(share, most)
+		for _, p := range session.Request(&r, share).Topics[0].Partitions {
+			if p.PartitionMaxBytes != tt.want {
+				t.Errorf("after a batch of %d bytes, partition %d is asked for %d, want %d", tt.batch, p.Partition, p.PartitionMaxBytes, tt.want)
+			}
+		}
+		s.Done(&r, []*Answer{noRecords, noRecords})
+	}
+}
+
+func TestASessionIsToldOfLargerBatches(t *testing.T) {
+	known, items := manyItems(20), manyItems(20)
+	items[3].batchBytes = 1 << 20
+	if changed, _, _ := differences(known, items); len(changed) != 1 || changed[0].Partition != items[3].Partition {
+		t.Errorf("%v have changed", changed)
 	}
 }
