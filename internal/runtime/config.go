@@ -40,7 +40,7 @@ type Config struct {
 	Guarantee      Guarantee     // AtLeastOnce
 	CommitInterval time.Duration // 30s, under exactly-once 100ms
 	OpenBytes      int64         // uncommitted state that brings a commit on, all stores together. 64 MiB
-	QueueBytes     int64         // fetched and not processed, for each task, before its inputs are paused. 2 MiB
+	QueueBytes     int64         // fetched and not processed, for each task of up to four inputs, before these are paused. 2 MiB
 	// MemoryLimit is the memory, in bytes, that stores, their backend, queues and what is
 	// under way to and from the brokers may take all together. A StoreOptions.Budget is
 	// used as it is, for the stores' part. DefaultMemoryLimit.

@@ -132,14 +132,17 @@ func (a *App) wakeWaiting() {
 	}
 }
 
-// queueBytes is how much of a task may be fetched and not processed before its inputs
-// are held: what the configuration says, within half of its share of the limit if all
+// queueBytes is how much may be fetched and not processed of each of a task's inputs before it is held. Up to
+// sharingInputs share what the configuration says. All stay within half of the task's share of the limit if all
 // tasks were here. The other half is for the last fetch.
-func (a *App) queueBytes() int64 {
+func (a *App) queueBytes(inputs int) int64 {
 	tasks := a.tasksOf(func(*plan.Sub) bool { return true })
 	share := a.memory.limit / 8 / int64(max(tasks, 1))
-	return min(a.cfg.QueueBytes, max(share, leastQueue)/2)
+	return min(a.cfg.QueueBytes/int64(min(inputs, sharingInputs)), max(share, leastQueue)/2/int64(inputs))
 }
+
+// With more than sharingInputs, each would get too little for a round trip to the broker.
+const sharingInputs = 4
 
 // partitionMemory is what one fetch may bring of a partition: as much as the queue of
 // any input takes.
@@ -148,7 +151,7 @@ func (a *App) partitionMemory() int64 {
 	for _, s := range a.plan.Subs {
 		most = max(most, len(s.Topics(a.topics.Load().Matches)))
 	}
-	return a.queueBytes() / int64(most)
+	return a.queueBytes(most)
 }
 
 // shouldCommitEarly tells whether the stores of all tasks together ask for a commit, and this

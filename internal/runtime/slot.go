@@ -191,7 +191,7 @@ func (s *slot) inputs() map[link.Partition]*progress {
 // newInputs makes inputs of partitions, of which nothing is known yet.
 func (a *App) newInputs(s *slot, parts []link.Partition) map[link.Partition]*progress {
 	inputs := make(map[link.Partition]*progress, len(parts))
-	limit := a.queueBytes() / int64(len(s.inputs())+len(parts))
+	limit := a.queueBytes(len(s.inputs()) + len(parts))
 	for _, p := range parts {
 		in := &progress{internal: a.topics.Load().Internal[p.Topic]}
 		if a.topics.Load().ChecksKeys(p.Topic) {
