@@ -67,6 +67,7 @@ type App struct {
 	feeding    atomic.Pointer[[]*slot]           // those that keep step with each other; replaced under mu
 	strides    map[string]int64                  // how far apart they may be, by topology
 	held       atomic.Bool                       // a worker waits for one of them
+	toldSparse atomic.Bool                       // see countStride
 	stuck      stuckClock
 	paused     atomic.Bool
 	standbys   *standbys

@@ -272,6 +272,7 @@ func (w *worker) tellOthers() {
 	if len(list) == 0 {
 		return
 	}
+	w.countStride()
 	w.telling.Store(true)
 	w.lane.Barrier(func(error) {
 		now := time.Now().UnixMilli()

@@ -67,6 +67,7 @@ type worker struct {
 	vouched     int64         // when it last vouched for its tasks, ms since the Unix epoch
 	txnTimeout  time.Duration // of the lane
 	turns       turns
+	strides     strideCount
 	failure     error // of tasks that are to be started again, when inFlight has ended
 	failures    int   // one after the other
 	lastFailure time.Time
@@ -265,6 +266,7 @@ func (w *worker) process(s *slot, now time.Time) bool {
 		return ahead || s.task.Unfinished()
 	}
 	s.processed.Add(int64(n))
+	w.strides.records += n
 	w.ran(s)
 	w.app.trimCaches(now)
 	s.traffic.records.Add(int64(n))
