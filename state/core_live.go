@@ -12,7 +12,8 @@ import (
 // A scan passes every removed key between its bounds, and begins with a copy of the open layer's changes there. In a buffer
 // or a queue, that soon is a thousand times the rows that it returns. Once scans have wasted enough in these ways, a
 // key-value store gathers all its rows in a tree, if they fit, and scans read only this. It gives the tree up when keeping it
-// current has cost more than scans have gained.
+// current has cost more than scans have gained. Only the stores of a program's own steps do so. Those of the DSL know where
+// their rows are, and would lose by it.
 
 // Costs, in removed keys that a scan passes in the same time.
 const (
@@ -26,6 +27,7 @@ const leastPatience, mostPatience = 1 << 12, 1 << 26
 
 // A scanWaste is what the scans of the layers have wasted since the last try.
 type scanWaste struct {
+	counts   bool         // false: the store never gathers its rows
 	keys     atomic.Int64 // added when a scan ends
 	scans    int64
 	patience int64
@@ -100,6 +102,9 @@ func (s *core[V]) liveBytes() int64 {
 
 // openRange opens a scan of a key-value store, for most rows unless that is 0.
 func (s *core[V]) openRange(r keyRange, most int, o Order) *rowScan[V] {
+	if !s.waste.counts {
+		return s.openScan(span{ranges: []keyRange{r}, most: most}, o)
+	}
 	if s.live == nil {
 		if all, each, ok := s.waste.take(); ok {
 			s.gather(all, each)

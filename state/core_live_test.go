@@ -33,7 +33,8 @@ func newBuffered(t testing.TB, cache int64) *buffered {
 	base, err := db.Base("s")
 	b := &buffered{t: t, rows: map[string]string{}, committed: map[string]string{}, logged: map[string]string{}}
 	b.must(err)
-	b.KeyValueStore = OpenKeyValue("s", serde.String, serde.String, base, Options{CacheBytes: cache, ApplyBytes: 64 << 10})
+	b.KeyValueStore, err = KeyValue[string, string]("s").Open(base, Options{CacheBytes: cache, ApplyBytes: 64 << 10})
+	b.must(err)
 	t.Cleanup(func() { b.must(errors.Join(b.Close(), db.Close())) })
 	return b
 }
@@ -155,6 +156,14 @@ func TestScansThatWasteNothingStayWithTheLayers(t *testing.T) {
 	}
 	if b.c.live != nil {
 		t.Error("the store has gathered its rows")
+	}
+}
+
+func TestAStoreWithoutAHandleStaysWithTheLayers(t *testing.T) {
+	b := newBuffered(t, 16<<20)
+	b.KeyValueStore = OpenKeyValue("s", serde.String, serde.String, b.c.base, Options{})
+	if slow := b.churn(100, 20); slow != 100 {
+		t.Errorf("%d of 100 scans have read the layers", slow)
 	}
 }
 

@@ -57,7 +57,7 @@
 // The records that a standby restores wait for the base in the same way (core_follow.go).
 //
 // A scan searches each layer. Where scans are frequent, layers are merged early (core_lag.go), and a sample of
-// their keys shortens the searches (layer_heads.go). A key-value store whose scans pass many removed keys, as those of
+// their keys shortens the searches (layer_heads.go). A program's own key-value store whose scans pass many removed keys, as those of
 // a buffer or a queue do, keeps all its rows in a tree for them (core_live.go).
 //
 // The engine tells a store the keys of the next records ([Warmer]). It reads their places in memory together

@@ -74,13 +74,15 @@ func (h KV[K, V]) Values(s serde.Serde[V]) KV[K, V] {
 	return h
 }
 
-// Open makes the store on base, as [OpenKeyValue] does.
+// Open makes the store on base, as [OpenKeyValue] does. The store may also keep its rows in order: see [KeyValueStore.Range].
 func (h KV[K, V]) Open(base Base, opt Options) (*KeyValueStore[K, V], error) {
 	keys, values, err := keptSerdes(h.handle, opt)
 	if err != nil {
 		return nil, err
 	}
-	return OpenKeyValue(h.name, keys, values, base, opt), nil
+	s := OpenKeyValue(h.name, keys, values, base, opt)
+	s.c.waste.counts = true
+	return s, nil
 }
 
 // A Windows names a window store and its encodings: a handle as [KV] is.

@@ -22,7 +22,7 @@ func (s *KeyValueStore[K, V]) All(o Order) *Scan[K, V] {
 // is read to its end: the base on disk cannot close before.
 //
 // A scan passes the keys that were removed between its bounds. Where that has cost much and the rows fit an eighth of the
-// cache, the store keeps them in order in memory, and scans read only those.
+// cache, the store of a [KV] keeps them in order in memory, and scans read only those.
 func (s *KeyValueStore[K, V]) Range(from, to opt.V[K], o Order) *Scan[K, V] {
 	return s.rangeOf(0, from, to, o)
 }
