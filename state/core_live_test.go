@@ -232,6 +232,10 @@ func TestScansOfLiveRowsSeeTheStoreAsItWas(t *testing.T) {
 			case dice < 5:
 				b.commit()
 			case dice < 50:
+				if step%8 == 0 { // as if many scans had gone before
+					b.c.waste.keys.Add(4 * leastPatience)
+					b.c.waste.patience = 0
+				}
 				if b.c.live != nil {
 					live++
 				}
