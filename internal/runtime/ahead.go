@@ -4,13 +4,14 @@ package runtime
 
 import (
 	"context"
+	"io"
 	"sync"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 )
 
-// An ahead reads a changelog one piece ahead: the next one is fetched and decoded while
+// An ahead reads a log one piece ahead: the next one is fetched and decoded while
 // who has the last one works on it. So two of them are in memory at a time.
 type ahead struct {
 	pieces chan piece
@@ -62,10 +63,10 @@ func (a *ahead) close() {
 	a.reads.Wait()
 }
 
-// A short changelog takes little but its round trips, so some are read before their turn.
+// A short log takes little but its round trips, so some are read before their turn.
 const mostEarly, shortOffsets = 8, 10_000
 
-// aheads are the readers of a task's changelogs, which are restored one after the other.
+// aheads are the readers of logs that are applied one after the other: a task's changelogs, or the partitions of a global table.
 type aheads struct {
 	count   int
 	offsets func(i int) int64 // that are to be read
@@ -75,7 +76,7 @@ type aheads struct {
 	waiting []*ahead
 }
 
-// next returns the reader of the next changelog, which the caller closes.
+// next returns the reader of the next log, which the caller closes.
 func (as *aheads) next() *ahead {
 	for len(as.waiting) == 0 || as.opened < as.count && len(as.waiting) <= mostEarly && as.offsets(as.opened) <= shortOffsets {
 		as.waiting = append(as.waiting, as.open(as.opened))
@@ -91,4 +92,20 @@ func (as *aheads) close() {
 	for _, a := range as.waiting {
 		a.close()
 	}
+}
+
+// A boundedReader ends with the piece that reaches an offset. An ahead then takes nothing from a reader that is used again later.
+type boundedReader struct {
+	reader link.Reader
+	next   link.Position
+	end    int64
+}
+
+// Next implements [link.Reader].
+func (b *boundedReader) Next(ctx context.Context) (recs []plan.Raw, _ link.Position, err error) {
+	if b.next.Offset >= b.end {
+		return nil, b.next, io.EOF
+	}
+	recs, b.next, err = b.reader.Next(ctx)
+	return recs, b.next, err
 }

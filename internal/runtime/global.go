@@ -14,7 +14,6 @@ import (
 	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/task"
-	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
 
@@ -146,6 +145,7 @@ func (g *global) update(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var news []*globalPart
 	for _, p := range g.parts {
 		end, ok := ends[p.Partition]
 		if !ok {
@@ -155,7 +155,28 @@ func (g *global) update(ctx context.Context) error {
 		if err := g.compare(ctx, p, end); err != nil {
 			return err
 		}
-		err := g.read(ctx, p, end.Offset)
+		if p.position.Load() < end.Offset {
+			news = append(news, p)
+		}
+	}
+	return g.readAll(ctx, news)
+}
+
+// readAll reads partitions up to their ends, or a little further.
+func (g *global) readAll(ctx context.Context, parts []*globalPart) error {
+	reads := aheads{
+		count: len(parts), offsets: func(i int) int64 { return parts[i].end.Load() - parts[i].position.Load() },
+		open: func(i int) *ahead {
+			p := parts[i]
+			if p.reader == nil {
+				p.reader = g.app.cluster.Read(p.Partition, g.app.topics.Load().Topics[p.Topic].ID, p.position.Load(), math.MaxInt64)
+			}
+			return readAhead(ctx, &boundedReader{reader: p.reader, next: link.Position{Offset: p.position.Load()}, end: p.end.Load()})
+		},
+	}
+	defer reads.close()
+	for _, p := range parts {
+		err := g.read(ctx, p, reads.next())
 		if gone, ok := errors.AsType[*link.OutOfRangeError](err); ok {
 			err = g.again(ctx, p, gone.Error())
 		}
@@ -200,13 +221,11 @@ func (g *global) again(ctx context.Context, p *globalPart, cause string) error {
 	return nil
 }
 
-// read reads a partition up to end, or a little further. After an error, it is read again from its start or not at all.
-func (g *global) read(ctx context.Context, p *globalPart, end int64) error {
-	if p.reader == nil {
-		p.reader = g.app.cluster.Read(p.Partition, g.app.topics.Load().Topics[p.Topic].ID, p.position.Load(), math.MaxInt64)
-	}
-	for p.position.Load() < end {
-		recs, next, err := p.reader.Next(ctx)
+// read applies what r reads of a partition, and closes r. After an error, it is read again from its start or not at all.
+func (g *global) read(ctx context.Context, p *globalPart, r *ahead) error {
+	defer r.close()
+	for end := p.end.Load(); p.position.Load() < end; {
+		recs, next, err := r.next(ctx)
 		if err != nil {
 			return err
 		}
@@ -297,147 +316,6 @@ func (g *global) note() error {
 	}
 	g.unnoted = err != nil
 	return err
-}
-
-// open opens the stores. Those that do not fit are set aside, and read from the start.
-func (g *global) open(ctx context.Context) error {
-	path := g.app.dir.global(g.app.clusterID, g.sub.Name)
-	for try := 0; ; try++ {
-		err := g.tryOpen(ctx, path)
-		rebuild, ok := errors.AsType[*errRebuild](err)
-		if !ok || try > 0 {
-			return err
-		}
-		if err := g.close(); err != nil {
-			g.app.log.Debug("close stores that are set aside", "topic", g.sub.Name, "err", err)
-		}
-		g.app.log.Warn("a global table is set aside and read again from its topic", "topic", g.sub.Name, "path", path, "cause", rebuild.cause)
-		if err := g.app.cfg.Stores.SetAside(path, rebuild.cause); err != nil {
-			return fmt.Errorf("set state aside: %w", err)
-		}
-	}
-}
-
-func (g *global) tryOpen(ctx context.Context, path string) (err error) {
-	if g.db, err = g.app.openDB(path, g.sub); errors.Is(err, state.ErrUnusable) {
-		return &errRebuild{err.Error()}
-	}
-	if err != nil {
-		return fmt.Errorf("open state: %w", err)
-	}
-	base, err := g.db.Base("positions of the topic") // no store has a name with a space
-	if err != nil {
-		return fmt.Errorf("open the positions: %w", err)
-	}
-	g.noted = state.OpenKeyValue("positions", serde.Int32, serde.Bytes, base, state.Options{})
-	for _, def := range g.sub.Stores {
-		if err := g.openStore(def); err != nil {
-			return err
-		}
-	}
-	if err := g.locate(ctx); err != nil {
-		return err
-	}
-	g.task, err = task.New(task.Config{
-		Sub: g.sub, Stores: storesOf(g.stores), Out: deadOutputs{g}, Now: time.Now().UnixMilli(), MaxIdle: -1, Interceptors: g.app.cfg.Interceptors,
-		Policies: g.app.cfg.Policies, Pause: func(ms int64) error { return link.Pause(g.app.hard, time.Duration(ms)*time.Millisecond) },
-		Report: func(e *task.RecordError) { g.failures.report(g.app.log, e) },
-	})
-	return err
-}
-
-func (g *global) openStore(def *plan.Store) error {
-	base, err := g.db.Base(def.Name)
-	if err != nil {
-		return fmt.Errorf("open the base of store %q: %w", def.Name, err)
-	}
-	o := &openStore{base: base, store: def.Open(base, g.app.cfg.StoreOptions)}
-	g.stores = append(g.stores, o)
-	have, ok, err := base.Header()
-	switch {
-	case errors.Is(err, state.ErrDamaged) || errors.Is(err, state.ErrUnusable):
-		return &errRebuild{fmt.Sprintf("store %q: %v", def.Name, err)}
-	case err != nil:
-		return fmt.Errorf("read the header of store %q: %w", def.Name, err)
-	case ok:
-		if cause := have.Differs(g.header(o.store)); cause != "" {
-			return &errRebuild{fmt.Sprintf("store %q: %s", def.Name, cause)}
-		}
-	}
-	return nil
-}
-
-// header is that of a global store: it holds all partitions, so it says nothing of
-// how far it is.
-func (g *global) header(s state.Store) state.Header {
-	return state.Header{
-		Cluster: g.app.clusterID, ChangelogID: g.app.topics.Load().Topics[g.sub.Name].ID, Changelog: g.sub.Name, Partition: -1,
-		LeaderEpoch: state.NoEpoch, Kind: s.Kind(), Serdes: s.Serdes(), Format: state.Format,
-	}
-}
-
-// place is what is noted of a partition, but for the position.
-func (g *global) place(p *globalPart) state.Header {
-	return state.Header{
-		Cluster: g.app.clusterID, ChangelogID: g.app.topics.Load().Topics[p.Topic].ID, Changelog: p.Topic, Partition: p.Num, Format: state.Format,
-	}
-}
-
-// locate finds where to read each partition from, and whether what was read of it is
-// still true.
-func (g *global) locate(ctx context.Context) error {
-	var parts []link.Partition
-	for _, p := range g.parts {
-		parts = append(parts, p.Partition)
-	}
-	ranges, err := g.app.cluster.Ranges(ctx, parts)
-	if err != nil {
-		return err
-	}
-	for _, p := range g.parts {
-		p.epoch = state.NoEpoch
-		p.end.Store(ranges[p.Partition].End)
-		b, _, ok, err := g.noted.Get(p.Num)
-		if err != nil {
-			return &errRebuild{err.Error()}
-		}
-		if !ok {
-			p.position.Store(ranges[p.Partition].Start)
-			continue
-		}
-		have, err := state.ParseHeader(b)
-		if err != nil {
-			return &errRebuild{err.Error()}
-		}
-		cause, err := checker{g.app.cluster, time.Now()}.misfit(ctx, have, g.place(p), ranges[p.Partition])
-		if err != nil {
-			return err
-		}
-		if cause != "" {
-			return &errRebuild{cause}
-		}
-		p.position.Store(have.Position)
-		p.epoch = have.LeaderEpoch
-	}
-	return nil
-}
-
-func (g *global) close() error {
-	var errs []error
-	if g.lane != nil {
-		g.lane.Close()
-	}
-	for _, o := range g.stores {
-		errs = append(errs, o.store.Close())
-	}
-	if g.noted != nil {
-		errs = append(errs, g.noted.Close())
-	}
-	if g.db != nil {
-		errs = append(errs, g.db.Close())
-	}
-	g.stores, g.noted, g.db, g.task, g.lane = nil, nil, nil, nil, nil
-	return errors.Join(errs...)
 }
 
 // deadOutputs are the outputs of what writes no topics but those of dead letters.

@@ -4,6 +4,8 @@ package runtime_test
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -154,6 +156,48 @@ func TestASteadyFlowIsReadIntoAGlobalTableTenTimesPerSecond(t *testing.T) {
 		}
 		if got := ask(t, c, "k99"); got["k99"] != "999" {
 			t.Errorf("the last row is %q", got["k99"])
+		}
+	})
+}
+
+func TestThePartitionsOfAGlobalTableAreFetchedSideBySide(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := cluster(2)
+		c.Create("g", 20, nil)
+		var mu sync.Mutex
+		var open, most int
+		c.Fault(func(step string, p link.Partition) error {
+			if step == "read" && p.Topic == "g" {
+				mu.Lock()
+				open++
+				most = max(most, open)
+				mu.Unlock()
+				time.Sleep(20 * time.Millisecond) // simulated: a round trip
+				mu.Lock()
+				open--
+				mu.Unlock()
+			}
+			return nil
+		})
+		for _, when := range []string{"at the start", "later"} {
+			want := map[string]string{}
+			for i := range 200 {
+				want["k"+strconv.Itoa(i)] = when
+				setRow(c, "k"+strconv.Itoa(i), when)
+			}
+			if when == "at the start" {
+				app(t, c, lookingUp(t))
+			}
+			time.Sleep(time.Second) // simulated
+			if diff := cmp.Diff(want, ask(t, c, slices.Collect(maps.Keys(want))...)); diff != "" {
+				t.Errorf("rows %s (-want +got):\n%s", when, diff)
+			}
+			mu.Lock()
+			if most != 9 {
+				t.Errorf("%s, %d partitions are fetched at a time, want 9", when, most)
+			}
+			most = 0
+			mu.Unlock()
 		}
 	})
 }
