@@ -108,6 +108,9 @@ func (l *batchLane) Amend(fn func()) {
 
 // Commit implements [TransactionalLane].
 func (l *batchLane) Commit(ctx context.Context, m Member, offsets map[Partition]Position) error {
+	if err := l.Begin(ctx); err != nil { // offsets alone have not waited for it
+		return l.fail(err)
+	}
 	ctx, cancel := l.within(ctx)
 	defer cancel()
 	l.mu.Lock()

@@ -134,6 +134,28 @@ func TestATransactionIsSeenWholeOrNotAtAll(t *testing.T) {
 	})
 }
 
+func TestALaneThatHasNotBegunCommitsOffsets(t *testing.T) {
+	withTransactions(t, func(t *testing.T, cfg link.Config) {
+		cfg.Group += "-unbegun"
+		k, p := open(t, cfg), link.Partition{Topic: cfg.Group}
+		ctx := within(t, 30*time.Second)
+		create(t, k, p.Topic, 1, nil)
+		m := sit(t, cfg, p.Topic, "")
+		m.await(t, "the partition", owns(1))
+		l := m.k.TransactionalLane(cfg.Group)
+		if err := barrier(t, l); err != nil {
+			t.Fatal(err)
+		}
+		l.Cut()
+		if err := l.Commit(ctx, m.Member, map[link.Partition]link.Position{p: {Offset: 3, Epoch: -1}}); err != nil {
+			t.Fatal(err)
+		}
+		if at, err := k.Committed(ctx, []link.Partition{p}); err != nil || at[p].Offset != 3 {
+			t.Errorf("offset %v is committed (%v), want 3", at, err)
+		}
+	})
+}
+
 // A process that is gone has left a transaction open, and its session lasts.
 func TestWhatAnInstanceHasLeftOpenIsEnded(t *testing.T) {
 	withTransactions(t, func(t *testing.T, cfg link.Config) {
