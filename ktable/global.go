@@ -30,9 +30,10 @@ type GlobalTable[K, V any] struct {
 //
 // An instance reads all partitions, to where they end, before its tasks begin, and goes
 // on reading every 100 ms: a record of a stream meets what has come by then, whatever
-// its timestamp. A record that cannot be decoded meets Config.OnDecodeError, which may
-// be Fail or Skip here. Partitions that the topic is given later are read from the next
-// start on.
+// its timestamp. While a producer's transaction is open, a partition ends before its
+// first record, also for what others have written since. A record that cannot be decoded
+// meets Config.OnDecodeError. Partitions that the topic is given later are read from the
+// next start on.
 func Global[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]) *GlobalTable[K, V] {
 	flow.CheckTopic(t, in)
 	if len(serde.EncodingOf(serde.Stored(in.ValueSerde()))) > 1 {

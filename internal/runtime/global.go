@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -145,21 +146,13 @@ func (g *global) update(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var news []*globalPart
-	for _, p := range g.parts {
-		end, ok := ends[p.Partition]
-		if !ok {
-			continue
-		}
-		p.end.Store(end.Offset)
-		if err := g.compare(ctx, p, end); err != nil {
-			return err
-		}
-		if p.position.Load() < end.Offset {
-			news = append(news, p)
-		}
+	if err := g.compare(ctx, ends); err != nil {
+		return err
 	}
-	return g.readAll(ctx, news)
+	return g.readAll(ctx, slices.DeleteFunc(slices.Clone(g.parts), func(p *globalPart) bool {
+		_, ok := ends[p.Partition]
+		return !ok || p.position.Load() >= p.end.Load()
+	}))
 }
 
 // readAll reads partitions up to their ends, or a little further.
@@ -187,25 +180,32 @@ func (g *global) readAll(ctx context.Context, parts []*globalPart) error {
 	return nil
 }
 
-// compare finds out whether the log still has what was read of a partition.
-func (g *global) compare(ctx context.Context, p *globalPart, end link.Position) error {
-	at := p.position.Load()
-	if at <= end.Offset && (end.Epoch == p.leads || p.epoch == state.NoEpoch) {
-		return nil
-	}
-	cause := fmt.Sprintf("it ends at offset %d, and was read up to %d", end.Offset, at)
-	if at <= end.Offset {
-		var err error
-		have := state.Header{Changelog: p.Topic, Partition: p.Num, LeaderEpoch: p.epoch, Position: at}
-		if cause, err = (checker{g.app.cluster, time.Now()}).diverged(ctx, have); err != nil {
-			return err
+// compare notes the ends of the partitions, and finds out whether their logs still have what was read of them.
+func (g *global) compare(ctx context.Context, ends map[link.Partition]link.Position) error {
+	var unsure []*globalPart
+	for _, p := range g.parts {
+		if end, ok := ends[p.Partition]; ok {
+			p.end.Store(end.Offset)
+			if p.position.Load() > end.Offset || end.Epoch != p.leads && p.epoch != state.NoEpoch {
+				unsure = append(unsure, p)
+			}
 		}
 	}
-	p.leads = end.Epoch
-	if cause == "" {
-		return nil
+	causes, err := checkAll(unsure, func(p *globalPart) (string, error) {
+		at, end := p.position.Load(), p.end.Load()
+		if at > end {
+			return fmt.Sprintf("it ends at offset %d, and was read up to %d", end, at), nil
+		}
+		have := state.Header{Changelog: p.Topic, Partition: p.Num, LeaderEpoch: p.epoch, Position: at}
+		return checker{g.app.cluster, time.Now()}.diverged(ctx, have)
+	})
+	for i := 0; i < len(unsure) && err == nil; i++ {
+		p := unsure[i]
+		if p.leads = ends[p.Partition].Epoch; causes[i] != "" {
+			err = g.again(ctx, p, causes[i])
+		}
 	}
-	return g.again(ctx, p, cause)
+	return err
 }
 
 // again has a partition read from the start of its log. Rows whose records are not in the log any more

@@ -3,6 +3,7 @@
 package runtime
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,6 +111,7 @@ func (g *global) locate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	noted := map[*globalPart]state.Header{}
 	for _, p := range g.parts {
 		p.epoch = state.NoEpoch
 		p.end.Store(ranges[p.Partition].End)
@@ -125,17 +127,20 @@ func (g *global) locate(ctx context.Context) error {
 		if err != nil {
 			return &errRebuild{err.Error()}
 		}
-		cause, err := checker{g.app.cluster, time.Now()}.misfit(ctx, have, g.place(p), ranges[p.Partition])
-		if err != nil {
-			return err
-		}
-		if cause != "" {
-			return &errRebuild{cause}
-		}
 		p.position.Store(have.Position)
-		p.epoch = have.LeaderEpoch
+		p.epoch, noted[p] = have.LeaderEpoch, have
 	}
-	return nil
+	causes, err := checkAll(g.parts, func(p *globalPart) (string, error) {
+		have, ok := noted[p]
+		if !ok {
+			return "", nil
+		}
+		return checker{g.app.cluster, time.Now()}.misfit(ctx, have, g.place(p), ranges[p.Partition])
+	})
+	if cause := cmp.Or(causes...); err == nil && cause != "" {
+		return &errRebuild{cause}
+	}
+	return err
 }
 
 func (g *global) close() error {

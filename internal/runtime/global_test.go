@@ -160,25 +160,57 @@ func TestASteadyFlowIsReadIntoAGlobalTableTenTimesPerSecond(t *testing.T) {
 	})
 }
 
+// slowly has a step take a simulated round trip for topic g. most returns how many were under way at a time, since its last call.
+func slowly(c *linktest.Cluster, step string) (most func() int) {
+	var mu sync.Mutex
+	var open, seen int
+	c.Fault(func(at string, p link.Partition) error {
+		if at == step && p.Topic == "g" {
+			mu.Lock()
+			open++
+			seen = max(seen, open)
+			mu.Unlock()
+			time.Sleep(20 * time.Millisecond)
+			mu.Lock()
+			open--
+			mu.Unlock()
+		}
+		return nil
+	})
+	return func() (n int) {
+		mu.Lock()
+		defer mu.Unlock()
+		n, seen = seen, 0
+		return n
+	}
+}
+
+func TestThePartitionsOfAKeptGlobalTableAreCheckedSideBySide(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, stores := cluster(2), newDisk(t.TempDir())
+		c.Create("g", 20, nil)
+		for i := range 200 {
+			setRow(c, "k"+strconv.Itoa(i), "v")
+		}
+		most := slowly(c, "epoch")
+		for range 2 {
+			most()
+			a := app(t, c, lookingUp(t), func(cfg *runtime.Config) { cfg.Stores = stores })
+			if got := ask(t, c, "k7"); got["k7"] != "v" || closeApp(a) != nil {
+				t.Fatalf("the row is %q, and the end %v", got["k7"], a.Err())
+			}
+		}
+		if n := most(); n != 16 {
+			t.Errorf("%d partitions are checked at a time, want 16", n)
+		}
+	})
+}
+
 func TestThePartitionsOfAGlobalTableAreFetchedSideBySide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(2)
 		c.Create("g", 20, nil)
-		var mu sync.Mutex
-		var open, most int
-		c.Fault(func(step string, p link.Partition) error {
-			if step == "read" && p.Topic == "g" {
-				mu.Lock()
-				open++
-				most = max(most, open)
-				mu.Unlock()
-				time.Sleep(20 * time.Millisecond) // simulated: a round trip
-				mu.Lock()
-				open--
-				mu.Unlock()
-			}
-			return nil
-		})
+		most := slowly(c, "read")
 		for _, when := range []string{"at the start", "later"} {
 			want := map[string]string{}
 			for i := range 200 {
@@ -192,12 +224,9 @@ func TestThePartitionsOfAGlobalTableAreFetchedSideBySide(t *testing.T) {
 			if diff := cmp.Diff(want, ask(t, c, slices.Collect(maps.Keys(want))...)); diff != "" {
 				t.Errorf("rows %s (-want +got):\n%s", when, diff)
 			}
-			mu.Lock()
-			if most != 9 {
-				t.Errorf("%s, %d partitions are fetched at a time, want 9", when, most)
+			if n := most(); n != 9 {
+				t.Errorf("%s, %d partitions are fetched at a time, want 9", when, n)
 			}
-			most = 0
-			mu.Unlock()
 		}
 	})
 }

@@ -3,11 +3,13 @@
 package runtime
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -99,4 +101,22 @@ func (c checker) tooOld(ctx context.Context, have state.Header) (string, error) 
 			time.Duration(age)*time.Millisecond, time.Duration(retention)*time.Millisecond), nil
 	}
 	return "", nil
+}
+
+// checksAtOnce is how many logs are checked at a time: each check is a few round trips.
+const checksAtOnce = 16
+
+// checkAll runs the checks of several logs side by side. It returns their causes, and the first error.
+func checkAll[L any](logs []L, check func(L) (cause string, err error)) ([]string, error) {
+	causes, errs := make([]string, len(logs)), make([]error, min(len(logs), checksAtOnce))
+	var wg sync.WaitGroup
+	for n := range errs {
+		wg.Go(func() {
+			for i := n; i < len(logs) && errs[n] == nil; i += len(errs) {
+				causes[i], errs[n] = check(logs[i])
+			}
+		})
+	}
+	wg.Wait()
+	return causes, cmp.Or(errs...)
 }
