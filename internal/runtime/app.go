@@ -52,6 +52,7 @@ type App struct {
 	dropped    atomic.Int64 // tasks that had to end without a commit
 	silences   atomic.Int64 // see link.MemberConfig.Silent
 	fetchRests atomic.Int64 // see link.MemberConfig.Rested
+	moves      atomic.Int64 // of tasks between workers
 	watched    atomic.Int64 // other instances that answer: see failover.go
 	failovers  atomic.Int64 // those that have died
 	snapshots  snapshots
@@ -67,7 +68,7 @@ type App struct {
 	feeding    atomic.Pointer[[]*slot]           // those that keep step with each other; replaced under mu
 	strides    map[string]int64                  // how far apart they may be, by topology
 	held       atomic.Bool                       // a worker waits for one of them
-	toldSparse atomic.Bool                       // see countStride
+	gathering  gathering
 	stuck      stuckClock
 	paused     atomic.Bool
 	standbys   *standbys

@@ -62,7 +62,7 @@ func (w *worker) commitCalling() {
 // withoutCalls returns the slots that can be sealed now. The others take no more records, unless their commit is put off.
 func (w *worker) withoutCalls(slots []*slot, now time.Time) ([]*slot, error) {
 	pressed := w.dirty >= w.openBytes() || w.shouldCommitEarly()
-	urgent := func(s *slot) bool { return pressed || s.leaving || s.task.Sealing() || s.task.WantsCommit() }
+	urgent := func(s *slot) bool { return pressed || s.halted() || s.task.Sealing() || s.task.WantsCommit() }
 	putOff := func(s *slot) bool {
 		return now.Before(s.workUntil) && !urgent(s) && s.task.Busy() && (s.task.Head() != task.Never || s.behind())
 	}

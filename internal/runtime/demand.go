@@ -34,13 +34,13 @@ func (a *App) AwaitCommitted(ctx context.Context, id assign.TaskID, upTo map[lin
 	if err != nil {
 		return err
 	}
-	w, d := p.slot.worker, &demand{slot: p.slot, upTo: upTo, met: make(chan struct{})}
-	w.do(func() { w.demands = append(w.demands, d) })
+	d := &demand{slot: p.slot, upTo: upTo, met: make(chan struct{})}
+	p.slot.do(func(w *worker) { w.demands = append(w.demands, d) })
 	select {
 	case <-d.met:
 	case <-a.done:
 	case <-ctx.Done():
-		w.do(func() { w.demands = slices.DeleteFunc(w.demands, func(x *demand) bool { return x == d }) })
+		p.slot.do(func(w *worker) { w.demands = slices.DeleteFunc(w.demands, func(x *demand) bool { return x == d }) })
 		return fmt.Errorf("%w: %s", context.Cause(ctx), d.lacks())
 	}
 	return p.Check()
@@ -75,8 +75,9 @@ func (a *App) Watch(tasks []assign.TaskID) {
 	until := time.Now().Add(watchTime).UnixNano()
 	for _, id := range tasks {
 		if p, err := a.Part(id); err == nil && p.slot != nil {
-			p.slot.worker.watched.Store(until)
-			signal(p.slot.worker.wake)
+			w := p.slot.worker()
+			w.watched.Store(until)
+			signal(w.wake)
 		}
 	}
 }

@@ -12,8 +12,8 @@ func (a *App) dropAll(gone []*slot) {
 	a.mu.Lock()
 	var workers []*worker
 	for _, s := range gone {
-		if s.given && !slices.Contains(workers, s.worker) {
-			workers = append(workers, s.worker)
+		if s.given && !slices.Contains(workers, s.worker()) {
+			workers = append(workers, s.worker())
 		}
 	}
 	a.mu.Unlock()

@@ -61,11 +61,11 @@ func (a *App) grow(s *slot, ins map[link.Partition]*progress) {
 	origins, err := a.locate(s.ctx, s, ins)
 	if err != nil {
 		if s.ctx.Err() == nil && a.hard.Err() == nil {
-			s.worker.do(func() { s.worker.failed(fmt.Errorf("task %s: %w", s.id, err)) })
+			s.do(func(w *worker) { w.failed(fmt.Errorf("task %s: %w", s.id, err)) })
 		}
 		return
 	}
-	s.worker.do(func() { s.worker.grow(s, ins, origins) })
+	s.do(func(w *worker) { w.grow(s, ins, origins) })
 }
 
 // grow takes inputs over. A slot that ends has them in its place's next one.

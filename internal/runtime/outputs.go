@@ -11,10 +11,10 @@ import (
 )
 
 // laneOutputs are the ways out of a task that runs on a worker: through the lane that
-// the worker has when a record is sent.
+// its worker has when a record is sent.
 type laneOutputs struct {
-	worker *worker
-	slot   *slot
+	app  *App
+	slot *slot
 }
 
 var _ task.SinkOutputs = laneOutputs{}
@@ -26,28 +26,29 @@ func (o laneOutputs) Output(topic string) plan.Output {
 
 // Partitions implements [SinkOutputs].
 func (o laneOutputs) Partitions(topic string) int32 {
-	return o.worker.app.topics.Load().Topics[topic].Partitions
+	return o.app.topics.Load().Topics[topic].Partitions
 }
 
 // OutputOf implements [SinkOutputs].
 func (o laneOutputs) OutputOf(to task.Way) plan.Output {
 	d := link.NewDest(to.Topic, to.Partition)
-	d.KeySuffix = o.worker.app.topics.Load().KeySuffix(to.Topic, to.KeySuffix)
+	o.slot.outputs = append(o.slot.outputs, d)
+	d.KeySuffix = o.app.topics.Load().KeySuffix(to.Topic, to.KeySuffix)
 	if to.Refused != nil {
 		d.Refused = func(r link.Refused) error {
 			then, err := to.Refused(task.Refused{Partition: r.Partition, Record: r.Record, TooNew: r.TooNew(), Err: r.Err})
 			if err == nil {
-				o.worker.afterRefusal(o.slot, then)
+				o.slot.worker().afterRefusal(o.slot, then)
 			}
 			return err
 		}
 	}
-	return o.worker.app.output(&o.worker.lane, d)
+	return o.app.output(func() link.Lane { return o.slot.worker().lane }, d)
 }
 
 // output is the way to a destination by the lane that is in use, for records that the topic
 // takes.
-func (a *App) output(lane *link.Lane, d *link.Dest) plan.Output {
+func (a *App) output(lane func() link.Lane, d *link.Dest) plan.Output {
 	limit := a.maxRecord(d.Topic)
 	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
 		if n := len(key) + len(value); n > limit/2 || len(headers) > 0 { // else it fits
@@ -57,7 +58,7 @@ func (a *App) output(lane *link.Lane, d *link.Dest) plan.Output {
 		} else if d.AppendInBurst(key, value, timestamp) {
 			return nil
 		}
-		return (*lane).Append(d, key, value, timestamp, headers)
+		return lane().Append(d, key, value, timestamp, headers)
 	}
 }
 

@@ -86,6 +86,9 @@ func (a *App) enter(s *slot) {
 			moved = awaited
 		}
 		s.pace.tell(plan.NoTime, moved)
+		if a.gathering.complete.Load() {
+			s.runsOn.Store(a.gathering.host.Load())
+		}
 		all := append(slices.Clone(a.walking()), s)
 		a.feeding.Store(&all)
 	}
@@ -227,6 +230,9 @@ func (w *worker) inStep(s *slot, now int64) (n int, ahead bool, err error) {
 			to = w.app.frontOf(s.sub.Topology, now).boundOf(s)
 		}
 		if !to.allows(next) {
+			if n > 0 {
+				w.app.gathering.strides.Add(1)
+			}
 			return n, true, nil
 		}
 		done, err := s.task.Run(now, max(1, s.task.Outside(to.to, to.young, w.slice-n)))
@@ -248,11 +254,22 @@ func (w *worker) look(s *slot, now int64) int64 {
 	}
 	s.pace.next, s.pace.open = next, min(next, s.task.OldestCall())
 	w.activate(s)
-	if was := s.pace.head.Load(); len(w.app.workers) == 1 || was == task.Never || was > now-stride {
+	if was := s.pace.head.Load(); w.sharesLane() || was == task.Never || was > now-stride {
 		s.pace.tell(s.pace.open, now) // its own records follow in one lane, or nobody waits for it
 		w.app.stepped()
 	}
 	return next
+}
+
+// lookAhead has the tasks of a paused worker tell of their next records. Else the first to go on would find nobody to wait for.
+func (w *worker) lookAhead(now int64) {
+	for _, s := range slices.Clone(w.slots) { // a failure removes them
+		if s.feeds && s.listed.Load() && !s.halted() && !s.task.Unfinished() {
+			if w.refill(s); !s.discarded {
+				w.look(s, now)
+			}
+		}
+	}
 }
 
 // tellOthers says how far this worker's tasks are, once the broker has what they have written: batches of
@@ -272,7 +289,6 @@ func (w *worker) tellOthers() {
 	if len(list) == 0 {
 		return
 	}
-	w.countStride()
 	w.telling.Store(true)
 	w.lane.Barrier(func(error) {
 		now := time.Now().UnixMilli()

@@ -49,4 +49,5 @@ func (w *worker) vouch(now int64) {
 		}
 	}
 	w.tellOthers()
+	w.watchStrides()
 }

@@ -44,7 +44,7 @@ func (p *pool) Start(j *task.Job) {
 	if c.jobs++; c.goroutines < min(c.jobs, j.Node().Calls.Limit) {
 		c.goroutines++
 		p.wg.Add(1)
-		p.slot.worker.app.wg.Go(func() { p.work(c.todo) })
+		p.slot.home.app.wg.Go(func() { p.work(c.todo) })
 	}
 	c.todo <- j
 }
@@ -62,7 +62,7 @@ func (p *pool) work(todo <-chan *task.Job) {
 			}
 			j.Took = time.Since(began)
 			p.done <- j
-			signal(s.worker.wake)
+			signal(s.worker().wake)
 		case <-s.abortCtx.Done():
 			return
 		}
@@ -99,7 +99,7 @@ func (p *pool) join() {
 		return
 	}
 	slow := time.AfterFunc(longWait, func() {
-		p.slot.worker.app.log.Warn("a task cannot end: a call has not returned although its context has ended", "task", p.slot.id)
+		p.slot.home.app.log.Warn("a task cannot end: a call has not returned although its context has ended", "task", p.slot.id)
 	})
 	defer slow.Stop()
 	p.wg.Wait()

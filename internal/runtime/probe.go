@@ -152,8 +152,8 @@ func (s *slot) pass(p link.Partition, from, to int64) (moved bool) {
 
 // tell gives the task's worker an answer, and has it look at the task again.
 func (p *prober) tell(q quiet, answer func() (moved bool, err error)) {
-	s, w := q.slot, q.slot.worker
-	w.do(func() {
+	s := q.slot
+	s.do(func(w *worker) {
 		if s.leaving || s.discarded || !s.started {
 			return
 		}

@@ -31,6 +31,8 @@ type Progress struct {
 	Silences int64
 	// FetchRests counts the pauses between fetches of a steady flow. Each lasts up to the linger, and 10 ms at most.
 	FetchRests int64
+	// Moves counts how often a task has gone to another worker of this instance, for a backlog with few records or after it.
+	Moves int64
 	// Watched is the number of other instances whose death this one would notice before their sessions end, since it
 	// keeps standbys of their tasks and reaches them. Failovers counts the deaths that it has noticed.
 	Watched, Failovers int64
@@ -128,7 +130,7 @@ func (a *App) Progress() Progress {
 	defer a.mu.Unlock()
 	now := time.Now()
 	p := Progress{State: a.life.get(), Guarantee: a.cfg.Guarantee, Commits: a.commits.Load(), CommitTime: time.Duration(a.committing.Load()), Restarts: a.restarts.Load(), Silences: a.silences.Load(), Watched: a.watched.Load(), Failovers: a.failovers.Load(), Dropped: a.dropped.Load(), Misplaced: a.keys.misplaced.Load(), Memory: a.memory.use(), Queries: a.queryUse(now), Snapshots: a.snapshots.use(), Steps: a.times.Steps(), Standbys: a.standbys.progress()}
-	p.RegistryFailures, p.FetchRests = a.registries.failures.Load(), a.fetchRests.Load()
+	p.RegistryFailures, p.FetchRests, p.Moves = a.registries.failures.Load(), a.fetchRests.Load(), a.moves.Load()
 	p.TakeOver = a.fromJava.Progress()
 	for _, s := range a.tasks() {
 		t := TaskProgress{

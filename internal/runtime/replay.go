@@ -69,7 +69,7 @@ func (a *App) Replay(ctx context.Context, at link.Partition, offset int64) error
 		return err
 	}
 	s, answer := part.slot, make(chan error, 1)
-	s.betweenRecords(func() { answer <- s.worker.replay(s, letter, name) })
+	s.betweenRecords(func(w *worker) { answer <- w.replay(s, letter, name) })
 	select {
 	case err = <-answer:
 	case <-ctx.Done():
@@ -83,13 +83,13 @@ func (a *App) Replay(ctx context.Context, at link.Partition, offset int64) error
 
 // betweenRecords has the worker run fn when the task may take a record, or is gone: not after the hooks of a commit have run,
 // and not between portions.
-func (s *slot) betweenRecords(fn func()) {
-	s.worker.do(func() {
+func (s *slot) betweenRecords(fn func(*worker)) {
+	s.do(func(w *worker) {
 		if s.started && !s.leaving && !s.discarded && (s.task.Sealing() || s.task.Unfinished()) {
 			s.waiting = append(s.waiting, fn)
 			return
 		}
-		fn()
+		fn(w)
 	})
 }
 

@@ -150,6 +150,9 @@ func (a *App) again(s *slot, delay time.Duration) {
 	for _, p := range parts {
 		a.attach(p, delay, true)
 	}
+	if next := a.slots[s.id]; next != nil && s.worker() != s.home { // only there its start ends the failed transaction
+		next.runsOn.Store(s.worker())
+	}
 	a.begin()
 }
 

@@ -31,7 +31,7 @@ func (a *App) startTask(s *slot, before chan struct{}) {
 		s.phase, s.given = running, true
 		a.begun(s)
 		a.arrive(s)
-		s.worker.do(func() { s.worker.start(s) })
+		s.do(func(w *worker) { w.start(s) })
 		a.member.Resume(slices.Collect(maps.Keys(s.inputs()))...)
 		a.begin() // what came for it meanwhile
 		a.life.set(a.stateNow())
@@ -82,7 +82,7 @@ func (a *App) prepare(s *slot, before chan struct{}) error {
 	case <-s.ctx.Done():
 		return s.ctx.Err()
 	}
-	err := s.worker.begin(s.ctx)
+	err := s.worker().begin(s.ctx)
 	if err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func (a *App) prepare(s *slot, before chan struct{}) error {
 		return err
 	}
 	s.task, err = task.New(task.Config{
-		App: a.plan.App, Sub: s.sub, Partition: s.id.Partition, Matches: s.matches(), Stores: storesOf(s.stores), Out: laneOutputs{s.worker, s},
+		App: a.plan.App, Sub: s.sub, Partition: s.id.Partition, Matches: s.matches(), Stores: storesOf(s.stores), Out: laneOutputs{a, s},
 		Backlogs: a.backlogsOf(s), Start: s.origins, Now: time.Now().UnixMilli(), Pool: s.pool,
 		MaxAhead: a.cfg.MaxAhead.Milliseconds(), MaxIdle: a.cfg.maxIdle(), SourceIdleness: a.cfg.SourceIdleness.Milliseconds(),
 		ConfirmEvery: confirmEvery.Milliseconds(), EmitInterval: a.cfg.EmitInterval.Milliseconds(), Portion: a.portionRows(),

@@ -52,8 +52,8 @@ func (p *Part) ScanWatched(store string, span state.Span) (s *Scan, next int64, 
 	if p.slot == nil {
 		return nil, 0, errors.New("a global table can't be watched: read its topic")
 	}
-	w, begun := p.slot.worker, make(chan struct{})
-	w.do(func() { // no commit comes between
+	begun := make(chan struct{})
+	p.slot.do(func(*worker) { // no commit comes between
 		defer close(begun)
 		if err = p.Check(); err != nil {
 			return

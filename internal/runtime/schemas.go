@@ -47,7 +47,7 @@ func (r *registries) close() {
 
 // fetchSchemas holds the task if the schemas of a topic's offered records can't be fetched.
 func (s *slot) fetchSchemas(topic string) {
-	a := s.worker.app
+	a := s.home.app
 	if len(a.registries.detach) > 0 && s.task.Held() == 0 && !s.sub.SchemasReady(cmp.Or(a.topics.Load().Backlogs[topic], topic), s.task.Offered(topic)) {
 		s.task.Hold(time.Now().Add(schemaRetry).UnixMilli())
 	}

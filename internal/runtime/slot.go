@@ -32,7 +32,8 @@ type slot struct {
 	id     assign.TaskID
 	sub    *plan.Sub
 	need   []link.Partition // it does not begin without these: see topics.Set
-	worker *worker
+	home   *worker
+	runsOn atomic.Pointer[worker] // see slot.worker
 	// ins are its inputs, from its beginning on; the map is replaced when they grow.
 	ins    atomic.Pointer[map[link.Partition]*progress]
 	feeds  bool // it writes repartition topics, and keeps step with others that do
@@ -74,10 +75,10 @@ type slot struct {
 	failures                            failureLog
 
 	// Of a task with concurrent steps: see calls.go.
-	pool      *pool     // nil: it has none
-	sealBegan time.Time // when the last commit began to wait for calls
-	workUntil time.Time // with a backlog, commits are put off until then
-	waiting   []func()  // see betweenRecords
+	pool      *pool           // nil: it has none
+	sealBegan time.Time       // when the last commit began to wait for calls
+	workUntil time.Time       // with a backlog, commits are put off until then
+	waiting   []func(*worker) // see betweenRecords
 
 	// The worker's, once it has it.
 	started bool
@@ -102,6 +103,9 @@ type slot struct {
 	leaving   bool            // it ends with one
 	replayed  map[string]bool // dead letters since it began
 	burst     link.BurstLane  // while its slice has a burst
+	outputs   []*link.Dest
+	move      move
+	deferred  []func(*worker) // messages that have come during its move
 }
 
 // progress is how far one input is. Offsets are next ones.
@@ -140,7 +144,7 @@ func (s *slot) endBurst() {
 // offer tells the worker that there is something to do, unless it knows.
 func (s *slot) offer() {
 	if s.listed.CompareAndSwap(false, true) {
-		s.worker.offer(s)
+		s.worker().offer(s)
 	}
 }
 
@@ -163,7 +167,7 @@ func (a *App) newSlot(id assign.TaskID, sub *plan.Sub) *slot {
 		released: make(chan struct{}),
 		sought:   make(chan struct{}),
 		closed:   make(chan struct{}),
-		worker:   a.leastLoaded(),
+		home:     a.leastLoaded(),
 	}
 	known := a.topics.Load()
 	for _, topic := range known.Needed(sub) {
@@ -176,7 +180,8 @@ func (a *App) newSlot(id assign.TaskID, sub *plan.Sub) *slot {
 	s.logs.Store(-1)
 	s.abortCtx, s.abort = context.WithCancel(a.hard)
 	s.pool = newPool(s)
-	s.worker.load++
+	s.runsOn.Store(s.home)
+	s.home.load++
 	return s
 }
 
@@ -308,7 +313,7 @@ func (a *App) forget(s *slot) {
 	}
 	delete(a.slots, s.id)
 	a.ended[s.id] = s.closed
-	s.worker.load--
+	s.home.load--
 }
 
 // revoked implements link.MemberConfig.Revoked: it returns when the tasks are
@@ -373,7 +378,8 @@ func (a *App) end(s *slot, drop bool) {
 	case restoring: // startTask sees it
 	case running, ending:
 		if s.given {
-			s.worker.do(func() { s.worker.end(s, drop) })
+			w := s.worker()
+			w.do(func() { w.end(s, drop) })
 		}
 	}
 }

@@ -207,8 +207,8 @@ func (p *Part) applyCommitted(ctx context.Context) error {
 	if p.slot == nil { // the base of a global table is written by its own goroutine, and may lag
 		return nil
 	}
-	w, done := p.slot.worker, make(chan error, 1)
-	w.do(func() {
+	done := make(chan error, 1)
+	p.slot.do(func(w *worker) {
 		if p.Ended() { // its stores may be closed
 			done <- &ElsewhereError{Task: p.id}
 			return

@@ -30,11 +30,12 @@ type worker struct {
 	lane   link.Lane              // changes under mu, as what follows
 	txn    link.TransactionalLane // the lane under exactly-once, else nil
 	opened chan struct{}          // closed when the lane is replaced
-	load   int                    // slots that are its; guarded by App.mu
+	load   int                    // slots whose home it is; guarded by App.mu
 
 	wake chan struct{} // capacity 1: something was added to inbox or ready
 
 	watched  atomic.Int64 // until when somebody waits for each commit, ns since the Unix epoch
+	busy     atomic.Int64 // ns of its slices
 	refusals atomic.Bool  // something follows refused records: see afterLetters
 	trimming atomic.Bool  // trim is in the inbox
 
@@ -49,6 +50,7 @@ type worker struct {
 	calling     []*slot      // of slots, those with concurrent steps
 	folding     []*slot      // those with steps that send at a commit
 	active      []*slot      // those that do not rest
+	moving      []*slot      // those that are stopping: see move.go
 	inFlight    *commit      // at most one
 	commits     chan *commit // to its committer; capacity 1, so that sending never blocks
 	lastCommit  time.Time
@@ -67,14 +69,18 @@ type worker struct {
 	vouched     int64         // when it last vouched for its tasks, ms since the Unix epoch
 	txnTimeout  time.Duration // of the lane
 	turns       turns
-	strides     strideCount
-	failure     error // of tasks that are to be started again, when inFlight has ended
-	failures    int   // one after the other
+	began       time.Time
+	waited      time.Duration // asleep, while waits was set
+	seen        tally         // at the beginning of the look: see watchStrides
+	sparse      bool          // the last look
+	gathers     bool          // it is the host, and tasks have yet to come
+	failure     error         // of tasks that are to be started again, when inFlight has ended
+	failures    int           // one after the other
 	lastFailure time.Time
 }
 
 func newWorker(a *App, number int) *worker {
-	w := &worker{app: a, number: number, slice: 1, wake: make(chan struct{}, 1), commits: make(chan *commit, 1)}
+	w := &worker{app: a, number: number, began: time.Now(), slice: 1, wake: make(chan struct{}, 1), commits: make(chan *commit, 1)}
 	w.openLane()
 	return w
 }
@@ -87,10 +93,12 @@ func (w *worker) do(fn func()) {
 	signal(w.wake)
 }
 
-// offer tells the worker that a slot's queue has something.
+// offer tells the worker that a slot's queue has something. If the slot has moved, its new worker looks by itself.
 func (w *worker) offer(s *slot) {
 	w.mu.Lock()
-	w.ready = append(w.ready, s)
+	if s.worker() == w {
+		w.ready = append(w.ready, s)
+	}
 	w.mu.Unlock()
 	signal(w.wake)
 }
@@ -107,9 +115,12 @@ func (w *worker) run(ctx context.Context) {
 			return
 		}
 		w.collect()
+		w.moveTasks()
 		now, busy, worked := time.Now(), !began.IsZero(), false
 		if busy {
-			w.slice = nextSlice(w.slice, now.Sub(began))
+			took := now.Sub(began)
+			w.slice = nextSlice(w.slice, took)
+			w.busy.Add(int64(took))
 		}
 		ticks := now.UnixMilli() != began.UnixMilli() // one in each millisecond is enough for a busy worker
 		began = time.Time{}
@@ -118,6 +129,8 @@ func (w *worker) run(ctx context.Context) {
 				w.tick(now)
 			}
 			worked = w.step(now)
+		} else {
+			w.lookAhead(now.UnixMilli())
 		}
 		w.commitIfDue(now, !worked)
 		w.timeTurn()
@@ -135,6 +148,9 @@ func (w *worker) run(ctx context.Context) {
 		case <-timer.C:
 		case <-ctx.Done():
 			return
+		}
+		if w.waits {
+			w.waited += time.Since(now)
 		}
 	}
 }
@@ -171,7 +187,7 @@ func (s *slot) noteDrops() {
 		drops := s.task.Drops()
 		s.dropped.Store(&drops)
 		s.drops = n
-		s.worker.app.dropLog.note(s)
+		s.home.app.dropLog.note(s)
 	}
 	if n := s.task.Asides(); n != s.asides {
 		taken := s.task.LateTaken()
@@ -211,8 +227,8 @@ func (w *worker) step(now time.Time) bool {
 		}
 		return false
 	}
-	if !s.started || s.leaving || s.discarded {
-		return true // start offers it again
+	if !s.started || s.halted() {
+		return true // start and resume offer it again
 	}
 	if w.process(s, now) {
 		w.requeue(s)
@@ -266,7 +282,6 @@ func (w *worker) process(s *slot, now time.Time) bool {
 		return ahead || s.task.Unfinished()
 	}
 	s.processed.Add(int64(n))
-	w.strides.records += n
 	w.ran(s)
 	w.app.trimCaches(now)
 	s.traffic.records.Add(int64(n))
@@ -290,8 +305,8 @@ func (w *worker) runSlice(s *slot, now int64) (n int, ahead bool, err error) {
 // openBytes is this worker's share of the bound on what is not committed.
 func (w *worker) openBytes() int64 { return w.app.cfg.OpenBytes / int64(len(w.app.workers)) }
 
-// start takes a restored task over.
-func (w *worker) start(s *slot) {
+// add makes a task one of the worker's.
+func (w *worker) add(s *slot) {
 	w.slots, w.active = append(w.slots, s), append(w.active, s)
 	if s.task.Folds() {
 		w.folding = append(w.folding, s)
@@ -299,6 +314,21 @@ func (w *worker) start(s *slot) {
 	if s.pool != nil {
 		w.calling = append(w.calling, s)
 	}
+	w.dirty += s.dirty
+}
+
+// remove is the opposite of add.
+func (w *worker) remove(s *slot) {
+	for _, list := range []*[]*slot{&w.slots, &w.calling, &w.folding, &w.active} {
+		*list = slices.DeleteFunc(*list, func(x *slot) bool { return x == s })
+	}
+	s.resting = false
+	w.dirty -= s.dirty
+}
+
+// start takes a restored task over.
+func (w *worker) start(s *slot) {
+	w.add(s)
 	now := time.Now()
 	for _, st := range s.stores {
 		st.flushed = now
@@ -311,6 +341,7 @@ func (w *worker) start(s *slot) {
 	s.listed.Store(true)
 	w.serveSettled(s)
 	w.requeue(s)
+	w.stopMisplaced(s)
 }
 
 // end lets a task go: with a commit of what it has done, or without.
@@ -347,11 +378,7 @@ func (w *worker) discard(s *slot) {
 
 // finish gives a task's partitions back, and has its stores closed elsewhere.
 func (w *worker) finish(s *slot) {
-	for _, list := range []*[]*slot{&w.slots, &w.calling, &w.folding, &w.active} {
-		*list = slices.DeleteFunc(*list, func(x *slot) bool { return x == s })
-	}
-	s.resting = false
-	w.dirty -= s.dirty
+	w.remove(s)
 	s.part.end()
 	close(s.released)
 	w.app.wg.Go(func() { w.app.closeSlot(s) })

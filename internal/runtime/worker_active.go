@@ -21,7 +21,7 @@ func (w *worker) activate(s *slot) {
 // touch notes that a task has something to commit.
 func (s *slot) touch() {
 	s.touched = true
-	s.worker.activate(s)
+	s.worker().activate(s)
 }
 
 // untold reports whether a task has come further than those know that keep step with it.

@@ -14,7 +14,7 @@ import (
 
 // dueAt is when the task has a punctuation or ends its wait for an input, in ms since the Unix epoch.
 func (s *slot) dueAt() int64 {
-	if s.leaving || s.discarded {
+	if s.halted() {
 		return task.Never
 	}
 	return min(s.task.NextWall(), s.task.NextRun())
@@ -64,7 +64,7 @@ func (w *worker) tick(now time.Time) {
 	}
 	next := task.Never
 	for _, s := range w.slots {
-		if s.leaving || s.discarded {
+		if s.halted() {
 			continue
 		}
 		if s.task.NextRun() <= ms {

@@ -47,6 +47,9 @@ func NewDest(topic string, partition int32) *Dest {
 	return d
 }
 
+// LeaveLane is called before another goroutine appends to d, by a lane of its own. All records of d must be acknowledged.
+func (d *Dest) LeaveLane() { d.lane, d.leaders, d.queues = nil, nil, nil }
+
 // PartitionOf is the partition, of n, for a record with a key.
 func (d *Dest) PartitionOf(key []byte, n int32) int32 {
 	return PartitionFor(d.hashed(key), n)

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package runtime
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/internal/runtime/assign"
+)
+
+// HomeOf returns the number of a task's own worker.
+func (a *App) HomeOf(id assign.TaskID) int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.slots[id].home.number
+}
+
+// MoveTasks has the tasks that keep step move to a worker, or home if n is no worker's number. No backlog moves them afterwards.
+func (a *App) MoveTasks(n int) {
+	<-a.joined
+	a.gathering.look.Store(int64(time.Hour))
+	var host *worker
+	if n < len(a.workers) {
+		host = a.workers[n]
+	}
+	a.gathering.host.Store(host)
+	a.placeTasks()
+}

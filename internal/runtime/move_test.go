@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package runtime_test
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime"
+	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/topic"
+)
+
+// countedTwice counts the keys of topic in before a repartition topic and behind it. The second counts go to topic out.
+func countedTwice(t *testing.T) *plan.Plan {
+	return defined(t, func(top *processor.Topology) {
+		in := kstream.From(top, plain("in"))
+		in.GroupByKey().Count("before")
+		in.GroupBy("by", func(k, _ string) string { return k }).Count("behind").To(topic.Of[string, int64]("out"))
+	})
+}
+
+// The lanes are real here: a destination remembers the one that it was used with.
+func TestTasksThatMoveAllTheTimeCountEachRecordOnce(t *testing.T) {
+	b := bundled(t, broker.Config{})
+	b.create(t, 4, "in", "out")
+	a := (&process{b: b}).start(t, countedTwice(t), func(cfg *runtime.Config) { cfg.Workers = 3 })
+	want := map[string]int64{}
+	const rounds, each = 20, 5000
+	for round := range rounds {
+		for key, n := range b.fill(t, "in", each) {
+			want[key] += n
+		}
+		moves := a.Progress().Moves
+		a.MoveTasks(round % 3)
+		waitFor(t, "a move", func() bool { return a.Progress().Moves > moves || round == 0 })
+	}
+	waitFor(t, "all is through", func() bool { return a.Progress().Records == 2*rounds*each })
+	if err := closeApp(a); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"app-before-changelog", "app-behind-changelog", "out"} {
+		if diff := cmp.Diff(want, b.outputs(t, name)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+func TestAQueryThatWaitsForATaskMovesWithIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := cluster(1)
+		a := app(t, c, countedTwice(t), func(cfg *runtime.Config) { cfg.CommitInterval = time.Hour })
+		time.Sleep(time.Second) // of the bubble
+		id := assign.TaskID{Sub: "in"}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		answers := make(chan error, 2)
+		await := func() { answers <- a.AwaitCommitted(ctx, id, map[link.Partition]int64{{Topic: "in"}: 1}) }
+		go await()
+		synctest.Wait()
+		proceed := make(chan struct{})
+		c.Fault(func(step string, _ link.Partition) error {
+			if step == "ack" {
+				<-proceed
+			}
+			return nil
+		})
+		a.MoveTasks(1 - a.HomeOf(id))
+		synctest.Wait()
+		go await() // it comes while the task waits for its commit
+		synctest.Wait()
+		close(proceed)
+		synctest.Wait()
+		fill(c, 1)
+		if err := errors.Join(<-answers, <-answers); err != nil || a.Progress().Moves != 1 {
+			t.Errorf("after %d moves: %v", a.Progress().Moves, err)
+		}
+	})
+}
+
+func TestATaskWhoseCommitFailsDuringItsMoveStartsAgain(t *testing.T) {
+	for _, step := range []string{"ack", "commit"} {
+		t.Run(step, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := cluster(4)
+				a := app(t, c, countedTwice(t), func(cfg *runtime.Config) {
+					cfg.Workers, cfg.Guarantee, cfg.OnFailure = 3, runtime.ExactlyOnce, runtime.RestartTasks
+				})
+				var fails atomic.Bool
+				c.Fault(func(at string, _ link.Partition) error {
+					if at == step && fails.Swap(false) {
+						return errors.New("the test has it fail")
+					}
+					return nil
+				})
+				want := map[string]int64{}
+				for round := range 8 {
+					time.Sleep(time.Minute) // of the bubble
+					for i := range 100 {
+						key := "k" + strconv.Itoa(i%10)
+						want[key]++
+						c.Append("in", link.AnyPartition, plan.Raw{Key: []byte(key), Value: []byte("v"), Timestamp: time.Now().UnixMilli()})
+					}
+					fails.Store(true)
+					a.MoveTasks(round % 4)
+				}
+				time.Sleep(time.Minute)
+				if p := a.Progress(); p.Moves == 0 || p.Restarts == 0 || !maps.Equal(want, folded(c, "out")) {
+					t.Errorf("after %d moves and %d restarts the counts are %v, want %v", p.Moves, p.Restarts, folded(c, "out"), want)
+				}
+			})
+		})
+	}
+}
