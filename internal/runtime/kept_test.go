@@ -229,8 +229,10 @@ func TestNothingLagsBehindOffsetsWithoutRecords(t *testing.T) {
 					if got.Lag() != 0 || c.Committed("app", in) != end {
 						t.Errorf("the end is %d: lag %d, committed %d", end, got.Lag(), c.Committed("app", in))
 					}
+					c.Away(true) // so that one fetch finds both
 					fill(c, 10)
 					c.Skip(in, 7)
+					c.Away(false)
 				}
 				if err := closeApp(a); err != nil {
 					t.Fatal(err)
