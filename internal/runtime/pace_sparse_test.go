@@ -100,16 +100,27 @@ func TestASparseBacklogIsWorkedOffByOneWorker(t *testing.T) {
 }
 
 func TestTasksWithSlowStepsStayWithTheirWorkers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var s sparse
-		a := s.start(t, func(in texts) texts {
-			return in.Peek(func(processor.Record[string, string]) { time.Sleep(20 * time.Millisecond) })
+	for name, slow := range map[string]func(key string) bool{
+		"all are slow":            func(string) bool { return true },
+		"the others wait for one": func(key string) bool { return key == "0" },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var s sparse
+				a := s.start(t, func(in texts) texts {
+					return in.Peek(func(r processor.Record[string, string]) {
+						if slow(r.Key) {
+							time.Sleep(100 * time.Millisecond)
+						}
+					})
+				})
+				time.Sleep(15 * time.Minute)
+				if s.expect(t, a, 1); a.Progress().Moves != 0 {
+					t.Errorf("%d moves", a.Progress().Moves)
+				}
+			})
 		})
-		time.Sleep(5 * time.Minute)
-		if s.expect(t, a, 1); a.Progress().Moves != 0 {
-			t.Errorf("%d moves", a.Progress().Moves)
-		}
-	})
+	}
 }
 
 func TestTasksGoBackWhenTheirBacklogBecomesWorkForSeveral(t *testing.T) {

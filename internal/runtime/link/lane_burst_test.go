@@ -88,6 +88,25 @@ func TestALaneThatIsClosedInABurstReturnsItsBudget(t *testing.T) {
 	}
 }
 
+// Another goroutine would write into a batch that the lane's own has borrowed.
+func TestADestinationThatHasLeftTakesNoPartInTheLanesBursts(t *testing.T) {
+	k := open(t, bundled(t))
+	create(t, k, "left", 1, nil)
+	l, stays, leaves := k.Lane(), link.NewDest("left", 0), link.NewDest("left", 0)
+	if err := errors.Join(l.Append(leaves, nil, nil, 1, nil), barrier(t, l)); err != nil {
+		t.Fatal(err)
+	}
+	leaves.LeaveLane()
+	l.(link.BurstLane).BeginBurst()
+	defer l.(link.BurstLane).EndBurst()
+	if err := l.Append(stays, nil, nil, 1, nil); err != nil || !stays.AppendInBurst(nil, nil, 1) {
+		t.Fatalf("the lane has not borrowed the batch: %v", err)
+	}
+	if leaves.AppendInBurst(nil, nil, 1) {
+		t.Error("the lane has taken the record")
+	}
+}
+
 type writtenBytes struct{ atomic.Int64 }
 
 func (n *writtenBytes) OnBrokerWrite(_ kgo.BrokerMetadata, _ int16, bytes int, _, _ time.Duration, _ error) {
