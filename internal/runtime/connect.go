@@ -130,7 +130,7 @@ func (a *App) join() error {
 		Assigned: a.assigned, Revoked: a.revoked, Lost: a.lost, Silent: func() { a.silences.Add(1) }, Failed: a.fail,
 		Begin: a.beginAt, Gone: a.gone, Rests: rests, Rested: func() { a.fetchRests.Add(1) },
 		Balancing:   a.balancing(reads.Subs),
-		FetchMemory: a.cfg.MemoryLimit / 16, PartitionMemory: a.partitionMemory(), Piece: sliceRecords,
+		FetchMemory: a.cfg.MemoryLimit / 16, PartitionMemory: a.partitionMemory(), Room: a.memory.queueRoom, Piece: sliceRecords,
 	})
 	if err != nil {
 		return err

@@ -141,6 +141,9 @@ func (a *App) queueBytes(inputs int) int64 {
 	return min(a.cfg.QueueBytes/int64(min(inputs, sharingInputs)), max(share, leastQueue)/2/int64(inputs))
 }
 
+// queueRoom is what all queues together have left of their share. A quarter of it is for the batch that each fetch brings anyway.
+func (m *memory) queueRoom() int64 { return m.limit/8/4*3 - m.queued.Load() }
+
 // With more than sharingInputs, each would get too little for a round trip to the broker.
 const sharingInputs = 4
 

@@ -42,7 +42,9 @@ func (f *fetcher) request(ctx context.Context, session *cursor.Session, r *curso
 // fetch is request for a fetch. It measures how much the batches grow.
 func (f *fetcher) fetch(ctx context.Context, broker *kgo.Broker, session *cursor.Session, r *cursor.Request) ([]*cursor.Answer, error) {
 	all, part := f.size.bounds()
-	r.Bound(part, f.size.mostPart)
+	if r.Bound(part, f.size.mostPart) && f.room != nil {
+		all = f.size.within(f.room()/2, part, all) // the answer before it may not be polled yet
+	}
 	req := session.Request(r, part)
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(r.Wait(f.maxWait).Milliseconds()), f.minWant, all
 	r.MaxBytes = all

@@ -25,6 +25,7 @@ type fetcher struct {
 	size   *fetchSize
 	goOn   func(ctx context.Context, p Partition, at Position) (Position, error) // where a partition is read on whose offset is out of range
 	rested func()
+	room   func() int64
 	gate   *gate
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -53,7 +54,7 @@ func newFetcher(k *Kafka, size *fetchSize, cfg *MemberConfig) *fetcher {
 		linger = k.wire.linger
 	}
 	return &fetcher{
-		link: k, size: size, goOn: cfg.Gone, rested: cfg.Rested, decoder: decoder{piece: cfg.Piece}, gate: newGate(), ended: ctx, cancel: cancel,
+		link: k, size: size, goOn: cfg.Gone, rested: cfg.Rested, room: cfg.Room, decoder: decoder{piece: cfg.Piece}, gate: newGate(), ended: ctx, cancel: cancel,
 		ready: make(chan struct{}, 1), inUse: make(chan struct{}),
 		cursors: cursor.NewSet(cfg.FetchMemory), rhythm: rhythm.New(linger), pulls: map[cursor.Conn]chan struct{}{},
 	}

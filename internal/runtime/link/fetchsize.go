@@ -101,6 +101,13 @@ func (s *fetchSize) bounds() (all, part int32) {
 	return s.now()
 }
 
+// within gives how much may be asked for, between least and most, so that it takes up to memory bytes.
+func (s *fetchSize) within(memory int64, least, most int32) int32 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.growth.bytes(max(memory, 1), least, most)
+}
+
 func (s *fetchSize) now() (all, part int32) {
 	part = s.growth.bytes(s.part, leastFetch, s.mostPart)
 	return s.growth.bytes(s.all, part, s.mostAll), part

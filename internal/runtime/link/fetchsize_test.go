@@ -105,6 +105,51 @@ func TestFetchesAreBoundedByWhatTheyTakeInMemory(t *testing.T) {
 	}
 }
 
+func TestBatchesAboveAPartitionsShareComeTogetherAsFarAsThereIsRoom(t *testing.T) {
+	const parts, rounds, size = 16, 3, 100_000
+	cfg := bundled(t)
+	cfg.Extra = []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())}
+	k := open(t, cfg)
+	create(t, k, "large", parts, nil)
+	l := k.Lane()
+	for i := range int32(parts * rounds) {
+		if err := errors.Join(l.Append(link.NewDest("large", i%parts), nil, make([]byte, size), 1, nil), barrier(t, l)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, tt := range []struct{ room, least, most int }{{-1, 1, 2}, {8 * size, 3, 8}, {1 << 30, 9, parts}} { // a poll may have two answers
+		joined := make(chan struct{})
+		var m link.Member
+		m, err := k.Join(link.MemberConfig{
+			Topics: []string{"large"}, FetchMemory: 64 << 20, PartitionMemory: size / 4, Room: func() int64 { return int64(tt.room) },
+			Assigned: func(parts []link.Partition) { <-joined; m.Resume(parts...) },
+			Revoked:  func([]link.Partition) {}, Lost: func([]link.Partition) {},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		close(joined)
+		ctx, most := within(t, time.Minute), 0
+		for n := 0; n < parts*rounds; m.Delivered() {
+			batches, err := m.Poll(ctx)
+			if err != nil {
+				t.Fatal(err)
+			}
+			polled := 0
+			for _, b := range batches {
+				polled += len(b.Records)
+			}
+			n, most = n+polled, max(most, polled)
+		}
+		if most < tt.least || most > tt.most {
+			t.Errorf("with room for %d bytes up to %d batches came at once, want %d to %d", tt.room, most, tt.least, tt.most)
+		}
+		if err := m.Leave(ctx, false); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestReadsAreBoundedByWhatTheyTakeInMemory(t *testing.T) {
 	cfg := bundled(t)
 	cfg.ReadMemory = grownMemory

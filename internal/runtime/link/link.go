@@ -149,6 +149,9 @@ type MemberConfig struct {
 	// PartitionMemory what is in it of one partition: less is asked for where batches grow
 	// when they are decoded. At least a batch comes, whatever it takes. 0: no bound.
 	FetchMemory, PartitionMemory int64
+	// Room returns how much memory is left for batches that Poll has yet to give. It bounds an answer in which
+	// partitions exceed PartitionMemory, as their batches do. Nil: FetchMemory alone does.
+	Room func() int64
 	// Piece is how many records of a [Batch] may be all that is decoded, and how many its More gives at a time. 0: all are decoded.
 	Piece int
 

@@ -40,13 +40,15 @@ func (s *Set) batchBytesOf(topic string) *int32 {
 	return s.batchBytes[topic]
 }
 
-// Bound keeps the sizes of batches that exceed the bound of a partition, up to most bytes.
-func (r *Request) Bound(partitionBytes, most int32) {
+// Bound keeps the sizes of batches that exceed the bound of a partition, up to most bytes. It reports whether there are any.
+func (r *Request) Bound(partitionBytes, most int32) (exceeds bool) {
 	for i := range r.items {
 		if it := &r.items[i]; it.batchBytes <= partitionBytes {
 			it.batchBytes = 0
 		} else {
 			it.batchBytes = min(it.batchBytes, most)
+			exceeds = exceeds || it.batchBytes > partitionBytes
 		}
 	}
+	return exceeds
 }
