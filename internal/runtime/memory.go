@@ -61,7 +61,7 @@ type memory struct {
 func newMemory(cfg *Config) *memory {
 	m := &memory{limit: cfg.MemoryLimit, budget: cfg.StoreOptions.Budget}
 	def(&cfg.Link.MaxInFlight, flightBytes(m.limit))
-	def(&cfg.Link.ReadMemory, max(m.limit/8/2/int64(cfg.Restorers), leastRead))
+	def(&cfg.Link.ReadMemory, max(m.queueShare()/2/int64(cfg.Restorers), leastRead))
 	if m.budget == nil {
 		m.budget = state.NewBudget(m.limit / 4 * 3)
 		cfg.StoreOptions.Budget = m.budget
@@ -132,17 +132,20 @@ func (a *App) wakeWaiting() {
 	}
 }
 
+// queueShare is the part of the limit for what is fetched and not processed.
+func (m *memory) queueShare() int64 { return m.limit / 8 }
+
+// queueRoom is what all queues together have left of their share. A quarter of it is for the batch that each fetch brings anyway.
+func (m *memory) queueRoom() int64 { return m.queueShare()/4*3 - m.queued.Load() }
+
 // queueBytes is how much may be fetched and not processed of each of a task's inputs before it is held. Up to
 // sharingInputs share what the configuration says. All stay within half of the task's share of the limit if all
 // tasks were here. The other half is for the last fetch.
 func (a *App) queueBytes(inputs int) int64 {
 	tasks := a.tasksOf(func(*plan.Sub) bool { return true })
-	share := a.memory.limit / 8 / int64(max(tasks, 1))
+	share := a.memory.queueShare() / int64(max(tasks, 1))
 	return min(a.cfg.QueueBytes/int64(min(inputs, sharingInputs)), max(share, leastQueue)/2/int64(inputs))
 }
-
-// queueRoom is what all queues together have left of their share. A quarter of it is for the batch that each fetch brings anyway.
-func (m *memory) queueRoom() int64 { return m.limit/8/4*3 - m.queued.Load() }
 
 // With more than sharingInputs, each would get too little for a round trip to the broker.
 const sharingInputs = 4

@@ -48,7 +48,10 @@ func NewDest(topic string, partition int32) *Dest {
 }
 
 // LeaveLane is called before another goroutine appends to d, by a lane of its own. All records of d must be acknowledged.
-func (d *Dest) LeaveLane() { d.lane, d.leaders, d.queues = nil, nil, nil }
+func (d *Dest) LeaveLane() { d.setLane(nil) }
+
+// setLane drops what d has kept of its last lane.
+func (d *Dest) setLane(l *batchLane) { d.lane, d.leaders, d.queues = l, nil, nil }
 
 // PartitionOf is the partition, of n, for a record with a key.
 func (d *Dest) PartitionOf(key []byte, n int32) int32 {

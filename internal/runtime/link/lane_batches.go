@@ -91,7 +91,7 @@ func (l *batchLane) Append(d *Dest, key, value []byte, timestamp int64, headers 
 	}
 	size := RecordBytes(key, value, headers)
 	if d.lane != l {
-		d.lane, d.leaders, d.queues = l, nil, nil
+		d.setLane(l)
 	}
 	if b := d.lent(key, size); b != nil {
 		b.Add(key, value, timestamp, headers)
