@@ -15,6 +15,13 @@ func (a *App) HomeOf(id assign.TaskID) int {
 	return a.slots[id].home.number
 }
 
+// WorkerOf returns the number of the worker that has a task now.
+func (a *App) WorkerOf(id assign.TaskID) int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.slots[id].worker().number
+}
+
 // MoveTasks has the tasks that keep step move to a worker, or home if n is no worker's number. No backlog moves them afterwards.
 func (a *App) MoveTasks(n int) {
 	<-a.joined

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/plan"
@@ -124,4 +126,43 @@ func TestATaskWhoseCommitFailsDuringItsMoveStartsAgain(t *testing.T) {
 			})
 		})
 	}
+}
+
+// In a burst a worker appends without a lock, to batches that it has borrowed from its lane.
+func TestATaskThatHasMovedWritesNothingIntoABurstOfItsOldWorker(t *testing.T) {
+	b := bundled(t, broker.Config{})
+	b.create(t, 1, "in", "other", "out")
+	const backlog = 5000
+	seen, inBurst, proceed := 0, make(chan struct{}), make(chan struct{})
+	p := defined(t, func(top *processor.Topology) {
+		in := kstream.From(top, plain("in"))
+		in.To(plain("out"))
+		in.GroupBy("by", func(k, _ string) string { return k }).Count("n")
+		kstream.From(top, plain("other")).Peek(func(processor.Record[string, string]) {
+			if seen++; seen == backlog-1000 {
+				close(inBurst)
+				<-proceed
+			}
+		}).To(plain("out"))
+	})
+	a := (&process{b: b}).start(t, p, func(cfg *runtime.Config) { cfg.Workers, cfg.Guarantee = 2, runtime.AtLeastOnce })
+	defer close(proceed)
+	waitFor(t, "all tasks run", func() bool { return running(a) == 3 })
+	id, old := assign.TaskID{Sub: "in"}, a.HomeOf(assign.TaskID{Sub: "other"})
+	moveTo := func(n int) {
+		a.MoveTasks(n)
+		waitFor(t, "the move", func() bool { return a.WorkerOf(id) == n })
+	}
+	moveTo(old)
+	b.fill(t, "in", 1)
+	b.through(t, "out", 1)
+	moveTo(1 - old)
+	b.fill(t, "other", backlog)
+	<-inBurst
+	if err := b.client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "in", Key: []byte("moved"), Value: []byte("v")}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "the result of the moved task", func() bool {
+		return slices.ContainsFunc(b.all(t, "out"), func(r *kgo.Record) bool { return string(r.Key) == "moved" })
+	})
 }
