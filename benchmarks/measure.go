@@ -22,7 +22,7 @@ type sample struct {
 	compilers   time.Duration // of the application, not in app
 	took        time.Duration // by the clock
 	records     int
-	rate        float64 // records a second, from the first commit that was seen to the end
+	rate        float64 // records a second, from the first commit that was seen to the end; from the start, if that had half of them
 	appPeak     int64   // bytes resident, the most so far
 	brokerPeak  int64
 }
@@ -181,7 +181,8 @@ func (c *contender) untilDone(ctx context.Context, w workload, topic, group stri
 		switch now := time.Now(); {
 		case done:
 			return float64(sum-had) / now.Sub(begin).Seconds(), nil
-		case had == 0 && sum > 0 && w.query == nil: // behind repartition topics, the input's offsets do not tell how much is done
+		// Behind repartition topics, the input's offsets do not tell how much is done. The rest of a short run is mostly the wait for its commit.
+		case had == 0 && sum > 0 && sum < int64(w.records())/2 && w.query == nil:
 			begin, had = now, sum
 		}
 		select {
