@@ -39,7 +39,9 @@ type App struct {
 	leaving    chan struct{} // closed when the App begins to close or fails
 	done       chan struct{} // closed at the very end
 	wg         sync.WaitGroup
-	restores   chan struct{} // as many as may be restored at a time
+	openings   chan struct{} // places of tasks that start: see restore_turn.go
+	restores   chan struct{} // of those that read long changelogs
+	firsts     *firstCommits
 	pressure   *pressure
 	memory     *memory
 	commits    atomic.Int64 // that ended well
@@ -126,7 +128,9 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 		done:     make(chan struct{}),
 		joined:   make(chan struct{}),
 		unsure:   make(chan struct{}, 1),
+		openings: make(chan struct{}, mem.openings),
 		restores: make(chan struct{}, cfg.Restorers),
+		firsts:   newFirstCommits(),
 		pressure: newPressure(),
 		memory:   mem,
 		slots:    map[assign.TaskID]*slot{}, owners: map[link.Partition]*slot{}, ended: map[assign.TaskID]chan struct{}{},

@@ -238,7 +238,7 @@ func (a *App) locate(ctx context.Context, s *slot, inputs map[link.Partition]*pr
 		}
 	}
 	if len(fresh) > 0 {
-		err = a.member.Commit(ctx, fresh)
+		err = a.firsts.commit(ctx, a.member, fresh)
 	}
 	return origins, err
 }

@@ -35,7 +35,7 @@ type Config struct {
 	StoreOptions state.Options
 
 	Workers   int // goroutines that run tasks. GOMAXPROCS
-	Restorers int // tasks that are restored at a time. GOMAXPROCS, from 2 to 8
+	Restorers int // tasks that read long changelogs at a time. GOMAXPROCS, from 2 to 8
 
 	Guarantee      Guarantee     // AtLeastOnce
 	CommitInterval time.Duration // 30s, under exactly-once 100ms

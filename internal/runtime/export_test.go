@@ -33,3 +33,15 @@ func (a *App) MoveTasks(n int) {
 	a.gathering.host.Store(host)
 	a.placeTasks()
 }
+
+// OccupyRestores takes all places of long restores, until the function that it returns is called.
+func (a *App) OccupyRestores() (free func()) {
+	for range cap(a.restores) {
+		a.restores <- struct{}{}
+	}
+	return func() {
+		for range cap(a.restores) {
+			<-a.restores
+		}
+	}
+}

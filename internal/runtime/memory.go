@@ -49,6 +49,10 @@ type memory struct {
 	limit  int64
 	own    bool // the budget is the App's own
 	budget *state.Budget
+
+	openings    int   // tasks that are opened at a time
+	openingRead int64 // a piece that one of them reads
+
 	queued atomic.Int64 // bytes fetched and not processed
 	waited atomic.Bool  // a worker waits for room
 	stops  atomic.Int64 // how often one had to
@@ -61,7 +65,10 @@ type memory struct {
 func newMemory(cfg *Config) *memory {
 	m := &memory{limit: cfg.MemoryLimit, budget: cfg.StoreOptions.Budget}
 	def(&cfg.Link.MaxInFlight, flightBytes(m.limit))
-	def(&cfg.Link.ReadMemory, max(m.queueShare()/2/int64(cfg.Restorers), leastRead))
+	pieces := m.queueShare() / 2
+	def(&cfg.Link.ReadMemory, max(pieces/int64(cfg.Restorers), leastRead))
+	m.openings = max(cfg.Restorers, int(min(pieces/shortRead, mostOpenings)))
+	m.openingRead = max(pieces/int64(m.openings), leastRead)
 	if m.budget == nil {
 		m.budget = state.NewBudget(m.limit / 4 * 3)
 		cfg.StoreOptions.Budget = m.budget

@@ -76,12 +76,10 @@ func (a *App) prepare(s *slot, before chan struct{}) error {
 			return err
 		}
 	}
-	select {
-	case a.restores <- struct{}{}:
-		defer func() { <-a.restores }()
-	case <-s.ctx.Done():
-		return s.ctx.Err()
+	if err := s.takePlace(a.openings); err != nil {
+		return err
 	}
+	defer s.leavePlace()
 	err := s.worker().begin(s.ctx)
 	if err != nil {
 		return err
@@ -153,20 +151,16 @@ func (a *App) tryOpen(s *slot, path string) error {
 			return err
 		}
 	}
-	var logs []link.Partition
-	for _, o := range s.stores {
-		logs = append(logs, link.Partition{Topic: o.header.Changelog, Num: o.header.Partition})
-	}
-	ranges, err := a.cluster.Ranges(s.ctx, logs)
+	ranges, err := a.survey(s)
 	if err != nil {
 		return err
 	}
-	from := make([]int64, len(s.stores))
-	for i, o := range s.stores {
-		if from[i], err = a.startOf(s, o, ranges[logs[i]]); err != nil {
-			return err
-		}
-		s.toRestore.Add(ranges[logs[i]].End - from[i])
+	stale, err := a.awaitRestore(s)
+	if err == nil && stale {
+		ranges, err = a.survey(s)
+	}
+	if err != nil {
+		return err
 	}
 	changed, err := a.checkForms(s, ranges)
 	if err != nil {
@@ -174,19 +168,53 @@ func (a *App) tryOpen(s *slot, path string) error {
 	}
 	s.beginRestore()
 	reads := aheads{
-		count: len(logs), offsets: func(i int) int64 { return ranges[logs[i]].End - from[i] },
-		open: func(i int) *ahead {
-			return readAhead(s.ctx, a.cluster.Read(logs[i], s.stores[i].header.ChangelogID, from[i], ranges[logs[i]].End))
-		},
+		count:   len(s.stores),
+		offsets: func(i int) int64 { return ranges[s.stores[i].log()].End - s.stores[i].header.Position },
+		open:    func(i int) *ahead { return a.readChangelog(s, s.stores[i], ranges[s.stores[i].log()].End) },
 	}
 	defer reads.close()
-	for i, o := range s.stores {
-		if err := a.restore(s, o, reads.next(), from[i]); err != nil {
+	for _, o := range s.stores {
+		if err := a.restore(s, o, reads.next()); err != nil {
 			return err
 		}
 	}
 	a.endRestore(s)
 	return a.commitForms(s, changed)
+}
+
+// survey finds what the stores of a task lack. It returns the ranges of their changelogs.
+func (a *App) survey(s *slot) (map[link.Partition]link.Range, error) {
+	logs := make([]link.Partition, len(s.stores))
+	for i, o := range s.stores {
+		logs[i] = o.log()
+	}
+	ranges, err := a.cluster.Ranges(s.ctx, logs)
+	if err != nil {
+		return nil, err
+	}
+	lacked := int64(0)
+	for i, o := range s.stores {
+		if err := a.findPosition(s, o, ranges[logs[i]]); err != nil {
+			return nil, err
+		}
+		lacked += ranges[logs[i]].End - o.header.Position
+	}
+	s.toRestore.Store(lacked)
+	return ranges, nil
+}
+
+// log returns the store's partition of its changelog.
+func (o *openStore) log() link.Partition {
+	return link.Partition{Topic: o.header.Changelog, Num: o.header.Partition}
+}
+
+// readChangelog begins to read what a store lacks.
+func (a *App) readChangelog(s *slot, o *openStore, end int64) *ahead {
+	r := a.cluster.Read(o.log(), o.header.ChangelogID, o.header.Position, end)
+	if s.place == a.openings {
+		link.ReadWithin(r, a.memory.openingRead)
+	}
+	return readAhead(s.ctx, r)
 }
 
 // openBases opens the stores of a task from its folder.
@@ -240,40 +268,40 @@ func (a *App) openStore(s *slot, def *plan.Store) (*openStore, error) {
 	}, nil
 }
 
-// startOf is the changelog offset to restore a store from.
-func (a *App) startOf(s *slot, o *openStore, log link.Range) (int64, error) {
+// findPosition sets the position in a store's header to the offset that it is restored from.
+func (a *App) findPosition(s *slot, o *openStore, log link.Range) error {
 	have, ok, err := o.base.Header()
 	if o.copied {
 		have, ok, err = o.header, true, nil
 	}
 	if errors.Is(err, state.ErrDamaged) || errors.Is(err, state.ErrUnusable) {
-		return 0, &errRebuild{fmt.Sprintf("store %q: %v", o.store.Name(), err)}
+		return &errRebuild{fmt.Sprintf("store %q: %v", o.store.Name(), err)}
 	}
 	if err != nil {
-		return 0, fmt.Errorf("read the header of store %q: %w", o.store.Name(), err)
+		return fmt.Errorf("read the header of store %q: %w", o.store.Name(), err)
 	}
 	if !ok {
 		o.header.Position = log.Start
-		return log.Start, nil
+		return nil
 	}
 	if err := a.changedStore(s.id, o.store.Name(), have, o.header); err != nil {
-		return 0, err
+		return err
 	}
 	a.skipExpired(s, o, &have, log)
 	cause, err := checker{a.cluster, time.Now()}.misfit(s.ctx, upgradedHeader(have, o.header), o.header, log)
 	if err != nil {
-		return 0, fmt.Errorf("check the base of store %q: %w", o.store.Name(), err)
+		return fmt.Errorf("check the base of store %q: %w", o.store.Name(), err)
 	}
 	if cause != "" {
-		return 0, &errRebuild{fmt.Sprintf("store %q: %s", o.store.Name(), cause)}
+		return &errRebuild{fmt.Sprintf("store %q: %s", o.store.Name(), cause)}
 	}
 	o.header.Position, o.header.LeaderEpoch = have.Position, have.LeaderEpoch
-	return have.Position, nil
+	return nil
 }
 
 // restore reads a changelog up to its end, as it was when the restore began, and closes r.
-func (a *App) restore(s *slot, o *openStore, r *ahead, from int64) error {
-	began := time.Now()
+func (a *App) restore(s *slot, o *openStore, r *ahead) error {
+	began, from := time.Now(), o.header.Position
 	defer r.close()
 	var changes []state.Change
 	for {

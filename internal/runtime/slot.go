@@ -50,6 +50,7 @@ type slot struct {
 
 	sought    chan struct{} // closed: its inputs are fetched from where it stands
 	delay     time.Duration // before it is restored, after a failure
+	place     chan struct{} // the room in which it has one while it starts: see restore_turn.go
 	rewind    bool          // it comes back
 	rewinding bool          // and what was fetched is behind the restart; guarded by App.mu
 

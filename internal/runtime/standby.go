@@ -326,7 +326,7 @@ func (c *standby) openStores() error {
 	c.logs = make([]follower, len(s.stores))
 	var logs []link.Partition
 	for i, o := range s.stores {
-		c.logs[i] = follower{store: c.follower(i), part: link.Partition{Topic: o.header.Changelog, Num: o.header.Partition}, epoch: state.NoEpoch}
+		c.logs[i] = follower{store: c.follower(i), part: o.log(), epoch: state.NoEpoch}
 		logs = append(logs, c.logs[i].part)
 	}
 	ranges, err := a.cluster.Ranges(s.ctx, logs)
@@ -335,7 +335,7 @@ func (c *standby) openStores() error {
 	}
 	for i, o := range s.stores {
 		if err == nil {
-			_, err = a.startOf(s, o, ranges[logs[i]])
+			err = a.findPosition(s, o, ranges[logs[i]])
 		}
 		o.copied, o.flushed = true, time.Now()
 	}

@@ -124,7 +124,7 @@ func (a *App) committedForms(s *slot, o *openStore, logs map[link.Partition]link
 			forms[f] = true
 		}
 	}
-	log := link.Partition{Topic: o.header.Changelog, Num: o.header.Partition}
+	log := o.log()
 	if len(forms) > 0 || o.header.Position >= logs[log].End {
 		return forms, nil
 	}

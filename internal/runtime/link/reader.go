@@ -44,6 +44,13 @@ func (k *Kafka) Read(p Partition, id [16]byte, from, end int64) Reader {
 	}
 }
 
+// ReadWithin lowers the memory that a fetch of a reader may take, in bytes. It is called before the first Next.
+func ReadWithin(r Reader, memory int64) {
+	if r, ok := r.(*reader); ok {
+		r.memory = min(r.memory, memory)
+	}
+}
+
 // Next implements [Reader].
 func (r *reader) Next(ctx context.Context) ([]plan.Raw, Position, error) {
 	if r.next.Offset >= r.end {
