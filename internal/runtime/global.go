@@ -191,7 +191,7 @@ func (g *global) compare(ctx context.Context, ends map[link.Partition]link.Posit
 			}
 		}
 	}
-	causes, err := checkAll(unsure, func(p *globalPart) (string, error) {
+	causes, err := checkAll(ctx, unsure, func(ctx context.Context, p *globalPart) (string, error) {
 		at, end := p.position.Load(), p.end.Load()
 		if at > end {
 			return fmt.Sprintf("it ends at offset %d, and was read up to %d", end, at), nil

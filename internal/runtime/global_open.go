@@ -130,7 +130,7 @@ func (g *global) locate(ctx context.Context) error {
 		p.position.Store(have.Position)
 		p.epoch, noted[p] = have.LeaderEpoch, have
 	}
-	causes, err := checkAll(g.parts, func(p *globalPart) (string, error) {
+	causes, err := checkAll(ctx, g.parts, func(ctx context.Context, p *globalPart) (string, error) {
 		have, ok := noted[p]
 		if !ok {
 			return "", nil

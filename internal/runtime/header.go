@@ -3,13 +3,11 @@
 package runtime
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -107,16 +105,10 @@ func (c checker) tooOld(ctx context.Context, have state.Header) (string, error) 
 const checksAtOnce = 16
 
 // checkAll runs the checks of several logs side by side. It returns their causes, and the first error.
-func checkAll[L any](logs []L, check func(L) (cause string, err error)) ([]string, error) {
-	causes, errs := make([]string, len(logs)), make([]error, min(len(logs), checksAtOnce))
-	var wg sync.WaitGroup
-	for n := range errs {
-		wg.Go(func() {
-			for i := n; i < len(logs) && errs[n] == nil; i += len(errs) {
-				causes[i], errs[n] = check(logs[i])
-			}
-		})
-	}
-	wg.Wait()
-	return causes, cmp.Or(errs...)
+func checkAll[L any](ctx context.Context, logs []L, check func(context.Context, L) (cause string, err error)) ([]string, error) {
+	causes := make([]string, len(logs))
+	return causes, link.Concurrently(ctx, len(logs), checksAtOnce, func(ctx context.Context, i int) (err error) {
+		causes[i], err = check(ctx, logs[i])
+		return err
+	})
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -25,20 +24,7 @@ func (s *survey) eachPartition(ctx context.Context, topic string, fn func(contex
 	if err != nil {
 		return err
 	}
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	var readers sync.WaitGroup
-	for first := range s.Readers {
-		readers.Go(func() {
-			for i := first; i < len(parts) && ctx.Err() == nil; i += s.Readers {
-				if err := fn(ctx, parts[i], ranges[parts[i]]); err != nil {
-					fail(err)
-				}
-			}
-		})
-	}
-	readers.Wait()
-	return context.Cause(ctx)
+	return link.Concurrently(ctx, len(parts), s.Readers, func(ctx context.Context, i int) error { return fn(ctx, parts[i], ranges[parts[i]]) })
 }
 
 // read calls fn with the committed records of a span of offsets, a fetch at a time.
