@@ -21,15 +21,16 @@ import (
 
 // Kafka is a [Cluster] over the Kafka protocol.
 type Kafka struct {
-	cfg    Config
-	main   *kgo.Client // administers, fetches, and produces the client's own records
-	pool   pool        // of lanes without transactions
-	reads  *kgo.Client // restores: its fetches must not queue behind the member's
-	budget *budget
-	reach  *reach
-	lead   *leaders
-	ctx    context.Context // ends with Close
-	cancel context.CancelFunc
+	cfg      Config
+	main     *kgo.Client // administers, fetches, and produces the client's own records
+	pool     pool        // of lanes without transactions
+	reads    *kgo.Client // restores: its fetches must not queue behind the member's
+	budget   *budget
+	reach    *reach
+	lead     *leaders
+	readLead *leaders        // of readers: the client learns the addresses of brokers from its own requests
+	ctx      context.Context // ends with Close
+	cancel   context.CancelFunc
 
 	limits sync.Map // of batches in bytes, int32 by topic
 
@@ -136,7 +137,7 @@ func Open(cfg Config) (*Kafka, error) {
 		k.main.Close()
 		return nil, fmt.Errorf("link: %w", err)
 	}
-	k.lead = newLeaders(k.main)
+	k.lead, k.readLead = newLeaders(k.main), newLeaders(k.reads)
 	var needs string // that only the client's own way of sending has
 	if k.wire, needs, err = newWire(k.main); err != nil {
 		k.Close()

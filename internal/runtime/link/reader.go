@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,6 +22,9 @@ import (
 // restoreBytes is how much one fetch of a restore asks for at most.
 const restoreBytes = 8 << 20
 
+// sharedLeaders is how long readers share an answer about leaders. It is short, as a request to a dead machine takes long to fail.
+const sharedLeaders = time.Second
+
 // reader is a [Reader] that sends its fetches itself: the client's consumer does
 // not tell its position behind markers and gaps, and that is where a restore ends.
 type reader struct {
@@ -29,6 +33,7 @@ type reader struct {
 	id      [16]byte
 	next    Position
 	end     int64
+	leaders *leaders
 	leader  int32 // -1: to be asked for
 	failed  int   // tries since the last success
 	decoder decoder
@@ -39,7 +44,7 @@ type reader struct {
 // Read implements [Cluster].
 func (k *Kafka) Read(p Partition, id [16]byte, from, end int64) Reader {
 	return &reader{
-		client: k.reads, part: p, id: id, next: Position{Offset: from, Epoch: -1}, end: end, leader: -1,
+		client: k.reads, leaders: k.readLead, part: p, id: id, next: Position{Offset: from, Epoch: -1}, end: end, leader: -1,
 		decoder: decoder{decomp: kgo.DefaultDecompressor()}, memory: k.cfg.ReadMemory, growth: newGrowth(),
 	}
 }
@@ -138,22 +143,17 @@ func (r *reader) take(rp *kmsg.FetchResponseTopicPartition) ([]plan.Raw, error) 
 	return recs, nil
 }
 
-func (r *reader) findLeader(ctx context.Context) error {
-	req := kmsg.NewPtrMetadataRequest()
-	t := kmsg.NewMetadataRequestTopic()
-	t.Topic = kmsg.StringPtr(r.part.Topic)
-	req.Topics = append(req.Topics, t)
-	resp, err := req.RequestWith(ctx, asker{r.client})
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			if p.Partition == r.part.Num && p.Leader >= 0 {
-				r.leader = p.Leader
-				return nil
-			}
+// findLeader takes a recent answer that another reader got: each lists all partitions of the topic.
+func (r *reader) findLeader(ctx context.Context) (err error) {
+	known := r.leaders.of(r.part.Topic)
+	if known == nil || r.failed > 0 || time.Since(known.Asked) > sharedLeaders {
+		if known, err = r.leaders.ask(ctx, r.part.Topic, known, false); err != nil {
+			return err
 		}
 	}
-	return errNoLeader
+	if int(r.part.Num) >= len(known.Partitions) || known.Partitions[r.part.Num].Node < 0 {
+		return errNoLeader
+	}
+	r.leader = known.Partitions[r.part.Num].Node
+	return nil
 }

@@ -3,10 +3,15 @@
 package link_test
 
 import (
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/brokertest"
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -46,5 +51,42 @@ func TestAReaderGoesOnAfterItsLeaderHasLeftTheMetadata(t *testing.T) {
 		c.Stop(2)
 		time.Sleep(time.Minute) // simulated: the broker leaves the metadata, and others lead its partitions
 		round("b")
+	})
+}
+
+// lookups counts the requests for metadata.
+type lookups struct{ atomic.Int64 }
+
+func (l *lookups) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if kmsg.Key(key) == kmsg.Metadata {
+		l.Add(1)
+	}
+}
+
+// Each answer lists all partitions, so one for each reader would cost the square of their number.
+func TestReadersShareARecentAnswerAboutLeaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const partitions = 20
+		var asked lookups
+		cfg := bundled(t)
+		cfg.Extra = []kgo.Opt{kgo.WithHooks(&asked)}
+		k := open(t, cfg)
+		info, l := create(t, k, "t", partitions, nil), k.Lane()
+		written(t, l, "t", slices.Repeat([]string{"v"}, partitions)...)
+		if err := barrier(t, l); err != nil {
+			t.Fatal(err)
+		}
+		for round := range 2 {
+			time.Sleep(2 * time.Second) // simulated
+			before := asked.Load()
+			for p := range int32(partitions) {
+				if got, _ := read(t, k.Read(link.Partition{Topic: "t", Num: p}, info.ID, 0, 1)); len(got) != 1 {
+					t.Fatalf("partition %d gives %d records", p, len(got))
+				}
+			}
+			if n := asked.Load() - before; n != 1 {
+				t.Errorf("round %d: %d lookups for %d readers, want 1", round, n, partitions)
+			}
+		}
 	})
 }
