@@ -73,5 +73,6 @@ func (a *App) deliver(b link.Batch) {
 		in.end.Store(b.End)
 		in.fetched.Store(b.Next)
 		s.offer()
+		a.warnOfLargeBatches(b)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/state"
 )
 
@@ -58,6 +59,7 @@ type memory struct {
 	stops  atomic.Int64 // how often one had to
 	told   lastTime     // when the log was told of it
 
+	overrun lastTime // when the log was told that the queues hold too much
 	trimmed lastTime // when the workers were asked to trim their stores
 }
 
@@ -144,6 +146,15 @@ func (m *memory) queueShare() int64 { return m.limit / 8 }
 
 // queueRoom is what all queues together have left of their share. A quarter of it is for the batch that each fetch brings anyway.
 func (m *memory) queueRoom() int64 { return m.queueShare()/4*3 - m.queued.Load() }
+
+// warnOfLargeBatches is called when b has been queued. Each input needs a whole batch to go on, so no limit bounds their sum.
+func (a *App) warnOfLargeBatches(b link.Batch) {
+	m := a.memory
+	if queued := m.queued.Load(); queued > m.limit/2 && m.overrun.due(time.Now(), toldEvery) {
+		a.log.Warn("fetched records take more than half of the memory limit, since each partition's batch is decompressed whole: have producers write smaller batches, or allow for the memory",
+			"limit", m.limit, "queued", queued, "topic", b.Partition.Topic, "partition", b.Partition.Num, "fetched", b.Bytes)
+	}
+}
 
 // queueBytes is how much may be fetched and not processed of each of a task's inputs before it is held. Up to
 // sharingInputs share what the configuration says. All stay within half of the task's share of the limit if all

@@ -233,3 +233,20 @@ func TestTheCacheOfAGlobalTableGrowsWithItsLookupsAndWithinTheLimit(t *testing.T
 		}
 	})
 }
+
+func TestTheLogTellsOfBatchesThatTakeHalfOfTheMemoryLimit(t *testing.T) {
+	for valueBytes, want := range map[int]int{1000: 0, 40_000: 1} { // a batch has a hundred records
+		synctest.Test(t, func(t *testing.T) {
+			c := cluster(1)
+			for range 500 {
+				c.Append("in", 0, plan.Raw{Key: []byte("k"), Value: make([]byte, valueBytes)})
+			}
+			var log logBuffer
+			app(t, c, counting(t, "n"), log.into, func(cfg *runtime.Config) { cfg.MemoryLimit = 4 << 20 })
+			committed(t, c)
+			if n := log.count("more than half of the memory limit"); n != want {
+				t.Errorf("values of %d bytes: %d warnings, want %d", valueBytes, n, want)
+			}
+		})
+	}
+}
