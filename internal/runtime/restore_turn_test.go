@@ -10,6 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -167,5 +170,38 @@ func TestNewTasksShareTheCommitsOfTheirFirstOffsets(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// longestAnswer notes the bytes of the longest response.
+type longestAnswer struct{ atomic.Int64 }
+
+func (l *longestAnswer) OnBrokerRead(_ kgo.BrokerMetadata, _ int16, bytes int, _, _ time.Duration, _ error) {
+	for was := l.Load(); int64(bytes) > was && !l.CompareAndSwap(was, int64(bytes)); was = l.Load() {
+	}
+}
+
+// Many tasks read short changelogs at a time, and few records may be many bytes.
+func TestAShortChangelogIsReadInSmallPieces(t *testing.T) {
+	b := bundled(t, broker.Config{})
+	b.create(t, 1, "in", "out")
+	p := counting(t, "n")
+	first := (&process{b: b}).start(t, p)
+	waitFor(t, "the task runs", func() bool { return running(first) == 1 })
+	if err := closeApp(first); err != nil {
+		t.Fatal(err)
+	}
+	rows := make([]*kgo.Record, 400)
+	for i := range rows {
+		rows[i] = &kgo.Record{Topic: "app-n-changelog", Key: fmt.Appendf(nil, "%050000d", i), Value: appendInt64(1)}
+	}
+	if err := b.client(t, kgo.ProducerBatchCompression(kgo.NoCompression())).ProduceSync(t.Context(), rows...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	var longest longestAnswer
+	a := (&process{b: b}).start(t, p, func(cfg *runtime.Config) { cfg.Link.Extra = []kgo.Opt{kgo.WithHooks(&longest)} })
+	waitFor(t, "the task runs again", func() bool { return running(a) == 1 })
+	if restored := a.Progress().Tasks[0].Restored; restored != int64(len(rows)) || longest.Load() > 2<<20 {
+		t.Errorf("%d rows were restored, in pieces of up to %d bytes", restored, longest.Load())
 	}
 }
