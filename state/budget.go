@@ -69,12 +69,12 @@ func (b *Budget) Full() bool { return b.dirty.Load() >= b.Layers() }
 func (b *Budget) Crowded() bool { return b.dirty.Load()+b.cached.Load() > (b.atWork()+b.Layers())/2 }
 
 // restore gives up to which size a store folds its changelog, that is allowed own by
-// itself: several may be restored at once, while others are at work.
+// itself. All that are restored at once leave half of the memory to those at work.
 func (b *Budget) restore(own int64) int64 {
 	if b == nil {
 		return own
 	}
-	return min(own, b.Layers()/16)
+	return min(own, b.Layers()/max(16, 2*b.restores.Load()))
 }
 
 // mayLoad tells whether what was restored may wait for the base beside a store at work.

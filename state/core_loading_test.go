@@ -312,3 +312,21 @@ func TestTheLastRecordOfAKeyIsRestored(t *testing.T) {
 		}
 	}
 }
+
+func TestManyRestoresAtATimeLeaveRoomForStoresAtWork(t *testing.T) {
+	budget := state.NewBudget(8 << 20)
+	stores := make([]*state.KeyValueStore[string, []byte], 24)
+	for i := range stores {
+		stores[i] = state.OpenKeyValue("s", serde.String, serde.Bytes, bases(t), state.Options{Budget: budget})
+	}
+	for n := range 300 {
+		for _, s := range stores {
+			if err := s.Restore([]state.Change{{Key: []byte(restoredKey(n)), Value: make([]byte, 1000)}}, state.Header{Position: int64(n + 1)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if dirty, _ := budget.Used(); dirty > budget.Layers()/8*5 { // half, and the last row of each
+			t.Fatalf("after %d rows each the restores hold %d of %d bytes", n, dirty, budget.Layers())
+		}
+	}
+}
