@@ -93,6 +93,9 @@ func (w *worker) watchStrides() {
 	if w.checkGathered(); w.gathers && time.Since(g.began) > gatherWithin {
 		w.disperse()
 	}
+	if w.paused { // a look across a pause has too few strides
+		w.seen, w.paused = now, false
+	}
 	look, hosts := now.since(w.seen), w.sharesLane()
 	if look.took < sparseLook || !hosts && look.took < time.Duration(g.look.Load()) {
 		return

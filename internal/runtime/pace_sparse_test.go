@@ -144,3 +144,26 @@ func TestTasksGoBackWhenTheirBacklogBecomesWorkForSeveral(t *testing.T) {
 		s.expect(t, a, 1)
 	})
 }
+
+func TestAPauseDoesNotSendGatheredTasksBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s sparse
+		a := s.start(t, func(in texts) texts {
+			return in.Peek(func(processor.Record[string, string]) { time.Sleep(time.Millisecond) })
+		})
+		for a.Progress().Moves == 0 {
+			time.Sleep(100 * time.Millisecond)
+		}
+		time.Sleep(time.Second)
+		a.Pause()
+		time.Sleep(time.Minute)
+		if n := a.Progress().Records; n > sparseRecords {
+			t.Fatalf("%d records are processed before the pause", n)
+		}
+		a.Resume()
+		time.Sleep(time.Minute)
+		if s.expect(t, a, 1); s.log.count("move to one worker") != 1 {
+			t.Errorf("tasks have gathered %d times, want once", s.log.count("move to one worker"))
+		}
+	})
+}

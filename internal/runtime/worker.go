@@ -73,6 +73,7 @@ type worker struct {
 	waited      time.Duration // asleep, while waits was set
 	seen        tally         // at the beginning of the look: see watchStrides
 	sparse      bool          // the last look
+	paused      bool          // the application was, within this look
 	gathers     bool          // it is the host, and tasks have yet to come
 	failure     error         // of tasks that are to be started again, when inFlight has ended
 	failures    int           // one after the other
@@ -130,6 +131,7 @@ func (w *worker) run(ctx context.Context) {
 			}
 			worked = w.step(now)
 		} else {
+			w.paused = true
 			w.lookAhead(now.UnixMilli())
 		}
 		w.commitIfDue(now, !worked)
