@@ -43,11 +43,16 @@ func (a *App) awaitRestore(s *slot) (stale bool, err error) {
 	if s.place == a.restores || s.toRestore.Load() <= shortOffsets {
 		return false, nil
 	}
-	if len(a.restores) == cap(a.restores) {
-		a.log.Debug("a task waits for other restores", "task", s.id, "records", s.toRestore.Load())
+	select {
+	case a.restores <- struct{}{}:
+		s.leavePlace()
+		s.place = a.restores
+		return false, nil
+	default:
 	}
+	a.log.Debug("a task waits for other restores", "task", s.id, "records", s.toRestore.Load())
 	for _, o := range s.stores { // nobody could make room of what a standby has left in memory
-		if o.store.Unflushed() == 0 {
+		if !o.copied {
 			continue
 		}
 		if err := o.store.Flush(); err != nil {
