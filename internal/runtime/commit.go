@@ -108,14 +108,13 @@ func (w *worker) seal(c *commit, s *slot) error {
 		if err := w.awaitDrained(s, l); err != nil {
 			return err
 		}
-		d := s.store(l.Store).changelog
-		if err := w.appendChanges(d, l.Layer, kept); err != nil {
+		o := s.store(l.Store)
+		if err := w.appendChanges(o.changelog, l.Layer, kept); err != nil {
 			return fmt.Errorf("task %s: changelog of store %q: %w", s.id, l.Store.Name(), err)
 		}
-		log := link.Partition{Topic: d.Topic, Num: d.Num}
-		c.logs = append(c.logs, log)
+		c.logs = append(c.logs, o.log())
 		if newest, gone, ok := l.Layer.Times(); ok {
-			c.trims = append(c.trims, trim{log, d, newest, gone})
+			c.trims = append(c.trims, trim{o.log(), o.changelog, newest, gone})
 		}
 	}
 	for topic, pos := range sealed.Next {
@@ -276,7 +275,7 @@ func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 		}
 		o.header.AppliedAt = now.UnixMilli()
 		o.header.LeaderEpoch = state.NoEpoch
-		if e, ok := c.epochs[link.Partition{Topic: o.changelog.Topic, Num: o.changelog.Num}]; ok {
+		if e, ok := c.epochs[o.log()]; ok {
 			o.header.LeaderEpoch = e.Epoch
 		}
 		return o.header

@@ -122,7 +122,7 @@ func TestTheLogNamesOtherInstancesAsACauseOfLateRecordsBehindARepartitionTopic(t
 				for range tt.instances {
 					app(t, c, tt.plan(t), logs.into)
 				}
-				time.Sleep(time.Minute)
+				time.Sleep(time.Minute) // of the bubble, as the next one
 				appendAt(c, 0, 1, hour)
 				appendAt(c, 0, 200, 0)
 				time.Sleep(5 * time.Second)

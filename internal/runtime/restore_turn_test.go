@@ -19,6 +19,8 @@ import (
 	"github.com/millrace/millrace/internal/runtime/link/linktest"
 )
 
+// All sleeps in this file are on the clock of the bubble.
+
 const longChangelog = 10_001 // records
 
 // withChangelogs returns a cluster in which the tasks of counting have so many rows to restore.
