@@ -29,6 +29,7 @@ type room struct {
 var rooms = []room{
 	{"internal/vfs", seams, 0},
 	{"internal/vnet", seams, 0},
+	{"internal/blocks", seams, 0},
 	{"internal/collector", seams, 0},
 	{"internal/crc", seams, 0},
 	{"internal/pointers", seams, 0},
@@ -52,7 +53,6 @@ var rooms = []room{
 	{"internal/jsondoc", seams, 0},
 	{"internal/connectstatus", seams, 0},
 
-	{"internal/blocks", streams, 0},
 	{"internal/form", streams, 0},
 	{"internal/keysort", streams, 0},
 	{"internal/due", streams, 0},

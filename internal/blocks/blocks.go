@@ -8,7 +8,9 @@ package blocks
 
 import (
 	"math/bits"
+	"strings"
 	"sync"
+	"unsafe"
 )
 
 const (
@@ -31,12 +33,20 @@ var unused [mostShift - leastShift + 1]sync.Pool
 func Take(n int) *[]byte {
 	shift := max(bits.Len(uint(n-1)), leastShift)
 	if shift > mostShift {
-		return new(make([]byte, 0, n+mostGrowth))
+		return new(New(n + mostGrowth))
 	}
 	if block, ok := unused[shift-leastShift].Get().(*[]byte); ok {
 		return block
 	}
-	return new(make([]byte, 0, 1<<shift))
+	return new(New(1 << shift))
+}
+
+// New returns an empty slice with room for n bytes, which are not cleared. n is above 0.
+func New(n int) []byte {
+	var b strings.Builder // unlike make, it writes no zeros
+	b.Grow(n)
+	b.WriteByte(0) // an empty string need not point to its memory
+	return unsafe.Slice(unsafe.StringData(b.String()), n)[:0]
 }
 
 // Give gives a block of Take to others, which may be nil. Nothing may read its memory afterwards.

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"weak"
 
+	"github.com/millrace/millrace/internal/blocks"
 	"github.com/millrace/millrace/internal/invariant"
 )
 
@@ -23,7 +24,7 @@ func takeMemory(n int) *[]byte {
 		*memory = (*memory)[:n]
 		return memory
 	}
-	return new(make([]byte, n, n+n/16)) // the next answer may be a little longer
+	return new(blocks.New(n + n/16)[:n]) // the next answer may be a little longer
 }
 
 func takeSpare(n int) *[]byte {
