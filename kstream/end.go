@@ -73,7 +73,7 @@ func (s *KStream[K, V]) To(out topic.Topic[K, V], options ...EndOption) {
 		o.end(s.end.T.Graph(), flow.PartitionedSink(s.end, out.Name(), out.KeySerde(), out.ValueSerde(), choose))
 		return
 	}
-	o.end(s.end.T.Graph(), flow.Sink(s.end, out.Name(), false, out.KeySerde(), out.ValueSerde(), func(v V) (V, bool) { return v, true }))
+	o.end(s.end.T.Graph(), flow.Sink(s.end, out.Name(), false, out.KeySerde(), out.ValueSerde()))
 }
 
 // ToChosen writes each record to the topic that choose names, with the encodings of

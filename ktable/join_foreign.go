@@ -84,7 +84,7 @@ func joinForeign[K, V, K2, V2, R any](t *KTable[K, V], name string, other *KTabl
 	} else {
 		subscriptions = flow.Merge(subscriptions, askAgain(back, rows, stores, keys, foreign))
 	}
-	flow.Sink(subscriptions, ask, true, foreign.keys, subscriptionSerde, func(s subscription) (subscription, bool) { return s, true })
+	flow.Sink(subscriptions, ask, true, foreign.keys, subscriptionSerde)
 	results.Keys = keys
 	return result(what, o, &KTable[K, R]{changes: results, old: &oldNeed{}, vague: true})
 }

@@ -66,7 +66,5 @@ func (t *KTable[K, V]) Changes() flow.Stream[K, flow.Change[V]] { return t.chang
 // topic that is compacted keeps the table.
 func (t *KTable[K, V]) To(out topic.Topic[K, V]) {
 	flow.CheckTopic(t.changes.T, out)
-	flow.Sink(t.changes, out.Name(), false, out.KeySerde(), out.ValueSerde(), func(c flow.Change[V]) (V, bool) {
-		return c.New.Value, c.New.OK
-	})
+	flow.TableSink(t.changes, out.Name(), out.KeySerde(), out.ValueSerde())
 }

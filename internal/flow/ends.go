@@ -3,7 +3,6 @@
 package flow
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -23,10 +22,18 @@ func textOf[T any](s serde.Serde[T]) serde.Text {
 	return s.Text()
 }
 
-// Sink adds a sink behind s that writes a topic. value gives what is written
-// for a record: the stream's value, or a table's new one. All windows of a key go to the
-// partition of the key, also where the topic's encoding does not tell the two apart.
-func Sink[K, V, W any](s Stream[K, V], topic string, internal bool, keys serde.Serde[K], values serde.Serde[W], value func(V) (W, bool)) *plan.Node {
+// Sink adds a sink behind s that writes a topic. All windows of a key go to the partition of the key, also where the
+// topic's encoding does not tell the two apart.
+func Sink[K, V any](s Stream[K, V], topic string, internal bool, keys serde.Serde[K], values serde.Serde[V]) *plan.Node {
+	return addSink(s, topic, internal, keys, values)
+}
+
+// TableSink is Sink for the changes of a table. It writes a row's new value, or a null where the row is deleted.
+func TableSink[K, V any](s Stream[K, Change[V]], topic string, keys serde.Serde[K], values serde.Serde[V]) {
+	addSink(s, topic, false, keys, values)
+}
+
+func addSink[K, V, W any](s Stream[K, V], topic string, internal bool, keys serde.Serde[K], values serde.Serde[W]) *plan.Node {
 	n := &plan.Node{Kind: plan.Sink, Op: "sink", Site: plan.Site(), Topic: topic, Internal: internal, Keys: textOf(keys), Values: textOf(values)}
 	if !internal { // that of a repartition topic follows from the topics that it meets
 		n.KeySuffix = keys.Suffix
@@ -36,9 +43,9 @@ func Sink[K, V, W any](s Stream[K, V], topic string, internal bool, keys serde.S
 	n.Use = plan.Use{Forgets: true, BorrowsKeys: verbatim.Encodes(keys) && !n.ByHome}
 	n.Make = func(env plan.Env, _ []any) (any, error) {
 		if n.ByHome {
-			return output(env, n, keys, values, value, nil, chosen(env, n, homes[K, V](s.Keys))), nil
+			return output(env, n, keys, values, nil, chosen(env, n, homes[K, V](s.Keys))), nil
 		}
-		return output(env, n, keys, values, value, env.Output(n), nil), nil
+		return output[K, V](env, n, keys, values, env.Output(n), nil), nil
 	}
 	return s.T.Graph().Add(n, s.Node)
 }
@@ -64,7 +71,7 @@ func PartitionedSink[K, V any](s Stream[K, V], topic string, keys serde.Serde[K]
 	n := &plan.Node{Kind: plan.Sink, Op: "sink", Site: plan.Site(), Topic: topic, Partitioned: true, KeySuffix: keys.Suffix, Keys: textOf(keys), Values: textOf(values)}
 	writesSchemas(s.T, n, remote.Writes, serde.LinkOf(keys), serde.LinkOf(values))
 	n.Make = func(env plan.Env, _ []any) (any, error) {
-		return output(env, n, keys, values, func(v V) (V, bool) { return v, true }, nil, chosen(env, n, choose)), nil
+		return output(env, n, keys, values, nil, chosen(env, n, choose)), nil
 	}
 	return s.T.Graph().Add(n, s.Node)
 }
@@ -114,80 +121,9 @@ func DynamicSink[K, V any](s Stream[K, V], keys serde.Serde[K], values serde.Ser
 			return bySubject(env, n, keys, values, choose, way), nil
 		}
 		to := func(r processor.Record[K, V]) (plan.Output, error) { return way(choose(r)) }
-		return output(env, n, keys, values, func(v V) (V, bool) { return v, true }, nil, to), nil
+		return output(env, n, keys, values, nil, to), nil
 	}
 	return s.T.Graph().Add(n, s.Node)
-}
-
-// output encodes records and sends them to out, or where to says.
-func output[K, V, W any](env plan.Env, n *plan.Node, keys serde.Serde[K], values serde.Serde[W], value func(V) (W, bool), out plan.Output, to func(processor.Record[K, V]) (plan.Output, error)) Next[K, V] {
-	kenc, venc := &encoder[K]{serde: keys, what: "key"}, &encoder[W]{serde: values, what: "value"}
-	plainKeys, plainValues := verbatim.Encodes(keys), verbatim.Encodes(values)
-	here := PlaceOf(env, n)
-	failed := func(err error) error {
-		_, err = env.Failed(n, plan.Producing, 0, err)
-		return err
-	}
-	return withoutSchemaHeaders(n, func(r processor.Record[K, V]) error {
-		here.Enter()
-		var key, val []byte
-		var err error
-		if plainKeys {
-			key = verbatim.Bytes(&r.Key)
-		} else if key, err = kenc.encode(r.Key); err != nil {
-			return failed(err)
-		}
-		switch w, ok := value(r.Value); {
-		case !ok:
-		case plainValues:
-			val = verbatim.Bytes(&w)
-		default:
-			if val, err = venc.encode(w); err != nil {
-				return failed(err)
-			}
-		}
-		if r.Timestamp < 0 {
-			return failed(fmt.Errorf("timestamp %d is negative", r.Timestamp))
-		}
-		way := out
-		if to != nil {
-			if way, err = to(r); err != nil {
-				return failed(err)
-			}
-		}
-		if err := way(key, val, r.Timestamp, r.Headers); err != nil {
-			if errors.Is(err, plan.ErrTooLarge) {
-				return failed(err)
-			}
-			return err
-		}
-		return nil
-	})
-}
-
-// An encoder encodes into a buffer of its own: Output copies what it is given.
-type encoder[T any] struct {
-	serde serde.Serde[T]
-	what  string // in errors
-	buf   []byte
-}
-
-// encode gives the bytes of v until the next call, nil for a null.
-func (e *encoder[T]) encode(v T) ([]byte, error) {
-	if e.serde.IsNull != nil && e.serde.IsNull(v) {
-		return nil, nil
-	}
-	b, err := e.serde.Append(e.buf[:0], v)
-	if err != nil {
-		return nil, fmt.Errorf("encode the %s: %w", e.what, err)
-	}
-	if b == nil {
-		b = []byte{} // present, though of no bytes
-	}
-	if cap(b) > cap(e.buf) {
-		e.buf = b
-	}
-	return b, nil
 }
 
 // CheckTopic notes what is wrong with a topic that the program gave.

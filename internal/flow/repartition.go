@@ -63,7 +63,7 @@ func repartition[K, V any](s Stream[K, V], name string, partitions int32, nullKe
 		if route.DropsNullKeys {
 			s = withoutNullKeys(s, keys.IsNull)
 		}
-		Sink(s, topic, true, keys, values, func(v V) (V, bool) { return v, true }).Partitions = partitions
+		Sink(s, topic, true, keys, values).Partitions = partitions
 		route.Source = Source(s.T, topic, true, keys, values).Node
 	}
 	return Stream[K, V]{T: s.T, Node: route.Source, Keys: keys, Values: values}

@@ -105,8 +105,7 @@ func bySubject[K, V any](env plan.Env, n *plan.Node, keys serde.Serde[K], values
 				_, err = env.Failed(n, plan.Producing, 0, err)
 				return err
 			}
-			entry = output(env, n, serde.At(keys, remote.Place{Topic: name, Key: true}), serde.At(values, remote.Place{Topic: name}),
-				func(v V) (V, bool) { return v, true }, out, nil)
+			entry = output[K, V](env, n, serde.At(keys, remote.Place{Topic: name, Key: true}), serde.At(values, remote.Place{Topic: name}), out, nil)
 			entries[name] = entry
 		}
 		return entry(r)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -137,16 +138,16 @@ func (w *worker) appendChanges(d *link.Dest, layer *state.Layer, kept []plan.Hea
 		lane.BeginBurst()
 		defer lane.EndBurst()
 	}
+	send := d.InBursts(math.MaxInt, func(key, value []byte, timestamp int64, headers []plan.Header) error {
+		d.Following = left
+		return w.lane.Append(d, key, value, timestamp, headers)
+	})
 	return layer.Each(func(ch state.Change) error {
-		if left--; left > 0 && d.AppendInBurst(ch.Key, ch.Value, ch.Timestamp) {
-			return nil
-		}
 		var headers []plan.Header
-		if left == 0 && link.RecordBytes(ch.Key, ch.Value, kept) <= w.app.maxRecord(d.Topic) {
+		if left--; left == 0 && link.RecordBytes(ch.Key, ch.Value, kept) <= w.app.maxRecord(d.Topic) {
 			headers = kept
 		}
-		d.Following = left
-		return w.lane.Append(d, ch.Key, ch.Value, ch.Timestamp, headers)
+		return send(ch.Key, ch.Value, ch.Timestamp, headers)
 	})
 }
 

@@ -50,16 +50,14 @@ func (o laneOutputs) OutputOf(to task.Way) plan.Output {
 // takes.
 func (a *App) output(lane func() link.Lane, d *link.Dest) plan.Output {
 	limit := a.maxRecord(d.Topic)
-	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
+	return d.InBursts(limit, func(key, value []byte, timestamp int64, headers []plan.Header) error {
 		if n := len(key) + len(value); n > limit/2 || len(headers) > 0 { // else it fits
 			if n := link.RecordBytes(key, value, headers); n > limit {
 				return fmt.Errorf("%w: up to %d bytes, and topic %q takes %d", plan.ErrTooLarge, n, d.Topic, limit)
 			}
-		} else if d.AppendInBurst(key, value, timestamp) {
-			return nil
 		}
 		return lane().Append(d, key, value, timestamp, headers)
-	}
+	})
 }
 
 // afterRefusal has the worker go on without a record that a broker has refused: counted, and

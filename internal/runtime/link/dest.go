@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link/cursor"
 	"github.com/millrace/millrace/internal/runtime/link/outbox"
 )
@@ -37,6 +38,9 @@ type Dest struct {
 	modulus modulus                  // the number of their partitions
 	queues  []*outbox.PartitionQueue // by partition, or that of Num alone
 	sticky  int32                    // for records without a key, until its batch is full
+	streak  streak
+	most    int         // see InBursts
+	other   plan.Output // the same
 }
 
 // NewDest makes a destination.
@@ -51,7 +55,7 @@ func NewDest(topic string, partition int32) *Dest {
 func (d *Dest) LeaveLane() { d.setLane(nil) }
 
 // setLane drops what d has kept of its last lane.
-func (d *Dest) setLane(l *batchLane) { d.lane, d.leaders, d.queues = l, nil, nil }
+func (d *Dest) setLane(l *batchLane) { d.lane, d.leaders, d.queues, d.streak = l, nil, nil, streak{} }
 
 // PartitionOf is the partition, of n, for a record with a key.
 func (d *Dest) PartitionOf(key []byte, n int32) int32 {

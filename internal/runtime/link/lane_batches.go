@@ -84,7 +84,10 @@ func (k *Kafka) open(l *batchLane) {
 	k.lanes.Go(l.run)
 }
 
-// Append implements [Lane].
+// usualFraming is the bytes of a record in a batch beside its key and value.
+const usualFraming = 10
+
+// Append implements [Lane]. In a burst it borrows the record's batch for [Dest.InBursts].
 func (l *batchLane) Append(d *Dest, key, value []byte, timestamp int64, headers []plan.Header) error {
 	if l.failed.Load() {
 		return l.failure()
@@ -93,18 +96,6 @@ func (l *batchLane) Append(d *Dest, key, value []byte, timestamp int64, headers 
 	if d.lane != l {
 		d.setLane(l)
 	}
-	if b := d.lent(key, size); b != nil {
-		b.Add(key, value, timestamp, headers)
-		return nil
-	}
-	return l.appendLocked(d, size, key, value, timestamp, headers)
-}
-
-// usualFraming is the bytes of a record in a batch beside its key and value.
-const usualFraming = 10
-
-// appendLocked appends a record of at most size bytes under the lock. In a burst it borrows the record's batch.
-func (l *batchLane) appendLocked(d *Dest, size int, key, value []byte, timestamp int64, headers []plan.Header) error {
 	if d.Num == AnyPartition && d.leaders == nil {
 		l.reclaim()
 		if err := l.describe(d); err != nil {
@@ -141,7 +132,7 @@ func (l *batchLane) appendLocked(d *Dest, size int, key, value []byte, timestamp
 	q.Add(d, size, key, value, timestamp, headers)
 	if l.burst.on {
 		l.box.Lend(q)
-		l.burst.credit, l.credit = l.credit, 0
+		l.burst.taken, l.burst.credit, l.credit = l.credit, l.credit, 0
 	}
 	l.mu.Unlock()
 	if !fits && d.Num == AnyPartition {

@@ -2,14 +2,17 @@
 
 package link
 
-import "github.com/millrace/millrace/internal/runtime/link/batch"
+import (
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/link/outbox"
+)
 
 // A burst is the state of a [batchLane] between BeginBurst and EndBurst. It belongs to the goroutine that appends.
 // That borrows the batches that it has appended to, and the lane's credit, so that further records need no lock.
 type burst struct {
 	on     bool
-	credit int64 // left of the borrowed credit
-	spent  int64 // of it, and not counted in the window yet
+	taken  int64 // the borrowed credit; the window does not count what is spent of it yet
+	credit int64 // left of it
 }
 
 // BeginBurst implements [BurstLane].
@@ -23,53 +26,79 @@ func (l *batchLane) EndBurst() {
 	}
 }
 
-// AppendInBurst is [Lane.Append] for a record without headers, if a burst of the destination's lane has borrowed its
-// batch. Else it returns false. It is the short way of most records, past the lane's interface.
-func (d *Dest) AppendInBurst(key, value []byte, timestamp int64) bool {
-	b := d.lent(key, RecordBytes(key, value, nil))
-	if b != nil {
-		b.AddPlain(key, value, timestamp)
+// InBursts returns the short way of most records, past the lane's interface. It takes a record of at most most bytes if a
+// burst of the destination's lane has borrowed its batch, and leaves any other to other, which calls [Lane.Append].
+// A destination has one such way: a later call replaces it.
+//
+// If it were inlined, the calls in its closure would not be.
+//
+//go:noinline
+func (d *Dest) InBursts(most int, other plan.Output) plan.Output {
+	d.most, d.other = most, other
+	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
+		l, size := d.lane, RecordBytes(key, value, headers)
+		if l == nil || size > d.most || l.burst.credit < int64(size) || l.failed.Load() {
+			return d.other(key, value, timestamp, headers)
+		}
+		i := d.sticky
+		switch {
+		case d.leaders == nil:
+			if i = 0; d.Num == AnyPartition {
+				i = -1
+			}
+		case key != nil:
+			i = d.modulus.of(keyHash(d.hashed(key)))
+		}
+		q := d.streak.queue
+		if d.streak.length < leastStreak || i != d.streak.index || q == nil {
+			q = d.seek(i)
+		}
+		b := q.Lent(size)
+		if b == nil {
+			return d.other(key, value, timestamp, headers)
+		}
+		if last, _ := b.Dest().(*Dest); last != d {
+			b.SetDest(d)
+		}
+		l.burst.credit -= int64(size)
+		if len(headers) == 0 {
+			b.Builder().AddPlain(key, value, timestamp)
+		} else {
+			b.Builder().Add(key, value, timestamp, headers)
+		}
+		return nil
 	}
-	return b != nil
 }
 
-// lent returns the borrowed batch for a record of at most size bytes, which the caller adds. It returns nil if the
-// record needs the lock.
-func (d *Dest) lent(key []byte, size int) *batch.Builder {
-	l := d.lane
-	if l == nil || l.burst.credit < int64(size) || l.failed.Load() {
-		return nil
+// A streak is the last records of a destination that have gone to one queue, as all do whose keys stay in their partition.
+// During a long one, the processor writes to that queue's batch while it still hashes the key.
+type streak struct {
+	queue  *outbox.PartitionQueue
+	index  int32 // in Dest.queues
+	length int32
+}
+
+// leastStreak is so long that keys in random order hardly reach it: each end of a streak is a mispredicted branch.
+const leastStreak = 16
+
+// seek returns a queue of d by its index, or nil, and notes it in the streak.
+func (d *Dest) seek(i int32) (q *outbox.PartitionQueue) {
+	length := d.streak.length + 1
+	if i != d.streak.index {
+		length = 0
 	}
-	i := 0
-	switch {
-	case d.Num != AnyPartition:
-	case d.leaders == nil:
-		return nil
-	case key == nil:
-		i = int(d.sticky)
-	default:
-		i = int(d.modulus.of(keyHash(d.hashed(key))))
+	if uint(i) < uint(len(d.queues)) {
+		q = d.queues[i]
 	}
-	if i >= len(d.queues) || d.queues[i] == nil {
-		return nil
-	}
-	b := d.queues[i].Lent(size)
-	if b == nil {
-		return nil
-	}
-	if last, _ := b.Dest().(*Dest); last != d {
-		b.SetDest(d)
-	}
-	l.burst.credit -= int64(size)
-	l.burst.spent += int64(size)
-	return b.Builder()
+	d.streak = streak{q, i, length}
+	return q
 }
 
 // returnCredit returns the borrowed credit to the lane. l.mu is held.
 func (l *batchLane) returnCredit() {
 	l.credit += l.burst.credit
-	l.window.Add(l.burst.spent)
-	l.burst.credit, l.burst.spent = 0, 0
+	l.window.Add(l.burst.taken - l.burst.credit)
+	l.burst.taken, l.burst.credit = 0, 0
 }
 
 // reclaim returns all that is borrowed, so that it can be sent, or dropped if the lane has failed meanwhile.

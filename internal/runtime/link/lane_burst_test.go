@@ -12,8 +12,25 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 )
+
+// takenInBurst offers a record to the short way of d.
+func takenInBurst(d *link.Dest, key, value []byte) bool {
+	return d.InBursts(1000, func([]byte, []byte, int64, []plan.Header) error { return errors.ErrUnsupported })(key, value, 1, nil) == nil
+}
+
+func TestABurstLeavesARecordAboveTheLimitToTheOtherWay(t *testing.T) {
+	k := open(t, bundled(t))
+	create(t, k, "long", 1, nil)
+	l, d := k.Lane(), link.NewDest("long", 0)
+	l.(link.BurstLane).BeginBurst()
+	defer l.(link.BurstLane).EndBurst()
+	if err := l.Append(d, nil, nil, 1, nil); err != nil || !takenInBurst(d, nil, make([]byte, 800)) || takenInBurst(d, nil, make([]byte, 1000)) {
+		t.Errorf("the burst must take a record of 800 bytes, and none of 1000: %v", err)
+	}
+}
 
 // The budget is smaller than a burst, batches are due at once, and two destinations share each partition.
 func TestBurstsKeepTheOrderOfEachPartition(t *testing.T) {
@@ -29,16 +46,20 @@ func TestBurstsKeepTheOrderOfEachPartition(t *testing.T) {
 	}
 	var want [parts][]string
 	var last [parts]int64 // offset of the fixed destination's last record
+	var key []byte
 	for i := 0; i < records; {
 		l.(link.BurstLane).BeginBurst()
 		for end := i + rng.IntN(2000); i < end; i++ {
-			key, d := fmt.Append(nil, rng.IntN(50)), byKey
+			if i/500%2 == 0 || rng.IntN(40) == 0 { // else the streak goes on
+				key = fmt.Append(nil, rng.IntN(50))
+			}
+			d := byKey
 			num := link.PartitionFor(key, parts)
 			if rng.IntN(4) == 0 {
 				d, last[num] = fixed[num], int64(len(want[num]))
 			}
 			want[num] = append(want[num], fmt.Sprint(i))
-			if i%2 == 0 && d.AppendInBurst(key, fmt.Append(nil, i), int64(i)) {
+			if i%7 > 0 && takenInBurst(d, key, fmt.Append(nil, i)) {
 				continue
 			}
 			if err := l.Append(d, key, fmt.Append(nil, i), int64(i), nil); err != nil {
@@ -78,7 +99,7 @@ func TestALaneThatIsClosedInABurstReturnsItsBudget(t *testing.T) {
 			}
 		}
 		giveUp.Stop()
-		if l.Close(); d.AppendInBurst(nil, nil, 1) {
+		if l.Close(); takenInBurst(d, nil, nil) {
 			t.Fatal("a closed lane has taken a record")
 		}
 		l.(link.BurstLane).EndBurst()
@@ -99,10 +120,10 @@ func TestADestinationThatHasLeftTakesNoPartInTheLanesBursts(t *testing.T) {
 	leaves.LeaveLane()
 	l.(link.BurstLane).BeginBurst()
 	defer l.(link.BurstLane).EndBurst()
-	if err := l.Append(stays, nil, nil, 1, nil); err != nil || !stays.AppendInBurst(nil, nil, 1) {
+	if err := l.Append(stays, nil, nil, 1, nil); err != nil || !takenInBurst(stays, nil, nil) {
 		t.Fatalf("the lane has not borrowed the batch: %v", err)
 	}
-	if leaves.AppendInBurst(nil, nil, 1) {
+	if takenInBurst(leaves, nil, nil) {
 		t.Error("the lane has taken the record")
 	}
 }

@@ -280,7 +280,7 @@ type PacedLane interface {
 
 // A BurstLane is a [Lane] that takes many records in a row at a lower cost.
 type BurstLane interface {
-	// BeginBurst lets the lane hold back what is appended until EndBurst, even if it is due. Only Append is called between them.
+	// BeginBurst lets the lane hold back what is appended until EndBurst, even if it is due. Only Append and the way of [Dest.InBursts] are called between them.
 	BeginBurst()
 	// EndBurst ends a burst, if there is one.
 	EndBurst()

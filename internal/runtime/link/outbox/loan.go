@@ -17,9 +17,12 @@ func (o *Outbox) Lend(q *PartitionQueue) {
 }
 
 // Lent returns the batch that is lent, for one more record of at most size bytes, which the caller adds. It returns nil
-// if there is none, or no room in it. The goroutine that appends may call it concurrently with the methods that the
+// if there is none, no room in it, or no queue. The goroutine that appends may call it concurrently with the methods that the
 // others call.
 func (q *PartitionQueue) Lent(size int) *Batch {
+	if q == nil {
+		return nil
+	}
 	b := q.loan.batch
 	if b == nil || b.builder.Len()+size > q.loan.limit {
 		return nil
