@@ -242,6 +242,7 @@ func workloads(scale float64) []workload {
 		{name: "join, 1 M keys, partner late", topology: "stream-stream", stores: "rocksdb", input: orders, table: paidLate, long: true},
 		{name: "sliding count, 5 s", topology: "sliding", stores: "rocksdb", input: bursts, long: true},
 		{name: "sessions, 1 M keys", topology: "session", stores: "rocksdb", input: visits, long: true},
+		{name: "pass-through, snappy", topology: "pass", stores: "memory", byHand: true, input: hot.written(wire{codec: "snappy"}), long: true},
 		{name: "pass-through, 2 headers", topology: "pass", stores: "memory", byHand: true, input: hot.written(wire{headers: true}), long: true},
 		{name: "tumbling count, UUIDs", topology: "tumbling", stores: "rocksdb", input: windows.written(wire{uuids: true}), long: true},
 		{name: "count, folded, 2 headers", topology: "count", folded: true, stores: "rocksdb", input: hot.written(wire{headers: true}), long: true},
