@@ -42,10 +42,11 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 		s.keeps, s.keyPointers, s.valuePointers = keeps, keyPointers, valuePointers
 		s.spareCopies()
 		in := plan.Input{Decode: s.decode, Run: s.run, Keeps: keeps.Load}
-		if s.lendsKeys && s.viewsValues {
-			in.Take = takeViews(s.next, s.keepsHeaders)
-		} else if time == nil {
-			in.Take = s.take
+		if time == nil {
+			in.Take = s.taker()
+		}
+		if given := s.withGivenBytes(); given != nil {
+			in.TakeGiven, in.Mutable = given.taker(), verbatim.Mutable[V]() || given.lendsKeys && verbatim.Mutable[K]()
 		}
 		return in, nil
 	}

@@ -24,11 +24,30 @@ func (s *source[K, V]) spareCopies() {
 	}
 }
 
+// withGivenBytes returns the source for fetches whose memory is never used again, or nil if s has little to gain by them.
+// Only the program's functions could keep the bytes that it passes on, and few do.
+func (s source[K, V]) withGivenBytes() *source[K, V] {
+	if s.viewsValues || !s.sharesValues {
+		return nil
+	}
+	s.viewsValues = true
+	s.lendsKeys = s.lendsKeys || s.plainKeys && s.wanted == nil && s.node.RecordsForgotten()
+	return &s
+}
+
+// taker returns the quickest form of take.
+func (s *source[K, V]) taker() plan.Take {
+	if s.lendsKeys && s.viewsValues {
+		return takeViews(s.next, s.keepsHeaders)
+	}
+	return s.take
+}
+
 // takeViews returns take for a source that copies neither keys nor values. If it were inlined, the calls in its closure
 // would not be.
 //
 //go:noinline
-func takeViews[K, V any](next Next[K, V], keepsHeaders bool) func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
+func takeViews[K, V any](next Next[K, V], keepsHeaders bool) plan.Take {
 	return func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
 		if r.Key == nil || r.Value == nil {
 			return false, nil

@@ -184,10 +184,17 @@ type Input struct {
 	// and not negative, moves the two times up to that, and passes it on. taken is false
 	// for a record that it leaves to Decode and Run, nothing done. What went wrong before
 	// time moved is a [*DecodeError].
-	Take func(r *Raw, partitionTime, streamTime *int64) (taken bool, err error)
+	Take Take
+	// TakeGiven is Take for a record whose memory is never used again: it passes bytes on that Take would copy. Nil: that
+	// gains nothing. If Mutable is set, the program may change those bytes.
+	TakeGiven Take
+	Mutable   bool
 	// Keeps reports whether something that was decoded may point into a record's key or value. Nil: it may.
 	Keeps func() bool
 }
+
+// A Take is the type of [Input.Take].
+type Take = func(r *Raw, partitionTime, streamTime *int64) (taken bool, err error)
 
 // Timeless is the time of a record that its source skips without knowing its time. It is no failure and no drop.
 const Timeless = -2

@@ -46,7 +46,7 @@ func (q *queue) push(b link.Batch) bool {
 }
 
 // take gives the next decoded records, none if the queue is empty. A batch stays in the queue until its last piece is
-// taken, and only that one has its Next, Bytes and Loan. The records of More come with later calls.
+// taken, and only that one has its Next and Bytes. Each has a share of its Loan. The records of More come with later calls.
 func (q *queue) take() (link.Batch, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -61,7 +61,7 @@ func (q *queue) take() (link.Batch, error) {
 			}
 		}
 		if !head.More.Empty() {
-			return link.Batch{Records: records, More: head.More}, nil
+			return link.Batch{Records: records, More: head.More, Loan: head.Loan.Share()}, nil
 		}
 		b := *head
 		*head, q.batches = link.Batch{}, q.batches[1:]

@@ -74,6 +74,9 @@ func (w *worker) refill(s *slot) {
 			w.failed(err)
 			return
 		}
+		if in.inTask.WantsBytes() && gifts.Give(b.Loan, in.part.Topic, w.app.memory.giftBytes()) {
+			in.inTask.GiveBytes()
+		}
 		unread, perRecord := b.More.Memory()
 		s.task.Foresee(in.part.Topic, in.queue, unread, perRecord)
 		s.fetchSchemas(in.part.Topic)

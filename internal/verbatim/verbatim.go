@@ -45,6 +45,9 @@ func View[T any](b []byte) T {
 	return *(*T)(unsafe.Pointer(&b))
 }
 
+// Mutable reports whether a program can change what [View] returns.
+func Mutable[T any]() bool { return reflect.TypeFor[T]().Kind() != reflect.String }
+
 // Clone returns a copy of src, which is not nil.
 //
 // Go mostly places allocations of one size behind each other, in memory that has left the processor's cache since the

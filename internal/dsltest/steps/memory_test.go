@@ -7,6 +7,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -27,6 +29,11 @@ func backlogValue(i int) []byte { return bytes.Repeat(fmt.Appendf(nil, "%10d", i
 
 // readBacklog runs a program that calls keep for each record, and checks at the end that all it has kept is intact.
 func readBacklog(t *testing.T, build func(top *processor.Topology, cfg *processor.Config, keep func([]byte))) {
+	readCompressed(t, kgo.NoCompression(), build)
+}
+
+// readCompressed is readBacklog with a codec. It returns the bytes of fetches that the program has got without copies.
+func readCompressed(t *testing.T, codec kgo.CompressionCodec, build func(top *processor.Topology, cfg *processor.Config, keep func([]byte))) (given int64) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	must, kept := (&rig{t: t}).must, make(chan []byte, backlogRecords)
@@ -36,13 +43,18 @@ func readBacklog(t *testing.T, build func(top *processor.Topology, cfg *processo
 	instance, err := millrace.Start(ctx, top, cfg)
 	must(err)
 	defer func() { must(instance.Close(ctx)) }()
-	client, err := instance.NewClient(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for instance.App.Progress().Memory.Given > 0 { // of other tests
+		runtime.GC()
+		must(ctx.Err())
+	}
+	client, err := instance.NewClient(kgo.ProducerBatchCompression(codec))
 	must(err)
 	defer client.Close()
-	records := make([]*kgo.Record, backlogRecords)
+	records, random := make([]*kgo.Record, backlogRecords), rand.NewChaCha8([32]byte{})
 	for i := range records {
-		v := backlogValue(i)
-		records[i] = &kgo.Record{Topic: "in", Key: v[:10], Value: v, Headers: []kgo.RecordHeader{{Key: "h", Value: v[:10]}}}
+		v, noise := backlogValue(i), make([]byte, 100)
+		_, _ = random.Read(noise) // keeps compressed fetches long
+		records[i] = &kgo.Record{Topic: "in", Key: v[:10], Value: v, Headers: []kgo.RecordHeader{{Key: "h", Value: v[:10]}, {Key: "n", Value: noise}}}
 	}
 	must(client.ProduceSync(ctx, records...).FirstErr())
 	all := make([][]byte, backlogRecords)
@@ -53,10 +65,31 @@ func readBacklog(t *testing.T, build func(top *processor.Topology, cfg *processo
 			t.Fatalf("record %d did not come", i)
 		}
 	}
+	given = instance.App.Progress().Memory.Given
 	for i, b := range all {
 		if len(b) < 10 || !bytes.HasPrefix(backlogValue(i), b) {
 			t.Fatalf("record %d has become %.20q", i, b)
 		}
+	}
+	return given
+}
+
+func TestWhatAFilterKeepsOfAFetchStaysIntactAndIsCounted(t *testing.T) {
+	for name, codec := range map[string]kgo.CompressionCodec{"plain": kgo.NoCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression()} {
+		t.Run(name, func(t *testing.T) {
+			given := readCompressed(t, codec, func(top *processor.Topology, _ *processor.Config, keep func([]byte)) {
+				kstream.From(top, topic.Of[[]byte, []byte]("in")).Filter(func(k, v []byte) bool {
+					if _, _ = append(k, "more"...), append(v, "behind the value"...); k[9]%2 == 0 {
+						v = k
+					}
+					keep(v)
+					return false
+				}).To(topic.Of[[]byte, []byte]("out"))
+			})
+			if given == 0 {
+				t.Error("all was copied")
+			}
+		})
 	}
 }
 

@@ -33,7 +33,7 @@ func (d *decoder) decode(p Partition, offset int64, rp *kmsg.FetchResponseTopicP
 	unpacker := d.unpackers.For(d.decomp, len(rp.RecordBatches))
 	got, err := batch.Begin(rp.RecordBatches, offset, rp.AbortedTransactions, unpacker, d.piece)
 	if len(got.Records) > 0 {
-		got.Loan = loan.Share()
+		got.Loan = loan.ShareOf(p.Topic, got.Stored)
 	}
 	unpacker.End(&got)
 	switch {

@@ -32,15 +32,20 @@ func (t *Task) Offer(topic string, batch []plan.Raw) error {
 		in.fetched, batch = batch, in.reading.intercept(batch)
 	}
 	in.buf, in.done, in.warmed, in.decoded = batch, 0, 0, false
-	in.wait = wait{}
+	in.wait, in.fastPath = wait{}, in.copying
 	return nil
 }
 
 // KeepsBytes reports whether something may still point to the keys and values of a topic's processed records.
 func (t *Task) KeepsBytes(topic string) bool {
 	in := t.byTopic[topic]
-	return t.lines != nil || t.cfg.Trace != nil || in.reading != nil ||
+	return t.readsAgain(in) ||
 		slices.ContainsFunc(in.sources, func(s source) bool { return s.node.HasSchemas() || s.in.Keeps == nil || s.in.Keeps() })
+}
+
+// readsAgain reports whether concurrent steps, a trace or interceptors see the fetched records of an input.
+func (t *Task) readsAgain(in *input) bool {
+	return t.lines != nil || t.cfg.Trace != nil || in.reading != nil
 }
 
 // An Input shows how far a task is with one of its topics, as long as the task lasts.

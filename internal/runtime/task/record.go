@@ -23,9 +23,10 @@ type input struct {
 	extracts bool     // the time of a record is known only when it is decoded
 	first    int32    // ID of the first source
 	// fastPath is the Take of the only source; nil: there are several, or it has none.
-	fastPath func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error)
-	clocks   []*plan.Clock // of the steps behind the sources
-	later    []*plan.Clock // the same behind concurrent steps
+	fastPath plan.Take
+	gift
+	clocks []*plan.Clock // of the steps behind the sources
+	later  []*plan.Clock // the same behind concurrent steps
 
 	early     []*portioned // steps whose portions may come before a record
 	crowdedAt int64        // records from this time on wait for those
@@ -97,6 +98,7 @@ func (t *Task) buildInput(in *input) error {
 	if len(in.sources) == 1 && !in.extracts {
 		in.fastPath, in.first = in.sources[0].in.Take, int32(in.sources[0].node.ID)
 	}
+	t.planGifts(in)
 	return nil
 }
 

@@ -4,15 +4,38 @@ package batch
 
 import "sync/atomic"
 
-// A Loan is the memory of a fetch, which its partitions share. It is used again when each has returned its share. A
-// share need not be returned: the garbage collector then takes the memory. A nil Loan does nothing.
+// A Loan is the memory of a fetch, which its partitions share. It is used again when each has returned its share, unless
+// it has become one of the [Gifts]. A share need not be returned: the garbage collector then takes the memory. A nil Loan
+// does nothing.
 type Loan struct {
 	shares atomic.Int32
+	given  atomic.Bool
 	free   func()
+	packed *Loan // a share of the fetch that was decompressed into this memory
+
+	// These do not change once other goroutines have shares.
+	memory [][]byte       // its allocations
+	bytes  int            // of the fetch
+	topics map[string]int // of those bytes; nil: it is no fetch, or its allocation is unknown
 }
 
-// NewLoan returns the first share of a loan. The last [Loan.Return] calls free.
-func NewLoan(free func()) *Loan { return (&Loan{free: free}).Share() }
+// NewLoan returns the first share of a loan. memory is the allocation that has the fetch, or nil if that is unknown.
+// The last [Loan.Return] calls free.
+func NewLoan(memory []byte, free func()) *Loan {
+	l := &Loan{free: free}
+	if len(memory) > 0 {
+		l.memory, l.bytes, l.topics = [][]byte{memory}, len(memory), map[string]int{}
+	}
+	return l.Share()
+}
+
+// ShareOf is Share for so many bytes of a topic. Only the goroutine that has made the loan may call it.
+func (l *Loan) ShareOf(topic string, bytes int) *Loan {
+	if l != nil && l.topics != nil {
+		l.topics[topic] += bytes
+	}
+	return l.Share()
+}
 
 // Share returns one more share.
 func (l *Loan) Share() *Loan {
@@ -22,9 +45,12 @@ func (l *Loan) Share() *Loan {
 	return l
 }
 
-// Return says that nothing points to the keys and values of a share any more.
+// Return says that the engine has no more use for the keys and values of a share.
 func (l *Loan) Return() {
-	if l != nil && l.shares.Add(-1) == 0 {
+	if l == nil || l.shares.Add(-1) != 0 {
+		return
+	}
+	if l.packed.Return(); !l.given.Load() {
 		l.free()
 	}
 }

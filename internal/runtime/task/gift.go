@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package task
+
+import "github.com/millrace/millrace/internal/plan"
+
+// A gift is the two fast paths of an input. Each batch begins with copying.
+type gift struct {
+	copying plan.Take
+	given   plan.Take // for a batch whose memory is never used again; nil: the input has no use for that
+}
+
+// planGifts decides whether the program may get the fetched bytes of an input in place of copies.
+func (t *Task) planGifts(in *input) {
+	in.copying = in.fastPath
+	if in.fastPath == nil || t.readsAgain(in) {
+		return
+	}
+	// A dead letter is the record as it came, whatever a function has done to its bytes.
+	buries := len(t.retries) > 0 || len(plan.DeadLetters(t.cfg.Sub.Nodes, t.cfg.Policies)) > 0
+	if source := in.sources[0].in; !source.Mutable || !buries {
+		in.given = source.TakeGiven
+	}
+}
+
+// WantsBytes reports whether the task gains by [Input.GiveBytes].
+func (in Input) WantsBytes() bool { return in.of.given != nil }
+
+// GiveBytes says that the memory of the batch that was offered last is never used again. WantsBytes must be true.
+func (in Input) GiveBytes() { in.of.fastPath = in.of.given }
