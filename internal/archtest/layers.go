@@ -32,6 +32,7 @@ var rooms = []room{
 	{"internal/blocks", seams, 0},
 	{"internal/collector", seams, 0},
 	{"internal/crc", seams, 0},
+	{"internal/parallel", seams, 0},
 	{"internal/pointers", seams, 0},
 	{"internal/prefetch", seams, 0},
 	{"internal/socket", seams, 0},

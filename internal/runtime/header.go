@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/millrace/millrace/internal/parallel"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/state"
 )
@@ -107,7 +108,7 @@ const checksAtOnce = 16
 // checkAll runs the checks of several logs side by side. It returns their causes, and the first error.
 func checkAll[L any](ctx context.Context, logs []L, check func(context.Context, L) (cause string, err error)) ([]string, error) {
 	causes := make([]string, len(logs))
-	return causes, link.Concurrently(ctx, len(logs), checksAtOnce, func(ctx context.Context, i int) (err error) {
+	return causes, parallel.UntilError(ctx, len(logs), checksAtOnce, func(ctx context.Context, i int) (err error) {
 		causes[i], err = check(ctx, logs[i])
 		return err
 	})

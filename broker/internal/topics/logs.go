@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/parallel"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -29,7 +30,7 @@ func (r *Registry) openAll(ctx context.Context) error {
 	const atOnce = 16
 	all := slices.Collect(r.meta.Image().Topics.All())
 	errs := make([]error, len(all))
-	sideBySide(len(all), atOnce, func(i int) {
+	parallel.Each(len(all), atOnce, func(i int) {
 		t := r.newTopicOf(all[i])
 		r.warnOfMissing(t, all[i].Partitions)
 		var parts []*Partition
@@ -51,6 +52,12 @@ func (r *Registry) warnOfMissing(t *Topic, n int32) {
 	}
 }
 
+// openers returns how many goroutines open n logs.
+func openers(n int) int {
+	const most, each = 16, 8
+	return min((n+each-1)/each, most)
+}
+
 // extend opens logs until t has the partitions of tm, and returns all. It makes missing folders, durably. After an
 // error the logs that it has opened are closed again.
 func (r *Registry) extend(ctx context.Context, t *Topic, tm *meta.Topic) ([]*Partition, error) {
@@ -58,7 +65,7 @@ func (r *Registry) extend(ctx context.Context, t *Topic, tm *meta.Topic) ([]*Par
 	opened := make([]*Partition, int(tm.Partitions)-len(old))
 	dir := r.topicDir(t.ID)
 	var made atomic.Bool
-	err := untilError(len(opened), func(i int) (err error) {
+	err := parallel.UntilError(context.WithoutCancel(ctx), len(opened), openers(len(opened)), func(_ context.Context, i int) (err error) {
 		at := len(old) + i
 		pdir := r.partitionDir(t.ID, at)
 		if _, err := r.cfg.FS.Stat(pdir); err != nil {
@@ -103,7 +110,7 @@ func (r *Registry) openPartition(ctx context.Context, t *Topic, state meta.Parti
 func closeLogs(parts []*Partition) error {
 	const atOnce = 8
 	errs := make([]error, len(parts))
-	sideBySide(len(parts), atOnce, func(i int) {
+	parallel.Each(len(parts), atOnce, func(i int) {
 		p := parts[i]
 		if p.drop(seglog.ErrClosed); p.Log == nil {
 			errs[i] = p.broken

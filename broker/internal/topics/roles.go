@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/parallel"
 )
 
 // In a cluster the registry follows the metadata: it gives each partition the role that the controller has chosen.
@@ -97,7 +98,7 @@ func (r *Registry) recast(m *meta.Image, casts []*cast) {
 			}
 		}
 	}
-	sideBySide(len(jobs), openers(len(jobs)), func(i int) { jobs[i]() })
+	parallel.Each(len(jobs), openers(len(jobs)), func(i int) { jobs[i]() })
 	for _, c := range casts {
 		if !slices.Equal(c.parts, c.topic.Partitions()) {
 			r.publish(c.topic, c.parts)

@@ -2,7 +2,11 @@
 
 package topics
 
-import "context"
+import (
+	"context"
+
+	"github.com/millrace/millrace/internal/parallel"
+)
 
 // FlushIsDue reports whether the flush policy, or flush.messages of the topic, wants an fsync before the next
 // acknowledgement.
@@ -59,5 +63,5 @@ func SyncAll(ctx context.Context, syncs []Sync) {
 			s.Part.Log.BeginFlush()
 		}
 	}
-	sideBySide(len(syncs), syncsAtOnce, func(i int) { *syncs[i].Err = syncs[i].Part.sync(ctx, syncs[i].End) })
+	parallel.Each(len(syncs), syncsAtOnce, func(i int) { *syncs[i].Err = syncs[i].Part.sync(ctx, syncs[i].End) })
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/millrace/millrace/internal/parallel"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 )
@@ -24,7 +25,7 @@ func (s *survey) eachPartition(ctx context.Context, topic string, fn func(contex
 	if err != nil {
 		return err
 	}
-	return link.Concurrently(ctx, len(parts), s.Readers, func(ctx context.Context, i int) error { return fn(ctx, parts[i], ranges[parts[i]]) })
+	return parallel.UntilError(ctx, len(parts), s.Readers, func(ctx context.Context, i int) error { return fn(ctx, parts[i], ranges[parts[i]]) })
 }
 
 // read calls fn with the committed records of a span of offsets, a fetch at a time.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package link_test
+package parallel_test
 
 import (
 	"context"
@@ -10,12 +10,12 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/parallel"
 )
 
 func TestConcurrentCallsAreMadeOnceEach(t *testing.T) {
 	calls := make([]int, 100)
-	err := link.Concurrently(t.Context(), len(calls), 8, func(_ context.Context, i int) error { calls[i]++; return nil })
+	err := parallel.UntilError(t.Context(), len(calls), 8, func(_ context.Context, i int) error { calls[i]++; return nil })
 	if err != nil || slices.Min(calls) != 1 || slices.Max(calls) != 1 {
 		t.Errorf("calls %v: %v", calls, err)
 	}
@@ -25,7 +25,7 @@ func TestTheFirstErrorEndsConcurrentCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var begun atomic.Int64
 		failure := errors.New("the test has it fail")
-		err := link.Concurrently(t.Context(), 100, 8, func(ctx context.Context, i int) error {
+		err := parallel.UntilError(t.Context(), 100, 8, func(ctx context.Context, i int) error {
 			if begun.Add(1); i == 3 {
 				synctest.Wait()
 				return failure
