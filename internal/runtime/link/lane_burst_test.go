@@ -128,6 +128,51 @@ func TestADestinationThatHasLeftTakesNoPartInTheLanesBursts(t *testing.T) {
 	}
 }
 
+func TestAStreakEndsWhenItsDestinationChangesLanes(t *testing.T) {
+	k := open(t, bundled(t))
+	create(t, k, "moved", 1, nil)
+	old, l, stays, moves := k.Lane(), k.Lane(), link.NewDest("moved", 0), link.NewDest("moved", 0)
+	burst(t, old, moves, 100, nil)
+	if err := barrier(t, old); err != nil {
+		t.Fatal(err)
+	}
+	moves.LeaveLane()
+	old.(link.BurstLane).BeginBurst()
+	defer old.(link.BurstLane).EndBurst()
+	if err := old.Append(stays, nil, nil, 1, nil); err != nil {
+		t.Fatal(err)
+	}
+	burst(t, l, moves, 100, nil)
+	if err := barrier(t, l); err != nil || moves.Last() != 199 {
+		t.Errorf("the last record that the new lane has written is at %d, want 199: %v", moves.Last(), err)
+	}
+}
+
+func TestRecordsOfABurstFillTheLane(t *testing.T) {
+	cfg := bundled(t)
+	cfg.Linger = time.Minute
+	k := open(t, cfg)
+	create(t, k, "filled", 1, nil)
+	l := k.Lane()
+	if burst(t, l, link.NewDest("filled", 0), 200, make([]byte, 800)); !l.(link.PacedLane).Full(nil) {
+		t.Error("a new lane is not full with 160 KB")
+	}
+}
+
+// burst appends so many records in one.
+func burst(t *testing.T, l link.Lane, d *link.Dest, records int, value []byte) {
+	l.(link.BurstLane).BeginBurst()
+	defer l.(link.BurstLane).EndBurst()
+	send := d.InBursts(1000, func(key, value []byte, timestamp int64, headers []plan.Header) error {
+		return l.Append(d, key, value, timestamp, headers)
+	})
+	for range records {
+		if err := send(nil, value, 1, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 type writtenBytes struct{ atomic.Int64 }
 
 func (n *writtenBytes) OnBrokerWrite(_ kgo.BrokerMetadata, _ int16, bytes int, _, _ time.Duration, _ error) {
