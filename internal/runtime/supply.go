@@ -76,6 +76,7 @@ func (w *worker) refill(s *slot) {
 		}
 		if in.inTask.WantsBytes() && gifts.Give(b.Loan, in.part.Topic, w.app.memory.giftBytes()) {
 			in.inTask.GiveBytes()
+			b.More.Give()
 		}
 		unread, perRecord := b.More.Memory()
 		s.task.Foresee(in.part.Topic, in.queue, unread, perRecord)

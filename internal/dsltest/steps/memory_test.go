@@ -101,6 +101,9 @@ func TestWhatAProgramKeepsOfARecordOutlivesItsFetch(t *testing.T) {
 		"a header": func(top *processor.Topology, _ *processor.Config, keep func([]byte)) {
 			kstream.From(top, in).Foreach(func(r record) { keep(r.Headers[0].Value) })
 		},
+		"a header that a map has seen": func(top *processor.Topology, _ *processor.Config, keep func([]byte)) {
+			kstream.From(top, in).MapValuesWithHeaders(func(_, v []byte, h processor.Headers) []byte { keep(h[0].Value); return v })
+		},
 		"a short key": func(top *processor.Topology, _ *processor.Config, keep func([]byte)) {
 			kstream.From(top, in).Foreach(func(r record) { keep(r.Key); _ = append(r.Key, "more"...) })
 		},

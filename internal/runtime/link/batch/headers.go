@@ -19,9 +19,10 @@ const (
 type headerSlab struct {
 	bytes   []byte // those that are free
 	headers []plan.Header
+	given   bool // the fetch is never used again either, so bytes stay in it
 }
 
-// read decodes a copy of the headers that are all of src, if their numbers have at most three bytes. Else it returns nil.
+// read decodes the headers that are all of src, if their numbers have at most three bytes. Else it returns nil.
 // Three bytes behind src must be readable. records is how many may still need the slab, with this one.
 func (m *headerSlab) read(src []byte, records int) []plan.Header {
 	from := unsafe.Pointer(unsafe.SliceData(src))
@@ -32,12 +33,14 @@ func (m *headerSlab) read(src []byte, records int) []plan.Header {
 	if n >>= 1; n > len(m.headers) {
 		m.headers = make([]plan.Header, max(n, min(n*records, slabHeaders)))
 	}
-	if len(src) > len(m.bytes) {
-		m.bytes = make([]byte, max(len(src), min(len(src)*records, slabBytes)))
+	headers, own := m.headers[:n:n], src
+	if m.headers = m.headers[n:]; !m.given {
+		if len(src) > len(m.bytes) {
+			m.bytes = make([]byte, max(len(src), min(len(src)*records, slabBytes)))
+		}
+		own, m.bytes = m.bytes[:len(src)], m.bytes[len(src):]
+		copy(own, src)
 	}
-	headers, own := m.headers[:n:n], m.bytes[:len(src)]
-	m.headers, m.bytes = m.headers[n:], m.bytes[len(src):]
-	copy(own, src)
 	for i := range headers {
 		if at >= len(own) {
 			return nil

@@ -17,6 +17,14 @@ type Unread struct {
 	runs    []run
 	records int // at most
 	piece   int
+	given   bool
+}
+
+// Give says that the memory of the records has become one of the [Gifts]. Their headers then point into it. u may be nil.
+func (u *Unread) Give() {
+	if u != nil {
+		u.given = true
+	}
 }
 
 // Next decodes the next records, as many as [Begin] was told at most. After an error, which is an [ErrCorrupt], there
@@ -27,7 +35,7 @@ func (u *Unread) Next() ([]plan.Raw, error) {
 		r := &u.runs[0]
 		u.records -= r.most()
 		var err error
-		if records, err = r.read(records, u.piece); err != nil {
+		if records, err = r.read(records, u.piece, headerSlab{given: u.given}); err != nil {
 			u.runs = nil
 			return nil, corruptAt(r.head.base(), err)
 		}
@@ -87,8 +95,7 @@ type run struct {
 func (r *run) most() int { return int(min(int64(r.left), int64(len(r.body)/leastRecord))) }
 
 // read appends records to dst until that has limit of them, or the run ends.
-func (r *run) read(dst []plan.Raw, limit int) ([]plan.Raw, error) {
-	var slab headerSlab
+func (r *run) read(dst []plan.Raw, limit int, slab headerSlab) ([]plan.Raw, error) {
 	first := len(dst)
 	for r.left > 0 && len(dst) < limit {
 		if dst = r.readPlain(dst, limit, &slab); r.left == 0 || len(dst) == limit {
