@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // measure runs all sides of a workload, a repetition of each in turn: the first and
@@ -81,17 +83,18 @@ func (c *contender) check(ctx context.Context, w workload, id string, want map[s
 
 // remove deletes the topics that a repetition made.
 func (c *contender) remove(ctx context.Context, id string) error {
-	topics, err := c.adm.ListTopics(ctx)
+	all, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c.client) // kadm's list may be seconds old
 	if err != nil {
 		return fmt.Errorf("list topics: %w", err)
 	}
 	var own []string
-	for _, name := range topics.Names() {
-		if name == id || strings.HasPrefix(name, id+"-") {
+	for _, t := range all.Topics {
+		if name := *t.Topic; name == id || strings.HasPrefix(name, id+"-") {
 			own = append(own, name)
 		}
 	}
-	if _, err := c.adm.DeleteTopics(ctx, own...); err != nil {
+	deleted, err := c.adm.DeleteTopics(ctx, own...)
+	if err := errors.Join(err, deleted.Error()); err != nil {
 		return fmt.Errorf("delete the topics of %s: %w", id, err)
 	}
 	return os.RemoveAll(filepath.Join(c.data, id))
