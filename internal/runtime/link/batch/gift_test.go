@@ -72,6 +72,34 @@ func TestGiftsGrowWithWhatIsFreedUpToTheirBound(t *testing.T) {
 	}
 }
 
+func TestGiftsPauseWhileEarlierOnesOutliveLaterOnes(t *testing.T) {
+	const fetchBytes, bound = 1 << 10, 32 << 10
+	g := Gifts{freed: bound}
+	give := func() []byte {
+		memory := make([]byte, fetchBytes)
+		l := fetchOf(memory, func() {})
+		defer l.Return()
+		if !g.Give(l, "t", bound) {
+			return nil
+		}
+		return memory
+	}
+	var kept [][]byte
+	for range 2 {
+		if kept = append(kept, give()); give() == nil {
+			t.Fatal("gifts have paused before a 16th of the bound was kept")
+		}
+		collectUntil(t, &g, int64(len(kept))*fetchBytes)
+	}
+	if give() != nil {
+		t.Error("gifts go on")
+	}
+	runtime.KeepAlive(kept)
+	if collectUntil(t, &g, 0); give() == nil {
+		t.Error("gifts have not resumed")
+	}
+}
+
 func TestUnpackedBatchesAreGivenWithTheirFetch(t *testing.T) {
 	var g Gifts
 	src, _ := compressedFetch(compressors[4], rand.New(rand.NewPCG(1, 2)), 50_000, 50_000, 50_000)

@@ -9,9 +9,11 @@ import "sync/atomic"
 // does nothing.
 type Loan struct {
 	shares atomic.Int32
-	given  atomic.Bool
-	free   func()
 	packed *Loan // a share of the fetch that was decompressed into this memory
+
+	// These change under the lock of Gifts, while the caller has a share.
+	given bool
+	free  func()
 
 	// These do not change once other goroutines have shares.
 	memory [][]byte       // its allocations
@@ -47,10 +49,8 @@ func (l *Loan) Share() *Loan {
 
 // Return says that the engine has no more use for the keys and values of a share.
 func (l *Loan) Return() {
-	if l == nil || l.shares.Add(-1) != 0 {
-		return
-	}
-	if l.packed.Return(); !l.given.Load() {
+	if l != nil && l.shares.Add(-1) == 0 {
+		l.packed.Return()
 		l.free()
 	}
 }
