@@ -161,7 +161,7 @@ type Header struct {
 }
 
 // Raw is a record as it was fetched. Key and Value stay valid until it is processed, or for good if [Input.Keeps]
-// says so. Headers may be kept.
+// says so or [Input.TakeGiven] gets it. Headers may be kept.
 type Raw struct {
 	Key, Value []byte // nil is a null
 	Headers    []Header
