@@ -3,6 +3,7 @@
 package schematest_test
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
@@ -214,6 +215,17 @@ func TestSchemaHeadersAreReadAndNotPassedOn(t *testing.T) {
 	equal(t, string(got.Key)+string(got.Value), `k{"n":3}`)
 	equal(t, got.Headers, headers[2:])
 	equal(t, w.records("encoded", 1)[0].Headers, headers[1:]) // the key is passed on as it came
+}
+
+func TestTheSchemaHeaderOfAKeyIsReadInALongFetchOfPlainValues(t *testing.T) {
+	w := newWorld(t, "in", "out")
+	guid, value := uuid.MustParse(w.register("in-key", sr.TypeAvro, `"string"`).GUID), make([]byte, 100<<10)
+	_, _ = rand.Read(value)
+	top := processor.NewTopology("app")
+	kstream.From(top, topic.Of[string, []byte]("in").Keys(avro.Serde[string](w.registry))).To(topic.Of[string, []byte]("out"))
+	w.start(top)
+	w.produce(&kgo.Record{Topic: "in", Key: []byte("\x02k"), Value: value, Headers: []kgo.RecordHeader{{Key: "__key_schema_id", Value: append([]byte{1}, guid[:]...)}}})
+	equal(t, string(w.records("out", 1)[0].Key), "k")
 }
 
 func TestStoredKeysKeepTheirID(t *testing.T) {
