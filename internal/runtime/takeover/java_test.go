@@ -69,7 +69,7 @@ func counted[K any](s shop, name string, t *ktable.KTable[K, int64]) {
 			return next(processor.Record[string, string]{Key: name, Value: keyText(r.Key) + "=" + n, Timestamp: r.Timestamp})
 		}
 	})
-	flow.Sink(texts, s.app+".out", false, serde.String, serde.String, func(v string) (string, bool) { return v, true })
+	flow.Sink(texts, s.app+".out", false, serde.String, serde.String)
 }
 
 func keyText(key any) string {
