@@ -34,7 +34,7 @@ func readSchemaHeaders(n *plan.Node) {
 		in, err := build(env, outs)
 		j, decode, take := &joiner{node: n}, in.Decode, in.Take
 		in.Decode = func(r *plan.Raw, partitionTime int64) (int64, error) { return decode(j.join(r), partitionTime) }
-		in.TakeGiven = nil
+		in.TakeGiven = nil // it would not join
 		if take != nil {
 			in.Take = func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
 				return take(j.join(r), partitionTime, streamTime)

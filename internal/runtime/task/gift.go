@@ -4,16 +4,15 @@ package task
 
 import "github.com/millrace/millrace/internal/plan"
 
-// A gift is the two fast paths of an input. Each batch begins with copying.
-type gift struct {
-	copying plan.Take
+// fastPaths are the two Takes of an input's only source. Each batch begins with copying.
+type fastPaths struct {
+	copying plan.Take // nil: there are several sources, or it has none
 	given   plan.Take // for a batch whose memory is never used again; nil: the input has no use for that
 }
 
 // planGifts decides whether the program may get the fetched bytes of an input in place of copies.
 func (t *Task) planGifts(in *input) {
-	in.copying = in.fastPath
-	if in.fastPath == nil || t.readsAgain(in) {
+	if in.copying == nil || t.readsAgain(in) {
 		return
 	}
 	// A dead letter is the record as it came, whatever a function has done to its bytes.

@@ -22,11 +22,10 @@ type input struct {
 	sources  []source // in the order of the graph: each gets every record
 	extracts bool     // the time of a record is known only when it is decoded
 	first    int32    // ID of the first source
-	// fastPath is the Take of the only source; nil: there are several, or it has none.
-	fastPath plan.Take
-	gift
-	clocks []*plan.Clock // of the steps behind the sources
-	later  []*plan.Clock // the same behind concurrent steps
+	fastPaths
+	fastPath plan.Take     // the one of them for buf
+	clocks   []*plan.Clock // of the steps behind the sources
+	later    []*plan.Clock // the same behind concurrent steps
 
 	early     []*portioned // steps whose portions may come before a record
 	crowdedAt int64        // records from this time on wait for those
@@ -96,7 +95,7 @@ func (t *Task) buildInput(in *input) error {
 	}
 	t.findWarmers(in)
 	if len(in.sources) == 1 && !in.extracts {
-		in.fastPath, in.first = in.sources[0].in.Take, int32(in.sources[0].node.ID)
+		in.copying, in.first = in.sources[0].in.Take, int32(in.sources[0].node.ID)
 	}
 	t.planGifts(in)
 	return nil

@@ -53,7 +53,7 @@ func (g *Gifts) Give(l *Loan, topic string, bound int64) bool {
 		return false
 	}
 	fetch := cmp.Or(l.packed, l)
-	if fetch.topics[topic] <= fetch.bytes/3 {
+	if fetch.topics == nil || fetch.topics[topic] <= len(fetch.memory[0])/3 {
 		return false
 	}
 	g.mu.Lock()

@@ -17,8 +17,7 @@ type Loan struct {
 
 	// These do not change once other goroutines have shares.
 	memory [][]byte       // its allocations
-	bytes  int            // of the fetch
-	topics map[string]int // of those bytes; nil: it is no fetch, or its allocation is unknown
+	topics map[string]int // bytes of the fetch that each has; nil: it is no fetch, or its allocation is unknown
 }
 
 // NewLoan returns the first share of a loan. memory is the allocation that has the fetch, or nil if that is unknown.
@@ -26,7 +25,7 @@ type Loan struct {
 func NewLoan(memory []byte, free func()) *Loan {
 	l := &Loan{free: free}
 	if len(memory) > 0 {
-		l.memory, l.bytes, l.topics = [][]byte{memory}, len(memory), map[string]int{}
+		l.memory, l.topics = [][]byte{memory}, map[string]int{}
 	}
 	return l.Share()
 }
