@@ -328,6 +328,7 @@ func FuzzValidateBatch(f *testing.F) {
 		f.Add(kmsgBatch(tc.codec, sample[:4], tc.pack))
 	}
 	f.Add(batch("x", 3, 0, seglog.WithProducer(1, 2, 3)))
+	f.Add(transactionalBatch(batch("x", 3, 0, seglog.WithProducer(1, 2, 3))))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = seglog.ValidateBatch(b, 1<<20)
 		if len(b) < seglog.HeaderSize {
@@ -340,7 +341,7 @@ func FuzzValidateBatch(f *testing.F) {
 		}
 		// What is accepted is stored as it is, and can be read back.
 		l := open(t, seglog.Config{FS: newDisk(t)})
-		if _, err := l.Append(bytes.Clone(b), 0, epochStart); err != nil {
+		if _, err := appendVerified(l, bytes.Clone(b)); err != nil {
 			t.Fatalf("a valid batch is refused: %v", err)
 		}
 		r, err := l.Read(0, 1, math.MaxInt64, true)
