@@ -116,9 +116,7 @@ func (l *lives) start() {
 // Output implements task.Outputs.
 func (l *lives) Output(string) plan.Output {
 	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
-		l.outs = append(l.outs, lifeOut{l.next, plan.Raw{
-			Key: slices.Clone(key), Value: slices.Clone(value), Headers: headers, Timestamp: timestamp,
-		}})
+		l.outs = append(l.outs, lifeOut{l.next, plan.Raw{Key: key, Value: value, Headers: headers, Timestamp: timestamp}.Clone()})
 		return nil
 	}
 }

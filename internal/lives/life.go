@@ -104,7 +104,7 @@ func (l *life) OutputOf(way task.Way) plan.Output {
 		}
 		l.burst++
 		l.run.burst = max(l.run.burst, l.burst)
-		l.written = append(l.written, written{to, plan.Raw{Key: slices.Clone(key), Value: slices.Clone(value), Headers: headers, Timestamp: timestamp}})
+		l.written = append(l.written, written{to, plan.Raw{Key: key, Value: value, Headers: headers, Timestamp: timestamp}.Clone()})
 		return nil
 	}
 }

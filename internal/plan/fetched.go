@@ -23,12 +23,12 @@ func (c *Current) Kept() Current {
 	if c.Raw == nil {
 		return *c
 	}
-	return Current{Topic: c.Topic, Partition: c.Partition, Raw: new(c.Raw.clone()), Fetched: []Raw{c.AsFetched().clone()}, Again: c.Again}
+	return Current{Topic: c.Topic, Partition: c.Partition, Raw: new(c.Raw.Clone()), Fetched: []Raw{c.AsFetched().Clone()}, Again: c.Again}
 }
 
-func (r *Raw) clone() Raw {
-	own := *r
-	own.Key, own.Value = slices.Clone(r.Key), slices.Clone(r.Value)
-	OwnHeaders(&own, true)
-	return own
+// Clone returns a copy that shares no memory with r.
+func (r Raw) Clone() Raw {
+	r.Key, r.Value = slices.Clone(r.Key), slices.Clone(r.Value)
+	OwnHeaders(&r, true)
+	return r
 }

@@ -171,7 +171,7 @@ type outputs struct{ d *Driver }
 
 func (o outputs) Output(topic string) plan.Output {
 	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
-		return o.d.append(topic, plan.Raw{Key: slices.Clone(key), Value: slices.Clone(value), Headers: headers, Timestamp: timestamp})
+		return o.d.append(topic, plan.Raw{Key: key, Value: value, Headers: headers, Timestamp: timestamp}.Clone())
 	}
 }
 

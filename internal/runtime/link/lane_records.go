@@ -5,6 +5,7 @@ package link
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,6 +24,7 @@ type recordLane struct {
 	budget *budget
 	cur    *slab          // being filled; nil at the start and after a barrier
 	flight *outbox.Flight // of what is appended now
+	names  [16]string     // of the last headers, by their places
 
 	closed chan struct{}
 	once   sync.Once
@@ -63,6 +65,9 @@ func (l *recordLane) Append(d *Dest, key, value []byte, timestamp int64, headers
 		return l.failure()
 	}
 	size := len(key) + len(value)
+	for _, h := range headers {
+		size += len(h.Value)
+	}
 	if l.cur == nil || !l.cur.fits(size) {
 		if err := l.turn(size); err != nil {
 			return err
@@ -74,6 +79,15 @@ func (l *recordLane) Append(d *Dest, key, value []byte, timestamp int64, headers
 	r.Timestamp = time.UnixMilli(timestamp)
 	l.client.Produce(context.Background(), r, d.ack)
 	return nil
+}
+
+// name returns a copy of the name of a record's i-th header. Most records have the names of the one before.
+func (l *recordLane) name(i int, name string) string {
+	last := &l.names[i%len(l.names)]
+	if *last != name {
+		*last = strings.Clone(name)
+	}
+	return *last
 }
 
 // turn retires the current slab and takes another one, with room for size bytes.
@@ -182,8 +196,8 @@ func (s *slab) add(key, value []byte, headers []plan.Header) *kgo.Record {
 	*r = kgo.Record{Key: s.copy(key), Value: s.copy(value), Context: s}
 	if len(headers) > 0 {
 		from := len(s.headers)
-		for _, h := range headers {
-			s.headers = append(s.headers, kgo.RecordHeader(h))
+		for i, h := range headers {
+			s.headers = append(s.headers, kgo.RecordHeader{Key: s.lane.name(i, h.Key), Value: s.copy(h.Value)})
 		}
 		r.Headers = s.headers[from:len(s.headers):len(s.headers)]
 	}

@@ -237,8 +237,8 @@ type Member interface {
 // A Lane appends records to topics, in order for each partition. It belongs to
 // one goroutine. Its first failure stays: it fails all that follows.
 type Lane interface {
-	// Append takes a record on its way to a destination. Key and value are copied;
-	// nil is a null. Headers must not change afterwards. It waits while too many
+	// Append takes a record on its way to a destination. Key, value and headers are copied;
+	// nil is a null. It waits while too many
 	// bytes are on their way, and fails once the lane has failed or is closed.
 	Append(d *Dest, key, value []byte, timestamp int64, headers []plan.Header) error
 	// Barrier has done called, once, when all that was appended before is

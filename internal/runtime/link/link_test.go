@@ -25,6 +25,7 @@ import (
 	"github.com/millrace/millrace/internal/kafkatest"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/verbatim"
 )
 
 // Tests say themselves which way the link is to go.
@@ -169,8 +170,13 @@ func TestWhatALaneAppendsAReaderReads(t *testing.T) {
 					key = []byte{}
 				}
 			}
-			if err := l.Append(d, key, r.Value, r.Timestamp, r.Headers); err != nil {
+			headers := plan.CloneHeaders(r.Headers) // nor these
+			if err := l.Append(d, key, r.Value, r.Timestamp, headers); err != nil {
 				t.Fatal(err)
+			}
+			for _, h := range headers {
+				clear(verbatim.Bytes(&h.Key))
+				clear(h.Value)
 			}
 		}
 		if err := barrier(t, l); err != nil {

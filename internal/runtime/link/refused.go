@@ -3,10 +3,8 @@
 package link
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -84,12 +82,7 @@ func refuse(at Partition, it outbox.Record, cause error) error {
 	if d.Refused == nil {
 		return fmt.Errorf("the broker refuses the record with key %q: %w", short(it.Raw.Key), cause)
 	}
-	r := it.Raw // its bytes are the batch's
-	r.Key, r.Value, r.Headers = bytes.Clone(r.Key), bytes.Clone(r.Value), slices.Clone(r.Headers)
-	for i := range r.Headers {
-		r.Headers[i].Value = bytes.Clone(r.Headers[i].Value)
-	}
-	return d.Refused(Refused{at, r, cause})
+	return d.Refused(Refused{at, it.Raw.Clone(), cause}) // its bytes are the batch's
 }
 
 // short is what a message has room for.

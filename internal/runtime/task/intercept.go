@@ -104,24 +104,8 @@ func (t *Task) interceptedWay(sink *plan.Node, topic string, partition int32) pl
 			_, err = t.failed(sink, plan.Producing, 0, err)
 			return err
 		}
-		// The room is used again, and a header may be a part of the key or the value.
-		return out(r.Key, r.Value, r.Timestamp, detached(r.Headers, key, value))
+		return out(r.Key, r.Value, r.Timestamp, r.Headers)
 	}
-}
-
-// detached returns headers whose values share no memory with the key and the value, which were clipped before the
-// interceptors got them: a part of one ends where the whole does, if it is extended to its capacity.
-func detached(headers []plan.Header, key, value []byte) []plan.Header {
-	within := func(part, whole []byte) bool {
-		return len(part) > 0 && len(whole) > 0 && &part[:cap(part)][cap(part)-1] == &whole[len(whole)-1]
-	}
-	for i, h := range headers {
-		if within(h.Value, key) || within(h.Value, value) {
-			headers = slices.Clone(headers)
-			headers[i].Value = slices.Clone(h.Value)
-		}
-	}
-	return headers
 }
 
 // A reading runs the interceptors over the batches of one input. A whole batch is intercepted when it is offered, so that

@@ -3,7 +3,6 @@
 package linktest
 
 import (
-	"bytes"
 	"context"
 	"slices"
 
@@ -59,7 +58,7 @@ func (l *lane) Append(d *link.Dest, key, value []byte, timestamp int64, headers 
 	if err != nil {
 		return err
 	}
-	r := plan.Raw{Key: bytes.Clone(key), Value: bytes.Clone(value), Timestamp: timestamp, Headers: headers}
+	r := plan.Raw{Key: key, Value: value, Timestamp: timestamp, Headers: headers}.Clone()
 	err = l.k.do(ctx, "append", link.Partition{Topic: d.Topic, Num: d.Num}, func() {
 		num := d.Num
 		if num == link.AnyPartition {

@@ -3,7 +3,6 @@
 package linktest
 
 import (
-	"bytes"
 	"context"
 	"slices"
 	"strconv"
@@ -120,7 +119,7 @@ func (l *txnLane) Append(d *link.Dest, key, value []byte, timestamp int64, heade
 	if err != nil {
 		return err
 	}
-	r := plan.Raw{Key: bytes.Clone(key), Value: bytes.Clone(value), Timestamp: timestamp, Headers: headers}
+	r := plan.Raw{Key: key, Value: value, Timestamp: timestamp, Headers: headers}.Clone()
 	return l.fail(l.k.do(context.Background(), "append", link.Partition{Topic: d.Topic, Num: d.Num}, func() {
 		num := d.Num
 		if num == link.AnyPartition {
