@@ -58,7 +58,7 @@ func partsOf[K, V, A any](s flow.Stream[K, V], add func(A, V) A) flow.Stream[K, 
 			return next(processor.Record[K, part[A]]{Key: r.Key, Value: p, Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	})
-	out.Keys = s.Keys
+	out.Keys, out.Node.Use.BorrowsHeaders = s.Keys, true
 	out.Values = serde.Serde[part[A]]{ // parts are never encoded
 		Name:   "part",
 		Append: func(dst []byte, _ part[A]) ([]byte, error) { return dst, nil },

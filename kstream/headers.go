@@ -18,7 +18,7 @@ import (
 //	})
 func (s *KStream[K, V]) MapHeaders[H ~[]processor.Header](f func(K, V, processor.Headers) H) *KStream[K, V] {
 	needFunction(s.end.T, "MapHeaders", f != nil)
-	out := then(s, "map-headers", func(here flow.Place, next flow.Next[K, V]) flow.Next[K, V] {
+	out := thenWithHeaders(s, "map-headers", func(here flow.Place, next flow.Next[K, V]) flow.Next[K, V] {
 		return func(r processor.Record[K, V]) error {
 			here.Enter()
 			r.Headers = f(r.Key, r.Value, slices.Clip(r.Headers))
@@ -31,7 +31,7 @@ func (s *KStream[K, V]) MapHeaders[H ~[]processor.Header](f func(K, V, processor
 // MapValuesWithHeaders is [KStream.MapValuesWithKey] for a function that reads the headers as well.
 func (s *KStream[K, V]) MapValuesWithHeaders[V2 any](f func(K, V, processor.Headers) V2) *KStream[K, V2] {
 	needFunction(s.end.T, "MapValuesWithHeaders", f != nil)
-	out := then(s, "map-values", func(here flow.Place, next flow.Next[K, V2]) flow.Next[K, V] {
+	out := thenWithHeaders(s, "map-values", func(here flow.Place, next flow.Next[K, V2]) flow.Next[K, V] {
 		return func(r processor.Record[K, V]) error {
 			here.Enter()
 			return next(processor.Record[K, V2]{Key: r.Key, Value: f(r.Key, r.Value, slices.Clip(r.Headers)), Timestamp: r.Timestamp, Headers: r.Headers})
@@ -45,7 +45,7 @@ func (s *KStream[K, V]) MapValuesWithHeaders[V2 any](f func(K, V, processor.Head
 // compiled only where it is called.
 func (s *KStream[K, V]) FilterWithHeaders[B interface{ bool }](keep func(K, V, processor.Headers) B) *KStream[K, V] {
 	needFunction(s.end.T, "FilterWithHeaders", keep != nil)
-	out := then(s, "filter", func(here flow.Place, next flow.Next[K, V]) flow.Next[K, V] {
+	out := thenWithHeaders(s, "filter", func(here flow.Place, next flow.Next[K, V]) flow.Next[K, V] {
 		return func(r processor.Record[K, V]) error {
 			here.Enter()
 			if !keep(r.Key, r.Value, slices.Clip(r.Headers)) {
@@ -55,6 +55,13 @@ func (s *KStream[K, V]) FilterWithHeaders[B interface{ bool }](keep func(K, V, p
 		}
 	})
 	return of(flow.Same(out, s.end))
+}
+
+// thenWithHeaders is then for an operator that shows headers to the program.
+func thenWithHeaders[K, V, V2 any](s *KStream[K, V], op string, build func(here flow.Place, next flow.Next[K, V2]) flow.Next[K, V]) flow.Stream[K, V2] {
+	out := then(s, op, build)
+	out.Node.Use.BorrowsHeaders = false
+	return out
 }
 
 // needFunction notes an error if an operator was given no function.

@@ -61,6 +61,6 @@ func joinGlobal[K, V, GK, GV, R any](s *KStream[K, V], g *ktable.GlobalTable[GK,
 			return next(processor.Record[K, R]{Key: r.Key, Value: result, Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	})
-	out.Keys, out.Node.Use.Forgets = s.end.Keys, true
+	out.Keys, out.Node.Use = s.end.Keys, plan.Use{Forgets: true, BorrowsHeaders: true}
 	return of(out)
 }

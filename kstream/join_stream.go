@@ -142,7 +142,7 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 		return j.process
 	}, stores...)
 	out.Keys, out.Node.Name = keys, name
-	out.Rekeyed, out.Node.Use.BorrowsKeys = false, verbatim.Encodes(keys)
+	out.Rekeyed, out.Node.Use = false, plan.Use{BorrowsKeys: verbatim.Encodes(keys), BorrowsHeaders: true}
 	return of(out)
 }
 
@@ -183,7 +183,7 @@ func side[K, V, L, R any](s flow.Stream[K, V], op string, part func(*pair[L, R])
 			return next(processor.Record[K, *sided[L, R]]{Key: r.Key, Value: v, Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	})
-	out.Node.Use.BorrowsKeys = true
+	out.Node.Use = plan.Use{BorrowsKeys: true, BorrowsHeaders: true}
 	return out
 }
 

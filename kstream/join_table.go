@@ -78,7 +78,7 @@ func joinTable[K, V, V2, R any](s *KStream[K, V], t *ktable.KTable[K, V2], op st
 			return next(processor.Record[K, R]{Key: r.Key, Value: result, Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	}, stores...)
-	out.Keys, out.Node.Use.Forgets = in.Keys, true
+	out.Keys, out.Node.Use = in.Keys, plan.Use{Forgets: true, BorrowsHeaders: true}
 	return of(out)
 }
 

@@ -40,12 +40,12 @@ func (s *KStream[K, V]) Values(values serde.Serde[V]) *KStream[K, V] {
 }
 
 // then adds an operator behind s that ends with a call of next, if it has one. build
-// gives its entry, which begins with here.Enter(). The operator keeps nothing of its records.
+// gives its entry, which begins with here.Enter(). The operator keeps nothing of its records, and shows the program no headers.
 func then[K, V, K2, V2 any](s *KStream[K, V], op string, build func(here flow.Place, next flow.Next[K2, V2]) flow.Next[K, V]) flow.Stream[K2, V2] {
 	out := flow.Step(s.end, op, func(env plan.Env, n *plan.Node, next flow.Next[K2, V2]) flow.Next[K, V] {
 		return build(flow.PlaceOf(env, n), next)
 	})
-	out.Node.Use.Forgets = true
+	out.Node.Use = plan.Use{Forgets: true, BorrowsHeaders: true}
 	return out
 }
 
@@ -55,6 +55,6 @@ func thenMany[K, V, K2, V2 any](s *KStream[K, V], op string, step func(r process
 		next = flow.Guard(env, n, next)
 		return func(r processor.Record[K, V]) error { return step(r, next) }
 	})
-	out.Node.Use.Forgets = true
+	out.Node.Use = plan.Use{Forgets: true, BorrowsHeaders: true}
 	return out
 }

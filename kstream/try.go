@@ -38,6 +38,7 @@ func thenTry[K, V, K2, V2, T any](s *KStream[K, V], op string, f func(r processo
 			}
 		}
 	})
+	out.Node.Use.BorrowsHeaders = true
 	retry.Allow(s.end, out.Node)
 	return out
 }

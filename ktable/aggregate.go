@@ -90,7 +90,7 @@ func tells(emit window.EmitMode, n *plan.Node, aside int) bool {
 func useOf[K, V, A any](keys serde.Serde[K], steps Steps[V, A], emit window.EmitMode) plan.Use {
 	return plan.Use{
 		IgnoresValues: steps.IgnoresValues, DigestsValues: pointers.None[A](),
-		BorrowsKeys: verbatim.Encodes(keys), CopiesKeys: emit != window.OnUpdate,
+		BorrowsKeys: verbatim.Encodes(keys), CopiesKeys: emit != window.OnUpdate, BorrowsHeaders: true,
 	}
 }
 

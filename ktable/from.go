@@ -55,7 +55,7 @@ func FromStream[K, V any](in flow.Stream[K, V], name string, options ...Option) 
 			})
 		}
 	})
-	rows.Keys = in.Keys
+	rows.Keys, rows.Node.Use.BorrowsHeaders = in.Keys, true
 	return rowsOf(rows, name, valuesOf[V](in.T, o, fmt.Sprintf("store %q", name)), o)
 }
 
@@ -110,7 +110,7 @@ func rowsOf[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Ser
 			})
 		}
 	}, def)
-	out.Keys = keys
+	out.Keys, out.Node.Use.BorrowsHeaders = keys, true
 	return withExpiry(&KTable[K, V]{changes: out, values: values, old: need, rows: storeRows[K, V](name), stores: []*plan.Store{def}, own: def})
 }
 

@@ -92,7 +92,7 @@ func mapRows[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], f 
 			return next(processor.Record[K, flow.Change[V2]]{Key: r.Key, Value: c, Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	}, uses...)
-	out.Keys = t.changes.Keys
+	out.Keys, out.Node.Use.BorrowsHeaders = t.changes.Keys, true
 	return &KTable[K, V2]{changes: out, values: known, old: need, rows: rows, asOf: asOf, history: t.history, stores: defs, own: own, closes: t.closes, lags: t.lags && own == nil, vague: t.vague}
 }
 

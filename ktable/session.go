@@ -206,7 +206,9 @@ func (s *sessionAggregation[K, V, A]) emitClosed(headers []processor.Header, ope
 		return nil
 	}
 	s.headers = headers
-	return s.store.Release(open-1, s.close)
+	err := s.store.Release(open-1, s.close)
+	s.headers = nil // they may hold a fetch's memory
+	return err
 }
 
 func (s *sessionAggregation[K, V, A]) sendClosed(key K, start, end int64, result A, _ int64) error {

@@ -230,7 +230,9 @@ func (t *timeAggregation[K, V, A]) emitClosed(headers []processor.Header, closed
 		return nil
 	}
 	t.headers = headers
-	return t.store.Release(t.lastEnded(closed), t.close)
+	err := t.store.Release(t.lastEnded(closed), t.close)
+	t.headers = nil // they may hold a fetch's memory
+	return err
 }
 
 func (t *timeAggregation[K, V, A]) sendClosed(key K, start int64, result A, timestamp int64) error {

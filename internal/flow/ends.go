@@ -40,7 +40,7 @@ func addSink[K, V, W any](s Stream[K, V], topic string, internal bool, keys serd
 	}
 	writesSchemas(s.T, n, remote.Writes, serde.LinkOf(keys), serde.LinkOf(values))
 	n.ByHome = !internal && keys.Suffix == 0 && s.Keys.Suffix > 0
-	n.Use = plan.Use{Forgets: true, BorrowsKeys: verbatim.Encodes(keys) && !n.ByHome}
+	n.Use = plan.Use{Forgets: true, BorrowsKeys: verbatim.Encodes(keys) && !n.ByHome, BorrowsHeaders: true}
 	n.Make = func(env plan.Env, _ []any) (any, error) {
 		if n.ByHome {
 			return output(env, n, keys, values, nil, chosen(env, n, homes[K, V](s.Keys))), nil
@@ -70,6 +70,7 @@ type PartitionOf[K, V any] = func(key K, value V, n int32) int32
 func PartitionedSink[K, V any](s Stream[K, V], topic string, keys serde.Serde[K], values serde.Serde[V], choose PartitionOf[K, V]) *plan.Node {
 	n := &plan.Node{Kind: plan.Sink, Op: "sink", Site: plan.Site(), Topic: topic, Partitioned: true, KeySuffix: keys.Suffix, Keys: textOf(keys), Values: textOf(values)}
 	writesSchemas(s.T, n, remote.Writes, serde.LinkOf(keys), serde.LinkOf(values))
+	n.Use.BorrowsHeaders = true
 	n.Make = func(env plan.Env, _ []any) (any, error) {
 		return output(env, n, keys, values, nil, chosen(env, n, choose)), nil
 	}

@@ -79,5 +79,6 @@ func withoutNullKeys[K, V any](s Stream[K, V], isNull func(K) bool) Stream[K, V]
 			return next(r)
 		}
 	})
+	out.Node.Use.BorrowsHeaders = true
 	return Same(out, s)
 }

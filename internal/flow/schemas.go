@@ -35,6 +35,8 @@ func readSchemaHeaders(n *plan.Node) {
 		j, decode, take := &joiner{node: n}, in.Decode, in.Take
 		in.Decode = func(r *plan.Raw, partitionTime int64) (int64, error) { return decode(j.join(r), partitionTime) }
 		in.TakeGiven = nil // it would not join
+		// The source would copy the headers of the joined record, but processors also see those of the fetched one.
+		in.BorrowsHeaders = in.BorrowsHeaders && n.HeadersBorrowed()
 		if take != nil {
 			in.Take = func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
 				return take(j.join(r), partitionTime, streamTime)

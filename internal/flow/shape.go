@@ -9,7 +9,7 @@ import (
 
 // Merge adds a node behind several streams that passes the records of all on.
 func Merge[K, V any](ends ...Stream[K, V]) Stream[K, V] {
-	n := &plan.Node{Kind: plan.Operator, Op: "merge", Site: plan.Site(), Use: plan.Use{Forgets: true, BorrowsKeys: true}}
+	n := &plan.Node{Kind: plan.Operator, Op: "merge", Site: plan.Site(), Use: plan.Use{Forgets: true, BorrowsKeys: true, BorrowsHeaders: true}}
 	n.Make = func(env plan.Env, outs []any) (any, error) { return Fan[K, V](env, n, outs), nil }
 	merged := Stream[K, V]{T: ends[0].T, Keys: ends[0].Keys, Values: ends[0].Values}
 	parents := make([]*plan.Node, len(ends))
@@ -29,7 +29,7 @@ func Merge[K, V any](ends ...Stream[K, V]) Stream[K, V] {
 // Split adds a node behind s that sends each record to one of n streams: the one
 // whose index choose answers.
 func Split[K, V any](s Stream[K, V], n int, choose func(K, V) int) []Stream[K, V] {
-	node := &plan.Node{Kind: plan.Operator, Op: "split", Site: plan.Site(), Use: plan.Use{Forgets: true}}
+	node := &plan.Node{Kind: plan.Operator, Op: "split", Site: plan.Site(), Use: plan.Use{Forgets: true, BorrowsHeaders: true}}
 	node.Make = func(env plan.Env, outs []any) (any, error) {
 		at, id := env.At(), int32(node.ID)
 		next := make([]Next[K, V], len(outs)) // its children are the n branches, nothing else
@@ -46,7 +46,7 @@ func Split[K, V any](s Stream[K, V], n int, choose func(K, V) int) []Stream[K, V
 	branches := make([]Stream[K, V], n)
 	for i := range branches {
 		branches[i] = Same(Then(split, "branch", "", func(_ plan.Env, _ *plan.Node, next Next[K, V]) Next[K, V] { return next }), s)
-		branches[i].Node.Use.Forgets = true
+		branches[i].Node.Use = node.Use
 	}
 	return branches
 }

@@ -41,7 +41,7 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 		s := source[K, V]{env: env, node: n, keys: keys, values: values, time: time, wanted: wanted, next: withoutSchemaHeaders(n, Fan[K, V](env, n, outs))}
 		s.keeps, s.keyPointers, s.valuePointers = keeps, keyPointers, valuePointers
 		s.spareCopies()
-		in := plan.Input{Decode: s.decode, Run: s.run, Keeps: keeps.Load}
+		in := plan.Input{Decode: s.decode, Run: s.run, Keeps: keeps.Load, BorrowsHeaders: s.borrowsHeaders()}
 		if time == nil {
 			in.Take = s.taker()
 		}
@@ -95,7 +95,7 @@ func (s *source[K, V]) decode(r *plan.Raw, partitionTime int64) (int64, error) {
 		return r.Timestamp, nil
 	}
 	var err error
-	s.record.Timestamp, s.record.Headers = r.Timestamp, r.Headers
+	s.record.Timestamp = r.Timestamp
 	if short := s.shortKey(r.Key); short != nil {
 		s.record.Key = verbatim.View[K](short)
 	} else if s.record.Key, err = s.key(r.Key); err != nil {
@@ -117,6 +117,7 @@ func (s *source[K, V]) decode(r *plan.Raw, partitionTime int64) (int64, error) {
 		return 0, err
 	}
 	if s.time != nil {
+		s.record.Headers = r.Headers
 		s.record.Timestamp = max(s.time(s.record, partitionTime), -1)
 	}
 	return s.record.Timestamp, nil
@@ -133,7 +134,9 @@ func (s *source[K, V]) run() error {
 	raw := s.env.Current().Raw
 	plan.OwnHeaders(raw, s.keepsHeaders)
 	s.record.Headers = raw.Headers // a trace may have changed them since
-	return s.next(s.record)
+	err := s.next(s.record)
+	s.record.Headers = nil // they may hold a fetch's memory
+	return err
 }
 
 // take is decode and run in one: the record stays where the processor has it.

@@ -24,6 +24,11 @@ func (s *source[K, V]) spareCopies() {
 	}
 }
 
+// borrowsHeaders reports whether the steps get copies of the headers, or need none.
+func (s *source[K, V]) borrowsHeaders() bool {
+	return s.time == nil && s.wanted == nil && (s.keepsHeaders || s.node.HeadersBorrowed())
+}
+
 // withGivenBytes returns the source for fetches whose memory is never used again, or nil if s has little to gain by them.
 // Only the program's functions could keep the bytes that it passes on, and few do.
 func (s source[K, V]) withGivenBytes() *source[K, V] {

@@ -161,7 +161,7 @@ type Header struct {
 }
 
 // Raw is a record as it was fetched. Key and Value stay valid until it is processed, or for good if [Input.Keeps]
-// says so or [Input.TakeGiven] gets it. Headers may be kept.
+// says so or [Input.TakeGiven] gets it. Headers may be kept, unless the source has [Input.BorrowsHeaders].
 type Raw struct {
 	Key, Value []byte // nil is a null
 	Headers    []Header
@@ -189,6 +189,8 @@ type Input struct {
 	// gains nothing. If Mutable is set, the program may change those bytes.
 	TakeGiven Take
 	Mutable   bool
+	// BorrowsHeaders says that nothing points to a record's headers once it is processed.
+	BorrowsHeaders bool
 	// Keeps reports whether something that was decoded may point into a record's key or value. Nil: it may.
 	Keeps func() bool
 }
@@ -208,5 +210,5 @@ func (e *DecodeError) Error() string { return e.Err.Error() }
 func (e *DecodeError) Unwrap() error { return e.Err }
 
 // Output appends one record to a sink's topic. Nil key or value is a null. It
-// copies key and value before it returns, and does not change them; headers must not change afterwards.
+// copies key, value and headers before it returns, and does not change them.
 type Output func(key, value []byte, timestamp int64, headers []Header) error

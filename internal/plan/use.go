@@ -4,7 +4,7 @@ package plan
 
 import "slices"
 
-// A Use says what a step does with the keys and values of its records. By it, a source knows which copies it can spare.
+// A Use says what a step does with the keys, values and headers of its records. By it, a source knows which copies it can spare.
 // The zero value promises nothing.
 type Use struct {
 	// IgnoresValues says that the step neither reads nor keeps values, and does not pass them on.
@@ -17,6 +17,8 @@ type Use struct {
 	BorrowsKeys bool
 	// CopiesKeys says that the keys of its results share no memory with those of its records.
 	CopiesKeys bool
+	// BorrowsHeaders says that the step neither keeps headers nor shows them to the program.
+	BorrowsHeaders bool
 	// TakesHeaders is no promise but a warning: the step keeps headers, or gives them to a function that may.
 	TakesHeaders bool
 }
@@ -42,6 +44,11 @@ func (n *Node) RecordsForgotten() bool {
 // HeadersKept reports whether a step behind n may keep the headers of the records that n sends on.
 func (n *Node) HeadersKept() bool {
 	return !n.RecordsForgotten() && !n.allBehind(func(u Use) (holds, ends bool) { return !u.TakesHeaders, false })
+}
+
+// HeadersBorrowed reports whether the memory of the headers that n sends on is free again when that call returns.
+func (n *Node) HeadersBorrowed() bool {
+	return n.allBehind(func(u Use) (holds, ends bool) { return u.BorrowsHeaders, false })
 }
 
 // KeysBorrowed reports whether the memory of a key that n sends on is free again when that call returns.

@@ -64,6 +64,7 @@ func Allow[K, V any](in flow.Stream[K, V], n *plan.Node) {
 	n.RetryLater = func(store string) {
 		what := fmt.Sprintf("RetryLater: store %q", store)
 		keys, values, build := flow.KeySerde(in, what), flow.ValueSerde(in, what), n.Make
+		n.Use.BorrowsHeaders = false
 		addStore(in.T.Graph(), n, store, keys.Suffix, rows(keys.Name, values.Name))
 		n.Make = func(env plan.Env, outs []any) (any, error) {
 			s := &step[K, V]{keys: keys, values: values, buf: []byte{}, here: flow.PlaceOf(env, n)}

@@ -78,6 +78,9 @@ func (w *worker) refill(s *slot) {
 			in.inTask.GiveBytes()
 			b.More.Give()
 		}
+		if in.inTask.BorrowsHeaders() { // the next piece is decoded when this one is processed
+			b.More.LendHeaders()
+		}
 		unread, perRecord := b.More.Memory()
 		s.task.Foresee(in.part.Topic, in.queue, unread, perRecord)
 		s.fetchSchemas(in.part.Topic)

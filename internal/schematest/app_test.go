@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -226,6 +227,35 @@ func TestTheSchemaHeaderOfAKeyIsReadInALongFetchOfPlainValues(t *testing.T) {
 	w.start(top)
 	w.produce(&kgo.Record{Topic: "in", Key: []byte("\x02k"), Value: value, Headers: []kgo.RecordHeader{{Key: "__key_schema_id", Value: append([]byte{1}, guid[:]...)}}})
 	equal(t, string(w.records("out", 1)[0].Key), "k")
+}
+
+func TestAProcessorBehindASchemaMayKeepTheHeadersOfItsOrigin(t *testing.T) {
+	w := newWorld(t, "in", "out")
+	id, top := w.register("in-value", sr.TypeAvro, v1).ID, processor.NewTopology("app")
+	kept := make(chan []processor.Header, 2000)
+	kstream.From(top, rows(w.registry, "in", v1)).Process("p", func(pc *processor.Context[string, row], _ processor.Record[string, row]) error {
+		origin, _ := pc.Origin()
+		kept <- origin.Headers
+		return nil
+	})
+	records := make([]*kgo.Record, cap(kept))
+	for i := range records {
+		records[i] = &kgo.Record{Topic: "in", Key: []byte("k"), Value: []byte{0, 0, 0, 0, byte(id), 6}, Headers: []kgo.RecordHeader{{Key: strconv.Itoa(i)}}}
+	}
+	w.produce(records...)
+	w.start(top)
+	var all [][]processor.Header
+	for range records {
+		select {
+		case headers := <-kept:
+			all = append(all, headers)
+		case <-w.ctx.Done():
+			t.Fatalf("%d records have come", len(all))
+		}
+	}
+	for i, headers := range all {
+		equal(t, headers[0].Key, strconv.Itoa(i))
+	}
 }
 
 func TestStoredKeysKeepTheirID(t *testing.T) {

@@ -131,7 +131,7 @@ func (w *world) hasSubjects(want ...string) {
 	equal(w, slices.Sorted(slices.Values(must(w.admin.Subjects(w.ctx)))), want)
 }
 
-func (w *world) produce(r *kgo.Record) { must(w.client.ProduceSync(w.ctx, r).First()) }
+func (w *world) produce(r ...*kgo.Record) { must(w.client.ProduceSync(w.ctx, r...).First()) }
 
 func send[K, V any](w *world, to topic.Topic[K, V], k K, v V) {
 	w.produce(&kgo.Record{Topic: to.Name(), Key: must(to.KeySerde().Encode(k)), Value: must(to.ValueSerde().Encode(v))})

@@ -104,6 +104,13 @@ func TestWhatAProgramKeepsOfARecordOutlivesItsFetch(t *testing.T) {
 		"a header that a map has seen": func(top *processor.Topology, _ *processor.Config, keep func([]byte)) {
 			kstream.From(top, in).MapValuesWithHeaders(func(_, v []byte, h processor.Headers) []byte { keep(h[0].Value); return v })
 		},
+		"a header that a filter has seen": func(top *processor.Topology, _ *processor.Config, keep func([]byte)) {
+			kstream.From(top, in).FilterWithHeaders(func(_, _ []byte, h processor.Headers) bool { keep(h[0].Value); return false })
+		},
+		"a header that an interceptor writes": func(top *processor.Topology, cfg *processor.Config, keep func([]byte)) {
+			cfg.Interceptors = []processor.Interceptor{{Write: func(r *processor.Intercepted) error { keep(r.Headers[0].Value); return nil }}}
+			kstream.From(top, in).To(topic.Of[[]byte, []byte]("out"))
+		},
 		"a short key": func(top *processor.Topology, _ *processor.Config, keep func([]byte)) {
 			kstream.From(top, in).Foreach(func(r record) { keep(r.Key); _ = append(r.Key, "more"...) })
 		},

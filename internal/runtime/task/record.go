@@ -33,6 +33,8 @@ type input struct {
 
 	hints
 
+	borrowsHeaders bool // see headers.go
+
 	reading *reading   // nil: no interceptor reads
 	fetched []plan.Raw // buf before the interceptors, if there are any
 
@@ -94,6 +96,7 @@ func (t *Task) buildInput(in *input) error {
 		}
 	}
 	t.findWarmers(in)
+	t.planHeaders(in)
 	if len(in.sources) == 1 && !in.extracts {
 		in.copying, in.first = in.sources[0].in.Take, int32(in.sources[0].node.ID)
 	}

@@ -45,7 +45,7 @@ func (b *Builder) Add(key, value []byte, timestamp int64, headers []plan.Header)
 	}
 	tail := headersLen(headers)
 	b.add(key, value, timestamp, tail)
-	AppendHeaders(b.buf[:len(b.buf)-tail], headers...)
+	putHeaders(b.buf[len(b.buf)-tail:], headers)
 }
 
 // AddPlain is Add without headers.

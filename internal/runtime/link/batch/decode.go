@@ -185,7 +185,7 @@ func (f *Fetched) add(h head, body []byte, from int64, open *aborts, decomp kgo.
 // take decodes records of a run until there are piece of them, and leaves the others to More.
 func (f *Fetched) take(r run, piece int) error {
 	size := len(r.body)
-	records, err := r.read(f.Records, piece, headerSlab{})
+	records, err := r.read(f.Records, piece, &headerSlab{})
 	if err != nil {
 		return err
 	}

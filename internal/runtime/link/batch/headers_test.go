@@ -3,12 +3,15 @@
 package batch
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/plan"
 )
@@ -41,6 +44,27 @@ func TestHeadersOfAllSizesAreCopiesThatKeepToThemselves(t *testing.T) {
 	}
 }
 
+func TestHeadersOfAllLengthsAndNumbersAreWrittenAsByTheClient(t *testing.T) {
+	text := strings.Repeat("abcdefghijklmnopqrstuvwxyz", 400)
+	for _, n := range []int{0, 1, 7, 8, 9, 16, 17, 63, 64, 127, 128, 8191, 8192} {
+		for _, headers := range [][]plan.Header{
+			{{Key: text[:n], Value: []byte("v")}},
+			{{Key: "k", Value: []byte(text[:n])}, {Key: "null"}},
+			make([]plan.Header, n),
+		} {
+			var theirs kmsg.Record
+			for _, h := range headers {
+				theirs.Headers = append(theirs.Headers, kmsg.Header{Key: h.Key, Value: h.Value})
+			}
+			want := theirs.AppendTo(nil)[6:] // the fields before them have one byte each
+			room := make([]byte, len(want)+16)
+			if got := AppendHeaders(room[:0], headers...); len(got) != len(want) || !bytes.Equal(room, append(want, make([]byte, 16)...)) {
+				t.Errorf("%d: %.40x is written, want %.40x and nothing behind it", n, got, want)
+			}
+		}
+	}
+}
+
 func TestHeadersOfNeighboursShareAllocations(t *testing.T) {
 	var records []plan.Raw
 	for i := range 1000 {
@@ -64,6 +88,50 @@ func TestOnlyHeadersOfAFetchThatIsGivenStayInIt(t *testing.T) {
 	}
 	if clear(src); !reflect.DeepEqual(copied[0].Headers, headers) || given[0].Headers[0].Value[0] != 0 {
 		t.Errorf("after the fetch is overwritten, a copy has %v and a gift %v", copied[0].Headers, given[0].Headers)
+	}
+}
+
+// varied returns records with none to three headers, of which the second is null in every other one.
+func varied(n int) (records []plan.Raw) {
+	for i := range n {
+		r := plan.Raw{Offset: int64(i), Epoch: -1}
+		for j := range i % 7 % 4 {
+			r.Headers = append(r.Headers, plan.Header{Key: fmt.Sprint("h", j), Value: fmt.Append(nil, i)})
+		}
+		if len(r.Headers) > 1 && i%2 == 0 {
+			r.Headers[1].Value = nil
+		}
+		records = append(records, r)
+	}
+	return records
+}
+
+func TestLentHeadersAreRightUntilTheNextPieceAndShareOneAllocation(t *testing.T) {
+	want := varied(20_000)
+	want[700].Headers = make([]plan.Header, 3*lentHeaders)
+	src := append(built(want...), "an incomplete batch"...)
+	read := func(check func([]plan.Raw)) {
+		f, err := Begin(src, 0, nil, nil, 300)
+		f.More.LendHeaders()
+		for piece := f.Records; len(piece) > 0; piece, err = f.More.Next() {
+			check(piece)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	left := want
+	read(func(piece []plan.Raw) {
+		if !reflect.DeepEqual(piece, left[:len(piece)]) {
+			t.Fatalf("the records from %d on differ", left[0].Offset)
+		}
+		left = left[len(piece):]
+	})
+	if len(left) > 0 {
+		t.Errorf("%d records are missing", len(left))
+	}
+	if n := testing.AllocsPerRun(3, func() { read(func([]plan.Raw) {}) }); n > 20_000/300+25 {
+		t.Errorf("%v allocations, of which each piece needs one for its records", n)
 	}
 }
 

@@ -25,7 +25,7 @@ func TestRecordsOfAllSizesAreReadAsTheyWereWritten(t *testing.T) {
 		}
 	}
 	r := run{head: headOf(len(want)), body: b.buf[headBytes:], left: uint32(len(want)), from: 3}
-	if got, err := r.read(make([]plan.Raw, 0, len(want)), len(want), headerSlab{}); err != nil || !reflect.DeepEqual(got, want[3:]) {
+	if got, err := r.read(make([]plan.Raw, 0, len(want)), len(want), &headerSlab{}); err != nil || !reflect.DeepEqual(got, want[3:]) {
 		t.Errorf("%d records are read, not the %d from offset 3: %v", len(got), len(want)-3, err)
 	}
 }
@@ -34,7 +34,7 @@ func TestANegativeSizeIsANullWithoutBytes(t *testing.T) {
 	// The key has the size -2, and the value is one byte. If the key had a byte, the value would be five, and fill the record.
 	record := []byte{2 * 12, 0, 0, 0, 3, 2, 2 * 5, 0, 0, 0, 0, 0, 0}
 	r := run{head: headOf(1), body: append(record, make([]byte, 32)...), left: 1}
-	if got, err := r.read(make([]plan.Raw, 0, 1), 1, headerSlab{}); err != nil || got[0].Key != nil || len(got[0].Value) != 1 {
+	if got, err := r.read(make([]plan.Raw, 0, 1), 1, &headerSlab{}); err != nil || got[0].Key != nil || len(got[0].Value) != 1 {
 		t.Errorf("the record is read as %+v: %v", got, err)
 	}
 }
@@ -112,7 +112,7 @@ func BenchmarkRecords(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				r := run{head: h, body: batch.buf[headBytes:], left: n}
-				if _, err := r.read(room, n, headerSlab{}); err != nil {
+				if _, err := r.read(room, n, &headerSlab{}); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -17,13 +17,21 @@ type Unread struct {
 	runs    []run
 	records int // at most
 	piece   int
-	given   bool
+	slab    headerSlab
 }
 
 // Give says that the memory of the records has become one of the [Gifts]. Their headers then point into it. u may be nil.
 func (u *Unread) Give() {
 	if u != nil {
-		u.given = true
+		u.slab.given = true
+	}
+}
+
+// LendHeaders says that the headers of the records from Next are needed only until the next call, and no longer than their
+// keys and values. u may be nil.
+func (u *Unread) LendHeaders() {
+	if u != nil {
+		u.slab.lends = true
 	}
 }
 
@@ -31,11 +39,12 @@ func (u *Unread) Give() {
 // are no more.
 func (u *Unread) Next() ([]plan.Raw, error) {
 	records := room(min(u.piece, u.records))
+	u.slab.reuse()
 	for len(u.runs) > 0 && len(records) < u.piece {
 		r := &u.runs[0]
 		u.records -= r.most()
 		var err error
-		if records, err = r.read(records, u.piece, headerSlab{given: u.given}); err != nil {
+		if records, err = r.read(records, u.piece, &u.slab); err != nil {
 			u.runs = nil
 			return nil, corruptAt(r.head.base(), err)
 		}
@@ -95,10 +104,10 @@ type run struct {
 func (r *run) most() int { return int(min(int64(r.left), int64(len(r.body)/leastRecord))) }
 
 // read appends records to dst until that has limit of them, or the run ends.
-func (r *run) read(dst []plan.Raw, limit int, slab headerSlab) ([]plan.Raw, error) {
+func (r *run) read(dst []plan.Raw, limit int, slab *headerSlab) ([]plan.Raw, error) {
 	first := len(dst)
 	for r.left > 0 && len(dst) < limit {
-		if dst = r.readPlain(dst, limit, &slab); r.left == 0 || len(dst) == limit {
+		if dst = r.readPlain(dst, limit, slab); r.left == 0 || len(dst) == limit {
 			break
 		}
 		raw, err := r.readAny()

@@ -14,7 +14,7 @@ const leastSpare = 256
 // spares are slices of zero records. For short records a slice takes as much memory as the fetch that it points into.
 var spares sync.Pool
 
-// Recycle keeps the memory of records for a later [Decode]. Their keys, values and headers stay valid.
+// Recycle keeps the memory of records for a later [Decode]. It leaves their keys, values and headers as they are.
 func Recycle(records []plan.Raw) {
 	if cap(records) < leastSpare {
 		return
