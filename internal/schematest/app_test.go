@@ -254,7 +254,9 @@ func TestAProcessorBehindASchemaMayKeepTheHeadersOfItsOrigin(t *testing.T) {
 		}
 	}
 	for i, headers := range all {
-		equal(t, headers[0].Key, strconv.Itoa(i))
+		if headers[0].Key != strconv.Itoa(i) {
+			t.Fatalf("the header of record %d has become %q", i, headers[0].Key)
+		}
 	}
 }
 

@@ -106,32 +106,22 @@ func varied(n int) (records []plan.Raw) {
 	return records
 }
 
-func TestLentHeadersAreRightUntilTheNextPieceAndShareOneAllocation(t *testing.T) {
+func TestLentHeadersAreRightUntilTheNextPieceWhichUsesTheirMemory(t *testing.T) {
 	want := varied(20_000)
 	want[700].Headers = make([]plan.Header, 3*lentHeaders)
 	src := append(built(want...), "an incomplete batch"...)
-	read := func(check func([]plan.Raw)) {
-		f, err := Begin(src, 0, nil, nil, 300)
-		f.More.LendHeaders()
-		for piece := f.Records; len(piece) > 0; piece, err = f.More.Next() {
-			check(piece)
+	f, err := Begin(src, 0, nil, nil, 300)
+	f.More.LendHeaders()
+	places := map[*plan.Header]bool{}
+	for piece := f.Records; len(piece) > 0; piece, err = f.More.Next() {
+		if !reflect.DeepEqual(piece, want[:len(piece)]) {
+			t.Fatalf("the records from %d on differ", want[0].Offset)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		first := slices.IndexFunc(piece, func(r plan.Raw) bool { return r.Headers != nil })
+		want, places[&piece[first].Headers[0]] = want[len(piece):], true
 	}
-	left := want
-	read(func(piece []plan.Raw) {
-		if !reflect.DeepEqual(piece, left[:len(piece)]) {
-			t.Fatalf("the records from %d on differ", left[0].Offset)
-		}
-		left = left[len(piece):]
-	})
-	if len(left) > 0 {
-		t.Errorf("%d records are missing", len(left))
-	}
-	if n := testing.AllocsPerRun(3, func() { read(func([]plan.Raw) {}) }); n > 20_000/300+25 {
-		t.Errorf("%v allocations, of which each piece needs one for its records", n)
+	if err != nil || len(want) > 0 || len(places) > 5 { // the memory grows a few times
+		t.Errorf("%d records are missing, and the pieces begin at %d places: %v", len(want), len(places), err)
 	}
 }
 
