@@ -69,6 +69,7 @@ type Config struct {
 	httpOrFree bool
 	// Engine is the rest. Brokers, Dial and, if nil, Stores are filled in. With the bundled
 	// broker, to which a commit costs little, the default of CommitInterval is 1 s, or that of exactly-once.
+	// Only [Main] makes exactly-once the default there.
 	Engine processor.Config
 	// onceIfBundled has Engine.Guarantee be exactly-once on the bundled broker, if nothing speaks against it.
 	onceIfBundled bool
