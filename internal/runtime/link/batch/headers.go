@@ -110,7 +110,8 @@ func putHeaders(dst []byte, headers []plan.Header) {
 	}
 }
 
-// putUvarint writes u at to[at], and returns the position behind it.
+// putUvarint writes u at to[at], and returns the position behind it. The checks of bounds in binary.PutUvarint would cost
+// a pass-through with headers about 2 %.
 func putUvarint(to unsafe.Pointer, at int, u uint32) int {
 	for ; u >= 0x80; u, at = u>>7, at+1 {
 		*(*byte)(unsafe.Add(to, at)) = byte(u) | 0x80
