@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/task"
 )
 
 // probeEvery is the time between two looks at inputs that bring nothing.
@@ -126,10 +127,12 @@ func (p *prober) gap(ctx context.Context, q quiet, end int64) bool {
 	}
 	r := p.app.cluster.Read(q.part, p.app.topics.Load().Topics[q.part.Topic].ID, q.at, end)
 	for {
-		recs, _, err := r.Next(ctx)
+		recs, next, err := r.Next(ctx)
 		if errors.Is(err, io.EOF) {
 			if q.in.fetched.CompareAndSwap(q.at, end) {
-				p.tell(q, func() (bool, error) { return q.slot.pass(q.part, q.at, end), nil })
+				p.tell(q, func() (bool, error) {
+					return q.slot.pass(q.part, q.at, task.Position{Offset: end, Epoch: next.Epoch}), nil
+				})
 			}
 			return true
 		}
@@ -140,12 +143,12 @@ func (p *prober) gap(ctx context.Context, q quiet, end int64) bool {
 }
 
 // pass has a task go on behind offsets that bring no records, and commit that: else it would lag for ever.
-func (s *slot) pass(p link.Partition, from, to int64) (moved bool) {
+func (s *slot) pass(p link.Partition, from int64, to task.Position) (moved bool) {
 	if !s.task.Pass(p.Topic, from, to) {
 		return false
 	}
 	if !s.task.Unfinished() {
-		s.inputs()[p].position.Store(to)
+		s.inputs()[p].position.Store(to.Offset)
 	}
 	return true
 }

@@ -33,7 +33,7 @@ func (w *worker) notePositions(s *slot) (ended bool) {
 			ended = true
 			in.queue.done(b.Bytes)
 			in.given = link.Batch{}
-			if b.Next > at && s.task.Pass(in.part.Topic, at, b.Next) {
+			if b.Next > at && s.task.Pass(in.part.Topic, at, task.Position{Offset: b.Next, Epoch: b.Epoch}) {
 				at = b.Next
 			}
 			if s.pool == nil { // else records that wait for calls point into the batch

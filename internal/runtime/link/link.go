@@ -131,6 +131,7 @@ type Batch struct {
 	More      *batch.Unread // the records behind them, if MemberConfig.Piece is set; nil: none
 	Loan      *batch.Loan   // the memory of their keys and values; nil: it is not used again
 	Next      int64         // the offset behind all: markers of transactions and compaction leave gaps
+	Epoch     int32         // leader epoch of the batch before Next, which may be a marker
 	End       int64         // of what could be read of the partition at the time of the fetch
 	Bytes     int64         // about the memory of Records and More
 }

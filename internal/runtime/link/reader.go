@@ -137,8 +137,8 @@ func (r *reader) take(rp *kmsg.FetchResponseTopicPartition) ([]plan.Raw, error) 
 		recs, next = recs[:n], r.end
 	}
 	r.next.Offset = max(next, r.next.Offset)
-	if n := len(recs); n > 0 {
-		r.next.Epoch = recs[n-1].Epoch
+	if got.Epoch >= 0 { // not that of the last record: a later leader may have written the markers behind it
+		r.next.Epoch = got.Epoch
 	}
 	return recs, nil
 }

@@ -62,12 +62,12 @@ func (in Input) Position() int64 { return in.of.next.Offset }
 
 // Pass says that a topic has no records from an offset to another: those of markers, of aborted transactions, or
 // that compaction has removed. false: the task does not stand there.
-func (t *Task) Pass(topic string, from, to int64) bool {
+func (t *Task) Pass(topic string, from int64, to Position) bool {
 	in := t.byTopic[topic]
 	if len(in.buf) > 0 || in.next.Offset >= 0 && in.next.Offset != from {
 		return false
 	}
-	in.next.Offset = to
+	in.next = Position{to.Offset, max(in.next.Epoch, to.Epoch)} // an older epoch would end before the offset, like a log that was cut
 	return true
 }
 
