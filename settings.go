@@ -60,6 +60,7 @@ func (s *settings) flags() *flag.FlagSet {
 	f.StringVar(&s.tokens.URL, "token-url", "", "`URL` at which an OAuth provider gives tokens, for the client id --user and the secret --password")
 	f.StringVar(&s.tokens.Scope, "token-scope", "", "`scopes` to ask for at --token-url")
 
+	f.IntVar(&e.Workers, "workers", e.Workers, "`number` of goroutines that run tasks (default one for each processor, and fewer under a light load)")
 	f.Var((*size)(&e.MemoryLimit), "memory-limit", "`bytes` of state and of records in hand, with K, M or G behind it (default 512M)")
 	s.onceIfBundled = s.onceIfBundled || e.Guarantee == processor.AtLeastOnce
 	f.Var(&guaranteeFlag{&e.Guarantee, &s.onceIfBundled}, "guarantee", "`exactly-once` or at-least-once: what holds for each record when something dies (default exactly-once with the bundled broker, else at-least-once)")

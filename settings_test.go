@@ -38,7 +38,7 @@ func TestFlagsWinOverTheEnvironmentAndThatOverTheProgram(t *testing.T) {
 		Brokers: []string{"a:1"}, Data: "/shop", Partitions: 3,
 		Engine: processor.Config{CommitInterval: time.Second, SourceIdleness: time.Minute, ClientID: "shop"},
 	}}
-	err := listen(&s, program, []string{"-brokers", "c:3, d:4", "--stay-on-close", "--standbys=1", "--rack=b", "--max-task-idle=1s", "--take-over-without=x, y", "--log-level=quiet"}, map[string]string{
+	err := listen(&s, program, []string{"-brokers", "c:3, d:4", "--stay-on-close", "--standbys=1", "--workers=3", "--rack=b", "--max-task-idle=1s", "--take-over-without=x, y", "--log-level=quiet"}, map[string]string{
 		"MILLRACE_BROKERS": "b:2", "MILLRACE_COMMIT_INTERVAL": "5s", "MILLRACE_USER": "ann", "MILLRACE_PASSWORD": "secret",
 	})
 	if err != nil {
@@ -48,7 +48,7 @@ func TestFlagsWinOverTheEnvironmentAndThatOverTheProgram(t *testing.T) {
 		Brokers: []string{"c:3", "d:4"}, Data: "/shop", Listen: "127.0.0.1:9092", Partitions: 3, HTTP: "127.0.0.1:8092", httpOrFree: true, onceIfBundled: true,
 		Engine: processor.Config{
 			TakeOverWithout: []string{"x", "y"},
-			CommitInterval:  5 * time.Second, SourceIdleness: time.Minute, ClientID: "shop", StayOnClose: true, Standbys: 1, Rack: "b", MaxTaskIdle: time.Second,
+			CommitInterval:  5 * time.Second, SourceIdleness: time.Minute, ClientID: "shop", StayOnClose: true, Standbys: 1, Workers: 3, Rack: "b", MaxTaskIdle: time.Second,
 			SASL: processor.SASL{Mechanism: "PLAIN", User: "ann", Password: "secret"},
 		},
 	}

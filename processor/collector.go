@@ -31,7 +31,8 @@ func (a *App) Collector() prometheus.Collector {
 	c.restarts = d("restarts_total", "Restarts of tasks after a failure.")
 	c.registryFailures = d("registry_failures_total", "Requests that a schema registry did not answer.")
 	c.fetchRests = d("fetch_rests_total", "Pauses between fetches of a steady flow, in which its records wait at the brokers.")
-	c.moves = d("task_moves_total", "Moves of tasks between workers, for a backlog with few records and after it.")
+	c.moves = d("task_moves_total", "Moves of tasks between workers, for a light load or a backlog with few records, and after it.")
+	c.workers = d("workers_in_use", "Workers that have tasks.")
 	c.silences = d("silences_total", "How often nothing could be written because the group had not answered for a session.")
 	c.watched = d("watched_instances", "Other instances whose death this one would notice before their sessions end.")
 	c.failovers = d("failovers_total", "Deaths of other instances that this one has noticed before their sessions ended.")
@@ -84,7 +85,7 @@ type collector struct {
 	state, paused, tasks, commits, restarts              *prometheus.Desc
 	registryFailures, watched, failovers                 *prometheus.Desc
 	commitTime, silences, lost, misplaced                *prometheus.Desc
-	fetchRests, moves                                    *prometheus.Desc
+	fetchRests, moves, workers                           *prometheus.Desc
 	takeOver, takenOver                                  *prometheus.Desc
 	limit, used, lagging, given, stops                   *prometheus.Desc
 	records, dropped, streamTime, toRestore, memory      *prometheus.Desc
@@ -154,6 +155,7 @@ func (c *collector) collectInstance(ch chan<- prometheus.Metric, p Progress) {
 	counter(ch, c.silences, p.Silences)
 	counter(ch, c.fetchRests, p.FetchRests)
 	counter(ch, c.moves, p.Moves)
+	gauge(ch, c.workers, int64(p.Workers))
 	gauge(ch, c.watched, p.Watched)
 	counter(ch, c.failovers, p.Failovers)
 	counter(ch, c.lost, p.Dropped)

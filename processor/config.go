@@ -32,7 +32,8 @@ type Config struct {
 	// a crash, and how long folded results wait. 30 s, under [ExactlyOnce] 100 ms, as in Kafka Streams.
 	CommitInterval time.Duration
 	// Workers is the number of goroutines that run tasks, a task at a time each.
-	// GOMAXPROCS.
+	// GOMAXPROCS; under a light load the tasks of each sub-topology then share one of them,
+	// which saves requests and transactions. With a number here they never do.
 	Workers int
 	// OpenBytes is how much changed state, in bytes over all stores, brings a commit
 	// on early. 64 MiB.

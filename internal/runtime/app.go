@@ -71,6 +71,7 @@ type App struct {
 	strides    map[string]int64                  // how far apart they may be, by topology
 	held       atomic.Bool                       // a worker waits for one of them
 	gathering  gathering
+	sharing    sharing
 	stuck      stuckClock
 	paused     atomic.Bool
 	standbys   *standbys
@@ -139,6 +140,7 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 		times:      task.NewStepTimes(p, sinceNow()),
 		replays:    newReplays(),
 		strides:    widestStrides(p),
+		sharing:    sharing{allowed: mayShare(p, &cfg)},
 		reassigned: make(chan struct{}, 1),
 		starts:     starts{of: map[link.Partition]start{}, found: make(chan struct{})},
 	}

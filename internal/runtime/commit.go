@@ -47,6 +47,9 @@ func (w *worker) commitIfDue(now time.Time, idle bool) {
 	if w.inFlight != nil {
 		return
 	}
+	if !w.flushBy.IsZero() {
+		w.flushOld(now)
+	}
 	early := false
 	if idle {
 		at, ok := w.mayCommitAt()
@@ -297,39 +300,4 @@ func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 	w.app.warnAhead(s, now)
 	w.vouch(time.Now().UnixMilli()) // the stores may have written to their bases
 	return w.flush(s, func(o *openStore) bool { return o.store.Unflushed() >= w.app.cfg.BaseLagBytes }, now)
-}
-
-// flushLooks is how often at most a worker looks at all its stores within Config.BaseLagTime.
-const flushLooks = 32
-
-// flushOld makes durable what has waited long enough, or will have before the next look.
-func (w *worker) flushOld(now time.Time) {
-	if now.Before(w.flushAt) {
-		return
-	}
-	w.flushAt = now.Add(w.app.cfg.BaseLagTime / flushLooks)
-	for _, s := range w.slots {
-		err := w.flush(s, func(o *openStore) bool {
-			return w.flushAt.Sub(o.flushed) >= w.app.cfg.BaseLagTime && o.store.Unflushed() > 0
-		}, now)
-		if err != nil {
-			w.failed(err)
-			return
-		}
-	}
-}
-
-// flush bounds what a crash would have to restore.
-func (w *worker) flush(s *slot, due func(*openStore) bool, now time.Time) error {
-	for _, o := range s.stores {
-		if !due(o) {
-			continue
-		}
-		if err := o.store.Flush(); err != nil {
-			return fmt.Errorf("task %s: flush store %q: %w", s.id, o.store.Name(), err)
-		}
-		o.flushed = now
-		w.vouch(time.Now().UnixMilli())
-	}
-	return nil
 }

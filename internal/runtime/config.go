@@ -36,6 +36,8 @@ type Config struct {
 
 	Workers   int // goroutines that run tasks. GOMAXPROCS
 	Restorers int // tasks that read long changelogs at a time. GOMAXPROCS, from 2 to 8
+	// ShareWorkers lets tasks share few workers under a light load: see sharing.go. It is set where Workers is not.
+	ShareWorkers bool
 
 	Guarantee      Guarantee     // AtLeastOnce
 	CommitInterval time.Duration // 30s, under exactly-once 100ms
@@ -138,6 +140,7 @@ const NoWarmups = -1
 const maxRack = 249
 
 func (c Config) withDefaults() Config {
+	c.ShareWorkers = c.ShareWorkers || c.Workers == 0
 	def(&c.Workers, goruntime.GOMAXPROCS(0))
 	def(&c.Restorers, min(max(2, goruntime.GOMAXPROCS(0)), 8))
 	if c.Guarantee == ExactlyOnce {

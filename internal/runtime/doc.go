@@ -19,7 +19,8 @@
 // Queries come on goroutines of their own. They read what is committed, without a lock of a task, and ask its worker
 // for a commit: see [App.Part] and [App.AwaitCommitted].
 //
-// A task can move to another worker between two commits: see move.go. Other goroutines therefore reach it by slot.do.
+// A task can move to another worker between two commits (move.go), for a light load (sharing.go) or a sparse backlog
+// (pace_sparse.go). Other goroutines therefore reach it by slot.do.
 //
 // The tasks of a worker are committed together, and the worker goes on with the
 // next layer meanwhile:

@@ -26,6 +26,11 @@ const (
 // transactionTimeout is how long transactions may last at first: no longer than the group waits for an instance, so that none
 // outlives the membership in which it began.
 func transactionTimeout(p *plan.Plan, policies *plan.Policies, session time.Duration) time.Duration {
+	return min(recordTime+longestTries(p, policies), session)
+}
+
+// longestTries is how long a record may wait for its tries or its calls, as far as a transaction can allow for that.
+func longestTries(p *plan.Plan, policies *plan.Policies) time.Duration {
 	const most = longestTransaction - recordTime
 	longest := int64(0)
 	note := func(policy *plan.Policy) { longest = max(longest, task.LongestWait(policy, most.Milliseconds())) }
@@ -38,7 +43,7 @@ func transactionTimeout(p *plan.Plan, policies *plan.Policies, session time.Dura
 			longest = max(longest, min(longestCall(n, policies), most).Milliseconds())
 		}
 	}
-	return min(recordTime+time.Duration(longest)*time.Millisecond, session)
+	return time.Duration(longest) * time.Millisecond
 }
 
 // timeoutGrowth is the factor by which the time-out grows. A turn is long from that part of the time-out on: sealing and

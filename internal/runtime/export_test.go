@@ -34,6 +34,13 @@ func (a *App) MoveTasks(n int) {
 	a.placeTasks()
 }
 
+// ShareWorkers has the tasks share workers or spread, in an App whose load decides nothing.
+func (a *App) ShareWorkers(on bool) {
+	<-a.joined
+	a.sharing.on.Store(on)
+	a.placeTasks()
+}
+
 // OccupyRestores takes all places of long restores, until the function that it returns is called.
 func (a *App) OccupyRestores() (free func()) {
 	for range cap(a.restores) {

@@ -189,7 +189,7 @@ func (a *App) partitionMemory() int64 {
 // worker's have a part in it.
 func (w *worker) shouldCommitEarly() bool {
 	b := w.app.memory.budget
-	return b.CommitSoon() && w.dirty >= b.Layers()/8/int64(len(w.app.workers))
+	return b.CommitSoon() && w.dirty >= b.Layers()/8/w.app.workersInUse()
 }
 
 // overMemoryLimit tells whether the worker must wait for room.

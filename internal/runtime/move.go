@@ -16,6 +16,24 @@ const (
 	inTransit      // its new worker has yet to take it
 )
 
+// placeOf returns the worker that a task belongs to now: see pace_sparse.go and sharing.go.
+func (a *App) placeOf(s *slot) *worker {
+	if host := a.gathering.host.Load(); host != nil && s.feeds {
+		return host
+	}
+	if a.sharing.on.Load() {
+		return a.sharedWorker(s.sub)
+	}
+	return s.home
+}
+
+// placeTasks has all workers look for tasks that belong elsewhere now.
+func (a *App) placeTasks() {
+	for _, w := range a.workers {
+		w.do(func() { w.stopMisplaced(w.slots...) })
+	}
+}
+
 // worker returns the one that has the slot. That changes under App.mu and the old worker's mutex, and only while the slot is running.
 func (s *slot) worker() *worker { return s.runsOn.Load() }
 

@@ -48,6 +48,7 @@ func TestTasksThatMoveAllTheTimeCountEachRecordOnce(t *testing.T) {
 		}
 		moves := a.Progress().Moves
 		a.MoveTasks(round % 3)
+		a.ShareWorkers(round%2 == 1) // the tasks behind the repartition topic move too
 		waitFor(t, "a move", func() bool { return a.Progress().Moves > moves || round == 0 })
 	}
 	waitFor(t, "all is through", func() bool { return a.Progress().Records == 2*rounds*each })
@@ -118,6 +119,7 @@ func TestATaskWhoseCommitFailsDuringItsMoveStartsAgain(t *testing.T) {
 					}
 					fails.Store(true)
 					a.MoveTasks(round % 4)
+					a.ShareWorkers(round%3 == 1)
 				}
 				time.Sleep(time.Minute)
 				if p := a.Progress(); p.Moves == 0 || p.Restarts == 0 || !maps.Equal(want, folded(c, "out")) {
@@ -126,6 +128,31 @@ func TestATaskWhoseCommitFailsDuringItsMoveStartsAgain(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestATaskThatFailsAwayFromHomeEndsTheTransactionThere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := cluster(1)
+		a := app(t, c, countedTwice(t), func(cfg *runtime.Config) {
+			cfg.Workers, cfg.Guarantee, cfg.OnFailure = 3, runtime.ExactlyOnce, runtime.RestartTasks
+		})
+		time.Sleep(time.Second) // of the bubble
+		a.MoveTasks(2)          // the home of no task
+		time.Sleep(time.Second)
+		var failed atomic.Bool
+		c.Fault(func(step string, _ link.Partition) error {
+			if step == "commit" && !failed.Swap(true) {
+				a.MoveTasks(3) // home
+				return errors.New("the test has it fail")
+			}
+			return nil
+		})
+		want := fill(c, 10)
+		time.Sleep(5 * time.Second)
+		if got := folded(c, "out"); a.Progress().Restarts != 1 || !maps.Equal(want, got) {
+			t.Errorf("after %d restarts the counts are %v, want %v", a.Progress().Restarts, got, want)
+		}
+	})
 }
 
 // In a burst a worker appends without a lock, to batches that it has borrowed from its lane.

@@ -62,14 +62,6 @@ func nextLook(look, lasted time.Duration) time.Duration {
 	return min(2*max(look, sparseLook), longestLook)
 }
 
-// placeOf returns the worker that a task belongs to now.
-func (a *App) placeOf(s *slot) *worker {
-	if host := a.gathering.host.Load(); host != nil && s.feeds {
-		return host
-	}
-	return s.home
-}
-
 // sharesLane reports whether all tasks that keep step are this worker's.
 func (w *worker) sharesLane() bool {
 	g := &w.app.gathering
@@ -147,11 +139,4 @@ func (w *worker) disperse() {
 	g.host.Store(nil)
 	a.mu.Unlock()
 	a.placeTasks()
-}
-
-// placeTasks has all workers look for tasks that belong elsewhere now.
-func (a *App) placeTasks() {
-	for _, w := range a.workers {
-		w.do(func() { w.stopMisplaced(w.slots...) })
-	}
 }

@@ -50,4 +50,5 @@ func (w *worker) vouch(now int64) {
 	}
 	w.tellOthers()
 	w.watchStrides()
+	w.app.watchLoad()
 }

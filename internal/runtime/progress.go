@@ -31,8 +31,11 @@ type Progress struct {
 	Silences int64
 	// FetchRests counts the pauses between fetches of a steady flow. Each lasts up to the linger, and 10 ms at most.
 	FetchRests int64
-	// Moves counts how often a task has gone to another worker of this instance, for a backlog with few records or after it.
+	// Moves counts how often a task has gone to another worker of this instance: for a light load or a backlog with few
+	// records, or after it.
 	Moves int64
+	// Workers is the number of workers that have tasks now.
+	Workers int
 	// Watched is the number of other instances whose death this one would notice before their sessions end, since it
 	// keeps standbys of their tasks and reaches them. Failovers counts the deaths that it has noticed.
 	Watched, Failovers int64
@@ -132,7 +135,9 @@ func (a *App) Progress() Progress {
 	p := Progress{State: a.life.get(), Guarantee: a.cfg.Guarantee, Commits: a.commits.Load(), CommitTime: time.Duration(a.committing.Load()), Restarts: a.restarts.Load(), Silences: a.silences.Load(), Watched: a.watched.Load(), Failovers: a.failovers.Load(), Dropped: a.dropped.Load(), Misplaced: a.keys.misplaced.Load(), Memory: a.memory.use(), Queries: a.queryUse(now), Snapshots: a.snapshots.use(), Steps: a.times.Steps(), Standbys: a.standbys.progress()}
 	p.RegistryFailures, p.FetchRests, p.Moves = a.registries.failures.Load(), a.fetchRests.Load(), a.moves.Load()
 	p.TakeOver = a.fromJava.Progress()
+	workers := map[*worker]bool{}
 	for _, s := range a.tasks() {
+		workers[s.worker()] = true
 		t := TaskProgress{
 			ID: s.id, Running: s.phase == running, Records: s.processed.Load(),
 			Restored: s.restored.Load(), ToRestore: s.toRestore.Load(), RestoreLeft: s.left(now),
@@ -161,6 +166,7 @@ func (a *App) Progress() Progress {
 		p.Records += t.Records
 		p.Tasks = append(p.Tasks, t)
 	}
+	p.Workers = len(workers)
 	for _, g := range a.globals {
 		for _, in := range g.parts {
 			p.Globals = append(p.Globals, InputProgress{

@@ -78,6 +78,7 @@ func (w *worker) restart() {
 		return
 	}
 	delay := w.restartDelay(time.Now())
+	w.app.spreadForFailure(time.Now())
 	w.app.restarts.Add(1)
 	level := slog.LevelError
 	if link.Renewable(err) { // nothing is wrong with the program or its records
@@ -150,8 +151,10 @@ func (a *App) again(s *slot, delay time.Duration) {
 	for _, p := range parts {
 		a.attach(p, delay, true)
 	}
-	if next := a.slots[s.id]; next != nil && s.worker() != s.home { // only there its start ends the failed transaction
-		next.runsOn.Store(s.worker())
+	if next := a.slots[s.id]; next != nil {
+		if next.failedOn = s.failedOn; s.given {
+			next.failedOn = s.worker()
+		}
 	}
 	a.begin()
 }

@@ -80,6 +80,11 @@ func (a *App) prepare(s *slot, before chan struct{}) error {
 		return err
 	}
 	defer s.leavePlace()
+	if s.failedOn != nil {
+		if err := s.failedOn.begin(s.ctx); err != nil {
+			return err
+		}
+	}
 	err := s.worker().begin(s.ctx)
 	if err != nil {
 		return err

@@ -50,6 +50,7 @@ type slot struct {
 
 	sought    chan struct{} // closed: its inputs are fetched from where it stands
 	delay     time.Duration // before it is restored, after a failure
+	failedOn  *worker       // whose failed transaction must end before it is restored; nil: none
 	place     chan struct{} // the room in which it has one while it starts: see restore_turn.go
 	rewind    bool          // it comes back
 	rewinding bool          // and what was fetched is behind the restart; guarded by App.mu

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/load"
 )
 
 // A worker looks at the clock and at its messages after so many records, or fewer if they take longer than sliceTime: a
@@ -44,6 +45,7 @@ type worker struct {
 	cut        bool // lane was closed for tasks that are dropped: renew follows
 	inbox      []func()
 	ready      []*slot // whose queues have something, each once
+	spells     load.Spells
 
 	// Its own.
 	slots       []*slot
@@ -59,6 +61,7 @@ type worker struct {
 	demands     []*demand
 	demandedAt  time.Time // when the next commit for one of them may begin; zero: none would meet any
 	flushAt     time.Time // of the next look for stores to flush
+	flushBy     time.Time // when the portions of a flush end; zero: there are none
 	tickAt      int64     // no task is due before, ms since the Unix epoch
 	dirty       int64
 	stopped     bool
@@ -109,6 +112,7 @@ func (w *worker) run(ctx context.Context) {
 	timer := time.NewTimer(w.app.cfg.CommitInterval)
 	defer timer.Stop()
 	var began time.Time // of the last slice; zero: there was none
+	w.beginSpell(w.lastCommit)
 	for {
 		w.beginTurn()
 		w.takeMessages()
@@ -138,21 +142,25 @@ func (w *worker) run(ctx context.Context) {
 		w.timeTurn()
 		if worked {
 			began = now
+			w.spreadIfBehind(now)
 			continue
 		}
 		w.tellOthers()
+		idle := time.Now()
 		if lane, ok := w.lane.(link.PacedLane); ok && busy {
-			lane.Idle(time.Now())
+			lane.Idle(idle)
 		}
-		timer.Reset(w.untilDue(now))
+		w.endSpell(idle, busy)
+		timer.Reset(w.untilDue(idle))
 		select {
 		case <-w.wake:
 		case <-timer.C:
 		case <-ctx.Done():
 			return
 		}
-		if w.waits {
-			w.waited += time.Since(now)
+		woken := time.Now()
+		if w.beginSpell(woken); w.waits {
+			w.waited += woken.Sub(now)
 		}
 	}
 }
@@ -305,7 +313,7 @@ func (w *worker) runSlice(s *slot, now int64) (n int, ahead bool, err error) {
 }
 
 // openBytes is this worker's share of the bound on what is not committed.
-func (w *worker) openBytes() int64 { return w.app.cfg.OpenBytes / int64(len(w.app.workers)) }
+func (w *worker) openBytes() int64 { return w.app.cfg.OpenBytes / w.app.workersInUse() }
 
 // add makes a task one of the worker's.
 func (w *worker) add(s *slot) {

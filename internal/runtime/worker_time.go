@@ -35,6 +35,9 @@ func (w *worker) untilDue(now time.Time) time.Duration {
 		if !w.demandedAt.IsZero() {
 			d = min(d, w.demandedAt.Sub(now))
 		}
+		if !w.flushBy.IsZero() {
+			d = min(d, w.flushAt.Sub(now))
+		}
 		if at, ok := w.mayCommitAt(); ok {
 			d = min(d, at.Sub(now))
 		}
@@ -78,6 +81,10 @@ func (w *worker) tick(now time.Time) {
 			}
 			if w.ran(s); s.task.Unfinished() {
 				s.offer()
+			}
+			if w.spreadIfBehind(time.Now()) { // the other tasks punctuate at home
+				w.tickAt = 0
+				return
 			}
 		}
 		next = min(next, s.dueAt())
