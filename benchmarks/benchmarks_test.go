@@ -151,7 +151,7 @@ func fixed() *report {
 		},
 		engine:    []engineRow{{"map and filter", 80, 97, 0.3}},
 		restored:  []restored{{"Millrace", ours, 1000, true, time.Second, time.Second, 2 * time.Millisecond, time.Millisecond}},
-		latencies: []latency{{"Millrace", ours, 2000, time.Millisecond, 2 * time.Millisecond, 3 * time.Millisecond, 4 * time.Millisecond, 1500 * time.Microsecond, 5 * time.Millisecond, 50, 40}},
+		latencies: []latency{{"Millrace", ours, 2000, time.Millisecond, 2 * time.Millisecond, 3 * time.Millisecond, 4 * time.Millisecond, 1500 * time.Microsecond, 5 * time.Millisecond, 50, 40, 1}},
 		recovered: []recovered{{"Millrace", ours, 1, 1000, 2000, 1200 * time.Millisecond, 6300 * time.Millisecond}},
 		loads: []brokerLoad{{
 			broker: ours, size: 100, acks: "all", codec: "none", records: 1000,

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -26,12 +28,15 @@ type latency struct {
 	usual          time.Duration // p99 of the median turn
 	linger         time.Duration
 	app, broker    float64 // µs of processor time per record
+	repeated       int     // turns
 }
 
 const (
 	intended    = "sent" // header: ns since the Unix epoch, 8 bytes
 	latencyRate = 2_000
 	latencyMost = 50_000 // what the driver can do beside, on the same processors
+	// mostStolen is how long the host may keep the processors from running within a turn that counts.
+	mostStolen = 20 * time.Millisecond
 )
 
 // latencies drives the pass-through without a linger.
@@ -56,12 +61,26 @@ func (b *bench) flows(ctx context.Context, linger time.Duration, r *report) erro
 		rounds = 3
 	}
 	w := workload{name: "latency", topology: "pass", stores: "memory", byHand: true, inside: true}
+	sides := b.takesPart(w)
+	if linger > 0 && b.other == "" && len(sides) > 0 && strings.HasPrefix(sides[0].name, "Millrace") {
+		sides = slices.Insert(sides, 1, withFixedWorkers(sides[0]))
+	}
 	for _, rate := range rates {
-		if err := b.latency(ctx, w, b.takesPart(w), rate, rounds, r); err != nil {
+		if err := b.latency(ctx, w, sides, rate, rounds, r); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// withFixedWorkers returns a side whose tasks never share a worker, as on a machine with a processor for each.
+func withFixedWorkers(s side) side {
+	argv := s.argv
+	s.name += ", a worker for each task"
+	s.argv = func(b *bench, s side, w workload, n *node, data string) []string {
+		return append(argv(b, s, w, n, data), "-workers", strconv.Itoa(partitions))
+	}
+	return s
 }
 
 // latency warms each side up for as many seconds as there are rounds. Then the sides take turns, for a second each: the
@@ -79,7 +98,7 @@ func (b *bench) latency(ctx context.Context, w workload, sides []side, rate, rou
 		if err != nil {
 			return err
 		}
-		all = append(all, d)
+		all, d.spare = append(all, d), rounds/2
 		if _, err := d.drive(ctx, rate, rounds); err != nil {
 			return err
 		}
@@ -95,6 +114,7 @@ func (b *bench) latency(ctx context.Context, w workload, sides []side, rate, rou
 		l := quantiles(d.times)
 		l.side, l.on, l.rate, l.usual = d.side.name, d.side.on, rate, quantiles(d.p99s).p50
 		l.linger, l.app, l.broker = b.linger, per(d.cpu[0], rate*rounds), per(d.cpu[1], rate*rounds)
+		l.repeated = rounds/2 - d.spare
 		r.latencies = append(r.latencies, l)
 		b.say("latency at %d records/s: %s: p50 %v, p99 %v, p99.9 %v", rate, d.side, l.p50, l.p99, l.p999)
 	}
@@ -111,6 +131,7 @@ type driven struct {
 	times []time.Duration  // of all turns
 	p99s  []time.Duration  // by turn
 	cpu   [2]time.Duration // of application and broker
+	spare int              // turns that may still be repeated
 }
 
 func (b *bench) startDriven(ctx context.Context, w workload, s side) (d *driven, err error) {
@@ -146,22 +167,25 @@ func (d *driven) end(ctx context.Context) error {
 	return errors.Join(d.program.order("stop", "stopped"), d.remove(ctx, d.id), d.leave())
 }
 
-// turn measures for a second.
+// turn measures for a second. If the host has paused the machine meanwhile, it does so again.
 func (d *driven) turn(ctx context.Context, rate int) error {
-	before, err := d.used()
-	if err != nil {
+	before, err1 := d.used()
+	stolen, err2 := stolenTime()
+	times, err3 := d.drive(ctx, rate, 1)
+	stolenAfter, err4 := stolenTime()
+	after, err5 := d.used()
+	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
 		return err
 	}
-	times, err := d.drive(ctx, rate, 1)
-	if err != nil {
-		return err
+	if stolenAfter-stolen > mostStolen && d.spare > 0 {
+		d.spare--
+		return d.turn(ctx, rate)
 	}
-	after, err := d.used()
 	d.times, d.p99s = append(d.times, times...), append(d.p99s, quantiles(times).p99)
 	for i := range d.cpu {
 		d.cpu[i] += after[i].cpu - before[i].cpu
 	}
-	return err
+	return nil
 }
 
 // quantiles sorts times.

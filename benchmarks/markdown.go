@@ -136,11 +136,11 @@ func (r *report) latencyTable(b *strings.Builder) {
 		return
 	}
 	heading(b, "Latency of the pass-through, from the intended time of sending to a reader of committed results; the warm sides take turns of a second",
-		"| | on | records/s | linger ms | p50 ms | p99 ms | p99.9 ms | worst ms | p99 of the median turn | µs of processor time per record: application | broker |",
-		"|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|")
+		"| | on | records/s | linger ms | p50 ms | p99 ms | p99.9 ms | worst ms | p99 of the median turn | µs of processor time per record: application | broker | turns repeated for a pause of the host |",
+		"|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|")
 	for _, l := range r.latencies {
-		fmt.Fprintf(b, "| %s | %s | %d | %d | %s | %s | %s | %s | %s | %.1f | %.1f |\n",
-			l.side, l.on, l.rate, l.linger.Milliseconds(), ms(l.p50), ms(l.p99), ms(l.p999), ms(l.worst), ms(l.usual), l.app, l.broker)
+		fmt.Fprintf(b, "| %s | %s | %d | %d | %s | %s | %s | %s | %s | %.1f | %.1f | %d |\n",
+			l.side, l.on, l.rate, l.linger.Milliseconds(), ms(l.p50), ms(l.p99), ms(l.p999), ms(l.worst), ms(l.usual), l.app, l.broker, l.repeated)
 	}
 	b.WriteString("\n")
 }

@@ -53,6 +53,19 @@ func compilerTime(pid int) (time.Duration, error) {
 	return sum, nil
 }
 
+// stolenTime returns how long the host has kept the machine's processors from running, in all.
+func stolenTime() (time.Duration, error) {
+	stat, err := os.ReadFile("/proc/stat")
+	if err != nil {
+		return 0, fmt.Errorf("measure the host's pauses: %w", err)
+	}
+	var other, ticks int64
+	if _, err := fmt.Sscanf(string(stat), "cpu %d %d %d %d %d %d %d %d", &other, &other, &other, &other, &other, &other, &other, &ticks); err != nil {
+		return 0, fmt.Errorf("measure the host's pauses: /proc/stat: %w", err)
+	}
+	return time.Duration(ticks) * 10 * time.Millisecond, nil
+}
+
 // suspend stops a process until resume is called. Its connections stay open.
 func suspend(pid int) (resume func() error, err error) {
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {

@@ -18,6 +18,9 @@ func processorTime(int) (time.Duration, error) {
 // compilerTime is known on Linux only.
 func compilerTime(pid int) (time.Duration, error) { return processorTime(pid) }
 
+// stolenTime is known on Linux only.
+func stolenTime() (time.Duration, error) { return processorTime(0) }
+
 // suspend works on Linux only.
 func suspend(int) (resume func() error, err error) {
 	return nil, errors.New("suspend a process: Linux is needed")

@@ -24,6 +24,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"time"
 
@@ -70,6 +71,9 @@ func Run(argv []string, orders io.Reader, answers io.Writer, queries Queries) er
 	a.cfg.Brokers = strings.Split(*brokers, ",")
 	a.cfg.Queries.Address = a.http
 	a.cfg.SessionTimeout = time.Duration(*session) * time.Millisecond
+	if a.cfg.Workers == runtime.GOMAXPROCS(0) {
+		a.cfg.Workers = 0 // as many, and the default
+	}
 	if *once {
 		a.cfg.Guarantee = processor.ExactlyOnce
 	}
