@@ -84,6 +84,13 @@ func TestATaskWhoseBufferHasSpilledIsMarked(t *testing.T) {
 	b.show(s.ConsoleURL(), tasks+`?.includes("running 1 buffer spilled")`, 1280, "spilled")
 }
 
+func TestAnInstanceShowsTheWorkersThatHaveTasks(t *testing.T) {
+	top := processor.NewTopology("copy")
+	kstream.From(top, topic.Of[string, string]("orders")).To(topic.Of[string, string]("copies"))
+	s := openWith(t, top, "", func(cfg *millrace.Config) { cfg.Engine.Workers = 3 })
+	openBrowser(t).show(s.ConsoleURL(), `document.querySelector("[data-title='Workers in use']")?.innerText == "3"`, 1280, "workers")
+}
+
 func TestATaskThatSendsPortionsIsMarked(t *testing.T) {
 	top, sent, seen := processor.NewTopology("held"), 0, make(chan struct{})
 	held := ktable.From(top, "rows", topic.Of[string, string]("orders")).Suppress("calm", ktable.UntilTimeLimit(20*time.Minute))

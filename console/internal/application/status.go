@@ -34,7 +34,8 @@ type Status struct {
 	Commits  int64  `json:"commits"`
 	Restarts int64  `json:"restarts"`
 	Memory   Memory `json:"memory"`
-	Scans    int    `json:"scans"` // of queries, that are open
+	Scans    int    `json:"scans"`   // of queries, that are open
+	Workers  int    `json:"workers"` // that have tasks
 	// Misplaced is the number of source topics whose keys were found in other partitions than those of the topics that
 	// their records are to meet.
 	Misplaced int64     `json:"misplaced,omitzero"`
@@ -118,7 +119,7 @@ func StatusOf(app *processor.App) Status {
 	how, _ := app.Peers()
 	s := Status{
 		Application: engine.Plan().App, Address: how.Address, Topology: fingerprint(engine.Plan()), State: p.State.String(), Guarantee: p.Guarantee.String(), Paused: app.Paused(),
-		Time: time.Now().UnixMilli(), Records: p.Records, Lag: p.Lag(), Commits: p.Commits, Restarts: p.Restarts,
+		Time: time.Now().UnixMilli(), Records: p.Records, Lag: p.Lag(), Commits: p.Commits, Restarts: p.Restarts, Workers: p.Workers,
 		Memory: Memory{p.Memory.Limit, p.Memory.Uncommitted, p.Memory.Cached, p.Memory.Queued}, Scans: p.Queries.Scans, Misplaced: p.Misplaced,
 		Tasks: []Task{}, Globals: inputsOf(p.Globals), Dead: engine.DeadLetters(),
 	}

@@ -79,7 +79,7 @@ export const Application = ({topology}) => {
       ['Address', i => i.address || '–', 'text'], ['Id', i => i.instance || '–', 'text'],
       ['State', i => html`<span class=${i.state === 'running' ? 'good' : 'warn'}>${i.paused ? 'paused' : i.state}</span>${i.error && html` <span class="bad">${i.error}</span>`}${
         i.topology !== instances[0].topology && html` <span class="warn">another topology</span>`}`],
-      ['Tasks', i => number(i.tasks.length), 'n'],
+      ['Tasks', i => number(i.tasks.length), 'n'], ['Workers in use', i => i.workers ? number(i.workers) : '–', 'n'],
       ['Standbys', i => `${number(i.standbys?.length ?? 0)}${sum(i.standbys ?? [], s => s.lag) ? `, ${number(sum(i.standbys, s => s.lag))} records behind` : ''}`, 'n'], ['Processed/s', i => number(rateOf(i, before)), 'n'], ['Lag', i => number(i.lag), 'n'],
       ['Memory', i => `${bytes(i.memory.uncommitted + i.memory.cached + i.memory.queued)} of ${bytes(i.memory.limit)}`, 'n'],
     ]} />
