@@ -11,6 +11,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -60,7 +61,7 @@ func (s *settings) flags() *flag.FlagSet {
 	f.StringVar(&s.tokens.URL, "token-url", "", "`URL` at which an OAuth provider gives tokens, for the client id --user and the secret --password")
 	f.StringVar(&s.tokens.Scope, "token-scope", "", "`scopes` to ask for at --token-url")
 
-	f.IntVar(&e.Workers, "workers", e.Workers, "`number` of goroutines that run tasks (default one for each processor, and fewer under a light load)")
+	f.Var((*count)(&e.Workers), "workers", "`number` of goroutines that run tasks (default one for each processor, and fewer under a light load)")
 	f.Var((*size)(&e.MemoryLimit), "memory-limit", "`bytes` of state and of records in hand, with K, M or G behind it (default 512M)")
 	s.onceIfBundled = s.onceIfBundled || e.Guarantee == processor.AtLeastOnce
 	f.Var(&guaranteeFlag{&e.Guarantee, &s.onceIfBundled}, "guarantee", "`exactly-once` or at-least-once: what holds for each record when something dies (default exactly-once with the bundled broker, else at-least-once)")
@@ -72,7 +73,7 @@ func (s *settings) flags() *flag.FlagSet {
 	f.StringVar(&e.InstanceID, "instance-id", e.InstanceID, "`name` by which the group knows this instance again (default one kept in the data folder)")
 	f.BoolVar(&e.StayOnClose, "stay-on-close", e.StayOnClose, "when this instance ends, let its tasks wait for it: for updates that restart it at once")
 
-	f.IntVar(&e.Standbys, "standbys", e.Standbys, "`number` of copies of each task's state that other instances keep up to date, to go on at once (default none)")
+	f.Var((*count)(&e.Standbys), "standbys", "`number` of copies of each task's state that other instances keep up to date, to go on at once (default none)")
 	f.StringVar(&e.Rack, "rack", e.Rack, "`name` of the place of this instance, such as a zone: copies of its tasks are kept in others")
 	f.Var((*names)(&e.TakeOverWithout), "take-over-without", "internal `topics`, with commas between them, that the take-over of a Kafka Streams application does without")
 
@@ -212,6 +213,20 @@ func (n *names) String() string { return strings.Join(*n, ",") }
 
 func (n *names) Set(text string) error {
 	*n = strings.Fields(strings.ReplaceAll(text, ",", " "))
+	return nil
+}
+
+// count is a number of things as a flag.
+type count int
+
+func (c *count) String() string { return strconv.Itoa(int(*c)) }
+
+func (c *count) Set(text string) error {
+	n, err := strconv.ParseInt(text, 0, strconv.IntSize)
+	if err != nil || n < 0 {
+		return fmt.Errorf("%q is not a whole number from 0 on", text)
+	}
+	*c = count(n)
 	return nil
 }
 

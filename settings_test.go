@@ -90,6 +90,8 @@ func TestMistakesInSettingsAreNamed(t *testing.T) {
 		{[]string{"--brokers", "a:1", "--ca", "/no/such.pem"}, "", "--ca: open /no/such.pem: no such file or directory"},
 		{[]string{"--log-level", "loud"}, "", "--log-level loud: want debug, info, warn or error"},
 		{[]string{"--log-format", "xml"}, "", "--log-format xml: want text or json"},
+		{[]string{"--workers=-1"}, "", `invalid value "-1" for flag -workers: "-1" is not a whole number from 0 on`},
+		{nil, "MILLRACE_STANDBYS=two", `$MILLRACE_STANDBYS=two: "two" is not a whole number from 0 on`},
 		{[]string{"--memory-limit", "much"}, "", `invalid value "much" for flag -memory-limit: "much" is not a size such as 512M`},
 	} {
 		name, value, _ := strings.Cut(tt.env, "=")
