@@ -22,7 +22,7 @@ type sample struct {
 	compilers   time.Duration // of the application, not in app
 	took        time.Duration // by the clock
 	records     int
-	rate        float64 // records a second, from the first commit that was seen to the end; from the start, if that had half of them
+	rate        float64 // records a second, from the first commit that was seen to the end; from the start, if that came after half of them or of the time
 	appPeak     int64   // bytes resident, the most so far
 	brokerPeak  int64
 }
@@ -99,16 +99,30 @@ func (c *contender) repetition(ctx context.Context, w workload, id string) error
 	return c.program.order("stop", "stopped")
 }
 
-// ballastLead is the share of a ballast that is freed ahead of the committed records.
-const ballastLead = 0.25
+const (
+	// ballastLead is the share of a ballast that is freed ahead of the committed records.
+	ballastLead = 0.25
+	// ballastAhead is the time by which it is freed ahead of a side that keeps the pace of its last repetition.
+	ballastAhead = 300 * time.Millisecond
+)
 
-// repetitionOnTouched is repetition beside a [ballast] as large as the input, which shrinks as records are committed.
+// ballastLeft returns the share of the ballast that is still held when a share of the records is committed. Commits alone
+// would free it too late: a short run writes most results before its first one, and Kafka Streams at times commits only at the end.
+func (c *contender) ballastLeft(committed float64, elapsed time.Duration) float64 {
+	freed := committed + ballastLead
+	if n := len(c.samples); n > 0 {
+		freed = max(freed, (elapsed+ballastAhead).Seconds()/c.samples[n-1].took.Seconds())
+	}
+	return max(0, 1-freed)
+}
+
+// repetitionOnTouched is repetition beside a [ballast] as large as the input, which shrinks ahead of the results.
 func (c *contender) repetitionOnTouched(ctx context.Context, w workload, id string) (err error) {
 	if c.ballast, err = newBallast(c.data+"-ballast", min(w.input.bytes()+w.table.bytes(), 256<<20)); err != nil {
 		return err
 	}
 	defer func() { err, c.ballast = errors.Join(err, c.ballast.remove()), nil }()
-	if err := c.ballast.shrink(1 - ballastLead); err != nil {
+	if err := c.ballast.shrink(c.ballastLeft(0, 0)); err != nil {
 		return err
 	}
 	return c.repetition(ctx, w, id)
@@ -157,7 +171,8 @@ const askEvery = 25 * time.Millisecond
 func (c *contender) untilDone(ctx context.Context, w workload, topic, group string) (rate float64, err error) {
 	ask := time.NewTicker(askEvery)
 	defer ask.Stop()
-	begin, had := time.Now(), int64(0)
+	start := time.Now()
+	begin, had := start, int64(0)
 	for {
 		committed, err := c.adm.FetchOffsets(ctx, group)
 		if err != nil {
@@ -169,7 +184,7 @@ func (c *contender) untilDone(ctx context.Context, w workload, topic, group stri
 				sum += max(0, o.At)
 			}
 		})
-		if err := c.ballast.shrink(1 - ballastLead - float64(sum)/float64(w.records())); err != nil {
+		if err := c.ballast.shrink(c.ballastLeft(float64(sum)/float64(w.records()), time.Since(start))); err != nil {
 			return 0, err
 		}
 		done := sum >= int64(w.records())
@@ -179,6 +194,8 @@ func (c *contender) untilDone(ctx context.Context, w workload, topic, group stri
 			}
 		}
 		switch now := time.Now(); {
+		case done && now.Sub(begin) < begin.Sub(start): // the first commit was late, and the last one followed it
+			return float64(sum) / now.Sub(start).Seconds(), nil
 		case done:
 			return float64(sum-had) / now.Sub(begin).Seconds(), nil
 		// Behind repartition topics, the input's offsets do not tell how much is done. The rest of a short run is mostly the wait for its commit.
