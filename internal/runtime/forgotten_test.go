@@ -25,7 +25,7 @@ func TestAWorkerGoesOnAfterTheBrokersHaveForgottenItsProducer(t *testing.T) {
 		for key, n := range b.fill(t, "w-in", 200) {
 			want[key] += n
 		}
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // long enough for a restart, and for results that come twice
 		if got := b.outputs(t, "w-out"); !maps.Equal(got, want) {
 			t.Errorf("the counts are %v, want %v", got, want)
 		}
