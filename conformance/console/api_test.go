@@ -37,7 +37,6 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	s := openShop(t, "")
 	s.addSchemas(t)
 	doc := description(t, s.ConsoleURL())
-	fetch(t, s.ConsoleURL()+"api/stores/by-customer/row?key=ann&after="+s.first) // until it shows
 	for path, item := range doc.Paths.Map() {
 		if item.Get == nil || strings.Contains(path, "{snapshot}") { // the stores of the shop are in memory
 			continue

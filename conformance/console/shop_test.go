@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/query"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
@@ -55,14 +56,27 @@ func shopTopology() *processor.Topology {
 type shop struct {
 	*millrace.Instance
 	client *kgo.Client
-	first  string // the first order, of ann, as the parameter after
+	after  []query.Option // the orders that the shop opened with
 	stop   context.CancelFunc
 	wg     sync.WaitGroup
 }
 
+// openShop returns once the stores show the first orders: a page asks for rows only once, and sees only committed ones.
 func openShop(t testing.TB, token string) *shop {
 	t.Helper()
-	return openWith(t, shopTopology(), token)
+	s := openWith(t, shopTopology(), token)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	for _, store := range []string{"by-customer", "by-minute", "by-item"} {
+		rows, err := query.JSON(s.App, store)
+		if err == nil {
+			_, err = rows.About(ctx, s.after...)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return s
 }
 
 func openWith(t testing.TB, top *processor.Topology, token string, with ...func(*millrace.Config)) *shop {
@@ -120,7 +134,13 @@ func (s *shop) order(t testing.TB, n int, from time.Time) {
 	if err := s.client.ProduceSync(ctx, all...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	s.first = fmt.Sprintf("%s:%d:%d", all[0].Topic, all[0].Partition, all[0].Offset)
+	last := map[int32]*kgo.Record{}
+	for _, r := range all {
+		last[r.Partition] = r
+	}
+	for _, r := range last {
+		s.after = append(s.after, query.After(r.Topic, r.Partition, r.Offset))
+	}
 }
 
 // addSchemas writes the topic of a schema registry with two subjects.
