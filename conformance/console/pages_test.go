@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/query"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -64,6 +65,22 @@ func TestADeadLetterIsReplayedInABrowser(t *testing.T) {
 	b.await(first + `?.innerText.includes("Replay")`)
 	b.run(chromedp.Evaluate[chromedp.Void](`[...` + first + `.querySelectorAll("button")].find(b => b.textContent == "Replay").click()`))
 	b.await(first + `?.innerText.includes("replayed")`) // it has failed again, which makes another letter
+	b.check()
+}
+
+func TestLookAsksAStoreAgain(t *testing.T) {
+	top := processor.NewTopology("notes")
+	kstream.From(top, orders).Filter(func(customer string, _ order) bool { return customer == "dora" }).GroupByKey().Count("of-dora")
+	s, b := openWith(t, top, ""), openBrowser(t)
+	b.show(s.ConsoleURL()+"#/stores", `document.body.innerText.includes("No row is there")`, 1280, "no-rows")
+	r := record(0, time.Now())
+	r.Key = []byte("dora")
+	if err := s.client.ProduceSync(t.Context(), r).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	s.awaitCommit(t, "of-dora", query.After(r.Topic, r.Partition, r.Offset))
+	b.run(chromedp.Evaluate[chromedp.Void](`[...document.querySelectorAll("button")].find(b => b.textContent == "Look").click()`))
+	b.await(`document.querySelector("tbody")?.innerText.includes("dora")`)
 	b.check()
 }
 

@@ -65,18 +65,24 @@ type shop struct {
 func openShop(t testing.TB, token string) *shop {
 	t.Helper()
 	s := openWith(t, shopTopology(), token)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
 	for _, store := range []string{"by-customer", "by-minute", "by-item"} {
-		rows, err := query.JSON(s.App, store)
-		if err == nil {
-			_, err = rows.About(ctx, s.after...)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		s.awaitCommit(t, store, s.after...)
 	}
 	return s
+}
+
+// awaitCommit waits until a store shows what the given records have done.
+func (s *shop) awaitCommit(t testing.TB, store string, after ...query.Option) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	rows, err := query.JSON(s.App, store)
+	if err == nil {
+		_, err = rows.About(ctx, after...)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 func openWith(t testing.TB, top *processor.Topology, token string, with ...func(*millrace.Config)) *shop {

@@ -21,7 +21,7 @@ const TimeLine = ({rows}) => {
     })}</svg>`
 }
 
-// useRows asks for rows once, or follows them.
+// useRows asks for rows once per question, even if it equals the last one, or follows them.
 const useRows = (store, question, live) => {
   const [answer, set] = useState({})
   const path = question && address(`/api/stores/${encodeURIComponent(store)}/${live ? 'watch' : 'rows'}`, live ? question : {limit: 200, ...question})
@@ -31,7 +31,7 @@ const useRows = (store, question, live) => {
     const stop = new AbortController()
     lines(path, stop.signal).then(set, error => { if (!stop.signal.aborted) set({error}) })
     return () => stop.abort()
-  }, [path])
+  }, [path, !live && question])
   const rows = useRef(new Map()), due = useRef()
   const draw = () => { // many changes are drawn at once
     due.current ??= setTimeout(() => {
@@ -79,7 +79,7 @@ const Store = ({store}) => {
     <${Failure} error=${error} />
     ${!rows && !error && html`<p class="quiet">Asking…</p>`}
     ${timed && question.key && rows?.length > 1 && html`<${TimeLine} rows=${rows} />`}
-    ${rows && html`<${Table} label="Rows" items=${shown} keyOf=${idOf} none="No row is there." columns=${[
+    ${rows && html`<${Table} label="Rows" items=${shown} keyOf=${idOf} none="No row is there. Changes show once they are committed." columns=${[
       ['Key', r => html`<${Value} of=${r.key} />`, 'text'], ...(timed ? [['Window', r => span(r.window.start, r.window.end), 'n']] : []),
       ['Value', r => html`<${Value} of=${r.value} />`, 'text'], ['Timestamp', r => time(r.timestamp), 'n'],
     ]} />`}
