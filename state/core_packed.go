@@ -31,9 +31,12 @@ type packed struct {
 }
 
 const (
-	packStepRows    = 4 << 10 // that a step of the scan takes
-	packStepBytes   = 4 << 20 // after which it ends earlier
-	packAdmitsOneOf = 17      // see passesCache; a prime, so that few rounds of keys keep step with it
+	packStepRows  = 4 << 10 // that a step of the scan takes
+	packStepBytes = 4 << 20 // after which it ends earlier
+
+	// The cache admits the row of one lookup in so many. These are primes, so that few rounds of keys keep step with them.
+	packAdmitsOneOf       = 17
+	packAdmitsOneCopiedOf = 257 // if a hit saves only a copy of the value
 )
 
 // complete reports whether the base has no other rows.
@@ -107,7 +110,15 @@ func (s *stack) lagBesidePack(usual int64) int64 {
 
 // passesCache reports whether the next lookup, which only reads, is to leave its row out of the cache. Beside packed rows,
 // adding a row and evicting another cost more than most rows save. One that is often read gets in soon enough.
-func (s *stack) passesCache() bool { return s.packed.rows != nil && s.lookups%packAdmitsOneOf != 0 }
+func (s *stack) passesCache() bool {
+	switch {
+	case s.packed.rows == nil:
+		return false
+	case s.packed.complete() && !s.packing.decodes:
+		return s.lookups%packAdmitsOneCopiedOf != 0
+	}
+	return s.lookups%packAdmitsOneOf != 0
+}
 
 // peek returns the value of keyBuf, and adds nothing to the cache.
 func (s *core[V]) peek() (v V, timestamp int64, ok bool, err error) {

@@ -92,6 +92,32 @@ func TestABaseThatFitsOnlyPackedIsNotReadAgain(t *testing.T) {
 	}
 }
 
+func TestBesidePackedRowsTheCacheTakesOnlyKeysThatAreOftenRead(t *testing.T) {
+	p := packingOf(t, 16_000)
+	p.wantPacked(16_000)
+	readRound := func(from, keys int64) (packed float64) {
+		before := p.store.Misses().Packed
+		for n := from; n < from+keys; n++ {
+			_, _, _, err := p.store.Get(mixedKey(n))
+			noError(t, err)
+		}
+		return float64(p.store.Misses().Packed-before) / float64(keys)
+	}
+	first := readRound(0, 400)
+	for range 15 {
+		readRound(0, 400)
+	}
+	if packed := readRound(0, 400); packed < first-0.15 {
+		t.Errorf("after 16 lookups of each key, %.2f of them are read from packed rows, at first %.2f", packed, first)
+	}
+	for range 1000 {
+		readRound(1000, 100)
+	}
+	if packed := readRound(1000, 100); packed > 0.05 {
+		t.Errorf("after 1000 lookups of each key, %.2f of them are read from packed rows", packed)
+	}
+}
+
 func TestPackedRowsFollowAllChanges(t *testing.T) {
 	for name, keys := range map[string]int64{"all fit": 16_000, "new keys outgrow the room": 40_000} {
 		t.Run(name, func(t *testing.T) {

@@ -82,9 +82,9 @@ func (s *core[V]) hashesOf(keys [][]byte, rows rowsOf) []uint64 {
 	return hashes
 }
 
-// warm prepares the lookups of keys, in memory if the cache has least entries.
+// warm prepares the lookups of keys, in memory if cache and packed rows have least entries.
 func (s *core[V]) warm(l *lane, keys [][]byte, later iter.Seq[[]byte], least int) {
-	if s.young.n+s.old.n >= least && len(keys) > 0 && !s.warmth.rests() {
+	if s.young.n+s.old.n+s.packed.rows.Len() >= least && len(keys) > 0 && !s.warmth.rests() {
 		s.warmMemory(l, keys)
 	}
 	s.readAhead(l, keys, later)
