@@ -220,6 +220,8 @@ func (c *coordinator) complete(overdue bool) {
 		if m := c.members[id]; m.join != nil {
 			c.hear(m)
 			c.answerJoin(m, c.dealing(m))
+		} else {
+			c.w.forfeit(id)
 		}
 	}
 }

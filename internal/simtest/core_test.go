@@ -181,6 +181,9 @@ func (w *world) heal() {
 		}
 	}
 	w.run(16_000, nil) // those that come back have
+	if !w.run(60_000, func() bool { return !slices.ContainsFunc(w.living(), func(p *process) bool { return p.told }) }) {
+		w.fail("an instance has not left a minute after the faults")
+	}
 	for _, p := range w.living() {
 		if p.version == 0 {
 			p.kill()

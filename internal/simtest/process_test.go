@@ -38,6 +38,7 @@ type process struct {
 	settling   bool // what an assignment takes away is being released
 	owed       bool // another join is due then
 	session    int  // counts assignments
+	told       bool // to leave, which it begins after its rebalance
 	leaving    bool
 
 	tasks     map[assign.TaskID]*task
@@ -151,6 +152,10 @@ func (p *process) join() {
 	for _, part := range slices.SortedFunc(maps.Keys(p.owned), comparePartitions) {
 		owned[part.Topic] = append(owned[part.Topic], part.Num)
 	}
+	if !p.core.Stands(p.id, p.generation) {
+		owned = nil
+		p.w.forfeit(p.id)
+	}
 	meta := p.core.Join(p.topics(), owned, p.generation, p.data())
 	p.parked(func(answer func(joinAnswer)) {
 		p.w.group.join(p.id, p.instance, meta, answer)
@@ -258,6 +263,9 @@ func (p *process) synced(a syncAnswer) {
 	case a.err != nil:
 		p.expelled(a.err)
 		return
+	case !p.core.Stands(p.id, p.generation):
+		p.expelled(kerr.IllegalGeneration)
+		return
 	}
 	got, err := p.core.Read(a.assignment)
 	if err != nil || got.Skipped != nil {
@@ -338,6 +346,7 @@ func (p *process) expelled(err error) {
 	p.settling, p.owed = false, false
 	p.owned = map[assign.Partition]bool{}
 	p.core.Released(parts...)
+	p.core.Lost()
 	all := slices.Clone(p.order) // those that were to be released, too
 	for _, t := range p.detach(parts) {
 		if !slices.Contains(all, t) {
@@ -396,6 +405,13 @@ func (p *process) drop(part assign.Partition) {
 	}
 }
 
+// forfeit notes that a member has missed a generation. Its partitions may go to others, and it can commit none.
+func (w *world) forfeit(id string) {
+	w.say("%s has missed a generation", id)
+	w.faults = true
+	maps.DeleteFunc(w.holders, func(_ assign.Partition, p *process) bool { return p.id == id })
+}
+
 // revoke gives partitions back, when their tasks are committed and released.
 func (p *process) revoke(parts []assign.Partition, then func()) {
 	gone := p.detach(parts)
@@ -445,7 +461,7 @@ func (p *process) leave(stay bool) {
 	if p.leaving || !p.alive {
 		return
 	}
-	if p.joining || p.settling {
+	if p.told = true; p.joining || p.settling {
 		p.w.after(50, func() { p.leave(stay) })
 		return
 	}
