@@ -54,6 +54,9 @@ func (b *Broker) produce(ctx context.Context, r *request) kmsg.Response {
 	}
 	for b.beginTransactions(ctx, req, work) {
 	}
+	if b.cluster != nil {
+		b.doubtRefusals(work)
+	}
 	start := time.Now()
 	flushAll(context.WithoutCancel(ctx), work)
 	if req.Acks == -1 {
@@ -299,6 +302,19 @@ func checkFrame(b []byte) error {
 	return nil
 }
 
+var errMayNotLead = fmt.Errorf("%w, or can't tell: the controller does not answer", topics.ErrNotLeader)
+
+// doubtRefusals has producers try again whose batches do not follow the log, if the broker may have been replaced as leader.
+// Its successor may have the batches and markers in between. Clients take the usual answers for a loss of records.
+func (b *Broker) doubtRefusals(work []appending) {
+	for i := range work {
+		w := &work[i]
+		if (errors.Is(w.err, seglog.ErrOutOfOrderSequence) || errors.Is(w.err, seglog.ErrTransactionState)) && b.cluster.Unconfirmed() {
+			w.err = errMayNotLead
+		}
+	}
+}
+
 // flushAll has the flush policy acknowledge what was appended, of all
 // partitions at once: their fsyncs share the disk's.
 func flushAll(ctx context.Context, work []appending) {
@@ -352,7 +368,7 @@ func (b *Broker) report(w *appending, r *request) {
 
 // hintLeader tells a producer that has come to the wrong broker which one leads (KIP-951).
 func (b *Broker) hintLeader(w *appending, r *request, resp *kmsg.ProduceResponse) {
-	if resp.Version < 10 || w.resp.ErrorCode != kerr.NotLeaderForPartition.Code {
+	if resp.Version < 10 || w.resp.ErrorCode != kerr.NotLeaderForPartition.Code || errors.Is(w.err, errMayNotLead) {
 		return
 	}
 	p := w.part.Current()

@@ -261,6 +261,13 @@ func (m *Member) isolate(isolated bool) {
 // partitions by then.
 func (m *Member) Isolated() bool { return m.isolated.Load() }
 
+// Unconfirmed reports whether the broker would not hear of it if others took over its partitions: it knows no controller, or
+// has had no answer for half a session. A controller that is cut off answers itself until it steps down.
+func (m *Member) Unconfirmed() bool {
+	s := m.status.Load()
+	return s.Leader == 0 || time.Since(s.Answered) > m.session()/2
+}
+
 // Controller returns the active controller, if one is known.
 func (m *Member) Controller() (meta.Broker, bool) {
 	return m.Meta.Image().BrokerWith(m.status.Load().Leader)
