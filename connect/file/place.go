@@ -3,6 +3,7 @@
 package file
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -139,13 +140,20 @@ func (w *watch) resume(f *opened, id identity, thorough bool) (found finding, _ 
 		case err != nil || own:
 			return finding{read: true}, err
 		}
-		switch stays, err := w.stillHas(at); {
+		copied := f.aside || f.path == at.Path+".gz" || f.Inode != 0 && f.Inode == at.Stamp.Inode
+		var next []byte
+		if copied && at.Offset < commonBytes {
+			if next, err = w.reader.Ahead(commonBytes); err != nil {
+				return found, err
+			}
+		}
+		switch stays, err := w.stillHas(at, next); {
 		case err != nil:
 			return found, err
 		case !stays:
 			w.task.Log.Info("a file goes on under another name", "file", f.path, "was", at.Path, "line", at.Line)
 			return finding{read: true}, w.reader.Open(f.fromStart(), at.Position, false)
-		case f.aside || f.path == at.Path+".gz" || f.Inode != 0 && f.Inode == at.Stamp.Inode:
+		case copied:
 			found.original = at.Path
 		}
 	}
@@ -167,8 +175,12 @@ func (e entry) mayBe(at place) bool {
 		strings.HasPrefix(e.path, at.Path+".") || strings.HasPrefix(e.path, at.Path+"-")
 }
 
-// stillHas reports whether the file of a place is still there with the text that was read.
-func (w *watch) stillHas(at place) (bool, error) {
+// commonBytes is how much text a rotated file and its successor may have in common: a header, or a banner.
+const commonBytes = 4 << 10
+
+// stillHas reports whether the file of a place is still there with the text that was read, and with next behind it. It may
+// lack the end of next, unless it was replaced or truncated.
+func (w *watch) stillHas(at place, next []byte) (bool, error) {
 	f, err := w.open(entry{path: at.Path})
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -183,5 +195,11 @@ func (w *watch) stillHas(at place) (bool, error) {
 	if _, other := errors.AsType[*formats.FileError](err); other || errors.Is(err, formats.ErrChanged) || errors.Is(err, formats.ErrUnfinished) {
 		return false, nil
 	}
-	return err == nil, err
+	if err != nil {
+		return false, err
+	}
+	next = bytes.TrimRight(next, " \t\r\n]") // people replace these when they add records
+	has, err := w.reader.Ahead(len(next))
+	renewed := f.Inode != at.Stamp.Inode || f.Size < at.Stamp.Size
+	return bytes.HasPrefix(next, has) && (len(has) == len(next) || !renewed), err
 }

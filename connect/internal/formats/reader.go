@@ -71,6 +71,14 @@ func (r *Reader) Position() Position {
 	return p
 }
 
+// Ahead returns a copy of the next n bytes of text in a file that was just opened, or of all that can be read.
+func (r *Reader) Ahead(n int) ([]byte, error) {
+	if err := r.read(max(n-len(r.rest()), 0)); err != nil && r.ioErr != nil { // Send reports damage
+		return nil, err
+	}
+	return bytes.Clone(r.rest()[:min(n, len(r.rest()))]), nil
+}
+
 // Waiting reports whether the file ends with a part of a record that [Reader.Send] has left.
 func (r *Reader) Waiting() bool {
 	rest := r.rest()
