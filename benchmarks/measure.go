@@ -172,7 +172,7 @@ func (c *contender) untilDone(ctx context.Context, w workload, topic, group stri
 	ask := time.NewTicker(askEvery)
 	defer ask.Stop()
 	start := time.Now()
-	begin, had := start, int64(0)
+	var first headway
 	for {
 		committed, err := c.adm.FetchOffsets(ctx, group)
 		if err != nil {
@@ -193,14 +193,11 @@ func (c *contender) untilDone(ctx context.Context, w workload, topic, group stri
 				return 0, err
 			}
 		}
-		switch now := time.Now(); {
-		case done && now.Sub(begin) < begin.Sub(start): // the first commit was late, and the last one followed it
-			return float64(sum) / now.Sub(start).Seconds(), nil
+		switch now := (headway{sum, time.Since(start)}); {
 		case done:
-			return float64(sum-had) / now.Sub(begin).Seconds(), nil
-		// Behind repartition topics, the input's offsets do not tell how much is done. The rest of a short run is mostly the wait for its commit.
-		case had == 0 && sum > 0 && sum < int64(w.records())/2 && w.query == nil:
-			begin, had = now, sum
+			return now.rateSince(first), nil
+		case first.records == 0 && w.query == nil: // behind repartition topics, the input's offsets do not tell how much is done
+			first = now
 		}
 		select {
 		case <-ctx.Done():
@@ -210,6 +207,21 @@ func (c *contender) untilDone(ctx context.Context, w workload, topic, group stri
 		case <-ask.C:
 		}
 	}
+}
+
+// A headway is how many records a run has committed at some time after its start.
+type headway struct {
+	records int64
+	after   time.Duration
+}
+
+// rateSince returns the records per second since the first commit. If that came after half of the records or of the time,
+// the rest was mostly the wait for the last commit, and the whole run counts.
+func (p headway) rateSince(first headway) float64 {
+	if first.records == 0 || first.records >= p.records/2 || first.after > p.after/2 {
+		first = headway{}
+	}
+	return float64(p.records-first.records) / (p.after - first.after).Seconds()
 }
 
 // drained reports whether the committed offsets are the ends of the application's repartition topics. The ends are read
