@@ -15,6 +15,7 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -53,6 +54,8 @@ func run(ctx context.Context, root string, each, total time.Duration, parallel i
 	if len(all) == 0 {
 		return errors.New("no fuzz target found")
 	}
+	first := rand.IntN(len(all)) // so that short runs, as in CI, reach all targets over time
+	all = slices.Concat(all[first:], all[:first])
 	var errs []error
 	end := time.Now().Add(total)
 	for i, t := range all {
