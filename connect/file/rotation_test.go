@@ -3,7 +3,6 @@
 package file_test
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -104,7 +103,7 @@ func TestEachRowIsSentOnceWhereverWritesAndRotationsFall(t *testing.T) {
 	}
 	for run := range runs {
 		l := &logger{rng: rng, header: "n;text\r\n", row: "%d;\"two\nlines\"\r\n", want: `{"n":%d,"text":"two\nlines"}`}
-		source := file.Source{Path: ".", Format: "csv", Follow: true}
+		source := file.Source{Path: ".", Format: "csv"}
 		switch run % 3 {
 		case 1:
 			source.Format, l.header, l.row, l.want = "lines", "", "row %d\n", "row %d"
@@ -113,7 +112,7 @@ func TestEachRowIsSentOnceWhereverWritesAndRotationsFall(t *testing.T) {
 		}
 		l.scene, l.pending = newScene(t, source), l.header
 		for range 8 {
-			l.followFor(1+rng.IntN(6), func() {
+			l.followFor(1+rng.IntN(6), func(int) {
 				for range rng.IntN(5) {
 					if l.writeSome(); rng.IntN(6) == 0 {
 						l.rotate(rng.IntN(3) == 0)
@@ -122,24 +121,9 @@ func TestEachRowIsSentOnceWhereverWritesAndRotationsFall(t *testing.T) {
 			})
 		}
 		l.writeBytes(len(l.pending))
-		l.followFor(2, func() {})
+		l.followFor(2, func(int) {})
 		if diff := cmp.Diff(slices.Sorted(slices.Values(l.rows)), slices.Sorted(slices.Values(l.fresh()))); diff != "" {
 			t.Fatalf("run %d, %s (-want +got):\n%s", run, source.Format, diff)
 		}
-	}
-}
-
-// followFor runs the source for some rounds, and calls between after each.
-func (s *scene) followFor(rounds int, between func()) {
-	ctx, stop := context.WithCancel(s.Context())
-	defer stop()
-	err := s.source.Read(ctx, s.task.Task, stepper{s.out, func() {
-		between()
-		if rounds--; rounds == 0 {
-			stop()
-		}
-	}})
-	if ctx.Err() == nil {
-		s.Fatal(err)
 	}
 }

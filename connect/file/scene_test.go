@@ -117,28 +117,41 @@ func (o stepper) Commit() error {
 	return err
 }
 
-// follow takes the steps while one run of the source follows. Each gets two rounds.
-func (s *scene) follow(steps ...step) {
+// followFor has one run of the source follow for some rounds. After each it calls after with the round's number, from 1.
+func (s *scene) followFor(rounds int, after func(round int)) {
 	s.Helper()
 	ctx, stop := context.WithCancel(s.Context())
 	defer stop()
-	source, rounds := s.source, 0
+	source, round := s.source, 0
 	source.Follow = true
-	steps[0].do(s)
 	err := source.Read(ctx, s.task.Task, stepper{s.out, func() {
-		if rounds++; rounds%2 == 1 || ctx.Err() != nil {
+		if ctx.Err() != nil {
 			return
 		}
-		if diff := cmp.Diff(steps[rounds/2-1].want, s.fresh()); diff != "" {
-			s.Errorf("step %d (-want +got):\n%s", rounds/2, diff)
-		}
-		if rounds/2 == len(steps) {
+		round++
+		if after(round); round == rounds {
 			stop()
-		} else {
-			steps[rounds/2].do(s)
 		}
 	}})
 	if ctx.Err() == nil {
-		s.Fatalf("step %d: %v", rounds/2+1, err)
+		s.Fatalf("round %d: %v", round+1, err)
 	}
+}
+
+// follow takes the steps while one run of the source follows. Each gets two rounds.
+func (s *scene) follow(steps ...step) {
+	s.Helper()
+	steps[0].do(s)
+	s.followFor(2*len(steps), func(round int) {
+		if round%2 == 1 {
+			return
+		}
+		done := round / 2
+		if diff := cmp.Diff(steps[done-1].want, s.fresh()); diff != "" {
+			s.Errorf("step %d (-want +got):\n%s", done, diff)
+		}
+		if done < len(steps) {
+			steps[done].do(s)
+		}
+	})
 }
