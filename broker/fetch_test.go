@@ -83,6 +83,9 @@ func TestFetchWaits(t *testing.T) {
 				if !isCode(p.ErrorCode, tt.code) {
 					t.Errorf("code %d, want %v", p.ErrorCode, tt.code)
 				}
+				if end := int64(len(tt.want)); tt.code == nil && (p.HighWatermark != end || p.LastStableOffset != end) {
+					t.Errorf("high watermark %d and last stable offset %d, want %d", p.HighWatermark, p.LastStableOffset, end)
+				}
 				synctest.Wait()
 				if n := b.RequestMemoryInUse(); n != 0 {
 					t.Errorf("%d bytes of requests are still held", n)

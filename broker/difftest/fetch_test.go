@@ -199,4 +199,7 @@ func fetchWaits(s *script) {
 	p := s.start("waits", "a record comes", req)
 	s.fill(topic, 0, batchAt(1000, "a"))
 	p.wait()
+	// A node may get the record while it reads for the fetch, and then tells an offset from before it.
+	s.blur("HighWatermark", "LastStableOffset")
+	s.do("after it came", req)
 }
