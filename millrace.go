@@ -24,7 +24,6 @@ import (
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/monitor"
-	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/version"
 	"github.com/millrace/millrace/processor"
@@ -254,19 +253,6 @@ func Stores(data string) state.Backend {
 	default:
 		return pebble.At(dir)
 	}
-}
-
-// createTopics makes those of the topology's own topics that do not exist: all that it
-// reads or writes, also those of dead letters.
-func (i *Instance) createTopics(ctx context.Context, t *processor.Topology, policies plan.Policies, partitions int32) error {
-	nodes := t.Graph().Nodes
-	names := plan.Written(nodes, policies)
-	for _, n := range nodes {
-		if n.Kind == plan.Source && !n.Internal && n.Topic != "" && !slices.Contains(names, n.Topic) {
-			names = append(names, n.Topic)
-		}
-	}
-	return i.CreateTopics(ctx, partitions, names...)
 }
 
 // NewClient opens a franz-go client of the brokers that the topology runs on,

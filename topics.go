@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,7 +17,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor"
 )
+
+// createTopics makes those of the topology's own topics that do not exist: all that it
+// reads or writes, also those of dead letters.
+func (i *Instance) createTopics(ctx context.Context, t *processor.Topology, policies plan.Policies, partitions int32) error {
+	nodes := t.Graph().Nodes
+	names := plan.Written(nodes, policies)
+	for _, n := range nodes {
+		if n.Kind == plan.Source && !n.Internal && n.Topic != "" && !slices.Contains(names, n.Topic) {
+			names = append(names, n.Topic)
+		}
+	}
+	return i.CreateTopics(ctx, partitions, names...)
+}
 
 // CreateTopics makes topics that do not exist yet, with the brokers' default
 // replication, and returns when they are known. It waits for brokers that are away
