@@ -122,10 +122,17 @@ func (l *batchLane) sendAll() {
 	}
 }
 
-// cause returns ErrClosed for an error that comes of closing the lane.
+// errOutcomeUnknown marks UNKNOWN_SERVER_ERROR in a transaction, which some brokers return while a leader changes. The
+// transaction may be committed or not: the next lane ends it, and the group's offsets then tell.
+var errOutcomeUnknown = errors.New("the outcome of the transaction is unknown")
+
+// cause returns ErrClosed for an error that comes of closing the lane, and marks one that leaves a transaction in doubt.
 func (l *batchLane) cause(err error) error {
 	if l.ctx.Err() != nil || errors.Is(err, kgo.ErrClientClosed) {
 		return ErrClosed
+	}
+	if l.txn != nil && errors.Is(err, kerr.UnknownServerError) {
+		return fmt.Errorf("%w: %w", errOutcomeUnknown, err)
 	}
 	return err
 }
@@ -227,7 +234,7 @@ func Renewable(err error) bool {
 	return slices.ContainsFunc([]error{
 		kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.InvalidProducerEpoch,
 		kerr.InvalidProducerIDMapping, kerr.CorruptMessage,
-		kerr.ProducerFenced, kerr.InvalidTxnState, kerr.TransactionAbortable, ErrGivenAway,
+		kerr.ProducerFenced, kerr.InvalidTxnState, kerr.TransactionAbortable, ErrGivenAway, errOutcomeUnknown,
 	}, func(e error) bool { return errors.Is(err, e) })
 }
 
