@@ -16,9 +16,14 @@ import (
 
 // cluster returns the metadata without any topic.
 func (k *Kafka) cluster(ctx context.Context) (*kmsg.MetadataResponse, error) {
+	return brokersRequest().RequestWith(ctx, asker{k.main})
+}
+
+// brokersRequest asks for metadata without topics.
+func brokersRequest() *kmsg.MetadataRequest {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{} // nil would ask for all
-	return req.RequestWith(ctx, asker{k.main})
+	return req
 }
 
 // ID implements [Cluster].

@@ -41,6 +41,9 @@ type Kafka struct {
 	txn     atomic.Pointer[txnClient] // nil until the first transaction
 	asksTxn chan struct{}             // capacity 1: holds one while txn is made
 
+	watchdog *watchdog
+	watching sync.WaitGroup
+
 	guard   guard                   // of the connections of all clients
 	current atomic.Pointer[session] // of the member, once it has got partitions
 
@@ -128,6 +131,7 @@ func Open(cfg Config) (*Kafka, error) {
 		cancel()
 		return nil, fmt.Errorf("link: %w", err)
 	}
+	k.watchdog = newWatchdog(cfg.Log, k.guard.open, k.guard.dial)
 	if k.main, err = k.client(ctx, k.produceOptions()...); err != nil {
 		cancel()
 		return nil, fmt.Errorf("link: %w", err)
@@ -137,6 +141,7 @@ func Open(cfg Config) (*Kafka, error) {
 		k.main.Close()
 		return nil, fmt.Errorf("link: %w", err)
 	}
+	k.watching.Go(func() { k.watchdog.run(ctx, k.main, k.reach.failed) })
 	k.lead, k.readLead = newLeaders(k.main), newLeaders(k.reads)
 	var needs string // that only the client's own way of sending has
 	if k.wire, needs, err = newWire(k.main); err != nil {
@@ -160,9 +165,9 @@ func (k *Kafka) client(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error
 
 // clientAfter makes a client with some options before those of Config.Extra, and some after them.
 func (k *Kafka) clientAfter(ctx context.Context, before []kgo.Opt, after ...kgo.Opt) (*kgo.Client, error) {
-	opts := append(k.cfg.options(), kgo.WithContext(ctx), kgo.WithHooks(k.reach))
+	opts := append(k.cfg.options(), kgo.WithContext(ctx), kgo.WithHooks(k.reach, new(forgetter)))
 	opts = slices.Concat(opts, before, k.cfg.Extra, after)
-	return kgo.NewClient(append(opts, kgo.Dialer(k.guard.open))...)
+	return kgo.NewClient(append(opts, kgo.Dialer(k.watchdog.open))...)
 }
 
 // produceOptions: the bound on what is in flight is the link's own (see budget),
@@ -194,6 +199,7 @@ func (k *Kafka) Close() {
 	k.mu.Unlock()
 	k.cancel() // before the clients' own close, which would wait for a broker
 	k.lanes.Wait()
+	k.watching.Wait()
 	for _, m := range members {
 		m.close()
 	}

@@ -124,7 +124,9 @@ func (l *batchLane) Commit(ctx context.Context, m Member, offsets map[Partition]
 		err = m.(*member).commitWithin(ctx, l.txn, producer, offsets)
 	}
 	if err == nil && (wrote || len(offsets) > 0) {
+		stop := l.k.logIfSlow(l.txn.id, "its coordinator to commit it")
 		next, err = l.txn.end(ctx, producer)
+		stop()
 	}
 	if err != nil {
 		return l.fail(l.cause(fmt.Errorf("commit a transaction: %w", access.Needs("WRITE", err))))

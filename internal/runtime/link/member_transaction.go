@@ -24,6 +24,7 @@ var ErrGivenAway = errors.New("partitions of the transaction were given to anoth
 // commitWithin adds offsets to a transaction. All of them must still be the member's, or the transaction holds results that
 // another instance will produce as well: an offset left out would commit those without their input.
 func (m *member) commitWithin(ctx context.Context, t *transactions, p batch.Producer, offsets map[Partition]Position) error {
+	defer m.link.logIfSlow(t.id, "the group's coordinator to take its offsets")()
 	offsets = maps.Clone(offsets)
 	m.mu.Lock()
 	maps.DeleteFunc(offsets, func(p Partition, _ Position) bool { return !slices.Contains(m.topics, p.Topic) }) // deleted topics

@@ -5,9 +5,7 @@ package link
 import (
 	"context"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -54,12 +52,8 @@ func (k *Kafka) seeds(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ask for the addresses of the brokers: %w", err)
 	}
-	var seeds []string
-	for _, b := range resp.Brokers {
-		seeds = append(seeds, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
-	}
 	configured, _ := k.main.OptValue(kgo.SeedBrokers).([]string)
-	return append(seeds, configured...), nil
+	return append(brokerAddresses(resp), configured...), nil
 }
 
 // giveBack ends a lane's use of a client.

@@ -104,9 +104,20 @@ func retryTxn(ctx context.Context, err error, n int) bool {
 	return false
 }
 
+// slowCoordinator is how long a transaction waits for a coordinator before the log says so.
+const slowCoordinator = 10 * time.Second
+
+// logIfSlow logs a wait for a coordinator that lasts long, unless stop is called first.
+func (k *Kafka) logIfSlow(id, waitsFor string) (stop func() bool) {
+	return time.AfterFunc(slowCoordinator, func() {
+		k.cfg.Log.Warn("a transaction waits for "+waitsFor, "transactional_id", id, "waited", slowCoordinator)
+	}).Stop
+}
+
 // initTransactions ends the transaction that is open under a transactional id, and whoever has opened it can write nothing
 // more. It returns the producer id for the next one.
 func (k *Kafka) initTransactions(ctx context.Context, id string, timeout time.Duration) (batch.Producer, error) {
+	defer k.logIfSlow(id, "its coordinator to begin it")()
 	t, err := k.transactional(ctx)
 	for try := 1; err == nil; try++ {
 		for waited := true; waited && err == nil; {
