@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/links"
 	"github.com/millrace/millrace/internal/monitor"
 )
@@ -198,7 +199,7 @@ func runBroker(ctx context.Context, cfg broker.Config, flags *brokerFlags, out i
 		healthy = func() error { return errors.Join(b.Health(), r.Health()) }
 		started += "\nregistry at " + r.URL()
 	}
-	m.Serve(monitor.Checks{Healthy: healthy, Profiles: flags.pprof, Admits: admits})
+	m.Serve(monitor.Checks{Healthy: healthy, Handlers: cli.Profiles(flags.pprof), Admits: admits})
 	if m != nil {
 		cfg.Logger.Info("metrics", "url", "http://"+m.Addr()+"/metrics")
 	}

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/pprof"
 	"sync"
 	"time"
 
@@ -24,7 +23,6 @@ import (
 //	/metrics      in the format of Prometheus
 //	/healthz      200, or 503 with what is wrong: the program should be started again
 //	/readyz       200, or 503 with what it waits for
-//	/debug/pprof/ if Checks.Profiles is set
 //	POST /NAME    for each of Checks.Commands
 //
 // and what Checks.Handlers do.
@@ -43,8 +41,7 @@ type Server struct {
 // Checks are what a Server tells beside metrics. A function returns nil if all is well.
 type Checks struct {
 	Healthy  func() error
-	Ready    func() error // nil: as Healthy
-	Profiles bool
+	Ready    func() error            // nil: as Healthy
 	Commands map[string]func() error // by name
 	Handlers map[string]http.Handler // by the pattern of an [http.ServeMux]
 	TLS      *tls.Config             // nil: not encrypted
@@ -119,11 +116,6 @@ func (s *Server) Serve(c Checks) {
 	}
 	for pattern, h := range c.Handlers {
 		mux.Handle(pattern, h)
-	}
-	if c.Profiles {
-		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	}
 	s.server = &http.Server{Handler: c.guard(mux), ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: time.Minute, TLSConfig: c.TLS}
 	serve := s.server.Serve

@@ -12,9 +12,8 @@ import (
 // Tune keeps glibc's malloc from holding on to much of what is freed. By itself it
 // raises the size from which it asks the system for memory that it gives back, up to
 // 32 MiB: a cache of 96 MiB was seen to take 250. It is for the whole process, and may
-// be called again. That there is one arena, where glibc makes up to eight a processor,
-// each with holes of its own, is said when the program is loaded: a thread keeps the one
-// it has first. Other C libraries are left alone. MALLOC_ARENA_MAX,
+// be called again. It also stops glibc from making more arenas, up to eight a processor,
+// each with holes of its own; the threads that exist keep theirs. Other C libraries are left alone. MALLOC_ARENA_MAX,
 // MALLOC_MMAP_THRESHOLD_, MALLOC_TRIM_THRESHOLD_ and GLIBC_TUNABLES in the environment win.
 func Tune() { tune() }
 
