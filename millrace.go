@@ -24,7 +24,6 @@ import (
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/monitor"
-	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/version"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
@@ -67,11 +66,8 @@ type Config struct {
 	// httpOrFree takes any free port where that of HTTP is in use.
 	httpOrFree bool
 	// Engine is the rest. Brokers, Dial and, if nil, Stores are filled in. With the bundled
-	// broker, to which a commit costs little, the default of CommitInterval is 1 s, or that of exactly-once.
-	// Only [Main] makes exactly-once the default there.
+	// broker, to which a commit costs little, the default of CommitInterval under at-least-once is 1 s.
 	Engine processor.Config
-	// onceIfBundled has Engine.Guarantee be exactly-once on the bundled broker, if nothing speaks against it.
-	onceIfBundled bool
 }
 
 // An Instance is a running topology with its surroundings.
@@ -124,8 +120,8 @@ func (i *Instance) start(ctx context.Context, t *processor.Topology, cfg Config)
 		if cfg.Partitions == 0 {
 			cfg.Partitions = 4
 		}
-		if cfg.onceIfBundled {
-			engine.Guarantee = processor.ExactlyOnce
+		if engine.CommitInterval == 0 && engine.Guarantee == processor.AtLeastOnce {
+			engine.CommitInterval = time.Second
 		}
 	}
 	i.client = processor.ClientOptions(engine)
@@ -138,7 +134,7 @@ func (i *Instance) start(ctx context.Context, t *processor.Topology, cfg Config)
 		i.stores = Stores(cfg.Data)
 		engine.Stores = i.stores
 	}
-	if i.App, err = i.startApp(ctx, t, &engine, cfg.onceIfBundled); err != nil {
+	if i.App, err = processor.Start(ctx, t, engine); err != nil {
 		return err
 	}
 	if registry != nil {
@@ -152,24 +148,6 @@ func (i *Instance) start(ctx context.Context, t *processor.Topology, cfg Config)
 	return nil
 }
 
-// startApp starts the application. With orLess it makes do with at-least-once, where an option of the client's needs that.
-func (i *Instance) startApp(ctx context.Context, t *processor.Topology, engine *processor.Config, orLess bool) (*processor.App, error) {
-	start := func() (*processor.App, error) {
-		c := *engine
-		if i.broker != nil && c.CommitInterval == 0 && c.Guarantee == processor.AtLeastOnce {
-			c.CommitInterval = time.Second
-		}
-		return processor.Start(ctx, t, c)
-	}
-	a, err := start()
-	if orLess && errors.Is(err, link.ErrNoTransactions) {
-		i.log.Warn("after a crash, records may be processed twice", "because", err)
-		engine.Guarantee = processor.AtLeastOnce
-		a, err = start()
-	}
-	return a, err
-}
-
 // tellWhere logs where everything is.
 func (i *Instance) tellWhere(t *processor.Topology, cfg Config, engine processor.Config) {
 	where := []any{"app", t.ApplicationID()}
@@ -181,7 +159,7 @@ func (i *Instance) tellWhere(t *processor.Topology, cfg Config, engine processor
 			where = append(where, "listen", i.broker.ListenAddr())
 		}
 	}
-	where = append(where, "guarantee", engine.Guarantee, "stores", engine.Stores.String())
+	where = append(where, "guarantee", engine.Guarantee.String(), "stores", engine.Stores.String())
 	if dir := engine.Stores.Dir(); dir != "" {
 		where = append(where, "folder", dir)
 	}
@@ -256,7 +234,7 @@ func Stores(data string) state.Backend {
 }
 
 // NewClient opens a franz-go client of the brokers that the topology runs on,
-// with its security. Its requests wait for brokers that are away for as long as
+// with its security. It reads committed records only. Its requests wait for brokers that are away for as long as
 // their context allows. The caller closes it.
 func (i *Instance) NewClient(options ...kgo.Opt) (*kgo.Client, error) {
 	client, err := kgo.NewClient(append(slices.Clone(i.client), options...)...)

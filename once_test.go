@@ -5,60 +5,143 @@ package millrace_test
 import (
 	"context"
 	"encoding/binary"
+	"fmt"
+	"log/slog"
+	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/kafkatest"
+	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/topic"
 )
 
-// The README's first program is killed again and again, as it reads a line or after it has counted it: each word counts once, in the table and in the
-// output topic.
+// The README's first program is killed again and again, as it reads a line or after it has counted it: each word counts once, however
+// the program is started and on either broker.
 func TestTheFirstProgramCountsOnceThroughKills(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it builds a program")
 	}
 	t.Parallel()
-	dir, program := t.TempDir(), build(t, "./examples/hello")
-	addr := freeAddr(t)
+	program := build(t, "./testdata/starts")
+	for _, way := range []string{"Main", "Run", "Start"} {
+		t.Run(way+"/bundled", func(t *testing.T) {
+			addr := freeAddr(t)
+			countThroughKills(t, way, addr, program, "--data", t.TempDir(), "--listen", addr)
+		})
+		t.Run(way+"/kafka", func(t *testing.T) {
+			addr := kafkatest.Shared(t).Addr
+			createTopics(t, addr, way+".lines", way+".word-counts")
+			countThroughKills(t, way, addr, program, "--data", t.TempDir(), "--brokers", addr)
+		})
+	}
+}
+
+func createTopics(t *testing.T, addr string, names ...string) {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(addr))
+	check(t, err)
+	defer client.Close()
+	created, err := kadm.NewClient(client).CreateTopics(t.Context(), 4, 1, nil, names...)
+	check(t, err)
+	check(t, created.Error())
+}
+
+func countThroughKills(t *testing.T, way, addr, program string, args ...string) {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumeTopics("word-counts"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumeTopics(way+".word-counts"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.MetadataMinAge(50*time.Millisecond), kgo.UnknownTopicRetries(-1))
-	if err != nil {
-		t.Fatal(err)
-	}
+	check(t, err)
 	defer client.Close()
 	got := map[string][]uint64{}
 	const kills = 5
 	for n := range kills {
-		log := new(strings.Builder)
-		cmd := exec.CommandContext(ctx, program, "--data", filepath.Join(dir, "data"), "--listen", addr, "--http", "")
-		cmd.Stderr = log
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "lines", Value: []byte("to be")}).FirstErr(); err != nil {
-			t.Fatalf("%v\n%s", err, log)
-		}
+		cmd := exec.CommandContext(ctx, program, args...)
+		cmd.Env = append(os.Environ(), "START="+way, "NAME="+way)
+		begin(t, cmd)
+		check(t, client.ProduceSync(ctx, &kgo.Record{Topic: way + ".lines", Value: []byte("to be")}).FirstErr())
 		seen := func() bool { return len(got["to"]) > n && len(got["be"]) > n }
 		for n%2 == 0 && !seen() { // the others die with the line in hand
 			fetches := client.PollFetches(ctx)
 			if ctx.Err() != nil {
-				t.Fatalf("counted %v\n%s", got, log)
+				t.Fatalf("counted %v", got)
 			}
 			for r := range fetches.RecordsAll() {
 				got[string(r.Key)] = append(got[string(r.Key)], binary.BigEndian.Uint64(r.Value))
 			}
 		}
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
+		if n == kills-1 { // results and offsets are committed together, so no later start would count a line again
+			until(t, "all lines are committed", func() bool { return offsetSum(ctx, client, way, way+".lines") == kills })
+		}
+		kill(t, cmd)
 	}
 	counts := []uint64{1, 2, 3, 4, 5}
 	if diff := cmp.Diff(map[string][]uint64{"to": counts, "be": counts}, got); diff != "" {
 		t.Errorf("counts (-want +got):\n%s", diff)
+	}
+}
+
+// offsetSum adds up the committed offsets of a group in a topic.
+func offsetSum(ctx context.Context, client *kgo.Client, group, topic string) (sum int64) {
+	offsets, _ := kadm.NewClient(client).FetchOffsets(ctx, group) // none after an error
+	for _, o := range offsets[topic] {
+		sum += o.At
+	}
+	return sum
+}
+
+func copying(app string) *processor.Topology {
+	top := processor.NewTopology(app)
+	kstream.From(top, topic.Of[string, string](app+".in")).To(topic.Of[string, string](app + ".out"))
+	return top
+}
+
+// A single node with Apache Kafka's defaults cannot create the transaction log.
+func TestAClusterWithoutTransactionsIsRejectedAtTheStart(t *testing.T) {
+	t.Parallel()
+	kafka := kafkatest.Start(t, "transaction.state.log.replication.factor=3", "transaction.state.log.min.isr=2")
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	cfg := millrace.Config{Brokers: []string{kafka.Addr}, Partitions: 1, Engine: processor.Config{Logger: slog.New(slog.DiscardHandler)}}
+	err := millrace.Run(ctx, copying("single"), cfg)
+	for _, want := range []string{"transaction.state.log.replication.factor=3", "--guarantee at-least-once"} {
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("Run = %v, want an error that names %s", err, want)
+		}
+	}
+}
+
+func TestClientsThatAreHandedOutReadCommittedRecords(t *testing.T) {
+	t.Parallel()
+	in, err := millrace.Start(t.Context(), copying("clients"), millrace.Config{Partitions: 1, Engine: processor.Config{Logger: slog.New(slog.DiscardHandler)}})
+	check(t, err)
+	defer func() { check(t, in.Close(t.Context())) }()
+	producer, err := in.NewClient(kgo.TransactionalID("p"), kgo.DefaultProduceTopic("clients.in"))
+	check(t, err)
+	defer producer.Close()
+	for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
+		check(t, producer.BeginTransaction())
+		check(t, producer.ProduceSync(t.Context(), kgo.KeyStringRecord("committed", fmt.Sprint(end))).FirstErr())
+		check(t, producer.EndTransaction(t.Context(), end))
+	}
+	for name, open := range map[string]func(...kgo.Opt) (*kgo.Client, error){"Instance": in.NewClient, "App": in.App.NewClient} {
+		reader, err := open(kgo.ConsumeTopics("clients.in"))
+		check(t, err)
+		fetches := reader.PollRecords(t.Context(), 1)
+		reader.Close()
+		check(t, fetches.Err())
+		if got := string(fetches.Records()[0].Value); got != "true" {
+			t.Errorf("%s.NewClient reads the record of an aborted transaction", name)
+		}
 	}
 }

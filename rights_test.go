@@ -127,7 +127,11 @@ func (s *secured) missingRightsAreNamed(t *testing.T) {
 		s.write(t, a.in)
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
-		a.wantRefusal(t, millrace.Run(ctx, a.topology(), a.cfg), right)
+		err := millrace.Run(ctx, a.topology(), a.cfg)
+		a.wantRefusal(t, err, right)
+		if text := fmt.Sprint(err); right == "WRITE id" && (!strings.Contains(text, "grant Write") || !strings.Contains(text, "--guarantee at-least-once")) {
+			t.Errorf("the application ends with %v, want an error that names the remedy and the alternative", err)
+		}
 		check(t, ctx.Err())
 	}
 	for right := range leastRights("", "", "") {

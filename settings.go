@@ -63,9 +63,8 @@ func (s *settings) flags() *flag.FlagSet {
 
 	f.Var((*count)(&e.Workers), "workers", "`number` of goroutines that run tasks (default one for each processor, and fewer under a light load)")
 	f.Var((*size)(&e.MemoryLimit), "memory-limit", "`bytes` of state and of records in hand, with K, M or G behind it (default 512M)")
-	s.onceIfBundled = s.onceIfBundled || e.Guarantee == processor.AtLeastOnce
-	f.Var(&guaranteeFlag{&e.Guarantee, &s.onceIfBundled}, "guarantee", "`exactly-once` or at-least-once: what holds for each record when something dies (default exactly-once with the bundled broker, else at-least-once)")
-	f.Var((*span)(&e.CommitInterval), "commit-interval", "`time` between commits (default 100ms for exactly-once, 1s with the bundled broker, else 30s)")
+	f.Var((*guaranteeFlag)(&e.Guarantee), "guarantee", "`exactly-once` or at-least-once: how often a record changes state and results when something crashes (default exactly-once)")
+	f.Var((*span)(&e.CommitInterval), "commit-interval", "`time` between commits (default 100ms; under at-least-once 30s, or 1s with the bundled broker)")
 	f.Var((*span)(&e.MaxTaskIdle), "max-task-idle", "wait this `time` for an input without records, to keep several inputs in the order of time (default 0s)")
 	f.Var((*span)(&e.SourceIdleness), "source-idleness", "let windows close without new records, after this `time` without any (default never)")
 	f.Var((*span)(&e.MaxAhead), "max-ahead", "refuse records that are dated ahead of the clock by more than this `time` (default take them)")
@@ -105,23 +104,15 @@ func (f *httpFlag) Set(addr string) error {
 	return nil
 }
 
-// A guaranteeFlag is a guarantee that has a default until one is given.
-type guaranteeFlag struct {
-	guarantee     *processor.Guarantee
-	onceIfBundled *bool
-}
+// A guaranteeFlag is a guarantee as a flag.
+type guaranteeFlag processor.Guarantee
 
-func (f *guaranteeFlag) String() string {
-	if f.guarantee == nil || *f.onceIfBundled {
-		return ""
-	}
-	return f.guarantee.String()
-}
+func (f *guaranteeFlag) String() string { return processor.Guarantee(*f).String() }
 
 func (f *guaranteeFlag) Set(name string) error {
 	for _, g := range []processor.Guarantee{processor.AtLeastOnce, processor.ExactlyOnce} {
 		if name == g.String() {
-			*f.guarantee, *f.onceIfBundled = g, false
+			*f = guaranteeFlag(g)
 			return nil
 		}
 	}

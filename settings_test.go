@@ -45,7 +45,7 @@ func TestFlagsWinOverTheEnvironmentAndThatOverTheProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := Config{
-		Brokers: []string{"c:3", "d:4"}, Data: "/shop", Listen: "127.0.0.1:9092", Partitions: 3, HTTP: "127.0.0.1:8092", httpOrFree: true, onceIfBundled: true,
+		Brokers: []string{"c:3", "d:4"}, Data: "/shop", Listen: "127.0.0.1:9092", Partitions: 3, HTTP: "127.0.0.1:8092", httpOrFree: true,
 		Engine: processor.Config{
 			TakeOverWithout: []string{"x", "y"},
 			CommitInterval:  5 * time.Second, SourceIdleness: time.Minute, ClientID: "shop", StayOnClose: true, Standbys: 1, Workers: 3, Rack: "b", MaxTaskIdle: time.Second,
@@ -102,7 +102,7 @@ func TestMistakesInSettingsAreNamed(t *testing.T) {
 	}
 }
 
-func TestTheGuaranteeIsExactlyOnceOnTheBundledBroker(t *testing.T) {
+func TestTheGuaranteeIsExactlyOnceUnlessAFlagSaysOtherwise(t *testing.T) {
 	for args, want := range map[string]processor.Guarantee{
 		"":                         processor.ExactlyOnce,
 		"--guarantee=exactly-once": processor.ExactlyOnce, "--guarantee=at-least-once": processor.AtLeastOnce,
@@ -113,7 +113,7 @@ func TestTheGuaranteeIsExactlyOnceOnTheBundledBroker(t *testing.T) {
 		}
 		s.HTTP, s.Data, s.Listen = "", "", ""
 		var log strings.Builder
-		s.Engine.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		s.Engine.Logger = slog.New(slog.NewJSONHandler(&log, nil))
 		i, err := Start(t.Context(), passing(), s.Config)
 		if err != nil {
 			t.Fatal(err)
@@ -121,33 +121,27 @@ func TestTheGuaranteeIsExactlyOnceOnTheBundledBroker(t *testing.T) {
 		if err := i.Close(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if line := "guarantee=" + want.String(); !strings.Contains(log.String(), line) {
+		if line := `"guarantee":"` + want.String(); !strings.Contains(log.String(), line) {
 			t.Errorf("%q: the log lacks %s:\n%s", args, line, &log)
 		}
 	}
 }
 
-// Hooks of the client's producer, which programs could always have, need its own way of sending.
-func TestAnOptionThatKnowsNoTransactionsHasRecordsAtLeastOnce(t *testing.T) {
-	for _, chosen := range []bool{false, true} {
-		cfg := Config{onceIfBundled: !chosen}
-		if chosen {
-			cfg.Engine.Guarantee = processor.ExactlyOnce
+func TestAnOptionThatRulesOutTransactionsNeedsAtLeastOnce(t *testing.T) {
+	cfg := Config{Engine: processor.Config{Logger: slog.New(slog.DiscardHandler), Client: []kgo.Opt{kgo.DisableIdempotentWrite()}}}
+	_, err := Start(t.Context(), passing(), cfg)
+	for _, want := range []string{"kgo.DisableIdempotentWrite", "--guarantee at-least-once"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("Start = %v, want an error that names %s", err, want)
 		}
-		cfg.Engine.Logger = slog.New(slog.DiscardHandler)
-		cfg.Engine.Client = []kgo.Opt{kgo.DisableIdempotentWrite()}
-		i, err := Start(t.Context(), passing(), cfg)
-		if (err != nil) != chosen {
-			t.Fatalf("exactly-once is chosen: %v; the error is %v", chosen, err)
-		}
-		if err != nil && !strings.Contains(err.Error(), "kgo.DisableIdempotentWrite") {
-			t.Errorf("the error does not name the option: %v", err)
-		}
-		if i != nil {
-			if err := i.Close(t.Context()); err != nil {
-				t.Error(err)
-			}
-		}
+	}
+	cfg.Engine.Guarantee = processor.AtLeastOnce
+	i, err := Start(t.Context(), passing(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := i.Close(t.Context()); err != nil {
+		t.Error(err)
 	}
 }
 

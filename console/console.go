@@ -64,7 +64,7 @@ func New(app *processor.App, options ...Option) (*Console, error) {
 func ForCluster(token string, options ...kgo.Opt) (*Console, error) {
 	c, mux := newConsole()
 	open := func(more ...kgo.Opt) (*kgo.Client, error) {
-		client, err := kgo.NewClient(append(slices.Clone(options), more...)...)
+		client, err := kgo.NewClient(slices.Concat([]kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted())}, options, more)...)
 		if err != nil {
 			return nil, fmt.Errorf("open a client: %w", err)
 		}

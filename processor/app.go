@@ -218,8 +218,11 @@ type QueryUse = runtime.QueryUse
 type InputProgress = runtime.InputProgress
 
 // ClientOptions are the options of a franz-go client for the cluster of cfg, with
-// the same way to it, the same security and the options of cfg.Client.
-func ClientOptions(cfg Config) []kgo.Opt { return cfg.link().ClientOptions() }
+// the same way to it, the same security and the options of cfg.Client. The client
+// reads committed records only, unless a later option says otherwise.
+func ClientOptions(cfg Config) []kgo.Opt {
+	return append([]kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted())}, cfg.link().ClientOptions()...)
+}
 
 func (c Config) link() link.Config {
 	return link.Config{

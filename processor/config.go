@@ -25,11 +25,11 @@ type Config struct {
 	// start. A folder belongs to one process at a time.
 	Stores state.Backend
 	// Guarantee says how often an input record can change state and results when processes or brokers die.
-	// [AtLeastOnce]. State goes on when it changes. [ExactlyOnce] can't be had together with options in Client that only the
-	// client's own producer knows, which Start says.
+	// State is kept when it changes. Default: [ExactlyOnce]. Where the cluster, the user's permissions or an
+	// option in Client rule that out, the application ends at its start with an error that names the cause.
 	Guarantee Guarantee
 	// CommitInterval is the time between commits: how much is processed again after
-	// a crash, and how long folded results wait. 30 s, under [ExactlyOnce] 100 ms, as in Kafka Streams.
+	// a crash, and how long folded results wait. Default: 100 ms, under [AtLeastOnce] 30 s.
 	CommitInterval time.Duration
 	// Workers is the number of goroutines that run tasks, a task at a time each.
 	// GOMAXPROCS; under a light load the tasks of each sub-topology then share one of them,
@@ -160,7 +160,7 @@ type Config struct {
 	// Client are further options of the franz-go client, which win over those that
 	// follow from this Config. Hooks for records or batches, a rack, and options that only the
 	// client's own producer knows make the engine fetch or send through the client's
-	// records, which costs more. With hooks for reads or writes, each fetch gets new memory,
+	// records, which costs more; sending so needs [AtLeastOnce]. With hooks for reads or writes, each fetch gets new memory,
 	// and each batch that is sent is copied.
 	Client []kgo.Opt
 	// Logger gets what an operator of the application should know. slog.Default().

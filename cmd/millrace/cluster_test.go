@@ -82,10 +82,10 @@ func TestConsumeTransactions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := run(`millrace consume cli-txn -e --committed`); got != "kept\n" {
+	if got := run(`millrace consume cli-txn -e`); got != "kept\n" {
 		t.Errorf("committed: %q", got)
 	}
-	if got := run(`millrace consume cli-txn -e`); got != "kept\ndropped\n" {
+	if got := run(`millrace consume cli-txn -e --committed=false`); got != "kept\ndropped\n" {
 		t.Errorf("all: %q", got)
 	}
 	if got := run(`millrace consume cli-txn -e -g cli-txn-group --committed; millrace offsets export cli-txn-group`); got != "kept\ncli-txn,0,4\n" {

@@ -110,7 +110,4 @@ func route[K any](transfers *kstream.KStream[K, Transfer]) {
 	}).To(Postings)
 }
 
-// settings has each transfer take effect once, on every broker, whatever fails meanwhile.
-var settings = processor.Config{Guarantee: processor.ExactlyOnce}
-
-func main() { millrace.MainWith(topology(), millrace.Config{Engine: settings}) }
+func main() { millrace.Main(topology()) }

@@ -69,7 +69,7 @@ func (j job) run(ctx context.Context) error {
 }
 
 func (j job) config() millrace.Config {
-	engine := settings
+	var engine processor.Config
 	engine.InstanceID, engine.Logger = j.Name, logger(j.Name)
 	engine.Standbys = 1
 	engine.CommitInterval, engine.SessionTimeout = 100*time.Millisecond, cmp.Or(j.Session, 3*time.Second)

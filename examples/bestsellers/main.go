@@ -57,7 +57,4 @@ func minute(w window.Key[string], _ Sale) string {
 	return time.UnixMilli(w.Start).UTC().Format(time.RFC3339)
 }
 
-// Without exactly-once a crash could put a product into a ranking twice.
-var settings = processor.Config{Guarantee: processor.ExactlyOnce}
-
-func main() { millrace.MainWith(topology(), millrace.Config{Engine: settings}) }
+func main() { millrace.Main(topology()) }

@@ -17,7 +17,7 @@ import (
 
 func TestEachMinuteHasItsBestsellers(t *testing.T) {
 	const first, second = "2026-06-01T12:00:00Z", "2026-06-01T12:01:00Z"
-	d := testdriver.New(t, topology(), settings)
+	d := testdriver.New(t, topology())
 	for _, step := range []struct {
 		name   string
 		second int

@@ -71,5 +71,5 @@ func check(u Use) (Use, error) {
 
 func main() {
 	// Without MaxAhead, one meter whose clock is a day ahead would make all ids expire.
-	millrace.MainWith(topology(), millrace.Config{Engine: processor.Config{Guarantee: processor.ExactlyOnce, MaxAhead: time.Hour}})
+	millrace.MainWith(topology(), millrace.Config{Engine: processor.Config{MaxAhead: time.Hour}})
 }

@@ -158,7 +158,7 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 		warnOfLongCalls(log, p, &cfg.Policies, lc.TransactionTimeout)
 	}
 	if a.cluster, err = cfg.Connect(lc); err != nil {
-		return nil, errors.Join(err, a.dir.close())
+		return nil, errors.Join(withoutTransactions(err), a.dir.close())
 	}
 	a.hard, a.stopHard = context.WithCancelCause(context.Background())
 	a.standbys = newStandbys(a)

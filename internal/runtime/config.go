@@ -39,8 +39,8 @@ type Config struct {
 	// ShareWorkers lets tasks share few workers under a light load: see sharing.go. It is set where Workers is not.
 	ShareWorkers bool
 
-	Guarantee      Guarantee     // AtLeastOnce
-	CommitInterval time.Duration // 30s, under exactly-once 100ms
+	Guarantee      Guarantee     // ExactlyOnce
+	CommitInterval time.Duration // 100ms, under at-least-once 30s
 	OpenBytes      int64         // uncommitted state that brings a commit on, all stores together. 64 MiB
 	QueueBytes     int64         // fetched and not processed, for each task of up to four inputs, before these are paused. 2 MiB
 	// MemoryLimit is the memory, in bytes, that stores, their backend, queues and what is
@@ -220,6 +220,9 @@ func (c *Config) check() error {
 	positive("Link.MaxRecordBytes", int64(c.Link.MaxRecordBytes))
 	positive("Standbys", int64(c.Standbys))
 	positive("AcceptableLag", c.AcceptableLag)
+	if c.Guarantee != ExactlyOnce && c.Guarantee != AtLeastOnce {
+		errs = append(errs, fmt.Errorf("Guarantee is %d: neither ExactlyOnce nor AtLeastOnce", c.Guarantee))
+	}
 	if c.Warmups < NoWarmups {
 		errs = append(errs, fmt.Errorf("Warmups is %d: a number of tasks, or NoWarmups", c.Warmups))
 	}

@@ -325,7 +325,7 @@ func startFeed(t testing.TB, topology func(*processor.Topology), f *feed, commit
 	cluster.Create("in", feedPartitions, nil)
 	cluster.Create("out", feedPartitions, nil)
 	a, err := runtime.Start(t.Context(), pl, runtime.Config{
-		Workers: 2, CommitInterval: commits, Stores: stores, Log: slog.New(slog.DiscardHandler),
+		Guarantee: runtime.AtLeastOnce, Workers: 2, CommitInterval: commits, Stores: stores, Log: slog.New(slog.DiscardHandler),
 		Connect: func(cfg link.Config) (link.Cluster, error) {
 			k, err := cluster.Connect(cfg)
 			return &nullLink{k, f}, err

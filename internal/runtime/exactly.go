@@ -3,9 +3,11 @@
 package runtime
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"sync"
@@ -28,10 +30,10 @@ type Guarantee int
 
 // The guarantees.
 const (
-	// AtLeastOnce processes again what came after the last commit when a process dies: state and results may have it twice.
-	AtLeastOnce Guarantee = iota
 	// ExactlyOnce has each record change state and results once, whatever dies.
-	ExactlyOnce
+	ExactlyOnce Guarantee = iota
+	// AtLeastOnce processes again what came after the last commit when a process dies: state and results may have it twice.
+	AtLeastOnce
 )
 
 // String names the guarantee as flags do.
@@ -40,6 +42,15 @@ func (g Guarantee) String() string {
 		return "exactly-once"
 	}
 	return "at-least-once"
+}
+
+// withoutTransactions adds the alternative to an error that rules exactly-once out. Nothing falls back by itself.
+func withoutTransactions(err error) error {
+	if !errors.Is(err, link.ErrNoTransactions) {
+		return err
+	}
+	return fmt.Errorf("%w. Or run with --guarantee at-least-once (Config.Guarantee = processor.AtLeastOnce), "+
+		"under which a crash can process records twice", err)
 }
 
 // transactions is the prefix of the transactional ids of an instance: the number of a worker follows. It is the same after
@@ -80,8 +91,12 @@ func (a *App) beginTransactions(ctx context.Context) error {
 	if a.cfg.Guarantee != ExactlyOnce {
 		return nil
 	}
-	errs := make([]error, len(a.workers)+1)
-	var wg sync.WaitGroup
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watcher, wg sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel(nil)
+	watcher.Go(func() { cancel(a.explainWait(ctx)) })
+	errs := make([]error, len(a.workers))
 	for i, w := range a.workers {
 		wg.Go(func() { errs[i] = w.txn.Begin(ctx) })
 	}
@@ -91,7 +106,25 @@ func (a *App) beginTransactions(ctx context.Context) error {
 		}
 	})
 	wg.Wait()
-	return errors.Join(errs...)
+	return withoutTransactions(link.ExplainBegin(cmp.Or(context.Cause(ctx), cmp.Or(errs...)), a.plan.App+"/"))
+}
+
+// coordinatorPatience is how long a start waits for a transaction coordinator before it looks for the cause. The brokers of
+// a new cluster may still be starting.
+const coordinatorPatience = 10 * time.Second
+
+// explainWait returns the reason why the cluster can have no transaction coordinator, or nil when ctx ends. Without such a
+// reason the coordinator is slow or unreachable, and is waited for like any broker.
+func (a *App) explainWait(ctx context.Context) error {
+	for waited := coordinatorPatience; link.Pause(ctx, coordinatorPatience) == nil; waited += coordinatorPatience {
+		if err := a.cluster.CheckTransactionLog(ctx, a.transactions+"0"); errors.Is(err, link.ErrNoTransactions) {
+			return err
+		}
+		if waited%time.Minute == coordinatorPatience && ctx.Err() == nil {
+			a.log.Warn("waiting for a transaction coordinator, which exactly-once needs", "waited", waited)
+		}
+	}
+	return nil
 }
 
 // endTransactions ends what instances that are gone have left open: till then their tasks can't be taken over, and nobody reads

@@ -47,7 +47,7 @@ var (
 )
 
 // guarantee is that of all applications of these tests that name none. The Makefile has both.
-var guarantee = map[string]runtime.Guarantee{"exactly-once": runtime.ExactlyOnce}[os.Getenv("TEST_GUARANTEE")]
+var guarantee = map[string]runtime.Guarantee{"": runtime.AtLeastOnce, "exactly-once": runtime.ExactlyOnce}[os.Getenv("TEST_GUARANTEE")]
 
 // fill puts n records into topic in, keys k0 to k9 in turn, and returns the counts.
 func fill(c *linktest.Cluster, n int) map[string]int64 {

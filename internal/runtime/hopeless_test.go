@@ -29,7 +29,8 @@ func TestAnApplicationThatItsGroupNeverTakesEnds(t *testing.T) {
 	b.create(t, 1, "in", "out")
 	start := func(session time.Duration) string {
 		a, err := runtime.Start(t.Context(), counting(t, "n"), runtime.Config{
-			Link: link.Config{Brokers: []string{b.addr}, Dialer: b.dial}, SessionTimeout: session, Log: slog.New(slog.DiscardHandler),
+			Guarantee: guarantee,
+			Link:      link.Config{Brokers: []string{b.addr}, Dialer: b.dial}, SessionTimeout: session, Log: slog.New(slog.DiscardHandler),
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -78,6 +79,7 @@ func TestTheLogSaysThatAPortMayWantSASL(t *testing.T) {
 	b := bundled(t, broker.Config{})
 	logs := &logBuffer{}
 	a, err := runtime.Start(t.Context(), counting(t, "n"), runtime.Config{
+		Guarantee: guarantee,
 		Link: link.Config{Brokers: []string{b.addr}, Dialer: func(ctx context.Context, network, address string) (net.Conn, error) {
 			c, err := b.dial(ctx, network, address)
 			return guardedPort{c}, err

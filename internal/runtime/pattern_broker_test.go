@@ -144,7 +144,8 @@ func TestPartitionsAreAddedOnBrokers(t *testing.T) {
 		st := g.AddStore(countStore("n"))
 		g.Add(operator("count", count("n"), st), g.Add(source("more-in")))
 		cfg := runtime.Config{
-			Link: link.Config{Brokers: []string{b.addr}, Dialer: b.dial}, Log: slog.New(slog.DiscardHandler),
+			Guarantee: guarantee,
+			Link:      link.Config{Brokers: []string{b.addr}, Dialer: b.dial}, Log: slog.New(slog.DiscardHandler),
 		}
 		often(&cfg)
 		counts, err := runtime.Start(t.Context(), build(t, g), cfg)

@@ -46,7 +46,8 @@ func TestPausedInstance(t *testing.T) {
 	}
 	net := &flakyNet{}
 	a, err := runtime.Start(t.Context(), counting(t, "n"), runtime.Config{
-		Link: link.Config{Brokers: []string{addr}, Dialer: net.dial}, Workers: 2,
+		Guarantee: runtime.AtLeastOnce,
+		Link:      link.Config{Brokers: []string{addr}, Dialer: net.dial}, Workers: 2,
 		CommitInterval: 100 * time.Millisecond, SessionTimeout: 2 * time.Second, Instance: os.Getenv(pausedName),
 		Log: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	})

@@ -58,7 +58,8 @@ func TestARecordThatTheBrokerRefusesMeetsThePolicy(t *testing.T) {
 			}
 			logs := &logBuffer{}
 			a, err := runtime.Start(t.Context(), p, runtime.Config{
-				Link: link.Config{Brokers: []string{b.addr}, Dialer: b.dial}, CommitInterval: 100 * time.Millisecond,
+				Guarantee: guarantee,
+				Link:      link.Config{Brokers: []string{b.addr}, Dialer: b.dial}, CommitInterval: 100 * time.Millisecond,
 				Policies: plan.Policies{plan.Producing: policy}, Log: slog.New(slog.NewTextHandler(logs, nil)),
 			})
 			if err != nil {

@@ -146,8 +146,9 @@ func newShells(t *testing.T, seed uint64) *shells {
 func (w *shells) start() {
 	c := &cabled{counted: map[link.Partition]int64{}, lostCommit: make(chan struct{}, 1)}
 	app, err := runtime.Start(w.t.Context(), newProgram(true, c.noteCounted).plan, runtime.Config{
-		Link:    link.Config{Brokers: w.b.Bootstrap(), Dialer: c.dial(w.b)},
-		Workers: 2, CommitInterval: 100 * time.Millisecond, SessionTimeout: shellSession,
+		Guarantee: runtime.AtLeastOnce,
+		Link:      link.Config{Brokers: w.b.Bootstrap(), Dialer: c.dial(w.b)},
+		Workers:   2, CommitInterval: 100 * time.Millisecond, SessionTimeout: shellSession,
 		Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

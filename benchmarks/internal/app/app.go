@@ -74,8 +74,8 @@ func Run(argv []string, orders io.Reader, answers io.Writer, queries Queries) er
 	if a.cfg.Workers == runtime.GOMAXPROCS(0) {
 		a.cfg.Workers = 0 // as many, and the default
 	}
-	if *once {
-		a.cfg.Guarantee = processor.ExactlyOnce
+	if !*once {
+		a.cfg.Guarantee = processor.AtLeastOnce
 	}
 	// franz-go compresses with Snappy by itself; the other sides do not.
 	a.cfg.Client = []kgo.Opt{kgo.ProducerLinger(a.linger), kgo.ProducerBatchCompression(kgo.NoCompression())}

@@ -57,7 +57,7 @@ func benchmark(b *testing.B, step func(stream) stream) {
 	}
 	b.ReportAllocs()
 	b.ResetTimer()
-	app, err := runtime.Start(b.Context(), p, runtime.Config{Connect: c.Connect, Log: slog.New(slog.DiscardHandler)})
+	app, err := runtime.Start(b.Context(), p, runtime.Config{Connect: c.Connect, Guarantee: runtime.AtLeastOnce, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -154,7 +154,7 @@ func Open(cfg Config) (*Kafka, error) {
 	k.batches = needs == ""
 	if cfg.Transactions && !k.batches {
 		k.Close()
-		return nil, fmt.Errorf("%w: %s", ErrNoTransactions, needs)
+		return nil, fmt.Errorf("%w with %s: do without it", ErrNoTransactions, needs)
 	}
 	return k, nil
 }

@@ -22,8 +22,8 @@ var (
 	ErrFenced = errors.New("another process runs under the same instance id")
 	// ErrConfig says that a broker refuses a topic's config, or does not know it.
 	ErrConfig = errors.New("the broker refuses a config")
-	// ErrNoTransactions says that an option of the client's needs its own way of sending.
-	ErrNoTransactions = errors.New("exactly-once writes records in a way of its own, which does not know an option of the client's")
+	// ErrNoTransactions says that the cluster, the user's permissions or an option of the client rule out transactions.
+	ErrNoTransactions = errors.New("exactly-once is not possible")
 	// ErrClosed says that the link has been closed.
 	ErrClosed = errors.New("link: closed")
 )
@@ -80,6 +80,9 @@ type Cluster interface {
 	// TransactionalLane opens a lane whose records become visible with the offsets that they follow from, or not at
 	// all. Of two lanes with one id the older fails once the other has begun. It needs Config.Transactions.
 	TransactionalLane(id string) TransactionalLane
+	// CheckTransactionLog returns [ErrNoTransactions] if the cluster has too few brokers to create the log of its
+	// transaction coordinators, or to write to it. It explains why the lane of a transactional id does not begin.
+	CheckTransactionLog(ctx context.Context, id string) error
 	// Fence ends the transactions that are open under the ids prefix0, prefix1 and so on, counted from from, as far as the
 	// cluster knows them: their processes are gone, and nobody is to wait until they time out.
 	Fence(ctx context.Context, prefix string, from int) error

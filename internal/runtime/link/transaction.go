@@ -46,6 +46,9 @@ func (k *Kafka) transactional(ctx context.Context) (*txnClient, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ask for the version of transactions: %w", err)
 	}
+	if err := checkTransactionVersions(resp); err != nil {
+		return nil, err
+	}
 	versions := kversion.Stable()
 	if set, ok := k.main.OptValue(kgo.MaxVersions).(*kversion.Versions); ok && set != nil {
 		capVersions(versions, set.LookupMaxKeyVersion)

@@ -69,7 +69,7 @@ With --json each record is an object on a line of its own.`,
 	p.StringVar(&c.registry, "registry", "", "`URL` of a schema registry: print Avro, Protobuf and JSON Schema as JSON; access by $MILLRACE_REGISTRY_USER, _PASSWORD, _TOKEN, _CA, _CERT, _KEY")
 	p.StringVarP(&c.null, "null", "Z", "", "what is printed for null")
 	p.StringVarP(&c.group, "group", "g", "", "read as a member of this group, and commit what was printed")
-	p.BoolVar(&c.committed, "committed", false, "leave out what transactions have not committed")
+	p.BoolVar(&c.committed, "committed", true, "leave out records of open and aborted transactions; --committed=false shows them")
 	for _, name := range []string{"keys", "values"} {
 		_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(typeNames, cobra.ShellCompDirectiveNoFileComp))
 	}

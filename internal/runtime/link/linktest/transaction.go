@@ -68,6 +68,9 @@ type pending struct {
 
 func (k *conn) TransactionalLane(id string) link.TransactionalLane { return &txnLane{k: k, id: id} }
 
+// CheckTransactionLog implements [link.Cluster].
+func (k *conn) CheckTransactionLog(context.Context, string) error { return nil }
+
 // Fence implements link.Cluster.
 func (k *conn) Fence(ctx context.Context, prefix string, from int) error {
 	return k.do(ctx, "fence", link.Partition{}, func() {
