@@ -55,8 +55,7 @@ func SkipInvalidTime() SourceOption {
 func Earliest() SourceOption { return reset(plan.Reset{From: plan.ResetStart}) }
 
 // Latest begins a source at its topic's end where nothing is committed: with what is
-// written after the task's start. What came before the first commit may be skipped when
-// the task is restarted.
+// written after the task's first start.
 func Latest() SourceOption { return reset(plan.Reset{From: plan.ResetEnd}) }
 
 // Since begins a source with the records of the last d, by their timestamps and the time

@@ -140,6 +140,10 @@ var ErrInUse = runtime.ErrInUse
 // has found no committed offset.
 var ErrNotCommitted = runtime.ErrNotCommitted
 
+// ErrInputDeleted says that records of a source topic were deleted before the application had read them.
+// See Config.SkipDeletedInput.
+var ErrInputDeleted = runtime.ErrInputDeleted
+
 // ErrOffsetsLost says that an application has state, but that its group's committed offsets are lost,
 // and that the state does not tell where it stands: it was written by a version that did not note it.
 var ErrOffsetsLost = runtime.ErrOffsetsLost
@@ -241,7 +245,7 @@ func (c Config) runtime() runtime.Config {
 		SessionTimeout: c.SessionTimeout, Instance: c.InstanceID, Stay: c.StayOnClose, Address: c.Address, QueryAddress: c.Queries.Address, TopicsInterval: c.TopicsInterval,
 		MaxTaskIdle: c.MaxTaskIdle, SourceIdleness: c.SourceIdleness, EmitInterval: c.EmitInterval, MaxAhead: c.MaxAhead, Policies: c.Policies(), Trace: c.Trace,
 		Interceptors: slices.Clone(c.Interceptors),
-		OnFailure:    c.OnFailure, OnStoreChange: c.OnStoreChange,
+		OnFailure:    c.OnFailure, OnStoreChange: c.OnStoreChange, SkipDeletedInput: c.SkipDeletedInput,
 		Standbys: c.Standbys, Rack: c.Rack, Warmups: c.Warmups, AcceptableLag: c.AcceptableLag,
 		Listener: c.Listener, Log: c.Logger, TakeOverWithout: slices.Clone(c.TakeOverWithout),
 	}

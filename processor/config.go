@@ -112,6 +112,10 @@ type Config struct {
 	// makes windows drop as late what comes in that day. One that is further ahead meets
 	// OnDecodeError and moves no time. 0: any time is taken, as in Kafka Streams.
 	MaxAhead time.Duration
+	// SkipDeletedInput lets the application go on, with a warning, when records of a source topic were deleted before it
+	// had read them. The source continues as it begins: at the oldest record, unless it has another option.
+	// Default: the application ends with [ErrInputDeleted], because its results would lack those records.
+	SkipDeletedInput bool
 	// EmitInterval is the shortest time, by the time of day, between two looks of a step
 	// for results that are due by stream time: of windows that are emitted on close, of
 	// records that left and outer joins wait with. 0: it looks at each record, so that

@@ -19,6 +19,9 @@ import (
 // group has not, or the log does not have that offset any more.
 var ErrNotCommitted = errors.New("the group has no committed offset that the log has, and the source is not to begin without one")
 
+// ErrInputDeleted says that records of a source topic were deleted before the application had read them.
+var ErrInputDeleted = errors.New("records were deleted before they were read")
+
 // A start is where an input is read from when this instance gets it.
 type start struct {
 	link.Position
@@ -160,8 +163,8 @@ func (a *App) gone(ctx context.Context, p link.Partition, at link.Position) (lin
 	return a.resumePosition(ctx, p, at, ranges[p])
 }
 
-// resumePosition returns where an input goes on that stands at an offset. If that was deleted, its source
-// says, as for a first start. If the log ends before it, records were lost that were read already, and
+// resumePosition returns where an input goes on that stands at an offset. If that was deleted, the App ends, or under
+// Config.SkipDeletedInput its source says, as for a first start. If the log ends before it, records were lost that were read already, and
 // what comes next stands at the end that the log had then.
 func (a *App) resumePosition(ctx context.Context, p link.Partition, at link.Position, have link.Range) (link.Position, error) {
 	if have.Start <= at.Offset && at.Offset <= have.End {
@@ -171,6 +174,11 @@ func (a *App) resumePosition(ctx context.Context, p link.Partition, at link.Posi
 		return at, fmt.Errorf("%s: offset %d is not in the log, which has %d to %d: %w", p, at.Offset, have.Start, have.End, ErrNotCommitted)
 	}
 	if at.Offset < have.Start {
+		if !a.cfg.SkipDeletedInput {
+			return at, fmt.Errorf("%s: %w: offsets %d to %d, by the topic's retention or by hand. The results would lack them. "+
+				"To go on without them, start once with --skip-deleted-input (Config.SkipDeletedInput); a longer retention.ms prevents this",
+				p, ErrInputDeleted, at.Offset, have.Start-1)
+		}
 		to, err := a.first(ctx, p, have)
 		if err != nil {
 			return at, err
@@ -200,6 +208,7 @@ func (a *App) resumePosition(ctx context.Context, p link.Partition, at link.Posi
 //
 // The inputs of a task with stores have an offset committed before anything of them is processed.
 // So where a changelog has records, and the group has no offsets, they were lost: the task is not new.
+// So have inputs whose start depends on the moment: after a crash they would begin later, and skip records.
 func (a *App) locate(ctx context.Context, s *slot, inputs map[link.Partition]*progress) (map[string]task.Origin, error) {
 	parts := slices.Collect(maps.Keys(inputs))
 	found, err := a.awaitStarts(ctx, parts)
@@ -226,7 +235,7 @@ func (a *App) locate(ctx context.Context, s *slot, inputs map[link.Partition]*pr
 		in.position.Store(at.Offset)
 		in.fetched.Store(at.Offset)
 		in.end.Store(at.end)
-		if !at.committed && len(s.sub.Stores) > 0 {
+		if !at.committed && (len(s.sub.Stores) > 0 || a.topics.Load().Resets[p.Topic].From != plan.ResetStart) {
 			if at.Metadata == "" {
 				at.Metadata = task.NewMetadata()
 			}

@@ -86,6 +86,9 @@ type Config struct {
 	// meets the policy for records that cannot be decoded. 0: any time is taken.
 	MaxAhead time.Duration
 
+	// SkipDeletedInput goes on where input was deleted before it was read, instead of failing with ErrInputDeleted.
+	SkipDeletedInput bool
+
 	// EmitInterval is the shortest time between two looks of an operator for results
 	// that are due by stream time: of windows on close, of joins. 0: at each record.
 	EmitInterval time.Duration

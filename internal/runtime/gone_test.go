@@ -18,17 +18,19 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-func TestASourceWhoseOffsetWasDeletedGoesOnAsItSays(t *testing.T) {
+func TestDeletedInputEndsTheAppUnlessItMayBeSkipped(t *testing.T) {
 	in, out := link.Partition{Topic: "in"}, link.Partition{Topic: "out"}
 	for name, tt := range map[string]struct {
 		option kstream.SourceOption
 		want   string
-		lost   string
+		lost   string // "": it ends
+		skip   bool
 	}{
-		"at the start":   {kstream.Earliest(), "a e f next", "lost=3"},
-		"at the end":     {kstream.Latest(), "a next", "lost=5"},
-		"an hour ago":    {kstream.Since(time.Hour), "a f next", "lost=4"},
-		"with an offset": {kstream.CommittedOnly(), "a", ""},
+		"at the start":   {kstream.Earliest(), "a e f next", "lost=3", true},
+		"at the end":     {kstream.Latest(), "a next", "lost=5", true},
+		"an hour ago":    {kstream.Since(time.Hour), "a f next", "lost=4", true},
+		"with an offset": {kstream.CommittedOnly(), "a", "", true},
+		"by default":     {kstream.Earliest(), "a", "", false},
 	} {
 		for _, running := range []bool{false, true} {
 			if running {
@@ -44,7 +46,8 @@ func TestASourceWhoseOffsetWasDeletedGoesOnAsItSays(t *testing.T) {
 					c.Commit("app", map[link.Partition]int64{in: 0})
 					p := defined(t, func(top *processor.Topology) { kstream.From(top, plain("in"), tt.option).To(plain("out")) })
 					var log logBuffer
-					a := app(t, c, p, log.into)
+					skipping := func(cfg *runtime.Config) { cfg.SkipDeletedInput, cfg.OnFailure = tt.skip, runtime.RestartTasks }
+					a := app(t, c, p, log.into, skipping)
 					time.Sleep(time.Second)
 					if running {
 						c.Away(true)
@@ -59,7 +62,7 @@ func TestASourceWhoseOffsetWasDeletedGoesOnAsItSays(t *testing.T) {
 					if running {
 						c.Away(false)
 					} else {
-						a = app(t, c, p, log.into)
+						a = app(t, c, p, log.into, skipping)
 					}
 					time.Sleep(time.Second)
 					put("next", 0)
@@ -68,6 +71,12 @@ func TestASourceWhoseOffsetWasDeletedGoesOnAsItSays(t *testing.T) {
 						t.Errorf("read %q, want %q", got, tt.want)
 					}
 					err := closeApp(a)
+					if !tt.skip {
+						if !errors.Is(err, runtime.ErrInputDeleted) || !strings.Contains(err.Error(), "offsets 1 to 3") || !strings.Contains(err.Error(), "--skip-deleted-input") {
+							t.Errorf("ended with %v, want %v, the offsets and the flag", err, runtime.ErrInputDeleted)
+						}
+						return
+					}
 					if tt.lost == "" {
 						if !errors.Is(err, runtime.ErrNotCommitted) || !strings.Contains(err.Error(), "offset 1 is not in the log, which has 4 to 6") {
 							t.Errorf("ended with %v, want %v and the offsets", err, runtime.ErrNotCommitted)
@@ -81,6 +90,36 @@ func TestASourceWhoseOffsetWasDeletedGoesOnAsItSays(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The end of the topic at the first start is committed at once. Otherwise a restart would find a later one.
+func TestASourceThatBeginsAtTheEndSkipsNothingAfterACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := cluster(1)
+		put := func(value string) { c.Append("in", 0, plan.Raw{Key: []byte("k"), Value: []byte(value)}) }
+		put("before")
+		failing := true
+		p := defined(t, func(top *processor.Topology) {
+			kstream.From(top, plain("in"), kstream.Latest()).Peek(func(processor.Record[string, string]) {
+				if failing {
+					panic("crash")
+				}
+			}).To(plain("out"))
+		})
+		a := app(t, c, p)
+		waitFor(t, "the start", func() bool { return a.State() == runtime.Running })
+		put("after")
+		<-a.Done()
+		failing = false
+		a = app(t, c, p)
+		waitFor(t, "the second start", func() bool { return a.State() == runtime.Running })
+		put("next")
+		out := link.Partition{Topic: "out"}
+		waitFor(t, "the last record", func() bool { return strings.HasSuffix(valuesOf(c, out), "next") })
+		if got, want := valuesOf(c, out), "after next"; got != want {
+			t.Errorf("read %q, want %q", got, want)
+		}
+	})
 }
 
 // A broker that is restored from an older copy has lost what was read of it last.

@@ -52,7 +52,7 @@ func (w *worker) failed(err error) {
 
 // retryable tells whether a failure may be over when the tasks are started again.
 func retryable(err error) bool {
-	for _, ends := range []error{link.ErrFenced, link.ErrClosed, context.Canceled, ErrOffsetsLost, ErrNotCommitted, ErrTopicDeleted} {
+	for _, ends := range []error{link.ErrFenced, link.ErrClosed, context.Canceled, ErrOffsetsLost, ErrNotCommitted, ErrInputDeleted, ErrTopicDeleted} {
 		if errors.Is(err, ends) {
 			return false
 		}
