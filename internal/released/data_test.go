@@ -22,6 +22,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/plan"
+	secondjob "github.com/millrace/millrace/internal/released/testdata/30fd65b2/job"
 	"github.com/millrace/millrace/internal/released/testdata/94ee7f8/job"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/pebble"
@@ -29,70 +31,96 @@ import (
 )
 
 const (
-	release = "testdata/94ee7f8"
+	release       = "testdata/94ee7f8"
+	secondRelease = "testdata/30fd65b2"
 	// patience bounds what takes seconds on an idle machine.
 	patience = 2 * time.Minute
 	// ages is longer than the data of a release will be tested.
 	ages = 50 * 365 * 24 * time.Hour
 )
 
-// TestWorkGoesOnWhereTheReleaseWasKilled opens data directories of the release, whose
+// A jobRun is the program of a release, run by today's code.
+type jobRun interface {
+	Start(ctx context.Context, stores state.Backend, log *slog.Logger) error
+	Send(ctx context.Context, part int) error
+}
+
+// jobs has the program of each release, by its directory.
+var jobs = map[string]struct {
+	on       func(*job.Run) jobRun
+	lastPart int
+}{
+	release:       {func(r *job.Run) jobRun { return r }, job.Parts - 1},
+	secondRelease: {func(r *job.Run) jobRun { return &secondjob.Run{Run: r} }, secondjob.Parts - 1},
+}
+
+// A resumption says with which stores a killed program goes on.
+type resumption struct {
+	data   string
+	stores func(dir string) state.Backend
+	kept   bool // the stores are there
+}
+
+// TestWorkGoesOnWhereTheReleaseWasKilled opens data directories of each release, whose
 // program was killed in the middle of its input: today's code takes the rest, and the
 // results of both are those of one undisturbed run.
 func TestWorkGoesOnWhereTheReleaseWasKilled(t *testing.T) {
-	for name, tt := range map[string]struct {
-		data   string
-		stores func(dir string) state.Backend
-		kept   bool // the stores are there
-	}{
-		"stores in Pebble":       {"pebble", func(dir string) state.Backend { return pebble.At(dir) }, true},
-		"stores in RocksDB":      {"rocksdb", func(dir string) state.Backend { return rocksdb.At(dir) }, true},
-		"changelogs alone":       {"pebble", func(string) state.Backend { return state.Memory() }, false},
-		"from RocksDB to Pebble": {"rocksdb", func(dir string) state.Backend { return pebble.At(dir) }, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			if tt.data == "rocksdb" && tt.kept && !rocksdb.Built {
-				t.Skip("built without RocksDB")
-			}
-			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
-			defer cancel()
-			dir := unpack(t, tt.data)
-			if !tt.kept {
-				if err := os.RemoveAll(filepath.Join(dir, "state")); err != nil {
-					t.Fatal(err)
+	for from := range jobs {
+		for name, tt := range map[string]resumption{
+			"stores in Pebble":       {"pebble", func(dir string) state.Backend { return pebble.At(dir) }, true},
+			"stores in RocksDB":      {"rocksdb", func(dir string) state.Backend { return rocksdb.At(dir) }, true},
+			"changelogs alone":       {"pebble", func(string) state.Backend { return state.Memory() }, false},
+			"from RocksDB to Pebble": {"rocksdb", func(dir string) state.Backend { return pebble.At(dir) }, false},
+		} {
+			t.Run(filepath.Base(from)+"/"+name, func(t *testing.T) {
+				if tt.data == "rocksdb" && tt.kept && !rocksdb.Built {
+					t.Skip("built without RocksDB")
 				}
-			}
-			stores := tt.stores(filepath.Join(dir, "state"))
-			t.Cleanup(func() { stores.Close() }) // after the program
-			r := open(t, dir)
-			r.keepTombstones(ctx)
-			changes := r.changes(ctx)
-			if err := r.Start(ctx, stores, r.log); err != nil {
-				t.Fatal(err)
-			}
-			if err := r.Send(ctx, job.Parts-1); err != nil {
-				t.Fatal(err)
-			}
-			var restored int64
-			for _, task := range r.App.Progress().Tasks {
-				restored += task.ToRestore
-			}
-			if whole := restored >= changes; whole == tt.kept {
-				t.Errorf("%d of %d changes of the changelogs were restored", restored, changes)
-			}
-			got, err := r.Lines(ctx)
-			if err != nil {
-				t.Fatal(err)
-			}
-			want, err := os.ReadFile(filepath.Join(release, "results.txt"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if diff := cmp.Diff(strings.Split(strings.TrimSpace(string(want)), "\n"), got); diff != "" {
-				t.Errorf("results differ from those of an undisturbed run of the release (-want +got):\n%s", diff)
-			}
-		})
+				t.Parallel()
+				tt.goesOn(t, from)
+			})
+		}
+	}
+}
+
+func (tt resumption) goesOn(t *testing.T, from string) {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	dir := unpack(t, from, tt.data)
+	if !tt.kept {
+		if err := os.RemoveAll(filepath.Join(dir, "state")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stores := tt.stores(filepath.Join(dir, "state"))
+	t.Cleanup(func() { stores.Close() }) // after the program
+	r := open(t, dir)
+	r.keepTombstones(ctx)
+	changes := r.changes(ctx)
+	program := jobs[from].on(r.Run)
+	if err := program.Start(ctx, stores, r.log); err != nil {
+		t.Fatal(err)
+	}
+	if err := program.Send(ctx, jobs[from].lastPart); err != nil {
+		t.Fatal(err)
+	}
+	var restored int64
+	for _, task := range r.App.Progress().Tasks {
+		restored += task.ToRestore
+	}
+	if whole := restored >= changes; whole == tt.kept {
+		t.Errorf("%d of %d changes of the changelogs were restored", restored, changes)
+	}
+	got, err := (&secondjob.Run{Run: r.Run}).Lines(ctx) // the first release's reader knows no transactions
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, err := os.ReadFile(filepath.Join(from, "results.txt"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(strings.Split(strings.TrimSpace(string(want)), "\n"), got); diff != "" {
+		t.Errorf("results differ from those of an undisturbed run of the release (-want +got):\n%s", diff)
 	}
 }
 
@@ -109,6 +137,7 @@ func open(t *testing.T, dir string) *run {
 	log := slog.New(slog.NewTextHandler(noWarnings{t}, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	b, err := broker.Open(t.Context(), broker.Config{
 		Dir: filepath.Join(dir, "broker"), OffsetsPartitions: 2, Logger: log, OffsetsRetention: ages, ProducerExpiry: ages,
+		TransactionalIDExpiration: ages,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -136,7 +165,7 @@ func (r *run) keepTombstones(ctx context.Context) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	logs := []string{job.Names.Name()}
+	logs := []string{job.Names.Name()} // the global table of each release
 	for _, name := range topics.Names() {
 		if strings.HasSuffix(name, "-changelog") {
 			logs = append(logs, name)
@@ -160,7 +189,7 @@ func (w noWarnings) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// changes is how many offsets the changelogs have.
+// changes is how many offsets the changelogs of stores have.
 func (r *run) changes(ctx context.Context) int64 {
 	r.t.Helper()
 	ends, err := r.Admin.ListEndOffsets(ctx)
@@ -168,19 +197,19 @@ func (r *run) changes(ctx context.Context) int64 {
 		r.t.Fatal(err)
 	}
 	var changes int64
-	for topic, parts := range ends {
-		if strings.HasSuffix(topic, "-changelog") {
-			changes += parts[0].Offset
+	ends.Each(func(end kadm.ListedOffset) {
+		if strings.HasSuffix(end.Topic, "-changelog") && end.Topic != plan.LayoutTopic(secondjob.App) {
+			changes += end.Offset
 		}
-	}
+	})
 	return changes
 }
 
-// unpack gives an archive of the release as a folder, to be worked in.
-func unpack(t *testing.T, name string) string {
+// unpack gives an archive of a release as a directory, to be worked in.
+func unpack(t *testing.T, from, name string) string {
 	t.Helper()
 	dir := t.TempDir()
-	packed, err := os.Open(filepath.Join(release, name+".tar.zst"))
+	packed, err := os.Open(filepath.Join(from, name+".tar.zst"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,9 +7,14 @@
 //   - pebble.tar.zst and rocksdb.tar.zst are data directories that the release has
 //     written, by make.sh, and results.txt is what comes of an undisturbed run.
 //   - job is the program that has written them. It compiles with today's code, too.
-//   - source.tar.zst is the source of the release's engine, and instance a program that is
+//   - broker.tar.zst and cluster.tar.zst have users, ACLs, quotas, schemas and connectors,
+//     which package site has stored. 94ee7f8 had none of these.
+//
+// The directory of 94ee7f8 also has:
+//
+//   - source.tar.zst, the source of the release's engine, and instance, a program that is
 //     built with it.
-//   - programs are the release's examples, in packages that one binary can have.
+//   - programs, the release's examples, in packages that one binary can have.
 //
 // "What a release promises" in CONTRIBUTING.md says what to do when a test fails, and
 // how a release is added.

@@ -31,7 +31,7 @@ func resultsWith(t *testing.T, g processor.Guarantee) []string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	dir := unpack(t, "pebble")
+	dir := unpack(t, release, "pebble")
 	stores := pebble.At(filepath.Join(dir, "state"))
 	t.Cleanup(func() { stores.Close() }) // after the program
 	r := open(t, dir)

@@ -21,7 +21,7 @@ import (
 func TestClientsFindWhatTheReleaseKept(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	r := open(t, unpack(t, "pebble"))
+	r := open(t, unpack(t, release, "pebble"))
 	for _, l := range job.Logs {
 		r.hasRecords(ctx, l)
 		r.hasConfigs(ctx, l)

@@ -60,7 +60,7 @@ func TestTasksMoveBetweenReleases(t *testing.T) {
 // buildRelease builds the program instance with the release's engine.
 func buildRelease(t *testing.T) string {
 	t.Helper()
-	dir := unpack(t, "source")
+	dir := unpack(t, release, "source")
 	here := filepath.Join(dir, "internal/released", release, "instance")
 	if err := os.CopyFS(here, os.DirFS(filepath.Join(release, "instance"))); err != nil {
 		t.Fatal(err)
