@@ -32,8 +32,8 @@ type Config struct {
 	Encrypt bool // see [mesh.Config]
 	Dial    func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	// CountLogs returns the number of logs in Dir.
-	CountLogs func() int
+	// ClosedLogs returns how many logs in Dir are as a clean stop has left them, and the sum of their end offsets.
+	ClosedLogs func() (n int, ends int64)
 	// Isolated is called when the member has lost touch with the controller. It must not block.
 	Isolated func()
 	Now      time.Time // of the start
@@ -107,11 +107,7 @@ func (m *Member) start(ctx context.Context) error {
 			return err
 		}
 	}
-	if self, logs := &m.disk.Self, m.cfg.CountLogs(); logs < self.CleanLogs {
-		m.log.Error("folders of partitions are missing since the last stop: the broker is not trusted to have all records", "had", self.CleanLogs, "has", logs)
-		self.CleanEpoch = 0
-	}
-	m.disk.Self.CleanLogs = 0 // replicas may move away from now on
+	m.checkLogs()
 	cfg := m.cfg.Quorum
 	cfg.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	node, err := quorum.Start(cfg, m.disk, time.Now())
@@ -128,6 +124,19 @@ func (m *Member) start(ctx context.Context) error {
 	})
 }
 
+// checkLogs withdraws the claim to a clean stop if logs have changed since. The start saves that.
+func (m *Member) checkLogs() {
+	self := &m.disk.Self
+	if self.CleanEpoch == 0 {
+		return
+	}
+	if logs, ends := m.cfg.ClosedLogs(); logs < self.CleanLogs || ends < self.CleanEnds {
+		m.log.Warn("logs are not as the last clean stop has left them, after a crash or damage: this broker is not trusted to have all records",
+			"logs", self.CleanLogs, "intact", logs)
+		self.DamagedEpoch, self.CleanEpoch = self.CleanEpoch, 0
+	}
+}
+
 // errClosed is [Member.Err] after Close.
 var errClosed = errors.New("the broker has left the cluster")
 
@@ -139,7 +148,8 @@ func (m *Member) Close(clean bool) error {
 	if !clean {
 		return nil
 	}
-	return m.disk.MarkClean(m.Self.Epoch, m.cfg.CountLogs())
+	logs, ends := m.cfg.ClosedLogs()
+	return m.disk.MarkClean(m.Self.Epoch, logs, ends)
 }
 
 // Done returns a channel that is closed when the member has stopped for good.

@@ -191,7 +191,7 @@ func (p *process) stop() {
 	for _, l := range p.logs {
 		l.synced = len(l.records)
 	}
-	if p.disk.MarkClean(p.epoch, len(p.logs)) == nil {
+	if p.disk.MarkClean(p.epoch, len(p.logs), 0) == nil {
 		p.w.seen["clean stop"]++
 	}
 	p.kill()

@@ -123,9 +123,13 @@ func (d *draft) register(now time.Time, s *session) {
 	if known && s.CleanEpoch == old.Epoch {
 		return
 	}
+	damaged := known && s.DamagedEpoch == old.Epoch
 	d.settleAll(func(p *meta.Partition) {
 		if slices.Contains(p.ELR, id) {
 			p.ELR, p.LastKnownELR = without(p.ELR, id), union(p.LastKnownELR, id)
+			if damaged && len(p.ISR) == 0 { // it may have less than replicas that left the ISR long before
+				p.LastKnownELR = union(p.LastKnownELR, p.Replicas...)
+			}
 		}
 		if !known && len(p.Replicas) > 1 { // its disk is empty
 			p.LastKnownELR = without(p.LastKnownELR, id)

@@ -29,6 +29,9 @@ type Identity struct {
 	// CleanEpoch is the broker epoch of the last run that has synced and closed all its logs.
 	CleanEpoch int64 `json:",omitempty"`
 	CleanLogs  int   `json:",omitempty"` // how many they were
+	CleanEnds  int64 `json:",omitempty"` // the sum of their end offsets
+	// DamagedEpoch takes the place of CleanEpoch once a start has found those logs changed.
+	DamagedEpoch int64 `json:",omitempty"`
 }
 
 // A Heartbeat registers a broker and keeps it from being fenced.

@@ -245,10 +245,11 @@ func (d *Disk) Found(m *meta.Image) error {
 	return d.apply(s)
 }
 
-// MarkClean notes that the run with a broker epoch has synced and closed all its logs, which are so many.
-func (d *Disk) MarkClean(epoch int64, logs int) error {
+// MarkClean notes that the run with a broker epoch has synced and closed all its logs, which are so many and have
+// end offsets of that sum.
+func (d *Disk) MarkClean(epoch int64, logs int, ends int64) error {
 	self := d.Self
-	self.CleanEpoch, self.CleanLogs = epoch, logs
+	self.CleanEpoch, self.CleanLogs, self.CleanEnds, self.DamagedEpoch = epoch, logs, ends, 0
 	return d.save(&save{Self: &self})
 }
 

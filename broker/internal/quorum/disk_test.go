@@ -51,7 +51,7 @@ func TestNoCrashLosesAnEntryThatWasSaved(t *testing.T) {
 			if last < durable || d.Self.Directory != 7 {
 				t.Fatalf("after effect %d: entries up to %d of %d, %+v", n, last, durable, d.Self)
 			}
-			if err := d.MarkClean(5, 0); err != nil { // over what the crash has torn
+			if err := d.MarkClean(5, 0, 0); err != nil { // over what the crash has torn
 				t.Fatal(err)
 			}
 			if again := newDisk(t, crashed.Crash(rng)); again.lastIndex() != last || again.Self.CleanEpoch != 5 {
@@ -82,7 +82,7 @@ func TestAFullDiskStillTakesSomeChanges(t *testing.T) {
 	fill(t, d, 1, nil)
 	fsys.Limit(1)
 	saves := int64(0)
-	for d.MarkClean(saves+1, 0) == nil {
+	for d.MarkClean(saves+1, 0, 0) == nil {
 		saves++
 	}
 	if got := newDisk(t, fsys).Self.CleanEpoch; saves < 10 || got != saves {

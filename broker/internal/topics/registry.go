@@ -133,14 +133,18 @@ func CheckDir(fsys vfs.FS, dir string) error {
 	return nil
 }
 
-// CountLogs returns the number of partitions' folders in a data directory, as far as it can be read.
-func CountLogs(fsys vfs.FS, dir string) (n int) {
+// ClosedLogs returns how many logs of a data directory are as a clean stop has left them, and the sum of their end offsets.
+func ClosedLogs(fsys vfs.FS, dir string) (n int, ends int64) {
 	all, _ := fsys.ReadDir(filepath.Join(dir, topicsFolder))
 	for _, t := range all {
 		logs, _ := fsys.ReadDir(filepath.Join(dir, topicsFolder, t.Name()))
-		n += len(logs)
+		for _, l := range logs {
+			if end, ok := seglog.ClosedAt(fsys, filepath.Join(dir, topicsFolder, t.Name(), l.Name())); ok {
+				n, ends = n+1, ends+end
+			}
+		}
 	}
-	return n
+	return n, ends
 }
 
 const topicsFolder = "topics"
