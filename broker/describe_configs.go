@@ -38,7 +38,9 @@ func (b *Broker) describeConfigs(_ context.Context, r *request) kmsg.Response {
 		err := b.authorize(r, acl.DescribeConfigs, rs.guard())
 		if err == nil {
 			all, err = b.configsOf(q)
-			all = append(all, b.mirrorStatus(req.Version, q)...)
+		}
+		if err == nil {
+			all = slices.Concat(all, b.mirrorStatus(req.Version, q), retentionFromArrival(q))
 		}
 		if a.ErrorMessage = new(string); err != nil {
 			a.ErrorCode = codeOf(err)
@@ -64,6 +66,18 @@ func (b *Broker) describeConfigs(_ context.Context, r *request) kmsg.Response {
 		resp.Resources = append(resp.Resources, a)
 	}
 	return resp
+}
+
+// retentionFromArrival tells a client that retention.ms of a topic counts from the later of a record's timestamp and
+// its arrival. Apache Kafka has no such config, so it is listed only if q names it.
+func retentionFromArrival(q *kmsg.DescribeConfigsRequestResource) []describedConfig {
+	const name = "retention.from.arrival"
+	if q.ResourceType != kmsg.ConfigResourceTypeTopic || !slices.Contains(q.ConfigNames, name) {
+		return nil
+	}
+	return []describedConfig{{
+		Name: name, Value: new("true"), ReadOnly: true, Source: kmsg.ConfigSourceDefaultConfig, ConfigType: kmsg.ConfigTypeBoolean,
+	}}
 }
 
 // conceal removes the values of a secret.

@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
+	"time"
 )
 
 // FS is a file system. Paths are those of package path/filepath. Errors about
@@ -35,6 +36,8 @@ type FS interface {
 	SyncDir(name string) error
 	// Stat describes a file.
 	Stat(name string) (fs.FileInfo, error)
+	// SetModTime sets the time of a file's last change. A crash may undo that.
+	SetModTime(name string, t time.Time) error
 	// Lock takes an exclusive lock on the file name, creating it if missing, and
 	// holds it until Close. A second Lock, also from another process, fails with
 	// an error that satisfies errors.Is(err, ErrLocked).

@@ -127,7 +127,7 @@ var basicOptions = []Option{
 	},
 	{
 		Topic: "retention.ms", Broker: "log.retention.ms", Type: typeLong, Default: "604800000", min: -1, max: noLimit, elsewhere: inKafka("log.retention.hours", "168"),
-		Doc: "Age at which segments are deleted, with policy delete. -1: never.",
+		Doc: "Age at which segments are deleted, with policy delete. It counts from the later of a record's timestamp and its arrival. -1: never.",
 	},
 	{
 		Topic: "segment.bytes", Broker: "log.segment.bytes", Type: typeInt, Default: "1073741824", min: 1 << 20, max: maxInt32,

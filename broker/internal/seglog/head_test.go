@@ -23,7 +23,7 @@ import (
 func TestProducersOutliveTheirSegments(t *testing.T) {
 	for name, remove := range map[string]func(t *testing.T, l *seglog.Log){
 		"retention seals the segment a moment before": func(t *testing.T, l *seglog.Log) {
-			_, err := l.Retain(seglog.Retention{Age: time.Hour, Bytes: -1}, math.MaxInt64, epochStart)
+			_, err := l.Retain(seglog.Retention{Age: time.Hour, Bytes: -1}, math.MaxInt64, time.Now().Add(2*time.Hour))
 			must(t, err)
 		},
 		"a deletion up to the end, then a roll": func(t *testing.T, l *seglog.Log) {

@@ -30,7 +30,11 @@ func (s *segment) reserve(end int64) {
 
 // unreserve frees the room behind a sealed segment, which an earlier run may have set aside too.
 func (s *segment) unreserve() {
-	if size := s.size.Load(); size >= reserveFrom {
-		_ = s.truncate(size) // or it goes with the file
+	size := s.size.Load()
+	if size < reserveFrom {
+		return
+	}
+	if written, err := s.lastWrite(); err == nil && s.truncate(size) == nil { // or it goes with the file
+		_ = s.log.cfg.FS.SetModTime(s.path, written) // or retention counts from now
 	}
 }

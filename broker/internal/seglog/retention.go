@@ -14,7 +14,7 @@ import (
 
 // A Retention says what a log may keep. Negative values are no limit.
 type Retention struct {
-	Age   time.Duration // retention.ms: of a segment's latest record
+	Age   time.Duration // retention.ms: of a segment's highest timestamp, and of its last write
 	Bytes int64         // retention.bytes: that the log has at least when its oldest segment goes
 }
 
@@ -65,7 +65,7 @@ func (l *Log) outlived(segs []*segment, r Retention, limit int64, now time.Time)
 		tooMuch := r.Bytes >= 0 && total-size >= r.Bytes
 		tooOld := false
 		if r.Age >= 0 && !tooMuch {
-			if tooOld, err = s.olderThan(now.Add(-r.Age)); err != nil {
+			if tooOld, err = s.expired(now.Add(-r.Age)); err != nil {
 				return 0, 0, err
 			}
 		}
@@ -75,6 +75,40 @@ func (l *Log) outlived(segs []*segment, r Retention, limit int64, now time.Time)
 		n, start, total = i+1, end, total-size
 	}
 	return n, start, nil
+}
+
+// expired reports whether all records have both their timestamp and their arrival before t.
+func (s *segment) expired(t time.Time) (bool, error) {
+	if old, err := s.olderThan(t); !old || err != nil {
+		return false, err
+	}
+	written, err := s.lastWrite()
+	return err == nil && written.Before(t), err
+}
+
+// lastWrite returns when the last record arrived. The file's modification time is the record of that, so whatever
+// else changes the file sets the time back.
+func (s *segment) lastWrite() (time.Time, error) {
+	info, err := s.log.cfg.FS.Stat(s.path)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return info.ModTime(), nil
+}
+
+// inheritLastWrite gives the file at path the latest time of the segments that it replaces.
+func (l *Log) inheritLastWrite(path string, old []*segment) error {
+	var latest time.Time
+	for _, s := range old {
+		written, err := s.lastWrite()
+		if err != nil {
+			return err
+		}
+		if written.After(latest) {
+			latest = written
+		}
+	}
+	return l.cfg.FS.SetModTime(path, latest)
 }
 
 // olderThan tells whether the latest record is from before t. Where no record
@@ -91,11 +125,8 @@ func (s *segment) olderThan(t time.Time) (bool, error) {
 	if ok && ts >= 0 {
 		return ts < t.UnixMilli(), nil
 	}
-	info, err := s.log.cfg.FS.Stat(s.path)
-	if err != nil {
-		return false, err
-	}
-	return info.ModTime().Before(t), nil
+	written, err := s.lastWrite()
+	return err == nil && written.Before(t), err
 }
 
 // rollAt seals the active segment if it ends at end and has records.

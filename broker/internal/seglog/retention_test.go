@@ -39,6 +39,7 @@ func files(t testing.TB, fsys vfs.FS, suffix string) []string {
 // of them active.
 func TestRetain(t *testing.T) {
 	const minute = time.Minute
+	first := time.Now().Add(time.Hour).Truncate(time.Second) // after their arrival, so the timestamps decide
 	size := int64(len(kvBatch(epochStart.UnixMilli(), nil, "k="+strings.Repeat("x", 800))))
 	unlimited := seglog.Retention{Age: -1, Bytes: -1}
 	for _, tc := range []struct {
@@ -68,9 +69,9 @@ func TestRetain(t *testing.T) {
 			cfg := seglog.Config{FS: disk, SegmentBytes: 1000}
 			l := open(t, cfg)
 			for i := range 5 {
-				appendBatch(t, l, kvBatch(epochStart.Add(time.Duration(i)*minute).UnixMilli(), nil, "k="+strings.Repeat("x", 800)))
+				appendBatch(t, l, kvBatch(first.Add(time.Duration(i)*minute).UnixMilli(), nil, "k="+strings.Repeat("x", 800)))
 			}
-			removed, err := l.Retain(tc.r, tc.limit, epochStart.Add(time.Duration(tc.now)*minute))
+			removed, err := l.Retain(tc.r, tc.limit, first.Add(time.Duration(tc.now)*minute))
 			must(t, err)
 			if removed != tc.removed || l.LogStartOffset() != tc.start || l.LogEndOffset() != 5 {
 				t.Errorf("Retain = %d, the log has %d to %d, want %d removed, %d to 5", removed, l.LogStartOffset(), l.LogEndOffset(), tc.removed, tc.start)

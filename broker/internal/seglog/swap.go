@@ -56,6 +56,9 @@ func (l *Log) swapIn(fresh *segment, old []*segment, end int64) error {
 	if err := l.writeCleaned(l.cleaned.Load(), max(l.sparse.Load(), end)); err != nil {
 		return err
 	}
+	if err := l.inheritLastWrite(fresh.path+cleanedSuffix, old); err != nil {
+		l.cfg.Logger.Warn("the retention of a compacted segment counts from now", "file", fresh.path, "cause", err)
+	}
 	if err := l.moveIn(fresh, old, swap{old[0].base, end}); err != nil {
 		// Whether it is done or undone, the next Open finds all that it needs; a second
 		// change on top of half of one would be too much.
