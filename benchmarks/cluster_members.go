@@ -44,7 +44,7 @@ func (b *bench) startOurCluster(ctx context.Context) ([]member, error) {
 		id := strconv.Itoa(i + 1)
 		m := &ourMember{listen: listen[i], metrics: metrics[i], dir: filepath.Join(b.dir, "millrace-"+id)}
 		m.argv = []string{
-			filepath.Join(b.bin, "millrace"), "broker", "--data", m.dir, "--listen", m.listen,
+			filepath.Join(b.bin, "millrace"), "broker", "--data", m.dir, "--listen", m.listen, "--flush", "os",
 			"--cluster", strings.Join(peers, ","), "--cluster-secret-file", secret, "--node-id", id,
 		}
 		if b.profs != "" {

@@ -25,7 +25,7 @@ type clusterReport struct {
 }
 
 func (r *clusterReport) configurations(b *strings.Builder) {
-	fmt.Fprintf(b, "- both sides: %d brokers that are the controller quorum too, %[1]d replicas, min.insync.replicas=2, default timings, flushing left to the system\n", clusterSize)
+	fmt.Fprintf(b, "- both sides: %d brokers that are the controller quorum too, %[1]d replicas, min.insync.replicas=2, default timings, flushing left to the system (Kafka's default, `--flush os`)\n", clusterSize)
 	b.WriteString("- clients: franz-go on the same processors, idempotent, acks=all, no compression\n")
 	fmt.Fprintf(b, "- Apache Kafka: %s, %s\n", strings.Join(kafkaJVM, " "), deleteSoon)
 }

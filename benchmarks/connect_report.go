@@ -37,7 +37,7 @@ func (x copyRun) sorted() []copyRound {
 func (x copyRun) median() copyRound { return x.sorted()[len(x.measured)/2] }
 
 func (r *connectReport) configurations(b *strings.Builder) {
-	b.WriteString("- the copiers of a load take turns, round by round, each on single brokers of Millrace of its own; only the copier's process is measured\n")
+	b.WriteString("- the copiers of a load take turns, round by round, each on single brokers of Millrace of its own, with `--flush os`; only the copier's process is measured\n")
 	fmt.Fprintf(b, "- topics to mirror: 6 partitions, no keys, batches of %d KiB before compression\n", sourceBatchBytes>>10)
 	b.WriteString("- Millrace: its defaults; it writes in transactions\n")
 	fmt.Fprintf(b, "- Kafka Connect: at least once, without compression, %s; %s\n", strings.Join(largeBatches, ", "), strings.Join(connectJVM, " "))

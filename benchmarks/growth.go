@@ -149,7 +149,7 @@ func (t *trial) startBroker(ctx context.Context, metrics bool, flags ...string) 
 		return err
 	}
 	m := &ourMember{listen: free[0], metrics: free[1], dir: filepath.Join(t.bench.dir, t.name)}
-	m.argv = append([]string{filepath.Join(t.bench.bin, "millrace"), "broker", "--data", m.dir, "--listen", m.listen, "--log-level", "warn"}, flags...)
+	m.argv = append([]string{filepath.Join(t.bench.bin, "millrace"), "broker", "--data", m.dir, "--listen", m.listen, "--log-level", "warn", "--flush", "os"}, flags...)
 	if metrics || t.bench.profs != "" {
 		m.argv = append(m.argv, "--metrics", m.metrics, "--pprof")
 	}

@@ -85,7 +85,7 @@ func figure(v float64) string {
 }
 
 func (r *growthReport) configurations(b *strings.Builder) {
-	b.WriteString("- Millrace on its own broker, new processes for each size; keys, values and timestamps of the results were compared with the input before a figure counted\n")
+	b.WriteString("- Millrace on its own broker with `--flush os`, new processes for each size; keys, values and timestamps of the results were compared with the input before a figure counted\n")
 	fmt.Fprintf(b, "- applications: state in %s, MemoryLimit 512 MiB, Go's collector as millrace.Main sets it, %d workers, commit interval %v, linger %v; %d partitions and values of %d B, unless those grow\n",
 		r.backend, workers, commitInterval, linger, partitions, valueBytes)
 }

@@ -50,9 +50,9 @@ func (r *report) markdown() string {
 // configurations says what the sides are set to.
 func (r *report) configurations(b *strings.Builder) {
 	fmt.Fprintf(b, "- all sides: %d partitions, %d workers or threads, commit interval %v, linger %v, batches up to %d B, no compression, acks=all; "+
-		"over TCP, but for the rows with the broker in its process; both brokers leave flushing to the system\n",
+		"over TCP, but for the rows with the broker in its process; both brokers leave flushing to the system, which is Kafka's default\n",
 		partitions, workers, commitInterval, linger, batchBytes)
-	fmt.Fprintf(b, "- Millrace: MemoryLimit 512 MiB unless a row says otherwise, Go's collector and heap limit as millrace.Main sets them; its broker as `millrace broker` starts it\n")
+	fmt.Fprintf(b, "- Millrace: MemoryLimit 512 MiB unless a row says otherwise, Go's collector and heap limit as millrace.Main sets them; its broker as `millrace broker --flush os` starts it\n")
 	fmt.Fprintf(b, "- Kafka Streams: at-least-once unless a row says otherwise, topology.optimization=all, record cache 0 with every update and %d MiB where results are folded; "+
 		"RocksDB as it sets it (50 MiB block cache and 3 x 16 MiB write buffers a store), bounded by one cache where a row says how much; G1 and heap as the JVM chooses\n", cacheBytes>>20)
 	fmt.Fprintf(b, "- Apache Kafka: %s, group.initial.rebalance.delay.ms=0, else its defaults; its JIT compilers are not counted, nor are those of Kafka Streams\n", strings.Join(kafkaJVM, " "))

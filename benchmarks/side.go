@@ -201,7 +201,7 @@ func streams(b *bench, _ side, w workload, n *node, data string) []string {
 		"-batch", strconv.Itoa(batchBytes))...)
 }
 
-// startOurs starts bin/millrace broker; its flush policy is Kafka's, the page cache.
+// startOurs starts bin/millrace broker with Kafka's default flush policy, the page cache.
 func (b *bench) startOurs(ctx context.Context) (*node, error) {
 	return b.startOursIn(ctx, filepath.Join(b.dir, "millrace-broker"))
 }
@@ -215,7 +215,7 @@ func (b *bench) startOthers(ctx context.Context) (*node, error) {
 }
 
 func startBroker(ctx context.Context, name, bin, dir string) (*node, error) {
-	p, err := launch(ctx, dir+".log", filepath.Join(bin, "millrace"), "broker", "--data", dir, "--listen", "127.0.0.1:0", "--log-level", "warn")
+	p, err := launch(ctx, dir+".log", filepath.Join(bin, "millrace"), "broker", "--data", dir, "--listen", "127.0.0.1:0", "--log-level", "warn", "--flush", "os")
 	if err != nil {
 		return nil, err
 	}

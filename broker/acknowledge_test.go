@@ -64,7 +64,7 @@ func TestOffsetsOfLostRecordsHaveANewEpoch(t *testing.T) {
 	cut := 0
 	for seed := range uint64(12) {
 		mem := vfs.NewCrashMem()
-		cfg := broker.Config{FS: mem, Dir: "/d", OffsetsPartitions: 1, Logger: quiet}
+		cfg := broker.Config{FS: mem, Dir: "/d", OffsetsPartitions: 1, Logger: quiet, Flush: broker.FlushPolicy{Mode: broker.FlushOS}}
 		b, err := broker.Open(context.Background(), cfg)
 		if err != nil {
 			t.Fatal(err)

@@ -202,7 +202,7 @@ func (b *Broker) topicsConfig() topics.Config {
 	return topics.Config{
 		FS: c.FS, Dir: c.Dir, Meta: b.meta, Logger: c.Logger, Metrics: b.counts.topics, OnFlush: b.counts.flushed,
 		Node: c.NodeID, Cluster: b.cluster != nil, DefaultReplicas: c.Cluster.Replicas, ReplicaLag: c.Cluster.ReplicaLag,
-		MaxPartitions: c.MaxPartitions, MaxOpenSegments: c.MaxOpenSegments, Flush: c.Flush.seglog(),
+		MaxPartitions: c.MaxPartitions, MaxOpenSegments: c.MaxOpenSegments, Flush: c.Flush.seglog(), SyncUnreplicated: c.Flush.Mode == FlushAuto,
 		MaxBatchBytes: c.RequestMaxBytes, // not max.message.bytes, which may shrink: what is in the log stays readable
 		Static:        c.static(),
 	}

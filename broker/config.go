@@ -23,10 +23,9 @@ import (
 type FlushMode uint8
 
 const (
-	// FlushOS acknowledges once the batch is in the page cache, as Kafka does:
-	// what was acknowledged survives the death of the process, not of the
-	// machine. A machine that crashes loses at most a suffix of each partition.
-	FlushOS FlushMode = iota
+	// FlushAuto is FlushBatch for a partition with one replica, as all of a
+	// single broker are, and FlushOS for one that other brokers have copies of.
+	FlushAuto FlushMode = iota
 	// FlushBatch acknowledges, and shows to consumers, only what an fsync has
 	// made durable; producers that wait share one. It survives a power cut.
 	FlushBatch
@@ -34,6 +33,10 @@ const (
 	// after the first batch that has had none: a crash of the machine costs at
 	// most what was acknowledged in that time.
 	FlushInterval
+	// FlushOS acknowledges once the batch is in the page cache, as Kafka does:
+	// what was acknowledged survives the death of the process, not of the
+	// machine. A machine that crashes loses at most a suffix of each partition.
+	FlushOS
 )
 
 // MigrationPolicy says which groups may change between the classic protocol and
@@ -98,7 +101,7 @@ type Config struct {
 	NumPartitions    int32 // 1: num.partitions, of topics created without a number
 	MaxPartitions    int   // 20000: of all topics together; Kafka has no such limit
 
-	Flush           FlushPolicy   // FlushOS
+	Flush           FlushPolicy   // FlushAuto (Kafka: FlushOS)
 	SegmentBytes    int64         // 1 GiB: log.segment.bytes
 	SegmentAge      time.Duration // 7 days: log.roll.ms
 	MessageMaxBytes int           // 1048588: message.max.bytes, a batch
@@ -227,6 +230,7 @@ func (c Config) withDefaults(ctx context.Context) (Config, error) {
 		c.FS = vfs.OS{}
 		if c.Dir == "" {
 			c.FS = vfs.NewMem()
+			setDefault(&c.Flush.Mode, FlushOS) // there is nothing to sync
 		}
 	}
 	if c.Dir == "" {
@@ -257,7 +261,7 @@ func (c Config) withDefaults(ctx context.Context) (Config, error) {
 // check reports all that makes no sense.
 func (c *Config) check() error {
 	var errs []error
-	if c.Flush.Mode > FlushInterval {
+	if c.Flush.Mode > FlushOS {
 		errs = append(errs, fmt.Errorf("flush mode %d is unknown", c.Flush.Mode))
 	}
 	if c.ConsumerMigration > MigrateNever {
@@ -331,7 +335,7 @@ func between(name string, d, least, most time.Duration) error {
 	return nil
 }
 
-func setDefault[T ~int | ~int32 | ~int64](v *T, d T) {
+func setDefault[T ~uint8 | ~int | ~int32 | ~int64](v *T, d T) {
 	if *v == 0 {
 		*v = d
 	}
@@ -351,5 +355,6 @@ func splitAddr(addr string) (host string, port int32, err error) {
 }
 
 func (p FlushPolicy) seglog() seglog.FlushPolicy {
-	return seglog.FlushPolicy{Mode: seglog.FlushMode(p.Mode), Interval: p.Interval}
+	modes := [...]seglog.FlushMode{FlushAuto: seglog.FlushOS, FlushBatch: seglog.FlushBatch, FlushInterval: seglog.FlushInterval, FlushOS: seglog.FlushOS}
+	return seglog.FlushPolicy{Mode: modes[p.Mode], Interval: p.Interval}
 }

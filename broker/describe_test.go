@@ -229,7 +229,7 @@ func TestConfigsAreDurable(t *testing.T) {
 // flush.messages makes an fsync part of every so many acknowledgements.
 func TestFlushMessages(t *testing.T) {
 	disk := vfs.NewCrashMem()
-	b := open(t, broker.Config{FS: disk, Dir: "/d"})
+	b := open(t, broker.Config{FS: disk, Dir: "/d", Flush: broker.FlushPolicy{Mode: broker.FlushOS}})
 	c := dial(t, b)
 	mustCreate(c, "t", 1, "flush.messages", "3")
 	dropAll := func() *vfs.CrashMem {

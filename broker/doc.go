@@ -28,7 +28,9 @@
 // the log, in order, once (with an idempotent producer), and that the flush
 // policy holds for it:
 //
-//   - [FlushOS], the default as in Kafka on one node: it is in the page cache.
+//   - [FlushAuto], the default: as FlushBatch if the partition has one replica,
+//     as on a single broker, and else as FlushOS.
+//   - [FlushOS], Kafka's default: it is in the page cache.
 //     It survives a kill -9 of the broker. If the machine itself dies, each
 //     partition may lose its newest records: always a suffix, never some in
 //     the middle.

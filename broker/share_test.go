@@ -99,6 +99,8 @@ func TestShareAcknowledgementsOfLostRecordsDoNotCountForNewOnes(t *testing.T) {
 	lost := 0
 	for seed := range uint64(10) {
 		inWorkshop(t, func(w *workshop) {
+			w.cfg.Flush.Mode = broker.FlushOS
+			w.startOn(w.disk)
 			w.fill(5)
 			a := w.join("a")
 			a.gets(10, "0-4#1")

@@ -56,7 +56,7 @@ func (c *Config) static() map[string]string {
 	c.staticCluster(set)
 	set["share.coordinator.state.topic.num.partitions"] = "8" // each is a log to open at the start
 	switch c.Flush.Mode {
-	case FlushOS:
+	case FlushAuto, FlushOS:
 	case FlushBatch:
 		set["log.flush.interval.messages"] = "1"
 	case FlushInterval:

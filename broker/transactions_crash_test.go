@@ -198,8 +198,9 @@ func readAfterRestart(t *testing.T, disk *vfs.CrashMem) ([]string, *vfs.CrashMem
 	return read, disk.Kill()
 }
 
+// transactionsConfig has the weakest flush policy: transactions must not depend on it.
 func transactionsConfig(fsys vfs.FS) broker.Config {
-	return broker.Config{FS: fsys, Dir: "/d", OffsetsPartitions: 1, TransactionPartitions: 1, Logger: quiet}
+	return broker.Config{FS: fsys, Dir: "/d", OffsetsPartitions: 1, TransactionPartitions: 1, Logger: quiet, Flush: broker.FlushPolicy{Mode: broker.FlushOS}}
 }
 
 // transactionScript runs six transactions and returns the disk as a kill at the given effect leaves it, with those

@@ -54,6 +54,8 @@ everything else is logged to standard error. With --registry a second line follo
 "registry at URL".
 
 --flush says what an acknowledgement promises:
+  auto      as batch for a partition with one replica, as all of a single broker
+            are; as os for one that other brokers have copies of
   os        the batch is in the page cache: it survives a kill -9 of the broker,
             not a crash of the machine (Kafka's default)
   batch     an fsync has made it durable
@@ -108,7 +110,7 @@ func (flags *brokerFlags) register(f *pflag.FlagSet, cfg *broker.Config) {
 	f.Int32Var(&cfg.NodeID, "node-id", 0, "node id (default 1; in a cluster the one that --data has had, or the place in --cluster)")
 	f.BoolVar(&cfg.AutoCreateTopics, "auto-create", true, "create a topic when a client asks for it, as Apache Kafka does; --auto-create=false: only by command")
 	f.Int32Var(&cfg.NumPartitions, "partitions", 1, "partitions of topics created without a number")
-	f.StringVar(&flags.flush, "flush", "os", "what an acknowledgement promises: os, batch or interval")
+	f.StringVar(&flags.flush, "flush", "auto", "what an acknowledgement promises: auto (batch without replicas, else os), os, batch or interval")
 	f.DurationVar(&cfg.Flush.Interval, "flush-interval", time.Second, "interval of --flush interval")
 	f.Int64Var(&cfg.SegmentBytes, "segment-bytes", 1<<30, "length at which a log segment is rolled")
 	f.IntVar(&cfg.MessageMaxBytes, "message-max-bytes", 1048588, "largest record batch")
@@ -133,10 +135,10 @@ func (flags *brokerFlags) register(f *pflag.FlagSet, cfg *broker.Config) {
 
 // apply turns flags into what cfg holds.
 func (flags *brokerFlags) apply(cfg *broker.Config, logs io.Writer) error {
-	modes := map[string]broker.FlushMode{"os": broker.FlushOS, "batch": broker.FlushBatch, "interval": broker.FlushInterval}
+	modes := map[string]broker.FlushMode{"auto": broker.FlushAuto, "os": broker.FlushOS, "batch": broker.FlushBatch, "interval": broker.FlushInterval}
 	mode, ok := modes[flags.flush]
 	if !ok {
-		return fmt.Errorf("--flush %q: want os, batch or interval", flags.flush)
+		return fmt.Errorf("--flush %q: want auto, os, batch or interval", flags.flush)
 	}
 	cfg.Flush.Mode = mode
 	var level slog.Level

@@ -98,7 +98,9 @@ func (a *app) startBroker(dir string) error {
 	if dir == "" {
 		return nil
 	}
-	b, err := broker.Open(context.Background(), broker.Config{Dir: dir, Listen: "127.0.0.1:0", Logger: a.cfg.Logger})
+	b, err := broker.Open(context.Background(), broker.Config{
+		Dir: dir, Listen: "127.0.0.1:0", Logger: a.cfg.Logger, Flush: broker.FlushPolicy{Mode: broker.FlushOS}, // as Kafka's default
+	})
 	if err != nil {
 		return fmt.Errorf("start a broker: %w", err)
 	}

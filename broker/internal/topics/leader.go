@@ -15,6 +15,9 @@ import (
 func (p *Partition) SetState(state meta.Partition) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if !p.syncs(&state) && p.fsync.Swap(false) { // it has got replicas
+		p.local = p.Log.LogEndOffset()
+	}
 	if p.state = state; p.lead != nil {
 		p.lead.SetState(time.Now(), state)
 		p.advanceLocked()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/isr"
@@ -41,7 +42,7 @@ type Partition struct {
 	Log    *seglog.Log // nil: this broker has no replica, or can't open it
 
 	r        *Registry
-	fsync    bool          // only an fsync acknowledges records
+	fsync    atomic.Bool   // only an fsync acknowledges records
 	broken   error         // why the log of the replica is not open
 	replaced chan struct{} // closed when the topic has another in its place
 
@@ -68,13 +69,14 @@ type Partition struct {
 func (r *Registry) newPartition(ctx context.Context, t *Topic, state meta.Partition, log *seglog.Log, hw int64) (*Partition, error) {
 	p := &Partition{
 		Topic: t, Index: state.Index, Epoch: state.LeaderEpoch, Leader: state.Leader, Log: log,
-		r: r, fsync: r.cfg.Flush.Mode == seglog.FlushBatch, replaced: make(chan struct{}), state: state,
+		r: r, replaced: make(chan struct{}), state: state,
 	}
 	if log == nil {
 		return p, nil
 	}
+	p.fsync.Store(p.syncs(&state))
 	p.local = log.LogEndOffset()
-	if p.fsync && log.FlushedOffset() < p.local {
+	if p.fsync.Load() && log.FlushedOffset() < p.local {
 		err := log.Flush(ctx, p.local)
 		if err != nil && (!r.cfg.Cluster || log.Failure() == nil) { // opened anew, a log that has failed would pass for sound
 			return nil, fmt.Errorf("flush recovered log: %w", err)
@@ -165,7 +167,7 @@ func (p *Partition) took(end int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.tails.wake()
-	if !p.fsync || mutant.On(mutant.HighWatermarkBeforeFlush) {
+	if !p.fsync.Load() || mutant.On(mutant.HighWatermarkBeforeFlush) {
 		p.local = max(p.local, end)
 		p.advanceLocked()
 	}

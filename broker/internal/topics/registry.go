@@ -52,6 +52,9 @@ type Config struct {
 	Flush           seglog.FlushPolicy
 	Static          map[string]string // see [conf.Defaults]
 
+	// SyncUnreplicated gives partitions with one replica [seglog.FlushBatch], whatever Flush says.
+	SyncUnreplicated bool
+
 	Metrics *metrics.Topics
 	OnFlush func(took time.Duration, err error) // see [seglog.Config]
 	Logger  *slog.Logger

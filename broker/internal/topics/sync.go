@@ -5,13 +5,25 @@ package topics
 import (
 	"context"
 
+	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/internal/parallel"
 )
+
+// syncs reports whether only an fsync acknowledges the records of the partition in a state. Within a leader epoch that
+// can end, but not begin: the removal of a replica ends the epoch.
+//
+// The transaction coordinator secures the records that a commit depends on by itself. To sync its others would
+// nearly double the cost of a commit.
+func (p *Partition) syncs(state *meta.Partition) bool {
+	cfg, unreplicated := &p.r.cfg, len(state.Replicas)-len(state.Adding) <= 1
+	return cfg.Flush.Mode == seglog.FlushBatch || cfg.SyncUnreplicated && unreplicated && p.Topic.Name != TransactionState
+}
 
 // FlushIsDue reports whether the flush policy, or flush.messages of the topic, wants an fsync before the next
 // acknowledgement.
 func (p *Partition) FlushIsDue() bool {
-	return p.fsync || p.Log.LogEndOffset()-p.Log.FlushedOffset() >= p.Topic.Config().FlushMessages
+	return p.fsync.Load() || p.Log.LogEndOffset()-p.Log.FlushedOffset() >= p.Topic.Config().FlushMessages
 }
 
 // Flush syncs the log up to end, if that is due. ctx must not end when the client disconnects: others wait
@@ -36,7 +48,7 @@ func (p *Partition) Secure(ctx context.Context, end int64) error {
 }
 
 func (p *Partition) sync(ctx context.Context, end int64) error {
-	if err := p.Log.Flush(ctx, end); err != nil || !p.fsync {
+	if err := p.Log.Flush(ctx, end); err != nil || !p.fsync.Load() {
 		return p.r.noteFault(err)
 	}
 	p.mu.Lock()
