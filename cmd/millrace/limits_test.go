@@ -88,7 +88,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-var limitFlags = []string{"--metrics", "127.0.0.1:0", "--pprof", "--log-level", "info"}
+var limitFlags = []string{"--metrics", "127.0.0.1:0", "--pprof", "--log-level", "info", "--flush", "os"}
 
 // metricsURL reads where the metrics are from the broker's log, which comes
 // through a pipe of its own, and so may come later than that it listens.
