@@ -8,6 +8,10 @@ import "github.com/millrace/millrace/ktable"
 // the row of its key; a null, where V has one, deletes it. Where the key was
 // changed, the records go through the repartition topic <application
 // id>-<name>-repartition.
+//
+// A tombstone in a topic whose value type has no null deletes the row too. It bypasses the operators before the table,
+// if they keep the key and the order of records. If one does not, as SelectKey, the tombstone meets the source's policy
+// for records that cannot be decoded.
 func (s *KStream[K, V]) ToTable(name string, options ...ktable.Option) *ktable.KTable[K, V] {
 	s.needKeys()
 	return ktable.FromStream(s.partitioned([]Option{Named(name)}), name, options...)

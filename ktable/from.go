@@ -56,6 +56,7 @@ func FromStream[K, V any](in flow.Stream[K, V], name string, options ...Option) 
 		}
 	})
 	rows.Keys, rows.Node.Use.BorrowsHeaders = in.Keys, true
+	flow.TakesTombstones(rows)
 	return rowsOf(rows, name, valuesOf[V](in.T, o, fmt.Sprintf("store %q", name)), o)
 }
 

@@ -63,7 +63,11 @@ func repartition[K, V any](s Stream[K, V], name string, partitions int32, nullKe
 		if route.DropsNullKeys {
 			s = withoutNullKeys(s, keys.IsNull)
 		}
-		Sink(s, topic, true, keys, values).Partitions = partitions
+		sink := Sink(s, topic, true, keys, values)
+		sink.Partitions = partitions
+		if values.IsNull == nil { // else every operator behind the topic would take a tombstone for a record
+			writesTombstones(sink, keys)
+		}
 		route.Source = Source(s.T, topic, true, keys, values).Node
 	}
 	return Stream[K, V]{T: s.T, Node: route.Source, Keys: keys, Values: values}

@@ -15,7 +15,7 @@ import (
 )
 
 // Source adds a source of a topic. A null that K or V cannot carry is dropped
-// and counted.
+// and counted, except for the tombstones of tables: see [plan.Graph.TombstoneTargets].
 func Source[K, V any](t *processor.Topology, topic string, internal bool, keys serde.Serde[K], values serde.Serde[V]) Stream[K, V] {
 	return SourceAt(t, topic, internal, keys, values, nil, nil)
 }
@@ -41,6 +41,9 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 		s := source[K, V]{env: env, node: n, keys: keys, values: values, time: time, wanted: wanted, next: withoutSchemaHeaders(n, Fan[K, V](env, n, outs))}
 		s.keeps, s.keyPointers, s.valuePointers = keeps, keyPointers, valuePointers
 		s.spareCopies()
+		if values.IsNull == nil {
+			s.tombstones = tombstonesOf[K](env, t.Graph(), n)
+		}
 		in := plan.Input{Decode: s.decode, Run: s.run, Keeps: keeps.Load, BorrowsHeaders: s.borrowsHeaders()}
 		if time == nil {
 			in.Take = s.taker()
@@ -63,6 +66,8 @@ type source[K, V any] struct {
 	wanted Wanted[K]
 	next   Next[K, V]
 
+	tombstones tombstones[K]
+
 	plainKeys    bool // keys are their bytes, and short ones are copied into shortKeys
 	shortKeys    verbatim.Block
 	lendsKeys    bool // and nobody keeps them, so take leaves them in the fetch
@@ -81,16 +86,18 @@ type source[K, V any] struct {
 	record   processor.Record[K, V]
 	null     string // what of it is null and must not be
 	unwanted bool
+	deletes  bool // it is a tombstone that goes to tables
 }
 
 func (s *source[K, V]) decode(r *plan.Raw, partitionTime int64) (int64, error) {
 	s.null, s.unwanted = "", false
 	nullValue := r.Value == nil && s.values.IsNull == nil
+	s.deletes = nullValue && r.Key != nil && s.tombstones.matter()
 	switch {
 	case r.Key == nil && s.keys.IsNull == nil:
 		s.null = "null key"
 		return r.Timestamp, nil
-	case nullValue && s.wanted == nil:
+	case nullValue && s.wanted == nil && !s.deletes:
 		s.null = "null value"
 		return r.Timestamp, nil
 	}
@@ -107,6 +114,8 @@ func (s *source[K, V]) decode(r *plan.Raw, partitionTime int64) (int64, error) {
 		return plan.Timeless, nil
 	case s.unwanted:
 		return r.Timestamp, nil
+	case s.deletes:
+		return r.Timestamp, s.tombstones.blocked
 	case nullValue:
 		s.null = "null value"
 		return r.Timestamp, nil
@@ -133,6 +142,9 @@ func (s *source[K, V]) run() error {
 	}
 	raw := s.env.Current().Raw
 	plan.OwnHeaders(raw, s.keepsHeaders)
+	if s.deletes {
+		return s.tombstones.next(processor.Record[K, Tombstone]{Key: s.record.Key, Timestamp: s.record.Timestamp, Headers: raw.Headers})
+	}
 	s.record.Headers = raw.Headers // a trace may have changed them since
 	err := s.next(s.record)
 	s.record.Headers = nil // they may hold a fetch's memory

@@ -34,6 +34,8 @@ type Env interface {
 	Partitions(sink *Node) int32
 	// OutputAt is Output into one partition, for a sink with Partitioned.
 	OutputAt(sink *Node, partition int32) Output
+	// Tombstones returns the edge from a source to the entry that target's Delete builds.
+	Tombstones(source, target *Node) any
 	// Current is the record that came in, for as long as it is being processed.
 	Current() *Current
 	// Drop counts a record that n drops by the rules of its operator, by reason.

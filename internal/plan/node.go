@@ -98,6 +98,9 @@ type Node struct {
 	// Make builds any other node for one task and returns its entry: a
 	// func(processor.Record[K, V]) error of the types of its input.
 	Make func(env Env, outs []any) (any, error)
+	// Delete builds a second entry, for tombstones that the node's value type cannot carry. The first node of a table that is
+	// made of a stream has one, and the sink of a repartition topic. See [Graph.TombstoneTargets].
+	Delete func(env Env, outs []any) any
 }
 
 // A Reset is where a topic is read from where nothing is committed, or what is committed

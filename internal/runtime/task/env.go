@@ -52,6 +52,10 @@ func (t *Task) way(sink *plan.Node, topic string, partition int32) plan.Output {
 	})
 }
 
+func (e env) Tombstones(source, target *plan.Node) any {
+	return e.t.edgeTo(source, target, target.Delete(e, e.t.edges(target)))
+}
+
 func (e env) Current() *plan.Current { return &e.t.current }
 
 func (e env) Drop(n *plan.Node, reason string) { e.t.drop(n, reason, 1) }

@@ -106,14 +106,23 @@ func (t *Task) level(n *plan.Node) int {
 	return t.lines.levels[n]
 }
 
-// edge returns the way from a node to one of its children.
-func (t *Task) edge(n, child *plan.Node) any {
+// edges returns the edges from a node to its children.
+func (t *Task) edges(n *plan.Node) []any {
+	outs := make([]any, len(n.Children))
+	for i, c := range n.Children {
+		outs[i] = t.edgeTo(n, c, t.entries[c])
+	}
+	return outs
+}
+
+// edgeTo returns the edge from a node to an entry of a later node.
+func (t *Task) edgeTo(n, child *plan.Node, entry any) any {
 	l := t.lines
 	if l == nil || n.ResultLevel(l.levels) == l.levels[child] {
-		return t.entries[child]
+		return entry
 	}
 	from, to := n.ResultLevel(l.levels), l.levels[child]
-	return plan.Delayed{Entry: t.entries[child], Hold: func(h plan.Held) error { return l.send(l.newEntry(n, to, h), from) }}
+	return plan.Delayed{Entry: entry, Hold: func(h plan.Held) error { return l.send(l.newEntry(n, to, h), from) }}
 }
 
 func (l *lines) newEntry(n *plan.Node, to int, h plan.Held) *entry {

@@ -259,10 +259,7 @@ func (t *Task) build(nodes []*plan.Node) error {
 	t.entries = entries
 	for _, n := range slices.Backward(nodes) {
 		t.nodes[int32(n.ID)] = n
-		outs := make([]any, len(n.Children))
-		for i, c := range n.Children {
-			outs[i] = t.edge(n, c)
-		}
+		outs := t.edges(n)
 		if n.Kind == plan.Source {
 			t.outs[n] = outs
 			continue
