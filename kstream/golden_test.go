@@ -86,6 +86,7 @@ type vectorRow struct {
 //  7. Cogrouped streams close their windows together: rightCogroups, rightSessions.
 //  8. A null key does not end a left join with grace: rightWaiting.
 //  9. An update of a session has the headers of its record: rightSessions.
+//  10. Repartition keeps records with a null key: keepNullKeys.
 func TestGoldenStreams(t *testing.T) {
 	streams := func(name string) bool { return !strings.HasPrefix(name, "query_") } // package query has these
 	recorded.Vectors(t, "streams", streams, func(t *testing.T, v *vector) {
@@ -94,6 +95,7 @@ func TestGoldenStreams(t *testing.T) {
 		v.rightGroups(t)
 		v.rightWaiting(t)
 		v.rightCogroups()
+		v.keepNullKeys()
 		build := goldenTopologies[v.TopologyID]
 		if build == nil {
 			t.Fatalf("the topology %q is unknown", v.TopologyID)

@@ -29,7 +29,7 @@ func Partitions(n int32) RepartitionOption { return repartitionPartitions(n) }
 
 // Repartition sends the stream through the topic <application
 // id>-<name>-repartition, partitioned by the present key, so that what follows
-// runs in other tasks. Records with a null key are dropped and counted.
+// runs in other tasks. Records with a null key go to any partition.
 func (s *KStream[K, V]) Repartition(name string, options ...RepartitionOption) *KStream[K, V] {
 	var o repartitionOptions
 	for _, option := range options {

@@ -15,13 +15,13 @@ import (
 // Records with a null key are dropped, since they can meet nothing. Calls with
 // the same stream and name share the topic: see [plan.Route].
 func Repartition[K, V any](s Stream[K, V], name string) Stream[K, V] {
-	return RepartitionInto(s, name, 0)
+	return repartition(s, name, 0, false)
 }
 
-// RepartitionInto is Repartition through a topic with so many partitions; 0: as many as
+// RepartitionInto is RepartitionAll through a topic with so many partitions; 0: as many as
 // its sources have.
 func RepartitionInto[K, V any](s Stream[K, V], name string, partitions int32) Stream[K, V] {
-	return repartition(s, name, partitions, false)
+	return repartition(s, name, partitions, true)
 }
 
 // RepartitionAll is Repartition with the records that have a null key, in any
@@ -61,7 +61,7 @@ func repartition[K, V any](s Stream[K, V], name string, partitions int32, nullKe
 	})
 	if route.Source == nil {
 		if route.DropsNullKeys {
-			s = withoutNullKeys(s, keys.IsNull)
+			s = withoutNullKeys(s, keys.IsNull, route)
 		}
 		sink := Sink(s, topic, true, keys, values)
 		sink.Partitions = partitions
@@ -73,8 +73,12 @@ func repartition[K, V any](s Stream[K, V], name string, partitions int32, nullKe
 	return Stream[K, V]{T: s.T, Node: route.Source, Keys: keys, Values: values}
 }
 
-func withoutNullKeys[K, V any](s Stream[K, V], isNull func(K) bool) Stream[K, V] {
+// withoutNullKeys drops records with a null key, unless an operator that shares the route later needs them.
+func withoutNullKeys[K, V any](s Stream[K, V], isNull func(K) bool, route *plan.Route) Stream[K, V] {
 	out := Then(s, "filter", "", func(env plan.Env, n *plan.Node, next Next[K, V]) Next[K, V] {
+		if !route.DropsNullKeys {
+			return next
+		}
 		return func(r processor.Record[K, V]) error {
 			if isNull(r.Key) {
 				env.Drop(n, "null key before a repartition topic")

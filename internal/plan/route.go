@@ -14,8 +14,8 @@ type Route struct {
 	By            any    // the identity of From's function, if GroupBy has added From
 	Keys, Values  string // names of the encodings
 	Partitions    int32  // as Node.Partitions
-	DropsNullKeys bool
-	Source        *Node // reads the topic
+	DropsNullKeys bool   // no operator behind the topic takes them
+	Source        *Node  // reads the topic
 }
 
 // Route returns the route of a name, or nil.
@@ -36,6 +36,7 @@ func (g *Graph) AddRoute(name string, r *Route) *Route {
 		g.Fail(Site(), "repartition topic %q is shared with the step of %s, %s, or give this step another name",
 			g.Repartition(name), first.Source.Site, conflict)
 	}
+	first.DropsNullKeys = first.DropsNullKeys && r.DropsNullKeys
 	return first
 }
 
@@ -48,8 +49,6 @@ func (r *Route) conflict(other *Route) string {
 			r.Keys, r.Values, other.Keys, other.Values)
 	case r.Partitions != other.Partitions:
 		return "which asks for another number of partitions: put one Repartition before both steps"
-	case r.DropsNullKeys != other.DropsNullKeys:
-		return "and only one of them takes records with a null key: drop those by one Repartition before both steps"
 	}
 	return ""
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
-	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
 )
@@ -29,7 +28,7 @@ func prefixed(prefix string) func(k, v string) string {
 
 func TestStepsThatDisagreeDoNotShareATopic(t *testing.T) {
 	other := text("in").KeySerde()
-	other.Name, other.IsNull = "other", func(s string) bool { return s == "" }
+	other.Name = "other"
 	named := kstream.Named("g")
 	for want, define := range map[string]func(*processor.Topology, stream){
 		"key function": func(_ *processor.Topology, s stream) {
@@ -47,10 +46,6 @@ func TestStepsThatDisagreeDoNotShareATopic(t *testing.T) {
 		"number of partitions": func(_ *processor.Topology, s stream) {
 			s.GroupByKey(named)
 			s.Repartition("g", kstream.Partitions(3))
-		},
-		"null key": func(app *processor.Topology, s stream) {
-			s.Keys(other).GroupByKey(named)
-			s.Keys(other).LeftJoinTable(ktable.From(app, "t", text("t")), func(v string, _ opt.V[string]) string { return v }, named)
 		},
 	} {
 		app := processor.NewTopology("app")
