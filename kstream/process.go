@@ -3,6 +3,8 @@
 package kstream
 
 import (
+	"slices"
+
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/retry"
@@ -13,6 +15,9 @@ import (
 // types, at any time, and uses the stores that Process is given. The key's partition
 // no longer holds behind it, so a grouping that follows needs a name. An error that f
 // returns meets the step's policy.
+//
+// If the key may have changed before an operator with a store, call [KStream.Repartition] first, or see [processor.PerPartition].
+// Otherwise the application does not start with more than one partition.
 func (s *KStream[K, V]) Process[K2, V2 any](name string, f func(pc *processor.Context[K2, V2], r processor.Record[K, V]) error, stores ...processor.StoreRef) *KStream[K2, V2] {
 	return s.ProcessWith(name, func(pc *processor.Context[K2, V2]) (func(processor.Record[K, V]) error, error) {
 		return func(r processor.Record[K, V]) error { return f(pc, r) }, nil
@@ -68,7 +73,7 @@ func process[K, V, K2, V2 any](s *KStream[K, V], op, name string, open func(*pro
 		}, err
 	}, definitions(stores)...)
 	out.Node.OwnState, out.Node.Use.TakesHeaders = true, true
-	out.Node.Strewn = s.end.Rekeyed && len(stores) > 0
+	out.Node.Strewn = s.end.Rekeyed && needKeysTogether(stores)
 	retry.Allow(s.end, out.Node)
 	return out
 }
@@ -110,6 +115,11 @@ func triedAgain[K, V any](env plan.Env, n *plan.Node, f func(processor.Record[K,
 		err = f(r)
 	}
 	return nil
+}
+
+// needKeysTogether reports whether one of the stores needs all records of a key in one task.
+func needKeysTogether(stores []processor.StoreRef) bool {
+	return slices.ContainsFunc(stores, func(s processor.StoreRef) bool { return !s.Plan().PerPartition })
 }
 
 func definitions(stores []processor.StoreRef) []*plan.Store {

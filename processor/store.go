@@ -81,3 +81,12 @@ type StoreRef interface{ Plan() *plan.Store }
 
 // Plan is the definition, as the DSL packages of this module read it.
 func (s *Store[S]) Plan() *plan.Store { return s.def }
+
+// PerPartition declares that s is right with the records of each partition as they are, and returns it. An operator behind
+// SelectKey, Map or Process may then use it without a Repartition: for partial sums, for a cache, or if the key has not changed.
+//
+//	byRegion.ProcessWith("presum", presum, processor.PerPartition(sums))
+func PerPartition(s StoreRef) StoreRef {
+	s.Plan().PerPartition = true
+	return s
+}

@@ -128,6 +128,8 @@ type Store struct {
 	// Drains says that the store has the only copy of records on their way, and removes them once they are sent on.
 	Drains bool
 	Rows   Rows
+	// PerPartition says that the program does not need all records of a key to reach one task's part of the store.
+	PerPartition bool
 	// Rules are for the description.
 	Rules Rules
 	// Java is what a take-over from Kafka Streams goes by.

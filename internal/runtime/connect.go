@@ -81,7 +81,6 @@ func (a *App) setUpTopics(ctx context.Context) error {
 		return err
 	}
 	a.warn(s.Findings)
-	a.warnStrewn(s.Counts)
 	a.warnRetractions()
 	a.tellLeftovers(all, s.Matches)
 	known := topics.NewSet(a.plan, s, nil)

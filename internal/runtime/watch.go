@@ -12,7 +12,6 @@ import (
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/task"
 	"github.com/millrace/millrace/internal/runtime/topics"
 )
 
@@ -243,18 +242,6 @@ func (a *App) warn(findings []topics.Finding) {
 			continue
 		}
 		a.log.Warn("a topic is not as it should be", "topic", f.Topic, "problem", f.Problem)
-	}
-}
-
-// warnStrewn tells of steps whose stores have parts of a key in several tasks.
-func (a *App) warnStrewn(partitions map[string]int32) {
-	for _, s := range a.plan.Subs {
-		for _, n := range s.Nodes {
-			if n.Strewn && slices.ContainsFunc(s.Sources, func(in *plan.Node) bool { return partitions[in.Topic] > 1 }) {
-				a.log.Warn("a step keeps rows by a key that was changed before it: records of one key are in several partitions, each with rows of its own; "+
-					"Repartition the stream first, or write the topic with that key", "step", task.Describe(n))
-			}
-		}
 	}
 }
 

@@ -146,6 +146,7 @@ func survey(ctx context.Context, c link.Cluster, p *plan.Plan) (*Survey, error) 
 	}
 	s.groups = p.Copartitioned(matches)
 	s.settleCounts(internals, s.groups)
+	s.checkOwnStores(p)
 	s.checkKeyEncodings(p)
 	return s, s.checkInternals(ctx, c, internals)
 }
