@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// Expire deletes a row when stream time is life past the row's timestamp, so each update prolongs its life. The deletion
+// Expire deletes a row when stream time is life past the highest timestamp of its updates. The deletion
 // is a change like any other: it is sent on, with the time at which the row expired, and the changelog gets a tombstone.
 // An aggregation starts afresh with the next value.
 //
@@ -100,7 +100,7 @@ func (e *expiring[K, V]) before(key K, timestamp, now int64) (err error) {
 	if err := e.expire(now); err != nil || e.keys.IsNull != nil && e.keys.IsNull(key) {
 		return err
 	}
-	if e.allTimed && e.hasRowUpTo(key, timestamp) {
+	if e.allTimed && e.hasRow(key) {
 		return nil
 	}
 	if e.key, err = e.keys.Append(e.key[:0], key); err != nil {
@@ -109,11 +109,11 @@ func (e *expiring[K, V]) before(key K, timestamp, now int64) (err error) {
 	return e.timers.set(e.key, timestamp)
 }
 
-// hasRowUpTo reports whether key has a row that is not after timestamp. It leaves an error to the next step, which reads
+// hasRow reports whether key has a row, whose timestamp never goes back. It leaves an error to the next step, which reads
 // the same row.
-func (e *expiring[K, V]) hasRowUpTo(key K, timestamp int64) bool {
+func (e *expiring[K, V]) hasRow(key K) bool {
 	c, err := e.rows.Cell(key)
-	return err == nil && c.OK && c.Timestamp <= timestamp
+	return err == nil && c.OK
 }
 
 // expire deletes the rows whose life is over.

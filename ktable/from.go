@@ -78,7 +78,7 @@ func rowSerde[V any](values serde.Serde[V]) serde.Serde[opt.V[V]] {
 
 // rowsOf keeps rows in a store and sends on their changes. It follows KTableSource
 // of Kafka Streams: a row that comes with an older timestamp counts all the same.
-// The old row is read only if a later step needs it.
+// The old row is read only if a later step needs it, or if rows expire: such a row keeps its highest timestamp.
 func rowsOf[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Serde[V], o tableOptions) *KTable[K, V] {
 	o.refuse(in.T, "a table that aggregates nothing", "DeleteIf")
 	if o.history.OK {
@@ -87,7 +87,7 @@ func rowsOf[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Ser
 	what := fmt.Sprintf("store %q", name)
 	keys := flow.KeySerde(in, what)
 	def, need := keyValue(in.T, name, keys, values), &oldNeed{foresees: true}
-	withExpiry := expiry[K, opt.V[V], V](in, def, o.life, true)
+	withExpiry, expires := expiry[K, opt.V[V], V](in, def, o.life, true), o.life.OK
 	out := flow.Then(in, "table", name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, opt.V[V]] {
 		store, reads := env.Store(name).(*state.KeyValueStore[K, V]), oldReads{need: need}
 		return func(r processor.Record[K, opt.V[V]]) error {
@@ -96,13 +96,13 @@ func rowsOf[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Ser
 				return nil
 			}
 			var old opt.V[V]
-			if reads.next(!r.Value.OK || values.IsNull != nil && values.IsNull(r.Value.Value)) {
+			if expires || reads.next(!r.Value.OK || values.IsNull != nil && values.IsNull(r.Value.Value)) {
 				c, err := store.Cell(r.Key)
 				if err != nil {
 					return err
 				}
 				old = opt.V[V]{Value: c.Value, OK: c.OK}
-				set(store, c, r.Value, r.Timestamp)
+				set(store, c, r.Value, later(r.Timestamp, expires && c.OK, c.Timestamp))
 			} else if err := put(store, r.Key, r.Value, r.Timestamp); err != nil {
 				return err
 			}

@@ -37,10 +37,12 @@ func naiveExpiry(all []input, life int64, adds bool) (kept rows, met []change) {
 			met = append(met, change{Key: in.Key, Value: opt.Some(mixed(in.Value, old)), Timestamp: in.Timestamp})
 		case !in.Value.OK:
 			delete(kept, in.Key)
-		case adds && old.OK:
+		case !old.OK:
+			kept[in.Key], times[in.Key] = in.Value.Value, in.Timestamp
+		case adds:
 			kept[in.Key], times[in.Key] = old.Value+in.Value.Value, max(times[in.Key], in.Timestamp)
 		default:
-			kept[in.Key], times[in.Key] = in.Value.Value, in.Timestamp
+			kept[in.Key], times[in.Key] = in.Value.Value, max(times[in.Key], in.Timestamp)
 		}
 	}
 	return kept, met
@@ -115,7 +117,7 @@ func TestRowsThatAreOlderThanTheOptionExpire(t *testing.T) {
 	same(t, "rows", 10, len(d.All(state.KeyValue[string, string]("rows"))))
 }
 
-// Each change that is older than its row adds a timer. Those of a key that never expires must not pile up.
+// Before the pass over the rows has ended, each change that is older than its row adds a timer. Those of a key that never expires must not pile up.
 func TestAKeyKeepsOneTimer(t *testing.T) {
 	top := processor.NewTopology("app")
 	ktable.FromWith(top, "rows", named("in"), ktable.Expire(ms(20)))
@@ -129,7 +131,7 @@ func TestAKeyKeepsOneTimer(t *testing.T) {
 	same(t, "rows of timers", 2, run.Rows("rows-expiry"))
 }
 
-func TestAnOlderChangeShortensTheLifeOfARow(t *testing.T) {
+func TestARowExpiresByItsHighestTimestamp(t *testing.T) {
 	top := processor.NewTopology("app")
 	ktable.FromWith(top, "rows", named("in"), ktable.Expire(ms(20)))
 	d := testdriver.New(t, top, processor.Config{})
@@ -138,5 +140,7 @@ func TestAnOlderChangeShortensTheLifeOfARow(t *testing.T) {
 		c.Value = opt.Some("v")
 		d.Pipe(withNulls("in"), c)
 	}
+	same(t, "rows", 2, len(d.All(state.KeyValue[string, string]("rows"))))
+	d.Pipe(withNulls("in"), change{Key: "b", Value: opt.Some("v"), Timestamp: 130})
 	same(t, "rows", 1, len(d.All(state.KeyValue[string, string]("rows"))))
 }
