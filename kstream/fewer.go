@@ -4,7 +4,9 @@ package kstream
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/internal/flow"
@@ -14,20 +16,24 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// DropDuplicates drops and counts a record if one with the same key and the same id has passed less than within ago. The time
-// is the highest timestamp that the step has seen in its partition. A duplicate does not prolong it.
+// DropDuplicates drops and counts a record if one with the same key and the same id has passed less than within before the
+// record's timestamp, or after it. A record passes at the highest timestamp that the operator has seen in its partition. A
+// duplicate does not prolong the time.
 //
 //	charges.DropDuplicates("seen", 24*time.Hour, func(_ string, c Charge) string { return c.ID })
 //
 // The ids are kept in the store of that name; they are encoded as keys of their type are. Records with a null key or id pass.
 // If the key was changed before, the records go through the repartition topic of that name.
-func (s *KStream[K, V]) DropDuplicates[ID any](name string, within time.Duration, id func(K, V) ID) *KStream[K, V] {
+//
+// A record may be up to within behind the highest timestamp. Of an older one the operator may no longer know whether it is a
+// duplicate. It then meets the operator's policy, which by default stops the application: see [KStream.OnError] and [PassLate].
+func (s *KStream[K, V]) DropDuplicates[ID any](name string, within time.Duration, id func(K, V) ID, options ...DuplicatesOption) *KStream[K, V] {
 	what := fmt.Sprintf("DropDuplicates %q", name)
 	needFunction(s.end.T, what, id != nil)
 	keys, ids := flow.KeySerde(s.end, what), idSerde[ID](s.end.T, what)
 	store := passed.AddStore(s.end.T.Graph(), name, fmt.Sprintf("id(%s,%s)", keys.Name, ids.Name), period(s.end.T, what, within), 2)
 	store.Rows, store.Warmers = plan.Rows{Format: plan.DuplicateRows, Suffix: keys.Suffix}, plan.NoWarmers
-	return thinned(s, what, "drop-duplicates", "duplicate", store, keys, (*passed.Marks).First, func(b []byte, k K, v V) ([]byte, error) {
+	return thinned(s, what, "drop-duplicates", "duplicate", store, keys, firstOnly(store, within, options), func(b []byte, k K, v V) ([]byte, error) {
 		x, length := id(k, v), len(b)
 		if ids.IsNull != nil && ids.IsNull(x) {
 			return nil, nil
@@ -35,6 +41,21 @@ func (s *KStream[K, V]) DropDuplicates[ID any](name string, within time.Duration
 		b, err := ids.Append(b, x)
 		return binary.BigEndian.AppendUint32(b, uint32(length)), err
 	})
+}
+
+// A DuplicatesOption is an option of [KStream.DropDuplicates].
+type DuplicatesOption struct{ passLate bool }
+
+// PassLate lets a record pass that is too late for DropDuplicates to know whether it is a duplicate.
+func PassLate() DuplicatesOption { return DuplicatesOption{passLate: true} }
+
+// firstOnly returns what builds the test of DropDuplicates in a task.
+func firstOnly(store *plan.Store, within time.Duration, options []DuplicatesOption) func(plan.Env, *plan.Node) passed.Test {
+	passLate := slices.Contains(options, PassLate())
+	if !passLate {
+		store.MaxDisorderMs = within.Milliseconds()
+	}
+	return func(env plan.Env, n *plan.Node) passed.Test { return passed.First(env, n, passLate) }
 }
 
 // Throttle lets the first records of each key pass, so many per period, and drops and counts the others. Periods are counted
@@ -52,15 +73,15 @@ func (s *KStream[K, V]) Throttle[D interface{ time.Duration }](name string, reco
 	keys := flow.KeySerde(s.end, what)
 	store := passed.AddStore(s.end.T.Graph(), name, keys.Name, period(s.end.T, what, time.Duration(per)), 1)
 	store.Rows = plan.Rows{Format: plan.ThrottleRows, Suffix: keys.Suffix}
-	return thinned(s, what, "throttle", "throttled", store, keys, func(m *passed.Marks, key []byte, at int64) (bool, error) {
-		return m.Count(key, at, int64(records))
+	return thinned(s, what, "throttle", "throttled", store, keys, func(env plan.Env, n *plan.Node) passed.Test {
+		return passed.Count(env, n, int64(records))
 	}, func(b []byte, _ K, _ V) ([]byte, error) { return b, nil })
 }
 
 // thinned adds a step that drops records by the marks in a store. extend makes the key of a record's mark from its encoded key;
 // if that is nil, the record passes.
 func thinned[K, V any](s *KStream[K, V], what, op, reason string, store *plan.Store, keys serde.Serde[K],
-	passes func(m *passed.Marks, key []byte, timestamp int64) (bool, error), extend func([]byte, K, V) ([]byte, error),
+	test func(plan.Env, *plan.Node) passed.Test, extend func([]byte, K, V) ([]byte, error),
 ) *KStream[K, V] {
 	in := s.end
 	if s.keyless() {
@@ -70,7 +91,7 @@ func thinned[K, V any](s *KStream[K, V], what, op, reason string, store *plan.St
 		in = flow.RepartitionAll(in, store.Name)
 	}
 	out := flow.Then(in, op, store.Name, func(env plan.Env, n *plan.Node, next flow.Next[K, V]) flow.Next[K, V] {
-		marks, buf := passed.Open(env, store.Name), []byte{}
+		passes, buf := test(env, n), []byte{}
 		return func(r processor.Record[K, V]) error {
 			if keys.IsNull != nil && keys.IsNull(r.Key) {
 				return next(r)
@@ -86,8 +107,11 @@ func thinned[K, V any](s *KStream[K, V], what, op, reason string, store *plan.St
 				return next(r)
 			}
 			buf = key
-			ok, err := passes(marks, key, r.Timestamp)
+			ok, err := passes(key, r.Timestamp)
 			if err != nil {
+				if errors.Is(err, passed.ErrTooLate) {
+					_, err = env.Failed(n, plan.Processing, 0, err)
+				}
 				return err
 			}
 			if !ok {

@@ -52,7 +52,7 @@ func topology() *processor.Topology {
 	bad := processor.DeadLetter("bad-usage")
 	kstream.From(t, Usage).OnError(bad).
 		TryMapValues(check).OnError(bad).
-		DropDuplicates("billed", resendFor, func(_ string, u Use) string { return u.ID }).
+		DropDuplicates("billed", resendFor, func(_ string, u Use) string { return u.ID }).OnError(bad).
 		GroupByKey().
 		Fold("bills", func(b opt.V[Bill], u Use) opt.V[Bill] {
 			return opt.Some(Bill{b.Value.Uses + 1, b.Value.Cents + u.Cents})

@@ -11,6 +11,7 @@ package passed
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 
@@ -56,26 +57,47 @@ func AddStore(g *plan.Graph, name, keys string, period, periods int64) *plan.Sto
 	})
 }
 
-// Marks are those of one step in one task.
-type Marks struct {
+// A marker has the marks of one operator in one task.
+type marker struct {
 	env    plan.Env
 	store  *state.WindowStore[[]byte, mark]
 	period int64
 	life   uint32 // tells this start of the task from others
 }
 
-// Open returns the marks in a store of [AddStore].
-func Open(env plan.Env, name string) *Marks {
+func open(env plan.Env, name string) *marker {
 	store := env.Store(name).(*state.WindowStore[[]byte, mark])
-	return &Marks{env: env, store: store, period: store.Options().Size, life: rand.Uint32()}
+	return &marker{env: env, store: store, period: store.Options().Size, life: rand.Uint32()}
 }
 
-// First reports whether no record of the key has passed less than a period ago, and if so notes that this one does. The store
-// must keep two periods.
-func (m *Marks) First(key []byte, timestamp int64) (bool, error) {
+// A Test reports whether a record with a key and a timestamp passes, and if so notes that.
+type Test = func(key []byte, timestamp int64) (bool, error)
+
+// ErrTooLate is the error of a [Test] that cannot tell.
+var ErrTooLate = errors.New("the record may be a duplicate of one that is no longer remembered")
+
+// First returns the test of DropDuplicates for n, whose store of [AddStore] must keep two periods. A record passes unless one of
+// its key has passed later than a period before the record's timestamp.
+//
+// A record that is older than both periods may be the copy of one whose mark is gone. It gets [ErrTooLate], unless passLate is set.
+func First(env plan.Env, n *plan.Node, passLate bool) Test {
+	// After a crash the store's time may be ahead of the committed offsets. By it, records that are read again would be too late.
+	m, seen := open(env, n.Name), env.Observed(n)
+	return func(key []byte, timestamp int64) (bool, error) {
+		*seen = max(*seen, timestamp)
+		if late := *seen - timestamp; !passLate && late > m.period && late-m.period > *seen%m.period {
+			return false, fmt.Errorf("%w: it is %s older than the latest record, and ids are remembered for %s. "+
+				"Choose a longer duration, handle such records with OnError, or let them pass with the option kstream.PassLate",
+				ErrTooLate, plan.Ms(late), plan.Ms(m.period))
+		}
+		return m.first(key, timestamp)
+	}
+}
+
+func (m *marker) first(key []byte, timestamp int64) (bool, error) {
 	now, start := m.observe(timestamp)
 	c, err := m.store.Cell(key, start)
-	if err != nil || m.blocks(c, now) {
+	if err != nil || m.blocks(c, timestamp) {
 		return false, err
 	}
 	var before *state.Cell[mark]
@@ -87,19 +109,24 @@ func (m *Marks) First(key []byte, timestamp int64) (bool, error) {
 		return false, err
 	case before == nil:
 		return m.store.Set(c, m.mark(now), now), nil
-	case m.blocks(before, now):
+	case m.blocks(before, timestamp):
 		return false, nil
 	}
 	return m.store.Put(key, start, m.mark(now), now)
 }
 
-// blocks reports whether a cell has the mark of another record, which has passed less than a period ago.
-func (m *Marks) blocks(c *state.Cell[mark], now int64) bool {
-	return c.OK && now-c.Value.n < m.period && !m.uncommitted(c.Value)
+// blocks reports whether a cell has the mark of another record, which has passed later than a period before timestamp.
+func (m *marker) blocks(c *state.Cell[mark], timestamp int64) bool {
+	return c.OK && timestamp-c.Value.n < m.period && !m.uncommitted(c.Value)
 }
 
-// Count reports whether fewer than most records of the key have passed in the present period, and if so counts this one.
-func (m *Marks) Count(key []byte, timestamp, most int64) (bool, error) {
+// Count returns the test of Throttle for n. A record passes if fewer than most records of its key have passed in the present period.
+func Count(env plan.Env, n *plan.Node, most int64) Test {
+	m := open(env, n.Name)
+	return func(key []byte, timestamp int64) (bool, error) { return m.count(key, timestamp, most) }
+}
+
+func (m *marker) count(key []byte, timestamp, most int64) (bool, error) {
 	now, start := m.observe(timestamp)
 	switch c, err := m.store.Cell(key, start); {
 	case err != nil:
@@ -114,14 +141,14 @@ func (m *Marks) Count(key []byte, timestamp, most int64) (bool, error) {
 }
 
 // observe returns the step's time with a record's timestamp, and the start of its period.
-func (m *Marks) observe(timestamp int64) (now, start int64) {
+func (m *marker) observe(timestamp int64) (now, start int64) {
 	m.store.Observe(timestamp)
 	now = m.store.ObservedTime()
 	return now, now - now%m.period
 }
 
 // mark returns a mark of the record in hand.
-func (m *Marks) mark(n int64) mark {
+func (m *marker) mark(n int64) mark {
 	c := m.env.Current()
 	if c.Raw == nil || c.Again {
 		return mark{n: n, offset: -1, life: m.life}
@@ -130,7 +157,7 @@ func (m *Marks) mark(n int64) mark {
 }
 
 // uncommitted reports whether the record in hand, or a later one of its partition, made a mark before the task started.
-func (m *Marks) uncommitted(old mark) bool {
+func (m *marker) uncommitted(old mark) bool {
 	if old.life == m.life {
 		return false
 	}

@@ -130,6 +130,8 @@ type Store struct {
 	Rows   Rows
 	// PerPartition says that the program does not need all records of a key to reach one task's part of the store.
 	PerPartition bool
+	// MaxDisorderMs is how far records may be out of order before the store's operator fails; 0: it does not.
+	MaxDisorderMs int64
 	// Rules are for the description.
 	Rules Rules
 	// Java is what a take-over from Kafka Streams goes by.

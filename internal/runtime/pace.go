@@ -44,15 +44,16 @@ func feeds(sub *plan.Sub) bool {
 	return slices.ContainsFunc(sub.Nodes, func(n *plan.Node) bool { return n.Kind == plan.Sink && n.Internal })
 }
 
-// widestStrides returns, by topology, half of the shortest grace period behind a repartition topic. Windows without one
-// set no bound: they drop records at any stride, and each stride costs a round trip to the broker.
+// widestStrides returns, by topology, half of the shortest grace period or duration of DropDuplicates behind a repartition
+// topic. Windows without a grace period set no bound: they drop records at any stride, and each stride costs a round trip to
+// the broker.
 func widestStrides(p *plan.Plan) map[string]int64 {
 	strides := map[string]int64{}
 	for _, sub := range p.Subs {
 		for _, n := range sub.Nodes {
 			for _, st := range n.Stores {
-				half := cmp.Or(st.Rules.GraceMs/2, task.Never)
-				if st.Rules.Windows != "" && repartitioned(n) {
+				half := cmp.Or(st.Rules.GraceMs/2, st.MaxDisorderMs/2, task.Never)
+				if (st.Rules.Windows != "" || st.MaxDisorderMs > 0) && repartitioned(n) {
 					strides[sub.Topology] = min(half, cmp.Or(strides[sub.Topology], half))
 				}
 			}

@@ -3,6 +3,7 @@
 package runtime_test
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,4 +55,28 @@ func TestAnOldBacklogStaysWithinTheGracePeriod(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnOldBacklogStaysWithinTheDurationOfDropDuplicates(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const ids = 2000
+		c, began := cluster(4), time.Now().Add(-72*time.Hour).UnixMilli()
+		for i := range int64(2 * ids) { // the two copies of an id are in different partitions
+			c.Append("in", int32(i%4), plan.Raw{Key: []byte("k"), Value: fmt.Append(nil, i/2), Timestamp: began + i*500})
+		}
+		id := func(_, v string) string { return v }
+		a := app(t, c, defined(t, func(top *processor.Topology) {
+			kstream.From(top, plain("in")).SelectKey(id).DropDuplicates("seen", time.Minute, id)
+		}), func(cfg *runtime.Config) { cfg.Workers = 2 })
+		time.Sleep(3 * time.Minute) // of the bubble
+		dropped := int64(0)
+		for _, at := range a.Progress().Tasks {
+			for _, n := range at.Dropped {
+				dropped += n
+			}
+		}
+		if err := closeApp(a); err != nil || dropped != ids {
+			t.Errorf("%d duplicates are dropped, want %d; error: %v", dropped, ids, err)
+		}
+	})
 }

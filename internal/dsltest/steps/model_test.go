@@ -110,9 +110,10 @@ func TestDropDuplicatesEqualsItsModel(t *testing.T) {
 	trials(t, func(t *testing.T, rnd *rand.Rand, start func(func(stream) stream) *trial) {
 		within := time.Duration(1+rnd.IntN(30)) * 10 * time.Second
 		passed := map[[2]string]int64{}
-		start(func(s stream) stream { return s.DropDuplicates("seen", within, id) }).check(t, func(r record, now int64) bool {
+		start(func(s stream) stream { return s.DropDuplicates("seen", within, id, kstream.PassLate()) }).check(t, func(r record, now int64) bool {
 			who := [2]string{r.Key, id(r.Key, r.Value)}
-			if at, ok := passed[who]; ok && now-at < within.Milliseconds() {
+			period := within.Milliseconds()
+			if at, ok := passed[who]; ok && r.Timestamp-at < period && at/period >= now/period-1 {
 				return false
 			}
 			passed[who] = now
