@@ -105,6 +105,7 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 	}
 	l := joinInput(left.end, name+"-left", kind != innerJoin)
 	r := joinInput(right.end, name+"-right", kind == outerJoin)
+	flow.CheckWindowSizes(l.T, l.Keys.Name, r.Keys.Name)
 	if !l.Keys.Valid() {
 		l.Keys = r.Keys
 	}

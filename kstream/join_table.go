@@ -46,6 +46,7 @@ func joinTable[K, V, V2, R any](s *KStream[K, V], t *ktable.KTable[K, V2], op st
 	case in.Rekeyed:
 		in = s.partitioned(options)
 	}
+	flow.CheckWindowSizes(in.T, in.Keys.Name, t.Changes().Keys.Name)
 	row, stores := rowsFor(t)
 	if o.grace != 0 {
 		_, history := t.LookupAsOf()

@@ -18,7 +18,7 @@ import (
 //	accounts.Join(balances, func(a Account, cents int64) Statement { ... })
 //
 // The topics of the two tables must have the same number of partitions, and be partitioned alike. With
-// [Store] the result has a store of its own.
+// [Store] the result has a store of its own. Tables of time windows must have the same window size.
 func (t *KTable[K, V]) Join[V2, R any](other *KTable[K, V2], f func(V, V2) R, options ...Option) *KTable[K, R] {
 	return joinTables(t, other, "join", false, false, func(v opt.V[V], v2 opt.V[V2]) R { return f(v.Value, v2.Value) }, gather(options))
 }
@@ -37,6 +37,7 @@ func (t *KTable[K, V]) OuterJoin[V2, R any](other *KTable[K, V2], f func(opt.V[V
 // joins its changes with the row that the other table has. aAlone and bAlone say whose rows make a result
 // without a match.
 func joinTables[K, A, B, R any](a *KTable[K, A], b *KTable[K, B], op string, aAlone, bAlone bool, f func(opt.V[A], opt.V[B]) R, o tableOptions) *KTable[K, R] {
+	flow.CheckWindowSizes(a.changes.T, a.changes.Keys.Name, b.changes.Keys.Name)
 	a, b = operand(a), operand(b)
 	as, aStores := a.Lookup()
 	bs, bStores := b.Lookup()
