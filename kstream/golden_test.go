@@ -87,6 +87,7 @@ type vectorRow struct {
 //  8. A null key does not end a left join with grace: rightWaiting.
 //  9. An update of a session has the headers of its record: rightSessions.
 //  10. Repartition keeps records with a null key: keepNullKeys.
+//  11. A late record counts once, however many windows it misses: countLateOnce.
 func TestGoldenStreams(t *testing.T) {
 	streams := func(name string) bool { return !strings.HasPrefix(name, "query_") } // package query has these
 	recorded.Vectors(t, "streams", streams, func(t *testing.T, v *vector) {
@@ -96,6 +97,7 @@ func TestGoldenStreams(t *testing.T) {
 		v.rightWaiting(t)
 		v.rightCogroups()
 		v.keepNullKeys()
+		v.countLateOnce()
 		build := goldenTopologies[v.TopologyID]
 		if build == nil {
 			t.Fatalf("the topology %q is unknown", v.TopologyID)
@@ -188,9 +190,6 @@ func (v *vector) check(t *testing.T, top goldenTopology, got []vectorOutput, d *
 	var dropped int64
 	for _, n := range drops {
 		dropped += n
-	}
-	if strings.Contains(v.TopologyID, "sliding") && dropped > v.Dropped {
-		dropped = v.Dropped // a record is late for each closed window that is still known, and more are
 	}
 	if v.Dropped != dropped {
 		t.Errorf("%d records were dropped, Kafka Streams drops %d: %v", dropped, v.Dropped, drops)

@@ -44,11 +44,14 @@ func (s *slidingAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
 	}
 	*s.observed = max(*s.observed, r.Timestamp)
 	closed := *s.observed - s.grace
-	switch late := r.Timestamp+s.length <= closed; {
-	case late && s.late != nil:
+	missesAll := r.Timestamp+s.length <= closed
+	if missesAll && s.late != nil {
 		return s.late(*r)
-	case late:
-		s.env.DropLate(s.node, closed-r.Timestamp-s.length+1)
+	}
+	if firstEnd := max(r.Timestamp, s.size); firstEnd < closed { // the record counts once, however many windows it misses
+		s.env.DropLate(s.node, closed-firstEnd)
+	}
+	if missesAll {
 		return nil
 	}
 	if err := s.slide(r, closed); err != nil {
@@ -176,7 +179,6 @@ func (s *slidingAggregation[K, V, A]) after(r *processor.Record[K, V], of opt.V[
 // has closed.
 func (s *slidingAggregation[K, V, A]) put(r *processor.Record[K, V], start int64, from opt.V[state.Row[A]], closed int64) error {
 	if start+s.length <= closed {
-		s.env.DropLate(s.node, closed-start-s.length+1)
 		return nil
 	}
 	was, old, ts := opt.V[A]{Value: from.Value.Value, OK: from.OK}, opt.None[A](), r.Timestamp

@@ -162,9 +162,11 @@ func (t *timeAggregation[K, V, A]) take(r *processor.Record[K, V], closed int64)
 	if t.late != nil && last+length <= closed {
 		return t.late(*r)
 	}
+	if first+length <= closed { // the record counts once, however many windows it misses
+		t.env.DropLate(t.node, closed-first-length+1)
+	}
 	for start := first; start <= last; start += t.advance {
 		if start+length <= closed {
-			t.env.DropLate(t.node, closed-start-length+1)
 			continue
 		}
 		if err := t.update(r, start, start+length); err != nil {

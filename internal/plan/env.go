@@ -42,8 +42,8 @@ type Env interface {
 	Drop(n *Node, reason string)
 	// DropMany is Drop for so many.
 	DropMany(n *Node, reason string, count int)
-	// DropLate is Drop for a record that a window of n would have taken with a grace period
-	// that is longer by so many ms.
+	// DropLate is Drop for a record that misses windows of n, once for all of them. They would have taken it with a
+	// grace period that is longer by so many ms.
 	DropLate(n *Node, by int64)
 	// Aside counts a record that comes too late for n, and that n passes on to steps of the
 	// program for such records.

@@ -105,11 +105,12 @@ func (l *dropLog) tell(log *slog.Logger, now time.Time) {
 		case d.Reason != task.Late:
 			log.Info("records are dropped by the rules of a step", "step", d.Node, "reason", d.Reason, "dropped", u.records, "of", of)
 		case isMany(u.records, of):
-			advice := "MaxTaskIdle helps if one input lags behind another"
+			advice := "Possible causes: disorder at the producer (a longer Grace takes the records), an input that lags behind another (see MaxTaskIdle), " +
+				"a record that is dated ahead (see MaxAhead), or a backlog that a repartition topic has put out of order"
 			if u.apart {
-				advice = "instances do not keep step with each other before a repartition topic, so work off a long backlog with one instance"
+				advice += ". Several instances write that topic: if this is a backlog, work it off with one instance"
 			}
-			log.Warn("windows drop many late records: a longer Grace would take them, and Late keeps them; "+advice,
+			log.Warn("windows drop many late records, which Late can keep. "+advice,
 				"step", d.Node, "dropped", u.records, "of", of, "most_are_late_by_less_than", u.lateness.Most())
 		case now.Sub(u.since) < warnEvery:
 			continue // they may become many

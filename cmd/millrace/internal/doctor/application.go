@@ -14,7 +14,7 @@ import (
 
 // mends say what helps against records that are dropped, by the reason that the application gives.
 var mends = map[string]string{
-	"late":                         "the records are older than their window by more than its grace period: give it a longer one, or read them by Late",
+	"late":                         "the records came after the grace period of a window, and Late can keep them. The log says how late they were. Possible causes: disorder at the producer, an input that lags, a record that is dated ahead, or a backlog behind a repartition topic",
 	"null key":                     "the producer leaves out keys: write records with keys, or choose one by GroupBy or SelectKey",
 	"null value":                   "the producer leaves out values, and the step's type has no null: read the topic as a table, or as pointers",
 	"negative timestamp":           "the record has no time, or TimeBy gives none: a time of 0 is taken",
