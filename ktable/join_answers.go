@@ -14,8 +14,8 @@ import (
 )
 
 // answerAll answers subscriptions with the rows of the other table, and each of its changes to all who have
-// subscribed to the key.
-func answerAll[K2, V2 any](asked flow.Stream[K2, subscription], other *KTable[K2, V2], store string, keys serde.Serde[K2], join *plan.Foreign) flow.Stream[[]byte, answerOf[V2]] {
+// subscribed to the key. left says that the join is a left one, and life is lifeOfRows of the left table.
+func answerAll[K2, V2 any](asked flow.Stream[K2, subscription], other *KTable[K2, V2], store string, keys serde.Serde[K2], join *plan.Foreign, left bool, life int64) flow.Stream[[]byte, answerOf[V2]] {
 	def := addSubscribers(asked.T, store, plan.Rows{Format: plan.SubscriptionRows, Suffix: keys.Suffix, Foreign: join})
 	lookup, stores := other.Lookup()
 	if other.lags {
@@ -23,6 +23,7 @@ func answerAll[K2, V2 any](asked flow.Stream[K2, subscription], other *KTable[K2
 	}
 	answers := flow.Then(asked, "answer", "", func(env plan.Env, _ *plan.Node, next flow.Next[[]byte, answerOf[V2]]) flow.Next[K2, subscription] {
 		store, rows := env.Store(store).(*subscribers), lookup(env)
+		sweep := newSubscriptionSweep(store, life)
 		var place []byte
 		return func(r processor.Record[K2, subscription]) (err error) {
 			if place, err = appendForeign(place[:0], keys, r.Key); err != nil {
@@ -32,6 +33,10 @@ func answerAll[K2, V2 any](asked flow.Stream[K2, subscription], other *KTable[K2
 			place = append(place, r.Value.key...)
 			subscribes := r.Value.do == subscribe || r.Value.do == subscribeAnyhow
 			err = store.set(place, foreign, r.Value.home, subscribes, r.Timestamp)
+			// In an inner join, subscribeAnyhow may have the timestamp of an answer: see askAgain.
+			if err == nil && sweep != nil && (r.Value.do == subscribe || left && subscribes) {
+				err = sweep.saw(r.Value.home, r.Timestamp)
+			}
 			if err != nil || r.Value.do == unsubscribe {
 				return err
 			}

@@ -54,7 +54,7 @@ func joinForeign[K, V, K2, V2, R any](t *KTable[K, V], name string, other *KTabl
 	answers := answerSerde(flow.Values(top, other.values, what))
 
 	asked := flow.Source(top, ask, true, foreign.keys, subscriptionSerde)
-	answered := answerAll(asked, other, name+"-subscriptions", foreign.keys, &plan.Foreign{Subscriptions: ask, Answers: answer, Suffix: keys.Suffix})
+	answered := answerAll(asked, other, name+"-subscriptions", foreign.keys, &plan.Foreign{Subscriptions: ask, Answers: answer, Suffix: keys.Suffix}, left, lifeOfRows(t))
 	flow.ReturnSink(answered, answer, rawBytes, answers, func(_ []byte, a answerOf[V2], _ int32) int32 { return a.home })
 	back := flow.Source(top, answer, true, rawBytes, answers)
 	back.Node.Returns = true

@@ -64,7 +64,9 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 	}
 	return &KTable[window.SessionKey[K], A]{
 		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, lags: o.emit != window.OnUpdate,
-		closes: &closes[window.SessionKey[K]]{end: func(k window.SessionKey[K]) int64 { return k.End }, grace: least + 1, merge: true},
+		closes: &closes[window.SessionKey[K]]{
+			end: func(k window.SessionKey[K]) int64 { return k.End }, grace: least + 1, merge: true, store: def, life: max(w.Retention, w.Needed) + 1,
+		},
 		rows: func(env plan.Env) Rows[window.SessionKey[K], A] {
 			store := env.Store(name).(*state.SessionStore[K, A])
 			return func(k window.SessionKey[K]) (opt.V[A], int64, error) {

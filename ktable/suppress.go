@@ -76,6 +76,9 @@ type closes[K any] struct {
 	end   func(K) int64
 	grace int64 // ms from end until the window closes, one more where end is part of the window
 	merge bool  // windows replace each other, as sessions do
+
+	store *plan.Store // of the aggregation
+	life  int64       // ms; store no longer has a window once it takes a record that is so much later than one of the window
 }
 
 // Suppress returns a table whose changes are held back and then sent on, of each row only the latest.

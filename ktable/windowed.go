@@ -27,7 +27,7 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 	keys, values := flow.KeySerde(in, what), valuesOf[A](in.T, o, what)
 	steps.check(in.T, values.Name, what)
 	steps = deleting(in.T, steps, o, what)
-	def := windowStore(in.T, name, keys, values, spec, o)
+	def, life := windowStore(in.T, name, keys, values, spec, o)
 	need := &oldNeed{}
 	out := flow.ThenAside(in, op, name, opLate, late, func(env plan.Env, n *plan.Node, next flow.Next[window.Key[K], flow.Change[A]], late flow.Next[K, V]) flow.Next[K, V] {
 		next = sharing(steps, next)
@@ -69,7 +69,9 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 	}
 	return &KTable[window.Key[K], A]{
 		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate,
-		closes: &closes[window.Key[K]]{end: func(k window.Key[K]) int64 { return k.End }, grace: spec.GraceMs() + spec.LengthMs() - spec.SizeMs()},
+		closes: &closes[window.Key[K]]{
+			end: func(k window.Key[K]) int64 { return k.End }, grace: spec.GraceMs() + spec.LengthMs() - spec.SizeMs(), store: def, life: life,
+		},
 		rows: func(env plan.Env) Rows[window.Key[K], A] {
 			store := env.Store(name).(*state.WindowStore[K, A])
 			return func(k window.Key[K]) (opt.V[A], int64, error) {
@@ -80,8 +82,8 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 	}
 }
 
-// windowStore registers the store of an aggregation over time windows.
-func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[K], values serde.Serde[A], spec window.TimeSpec, o tableOptions) *plan.Store {
+// windowStore registers the store of an aggregation over time windows. life is that of [closes].
+func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[K], values serde.Serde[A], spec window.TimeSpec, o tableOptions) (def *plan.Store, life int64) {
 	w := state.WindowOptions{Size: spec.SizeMs(), Retention: retention(t, o, spec.RetentionMs(), fmt.Sprintf("store %q", name)), UntilReleased: o.emit == window.OnClose}
 	doneAfter, advance := int64(0), int64(1)
 	switch {
@@ -93,6 +95,8 @@ func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[
 		doneAfter, advance = spec.LengthMs(), spec.AdvanceMs()
 		w.Advance = advance
 	}
+	// The store's time is the start of the latest window. A calendar window may be longer than its size.
+	life = max(w.Retention, w.Needed) + 2*spec.LengthMs()
 	return t.Graph().AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: closingRows(name, keys.Suffix, o, doneAfter),
 		Rules: plan.Rules{Windows: windowsOf(spec), GraceMs: spec.GraceMs()},
@@ -100,7 +104,7 @@ func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[
 		Open: func(base state.Base, opt state.Options) state.Store {
 			return state.OpenWindow(name, keys, values, w, base, opt)
 		},
-	})
+	}), life
 }
 
 // A timeAggregation is an aggregation over time windows in one task.
