@@ -51,7 +51,7 @@ func (t *KTable[K, V]) GroupBy[K2 any](name string, f func(K, V) K2, options ...
 	}
 	what := fmt.Sprintf("group %q", name)
 	values := flow.Values(t.changes.T, t.values, what)
-	from := keptIf(t.vague || t.rows == nil, t, name+"-rows")
+	from := keptIf(t.vague, t, name+"-rows")
 	from.old.require()
 	keys, ok := o.keys.(serde.Serde[K2])
 	if !ok && o.keys != nil {

@@ -5,11 +5,13 @@ package tables
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/lives"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
@@ -80,6 +82,24 @@ func TestGroupsOfWindowsFollowTheirRows(t *testing.T) {
 			want[v[:1]] = members.Add(want[v[:1]], v)
 		}
 		same(t, fmt.Sprint("groups of kind ", kind, " ", emit), want, compacted(run.Read(withNulls("groups"))))
+	})
+}
+
+// Count windows know what they have sent on, unless they send at commits. A copy of their rows would keep every window for good.
+func TestGroupsOfCountWindowsKeepNoCopyOfTheRows(t *testing.T) {
+	lives.Trials(t, 12, func(t *testing.T, rnd *rand.Rand, cfg lives.Config) {
+		top := processor.NewTopology("app")
+		emit := []window.EmitMode{window.OnUpdate, window.OnCommit, window.OnClose}[rnd.IntN(3)]
+		spec := window.Count(3).Every(1 + rnd.IntN(3)).OrAfter(ms(20))
+		regrouped(kstream.From(top, named("l")).GroupByKey().CountWindows(spec).Emit(emit).Reduce("rows", concat))
+		copied := slices.ContainsFunc(top.Graph().Nodes, func(n *plan.Node) bool { return n.Name == "groups-rows" })
+		same(t, "rows are copied", emit == window.OnCommit, copied)
+		run, want := lives.New(t, rnd, top, cfg), rows{}
+		send(run, randomInput(rnd, 50, "l"))
+		for _, v := range compacted(run.Read(withNulls("rows"))) {
+			want[v[:1]] = members.Add(want[v[:1]], v)
+		}
+		same(t, "groups", want, compacted(run.Read(withNulls("groups"))))
 	})
 }
 
