@@ -24,6 +24,7 @@ import (
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/monitor"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/version"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
@@ -80,6 +81,7 @@ type Instance struct {
 	ready  atomic.Pointer[processor.App]   // App, once it has started
 	pages  atomic.Pointer[console.Console] // answer at Config.HTTP, likewise
 	client []kgo.Opt
+	tables []string // the topics that are created compacted
 	// control is Config.Control.
 	control bool
 	log     *slog.Logger
@@ -93,7 +95,7 @@ func Start(ctx context.Context, t *processor.Topology, cfg Config) (*Instance, e
 	if err := t.Check(); err != nil {
 		return nil, err
 	}
-	i := &Instance{}
+	i := &Instance{tables: plan.TableTopics(t.Graph().Nodes)}
 	if err := i.start(ctx, t, cfg); err != nil {
 		return nil, errors.Join(err, i.Close(ctx))
 	}

@@ -15,9 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/topics"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -31,12 +33,62 @@ func (i *Instance) createTopics(ctx context.Context, t *processor.Topology, poli
 			names = append(names, n.Topic)
 		}
 	}
-	return i.CreateTopics(ctx, partitions, names...)
+	if err := i.CreateTopics(ctx, partitions, names...); err != nil || i.broker == nil {
+		return err
+	}
+	return i.compactTables(ctx)
+}
+
+// compactTables compacts the topics of tables on the bundled broker that nobody has given a cleanup policy or a retention:
+// those that a producer, an earlier version of the topology or an earlier release has created.
+func (i *Instance) compactTables(ctx context.Context) error {
+	if len(i.tables) == 0 {
+		return nil
+	}
+	client, err := i.NewClient()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	admin := kadm.NewClient(client)
+	described, err := admin.DescribeTopicConfigs(ctx, i.tables...)
+	if err != nil {
+		return fmt.Errorf("describe the topics of tables: %w", err)
+	}
+	chosen := func(c kadm.Config) bool {
+		return c.Source != kmsg.ConfigSourceDefaultConfig && slices.Contains([]string{"cleanup.policy", "retention.ms", "retention.bytes"}, c.Key)
+	}
+	var changes []kadm.AlterConfig
+	for name, value := range tableConfigs() {
+		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: value})
+	}
+	for _, topic := range described {
+		if topic.Err != nil || slices.ContainsFunc(topic.Configs, chosen) {
+			continue
+		}
+		altered, err := admin.AlterTopicConfigs(ctx, changes, topic.Name)
+		if err == nil {
+			_, err = altered.On(topic.Name, func(r *kadm.AlterConfigsResponse) error { return r.Err })
+		}
+		if err != nil {
+			return fmt.Errorf("compact topic %q of a table: %w", topic.Name, err)
+		}
+		i.log.Info("the topic of a table is compacted from now on, so that it keeps its rows", "topic", topic.Name)
+	}
+	return nil
+}
+
+func tableConfigs() map[string]*string {
+	configs := map[string]*string{}
+	for name, value := range topics.TableConfigs() {
+		configs[name] = &value
+	}
+	return configs
 }
 
 // CreateTopics makes topics that do not exist yet, with the brokers' default
 // replication, and returns when they are known. It waits for brokers that are away
-// as long as ctx allows, and logs that it does.
+// as long as ctx allows, and logs that it does. Topics of the topology's tables are compacted.
 func (i *Instance) CreateTopics(ctx context.Context, partitions int32, names ...string) error {
 	client, err := i.NewClient(kgo.WithHooks(&patience{log: i.log}))
 	if err != nil {
@@ -44,7 +96,19 @@ func (i *Instance) CreateTopics(ctx context.Context, partitions int32, names ...
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
-	made, err := admin.CreateTopics(ctx, partitions, -1, nil, names...)
+	isTable := func(name string) bool { return slices.Contains(i.tables, name) }
+	tables := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isTable(name) })
+	if err := create(ctx, admin, partitions, tableConfigs(), tables); err != nil {
+		return err
+	}
+	if err := create(ctx, admin, partitions, nil, slices.DeleteFunc(slices.Clone(names), isTable)); err != nil {
+		return err
+	}
+	return known(ctx, admin, names)
+}
+
+func create(ctx context.Context, admin *kadm.Client, partitions int32, configs map[string]*string, names []string) error {
+	made, err := admin.CreateTopics(ctx, partitions, -1, configs, names...)
 	if err != nil {
 		return fmt.Errorf("create topics: %w", err)
 	}
@@ -56,12 +120,12 @@ func (i *Instance) CreateTopics(ctx context.Context, partitions int32, names ...
 			return fmt.Errorf("create topic %q: %w", topic.Topic, access.Needs("CREATE", topic.Err))
 		}
 	}
-	return known(ctx, admin, names)
+	return nil
 }
 
 func exists(ctx context.Context, admin *kadm.Client, name string) bool {
-	topics, err := admin.ListTopics(ctx, name)
-	return err == nil && topics.Has(name)
+	listed, err := admin.ListTopics(ctx, name)
+	return err == nil && listed.Has(name)
 }
 
 // known waits until the brokers that are asked know topics: on a cluster the answer
@@ -70,11 +134,11 @@ func known(ctx context.Context, admin *kadm.Client, names []string) error {
 	again := time.NewTicker(20 * time.Millisecond)
 	defer again.Stop()
 	for {
-		topics, err := admin.ListTopics(ctx, names...)
+		listed, err := admin.ListTopics(ctx, names...)
 		if err != nil {
 			return fmt.Errorf("look for the topics that were created: %w", err)
 		}
-		if err := topics.Error(); err == nil || !kerr.IsRetriable(err) {
+		if err := listed.Error(); err == nil || !kerr.IsRetriable(err) {
 			return err
 		}
 		select {

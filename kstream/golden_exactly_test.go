@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
@@ -72,6 +73,9 @@ func (v *vector) playOnBroker(t *testing.T, top *processor.Topology) (got []vect
 	client, err := in.NewClient(kgo.ProducerLinger(0))
 	must(err)
 	defer client.Close()
+	uncompacted := []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("delete")}, {Name: "retention.ms", Value: new("-1")}} // scripts have null keys
+	_, err = kadm.NewClient(client).AlterTopicConfigs(ctx, uncompacted, slices.Collect(maps.Keys(v.Topics))...)
+	must(err)
 	app := in.App.Engine()
 	tick := time.Tick(time.Millisecond)
 	for _, sub := range app.Plan().Subs {

@@ -21,6 +21,7 @@ type sourceOptions struct {
 	only        []any // each a flow.Wanted of the source's key type
 	skipInvalid bool
 	reset       plan.Reset
+	partitioner topic.Partitioner
 }
 
 type sourceOption func(*sourceOptions)
@@ -49,6 +50,13 @@ func Only[K any](keep func(key K, headers processor.Headers) bool) SourceOption 
 // are failures.
 func SkipInvalidTime() SourceOption {
 	return sourceOption(func(o *sourceOptions) { o.skipInvalid = true })
+}
+
+// PartitionedBy declares how the producers of the topic choose the partition of a key. Where the records reach a store with
+// their keys unchanged, the application checks that each is in the partition of its key, and infers the partitioner if none is
+// declared. A topic with a partitioner of your own needs [topic.Custom], which turns the check off.
+func PartitionedBy(p topic.Partitioner) SourceOption {
+	return sourceOption(func(o *sourceOptions) { o.partitioner = p })
 }
 
 // Earliest begins a source at its topic's start where nothing is committed: the default.
@@ -97,6 +105,7 @@ func from[K, V any](t *processor.Topology, in topic.Topic[K, V], what string, op
 	}
 	s := flow.SourceAt(t, in.Name(), false, in.KeySerde(), in.ValueSerde(), times, wantedByAll[K](t, what, o.only))
 	s.Node.SkipInvalid, s.Node.Reset = o.skipInvalid, o.reset
+	flow.DeclarePartitioner(t.Graph(), s.Node, o.partitioner)
 	return of(s)
 }
 

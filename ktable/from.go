@@ -21,7 +21,7 @@ func From[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]) *K
 	return FromWith(t, name, in)
 }
 
-// FromWith is From with options: [Versioned], [Expire], [Values].
+// FromWith is From with options: [Versioned], [Expire], [Values], [PartitionedBy].
 func FromWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...Option) *KTable[K, V] {
 	o := gather(options)
 	o.refuse(t, "the table of a topic", "Emit", "Retention")
@@ -33,6 +33,8 @@ func FromWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]
 	}
 	flow.CheckTopic(t, in)
 	rows := flow.Source(t, in.Name(), false, in.KeySerde(), serde.Wrap(in.ValueSerde(), rowSerde[V]))
+	rows.Node.Table = !rows.Node.Keyless // a compacted topic rejects null keys
+	flow.DeclarePartitioner(t.Graph(), rows.Node, o.partitioner)
 	table := rowsOf(rows, name, values, o)
 	if table.own.Java.Same && values.Name == serde.Plain(in.ValueSerde()).Name {
 		table.own.Java.Source = in.Name()
@@ -44,6 +46,7 @@ func FromWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]
 // what kstream.KStream.ToTable stands on: the stream is partitioned by its key.
 func FromStream[K, V any](in flow.Stream[K, V], name string, options ...Option) *KTable[K, V] {
 	o := gather(options)
+	o.refuse(in.T, "the table of a stream: give kstream.PartitionedBy to the stream's source", "PartitionedBy")
 	if o.values == nil {
 		o.values = in.Values
 	}

@@ -4,6 +4,7 @@ package ktable
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
@@ -26,21 +27,36 @@ type GlobalTable[K, V any] struct {
 // Global makes a global table of a topic, with a store of that name: each record sets
 // the row of its key, a null value deletes it. Records with a null key are dropped and
 // counted. The topic must exist when the application starts, is read by nothing else
-// in it, and is the store's changelog, so it should be compacted.
+// in it, and is the store's changelog. So it must keep its rows: the application does not
+// start if the topic's retention deletes records, except with [AllowRetention].
 //
 // An instance reads all partitions, to where they end, before its tasks begin, and goes
 // on reading every 100 ms: a record of a stream meets what has come by then, whatever
 // its timestamp. While a producer's transaction is open, a partition ends before its
 // first record, also for what others have written since. A record that cannot be decoded
-// meets Config.OnDecodeError. Partitions that the topic is given later are read from the
-// next start on.
+// meets Config.OnDecodeError. Partitions that the topic is given later are found within
+// Config.TopicsInterval.
 func Global[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]) *GlobalTable[K, V] {
+	return GlobalWith(t, name, in)
+}
+
+// A GlobalOption is an option of [GlobalWith].
+type GlobalOption struct{ allowRetention bool }
+
+// AllowRetention accepts a topic whose retention deletes records: for rows that are written again before that, or
+// that may be lost. An instance keeps the rows that it has read, and one with an empty store has only those that are
+// still in the topic. If Millrace creates the topic, it is not compacted.
+func AllowRetention() GlobalOption { return GlobalOption{allowRetention: true} }
+
+// GlobalWith is Global with options: [AllowRetention].
+func GlobalWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...GlobalOption) *GlobalTable[K, V] {
 	flow.CheckTopic(t, in)
 	if len(serde.EncodingOf(serde.Stored(in.ValueSerde()))) > 1 {
 		t.Graph().Fail(plan.Site(), "store %q: a global table has no upgrades: its rows come from topic %q, which does not mark their versions", name, in.Name())
 	}
 	rows := flow.Source(t, in.Name(), false, in.KeySerde(), serde.Wrap(in.ValueSerde(), rowSerde[V]))
 	rows.Node.Global = true
+	rows.Node.Table = !rows.Node.Keyless && !slices.Contains(options, AllowRetention())
 	keys := flow.KeySerde(rows, fmt.Sprintf("store %q", name))
 	values := serde.Kept(in.ValueSerde(), t.Graph().Schemas, false)
 	def := keyValue(t, name, keys, values)

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
 
@@ -24,6 +25,8 @@ type tableOptions struct {
 	empty   any                  // a func(A) bool of the table's value type
 	history opt.V[time.Duration] // of Versioned
 	life    opt.V[time.Duration] // of Expire
+
+	partitioner topic.Partitioner
 }
 
 type optionFunc func(*tableOptions)
@@ -61,6 +64,13 @@ func Store(name string) Option {
 // result was sent on.
 func Retention(d time.Duration) Option {
 	return optionFunc(func(o *tableOptions) { o.retain = d })
+}
+
+// PartitionedBy declares how the producers of the topic of [FromWith] choose the partition of a key. The application checks
+// that each record is in the partition of its key, and infers the partitioner if none is declared. A topic with a partitioner
+// of your own needs [topic.Custom], which turns the check off.
+func PartitionedBy(p topic.Partitioner) Option {
+	return optionFunc(func(o *tableOptions) { o.partitioner = p })
 }
 
 // valuesOf is the encoding of a table's values: what Values was given, else that
@@ -114,6 +124,7 @@ func retention(t *processor.Topology, o tableOptions, least int64, what string) 
 func (o tableOptions) refuse(t *processor.Topology, where string, names ...string) {
 	set := map[string]bool{
 		"Versioned": o.history.OK, "Expire": o.life.OK, "DeleteIf": o.empty != nil, "Emit": o.emit != window.OnUpdate, "Retention": o.retain != 0,
+		"PartitionedBy": o.partitioner != "",
 	}
 	for _, name := range names {
 		if set[name] {

@@ -37,7 +37,7 @@ func (a *App) Collector() prometheus.Collector {
 	c.watched = d("watched_instances", "Other instances whose death this one would notice before their sessions end.")
 	c.failovers = d("failovers_total", "Deaths of other instances that this one has noticed before their sessions ended.")
 	c.lost = d("dropped_tasks_total", "Tasks that ended without a commit, as others had them.")
-	c.misplaced = d("misplaced_topics_total", "Topics whose keys lie in other partitions than those of the topics that they are joined with.")
+	c.misplaced = d("misplaced_topics_total", "Topics that have had a record in another partition than that of its key.")
 	c.takeOver = d("take_over", "1 for the phase of a take-over from Kafka Streams.", "phase")
 	c.takenOver = d("take_over_records_total", "Records that a take-over from Kafka Streams has checked or copied.")
 	c.limit = d("memory_limit_bytes", "Config.MemoryLimit.")

@@ -24,6 +24,7 @@ import (
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/query"
+	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
 
@@ -40,7 +41,7 @@ func startTimed(ctx context.Context, t testing.TB, between func(http.Handler) ht
 	cfg := millrace.Config{Listen: "127.0.0.1:0", Partitions: 6, Data: t.TempDir()}
 	for range 3 {
 		top := processor.NewTopology("timed")
-		grouped := kstream.From(top, clicks).GroupByKey()
+		grouped := kstream.From(top, clicks, kstream.PartitionedBy(topic.Custom)).GroupByKey()
 		windows := grouped.Windowed(window.Tumbling(time.Minute).Grace(48 * time.Hour)).Count("windows")
 		sessions := grouped.Sessions(window.Session(time.Second).Grace(48*time.Hour)).Count("sessions", ktable.Retention(72*time.Hour))
 		server := httptest.NewUnstartedServer(nil)

@@ -33,7 +33,7 @@ type counter struct {
 func startCounter(t testing.TB, cfg millrace.Config) counter {
 	t.Helper()
 	top := processor.NewTopology("counter")
-	in := kstream.From(top, clicks)
+	in := kstream.From(top, clicks, kstream.PartitionedBy(topic.Custom)) // some tests choose partitions
 	users := in.GroupByKey().Count("users")
 	pages := in.GroupBy("by-page", func(_, page string) string { return page }).Count("pages")
 	i := start(t, top, cfg)

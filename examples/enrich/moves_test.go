@@ -115,7 +115,7 @@ func newShop(t *testing.T, addr string) *shop {
 	}
 	t.Cleanup(client.Close)
 	s := &shop{t: t, addr: addr, client: client, admin: kadm.NewClient(client)}
-	made, err := s.admin.CreateTopics(s.bounded(), partsOf, -1, nil, Orders.Name(), Customers.Name(), Products.Name(), Enriched.Name())
+	made, err := s.admin.CreateTopics(s.bounded(), partsOf, -1, map[string]*string{"retention.ms": new("-1")}, Orders.Name(), Customers.Name(), Products.Name(), Enriched.Name())
 	if err != nil || made.Error() != nil {
 		t.Fatal(err, made.Error())
 	}

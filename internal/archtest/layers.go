@@ -57,6 +57,7 @@ var rooms = []room{
 	{"internal/form", streams, 0},
 	{"internal/keysort", streams, 0},
 	{"internal/due", streams, 0},
+	{"internal/placement", streams, 0},
 	{"internal/rowcache", streams, 0},
 	{"opt", streams, 0},
 	{"internal/panes", streams, 0},

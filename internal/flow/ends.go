@@ -4,6 +4,7 @@ package flow
 
 import (
 	"fmt"
+	"reflect"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/remote"
@@ -22,15 +23,21 @@ func textOf[T any](s serde.Serde[T]) serde.Text {
 	return s.Text()
 }
 
+// TableChanges is the operator that makes a stream of a table's changes.
+const TableChanges = "to-stream"
+
 // Sink adds a sink behind s that writes a topic. All windows of a key go to the partition of the key, also where the
 // topic's encoding does not tell the two apart.
 func Sink[K, V any](s Stream[K, V], topic string, internal bool, keys serde.Serde[K], values serde.Serde[V]) *plan.Node {
-	return addSink(s, topic, internal, keys, values)
+	n := addSink(s, topic, internal, keys, values)
+	n.Table = s.Node.Op == TableChanges && !internal && !n.Keyless
+	return n
 }
 
 // TableSink is Sink for the changes of a table. It writes a row's new value, or a null where the row is deleted.
 func TableSink[K, V any](s Stream[K, Change[V]], topic string, keys serde.Serde[K], values serde.Serde[V]) {
-	addSink(s, topic, false, keys, values)
+	n := addSink(s, topic, false, keys, values)
+	n.Table = !n.Keyless // a compacted topic rejects null keys
 }
 
 func addSink[K, V, W any](s Stream[K, V], topic string, internal bool, keys serde.Serde[K], values serde.Serde[W]) *plan.Node {
@@ -38,6 +45,7 @@ func addSink[K, V, W any](s Stream[K, V], topic string, internal bool, keys serd
 	if !internal { // that of a repartition topic follows from the topics that it meets
 		n.KeySuffix = keys.Suffix
 	}
+	describeKeys(n, reflect.TypeFor[K]())
 	writesSchemas(s.T, n, remote.Writes, serde.LinkOf(keys), serde.LinkOf(values))
 	n.ByHome = !internal && keys.Suffix == 0 && s.Keys.Suffix > 0
 	n.Use = plan.Use{Forgets: true, BorrowsKeys: verbatim.Encodes(keys) && !n.ByHome, BorrowsHeaders: true}

@@ -135,7 +135,7 @@ func Step[K, V, K2, V2 any](s Stream[K, V], op string, build func(env plan.Env, 
 
 // StepTry is Step for an operator whose building may fail.
 func StepTry[K, V, K2, V2 any](s Stream[K, V], op, name string, build func(env plan.Env, n *plan.Node, next Next[K2, V2]) (Next[K, V], error), stores ...*plan.Store) Stream[K2, V2] {
-	n := &plan.Node{Kind: plan.Operator, Op: op, Name: name, Site: plan.Site(), Stores: stores}
+	n := &plan.Node{Kind: plan.Operator, Op: op, Name: name, Site: plan.Site(), Stores: stores, Rekeyed: s.Rekeyed}
 	n.Make = func(env plan.Env, outs []any) (any, error) { return build(env, n, Fan[K2, V2](env, n, outs)) }
 	return Stream[K2, V2]{T: s.T, Node: s.T.Graph().Add(n, s.Node), Rekeyed: s.Rekeyed}
 }

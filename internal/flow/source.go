@@ -4,6 +4,7 @@ package flow
 
 import (
 	"fmt"
+	"reflect"
 	"sync/atomic"
 	"unsafe"
 
@@ -33,6 +34,7 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 		Kind: plan.Source, Op: "source", Site: plan.Site(), Topic: topic, Internal: internal, Extracts: time != nil,
 		KeySuffix: keys.Suffix, ZeroKey: zeroKey(keys, internal), OwnKey: ownKey(keys), Keys: textOf(keys), Values: textOf(values),
 	}
+	describeKeys(n, reflect.TypeFor[K]())
 	keyPointers, keysOK := pointers.Of[K]()
 	valuePointers, valuesOK := pointers.Of[V]()
 	keeps := new(atomic.Bool)

@@ -4,23 +4,44 @@ package flow
 
 import (
 	"reflect"
+	"slices"
 	"sync"
 
+	"github.com/millrace/millrace/internal/placement"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
+
+// describeKeys notes what the type of its keys says of a source or a sink.
+func describeKeys(n *plan.Node, key reflect.Type) {
+	n.Keyless, n.Windowed = key == reflect.TypeFor[topic.NoKey](), n.KeySuffix > 0 || windowed(key)
+}
+
+func windowed(key reflect.Type) bool {
+	return key.PkgPath() == reflect.TypeFor[window.TimeSpec]().PkgPath()
+}
+
+// DeclarePartitioner notes the partitioner that the program has declared for a source, if any.
+func DeclarePartitioner(g *plan.Graph, source *plan.Node, declared topic.Partitioner) {
+	p := placement.Partitioner(declared)
+	if p != "" && p != placement.Custom && !slices.Contains(placement.Known[:], p) {
+		g.Fail(source.Site, "PartitionedBy: unknown partitioner %q; use topic.Custom for one of your own", p)
+	}
+	source.Partitioner = p
+}
 
 // zeroKey returns [plan.Node.ZeroKey] for a source. Encodings with different names may write the same bytes, so a
 // sample tells more than a name.
 func zeroKey[K any](keys serde.Serde[K], internal bool) func() []byte {
 	return sync.OnceValue(func() []byte {
 		defer func() { _ = recover() }() // a serde need not work on a zero value
-		windowed := reflect.TypeFor[K]().PkgPath() == reflect.TypeFor[window.TimeSpec]().PkgPath()
 		switch {
 		case serde.LinkOf(keys) != nil: // encoding would ask the registry
 			return []byte("with a schema")
-		case windowed && keys.Suffix == 0 && !internal: // its writer may have placed it by the key alone
+		case windowed(reflect.TypeFor[K]()) && keys.Suffix == 0 && !internal: // its writer may have placed it by the key alone
 			return nil
 		}
 		b, err := keys.Encode(someKey[K]())
@@ -45,9 +66,6 @@ func someKey[K any]() (key K) {
 // ownKey returns [plan.Node.OwnKey] for a source.
 func ownKey[K any](keys serde.Serde[K]) func([]byte) []byte {
 	return func(src []byte) (own []byte) {
-		if serde.LinkOf(keys) != nil { // it could wait for the registry
-			return src
-		}
 		defer func() {
 			if recover() != nil { // the task reports what is wrong with the record
 				own = src

@@ -193,22 +193,6 @@ func (p *Plan) Copartitioned(m Matches) [][]string {
 	return groups
 }
 
-// Meeting returns the first step at which records of two source topics meet in a store, nil
-// if there is none.
-func (p *Plan) Meeting(topic, other string, m Matches) *Node {
-	for _, s := range p.Subs {
-		for _, st := range s.Stores {
-			met := map[string]bool{}
-			for n := range s.using(st) {
-				if sourcesOf(n, m, met); met[topic] && met[other] {
-					return n
-				}
-			}
-		}
-	}
-	return nil
-}
-
 // using lists the nodes that read or write a store.
 func (s *Sub) using(st *Store) iter.Seq[*Node] {
 	return func(yield func(*Node) bool) {

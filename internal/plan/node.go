@@ -3,6 +3,7 @@
 package plan
 
 import (
+	"github.com/millrace/millrace/internal/placement"
 	"github.com/millrace/millrace/internal/remote"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -50,8 +51,19 @@ type Node struct {
 	// ZeroKey returns the bytes that stand for a source's key of the zero value, without a window; nil if they are not
 	// known.
 	ZeroKey func() []byte
-	// OwnKey returns a key of a source as the application writes it, or as it is if that is not known.
+	// OwnKey returns a key of a source as the application writes it, or as it is if that is not known. It is not for
+	// keys with a schema, which could wait for their registry: see [Node.WrittenKey].
 	OwnKey func(key []byte) []byte
+	// Partitioner is the one that the program has declared for the topic of a source; "": none.
+	Partitioner placement.Partitioner
+	// Keyless says that the keys of a source or a sink do not matter.
+	Keyless bool
+	// Windowed says that the keys of a source or a sink have windows, whether or not KeySuffix tells them apart.
+	Windowed bool
+	// Table says that the topic of a source or a sink holds the rows of a table, which must not expire.
+	Table bool
+	// Rekeyed says that the keys of an operator's input may differ from those that have chosen the partition.
+	Rekeyed bool
 	// Recoded says that later steps encode the node's keys in another way than the one that has chosen their partition.
 	Recoded bool
 	// Keys and Values are the encodings of the records of a source or a sink, for who shows them. Not valid: none are

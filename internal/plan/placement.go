@@ -6,17 +6,24 @@ import (
 	"bytes"
 	"math"
 	"slices"
+
+	"github.com/millrace/millrace/internal/placement"
 )
 
 // A keyGroup is sources whose records meet by their keys.
 type keyGroup []*Node
 
 // keyGroups leaves out the program's own steps and stores of failed records: the keys may have changed before those.
-func (s *Sub) keyGroups() (groups []keyGroup) {
+func (s *Sub) keyGroups() []keyGroup {
+	return s.groupsAt(func(n *Node, _ *Store) bool { return !n.OwnState })
+}
+
+// groupsAt returns the groups of sources whose records meet in the stores of the operators that count.
+func (s *Sub) groupsAt(counts func(*Node, *Store) bool) (groups []keyGroup) {
 	for _, st := range s.Stores {
 		met := map[*Node]bool{}
 		for n := range s.using(st) {
-			if !n.OwnState && st.Rows.Format != RetryRows {
+			if counts(n, st) && st.Rows.Format != RetryRows {
 				for _, up := range n.Upstream() {
 					met[up] = true
 				}
@@ -76,12 +83,7 @@ func (s *Sub) Home(st *Store) Home {
 func (g *Graph) placeWindows(p *Plan) {
 	g.placing.Lock() // several instances may start with one graph: the first one changes its nodes
 	defer g.placing.Unlock()
-	writers := map[string][]*Node{}
-	for _, n := range g.Nodes {
-		if n.Kind == Sink {
-			writers[n.Topic] = append(writers[n.Topic], n)
-		}
-	}
+	writers := sinksByTopic(g.Nodes)
 	for _, s := range p.Subs {
 		for _, group := range s.keyGroups() {
 			for _, n := range group {
@@ -91,6 +93,16 @@ func (g *Graph) placeWindows(p *Plan) {
 			}
 		}
 	}
+}
+
+func sinksByTopic(nodes []*Node) map[string][]*Node {
+	sinks := map[string][]*Node{}
+	for _, n := range nodes {
+		if n.Kind == Sink && n.Topic != "" {
+			sinks[n.Topic] = append(sinks[n.Topic], n)
+		}
+	}
+	return sinks
 }
 
 // placeFor lets a sink put keys where the group of its topic's source has them.
@@ -107,7 +119,7 @@ func (n *Node) placeFor(source *Node, group keyGroup) {
 }
 
 // A KeyConflict is a source whose keys have other bytes than those of a source that it meets. With several partitions,
-// equal keys then lie in different ones, unless the producers of a named topic see to it.
+// equal keys then lie in different ones. A topic with a custom partitioner has no conflict.
 type KeyConflict struct{ Source, Other *Node }
 
 // KeyConflicts returns one for each further encoding in a group. Other is a repartition topic only if Source is one.
@@ -121,7 +133,7 @@ func (p *Plan) KeyConflicts() (all []KeyConflict) {
 			for _, internal := range []bool{false, true} {
 				for _, n := range group {
 					same := func(peer *Node) bool { return bytes.Equal(peer.ZeroKey(), n.ZeroKey()) }
-					if n.Internal == internal && !n.Returns && n.ZeroKey != nil && n.ZeroKey() != nil && !slices.ContainsFunc(encodings, same) {
+					if n.Internal == internal && !n.Returns && n.Partitioner != placement.Custom && n.ZeroKey != nil && n.ZeroKey() != nil && !slices.ContainsFunc(encodings, same) {
 						encodings = append(encodings, n)
 					}
 				}

@@ -18,6 +18,15 @@ func (n *Node) SchemaHeaders(r *Raw) (key, value []byte) {
 	return key, value
 }
 
+// WrittenKey returns the key of a record of the source n as the application would write it.
+func (n *Node) WrittenKey(r *Raw) []byte {
+	if n.KeySchema == nil {
+		return n.OwnKey(r.Key)
+	}
+	header, _ := n.SchemaHeaders(r)
+	return n.KeySchema.StoredKey(header, r.Key)
+}
+
 // SchemasReady fetches the schemas that the sources of a topic need for a batch. It returns false if a registry is
 // unavailable.
 func (s *Sub) SchemasReady(topic string, batch []Raw) bool {

@@ -48,3 +48,24 @@ func (p *Plan) nodes() []*Node {
 	}
 	return nodes
 }
+
+// TableTopics lists the topics that must keep the last record of each key, in order: those that a table reads, and those that
+// only tables write. Tables of windows do not count as writers, because their rows expire.
+func TableTopics(nodes []*Node) []string {
+	var topics []string
+	for _, n := range nodes {
+		if n.Kind == Source && n.Table {
+			topics = append(topics, n.Topic)
+		}
+	}
+	for topic, sinks := range sinksByTopic(nodes) {
+		if !slices.ContainsFunc(sinks, func(n *Node) bool { return !n.Table || n.Windowed }) {
+			topics = append(topics, topic)
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
+
+// TableTopics is [TableTopics] of the plan's nodes.
+func (p *Plan) TableTopics() []string { return TableTopics(p.nodes()) }

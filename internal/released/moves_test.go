@@ -22,6 +22,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/released/testdata/94ee7f8/instance"
+	"github.com/millrace/millrace/internal/runtime/link"
 )
 
 const (
@@ -147,7 +148,10 @@ func (m *moves) minute(names ...string) {
 	var visits []*kgo.Record
 	want := map[string][]string{}
 	for p := range partitions {
-		key := fmt.Sprint("user", p)
+		key := "user"
+		for link.PartitionFor([]byte(key), partitions) != int32(p) {
+			key += "+"
+		}
 		if m.minutes > 0 {
 			want[key] = append(want[key], fmt.Sprintf("session in minute %d: %d", m.minutes-1, perMinute))
 		}

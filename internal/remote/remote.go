@@ -48,6 +48,8 @@ type Link interface {
 	Ready(src []byte) bool
 	// KeyID returns the schema id in the stored keys, or 0 if none are stored.
 	KeyID() int
+	// StoredKey returns the bytes of a key with the schema id of the stored keys. header names its schema, or is nil.
+	StoredKey(header, key []byte) []byte
 }
 
 // A Registry is the client that links share.

@@ -25,8 +25,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/millrace/millrace/internal/placement"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/layout"
 	"github.com/millrace/millrace/internal/runtime/link"
 )
 
@@ -40,7 +40,7 @@ type Options struct {
 	// Partitions is how many each input is to have. 0: go on with the rescale that was begun.
 	Partitions int32
 	// Partitioner is that of the producers of the inputs. "": murmur2.
-	Partitioner layout.Partitioner
+	Partitioner placement.Partitioner
 	// RewriteInputs allows that inputs are deleted and written again, which fewer partitions need.
 	RewriteInputs bool
 	// KeyedByRecord promises that the program uses the keys of the records in its own stores, where that can't be checked.

@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/placement"
 	"github.com/millrace/millrace/internal/rescale"
-	"github.com/millrace/millrace/internal/runtime/layout"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/state/pebble"
 )
@@ -192,9 +192,9 @@ func TestAProducerThatHasNotNoticedIsFoundAtTheStart(t *testing.T) {
 }
 
 func TestOtherPartitionersMustBeNamed(t *testing.T) {
-	for by, hasher := range map[layout.Partitioner]kgo.PartitionerHasher{
-		layout.CRC32: func(key []byte, n int) int { return int(crc32.ChecksumIEEE(key) % uint32(n)) },
-		layout.FNV1a: kgo.SaramaCompatHasher(func(key []byte) uint32 { h := fnv.New32a(); h.Write(key); return h.Sum32() }),
+	for by, hasher := range map[placement.Partitioner]kgo.PartitionerHasher{
+		placement.CRC32: func(key []byte, n int) int { return int(crc32.ChecksumIEEE(key) % uint32(n)) },
+		placement.FNV1a: kgo.SaramaCompatHasher(func(key []byte) uint32 { h := fnv.New32a(); h.Write(key); return h.Sum32() }),
 	} {
 		t.Run(string(by), func(t *testing.T) {
 			t.Parallel()

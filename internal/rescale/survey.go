@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/placement"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/layout"
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -26,7 +27,7 @@ func (j *job) survey(ctx context.Context) (err error) {
 	if j.Layout, err = j.findLayout(ctx); err != nil {
 		return err
 	}
-	j.Layout.Partitioner = cmp.Or(j.Partitioner, j.Layout.Partitioner, layout.Murmur2)
+	j.Layout.Partitioner = cmp.Or(j.Partitioner, j.Layout.Partitioner, placement.Murmur2)
 	inputs, names := map[string]int32{}, slices.Sorted(maps.Keys(j.Layout.Sources))
 	for _, s := range j.Layout.Stores {
 		names = append(names, s.Changelog)

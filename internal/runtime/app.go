@@ -61,7 +61,7 @@ type App struct {
 	throttle   throttle
 	dropLog    *dropLog
 	times      *task.StepTimes
-	keys       keyCheck
+	keys       keyChecks
 	fromJava   takeover.Meter
 	replays    *replays
 	told       atomic.Pointer[assign.Assignment] // the last one

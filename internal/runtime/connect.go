@@ -4,6 +4,7 @@ package runtime
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -77,7 +78,7 @@ func (a *App) setUpTopics(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := topics.AwaitOutputs(ctx, a.cluster, a.plan, a.cfg.Policies, s.Made); err != nil {
+	if err := topics.AwaitOutputs(ctx, a.cluster, a.plan, a.cfg.Policies, a.log); err != nil {
 		return err
 	}
 	a.warn(s.Findings)
@@ -89,6 +90,7 @@ func (a *App) setUpTopics(ctx context.Context) error {
 	if err := a.keepPlacings(ctx, known); err != nil {
 		return err
 	}
+	a.keys.plan(a.plan)
 	a.topics.Store(known)
 	a.layout = was
 	a.publishLayout(ctx)
@@ -96,6 +98,7 @@ func (a *App) setUpTopics(ctx context.Context) error {
 }
 
 // keepPlacings has windowed keys go on to the partitions that have their rows, where the plan would move them.
+// It fails if they would then miss their partners.
 func (a *App) keepPlacings(ctx context.Context, known *topics.Set) error {
 	for _, other := range a.plan.OtherPlacings() {
 		stores, err := layout.Placed(ctx, a.cluster, a.plan, other, known.Topics)
@@ -105,12 +108,11 @@ func (a *App) keepPlacings(ctx context.Context, known *topics.Set) error {
 		if len(stores) == 0 {
 			continue
 		}
-		known.Keep(other)
 		if other.Misses {
-			a.log.Warn("a join by windowed keys misses rows: stores were filled by the hash of key and window, and stay so, while the other side lies by the key alone. "+
-				"Give these stores and repartition topics new names, or reset the application",
-				"stores", stores, "topics", slices.Sorted(maps.Keys(other.Suffixes)))
+			return fmt.Errorf("a join by windowed keys would miss rows: stores %q were filled by the hash of key and window, and the other side is partitioned by the key alone. "+
+				"Give these stores and the repartition topics %q new names, or reset the application", stores, slices.Sorted(maps.Keys(other.Suffixes)))
 		}
+		known.Keep(other)
 	}
 	return nil
 }

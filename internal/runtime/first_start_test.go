@@ -3,35 +3,67 @@
 package runtime_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/internal/runtime"
+	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/link/linktest"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
 )
 
-// The broker takes eight seconds to show an output that it creates on demand. That is likely only behind many new partitions.
-func TestOutputsAreAwaitedLongerBehindManyNewPartitions(t *testing.T) {
+// lagging is a cluster whose brokers list the topic counts only from some time on.
+type lagging struct {
+	link.Cluster
+	until time.Time
+}
+
+func (l lagging) Topics(ctx context.Context, names ...string) (map[string]link.Topic, error) {
+	found, err := l.Cluster.Topics(ctx, names...)
+	if time.Now().Before(l.until) {
+		delete(found, "counts")
+	}
+	return found, err
+}
+
+func (l lagging) Outputs(ctx context.Context, names ...string) (map[string]link.Topic, error) {
+	return l.Topics(ctx, names...)
+}
+
+func TestAnOutputIsAwaitedForAsLongAsTheControllerHasIt(t *testing.T) {
 	p := defined(t, func(top *processor.Topology) {
 		kstream.From(top, plain("in")).GroupByKey().Count("n").To(topic.Of[string, int64]("counts"))
 	})
-	for partitions, starts := range map[int32]bool{4: false, 200: true} {
+	for _, created := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			c := cluster(partitions)
-			a := app(t, c, p)
-			time.Sleep(8 * time.Second) // synctest's clock
-			c.Create("counts", 1, nil)
-			time.Sleep(time.Second)
-			err := a.Err()
-			if tasks := len(a.Progress().Tasks); starts && (err != nil || tasks != int(partitions)) {
-				t.Errorf("%d of %d tasks have started: %v", tasks, partitions, err)
+			c := cluster(4)
+			if created {
+				c.Create("counts", 1, nil)
 			}
-			if !starts && (err == nil || !strings.Contains(err.Error(), `create ["counts"]`)) {
-				t.Errorf("with %d partitions: %v, want the missing topic", partitions, err)
+			a := app(t, c, p, func(cfg *runtime.Config) {
+				cfg.Connect = func(cfg link.Config) (link.Cluster, error) {
+					k, err := c.Connect(cfg)
+					return lagging{k, time.Now().Add(2 * time.Minute)}, err
+				}
+			})
+			if !created {
+				time.Sleep(5 * time.Second) // synctest's clock
+				if err := a.Err(); err == nil || !strings.Contains(err.Error(), `create ["counts"]`) {
+					t.Errorf("%v, want the missing topic", err)
+				}
+				return
+			}
+			time.Sleep(3 * time.Minute)
+			if tasks, err := len(a.Progress().Tasks), a.Err(); err != nil || tasks != 4 {
+				t.Errorf("%d of 4 tasks have started: %v", tasks, err)
+			}
+			if _, configs := c.Topic("counts"); configs["cleanup.policy"] != "compact" {
+				t.Errorf("the topic of a table that was created on demand has %v", configs)
 			}
 		})
 	}

@@ -60,7 +60,7 @@ func TestRecordsComeBetweenTheFlushesOfManyTasks(t *testing.T) {
 				var flushes, longest atomic.Int64
 				c := cluster(tasks)
 				app(t, c, defined(t, func(top *processor.Topology) {
-					kstream.From(top, plain("in")).Peek(func(r processor.Record[string, string]) {
+					kstream.From(top, plain("in"), anyPartition).Peek(func(r processor.Record[string, string]) {
 						longest.Store(max(longest.Load(), time.Now().UnixMilli()-r.Timestamp))
 					}).GroupByKey().Count("n")
 				}), func(cfg *runtime.Config) {

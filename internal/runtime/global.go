@@ -70,9 +70,7 @@ type globalPart struct {
 func (a *App) openGlobals(ctx context.Context) error {
 	for _, sub := range a.plan.Globals {
 		g := &global{app: a, sub: sub}
-		for n := range a.topics.Load().Topics[sub.Name].Partitions {
-			g.parts = append(g.parts, &globalPart{Partition: link.Partition{Topic: sub.Name, Num: n}})
-		}
+		g.addPartitions()
 		a.mu.Lock()
 		a.globals = append(a.globals, g)
 		a.mu.Unlock()
@@ -91,6 +89,15 @@ func (a *App) openGlobals(ctx context.Context) error {
 		a.log.Debug("global table is up to date", "topic", sub.Name, "took", time.Since(began))
 	}
 	return nil
+}
+
+// addPartitions adds the partitions that the topic has gained. They are read from offset 0.
+func (g *global) addPartitions() {
+	for n := int32(len(g.parts)); n < g.app.topics.Load().Topics[g.sub.Name].Partitions; n++ {
+		g.app.mu.Lock() // for Progress
+		g.parts = append(g.parts, &globalPart{Partition: link.Partition{Topic: g.sub.Name, Num: n}, epoch: state.NoEpoch})
+		g.app.mu.Unlock()
+	}
 }
 
 // globalStore gives a global store by name.
@@ -122,6 +129,7 @@ func (a *App) closeGlobals() {
 func (g *global) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		trimStores(g.stores)
+		g.addPartitions()
 		err := g.update(ctx)
 		if err == nil && time.Since(g.notedAt) >= g.app.cfg.BaseLagTime {
 			err = g.note()

@@ -3,159 +3,155 @@
 package runtime
 
 import (
-	"hash/maphash"
-	"math"
+	"context"
+	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/millrace/millrace/internal/parallel"
+	"github.com/millrace/millrace/internal/placement"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/task"
-	"github.com/millrace/millrace/internal/runtime/topics"
 )
+
+// Records with equal keys meet only if all their producers use the same partitioner. Tasks check each key, and rule out the
+// partitioners that it does not fit. Before a key rules one out, the instance asks the cluster, so that the result does not
+// depend on the partitions that it has or on a stray record that comes first: what other tasks have committed counts, and then
+// the majority of the unread keys. That happens a few times in the life of an application.
 
 const (
-	// sampledKeys is how many records with a key are looked at of each partition, and how many
-	// different keys of each topic.
-	sampledKeys = 100
-	// strayKeys is how many keys of a topic may lie elsewhere without a word: a program may
-	// have put some records by hand.
-	strayKeys = 2
-	// byChance is one in how many topics may seem to be partitioned by murmur2 and is not.
-	byChance = 10_000
+	// The sample of a topic is so many unread offsets of so many partitions.
+	sampledOffsets, sampledPartitions = 200, 16
+	// sampleTimeout bounds how long a worker waits for the cluster. After that the key in hand decides.
+	sampleTimeout = 3 * time.Second
 )
 
-// A keyCheck finds topics whose records do not meet those of other topics in a store, since
-// equal keys lie in different partitions. Java's clients and this engine choose the partition
-// by the murmur2 hash of the key, librdkafka by CRC-32 unless it is told otherwise.
-//
-// Topics may all have a partitioner of the program's own. So a topic counts as misplaced only if
-// its keys lie elsewhere than murmur2 puts them and those of a topic that it meets do not.
-// The samples are of all tasks of this instance.
-type keyCheck struct {
-	misplaced atomic.Int64 // topics
-
-	mu     sync.Mutex
-	seed   maphash.Seed
-	topics map[string]*keySample
+// keyChecks is what the tasks of an instance share of the checks of their keys.
+type keyChecks struct {
+	groups    map[*plan.Node]*keyedGroup // by checked source; not changed once tasks run
+	misplaced atomic.Int64               // sources with misplaced records
 }
 
-// A keySample is what was seen of a topic's keys.
-type keySample struct {
-	own, read keyCount        // by the bytes that the engine would write, and by those of the producer
-	seen      map[uint64]bool // hashes of the keys
-	told      bool
+// A keyedGroup is a group with the schemes that no task of this instance has ruled out.
+type keyedGroup struct {
+	*plan.KeyedGroup
+	set       chan placement.Set // taken out while it is decided on
+	misplaced map[*plan.Node]*atomic.Bool
 }
 
-// A keyCount is how many different keys of a topic lie where murmur2 puts them, and elsewhere.
-type keyCount struct{ home, away int }
-
-// add counts a key that was read from a partition, of n.
-func (c *keyCount) add(key []byte, partition, n int32) {
-	if link.PartitionFor(key, n) == partition {
-		c.home++
-	} else {
-		c.away++
-	}
-}
-
-// checkKeys looks at the keys of a batch, and warns if they show that a topic is misplaced.
-func (a *App) checkKeys(p link.Partition, in *progress, batch []plan.Raw) {
-	known := a.topics.Load()
-	group := known.Group(p.Topic)
-	if !a.keys.sample(p, in, batch, known) {
-		return
-	}
-	home, away := a.keys.judge(group, known)
-	if len(away) == 0 {
-		return
-	}
-	a.keys.misplaced.Add(int64(len(away)))
-	step := ""
-	if n := a.plan.Meeting(away[0], home, known.Matches); n != nil {
-		step = task.Describe(n)
-	}
-	a.log.Warn("records with equal keys do not meet: they lie in different partitions. Most likely a producer hashes keys otherwise than Kafka's Java clients, as kcat and others on librdkafka do: "+
-		"set partitioner=murmur2_random there and write the topic anew, or Repartition its stream. That also helps if its JSON keys have other spaces or another order of fields",
-		"topics", away, "joined_with", home, "step", step)
-}
-
-// sample counts keys of a batch until enough are known. It reports whether there was a new one.
-func (c *keyCheck) sample(p link.Partition, in *progress, batch []plan.Raw, known *topics.Set) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.topics == nil {
-		c.topics, c.seed = map[string]*keySample{}, maphash.MakeSeed()
-	}
-	s := c.topics[p.Topic]
-	if s == nil {
-		s = &keySample{seen: map[uint64]bool{}}
-		c.topics[p.Topic] = s
-	}
-	before := len(s.seen)
-	for i := range batch[:min(len(batch), sampledKeys)] { // all keys may be null
-		if len(s.seen) == sampledKeys {
-			in.unchecked = 0
-		}
-		if in.unchecked == 0 {
-			break
-		}
-		if key := batch[i].Key; key != nil {
-			in.unchecked--
-			read, own := known.HashedKey(p.Topic, key)
-			if hash := maphash.Bytes(c.seed, own); !s.seen[hash] {
-				s.seen[hash] = true
-				s.own.add(own, p.Num, known.Topics[p.Topic].Partitions)
-				s.read.add(read, p.Num, known.Topics[p.Topic].Partitions)
+func (k *keyChecks) plan(p *plan.Plan) {
+	k.groups = map[*plan.Node]*keyedGroup{}
+	for _, planned := range p.KeyedGroups() {
+		g := &keyedGroup{planned, make(chan placement.Set, 1), map[*plan.Node]*atomic.Bool{}}
+		g.set <- g.Allowed
+		for _, n := range g.Checked {
+			if n.OwnKey != nil { // else its keys have no type
+				k.groups[n], g.misplaced[n] = g, new(atomic.Bool)
 			}
 		}
 	}
-	return len(s.seen) > before
 }
 
-// judge returns the topics of a group that are misplaced, each once, and one that is not.
-func (c *keyCheck) judge(group []string, known *topics.Set) (home string, away []string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	own, read := make([]keyCount, len(group)), make([]keyCount, len(group))
-	for i, topic := range group {
-		if s := c.topics[topic]; s != nil {
-			own[i], read[i] = s.own, s.read
-		} else if known.Hashed(topic) {
-			own[i] = keyCount{home: sampledKeys}
-		}
+// keyRule implements task.Config.Keys.
+func (a *App) keyRule(source *plan.Node, topic string) *task.KeyRule {
+	g, known := a.keys.groups[source], a.topics.Load()
+	if g == nil || known.Topics[topic].Partitions < 2 {
+		return nil
 	}
-	at, misplaced := strangers(own, known.Topics[group[0]].Partitions)
-	if at < 0 { // all producers may write their keys otherwise than the engine
-		at, misplaced = strangers(read, known.Topics[group[0]].Partitions)
+	return &task.KeyRule{
+		Group: g.KeyedGroup, Topics: plan.Topics(g.Sources, known.Matches), Partitions: known.Topics[topic].Partitions,
+		Agree: func(known, fits placement.Set) (placement.Set, error) { return a.agree(g, known, fits) },
+		Misplaced: func() {
+			if !g.misplaced[source].Swap(true) {
+				a.keys.misplaced.Add(1)
+			}
+		},
 	}
-	for _, i := range misplaced {
-		if s := c.topics[group[i]]; !s.told {
-			s.told = true
-			away = append(away, group[i])
-		}
-	}
-	if len(away) > 0 {
-		home = group[at]
-	}
-	return home, away
 }
 
-// strangers returns which topics of a group have keys elsewhere than murmur2 puts them, if there
-// is one, home, whose keys surely lie where it does. Another hash puts one key in so many
-// partitions there by chance.
-func strangers(group []keyCount, partitions int32) (home int, away []int) {
-	home = slices.IndexFunc(group, func(c keyCount) bool {
-		return c.away == 0 && math.Pow(float64(partitions), float64(c.home)) >= byChance
+// agree implements task.KeyRule.Agree.
+func (a *App) agree(g *keyedGroup, known, fits placement.Set) (placement.Set, error) {
+	set := <-g.set
+	defer func() { g.set <- set }()
+	if set &= known; set.Splits(fits) {
+		ctx, cancel := context.WithTimeout(a.hard, sampleTimeout)
+		defer cancel()
+		var err error
+		if set, err = a.askCluster(ctx, g, set, fits); err != nil {
+			a.log.Debug("the partitioner of a topic is inferred from the keys of this instance alone", "err", err)
+		}
+	}
+	if set == 0 {
+		return 0, fmt.Errorf("the stored rows of %q came from producers with different partitioners, so equal keys do not meet: "+
+			"Repartition these streams or write the topics with one partitioner, and reset the application", plan.Topics(g.Checked, a.topics.Load().Matches))
+	}
+	if set.Splits(fits) {
+		set &= fits
+	}
+	return set, nil
+}
+
+// A sampled is a partition whose keys are to be sampled.
+type sampled struct {
+	link.Partition
+	source *plan.Node
+	from   int64
+}
+
+// askCluster narrows set by what tasks have committed, and then by a vote of unread keys. With an error it returns how far it came.
+func (a *App) askCluster(ctx context.Context, g *keyedGroup, set, fits placement.Set) (placement.Set, error) {
+	known := a.topics.Load()
+	var parts []link.Partition
+	sources := map[string]*plan.Node{}
+	for _, topic := range plan.Topics(g.Checked, known.Matches) {
+		sources[topic] = g.Checked[slices.IndexFunc(g.Checked, func(n *plan.Node) bool { return n.Reads(topic) })]
+		parts = append(parts, link.Partitions(topic, known.Topics[topic].Partitions)...)
+	}
+	committed, err := a.cluster.Committed(ctx, parts)
+	if err != nil {
+		return set, err
+	}
+	for p, at := range committed {
+		set &= task.CommittedSchemes(at.Metadata, sources[p.Topic], g.Allowed)
+	}
+	if !set.Splits(fits) {
+		return set, nil
+	}
+	ranges, err := a.cluster.Ranges(ctx, parts)
+	if err != nil {
+		return set, err
+	}
+	var unread []sampled
+	count := map[string]int{}
+	for _, p := range parts {
+		at, begun := committed[p]
+		from, source := max(at.Offset, ranges[p].Start), sources[p.Topic]
+		// Records that are never read may be from before a change of the producers, or of the number of partitions.
+		if from < ranges[p].End && (begun || source.Reset.From == plan.ResetStart) && count[p.Topic] < sampledPartitions {
+			count[p.Topic]++
+			unread = append(unread, sampled{p, source, from})
+		}
+	}
+	samples := make([][]placement.Sample, len(unread))
+	err = parallel.UntilError(ctx, len(unread), sampledPartitions, func(ctx context.Context, i int) (err error) {
+		samples[i], err = a.sampleKeys(ctx, unread[i], ranges[unread[i].Partition].End, set)
+		return err
 	})
-	if home < 0 {
-		return home, nil
-	}
-	for i, c := range group {
-		if c.away > strayKeys {
-			away = append(away, i)
+	return set.Vote(slices.Concat(samples...)), err
+}
+
+// sampleKeys returns which schemes of set fit each of the first keys of a partition.
+func (a *App) sampleKeys(ctx context.Context, p sampled, end int64, set placement.Set) (samples []placement.Sample, _ error) {
+	topic, seen := a.topics.Load().Topics[p.Topic], map[string]bool{}
+	at := placement.Position{Partition: p.Num, Partitions: topic.Partitions, Window: p.source.KeySuffix}
+	err := link.Each(ctx, a.cluster.Read(p.Partition, topic.ID, p.from, min(end, p.from+sampledOffsets)), func(r *plan.Raw) error {
+		if r.Key != nil && !seen[string(r.Key)] {
+			seen[string(r.Key)] = true
+			samples = append(samples, placement.Sample{Fits: set.Fitting(r.Key, at), Timestamp: r.Timestamp})
 		}
-	}
-	return home, away
+		return nil
+	})
+	return samples, err
 }

@@ -31,7 +31,7 @@ func TestAMarkerOfALaterLeaderIsNotTakenForALogThatWasCut(t *testing.T) {
 			stores := pebble.At(t.TempDir())
 			t.Cleanup(func() { _ = stores.Close() })
 			p := defined(t, func(top *processor.Topology) {
-				ktable.Global(top, "rows", plain("rows"))
+				ktable.GlobalWith(top, "rows", plain("rows"), ktable.AllowRetention())
 				kstream.From(top, plain("in")).GroupByKey().Count("n")
 			})
 			run := func(upTo int64) *runtime.App {

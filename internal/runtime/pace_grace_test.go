@@ -37,7 +37,7 @@ func TestAnOldBacklogStaysWithinTheGracePeriod(t *testing.T) {
 					c.Append("in", int32(i%4), plan.Raw{Key: []byte("k"), Value: []byte("v"), Timestamp: began + offset(i)})
 				}
 				a := app(t, c, defined(t, func(top *processor.Topology) {
-					in := kstream.From(top, plain("in"))
+					in := kstream.From(top, plain("in"), anyPartition)
 					in.GroupByKey().Count("restored")
 					in.GroupBy("by", func(_, v string) string { return v }).
 						Windowed(window.Tumbling(time.Minute).Grace(10 * time.Second)).Count("minutes")

@@ -48,7 +48,7 @@ func (s *sparse) start(t *testing.T, steps func(texts) texts) *runtime.App {
 		return nil
 	})
 	return app(t, s.c, defined(t, func(top *processor.Topology) {
-		steps(kstream.From(top, plain("in"))).GroupBy("by", func(_, _ string) string { return "all" }).
+		steps(kstream.From(top, plain("in"), anyPartition)).GroupBy("by", func(_, _ string) string { return "all" }).
 			Windowed(window.Tumbling(time.Second).Grace(10 * time.Second)).Count("seconds")
 	}), s.log.into, func(cfg *runtime.Config) { cfg.Workers, cfg.CommitInterval = 3, time.Second })
 }

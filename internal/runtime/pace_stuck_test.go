@@ -37,7 +37,7 @@ func onBacklog(t *testing.T, stores state.Backend, steps func(*processor.Topolog
 		}
 	}
 	return app(t, c, defined(t, func(top *processor.Topology) {
-		in := kstream.From(top, plain("in")).Peek(func(processor.Record[string, string]) { time.Sleep(time.Millisecond) })
+		in := kstream.From(top, plain("in"), anyPartition).Peek(func(processor.Record[string, string]) { time.Sleep(time.Millisecond) })
 		steps(top, in).GroupBy("by", func(_, _ string) string { return "all" }).
 			Windowed(window.Tumbling(time.Second).Grace(10 * time.Second)).Count("seconds")
 	}), func(cfg *runtime.Config) {

@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/topic"
 )
 
 const dueRows = 30_000
@@ -88,7 +89,7 @@ func TestTasksKeepStepWithOneThatSendsPortions(t *testing.T) {
 		put(1, -2, 3*time.Hour)
 		put(1, -3, 5*time.Hour)
 		app(t, c, defined(t, func(top *processor.Topology) {
-			slowlyTo(ktable.From(top, "st", plain("in")).Suppress("held", ktable.UntilTimeLimit(time.Hour))).
+			slowlyTo(ktable.FromWith(top, "st", plain("in"), ktable.PartitionedBy(topic.Custom)).Suppress("held", ktable.UntilTimeLimit(time.Hour))).
 				SelectKey(func(_, v string) string { return v }).Repartition("by").To(plain("out"))
 		}), smallPortions, func(cfg *runtime.Config) { cfg.Workers = 1 })
 		out := link.Partition{Topic: "out"}

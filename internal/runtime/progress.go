@@ -43,8 +43,7 @@ type Progress struct {
 	RegistryFailures int64
 	// Dropped counts the tasks that had to end without a commit, as they were given to others.
 	Dropped int64
-	// Misplaced counts the source topics whose keys were found in other partitions than those
-	// of the topics that their records are to meet.
+	// Misplaced counts the sources that have had a record in another partition than that of its key.
 	Misplaced int64
 	Memory    MemoryUse
 	Queries   QueryUse

@@ -104,6 +104,7 @@ func (a *App) prepare(s *slot, before chan struct{}) error {
 		Backlogs: a.backlogsOf(s), Start: s.origins, Now: time.Now().UnixMilli(), Pool: s.pool,
 		MaxAhead: a.cfg.MaxAhead.Milliseconds(), MaxIdle: a.cfg.maxIdle(), SourceIdleness: a.cfg.SourceIdleness.Milliseconds(),
 		ConfirmEvery: confirmEvery.Milliseconds(), EmitInterval: a.cfg.EmitInterval.Milliseconds(), Portion: a.portionRows(),
+		Keys:   a.keyRule,
 		Global: a.globalStore, Times: a.times, Trace: a.cfg.Trace, Interceptors: a.cfg.Interceptors, Retrying: a.retrying(),
 		Policies: a.cfg.Policies, Pause: s.pause, Report: func(e *task.RecordError) { s.failures.report(a.log, e) },
 	})

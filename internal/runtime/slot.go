@@ -119,7 +119,6 @@ type progress struct {
 	internal  bool
 	queue     *queue
 	given     link.Batch // that the task has, without Records if none; the worker's
-	unchecked int        // records whose keys are still to be looked at, see keyCheck; the worker's
 }
 
 // closeQueues drops what was fetched and not processed, and takes no more.
@@ -201,9 +200,6 @@ func (a *App) newInputs(s *slot, parts []link.Partition) map[link.Partition]*pro
 	limit := a.queueBytes(len(s.inputs()) + len(parts))
 	for _, p := range parts {
 		in := &progress{internal: a.topics.Load().Internal[p.Topic]}
-		if a.topics.Load().ChecksKeys(p.Topic) {
-			in.unchecked = sampledKeys
-		}
 		in.position.Store(-1)
 		in.committed.Store(-1)
 		in.end.Store(-1)

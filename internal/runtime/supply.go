@@ -67,9 +67,6 @@ func (w *worker) refill(s *slot) {
 			continue
 		}
 		in.given = b
-		if in.unchecked > 0 {
-			w.app.checkKeys(in.part, in.progress, b.Records)
-		}
 		if err := s.task.Offer(in.part.Topic, b.Records); err != nil {
 			w.failed(err)
 			return

@@ -100,7 +100,7 @@ func (w *watcher) look(ctx context.Context) error {
 // its name.
 func (w *watcher) count(known *topics.Set, found map[string]link.Topic) error {
 	for topic := range known.Topics {
-		if known.Subs[topic] == nil {
+		if !known.Reads(topic) {
 			continue
 		}
 		is, ok := found[topic]
@@ -167,6 +167,11 @@ func (w *watcher) same(known *topics.Set, found map[string]link.Topic, m plan.Ma
 // those away that are, though another of the same name may be there by now: that one is
 // found by the next look.
 func (w *watcher) keep(known *topics.Set, s *topics.Survey) {
+	for topic := range known.Globals {
+		if w.missing[topic] > 0 {
+			s.Found[topic] = known.Topics[topic]
+		}
+	}
 	for expr, topics := range known.Matches {
 		for _, topic := range topics {
 			at, there := slices.BinarySearch(s.Matches[expr], topic)
@@ -201,7 +206,7 @@ func (w *watcher) tell(known, now *topics.Set) {
 			}
 		}
 	}
-	for _, topic := range slices.Sorted(maps.Keys(now.Subs)) {
+	for _, topic := range slices.Sorted(maps.Keys(now.Topics)) {
 		was, is := known.Topics[topic].Partitions, now.Topics[topic].Partitions
 		if was > 0 && is > was {
 			w.app.log.Info("a source topic has got more partitions, which are read from now on", "topic", topic, "partitions", is, "before", was)

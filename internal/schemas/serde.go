@@ -55,7 +55,6 @@ type member[T any] struct {
 	name  string
 
 	writer atomic.Pointer[writer[T]]
-	warned atomic.Bool // of keys with another id
 
 	mu   sync.Mutex // held while the writer is looked for
 	last failure
@@ -199,10 +198,6 @@ func (m *member[T]) Ready(src []byte) bool {
 	id, _, ok := split(src)
 	if !ok {
 		return true
-	}
-	if stored := m.KeyID(); stored != 0 && id.number != int64(stored) && !m.warned.Load() && !m.warned.Swap(true) {
-		m.client.user().Log.Warn("keys name another schema than the stored keys, so equal keys may lie in different partitions, "+
-			"where joins and queries miss them: Repartition the stream", "topic", m.place.Topic, "read", id.String(), "stored_id", stored)
 	}
 	return m.readers.ready(id)
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/google/uuid"
 )
@@ -46,4 +47,13 @@ func Framed(src []byte) bool {
 
 func appendID(dst []byte, id int) []byte {
 	return binary.BigEndian.AppendUint32(append(dst, 0), uint32(id))
+}
+
+// StoredKey implements [remote.Link].
+func (m *member[T]) StoredKey(header, key []byte) []byte {
+	_, payload, ok := split(slices.Concat(header, key))
+	if !ok || m.KeyID() == 0 {
+		return key
+	}
+	return append(binary.BigEndian.AppendUint32([]byte{0}, uint32(m.KeyID())), payload...)
 }

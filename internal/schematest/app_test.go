@@ -105,7 +105,7 @@ func TestEachPlaceHasItsOwnSubject(t *testing.T) {
 	top := processor.NewTopology("app")
 	ktable.From(top, "rows", avro.Topic[string, row](w.registry, "table",
 		schema.Text(`{"type":"record","name":"Cart","fields":[{"name":"o","type":"Order"}]}`, schema.Reference{Name: "Order", Text: v1})))
-	ktable.Global(top, "all", rows(w.registry, "global", v1))
+	ktable.GlobalWith(top, "all", rows(w.registry, "global", v1), ktable.AllowRetention())
 	own := processor.AddStore(top, state.KeyValue[string, row]("own").Values(rows(w.registry, "lent", v1).ValueSerde()))
 	kstream.From(top, rows(w.registry, "in", v2)).
 		Process("keep", func(pc *processor.Context[string, row], r processor.Record[string, row]) error {

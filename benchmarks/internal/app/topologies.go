@@ -51,7 +51,7 @@ var topologies = map[string]func(t *processor.Topology, a *app, output string){
 		a.stream(t).LeftJoinTable(users, withUser).To(topic.Of[string, []byte](output))
 	},
 	"stream-global": func(t *processor.Topology, a *app, output string) {
-		users := ktable.Global(t, "users", topic.Of[string, []byte](a.table))
+		users := ktable.GlobalWith(t, "users", topic.Of[string, []byte](a.table), ktable.AllowRetention())
 		a.stream(t).LeftJoinGlobal(users, func(key string, _ []byte) string { return key }, withUser).To(topic.Of[string, []byte](output))
 	},
 	"stream-stream": func(t *processor.Topology, a *app, output string) {

@@ -3,9 +3,7 @@
 package topologies_test
 
 import (
-	"bytes"
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 
@@ -22,21 +20,21 @@ func TestRowsOfWindowedKeysStayWhereTheyAreWhenAJoinComesOrGoes(t *testing.T) {
 		for _, own := range []bool{false, true} {
 			t.Run(fmt.Sprintf("joins %v, own store %v", joins, own), func(t *testing.T) {
 				c := newCluster(t)
-				for run, joined := range joins {
-					var log bytes.Buffer
-					c.log = slog.New(slog.NewTextHandler(&log, nil))
-					c.countByHour(joined, own, int64(run+1))
-					if warned := strings.Contains(log.String(), "stores=[counts] topics=[app-by-hour-repartition]"); warned != (joined && !joins[0]) {
-						t.Errorf("run %d has warned: %v\n%s", run, warned, &log)
+				var count int64
+				for _, joined := range joins {
+					rejected := joined && !joins[0] // the join would miss rows
+					if !rejected {
+						count++
 					}
+					c.countByHour(joined, own, rejected, count)
 				}
 			})
 		}
 	}
 }
 
-// countByHour runs a program that counts one more record of each key.
-func (c *cluster) countByHour(joined, own bool, want int64) {
+// countByHour runs a program that counts one more record of each key, unless its start is rejected.
+func (c *cluster) countByHour(joined, own, rejected bool, want int64) {
 	top := processor.NewTopology("app")
 	in := from(top, "rows")
 	hours, byHour := countHours(in.GroupBy("names", byValue)), in.SelectKey(firstHour).Keys(hourKeys).Repartition("by-hour")
@@ -63,6 +61,16 @@ func (c *cluster) countByHour(joined, own bool, want int64) {
 		}
 	}
 	instance := c.start("one", top)
+	if rejected {
+		select {
+		case <-instance.App.Done():
+		case <-c.ctx.Done():
+		}
+		if err := instance.Close(c.ctx); err == nil || !strings.Contains(err.Error(), `would miss rows: stores ["counts"]`) {
+			c.Fatalf("the application has ended with %v, want the store that is in the way", err)
+		}
+		return
+	}
 	defer c.stop(instance)
 	var records []*kgo.Record
 	for i := range 60 {

@@ -166,7 +166,7 @@ func TestKeysThatCannotMeetAreFoundBeforeTheStart(t *testing.T) {
 		}, 2, "give the side whose key was changed"},
 		"two named topics": {func(t *processor.Topology) {
 			kstream.From(t, topic.Of[account, string]("asks")).JoinTable(ktable.From(t, "rows", accounts), concat)
-		}, 2, "unless their producers see to that"},
+		}, 2, "PartitionedBy(topic.Custom)"},
 		"a store of the program's own": {func(t *processor.Topology) {
 			shared := processor.AddStore(t, state.KeyValue[string, string]("shared"))
 			from(t, "rows").Process("a", func(*processor.Context[string, string], processor.Record[string, string]) error { return nil }, shared)
@@ -186,7 +186,7 @@ func TestKeysThatCannotMeetAreFoundBeforeTheStart(t *testing.T) {
 				t.Fatalf("found %v, want %q", findings, tt.finding)
 			}
 			for _, f := range findings {
-				if !strings.Contains(f.Problem, tt.finding) || f.Fatal != strings.HasSuffix(f.Topic, "-repartition") {
+				if !strings.Contains(f.Problem, tt.finding) || !f.Fatal {
 					t.Errorf("found %v (fatal: %v), want %q", f, f.Fatal, tt.finding)
 				}
 			}
@@ -194,7 +194,7 @@ func TestKeysThatCannotMeetAreFoundBeforeTheStart(t *testing.T) {
 	}
 }
 
-func TestAnApplicationThatHasRunGoesOnWithKeysThatCannotMeet(t *testing.T) {
+func TestAnApplicationThatHasRunDoesNotGoOnWithKeysThatCannotMeet(t *testing.T) {
 	c, top := newCluster(t), processor.NewTopology("app")
 	from(top, "asks").SelectKey(toAccount).JoinTable(ktable.From(top, "rows", topic.JSON[account, string]("accounts")), concat, kstream.Named("by"))
 	_, err := kadm.NewClient(c.client).CreateTopics(c.ctx, 2, 1, nil, "asks", "accounts", "app-by-repartition")
@@ -202,8 +202,8 @@ func TestAnApplicationThatHasRunGoesOnWithKeysThatCannotMeet(t *testing.T) {
 	findings, err := top.Preflight(c.ctx, processor.Config{Brokers: []string{c.broker.Addr()}, Logger: c.log})
 	check(t, err)
 	i := slices.IndexFunc(findings, func(f processor.Finding) bool { return strings.Contains(f.Problem, "whose records it meets") })
-	if i < 0 || findings[i].Fatal {
-		t.Errorf("found %+v, want a warning of the keys", findings)
+	if i < 0 || !findings[i].Fatal {
+		t.Errorf("found %+v, want the keys to be rejected", findings)
 	}
 }
 

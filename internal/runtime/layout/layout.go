@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/millrace/millrace/internal/placement"
 	"github.com/millrace/millrace/internal/plan"
 )
 
@@ -31,7 +32,7 @@ type Layout struct {
 
 // A Past is what rescales have left behind. Starts keep it.
 type Past struct {
-	Partitioner Partitioner `json:"partitioner,omitempty"` // of the producers
+	Partitioner placement.Partitioner `json:"partitioner,omitempty"` // of the producers
 	// Grown has the offsets of inputs before which records lie as an earlier number of partitions has put them.
 	Grown map[string][]int64 `json:"grown,omitempty"`
 }

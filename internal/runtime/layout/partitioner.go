@@ -6,54 +6,29 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"hash/fnv"
 
+	"github.com/millrace/millrace/internal/placement"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 )
 
-// A Partitioner is how the producers of an input choose the partition of a key.
-type Partitioner string
-
-// The partitioners.
-const (
-	Murmur2 Partitioner = "murmur2" // Java's clients, franz-go, KafkaJS, and this engine
-	CRC32   Partitioner = "crc32"   // librdkafka
-	FNV1a   Partitioner = "fnv1a"   // Sarama, and Hash of kafka-go
-)
-
-// Partitioners lists them.
-var Partitioners = []Partitioner{Murmur2, CRC32, FNV1a}
-
 // A Hash gives keys their partitions.
 type Hash struct {
-	By     Partitioner
+	By     placement.Partitioner
 	Suffix int
 }
 
 // Hash returns that of a place.
 func (l *Layout) Hash(p Place) Hash {
 	if l.Sources[p.Like].Internal {
-		return Hash{Murmur2, p.Suffix}
+		return Hash{placement.Murmur2, p.Suffix}
 	}
 	return Hash{l.Partitioner, p.Suffix}
 }
 
 // Of returns the partition of a key, of n.
 func (h Hash) Of(key []byte, n int32) int32 {
-	key = key[:max(0, len(key)-h.Suffix)]
-	switch h.By {
-	case CRC32:
-		return int32(crc32.ChecksumIEEE(key) % uint32(n))
-	case FNV1a:
-		sum := fnv.New32a()
-		_, _ = sum.Write(key)
-		p := int32(sum.Sum32()) % n
-		return max(p, -p)
-	default:
-		return link.PartitionFor(key, n)
-	}
+	return h.By.Partition(key[:max(0, len(key)-h.Suffix)], n)
 }
 
 var errFound = errors.New("found")

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/millrace/millrace/internal/placement"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 )
@@ -60,7 +61,9 @@ func (w *witness) see(r *plan.Raw, partition int32) error {
 	if !ok { // a clock
 		return nil
 	}
-	fits := func(suffix int) bool { return Hash{Murmur2, suffix}.Of(key, w.changelog.Partitions) == partition }
+	fits := func(suffix int) bool {
+		return Hash{placement.Murmur2, suffix}.Of(key, w.changelog.Partitions) == partition
+	}
 	if !fits(w.store.Other) {
 		return errFound
 	}

@@ -135,6 +135,30 @@ func (k *Kafka) CreateTopics(ctx context.Context, topics []NewTopic) error {
 	return errors.Join(errs...)
 }
 
+// Uncreated implements [Cluster]. It asks whether the topics could be created, and creates none.
+func (k *Kafka) Uncreated(ctx context.Context, names []string) ([]string, error) {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.TimeoutMillis, req.ValidateOnly = 30_000, true
+	for _, name := range names {
+		t := kmsg.NewCreateTopicsRequestTopic()
+		t.Topic, t.NumPartitions, t.ReplicationFactor = name, 1, 1
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := req.RequestWith(ctx, asker{k.main})
+	if err != nil {
+		return nil, fmt.Errorf("ask the controller for topics: %w", err)
+	}
+	var uncreated []string
+	for _, t := range resp.Topics {
+		// After an error that may pass, such as a time-out, the topic may still be on its way.
+		if err := kerr.ErrorForCode(t.ErrorCode); !errors.Is(err, kerr.TopicAlreadyExists) && !kerr.IsRetriable(err) {
+			uncreated = append(uncreated, t.Topic)
+		}
+	}
+	slices.Sort(uncreated)
+	return uncreated, nil
+}
+
 // detail is what a broker says beside an error's code.
 func detail(message *string) string {
 	if message == nil || *message == "" {

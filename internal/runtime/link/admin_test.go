@@ -4,6 +4,7 @@ package link_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -49,6 +50,19 @@ func TestRecordsOfACompactedTopicAreDeletedOnceItsPolicySaysSo(t *testing.T) {
 		}
 		if got, err := k.Ranges(ctx, []link.Partition{p}); err != nil || got[p] != (link.Range{Start: 5, End: 10}) {
 			t.Errorf("the log has %v (%v), want 5 to 10", got[p], err)
+		}
+	})
+}
+
+func TestAskingTheControllerForTopicsCreatesNone(t *testing.T) {
+	onBrokers(t, func(t *testing.T, cfg link.Config) {
+		there, absent := cfg.Group+"-there", cfg.Group+"-absent"
+		k := open(t, cfg)
+		create(t, k, there, 1, nil)
+		for range 2 {
+			if got, err := k.Uncreated(within(t, time.Minute), []string{there, absent}); err != nil || !slices.Equal(got, []string{absent}) {
+				t.Errorf("the controller lacks %q (%v), want %q", got, err, absent)
+			}
 		}
 	})
 }

@@ -3,6 +3,7 @@
 package link
 
 import (
+	"github.com/millrace/millrace/internal/placement"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link/outbox"
 )
@@ -47,7 +48,7 @@ func (d *Dest) InBursts(most int, other plan.Output) plan.Output {
 				i = -1
 			}
 		case key != nil:
-			i = d.modulus.of(keyHash(d.hashed(key)))
+			i = d.modulus.of(placement.Murmur2Hash(d.hashed(key)))
 		}
 		q := d.streak.queue
 		if d.streak.length < leastStreak || i != d.streak.index || q == nil {

@@ -43,6 +43,9 @@ type Cluster interface {
 	AllTopics(ctx context.Context) (map[string]Topic, error)
 	// CreateTopics makes topics; one that exists already is no error.
 	CreateTopics(ctx context.Context, topics []NewTopic) error
+	// Uncreated returns those of some topics that the controller does not have, or that the client may not create. The
+	// controller knows a new topic before the brokers list it.
+	Uncreated(ctx context.Context, names []string) ([]string, error)
 	// TopicConfig gives the value of one of a topic's configs, "" if it has none or the
 	// client may not see it.
 	TopicConfig(ctx context.Context, topic, key string) (string, error)

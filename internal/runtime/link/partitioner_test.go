@@ -12,22 +12,6 @@ import (
 	"github.com/millrace/millrace/internal/runtime/link/outbox"
 )
 
-func TestMurmur2IsKafkas(t *testing.T) {
-	// Values of Apache Kafka's UtilsTest.
-	for in, want := range map[string]int32{
-		"21":                         -973932308,
-		"foobar":                     -790332482,
-		"a-little-bit-long-string":   -985981536,
-		"a-little-bit-longer-string": -1486304829,
-		"lkjh234lh9fiuh90y23oiuhsafujhadof229phr9h19h89h8": -58897971,
-		"abc": 479470107,
-	} {
-		if got := int32(murmur2([]byte(in))); got != want {
-			t.Errorf("murmur2(%q) = %d, want %d", in, got, want)
-		}
-	}
-}
-
 func TestKeysGoWhereTheClientsOwnPartitionerSendsThem(t *testing.T) {
 	ours, theirs := partitioner{}.ForTopic("t"), kgo.StickyKeyPartitioner(nil).ForTopic("t")
 	rnd := rand.New(rand.NewPCG(1, 2))

@@ -14,11 +14,11 @@ import (
 
 // adopt makes all changes of a take-over.
 func (s *survey) adopt(ctx context.Context, h *link.Holder) error {
-	if err := topics.AwaitOutputs(ctx, s.Cluster, s.Plan, s.Policies, 0); err != nil {
+	if err := topics.AwaitOutputs(ctx, s.Cluster, s.Plan, s.Policies, s.Log); err != nil {
 		return err
 	}
-	if err := topics.Adopt(ctx, s.Cluster, s.Plan, s.topics); err != nil && ctx.Err() == nil {
-		s.Log.Warn("changelogs of windows keep the retention that Java gave them, which can delete open windows of old records: set retention.ms=-1 and cleanup.policy=compact,delete", "err", err)
+	if err := topics.Adopt(ctx, s.Cluster, s.Plan, s.topics); err != nil {
+		return fmt.Errorf("the retention that Java gave the changelogs of windows can delete open windows of old records: set retention.ms=-1 and cleanup.policy=compact,delete: %w", err)
 	}
 	made, err := topics.SetUp(ctx, s.Cluster, s.Plan, s.Replication)
 	if err != nil {

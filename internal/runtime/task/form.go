@@ -39,18 +39,19 @@ func WithForms(metadata string, stores []state.Store) string {
 
 // setForms notes as many forms as there is room for.
 func (m committedTimes) setForms(stores []state.Store) {
-	set := func(name string, v int64) {
-		if _, has := m.observed[HashName(name)]; has || len(m.observed) <= maxObserved {
-			m.observed[HashName(name)] = v
-		}
-	}
 	for _, s := range stores {
 		f := FormOf(s)
-		set(storeForm(s.Name()), f.Hash)
+		m.setIfRoom(storeForm(s.Name()), f.Hash)
 		delete(m.observed, HashName(storeUpgrades(s.Name())))
 		if f.Upgrades > 0 {
-			set(storeUpgrades(s.Name()), f.Upgrades)
+			m.setIfRoom(storeUpgrades(s.Name()), f.Upgrades)
 		}
+	}
+}
+
+func (m committedTimes) setIfRoom(name string, v int64) {
+	if _, has := m.observed[HashName(name)]; has || len(m.observed) <= maxObserved {
+		m.observed[HashName(name)] = v
 	}
 }
 

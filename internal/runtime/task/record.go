@@ -91,6 +91,9 @@ func (t *Task) buildInput(in *input) error {
 		if s.in, err = s.node.Input(env{t}, t.outs[s.node]); err != nil {
 			return fmt.Errorf("%s: %w", Describe(s.node), err)
 		}
+		if c := t.newKeyCheck(in, s.node); c != nil {
+			s.in = c.guard(s.in)
+		}
 		if in.reading != nil {
 			s.in = in.reading.guard(s.in)
 		}

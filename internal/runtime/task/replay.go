@@ -31,6 +31,11 @@ func (t *Task) Replay(l Letter) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNoReplay, err)
 	}
+	for _, c := range t.keyChecks {
+		if c.node == source && c.topic == l.From.Topic {
+			in = c.guard(in)
+		}
+	}
 	if err := t.settle(); err != nil { // the letter overtakes no record
 		return err
 	}

@@ -85,6 +85,7 @@ type Task struct {
 	number         int64                  // of the last commit that was begun
 	dead           map[string]plan.Output // ways to topics of dead letters
 	retries        []*retries             // of the steps that retry later; not changed after New
+	keyChecks      []*keyCheck
 
 	current                  plan.Current
 	at                       plan.At    // the node that runs, as far as nodes tell
@@ -155,6 +156,8 @@ type Config struct {
 	// Now is the time of day, in ms since the Unix epoch.
 	Now int64
 
+	// Keys returns the rule for the keys of a source in one of its topics, nil if they are not checked. Nil: none are.
+	Keys func(source *plan.Node, topic string) *KeyRule
 	// Global gives the global stores by name. Nil: there are none.
 	Global func(name string) state.Store
 	// EmitInterval is that of [plan.Env].

@@ -171,6 +171,7 @@ func (t *Task) metadata(in *input) string {
 		m.observed[HashName(name)] = at
 	}
 	m.setForms(t.stores)
+	m.setSchemes(t.keyChecks)
 	return m.encode()
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 // trimmedConfigs are those of changelogs from which records are deleted, and by nobody else.
-var trimmedConfigs = map[string]string{cleanupPolicy: "compact,delete", retentionMs: "-1", "retention.bytes": "-1"}
+var trimmedConfigs = map[string]string{cleanupPolicy: "compact,delete", retentionMs: "-1", retentionBytes: "-1"}
 
 // expiring finds the changelogs of stores whose rows expire.
 func expiring(p *plan.Plan) map[string]bool {

@@ -16,11 +16,11 @@ type Set struct {
 	Topics   map[string]link.Topic // sources, internal ones, and sinks that choose partitions
 	Matches  plan.Matches
 	Subs     map[string]*plan.Sub  // by source topic
+	Globals  map[string]bool       // topics of global tables
 	Internal map[string]bool       // repartition topics
 	Resets   map[string]plan.Reset // of source topics, where it is not the start
 	Limits   map[string]int        // of records, in bytes, where it is not the default
 	Tasks    map[*plan.Sub]Tasks
-	groups   [][]string // of source topics whose records meet in a store
 	// Base is how many partitions the sources that are named had at the start. A task
 	// begins when it has its partitions of those; what has come since comes as it comes.
 	Base map[string]int32
@@ -40,7 +40,7 @@ type Tasks struct {
 // nil for the first.
 func NewSet(p *plan.Plan, s *Survey, before *Set) *Set {
 	t := &Set{
-		Topics: s.Found, Matches: s.Matches, groups: s.groups,
+		Topics: s.Found, Matches: s.Matches,
 		Subs: map[string]*plan.Sub{}, Internal: map[string]bool{}, Resets: map[string]plan.Reset{}, Base: map[string]int32{},
 	}
 	for _, sub := range p.Subs {
@@ -56,6 +56,10 @@ func NewSet(p *plan.Plan, s *Survey, before *Set) *Set {
 				}
 			}
 		}
+	}
+	t.Globals = map[string]bool{}
+	for _, sub := range p.Globals {
+		t.Globals[sub.Name] = true
 	}
 	t.Tasks = map[*plan.Sub]Tasks{}
 	for _, sub := range p.Subs {
@@ -74,7 +78,7 @@ func NewSet(p *plan.Plan, s *Survey, before *Set) *Set {
 		t.Keep(other)
 	}
 	for name, was := range before.Topics { // sinks keep the partitions that tasks have chosen from
-		if _, source := t.Subs[name]; !source {
+		if !t.Reads(name) {
 			t.Topics[name] = was
 		}
 	}
@@ -100,6 +104,9 @@ func (t *Set) KeySuffix(topic string, planned int) int {
 	return planned
 }
 
+// Reads reports whether tasks or a global table read a topic.
+func (t *Set) Reads(topic string) bool { return t.Subs[topic] != nil || t.Globals[topic] }
+
 // Has tells whether a partition is one of a source's, as far as it is known.
 func (t *Set) Has(p link.Partition) bool {
 	return t.Subs[p.Topic] != nil && p.Num < t.Topics[p.Topic].Partitions
@@ -120,37 +127,4 @@ func (t *Set) Subscription(p *plan.Plan) link.Subscription {
 		s.Subs = append(s.Subs, as)
 	}
 	return s
-}
-
-// ChecksKeys reports whether the keys of a topic are to be looked at: it meets others, there is
-// more than one partition, and it is no repartition topic, which the engine has written.
-func (t *Set) ChecksKeys(topic string) bool {
-	return t.Topics[topic].Partitions > 1 && !t.Internal[topic] && len(t.Group(topic)) > 1
-}
-
-// Hashed reports whether the engine puts the keys of a topic where their hash says.
-func (t *Set) Hashed(topic string) bool {
-	return t.Internal[topic] && !slices.ContainsFunc(t.Subs[topic].Sources, func(n *plan.Node) bool { return n.Returns && n.Topic == topic })
-}
-
-// Group lists the topics that a source topic meets, itself among them.
-func (t *Set) Group(topic string) []string {
-	for _, g := range t.groups {
-		if slices.Contains(g, topic) {
-			return g
-		}
-	}
-	return nil
-}
-
-// HashedKey returns the bytes of a source topic's key that choose its partition: as it was read, and as the engine would
-// write it.
-func (t *Set) HashedKey(topic string, key []byte) (read, own []byte) {
-	for _, n := range t.Subs[topic].Sources {
-		if n.Reads(topic) && n.OwnKey != nil {
-			own = n.OwnKey(key)
-			return key[:max(0, len(key)-n.KeySuffix)], own[:max(0, len(own)-n.KeySuffix)]
-		}
-	}
-	return key, key
 }

@@ -38,10 +38,6 @@ func SetUp(ctx context.Context, c link.Cluster, p *plan.Plan, replication int16)
 	if err := Create(ctx, c, create); err != nil {
 		return nil, err
 	}
-	made := 0
-	for _, t := range create {
-		made += int(t.Partitions)
-	}
 	for try := 0; len(s.missing) > 0; try++ { // a new topic takes a moment to be known everywhere
 		if try > 0 {
 			if err := link.Pause(ctx, 50*time.Millisecond); err != nil {
@@ -55,8 +51,7 @@ func SetUp(ctx context.Context, c link.Cluster, p *plan.Plan, replication int16)
 			return nil, &Error{err}
 		}
 	}
-	s.Made = made
-	return s, nil
+	return s, s.stopExpiry(ctx, c)
 }
 
 // The controller confirms a new topic before the brokers have heard of it. Their answers are asked again so often.
@@ -92,7 +87,7 @@ func NewInternal(in plan.Internal, partitions int32, replication int16) link.New
 		t.Configs = map[string]string{cleanupPolicy: "compact"}
 	} else {
 		t.Configs = map[string]string{
-			cleanupPolicy: "delete", retentionMs: "-1", "segment.bytes": "52428800",
+			cleanupPolicy: "delete", retentionMs: "-1", retentionBytes: "-1", "segment.bytes": "52428800",
 		}
 	}
 	t.Configs[timestampType] = "CreateTime"

@@ -39,11 +39,10 @@ type Survey struct {
 	Found    map[string]link.Topic
 	Matches  plan.Matches
 	Counts   map[string]int32 // of partitions: as they are, or as they are to be
-	groups   [][]string       // of source topics whose records meet
 	Findings []Finding
-	Made     int // partitions of the topics that SetUp has just created
 	missing  []plan.Internal
-	absent   bool // a topic is missing that the application does not create
+	expiring []string // internal topics whose retention SetUp turns off
+	absent   bool     // a topic is missing that the application does not create
 }
 
 func (s *Survey) add(fatal bool, topic, format string, args ...any) {
@@ -144,29 +143,15 @@ func survey(ctx context.Context, c link.Cluster, p *plan.Plan) (*Survey, error) 
 	if s.fatal() != nil {
 		return s, nil // the rest follows from the sources
 	}
-	s.groups = p.Copartitioned(matches)
-	s.settleCounts(internals, s.groups)
+	s.settleCounts(internals, p.Copartitioned(matches))
 	s.checkOwnStores(p)
-	s.checkKeyEncodings(p)
-	return s, s.checkInternals(ctx, c, internals)
-}
-
-// checkKeyEncodings finds topics whose records would miss their partners. Of a repartition topic that is certain,
-// so it is not created. An application that already has it goes on: its other results may be needed.
-func (s *Survey) checkKeyEncodings(p *plan.Plan) {
-	for _, c := range p.KeyConflicts() {
-		names, others := s.Matches.Of(c.Source), s.Matches.Of(c.Other)
-		if len(names) == 0 || len(others) == 0 || s.Counts[names[0]] < 2 || names[0] == others[0] {
-			continue
-		}
-		help := "give the side whose key was changed the other's encoding (Topic.KeySerde, window.TimeKey), by KStream.Keys or the option ktable.Keys"
-		if !c.Source.Internal {
-			help = "unless their producers see to that, call Keys with the other side's encoding on its stream, and then Repartition"
-		}
-		_, exists := s.Found[names[0]]
-		s.add(!exists, names[0], "(%s) encodes its keys as %s and topic %q, whose records it meets, as %s, so equal keys lie in different partitions: %s",
-			c.Source.Site, c.Source.Keys.Encoding().Name(), others[0], c.Other.Keys.Encoding().Name(), help)
+	if s.checkKeyEncodings(p); s.fatal() == nil {
+		s.checkSchemes(p)
 	}
+	if err := s.checkGlobals(ctx, c, p); err != nil {
+		return nil, err
+	}
+	return s, s.checkInternals(ctx, c, internals)
 }
 
 // checkInternals finds which internal topics are missing, and which do not fit.
@@ -177,7 +162,7 @@ func (s *Survey) checkInternals(ctx context.Context, c link.Cluster, internals [
 			there = append(there, in.Name)
 		}
 	}
-	configs, err := c.TopicConfigs(ctx, there, []string{cleanupPolicy, retentionMs, afterMaxMs, timestampType})
+	configs, err := c.TopicConfigs(ctx, there, []string{cleanupPolicy, retentionMs, retentionBytes, afterMaxMs, timestampType})
 	if err != nil {
 		return err
 	}
@@ -277,10 +262,11 @@ func largest(topics []string, counts map[string]int32) (int32, bool) {
 }
 
 const (
-	cleanupPolicy = "cleanup.policy"
-	retentionMs   = "retention.ms"
-	afterMaxMs    = "message.timestamp.after.max.ms"
-	timestampType = "message.timestamp.type"
+	cleanupPolicy  = "cleanup.policy"
+	retentionMs    = "retention.ms"
+	retentionBytes = "retention.bytes"
+	afterMaxMs     = "message.timestamp.after.max.ms"
+	timestampType  = "message.timestamp.type"
 )
 
 // checkPolicy looks at the configs that an internal topic must have for its records
@@ -295,10 +281,9 @@ func (s *Survey) checkPolicy(in plan.Internal, configs map[string]string) {
 	case !in.Changelog && compacted:
 		s.add(true, in.Name, "has %s=%s: a repartition topic must not be compacted, or records are lost", cleanupPolicy, policy)
 	}
-	if v := configs[retentionMs]; !in.Changelog {
-		if ms, err := strconv.ParseInt(v, 10, 64); err == nil && ms >= 0 {
-			s.add(false, in.Name, "has %s=%s: records that are not read by then are lost; -1 keeps them until they are", retentionMs, v)
-		}
+	if limit := retention(configs); limit != "" && compacted == in.Changelog {
+		s.expiring = append(s.expiring, in.Name)
+		s.add(false, in.Name, "has %s, which would delete records that are still needed: the start turns its retention off", limit)
 	}
 	v := configs[afterMaxMs]
 	if ms, err := strconv.ParseInt(v, 10, 64); err == nil && ms < math.MaxInt64 {

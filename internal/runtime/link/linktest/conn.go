@@ -115,6 +115,13 @@ func (k *conn) CreateTopics(ctx context.Context, topics []link.NewTopic) error {
 	})
 }
 
+func (k *conn) Uncreated(ctx context.Context, names []string) (uncreated []string, err error) {
+	err = k.do(ctx, "topics", link.Partition{}, func() {
+		uncreated = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return k.c.topics[name] != nil })
+	})
+	return uncreated, err
+}
+
 func (k *conn) TopicConfig(ctx context.Context, name, key string) (v string, err error) {
 	err = k.do(ctx, "config", link.Partition{}, func() {
 		if t := k.c.topics[name]; t != nil {

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package topics
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/link"
+)
+
+// AwaitOutputs waits until the topics that are written by name exist, so that a missing one is an error of the start and not of
+// the first record. Brokers may create them on demand; those of tables are then compacted.
+func AwaitOutputs(ctx context.Context, c link.Cluster, p *plan.Plan, policies plan.Policies, log *slog.Logger) error {
+	names := p.Written(policies)
+	found, err := c.Topics(ctx, names...)
+	if err != nil {
+		return err
+	}
+	missing := without(names, found)
+	if err := awaitCreation(ctx, c, missing, log); err != nil {
+		return err
+	}
+	for _, name := range p.TableTopics() {
+		if !slices.Contains(missing, name) {
+			continue
+		}
+		if err := c.SetTopicConfigs(ctx, name, TableConfigs()); err != nil {
+			log.Warn("the brokers have created the topic of a table on demand, and it keeps their default retention: set its cleanup.policy=compact", "topic", name, "err", err)
+		}
+	}
+	return nil
+}
+
+// awaitCreation asks the brokers for topics until they list them. A busy broker lists a topic long after the controller has
+// created it, so the controller is asked before a topic counts as missing.
+func awaitCreation(ctx context.Context, c link.Cluster, names []string, log *slog.Logger) error {
+	for try := 1; len(names) > 0; try++ {
+		found, err := c.Outputs(ctx, names...)
+		if err != nil {
+			return err
+		}
+		if names = without(names, found); len(names) == 0 {
+			break
+		}
+		if try%absentTries == 0 {
+			unknown, err := c.Uncreated(ctx, names)
+			if err != nil {
+				return err
+			}
+			if len(unknown) > 0 {
+				return &Error{fmt.Errorf("the application writes to topics that do not exist, and that the brokers did not create on demand: create %q before it is started", unknown)}
+			}
+			if try == absentTries {
+				log.Info("waiting for the brokers to list topics that were created", "topics", names)
+			}
+		}
+		if err := link.Pause(ctx, absentPause); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func without(names []string, found map[string]link.Topic) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { _, ok := found[name]; return ok })
+}
