@@ -11,16 +11,22 @@ import (
 	"github.com/millrace/millrace/internal/runtime/link"
 )
 
+// ReadLayout returns the layout of an application, which is empty if the application has written none.
+func ReadLayout(ctx context.Context, way link.Config) (*layout.Layout, error) {
+	c, err := connect(way, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer c.close()
+	l := new(layout.Layout)
+	return l, c.document(ctx, plan.LayoutTopic(way.Group), l)
+}
+
 // CheckRewind fails if stores of an application would get records from before a rescale, when it goes back to some offsets.
 // These lie in the partitions that their keys had then.
 func CheckRewind(ctx context.Context, way link.Config, to map[link.Partition]int64) error {
-	c, err := connect(way, nil)
+	l, err := ReadLayout(ctx, way)
 	if err != nil {
-		return err
-	}
-	defer c.close()
-	var l layout.Layout
-	if err := c.document(ctx, plan.LayoutTopic(way.Group), &l); err != nil {
 		return err
 	}
 	for p, offset := range to {

@@ -40,6 +40,7 @@ type reset struct {
 	to            target
 	state         string
 	dryRun, force bool
+	allowPartial  bool // windows
 }
 
 // An appReport is what "app reset --json" prints.
@@ -63,7 +64,10 @@ state in them. What it has written to other topics stays. Stores on disk are reb
 themselves; --state removes those of this machine at once.
 
 An application with members is refused. With --force they are removed: for instances that
-have died, and whose session is still to end.`,
+have died, and whose session is still to end.
+
+A reset is rejected if it deletes windows and skips records of their input: windows would be
+rebuilt from a part of their records, and overwrite the complete results.`,
 		Example: `  millrace app reset shop --dry-run
   millrace app reset shop --to-datetime 2026-11-01T00:00:00Z --state millrace-data/state
   millrace app reset shop --input-topics orders,users --shift -1000`,
@@ -93,6 +97,7 @@ have died, and whose session is still to end.`,
 	p.StringVar(&r.state, "state", "", "`folder` of the stores on this machine, <data>/state, to remove those of the application")
 	p.BoolVar(&r.dryRun, "dry-run", false, "show what would be done, and do nothing")
 	p.BoolVar(&r.force, "force", false, "remove members that are there, and go back to before a rescale")
+	p.BoolVar(&r.allowPartial, "allow-partial-windows", false, "skip input of windows, although partial results may overwrite complete ones")
 	_ = cmd.RegisterFlagCompletionFunc("input-topics", f.Topics())
 	_ = cmd.MarkFlagDirname("state")
 	r.to.add(cmd)
@@ -123,6 +128,9 @@ func (r *reset) run(ctx context.Context, adm *kadm.Client, cl *kgo.Client) (*app
 		return nil, err
 	}
 	if err := r.checkRewind(ctx, report.Offsets); err != nil {
+		return nil, err
+	}
+	if err := r.checkWindows(ctx, adm, report, committed); err != nil {
 		return nil, err
 	}
 	cluster, err := clusterID(ctx, adm)
