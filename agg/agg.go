@@ -16,13 +16,11 @@
 //	.Remove \          / .Merge
 //	            Full
 //
-// # Aggregates are frozen
+// # Slices, maps and pointers
 //
-// The engine keeps the aggregates that it gets, several versions at a time, and
-// hands them on downstream. So the functions return new aggregates and leave
-// their arguments as they were. Functions that change their argument, as is
-// natural for a map or a slice, are declared with [InPlace]; the engine then
-// copies where it must.
+// The functions may change the aggregate that they are given, and keep the value in it.
+// An aggregation gives them a deep copy where another window or operator may hold the
+// original. [InPlace] replaces that copy by a faster one.
 //
 // # Results in JSON
 //
@@ -31,7 +29,11 @@
 // result, but adding to it or merging it panics.
 package agg
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/deepcopy"
+)
 
 // An Aggregator folds values of V into an aggregate of type A. The zero
 // Aggregator is not valid. The functions in it are called by several goroutines
@@ -57,12 +59,15 @@ type Full[V, A any] struct {
 	remover[V, A]
 }
 
-// Of makes an aggregator. init returns the aggregate of no values, a new one at
-// each call; add returns the aggregate a with the value v in it as well.
+// Of makes an aggregator. init returns the aggregate of no values;
+// add returns the aggregate a with the value v in it as well.
 func Of[V, A any](init func() A, add func(a A, v V) A, options ...Option[A]) Aggregator[V, A] {
 	g := adder[V, A]{init: init, add: add}
 	for _, o := range options {
 		g.clone, g.share = o.cloner()
+	}
+	if detach := deepcopy.Of[A](nil); detach != nil && g.clone == nil { // init may return the same map each time
+		g.init = func() A { return detach(init()) }
 	}
 	return Aggregator[V, A]{g}
 }
@@ -77,13 +82,13 @@ func (g Aggregator[V, A]) Merge(f func(a, b A) A) Mergeable[V, A] {
 // Remove returns the aggregator that takes values out with f as well. f returns
 // the aggregate without one v that was added to it before.
 func (g Aggregator[V, A]) Remove(f func(a A, v V) A) Reversible[V, A] {
-	return Reversible[V, A]{g.adder, remover[V, A]{f, g.clone}}
+	return Reversible[V, A]{g.adder, g.removing(f)}
 }
 
 // Remove returns the aggregator that takes values out with f as well. f returns
 // the aggregate without one v that was added to it before.
 func (g Mergeable[V, A]) Remove(f func(a A, v V) A) Full[V, A] {
-	return Full[V, A]{g.adder, g.merger, remover[V, A]{f, g.clone}}
+	return Full[V, A]{g.adder, g.merger, g.removing(f)}
 }
 
 // Merge returns the aggregator that merges with f as well, under the terms of
@@ -101,6 +106,8 @@ type Option[A any] interface {
 // they are given (its Merge function the first of the two) and return it. clone
 // returns a copy that shares nothing with its argument that they change.
 //
+// clone takes the place of the deep copy by reflection. If the functions change nothing, it may return its argument.
+//
 // An aggregation copies an aggregate before a change only where others may hold it:
 // for each record if every update is sent on, if the step's policy goes on after a
 // panic, in sessions and in sliding windows; else once after each commit that sent it on,
@@ -117,3 +124,14 @@ func (o inPlace[A]) cloner() (clone, share func(A) A) { return o.clone, nil }
 type appending[V any] struct{}
 
 func (appending[V]) cloner() (clone, share func([]V) []V) { return slices.Clone[[]V], slices.Clip[[]V] }
+
+// replacing is the option of aggregates that add replaces, and never changes.
+type replacing[A any] struct{}
+
+func (replacing[A]) cloner() (clone, share func(A) A) {
+	if deepcopy.Of[A](nil) == nil {
+		return nil, nil
+	}
+	same := func(a A) A { return a }
+	return same, same
+}

@@ -125,7 +125,7 @@ func words() agg.Full[string, map[string]int] {
 
 func TestMerge(t *testing.T) {
 	merges(t, "count", agg.Count[int64](), rapid.Int64())
-	merges(t, "sum", agg.Sum(self), rapid.Int64())
+	merges(t, "sum", agg.Sum(self), rapid.Int64Range(-1<<50, 1<<50))
 	merges(t, "min", agg.Min(self), rapid.Int64())
 	merges(t, "max", agg.Max(self), rapid.Int64())
 	merges(t, "collect", agg.Collect[int64](), rapid.Int64())
@@ -134,7 +134,7 @@ func TestMerge(t *testing.T) {
 
 func TestRemove(t *testing.T) {
 	reverses(t, "count", agg.Count[int64](), rapid.Int64())
-	reverses(t, "sum", agg.Sum(self), rapid.Int64())
+	reverses(t, "sum", agg.Sum(self), rapid.Int64Range(-1<<50, 1<<50))
 	reverses(t, "in place", words(), rapid.StringN(0, 2, -1))
 }
 

@@ -7,15 +7,29 @@ import (
 	"encoding/json/jsontext"
 	"math"
 	"strconv"
+
+	"github.com/millrace/millrace/internal/exact"
+	"github.com/millrace/millrace/opt"
 )
 
 // Average computes the arithmetic mean of f of the values. NaNs and infinities are left out. The sum is a float64, which
-// rounds as [Sum] says.
+// rounds as [Sum] says, and is exact in the groups of a table.
 func Average[V any, N Number](f func(V) N) Full[V, Mean] {
-	return Of(zero[Mean], func(m Mean, v V) Mean { return m.add(float64(f(v)), 1) }).
+	g := Of(zero[Mean], func(m Mean, v V) Mean { return m.add(float64(f(v)), 1) }).
 		checked("Average", f != nil, nil).
-		Merge(func(a, b Mean) Mean { return Mean{a.Sum + b.Sum, a.Count + b.Count} }).
+		Merge(func(a, b Mean) Mean { return a.plus(b) }).
 		Remove(func(m Mean, v V) Mean { return m.add(-float64(f(v)), -1) })
+	g.exact = func(m Mean, sum *exact.Sum, out, in opt.V[V]) Mean {
+		sum.Resume(m.Sum)
+		if out.OK {
+			m = m.addExactly(sum, -float64(f(out.Value)), -1)
+		}
+		if in.OK {
+			m = m.addExactly(sum, float64(f(in.Value)), 1)
+		}
+		return Mean{sum.Rounded(64), m.Count}
+	}
+	return g
 }
 
 // A Mean is the result of [Average].
@@ -49,7 +63,26 @@ func (m Mean) add(x float64, n int64) Mean {
 	case m.Count+n <= 0:
 		return Mean{} // without the errors of rounding that are left in the sum
 	}
-	return Mean{m.Sum + x, m.Count + n}
+	return m.plus(Mean{x, n})
+}
+
+func (m Mean) plus(other Mean) Mean {
+	checkFloatSum(m.Sum, other.Sum, m.Sum+other.Sum, 64)
+	return Mean{m.Sum + other.Sum, m.Count + other.Count}
+}
+
+// addExactly is add with the sum kept in sum.
+func (m Mean) addExactly(sum *exact.Sum, x float64, n int64) Mean {
+	switch {
+	case !finite(x):
+	case m.Count+n <= 0:
+		sum.Set(exact.Sum{})
+		m.Count = 0
+	default:
+		sum.Add(x)
+		m.Count += n
+	}
+	return m
 }
 
 func finite(x float64) bool { return !math.IsNaN(x) && !math.IsInf(x, 0) }

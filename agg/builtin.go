@@ -22,15 +22,6 @@ func Count[V any]() Full[V, int64] {
 		Remove(func(n int64, _ V) int64 { return n - 1 })
 }
 
-// Sum adds up f of each value. An integer wraps around on overflow, as Go's
-// does. Floats round: their sum depends on the order of the values, and after
-// removals may differ from that of the values that are left.
-func Sum[V any, N Number](f func(V) N) Full[V, N] {
-	return Of(func() N { return 0 }, func(sum N, v V) N { return sum + f(v) }).
-		Merge(func(a, b N) N { return a + b }).
-		Remove(func(sum N, v V) N { return sum - f(v) })
-}
-
 // Min keeps the least f of the values; it is absent while there is no value. A
 // NaN stays once it is met, as with Go's min.
 func Min[V any, N cmp.Ordered](f func(V) N) Mergeable[V, opt.V[N]] {
@@ -65,12 +56,12 @@ func First[V any]() Aggregator[V, opt.V[V]] {
 			return a
 		}
 		return opt.Some(v)
-	})
+	}, replacing[opt.V[V]]{})
 }
 
 // Last keeps the value that came last. It does not merge, as First does not.
 func Last[V any]() Aggregator[V, opt.V[V]] {
-	return Of(opt.None[V], func(_ opt.V[V], v V) opt.V[V] { return opt.Some(v) })
+	return Of(opt.None[V], func(_ opt.V[V], v V) opt.V[V] { return opt.Some(v) }, replacing[opt.V[V]]{})
 }
 
 // Collect keeps all values, in the order in which they came; merged aggregates

@@ -2,11 +2,16 @@
 
 package agg
 
+import (
+	"github.com/millrace/millrace/internal/exact"
+	"github.com/millrace/millrace/opt"
+)
+
 // Any is every aggregator: what an operation takes that only adds. Its methods
 // are for the engine; a program makes aggregators and passes them on.
 //
 // Each change comes in two forms. The plain one leaves the aggregate that it is
-// given as it was. The one named Owned may change it, and costs no copy: it is
+// given as it was, if the functions do so or are declared with [InPlace]. The one named Owned may change it, and costs no copy: it is
 // for an aggregate that nobody else holds, which is one that Init, Own or a
 // change has returned and that has not been handed on since.
 type Any[V, A any] interface {
@@ -26,6 +31,9 @@ type Any[V, A any] interface {
 	// Check returns what is wrong with the aggregator, if its aggregates are stored in the
 	// encoding of that name.
 	Check(encoding string) error
+	// Exact returns a function that takes out from a and adds in without an error of rounding, given the exact sum behind
+	// a. It returns nil if the other methods are good enough for an aggregation that removes values, or that does not.
+	Exact(removes bool) func(a A, sum *exact.Sum, out, in opt.V[V]) A
 
 	sealed()
 }
@@ -58,6 +66,8 @@ type WithRemove[V, A any] interface {
 	Subtract(a A, v V) A
 	// SubtractOwned is Subtract for an a that the caller owns.
 	SubtractOwned(a A, v V) A
+	// Replace returns a without out and with in, and leaves a as it was.
+	Replace(a A, out, in V) A
 }
 
 // adder holds what every aggregator has.
@@ -67,6 +77,17 @@ type adder[V, A any] struct {
 	clone func(A) A // nil if nothing is changed in place
 	share func(A) A // as Changes returns it; nil: a change shows
 	err   error     // in the arguments that it was made of
+
+	exact  func(a A, sum *exact.Sum, out, in opt.V[V]) A // nil: nothing is rounded
+	drifts bool                                          // errors of rounding matter even if no value is removed
+}
+
+// Exact returns the function that changes an aggregate without an error of rounding, if that is needed.
+func (g adder[V, A]) Exact(removes bool) func(a A, sum *exact.Sum, out, in opt.V[V]) A {
+	if removes || g.drifts {
+		return g.exact
+	}
+	return nil
 }
 
 func (g adder[V, A]) sealed() {}
@@ -105,7 +126,16 @@ func (g merger[A]) CombineOwned(a, b A) A { return g.merge(a, b) }
 type remover[V, A any] struct {
 	remove    func(a A, v V) A
 	cloneFrom func(A) A // as clone of the adder
+	replace   func(a A, out, in V) A
 }
+
+// removing returns the remover of g that takes values out with f.
+func (g adder[V, A]) removing(f func(a A, v V) A) remover[V, A] {
+	return remover[V, A]{f, g.clone, func(a A, out, in V) A { return g.add(f(a, out), in) }}
+}
+
+// Replace returns a without out and with in, and leaves a as it was.
+func (g remover[V, A]) Replace(a A, out, in V) A { return g.replace(own(g.cloneFrom, a), out, in) }
 
 // Subtract returns a without v, and leaves a as it was.
 func (g remover[V, A]) Subtract(a A, v V) A { return g.remove(own(g.cloneFrom, a), v) }

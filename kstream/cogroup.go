@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/deepcopy"
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/ktable"
@@ -35,8 +36,7 @@ type part[A any] struct {
 //		And(refunds.GroupByKey(), func(c Customer, r Refund) Customer { c.Spent -= r.Cents; return c }).
 //		Aggregate("customers", func() Customer { return Customer{} })
 //
-// The functions return new aggregates, as those of [agg.Of] do; with [agg.InPlace] all of them change the one that they
-// are given.
+// The functions may change the aggregate that they are given, as those of [agg.Of] may.
 func (g *Grouped[K, V]) Cogroup[A any](add func(A, V) A, options ...agg.Option[A]) *Cogrouped[K, A] {
 	return &Cogrouped[K, A]{ends: []flow.Stream[K, part[A]]{partsOf(g.stream, add)}, options: options}
 }
@@ -50,6 +50,10 @@ func (c *Cogrouped[K, A]) And[V any](g *Grouped[K, V], add func(A, V) A) *Cogrou
 // takes the next record.
 func partsOf[K, V, A any](s flow.Stream[K, V], add func(A, V) A) flow.Stream[K, part[A]] {
 	isNull := flow.NullValue(s)
+	if copyValue := deepcopy.Parts[V, A](nil); copyValue != nil { // the aggregation cannot see the value in a part
+		addOriginal := add
+		add = func(a A, v V) A { return addOriginal(a, copyValue(v)) }
+	}
 	out := flow.Then(s, "cogroup", "", func(_ plan.Env, _ *plan.Node, next flow.Next[K, part[A]]) flow.Next[K, V] {
 		var value V
 		p := part[A]{add: func(a A) A { return add(a, value) }}

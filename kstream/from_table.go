@@ -20,6 +20,6 @@ func FromTable[K, V any](t *ktable.KTable[K, V]) *KStream[K, opt.V[V]] {
 			return next(processor.Record[K, opt.V[V]]{Key: r.Key, Value: r.Value.New, Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	})
-	out.Keys, out.Node.Use = changes.Keys, plan.Use{BorrowsKeys: true, BorrowsHeaders: true}
+	out.Keys, out.Node.Use = changes.Keys, plan.Use{PassesValues: true, BorrowsKeys: true, BorrowsHeaders: true}
 	return of(out)
 }

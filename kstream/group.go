@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/exact"
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -147,6 +148,11 @@ func aggregate[V, A any](a agg.Any[V, A]) ktable.Steps[V, A] {
 		}
 		return opt.Some(a.Add(old.Value, v))
 	}}
+	if change := a.Exact(false); change != nil {
+		steps.Exact = func(old opt.V[A], sum *exact.Sum, v V) opt.V[A] {
+			return opt.Some(change(old.Or(a.Init()), sum, opt.None[V](), opt.Some(v)))
+		}
+	}
 	if changes, share := a.Changes(); changes {
 		steps.Share, steps.Change = share, func(old opt.V[A], v V) opt.V[A] {
 			if !old.OK {

@@ -55,7 +55,7 @@ func (w *SessionWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...k
 }
 
 // Aggregate folds the values of each session with an aggregator that can merge. Each record copies the
-// aggregate of its session if the aggregator is an [agg.InPlace].
+// aggregate of its session if that has slices, maps or pointers, except with [agg.Collect].
 func (w *SessionWindowed[K, V]) Aggregate[A any](name string, a agg.WithMerge[V, A], options ...ktable.Option) *ktable.KTable[window.SessionKey[K], A] {
 	init, steps := func() opt.V[A] { return opt.Some(a.Init()) }, aggregate(a)
 	if steps.Share != nil { // merging with an empty aggregate would copy a session

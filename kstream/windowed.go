@@ -61,8 +61,8 @@ func (w *TimeWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...ktab
 }
 
 // Aggregate folds the values of each key and window with an aggregator of package agg, starting from
-// its Init. In sliding windows each record copies the aggregates that it is added to, even those of
-// [agg.InPlace] and [agg.Collect].
+// its Init. In sliding windows each record copies the aggregates that it is added to, if they have slices,
+// maps or pointers.
 func (w *TimeWindowed[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.Option) *ktable.KTable[window.Key[K], A] {
 	return ktable.AggregateTime(w.stream, "aggregate", name, w.spec, lateStream(w.late), aggregate(a), withEmit(w.emit, options)...)
 }

@@ -23,14 +23,19 @@ type Step[V, A any] = func(opt.V[A], V) opt.V[A]
 
 // Steps are the two forms of an aggregation's step.
 type Steps[V, A any] struct {
-	Next   Step[V, A] // leaves the result so far as it was
+	Next   Step[V, A] // leaves the result so far as it was, at the latest after isolated
 	Change Step[V, A] // does the same, but may change the result so far; nil: Next is as cheap
 	// Share returns a result in a form in which no later Change shows; nil: there is none.
 	Share func(A) A
+	// Exact takes the place of Next in aggregations without windows; nil: Next does not round.
+	Exact ExactStep[V, A]
 	// Check returns what is wrong with the steps, given the name of the results' encoding; nil: nothing is.
 	Check func(encoding string) error
 	// IgnoresValues says that the steps neither read nor keep the values that they are given.
 	IgnoresValues bool
+
+	copyResult func(A) A // nil: the functions cannot change a result that others see
+	undeclared bool      // the program has not said whether its functions change a result
 }
 
 // check makes an error of the topology of what Check returns.
@@ -102,11 +107,12 @@ func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V
 	what := fmt.Sprintf("store %q", name)
 	keys, values := flow.KeySerde(in, what), valuesOf[A](in.T, o, what)
 	steps.check(in.T, values.Name, what)
-	steps = deleting(in.T, steps, o, what)
+	steps = deleting(in.T, steps.isolated(values), o, what)
 	if o.history.OK {
 		return aggregateVersions(in, op, name, steps, values, o)
 	}
 	def := keyValue(in.T, name, keys, values)
+	sums := addExactSums(in.T, name, keys.Suffix, steps.Exact != nil)
 	need := &oldNeed{}
 	nullValue := flow.NullValue(in)
 	withExpiry := expiry[K, V, A](in, def, o.life, o.emit != window.OnCommit)
@@ -121,11 +127,16 @@ func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V
 		if !tells {
 			next = nil
 		}
-		a := aggregation[K, V, A]{steps: steps.in(env, n, tells && !onlyBuffered(n)), nullKey: keys.IsNull, nullValue: nullValue}
+		a := aggregation[K, V, A]{steps: steps.in(env, n, tells && !onlyBuffered(n) && steps.exposes(n, need)), nullKey: keys.IsNull, nullValue: nullValue}
+		a.keys, a.sums = keys, openExactSums(env, sums)
 		return a.entry(env, n, store, next)
-	}, def)
+	}, append([]*plan.Store{def}, sums...)...)
 	out.Keys, out.Node.Name, out.Node.Use = keys, name, useOf(keys, steps, o.emit)
-	return withExpiry(&KTable[K, A]{changes: out, values: values, old: need, rows: storeRows[K, A](name), stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate})
+	table := withExpiry(&KTable[K, A]{changes: out, values: values, old: need, rows: storeRows[K, A](name), stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate})
+	if sums != nil && o.life.OK {
+		expireExactSums(table, keys, sums)
+	}
+	return table
 }
 
 // An aggregation is that of one task.
@@ -133,6 +144,8 @@ type aggregation[K, V, A any] struct {
 	steps     Steps[V, A]
 	nullKey   func(K) bool // nil where K has no null
 	nullValue func(V) bool // nil where V has no null
+	keys      serde.Serde[K]
+	sums      *exactSums // nil: the steps do not round
 }
 
 // entry is what takes its records. Without next nothing is sent on.
@@ -156,7 +169,12 @@ func (a aggregation[K, V, A]) entry(env plan.Env, n *plan.Node, store *state.Key
 		if old.OK {
 			ts = max(ts, c.Timestamp)
 		}
-		now := a.steps.of(c.Lent())(old, r.Value)
+		var now opt.V[A]
+		if a.sums == nil {
+			now = a.steps.of(c.Lent())(old, r.Value)
+		} else if now, err = stepExactly(a.sums, &a.keys, a.steps.Exact, old, r); err != nil {
+			return err
+		}
 		// The call copies the result in wider pieces than it was written in. Right after the writes, that stalls the processor.
 		result := processor.Record[K, flow.Change[A]]{Key: r.Key, Value: flow.Change[A]{Old: old, New: now}, Timestamp: ts, Headers: r.Headers}
 		set(store, c, now, ts)

@@ -30,7 +30,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 	keys, values := flow.KeySerde(in, what), valuesOf[A](in.T, o, what)
 	o.refuse(in.T, "count windows", "Versioned", "Expire")
 	steps.check(in.T, values.Name, what)
-	steps = deleting(in.T, steps, o, what)
+	steps = deleting(in.T, steps.isolated(values), o, what)
 	if o.retain != 0 {
 		in.T.Graph().Fail(plan.Site(), "%s: a retention is for windows of time; a count window is kept until it is complete", what)
 	}
@@ -47,12 +47,12 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 		},
 		Warmers: countWarmers[K, A],
 	})
-	nullValue := flow.NullValue(in)
+	need, nullValue := &oldNeed{}, flow.NullValue(in)
 	out := flow.Step(in, op, func(env plan.Env, n *plan.Node, next flow.Next[window.CountKey[K], flow.Change[A]]) flow.Next[K, V] {
 		c := &counting[K, V, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue,
-			size: spec.Size(), every: spec.Step(), unit: unit, orAfter: spec.OrAfterMs(), steps: steps.in(env, n, tells(o.emit, n, 0)), emit: o.emit,
-			length: cmp.Or(unit, spec.Step()), keys: keys, plainKeys: verbatim.Encodes(keys), merge: &panes.Merger[A]{Join: merge.Join},
+			size: spec.Size(), every: spec.Step(), unit: unit, orAfter: spec.OrAfterMs(), steps: steps.in(env, n, tells(o.emit, n, 0) && steps.exposes(n, need)), emit: o.emit,
+			length: cmp.Or(unit, spec.Step()), keys: keys, plainKeys: verbatim.Encodes(keys), merge: &panes.Merger[A]{Join: steps.joining(merge.Join)},
 			store: env.Store(name).(*state.KeyValueStore[countPlace[K], countRow[A]]),
 			next:  flow.Guard(env, n, sharing(steps, next)),
 		}
@@ -79,7 +79,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 	if spec.OrAfterMs() != 0 { // timers keep their keys
 		out.Node.Use.BorrowsKeys = false
 	}
-	return &KTable[window.CountKey[K], A]{changes: out, values: values, old: &oldNeed{}, vague: o.emit == window.OnCommit}
+	return &KTable[window.CountKey[K], A]{changes: out, values: values, old: need, vague: o.emit == window.OnCommit}
 }
 
 // A counting is an aggregation over count windows in one task.

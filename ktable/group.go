@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/exact"
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
@@ -154,7 +155,7 @@ func regroup[V, A any](a agg.WithRemove[V, A]) Steps[flow.Change[V], A] {
 		case !old.OK:
 			return opt.Some(a.AddOwned(a.Init(), c.New.Value))
 		case out && in:
-			return opt.Some(a.AddOwned(a.Subtract(old.Value, c.Old.Value), c.New.Value))
+			return opt.Some(a.Replace(old.Value, c.Old.Value, c.New.Value))
 		case out:
 			return opt.Some(a.Subtract(old.Value, c.Old.Value))
 		case in:
@@ -162,6 +163,17 @@ func regroup[V, A any](a agg.WithRemove[V, A]) Steps[flow.Change[V], A] {
 		}
 		return old
 	}}
+	if change := a.Exact(true); change != nil {
+		steps.Exact = func(old opt.V[A], sum *exact.Sum, c flow.Change[V]) opt.V[A] {
+			switch {
+			case old.OK:
+				return opt.Some(change(old.Value, sum, c.Old, c.New))
+			case c.New.OK:
+				return opt.Some(change(a.Init(), sum, opt.None[V](), c.New))
+			}
+			return old
+		}
+	}
 	if changes, _ := a.Changes(); !changes {
 		return steps
 	}

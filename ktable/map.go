@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -92,7 +93,7 @@ func mapRows[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], f 
 			return next(processor.Record[K, flow.Change[V2]]{Key: r.Key, Value: c, Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	}, uses...)
-	out.Keys, out.Node.Use.BorrowsHeaders = t.changes.Keys, true
+	out.Keys, out.Node.Use = t.changes.Keys, plan.Use{PassesValues: own == nil, DigestsValues: pointers.None[V2](), BorrowsHeaders: true}
 	return &KTable[K, V2]{changes: out, values: known, old: need, rows: rows, asOf: asOf, history: t.history, stores: defs, own: own, closes: t.closes, lags: t.lags && own == nil, vague: t.vague}
 }
 

@@ -5,6 +5,7 @@ package ktable
 import (
 	"time"
 
+	"github.com/millrace/millrace/internal/exact"
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
@@ -93,19 +94,23 @@ func deleting[V, A any](t *processor.Topology, s Steps[V, A], o tableOptions, wh
 		t.Graph().Fail(plan.Site(), "%s: DeleteIf was given %T, the table's values are of another type", what, o.empty)
 		return s
 	}
+	unlessEmpty := func(now opt.V[A]) opt.V[A] {
+		if now.OK && empty(now.Value) {
+			return opt.None[A]()
+		}
+		return now
+	}
+	if step := s.Exact; step != nil {
+		s.Exact = func(old opt.V[A], sum *exact.Sum, v V) opt.V[A] { return unlessEmpty(step(old, sum, v)) }
+	}
 	checked := func(step Step[V, A]) Step[V, A] {
 		if step == nil {
 			return nil
 		}
-		return func(old opt.V[A], v V) opt.V[A] {
-			now := step(old, v)
-			if now.OK && empty(now.Value) {
-				return opt.None[A]()
-			}
-			return now
-		}
+		return func(old opt.V[A], v V) opt.V[A] { return unlessEmpty(step(old, v)) }
 	}
-	return Steps[V, A]{Next: checked(s.Next), Change: checked(s.Change), Share: s.Share}
+	s.Next, s.Change = checked(s.Next), checked(s.Change)
+	return s
 }
 
 // retention is how long rows are kept, in ms, of windows that are done with after least.

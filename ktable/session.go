@@ -27,7 +27,7 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 	what := fmt.Sprintf("store %q", name)
 	keys, values := flow.KeySerde(in, what), valuesOf[A](in.T, o, what)
 	steps.check(in.T, values.Name, what)
-	steps = deleting(in.T, steps, o, what)
+	steps = deleting(in.T, steps.isolated(values), o, what)
 	least := spec.GapMs() + spec.GraceMs()
 	w := state.SessionOptions{
 		Retention: retention(in.T, o, least, what), Needed: least + 1, // a record joins one that ended just as long before
@@ -44,7 +44,7 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 	need := &oldNeed{}
 	out := flow.ThenAside(in, op, name, opLate, late, func(env plan.Env, n *plan.Node, next flow.Next[window.SessionKey[K], flow.Change[A]], late flow.Next[K, V]) flow.Next[K, V] {
 		s := &sessionAggregation[K, V, A]{
-			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, spec: spec, init: init, steps: steps.in(env, n, true), merge: merge, emit: o.emit,
+			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, spec: spec, init: init, steps: steps.in(env, n, true), merge: steps.merging(merge), emit: o.emit,
 			store: env.Store(name).(*state.SessionStore[K, A]), observed: env.Observed(n), next: flow.Guard(env, n, sharing(steps, next)), late: late,
 		}
 		if o.emit == window.OnClose {

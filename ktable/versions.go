@@ -144,8 +144,9 @@ func versionedRows[K, V any](in flow.Stream[K, opt.V[V]], name string, values se
 func aggregateVersions[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V, A], values serde.Serde[A], o tableOptions) *KTable[K, A] {
 	keys, nullValue := flow.KeySerde(in, fmt.Sprintf("store %q", name)), flow.NullValue(in)
 	v := addVersions(in.T, name, keys, values, o)
+	sumStores := addExactSums(in.T, name, keys.Suffix, steps.Exact != nil)
 	out := flow.Then(in, op, name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[A]]) flow.Next[K, V] {
-		write, rows := v.write(env, n, next), storeRows[K, A](name)(env)
+		write, rows, sums := v.write(env, n, next), storeRows[K, A](name)(env), openExactSums(env, sumStores)
 		return func(r processor.Record[K, V]) error {
 			if keys.IsNull != nil && keys.IsNull(r.Key) {
 				env.Drop(n, "null key")
@@ -159,10 +160,16 @@ func aggregateVersions[K, V, A any](in flow.Stream[K, V], op, name string, steps
 			if err != nil {
 				return err
 			}
+			var now opt.V[A]
+			if sums == nil {
+				now = steps.Next(old, r.Value)
+			} else if now, err = stepExactly(sums, &keys, steps.Exact, old, r); err != nil {
+				return err
+			}
 			return write(processor.Record[K, opt.V[A]]{
-				Key: r.Key, Value: steps.Next(old, r.Value), Timestamp: later(r.Timestamp, old.OK, at), Headers: r.Headers,
+				Key: r.Key, Value: now, Timestamp: later(r.Timestamp, old.OK, at), Headers: r.Headers,
 			})
 		}
-	}, v.latest, v.past)
+	}, append([]*plan.Store{v.latest, v.past}, sumStores...)...)
 	return v.table(out)
 }

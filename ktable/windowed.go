@@ -26,7 +26,7 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 	what := fmt.Sprintf("store %q", name)
 	keys, values := flow.KeySerde(in, what), valuesOf[A](in.T, o, what)
 	steps.check(in.T, values.Name, what)
-	steps = deleting(in.T, steps, o, what)
+	steps = deleting(in.T, steps.isolated(values), o, what)
 	def, life := windowStore(in.T, name, keys, values, spec, o)
 	need := &oldNeed{}
 	out := flow.ThenAside(in, op, name, opLate, late, func(env plan.Env, n *plan.Node, next flow.Next[window.Key[K], flow.Change[A]], late flow.Next[K, V]) flow.Next[K, V] {
@@ -47,7 +47,7 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 			aside = 1
 		}
 		t.tells = tells(o.emit, n, aside)
-		t.steps = steps.in(env, n, t.tells && !onlyBuffered(n))
+		t.steps = steps.in(env, n, t.tells && !onlyBuffered(n) && steps.exposes(n, need))
 		if o.emit == window.OnClose {
 			t.closing = newClosing(env, name, t.store, spec.GraceMs())
 			t.store.Released(t.lastEnded(t.closing.before(0)))

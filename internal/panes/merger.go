@@ -24,7 +24,7 @@ type Reader[A any] func(number int64) (Part[A], error)
 
 // A Merger merges parts. It belongs to one goroutine, and can be used again after a panic of Join.
 type Merger[A any] struct {
-	// Join merges one or more values in their order. It leaves them as they were, and does not keep the slice.
+	// Join merges one or more values in their order. It leaves them as they were. It may overwrite the slice, but not keep it.
 	Join func([]A) A
 
 	values []A // of the sums that have begun, the innermost last

@@ -7,6 +7,8 @@ package plan
 type Java struct {
 	// Same says that the two changelogs have the same records.
 	Same bool
+	// Optional says that the store may begin empty beside the rows of Kafka Streams.
+	Optional bool
 	// Source is the topic whose records are the rows, byte for byte. Kafka Streams may have no changelog beside it.
 	Source string
 	// Advance is the time in ms between the starts of an aggregation's windows, 1 if it varies. 0: another store.

@@ -13,6 +13,8 @@ type Use struct {
 	DigestsValues bool
 	// Forgets says that the step keeps nothing of a record, and calls the program only to compute its results.
 	Forgets bool
+	// PassesValues says that the step keeps no value, though its results may point into one.
+	PassesValues bool
 	// BorrowsKeys says that the step neither keeps keys nor shows them to the program, which includes its serdes.
 	BorrowsKeys bool
 	// CopiesKeys says that the keys of its results share no memory with those of its records.
@@ -33,6 +35,14 @@ func (n *Node) ValuesForgotten() bool {
 	return n.allBehind(func(u Use) (holds, ends bool) {
 		ends = u.IgnoresValues || u.DigestsValues
 		return ends || u.Forgets, ends
+	})
+}
+
+// ValuesReleased reports whether n may change a value once the call that sends it on has returned.
+func (n *Node) ValuesReleased() bool {
+	return n.allBehind(func(u Use) (holds, ends bool) {
+		ends = u.IgnoresValues || u.DigestsValues
+		return ends || u.Forgets || u.PassesValues, ends
 	})
 }
 

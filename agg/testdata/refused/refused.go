@@ -6,6 +6,7 @@ package refused
 
 import (
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/exact"
 	"github.com/millrace/millrace/opt"
 )
 
@@ -62,5 +63,7 @@ func (own) AddOwned(a int64, _ order) int64    { return a }
 func (own) Own(a int64) int64                  { return a }
 func (own) Changes() (bool, func(int64) int64) { return false, nil }
 func (own) Check(string) error                 { return nil }
+
+func (own) Exact(bool) func(int64, *exact.Sum, opt.V[order], opt.V[order]) int64 { return nil }
 
 var _ agg.Any[order, int64] = own{} // want: sealed

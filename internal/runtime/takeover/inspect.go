@@ -148,7 +148,9 @@ func (s *survey) checkStores(ctx context.Context) error {
 
 func (s *survey) checkStore(ctx context.Context, st *store) error {
 	if _, ok := s.topics[st.changelog]; !ok && st.Java.Source == "" {
-		s.miss(st.changelog, "store %q (%s) would begin empty: Java has no changelog of that name", st.Name, st.Site)
+		if !st.Java.Optional {
+			s.miss(st.changelog, "store %q (%s) would begin empty: Java has no changelog of that name", st.Name, st.Site)
+		}
 		return nil
 	}
 	if st.rows == nil {

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agg
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+
+	"github.com/millrace/millrace/internal/exact"
+	"github.com/millrace/millrace/opt"
+)
+
+// Sum adds up f of each value. A sum that does not fit N is an error, which meets the error policy of the aggregation.
+//
+// In the groups of a table, a sum of floats is the exact sum of the present rows, rounded once: a NaN, an infinity or an
+// outlier leaves no trace when its row changes. So is a sum of float32 over a stream without windows. Other sums of
+// floats round with each value, and it is an error if a float32 has grown so large that a value no longer changes it.
+func Sum[V any, N Number](f func(V) N) Full[V, N] {
+	t := reflect.TypeFor[N]()
+	if t.Kind() == reflect.Float32 || t.Kind() == reflect.Float64 {
+		return floatSum(f, t.Bits())
+	}
+	g := Of(zero[N], func(sum N, v V) N { return fitting(plus(sum, f(v))) }).
+		Merge(func(a, b N) N { return fitting(plus(a, b)) }).
+		Remove(func(sum N, v V) N { return fitting(minus(sum, f(v))) })
+	g.replace = func(sum N, out, in V) N {
+		sum, wrapped := minus(sum, f(out))
+		sum, wrappedBack := plus(sum, f(in))
+		return fitting(sum, wrapped != wrappedBack)
+	}
+	return g
+}
+
+func plus[N Number](a, b N) (sum N, wrapped bool) { return a + b, (a+b < a) != (b < 0) }
+
+func minus[N Number](a, b N) (difference N, wrapped bool) { return a - b, (a-b > a) != (b < 0) }
+
+func fitting[N Number](sum N, wrapped bool) N {
+	if wrapped {
+		panic(overflowError(reflect.TypeFor[N]()))
+	}
+	return sum
+}
+
+func overflowError(t reflect.Type) error {
+	cure := "int64"
+	if t.Bits() == 64 {
+		cure = "float64, or larger units"
+	}
+	return fmt.Errorf("agg.Sum: the sum overflows %v: let its function return %s", t, cure)
+}
+
+func floatSum[V any, N Number](f func(V) N, bits int) Full[V, N] {
+	add := func(a, b N) N {
+		sum := a + b
+		checkFloatSum(float64(a), float64(b), float64(sum), bits)
+		return sum
+	}
+	g := Of(zero[N], func(sum N, v V) N { return add(sum, f(v)) }).
+		Merge(add).
+		Remove(func(sum N, v V) N { return add(sum, -f(v)) })
+	g.drifts = bits == 32
+	g.exact = func(a N, sum *exact.Sum, out, in opt.V[V]) N {
+		sum.Resume(float64(a))
+		if out.OK {
+			sum.Remove(float64(f(out.Value)))
+		}
+		if in.OK {
+			sum.Add(float64(f(in.Value)))
+		}
+		return N(sum.Rounded(bits))
+	}
+	return g
+}
+
+// negligible is the share of a sum below which a value may be lost: a billion such values are a thousandth of the sum.
+const negligible = 0x1p-40
+
+// checkFloatSum panics if sum, which is a+b in so many bits, has saturated.
+func checkFloatSum(a, b, sum float64, bits int) {
+	switch {
+	case !finite(sum) && finite(a) && finite(b):
+		panic(exact.ErrOverflow)
+	case bits == 32 && sum == a && math.Abs(b) > math.Abs(a)*negligible:
+		panic(fmt.Errorf("agg.Sum: a float32 of %g is too coarse to add %g: let its function return float64", a, b))
+	}
+}

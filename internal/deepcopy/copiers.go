@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deepcopy
+
+import (
+	"fmt"
+	"reflect"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// Each function here takes the copier of the elements, which is nil if they need none.
+
+func elements(each copier) copier {
+	return func(v reflect.Value, depth int) {
+		for i := 0; each != nil && i < v.Len(); i++ {
+			each(v.Index(i), depth+1)
+		}
+	}
+}
+
+func slice(each copier) copier {
+	all := elements(each)
+	return func(v reflect.Value, depth int) {
+		if v.IsNil() {
+			return
+		}
+		fresh := reflect.MakeSlice(v.Type(), v.Len(), v.Len()+1) // an append often follows
+		reflect.Copy(fresh, v)
+		all(fresh, depth)
+		v.Set(fresh)
+	}
+}
+
+func mapping(each copier) copier {
+	return func(v reflect.Value, depth int) {
+		if v.IsNil() {
+			return
+		}
+		t := v.Type()
+		fresh, key, value := reflect.MakeMapWithSize(t, v.Len()), reflect.New(t.Key()).Elem(), reflect.New(t.Elem()).Elem()
+		for entry := v.MapRange(); entry.Next(); {
+			key.SetIterKey(entry)
+			value.SetIterValue(entry)
+			if each != nil {
+				each(value, depth+1)
+			}
+			fresh.SetMapIndex(key, value)
+		}
+		v.Set(fresh)
+	}
+}
+
+func pointer(target copier) copier {
+	return func(v reflect.Value, depth int) {
+		if !v.IsNil() {
+			v.Set(copyOf(v.Elem(), target, depth))
+		}
+	}
+}
+
+// copyOf returns a pointer to a copy of v.
+func copyOf(v reflect.Value, detach copier, depth int) reflect.Value {
+	fresh := reflect.New(v.Type())
+	fresh.Elem().Set(v)
+	if detach != nil {
+		detach(fresh.Elem(), depth+1)
+	}
+	return fresh
+}
+
+func message(v reflect.Value, _ int) {
+	if m, _ := reflect.TypeAssert[proto.Message](v); !v.IsNil() {
+		v.Set(reflect.ValueOf(proto.Clone(m)))
+	}
+}
+
+// dynamicCopiers has the copier of each type that was met in an interface.
+var dynamicCopiers sync.Map
+
+func dynamic(v reflect.Value, depth int) {
+	if v.IsNil() {
+		return
+	}
+	t := v.Elem().Type()
+	if depth > maxDepth {
+		panic(cycleError(t))
+	}
+	known, ok := dynamicCopiers.Load(t)
+	if !ok {
+		known, _ = dynamicCopiers.LoadOrStore(t, plan(t, t, nil))
+	}
+	if detach, _ := known.(copier); detach != nil {
+		v.Set(copyOf(v.Elem(), detach, depth).Elem())
+	}
+}
+
+func cycleError(t reflect.Type) error {
+	return fmt.Errorf("a value of type %v refers to itself: an aggregation takes only values without cycles", t)
+}
+
+// roundTrip copies a value whose pointer is an M by encoding and decoding it.
+func roundTrip[M any](encode func(M) ([]byte, error), decode func(M, []byte) error) copier {
+	return func(v reflect.Value, _ int) {
+		if v.IsZero() {
+			return
+		}
+		m, _ := reflect.TypeAssert[M](v.Addr())
+		b, err := encode(m)
+		if err == nil {
+			v.SetZero()
+			err = decode(m, b)
+		}
+		if err != nil {
+			panic(fmt.Errorf("copy a value of type %v: %w", v.Type(), err))
+		}
+	}
+}

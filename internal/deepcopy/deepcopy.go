@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package deepcopy copies the arguments of aggregate functions, which may change them or keep them.
+package deepcopy
+
+import (
+	"encoding"
+	"encoding/gob"
+	"reflect"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// Of returns a function whose result shares no mutable memory with its argument, or nil if an assignment does that.
+// If reflection cannot reach all such memory, the function is fallback. Without a fallback, that memory stays shared.
+func Of[A any](fallback func(A) A) func(A) A { return Parts[A](fallback) }
+
+// Parts is [Of] for those parts of a V that an A can refer to. The other parts stay shared, and keep their identity.
+func Parts[V, A any](fallback func(A) A) func(V) V {
+	var opaque copier
+	if fallback != nil {
+		opaque = func(v reflect.Value, _ int) {
+			a, _ := reflect.TypeAssert[*A](v.Addr())
+			*a = fallback(*a)
+		}
+	}
+	detach := plan(reflect.TypeFor[V](), reflect.TypeFor[A](), opaque)
+	if detach == nil {
+		return nil
+	}
+	return func(v V) V {
+		detach(reflect.ValueOf(&v).Elem(), 0)
+		return v
+	}
+}
+
+// A copier replaces what a settable value refers to by copies. depth is the number of references that led to the value.
+type copier func(v reflect.Value, depth int)
+
+// maxDepth is the depth at which a value is taken for a cycle.
+const maxDepth = 100_000
+
+// plan returns the copier for the parts of t that an aggregate can refer to, or nil if there are none.
+func plan(t, aggregate reflect.Type, fallback copier) copier {
+	p := planner{wanted: map[reference]bool{}, copiers: map[reflect.Type]*copier{}}
+	complete := true
+	walk(aggregate, map[reflect.Type]bool{}, func(t reflect.Type) {
+		if r, ok := referenceOf(t); ok {
+			p.wanted[r] = true
+		}
+		complete = complete && (!hidesMemory(t) || marshaled(t) != nil)
+	})
+	if !complete && fallback != nil {
+		p.copiers[aggregate] = &fallback
+	}
+	return p.copier(t)
+}
+
+// A reference is a type that refers to mutable memory, without its name: a conversion shares that memory.
+type reference struct {
+	kind reflect.Kind
+	to   reflect.Type
+}
+
+func referenceOf(t reflect.Type) (reference, bool) {
+	switch k := t.Kind(); {
+	case k == reflect.Pointer || k == reflect.Slice || k == reflect.Map:
+		return reference{k, t.Elem()}, true
+	case k == reflect.Interface || hidesMemory(t):
+		return reference{k, t}, true
+	}
+	return reference{}, false
+}
+
+// walk visits t and the types in it that reflection can set.
+func walk(t reflect.Type, seen map[reflect.Type]bool, visit func(reflect.Type)) {
+	if seen[t] || immutable(t) {
+		return
+	}
+	seen[t] = true
+	visit(t)
+	switch k := t.Kind(); {
+	case k == reflect.Pointer || k == reflect.Slice || k == reflect.Map || k == reflect.Array:
+		walk(t.Elem(), seen, visit)
+	case k == reflect.Struct:
+		for f := range t.Fields() {
+			if settable(f) {
+				walk(f.Type, seen, visit)
+			}
+		}
+	}
+}
+
+// immutable reports whether a program cannot change a value through a copy of it. The results of package agg have no
+// methods for that.
+func immutable(t reflect.Type) bool {
+	switch k := t.Kind(); {
+	case t == reflect.TypeFor[time.Time]() || k == reflect.Struct && t.PkgPath() == "github.com/millrace/millrace/agg":
+		return true
+	case k == reflect.Array:
+		return immutable(t.Elem())
+	case k == reflect.Struct:
+		for f := range t.Fields() {
+			if !immutable(f.Type) {
+				return false
+			}
+		}
+		return true
+	default:
+		return k != reflect.Pointer && k != reflect.Slice && k != reflect.Map && k != reflect.Interface
+	}
+}
+
+// settable reports whether reflection can set a field, or the exported fields in it.
+func settable(f reflect.StructField) bool {
+	return f.IsExported() || f.Anonymous && f.Type.Kind() == reflect.Struct && !hidesMemory(f.Type)
+}
+
+// hidesMemory reports whether t is a struct with mutable memory behind an unexported field.
+func hidesMemory(t reflect.Type) bool {
+	if t.Kind() != reflect.Struct {
+		return false
+	}
+	for f := range t.Fields() {
+		if !settable(f) && !immutable(f.Type) {
+			return true
+		}
+	}
+	return false
+}
+
+type planner struct {
+	wanted  map[reference]bool
+	copiers map[reflect.Type]*copier // also those that are being made, for recursive types
+}
+
+func (p *planner) copier(t reflect.Type) copier {
+	needed := false
+	walk(t, map[reflect.Type]bool{}, func(t reflect.Type) {
+		r, _ := referenceOf(t)
+		needed = needed || p.wanted[r]
+	})
+	if !needed {
+		return nil
+	}
+	if c := p.copiers[t]; c != nil {
+		return func(v reflect.Value, depth int) {
+			if depth > maxDepth {
+				panic(cycleError(t))
+			}
+			(*c)(v, depth)
+		}
+	}
+	c := new(copier)
+	p.copiers[t] = c
+	*c = p.byKind(t)
+	return *c
+}
+
+func (p *planner) byKind(t reflect.Type) copier {
+	switch k := t.Kind(); {
+	case k == reflect.Interface:
+		return dynamic
+	case k == reflect.Struct:
+		return p.fields(t)
+	case k == reflect.Array:
+		return elements(p.copier(t.Elem()))
+	case k == reflect.Slice:
+		return slice(p.copier(t.Elem()))
+	case k == reflect.Map:
+		return mapping(p.copier(t.Elem()))
+	case t.Implements(reflect.TypeFor[proto.Message]()):
+		return message
+	case hidesMemory(t.Elem()) && marshaled(t.Elem()) == nil && p.copiers[t.Elem()] == nil:
+		return func(reflect.Value, int) {} // half a copy is worse than none
+	}
+	return pointer(p.copier(t.Elem()))
+}
+
+func (p *planner) fields(t reflect.Type) copier {
+	if c := marshaled(t); c != nil && hidesMemory(t) {
+		return c
+	}
+	copiers := make([]copier, t.NumField())
+	for i := range copiers {
+		if f := t.Field(i); settable(f) {
+			copiers[i] = p.copier(f.Type)
+		}
+	}
+	return func(v reflect.Value, depth int) {
+		for i, c := range copiers {
+			if c != nil {
+				c(v.Field(i), depth)
+			}
+		}
+	}
+}
+
+// marshaled returns a copier that uses the methods of t, or nil if it has none.
+func marshaled(t reflect.Type) copier {
+	type binary interface {
+		encoding.BinaryMarshaler
+		encoding.BinaryUnmarshaler
+	}
+	type gobbed interface { // the numbers of math/big
+		gob.GobEncoder
+		gob.GobDecoder
+	}
+	for f := range t.Fields() {
+		if f.Anonymous && t.NumField() > 1 { // the methods may be those of one field
+			return nil
+		}
+	}
+	switch reflect.New(t).Interface().(type) {
+	case binary:
+		return roundTrip(binary.MarshalBinary, binary.UnmarshalBinary)
+	case gobbed:
+		return roundTrip(gobbed.GobEncode, gobbed.GobDecode)
+	case proto.Message:
+		return roundTrip(proto.Marshal, func(m proto.Message, b []byte) error { return proto.Unmarshal(b, m) })
+	}
+	return nil
+}
