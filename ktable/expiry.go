@@ -167,7 +167,7 @@ const sweepRows, sweepEvery = 2048, 100
 // sweep gives timers to the next rows that have none. It passes the table once after each start: rows may be older than
 // the option, and under at-least-once a crash may have kept a row and lost its timer.
 func (e *expiring[K, V]) sweep(now int64) (err error) {
-	sc := e.rows.Committed().Range(e.swept, opt.None[K](), state.Forward)
+	sc := e.rows.Committed().Resume(e.swept)
 	defer sc.Close()
 	for range sweepRows {
 		if !sc.Next() {

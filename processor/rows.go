@@ -57,7 +57,7 @@ func (r Rows[K, V]) Put(key K, v V) error { return r.store.Put(key, v, r.now()) 
 // Delete removes key, if it is there.
 func (r Rows[K, V]) Delete(key K) error { return r.store.Delete(key, r.now()) }
 
-// All lists all rows, in order of their encoded keys. Rows may be put and deleted
+// All lists all rows, in the order of [state.KeyValueStore.Range]. Rows may be put and deleted
 // meanwhile, which does not change the list.
 func (r Rows[K, V]) All() *state.Scan[K, V] { return r.store.All(state.Forward) }
 

@@ -5,9 +5,14 @@ package query
 import (
 	"context"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
+	"strconv"
+	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/query/internal/fanout"
@@ -17,18 +22,34 @@ import (
 type changelog struct {
 	client       *kgo.Client
 	store, topic string
+	prompt       bool          // its reader takes all that comes at once
+	retention    time.Duration // of tombstones; 0 until it is needed
+
+	mu      sync.Mutex
+	horizon horizon
 }
 
-func (s *source) openChangelog(from changelogs) (*changelog, error) {
-	c := &changelog{store: s.name, topic: s.app.Plan().Changelog(s.name)}
+// openChangelog reads from some offsets on. What follows these was written after the time complete.
+func (s *source) openChangelog(from changelogs, complete time.Time) (*changelog, error) {
+	return newChangelog(s.client, s.name, s.app.Plan().Changelog(s.name), from, complete)
+}
+
+func newChangelog(open func(...kgo.Opt) (*kgo.Client, error), store, topic string, from changelogs, complete time.Time) (*changelog, error) {
+	c := &changelog{store: store, topic: topic, horizon: horizon{changelogs{}, complete}}
+	maps.Copy(c.horizon.next, from)
 	var err error
-	c.client, err = s.client(kgo.ConsumePartitions(c.offsets(from)), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+	c.client, err = open(kgo.ConsumePartitions(c.offsets(from)), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.KeepControlRecords(),      // so that all readers of a log come to the same end
 		kgo.FetchMaxWait(time.Second)) // an added partition waits for the running fetch
 	return c, err
 }
 
-func (c *changelog) add(from changelogs) { c.client.AddConsumePartitions(c.offsets(from)) }
+func (c *changelog) add(from changelogs) {
+	c.mu.Lock()
+	maps.Copy(c.horizon.next, from)
+	c.mu.Unlock()
+	c.client.AddConsumePartitions(c.offsets(from))
+}
 
 func (c *changelog) offsets(from changelogs) map[string]map[int32]kgo.Offset {
 	at := map[int32]kgo.Offset{}
@@ -47,12 +68,40 @@ func (c *changelog) poll(ctx context.Context) (batches []fanout.Batch, err error
 	if err := fetches.Err(); err != nil {
 		return nil, fmt.Errorf("follow the changes of store %q: %w", c.store, err)
 	}
+	gap := false
+	c.mu.Lock()
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		if n := len(p.Records); n > 0 {
+			gap = c.horizon.advance(p.Partition, p.Records) || gap
 			b := fanout.Batch{Partition: p.Partition, Next: p.Records[n-1].Offset + 1}
 			b.Records = slices.DeleteFunc(p.Records, func(r *kgo.Record) bool { return r.Attrs.IsControl() })
 			batches = append(batches, b)
 		}
 	})
+	c.mu.Unlock()
+	now := time.Now().Round(0) // the wall clock, which goes on while the machine sleeps
+	if gap && c.horizon.passed(now, c.tombstoneRetention(ctx)) {
+		return nil, fmt.Errorf("store %q: %w", c.store, ErrBehind)
+	}
+	if c.prompt {
+		c.horizon.complete = now
+	}
 	return batches, nil
+}
+
+// tombstoneRetention returns the topic's delete.retention.ms, or Kafka's default if the cluster does not tell.
+func (c *changelog) tombstoneRetention(ctx context.Context) time.Duration {
+	if c.retention > 0 {
+		return c.retention
+	}
+	c.retention = 24 * time.Hour
+	topics, _ := kadm.NewClient(c.client).DescribeTopicConfigs(ctx, c.topic)
+	for _, topic := range topics {
+		for _, config := range topic.Configs {
+			if ms, err := strconv.ParseInt(config.MaybeValue(), 10, 64); err == nil && config.Key == "delete.retention.ms" {
+				c.retention = time.Duration(min(max(ms, 1), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+			}
+		}
+	}
+	return c.retention
 }

@@ -38,10 +38,11 @@ func (s *source) openFeed(codec state.Readable, from changelogs) (*feed, error) 
 	defer s.feedMu.Unlock()
 	f := s.feed
 	if f == nil || f.ctx.Err() != nil {
-		log, err := s.openChangelog(nil)
+		log, err := s.openChangelog(nil, time.Now())
 		if err != nil {
 			return nil, err
 		}
+		log.prompt = true
 		f = &feed{Fanout: fanout.New(keyOf(codec), feedLimits), source: s, log: log, grown: make(chan struct{}, 1)}
 		f.ctx, f.stop = context.WithCancelCause(context.Background())
 		f.running.Go(func() { f.stop(f.read()) })

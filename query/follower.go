@@ -4,6 +4,7 @@ package query
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -16,10 +17,11 @@ type follower struct {
 	subscriber *fanout.Subscriber
 	placeOf    func(record []byte) ([]byte, bool, error)
 	each       func(rawChange) (bool, error)
+	complete   time.Time // changes that it has not received were written after about this time
 }
 
 // follow gives what comes in the changelogs from some offsets on: from the feed, or by itself while it is behind that.
-func (w follower) follow(ctx context.Context, from changelogs) error {
+func (w *follower) follow(ctx context.Context, from changelogs) error {
 	defer w.feed.Leave(w.subscriber)
 	for {
 		missed, joined := w.feed.Join(w.subscriber, from)
@@ -39,16 +41,16 @@ func (w follower) follow(ctx context.Context, from changelogs) error {
 }
 
 // receive gives what the feed deals. If the feed drops the watch, it returns where to go on. Else the watch has ended.
-func (w follower) receive(ctx context.Context) (behind changelogs, err error) {
+func (w *follower) receive(ctx context.Context) (behind changelogs, err error) {
 	for behind == nil {
-		select {
-		case <-w.subscriber.Ready():
-		case <-ctx.Done():
-		}
+		w.await(ctx)
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
 		d := w.feed.Take(w.subscriber)
+		if d.Behind == nil {
+			w.complete = time.Now()
+		}
 		if d.Piled {
 			d.Records = latest(d.Records)
 		}
@@ -60,9 +62,23 @@ func (w follower) receive(ctx context.Context) (behind changelogs, err error) {
 	return behind, nil
 }
 
+// await waits until the feed may have something for the watch.
+func (w *follower) await(ctx context.Context) {
+	select {
+	case <-w.subscriber.Ready():
+		return
+	default:
+	}
+	select {
+	case <-w.subscriber.Ready():
+		w.complete = time.Now() // nothing was missing while it waited
+	case <-ctx.Done():
+	}
+}
+
 // catchUp reads the changelogs with a client of its own until it has joined the feed, or the watch has ended.
-func (w follower) catchUp(ctx context.Context, at changelogs) (missed []*kgo.Record, joined bool, err error) {
-	log, err := w.feed.source.openChangelog(at)
+func (w *follower) catchUp(ctx context.Context, at changelogs) (missed []*kgo.Record, joined bool, err error) {
+	log, err := w.feed.source.openChangelog(at, w.complete)
 	if err != nil {
 		return nil, false, err
 	}
@@ -86,7 +102,7 @@ func (w follower) catchUp(ctx context.Context, at changelogs) (missed []*kgo.Rec
 }
 
 // give gives the changes of the wanted rows among some records.
-func (w follower) give(records []*kgo.Record) (on bool, err error) {
+func (w *follower) give(records []*kgo.Record) (on bool, err error) {
 	for _, r := range records {
 		place, ok, err := w.placeOf(r.Key)
 		if err != nil {

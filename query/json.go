@@ -64,6 +64,9 @@ func JSON(app *processor.App, store string) (JSONRows, error) {
 		return JSONRows{}, s.err
 	}
 	keys, values := codec.Texts()
+	if s.shown != nil {
+		keys, values = s.shown.Keys, s.shown.Values
+	}
 	return JSONRows{s, codec, keys, values}, nil
 }
 
@@ -109,7 +112,7 @@ func (r JSONRows) Get(ctx context.Context, which Selection, options ...Option) (
 	return row, err == nil, err
 }
 
-// Rows gives the selected rows, in the order of their encoded keys, then of their times.
+// Rows gives the selected rows, in the order of [Rows.Range], then of their times.
 func (r JSONRows) Rows(ctx context.Context, which Selection, options ...Option) iter.Seq2[Row[JSONKey, jsontext.Value], error] {
 	return scan(ctx, r.source, options, func() (wanted, error) { return r.want(which) }, r.decode)
 }
@@ -134,6 +137,11 @@ func (r JSONRows) want(which Selection) (w wanted, err error) {
 		return w, fmt.Errorf("%w: choose by a key, by what keys begin with, or from a key to another one", ErrQuestion)
 	case which.Prefix.OK && timed:
 		return w, fmt.Errorf("%w: the keys of windows and sessions can't be asked for by what they begin with", ErrQuestion)
+	case r.source.shown != nil && (which.First.OK || which.Last.OK):
+		return w, fmt.Errorf("%w: the rows of this operator have no ranges: choose by a key, or by what keys begin with", ErrQuestion)
+	case r.source.shown != nil && !which.Key.OK && !which.Prefix.OK:
+		w.span.Prefix, w.span.First = true, r.source.shown.Prefix
+		return w, nil
 	case which.Prefix.OK:
 		w.span.Prefix = true
 		w.span.First, err = r.key(which.Prefix.Value)
@@ -153,6 +161,9 @@ func (r JSONRows) key(text string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrQuestion, err)
 	}
+	if shown := r.source.shown; shown != nil {
+		key = slices.Concat(shown.Prefix, key)
+	}
 	return key, nil
 }
 
@@ -161,6 +172,9 @@ func (r JSONRows) decode(place, value []byte, timestamp int64) (row Row[JSONKey,
 	var key []byte
 	if key, row.Key.Start, row.Key.End, err = r.codec.Split(place); err != nil {
 		return row, err
+	}
+	if shown := r.source.shown; shown != nil {
+		key = key[len(shown.Prefix):]
 	}
 	if row.Key.Key, err = r.keys.ToJSON(key); err != nil {
 		return row, fmt.Errorf("decode key %x: %w", key, err)

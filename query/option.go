@@ -8,9 +8,10 @@ import "github.com/millrace/millrace/state"
 type Option func(*options)
 
 type options struct {
-	after []position
-	order state.Order
-	here  bool
+	after      []position
+	order      state.Order
+	here       bool
+	byEncoding bool
 	// caughtUp is called when a watch has given the rows that there were.
 	caughtUp func()
 }
@@ -47,6 +48,10 @@ func CaughtUp(f func()) Option { return func(o *options) { o.caughtUp = f } }
 
 // Backward gives the rows of a scan in the opposite order.
 func Backward() Option { return func(o *options) { o.order = state.Backward } }
+
+// ByEncoding compares and orders keys by their encoded bytes. With it, a Range from the last key of a page continues a
+// scan of keys whose encoding has no order, such as structs.
+func ByEncoding() Option { return func(o *options) { o.byEncoding = true } }
 
 // Here asks only this instance: a scan gives the rows of its tasks, and a key of another task is an
 // [*UnavailableError].

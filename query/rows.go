@@ -100,7 +100,7 @@ func (r Rows[K, V]) get(ctx context.Context, key K, o *options) (row Row[K, V], 
 	return row, err == nil, err
 }
 
-// All gives all rows, in the order of their encoded keys.
+// All gives all rows, in the order of their keys if these are numbers, times or strings, else in that of their encodings.
 //
 //	for row, err := range counts.All(ctx) {
 //		if err != nil {
@@ -113,6 +113,7 @@ func (r Rows[K, V]) All(ctx context.Context, options ...Option) iter.Seq2[Row[K,
 }
 
 // Range gives the rows from a key to another one, both included, as All does. None leaves an end open.
+// If the encoding does not keep the order of keys, as with JSON and most structs, the error wraps [state.ErrUnordered].
 func (r Rows[K, V]) Range(ctx context.Context, from, to opt.V[K], options ...Option) iter.Seq2[Row[K, V], error] {
 	return scan(ctx, r.source, options, r.between(from, to), r.decode)
 }

@@ -6,9 +6,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
 
+	"github.com/millrace/millrace/internal/keyorder"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/state"
 )
@@ -28,7 +30,7 @@ func scan[R any](ctx context.Context, s *source, given []Option, want func() (wa
 			return
 		}
 		o := optionsOf(given)
-		w, err := want()
+		w, err := s.ordered(want, o)
 		if err != nil {
 			yield(none, err)
 			return
@@ -63,6 +65,24 @@ func scan[R any](ctx context.Context, s *source, given []Option, want func() (wa
 			yield(none, err)
 		}
 	}
+}
+
+// ordered returns the wanted rows with the order of their keys, or an error if their bounds mean nothing in the encoding.
+func (s *source) ordered(want func() (wanted, error), o *options) (wanted, error) {
+	w, err := want()
+	store, ok := s.codec.(interface{ KeyOrder() keyorder.Encoding })
+	switch {
+	case err != nil || !ok || o.byEncoding:
+		return w, err
+	case w.span.Prefix:
+		err = store.KeyOrder().CheckPrefix()
+	default:
+		w.span.Keys, err = store.KeyOrder().Between(w.span.First, w.span.Last)
+	}
+	if err != nil {
+		err = fmt.Errorf("%w: %w; to page through all rows, compare keys by encoding (query.ByEncoding, by=encoding, --by-encoding)", ErrQuestion, err)
+	}
+	return w, err
 }
 
 // tryOpen begins to read the rows wanted, of all partitions that may have some.
@@ -123,7 +143,7 @@ func (s *source) openParts(ctx context.Context, partitions []int32, w wanted, o 
 		if err != nil {
 			return nil, errors.Join(err, rows.Close())
 		}
-		rows = state.MergeRows(w.span.Order, rows, more)
+		rows = w.span.Merge(rows, more)
 	}
 	return rows, nil
 }
@@ -177,11 +197,11 @@ func scanParts(parts []*runtime.Part, store string, span state.Span, next change
 			rows, next[part.Partition()], err = part.ScanWatched(store, span)
 		}
 		if err != nil {
-			return nil, errors.Join(err, state.MergeRows(span.Order, all...).Close())
+			return nil, errors.Join(err, span.Merge(all...).Close())
 		}
 		all = append(all, rows)
 	}
-	return state.MergeRows(span.Order, all...), nil
+	return span.Merge(all...), nil
 }
 
 // peeked are rows of which the first was looked at.

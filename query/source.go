@@ -33,6 +33,7 @@ type source struct {
 	sub      *plan.Sub
 	home     plan.Home
 	global   bool
+	shown    *plan.Shown // nil: rows are shown as they are
 	codec    state.Store // an empty one that reads and writes rows
 	upgrades int         // of its values
 	way      []*plan.Sub // the sub-topologies that records pass to the store
@@ -75,6 +76,7 @@ func newSource(app *processor.App, def *plan.Store) *source {
 		return s
 	}
 	s.home, s.codec = s.sub.Home(def), plan.Unwrapped(def.Empty())
+	s.shown = def.Shown
 	s.upgrades = form.Upgrades(s.codec.Serdes())
 	s.way = wayTo(s.sub, s.app.Plan().Subs)
 	s.hops = longest(s.way)
@@ -125,6 +127,9 @@ func (s *source) partitions() (n int32, sure bool, err error) {
 
 // homeOf returns the partition, of n, that a key's hash says.
 func (s *source) homeOf(key []byte, n int32) int32 {
+	if s.shown != nil {
+		key = key[len(s.shown.Prefix):]
+	}
 	return runtime.PartitionFor(key[:max(len(key)-s.home.Suffix, 0)], n)
 }
 

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"time"
 
 	"github.com/millrace/millrace/query/internal/fanout"
 	"github.com/millrace/millrace/state"
@@ -27,9 +28,10 @@ func watch[K, V any](ctx context.Context, s *source, given []Option, want func()
 			yield(Change[K, V]{}, err)
 			return
 		}
-		w, err := want()
+		o := optionsOf(given)
+		w, err := s.ordered(want, o)
 		if err == nil {
-			err = s.watch(ctx, w.span, optionsOf(given), func(c rawChange) (bool, error) {
+			err = s.watch(ctx, w.span, o, func(c rawChange) (bool, error) {
 				row, err := decode(c.place, c.value, c.timestamp)
 				return err == nil && yield(Change[K, V]{row, c.value == nil, c.present}, nil), err
 			})
@@ -52,13 +54,14 @@ func (s *source) watch(ctx context.Context, span state.Span, o *options, each fu
 	defer stop(nil)
 	var rows state.RawRows
 	var next changelogs
+	var began time.Time
 	err := s.retry(ctx, o, func() error {
 		n, _, err := s.partitions()
 		if err == nil {
 			err = s.reach(ctx, o.after, allOf(n))
 		}
 		if err == nil {
-			next = changelogs{}
+			next, began = changelogs{}, time.Now()
 			rows, err = s.openParts(ctx, allOf(n), wanted{span: span}, o, next)
 		}
 		return err
@@ -80,7 +83,7 @@ func (s *source) watch(ctx context.Context, span state.Span, o *options, each fu
 	if o.caughtUp != nil {
 		o.caughtUp()
 	}
-	w := follower{f, fanout.NewSubscriber(span.First, span.Upper()), codec.Places(span), each}
+	w := &follower{f, fanout.NewSubscriber(span.Cover()), codec.Places(span), each, began}
 	return w.follow(ctx, next)
 }
 

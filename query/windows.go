@@ -73,7 +73,7 @@ func (r timedRows[K, W, V]) Fetch(ctx context.Context, key K, from, to time.Time
 	}, r.decode)
 }
 
-// Range gives those of the keys from one to another, both included, in the order of the encoded keys, then of the
+// Range gives those of the keys from one to another, both included, in the order of [Rows.Range], then of the
 // times. None leaves an end open.
 func (r timedRows[K, W, V]) Range(ctx context.Context, first, last opt.V[K], from, to time.Time, options ...Option) iter.Seq2[Row[W, V], error] {
 	return scan(ctx, r.source, options, func() (wanted, error) { return r.between(first, last, from, to) }, r.decode)

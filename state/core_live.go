@@ -100,10 +100,10 @@ func (s *core[V]) liveBytes() int64 {
 	return s.live.bytes
 }
 
-// openRange opens a scan of a key-value store, for most rows unless that is 0.
-func (s *core[V]) openRange(r keyRange, most int, o Order) *rowScan[V] {
+// openRange opens a scan of a key-value store.
+func (s *core[V]) openRange(sp span, o Order) *rowScan[V] {
 	if !s.waste.counts {
-		return s.openScan(span{ranges: []keyRange{r}, most: most}, o)
+		return s.openScan(sp, o)
 	}
 	if s.live == nil {
 		if all, each, ok := s.waste.take(); ok {
@@ -112,10 +112,10 @@ func (s *core[V]) openRange(r keyRange, most int, o Order) *rowScan[V] {
 	}
 	if l := s.live; l != nil {
 		l.credit = min(l.credit+l.gain, l.mostCredit)
-		return &rowScan[V]{name: s.name, most: most, live: openLiveScan(l.tree, r, o), liveRows: l.rows}
+		return &rowScan[V]{name: s.name, most: sp.most, live: openLiveScans(l.tree, &sp, o), liveRows: l.rows}
 	}
 	s.waste.scans++
-	sc := s.openScan(span{ranges: []keyRange{r}, most: most}, o)
+	sc := s.openScan(sp, o)
 	sc.waste = &s.waste.keys
 	return sc
 }

@@ -2,7 +2,10 @@
 
 package state
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+)
 
 // Keys that a scan reads from the tree at once. It begins with few, since it may end early.
 const leastFound, mostFound = 12, 256
@@ -15,6 +18,16 @@ type liveScan struct {
 	found []dirtyKey // read from the tree
 	at    int        // the next of them
 	first [leastFound]dirtyKey
+	then  *liveScan // of the next range
+}
+
+// openLiveScans returns the scan of a span's first range, which leads to the others. It returns nil if there is none.
+func openLiveScans(tree *keyTree, sp *span, o Order) (first *liveScan) {
+	for _, r := range slices.Backward(ordered(sp.ranges, o)) {
+		sc := openLiveScan(tree, r, sp.direction(r, o))
+		first, sc.then = sc, first
+	}
+	return first
 }
 
 // openLiveScan reads the first keys at once. A short scan then needs no copy of the tree.
@@ -69,6 +82,10 @@ func (sc *liveScan) find(room []dirtyKey) {
 // nextLive is next for a scan of live rows.
 func (sc *rowScan[V]) nextLive() bool {
 	d := sc.live.next()
+	for d == nil && sc.live.then != nil {
+		sc.live = sc.live.then
+		d = sc.live.next()
+	}
 	if d == nil {
 		sc.live, sc.liveRows = nil, nil
 		return false

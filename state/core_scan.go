@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/internal/keyorder"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state/internal/keyenc"
 )
@@ -17,6 +17,7 @@ import (
 // A span says where the rows of a scan lie.
 type span struct {
 	ranges    []keyRange            // in key order
+	keys      keyorder.Order        // in a key-value store: of the keys within a range
 	only      []byte                // in place of ranges, for a RawView: the key of the one row that the span can have
 	accept    func(key []byte) bool // selects rows within the ranges; nil: all
 	most      int                   // rows that are read; 0: all
@@ -37,54 +38,33 @@ func (sp *span) add(lower, upper []byte) {
 }
 
 // segments adds the ranges of the times from lo to hi, in a store whose rows are ordered by segment,
-// key, time. lower and upper are escaped keys; nil leaves an end open. If they are the same
-// key, the times limit the ranges as well.
-func (sp *span) segments(k *clock, lo, hi int64, lower, upper []byte) {
+// key, time. If there is one key, the times limit the ranges as well.
+func (sp *span) segments(k *clock, lo, hi int64, keys escapedKeys) {
 	list, few := k.segments(lo, hi)
-	if !few || lower == nil && upper == nil {
+	if !few || keys.all() {
 		first, last := keyenc.SegmentOf(lo, k.segment), keyenc.SegmentOf(hi, k.segment)
 		sp.add(keyenc.AppendTime(nil, first), successor(keyenc.AppendTime(nil, last)))
 		return
 	}
 	for _, n := range list {
-		sp.addSegment(n, lo, hi, lower, upper)
+		sp.addSegment(n, lo, hi, keys)
 	}
 }
 
-// addSegment adds the range in segment n; see segments.
-func (sp *span) addSegment(n, lo, hi int64, lower, upper []byte) {
-	from := append(keyenc.AppendTime(make([]byte, 0, len(lower)+16), n), lower...)
-	to := append(keyenc.AppendTime(make([]byte, 0, len(upper)+16), n), upper...)
-	if oneKey(lower, upper) {
-		from, to = keyenc.AppendTime(from, lo), keyenc.AppendTime(to, hi)
+// addSegment adds the ranges in segment n; see segments.
+func (sp *span) addSegment(n, lo, hi int64, keys escapedKeys) {
+	for _, p := range keys.parts[:keys.n] {
+		lower, upper := p.First, p.Last
+		from := append(keyenc.AppendTime(make([]byte, 0, len(lower)+16), n), lower...)
+		to := append(keyenc.AppendTime(make([]byte, 0, len(upper)+16), n), upper...)
+		if oneKey(lower, upper) {
+			from, to = keyenc.AppendTime(from, lo), keyenc.AppendTime(to, hi)
+		}
+		sp.add(from, successor(to))
 	}
-	sp.add(from, successor(to))
 }
 
 func oneKey(first, last []byte) bool { return first != nil && last != nil && bytes.Equal(first, last) }
-
-// escapedBounds encodes the first and the last key of a scan; nil leaves an end open.
-func escapedBounds[K any](keys serde.Serde[K], first, last opt.V[K]) (lower, upper []byte, err error) {
-	if first.OK {
-		if lower, err = encodeBound(keys, first.Value); err != nil {
-			return nil, nil, err
-		}
-		lower = keyenc.Escape(lower, 0)
-	}
-	if last.OK {
-		if upper, err = encodeBound(keys, last.Value); err != nil {
-			return nil, nil, err
-		}
-		upper = keyenc.Escape(upper, 0)
-	}
-	return lower, upper, nil
-}
-
-// between reports whether b, which begins with an escaped key, lies within lower and upper.
-func between(b, lower, upper []byte) bool {
-	return bytes.Compare(b, lower) >= 0 &&
-		(upper == nil || bytes.Compare(b, upper) < 0 || bytes.HasPrefix(b, upper))
-}
 
 // successor returns the first key after all keys that begin with prefix, or nil if there is none. It
 // overwrites prefix.
@@ -141,7 +121,8 @@ func (s *core[V]) openScanOf(layers []*Layer, sp span, o Order) *rowScan[V] {
 	sc.parts = make([]part[V], len(sp.ranges))
 	for i, r := range ordered(sp.ranges, o) {
 		p, base := &sc.parts[i], s.base
-		if p.order, p.open = o, s.snapshot(r, &sp, o); p.open != nil {
+		p.order = sp.direction(r, o)
+		if p.open = s.snapshot(r, &sp, p.order); p.open != nil {
 			p.addLayer(&p.open.records, 0, len(p.open.values), len(layers)+1)
 		}
 		if sp.unwritten || s.beyondBase(r.lower) {
@@ -195,7 +176,7 @@ func (s *core[V]) openLayers(sc *rowScan[V], seen committedLayers, o Order, wher
 	}
 	sc.accept, sc.parts = sp.accept, make([]part[V], len(sp.ranges))
 	for i, r := range ordered(sp.ranges, o) {
-		sc.parts[i].order = o
+		sc.parts[i].order = sp.direction(r, o)
 		if err := sc.parts[i].stack(seen.layers, s.base, r); err != nil {
 			return err
 		}
@@ -303,22 +284,6 @@ func (sc *keyScan[K, V]) Err() error { return sc.rows.err }
 
 // Close frees the scan's resources. A second call does nothing.
 func (sc *keyScan[K, V]) Close() error { return sc.rows.close() }
-
-// bounds encodes the ends of a scan: [lower, upper); nil leaves an end open.
-func bounds[K any](keys serde.Serde[K], from, to opt.V[K]) (lower, upper []byte, err error) {
-	if from.OK {
-		if lower, err = encodeBound(keys, from.Value); err != nil {
-			return nil, nil, err
-		}
-	}
-	if to.OK {
-		if upper, err = encodeBound(keys, to.Value); err != nil {
-			return nil, nil, err
-		}
-		upper = append(upper, 0) // the first key after it
-	}
-	return lower, upper, nil
-}
 
 func encodeBound[K any](keys serde.Serde[K], key K) ([]byte, error) {
 	b, err := keys.Encode(key)

@@ -5,6 +5,7 @@ package state
 import (
 	"fmt"
 
+	"github.com/millrace/millrace/internal/keyorder"
 	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/serde"
 )
@@ -12,12 +13,13 @@ import (
 // rowKeys is the serde of the keys of a store whose rows have a time.
 type rowKeys[K, V any] struct {
 	serde.Serde[K]
+	order func() keyorder.Encoding
 	plain bool   // a key is its own encoding
 	room  []byte // belongs to the worker
 }
 
 func rowKeysOf[K, V any](keys serde.Serde[K]) rowKeys[K, V] {
-	return rowKeys[K, V]{Serde: keys, plain: verbatim.Encodes(keys)}
+	return rowKeys[K, V]{Serde: keys, order: orderOf(keys), plain: verbatim.Encodes(keys)}
 }
 
 // encode returns the bytes of key, valid until the next call. The caller does not change them. Each use of the store

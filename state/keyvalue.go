@@ -5,6 +5,7 @@ package state
 import (
 	"fmt"
 
+	"github.com/millrace/millrace/internal/keyorder"
 	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/serde"
 )
@@ -13,13 +14,14 @@ import (
 const KindKeyValue = "keyvalue"
 
 // A KeyValueStore holds the latest value of each key, with its timestamp. Keys are equal if their
-// encodings are, and in the order of their encodings. Values given to it are frozen: neither the caller
+// encodings are. Values given to it are frozen: neither the caller
 // nor readers may change what they refer to.
 //
 // It belongs to one worker, except for the view that Committed returns. It is a [Store].
 type KeyValueStore[K, V any] struct {
 	life[V]
 	keys  serde.Serde[K]
+	order func() keyorder.Encoding
 	plain bool // a key is its own encoding
 }
 
@@ -28,7 +30,7 @@ var _ Store = (*KeyValueStore[string, int64])(nil)
 // OpenKeyValue makes the store called name on base. It reads nothing yet. The caller checks the header
 // of the base to see whether its data are those of the store.
 func OpenKeyValue[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base Base, opt Options) *KeyValueStore[K, V] {
-	s := &KeyValueStore[K, V]{keys: keys, plain: verbatim.Encodes(keys)}
+	s := &KeyValueStore[K, V]{keys: keys, order: orderOf(keys), plain: verbatim.Encodes(keys)}
 	s.c.init(name, values, base, opt)
 	s.c.allowPacking()
 	return s

@@ -16,8 +16,11 @@ func (s *KeyValueStore[K, V]) All(o Order) *Scan[K, V] {
 	return s.Range(opt.None[K](), opt.None[K](), o)
 }
 
-// Range scans the keys between from and to, both included, in order of their encodings (in which
-// negative numbers come last). An absent bound leaves that end open. The scan sees the store as it is
+// Range scans the keys between from and to, both included. An absent bound leaves that end open.
+// Numbers, times and strings are in their natural order, other keys in the order of their encodings. Where
+// that is not the order of the keys, as in JSON and for most structs, bounds end the scan with [ErrUnordered].
+//
+// The scan sees the store as it is
 // at this call, not what is changed later, through the same store either. It must be closed unless it
 // is read to its end: the base on disk cannot close before.
 //
@@ -37,26 +40,37 @@ func (s *KeyValueStore[K, V]) First(n int, from, to opt.V[K], o Order) *Scan[K, 
 }
 
 func (s *KeyValueStore[K, V]) rangeOf(most int, from, to opt.V[K], o Order) *Scan[K, V] {
-	lower, upper, err := bounds(s.keys, from, to)
+	sp, err := s.span(from, to)
 	if err != nil {
 		rows := &rowScan[V]{name: s.c.name}
 		rows.fail(err)
 		return s.scan(rows)
 	}
-	return s.scan(s.c.openRange(keyRange{lower, upper}, most, o))
+	sp.most = most
+	return s.scan(s.c.openRange(sp, o))
+}
+
+// span returns the span of the keys between from and to.
+func (s *KeyValueStore[K, V]) span(from, to opt.V[K]) (span, error) {
+	first, last, err := encodeBounds(s.keys, from, to)
+	if err != nil {
+		return span{}, err
+	}
+	o, err := s.order().Between(first, last)
+	return keySpan(o, first, last), err
 }
 
 // Prefix scans the keys whose encodings begin with prefix, in order of their encodings. See Range.
 func (s *KeyValueStore[K, V]) Prefix(prefix []byte, o Order) *Scan[K, V] {
 	r := keyRange{bytes.Clone(prefix), successor(bytes.Clone(prefix))}
-	return s.scan(s.c.openRange(r, 0, o))
+	return s.scan(s.c.openRange(span{ranges: []keyRange{r}}, o))
 }
 
 func (s *KeyValueStore[K, V]) scan(rows *rowScan[V]) *Scan[K, V] {
 	return &Scan[K, V]{keyScan: keyScan[K, V]{rows: rows}, keys: s.keys}
 }
 
-// A Scan reads entries of a store in order of the encoded key. It belongs to one goroutine.
+// A Scan reads entries of a store in the order of [KeyValueStore.Range]. It belongs to one goroutine.
 //
 //	sc := store.All(state.Forward)
 //	defer sc.Close()

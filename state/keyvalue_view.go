@@ -42,8 +42,14 @@ func (v View[K, V]) All(o Order) *Scan[K, V] { return v.Range(opt.None[K](), opt
 // Range is [KeyValueStore.Range] over what is committed: all of one commit, and nothing of the next.
 func (v View[K, V]) Range(from, to opt.V[K], o Order) *Scan[K, V] {
 	s := v.s
-	return s.scan(s.c.openView(o, func(marks) (span, error) {
-		lower, upper, err := bounds(s.keys, from, to)
-		return span{ranges: []keyRange{{lower, upper}}}, err
+	return s.scan(s.c.openView(o, func(marks) (span, error) { return s.span(from, to) }))
+}
+
+// Resume continues a forward All at a key. Unlike Range, it works with every encoding.
+func (v View[K, V]) Resume(at opt.V[K]) *Scan[K, V] {
+	s := v.s
+	return s.scan(s.c.openView(Forward, func(marks) (span, error) {
+		first, _, err := encodeBounds(s.keys, at, opt.None[K]())
+		return keySpan(s.order().Order, first, nil), err
 	}))
 }

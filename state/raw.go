@@ -8,7 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
+	"github.com/millrace/millrace/internal/keyorder"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state/internal/keyenc"
 )
@@ -17,8 +19,8 @@ import (
 // no lock of the store, and any number of goroutines may use it beside the worker. After the base is closed
 // its methods return [ErrClosed].
 //
-// A row is at a place: its key, with the time of its window or session. Places are in the order of their bytes:
-// by key, then time, or the other way round in a window store with ByTime. The DecodeRow of the store reads them.
+// A row is at a place: its key, with the time of its window or session. Places are in order
+// of key, then time, or the other way round in a window store with ByTime. The DecodeRow of the store reads them.
 type RawView struct {
 	stack *stack
 	clock *clock // nil: rows do not expire
@@ -51,6 +53,8 @@ type Span struct {
 	// the latest start of sessions.
 	From, To int64
 	Order    Order
+	// Keys is the order of the keys, for the packages of this module. Default: that of their encodings.
+	Keys keyorder.Order `json:",omitempty"`
 }
 
 // Upper returns the first encoded key after those of the span, or nil if its end is open.
@@ -64,6 +68,14 @@ func (s Span) Upper() []byte {
 	return nil
 }
 
+// Cover returns encoded keys such that [lower, upper) has all keys of the span. Nil leaves an end open.
+func (s Span) Cover() (lower, upper []byte) {
+	if sp, _ := keyValueRanges(nil, s); len(sp.ranges) == 1 {
+		return sp.ranges[0].lower, sp.ranges[0].upper
+	}
+	return nil, nil
+}
+
 // Raw implements [Readable].
 func (s *KeyValueStore[K, V]) Raw() RawView {
 	return RawView{stack: &s.c.stack, ranges: keyValueRanges}
@@ -72,7 +84,9 @@ func (s *KeyValueStore[K, V]) Raw() RawView {
 // Places implements [Readable].
 func (s *KeyValueStore[K, V]) Places(q Span) func([]byte) ([]byte, bool, error) {
 	sp, _ := keyValueRanges(nil, q)
-	return func(record []byte) ([]byte, bool, error) { return record, sp.ranges[0].has(record), nil }
+	return func(record []byte) ([]byte, bool, error) {
+		return record, slices.ContainsFunc(sp.ranges, func(r keyRange) bool { return r.has(record) }), nil
+	}
 }
 
 // Raw implements [Readable].
@@ -86,7 +100,7 @@ func (s *WindowStore[K, V]) Places(q Span) func([]byte) ([]byte, bool, error) {
 	if s.layout.ByTime {
 		before = 0
 	}
-	return places(s.layout, before, acceptWindows(s.layout, q.From, q.To, escaped(q.First), escaped(q.Last)))
+	return places(s.layout, before, acceptWindows(s.layout, q.From, q.To, escapeKeys(q.Keys, q.First, q.Last)))
 }
 
 // Raw implements [Readable].
@@ -96,7 +110,7 @@ func (s *SessionStore[K, V]) Raw() RawView {
 
 // Places implements [Readable].
 func (s *SessionStore[K, V]) Places(q Span) func([]byte) ([]byte, bool, error) {
-	return places(s.layout, 8, acceptSessions(s.layout, q.From, math.MaxInt64, q.To, escaped(q.First), escaped(q.Last)))
+	return places(s.layout, 8, acceptSessions(s.layout, q.From, math.MaxInt64, q.To, escapeKeys(q.Keys, q.First, q.Last)))
 }
 
 func places(l layout, before int, accept func(row []byte) bool) func([]byte) ([]byte, bool, error) {
@@ -113,7 +127,10 @@ func places(l layout, before int, accept func(row []byte) bool) func([]byte) ([]
 }
 
 func keyValueRanges(_ *clock, q Span) (span, int) {
-	return span{ranges: []keyRange{{q.First, q.Upper()}}}, 0
+	if q.Prefix {
+		return span{ranges: []keyRange{{q.First, q.Upper()}}}, 0
+	}
+	return keySpan(q.Keys, q.First, q.Last), 0
 }
 
 func windowRanges(layout keyenc.Window, duplicates bool, k *clock, q Span) (sp span, before int) {
@@ -127,12 +144,12 @@ func windowRanges(layout keyenc.Window, duplicates bool, k *clock, q Span) (sp s
 	if lo == hi && !duplicates && oneKey(q.First, q.Last) {
 		return span{only: layout.Append(nil, q.First, lo, 0)}, before
 	}
-	lower, upper := escaped(q.First), escaped(q.Last)
-	sp.accept = acceptWindows(layout, lo, hi, lower, upper)
+	keys := escapeKeys(q.Keys, q.First, q.Last)
+	sp.accept = acceptWindows(layout, lo, hi, keys)
 	if layout.ByTime {
 		sp.add(layout.Head(nil, lo), successor(layout.Head(nil, hi)))
 	} else {
-		sp.eachSegment(k, lo, hi, lower, upper)
+		sp.eachSegment(k, lo, hi, keys)
 	}
 	return sp, before
 }
@@ -142,26 +159,18 @@ func sessionRanges(layout keyenc.Session, k *clock, q Span) (span, int) {
 	if !ok {
 		return span{}, 0
 	}
-	lower, upper := escaped(q.First), escaped(q.Last)
-	sp := span{accept: acceptSessions(layout, lo, math.MaxInt64, q.To, lower, upper)}
-	sp.eachSegment(k, lo, hi, lower, upper)
+	keys := escapeKeys(q.Keys, q.First, q.Last)
+	sp := span{accept: acceptSessions(layout, lo, math.MaxInt64, q.To, keys)}
+	sp.eachSegment(k, lo, hi, keys)
 	return sp, 8
-}
-
-// escaped returns an encoded key as it stands in the key of a row; nil stays nil.
-func escaped(key []byte) []byte {
-	if key == nil {
-		return nil
-	}
-	return keyenc.Escape(bytes.Clone(key), 0)
 }
 
 // eachSegment adds a range for each segment of the times from lo to hi. There are few: a segment is half of
 // the time for which rows are kept.
-func (sp *span) eachSegment(k *clock, lo, hi int64, lower, upper []byte) {
+func (sp *span) eachSegment(k *clock, lo, hi int64, keys escapedKeys) {
 	last := keyenc.SegmentOf(hi, k.segment)
 	for n := keyenc.SegmentOf(lo, k.segment); n <= last; n++ {
-		sp.addSegment(n, lo, hi, lower, upper)
+		sp.addSegment(n, lo, hi, keys)
 	}
 }
 
@@ -265,7 +274,7 @@ func (v RawView) Scan(s Span) (RawRows, error) {
 			return err
 		}
 		for _, r := range sp.ranges {
-			part := &rawRange{view: v, accept: sp.accept, before: before, rows: merge{order: s.Order}}
+			part := &rawRange{view: v, accept: sp.accept, before: before, rows: merge{order: sp.direction(r, s.Order)}}
 			parts = append(parts, part)
 			if err := part.rows.stack(seen.layers, v.stack.base, r); err != nil {
 				return err
@@ -276,5 +285,5 @@ func (v RawView) Scan(s Span) (RawRows, error) {
 	if err != nil {
 		return nil, v.failed(errors.Join(err, drop()))
 	}
-	return MergeRows(s.Order, parts...), nil
+	return s.Merge(parts...), nil
 }

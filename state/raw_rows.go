@@ -3,9 +3,10 @@
 package state
 
 import (
-	"bytes"
 	"errors"
 	"slices"
+
+	"github.com/millrace/millrace/internal/keyorder"
 )
 
 // RawRows are read one by one, in bytes. They belong to one goroutine, and must be closed unless Next has returned
@@ -27,11 +28,17 @@ type RawRows interface {
 
 // MergeRows reads several parts as one. Each part is in the order of places, and so is the whole.
 func MergeRows(o Order, parts ...RawRows) RawRows {
-	return &mergedRows{order: o, parts: parts}
+	return Span{Order: o}.Merge(parts...)
+}
+
+// Merge is [MergeRows] for parts of the rows of a span.
+func (s Span) Merge(parts ...RawRows) RawRows {
+	return &mergedRows{order: s.Order, keys: s.Keys, parts: parts}
 }
 
 type mergedRows struct {
 	order Order
+	keys  keyorder.Order
 	parts []RawRows // those that are not at their end
 	at    int       // the part that has the present row
 	begun bool
@@ -52,7 +59,7 @@ func (m *mergedRows) Next() bool {
 	}
 	m.at = 0
 	for i, p := range m.parts {
-		if d := bytes.Compare(p.Place(), m.parts[m.at].Place()); d < 0 == (m.order == Forward) && d != 0 {
+		if d := m.keys.Compare(p.Place(), m.parts[m.at].Place()); d < 0 == (m.order == Forward) && d != 0 {
 			m.at = i
 		}
 	}

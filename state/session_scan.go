@@ -74,8 +74,8 @@ func (s *SessionStore[K, V]) Fetch(key K, o Order) *SessionScan[K, V] {
 	return s.FindSessions(key, math.MinInt64, math.MaxInt64, o)
 }
 
-// FindRange is FindSessions for the keys from first to last, both included, in order of their
-// encodings. An absent bound leaves that end open. The sessions are in the order of the base: by
+// FindRange is FindSessions for the keys from first to last, both included, which compare as in
+// [KeyValueStore.Range]. An absent bound leaves that end open. The sessions are in the order of the base: by
 // segment of their end, encoded key, end, start. A segment is half of the retention, but at least a
 // minute.
 func (s *SessionStore[K, V]) FindRange(first, last opt.V[K], earliestEnd, latestStart int64, o Order) *SessionScan[K, V] {
@@ -95,7 +95,7 @@ func (s *SessionStore[K, V]) All(o Order) *SessionScan[K, V] {
 
 // span returns the span of the sessions of some keys and times, without those that have expired by k.
 func (s *SessionStore[K, V]) span(k *clock, first, last opt.V[K], earliestEnd, latestEnd, latestStart int64) (span, error) {
-	lower, upper, err := escapedBounds(s.keys.Serde, first, last)
+	keys, err := s.keys.escapedBounds(first, last)
 	if err != nil {
 		return span{}, err
 	}
@@ -103,20 +103,19 @@ func (s *SessionStore[K, V]) span(k *clock, first, last opt.V[K], earliestEnd, l
 	if !ok {
 		return span{}, nil
 	}
-	sp := span{accept: acceptSessions(s.layout, lo, latestEnd, latestStart, lower, upper)}
-	sp.segments(k, lo, hi, lower, upper)
+	sp := span{accept: acceptSessions(s.layout, lo, latestEnd, latestStart, keys)}
+	sp.segments(k, lo, hi, keys)
 	return sp, nil
 }
 
-// acceptSessions selects the sessions that end in [lo, hi] and start at latestStart or earlier, of the keys
-// within lower and upper, which are escaped.
-func acceptSessions(layout keyenc.Session, lo, hi, latestStart int64, lower, upper []byte) func(row []byte) bool {
+// acceptSessions selects the sessions that end in [lo, hi] and start at latestStart or earlier, of some keys.
+func acceptSessions(layout keyenc.Session, lo, hi, latestStart int64, keys escapedKeys) func(row []byte) bool {
 	return func(row []byte) bool {
 		if len(row) < layout.Least() {
 			return true // damaged: decode reports it
 		}
 		end := layout.Time(row)
-		return end >= lo && end <= hi && layout.Start(row) <= latestStart && between(row[8:], lower, upper)
+		return end >= lo && end <= hi && layout.Start(row) <= latestStart && keys.has(row[8:])
 	}
 }
 

@@ -83,8 +83,8 @@ func (s *WindowStore[K, V]) FetchAll(from, to int64, o Order) *WindowScan[K, V] 
 	return s.FetchRange(opt.None[K](), opt.None[K](), from, to, o)
 }
 
-// FetchRange is FetchAll for the keys from first to last, both included, in order of their encodings.
-// An absent bound leaves that end open.
+// FetchRange is FetchAll for the keys from first to last, both included, which compare as in
+// [KeyValueStore.Range]. An absent bound leaves that end open.
 func (s *WindowStore[K, V]) FetchRange(first, last opt.V[K], from, to int64, o Order) *WindowScan[K, V] {
 	return s.scan(s.c.openTimed(o, func(k *clock) (span, error) { return s.span(k, first, last, from, to) }))
 }
@@ -100,7 +100,7 @@ func (s *WindowStore[K, V]) scan(rows *rowScan[V]) *WindowScan[K, V] {
 
 // span returns the span of the rows of some keys and times, without those that have expired by k.
 func (s *WindowStore[K, V]) span(k *clock, first, last opt.V[K], from, to int64) (span, error) {
-	lower, upper, err := escapedBounds(s.keys.Serde, first, last)
+	keys, err := s.keys.escapedBounds(first, last)
 	if err != nil {
 		return span{}, err
 	}
@@ -108,23 +108,23 @@ func (s *WindowStore[K, V]) span(k *clock, first, last opt.V[K], from, to int64)
 	if !ok {
 		return span{}, nil
 	}
-	sp := span{accept: acceptWindows(s.layout, lo, hi, lower, upper)}
+	sp := span{accept: acceptWindows(s.layout, lo, hi, keys)}
 	if s.layout.ByTime {
 		sp.add(s.layout.Head(nil, lo), successor(s.layout.Head(nil, hi)))
 		return sp, nil
 	}
-	sp.segments(k, lo, hi, lower, upper)
+	sp.segments(k, lo, hi, keys)
 	return sp, nil
 }
 
-// acceptWindows selects the rows whose start is in [lo, hi], of the keys within lower and upper, which are escaped.
-func acceptWindows(layout keyenc.Window, lo, hi int64, lower, upper []byte) func(row []byte) bool {
+// acceptWindows selects the rows whose start is in [lo, hi], of some keys.
+func acceptWindows(layout keyenc.Window, lo, hi int64, keys escapedKeys) func(row []byte) bool {
 	return func(row []byte) bool {
 		if len(row) < layout.Least() {
 			return true // damaged: decode reports it
 		}
 		t := layout.Time(row)
-		return t >= lo && t <= hi && between(row[8:], lower, upper)
+		return t >= lo && t <= hi && keys.has(row[8:])
 	}
 }
 

@@ -148,12 +148,20 @@ type Store struct {
 	Rules Rules
 	// Java is what a take-over from Kafka Streams goes by.
 	Java Java
+	// Shown is how queries by name show the rows; nil: as they are.
+	Shown *Shown
 	// Open makes the store of one task over its base.
 	Open func(base state.Base, opt state.Options) state.Store
 	// Warmers returns what takes the keys of one input's next records, if they are not the keys of the store's lookups.
 	Warmers func(open state.Store) []state.Warmer
 
 	topology string // that has added it
+}
+
+// Shown selects the rows of an operator's key-value store that queries show, one for each key of its records.
+type Shown struct {
+	Prefix       []byte // before the record's key in the keys of these rows
+	Keys, Values serde.Text
 }
 
 // Unwrapped returns the store that has the rows of an open one, which may have a cache around it.

@@ -25,7 +25,7 @@ func (d *Driver) Get[K, V any](h state.KV[K, V], key K) (value V, ok bool) {
 	return value, ok
 }
 
-// All returns the rows of a store in the order of their encoded keys.
+// All returns the rows of a store in the order of [state.KeyValueStore.Range].
 func (d *Driver) All[K, V any](h state.KV[K, V]) []Entry[K, V] {
 	d.tb.Helper()
 	s, ok := storeOf[*state.KeyValueStore[K, V]](d, h.Name())

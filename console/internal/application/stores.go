@@ -292,6 +292,12 @@ func (q *question) set(name string, all []string) (err error) {
 		} else if v != "forward" {
 			err = errors.New("want forward or backward")
 		}
+	case "by":
+		if v == "encoding" {
+			q.options = append(q.options, query.ByEncoding())
+		} else if v != "key" {
+			err = errors.New("want key or encoding")
+		}
 	case "after":
 		for _, v := range all {
 			after, err := parseAfter(v)
@@ -331,7 +337,7 @@ func problemOf(err error) reply.Problem {
 	switch {
 	case errors.Is(err, query.ErrNoStore):
 		return reply.NewProblem(http.StatusNotFound, "no-such-store", err)
-	case errors.Is(err, query.ErrBrokenOff):
+	case errors.Is(err, query.ErrBrokenOff), errors.Is(err, query.ErrBehind):
 		return reply.NewProblem(http.StatusServiceUnavailable, "broken-off", err)
 	case errors.Is(err, query.ErrQuestion):
 		return reply.NewProblem(http.StatusBadRequest, "bad-request", err)

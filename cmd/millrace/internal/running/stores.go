@@ -59,7 +59,7 @@ type lookup struct {
 	from, to, prefix, since, until string
 	after                          []string
 	limit                          int
-	backward, watch                bool
+	backward, watch, byEncoding    bool
 }
 
 func newQuery(c *Client) *cobra.Command {
@@ -102,6 +102,7 @@ Keys are written as text, those of structs as JSON.`,
 	p.StringArrayVar(&q.after, "after", nil, "show what the record at `TOPIC:PARTITION:OFFSET` has done")
 	p.IntVarP(&q.limit, "limit", "n", 0, "end after so many rows; 0: don't")
 	p.BoolVar(&q.backward, "backward", false, "in the opposite order")
+	p.BoolVar(&q.byEncoding, "by-encoding", false, "compare keys by their encoded bytes: to page through keys that have no order")
 	p.BoolVar(&q.watch, "watch", false, "show the rows, and then each change, until interrupted")
 	return cmd
 }
@@ -125,6 +126,9 @@ func (q *lookup) values(key []string, now time.Time) (url.Values, error) {
 			return nil, err
 		}
 		v.Set(name, strconv.FormatInt(at.UnixMilli(), 10))
+	}
+	if q.byEncoding {
+		v.Set("by", "encoding")
 	}
 	if len(q.after) > 0 {
 		v["after"] = q.after

@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package keyorder
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tinylib/msgp/msgp"
+)
+
+// ErrUnordered is wrapped by the error for a range that an encoding cannot give.
+var ErrUnordered = errors.New("the encoding does not keep the order of keys")
+
+// An Encoding is what is known of the order of a key serde. The zero Encoding has the order of its bytes.
+type Encoding struct {
+	// Order is that of a scan without bounds.
+	Order Order
+
+	name      string
+	suffix    int // bytes of a window behind the key
+	unordered bool
+	tuple     bool   // a MessagePack array of fields
+	floor     []byte // not nil: bounds from here on are in order, as with decimal digits behind zeros
+}
+
+// Of examines the serde of that name for keys of type t. Numbers, times and strings are judged by what encode makes of
+// some of them; a nil encode stands for a serde with a schema, which has no order. Other types with a serde of the
+// program have the order that its author gave their bytes.
+func Of(name string, t reflect.Type, suffix int, encode func(key any) ([]byte, error)) Encoding {
+	e := Encoding{name: name, suffix: suffix, unordered: true}
+	if encode == nil {
+		return e
+	}
+	key := reflect.New(t).Elem()
+	inner := innermost(key)
+	if negatives, others := samplesOf(inner.Type()); others != nil {
+		return e.judge(encodeAll(key, inner, negatives, encode), encodeAll(key, inner, others, encode))
+	}
+	_, layout, tuple := strings.Cut(name, "msgpack-key(")
+	if internal(inner.Type()) || !tuple && !unorderedName.MatchString(name) || tuple && unsignedLayout.MatchString(layout) {
+		return Encoding{name: name}
+	}
+	e.tuple = tuple
+	return e
+}
+
+// judge returns e for a serde that has encoded ascending keys so.
+func (e Encoding) judge(negatives, others [][]byte) Encoding {
+	for _, o := range []Order{Bytes, Signed, Float} {
+		if slices.IsSortedFunc(slices.Concat(negatives, others), o.Compare) && (o != Float || e.suffix == 0) {
+			return Encoding{Order: o, name: e.name}
+		}
+	}
+	switch {
+	case slices.IsSortedFunc(others, func(a, b []byte) int { return bytes.Compare(b, a) }): // reversed on purpose
+		e.unordered = false
+	case slices.IsSortedFunc(others, bytes.Compare) && bytes.Compare(slices.MaxFunc(negatives, bytes.Compare), others[0]) < 0:
+		e.floor = others[0]
+	}
+	return e
+}
+
+var (
+	unorderedName  = regexp.MustCompile(`(^|\()(json|msgpack|protobuf)\(`)
+	unsignedLayout = regexp.MustCompile(`^([{}]|; |\pL[\pL\d_]* |\[\d+\]|uint\d*|bool|uuid\.UUID)*\)`)
+)
+
+// innermost returns the program's key within optional and windowed keys, which it makes present.
+func innermost(key reflect.Value) reflect.Value {
+	const module = "github.com/millrace/millrace/"
+	for key.Kind() == reflect.Struct {
+		switch path := key.Type().PkgPath(); {
+		case path == module+"opt":
+			key.FieldByName("OK").SetBool(true)
+		case path != module+"window" || key.Type().Field(0).Name != "Key":
+			return key
+		}
+		key = key.Field(0)
+	}
+	return key
+}
+
+// internal reports whether t is the key of an operator's own rows. These have an order of their own, under the name of the
+// program's serde. A program's keys have no unexported fields.
+func internal(t reflect.Type) bool {
+	if t.Kind() != reflect.Struct {
+		return t == reflect.TypeFor[[]byte]()
+	}
+	for f := range t.Fields() {
+		if !f.IsExported() && !f.Anonymous && !strings.HasPrefix(f.Name, "_") {
+			return true
+		}
+	}
+	return false
+}
+
+// samplesOf returns ascending values of t, or none if t has no order.
+func samplesOf(t reflect.Type) (negatives, samples []reflect.Value) {
+	if t.Kind() == reflect.String {
+		for _, s := range []string{"a", "a b", "aa", "b"} {
+			samples = append(samples, reflect.ValueOf(s).Convert(t))
+		}
+		return nil, samples
+	}
+	zero := reflect.Zero(t)
+	for _, n := range []int64{-1 << 20, -200, -2, -1, 0, 1, 2, 9, 10, 127, 128, 255, 256, 1 << 20} {
+		if n == 0 {
+			negatives, samples = samples, nil
+		}
+		switch {
+		case t == reflect.TypeFor[time.Time]():
+			samples = append(samples, reflect.ValueOf(time.Unix(n*24*60*60/100, 0).UTC()))
+		case zero.CanFloat(), zero.CanInt() && !t.OverflowInt(n), zero.CanUint() && n >= 0 && !t.OverflowUint(uint64(n)):
+			samples = append(samples, reflect.ValueOf(n).Convert(t))
+		}
+	}
+	return negatives, samples
+}
+
+// encodeAll encodes key with each sample as its inner key. It leaves out those that the serde rejects, even by a panic.
+func encodeAll(key, inner reflect.Value, samples []reflect.Value, encode func(any) ([]byte, error)) (encoded [][]byte) {
+	for _, sample := range samples {
+		func() {
+			defer func() { _ = recover() }()
+			inner.Set(sample)
+			if b, err := encode(key.Interface()); err == nil {
+				encoded = append(encoded, b)
+			}
+		}()
+	}
+	return encoded
+}
+
+// Timed returns e for a store of windows or sessions, where the rows of a key cannot be read in reverse.
+func (e Encoding) Timed() Encoding {
+	if e.Order == Float {
+		e.Order, e.unordered = Bytes, true
+	}
+	return e
+}
+
+// Between returns the order in which a scan finds the keys from first to last, or an error if none does. Nil leaves an
+// end open.
+func (e Encoding) Between(first, last []byte) (Order, error) {
+	closed := first != nil && last != nil
+	switch {
+	case closed && bytes.Equal(e.stem(first), e.stem(last)):
+		return Bytes, nil
+	case !e.unordered || first == nil && last == nil:
+		return e.Order, nil
+	case e.floor != nil && (first == nil || bytes.Compare(first, e.floor) >= 0) && (last == nil || bytes.Compare(last, e.floor) >= 0):
+		return Bytes, nil
+	case closed && e.tuple && differInLastNumber(first, last):
+		return Bytes, nil
+	case e.tuple:
+		return Bytes, fmt.Errorf("%w: in %s, both bounds must be given and differ only in a last field that is an integer and not negative: %s", ErrUnordered, e.name, cure)
+	}
+	return Bytes, fmt.Errorf("%w: %s has no ranges: %s", ErrUnordered, e.name, cure)
+}
+
+const cure = "read all rows and filter them, or use keys that are strings, integers or times in their default encoding"
+
+// CheckPrefix returns an error if the encoding of a key's beginning is not the beginning of the key's encoding.
+func (e Encoding) CheckPrefix() error {
+	if e.unordered {
+		return fmt.Errorf("%w: %s has no prefixes: %s", ErrUnordered, e.name, cure)
+	}
+	return nil
+}
+
+// stem returns a key without its window.
+func (e Encoding) stem(key []byte) []byte { return key[:max(len(key)-e.suffix, 0)] }
+
+// differInLastNumber reports whether two MessagePack keys differ only in their last field, which has an unsigned integer
+// in both. The shortest forms of these are in order.
+func differInLastNumber(a, b []byte) bool {
+	unsigned := func(code byte) bool { return code < 0x80 || code >= 0xcc && code <= 0xcf }
+	for left := 1; left > 0; left-- {
+		n, rest, err := msgp.ReadArrayHeaderBytes(a)
+		if err == nil {
+			left += int(n)
+		} else if left == 1 {
+			return len(a) > 0 && len(b) > 0 && unsigned(a[0]) && unsigned(b[0])
+		} else if rest, err = msgp.Skip(a); err != nil {
+			return false
+		}
+		var same bool
+		if b, same = bytes.CutPrefix(b, a[:len(a)-len(rest)]); !same {
+			return false
+		}
+		a = rest
+	}
+	return false
+}

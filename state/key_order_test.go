@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state_test
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/window"
+)
+
+func valuesIn[K any](t *testing.T, sc *state.Scan[K, int]) (values []int) {
+	t.Helper()
+	for _, v := range sc.Seq() {
+		values = append(values, v)
+	}
+	if err := sc.Err(); err != nil {
+		t.Fatal(err)
+	}
+	return values
+}
+
+// eachRange calls check with all pairs of bounds, and the indexes of the keys between them.
+func eachRange[K any](ascending []K, check func(from, to opt.V[K], want []int)) {
+	n := len(ascending)
+	for i := -1; i < n; i++ {
+		for j := range n + 1 {
+			var want []int
+			for k := max(i, 0); k <= min(j, n-1); k++ {
+				want = append(want, k)
+			}
+			check(opt.V[K]{Value: ascending[max(i, 0)], OK: i >= 0}, opt.V[K]{Value: ascending[min(j, n-1)], OK: j < n}, want)
+		}
+	}
+}
+
+// scansInOrder checks all ranges of some keys, while they are partly and wholly committed.
+func scansInOrder[K any](t *testing.T, keys serde.Serde[K], ascending ...K) {
+	t.Helper()
+	s, _ := open(t, state.KeyValue[K, int]("s").Keys(keys), state.Options{})
+	for _, rest := range []int{0, 1} {
+		commit(t, s, int64(rest))
+		for i := rest; i < len(ascending); i += 2 {
+			if err := s.Put(ascending[i], i, 0); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	check := func(scan func(from, to opt.V[K], o state.Order) *state.Scan[K, int], most int) {
+		eachRange(ascending, func(from, to opt.V[K], want []int) {
+			for _, o := range []state.Order{state.Forward, state.Backward} {
+				if got := valuesIn(t, scan(from, to, o)); !slices.Equal(got, want[:min(most, len(want))]) {
+					t.Errorf("%s from %v to %v, order %v, at most %d: got %v of %v", keys.Name, from, to, o, most, got, want)
+				}
+				slices.Reverse(want)
+			}
+		})
+	}
+	check(s.Range, math.MaxInt)
+	check(func(from, to opt.V[K], o state.Order) *state.Scan[K, int] { return s.First(2, from, to, o) }, 2)
+	commit(t, s, 2)
+	check(s.Committed().Range, math.MaxInt)
+	check(s.Range, math.MaxInt)
+}
+
+func TestRangesAreInTheOrderOfKeys(t *testing.T) {
+	scansInOrder(t, serde.Int64, math.MinInt64, -7, -2, -1, 0, 3, 9, math.MaxInt64)
+	scansInOrder(t, serde.Int8, -128, -1, 0, 127)
+	scansInOrder(t, serde.Uint8, 0, 127, 128, 255)
+	scansInOrder(t, serde.Float64, math.Inf(-1), -7.5, -2, -1e-9, 0, 0.5, 3, math.Inf(1))
+	scansInOrder(t, serde.Time, time.Time{}, time.Unix(-1, 5), time.Unix(0, 0), time.Unix(1e9, 0))
+	scansInOrder(t, opt.Serde(serde.Int32), opt.Some[int32](-1), opt.Some[int32](1))
+	in := func(key, start int64) window.Key[int64] { return window.Key[int64]{Key: key, Start: start} }
+	scansInOrder(t, window.TimeKey(serde.Int64, time.Second), in(-2, 0), in(-2, 1000), in(-1, 0), in(0, 0), in(5, 1000))
+	type id struct{ Day, Number uint32 }
+	scansInOrder(t, defaultKeys[id](t), id{1, 5}, id{1, 300}, id{200, 0})
+	scansInOrder(t, printed("%020d"), 0, 9, 10, 1000)
+}
+
+func defaultKeys[K any](t *testing.T) serde.Serde[K] {
+	t.Helper()
+	keys, err := serde.ForKey[K]()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return keys
+}
+
+func printed(format string) serde.Serde[int64] {
+	return serde.Serde[int64]{
+		Name:   format,
+		Append: func(dst []byte, n int64) ([]byte, error) { return fmt.Appendf(dst, format, n), nil },
+		Decode: func(src []byte) (int64, error) { return strconv.ParseInt(string(src), 10, 64) },
+	}
+}
+
+func rangeError[K any](t *testing.T, keys serde.Serde[K], from, to K) error {
+	t.Helper()
+	s, _ := open(t, state.KeyValue[K, int]("s").Keys(keys), state.Options{})
+	valuesIn(t, s.All(state.Forward))
+	valuesIn(t, s.Range(opt.Some(from), opt.Some(from), state.Forward))
+	valuesIn(t, s.Committed().Resume(opt.Some(from)))
+	sc := s.Range(opt.Some(from), opt.Some(to), state.Forward)
+	sc.Next()
+	return sc.Err()
+}
+
+func TestBoundsThatTheEncodingCannotKeepAreRejected(t *testing.T) {
+	type event struct {
+		User   string
+		Number int64
+	}
+	events := defaultKeys[event](t)
+	for name, err := range map[string]error{
+		"numbers in JSON":     rangeError(t, serde.JSON[int64](), 9, 10),
+		"strings in JSON":     rangeError(t, serde.JSON[string](), "a", "b"),
+		"structs in JSON":     rangeError(t, serde.JSON[event](), event{"a", 9}, event{"a", 10}),
+		"digits":              rangeError(t, printed("%d"), 9, 10),
+		"negative digits":     rangeError(t, printed("%020d"), -9, 10),
+		"strings in a struct": rangeError(t, events, event{"aa", 0}, event{"b", 0}),
+		"a negative field":    rangeError(t, events, event{"a", -1}, event{"a", 1}),
+	} {
+		if !errors.Is(err, state.ErrUnordered) {
+			t.Errorf("%s: got %v, want ErrUnordered", name, err)
+		}
+	}
+	if err := rangeError(t, events, event{"a", 0}, event{"a", math.MaxInt64}); err != nil {
+		t.Errorf("the events of one user: %v", err)
+	}
+}
+
+func TestWindowsAndSessionsOfSignedKeysAreFound(t *testing.T) {
+	ascending := []int64{-7, -2, 0, 3, 9}
+	w := state.OpenWindow("w", serde.Int64, serde.Int, state.WindowOptions{Size: 10, Retention: 1e6}, bases(t), state.Options{})
+	s := state.OpenSession("s", serde.Int64, serde.Int, state.SessionOptions{Retention: 1e6}, bases(t), state.Options{})
+	for i, key := range ascending {
+		_, errWindow := w.Put(key, 10, i, 10)
+		_, errSession := s.Put(key, 10, 10, i, 10)
+		if err := errors.Join(errWindow, errSession); err != nil {
+			t.Fatal(err)
+		}
+	}
+	eachRange(ascending, func(from, to opt.V[int64], want []int) {
+		var windows, sessions []int
+		for sc := w.FetchRange(from, to, 0, 100, state.Forward); sc.Next(); {
+			windows = append(windows, sc.Value())
+		}
+		for sc := s.FindRange(from, to, 0, 100, state.Forward); sc.Next(); {
+			sessions = append(sessions, sc.Value())
+		}
+		slices.Sort(windows)
+		slices.Sort(sessions)
+		if !slices.Equal(windows, want) || !slices.Equal(sessions, want) {
+			t.Errorf("from %v to %v: windows %v, sessions %v, want %v", from, to, windows, sessions, want)
+		}
+	})
+}
