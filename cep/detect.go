@@ -85,19 +85,20 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		}
 	}
 	keys, values := flow.KeySerde(in, what), flow.ValueSerde(in, what)
+	rows := rowValues(values, machines, name, o.drop)
 	def := in.T.Graph().AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: plan.Rows{Format: plan.PatternRows, Suffix: keys.Suffix},
 		Rules: plan.Rules{Stamps: stamps(machines), DropsOthers: o.drop},
 		Open: func(base state.Base, opt state.Options) state.Store {
-			return state.OpenKeyValue(name, rowKeys(keys), rowValues(values, machines, name, o.drop), base, opt)
+			return state.OpenKeyValue(name, rowKeys(keys), rows, base, opt)
 		},
-		Warmers: plan.NoWarmers,
+		Warmers: plan.NoWarmers, Shown: showRows(keys.Text(), values, rows, machines),
 	})
 	nullValue := flow.NullValue(in)
 	out := flow.ThenAside(in, "detect", name, "late", aside, func(env plan.Env, n *plan.Node, next flow.Next[K, found[V]], late flow.Next[K, V]) flow.Next[K, V] {
 		d := &detection[K, V]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue, settings: o, look: &look[V]{}, present: newPresent(keys), origins: origins{env: env, hashes: map[string]origin{}},
-			store: env.Store(name).(*state.KeyValueStore[rowKey[K], *row[V]]), next: flow.Guard(env, n, next), late: late,
+			store: env.Store(name).(*state.KeyValueStore[rowKey[K], *row[V]]), next: flow.Guard(env, n, next), late: late, ends: env.Ends(n),
 		}
 		for i, m := range machines {
 			step := newStep(m, d.look)
@@ -160,6 +161,7 @@ type detection[K, V any] struct {
 	node      *plan.Node
 	nullKey   func(K) bool // nil where K has no null
 	nullValue func(V) bool // nil where V has no null
+	ends      bool         // a failure ends the processing; else it must leave the rows as they were
 	settings
 	look    *look[V]
 	starts  starts[V]
@@ -241,7 +243,10 @@ func (d *detection[K, V]) take(r *processor.Record[K, V], at origin) error {
 			return d.tooLate(*r, c.Value.last-r.Timestamp)
 		}
 	}
-	if err := d.goOn(r.Key, c, r.Timestamp, &at); err != nil {
+	if err = d.goOn(r.Key, c, r.Timestamp, &at); errors.Is(err, ErrTooManyMatches) {
+		_, err = d.env.Failed(d.node, plan.Processing, 0, err)
+		return err
+	} else if err != nil {
 		return err
 	}
 	return d.send(r.Key, r.Headers)
@@ -290,10 +295,10 @@ func (d *detection[K, V]) goOn(key K, c *state.Cell[*row[V]], now int64, event *
 	return d.put(key, c, r, soonest, now)
 }
 
-// rowToChange returns the row of a cell, or a copy if others may have it. own says that also what it refers
+// rowToChange returns the row of a cell, or a copy if others may have it or a failure must leave it. own says that also what it refers
 // to is nobody else's.
 func (d *detection[K, V]) rowToChange(c *state.Cell[*row[V]]) (r *row[V], own bool) {
-	if c.OK && !c.Lent() {
+	if c.OK && !c.Lent() && d.ends {
 		return c.Value, true
 	}
 	if r = d.free.take(); r == nil {
@@ -324,6 +329,9 @@ func (d *detection[K, V]) bring(s *step[V], was *partials[V], own bool, now int6
 	}
 	if err := s.take(was, now); err != nil {
 		return 0, err
+	}
+	if s.dropped > 0 && d.limit == 0 {
+		return 0, fmt.Errorf("pattern %q, event at %d ms: %w", s.names.pattern, now, ErrTooManyMatches)
 	}
 	d.done(s, was, own)
 	return s.soonest, nil

@@ -3,6 +3,7 @@
 package cep
 
 import (
+	"errors"
 	"time"
 
 	"github.com/millrace/millrace/kstream"
@@ -40,12 +41,17 @@ type limit int
 
 func (l limit) apply(o *settings) { o.limit = max(int(l), 0) }
 
-// Limit bounds the partial matches of a pattern in a key, which are 10,000 without it. Of more, those that
-// began first are dropped, and counted. Each event of a key is compared with all its partial matches.
+// Limit keeps the n latest partial matches of a pattern in a key: those that began first are dropped, and counted.
+// Without it none is dropped, see [ErrTooManyMatches]. Each event of a key is compared with all its partial matches.
 func Limit(n int) Option { return limit(n) }
 
 // defaultLimit is that of a detection without one.
 const defaultLimit = 10_000
+
+// ErrTooManyMatches is the failure of an event that would give its key more than 10,000 partial matches of a pattern, in
+// a detection without a [Limit]. It meets the error policy, and the partial matches stay as they were.
+var ErrTooManyMatches = errors.New("the key would have more than 10,000 partial matches: shorten Within or narrow the conditions, " +
+	"or give the detection a cep.Limit, beyond which the oldest are dropped")
 
 type late struct{ use any }
 
