@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"path"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -158,7 +160,14 @@ func encodings(p *plan.Plan) func(topic string) (keys, values serde.Text) {
 }
 
 // ServeHTTP implements [http.Handler].
-func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) { c.handler.ServeHTTP(w, r) }
+func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == "" { // the prefix without its slash, from which the pages' relative addresses would miss it
+		prefix, _, _ := strings.Cut(r.RequestURI, "?")
+		redirect(w, "./"+path.Base(prefix)+"/")
+		return
+	}
+	c.handler.ServeHTTP(w, r)
+}
 
 // Close ends what the Console does beside answering.
 func (c *Console) Close() {

@@ -13,6 +13,9 @@
 // [github.com/millrace/millrace.Start] does that with Config.HTTP. [ForCluster] shows topics and groups of any Kafka
 // cluster.
 //
+// It also works under a path: mux.Handle("/admin/", http.StripPrefix("/admin", c)). Other instances ask for /peers/
+// at the root of the address for queries.
+//
 // Nothing can be changed through it, unless [Control] lets dead letters be replayed. Whoever reaches it can read the tables and topics: with a token, of
 // [processor.Queries], only who has that.
 package console

@@ -51,19 +51,26 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == loginPath && r.Method == http.MethodPost:
 		r.Body = http.MaxBytesReader(w, r.Body, 64<<10)
 		if !same("Bearer "+r.PostFormValue("token"), g.token) {
-			pages.Login(w, http.StatusForbidden)
+			pages.Login(w, r, http.StatusForbidden)
 			return
 		}
-		http.SetCookie(w, &http.Cookie{Name: g.cookie, Value: g.value, Path: "/", HttpOnly: true, Secure: r.TLS != nil, SameSite: http.SameSiteStrictMode})
-		http.Redirect(w, r, "/", http.StatusSeeOther)
+		http.SetCookie(w, &http.Cookie{Name: g.cookie, Value: g.value, HttpOnly: true, Secure: r.TLS != nil, SameSite: http.SameSiteStrictMode})
+		redirect(w, "./") // the cookie, which names no path, is for that directory too
 	case r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html"):
-		pages.Login(w, http.StatusUnauthorized)
+		pages.Login(w, r, http.StatusUnauthorized)
 	case strings.HasPrefix(r.URL.Path, pages.Style): // of the log-in
 		g.next.ServeHTTP(w, r)
 	default:
 		w.Header().Set("WWW-Authenticate", "Bearer")
 		reply.Fail(w, reply.NewProblem(http.StatusUnauthorized, "token", errors.New("the token is missing or wrong")))
 	}
+}
+
+// redirect sends a relative address as it is. [http.Redirect] would resolve it without the prefix that the console is
+// served under.
+func redirect(w http.ResponseWriter, to string) {
+	w.Header().Set("Location", to)
+	w.WriteHeader(http.StatusSeeOther)
 }
 
 func same(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }

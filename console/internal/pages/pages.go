@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"strings"
 )
 
 // Style begins the paths of what the log-in needs beside its page.
@@ -53,13 +54,14 @@ func Handler() http.Handler {
 }
 
 // Login asks for the token.
-func Login(w http.ResponseWriter, status int) {
+func Login(w http.ResponseWriter, r *http.Request, status int) {
 	w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
 	wrong := ""
 	if status == http.StatusForbidden {
 		wrong = "That is not the token."
 	}
-	page(w, status, bytes.Replace(read("login.html"), []byte("{{wrong}}"), []byte(wrong), 1))
+	root := "./" + strings.Repeat("../", max(strings.Count(r.URL.EscapedPath(), "/")-1, 0)) // it is shown at any path
+	page(w, status, []byte(strings.NewReplacer("{{wrong}}", wrong, "{{root}}", root).Replace(string(read("login.html")))))
 }
 
 func page(w http.ResponseWriter, status int, text []byte) {

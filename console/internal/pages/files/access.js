@@ -9,7 +9,7 @@ const Listing = ({label, list, columns}) => html`<h2>${label}</h2>
 
 export const Access = () => {
   const [search, set] = useState('')
-  const {data, error} = usePoll(address('/api/access', {search}), 10000)
+  const {data, error} = usePoll(address('./api/access', {search}), 10000)
   return html`<h1>Access</h1>
     <p class="quiet">Change these with <span class="mono">millrace users</span>, <span class="mono">acls</span> and <span class="mono">quotas</span>.</p>
     <form class="ask" onSubmit=${e => e.preventDefault()}><${Field} label="Search" type="search" value=${search} onInput=${e => set(e.target.value)} /></form>

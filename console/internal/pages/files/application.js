@@ -58,7 +58,7 @@ const state = t => t.running ? html`<span class="good">running</span>${spilled(t
   : html`<span class="warn">starting</span>`
 
 export const Application = ({topology}) => {
-  const {data, before, error} = usePoll('/api/app', 2000)
+  const {data, before, error} = usePoll('./api/app', 2000)
   const [chosen, choose] = useState(null)
   const instances = data?.instances ?? []
   const internal = useMemo(() => new Set(topology.internalTopics.map(t => t.name)), [topology])

@@ -15,8 +15,8 @@ const charts = [
 let loading
 const library = () => loading ??= new Promise((done, fail) => {
   const style = document.createElement('link'), script = document.createElement('script')
-  Object.assign(style, {rel: 'stylesheet', href: '/files/vendor/uPlot.min.css'})
-  Object.assign(script, {src: '/files/vendor/uPlot.iife.min.js', onload: () => done(window.uPlot), onerror: () => fail(new Error('the charts can\'t be loaded'))})
+  Object.assign(style, {rel: 'stylesheet', href: './files/vendor/uPlot.min.css'})
+  Object.assign(script, {src: './files/vendor/uPlot.iife.min.js', onload: () => done(window.uPlot), onerror: () => fail(new Error('the charts can\'t be loaded'))})
   document.head.append(style, script)
 })
 
@@ -58,7 +58,7 @@ const Chart = ({uPlot, title, past, value, unit}) => {
 }
 
 export const Charts = () => {
-  const {data, error} = usePoll('/api/history', 5000)
+  const {data, error} = usePoll('./api/history', 5000)
   const [loaded, set] = useState({})
   useEffect(() => { library().then(uPlot => set({uPlot}), error => set({error})) }, [])
   return html`<h1>Last hour</h1><${Failure} error=${error ?? loaded.error} />

@@ -50,7 +50,7 @@ const Overview = ({of}) => {
 }
 
 export const Cluster = () => {
-  const {data, error} = usePoll('/api/cluster', 5000)
+  const {data, error} = usePoll('./api/cluster', 5000)
   return html`<h1>Cluster</h1>
     ${data && html`<p class="quiet mono">${data.id}</p>`}
     <${Failure} error=${error} />

@@ -57,7 +57,7 @@ const List = ({of, search, setSearch}) => html`
 const late = 60000
 
 const Mirrors = () => {
-  const {data, error} = usePoll('/api/mirrors', 5000)
+  const {data, error} = usePoll('./api/mirrors', 5000)
   return html`<h2>Mirrors</h2>
     <${Failure} error=${error} />
     ${data?.total > 0 && html`<p class="quiet">A mirror writes to <span class="mono">heartbeats</span> while it runs. Heartbeats in other topics are copies, and their age includes the delay of copying.</p>`}
@@ -71,7 +71,7 @@ const Mirrors = () => {
 
 export const Connectors = () => {
   const [search, setSearch] = useState('')
-  const {data, error} = usePoll(address('/api/connectors', {search}), 5000)
+  const {data, error} = usePoll(address('./api/connectors', {search}), 5000)
   return html`<h1>Connectors</h1>
     <${Failure} error=${error} />
     ${data?.tasks === 0 && !search

@@ -31,7 +31,7 @@ const graphOf = topology => {
 const useLayout = (graph, wide) => {
   const [places, set] = useState()
   useEffect(() => {
-    const worker = new Worker('/files/layout.js', {type: 'module'})
+    const worker = new Worker('./files/layout.js', {type: 'module'})
     worker.onmessage = e => set(e.data)
     worker.postMessage({...graph, wide})
     return () => worker.terminate()

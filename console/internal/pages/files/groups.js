@@ -24,7 +24,7 @@ const ShareGroup = ({group}) => {
 }
 
 const Group = ({name}) => {
-  const {data, error} = usePoll(`/api/groups/${encodeURIComponent(name)}`, 2000)
+  const {data, error} = usePoll(`./api/groups/${encodeURIComponent(name)}`, 2000)
   return html`<p><a href="#/groups">All groups</a></p><h1>${name}</h1><${Failure} error=${error} />
     ${data?.type === 'share' ? html`<${ShareGroup} group=${data} />` : data && html`<p class="quiet">${data.state}, ${counted(data.members.length, 'member')}, ${counted(data.lag, 'record')} not committed</p>
     ${data.topology && html`<${StreamsGroup} group=${data} />`}
@@ -37,7 +37,7 @@ const Group = ({name}) => {
 
 export const Groups = ({place: [name]}) => {
   const [search, set] = useState('')
-  const {data, error} = usePoll(name ? null : address('/api/groups', {search}), 5000)
+  const {data, error} = usePoll(name ? null : address('./api/groups', {search}), 5000)
   if (name) return html`<${Group} key=${name} name=${name} />`
   return html`<h1>Groups</h1>
     <form class="ask" onSubmit=${e => e.preventDefault()}><${Field} label="Search" type="search" value=${search} onInput=${e => set(e.target.value)} /></form>

@@ -4,7 +4,7 @@ import {Failure, html} from './parts.js'
 import {Records} from './records.js'
 
 export const DeadLetters = ({place: [name]}) => {
-  const {data, error} = usePoll('/api/instance')
+  const {data, error} = usePoll('./api/instance')
   const topics = data?.deadLetters ?? []
   const topic = topics.find(t => t === name) ?? topics[0]
   return html`<h1>Dead letters</h1><${Failure} error=${error} />

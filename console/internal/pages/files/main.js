@@ -54,7 +54,7 @@ const Theme = () => {
 
 const Console = () => {
   const [name, ...rest] = usePlace()
-  const {data, error} = usePoll('/api/topology')
+  const {data, error} = usePoll('./api/topology')
   const alone = data?.subTopologies.length === 0 // a cluster without an application
   const shown = pages.filter(([, , , application]) => !alone || !application)
   const page = shown.find(([id]) => id === name) ?? shown[0]
@@ -66,7 +66,7 @@ const Console = () => {
   return html`
     <a class="skip" href="#content" onClick=${e => { e.preventDefault(); document.getElementById('content').focus() }}>To the content</a>
     <header>
-      <a class="name" href="#/"><img src="/files/icon.svg" alt="" />${app}</a>
+      <a class="name" href="#/"><img src="./files/icon.svg" alt="" />${app}</a>
       <nav aria-label="Pages">${shown.map(([id, title]) => html`<a key=${id} href=${`#/${id}`} aria-current=${id === page[0] ? 'page' : null}>${title}</a>`)}</nav>
       <${Theme} />
     </header>

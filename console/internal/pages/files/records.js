@@ -18,7 +18,7 @@ const Replay = ({topic, of}) => {
   const [{state, error}, set] = useState({})
   const ask = () => {
     set({state: 'running'})
-    post('/api/replay', {topic, partition: of.partition, offset: of.offset}).then(() => set({state: 'done'}), error => set({error}))
+    post('./api/replay', {topic, partition: of.partition, offset: of.offset}).then(() => set({state: 'done'}), error => set({error}))
   }
   if (state === 'done') return html`<span class="good" role="status">replayed</span>`
   return html`<button type="button" disabled=${state === 'running'} onClick=${ask} aria-label=${`Replay record ${of.offset} of partition ${of.partition}`}>Replay</button><${Failure} error=${error} />`
@@ -26,7 +26,7 @@ const Replay = ({topic, of}) => {
 
 // Records shows a topic. Dead letters have their cause beside them.
 export const Records = ({topic, letters, replays}) => {
-  const path = `/api/topics/${encodeURIComponent(topic)}`
+  const path = `./api/topics/${encodeURIComponent(topic)}`
   const [question, ask] = useState({})
   const [live, setLive] = useState(false)
   const [{records, more, searched, error}, set] = useState({})

@@ -17,7 +17,7 @@ const indented = schema => {
 }
 
 const Subject = ({name, version}) => {
-  const {data, error} = usePoll(address(`/api/subjects/${encodeURIComponent(name)}`, {version}), 5000)
+  const {data, error} = usePoll(address(`./api/subjects/${encodeURIComponent(name)}`, {version}), 5000)
   return html`<p><a href="#/schemas">All subjects</a></p><h1>${name}</h1><${Failure} error=${error} />
     ${data && html`<p class="quiet">Version ${data.shown.version}, id ${data.shown.id}, ${data.shown.type}${deleted(data.shown)}</p>
     <pre tabindex="0">${indented(data.shown.schema)}</pre>
@@ -32,7 +32,7 @@ const Subject = ({name, version}) => {
 
 export const Schemas = ({place: [name, version = '']}) => {
   const [search, set] = useState('')
-  const {data, error} = usePoll(name ? null : address('/api/subjects', {search}), 5000)
+  const {data, error} = usePoll(name ? null : address('./api/subjects', {search}), 5000)
   if (name) return html`<${Subject} key=${name} name=${name} version=${version} />`
   return html`<h1>Schemas</h1>
     <form class="ask" onSubmit=${e => e.preventDefault()}><${Field} label="Search" type="search" value=${search} onInput=${e => set(e.target.value)} /></form>

@@ -24,7 +24,7 @@ const TimeLine = ({rows}) => {
 // useRows asks for rows once per question, even if it equals the last one, or follows them.
 const useRows = (store, question, live) => {
   const [answer, set] = useState({})
-  const path = question && address(`/api/stores/${encodeURIComponent(store)}/${live ? 'watch' : 'rows'}`, live ? question : {limit: 200, ...question})
+  const path = question && address(`./api/stores/${encodeURIComponent(store)}/${live ? 'watch' : 'rows'}`, live ? question : {limit: 200, ...question})
   useEffect(() => {
     set({})
     if (!path || live) return
@@ -56,7 +56,7 @@ const useRows = (store, question, live) => {
 }
 
 const Store = ({store}) => {
-  const {data: count} = usePoll(`/api/stores/${encodeURIComponent(store.name)}/count`, 10000)
+  const {data: count} = usePoll(`./api/stores/${encodeURIComponent(store.name)}/count`, 10000)
   const [question, ask] = useState({})
   const [live, setLive] = useState(false)
   const {rows, more, error} = useRows(store.name, question, live)
@@ -87,7 +87,7 @@ const Store = ({store}) => {
 }
 
 export const Stores = ({place: [name]}) => {
-  const {data, error} = usePoll('/api/stores')
+  const {data, error} = usePoll('./api/stores')
   const stores = data?.filter(s => s.queryable) ?? []
   const store = name ? stores.find(s => s.name === name) : stores[0]
   return html`<h1>Stores</h1>

@@ -5,7 +5,7 @@ import {counted, Failure, Field, html, number, Table} from './parts.js'
 import {Records} from './records.js'
 
 const Topic = ({name}) => {
-  const {data, error} = usePoll(`/api/topics/${encodeURIComponent(name)}`, 10000)
+  const {data, error} = usePoll(`./api/topics/${encodeURIComponent(name)}`, 10000)
   const total = data?.partitions.reduce((n, p) => n + Math.max(0, p.end - p.start), 0)
   return html`<p><a href="#/topics">All topics</a></p><h1>${name}</h1><${Failure} error=${error} />
     ${data && html`<p class="quiet">${counted(total, 'offset')} in ${counted(data.partitions.length, 'partition')}. ${Object.entries(data.configs).map(([k, v]) => `${k}=${v}`).join(', ')}</p>`}
@@ -19,7 +19,7 @@ const Topic = ({name}) => {
 
 export const Topics = ({place: [name]}) => {
   const [search, set] = useState('')
-  const {data, error} = usePoll(name ? null : address('/api/topics', {search}), 5000)
+  const {data, error} = usePoll(name ? null : address('./api/topics', {search}), 5000)
   if (name) return html`<${Topic} key=${name} name=${name} />`
   return html`<h1>Topics</h1>
     <form class="ask" onSubmit=${e => e.preventDefault()}><${Field} label="Search" type="search" value=${search} onInput=${e => set(e.target.value)} /></form>

@@ -3,7 +3,7 @@ import {usePoll} from './api.js'
 import {Failure, html, number, Table, time} from './parts.js'
 
 export const Transactions = () => {
-  const {data, error} = usePoll('/api/transactions', 5000)
+  const {data, error} = usePoll('./api/transactions', 5000)
   return html`<h1>Open transactions</h1>
     <p class="quiet">Readers of committed records wait where a transaction began. <span class="mono">millrace txns abort ID</span> ends one.</p>
     <${Failure} error=${error} />
