@@ -519,6 +519,7 @@ func topology(seen *effects) *processor.Topology {
 		colours: ktable.Global(t, "colours", topic.Of[string, string]("colours")),
 		seen:    seen,
 	}
+	ktable.GlobalWith(t, "offers", topic.Of[string, string]("offers"), ktable.AllowRetention()) // starts on a topic with a retention
 	for _, o := range operations() {
 		if out := o.add(in); out != nil {
 			out.To(topic.Of[string, string](o.name))
