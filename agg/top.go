@@ -198,6 +198,9 @@ func serdeOf[V any]() (*serde.Serde[V], error) {
 	}
 	s, err := serde.For[V]()
 	if err == nil {
+		err = serde.Lossless(s).Err
+	}
+	if err == nil {
 		serdes.Store(reflect.TypeFor[V](), &s)
 	}
 	return &s, err

@@ -18,7 +18,7 @@ import (
 // and value, so a record has the same fate after a crash, on every instance and in every run. A smaller sample is a part of a
 // larger one. The type parameter has the method compiled only where it is called.
 func (s *KStream[K, V]) Sample[F interface{ float64 }](share F) *KStream[K, V] {
-	keys, values := flow.KeySerde(s.end, "Sample"), flow.ValueSerde(s.end, "Sample")
+	keys, values := flow.KeySerde(s.end, "Sample"), flow.HashedValues(s.end.T, s.end.Values, "Sample")
 	return sampled(s, "Sample", float64(share), func(b []byte, r processor.Record[K, V]) ([]byte, error) {
 		b, err := appendUnlessNull(b, &keys, r.Key)
 		if err != nil {

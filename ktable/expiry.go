@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -42,7 +43,7 @@ func expiry[K, V, A any](in flow.Stream[K, V], rows *plan.Store, life opt.V[time
 	rows.Rules.RetentionMs = ms
 	rows.Drains = true // no record that is read again would send a lost deletion
 	deletions := flow.Then(in, "expire", alarms.Name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[A]]) flow.Next[K, V] {
-		e := &expiring[K, A]{life: ms, keys: keys, rows: env.Store(rows.Name).(*state.KeyValueStore[K, A])}
+		e := &expiring[K, A]{life: ms, keys: verbatim.Guarded(keys), rows: env.Store(rows.Name).(*state.KeyValueStore[K, A])}
 		e.timers = openKeyTimers(env.Store(alarms.Name), e.rows.WarmerOf(nil, nil))
 		if tells { // else the next commit finds each deletion in the store
 			e.rows.ExpectChurn()

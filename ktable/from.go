@@ -73,7 +73,7 @@ func rowSerde[V any](values serde.Serde[V]) serde.Serde[opt.V[V]] {
 				return opt.None[V](), nil
 			}
 			v, err := values.Decode(src)
-			return opt.V[V]{Value: v, OK: err == nil}, err
+			return opt.V[V]{Value: v, OK: err == nil && (values.IsNull == nil || !values.IsNull(v))}, err // JSON has a null as text, too
 		},
 		IsNull: func(v opt.V[V]) bool { return !v.OK },
 	}

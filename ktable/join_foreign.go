@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -61,7 +62,7 @@ func joinForeign[K, V, K2, V2, R any](t *KTable[K, V], name string, other *KTabl
 
 	rows, stores := t.Lookup()
 	results := flow.Then(back, "join-foreign", name, func(env plan.Env, _ *plan.Node, next flow.Next[K, flow.Change[R]]) flow.Next[[]byte, answerOf[V2]] {
-		r := &answering[K, V, K2]{rows: rows(env), keys: keys, foreign: foreign}
+		r := &answering[K, V, K2]{rows: rows(env), keys: verbatim.Guarded(keys), foreign: foreign}
 		return func(a processor.Record[[]byte, answerOf[V2]]) error {
 			key, row, _, ok, err := r.current(a.Key)
 			if err != nil || ok == a.Value.withdrawn || ok && !bytes.Equal(r.buf, a.Value.foreign) {
@@ -161,7 +162,7 @@ func unmatched[K, V, K2, V2, R any](t *KTable[K, V], foreign keying[K, V, K2], j
 // would delete the result of the new row, and without it the last result would stay if the new row has none.
 func askAgain[K, V, K2, V2 any](back flow.Stream[[]byte, answerOf[V2]], rows func(plan.Env) Rows[K, V], stores []*plan.Store, keys serde.Serde[K], foreign keying[K, V, K2]) flow.Stream[K2, subscription] {
 	return flow.Then(back, "subscribe-again", "", func(env plan.Env, _ *plan.Node, next flow.Next[K2, subscription]) flow.Next[[]byte, answerOf[V2]] {
-		r := &answering[K, V, K2]{rows: rows(env), keys: keys, foreign: foreign}
+		r := &answering[K, V, K2]{rows: rows(env), keys: verbatim.Guarded(keys), foreign: foreign}
 		return func(a processor.Record[[]byte, answerOf[V2]]) error {
 			if !a.Value.withdrawn {
 				return nil

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/packed"
+	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -50,7 +51,7 @@ var subscriptionSerde = serde.Serde[subscription]{
 var rawBytes = serde.Serde[[]byte]{
 	Name:   serde.Bytes.Name,
 	Append: serde.Bytes.Append,
-	Decode: func(src []byte) ([]byte, error) { return src, nil },
+	Decode: verbatim.Borrow,
 }
 
 // An answerOf is the row of the other table for the left row whose encoded key is the record's key. Its parts are

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
@@ -118,7 +119,7 @@ func buffered[K, V any](t *KTable[K, V], op, name string, setUp func(plan.Env, *
 	out := flow.Then(t.changes, op, name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, flow.Change[V]] {
 		s := &suppressing[K, V]{
 			null: values.IsNull, observed: env.Observed(n), next: flow.Guard(env, n, next),
-			buffer: buffer[K, V]{places: places, rows: rows, store: env.Store(name).(*heldStore[K, V])},
+			buffer: buffer[K, V]{places: verbatim.Guarded(places), rows: rows, store: env.Store(name).(*heldStore[K, V])},
 		}
 		s.buffer.store.ExpectChurn()
 		setUp(env, n, s)

@@ -5,12 +5,70 @@ package opt
 import (
 	"encoding/json"
 	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"math"
 	"strconv"
 	"strings"
 )
 
-// MarshalJSON writes the value as JSON, or null.
+// MarshalJSONTo writes the value with the options of e, or null.
+func (o V[T]) MarshalJSONTo(e *jsontext.Encoder) error {
+	if !o.OK {
+		return e.WriteToken(jsontext.Null)
+	}
+	if text := basicJSON(o.Value); text != nil {
+		return e.WriteValue(text)
+	}
+	return write(e, new(o.Value))
+}
+
+// write escapes the characters that MarshalJSON escapes: both must give a key the same bytes.
+func write(e *jsontext.Encoder, p any) error {
+	options := e.Options()
+	if quotes(options) {
+		options = strict
+	}
+	text, err := jsonv2.Marshal(p, options, escapes)
+	if err != nil {
+		return err
+	}
+	return e.WriteValue(text)
+}
+
+func read(d *jsontext.Decoder, p any) error {
+	if !quotes(d.Options()) {
+		return jsonv2.UnmarshalDecode(d, p)
+	}
+	text, err := d.ReadValue()
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, p)
+}
+
+// quotes reports whether options have the option string of a field's tag, which does not apply to a V.
+func quotes(options jsonv2.Options) bool {
+	quoted, _ := jsonv2.GetOption(options, jsonv2.StringifyNumbers)
+	return quoted
+}
+
+var (
+	escapes = jsonv2.JoinOptions(jsontext.EscapeForHTML(true), jsontext.EscapeForJS(true))
+	strict  = jsonv2.JoinOptions(json.DefaultOptionsV1(), jsontext.AllowInvalidUTF8(false))
+)
+
+// UnmarshalJSONFrom reads a value with the options of d, or null for none.
+func (o *V[T]) UnmarshalJSONFrom(d *jsontext.Decoder) error {
+	*o = V[T]{}
+	if d.PeekKind() == jsontext.KindNull {
+		return d.SkipValue()
+	}
+	err := read(d, &o.Value)
+	o.OK = err == nil
+	return err
+}
+
+// MarshalJSON writes the value as JSON, or null. Text that is not UTF-8 is an error.
 func (o V[T]) MarshalJSON() ([]byte, error) {
 	if !o.OK {
 		return []byte("null"), nil
@@ -18,7 +76,7 @@ func (o V[T]) MarshalJSON() ([]byte, error) {
 	if text := basicJSON(o.Value); text != nil {
 		return text, nil
 	}
-	return json.Marshal(o.Value)
+	return jsonv2.Marshal(new(o.Value), strict)
 }
 
 // UnmarshalJSON reads a value, or null for none.

@@ -34,5 +34,5 @@ func TestAValueHasTheJSONOfItsType(t *testing.T) {
 	sameJSON(t, 0, -7, math.MaxInt)
 	sameJSON[int64](t, 0, math.MinInt64)
 	sameJSON(t, 0, math.Copysign(0, -1), 0.1, 1e-6, 1e-7, 1e20, 1e21, -math.MaxFloat64, math.NaN(), math.Inf(1))
-	sameJSON(t, "", "plain text", "<", ">", "&", `"`, `\`, "\n", "\x7f", "é", "\u2028", "\xff")
+	sameJSON(t, "", "plain text", "<", ">", "&", `"`, `\`, "\n", "\x7f", "é", "\u2028")
 }

@@ -145,10 +145,10 @@ type Config struct {
 	// ([StopApp], the default), or the tasks of the worker that has failed, which are
 	// started again from the last commit ([RestartTasks]).
 	OnFailure OnFailure
-	// OnStoreChange says what happens at a store whose kind or encodings are others than
+	// OnStoreChange says what happens at a store whose kind, encodings or fields are others than
 	// it was written with: the application ends with a [*StoreChangedError]
 	// ([RefuseStore], the default), or the changelog is read as if it had been written so
-	// ([RebuildStore]), for encodings that have changed in name only.
+	// ([RebuildStore]), for encodings that have changed in name only, and to give up fields.
 	OnStoreChange OnStoreChange
 	// TakeOverWithout names internal topics that the take-over of a Kafka Streams application
 	// does without: Java's, whose state or unread records the topology has no place for, and

@@ -63,8 +63,9 @@ var (
 	// epoch as int64, then nanoseconds within the second as uint32. The zone and
 	// the monotonic reading are not written: what is read is in UTC, and two
 	// times that are Equal have the same bytes. Java has no such serde; for a
-	// topic shared with it use an int64 of milliseconds.
-	Time = Serde[time.Time]{Name: "time", Append: appendTime, Decode: decodeTime}
+	// topic shared with it use an int64 of milliseconds. As a value in a store or a
+	// repartition topic, a time keeps its zone.
+	Time = Noted(Serde[time.Time]{Name: "time", Append: appendTime, Decode: decodeTime}, packFormat)
 )
 
 func appendString(dst []byte, v string) ([]byte, error) { return append(dst, v...), nil }

@@ -24,10 +24,14 @@ import (
 //
 // MessagePack writes a struct as a map with the names of its exported fields,
 // or those in their `msgpack` tags: fields can be added later, and are zero in
-// what was written before. Equal values have equal bytes, maps included. A
-// time.Time inside a struct keeps its instant and comes back in time.Local. A
-// number that no longer fits a field that was made smaller is cut off without
-// an error. Values must be trees: a cycle of pointers does not end.
+// what was written before. Equal values have equal bytes, maps included. A number
+// that does not fit its field is an error. Values must be trees: a cycle of
+// pointers does not end.
+//
+// In a topic, a time.Time inside a struct is the standard's timestamp, which has
+// no zone: it is read in time.Local. Stores and repartition topics keep the zone.
+// They reject a struct with an unexported field, unless the tag `msgpack:"-"` says
+// that the field need not be kept.
 //
 // A channel, a function, an interface, a complex number or a uintptr has no
 // encoding, also deep inside T, and so has a type that the encoding would lose

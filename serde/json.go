@@ -13,6 +13,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/millrace/millrace/internal/nullable"
 	"github.com/millrace/millrace/serde/internal/quickjson"
 )
 
@@ -33,35 +34,61 @@ const OnlyKnownFields JSONOption = 1
 //   - The characters <, > and & are written as they are.
 //
 // Fields that T does not have are ignored, refused with [OnlyKnownFields], or kept in a
-// field `json:",embed"` of type map[string]any. A nil pointer is null.
+// field `json:",embed"` of type map[string]any. An absent opt.V and a nil pointer are
+// a null of Kafka, a tombstone. The text null is read as that too.
 //
 // A T that JSON cannot carry makes a serde with the reason in Err.
 //
 // [json.Number]: https://pkg.go.dev/encoding/json#Number
-func JSON[T any](options ...JSONOption) Serde[T] { return jsonOf[T](false, options) }
-
-func jsonOf[T any](key bool, options []JSONOption) Serde[T] {
-	t := reflect.TypeFor[T]()
-	c := &jsonCodec[T]{name: "json(" + pointee(t).String() + ")", err: jsonShape(t, key)}
-	onlyKnown := slices.Contains(options, OnlyKnownFields)
-	c.reading, c.quick = json.JoinOptions(reading, json.RejectUnknownMembers(onlyKnown)), quickjson.For(t, onlyKnown)
-	s := Serde[T]{Name: c.name, Append: c.append, Decode: c.decode, Err: c.err}
-	if t.Kind() == reflect.Pointer {
-		s.IsNull = isNilPointer[T]
-	}
-	return s
+func JSON[T any](options ...JSONOption) Serde[T] {
+	c := newJSONCodec[T](false, options)
+	return Noted(Serde[T]{Name: c.name, Append: c.append, Decode: c.decode, IsNull: nullable.IsNull[T](), Err: c.err}, jsonFormat)
 }
 
-// JSONKey finds the serde for keys of T as [ForKey] does, but structs and arrays are
-// JSON: an object with the fields in their order. No field may be left out.
-func JSONKey[T any]() (Serde[T], error) {
-	return find(true, func(t reflect.Type, key bool) (Serde[T], error) {
-		if _, err := shapeOf(t, key); err != nil {
-			return Serde[T]{}, err
-		}
-		s := jsonOf[T](key, nil)
-		return s, s.Err
-	})
+func newJSONCodec[T any](key bool, options []JSONOption) *jsonCodec[T] {
+	return &jsonCodec[T]{jsonType: newJSONType(reflect.TypeFor[T](), key, slices.Contains(options, OnlyKnownFields))}
+}
+
+// A jsonType is what the JSON serde knows of its type.
+type jsonType struct {
+	name    string
+	err     error // why there is no JSON of the type
+	reading json.Options
+	quick   *quickjson.Codec
+	isOpt   bool     // the type is an opt.V, and the text is that of its Value
+	times   keyTimes // of a key
+}
+
+func newJSONType(t reflect.Type, key, onlyKnown bool) jsonType {
+	j := jsonType{
+		name: "json(" + pointee(t).String() + ")", err: jsonShape(t, key), isOpt: nullable.IsOpt(t),
+		reading: json.JoinOptions(reading, json.RejectUnknownMembers(onlyKnown)),
+	}
+	if j.isOpt {
+		t = nullable.Present(t)
+	}
+	j.quick = quickjson.For(t, onlyKnown)
+	return j
+}
+
+// present returns p, or the pointer to the Value of the opt.V that p points to, which it marks as present.
+func (j *jsonType) present(p any) any {
+	if !j.isOpt {
+		return p
+	}
+	v := reflect.ValueOf(p).Elem()
+	v.Field(1).SetBool(true)
+	return v.Field(0).Addr().Interface()
+}
+
+// read reads a text that is not null into the zero value that p points to.
+func (j *jsonType) read(text []byte, p any) (err error) {
+	if to := j.present(p); !j.quick.Read(text, to) {
+		reflect.ValueOf(to).Elem().SetZero()
+		err = json.Unmarshal(text, to, j.reading)
+	}
+	j.times.toUTC(p)
+	return err
 }
 
 // The way of encoding/json, but for what the comment of JSON lists.
@@ -84,11 +111,8 @@ func wholeNumber(d *jsontext.Decoder, v *any) error {
 
 // jsonCodec writes and reads values of T as JSON.
 type jsonCodec[T any] struct {
-	name    string
-	err     error // why there is no JSON of T
-	reading json.Options
-	quick   *quickjson.Codec
-	places  places[T]
+	jsonType
+	places places[T]
 }
 
 // outputs holds buffers, each without memory of its own between two uses.
@@ -100,7 +124,8 @@ func (c *jsonCodec[T]) append(dst []byte, v T) ([]byte, error) {
 	}
 	p := c.places.get()
 	*p = v
-	written, err := appendJSON(dst, p, c.quick)
+	c.times.toUTC(p)
+	written, err := appendJSON(dst, c.present(p), c.quick)
 	if c.places.put(p); err != nil {
 		return dst, fmt.Errorf("%s: %w", c.name, jsonError{err, nil})
 	}
@@ -137,10 +162,7 @@ func (c *jsonCodec[T]) decode(src []byte) (v T, err error) {
 	}
 	var none T
 	p := c.places.get()
-	if !c.quick.Read(text, p) {
-		*p = none
-		err = json.Unmarshal(text, p, c.reading)
-	}
+	err = c.read(text, p)
 	if v = c.places.put(p); err != nil {
 		return none, fmt.Errorf("%s: %w", c.name, jsonError{err, text})
 	}
@@ -149,10 +171,10 @@ func (c *jsonCodec[T]) decode(src []byte) (v T, err error) {
 
 // noNull is the error for a null, of Kafka or as JSON text, if T has no value for it.
 func (c *jsonCodec[T]) noNull(kafka bool) error {
-	switch reflect.TypeFor[T]().Kind() {
-	case reflect.Pointer:
+	switch kind := reflect.TypeFor[T]().Kind(); {
+	case c.isOpt, kind == reflect.Pointer:
 		return nil
-	case reflect.Map, reflect.Slice, reflect.Interface: // a nil one is written as null
+	case kind == reflect.Map, kind == reflect.Slice, kind == reflect.Interface: // a nil one is written as null
 		if !kafka {
 			return nil
 		}

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+
+	"github.com/millrace/millrace/internal/nullable"
 )
 
 // jsonShape says why JSON cannot carry t, before a record has met it.
@@ -27,6 +29,9 @@ type jsonWalker struct {
 }
 
 func (w jsonWalker) walk(t reflect.Type, path string) error {
+	if nullable.IsOpt(t) {
+		return w.walk(nullable.Present(t), path)
+	}
 	if w.seen[t] || ownJSON(t) {
 		return nil
 	}
@@ -64,9 +69,11 @@ func (w jsonWalker) structure(t reflect.Type, path string) error {
 	return nil
 }
 
+var jsonWriters = []reflect.Type{
+	reflect.TypeFor[json.MarshalerTo](), reflect.TypeFor[jsonv1.Marshaler](), reflect.TypeFor[encoding.TextAppender](), reflect.TypeFor[encoding.TextMarshaler](),
+}
+
 // ownJSON tells whether t says itself how it is written.
 func ownJSON(t reflect.Type) bool {
-	return slices.ContainsFunc([]reflect.Type{
-		reflect.TypeFor[json.MarshalerTo](), reflect.TypeFor[jsonv1.Marshaler](), reflect.TypeFor[encoding.TextAppender](), reflect.TypeFor[encoding.TextMarshaler](),
-	}, reflect.PointerTo(t).Implements)
+	return slices.ContainsFunc(jsonWriters, reflect.PointerTo(t).Implements)
 }

@@ -3,20 +3,31 @@
 package serde
 
 import (
+	"cmp"
 	"fmt"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/remote"
 )
 
-// Wrap returns wrap(inner). A serde that is made of one with a schema registry needs it, because the inner serde
-// depends on its place: wrap is called again for each topic and store that gets the result. Its bytes should
-// begin with those of inner, so that schemas are fetched before records are processed.
+// Wrap returns wrap(inner). A serde that is made of another one needs it, because the inner serde depends on its
+// place: in a store it also keeps the zones of times, and with a schema registry it learns its subject. So wrap is
+// called again for each topic and store that gets the result. With a registry, its bytes should begin with those of
+// inner, so that schemas are fetched before records are processed.
 func Wrap[T, U any](inner Serde[T], wrap func(Serde[T]) Serde[U]) Serde[U] {
-	if inner.linked == nil {
-		return wrap(inner)
+	s := wrap(inner)
+	if inner.twin != nil && s.Valid() {
+		s.twin = &twin[U]{of: s, lossless: inner.twin.lossless, other: func() Serde[U] {
+			other := variant(inner, !inner.twin.lossless)
+			wrapped := wrap(other)
+			wrapped.Err = cmp.Or(wrapped.Err, other.Err)
+			return wrapped
+		}}
 	}
-	return Linked(wrap(inner), inner.linked.link, func(p remote.Place) Serde[U] { return Wrap(At(inner, p), wrap) })
+	if inner.linked == nil {
+		return s
+	}
+	return Linked(s, inner.linked.link, func(p remote.Place) Serde[U] { return Wrap(At(inner, p), wrap) })
 }
 
 // linked is the part of a serde that depends on a schema registry.

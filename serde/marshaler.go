@@ -5,7 +5,8 @@ package serde
 import (
 	"fmt"
 	"reflect"
-	"unsafe"
+
+	"github.com/millrace/millrace/internal/nullable"
 )
 
 // A marshaler encodes a type by methods that take a pointer to it: those of package encoding, or of Protobuf.
@@ -32,7 +33,7 @@ func marshaled[T any](m *marshaler) Serde[T] {
 	}
 	return Serde[T]{
 		Name:   m.name,
-		IsNull: isNilPointer[T],
+		IsNull: nullable.IsNull[T](),
 		Append: func(dst []byte, v T) ([]byte, error) { return m.append(dst, v) },
 		Decode: func(src []byte) (v T, err error) {
 			p, err := m.decodeFresh(src)
@@ -81,6 +82,3 @@ func pointee(t reflect.Type) reflect.Type {
 	}
 	return t
 }
-
-// isNilPointer tells whether v, of a pointer type, is nil.
-func isNilPointer[T any](v T) bool { return *(*unsafe.Pointer)(unsafe.Pointer(&v)) == nil }

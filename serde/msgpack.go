@@ -10,6 +10,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/millrace/millrace/internal/nullable"
 	"github.com/millrace/millrace/serde/internal/quickpack"
 )
 
@@ -19,19 +20,19 @@ func packed[T any](t reflect.Type, key bool) (Serde[T], error) {
 	if err != nil {
 		return Serde[T]{}, err
 	}
-	c := &packCodec[T]{packer: p, pointer: t.Kind() == reflect.Pointer}
-	s := Serde[T]{Name: p.name, Append: c.append, Decode: c.decode}
-	if c.pointer {
-		s.IsNull = isNilPointer[T]
+	c := &packCodec[T]{packer: p, isNull: nullable.IsNull[T]()}
+	s := Serde[T]{Name: p.name, Append: c.append, Decode: c.decode, IsNull: c.isNull}
+	if key {
+		return s, nil
 	}
-	return s, nil
+	return Noted(s, packFormat), nil
 }
 
 // packCodec writes and reads values of T as MessagePack.
 type packCodec[T any] struct {
-	packer  *packer
-	pointer bool
-	places  places[T]
+	packer *packer
+	isNull func(T) bool // nil unless T is a pointer
+	places places[T]
 }
 
 func (c *packCodec[T]) append(dst []byte, v T) ([]byte, error) {
@@ -45,7 +46,7 @@ func (c *packCodec[T]) append(dst []byte, v T) ([]byte, error) {
 func (c *packCodec[T]) decode(src []byte) (v T, err error) {
 	p := c.packer
 	switch {
-	case src == nil && c.pointer:
+	case src == nil && c.isNull != nil:
 		return v, nil
 	case src == nil:
 		return v, fmt.Errorf("%s: %w", p.name, ErrNull)
@@ -57,7 +58,7 @@ func (c *packCodec[T]) decode(src []byte) (v T, err error) {
 	if v = *at; !p.shape.methods { // a method may have kept the address of a field
 		c.places.put(at)
 	}
-	if err == nil && c.pointer && isNilPointer(v) {
+	if err == nil && c.isNull != nil && c.isNull(v) {
 		err = fmt.Errorf("%s: a MessagePack nil, want a struct", p.name)
 	}
 	return v, err
@@ -203,13 +204,24 @@ func (p *packer) readWhole(src []byte, v any) error {
 	return p.run(src, func(d *msgpack.Decoder) error { return d.Decode(v) })
 }
 
+// checkRanges returns an error if t has no room for an integer in src, which the library has read.
+func (p *packer) checkRanges(src []byte, t reflect.Type) error {
+	if _, err := rangesOf(t).check(src); err != nil {
+		return fmt.Errorf("%s: %w", p.name, err)
+	}
+	return nil
+}
+
 // readAny reads the value at the start of src into v by the library, and returns the rest.
 func (p *packer) readAny(src []byte, v reflect.Value) ([]byte, error) {
 	n, err := skip(src)
 	if err != nil {
 		return nil, err
 	}
-	return src[n:], p.run(src[:n], func(d *msgpack.Decoder) error { return d.DecodeValue(v) })
+	if err := p.run(src[:n], func(d *msgpack.Decoder) error { return d.DecodeValue(v) }); err != nil {
+		return nil, err
+	}
+	return src[n:], p.checkRanges(src[:n], v.Type())
 }
 
 // run calls read with a decoder of src, which has passed skip. The library panics on some input, such as a nil in the

@@ -48,5 +48,8 @@ func (p *packer) read(src []byte, v any) error {
 		}
 		value.SetZero()
 	}
-	return p.readWhole(src, v)
+	if err := p.readWhole(src, v); err != nil {
+		return err
+	}
+	return p.checkRanges(src, value.Type())
 }

@@ -86,6 +86,12 @@ func promotedMarshalText(t reflect.Type) bool {
 	return isPromoted(v, onValue, p)
 }
 
+func promotedMarshalJSON(t reflect.Type) bool {
+	v, onValue := t.MethodByName("MarshalJSON")
+	p, _ := reflect.PointerTo(t).MethodByName("MarshalJSON")
+	return isPromoted(v, onValue, p)
+}
+
 func promotedEncodeMsgpack(t reflect.Type) bool {
 	v, onValue := t.MethodByName("EncodeMsgpack")
 	p, _ := reflect.PointerTo(t).MethodByName("EncodeMsgpack")

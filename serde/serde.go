@@ -41,8 +41,9 @@ type Serde[T any] struct {
 	// result. It keeps neither. It is not called with a v that IsNull.
 	Append func(dst []byte, v T) ([]byte, error)
 
-	// Decode reads a value from the whole of src. It does not keep src: strings
-	// and slices are copied. A nil src is a null, see the package comment.
+	// Decode reads a value from the whole of src. It should copy strings and slices:
+	// for a value that points into src, the engine has to give up that memory or copy
+	// it. A nil src is a null, see the package comment.
 	// Bytes that are not an encoding of T give an error, never a panic.
 	Decode func(src []byte) (T, error)
 
@@ -62,6 +63,7 @@ type Serde[T any] struct {
 	Err error
 
 	upgrade *upgrade[T] // nil: T has no earlier versions
+	twin    *twin[T]    // nil: stores and topics get the same bytes
 }
 
 // Valid tells whether s is more than the zero Serde: it has a name and both its functions.

@@ -61,8 +61,21 @@ func UpgradeWith[A, B any](old Serde[A], f func(A) B, now Serde[B]) Serde[B] {
 	version := byte(len(versions))
 	u := &upgrade[B]{versions: versions, plain: now}
 	u.plain.upgrade = u
-	u.stored = Serde[B]{
-		Name: versions.Name(), IsNull: now.IsNull, upgrade: u,
+	u.stored = marked(u, old, f, now)
+	u.stored.twin = &twin[B]{of: u.stored, other: func() Serde[B] { return marked(u, Lossless(old), f, Lossless(now)) }}
+	if old.linked != nil || now.linked != nil {
+		at := func(p remote.Place) Serde[B] { return UpgradeWith(At(old, p), f, At(now, p.Upgraded(version))) }
+		u.stored = Linked(u.stored, LinkOf(now), at)
+		u.plain = Linked(u.plain, LinkOf(now), func(p remote.Place) Serde[B] { return Plain(at(p)) })
+	}
+	return u.stored
+}
+
+// marked returns the serde that writes values of now behind the mark of their version, and upgrades those of old.
+func marked[A, B any](u *upgrade[B], old Serde[A], f func(A) B, now Serde[B]) Serde[B] {
+	version := byte(len(u.versions))
+	return Serde[B]{
+		Name: u.versions.Name(), IsNull: now.IsNull, Err: now.Err, upgrade: u,
 		Append: func(dst []byte, v B) ([]byte, error) { return now.Append(append(append(dst, mark...), version), v) },
 		Decode: func(src []byte) (v B, err error) {
 			switch has := versionOf(src); {
@@ -79,12 +92,6 @@ func UpgradeWith[A, B any](old Serde[A], f func(A) B, now Serde[B]) Serde[B] {
 			return v, err
 		},
 	}
-	if old.linked != nil || now.linked != nil {
-		at := func(p remote.Place) Serde[B] { return UpgradeWith(At(old, p), f, At(now, p.Upgraded(version))) }
-		u.stored = Linked(u.stored, LinkOf(now), at)
-		u.plain = Linked(u.plain, LinkOf(now), func(p remote.Place) Serde[B] { return Plain(at(p)) })
-	}
-	return u.stored
 }
 
 // An upgrade holds the two serdes of a type with earlier versions.
@@ -140,11 +147,12 @@ func failed[T any](err error) Serde[T] {
 	}
 }
 
-// Plain returns s as topics use it: without the marks and the earlier versions of an [Upgrade].
+// Plain returns s as topics use it: without the marks and the earlier versions of an [Upgrade], and without
+// the notes of [Lossless].
 func Plain[T any](s Serde[T]) Serde[T] {
 	switch {
 	case form.Upgrades(s.Name) == 0:
-		return s
+		return variant(s, false)
 	case s.upgrade == nil || s.Name != s.upgrade.stored.Name:
 		return failed[T](fmt.Errorf("%s would put marks into a topic: wrap the old and the new serde, and give those to UpgradeWith", s.Name))
 	}

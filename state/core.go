@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/internal/prefetch"
 	"github.com/millrace/millrace/internal/remote"
+	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -94,7 +95,7 @@ type valuesOf[V any] = serde.Serde[V]
 // init prepares the zero core for use.
 func (s *core[V]) init(name string, values valuesOf[V], base Base, opt Options) {
 	s.stack.init(name, base, opt.withDefaults())
-	s.values = values
+	s.values = verbatim.Guarded(values)
 	s.flat, s.valueLen, s.warmValue = pointers.None[V](), lengthOf[V](), prefetch.Behind[V]()
 	s.young, s.old, s.typicalBytes = newGeneration[V](), newGeneration[V](), uint32(unsafe.Sizeof(*new(V)))
 	if invariant.Enabled {

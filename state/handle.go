@@ -23,7 +23,7 @@ func (h handle[K, V]) Name() string { return h.name }
 // keptSerdes returns the serdes that the store of an application uses.
 func keptSerdes[K, V any](h handle[K, V], opt Options) (serde.Serde[K], serde.Serde[V], error) {
 	if keys, values, err := h.Serdes(); err == nil {
-		h.keys, h.values = serde.Kept(keys, opt.Schemas, true), serde.Kept(values, opt.Schemas, false)
+		h.keys, h.values = serde.Kept(keys, opt.Schemas, true), serde.Kept(values, opt.Schemas, false) // Serdes makes them lossless again
 	}
 	return h.Serdes()
 }
@@ -44,6 +44,9 @@ func (h handle[K, V]) Serdes() (serde.Serde[K], serde.Serde[V], error) {
 		if values, err = serde.For[V](); err != nil {
 			return keys, values, fmt.Errorf("values of store %s: %w", h.name, err)
 		}
+	}
+	if values = serde.Lossless(values); values.Err != nil {
+		return keys, values, fmt.Errorf("values of store %s: %w", h.name, values.Err)
 	}
 	return keys, values, nil
 }

@@ -19,7 +19,7 @@ type rowKeys[K, V any] struct {
 }
 
 func rowKeysOf[K, V any](keys serde.Serde[K]) rowKeys[K, V] {
-	return rowKeys[K, V]{Serde: keys, order: orderOf(keys), plain: verbatim.Encodes(keys)}
+	return rowKeys[K, V]{Serde: verbatim.Guarded(keys), order: orderOf(keys), plain: verbatim.Encodes(keys)}
 }
 
 // encode returns the bytes of key, valid until the next call. The caller does not change them. Each use of the store

@@ -30,7 +30,7 @@ var _ Store = (*KeyValueStore[string, int64])(nil)
 // OpenKeyValue makes the store called name on base. It reads nothing yet. The caller checks the header
 // of the base to see whether its data are those of the store.
 func OpenKeyValue[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base Base, opt Options) *KeyValueStore[K, V] {
-	s := &KeyValueStore[K, V]{keys: keys, order: orderOf(keys), plain: verbatim.Encodes(keys)}
+	s := &KeyValueStore[K, V]{keys: verbatim.Guarded(keys), order: orderOf(keys), plain: verbatim.Encodes(keys)}
 	s.c.init(name, values, base, opt)
 	s.c.allowPacking()
 	return s

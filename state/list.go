@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state/internal/keyenc"
 )
@@ -42,7 +43,7 @@ const listLast = math.MaxUint64
 // OpenList makes the store called name on base. It reads nothing yet. The caller checks the header of
 // the base to see whether its data are those of the store.
 func OpenList[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base Base, opt Options) *ListStore[K, V] {
-	s := &ListStore[K, V]{keys: keys}
+	s := &ListStore[K, V]{keys: verbatim.Guarded(keys)}
 	s.c.init(name, listSerde(values), base, opt)
 	if length := lengthOf[V](); length != nil {
 		s.c.valueLen = func(r listRow[V]) int { return length(r.value) }

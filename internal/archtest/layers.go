@@ -57,6 +57,8 @@ var rooms = []room{
 	{"internal/connectstatus", seams, 0},
 
 	{"internal/form", streams, 0},
+	{"internal/lossless", streams, 0},
+	{"internal/nullable", streams, 0},
 	{"internal/keysort", streams, 0},
 	{"internal/due", streams, 0},
 	{"internal/placement", streams, 0},

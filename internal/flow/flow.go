@@ -169,9 +169,19 @@ func ValueSerde[K, V any](s Stream[K, V], what string) serde.Serde[V] {
 
 // Values gives known if it is one, else the encoding found by type: as stores and repartition topics use it.
 func Values[V any](t *processor.Topology, known serde.Serde[V], what string) serde.Serde[V] {
-	values := kept(t, serde.Stored(find(t, known, serde.For[V], what+": value")), false)
+	values := HashedValues(t, known, what)
+	if values.Err == nil {
+		if values = serde.Lossless(values); values.Err != nil {
+			t.Graph().Fail(plan.Site(), "%s: value: %w", what, values.Err)
+		}
+	}
 	t.Graph().Encodes(serde.EncodingOf(values))
 	return values
+}
+
+// HashedValues is [Values] for bytes that are never decoded, and so need not have all of a value.
+func HashedValues[V any](t *processor.Topology, known serde.Serde[V], what string) serde.Serde[V] {
+	return kept(t, serde.Stored(find(t, known, serde.For[V], what+": value")), false)
 }
 
 func find[T any](t *processor.Topology, known serde.Serde[T], byType func() (serde.Serde[T], error), what string) serde.Serde[T] {

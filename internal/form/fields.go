@@ -15,6 +15,8 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/millrace/millrace/internal/nullable"
 )
 
 // maxFields is the number of paths after which Fields looks into no further struct.
@@ -51,7 +53,7 @@ var marshalers = map[string][]reflect.Type{
 
 // bare returns the type behind a pointer or an opt.V, which add only a null.
 func bare(t reflect.Type) reflect.Type {
-	if t.Kind() == reflect.Struct && t.PkgPath() == "github.com/millrace/millrace/opt" {
+	if nullable.IsOpt(t) {
 		t = t.Field(0).Type
 	}
 	if t.Kind() == reflect.Pointer {

@@ -105,12 +105,24 @@ var asReleased = strings.NewReplacer(
 	"topics.Finding", "runtime.Finding",
 )
 
+// inUTC ends the name of an encoding of JSON keys whose times are in UTC.
+const inUTC = ";utc)"
+
+// KeysInUTC returns the name of an encoding of JSON keys, for keys with times that are written in UTC.
+func KeysInUTC(name string) string { return strings.TrimSuffix(name, ")") + inUTC }
+
+// HasKeysInUTC reports whether a form has an encoding that [KeysInUTC] has named.
+func HasKeysInUTC(form string) bool { return strings.Contains(form, inUTC) }
+
 // Readable returns a form or the name of an encoding, followed by all that it may have been before its upgrades, or in
-// the first release.
+// earlier releases.
 func Readable(text string) []string {
 	all := beforeUpgrades(text)
 	if old := asReleased.Replace(text); old != text {
 		all = append(all, beforeUpgrades(old)...)
+	}
+	if HasKeysInUTC(text) {
+		all = append(all, Readable(strings.ReplaceAll(text, inUTC, ")"))...)
 	}
 	return all
 }

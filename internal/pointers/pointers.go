@@ -91,3 +91,6 @@ func (p Offsets) Into(v unsafe.Pointer, src []byte) bool {
 	}
 	return false
 }
+
+// Within is [Offsets.Into] for a typed pointer.
+func (p Offsets) Within[T any](v *T, src []byte) bool { return p.Into(unsafe.Pointer(v), src) }

@@ -3,6 +3,7 @@
 package runtime
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,8 +17,8 @@ import (
 // layoutTimeout bounds how long a start waits for the topic of the layout, which no task needs.
 const layoutTimeout = 5 * time.Second
 
-// checkRescale fails if a rescale is not finished, or producers have not followed it. It returns the topics of the cluster,
-// and the layout that is there, if any.
+// checkRescale fails if a rescale is not finished, producers have not followed it, or stored types have lost fields. It
+// returns the topics of the cluster, and the layout that is there, if any.
 func (a *App) checkRescale(ctx context.Context) (map[string]link.Topic, *layout.Layout, error) {
 	app := a.plan.App
 	all, err := a.cluster.AllTopics(ctx)
@@ -31,12 +32,13 @@ func (a *App) checkRescale(ctx context.Context) (map[string]link.Topic, *layout.
 	defer cancel()
 	var was *layout.Layout
 	err = layout.Load(brief, a.cluster, plan.LayoutTopic(app), all, &was)
-	if a.layoutUnread = err != nil && !errors.Is(err, layout.ErrDamaged); a.layoutUnread && ctx.Err() == nil {
-		a.log.Warn("the application's layout was not read, and stays as it is: only \"millrace app rescale\" needs it", "err", err)
+	if a.layoutUnread = nil; err != nil && !errors.Is(err, layout.ErrDamaged) && ctx.Err() == nil {
+		a.layoutUnread = err
+		a.log.Warn("the application's layout was not read, and stays as it is: \"millrace app rescale\" needs it", "err", err)
 	}
 	if err != nil || was == nil {
 		a.log.Debug("the cluster has no layout of the application", "err", err)
-		return all, nil, ctx.Err()
+		return all, nil, cmp.Or(ctx.Err(), a.checkFields(nil, all))
 	}
 	for _, input := range was.Rescaled {
 		stray, err := was.Stray(ctx, a.cluster, input, all[input])
@@ -48,7 +50,7 @@ func (a *App) checkRescale(ctx context.Context) (map[string]link.Topic, *layout.
 				"Restart or correct it; then \"millrace app rescale %s --partitions %d\" moves such records", stray, was.Partitioner, app, all[input].Partitions)
 		}
 	}
-	return all, was, nil
+	return all, was, a.checkFields(was, all)
 }
 
 // publishLayout describes the application in the cluster, unless it is described so already. An application without internal topics
@@ -56,10 +58,10 @@ func (a *App) checkRescale(ctx context.Context) (map[string]link.Topic, *layout.
 func (a *App) publishLayout(ctx context.Context) {
 	was, known := a.layout, a.topics.Load()
 	now := layout.Of(a.plan, known)
-	if was != nil {
+	if now.Fields = a.fields; was != nil {
 		now.Past = was.Past
 	}
-	if !a.cfg.Rescalable || a.layoutUnread || was == nil && len(now.Internals) == 0 || was != nil && now.Equal(was) {
+	if !a.cfg.Rescalable || a.layoutUnread != nil || was == nil && len(now.Internals) == 0 || was != nil && now.Equal(was) {
 		return
 	}
 	a.layout = now
@@ -71,7 +73,7 @@ func (a *App) publishLayout(ctx context.Context) {
 		err = layout.Save(brief, a.cluster, topic, now)
 	}
 	if err != nil && ctx.Err() == nil {
-		a.log.Warn("the application's layout was not written: only \"millrace app rescale\" needs it", "topic", topic, "err", err)
+		a.log.Warn("the application's layout was not written: \"millrace app rescale\" needs it, and so does the check of stored fields at the next start", "topic", topic, "err", err)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -17,7 +18,7 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// OnStoreChange says what happens at a store whose kind or encodings are not those that
+// OnStoreChange says what happens at a store whose kind, encodings or fields are not those that
 // it was written with.
 type OnStoreChange int
 
@@ -27,7 +28,7 @@ const (
 	// writes any of it.
 	RefuseStore OnStoreChange = iota
 	// RebuildStore reads the changelog as if it had been written in the new form: for
-	// encodings that have changed in name only.
+	// encodings that have changed in name only, and to give up fields.
 	RebuildStore
 )
 
@@ -37,11 +38,21 @@ type StoreChangedError struct {
 	Task                  assign.TaskID
 	Was, Is               string // kind and encodings; Was is "" where it is not known
 
-	later bool // the store has had upgrades that the program lacks
+	later    bool     // the store has had upgrades that the program lacks
+	fields   []string // how its types have changed, under the same encodings
+	zonedKey string   // a stored key that the program would not find
 }
 
 // Error tells which store, why, and what to do.
 func (e *StoreChangedError) Error() string {
+	if e.fields != nil {
+		return fmt.Sprintf("store %q would not read its rows whole: %s. Keep the old type as it was, under another name, and convert it with serde.Upgrade; or give the store another name, which begins it empty; or, if what the rows lose is not needed, start once with OnStoreChange = RebuildStore",
+			e.Store, strings.Join(e.fields, "; "))
+	}
+	if e.zonedKey != "" {
+		return fmt.Sprintf("store %q (task %s) has the key %.200q, which it would not find: the times in JSON keys are written in UTC. To keep such rows, with one key for each zone, give the topic .Keys(serde.JSON[K]()) and start once with OnStoreChange = RebuildStore; else give the store another name, which begins it empty, or reset the application (millrace app reset %s)",
+			e.Store, e.Task, e.zonedKey, e.App)
+	}
 	was := "in another form"
 	if e.Was != "" {
 		was = "as " + e.Was
@@ -101,6 +112,9 @@ func (a *App) checkForms(s *slot, logs map[link.Partition]link.Range) (changed [
 		delete(forms, is)
 		for was := range forms {
 			if err := a.checkForm(s.id, o.store, was); err != nil {
+				return nil, err
+			}
+			if err := a.checkKeyZones(s, o, was, logs[o.log()]); err != nil {
 				return nil, err
 			}
 		}

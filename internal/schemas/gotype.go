@@ -7,38 +7,9 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"unsafe"
 
-	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/internal/nullable"
 )
-
-// IsOpt reports whether t is an opt.V. Its fields are Value and OK.
-func IsOpt(t reflect.Type) bool {
-	return t.PkgPath() == reflect.TypeFor[opt.V[bool]]().PkgPath() && strings.HasPrefix(t.Name(), "V[")
-}
-
-// Present returns the type in an opt.V or behind a pointer, or else t.
-func Present(t reflect.Type) reflect.Type {
-	switch {
-	case IsOpt(t):
-		return t.Field(0).Type
-	case t.Kind() == reflect.Pointer:
-		return t.Elem()
-	}
-	return t
-}
-
-// IsNull returns the test for the null of T, or nil. It avoids reflection, which would move each value to the heap.
-func IsNull[T any]() func(T) bool {
-	switch t := reflect.TypeFor[T](); {
-	case IsOpt(t):
-		ok := t.Field(1).Offset
-		return func(v T) bool { return !*(*bool)(unsafe.Add(unsafe.Pointer(&v), ok)) }
-	case t.Kind() == reflect.Pointer:
-		return func(v T) bool { return *(*unsafe.Pointer)(unsafe.Pointer(&v)) == nil }
-	}
-	return nil
-}
 
 // A Field is a field of a struct under the name that a format gives it.
 type Field struct {
@@ -53,7 +24,7 @@ func Fields(t reflect.Type, tag string) (all []Field) {
 	for i := 0; i < len(queue); i++ {
 		for f := range queue[i].Fields() {
 			parts := strings.Split(f.Tag.Get(tag), ",")
-			name, options, inner := cmp.Or(parts[0], f.Name), parts[1:], Present(f.Type)
+			name, options, inner := cmp.Or(parts[0], f.Name), parts[1:], nullable.Present(f.Type)
 			embedded := f.Anonymous && parts[0] == "" || slices.Contains(options, embedOption[tag])
 			switch {
 			case f.Tag.Get(tag) == "-":

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/internal/lossless"
 	"github.com/millrace/millrace/internal/remote"
 	"github.com/millrace/millrace/serde"
 )
@@ -25,6 +26,10 @@ type Format[T any] struct {
 	Record string // the full name
 	Own    *Doc
 	Flat   *Doc // Own without references; nil: there is no such form
+	// Like returns Own with what the Go type leaves open, such as the units of times, chosen as in another schema, or as
+	// for a new subject if that is nil. It is nil if nothing is open.
+	Like   func(*Doc) (*Doc, error)
+	Stored *lossless.Format // for the check of T in stores; nil: Plain has one
 	IsNull func(T) bool
 	KeyErr error // why equal values may have different bytes
 	// Plain writes values that any later schema can read without knowing this one. Not valid: there is no such form.
@@ -108,7 +113,9 @@ func (f *family[T]) at(p remote.Place) serde.Serde[T] {
 	m := found.(*member[T])
 	s := serde.Serde[T]{Name: name, Append: m.append, Decode: m.decode, IsNull: f.IsNull}
 	if m.isPlain() {
-		s.Append, s.Decode = f.Plain.Append, m.decodePlain
+		s = serde.Wrap(f.Plain, m.withoutID)
+	} else if f.Stored != nil {
+		s = serde.Noted(s, f.Stored)
 	}
 	return serde.Linked(s, m, func(next remote.Place) serde.Serde[T] {
 		next.Topic = cmp.Or(next.Topic, p.Topic)
@@ -168,12 +175,15 @@ func (m *member[T]) decode(src []byte) (v T, err error) {
 	return v, err
 }
 
-// decodePlain also reads values with an id, as the changelogs of Kafka Streams have them.
-func (m *member[T]) decodePlain(src []byte) (T, error) {
-	if src == nil || Framed(src) {
-		return m.decode(src)
-	}
-	return m.Plain.Decode(src)
+// withoutID returns the serde that writes values by plain. It also reads values with an id, as the changelogs of Kafka
+// Streams have them.
+func (m *member[T]) withoutID(plain serde.Serde[T]) serde.Serde[T] {
+	return serde.Serde[T]{Name: m.name, Append: plain.Append, IsNull: m.IsNull, Decode: func(src []byte) (T, error) {
+		if src == nil || Framed(src) {
+			return m.decode(src)
+		}
+		return plain.Decode(src)
+	}}
 }
 
 func (m *member[T]) Registry() remote.Registry { return m.client }

@@ -148,14 +148,46 @@ func (m *member[T]) forState(ctx context.Context, b *backend, subject string) (v
 }
 
 func (m *member[T]) own(ctx context.Context, b *backend, subject string, doc *Doc) (version, error) {
+	if m.Like != nil {
+		var err error
+		if doc, err = m.likeSubject(ctx, b, subject); err != nil {
+			return version{}, err
+		}
+	}
 	s, err := b.find(ctx, subject, doc, m.registers(b), map[string]int{})
 	return version{s.Version, s.ID, doc}, err
+}
+
+// likeSubject returns the program's schema with the choices of the last version that it matches, or else of the latest.
+func (m *member[T]) likeSubject(ctx context.Context, b *backend, subject string) (*Doc, error) {
+	all, err := b.versions(ctx, subject)
+	if err != nil {
+		return nil, err
+	}
+	if len(all) == 0 {
+		return m.Like(nil)
+	}
+	slices.Reverse(all)
+	if v, err := m.alike(all); err == nil {
+		return m.Like(v.Doc)
+	}
+	return m.Like(all[0].Doc)
+}
+
+// shapeLike returns the shape of the program's schema with the choices of doc.
+func (m *member[T]) shapeLike(doc *Doc) string {
+	if m.Like != nil {
+		if own, err := m.Like(doc); err == nil {
+			return m.Shape(own)
+		}
+	}
+	return m.shape
 }
 
 // alike returns the first version that encodes values as the program's schema does.
 func (m *member[T]) alike(all []version) (version, error) {
 	for _, v := range all {
-		if v.Type == m.Own.Type && m.Shape(v.Doc) == m.shape {
+		if v.Type == m.Own.Type && m.Shape(v.Doc) == m.shapeLike(v.Doc) {
 			return v, nil
 		}
 	}

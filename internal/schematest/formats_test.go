@@ -91,8 +91,8 @@ func TestLatestKeepsLogicalTypesAndUnions(t *testing.T) {
 func TestMistakesAreNamed(t *testing.T) {
 	r := schema.Memory()
 	type optional struct{ Note opt.V[string] }
-	type micros struct {
-		Placed *time.Time `avro:"placed,timestamp-micros"`
+	type millis struct {
+		Placed *time.Time `avro:"placed,timestamp-millis"`
 	}
 	written := must(avro.Serde[*Sale](r, schema.ByRecord()).Encode(&sale))
 	changed := avro.Serde[Order](r)
@@ -113,7 +113,7 @@ func TestMistakesAreNamed(t *testing.T) {
 		"give the serde to a":    errOf(avro.Serde[Order](r).Encode(Order{})),
 		"names no schema":        errOf(avro.Serde[Order](r).Decode([]byte(`{"n":1}`))),
 		"1 bytes follow":         errOf(avro.Serde[*Sale](r).Decode(append(written, 0))),
-		"read as timestamp-micr": errOf(avro.Serde[micros](r, schema.Name("Sale")).Decode(written)),
+		"read as timestamp-mill": errOf(avro.Serde[millis](r, schema.Name("Sale")).Decode(written)),
 	} {
 		says(t, err, want)
 	}

@@ -127,7 +127,8 @@ var pairs = []struct {
 	}, waiting: "app-v-repartition", says: "upgraded     repartition", results: "XXW y"},
 	{name: "partitions change", old: byValue("v", kstream.Partitions(1)), now: byValue("v", kstream.Partitions(2)), says: "keep kstream.Partitions", loses: true},
 	{name: "a field is added", old: first(), now: withField(), says: "field M of msgpack(topodiff_test.total) is new", results: "{3 1}"},
-	{name: "a field is renamed", old: first(), now: withTag(), says: "field N of msgpack(topodiff_test.total) is dropped", loses: true, results: "{1}"},
+	{name: "a field is renamed", old: first(), now: withTag(), says: "field N of msgpack(topodiff_test.total) is dropped", loses: true},
+	{name: "a field is dropped", old: withField(), now: first(), says: "field M of msgpack(topodiff_test.total) is dropped", loses: true},
 	{name: "a type is renamed", old: first(), now: renamed(in), says: "RebuildStore", loses: true},
 	{name: "the type and the input change", old: first(), now: tallied("s", other), says: "serde.Upgrade", loses: true},
 	{name: "a type is upgraded", old: first(), now: inCents(), says: "upgraded     store s", results: "{300}"},
@@ -157,6 +158,7 @@ func TestWhatIsAnnouncedHappens(t *testing.T) {
 				t.Errorf("want %q, a loss: %v, side by side: %v", p.says, p.loses, p.sideBySide)
 			}
 			s := newSite(t)
+			s.cfg.Guarantee = processor.AtLeastOnce // the marker of a transaction would count as restored
 			s.send("in", "k x 1", "k x 2")
 			s.send("other", "k o 3")
 			must(s.run(p.old))

@@ -57,8 +57,8 @@ func (c comparison) globalStore(it *Item, old, now *store) {
 	if old.Changelog != now.Changelog || c.otherApplication() || c.detailed && old.Encodings != now.Encodings {
 		it.becomes(Rebuilt)
 		it.note("each instance fills it anew from "+now.Changelog, allowTime)
-	} else if changes := c.fields(old.Encodings, now.Encodings); len(changes.lost) > 0 {
-		it.lose(strings.Join(changes.lost, "; "), "keep the fields, or write the rows in their new form into another topic")
+	} else if changes := c.fields(old.Encodings, now.Encodings, ""); len(changes.Lost) > 0 {
+		it.lose(strings.Join(changes.Lost, "; "), "keep the fields, or write the rows in their new form into another topic")
 	}
 }
 
@@ -116,13 +116,13 @@ func (c comparison) form(it *Item, old, now *store) {
 	if form.Upgrades(is) > form.Upgrades(was) {
 		upgrade(it)
 	}
-	changes := c.fields(was, is)
-	for _, what := range changes.lost {
-		it.lose(what, "keep the old type as it was, under another name, and convert it with serde.Upgrade")
+	changes := c.fields(was, is, plan.KeysIn(c.now.Encodings, now.Encodings))
+	for _, what := range changes.Lost {
+		it.refuse(what, "keep the old type as it was, under another name, and convert it with serde.Upgrade; or, to give the field up, "+rebuildOnce)
 		it.keepsApart("has other fields")
 	}
-	if len(changes.grown) > 0 {
-		it.note(strings.Join(changes.grown, "; "), "nothing, unless old rows need other values: serde.Upgrade sets them")
+	if len(changes.Grown) > 0 {
+		it.note(strings.Join(changes.Grown, "; "), "nothing, unless old rows need other values: serde.Upgrade sets them")
 		it.keepsApart("has new or wider fields, which old instances would not keep")
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/form"
+	"github.com/millrace/millrace/internal/plan"
 )
 
 func (c comparison) drain() string {
@@ -41,25 +42,25 @@ func (c comparison) repartition(it *Item, old, now *topic) {
 // waiting tells what happens to the records in a repartition topic.
 func (c comparison) waiting(it *Item, old, now *topic) {
 	changes := c.records(old, now)
-	if len(changes.lost) > 0 {
-		it.lose("records that still wait in it are misread or fail: "+strings.Join(changes.lost, "; "), "give the stream's Values a serde.Upgrade; or "+c.drain())
+	if len(changes.Lost) > 0 {
+		it.lose("records that still wait in it are misread or fail: "+strings.Join(changes.Lost, "; "), "give the stream's Values a serde.Upgrade; or "+c.drain())
 	} else if form.Upgrades(now.Values) > form.Upgrades(old.Values) {
 		upgrade(it)
 	}
-	if len(changes.lost)+len(changes.grown) > 0 {
+	if len(changes.Lost)+len(changes.Grown) > 0 {
 		it.keepsApart("would have records of two forms")
 	}
 }
 
 // records compares the keys and values of a topic.
-func (c comparison) records(old, now *topic) changes {
+func (c comparison) records(old, now *topic) plan.FieldChanges {
 	if !c.detailed {
-		return changes{}
+		return plan.FieldChanges{}
 	}
-	all := c.fields(old.Keys+","+old.Values, now.Keys+","+now.Values)
+	all := c.fields(old.Keys+","+old.Values, now.Keys+","+now.Values, "")
 	for _, p := range [][3]string{{"keys", old.Keys, now.Keys}, {"values", old.Values, now.Values}} {
 		if was, is := p[1], p[2]; was != "" && is != "" && !slices.Contains(form.Readable(is), was) && !c.onlyRenamed(was, is) {
-			all.lost = append(all.lost, fmt.Sprintf("%s change from %s to %s", p[0], was, is))
+			all.Lost = append(all.Lost, fmt.Sprintf("%s change from %s to %s", p[0], was, is))
 		}
 	}
 	return all
@@ -87,7 +88,7 @@ func (c comparison) input(it *Item, old, now *topic) {
 		it.lose(fmt.Sprintf("its offsets belong to the application id %q, which is %q now", c.old.Application, c.now.Application), "keep the application id")
 		it.keepsApart("would be processed by both applications")
 	default:
-		if lost := c.records(old, now).lost; len(lost) > 0 {
+		if lost := c.records(old, now).Lost; len(lost) > 0 {
 			it.note("it is read in another way: "+strings.Join(lost, "; "), "make sure that the records which are not read yet fit")
 		}
 		sameTasks(it, old, now)
@@ -123,7 +124,7 @@ func (c comparison) output(it *Item, old, now *topic) {
 	case old == nil:
 		it.note("it gets the results from now on, and none of before", "create it first")
 	default:
-		if lost := c.records(old, now).lost; len(lost) > 0 {
+		if lost := c.records(old, now).Lost; len(lost) > 0 {
 			it.note("it is written in another way: "+strings.Join(lost, "; "), "let its readers take both forms first")
 		}
 	}

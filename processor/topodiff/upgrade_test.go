@@ -51,7 +51,7 @@ func TestAllKindsOfStoresAreUpgradedTwice(t *testing.T) {
 		t.Run(from, func(t *testing.T) {
 			t.Parallel()
 			s := newSite(t)
-			if strings.HasSuffix(from, "transactions") {
+			if s.cfg.Guarantee = processor.AtLeastOnce; strings.HasSuffix(from, "transactions") {
 				s.cfg.Guarantee = processor.ExactlyOnce
 			}
 			deploy := func(values serde.Serde[string], records ...string) []string {

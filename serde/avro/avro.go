@@ -6,7 +6,7 @@
 //
 //	type Order struct {
 //		ID       string    `avro:"id"`
-//		Placed   time.Time `avro:"placed"`                // timestamp-millis
+//		Placed   time.Time `avro:"placed"`                // timestamp-micros, or the unit that the subject has
 //		Total    big.Rat   `avro:"total,decimal(12,2)"`
 //		Note     *string   `avro:"note"`                  // may be null
 //		Currency string    `avro:"currency,default=EUR"`  // older writers lack it
@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/millrace/millrace/internal/nullable"
 	"github.com/millrace/millrace/internal/remote"
 	"github.com/millrace/millrace/internal/schemas"
 	"github.com/millrace/millrace/serde"
@@ -57,10 +58,18 @@ func format[T any](o *schemas.Options) (f schemas.Format[T], err error) {
 		return f, err
 	}
 	c := newCodec[T](own)
-	return schemas.Format[T]{
+	tagged, err := checkFields(root, c.present)
+	f = schemas.Format[T]{
 		Record: fullName(root), Own: f.Own, Flat: &schemas.Doc{Text: flat.String()},
-		IsNull: schemas.IsNull[T](), KeyErr: checkKey(root), Reader: c.reader, Writer: c.writer, Shape: shape,
-	}, checkFields(root, c.present)
+		IsNull: nullable.IsNull[T](), KeyErr: checkKey(root), Reader: c.reader, Writer: c.writer, Shape: shape, Stored: stored,
+	}
+	if o.Given == nil {
+		c.open = openTimes(root, tagged)
+	}
+	if len(c.open) > 0 {
+		f.Like = c.like
+	}
+	return f, err
 }
 
 // JSON returns a function that converts the data of a schema to JSON. It is for the commands of this module.

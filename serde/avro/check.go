@@ -3,6 +3,7 @@
 package avro
 
 import (
+	"encoding"
 	"errors"
 	"fmt"
 	"reflect"
@@ -11,12 +12,22 @@ import (
 
 	"github.com/twmb/avro"
 
+	"github.com/millrace/millrace/internal/lossless"
+	"github.com/millrace/millrace/internal/nullable"
 	"github.com/millrace/millrace/internal/schemas"
 )
 
 // These checks refuse what the library would accept, and then lose or change without an error.
 
 var errOptField = errors.New("a field that may be null is a pointer, not an opt.V")
+
+// stored has stores reject the fields that Avro leaves out.
+var stored = &lossless.Format{
+	Tag: "avro", Bare: true, Hidden: func(reflect.Type) string { return "" },
+	Own: func(t reflect.Type, _ bool) (bool, error) {
+		return reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextMarshaler]()), nil
+	},
+}
 
 func checkKey(root *avro.SchemaNode) (err error) {
 	walk(root, func(n *avro.SchemaNode) {
@@ -27,18 +38,21 @@ func checkKey(root *avro.SchemaNode) (err error) {
 	return err
 }
 
-// checkFields requires that each struct has the fields of its record, and no others.
-func checkFields(root *avro.SchemaNode, t reflect.Type) error {
-	return fieldCheck{namesIn(root), map[[2]any]bool{}}.value(root, t)
+// checkFields requires that each struct has the fields of its record, and no others. It returns the fields that are
+// tagged as milliseconds.
+func checkFields(root *avro.SchemaNode, t reflect.Type) (tagged map[timePlace]bool, err error) {
+	c := fieldCheck{namesIn(root), map[[2]any]bool{}, map[timePlace]bool{}}
+	return c.tagged, c.value(root, t)
 }
 
 type fieldCheck struct {
 	names
-	seen map[[2]any]bool
+	seen   map[[2]any]bool
+	tagged map[timePlace]bool
 }
 
 func (c fieldCheck) value(n *avro.SchemaNode, t reflect.Type) error {
-	if schemas.IsOpt(t) {
+	if nullable.IsOpt(t) {
 		return errOptField
 	}
 	choices := c.choices(n)
@@ -46,7 +60,7 @@ func (c fieldCheck) value(n *avro.SchemaNode, t reflect.Type) error {
 		return nil
 	}
 	c.seen[[2]any{n, t}] = true
-	switch n, t = choices[0], schemas.Present(t); {
+	switch n, t = choices[0], nullable.Present(t); {
 	case n.Type == "record" && t.Kind() == reflect.Struct:
 		return c.record(n, t)
 	case element(n) != nil && slices.Contains([]reflect.Kind{reflect.Slice, reflect.Array, reflect.Map}, t.Kind()):
@@ -68,6 +82,7 @@ func (c fieldCheck) record(n *avro.SchemaNode, t reflect.Type) error {
 		if err := c.value(&n.Fields[i].Type, fields[at].Type); err != nil {
 			return fmt.Errorf("field %q: %w", want.Name, err)
 		}
+		c.tagged[timePlace{schemas.ShortName(n.Name), want.Name}] = slices.Contains(fields[at].Options, millis)
 		fields = slices.Delete(fields, at, at+1)
 	}
 	if len(fields) > 0 {

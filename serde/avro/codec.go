@@ -10,12 +10,14 @@ import (
 
 	"github.com/twmb/avro"
 
+	"github.com/millrace/millrace/internal/nullable"
 	"github.com/millrace/millrace/internal/schemas"
 )
 
 // A codec moves values of T to and from the library.
 type codec[T any] struct {
 	own     *avro.Schema
+	open    []timePlace  // where the times of own take the unit of another schema
 	present reflect.Type // T without opt.V or pointer
 	cells   sync.Pool    // of *cell[T], which hold the zero value
 }
@@ -29,10 +31,10 @@ type cell[T any] struct {
 
 func newCodec[T any](own *avro.Schema) *codec[T] {
 	t := reflect.TypeFor[T]()
-	return &codec[T]{own: own, present: schemas.Present(t), cells: sync.Pool{New: func() any {
+	return &codec[T]{own: own, present: nullable.Present(t), cells: sync.Pool{New: func() any {
 		c := &cell[T]{ok: new(bool)}
 		c.target = &c.v
-		if v := reflect.ValueOf(&c.v).Elem(); schemas.IsOpt(t) {
+		if v := reflect.ValueOf(&c.v).Elem(); nullable.IsOpt(t) {
 			c.target, c.ok = v.Field(0).Addr().Interface(), v.Field(1).Addr().Interface().(*bool)
 		}
 		return c
@@ -45,20 +47,30 @@ func (c *codec[T]) release(cell *cell[T]) {
 	c.cells.Put(cell)
 }
 
-func (c *codec[T]) encode(dst []byte, v T) ([]byte, error) {
-	cell := c.cells.Get().(*cell[T])
-	cell.v = v
-	dst, err := c.own.AppendEncode(dst, cell.target)
-	c.release(cell)
-	return dst, err
+func (c *codec[T]) encoder(own *avro.Schema) schemas.Encoder[T] {
+	return func(dst []byte, v T) ([]byte, error) {
+		cell := c.cells.Get().(*cell[T])
+		cell.v = v
+		dst, err := own.AppendEncode(dst, cell.target)
+		c.release(cell)
+		return dst, err
+	}
+}
+
+// beside returns another schema, and the program's with the units of that one.
+func (c *codec[T]) beside(doc *schemas.Doc) (other, own *avro.Schema, err error) {
+	if other, err = parse(doc); err == nil {
+		own, err = withUnitsOf(c.own, c.open, other)
+	}
+	return other, own, err
 }
 
 func (c *codec[T]) reader(doc *schemas.Doc) (schemas.Decoder[T], error) {
-	writer, err := parse(doc)
+	writer, own, err := c.beside(doc)
 	if err != nil {
 		return nil, err
 	}
-	resolved, err := resolve(writer, c.own)
+	resolved, err := resolve(writer, own)
 	return func(payload []byte) (v T, err error) {
 		cell := c.cells.Get().(*cell[T])
 		if err = decodeAll(resolved, payload, cell.target); err == nil {
@@ -72,13 +84,14 @@ func (c *codec[T]) reader(doc *schemas.Doc) (schemas.Decoder[T], error) {
 
 // writer converts values to another schema as a reader with that schema would.
 func (c *codec[T]) writer(doc *schemas.Doc) (schemas.Encoder[T], error) {
-	target, err := parse(doc)
-	if err != nil || shapeOf(target) == shapeOf(c.own) {
-		return c.encode, err
+	target, source, err := c.beside(doc)
+	encode := c.encoder(source)
+	if err != nil || shapeOf(target) == shapeOf(source) {
+		return encode, err
 	}
-	resolved, err := resolve(c.own, target)
+	resolved, err := resolve(source, target)
 	return func(dst []byte, v T) ([]byte, error) {
-		own, err := c.encode(dst, v)
+		own, err := encode(dst, v)
 		if err != nil {
 			return dst, err
 		}

@@ -9,13 +9,14 @@ import (
 
 	"github.com/twmb/avro"
 
+	"github.com/millrace/millrace/internal/nullable"
 	"github.com/millrace/millrace/internal/schemas"
 )
 
 // derive returns the schema of T. The library derives only structs, so T is a field of one.
 func derive[T any](name string) (*schemas.Doc, error) {
 	t, schemaFor := reflect.TypeFor[T](), avro.SchemaFor[struct{ Value T }]
-	if schemas.IsOpt(t) {
+	if nullable.IsOpt(t) {
 		schemaFor = avro.SchemaFor[T]
 	}
 	short := schemas.ShortName(name)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/millrace/millrace/internal/nullable"
 	"github.com/millrace/millrace/internal/schemas"
 )
 
@@ -36,7 +37,7 @@ func (e enclosing) schema(t reflect.Type, at string) object {
 	}
 	e[t] = at
 	defer delete(e, t)
-	if inner := schemas.Present(t); inner != t {
+	if inner := nullable.Present(t); inner != t {
 		return orNull(e.schema(inner, at))
 	}
 	if s := leaf(t); s != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/millrace/millrace/internal/nullable"
 	"github.com/millrace/millrace/internal/remote"
 	"github.com/millrace/millrace/internal/schemas"
 	"github.com/millrace/millrace/serde"
@@ -41,7 +42,7 @@ func Serde[T any](registry *schema.Registry, options ...schema.Option) serde.Ser
 }
 
 func format[T any](o *schemas.Options) (f schemas.Format[T], err error) {
-	c, t := codec[T]{plain: plain[T]()}, schemas.Present(reflect.TypeFor[T]())
+	c, t := codec[T]{plain: serde.JSON[T]()}, nullable.Present(reflect.TypeFor[T]())
 	if c.plain.Err != nil {
 		return f, c.plain.Err
 	}
@@ -64,12 +65,6 @@ func format[T any](o *schemas.Options) (f schemas.Format[T], err error) {
 		Record: cmp.Or(own.Title, name), Own: doc, IsNull: c.plain.IsNull, Plain: c.plain,
 		Reader: c.reader, Writer: c.writer, Shape: shape,
 	}, nil
-}
-
-func plain[T any]() serde.Serde[T] {
-	s := serde.JSON[T]()
-	s.IsNull = schemas.IsNull[T]()
-	return s
 }
 
 type codec[T any] struct {

@@ -38,6 +38,7 @@ public class Exchange {
         registry = args[1];
         GenericData.get().addLogicalTypeConversion(new Conversions.DecimalConversion());
         GenericData.get().addLogicalTypeConversion(new TimeConversions.TimestampMillisConversion());
+        GenericData.get().addLogicalTypeConversion(new TimeConversions.TimestampMicrosConversion());
         write(Map.of("bootstrap.servers", args[0]));
         read(Map.of("bootstrap.servers", args[0], "auto.offset.reset", "earliest"));
     }

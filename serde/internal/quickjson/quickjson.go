@@ -16,10 +16,13 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	jsonv1 "github.com/goccy/go-json"
 	"github.com/goccy/go-json/jsontext"
 	"github.com/goccy/go-json/v2"
+
+	"github.com/millrace/millrace/internal/nullable"
 )
 
 // Writing has the standard library's options for package serde: those of encoding/json, but for what serde.JSON lists.
@@ -97,6 +100,10 @@ func takes(t reflect.Type, seen map[reflect.Type]bool) bool {
 	seen[t] = true
 	if t == anyType || t == reflect.TypeFor[stdtext.Value]() {
 		return true
+	}
+	if nullable.IsOpt(t) { // this library calls its methods without options, which matter only inside other values
+		held := nullable.Present(t)
+		return held == reflect.TypeFor[time.Time]() || (held.Kind() <= reflect.Float64 || held.Kind() == reflect.String) && takes(held, seen)
 	}
 	if t == reflect.TypeFor[stdv1.Number]() || slices.ContainsFunc(streaming, reflect.PointerTo(t).Implements) {
 		return false

@@ -25,11 +25,11 @@ func (p *Plan) Read(src []byte, v reflect.Value) (rest []byte, ok bool) {
 	case asInt:
 		n, rest, err := msgp.ReadInt64Bytes(src)
 		v.SetInt(n)
-		return rest, err == nil
+		return rest, err == nil && v.Int() == n
 	case asUint:
 		n, rest, err := msgp.ReadUint64Bytes(src)
 		v.SetUint(n)
-		return rest, err == nil
+		return rest, err == nil && v.Uint() == n
 	case asFloat32:
 		f, rest, err := msgp.ReadFloat32Bytes(src)
 		v.SetFloat(float64(f))

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lossless
+
+import (
+	"encoding/binary"
+	"fmt"
+	"sync"
+	"time"
+)
+
+// The note of a zone begins with one of these. All but the first go on with the offset and a name.
+const (
+	zoneUTC   = 'u'
+	zoneLocal = 'l'
+	zoneFixed = 'f'
+	zoneNamed = 'n' // of the IANA database
+)
+
+// time notes or restores the zone of a time. The zero time has none.
+func (w *walk) time(t *time.Time, path uint64) {
+	switch {
+	case t.IsZero():
+	case w.restoring:
+		zone, ok := w.find(path)
+		if !ok {
+			zone = w.zone
+		}
+		if len(zone) > 0 {
+			*t, w.err = inZone(*t, zone, w.plan.format.isJSON())
+		}
+	default:
+		w.note(path, appendZone(w.texts, *t), true)
+		zone := w.notes[len(w.notes)-1].text
+		w.needed = w.needed || w.inKey || !w.plan.format.isJSON() || !textKeeps(*t, zone[0])
+		if w.inKey {
+			w.checkKey(*t, zone)
+		}
+	}
+}
+
+// checkKey fails for a key that the map would not find again. Go compares the address of a time's zone, and its
+// monotonic clock reading.
+func (w *walk) checkKey(t time.Time, zone []byte) {
+	if back, _ := inZone(t.Round(0), zone, false); any(back) != any(t) { // the zone was just written
+		w.err = fmt.Errorf("the time %v is the key of a map, which would not find it after a restart: use its UTC()", t)
+	}
+}
+
+func appendZone(dst []byte, t time.Time) []byte {
+	if t.Location() == time.UTC {
+		return append(dst, zoneUTC)
+	}
+	kind := byte(zoneFixed)
+	name, offset := t.Zone()
+	if t.Location() == time.Local {
+		kind, name = zoneLocal, ""
+	} else if start, end := t.ZoneBounds(); !start.IsZero() || !end.IsZero() {
+		kind, name = zoneNamed, t.Location().String()
+	}
+	return append(binary.AppendVarint(append(dst, kind), int64(offset)), name...)
+}
+
+// textKeeps reports whether t is read back from RFC 3339 in a zone with the same rules. Parsing chooses the local zone
+// where that has the offset.
+func textKeeps(t time.Time, kind byte) bool {
+	name, offset := t.Zone()
+	if kind == zoneFixed && name == "" {
+		_, local := t.Local().Zone()
+		return offset != local && offset != 0 && offset%60 == 0
+	}
+	return kind == zoneUTC || kind == zoneLocal && offset%60 == 0
+}
+
+// inZone returns t in the zone of a note. Where this machine lacks the zone or has other rules for it, the offset holds.
+func inZone(t time.Time, zone []byte, fromText bool) (time.Time, error) {
+	if zone[0] == zoneUTC {
+		return t.UTC(), nil
+	}
+	offset, size := binary.Varint(zone[1:])
+	if size <= 0 {
+		return t, errDamaged
+	}
+	if fromText { // RFC 3339 has cut the seconds off the offset
+		t = t.Add(-time.Duration(offset%60) * time.Second)
+	}
+	location := time.Local
+	if zone[0] != zoneLocal {
+		location = locations.of(zone, zone[1+size:], int(offset))
+	}
+	if _, has := t.In(location).Zone(); has != int(offset) {
+		location = time.FixedZone("", int(offset))
+	}
+	return t.In(location), nil
+}
+
+// A locationCache holds zones by their notes. Loading one reads a file.
+type locationCache struct {
+	mu     sync.RWMutex
+	byNote map[string]*time.Location
+}
+
+// mostLocations bounds the cache: offsets and names may come from the input.
+const mostLocations = 4096
+
+var locations = locationCache{byNote: map[string]*time.Location{}}
+
+func (c *locationCache) of(zone, name []byte, offset int) *time.Location {
+	c.mu.RLock()
+	location := c.byNote[string(zone)]
+	c.mu.RUnlock()
+	if location != nil {
+		return location
+	}
+	location = time.FixedZone(string(name), offset)
+	if zone[0] == zoneNamed {
+		if named, err := time.LoadLocation(string(name)); err == nil {
+			location = named
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.byNote) == mostLocations {
+		clear(c.byNote)
+	}
+	c.byNote[string(zone)] = location
+	return location
+}

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/form"
+)
+
+// FieldChanges are the differences between two versions of a type, in words.
+type FieldChanges struct {
+	Lost  []string // old values are not read whole
+	Grown []string // they are, but not the other way round
+}
+
+// EncodingsIn returns the encodings that a form uses.
+func EncodingsIn(all []EncodingDescription, of string) []EncodingDescription {
+	var used []EncodingDescription
+	for _, e := range all {
+		if len(e.Versions) > 0 && form.Uses(of, e.Name) {
+			used = append(used, e)
+		}
+	}
+	return used
+}
+
+// CompareFields compares the types that values were written as with those that they are read as, before any upgrade.
+// keys is the name of the encoding of a store's keys, or "": with a new field, a key does not find its old row.
+func CompareFields(was, is []EncodingDescription, keys string) (all FieldChanges) {
+	for _, now := range is {
+		for _, old := range was {
+			if n := len(old.Versions); n > 0 && n <= len(now.Versions) && slices.Contains(form.Readable(now.Name), old.Name) {
+				all.add(form.Latest(old.Name), old.Versions[n-1], now.Versions[n-1], now.Name == keys)
+			}
+		}
+	}
+	return all
+}
+
+// KeysIn returns the name of the encoding with which the encodings of a store begin, or "" if it is not among all.
+func KeysIn(all []EncodingDescription, encodings string) string {
+	for _, e := range all {
+		if strings.HasPrefix(encodings, e.Name+",") {
+			return e.Name
+		}
+	}
+	return ""
+}
+
+func (c *FieldChanges) add(encoding string, old, now map[string]string, isKey bool) {
+	both := map[string]string{}
+	maps.Copy(both, old)
+	maps.Copy(both, now)
+	for _, path := range slices.Sorted(maps.Keys(both)) {
+		parent := path[:max(0, strings.LastIndexAny(path, ".["))]
+		field := encoding
+		if path != "" {
+			field = "field " + strings.TrimPrefix(path, ".") + " of " + encoding
+		}
+		switch was, is := old[path], now[path]; {
+		case was == is, path != "" && old[parent] != now[parent]: // the parent tells
+		case was == "" && isKey:
+			c.Lost = append(c.Lost, field+" is new, so keys do not find their old rows")
+		case was == "":
+			c.Grown = append(c.Grown, field+" is new, and zero in old values")
+		case is == "":
+			c.Lost = append(c.Lost, field+" is dropped")
+		case widens(was, is):
+			c.Grown = append(c.Grown, fmt.Sprintf("%s widens from %s to %s", field, was, is))
+		default:
+			c.Lost = append(c.Lost, fmt.Sprintf("%s changes from %s to %s", field, was, is))
+		}
+	}
+}
+
+// wider lists the next types that hold all values of a type.
+var wider = map[string][]string{
+	"int8": {"int16"}, "int16": {"int32"}, "int32": {"int64"}, "float32": {"float64"},
+	"uint8": {"uint16", "int16"}, "uint16": {"uint32", "int32"}, "uint32": {"uint64", "int64"},
+}
+
+func widens(was, is string) bool {
+	return slices.ContainsFunc(wider[was], func(next string) bool { return next == is || widens(next, is) })
+}
+
+// StoreFields are the encodings of a store whose fields are known.
+type StoreFields struct {
+	Store, Changelog string
+	Encodings        []EncodingDescription
+	Keys             string // the name of that of the keys, if it is among them
+}
+
+// StoreFields lists the stores that have a changelog and an encoding with fields.
+func (p *Plan) StoreFields() (all []StoreFields) {
+	described := p.describeEncodings()
+	if len(described) == 0 {
+		return nil
+	}
+	for _, sub := range p.Subs {
+		for _, s := range sub.Stores {
+			serdes := s.Empty().Serdes()
+			if used := EncodingsIn(described, serdes); len(used) > 0 {
+				all = append(all, StoreFields{s.Name, p.Changelog(s.Name), used, KeysIn(used, serdes)})
+			}
+		}
+	}
+	return all
+}

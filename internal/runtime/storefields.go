@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package runtime
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/millrace/millrace/internal/form"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/layout"
+	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/task"
+)
+
+// These checks find changes of a store that its form does not show.
+
+// checkFields compares the fields of the stored types with those in the layout, and sets a.fields to what the next
+// layout says of them. An encoding stays in the layout for as long as its changelog exists: a version of the program that
+// has another one, or lacks the store, may never write a row.
+func (a *App) checkFields(was *layout.Layout, topics map[string]link.Topic) error {
+	stores := a.plan.StoreFields()
+	if a.layoutUnread != nil && len(stores) > 0 {
+		return fmt.Errorf("the fields of the stored types cannot be checked: read topic %s: %w", plan.LayoutTopic(a.plan.App), a.layoutUnread)
+	}
+	a.fields = map[string][]plan.EncodingDescription{}
+	if was != nil {
+		for changelog, encodings := range was.Fields {
+			if _, ok := topics[changelog]; ok {
+				a.fields[changelog] = encodings
+			}
+		}
+	}
+	var errs []error
+	for _, s := range stores {
+		earlier := slices.Clone(a.fields[s.Changelog])
+		switch lost := plan.CompareFields(earlier, s.Encodings, s.Keys).Lost; {
+		case len(lost) > 0 && a.cfg.OnStoreChange == RebuildStore:
+			a.log.Info("a store goes on with other fields", "store", s.Store, "changes", lost)
+			earlier = nil
+		case len(lost) > 0:
+			errs = append(errs, &StoreChangedError{App: a.plan.App, Store: s.Store, Changelog: s.Changelog, fields: lost})
+		}
+		earlier = slices.DeleteFunc(earlier, func(old plan.EncodingDescription) bool {
+			return slices.ContainsFunc(s.Encodings, func(now plan.EncodingDescription) bool { return now.Name == old.Name })
+		})
+		a.fields[s.Changelog] = append(earlier, s.Encodings...)
+	}
+	return errors.Join(errs...)
+}
+
+// zonedTime matches a time in JSON that is not in UTC.
+var zonedTime = regexp.MustCompile(`"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?[+-]\d\d:\d\d"`)
+
+// checkKeyZones rejects a store with rows that its keys would not find: JSON keys that were written with the zones of
+// their times, and are written in UTC from here on. It reads the changelog, once: the new form is committed afterwards.
+func (a *App) checkKeyZones(s *slot, o *openStore, was task.Form, log link.Range) error {
+	is := form.Of(o.store.Kind(), o.store.Serdes())
+	if a.cfg.OnStoreChange == RebuildStore || !form.HasKeysInUTC(is) {
+		return nil
+	}
+	if old, _ := form.Find(was.Hash, is); form.HasKeysInUTC(old) {
+		return nil
+	}
+	zoned := map[string]bool{}
+	err := link.Each(s.ctx, a.cluster.Read(o.log(), o.header.ChangelogID, log.Start, log.End), func(r *plan.Raw) error {
+		if r.Value == nil {
+			delete(zoned, string(r.Key))
+		} else if zonedTime.Match(r.Key) {
+			zoned[string(r.Key)] = true
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for key := range zoned {
+		return &StoreChangedError{App: a.plan.App, Store: o.store.Name(), Changelog: o.log().Topic, Task: s.id, Is: is, zonedKey: key}
+	}
+	return nil
+}

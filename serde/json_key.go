@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package serde
+
+import (
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/form"
+	"github.com/millrace/millrace/internal/nullable"
+)
+
+// JSONKey finds the serde for keys of T as [ForKey] does, but structs and arrays are
+// JSON: an object with the fields in their order. No field may be left out. Times are
+// written and read in UTC, so that an instant is one key in all zones.
+func JSONKey[T any]() (Serde[T], error) {
+	return find(true, func(t reflect.Type, key bool) (Serde[T], error) {
+		if _, err := shapeOf(t, key); err != nil {
+			return Serde[T]{}, err
+		}
+		c := newJSONCodec[T](key, nil)
+		if c.times = timesIn(t); c.times != nil {
+			c.name = form.KeysInUTC(c.name)
+		}
+		return Serde[T]{Name: c.name, Append: c.append, Decode: c.decode, Err: c.err}, c.err
+	})
+}
+
+// keyTimes are the ways to the times in a key: indexes of fields and of the elements of arrays.
+type keyTimes [][]int
+
+func timesIn(t reflect.Type) (all keyTimes) {
+	add := func(index int, inner keyTimes) {
+		for _, way := range inner {
+			all = append(all, slices.Concat([]int{index}, way))
+		}
+	}
+	switch {
+	case t == timeType:
+		return keyTimes{nil}
+	case ownJSON(t) && !nullable.IsOpt(t):
+	case t.Kind() == reflect.Array:
+		inner := timesIn(t.Elem())
+		for i := range t.Len() {
+			add(i, inner)
+		}
+	case t.Kind() == reflect.Struct:
+		for f := range t.Fields() {
+			if f.IsExported() || f.Anonymous {
+				add(f.Index[0], timesIn(f.Type))
+			}
+		}
+	}
+	return all
+}
+
+// toUTC changes the times in the key that p points to.
+func (all keyTimes) toUTC(p any) {
+	for _, way := range all {
+		v := reflect.ValueOf(p).Elem()
+		for _, index := range way {
+			if v.Kind() == reflect.Array {
+				v = v.Index(index)
+			} else {
+				v = v.Field(index)
+			}
+		}
+		t, _ := reflect.TypeAssert[*time.Time](v.Addr())
+		*t = t.UTC()
+	}
+}
