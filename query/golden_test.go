@@ -15,6 +15,7 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/internal/recorded"
@@ -74,6 +75,10 @@ func (v *vector) run(t *testing.T) {
 	in := topic.Of[string, opt.V[string]]("in")
 	ask := goldenTables[v.TopologyID](top, in)
 	i := start(t, top, millrace.Config{Partitions: 1})
+	uncompacted := []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("delete")}} // scripts have null keys
+	if _, err := kadm.NewClient(i.client).AlterTopicConfigs(t.Context(), uncompacted, "in"); err != nil {
+		t.Fatal(err)
+	}
 	var last int64
 	records := topic.Of[opt.V[string], opt.V[string]]("in").Keys(opt.Serde(serde.String))
 	for _, step := range v.Steps {
