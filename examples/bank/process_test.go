@@ -23,6 +23,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/processor"
 )
 
 // jobVar has the test's own binary run a job: the test starts itself as several processes.
