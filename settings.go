@@ -69,6 +69,7 @@ func (s *settings) flags() *flag.FlagSet {
 	f.Var((*span)(&e.SourceIdleness), "source-idleness", "let windows close without new records, after this `time` without any (default never)")
 	f.Var((*span)(&e.MaxAhead), "max-ahead", "refuse records that are dated ahead of the clock by more than this `time` (default take them)")
 	f.BoolVar(&e.SkipDeletedInput, "skip-deleted-input", e.SkipDeletedInput, "go on where input was deleted before it was read; the results then lack it")
+	f.BoolVar(&e.WriteExpiredResults, "write-expired-results", e.WriteExpiredResults, "write results that are older than their topic's retention, although the cluster may delete them at once")
 	f.Var((*span)(&e.SessionTimeout), "session-timeout", "`time` that the tasks wait for an instance that is silent (default 45s)")
 	f.StringVar(&e.InstanceID, "instance-id", e.InstanceID, "`name` by which the group knows this instance again (default one kept in the data folder)")
 	f.BoolVar(&e.StayOnClose, "stay-on-close", e.StayOnClose, "when this instance ends, let its tasks wait for it: for updates that restart it at once")

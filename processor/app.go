@@ -144,6 +144,10 @@ var ErrNotCommitted = runtime.ErrNotCommitted
 // See Config.SkipDeletedInput.
 var ErrInputDeleted = runtime.ErrInputDeleted
 
+// ErrExpiredResult says that a result is older than the retention of its topic, on a cluster that would delete it at once.
+// See Config.WriteExpiredResults.
+var ErrExpiredResult = task.ErrExpiredResult
+
 // ErrOffsetsLost says that an application has state, but that its group's committed offsets are lost,
 // and that the state does not tell where it stands: it was written by a version that did not note it.
 var ErrOffsetsLost = runtime.ErrOffsetsLost
@@ -245,7 +249,7 @@ func (c Config) runtime() runtime.Config {
 		SessionTimeout: c.SessionTimeout, Instance: c.InstanceID, Stay: c.StayOnClose, Address: c.Address, QueryAddress: c.Queries.Address, TopicsInterval: c.TopicsInterval,
 		MaxTaskIdle: c.MaxTaskIdle, SourceIdleness: c.SourceIdleness, EmitInterval: c.EmitInterval, MaxAhead: c.MaxAhead, Policies: c.Policies(), Trace: c.Trace,
 		Interceptors: slices.Clone(c.Interceptors),
-		OnFailure:    c.OnFailure, OnStoreChange: c.OnStoreChange, SkipDeletedInput: c.SkipDeletedInput,
+		OnFailure:    c.OnFailure, OnStoreChange: c.OnStoreChange, SkipDeletedInput: c.SkipDeletedInput, WriteExpiredResults: c.WriteExpiredResults,
 		Standbys: c.Standbys, Rack: c.Rack, Warmups: c.Warmups, AcceptableLag: c.AcceptableLag,
 		Listener: c.Listener, Log: c.Logger, TakeOverWithout: slices.Clone(c.TakeOverWithout),
 	}

@@ -116,6 +116,10 @@ type Config struct {
 	// had read them. The source continues as it begins: at the oldest record, unless it has another option.
 	// Default: the application ends with [ErrInputDeleted], because its results would lack those records.
 	SkipDeletedInput bool
+	// WriteExpiredResults writes results and dead letters that are older than the retention of their topic, although Apache
+	// Kafka may delete them at once. The bundled broker keeps them, and does not need this.
+	// Default: the application ends with [ErrExpiredResult].
+	WriteExpiredResults bool
 	// EmitInterval is the shortest time, by the time of day, between two looks of a step
 	// for results that are due by stream time: of windows that are emitted on close, of
 	// records that left and outer joins wait with. 0: it looks at each record, so that

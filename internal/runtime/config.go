@@ -88,6 +88,8 @@ type Config struct {
 
 	// SkipDeletedInput goes on where input was deleted before it was read, instead of failing with ErrInputDeleted.
 	SkipDeletedInput bool
+	// WriteExpiredResults writes results that are older than their topic's retention, instead of failing with task.ErrExpiredResult.
+	WriteExpiredResults bool
 
 	// EmitInterval is the shortest time between two looks of an operator for results
 	// that are due by stream time: of windows on close, of joins. 0: at each record.

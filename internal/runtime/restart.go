@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/internal/remote"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/task"
 )
 
 // Bounds of the wait before tasks are started again, and how long without a failure
@@ -52,7 +53,7 @@ func (w *worker) failed(err error) {
 
 // retryable tells whether a failure may be over when the tasks are started again.
 func retryable(err error) bool {
-	for _, ends := range []error{link.ErrFenced, link.ErrClosed, context.Canceled, ErrOffsetsLost, ErrNotCommitted, ErrInputDeleted, ErrTopicDeleted} {
+	for _, ends := range []error{link.ErrFenced, link.ErrClosed, context.Canceled, ErrOffsetsLost, ErrNotCommitted, ErrInputDeleted, task.ErrExpiredResult, ErrTopicDeleted} {
 		if errors.Is(err, ends) {
 			return false
 		}

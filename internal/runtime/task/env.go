@@ -46,7 +46,7 @@ func (t *Task) way(sink *plan.Node, topic string, partition int32) plan.Output {
 	if !ok {
 		return t.cfg.Out.Output(topic)
 	}
-	return out.OutputOf(Way{
+	return t.output(out, Way{
 		Topic: topic, Partition: partition, KeySuffix: sink.KeySuffix,
 		Refused: func(r Refused) (func() error, error) { return t.turnedDown(sink, r) },
 	})

@@ -44,7 +44,7 @@ func (t *Task) letters(topic string) plan.Output {
 	}
 	var out plan.Output
 	if ways, ok := t.cfg.Out.(SinkOutputs); ok {
-		out = ways.OutputOf(Way{Topic: topic, Partition: AnyPartition, Refused: func(r Refused) (func() error, error) {
+		out = t.output(ways, Way{Topic: topic, Partition: AnyPartition, Refused: func(r Refused) (func() error, error) {
 			return func() error {
 				if !r.TooNew || r.Record.Timestamp <= t.now {
 					return fmt.Errorf("write a dead letter to %s: %w", r.Partition, r.Err)

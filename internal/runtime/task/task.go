@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
@@ -169,6 +170,8 @@ type Config struct {
 
 	// MaxAhead is how far, in ms, the time of a record may be ahead of the time of day. 0: any.
 	MaxAhead int64
+	// Retentions are those of the output topics that delete records by their timestamps.
+	Retentions map[string]time.Duration
 
 	// Times gets the time that records take in each step. Nil: no record is timed.
 	Times *StepTimes
