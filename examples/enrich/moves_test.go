@@ -53,7 +53,7 @@ func TestMain(m *testing.M) {
 
 // TestOrdersAreEnrichedThroughMoves has instances join and leave while orders come: each
 // order is enriched once. One is killed and does not come back: its tasks move when its
-// session ends, and orders are enriched twice only if they were read and not committed.
+// session ends.
 func TestOrdersAreEnrichedThroughMoves(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs processes")
@@ -84,18 +84,16 @@ func throughMoves(s *shop) {
 	fourth := s.start("fourth")
 	s.until("one that has come late works", s.share("first", "third", "fourth"), first, third, fourth)
 	s.settle(first, third, fourth)
-	s.check(nil)
+	s.check()
 
 	s.order(1000)
 	s.until("each partition has more that is committed", s.moved(), first, third, fourth)
-	owned := s.assigned()["third"]
 	third.kill()
-	left := s.left(owned)
 	s.until("the tasks of the one that was killed work", s.share("first", "fourth"), first, fourth)
 	s.settle(first, fourth)
 	first.leave()
 	fourth.leave()
-	s.check(left)
+	s.check()
 }
 
 // A shop sends orders and looks at what becomes of them.
@@ -286,27 +284,10 @@ func (s *shop) assigned() map[string][]int32 {
 	return by
 }
 
-// left says which orders one that was killed may have read and not committed: those in
-// its partitions, sent by now. Where its session has ended already, who took them over may
-// have committed more, and only what was sent is known.
-func (s *shop) left(owned []int32) map[int]bool {
+// check reads what has come of the orders: each is enriched, rightly, and once.
+func (s *shop) check() {
 	s.t.Helper()
-	at := s.committed()
-	_, member := s.assigned()["third"]
-	left := map[int]bool{}
-	for n, r := range s.sent {
-		for _, p := range owned {
-			left[n] = left[n] || r.Partition == p && (r.Offset >= at[p] || !member)
-		}
-	}
-	return left
-}
-
-// check reads what has come of the orders: each is enriched, rightly, and once, but for
-// those that may have been read again.
-func (s *shop) check(again map[int]bool) {
-	s.t.Helper()
-	seen, twice := make([]int, len(s.sent)), 0
+	seen := make([]int, len(s.sent))
 	for _, r := range s.enriched() {
 		_, rest, _ := strings.Cut(string(r.Value), ": ")
 		number, _, _ := strings.Cut(rest, " x ")
@@ -314,25 +295,13 @@ func (s *shop) check(again map[int]bool) {
 		if err != nil || n < 0 || n >= len(seen) || string(r.Value) != want(n) || string(r.Key) != string(s.sent[n].Key) {
 			s.t.Fatalf("%s: %q is no enriched order", r.Key, r.Value)
 		}
-		if seen[n]++; seen[n] > 1 {
-			twice++
-			if !again[n] {
-				s.t.Errorf("order %d, offset %d of partition %d, is enriched %d times", n, s.sent[n].Offset, s.sent[n].Partition, seen[n])
-			}
-		}
+		seen[n]++
 	}
 	for n, times := range seen {
-		if times == 0 {
-			s.t.Errorf("order %d, offset %d of partition %d, is not enriched", n, s.sent[n].Offset, s.sent[n].Partition)
+		if times != 1 {
+			s.t.Errorf("order %d, offset %d of partition %d, is enriched %d times", n, s.sent[n].Offset, s.sent[n].Partition, times)
 		}
 	}
-	read := 0
-	for _, is := range again {
-		if is {
-			read++
-		}
-	}
-	s.t.Logf("%d orders, %d enriched twice of at most %d", len(seen), twice, read)
 }
 
 func (s *shop) enriched() []*kgo.Record {
@@ -341,20 +310,28 @@ func (s *shop) enriched() []*kgo.Record {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	total := 0
-	ends.Each(func(o kadm.ListedOffset) { total += int(o.Offset) })
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.addr), kgo.ConsumeTopics(Enriched.Name()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	unread := map[int32]int64{}
+	ends.Each(func(o kadm.ListedOffset) { unread[o.Partition] = o.Offset })
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.addr), kgo.ConsumeTopics(Enriched.Name()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	defer client.Close()
 	var all []*kgo.Record
-	for ctx := s.bounded(); len(all) < total; {
+	for ctx := s.bounded(); len(unread) > 0; {
 		fetches := client.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
 			s.t.Fatal(err)
 		}
-		all = append(all, fetches.Records()...)
+		for r := range fetches.RecordsAll() {
+			if !r.Attrs.IsControl() {
+				all = append(all, r)
+			}
+			if r.Offset+1 >= unread[r.Partition] {
+				delete(unread, r.Partition)
+			}
+		}
 	}
 	return all
 }

@@ -111,7 +111,7 @@ func (c *cluster) listed(t *testing.T, listed kadm.ListedOffsets, err error) off
 	return o
 }
 
-// read calls each with all records of a topic, in order in each partition.
+// read calls each with all committed records of a topic, in order in each partition.
 func (c *cluster) read(t *testing.T, topic string, each func(*kgo.Record)) {
 	t.Helper()
 	starts, ends := c.starts(t, topic), c.ends(t, topic)
@@ -124,6 +124,7 @@ func (c *cluster) read(t *testing.T, topic string, each func(*kgo.Record)) {
 	client, err := kgo.NewClient(append(c.opts,
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}),
 		kgo.KeepControlRecords(), // so that the last offset is seen, whatever it is
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 	)...)
 	if err != nil {
 		t.Fatal(err)
@@ -145,45 +146,6 @@ func (c *cluster) read(t *testing.T, topic string, each func(*kgo.Record)) {
 			}
 		}
 	}
-}
-
-// A linesIndex is what is in the lines topic: the lines, and for each partition
-// and offset how many words are in the lines before it.
-type linesIndex struct {
-	lines  bag
-	before map[int32][]int64
-}
-
-func (c *cluster) indexLines(t *testing.T) linesIndex {
-	t.Helper()
-	x := linesIndex{before: map[int32][]int64{}}
-	c.read(t, Lines.Name(), func(r *kgo.Record) {
-		x.lines.add(r.Value)
-		sums := x.before[r.Partition]
-		if sums == nil {
-			sums = []int64{0}
-		}
-		if int64(len(sums)-1) != r.Offset {
-			t.Fatalf("lines, partition %d: offset %d comes after %d others", r.Partition, r.Offset, len(sums)-1)
-		}
-		n := sums[len(sums)-1]
-		for range words(string(r.Value)) {
-			n++
-		}
-		x.before[r.Partition] = append(sums, n)
-	})
-	return x
-}
-
-// words counts the words in a partition's lines from one offset up to another.
-func (x linesIndex) words(num int32, from, to int64) int64 {
-	sums := x.before[num]
-	if len(sums) == 0 {
-		return 0
-	}
-	last := int64(len(sums) - 1)
-	from = min(max(from, 0), last)
-	return sums[min(max(to, from), last)] - sums[from]
 }
 
 // clean removes what earlier tests have left on a cluster that tests share.

@@ -4,12 +4,13 @@ package main
 
 import (
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const (
@@ -34,7 +35,6 @@ type job struct {
 	brokers string // of a broker beside; "": it runs in the process
 	runs    int
 	kills   []kill
-	stride  map[string]int64 // records of a topic taken at most between two samples
 }
 
 // A kill is what is known of one.
@@ -48,7 +48,6 @@ func newJob(t *testing.T, brokers string) *job {
 	t.Helper()
 	return &job{
 		t: t, rng: newRand(t), corpus: newCorpus(t, 7, corpusBytes()), data: t.TempDir(), brokers: brokers,
-		stride: map[string]int64{},
 	}
 }
 
@@ -152,7 +151,6 @@ func (j *job) note(p *process, tr *track) kill {
 	t := j.t
 	t.Helper()
 	k := kill{last: tr.last(t)}
-	j.strides(tr)
 	j.look(func(c *cluster) {
 		k.committed, k.ends = c.committed(t), c.ends(t, Lines.Name(), wordsTopic)
 	})
@@ -196,83 +194,28 @@ func (j *job) reread(p *process, tr *track, k kill) {
 func (j *job) finish() map[string]int64 {
 	j.t.Helper()
 	out := filepath.Join(j.t.TempDir(), "counts")
-	p, tr := j.run(len(j.corpus.files), "--out", out)
+	p, _ := j.run(len(j.corpus.files), "--out", out)
 	p.finish(j.t, finishBound)
-	j.strides(tr)
 	return readCounts(j.t, out)
 }
 
-// check compares the end with the truth: nothing is lost, and what is counted
-// twice is no more than what was read again.
+// check compares the end with the truth: each line was fed once, and each word counted once.
 func (j *job) check(c *cluster, counts map[string]int64) {
 	t := j.t
 	t.Helper()
-	index := c.indexLines(t)
-	if index.lines != j.corpus.lines {
-		t.Errorf("the lines topic holds %d lines, want each of %d once", index.lines.n, j.corpus.lines.n)
+	var lines bag
+	c.read(t, Lines.Name(), func(r *kgo.Record) { lines.add(r.Value) })
+	if lines != j.corpus.lines {
+		t.Errorf("the lines topic holds %d lines, want each of %d once", lines.n, j.corpus.lines.n)
 	}
-	for word, n := range j.corpus.counts {
-		if counts[word] < n {
-			t.Errorf("count of %q = %d, and there are %d", word, counts[word], n)
-		}
-	}
-	for word := range counts {
-		if j.corpus.counts[word] == 0 {
-			t.Errorf("counted %q, which is no word of the text", word)
-		}
-	}
-	// A line that is read again sends its words again; a word that is read again is
-	// counted again.
-	sent, counted := c.ends(t, wordsTopic).of(wordsTopic), sumOf(counts)
-	againSent, againCounted := j.readAgain(index)
-	t.Logf("%d words in the text; %d sent, %d too many of at most %d; %d counted, %d too many of at most %d",
-		j.corpus.words, sent, sent-j.corpus.words, againSent, counted, counted-sent, againCounted)
-	if over := sent - j.corpus.words; over < 0 || over > againSent {
-		t.Errorf("%d words too many were sent, and at most %d were in lines that were read again", over, againSent)
-	}
-	if over := counted - sent; over < 0 || over > againCounted {
-		t.Errorf("%d words too many were counted, and at most %d were read again", over, againCounted)
-	}
+	sameCounts(t, "output", counts, j.corpus.counts)
 	folded := c.fold(t)
 	meta, err := c.admin.BrokerMetadata(bounded(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	sameStores(t, storesIn(t, j.data, meta.Cluster), folded)
-	if got := countsIn(t, folded); !maps.Equal(got, counts) {
-		t.Errorf("the changelog folds to %d words, sum %d; the output to %d, sum %d", len(got), sumOf(got), len(counts), counted)
-	}
-}
-
-// strides takes the strides of a run that has ended into account.
-func (j *job) strides(tr *track) {
-	tr.last(j.t)
-	for _, topic := range []string{Lines.Name(), wordsTopic} {
-		j.stride[topic] = max(j.stride[topic], tr.stride(topic))
-	}
-}
-
-// readAgain sums over all kills what was read beyond the committed offsets: the
-// words in such lines, and such words. A process goes on after its last sample, for
-// less than twice what it ever did between two, and never beyond the end.
-func (j *job) readAgain(index linesIndex) (sent, counted int64) {
-	for _, k := range j.kills {
-		read := k.last.positions()
-		var lines, words, linesLeft, wordsLeft int64
-		for p, end := range k.ends {
-			from := max(k.committed[p], 0)
-			if p.topic == Lines.Name() {
-				lines += index.words(p.num, from, read[p])
-				linesLeft += index.words(p.num, from, end)
-			} else {
-				words += max(read[p]-from, 0)
-				wordsLeft += end - from
-			}
-		}
-		sent += min(lines+2*j.stride[Lines.Name()]*maxWords, linesLeft)
-		counted += min(words+2*j.stride[wordsTopic], wordsLeft)
-	}
-	return sent, counted
+	sameCounts(t, "changelog", countsIn(t, folded), counts)
 }
 
 // TestBrokerKilledAgainAndAgain kills -9 the broker beside a program that goes on: it
@@ -297,7 +240,6 @@ func TestBrokerKilledAgainAndAgain(t *testing.T) {
 		b.kill()
 		last := tr.last(t)
 		b, _ = startBroker(t, data, addr)
-		j.kills = append(j.kills, kill{last: last, committed: last.committed(), ends: reach(t, addr).ends(t, Lines.Name(), wordsTopic)})
 		before = last.committed().work()
 		t.Logf("kill %d: %s, %d of about %d records committed", n+1, last.State, before, total)
 	}
@@ -307,8 +249,5 @@ func TestBrokerKilledAgainAndAgain(t *testing.T) {
 	}, p)
 	p.signal(t, os.Interrupt)
 	p.finish(t, patience)
-	j.strides(tr)
-	counts := j.finish()
-	sameCounts(t, "output", counts, j.corpus.counts)
-	j.check(reach(t, addr), counts)
+	j.check(reach(t, addr), j.finish())
 }

@@ -17,8 +17,7 @@ import (
 
 // TestTasksThatStayGoOn has instances join, leave and die in the middle of the work, the
 // last one without coming back: its tasks move when its session ends. Tasks that do not
-// move are never stopped. The counts are right, but for what the killed one had read and
-// not committed.
+// move are never stopped. The counts are right.
 //
 // That they are not even held up shows in a rebalance that cannot end: one of the members
 // is stopped (SIGSTOP) while another one joins, and is woken once each task of the third
@@ -69,10 +68,8 @@ func tasksThatStay(t *testing.T, addr string) {
 		second = newInstance(t, nil, addr)
 		m.shared(first, second, m.third)
 	})
-	j := &job{t: t, corpus: text, brokers: addr, stride: map[string]int64{}}
 	m.event("a kill, until the session has ended", func() {
 		m.third.p.kill()
-		m.note(j, m.third)
 		m.shared(first, second)
 	})
 
@@ -81,7 +78,7 @@ func tasksThatStay(t *testing.T, addr string) {
 	first.p.finish(t, finishBound)
 	second.p.signal(t, os.Interrupt)
 	second.p.finish(t, patience)
-	atMost(t, j, c, readCounts(t, out))
+	sameCounts(t, "output", readCounts(t, out), text.counts)
 }
 
 // moves watches the first instance while others come and go.
@@ -178,18 +175,6 @@ func (m *moves) waiting() bool { return m.described().State == "PreparingRebalan
 func (m *moves) described() kadm.DescribedGroup {
 	m.t.Helper()
 	return m.c.describeGroup(m.t)
-}
-
-// note finds out what the kill has left. Where its session has ended already, others may
-// have committed more: what the killed one had seen committed counts.
-func (m *moves) note(j *job, killed *instance) {
-	m.t.Helper()
-	k := j.note(killed.p, killed.tr)
-	if len(m.described().Members) < 3 {
-		for in := range k.last.inputs() {
-			k.committed[part{in.Topic, in.Partition}] = in.Committed
-		}
-	}
 }
 
 // goneOn lists the tasks that have processed more than in an earlier sample.

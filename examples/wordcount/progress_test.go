@@ -128,24 +128,6 @@ func (tr *track) gap() time.Duration {
 	return time.Duration(gap) * time.Millisecond
 }
 
-// stride is how many records of a topic the process took at most between two
-// samples, all its tasks together.
-func (tr *track) stride(topic string) int64 {
-	var most int64
-	before := offsets{}
-	for _, s := range tr.samples {
-		now, step := s.positions(), int64(0)
-		for p, n := range now {
-			if b, ok := before[p]; ok && b >= 0 && p.topic == topic {
-				step += n - b
-			}
-		}
-		most = max(most, step)
-		before = now
-	}
-	return most
-}
-
 // since is when the track first saw an input beyond an offset.
 func (tr *track) since(p part, offset int64) (time.Time, bool) {
 	for _, s := range tr.samples {

@@ -19,7 +19,7 @@ import (
 // work, each within its session: one that is interrupted and stays a member, known by
 // the id in its folder, and one that is killed and comes back by its name alone, with an
 // empty folder. No task moves, and those of the others are never stopped. The counts are
-// right, but for what the killed one had read and not committed.
+// right.
 func TestRestartsInTurnMoveNoTask(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs processes")
@@ -67,9 +67,7 @@ func restartsInTurn(t *testing.T, addr string) {
 	sameTasks(t, "an instance that was interrupted is back", before, c.assigned(t), marks)
 
 	marks = []mark{first.mark(), second.mark()}
-	j := &job{t: t, corpus: text, brokers: addr, stride: map[string]int64{}}
 	third.p.kill()
-	j.note(third.p, third.tr)
 	feed.until("the others go on", func() bool { return marks[0].beyond() && marks[1].beyond() }, first.p, second.p)
 	third = newInstance(t, nil, addr, "--instance", "third")
 	feed.until("the third instance runs its tasks again", func() bool { return third.runs() == shares[2] && third.counts() }, first.p, second.p, third.p)
@@ -83,7 +81,7 @@ func restartsInTurn(t *testing.T, addr string) {
 		i.p.signal(t, os.Interrupt)
 		i.p.finish(t, patience)
 	}
-	atMost(t, j, c, readCounts(t, out))
+	sameCounts(t, "output", readCounts(t, out), text.counts)
 }
 
 // runs counts the tasks that an instance runs.
@@ -181,20 +179,4 @@ func (c *cluster) assigned(t *testing.T) map[string][]string {
 		slices.Sort(by[id])
 	}
 	return by
-}
-
-// atMost holds the counts against the truth, and against what was read again.
-func atMost(t *testing.T, j *job, c *cluster, counts map[string]int64) {
-	t.Helper()
-	for word, n := range j.corpus.counts {
-		if counts[word] < n {
-			t.Errorf("count of %q = %d, and there are %d", word, counts[word], n)
-		}
-	}
-	sent, counted := j.readAgain(c.indexLines(t))
-	over := sumOf(counts) - j.corpus.words
-	t.Logf("%d words in the text, %d counted too often of at most %d", j.corpus.words, over, sent+counted)
-	if over > sent+counted {
-		t.Errorf("%d words too many are counted, and at most %d were read again", over, sent+counted)
-	}
 }

@@ -39,6 +39,7 @@ func newResults(i *millrace.Instance) (*results, error) {
 	client, err := i.NewClient(
 		kgo.ConsumeTopics(Counts.Name()),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.KeepControlRecords(), // a partition ends with the marker of a transaction
 	)
 	if err != nil {
 		return nil, err
@@ -68,6 +69,10 @@ func (r *results) take(fetches kgo.Fetches) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for rec := range fetches.RecordsAll() {
+		r.next[rec.Partition] = rec.Offset + 1
+		if rec.Attrs.IsControl() {
+			continue
+		}
 		n, err := Counts.ValueSerde().Decode(rec.Value)
 		if err != nil {
 			return fmt.Errorf("%s, partition %d, offset %d: %w", rec.Topic, rec.Partition, rec.Offset, err)
@@ -75,7 +80,6 @@ func (r *results) take(fetches kgo.Fetches) error {
 		word := string(rec.Key)
 		r.sum += n - r.counts[word]
 		r.counts[word] = n
-		r.next[rec.Partition] = rec.Offset + 1
 	}
 	return nil
 }

@@ -24,6 +24,7 @@ type stamped struct {
 type held struct {
 	counts   map[string]stamped
 	position int64 // next offset of the changelog
+	end      int64 // of a changelog, behind its last marker
 }
 
 // storesIn reads the stores that an instance has left in its data directory for
@@ -87,9 +88,12 @@ func (c *cluster) fold(t *testing.T) map[int32]held {
 	t.Helper()
 	folded := map[int32]held{}
 	for p, end := range c.ends(t, changelog) {
-		folded[p.num] = held{map[string]stamped{}, end}
+		folded[p.num] = held{counts: map[string]stamped{}, end: end}
 	}
 	c.read(t, changelog, func(r *kgo.Record) {
+		h := folded[r.Partition]
+		h.position = r.Offset + 1
+		folded[r.Partition] = h
 		if r.Value == nil {
 			delete(folded[r.Partition].counts, string(r.Key))
 			return
@@ -108,8 +112,8 @@ func sameStores(t *testing.T, stores, folded map[int32]held) {
 	t.Helper()
 	for num, want := range folded {
 		got := stores[num]
-		if got.position != want.position {
-			t.Errorf("store of partition %d: its position is %d, and the changelog ends at %d", num, got.position, want.position)
+		if got.position < want.position || got.position > want.end {
+			t.Errorf("store of partition %d: its position is %d; the changelog's records end at %d, its markers at %d", num, got.position, want.position, want.end)
 		}
 		wrong := 0
 		for word, w := range want.counts {

@@ -27,6 +27,8 @@ for program in clickstream enrich hello lateness sensors wordcount; do
 		esac
 	done
 done
+# The upgrade step of a program that waits for a record at the end offset of its output.
+sed -i 's/CommitInterval: f.commit,/Guarantee: processor.AtLeastOnce, &/' "$here/programs/wordcount/main.go"
 keep "$1/examples/internal/live/live.go" live live.go
 for pkg in agg opt serde topic; do
 	keep "$1/$pkg/example_test.go" "examples/$pkg" example.go

@@ -94,7 +94,7 @@ func run(ctx context.Context, f flags, stdin io.Reader, stdout io.Writer) (err e
 	cfg := millrace.Config{
 		Data: f.data, Listen: f.listen, Partitions: int32(f.partitions),
 		Engine: processor.Config{
-			CommitInterval: f.commit, InstanceID: f.instance, StayOnClose: f.stay, SessionTimeout: f.session, Logger: logger(f.verbose),
+			Guarantee: processor.AtLeastOnce, CommitInterval: f.commit, InstanceID: f.instance, StayOnClose: f.stay, SessionTimeout: f.session, Logger: logger(f.verbose),
 		},
 	}
 	if f.brokers != "" {
