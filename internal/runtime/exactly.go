@@ -116,12 +116,9 @@ const coordinatorPatience = 10 * time.Second
 // explainWait returns the reason why the cluster can have no transaction coordinator, or nil when ctx ends. Without such a
 // reason the coordinator is slow or unreachable, and is waited for like any broker.
 func (a *App) explainWait(ctx context.Context) error {
-	for waited := coordinatorPatience; link.Pause(ctx, coordinatorPatience) == nil; waited += coordinatorPatience {
+	for link.Pause(ctx, coordinatorPatience) == nil {
 		if err := a.cluster.CheckTransactionLog(ctx, a.transactions+"0"); errors.Is(err, link.ErrNoTransactions) {
 			return err
-		}
-		if waited%time.Minute == coordinatorPatience && ctx.Err() == nil {
-			a.log.Warn("waiting for a transaction coordinator, which exactly-once needs", "waited", waited)
 		}
 	}
 	return nil
