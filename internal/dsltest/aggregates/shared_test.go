@@ -35,7 +35,9 @@ func basketOf(n int64) *basket { return &basket{[]int64{n}, map[int64]int64{n % 
 func empty() *basket { return &basket{Counts: map[int64]int64{}} }
 
 func intoFirst(a, b *basket) *basket {
-	a.Items = append(a.Items, b.Items...)
+	if a.Items = append(a.Items, b.Items...); len(a.Items) > 10_000 { // shared baskets double with each record
+		panic("a basket has more items than there were records")
+	}
 	for item, n := range b.Counts {
 		a.Counts[item] += n
 	}
