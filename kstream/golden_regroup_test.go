@@ -145,7 +145,7 @@ var goldenRegrouped = map[string]func(params) goldenTopology{
 	"window_table_regroup": goldenStore[int64]("st2", func(t *processor.Topology) {
 		stream(t, "in").GroupByKey().Windowed(window.Tumbling(ms(10)).Grace(ms(5))).Count("st").
 			GroupBy("rp", func(k window.Key[text], _ int64) text { return opt.Some("w" + strconv.FormatInt(k.Start, 10)) }).
-			Aggregate("st2", agg.Sum(func(n int64) int64 { return n })).To(topic.Of[text, int64]("out"))
+			Aggregate("st2", agg.Sum(func(n int64) int64 { return n }), ktable.NoExpiry()).To(topic.Of[text, int64]("out"))
 	}),
 	"suppress_top": goldenStore[string]("last", func(t *processor.Topology) {
 		in := stream(t, "in")

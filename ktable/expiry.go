@@ -27,6 +27,12 @@ func Expire(life time.Duration) Option {
 	return optionFunc(func(o *tableOptions) { o.life = opt.Some(life) })
 }
 
+// NoExpiry keeps the groups of a table of windows for good, as all-time totals need. An aggregation of such groups needs
+// either this option or [Expire]: a window ends without a deletion, so a group per window would never go.
+func NoExpiry() Option {
+	return optionFunc(func(o *tableOptions) { o.forever = true })
+}
+
 // expiry adds the step that deletes the expired rows of a store, if they have a life. It is called before the step
 // that takes in into the store is added, so that it gets each record first. tells says whether the step sends deletions
 // on. The function that it returns adds them to the table.

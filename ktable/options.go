@@ -26,6 +26,7 @@ type tableOptions struct {
 	empty   any                  // a func(A) bool of the table's value type
 	history opt.V[time.Duration] // of Versioned
 	life    opt.V[time.Duration] // of Expire
+	forever bool                 // NoExpiry
 
 	partitioner topic.Partitioner
 }

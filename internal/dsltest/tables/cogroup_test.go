@@ -106,5 +106,5 @@ func TestGroupsOfCountWindowsKeepNoCopyOfTheRows(t *testing.T) {
 func regrouped[K any](t *ktable.KTable[K, string]) {
 	written(t, "rows")
 	t.GroupBy("groups", func(_ K, v string) string { return v[:1] }).
-		Aggregate("groups", members, ktable.DeleteIf(func(a string) bool { return a == "" })).To(named("groups"))
+		Aggregate("groups", members, ktable.NoExpiry(), ktable.DeleteIf(func(a string) bool { return a == "" })).To(named("groups"))
 }

@@ -17,11 +17,15 @@ func TestOptionsThatMakeNoSenseAreErrors(t *testing.T) {
 	type stream = *kstream.KStream[string, string]
 	versions, expiry := ktable.Versioned(time.Hour), ktable.Expire(time.Hour)
 	for want, define := range map[string]func(s stream){
-		"a history of 0s":                        func(s stream) { s.ToTable("t", ktable.Versioned(0)) },
-		"can't expire after -1s":                 func(s stream) { s.ToTable("t", ktable.Expire(-time.Second)) },
-		"Expire is not for a table with vers":    func(s stream) { s.ToTable("t", versions, expiry) },
-		"Expire is not for windows":              func(s stream) { s.GroupByKey().Windowed(window.Tumbling(time.Hour)).Reduce("t", concat, expiry) },
-		"Expire is not for groups":               func(s stream) { s.ToTable("t").GroupBy("g", first).Aggregate("g", members, expiry) },
+		"a history of 0s":                     func(s stream) { s.ToTable("t", ktable.Versioned(0)) },
+		"can't expire after -1s":              func(s stream) { s.ToTable("t", ktable.Expire(-time.Second)) },
+		"Expire is not for a table with vers": func(s stream) { s.ToTable("t", versions, expiry) },
+		"Expire is not for windows":           func(s stream) { s.GroupByKey().Windowed(window.Tumbling(time.Hour)).Reduce("t", concat, expiry) },
+		"Expire is not for groups":            func(s stream) { s.ToTable("t").GroupBy("g", first).Aggregate("g", members, expiry) },
+		"their groups would pile up": func(s stream) {
+			s.GroupByKey().Windowed(window.Tumbling(time.Hour)).Reduce("t", concat).
+				GroupBy("g", func(w window.Key[string], _ string) string { return w.Key }).Aggregate("g", members)
+		},
 		"Versioned is not for a table that is":   func(s stream) { s.ToTable("t").Filter(even, versions) },
 		"is not for a join without":              func(s stream) { s.ToTable("t").Join(s.ToTable("u"), both, expiry) },
 		"Grace is for a table with versions":     func(s stream) { s.JoinTable(s.ToTable("t"), both, kstream.Grace(time.Second)) },

@@ -156,7 +156,7 @@ func write[W any](table *ktable.KTable[W, result], mode string, rowOf func(W) ro
 	kstream.FromTable(table).Map(func(w W, r opt.V[result]) (key, value) {
 		return opt.Some(fmt.Sprint(rowOf(w))), value{Value: digest(r.Value), OK: r.OK}
 	}).To(results)
-	table.GroupBy("by-key", func(w W, _ result) key { return opt.Some(rowOf(w).key) }).Aggregate("totals", agg.Sum(digest)).To(totals)
+	table.GroupBy("by-key", func(w W, _ result) key { return opt.Some(rowOf(w).key) }).Aggregate("totals", agg.Sum(digest), ktable.NoExpiry()).To(totals)
 }
 
 // Each kind of window, in each way of emission, ends with the rows of the model. A group of the table has their sum, so
