@@ -168,7 +168,7 @@ func (m *moves) minute(names ...string) {
 		m.t.Fatal(err)
 	}
 	got, results := map[string][]string{}, 0
-	for results < partitions*len(want["user0"]) {
+	for results < partitions*len(want["user"]) {
 		fetches := m.client.PollFetches(ctx)
 		if ctx.Err() != nil {
 			break

@@ -101,7 +101,7 @@ func (p *shuffled) Wait() error {
 
 func topology(define func(*processor.Topology, stream) stream) *processor.Topology {
 	top := processor.NewTopology("app")
-	define(top, kstream.From(top, in)).To(out)
+	define(top, kstream.From(top, in, kstream.PartitionedBy(topic.Custom))).To(out)
 	return top
 }
 
