@@ -154,8 +154,9 @@ func TestSnapshotStartsANewMachine(t *testing.T) {
 	for _, task := range machine.App.Progress().Tasks {
 		restored += task.Restored
 	}
-	if restored != 3 {
-		t.Errorf("%d records of changelogs were restored, want the 3 behind the snapshot", restored)
+	const markers = 3 + 2 // one behind each record at most, and one behind the snapshot of each partition
+	if restored < 3 || restored > 3+markers {
+		t.Errorf("%d offsets of changelogs were restored, want the 3 records behind the snapshot and their markers", restored)
 	}
 }
 
