@@ -45,7 +45,7 @@ func TestOptionalFieldsFollowTheRulesOfJSON(t *testing.T) {
 		Rest   opt.V[map[string]any]
 		Base   opt.V[base]
 		Big    opt.V[big.Int]
-		Quoted opt.V[int32] `json:",string"`
+		Quoted opt.V[int32] `json:",string"` //nolint:staticcheck // a tag that does not apply, as programs may have
 	}
 	s := serde.JSON[nested](serde.OnlyKnownFields)
 	const text = `{"Text":"\u003c","Rest":{"a":9007199254740993,"b":10.10},"Base":null,"Big":12345678901234567890123,"Quoted":1}`

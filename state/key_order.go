@@ -5,6 +5,7 @@ package state
 import (
 	"bytes"
 	"reflect"
+	"slices"
 	"sync"
 
 	"github.com/millrace/millrace/internal/keyorder"
@@ -56,7 +57,7 @@ func keySpan(o keyorder.Order, first, last []byte) span {
 	sp := span{keys: o}
 	for _, p := range o.AppendParts(make([]keyorder.Part, 0, 2), first, last) {
 		if p.Last != nil {
-			p.Last = append(p.Last[:len(p.Last):len(p.Last)], 0) // the first key after it
+			p.Last = append(slices.Clip(p.Last), 0) // the first key after it
 		}
 		sp.add(p.First, p.Last)
 	}

@@ -80,10 +80,10 @@ func walk(t reflect.Type, seen map[reflect.Type]bool, visit func(reflect.Type)) 
 	}
 	seen[t] = true
 	visit(t)
-	switch k := t.Kind(); {
-	case k == reflect.Pointer || k == reflect.Slice || k == reflect.Map || k == reflect.Array:
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Map, reflect.Array:
 		walk(t.Elem(), seen, visit)
-	case k == reflect.Struct:
+	case reflect.Struct:
 		for f := range t.Fields() {
 			if settable(f) {
 				walk(f.Type, seen, visit)

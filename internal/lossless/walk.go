@@ -122,16 +122,17 @@ func has(k kind, v reflect.Value) bool {
 // holdsNull reports whether v is a chain of pointers, interfaces and opt.V that ends in a nil or in none.
 func holdsNull(v reflect.Value) bool {
 	for range maxDepth {
-		ok := false
 		switch {
 		case v.Kind() == reflect.Slice || v.Kind() == reflect.Map:
 			return v.IsNil()
 		case v.Kind() != reflect.Pointer && v.Kind() != reflect.Interface && !nullable.IsOpt(v.Type()):
 			return false
 		}
-		if v, ok = content(v); !ok {
+		inner, ok := content(v)
+		if !ok {
 			return true
 		}
+		v = inner
 	}
 	return false
 }
