@@ -32,8 +32,8 @@ tool         = go tool -modfile=tools/go.mod
 
 # Programs on the DSL compile in two thirds of the time without inlining. Checks build them so, and the packages whose
 # tests are many such programs; benchmarks and the demo don't. kstream must inline, or the programs that import it can't.
-programs     = examples/... benchmarks/... internal/usertest internal/released/... internal/schematest internal/rescale \
-  $(addprefix internal/dsltest/,tables windows concurrent topologies) internal/runtime/takeover processor/topodiff query console
+programs     = examples/... benchmarks/... test/operators test/upgrade/... test/schema internal/rescale \
+  $(addprefix test/dsl/,tables windows concurrent topologies) internal/runtime/takeover processor/topodiff query console
 # They also leave out what only a debugger reads, and use one environment, so that all modules share what is compiled.
 test-main test-variants test-modules test-build test-short test-clients mutants vet lint: export GOFLAGS += -ldflags=-w -gcflags=github.com/millrace/millrace/...=-dwarf=false \
   $(programs:%='-gcflags=github.com/millrace/millrace/%=-l -dwarf=false')
@@ -57,10 +57,10 @@ test-main:
 
 test-variants:
 	@$(with_rocksdb) MILLRACE_LINK=records go test $(RACE) -short -timeout $(TESTTIMEOUT) -tags "$(checked)" \
-	  -run 'Broker|Process|Silent|TooLarge|FindsNothingLate|InstancesComeAndGo' ./internal/runtime ./internal/simtest
+	  -run 'Broker|Process|Silent|TooLarge|FindsNothingLate|InstancesComeAndGo' ./internal/runtime ./test/sim
 	@$(with_rocksdb) TEST_GUARANTEE=exactly-once go test $(RACE) -short -timeout $(TESTTIMEOUT) -tags "$(checked)" ./internal/runtime
 	@$(with_rocksdb) go test -tags failpoint,mutant -run 'Hit|Killed' ./internal/failpoint ./broker ./broker/internal/seglog
-	@$(with_rocksdb) cd conformance && go test -shuffle=on ./console # with a browser, if there is one
+	@$(with_rocksdb) cd test/conformance && go test -shuffle=on ./console # with a browser, if there is one
 	@cd tools && go test ./mutants ./fuzz ./platforms ./release && CGO_ENABLED=0 go test -count=1 ./api # which reads the module by "go list", unseen by the cache
 
 test-modules:
@@ -78,18 +78,18 @@ test-short: ## the tests that take no time, without cgo
 test-long: ## all tests, in their long form: more seeds, more kills
 	@$(call in,. $(modules),MILLRACE_LONG=1 go test -count=1 -shuffle=on -timeout 4h -tags "$(checked)" ./...)
 	@MILLRACE_LONG=1 $(MAKE) failpoints
-	@$(MAKE) test-short PKGS=./internal/released
+	@$(MAKE) test-short PKGS=./test/upgrade
 	@cd tools && MILLRACE_LONG=1 go test -count=1 ./release
-	@$(with_rocksdb) cd conformance && MILLRACE_LONG=1 go test -count=1 -timeout 1h -run '^TestCluster' ./clients
-	@cd conformance && MILLRACE_LONG=1 go test -count=1 -timeout 1h -parallel 10 -run '^Test(Secured|OperatorToolsPrintTheSame)$$' ./clients
+	@$(with_rocksdb) cd test/conformance && MILLRACE_LONG=1 go test -count=1 -timeout 1h -run '^TestCluster' ./clients
+	@cd test/conformance && MILLRACE_LONG=1 go test -count=1 -timeout 1h -parallel 10 -run '^Test(Secured|OperatorToolsPrintTheSame)$$' ./clients
 
 .PHONY: test-clients
 test-clients: ## foreign clients on the bundled broker and on Apache Kafka, see docs/guide/kafka-clients.md
-	@$(with_rocksdb) cd conformance && if go mod download; then \
+	@$(with_rocksdb) cd test/conformance && if go mod download; then \
 	  go test -count=1 ./link && \
 	  go test -count=1 -v -timeout 40m -parallel 4 -run '^Test(Clients|Secured)$$/^all$$/^($(CLIENTS))$$' ./clients $(CLIENTFLAGS) && \
 	  go test -count=1 -v -run '^TestRegistry$$/^($(CLIENTS))$$' ./clients; \
-	else echo "test-clients: skipped: the Go clients can't be had (go mod download in conformance)"; fi
+	else echo "test-clients: skipped: the Go clients can't be had (go mod download in test/conformance)"; fi
 
 .PHONY: race
 race: ## all tests under the race detector
@@ -152,14 +152,14 @@ vet: ## go vet, with all tags
 	@$(call in,. $(modules),go vet -tags "$(checked)" ./...)
 	@$(with_rocksdb) go vet -tags failpoint,mutant ./internal/mutant ./internal/failpoint ./broker/...
 	@cd tools && go vet ./...
-	@$(with_rocksdb) cd conformance && go vet ./...
+	@$(with_rocksdb) cd test/conformance && go vet ./...
 	@$(with_rocksdb) cd benchmarks/peers && go vet ./...
 
 .PHONY: lint
 lint: ## golangci-lint; the first run builds it, which takes minutes
 	@$(call in,. $(modules),go tool -modfile='$(CURDIR)/tools/go.mod' golangci-lint run --build-tags "$(checked)" ./...)
 	@cd tools && go tool golangci-lint run -c ../.golangci.yml ./...
-	@$(with_rocksdb) cd conformance && go tool -modfile=../tools/go.mod golangci-lint run -c ../.golangci.yml ./...
+	@$(with_rocksdb) cd test/conformance && go tool -modfile=../../tools/go.mod golangci-lint run -c ../../.golangci.yml ./...
 	@$(with_rocksdb) cd benchmarks/peers && go tool -modfile=../../tools/go.mod golangci-lint run -c ../../.golangci.yml ./...
 
 .PHONY: api
@@ -178,7 +178,7 @@ vuln: ## known vulnerabilities, where their data base answers
 
 .PHONY: tidy
 tidy: ## go.mod and go.sum of all modules
-	@$(call in,. $(modules) tools conformance benchmarks/peers,go mod tidy)
+	@$(call in,. $(modules) tools test/conformance benchmarks/peers,go mod tidy)
 
 .PHONY: tidy-check
 tidy-check: ## fails if a module that is released is not tidy

@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
@@ -32,7 +33,7 @@ func TestSourcesBeginWhereTheySay(t *testing.T) {
 		"an hour ago":  {kstream.Since(time.Hour), "new next"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 			defer cancel()
 			quiet := slog.New(slog.DiscardHandler)
 			b, err := broker.Open(ctx, broker.Config{Logger: quiet})

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
@@ -19,7 +20,7 @@ func TestAnInstanceTakesCommandsOnlyWhereItIsToldTo(t *testing.T) {
 	for _, control := range []bool{true, false} {
 		topology := processor.NewTopology("copy")
 		kstream.From(topology, topic.Of[string, string]("in")).To(topic.Of[string, string]("out"))
-		addr := freeAddr(t)
+		addr := testkit.FreeAddr(t)
 		i, err := millrace.Start(t.Context(), topology, millrace.Config{
 			Metrics: addr, Control: control, Engine: processor.Config{Logger: slog.New(slog.DiscardHandler)},
 		})
@@ -41,7 +42,7 @@ func TestAnInstanceTakesCommandsOnlyWhereItIsToldTo(t *testing.T) {
 			text, _ := io.ReadAll(answer.Body)
 			return answer.StatusCode, string(text)
 		}
-		until(t, "the program is ready", func() bool { code, _ := do("GET", "/readyz", "none"); return code == http.StatusOK })
+		testkit.Until(t, "the program is ready", func() bool { code, _ := do("GET", "/readyz", "none"); return code == http.StatusOK })
 		done, foreign := http.StatusOK, http.StatusForbidden
 		if !control {
 			done, foreign = http.StatusNotFound, http.StatusNotFound

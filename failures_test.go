@@ -7,43 +7,24 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/topic"
 )
 
-// lines gets the default logger's lines.
-type lines struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *lines) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *lines) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
-// A program as Main runs it gives no logger.
 func TestRecordsThatAPolicyGoesOnWithoutAreInTheDefaultLog(t *testing.T) {
-	log, was := &lines{}, slog.Default()
+	log, was := &testkit.Log{}, slog.Default()
 	slog.SetDefault(slog.New(slog.NewTextHandler(log, nil)))
 	defer slog.SetDefault(was)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 
 	top := processor.NewTopology("app")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
@@ -41,7 +42,7 @@ func wantPolicies(t *testing.T, cfg millrace.Config, want map[string]string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the application runs", func() bool { return in.App.Err() != nil || in.App.State() == processor.Running })
+	testkit.Until(t, "the application runs", func() bool { return in.App.Err() != nil || in.App.State() == processor.Running })
 	client, err := in.NewClient()
 	if err != nil {
 		t.Fatal(err)

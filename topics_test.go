@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
@@ -36,7 +37,7 @@ func choosy() *processor.Topology {
 
 // TestDeadLettersHaveATopic sends a record that a step refuses, on the bundled broker.
 func TestDeadLettersHaveATopic(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	in, err := millrace.Start(ctx, choosy(), millrace.Config{Engine: processor.Config{
 		Logger: slog.New(slog.DiscardHandler), OnDecodeError: processor.DeadLetter("garbled"),
@@ -71,7 +72,7 @@ func TestTopicsThatAreWrittenAreLookedForAtTheStart(t *testing.T) {
 	for name, creates := range map[string]bool{"brokers create topics": true, "brokers create none": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 			defer cancel()
 			quiet := slog.New(slog.DiscardHandler)
 			b, err := broker.Open(ctx, broker.Config{Logger: quiet, AutoCreateTopics: creates})

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
@@ -32,7 +33,7 @@ func (r *requests) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ ti
 // TestManyTopicsAreSetUpInAFewRequests starts a topology with 300 repartition topics and
 // as many changelogs for the first time.
 func TestManyTopicsAreSetUpInAFewRequests(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	top := processor.NewTopology("wide")
 	in := kstream.From(top, topic.Of[string, string]("in"))

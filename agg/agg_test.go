@@ -67,7 +67,7 @@ func TestMinAndMaxKeepNaN(t *testing.T) {
 
 // merges checks that it does not matter how values are divided before they are
 // merged, and that merging changes neither side.
-func merges[V, A any](t *testing.T, name string, g agg.Merging[V, A], gen *rapid.Generator[V]) {
+func merges[V, A any](t *testing.T, name string, g agg.WithMerge[V, A], gen *rapid.Generator[V]) {
 	t.Run(name, rapid.MakeCheck(func(t *rapid.T) {
 		values := rapid.SliceOf(gen).Draw(t, "values")
 		cut := rapid.IntRange(0, len(values)).Draw(t, "cut")
@@ -86,7 +86,7 @@ func merges[V, A any](t *testing.T, name string, g agg.Merging[V, A], gen *rapid
 }
 
 // reverses checks that a value that was added can be taken out again.
-func reverses[V, A any](t *testing.T, name string, g agg.Reversing[V, A], gen *rapid.Generator[V]) {
+func reverses[V, A any](t *testing.T, name string, g agg.WithRemove[V, A], gen *rapid.Generator[V]) {
 	t.Run(name, rapid.MakeCheck(func(t *rapid.T) {
 		values := rapid.SliceOfN(gen, 1, -1).Draw(t, "values")
 		out := rapid.IntRange(0, len(values)-1).Draw(t, "out")

@@ -38,12 +38,6 @@ type Any[V, A any] interface {
 	sealed()
 }
 
-// Merging is the name that WithMerge had first.
-type Merging[V, A any] = WithMerge[V, A]
-
-// Reversing is the name that WithRemove had first.
-type Reversing[V, A any] = WithRemove[V, A]
-
 // WithMerge is an aggregator that can merge, as sessions need it. Most of the ready ones
 // can; to one of [Of] the method Merge adds it:
 //

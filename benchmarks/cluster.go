@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/kafkanode"
+	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/kafkanode"
+	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/kafkanode"
+	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
 const (

@@ -22,7 +22,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/millrace/millrace/internal/kafkanode"
+	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
 // A bench is one run of everything.

@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/millrace/millrace/internal/kafkanode"
+	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
 // A patternRow is a pattern that Millrace and Apache Flink's CEP library find in the same events: the Go

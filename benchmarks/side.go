@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/kafkanode"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
 // A node is a broker that runs.

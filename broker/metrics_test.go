@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
-	"github.com/millrace/millrace/internal/securetest"
+	"github.com/millrace/millrace/internal/testkit/securetest"
 	"github.com/millrace/millrace/internal/vfs"
 )
 

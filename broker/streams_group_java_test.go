@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/kafkanode"
-	"github.com/millrace/millrace/internal/kafkatest"
+	"github.com/millrace/millrace/internal/testkit/kafkanode"
+	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
 // A streamsJVM is a Java program whose output goes to a file.

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
-	"github.com/millrace/millrace/internal/streamstest"
+	"github.com/millrace/millrace/internal/testkit/streamstest"
 )
 
 // streamsConfig returns a config whose streams groups assign without delay, with further group.streams.* properties.

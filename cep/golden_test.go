@@ -14,7 +14,7 @@ import (
 
 	cmpdiff "github.com/google/go-cmp/cmp"
 
-	"github.com/millrace/millrace/internal/recorded"
+	"github.com/millrace/millrace/internal/testkit/golden"
 )
 
 // A golden vector is a pattern and what Apache Flink's CEP library makes of events with it.
@@ -251,7 +251,7 @@ func value(x any, e vEvent, seen Match[vEvent]) (any, bool) {
 // TestGoldenCEP holds patterns against vectors recorded from Apache Flink. GOLDEN_DIR names a
 // folder with a folder "cep" of further ones.
 func TestGoldenCEP(t *testing.T) {
-	recorded.Vectors(t, "cep", func(string) bool { return true }, func(t *testing.T, v *vector) { v.run(t) })
+	golden.Vectors(t, "cep", func(string) bool { return true }, func(t *testing.T, v *vector) { v.run(t) })
 }
 
 // wrong are patterns whose vectors show what Flink does not do, by its own definition. Their

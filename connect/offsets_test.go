@@ -9,8 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/connecttest"
-	"github.com/millrace/millrace/internal/kafkatest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
+	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
 func TestStoppedConnectorsGoOnFromChangedOffsets(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/connecttest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 func TestABusyWorkerLeavesItsDeletedTopicsForTheNextToCreate(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/connecttest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 // sifting is a sink whose Write rejects its first record again and again.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/console/internal/cluster"
-	"github.com/millrace/millrace/internal/brokertest"
 	"github.com/millrace/millrace/internal/replicas"
+	"github.com/millrace/millrace/internal/testkit/brokertest"
 )
 
 // served asks a console for a path, and reports whether it has answered without a problem.

@@ -36,7 +36,7 @@ func cogroupedWindows(w window.TimeSpec) func(params) goldenTopology {
 }
 
 var goldenCogroups = map[string]func(params) goldenTopology{
-	"cogroup_plain": golden[string](func(t *processor.Topology) {
+	"cogroup_plain": goldenProgram[string](func(t *processor.Topology) {
 		const deleted = "deleted"
 		stream(t, "in").GroupByKey().
 			Cogroup(func(a string, v text) string { return tail(addLeft(a, v), 16) }).
@@ -48,7 +48,7 @@ var goldenCogroups = map[string]func(params) goldenTopology{
 			}).
 			Aggregate("st", empty, ktable.DeleteIf(func(a string) bool { return a == deleted })).To(outPlain)
 	}),
-	"cogroup_rekey3": golden[int64](func(t *processor.Topology) {
+	"cogroup_rekey3": goldenProgram[int64](func(t *processor.Topology) {
 		weigh := func(w int64) func(int64, text) int64 { return func(a int64, _ text) int64 { return a + w } }
 		stream(t, "in").GroupBy("rp", func(_, v text) text { return text{Value: v.Value[:min(1, len(v.Value))], OK: v.OK} }).Cogroup(weigh(1)).
 			And(stream(t, "in2").GroupByKey(), weigh(10)).

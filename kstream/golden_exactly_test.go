@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
-	"github.com/millrace/millrace/internal/recorded"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/testkit/golden"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
 )
@@ -34,7 +34,7 @@ func TestVectorsUnderExactlyOnce(t *testing.T) {
 	wanted := func(name string) bool {
 		return !strings.HasPrefix(name, "query_") && (!strings.Contains(name, "__rand") || os.Getenv("MILLRACE_LONG") != "")
 	}
-	recorded.Vectors(t, "streams", wanted, func(t *testing.T, v *vector) {
+	golden.Vectors(t, "streams", wanted, func(t *testing.T, v *vector) {
 		timed := v.config().EmitInterval > 0
 		for _, s := range v.Steps {
 			timed = timed || s.Clock != nil

@@ -32,7 +32,7 @@ func foreignTables(kind string) func(params) goldenTopology {
 var goldenForeign = map[string]func(params) goldenTopology{
 	"fk_inner": foreignTables("inner"),
 	"fk_left":  foreignTables("left"),
-	"fk_inner_keyed_extractor": golden[string](func(t *processor.Topology) {
+	"fk_inner_keyed_extractor": goldenProgram[string](func(t *processor.Topology) {
 		table(t, "lst", "l").JoinForeign("fk", table(t, "rst", "r"), func(k text, v string) text {
 			if v == "" {
 				return k

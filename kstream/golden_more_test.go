@@ -37,7 +37,7 @@ var goldenMore = map[string]func(params) goldenTopology{
 			To(topic.Of[text, opt.V[int64]]("out"))
 	}),
 	// A table of what is made of each change, deletions too.
-	"table_transform_values": golden[text](func(t *processor.Topology) {
+	"table_transform_values": goldenProgram[text](func(t *processor.Topology) {
 		kstream.FromTable(table(t, "src", "in")).
 			MapValuesWithKey(func(k text, v opt.V[string]) text {
 				if !v.OK {

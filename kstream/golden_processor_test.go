@@ -226,7 +226,7 @@ func scheduling(schedule func(pc *textContext), each func(pc *textContext, r tex
 func drop(*textContext, textRecord) error { return nil }
 
 var goldenProcessors = map[string]func(params) goldenTopology{
-	"timestamp_extractor": golden[string](func(t *processor.Topology) {
+	"timestamp_extractor": goldenProgram[string](func(t *processor.Topology) {
 		kstream.From(t, in(), kstream.TimeBy(func(r textRecord, partitionTime int64) int64 {
 			if !digits.MatchString(r.Value.Value) {
 				return partitionTime
@@ -235,15 +235,15 @@ var goldenProcessors = map[string]func(params) goldenTopology{
 			return n
 		})).To(out)
 	}),
-	"dynamic_routing": golden[string](func(t *processor.Topology) {
+	"dynamic_routing": goldenProgram[string](func(t *processor.Topology) {
 		kstream.From(t, in()).
 			Filter(func(k, _ text) bool { return !k.OK || k.Value == "a" || k.Value == "b" }).
 			ToChosen(func(r textRecord) string { return "t-" + java(r.Key) })
 	}),
-	"proc_low_level":    golden[string](lowLevel),
+	"proc_low_level":    goldenProgram[string](lowLevel),
 	"proc_dedup":        goldenPlain[int64](dedupe),
 	"proc_shared_store": goldenPlain[string](sharedStore),
-	"process_values_ctx": golden[string](func(t *processor.Topology) {
+	"process_values_ctx": goldenProgram[string](func(t *processor.Topology) {
 		kstream.From(t, in()).ProcessValuesWith("p", func(pc *textContext) (func(textRecord) error, error) {
 			n := 0
 			return func(r textRecord) error {
@@ -263,12 +263,12 @@ var goldenProcessors = map[string]func(params) goldenTopology{
 	"punct_wall_clock": goldenPlain[int64](countAndFlush(func(pc *textContext, fn func(int64) error) processor.Cancel {
 		return pc.EveryWallTime(ms(100), fn)
 	})),
-	"punct_anchored": golden[string](scheduling(func(pc *textContext) {
+	"punct_anchored": goldenProgram[string](scheduling(func(pc *textContext) {
 		from := processor.StartingAt(time.UnixMilli(3))
 		pc.EveryStreamTime(ms(20), func(at int64) error { return say(pc, "S", at, at) }, from)
 		pc.EveryWallTime(ms(20), func(at int64) error { return say(pc, "W", at, at) }, from)
 	}, drop)),
-	"punct_both_log": golden[string](scheduling(func(pc *textContext) {
+	"punct_both_log": goldenProgram[string](scheduling(func(pc *textContext) {
 		report := func(name string) func(int64) error {
 			return func(at int64) error {
 				return say(pc, name, fmt.Sprintf("%d/%d/%d", at, streamTime(pc), pc.WallTime()), max(0, streamTime(pc)))
@@ -279,7 +279,7 @@ var goldenProcessors = map[string]func(params) goldenTopology{
 	}, func(pc *textContext, r textRecord) error {
 		return say(pc, "P", fmt.Sprintf("%s/%d", java(r.Value), streamTime(pc)), r.Timestamp)
 	})),
-	"punct_cancel": golden[string](func(t *processor.Topology) {
+	"punct_cancel": goldenProgram[string](func(t *processor.Topology) {
 		kstream.From(t, in()).ProcessWith("p", func(pc *textContext) (func(textRecord) error, error) {
 			var cancel processor.Cancel
 			n := 0
@@ -305,18 +305,18 @@ var goldenProcessors = map[string]func(params) goldenTopology{
 		table.To(topic.Of[window.Key[text], int64]("out").Keys(window.TimeKey(in().KeySerde(), ms(10))))
 		return goldenTopology{t, map[string]func(*testdriver.Driver) []vectorRow{"st": windowRows[int64]}}
 	},
-	"err_deser_fail": golden[string](decodeLongs),
-	"err_deser_dlq":  golden[string](decodeLongs),
-	"err_process_fail": golden[string](func(t *processor.Topology) {
+	"err_deser_fail": goldenProgram[string](decodeLongs),
+	"err_deser_dlq":  goldenProgram[string](decodeLongs),
+	"err_process_fail": goldenProgram[string](func(t *processor.Topology) {
 		kstream.From(t, in()).MapValues(func(v text) text { return opt.Some(java(boom(v)) + "!") }).To(out)
 	}),
-	"err_process_fail_dlq": golden[string](badBooms),
-	"err_process_dlq": golden[string](func(t *processor.Topology) {
+	"err_process_fail_dlq": goldenProgram[string](badBooms),
+	"err_process_dlq": goldenProgram[string](func(t *processor.Topology) {
 		kstream.From(t, in()).
 			Map(func(k, v text) (text, text) { return opt.Some(java(k) + "2"), v }).
 			TryMapValues(failBooms).To(out)
 	}),
-	"err_process_continue": golden[int64](func(t *processor.Topology) {
+	"err_process_continue": goldenProgram[int64](func(t *processor.Topology) {
 		s := kstream.From(t, in())
 		kstream.FromTable(s.GroupByKey().Count("st")).MapValues(func(n opt.V[int64]) text {
 			if n.Value == 2 {
@@ -326,10 +326,10 @@ var goldenProcessors = map[string]func(params) goldenTopology{
 		}).To(out)
 		s.MapValues(boom).To(topic.Of[text, text]("out2"))
 	}),
-	"err_production_continue": golden[string](func(t *processor.Topology) {
+	"err_production_continue": goldenProgram[string](func(t *processor.Topology) {
 		kstream.From(t, in()).To(out.Values(boomSerde), kstream.OnError(processor.Skip()))
 	}),
-	"err_punctuate_continue": golden[string](scheduling(func(pc *textContext) {
+	"err_punctuate_continue": goldenProgram[string](scheduling(func(pc *textContext) {
 		n := 0
 		pc.EveryStreamTime(ms(10), func(at int64) error {
 			if n++; n == 2 {

@@ -85,18 +85,18 @@ var goldenRegrouped = map[string]func(params) goldenTopology{
 	"tt_inner_unmat": joinedTables("inner", bare),
 	"tt_left_unmat":  joinedTables("left", bare),
 	"tt_outer_unmat": joinedTables("outer", bare),
-	"tt_multi": golden[string](func(t *processor.Topology) {
+	"tt_multi": goldenProgram[string](func(t *processor.Topology) {
 		table(t, "l", "l").LeftJoin(table(t, "r", "r"), joinedLeft).
 			OuterJoin(table(t, "m", "m"), func(x, y text) string { return "<" + java(x) + "|" + java(y) + ">" }, ktable.Store("st")).
 			To(outPlain)
 	}),
-	"tt_join_then_group": golden[int64](func(t *processor.Topology) {
+	"tt_join_then_group": goldenProgram[int64](func(t *processor.Topology) {
 		table(t, "lst", "l").
 			Join(table(t, "rst", "r"), func(x, y string) string { return x[:2] + "/" + y[:2] }).
 			GroupBy("rp", func(_ text, v string) text { return opt.Some(v) }).
 			Count("st").To(topic.Of[text, int64]("out"))
 	}),
-	"tt_windowed": golden[int64](func(t *processor.Topology) {
+	"tt_windowed": goldenProgram[int64](func(t *processor.Topology) {
 		counts := func(topic, store string) *ktable.KTable[window.Key[text], int64] {
 			return stream(t, topic).GroupByKey().Windowed(window.Tumbling(ms(10)).Grace(ms(5))).Count(store)
 		}
@@ -107,8 +107,8 @@ var goldenRegrouped = map[string]func(params) goldenTopology{
 			return strconv.FormatInt(x, 10) + "+" + strconv.FormatInt(y.Value, 10)
 		}).To(topic.Windowed[text, string]("out", ms(10)))
 	}),
-	"table_group_sum": alsoStore[string]("src", golden[int64](func(t *processor.Topology) { sumByGroup(table(t, "src", "in")) })),
-	"table_group_concat": golden[string](func(t *processor.Topology) {
+	"table_group_sum": alsoStore[string]("src", goldenProgram[int64](func(t *processor.Topology) { sumByGroup(table(t, "src", "in")) })),
+	"table_group_concat": goldenProgram[string](func(t *processor.Topology) {
 		log := func(sign string) func(string, string) string {
 			return func(a, v string) string {
 				_, n, _ := strings.Cut(v, ":")
@@ -118,10 +118,10 @@ var goldenRegrouped = map[string]func(params) goldenTopology{
 		table(t, "src", "in").GroupBy("rp", group).
 			Aggregate("st", agg.Of(func() string { return "" }, log("+")).Remove(log("-"))).To(outPlain)
 	}),
-	"table_group_count": golden[int64](func(t *processor.Topology) {
+	"table_group_count": goldenProgram[int64](func(t *processor.Topology) {
 		table(t, "src", "in").GroupBy("rp", group).Count("st").To(topic.Of[text, int64]("out"))
 	}),
-	"table_group_reduce": golden[int64](func(t *processor.Topology) {
+	"table_group_reduce": goldenProgram[int64](func(t *processor.Topology) {
 		table(t, "src", "in").
 			MapValues(func(v string) grouped { g, _, _ := strings.Cut(v, ":"); return grouped{g, points(v)} }).
 			GroupBy("rp", func(_ text, v grouped) text {
@@ -131,10 +131,10 @@ var goldenRegrouped = map[string]func(params) goldenTopology{
 			MapValues(func(v grouped) int64 { return v.N }, ktable.Store("st")).
 			To(topic.Of[text, int64]("out"))
 	}),
-	"table_filter_group_sum": golden[int64](func(t *processor.Topology) {
+	"table_filter_group_sum": goldenProgram[int64](func(t *processor.Topology) {
 		sumByPrefix(table(t, "src", "in").Filter(func(_ text, v string) bool { return points(v) > 4 }))
 	}),
-	"suppress_group_agg": golden[int64](func(t *processor.Topology) {
+	"suppress_group_agg": goldenProgram[int64](func(t *processor.Topology) {
 		sumByPrefix(table(t, "src", "in").Suppress("held", ktable.UntilTimeLimit(ms(5))))
 	}),
 	"stream_count_regroup": alsoStore[int64]("c1", goldenStore[int64]("c2", func(t *processor.Topology) {

@@ -35,17 +35,17 @@ var goldenSuppress = map[string]func(params) goldenTopology{
 	"suppress_close_session": sessions(session5(5), func(w *kstream.SessionWindowed[text, text]) *ktable.KTable[window.SessionKey[text], text] {
 		return w.Reduce("st", concat).Suppress("held", ktable.UntilWindowCloses())
 	}),
-	"suppress_limit_count": golden[int64](func(t *processor.Topology) {
+	"suppress_limit_count": goldenProgram[int64](func(t *processor.Topology) {
 		stream(t, "in").GroupByKey().Count("st").Suppress("held", ktable.UntilTimeLimit(ms(10)).MaxRecords(2)).
 			To(topic.Of[text, int64]("out"))
 	}),
 	"suppress_limit_shutdown": noStores(func(t *processor.Topology) {
 		table(t, "st", "in").Suppress("held", ktable.UntilTimeLimit(ms(10)).MaxRecords(3).FailWhenFull()).To(outPlain)
 	}),
-	"suppress_limit_table": golden[string](func(t *processor.Topology) {
+	"suppress_limit_table": goldenProgram[string](func(t *processor.Topology) {
 		table(t, "st", "in").Suppress("held", ktable.UntilTimeLimit(ms(10))).To(outPlain)
 	}),
-	"suppress_limit_zero": golden[string](func(t *processor.Topology) {
+	"suppress_limit_zero": goldenProgram[string](func(t *processor.Topology) {
 		table(t, "st", "in").Suppress("held", ktable.UntilTimeLimit(0)).To(outPlain)
 	}),
 	"headers_suppress": noStores(func(t *processor.Topology) {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/millrace/millrace/internal/recorded"
+	"github.com/millrace/millrace/internal/testkit/golden"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
 	"github.com/millrace/millrace/serde"
@@ -90,7 +90,7 @@ type vectorRow struct {
 //  11. A late record counts once, however many windows it misses: countLateOnce.
 func TestGoldenStreams(t *testing.T) {
 	streams := func(name string) bool { return !strings.HasPrefix(name, "query_") } // package query has these
-	recorded.Vectors(t, "streams", streams, func(t *testing.T, v *vector) {
+	golden.Vectors(t, "streams", streams, func(t *testing.T, v *vector) {
 		v.rightSessions()
 		v.rightJoins(t)
 		v.rightGroups(t)

@@ -56,8 +56,8 @@ func jsonOf(v any) any {
 
 func tail(s string, n int) string { return s[max(0, len(s)-n):] }
 
-// golden makes a topology with a store "st" of values of type A.
-func golden[A any](build func(t *processor.Topology)) func(params) goldenTopology {
+// goldenProgram makes a topology with a store "st" of values of type A.
+func goldenProgram[A any](build func(t *processor.Topology)) func(params) goldenTopology {
 	return goldenStore[A]("st", build)
 }
 
@@ -70,13 +70,13 @@ func goldenStore[A any](store string, build func(t *processor.Topology)) func(pa
 }
 
 var goldenTopologies = map[string]func(params) goldenTopology{
-	"filter_map_values": golden[string](func(t *processor.Topology) {
+	"filter_map_values": goldenProgram[string](func(t *processor.Topology) {
 		kstream.From(t, in()).
 			Filter(func(k, v text) bool { return v.OK && len(v.Value) >= 1 && k != opt.Some("c") }).
 			MapValues(func(v text) text { return opt.Some(v.Value + "!") }).
 			To(topic.Of[text, text]("out"))
 	}),
-	"map_flatmap": golden[string](func(t *processor.Topology) {
+	"map_flatmap": goldenProgram[string](func(t *processor.Topology) {
 		s := kstream.From(t, in())
 		s.Map(func(k, v text) (text, text) { return v, opt.Some(java(k) + ":" + java(v)) }).
 			To(topic.Of[text, text]("mapped"))
@@ -97,7 +97,7 @@ var goldenTopologies = map[string]func(params) goldenTopology{
 			return out
 		}).To(topic.Of[text, text]("flatv"))
 	}),
-	"merge_two": golden[string](func(t *processor.Topology) {
+	"merge_two": goldenProgram[string](func(t *processor.Topology) {
 		prefix := func(p string) func(text) text {
 			return func(v text) text { return opt.Some(p + java(v)) }
 		}
@@ -105,7 +105,7 @@ var goldenTopologies = map[string]func(params) goldenTopology{
 			Merge(kstream.From(t, topic.Of[text, text]("in2")).MapValues(prefix("2"))).
 			To(topic.Of[text, text]("out"))
 	}),
-	"split_branch": golden[string](func(t *processor.Topology) {
+	"split_branch": goldenProgram[string](func(t *processor.Topology) {
 		for i, b := range kstream.From(t, in()).Split(
 			func(_, v text) bool { return !v.OK },
 			func(_, v text) bool { return strings.HasPrefix(v.Value, "x") },
@@ -114,7 +114,7 @@ var goldenTopologies = map[string]func(params) goldenTopology{
 			b.To(topic.Of[text, text]([]string{"nulls", "xs", "longs", "rest"}[i]))
 		}
 	}),
-	"split_no_default": golden[string](func(t *processor.Topology) {
+	"split_no_default": goldenProgram[string](func(t *processor.Topology) {
 		even, _ := kstream.From(t, in()).Branch(func(_, v text) bool { return v.OK && len(v.Value)%2 == 0 })
 		even.To(topic.Of[text, text]("even"))
 	}),
@@ -123,7 +123,7 @@ var goldenTopologies = map[string]func(params) goldenTopology{
 		r.To(topic.Of[text, text]("out"))
 		r.GroupByKey().Count("c").To(topic.Of[text, int64]("counts"))
 	}),
-	"gbk_aggregate": golden[string](func(t *processor.Topology) {
+	"gbk_aggregate": goldenProgram[string](func(t *processor.Topology) {
 		s := kstream.From(t, in()).MapValuesWithKey(func(k, v text) opt.V[[2]string] {
 			return opt.V[[2]string]{Value: [2]string{k.Value, v.Value}, OK: v.OK}
 		})
@@ -138,15 +138,15 @@ var goldenTopologies = map[string]func(params) goldenTopology{
 		})
 		kstream.FromTable(table).To(topic.Of[text, text]("out"))
 	}),
-	"gbk_count": golden[int64](func(t *processor.Topology) {
+	"gbk_count": goldenProgram[int64](func(t *processor.Topology) {
 		kstream.From(t, in()).GroupByKey().Count("st").To(topic.Of[text, int64]("out"))
 	}),
-	"gbk_reduce": golden[text](func(t *processor.Topology) {
+	"gbk_reduce": goldenProgram[text](func(t *processor.Topology) {
 		kstream.From(t, in()).GroupByKey().
 			Reduce("st", func(a, v text) text { return opt.Some(tail(a.Value+v.Value, 12)) }).
 			To(topic.Of[text, text]("out"))
 	}),
-	"gbk_reduce_null": golden[string](func(t *processor.Topology) {
+	"gbk_reduce_null": goldenProgram[string](func(t *processor.Topology) {
 		table := kstream.From(t, in()).GroupByKey().Fold("st", func(a opt.V[string], v text) opt.V[string] {
 			switch {
 			case !a.OK:
@@ -158,7 +158,7 @@ var goldenTopologies = map[string]func(params) goldenTopology{
 		})
 		table.To(topic.Of[text, string]("out"))
 	}),
-	"gbk_sum_long": golden[int64](func(t *processor.Topology) {
+	"gbk_sum_long": goldenProgram[int64](func(t *processor.Topology) {
 		kstream.From(t, topic.Of[text, opt.V[int64]]("in")).GroupByKey().
 			Aggregate("st", agg.Sum(func(v opt.V[int64]) int64 { return v.Value })).
 			To(topic.Of[text, int64]("out"))
@@ -168,7 +168,7 @@ var goldenTopologies = map[string]func(params) goldenTopology{
 			GroupByKey(kstream.Named("rp")).Count("counts").
 			To(topic.Of[text, int64]("out"))
 	}),
-	"group_by_reduce": golden[text](func(t *processor.Topology) {
+	"group_by_reduce": goldenProgram[text](func(t *processor.Topology) {
 		kstream.From(t, in()).GroupBy("rp", func(_, v text) text { return first(v) }).
 			Reduce("st", func(a, v text) text {
 				if len(v.Value) >= len(a.Value) {

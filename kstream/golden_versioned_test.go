@@ -31,7 +31,7 @@ func versioned(t *processor.Topology, name, in string, history int64) *ktable.KT
 }
 
 func versionedTables(kind string) func(params) goldenTopology {
-	return golden[string](func(t *processor.Topology) {
+	return goldenProgram[string](func(t *processor.Topology) {
 		l, r := versioned(t, "lst", "l", 1000), versioned(t, "rst", "r", 1000)
 		switch kind {
 		case "inner":
@@ -47,7 +47,7 @@ func versionedTables(kind string) func(params) goldenTopology {
 }
 
 func versionedJoin(left bool, history int64, options ...kstream.Option) func(params) goldenTopology {
-	return golden[string](func(t *processor.Topology) {
+	return goldenProgram[string](func(t *processor.Topology) {
 		table, in := versioned(t, "st", "t", history), stream(t, "l")
 		if left {
 			in.LeftJoinTable(table, plusRow, options...).To(outPlain)
@@ -66,18 +66,18 @@ var goldenVersioned = map[string]func(params) goldenTopology{
 	"st_left_versioned":  versionedJoin(true, 30),
 	"st_inner_grace":     versionedJoin(false, 100, kstream.Named("gj"), kstream.Grace(ms(10))),
 	"st_left_grace":      versionedJoin(true, 100, kstream.Named("gj"), kstream.Grace(ms(10))),
-	"versioned_table_group": alsoStore[string]("src", golden[int64](func(t *processor.Topology) {
+	"versioned_table_group": alsoStore[string]("src", goldenProgram[int64](func(t *processor.Topology) {
 		versioned(t, "src", "in", 1000).GroupBy("rp", group).Aggregate("st", agg.Sum(points)).To(topic.Of[text, int64]("out"))
 	})),
-	"versioned_table_tostream": golden[string](func(t *processor.Topology) {
+	"versioned_table_tostream": goldenProgram[string](func(t *processor.Topology) {
 		rows := versioned(t, "src", "in", 20)
 		rows.To(outPlain)
 		rows.Filter(above4).To(topic.Of[text, string]("filtered"))
 	}),
-	"versioned_aggregate": golden[int64](func(t *processor.Topology) {
+	"versioned_aggregate": goldenProgram[int64](func(t *processor.Topology) {
 		stream(t, "in").GroupByKey().Count("st", ktable.Versioned(ms(50))).To(topic.Of[text, int64]("out"))
 	}),
-	"versioned_store": golden[string](func(t *processor.Topology) {
+	"versioned_store": goldenProgram[string](func(t *processor.Topology) {
 		versions := processor.AddVersions(t, state.Versions[text, string]("st", ms(50)))
 		stream(t, "in").Process("versions", func(pc *textContext, r textRecord) error {
 			answer, err := command(versions.In(pc), r)

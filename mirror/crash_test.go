@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/brokertest"
+	"github.com/millrace/millrace/internal/testkit/brokertest"
 	"github.com/millrace/millrace/mirror"
 )
 

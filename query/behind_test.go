@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/brokertest"
+	"github.com/millrace/millrace/internal/testkit/brokertest"
 )
 
 // An aborted transaction leaves a gap in the offsets, as compaction does.

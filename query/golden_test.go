@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/millrace/millrace"
-	"github.com/millrace/millrace/internal/recorded"
+	"github.com/millrace/millrace/internal/testkit/golden"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -64,7 +64,7 @@ type vectorRow struct {
 // folder "streams" of further ones.
 func TestGoldenQueries(t *testing.T) {
 	queries := func(name string) bool { return strings.HasPrefix(name, "query_") }
-	recorded.Vectors(t, "streams", queries, func(t *testing.T, v *vector) { v.run(t) })
+	golden.Vectors(t, "streams", queries, func(t *testing.T, v *vector) { v.run(t) })
 }
 
 // An asker answers the queries of a vector from a running application.

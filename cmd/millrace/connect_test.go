@@ -15,7 +15,7 @@ import (
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/connecttest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 func TestEachBundledPluginIsFoundByItsNamesAndExplainsItsOptions(t *testing.T) {

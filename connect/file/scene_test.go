@@ -15,7 +15,7 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/file"
-	"github.com/millrace/millrace/internal/connecttest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 func TestMain(m *testing.M) { connecttest.Main(m, file.Plugins()) }

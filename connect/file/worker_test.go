@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connect/file"
-	"github.com/millrace/millrace/internal/connecttest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 // lines returns those of a file, which may be missing.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connect/mysql"
 	"github.com/millrace/millrace/connect/sqldb"
-	"github.com/millrace/millrace/internal/connecttest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 var (

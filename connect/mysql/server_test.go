@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connect/mysql"
-	"github.com/millrace/millrace/internal/connecttest"
-	"github.com/millrace/millrace/internal/securetest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
+	"github.com/millrace/millrace/internal/testkit/securetest"
 )
 
 func TestBadOptionsAreNamedWithoutThePassword(t *testing.T) {

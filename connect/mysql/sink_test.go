@@ -11,8 +11,8 @@ import (
 	_ "github.com/go-sql-driver/mysql"
 
 	"github.com/millrace/millrace/connect/sqldb"
-	"github.com/millrace/millrace/internal/connecttest"
-	"github.com/millrace/millrace/internal/sqltest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
+	"github.com/millrace/millrace/internal/testkit/sqltest"
 )
 
 func TestSink(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connect/change"
-	"github.com/millrace/millrace/internal/connecttest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 func TestRowsThatWereRolledBackAreNotSent(t *testing.T) {

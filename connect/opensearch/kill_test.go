@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/connecttest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 const partitions = 3

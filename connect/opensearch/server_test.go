@@ -17,8 +17,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/millrace/millrace/internal/connecttest"
-	"github.com/millrace/millrace/internal/kafkanode"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
+	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
 // maxRequestBytes is the servers' http.max_content_length.

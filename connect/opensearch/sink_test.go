@@ -16,7 +16,7 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/opensearch"
-	"github.com/millrace/millrace/internal/connecttest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 func TestMain(m *testing.M) { connecttest.Main(m, opensearch.Plugins()) }

@@ -22,7 +22,7 @@ import (
 	"github.com/millrace/millrace/connect/change"
 	"github.com/millrace/millrace/connect/postgres"
 	"github.com/millrace/millrace/connect/sqldb"
-	"github.com/millrace/millrace/internal/connecttest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 func TestMain(m *testing.M) { connecttest.Main(m, append(postgres.Plugins(), sqldb.Plugins()...)) }

@@ -10,8 +10,8 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/millrace/millrace/connect/sqldb"
-	"github.com/millrace/millrace/internal/connecttest"
-	"github.com/millrace/millrace/internal/sqltest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
+	"github.com/millrace/millrace/internal/testkit/sqltest"
 )
 
 func sinkTarget(t *testing.T, url string) sqltest.Target {

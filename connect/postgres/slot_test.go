@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/change"
 	"github.com/millrace/millrace/connect/postgres"
-	"github.com/millrace/millrace/internal/connecttest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 var errCrash = errors.New("crash")

@@ -22,7 +22,7 @@ import (
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/file"
 	"github.com/millrace/millrace/connect/rest"
-	"github.com/millrace/millrace/internal/connecttest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 var record = flag.String("record", "", "URL of an empty worker of Kafka Connect on this machine, whose answers become the golden file")

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/connect/change"
 	"github.com/millrace/millrace/connect/s3"
 	"github.com/millrace/millrace/connect/s3/internal/columnar"
-	"github.com/millrace/millrace/internal/connecttest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 // schemas returns a line for each object.

@@ -25,7 +25,7 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/s3"
-	"github.com/millrace/millrace/internal/connecttest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 // serverVariable makes the test's binary a server with its data on disk: "address file".

@@ -2,7 +2,7 @@
 
 package sqldb_test
 
-// The tests that need a database are in internal/sqltest.
+// The tests that need a database are in internal/testkit/sqltest.
 
 import (
 	"database/sql"

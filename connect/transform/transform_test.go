@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/internal/options"
 	"github.com/millrace/millrace/internal/jsondoc"
-	"github.com/millrace/millrace/internal/kafkatest"
+	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
 var record = flag.String("record", "", "rewrite the golden file; the `folder` has the jars of io.debezium:debezium-connect-plugins with its dependencies")

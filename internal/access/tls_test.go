@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/millrace/millrace/internal/securetest"
+	"github.com/millrace/millrace/internal/testkit/securetest"
 )
 
 func TestARenewedCertificateIsShownOnceItsKeyIsThere(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/securetest"
+	"github.com/millrace/millrace/internal/testkit/securetest"
 )
 
 var shop = SASL{User: "shop", Password: "s3cret&+"}

@@ -26,9 +26,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/broker"
-	"github.com/millrace/millrace/internal/kafkatest"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
 const (

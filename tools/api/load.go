@@ -22,7 +22,7 @@ func load(root string) ([]string, error) {
 	}
 	var public []string
 	for _, p := range found {
-		if p.Name != "main" && !isInternal(p.PkgPath) {
+		if p.Name != "main" && !isInternal(p.PkgPath) && !strings.HasPrefix(p.PkgPath, module+"/test/") {
 			public = append(public, p.PkgPath)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/youmark/pkcs8"
 	"software.sslmate.com/src/go-pkcs12"
 
-	"github.com/millrace/millrace/internal/securetest"
+	"github.com/millrace/millrace/internal/testkit/securetest"
 )
 
 var quiet = slog.New(slog.DiscardHandler)

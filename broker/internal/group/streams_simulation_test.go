@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/group/tasks"
-	"github.com/millrace/millrace/internal/streamstest"
+	"github.com/millrace/millrace/internal/testkit/streamstest"
 )
 
 // A streamsWorld is an application whose threads come, go, die and miss answers, on a broker that restarts.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/group/tasks"
-	"github.com/millrace/millrace/internal/streamstest"
+	"github.com/millrace/millrace/internal/testkit/streamstest"
 )
 
 // A streamsBench is a core with its log, and the topics of the word count "app".

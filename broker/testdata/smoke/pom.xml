@@ -1,5 +1,5 @@
 <!-- SPDX-License-Identifier: Apache-2.0 -->
-<!-- The smoke test of Kafka Streams, which runs beside the jars of conformance/pom.xml. -->
+<!-- The smoke test of Kafka Streams, which runs beside the jars of test/conformance/pom.xml. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.github.millrace</groupId>

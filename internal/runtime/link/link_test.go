@@ -22,9 +22,9 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/kafkatest"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit/kafkatest"
 	"github.com/millrace/millrace/internal/verbatim"
 )
 

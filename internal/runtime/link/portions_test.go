@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/kafkatest"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
 // TestACommitMayBeLargerThanABatch commits more metadata than Apache Kafka takes at a time.

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/millrace/millrace/internal/kafkatest"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
 // withTransactions runs a test on the bundled broker and on Apache Kafka, with transactions of both versions.

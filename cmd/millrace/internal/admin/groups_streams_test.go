@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli/clitest"
-	"github.com/millrace/millrace/internal/streamstest"
+	"github.com/millrace/millrace/internal/testkit/streamstest"
 )
 
 func TestGroupsShowsAndEmptiesAStreamsGroup(t *testing.T) {

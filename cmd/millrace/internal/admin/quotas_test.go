@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli/clitest"
-	"github.com/millrace/millrace/internal/kafkatest"
 	"github.com/millrace/millrace/internal/quotas"
+	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
 func TestQuotasAreSetListedAndDeletedByEntity(t *testing.T) {

@@ -27,7 +27,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/securetest"
+	"github.com/millrace/millrace/internal/testkit/securetest"
 	"github.com/millrace/millrace/mirror"
 )
 

@@ -23,8 +23,8 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/kafkanode"
-	"github.com/millrace/millrace/internal/kafkatest"
+	"github.com/millrace/millrace/internal/testkit/kafkanode"
+	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
 // role makes the test binary a mirror or a broker, which ends with its standard input.
@@ -226,7 +226,7 @@ func TestBothWaysWithApacheKafkaUnderKills(t *testing.T) {
 	load.Wait()
 
 	want := checkSites(t, r, west, east) + checkSites(t, r, east, west)
-	jars := must(filepath.Glob(filepath.Join(must(kafkanode.Jars("connect", "MirrorMaker 2", "conformance", "connect", "pom.xml"))(t), "*.jar")))(t)
+	jars := must(filepath.Glob(filepath.Join(must(kafkanode.Jars("connect", "MirrorMaker 2", "test", "conformance", "connect", "pom.xml"))(t), "*.jar")))(t)
 	remote := kafkatest.Java(t, "testdata/Remote.java", jars...)
 	await(t, "what MirrorMaker 2's classes read (-want +got)", func() string {
 		got, err := remote(east.addr, "west", "of-west", west.addr, "east", "of-east").Output()

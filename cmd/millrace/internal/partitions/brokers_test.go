@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/brokertest"
 	"github.com/millrace/millrace/internal/replicas"
+	"github.com/millrace/millrace/internal/testkit/brokertest"
 )
 
 // wantGone checks that a broker has left the cluster, and that each partition is whole on factor others.

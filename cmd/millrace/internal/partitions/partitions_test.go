@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/brokertest"
 	"github.com/millrace/millrace/internal/replicas"
+	"github.com/millrace/millrace/internal/testkit/brokertest"
 )
 
 func TestReassignMovesPartitionsAndElectsTheirLeaders(t *testing.T) {

@@ -19,8 +19,8 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/partitions"
 	"github.com/millrace/millrace/cmd/millrace/internal/records"
-	"github.com/millrace/millrace/internal/brokertest"
 	"github.com/millrace/millrace/internal/replicas"
+	"github.com/millrace/millrace/internal/testkit/brokertest"
 )
 
 // A site is a cluster and its operator's shell.

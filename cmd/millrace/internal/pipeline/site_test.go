@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/connect/convert"
 	"github.com/millrace/millrace/connect/file"
 	transforms "github.com/millrace/millrace/connect/transform"
-	"github.com/millrace/millrace/internal/connecttest"
+	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 const asCommand = "PIPELINE_TEST_IS_COMMAND"

@@ -15,12 +15,12 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli/clitest"
-	"github.com/millrace/millrace/internal/schematest/shop"
 	"github.com/millrace/millrace/registry"
 	"github.com/millrace/millrace/serde/avro"
 	"github.com/millrace/millrace/serde/jsonschema"
 	"github.com/millrace/millrace/serde/protobuf"
 	"github.com/millrace/millrace/serde/schema"
+	"github.com/millrace/millrace/test/schema/shop"
 )
 
 func TestRecordsWithSchemasArePrintedAsJSON(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	_ "modernc.org/sqlite"
 
 	"github.com/millrace/millrace/connect/sqldb"
-	"github.com/millrace/millrace/internal/sqltest"
+	"github.com/millrace/millrace/internal/testkit/sqltest"
 )
 
 func open(t *testing.T) (db *sql.DB, path string) {

@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package crashsim
+
+import (
+	"errors"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/task"
+	"github.com/millrace/millrace/state"
+)
+
+// A life is one task with what outlives its crashes.
+type life struct {
+	run        *Run
+	app        string
+	sub        *plan.Sub
+	index      int32
+	dir        string
+	changelogs map[string][]state.Change // by store
+	committed  map[string]task.Origin    // by topic
+
+	backend state.Backend
+	db      state.DB
+	task    *task.Task
+	next    map[string]int64 // offset, by topic
+	written []written        // since the last commit
+	dirty   bool             // there is something to commit
+	burst   int              // records written in the call at hand
+}
+
+type written struct {
+	to partition
+	plan.Raw
+}
+
+func (l *life) header(s state.Store) state.Header {
+	return state.Header{
+		Changelog: s.Name(), Position: int64(len(l.changelogs[s.Name()])), LeaderEpoch: state.NoEpoch,
+		Kind: s.Kind(), Serdes: s.Serdes(), Format: state.Format,
+	}
+}
+
+func (l *life) start() {
+	r := l.run
+	cfg := task.Config{
+		App: l.app, Sub: l.sub, Partition: l.index, Stores: l.restore(), Out: l, Start: maps.Clone(l.committed),
+		Now: r.wall, SourceIdleness: 1, ConfirmEvery: math.MaxInt64, Portion: r.rnd.IntN(4),
+	}
+	if r.cfg.Task != nil {
+		r.cfg.Task(&cfg)
+	}
+	var err error
+	l.task, err = task.New(cfg)
+	r.must(err)
+	l.next, l.written, l.dirty = map[string]int64{}, nil, false
+	for name, at := range l.committed {
+		l.next[name] = at.Offset
+	}
+	l.punctuate()
+}
+
+// restore opens the stores, with caches that keep everything or nothing, and brings them to the ends of their changelogs.
+func (l *life) restore() (stores []state.Store) {
+	r := l.run
+	if l.backend = state.Memory(); r.cfg.Stores != nil {
+		l.backend = r.cfg.Stores(l.dir)
+	}
+	var err error
+	l.db, err = l.backend.Open("task")
+	r.must(err)
+	sizes := []int64{1, 1 << 20}
+	o := state.Options{CacheBytes: sizes[r.rnd.IntN(2)], ApplyBytes: sizes[r.rnd.IntN(2)]}
+	for _, def := range l.sub.Stores {
+		base, err := l.db.Base(def.Name)
+		r.must(err)
+		s := def.Open(base, o)
+		h, _, err := base.Header()
+		r.must(err)
+		r.must(s.Restore(l.changelogs[def.Name][h.Position:], l.header(s)))
+		r.must(s.Restored())
+		stores = append(stores, s)
+	}
+	return stores
+}
+
+// Output implements task.Outputs.
+func (l *life) Output(topic string) plan.Output {
+	return l.OutputOf(task.Way{Topic: topic, Partition: task.AnyPartition})
+}
+
+// Partitions implements task.SinkOutputs.
+func (l *life) Partitions(string) int32 { return l.run.cfg.Partitions }
+
+// OutputOf implements task.SinkOutputs.
+func (l *life) OutputOf(way task.Way) plan.Output {
+	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
+		to := partition{way.Topic, way.Partition}
+		if to.index == task.AnyPartition {
+			to.index = l.run.PartitionOf(key[:max(len(key)-way.KeySuffix, 0)])
+		}
+		l.burst++
+		l.run.burst = max(l.run.burst, l.burst)
+		l.written = append(l.written, written{to, plan.Raw{Key: key, Value: value, Headers: headers, Timestamp: timestamp}.Clone()})
+		return nil
+	}
+}
+
+// ready returns the topics whose next record the task may take.
+func (l *life) ready() (names []string) {
+	first, sent := "", math.MaxInt
+	for _, name := range l.sub.Topics(nil) {
+		switch left := l.run.topics[partition{name, l.index}][l.next[name]:]; {
+		case len(left) == 0:
+		case left[0].sent == 0:
+			names = append(names, name)
+		case left[0].sent < sent:
+			first, sent = name, left[0].sent
+		}
+	}
+	if first != "" {
+		names = append(names, first)
+	}
+	return names
+}
+
+// unfinished reports whether the task has portions to run, or a record that has waited for them.
+func (l *life) unfinished() bool {
+	return l.task.Unfinished() || slices.ContainsFunc(l.sub.Topics(nil), func(name string) bool { return l.task.Input(name).Pending() > 0 })
+}
+
+func (l *life) goOn() {
+	if l.dirty, l.burst = true, 0; l.task.Unfinished() {
+		l.run.must(l.task.Continue(l.run.wall))
+		l.punctuate()
+		return
+	}
+	l.task.BeginPortion()
+	_, err := l.task.Run(l.run.wall, 1)
+	l.run.must(err)
+}
+
+func (l *life) process(topic string) {
+	l.burst = 0
+	l.task.BeginPortion()
+	l.run.must(l.task.Process(topic, []plan.Raw{l.run.topics[partition{topic, l.index}][l.next[topic]].Raw}))
+	_, err := l.task.Collect(l.run.wall)
+	l.run.must(err)
+	l.next[topic]++
+	l.dirty = true
+}
+
+func (l *life) punctuate() {
+	l.burst = 0
+	ran, err := l.task.Punctuate(l.run.wall)
+	l.run.must(err)
+	l.dirty = l.dirty || ran
+}
+
+func (l *life) commit() {
+	sealed, err := l.task.Seal()
+	l.run.must(err)
+	for _, layer := range sealed.Layers {
+		name := layer.Store.Name()
+		l.run.must(layer.Layer.Each(func(c state.Change) error {
+			l.changelogs[name] = append(l.changelogs[name], state.Change{Key: slices.Clone(c.Key), Value: slices.Clone(c.Value), Timestamp: c.Timestamp})
+			return nil
+		}))
+	}
+	for name, at := range sealed.Next {
+		l.committed[name] = task.Origin{Position: at, Metadata: sealed.Metadata[name]}
+	}
+	l.run.must(l.task.Commit(sealed, l.header))
+	for _, w := range l.written {
+		l.run.append(w.to, record{Raw: w.Raw})
+	}
+	l.written, l.dirty = nil, false
+}
+
+func (l *life) crash() {
+	l.stop()
+	if l.run.rnd.IntN(2) == 0 {
+		l.dir = l.run.newDir() // the base is lost
+	}
+	l.start()
+}
+
+func (l *life) stop() {
+	if l.task == nil {
+		return
+	}
+	l.task.Discard()
+	var errs []error
+	for _, s := range l.task.Stores() {
+		errs = append(errs, s.Close())
+	}
+	l.task = nil
+	l.run.must(errors.Join(append(errs, l.db.Close(), l.backend.Close())...))
+}

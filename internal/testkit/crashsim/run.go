@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package crashsim runs a topology in a property test, as exactly-once does, on one goroutine and without a broker. Its
+// tasks take turns, commit and crash at random. A task's output is visible once the task commits. After a crash the task
+// goes on from its last commit, with the stores that it had or with new ones that are restored from the changelogs.
+//
+//	run := lives.New(t, lives.Seeded(t), topology, lives.Config{Partitions: 3})
+//	run.Send(Orders, processor.Record[string, Order]{...})
+//	run.Settle()
+//	got := run.Read(Totals)
+package crashsim
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/task"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/topic"
+)
+
+// Config is the setting of a run. The zero value has one partition and stores in memory.
+type Config struct {
+	Partitions int32                          // of each topic
+	Stores     func(dir string) state.Backend // see [Backends]
+	Task       func(*task.Config)             // changes what a task is made of, such as its policies
+	Calm       bool                           // tasks crash only by [Run.Crash]
+}
+
+// A Run is a topology with its topics. A task takes the records of [Run.Send] in the order in which they were sent, also
+// from several topics. Records that tasks have written come in between at random.
+type Run struct {
+	t      testing.TB
+	rnd    *rand.Rand
+	cfg    Config
+	root   string // of the folders of stores
+	lives  []*life
+	topics map[partition][]record // committed
+	sent   int
+	wall   int64 // the time of day, in ms
+	burst  int
+}
+
+type partition struct {
+	topic string
+	index int32
+}
+
+type record struct {
+	plan.Raw
+	sent int // its place among the records of Send, from 1; 0: a task wrote it
+}
+
+// New starts the tasks of a topology. The test's Cleanup stops them.
+func New(t testing.TB, rnd *rand.Rand, top *processor.Topology, cfg Config) *Run {
+	t.Helper()
+	cfg.Partitions = cmp.Or(cfg.Partitions, 1)
+	r := &Run{t: t, rnd: rnd, cfg: cfg, topics: map[partition][]record{}}
+	if cfg.Stores != nil {
+		r.root = t.TempDir()
+	}
+	p, err := top.Graph().Build()
+	r.must(err)
+	for _, sub := range p.Subs {
+		for index := range cfg.Partitions {
+			l := &life{run: r, app: p.App, sub: sub, index: index, dir: r.newDir(), changelogs: map[string][]state.Change{}, committed: map[string]task.Origin{}}
+			l.start()
+			t.Cleanup(l.stop)
+			r.lives = append(r.lives, l)
+		}
+	}
+	return r
+}
+
+func (r *Run) must(err error) {
+	if err != nil {
+		r.t.Helper()
+		r.t.Fatal(err)
+	}
+}
+
+func (r *Run) newDir() string {
+	if r.cfg.Stores == nil {
+		return ""
+	}
+	dir, err := os.MkdirTemp(r.root, "")
+	r.must(err)
+	return dir
+}
+
+// Send appends a record to a topic, in the partition of its key. [Run.Settle] processes it.
+func (r *Run) Send[K, V any](to topic.Topic[K, V], rec processor.Record[K, V]) {
+	r.t.Helper()
+	key, err := to.KeySerde().Encode(rec.Key)
+	r.must(err)
+	value, err := to.ValueSerde().Encode(rec.Value)
+	r.must(err)
+	r.sent++
+	r.append(partition{to.Name(), r.PartitionOf(key)}, record{plan.Raw{Key: key, Value: value, Timestamp: rec.Timestamp, Headers: rec.Headers}, r.sent})
+}
+
+// PartitionOf returns the partition of an encoded key; that of a null key is 0.
+func (r *Run) PartitionOf(key []byte) int32 {
+	if key == nil {
+		return 0
+	}
+	return link.PartitionFor(key, r.cfg.Partitions)
+}
+
+func (r *Run) append(p partition, rec record) {
+	rec.Offset = int64(len(r.topics[p]))
+	r.topics[p] = append(r.topics[p], rec)
+}
+
+// Settle runs the tasks until they have processed and committed all records.
+func (r *Run) Settle() {
+	r.t.Helper()
+	for {
+		busy := slices.DeleteFunc(slices.Clone(r.lives), func(l *life) bool { return !l.dirty && !l.unfinished() && len(l.ready()) == 0 })
+		if len(busy) == 0 {
+			return
+		}
+		l := busy[r.rnd.IntN(len(busy))]
+		switch ready, dice := l.ready(), r.rnd.IntN(16); {
+		case dice == 0 && !r.cfg.Calm:
+			l.crash()
+		case dice > 3 && l.unfinished():
+			l.goOn()
+		case dice <= 3 || len(ready) == 0:
+			l.commit()
+		default:
+			l.process(ready[r.rnd.IntN(len(ready))])
+		}
+	}
+}
+
+// Pass settles, lets the time of day pass, runs what is due by it, and settles again. The time of day begins at 0.
+func (r *Run) Pass(d time.Duration) {
+	r.t.Helper()
+	r.Settle()
+	r.wall += d.Milliseconds()
+	for _, l := range r.lives {
+		l.punctuate()
+	}
+	r.Settle()
+}
+
+// Idle settles, lets stream time go on without a record as Config.SourceIdleness does, and settles again.
+func (r *Run) Idle(d time.Duration) {
+	r.t.Helper()
+	r.Settle()
+	for _, by := range []int64{1, d.Milliseconds()} {
+		r.wall += by
+		for _, l := range r.lives {
+			for l.unfinished() { // without a crash, which would begin the idle time anew
+				l.goOn()
+			}
+			for _, name := range l.sub.Topics(nil) {
+				l.burst = 0
+				_, err := l.task.Confirm(r.wall, name)
+				r.must(err)
+			}
+			l.commit()
+		}
+	}
+	r.Settle()
+}
+
+// Crash has all tasks crash and start again.
+func (r *Run) Crash() {
+	r.t.Helper()
+	for _, l := range r.lives {
+		l.crash()
+	}
+}
+
+// Read returns all committed records of a topic, partition by partition.
+func (r *Run) Read[K, V any](from topic.Topic[K, V]) []processor.Record[K, V] {
+	r.t.Helper()
+	var all []processor.Record[K, V]
+	for index := range r.cfg.Partitions {
+		for _, rec := range r.topics[partition{from.Name(), index}] {
+			key, err := from.KeySerde().Decode(rec.Key)
+			r.must(err)
+			value, err := from.ValueSerde().Decode(rec.Value)
+			r.must(err)
+			all = append(all, processor.Record[K, V]{Key: key, Value: value, Timestamp: rec.Timestamp, Headers: rec.Headers})
+		}
+	}
+	return all
+}
+
+// Burst returns the most records that a task has written without a chance to commit in between.
+func (r *Run) Burst() int { return r.burst }
+
+// Rows returns the number of rows that the changelog of a store has after a compaction.
+func (r *Run) Rows(store string) int {
+	r.t.Helper()
+	n, known := 0, false
+	for _, l := range r.lives {
+		known = known || l.task.Store(store) != nil
+		rows := map[string]bool{}
+		for _, c := range l.changelogs[store] {
+			if rows[string(c.Key)] = true; c.Value == nil {
+				delete(rows, string(c.Key))
+			}
+		}
+		n += len(rows)
+	}
+	if !known {
+		r.t.Fatalf("the topology has no store %q", store)
+	}
+	return n
+}

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafkatest
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/internal/testkit/kafkanode"
+)
+
+// Java compiles a file with one class against Apache Kafka and Kafka Streams, and returns a function that makes the
+// commands that run it. The test is skipped where Apache Kafka or Java's compiler can't be had. more are further jars.
+func Java(t testing.TB, file string, more ...string) func(args ...string) *exec.Cmd {
+	t.Helper()
+	cp, dir := classpath(t), t.TempDir()
+	// The compiler is a part of Debian's default-jre-headless; the command javac is not.
+	modules, err := exec.CommandContext(t.Context(), "java", "--list-modules").Output()
+	if err != nil || !strings.Contains(string(modules), "jdk.compiler@") {
+		const missing = "Java's compiler is missing: install a JDK 17 or newer (apt-get install default-jdk-headless)"
+		if os.Getenv("CI") == "true" {
+			t.Fatal(missing)
+		}
+		t.Skip(missing)
+	}
+	jars, err := filepath.Glob(cp) // only the launcher javac expands "*"
+	if err != nil {
+		t.Fatal(err)
+	}
+	jars = append(jars, more...)
+	list := string(filepath.ListSeparator)
+	out, err := exec.CommandContext(t.Context(), "java", "-XX:TieredStopAtLevel=1", "-m", "jdk.compiler/com.sun.tools.javac.Main",
+		"-nowarn", "-proc:none", "-cp", strings.Join(jars, list), "-d", dir, file).CombinedOutput()
+	if err != nil {
+		t.Fatalf("compile %s: %v\n%s", file, err, out)
+	}
+	config := filepath.Join(dir, "log4j2.yaml")
+	if err := kafkanode.WriteLogging(config); err != nil {
+		t.Fatal(err)
+	}
+	class := strings.TrimSuffix(filepath.Base(file), ".java")
+	line := kafkanode.CommandLine(kafkanode.ShortLife, config, strings.Join(append([]string{dir, cp}, more...), list), class)
+	return func(args ...string) *exec.Cmd {
+		return exec.Command("java", append(slices.Clip(line), args...)...)
+	}
+}

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package testkit
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"sync"
+	"testing"
+
+	"github.com/millrace/millrace/internal/testkit/kafkanode"
+)
+
+// Root returns the root directory of the repository.
+func Root() string {
+	_, file, _, _ := runtime.Caller(0)
+	return filepath.Join(filepath.Dir(file), "..", "..")
+}
+
+// Tags returns the build tags of the running test, as the flag -tags takes them.
+func Tags() string {
+	info, _ := debug.ReadBuildInfo()
+	for _, s := range info.Settings {
+		if s.Key == "-tags" {
+			return s.Value
+		}
+	}
+	return ""
+}
+
+// Program returns the path of an installed program, and makes the test one of the [Integration] tier.
+func Program(t testing.TB, name string) string {
+	t.Helper()
+	Integration(t)
+	path, err := exec.LookPath(name)
+	if err != nil {
+		Missing(t, err)
+	}
+	return path
+}
+
+// Missing skips a test that lacks a program, and fails it under CI=true.
+func Missing(t testing.TB, why error) {
+	t.Helper()
+	if os.Getenv("CI") == "true" {
+		t.Fatal(why)
+	}
+	t.Skip(why)
+}
+
+// Command returns the path of the command millrace, as [Build] does.
+func Command(t testing.TB) string {
+	t.Helper()
+	return Build(t, "cmd/millrace")
+}
+
+// builds has a func() (string, error) for each directory.
+var builds sync.Map
+
+// Build returns the path of the program whose source is in dir, a path from the repository's root. It is built with the test's tags,
+// into bin/test, where the tests of all packages share it: the go command leaves a program alone that is up to date.
+// With -short the test is skipped.
+func Build(t testing.TB, dir string) string {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("it builds a program: not with -short")
+	}
+	once, _ := builds.LoadOrStore(dir, sync.OnceValues(func() (string, error) { return build(dir) }))
+	path, err := once.(func() (string, error))()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func build(dir string) (string, error) {
+	path := filepath.Join(Root(), "bin", "test", Tags(), filepath.Base(dir))
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return "", err
+	}
+	unlock, err := kafkanode.Lock(path + ".lock")
+	if err != nil {
+		return "", err
+	}
+	defer unlock()
+	out, err := exec.Command("go", "build", "-C", filepath.Join(Root(), dir), "-buildvcs=false", "-tags", Tags(), "-o", path).CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("build %s: %w\n%s", dir, err, out)
+	}
+	return path, nil
+}

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build unix
+
+package operators
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/ktable"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/query"
+	"github.com/millrace/millrace/topic"
+)
+
+// queriedKeys is how many keys the table has. The value of each grows.
+const queriedKeys = 50
+
+func startQueried(ctx context.Context, addr, data string) (*millrace.Instance, query.Rows[string, int64], error) {
+	t := processor.NewTopology("queried")
+	table := ktable.From(t, "latest", topic.Of[string, int64]("values"))
+	cfg := millrace.Config{Brokers: []string{addr}, Data: data, Partitions: 6, HTTP: "127.0.0.1:0"}
+	cfg.Engine.CommitInterval, cfg.Engine.SessionTimeout = 300*time.Millisecond, 3*time.Second
+	i, err := millrace.Start(ctx, t, cfg)
+	if err != nil {
+		return nil, query.Rows[string, int64]{}, err
+	}
+	return i, query.Table(i.App, table), nil
+}
+
+// TestQueriedInstance is an instance in a process of its own that asks, until its input ends.
+func TestQueriedInstance(t *testing.T) {
+	addr := os.Getenv(killedBroker)
+	if addr == "" {
+		t.Skip("the process that TestQueriesThroughKills starts")
+	}
+	i, table, err := startQueried(t.Context(), addr, os.Getenv(killedData))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	var asking sync.WaitGroup
+	asking.Go(func() { askOnAndOn(ctx, t, table) })
+	_, _ = io.Copy(io.Discard, os.Stdin)
+	stop()
+	asking.Wait()
+	if err := i.Close(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
+// askOnAndOn asks for keys and for all rows until ctx ends. Whatever happens to the instances, no value goes back, no
+// row that was there is missing, and rows are in order. It returns what it has seen, and how often it was answered.
+func askOnAndOn(ctx context.Context, t *testing.T, table query.Rows[string, int64]) (seen map[string]int64, answers int) {
+	seen = map[string]int64{}
+	note := func(key string, value int64) {
+		if value < seen[key] {
+			t.Errorf("%s went back from %d to %d", key, seen[key], value)
+		}
+		seen[key] = value
+	}
+	for ctx.Err() == nil {
+		key := fmt.Sprint("key-", rand.IntN(queriedKeys))
+		bound, cancel := context.WithTimeout(ctx, patience)
+		value, ok, err := table.Get(bound, key)
+		_, was := seen[key]
+		switch {
+		case err != nil && ctx.Err() == nil:
+			t.Errorf("%s: %v", key, err)
+		case err == nil && !ok && was:
+			t.Errorf("%s is gone", key)
+		case ok:
+			note(key, value)
+			answers++
+		}
+		var keys []string
+		var broken error
+		for row, err := range table.All(bound) {
+			if broken = err; err == nil {
+				note(row.Key, row.Value)
+				keys = append(keys, row.Key)
+			}
+		}
+		cancel()
+		if _, moved := errors.AsType[*query.UnavailableError](broken); broken != nil && !moved && ctx.Err() == nil {
+			t.Logf("a scan broke off: %v", broken)
+		}
+		if broken == nil && (!slices.IsSorted(keys) || len(keys) < len(seen)) {
+			t.Errorf("%d rows, and %d were seen: %v", len(keys), len(seen), keys)
+		}
+	}
+	return seen, answers
+}
+
+// TestQueriesThroughKills asks four instances while three of them are killed again and again.
+func TestQueriesThroughKills(t *testing.T) {
+	others := startVictims(t, "TestQueriedInstance")
+	ctx, cancel := context.WithTimeout(t.Context(), patience+time.Duration(others.kills)*6*time.Second)
+	defer cancel()
+	i, table, err := startQueried(ctx, others.addr, filepath.Join(t.TempDir(), "data"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = i.Close(context.Background()) }()
+	client, err := i.NewClient()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+
+	asked, stop := context.WithCancel(ctx)
+	var working sync.WaitGroup
+	defer working.Wait()
+	defer stop()
+	answers := 0
+	working.Go(func() { _, answers = askOnAndOn(asked, t, table) })
+	last := map[string]*kgo.Record{}
+	next := time.NewTicker(2 * killPause)
+	defer next.Stop()
+	for n := int64(1); others.kills > 0 && ctx.Err() == nil; n++ {
+		var records []*kgo.Record
+		for key := range queriedKeys {
+			records = append(records, record{fmt.Sprint("key-", key), n, time.Now().UnixMilli()}.to("values"))
+		}
+		if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range records {
+			last[string(r.Key)] = r
+		}
+		select {
+		case <-next.C:
+			others.kill(t)
+		default:
+		}
+	}
+	for key, r := range last {
+		want, err := topic.Of[string, int64]("values").ValueSerde().Decode(r.Value)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, _, err := table.Get(ctx, key, query.After("values", r.Partition, r.Offset)); got != want || err != nil {
+			t.Errorf("%s is %d, want %d: %v", key, got, want, err)
+		}
+	}
+	stop()
+	working.Wait()
+	t.Logf("%d answers", answers)
+}

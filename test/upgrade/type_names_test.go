@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package upgrade
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/millrace/millrace/internal/form"
+	"github.com/millrace/millrace/processor"
+)
+
+// The form of a store names the type of its values, and the name of an alias changes when its type is moved.
+func TestStoresOfTheEnginesOwnTypesGoOn(t *testing.T) {
+	for released, value := range map[string]any{
+		"plan.Description":            processor.Description{},
+		"[]plan.Header":               []processor.Header{},
+		"runtime.Drop":                processor.Drop{},
+		"runtime.Finding":             processor.Finding{},
+		"runtime.InputProgress":       processor.InputProgress{},
+		"runtime.MemoryUse":           processor.MemoryUse{},
+		"runtime.PanicError":          processor.PanicError{},
+		"runtime.Progress":            processor.Progress{},
+		"runtime.RecordError":         processor.RecordError{},
+		"runtime.TaskID":              processor.TaskID{},
+		"runtime.TaskProgress":        processor.TaskProgress{},
+		"map[string][]runtime.TaskID": map[string][]processor.TaskID{},
+	} {
+		of := func(name string) string { return form.Of("keyvalue", "string,json("+name+")") }
+		was, now := of(released), of(reflect.TypeOf(value).String())
+		if _, found := form.Find(form.Hash(was), now); !found || !form.Follows(was, now) {
+			t.Errorf("a %s does not go on as a %s", was, now)
+		}
+	}
+}
