@@ -76,12 +76,12 @@ test-short: ## the tests that take no time, without cgo
 
 .PHONY: test-long
 test-long: ## all tests, in their long form: more seeds, more kills
-	@$(call in,. $(modules),MILLRACE_LONG=1 go test -count=1 -shuffle=on -timeout 4h -tags "$(checked)" ./...)
-	@MILLRACE_LONG=1 $(MAKE) failpoints
+	@$(call in,. $(modules),MILLRACE_TIER=long go test -count=1 -shuffle=on -timeout 4h -tags "$(checked)" ./...)
+	@MILLRACE_TIER=long $(MAKE) failpoints
 	@$(MAKE) test-short PKGS=./test/upgrade
-	@cd tools && MILLRACE_LONG=1 go test -count=1 ./release
-	@$(with_rocksdb) cd test/conformance && MILLRACE_LONG=1 go test -count=1 -timeout 1h -run '^TestCluster' ./clients
-	@cd test/conformance && MILLRACE_LONG=1 go test -count=1 -timeout 1h -parallel 10 -run '^Test(Secured|OperatorToolsPrintTheSame)$$' ./clients
+	@cd tools && MILLRACE_TIER=long go test -count=1 ./release
+	@$(with_rocksdb) cd test/conformance && MILLRACE_TIER=long go test -count=1 -timeout 1h -run '^TestCluster' ./clients
+	@cd test/conformance && MILLRACE_TIER=long go test -count=1 -timeout 1h -parallel 10 -run '^Test(Secured|OperatorToolsPrintTheSame)$$' ./clients
 
 .PHONY: test-clients
 test-clients: ## foreign clients on the bundled broker and on Apache Kafka, see docs/guide/kafka-clients.md
@@ -100,7 +100,7 @@ fuzz: ## every fuzz target for FUZZTIME, none begun after FUZZTOTAL
 	@go run -C tools ./fuzz -time $(FUZZTIME) -total $(FUZZTOTAL)
 
 .PHONY: failpoints
-failpoints: ## processes that die at named places, and what they leave; MILLRACE_LONG=1: 200 times under load
+failpoints: ## processes that die at named places, and what they leave; MILLRACE_TIER=long: 200 times under load
 	@go test -count=1 -timeout 1h -tags failpoint -run 'Hit|Killed' ./internal/failpoint ./broker ./broker/internal/seglog
 
 .PHONY: mutants

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
@@ -138,9 +138,7 @@ func TestAnUnknownPartOfTheGroupClusterIsRefused(t *testing.T) {
 }
 
 func TestBothClustersOutliveEveryFault(t *testing.T) {
-	if os.Getenv("MILLRACE_LONG") == "" {
-		t.Skip("takes two minutes: set MILLRACE_LONG=1")
-	}
+	testkit.OnlyLong(t) // takes two minutes
 	b := smoke(t)
 	b.only, b.sides = []string{"cluster", "failover"}, ""
 	if _, err := kafkanode.Classpath(); err != nil {

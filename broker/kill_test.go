@@ -23,6 +23,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/failpoint"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // killPoints are where a broker is killed, and up to how many hits of a place
@@ -46,7 +47,7 @@ var killPoints = []struct {
 // that was acknowledged is there, once, in order, and the newest of each key in a
 // compacted topic; committed offsets must never go back. Built with -tags failpoint it
 // kills at the fail points in turn, else at any moment. kill -9 leaves the page cache,
-// so that all flush policies must hold. MILLRACE_LONG=1: 200 times.
+// so that all flush policies must hold. MILLRACE_TIER=long: 200 times.
 func TestKilledUnderLoad(t *testing.T) {
 	if dir := os.Getenv("KILLED_BROKER"); dir != "" {
 		brokerToBeKilled(dir)
@@ -56,7 +57,7 @@ func TestKilledUnderLoad(t *testing.T) {
 	}
 	rounds := map[string]int{"os": 4, "batch": 2}
 	switch {
-	case os.Getenv("MILLRACE_LONG") != "":
+	case testkit.Long():
 		rounds = map[string]int{"os": 72, "batch": 64, "interval": 64}
 	case failpoint.Enabled:
 		rounds = map[string]int{"os": 8, "batch": 8}

@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/failpoint"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // transactionPoints are where a broker is killed in the life of a transaction, and up to how many hits of a place come
@@ -46,7 +47,7 @@ var transactionPoints = []struct {
 // requests come late, in the next transaction. Built with -tags failpoint the broker dies at each step of a transaction in
 // turn, else at any moment. A reader of committed records sees each committed transaction once and whole and nothing of
 // an aborted one; one whose end the producer has not heard is there as a whole or not at all. In the end nothing holds up
-// readers. MILLRACE_LONG=1: 150 times.
+// readers. MILLRACE_TIER=long: 150 times.
 func TestKilledInTransactions(t *testing.T) {
 	if id := os.Getenv("TRANSACTING_ID"); id != "" {
 		transactingProcess(id)
@@ -56,7 +57,7 @@ func TestKilledInTransactions(t *testing.T) {
 	}
 	rounds := 6
 	switch {
-	case os.Getenv("MILLRACE_LONG") != "":
+	case testkit.Long():
 		rounds = 150
 	case failpoint.Enabled:
 		rounds = 2 * len(transactionPoints)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -24,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 	"github.com/millrace/millrace/internal/testkit/securetest"
 	"github.com/millrace/millrace/internal/vfs"
@@ -100,7 +100,7 @@ func withPasswords() broker.Config {
 	}
 }
 
-// The expectations are what Apache Kafka does: MILLRACE_LONG=1 asks it too.
+// The expectations are what Apache Kafka does: MILLRACE_TIER=long asks it too.
 func TestDialoguesOfSASL(t *testing.T) {
 	site := securetest.NewSite(t, "shop")
 	props := []string{"connection.failed.authentication.delay.ms=0", "listener.name.sasl_plaintext.scram-sha-512.connections.max.reauth.ms=120000"}
@@ -116,9 +116,7 @@ func TestDialoguesOfSASL(t *testing.T) {
 		}
 	})
 	t.Run("on Apache Kafka", func(t *testing.T) {
-		if os.Getenv("MILLRACE_LONG") == "" {
-			t.Skip("starts Apache Kafka: set MILLRACE_LONG=1")
-		}
+		testkit.OnlyLong(t) // starts Apache Kafka
 		addr := kafkatest.StartSecured(t, site, props...).Addrs["SASL_PLAINTEXT"]
 		tryDialogues(t, site, func() *client {
 			nc, err := net.Dial("tcp", addr)

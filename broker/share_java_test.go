@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"path"
 	"slices"
@@ -21,10 +20,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
-// TestJavaShareConsumersThroughKills expects the same answers of this broker and, with MILLRACE_LONG=1, of Apache Kafka.
+// TestJavaShareConsumersThroughKills expects the same answers of this broker and, with MILLRACE_TIER=long, of Apache Kafka.
 func TestJavaShareConsumersThroughKills(t *testing.T) {
 	java := kafkatest.Java(t, "testdata/ShareWorker.java")
 	props := []string{
@@ -45,9 +45,7 @@ func TestJavaShareConsumersThroughKills(t *testing.T) {
 		})
 	})
 	t.Run("Apache Kafka", func(t *testing.T) {
-		if os.Getenv("MILLRACE_LONG") == "" {
-			t.Skip("MILLRACE_LONG=1 starts Apache Kafka")
-		}
+		testkit.OnlyLong(t)
 		k := kafkatest.Start(t, props...)
 		workThroughKills(t, k.Addr, java, func() {
 			k.Kill()
@@ -165,7 +163,7 @@ func TestShareToolsOfApacheKafka(t *testing.T) {
 		{"share-groups --group workers --delete-offsets --topic jobs", "jobs Successful"},
 		{"share-groups --group workers --delete", "was successful"},
 	}
-	if os.Getenv("MILLRACE_LONG") == "" {
+	if !testkit.Long() {
 		steps = steps[:2]
 	}
 	for _, s := range steps {

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
@@ -78,7 +79,7 @@ func (j *streamsJVM) await(ctx context.Context, text string, commands ...string)
 }
 
 // Java Kafka Streams counts each word once in a streams group while an instance joins and warms up, and a static member
-// restarts. Instances know each other's partitions, and one shuts all down. MILLRACE_LONG=1 runs more of Kafka's tools.
+// restarts. Instances know each other's partitions, and one shuts all down. MILLRACE_TIER=long runs more of Kafka's tools.
 func TestKafkaStreamsRunsInAStreamsGroup(t *testing.T) {
 	java := kafkatest.Java(t, filepath.Join("testdata", "StreamsGroup.java"))
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
@@ -117,7 +118,7 @@ func TestKafkaStreamsRunsInAStreamsGroup(t *testing.T) {
 		t.Errorf("the restart of a static member took the group from epoch %d to %d", epoch, got)
 	}
 	expectOfTool(t, b.Addr(), "streams-groups --describe --group counter --topology", "KSTREAM-AGGREGATE")
-	long := os.Getenv("MILLRACE_LONG") != ""
+	long := testkit.Long()
 	if long {
 		expectOfTool(t, b.Addr(), "groups --list", "counter Streams streams")
 		expectOfTool(t, b.Addr(), "streams-groups --describe --group counter --members --verbose", "ACTIVE: 0:[0]")
@@ -168,9 +169,7 @@ func administerStreamsGroup(t *testing.T, c *client, addr, dir string) {
 // The smoke test of Kafka Streams passes exactly once in a streams group with default configs, while instances join, leave
 // and are killed, and the broker is killed.
 func TestKafkaStreamsPassesItsSmokeTest(t *testing.T) {
-	if os.Getenv("MILLRACE_LONG") == "" {
-		t.Skip("takes minutes: set MILLRACE_LONG=1")
-	}
+	testkit.OnlyLong(t) // takes minutes
 	dir, err := kafkanode.Jars("streams-smoke", "the smoke test of Kafka Streams", "broker", "testdata", "smoke", "pom.xml")
 	if err != nil {
 		t.Fatal(err)

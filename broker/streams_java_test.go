@@ -18,18 +18,19 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
 // TestKafkaStreamsComputesExactlyOnce has Apache Kafka's own streams library count words and join two streams with
 // processing.guarantee=exactly_once_v2, while it and the broker are killed with kill -9. Each record counts once, and each pair
-// is joined once. MILLRACE_LONG=1: without faults first, then with 30.
+// is joined once. MILLRACE_TIER=long: without faults first, then with 30.
 func TestKafkaStreamsComputesExactlyOnce(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short: starts JVMs")
 	}
 	java := kafkatest.Java(t, filepath.Join("testdata", "ExactlyOnce.java"))
-	if os.Getenv("MILLRACE_LONG") == "" {
+	if !testkit.Long() {
 		runKafkaStreams(t, java, 1500, 3)
 		return
 	}

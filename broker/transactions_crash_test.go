@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -161,7 +161,7 @@ func stableOffset(c *client, group, topic string) int64 {
 func TestPowerCutTearsNoTransaction(t *testing.T) {
 	const effects = 1000 // more than the script has
 	seeds, step := uint64(1), 3
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		seeds, step = 20, 1
 	}
 	for seed := range seeds {

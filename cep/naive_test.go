@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // The naive matcher follows the definition: it writes the pattern out in every way as a line of
@@ -449,7 +450,7 @@ func (r *random) events(n int) []vEvent {
 
 func TestMatchesAreThoseOfTheDefinition(t *testing.T) {
 	compared, seeds := 0, uint64(2_000)
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		seeds = 100_000
 	}
 	for seed := range seeds {

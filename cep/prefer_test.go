@@ -5,11 +5,12 @@ package cep
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // prices are events whose kind says how the value compares with the one before.
@@ -192,7 +193,7 @@ func (s *search) ends(e entry, last int) bool {
 
 func TestPreferredMatchesAreTheFirstOfTheDefinition(t *testing.T) {
 	compared, seeds := 0, uint64(5_000)
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		seeds = 200_000
 	}
 	for seed := range seeds {

@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
@@ -17,7 +18,7 @@ func TestStoppedConnectorsGoOnFromChangedOffsets(t *testing.T) {
 	t.Parallel()
 	t.Run("bundled", func(t *testing.T) { changeOffsets(t, connecttest.Broker(t)) })
 	t.Run("Apache Kafka", func(t *testing.T) {
-		kafkatest.OnlyLong(t)
+		testkit.OnlyLong(t)
 		changeOffsets(t, connecttest.At(t, kafkatest.Start(t).Addr))
 	})
 }

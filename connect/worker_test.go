@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -62,7 +63,7 @@ func TestASourceGoesOnWhereItWasAfterKillsPausesAndOtherNumbersOfTasks(t *testin
 		<-time.After(time.Duration(random.IntN(100)) * time.Millisecond) // a random moment of a transaction
 	}
 	rounds := 3
-	if connecttest.Long() {
+	if testkit.Long() {
 		rounds = 30
 	}
 	for round := range rounds {

@@ -5,7 +5,6 @@ package kstream_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -149,7 +149,7 @@ func TestCountWindowsAreThoseOfTheModelThroughCrashes(t *testing.T) {
 		if backend != "memory" { // each crash takes its time
 			runs, length = 2, 80
 		}
-		if os.Getenv("MILLRACE_LONG") != "" {
+		if testkit.Long() {
 			runs, length = 20*runs, 2*length
 		}
 		for name, build := range concatenations {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -19,6 +18,7 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/golden"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
@@ -26,13 +26,13 @@ import (
 
 // TestVectorsUnderExactlyOnce runs the scripts of the vectors on the bundled broker in transactions, and expects the
 // results of the test driver, which TestGoldenStreams checks. It leaves out scripts that fail or depend on the time of
-// day, and those with global tables, which no transaction covers. The random ones run with MILLRACE_LONG.
+// day, and those with global tables, which no transaction covers. The random ones run with MILLRACE_TIER=long.
 func TestVectorsUnderExactlyOnce(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
 	wanted := func(name string) bool {
-		return !strings.HasPrefix(name, "query_") && (!strings.Contains(name, "__rand") || os.Getenv("MILLRACE_LONG") != "")
+		return !strings.HasPrefix(name, "query_") && (!strings.Contains(name, "__rand") || testkit.Long())
 	}
 	golden.Vectors(t, "streams", wanted, func(t *testing.T, v *vector) {
 		timed := v.config().EmitInterval > 0

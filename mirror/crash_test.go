@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/brokertest"
 	"github.com/millrace/millrace/mirror"
 )
@@ -80,7 +81,7 @@ func (c plugged) Write(b []byte) (int, error) {
 
 func TestCrashesLoseNothingAndGroupsGoOnExactly(t *testing.T) {
 	seed, runs := rand.Uint64N(1e9), uint64(1)
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		runs = 25
 	}
 	if given, err := strconv.ParseUint(os.Getenv("SEED"), 10, 64); err == nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 	"github.com/millrace/millrace/registry"
 )
@@ -28,7 +29,7 @@ func TestRegistriesShareATopic(t *testing.T) {
 		share(t, cfg)
 	})
 	t.Run("kafka", func(t *testing.T) {
-		kafkatest.OnlyLong(t)
+		testkit.OnlyLong(t)
 		share(t, registry.Config{Brokers: []string{kafkatest.Shared(t).Addr}, Topic: "shared-schemas", Logger: quiet})
 	})
 }

@@ -4,7 +4,6 @@ package nexmark_test
 
 import (
 	"cmp"
-	"os"
 	"reflect"
 	"slices"
 	"testing"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/benchmarks/nexmark"
 	"github.com/millrace/millrace/benchmarks/nexmark/queries"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
 )
@@ -66,7 +66,7 @@ func run(t *testing.T, q nexmark.Query, g nexmark.Generator) results {
 
 func TestQueriesEqualTheNaiveComputation(t *testing.T) {
 	seeds := uint64(1)
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		seeds = 20
 	}
 	start := time.Date(2020, 1, 1, 23, 59, 47, 0, time.UTC).UnixMilli() // the events span two days

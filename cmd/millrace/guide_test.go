@@ -24,6 +24,7 @@ import (
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/internal/acl"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
@@ -117,7 +118,7 @@ func TestGuide(t *testing.T) {
 		}
 	})
 	t.Run("on Apache Kafka", func(t *testing.T) {
-		kafkatest.OnlyLong(t)
+		testkit.OnlyLong(t)
 		run := asShell(t, kafkatest.Start(t, "auto.create.topics.enable=false",
 			"authorizer.class.name="+acl.StandardAuthorizer, "super.users=User:ANONYMOUS").Addr)
 		for _, e := range append(examplesOf(t, guide), examplesOf(t, brokerGuide)...) {

@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"regexp"
 	"runtime"
 	"strconv"
@@ -18,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A scale is how much a broker is given to hold.
@@ -36,10 +37,10 @@ const (
 )
 
 // TestLimits sets up partitions, connections and groups, and measures what each
-// costs. MILLRACE_LONG=1 does so with as many as the table of limits in docs/guide/broker.md.
+// costs. MILLRACE_TIER=long does so with as many as the table of limits in docs/guide/broker.md.
 func TestLimits(t *testing.T) {
 	s := scale{topics: 5, partitions: 1000, conns: 200, groups: 100}
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		s = scale{topics: 10, partitions: 10_000, conns: 2000, groups: 1000}
 	}
 	bin, dir := build(t), t.TempDir()

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/connect/file"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -98,7 +99,7 @@ func (l *logger) rotate(compress bool) {
 
 func TestEachRowIsSentOnceWhereverWritesAndRotationsFall(t *testing.T) {
 	rng, runs := connecttest.Rand(t), 15
-	if connecttest.Long() {
+	if testkit.Long() {
 		runs = 300
 	}
 	for run := range runs {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connect/file"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -50,7 +51,7 @@ func TestKafkaConnectsConfigsWork(t *testing.T) {
 func TestRowsOfRotatingFilesArriveOnceThroughKills(t *testing.T) {
 	t.Parallel()
 	kills, rng := 4, connecttest.Rand(t)
-	if connecttest.Long() {
+	if testkit.Long() {
 		kills = 60
 	}
 	s, b := newScene(t, file.Source{}), connecttest.Broker(t)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -38,7 +39,7 @@ func TestACopyIsEqualAfterKillsOfConnectorsAndServer(t *testing.T) {
 	equal := func() error { return s.compare(db.name, "copy") }
 	victims := []*connecttest.Process{source, s.Process, sink}
 	rounds := 1
-	if connecttest.Long() {
+	if testkit.Long() {
 		rounds = 15
 	}
 	for range rounds {

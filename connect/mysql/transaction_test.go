@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connect/change"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -104,7 +105,7 @@ func TestSnapshotsUnderWritersMeetTheirChanges(t *testing.T) {
 		})
 	}
 	rounds := 3
-	if connecttest.Long() {
+	if testkit.Long() {
 		rounds = 100
 	}
 	for range rounds {
@@ -200,7 +201,7 @@ func TestCrashesAtAnyMarkUnderALoadLeaveAnEqualCopy(t *testing.T) {
 	random := connecttest.Rand(t)
 	l := newLoad(db, random)
 	rounds := 3
-	if connecttest.Long() {
+	if testkit.Long() {
 		rounds = 40
 	}
 	for range rounds {

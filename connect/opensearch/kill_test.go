@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -61,7 +62,7 @@ func (s server) indexEqualsTableAfterKills(t *testing.T) {
 		t.Skip("it starts processes")
 	}
 	rounds := 4
-	if connecttest.Long() {
+	if testkit.Long() {
 		rounds = 8
 	}
 	tb := &table{random: connecttest.Rand(t), big: map[int]string{}, want: map[string]string{}}

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
@@ -32,7 +33,7 @@ type server struct {
 
 func startServer(t *testing.T) server {
 	t.Helper()
-	if !connecttest.Long() {
+	if !testkit.Long() {
 		s := httptest.NewServer(newMock())
 		t.Cleanup(s.Close)
 		return server{s.URL, func() {}}

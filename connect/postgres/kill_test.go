@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -51,7 +52,7 @@ func TestACopyIsEqualAfterKillsOfWorkerAndServers(t *testing.T) {
 		connecttest.Await(t, "the load", func() error { return map[bool]error{true: errors.New("it is slow")}[done.Load() < goal] })
 	}
 	victims := []*connecttest.Process{worker, origin.Process, worker, target.Process}
-	for round := range map[bool]int{false: len(victims), true: 40}[connecttest.Long()] {
+	for round := range map[bool]int{false: len(victims), true: 40}[testkit.Long()] {
 		if round%3 == 0 { // in the other rounds, the kill may hit a recovery
 			id := must(t, from, "INSERT INTO ledger (n) VALUES (0) RETURNING id")[0]
 			connecttest.Await(t, "a row in the copy", func() error {

@@ -11,6 +11,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -20,7 +21,7 @@ func TestBothSidesAreEqualAfterKills(t *testing.T) {
 	s := start(t, "--appendonly", "yes", "--appendfsync", "always")
 	const perRound = 5000
 	rounds := 3
-	if connecttest.Long() {
+	if testkit.Long() {
 		rounds = 40
 	}
 	b, random := connecttest.Broker(t), connecttest.Rand(t)

@@ -16,6 +16,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -30,8 +31,8 @@ func TestBothSidesAreEqualAfterKillsOfWorkerAndServer(t *testing.T) {
 	})
 	t.Run("SeaweedFS", func(t *testing.T) {
 		weed, err := exec.LookPath("weed")
-		if err != nil || !connecttest.Long() {
-			t.Skip("needs MILLRACE_LONG=1, and weed on the PATH (seaweedfs of conda-forge)")
+		if err != nil || !testkit.Long() {
+			t.Skip("needs MILLRACE_TIER=long, and weed on the PATH (seaweedfs of conda-forge)")
 		}
 		addr, dir := connecttest.FreeAddr(t), t.TempDir()
 		port := func(addr string) string { _, port, _ := net.SplitHostPort(addr); return port }
@@ -54,7 +55,7 @@ func TestBothSidesAreEqualAfterKillsOfWorkerAndServer(t *testing.T) {
 // killAtRandom sends a topic to the bucket as Parquet and as JSON lines, and both back into topics.
 func killAtRandom(t *testing.T, addr string, command func() *exec.Cmd) {
 	kills, rng := 4, connecttest.Rand(t)
-	if connecttest.Long() {
+	if testkit.Long() {
 		kills = 24
 	}
 	s, b := sceneAt(t, addr), connecttest.Broker(t)

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/connect/change"
 	"github.com/millrace/millrace/connect/s3"
 	"github.com/millrace/millrace/connect/s3/internal/columnar"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -120,8 +121,8 @@ func TestChangeEventsBecomeRowsWithTheTablesTypes(t *testing.T) {
 }
 
 func TestALargeParquetObjectIsReadInRanges(t *testing.T) {
-	if !connecttest.Long() {
-		t.Skip("needs MILLRACE_LONG=1")
+	if !testkit.Long() {
+		t.Skip("needs MILLRACE_TIER=long")
 	}
 	values := make([]string, 7000)
 	for i := range values {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -23,7 +24,7 @@ func TestNothingIsLostWhenTheWorkerIsKilled(t *testing.T) {
 		t.Skip("it starts processes")
 	}
 	kills, random := 3, connecttest.Rand(t)
-	if connecttest.Long() {
+	if testkit.Long() {
 		kills = 30
 	}
 	var posted, confirmed, items atomic.Int64

@@ -24,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 	"github.com/millrace/millrace/query"
 )
@@ -38,7 +39,7 @@ const (
 
 // TestMoneyIsSafe runs three instances while random transfers come, and has instances and the broker
 // fail. Each transfer gets one outcome, and the balances follow from the outcomes. SEED= repeats the
-// choices. MILLRACE_LONG=1 goes on for ten minutes, on Apache Kafka as well, and needs -timeout 30m.
+// choices. MILLRACE_TIER=long goes on for ten minutes, on Apache Kafka as well, and needs -timeout 30m.
 func TestMoneyIsSafe(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes half a minute")
@@ -48,9 +49,7 @@ func TestMoneyIsSafe(t *testing.T) {
 		newBank(t, addr, b).disturb()
 	})
 	t.Run("Apache Kafka", func(t *testing.T) {
-		if os.Getenv("MILLRACE_LONG") == "" {
-			t.Skip("runs with MILLRACE_LONG=1")
-		}
+		testkit.OnlyLong(t)
 		k := kafkatest.Start(t, "group.min.session.timeout.ms=1000")
 		newBank(t, k.Addr, k).disturb()
 	})
@@ -164,7 +163,7 @@ func (b *bank) disturb() {
 	}
 	faults := []func(*instance) string{b.killInstance, b.killBroker, b.stop, b.cut, b.isolate}
 	b.until("the first transfers are done", b.progress(accounts))
-	begin, count, long := time.Now(), 0, os.Getenv("MILLRACE_LONG") != ""
+	begin, count, long := time.Now(), 0, testkit.Long()
 	for !b.t.Failed() && (count < 2*len(faults) || long && time.Since(begin) < 10*time.Minute) {
 		for _, n := range b.rng.Perm(len(faults)) {
 			i := b.instances[b.rng.IntN(len(b.instances))]

@@ -19,6 +19,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 	"github.com/millrace/millrace/processor"
 )
@@ -67,7 +68,7 @@ func TestOrdersAreEnrichedThroughMoves(t *testing.T) {
 		throughMoves(newShop(t, b.Addr()))
 	})
 	t.Run("Apache Kafka", func(t *testing.T) {
-		kafkatest.OnlyLong(t)
+		testkit.OnlyLong(t)
 		throughMoves(newShop(t, kafkatest.Start(t).Addr))
 	})
 }

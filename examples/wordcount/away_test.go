@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // closeBound is how long the program may take to end: its own bound and what a
@@ -88,7 +90,7 @@ func TestBrokerGoesAwayForAWhile(t *testing.T) {
 }
 
 func awayFor() time.Duration {
-	if long() {
+	if testkit.Long() {
 		return 3 * time.Minute
 	}
 	return 5 * time.Second

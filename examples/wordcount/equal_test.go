@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
@@ -22,7 +23,7 @@ var brokers = map[string]func(t *testing.T) string{
 		return addr
 	},
 	"Apache Kafka": func(t *testing.T) string {
-		kafkatest.OnlyLong(t)
+		testkit.OnlyLong(t)
 		return kafkatest.Shared(t).Addr
 	},
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 const (
@@ -20,7 +22,7 @@ const (
 
 // kills is how often a test kills.
 func kills() int {
-	if long() {
+	if testkit.Long() {
 		return 10
 	}
 	return 4

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // The tests of this package run the program as a user does: the built binary,
@@ -41,12 +43,9 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// long is whether the tests are to take their time.
-func long() bool { return os.Getenv("MILLRACE_LONG") != "" }
-
 // corpusBytes is how much text a test counts.
 func corpusBytes() int64 {
-	if long() {
+	if testkit.Long() {
 		return 200e6
 	}
 	return 6e6

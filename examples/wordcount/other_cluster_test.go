@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 	"github.com/millrace/millrace/serde"
 )
@@ -54,7 +55,7 @@ func TestOtherCluster(t *testing.T) {
 	wantLine(t, text, "left aside", "another cluster")
 
 	t.Run("Apache Kafka", func(t *testing.T) {
-		kafkatest.OnlyLong(t)
+		testkit.OnlyLong(t)
 		k := kafkatest.Shared(t)
 		reach(t, k.Addr).clean(t)
 		counts, text := p.count(k.Addr, kafka)

@@ -23,6 +23,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/rescale"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/opt"
@@ -60,7 +61,7 @@ func bundled(t *testing.T) link.Config {
 }
 
 func kafka(t *testing.T) link.Config {
-	kafkatest.OnlyLong(t)
+	testkit.OnlyLong(t)
 	return link.Config{Brokers: []string{kafkatest.Shared(t).Addr}}
 }
 

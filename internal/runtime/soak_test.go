@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
@@ -157,7 +158,7 @@ func soakBackends() map[string]func(dir string) state.Backend {
 }
 
 // TestSoak runs for MILLRACE_SOAK, 10 minutes, with 5 million keys in 10 minutes, with
-// MILLRACE_LONG=1, and else in a small form for as long as its records take.
+// MILLRACE_TIER=long, and else in a small form for as long as its records take.
 func TestSoak(t *testing.T) {
 	if goruntime.GOOS != "linux" {
 		t.Skip("resident memory is read from /proc")
@@ -166,7 +167,7 @@ func TestSoak(t *testing.T) {
 		t.Skip("-short, or with the race detector")
 	}
 	s := soak{limit: 64 << 20, partitions: 16, keys: 200_000, records: 600_000, slack: 32 << 20}
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		length := 10 * time.Minute
 		if d, err := time.ParseDuration(os.Getenv("MILLRACE_SOAK")); err == nil {
 			length = d

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // The clients know only the address of the first broker, which is the one that is taken out.
@@ -25,7 +27,7 @@ func TestOneBrokerGrowsToFourAndShrinksToThreeUnderLoad(t *testing.T) {
 	first.start()
 	c.awaitInSync()
 	l := c.startLoad(false)
-	if long() {
+	if testkit.Long() {
 		for range 30 { // enough data for the throttle to matter
 			l.advance()
 		}
@@ -65,7 +67,7 @@ func TestOneBrokerGrowsToFourAndShrinksToThreeUnderLoad(t *testing.T) {
 	c.nodes = c.others(first)
 	c.awaitInSync()
 	l.finish()
-	if long() && first.wait() == nil { // it takes two sessions
+	if testkit.Long() && first.wait() == nil { // it takes two sessions
 		t.Errorf("%v was removed, and has ended without an error", first)
 	}
 }
@@ -76,7 +78,7 @@ func TestEmptiedDiskIsFilledAgainUnderLoad(t *testing.T) {
 	c.found()
 	l := c.startLoad(false)
 	order := c.rng.Perm(len(c.nodes))
-	if !long() {
+	if !testkit.Long() {
 		order = order[:1]
 	}
 	for _, i := range order {

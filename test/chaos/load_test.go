@@ -19,6 +19,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A load is the clients of a test.
@@ -94,7 +96,7 @@ func (c *cluster) startLoad(rough bool) *load {
 	} else {
 		l.options = append(l.options, oneNameFor(seeds)...)
 	}
-	if !long() { // by default a client waits up to five seconds before it asks for a new leader
+	if !testkit.Long() { // by default a client waits up to five seconds before it asks for a new leader
 		l.options = append(l.options, kgo.MetadataMinAge(200*time.Millisecond))
 	}
 	c.createTopics()

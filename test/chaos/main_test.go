@@ -24,8 +24,6 @@ const (
 	privateVariable = "CLUSTERTEST_PRIVATE"
 )
 
-func long() bool { return os.Getenv("MILLRACE_LONG") != "" }
-
 // private reports whether this process may make links and mounts that the machine does not see.
 func private() bool { return os.Getenv(privateVariable) != "" }
 

@@ -7,6 +7,8 @@ package chaos
 import (
 	"os"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 func TestRollingRestartFailsNoRequest(t *testing.T) {
@@ -15,7 +17,7 @@ func TestRollingRestartFailsNoRequest(t *testing.T) {
 	c.found()
 	l := c.startLoad(false)
 	rounds := 1
-	if long() {
+	if testkit.Long() {
 		rounds = 5
 	}
 	for range rounds {

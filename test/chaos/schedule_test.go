@@ -11,6 +11,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // recovery is the time after the last fault in which all replicas must be in sync.
@@ -23,7 +25,7 @@ func TestNothingAcknowledgedIsLostUnderFaults(t *testing.T) {
 	if c.useNamespaces() {
 		kinds = append(kinds, fullDisk, cutFromBrokers, cutPair, cutOneWay, deafen, cutAnswers, cutFromClients)
 	}
-	if long() {
+	if testkit.Long() {
 		kinds = append(kinds, terminate, takeReplicas)
 	}
 	c.found()
@@ -32,13 +34,13 @@ func TestNothingAcknowledgedIsLostUnderFaults(t *testing.T) {
 	s := schedule{c: c, kinds: kinds}
 	for s.left = faultTime(t); s.left > 0 && !t.Failed(); {
 		s.round()
-		if long() && c.rng.IntN(4) == 0 { // the other rounds meet a cluster that is still recovering
+		if testkit.Long() && c.rng.IntN(4) == 0 { // the other rounds meet a cluster that is still recovering
 			c.awaitRecovery()
 			l.advance()
 		}
 	}
 	c.awaitRecovery()
-	if long() {
+	if testkit.Long() {
 		c.spread(c.nodes) // takeReplicas may have failed to give them back
 	}
 	l.finish()
@@ -46,8 +48,8 @@ func TestNothingAcknowledgedIsLostUnderFaults(t *testing.T) {
 
 // Each fault hits each broker, so also the controller and all coordinators, and lasts until all clients work again.
 func TestClientsGoOnWhileOneBrokerFails(t *testing.T) {
-	if !long() {
-		t.Skip("takes minutes: MILLRACE_LONG=1")
+	if !testkit.Long() {
+		t.Skip("takes minutes: MILLRACE_TIER=long")
 	}
 	c := newCluster(t) // not in parallel: the other test of faults has the same addresses
 	kinds, partial := []fault{killOne, pause}, []fault(nil)
@@ -107,7 +109,7 @@ func faultTime(t *testing.T) time.Duration {
 		must(t, err)
 		return d
 	}
-	if long() {
+	if testkit.Long() {
 		return 10 * time.Minute
 	}
 	return 15 * time.Second
@@ -147,7 +149,7 @@ func (s *schedule) round() {
 		s.pass(time.Second)
 	}
 	longest := 4 * time.Second // beyond a session
-	if long() && s.c.rng.IntN(3) == 0 {
+	if testkit.Long() && s.c.rng.IntN(3) == 0 {
 		longest = 15 * time.Second // beyond the lag of a replica and the timeout of a transaction
 	}
 	s.pass(longest)

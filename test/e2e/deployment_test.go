@@ -37,9 +37,7 @@ const nobody = 65532
 // TestContainers does what the guide's Dockerfiles say for the first program, and runs it as
 // their user with the files that they name, alone under an empty root.
 func TestContainers(t *testing.T) {
-	if os.Getenv("MILLRACE_LONG") == "" {
-		t.Skip("it compiles the module twice more: set MILLRACE_LONG=1")
-	}
+	testkit.OnlyLong(t) // it compiles the module twice more
 	if os.Getuid() != 0 {
 		t.Skip("only root may change the root folder")
 	}

@@ -22,9 +22,7 @@ const firstService = "docs/guide/first-service.md"
 // TestFirstService does what the guide says, word by word, in an empty folder: it gets the
 // module from this repository's last commit.
 func TestFirstService(t *testing.T) {
-	if os.Getenv("MILLRACE_LONG") == "" {
-		t.Skip("it compiles the module twice more: set MILLRACE_LONG=1")
-	}
+	testkit.OnlyLong(t) // it compiles the module twice more
 	for _, program := range []string{"git", "kcat"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skipf("%s is missing: apt-get install %s", program, program)
@@ -89,7 +87,7 @@ func gettingThisModule(t *testing.T) []string {
 	}
 	const module = "github.com/millrace/millrace"
 	flags := "-tags=pebblegozstd -vet=off -ldflags=-w -gcflags=-l -gcflags=" + module + "/...=-l" // they only save time
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		flags = ""
 	}
 	return append(os.Environ(), "GOFLAGS="+flags, "GOGC=400", "GOPRIVATE="+module, "GOTOOLCHAIN=auto", "GIT_CONFIG_COUNT=2",

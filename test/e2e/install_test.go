@@ -3,10 +3,11 @@
 package e2e
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // The README's line installs the command from this repository's last commit, which has no tag.
@@ -21,7 +22,7 @@ func TestReadmeInstallsTheCommand(t *testing.T) {
 	bin := t.TempDir()
 	s := service{t: t, dir: t.TempDir(), env: append(gettingThisModule(t), "GOBIN="+bin)}
 	install := commandLine(t, "README.md", "go install")
-	if os.Getenv("MILLRACE_LONG") == "" {
+	if !testkit.Long() {
 		s.run("export GOFLAGS=-n; " + install) // resolves all modules and packages, and compiles none
 		return
 	}

@@ -44,7 +44,7 @@ func TestOnASecuredBroker(t *testing.T) {
 	site := securetest.NewSite(t, "hello")
 	reauth := fmt.Sprint("connections.max.reauth.ms=", session.Milliseconds())
 	t.Run("bundled", func(t *testing.T) { onSecured(t, site, openSecured(t, append(site.Props(), reauth))) })
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		t.Run("kafka", func(t *testing.T) { onSecured(t, site, kafkatest.StartSecured(t, site, reauth).Addrs) })
 	}
 }

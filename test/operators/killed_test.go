@@ -22,6 +22,7 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/cep"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
@@ -117,7 +118,7 @@ func startVictims(t *testing.T, test string) *victims {
 	}
 	t.Cleanup(func() { _ = b.Close() })
 	vs := &victims{addr: b.Addr(), kills: 6}
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		vs.kills = 100
 	}
 	for range 3 {

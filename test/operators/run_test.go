@@ -5,7 +5,6 @@ package operators
 import (
 	"context"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 	"github.com/millrace/millrace/processor"
 )
@@ -26,8 +26,8 @@ const patience = 3 * time.Minute
 func TestOperatorsOnTheBundledBroker(t *testing.T) {
 	for _, g := range []processor.Guarantee{processor.AtLeastOnce, processor.ExactlyOnce} {
 		t.Run(g.String(), func(t *testing.T) {
-			if g == processor.ExactlyOnce && os.Getenv("MILLRACE_LONG") == "" {
-				t.Skip("TestOperatorsOnKafka has this guarantee: set MILLRACE_LONG=1 for both")
+			if g == processor.ExactlyOnce && !testkit.Long() {
+				t.Skip("TestOperatorsOnKafka has this guarantee: set MILLRACE_TIER=long for both")
 			}
 			testOperators(t, millrace.Config{Data: t.TempDir(), Engine: processor.Config{Guarantee: g}})
 		})

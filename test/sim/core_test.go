@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -27,7 +29,7 @@ func seeds(t *testing.T, usual, long uint64) []uint64 {
 		return []uint64{n}
 	}
 	n := usual
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		n = long
 	}
 	if testing.Short() {

@@ -65,8 +65,8 @@ func TestReleasesThatCannotBe(t *testing.T) {
 // TestReleasedModulesInstall prepares a release, serves what its tags hold as a module proxy
 // does, and installs it in an empty folder.
 func TestReleasedModulesInstall(t *testing.T) {
-	if os.Getenv("MILLRACE_LONG") == "" {
-		t.Skip("it compiles the module anew: set MILLRACE_LONG=1")
+	if os.Getenv("MILLRACE_TIER") != "long" {
+		t.Skip("it compiles the module anew: set MILLRACE_TIER=long")
 	}
 	r := release{dir: clone(t), version: fmt.Sprintf("v0.99.0-test.%d", time.Now().UnixNano())}
 	if err := r.prepare(func() error { return nil }); err != nil {

@@ -7,12 +7,12 @@ import (
 	"flag"
 	"fmt"
 	"math"
-	"os"
 	"testing"
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/control"
 	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 var oneSeed = flag.Uint64("seed", 0, "run only this seed of the simulation")
@@ -78,7 +78,7 @@ func TestNoCommittedRecordIsLostUnderFaults(t *testing.T) {
 	switch {
 	case *oneSeed != 0:
 		first, last = *oneSeed, *oneSeed
-	case os.Getenv("MILLRACE_LONG") != "":
+	case testkit.Long():
 		last = 5000
 	case testing.Short():
 		last = 20

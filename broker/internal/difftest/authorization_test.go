@@ -21,7 +21,7 @@ import (
 	"github.com/millrace/millrace/internal/testkit/securetest"
 )
 
-// Every announced key is sent by these clients. Without MILLRACE_LONG only guest and billing send the older versions.
+// Every announced key is sent by these clients. Without MILLRACE_TIER=long only guest and billing send the older versions.
 //
 //	shop     may do everything with its own resources, and most things with the cluster
 //	billing  may do everything with its own groups and transactional ids, and nothing with topics

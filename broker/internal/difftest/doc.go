@@ -28,6 +28,6 @@
 // A difference that stays is a line of testdata/exceptions.txt, with its reason.
 // One that is not there fails the test, and so does a line that nothing matches
 // any more. DIFFTEST=pattern runs only the cases whose name matches the regular
-// expression; lines without a match are no failure then. MILLRACE_LONG=1 tries long
+// expression; lines without a match are no failure then. MILLRACE_TIER=long tries long
 // lists of wrong values at every version, not at the highest alone.
 package difftest

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A node is one of the two that are compared.
@@ -108,9 +109,9 @@ func (s *script) on(client string) *conn {
 }
 
 // whole tells whether a long list of wrong values is to be tried whole: at the
-// highest version, or at every one if MILLRACE_LONG is set.
+// highest version, or at every one if MILLRACE_TIER=long is set.
 func (s *script) whole() bool {
-	return os.Getenv("MILLRACE_LONG") != "" || s.once || s.version == s.apis[s.key.Int16()][1]
+	return testkit.Long() || s.once || s.version == s.apis[s.key.Int16()][1]
 }
 
 // at sets the version of a request: the one that the case runs at, if it is for

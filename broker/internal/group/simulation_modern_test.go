@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // TestMixedSimulation runs seeds of clients of both protocols against one
@@ -24,7 +26,7 @@ func TestMixedSimulation(t *testing.T) {
 	switch {
 	case testing.Short():
 		seeds = 5
-	case os.Getenv("MILLRACE_LONG") != "":
+	case testkit.Long():
 		seeds = 5000
 	}
 	if s := os.Getenv("SEED"); s != "" {

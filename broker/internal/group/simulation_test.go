@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // TestSimulation runs seeds of simulated clients against a core whose log
@@ -23,7 +25,7 @@ func TestSimulation(t *testing.T) {
 	switch {
 	case testing.Short():
 		seeds = 10
-	case os.Getenv("MILLRACE_LONG") != "":
+	case testkit.Long():
 		seeds = 5000
 	}
 	if s := os.Getenv("SEED"); s != "" {

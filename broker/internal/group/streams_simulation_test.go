@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"reflect"
 	"slices"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/group/tasks"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/streamstest"
 )
 
@@ -36,7 +36,7 @@ type streamThread struct {
 // all tasks run and all members know where.
 func TestStreamsGroupInASimulation(t *testing.T) {
 	seeds := uint64(100)
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		seeds = 2000
 	}
 	for seed := range seeds {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -267,13 +268,13 @@ func TestEachCrashPointOfCompactions(t *testing.T) {
 }
 
 // TestRandomCompactions runs long traces by seed. SEED=n runs that one alone,
-// MILLRACE_LONG=1 more of them.
+// MILLRACE_TIER=long more of them.
 func TestRandomCompactions(t *testing.T) {
 	first, n := uint64(500), uint64(6)
 	if testing.Short() {
 		n = 2
 	}
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		n = 200
 	}
 	if s := os.Getenv("SEED"); s != "" {

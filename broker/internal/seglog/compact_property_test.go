@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -193,7 +193,7 @@ func (m *mixedLog) checkAll(t testing.TB, l *seglog.Log, when string, gone bool)
 // offset on, and so does what the next compaction makes of it.
 func TestCompactedLogTellsTheLatest(t *testing.T) {
 	seeds, step := []uint64{0, 2}, 4 // seed 2 aborts a transaction that spans segments
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		seeds, step = make([]uint64, 30), 1
 		for i := range seeds {
 			seeds[i] = uint64(i)

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -336,10 +337,10 @@ func TestFlushedBatchesSurviveCrash(t *testing.T) {
 }
 
 // TestRandomCrashes runs long traces by seed. SEED=n runs that one alone,
-// MILLRACE_LONG=1 more of them.
+// MILLRACE_TIER=long more of them.
 func TestRandomCrashes(t *testing.T) {
 	seeds := make([]uint64, 9)
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		seeds = make([]uint64, 300)
 	}
 	for i := range seeds {
@@ -389,11 +390,11 @@ func randomTrace(t *testing.T, seed uint64) {
 	must(t, tr.log.Close())
 }
 
-// crashesPerEffect is n for MILLRACE_LONG, and otherwise what fits into seconds.
+// crashesPerEffect is n for MILLRACE_TIER=long, and otherwise what fits into seconds.
 func crashesPerEffect(t testing.TB, n int) int {
 	t.Helper()
 	switch {
-	case os.Getenv("MILLRACE_LONG") != "":
+	case testkit.Long():
 		return n
 	case testing.Short():
 		return n / 8

@@ -20,6 +20,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -381,10 +382,10 @@ func (h *history) readBack() {
 
 // TestLinearizable has several clients at once work on a log that crashes: with
 // torn writes where each batch is flushed, as by kill -9 where it is not. SEED=n
-// runs that seed alone, MILLRACE_LONG=1 more of them.
+// runs that seed alone, MILLRACE_TIER=long more of them.
 func TestLinearizable(t *testing.T) {
 	seeds := 200
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		seeds = 2000
 	}
 	first := uint64(1)
@@ -417,7 +418,7 @@ func TestLinearizable(t *testing.T) {
 // the recovery from that after a few, too.
 func TestLinearizableAtEachCrashPoint(t *testing.T) {
 	step := 3
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		step = 1
 	}
 	crashes := 0

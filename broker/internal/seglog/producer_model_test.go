@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"testing"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -225,7 +225,7 @@ func (r *producerRun) step() {
 // is in the log, in order and once, and nothing that was refused for good.
 func TestAcknowledgedIsWritten(t *testing.T) {
 	seeds := uint64(150)
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		seeds = 20_000
 	}
 	for seed := range seeds {

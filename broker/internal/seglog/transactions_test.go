@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -169,7 +169,7 @@ func (x *txnLog) check(when string, rng *rand.Rand) {
 // stops, crashes and lost indexes: a reader of committed records gets each of them from wherever it begins, and nothing else.
 func TestCommittedRecordsAreRead(t *testing.T) {
 	seeds := uint64(20)
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		seeds = 2000
 	}
 	for seed := range seeds {

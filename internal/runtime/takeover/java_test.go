@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
@@ -201,7 +201,7 @@ func (w *world) firstHalf() {
 }
 
 // TestJavaIsTakenOver has Kafka Streams process half of the input and Millrace the rest. Their results together are those of
-// a run without the change. MILLRACE_LONG=1 adds Apache Kafka, and more ways to run and to end Java.
+// a run without the change. MILLRACE_TIER=long adds Apache Kafka, and more ways to run and to end Java.
 func TestJavaIsTakenOver(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short: starts JVMs")
@@ -209,7 +209,7 @@ func TestJavaIsTakenOver(t *testing.T) {
 	java := kafkatest.Java(t, "testdata/Shop.java")
 	const optimized, once = "topology.optimization=reuse.ktable.source.topics", "processing.guarantee=exactly_once_v2"
 	t.Run("bundled-closed", func(t *testing.T) { takeOverShop(t, java, bundled(t), "closed", optimized) })
-	if os.Getenv("MILLRACE_LONG") == "" {
+	if !testkit.Long() {
 		return
 	}
 	t.Run("bundled-killed", func(t *testing.T) { takeOverShop(t, java, bundled(t), "killed", once) })

@@ -21,12 +21,13 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/processor"
 )
 
 func TestMain(m *testing.M) {
-	if os.Getenv("MILLRACE_LONG") != "" { // the shared Apache Kafka outlives the tests
+	if testkit.Long() { // the shared Apache Kafka outlives the tests
 		os.Exit(m.Run())
 	}
 	goleak.VerifyTestMain(m)

@@ -15,9 +15,6 @@ import (
 	"time"
 )
 
-// Long reports whether tests take their long form.
-func Long() bool { return os.Getenv("MILLRACE_LONG") != "" }
-
 // Rand returns the randomness of a test. Its seed is logged, and SEED= replays it.
 func Rand(t testing.TB) *rand.Rand {
 	t.Helper()

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/pebble"
 	"github.com/millrace/millrace/state/rocksdb"
@@ -48,7 +49,7 @@ func Backends() map[string]func(dir string) state.Backend {
 }
 
 // Trials runs a property n times in memory, with the seeds from 0 on, as subtests that are named after the seed. With
-// MILLRACE_LONG there are 50 times as many, and a few on each backend. It ends at the first one that fails.
+// MILLRACE_TIER=long there are 50 times as many, and a few on each backend. It ends at the first one that fails.
 func Trials(t *testing.T, n int, property func(t *testing.T, rnd *rand.Rand, cfg Config)) {
 	t.Helper()
 	try := func(name string, n int, cfg Config) {
@@ -56,7 +57,7 @@ func Trials(t *testing.T, n int, property func(t *testing.T, rnd *rand.Rand, cfg
 			t.Run(name+"-"+strconv.Itoa(seed), func(t *testing.T) { property(t, rand.New(rand.NewPCG(uint64(seed), 0)), cfg) })
 		}
 	}
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		n *= 50
 		for name, at := range Backends() {
 			try(name, 3, Config{Stores: at})

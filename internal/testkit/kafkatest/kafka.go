@@ -114,12 +114,3 @@ func (k *Kafka) Fence(t testing.TB) {
 		t.Fatal(err)
 	}
 }
-
-// OnlyLong skips a test unless MILLRACE_LONG is set. It is for the twin, on Apache Kafka, of a test that always runs on
-// the bundled broker.
-func OnlyLong(t testing.TB) {
-	t.Helper()
-	if os.Getenv("MILLRACE_LONG") == "" {
-		t.Skip("it runs on Apache Kafka too with MILLRACE_LONG=1")
-	}
-}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/goleak"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
@@ -79,7 +80,7 @@ func TestSharedBrokerServesClientsAndTools(t *testing.T) {
 }
 
 func TestDataSurvivesKillAndRestart(t *testing.T) {
-	kafkatest.OnlyLong(t)
+	testkit.OnlyLong(t)
 	k := kafkatest.Start(t, "auto.create.topics.enable=false")
 	cl := client(t, k)
 	create(t, cl, "kept")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/change"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -191,7 +192,7 @@ func (s *Scene) history(partitions, events int) (logs [][]string, columns string
 
 func racing(s *Scene) {
 	events := 300
-	if connecttest.Long() {
+	if testkit.Long() {
 		events = 10000
 	}
 	logs, columns, rows := s.history(3, events)

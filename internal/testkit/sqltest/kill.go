@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -16,7 +17,7 @@ import (
 func (target Target) SurvivesKills(t *testing.T, server *connecttest.Process) {
 	const partitions, perRound = 3, 3000
 	rounds := 2
-	if connecttest.Long() {
+	if testkit.Long() {
 		rounds = 30
 	}
 	b, random := connecttest.Broker(t), connecttest.Rand(t)

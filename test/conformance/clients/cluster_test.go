@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
@@ -67,9 +68,7 @@ const (
 
 func needLong(t *testing.T) {
 	t.Helper()
-	if os.Getenv("MILLRACE_LONG") == "" {
-		t.Skip("needs MILLRACE_LONG=1")
-	}
+	testkit.OnlyLong(t)
 }
 
 // onBothClusters runs a test on three brokers of Millrace, and then on three of Apache Kafka, which shows that

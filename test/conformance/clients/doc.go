@@ -25,7 +25,7 @@
 // has a small program that does any errand (errand_test.go).
 //
 // The tests named TestCluster, in the files cluster_*, run several brokers and need
-// MILLRACE_LONG=1. They state what they expect, and record no outcomes.
+// MILLRACE_TIER=long. They state what they expect, and record no outcomes.
 //
 // Programs that can't be had (no interpreter, a registry that does not answer)
 // are skipped with a line that says what to install.

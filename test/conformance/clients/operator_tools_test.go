@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
@@ -22,8 +23,8 @@ const operatorDir = "testdata/operator"
 
 // TestOperatorToolsPrintTheSame runs the lines of commands.txt on both brokers, and compares what the tools print.
 func TestOperatorToolsPrintTheSame(t *testing.T) {
-	if os.Getenv("MILLRACE_LONG") == "" || !*withKafka {
-		t.Skip("needs MILLRACE_LONG=1 and Apache Kafka")
+	if !testkit.Long() || !*withKafka {
+		t.Skip("needs MILLRACE_TIER=long and Apache Kafka")
 	}
 	script, err := os.ReadFile(operatorDir + "/commands.txt")
 	if err != nil {

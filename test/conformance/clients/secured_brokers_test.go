@@ -40,7 +40,7 @@ type secured struct {
 	admin *kadm.Client
 }
 
-// startSecured starts the bundled broker and, with MILLRACE_LONG, Apache Kafka before it. Both have the same properties.
+// startSecured starts the bundled broker and, with MILLRACE_TIER=long, Apache Kafka before it. Both have the same properties.
 func startSecured(t *testing.T, exe string) (brokers []*secured) {
 	t.Helper()
 	site := securetest.NewSite(t, shop, greedy)

@@ -5,7 +5,6 @@ package clients_test
 import (
 	"context"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/securetest"
 )
 
@@ -21,14 +21,14 @@ const securedFile = "testdata/secured.jsonl"
 // certificate stands beside the mechanisms of SASL for the login by a client certificate.
 const certificate = "certificate"
 
-var long = os.Getenv("MILLRACE_LONG") != ""
+var long = testkit.Long()
 
 // A securedClient is a client that does errands.
 type securedClient struct {
 	name  string
 	start func(*testing.T) runner
 	usual string   // its mechanism in the steps that are not about logging in
-	quick bool     // it runs without MILLRACE_LONG too, with that mechanism alone
+	quick bool     // it runs without MILLRACE_TIER=long too, with that mechanism alone
 	lacks []string // words in the names of the steps that it can't take
 }
 
@@ -49,7 +49,7 @@ func TestSecured(t *testing.T) {
 		t.Skip("-short: starts brokers and clients")
 	}
 	if *rewrite && (!long || !*withKafka) {
-		t.Skip("-rewrite needs Apache Kafka and MILLRACE_LONG=1")
+		t.Skip("-rewrite needs Apache Kafka and MILLRACE_TIER=long")
 	}
 	exe := buildBundled(t)
 	brokers := startSecured(t, exe)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"os"
 	"testing"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 const (
@@ -58,9 +58,7 @@ func within(t *testing.T) context.Context {
 func ways(t *testing.T, test func(t *testing.T, byRecord bool)) {
 	t.Run("batches", func(t *testing.T) { test(t, false) })
 	t.Run("records", func(t *testing.T) {
-		if os.Getenv("MILLRACE_LONG") == "" {
-			t.Skip("only with MILLRACE_LONG=1")
-		}
+		testkit.OnlyLong(t)
 		test(t, true)
 	})
 }

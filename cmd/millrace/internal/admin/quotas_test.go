@@ -3,7 +3,6 @@
 package admin_test
 
 import (
-	"os"
 	"strings"
 	"testing"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli/clitest"
 	"github.com/millrace/millrace/internal/quotas"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
@@ -42,9 +42,7 @@ func TestQuotasAreSetListedAndDeletedByEntity(t *testing.T) {
 }
 
 func TestKafkaConfigsSetsAndDescribesQuotas(t *testing.T) {
-	if os.Getenv("MILLRACE_LONG") == "" {
-		t.Skip("it starts Java three times: set MILLRACE_LONG=1")
-	}
+	testkit.OnlyLong(t) // it starts Java three times
 	b, err := broker.Open(t.Context(), broker.Config{Listen: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)

@@ -5,9 +5,10 @@ package balance
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A world is the arguments of a plan.
@@ -108,7 +109,7 @@ func spread(counts []int) int { return slices.Max(counts) - slices.Min(counts) }
 func forSeeds(t *testing.T, check func(r *rand.Rand) error) {
 	t.Helper()
 	seeds := uint64(500)
-	if os.Getenv("MILLRACE_LONG") != "" {
+	if testkit.Long() {
 		seeds = 20000
 	}
 	for seed := range seeds {

@@ -23,6 +23,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
@@ -170,7 +171,7 @@ func contents(records []*kgo.Record) string {
 }
 
 func TestBothWaysWithApacheKafkaUnderKills(t *testing.T) {
-	long, kills := os.Getenv("MILLRACE_LONG") != "", 3
+	long, kills := testkit.Long(), 3
 	if long {
 		kills = 30
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -200,7 +201,7 @@ func throughKills(t *testing.T, line string, feed func(numbers []string), result
 		t.Skip("it starts processes")
 	}
 	rounds, random := 3, connecttest.Rand(t)
-	if connecttest.Long() {
+	if testkit.Long() {
 		rounds = 30
 	}
 	var want []string

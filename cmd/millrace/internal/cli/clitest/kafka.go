@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
@@ -19,7 +20,7 @@ import (
 func Both(t *testing.T, test func(t *testing.T, f *cli.Flags)) {
 	t.Run("on this broker", func(t *testing.T) { test(t, Broker(t)) })
 	t.Run("on Apache Kafka", func(t *testing.T) {
-		kafkatest.OnlyLong(t)
+		testkit.OnlyLong(t)
 		k := kafkatest.Shared(t)
 		t.Setenv("MILLRACE_BROKERS", k.Addr)
 		f := &cli.Flags{Brokers: k.Addr, Timeout: time.Minute}
