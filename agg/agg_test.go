@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/testkit/property"
 	"github.com/millrace/millrace/opt"
 )
 
@@ -68,7 +69,7 @@ func TestMinAndMaxKeepNaN(t *testing.T) {
 // merges checks that it does not matter how values are divided before they are
 // merged, and that merging changes neither side.
 func merges[V, A any](t *testing.T, name string, g agg.WithMerge[V, A], gen *rapid.Generator[V]) {
-	t.Run(name, rapid.MakeCheck(func(t *rapid.T) {
+	t.Run(name, property.MakeCheck(func(t *rapid.T) {
 		values := rapid.SliceOf(gen).Draw(t, "values")
 		cut := rapid.IntRange(0, len(values)).Draw(t, "cut")
 		left, right := values[:cut], values[cut:]
@@ -87,7 +88,7 @@ func merges[V, A any](t *testing.T, name string, g agg.WithMerge[V, A], gen *rap
 
 // reverses checks that a value that was added can be taken out again.
 func reverses[V, A any](t *testing.T, name string, g agg.WithRemove[V, A], gen *rapid.Generator[V]) {
-	t.Run(name, rapid.MakeCheck(func(t *rapid.T) {
+	t.Run(name, property.MakeCheck(func(t *rapid.T) {
 		values := rapid.SliceOfN(gen, 1, -1).Draw(t, "values")
 		out := rapid.IntRange(0, len(values)-1).Draw(t, "out")
 		want := fold(g, slices.Delete(slices.Clone(values), out, out+1)...)

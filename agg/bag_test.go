@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A modelled is a bag beside the counts that it must have.
@@ -45,7 +47,7 @@ func (m *modelled) check(t *testing.T) {
 }
 
 func TestBagsAndTheirClonesChangeApart(t *testing.T) {
-	for seed := range uint64(40) {
+	for _, seed := range testkit.Seeds(t, 40) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		keys := make([]string, 2+rnd.IntN(1500))
 		for i := range keys[1:] { // the last one is empty

@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/testkit/property"
 )
 
 // followsModel makes aggregates of earlier ones in all ways that g has. In the end each must be right for its values:
@@ -23,7 +24,7 @@ func followsModel[A any](t *testing.T, name string, g agg.WithMerge[int64, A], r
 		a      A
 		values []int64
 	}
-	t.Run(name, rapid.MakeCheck(func(t *rapid.T) {
+	t.Run(name, property.MakeCheck(func(t *rapid.T) {
 		rnd := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		all := []version{{a: g.Init()}}
 		remover, removes := g.(agg.WithRemove[int64, A])

@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -62,7 +63,7 @@ func TestNothingIsShownBeforeItsFlush(t *testing.T) {
 // It fails when the epoch stays (mutant offset-reuse).
 func TestOffsetsOfLostRecordsHaveANewEpoch(t *testing.T) {
 	cut := 0
-	for seed := range uint64(12) {
+	for _, seed := range testkit.Seeds(t, 12) {
 		mem := vfs.NewCrashMem()
 		cfg := broker.Config{FS: mem, Dir: "/d", OffsetsPartitions: 1, Logger: quiet, Flush: broker.FlushPolicy{Mode: broker.FlushOS}}
 		b, err := broker.Open(context.Background(), cfg)

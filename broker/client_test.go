@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -241,11 +242,8 @@ func TestAdministration(t *testing.T) {
 }
 
 // kcat (librdkafka) writes with each codec and reads it back.
-func TestKcat(t *testing.T) {
-	kcat, err := exec.LookPath("kcat")
-	if err != nil {
-		t.Skip("kcat is not installed: apt-get install kcat")
-	}
+func TestIntegrationKcat(t *testing.T) {
+	kcat := testkit.Program(t, "kcat")
 	b := open(t, broker.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", AutoCreateTopics: true})
 	run := func(stdin string, args ...string) string {
 		t.Helper()

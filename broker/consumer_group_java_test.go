@@ -15,12 +15,9 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
-// TestConsumerGroupOfTheJavaClient has Apache Kafka's own consumer consume with
+// TestIntegrationConsumerGroupOfTheJavaClient has Apache Kafka's own consumer consume with
 // the consumer protocol, and its tools show and delete the group.
-func TestConsumerGroupOfTheJavaClient(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: starts JVMs")
-	}
+func TestIntegrationConsumerGroupOfTheJavaClient(t *testing.T) {
 	dir := t.TempDir()
 	b := open(t, broker.Config{Dir: dir, Listen: "127.0.0.1:0", OffsetsPartitions: 1})
 	if _, err := admin(t, b).CreateTopic(t.Context(), 3, 1, nil, "orders"); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -216,7 +217,7 @@ func TestConfigsAreDurable(t *testing.T) {
 	mustCreate(c, "t", 1)
 	set(c, ofTopic, "t", "retention.ms", "4711")
 	set(c, ofBroker, "1", "log.retention.bytes", "815")
-	for seed := range uint64(10) {
+	for _, seed := range testkit.Seeds(t, 10) {
 		after := open(t, broker.Config{FS: disk.Crash(rand.New(rand.NewPCG(seed, 1))), Dir: "/d"})
 		c := dial(t, after)
 		got := described(c, ofTopic, "t", "retention.ms", "retention.bytes")

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -32,7 +33,7 @@ func TestByDefaultASingleBrokerKeepsWhatItAcknowledgedThroughAPowerCut(t *testin
 	x.end(true)
 	mustProduce(c, "plain", "a")
 	commitAt(c, "alone", "plain", 1)
-	for seed := range uint64(12) {
+	for _, seed := range testkit.Seeds(t, 12) {
 		c := dial(t, open(t, config(disk.Crash(rand.New(rand.NewPCG(seed, 1))))))
 		awaitGroups(c)
 		results, stuck := committedValues(c, "results")

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 	"github.com/millrace/millrace/internal/vfs"
 )
@@ -95,7 +96,7 @@ func TestGroupConfigsAreDurable(t *testing.T) {
 	disk := vfs.NewCrashMem()
 	c := dial(t, open(t, broker.Config{FS: disk, Dir: "/d"}))
 	set(c, ofGroup, "g", sessionKey, "51000")
-	for seed := range uint64(10) {
+	for _, seed := range testkit.Seeds(t, 10) {
 		after := dial(t, open(t, broker.Config{FS: disk.Crash(rand.New(rand.NewPCG(seed, 1))), Dir: "/d"}))
 		if got := described(after, ofGroup, "g", sessionKey); len(got) != 1 || got[0][:len(sessionKey)+6] != sessionKey+"=51000" {
 			t.Errorf("seed %d: %q", seed, got)
@@ -138,7 +139,7 @@ func TestGroupConfigsHold(t *testing.T) {
 }
 
 // Apache Kafka's own tool sets and shows them.
-func TestKafkaConfigsOfGroups(t *testing.T) {
+func TestIntegrationKafkaConfigsOfGroups(t *testing.T) {
 	b := open(t, broker.Config{Listen: "127.0.0.1:0"})
 	tool := func(args ...string) string {
 		return kafkatest.Tool(t, "configs", append([]string{"--bootstrap-server", b.ListenAddr(), "--entity-type", "groups"}, args...), "")

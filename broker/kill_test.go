@@ -112,10 +112,8 @@ type killed struct {
 }
 
 func newKilled(t *testing.T, policy string) *killed {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
 	return &killed{
-		t: t, dir: t.TempDir(), policy: policy, known: "killed.invalid:9092", rng: rand.New(rand.NewPCG(seed, 0)), byPoint: map[failpoint.Name]int{},
+		t: t, dir: t.TempDir(), policy: policy, known: "killed.invalid:9092", rng: testkit.Rand(t), byPoint: map[failpoint.Name]int{},
 	}
 }
 

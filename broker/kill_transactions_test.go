@@ -186,7 +186,8 @@ func (p *transacting) kill() {
 // produce starts a process with an id: the version of transactions, "/", and the transactional id.
 func (w *killedTransactions) produce(id string) {
 	cmd := exec.Command(os.Args[0], "-test.run=^TestKilledInTransactions$")
-	cmd.Env = append(os.Environ(), "TRANSACTING_ID="+id, "TRANSACTING_RUN="+strconv.Itoa(w.runs), "TRANSACTING_BROKER="+w.k.known)
+	cmd.Env = append(os.Environ(), "TRANSACTING_ID="+id, "TRANSACTING_RUN="+strconv.Itoa(w.runs), "TRANSACTING_BROKER="+w.k.known,
+		"TRANSACTING_SEED="+strconv.FormatUint(w.k.rng.Uint64(), 10))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
-func TestMirrorOfApacheKafka(t *testing.T) {
+func TestIntegrationMirrorOfApacheKafka(t *testing.T) {
 	kafka := kafkatest.Shared(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()

@@ -24,8 +24,8 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
-// TestJavaShareConsumersThroughKills expects the same answers of this broker and, with MILLRACE_TIER=long, of Apache Kafka.
-func TestJavaShareConsumersThroughKills(t *testing.T) {
+// TestIntegrationJavaShareConsumersThroughKills expects the same answers of this broker and, with MILLRACE_TIER=long, of Apache Kafka.
+func TestIntegrationJavaShareConsumersThroughKills(t *testing.T) {
 	java := kafkatest.Java(t, "testdata/ShareWorker.java")
 	props := []string{
 		"group.share.min.record.lock.duration.ms=1000", "group.share.record.lock.duration.ms=1000",
@@ -143,7 +143,7 @@ func (w *javaWorker) says(command, pattern string) {
 	w.t.Fatalf("%s: no answer, want %q", command, pattern)
 }
 
-func TestShareToolsOfApacheKafka(t *testing.T) {
+func TestIntegrationShareToolsOfApacheKafka(t *testing.T) {
 	b := open(t, broker.Config{Listen: "127.0.0.1:0", OffsetsPartitions: 1})
 	c := dial(t, b)
 	mustCreate(c, "jobs", 1)

@@ -22,6 +22,7 @@ import (
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/broker/internal/share/sharetest"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -97,7 +98,7 @@ func TestShareGroupsSurviveTheEndOfTheBroker(t *testing.T) {
 
 func TestShareAcknowledgementsOfLostRecordsDoNotCountForNewOnes(t *testing.T) {
 	lost := 0
-	for seed := range uint64(10) {
+	for _, seed := range testkit.Seeds(t, 10) {
 		inWorkshop(t, func(w *workshop) {
 			w.cfg.Flush.Mode = broker.FlushOS
 			w.startOn(w.disk)

@@ -80,7 +80,7 @@ func (j *streamsJVM) await(ctx context.Context, text string, commands ...string)
 
 // Java Kafka Streams counts each word once in a streams group while an instance joins and warms up, and a static member
 // restarts. Instances know each other's partitions, and one shuts all down. MILLRACE_TIER=long runs more of Kafka's tools.
-func TestKafkaStreamsRunsInAStreamsGroup(t *testing.T) {
+func TestIntegrationKafkaStreamsRunsInAStreamsGroup(t *testing.T) {
 	java := kafkatest.Java(t, filepath.Join("testdata", "StreamsGroup.java"))
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()

@@ -22,13 +22,10 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
-// TestKafkaStreamsComputesExactlyOnce has Apache Kafka's own streams library count words and join two streams with
+// TestIntegrationKafkaStreamsComputesExactlyOnce has Apache Kafka's own streams library count words and join two streams with
 // processing.guarantee=exactly_once_v2, while it and the broker are killed with kill -9. Each record counts once, and each pair
 // is joined once. MILLRACE_TIER=long: without faults first, then with 30.
-func TestKafkaStreamsComputesExactlyOnce(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: starts JVMs")
-	}
+func TestIntegrationKafkaStreamsComputesExactlyOnce(t *testing.T) {
 	java := kafkatest.Java(t, filepath.Join("testdata", "ExactlyOnce.java"))
 	if !testkit.Long() {
 		runKafkaStreams(t, java, 1500, 3)

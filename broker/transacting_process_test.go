@@ -45,7 +45,8 @@ func transactingProcess(id string) {
 		close(stop)
 	}()
 	run, _ := strconv.ParseInt(os.Getenv("TRANSACTING_RUN"), 10, 64)
-	p := &transactingProducer{id: id, run: run, rng: rand.New(rand.NewPCG(uint64(run), uint64(time.Now().UnixNano())))}
+	seed, _ := strconv.ParseUint(os.Getenv("TRANSACTING_SEED"), 10, 64)
+	p := &transactingProducer{id: id, run: run, rng: rand.New(rand.NewPCG(uint64(run), seed))}
 	for {
 		cl, err := kgo.NewClient(p.options()...)
 		if err != nil {

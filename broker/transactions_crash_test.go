@@ -164,7 +164,7 @@ func TestPowerCutTearsNoTransaction(t *testing.T) {
 	if testkit.Long() {
 		seeds, step = 20, 1
 	}
-	for seed := range seeds {
+	for _, seed := range testkit.Seeds(t, seeds) {
 		for version := 1; version <= 2; version++ {
 			for at := 1; at < effects; at += step {
 				killed, told, done := transactionScript(t, version, at)

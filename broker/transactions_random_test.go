@@ -26,7 +26,7 @@ func TestRandomTransactions(t *testing.T) {
 	if testkit.Long() {
 		seeds = 500
 	}
-	for seed := range seeds {
+	for _, seed := range testkit.Seeds(t, seeds) {
 		w := newTransactionWorld(t, seed)
 		for range 80 {
 			w.step()

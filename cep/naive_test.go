@@ -453,7 +453,7 @@ func TestMatchesAreThoseOfTheDefinition(t *testing.T) {
 	if testkit.Long() {
 		seeds = 100_000
 	}
-	for seed := range seeds {
+	for _, seed := range testkit.Seeds(t, seeds) {
 		r := &random{Rand: rand.New(rand.NewPCG(seed, 1))}
 		p := Pattern[vEvent]{stages: r.stages(1, 3), unbounded: true}
 		if r.IntN(2) == 0 {

@@ -196,7 +196,7 @@ func TestPreferredMatchesAreTheFirstOfTheDefinition(t *testing.T) {
 	if testkit.Long() {
 		seeds = 200_000
 	}
-	for seed := range seeds {
+	for _, seed := range testkit.Seeds(t, seeds) {
 		r := &random{Rand: rand.New(rand.NewPCG(seed, 3))}
 		p := Pattern[vEvent]{stages: plain(r.stages(1, 3)), within: time.Duration(2+r.IntN(8)) * time.Millisecond}.Preferred()
 		if r.IntN(2) == 0 {

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -33,7 +34,7 @@ func writeAndRead(t *testing.T, m *machine[vEvent], p partials[vEvent]) partials
 
 // Partial matches that are written and read between two events go on as if they had stayed.
 func TestPartialMatchesOutliveTheirEncoding(t *testing.T) {
-	for seed := range uint64(300) {
+	for _, seed := range testkit.Seeds(t, 300) {
 		r := &random{Rand: rand.New(rand.NewPCG(seed, 2))}
 		p := Pattern[vEvent]{stages: r.stages(1, 3), skip: []Skip{NoSkip, SkipToNext, SkipPastLast}[r.IntN(3)]}
 		m, err := compile("p", p)

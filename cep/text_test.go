@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 func kind(k string) func(vEvent) bool { return func(e vEvent) bool { return e.Kind == k } }
@@ -107,7 +109,7 @@ func TestAMistakeInATextIsShownWhereItIs(t *testing.T) {
 }
 
 func TestRandomPatternsComeBackFromTheirTexts(t *testing.T) {
-	for seed := range uint64(3_000) {
+	for _, seed := range testkit.Seeds(t, 3_000) {
 		r := &random{Rand: rand.New(rand.NewPCG(seed, 2))}
 		p := Pattern[vEvent]{stages: r.stages(2, 3), unbounded: r.IntN(2) == 0, within: time.Duration(r.IntN(1e10)) * time.Millisecond}
 		conditions := Conditions[vEvent]{}

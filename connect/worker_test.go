@@ -43,7 +43,7 @@ func TestRecordsPassOnceThroughFailuresOfSourceAndSink(t *testing.T) {
 
 func TestASourceGoesOnWhereItWasAfterKillsPausesAndOtherNumbersOfTasks(t *testing.T) {
 	t.Parallel()
-	b, random := connecttest.Broker(t), connecttest.Rand(t)
+	b, random := connecttest.Broker(t), testkit.Rand(t)
 	b.CreateTopic("numbers", 3)
 	const parts = 8
 	source := func(tasks, count int) connectors {

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
@@ -31,7 +32,7 @@ func TestWhatClosesComesOutOnce(t *testing.T) {
 				runs, length = 1, 80
 			}
 			t.Run(kind+" on "+backend, func(t *testing.T) {
-				rnd := seeded(t)
+				rnd := testkit.Rand(t)
 				for range runs {
 					closingRun(t, rnd, at, kind, length)
 				}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
@@ -35,7 +36,7 @@ func shortTexts(w letterWindows) letterTable {
 }
 
 func TestMovingCountWindowsAreThoseOfTheModel(t *testing.T) {
-	rnd := seeded(t)
+	rnd := testkit.Rand(t)
 	for _, spec := range []window.CountSpec{
 		window.Count(4).Every(1), window.Count(21).Every(2), window.Count(12).Every(1).OrAfter(ms(25)),
 		window.Count(16).Every(1), window.Count(150).Every(1), window.Count(100).Every(3), window.Count(140).Every(2),
@@ -171,7 +172,7 @@ func keyLetters(text string) (input []plan.Raw) {
 
 func TestPanesThatHaveLeftTheirWindowsLeaveTheCache(t *testing.T) {
 	top := letterTopology(window.Count(10).Every(1), window.OnClose, concatenations["reduce"])
-	l := newLives(t, seeded(t), backends()["memory"], top, keyLetters(strings.Repeat("a", 60_000)))
+	l := newLives(t, testkit.Rand(t), backends()["memory"], top, keyLetters(strings.Repeat("a", 60_000)))
 	l.stop()
 	l.cacheBytes = 1 << 30
 	l.start()
@@ -189,7 +190,7 @@ func TestPanesThatHaveLeftTheirWindowsLeaveTheCache(t *testing.T) {
 func TestAKeyWithoutAHeadMeetsNoneOfItsStoredPanes(t *testing.T) {
 	top := letterTopology(window.Count(3).Every(1).OrAfter(ms(100)), window.OnClose, concatenations["reduce"])
 	input := keyLetters("abxyz")
-	l := newLives(t, seeded(t), backends()["memory"], top, input)
+	l := newLives(t, testkit.Rand(t), backends()["memory"], top, input)
 	l.input = input[:2]
 	l.run()
 	l.logs["st"] = append(l.logs["st"], state.Change{Key: []byte("\x01k")})

@@ -154,7 +154,7 @@ func TestCountWindowsAreThoseOfTheModelThroughCrashes(t *testing.T) {
 		}
 		for name, build := range concatenations {
 			t.Run(backend+"/"+name, func(t *testing.T) {
-				rnd := seeded(t)
+				rnd := testkit.Rand(t)
 				for range runs {
 					countRun(t, rnd, at, build, length)
 				}
@@ -335,7 +335,7 @@ func TestAWindowWithoutAResultSendsNothing(t *testing.T) {
 // A key that is over leaves nothing behind.
 func TestCountWindowsForgetKeysWhoseTimeIsOver(t *testing.T) {
 	rows := func(spec window.CountSpec) int {
-		l := newLives(t, seeded(t), func(string) state.Backend { return state.Memory() },
+		l := newLives(t, testkit.Rand(t), func(string) state.Backend { return state.Memory() },
 			letterTopology(spec, window.OnClose, concatenations["reduce"]), []plan.Raw{
 				{Key: []byte("k"), Value: []byte("a"), Timestamp: 1},
 				{Key: []byte("l"), Value: []byte("b"), Timestamp: 2},
@@ -365,7 +365,7 @@ func TestCountWindowsOfAnotherRuleAreRefused(t *testing.T) {
 	run := func(l *lives) { l.run() }
 	input := []plan.Raw{{Key: []byte("k"), Value: []byte("a"), Timestamp: 1}}
 	at := func(string) state.Backend { return state.Memory() }
-	l := newLives(t, seeded(t), at, letterTopology(window.Count(4), window.OnClose, concatenations["reduce"]), input)
+	l := newLives(t, testkit.Rand(t), at, letterTopology(window.Count(4), window.OnClose, concatenations["reduce"]), input)
 	run(l)
 	p, err := letterTopology(window.Count(3), window.OnClose, concatenations["reduce"]).Graph().Build()
 	if err != nil {

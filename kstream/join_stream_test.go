@@ -14,6 +14,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
@@ -46,7 +47,7 @@ func TestJoinsAreThoseOfTheModelThroughCrashes(t *testing.T) {
 		}
 		for _, kind := range []string{"inner", "left", "outer"} {
 			t.Run(name+"/"+kind, func(t *testing.T) {
-				rnd := seeded(t)
+				rnd := testkit.Rand(t)
 				for range runs {
 					compareJoin(t, rnd, at, kind, length)
 				}

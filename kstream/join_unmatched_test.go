@@ -10,6 +10,7 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
 	"github.com/millrace/millrace/window"
@@ -45,7 +46,7 @@ func (j *modelledJoin) pipe(left, key int, at int64) {
 }
 
 func TestLongLinesOfUnmatchedRecordsComeOutAsInTheModel(t *testing.T) {
-	rnd := seeded(t)
+	rnd := testkit.Rand(t)
 	for round := range 60 {
 		spans := []int64{0, 3, 30, 120}
 		kind, w := []string{"left", "outer", "outer"}[round%3], within(spans[rnd.IntN(4)], spans[rnd.IntN(4)], spans[rnd.IntN(3)])

@@ -7,11 +7,8 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/task"
@@ -207,23 +204,4 @@ func (l *lives) stop() {
 		errs = append(errs, s.Close())
 	}
 	l.must(errors.Join(append(errs, l.db.Close(), l.backend.Close())...))
-}
-
-// seeded gives a random source whose seed is told if the test fails, and which SEED in
-// the environment sets.
-func seeded(t *testing.T) *rand.Rand {
-	t.Helper()
-	seed := uint64(time.Now().UnixNano())
-	if s := os.Getenv("SEED"); s != "" {
-		var err error
-		if seed, err = strconv.ParseUint(s, 10, 64); err != nil {
-			t.Fatal(err)
-		}
-	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("SEED=%d", seed)
-		}
-	})
-	return rand.New(rand.NewPCG(seed, 0))
 }

@@ -11,6 +11,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -28,7 +29,7 @@ func TestSlidingWindowsAreThoseOfTheDefinitionThroughCrashes(t *testing.T) {
 			runs, length = 2, 60
 		}
 		t.Run(backend, func(t *testing.T) {
-			rnd := seeded(t)
+			rnd := testkit.Rand(t)
 			for range runs {
 				slidingRun(t, rnd, at, 1+rnd.Int64N(30), length)
 			}

@@ -13,6 +13,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -30,7 +31,7 @@ func TestSuppressIsAsTheModelThroughCrashes(t *testing.T) {
 			runs, length = 2, 60
 		}
 		t.Run(backend, func(t *testing.T) {
-			rnd := seeded(t)
+			rnd := testkit.Rand(t)
 			for range runs {
 				suppressRun(t, rnd, at, rnd.Int64N(40), rnd.IntN(5), 6, length)
 				suppressRun(t, rnd, at, rnd.Int64N(200), rnd.IntN(2)*30, 60, length) // more than some indexes have room for

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -80,14 +78,7 @@ func (c plugged) Write(b []byte) (int, error) {
 }
 
 func TestCrashesLoseNothingAndGroupsGoOnExactly(t *testing.T) {
-	seed, runs := rand.Uint64N(1e9), uint64(1)
-	if testkit.Long() {
-		runs = 25
-	}
-	if given, err := strconv.ParseUint(os.Getenv("SEED"), 10, 64); err == nil {
-		seed, runs = given, 1
-	}
-	for end := seed + runs; seed < end; seed++ {
+	for _, seed := range testkit.Seeds(t, testkit.Size(1, 1, 25)) {
 		for name, transactions := range map[string]mirror.Transactions{"transactions": mirror.Always, "none": mirror.Never} {
 			t.Run(fmt.Sprintf("%s SEED=%d", name, seed), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) { crashes(t, rand.New(rand.NewPCG(seed, 0)), transactions) })

@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/testkit/property"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 )
@@ -95,7 +96,7 @@ func TestAppendAllocatesNothing(t *testing.T) {
 }
 
 func TestJSONRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		v := opt.V[string]{}
 		if rapid.Bool().Draw(t, "ok") {
 			v = opt.Some(rapid.String().Draw(t, "v"))

@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/testkit/property"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -163,7 +164,7 @@ func TestValid(t *testing.T) {
 
 // roundTrip checks that what s writes is read back the same.
 func roundTrip[T any](t *testing.T, s serde.Serde[T], gen *rapid.Generator[T]) {
-	t.Run(s.Name, rapid.MakeCheck(func(t *rapid.T) {
+	t.Run(s.Name, property.MakeCheck(func(t *rapid.T) {
 		v := gen.Draw(t, "v")
 		b, err := s.Encode(v)
 		if err != nil {

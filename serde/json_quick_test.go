@@ -17,6 +17,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde/internal/quickjson"
 )
 
@@ -121,7 +122,7 @@ func jsonCase(t *testing.T, seed uint64, text []byte) (quick int) {
 
 func TestBothJSONLibrariesAgree(t *testing.T) {
 	quick := 0
-	for seed := range uint64(1000) {
+	for _, seed := range testkit.Seeds(t, 1000) {
 		quick += jsonCase(t, seed, nil)
 	}
 	if quick < 2000 {

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/lossless"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // An untypedCodec is a format's serde of a type that exists only at run time. Its functions take pointers.
@@ -59,7 +60,7 @@ func TestValuesOfRandomTypesComeBackOrAreRejected(t *testing.T) {
 		{jsonFormat, untypedJSON, slices.Concat(valueLeaves, embedders, []any{[]any{}, map[string]any{}})},
 	} {
 		kept := 0
-		for seed := range uint64(1500) {
+		for _, seed := range testkit.Seeds(t, 1500) {
 			d := drawer{rand.New(rand.NewPCG(seed, 0)), tt.format.Tag, []string{"", "", ",omitempty"}, tt.leaves}
 			typ := d.structType(2)
 			c, err := tt.codec(typ)

@@ -17,6 +17,8 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/google/uuid"
 	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 var packPieces = []string{
@@ -123,7 +125,7 @@ func equalButNaN(a, b any) bool {
 
 func TestPlansAgreeWithTheLibrary(t *testing.T) {
 	planned := 0
-	for seed := range uint64(3000) {
+	for _, seed := range testkit.Seeds(t, 3000) {
 		if packCase(t, seed, nil) {
 			planned++
 		}

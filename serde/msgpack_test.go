@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/testkit/property"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -72,7 +73,7 @@ func drawOrder(t *rapid.T) order {
 
 func TestMsgpackRoundTrip(t *testing.T) {
 	s := mustFor[order](t)
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		o := drawOrder(t)
 		b, err := s.Encode(o)
 		if err != nil {

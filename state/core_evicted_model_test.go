@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state/internal/keyhash"
 )
@@ -168,7 +169,7 @@ func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
 	for i := range 60 {
 		keys = append(keys, "key\x00"+strconv.Itoa(i))
 	}
-	for seed := range uint64(72) {
+	for _, seed := range testkit.Seeds(t, 72) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			s, base := newShelved(t, seed)
 			o, window := Options{CacheBytes: 3000 + s.rnd.Int64N(9000), ApplyBytes: 1 << s.rnd.IntN(17)}, 4+s.rnd.Int64N(20)
@@ -196,7 +197,7 @@ func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
 
 // The shelf has room, so that no eviction hides a row that was lost when it was dropped as unneeded.
 func TestLookupsAreRightWhileUnneededRowsLeaveTheShelf(t *testing.T) {
-	for seed := range uint64(12) {
+	for _, seed := range testkit.Seeds(t, 12) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			s, base := newShelved(t, seed)
 			const window = 8
@@ -220,7 +221,7 @@ func TestLookupsAreRightWhileFirstRowsSkipTheShelf(t *testing.T) {
 	for i := range 300 {
 		keys = slices.Insert(keys, i*4/3&^1, "key\x00"+strconv.Itoa(i))
 	}
-	for seed := range uint64(32) {
+	for _, seed := range testkit.Seeds(t, 32) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			s, base := newShelved(t, seed)
 			o, window := Options{CacheBytes: 4000 + s.rnd.Int64N(30_000), ApplyBytes: 1 << s.rnd.IntN(17)}, 4+s.rnd.Int64N(20)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -246,7 +247,7 @@ func TestScansOfTheOpenLayerSeeKeysAddedBetweenThem(t *testing.T) {
 // A key that the cache lacks is not looked for in layers whose keys are all in the cache. Here the base has an older
 // value of each key, and keys leave the cache in every way while layers are merged and written.
 func TestAKeyThatLeavesTheCacheIsFoundInItsLayer(t *testing.T) {
-	for seed := range uint64(12) {
+	for _, seed := range testkit.Seeds(t, 12) {
 		rnd, want := rand.New(rand.NewPCG(seed, 1)), map[int]int{}
 		o := state.Options{CacheBytes: []int64{0, 100 << 10, 250 << 10}[seed%3], ApplyBytes: []int64{0, 200 << 10}[seed%2]}
 		s := state.OpenKeyValue("s", serde.Int, serde.Int, bases(t), o)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 )
@@ -218,7 +219,7 @@ func TestAValueAmongTheLiveRowsIsLent(t *testing.T) {
 
 func TestScansOfLiveRowsSeeTheStoreAsItWas(t *testing.T) {
 	live := 0
-	for seed := range uint64(20) {
+	for _, seed := range testkit.Seeds(t, 20) {
 		b, rnd := newBuffered(t, []int64{16 << 20, 256 << 10}[seed%2]), rand.New(rand.NewPCG(seed, 1))
 		keys := []int{30, 900}[seed/2%2]
 		key := func() string { return strings.TrimPrefix(fmt.Sprint(rnd.IntN(keys)), "0") } // also the empty one

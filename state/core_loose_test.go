@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -119,7 +120,7 @@ type looseRun struct {
 }
 
 func TestSessionsThatComeAndGoAreThoseOfAMap(t *testing.T) {
-	for seed := range uint64(60) {
+	for _, seed := range testkit.Seeds(t, 60) {
 		brief := seed%2 == 0
 		o := state.SessionOptions{Gap: 1, Retention: 1 << 40, Brief: brief}
 		opt := state.Options{CacheBytes: []int64{0, 4 << 10, 64 << 10}[seed%3]}

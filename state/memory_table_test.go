@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/state"
 )
 
@@ -102,9 +103,7 @@ func (m *memoryModel) checkGets(r *rand.Rand) {
 }
 
 func TestMemoryBaseAgreesWithAMap(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := testkit.Rand(t)
 	for range 20 {
 		m := newMemoryModel(t)
 		for range 30 {

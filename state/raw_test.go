@@ -11,6 +11,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -19,7 +20,7 @@ import (
 // Rows in bytes are those of the typed view, in the order of keys, then times, wherever in layers and base they lie
 // and whichever segments they are in. What the changelog says of a row has its place.
 func TestRawRowsAreInTheOrderOfKeysAndTimes(t *testing.T) {
-	for seed := range uint64(20) {
+	for _, seed := range testkit.Seeds(t, 20) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		w := openWindow(t, state.WindowOptions{Retention: 240_000, Size: 10}) // segments of two minutes
 		s := state.OpenSession("s", serde.String, serde.String, state.SessionOptions{Retention: 240_000}, bases(t), state.Options{})
@@ -115,7 +116,7 @@ func compareRaw(t *testing.T, s state.Readable, order state.Order, want []string
 // Spans of one key have ranges of their own, and a single window is looked up. They, and spans of two keys, give what a scan of all rows has.
 func TestRawRowsOfOneKeyAreThoseAmongAll(t *testing.T) {
 	const kept, step = 240_000, 10_000
-	for seed := range uint64(12) {
+	for _, seed := range testkit.Seeds(t, 12) {
 		rnd := rand.New(rand.NewPCG(seed, 2))
 		options := state.WindowOptions{Retention: kept, Size: 10, ByTime: seed%3 == 1, Duplicates: seed%3 == 2}
 		w := openWindow(t, options)

@@ -72,7 +72,7 @@ func TestQueriesEqualTheNaiveComputation(t *testing.T) {
 	start := time.Date(2020, 1, 1, 23, 59, 47, 0, time.UTC).UnixMilli() // the events span two days
 	for _, q := range nexmark.Queries() {
 		t.Run(q.Name, func(t *testing.T) {
-			for seed := range seeds {
+			for _, seed := range testkit.Seeds(t, seeds) {
 				g := nexmark.Generator{Seed: seed, Events: 15_000, Rate: 500, Start: start, Population: min(q.Population, 70)}
 				got, want := run(t, q, g), results{}
 				q.Expected(g, func(key, value []byte) { want.add(q, key, value) })

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -16,15 +15,14 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 const securityGuide = "../../docs/guide/security.md"
 
 // The first three blocks of the guide: make the files, start the broker, use it.
-func TestGuideOfSecurity(t *testing.T) {
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("openssl is not installed: apt-get install openssl")
-	}
+func TestIntegrationGuideOfSecurity(t *testing.T) {
+	testkit.Program(t, "openssl")
 	text, err := os.ReadFile(securityGuide)
 	self, selfErr := os.Executable()
 	if err = errors.Join(err, selfErr); err != nil {

@@ -9,10 +9,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -24,6 +22,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // runMain in the environment makes the test's binary this program.
@@ -38,19 +37,6 @@ func TestMain(m *testing.M) {
 		os.Exit(0)
 	}
 	goleak.VerifyTestMain(m)
-}
-
-// build compiles this program.
-func build(t *testing.T) string {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("builds and kills real processes: not with -short")
-	}
-	bin := filepath.Join(t.TempDir(), "millrace")
-	if out, err := exec.Command("go", "build", "-o", bin, ".").CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	return bin
 }
 
 // A process is a running broker.
@@ -169,7 +155,7 @@ func readBack(ctx context.Context, t *testing.T, addr string) map[string]string 
 }
 
 func TestProcess(t *testing.T) {
-	bin := build(t)
+	bin := testkit.Command(t)
 	for _, flush := range []string{"os", "batch"} {
 		t.Run("kill -9 loses nothing acknowledged, flush "+flush, func(t *testing.T) { killRounds(t, bin, flush) })
 	}
@@ -182,6 +168,7 @@ func killRounds(t *testing.T, bin, flush string) {
 	dir := t.TempDir()
 	a := &acked{at: make(map[string]string), n: make(chan struct{}, 1)}
 	flags := []string{"--flush", flush, "--partitions", "3", "--segment-bytes", "100000"}
+	rng := testkit.Rand(t)
 	for round := range 4 {
 		p := start(t, bin, dir, flags...)
 		producing, enough := context.WithCancel(ctx)
@@ -192,7 +179,7 @@ func killRounds(t *testing.T, bin, flush string) {
 		case <-ctx.Done():
 			t.Errorf("round %d: nothing was acknowledged", round)
 		}
-		timer := time.NewTimer(time.Duration(rand.IntN(300)) * time.Millisecond)
+		timer := time.NewTimer(time.Duration(rng.IntN(300)) * time.Millisecond)
 		<-timer.C // the moment of death is random on purpose
 		_ = p.stop(syscall.SIGKILL)
 		enough()

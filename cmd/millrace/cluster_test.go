@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -12,15 +11,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
 // What kcat writes this program reads, and the other way round, and the same
 // format prints the same.
-func TestKcat(t *testing.T) {
-	if _, err := exec.LookPath("kcat"); err != nil {
-		t.Skip("kcat is missing: apt-get install kcat")
-	}
+func TestIntegrationKcat(t *testing.T) {
+	testkit.Program(t, "kcat")
 	addr := newBrokerOverTCP(t)
 	run := asShell(t, addr)
 	kcat := func(line string) string { return run("kcat -b " + addr + " " + line) }
@@ -57,7 +55,7 @@ func TestKcat(t *testing.T) {
 
 // consume ends at the last record also where what follows it is no record: the
 // markers of transactions.
-func TestConsumeTransactions(t *testing.T) {
+func TestIntegrationConsumeTransactions(t *testing.T) {
 	k := kafkatest.Shared(t)
 	run := asShell(t, k.Addr)
 	run("millrace topics create cli-txn --partitions 1")
@@ -97,7 +95,7 @@ func TestConsumeTransactions(t *testing.T) {
 }
 
 // A node whose clients must say who they are.
-func TestSASL(t *testing.T) {
+func TestIntegrationSASL(t *testing.T) {
 	k := kafkatest.Start(t,
 		"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"sasl.enabled.mechanisms=PLAIN",

@@ -43,7 +43,7 @@ func TestLimits(t *testing.T) {
 	if testkit.Long() {
 		s = scale{topics: 10, partitions: 10_000, conns: 2000, groups: 1000}
 	}
-	bin, dir := build(t), t.TempDir()
+	bin, dir := testkit.Command(t), t.TempDir()
 	p := start(t, bin, dir, limitFlags...)
 	m := &meter{t: t, p: p, url: metricsURL(t, p)}
 	idle := m.sample("idle")

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // startRegistry runs this program until it prints the URL of a registry.
@@ -101,10 +102,8 @@ func TestFlagsOfTheRegistryNeedTheRegistry(t *testing.T) {
 	}
 }
 
-func TestTheGuideOfTheRegistry(t *testing.T) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("curl is missing")
-	}
+func TestIntegrationTheGuideOfTheRegistry(t *testing.T) {
+	testkit.Program(t, "curl")
 	_, url := startRegistry(t, "broker", "--listen", "127.0.0.1:0", "--registry", "--registry-listen", ":0")
 	for _, e := range examplesOf(t, "../../docs/guide/registry.md") {
 		out, err := exec.CommandContext(t.Context(), "sh", "-c", strings.ReplaceAll(e.command, "localhost:8081", url)).Output()

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 const (
@@ -32,7 +34,7 @@ const (
 // Clients that read nothing, send half a frame, send thousands of requests at
 // once, or frames as long as can be: the others go on, and memory is bounded.
 func TestSlowClients(t *testing.T) {
-	p := start(t, build(t), t.TempDir(), append(slices.Clone(limitFlags), "--request-memory", "33554432")...)
+	p := start(t, testkit.Command(t), t.TempDir(), append(slices.Clone(limitFlags), "--request-memory", "33554432")...)
 	m := &meter{t: t, p: p, url: metricsURL(t, p)}
 	run := asShell(t, p.addr)
 	run("millrace topics create t --partitions 1")

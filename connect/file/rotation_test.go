@@ -12,7 +12,6 @@ import (
 
 	"github.com/millrace/millrace/connect/file"
 	"github.com/millrace/millrace/internal/testkit"
-	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 // The text before the position is then no mark of the old file: the new one has it too.
@@ -98,7 +97,7 @@ func (l *logger) rotate(compress bool) {
 }
 
 func TestEachRowIsSentOnceWhereverWritesAndRotationsFall(t *testing.T) {
-	rng, runs := connecttest.Rand(t), 15
+	rng, runs := testkit.Rand(t), 15
 	if testkit.Long() {
 		runs = 300
 	}

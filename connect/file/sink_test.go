@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/file"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 	"github.com/millrace/millrace/internal/vfs"
 )
@@ -117,7 +118,7 @@ func TestTheSinkWritesEachRecordOnce(t *testing.T) {
 
 func TestTheSinkSurvivesALossOfPowerAtEachStep(t *testing.T) {
 	const records, batch = 9, 3
-	task, rng := connecttest.NewTask(t).Task, connecttest.Rand(t)
+	task, rng := connecttest.NewTask(t).Task, testkit.Rand(t)
 	finish := func(disk vfs.FS, flushed func(next int64)) (began int64) {
 		w, began := open(task, file.Sink{Path: "/a.csv"}.On(disk))
 		for offset := began; offset < records; offset += batch {

@@ -50,7 +50,7 @@ func TestKafkaConnectsConfigsWork(t *testing.T) {
 
 func TestRowsOfRotatingFilesArriveOnceThroughKills(t *testing.T) {
 	t.Parallel()
-	kills, rng := 4, connecttest.Rand(t)
+	kills, rng := 4, testkit.Rand(t)
 	if testkit.Long() {
 		kills = 60
 	}

@@ -22,7 +22,7 @@ import (
 
 func TestACopyIsEqualAfterKillsOfConnectorsAndServer(t *testing.T) {
 	t.Parallel()
-	s, random := start(t), connecttest.Rand(t)
+	s, random := start(t), testkit.Rand(t)
 	db, _ := s.database(t)
 	s.exec(t, "CREATE DATABASE copy")
 	loads := []*load{newLoad(db, random)}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/millrace/millrace/connect/change"
 	"github.com/millrace/millrace/internal/testkit"
-	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 func TestRowsThatWereRolledBackAreNotSent(t *testing.T) {
@@ -198,7 +197,7 @@ func TestASnapshotBeginsAgainIfItsTableIsRebuiltUnderItsView(t *testing.T) {
 func TestCrashesAtAnyMarkUnderALoadLeaveAnEqualCopy(t *testing.T) {
 	s := shared(t)
 	db, r := s.database(t)
-	random := connecttest.Rand(t)
+	random := testkit.Rand(t)
 	l := newLoad(db, random)
 	rounds := 3
 	if testkit.Long() {

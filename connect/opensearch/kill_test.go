@@ -65,7 +65,7 @@ func (s server) indexEqualsTableAfterKills(t *testing.T) {
 	if testkit.Long() {
 		rounds = 8
 	}
-	tb := &table{random: connecttest.Rand(t), big: map[int]string{}, want: map[string]string{}}
+	tb := &table{random: testkit.Rand(t), big: map[int]string{}, want: map[string]string{}}
 	faults := rand.New(rand.NewPCG(tb.random.Uint64(), 0))
 	requests := make(chan struct{}, 10) // more are not counted
 	front := s.behindProxy(t, func(bulkAction) bool { return faults.IntN(20) == 0 }, func() bool {

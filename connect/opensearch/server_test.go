@@ -43,7 +43,7 @@ func startServer(t *testing.T) server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	address, home := connecttest.FreeAddr(t), t.TempDir()
+	address, home := testkit.FreeAddr(t), t.TempDir()
 	_, port, _ := net.SplitHostPort(address)
 	s := server{url: "http://" + address}
 	node := connecttest.Server(t, func() *exec.Cmd {

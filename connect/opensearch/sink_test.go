@@ -16,6 +16,7 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/opensearch"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -204,7 +205,7 @@ func (s server) repeatedActionKeepsItsPlace(t *testing.T) {
 		seen[a.ID]++
 		return a.ID != "once" && seen[a.ID] == 1
 	}, func() bool { return false })
-	sink := opensearch.Sink{URLs: []string{"http://" + connecttest.FreeAddr(t), front}, Index: "busy", Versions: "internal"}
+	sink := opensearch.Sink{URLs: []string{"http://" + testkit.FreeAddr(t), front}, Index: "busy", Versions: "internal"}
 	if _, err := write(t, sink, records("a", `{"n":1}`, "b", `{}`, "once", `{}`, "a", `{"n":2}`, "b", "")); err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ import (
 
 func TestACopyIsEqualAfterKillsOfWorkerAndServers(t *testing.T) {
 	t.Parallel()
-	rnd, broker := connecttest.Rand(t), connecttest.Broker(t)
+	rnd, broker := testkit.Rand(t), connecttest.Broker(t)
 	origin, target := connecttest.Postgres(t, oddSettings...), connecttest.Postgres(t)
 	from, to := origin.URL("postgres"), target.URL("postgres")
 	columns, values := sampleTable()

@@ -24,7 +24,7 @@ func TestBothSidesAreEqualAfterKills(t *testing.T) {
 	if testkit.Long() {
 		rounds = 40
 	}
-	b, random := connecttest.Broker(t), connecttest.Rand(t)
+	b, random := connecttest.Broker(t), testkit.Rand(t)
 	b.CreateTopic("entries", 1)
 	b.CreateTopic("rows", 3)
 	worker := connecttest.Worker(t, b.Addr, map[string]map[string]string{

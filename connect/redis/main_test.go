@@ -14,6 +14,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/millrace/millrace/connect/redis"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -29,7 +30,7 @@ type server struct {
 
 func start(t *testing.T, flags ...string) *server {
 	t.Parallel()
-	program, addr, dir := connecttest.Program(t, "redis-server", "redis-server"), connecttest.FreeAddr(t), t.TempDir()
+	program, addr, dir := connecttest.Program(t, "redis-server", "redis-server"), testkit.FreeAddr(t), t.TempDir()
 	host, port, _ := net.SplitHostPort(addr)
 	s := &server{t: t, url: "redis://" + addr, client: goredis.NewClient(&goredis.Options{Addr: addr, Protocol: 2, ReadTimeout: -1, MaxRetries: -1})}
 	t.Cleanup(func() { s.client.Close() })

@@ -22,7 +22,7 @@ import (
 
 func TestBothSidesAreEqualAfterKillsOfWorkerAndServer(t *testing.T) {
 	t.Run("gofakes3", func(t *testing.T) {
-		addr, file := connecttest.FreeAddr(t), filepath.Join(t.TempDir(), "objects")
+		addr, file := testkit.FreeAddr(t), filepath.Join(t.TempDir(), "objects")
 		killAtRandom(t, addr, func() *exec.Cmd {
 			cmd := exec.Command(must(os.Executable()))
 			cmd.Env = append(os.Environ(), serverVariable+"="+addr+" "+file)
@@ -34,7 +34,7 @@ func TestBothSidesAreEqualAfterKillsOfWorkerAndServer(t *testing.T) {
 		if err != nil || !testkit.Long() {
 			t.Skip("needs MILLRACE_TIER=long, and weed on the PATH (seaweedfs of conda-forge)")
 		}
-		addr, dir := connecttest.FreeAddr(t), t.TempDir()
+		addr, dir := testkit.FreeAddr(t), t.TempDir()
 		port := func(addr string) string { _, port, _ := net.SplitHostPort(addr); return port }
 		args := []string{
 			"server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.electionTimeout=1s",
@@ -42,7 +42,7 @@ func TestBothSidesAreEqualAfterKillsOfWorkerAndServer(t *testing.T) {
 			"-s3.localSocket=" + dir + "/s3.sock", "-filer.localSocket=" + dir + "/filer.sock",
 		}
 		for _, name := range []string{"master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc", "s3.port.grpc"} {
-			args = append(args, "-"+name+"="+port(connecttest.FreeAddr(t)))
+			args = append(args, "-"+name+"="+port(testkit.FreeAddr(t)))
 		}
 		killAtRandom(t, addr, func() *exec.Cmd {
 			cmd := exec.Command(weed, args...)
@@ -54,7 +54,7 @@ func TestBothSidesAreEqualAfterKillsOfWorkerAndServer(t *testing.T) {
 
 // killAtRandom sends a topic to the bucket as Parquet and as JSON lines, and both back into topics.
 func killAtRandom(t *testing.T, addr string, command func() *exec.Cmd) {
-	kills, rng := 4, connecttest.Rand(t)
+	kills, rng := 4, testkit.Rand(t)
 	if testkit.Long() {
 		kills = 24
 	}

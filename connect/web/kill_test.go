@@ -23,7 +23,7 @@ func TestNothingIsLostWhenTheWorkerIsKilled(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it starts processes")
 	}
-	kills, random := 3, connecttest.Rand(t)
+	kills, random := 3, testkit.Rand(t)
 	if testkit.Long() {
 		kills = 30
 	}
@@ -49,7 +49,7 @@ func TestNothingIsLostWhenTheWorkerIsKilled(t *testing.T) {
 		}
 		_, _ = fmt.Fprintf(w, "[%s]", strings.Join(list, ","))
 	})
-	b, address := connecttest.Broker(t), connecttest.FreeAddr(t)
+	b, address := connecttest.Broker(t), testkit.FreeAddr(t)
 	b.CreateTopic("posted", 2)
 	b.CreateTopic("polled", 1)
 	worker := connecttest.Worker(t, b.Addr, map[string]map[string]string{

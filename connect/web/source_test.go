@@ -27,6 +27,7 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/web"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
@@ -42,7 +43,7 @@ func must[T any](value T, err error) T {
 // listen runs a source until the test ends, and returns its address.
 func listen(t *testing.T, source web.Source, out connect.Output) string {
 	t.Helper()
-	address := connecttest.FreeAddr(t)
+	address := testkit.FreeAddr(t)
 	_, source.Listen, _ = net.SplitHostPort(address)
 	source, task := must(connect.Complete(source)), connecttest.NewTask(t)
 	ctx, stop := context.WithCancel(t.Context())

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -108,15 +107,7 @@ type bank struct {
 
 func newBank(t *testing.T, addr string, broker server) *bank {
 	t.Helper()
-	seed := rand.Uint64()
-	if s := os.Getenv("SEED"); s != "" {
-		var err error
-		if seed, err = strconv.ParseUint(s, 10, 64); err != nil {
-			t.Fatalf("SEED: %v", err)
-		}
-	}
-	t.Logf("SEED=%d", seed)
-	b := &bank{t: t, rng: rand.New(rand.NewPCG(seed, 0)), addr: addr, broker: broker, outcomes: map[string]int{}}
+	b := &bank{t: t, rng: testkit.Rand(t), addr: addr, broker: broker, outcomes: map[string]int{}}
 	b.client = b.connect(kgo.ConsumeTopics(Outcomes.Name()), kgo.StopProducerOnDataLossDetected())
 	b.admin = kadm.NewClient(b.client)
 	ctx, again := b.bounded(), time.NewTicker(20*time.Millisecond)

@@ -29,9 +29,9 @@ func TestSecondProcessOnTheSameDataIsRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			data := t.TempDir()
 			tr := &track{path: filepath.Join(t.TempDir(), "progress.jsonl")}
-			first := start(t, nil, wordcountBinary(t), append(brokers, "--data", data, "--progress", tr.path)...)
+			first := start(t, nil, testkit.Build(t, source), append(brokers, "--data", data, "--progress", tr.path)...)
 			until(t, "the first process runs", patience, func() bool { return tr.last(t).State == "running" }, first)
-			second := start(t, nil, wordcountBinary(t), append(brokers, "--data", data)...)
+			second := start(t, nil, testkit.Build(t, source), append(brokers, "--data", data)...)
 			if err := second.wait(t, patience); err == nil {
 				t.Error("the second process ended well")
 			}
@@ -50,8 +50,8 @@ func TestBrokerThatIsAwayIsWaitedFor(t *testing.T) {
 		t.Skip("it runs processes")
 	}
 	text := newCorpus(t, 11, 1e6)
-	addr, data, out := freeAddr(t), t.TempDir(), filepath.Join(t.TempDir(), "counts")
-	p := start(t, nil, wordcountBinary(t), "--brokers", addr, "--data", t.TempDir(), "--out", out, text.dir)
+	addr, data, out := testkit.FreeAddr(t), t.TempDir(), filepath.Join(t.TempDir(), "counts")
+	p := start(t, nil, testkit.Build(t, source), "--brokers", addr, "--data", t.TempDir(), "--out", out, text.dir)
 	until(t, "the program says that it waits", patience, func() bool {
 		return strings.Contains(p.output(t), "waiting for")
 	}, p)
@@ -71,7 +71,7 @@ func TestBrokerGoesAwayForAWhile(t *testing.T) {
 	data, out := t.TempDir(), filepath.Join(t.TempDir(), "counts")
 	b, addr := startBroker(t, data, "127.0.0.1:0")
 	tr := &track{path: filepath.Join(t.TempDir(), "progress.jsonl")}
-	p := start(t, nil, wordcountBinary(t), "--brokers", addr, "--data", t.TempDir(), "--out", out, "--progress", tr.path, "--commit", "200ms", text.dir)
+	p := start(t, nil, testkit.Build(t, source), "--brokers", addr, "--data", t.TempDir(), "--out", out, "--progress", tr.path, "--commit", "200ms", text.dir)
 	until(t, "some words are counted", patience, func() bool { return tr.last(t).committed().of(wordsTopic) > 0 }, p)
 	b.signal(t, syscall.SIGTERM)
 	b.finish(t, patience)
@@ -103,7 +103,7 @@ func TestSignalEndsItWhileTheBrokerIsAway(t *testing.T) {
 	}
 	t.Run("from the start", func(t *testing.T) {
 		t.Parallel()
-		p := start(t, nil, wordcountBinary(t), "--brokers", freeAddr(t), "--data", t.TempDir())
+		p := start(t, nil, testkit.Build(t, source), "--brokers", testkit.FreeAddr(t), "--data", t.TempDir())
 		until(t, "the program says that it waits", patience, func() bool {
 			return strings.Contains(p.output(t), "waiting for")
 		}, p)
@@ -115,7 +115,7 @@ func TestSignalEndsItWhileTheBrokerIsAway(t *testing.T) {
 		text := newCorpus(t, 11, 1e6)
 		b, addr := startBroker(t, t.TempDir(), "127.0.0.1:0")
 		tr := &track{path: filepath.Join(t.TempDir(), "progress.jsonl")}
-		p := start(t, nil, wordcountBinary(t), "--brokers", addr, "--data", t.TempDir(), "--progress", tr.path, "--commit", "200ms", text.dir)
+		p := start(t, nil, testkit.Build(t, source), "--brokers", addr, "--data", t.TempDir(), "--progress", tr.path, "--commit", "200ms", text.dir)
 		until(t, "some words are counted", patience, func() bool { return tr.last(t).committed().of(wordsTopic) > 0 }, p)
 		b.kill()
 		p.signal(t, syscall.SIGTERM)

@@ -45,7 +45,7 @@ func oneInstance(t *testing.T, addr string) {
 	c.clean(t)
 	text := newCorpus(t, 7, corpusBytes())
 	out := filepath.Join(t.TempDir(), "counts")
-	start(t, nil, wordcountBinary(t), "--brokers", addr, "--data", t.TempDir(), "--out", out, text.dir).finish(t, finishBound)
+	start(t, nil, testkit.Build(t, source), "--brokers", addr, "--data", t.TempDir(), "--out", out, text.dir).finish(t, finishBound)
 	sameCounts(t, "output", readCounts(t, out), text.counts)
 	c.neverDown(t, text.counts)
 }
@@ -102,7 +102,7 @@ func newInstanceOn(t *testing.T, data string, stdin *os.File, addr string, flags
 	t.Helper()
 	tr := &track{path: filepath.Join(t.TempDir(), "progress.jsonl")}
 	args := append([]string{"--brokers", addr, "--data", data, "--commit", "200ms", "--progress", tr.path}, flags...)
-	return &instance{t, start(t, stdin, wordcountBinary(t), args...), tr}
+	return &instance{t, start(t, stdin, testkit.Build(t, source), args...), tr}
 }
 
 // counts tells whether the instance has committed words of its own tasks.

@@ -49,7 +49,7 @@ type kill struct {
 func newJob(t *testing.T, brokers string) *job {
 	t.Helper()
 	return &job{
-		t: t, rng: newRand(t), corpus: newCorpus(t, 7, corpusBytes()), data: t.TempDir(), brokers: brokers,
+		t: t, rng: testkit.Rand(t), corpus: newCorpus(t, 7, corpusBytes()), data: t.TempDir(), brokers: brokers,
 	}
 }
 
@@ -62,7 +62,7 @@ func (j *job) run(files int, flags ...string) (*process, *track) {
 	if j.brokers != "" {
 		args = append(args, "--brokers", j.brokers)
 	}
-	return start(j.t, nil, wordcountBinary(j.t), append(args, j.corpus.files[:files]...)...), tr
+	return start(j.t, nil, testkit.Build(j.t, source), append(args, j.corpus.files[:files]...)...), tr
 }
 
 // look shows the brokers while no process of the job runs.

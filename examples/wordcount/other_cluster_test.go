@@ -32,7 +32,7 @@ func (p *pointed) count(brokers string, texts ...*corpus) (map[string]int64, str
 	for _, text := range texts {
 		args = append(args, text.dir)
 	}
-	run := start(p.t, nil, wordcountBinary(p.t), args...)
+	run := start(p.t, nil, testkit.Build(p.t, source), args...)
 	run.finish(p.t, finishBound)
 	return readCounts(p.t, out), run.output(p.t)
 }

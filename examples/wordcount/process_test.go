@@ -4,9 +4,6 @@ package main
 
 import (
 	"bytes"
-	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 const (
@@ -144,7 +143,7 @@ func isDone(c <-chan struct{}) bool {
 // startBroker runs the broker as a process of its own and returns once it serves.
 func startBroker(t *testing.T, data, listen string) (*process, string) {
 	t.Helper()
-	p := start(t, nil, millraceBinary(t), "broker", "--data", data, "--listen", listen, "--log-level", "warn")
+	p := start(t, nil, testkit.Command(t), "broker", "--data", data, "--listen", listen, "--log-level", "warn")
 	var addr string
 	until(t, "the broker listens", patience, func() bool {
 		for line := range strings.Lines(p.output(t)) {
@@ -155,23 +154,6 @@ func startBroker(t *testing.T, data, listen string) (*process, string) {
 		return addr != ""
 	}, p)
 	return p, addr
-}
-
-// freeAddr is an address of this machine at which nothing listens now. Its port is
-// below those that the system gives to outgoing connections: one of them could take
-// it, even one that goes to it.
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	for try := range 100 {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 20_000+rand.IntN(12_000)))
-		if err == nil {
-			defer l.Close()
-			return l.Addr().String()
-		}
-		t.Logf("try %d of a port: %v", try, err)
-	}
-	t.Fatal("no port is free")
-	return ""
 }
 
 // needTools skips the test where a program is missing.

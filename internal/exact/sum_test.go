@@ -8,11 +8,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // The result is the rounded sum of the values that are left, also through the encoding.
 func TestASumIsThatOfTheValuesThatAreLeft(t *testing.T) {
-	for seed := range uint64(200) {
+	for _, seed := range testkit.Seeds(t, 200) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		var s Sum
 		var values []float64

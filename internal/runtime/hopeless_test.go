@@ -99,10 +99,7 @@ func TestTheLogSaysThatAPortMayWantSASL(t *testing.T) {
 }
 
 // ACLs that let the application's user describe the group, but not read it, end the application as well.
-func TestAnApplicationThatMayNotReadItsGroupEnds(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short")
-	}
+func TestIntegrationAnApplicationThatMayNotReadItsGroupEnds(t *testing.T) {
 	k := kafkatest.Start(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
 	b := target{addr: k.Addr, dial: (&net.Dialer{}).DialContext}
 	b.create(t, 1, "in", "out")

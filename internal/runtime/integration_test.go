@@ -23,6 +23,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 	"github.com/millrace/millrace/serde"
 )
@@ -37,9 +38,7 @@ type target struct {
 func onBrokers(t *testing.T, test func(t *testing.T, b target)) {
 	t.Run("bundled", func(t *testing.T) { test(t, bundled(t, broker.Config{})) })
 	t.Run("kafka", func(t *testing.T) {
-		if testing.Short() {
-			t.Skip("-short")
-		}
+		testkit.OnlyLong(t)
 		test(t, target{addr: kafkatest.Shared(t).Addr, dial: (&net.Dialer{}).DialContext})
 	})
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
@@ -191,9 +192,7 @@ func TestAnInstanceThatWasSilentOverwritesNothing(t *testing.T) {
 			way, names := tt.way, tt.names
 			var b target
 			if tt.kafka {
-				if testing.Short() {
-					t.Skip("-short")
-				}
+				testkit.OnlyLong(t)
 				b = target{addr: kafkatest.Start(t, "group.min.session.timeout.ms=1000", "group.initial.rebalance.delay.ms=0").Addr, dial: (&net.Dialer{}).DialContext}
 			} else {
 				b = bundled(t, broker.Config{Listen: "127.0.0.1:0", GroupMinSessionTimeout: time.Second})

@@ -58,9 +58,6 @@ func Command(t testing.TB) string {
 	return Build(t, "cmd/millrace")
 }
 
-// builds has a func() (string, error) for each directory.
-var builds sync.Map
-
 // Build returns the path of the program whose source is in dir, a path from the repository's root. It is built with the test's tags,
 // into bin/test, where the tests of all packages share it: the go command leaves a program alone that is up to date.
 // With -short the test is skipped.
@@ -69,15 +66,26 @@ func Build(t testing.TB, dir string) string {
 	if testing.Short() {
 		t.Skip("it builds a program: not with -short")
 	}
-	once, _ := builds.LoadOrStore(dir, sync.OnceValues(func() (string, error) { return build(dir) }))
-	path, err := once.(func() (string, error))()
+	path, err := TryBuild(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return path
 }
 
-func build(dir string) (string, error) {
+// built has the paths of the programs that this process has built, by directory.
+var built = struct {
+	sync.Mutex
+	paths map[string]string
+}{paths: map[string]string{}}
+
+// TryBuild is [Build] for a TestMain.
+func TryBuild(dir string) (string, error) {
+	built.Lock()
+	defer built.Unlock()
+	if path, ok := built.paths[dir]; ok {
+		return path, nil
+	}
 	path := filepath.Join(Root(), "bin", "test", Tags(), filepath.Base(dir))
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return "", err
@@ -91,5 +99,6 @@ func build(dir string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("build %s: %w\n%s", dir, err, out)
 	}
+	built.paths[dir] = path
 	return path, nil
 }

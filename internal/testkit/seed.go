@@ -3,19 +3,26 @@
 package testkit
 
 import (
+	"hash/crc32"
 	"math/rand/v2"
 	"os"
 	"strconv"
+	"sync"
 	"testing"
 )
 
-// Seed returns the seed for a test's random choices: 1, or a random one in the long tier. A test that fails logs it, and
+// Seed returns the seed for a test's random choices: 0, or a random one in the long tier. A test that fails logs it, and
 // SEED in the environment sets it.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
-	seed, given := givenSeed(t)
-	if !given && Long() {
-		seed = 1 + rand.Uint64N(1<<40)
+	var seed uint64
+	if text := os.Getenv("SEED"); text != "" {
+		var err error
+		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
+			t.Fatalf("SEED: %v", err)
+		}
+	} else if Long() {
+		seed = rand.Uint64N(1 << 40)
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -25,12 +32,9 @@ func Seed(t testing.TB) uint64 {
 	return seed
 }
 
-// Seeds returns n consecutive seeds from [Seed] on, for a test that names the one that fails. With SEED it returns only that one.
-func Seeds(t testing.TB, n int) []uint64 {
+// Seeds returns n consecutive seeds from [Seed] on.
+func Seeds[N int | uint64](t testing.TB, n N) []uint64 {
 	t.Helper()
-	if seed, given := givenSeed(t); given {
-		return []uint64{seed}
-	}
 	first, seeds := Seed(t), make([]uint64, n)
 	for i := range seeds {
 		seeds[i] = first + uint64(i)
@@ -38,21 +42,22 @@ func Seeds(t testing.TB, n int) []uint64 {
 	return seeds
 }
 
-// Rand returns a random source with the seed that [Seed] chooses.
+// sources counts the random sources that each running test has asked for.
+var sources = struct {
+	sync.Mutex
+	count map[testing.TB]uint64
+}{count: map[testing.TB]uint64{}}
+
+// Rand returns a random source with the seed that [Seed] chooses. Each test, and each call in it, gets other numbers.
 func Rand(t testing.TB) *rand.Rand {
 	t.Helper()
-	return rand.New(rand.NewPCG(Seed(t), 0))
-}
-
-func givenSeed(t testing.TB) (seed uint64, given bool) {
-	t.Helper()
-	text := os.Getenv("SEED")
-	if text == "" {
-		return 1, false
-	}
-	seed, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		t.Fatalf("SEED: %v", err)
-	}
-	return seed, true
+	sources.Lock()
+	defer sources.Unlock()
+	sources.count[t]++
+	t.Cleanup(func() {
+		sources.Lock()
+		defer sources.Unlock()
+		delete(sources.count, t)
+	})
+	return rand.New(rand.NewPCG(Seed(t), sources.count[t]<<32|uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
 }

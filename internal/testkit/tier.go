@@ -23,6 +23,17 @@ func tier() string {
 // Long reports whether tests run in their long form, with more seeds, kills and records.
 func Long() bool { return tier() == "long" }
 
+// Size chooses how many seeds, kills or records a test takes: with -short, usually, and in the long tier.
+func Size(short, usual, long int) int {
+	switch {
+	case testing.Short():
+		return short
+	case Long():
+		return long
+	}
+	return usual
+}
+
 // OnlyLong skips a test outside the long tier.
 func OnlyLong(t testing.TB) {
 	t.Helper()

@@ -13,7 +13,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -21,6 +20,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // patience limits every wait for which no time is promised.
@@ -39,16 +40,12 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	c := &cluster{t: t, binary: thisBuild(t), seed: rand.Uint64N(1e9)}
+	c := &cluster{t: t, binary: thisBuild(t), seed: testkit.Seed(t)}
 	var err error
-	if s := os.Getenv("CLUSTERTEST_SEED"); s != "" {
-		c.seed, err = strconv.ParseUint(s, 10, 64)
-		must(t, err)
-	}
 	c.rng = c.rand(0)
 	c.dir, err = os.MkdirTemp("", "chaos-") //nolint:usetesting // the logs of a failed test stay
 	must(t, err)
-	t.Logf("CLUSTERTEST_SEED=%d; logs and data are in %s, and stay there after a failure", c.seed, c.dir)
+	t.Logf("logs and data are in %s, and stay there after a failure", c.dir)
 	t.Cleanup(func() {
 		if !t.Failed() {
 			must(t, os.RemoveAll(c.dir))

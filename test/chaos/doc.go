@@ -8,9 +8,9 @@
 //
 // A test that fails prints its seed, and a directory with the brokers' logs and data and the clients' log.
 //
-//	MILLRACE_TIER=long          ten minutes of faults, and more rounds of the other tests
-//	MILLRACE_PREVIOUS=path   the binary of the build before, for the test of upgrades
-//	CLUSTERTEST_SEED=n       the same faults in the same order; the timing of the processes still differs
-//	CLUSTERTEST_DURATION=2m  how long the faults go on
-//	CLUSTERTEST_BINARY=path  the binary to test, in place of one that is built from this tree
+//	MILLRACE_TIER=long      ten minutes of faults, and more rounds of the other tests
+//	MILLRACE_PREVIOUS=path  the binary of the build before, for the test of upgrades
+//	SEED=n                  the same faults in the same order; the timing of the processes still differs
+//	CHAOS_DURATION=2m       how long the faults go on
+//	CHAOS_BINARY=path       the binary to test, in place of one that is built from this tree
 package chaos

@@ -13,15 +13,16 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"runtime/debug"
 	"syscall"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 const (
-	binaryVariable = "CLUSTERTEST_BINARY"
+	binaryVariable = "CHAOS_BINARY"
 	// privateVariable is set for the copy of the test process that has namespaces of its own.
-	privateVariable = "CLUSTERTEST_PRIVATE"
+	privateVariable = "CHAOS_PRIVATE"
 )
 
 // private reports whether this process may make links and mounts that the machine does not see.
@@ -43,15 +44,9 @@ func run(m *testing.M) (int, error) {
 		return m.Run(), nil
 	}
 	if os.Getenv(binaryVariable) == "" {
-		dir, err := os.MkdirTemp("", "clustertest-binary-")
+		binary, err := testkit.TryBuild("cmd/millrace")
 		if err != nil {
 			return 0, err
-		}
-		defer func() { _ = os.RemoveAll(dir) }()
-		binary := filepath.Join(dir, "millrace")
-		build := exec.Command("go", "build", "-C", "../../cmd/millrace", "-buildvcs=false", "-tags", buildTags(), "-o", binary)
-		if out, err := build.CombinedOutput(); err != nil {
-			return 0, fmt.Errorf("build millrace: %w\n%s", err, out)
 		}
 		if err := os.Setenv(binaryVariable, binary); err != nil {
 			return 0, err
@@ -97,15 +92,4 @@ func must(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// buildTags returns those of the test, so that the broker is built from what is compiled already.
-func buildTags() string {
-	info, _ := debug.ReadBuildInfo()
-	for _, s := range info.Settings {
-		if s.Key == "-tags" {
-			return s.Value
-		}
-	}
-	return ""
 }

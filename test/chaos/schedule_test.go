@@ -104,7 +104,7 @@ func (c *cluster) awaitRecovery() {
 
 func faultTime(t *testing.T) time.Duration {
 	t.Helper()
-	if s := os.Getenv("CLUSTERTEST_DURATION"); s != "" {
+	if s := os.Getenv("CHAOS_DURATION"); s != "" {
 		d, err := time.ParseDuration(s)
 		must(t, err)
 		return d

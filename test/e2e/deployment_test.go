@@ -41,9 +41,7 @@ func TestContainers(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root may change the root folder")
 	}
-	if _, err := exec.LookPath("kcat"); err != nil {
-		t.Skip("kcat is missing: apt-get install kcat")
-	}
+	testkit.Program(t, "kcat")
 	files := blocks(t, production, "dockerfile")
 	for i, stores := range []string{"Pebble", "RocksDB"} {
 		t.Run(stores, func(t *testing.T) {
@@ -164,12 +162,7 @@ type pod struct {
 // TestRollingUpdate plays the guide's manifest: instances of a service with its command,
 // environment and probes restart in turn by its signal. No task moves, and each word counts once.
 func TestRollingUpdate(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it builds and runs programs")
-	}
-	if _, err := exec.LookPath("kcat"); err != nil {
-		t.Skip("kcat is missing: apt-get install kcat")
-	}
+	testkit.Program(t, "kcat")
 	t.Parallel()
 	addr := testkit.FreeAddr(t)
 	b, err := broker.Open(t.Context(), broker.Config{Dir: t.TempDir(), Listen: addr, NumPartitions: 4, AutoCreateTopics: true})

@@ -23,11 +23,8 @@ const firstService = "docs/guide/first-service.md"
 // module from this repository's last commit.
 func TestFirstService(t *testing.T) {
 	testkit.OnlyLong(t) // it compiles the module twice more
-	for _, program := range []string{"git", "kcat"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("%s is missing: apt-get install %s", program, program)
-		}
-	}
+	testkit.Program(t, "git")
+	testkit.Program(t, "kcat")
 	t.Parallel()
 	s := service{t: t, dir: t.TempDir(), env: gettingThisModule(t)}
 	for _, file := range []string{"main.go", "main_test.go"} {

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -12,12 +11,7 @@ import (
 
 // The README's line installs the command from this repository's last commit, which has no tag.
 func TestReadmeInstallsTheCommand(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it clones the repository")
-	}
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("git is missing: apt-get install git")
-	}
+	testkit.Program(t, "git")
 	t.Parallel()
 	bin := t.TempDir()
 	s := service{t: t, dir: t.TempDir(), env: append(gettingThisModule(t), "GOBIN="+bin)}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -22,9 +21,7 @@ import (
 )
 
 func TestTopicsThatKcatHasWrittenJoinOrTheProgramStops(t *testing.T) {
-	if _, err := exec.LookPath("kcat"); err != nil {
-		t.Skip("kcat is not installed")
-	}
+	testkit.Program(t, "kcat")
 	const keys = 100
 	for name, c := range map[string]struct{ users, orders, stop string }{
 		"both by default":    {"consistent_random", "consistent_random", ""},

@@ -28,9 +28,6 @@ import (
 // The README's first program is killed again and again, as it reads a line or after it has counted it: each word counts once, however
 // the program is started and on either broker.
 func TestTheFirstProgramCountsOnceThroughKills(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it builds a program")
-	}
 	t.Parallel()
 	program := testkit.Build(t, starts)
 	for _, way := range []string{"Main", "Run", "Start"} {

@@ -68,12 +68,7 @@ func TestReadmeShowsTheFirstProgram(t *testing.T) {
 // TestReadmeCommands does what the README says: it runs the first program, sends it
 // a line and reads the counts with kcat, kills it and starts it again.
 func TestReadmeCommands(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it builds and runs a program")
-	}
-	if _, err := exec.LookPath("kcat"); err != nil {
-		t.Skip("kcat is missing: apt-get install kcat")
-	}
+	testkit.Program(t, "kcat")
 	const said = "127.0.0.1:9092"
 	addr, data := testkit.FreeAddr(t), t.TempDir()
 	send := strings.ReplaceAll(commandLine(t, "README.md", "kcat -P"), said, addr)

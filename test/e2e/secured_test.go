@@ -37,9 +37,6 @@ type secured struct {
 }
 
 func TestOnASecuredBroker(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it builds a program")
-	}
 	t.Parallel()
 	site := securetest.NewSite(t, "hello")
 	reauth := fmt.Sprint("connections.max.reauth.ms=", session.Milliseconds())

@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // The first program of the README imports neither state nor ktable. See docs/internals/decisions/generic-methods.md.
@@ -15,7 +17,7 @@ func TestAProgramCompilesItsOwnStoresAndInlinesTheirHelpers(t *testing.T) {
 		t.Skip("compiles a program")
 	}
 	const hello = "github.com/millrace/millrace/examples/hello"
-	archive := goOutput(t, "list", "-tags", ownTags(), "-gcflags", hello+"=-dwarf=false", "-export", "-f", "{{.Export}}", hello) // with inlining
+	archive := goOutput(t, "list", "-tags", testkit.Tags(), "-gcflags", hello+"=-dwarf=false", "-export", "-f", "{{.Export}}", hello) // with inlining
 	symbols := goOutput(t, "tool", "nm", archive)
 	if !strings.Contains(symbols, "state.(*core[go.shape.int64]).cell\n") {
 		t.Fatal("the symbols lack the store of the count")

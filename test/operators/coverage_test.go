@@ -14,9 +14,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime/debug"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 const (
@@ -93,7 +94,7 @@ func operators(p *types.Package) []*types.Func {
 
 // exports finds the compiled packages in the go command's cache.
 func exports(t *testing.T) importer.Lookup {
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-tags", ownTags(), "-export", "-deps", "-test", "-f", "{{if .Export}}{{.ImportPath}} {{.Export}}{{end}}", ".")
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-tags", testkit.Tags(), "-export", "-deps", "-test", "-f", "{{if .Export}}{{.ImportPath}} {{.Export}}{{end}}", ".")
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -110,16 +111,4 @@ func exports(t *testing.T) importer.Lookup {
 		}
 		return os.Open(byPath[path])
 	}
-}
-
-// ownTags are those of this test, whose packages are compiled already.
-func ownTags() string {
-	if info, ok := debug.ReadBuildInfo(); ok {
-		for _, s := range info.Settings {
-			if s.Key == "-tags" {
-				return s.Value
-			}
-		}
-	}
-	return ""
 }

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/query"
@@ -72,8 +72,8 @@ func askOnAndOn(ctx context.Context, t *testing.T, table query.Rows[string, int6
 		}
 		seen[key] = value
 	}
-	for ctx.Err() == nil {
-		key := fmt.Sprint("key-", rand.IntN(queriedKeys))
+	for rng := testkit.Rand(t); ctx.Err() == nil; {
+		key := fmt.Sprint("key-", rng.IntN(queriedKeys))
 		bound, cancel := context.WithTimeout(ctx, patience)
 		value, ok, err := table.Get(bound, key)
 		_, was := seen[key]

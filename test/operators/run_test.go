@@ -27,14 +27,14 @@ func TestOperatorsOnTheBundledBroker(t *testing.T) {
 	for _, g := range []processor.Guarantee{processor.AtLeastOnce, processor.ExactlyOnce} {
 		t.Run(g.String(), func(t *testing.T) {
 			if g == processor.ExactlyOnce && !testkit.Long() {
-				t.Skip("TestOperatorsOnKafka has this guarantee: set MILLRACE_TIER=long for both")
+				t.Skip("TestIntegrationOperatorsOnKafka has this guarantee: both run with MILLRACE_TIER=long")
 			}
 			testOperators(t, millrace.Config{Data: t.TempDir(), Engine: processor.Config{Guarantee: g}})
 		})
 	}
 }
 
-func TestOperatorsOnKafka(t *testing.T) {
+func TestIntegrationOperatorsOnKafka(t *testing.T) {
 	testOperators(t, millrace.Config{
 		Data: t.TempDir(), Brokers: []string{kafkatest.Shared(t).Addr}, Partitions: 4, Engine: processor.Config{Guarantee: processor.ExactlyOnce},
 	})

@@ -23,10 +23,7 @@ import (
 
 // Java writes a sale with a wider schema. A program here copies it and counts it in a window and a session. Java prints
 // the three results, and writes windows of its own.
-func TestJavaAndGoReadEachOthersTopics(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: starts JVMs")
-	}
+func TestIntegrationJavaAndGoReadEachOthersTopics(t *testing.T) {
 	java := kafkatest.Java(t, filepath.Join("testdata", "Exchange.java"))
 	w := newWorld(t, "java-sales", "java-windows", "java-sessions", "go-sales", "go-windows", "go-sessions")
 	top, theirs := processor.NewTopology("app"), avro.Topic[string, Sale](w.registry, "java-sales")

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -17,29 +16,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// seeds are those of a test: one if SEED is set, a few hundred else, thousands in the
-// long form.
-func seeds(t *testing.T, usual, long uint64) []uint64 {
+// seeds returns the usual number of seeds, a tenth with -short, and long in the long tier.
+func seeds(t *testing.T, usual, long int) []uint64 {
 	t.Helper()
-	if s := os.Getenv("SEED"); s != "" {
-		n, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatalf("SEED: %v", err)
-		}
-		return []uint64{n}
-	}
-	n := usual
-	if testkit.Long() {
-		n = long
-	}
-	if testing.Short() {
-		n = max(usual/10, 1)
-	}
-	var all []uint64
-	for s := range n {
-		all = append(all, s+1)
-	}
-	return all
+	return testkit.Seeds(t, testkit.Size(max(usual/10, 1), usual, long))
 }
 
 // replay runs a scenario twice, and fails if the traces differ or something was wrong.

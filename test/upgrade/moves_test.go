@@ -22,6 +22,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/test/upgrade/testdata/94ee7f8/instance"
 )
 
@@ -41,13 +42,11 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// TestTasksMoveBetweenReleases has an instance built from the release's source and one of
+// TestIntegrationTasksMoveBetweenReleases has an instance built from the release's source and one of
 // today's in one application: each task goes from the old one to the new one and back,
 // and what it counts is right.
-func TestTasksMoveBetweenReleases(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it builds the release")
-	}
+func TestIntegrationTasksMoveBetweenReleases(t *testing.T) {
+	testkit.Integration(t)
 	old := buildRelease(t)
 	b, err := broker.Open(t.Context(), broker.Config{Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {

@@ -4,7 +4,6 @@ package clustersim
 
 import (
 	"crypto/sha256"
-	"flag"
 	"fmt"
 	"math"
 	"testing"
@@ -14,8 +13,6 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/internal/testkit"
 )
-
-var oneSeed = flag.Uint64("seed", 0, "run only this seed of the simulation")
 
 // form starts all brokers, and creates a topic with two partitions of three replicas.
 func (w *world) form() {
@@ -74,17 +71,9 @@ func simulate(w *world) {
 }
 
 func TestNoCommittedRecordIsLostUnderFaults(t *testing.T) {
-	first, last := uint64(1), uint64(200)
-	switch {
-	case *oneSeed != 0:
-		first, last = *oneSeed, *oneSeed
-	case testkit.Long():
-		last = 5000
-	case testing.Short():
-		last = 20
-	}
+	seeds := testkit.Seeds(t, testkit.Size(20, 200, 5000))
 	seen := make(map[string]int)
-	for seed := first; seed <= last; seed++ {
+	for _, seed := range seeds {
 		w := newWorld(t, seed, 3+int(seed%2))
 		w.seen = seen
 		simulate(w)
@@ -93,7 +82,7 @@ func TestNoCommittedRecordIsLostUnderFaults(t *testing.T) {
 	for _, kind := range []string{
 		"truncation", "lost records", "empty disk", "clean stop", "snapshot", "reassignment", "leader from the ELR", "leader by the longest log",
 	} {
-		if seen[kind] == 0 && last-first > 100 {
+		if seen[kind] == 0 && len(seeds) > 100 {
 			t.Errorf("no seed has had a case of: %s", kind)
 		}
 	}
@@ -137,7 +126,7 @@ func TestAVoterThatWasCutOffCatchesUpAndDeposesNobody(t *testing.T) {
 }
 
 func TestLeadersMoveWithinASecondOfAKillAndASessionOfSilence(t *testing.T) {
-	for seed := range uint64(20) {
+	for _, seed := range testkit.Seeds(t, 20) {
 		w := newWorld(t, seed, 3)
 		w.form()
 		dead, limit := w.brokers[seed/2%2], time.Second // the first is the controller

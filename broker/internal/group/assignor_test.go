@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A cluster is what an assignor is asked to deal with.
@@ -89,7 +91,7 @@ func total(p partitions) (n int) {
 }
 
 func TestUniformAssignor(t *testing.T) {
-	for seed := range uint64(500) {
+	for _, seed := range testkit.Seeds(t, 500) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		c := randomCluster(rng, seed%2 == 0)
 		got := assign("uniform", c.subscribers, c.topics)
@@ -114,7 +116,7 @@ func TestUniformAssignor(t *testing.T) {
 // TestUniformAssignorMovesLittle: those that stay keep what they had when a
 // member leaves, and give away no more than a newcomer gets.
 func TestUniformAssignorMovesLittle(t *testing.T) {
-	for seed := range uint64(300) {
+	for _, seed := range testkit.Seeds(t, 300) {
 		rng := rand.New(rand.NewPCG(seed, 4))
 		c := randomCluster(rng, true)
 		got := assign("uniform", c.subscribers, c.topics)
@@ -151,7 +153,7 @@ func TestUniformAssignorMovesLittle(t *testing.T) {
 }
 
 func TestRangeAssignor(t *testing.T) {
-	for seed := range uint64(300) {
+	for _, seed := range testkit.Seeds(t, 300) {
 		rng := rand.New(rand.NewPCG(seed, 5))
 		c := randomCluster(rng, seed%2 == 0)
 		got := assign("range", c.subscribers, c.topics)

@@ -7,10 +7,12 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 func TestShareAssignmentsAreWholeEvenAndSticky(t *testing.T) {
-	for seed := range uint64(100) {
+	for _, seed := range testkit.Seeds(t, 100) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		a, b := Topic{"a", [16]byte{1}, 1 + rnd.Int32N(8)}, Topic{"b", [16]byte{2}, 1 + rnd.Int32N(3)}
 		n := int(a.Partitions + b.Partitions)

@@ -5,7 +5,6 @@ package group
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,33 +19,18 @@ import (
 // TestMixedSimulation runs seeds of clients of both protocols against one
 // group: it is converted to and fro as they come and go, topics grow and are
 // made anew, and the log fails. A partition never has two owners, and what was
-// committed stays. SEED=n runs one.
+// committed stays. SEED=n begins with that seed.
 func TestMixedSimulation(t *testing.T) {
-	seeds := uint64(40)
-	switch {
-	case testing.Short():
-		seeds = 5
-	case testkit.Long():
-		seeds = 5000
-	}
-	if s := os.Getenv("SEED"); s != "" {
-		n, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		runMixed(t, n)
-		return
-	}
-	first := rand.Uint64N(1 << 40)
+	seeds := testkit.Seeds(t, testkit.Size(5, 40, 5000))
 	upgrades, downgrades, granted := 0, 0, 0
-	for i := range seeds {
-		w := runMixed(t, first+i)
+	for _, seed := range seeds {
+		w := runMixed(t, seed)
 		if t.Failed() {
 			return
 		}
 		upgrades, downgrades, granted = upgrades+w.upgrades, downgrades+w.downgrades, granted+w.granted
 	}
-	if !testing.Short() && (upgrades == 0 || downgrades == 0 || granted == 0) {
+	if len(seeds) > 5 && (upgrades == 0 || downgrades == 0 || granted == 0) {
 		t.Errorf("%d upgrades, %d downgrades, %d partitions given: this has tested nothing", upgrades, downgrades, granted)
 	}
 	t.Logf("%d upgrades, %d downgrades, %d partitions given", upgrades, downgrades, granted)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,26 +18,10 @@ import (
 )
 
 // TestSimulation runs seeds of simulated clients against a core whose log
-// fails, and checks RELIABILITY's invariants of groups. SEED=n runs one.
+// fails, and checks RELIABILITY's invariants of groups. SEED=n begins with that seed.
 func TestSimulation(t *testing.T) {
-	seeds := uint64(60)
-	switch {
-	case testing.Short():
-		seeds = 10
-	case testkit.Long():
-		seeds = 5000
-	}
-	if s := os.Getenv("SEED"); s != "" {
-		n, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		runSeed(t, n)
-		return
-	}
-	first := rand.Uint64N(1 << 40)
-	for i := range seeds {
-		runSeed(t, first+i)
+	for _, seed := range testkit.Seeds(t, testkit.Size(10, 60, 5000)) {
+		runSeed(t, seed)
 		if t.Failed() {
 			return
 		}

@@ -35,13 +35,9 @@ type streamThread struct {
 // No task is ever active on two members or twice in a process, and its member can always commit. When the faults end,
 // all tasks run and all members know where.
 func TestStreamsGroupInASimulation(t *testing.T) {
-	seeds := uint64(100)
-	if testkit.Long() {
-		seeds = 2000
-	}
-	for seed := range seeds {
+	for i, seed := range testkit.Seeds(t, testkit.Size(20, 100, 2000)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			if log := simulateStreams(t, seed); seed < 10 && !reflect.DeepEqual(log, simulateStreams(t, seed)) {
+			if log := simulateStreams(t, seed); i < 10 && !reflect.DeepEqual(log, simulateStreams(t, seed)) {
 				t.Error("the same seed wrote another log")
 			}
 		})

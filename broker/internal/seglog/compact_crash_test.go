@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -267,23 +265,10 @@ func TestEachCrashPointOfCompactions(t *testing.T) {
 	}
 }
 
-// TestRandomCompactions runs long traces by seed. SEED=n runs that one alone,
+// TestRandomCompactions runs long traces by seed. SEED=n begins with that seed,
 // MILLRACE_TIER=long more of them.
 func TestRandomCompactions(t *testing.T) {
-	first, n := uint64(500), uint64(6)
-	if testing.Short() {
-		n = 2
-	}
-	if testkit.Long() {
-		n = 200
-	}
-	if s := os.Getenv("SEED"); s != "" {
-		var err error
-		first, err = strconv.ParseUint(s, 10, 64)
-		must(t, err)
-		n = 1
-	}
-	for seed := first; seed < first+n; seed++ {
+	for _, seed := range testkit.Seeds(t, testkit.Size(2, 6, 200)) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { randomCompactions(t, seed) })
 		})

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -336,25 +335,10 @@ func TestFlushedBatchesSurviveCrash(t *testing.T) {
 	})
 }
 
-// TestRandomCrashes runs long traces by seed. SEED=n runs that one alone,
+// TestRandomCrashes runs long traces by seed. SEED=n begins with that seed,
 // MILLRACE_TIER=long more of them.
 func TestRandomCrashes(t *testing.T) {
-	seeds := make([]uint64, 9)
-	if testkit.Long() {
-		seeds = make([]uint64, 300)
-	}
-	for i := range seeds {
-		seeds[i] = uint64(i + 100)
-	}
-	if testing.Short() {
-		seeds = seeds[:3]
-	}
-	if s := os.Getenv("SEED"); s != "" {
-		n, err := strconv.ParseUint(s, 10, 64)
-		must(t, err)
-		seeds = []uint64{n}
-	}
-	for _, seed := range seeds {
+	for _, seed := range testkit.Seeds(t, testkit.Size(3, 9, 300)) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { randomTrace(t, seed) })
 		})

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -97,7 +98,7 @@ func TestProducersOutliveADeletionOfUnsyncedRecords(t *testing.T) {
 	appendBatch(t, l, bytes.Clone(last))
 	_, err := l.DeleteRecords(4)
 	must(t, err)
-	for seed := range uint64(20) {
+	for _, seed := range testkit.Seeds(t, 20) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		crashed := disk
 		for restart := range 2 {

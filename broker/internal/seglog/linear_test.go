@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"runtime"
 	"slices"
 	"strconv"
@@ -382,19 +381,9 @@ func (h *history) readBack() {
 
 // TestLinearizable has several clients at once work on a log that crashes: with
 // torn writes where each batch is flushed, as by kill -9 where it is not. SEED=n
-// runs that seed alone, MILLRACE_TIER=long more of them.
+// begins with that seed, MILLRACE_TIER=long more of them.
 func TestLinearizable(t *testing.T) {
-	seeds := 200
-	if testkit.Long() {
-		seeds = 2000
-	}
-	first := uint64(1)
-	if s := os.Getenv("SEED"); s != "" {
-		n, err := strconv.ParseUint(s, 10, 64)
-		must(t, err)
-		first, seeds = n, 1
-	}
-	for seed := first; seed < first+uint64(seeds); seed++ {
+	for _, seed := range testkit.Seeds(t, testkit.Size(200, 200, 2000)) {
 		policy := policies["batch"]
 		if seed%4 == 0 {
 			policy = policies["os"]

@@ -228,7 +228,7 @@ func TestAcknowledgedIsWritten(t *testing.T) {
 	if testkit.Long() {
 		seeds = 20_000
 	}
-	for seed := range seeds {
+	for _, seed := range testkit.Seeds(t, seeds) {
 		if !t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) { runProducers(t, seed) }) {
 			return
 		}

@@ -172,7 +172,7 @@ func TestCommittedRecordsAreRead(t *testing.T) {
 	if testkit.Long() {
 		seeds = 2000
 	}
-	for seed := range seeds {
+	for _, seed := range testkit.Seeds(t, seeds) {
 		rng := rand.New(rand.NewPCG(seed, 5))
 		disk := newDisk(t)
 		x := newTxnLog(t, seglog.Config{FS: disk, SegmentBytes: 700, IndexIntervalBytes: 200})

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/machine"
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A modelRecord is one offset of the naive model.
@@ -232,7 +233,7 @@ func (w *world) compare() {
 }
 
 func TestACoreWithCrashesDoesWhatARecordByRecordModelDoes(t *testing.T) {
-	for seed := range uint64(50) {
+	for _, seed := range testkit.Seeds(t, 50) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			w := newWorld(t, seed)
 			for steps := 0; w.queue().start < int64(len(w.model)); steps++ {

@@ -8,11 +8,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // TestDealingSettlesEvenlyAndMovesLittle adds and removes workers and connectors at random.
 func TestDealingSettlesEvenlyAndMovesLittle(t *testing.T) {
-	for seed := range uint64(200) {
+	for _, seed := range testkit.Seeds(t, 200) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		holds, sizes := map[string][]Task{"w0": nil}, map[string]int{}
 		for range 20 {

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/testkit/property"
 )
 
 // world is a group whose members are all there and of one version.
@@ -206,7 +207,7 @@ func (w *world) checkBalanced(p assign.Plan) error {
 }
 
 func TestEveryTaskHasOneMemberAndLoadsAreBalanced(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		w := drawWorld(t, 5, 12, 6)
 		p := w.settle(t)
 		if err := w.checkComplete(p); err != nil {
@@ -219,7 +220,7 @@ func TestEveryTaskHasOneMemberAndLoadsAreBalanced(t *testing.T) {
 }
 
 func TestNothingMovesWhenNothingChanges(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		w := drawWorld(t, 5, 12, 6)
 		w.cfg = assign.Config{Replicas: rapid.IntRange(0, 2).Draw(t, "replicas"), Warmups: rapid.IntRange(0, 2).Draw(t, "warmups")}
 		w.settle(t)
@@ -233,7 +234,7 @@ func TestNothingMovesWhenNothingChanges(t *testing.T) {
 }
 
 func TestThePlanDoesNotDependOnTheOrderOfMembers(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		w := drawWorld(t, 5, 12, 6)
 		w.cfg = assign.Config{Replicas: 1, Warmups: 1}
 		w.settle(t)
@@ -315,7 +316,7 @@ func (w *world) have(p assign.Plan) [][]int {
 }
 
 func TestAsFewTasksMoveAsCan(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		w := drawWorld(t, 3, 6, 3)
 		for i := range w.subs { // a task with state counts as many without
 			w.subs[i].Stateful = w.subs[0].Stateful

@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/testkit/property"
 )
 
 var text = rapid.StringN(0, 12, -1)
@@ -63,7 +64,7 @@ func drawData(t *rapid.T) (assign.Data, []string) {
 }
 
 func TestDataSurvivesTheWire(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		d, topics := drawData(t)
 		got, err := assign.DecodeData(assign.AppendData(nil, d, topics), topics)
 		if err != nil {
@@ -86,7 +87,7 @@ func drawTasks(t *rapid.T, label string) []assign.TaskID {
 }
 
 func TestAssignmentsSurviveTheWire(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		p := assign.Plan{FollowUp: rapid.Bool().Draw(t, "follow-up"), Warming: rapid.Bool().Draw(t, "warming")}
 		for i := range rapid.IntRange(1, 4).Draw(t, "members") {
 			p.Shares = append(p.Shares, assign.Share{

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/testkit/property"
 )
 
 // A process is a member in the simulated group. What it owns, it owns until it has
@@ -354,7 +355,7 @@ func (c *cluster) event() {
 }
 
 func TestNoPartitionEverHasTwoOwnersAndRoundsEnd(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		c := newCluster(t)
 		c.start("", 0)
 		c.round(nil)

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/testkit/property"
 )
 
 // stateful is a group with one stateful sub-topology of n tasks.
@@ -93,7 +94,7 @@ func TestATaskWithoutAnOwnerGoesToTheBestCopy(t *testing.T) {
 }
 
 func TestStandbysAreSpreadOverOthersAndOverRacks(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		racks := []string{"x", "y"}
 		w := stateful(int32(rapid.IntRange(1, 20).Draw(t, "tasks")), assign.Config{Replicas: 1}, "a", "b", "c", "d")
 		for i := range w.members {
@@ -144,7 +145,7 @@ func TestAStandbyTakesOverWhenAMemberIsGone(t *testing.T) {
 }
 
 func TestAStaticMemberFindsItsTasksAgain(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		w := drawWorld(t, 4, 10, 5)
 		w.settle(t)
 		w.add("a", drawCapacity(t, false)) // so that tasks are not where they would first be

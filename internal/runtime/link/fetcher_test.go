@@ -153,10 +153,7 @@ func TestAMemberBeginsAndGoesOnWhereItIsTold(t *testing.T) {
 }
 
 // A member reads what is committed, and goes on behind what was aborted.
-func TestAMemberLeavesAbortedTransactionsOut(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short")
-	}
+func TestIntegrationAMemberLeavesAbortedTransactionsOut(t *testing.T) {
 	for way, byRecord := range map[string]bool{"batches": false, "records": true} {
 		t.Run(way, func(t *testing.T) {
 			cfg := link.Config{Brokers: []string{kafkatest.Shared(t).Addr}, Group: "aborted-" + way, ByRecord: byRecord}

@@ -24,6 +24,7 @@ import (
 	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 	"github.com/millrace/millrace/internal/verbatim"
 )
@@ -46,9 +47,7 @@ func onBrokers(t *testing.T, test func(t *testing.T, cfg link.Config)) {
 			test(t, cfg)
 		})
 		t.Run("kafka/"+name, func(t *testing.T) {
-			if testing.Short() {
-				t.Skip("-short")
-			}
+			testkit.OnlyLong(t)
 			test(t, link.Config{
 				Brokers: []string{kafkatest.Shared(t).Addr}, Group: "link-test-" + name, ByRecord: byRecord,
 			})
@@ -244,10 +243,7 @@ func TestAReaderTellsOfRecordsThatAreDeleted(t *testing.T) {
 	})
 }
 
-func TestAReaderEndsBehindMarkersOfTransactions(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short")
-	}
+func TestIntegrationAReaderEndsBehindMarkersOfTransactions(t *testing.T) {
 	cfg := link.Config{Brokers: []string{kafkatest.Shared(t).Addr}, Group: "link-test"}
 	k := open(t, cfg)
 	info := create(t, k, "txn", 1, nil)

@@ -13,11 +13,8 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
-// TestACommitMayBeLargerThanABatch commits more metadata than Apache Kafka takes at a time.
-func TestACommitMayBeLargerThanABatch(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short")
-	}
+// TestIntegrationACommitMayBeLargerThanABatch commits more metadata than Apache Kafka takes at a time.
+func TestIntegrationACommitMayBeLargerThanABatch(t *testing.T) {
 	const topic, partitions = "large-commits", 300
 	cfg := link.Config{Brokers: []string{kafkatest.Shared(t).Addr}, Group: topic}
 	ctx := within(t, time.Minute)

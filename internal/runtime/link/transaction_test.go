@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
@@ -25,9 +26,7 @@ func withTransactions(t *testing.T, test func(t *testing.T, cfg link.Config)) {
 			test(t, cfg)
 		})
 		t.Run("kafka/version "+name, func(t *testing.T) {
-			if testing.Short() {
-				t.Skip("-short")
-			}
+			testkit.OnlyLong(t)
 			test(t, link.Config{Brokers: []string{kafkatest.Shared(t).Addr}, Group: "transactions-" + name, Transactions: true, Extra: extra})
 		})
 	}

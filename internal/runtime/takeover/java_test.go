@@ -200,12 +200,9 @@ func (w *world) firstHalf() {
 	w.drain(nil, shopInputs...)
 }
 
-// TestJavaIsTakenOver has Kafka Streams process half of the input and Millrace the rest. Their results together are those of
+// TestIntegrationJavaIsTakenOver has Kafka Streams process half of the input and Millrace the rest. Their results together are those of
 // a run without the change. MILLRACE_TIER=long adds Apache Kafka, and more ways to run and to end Java.
-func TestJavaIsTakenOver(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: starts JVMs")
-	}
+func TestIntegrationJavaIsTakenOver(t *testing.T) {
 	java := kafkatest.Java(t, "testdata/Shop.java")
 	const optimized, once = "topology.optimization=reuse.ktable.source.topics", "processing.guarantee=exactly_once_v2"
 	t.Run("bundled-closed", func(t *testing.T) { takeOverShop(t, java, bundled(t), "closed", optimized) })

@@ -5,29 +5,14 @@
 package connecttest
 
 import (
-	"math/rand/v2"
-	"net"
-	"os"
+	"fmt"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"testing"
 	"time"
-)
 
-// Rand returns the randomness of a test. Its seed is logged, and SEED= replays it.
-func Rand(t testing.TB) *rand.Rand {
-	t.Helper()
-	seed := uint64(time.Now().UnixNano())
-	if text := os.Getenv("SEED"); text != "" {
-		var err error
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatalf("SEED: %v", err)
-		}
-	}
-	t.Logf("SEED=%d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
+	"github.com/millrace/millrace/internal/testkit"
+)
 
 // Await polls until check returns nil. After three minutes it fails the test with the last error.
 func Await(t testing.TB, what string, check func() error) {
@@ -45,24 +30,11 @@ func Await(t testing.TB, what string, check func() error) {
 	}
 }
 
-// FreeAddr returns a host:port of the loopback interface that is not in use.
-func FreeAddr(t testing.TB) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
-// Program returns the path of a program: on the PATH, in /usr/sbin, or the last match of a pattern. Without it the test
-// is skipped, and under CI=true it fails. With -short it is always skipped.
+// Program returns the path of a program: on the PATH, in /usr/sbin, or the last match of a pattern. Otherwise it is
+// [testkit.Program].
 func Program(t testing.TB, name, debianPackage string, patterns ...string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts " + name)
-	}
+	testkit.Integration(t)
 	if path, err := exec.LookPath(name); err == nil {
 		return path
 	}
@@ -71,10 +43,7 @@ func Program(t testing.TB, name, debianPackage string, patterns ...string) strin
 			return found[len(found)-1]
 		}
 	}
-	if os.Getenv("CI") == "true" {
-		t.Fatalf("%s is missing: apt-get install %s", name, debianPackage)
-	}
-	t.Skipf("%s is missing: apt-get install %s", name, debianPackage)
+	testkit.Missing(t, fmt.Errorf("%s is missing: apt-get install %s", name, debianPackage))
 	return ""
 }
 

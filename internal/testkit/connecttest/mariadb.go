@@ -12,6 +12,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A MySQLServer is a server of MariaDB or MySQL with a binary log of rows. Its user root has no password.
@@ -26,7 +28,7 @@ type MySQLServer struct {
 func MariaDB(t testing.TB, flags ...string) *MySQLServer {
 	t.Helper()
 	program := os.Getenv("MILLRACE_MYSQLD")
-	s := &MySQLServer{Addr: FreeAddr(t), Dir: filepath.Join(t.TempDir(), "data"), MariaDB: program == ""}
+	s := &MySQLServer{Addr: testkit.FreeAddr(t), Dir: filepath.Join(t.TempDir(), "data"), MariaDB: program == ""}
 	common := []string{"--no-defaults", "--datadir=" + s.Dir, "--tmpdir=" + filepath.Dir(s.Dir), "--innodb-buffer-pool-size=64M", "--innodb-flush-log-at-trx-commit=2"}
 	var install *exec.Cmd
 	if s.MariaDB {

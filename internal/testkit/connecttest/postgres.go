@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A PostgresServer is a PostgreSQL of a test. It trusts all users, and its superuser is "postgres".
@@ -43,7 +45,7 @@ func Postgres(t testing.TB, settings ...string) *PostgresServer {
 	if text, err := command("initdb", "-D", "data", "-U", "postgres", "-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync").CombinedOutput(); err != nil {
 		t.Fatalf("initdb: %v\n%s", err, text)
 	}
-	addr := FreeAddr(t)
+	addr := testkit.FreeAddr(t)
 	host, port, err := net.SplitHostPort(addr)
 	must(t, err)
 	args := []string{"-D", "data", "-h", host, "-p", port, "-k", ""}

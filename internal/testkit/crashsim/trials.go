@@ -3,9 +3,8 @@
 package crashsim
 
 import (
+	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"testing"
 
 	"github.com/millrace/millrace/internal/testkit"
@@ -13,24 +12,6 @@ import (
 	"github.com/millrace/millrace/state/pebble"
 	"github.com/millrace/millrace/state/rocksdb"
 )
-
-// Seeded returns a random source. A test that fails logs the seed, and SEED in the environment sets it.
-func Seeded(t testing.TB) *rand.Rand {
-	t.Helper()
-	seed := rand.Uint64()
-	if s := os.Getenv("SEED"); s != "" {
-		var err error
-		if seed, err = strconv.ParseUint(s, 10, 64); err != nil {
-			t.Fatalf("SEED: %v", err)
-		}
-	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("SEED=%d", seed)
-		}
-	})
-	return rand.New(rand.NewPCG(seed, 0))
-}
 
 // Backends returns the backends of this build by name, with small buffers.
 func Backends() map[string]func(dir string) state.Backend {
@@ -48,13 +29,16 @@ func Backends() map[string]func(dir string) state.Backend {
 	return all
 }
 
-// Trials runs a property n times in memory, with the seeds from 0 on, as subtests that are named after the seed. With
-// MILLRACE_TIER=long there are 50 times as many, and a few on each backend. It ends at the first one that fails.
+// Trials runs a property n times in memory, as subtests that are named after their seeds.
+// In the long tier there are 50 times as many, and a few on each backend. It ends at the first one that fails.
 func Trials(t *testing.T, n int, property func(t *testing.T, rnd *rand.Rand, cfg Config)) {
 	t.Helper()
 	try := func(name string, n int, cfg Config) {
-		for seed := 0; seed < n && !t.Failed(); seed++ {
-			t.Run(name+"-"+strconv.Itoa(seed), func(t *testing.T) { property(t, rand.New(rand.NewPCG(uint64(seed), 0)), cfg) })
+		for _, seed := range testkit.Seeds(t, n) {
+			if t.Failed() {
+				return
+			}
+			t.Run(fmt.Sprint(name, "-", seed), func(t *testing.T) { property(t, rand.New(rand.NewPCG(seed, 0)), cfg) })
 		}
 	}
 	if testkit.Long() {

@@ -3,9 +3,10 @@
 package kafkatest
 
 import (
-	"os"
+	"fmt"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
@@ -13,15 +14,10 @@ import (
 // where they can't be had, and fails it under CI=true.
 func classpath(t testing.TB) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("Apache Kafka: not with -short")
-	}
+	testkit.Integration(t)
 	cp, err := kafkanode.Classpath()
-	if err != nil && os.Getenv("CI") == "true" {
-		t.Fatalf("Apache Kafka: %v", err)
-	}
 	if err != nil {
-		t.Skipf("Apache Kafka: %v", err)
+		testkit.Missing(t, fmt.Errorf("Apache Kafka: %w", err))
 	}
 	return cp
 }

@@ -3,13 +3,14 @@
 package kafkatest
 
 import (
-	"os"
+	"errors"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
@@ -21,11 +22,7 @@ func Java(t testing.TB, file string, more ...string) func(args ...string) *exec.
 	// The compiler is a part of Debian's default-jre-headless; the command javac is not.
 	modules, err := exec.CommandContext(t.Context(), "java", "--list-modules").Output()
 	if err != nil || !strings.Contains(string(modules), "jdk.compiler@") {
-		const missing = "Java's compiler is missing: install a JDK 17 or newer (apt-get install default-jdk-headless)"
-		if os.Getenv("CI") == "true" {
-			t.Fatal(missing)
-		}
-		t.Skip(missing)
+		testkit.Missing(t, errors.New("Java's compiler is missing: install a JDK 17 or newer (apt-get install default-jdk-headless)"))
 	}
 	jars, err := filepath.Glob(cp) // only the launcher javac expands "*"
 	if err != nil {

@@ -4,18 +4,19 @@
 // loopback interface, out of the jars that test/conformance/pom.xml names, and the
 // official command-line tools against any broker. Maven brings the jars into
 // the cache folder once. Where Java or Maven is missing a test is skipped, with
-// a line that says what to install; under CI=true it fails. With -short every
-// test that asks for a broker is skipped.
+// a line that says what to install; under CI=true it fails. A test that uses
+// this package is of the integration tier, or of the long one.
 package kafkatest
 
 import (
 	"errors"
-	"os"
-	"sync"
 	"testing"
 
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
+
+// noRetention keeps the records of 1970 that tests write, which would go half a minute after the start.
+const noRetention = "log.initial.task.delay.ms=86400000"
 
 // Kafka is one running node. Its methods are for one goroutine at a time.
 type Kafka struct {
@@ -48,33 +49,9 @@ func StartWith(t testing.TB, cfg kafkanode.Config) *Kafka {
 	return k
 }
 
-var shared struct {
-	sync.Mutex
-	kafka *Kafka
-}
-
-// Shared returns a node that all tests of the process share, and starts it
-// for the first. It ends with the process, whatever ends that, and its files
-// with it. Tests keep apart by topic and group names.
-func Shared(t testing.TB) *Kafka {
-	t.Helper()
-	shared.Lock()
-	defer shared.Unlock()
-	if shared.kafka == nil {
-		classpath(t)                               // skips before a folder is made
-		dir, err := os.MkdirTemp("", "kafkatest-") //nolint:usetesting // it outlives the test that comes first
-		if err != nil {
-			t.Fatal(err)
-		}
-		shared.kafka = start(t, kafkanode.Config{Dir: dir, Remove: true})
-	}
-	return shared.kafka
-}
-
 func start(t testing.TB, cfg kafkanode.Config) *Kafka {
 	t.Helper()
-	// Tests write records of 1970, which retention would take half a minute after the start.
-	cfg.Props = append([]string{"log.initial.task.delay.ms=86400000"}, cfg.Props...)
+	cfg.Props = append([]string{noRetention}, cfg.Props...)
 	node, err := kafkanode.Start(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -58,9 +58,9 @@ func consumeOne(t *testing.T, k *kafkatest.Kafka, topic string) string {
 	return string(fetches.Records()[0].Value)
 }
 
-func TestSharedBrokerServesClientsAndTools(t *testing.T) {
+func TestIntegrationSharedBrokerServesClientsAndTools(t *testing.T) {
 	k := kafkatest.Shared(t)
-	if again := kafkatest.Shared(t); again != k {
+	if again := kafkatest.Shared(t); again.Addr != k.Addr {
 		t.Error("Shared started a second broker")
 	}
 	cl := client(t, k)

@@ -13,7 +13,6 @@ import (
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/change"
 	"github.com/millrace/millrace/internal/testkit"
-	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
 // A Source writes the events of a table, each a millisecond after the other.
@@ -165,7 +164,7 @@ func refusedTruncations(s *Scene) {
 // history returns the events of a table's partitions, and its last columns and rows. Its column v is renamed and
 // retyped at each truncation.
 func (s *Scene) history(partitions, events int) (logs [][]string, columns string, rows []string) {
-	random, src, model := connecttest.Rand(s.T), new(Source), map[int]string{}
+	random, src, model := testkit.Rand(s.T), new(Source), map[int]string{}
 	logs, v, quote := make([][]string, partitions), "", ""
 	for i := range events {
 		id := random.IntN(40)

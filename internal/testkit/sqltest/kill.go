@@ -20,7 +20,7 @@ func (target Target) SurvivesKills(t *testing.T, server *connecttest.Process) {
 	if testkit.Long() {
 		rounds = 30
 	}
-	b, random := connecttest.Broker(t), connecttest.Rand(t)
+	b, random := connecttest.Broker(t), testkit.Rand(t)
 	b.CreateTopic("killed", partitions)
 	worker := connecttest.Worker(t, b.Addr, map[string]map[string]string{"killed": {
 		"connector.class": "sql", "topics": "killed", "url": target.Sink.URL, "tasks.max": "2",

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sort"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A topic is a compacted one.
@@ -26,7 +28,7 @@ func (c topic) load(t *testing.T) *Ledger {
 
 func TestTranslationsNeverPassAnUnreadCopyAndRecentOnesAreExact(t *testing.T) {
 	const most = 16
-	for seed := range uint64(10) {
+	for _, seed := range testkit.Seeds(t, 10) {
 		r, key, saved := rand.New(rand.NewPCG(seed, 0)), Key{"orders", 3}, topic{}
 		p := new(Ledger).Of(key)
 		var copies []Point

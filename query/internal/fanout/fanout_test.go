@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 func plainKey(record []byte) ([]byte, bool, error) { return record, string(record) != "ab", nil }
@@ -110,7 +112,7 @@ func (w *watcher) step(f *Fanout, logs [][]*kgo.Record) (dropped, refused bool) 
 
 func TestASubscriberGetsEachOfItsRecordsOnceAndInOrder(t *testing.T) {
 	var drops, refusals int
-	for seed := range uint64(100) {
+	for _, seed := range testkit.Seeds(t, 100) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		limits := Limits{Recent: r.IntN(40 * overhead), Waiting: r.IntN(10 * overhead)}
 		f, logs, read := New(plainKey, limits), make([][]*kgo.Record, 3), Offsets{}

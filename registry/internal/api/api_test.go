@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/subjects"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/registry/internal/api"
 	"github.com/millrace/millrace/registry/internal/policy"
 )
@@ -71,7 +72,7 @@ func TestCompactionChangesNoAnswer(t *testing.T) {
 		`DELETE /subjects/$s`, `DELETE /subjects/$s?permanent=true`, `DELETE /subjects/$s/versions/$v`, `DELETE /subjects/$s/versions/$v?permanent=true`,
 		`PUT /mode/$s {"mode":"IMPORT"}`, `DELETE /mode/$s`, `PUT /config/$s {"compatibility":"NONE"}`, `DELETE /config/$s`,
 		`DELETE /contexts/c`, `GET /contexts`, `GET /schemas?deleted=true&subjectPrefix=:*:&fetchMaxId=true`)
-	for seed := range uint64(40) {
+	for _, seed := range testkit.Seeds(t, 40) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		whole, compact := &topic{state: subjects.New()}, &topic{state: subjects.New()}
 		for step := range 300 {

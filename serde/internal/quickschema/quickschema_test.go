@@ -12,6 +12,7 @@ import (
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde/internal/jsontape"
 )
 
@@ -102,7 +103,7 @@ func (d drawer) drawSchema() (string, *jsonschema.Schema, *Rule) {
 
 func TestRulesAgreeWithTheLibrary(t *testing.T) {
 	verdicts := map[bool]int{}
-	for seed := range uint64(3000) {
+	for _, seed := range testkit.Seeds(t, 3000) {
 		d := drawer{rand.New(rand.NewPCG(seed, 0))}
 		schema, s, r := d.drawSchema()
 		for i := 0; r != nil && i < 40; i++ {

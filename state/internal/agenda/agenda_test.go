@@ -10,11 +10,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/state/internal/agenda"
 )
 
 func TestKeysComeOnceByTimeAndInOrder(t *testing.T) {
-	for seed := range uint64(16) {
+	for _, seed := range testkit.Seeds(t, 16) {
 		var a agenda.Agenda
 		rnd, model := rand.New(rand.NewPCG(seed, 1)), map[int64][]string{}
 		add := func(n int) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/state"
 )
 
@@ -61,7 +62,7 @@ func (m *model) applied(position int64) {
 
 // baseModel compares two bases of one task with maps.
 func baseModel(t *testing.T, r Rig) {
-	rnd := seeded(t)
+	rnd := testkit.Rand(t)
 	k := r.open(t, t.TempDir())
 	models := map[string]*model{"one": newModel(), "two": newModel()}
 	rebind := func() {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/state"
 )
 
@@ -30,7 +31,7 @@ func Main(m *testing.M, r Rig) {
 // times, kills it with -9 at some moment, and looks at what is left; then the next
 // one goes on from there.
 func Kill(t *testing.T, r Rig) {
-	rnd := seeded(t)
+	rnd := testkit.Rand(t)
 	dir := t.TempDir()
 	for range 4 {
 		flushed := runAndKill(t, dir, 20+rnd.IntN(400))

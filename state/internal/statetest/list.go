@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -33,7 +34,7 @@ type listRun struct {
 
 func listModel(t *testing.T, r Rig) {
 	s := &listRun{}
-	s.rig, s.rnd, s.clone = r, seeded(t), maps.Clone[lists]
+	s.rig, s.rnd, s.clone = r, testkit.Rand(t), maps.Clone[lists]
 	s.life.open = func(base state.Base, o state.Options) state.Store {
 		s.s = state.OpenList("s", serde.String, serde.String, base, o)
 		return s.s

@@ -12,9 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/state"
 )
@@ -42,26 +40,6 @@ func (r Rig) steps(n int) int {
 }
 
 const path = "cluster/app/0_0"
-
-// seeded gives a random source whose seed is printed if the test fails, and which
-// SEED in the environment sets.
-func seeded(t *testing.T) *rand.Rand {
-	t.Helper()
-	seed := uint64(time.Now().UnixNano())
-	if s := os.Getenv("SEED"); s != "" {
-		n, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		seed = n
-	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("SEED=%d", seed)
-		}
-	})
-	return rand.New(rand.NewPCG(seed, 0))
-}
 
 // task is an opened DB under a backend of its own.
 type task struct {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -71,7 +72,7 @@ type storeRun[V any] struct {
 }
 
 func storeModel[V any](t *testing.T, r Rig, values serde.Serde[V], value func(*rand.Rand) V) {
-	rnd := seeded(t)
+	rnd := testkit.Rand(t)
 	s := &storeRun[V]{
 		rig: r, rnd: rnd, values: values, value: value,
 		opt: state.Options{

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/state"
 )
@@ -121,7 +122,7 @@ type timedRun struct {
 
 func timedModel(t *testing.T, r Rig, kind timedKind, retention int64) {
 	s := &timedRun{kind: kind, retention: retention}
-	s.rig, s.rnd, s.clone, s.check, s.resume = r, seeded(t), (*timed).clone, s.sealed1, s.resumed
+	s.rig, s.rnd, s.clone, s.check, s.resume = r, testkit.Rand(t), (*timed).clone, s.sealed1, s.resumed
 	s.life.open = func(base state.Base, o state.Options) state.Store {
 		s.s = kind.open(base, o)
 		s.refused = 0

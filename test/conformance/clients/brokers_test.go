@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
@@ -77,12 +78,7 @@ func buildBundled(t *testing.T) string {
 	if *binary != "" {
 		return *binary
 	}
-	exe := filepath.Join(t.TempDir(), "millrace")
-	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../../../cmd/millrace", "-o", exe)
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build cmd/millrace: %v\n%s", err, out)
-	}
-	return exe
+	return testkit.Command(t)
 }
 
 // keeper runs a program for as long as standard input is open, so that it does

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
@@ -135,9 +136,7 @@ func javaErrands(t *testing.T) runner {
 }
 
 func kcatErrands(t *testing.T) runner {
-	if _, err := exec.LookPath("kcat"); err != nil {
-		t.Skip("kcat is missing: install it (apt-get install kcat)")
-	}
+	testkit.Program(t, "kcat")
 	return kcatErrand
 }
 

@@ -22,6 +22,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // kcat is the program of kcat. What it can't do (make topics, give records a
@@ -32,9 +34,7 @@ type kcat struct {
 }
 
 func kcatProgram(ctx context.Context, t *testing.T, addr string, out *outcomes) {
-	if _, err := exec.LookPath("kcat"); err != nil {
-		t.Skip("kcat is missing: install it (apt-get install kcat)")
-	}
+	testkit.Program(t, "kcat")
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr))
 	if err != nil {
 		t.Fatal(err)

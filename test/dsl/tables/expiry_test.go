@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
@@ -85,7 +86,7 @@ func TestRowsExpire(t *testing.T) {
 func TestADeletionAtACommitHasTheTimeOfTheExpiry(t *testing.T) {
 	top := processor.NewTopology("app")
 	kstream.From(top, named("in")).GroupByKey().Reduce("rows", concat, ktable.Expire(ms(10)), ktable.Emit(window.OnCommit)).To(named("out"))
-	run := crashsim.New(t, crashsim.Seeded(t), top, crashsim.Config{})
+	run := crashsim.New(t, testkit.Rand(t), top, crashsim.Config{})
 	put := change{Key: "a", Value: opt.Some("v"), Timestamp: 100}
 	send(run, []input{{"in", put}})
 	run.Idle(time.Second)
@@ -121,7 +122,7 @@ func TestRowsThatAreOlderThanTheOptionExpire(t *testing.T) {
 func TestAKeyKeepsOneTimer(t *testing.T) {
 	top := processor.NewTopology("app")
 	ktable.FromWith(top, "rows", named("in"), ktable.Expire(ms(20)))
-	run := crashsim.New(t, crashsim.Seeded(t), top, crashsim.Config{})
+	run := crashsim.New(t, testkit.Rand(t), top, crashsim.Config{})
 	for _, at := range []int64{110, 107, 104, 101} {
 		send(run, []input{{"in", change{Key: "a", Value: opt.Some("v"), Timestamp: at}}})
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/cep"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/task"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
@@ -250,7 +251,7 @@ func TestPortionsBelongToTheRecordThatMadeThemDue(t *testing.T) {
 					return r.Headers, func(err error) { ended++; same(t, "error of a trace", nil, err) }
 				}
 			}}
-			run := inPortions(t, crashsim.Seeded(t), cfg, portion, func(s site) {
+			run := inPortions(t, testkit.Rand(t), cfg, portion, func(s site) {
 				step(s).ProcessValues("origin", func(pc *processor.Context[string, string], r record) error {
 					if from, _ := pc.Origin(); from.Offset == dueRows && r.Key != "last" {
 						results++
@@ -269,7 +270,7 @@ func TestTimeByIsCalledOnceForARecordThatWaitsForPortions(t *testing.T) {
 	top, calls := processor.NewTopology("app"), 0
 	in := kstream.From(top, named("in"), kstream.TimeBy(func(r record, _ int64) int64 { calls++; return r.Timestamp }))
 	holding["pattern"](site{in: in, name: "step"}).To(named("out"))
-	run := crashsim.New(t, crashsim.Seeded(t), top, crashsim.Config{Calm: true, Task: func(c *task.Config) { c.Portion = portion }})
+	run := crashsim.New(t, testkit.Rand(t), top, crashsim.Config{Calm: true, Task: func(c *task.Config) { c.Portion = portion }})
 	fill(run)
 	jump(run)
 	same(t, "calls of TimeBy, results at once", []int{dueRows + 1, portion}, []int{calls, run.Burst()})
@@ -277,7 +278,7 @@ func TestTimeByIsCalledOnceForARecordThatWaitsForPortions(t *testing.T) {
 
 func TestRecordsOfOneMillisecondLeaveGraceInPortions(t *testing.T) {
 	const sorted, keys = 1 << 14, 1000
-	run := inPortions(t, crashsim.Seeded(t), crashsim.Config{Calm: true}, portion, func(s site) { holding["Grace"](s).To(named("out")) })
+	run := inPortions(t, testkit.Rand(t), crashsim.Config{Calm: true}, portion, func(s site) { holding["Grace"](s).To(named("out")) })
 	want := make([]record, 2*sorted+keys)
 	for i := range want {
 		want[i] = record{Key: fmt.Sprint(i * 7 % keys), Value: fmt.Sprint(i), Timestamp: 1}
@@ -296,7 +297,7 @@ func TestRecordsOfOneMillisecondLeaveGraceInPortions(t *testing.T) {
 
 func TestLargeRecordsOfOneMillisecondLeaveGraceInSmallerPortions(t *testing.T) {
 	const records, mostAtOnce = 200, 64
-	run := inPortions(t, crashsim.Seeded(t), crashsim.Config{Calm: true}, portion, func(s site) {
+	run := inPortions(t, testkit.Rand(t), crashsim.Config{Calm: true}, portion, func(s site) {
 		holding["Grace"](s).MapValues(func(v string) string { return v[:1] }).To(named("out"))
 	})
 	large := strings.Repeat("v", 256<<10)
@@ -311,7 +312,7 @@ func TestLargeRecordsOfOneMillisecondLeaveGraceInSmallerPortions(t *testing.T) {
 func TestARecordMeetsMorePartnersThanMemoryHolds(t *testing.T) {
 	const partners = 400
 	for _, join := range []string{"LeftJoin", "OuterJoin"} {
-		run := inPortions(t, crashsim.Seeded(t), crashsim.Config{Calm: true}, 0, func(s site) {
+		run := inPortions(t, testkit.Rand(t), crashsim.Config{Calm: true}, 0, func(s site) {
 			holding[join](s).MapValues(func(v string) string { return v[:3] + v[len(v)-2:] }).To(named("out"))
 		})
 		want := make([]record, partners)
@@ -327,7 +328,7 @@ func TestARecordMeetsMorePartnersThanMemoryHolds(t *testing.T) {
 }
 
 func TestRowsThatAPortionHasLeftDoNotFillABuffer(t *testing.T) {
-	run := inPortions(t, crashsim.Seeded(t), crashsim.Config{}, portion, func(s site) {
+	run := inPortions(t, testkit.Rand(t), crashsim.Config{}, portion, func(s site) {
 		s.in.GroupByKey().Reduce("last", lastText).Suppress("held", ktable.UntilTimeLimit(hold).MaxBytes(3000).FailWhenFull()).To(named("out"))
 	})
 	fill(run)
@@ -348,7 +349,7 @@ func TestAPatternTakesAllPortionsOfARecordThatIsReadAgain(t *testing.T) {
 func TestPortionsDoNotOvertakeAPunctuationOfAnotherInput(t *testing.T) {
 	var results [2][]record
 	for i := range results {
-		run := inPortions(t, crashsim.Seeded(t), crashsim.Config{}, i*portion, func(s site) {
+		run := inPortions(t, testkit.Rand(t), crashsim.Config{}, i*portion, func(s site) {
 			s.in = s.in.Filter(func(k, _ string) bool { return k != "last" })
 			holding["pattern"](s).Merge(ticking(s.other)).To(named("out"))
 		})

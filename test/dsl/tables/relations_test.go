@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
@@ -188,7 +189,7 @@ func TestAnswersFindLeftRowsInAnyPartition(t *testing.T) {
 	top := processor.NewTopology("app")
 	kstream.From(top, named("in")).To(named("l"), kstream.PartitionBy(func(string, string, int32) int32 { return 1 }))
 	ktable.From(top, "l", named("l")).JoinForeign("join", ktable.From(top, "r", named("r")), first, both).To(named("out"))
-	run, want := crashsim.New(t, crashsim.Seeded(t), top, crashsim.Config{Partitions: 4}), rows{}
+	run, want := crashsim.New(t, testkit.Rand(t), top, crashsim.Config{Partitions: 4}), rows{}
 	for key := range strings.SplitSeq("abcdefgh", "") {
 		send(run, []input{{"in", change{Key: key, Value: opt.Some("x1")}}})
 		want[key] = both("x1", "row")

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
@@ -70,7 +71,7 @@ func TestARepartitionedStreamFindsTheWindowsOfATable(t *testing.T) {
 			top, found := processor.NewTopology("app"), topic.Of[hour, int64]("found")
 			from(top, "asks").SelectKey(firstHour).Keys(tt.keys).
 				JoinTable(tt.table(top), func(_ string, n int64) int64 { return n }, kstream.Named("by-hour")).To(found)
-			run := crashsim.New(t, crashsim.Seeded(t), top, crashsim.Config{Partitions: 4})
+			run := crashsim.New(t, testkit.Rand(t), top, crashsim.Config{Partitions: 4})
 			for _, to := range []string{"rows", "asks"} {
 				for i := range names {
 					name := fmt.Sprint("name ", i)

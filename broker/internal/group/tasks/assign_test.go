@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // layoutOf has the stateful tasks s0, s1 ... and the stateless ones l0, l1 ...
@@ -87,7 +89,7 @@ func follow(members []Member, targets map[string]Set) (warmups, moved int) {
 }
 
 func TestAssignmentsComeToRestInBalance(t *testing.T) {
-	for seed := range uint64(500) {
+	for _, seed := range testkit.Seeds(t, 500) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			l, opts := layoutOf(rng.Int32N(24), rng.Int32N(12)), Options{Standbys: rng.IntN(3), Warmups: rng.IntN(4), Size: large}

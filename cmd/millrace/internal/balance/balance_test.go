@@ -112,7 +112,7 @@ func forSeeds(t *testing.T, check func(r *rand.Rand) error) {
 	if testkit.Long() {
 		seeds = 20000
 	}
-	for seed := range seeds {
+	for _, seed := range testkit.Seeds(t, seeds) {
 		if err := check(rand.New(rand.NewPCG(seed, 0))); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}

@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -170,17 +169,12 @@ func contents(records []*kgo.Record) string {
 	return b.String()
 }
 
-func TestBothWaysWithApacheKafkaUnderKills(t *testing.T) {
+func TestIntegrationBothWaysWithApacheKafkaUnderKills(t *testing.T) {
 	long, kills := testkit.Long(), 3
 	if long {
 		kills = 30
 	}
-	seed, err := strconv.ParseUint(os.Getenv("SEED"), 10, 64)
-	if err != nil {
-		seed = rand.Uint64N(1e9)
-	}
-	t.Logf("SEED=%d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testkit.Rand(t)
 	kafka := kafkatest.Start(t)
 	log := must(os.Create(filepath.Join(t.TempDir(), "log")))(t)
 	t.Cleanup(func() {

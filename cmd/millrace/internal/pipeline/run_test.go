@@ -89,7 +89,7 @@ func TestAFailureThatNoRetryMendsEndsTheCommand(t *testing.T) {
 	appendTo(t, "plain", "1\n")
 	wantError(t, "source file path=missing.csv topic=t", cli.ExitFailed, "missing.csv")
 	wantError(t, "source file path=plain", cli.ExitUsage, "topic: it is required")
-	wantError(t, "source file path=plain topic=t -b "+connecttest.FreeAddr(t), cli.ExitUnreachable, "no broker answers")
+	wantError(t, "source file path=plain topic=t -b "+testkit.FreeAddr(t), cli.ExitUnreachable, "no broker answers")
 	wantError(t, "source file postgres://u:secret@h/?a=b", cli.ExitUsage, "argument 1 after the plugin is not of the form option=value")
 	wantError(t, "sink file topics=t path=plain/below", cli.ExitFailed, "not a directory")
 	wantError(t, "sink file topics=none path=out --until-end", cli.ExitFailed, "topic none does not exist")
@@ -126,7 +126,7 @@ func awaitValues(t *testing.T, b *connecttest.Cluster, topic string, want ...str
 }
 
 func TestASinkRunsUntilASignalAndServesMetrics(t *testing.T) {
-	b, metrics := connecttest.Broker(t), connecttest.FreeAddr(t)
+	b, metrics := connecttest.Broker(t), testkit.FreeAddr(t)
 	t.Chdir(t.TempDir())
 	b.Produce(connect.Record{Topic: "in", Value: []byte(`{"a":1}`)})
 	appendTo(t, "p.yaml", "name: p\nsource: {topic: in}\nmapping: {value: [value.a, topic]}\nsink: {type: file, path: out, offset.flush.interval.ms: 10}")
@@ -200,7 +200,7 @@ func throughKills(t *testing.T, line string, feed func(numbers []string), result
 	if testing.Short() {
 		t.Skip("it starts processes")
 	}
-	rounds, random := 3, connecttest.Rand(t)
+	rounds, random := 3, testkit.Rand(t)
 	if testkit.Long() {
 		rounds = 30
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // walk is a member's life in random steps: what the goroutines of a fetcher do, in
@@ -214,7 +215,7 @@ func (w *walk) check() {
 }
 
 func TestNoConnectionSleepsWhileItHasSomethingToAsk(t *testing.T) {
-	for seed := range uint64(200) {
+	for _, seed := range testkit.Seeds(t, 200) {
 		w := newWalk(t, seed)
 		for range 2000 {
 			w.step()

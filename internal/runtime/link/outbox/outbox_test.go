@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/internal/runtime/link/batch"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A sink notes the last offset that it is told of.
@@ -247,7 +248,7 @@ func TestSequencesStartAnewAfterTheHighest(t *testing.T) {
 // Whatever is lost on the way, there or back, each partition has what was appended to it, in
 // order and once, by a broker that takes each sequence once.
 func TestNothingIsLostTwiceOrOvertakes(t *testing.T) {
-	for seed := range uint64(200) {
+	for _, seed := range testkit.Seeds(t, 200) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		l := newLane(time.Duration(rng.IntN(3)) * 5 * time.Millisecond)
 		want, got := map[int32][]string{}, map[int32][]string{}

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 const (
@@ -263,7 +265,7 @@ func TestABrokerThatFallsSilentIsWaitedForOnce(t *testing.T) {
 }
 
 func TestNoRecordWaitsMuchLongerThanThePeriod(t *testing.T) {
-	for seed := range uint64(100) {
+	for _, seed := range testkit.Seeds(t, 100) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		brokers := make([]*broker, 1+rnd.IntN(5))
 		for i := range brokers {
