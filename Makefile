@@ -12,14 +12,11 @@ FUZZTIME    ?= 30s
 FUZZTOTAL   ?= 1h
 BENCH       ?= .
 COUNT       ?= 6
-TESTTIMEOUT ?= 15m
 # What "make test-clients" runs, as a regular expression; CLIENTFLAGS=-kafka=false leaves Apache Kafka out.
 CLIENTS     ?= .*
 CLIENTFLAGS ?=
-# What "make test-short" tests.
-PKGS        ?= ./...
-# RACE=-race adds the race detector, which makes "make test" take some three times as long.
-RACE        ?=
+# More flags for go test in the targets that test, such as -json or -run.
+TESTFLAGS   ?=
 
 # with_rocksdb sets RocksDB up (at once, if it is there) and puts CGO_CFLAGS, CGO_LDFLAGS and TAGS
 # into the environment of what follows; TAGS lacks rocksdb where RocksDB can't be had.
@@ -35,12 +32,12 @@ tool         = go tool -modfile=tools/go.mod
 programs     = examples/... benchmarks/... test/operators test/upgrade/... test/schema internal/rescale \
   $(addprefix test/dsl/,tables windows concurrent topologies) internal/runtime/takeover processor/topodiff query console
 # They also leave out what only a debugger reads, and use one environment, so that all modules share what is compiled.
-test-main test-variants test-modules test-build test-short test-clients mutants vet lint: export GOFLAGS += -ldflags=-w -gcflags=github.com/millrace/millrace/...=-dwarf=false \
+check test test-% race mutants vet lint: export GOFLAGS += -ldflags=-w -gcflags=github.com/millrace/millrace/...=-dwarf=false \
   $(programs:%='-gcflags=github.com/millrace/millrace/%=-l -dwarf=false')
 
 .PHONY: help
 help: ## this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-12s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-17s %s\n", $$1, $$2 }' Makefile
 
 .PHONY: demo
 demo: ## the main job: word count over the Go source tree on the bundled broker; more flags by ARGS=
@@ -48,52 +45,75 @@ demo: ## the main job: word count over the Go source tree on the bundled broker;
 	go build -tags "$$TAGS" -o bin/wordcount ./examples/wordcount && \
 	exec bin/wordcount $(ARGS) "$$(go env GOROOT)/src"
 
-.PHONY: test test-main test-variants test-modules
-test: test-main ## all tests, with checks of invariants
-	@$(MAKE) --no-print-directory -j2 test-variants test-modules # each mostly has one package at a time
+# The tiers are described in CONTRIBUTING.md. These directories belong to the integration tier as a whole, like test/conformance.
+integration  = test/e2e test/chaos broker/internal/difftest
+databases    = connect/mysql connect/postgres connect/redis
+# The engine, state, queries and the broker, which CI runs under the race detector.
+concurrent   = ./internal/runtime/... ./state/... ./query/... ./broker/...
+# $(call without,PATTERNS,DIRECTORIES) lists packages.
+without      = $$(go list $(1) | grep -vx $(addprefix -e github.com/millrace/millrace/,$(2)))
+# The packages below the working directory that have tests of the integration tier.
+named        = $$(go list -f '{{.Dir}}' ./... | while read -r dir; do grep -qs '^func TestIntegration' "$$dir"/*_test.go && echo "$$dir"; done)
+# No result comes from the cache, which does not see the sources of the programs that a test builds.
+gotest       = go test -count=1 -timeout 20m -tags "$(checked)" $(TESTFLAGS)
+# Tests spend a third of their time waiting, so two sets of them run at once.
+both         = $(MAKE) --no-print-directory -j2 -k
+
+.PHONY: check
+check: fmt-check ## before a commit: the types of all packages, and the quick tests of those that differ from main, or from BASE=
+	@go run -C tools ./platforms "$$(go env GOOS)/$$(go env GOARCH)"
+	@$(with_rocksdb) go run -C tools ./check -tags "$(checked)" $(BASE)
+
+.PHONY: test test-main test-modules
+test: ## all tests that need only Go and gcc
+	@MILLRACE_TIER=unit $(both) test-main test-modules
 
 test-main:
-	@$(with_rocksdb) go test $(RACE) -shuffle=on -timeout $(TESTTIMEOUT) -tags "$(checked)" ./...
-
-test-variants:
-	@$(with_rocksdb) MILLRACE_LINK=records go test $(RACE) -short -timeout $(TESTTIMEOUT) -tags "$(checked)" \
-	  -run 'Broker|Process|Silent|TooLarge|FindsNothingLate|InstancesComeAndGo' ./internal/runtime ./test/sim
-	@$(with_rocksdb) TEST_GUARANTEE=exactly-once go test $(RACE) -short -timeout $(TESTTIMEOUT) -tags "$(checked)" ./internal/runtime
-	@$(with_rocksdb) go test -tags failpoint,mutant -run 'Hit|Killed' ./internal/failpoint ./broker ./broker/internal/seglog
-	@$(with_rocksdb) cd test/conformance && go test -shuffle=on ./console # with a browser, if there is one
-	@cd tools && go test ./mutants ./fuzz ./platforms ./release && CGO_ENABLED=0 go test -count=1 ./api # which reads the module by "go list", unseen by the cache
+	@$(with_rocksdb) $(gotest) $(call without,./...,$(integration) benchmarks)
 
 test-modules:
-	@$(call in,$(modules),go test $(RACE) -shuffle=on -timeout $(TESTTIMEOUT) -tags "$(checked)" ./...)
+	@$(call in,$(filter-out $(databases),$(modules)),$(gotest) ./...)
+	@cd tools && go test -count=1 $(TESTFLAGS) ./...
+
+.PHONY: test-integration test-clusters test-servers
+test-integration: ## the tests with Apache Kafka, databases, a browser and other programs, and the guides
+	@MILLRACE_TIER=integration go run ./internal/testkit/withkafka $(both) test-clusters test-servers
+
+test-clusters:
+	@$(with_rocksdb) $(gotest) $(addprefix ./,$(integration))
+	@$(call in,. cmd/millrace,$(gotest) -run '^TestIntegration' $(named))
+
+test-servers:
+	@$(call in,$(databases),$(gotest) ./...)
+	@$(call in,test/conformance,$(gotest) ./console ./link)
+	@$(MAKE) --no-print-directory test-clients CLIENTS='franz-go|sarama|kafka-go|kcat|confluent-kafka|kafkajs|tools|commands' CLIENTFLAGS=-kafka=false
+
+.PHONY: test-clients
+test-clients: export MILLRACE_TIER ?= integration
+test-clients: ## foreign clients on the bundled broker and on Apache Kafka, see docs/guide/kafka-clients.md
+	@$(call in,test/conformance,$(gotest) -v -timeout 40m -parallel 4 -run '^Test(Clients|Secured)$$/^all$$/^($(CLIENTS))$$' ./clients $(CLIENTFLAGS))
+	@$(call in,test/conformance,$(gotest) -v -run '^TestRegistry$$/^($(CLIENTS))$$' ./clients)
+
+.PHONY: race
+race: ## the quick tests of engine, state, queries and broker under the race detector; the engine's under exactly-once
+	@$(with_rocksdb) MILLRACE_TIER=unit TEST_GUARANTEE=exactly-once $(gotest) -race -short $(call without,$(concurrent),$(integration))
+
+.PHONY: test-long
+test-long: export MILLRACE_TIER = long
+test-long: ## hours: all tests in their long form, with random seeds and in random order, and all that CI leaves out
+	@$(call in,. $(modules),$(gotest) -shuffle=on -timeout 4h ./...)
+	@cd tools && go test -count=1 ./...
+	@$(with_rocksdb) TEST_GUARANTEE=exactly-once $(gotest) -short ./internal/runtime
+	@$(with_rocksdb) MILLRACE_LINK=records $(gotest) -short -run 'Broker|Process|Silent|TooLarge|FindsNothingLate|InstancesComeAndGo' ./internal/runtime ./test/sim
+	@MILLRACE_TIER= CGO_ENABLED=0 go test -short . ./state/... ./test/upgrade
+	@$(call in,. $(modules),MILLRACE_TIER= $(gotest) -race -shuffle=on -timeout 1h ./...)
+	@$(MAKE) failpoints mutants test-clients
+	@$(call in,test/conformance,$(gotest) ./console ./link && $(gotest) -timeout 2h -parallel 10 -run '^Test(Cluster|OperatorTools)' ./clients)
+	@$(MAKE) fuzz
 
 .PHONY: test-build
 test-build: ## compiles what "make test", vet and lint need, and runs nothing
 	@$(call in,. $(modules),go list -export -test -tags "$(checked)" ./... >/dev/null)
-
-.PHONY: test-short
-test-short: ## the tests that take no time, without cgo
-	CGO_ENABLED=0 go test -short $(PKGS)
-
-.PHONY: test-long
-test-long: ## all tests, in their long form: more seeds, more kills
-	@$(call in,. $(modules),MILLRACE_TIER=long go test -count=1 -shuffle=on -timeout 4h -tags "$(checked)" ./...)
-	@MILLRACE_TIER=long $(MAKE) failpoints
-	@$(MAKE) test-short PKGS=./test/upgrade
-	@cd tools && MILLRACE_TIER=long go test -count=1 ./release
-	@$(with_rocksdb) cd test/conformance && MILLRACE_TIER=long go test -count=1 -timeout 1h -run '^TestCluster' ./clients
-	@cd test/conformance && MILLRACE_TIER=long go test -count=1 -timeout 1h -parallel 10 -run '^Test(Secured|OperatorToolsPrintTheSame)$$' ./clients
-
-.PHONY: test-clients
-test-clients: ## foreign clients on the bundled broker and on Apache Kafka, see docs/guide/kafka-clients.md
-	@$(with_rocksdb) cd test/conformance && if go mod download; then \
-	  go test -count=1 ./link && \
-	  go test -count=1 -v -timeout 40m -parallel 4 -run '^Test(Clients|Secured)$$/^all$$/^($(CLIENTS))$$' ./clients $(CLIENTFLAGS) && \
-	  go test -count=1 -v -run '^TestRegistry$$/^($(CLIENTS))$$' ./clients; \
-	else echo "test-clients: skipped: the Go clients can't be had (go mod download in test/conformance)"; fi
-
-.PHONY: race
-race: ## all tests under the race detector
-	@$(call in,. $(modules),go test -race -shuffle=on -timeout 1h -tags "$(checked)" ./...)
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME, none begun after FUZZTOTAL
@@ -101,7 +121,7 @@ fuzz: ## every fuzz target for FUZZTIME, none begun after FUZZTOTAL
 
 .PHONY: failpoints
 failpoints: ## processes that die at named places, and what they leave; MILLRACE_TIER=long: 200 times under load
-	@go test -count=1 -timeout 1h -tags failpoint -run 'Hit|Killed' ./internal/failpoint ./broker ./broker/internal/seglog
+	@go test -count=1 -timeout 1h -tags failpoint,mutant -run 'Hit|Killed' ./internal/failpoint ./broker ./broker/internal/seglog
 
 .PHONY: mutants
 mutants: ## deliberate mistakes, each of which a named test must catch
@@ -150,20 +170,20 @@ fmt-check: ## fails if a Go file is not formatted
 .PHONY: vet
 vet: ## go vet, with all tags
 	@$(call in,. $(modules),go vet -tags "$(checked)" ./...)
-	@$(with_rocksdb) go vet -tags failpoint,mutant ./internal/mutant ./internal/failpoint ./broker/...
+	@$(with_rocksdb) go vet -tags failpoint,mutant ./internal/mutant ./internal/failpoint ./broker/internal/seglog
 	@cd tools && go vet ./...
-	@$(with_rocksdb) cd test/conformance && go vet ./...
+	@$(with_rocksdb) cd test/conformance && go vet -tags "$(checked)" ./...
 	@$(with_rocksdb) cd benchmarks/peers && go vet ./...
 
 .PHONY: lint
 lint: ## golangci-lint; the first run builds it, which takes minutes
 	@$(call in,. $(modules),go tool -modfile='$(CURDIR)/tools/go.mod' golangci-lint run --build-tags "$(checked)" ./...)
 	@cd tools && go tool golangci-lint run -c ../.golangci.yml ./...
-	@$(with_rocksdb) cd test/conformance && go tool -modfile=../../tools/go.mod golangci-lint run -c ../../.golangci.yml ./...
+	@$(with_rocksdb) cd test/conformance && go tool -modfile=../../tools/go.mod golangci-lint run -c ../../.golangci.yml --build-tags "$(checked)" ./...
 	@$(with_rocksdb) cd benchmarks/peers && go tool -modfile=../../tools/go.mod golangci-lint run -c ../../.golangci.yml ./...
 
 .PHONY: api
-api: ## records what is new in the exported API, which releases promise from then on
+api: ## after a release: records the names that its user docs show, which are promised from then on
 	@go run -C tools ./api -record
 
 .PHONY: release

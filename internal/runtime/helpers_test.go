@@ -46,7 +46,7 @@ var (
 	build, passOn          = tasktest.Build, tasktest.PassOn
 )
 
-// guarantee is that of all applications of these tests that name none. The Makefile has both.
+// guarantee is that of all applications of these tests that name none. "make test" has one and "make race" the other.
 var guarantee = map[string]runtime.Guarantee{"": runtime.AtLeastOnce, "exactly-once": runtime.ExactlyOnce}[os.Getenv("TEST_GUARANTEE")]
 
 // fill puts n records into topic in, keys k0 to k9 in turn, and returns the counts.

@@ -7,8 +7,10 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 )
 
 func TestTheReleasedAPIIsStillThere(t *testing.T) {
@@ -55,18 +57,17 @@ func Open(name string, options ...int) error { return nil }
 // TestProgramsBreakByTheseChanges changes a package as developers do.
 func TestProgramsBreakByTheseChanges(t *testing.T) {
 	for name, tt := range map[string]struct{ old, new, want string }{
-		"a method is renamed":               {"Map[V2", "MapRows[V2", "missing: p: method (*Table[A, B]) Map[C any](func(A, B) C) *p.Table[A, C]"},
-		"a parameter is added":              {"Close()", "Close(now bool)", "changed: p: method (*Table[A, B]) Close() error"},
-		"a constraint is narrower":          {"[E any]", "[E comparable]", "changed: p: func Keep[A any](A)"},
-		"a field has another type":          {"Size, Count int", "Size int; Count int64", "changed: p: field Config.Count int"},
-		"a constant has another value":      {"= 7", "= 8", "changed: p: const Max int = 7"},
-		"an interface of users grows":       {"Read() error", "Read() error; Close() error", "changed: p: type Reader interface{Read() error}"},
-		"a value cannot be compared":        {"{ size int }", "{ size int; more []int }", "missing: p: comparable Spec"},
-		"an option is no longer one":        {"options ...int", "options []int", "changed: p: func Open(string, ...int) error"},
-		"a type keeps its old name as well": {"type Ours[A any] interface", "type Ours[A any] = Theirs[A]\n\ntype Theirs[A any] interface", ""},
-		"parameters have other names":       {"f func(key K, v V)", "to func(k K, value V)", ""},
-		"an interface of ours grows":        {"Name() string", "Name() string; Close() error", ""},
-		"a field and a function are added":  {"Size, Count int }", "Size, Count, More int }\nfunc More() {}", ""},
+		"a method is renamed":              {"Map[V2", "MapRows[V2", "missing: p: method (*Table[A, B]) Map[C any](func(A, B) C) *p.Table[A, C]"},
+		"a parameter is added":             {"Close()", "Close(now bool)", "changed: p: method (*Table[A, B]) Close() error"},
+		"a constraint is narrower":         {"[E any]", "[E comparable]", "changed: p: func Keep[A any](A)"},
+		"a field has another type":         {"Size, Count int", "Size int; Count int64", "changed: p: field Config.Count int"},
+		"a constant has another value":     {"= 7", "= 8", "changed: p: const Max int = 7"},
+		"an interface of users grows":      {"Read() error", "Read() error; Close() error", "changed: p: type Reader interface{Read() error}"},
+		"a value cannot be compared":       {"{ size int }", "{ size int; more []int }", "missing: p: comparable Spec"},
+		"an option is no longer one":       {"options ...int", "options []int", "changed: p: func Open(string, ...int) error"},
+		"parameters have other names":      {"f func(key K, v V)", "to func(k K, value V)", ""},
+		"an interface of ours grows":       {"Name() string", "Name() string; Close() error", ""},
+		"a field and a function are added": {"Size, Count int }", "Size, Count, More int }\nfunc More() {}", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			after := strings.Replace(before, tt.old, tt.new, 1)
@@ -93,4 +94,22 @@ func listed(t *testing.T, source string) []string {
 		t.Fatal(err)
 	}
 	return list([]*types.Package{pkg})
+}
+
+func TestOnlyNamesThatTheDocsShowArePromised(t *testing.T) {
+	docs := fstest.MapFS{
+		"README.md":       {Data: []byte("Close it with `t.Map`, up to Max.\n```go\np.Open(name)\nq.Config{Count: 1}\n```\n")},
+		"docs/guide/a.md": {Data: []byte("`q.Keep` is not `p.Spec`.")},
+	}
+	got, err := documented(docs, append(listed(t, before), "q: func Other()"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, line := range got {
+		got[i] = name(line)
+	}
+	want := []string{"p: comparable Spec", "p: field Config.Count", "p: func Open", "p: method (*Table[A, B]) Map", "p: type Spec"}
+	if !slices.Equal(got, want) {
+		t.Errorf("documented = %q, want %q", got, want)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"go/types"
+	"os"
 	"slices"
 	"strings"
 
@@ -22,11 +23,15 @@ func load(root string) ([]string, error) {
 	}
 	var public []string
 	for _, p := range found {
-		if p.Name != "main" && !isInternal(p.PkgPath) && !strings.HasPrefix(p.PkgPath, module+"/test/") {
+		top, _, _ := strings.Cut(strings.TrimPrefix(p.PkgPath, module+"/"), "/")
+		if p.Name != "main" && !isInternal(p.PkgPath) && !slices.Contains([]string{"benchmarks", "examples", "test"}, top) {
 			public = append(public, p.PkgPath)
 		}
 	}
-	loaded, err := packages.Load(&packages.Config{Mode: packages.NeedName | packages.NeedTypes | packages.NeedImports, Dir: root}, public...)
+	loaded, err := packages.Load(&packages.Config{
+		Mode: packages.NeedName | packages.NeedTypes | packages.NeedImports | packages.NeedDeps, // from source: that compiles nothing
+		Dir:  root, Env: append(os.Environ(), "CGO_ENABLED=0"),
+	}, public...)
 	if err != nil {
 		return nil, err
 	}

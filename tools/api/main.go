@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Api holds the module to its released API: all that testdata/released.txt lists must
+// Api holds the module to the names that the user docs of its releases show: all that testdata/released.txt lists must
 // still be there, as it was.
 //
 //	go run -C tools ./api           prints what is missing or has changed
-//	go run -C tools ./api -record   adds what is new to the list, after a release
+//	go run -C tools ./api -record   adds what the docs show to the list, after a release
 package main
 
 import (
 	"flag"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -20,7 +19,7 @@ const released = "api/testdata/released.txt" // from tools/
 
 func main() {
 	root := flag.String("root", "..", "`folder` of the module")
-	record := flag.Bool("record", false, "add what is new to the list")
+	record := flag.Bool("record", false, "add what the user docs show to the list")
 	flag.Parse()
 	if err := run(*root, *record); err != nil {
 		fmt.Fprintln(os.Stderr, "api:", err)
@@ -43,7 +42,11 @@ func run(root string, record bool) error {
 	if !record {
 		return nil
 	}
-	all := append(was, now...)
+	shown, err := documented(os.DirFS(root), now)
+	if err != nil {
+		return err
+	}
+	all := append(was, shown...)
 	slices.Sort(all)
 	return os.WriteFile(released, []byte(strings.Join(slices.Compact(all), "\n")+"\n"), 0o644)
 }
@@ -65,9 +68,8 @@ func compare(was, now []string) []string {
 		byName[name(line)] = line
 	}
 	var broken []string
-	renamed := renames(now)
 	for _, line := range was {
-		if is[line] || is[renamed(line)] {
+		if is[line] {
 			continue
 		}
 		if changed, ok := byName[name(line)]; ok {
@@ -77,22 +79,6 @@ func compare(was, now []string) []string {
 		}
 	}
 	return broken
-}
-
-// alias is a type that has got another name and keeps the old one.
-var alias = regexp.MustCompile(`^(\w+): type (\w+)(?:\[.*\])? = (\w+)\.(\w+)\b`)
-
-// renames returns a function that gives types in a line the names that they have now.
-func renames(now []string) func(string) string {
-	var pairs []string
-	for _, line := range now {
-		if m := alias.FindStringSubmatch(line); m != nil && m[1] == m[3] {
-			pkg, old, new := m[1], m[2], m[4]
-			pairs = append(pairs, pkg+"."+old+"[", pkg+"."+new+"[", pkg+": type "+old+"[", pkg+": type "+new+"[",
-				pkg+": method ("+old+")", pkg+": method ("+new+")")
-		}
-	}
-	return strings.NewReplacer(pairs...).Replace
 }
 
 // name is what a line declares, without its type: "processor: method (*App) Close".

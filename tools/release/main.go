@@ -39,7 +39,7 @@ func main() {
 		os.Exit(2)
 	}
 	r := release{dir: "..", version: os.Args[1]}
-	if err := r.prepare(func() error { return r.run("make", "test") }); err != nil {
+	if err := r.prepare(func() error { return r.run("make", "test", "test-integration") }); err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)
 		os.Exit(1)
 	}

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	// code is a fenced block or a span of Markdown.
+	code = regexp.MustCompile("(?s)```.*?```|`[^`]+`")
+	// identifier is an exported name, with what is before its dot.
+	identifier = regexp.MustCompile(`(?:\b(\w+)\.)?\b([A-Z]\w*)`)
+	// declared is the package of a line of the list, and the last name that the line declares.
+	declared = regexp.MustCompile(`^(\S+): (?:method \(.*?\) |field \w+\.|\w+ )(\w+)`)
+)
+
+// documented returns the declarations whose names the README or the guide shows as code. A name that the docs qualify with a package counts
+// for that package alone; any other counts for all, since the docs do not show the type of a variable.
+func documented(tree fs.FS, api []string) ([]string, error) {
+	packages := map[string]bool{}
+	for _, line := range api {
+		packages[path.Base(declared.FindStringSubmatch(line)[1])] = true
+	}
+	guides, _ := fs.Glob(tree, "docs/guide/*.md") // only a bad pattern fails
+	nested, _ := fs.Glob(tree, "docs/guide/*/*.md")
+	shown := map[string]bool{}
+	for _, page := range slices.Concat(guides, nested, []string{"README.md"}) {
+		text, err := fs.ReadFile(tree, page)
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range identifier.FindAllStringSubmatch(strings.Join(code.FindAllString(string(text), -1), " "), -1) {
+			if packages[m[1]] {
+				shown[m[0]] = true
+			} else {
+				shown[m[2]] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(api), func(line string) bool {
+		m := declared.FindStringSubmatch(line)
+		return !shown[m[2]] && !shown[path.Base(m[1])+"."+m[2]]
+	}), nil
+}
