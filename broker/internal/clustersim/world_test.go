@@ -96,7 +96,7 @@ func (w *world) fail(format string, args ...any) {
 	for p := range w.image.Partitions.All() {
 		fmt.Fprintf(&state, "\n%+v, committed %d", p, len(w.committed[p.PartitionID]))
 	}
-	w.t.Fatalf("-seed %d: %s%s", w.seed, fmt.Sprintf(format, args...), state.String())
+	w.t.Fatalf("SEED=%d: %s%s", w.seed, fmt.Sprintf(format, args...), state.String())
 }
 
 func (w *world) must(err error) {

@@ -16,7 +16,7 @@
 //
 // The outcomes of both brokers must be equal, and equal to those that
 // testdata/outcomes.jsonl holds for the program, which Apache Kafka has given
-// ("go test ./clients -rewrite" records them anew). The file has one line a
+// ("make test-clients CLIENTFLAGS=-rewrite" records them anew). The file has one line a
 // step and outcome, with the programs that got it: where two programs differ,
 // two lines show it.
 //
