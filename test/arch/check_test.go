@@ -151,17 +151,17 @@ func TestCheck(t *testing.T) {
 		{
 			name: "files without a licence",
 			files: map[string]string{
-				"opt/opt.go":            "package opt\n// SPDX-License-Identifier: Apache-2.0\n",
-				"opt/testdata/in.go":    "package in\n",
-				"tools/go.mod":          "module tools\n",
-				"tools/x/main.go":       "package main\n",
-				"tools/x/util/u.go":     src("util", "./broker"), // another module's imports and names are its own
-				"Makefile":              "all:\n",
-				".ci/run":               "#!/bin/bash\n# SPDX-License-Identifier: Apache-2.0\n",
-				"test/conformance/x.sh": "#!/bin/sh\n",
+				"opt/opt.go":         "package opt\n// SPDX-License-Identifier: Apache-2.0\n",
+				"opt/testdata/in.go": "package in\n",
+				"tools/go.mod":       "module tools\n",
+				"tools/x/main.go":    "package main\n",
+				"tools/x/util/u.go":  src("util", "./broker"), // another module's imports and names are its own
+				"Makefile":           "all:\n",
+				".ci/run":            "#!/bin/bash\n# SPDX-License-Identifier: Apache-2.0\n",
+				"conformance/x.sh":   "#!/bin/sh\n",
 			},
 			want: []string{
-				"Makefile: " + licence, "test/conformance/x.sh: " + licence, "opt/opt.go: " + licence, "tools/x/main.go: " + licence,
+				"Makefile: " + licence, "conformance/x.sh: " + licence, "opt/opt.go: " + licence, "tools/x/main.go: " + licence,
 			},
 		},
 		{

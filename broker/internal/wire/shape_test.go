@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/wire"
-	"github.com/millrace/millrace/internal/testkit"
 )
 
 // versions of Apache Kafka 4.4: what a client may send us.
@@ -63,7 +62,7 @@ func fill(rnd *rand.Rand, v reflect.Value, depth int) {
 func each(t *testing.T, fn func(t *testing.T, key, version int16, rnd *rand.Rand)) {
 	for key, r := range versions {
 		for v := r[0]; v <= r[1]; v++ {
-			for _, seed := range testkit.Seeds(t, 20) {
+			for seed := range uint64(20) {
 				fn(t, key, v, rand.New(rand.NewPCG(seed, uint64(key)<<16|uint64(v))))
 			}
 		}
