@@ -19,7 +19,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func client(t *testing.T, k *kafkatest.Kafka, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(k.Addr))...)
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(k.Addr), kgo.UnknownTopicRetries(-1))...) // the broker learns of a new topic after the controller
 	if err != nil {
 		t.Fatal(err)
 	}
