@@ -135,11 +135,43 @@ type planner struct {
 	copiers map[reflect.Type]*copier // also those that are being made, for recursive types
 }
 
+// keeps reports whether the aggregate can refer to the memory that a t refers to: by a reference of the same type, by an
+// interface, or by the address of a part of that memory.
+func (p *planner) keeps(t reflect.Type) bool {
+	r, ok := referenceOf(t)
+	if !ok || p.wanted[r] {
+		return ok
+	}
+	for w := range p.wanted {
+		if w.kind == reflect.Interface && t.Implements(w.to) {
+			return true
+		}
+	}
+	return (r.kind == reflect.Pointer || r.kind == reflect.Slice) && p.pointsInto(r.to)
+}
+
+// pointsInto reports whether the aggregate can hold the address of a t, or of a field or element in it.
+func (p *planner) pointsInto(t reflect.Type) bool {
+	if p.wanted[reference{reflect.Pointer, t}] {
+		return true
+	}
+	if t.Kind() == reflect.Array {
+		return p.wanted[reference{reflect.Slice, t.Elem()}] || p.pointsInto(t.Elem())
+	}
+	if t.Kind() == reflect.Struct {
+		for f := range t.Fields() {
+			if settable(f) && p.pointsInto(f.Type) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 func (p *planner) copier(t reflect.Type) copier {
 	needed := false
 	walk(t, map[reflect.Type]bool{}, func(t reflect.Type) {
-		r, _ := referenceOf(t)
-		needed = needed || p.wanted[r]
+		needed = needed || p.keeps(t)
 	})
 	if !needed {
 		return nil

@@ -76,6 +76,17 @@ func TestOnlyPartsThatTheAggregateCanKeepAreCopied(t *testing.T) {
 	}
 }
 
+func TestPartsThatTheAggregateCanKeepUnderAnotherTypeAreCopied(t *testing.T) {
+	type total struct{ Cents int }
+	type order struct{ Total total }
+	original := &order{}
+	for name, detach := range map[string]func(*order) *order{"address": Parts[*order, *total](nil), "interface": Parts[*order, []any](nil)} {
+		if detach == nil || detach(original) == original {
+			t.Errorf("an aggregate can keep the order by its %s, but it is not copied", name)
+		}
+	}
+}
+
 func TestUnexportedMemoryIsLeftToTheFallback(t *testing.T) {
 	type set struct{ has map[int]bool }
 	got := Parts[[]set](func(set) set { return set{map[int]bool{2: true}} })([]set{{map[int]bool{1: true}}})
