@@ -109,9 +109,9 @@ type Option[A any] interface {
 // clone takes the place of the deep copy by reflection. If the functions change nothing, it may return its argument.
 //
 // An aggregation copies an aggregate before a change only where others may hold it:
-// for each record if every update is sent on, if the step's policy goes on after a
-// panic, in sessions and in sliding windows; else once after each commit that sent it on,
-// each look-up by a join and each load from the store.
+// for each record if every update is sent on or the step's policy goes on after a panic;
+// else once after each commit that sent it on, each look-up by a join and each load from
+// the store, and for a sliding window that begins with the result of another.
 func InPlace[A any](clone func(A) A) Option[A] { return inPlace[A]{clone} }
 
 type inPlace[A any] struct{ clone func(A) A }

@@ -54,12 +54,8 @@ func (w *SessionWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...k
 	return ktable.AggregateSession(w.stream, "reduce", name, w.spec, lateStream(w.late), opt.None[V], reduce(f), f, inherit(w.stream, withEmit(w.emit, options))...)
 }
 
-// Aggregate folds the values of each session with an aggregator that can merge. Each record copies the
-// aggregate of its session if that has slices, maps or pointers, except with [agg.Collect].
+// Aggregate folds the values of each session with an aggregator that can merge.
 func (w *SessionWindowed[K, V]) Aggregate[A any](name string, a agg.WithMerge[V, A], options ...ktable.Option) *ktable.KTable[window.SessionKey[K], A] {
-	init, steps := func() opt.V[A] { return opt.Some(a.Init()) }, aggregate(a)
-	if steps.Share != nil { // merging with an empty aggregate would copy a session
-		init = opt.None[A]
-	}
-	return ktable.AggregateSession(w.stream, "aggregate", name, w.spec, lateStream(w.late), init, steps, a.Combine, withEmit(w.emit, options)...)
+	init := func() opt.V[A] { return opt.Some(a.Init()) }
+	return ktable.AggregateSession(w.stream, "aggregate", name, w.spec, lateStream(w.late), init, aggregate(a), a.Combine, withEmit(w.emit, options)...)
 }

@@ -66,6 +66,16 @@ func (s *Steps[V, A]) of(lent bool) Step[V, A] {
 	return s.Change
 }
 
+// ofCell is of for a result that was read from a list of rows. That may be a decoded twin of the one in the row's cell c, and only
+// the latter may be changed, so it replaces the former.
+func (s *Steps[V, A]) ofCell(c *state.Cell[A], result *opt.V[A]) Step[V, A] {
+	if !c.OK || c.Lent() {
+		return s.Next
+	}
+	result.Value = c.Value
+	return s.Change
+}
+
 // shared returns a result as others may hold it while the store's own one is changed.
 func (s *Steps[V, A]) shared(r opt.V[A]) opt.V[A] {
 	if s.Share != nil && r.OK {

@@ -67,6 +67,17 @@ func (s Steps[V, A]) exposes(n *plan.Node, need *oldNeed) bool {
 	return !s.undeclared || need.on || !n.ValuesReleased()
 }
 
+// detached returns a result for a second row, so that a change of one row does not show in the other.
+func (s Steps[V, A]) detached(result A) A {
+	switch {
+	case s.Share != nil:
+		return s.Share(result)
+	case s.copyResult != nil:
+		return s.copyResult(result)
+	}
+	return result
+}
+
 // merging returns merge for results that others may hold.
 func (s Steps[V, A]) merging(merge func(A, A) A) func(A, A) A {
 	copyResult := s.copyResult

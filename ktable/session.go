@@ -15,7 +15,7 @@ import (
 
 // AggregateSession adds an aggregation of a grouped stream over sessions, with a
 // store of that name. What init gives is joined by merge with the results of the
-// sessions that a record touches, the earlier first, and then stepped.
+// sessions that a record touches, the earlier first, and then stepped. Results with mutable memory leave init out.
 // It is what the methods of kstream.SessionWindowed stand on. late, if not nil, gets the
 // stream of the records that are too late for a session.
 //
@@ -28,6 +28,9 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 	keys, values := flow.KeySerde(in, what), valuesOf[A](in.T, o, what)
 	steps.check(in.T, values.Name, what)
 	steps = deleting(in.T, steps.isolated(values), o, what)
+	if steps.Share != nil || steps.copyResult != nil { // merging with an empty aggregate would copy a session
+		init = opt.None[A]
+	}
 	least := spec.GapMs() + spec.GraceMs()
 	w := state.SessionOptions{
 		Retention: retention(in.T, o, least, what), Needed: least + 1, // a record joins one that ended just as long before
@@ -44,9 +47,10 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 	need := &oldNeed{}
 	out := flow.ThenAside(in, op, name, opLate, late, func(env plan.Env, n *plan.Node, next flow.Next[window.SessionKey[K], flow.Change[A]], late flow.Next[K, V]) flow.Next[K, V] {
 		s := &sessionAggregation[K, V, A]{
-			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, spec: spec, init: init, steps: steps.in(env, n, true), merge: steps.merging(merge), emit: o.emit,
+			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, spec: spec, init: init, merge: steps.merging(merge), emit: o.emit,
 			store: env.Store(name).(*state.SessionStore[K, A]), observed: env.Observed(n), next: flow.Guard(env, n, sharing(steps, next)), late: late,
 		}
+		s.steps = steps.in(env, n, o.emit == window.OnUpdate && steps.exposes(n, need))
 		if o.emit == window.OnClose {
 			s.closing = newClosing(env, name, s.store, least)
 			s.store.Released(s.closing.before(1))
@@ -160,6 +164,14 @@ func (s *sessionAggregation[K, V, A]) find(r *processor.Record[K, V], open int64
 // replace puts the session now, with r taken into it, in the place of those that
 // it joins. A session that r leaves as long as it was is updated in its place.
 func (s *sessionAggregation[K, V, A]) replace(r *processor.Record[K, V], now session, old opt.V[A]) error {
+	step := s.steps.of(false) // a merge has made a new result, and those with Share are safe from changes
+	if len(s.joined) == 1 && s.steps.Change != nil && s.steps.copyResult != nil {
+		c, err := s.store.Cell(r.Key, s.joined[0].Start, s.joined[0].End)
+		if err != nil {
+			return err
+		}
+		step = s.steps.ofCell(c, &old)
+	}
 	grown := now.start != r.Timestamp || now.end != r.Timestamp
 	var before opt.V[A]
 	for _, j := range s.joined {
@@ -179,7 +191,7 @@ func (s *sessionAggregation[K, V, A]) replace(r *processor.Record[K, V], now ses
 			return err
 		}
 	}
-	result := s.steps.of(false)(old, r.Value)
+	result := step(old, r.Value)
 	if result.OK {
 		if _, err := s.store.Put(r.Key, now.start, now.end, result.Value, now.end); err != nil {
 			return err

@@ -78,7 +78,7 @@ func (s *slidingAggregation[K, V, A]) slide(r *processor.Record[K, V], closed in
 		case w.Start > r.Timestamp:
 		case end >= r.Timestamp:
 			if end > r.Timestamp && !right.OK {
-				right = opt.Some(w)
+				right = s.laterThan(r, w)
 			}
 			if err := s.put(r, w.Start, opt.Some(w), closed); err != nil {
 				return err
@@ -111,14 +111,14 @@ func (s *slidingAggregation[K, V, A]) early(r *processor.Record[K, V], closed in
 		case w.Start == 0:
 			first = opt.Some(w)
 		case w.Start <= r.Timestamp:
-			right = opt.Some(w)
-			if err := s.put(r, w.Start, right, closed); err != nil {
+			right = s.laterThan(r, w)
+			if err := s.put(r, w.Start, opt.Some(w), closed); err != nil {
 				return err
 			}
 		}
 	}
-	if !right.OK {
-		right = first
+	if !right.OK && first.OK {
+		right = s.laterThan(r, first.Value)
 	}
 	if err := s.after(r, right); err != nil {
 		return err
@@ -165,6 +165,14 @@ func (s *slidingAggregation[K, V, A]) begin(r *processor.Record[K, V], start int
 	return s.put(r, start, from, closed)
 }
 
+// laterThan returns w for after, before r changes it. If it has records after r, a new window may begin with its result.
+func (s *slidingAggregation[K, V, A]) laterThan(r *processor.Record[K, V], w state.Row[A]) opt.V[state.Row[A]] {
+	if w.Timestamp > r.Timestamp {
+		w.Value = s.steps.detached(w.Value)
+	}
+	return opt.Some(w)
+}
+
 // after makes the window that begins just after r, unless it is there or holds
 // nothing: what of holds is all after r.
 func (s *slidingAggregation[K, V, A]) after(r *processor.Record[K, V], of opt.V[state.Row[A]]) error {
@@ -182,10 +190,18 @@ func (s *slidingAggregation[K, V, A]) put(r *processor.Record[K, V], start int64
 		return nil
 	}
 	was, old, ts := opt.V[A]{Value: from.Value.Value, OK: from.OK}, opt.None[A](), r.Timestamp
+	step := s.steps.Next
 	if from.OK && from.Value.Start == start {
 		old, ts = was, max(ts, from.Value.Timestamp)
+		if s.steps.Change != nil {
+			c, err := s.store.Cell(r.Key, start)
+			if err != nil {
+				return err
+			}
+			step = s.steps.ofCell(c, &was)
+		}
 	}
-	return s.set(r, start, old, s.steps.Next(was, r.Value), ts)
+	return s.set(r, start, old, step(was, r.Value), ts)
 }
 
 // set puts a result in place and sends it on, if that is what is asked for.

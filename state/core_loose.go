@@ -26,6 +26,7 @@ func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp i
 	e := s.rowEntry(p, time, fresh && ok)
 	c := &e.cell
 	c.Value, c.Timestamp, c.OK = v, timestamp, ok
+	c.state &^= cellLent
 	if c.state&cellDirty == 0 {
 		if fresh {
 			c.state |= cellFresh

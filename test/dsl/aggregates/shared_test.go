@@ -59,6 +59,14 @@ func keep[K any](results *[]any, table *ktable.KTable[K, *basket]) {
 	})
 }
 
+// printed is keep for results that no operator holds, so that the aggregation changes them in place.
+func printed[K any](results *[]any, table *ktable.KTable[K, *basket]) {
+	table.MapValues(func(b *basket) int {
+		*results = append(*results, fmt.Sprint(b))
+		return 0
+	})
+}
+
 func TestFunctionsThatChangeTheirArgumentsGiveTheResultsOfThoseThatDoNot(t *testing.T) {
 	type grouped = *kstream.Grouped[string, *basket]
 	hopping, sliding := window.Hopping(30*time.Second, 10*time.Second).Grace(time.Hour), window.Sliding(10*time.Second).Grace(time.Hour)
@@ -87,6 +95,17 @@ func TestFunctionsThatChangeTheirArgumentsGiveTheResultsOfThoseThatDoNot(t *test
 		"sessions": func(out *[]any, g grouped, f join) { keep(out, g.Sessions(sessions).Reduce("a", f)) },
 		"merged sessions": func(out *[]any, g grouped, f join) {
 			keep(out, g.Sessions(sessions).Aggregate("a", agg.Of(empty, f).Merge(f)))
+		},
+		"sliding in place": func(out *[]any, g grouped, f join) { printed(out, g.Windowed(sliding).Reduce("a", f)) },
+		"sliding near 1970": func(out *[]any, g grouped, f join) {
+			printed(out, g.Windowed(window.Sliding(150*time.Second).Grace(time.Hour)).Reduce("a", f))
+		},
+		"sliding, commit": func(out *[]any, g grouped, f join) {
+			keep(out, g.Windowed(sliding).Emit(window.OnCommit).Reduce("a", f))
+		},
+		"sessions in place": func(out *[]any, g grouped, f join) { printed(out, g.Sessions(sessions).Reduce("a", f)) },
+		"sessions, commit": func(out *[]any, g grouped, f join) {
+			keep(out, g.Sessions(sessions).Emit(window.OnCommit).Aggregate("a", agg.Of(empty, f).Merge(f)))
 		},
 		"panes":   func(out *[]any, g grouped, f join) { keep(out, g.CountWindows(counts).Reduce("a", f)) },
 		"counts":  func(out *[]any, g grouped, f join) { keep(out, g.CountWindows(counts).Fold("a", fold(f))) },
@@ -136,5 +155,33 @@ func TestAPlainAppendGrowsInPlace(t *testing.T) {
 	}
 	if all := d.ReadAll(lengths); all[len(all)-1].Value != 100 || copies > 2 {
 		t.Errorf("the length is %d after %d copies", all[len(all)-1].Value, copies)
+	}
+}
+
+func TestSessionsAndSlidingWindowsGrowInPlace(t *testing.T) {
+	const records = 50
+	type grouped = *kstream.Grouped[string, *basket]
+	for name, tt := range map[string]struct {
+		build func(g grouped, f join)
+		most  int // distinct aggregates
+	}{
+		"reduced session": {func(g grouped, f join) { g.Sessions(window.Session(time.Hour)).Reduce("a", f) }, 1},
+		"merged session": {func(g grouped, f join) {
+			g.Sessions(window.Session(time.Hour)).Emit(window.OnClose).Aggregate("a", agg.Of(empty, f).Merge(f))
+		}, 1},
+		"sliding": {func(g grouped, f join) { g.Windowed(window.Sliding(time.Hour)).Reduce("a", f) }, 2 * records},
+	} {
+		top, seen := processor.NewTopology("append"), map[*basket]bool{}
+		tt.build(kstream.From(top, baskets).GroupByKey(), func(a, b *basket) *basket {
+			seen[a] = true
+			return intoFirst(a, b)
+		})
+		d := testdriver.New(t, top)
+		for n := range int64(records) {
+			d.Pipe(baskets, processor.Record[string, *basket]{Key: "k", Value: basketOf(n), Timestamp: 1e8 + n})
+		}
+		if len(seen) > tt.most {
+			t.Errorf("%s: %d records made %d aggregates, want at most %d", name, records, len(seen), tt.most)
+		}
 	}
 }
