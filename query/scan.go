@@ -77,7 +77,9 @@ func (s *source) ordered(want func() (wanted, error), o *options) (wanted, error
 	case w.span.Prefix:
 		err = store.KeyOrder().CheckPrefix()
 	default:
-		w.span.Keys, err = store.KeyOrder().Between(w.span.First, w.span.Last)
+		keys := store.KeyOrder()
+		w.span.Suffix = keys.Suffix
+		w.span.Keys, err = keys.Between(w.span.First, w.span.Last)
 	}
 	if err != nil {
 		err = fmt.Errorf("%w: %w; to page through all rows, compare keys by encoding (query.ByEncoding, by=encoding, --by-encoding)", ErrQuestion, err)

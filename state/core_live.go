@@ -112,7 +112,7 @@ func (s *core[V]) openRange(sp span, o Order) *rowScan[V] {
 	}
 	if l := s.live; l != nil {
 		l.credit = min(l.credit+l.gain, l.mostCredit)
-		return &rowScan[V]{name: s.name, most: sp.most, live: openLiveScans(l.tree, &sp, o), liveRows: l.rows}
+		return &rowScan[V]{name: s.name, accept: sp.accept, most: sp.most, live: openLiveScans(l.tree, &sp, o), liveRows: l.rows}
 	}
 	s.waste.scans++
 	sc := s.openScan(sp, o)

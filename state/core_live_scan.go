@@ -81,17 +81,16 @@ func (sc *liveScan) find(room []dirtyKey) {
 
 // nextLive is next for a scan of live rows.
 func (sc *rowScan[V]) nextLive() bool {
-	d := sc.live.next()
-	for d == nil && sc.live.then != nil {
-		sc.live = sc.live.then
-		d = sc.live.next()
+	for sc.live != nil {
+		if d := sc.live.next(); d == nil {
+			sc.live = sc.live.then
+		} else if sc.accept == nil || sc.accept(d.key) {
+			r := &sc.liveRows[d.pos]
+			sc.key, sc.value, sc.timestamp = d.key, r.value, r.timestamp
+			sc.given++
+			return true
+		}
 	}
-	if d == nil {
-		sc.live, sc.liveRows = nil, nil
-		return false
-	}
-	r := &sc.liveRows[d.pos]
-	sc.key, sc.value, sc.timestamp = d.key, r.value, r.timestamp
-	sc.given++
-	return true
+	sc.liveRows = nil
+	return false
 }

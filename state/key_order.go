@@ -52,9 +52,14 @@ func encodeBounds[K any](keys serde.Serde[K], from, to opt.V[K]) (first, last []
 	return first, last, err
 }
 
-// keySpan returns the span of the keys from first to last in a key-value store.
-func keySpan(o keyorder.Order, first, last []byte) span {
+// keySpan returns the span of the keys from first to last in a key-value store. suffix is that of [Span].
+func keySpan(o keyorder.Order, suffix int, first, last []byte) span {
 	sp := span{keys: o}
+	if suffix > 0 && (first != nil || last != nil) {
+		w := keyorder.Windows{Order: o, Suffix: suffix, First: first, Last: last}
+		sp.accept = w.Has
+		first, last = w.Cover()
+	}
 	for _, p := range o.AppendParts(make([]keyorder.Part, 0, 2), first, last) {
 		if p.Last != nil {
 			p.Last = append(slices.Clip(p.Last), 0) // the first key after it

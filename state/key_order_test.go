@@ -163,3 +163,34 @@ func TestWindowsAndSessionsOfSignedKeysAreFound(t *testing.T) {
 		}
 	})
 }
+
+func TestRangesOfWindowedKeysCompareTheKeyFirst(t *testing.T) {
+	type key = window.Key[string]
+	keys := window.TimeKey(serde.String, time.Second)
+	s, _ := open(t, state.KeyValue[key, int]("s").Keys(keys), state.Options{})
+	var bounds []key // ascending; those with the times in the middle are rows
+	isRow := func(i int) bool { return i%4 == 1 || i%4 == 2 }
+	for _, name := range []string{"", "a", "a\x00", "a\x00\x00\x01", "a\x00b", "ab", "b"} {
+		for _, start := range []int64{-1, 0, 1 << 41, math.MaxInt64} {
+			if bounds = append(bounds, key{Key: name, Start: start}); isRow(len(bounds) - 1) {
+				if err := s.Put(bounds[len(bounds)-1], len(bounds)-1, 0); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+	}
+	check := func(scan func(from, to opt.V[key], o state.Order) *state.Scan[key, int]) {
+		eachRange(bounds, func(from, to opt.V[key], want []int) {
+			want = slices.DeleteFunc(want, func(i int) bool { return !isRow(i) })
+			for _, o := range []state.Order{state.Forward, state.Backward} {
+				if got := slices.Sorted(slices.Values(valuesIn(t, scan(from, to, o)))); !slices.Equal(got, want) {
+					t.Fatalf("from %#v to %#v, order %v: got %v, want %v", from, to, o, got, want)
+				}
+			}
+		})
+	}
+	check(s.Range)
+	commit(t, s, 1)
+	check(s.Range)
+	check(s.Committed().Range)
+}

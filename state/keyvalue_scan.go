@@ -18,7 +18,8 @@ func (s *KeyValueStore[K, V]) All(o Order) *Scan[K, V] {
 
 // Range scans the keys between from and to, both included. An absent bound leaves that end open.
 // Numbers, times and strings are in their natural order, other keys in the order of their encodings. Where
-// that is not the order of the keys, as in JSON and for most structs, bounds end the scan with [ErrUnordered].
+// that is not the order of the keys, as in JSON and for most structs, bounds end the scan with [ErrUnordered]. Windowed keys compare
+// by key, then window; the rows of a key that continues another one with a zero byte may come before or among the other's.
 //
 // The scan sees the store as it is
 // at this call, not what is changed later, through the same store either. It must be closed unless it
@@ -57,7 +58,7 @@ func (s *KeyValueStore[K, V]) span(from, to opt.V[K]) (span, error) {
 		return span{}, err
 	}
 	o, err := s.order().Between(first, last)
-	return keySpan(o, first, last), err
+	return keySpan(o, s.keys.Suffix, first, last), err
 }
 
 // Prefix scans the keys whose encodings begin with prefix, in order of their encodings. See Range.

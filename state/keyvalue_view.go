@@ -50,6 +50,6 @@ func (v View[K, V]) Resume(at opt.V[K]) *Scan[K, V] {
 	s := v.s
 	return s.scan(s.c.openView(Forward, func(marks) (span, error) {
 		first, _, err := encodeBounds(s.keys, at, opt.None[K]())
-		return keySpan(s.order().Order, first, nil), err
+		return keySpan(s.order().Order, 0, first, nil), err
 	}))
 }

@@ -55,17 +55,9 @@ type Span struct {
 	Order    Order
 	// Keys is the order of the keys, for the packages of this module. Default: that of their encodings.
 	Keys keyorder.Order `json:",omitempty"`
-}
-
-// Upper returns the first encoded key after those of the span, or nil if its end is open.
-func (s Span) Upper() []byte {
-	switch {
-	case s.Prefix:
-		return successor(bytes.Clone(s.First))
-	case s.Last != nil:
-		return append(bytes.Clone(s.Last), 0)
-	}
-	return nil
+	// Suffix is the length of the window that ends each key of a key-value store, for the packages of this module. With it,
+	// First and Last bound the keys first, and then their windows.
+	Suffix int `json:",omitempty"`
 }
 
 // Cover returns encoded keys such that [lower, upper) has all keys of the span. Nil leaves an end open.
@@ -85,7 +77,8 @@ func (s *KeyValueStore[K, V]) Raw() RawView {
 func (s *KeyValueStore[K, V]) Places(q Span) func([]byte) ([]byte, bool, error) {
 	sp, _ := keyValueRanges(nil, q)
 	return func(record []byte) ([]byte, bool, error) {
-		return record, slices.ContainsFunc(sp.ranges, func(r keyRange) bool { return r.has(record) }), nil
+		covered := slices.ContainsFunc(sp.ranges, func(r keyRange) bool { return r.has(record) })
+		return record, covered && (sp.accept == nil || sp.accept(record)), nil
 	}
 }
 
@@ -128,9 +121,9 @@ func places(l layout, before int, accept func(row []byte) bool) func([]byte) ([]
 
 func keyValueRanges(_ *clock, q Span) (span, int) {
 	if q.Prefix {
-		return span{ranges: []keyRange{{q.First, q.Upper()}}}, 0
+		return span{ranges: []keyRange{{q.First, successor(bytes.Clone(q.First))}}}, 0
 	}
-	return keySpan(q.Keys, q.First, q.Last), 0
+	return keySpan(q.Keys, q.Suffix, q.First, q.Last), 0
 }
 
 func windowRanges(layout keyenc.Window, duplicates bool, k *clock, q Span) (sp span, before int) {

@@ -26,12 +26,7 @@ type RawRows interface {
 	Close() error
 }
 
-// MergeRows reads several parts as one. Each part is in the order of places, and so is the whole.
-func MergeRows(o Order, parts ...RawRows) RawRows {
-	return Span{Order: o}.Merge(parts...)
-}
-
-// Merge is [MergeRows] for parts of the rows of a span.
+// Merge reads several parts of a span's rows as one. Each part is in the order of the span, and so is the whole.
 func (s Span) Merge(parts ...RawRows) RawRows {
 	return &mergedRows{order: s.Order, keys: s.Keys, parts: parts}
 }

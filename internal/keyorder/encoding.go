@@ -22,9 +22,10 @@ var ErrUnordered = errors.New("the encoding does not keep the order of keys")
 type Encoding struct {
 	// Order is that of a scan without bounds.
 	Order Order
+	// Suffix is the length of a window behind the key.
+	Suffix int
 
 	name      string
-	suffix    int // bytes of a window behind the key
 	unordered bool
 	tuple     bool   // a MessagePack array of fields
 	floor     []byte // not nil: bounds from here on are in order, as with decimal digits behind zeros
@@ -34,7 +35,7 @@ type Encoding struct {
 // some of them; a nil encode stands for a serde with a schema, which has no order. Other types with a serde of the
 // program have the order that its author gave their bytes.
 func Of(name string, t reflect.Type, suffix int, encode func(key any) ([]byte, error)) Encoding {
-	e := Encoding{name: name, suffix: suffix, unordered: true}
+	e := Encoding{name: name, Suffix: suffix, unordered: true}
 	if encode == nil {
 		return e
 	}
@@ -45,7 +46,7 @@ func Of(name string, t reflect.Type, suffix int, encode func(key any) ([]byte, e
 	}
 	_, layout, tuple := strings.Cut(name, "msgpack-key(")
 	if internal(inner.Type()) || !tuple && !unorderedName.MatchString(name) || tuple && unsignedLayout.MatchString(layout) {
-		return Encoding{name: name}
+		return Encoding{name: name, Suffix: suffix}
 	}
 	e.tuple = tuple
 	return e
@@ -54,8 +55,8 @@ func Of(name string, t reflect.Type, suffix int, encode func(key any) ([]byte, e
 // judge returns e for a serde that has encoded ascending keys so.
 func (e Encoding) judge(negatives, others [][]byte) Encoding {
 	for _, o := range []Order{Bytes, Signed, Float} {
-		if slices.IsSortedFunc(slices.Concat(negatives, others), o.Compare) && (o != Float || e.suffix == 0) {
-			return Encoding{Order: o, name: e.name}
+		if slices.IsSortedFunc(slices.Concat(negatives, others), o.Compare) && (o != Float || e.Suffix == 0) {
+			return Encoding{Order: o, Suffix: e.Suffix, name: e.name}
 		}
 	}
 	switch {
@@ -151,7 +152,7 @@ func (e Encoding) Timed() Encoding {
 func (e Encoding) Between(first, last []byte) (Order, error) {
 	closed := first != nil && last != nil
 	switch {
-	case closed && bytes.Equal(e.stem(first), e.stem(last)):
+	case closed && bytes.Equal(stem(first, e.Suffix), stem(last, e.Suffix)):
 		return Bytes, nil
 	case !e.unordered || first == nil && last == nil:
 		return e.Order, nil
@@ -174,9 +175,6 @@ func (e Encoding) CheckPrefix() error {
 	}
 	return nil
 }
-
-// stem returns a key without its window.
-func (e Encoding) stem(key []byte) []byte { return key[:max(len(key)-e.suffix, 0)] }
 
 // differInLastNumber reports whether two MessagePack keys differ only in their last field, which has an unsigned integer
 // in both. The shortest forms of these are in order.
