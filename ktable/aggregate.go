@@ -118,6 +118,9 @@ func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V
 	keys, values := flow.KeySerde(in, what), valuesOf[A](in.T, o, what)
 	steps.check(in.T, values.Name, what)
 	steps = deleting(in.T, steps.isolated(values), o, what)
+	if isWindow[K]() {
+		o.requireExpiry(in.T, what)
+	}
 	if o.history.OK {
 		return aggregateVersions(in, op, name, steps, values, o)
 	}

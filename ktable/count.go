@@ -79,7 +79,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 	if spec.OrAfterMs() != 0 { // timers keep their keys
 		out.Node.Use.BorrowsKeys = false
 	}
-	return &KTable[window.CountKey[K], A]{changes: out, values: values, old: need, vague: o.emit == window.OnCommit}
+	return &KTable[window.CountKey[K], A]{changes: out, values: values, old: need, vague: o.emit == window.OnCommit, endless: true}
 }
 
 // A counting is an aggregation over count windows in one task.

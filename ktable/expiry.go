@@ -5,6 +5,7 @@ package ktable
 import (
 	"fmt"
 	"math"
+	"reflect"
 	"time"
 
 	"github.com/millrace/millrace/internal/flow"
@@ -27,11 +28,23 @@ func Expire(life time.Duration) Option {
 	return optionFunc(func(o *tableOptions) { o.life = opt.Some(life) })
 }
 
-// NoExpiry keeps the groups of a table of windows for good, as all-time totals need. An aggregation of such groups needs
-// either this option or [Expire]: a window ends without a deletion, so a group per window would never go.
+// NoExpiry keeps rows until they are deleted. A window ends without a deletion, so a store that has no retention and is
+// filled from windows needs either this option or [Expire]: a [Store] of a table of windows, the aggregation of its groups,
+// and any table whose keys are windows.
 func NoExpiry() Option {
 	return optionFunc(func(o *tableOptions) { o.forever = true })
 }
+
+// requireExpiry notes an error unless the options say how long the rows that windows leave in a store last.
+func (o tableOptions) requireExpiry(t *processor.Topology, what string) {
+	if o.life.OK == o.forever {
+		t.Graph().Fail(plan.Site(), "%s: windows end without a deletion, so their rows would pile up. Give it exactly one of the options "+
+			"ktable.Expire, well beyond size and grace, and ktable.NoExpiry, which keeps them for good", what)
+	}
+}
+
+// isWindow reports whether K is the key of a time window, a session or a count window.
+func isWindow[K any]() bool { return flow.Windowed(reflect.TypeFor[K]()) }
 
 // expiry adds the step that deletes the expired rows of a store, if they have a life. It is called before the step
 // that takes in into the store is added, so that it gets each record first. tells says whether the step sends deletions

@@ -21,7 +21,7 @@ func From[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]) *K
 	return FromWith(t, name, in)
 }
 
-// FromWith is From with options: [Versioned], [Expire], [Values], [PartitionedBy].
+// FromWith is From with options: [Versioned], [Expire], [NoExpiry], [Values], [PartitionedBy].
 func FromWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...Option) *KTable[K, V] {
 	o := gather(options)
 	o.refuse(t, "the table of a topic", "Emit", "Retention")
@@ -84,10 +84,13 @@ func rowSerde[V any](values serde.Serde[V]) serde.Serde[opt.V[V]] {
 // The old row is read only if a later step needs it, or if rows expire: such a row keeps its highest timestamp.
 func rowsOf[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Serde[V], o tableOptions) *KTable[K, V] {
 	o.refuse(in.T, "a table that aggregates nothing", "DeleteIf")
+	what := fmt.Sprintf("store %q", name)
+	if isWindow[K]() {
+		o.requireExpiry(in.T, what)
+	}
 	if o.history.OK {
 		return versionedRows(in, name, values, o)
 	}
-	what := fmt.Sprintf("store %q", name)
 	keys := flow.KeySerde(in, what)
 	def, need := keyValue(in.T, name, keys, values), &oldNeed{foresees: true}
 	withExpiry, expires := expiry[K, opt.V[V], V](in, def, o.life, true), o.life.OK

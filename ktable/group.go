@@ -5,6 +5,7 @@ package ktable
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/exact"
@@ -45,7 +46,7 @@ func Keys[K any](s serde.Serde[K]) GroupOption {
 //
 // Changes go through the repartition topic <application id>-<name>-repartition. If the table can't tell
 // what it has sent on before, as a join by foreign key without [Store], its rows are kept in the store <name>-rows.
-// Aggregations of a table of windows need [Expire] or [NoExpiry].
+// Aggregations of a table of windows need [Expire] or [NoExpiry], and such a table gets no <name>-rows: it needs a [Store].
 func (t *KTable[K, V]) GroupBy[K2 any](name string, f func(K, V) K2, options ...GroupOption) *Grouped[K2, V] {
 	var o groupOptions
 	for _, option := range options {
@@ -67,7 +68,7 @@ func (t *KTable[K, V]) GroupBy[K2 any](name string, f func(K, V) K2, options ...
 	})
 	grouped.Node.Retracts = true
 	grouped.Keys, grouped.Values = keys, changeSerde(values)
-	return &Grouped[K2, V]{flow.Repartition(grouped, name), values, t.closes != nil}
+	return &Grouped[K2, V]{flow.Repartition(grouped, name), values, t.closes != nil || t.endless}
 }
 
 // A grouping is a GroupBy in one task.
@@ -142,9 +143,9 @@ func (g *Grouped[K, V]) aggregate[A any](op, name string, steps Steps[flow.Chang
 	o.refuse(g.changes.T, "groups of a table", "Retention")
 	if !g.windows {
 		o.refuse(g.changes.T, "groups of a table without windows, which last as long as their rows", "Expire")
-	} else if o.life.OK == o.forever {
-		g.changes.T.Graph().Fail(plan.Site(), "%s %q: windows end without a deletion, so their groups would pile up. Give it exactly one of "+
-			"ktable.Expire, well beyond size and grace, for a group per window, and ktable.NoExpiry, for all-time totals", op, name)
+		options = append(slices.Clip(options), NoExpiry())
+	} else {
+		o.requireExpiry(g.changes.T, fmt.Sprintf("%s %q of groups", op, name))
 	}
 	return Aggregate(g.changes, op, name, steps, options...)
 }

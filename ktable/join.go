@@ -58,6 +58,7 @@ func joinTables[K, A, B, R any](a *KTable[K, A], b *KTable[K, B], op string, aAl
 	}
 	return result(op, o, &KTable[K, R]{
 		changes: out, old: need, stores: slices.Concat(aStores, bStores), vague: vague, lags: a.lags || b.lags, closes: lastToClose(a.closes, b.closes),
+		endless: a.endless || b.endless,
 		rows: func(env plan.Env) Rows[K, R] {
 			as, bs := as(env), bs(env)
 			return func(key K) (opt.V[R], int64, error) {

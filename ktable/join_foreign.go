@@ -5,6 +5,7 @@ package ktable
 import (
 	"bytes"
 	"fmt"
+	"time"
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
@@ -26,6 +27,9 @@ import (
 // and <application id>-<name>-answer-repartition. The store <name>-subscriptions has the keys of t by foreign key. So
 // the two tables may have any number of partitions. With [Store] the result has a store of its own. A table that is such a
 // join without one, or a left table that sends its changes at commits, is kept in the store <name>-rows or <name>-other-rows.
+//
+// A left table of windows needs the option [Expire] or [NoExpiry], unless it has a [Store], or is an aggregation over time windows
+// or sessions that sends each update. Its rows are then kept in <name>-rows, and a row that expires deletes its result.
 func (t *KTable[K, V]) JoinForeign[K2, V2, R any](name string, other *KTable[K2, V2], keyOf func(K, V) K2, f func(V, V2) R, options ...Option) *KTable[K, R] {
 	join := func(v V, v2 opt.V[V2]) opt.V[R] {
 		if !v2.OK {
@@ -48,7 +52,15 @@ func (t *KTable[K, V]) LeftJoinForeign[K2, V2, R any](name string, other *KTable
 // foreign key that it is for.
 func joinForeign[K, V, K2, V2, R any](t *KTable[K, V], name string, other *KTable[K2, V2], keyOf func(K, V) K2, left bool, join func(V, opt.V[V2]) opt.V[R], o tableOptions) *KTable[K, R] {
 	what, top := fmt.Sprintf("join %q", name), t.changes.T
-	t, other = keptIf(t.vague || t.lags || t.rows == nil, t, name+"-rows"), keptIf(other.rows == nil, other, name+"-other-rows")
+	needsRows := t.vague || t.lags || t.rows == nil
+	if t.endless && (needsRows || lifeOfRows(t) == 0) { // only a deletion ends its subscriptions
+		o.requireExpiry(top, what)
+		t, needsRows = kept(t, name+"-rows", tableOptions{values: t.values, life: o.life, forever: o.forever}), false
+		if o.store == "" {
+			o.life = opt.None[time.Duration]()
+		}
+	}
+	t, other = keptIf(needsRows, t, name+"-rows"), keptIf(other.rows == nil, other, name+"-other-rows")
 	t.old.require()
 	keys, foreign := flow.KeySerde(t.changes, what), keying[K, V, K2]{keyOf, flow.KeySerde(other.changes, what)}
 	ask, answer := top.Graph().Repartition(name+"-subscription"), top.Graph().Repartition(name+"-answer")
@@ -87,7 +99,7 @@ func joinForeign[K, V, K2, V2, R any](t *KTable[K, V], name string, other *KTabl
 	}
 	flow.Sink(subscriptions, ask, true, foreign.keys, subscriptionSerde)
 	results.Keys = keys
-	return result(what, o, &KTable[K, R]{changes: results, old: &oldNeed{}, vague: true})
+	return result(what, o, &KTable[K, R]{changes: results, old: &oldNeed{}, vague: true, endless: t.endless})
 }
 
 // subscribing sends subscriptions for the changes of the left table, in one task.

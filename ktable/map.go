@@ -17,29 +17,37 @@ import (
 // Filter is the table of the rows for which keep answers true. A row that was kept
 // and is not any more is deleted. With [Store] the result has a store of its own.
 func (t *KTable[K, V]) Filter(keep func(K, V) bool, options ...Option) *KTable[K, V] {
-	return leavingOut(mapRows(t, "filter", t.values, func(k K, v V) opt.V[V] {
-		return opt.V[V]{Value: v, OK: keep(k, v)}
-	}, gather(options)), t)
+	return derive(t, "filter", t.values, true, func(k K, v V) opt.V[V] { return opt.V[V]{Value: v, OK: keep(k, v)} }, gather(options))
 }
 
 // MapValues is the table whose values are f of these. With [Store] the result has
 // a store of its own.
 func (t *KTable[K, V]) MapValues[V2 any](f func(V) V2, options ...Option) *KTable[K, V2] {
-	return mapRows(t, "map-values", serde.Serde[V2]{}, func(_ K, v V) opt.V[V2] { return opt.Some(f(v)) }, gather(options))
+	return derive(t, "map-values", serde.Serde[V2]{}, false, func(_ K, v V) opt.V[V2] { return opt.Some(f(v)) }, gather(options))
 }
 
 // MapRows is MapValues for a function that looks at the key as well, and that may
 // leave a row out.
 func (t *KTable[K, V]) MapRows[V2 any](f func(K, V) opt.V[V2], options ...Option) *KTable[K, V2] {
-	return leavingOut(mapRows(t, "map-values", serde.Serde[V2]{}, f, gather(options)), t)
+	return derive(t, "map-values", serde.Serde[V2]{}, true, f, gather(options))
 }
 
-// leavingOut returns t, which lacks some rows of from. Its step needs the old values to tell a row that was left out before.
-func leavingOut[K, V, V2 any](t *KTable[K, V2], from *KTable[K, V]) *KTable[K, V2] {
-	if from.rows != nil {
-		t.old.require()
+// derive is mapRows for the program. If f leaves rows out, the operator needs the old values to tell a row that was left out
+// before. A store of windows is a table of its own, so that it can expire.
+func derive[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], leavesOut bool, f func(K, V) opt.V[V2], o tableOptions) *KTable[K, V2] {
+	own, storesWindows := o, o.store != "" && t.endless
+	if storesWindows {
+		own = tableOptions{values: o.values}
 	}
-	return t
+	out := mapRows(t, op, known, f, own)
+	if leavesOut && t.rows != nil {
+		out.old.require()
+	}
+	if !storesWindows {
+		return out
+	}
+	o.values = out.values
+	return kept(out, o.store, o)
 }
 
 // mapRows follows KTableFilter and KTableMapValues of Kafka Streams, but for rows that are
@@ -94,7 +102,7 @@ func mapRows[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], f 
 		}
 	}, uses...)
 	out.Keys, out.Node.Use = t.changes.Keys, plan.Use{PassesValues: own == nil, DigestsValues: pointers.None[V2](), BorrowsHeaders: true}
-	return &KTable[K, V2]{changes: out, values: known, old: need, rows: rows, asOf: asOf, history: t.history, stores: defs, own: own, closes: t.closes, lags: t.lags && own == nil, vague: t.vague}
+	return &KTable[K, V2]{changes: out, values: known, old: need, rows: rows, asOf: asOf, history: t.history, stores: defs, own: own, closes: t.closes, lags: t.lags && own == nil, vague: t.vague, endless: t.endless}
 }
 
 // mapped looks rows up in the table that they are made of.

@@ -22,17 +22,21 @@ func operand[K, V any](t *KTable[K, V]) *KTable[K, V] {
 	notNull := func(_ K, v V) opt.V[V] { return opt.V[V]{Value: v, OK: !isNull(v)} }
 	out := mapRows(t, "without-nulls", t.values, notNull, tableOptions{})
 	if out.old.foresees = true; t.rows != nil {
-		out.old.requireOfDeletions() // see leavingOut
+		out.old.requireOfDeletions() // see derive
 	}
 	return out
 }
 
-// keptIf is operand. If needed is true, the rows are first kept in a store of that name.
+// keptIf is operand. If needed is true, the rows are first kept in a store of that name, unless they are windows.
 func keptIf[K, V any](needed bool, t *KTable[K, V], name string) *KTable[K, V] {
-	if needed {
-		t = kept(t, name, tableOptions{values: t.values})
+	if !needed {
+		return operand(t)
 	}
-	return operand(t)
+	if t.endless {
+		t.changes.T.Graph().Fail(plan.Site(), "windows end without a deletion, so their rows would pile up in the store %[1]q. Give the join or MapValues "+
+			"that makes the table the option ktable.Store(%[1]q), and ktable.Expire, well beyond size and grace, or ktable.NoExpiry", name)
+	}
+	return operand(kept(t, name, tableOptions{values: t.values, forever: true}))
 }
 
 // kept puts the rows of t into a store of that name. So they can be looked up, and the old value of each change is the
@@ -44,6 +48,9 @@ func kept[K, V any](t *KTable[K, V], name string, o tableOptions) *KTable[K, V] 
 		}
 	})
 	rows.Keys = t.changes.Keys
+	if !t.endless { // it deletes its rows, or keeps them on purpose
+		o.forever = !o.life.OK
+	}
 	out := rowsOf(rows, name, valuesOf[V](rows.T, o, fmt.Sprintf("store %q", name)), o)
 	out.closes = t.closes
 	return out

@@ -55,7 +55,7 @@ func DeleteIf[A any](empty func(A) bool) Option {
 }
 
 // Store gives a table that needs none a store of that name, with a changelog: for
-// queries, and for joins that look rows up.
+// queries, and for joins that look rows up. A table of windows also needs [Expire] or [NoExpiry].
 func Store(name string) Option {
 	return optionFunc(func(o *tableOptions) { o.store = name })
 }

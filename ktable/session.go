@@ -67,7 +67,7 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 		out.Node.Use = useOf(keys, steps, o.emit)
 	}
 	return &KTable[window.SessionKey[K], A]{
-		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, lags: o.emit != window.OnUpdate,
+		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, lags: o.emit != window.OnUpdate, endless: true,
 		closes: &closes[window.SessionKey[K]]{
 			end: func(k window.SessionKey[K]) int64 { return k.End }, grace: least + 1, merge: true, store: def, life: max(w.Retention, w.Needed) + 1,
 		},

@@ -131,7 +131,7 @@ func buffered[K, V any](t *KTable[K, V], op, name string, setUp func(plan.Env, *
 	}, def)
 	out.Keys, out.Node.Use.TakesHeaders = keys, true
 	return &KTable[K, V]{
-		changes: out, values: values, old: need, closes: t.closes, lags: t.lags, vague: t.vague,
+		changes: out, values: values, old: need, closes: t.closes, lags: t.lags, vague: t.vague, endless: t.endless,
 		rows: heldBack[K, V](t.rows, name), stores: append([]*plan.Store{def}, t.stores...),
 	}
 }

@@ -27,6 +27,7 @@ type KTable[K, V any] struct {
 	asOf    func(env plan.Env) AsOf[K, V] // nil: a row is the same at all times
 	history *history[K]                   // nil: it has no versions
 	vague   bool                          // the old value of a change may not be the one that was sent on before
+	endless bool                          // its rows are windows, which end without a deletion
 }
 
 // Rows looks rows of a table up in one task: the value of a key and its timestamp.

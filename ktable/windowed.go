@@ -68,7 +68,7 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 		out.Node.Use = useOf(keys, steps, o.emit)
 	}
 	return &KTable[window.Key[K], A]{
-		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate,
+		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate, endless: true,
 		closes: &closes[window.Key[K]]{
 			end: func(k window.Key[K]) int64 { return k.End }, grace: spec.GraceMs() + spec.LengthMs() - spec.SizeMs(), store: def, life: life,
 		},

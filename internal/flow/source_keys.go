@@ -17,10 +17,11 @@ import (
 
 // describeKeys notes what the type of its keys says of a source or a sink.
 func describeKeys(n *plan.Node, key reflect.Type) {
-	n.Keyless, n.Windowed = key == reflect.TypeFor[topic.NoKey](), n.KeySuffix > 0 || windowed(key)
+	n.Keyless, n.Windowed = key == reflect.TypeFor[topic.NoKey](), n.KeySuffix > 0 || Windowed(key)
 }
 
-func windowed(key reflect.Type) bool {
+// Windowed reports whether key is the type of a window's key.
+func Windowed(key reflect.Type) bool {
 	return key.PkgPath() == reflect.TypeFor[window.TimeSpec]().PkgPath()
 }
 
@@ -41,7 +42,7 @@ func zeroKey[K any](keys serde.Serde[K], internal bool) func() []byte {
 		switch {
 		case serde.LinkOf(keys) != nil: // encoding would ask the registry
 			return []byte("with a schema")
-		case windowed(reflect.TypeFor[K]()) && keys.Suffix == 0 && !internal: // its writer may have placed it by the key alone
+		case Windowed(reflect.TypeFor[K]()) && keys.Suffix == 0 && !internal: // its writer may have placed it by the key alone
 			return nil
 		}
 		b, err := keys.Encode(someKey[K]())

@@ -301,7 +301,7 @@ func TestTopicsOfWindowsMeetOrTheApplicationDoesNotStart(t *testing.T) {
 						hoursOf(top, "rows").To(tt.of("a"))
 						kstream.From(top, plain("in")).SelectKey(anHour).MapValues(one).To(tt.of("b"))
 					}
-					ktable.From(top, "a", tt.of("a")).Join(ktable.From(top, "b", tt.of("b")), sum).To(tt.of("out"))
+					ktable.FromWith(top, "a", tt.of("a"), ktable.NoExpiry()).Join(ktable.FromWith(top, "b", tt.of("b"), ktable.NoExpiry()), sum).To(tt.of("out"))
 				}))
 				for _, key := range numberedKeys("user-%d", 100) {
 					for _, name := range []string{"in", "rows"} {

@@ -91,7 +91,11 @@ func TestGroupsOfCountWindowsKeepNoCopyOfTheRows(t *testing.T) {
 		top := processor.NewTopology("app")
 		emit := []window.EmitMode{window.OnUpdate, window.OnCommit, window.OnClose}[rnd.IntN(3)]
 		spec := window.Count(3).Every(1 + rnd.IntN(3)).OrAfter(ms(20))
-		regrouped(kstream.From(top, named("l")).GroupByKey().CountWindows(spec).Emit(emit).Reduce("rows", concat))
+		windows := kstream.From(top, named("l")).GroupByKey().CountWindows(spec).Emit(emit).Reduce("rows", concat)
+		if emit == window.OnCommit {
+			windows = windows.MapValues(unchanged, ktable.Store("groups-rows"), ktable.NoExpiry())
+		}
+		regrouped(windows)
 		copied := slices.ContainsFunc(top.Graph().Nodes, func(n *plan.Node) bool { return n.Name == "groups-rows" })
 		same(t, "rows are copied", emit == window.OnCommit, copied)
 		run, want := crashsim.New(t, rnd, top, cfg), rows{}

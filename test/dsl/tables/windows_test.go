@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
@@ -38,7 +39,7 @@ func TestAJoinOfWindowsNeedsOneSize(t *testing.T) {
 			return windowsOf(top, "r", window.Hopping(24*time.Hour, time.Hour))
 		}, true},
 		"a topic of hours": {func(top *processor.Topology) windowTable {
-			return ktable.From(top, "r", topic.Windowed[string, string]("r", time.Hour))
+			return ktable.FromWith(top, "r", topic.Windowed[string, string]("r", time.Hour), ktable.NoExpiry())
 		}, false},
 	} {
 		for kind, join := range map[string]func(l, r windowTable){
@@ -72,11 +73,10 @@ func TestALateRecordCountsOnce(t *testing.T) {
 // One key is far behind the other, in another partition. Its window keeps its subscription.
 func TestSubscriptionsEndWithTheirWindows(t *testing.T) {
 	const windows = 2000
-	product := func(window.Key[string], string) string { return "p" }
 	crashsim.Trials(t, 2, func(t *testing.T, rnd *rand.Rand, cfg crashsim.Config) {
 		top := processor.NewTopology("app")
 		l := kstream.From(top, named("l")).GroupByKey().Windowed(window.Tumbling(ms(10))).Reduce("l", concat, ktable.Retention(ms(200)))
-		l.JoinForeign("join", ktable.From(top, "r", named("r")), product, concat).To(topic.Windowed[string, string]("out", ms(10)))
+		l.JoinForeign("join", ktable.From(top, "r", named("r")), onlyProduct, concat).To(topic.Windowed[string, string]("out", ms(10)))
 		cfg.Partitions = 2
 		run, behind := crashsim.New(t, rnd, top, cfg), "a"
 		for run.PartitionOf([]byte(behind)) == run.PartitionOf([]byte("ahead")) {
@@ -100,4 +100,82 @@ func TestSubscriptionsEndWithTheirWindows(t *testing.T) {
 		}
 		same(t, "results", want, got)
 	})
+}
+
+func onlyProduct(window.Key[string], string) string { return "p" }
+
+// Each of these keeps windows in stores without a retention.
+func TestStoresOfWindowsNeedAnExpiry(t *testing.T) {
+	const windows = 300
+	type options = []ktable.Option
+	spec, via := window.Tumbling(ms(10)), topic.Windowed[string, string]("via", ms(10))
+	stored := func(o options) options { return append(o, ktable.Store("s")) }
+	closed := func(top *processor.Topology) windowTable {
+		return kstream.From(top, named("l")).GroupByKey().Windowed(spec).Emit(window.OnClose).Reduce("l", concat)
+	}
+	updates := func(top *processor.Topology) windowTable { return windowsOf(top, "l", spec) }
+	foreign := func(top *processor.Topology, l windowTable, o options) {
+		l.LeftJoinForeign("s", ktable.From(top, "r", named("r")), onlyProduct, left, o...).To(via)
+	}
+	changes := func(top *processor.Topology) *kstream.KStream[window.Key[string], string] {
+		return kstream.FromTable(updates(top)).MapValues(func(v text) string { return v.Value })
+	}
+	for name, tt := range map[string]struct {
+		define func(top *processor.Topology, o options)
+		stores string
+	}{
+		"mapped":      {func(top *processor.Topology, o options) { updates(top).MapValues(unchanged, stored(o)...) }, "s"},
+		"joined":      {func(top *processor.Topology, o options) { l := updates(top); l.Join(l, both, stored(o)...) }, "s"},
+		"to a table":  {func(top *processor.Topology, o options) { changes(top).ToTable("s", o...) }, "s"},
+		"reduced":     {func(top *processor.Topology, o options) { changes(top).GroupByKey().Reduce("s", concat, o...) }, "s"},
+		"of a topic":  {func(top *processor.Topology, o options) { updates(top).To(via); ktable.FromWith(top, "s", via, o...) }, "s"},
+		"left closed": {func(top *processor.Topology, o options) { foreign(top, closed(top), o) }, "s-rows s-subscriptions"},
+		"left joined": {func(top *processor.Topology, o options) { l := updates(top); foreign(top, l.Join(l, both), o) }, "s-rows s-subscriptions"},
+		"left suppressed": {func(top *processor.Topology, o options) {
+			foreign(top, updates(top).Suppress("held", ktable.UntilWindowCloses()), o)
+		}, "s-rows s-subscriptions"},
+		"grouped": {func(top *processor.Topology, o options) {
+			if len(o) > 0 {
+				o = stored(o)
+			}
+			l := closed(top)
+			l.Join(l, both, o...).GroupBy("g", onlyProduct).Aggregate("g", members, ktable.NoExpiry())
+		}, "s"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			top := processor.NewTopology("app")
+			tt.define(top, nil)
+			if err := top.Graph().Check(); err == nil || !strings.Contains(err.Error(), "ktable.Expire") {
+				t.Errorf("without an option: got %v", err)
+			}
+			top = processor.NewTopology("app")
+			tt.define(top, options{ktable.Expire(ms(200))})
+			run := crashsim.New(t, testkit.Rand(t), top, crashsim.Config{Partitions: 2})
+			var all []input
+			for i := range int64(windows) {
+				all = append(all, input{"l", change{Key: string(rune('a' + i%5)), Value: opt.Some("v"), Timestamp: 10 * i}})
+			}
+			send(run, all)
+			for store := range strings.FieldsSeq(tt.stores) {
+				if n := run.Rows(store); n > 30 || n == 0 && name != "grouped" {
+					t.Errorf("%s has %d rows of %d windows", store, n, windows)
+				}
+			}
+		})
+	}
+}
+
+// The store of the aggregation has dropped a window by the time at which Suppress sends it on.
+func TestSuppressedWindowsAreJoinedByForeignKey(t *testing.T) {
+	top, out := processor.NewTopology("app"), topic.Windowed[string, string]("out", ms(10))
+	windowsOf(top, "l", window.Tumbling(ms(10))).Suppress("held", ktable.UntilWindowCloses()).
+		JoinForeign("join", ktable.From(top, "r", named("r")), onlyProduct, concat, ktable.NoExpiry()).To(out)
+	d := testdriver.New(t, top)
+	d.Pipe(withNulls("r"), change{Key: "p", Value: opt.Some("p")})
+	for _, at := range []int64{0, 100} {
+		d.Pipe(withNulls("l"), change{Key: "k", Value: opt.Some("v"), Timestamp: at})
+	}
+	if got := d.ReadAll(out); len(got) != 1 || got[0].Value != "vp" {
+		t.Errorf("got %v, want the first window", got)
+	}
 }

@@ -22,7 +22,7 @@ func TestOptionsThatMakeNoSenseAreErrors(t *testing.T) {
 		"Expire is not for a table with vers": func(s stream) { s.ToTable("t", versions, expiry) },
 		"Expire is not for windows":           func(s stream) { s.GroupByKey().Windowed(window.Tumbling(time.Hour)).Reduce("t", concat, expiry) },
 		"Expire is not for groups":            func(s stream) { s.ToTable("t").GroupBy("g", first).Aggregate("g", members, expiry) },
-		"their groups would pile up": func(s stream) {
+		"of groups: windows end without": func(s stream) {
 			s.GroupByKey().Windowed(window.Tumbling(time.Hour)).Reduce("t", concat).
 				GroupBy("g", func(w window.Key[string], _ string) string { return w.Key }).Aggregate("g", members)
 		},

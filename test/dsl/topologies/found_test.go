@@ -22,9 +22,9 @@ func TestAQueryFindsEachRowBehindARepartitionTopic(t *testing.T) {
 	c, top := newCluster(t), processor.NewTopology("app")
 	in, same := from(top, "rows"), func(n int64) int64 { return n }
 	hours := countHours(in.GroupBy("names", byValue))
-	byHome := hours.MapValues(same, ktable.Store("by-home"))
-	whole := in.SelectKey(firstHour).Keys(hourKeys).GroupByKey(kstream.Named("whole")).Count("whole")
-	joined := in.SelectKey(firstHour).Keys(hourKeys).GroupByKey(kstream.Named("joined")).Count("joined")
+	byHome := hours.MapValues(same, ktable.Store("by-home"), ktable.NoExpiry())
+	whole := in.SelectKey(firstHour).Keys(hourKeys).GroupByKey(kstream.Named("whole")).Count("whole", ktable.NoExpiry())
+	joined := in.SelectKey(firstHour).Keys(hourKeys).GroupByKey(kstream.Named("joined")).Count("joined", ktable.NoExpiry())
 	joined.Join(hours, func(a, b int64) int64 { return a + b })
 	recoded := in.SelectKey(toAccount).Repartition("recoded").Keys(topic.JSON[account, string]("any").KeySerde()).GroupByKey().Count("recoded")
 	own := processor.AddStore(top, state.KeyValue[string, int64]("own"))

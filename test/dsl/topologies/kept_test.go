@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/query"
 	"github.com/millrace/millrace/state"
@@ -55,7 +56,7 @@ func (c *cluster) countByHour(joined, own, rejected bool, want int64) {
 			return query.Store(app, counts).Get(c.ctx, key, after)
 		}
 	} else {
-		counts := byHour.GroupByKey().Count("counts")
+		counts := byHour.GroupByKey().Count("counts", ktable.NoExpiry())
 		get = func(app *processor.App, key hour, after query.Option) (int64, bool, error) {
 			return query.Table(app, counts).Get(c.ctx, key, after)
 		}

@@ -45,7 +45,7 @@ func countHours(g *kstream.Grouped[string, string]) hourly {
 // through passes a table through a topic.
 func through(t *processor.Topology, via topic.Topic[hour, int64]) hourly {
 	countHours(from(t, "rows").GroupByKey()).To(via)
-	return ktable.From(t, "copy", via)
+	return ktable.FromWith(t, "copy", via, ktable.NoExpiry())
 }
 
 func TestARepartitionedStreamFindsTheWindowsOfATable(t *testing.T) {
@@ -58,7 +58,7 @@ func TestARepartitionedStreamFindsTheWindowsOfATable(t *testing.T) {
 			return countHours(from(t, "rows").GroupBy("names", byValue))
 		}, hourKeys},
 		"repartitioned with its windows": {func(t *processor.Topology) hourly {
-			return from(t, "rows").SelectKey(firstHour).Keys(hourKeys).GroupByKey(kstream.Named("whole")).Count("hours")
+			return from(t, "rows").SelectKey(firstHour).Keys(hourKeys).GroupByKey(kstream.Named("whole")).Count("hours", ktable.NoExpiry())
 		}, hourKeys},
 		"from a topic of windows": {func(t *processor.Topology) hourly {
 			return through(t, topic.Windowed[string, int64]("via", time.Hour))
@@ -94,7 +94,7 @@ func TestARepartitionedStreamFindsTheWindowsOfATable(t *testing.T) {
 // Stores have their rows by that hash, so it must not change without need.
 func TestARepartitionTopicHashesTheWindowUnlessItMeetsATopicThatDoesNot(t *testing.T) {
 	whole := func(t *processor.Topology, name string) hourly {
-		return from(t, name).SelectKey(firstHour).Keys(hourKeys).GroupByKey(kstream.Named(name)).Count(name)
+		return from(t, name).SelectKey(firstHour).Keys(hourKeys).GroupByKey(kstream.Named(name)).Count(name, ktable.NoExpiry())
 	}
 	home := func(t *processor.Topology) hourly { return countHours(from(t, "rows").GroupByKey()) }
 	add, same := func(a, b int64) int64 { return a + b }, func(k hour, _ int64) hour { return k }
