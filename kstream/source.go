@@ -85,6 +85,9 @@ func reset(r plan.Reset) SourceOption {
 // application starts. In the order of a partition, from the committed offset,
 // or where there is none from the topic's start: see [Latest], [Since] and
 // [CommittedOnly].
+//
+// A record with a null that K or V cannot carry meets the source's error policy, unless every
+// operator that would get it drops it. For records without keys use [topic.Unkeyed].
 func From[K, V any](t *processor.Topology, in topic.Topic[K, V], options ...SourceOption) *KStream[K, V] {
 	flow.CheckTopic(t, in)
 	return from(t, in, fmt.Sprintf("topic %q", in.Name()), options)

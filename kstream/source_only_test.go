@@ -3,8 +3,8 @@
 package kstream_test
 
 import (
-	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/kstream"
@@ -57,7 +57,7 @@ func TestOnlyDecodesNoValueThatItLeavesOut(t *testing.T) {
 				t.Errorf("got %v at stream time %d, dropped %v; want [1 2] at %d and no drop", got, at, d.Dropped(), c.streamTime)
 			}
 			err := d.PipeBytes("in", processor.Record[[]byte, []byte]{Key: keyOf("ann")})
-			if err != nil || !maps.Equal(d.Dropped(), map[string]int64{"null value": 1}) {
+			if err == nil || !strings.Contains(err.Error(), "tombstone") {
 				t.Errorf("a wanted null gives %v and the drops %v", err, d.Dropped())
 			}
 			if d.PipeBytes("in", processor.Record[[]byte, []byte]{Key: keyOf("ann"), Value: []byte("no number")}) == nil {

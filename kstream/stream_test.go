@@ -97,21 +97,12 @@ func TestHeadersGoAlong(t *testing.T) {
 	}
 }
 
-func TestNullsThatATypeCannotCarryAreDroppedAndCounted(t *testing.T) {
+func TestAnEmptyKeyIsAKey(t *testing.T) {
 	top := processor.NewTopology("app")
 	kstream.From(top, counts).To(topic.Of[string, int64]("out"))
 	d := testdriver.New(t, top)
-	for _, r := range []processor.Record[[]byte, []byte]{
-		{Value: []byte{0, 0, 0, 0, 0, 0, 0, 1}},
-		{Key: []byte("k")},
-		{Key: []byte{}, Value: []byte{0, 0, 0, 0, 0, 0, 0, 2}}, // an empty key is a key
-	} {
-		if err := d.PipeBytes("counts", r); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if diff := cmp.Diff(map[string]int64{"null key": 1, "null value": 1}, d.Dropped()); diff != "" {
-		t.Error(diff)
+	if err := d.PipeBytes("counts", processor.Record[[]byte, []byte]{Key: []byte{}, Value: []byte{0, 0, 0, 0, 0, 0, 0, 2}}); err != nil {
+		t.Fatal(err)
 	}
 	if diff := cmp.Diff([]counted{{Value: 2}}, d.ReadAll(topic.Of[string, int64]("out"))); diff != "" {
 		t.Error(diff)

@@ -4,7 +4,6 @@ package processor
 
 import (
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/state"
 )
 
@@ -16,8 +15,8 @@ var _ = func(*state.KeyValueStore[string, int64], *state.WindowStore[string, int
 }
 
 // This one has the small methods that the steps call for each record.
-var _ = func(at *plan.At, clock *plan.Clock, offsets pointers.Offsets) bool {
+var _ = func(at *plan.At, clock *plan.Clock) bool {
 	at.Resume(0)
 	clock.Before(0)
-	return clock.See(0) && offsets.Into(nil, nil)
+	return clock.See(0)
 }

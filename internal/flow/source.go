@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"reflect"
 	"sync/atomic"
-	"unsafe"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/pointers"
@@ -15,8 +14,8 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// Source adds a source of a topic. A null that K or V cannot carry is dropped
-// and counted, except for the tombstones of tables: see [plan.Graph.TombstoneTargets].
+// Source adds a source of a topic. A record with a null that K or V cannot carry is an error, or is dropped and counted:
+// see [plan.Graph.NullKeyError]. For the tombstones of tables see [plan.Graph.TombstoneTargets].
 func Source[K, V any](t *processor.Topology, topic string, internal bool, keys serde.Serde[K], values serde.Serde[V]) Stream[K, V] {
 	return SourceAt(t, topic, internal, keys, values, nil, nil)
 }
@@ -43,6 +42,9 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 		s := source[K, V]{env: env, node: n, keys: keys, values: values, time: time, wanted: wanted, next: withoutSchemaHeaders(n, Fan[K, V](env, n, outs))}
 		s.keeps, s.keyPointers, s.valuePointers = keeps, keyPointers, valuePointers
 		s.spareCopies()
+		if keys.IsNull == nil {
+			s.nullKey = t.Graph().NullKeyError(n)
+		}
 		if values.IsNull == nil {
 			s.tombstones = tombstonesOf[K](env, t.Graph(), n)
 		}
@@ -68,6 +70,7 @@ type source[K, V any] struct {
 	wanted Wanted[K]
 	next   Next[K, V]
 
+	nullKey    error // of a record whose key is null and must not be; nil: it is dropped
 	tombstones tombstones[K]
 
 	plainKeys    bool // keys are their bytes, and short ones are copied into shortKeys
@@ -88,7 +91,7 @@ type source[K, V any] struct {
 	record   processor.Record[K, V]
 	null     string // what of it is null and must not be
 	unwanted bool
-	deletes  bool // it is a tombstone that goes to tables
+	deletes  bool // it is a tombstone that goes to tables, or is an error
 }
 
 func (s *source[K, V]) decode(r *plan.Raw, partitionTime int64) (int64, error) {
@@ -98,7 +101,7 @@ func (s *source[K, V]) decode(r *plan.Raw, partitionTime int64) (int64, error) {
 	switch {
 	case r.Key == nil && s.keys.IsNull == nil:
 		s.null = "null key"
-		return r.Timestamp, nil
+		return r.Timestamp, s.nullKey
 	case nullValue && s.wanted == nil && !s.deletes:
 		s.null = "null value"
 		return r.Timestamp, nil
@@ -199,7 +202,7 @@ func (s *source[K, V]) key(src []byte) (K, error) {
 	if err != nil {
 		return key, s.undecodable("key", err)
 	}
-	if s.keyPointers.Into(unsafe.Pointer(&key), src) {
+	if s.keyPointers.Into(&key, src) {
 		s.keep()
 	}
 	return key, nil
@@ -210,7 +213,7 @@ func (s *source[K, V]) value(src []byte) (V, error) {
 	if err != nil {
 		return value, s.undecodable("value", err)
 	}
-	if s.valuePointers.Into(unsafe.Pointer(&value), src) {
+	if s.valuePointers.Into(&value, src) {
 		s.keep()
 	}
 	return value, nil

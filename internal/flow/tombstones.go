@@ -3,6 +3,8 @@
 package flow
 
 import (
+	"cmp"
+
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
@@ -15,12 +17,12 @@ type Tombstone = Change[struct{}]
 // tombstones is where a source sends the tombstones that its value type cannot carry. With neither field set, it drops them.
 type tombstones[K any] struct {
 	next    Next[K, Tombstone]
-	blocked error // why they cannot reach a table
+	blocked error // why they cannot reach a table, or another operator that could use them
 }
 
 func tombstonesOf[K any](env plan.Env, g *plan.Graph, source *plan.Node) tombstones[K] {
 	targets, err := g.TombstoneTargets(source)
-	if err != nil || len(targets) == 0 {
+	if err = cmp.Or(err, g.NullValueError(source)); err != nil || len(targets) == 0 {
 		return tombstones[K]{blocked: err}
 	}
 	outs := make([]any, len(targets))
@@ -30,7 +32,7 @@ func tombstonesOf[K any](env plan.Env, g *plan.Graph, source *plan.Node) tombsto
 	return tombstones[K]{next: withoutSchemaHeaders(source, Fan[K, Tombstone](env, source, outs))}
 }
 
-// matter reports whether a table is made of the source's records.
+// matter reports whether an operator could use the source's tombstones.
 func (t *tombstones[K]) matter() bool { return t.next != nil || t.blocked != nil }
 
 // writesTombstones lets the sink of a repartition topic pass tombstones on to the topic's source.

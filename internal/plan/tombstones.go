@@ -43,11 +43,7 @@ type tombstoneWalk struct {
 }
 
 func (w *tombstoneWalk) children(p tombstonePath) {
-	next := p.at.Children
-	if p.at.Kind == Sink && p.at.Internal {
-		next = slices.DeleteFunc(slices.Clone(w.graph.Nodes), func(n *Node) bool { return n.Kind != Source || n.Topic != p.at.Topic })
-	}
-	for _, p.at = range next {
+	for _, p.at = range w.graph.successors(p.at) {
 		if !w.seen[p] && !slices.Contains(combine, p.at.Op) {
 			w.seen[p] = true
 			w.visit(p)

@@ -83,14 +83,11 @@ func pointerless(t reflect.Type) bool {
 }
 
 // Into reports whether the value at v points into src.
-func (p Offsets) Into(v unsafe.Pointer, src []byte) bool {
+func (p Offsets) Into[T any](v *T, src []byte) bool {
 	for _, at := range p {
-		if *(*uintptr)(unsafe.Add(v, at))-uintptr(unsafe.Pointer(unsafe.SliceData(src))) < uintptr(len(src)) {
+		if *(*uintptr)(unsafe.Add(unsafe.Pointer(v), at))-uintptr(unsafe.Pointer(unsafe.SliceData(src))) < uintptr(len(src)) {
 			return true
 		}
 	}
 	return false
 }
-
-// Within is [Offsets.Into] for a typed pointer.
-func (p Offsets) Within[T any](v *T, src []byte) bool { return p.Into(unsafe.Pointer(v), src) }

@@ -12,7 +12,7 @@ import (
 
 func mayPointInto[T any](v T, src []byte) bool {
 	all, ok := Of[T]()
-	return !ok || all.Into(unsafe.Pointer(&v), src)
+	return !ok || all.Into(&v, src)
 }
 
 func TestAValueThatPointsIntoItsBytesIsFound(t *testing.T) {

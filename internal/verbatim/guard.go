@@ -27,7 +27,7 @@ func Guarded[T any](s serde.Serde[T]) serde.Serde[T] {
 	offsets, visible := pointers.Of[T]()
 	s.Decode = func(src []byte) (T, error) {
 		if visible {
-			if v, err := decode(src); err == nil && !offsets.Within(&v, src) {
+			if v, err := decode(src); err == nil && !offsets.Into(&v, src) {
 				return v, nil
 			}
 		}

@@ -54,7 +54,7 @@ func trials(t *testing.T, property func(t *testing.T, rnd *rand.Rand, start func
 				cfg.Partitions = 2
 				property(t, rnd, func(step func(stream) stream) *trial {
 					x := &trial{rnd: rnd, before: func(r record) record { return r }, after: mixer()}
-					build := func(s stream) stream { return mixed(step(s), "mixed") }
+					build := func(s stream) stream { return mixed(step(s.OnError(processor.Skip())), "mixed") }
 					if place == "behind state" {
 						x.before, x.after = x.after, x.before
 						build = func(s stream) stream { return step(mixed(s, "mixed")) }

@@ -23,11 +23,15 @@ func written[K any](t *ktable.KTable[K, string], to string) {
 	kstream.FromTable(t).SelectKey(func(k K, _ text) string { return fmt.Sprint(k) }).To(withNulls(to))
 }
 
+func withoutTombstones(top *processor.Topology, name string) plainStream {
+	return kstream.From(top, named(name)).OnError(processor.Skip())
+}
+
 // The model of a cogroup is the aggregation of the merged streams, which the tests of windows compare with naive ones.
 func TestACogroupIsTheAggregationOfAllItsStreams(t *testing.T) {
 	crashsim.Trials(t, 60, func(t *testing.T, rnd *rand.Rand, cfg crashsim.Config) {
 		top, empty := processor.NewTopology("app"), func() string { return "" }
-		l, r := kstream.From(top, named("l")), kstream.From(top, named("r"))
+		l, r := withoutTombstones(top, "l"), withoutTombstones(top, "r")
 		co := l.GroupByKey().Cogroup(concat).And(r.GroupByKey(), func(a, v string) string { return a + strings.ToUpper(v) })
 		one := l.Merge(r.MapValues(strings.ToUpper)).GroupByKey()
 		size, grace := ms(2+rnd.Int64N(20)), ms(rnd.Int64N(20))
@@ -67,7 +71,7 @@ func TestACogroupIsTheAggregationOfAllItsStreams(t *testing.T) {
 func TestGroupsOfWindowsFollowTheirRows(t *testing.T) {
 	crashsim.Trials(t, 60, func(t *testing.T, rnd *rand.Rand, cfg crashsim.Config) {
 		top := processor.NewTopology("app")
-		in, size, grace := kstream.From(top, named("l")).GroupByKey(), ms(2+rnd.Int64N(20)), ms(rnd.Int64N(20))
+		in, size, grace := withoutTombstones(top, "l").GroupByKey(), ms(2+rnd.Int64N(20)), ms(rnd.Int64N(20))
 		emit := []window.EmitMode{window.OnUpdate, window.OnCommit, window.OnClose}[rnd.IntN(3)]
 		kind := rnd.IntN(3)
 		if kind == 2 {

@@ -49,7 +49,7 @@ func TestATombstoneOfAPlainTopicDeletesTheRow(t *testing.T) {
 			crashsim.Trials(t, 3, func(t *testing.T, rnd *rand.Rand, cfg crashsim.Config) {
 				top := processor.NewTopology("app")
 				s := kstream.From(top, named("in"))
-				s.To(named("beside"))
+				s.GroupByKey().Reduce("all", concat).To(named("beside"))
 				build(top, s).To(named("out"))
 				cfg.Partitions = 1
 				run, all := crashsim.New(t, rnd, top, cfg), randomInput(rnd, 40, "in")
