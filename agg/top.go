@@ -3,6 +3,7 @@
 package agg
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -11,11 +12,12 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/millrace/millrace/internal/lossless"
 	"github.com/millrace/millrace/serde"
 )
 
 // Top keeps the n values with the highest scores; n is from 1 to 100,000. Values with equal scores are in the order of their
-// encodings ([serde.For]), so the result does not depend on the order of the records. A NaN is the lowest score. Null
+// encodings in a store, so the result does not depend on the order of the records. A NaN is the lowest score. Null
 // values are left out.
 //
 // Top forgets all other values, so it can't take one out again: for the groups of a table use [TopRows].
@@ -88,9 +90,27 @@ func (k *ranker[V]) add(r Ranking[V], v V, count int64) Ranking[V] {
 	}
 	s := newScratch()
 	s.bytes = binary.BigEndian.AppendUint64(s.bytes, place)
-	r.rows = r.rows.add(s.encode(k.values, v), count)
+	key, before := s.encode(k.values, v), r.rows.size()
+	if r.rows = r.rows.add(key, count); r.rows.size() == before {
+		r.rows = removeWithOtherNotes(r.rows, key)
+	}
 	s.free()
 	return r
+}
+
+// removeWithOtherNotes removes a row that differs from key only in the notes before its value. A row that an earlier
+// release has ranked lacks the zones of its times, which its table may have kept.
+func removeWithOtherNotes(rows *bag, key []byte) *bag {
+	_, value, _ := lossless.Cut(key[placeSize:]) // it was just written
+	for it := range rows.all {
+		if !bytes.HasPrefix(it.key, key[:placeSize]) {
+			continue
+		}
+		if _, other, err := lossless.Cut(it.key[placeSize:]); err == nil && bytes.Equal(other, value) {
+			return rows.add(bytes.Clone(it.key), -1)
+		}
+	}
+	return rows
 }
 
 func (k *ranker[V]) merge(a, b Ranking[V]) Ranking[V] {
@@ -108,7 +128,7 @@ func (k *ranker[V]) trim(r Ranking[V]) Ranking[V] {
 // A Ranking is the result of [Top] and [TopRows].
 type Ranking[V any] struct {
 	n       int64
-	rows    *bag           // place by score, 8 bytes | encoded value
+	rows    *bag           // place by score, 8 bytes | value as in a store
 	summary *topSummary[V] // set if it was read from JSON
 }
 
@@ -198,7 +218,8 @@ func serdeOf[V any]() (*serde.Serde[V], error) {
 	}
 	s, err := serde.For[V]()
 	if err == nil {
-		err = serde.Lossless(s).Err
+		s = serde.Lossless(s)
+		err = s.Err
 	}
 	if err == nil {
 		serdes.Store(reflect.TypeFor[V](), &s)

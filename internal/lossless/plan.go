@@ -32,9 +32,12 @@ type Format struct {
 	Own func(t reflect.Type, addressable bool) (bool, error)
 	// Hidden returns the name of a field of a struct that another field of that name hides, or "".
 	Hidden func(t reflect.Type) string
-	// Bare says that nothing may stand before a value. Types are checked, and get no plan.
-	Bare bool
+	// Precision is the unit, in Avro, of which the schema keeps all multiples in UTC times; 0: it may keep no time.
+	Precision time.Duration
 }
+
+// isAvro reports whether the format cuts times and durations to the units of a schema, and has no nil slice or map.
+func (f *Format) isAvro() bool { return f.Tag == "avro" }
 
 // isJSON reports whether the format writes the offset of a time, any value of an any, and an opt.V as its value.
 func (f *Format) isJSON() bool { return f.Tag == "json" }
@@ -59,6 +62,7 @@ type kind uint8
 const (
 	isStruct kind = iota
 	isTime
+	isDuration
 	isAny
 	isMembers // a map[string]any
 	isList
@@ -81,7 +85,7 @@ type field struct {
 func For(t reflect.Type, f *Format) (*Plan, error) {
 	p := planner{Format: f, parts: map[place]*part{}}
 	root, err := p.plan(t, t.String(), true)
-	if err != nil || !p.notable || f.Bare {
+	if err != nil || !p.notable {
 		return nil, err
 	}
 	return &Plan{format: f, root: root}, nil
@@ -124,6 +128,8 @@ func (p *planner) make(t reflect.Type, path string, addressable bool) (*part, er
 	switch {
 	case t == reflect.TypeFor[time.Time]():
 		return p.noting(isTime, nil), nil
+	case t == reflect.TypeFor[time.Duration]() && p.isAvro():
+		return p.noting(isDuration, nil), nil
 	case t == reflect.TypeFor[map[string]any]() && p.isJSON():
 		return p.noting(isMembers, nil), nil
 	case t == reflect.TypeFor[json.RawMessage]() && p.isJSON():
@@ -149,12 +155,21 @@ func (p *planner) make(t reflect.Type, path string, addressable bool) (*part, er
 		return p.structure(t, path, addressable)
 	case reflect.Slice, reflect.Array:
 		elem, err := p.plan(t.Elem(), path+"[]", addressable || t.Kind() == reflect.Slice)
-		return around(isList, elem), err
+		return p.collection(t, around(isList, elem)), err
 	case reflect.Map:
-		return p.mapping(t, path)
+		entries, err := p.mapping(t, path)
+		return p.collection(t, entries), err
 	default:
 		return nil, nil
 	}
+}
+
+// collection puts before the part of a slice, an array or a map what it loses when it has no elements.
+func (p *planner) collection(t reflect.Type, inner *part) *part {
+	if !p.isAvro() || t.Kind() == reflect.Array {
+		return inner
+	}
+	return p.noting(losesNil, inner)
 }
 
 func around(k kind, elem *part) *part {

@@ -56,7 +56,10 @@ func (w *walk) value(p *part, v reflect.Value, path uint64) {
 		}
 	case isTime:
 		t, _ := reflect.TypeAssert[*time.Time](v.Addr())
+		w.instant(t, path)
 		w.time(t, path)
+	case isDuration:
+		w.duration(v, path)
 	case isAny:
 		if restored := w.dynamic(v.Interface(), path); w.restoring && restored != nil {
 			v.Set(reflect.ValueOf(restored))
@@ -92,7 +95,7 @@ func content(v reflect.Value) (held reflect.Value, ok bool) {
 func (w *walk) flag(k kind, v reflect.Value, path uint64) uint64 {
 	at := byName(path, flagNames[k])
 	if w.restoring {
-		if _, ok := w.find(at); ok {
+		if text, ok := w.find(at); ok && len(text) == 0 { // a note with a text is that of a map's entry of this name
 			set(k, v)
 		}
 	} else if has(k, v) {

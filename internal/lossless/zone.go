@@ -32,7 +32,7 @@ func (w *walk) time(t *time.Time, path uint64) {
 	default:
 		w.note(path, appendZone(w.texts, *t), true)
 		zone := w.notes[len(w.notes)-1].text
-		w.needed = w.needed || w.inKey || !w.plan.format.isJSON() || !textKeeps(*t, zone[0])
+		w.needed = w.needed || w.inKey || !w.plan.format.keepsZone(*t, zone[0])
 		if w.inKey {
 			w.checkKey(*t, zone)
 		}
@@ -55,21 +55,32 @@ func appendZone(dst []byte, t time.Time) []byte {
 	name, offset := t.Zone()
 	if t.Location() == time.Local {
 		kind, name = zoneLocal, ""
-	} else if start, end := t.ZoneBounds(); !start.IsZero() || !end.IsZero() {
+	} else if changes(t) {
 		kind, name = zoneNamed, t.Location().String()
 	}
 	return append(binary.AppendVarint(append(dst, kind), int64(offset)), name...)
 }
 
+// keepsZone reports whether t is read back in its zone, which is of that kind.
+func (f *Format) keepsZone(t time.Time, kind byte) bool {
+	return f.isJSON() && textKeeps(t, kind) || f.isAvro() && kind == zoneUTC
+}
+
 // textKeeps reports whether t is read back from RFC 3339 in a zone with the same rules. Parsing chooses the local zone
-// where that has the offset.
+// where that has the offset, but UTC for the offset 0.
 func textKeeps(t time.Time, kind byte) bool {
 	name, offset := t.Zone()
 	if kind == zoneFixed && name == "" {
 		_, local := t.Local().Zone()
 		return offset != local && offset != 0 && offset%60 == 0
 	}
-	return kind == zoneUTC || kind == zoneLocal && offset%60 == 0
+	return kind == zoneUTC || kind == zoneLocal && offset%60 == 0 && (offset != 0 || !changes(t))
+}
+
+// changes reports whether the zone of t has other offsets at other times.
+func changes(t time.Time) bool {
+	start, end := t.ZoneBounds()
+	return !start.IsZero() || !end.IsZero()
 }
 
 // inZone returns t in the zone of a note. Where this machine lacks the zone or has other rules for it, the offset holds.

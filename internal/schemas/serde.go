@@ -29,7 +29,7 @@ type Format[T any] struct {
 	// Like returns Own with what the Go type leaves open, such as the units of times, chosen as in another schema, or as
 	// for a new subject if that is nil. It is nil if nothing is open.
 	Like   func(*Doc) (*Doc, error)
-	Stored *lossless.Format // for the check of T in stores; nil: Plain has one
+	Stored *lossless.Format // what stores note of a T; nil: Plain has one
 	IsNull func(T) bool
 	KeyErr error // why equal values may have different bytes
 	// Plain writes values that any later schema can read without knowing this one. Not valid: there is no such form.
@@ -205,6 +205,7 @@ func (m *member[T]) CheckReading(ctx context.Context) error {
 }
 
 func (m *member[T]) Ready(src []byte) bool {
+	_, src, _ = lossless.Cut(src) // decoding reports damaged notes
 	id, _, ok := split(src)
 	if !ok {
 		return true

@@ -61,7 +61,7 @@ func format[T any](o *schemas.Options) (f schemas.Format[T], err error) {
 	tagged, err := checkFields(root, c.present)
 	f = schemas.Format[T]{
 		Record: fullName(root), Own: f.Own, Flat: &schemas.Doc{Text: flat.String()},
-		IsNull: nullable.IsNull[T](), KeyErr: checkKey(root), Reader: c.reader, Writer: c.writer, Shape: shape, Stored: stored,
+		IsNull: nullable.IsNull[T](), KeyErr: checkKey(root), Reader: c.reader, Writer: c.writer, Shape: shape, Stored: stored(root),
 	}
 	if o.Given == nil {
 		c.open = openTimes(root, tagged)

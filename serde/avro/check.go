@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/avro"
 
@@ -21,12 +22,20 @@ import (
 
 var errOptField = errors.New("a field that may be null is a pointer, not an opt.V")
 
-// stored has stores reject the fields that Avro leaves out.
-var stored = &lossless.Format{
-	Tag: "avro", Bare: true, Hidden: func(reflect.Type) string { return "" },
-	Own: func(t reflect.Type, _ bool) (bool, error) {
-		return reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextMarshaler]()), nil
-	},
+// stored describes to stores what a schema loses of a value.
+func stored(root *avro.SchemaNode) *lossless.Format {
+	f := &lossless.Format{
+		Tag: "avro", Precision: time.Millisecond, Hidden: func(reflect.Type) string { return "" },
+		Own: func(t reflect.Type, _ bool) (bool, error) {
+			return reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextMarshaler]()), nil
+		},
+	}
+	walk(root, func(n *avro.SchemaNode) {
+		if u := unit(n); u == "date" || strings.HasPrefix(u, "time-") {
+			f.Precision = 0
+		}
+	})
+	return f
 }
 
 func checkKey(root *avro.SchemaNode) (err error) {

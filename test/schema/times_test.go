@@ -3,6 +3,7 @@
 package schema_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -48,4 +49,35 @@ func TestAStoreRejectsFieldsThatAvroLeavesOut(t *testing.T) {
 	_ = stats{}.sum
 	says(t, serde.Lossless(avro.Serde[stats](schema.Memory())).Err, "stats.sum is not exported")
 	equal(t, serde.Lossless(avro.Serde[Sale](schema.Memory())).Err, nil)
+}
+
+func TestAStoreKeepsWhatAvroLoses(t *testing.T) {
+	type Stay struct {
+		At    time.Time            `avro:"at"`
+		Day   *time.Time           `avro:"day,date"`
+		Took  time.Duration        `avro:"took"`
+		Tags  []string             `avro:"tags"`
+		Photo []byte               `avro:"photo"`
+		Seen  map[string]time.Time `avro:"seen"`
+	}
+	plain := avro.Topic[string, Stay](schema.Memory(), "stays").ValueSerde()
+	kept, at := serde.Lossless(plain), time.Unix(1_800_000_000, 123_456_789).In(time.FixedZone("JST", 9*3600))
+	show := func(s Stay) string {
+		return fmt.Sprintf("%v %v %v %#v %#v %v %v", s.At, s.Day, s.Took, s.Tags, s.Photo, s.Seen, s.Seen == nil)
+	}
+	for _, want := range []Stay{
+		{},
+		{Tags: []string{}, Photo: []byte{}, Seen: map[string]time.Time{}},
+		{At: at, Day: &at, Took: 1500 * time.Microsecond, Seen: map[string]time.Time{"#nil": at.UTC(), "#exact": at}},
+		{At: at.Local(), Day: new(at.UTC().Truncate(time.Second))},
+	} {
+		equal(t, show(must(kept.Decode(must(kept.Encode(want))))), show(want))
+		old := must(plain.Encode(want))
+		equal(t, show(must(kept.Decode(old))), show(must(plain.Decode(old))))
+	}
+}
+
+func TestAStoreAddsNothingToAvroThatLosesNothing(t *testing.T) {
+	plain, v := avro.Topic[string, Visit](schema.Memory(), "visits").ValueSerde(), Visit{At: time.UnixMilli(1500).UTC()}
+	equal(t, must(serde.Lossless(plain).Encode(v)), must(plain.Encode(v)))
 }
