@@ -110,3 +110,26 @@ func (p *Plan) StoreFields() (all []StoreFields) {
 	}
 	return all
 }
+
+// RepartitionFields returns, by repartition topic, those encodings of its records whose fields are known. Each topic has an entry.
+func (p *Plan) RepartitionFields() map[string][]EncodingDescription {
+	described, all := p.describeEncodings(), map[string][]EncodingDescription{}
+	for _, n := range p.nodes() {
+		if n.Kind == Source && n.Internal {
+			all[n.Topic] = EncodingsIn(described, n.Keys.Encoding().Name()+","+n.Values.Encoding().Name())
+		}
+	}
+	return all
+}
+
+// LostInRecords lists what records of a repartition topic lose if they are read with other encodings than they were
+// written with. Unlike a store, the topic has no form that would show a new name.
+func LostInRecords(was, is []EncodingDescription) []string {
+	lost := CompareFields(was, is, "").Lost
+	for _, old := range was {
+		if !slices.ContainsFunc(is, func(now EncodingDescription) bool { return slices.Contains(form.Readable(now.Name), old.Name) }) {
+			lost = append(lost, "the encoding "+old.Name+" is gone")
+		}
+	}
+	return lost
+}

@@ -85,7 +85,6 @@ type App struct {
 	// layoutUnread says why the cluster may have a layout, with a past that writing a new one would lose.
 	layoutUnread error
 	fields       map[string][]plan.EncodingDescription // for the layout: see checkFields
-	retentions   map[string]time.Duration              // for task.Config, as they were at the start
 	globals      []*global
 	member       link.Member
 	workers      []*worker

@@ -85,12 +85,7 @@ func (a *App) setUpTopics(ctx context.Context) error {
 	a.warnRetractions()
 	a.tellLeftovers(all, s.Matches)
 	known := topics.NewSet(a.plan, s, nil)
-	known.Limits = topics.Limits(ctx, a.cluster, a.plan, a.log)
-	if !a.cfg.WriteExpiredResults {
-		if a.retentions, err = topics.Retentions(ctx, a.cluster, a.plan.Written(a.cfg.Policies)); err != nil {
-			return err
-		}
-	}
+	known.Limits = topics.LimitsOf(ctx, a.cluster, a.plan, a.cfg.Policies, a.log)
 	known.AddBacklogs(a.plan.App, all)
 	if err := a.keepPlacings(ctx, known); err != nil {
 		return err

@@ -3,11 +3,13 @@
 package runtime
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/task"
+	"github.com/millrace/millrace/internal/runtime/topics"
 )
 
 // laneOutputs are the ways out of a task that runs on a worker: through the lane that
@@ -91,11 +93,25 @@ func (w *worker) afterLetters(c *commit) bool {
 
 // maxRecord is how large a record may be in a topic.
 func (a *App) maxRecord(topic string) int {
-	if n, ok := a.topics.Load().Limits[topic]; ok {
+	if n, ok := a.topics.Load().Limits.Bytes[topic]; ok {
 		return n
 	}
 	if n := a.cfg.Link.MaxRecordBytes; n > 0 {
 		return int(n)
 	}
 	return link.DefaultMaxRecordBytes
+}
+
+// retentions returns the Retention of a task's Config. Only a call that may wait asks the cluster.
+func (a *App) retentions(ctx context.Context) task.RetentionOf {
+	if a.cfg.WriteExpiredResults {
+		return nil
+	}
+	return func(topic string, wait bool) (task.Retention, bool, error) {
+		if r, ok := a.topics.Load().Limits.Ages[topic]; ok || !wait {
+			return r, ok, nil
+		}
+		r, err := topics.RetentionOf(ctx, a.cluster, topic, a.log)
+		return r, err == nil, err
+	}
 }

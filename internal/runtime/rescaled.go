@@ -38,7 +38,7 @@ func (a *App) checkRescale(ctx context.Context) (map[string]link.Topic, *layout.
 	}
 	if err != nil || was == nil {
 		a.log.Debug("the cluster has no layout of the application", "err", err)
-		return all, nil, cmp.Or(ctx.Err(), a.checkFields(nil, all))
+		return all, nil, cmp.Or(ctx.Err(), a.checkFields(ctx, nil, all))
 	}
 	for _, input := range was.Rescaled {
 		stray, err := was.Stray(ctx, a.cluster, input, all[input])
@@ -50,7 +50,7 @@ func (a *App) checkRescale(ctx context.Context) (map[string]link.Topic, *layout.
 				"Restart or correct it; then \"millrace app rescale %s --partitions %d\" moves such records", stray, was.Partitioner, app, all[input].Partitions)
 		}
 	}
-	return all, was, a.checkFields(was, all)
+	return all, was, a.checkFields(ctx, was, all)
 }
 
 // publishLayout describes the application in the cluster, unless it is described so already. An application without internal topics
@@ -73,7 +73,8 @@ func (a *App) publishLayout(ctx context.Context) {
 		err = layout.Save(brief, a.cluster, topic, now)
 	}
 	if err != nil && ctx.Err() == nil {
-		a.log.Warn("the application's layout was not written: \"millrace app rescale\" needs it, and so does the check of stored fields at the next start", "topic", topic, "err", err)
+		a.log.Warn("the application's layout was not written: \"millrace app rescale\" needs it, and so does the check of stored fields at a start without this data directory",
+			"topic", topic, "err", errors.Join(err, a.saveLocalFields(ctx)))
 	}
 }
 

@@ -101,7 +101,7 @@ func (a *App) prepare(s *slot, before chan struct{}) error {
 	}
 	s.task, err = task.New(task.Config{
 		App: a.plan.App, Sub: s.sub, Partition: s.id.Partition, Matches: s.matches(), Stores: storesOf(s.stores), Out: laneOutputs{a, s},
-		Backlogs: a.backlogsOf(s), Start: s.origins, Now: time.Now().UnixMilli(), Pool: s.pool, Retentions: a.retentions,
+		Backlogs: a.backlogsOf(s), Start: s.origins, Now: time.Now().UnixMilli(), Pool: s.pool, Retention: a.retentions(s.ctx),
 		MaxAhead: a.cfg.MaxAhead.Milliseconds(), MaxIdle: a.cfg.maxIdle(), SourceIdleness: a.cfg.SourceIdleness.Milliseconds(),
 		ConfirmEvery: confirmEvery.Milliseconds(), EmitInterval: a.cfg.EmitInterval.Milliseconds(), Portion: a.portionRows(),
 		Keys:   a.keyRule,

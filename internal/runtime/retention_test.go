@@ -9,9 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/link/linktest"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
@@ -92,4 +95,84 @@ type unalterable struct{ link.Cluster }
 
 func (unalterable) SetTopicConfigs(context.Context, string, map[string]string) error {
 	return errors.New("not authorized")
+}
+
+// restricted is a cluster that creates topics on demand, with a retention of an hour, for a user who may lack permissions.
+type restricted struct {
+	link.Cluster
+	all             *linktest.Cluster
+	describe, alter bool
+}
+
+func (r restricted) into(cfg *runtime.Config) {
+	cfg.Connect = func(cfg link.Config) (_ link.Cluster, err error) {
+		r.Cluster, err = r.all.Connect(cfg)
+		return r, err
+	}
+}
+
+func (r restricted) Outputs(ctx context.Context, names ...string) (map[string]link.Topic, error) {
+	for _, name := range names {
+		hour := map[string]string{"cleanup.policy": "delete", "retention.ms": "3600000"}
+		if err := r.CreateTopics(ctx, []link.NewTopic{{Name: name, Partitions: 1, Configs: hour}}); err != nil {
+			return nil, err
+		}
+	}
+	return r.Topics(ctx, names...)
+}
+
+func (r restricted) TopicConfigs(ctx context.Context, topics, keys []string) (map[string]map[string]string, error) {
+	if !r.describe {
+		topics = nil
+	}
+	return r.Cluster.TopicConfigs(ctx, topics, keys)
+}
+
+func (r restricted) SetTopicConfigs(ctx context.Context, topic string, configs map[string]string) error {
+	if !r.alter {
+		return kerr.TopicAuthorizationFailed
+	}
+	return r.Cluster.SetTopicConfigs(ctx, topic, configs)
+}
+
+func TestAnExpiredResultStopsWhereTheRetentionIsNotKnownAtTheStart(t *testing.T) {
+	const day = 24 * time.Hour
+	for name, tt := range map[string]struct {
+		chosen, describe bool
+		age              time.Duration
+		stop             string
+	}{
+		"chosen, expired": {true, true, 2 * time.Hour, `topic "out" keeps records for 1h0m0s`},
+		"chosen, recent":  {true, true, 30 * time.Minute, ""},
+		"hidden, expired": {false, false, 8 * day, "Grant DescribeConfigs"},
+		"hidden, recent":  {false, false, 6 * day, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := cluster(1)
+				c.Delete("out")
+				c.Append("in", 0, plan.Raw{Key: []byte("k"), Value: []byte("v"), Timestamp: time.Now().Add(-tt.age).UnixMilli()})
+				wantOutcome(t, c, app(t, c, defined(t, func(top *processor.Topology) {
+					if s := kstream.From(top, plain("in")).Repartition("r"); tt.chosen {
+						s.ToChosen(func(processor.Record[string, string]) string { return "out" })
+					} else {
+						s.To(plain("out"))
+					}
+				}), restricted{all: c, describe: tt.describe}.into), tt.stop, 1)
+			})
+		})
+	}
+}
+
+func TestTheTopicOfATableIsCreatedOnDemandOnlyIfItCanBeCompacted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, p := cluster(1), defined(t, func(top *processor.Topology) { kstream.From(top, plain("in")).ToTable("n").To(plain("rows")) })
+		for range 2 { // a restart does not get past it
+			wantOutcome(t, c, app(t, c, p, restricted{all: c, describe: true}.into), "grant AlterConfigs", 0)
+		}
+		wantOutcome(t, c, app(t, c, p, restricted{all: c, describe: true, alter: true}.into), "", 0)
+		if _, configs := c.Topic("rows"); configs["cleanup.policy"] != "compact" {
+			t.Errorf("the topic has %v", configs)
+		}
+	})
 }

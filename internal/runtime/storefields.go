@@ -3,10 +3,13 @@
 package runtime
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/internal/form"
 	"github.com/millrace/millrace/internal/plan"
@@ -20,18 +23,20 @@ import (
 // checkFields compares the fields of the stored types with those in the layout, and sets a.fields to what the next
 // layout says of them. An encoding stays in the layout for as long as its changelog exists: a version of the program that
 // has another one, or lacks the store, may never write a row.
-func (a *App) checkFields(was *layout.Layout, topics map[string]link.Topic) error {
+func (a *App) checkFields(ctx context.Context, was *layout.Layout, topics map[string]link.Topic) error {
 	stores := a.plan.StoreFields()
 	if a.layoutUnread != nil && len(stores) > 0 {
 		return fmt.Errorf("the fields of the stored types cannot be checked: read topic %s: %w", plan.LayoutTopic(a.plan.App), a.layoutUnread)
 	}
 	a.fields = map[string][]plan.EncodingDescription{}
 	if was != nil {
-		for changelog, encodings := range was.Fields {
-			if _, ok := topics[changelog]; ok {
-				a.fields[changelog] = encodings
+		for topic, encodings := range was.Fields {
+			if _, ok := topics[topic]; ok {
+				a.fields[topic] = encodings
 			}
 		}
+	} else if err := a.loadLocalFields(topics); err != nil {
+		return err
 	}
 	var errs []error
 	for _, s := range stores {
@@ -48,7 +53,59 @@ func (a *App) checkFields(was *layout.Layout, topics map[string]link.Topic) erro
 		})
 		a.fields[s.Changelog] = append(earlier, s.Encodings...)
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, a.checkWaitingFields(ctx, topics))...)
+}
+
+// checkWaitingFields rejects a change of the types in a repartition topic while it has unread records.
+func (a *App) checkWaitingFields(ctx context.Context, topics map[string]link.Topic) error {
+	all := a.plan.RepartitionFields()
+	for _, topic := range slices.Sorted(maps.Keys(all)) {
+		if lost := plan.LostInRecords(a.fields[topic], all[topic]); len(lost) > 0 && a.cfg.OnStoreChange != RebuildStore {
+			unread, err := a.hasUnread(ctx, topic, topics[topic])
+			if err != nil {
+				return err
+			}
+			if unread {
+				return fmt.Errorf("repartition topic %q has unread records, which would not be read whole: %s. Let the old version finish them while nothing "+
+					"is written to its inputs; or keep the old type as it was, under another name, and convert it with serde.Upgrade; "+
+					"or, if what the records lose is not needed, start once with OnStoreChange = RebuildStore", topic, strings.Join(lost, "; "))
+			}
+		}
+		if a.fields[topic] = all[topic]; len(all[topic]) == 0 {
+			delete(a.fields, topic)
+		}
+	}
+	return nil
+}
+
+// hasUnread reports whether a topic has records after the committed offsets. Offsets alone would count transaction markers.
+func (a *App) hasUnread(ctx context.Context, name string, topic link.Topic) (bool, error) {
+	parts := make([]link.Partition, topic.Partitions)
+	for i := range parts {
+		parts[i] = link.Partition{Topic: name, Num: int32(i)}
+	}
+	ends, err := a.cluster.Settled(ctx, parts, nil)
+	if err != nil {
+		return false, err
+	}
+	committed, err := a.cluster.Committed(ctx, parts)
+	if err != nil {
+		return false, err
+	}
+	ranges, err := a.cluster.Ranges(ctx, parts)
+	if err != nil {
+		return false, err
+	}
+	for _, p := range parts {
+		rest := link.Range{Start: max(ranges[p].Start, committed[p].Offset), End: ends[p].Offset}
+		if rest.Start >= rest.End {
+			continue
+		}
+		if last, err := link.Last(ctx, a.cluster, p, topic.ID, rest); err != nil || last != nil {
+			return last != nil, err
+		}
+	}
+	return false, nil
 }
 
 // zonedTime matches a time in JSON that is not in UTC.

@@ -89,7 +89,7 @@ func (w *watcher) look(ctx context.Context) error {
 	}
 	w.keep(known, s)
 	now := topics.NewSet(a.plan, s, known)
-	now.Limits = topics.Limits(ctx, a.cluster, a.plan, a.log)
+	now.Limits = topics.LimitsOf(ctx, a.cluster, a.plan, a.cfg.Policies, a.log)
 	w.tell(known, now)
 	a.adopt(ctx, now)
 	a.publishLayout(ctx)

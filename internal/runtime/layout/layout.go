@@ -24,7 +24,7 @@ type Layout struct {
 	Stores    []Store           `json:"stores"`
 	Internals []plan.Internal   `json:"internals"`
 	Groups    [][]string        `json:"groups"` // of sources whose records meet in a store
-	// Fields has, by changelog, the encodings that its rows may be written with.
+	// Fields has, by changelog or repartition topic, the encodings that its records may be written with.
 	Fields map[string][]plan.EncodingDescription `json:"fields,omitempty"`
 
 	// Rescaled are the inputs of stores that were rescaled since the last start.

@@ -25,7 +25,7 @@ func (s *survey) adopt(ctx context.Context, h *link.Holder) error {
 		return err
 	}
 	maps.Copy(s.topics, made.Found)
-	topics.Limits(ctx, s.Cluster, s.Plan, s.Log) // which tells the link
+	topics.LimitsOf(ctx, s.Cluster, s.Plan, plan.Policies{}, s.Log) // which tells the link
 	for _, st := range s.stores {
 		if !st.copied {
 			continue

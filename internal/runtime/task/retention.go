@@ -5,6 +5,7 @@ package task
 import (
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -13,20 +14,53 @@ import (
 // ErrExpiredResult says that a result is older than the retention of its topic, which could delete it before anyone reads it.
 var ErrExpiredResult = errors.New("a result is older than the retention of its topic, which would delete it at once")
 
+// A Retention is how long after its timestamp a topic keeps a record.
+type Retention struct {
+	Ms      int64
+	Assumed bool // the topic's configs could not be read
+}
+
+// Unlimited is the Ms of a topic that does not delete records by their timestamps.
+const Unlimited = math.MaxInt64
+
+// RetentionOf returns the retention of a topic. Unless it may wait for the cluster, that may not be known.
+type RetentionOf = func(topic string, wait bool) (r Retention, known bool, err error)
+
+// leastRetentionMs is the age up to which a record is written without waiting for the retention of its topic.
+const leastRetentionMs = 60_000
+
 // output opens a way that fails at a record older than its topic's retention. No policy applies: the topic is at fault, not the record.
 func (t *Task) output(outputs SinkOutputs, to Way) plan.Output {
 	out := outputs.OutputOf(to)
-	retention, ok := t.cfg.Retentions[to.Topic]
-	if !ok {
+	if t.cfg.Retention == nil {
 		return out
 	}
-	retentionMs := retention.Milliseconds()
+	retention, known, _ := t.cfg.Retention(to.Topic, false) // only waiting can fail
+	if !known {
+		retention.Ms = leastRetentionMs
+	} else if retention.Ms == Unlimited {
+		return out
+	}
 	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
-		if timestamp < t.now-retentionMs {
-			return fmt.Errorf("%w: its time is %s, and topic %q keeps records for %s. Give the topic a longer retention.ms, or -1, or "+
-				"message.timestamp.type=LogAppendTime; --write-expired-results (Config.WriteExpiredResults) writes it as it is",
-				ErrExpiredResult, time.UnixMilli(timestamp).UTC().Format(time.RFC3339), to.Topic, retention)
+		if !known && t.now-timestamp > retention.Ms {
+			found, _, err := t.cfg.Retention(to.Topic, true)
+			if err != nil {
+				return fmt.Errorf("read the retention of topic %q: %w", to.Topic, err)
+			}
+			retention, known = found, true
+		}
+		if t.now-timestamp > retention.Ms {
+			return retention.expired(to.Topic, timestamp)
 		}
 		return out(key, value, timestamp, headers)
 	}
+}
+
+func (r Retention) expired(topic string, timestamp int64) error {
+	keeps, cure := "keeps", "Give the topic a longer retention.ms, or -1, or message.timestamp.type=LogAppendTime"
+	if r.Assumed {
+		keeps, cure = "has configs that the user may not see, so it is taken to keep", "Grant DescribeConfigs on the topic"
+	}
+	return fmt.Errorf("%w: its time is %s, and topic %q %s records for %s. %s; --write-expired-results (Config.WriteExpiredResults) writes it as it is",
+		ErrExpiredResult, time.UnixMilli(timestamp).UTC().Format(time.RFC3339), topic, keeps, time.Duration(r.Ms)*time.Millisecond, cure)
 }

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
@@ -170,8 +169,8 @@ type Config struct {
 
 	// MaxAhead is how far, in ms, the time of a record may be ahead of the time of day. 0: any.
 	MaxAhead int64
-	// Retentions are those of the output topics that delete records by their timestamps.
-	Retentions map[string]time.Duration
+	// Retention gives those of the topics that the task writes. Nil: results of any age are written.
+	Retention RetentionOf
 
 	// Times gets the time that records take in each step. Nil: no record is timed.
 	Times *StepTimes

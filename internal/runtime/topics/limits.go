@@ -5,41 +5,67 @@ package topics
 import (
 	"context"
 	"log/slog"
-	"maps"
-	"math"
 	"slices"
 	"strconv"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/task"
 )
 
-// Limits asks how large records may be in the topics that are written, so that a
-// record that is larger is known before anything of it is sent: a failure that comes
-// back from the broker would end the whole application.
-func Limits(ctx context.Context, c link.Cluster, p *plan.Plan, log *slog.Logger) map[string]int {
-	topics := map[string]bool{}
+const (
+	maxMessageBytes = "max.message.bytes"
+	fromArrival     = "retention.from.arrival" // of the bundled broker
+)
+
+// Limits are the bounds on the records of the topics that are written. A topic whose configs are not known has no entry.
+type Limits struct {
+	// Bytes has the largest size. A record is checked before it is sent, because a failure that comes back from the broker
+	// would end the whole application.
+	Bytes map[string]int
+	// Ages has the age at which a topic deletes a record by its timestamp.
+	Ages map[string]task.Retention
+}
+
+// LimitsOf returns the limits of the topics that a plan writes by name.
+func LimitsOf(ctx context.Context, c link.Cluster, p *plan.Plan, policies plan.Policies, log *slog.Logger) Limits {
+	names := p.Written(policies)
+	var internal []string
 	for _, s := range p.Subs {
 		for _, n := range s.Nodes {
-			if n.Kind == plan.Sink && n.Topic != "" {
-				topics[n.Topic] = true
+			if n.Kind == plan.Sink && n.Internal {
+				internal = append(internal, n.Topic)
 			}
 		}
 		for _, st := range s.Stores {
-			topics[p.Changelog(st.Name)] = true
+			internal = append(internal, p.Changelog(st.Name))
 		}
 	}
-	const key = "max.message.bytes"
-	configs, err := c.TopicConfigs(ctx, slices.Sorted(maps.Keys(topics)), []string{key})
+	limits, err := describeLimits(ctx, c, slices.Compact(slices.Sorted(slices.Values(append(names, internal...)))))
 	if err != nil {
-		log.Debug("how large records of topics may be is not known", "err", err)
+		log.Debug("the limits of topics are not known", "err", err)
 	}
-	limits := map[string]int{}
-	for topic, config := range configs {
-		if n, err := strconv.ParseInt(config[key], 10, 32); err == nil {
-			limits[topic] = int(n)
-			c.Limit(topic, int32(min(n, math.MaxInt32)))
-		}
+	for _, name := range internal { // SetUp sees to their retention
+		limits.Ages[name] = task.Retention{Ms: task.Unlimited}
+	}
+	for name, bytes := range limits.Bytes {
+		c.Limit(name, int32(bytes))
 	}
 	return limits
+}
+
+func describeLimits(ctx context.Context, c link.Cluster, names []string) (Limits, error) {
+	limits := Limits{map[string]int{}, map[string]task.Retention{}}
+	configs, err := c.TopicConfigs(ctx, names, []string{maxMessageBytes, cleanupPolicy, retentionMs, timestampType, fromArrival})
+	for name, config := range configs {
+		if n, err := strconv.ParseInt(config[maxMessageBytes], 10, 32); err == nil {
+			limits.Bytes[name] = int(n)
+		}
+		ms, deletes := retentionLimit(config, retentionMs)
+		if !deletes || config[timestampType] == "LogAppendTime" || config[fromArrival] == "true" {
+			ms = task.Unlimited
+		}
+		limits.Ages[name] = task.Retention{Ms: ms}
+	}
+	return limits, err
 }

@@ -4,9 +4,12 @@ package topics
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -21,15 +24,21 @@ func AwaitOutputs(ctx context.Context, c link.Cluster, p *plan.Plan, policies pl
 		return err
 	}
 	missing := without(names, found)
+	tables := slices.DeleteFunc(p.TableTopics(), func(name string) bool { return !slices.Contains(missing, name) })
+	// Brokers check the permission before they look for a topic. If it were created first, the next start would accept it.
+	for _, name := range tables {
+		if err := c.SetTopicConfigs(ctx, name, TableConfigs()); errors.Is(err, kerr.TopicAuthorizationFailed) {
+			return &Error{fmt.Errorf("topic %q does not exist, and if the brokers created it on demand, their default retention would delete the rows of its table: "+
+				"create it (millrace topics create %s --config %s=compact, or with a retention if rows may expire), or grant AlterConfigs on it: %w", name, name, cleanupPolicy, err)}
+		}
+	}
 	if err := awaitCreation(ctx, c, missing, log); err != nil {
 		return err
 	}
-	for _, name := range p.TableTopics() {
-		if !slices.Contains(missing, name) {
-			continue
-		}
+	for _, name := range tables {
 		if err := c.SetTopicConfigs(ctx, name, TableConfigs()); err != nil {
-			log.Warn("the brokers have created the topic of a table on demand, and it keeps their default retention: set its cleanup.policy=compact", "topic", name, "err", err)
+			return &Error{fmt.Errorf("the brokers have created topic %q on demand, and their default retention would delete the rows of its table: "+
+				"compact it (millrace configs alter topic %s --set %s=compact), or start again if rows may expire: %w", name, name, cleanupPolicy, err)}
 		}
 	}
 	return nil

@@ -4,33 +4,61 @@ package topics
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/task"
 )
+
+// defaultRetention is that of Apache Kafka.
+const defaultRetention = 7 * 24 * time.Hour
 
 // TableConfigs returns the configs of a topic that is created for a table. It keeps the last record of each key for good, and
 // the others for Kafka's default retention: consumers that read it as a stream, or join a backlog with it, need those.
 func TableConfigs() map[string]string {
-	const week = 7 * 24 * time.Hour
-	return map[string]string{cleanupPolicy: "compact", "min.compaction.lag.ms": strconv.FormatInt(week.Milliseconds(), 10)}
+	return map[string]string{cleanupPolicy: "compact", "min.compaction.lag.ms": strconv.FormatInt(defaultRetention.Milliseconds(), 10)}
 }
 
 // retention returns the config, as name=value, by which a topic deletes records; "" if it deletes none, or that is not known.
 func retention(configs map[string]string) string {
-	if policy := configs[cleanupPolicy]; policy != "" && !strings.Contains(policy, "delete") {
-		return ""
-	}
 	for _, name := range []string{retentionMs, retentionBytes} {
-		if limit, err := strconv.ParseInt(configs[name], 10, 64); err == nil && limit >= 0 {
+		if _, deletes := retentionLimit(configs, name); deletes {
 			return name + "=" + configs[name]
 		}
 	}
 	return ""
+}
+
+// retentionLimit returns the value of retention.ms or retention.bytes, and whether a topic deletes records by it.
+func retentionLimit(configs map[string]string, name string) (limit int64, deletes bool) {
+	policy := configs[cleanupPolicy]
+	limit, err := strconv.ParseInt(configs[name], 10, 64)
+	return limit, err == nil && limit >= 0 && (policy == "" || strings.Contains(policy, "delete"))
+}
+
+// RetentionOf returns the retention of an output topic that [Limits] lacks. Brokers that create topics on demand create it
+// first. Where the user may not see its configs, it is taken to have Kafka's default.
+func RetentionOf(ctx context.Context, c link.Cluster, name string, log *slog.Logger) (task.Retention, error) {
+	err := awaitCreation(ctx, c, []string{name}, log)
+	if _, missing := errors.AsType[*Error](err); missing || errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return task.Retention{Ms: task.Unlimited}, nil // the write fails, and reports why
+	}
+	if err != nil {
+		return task.Retention{}, err
+	}
+	limits, err := describeLimits(ctx, c, []string{name})
+	if known, ok := limits.Ages[name]; ok || err != nil {
+		return known, err
+	}
+	return task.Retention{Ms: defaultRetention.Milliseconds(), Assumed: true}, nil
 }
 
 // checkGlobals finds global tables whose topics delete rows. Such a topic is the only durable copy of its table.

@@ -19,7 +19,7 @@ type Set struct {
 	Globals  map[string]bool       // topics of global tables
 	Internal map[string]bool       // repartition topics
 	Resets   map[string]plan.Reset // of source topics, where it is not the start
-	Limits   map[string]int        // of records, in bytes, where it is not the default
+	Limits   Limits
 	Tasks    map[*plan.Sub]Tasks
 	// Base is how many partitions the sources that are named had at the start. A task
 	// begins when it has its partitions of those; what has come since comes as it comes.

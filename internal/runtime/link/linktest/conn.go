@@ -134,6 +134,9 @@ func (k *conn) TopicConfig(ctx context.Context, name, key string) (v string, err
 func (k *conn) SetTopicConfigs(ctx context.Context, name string, configs map[string]string) error {
 	return k.do(ctx, "config", link.Partition{}, func() {
 		t := k.c.topics[name]
+		if t == nil {
+			return
+		}
 		t.configs = maps.Clone(t.configs)
 		if t.configs == nil {
 			t.configs = map[string]string{}
