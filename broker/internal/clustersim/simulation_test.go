@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -203,6 +204,26 @@ func TestARemovedControllerMayStopAtAnyMoment(t *testing.T) {
 		removed.node = nil
 		if !w.runUntil(3*session, func() bool { return w.voters() == 1 }) {
 			w.fail("the two that stay have no controller")
+		}
+	}
+}
+
+// Followers send each other nothing, so one that has seen a broker refuse a connection does not hear of its return.
+func TestANewControllerFencesNoBrokerThatHasRefusedAConnectionEarlier(t *testing.T) {
+	for seed := range uint64(20) {
+		w := newWorld(t, seed, 3)
+		w.form()
+		controller := w.brokers[0]
+		for i, p := range w.brokers[1:] {
+			p.node.Refused(p.clock(), w.brokers[2-i].addr)
+		}
+		w.run(session)
+		controller.phase = control.Draining
+		fenced := func() bool {
+			return slices.ContainsFunc(w.brokers[1:], func(p *process) bool { b, _ := w.image.Broker(p.id); return b.Fenced })
+		}
+		if w.runUntil(session, fenced) {
+			w.fail("a broker that runs is fenced")
 		}
 	}
 }

@@ -225,12 +225,12 @@ func (n *Node) follow(now time.Time, leader uint64) {
 	}
 	n.log.Info("this broker is the controller", "term", n.term)
 	n.controller = control.New(n.cfg.Control, now)
-	for directory, p := range n.peers {
-		if p.dead {
-			n.controller.SilentSince(directory, time.Time{})
-		} else if directory == n.previous { // only a leader has to talk to the others
-			n.controller.SilentSince(directory, p.heard)
-		}
+	// Only a leader has to talk to the others, so of no other broker is the last news recent: one that has refused a
+	// connection may be back. If it is not, it refuses this controller's first message.
+	if p := n.peers[n.previous]; p != nil && p.dead {
+		n.controller.SilentSince(n.previous, time.Time{})
+	} else if p != nil {
+		n.controller.SilentSince(n.previous, p.heard)
 	}
 	n.previous = raft.None
 }
