@@ -99,7 +99,7 @@ func (b *bench) recovery(ctx context.Context, w workload, s side, r *report) (er
 	go func() { sent <- pace(ctx, client, w.input, rate, math.MaxInt, stop) }()
 	due := func(at time.Time) int { return keys + int(at.Sub(begin).Seconds()*float64(rate)) }
 	x := recovered{side: s.name, on: s.on, standbys: w.standbys, keys: keys, rate: rate}
-	x.took, x.silent, err = t.killed(ctx, both[0], before, due)
+	x.took, x.silent, err = t.killed(ctx, both[0].program.cmd.Process.Kill, before, due)
 	close(stop)
 	if err = errors.Join(err, t.await(ctx, keys+<-sent)); err != nil {
 		return err
@@ -224,7 +224,7 @@ func (t *tally) poll(ctx context.Context, done func(total int) bool) error {
 
 // killed kills an instance after a while, and returns how long results were late then and for how long a partition had
 // none. due tells how many there should be at a time.
-func (t *tally) killed(ctx context.Context, victim *contender, after time.Duration, due func(time.Time) int) (took, silent time.Duration, err error) {
+func (t *tally) killed(ctx context.Context, kill func() error, after time.Duration, due func(time.Time) int) (took, silent time.Duration, err error) {
 	begin := time.Now()
 	if err := t.poll(ctx, func(int) bool { return time.Since(begin) > after }); err != nil {
 		return 0, 0, err
@@ -233,7 +233,7 @@ func (t *tally) killed(ctx context.Context, victim *contender, after time.Durati
 	clear(t.silent)
 	t.mu.Unlock()
 	at := time.Now()
-	if err := victim.program.cmd.Process.Kill(); err != nil {
+	if err := kill(); err != nil {
 		return 0, 0, fmt.Errorf("kill an instance: %w", err)
 	}
 	late := at // when results were late last; a quick recovery may have none

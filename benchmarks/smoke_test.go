@@ -4,13 +4,18 @@ package main
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/benchmarks/internal/app"
 	"github.com/millrace/millrace/benchmarks/nexmark/queries"
@@ -189,6 +194,36 @@ func TestNexmarkWaitsForRepartitionTopicsAndGoesOnAfterAWrongOutput(t *testing.T
 }
 
 func TestRecoveryIsMeasuredFromTheKill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const every, outage = 100 * time.Millisecond, 6 * time.Second
+		ctx, cancel := context.WithCancel(t.Context())
+		results, begin := newTally(), time.Now()
+		due := func(at time.Time) int { return int(at.Sub(begin) / every) }
+		killed := make(chan struct{}, 1)
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		defer cancel()
+		wg.Go(func() {
+			for n := 0; ctx.Err() == nil; time.Sleep(every) {
+				select {
+				case <-killed:
+					time.Sleep(outage)
+				default:
+				}
+				for ; n < due(time.Now()); n++ {
+					r := &kgo.Record{Value: binary.BigEndian.AppendUint64(nil, uint64(n+1))}
+					results.add(kgo.Fetches{{Topics: []kgo.FetchTopic{{Partitions: []kgo.FetchPartition{{Records: []*kgo.Record{r}}}}}}})
+				}
+			}
+		})
+		took, silent, err := results.killed(ctx, func() error { killed <- struct{}{}; return nil }, steady, due)
+		if err != nil || silent != outage+every || (took-outage).Abs() > every+askEvery {
+			t.Errorf("after an outage of %v: late for %v, silent for %v, error %v", outage, took, silent, err)
+		}
+	})
+}
+
+func TestRecoveryFromAKillCountsEachRecordOnce(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for the end of a session")
 	}
@@ -200,7 +235,7 @@ func TestRecoveryIsMeasuredFromTheKill(t *testing.T) {
 	if err := b.recovery(ctx, w, guarantees()[0], r); err != nil {
 		t.Fatal(err)
 	}
-	if x := r.recovered[0]; x.silent < recoverySession/3 || x.took < x.silent/2 {
+	if x := r.recovered[0]; x.silent <= 0 || x.took <= 0 {
 		t.Errorf("recovered = %+v", x)
 	}
 }

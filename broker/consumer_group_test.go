@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // tracker notes which consumer has which partitions of a topic, by what the
@@ -66,7 +67,7 @@ func (tr *tracker) changed() {
 // await waits until each of names has so many partitions, and nobody else any.
 func (tr *tracker) await(t *testing.T, want map[string]int) {
 	t.Helper()
-	deadline := time.After(time.Minute)
+	deadline := time.After(testkit.Limit(time.Minute))
 	for {
 		tr.mu.Lock()
 		ok, bad := true, tr.bad

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -42,7 +43,7 @@ func transact(ctx context.Context, t testing.TB, cl *kgo.Client, topic string, c
 }
 
 func TestOnlyCommittedTransactionsAreRead(t *testing.T) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Limit(time.Minute))
 	defer cancel()
 	disk := vfs.NewMem()
 	cfg := broker.Config{FS: disk, Dir: "/d", Logger: slog.Default()}
@@ -94,7 +95,7 @@ func TestOnlyCommittedTransactionsAreRead(t *testing.T) {
 // TestOffsetsAreCommittedWithTheirTransaction copies a topic with offsets in transactions, of which some are aborted:
 // each value arrives once.
 func TestOffsetsAreCommittedWithTheirTransaction(t *testing.T) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Limit(time.Minute))
 	defer cancel()
 	b := open(t, broker.Config{})
 	if _, err := kadm.NewClient(newKgo(t, b)).CreateTopics(ctx, 2, 1, nil, "in", "out"); err != nil {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 )
@@ -31,7 +32,7 @@ type begun struct {
 func beginSnapshot(t *testing.T, at string) (b begun) {
 	t.Helper()
 	var resp *http.Response
-	for deadline := time.Now().Add(time.Minute); resp == nil; {
+	for deadline := time.Now().Add(testkit.Patience); resp == nil; {
 		r, err := http.Get(at) //nolint:noctx // of this test's own server
 		switch {
 		case err != nil || time.Now().After(deadline):
@@ -98,7 +99,7 @@ func TestSnapshotsLastAsLongAsTheirReaders(t *testing.T) {
 	}
 	until := func(what string, done func() bool) {
 		t.Helper()
-		for deadline := time.Now().Add(time.Minute); !done(); {
+		for deadline := time.Now().Add(testkit.Patience); !done(); {
 			if time.Now().After(deadline) {
 				t.Fatalf("%s: %v", what, checkpoints())
 			}

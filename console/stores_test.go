@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 )
@@ -61,7 +62,7 @@ func awaitLine(t *testing.T, lines *bufio.Scanner, text string) {
 
 func TestAThousandWatchesLeaveRoomForScans(t *testing.T) {
 	store, visit := startCounts(t)
-	client := http.Client{Timeout: 2 * time.Minute}
+	client := http.Client{Timeout: testkit.Patience}
 	var watches []*bufio.Scanner
 	for range 1000 {
 		resp, err := client.Get(store + "watch") //nolint:noctx // of this test's own server
@@ -95,7 +96,7 @@ func TestScansWaitForAPlaceUntilTheirTimeout(t *testing.T) {
 			}
 		})
 	}
-	for deadline := time.Now().Add(time.Minute); ; {
+	for deadline := time.Now().Add(testkit.Patience); ; {
 		status, text := answerOf(t, store+"rows?timeout=10ms")
 		if status == http.StatusTooManyRequests && strings.Contains(text, "100 scans are open") {
 			break

@@ -56,7 +56,7 @@ func TestVectorsUnderExactlyOnce(t *testing.T) {
 
 // playOnBroker sends each record of the script when all that follows from the one before is committed.
 func (v *vector) playOnBroker(t *testing.T, top *processor.Topology) (got []vectorOutput) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	must := func(err error) {
 		t.Helper()

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -19,6 +18,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/otel"
 	"github.com/millrace/millrace/processor"
@@ -47,7 +47,7 @@ func spans() (*tracetest.InMemoryExporter, *sdk.TracerProvider) {
 
 // The span of a consumer leads through those of the two tasks back to the producer's.
 func TestATraceGoesThroughAnApplication(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	kept, provider := spans()
 	tracer := provider.Tracer("test")

@@ -6,7 +6,6 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -59,7 +58,7 @@ func TestIntegrationConsumeTransactions(t *testing.T) {
 	k := kafkatest.Shared(t)
 	run := asShell(t, k.Addr)
 	run("millrace topics create cli-txn --partitions 1")
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(k.Addr), kgo.DefaultProduceTopic("cli-txn"), kgo.TransactionalID("cli"))
 	if err != nil {

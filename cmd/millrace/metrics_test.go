@@ -13,17 +13,17 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/monitor"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
 // get returns the code and the text of a page.
 func get(t *testing.T, url string) (code int, text string) {
 	t.Helper()
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Minute}
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: testkit.Patience}
 	resp, err := client.Get(url)
 	if err != nil {
 		t.Fatal(err)

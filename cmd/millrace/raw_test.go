@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A rawConn speaks the protocol over one connection, request by request.
@@ -22,7 +24,7 @@ type rawConn struct {
 
 func dialRaw(t *testing.T, addr string) *rawConn {
 	t.Helper()
-	nc, err := net.DialTimeout("tcp", addr, 30*time.Second)
+	nc, err := net.DialTimeout("tcp", addr, testkit.Patience)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +59,7 @@ func (c *rawConn) receive(req kmsg.Request) kmsg.Response {
 }
 
 func (c *rawConn) read(resp kmsg.Response) error {
-	_ = c.SetReadDeadline(time.Now().Add(time.Minute))
+	_ = c.SetReadDeadline(time.Now().Add(testkit.Patience))
 	var head [8]byte
 	if _, err := io.ReadFull(c, head[:]); err != nil {
 		return err

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -22,10 +23,6 @@ const (
 	pipelined   = 20_000      // requests whose answers nobody reads
 	busyFor     = time.Second // how long the others work beside them
 
-	// quickEnough is less than it takes until the broker gives slow clients up: who
-	// waits for them waits longer.
-	quickEnough = 25 * time.Second
-
 	// slowMemory bounds heap and stacks while they are there: --request-memory,
 	// the one frame that may exceed it, as much again as it grew, and little for the answers.
 	slowMemory = 320 << 20
@@ -34,7 +31,8 @@ const (
 // Clients that read nothing, send half a frame, send thousands of requests at
 // once, or frames as long as can be: the others go on, and memory is bounded.
 func TestSlowClients(t *testing.T) {
-	p := start(t, testkit.Command(t), t.TempDir(), append(slices.Clone(limitFlags), "--request-memory", "33554432")...)
+	// The broker never gives slow clients up for their time alone, so a request that waits for that fails.
+	p := start(t, testkit.Command(t), t.TempDir(), append(slices.Clone(limitFlags), "--request-memory", "33554432", "--request-timeout", testkit.Never.String())...)
 	m := &meter{t: t, p: p, url: metricsURL(t, p)}
 	run := asShell(t, p.addr)
 	run("millrace topics create t --partitions 1")
@@ -57,9 +55,6 @@ func TestSlowClients(t *testing.T) {
 	used := m.sample("with slow clients")
 	t.Logf("alone:       %v", alone)
 	t.Logf("beside them: %v", beside)
-	if worst := beside[len(beside)-1]; worst > quickEnough {
-		t.Errorf("a request took %v beside slow clients", worst)
-	}
 	if used.heap > slowMemory {
 		t.Errorf("slow clients cost %.0f bytes, at most %d are allowed", used.heap, slowMemory)
 	}
@@ -81,11 +76,13 @@ func work(t *testing.T, addr string) times {
 	defer cl.Close()
 	c := dialRaw(t, addr)
 	defer c.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+	defer cancel()
 	var took times
 	for began := time.Now(); time.Since(began) < busyFor && !t.Failed(); {
 		for _, step := range []func(){
 			func() {
-				if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr(); err != nil {
+				if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr(); err != nil {
 					t.Error(err)
 				}
 			},

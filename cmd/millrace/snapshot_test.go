@@ -17,6 +17,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
@@ -107,7 +108,7 @@ func TestSnapshotStartsANewMachine(t *testing.T) {
 	one := runVisits(t, broker, t.TempDir())
 	visit(t, one, 1) // the first has both tasks
 	two := runVisits(t, broker, t.TempDir())
-	for deadline := time.Now().Add(time.Minute); len(one.App.Progress().Tasks) != 1 || len(two.App.Progress().Tasks) != 1; {
+	for deadline := time.Now().Add(testkit.Patience); len(one.App.Progress().Tasks) != 1 || len(two.App.Progress().Tasks) != 1; {
 		if time.Now().After(deadline) {
 			t.Fatal("the instances do not share the tasks")
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/file"
 	"github.com/millrace/millrace/connect/internal/formats"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 func encoded(e encoding.Encoding, text string) string { return must(e.NewEncoder().String(text)) }
@@ -238,7 +239,7 @@ func TestTheSourceNeitherAllocatesNorMarksPerRecord(t *testing.T) {
 			out = tally{}
 			check(s.source.Read(t.Context(), s.task.Task, &out))
 		})
-		if out.records != records || allocations > records/10 && !raceDetector() || out.marks > 10 {
+		if out.records != records || allocations > records/10 && !testkit.Race() || out.marks > 10 {
 			t.Errorf("%s: %d records, %v allocations, %d marks", name, out.records, allocations, out.marks)
 		}
 	}

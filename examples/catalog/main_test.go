@@ -6,7 +6,6 @@ import (
 	"context"
 	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
 	"github.com/millrace/millrace/query"
@@ -34,7 +34,7 @@ func TestOrdersFollowTheirProduct(t *testing.T) {
 // The topics have different numbers of partitions. A query waits until a change has gone to the products and back. The
 // second run restores the state of the first.
 func TestTotalsOnTheBroker(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	must := func(err error) {
 		t.Helper()

@@ -14,16 +14,16 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/query"
 )
 
 // Who plays sees the own total grow with each throw, and then on the board.
 func TestAPlayerSeesTheOwnPointsAtOnceAndOnTheBoard(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	top, totals := topology()
 	app, err := millrace.Start(context.Background(), top, millrace.Config{Engine: processor.Config{Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}})

@@ -13,10 +13,6 @@ import (
 	"github.com/millrace/millrace/internal/testkit"
 )
 
-// closeBound is how long the program may take to end: its own bound and what a
-// busy machine adds.
-const closeBound = 45 * time.Second
-
 func TestSecondProcessOnTheSameDataIsRefused(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs processes")
@@ -39,7 +35,7 @@ func TestSecondProcessOnTheSameDataIsRefused(t *testing.T) {
 				t.Errorf("the second process does not say that %s is in use:\n%s", data, text)
 			}
 			first.signal(t, os.Interrupt)
-			first.finish(t, closeBound)
+			first.finish(t, patience)
 		})
 	}
 }
@@ -108,7 +104,7 @@ func TestSignalEndsItWhileTheBrokerIsAway(t *testing.T) {
 			return strings.Contains(p.output(t), "waiting for")
 		}, p)
 		p.signal(t, syscall.SIGTERM)
-		_ = p.wait(t, closeBound) // how it ends is its own affair, but it does
+		_ = p.wait(t, patience) // how it ends is its own affair, but it does
 	})
 	t.Run("in the middle", func(t *testing.T) {
 		t.Parallel()
@@ -119,6 +115,6 @@ func TestSignalEndsItWhileTheBrokerIsAway(t *testing.T) {
 		until(t, "some words are counted", patience, func() bool { return tr.last(t).committed().of(wordsTopic) > 0 }, p)
 		b.kill()
 		p.signal(t, syscall.SIGTERM)
-		_ = p.wait(t, closeBound)
+		_ = p.wait(t, patience)
 	})
 }

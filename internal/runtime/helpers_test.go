@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/link/linktest"
 	"github.com/millrace/millrace/internal/runtime/task/tasktest"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -87,7 +88,7 @@ func app(t *testing.T, c *linktest.Cluster, p *plan.Plan, with ...func(*runtime.
 }
 
 func closeApp(a *runtime.App) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Limit(10*time.Second))
 	defer cancel()
 	return a.Close(ctx)
 }
@@ -95,14 +96,17 @@ func closeApp(a *runtime.App) error {
 // until waits for a condition that other goroutines bring about.
 func until(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	limit := time.Now().Add(10 * time.Second)
-	tick := time.NewTicker(2 * time.Millisecond)
+	pollUntil(t, what, 2*time.Millisecond, testkit.Limit(10*time.Second), ok)
+}
+
+func pollUntil(t testing.TB, what string, every, limit time.Duration, ok func() bool) {
+	t.Helper()
+	tick := time.NewTicker(every)
 	defer tick.Stop()
-	for !ok() {
-		if time.Now().After(limit) {
-			t.Fatalf("%s: not within 10 s", what)
+	for end := time.Now().Add(limit); !ok(); <-tick.C {
+		if time.Now().After(end) {
+			t.Fatalf("%s: not within %v", what, limit)
 		}
-		<-tick.C
 	}
 }
 

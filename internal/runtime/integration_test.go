@@ -12,7 +12,9 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -202,6 +204,9 @@ func (p *process) config(with ...func(*runtime.Config)) runtime.Config {
 		Workers: 2, CommitInterval: 100 * time.Millisecond, Log: slog.New(slog.DiscardHandler),
 		Guarantee: guarantee,
 	}
+	if !testkit.Virtual() { // a test that waits for one of them fails
+		cfg.SessionTimeout, cfg.RebalanceTimeout = testkit.Never, testkit.Never
+	}
 	for _, w := range with {
 		w(&cfg)
 	}
@@ -270,21 +275,13 @@ func (b target) settled(t *testing.T, apps ...*runtime.App) func() bool {
 
 func waitFor(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	limit := time.Now().Add(30 * time.Second)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		if time.Now().After(limit) {
-			t.Fatalf("%s: not within 30 s", what)
-		}
-		<-tick.C
-	}
+	pollUntil(t, what, 5*time.Millisecond, testkit.Limit(30*time.Second), ok)
 }
 
 // through waits until a topic has so many records that are committed.
 func (b target) through(t *testing.T, topic string, total int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Limit(30*time.Second))
 	defer cancel()
 	cl := b.reader(t, topic)
 	for n := 0; n < total; {
@@ -351,12 +348,10 @@ func TestAProcessThatIsKilledComesBackAtOnce(t *testing.T) {
 			t.Fatalf("the dead process closes with %v", err)
 		}
 		d.recover(false)
-		began := time.Now()
 		second := (&process{b: b}).start(t, pl, onDisk(d))
-		waitFor(t, "the restarted process runs", func() bool { return len(second.Progress().Tasks) == 16 && second.State() == runtime.Running })
-		if took := time.Since(began); took > 10*time.Second {
-			t.Errorf("it took %s to come back, as if the session of 45 s were waited for", took)
-		}
+		waitFor(t, "the restarted process runs before the old session ends", func() bool {
+			return len(second.Progress().Tasks) == 16 && second.State() == runtime.Running
+		})
 		for k, m := range b.fill(t, name+"-in", 1_000) {
 			want[k] += m
 		}
@@ -378,68 +373,61 @@ func TestAProcessThatIsKilledComesBackAtOnce(t *testing.T) {
 
 // The broker is away for longer than a session. It gives its members another one when it is back.
 func TestTasksSurviveARestartOfTheBroker(t *testing.T) {
-	const session = 3 * time.Second
-	dir := t.TempDir()
-	open := func() *broker.Broker {
-		b, err := broker.Open(t.Context(), broker.Config{Dir: dir, GroupMinSessionTimeout: session, Logger: slog.New(slog.DiscardHandler)})
-		if err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		const session = 3 * time.Second
+		dir := t.TempDir()
+		open := func() *broker.Broker {
+			b, err := broker.Open(t.Context(), broker.Config{Dir: dir, GroupMinSessionTimeout: session, Logger: slog.New(slog.DiscardHandler)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return b
+		}
+		var now atomic.Pointer[broker.Broker]
+		now.Store(open())
+		b := target{addr: now.Load().Addr(), dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			if b := now.Load(); b != nil {
+				return b.Dial(ctx, network, address)
+			}
+			return nil, errors.New("connection refused")
+		}}
+		b.create(t, 8, "restart-in", "restart-out")
+		want := b.fill(t, "restart-in", 1000)
+		var log logBuffer
+		a := (&process{b: b}).start(t, wordcount(t, "restart"), log.into, func(cfg *runtime.Config) { cfg.SessionTimeout = session })
+		b.through(t, "restart-out", 1000)
+		waitFor(t, "settled", b.settled(t, a))
+		if err := now.Swap(nil).Close(); err != nil {
 			t.Fatal(err)
 		}
-		return b
-	}
-	now := open()
-	var mu sync.Mutex
-	b := target{addr: now.Addr(), dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-		mu.Lock()
-		defer mu.Unlock()
-		if now == nil {
-			return nil, errors.New("connection refused")
+		closed := time.Now()
+		waitFor(t, "the loss of the broker seen, and the end of the session", func() bool {
+			return a.State() == runtime.WaitingForBroker && time.Since(closed) > session
+		})
+		now.Store(open())
+		for k, n := range b.fill(t, "restart-in", 1000) {
+			want[k] += n
 		}
-		return now.Dial(ctx, network, address)
-	}}
-	b.create(t, 8, "restart-in", "restart-out")
-	want := b.fill(t, "restart-in", 1000)
-	var log logBuffer
-	a := (&process{b: b}).start(t, wordcount(t, "restart"), log.into, func(cfg *runtime.Config) { cfg.SessionTimeout = session })
-	b.through(t, "restart-out", 1000)
-	waitFor(t, "settled", b.settled(t, a))
-	mu.Lock()
-	if err := now.Close(); err != nil {
-		t.Fatal(err)
-	}
-	now = nil
-	mu.Unlock()
-	closed := time.Now()
-	waitFor(t, "the loss of the broker seen, and the end of the session", func() bool {
-		return a.State() == runtime.WaitingForBroker && time.Since(closed) > session
+		b.through(t, "restart-out", 2000)
+		waitFor(t, "running", func() bool { return a.State() == runtime.Running })
+		var restored int64
+		for _, task := range a.Progress().Tasks {
+			restored += task.Restored
+		}
+		if restored != 0 {
+			t.Errorf("%d changelog records were restored: the tasks were not kept", restored)
+		}
+		if err := closeApp(a); err != nil {
+			t.Fatal(err)
+		}
+		if diff := cmp.Diff(want, b.outputs(t, "restart-n-changelog")); diff != "" {
+			t.Errorf("changelog (-want +got):\n%s", diff)
+		}
+		if n := log.count("waiting for one"); n != 1 {
+			t.Errorf("logged %d times that it waits, want once", n)
+		}
+		if err := now.Load().Close(); err != nil {
+			t.Fatal(err)
+		}
 	})
-	mu.Lock()
-	now = open()
-	mu.Unlock()
-	for k, n := range b.fill(t, "restart-in", 1000) {
-		want[k] += n
-	}
-	b.through(t, "restart-out", 2000)
-	waitFor(t, "running", func() bool { return a.State() == runtime.Running })
-	var restored int64
-	for _, task := range a.Progress().Tasks {
-		restored += task.Restored
-	}
-	if restored != 0 {
-		t.Errorf("%d changelog records were restored: the tasks were not kept", restored)
-	}
-	if err := closeApp(a); err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(want, b.outputs(t, "restart-n-changelog")); diff != "" {
-		t.Errorf("changelog (-want +got):\n%s", diff)
-	}
-	if n := log.count("waiting for one"); n != 1 {
-		t.Errorf("logged %d times that it waits, want once", n)
-	}
-	mu.Lock()
-	defer mu.Unlock()
-	if err := now.Close(); err != nil {
-		t.Fatal(err)
-	}
 }

@@ -16,12 +16,13 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // patient waits for a condition as long as a loaded machine may need.
 func patient(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	limit := time.Now().Add(2 * time.Minute)
+	limit := time.Now().Add(testkit.Patience)
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for !ok() {

@@ -118,7 +118,7 @@ func TestSoakApplication(t *testing.T) {
 		}
 		break
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 	defer cancel()
 	if err := a.Close(ctx); err != nil {
 		t.Fatal(err)
@@ -163,7 +163,7 @@ func TestSoak(t *testing.T) {
 	if goruntime.GOOS != "linux" {
 		t.Skip("resident memory is read from /proc")
 	}
-	if testing.Short() || raced {
+	if testing.Short() || testkit.Race() {
 		t.Skip("-short, or with the race detector")
 	}
 	s := soak{limit: 64 << 20, partitions: 16, keys: 200_000, records: 600_000, slack: 32 << 20}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state/pebble"
 	"github.com/millrace/millrace/topic"
@@ -105,7 +106,7 @@ func (s *site) news(name string) (values []string) {
 
 func (s *site) until(what string, ok func() bool) {
 	s.Helper()
-	for tick, late := time.Tick(5*time.Millisecond), time.After(time.Minute); !ok(); {
+	for tick, late := time.Tick(5*time.Millisecond), time.After(testkit.Patience); !ok(); {
 		select {
 		case <-tick:
 		case <-late:

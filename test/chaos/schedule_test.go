@@ -15,9 +15,6 @@ import (
 	"github.com/millrace/millrace/internal/testkit"
 )
 
-// recovery is the time after the last fault in which all replicas must be in sync.
-const recovery = 30 * time.Second
-
 func TestNothingAcknowledgedIsLostUnderFaults(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -98,7 +95,7 @@ func (c *cluster) useNamespaces() bool {
 func (c *cluster) awaitRecovery() {
 	c.t.Helper()
 	start := time.Now()
-	c.await("all replicas to be in sync after the last fault", recovery, c.inSync)
+	c.await("all replicas to be in sync after the last fault", patience, c.inSync)
 	c.note("in sync after %v", time.Since(start).Round(time.Millisecond))
 }
 
@@ -165,7 +162,7 @@ func (s *schedule) round() {
 func (c *cluster) restartRefusers() {
 	for _, n := range c.nodes {
 		if n.mayEnd.Load() {
-			c.await(fmt.Sprint(n, " to serve"), recovery, func(ctx context.Context) error {
+			c.await(fmt.Sprint(n, " to serve"), patience, func(ctx context.Context) error {
 				n.start()
 				_, err := n.metadata(ctx)
 				return err

@@ -20,6 +20,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/registry"
 	"github.com/millrace/millrace/serde/schema"
@@ -64,7 +65,7 @@ func newWorld(t *testing.T, topics ...string) *world {
 	front := httptest.NewServer(w)
 	t.Cleanup(front.Close)
 	w.admin = must(sr.NewClient(sr.URLs(w.server.URL())))
-	w.direct = schema.NewRegistry(schema.Config{URL: w.server.URL(), Timeout: time.Minute})
+	w.direct = schema.NewRegistry(schema.Config{URL: w.server.URL(), Timeout: testkit.Patience})
 	w.registry = schema.NewRegistry(schema.Config{URL: front.URL, Timeout: time.Hour})
 	w.client = must(kgo.NewClient(kgo.SeedBrokers(w.brokers...)))
 	t.Cleanup(w.client.Close)

@@ -23,6 +23,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -226,7 +227,7 @@ func (w *shells) drained() {
 	w.t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for limit := time.Now().Add(time.Minute); time.Now().Before(limit); <-tick.C {
+	for limit := time.Now().Add(testkit.Patience); time.Now().Before(limit); <-tick.C {
 		sum := int64(0)
 		for _, pos := range w.committed() {
 			sum += pos.Offset
@@ -351,7 +352,7 @@ func TestAKillInTheMiddleOfACommitRepeatsOnlyItsRecords(t *testing.T) {
 	w.feedTo([]string{"solo"}, 50)
 	select {
 	case <-c.lostCommit:
-	case <-time.After(time.Minute):
+	case <-time.After(testkit.Patience):
 		t.Fatal("no commit a minute later")
 	}
 	w.kill(c)

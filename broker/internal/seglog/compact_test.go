@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // everything lets a compaction do all that it can.
@@ -23,7 +24,7 @@ var everything = seglog.Compaction{Limit: math.MaxInt64, TombstoneLifetime: time
 func settled(t testing.TB, l *seglog.Log) {
 	t.Helper()
 	flush(t, l)
-	for deadline := time.Now().Add(time.Minute); ; {
+	for deadline := time.Now().Add(testkit.Limit(time.Minute)); ; {
 		d, err := l.Dirt(everything, epochStart)
 		must(t, err)
 		if d.Clean+d.Cleanable >= l.Size()-l.ActiveSize() {

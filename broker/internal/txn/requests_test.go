@@ -7,11 +7,11 @@ import (
 	"log/slog"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/machine"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // emptyLogs have no records and no transactions.
@@ -26,7 +26,7 @@ func (emptyLogs) Open() []Open { return nil }
 
 // The partitions answer at the same time, each under a token of its own.
 func TestEveryPartitionAnswersAList(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	c := New(Config{Log: emptyLogs{}, Logs: emptyLogs{}, Partitions: 50, Logger: slog.New(slog.DiscardHandler)})
 	c.Start(ctx)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A compacted topic keeps its records until its policy lets them be deleted as well.
@@ -29,7 +30,7 @@ func TestRecordsOfACompactedTopicAreDeletedOnceItsPolicySaysSo(t *testing.T) {
 		if err := barrier(t, l); err != nil {
 			t.Fatal(err)
 		}
-		ctx := within(t, time.Minute)
+		ctx := within(t, testkit.Patience)
 		if err := k.DeleteRecords(ctx, map[link.Partition]int64{p: 5}); err == nil {
 			t.Error("records of a topic that is only compacted are deleted")
 		}
@@ -60,7 +61,7 @@ func TestAskingTheControllerForTopicsCreatesNone(t *testing.T) {
 		k := open(t, cfg)
 		create(t, k, there, 1, nil)
 		for range 2 {
-			if got, err := k.Uncreated(within(t, time.Minute), []string{there, absent}); err != nil || !slices.Equal(got, []string{absent}) {
+			if got, err := k.Uncreated(within(t, testkit.Patience), []string{there, absent}); err != nil || !slices.Equal(got, []string{absent}) {
 				t.Errorf("the controller lacks %q (%v), want %q", got, err, absent)
 			}
 		}

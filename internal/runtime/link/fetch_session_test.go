@@ -10,12 +10,12 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A sessionBreaker counts incremental fetches, and gives each tenth a wrong session or epoch.
@@ -81,7 +81,7 @@ func readManyPartitions(t *testing.T, sessions bool) {
 		if n := incremental.Load(); sessions && n < 20 || !sessions && n > 0 {
 			t.Errorf("%d fetches were incremental", n)
 		}
-		if err := s.Leave(within(t, time.Minute), false); err != nil {
+		if err := s.Leave(within(t, testkit.Patience), false); err != nil {
 			t.Fatal(err)
 		}
 	})

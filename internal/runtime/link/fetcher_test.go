@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
@@ -66,7 +67,7 @@ func TestAMemberWhoseOffsetIsGoneBeginsAtTheStart(t *testing.T) {
 		number(t, k, p, 0, 10)
 		s := sit(t, cfg, topic, "")
 		s.await(t, "all", func(_ int, read []plan.Raw) bool { return len(read) == 10 })
-		ctx := within(t, time.Minute)
+		ctx := within(t, testkit.Patience)
 		if err := s.Commit(ctx, map[link.Partition]link.Position{p: {Offset: 2, Epoch: -1}}); err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +95,7 @@ func TestAMemberSeeksWhatItHasRead(t *testing.T) {
 		number(t, k, p, 0, 4)
 		s := sit(t, cfg, topic, "")
 		s.wantRead(t, "0", "1", "2", "3")
-		ctx, cancel := context.WithCancel(within(t, time.Minute))
+		ctx, cancel := context.WithCancel(within(t, testkit.Patience))
 		cancel()
 		_, _ = s.Poll(ctx) // which keeps handlers out all the same
 		s.Seek(map[link.Partition]int64{p: 1})
@@ -102,7 +103,7 @@ func TestAMemberSeeksWhatItHasRead(t *testing.T) {
 		s.wantRead(t, "1", "2", "3")
 		number(t, k, p, 4, 6)
 		s.wantRead(t, "4", "5")
-		if err := s.Leave(within(t, time.Minute), false); err != nil {
+		if err := s.Leave(within(t, testkit.Patience), false); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -137,7 +138,7 @@ func TestAMemberBeginsAndGoesOnWhereItIsTold(t *testing.T) {
 			t.Errorf("offset %d was gone, want 100", at)
 		}
 		s.Seek(map[link.Partition]int64{p: 50})
-		ctx := within(t, time.Minute)
+		ctx := within(t, testkit.Patience)
 		_, err := s.Poll(ctx)
 		for err == nil {
 			s.Delivered()
@@ -146,7 +147,7 @@ func TestAMemberBeginsAndGoesOnWhereItIsTold(t *testing.T) {
 		if !errors.Is(err, nowhere) {
 			t.Errorf("it ends with %v, want %v", err, nowhere)
 		}
-		if err := s.Leave(within(t, time.Minute), false); err != nil {
+		if err := s.Leave(within(t, testkit.Patience), false); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -167,7 +168,7 @@ func TestIntegrationAMemberLeavesAbortedTransactionsOut(t *testing.T) {
 			defer cl.Close()
 			s := sit(t, cfg, topic, "")
 			var want []string
-			ctx := within(t, time.Minute)
+			ctx := within(t, testkit.Patience)
 			for i, commit := range []kgo.TransactionEndTry{
 				kgo.TryCommit, kgo.TryAbort, kgo.TryAbort, kgo.TryCommit, kgo.TryAbort, kgo.TryCommit,
 			} {
@@ -226,7 +227,7 @@ func TestAMemberOutlivesItsConnections(t *testing.T) {
 	cfg.Extra = []kgo.Opt{kgo.FetchMaxBytes(8_000), kgo.FetchMaxPartitionBytes(3_000)}
 	s := sit(t, cfg, "frail", "")
 	next := map[link.Partition]int{}
-	ctx := within(t, 2*time.Minute)
+	ctx := within(t, testkit.Patience)
 	for left := 3 * records; left > 0; {
 		batches, err := s.Poll(ctx)
 		if err != nil {
@@ -246,7 +247,7 @@ func TestAMemberOutlivesItsConnections(t *testing.T) {
 	if broken.Load() < 5 {
 		t.Errorf("%d connections were to break: the test shows nothing", broken.Load())
 	}
-	if err := s.Leave(within(t, time.Minute), false); err != nil {
+	if err := s.Leave(within(t, testkit.Patience), false); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -268,7 +269,7 @@ func TestAPartitionThatBeginsToFlowWaitsForNoOther(t *testing.T) {
 	number(t, k, full, 7, 8)
 	s.Resume(full)
 	s.wantRead(t, "7")
-	if err := s.Leave(within(t, time.Minute), false); err != nil {
+	if err := s.Leave(within(t, testkit.Patience), false); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -284,7 +285,7 @@ func TestNoHandlerRunsBeforeWhatWasPolledIsDelivered(t *testing.T) {
 		Told: func(assign.Assignment) { told <- struct{}{} },
 	}})
 	<-s.events
-	ctx := within(t, time.Minute)
+	ctx := within(t, testkit.Patience)
 	for {
 		batches, err := s.Poll(ctx)
 		if err != nil {
@@ -318,7 +319,7 @@ func TestNoHandlerRunsBeforeWhatWasPolledIsDelivered(t *testing.T) {
 	case <-ctx.Done():
 		t.Fatal("no handler runs within a minute")
 	}
-	if err := s.Leave(within(t, time.Minute), false); err != nil {
+	if err := s.Leave(within(t, testkit.Patience), false); err != nil {
 		t.Fatal(err)
 	}
 }

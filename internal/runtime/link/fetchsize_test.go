@@ -8,12 +8,12 @@ import (
 	"io"
 	"math/rand/v2"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // What compresses well is fetched in small pieces, by members and readers: no fetch
@@ -52,7 +52,7 @@ func grown(t *testing.T, cfg link.Config, k *link.Kafka) link.Topic {
 				_, _ = noise.Read(value[:grownNoise])
 				recs[i] = &kgo.Record{Topic: "grown", Partition: p, Value: value}
 			}
-			if err := cl.ProduceSync(within(t, time.Minute), recs...).FirstErr(); err != nil {
+			if err := cl.ProduceSync(within(t, testkit.Patience), recs...).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -85,7 +85,7 @@ func TestFetchesAreBoundedByWhatTheyTakeInMemory(t *testing.T) {
 	close(joined)
 	const all = grownParts * (grownBytes / grownValue / grownBatch * grownBatch)
 	polls := map[link.Partition]int{}
-	ctx := within(t, 2*time.Minute)
+	ctx := within(t, testkit.Patience)
 	for n := 0; n < all; {
 		batches, err := m.Poll(ctx)
 		if err != nil {
@@ -129,7 +129,7 @@ func TestBatchesAboveAPartitionsShareComeTogetherAsFarAsThereIsRoom(t *testing.T
 			t.Fatal(err)
 		}
 		close(joined)
-		ctx, most := within(t, time.Minute), 0
+		ctx, most := within(t, testkit.Patience), 0
 		for n := 0; n < parts*rounds; m.Delivered() {
 			batches, err := m.Poll(ctx)
 			if err != nil {
@@ -158,7 +158,7 @@ func TestReadsAreBoundedByWhatTheyTakeInMemory(t *testing.T) {
 	const all = grownBytes / grownValue / grownBatch * grownBatch
 	r := k.Read(link.Partition{Topic: "grown"}, topic.ID, 0, all)
 	for n, reads := 0, 0; ; reads++ {
-		recs, _, err := r.Next(within(t, time.Minute))
+		recs, _, err := r.Next(within(t, testkit.Patience))
 		if errors.Is(err, io.EOF) {
 			if n != all {
 				t.Errorf("%d records were read, want %d", n, all)

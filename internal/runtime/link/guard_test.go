@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // cable is a connection over a network that may be cut: what is written then waits in the kernel.
@@ -77,7 +78,7 @@ func TestWhatACutNetworkHoldsBackNeverArrives(t *testing.T) {
 	}
 	cut.Store(true)
 	send()
-	ctx := within(t, 20*time.Second)
+	ctx := within(t, testkit.Patience)
 	for _, c := range []chan struct{}{silent, dropped} {
 		select {
 		case <-c:
@@ -127,7 +128,7 @@ func TestMemberJoinsAgainWhileItCommits(t *testing.T) {
 	s.await(t, "the partition", owns(1))
 	<-s.events
 
-	ctx := within(t, 20*time.Second)
+	ctx := within(t, testkit.Patience)
 	down.Store(true)
 	done := make(chan error, 1)
 	go func() { done <- s.Commit(ctx, map[link.Partition]link.Position{{Topic: "in"}: {Offset: 0}}) }()
@@ -166,7 +167,7 @@ func TestAMemberThatIsEvictedWhileItJoinsLosesItsPartitions(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer admin.Close()
-	ctx := within(t, 20*time.Second)
+	ctx := within(t, testkit.Patience)
 	var evict atomic.Bool
 	beforeJoin := func() assign.Data {
 		if evict.Swap(false) {

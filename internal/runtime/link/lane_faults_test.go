@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // brittle is a connection that breaks after some bytes, one way or the other.
@@ -111,7 +112,7 @@ func TestALaneOutlivesItsConnections(t *testing.T) {
 						t.Fatalf("partition %d has %s as its record %d, want %s", num, rec.Value, i, want)
 					}
 				}
-				ends, err := all.Ends(within(t, time.Minute), []link.Partition{{Topic: "worn", Num: num}})
+				ends, err := all.Ends(within(t, testkit.Patience), []link.Partition{{Topic: "worn", Num: num}})
 				if err != nil || ends[link.Partition{Topic: "worn", Num: num}].Offset != records/3 {
 					t.Errorf("partition %d ends at %v (%v), want %d", num, ends, err, records/3)
 				}
@@ -137,7 +138,7 @@ func keyOf(t *testing.T, num, of int32) []byte {
 
 func topicID(t *testing.T, k *link.Kafka, name string) [16]byte {
 	t.Helper()
-	found, err := k.Topics(within(t, time.Minute), name)
+	found, err := k.Topics(within(t, testkit.Patience), name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +166,7 @@ func TestRecordsWithoutAKeyGoEverywhere(t *testing.T) {
 	for num := range int32(4) {
 		parts = append(parts, link.Partition{Topic: "spread", Num: num})
 	}
-	ends, err := k.Ends(within(t, time.Minute), parts)
+	ends, err := k.Ends(within(t, testkit.Patience), parts)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -326,7 +327,7 @@ func TestTheEndOfAKeyMayNotCount(t *testing.T) {
 		}
 		for num, n := range want {
 			p := link.Partition{Topic: topic, Num: int32(num)}
-			if ends, err := k.Ends(within(t, time.Minute), []link.Partition{p}); err != nil || ends[p].Offset != n {
+			if ends, err := k.Ends(within(t, testkit.Patience), []link.Partition{p}); err != nil || ends[p].Offset != n {
 				t.Errorf("%v has %d records (%v), want %d", p, ends[p].Offset, err, n)
 			}
 		}

@@ -13,7 +13,9 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -92,7 +94,7 @@ func within(t *testing.T, d time.Duration) context.Context {
 
 func create(t *testing.T, k *link.Kafka, name string, partitions int32, configs map[string]string) link.Topic {
 	t.Helper()
-	ctx := within(t, 10*time.Second)
+	ctx := within(t, testkit.Limit(10*time.Second))
 	nt := []link.NewTopic{{Name: name, Partitions: partitions, Replication: -1, Configs: configs}}
 	for range 2 { // a topic that exists is no error
 		if err := k.CreateTopics(ctx, nt); err != nil {
@@ -120,7 +122,7 @@ func barrier(t *testing.T, l link.Lane) error {
 	select {
 	case err := <-done:
 		return err
-	case <-within(t, 20*time.Second).Done():
+	case <-within(t, testkit.Limit(20*time.Second)).Done():
 		t.Fatal("the barrier is not reached within 20 s")
 		return nil
 	}
@@ -130,7 +132,7 @@ func read(t *testing.T, r link.Reader) ([]plan.Raw, link.Position) {
 	t.Helper()
 	var all []plan.Raw
 	for {
-		recs, next, err := r.Next(within(t, 10*time.Second))
+		recs, next, err := r.Next(within(t, testkit.Patience))
 		if errors.Is(err, io.EOF) {
 			return all, next
 		}
@@ -185,7 +187,7 @@ func TestWhatALaneAppendsAReaderReads(t *testing.T) {
 			t.Errorf("last acknowledged offset %d, want %d", last, len(want)-1)
 		}
 		p := link.Partition{Topic: topic, Num: 1}
-		ranges, err := k.Ranges(within(t, 10*time.Second), []link.Partition{p, {Topic: topic, Num: 0}})
+		ranges, err := k.Ranges(within(t, testkit.Patience), []link.Partition{p, {Topic: topic, Num: 0}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -205,7 +207,7 @@ func TestWhatALaneAppendsAReaderReads(t *testing.T) {
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("records (-want +got):\n%s", diff)
 		}
-		end, err := k.EpochEnd(within(t, 10*time.Second), p, next.Epoch)
+		end, err := k.EpochEnd(within(t, testkit.Patience), p, next.Epoch)
 		if err != nil || end.Offset != int64(len(want)) {
 			t.Errorf("end of epoch %d: %v, %v; want %d", next.Epoch, end, err, len(want))
 		}
@@ -226,7 +228,7 @@ func TestAReaderTellsOfRecordsThatAreDeleted(t *testing.T) {
 		if err := barrier(t, l); err != nil {
 			t.Fatal(err)
 		}
-		ctx := within(t, 10*time.Second)
+		ctx := within(t, testkit.Patience)
 		if err := k.DeleteRecords(ctx, map[link.Partition]int64{p: 6}); err != nil {
 			t.Fatal(err)
 		}
@@ -252,7 +254,7 @@ func TestIntegrationAReaderEndsBehindMarkersOfTransactions(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	ctx := within(t, 20*time.Second)
+	ctx := within(t, testkit.Patience)
 	for _, commit := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort} {
 		if err := cl.BeginTransaction(); err != nil {
 			t.Fatal(err)
@@ -296,6 +298,9 @@ func sit(t *testing.T, cfg link.Config, topic, instance string) *seat {
 func sitting(t *testing.T, cfg link.Config, mc link.MemberConfig) *seat {
 	t.Helper()
 	s := &seat{k: open(t, cfg), events: make(chan string, 100), owned: map[link.Partition]bool{}}
+	if !testkit.Virtual() && mc.SessionTimeout == 0 && mc.RebalanceTimeout == 0 { // a test that waits for one of them fails
+		mc.SessionTimeout, mc.RebalanceTimeout = testkit.Never, testkit.Never
+	}
 	joined := make(chan struct{})
 	mc.Assigned = func(parts []link.Partition) {
 		<-joined
@@ -328,7 +333,7 @@ func (s *seat) set(parts []link.Partition, on bool) {
 // await polls until ok, which looks at what the member owns and has read.
 func (s *seat) await(t *testing.T, what string, ok func(owned int, read []plan.Raw) bool) {
 	t.Helper()
-	ctx := within(t, 20*time.Second)
+	ctx := within(t, testkit.Limit(20*time.Second))
 	var all []plan.Raw
 	for {
 		poll, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
@@ -348,7 +353,7 @@ func (s *seat) await(t *testing.T, what string, ok func(owned int, read []plan.R
 			return
 		}
 		if ctx.Err() != nil {
-			t.Fatalf("%s: not within 20 s", what)
+			t.Fatalf("%s: not in time", what)
 		}
 	}
 }
@@ -376,7 +381,7 @@ func TestMembersReadCommitAndLeave(t *testing.T) {
 		var seen []plan.Raw
 		first.await(t, "records", func(owned int, read []plan.Raw) bool { seen = read; return owned == 4 && len(read) == 5 })
 		p := link.Partition{Topic: topic, Num: 2}
-		ctx := within(t, 20*time.Second)
+		ctx := within(t, testkit.Patience)
 		offsets := map[link.Partition]link.Position{p: {Offset: 3, Epoch: seen[2].Epoch}, {Topic: topic, Num: 99}: {Offset: 1}}
 		if err := first.Commit(ctx, offsets); err != nil {
 			t.Fatal(err)
@@ -385,7 +390,6 @@ func TestMembersReadCommitAndLeave(t *testing.T) {
 		if err != nil || len(got) != 1 || got[p].Offset != 3 {
 			t.Errorf("committed %v (%v), want offset 3 of %s alone", got, err, p)
 		}
-		began := time.Now()
 		if err := first.Leave(ctx, false); err != nil {
 			t.Fatal(err)
 		}
@@ -393,12 +397,9 @@ func TestMembersReadCommitAndLeave(t *testing.T) {
 			t.Fatal(err)
 		}
 		second := sit(t, cfg, topic, "static-2")
-		second.await(t, "partitions of the member that left", func(owned int, read []plan.Raw) bool {
+		second.await(t, "partitions of the member that left, before its session ends", func(owned int, read []plan.Raw) bool {
 			return owned == 4 && len(read) == 2 && read[0].Offset == 3
 		})
-		if took := time.Since(began); took > 10*time.Second {
-			t.Errorf("it took %s, as if the session of 45 s were waited for", took)
-		}
 		if err := second.Leave(ctx, true); err != nil {
 			t.Fatal(err)
 		}
@@ -411,32 +412,34 @@ func TestMembersReadCommitAndLeave(t *testing.T) {
 }
 
 func TestPausedPartitionsBringNothing(t *testing.T) {
-	cfg := bundled(t)
-	k := open(t, cfg)
-	create(t, k, "paused", 1, nil)
-	s := sit(t, cfg, "paused", "")
-	s.await(t, "partition", owns(1))
-	p := link.Partition{Topic: "paused"}
-	s.Pause(p)
-	l, d := k.Lane(), link.NewDest("paused", 0)
-	if err := l.Append(d, nil, []byte("v"), 1, nil); err != nil {
-		t.Fatal(err)
-	}
-	if err := barrier(t, l); err != nil {
-		t.Fatal(err)
-	}
-	poll, cancel := context.WithTimeout(t.Context(), 700*time.Millisecond)
-	defer cancel()
-	for poll.Err() == nil {
-		if batches, err := s.Poll(poll); len(batches) > 0 || err != nil && !errors.Is(err, context.DeadlineExceeded) {
-			t.Fatalf("a paused partition brought %d batches, %v", len(batches), err)
+	synctest.Test(t, func(t *testing.T) {
+		cfg := bundled(t)
+		k := open(t, cfg)
+		create(t, k, "paused", 1, nil)
+		s := sit(t, cfg, "paused", "")
+		s.await(t, "partition", owns(1))
+		p := link.Partition{Topic: "paused"}
+		s.Pause(p)
+		l, d := k.Lane(), link.NewDest("paused", 0)
+		if err := l.Append(d, nil, []byte("v"), 1, nil); err != nil {
+			t.Fatal(err)
 		}
-	}
-	s.Resume(p)
-	s.await(t, "the record", func(_ int, read []plan.Raw) bool { return len(read) == 1 })
-	if err := s.Leave(within(t, 10*time.Second), false); err != nil {
-		t.Fatal(err)
-	}
+		if err := barrier(t, l); err != nil {
+			t.Fatal(err)
+		}
+		poll, cancel := context.WithTimeout(t.Context(), 700*time.Millisecond)
+		defer cancel()
+		for poll.Err() == nil {
+			if batches, err := s.Poll(poll); len(batches) > 0 || err != nil && !errors.Is(err, context.DeadlineExceeded) {
+				t.Fatalf("a paused partition brought %d batches, %v", len(batches), err)
+			}
+		}
+		s.Resume(p)
+		s.await(t, "the record", func(_ int, read []plan.Raw) bool { return len(read) == 1 })
+		if err := s.Leave(within(t, testkit.Patience), false); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 func TestAFailureOfALaneStays(t *testing.T) {
@@ -458,30 +461,30 @@ func TestAFailureOfALaneStays(t *testing.T) {
 	}
 }
 
-// refusing is the address of nobody, over real TCP.
-func refusing(t *testing.T) string {
-	t.Helper()
-	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
+// refusing dials an address at which nothing listens.
+func refusing(context.Context, string, string) (net.Conn, error) {
+	return nil, &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 }
 
 func TestABrokerThatRefusesIsWaitedFor(t *testing.T) {
-	var away, back atomic.Int32
-	k := open(t, link.Config{Brokers: []string{refusing(t)}, Group: "g", OnAway: func(cause error) {
+	var dials, away, back atomic.Int32
+	ctx, cancel := context.WithCancel(within(t, testkit.Patience))
+	defer cancel()
+	dial := func(dialing context.Context, network, address string) (net.Conn, error) {
+		if away.Load() > 0 && dials.Add(1) > 2 { // two more were refused
+			cancel()
+		}
+		return (&net.Dialer{}).DialContext(dialing, network, address)
+	}
+	k := open(t, link.Config{Brokers: []string{testkit.FreeAddr(t)}, Group: "g", Dialer: dial, OnAway: func(cause error) {
 		if cause != nil {
 			away.Add(1)
 		} else {
 			back.Add(1)
 		}
 	}})
-	ctx, cancel := context.WithTimeout(t.Context(), 700*time.Millisecond)
-	defer cancel()
-	if _, err := k.ID(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("ID answers %v, want that the deadline was exceeded", err)
+	if _, err := k.ID(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("ID answers %v, want that it has waited until it was canceled", err)
 	}
 	if away.Load() != 1 || back.Load() != 0 {
 		t.Errorf("told %d times that brokers are away and %d times that they are back, want 1 and 0", away.Load(), back.Load())
@@ -490,7 +493,7 @@ func TestABrokerThatRefusesIsWaitedFor(t *testing.T) {
 
 // The client looks for leaders and coordinators a few times only, within a second.
 func TestQuestionsToLeadersWaitToo(t *testing.T) {
-	k := open(t, link.Config{Brokers: []string{refusing(t)}, Group: "g"})
+	var k *link.Kafka
 	parts := []link.Partition{{Topic: "t", Num: 0}}
 	for name, ask := range map[string]func(context.Context) error{
 		"ends":      func(ctx context.Context) error { _, err := k.Ends(ctx, parts); return err },
@@ -502,42 +505,42 @@ func TestQuestionsToLeadersWaitToo(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-			defer cancel()
-			if err := ask(ctx); !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("the answer is %v, want that the deadline was exceeded", err)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				k = open(t, link.Config{Brokers: []string{"b:1"}, Dialer: refusing, Group: "g"})
+				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+				defer cancel()
+				if err := ask(ctx); !errors.Is(err, context.DeadlineExceeded) {
+					t.Errorf("the answer is %v, want that the deadline was exceeded", err)
+				}
+			})
 		})
 	}
 }
 
 func TestALaneHoldsAppendsBackWhileTooMuchIsOnItsWay(t *testing.T) {
-	k := open(t, link.Config{Brokers: []string{refusing(t)}, Group: "g", MaxInFlight: 1 << 20})
-	l, d := k.Lane(), link.NewDest("t", 0)
-	var n atomic.Int64
-	ended := make(chan error, 1)
-	go func() {
-		for {
-			if err := l.Append(d, nil, make([]byte, 100), 1, nil); err != nil {
-				ended <- err
-				return
+	synctest.Test(t, func(t *testing.T) {
+		k := open(t, link.Config{Brokers: []string{"b:1"}, Dialer: refusing, Group: "g", MaxInFlight: 1 << 20})
+		l, d := k.Lane(), link.NewDest("t", 0)
+		var n atomic.Int64
+		ended := make(chan error, 1)
+		go func() {
+			for {
+				if err := l.Append(d, nil, make([]byte, 100), 1, nil); err != nil {
+					ended <- err
+					return
+				}
+				n.Add(1)
 			}
-			n.Add(1)
+		}()
+		time.Sleep(time.Second) // of the bubble
+		if sent := n.Load(); sent == 0 || sent*100 > 2<<20 {
+			t.Errorf("%d records were taken with a bound of 1 MiB", sent)
 		}
-	}()
-	var last int64 = -1
-	for n.Load() != last { // until it stands still
-		last = n.Load()
-		<-time.After(100 * time.Millisecond)
-	}
-	if sent := n.Load(); sent == 0 || sent*100 > 2<<20 {
-		t.Errorf("%d records were taken with a bound of 1 MiB", sent)
-	}
-	l.Close()
-	if err := <-ended; !errors.Is(err, link.ErrClosed) {
-		t.Errorf("the waiting append answers %v, want ErrClosed", err)
-	}
+		l.Close()
+		if err := <-ended; !errors.Is(err, link.ErrClosed) {
+			t.Errorf("the waiting append answers %v, want ErrClosed", err)
+		}
+	})
 }
 
 func TestConfigSaysAllThatIsWrong(t *testing.T) {
@@ -566,7 +569,7 @@ func TestAMemberThatIsGoneYields(t *testing.T) {
 		cfg.Group += "-yields"
 		k := open(t, cfg)
 		create(t, k, cfg.Group, 4, nil)
-		ctx := within(t, 20*time.Second)
+		ctx := within(t, testkit.Patience)
 		gone := sit(t, cfg, cfg.Group, "gone")
 		gone.await(t, "all partitions", owns(4))
 		if others, err := k.Yield(ctx, "gone"); err != nil || others {

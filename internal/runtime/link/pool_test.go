@@ -11,12 +11,12 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // producing is a connection that calls first before it writes its first produce request.
@@ -54,7 +54,7 @@ func withLanes(t *testing.T, test func(t *testing.T, lane func(*link.Kafka) link
 		test(t, func(k *link.Kafka) link.Lane {
 			lanes++
 			l := k.TransactionalLane(strconv.Itoa(lanes))
-			if err := l.Begin(within(t, 20*time.Second)); err != nil {
+			if err := l.Begin(within(t, testkit.Patience)); err != nil {
 				t.Fatal(err)
 			}
 			return l

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
@@ -17,7 +17,7 @@ import (
 func TestIntegrationACommitMayBeLargerThanABatch(t *testing.T) {
 	const topic, partitions = "large-commits", 300
 	cfg := link.Config{Brokers: []string{kafkatest.Shared(t).Addr}, Group: topic}
-	ctx := within(t, time.Minute)
+	ctx := within(t, testkit.Patience)
 	k := open(t, cfg)
 	create(t, k, topic, partitions, nil)
 	s := sit(t, cfg, topic, "")

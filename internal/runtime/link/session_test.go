@@ -17,6 +17,7 @@ import (
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A slowJoin is a connection on which the answer to a join waits while its gate is locked.
@@ -62,7 +63,7 @@ func TestAHeartbeatThatOvertakesTheAnswerToAJoinIsNoLoss(t *testing.T) {
 		s.await(t, "a heartbeat of the old generation", func(int, []plan.Raw) bool { return !s.Holds() })
 	}()
 	s.await(t, "the lease of the new generation", writes)
-	if err := s.Leave(within(t, time.Minute), false); err != nil || warnings.Len() > 0 {
+	if err := s.Leave(within(t, testkit.Patience), false); err != nil || warnings.Len() > 0 {
 		t.Errorf("the member leaves with %v, and has warned:\n%s", err, &warnings)
 	}
 }

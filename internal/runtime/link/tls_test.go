@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // certificate makes one for a host, and the pool that trusts it.
@@ -60,7 +61,7 @@ func tlsServer(t *testing.T, cert tls.Certificate) (dial func(context.Context, s
 				return
 			}
 			buf := make([]byte, 1024)
-			_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
+			_ = conn.SetDeadline(time.Now().Add(testkit.Patience))
 			if n, _ := conn.Read(buf); n > 0 {
 				first <- buf[:n]
 			}
@@ -91,7 +92,7 @@ func TestTLSGoesOverTheDialersConnections(t *testing.T) {
 		if len(b) < 8 || !strings.Contains(string(b), "g") {
 			t.Errorf("the broker was sent % x, no Kafka request", b)
 		}
-	case <-within(t, 10*time.Second).Done():
+	case <-within(t, testkit.Patience).Done():
 		t.Error("the broker was sent nothing")
 	}
 	cancel()
@@ -104,7 +105,7 @@ func TestACertificateThatIsNotTrustedIsAnErrorAtOnce(t *testing.T) {
 	cfg := link.Config{
 		Brokers: []string{"broker.example:9093"}, Group: "g", Dialer: dial, TLS: &tls.Config{RootCAs: x509.NewCertPool()},
 	}
-	_, err := open(t, cfg).ID(within(t, 10*time.Second))
+	_, err := open(t, cfg).ID(within(t, testkit.Patience))
 	if err == nil || !strings.Contains(err.Error(), "tls handshake") || !strings.Contains(err.Error(), "certificate") {
 		t.Errorf("ID answers %v, want an error of the handshake about the certificate", err)
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -46,7 +45,7 @@ func TestATransactionIsSeenWholeOrNotAtAll(t *testing.T) {
 	withTransactions(t, func(t *testing.T, cfg link.Config) {
 		in, out := cfg.Group+"-in", cfg.Group+"-out"
 		k := open(t, cfg)
-		ctx := within(t, 30*time.Second)
+		ctx := within(t, testkit.Patience)
 		create(t, k, in, 1, nil)
 		info := create(t, k, out, 2, nil)
 		m := sit(t, cfg, in, "")
@@ -137,7 +136,7 @@ func TestALaneThatHasNotBegunCommitsOffsets(t *testing.T) {
 	withTransactions(t, func(t *testing.T, cfg link.Config) {
 		cfg.Group += "-unbegun"
 		k, p := open(t, cfg), link.Partition{Topic: cfg.Group}
-		ctx := within(t, 30*time.Second)
+		ctx := within(t, testkit.Patience)
 		create(t, k, p.Topic, 1, nil)
 		m := sit(t, cfg, p.Topic, "")
 		m.await(t, "the partition", owns(1))
@@ -159,7 +158,7 @@ func TestALaneThatHasNotBegunCommitsOffsets(t *testing.T) {
 func TestWhatAnInstanceHasLeftOpenIsEnded(t *testing.T) {
 	withTransactions(t, func(t *testing.T, cfg link.Config) {
 		k, topic := open(t, cfg), cfg.Group+"-fence"
-		ctx := within(t, 30*time.Second)
+		ctx := within(t, testkit.Patience)
 		create(t, k, topic, 1, nil)
 		l := k.TransactionalLane("gone-17")
 		if err := errors.Join(k.TransactionalLane("gone-3").Begin(ctx), l.Begin(ctx)); err != nil {
@@ -207,7 +206,7 @@ func TestATransactionIsNotCommittedWithoutItsPartitions(t *testing.T) {
 	create(t, k, "out", 1, nil)
 	m := sit(t, cfg, "in", "")
 	m.await(t, "the partition", owns(1))
-	ctx := within(t, 20*time.Second)
+	ctx := within(t, testkit.Patience)
 	l := m.k.TransactionalLane("id-0")
 	if err := l.Begin(ctx); err != nil {
 		t.Fatal(err)

@@ -10,12 +10,12 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // erring is a connection that puts UNKNOWN_SERVER_ERROR into the response to one request, which the broker has carried out.
@@ -75,7 +75,7 @@ func TestAfterAnUnknownServerErrorTheNextLaneFindsWhatWasCommitted(t *testing.T)
 			create(t, open(t, cfg), "in", 1, nil)
 			m := sit(t, cfg, "in", "")
 			m.await(t, "the partition", owns(1))
-			ctx, in := within(t, time.Minute), link.Partition{Topic: "in"}
+			ctx, in := within(t, testkit.Patience), link.Partition{Topic: "in"}
 			l := m.k.TransactionalLane("id-0")
 			l.Cut()
 			err := l.Commit(ctx, m.Member, map[link.Partition]link.Position{in: {Offset: 7, Epoch: -1}})

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/link/linktest"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
 )
@@ -52,7 +53,7 @@ func TestWaitingRecordsOutliveARestartOnTheBroker(t *testing.T) {
 
 // live runs an instance until the topic out has what is wanted, and returns the metric of the records that wait.
 func live(t *testing.T, top *processor.Topology, cfg millrace.Config, send, want string) float64 {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	must := (&rig{t: t}).must
 	cfg.Engine.Stores = state.Memory()

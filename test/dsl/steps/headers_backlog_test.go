@@ -9,11 +9,11 @@ import (
 	"reflect"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
@@ -21,7 +21,7 @@ import (
 
 // Short records make a fetch of many pieces, whose headers are decoded into the same memory.
 func TestResultsAndDeadLettersOfABacklogHaveTheHeadersOfTheirRecords(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	must, top := (&rig{t: t}).must, processor.NewTopology("app")
 	kstream.From(top, topic.Of[string, string]("in")).TryMapValues(func(v string) (string, error) {

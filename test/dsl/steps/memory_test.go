@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -34,7 +35,7 @@ func readBacklog(t *testing.T, build func(top *processor.Topology, cfg *processo
 
 // readCompressed is readBacklog with a codec. It returns the bytes of fetches that the program has got without copies.
 func readCompressed(t *testing.T, codec kgo.CompressionCodec, build func(top *processor.Topology, cfg *processor.Config, keep func([]byte))) (given int64) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	must, kept := (&rig{t: t}).must, make(chan []byte, backlogRecords)
 	top := processor.NewTopology("app")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/query"
@@ -29,7 +30,7 @@ func TestQueriesTellTheEndOfALongDayOfACogroup(t *testing.T) {
 	top := processor.NewTopology("app")
 	table := kstream.From(top, input).GroupByKey().Cogroup(everything.AddOwned, agg.InPlace(everything.Own)).
 		Windowed(window.Days(day.Location())).Aggregate("days", everything.Init).EmitEvery("held", time.Hour)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	in, err := millrace.Start(ctx, top, millrace.Config{Partitions: 1, Engine: processor.Config{Logger: slog.New(slog.DiscardHandler)}})
 	must(err)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
@@ -117,7 +118,7 @@ func TestAnApplicationRunsWithTheRightsOfItsShorthand(t *testing.T) {
 		return a.AllowedByACLs
 	}})
 	run("add --allow billing --application words --reads lines --writes counts")
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.Dialer(b.Dial), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	if err != nil {

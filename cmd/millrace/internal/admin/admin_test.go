@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/admin"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli/clitest"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -35,7 +36,7 @@ func run(t *testing.T, f *cli.Flags, line string) (string, error) {
 	root.SetOut(&out)
 	root.SetErr(&out)
 	root.SetArgs(strings.Fields(line))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	err := root.ExecuteContext(ctx)
 	return out.String(), err
@@ -157,7 +158,7 @@ func join(t *testing.T, f *cli.Flags, group string, opts ...kgo.Opt) *kgo.Client
 		t.Fatal(err)
 	}
 	t.Cleanup(cl.Close)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	fetches := cl.PollRecords(ctx, 1)
 	if err := fetches.Err(); err != nil {

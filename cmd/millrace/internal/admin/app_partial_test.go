@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli/clitest"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
@@ -33,7 +34,7 @@ func ranRides(t *testing.T) *cli.Flags {
 	input("taps").GroupByKey().CountWindows(window.Count(10)).Count("tens")
 	input("fares").ToTable("tariffs", ktable.Versioned(time.Hour))
 
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	a, err := processor.Start(ctx, top, processor.Config{Brokers: strings.Split(f.Brokers, ","), Dial: f.Dial})
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli/clitest"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state/pebble"
@@ -41,7 +42,7 @@ func runShop(t *testing.T, f *cli.Flags, dir string, n int64) (stop func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tick, limit := time.NewTicker(20*time.Millisecond), time.After(time.Minute)
+	tick, limit := time.NewTicker(20*time.Millisecond), time.After(testkit.Patience)
 	defer tick.Stop()
 	for end := int64(0); end < n; {
 		select {
@@ -57,7 +58,7 @@ func runShop(t *testing.T, f *cli.Flags, dir string, n int64) (stop func()) {
 		}
 	}
 	return func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 		defer cancel()
 		if err := a.Close(ctx); err != nil {
 			t.Error(err)
@@ -98,7 +99,7 @@ func lastTotal(t *testing.T, f *cli.Flags, n int, value string) int64 {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	last := int64(-1)
 	for seen := 0; seen < n; {

@@ -6,19 +6,19 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli/clitest"
 	"github.com/millrace/millrace/cmd/millrace/internal/doctor"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A group without members whose records wait is told of with a command, and the end of the process says so too.
 func TestAGroupOfAClusterIsLookedAt(t *testing.T) {
 	f := clitest.Broker(t)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	err := f.Admin(ctx, func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
 		if _, err := adm.CreateTopic(ctx, 1, 1, nil, "orders"); err != nil {

@@ -10,7 +10,6 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -20,6 +19,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli/clitest"
 	"github.com/millrace/millrace/cmd/millrace/internal/records"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -49,7 +49,7 @@ func mustProduce(t *testing.T, f *cli.Flags, in string, args ...string) {
 
 func consume(t *testing.T, f *cli.Flags, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	var out bytes.Buffer
 	if err := execute(ctx, records.NewConsume(f), nil, &out, args); err != nil {
@@ -202,7 +202,7 @@ func TestConsumeFollows(t *testing.T) { clitest.Both(t, consumeFollows) }
 
 func consumeFollows(t *testing.T, f *cli.Flags) {
 	create(t, f, "t", 1)
-	ctx, interrupt := context.WithTimeout(t.Context(), time.Minute)
+	ctx, interrupt := context.WithTimeout(t.Context(), testkit.Patience)
 	defer interrupt()
 	out, printed := io.Pipe()
 	done := make(chan error, 1)

@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // fetchOf returns a topic's share of a fetch that has only that topic.
@@ -19,7 +21,7 @@ func fetchOf(memory []byte, free func()) *Loan {
 // collectUntil collects garbage until so many bytes are held.
 func collectUntil(t *testing.T, g *Gifts, held int64) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); g.Held() != held; runtime.GC() {
+	for end := time.Now().Add(testkit.Patience); g.Held() != held; runtime.GC() {
 		if time.Now().After(end) {
 			t.Fatalf("%d bytes are held, want %d", g.Held(), held)
 		}

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package testkit
+
+import (
+	"runtime/debug"
+	"slices"
+)
+
+// Race reports whether the race detector is on. Bounds on allocations and memory do not hold then: it takes memory of
+// its own, moves values to the heap, and has a sync.Pool drop a quarter of what it gets.
+func Race() bool {
+	info, _ := debug.ReadBuildInfo()
+	return slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
