@@ -12,11 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // Clients that ask for long answers and read none hold a bounded amount of memory, and
 // others are answered: short requests at once, long ones when the slow are given up.
 func TestLongAnswersAreBounded(t *testing.T) {
+	testkit.Sequential(t)
 	synctest.Test(t, func(t *testing.T) {
 		const memory, slow = 1 << 20, 40
 		b := open(t, broker.Config{RequestMemory: memory})

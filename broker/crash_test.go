@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -21,8 +22,8 @@ import (
 // are not, and a producer id is never given out twice.
 func TestCrashAtEveryEffect(t *testing.T) {
 	const effects = 600 // more than the script has
-	for seed := range uint64(3) {
-		for at := 1; at < effects; at += 2 {
+	for seed := range uint64(testkit.Size(1, 3, 3)) {
+		for at := 1; at < effects; at += testkit.Size(6, 2, 2) {
 			killed, acked, done := crashScript(t, at)
 			if done {
 				break

@@ -20,6 +20,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -73,7 +74,7 @@ func failIO(vfs.Op) error { return syscall.EIO }
 func TestFailingDisks(t *testing.T) {
 	for _, fault := range diskFaults {
 		t.Run(fault.name, func(t *testing.T) {
-			for seed := range uint64(3) {
+			for seed := range uint64(testkit.Size(1, 3, 3)) {
 				synctest.Test(t, func(t *testing.T) {
 					d := &failingDisk{t: t, mem: vfs.NewCrashMem(), rng: rand.New(rand.NewPCG(seed, 5)), newest: map[string]int{}}
 					err := fault.err

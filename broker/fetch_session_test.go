@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // A fetcher is a client with a fetch session on the topic t.
@@ -270,6 +271,7 @@ func TestFetchSessionsAreBounded(t *testing.T) {
 }
 
 func TestUnusedFetchSessionsMakeRoomForPartitions(t *testing.T) {
+	testkit.Sequential(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := dial(t, open(t, broker.Config{IdleTimeout: time.Hour}))
 		for i := range 51 {
@@ -285,6 +287,7 @@ func TestUnusedFetchSessionsMakeRoomForPartitions(t *testing.T) {
 }
 
 func TestAFetchSessionThatDoesNotFitEvictsNone(t *testing.T) {
+	testkit.Sequential(t)
 	synctest.Test(t, func(t *testing.T) {
 		b := open(t, broker.Config{IdleTimeout: time.Hour})
 		c := dial(t, b)

@@ -52,11 +52,10 @@ func TestKilledUnderLoad(t *testing.T) {
 	if dir := os.Getenv("KILLED_BROKER"); dir != "" {
 		brokerToBeKilled(dir)
 	}
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	rounds := map[string]int{"os": 4, "batch": 2}
 	switch {
+	case testing.Short():
+		rounds = map[string]int{"batch": 2}
 	case testkit.Long():
 		rounds = map[string]int{"os": 72, "batch": 64, "interval": 64}
 	case failpoint.Enabled:
@@ -122,6 +121,7 @@ func newKilled(t *testing.T, policy string) *killed {
 func (k *killed) start(point failpoint.Name, nth int) bool {
 	cmd := exec.Command(os.Args[0], "-test.run=^TestKilledUnderLoad$")
 	cmd.Env = append(os.Environ(), "KILLED_BROKER="+k.dir, "KILLED_POLICY="+k.policy, "KILLED_ADVERTISE="+k.known)
+	cmd.Env = append(cmd.Env, "GORACE=halt_on_error=1") // a killed process reports no race by its exit code
 	if point != "" {
 		cmd.Env = append(cmd.Env, fmt.Sprintf("FAILPOINT=%s:%d", point, nth))
 	}

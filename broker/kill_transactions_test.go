@@ -52,11 +52,10 @@ func TestKilledInTransactions(t *testing.T) {
 	if id := os.Getenv("TRANSACTING_ID"); id != "" {
 		transactingProcess(id)
 	}
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	rounds := 6
 	switch {
+	case testing.Short():
+		rounds = 2
 	case testkit.Long():
 		rounds = 150
 	case failpoint.Enabled:

@@ -160,10 +160,7 @@ func stableOffset(c *client, group, topic string) int64 {
 // The same holds if the broker is killed at that effect, and the power fails during or after its restart.
 func TestPowerCutTearsNoTransaction(t *testing.T) {
 	const effects = 1000 // more than the script has
-	seeds, step := uint64(1), 3
-	if testkit.Long() {
-		seeds, step = 20, 1
-	}
+	seeds, step := testkit.Size(1, 1, 20), testkit.Size(11, 3, 1)
 	for _, seed := range testkit.Seeds(t, seeds) {
 		for version := 1; version <= 2; version++ {
 			for at := 1; at < effects; at += step {

@@ -5,6 +5,7 @@ package state_test
 import (
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/state"
 )
 
@@ -90,6 +91,7 @@ func TestAnIdleStoreGivesBackWhatOthersNeed(t *testing.T) {
 
 // An idle store keeps its committed layers until it is flushed. They must not stop the others.
 func TestStoresThatGrowInTurnDoNotFillTheBudgetWithLayers(t *testing.T) {
+	testkit.Sequential(t)
 	b := state.NewBudget(2 << 20)
 	for i, s := range sharing(t, 100, state.Options{Budget: b}) {
 		for key, limit := int64(0), b.Layers()/3/int64(i+1)*3/4; s.Lagging() < limit && key < 8000; key++ {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -110,6 +111,7 @@ func TestKeysAreReadAloneAfterAFailedReadAhead(t *testing.T) {
 // Keys come again, and are set or removed unread. Commits write them to the base and the cache forgets them, while the list has
 // their old values.
 func TestLookupsSeeWritesThatCameAfterTheReadAhead(t *testing.T) {
+	testkit.Sequential(t)
 	b, model, rnd := newBacklog(t, 8000, 0), map[string][]byte{}, rand.New(rand.NewPCG(3, 4))
 	for _, key := range b.keys {
 		model[string(key)] = key
@@ -172,6 +174,7 @@ func TestEachInputIsReadAheadUnlessItsOwnHintsAreWrong(t *testing.T) {
 }
 
 func TestManyInputsShareTheMemoryForReadingAhead(t *testing.T) {
+	testkit.Sequential(t)
 	b, most := newBacklog(t, 40_000, 200), int64(0)
 	b.inTurn(20, func(_ int, key []byte) {
 		b.read(t, key)
@@ -184,6 +187,7 @@ func TestManyInputsShareTheMemoryForReadingAhead(t *testing.T) {
 }
 
 func TestInputsThatHaveEndedMakeRoomForOthers(t *testing.T) {
+	testkit.Sequential(t)
 	b := newBacklog(t, 20_000, 0)
 	read := func(_ int, key []byte) { b.read(t, key) }
 	b.inTurn(8, read)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -48,6 +49,7 @@ func (s churning) changed() (keys []string) {
 }
 
 func TestKeysThatComeAndGoDoNotFillTheOpenLayer(t *testing.T) {
+	testkit.Sequential(t)
 	s := openChurning(t, state.Options{})
 	s.pass(0, 100_000)
 	if dirty, cached := s.Bytes(); dirty+cached > 500<<10 || dirty > 300<<10 || cached < 0 {
@@ -103,6 +105,7 @@ func TestAKeyThatWasRemovedBeforeTheHintDoesNotGetItsValueBack(t *testing.T) {
 }
 
 func TestAStoreWithChurnHasWhatAMapHas(t *testing.T) {
+	testkit.Sequential(t)
 	for seed, cache := range []int64{0, 1, 64 << 10} {
 		rnd := rand.New(rand.NewPCG(uint64(seed), 1))
 		s := openChurning(t, state.Options{CacheBytes: cache, ApplyBytes: 64 << 10})

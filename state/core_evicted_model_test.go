@@ -164,6 +164,7 @@ func (s *shelved) step(key string, now, window int64) {
 }
 
 func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
+	testkit.Sequential(t)
 	hashes := keyhash.NewSeed()
 	keys := twins(hashes, 40)
 	for i := range 60 {
@@ -197,6 +198,7 @@ func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
 
 // The shelf has room, so that no eviction hides a row that was lost when it was dropped as unneeded.
 func TestLookupsAreRightWhileUnneededRowsLeaveTheShelf(t *testing.T) {
+	testkit.Sequential(t)
 	for _, seed := range testkit.Seeds(t, 12) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			s, base := newShelved(t, seed)
@@ -216,6 +218,7 @@ func TestLookupsAreRightWhileUnneededRowsLeaveTheShelf(t *testing.T) {
 }
 
 func TestLookupsAreRightWhileFirstRowsSkipTheShelf(t *testing.T) {
+	testkit.Sequential(t)
 	hashes := keyhash.NewSeed()
 	keys := twins(hashes, 100)
 	for i := range 300 {

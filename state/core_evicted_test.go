@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -76,6 +77,7 @@ func (o *orders) run(n, ago int64) (reads, scans int) {
 const few = 20
 
 func TestAJoinBeyondItsShelfReadsOnlyTheRowsThatItMeets(t *testing.T) {
+	testkit.Sequential(t)
 	o := openOrders(t, 10_000)
 	if reads, scans := o.run(40_000, 50); reads > few || scans > few || o.store.Misses().Filtered < 30_000 {
 		t.Errorf("recent partners cost %d reads and %d scans, counted as %+v", reads, scans, o.store.Misses())

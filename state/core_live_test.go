@@ -218,6 +218,7 @@ func TestAValueAmongTheLiveRowsIsLent(t *testing.T) {
 }
 
 func TestScansOfLiveRowsSeeTheStoreAsItWas(t *testing.T) {
+	testkit.Sequential(t)
 	live := 0
 	for _, seed := range testkit.Seeds(t, 20) {
 		b, rnd := newBuffered(t, []int64{16 << 20, 256 << 10}[seed%2]), rand.New(rand.NewPCG(seed, 1))

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -43,6 +44,7 @@ func TestNarrowLookupsOfALongKeyReadLittleMoreThanTheirRows(t *testing.T) {
 }
 
 func TestAllRowsOfALongKeyComeByPages(t *testing.T) {
+	testkit.Sequential(t)
 	const rows, to = 100_000, 1 << 30
 	s, _ := newLong(t, 1, WindowOptions{Duplicates: true}, 256<<10, rows)
 	next := int64(0)
@@ -76,6 +78,7 @@ func TestALateRowMovesFewOthersUnlessLookupsNeedThemAll(t *testing.T) {
 }
 
 func TestLookupsOfALongKeyAreRightWhileItIsShortenedAndFilledAgain(t *testing.T) {
+	testkit.Sequential(t)
 	const rows = mostMoved + 500
 	for seed := range uint64(6) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {

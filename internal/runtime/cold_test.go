@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -23,6 +24,7 @@ import (
 
 // Each key has two records, far apart. Its rows leave the cache while they wait for the second one, or for their time.
 func TestRowsThatHaveWaitedAreReadInBatches(t *testing.T) {
+	testkit.Sequential(t)
 	const keys, wait = 15_000, 10_000
 	const after = wait * time.Millisecond
 	type stream = *kstream.KStream[string, string]
@@ -78,6 +80,7 @@ func TestRowsThatHaveWaitedAreReadInBatches(t *testing.T) {
 }
 
 func TestATableReadsOldRowsOnlyForALaterStep(t *testing.T) {
+	testkit.Sequential(t)
 	const keys = 15_000
 	type table = *ktable.KTable[string, []byte]
 	other := func(top *processor.Topology) table {

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/link/linktest"
 	"github.com/millrace/millrace/internal/runtime/task/tasktest"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
@@ -173,6 +174,7 @@ func TestARoomierMemoryWakesTheWorkersThatWait(t *testing.T) {
 }
 
 func TestStateBeyondTheMemoryLimitIsReadInBatches(t *testing.T) {
+	testkit.Sequential(t)
 	synctest.Test(t, func(t *testing.T) {
 		const keys = 30_000
 		c := cluster(1)
@@ -188,6 +190,7 @@ func TestStateBeyondTheMemoryLimitIsReadInBatches(t *testing.T) {
 
 // The tasks get their records one after the other, and then have nothing to do.
 func TestIdleTasksGiveTheirCachesBackToOthers(t *testing.T) {
+	testkit.Sequential(t)
 	synctest.Test(t, func(t *testing.T) {
 		const limit, tasks = 4 << 20, 4
 		c := cluster(tasks)

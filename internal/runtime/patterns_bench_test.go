@@ -20,6 +20,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -172,6 +173,7 @@ var wantedTallies = map[string]string{
 }
 
 func TestPatternsOfTheBenchmark(t *testing.T) {
+	testkit.Sequential(t)
 	for name, want := range wantedTallies {
 		t.Run(name, func(t *testing.T) {
 			var keys, n int

@@ -203,6 +203,9 @@ func TestAnInstanceThatWasSilentOverwritesNothing(t *testing.T) {
 			b.feed(t)
 			logs := &logBuffer{}
 			defer func() {
+				if logs.count("WARNING: DATA RACE") > 0 { // a killed process reports no race by its exit code
+					t.Error("an instance has a data race")
+				}
 				if t.Failed() {
 					logs.mu.Lock()
 					t.Log(logs.buf.String())

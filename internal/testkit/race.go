@@ -5,6 +5,7 @@ package testkit
 import (
 	"runtime/debug"
 	"slices"
+	"testing"
 )
 
 // Race reports whether the race detector is on. Bounds on allocations and memory do not hold then: it takes memory of
@@ -12,4 +13,13 @@ import (
 func Race() bool {
 	info, _ := debug.ReadBuildInfo()
 	return slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
+
+// Sequential marks a long test whose work is done by one goroutine. The race detector finds nothing in it and makes
+// it ten times as slow, so -race -short skips it.
+func Sequential(t testing.TB) {
+	t.Helper()
+	if testing.Short() && Race() {
+		t.Skip("long and sequential: not with -race -short")
+	}
 }

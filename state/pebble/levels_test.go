@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/state"
 )
 
@@ -69,6 +70,7 @@ func TestTablesWaitForTheirCompaction(t *testing.T) {
 }
 
 func TestOnlyALargeDBIsCompressed(t *testing.T) {
+	testkit.Sequential(t)
 	l, n := openLoaded(t, vfs.NewMem()), 0
 	for _, c := range []struct {
 		tables     int

@@ -18,6 +18,7 @@ import (
 
 	"github.com/linxGnu/grocksdb"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/state"
 )
 
@@ -153,6 +154,7 @@ func (l *loaded) check(position int64) {
 }
 
 func TestRocksDBReadsAndCompactsLoadedTables(t *testing.T) {
+	testkit.Sequential(t)
 	inBothFormats(t, func(t *testing.T, l *loaded) {
 		for position := range int64(3) {
 			l.load(position)
@@ -235,6 +237,7 @@ func TestDamageInATableIsFound(t *testing.T) {
 }
 
 func TestEveryRowOfATableInPiecesIsFound(t *testing.T) {
+	testkit.Sequential(t)
 	l := newLoaded(t)
 	l.db.shared.memtable = 0
 	for range 2 { // to the last level, and to level 0

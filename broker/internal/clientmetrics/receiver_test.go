@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 func message(id protowire.Number, parts ...[]byte) []byte {
@@ -95,6 +97,7 @@ func TestNoUserReplacesTheMetricsOfAnother(t *testing.T) {
 }
 
 func TestClientsAndTheirValuesAreBounded(t *testing.T) {
+	testkit.Sequential(t)
 	r := subscribed("*")
 	var topics []string
 	for i := range 3000 {

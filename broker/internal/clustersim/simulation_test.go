@@ -72,6 +72,7 @@ func simulate(w *world) {
 }
 
 func TestNoCommittedRecordIsLostUnderFaults(t *testing.T) {
+	testkit.Sequential(t)
 	seeds := testkit.Seeds(t, testkit.Size(20, 200, 5000))
 	seen := make(map[string]int)
 	for _, seed := range seeds {
@@ -90,6 +91,7 @@ func TestNoCommittedRecordIsLostUnderFaults(t *testing.T) {
 }
 
 func TestASeedReplaysByteForByte(t *testing.T) {
+	testkit.Sequential(t)
 	trace := func(seed uint64) string {
 		w := newWorld(t, seed, 4)
 		w.trace = sha256.New()
@@ -192,6 +194,7 @@ func TestABrokerThatTheControllerCannotReachIsFenced(t *testing.T) {
 }
 
 func TestARemovedControllerMayStopAtAnyMoment(t *testing.T) {
+	testkit.Sequential(t)
 	for seed := range uint64(40) {
 		w := newWorld(t, seed, 3)
 		w.form()
@@ -210,6 +213,7 @@ func TestARemovedControllerMayStopAtAnyMoment(t *testing.T) {
 
 // Followers send each other nothing, so one that has seen a broker refuse a connection does not hear of its return.
 func TestANewControllerFencesNoBrokerThatHasRefusedAConnectionEarlier(t *testing.T) {
+	testkit.Sequential(t)
 	for seed := range uint64(20) {
 		w := newWorld(t, seed, 3)
 		w.form()

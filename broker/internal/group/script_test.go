@@ -16,6 +16,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata gave as what they want")
@@ -33,6 +35,7 @@ var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata ga
 // makes member ids that end in "-n". Each step is also checked as checkedCore
 // says.
 func TestScripts(t *testing.T) {
+	testkit.Sequential(t)
 	files, err := filepath.Glob("testdata/*/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scripts: %v", err)

@@ -21,6 +21,7 @@ import (
 // made anew, and the log fails. A partition never has two owners, and what was
 // committed stays. SEED=n begins with that seed.
 func TestMixedSimulation(t *testing.T) {
+	testkit.Sequential(t)
 	seeds := testkit.Seeds(t, testkit.Size(5, 40, 5000))
 	upgrades, downgrades, granted := 0, 0, 0
 	for _, seed := range seeds {

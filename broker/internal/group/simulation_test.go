@@ -20,6 +20,7 @@ import (
 // TestSimulation runs seeds of simulated clients against a core whose log
 // fails, and checks RELIABILITY's invariants of groups. SEED=n begins with that seed.
 func TestSimulation(t *testing.T) {
+	testkit.Sequential(t)
 	for _, seed := range testkit.Seeds(t, testkit.Size(10, 60, 5000)) {
 		runSeed(t, seed)
 		if t.Failed() {

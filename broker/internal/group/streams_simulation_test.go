@@ -35,6 +35,7 @@ type streamThread struct {
 // No task is ever active on two members or twice in a process, and its member can always commit. When the faults end,
 // all tasks run and all members know where.
 func TestStreamsGroupInASimulation(t *testing.T) {
+	testkit.Sequential(t)
 	for i, seed := range testkit.Seeds(t, testkit.Size(20, 100, 2000)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			if log := simulateStreams(t, seed); i < 10 && !reflect.DeepEqual(log, simulateStreams(t, seed)) {

@@ -20,6 +20,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -74,6 +75,7 @@ var oneOfEach = []Record{
 }
 
 func TestAPowerCutLeavesTheImageBeforeOrAfterAChange(t *testing.T) {
+	testkit.Sequential(t)
 	for name, first := range map[string][]Record{"snapshots": nil, "appended": {ballast}} {
 		t.Run(name, func(t *testing.T) {
 			disk, rng := vfs.NewCrashMem(), rand.New(rand.NewPCG(1, 2))
@@ -165,6 +167,7 @@ func TestAChangeThatTheDiskRefusedStaysAway(t *testing.T) {
 }
 
 func TestManyChangesWriteFewSnapshots(t *testing.T) {
+	testkit.Sequential(t)
 	snapshots := 0
 	s := open(t, vfs.Faults(vfs.NewMem(), func(op vfs.Op) error {
 		if op.Kind == vfs.OpRename {
@@ -233,6 +236,7 @@ func fileWithChanges(t testing.TB) []byte {
 }
 
 func TestDamageBeforeTheLastChangeIsRefused(t *testing.T) {
+	testkit.Sequential(t)
 	b := fileWithChanges(t)
 	for i := range bytes.LastIndexByte(b, '\n') {
 		b[i] ^= 1

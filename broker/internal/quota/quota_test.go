@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/metrics"
 	"github.com/millrace/millrace/broker/internal/wire"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 func TestTheMostSpecificLevelDecidesRateAndAccount(t *testing.T) {
@@ -66,6 +67,7 @@ func withDefault(t *testing.T, k kind, rate float64) (*Manager, *strings.Builder
 }
 
 func TestAccountsSeriesAndLogLinesAreBoundedAndIdleOnesGo(t *testing.T) {
+	testkit.Sequential(t)
 	synctest.Test(t, func(t *testing.T) {
 		m, log := withDefault(t, mutated, 1)
 		for i := range maxAccounts + 10 {

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // The records of the tests of codecs: nulls, empty values, headers, time going back.
@@ -130,6 +131,7 @@ func records(batch []byte) (recs []seglog.Record, err error) {
 }
 
 func TestCodecs(t *testing.T) {
+	testkit.Sequential(t)
 	for _, tc := range codecs {
 		t.Run(tc.name, func(t *testing.T) {
 			b := kmsgBatch(tc.codec, sample, tc.pack)
@@ -275,6 +277,7 @@ func TestUndecodableBatchesDoNotStopLookUps(t *testing.T) {
 
 // TestBombs unpacks batches that claim or hold far more than they weigh.
 func TestBombs(t *testing.T) {
+	testkit.Sequential(t)
 	zeros := func(n int64) []byte { return append(binary.AppendVarint(nil, n), make([]byte, n)...) }
 	claim := binary.AppendVarint(nil, 60<<20)
 	for _, tc := range []struct {

@@ -236,6 +236,7 @@ func (tr *compactTrace) compactAgain(l *seglog.Log, durable int64) error {
 // TestEachCrashPointOfCompactions tries every crash point of two compactions, with
 // files that go at once and files that stay for a minute.
 func TestEachCrashPointOfCompactions(t *testing.T) {
+	testkit.Sequential(t)
 	for _, delay := range []time.Duration{0, time.Minute} {
 		t.Run(fmt.Sprintf("delay=%v", delay), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -268,6 +269,7 @@ func TestEachCrashPointOfCompactions(t *testing.T) {
 // TestRandomCompactions runs long traces by seed. SEED=n begins with that seed,
 // MILLRACE_TIER=long more of them.
 func TestRandomCompactions(t *testing.T) {
+	testkit.Sequential(t)
 	for _, seed := range testkit.Seeds(t, testkit.Size(2, 6, 200)) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { randomCompactions(t, seed) })

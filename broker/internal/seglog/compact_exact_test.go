@@ -12,10 +12,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // Small maps take several rounds, and their marks end within a round.
 func TestACompactionLeavesJustTheLatestOfEachKey(t *testing.T) {
+	testkit.Sequential(t)
 	const segment = 400 << 10
 	for _, mapBytes := range []int64{2 << 10, 4 << 10, 16 << 10, 0} {
 		for _, keys := range []int{20, 1500} {

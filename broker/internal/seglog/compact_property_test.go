@@ -192,6 +192,7 @@ func (m *mixedLog) checkAll(t testing.TB, l *seglog.Log, when string, gone bool)
 // that fails, and by a crash. Whatever is left tells the latest of each key from each
 // offset on, and so does what the next compaction makes of it.
 func TestCompactedLogTellsTheLatest(t *testing.T) {
+	testkit.Sequential(t)
 	seeds, step := []uint64{0, 2}, 4 // seed 2 aborts a transaction that spans segments
 	if testkit.Long() {
 		seeds, step = make([]uint64, 30), 1

@@ -410,6 +410,7 @@ func (m *model) append(t testing.TB, l *seglog.Log, rng *rand.Rand, keys int) {
 // TestCompactionModel compacts logs of random records, in rounds with little
 // memory and in one, and compares what is read from each offset with the model.
 func TestCompactionModel(t *testing.T) {
+	testkit.Sequential(t)
 	seeds := uint64(12)
 	if testing.Short() {
 		seeds = 4

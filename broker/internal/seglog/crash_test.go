@@ -285,6 +285,7 @@ var policies = map[string]seglog.FlushPolicy{
 
 // TestEachCrashPoint tries every crash point of a short trace under each policy.
 func TestEachCrashPoint(t *testing.T) {
+	testkit.Sequential(t)
 	for name, policy := range policies {
 		t.Run("flush="+name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -338,6 +339,7 @@ func TestFlushedBatchesSurviveCrash(t *testing.T) {
 // TestRandomCrashes runs long traces by seed. SEED=n begins with that seed,
 // MILLRACE_TIER=long more of them.
 func TestRandomCrashes(t *testing.T) {
+	testkit.Sequential(t)
 	for _, seed := range testkit.Seeds(t, testkit.Size(3, 9, 300)) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { randomTrace(t, seed) })

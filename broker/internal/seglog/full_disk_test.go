@@ -51,10 +51,16 @@ func TestRetentionOnAFullDisk(t *testing.T) {
 			return 3
 		},
 		"retention": func(tr *trace) int {
-			tr.maxStart = tr.log.LogEndOffset()
+			end := tr.log.LogEndOffset()
+			tr.mu.Lock()
+			tr.maxStart = end
+			tr.mu.Unlock()
 			removed, err := tr.log.Retain(seglog.Retention{Age: -1, Bytes: 5000}, math.MaxInt64, time.Now())
 			must(tr.t, err)
-			tr.minStart = tr.log.LogStartOffset()
+			start := tr.log.LogStartOffset()
+			tr.mu.Lock()
+			tr.minStart = start
+			tr.mu.Unlock()
 			return removed
 		},
 	} {

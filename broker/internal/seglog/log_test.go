@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -113,6 +114,7 @@ func TestReadBounds(t *testing.T) {
 // TestIndexedReads reads from each offset of a log with several segments and a
 // dense index, before and after a restart.
 func TestIndexedReads(t *testing.T) {
+	testkit.Sequential(t)
 	cfg := seglog.Config{FS: newDisk(t), SegmentBytes: 4000, IndexIntervalBytes: 200}
 	l := open(t, cfg)
 	var want []string

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // contents are the records of a batch.
@@ -37,6 +38,7 @@ func packed(recs int) []byte {
 
 // Each codec at each end of its levels keeps the records, from each other codec.
 func TestPack(t *testing.T) {
+	testkit.Sequential(t)
 	to := []seglog.Packing{
 		{Repack: true},
 		{Repack: true, Codec: seglog.CodecGzip, Level: -1},

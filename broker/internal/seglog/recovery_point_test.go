@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -136,6 +137,7 @@ func liveAndStop(cfg Config) error {
 
 // What a killed process has written may be in the page cache only. Once it is read again, it must not get lost.
 func TestWhatARecoveryFindsAfterAKillSurvivesACrashOfTheMachine(t *testing.T) {
+	testkit.Sequential(t)
 	disk, rng := vfs.NewCrashMem(), rand.New(rand.NewPCG(1, 2))
 	cfg := Config{FS: disk, Dir: "/log", SegmentBytes: 1000, Logger: slog.New(slog.DiscardHandler)}
 	var mu sync.Mutex

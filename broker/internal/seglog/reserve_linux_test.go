@@ -9,10 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
 func TestOnlyALongActiveSegmentHasRoomSetAside(t *testing.T) {
+	testkit.Sequential(t)
 	const mib, slack = 1 << 20, 64 << 10
 	cfg := seglog.Config{FS: vfs.OS{}, Dir: filepath.Join(t.TempDir(), "t-0"), SegmentBytes: 20 * mib}
 	l := open(t, cfg)

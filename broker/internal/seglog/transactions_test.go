@@ -342,7 +342,7 @@ func TestAbortedRecordsStayHiddenIfSegmentBytesChangesDuringTheirMarker(t *testi
 			_ = x.l.Tune(seglog.Tuning{SegmentBytes: []int64{100, 1 << 20}[changes.Add(1)%2]}) // both are valid
 		}
 	})
-	for round, met := 0, 0; round < 3000 && met < 100; round++ { // on a busy machine the two seldom run at once
+	for round, met := 0, 0; round < testkit.Size(100, 3000, 3000) && met < 100; round++ { // on a busy machine the two seldom run at once
 		x.send(1, 1, false)
 		before := changes.Load()
 		if x.end(1, false); changes.Load() > before {

@@ -233,6 +233,7 @@ func (w *world) compare() {
 }
 
 func TestACoreWithCrashesDoesWhatARecordByRecordModelDoes(t *testing.T) {
+	testkit.Sequential(t)
 	for _, seed := range testkit.Seeds(t, 50) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			w := newWorld(t, seed)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // large is a group with 10000 tasks at 100 members, all of them with state.
@@ -60,6 +61,7 @@ func BenchmarkBalance(b *testing.B) {
 // TestUserDataOfALargeGroupFitsIntoARecord keeps all that a group stores, which is
 // one record, below Kafka's default limit of 1 MiB.
 func TestUserDataOfALargeGroupFitsIntoARecord(t *testing.T) {
+	testkit.Sequential(t)
 	for _, subs := range []int{1, 10, 200} {
 		w := large(subs)
 		p := w.settle(t)
@@ -82,6 +84,7 @@ func TestUserDataOfALargeGroupFitsIntoARecord(t *testing.T) {
 }
 
 func TestViewsAreCutDownForGroupsThatAreTooLarge(t *testing.T) {
+	testkit.Sequential(t)
 	w := large(10)
 	a, err := assign.DecodeAssignment(assignmentOf(t, w.settle(t)))
 	if err != nil || !a.View.Cut || len(a.View.Hosts) != 100 || a.View.Hosts[3].Address != "10.0.0.3:8080" {

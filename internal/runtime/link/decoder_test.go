@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/crc"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link/batch"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 var errOwnCodec = errors.New("the program's decompressor")
@@ -85,7 +86,7 @@ func TestConnectionsDecompressAtOnceIntoMemoryOfTheirOwn(t *testing.T) {
 	for fill := range byte(4) {
 		wg.Go(func() {
 			fetched, want := compressed(kgo.Lz4Compression(), fill, 5000, 5000, 5000, 5000), bytes.Repeat([]byte{fill}, 5000)
-			for range 200 {
+			for range testkit.Size(10, 200, 200) {
 				got, err := d.decode(Partition{Topic: "t"}, 0, fetched, nil)
 				if err != nil || len(got.Records) != 4 || slices.ContainsFunc(got.Records, func(r plan.Raw) bool { return !bytes.Equal(r.Value, want) }) {
 					t.Errorf("records of connection %d have changed: %v", fill, err)

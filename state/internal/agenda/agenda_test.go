@@ -15,6 +15,7 @@ import (
 )
 
 func TestKeysComeOnceByTimeAndInOrder(t *testing.T) {
+	testkit.Sequential(t)
 	for _, seed := range testkit.Seeds(t, 16) {
 		var a agenda.Agenda
 		rnd, model := rand.New(rand.NewPCG(seed, 1)), map[int64][]string{}

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/state/internal/keyhash"
 	"github.com/millrace/millrace/state/internal/pack"
 )
@@ -64,6 +65,7 @@ func (m *modelled) check(keys int) {
 }
 
 func TestATableHasWhatWasPutAndKept(t *testing.T) {
+	testkit.Sequential(t)
 	for _, limit := range []int64{40 << 10, 300 << 10, math.MaxInt64} {
 		m, r := newModelled(t, limit), rand.New(rand.NewPCG(1, 2))
 		for range 20 {
@@ -89,6 +91,7 @@ func TestOnlyRowsUpToTheLongestAreKept(t *testing.T) {
 }
 
 func TestRowsThatChangeTheirLengthUseTheirHolesAgain(t *testing.T) {
+	testkit.Sequential(t)
 	const keys, usual = 10_000, 10 + 100 + pack.RowBytes
 	for limit, most := range map[int64]int64{math.MaxInt64: keys * usual * 3 / 2, keys * usual * 5 / 4: math.MaxInt64} {
 		m, r := newModelled(t, limit), rand.New(rand.NewPCG(1, 2))

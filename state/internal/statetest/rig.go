@@ -14,6 +14,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/state"
 )
 
@@ -28,11 +29,12 @@ func (r Rig) runs() int {
 	if r.Durable {
 		return 1
 	}
-	return 4
+	return testkit.Size(1, 4, 4)
 }
 
 // steps is how long one is, of n on bases in memory.
 func (r Rig) steps(n int) int {
+	n = testkit.Size(n/4, n, n)
 	if r.Durable {
 		return n / 2
 	}

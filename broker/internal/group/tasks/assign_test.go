@@ -89,6 +89,7 @@ func follow(members []Member, targets map[string]Set) (warmups, moved int) {
 }
 
 func TestAssignmentsComeToRestInBalance(t *testing.T) {
+	testkit.Sequential(t)
 	for _, seed := range testkit.Seeds(t, 500) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))

@@ -146,7 +146,7 @@ var compressors = func() []kgo.Compressor {
 // Whatever a log looks like, what comes of it is what the client makes of it.
 func TestDecodeAgreesWithTheClient(t *testing.T) {
 	decomp := kgo.DefaultDecompressor()
-	for _, seed := range testkit.Seeds(t, 300) {
+	for _, seed := range testkit.Seeds(t, testkit.Size(15, 300, 300)) {
 		l := &log{rng: rand.New(rand.NewPCG(seed, 1)), began: map[int64]int64{}}
 		for range 1 + l.rng.IntN(40) {
 			l.grow()

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/blocks"
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // compressedFetch returns batches of one record each, with values of these lengths.
@@ -47,6 +48,7 @@ func unpacked(t *testing.T, src []byte, loan *Loan) Fetched {
 }
 
 func TestUnpackedBatchesStayUntilTheirLoanIsReturned(t *testing.T) {
+	testkit.Sequential(t)
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, comp := range compressors[4:] {
 		var held []Fetched

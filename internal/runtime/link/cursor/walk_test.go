@@ -215,6 +215,7 @@ func (w *walk) check() {
 }
 
 func TestNoConnectionSleepsWhileItHasSomethingToAsk(t *testing.T) {
+	testkit.Sequential(t)
 	for _, seed := range testkit.Seeds(t, 200) {
 		w := newWalk(t, seed)
 		for range 2000 {

@@ -265,6 +265,7 @@ func TestABrokerThatFallsSilentIsWaitedForOnce(t *testing.T) {
 }
 
 func TestNoRecordWaitsMuchLongerThanThePeriod(t *testing.T) {
+	testkit.Sequential(t)
 	for _, seed := range testkit.Seeds(t, 100) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		brokers := make([]*broker, 1+rnd.IntN(5))
