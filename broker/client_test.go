@@ -111,12 +111,12 @@ func sorted(all []string) []string {
 
 func TestFranzGo(t *testing.T) {
 	t.Run("over TCP on disk", func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Limit(time.Minute))
 		defer cancel()
 		produceAndConsume(ctx, t, open(t, broker.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0"}), kgo.ZstdCompression())
 	})
 	t.Run("in the process in memory", func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Limit(time.Minute))
 		defer cancel()
 		produceAndConsume(ctx, t, open(t, broker.Config{Flush: broker.FlushPolicy{Mode: broker.FlushBatch}}), kgo.SnappyCompression())
 	})
@@ -130,7 +130,7 @@ func TestFranzGo(t *testing.T) {
 }
 
 func TestGroupsSurviveARestart(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Limit(time.Minute))
 	defer cancel()
 	cfg := broker.Config{FS: vfs.NewMem(), Dir: "/d"}
 	b := open(t, cfg)
@@ -168,7 +168,7 @@ func TestGroupsSurviveARestart(t *testing.T) {
 }
 
 func TestAdministration(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Limit(time.Minute))
 	defer cancel()
 	b := open(t, broker.Config{MessageMaxBytes: 500_000})
 	admin := kadm.NewClient(newKgo(t, b))
@@ -247,7 +247,7 @@ func TestIntegrationKcat(t *testing.T) {
 	b := open(t, broker.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", AutoCreateTopics: true})
 	run := func(stdin string, args ...string) string {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Limit(time.Minute))
 		defer cancel()
 		cmd := exec.CommandContext(ctx, kcat, append([]string{"-b", b.Addr()}, args...)...)
 		var stderr bytes.Buffer

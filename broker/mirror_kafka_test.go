@@ -29,7 +29,7 @@ func TestIntegrationMirrorOfApacheKafka(t *testing.T) {
 		}
 	}
 	source := func(opts ...kgo.Opt) *kgo.Client {
-		cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(kafka.Addr))...)
+		cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(kafka.Addr), kgo.UnknownTopicRetries(-1))...)
 		must(err)
 		t.Cleanup(cl.Close)
 		return cl

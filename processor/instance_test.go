@@ -13,13 +13,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
 )
 
 // patience bounds what takes a second on an idle machine.
-const patience = 2 * time.Minute
+const patience = testkit.Patience
 
 func passing() *processor.Topology {
 	top := processor.NewTopology("passing")

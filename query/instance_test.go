@@ -12,12 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
 )
 
 // patience bounds what takes a second on an idle machine.
-const patience = 2 * time.Minute
+const patience = testkit.Patience
 
 // An instance is an application that runs, with a client to write for it.
 type instance struct {

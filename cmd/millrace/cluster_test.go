@@ -60,7 +60,7 @@ func TestIntegrationConsumeTransactions(t *testing.T) {
 	run("millrace topics create cli-txn --partitions 1")
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(k.Addr), kgo.DefaultProduceTopic("cli-txn"), kgo.TransactionalID("cli"))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(k.Addr), kgo.DefaultProduceTopic("cli-txn"), kgo.TransactionalID("cli"), kgo.UnknownTopicRetries(-1))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,8 +32,8 @@ const (
 	accounts   = 20
 	deposit    = 100_000
 	partitions = 4
-	pending    = 500             // transfers that are under way at most
-	patience   = 3 * time.Minute // bounds what takes seconds
+	pending    = 500 // transfers that are under way at most
+	patience   = testkit.Patience
 )
 
 // TestMoneyIsSafe runs three instances while random transfers come, and has instances and the broker

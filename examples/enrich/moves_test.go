@@ -30,7 +30,7 @@ const (
 	brokersVar = "ENRICH_TEST_BROKERS"
 	nameVar    = "ENRICH_TEST_NAME"
 	partsOf    = 4 // partitions of a topic
-	patience   = 2 * time.Minute
+	patience   = testkit.Patience
 )
 
 func TestMain(m *testing.M) {

@@ -18,7 +18,7 @@ import (
 const (
 	pollEvery = 10 * time.Millisecond
 	// patience is the bound on what takes a second or two on an idle machine.
-	patience = 2 * time.Minute
+	patience = testkit.Patience
 )
 
 // A process is one run of a program under test. It ends with the test.

@@ -25,7 +25,7 @@ import (
 )
 
 // patience limits every wait for which no time is promised.
-const patience = 90 * time.Second
+const patience = testkit.Patience
 
 // A cluster has the brokers of one test.
 type cluster struct {

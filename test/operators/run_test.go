@@ -21,7 +21,7 @@ import (
 )
 
 // patience bounds what takes seconds on an idle machine.
-const patience = 3 * time.Minute
+const patience = testkit.Patience
 
 func TestOperatorsOnTheBundledBroker(t *testing.T) {
 	for _, g := range []processor.Guarantee{processor.AtLeastOnce, processor.ExactlyOnce} {

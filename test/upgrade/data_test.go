@@ -23,6 +23,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/pebble"
 	"github.com/millrace/millrace/state/rocksdb"
@@ -34,7 +35,7 @@ const (
 	release       = "testdata/94ee7f8"
 	secondRelease = "testdata/30fd65b2"
 	// patience bounds what takes seconds on an idle machine.
-	patience = 2 * time.Minute
+	patience = testkit.Patience
 	// ages is longer than the data of a release will be tested.
 	ages = 50 * 365 * 24 * time.Hour
 )

@@ -12,11 +12,13 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // patience is how long an answer may take, and how long a node may take to
 // close a connection. Two busy cores need a fraction of it.
-const patience = 60 * time.Second
+const patience = testkit.Patience
 
 // A conn is one connection to a node. It is dialled by the first request, and
 // again after the node has closed it.

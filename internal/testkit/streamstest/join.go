@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // Join switches off the delays of m's group on a cluster of one broker, and sends heartbeats until m has tasks.
@@ -22,7 +24,7 @@ func (m *Member) Join(t testing.TB, cl *kgo.Client) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(time.Minute); len(m.Tasks.ActiveTasks) == 0; {
+	for end := time.Now().Add(testkit.Limit(time.Minute)); len(m.Tasks.ActiveTasks) == 0; {
 		resp, err := m.Heartbeat().RequestWith(t.Context(), cl.SeedBrokers()[0])
 		if err != nil || time.Now().After(end) {
 			t.Fatalf("member %s gets no tasks: %+v, %v", m.ID, resp, err)

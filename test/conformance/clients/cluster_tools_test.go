@@ -16,6 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // TestClusterIsRunWithKafkasTools follows the script tools.txt, whose head explains it.
@@ -100,7 +102,7 @@ func (s *toolScript) prints(words, want []string, repeat bool) {
 	}
 	var output string
 	var unmet []string
-	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(s.t.Context(), testkit.Patience)
 	defer cancel()
 	_ = until(ctx, line, func() bool {
 		output = ""

@@ -12,10 +12,10 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/securetest"
 )
 
@@ -85,7 +85,7 @@ func (c commands) allowRegistry(t *testing.T) {
 // ends runs a command, and checks its exit code and that it prints a text.
 func (c commands) ends(t *testing.T, line string, code int, want string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, c.exe, strings.Fields(line)...)
 	cmd.Stdin = strings.NewReader("a line\n")
@@ -98,7 +98,7 @@ func (c commands) ends(t *testing.T, line string, code int, want string) {
 // serves runs a server for one request, and checks that the answer has a text.
 func (c commands) serves(t *testing.T, line, request, body, want string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	cmd := exec.CommandContext(ctx, c.exe, strings.Fields(line+" --listen 127.0.0.1:0")...)
 	defer func() { cancel(); _ = cmd.Wait() }()
 	cmd.Stderr = t.Output()

@@ -14,6 +14,8 @@ import (
 	"github.com/IBM/sarama"
 	"github.com/segmentio/kafka-go"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // What the scenarios of all programs have in common; the external programs
@@ -150,7 +152,7 @@ func until(ctx context.Context, what string, ok func() bool) error {
 // settle asks until ok holds, for at most a minute: what Apache Kafka's controller
 // has done its broker shows a little later. What is then there is the outcome.
 func settle(ctx context.Context, ok func() bool) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	_ = until(ctx, "the change", ok)
 }

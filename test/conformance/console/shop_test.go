@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
@@ -25,7 +26,7 @@ import (
 )
 
 // patience bounds what takes a second on an idle machine.
-const patience = 2 * time.Minute
+const patience = testkit.Patience
 
 // markup is a key, value and header that must stay text in every page.
 const markup = `<img src=x onerror="document.title='run'"><script>document.title='run'</script>`

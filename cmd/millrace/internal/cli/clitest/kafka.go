@@ -33,7 +33,7 @@ func Both(t *testing.T, test func(t *testing.T, f *cli.Flags)) {
 // Kafka makes the topic of offsets when somebody asks for a group first.
 func empty(t *testing.T, f *cli.Flags) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	err := f.Admin(ctx, func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) error {
 		for ctx.Err() == nil {
@@ -65,7 +65,7 @@ func empty(t *testing.T, f *cli.Flags) {
 // Kafka does so some time after its controller has made a change.
 func Await(t testing.TB, f *cli.Flags, ok func(topics kadm.TopicDetails) bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	err := f.Admin(ctx, func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) error {
 		for {
