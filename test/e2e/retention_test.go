@@ -59,7 +59,10 @@ func TestAResultIsWrittenOnlyWhereItsTopicKeepsIt(t *testing.T) {
 				check(t, errors.Join(client.PollRecords(ctx, 1).Err(), in.App.Err()))
 				return
 			}
-			<-in.App.Done()
+			select {
+			case <-in.App.Done():
+			case <-ctx.Done():
+			}
 			if err := in.App.Err(); !errors.Is(err, processor.ErrExpiredResult) || !strings.Contains(err.Error(), app+".out") {
 				t.Errorf("the application ends with %v, want %v and the topic", err, processor.ErrExpiredResult)
 			}
