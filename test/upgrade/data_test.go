@@ -23,11 +23,11 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/plan"
+	secondjob "github.com/millrace/millrace/internal/released/testdata/30fd65b2/job"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/pebble"
 	"github.com/millrace/millrace/state/rocksdb"
-	secondjob "github.com/millrace/millrace/test/upgrade/testdata/30fd65b2/job"
 	"github.com/millrace/millrace/test/upgrade/testdata/94ee7f8/job"
 )
 

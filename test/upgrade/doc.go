@@ -6,7 +6,8 @@
 //
 //   - pebble.tar.zst and rocksdb.tar.zst are data directories that the release has
 //     written, by make.sh, and results.txt is what comes of an undisturbed run.
-//   - job is the program that has written them. It compiles with today's code, too.
+//   - job is the program that has written them. It compiles with today's code, too. That of 30fd65b2 is in
+//     internal/released/testdata and can't move: stores of generic types have its import path in their form.
 //   - broker.tar.zst and cluster.tar.zst have users, ACLs, quotas, schemas and connectors,
 //     which package site has stored. 94ee7f8 had none of these.
 //

@@ -9,9 +9,10 @@ export GOTOOLCHAIN=auto GOFLAGS=-buildvcs=false
 
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
-mkdir -p "$tmp/source/test/upgrade/testdata"
-git -C "$here/../../../.." archive "$release" | tar -C "$tmp/source" -xf -
-cp -r "$here" "$tmp/source/test/upgrade/testdata/"
+mkdir "$tmp/source"
+cd "$here/../../../.."
+git archive "$release" | tar -C "$tmp/source" -xf -
+cp -r --parents test/upgrade/testdata internal/released/testdata "$tmp/source"
 cd "$tmp/source"
 env=$(go run ./cmd/rocksdb) && eval "$env"
 go build -o "$tmp/pebble" "./test/upgrade/testdata/$release/make"

@@ -29,7 +29,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/broker"
-	"github.com/millrace/millrace/test/upgrade/testdata/30fd65b2/job"
+	"github.com/millrace/millrace/internal/released/testdata/30fd65b2/job"
 	"github.com/millrace/millrace/test/upgrade/testdata/30fd65b2/site"
 	earlier "github.com/millrace/millrace/test/upgrade/testdata/94ee7f8/job"
 )

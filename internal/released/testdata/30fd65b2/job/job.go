@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package job is a program of the release beside it: a topology with every kind of store,
+// Package job is a program of release 30fd65b2: a topology with every kind of store,
 // and its input in three parts. The release was killed at the end of the second part;
 // today's code runs the rest. The package compiles with both and is never changed.
+//
+// Its data and tests are in test/upgrade. The data has this package's import path, so it can't move there.
 package job
 
 import (
