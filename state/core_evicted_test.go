@@ -100,6 +100,7 @@ func TestAJoinWithTooManyKeysForTheirTimesSeldomScansForNewOnes(t *testing.T) {
 }
 
 func TestAJoinWithTooManyKeysForItsMemoryFindsThemAll(t *testing.T) {
+	testkit.Sequential(t)
 	o := openOrders(t, 30_000)
 	o.cache = 32 << 10
 	o.reopen()

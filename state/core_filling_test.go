@@ -7,6 +7,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -73,6 +74,7 @@ func TestANewTableIsPackedIfLookupsBeginBeforeItsBaseIsWritten(t *testing.T) {
 }
 
 func TestATableThatIsFilledFindsRowsInLayersAndInAnOlderBase(t *testing.T) {
+	testkit.Sequential(t)
 	for _, older := range []bool{false, true} {
 		for changes := int64(8500); changes < 30_000; changes += 1500 {
 			p := emptyTable(t)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -128,6 +129,7 @@ func TestRestoredKeysAreFoundBehindAFilter(t *testing.T) {
 }
 
 func TestAFilterFullOfRemovedKeysIsMadeAnew(t *testing.T) {
+	testkit.Sequential(t)
 	f := openFiltered(t, 20_000)
 	f.wantFilter(3000)
 	f.put(20_000, 350_000)

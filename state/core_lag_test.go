@@ -247,6 +247,7 @@ func TestScansOfTheOpenLayerSeeKeysAddedBetweenThem(t *testing.T) {
 // A key that the cache lacks is not looked for in layers whose keys are all in the cache. Here the base has an older
 // value of each key, and keys leave the cache in every way while layers are merged and written.
 func TestAKeyThatLeavesTheCacheIsFoundInItsLayer(t *testing.T) {
+	testkit.Sequential(t)
 	for _, seed := range testkit.Seeds(t, 12) {
 		rnd, want := rand.New(rand.NewPCG(seed, 1)), map[int]int{}
 		o := state.Options{CacheBytes: []int64{0, 100 << 10, 250 << 10}[seed%3], ApplyBytes: []int64{0, 200 << 10}[seed%2]}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -131,6 +132,7 @@ func TestRowsStayOnTheShelfWhereEachIsMetSeveralTimes(t *testing.T) {
 }
 
 func TestStructsSkipTheShelfOnlyIfItWouldSeldomSpareDecoding(t *testing.T) {
+	testkit.Sequential(t)
 	type order struct{ ID string }
 	j := openLone(t, state.Options{CacheBytes: 7 << 19, ApplyBytes: 1}, func(n int64) order { return order{loneText(n)} })
 	j.run(3*loneWindow, loneWindow-10)
@@ -144,6 +146,7 @@ func TestStructsSkipTheShelfOnlyIfItWouldSeldomSpareDecoding(t *testing.T) {
 }
 
 func TestWrittenLayersStayWithinTheCacheWhileTheirRowsAreAskedFor(t *testing.T) {
+	testkit.Sequential(t)
 	for _, c := range []struct {
 		budget int64
 		fits   bool

@@ -120,6 +120,7 @@ type looseRun struct {
 }
 
 func TestSessionsThatComeAndGoAreThoseOfAMap(t *testing.T) {
+	testkit.Sequential(t)
 	for _, seed := range testkit.Seeds(t, 60) {
 		brief := seed%2 == 0
 		o := state.SessionOptions{Gap: 1, Retention: 1 << 40, Brief: brief}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -119,6 +120,7 @@ func TestBesidePackedRowsTheCacheTakesOnlyKeysThatAreOftenRead(t *testing.T) {
 }
 
 func TestPackedRowsFollowAllChanges(t *testing.T) {
+	testkit.Sequential(t)
 	for name, keys := range map[string]int64{"all fit": 16_000, "new keys outgrow the room": 40_000} {
 		t.Run(name, func(t *testing.T) {
 			p := packingOf(t, 16_000)
@@ -202,6 +204,7 @@ func TestPackedRowsGoWhenOthersAreInUse(t *testing.T) {
 }
 
 func TestAStoreThatIsWrittenMuchPacksOnlyIfNearlyAllFits(t *testing.T) {
+	testkit.Sequential(t)
 	for keys, packs := range map[int64]bool{16_000: true, 24_000: false} {
 		p := packingOf(t, keys)
 		for round := range int64(200) {

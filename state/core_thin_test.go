@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -80,6 +81,7 @@ func rounds(t *testing.T, w state.WindowOptions, back func(at int64) int64, afte
 }
 
 func TestAFullShelfDropsTheRowsThatLookupsHavePassed(t *testing.T) {
+	testkit.Sequential(t)
 	for name, back := range map[string]func(int64) int64{
 		"in order":            func(int64) int64 { return 2 },
 		"every seventh late":  func(at int64) int64 { return 2 + 6*(at%7/6) },
@@ -125,6 +127,7 @@ func TestAJoinBufferGivesTheRoomOfPassedRowsToNewOnes(t *testing.T) {
 }
 
 func TestAFullShelfKeepsTheRowsThatWaitForRelease(t *testing.T) {
+	testkit.Sequential(t)
 	w, back := state.WindowOptions{Listed: true, UntilReleased: true}, func(int64) int64 { return 2 }
 	released := 0
 	misses := rounds(t, w, back, func(s *state.WindowStore[int64, int64], at int64) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -35,6 +36,7 @@ func newLoadCounter(t *testing.T) *loadCounter {
 }
 
 func TestFollowersShareTheMemoryOfCommittedLayers(t *testing.T) {
+	testkit.Sequential(t)
 	for _, c := range []struct {
 		name                 string
 		stores, keys, writes int
