@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/testkit"
+	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
@@ -26,7 +27,7 @@ import (
 // through crashes and restores.
 func TestWhatClosesComesOutOnce(t *testing.T) {
 	for _, kind := range []string{"tumbling", "hopping", "sliding", "session"} {
-		for backend, at := range backends() {
+		for backend, at := range crashsim.Backends() {
 			runs, length := 30, 120
 			if backend != "memory" { // each crash takes its time
 				runs, length = 1, 80

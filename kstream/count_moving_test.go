@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/testkit"
+	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
@@ -53,7 +54,7 @@ func TestMovingCountWindowsAreThoseOfTheModel(t *testing.T) {
 			builds = append(builds, shortTexts)
 		}
 		for _, build := range builds {
-			compareCounts(t, rnd, backends()["memory"], build, spec, window.OnClose, input)
+			compareCounts(t, rnd, crashsim.Backends()["memory"], build, spec, window.OnClose, input)
 		}
 	}
 }
@@ -172,7 +173,7 @@ func keyLetters(text string) (input []plan.Raw) {
 
 func TestPanesThatHaveLeftTheirWindowsLeaveTheCache(t *testing.T) {
 	top := letterTopology(window.Count(10).Every(1), window.OnClose, concatenations["reduce"])
-	l := newLives(t, testkit.Rand(t), backends()["memory"], top, keyLetters(strings.Repeat("a", 60_000)))
+	l := newLives(t, testkit.Rand(t), crashsim.Backends()["memory"], top, keyLetters(strings.Repeat("a", 60_000)))
 	l.stop()
 	l.cacheBytes = 1 << 30
 	l.start()
@@ -190,7 +191,7 @@ func TestPanesThatHaveLeftTheirWindowsLeaveTheCache(t *testing.T) {
 func TestAKeyWithoutAHeadMeetsNoneOfItsStoredPanes(t *testing.T) {
 	top := letterTopology(window.Count(3).Every(1).OrAfter(ms(100)), window.OnClose, concatenations["reduce"])
 	input := keyLetters("abxyz")
-	l := newLives(t, testkit.Rand(t), backends()["memory"], top, input)
+	l := newLives(t, testkit.Rand(t), crashsim.Backends()["memory"], top, input)
 	l.input = input[:2]
 	l.run()
 	l.logs["st"] = append(l.logs["st"], state.Change{Key: []byte("\x01k")})

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/testkit"
+	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -21,8 +22,6 @@ import (
 	"github.com/millrace/millrace/processor/testdriver"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
-	"github.com/millrace/millrace/state/pebble"
-	"github.com/millrace/millrace/state/rocksdb"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
@@ -128,23 +127,8 @@ func (m *countModel) process(step int, key, v string, ts int64) {
 	}
 }
 
-func backends() map[string]func(dir string) state.Backend {
-	all := map[string]func(dir string) state.Backend{
-		"memory": func(string) state.Backend { return state.Memory() },
-		"pebble": func(dir string) state.Backend {
-			return pebble.At(dir, pebble.BlockCache(1<<20), pebble.WriteBuffer(1<<20))
-		},
-	}
-	if rocksdb.Built {
-		all["rocksdb"] = func(dir string) state.Backend {
-			return rocksdb.At(dir, rocksdb.BlockCache(1<<20), rocksdb.WriteBuffers(1<<20))
-		}
-	}
-	return all
-}
-
 func TestCountWindowsAreThoseOfTheModelThroughCrashes(t *testing.T) {
-	for backend, at := range backends() {
+	for backend, at := range crashsim.Backends() {
 		runs, length := 20, 150
 		if backend != "memory" { // each crash takes its time
 			runs, length = 2, 80

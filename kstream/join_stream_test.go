@@ -15,6 +15,8 @@ import (
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/testkit"
+	"github.com/millrace/millrace/internal/testkit/crashsim"
+	"github.com/millrace/millrace/internal/testkit/joinmodel"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
@@ -27,7 +29,7 @@ import (
 // joinTopology joins the two halves of topic in: values that begin with L, and others.
 func joinTopology(kind string, w window.JoinSpec) *processor.Topology {
 	t := processor.NewTopology("model")
-	l, r := kstream.From(t, in()).Branch(func(_, v text) bool { return strings.HasPrefix(v.Value, "L") })
+	l, r := stream(t, "in").Branch(func(_, v text) bool { return strings.HasPrefix(v.Value, "L") })
 	switch kind {
 	case "inner":
 		l.Join("j", r, w, both).To(out)
@@ -40,7 +42,7 @@ func joinTopology(kind string, w window.JoinSpec) *processor.Topology {
 }
 
 func TestJoinsAreThoseOfTheModelThroughCrashes(t *testing.T) {
-	for name, at := range backends() {
+	for name, at := range crashsim.Backends() {
 		runs, length := 20, 200
 		if name != "memory" { // each crash takes its time
 			runs, length = 2, 80
@@ -61,8 +63,8 @@ func compareJoin(t *testing.T, rnd *rand.Rand, at func(dir string) state.Backend
 	w := within(rnd.Int64N(12), rnd.Int64N(12), []int64{0, 5, 30}[rnd.IntN(3)])
 	var input []plan.Raw
 	var want []string
-	model := newJoinModel(kind, w, func(key *string, value string, at int64) {
-		want = append(want, fmt.Sprintf("%d: %s %s %d", len(input)-1, orNull(key), value, at))
+	model := joinmodel.New(kind, w, func(key *string, value string, at int64) {
+		want = append(want, fmt.Sprintf("%d: %s %s %d", len(input)-1, joinmodel.OrNull(key), value, at))
 	})
 	now := int64(0)
 	for i := range length {
@@ -84,7 +86,7 @@ func compareJoin(t *testing.T, rnd *rand.Rand, at func(dir string) state.Backend
 			r.Value = []byte(value)
 		}
 		input = append(input, r)
-		model.process(left, k, v, r.Timestamp)
+		model.Process(left, k, v, r.Timestamp)
 	}
 	var got []string
 	for _, o := range newLives(t, rnd, at, joinTopology(kind, w), input).run() {
@@ -266,7 +268,7 @@ func TestAJoinTellsWhatIsWrongWithIt(t *testing.T) {
 // BenchmarkStreamJoin joins records that come in turn on two sides, each with one of the
 // other's.
 func BenchmarkStreamJoin(b *testing.B) {
-	for name, at := range backends() {
+	for name, at := range crashsim.Backends() {
 		b.Run("store="+name, func(b *testing.B) {
 			stores := at(b.TempDir())
 			d := testdriver.New(b, joinTopology("inner", within(1000, 1000, 0)), processor.Config{Stores: stores})

@@ -11,6 +11,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/testkit"
+	"github.com/millrace/millrace/internal/testkit/joinmodel"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
 	"github.com/millrace/millrace/window"
@@ -20,14 +21,14 @@ import (
 type modelledJoin struct {
 	t         *testing.T
 	driver    *testdriver.Driver
-	model     *joinModel
+	model     *joinmodel.Model
 	records   int
 	got, want []string
 }
 
 func modelJoin(t *testing.T, kind string, w window.JoinSpec) *modelledJoin {
 	j := &modelledJoin{t: t, driver: testdriver.New(t, joinTopology(kind, w))}
-	j.model = newJoinModel(kind, w, func(key *string, value string, at int64) {
+	j.model = joinmodel.New(kind, w, func(key *string, value string, at int64) {
 		j.want = append(j.want, fmt.Sprintf("%d: %s %s %d", j.records, *key, value, at))
 	})
 	return j
@@ -35,7 +36,7 @@ func modelJoin(t *testing.T, kind string, w window.JoinSpec) *modelledJoin {
 
 func (j *modelledJoin) pipe(left, key int, at int64) {
 	k, v := strconv.Itoa(key), fmt.Sprintf("%c%d", "RL"[left], j.records)
-	j.model.process(left, &k, &v, at)
+	j.model.Process(left, &k, &v, at)
 	if err := j.driver.PipeBytes("in", processor.Record[[]byte, []byte]{Key: []byte(k), Value: []byte(v), Timestamp: at}); err != nil {
 		j.t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/testkit"
+	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -23,7 +24,7 @@ import (
 // Without late records, and through crashes, the sliding windows are those of the
 // definition, whatever the order of the records.
 func TestSlidingWindowsAreThoseOfTheDefinitionThroughCrashes(t *testing.T) {
-	for backend, at := range backends() {
+	for backend, at := range crashsim.Backends() {
 		runs, length := 30, 100
 		if backend != "memory" { // each crash takes its time
 			runs, length = 2, 60

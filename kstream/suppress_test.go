@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/testkit"
+	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -25,7 +26,7 @@ import (
 
 // What is held back comes out as the model says, through crashes.
 func TestSuppressIsAsTheModelThroughCrashes(t *testing.T) {
-	for backend, at := range backends() {
+	for backend, at := range crashsim.Backends() {
 		runs, length := 30, 120
 		if backend != "memory" { // each crash takes its time
 			runs, length = 2, 60

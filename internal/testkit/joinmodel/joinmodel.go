@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package kstream_test
+// Package joinmodel is a naive model of joins of two streams, for tests.
+package joinmodel
 
 import (
 	"cmp"
@@ -12,45 +13,47 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// A joinModel is a join of two streams as slices and loops, after the notes that came
+// A Model is a join of two streams as slices and loops, after the notes that came
 // with the vectors of Kafka Streams.
-type joinModel struct {
+type Model struct {
 	within window.JoinSpec
 	kind   string
-	format string // of a result, from the values of left and right
-	// early has a late record make its lone result at once, though a match may still come
+	Format string // of a result, from the values of left and right
+	// Early has a late record make its lone result at once, though a match may still come
 	// within the grace period, as Kafka Streams does (KAFKA-19536).
-	early bool
+	Early bool
 	next  func(key *string, value string, at int64)
 
-	kept   [2][]joinRow // of right and left
-	seen   [2]int64     // the highest times of kept
+	kept   [2][]row // of right and left
+	seen   [2]int64 // the highest times of kept
 	time   int64
 	oldest int64
-	wait   []joinRow
+	wait   []row
 }
 
-type joinRow struct {
+type row struct {
 	at         int64
 	left       int // 1, else 0
 	key, value string
 }
 
-func newJoinModel(kind string, within window.JoinSpec, next func(key *string, value string, at int64)) *joinModel {
-	return &joinModel{
-		within: within, kind: kind, format: "%s+%s", next: next,
+// New returns a join of the kind "inner", "left" or "outer", which gives its results to next.
+func New(kind string, within window.JoinSpec, next func(key *string, value string, at int64)) *Model {
+	return &Model{
+		within: within, kind: kind, Format: "%s+%s", next: next,
 		seen: [2]int64{-1, -1}, time: -1, oldest: math.MaxInt64,
 	}
 }
 
-func (m *joinModel) emit(key *string, left int, v, other string, at int64) {
+func (m *Model) emit(key *string, left int, v, other string, at int64) {
 	if left == 0 {
 		v, other = other, v
 	}
-	m.next(key, fmt.Sprintf(m.format, v, other), at)
+	m.next(key, fmt.Sprintf(m.Format, v, other), at)
 }
 
-func (m *joinModel) process(left int, key, value *string, at int64) {
+// Process takes a record of the left side if left is 1, and of the right side if it is 0. A nil is a null.
+func (m *Model) Process(left int, key, value *string, at int64) {
 	before, after := m.within.BeforeMs(), m.within.AfterMs()
 	if left == 0 {
 		before, after = after, before
@@ -66,7 +69,7 @@ func (m *joinModel) process(left int, key, value *string, at int64) {
 	case key == nil:
 		return
 	}
-	r := joinRow{at, left, *key, *value}
+	r := row{at, left, *key, *value}
 	m.kept[left] = append(m.kept[left], r)
 	m.seen[left] = max(m.seen[left], at)
 	if at == m.time && m.kind != "inner" && m.oldest != math.MaxInt64 && m.oldest+after+m.within.GraceMs() < m.time {
@@ -74,19 +77,19 @@ func (m *joinModel) process(left int, key, value *string, at int64) {
 	}
 	from := max(0, at-before, m.seen[1-left]-m.within.KeepMs()+1)
 	to := max(0, at+after)
-	var met []joinRow
+	var met []row
 	for _, o := range m.kept[1-left] {
 		if o.key == r.key && o.at >= from && o.at <= to {
 			met = append(met, o)
 		}
 	}
-	slices.SortStableFunc(met, func(a, b joinRow) int { return cmp.Compare(a.at, b.at) })
+	slices.SortStableFunc(met, func(a, b row) int { return cmp.Compare(a.at, b.at) })
 	for _, o := range met {
-		m.wait = slices.DeleteFunc(m.wait, func(w joinRow) bool { return w.at == o.at && w.left == o.left && w.key == o.key })
+		m.wait = slices.DeleteFunc(m.wait, func(w row) bool { return w.at == o.at && w.left == o.left && w.key == o.key })
 		m.emit(key, left, r.value, o.value, max(at, o.at))
 	}
 	last := to + m.within.GraceMs() // the stream time until which a match is in time
-	if m.early {
+	if m.Early {
 		last = to
 	}
 	switch {
@@ -99,13 +102,13 @@ func (m *joinModel) process(left int, key, value *string, at int64) {
 	}
 }
 
-func (m *joinModel) due() {
-	slices.SortStableFunc(m.wait, func(a, b joinRow) int {
+func (m *Model) due() {
+	slices.SortStableFunc(m.wait, func(a, b row) int {
 		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.left, b.left), strings.Compare(a.key, b.key))
 	})
 	m.oldest = math.MaxInt64
 	var open [2]bool
-	var stay []joinRow
+	var stay []row
 	for i, w := range m.wait {
 		m.oldest = w.at
 		if open[0] && open[1] {
@@ -126,7 +129,8 @@ func (m *joinModel) due() {
 	m.wait = stay
 }
 
-func orNull(s *string) string {
+// OrNull returns a string as Java prints it.
+func OrNull(s *string) string {
 	if s == nil {
 		return "null"
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package kstream_test
+package vectors
 
 // With the default retention Kafka Streams loses windows that close during a pause, and
 // its Suppress takes the last ms of sliding windows and sessions for one after their end.

@@ -1,43 +1,45 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package kstream_test
+package vectors
 
 import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/millrace/millrace/internal/testkit/joinmodel"
 )
 
 // A joinInput is a side of a join: 1 is the left one.
 type joinInput struct {
-	join *joinModel
+	join *joinmodel.Model
 	side int
 }
 
 // joinInputs gives, by topic, the inputs of the vectors' left and outer joins with a grace
 // period.
 func joinInputs(topology string, early bool, out func(key *string, value string, at int64)) map[string]joinInput {
-	var j *joinModel
+	var j *joinmodel.Model
 	switch topology {
 	case "ss_left_grace":
-		j = newJoinModel("left", within(10, 10, 15), out)
+		j = joinmodel.New("left", within(10, 10, 15), out)
 	case "ss_left_asym":
-		j = newJoinModel("left", within(0, 10, 5), out)
+		j = joinmodel.New("left", within(0, 10, 5), out)
 	case "ss_outer_grace":
-		j = newJoinModel("outer", within(10, 10, 15), out)
+		j = joinmodel.New("outer", within(10, 10, 15), out)
 	case "ss_outer_asym":
-		j = newJoinModel("outer", within(10, 0, 5), out)
+		j = joinmodel.New("outer", within(10, 0, 5), out)
 	case "ss_three_way":
-		second := newJoinModel("outer", within(10, 10, 5), out)
-		second.format, second.early = "<%s|%s>", early
-		first := newJoinModel("left", within(10, 10, 0), func(key *string, value string, at int64) {
-			second.process(1, key, &value, at)
+		second := joinmodel.New("outer", within(10, 10, 5), out)
+		second.Format, second.Early = "<%s|%s>", early
+		first := joinmodel.New("left", within(10, 10, 0), func(key *string, value string, at int64) {
+			second.Process(1, key, &value, at)
 		})
 		return map[string]joinInput{"l": {first, 1}, "r": {first, 0}, "m": {second, 0}}
 	default:
 		return nil
 	}
-	j.early = early
+	j.Early = early
 	return map[string]joinInput{"l": {j, 1}, "r": {j, 0}}
 }
 
@@ -64,7 +66,7 @@ func (v *vector) joined(early bool) []vectorOutput {
 			value = &text
 		}
 		in := inputs[s.Pipe.Topic]
-		in.join.process(in.side, s.Pipe.Key, value, s.Pipe.TS)
+		in.join.Process(in.side, s.Pipe.Key, value, s.Pipe.TS)
 	}
 	return outs
 }

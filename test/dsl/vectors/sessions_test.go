@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package kstream_test
+package vectors
 
 import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/millrace/millrace/internal/testkit/joinmodel"
 )
 
 // In Kafka Streams a session is joined as long as its store has it: one ms too short with
@@ -138,7 +140,7 @@ func (v *vector) rightSessions() {
 				value = &text
 			}
 			if rule.signs != nil {
-				signed := rule.signs[s.Pipe.Topic] + orNull(value)
+				signed := rule.signs[s.Pipe.Topic] + joinmodel.OrNull(value)
 				value = &signed
 			}
 			if in.Value = rule.step(in.Value, value); in.Value != nil {

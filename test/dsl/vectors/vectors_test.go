@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package kstream_test
+package vectors
 
 import (
 	stdcmp "cmp"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/internal/testkit/golden"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
@@ -102,7 +103,7 @@ func TestGoldenStreams(t *testing.T) {
 		if build == nil {
 			t.Fatalf("the topology %q is unknown", v.TopologyID)
 		}
-		for name, at := range backends() {
+		for name, at := range crashsim.Backends() {
 			t.Run(name, func(t *testing.T) { v.run(t, build(v.numbers()), at(t.TempDir())) })
 		}
 	})
