@@ -117,10 +117,12 @@ func (r *records) seek(to map[Partition]int64) {
 	r.client.SetOffsets(offsets)
 }
 
-// stop and wait leave it to the client's end.
+// stop leaves it to the client's end.
 func (r *records) stop() {}
 
-func (r *records) wait() {}
+// wait releases the last poll, which the client makes when it closes. If that poll got anything, it blocks a goroutine
+// that the client has started to leave the group once more.
+func (r *records) wait() { r.delivered() }
 
 func batchOf(topic string, p *kgo.FetchPartition) Batch {
 	b := Batch{Partition: Partition{Topic: topic, Num: p.Partition}, End: p.HighWatermark}
