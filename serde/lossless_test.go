@@ -220,6 +220,18 @@ func TestAMapFindsItsTimesAgainOrIsAnError(t *testing.T) {
 	}
 }
 
+func TestAPointerThatIsLeftOutBecauseOfItsIsZeroComesBack(t *testing.T) {
+	type row struct {
+		At *time.Time `json:",omitzero" msgpack:",omitempty"`
+	}
+	zero := time.Time{}.In(time.FixedZone("", 3600))
+	for _, s := range []serde.Serde[row]{mustFor[row](t), serde.JSON[row]()} {
+		if got := stored(t, s, row{&zero}); got.At == nil || !got.At.IsZero() {
+			t.Errorf("%s: got %v, want the zero time", s.Name, got.At)
+		}
+	}
+}
+
 func FuzzNotes(f *testing.F) {
 	type row struct {
 		visit

@@ -55,7 +55,10 @@ type part struct {
 	elem   *part
 	key    *part   // of a map
 	fields []field // of a struct
+	asked  bool    // of losesPresent: the encoding asks the pointer's IsZero whether to leave it out
 }
+
+type zeroer interface{ IsZero() bool }
 
 type kind uint8
 
@@ -254,8 +257,9 @@ func (p *planner) omissions(f reflect.StructField, options string, inner *part) 
 		if f.Anonymous && !p.isJSON() {
 			inner = p.noting(losesNil, inner)
 		}
-		if f.Anonymous || strings.Contains(options, "omit") && f.Type.Implements(reflect.TypeFor[interface{ IsZero() bool }]()) {
-			return p.noting(losesPresent, inner)
+		if asked := strings.Contains(options, "omit") && f.Type.Implements(reflect.TypeFor[zeroer]()); asked || f.Anonymous {
+			inner = p.noting(losesPresent, inner)
+			inner.asked = asked
 		}
 	default:
 	}

@@ -78,7 +78,7 @@ func (w *walk) value(p *part, v reflect.Value, path uint64) {
 			w.value(p.elem, held, path)
 		}
 	case losesEmpty, losesNil, losesPresent:
-		w.value(p.elem, v, w.flag(p.kind, v, path))
+		w.value(p.elem, v, w.flag(p, v, path))
 	}
 	w.depth--
 }
@@ -92,13 +92,14 @@ func content(v reflect.Value) (held reflect.Value, ok bool) {
 }
 
 // flag notes or restores that v is empty, nil or present. It returns the path of what is in v.
-func (w *walk) flag(k kind, v reflect.Value, path uint64) uint64 {
+func (w *walk) flag(p *part, v reflect.Value, path uint64) uint64 {
+	k := p.kind
 	at := byName(path, flagNames[k])
 	if w.restoring {
 		if text, ok := w.find(at); ok && len(text) == 0 { // a note with a text is that of a map's entry of this name
 			set(k, v)
 		}
-	} else if has(k, v) {
+	} else if has(k, v) || p.asked && !v.IsNil() && v.Interface().(zeroer).IsZero() {
 		w.note(at, w.texts, false)
 		w.needed = true
 	}
