@@ -189,6 +189,7 @@ func TestHereAsksOnlyThisInstance(t *testing.T) {
 func TestAnInstanceThatIsStartingIsUnavailable(t *testing.T) {
 	top := processor.NewTopology("counter")
 	users := kstream.From(top, clicks).GroupByKey().Count("users")
+	names := ktable.Global(top, "names", topic.Of[string, string]("names"))
 	app, err := processor.Start(t.Context(), top, processor.Config{
 		Brokers: []string{"broker.invalid:9092"}, Logger: slog.New(slog.DiscardHandler),
 		Dial: func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("no broker yet") },
@@ -200,6 +201,10 @@ func TestAnInstanceThatIsStartingIsUnavailable(t *testing.T) {
 	_, _, err = query.Table(app, users).Get(t.Context(), "a", query.Here())
 	if e, ok := errors.AsType[*query.UnavailableError](err); !ok || !e.Starting {
 		t.Errorf("Get = %v, want an UnavailableError with Starting", err)
+	}
+	_, _, err = query.Global(app, names).Get(t.Context(), "a", query.Here(), query.After("names", 0, 0))
+	if e, ok := errors.AsType[*query.UnavailableError](err); !ok || !e.Starting {
+		t.Errorf("Get of a global table after a record = %v, want an UnavailableError with Starting", err)
 	}
 }
 
@@ -217,6 +222,9 @@ func TestAGlobalTableIsAskedAnywhere(t *testing.T) {
 		if got, ok, err := query.Global(i.App, colours).Get(ctx, key, query.After("clicks", partition, offset)); got != "blue" || !ok || err != nil {
 			t.Errorf("%s is %q, %v, %v", key, got, ok, err)
 		}
+	}
+	if _, _, err := query.Global(i.App, colours).Get(ctx, "k0", query.After("clicks", 3, 0)); !errors.Is(err, query.ErrQuestion) {
+		t.Errorf("Get after a record of a partition that does not exist = %v, want %v", err, query.ErrQuestion)
 	}
 	whole := assign.TaskID{Sub: "clicks", Partition: -1} // as another instance could name it
 	if _, unavailable := errors.AsType[*query.UnavailableError](i.App.Engine().AwaitCommitted(ctx, whole, nil)); !unavailable {

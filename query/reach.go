@@ -3,7 +3,6 @@
 package query
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -33,8 +32,8 @@ func (s *source) reach(ctx context.Context, after []position, partitions []int32
 		if readerOf(way, at.topic) == nil {
 			return fmt.Errorf("%w: store %q has nothing of topic %q", ErrQuestion, s.name, at.topic)
 		}
-		if n, err := s.app.Partitions(at.topic); err != nil || at.partition >= n || at.partition < 0 {
-			return cmp.Or(err, fmt.Errorf("%w: topic %q has %d partitions, and no %d", ErrQuestion, at.topic, n, at.partition))
+		if err := s.checkPartition(at); err != nil {
+			return err
 		}
 		p := assign.Partition{Topic: at.topic, Num: at.partition}
 		needs[p] = max(needs[p], at.offset+1)
@@ -139,13 +138,28 @@ func readerOf(way []*plan.Sub, topic string) *plan.Sub {
 	return nil
 }
 
+// checkPartition fails if a position's topic lacks its partition, or if the instance does not know the topic yet.
+func (s *source) checkPartition(at position) error {
+	n, err := s.app.Partitions(at.topic)
+	if err == nil && (at.partition >= n || at.partition < 0) {
+		return fmt.Errorf("%w: topic %q has %d partitions, and no %d", ErrQuestion, at.topic, n, at.partition)
+	}
+	return err
+}
+
 // reachGlobal reports whether a global table has come as far as some records: it reads its topic all the time.
 func (s *source) reachGlobal(after []position) error {
 	read := s.app.Progress().Globals
 	for _, at := range after {
+		if at.topic != s.sub.Name {
+			return fmt.Errorf("%w: store %q has nothing of topic %q", ErrQuestion, s.name, at.topic)
+		}
+		if err := s.checkPartition(at); err != nil {
+			return err
+		}
 		i := slices.IndexFunc(read, func(in runtime.InputProgress) bool { return in.Topic == at.topic && in.Partition == at.partition })
-		if at.topic != s.sub.Name || i < 0 {
-			return fmt.Errorf("%w: store %q has nothing of partition %d of topic %q", ErrQuestion, s.name, at.partition, at.topic)
+		if i < 0 {
+			return fmt.Errorf("%w: it has not begun to read partition %d", errBehind, at.partition)
 		}
 		if read[i].Position <= at.offset {
 			return fmt.Errorf("%w: it has read partition %d up to offset %d", errBehind, at.partition, read[i].Position-1)
