@@ -357,3 +357,14 @@ func TestPlacementSpreadsLeadersReplicasAndRacks(t *testing.T) {
 		t.Errorf("the partitions of broker 1 would go to %v", heirs)
 	}
 }
+
+func TestABrokerThatWasHeardAfterAPauseHasOnlyOneSession(t *testing.T) {
+	s := newScene(t, 3, 1, 2, 3)
+	s.now = s.now.Add(time.Hour)
+	s.step()
+	s.c.Resume(s.now, time.Hour)
+	s.silence(3)
+	if b, _ := s.m.Broker(3); !b.Fenced {
+		t.Error("broker 3 is not fenced after a session of silence")
+	}
+}

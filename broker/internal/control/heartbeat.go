@@ -108,11 +108,12 @@ func (c *Controller) session(now time.Time, directory uint64) *session {
 // SilentSince shortens the session of a broker that was last heard at a time. The zero time ends it.
 func (c *Controller) SilentSince(directory uint64, t time.Time) { c.session(t, directory).heard = t }
 
-// Resume extends all sessions by a time in which the controller has not listened.
-func (c *Controller) Resume(paused time.Duration) {
+// Resume extends all sessions by a time in which the controller has not listened. It may have heard a broker since, so
+// no session is extended beyond a full one from now.
+func (c *Controller) Resume(now time.Time, paused time.Duration) {
 	for _, s := range c.sessions {
 		if !s.heard.IsZero() {
-			s.heard = s.heard.Add(paused)
+			s.heard = s.heard.Add(min(paused, now.Sub(s.heard)))
 		}
 	}
 }

@@ -212,7 +212,7 @@ func (n *Node) Tick(now time.Time) {
 	if paused > n.ticks(electionTicks/2) { // the messages of that time may still come
 		n.campaign = n.campaign.Add(paused)
 		if n.controller != nil {
-			n.controller.Resume(paused)
+			n.controller.Resume(now, paused)
 		}
 	}
 	n.ticked = now
