@@ -154,7 +154,7 @@ func aggregate[V, A any](a agg.Any[V, A]) ktable.Steps[V, A] {
 		}
 	}
 	if changes, share := a.Changes(); changes {
-		steps.Share, steps.Change = share, func(old opt.V[A], v V) opt.V[A] {
+		steps.Share, steps.Own, steps.Change = share, a.Own, func(old opt.V[A], v V) opt.V[A] {
 			if !old.OK {
 				return steps.Next(old, v)
 			}

@@ -27,6 +27,8 @@ type Steps[V, A any] struct {
 	Change Step[V, A] // does the same, but may change the result so far; nil: Next is as cheap
 	// Share returns a result in a form in which no later Change shows; nil: there is none.
 	Share func(A) A
+	// Own returns a copy of a result that Change may change; nil: the program has not said how to copy one.
+	Own func(A) A
 	// Exact takes the place of Next in aggregations without windows; nil: Next does not round.
 	Exact ExactStep[V, A]
 	// Check returns what is wrong with the steps, given the name of the results' encoding; nil: nothing is.

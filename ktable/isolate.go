@@ -72,6 +72,8 @@ func (s Steps[V, A]) detached(result A) A {
 	switch {
 	case s.Share != nil:
 		return s.Share(result)
+	case s.Own != nil:
+		return s.Own(result)
 	case s.copyResult != nil:
 		return s.copyResult(result)
 	}

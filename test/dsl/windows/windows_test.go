@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
@@ -241,5 +242,25 @@ func compare(t *testing.T, run *crashsim.Run, models []*model, onlyClosed bool, 
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Fatalf("(-model +got):\n%s", diff)
+	}
+}
+
+// The second record begins the window after it with the result of the window that it is added to.
+func TestASlidingWindowThatBeginsAfterARecordLacksIt(t *testing.T) {
+	for _, mode := range []string{"update", "commit", "close"} {
+		for _, begin := range []int64{0, 1000} { // windows at the epoch take another way
+			r := rule{kind: "sliding", spec: window.Sliding(ms(9)).Grace(ms(20))}
+			run := crashsim.New(t, testkit.Rand(t), r.topology(mode), crashsim.Config{Partitions: 1})
+			m := &model{wait: 21, rows: map[row][]int64{}}
+			for n := range int64(20) { // a commit between the records may hide the mistake
+				for _, e := range []event{{fmt.Sprint(n), 1000, begin + 12}, {fmt.Sprint(n), 700, begin + 3}} {
+					run.Send(input, e.record())
+					m.sliding(e, 9)
+				}
+			}
+			run.Settle()
+			run.Idle(ms(100))
+			compare(t, run, []*model{m}, false, 1000)
+		}
 	}
 }
