@@ -121,6 +121,9 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		return d.process
 	}, def)
 	out.Keys = keys
+	for _, m := range machines {
+		out.Node.DelayMs = max(out.Node.DelayMs, o.lateness+m.within+1) // a match may wait for a preferred one
+	}
 	return kstream.At(out)
 }
 

@@ -11,8 +11,8 @@ import (
 )
 
 // JoinGlobal joins each record with the row that a global table holds for the key
-// that keyOf gives, when the record is processed. A record without a row makes no result;
-// one with a null value, or for which keyOf gives a null, is dropped and counted. The
+// that keyOf gives, when the record is processed. A record without a row,
+// with a null value, or for which keyOf gives a null, is dropped and counted. The
 // record keeps its own key, which may be null.
 //
 //	orders.JoinGlobal(products, func(_ string, o Order) string { return o.Product }, priced)
@@ -56,11 +56,13 @@ func joinGlobal[K, V, GK, GV, R any](s *KStream[K, V], g *ktable.GlobalTable[GK,
 			}
 			result, ok := join(r.Value, row)
 			if !ok {
+				env.Drop(n, plan.NoRow)
 				return nil
 			}
 			return next(processor.Record[K, R]{Key: r.Key, Value: result, Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	})
 	out.Keys, out.Node.Use = s.end.Keys, plan.Use{Forgets: true, BorrowsHeaders: true}
+	out.Node.GlobalRows = g.OwnStore()
 	return of(out)
 }

@@ -75,7 +75,7 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 			return o.process(r)
 		}
 	}, def)
-	out.Node.Use.TakesHeaders = true
+	out.Node.Use.TakesHeaders, out.Node.DelayMs = true, wait.Milliseconds()
 	return flow.Same(out, in)
 }
 

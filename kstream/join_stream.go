@@ -143,6 +143,9 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 		return j.process
 	}, stores...)
 	out.Keys, out.Node.Name = keys, name
+	if kind != innerJoin {
+		out.Node.DelayMs = max(within.BeforeMs(), within.AfterMs()) + within.GraceMs() + 1
+	}
 	out.Rekeyed, out.Node.Use = false, plan.Use{BorrowsKeys: verbatim.Encodes(keys), BorrowsHeaders: true}
 	return of(out)
 }

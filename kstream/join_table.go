@@ -11,12 +11,13 @@ import (
 )
 
 // JoinTable joins each record with the row that the table holds for its key when
-// the record is processed. A record without a row makes no result; one with a null
-// key or value is dropped and counted. The stream's topic and the table's must have
+// the record is processed. A record without a row, or with a null
+// key or value, is dropped and counted. The stream's topic and the table's must have
 // the same number of partitions, and be partitioned alike.
 //
-// Stream and table are read in the order of their timestamps, as far as
-// Config.MaxTaskIdle allows. A change of the table alone makes no result. If the table has versions, the record
+// Stream and table are read in the order of their event times, the table first on equal times, as far as
+// Config.MaxTaskIdle allows. For a table without a declared time see [topic.Topic.TimeFromTimestamps].
+// A change of the table alone makes no result. If the table has versions, the record
 // meets the row as it was at the record's time: see [ktable.Versioned] and [Grace].
 func (s *KStream[K, V]) JoinTable[V2, R any](t *ktable.KTable[K, V2], f func(V, V2) R, options ...Option) *KStream[K, R] {
 	return joinTable(s, t, "join", func(v V, row opt.V[V2]) (R, bool) {
@@ -74,12 +75,15 @@ func joinTable[K, V, V2, R any](s *KStream[K, V], t *ktable.KTable[K, V2], op st
 			}
 			result, ok := join(r.Value, row)
 			if !ok {
+				env.Drop(n, plan.NoRow)
 				return nil
 			}
 			return next(processor.Record[K, R]{Key: r.Key, Value: result, Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	}, stores...)
 	out.Keys, out.Node.Use = in.Keys, plan.Use{Forgets: true, BorrowsHeaders: true}
+	asOf, _ := t.LookupAsOf()
+	out.Node.Lookup = &plan.Lookup{Table: t.Changes().Node, AsOf: asOf != nil}
 	return of(out)
 }
 

@@ -32,6 +32,9 @@ func (f sourceOption) applySource(o *sourceOptions) { f(o) }
 // the Unix epoch; a record for which it is negative is dropped and counted. The record
 // comes with its own timestamp; partitionTime is the highest time of the records before
 // it in its partition, -1 if there are none. K and V must be the source's types.
+//
+// It overrides [topic.Topic.Time], which is the simpler way where the time is in the value. A null that V cannot carry is
+// dated as described there.
 func TimeBy[K, V any](f func(r processor.Record[K, V], partitionTime int64) int64) SourceOption {
 	return sourceOption(func(o *sourceOptions) { o.time = f })
 }
@@ -41,7 +44,8 @@ func TimeBy[K, V any](f func(r processor.Record[K, V], partitionTime int64) int6
 // K must be the source's key type.
 //
 // Like a [KStream.Filter], it counts no drop, and the records that it leaves out move the task's stream time but close no
-// window. With [TimeBy] they move no time, since theirs is unknown. Several Only of one source must all hold.
+// window. If event time comes from a field they move no time, since theirs is unknown.
+// Several Only of one source must all hold.
 func Only[K any](keep func(key K, headers processor.Headers) bool) SourceOption {
 	return sourceOption(func(o *sourceOptions) { o.only = append(o.only, keep) })
 }
@@ -106,7 +110,9 @@ func from[K, V any](t *processor.Topology, in topic.Topic[K, V], what string, op
 	if o.reset.AgoMs < 0 {
 		t.Graph().Fail(plan.Site(), "%s: Since was given a negative time", what)
 	}
-	s := flow.SourceAt(t, in.Name(), false, in.KeySerde(), in.ValueSerde(), times, wantedByAll[K](t, what, o.only))
+	field, declared := in.EventTime()
+	timing := flow.Timing[K, V]{By: times, Field: field, FieldID: flow.FieldID(field), Declared: declared}
+	s := flow.SourceAt(t, in.Name(), false, in.KeySerde(), in.ValueSerde(), timing, wantedByAll[K](t, what, o.only))
 	s.Node.SkipInvalid, s.Node.Reset = o.skipInvalid, o.reset
 	flow.DeclarePartitioner(t.Graph(), s.Node, o.partitioner)
 	return of(s)

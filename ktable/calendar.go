@@ -8,11 +8,11 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// neededByCalendar is how long after its start a calendar window may take records, in ms. No change of a clock makes a
-// window longer by more than a day.
-func neededByCalendar(spec window.TimeSpec) int64 {
-	return spec.RetentionMs() + (24 * time.Hour).Milliseconds()
-}
+// longestClockChange bounds how much longer a change of a clock makes a calendar window, in ms.
+const longestClockChange = int64(24 * time.Hour / time.Millisecond)
+
+// neededByCalendar is how long after its start a calendar window may take records, in ms.
+func neededByCalendar(spec window.TimeSpec) int64 { return spec.RetentionMs() + longestClockChange }
 
 // A calendar finds calendar windows in one task. It remembers the last two, so that the time zone is not consulted per
 // record, during a grace period either.

@@ -76,7 +76,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 		return func(r processor.Record[K, V]) error { return c.process(&r) }
 	}, def)
 	out.Keys, out.Node.Name, out.Node.Use = window.CountKeys(keys), name, useOf(keys, steps, o.emit)
-	if spec.OrAfterMs() != 0 { // timers keep their keys
+	if out.Node.DelayMs = spec.OrAfterMs(); spec.OrAfterMs() != 0 { // timers keep their keys
 		out.Node.Use.BorrowsKeys = false
 	}
 	return &KTable[window.CountKey[K], A]{changes: out, values: values, old: need, vague: o.emit == window.OnCommit, endless: true}

@@ -4,6 +4,7 @@ package ktable
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
@@ -16,7 +17,8 @@ import (
 
 // From makes a table of a topic, with a store of that name: each record sets the
 // row of its key, a null value deletes it. Records with a null key are dropped
-// and counted. The topic must exist when the application starts.
+// and counted. The topic must exist when the application starts. Rows have the event time
+// that it declares: see [topic.Topic.Time].
 func From[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]) *KTable[K, V] {
 	return FromWith(t, name, in)
 }
@@ -32,7 +34,8 @@ func FromWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]
 		values = flow.Values(t, values, fmt.Sprintf("store %q", name))
 	}
 	flow.CheckTopic(t, in)
-	rows := flow.Source(t, in.Name(), false, in.KeySerde(), serde.Wrap(in.ValueSerde(), rowSerde[V]))
+	rows := rowSource(t, in)
+	rows.Node.DeclaresTime = rows.Node.DeclaresTime || o.history.OK || o.life.OK
 	rows.Node.Table = !rows.Node.Keyless // a compacted topic rejects null keys
 	flow.DeclarePartitioner(t.Graph(), rows.Node, o.partitioner)
 	table := rowsOf(rows, name, values, o)
@@ -40,6 +43,16 @@ func FromWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]
 		table.own.Java.Source = in.Name()
 	}
 	return table
+}
+
+// rowSource adds a source that reads the records of a topic as rows, with the event time that the topic declares.
+func rowSource[K, V any](t *processor.Topology, in topic.Topic[K, V]) flow.Stream[K, opt.V[V]] {
+	field, declared := in.EventTime()
+	timing := flow.Timing[K, opt.V[V]]{FieldID: flow.FieldID(field), Declared: declared}
+	if field != nil {
+		timing.Field = func(row opt.V[V]) time.Time { return field(row.Value) }
+	}
+	return flow.SourceAt(t, in.Name(), false, in.KeySerde(), serde.Wrap(in.ValueSerde(), rowSerde[V]), timing, nil)
 }
 
 // FromStream makes a table of a stream's records, with a store of that name. It is

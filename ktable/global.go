@@ -31,8 +31,8 @@ type GlobalTable[K, V any] struct {
 // start if the topic's retention deletes records, except with [AllowRetention].
 //
 // An instance reads all partitions, to where they end, before its tasks begin, and goes
-// on reading every 100 ms: a record of a stream meets what has come by then, whatever
-// its timestamp. While a producer's transaction is open, a partition ends before its
+// on reading. A record of a stream meets every row that was written before it was
+// fetched, whatever their times. While a producer's transaction is open, a partition ends before its
 // first record, also for what others have written since. A record that cannot be decoded
 // meets Config.OnDecodeError. Partitions that the topic is given later are found within
 // Config.TopicsInterval.
@@ -54,7 +54,7 @@ func GlobalWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, 
 	if len(serde.EncodingOf(serde.Stored(in.ValueSerde()))) > 1 {
 		t.Graph().Fail(plan.Site(), "store %q: a global table has no upgrades: its rows come from topic %q, which does not mark their versions", name, in.Name())
 	}
-	rows := flow.Source(t, in.Name(), false, in.KeySerde(), serde.Wrap(in.ValueSerde(), rowSerde[V]))
+	rows := rowSource(t, in)
 	rows.Node.Global = true
 	rows.Node.Table = !rows.Node.Keyless && !slices.Contains(options, AllowRetention())
 	keys := flow.KeySerde(rows, fmt.Sprintf("store %q", name))

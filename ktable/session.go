@@ -66,6 +66,9 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 	if late == nil {
 		out.Node.Use = useOf(keys, steps, o.emit)
 	}
+	if o.emit == window.OnClose {
+		out.Node.DelayMs = least + 1
+	}
 	return &KTable[window.SessionKey[K], A]{
 		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, lags: o.emit != window.OnUpdate, endless: true,
 		closes: &closes[window.SessionKey[K]]{

@@ -74,9 +74,10 @@ func (s Suppression) check(windowed bool) error {
 
 // closes says when the windows of a table close.
 type closes[K any] struct {
-	end   func(K) int64
-	grace int64 // ms from end until the window closes, one more where end is part of the window
-	merge bool  // windows replace each other, as sessions do
+	end    func(K) int64
+	grace  int64 // ms from end until the window closes, one more where end is part of the window
+	length int64 // ms by which the timestamp of a result may lie before end
+	merge  bool  // windows replace each other, as sessions do
 
 	store *plan.Store // of the aggregation
 	life  int64       // ms; store no longer has a window once it takes a record that is so much later than one of the window
@@ -93,12 +94,16 @@ type closes[K any] struct {
 func (t *KTable[K, V]) Suppress[S interface{ Suppression }](name string, until S) *KTable[K, V] {
 	rule := Suppression(until)
 	flow.Check(t.changes.T, rule.check(t.closes != nil))
-	return buffered(latest(t), "suppress", name, func(_ plan.Env, _ *plan.Node, s *suppressing[K, V]) {
+	out := buffered(latest(t), "suppress", name, func(_ plan.Env, _ *plan.Node, s *suppressing[K, V]) {
 		s.until, s.wait = rule, rule.limit.Milliseconds()
 		if rule.untilClose {
 			s.windowEnd, s.wait = t.closes.end, t.closes.grace
 		}
 	})
+	if out.changes.Node.DelayMs = rule.limit.Milliseconds(); rule.untilClose && t.closes != nil {
+		out.changes.Node.DelayMs = t.closes.length + t.closes.grace
+	}
+	return out
 }
 
 // buffered adds a step that holds the changes of t back in a store. setUp says, in each task, when they are sent on.

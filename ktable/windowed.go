@@ -67,10 +67,18 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 	if late == nil {
 		out.Node.Use = useOf(keys, steps, o.emit)
 	}
+	length := spec.LengthMs()
+	if spec.IsCalendar() {
+		length += longestClockChange
+	}
+	if o.emit == window.OnClose {
+		out.Node.DelayMs = length + spec.GraceMs()
+	}
 	return &KTable[window.Key[K], A]{
 		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate, endless: true,
 		closes: &closes[window.Key[K]]{
 			end: func(k window.Key[K]) int64 { return k.End }, grace: spec.GraceMs() + spec.LengthMs() - spec.SizeMs(), store: def, life: life,
+			length: length,
 		},
 		rows: func(env plan.Env) Rows[window.Key[K], A] {
 			store := env.Store(name).(*state.WindowStore[K, A])

@@ -86,6 +86,7 @@ func (p Pattern[K, V]) Err() error {
 	add("", p.exprErr)
 	add(": keys", p.of.keyErr)
 	add(": values", p.of.valueErr)
+	add("", p.of.time.err)
 	return errors.Join(errs...)
 }
 

@@ -23,6 +23,7 @@ type Topic[K, V any] struct {
 	values   serde.Serde[V]
 	keyErr   error
 	valueErr error
+	time     eventTime[V]
 	pc       uintptr // of the call that made it
 }
 
@@ -127,6 +128,9 @@ func (t Topic[K, V]) Err() error {
 	}
 	if t.valueErr != nil {
 		errs = append(errs, fmt.Errorf("topic %q: values: %w", t.name, t.valueErr))
+	}
+	if t.time.err != nil {
+		errs = append(errs, fmt.Errorf("topic %q: %w", t.name, t.time.err))
 	}
 	return errors.Join(errs...)
 }

@@ -17,23 +17,20 @@ import (
 // Source adds a source of a topic. A record with a null that K or V cannot carry is an error, or is dropped and counted:
 // see [plan.Graph.NullKeyError]. For the tombstones of tables see [plan.Graph.TombstoneTargets].
 func Source[K, V any](t *processor.Topology, topic string, internal bool, keys serde.Serde[K], values serde.Serde[V]) Stream[K, V] {
-	return SourceAt(t, topic, internal, keys, values, nil, nil)
+	return SourceAt(t, topic, internal, keys, values, Timing[K, V]{}, nil)
 }
-
-// A TimeOf gives the event time of a record, in ms since the Unix epoch, negative to
-// drop it. partitionTime is the highest time before it in its partition, or -1.
-type TimeOf[K, V any] = func(r processor.Record[K, V], partitionTime int64) int64
 
 // A Wanted reports whether a source decodes the value of a record and passes it on.
 type Wanted[K any] = func(key K, headers processor.Headers) bool
 
-// SourceAt is Source with an event time other than the records' own, and for some of the records. Each may be nil.
-func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys serde.Serde[K], values serde.Serde[V], time TimeOf[K, V], wanted Wanted[K]) Stream[K, V] {
+// SourceAt is Source with an event time other than the records' own, and for some of the records. wanted may be nil.
+func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys serde.Serde[K], values serde.Serde[V], time Timing[K, V], wanted Wanted[K]) Stream[K, V] {
 	n := &plan.Node{
-		Kind: plan.Source, Op: "source", Site: plan.Site(), Topic: topic, Internal: internal, Extracts: time != nil,
+		Kind: plan.Source, Op: "source", Site: plan.Site(), Topic: topic, Internal: internal,
 		KeySuffix: keys.Suffix, ZeroKey: zeroKey(keys, internal), OwnKey: ownKey(keys), Keys: textOf(keys), Values: textOf(values),
 	}
 	describeKeys(n, reflect.TypeFor[K]())
+	time.describe(n, wanted != nil)
 	keyPointers, keysOK := pointers.Of[K]()
 	valuePointers, valuesOK := pointers.Of[V]()
 	keeps := new(atomic.Bool)
@@ -49,7 +46,7 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 			s.tombstones = tombstonesOf[K](env, t.Graph(), n)
 		}
 		in := plan.Input{Decode: s.decode, Run: s.run, Keeps: keeps.Load, BorrowsHeaders: s.borrowsHeaders()}
-		if time == nil {
+		if !n.Extracts {
 			in.Take = s.taker()
 		}
 		if given := s.withGivenBytes(); given != nil {
@@ -66,7 +63,7 @@ type source[K, V any] struct {
 	node   *plan.Node
 	keys   serde.Serde[K]
 	values serde.Serde[V]
-	time   TimeOf[K, V]
+	time   Timing[K, V]
 	wanted Wanted[K]
 	next   Next[K, V]
 
@@ -94,17 +91,17 @@ type source[K, V any] struct {
 	deletes  bool // it is a tombstone that goes to tables, or is an error
 }
 
-func (s *source[K, V]) decode(r *plan.Raw, partitionTime int64) (int64, error) {
+func (s *source[K, V]) decode(r *plan.Raw, before plan.PartitionTime) (int64, error) {
 	s.null, s.unwanted = "", false
 	nullValue := r.Value == nil && s.values.IsNull == nil
 	s.deletes = nullValue && r.Key != nil && s.tombstones.matter()
 	switch {
 	case r.Key == nil && s.keys.IsNull == nil:
 		s.null = "null key"
-		return r.Timestamp, s.nullKey
+		return s.timeOfNull(r, before), s.nullKey
 	case nullValue && s.wanted == nil && !s.deletes:
 		s.null = "null value"
-		return r.Timestamp, nil
+		return s.timeOfNull(r, before), nil
 	}
 	var err error
 	s.record.Timestamp = r.Timestamp
@@ -115,26 +112,22 @@ func (s *source[K, V]) decode(r *plan.Raw, partitionTime int64) (int64, error) {
 	}
 	s.unwanted = s.wanted != nil && !s.wanted(s.record.Key, r.Headers)
 	switch {
-	case s.unwanted && s.time != nil:
+	case s.unwanted && s.node.Extracts:
 		return plan.Timeless, nil
 	case s.unwanted:
 		return r.Timestamp, nil
 	case s.deletes:
-		return r.Timestamp, s.tombstones.blocked
+		return s.timeOfNull(r, before), s.tombstones.blocked
 	case nullValue:
 		s.null = "null value"
-		return r.Timestamp, nil
+		return s.timeOfNull(r, before), nil
 	}
 	if s.viewsValues {
 		s.record.Value = verbatim.View[V](r.Value)
 	} else if s.record.Value, err = s.value(r.Value); err != nil {
 		return 0, err
 	}
-	if s.time != nil {
-		s.record.Headers = r.Headers
-		s.record.Timestamp = max(s.time(s.record, partitionTime), -1)
-	}
-	return s.record.Timestamp, nil
+	return s.timeOfValue(r, before)
 }
 
 func (s *source[K, V]) run() error {

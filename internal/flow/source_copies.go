@@ -13,7 +13,7 @@ import (
 func (s *source[K, V]) spareCopies() {
 	s.plainKeys, s.plainValues = verbatim.Decodes(s.keys), verbatim.Decodes(s.values)
 	s.keepsHeaders = s.node.HeadersKept()
-	if s.time != nil { // the program sees each record
+	if s.node.Extracts { // the program sees each record
 		return
 	}
 	s.viewsValues = s.plainValues && s.node.ValuesUnread()
@@ -26,7 +26,7 @@ func (s *source[K, V]) spareCopies() {
 
 // borrowsHeaders reports whether the steps get copies of the headers, or need none.
 func (s *source[K, V]) borrowsHeaders() bool {
-	return s.time == nil && s.wanted == nil && (s.keepsHeaders || s.node.HeadersBorrowed())
+	return !s.node.Extracts && s.wanted == nil && (s.keepsHeaders || s.node.HeadersBorrowed())
 }
 
 // withGivenBytes returns the source for fetches whose memory is never used again, or nil if s has little to gain by them.

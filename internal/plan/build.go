@@ -40,6 +40,8 @@ type Sub struct {
 	// Topology is that of all its nodes. It is part of no stored name, so steps keep their state in
 	// another topology.
 	Topology string
+
+	precedence map[string]Precedence // by the origins of the graph's sources
 }
 
 // Build checks the graph and cuts it.
@@ -51,13 +53,13 @@ func (g *Graph) Build() (*Plan, error) {
 		return nil, err
 	}
 	p := &Plan{App: g.App, Schemas: g.Schemas, encodings: g.encodings}
-	root := g.components()
+	root, precedence := g.components(), g.precedences()
 	subs := map[*Node]*Sub{}
 	for _, n := range g.Nodes {
 		r := root(n)
 		s := subs[r]
 		if s == nil {
-			s = &Sub{Topology: n.Topology}
+			s = &Sub{Topology: n.Topology, precedence: precedence}
 			subs[r] = s
 		}
 		if len(s.Nodes) == 0 && n.Global { // a source, which nothing is before

@@ -16,6 +16,9 @@ const NoTime int64 = math.MinInt64
 // it before anything of the record is sent.
 var ErrTooLarge = errors.New("the record is larger than its topic takes")
 
+// NoRow is the reason for which an inner join with a table drops a record that finds no row.
+const NoRow = "no row to join"
+
 // Env is what a node is built with: its task, as far as a node may know it. It
 // is used by the task's worker only.
 type Env interface {

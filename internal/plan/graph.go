@@ -124,9 +124,9 @@ func (g *Graph) checkTimes() []error {
 		} else if f.Global != n.Global {
 			errs = append(errs, fmt.Errorf(
 				"%s: %s is read here and at %s, and one of them is a global table: a topic is either", n.Site, n.reads(), f.Site))
-		} else if f.Extracts || n.Extracts {
+		} else if (f.Extracts || n.Extracts) && (n.TimeField == 0 || n.TimeField != f.TimeField) {
 			errs = append(errs, fmt.Errorf(
-				"%s: %s is read here and at %s, and one of them takes the time from elsewhere: read it once", n.Site, n.reads(), f.Site))
+				"%s: %s is read here and at %s, and one of them takes the time from elsewhere: read it once, or declare the time by the topic's Time and use no Only", n.Site, n.reads(), f.Site))
 		} else if f.Reset != n.Reset {
 			errs = append(errs, fmt.Errorf(
 				"%s: %s is read here and at %s, and they begin at different places: say the same, or read it once", n.Site, n.reads(), f.Site))

@@ -91,6 +91,17 @@ type Node struct {
 	// Extracts says that a source's Decode gives another time than the record's own,
 	// so that the record must be decoded before its place in the order is known.
 	Extracts bool
+	// DeclaresTime says that the program has said what the event time of a source is, or relies on its timestamps.
+	DeclaresTime bool
+	// TimeField is equal in sources that take the time of every record from the same field; 0: the source does not.
+	TimeField uintptr
+	// DelayMs is how far the timestamps of an operator's results may be behind its event time when it sends them. It is
+	// positive exactly where results may wait for event time.
+	DelayMs int64
+	// Lookup describes the table that an operator joins its stream with; nil: it has none.
+	Lookup *Lookup
+	// GlobalRows is the store of the global table that an operator looks rows up in; nil: it has none.
+	GlobalRows *Store
 	// SkipInvalid drops records with a negative timestamp; without it they are errors.
 	SkipInvalid bool
 
@@ -201,10 +212,9 @@ type Raw struct {
 // go wrong with the bytes is known before time moves.
 type Input struct {
 	// Decode reads a record and tells its time: the record's own, or what the
-	// source's extractor makes of it. partitionTime is the highest time of the
-	// records before it in its partition, -1 if there are none. The record belongs to
-	// the caller.
-	Decode func(r *Raw, partitionTime int64) (timestamp int64, err error)
+	// source's extractor makes of it. before is the time of the records before it in its
+	// partition. The record belongs to the caller.
+	Decode func(r *Raw, before PartitionTime) (timestamp int64, err error)
 	// Run passes on what Decode has read last.
 	Run func() error
 	// Take, if there is one, is both in one call: it reads a record whose time is its own
@@ -220,6 +230,21 @@ type Input struct {
 	BorrowsHeaders bool
 	// Keeps reports whether something that was decoded may point into a record's key or value. Nil: it may.
 	Keeps func() bool
+}
+
+// A PartitionTime is how far a partition is in time. Each part is negative if it is not known.
+type PartitionTime struct {
+	Event int64 // the highest event time so far
+	Stamp int64 // the timestamp of the last record that had it, if event time comes from a field
+}
+
+// Date returns the event time of a record that lacks the field for it, such as a tombstone. Its own timestamp may be the
+// day on which a history was loaded, and would hold up all records behind it. So only the distance between timestamps counts.
+func (p PartitionTime) Date(r *Raw) int64 {
+	if p.Event < 0 || p.Stamp < 0 {
+		return max(p.Event, 0)
+	}
+	return p.Event + max(0, r.Timestamp-max(p.Stamp, p.Event))
 }
 
 // A Take is the type of [Input.Take].

@@ -49,11 +49,11 @@ func TestABatchThatCannotBeDecodedDoesNotHoldItsInput(t *testing.T) {
 		input := timed.Input
 		timed.Extracts, timed.Input = true, func(env plan.Env, outs []any) (plan.Input, error) {
 			in, err := input(env, outs)
-			return plan.Input{Run: in.Run, Decode: func(r *plan.Raw, partitionTime int64) (int64, error) {
+			return plan.Input{Run: in.Run, Decode: func(r *plan.Raw, before plan.PartitionTime) (int64, error) {
 				if string(r.Value) == "garbage" {
 					return 0, errors.New("no time")
 				}
-				return in.Decode(r, partitionTime)
+				return in.Decode(r, before)
 			}}, err
 		}
 		g := plan.NewGraph("app")

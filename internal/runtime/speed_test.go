@@ -31,7 +31,7 @@ func hot(t testing.TB, topic string) *plan.Plan {
 			s := env.Store("n").(*state.KeyValueStore[[]byte, int64])
 			var got *plan.Raw
 			return plan.Input{
-				Decode: func(r *plan.Raw, _ int64) (int64, error) { got = r; return r.Timestamp, nil },
+				Decode: func(r *plan.Raw, _ plan.PartitionTime) (int64, error) { got = r; return r.Timestamp, nil },
 				Run: func() error {
 					c, err := s.Cell(got.Key)
 					if err != nil {

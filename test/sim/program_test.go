@@ -69,7 +69,7 @@ func source(topic string) *plan.Node {
 			var key string
 			var at int64
 			return plan.Input{
-				Decode: func(r *plan.Raw, _ int64) (int64, error) {
+				Decode: func(r *plan.Raw, _ plan.PartitionTime) (int64, error) {
 					key, at = string(r.Key), r.Timestamp
 					return at, nil
 				},

@@ -4,6 +4,7 @@ package task
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -147,10 +148,23 @@ func (t *Task) Run(now int64, limit int) (n int, err error) {
 	return n, nil
 }
 
+// Peek returns the time by which the next offered record of a topic is merged with other inputs, false if there is none.
+// It is for an owner that merges the inputs of several tasks, and calls Take instead of Run.
+func (t *Task) Peek(topic string) (at int64, ok bool, err error) { return t.peek(t.byTopic[topic]) }
+
+// Take processes the record that Peek has found.
+func (t *Task) Take(topic string) error {
+	in := t.byTopic[topic]
+	return unlessStopped(t.drain(in, in.done+1))
+}
+
 // peek gives the time of an input's next record. Records that cannot be decoded are
 // dealt with on the way, where the time is in what is decoded.
 func (t *Task) peek(in *input) (int64, bool, error) {
 	for len(in.buf) > 0 {
+		if in.order.First {
+			return math.MinInt64, true, nil
+		}
 		if !in.extracts {
 			return in.buf[in.done].Timestamp, true, nil
 		}
@@ -165,7 +179,7 @@ func (t *Task) peek(in *input) (int64, bool, error) {
 			return 0, false, err
 		}
 		if !ok {
-			t.src = len(in.sources) // it is done with
+			t.src = 1 // the first source is done with it
 			if err := t.drain(in, in.done+1); err != nil {
 				return 0, false, err
 			}
@@ -184,7 +198,7 @@ func (t *Task) extract(in *input) (ok bool, err error) {
 			ok, err = false, t.panicked(v)
 		}
 	}()
-	if in.head, err = s.in.Decode(t.current.Raw, in.time); err != nil {
+	if in.head, err = s.in.Decode(t.current.Raw, in.partitionTime()); err != nil {
 		_, err = t.failed(s.node, plan.Decoding, 0, err)
 		return false, err
 	}

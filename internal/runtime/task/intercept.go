@@ -147,11 +147,11 @@ func (r *reading) intercept(batch []plan.Raw) []plan.Raw {
 // guard returns a source that cannot decode the records at which an interceptor has failed.
 func (r *reading) guard(in plan.Input) plan.Input {
 	guarded := in
-	guarded.Decode = func(raw *plan.Raw, partitionTime int64) (int64, error) {
+	guarded.Decode = func(raw *plan.Raw, before plan.PartitionTime) (int64, error) {
 		if err := r.failures[raw.Offset]; err != nil {
 			return 0, err
 		}
-		return in.Decode(raw, partitionTime)
+		return in.Decode(raw, before)
 	}
 	if in.Take != nil {
 		guarded.Take = func(raw *plan.Raw, partitionTime, streamTime *int64) (bool, error) {

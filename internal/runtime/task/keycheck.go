@@ -71,8 +71,8 @@ func (t *Task) newKeyCheck(in *input, n *plan.Node) *keyCheck {
 // guard returns an input that fails to decode misplaced records.
 func (c *keyCheck) guard(in plan.Input) plan.Input {
 	decode := in.Decode
-	in.Decode = func(r *plan.Raw, partitionTime int64) (int64, error) {
-		timestamp, err := decode(r, partitionTime)
+	in.Decode = func(r *plan.Raw, before plan.PartitionTime) (int64, error) {
+		timestamp, err := decode(r, before)
 		if err == nil {
 			err = c.check(r)
 		}

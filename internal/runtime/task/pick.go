@@ -2,7 +2,11 @@
 
 package task
 
-import "math"
+import (
+	"math"
+
+	"github.com/millrace/millrace/internal/mutant"
+)
 
 // pick chooses the input to go on with, and for how many records at most. None:
 // there is nothing, or something that is waited for.
@@ -29,7 +33,7 @@ func (t *Task) pick(now int64, limit int) (*input, int, error) {
 		return nil, 0, err
 	}
 	in := t.live[t.heads[0].input]
-	return in, in.until(t.heads.second(), limit), nil
+	return in, in.until(t.heads[0].input, t.heads.second(), limit), nil
 }
 
 // peekAll makes the heads anew.
@@ -50,14 +54,14 @@ func (t *Task) peekAll() error {
 	return nil
 }
 
-// until is how many records of in come before time end, at least one.
-func (in *input) until(end int64, limit int) int {
+// until is how many records of in, which has that index in Task.live, come before another input's head: at least one.
+func (in *input) until(index int, other head, limit int) int {
 	if in.extracts {
 		return 1
 	}
 	rest := in.buf[in.done:min(len(in.buf), in.done+limit)]
-	for i := 1; i < len(rest); i++ {
-		if rest[i].Timestamp > end {
+	for i := 1; i < len(rest) && !in.order.First; i++ {
+		if other.before(head{rest[i].Timestamp, index}) {
 			return i
 		}
 	}
@@ -71,7 +75,7 @@ type head struct {
 }
 
 func (h head) before(other head) bool {
-	return h.at < other.at || h.at == other.at && h.input < other.input
+	return h.at < other.at || h.at == other.at && (h.input < other.input) != mutant.On(mutant.TieToTheStream)
 }
 
 // heads are a heap with the earliest first. container/heap would make several calls for each record.
@@ -92,11 +96,13 @@ func (hs heads) sink(i int) {
 	hs[i] = h
 }
 
-// second returns the earliest time of the heads behind the first.
-func (hs heads) second() int64 {
-	at := int64(math.MaxInt64)
+// second returns the earliest of the heads behind the first.
+func (hs heads) second() head {
+	second := head{math.MaxInt64, math.MaxInt}
 	for _, h := range hs[1:min(len(hs), 3)] {
-		at = min(at, h.at)
+		if h.before(second) {
+			second = h
+		}
 	}
-	return at
+	return second
 }

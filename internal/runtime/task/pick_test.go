@@ -19,7 +19,7 @@ func TestATaskTakesTheEarliestRecordOfManyInputs(t *testing.T) {
 		inputs := make([][]plan.Raw, 2+seed)
 		var sources []*plan.Node
 		for i := range inputs {
-			sources = append(sources, g.Add(source(fmt.Sprint("in", i))))
+			sources = append(sources, g.Add(source(fmt.Sprintf("in%02d", i))))
 			for n := range int64(rnd.IntN(30)) { // nearly in order, and with equal times
 				inputs[i] = append(inputs[i], plan.Raw{Key: fmt.Append(nil, i), Value: fmt.Append(nil, n), Offset: n, Timestamp: 3*n + rnd.Int64N(8)})
 			}
@@ -28,7 +28,7 @@ func TestATaskTakesTheEarliestRecordOfManyInputs(t *testing.T) {
 		out := &outputs{}
 		tk := newTask(t, build(t, g), out)
 		for i, batch := range inputs {
-			if err := tk.Offer(fmt.Sprint("in", i), batch); err != nil {
+			if err := tk.Offer(fmt.Sprintf("in%02d", i), batch); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -44,10 +44,11 @@ func TestATaskTakesTheEarliestRecordOfManyInputs(t *testing.T) {
 	}
 }
 
-// earliestFirst merges inputs. Of equal times, the input of the last record comes first, and then the one that was declared first.
+// earliestFirst merges inputs. Of equal times, the one with the first name comes first.
 func earliestFirst(inputs [][]plan.Raw) (merged []string) {
 	inputs = slices.DeleteFunc(slices.Clone(inputs), func(in []plan.Raw) bool { return len(in) == 0 })
-	for at := 0; len(inputs) > 0; {
+	for len(inputs) > 0 {
+		at := 0
 		for i, in := range inputs {
 			if in[0].Timestamp < inputs[at][0].Timestamp {
 				at = i
@@ -55,7 +56,7 @@ func earliestFirst(inputs [][]plan.Raw) (merged []string) {
 		}
 		merged = append(merged, fmt.Sprintf("out %s=%s", inputs[at][0].Key, inputs[at][0].Value))
 		if inputs[at] = inputs[at][1:]; len(inputs[at]) == 0 {
-			inputs, at = slices.Delete(inputs, at, at+1), 0
+			inputs = slices.Delete(inputs, at, at+1)
 		}
 	}
 	return merged

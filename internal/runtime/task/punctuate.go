@@ -3,6 +3,7 @@
 package task
 
 import (
+	"cmp"
 	"container/heap"
 	"math"
 
@@ -32,15 +33,16 @@ type punctuation struct {
 	place     int // in the heap; -1 while it runs, and once it is cancelled
 }
 
+func (x *punctuation) compare(other *punctuation) int {
+	return cmp.Or(cmp.Compare(x.due, other.due), cmp.Compare(x.seq, other.seq))
+}
+
 // byDue is a heap with the next punctuation first.
 type byDue []*punctuation
 
 func (h *byDue) Len() int { return len(*h) }
 
-func (h *byDue) Less(i, j int) bool {
-	a, b := (*h)[i], (*h)[j]
-	return a.due < b.due || a.due == b.due && a.seq < b.seq
-}
+func (h *byDue) Less(i, j int) bool { return (*h)[i].compare((*h)[j]) < 0 }
 
 func (h *byDue) Swap(i, j int) {
 	l := *h
@@ -89,8 +91,16 @@ func (x *punctuation) after(now int64) int64 {
 	return x.due + ((now-x.due)/x.every+1)*x.every
 }
 
+// streamClockOf returns the punctuations by the stream time that an operator sees.
+func (t *Task) streamClockOf(n *plan.Node) *punctuations {
+	if level := t.level(n); level > 0 {
+		return &t.lines.all[level-1].puncts
+	}
+	return &t.streamPuncts
+}
+
 func (t *Task) schedule(n *plan.Node, s plan.Schedule, fn func(int64) error) (cancel func()) {
-	clock, x := &t.streamPuncts, &punctuation{node: n, every: max(s.Every, 1), run: fn, due: s.Start}
+	clock, x := t.streamClockOf(n), &punctuation{node: n, every: max(s.Every, 1), run: fn, due: s.Start}
 	switch {
 	case s.Wall:
 		clock = &t.wallPuncts
@@ -102,8 +112,6 @@ func (t *Task) schedule(n *plan.Node, s plan.Schedule, fn func(int64) error) (ca
 	}
 	if level := t.level(n); level > 0 && s.Wall {
 		x.run = t.lines.atLevel(level, fn)
-	} else if level > 0 {
-		clock = &t.lines.all[level-1].puncts
 	}
 	if !s.Wall && t.building && t.streamTime != plan.NoTime {
 		x.due = x.after(t.punctuatedUpTo()) // what was due has run before the task was restored
@@ -120,22 +128,26 @@ func (t *Task) schedule(n *plan.Node, s plan.Schedule, fn func(int64) error) (ca
 // punctuate runs what is due.
 func (t *Task) punctuate(clock *punctuations, now int64) error {
 	for len(clock.list) > 0 && clock.due <= now && !t.Unfinished() {
-		x := clock.list[0]
-		clock.remove(x)
-		if clock == &t.wallPuncts { // a restart could not tell which of the others have run
-			t.portions.called = x.node
-		}
-		err := t.run(x.node, func() error { return x.run(now) })
-		t.portions.called = nil
-		if !x.cancelled {
-			x.due = x.after(now)
-			clock.add(x)
-		}
-		if err != nil {
+		if err := t.fire(clock, clock.list[0], now); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// fire runs one punctuation, and schedules its next run.
+func (t *Task) fire(clock *punctuations, x *punctuation, now int64) error {
+	clock.remove(x)
+	if clock == &t.wallPuncts { // a restart could not tell which of the others have run
+		t.portions.called = x.node
+	}
+	err := t.run(x.node, func() error { return x.run(now) })
+	t.portions.called = nil
+	if !x.cancelled {
+		x.due = x.after(now)
+		clock.add(x)
+	}
+	return err
 }
 
 // Punctuate tells the task the time of day, in ms since the Unix epoch, and runs

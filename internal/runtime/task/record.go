@@ -22,6 +22,7 @@ type input struct {
 	sources  []source // in the order of the graph: each gets every record
 	extracts bool     // the time of a record is known only when it is decoded
 	first    int32    // ID of the first source
+	order    plan.Precedence
 	fastPaths
 	fastPath plan.Take     // the one of them for buf
 	clocks   []*plan.Clock // of the steps behind the sources
@@ -43,6 +44,8 @@ type input struct {
 	decoded bool     // the first source has decoded buf[done]: headTime is its time
 	head    int64    // time of buf[done], if decoded
 	time    int64    // partition time: the highest of the records taken, -1 if none
+	stamp   int64    // see [plan.PartitionTime]
+	stream  *int64   // the stream time that its records move: that of the task, unless it is read first
 	next    Position // Offset -1: nothing was read yet
 
 	wait
@@ -54,8 +57,11 @@ type source struct {
 }
 
 func (t *Task) addInput(topic string) *input {
-	in := &input{topic: topic, shown: cmp.Or(t.cfg.Backlogs[topic], topic), time: -1, next: Position{-1, -1}, crowdedAt: Never}
+	in := &input{topic: topic, shown: cmp.Or(t.cfg.Backlogs[topic], topic), time: -1, stamp: -1, next: Position{-1, -1}, crowdedAt: Never}
 	in.backlog = in.shown != topic
+	if in.order, in.stream = t.cfg.Sub.PrecedenceOf(in.shown), &t.streamTime; in.order.First {
+		in.stream = new(plan.NoTime)
+	}
 	for _, n := range t.cfg.Sub.Sources {
 		if n.Reads(in.shown) {
 			in.sources = append(in.sources, source{node: n})
@@ -65,18 +71,14 @@ func (t *Task) addInput(topic string) *input {
 	t.byTopic[topic] = in
 	t.inputs = append(t.inputs, in)
 	slices.SortFunc(t.inputs, func(a, b *input) int {
-		return cmp.Or(cmp.Compare(a.place(), b.place()), cmp.Compare(a.shown, b.shown))
+		return cmp.Or(cmp.Compare(a.order.Rank, b.order.Rank), cmp.Compare(a.shown, b.shown))
 	})
 	t.findLive()
 	return in
 }
 
-// place is that of an input's first source in the graph.
-func (in *input) place() int {
-	if len(in.sources) == 0 {
-		return -1
-	}
-	return in.sources[0].node.ID
+func (in *input) partitionTime() plan.PartitionTime {
+	return plan.PartitionTime{Event: in.time, Stamp: in.stamp}
 }
 
 // buildInput builds the sources of an input: each topic of a pattern has its own, with
@@ -184,7 +186,7 @@ func (t *Task) guarded(in *input, n int) (err error) {
 		if in.fastPath != nil && t.src == 0 && uint64(r.Timestamp) <= uint64(t.latest) && r.Timestamp < in.crowdedAt { // and not negative
 			var err error
 			t.at.Enter(in.first)
-			if taken, err = in.fastPath(r, &in.time, &t.streamTime); err != nil {
+			if taken, err = in.fastPath(r, &in.time, in.stream); err != nil {
 				if err = t.refused(in.sources[0].node, err); err != nil {
 					return err
 				}
@@ -236,7 +238,7 @@ func (t *Task) take(in *input, s *source, r *plan.Raw) error {
 	if !in.decoded {
 		t.at.Resume(int32(s.node.ID))
 		var err error
-		if ts, err = s.in.Decode(r, in.time); err != nil {
+		if ts, err = s.in.Decode(r, in.partitionTime()); err != nil {
 			_, err = t.failed(s.node, plan.Decoding, 0, err)
 			return err
 		}
@@ -257,8 +259,10 @@ func (t *Task) take(in *input, s *source, r *plan.Raw) error {
 	if ts >= in.crowdedAt && t.src == 0 {
 		return t.stopBefore(in, ts)
 	}
-	in.time = max(in.time, ts)
-	t.streamTime = max(t.streamTime, ts)
+	if ts >= in.time {
+		in.time, in.stamp = ts, r.Timestamp
+	}
+	*in.stream = max(*in.stream, ts)
 	t.at.Enter(int32(s.node.ID))
 	if err := s.in.Run(); err != nil {
 		return t.asRecordError(err)

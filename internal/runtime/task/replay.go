@@ -59,7 +59,11 @@ func (t *Task) rerun(in plan.Input, source *plan.Node, l Letter) (err error) {
 		t.current = plan.Current{Partition: t.id.Partition}
 	}()
 	t.at.Resume(int32(source.ID))
-	if _, err := in.Decode(&l.Record, -1); err != nil {
+	before := plan.PartitionTime{Event: -1, Stamp: -1}
+	if own := t.byTopic[l.From.Topic]; own != nil {
+		before = own.partitionTime()
+	}
+	if _, err := in.Decode(&l.Record, before); err != nil {
 		_, err = t.failed(source, plan.Decoding, 0, err)
 		return err
 	}

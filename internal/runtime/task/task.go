@@ -67,13 +67,14 @@ type Task struct {
 	nodes          map[int32]*plan.Node
 	entries        map[*plan.Node]any   // of all nodes but sources
 	outs           map[*plan.Node][]any // of sources: the entries of their children
-	inputs         []*input             // in the order of their first sources, those of a pattern in order of their names
+	inputs         []*input             // by rank, and then by topic
 	live           []*input             // those of them that records are taken from
 	heads          heads                // of those, during a call of Run
 	byTopic        map[string]*input
 	hooks          []hook
 	timed          []timed
 	drops          map[drop]*dropCount
+	lastDrop       *dropCount             // saves the lookup: an inner join may drop most of its records
 	dropped        int64                  // all of them
 	clocks         []*plan.Clock          // of steps, in the order of the graph
 	asides         map[*plan.Node]int64   // late records that the program got, by the step that did not take them
@@ -133,6 +134,7 @@ type drop struct {
 
 // A dropCount is how many records were dropped in one place for one reason.
 type dropCount struct {
+	key      drop
 	all      int64
 	untold   int64    // of all, since the last EachDrop
 	lateness Lateness // of untold, where the reason is Late
@@ -413,10 +415,13 @@ func (t *Task) StreamTime() int64 { return t.streamTime }
 
 // drop counts a record.
 func (t *Task) drop(n *plan.Node, reason string, count int64) *dropCount {
-	c := t.drops[drop{n, reason}]
-	if c == nil {
-		c = &dropCount{}
-		t.drops[drop{n, reason}] = c
+	key, c := drop{n, reason}, t.lastDrop
+	if c == nil || c.key != key {
+		if c = t.drops[key]; c == nil {
+			c = &dropCount{key: key}
+			t.drops[key] = c
+		}
+		t.lastDrop = c
 	}
 	c.all += count
 	c.untold += count

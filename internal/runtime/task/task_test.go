@@ -210,7 +210,7 @@ func TestTaskAllocatesNothingPerRecord(t *testing.T) {
 			s := env.Store("n").(*state.KeyValueStore[string, int64])
 			var got *plan.Raw
 			return plan.Input{
-				Decode: func(r *plan.Raw, _ int64) (int64, error) { got = r; return r.Timestamp, nil },
+				Decode: func(r *plan.Raw, _ plan.PartitionTime) (int64, error) { got = r; return r.Timestamp, nil },
 				Run: func() error {
 					c, err := s.Cell("key")
 					if err != nil {

@@ -50,7 +50,7 @@ func (t *Task) restoreTimes(starts map[string]Origin) {
 			continue
 		}
 		t.resumed = true
-		in.time = m.partition
+		in.time, in.stamp = m.partition, namedTimes(m.observed).of(stampName)
 		t.streamTime = max(t.streamTime, m.stream)
 		t.committedTimes.raise(m.observed)
 		if n, ok := m.observed[HashName(numberName)]; ok {
@@ -131,6 +131,9 @@ func (t *Task) timedStores() []state.Timed {
 // numberName stands for the number of the commit: no node has a name with a space.
 const numberName = "number of the commit"
 
+// stampName stands for the Stamp of an input's [plan.PartitionTime]. Unlike the other names, it differs between inputs.
+const stampName = "timestamp at the partition time"
+
 // storeTime is the name of a store's time.
 func storeTime(store string) string { return "store " + store }
 
@@ -172,6 +175,9 @@ func (t *Task) metadata(in *input) string {
 	}
 	m.setForms(t.stores)
 	m.setSchemes(t.keyChecks)
+	if in.extracts {
+		m.setIfRoom(stampName, in.stamp)
+	}
 	return m.encode()
 }
 

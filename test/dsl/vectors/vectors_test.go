@@ -182,6 +182,7 @@ func (v *vector) check(t *testing.T, top goldenTopology, got []vectorOutput, d *
 	}
 	drops := d.Dropped()
 	delete(drops, "null key before a repartition topic") // Kafka Streams drops these, too, but does not count them
+	delete(drops, "no row to join")                      // likewise
 	if v.TopologyID == "proc_global_store" {
 		delete(drops, "null key") // the vector's own processor drops these, and counts nothing
 	}

@@ -17,6 +17,7 @@ var mends = map[string]string{
 	"late":                         "the records came after the grace period of a window, and Late can keep them. The log says how late they were. Possible causes: disorder at the producer, an input that lags, a record that is dated ahead, or a backlog behind a repartition topic",
 	"null key":                     "the producer leaves out keys: write records with keys, or choose one by GroupBy or SelectKey",
 	"null value":                   "the producer leaves out values, and the step's type has no null: read the topic as a table, or as pointers",
+	"no row to join":               "the table had no row for the key at the record's time: check that both sides have the same keys and declare their event time, or use a left join if misses are expected",
 	"negative timestamp":           "the record has no time, or TimeBy gives none: a time of 0 is taken",
 	"partial match over the limit": "the pattern begins more matches for a key than it may keep: bound it by Within, or give it a higher Limit",
 }

@@ -30,7 +30,7 @@ func Source(topic string) *plan.Node {
 		Input: func(_ plan.Env, outs []any) (plan.Input, error) {
 			var got Record
 			return plan.Input{
-				Decode: func(r *plan.Raw, _ int64) (int64, error) {
+				Decode: func(r *plan.Raw, _ plan.PartitionTime) (int64, error) {
 					if string(r.Value) == "garbage" {
 						return 0, fmt.Errorf("decode the value: garbage")
 					}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package plan
+
+import (
+	"math"
+	"slices"
+)
+
+// A Lookup describes the table of a join that looks rows up for the records of a stream.
+type Lookup struct {
+	Table *Node // sends the table's changes
+	AsOf  bool  // the row depends on the times of record and row
+}
+
+// A Precedence is the place of a topic in the merge of inputs by event time.
+type Precedence struct {
+	// Rank decides between equal times, the lowest first. Tables have 0 and streams 1, and a stream has a higher rank than
+	// the sources of the tables that it is joined with.
+	Rank int
+	// First says that the topic is read to its end before any other. Its records fill tables and have no declared time,
+	// so their timestamps can't be compared with the field times of the stream that looks them up.
+	First bool
+}
+
+// PrecedenceOf returns the precedence of one of the topics that s reads.
+func (s *Sub) PrecedenceOf(topic string) Precedence {
+	p := Precedence{Rank: math.MinInt, First: true}
+	for _, n := range s.Sources {
+		if n.Reads(topic) {
+			of := s.precedence[n.origin()]
+			p = Precedence{max(p.Rank, of.Rank), p.First && of.First}
+		}
+	}
+	return p
+}
+
+// A lookupSides has the origins of the sources that reach only one side of a lookup.
+type lookupSides struct{ table, stream []string }
+
+// precedences returns the precedence of each origin.
+func (g *Graph) precedences() map[string]Precedence {
+	f, all := newFlows(g.Nodes), map[string]Precedence{}
+	for _, n := range g.Nodes {
+		if n.Kind == Source && !f.onlyFillsTables(n) {
+			all[n.origin()] = Precedence{Rank: 1}
+		}
+	}
+	var lookups []lookupSides
+	for _, n := range g.Nodes {
+		if n.Lookup == nil {
+			continue
+		}
+		sides := f.sidesOf(n)
+		lookups = append(lookups, sides)
+		if n.Lookup.AsOf || !f.anySource(n, func(s *Node) bool { return s.Extracts }) {
+			continue
+		}
+		for _, origin := range sides.table {
+			if all[origin].Rank == 0 && !f.declaresTime(origin) {
+				all[origin] = Precedence{First: true}
+			}
+		}
+	}
+	for range lookups { // no chain of lookups is longer, and a cycle of them has no right order
+		for _, sides := range lookups {
+			sides.raise(all)
+		}
+	}
+	return all
+}
+
+// raise ranks the sources of the stream after those of the table. None of them is read first.
+func (s lookupSides) raise(all map[string]Precedence) {
+	least := 0
+	for _, origin := range s.table {
+		least = max(least, all[origin].Rank+1)
+	}
+	for _, origin := range s.stream {
+		all[origin] = Precedence{Rank: max(least, all[origin].Rank)}
+	}
+}
+
+func (f flows) sidesOf(join *Node) lookupSides {
+	table, stream := f.sources(join.Lookup.Table), f.sources(join)
+	return lookupSides{originsWithout(table, stream), originsWithout(stream, table)}
+}
+
+func originsWithout(sources, others []*Node) (origins []string) {
+	for _, n := range sources {
+		if !slices.ContainsFunc(others, func(other *Node) bool { return other.origin() == n.origin() }) {
+			origins = append(origins, n.origin())
+		}
+	}
+	return origins
+}
+
+func (f flows) anySource(n *Node, holds func(*Node) bool) bool {
+	return slices.ContainsFunc(f.sources(n), holds)
+}
+
+// declaresTime reports whether any records of an origin have a declared time.
+func (f flows) declaresTime(origin string) bool {
+	return slices.ContainsFunc(f.readers[origin], func(n *Node) bool {
+		return f.anySource(n, func(s *Node) bool { return s.DeclaresTime })
+	})
+}
+
+// onlyFillsTables reports whether all records of a node become rows of tables, with no stateful operator on the way.
+func (f flows) onlyFillsTables(n *Node) bool {
+	next := n.Children
+	switch {
+	case n.Kind == Source && (n.Table || n.Returns) || n.Kind == Operator && n.Delete != nil:
+		return true
+	case slices.ContainsFunc(n.Stores, func(s *Store) bool { return s.Rows.Foreign != nil }): // subscriptions are rows too
+		return true
+	case n.Remembers():
+		return false
+	case n.Kind == Sink && n.Internal:
+		next = f.readers[n.Topic]
+	}
+	return len(next) > 0 && every(next, f.onlyFillsTables)
+}

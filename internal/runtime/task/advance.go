@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package task
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// An owner that moves event time for a whole application does so one operator at a time, upstream first. Each operator then
+// has all earlier results before its own time moves. The task must not run in portions.
+
+// Advance moves the event time of one operator without a record, and runs its timers and punctuations that fall due.
+// Stream time moves too, if the operator has any of those or is a source.
+func (t *Task) Advance(n *plan.Node, to int64) error {
+	if n.Kind != plan.Source && len(t.punctuationsOf(n)) == 0 && !slices.ContainsFunc(t.timed, func(h timed) bool { return h.node == n }) {
+		return nil
+	}
+	t.current, t.streamTime = plan.Current{Partition: t.id.Partition}, max(t.streamTime, to)
+	return t.inTurn(n, func() error {
+		if err := t.runTimedOf(n, to); err != nil {
+			return err
+		}
+		for _, x := range t.punctuationsOf(n) {
+			if x.due > to || x.cancelled {
+				continue
+			}
+			if err := t.fire(t.streamClockOf(n), x, to); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Finish has one operator send all results that wait for event time. Each punctuation that the program has scheduled by
+// stream time runs once more, at the time that it is due. Stream time stays, so no row expires.
+func (t *Task) Finish(n *plan.Node) error {
+	t.current = plan.Current{Partition: t.id.Partition}
+	t.cfg.EmitInterval = 0 // there is no later look for what is due
+	return t.inTurn(n, func() error {
+		if n.DelayMs > 0 {
+			return t.runTimedOf(n, plan.LastTime)
+		}
+		for _, x := range t.punctuationsOf(n) {
+			if !n.OwnState || t.streamTime == plan.NoTime || x.cancelled {
+				continue
+			}
+			if err := t.fire(t.streamClockOf(n), x, max(x.due, t.streamTime)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (t *Task) runTimedOf(n *plan.Node, to int64) error {
+	for _, h := range t.timed {
+		if h.node != n {
+			continue
+		}
+		if err := h.run(to); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// punctuationsOf returns the stream-time punctuations of an operator, the next first.
+func (t *Task) punctuationsOf(n *plan.Node) []*punctuation {
+	list := slices.DeleteFunc(slices.Clone(t.streamClockOf(n).list), func(x *punctuation) bool { return x.node != n })
+	slices.SortFunc(list, (*punctuation).compare)
+	return list
+}
