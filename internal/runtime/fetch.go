@@ -72,6 +72,7 @@ func (a *App) deliver(b link.Batch) {
 	if in != nil && in.queue.push(b) {
 		in.end.Store(b.End)
 		in.fetched.Store(b.Next)
+		in.requestRounds(b.Next)
 		s.offer()
 		a.warnOfLargeBatches(b)
 	}

@@ -18,9 +18,12 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// globalPoll is the time between two rounds of an updater. It also passes after a round that has read something: each
-// has a request per partition with news, so without the rest a steady flow would keep a processor busy.
-const globalPoll = 100 * time.Millisecond
+// An updater begins a round when fetched records wait for one, and otherwise after globalPoll. globalRest always passes
+// between two rounds: each has a request per partition with news, so a steady flow would keep a processor busy.
+const (
+	globalPoll = 100 * time.Millisecond
+	globalRest = 20 * time.Millisecond
+)
 
 // A global is what keeps the global stores of one topic up to date: it reads all
 // partitions, and commits each batch, so that tasks see it in the committed view. It
@@ -38,6 +41,7 @@ type global struct {
 	part   *Part // for queries
 	noted  positionStore
 	parts  []*globalPart
+	wake   chan struct{} // capacity 1: fetched records wait for a round
 
 	failures failureLog
 
@@ -69,7 +73,7 @@ type globalPart struct {
 // openGlobals opens the global stores and reads their topics to where they end now.
 func (a *App) openGlobals(ctx context.Context) error {
 	for _, sub := range a.plan.Globals {
-		g := &global{app: a, sub: sub}
+		g := &global{app: a, sub: sub, wake: make(chan struct{}, 1)}
 		g.addPartitions()
 		a.mu.Lock()
 		a.globals = append(a.globals, g)
@@ -130,7 +134,7 @@ func (g *global) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		trimStores(g.stores)
 		g.addPartitions()
-		err := g.update(ctx)
+		err := g.updateForJoins(ctx)
 		if err == nil && time.Since(g.notedAt) >= g.app.cfg.BaseLagTime {
 			err = g.note()
 		}
@@ -140,7 +144,12 @@ func (g *global) run(ctx context.Context) {
 			}
 			return
 		}
-		_ = link.Pause(ctx, globalPoll) // the loop's condition tells
+		_ = link.Pause(ctx, globalRest) // the loop's condition tells
+		select {
+		case <-g.wake:
+		case <-time.After(globalPoll - globalRest):
+		case <-ctx.Done():
+		}
 	}
 }
 

@@ -73,6 +73,16 @@ func (q *queue) take() (link.Batch, error) {
 	return link.Batch{}, nil
 }
 
+// firstEnd returns the offset behind the first batch, 0 if there is none.
+func (q *queue) firstEnd() int64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.batches) == 0 {
+		return 0
+	}
+	return q.batches[0].Next
+}
+
 // Keys yields the keys of the records that take will give. Only the goroutine that takes may call it.
 func (q *queue) Keys(yield func(key []byte) bool) {
 	q.mu.Lock()

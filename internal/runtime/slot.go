@@ -118,6 +118,7 @@ type progress struct {
 	fetched   atomic.Int64 // -1: not known yet
 	internal  bool
 	queue     *queue
+	gates     []gate     // one for each global table that the task joins
 	given     link.Batch // that the task has, without Records if none; the worker's
 }
 
@@ -199,7 +200,7 @@ func (a *App) newInputs(s *slot, parts []link.Partition) map[link.Partition]*pro
 	inputs := make(map[link.Partition]*progress, len(parts))
 	limit := a.queueBytes(len(s.inputs()) + len(parts))
 	for _, p := range parts {
-		in := &progress{internal: a.topics.Load().Internal[p.Topic]}
+		in := &progress{internal: a.topics.Load().Internal[p.Topic], gates: a.gatesOf(s.sub)}
 		in.position.Store(-1)
 		in.committed.Store(-1)
 		in.end.Store(-1)

@@ -57,6 +57,10 @@ func (w *worker) refill(s *slot) {
 			continue
 		}
 		behind := in.fetched.Load() < in.end.Load() // before the queue: a batch counts as fetched once it is there
+		if in.gated() {
+			s.task.Behind(in.part.Topic, true)
+			continue
+		}
 		b, err := in.queue.take()
 		if err != nil {
 			w.app.fail(err)
@@ -89,7 +93,7 @@ func (w *worker) refillable(s *slot) bool {
 		if in.inTask.Pending() > 0 {
 			continue
 		}
-		if empty, _ := in.queue.empty(); !empty {
+		if empty, _ := in.queue.empty(); !empty && !in.gated() {
 			return true
 		}
 	}
