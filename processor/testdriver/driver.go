@@ -1,20 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package testdriver runs a topology in a test: records are piped in one at a
-// time, each is processed with all that follows from it before the call returns,
-// and outputs and stores can be looked at. There is no broker and no goroutine, and
-// the clock is turned by hand; every topic has one partition.
+// Package testdriver runs a topology in a test. There is no broker and no goroutine, the clock is turned by hand, and
+// outputs and stores can be looked at. A record that is piped in is processed with all that follows from it before the
+// call returns:
 //
 //	d := testdriver.New(t, topology)
 //	d.Pipe(Lines, processor.Record[topic.NoKey, string]{Value: "to be"})
 //	r, ok := d.Read(Counts)
+//
+// Records that are loaded are a backlog, whose partitions are merged by event time:
+//
+//	d := testdriver.Partitioned(t, topology, 4)
+//	d.Load(Orders, orders...)
+//	d.Load(Prices, prices...)
+//	d.Finish()
+//	got := d.ReadAll(Invoices)
 package testdriver
 
 import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/task"
@@ -37,35 +43,38 @@ type Driver struct {
 	backend state.Backend
 	dbs     []state.DB
 	plan    *plan.Plan
-	subs    map[*plan.Sub]*task.Task
+	subs    map[*plan.Sub][]*task.Task // by partition
 	tasks   []*task.Task
-	topics  map[string]*log
-	pending []piece
 	now     int64 // the time of day, in ms since the Unix epoch
+
+	partitions int32 // of each topic that counts does not have
+	counts     map[string]int32
+	topics     map[string]*log
+	backlog    []*input // those with loaded records
+	pending    []*input // once for each record that is processed without waiting for a turn
+	written    int      // records that tasks have written
+	finished   bool
 }
 
-// A log is a topic as the driver keeps it.
-type log struct {
-	task    *task.Task // that reads it, if one does
-	global  bool       // it is that of a global table
-	records []plan.Raw
-	read    int // how many Read has given
-}
-
-// A piece is a record on its way to a task.
-type piece struct {
-	topic string
-	raw   plan.Raw
-}
-
-// New builds t's tasks. What is wrong with the topology ends the test. Of a
+// New builds t's tasks, with one partition in every topic. What is wrong with the topology ends the test. Of a
 // configuration, if one is given, Trace, Interceptors and the policies for errors count, and the stores,
 // which are in memory without it; the caller closes those that it gives, and a later
 // driver goes on with what was committed to them. The driver
 // is closed by the test's Cleanup. Its time of day begins at 0. Until then, schema registries are replaced with memory.
 func New(tb TB, t *processor.Topology, cfg ...processor.Config) *Driver {
 	tb.Helper()
-	d := &Driver{tb: tb, topics: map[string]*log{}, subs: map[*plan.Sub]*task.Task{}}
+	return Partitioned(tb, t, 1, cfg...)
+}
+
+// Partitioned is [New] with so many partitions in each topic, and a task with its own stores for each partition. Keys are
+// placed as by the Java client. If there is more than one partition, repartition topics get as many as in an application.
+func Partitioned(tb TB, t *processor.Topology, partitions int32, cfg ...processor.Config) *Driver {
+	tb.Helper()
+	d := &Driver{tb: tb, partitions: partitions, topics: map[string]*log{}, subs: map[*plan.Sub][]*task.Task{}}
+	if partitions < 1 {
+		tb.Fatalf("%d partitions, at least 1 is needed", partitions)
+		return d
+	}
 	for _, c := range cfg {
 		d.cfg = c
 	}
@@ -74,6 +83,9 @@ func New(tb TB, t *processor.Topology, cfg ...processor.Config) *Driver {
 		d.backend = state.Memory()
 	}
 	p, err := t.Graph().Build()
+	if err == nil && partitions > 1 {
+		d.counts, err = partitionCounts(p, partitions)
+	}
 	if err != nil {
 		tb.Fatalf("the topology is wrong:\n%v", err)
 		return d
@@ -92,8 +104,8 @@ func New(tb TB, t *processor.Topology, cfg ...processor.Config) *Driver {
 	}
 	tb.Cleanup(d.close)
 	d.plan = p
-	for i, sub := range append(slices.Clone(p.Globals), p.Subs...) {
-		if err := d.start(sub, i < len(p.Globals)); err != nil {
+	for _, sub := range slices.Concat(p.Globals, p.Subs) {
+		if err := d.start(sub); err != nil {
 			tb.Fatalf("start the topology: %v", err)
 			return d
 		}
@@ -101,36 +113,53 @@ func New(tb TB, t *processor.Topology, cfg ...processor.Config) *Driver {
 	return d
 }
 
-func (d *Driver) start(sub *plan.Sub, global bool) error {
-	db, err := d.backend.Open(sub.Name)
+// start builds the tasks of a sub-topology.
+func (d *Driver) start(sub *plan.Sub) error {
+	n := int32(0)
+	for _, source := range sub.Sources {
+		n = max(n, d.partitionsOf(source.Topic))
+	}
+	if slices.Contains(d.plan.Globals, sub) {
+		n = 1
+	}
+	for partition := range n {
+		t, err := d.newTask(sub, partition)
+		if err != nil {
+			return err
+		}
+		d.tasks, d.subs[sub] = append(d.tasks, t), append(d.subs[sub], t)
+	}
+	for _, topic := range sub.Topics(nil) {
+		d.subscribe(sub, topic)
+	}
+	return nil
+}
+
+func (d *Driver) newTask(sub *plan.Sub, partition int32) (*task.Task, error) {
+	path := sub.Name
+	if partition > 0 {
+		path = fmt.Sprintf("%s#%d", sub.Name, partition) // no topic has a #
+	}
+	db, err := d.backend.Open(path)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	d.dbs = append(d.dbs, db)
 	var stores []state.Store
 	for _, def := range sub.Stores {
 		base, err := db.Base(def.Name)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		stores = append(stores, def.Open(base, state.Options{}))
 	}
-	t, err := task.New(task.Config{
-		App: d.plan.App, Sub: sub, Stores: stores, Out: outputs{d}, Global: d.lookUp, Policies: d.cfg.Policies(),
+	return task.New(task.Config{
+		App: d.plan.App, Sub: sub, Partition: partition, Stores: stores, Out: outputs{d}, Global: d.global, Policies: d.cfg.Policies(),
 		EmitInterval: d.cfg.EmitInterval.Milliseconds(),
 		Trace:        d.cfg.Trace,
 		Interceptors: d.cfg.Interceptors,
 		Pause:        func(ms int64) error { d.now += ms; return nil },
 	})
-	if err != nil {
-		return err
-	}
-	d.tasks = append(d.tasks, t)
-	d.subs[sub] = t
-	for _, topic := range sub.Topics(nil) {
-		d.log(topic).task, d.log(topic).global = t, global
-	}
-	return nil
 }
 
 func (d *Driver) close() {
@@ -157,148 +186,14 @@ func (d *Driver) check(doing string, err error) {
 	}
 }
 
-func (d *Driver) log(topic string) *log {
-	l := d.topics[topic]
-	if l == nil {
-		l = &log{}
-		d.topics[topic] = l
-	}
-	return l
-}
-
-// outputs are the ways out of the driver's tasks.
-type outputs struct{ d *Driver }
-
-func (o outputs) Output(topic string) plan.Output {
-	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
-		return o.d.append(topic, plan.Raw{Key: key, Value: value, Headers: headers, Timestamp: timestamp}.Clone())
-	}
-}
-
-func (d *Driver) append(topic string, r plan.Raw) error {
-	l, err := d.match(topic)
-	if err != nil {
-		return err
-	}
-	r.Offset = int64(len(l.records))
-	l.records = append(l.records, r)
-	if l.task != nil {
-		d.pending = append(d.pending, piece{topic, r})
-	}
-	return nil
-}
-
-// match gives a topic's log, with the task that reads it. One that a pattern matches is
-// met here for the first time.
-func (d *Driver) match(topic string) (*log, error) {
-	l := d.log(topic)
-	if l.task != nil || !d.plan.HasPatterns() {
-		return l, nil
-	}
-	m, overlaps := d.plan.Match([]string{topic})
-	for _, o := range overlaps {
-		return nil, fmt.Errorf("topic %q %s", o.Topic, o.Problem)
-	}
-	for _, sub := range d.plan.Subs {
-		if !slices.Contains(sub.Topics(m), topic) {
-			continue
-		}
-		if err := d.subs[sub].AddInput(topic, nil); err != nil {
-			return nil, err
-		}
-		l.task = d.subs[sub]
-	}
-	return l, nil
-}
-
-// run processes what waits, and what comes of it, until nothing does.
-func (d *Driver) run() error {
-	for len(d.pending) > 0 {
-		p := d.pending[0]
-		d.pending = d.pending[1:]
-		l := d.topics[p.topic]
-		err := l.task.Process(p.topic, []plan.Raw{p.raw})
-		if err == nil && l.global { // tasks see what is committed
-			err = commit(l.task)
-		}
-		if err != nil {
-			d.pending = nil
-			return err
-		}
-	}
-	return nil
-}
-
-// Pipe puts a record into an input topic and processes it with all that follows
-// from it, through repartition topics too. A failure ends the test.
-func (d *Driver) Pipe[K, V any](in topic.Topic[K, V], r processor.Record[K, V]) {
-	d.tb.Helper()
-	if err := d.TryPipe(in, r); err != nil {
-		d.tb.Fatalf("pipe a record into %q: %v", in.Name(), err)
-	}
-}
-
-// TryPipe is Pipe for a test of failures: it returns them. After one the
-// topology has failed and is of no more use.
-func (d *Driver) TryPipe[K, V any](in topic.Topic[K, V], r processor.Record[K, V]) error {
-	keys, values := in.KeySerde(), in.ValueSerde()
-	key, err := keys.Encode(r.Key)
-	if err != nil {
-		return fmt.Errorf("encode the key: %w", err)
-	}
-	value, err := values.Encode(r.Value)
-	if err != nil {
-		return fmt.Errorf("encode the value: %w", err)
-	}
-	return d.PipeBytes(in.Name(), processor.Record[[]byte, []byte]{Key: key, Value: value, Timestamp: r.Timestamp, Headers: r.Headers})
-}
-
-// PipeBytes pipes a record as the bytes of its key and value; nil is a null.
-func (d *Driver) PipeBytes(in string, r processor.Record[[]byte, []byte]) error {
-	if l, err := d.match(in); err != nil {
-		return err
-	} else if l.task == nil {
-		return fmt.Errorf("no source of the topology reads topic %q", in)
-	}
-	if err := d.append(in, plan.Raw{Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp}); err != nil {
-		return err
-	}
-	return d.run()
-}
-
-// AdvanceWallClock lets the time of day pass, and runs what is due by it, each
-// punctuation once. The waits of Retry pass by themselves, those of RetryLater by this.
-func (d *Driver) AdvanceWallClock(by time.Duration) {
-	d.tb.Helper()
-	d.now += by.Milliseconds()
-	for _, t := range d.tasks { // each knows the time before it gets records of another
-		_, err := t.Run(d.now, 0)
-		d.check("tell the time", err)
-	}
-	for _, t := range d.tasks {
-		_, err := t.Punctuate(d.now)
-		d.check("punctuate", err)
-		d.check("punctuate", d.run())
-	}
-}
-
-// StreamTime is the highest time of the records that the task reading a topic has
-// seen, in ms since the Unix epoch, false before the first one.
-func (d *Driver) StreamTime(in string) (ms int64, ok bool) {
-	l := d.log(in)
-	if l.task == nil || l.task.StreamTime() == plan.NoTime {
-		return 0, false
-	}
-	return l.task.StreamTime(), true
-}
-
 // Commit does what a commit of a running application does: results that wait
 // for it are sent on and processed.
 func (d *Driver) Commit() {
 	d.tb.Helper()
+	d.Run()
 	for _, t := range d.tasks {
 		d.check("commit", commit(t))
-		d.check("commit", d.run())
+		d.check("commit", d.drain())
 	}
 }
 

@@ -14,38 +14,39 @@ type Entry[K, V any] struct {
 	Timestamp int64 // ms since the Unix epoch
 }
 
-// Get reads a key of a store. The handle's types must be the store's.
+// Get reads a key of a store, in the first partition that has it. The handle's types must be the store's.
 func (d *Driver) Get[K, V any](h state.KV[K, V], key K) (value V, ok bool) {
 	d.tb.Helper()
-	if s, found := storeOf[*state.KeyValueStore[K, V]](d, h.Name()); found {
+	for _, s := range storesOf[*state.KeyValueStore[K, V]](d, h.Name()) {
 		var err error
 		value, _, ok, err = s.Get(key)
-		d.check("read store "+h.Name(), err)
+		if d.check("read store "+h.Name(), err); ok {
+			break
+		}
 	}
 	return value, ok
 }
 
-// All returns the rows of a store in the order of [state.KeyValueStore.Range].
-func (d *Driver) All[K, V any](h state.KV[K, V]) []Entry[K, V] {
+// All returns the rows of a store, partition by partition, in the order of [state.KeyValueStore.Range].
+func (d *Driver) All[K, V any](h state.KV[K, V]) (all []Entry[K, V]) {
 	d.tb.Helper()
-	s, ok := storeOf[*state.KeyValueStore[K, V]](d, h.Name())
-	if !ok {
-		return nil
+	for _, s := range storesOf[*state.KeyValueStore[K, V]](d, h.Name()) {
+		sc := s.All(state.Forward)
+		all = appendEntries(all, d, h.Name(), sc, func() Entry[K, V] {
+			return Entry[K, V]{sc.Key(), sc.Value(), sc.Timestamp()}
+		})
 	}
-	sc := s.All(state.Forward)
-	return entries(d, h.Name(), sc, func() Entry[K, V] {
-		return Entry[K, V]{sc.Key(), sc.Value(), sc.Timestamp()}
-	})
+	return all
 }
 
 // AsOf reads what a key of a versioned store had at a time, in ms since the Unix epoch.
 func (d *Driver) AsOf[K, V any](h state.Versioned[K, V], key K, at int64) (v state.Version[V], ok bool) {
 	d.tb.Helper()
-	latest, found := storeOf[*state.KeyValueStore[K, V]](d, h.Latest().Name())
-	past, both := storeOf[state.Store](d, h.Past().Name())
-	if found && both {
+	latest := storesOf[*state.KeyValueStore[K, V]](d, h.Latest().Name())
+	past := storesOf[state.Store](d, h.Past().Name())
+	for i := 0; i < min(len(latest), len(past)) && !ok; i++ {
 		var err error
-		v, ok, err = state.VersionsIn(latest, past, nil).GetAsOf(key, at)
+		v, ok, err = state.VersionsIn(latest[i], past[i], nil).GetAsOf(key, at)
 		d.check("read store "+h.Name(), err)
 	}
 	return v, ok
@@ -59,46 +60,54 @@ type WindowEntry[K, V any] struct {
 	Timestamp  int64
 }
 
-// AllWindows returns the rows of a window store, in the order of its All.
-func (d *Driver) AllWindows[K, V any](h state.Windows[K, V]) []WindowEntry[K, V] {
+// AllWindows returns the rows of a window store, partition by partition, in the order of its All.
+func (d *Driver) AllWindows[K, V any](h state.Windows[K, V]) (all []WindowEntry[K, V]) {
 	d.tb.Helper()
-	s, ok := storeOf[*state.WindowStore[K, V]](d, h.Name())
-	if !ok {
-		return nil
+	for _, s := range storesOf[*state.WindowStore[K, V]](d, h.Name()) {
+		sc := s.All(state.Forward)
+		all = appendEntries(all, d, h.Name(), sc, func() WindowEntry[K, V] {
+			return WindowEntry[K, V]{sc.Key(), sc.Start(), s.Options().End(sc.Start()), sc.Value(), sc.Timestamp()}
+		})
 	}
-	sc := s.All(state.Forward)
-	return entries(d, h.Name(), sc, func() WindowEntry[K, V] {
-		return WindowEntry[K, V]{sc.Key(), sc.Start(), s.Options().End(sc.Start()), sc.Value(), sc.Timestamp()}
-	})
+	return all
 }
 
-// AllSessions returns the rows of a session store, in the order of its All.
-func (d *Driver) AllSessions[K, V any](h state.Sessions[K, V]) []WindowEntry[K, V] {
+// AllSessions returns the rows of a session store, partition by partition, in the order of its All.
+func (d *Driver) AllSessions[K, V any](h state.Sessions[K, V]) (all []WindowEntry[K, V]) {
 	d.tb.Helper()
-	s, ok := storeOf[*state.SessionStore[K, V]](d, h.Name())
-	if !ok {
-		return nil
+	for _, s := range storesOf[*state.SessionStore[K, V]](d, h.Name()) {
+		sc := s.All(state.Forward)
+		all = appendEntries(all, d, h.Name(), sc, func() WindowEntry[K, V] {
+			return WindowEntry[K, V]{sc.Key(), sc.Start(), sc.End(), sc.Value(), sc.Timestamp()}
+		})
 	}
-	sc := s.All(state.Forward)
-	return entries(d, h.Name(), sc, func() WindowEntry[K, V] {
-		return WindowEntry[K, V]{sc.Key(), sc.Start(), sc.End(), sc.Value(), sc.Timestamp()}
-	})
+	return all
 }
 
-// storeOf returns an open store by name. It ends the test if the store is of another type.
-func storeOf[S state.Store](d *Driver, name string) (S, bool) {
+// storesOf returns the partitions of a store. It ends the test if there is no such store, or if it is of another type.
+func storesOf[S state.Store](d *Driver, name string) (stores []S) {
 	d.tb.Helper()
-	s, ok := plan.Unwrapped(d.find(name)).(S)
-	if !ok {
-		d.tb.Fatalf("store %q is not of the handle's types", name)
+	for _, t := range d.tasks {
+		open := t.Store(name)
+		if open == nil {
+			continue
+		}
+		s, ok := plan.Unwrapped(open).(S)
+		if !ok {
+			d.tb.Fatalf("store %q is not of the handle's types", name)
+			return nil
+		}
+		stores = append(stores, s)
 	}
-	return s, ok
+	if stores == nil {
+		d.tb.Fatalf("the topology has no store %q", name)
+	}
+	return stores
 }
 
-// entries reads a scan to its end. entry returns the current entry.
-func entries[E any](d *Driver, store string, sc scan, entry func() E) []E {
+// appendEntries reads a scan to its end. entry returns the current entry.
+func appendEntries[E any](all []E, d *Driver, store string, sc scan, entry func() E) []E {
 	d.tb.Helper()
-	var all []E
 	for sc.Next() {
 		all = append(all, entry())
 	}
@@ -114,18 +123,8 @@ type scan interface {
 	Close() error
 }
 
-// find returns an open store by name. It ends the test if there is none.
-func (d *Driver) find(name string) state.Store {
-	d.tb.Helper()
-	if s := d.lookUp(name); s != nil {
-		return s
-	}
-	d.tb.Fatalf("the topology has no store %q", name)
-	return nil
-}
-
-// lookUp returns an open store by name, or nil if there is none.
-func (d *Driver) lookUp(name string) state.Store {
+// global returns the store of a global table by name, or nil if there is none.
+func (d *Driver) global(name string) state.Store {
 	for _, t := range d.tasks {
 		if s := t.Store(name); s != nil {
 			return s

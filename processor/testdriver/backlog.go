@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package testdriver
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/runtime/task"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/topic"
+)
+
+// Load puts records into an input topic without processing them: they are a backlog for [Driver.Run]. Each goes to the
+// partition of its key, and those without a key take turns.
+func (d *Driver) Load[K, V any](in topic.Topic[K, V], records ...processor.Record[K, V]) {
+	d.tb.Helper()
+	d.LoadInto(in, task.AnyPartition, records...)
+}
+
+// LoadInto is [Driver.Load] into one partition, for a test of partitions that are quiet or lag.
+func (d *Driver) LoadInto[K, V any](in topic.Topic[K, V], partition int32, records ...processor.Record[K, V]) {
+	d.tb.Helper()
+	for _, r := range records {
+		b, err := encode(in, r)
+		if err == nil {
+			err = d.load(in.Name(), partition, b)
+		}
+		d.check("load a record into "+in.Name(), err)
+	}
+}
+
+// LoadBytes is [Driver.Load] for the bytes of keys and values; nil is a null.
+func (d *Driver) LoadBytes(in string, records ...processor.Record[[]byte, []byte]) {
+	d.tb.Helper()
+	for _, r := range records {
+		d.check("load a record into "+in, d.load(in, task.AnyPartition, r))
+	}
+}
+
+func (d *Driver) load(topic string, partition int32, r processor.Record[[]byte, []byte]) error {
+	to, err := d.wayInto(topic)
+	if err != nil {
+		return err
+	}
+	if n := d.partitionsOf(topic); partition < task.AnyPartition || partition >= n {
+		return fmt.Errorf("partition %d was chosen, and the topic has %d: Partitioned makes a driver with more", partition, n)
+	}
+	if to.Partition = partition; d.topics[topic].global { // it is read before all else
+		return d.send(to, rawOf(r).Clone())
+	}
+	in, err := d.write(to, rawOf(r).Clone())
+	if err == nil && !in.backlog {
+		in.backlog, d.backlog = true, append(d.backlog, in)
+	}
+	return err
+}
+
+// Run processes all that was loaded. It always takes the partition whose next record has the oldest event time, and
+// processes that record with all that follows from it. On equal times tables go before streams; then topic and partition
+// decide. Global tables are read first. A failure ends the test.
+//
+// The methods that pipe a record, move a clock or commit call Run first.
+func (d *Driver) Run() {
+	d.tb.Helper()
+	d.check("process the backlog", d.TryRun())
+}
+
+// TryRun is [Driver.Run] for a test of failures: it returns them.
+func (d *Driver) TryRun() error {
+	if err := d.drain(); err != nil {
+		return err
+	}
+	for _, in := range slices.Clone(d.backlog) {
+		if err := d.peek(in); err != nil {
+			return err
+		}
+	}
+	for len(d.backlog) > 0 {
+		in := slices.MinFunc(d.backlog, func(a, b *input) int {
+			return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.rank, b.rank), cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+		})
+		if err := in.task.Take(in.topic); err != nil {
+			return err
+		}
+		if err := d.peek(in); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// peek processes what is pending, and finds the turn of an input's next record. An input without one leaves the backlog.
+func (d *Driver) peek(in *input) (err error) {
+	for found := false; !found && err == nil; {
+		if err := d.drain(); err != nil { // also the dead letter of a record that had no time
+			return err
+		}
+		if len(in.unread) == 0 {
+			in.backlog, d.backlog = false, slices.DeleteFunc(d.backlog, func(other *input) bool { return other == in })
+			return nil
+		}
+		if err = in.task.Offer(in.topic, in.next()); err == nil {
+			in.at, found, err = in.task.Peek(in.topic)
+		}
+	}
+	return err
+}

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package testdriver
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/task"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/topic"
+)
+
+// Pipe puts a record into an input topic and processes it with all that follows
+// from it, through repartition topics too. A failure ends the test.
+func (d *Driver) Pipe[K, V any](in topic.Topic[K, V], r processor.Record[K, V]) {
+	d.tb.Helper()
+	if err := d.TryPipe(in, r); err != nil {
+		d.tb.Fatalf("pipe a record into %q: %v", in.Name(), err)
+	}
+}
+
+// TryPipe is Pipe for a test of failures: it returns them. After one the
+// topology has failed and is of no more use.
+func (d *Driver) TryPipe[K, V any](in topic.Topic[K, V], r processor.Record[K, V]) error {
+	b, err := encode(in, r)
+	if err != nil {
+		return err
+	}
+	return d.PipeBytes(in.Name(), b)
+}
+
+// PipeBytes pipes a record as the bytes of its key and value; nil is a null.
+func (d *Driver) PipeBytes(in string, r processor.Record[[]byte, []byte]) error {
+	to, err := d.wayInto(in)
+	if err == nil {
+		err = d.TryRun()
+	}
+	if err == nil {
+		err = d.send(to, rawOf(r))
+	}
+	if err != nil {
+		return err
+	}
+	return d.drain()
+}
+
+// wayInto returns the way of a test's records into an input topic.
+func (d *Driver) wayInto(in string) (task.Way, error) {
+	to := task.Way{Topic: in, Partition: task.AnyPartition}
+	l, err := d.match(in)
+	switch {
+	case err != nil:
+		return to, err
+	case len(l.inputs) == 0:
+		return to, fmt.Errorf("no source of the topology reads topic %q", in)
+	case d.finished:
+		return to, errors.New("the input has ended: Finish was called")
+	}
+	to.KeySuffix = l.suffix
+	return to, nil
+}
+
+func encode[K, V any](in topic.Topic[K, V], r processor.Record[K, V]) (b processor.Record[[]byte, []byte], err error) {
+	keys, values := in.KeySerde(), in.ValueSerde()
+	b.Timestamp, b.Headers = r.Timestamp, r.Headers
+	if b.Key, err = keys.Encode(r.Key); err != nil {
+		return b, fmt.Errorf("encode the key: %w", err)
+	}
+	if b.Value, err = values.Encode(r.Value); err != nil {
+		return b, fmt.Errorf("encode the value: %w", err)
+	}
+	return b, nil
+}
+
+func rawOf(r processor.Record[[]byte, []byte]) plan.Raw {
+	return plan.Raw{Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp}
+}

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package testdriver
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/task"
+)
+
+// AdvanceWallClock lets the time of day pass, and runs what is due by it, each
+// punctuation once. The waits of Retry pass by themselves, those of RetryLater by this.
+func (d *Driver) AdvanceWallClock(by time.Duration) {
+	d.tb.Helper()
+	d.Run()
+	d.now += by.Milliseconds()
+	for _, t := range d.tasks { // each knows the time before it gets records of another
+		_, err := t.Run(d.now, 0)
+		d.check("tell the time", err)
+	}
+	for _, t := range d.tasks {
+		_, err := t.Punctuate(d.now)
+		d.check("punctuate", err)
+		d.check("punctuate", d.drain())
+	}
+}
+
+// AdvanceStreamTime moves the event time of all inputs to a time, in ms since the Unix epoch, without a record. Windows
+// close, joins and patterns stop waiting, rows expire and punctuations run, as far as they are due by then.
+//
+// Behind a step that sends its results later, time is earlier by as much as they can be delayed. So windows of a
+// minute that are sent on close are never late for an hourly sum of them, which closes a minute after its own end.
+func (d *Driver) AdvanceStreamTime(to int64) {
+	d.tb.Helper()
+	d.check("advance stream time", plan.CheckTime(to))
+	d.Run()
+	lags := d.plan.Lags()
+	sources := slices.DeleteFunc(slices.Clone(lags), func(l plan.Lag) bool { return l.Node.Kind != plan.Source })
+	lags = slices.DeleteFunc(lags, func(l plan.Lag) bool { return l.Node.Kind == plan.Source })
+	for _, l := range slices.Concat(lags, sources) { // a source moves the time of its whole task
+		if to >= l.Ms {
+			d.inEachTask(l.Node, "advance stream time", func(t *task.Task) error { return t.Advance(l.Node, to-l.Ms) })
+		}
+	}
+}
+
+// Finish ends the input: all windows close, and all results that wait for event time or for a commit are sent on. Each
+// punctuation by stream time runs once more. Rows of tables stay, and what waits for the wall clock goes on waiting.
+// After Finish the driver takes no more records.
+func (d *Driver) Finish() {
+	d.tb.Helper()
+	d.Run()
+	d.finished = true
+	for _, l := range d.plan.Lags() {
+		if l.Node.DelayMs > 0 || l.Node.OwnState {
+			d.settle()
+			d.inEachTask(l.Node, "finish", func(t *task.Task) error { return t.Finish(l.Node) })
+		}
+	}
+	d.settle()
+}
+
+// settle commits until no step sends anything more.
+func (d *Driver) settle() {
+	d.tb.Helper()
+	for before := -1; before != d.written; {
+		before = d.written
+		d.Commit()
+	}
+}
+
+// inEachTask calls run for each task that has a node, and then processes the results.
+func (d *Driver) inEachTask(n *plan.Node, doing string, run func(*task.Task) error) {
+	d.tb.Helper()
+	for _, sub := range d.plan.Subs {
+		if !slices.Contains(sub.Nodes, n) {
+			continue
+		}
+		for _, t := range d.subs[sub] {
+			d.check(doing, run(t))
+		}
+	}
+	d.check(doing, d.drain())
+}
+
+// StreamTime is the highest time of the records that the tasks reading a topic have
+// seen, in ms since the Unix epoch, false before the first one.
+func (d *Driver) StreamTime(in string) (ms int64, ok bool) {
+	for _, p := range d.log(in).inputs {
+		if at := p.task.StreamTime(); at != plan.NoTime {
+			ms, ok = max(ms, at), true
+		}
+	}
+	return ms, ok
+}

@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package testdriver
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/task"
+	"github.com/millrace/millrace/internal/runtime/topics"
+)
+
+// A log is a topic as the driver keeps it.
+type log struct {
+	inputs  []*input   // by partition; none if no task reads the topic
+	global  bool       // it is that of a global table, whose one task reads all records
+	records []plan.Raw // of all partitions, in the order in which they were written
+	read    int        // how many Read has given
+	suffix  int        // bytes at the end of a key that do not decide its partition
+	unkeyed int32      // records without a key so far: they take turns over the partitions
+}
+
+// An input is a partition that a task reads.
+type input struct {
+	topic     string
+	partition int32
+	rank      int
+	task      *task.Task
+	unread    []plan.Raw // not yet offered to the task
+	end       int64      // the next offset
+
+	backlog bool  // it is among Driver.backlog, so its records wait for their turn
+	at      int64 // the time of that turn, during Run
+}
+
+func (d *Driver) log(topic string) *log {
+	l := d.topics[topic]
+	if l == nil {
+		l = &log{}
+		d.topics[topic] = l
+	}
+	return l
+}
+
+// partitionCounts returns how many partitions the repartition topics get if all inputs have n. It has 0 for those that follow
+// only patterns.
+func partitionCounts(p *plan.Plan, n int32) (map[string]int32, error) {
+	inputs := map[string]int32{}
+	for _, sub := range p.Subs {
+		for _, source := range sub.Sources {
+			if !source.Internal {
+				inputs[source.Topic] = n
+			}
+		}
+	}
+	return topics.Counts(inputs, p.Internals(nil), p.Copartitioned(nil))
+}
+
+func (d *Driver) partitionsOf(topic string) int32 { return cmp.Or(d.counts[topic], d.partitions) }
+
+// subscribe has the tasks of a sub-topology read a topic. A task does not read a partition that the topic lacks.
+func (d *Driver) subscribe(sub *plan.Sub, topic string) {
+	l, tasks := d.log(topic), d.subs[sub]
+	for p, t := range tasks[:min(len(tasks), int(d.partitionsOf(topic)))] {
+		l.inputs = append(l.inputs, &input{topic: topic, partition: int32(p), rank: sub.PrecedenceOf(topic).Rank, task: t})
+	}
+	for _, n := range sub.Sources {
+		if n.Reads(topic) {
+			l.suffix = n.KeySuffix
+		}
+	}
+	l.global = slices.Contains(d.plan.Globals, sub)
+}
+
+// match gives a topic's log, with the tasks that read it. One that a pattern matches is
+// met here for the first time.
+func (d *Driver) match(topic string) (*log, error) {
+	l := d.log(topic)
+	if len(l.inputs) > 0 || !d.plan.HasPatterns() {
+		return l, nil
+	}
+	m, overlaps := d.plan.Match([]string{topic})
+	for _, o := range overlaps {
+		return nil, fmt.Errorf("topic %q %s", o.Topic, o.Problem)
+	}
+	for _, sub := range d.plan.Subs {
+		if !slices.Contains(sub.Topics(m), topic) {
+			continue
+		}
+		for _, t := range d.subs[sub] {
+			if err := t.AddInput(topic, nil); err != nil {
+				return nil, err
+			}
+		}
+		d.subscribe(sub, topic)
+	}
+	return l, nil
+}
+
+// write appends a record to a topic, and returns the input that has got it, or nil.
+func (d *Driver) write(to task.Way, r plan.Raw) (*input, error) {
+	l, err := d.match(to.Topic)
+	if err != nil {
+		return nil, err
+	}
+	if l.records = append(l.records, r); len(l.inputs) == 0 {
+		return nil, nil //nolint:nilnil // nobody reads the topic
+	}
+	in := l.inputs[l.partitionFor(to, r.Key)]
+	r.Offset = in.end
+	in.unread, in.end = append(in.unread, r), in.end+1
+	return in, nil
+}
+
+func (l *log) partitionFor(to task.Way, key []byte) int32 {
+	n := int32(len(l.inputs))
+	switch {
+	case l.global:
+		return 0
+	case to.Partition != task.AnyPartition:
+		return to.Partition
+	case key != nil:
+		return link.PartitionFor(key[:max(0, len(key)-to.KeySuffix)], n)
+	}
+	l.unkeyed++
+	return (l.unkeyed - 1) % n
+}
+
+// send writes a record, and has it processed by the next call of drain. Behind a backlog it waits for its turn.
+func (d *Driver) send(to task.Way, r plan.Raw) error {
+	in, err := d.write(to, r)
+	if in != nil && !in.backlog {
+		d.pending = append(d.pending, in)
+	}
+	return err
+}
+
+// drain processes the pending records, and what comes of them, until none is left.
+func (d *Driver) drain() error {
+	for len(d.pending) > 0 {
+		in := d.pending[0]
+		d.pending = d.pending[1:]
+		err := in.task.Process(in.topic, in.next())
+		if err == nil && d.topics[in.topic].global { // tasks see what is committed
+			err = commit(in.task)
+		}
+		if err != nil {
+			d.pending = nil
+			return err
+		}
+	}
+	return nil
+}
+
+// next takes the first unread record.
+func (in *input) next() []plan.Raw {
+	first := in.unread[:1:1]
+	in.unread = in.unread[1:]
+	return first
+}
+
+// outputs are the ways out of the driver's tasks.
+type outputs struct{ d *Driver }
+
+func (o outputs) Partitions(topic string) int32 { return o.d.partitionsOf(topic) }
+
+func (o outputs) Output(topic string) plan.Output {
+	return o.OutputOf(task.Way{Topic: topic, Partition: task.AnyPartition})
+}
+
+func (o outputs) OutputOf(to task.Way) plan.Output {
+	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
+		o.d.written++
+		return o.d.send(to, plan.Raw{Key: key, Value: value, Headers: headers, Timestamp: timestamp}.Clone())
+	}
+}
