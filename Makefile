@@ -30,7 +30,7 @@ tool         = go tool -modfile=tools/go.mod
 # Programs on the DSL compile in two thirds of the time without inlining. Checks build them so, and the packages whose
 # tests are many such programs; benchmarks and the demo don't. kstream must inline, or the programs that import it can't.
 programs     = examples/... benchmarks/... test/operators test/upgrade/... test/schema internal/rescale \
-  $(addprefix test/dsl/,tables windows concurrent topologies vectors) internal/runtime/takeover processor/topodiff query console
+  $(addprefix test/dsl/,tables windows concurrent topologies vectors eventtime) internal/runtime/takeover processor/topodiff query console
 # They also leave out what only a debugger reads, and use one environment, so that all modules share what is compiled.
 check test test-% race mutants vet lint: export GOFLAGS += -ldflags=-w -gcflags=github.com/millrace/millrace/...=-dwarf=false \
   $(programs:%='-gcflags=github.com/millrace/millrace/%=-l -dwarf=false')

@@ -44,6 +44,7 @@ var mutants = []mutant{
 	{"marker-before-state", "./broker/internal/txn", "TestMarkersWaitForTheRecordOfTheEnd"},
 	{"send-before-commit", "./internal/runtime/link/outbox", "TestTheNextTransactionWaitsForTheOneBefore"},
 	{"commit-what-was-given-away", "./internal/runtime/link", "TestATransactionIsNotCommittedWithoutItsPartitions"},
+	{"tie-to-the-stream", "./test/dsl/eventtime", "TestTheEngineGivesTheResultsOfTheDriver"},
 	{"group-answer-before-append", "./broker/internal/group", "TestNothingIsAnsweredBeforeTheAppend"},
 	{"group-empty-while-loading", "./broker/internal/group", "TestNoEmptyGroupBeforeTheReplayHasEnded"},
 }

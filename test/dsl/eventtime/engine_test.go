@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package eventtime
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime"
+	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/link/linktest"
+	"github.com/millrace/millrace/processor"
+)
+
+// A site is a cluster in memory with instances of one application, within a synctest bubble.
+type site struct {
+	*linktest.Cluster
+	t    *testing.T
+	apps []*runtime.App
+}
+
+func newSite(t *testing.T, partitions int32, inputs ...string) *site {
+	t.Helper()
+	s := &site{Cluster: linktest.New("cluster"), t: t}
+	for _, name := range inputs {
+		s.Create(name, partitions, map[string]string{"retention.ms": "-1"})
+	}
+	s.Create(results.Name(), 1, map[string]string{"retention.ms": "-1"})
+	t.Cleanup(s.stop)
+	return s
+}
+
+func (s *site) start(topology *processor.Topology) {
+	s.t.Helper()
+	p, err := topology.Graph().Build()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	app, err := runtime.Start(context.Background(), p, runtime.Config{Connect: s.Connect, Workers: 2, Log: quiet})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.apps = append(s.apps, app)
+}
+
+func (s *site) stop() {
+	for _, app := range s.apps {
+		if err := app.Close(context.Background()); err != nil {
+			s.t.Error(err)
+		}
+	}
+	s.apps = nil
+}
+
+// kill ends all instances without a commit.
+func (s *site) kill() {
+	s.Kill(true)
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	for _, app := range s.apps {
+		_ = app.Close(ended)
+		<-app.Done()
+	}
+	s.apps = nil
+}
+
+func (s *site) write(topic string, r record) {
+	b := r.bytes()
+	s.Append(topic, r.partition, plan.Raw{Key: b.Key, Value: b.Value, Timestamp: b.Timestamp})
+}
+
+// results lets the instances work until they are idle, and returns all that they have written.
+func (s *site) results() (events []event) {
+	time.Sleep(time.Minute) // of the bubble
+	for _, r := range s.Records(link.Partition{Topic: results.Name()}) {
+		events = append(events, event{key: string(r.Key), text: string(r.Value), at: r.Timestamp})
+	}
+	return events
+}
+
+// engineResults kills the first instance within the backlog, and then starts so many, one after the other.
+func (s *scenario) engineResults(t *testing.T, instances int) []event {
+	t.Helper()
+	var names []string
+	for _, in := range s.inputs {
+		names = append(names, in.name)
+	}
+	site := newSite(t, s.partitions, names...)
+	for _, in := range s.inputs {
+		for _, r := range in.records {
+			site.write(in.name, r)
+		}
+	}
+	slow := func() *processor.Topology {
+		return s.topology(func() { time.Sleep(20 * time.Millisecond) }) // of the bubble
+	}
+	site.start(slow())
+	time.Sleep(350 * time.Millisecond)
+	site.kill()
+	for range instances {
+		site.start(slow())
+		time.Sleep(130 * time.Millisecond)
+	}
+	return site.results()
+}

@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package eventtime
+
+import (
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"strings"
+)
+
+// Times of all scenarios, in ms. They are short, so that many records have equal times and lie on the edges of windows.
+const (
+	epoch    = int64(900_000_000_000) // before the clock of a synctest bubble
+	loadedAt = epoch + 86_400_000     // when a history is written to its topic
+	span     = 20                     // of windows, session gaps and joins
+	grace    = 15
+)
+
+// A scenario is a topology with its input. It is plain data, which the model and the DSL each interpret.
+type scenario struct {
+	partitions int32
+	inputs     []*input
+	result     *step
+}
+
+// A timing says where the records of a topic have their event time.
+type timing int
+
+const (
+	undeclared    timing = iota // in their timestamps, by default
+	inTimestamps                // the same, declared
+	inField                     // in a field; the timestamps are those of their arrival
+	inLoadedField               // in a field; the timestamps are those of a later day
+)
+
+// An input is a topic with its records, in the order in which they were written.
+type input struct {
+	name    string
+	timing  timing
+	table   bool
+	records []record
+}
+
+type record struct {
+	key, text     string // without a text it is a tombstone
+	at, timestamp int64
+	partition     int32
+}
+
+// A step is an operator with the steps that it reads. Each step has one reader.
+type step struct {
+	op    operator
+	name  string
+	from  []*step
+	input *input
+}
+
+type operator string
+
+// Streams.
+const (
+	streamOf      operator = "stream"
+	filter        operator = "filter"
+	rekey         operator = "rekey"
+	merge         operator = "merge"
+	joinTable     operator = "join-table"
+	leftJoinTable operator = "left-join-table"
+	joinStream    operator = "join"
+	updatesOf     operator = "updates"
+)
+
+// Tables.
+const (
+	tableOf     operator = "table"
+	toTable     operator = "to-table"
+	reduce      operator = "reduce"
+	joinForeign operator = "join-foreign"
+)
+
+// Steps whose results wait for time. They come last.
+const (
+	windows        operator = "windows"
+	sessions       operator = "sessions"
+	leftJoinStream operator = "left-join"
+)
+
+// The functions of the program.
+
+func hash(text string) uint32     { return crc32.ChecksumIEEE([]byte(text)) }
+func keyOf(text string) string    { return fmt.Sprint("k", hash(text)%5) }
+func kept(text string) bool       { return hash(text)%7 != 0 }
+func pair(a, b string) string     { return a + "&" + b }
+func combined(a, b string) string { return fmt.Sprintf("%x", hash(a+"+"+b)) } // it depends on the order
+
+// A generator makes a random scenario.
+type generator struct {
+	*rand.Rand
+	*scenario
+	hops     bool  // repartition topics are allowed
+	disorder int64 // how far a record may be behind its partition
+	steps    int
+}
+
+func newScenario(seed uint64, hops bool, disorder int64) *scenario {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), scenario: &scenario{}, hops: hops, disorder: disorder}
+	g.partitions = 1 << g.IntN(3)
+	switch g.result = g.stream(3); g.IntN(5) {
+	case 0:
+		g.result = g.step(windows, g.result)
+	case 1:
+		g.result = g.step(sessions, g.result)
+	case 2:
+		g.result = g.step(leftJoinStream, g.result, g.stream(1))
+	}
+	return g.scenario
+}
+
+func (g *generator) step(op operator, from ...*step) *step {
+	g.steps++
+	return &step{op: op, name: fmt.Sprint(op, "-", g.steps), from: from}
+}
+
+func (g *generator) stream(depth int) *step {
+	if depth == 0 {
+		return g.source(streamOf)
+	}
+	in := g.stream(depth - 1)
+	switch choice := g.IntN(9); {
+	case choice == 0:
+		return g.step(filter, in)
+	case choice == 1:
+		return g.step(merge, in, g.stream(g.IntN(depth)))
+	case choice == 2:
+		return g.step(joinTable, in, g.table(g.IntN(depth+1)))
+	case choice == 3:
+		return g.step(leftJoinTable, in, g.table(g.IntN(depth+1)))
+	case choice == 4:
+		return g.step(joinStream, in, g.stream(0))
+	case choice == 5:
+		return g.step(updatesOf, g.step(reduce, in))
+	case g.hops:
+		return g.step(rekey, in)
+	}
+	return in
+}
+
+func (g *generator) table(depth int) *step {
+	switch choice := g.IntN(4); {
+	case depth == 0:
+	case choice == 0:
+		return g.step(toTable, g.stream(depth-1))
+	case choice == 1:
+		return g.step(reduce, g.stream(depth-1))
+	case choice == 2 && g.hops:
+		return g.step(joinForeign, g.table(depth-1), g.table(0))
+	}
+	return g.source(tableOf)
+}
+
+// source adds a topic. Its name is random, so that names do not follow the order of the topology.
+func (g *generator) source(op operator) *step {
+	s := g.step(op)
+	s.input = &input{name: fmt.Sprintf("%c%d", 'a'+g.IntN(26), g.steps), timing: timing(g.IntN(4)), table: op == tableOf}
+	now, pace := epoch+g.Int64N(50), 1+g.Int64N(16)
+	for i := range int64(g.IntN(60)) {
+		now += g.Int64N(pace)
+		r := record{key: fmt.Sprint("k", min(g.IntN(5), g.IntN(5))), text: fmt.Sprint(s.input.name, ".", i), at: now}
+		if g.IntN(4) == 0 {
+			r.at -= g.Int64N(g.disorder + 1)
+		}
+		if s.input.table && g.IntN(6) == 0 {
+			r.text = ""
+		}
+		r.timestamp = map[timing]int64{undeclared: r.at, inTimestamps: r.at, inField: now, inLoadedField: loadedAt + i}[s.input.timing]
+		r.partition = partitionOf(r.key, g.partitions)
+		s.input.records = append(s.input.records, r)
+	}
+	g.inputs = append(g.inputs, s.input)
+	return s
+}
+
+func (s *step) String() string {
+	if s.input != nil {
+		return fmt.Sprintf("%s %s[timing %d]", s.op, s.input.name, s.input.timing)
+	}
+	var from []string
+	for _, f := range s.from {
+		from = append(from, f.String())
+	}
+	return fmt.Sprintf("%s(%s)", s.op, strings.Join(from, ", "))
+}
