@@ -264,15 +264,15 @@ func (b *bench) preparePeers(ctx context.Context, r *report) (err error) {
 		return err
 	}
 	r.machine = append(r.machine, "Apache Kafka and Kafka Streams "+kafkanode.Version+
-		"; RocksDB: Millrace and Kafka Streams use the library that comes with Kafka Streams where Millrace is built with it")
+		"; RocksDB: Kafka Streams uses the one that it comes with, Millrace that of cmd/rocksdb")
 	b.peers = filepath.Join(b.dir, "classes")
 	return compileJava(ctx, b.kafka, b.peers, filepath.Join("benchmarks", "peers", "src", "main", "java", "Peer.java"))
 }
 
 // compileJava compiles a file, and those beside it that it uses, into a folder of classes.
 func compileJava(ctx context.Context, classpath, to, file string) error {
-	if text, err := exec.CommandContext(ctx, "javac", "-nowarn", "-cp", classpath, "-sourcepath", filepath.Dir(file), "-d", to, file).CombinedOutput(); err != nil {
-		return fmt.Errorf("compile %s (javac: apt-get install default-jdk-headless): %w\n%s", filepath.Base(file), err, text)
+	if text, err := exec.CommandContext(ctx, "javac", "--release", "25", "-nowarn", "-cp", classpath, "-sourcepath", filepath.Dir(file), "-d", to, file).CombinedOutput(); err != nil {
+		return fmt.Errorf("compile %s (it needs a JDK 25): %w\n%s", filepath.Base(file), err, text)
 	}
 	return nil
 }

@@ -10,7 +10,7 @@
 // first, then where the build has found it. To run it on another machine, put the file
 // named by $ROCKSDB_LIBRARY beside it.
 //
-// The command takes a RocksDB 10.1 of the system if there is one, else the release build
+// The command takes a RocksDB 11.1 of the system if there is one, else the release build
 // within the Maven artifact org.rocksdb:rocksdbjni, verified and unpacked once into a
 // cache folder. Where neither can be had it says why in one line, and the lines are those
 // of a build without RocksDB. Under CI=true that is an error.

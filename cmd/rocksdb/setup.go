@@ -23,13 +23,13 @@ type pins struct {
 	header   string // Go module that carries the C header as c.h, at the version that go.mod has
 }
 
-// released is RocksDB 10.1.3 as Kafka Streams uses it.
+// released is the RocksDB that the latest grocksdb is written for.
 var released = pins{
-	version:  "10.1.3",
-	artifact: "org.rocksdb:rocksdbjni:10.1.3",
-	sha256:   "e7f925287d9fe2574fb7c7a86f7facaa9b8ab602a2eed0e598bf633528121498",
-	plugin:   "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy",
-	header:   "github.com/linxGnu/grocksdb@v1.10.0",
+	version:  "11.1.2",
+	artifact: "org.rocksdb:rocksdbjni:11.1.2",
+	sha256:   "d2851e044959af829fe486757c15174f570d7f06ee6eab2cb1be2ac0cc7e168f",
+	plugin:   "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy",
+	header:   "github.com/linxGnu/grocksdb@v1.11.1",
 }
 
 // setup finds or makes a RocksDB for one host.
@@ -146,7 +146,7 @@ func (s *setup) fetch(ctx context.Context, tmp string) (string, error) {
 	if err := s.needMaven(ctx); err != nil {
 		return "", err
 	}
-	s.say("fetching " + s.pins.artifact + " (73 MB) with Maven, once, into " + s.cache)
+	s.say("fetching " + s.pins.artifact + " (87 MB) with Maven, once, into " + s.cache)
 	out, err := s.run(ctx, tmp, "", "mvn", "-B", "-q", "-Dstyle.color=never", s.pins.plugin,
 		"-Dartifact="+s.pins.artifact, "-DoutputDirectory="+tmp)
 	if err != nil {

@@ -125,7 +125,7 @@ func TestSecondRunStartsNoProgram(t *testing.T) {
 	if got := read(t, first.lib, "libstdc++.so"); !strings.Contains(got, "libstdc++.so.6") {
 		t.Errorf("linker script holds %q", got)
 	}
-	onlyIn(t, s.cache, "rocksdb-10.1.3-linux-amd64")
+	onlyIn(t, s.cache, "rocksdb-11.1.2-linux-amd64")
 	if len(*said) != 1 {
 		t.Errorf("said %q, want one line", *said)
 	}
@@ -155,7 +155,7 @@ func TestOtherPinsMakeTheFolderAnew(t *testing.T) {
 	if got := read(t, f.include, "rocksdb", "c.h"); got != "newer" {
 		t.Errorf("header holds %q of another version, want the newer one", got)
 	}
-	onlyIn(t, s.cache, "rocksdb-10.1.3-linux-amd64")
+	onlyIn(t, s.cache, "rocksdb-11.1.2-linux-amd64")
 }
 
 func TestWhatCannotBeHadSaysWhy(t *testing.T) {
@@ -208,10 +208,10 @@ func TestSystemLibraryOfTheRightVersion(t *testing.T) {
 		name, header, file string
 		want               bool
 	}{
-		{"10.1", "#define ROCKSDB_MAJOR 10\n#define ROCKSDB_MINOR 1\n", "librocksdb.so.10.1.3", true},
-		{"another header", "#define ROCKSDB_MAJOR 7\n#define ROCKSDB_MINOR 1\n", "librocksdb.so.10.1.3", false},
-		{"another library", "#define ROCKSDB_MAJOR 10\n#define ROCKSDB_MINOR 1\n", "librocksdb.so.10.10.1", false},
-		{"no library", "#define ROCKSDB_MAJOR 10\n#define ROCKSDB_MINOR 1\n", "", false},
+		{"11.1", "#define ROCKSDB_MAJOR 11\n#define ROCKSDB_MINOR 1\n", "librocksdb.so.11.1.2", true},
+		{"another header", "#define ROCKSDB_MAJOR 7\n#define ROCKSDB_MINOR 1\n", "librocksdb.so.11.1.2", false},
+		{"another library", "#define ROCKSDB_MAJOR 11\n#define ROCKSDB_MINOR 1\n", "librocksdb.so.11.10.1", false},
+		{"no library", "#define ROCKSDB_MAJOR 11\n#define ROCKSDB_MINOR 1\n", "", false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			m, s, _ := fixture(t)

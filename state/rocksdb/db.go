@@ -94,6 +94,7 @@ func newCache(l limits) *grocksdb.Cache {
 }
 
 func (s *shared) setTable() {
+	s.table.SetFormatVersion(6) // the stored format does not change with RocksDB's default
 	s.table.SetBlockCache(s.cache)
 	s.table.SetFilterPolicy(grocksdb.NewBloomFilterFull(filterBits))
 	s.table.SetCacheIndexAndFilterBlocks(true) // so that the cache bounds them too

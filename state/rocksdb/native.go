@@ -8,6 +8,8 @@ package rocksdb
 // of a lookup take two. How the library is linked is left to grocksdb.
 
 /*
+// C23, by the name that the GCC of Go's container images knows too.
+#cgo CFLAGS: -std=c2x
 #include "rocksdb/c.h"
 
 typedef struct {
@@ -68,7 +70,7 @@ static void release(size_t n, answer *answers) {
 		if (answers[i].error) {
 			rocksdb_free(answers[i].error);
 		}
-		answers[i] = (answer){0};
+		answers[i] = (answer){};
 	}
 }
 */

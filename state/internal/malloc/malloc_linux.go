@@ -5,6 +5,8 @@
 package malloc
 
 /*
+// C23, by the name that the GCC of Go's container images knows too.
+#cgo CFLAGS: -std=c2x
 #include <stdlib.h>
 #ifdef __GLIBC__
 #include <malloc.h>
@@ -12,12 +14,12 @@ package malloc
 enum { arena_max = M_ARENA_MAX, mmap_threshold = M_MMAP_THRESHOLD, trim_threshold = M_TRIM_THRESHOLD };
 
 static void set(int param, int value) { mallopt(param, value); }
-static void trim(void) { malloc_trim(0); }
+static void trim() { malloc_trim(0); }
 #else
 enum { arena_max, mmap_threshold, trim_threshold };
 
-static void set(int param, int value) {}
-static void trim(void) {}
+static void set(int, int) {}
+static void trim() {}
 #endif
 */
 import "C"
