@@ -12,7 +12,7 @@ import (
 )
 
 // connectVersion is that of peers/connect/pom.xml.
-const connectVersion = "4.3.1"
+const connectVersion = "4.3.2"
 
 // A copier is a program that copies records until it is ended.
 type copier struct {

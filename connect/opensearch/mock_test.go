@@ -13,7 +13,7 @@ import (
 	"sync"
 )
 
-// A mock answers as OpenSearch 2.19 does, as far as the tests ask. With MILLRACE_TIER=long they all run against the real one.
+// A mock answers as OpenSearch 3.10 does, as far as the tests ask. With MILLRACE_TIER=long they all run against the real one.
 // Searches see documents only after a refresh, and ignore the query. A field "n" is mapped as a number.
 type mock struct {
 	mu        sync.Mutex

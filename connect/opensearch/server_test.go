@@ -39,7 +39,7 @@ func startServer(t *testing.T) server {
 		return server{s.URL, func() {}}
 	}
 	java := connecttest.Program(t, "java", "default-jdk-headless")
-	jars, err := kafkanode.Jars("opensearch", "OpenSearch (45 MB)", "connect", "opensearch", "testdata", "pom.xml")
+	jars, err := kafkanode.Jars("opensearch", "OpenSearch (62 MB)", "connect", "opensearch", "testdata", "pom.xml")
 	if err != nil {
 		t.Fatal(err)
 	}

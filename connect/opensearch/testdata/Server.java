@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import java.util.List;
+import org.opensearch.Version;
 import org.opensearch.common.settings.Settings;
 import org.opensearch.env.Environment;
 import org.opensearch.node.Node;
-import org.opensearch.transport.Netty4Plugin;
+import org.opensearch.plugins.PluginInfo;
+import org.opensearch.transport.Netty4ModulePlugin;
 
 /** One node of OpenSearch on the loopback interface. Arguments: its folder, its HTTP port, its largest request. */
 public class Server extends Node {
     Server(Settings settings) {
-        super(new Environment(settings, null), List.of(Netty4Plugin.class), true);
+        super(new Environment(settings, null), List.of(
+            new PluginInfo("netty4", "HTTP", "1", Version.CURRENT, "25", Netty4ModulePlugin.class.getName(), List.of(), false)), true);
     }
 
     public static void main(String[] args) throws Exception {

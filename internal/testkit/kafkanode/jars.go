@@ -20,8 +20,8 @@ const Version = "4.4.0"
 // The working folder must be inside the module.
 func Classpath() (string, error) {
 	for _, p := range []struct{ program, hint string }{
-		{"java", "install a JDK 17 or newer (apt-get install default-jre-headless)"},
-		{"mvn", "install Maven (apt-get install maven)"},
+		{"java", "install a JDK 25 or newer"},
+		{"mvn", "install Maven 3.10 or newer"},
 		{"sh", "a Unix shell is needed"},
 	} {
 		if _, err := exec.LookPath(p.program); err != nil {

@@ -19,10 +19,10 @@ import (
 func Java(t testing.TB, file string, more ...string) func(args ...string) *exec.Cmd {
 	t.Helper()
 	cp, dir := classpath(t), t.TempDir()
-	// The compiler is a part of Debian's default-jre-headless; the command javac is not.
+	// A runtime may have the compiler without the command javac.
 	modules, err := exec.CommandContext(t.Context(), "java", "--list-modules").Output()
 	if err != nil || !strings.Contains(string(modules), "jdk.compiler@") {
-		testkit.Missing(t, errors.New("Java's compiler is missing: install a JDK 17 or newer (apt-get install default-jdk-headless)"))
+		testkit.Missing(t, errors.New("Java's compiler is missing: install a JDK 25 or newer"))
 	}
 	jars, err := filepath.Glob(cp) // only the launcher javac expands "*"
 	if err != nil {
@@ -31,7 +31,7 @@ func Java(t testing.TB, file string, more ...string) func(args ...string) *exec.
 	jars = append(jars, more...)
 	list := string(filepath.ListSeparator)
 	out, err := exec.CommandContext(t.Context(), "java", "-XX:TieredStopAtLevel=1", "-m", "jdk.compiler/com.sun.tools.javac.Main",
-		"-nowarn", "-proc:none", "-cp", strings.Join(jars, list), "-d", dir, file).CombinedOutput()
+		"--release", "25", "-nowarn", "-proc:none", "-cp", strings.Join(jars, list), "-d", dir, file).CombinedOutput()
 	if err != nil {
 		t.Fatalf("compile %s: %v\n%s", file, err, out)
 	}

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
@@ -90,21 +91,24 @@ func command(ctx context.Context, dir, name string, args ...string) error {
 // pythonFrom returns an interpreter that has the clients of requirements.txt in a folder.
 func pythonFrom(ctx context.Context, t *testing.T, source string) string {
 	t.Helper()
-	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("python3 is missing: install it (apt-get install python3-venv)")
+	const versionFile = "../../../.python-version"
+	version, err := os.ReadFile(versionFile)
+	if err != nil {
+		t.Fatal(err)
 	}
+	python := "python" + strings.TrimSpace(string(version))
 	pins, err := filepath.Abs(source + "/requirements.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, err := folder(ctx, "python", []string{pins}, func(ctx context.Context, dir string) error {
-		if err := command(ctx, dir, "python3", "-m", "venv", dir); err != nil {
+	dir, err := folder(ctx, "python", []string{versionFile, pins}, func(ctx context.Context, dir string) error {
+		if err := command(ctx, dir, python, "-m", "venv", dir); err != nil {
 			return err
 		}
 		return command(ctx, dir, filepath.Join(dir, "bin", "pip"), "install", "--quiet", "--only-binary=:all:", "-r", pins)
 	})
 	if err != nil {
-		t.Skipf("the clients in Python can't be installed (python3 -m venv; pip install -r test/conformance/clients/%s/requirements.txt): %v", source, err)
+		testkit.Missing(t, fmt.Errorf("the clients in Python can't be installed (%s -m venv; pip install -r test/conformance/clients/%s/requirements.txt): %w", python, source, err))
 	}
 	return filepath.Join(dir, "bin", "python")
 }
@@ -115,7 +119,7 @@ func nodeFrom(ctx context.Context, t *testing.T, source string) string {
 	t.Helper()
 	for _, program := range []string{"node", "npm"} {
 		if _, err := exec.LookPath(program); err != nil {
-			t.Skip(program + " is missing: install it (apt-get install nodejs npm)")
+			testkit.Missing(t, fmt.Errorf("%s is missing: install Node.js 26 or newer", program))
 		}
 	}
 	pins := []string{source + "/package.json", source + "/package-lock.json"}
@@ -129,10 +133,10 @@ func nodeFrom(ctx context.Context, t *testing.T, source string) string {
 				return err
 			}
 		}
-		return command(ctx, dir, "npm", "ci", "--silent", "--ignore-scripts", "--no-audit", "--no-fund")
+		return command(ctx, dir, "npm", "ci", "--silent", "--engine-strict", "--ignore-scripts", "--no-audit", "--no-fund")
 	})
 	if err != nil {
-		t.Skipf("the clients in JavaScript can't be installed (npm ci in test/conformance/clients/%s): %v", source, err)
+		testkit.Missing(t, fmt.Errorf("the clients in JavaScript can't be installed (npm ci in test/conformance/clients/%s): %w", source, err))
 	}
 	return dir
 }

@@ -4,6 +4,7 @@ package clients_test
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 	"github.com/millrace/millrace/registry"
 )
@@ -33,7 +35,7 @@ func TestRegistry(t *testing.T) {
 	t.Run("spring-java", func(t *testing.T) {
 		jars, err := kafkanode.Jars("clients-registry-java", "Spring's client of a schema registry", "test", "conformance", "clients", "registry", "pom.xml")
 		if err != nil {
-			t.Skipf("the client in Java can't be installed: %v", err)
+			testkit.Missing(t, fmt.Errorf("the client in Java can't be installed: %w", err))
 		}
 		onRegistry(t, nil, "java", "-ea", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(jars, "*"), "registry/Spring.java")
 	})
