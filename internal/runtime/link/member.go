@@ -118,7 +118,7 @@ func (k *Kafka) intake(cfg *MemberConfig) intake {
 		return false
 	})
 	if k.cfg.ByRecord || rack != "" || told {
-		return &records{size: size, goOn: cfg.Gone, log: k.cfg.Log}
+		return &records{size: size, goOn: cfg.Gone, log: k.cfg.Log, next: map[Partition]Position{}}
 	}
 	return newFetcher(k, size, cfg)
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -22,6 +23,15 @@ type records struct {
 	goOn   func(ctx context.Context, p Partition, at Position) (Position, error) // where its offset is gone
 	log    *slog.Logger
 	client *kgo.Client
+
+	mu   sync.Mutex
+	next map[Partition]Position // where each partition is read; the client does not tell before its first record or commit
+}
+
+func (r *records) setNext(p Partition, at Position) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.next[p] = at
 }
 
 func (r *records) options() []kgo.Opt {
@@ -44,6 +54,7 @@ func (r *records) begin(at map[Partition]Position) map[string]map[int32]kgo.Offs
 			offsets[p.Topic] = map[int32]kgo.Offset{}
 		}
 		offsets[p.Topic][p.Num] = kgo.NewOffset().At(pos.Offset).WithEpoch(pos.Epoch)
+		r.setNext(p, pos)
 	}
 	return offsets
 }
@@ -67,11 +78,13 @@ func (r *records) poll(ctx context.Context) ([]Batch, error) {
 			t := &f.Topics[i]
 			for j := range t.Partitions {
 				p := &t.Partitions[j]
+				if n := len(p.Records); n > 0 {
+					b := batchOf(t.Topic, p)
+					r.setNext(b.Partition, Position{Offset: b.Next, Epoch: b.Records[n-1].Epoch})
+					batches = append(batches, b)
+				}
 				if p.Err != nil {
 					errs = append(errs, r.failed(ctx, Partition{Topic: t.Topic, Num: p.Partition}, p.Err))
-				}
-				if len(p.Records) > 0 {
-					batches = append(batches, batchOf(t.Topic, p))
 				}
 			}
 		}
@@ -83,16 +96,16 @@ func (r *records) poll(ctx context.Context) ([]Batch, error) {
 func (r *records) failed(ctx context.Context, p Partition, err error) error {
 	if loss, ok := errors.AsType[*kgo.ErrDataLoss](err); ok {
 		warnCut(r.log, p, loss.ConsumedTo, loss.ResetTo)
+		r.setNext(p, Position{Offset: loss.ResetTo, Epoch: -1})
 		return nil
 	}
 	if !errors.Is(err, kerr.OffsetOutOfRange) {
 		return fetchError(ctx, p, err)
 	}
-	was, read := r.client.UncommittedOffsets()[p.Topic][p.Num]
-	if !read {
-		was = r.client.CommittedOffsets()[p.Topic][p.Num]
-	}
-	to, err := r.goOn(ctx, p, Position{Offset: was.Offset, Epoch: was.Epoch})
+	r.mu.Lock()
+	was := r.next[p]
+	r.mu.Unlock()
+	to, err := r.goOn(ctx, p, was)
 	if err != nil {
 		return fmt.Errorf("fetch %s: %w", p, access.Needs("READ", err))
 	}
@@ -113,6 +126,7 @@ func (r *records) seek(to map[Partition]int64) {
 			offsets[p.Topic] = map[int32]kgo.EpochOffset{}
 		}
 		offsets[p.Topic][p.Num] = kgo.EpochOffset{Epoch: -1, Offset: offset}
+		r.setNext(p, Position{Offset: offset, Epoch: -1})
 	}
 	r.client.SetOffsets(offsets)
 }

@@ -159,7 +159,7 @@ func TestDecodeAgreesWithTheClient(t *testing.T) {
 		fp, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
 			Offset: from, IsolationLevel: kgo.ReadCommitted(),
 		}, rp, decomp, nil)
-		if fp.Err != nil {
+		if fp.Err != nil && (next > from || end == len(src)) { // it reports a cut that leaves it no batch
 			t.Fatalf("SEED=%d: the client answers %v", seed, fp.Err)
 		}
 		var want []plan.Raw
