@@ -145,8 +145,7 @@ func (b *Broker) handle(ctx context.Context, c *server.Conn, frame []byte, out *
 	}
 	if h.Version < a.min || h.Version > a.max {
 		if a.key == kmsg.ApiVersions {
-			out.AppendResponse(h.CorrelationID, unsupportedApiVersions())
-			return nil
+			return out.AppendResponse(h.CorrelationID, unsupportedApiVersions())
 		}
 		return fmt.Errorf("%w: %s version %d", errUnsupported, a.key.Name(), h.Version)
 	}
@@ -174,9 +173,9 @@ func (b *Broker) handle(ctx context.Context, c *server.Conn, frame []byte, out *
 	if resp == nil {
 		return r.hangUp
 	}
-	out.AppendResponse(h.CorrelationID, resp)
+	err = out.AppendResponse(h.CorrelationID, resp)
 	out.Settle(a.longest)
-	return nil
+	return err
 }
 
 // named tells whether a request says of what it wants to hear, not all that there is.

@@ -39,6 +39,5 @@ const (
 )
 
 // maxString is the longest string that the records of __consumer_offsets can
-// hold: their versions up to 3 write lengths as int16, while the flexible
-// requests can carry longer ones.
+// hold.
 const maxString = 1<<15 - 1

@@ -4,6 +4,7 @@ package group
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -270,14 +271,22 @@ func TestStreamsDescriptionIsAskedForUntilItComes(t *testing.T) {
 }
 
 func TestStreamsRefusalsLeaveNoRecord(t *testing.T) {
-	b, m, long := newStreamsBench(t), wordCounter("a"), strings.Repeat("x", 1_000_001)
+	b, m, long := newStreamsBench(t), wordCounter("a"), strings.Repeat("x", maxString)
 	b.beat(m)
 	records, description := len(b.log), m.Description()
-	description.TopologyDescription.Subtopologies[0].SubtopologyID = long
+	subtopologies := &description.TopologyDescription.Subtopologies
+	(*subtopologies)[0].SubtopologyID = long
+	*subtopologies = slices.Repeat(*subtopologies, 31)
+	offsets := slices.Repeat([]kmsg.TaskOffset{{SubtopologyID: long}}, 31)
+	large := streamstest.NewMember("other", "a", "t")
+	changelog := &large.Topology.Subtopologies[1].StateChangelogTopics[0]
+	for i := range 31 {
+		changelog.Configs = append(changelog.Configs, kmsg.TopicInfoConfig{Key: strconv.Itoa(i), Value: long})
+	}
 	b.expect("long description", b.step(streamsDescriptionEvent{req: description}).(fault).code, errStreamsDescriptionFailed)
-	b.expect("long rack", b.beat(m, func(r *streamsBeat) { r.RackID = new(long[:maxStreamsMeta]) }).ErrorCode, errInvalidRequest)
-	b.expect("long offsets", b.beat(m, func(r *streamsBeat) { r.TaskOffsets = []kmsg.TaskOffset{{SubtopologyID: long}} }).ErrorCode, errInvalidRequest)
-	b.expect("long topology", b.beat(streamstest.NewMember("other", "a", long)).ErrorCode, errStreamsInvalidTopology)
+	b.expect("long rack", b.beat(m, func(r *streamsBeat) { r.RackID, r.ProcessID = &long, &long }).ErrorCode, errInvalidRequest)
+	b.expect("long offsets", b.beat(m, func(r *streamsBeat) { r.TaskOffsets = offsets }).ErrorCode, errInvalidRequest)
+	b.expect("long topology", b.beat(large).ErrorCode, errStreamsInvalidTopology)
 	b.cfg.MaxSize = 1
 	b.expect("one too many", b.beat(wordCounter("b")).ErrorCode, errGroupMaxSizeReached)
 	b.beat(m)

@@ -117,7 +117,7 @@ func (a *Answer) release() {
 
 // AppendResponse appends a response with its length and header. The header of an ApiVersions response never
 // has tagged fields, because the client may not know them yet.
-func (a *Answer) AppendResponse(correlationID int32, resp kmsg.Response) {
+func (a *Answer) AppendResponse(correlationID int32, resp kmsg.Response) error {
 	if a.Buf == nil { // not before: a request may be parked for long
 		a.room = rooms.Get().(*room)
 		a.Buf, a.pieces = a.room.buf, a.room.pieces
@@ -131,10 +131,14 @@ func (a *Answer) AppendResponse(correlationID int32, resp kmsg.Response) {
 	}
 	if r, ok := resp.(pieceResponse); ok {
 		r.AppendPieces(a)
+	} else if encoded := resp.AppendTo(a.Buf); encoded != nil {
+		a.Buf = encoded
 	} else {
-		a.Buf = resp.AppendTo(a.Buf)
+		a.Buf = a.Buf[:start]
+		return fmt.Errorf("the response to %s has a field that is too long for the protocol", kmsg.NameForKey(resp.Key()))
 	}
 	binary.BigEndian.PutUint32(a.Buf[start:], uint32(a.size()-at-4))
+	return nil
 }
 
 // send writes an answer. It fails if the client makes no progress for RequestTimeout.

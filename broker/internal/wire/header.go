@@ -26,6 +26,8 @@ var errNullArray = errors.New("an array is null")
 // together than any client sends.
 var ErrTooManyElements = errors.New("request has too many elements")
 
+var errLongString = errors.New("request has a string of more than 32767 bytes")
+
 // A Header stands before every request: header version 1, the key and version
 // being the first two fields of it. The tagged fields of version 2 follow it
 // and are part of what Check reads.

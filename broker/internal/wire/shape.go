@@ -5,6 +5,7 @@ package wire
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 )
 
 // MaxElements bounds the elements of all arrays in one request together. A
@@ -103,7 +104,12 @@ func (w *walker) fields(fs []field) {
 func (w *walker) field(f *field) {
 	switch f.k {
 	case str:
-		w.skip(w.length(2))
+		// A compact length can say more, but Kafka reads no such string, and kmsg writes none into a record or a response.
+		if n := w.length(2); n > math.MaxInt16 {
+			w.fail(errLongString)
+		} else {
+			w.skip(n)
+		}
 	case blob:
 		w.skip(w.length(4))
 	case list:
