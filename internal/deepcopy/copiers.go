@@ -76,23 +76,30 @@ func message(v reflect.Value, _ int) {
 	}
 }
 
-// dynamicCopiers has the copier of each type that was met in an interface.
+// dynamicCopiers has the copier of each type that was met in an interface, by that type and the one that keeps it.
 var dynamicCopiers sync.Map
 
-func dynamic(v reflect.Value, depth int) {
-	if v.IsNil() {
-		return
-	}
-	t := v.Elem().Type()
-	if depth > maxDepth {
-		panic(cycleError(t))
-	}
-	known, ok := dynamicCopiers.Load(t)
-	if !ok {
-		known, _ = dynamicCopiers.LoadOrStore(t, plan(t, t, nil))
-	}
-	if detach, _ := known.(copier); detach != nil {
-		v.Set(copyOf(v.Elem(), detach, depth).Elem())
+// dynamic copies those parts of an interface's value that a keeper can refer to.
+func dynamic(keeper reflect.Type) copier {
+	return func(v reflect.Value, depth int) {
+		if v.IsNil() {
+			return
+		}
+		t := v.Elem().Type()
+		if depth > maxDepth {
+			panic(cycleError(t))
+		}
+		key := [2]reflect.Type{t, keeper}
+		if keeper.Kind() == reflect.Interface && t.Implements(keeper) { // it can keep the whole value
+			key[1] = t
+		}
+		known, ok := dynamicCopiers.Load(key)
+		if !ok {
+			known, _ = dynamicCopiers.LoadOrStore(key, plan(t, key[1], nil))
+		}
+		if detach, _ := known.(copier); detach != nil {
+			v.Set(copyOf(v.Elem(), detach, depth).Elem())
+		}
 	}
 }
 

@@ -43,7 +43,7 @@ const maxDepth = 100_000
 
 // plan returns the copier for the parts of t that an aggregate can refer to, or nil if there are none.
 func plan(t, aggregate reflect.Type, fallback copier) copier {
-	p := planner{wanted: map[reference]bool{}, copiers: map[reflect.Type]*copier{}}
+	p := planner{aggregate: aggregate, wanted: map[reference]bool{}, copiers: map[reflect.Type]*copier{}}
 	complete := true
 	walk(aggregate, map[reflect.Type]bool{}, func(t reflect.Type) {
 		if r, ok := referenceOf(t); ok {
@@ -131,8 +131,9 @@ func hidesMemory(t reflect.Type) bool {
 }
 
 type planner struct {
-	wanted  map[reference]bool
-	copiers map[reflect.Type]*copier // also those that are being made, for recursive types
+	aggregate reflect.Type
+	wanted    map[reference]bool
+	copiers   map[reflect.Type]*copier // also those that are being made, for recursive types
 }
 
 // keeps reports whether the aggregate can refer to the memory that a t refers to: by a reference of the same type, by an
@@ -171,7 +172,7 @@ func (p *planner) pointsInto(t reflect.Type) bool {
 func (p *planner) copier(t reflect.Type) copier {
 	needed := false
 	walk(t, map[reflect.Type]bool{}, func(t reflect.Type) {
-		needed = needed || p.keeps(t)
+		needed = needed || p.keeps(t) || t.Kind() == reflect.Interface && len(p.wanted) > 0 // it may hold anything
 	})
 	if !needed {
 		return nil
@@ -192,8 +193,10 @@ func (p *planner) copier(t reflect.Type) copier {
 
 func (p *planner) byKind(t reflect.Type) copier {
 	switch k := t.Kind(); {
+	case k == reflect.Interface && p.keeps(t):
+		return dynamic(t)
 	case k == reflect.Interface:
-		return dynamic
+		return dynamic(p.aggregate)
 	case k == reflect.Struct:
 		return p.fields(t)
 	case k == reflect.Array:

@@ -87,6 +87,21 @@ func TestPartsThatTheAggregateCanKeepUnderAnotherTypeAreCopied(t *testing.T) {
 	}
 }
 
+func TestPartsInAnInterfaceThatTheAggregateCanKeepAreCopied(t *testing.T) {
+	original := map[string]any{"items": []int{1}, "nested": []any{[]int{1}}, "err": io.EOF}
+	detach := Parts[map[string]any, []int](nil)
+	if detach == nil {
+		t.Fatal("an aggregate can keep the items, but nothing is copied")
+	}
+	c := detach(original)
+	c["items"].([]int)[0] = 2
+	c["nested"].([]any)[0].([]int)[0] = 2
+	want := map[string]any{"items": []int{1}, "nested": []any{[]int{1}}, "err": io.EOF}
+	if !reflect.DeepEqual(original, want) || c["err"] != any(io.EOF) {
+		t.Errorf("the original is %v, the copy %v", original, c)
+	}
+}
+
 func TestUnexportedMemoryIsLeftToTheFallback(t *testing.T) {
 	type set struct{ has map[int]bool }
 	got := Parts[[]set](func(set) set { return set{map[int]bool{2: true}} })([]set{{map[int]bool{1: true}}})
