@@ -110,29 +110,34 @@ func TestWatchesShareOneReaderOfTheChangelog(t *testing.T) {
 func TestTheReaderEndsWithTheLastWatch(t *testing.T) {
 	var clients openClients
 	i, handle := startNotes(t, millrace.Config{Engine: processor.Config{Client: []kgo.Opt{kgo.WithHooks(&clients)}}})
-	if _, _, err := handle().Get(t.Context(), "a"); err != nil {
-		t.Fatal(err)
-	}
-	before := clients.Load()
+	var after []query.Option // a watch can see a commit before the rows show it, and the next watch would get it as a change
 	for _, round := range []string{"first", "next"} {
 		t.Run(round, func(t *testing.T) {
-			changes := watchingRows(t, handle(), anyKey, anyKey)
+			changes := watchingRows(t, handle(), anyKey, anyKey, after...)
 			t.Run("beside", func(t *testing.T) { watchingRows(t, handle(), anyKey, anyKey) })
-			i.put(t, notes, "a", round, 1)
-			if c := <-changes; c.Value != round {
-				t.Errorf("got %+v", c)
+			partition, offset := i.put(t, notes, "a", round, 1)
+			after = append(after, query.After(notes.Name(), partition, offset))
+			if c := <-changes; c.Value != round || clients.Load() == 0 {
+				t.Errorf("got %+v with %d readers", c, clients.Load())
 			}
 		})
-		if use := i.App.Progress().Queries; clients.Load() != before || use.Watches != 0 {
-			t.Errorf("%d more clients are open: %+v", clients.Load()-before, use)
+		if use := i.App.Progress().Queries; clients.Load() != 0 || use.Watches != 0 {
+			t.Errorf("%d readers are open: %+v", clients.Load(), use)
 		}
 	}
 }
 
+// openClients counts the readers of watches, which alone keep control records. The engine opens its producers at any time.
 type openClients struct{ atomic.Int64 }
 
-func (n *openClients) OnNewClient(*kgo.Client)    { n.Add(1) }
-func (n *openClients) OnClientClosed(*kgo.Client) { n.Add(-1) }
+func (n *openClients) OnNewClient(c *kgo.Client)    { n.count(c, 1) }
+func (n *openClients) OnClientClosed(c *kgo.Client) { n.count(c, -1) }
+
+func (n *openClients) count(c *kgo.Client, delta int64) {
+	if c.OptValue(kgo.KeepControlRecords) == true {
+		n.Add(delta)
+	}
+}
 
 func TestAWatchGetsWhatHasChangedWhileItGaveTheRows(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
