@@ -120,7 +120,7 @@ func TestALoneRecordIsProcessedAfterThePortionsBeforeIt(t *testing.T) {
 }
 
 // betweenPortions starts an application with one dead letter, and returns while a record's portions are sent on.
-func betweenPortions(t *testing.T) (*runtime.App, *linktest.Cluster) {
+func betweenPortions(t *testing.T, with ...func(*runtime.Config)) (*runtime.App, *linktest.Cluster) {
 	c := cluster(1)
 	c.Create("letters", 1, nil)
 	var failed atomic.Bool
@@ -132,7 +132,7 @@ func betweenPortions(t *testing.T) (*runtime.App, *linktest.Cluster) {
 			}
 			return v, nil
 		}).OnError(processor.DeadLetter("letters"))
-	}), smallPortions, func(cfg *runtime.Config) { cfg.Guarantee = runtime.ExactlyOnce })
+	}), append(with, smallPortions, func(cfg *runtime.Config) { cfg.Guarantee = runtime.ExactlyOnce })...)
 	spread(c, 0, dueRows)
 	c.Append("in", 0, plan.Raw{Key: []byte("k"), Value: []byte("v"), Timestamp: time.Hour.Milliseconds()})
 	until(t, "portions are sent on", func() bool { return running(a) == 1 && a.Progress().Tasks[0].Portions >= 8 })
@@ -171,6 +171,39 @@ func TestAReplayThatWaitsForPortionsEndsWithItsTask(t *testing.T) {
 		if err := closeApp(a); err != nil {
 			t.Fatal(err)
 		}
+		if err := <-replayed; !errors.As(err, new(*runtime.ElsewhereError)) {
+			t.Errorf("Replay = %v, want that the task is elsewhere", err)
+		}
+	})
+}
+
+// lateSettled returns from Settled only when a channel is closed.
+type lateSettled struct {
+	link.Cluster
+	proceed chan struct{}
+}
+
+func (c lateSettled) Settled(ctx context.Context, parts []link.Partition, waits func([]link.Partition)) (map[link.Partition]link.Position, error) {
+	defer func() { <-c.proceed }()
+	return c.Cluster.Settled(ctx, parts, waits)
+}
+
+func TestAReplayThatNoWorkerAnswersEndsWithTheApplication(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		proceed := make(chan struct{})
+		a, _ := betweenPortions(t, func(cfg *runtime.Config) {
+			connect := cfg.Connect
+			cfg.Connect = func(lc link.Config) (link.Cluster, error) {
+				c, err := connect(lc)
+				return lateSettled{c, proceed}, err
+			}
+		})
+		replayed, from := beginReplay(t, a), a.Progress().Tasks[0].Portions
+		until(t, "further portions are sent on", func() bool { return a.Progress().Tasks[0].Portions > from+4 })
+		if err := closeApp(a); err != nil {
+			t.Fatal(err)
+		}
+		close(proceed)
 		if err := <-replayed; !errors.As(err, new(*runtime.ElsewhereError)) {
 			t.Errorf("Replay = %v, want that the task is elsewhere", err)
 		}

@@ -72,6 +72,8 @@ func (a *App) Replay(ctx context.Context, at link.Partition, offset int64) error
 	s.betweenRecords(func(w *worker) { answer <- w.replay(s, letter, name) })
 	select {
 	case err = <-answer:
+	case <-a.done: // a worker that stops leaves its last messages unread
+		err = &ElsewhereError{Task: s.id}
 	case <-ctx.Done():
 		err = context.Cause(ctx)
 	}
