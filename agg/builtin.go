@@ -17,7 +17,7 @@ type Number interface {
 
 // Count counts the values.
 func Count[V any]() Full[V, int64] {
-	return Of(func() int64 { return 0 }, func(n int64, _ V) int64 { return n + 1 }).
+	return Of(func() int64 { return 0 }, func(n int64, _ V) int64 { return n + 1 }).inAnyOrder().
 		Merge(func(a, b int64) int64 { return a + b }).
 		Remove(func(n int64, _ V) int64 { return n - 1 })
 }
@@ -44,7 +44,7 @@ func best[V, N any](f func(V) N, better func(a, b N) N) Mergeable[V, opt.V[N]] {
 		}
 		return opt.Some(better(a.Value, b.Value))
 	}
-	return Of(opt.None[N], func(a opt.V[N], v V) opt.V[N] { return merge(a, opt.Some(f(v))) }).
+	return Of(opt.None[N], func(a opt.V[N], v V) opt.V[N] { return merge(a, opt.Some(f(v))) }).inAnyOrder().
 		Merge(merge)
 }
 

@@ -34,6 +34,8 @@ type Any[V, A any] interface {
 	// Exact returns a function that takes out from a and adds in without an error of rounding, given the exact sum behind
 	// a. It returns nil if the other methods are good enough for an aggregation that removes values, or that does not.
 	Exact(removes bool) func(a A, sum *exact.Sum, out, in opt.V[V]) A
+	// IgnoresOrder reports whether the aggregate is the same in whatever order the values are added.
+	IgnoresOrder() bool
 
 	sealed()
 }
@@ -72,6 +74,8 @@ type adder[V, A any] struct {
 	share func(A) A // as Changes returns it; nil: a change shows
 	err   error     // in the arguments that it was made of
 
+	anyOrder bool
+
 	exact  func(a A, sum *exact.Sum, out, in opt.V[V]) A // nil: nothing is rounded
 	drifts bool                                          // errors of rounding matter even if no value is removed
 }
@@ -82,6 +86,14 @@ func (g adder[V, A]) Exact(removes bool) func(a A, sum *exact.Sum, out, in opt.V
 		return g.exact
 	}
 	return nil
+}
+
+// IgnoresOrder reports whether the aggregate is the same in whatever order the values are added.
+func (g adder[V, A]) IgnoresOrder() bool { return g.anyOrder }
+
+func (g Aggregator[V, A]) inAnyOrder() Aggregator[V, A] {
+	g.anyOrder = true
+	return g
 }
 
 func (g adder[V, A]) sealed() {}

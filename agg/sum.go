@@ -21,7 +21,7 @@ func Sum[V any, N Number](f func(V) N) Full[V, N] {
 	if t.Kind() == reflect.Float32 || t.Kind() == reflect.Float64 {
 		return floatSum(f, t.Bits())
 	}
-	g := Of(zero[N], func(sum N, v V) N { return fitting(plus(sum, f(v))) }).
+	g := Of(zero[N], func(sum N, v V) N { return fitting(plus(sum, f(v))) }).inAnyOrder().
 		Merge(func(a, b N) N { return fitting(plus(a, b)) }).
 		Remove(func(sum N, v V) N { return fitting(minus(sum, f(v))) })
 	g.replace = func(sum N, out, in V) N {

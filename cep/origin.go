@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// An origin says which event it was: the offset of its record, which of the events of that record, and a
+// An origin says which event it was: the position of its record, which of the events of that record, and a
 // few bits of the record's topic. An event that is processed again has the same one. It is negative for
 // an event that comes from no record, but from a commit or a timer of a step before, and for one that is out of the
 // order of offsets.
@@ -46,9 +46,9 @@ func (p *origins) next() origin {
 			hash = origin(h.Sum32() & (1<<topicBits - 1))
 			p.hashes[from.Topic] = hash
 		}
-		p.topic, p.hash, p.offset, p.index = from.Topic, hash, from.Raw.Offset, 0
-	case from.Raw.Offset != p.offset:
-		p.offset, p.index = from.Raw.Offset, 0
+		p.topic, p.hash, p.offset, p.index = from.Topic, hash, from.Position(), 0
+	case from.Position() != p.offset:
+		p.offset, p.index = from.Position(), 0
 	default:
 		if p.index++; p.index >= 1<<indexBits {
 			return nowhere

@@ -127,7 +127,7 @@ func inherit[K, V any](s flow.Stream[K, V], options []ktable.Option) []ktable.Op
 }
 
 func counting[V any]() ktable.Steps[V, int64] {
-	return ktable.Steps[V, int64]{Next: count[V], IgnoresValues: true}
+	return ktable.Steps[V, int64]{Next: count[V], IgnoresValues: true, IgnoresOrder: true}
 }
 
 func count[V any](old opt.V[int64], _ V) opt.V[int64] { return opt.Some(old.Value + 1) }
@@ -142,7 +142,7 @@ func reduce[V any](f func(V, V) V) ktable.Steps[V, V] {
 }
 
 func aggregate[V, A any](a agg.Any[V, A]) ktable.Steps[V, A] {
-	steps := ktable.Steps[V, A]{Check: a.Check, Next: func(old opt.V[A], v V) opt.V[A] {
+	steps := ktable.Steps[V, A]{Check: a.Check, IgnoresOrder: a.IgnoresOrder(), Next: func(old opt.V[A], v V) opt.V[A] {
 		if !old.OK {
 			old.Value = a.Init()
 		}

@@ -35,6 +35,8 @@ type Steps[V, A any] struct {
 	Check func(encoding string) error
 	// IgnoresValues says that the steps neither read nor keep the values that they are given.
 	IgnoresValues bool
+	// IgnoresOrder says that the last result is the same in whatever order the values come.
+	IgnoresOrder bool
 
 	copyResult func(A) A // nil: the functions cannot change a result that others see
 	undeclared bool      // the program has not said whether its functions change a result
@@ -147,6 +149,7 @@ func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V
 		return a.entry(env, n, store, next)
 	}, append([]*plan.Store{def}, sums...)...)
 	out.Keys, out.Node.Name, out.Node.Use = keys, name, useOf(keys, steps, o.emit)
+	out.Node.IgnoresOrder = steps.IgnoresOrder && o.empty == nil && !o.life.OK
 	table := withExpiry(&KTable[K, A]{changes: out, values: values, old: need, rows: storeRows[K, A](name), stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate})
 	if sums != nil && o.life.OK {
 		expireExactSums(table, keys, sums)

@@ -140,6 +140,7 @@ func (g *Grouped[K, V]) Aggregate[A any](name string, a agg.WithRemove[V, A], op
 
 func (g *Grouped[K, V]) aggregate[A any](op, name string, steps Steps[flow.Change[V], A], options []Option) *KTable[K, A] {
 	o := gather(options)
+	steps.IgnoresOrder = true // values are taken out in any order, and the changes of one row keep theirs
 	o.refuse(g.changes.T, "groups of a table", "Retention")
 	if !g.windows {
 		o.refuse(g.changes.T, "groups of a table without windows, which last as long as their rows", "Expire")

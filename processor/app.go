@@ -201,6 +201,9 @@ const (
 // Progress is how far an App is: its state, its tasks, their inputs and restores.
 type Progress = runtime.Progress
 
+// WatermarkProgress is how far the writers of a repartition topic are in event time, and which input holds them back.
+type WatermarkProgress = runtime.WatermarkProgress
+
 // TaskProgress is how far a task is.
 type TaskProgress = runtime.TaskProgress
 

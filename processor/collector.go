@@ -4,6 +4,7 @@ package processor
 
 import (
 	"strconv"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -31,7 +32,7 @@ func (a *App) Collector() prometheus.Collector {
 	c.restarts = d("restarts_total", "Restarts of tasks after a failure.")
 	c.registryFailures = d("registry_failures_total", "Requests that a schema registry did not answer.")
 	c.fetchRests = d("fetch_rests_total", "Pauses between fetches of a steady flow, in which its records wait at the brokers.")
-	c.moves = d("task_moves_total", "Moves of tasks between workers, for a light load or a backlog with few records, and after it.")
+	c.moves = d("task_moves_total", "Moves of tasks between workers, for a light load and after it.")
 	c.workers = d("workers_in_use", "Workers that have tasks.")
 	c.silences = d("silences_total", "How often nothing could be written because the group had not answered for a session.")
 	c.watched = d("watched_instances", "Other instances whose death this one would notice before their sessions end.")
@@ -71,6 +72,9 @@ func (a *App) Collector() prometheus.Collector {
 	c.misses = d("task_state_misses_total", "Lookups of keys that the task's stores did not have cached, by how they were answered.", "task", "kind")
 	c.portions = d("task_portions", "Portions of due rows that the task has sent on while its records wait; 0 if they do not.", "task")
 	c.spilled = d("task_spilled_buffers", "Buffers of Suppress and EmitEvery whose order has outgrown its memory.", "task")
+	c.watermark = d("watermark_ms", "Event time, in ms since the Unix epoch, that the writers of a repartition topic have reached, while records wait for it.", "topic")
+	c.stalled = d("watermark_stalled_seconds", "How long that watermark has stood still, and the input that holds it back.", "topic", "held_by")
+	c.waitingDisk = d("waiting_disk_bytes", "Records of repartition topics that wait for their turn in temporary files.")
 	c.lag = d("input_lag_records", "Offsets of an input not processed yet.", "task", "topic", "partition")
 	c.globalLag = d("global_lag_records", "Offsets of a global table's topic not read yet, as of the last look.", "topic", "partition")
 	c.uncommitted = d("input_uncommitted_records", "Offsets of an input processed and not committed.", "task", "topic", "partition")
@@ -95,6 +99,7 @@ type collector struct {
 	lag, uncommitted, globalLag                          *prometheus.Desc
 	watches, watchesBehind                               *prometheus.Desc
 	scans, oldestScan, demanded, standbyLag              *prometheus.Desc
+	watermark, stalled, waitingDisk                      *prometheus.Desc
 	copiedTasks, copiedBytes                             *prometheus.Desc
 }
 
@@ -136,6 +141,12 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	for _, in := range p.Globals {
 		gauge(ch, c.globalLag, in.Lag(), in.Topic, strconv.Itoa(int(in.Partition)))
 	}
+	for _, w := range p.Watermarks {
+		if w.Time >= 0 {
+			gauge(ch, c.watermark, w.Time, w.Topic)
+		}
+		ch <- prometheus.MustNewConstMetric(c.stalled, prometheus.GaugeValue, time.Since(w.Since).Seconds(), w.Topic, w.HeldBy.String())
+	}
 	gauge(ch, c.tasks, running, "running")
 	gauge(ch, c.tasks, int64(len(p.Tasks))-running, "starting")
 }
@@ -170,6 +181,7 @@ func (c *collector) collectInstance(ch chan<- prometheus.Metric, p Progress) {
 	gauge(ch, c.given, p.Memory.Given)
 	gauge(ch, c.used, p.Memory.Cached, "cached")
 	gauge(ch, c.used, p.Memory.Queued, "queued")
+	gauge(ch, c.waitingDisk, p.Memory.WaitingOnDisk)
 	counter(ch, c.stops, p.Memory.Stops)
 	gauge(ch, c.scans, int64(p.Queries.Scans))
 	ch <- prometheus.MustNewConstMetric(c.oldestScan, prometheus.GaugeValue, p.Queries.Oldest.Seconds())

@@ -21,7 +21,9 @@ const (
 	SendBeforeCommit       Name = "send-before-commit"         // a lane sends records of the next transaction while one ends
 	CommitWhatWasGivenAway Name = "commit-what-was-given-away" // a transaction is committed without the offsets of partitions that others have
 
-	TieToTheStream Name = "tie-to-the-stream" // on equal times a task takes a stream before a table
+	TieToTheStream   Name = "tie-to-the-stream"   // on equal times a task takes a stream before a table
+	WatermarkAhead   Name = "watermark-ahead"     // a watermark holds before the records that it follows are read
+	IdleWithABacklog Name = "idle-with-a-backlog" // a writer with unprocessed input holds nothing back
 
 	TruncateToHighWatermark Name = "truncate-to-high-watermark" // a follower whose log diverges cuts it at its own high watermark
 	LeaderOutsideISR        Name = "leader-outside-isr"         // the controller elects any replica that is alive

@@ -25,7 +25,7 @@ import (
 // A mark is what is known of a key in a period.
 type mark struct {
 	n      int64  // of First the time at which the record passed, of Count how many have
-	offset int64  // of the last record that passed; -1 if there was none in hand
+	offset int64  // the position of the last record that passed; -1 if there was none in hand
 	topic  uint32 // hash of its topic
 	life   uint32 // of the task that made the mark
 }
@@ -153,7 +153,7 @@ func (m *marker) mark(n int64) mark {
 	if c.Raw == nil || c.Again {
 		return mark{n: n, offset: -1, life: m.life}
 	}
-	return mark{n, c.Raw.Offset, uint32(xxhash.Sum64String(c.Topic)), m.life}
+	return mark{n, c.Position(), uint32(xxhash.Sum64String(c.Topic)), m.life}
 }
 
 // uncommitted reports whether the record in hand, or a later one of its partition, made a mark before the task started.

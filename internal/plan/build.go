@@ -19,6 +19,7 @@ type Plan struct {
 	// Globals are those of global stores: each instance runs all of them, over all
 	// partitions. Their stores have no changelog but the topic, and all tasks read them.
 	Globals []*Sub
+	Hops    []*Hop       // each after those that it reads
 	Schemas *remote.Uses // the serdes that have a schema registry
 
 	encodings []form.Encoding // of the graph
@@ -42,6 +43,7 @@ type Sub struct {
 	Topology string
 
 	precedence map[string]Precedence // by the origins of the graph's sources
+	order      ordering
 }
 
 // Build checks the graph and cuts it.
@@ -73,6 +75,7 @@ func (g *Graph) Build() (*Plan, error) {
 		}
 	}
 	g.placeWindows(p)
+	g.findHops(p, precedence)
 	return p, nil
 }
 

@@ -106,7 +106,13 @@ type Current struct {
 	Fetched []Raw
 	// Again says that the record comes out of the order of offsets: it is retried later, replayed, or waits for [Portions].
 	Again bool
+	// Shift is what Position adds to the offset of Raw.
+	Shift int64
 }
+
+// Position grows with each record of a partition that is processed, and is the same when a record is processed again after a
+// crash. It is the offset of Raw, except behind a [Hop], whose records are not processed in the order of their offsets.
+func (c *Current) Position() int64 { return c.Raw.Offset + c.Shift }
 
 // A Schedule says when a punctuation is due: at the points Start + n*Every of its
 // clock. Where time jumps over several of them it runs once.

@@ -2,17 +2,14 @@
 
 package plan
 
-import (
-	"cmp"
-	"slices"
-)
+import "slices"
 
 // AsFetched returns the record in hand as it was before interceptors changed it, nil if there is none.
 func (c *Current) AsFetched() *Raw {
 	if c.Raw == nil {
 		return nil
 	}
-	if i, ok := slices.BinarySearchFunc(c.Fetched, c.Raw.Offset, func(r Raw, offset int64) int { return cmp.Compare(r.Offset, offset) }); ok {
+	if i := slices.IndexFunc(c.Fetched, func(r Raw) bool { return r.Offset == c.Raw.Offset }); i >= 0 {
 		return &c.Fetched[i]
 	}
 	return c.Raw
@@ -23,7 +20,7 @@ func (c *Current) Kept() Current {
 	if c.Raw == nil {
 		return *c
 	}
-	return Current{Topic: c.Topic, Partition: c.Partition, Raw: new(c.Raw.Clone()), Fetched: []Raw{c.AsFetched().Clone()}, Again: c.Again}
+	return Current{Topic: c.Topic, Partition: c.Partition, Raw: new(c.Raw.Clone()), Fetched: []Raw{c.AsFetched().Clone()}, Again: c.Again, Shift: c.Shift}
 }
 
 // Clone returns a copy that shares no memory with r.

@@ -76,6 +76,8 @@ type Node struct {
 	Strewn bool
 	// OwnState says that an operator may keep state or timers outside of stores.
 	OwnState bool
+	// IgnoresOrder says that the rows of an operator's stores do not depend on the order or the times of its records.
+	IgnoresOrder bool
 	// Use says what an operator or a sink does with the keys and values of its records.
 	Use Use
 	// Returns says that the records of a source come back to the partition that has asked for them, whatever their key.

@@ -113,6 +113,9 @@ func (j *job) deal(ctx context.Context, m *move, c *copied, to writer) error {
 		return j.dealRows(ctx, l, counting)
 	}
 	next, route := j.Before[m.Topic].Next, j.router(cmp.Or(m.Input, m.Topic), counting)
+	if m.Role == Repartition {
+		return mergeHop(ctx, j.readers(l, next, l.ends), j.Before[m.Topic], route)
+	}
 	if m.Role == Input {
 		if err := j.dealRead(ctx, l, route); err != nil {
 			return err

@@ -67,12 +67,10 @@ type App struct {
 	told       atomic.Pointer[assign.Assignment] // the last one
 	reassigned chan struct{}                     // capacity 1: told has changed
 	served     sync.Map                          // assign.TaskID: *Part
-	feeding    atomic.Pointer[[]*slot]           // those that keep step with each other; replaced under mu
-	strides    map[string]int64                  // how far apart they may be, by topology
-	held       atomic.Bool                       // a worker waits for one of them
-	gathering  gathering
 	sharing    sharing
-	stuck      stuckClock
+	began      time.Time
+	watermarks atomic.Pointer[[]WatermarkProgress]
+	wantsRound chan struct{} // capacity 1: a task has begun to wait for watermarks
 	paused     atomic.Bool
 	standbys   *standbys
 	registries registries
@@ -140,7 +138,8 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 		dropLog:    newDropLog(p),
 		times:      task.NewStepTimes(p, sinceNow()),
 		replays:    newReplays(),
-		strides:    widestStrides(p),
+		began:      time.Now(),
+		wantsRound: make(chan struct{}, 1),
 		sharing:    sharing{allowed: mayShare(p, &cfg)},
 		reassigned: make(chan struct{}, 1),
 		starts:     starts{of: map[link.Partition]start{}, found: make(chan struct{})},
@@ -255,6 +254,7 @@ func (a *App) control(ctx context.Context) {
 		fetchers.Go(func() { a.fetch(fetching) })
 		fetchers.Go(func() { a.probe(fetching) })
 		fetchers.Go(func() { a.watch(fetching) })
+		fetchers.Go(func() { a.trackWatermarks(fetching) })
 		fetchers.Go(func() { a.watchHosts(fetching) })
 	}
 	select {

@@ -39,9 +39,6 @@ func (w *worker) collect() {
 		if w.expect(s); moved {
 			w.ran(s)
 			s.offer()
-			if s.feeds {
-				w.look(s, now)
-			}
 		}
 	}
 }
@@ -64,7 +61,7 @@ func (w *worker) withoutCalls(slots []*slot, now time.Time) ([]*slot, error) {
 	pressed := w.dirty >= w.openBytes() || w.shouldCommitEarly()
 	urgent := func(s *slot) bool { return pressed || s.halted() || s.task.Sealing() || s.task.WantsCommit() }
 	putOff := func(s *slot) bool {
-		return now.Before(s.workUntil) && !urgent(s) && s.task.Busy() && (s.task.Head() != task.Never || s.behind())
+		return now.Before(s.workUntil) && !urgent(s) && s.task.Busy() && (s.pending() > 0 || s.behind())
 	}
 	if w.txn != nil && slices.ContainsFunc(slots, putOff) && !slices.ContainsFunc(slots, urgent) {
 		return nil, nil

@@ -298,6 +298,5 @@ func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 	s.misses.note(s.stores)
 	w.app.noteSpills(s)
 	w.app.warnAhead(s, now)
-	w.vouch(time.Now().UnixMilli()) // the stores may have written to their bases
 	return w.flush(s, func(o *openStore) bool { return o.store.Unflushed() >= w.app.cfg.BaseLagBytes }, now)
 }

@@ -25,6 +25,9 @@ func (a *App) connect(ctx context.Context) error {
 	if err := a.takeOver(ctx); err != nil {
 		return err
 	}
+	if err := a.awaitOlderInstances(ctx); err != nil {
+		return err
+	}
 	if err := a.giveWay(ctx); err != nil {
 		return err
 	}
@@ -35,6 +38,7 @@ func (a *App) connect(ctx context.Context) error {
 		return err
 	}
 	a.shareOut()
+	a.memory.hops.Store(a.spaceFor(a.topics.Load()))
 	if err := a.openGlobals(ctx); err != nil {
 		return err
 	}
@@ -121,15 +125,11 @@ func (a *App) keepPlacings(ctx context.Context, known *topics.Set) error {
 func (a *App) join() error {
 	known := a.topics.Load()
 	reads := known.Subscription(a.plan)
-	rests := !needsPromptFetches(a.plan)
-	if !rests {
-		a.log.Debug("a steady flow is fetched without rests: behind a repartition topic there are patterns, or windows without a grace period")
-	}
 	member, err := a.cluster.Join(link.MemberConfig{
 		Topics: reads.Topics, Instance: a.instance(),
 		SessionTimeout: a.cfg.SessionTimeout, RebalanceTimeout: a.cfg.RebalanceTimeout,
 		Assigned: a.assigned, Revoked: a.revoked, Lost: a.lost, Silent: func() { a.silences.Add(1) }, Failed: a.fail,
-		Begin: a.beginAt, Gone: a.gone, Rests: rests, Rested: func() { a.fetchRests.Add(1) },
+		Begin: a.beginAt, Gone: a.gone, Rested: func() { a.fetchRests.Add(1) },
 		Balancing:   a.balancing(reads.Subs),
 		FetchMemory: a.cfg.MemoryLimit / 16, PartitionMemory: a.partitionMemory(), Room: a.memory.queueRoom, Piece: sliceRecords,
 	})

@@ -87,7 +87,8 @@ func (a *App) Watch(tasks []assign.TaskID) {
 func (w *worker) demanded(now time.Time) []*slot {
 	w.demandedAt = time.Time{}
 	watched := now.UnixNano() < w.watched.Load()
-	if !watched && len(w.demands) == 0 {
+	feeds := len(w.app.plan.Hops) > 0 && w.txn == nil // results are sent at once, so only the watermarks would be late
+	if !watched && !feeds && len(w.demands) == 0 {
 		return nil
 	}
 	w.demands = slices.DeleteFunc(w.demands, func(d *demand) bool {
@@ -100,7 +101,7 @@ func (w *worker) demanded(now time.Time) []*slot {
 	var due []*slot
 	for _, s := range w.active {
 		waits := func(d *demand) bool { return d.slot == s && d.isProcessed() }
-		if !s.touched || !watched && !slices.ContainsFunc(w.demands, waits) {
+		if !s.touched || !watched && !(feeds && s.feeds) && !slices.ContainsFunc(w.demands, waits) {
 			continue
 		}
 		at := s.sealed.Add(demandedEvery)

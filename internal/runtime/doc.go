@@ -10,6 +10,7 @@
 //	fetch loop      polls the member, fills the tasks' bounded queues, pauses what is full
 //	workers         run their tasks, one at a time, in slices of a batch
 //	prober          asks for the ends of inputs that bring nothing
+//	watermarker     asks how far the writers of hops are, while tasks wait for them
 //	watcher         looks for source topics that have come, gone or grown
 //	committers      one a worker: wait for acknowledgements, commit the offsets
 //	restorers       open the bases of new tasks and bring them up to date
@@ -19,8 +20,8 @@
 // Queries come on goroutines of their own. They read what is committed, without a lock of a task, and ask its worker
 // for a commit: see [App.Part] and [App.AwaitCommitted].
 //
-// A task can move to another worker between two commits (move.go), for a light load (sharing.go) or a sparse backlog
-// (pace_sparse.go). Other goroutines therefore reach it by slot.do.
+// A task can move to another worker between two commits (move.go), for a light load (sharing.go).
+// Other goroutines therefore reach it by slot.do.
 //
 // The tasks of a worker are committed together, and the worker goes on with the
 // next layer meanwhile:

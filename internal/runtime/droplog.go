@@ -4,7 +4,6 @@ package runtime
 
 import (
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -53,7 +52,6 @@ type untoldDrops struct {
 	since    time.Time // the first of them
 	traffic  *traffic
 	before   int64 // records of traffic, at the last look before the first of them
-	apart    bool  // at the first of them, other instances wrote the repartition topics before the step
 	told     time.Time
 }
 
@@ -72,18 +70,11 @@ func (l *dropLog) note(s *slot) {
 			l.steps[d] = u
 		}
 		if u.records == 0 {
-			u.since, u.before, u.apart = time.Now(), u.traffic.looked, s.isFedByOthers()
+			u.since, u.before = time.Now(), u.traffic.looked
 		}
 		u.records += records
 		u.lateness.Merge(late)
 	})
-}
-
-// isFedByOthers reports whether a task reads repartition topics, and tasks that write such topics run at other instances.
-func (s *slot) isFedByOthers() bool {
-	a := s.home.app
-	return slices.ContainsFunc(s.sub.Nodes, func(n *plan.Node) bool { return n.Kind == plan.Source && n.Internal }) &&
-		len(a.walking()) < a.tasksOf(feeds)
 }
 
 // nullKey is the reason of steps that need a key.
@@ -105,12 +96,8 @@ func (l *dropLog) tell(log *slog.Logger, now time.Time) {
 		case d.Reason != task.Late:
 			log.Info("records are dropped by the rules of a step", "step", d.Node, "reason", d.Reason, "dropped", u.records, "of", of)
 		case isMany(u.records, of):
-			advice := "Possible causes: disorder at the producer (a longer Grace takes the records), an input that lags behind another (see MaxTaskIdle), " +
-				"a record that is dated ahead (see MaxAhead), or a backlog that a repartition topic has put out of order"
-			if u.apart {
-				advice += ". Several instances write that topic: if this is a backlog, work it off with one instance"
-			}
-			log.Warn("windows drop many late records, which Late can keep. "+advice,
+			log.Warn("windows drop many late records, which Late can keep. Possible causes: disorder at the producer (a longer Grace takes the records), "+
+				"a producer that lags behind another (see MaxTaskIdle), or a record that is dated ahead (see MaxAhead)",
 				"step", d.Node, "dropped", u.records, "of", of, "most_are_late_by_less_than", u.lateness.Most())
 		case now.Sub(u.since) < warnEvery:
 			continue // they may become many

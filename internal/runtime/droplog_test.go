@@ -101,35 +101,3 @@ func TestTheLogTellsOfDroppedRecordsOnceInAPeriod(t *testing.T) {
 		}
 	})
 }
-
-func TestTheLogNamesOtherInstancesAsACauseOfLateRecordsBehindARepartitionTopic(t *testing.T) {
-	regrouped := func(t *testing.T) *plan.Plan {
-		return defined(t, func(top *processor.Topology) {
-			kstream.From(top, plain("in")).GroupBy("by", func(k, _ string) string { return k }).Windowed(window.Tumbling(time.Second)).Count("n")
-		})
-	}
-	for name, tt := range map[string]struct {
-		plan            func(*testing.T) *plan.Plan
-		instances, want int
-	}{
-		"two instances":        {regrouped, 2, 1},
-		"one instance":         {regrouped, 1, 0},
-		"no repartition topic": {func(t *testing.T) *plan.Plan { return perSecond(t, false) }, 2, 0},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c, logs := cluster(2), &logBuffer{}
-				for range tt.instances {
-					app(t, c, tt.plan(t), logs.into)
-				}
-				time.Sleep(time.Minute) // of the bubble, as the next one
-				appendAt(c, 0, 1, hour)
-				appendAt(c, 0, 200, 0)
-				time.Sleep(5 * time.Second)
-				if logs.count("windows drop many late records") != 1 || logs.count("with one instance") != tt.want {
-					t.Errorf("want one warning, and %d that name instances:\n%s", tt.want, logs.buf.String())
-				}
-			})
-		})
-	}
-}

@@ -2,11 +2,7 @@
 
 package runtime
 
-import (
-	"time"
-
-	"github.com/millrace/millrace/internal/runtime/assign"
-)
+import "github.com/millrace/millrace/internal/runtime/assign"
 
 // HomeOf returns the number of a task's own worker.
 func (a *App) HomeOf(id assign.TaskID) int {
@@ -22,15 +18,20 @@ func (a *App) WorkerOf(id assign.TaskID) int {
 	return a.slots[id].worker().number
 }
 
-// MoveTasks has the tasks that keep step move to a worker, or home if n is no worker's number. No backlog moves them afterwards.
+// MoveTasks has the tasks of topic in move to a worker, or home if n is no worker's number.
 func (a *App) MoveTasks(n int) {
 	<-a.joined
-	a.gathering.look.Store(int64(time.Hour))
 	var host *worker
 	if n < len(a.workers) {
 		host = a.workers[n]
 	}
-	a.gathering.host.Store(host)
+	a.mu.Lock()
+	for id, s := range a.slots {
+		if id.Sub == "in" {
+			s.pinned.Store(host)
+		}
+	}
+	a.mu.Unlock()
 	a.placeTasks()
 }
 

@@ -52,7 +52,6 @@ func (w *worker) flush(s *slot, due func(*openStore) bool, now time.Time) error 
 			return fmt.Errorf("task %s: flush store %q: %w", s.id, o.store.Name(), err)
 		}
 		o.flushed = now
-		w.vouch(time.Now().UnixMilli())
 	}
 	return nil
 }

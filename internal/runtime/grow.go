@@ -22,7 +22,6 @@ func (a *App) begin() {
 		switch {
 		case s.phase == waiting && s.complete():
 			s.phase = restoring
-			a.enter(s)
 			a.taken.begins()
 			ins := a.newInputs(s, s.list())
 			s.ins.Store(&ins)

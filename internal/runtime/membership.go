@@ -38,7 +38,7 @@ func (a *App) Is(h assign.Host) bool { return h.Instance == a.instance() }
 func (a *App) data() assign.Data {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	d := assign.Data{ClientID: a.cfg.Link.ClientID, Address: a.cfg.Address, Queries: a.cfg.QueryAddress, Rack: a.cfg.Rack, Capacity: int32(len(a.workers)), Standbys: true}
+	d := assign.Data{ClientID: a.cfg.Link.ClientID, Address: a.cfg.Address, Queries: a.cfg.QueryAddress, Rack: a.cfg.Rack, Capacity: int32(len(a.workers)), Standbys: true, Hops: true}
 	for id, at := range a.dormant {
 		if a.slots[id] == nil && a.standbys.of[id] == nil {
 			d.Copies = append(d.Copies, assign.Copy{Task: id, Role: assign.Dormant, Position: at})

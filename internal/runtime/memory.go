@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/link/batch"
+	"github.com/millrace/millrace/internal/runtime/order"
 	"github.com/millrace/millrace/state"
 )
 
@@ -60,6 +61,8 @@ type memory struct {
 
 	openings    int   // tasks that are opened at a time
 	openingRead int64 // a piece that one of them reads
+
+	hops atomic.Pointer[order.Space] // part of the queues' share; nil until the topics are known
 
 	queued atomic.Int64 // bytes fetched and not processed
 	waited atomic.Bool  // a worker waits for room
@@ -152,7 +155,18 @@ func (a *App) wakeWaiting() {
 func (m *memory) queueShare() int64 { return m.limit / 8 }
 
 // queueRoom is what all queues together have left of their share. A quarter of it is for the batch that each fetch brings anyway.
-func (m *memory) queueRoom() int64 { return m.queueShare()/4*3 - m.queued.Load() }
+func (m *memory) queueRoom() int64 {
+	waiting, _ := m.inHops()
+	return m.queueShare()/4*3 - m.queued.Load() - min(waiting, m.queueShare()/2)
+}
+
+// inHops returns the bytes of the records that wait for their turn.
+func (m *memory) inHops() (memory, disk int64) {
+	if space := m.hops.Load(); space != nil {
+		return space.Used()
+	}
+	return 0, 0
+}
 
 // warnOfLargeBatches is called when b has been queued. Each input needs a whole batch to go on, so no limit bounds their sum.
 func (a *App) warnOfLargeBatches(b link.Batch) {
@@ -297,6 +311,8 @@ type MemoryUse struct {
 	Lagging     int64 // the part of Uncommitted that is committed and waits for the bases
 	Cached      int64 // of stores: kept to answer reads
 	Queued      int64 // fetched and not processed
+	// WaitingOnDisk is the records of repartition topics that wait for their turn in files. It does not count against Limit.
+	WaitingOnDisk int64
 	// Given is the fetches whose keys and values the functions of the program have got without a copy, until the garbage
 	// collector has freed them. It is that of the whole process, and does not count against Limit.
 	Given int64
@@ -306,8 +322,9 @@ type MemoryUse struct {
 
 func (m *memory) use() MemoryUse {
 	dirty, cached := m.budget.Used()
+	waiting, onDisk := m.inHops()
 	return MemoryUse{
-		Limit: m.limit, Uncommitted: dirty, Lagging: m.budget.Lagging(), Cached: cached, Queued: m.queued.Load(), Stops: m.stops.Load(),
-		Given: gifts.Held(),
+		Limit: m.limit, Uncommitted: dirty, Lagging: m.budget.Lagging(), Cached: cached, Queued: m.queued.Load() + waiting, Stops: m.stops.Load(),
+		Given: gifts.Held(), WaitingOnDisk: onDisk,
 	}
 }

@@ -16,10 +16,10 @@ const (
 	inTransit      // its new worker has yet to take it
 )
 
-// placeOf returns the worker that a task belongs to now: see pace_sparse.go and sharing.go.
+// placeOf returns the worker that a task belongs to now: see sharing.go.
 func (a *App) placeOf(s *slot) *worker {
-	if host := a.gathering.host.Load(); host != nil && s.feeds {
-		return host
+	if w := s.pinned.Load(); w != nil {
+		return w
 	}
 	if a.sharing.on.Load() {
 		return a.sharedWorker(s.sub)
@@ -80,7 +80,7 @@ func (w *worker) moveTasks() {
 			uncommitted = append(uncommitted, s)
 			return false
 		default:
-			return !w.inFlight.has(s) && !w.telling.Load() && w.handOver(s, to)
+			return !w.inFlight.has(s) && w.handOver(s, to)
 		}
 	})
 	if len(uncommitted) > 0 && w.inFlight == nil {
@@ -131,7 +131,6 @@ func (w *worker) adopt(s *slot, demands []*demand, watched int64) {
 	w.app.moves.Add(1)
 	w.resume(s)
 	w.stopMisplaced(s)
-	w.checkGathered()
 }
 
 // resume lets a task go on after a move, or in place of one.

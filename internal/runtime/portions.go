@@ -8,8 +8,8 @@ import (
 )
 
 // A task that is unfinished (task/portions.go) gets a portion in each of its turns, so the worker commits, waits for room and
-// runs its other tasks as between slices of records. Meanwhile the task shows the position and the pace that it had before
-// the record: lag, queries and the tasks that keep step with it wait for all results.
+// runs its other tasks as between slices of records. Meanwhile the task shows the position that it had before
+// the record: lag, queries and the readers of its hops wait for all results.
 
 const (
 	// memoryPerRow is a worker's part of the memory limit, in bytes, for each row of a portion. A deleted row takes a tenth of it.

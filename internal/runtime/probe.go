@@ -101,7 +101,7 @@ func (p *prober) quiet() []quiet {
 		if s.phase != running {
 			continue
 		}
-		cares := len(s.inputs()) > 1 || a.cfg.SourceIdleness > 0
+		cares := len(s.inputs()) > 1 || s.feeds || s.sorts || a.cfg.SourceIdleness > 0
 		for part, in := range s.inputs() {
 			at := in.fetched.Load()
 			if !cares && at >= in.end.Load() {
@@ -129,11 +129,9 @@ func (p *prober) gap(ctx context.Context, q quiet, end int64) bool {
 	for {
 		recs, next, err := r.Next(ctx)
 		if errors.Is(err, io.EOF) {
-			if q.in.fetched.CompareAndSwap(q.at, end) {
-				p.tell(q, func() (bool, error) {
-					return q.slot.pass(q.part, q.at, task.Position{Offset: end, Epoch: next.Epoch}), nil
-				})
-			}
+			p.tell(q, func() (bool, error) {
+				return q.slot.pass(q.part, q.at, task.Position{Offset: end, Epoch: next.Epoch}), nil
+			})
 			return true
 		}
 		if err != nil || len(recs) > 0 {
@@ -143,12 +141,14 @@ func (p *prober) gap(ctx context.Context, q quiet, end int64) bool {
 }
 
 // pass has a task go on behind offsets that bring no records, and commit that: else it would lag for ever.
+// One that has records left before them is asked again at a later look.
 func (s *slot) pass(p link.Partition, from int64, to task.Position) (moved bool) {
-	if !s.task.Pass(p.Topic, from, to) {
+	in := s.inputs()[p]
+	if in.fetched.Load() != from || !s.task.Pass(p.Topic, from, to) {
 		return false
 	}
-	if !s.task.Unfinished() {
-		s.inputs()[p].position.Store(to.Offset)
+	if in.fetched.CompareAndSwap(from, to.Offset); !s.task.Unfinished() {
+		in.position.Store(s.task.Input(p.Topic).Position())
 	}
 	return true
 }

@@ -31,8 +31,7 @@ type Progress struct {
 	Silences int64
 	// FetchRests counts the pauses between fetches of a steady flow. Each lasts up to the linger, and 10 ms at most.
 	FetchRests int64
-	// Moves counts how often a task has gone to another worker of this instance: for a light load or a backlog with few
-	// records, or after it.
+	// Moves counts how often a task has gone to another worker of this instance: for a light load, or after it.
 	Moves int64
 	// Workers is the number of workers that have tasks now.
 	Workers int
@@ -55,6 +54,8 @@ type Progress struct {
 	Steps []task.StepTime
 	// Globals are the partitions of global tables' topics; they commit nothing.
 	Globals []InputProgress
+	// Watermarks are those of the repartition topics whose order of event time is restored, while records here wait for them.
+	Watermarks []WatermarkProgress
 	// TakeOver is that of an application of Kafka Streams.
 	TakeOver takeover.Progress
 }
@@ -133,7 +134,7 @@ func (a *App) Progress() Progress {
 	now := time.Now()
 	p := Progress{State: a.life.get(), Guarantee: a.cfg.Guarantee, Commits: a.commits.Load(), CommitTime: time.Duration(a.committing.Load()), Restarts: a.restarts.Load(), Silences: a.silences.Load(), Watched: a.watched.Load(), Failovers: a.failovers.Load(), Dropped: a.dropped.Load(), Misplaced: a.keys.misplaced.Load(), Memory: a.memory.use(), Queries: a.queryUse(now), Snapshots: a.snapshots.use(), Steps: a.times.Steps(), Standbys: a.standbys.progress()}
 	p.RegistryFailures, p.FetchRests, p.Moves = a.registries.failures.Load(), a.fetchRests.Load(), a.moves.Load()
-	p.TakeOver = a.fromJava.Progress()
+	p.TakeOver, p.Watermarks = a.fromJava.Progress(), a.Watermarks()
 	workers := map[*worker]bool{}
 	for _, s := range a.tasks() {
 		workers[s.worker()] = true

@@ -30,7 +30,6 @@ func (a *App) startTask(s *slot, before chan struct{}) {
 	if err == nil && !stopped {
 		s.phase, s.given = running, true
 		a.begun(s)
-		a.arrive(s)
 		s.do(func(w *worker) { w.start(s) })
 		a.member.Resume(slices.Collect(maps.Keys(s.inputs()))...)
 		a.begin() // what came for it meanwhile
@@ -104,7 +103,7 @@ func (a *App) prepare(s *slot, before chan struct{}) error {
 		Backlogs: a.backlogsOf(s), Start: s.origins, Now: time.Now().UnixMilli(), Pool: s.pool, Retention: a.retentions(s.ctx),
 		MaxAhead: a.cfg.MaxAhead.Milliseconds(), MaxIdle: a.cfg.maxIdle(), SourceIdleness: a.cfg.SourceIdleness.Milliseconds(),
 		ConfirmEvery: confirmEvery.Milliseconds(), EmitInterval: a.cfg.EmitInterval.Milliseconds(), Portion: a.portionRows(),
-		Keys:   a.keyRule,
+		Keys: a.keyRule, Space: a.memory.hops.Load(),
 		Global: a.globalStore, Times: a.times, Trace: a.cfg.Trace, Interceptors: a.cfg.Interceptors, Retrying: a.retrying(),
 		Policies: a.cfg.Policies, Pause: s.pause, Report: func(e *task.RecordError) { s.failures.report(a.log, e) },
 	})
@@ -362,12 +361,11 @@ func (o *openStore) restore(changes []state.Change, recs []plan.Raw, next link.P
 // closeSlot closes a task's stores, when no worker has it any more.
 func (a *App) closeSlot(s *slot) {
 	defer close(s.closed)
-	a.leave(s)
 	a.noteDormant(s)
 	s.abort()
 	s.pool.join()
 	if s.task != nil {
-		s.task.EndTraces()
+		s.task.Close()
 	}
 	s.failures.tell(a.log, time.Now(), true)
 	err := a.closeStores(s)

@@ -64,7 +64,10 @@ func (a *App) judgeLoad(why string, event func(j *load.Judge)) {
 	a.placeTasks()
 }
 
-// watchLoad has the judge look at all workers, if that is due. Each worker calls it once per beat.
+// loadEvery is how often a worker that is awake calls watchLoad.
+const loadEvery = 500 * time.Millisecond
+
+// watchLoad has the judge look at all workers, if that is due.
 func (a *App) watchLoad() {
 	a.judgeLoad("a worker is busy for half of the time", func(j *load.Judge) {
 		now := time.Now()

@@ -34,10 +34,11 @@ type slot struct {
 	need   []link.Partition // it does not begin without these: see topics.Set
 	home   *worker
 	runsOn atomic.Pointer[worker] // see slot.worker
+	pinned atomic.Pointer[worker] // where a test wants it; nil: see App.placeOf
 	// ins are its inputs, from its beginning on; the map is replaced when they grow.
 	ins    atomic.Pointer[map[link.Partition]*progress]
-	feeds  bool // it writes repartition topics, and keeps step with others that do
-	pace   pace
+	feeds  bool            // it writes hops, whose readers wait for its commits
+	sorts  bool            // it reads hops
 	listed atomic.Bool     // the worker knows that there is something to do
 	ctx    context.Context // of opening and restoring: the worker's way to end it is a message
 	cancel context.CancelFunc
@@ -70,6 +71,7 @@ type slot struct {
 	streamTime, stateDirty, stateCached atomic.Int64
 	disk                                atomic.Int64 // bytes, as of the last look
 	spilled                             atomic.Int64 // stores
+	waits                               atomic.Bool  // for watermarks
 	portions                            portionRun
 	misses                              misses
 	dropped                             atomic.Pointer[map[task.Drop]int64]
@@ -120,6 +122,8 @@ type progress struct {
 	queue     *queue
 	gates     []gate     // one for each global table that the task joins
 	given     link.Batch // that the task has, without Records if none; the worker's
+	// The records before seenEnd were on the broker at the time seenAt, of App.uptime. The worker's.
+	seenEnd, seenAt int64
 }
 
 // closeQueues drops what was fetched and not processed, and takes no more.
@@ -164,7 +168,7 @@ type openStore struct {
 
 func (a *App) newSlot(id assign.TaskID, sub *plan.Sub) *slot {
 	s := &slot{
-		id: id, sub: sub, feeds: feeds(sub), traffic: a.dropLog.traffic[sub.Name],
+		id: id, sub: sub, feeds: sub.WritesHops(), sorts: sub.ReadsHops(), traffic: a.dropLog.traffic[sub.Name],
 		have:     map[link.Partition]bool{},
 		released: make(chan struct{}),
 		sought:   make(chan struct{}),

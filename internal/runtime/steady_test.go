@@ -17,12 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
-	"github.com/millrace/millrace/cep"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/window"
 )
 
 // requestCounts are those of an application's connections.
@@ -43,11 +41,9 @@ func (c countedConn) Write(frame []byte) (int, error) {
 	return c.Conn.Write(frame)
 }
 
-type stream = kstream.KStream[string, string]
-
 // steadyFlow sends records at an interval through an application, on the clock of a bubble. It returns the application's
 // requests and rests, and the longest way of a record to a reader of the results.
-func steadyFlow(t *testing.T, linger, every time.Duration, records int, beside ...func(*stream)) (n *requestCounts, rests int64, longest time.Duration) {
+func steadyFlow(t *testing.T, linger, every time.Duration, records int) (n *requestCounts, rests int64, longest time.Duration) {
 	if byRecords {
 		t.Skip("the client's own way of fetching has no rests")
 	}
@@ -59,13 +55,7 @@ func steadyFlow(t *testing.T, linger, every time.Duration, records int, beside .
 			conn, err := b.dial(ctx, network, address)
 			return countedConn{conn, n}, err
 		}}}
-		copying := defined(t, func(top *processor.Topology) {
-			in := kstream.From(top, plain("in"))
-			in.To(plain("out"))
-			for _, add := range beside {
-				add(in)
-			}
-		})
+		copying := defined(t, func(top *processor.Topology) { kstream.From(top, plain("in")).To(plain("out")) })
 		a := p.start(t, copying, func(cfg *runtime.Config) {
 			cfg.Link.Linger, cfg.Guarantee, cfg.CommitInterval = linger, runtime.AtLeastOnce, time.Hour
 		})
@@ -107,27 +97,6 @@ func TestASteadyFlowWaitsAtTheBrokerInsteadOfLingering(t *testing.T) {
 func TestARecordThatComesAloneDoesNotLinger(t *testing.T) {
 	if _, rests, longest := steadyFlow(t, 10*time.Millisecond, 20*time.Millisecond, 50); rests > 0 || longest > 0 {
 		t.Errorf("%d rests; a record takes %v", rests, longest)
-	}
-}
-
-func TestAFlowDoesNotRestIfThatWouldMakeRecordsLate(t *testing.T) {
-	minutes, value := window.Tumbling(time.Minute), func(_, v string) string { return v }
-	pair := cep.Begin("a", func(string) bool { return true }).Next("b", func(string) bool { return true }).Within(time.Second)
-	for name, c := range map[string]struct {
-		step  func(*stream)
-		rests bool
-	}{
-		"windows":               {func(s *stream) { s.GroupByKey().Windowed(minutes).Count("n") }, true},
-		"regrouped windows":     {func(s *stream) { s.GroupBy("g", value).Windowed(minutes).Count("n") }, false},
-		"the same with a grace": {func(s *stream) { s.GroupBy("g", value).Windowed(minutes.Grace(time.Second)).Count("n") }, true},
-		"a regrouped count":     {func(s *stream) { s.GroupBy("g", value).Count("n") }, true},
-		"a regrouped pattern": {func(s *stream) {
-			cep.Detect(s.GroupBy("g", value), "p", pair, func(cep.Match[string]) int { return 0 })
-		}, false},
-	} {
-		if _, rests, _ := steadyFlow(t, 10*time.Millisecond, time.Millisecond, 200, c.step); rests > 0 != c.rests {
-			t.Errorf("%s: %d rests", name, rests)
-		}
 	}
 }
 

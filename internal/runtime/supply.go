@@ -3,6 +3,7 @@
 package runtime
 
 import (
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/task"
 )
@@ -28,13 +29,12 @@ func (s *slot) supplies() []supply {
 // notePositions notes how far a task has come, and releases the batches that it has ended. It reports whether there was one.
 func (w *worker) notePositions(s *slot) (ended bool) {
 	for _, in := range s.supplies() {
-		at := in.inTask.Position()
 		if b := in.given; b.Records != nil && in.inTask.Pending() == 0 {
 			ended = true
 			in.queue.done(b.Bytes)
 			in.given = link.Batch{}
-			if b.Next > at && s.task.Pass(in.part.Topic, at, task.Position{Offset: b.Next, Epoch: b.Epoch}) {
-				at = b.Next
+			if at := in.inTask.Read(); b.Next > at {
+				s.task.Pass(in.part.Topic, at, task.Position{Offset: b.Next, Epoch: b.Epoch})
 			}
 			if s.pool == nil { // else records that wait for calls point into the batch
 				w.app.member.Recycle(b.Records)
@@ -43,7 +43,7 @@ func (w *worker) notePositions(s *slot) (ended bool) {
 				b.Loan.Return()
 			}
 		}
-		if at >= 0 && at != in.position.Load() && !s.task.Unfinished() {
+		if at := in.inTask.Position(); at >= 0 && at != in.position.Load() && !s.task.Unfinished() {
 			in.position.Store(at)
 		}
 	}
@@ -53,7 +53,7 @@ func (w *worker) notePositions(s *slot) (ended bool) {
 // refill gives the task the next batch of each input that it has nothing of.
 func (w *worker) refill(s *slot) {
 	for _, in := range s.supplies() {
-		if in.inTask.Pending() > 0 {
+		if !in.inTask.Wants() {
 			continue
 		}
 		behind := in.fetched.Load() < in.end.Load() // before the queue: a batch counts as fetched once it is there
@@ -75,6 +75,9 @@ func (w *worker) refill(s *slot) {
 			w.failed(err)
 			return
 		}
+		if s.sorts {
+			s.task.Seen(in.part.Topic, in.seen(b.Records, w.app.uptime()))
+		}
 		if in.inTask.WantsBytes() && gifts.Give(b.Loan, in.part.Topic, w.app.memory.giftBytes()) {
 			in.inTask.GiveBytes()
 			b.More.Give()
@@ -90,7 +93,7 @@ func (w *worker) refill(s *slot) {
 
 func (w *worker) refillable(s *slot) bool {
 	for _, in := range s.supplies() {
-		if in.inTask.Pending() > 0 {
+		if !in.inTask.Wants() {
 			continue
 		}
 		if empty, _ := in.queue.empty(); !empty && !in.gated() {
@@ -103,17 +106,25 @@ func (w *worker) refillable(s *slot) bool {
 // pending returns the number of records that the task was offered and has not processed.
 func (s *slot) pending() (n int) {
 	for _, in := range s.supplies() {
-		n += in.inTask.Pending()
+		n += in.inTask.Pending() + in.inTask.Buffered()
 	}
 	return n
 }
 
-// dry returns the number of inputs of which the task has no records.
-func (s *slot) dry() (n int) {
-	for _, in := range s.supplies() {
-		if in.inTask.Pending() == 0 {
-			n++
+// behind reports whether there is more for a task than it was offered.
+func (s *slot) behind() bool {
+	for _, in := range s.inputs() {
+		if empty, _ := in.queue.empty(); !empty || in.fetched.Load() < in.end.Load() {
+			return true
 		}
 	}
-	return n
+	return false
+}
+
+// seen returns when records were first known to be on the broker. A fetch tells of all records up to the partition's end.
+func (in *progress) seen(records []plan.Raw, now int64) int64 {
+	if next := records[len(records)-1].Offset + 1; next > in.seenEnd {
+		in.seenEnd, in.seenAt = max(next, in.end.Load()), now
+	}
+	return in.seenAt
 }

@@ -67,24 +67,16 @@ type worker struct {
 	stopped     bool
 	slice       int           // records between two looks at the clock
 	laneFull    bool          // at the last step
-	waits       bool          // all that is ready waits for tasks that it keeps step with
-	telling     atomic.Bool   // a barrier is under way that tells others how far its tasks are
-	vouched     int64         // when it last vouched for its tasks, ms since the Unix epoch
+	looked      time.Time     // at the load, last
 	txnTimeout  time.Duration // of the lane
 	turns       turns
-	began       time.Time
-	waited      time.Duration // asleep, while waits was set
-	seen        tally         // at the beginning of the look: see watchStrides
-	sparse      bool          // the last look
-	paused      bool          // the application was, within this look
-	gathers     bool          // it is the host, and tasks have yet to come
-	failure     error         // of tasks that are to be started again, when inFlight has ended
-	failures    int           // one after the other
+	failure     error // of tasks that are to be started again, when inFlight has ended
+	failures    int   // one after the other
 	lastFailure time.Time
 }
 
 func newWorker(a *App, number int) *worker {
-	w := &worker{app: a, number: number, began: time.Now(), slice: 1, wake: make(chan struct{}, 1), commits: make(chan *commit, 1)}
+	w := &worker{app: a, number: number, slice: 1, wake: make(chan struct{}, 1), commits: make(chan *commit, 1)}
 	w.openLane()
 	return w
 }
@@ -134,9 +126,6 @@ func (w *worker) run(ctx context.Context) {
 				w.tick(now)
 			}
 			worked = w.step(now)
-		} else {
-			w.paused = true
-			w.lookAhead(now.UnixMilli())
 		}
 		w.commitIfDue(now, !worked)
 		w.timeTurn()
@@ -145,7 +134,7 @@ func (w *worker) run(ctx context.Context) {
 			w.spreadIfBehind(now)
 			continue
 		}
-		w.tellOthers()
+		w.rest()
 		idle := time.Now()
 		if lane, ok := w.lane.(link.PacedLane); ok && busy {
 			lane.Idle(idle)
@@ -158,10 +147,7 @@ func (w *worker) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		woken := time.Now()
-		if w.beginSpell(woken); w.waits {
-			w.waited += woken.Sub(now)
-		}
+		w.beginSpell(time.Now())
 	}
 }
 
@@ -228,13 +214,12 @@ func (w *worker) step(now time.Time) bool {
 		w.slice = 1 // a whole slice of large records may be many times the room that comes
 		return false
 	}
-	w.app.advanceStuck(now.UnixMilli())
-	w.vouch(now.UnixMilli())
-	s := w.next(now)
+	if now.Sub(w.looked) >= loadEvery {
+		w.looked = now
+		w.app.watchLoad()
+	}
+	s := w.next()
 	if s == nil {
-		for i := 0; w.waits && i < len(w.slots); i++ {
-			w.slots[i].holdFull() // they wait for a task whose records the fetch loop may have yet to poll
-		}
 		return false
 	}
 	if !s.started || s.halted() {
@@ -253,17 +238,15 @@ func (w *worker) step(now time.Time) bool {
 	return true
 }
 
-// next takes the first slot that has something to do and need not wait for others.
-func (w *worker) next(now time.Time) *slot {
+// next takes the first slot that has something to do.
+func (w *worker) next() *slot {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	at := w.app.runnable(w.ready, now.UnixMilli())
-	w.waits = at < 0 && len(w.ready) > 0
-	if at < 0 {
+	if len(w.ready) == 0 {
 		return nil
 	}
-	s := w.ready[at]
-	w.ready = slices.Delete(w.ready, at, at+1)
+	s := w.ready[0]
+	w.ready = slices.Delete(w.ready, 0, 1)
 	return s
 }
 
@@ -283,13 +266,16 @@ func (w *worker) process(s *slot, now time.Time) bool {
 	}
 	w.refill(s)
 	s.task.BeginPortion()
-	n, ahead, err := w.runSlice(s, now.UnixMilli())
+	n, err := w.runSlice(s, now.UnixMilli())
 	if err != nil {
 		w.failed(err)
 		return true
 	}
+	if s.sorts {
+		s.noteWaits()
+	}
 	if ended := w.notePositions(s); n == 0 && !ended { // a batch may end with records that can't be decoded
-		return ahead || s.task.Unfinished()
+		return s.task.Unfinished()
 	}
 	s.processed.Add(int64(n))
 	w.ran(s)
@@ -299,17 +285,13 @@ func (w *worker) process(s *slot, now time.Time) bool {
 }
 
 // runSlice runs a slice of a task. Only a fast task with a backlog gets a burst: its results wait for the end of the slice.
-func (w *worker) runSlice(s *slot, now int64) (n int, ahead bool, err error) {
+func (w *worker) runSlice(s *slot, now int64) (int, error) {
 	if lane, ok := w.lane.(link.BurstLane); ok && w.slice == sliceRecords && s.pool == nil && s.pending() >= burstRecords {
 		s.burst = lane
 		lane.BeginBurst()
 		defer s.endBurst()
 	}
-	if s.feeds {
-		return w.inStep(s, now)
-	}
-	n, err = s.task.Run(now, w.slice)
-	return n, false, err
+	return s.task.Run(now, w.slice)
 }
 
 // openBytes is this worker's share of the bound on what is not committed.

@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/invariant"
 )
 
-// In a steady flow a worker runs out of records after each fetch, and then looks for tasks to commit or to tell others
-// of. It looks only at worker.active. The other tasks rest until something runs them.
+// In a steady flow a worker runs out of records after each fetch, and then looks for tasks to commit.
+// It looks only at worker.active. The other tasks rest until something runs them.
 
 // activate ends the rest of a task.
 func (w *worker) activate(s *slot) {
@@ -24,18 +24,15 @@ func (s *slot) touch() {
 	s.worker().activate(s)
 }
 
-// untold reports whether a task has come further than those know that keep step with it.
-func (s *slot) untold() bool { return s.feeds && s.pace.open != s.pace.head.Load() }
-
-// rest lets the tasks rest that have nothing to commit or to tell. No barrier of tellOthers may be under way.
+// rest lets the tasks rest that have nothing to commit.
 func (w *worker) rest() {
 	w.active = slices.DeleteFunc(w.active, func(s *slot) bool {
-		s.resting = !s.touched && !s.untold()
+		s.resting = !s.touched
 		return s.resting
 	})
 	if invariant.Enabled {
 		for _, s := range w.slots {
-			invariant.Check(!s.resting || !s.touched && !s.untold(), "a resting task has something to commit or to tell")
+			invariant.Check(!s.resting || !s.touched, "a resting task has something to commit")
 		}
 	}
 }

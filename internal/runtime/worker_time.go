@@ -45,9 +45,6 @@ func (w *worker) untilDue(now time.Time) time.Duration {
 	if w.app.paused.Load() || w.laneFull {
 		return max(d, 0)
 	}
-	if w.waits { // for others, which may get stuck
-		d = min(d, beat*time.Millisecond)
-	}
 	if w.tickAt != task.Never {
 		d = min(d, time.UnixMilli(w.tickAt).Sub(now))
 	}

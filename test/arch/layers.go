@@ -77,6 +77,7 @@ var rooms = []room{
 	{"state", streams, 1},
 	{"internal/plan", streams, 2},
 	{"internal/runtime/assign", streams, 3},
+	{"internal/runtime/order", streams, 3},
 	{"internal/runtime/task", streams, 3},
 	{"internal/runtime/link", streams, 4},
 	{"internal/runtime/topics", streams, 4},

@@ -45,6 +45,8 @@ var mutants = []mutant{
 	{"send-before-commit", "./internal/runtime/link/outbox", "TestTheNextTransactionWaitsForTheOneBefore"},
 	{"commit-what-was-given-away", "./internal/runtime/link", "TestATransactionIsNotCommittedWithoutItsPartitions"},
 	{"tie-to-the-stream", "./test/dsl/eventtime", "TestTheEngineGivesTheResultsOfTheDriver"},
+	{"watermark-ahead", "./test/dsl/eventtime", "TestTheEngineGivesTheResultsOfTheDriver"},
+	{"idle-with-a-backlog", "./test/dsl/eventtime", "TestTheEngineGivesTheResultsOfTheDriver"},
 	{"group-answer-before-append", "./broker/internal/group", "TestNothingIsAnsweredBeforeTheAppend"},
 	{"group-empty-while-loading", "./broker/internal/group", "TestNoEmptyGroupBeforeTheReplayHasEnded"},
 }

@@ -79,6 +79,7 @@ type Data struct {
 	Rack     string // where it stands, "" if it does not say
 	Capacity int32  // how much it can do beside the others: its workers; 1 if less
 	Standbys bool   // it can keep copies up to date
+	Hops     bool   // its release keeps the order of event time behind repartition topics
 	Subs     []Sub
 	Copies   []Copy
 }

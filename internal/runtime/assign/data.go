@@ -16,7 +16,7 @@ const (
 	dataAddress  = 2
 	dataRack     = 3
 	dataCapacity = 4
-	dataFlags    = 5 // bit 0: Standbys
+	dataFlags    = 5 // bit 0: Standbys, 1: Hops
 	dataSubs     = 6
 	dataCopies   = 7
 	dataPatterns = 8
@@ -41,8 +41,14 @@ func AppendData(dst []byte, d Data, topics []string) []byte {
 	text(dataQueries, d.Queries)
 	text(dataRack, d.Rack)
 	dst = appendField(dst, dataCapacity, binary.AppendUvarint(nil, uint64(max(d.Capacity, 0))))
-	if d.Standbys {
-		dst = appendField(dst, dataFlags, []byte{1})
+	var flags byte
+	for i, on := range []bool{d.Standbys, d.Hops} {
+		if on {
+			flags |= 1 << i
+		}
+	}
+	if flags != 0 {
+		dst = appendField(dst, dataFlags, []byte{flags})
 	}
 	if len(d.Subs) > 0 {
 		dst = appendField(dst, dataSubs, appendSubs(nil, d.Subs, topics))
@@ -182,7 +188,8 @@ func DecodeData(b []byte, topics []string) (Data, error) {
 		case dataCapacity:
 			d.Capacity = int32(min(r.uvarint(), math.MaxInt32))
 		case dataFlags:
-			d.Standbys = r.uvarint()&1 == 1
+			flags := r.uvarint()
+			d.Standbys, d.Hops = flags&1 != 0, flags&2 != 0
 		case dataSubs:
 			d.Subs = r.subs(topics)
 		case dataPatterns:

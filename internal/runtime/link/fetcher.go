@@ -50,7 +50,7 @@ type fetcher struct {
 func newFetcher(k *Kafka, size *fetchSize, cfg *MemberConfig) *fetcher {
 	ctx, cancel := context.WithCancel(k.ctx)
 	var linger time.Duration
-	if cfg.Rests {
+	if cfg.Rested != nil {
 		linger = k.wire.linger
 	}
 	return &fetcher{

@@ -55,6 +55,10 @@ type Cluster interface {
 	TopicConfigs(ctx context.Context, topics, keys []string) (map[string]map[string]string, error)
 	// Committed gives the group's committed offsets; those without are left out.
 	Committed(ctx context.Context, parts []Partition) (map[Partition]Position, error)
+	// LastCommitted is Committed without a wait for offsets that are in open transactions.
+	LastCommitted(ctx context.Context, parts []Partition) (map[Partition]Position, error)
+	// HighWatermarks gives the ends of partitions, behind the records of open transactions.
+	HighWatermarks(ctx context.Context, parts []Partition) (map[Partition]int64, error)
 	// Ranges gives where each partition's log starts and where what may be read
 	// ends: the last stable offset.
 	Ranges(ctx context.Context, parts []Partition) (map[Partition]Range, error)
@@ -75,6 +79,8 @@ type Cluster interface {
 	// Limit says how large the batches of a topic may be, in bytes, before the first
 	// is sent there.
 	Limit(topic string, bytes int32)
+	// Members describes the members of the group that are instances of Millrace. A group that rebalances may not tell.
+	Members(ctx context.Context) ([]assign.Member, error)
 	// Yield takes the member of an instance id that is gone out of the group, so that others
 	// need not wait for its session to end. false: there are no others, and it stays.
 	Yield(ctx context.Context, instance string) (others bool, _ error)
@@ -186,9 +192,8 @@ type MemberConfig struct {
 	// answered for a session: it may have given the partitions away. It must not block. Nil:
 	// it is not asked for.
 	Silent func()
-	// Rests has the records of a steady flow wait at the brokers for the producer's linger.
-	Rests bool
-	// Rested is called when they begin to wait. It must not block. It is required with Rests.
+	// Rested is called when the records of a steady flow begin to wait at the brokers, for the producer's linger. It must
+	// not block. Nil: they never wait.
 	Rested func()
 }
 

@@ -21,6 +21,15 @@ func (k *Kafka) Committed(ctx context.Context, parts []Partition) (found map[Par
 	return found, err
 }
 
+// LastCommitted implements [Cluster].
+func (k *Kafka) LastCommitted(ctx context.Context, parts []Partition) (found map[Partition]Position, _ error) {
+	err := retrying(ctx, func() (err error) {
+		found, err = k.committed(ctx, parts, false)
+		return err
+	})
+	return found, err
+}
+
 // committed asks once. No partitions are all.
 func (k *Kafka) committed(ctx context.Context, parts []Partition, stable bool) (map[Partition]Position, error) {
 	req := kmsg.NewPtrOffsetFetchRequest()
@@ -129,6 +138,16 @@ func (k *Kafka) start(ctx context.Context, p Partition, _ Position) (Position, e
 // Ends implements [Cluster].
 func (k *Kafka) Ends(ctx context.Context, parts []Partition) (map[Partition]Position, error) {
 	return k.listOffsets(ctx, parts, -1)
+}
+
+// HighWatermarks implements [Cluster].
+func (k *Kafka) HighWatermarks(ctx context.Context, parts []Partition) (map[Partition]int64, error) {
+	found, err := k.offsetsAt(ctx, parts, -1, false)
+	ends := make(map[Partition]int64, len(found))
+	for p, at := range found {
+		ends[p] = at.Offset
+	}
+	return ends, err
 }
 
 // Settled implements [Cluster].

@@ -9,30 +9,53 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/runtime/assign"
+	core "github.com/millrace/millrace/internal/runtime/link/member"
 )
 
 // Yield implements [Cluster].
 func (k *Kafka) Yield(ctx context.Context, instance string) (others bool, _ error) {
-	req := kmsg.NewPtrDescribeGroupsRequest()
-	req.Groups = []string{k.cfg.Group}
-	resp, err := req.RequestWith(ctx, asker{k.main})
-	if err != nil {
-		return false, fmt.Errorf("describe the group: %w", err)
-	}
+	members, err := k.joined(ctx)
 	known := false
-	for _, g := range resp.Groups {
-		for _, m := range g.Members {
-			if m.InstanceID != nil && *m.InstanceID == instance {
-				known = true
-			} else {
-				others = true
-			}
-		}
+	for _, m := range members {
+		known, others = known || m.Instance == instance, others || m.Instance != instance
 	}
 	if known && others {
 		err = k.remove(ctx, "", instance, "its process ends again and again")
 	}
 	return others, err
+}
+
+// Members implements [Cluster].
+func (k *Kafka) Members(ctx context.Context) (ours []assign.Member, _ error) {
+	members, err := k.joined(ctx)
+	for _, j := range members {
+		if m, err := core.Parse(j); err == nil && len(m.Data.Subs) > 0 {
+			ours = append(ours, m)
+		}
+	}
+	return ours, err
+}
+
+// joined lists the members of the group.
+func (k *Kafka) joined(ctx context.Context) (members []core.Joined, _ error) {
+	req := kmsg.NewPtrDescribeGroupsRequest()
+	req.Groups = []string{k.cfg.Group}
+	resp, err := req.RequestWith(ctx, asker{k.main})
+	if err != nil {
+		return nil, fmt.Errorf("describe the group: %w", err)
+	}
+	for _, g := range resp.Groups {
+		for _, m := range g.Members {
+			j := core.Joined{ID: m.MemberID, Metadata: m.ProtocolMetadata}
+			if m.InstanceID != nil {
+				j.Instance = *m.InstanceID
+			}
+			members = append(members, j)
+		}
+	}
+	return members, nil
 }
 
 // Evict implements [Member].

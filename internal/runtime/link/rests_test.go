@@ -44,7 +44,7 @@ func withResting(t *testing.T, test func(*testing.T, *resting), with ...kgo.Opt)
 			t.Fatal(err)
 		}
 		defer r.writer.Close()
-		s := sitting(t, cfg, link.MemberConfig{Topics: []string{"in"}, Rests: true, Rested: func() { r.rests.Add(1) }})
+		s := sitting(t, cfg, link.MemberConfig{Topics: []string{"in"}, Rested: func() { r.rests.Add(1) }})
 		s.await(t, "all", owns(3))
 		ctx, stop := context.WithCancel(t.Context())
 		var poller sync.WaitGroup

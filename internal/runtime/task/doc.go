@@ -4,12 +4,13 @@
 //
 // A [Task] is a core: records, answers of brokers and the time of day come in as arguments, and
 // results go to the [Outputs] that its owner gives. It starts no goroutine, reads no clock, and does no
-// I/O but that of its stores. So the engine, a simulation and the test driver run the same code.
+// I/O but that of its stores and buffers. So the engine, a simulation and the test driver run the same code.
 //
 // Its owner is a worker of package runtime, which calls, on one goroutine:
 //
 //	New        with the stores, restored, and the committed offsets
 //	Offer      with each fetched batch, when the last one of its topic is processed
+//	Observe    with the watermarks of its hops, while it Waits
 //	Run        to process records, the oldest of all inputs first
 //	Continue   in place of Run, while the task is Unfinished
 //	Punctuate  when the time that NextWall returns has come
@@ -21,6 +22,7 @@
 //
 //	task.go       the task, how it is built and committed
 //	inputs.go     which input comes next, and when the task waits for one
+//	hop.go        an input that restores the order of time; pick_hops.go merges those, stamps.go writes them
 //	record.go     a record's way through its source
 //	env.go        what nodes may ask of their task
 //	punctuate.go  timers

@@ -4,6 +4,7 @@ package task
 
 import (
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/order"
 	"github.com/millrace/millrace/state"
 )
 
@@ -46,10 +47,13 @@ func (t *Task) way(sink *plan.Node, topic string, partition int32) plan.Output {
 	if !ok {
 		return t.cfg.Out.Output(topic)
 	}
-	return t.output(out, Way{
+	return t.stamping(topic, t.output(out, Way{
 		Topic: topic, Partition: partition, KeySuffix: sink.KeySuffix,
-		Refused: func(r Refused) (func() error, error) { return t.turnedDown(sink, r) },
-	})
+		Refused: func(r Refused) (func() error, error) {
+			order.Unstamp(&r.Record)
+			return t.turnedDown(sink, r)
+		},
+	}))
 }
 
 func (e env) Tombstones(source, target *plan.Node) any {

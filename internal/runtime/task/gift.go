@@ -12,7 +12,7 @@ type fastPaths struct {
 
 // planGifts decides whether the program may get the fetched bytes of an input in place of copies.
 func (t *Task) planGifts(in *input) {
-	if in.copying == nil || t.readsAgain(in) {
+	if in.copying == nil || in.hop != nil || t.readsAgain(in) {
 		return
 	}
 	// A dead letter is the record as it came, whatever a function has done to its bytes.

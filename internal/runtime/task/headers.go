@@ -10,7 +10,7 @@ import (
 )
 
 // BorrowsHeaders reports whether nothing points to the headers of the input's records once they are processed.
-func (in Input) BorrowsHeaders() bool { return in.of.borrowsHeaders }
+func (in Input) BorrowsHeaders() bool { return in.of.borrowsHeaders || in.of.hop != nil }
 
 // planHeaders decides that, when the sources of an input are built.
 func (t *Task) planHeaders(in *input) {

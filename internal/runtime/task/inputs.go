@@ -20,28 +20,43 @@ type wait struct {
 }
 
 // Offer gives the task a batch of one of its topics, in the order of offsets. What
-// was offered before of that topic must be processed.
+// was offered before of that topic must be processed, or for a hop read.
 func (t *Task) Offer(topic string, batch []plan.Raw) error {
 	in := t.byTopic[topic]
 	if in == nil {
 		return fmt.Errorf("task %s: topic %q is not one of its inputs", t.id, topic)
 	}
-	if in.done < len(in.buf) {
+	if (Input{in}).Pending() > 0 {
 		return fmt.Errorf("task %s: a batch of %q was offered before the last one was processed", t.id, topic)
 	}
+	if in.wait = (wait{}); in.hop != nil {
+		in.hop.offered, in.hop.starved = batch, false
+		return nil
+	}
+	in.unstamp(batch)
+	in.fill(batch)
+	return nil
+}
+
+// Seen says when the batch that was offered last was first known to be on the broker: see [order.Bound].
+func (t *Task) Seen(topic string, at int64) {
+	t.byTopic[topic].seen, t.merge.latest = at, max(t.merge.latest, at)
+}
+
+// fill makes records the next ones to be processed.
+func (in *input) fill(batch []plan.Raw) {
 	if in.reading != nil {
 		in.fetched, batch = batch, in.reading.intercept(batch)
 	}
 	in.buf, in.done, in.warmed, in.decoded = batch, 0, 0, false
-	in.wait, in.fastPath = wait{}, in.copying
-	return nil
+	in.fastPath = in.copying
 }
 
 // KeepsBytes reports whether something may still point to the keys and values of a topic's processed records.
 func (t *Task) KeepsBytes(topic string) bool {
 	in := t.byTopic[topic]
-	return t.readsAgain(in) ||
-		slices.ContainsFunc(in.sources, func(s source) bool { return s.node.HasSchemas() || s.in.Keeps == nil || s.in.Keeps() })
+	return in.hop == nil && (t.readsAgain(in) ||
+		slices.ContainsFunc(in.sources, func(s source) bool { return s.node.HasSchemas() || s.in.Keeps == nil || s.in.Keeps() }))
 }
 
 // readsAgain reports whether concurrent steps, a trace or interceptors see the fetched records of an input.
@@ -55,50 +70,34 @@ type Input struct{ of *input }
 // Input returns that of a topic.
 func (t *Task) Input(topic string) Input { return Input{t.byTopic[topic]} }
 
-// Pending is the number of records that were offered and not processed.
-func (in Input) Pending() int { return len(in.of.buf) - in.of.done }
+// Pending is the number of records of the last batch that the task still needs.
+func (in Input) Pending() int { return len(in.of.offered()) }
 
-// Position is the next offset, -1 if nothing was read yet.
-func (in Input) Position() int64 { return in.of.next.Offset }
+// Wants reports whether the task should get the next batch. A hop reads no further ahead than it must.
+func (in Input) Wants() bool { return in.Pending() == 0 && (in.of.hop == nil || in.of.hop.starved) }
+
+func (in *input) offered() []plan.Raw {
+	if in.hop != nil {
+		return in.hop.offered
+	}
+	return in.buf[in.done:]
+}
+
+// Read is the offset behind the records that the task has taken, -1 if there are none.
+func (in Input) Read() int64 { return in.of.next.Offset }
+
+// Position is the first offset that is not processed, -1 if nothing was read yet.
+func (in Input) Position() int64 { return in.of.position().Offset }
 
 // Pass says that a topic has no records from an offset to another: those of markers, of aborted transactions, or
 // that compaction has removed. false: the task does not stand there.
 func (t *Task) Pass(topic string, from int64, to Position) bool {
 	in := t.byTopic[topic]
-	if len(in.buf) > 0 || in.next.Offset >= 0 && in.next.Offset != from {
+	if len(in.offered()) > 0 || in.next.Offset >= 0 && in.next.Offset != from {
 		return false
 	}
 	in.next = Position{to.Offset, max(in.next.Epoch, to.Epoch)} // an older epoch would end before the offset, like a log that was cut
 	return true
-}
-
-// Head is the time of the next record, by its timestamp: the lowest of what is next and what is last
-// in the batches that were offered, so that one record that is far ahead does not tell. A time without end if
-// there is none.
-func (t *Task) Head() int64 {
-	head := Never
-	for _, in := range t.live {
-		if n := len(in.buf); n > 0 {
-			head = min(head, in.buf[in.done].Timestamp, in.buf[n-1].Timestamp)
-		}
-	}
-	return head
-}
-
-// Outside counts the offered records, up to limit, that come before the first of their input with a timestamp after from
-// and up to to.
-func (t *Task) Outside(from, to int64, limit int) (n int) {
-	if from >= to {
-		return limit
-	}
-	for _, in := range t.live {
-		for i := in.done; i < len(in.buf) && n < limit; i, n = i+1, n+1 {
-			if at := in.buf[i].Timestamp; from < at && at <= to {
-				break
-			}
-		}
-	}
-	return n
 }
 
 // Behind says of a topic without records whether the broker has, or may have, some
@@ -118,6 +117,14 @@ func (t *Task) Behind(topic string, behind bool) {
 func (t *Task) Run(now int64, limit int) (n int, err error) {
 	t.tell(now)
 	t.heads = t.heads[:0]
+	for _, in := range t.merge.hops {
+		if t.held != 0 { // the owner looks at the offered records again
+			break
+		}
+		if err := t.takeIn(in); err != nil {
+			return 0, err
+		}
+	}
 	most := limit
 	if t.lines != nil {
 		most = 1 // any record may fill a concurrent step
@@ -141,7 +148,7 @@ func (t *Task) Run(now int64, limit int) (n int, err error) {
 		if err != nil {
 			return n, unlessStopped(err)
 		}
-		if in.buf == nil {
+		if in.buf == nil && in.hop == nil {
 			return n, nil // the owner may have more of it
 		}
 	}
@@ -215,7 +222,7 @@ func (t *Task) waits(now int64) bool {
 	}
 	all := true
 	for _, in := range t.live {
-		if len(in.buf) > 0 {
+		if len(in.buf) > 0 || in.hop != nil {
 			continue
 		}
 		all = false
@@ -271,7 +278,7 @@ func (t *Task) isIdle(in *input) bool {
 func (t *Task) Confirm(now int64, topic string) (moved bool, err error) {
 	t.tell(now)
 	in := t.byTopic[topic]
-	if len(in.buf) > 0 || t.blocked() {
+	if len(in.offered()) > 0 || (Input{in}).Buffered() > 0 || t.blocked() {
 		return false, nil
 	}
 	if in.idleSince == 0 || now-in.confirmed > t.cfg.ConfirmEvery {

@@ -57,6 +57,7 @@ type entry struct {
 	to   int // level
 
 	current       plan.Current
+	cause         cause
 	raw           plan.Raw // what current points to
 	streamTime    int64
 	in            *input
@@ -128,7 +129,7 @@ func (t *Task) edgeTo(n, child *plan.Node, entry any) any {
 func (l *lines) newEntry(n *plan.Node, to int, h plan.Held) *entry {
 	t, e := l.t, l.spare.Get()
 	e.held, e.node, e.to, e.current, e.streamTime, e.span = h, n, to, t.current, t.streamTime, l.span
-	if t.current.Raw != nil {
+	if e.cause = t.laterCause(); t.current.Raw != nil {
 		e.raw, e.current.Raw = *t.current.Raw, &e.raw
 	}
 	if t.at.Timer != nil {
@@ -182,6 +183,7 @@ func (l *lines) deliver(e *entry) (err error) {
 	t := l.t
 	current, streamTime, node, span, failure := t.current, t.streamTime, t.at.Node, l.span, t.failure
 	t.current, t.streamTime, l.span, t.failure = e.current, e.streamTime, e.span, nil
+	t.cause, e.cause = e.cause, t.cause
 	timed := e.weight > 0 && t.at.Timer == nil
 	if timed {
 		t.watch.resume(int32(e.node.ID), e.weight)
@@ -199,6 +201,7 @@ func (l *lines) deliver(e *entry) (err error) {
 	}
 	l.leave(e.span, t.failure, err)
 	t.current, t.streamTime, l.span, t.failure = current, streamTime, span, failure
+	t.cause = e.cause
 	t.at.Resume(node)
 	*e = entry{}
 	l.spare.Put(e)

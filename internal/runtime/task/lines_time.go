@@ -2,11 +2,7 @@
 
 package task
 
-import (
-	"slices"
-
-	"github.com/millrace/millrace/internal/plan"
-)
+import "github.com/millrace/millrace/internal/plan"
 
 // Each level has its own stream time: that of the last entry that has reached it. Otherwise a timer behind a
 // concurrent step would fire while earlier records still wait for their calls.
@@ -34,6 +30,7 @@ func (l *lines) tick(from int, in *input, partitionTime int64) error {
 	}
 	e := l.spare.Get()
 	e.to, e.in, e.partitionTime, e.streamTime, e.current.Partition = from+1, in, partitionTime, l.t.streamTime, l.t.id.Partition
+	e.cause = l.t.laterCause()
 	return l.send(e, from)
 }
 
@@ -73,23 +70,4 @@ func (l *lines) atLevel(level int, fn func(int64) error) func(int64) error {
 		l.t.streamTime = l.all[level-1].streamTime
 		return fn(at)
 	}
-}
-
-// OldestCall is the timestamp that tasks which keep step with this one wait for: that of the oldest record
-// that waits for a call, or a time without end. The usual time of the calls is added. Without that, tasks
-// whose calls take longer than a stride could not work off a backlog.
-func (t *Task) OldestCall() int64 {
-	if t.lines == nil {
-		return Never
-	}
-	usual := int64(0)
-	for _, s := range t.lines.steps {
-		usual += s.mean.Milliseconds()
-	}
-	for _, q := range slices.Backward(t.lines.all) {
-		if q.ordered.len > 0 && q.ordered.first().current.Raw != nil {
-			return min(q.ordered.first().raw.Timestamp, plan.LastTime) + usual
-		}
-	}
-	return Never
 }

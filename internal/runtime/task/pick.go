@@ -13,6 +13,9 @@ import (
 //
 // A task may read hundreds of topics. Within a call of Run, only the input that was picked last has changed.
 func (t *Task) pick(now int64, limit int) (*input, int, error) {
+	if len(t.merge.hops) > 0 {
+		return t.pickAmongHops(now, limit)
+	}
 	if len(t.live) == 1 {
 		in := t.live[0]
 		if len(in.buf) == 0 {

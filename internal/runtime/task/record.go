@@ -23,6 +23,9 @@ type input struct {
 	extracts bool     // the time of a record is known only when it is decoded
 	first    int32    // ID of the first source
 	order    plan.Precedence
+	place    int32 // see [plan.Sub.PlaceOf]
+	hop      *hop  // nil: its records are processed in the order of their offsets
+	seen     int64 // see Offer
 	fastPaths
 	fastPath plan.Take     // the one of them for buf
 	clocks   []*plan.Clock // of the steps behind the sources
@@ -58,7 +61,7 @@ type source struct {
 
 func (t *Task) addInput(topic string) *input {
 	in := &input{topic: topic, shown: cmp.Or(t.cfg.Backlogs[topic], topic), time: -1, stamp: -1, next: Position{-1, -1}, crowdedAt: Never}
-	in.backlog = in.shown != topic
+	in.backlog, in.place = in.shown != topic, t.cfg.Sub.PlaceOf(in.shown)
 	if in.order, in.stream = t.cfg.Sub.PrecedenceOf(in.shown), &t.streamTime; in.order.First {
 		in.stream = new(plan.NoTime)
 	}
@@ -143,6 +146,7 @@ func (t *Task) Process(topic string, batch []plan.Raw) error {
 // over does not end it: the next source of the record, or the next record, follows.
 func (t *Task) drain(in *input, n int) error {
 	t.current = t.currentOf(in, nil)
+	from := in.done
 	var err error
 	for in.done < n && err == nil {
 		switch {
@@ -154,7 +158,11 @@ func (t *Task) drain(in *input, n int) error {
 			err = t.traced(in)
 		}
 	}
-	if in.done > 0 {
+	if in.hop != nil {
+		for i := from; i < in.done; i++ {
+			in.hop.cursor.Pass(&in.hop.run[i])
+		}
+	} else if in.done > 0 {
 		last := &in.buf[in.done-1]
 		in.next = Position{last.Offset + 1, last.Epoch}
 	}
@@ -181,7 +189,9 @@ func (t *Task) guarded(in *input, n int) (err error) {
 			in.unread.Step()
 		}
 		r := &in.buf[in.done]
-		t.current.Raw = r
+		if t.current.Raw = r; t.ordered {
+			t.noteCause(in, r)
+		}
 		taken := false
 		if in.fastPath != nil && t.src == 0 && uint64(r.Timestamp) <= uint64(t.latest) && r.Timestamp < in.crowdedAt { // and not negative
 			var err error

@@ -16,10 +16,7 @@ func (t *Task) Hold(until int64) { t.held = until }
 func (t *Task) Held() int64 { return t.held }
 
 // Offered returns the records of a topic that were offered and not processed.
-func (t *Task) Offered(topic string) []plan.Raw {
-	in := t.byTopic[topic]
-	return in.buf[in.done:]
-}
+func (t *Task) Offered(topic string) []plan.Raw { return t.byTopic[topic].offered() }
 
 // checkKeyIDs refuses to go on if the schema id in the stored keys has changed, because no row would be found again.
 // The id is committed with the offsets, like a time.

@@ -5,10 +5,12 @@ package task
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/runtime/order"
 	"github.com/millrace/millrace/state"
 )
 
@@ -105,6 +107,10 @@ type Task struct {
 
 	portions portions
 
+	ordered bool // it reads or writes hops
+	merge   merge
+	cause   cause
+
 	lines   *lines // nil: the task has no concurrent step
 	held    int64  // see Hold
 	sealing bool   // between BeginSeal and Seal
@@ -191,6 +197,10 @@ type Config struct {
 	// Report is told of each record that a policy went on without.
 	Report func(*RecordError)
 
+	// Space is for the records that wait in hops. Nil: the owner passes the records of repartition topics on in the right
+	// order by itself.
+	Space *order.Space
+
 	// Pool runs the calls of concurrent steps. Nil: each call is made at once, on the task's goroutine.
 	Pool Pool
 
@@ -223,6 +233,7 @@ func New(cfg Config) (*Task, error) {
 		current:        plan.Current{Partition: cfg.Partition},
 		now:            cfg.Now,
 		streamTime:     plan.NoTime,
+		merge:          merge{settled: math.MinInt64},
 	}
 	if cfg.Times != nil {
 		t.watch = newStopwatch(cfg.Times, &t.at)
@@ -245,6 +256,11 @@ func New(cfg Config) (*Task, error) {
 	t.fresh = len(cfg.Start) == 0
 	t.restoreTimes(cfg.Start)
 	t.resume()
+	for _, in := range t.inputs {
+		t.openHop(in, cfg.Start[in.topic])
+	}
+	t.ordered = len(t.merge.hops) > 0 || cfg.Space != nil && cfg.Sub.WritesHops()
+	t.resumeCause()
 	t.lines = newLines(t)
 	if err := t.build(cfg.Sub.Nodes); err != nil {
 		return nil, fmt.Errorf("task %s: %w", t.id, err)
@@ -345,8 +361,8 @@ func (t *Task) Seal() (*Sealed, error) {
 	sealed := &Sealed{Next: map[string]Position{}, Metadata: map[string]string{}, Number: t.number, Unfinished: t.Unfinished()}
 	for _, in := range t.inputs {
 		if in.next.Offset >= 0 {
-			sealed.Next[in.topic] = in.next
-			sealed.Metadata[in.topic] = t.metadata(in)
+			sealed.Next[in.topic] = in.position()
+			sealed.Metadata[in.topic] = t.metadata(in, sealed.Next[in.topic].Offset)
 		}
 	}
 	for _, s := range t.stores {

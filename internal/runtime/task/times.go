@@ -22,10 +22,11 @@ import (
 // those of operators, and those of stores whose rows expire, which storeTime makes. Under
 // the names that storeForm makes stand the forms of stores in place of times, as many as
 // there is room for, and under that of numberName the number of the commit. See also markStopped.
-// Every input has the task's part; the highest of what is found counts.
+// Every input has the task's part; the highest of what is found counts. Version 2 is that of a hop, whose cursor follows.
 const (
 	timesMagic   = "Mr"
 	timesVersion = 1
+	hopVersion   = 2
 	timesHead    = len(timesMagic) + 1 + 8 + 8 + 2
 	maxObserved  = 180 // in one task, stores included: so that the string fits
 )
@@ -156,10 +157,11 @@ func HashName(name string) uint64 {
 type committedTimes struct {
 	partition, stream int64
 	observed          map[uint64]int64
+	cursor            []byte // nil: none
 }
 
 // metadata is what is committed with an input's offset.
-func (t *Task) metadata(in *input) string {
+func (t *Task) metadata(in *input, offset int64) string {
 	times := make(map[string]int64, len(t.times)+len(t.stores))
 	for name, at := range t.times {
 		times[name] = *at
@@ -169,7 +171,7 @@ func (t *Task) metadata(in *input) string {
 	}
 	times[numberName] = t.number
 	t.markStopped(times)
-	m := committedTimes{partition: in.time, stream: t.streamTime, observed: make(map[uint64]int64, len(times))}
+	m := committedTimes{partition: in.time, stream: t.streamTime, observed: make(map[uint64]int64, len(times)), cursor: in.cursorAt(offset)}
 	for name, at := range times {
 		m.observed[HashName(name)] = at
 	}
@@ -190,7 +192,9 @@ func NewMetadata() string {
 func (m committedTimes) encode() string {
 	b := make([]byte, 0, timesHead+16*len(m.observed))
 	b = append(b, timesMagic...)
-	b = append(b, timesVersion)
+	if b = append(b, timesVersion); m.cursor != nil {
+		b[len(timesMagic)] = hopVersion
+	}
 	b = binary.BigEndian.AppendUint64(b, uint64(m.partition))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.stream))
 	b = binary.BigEndian.AppendUint16(b, uint16(len(m.observed)))
@@ -198,20 +202,23 @@ func (m committedTimes) encode() string {
 		b = binary.BigEndian.AppendUint64(b, name)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.observed[name]))
 	}
-	return base64.StdEncoding.EncodeToString(b)
+	return base64.StdEncoding.EncodeToString(append(b, m.cursor...))
 }
 
 // decodeTimes reads metadata. false: it is not of this engine, or of a later version.
 func decodeTimes(s string) (m committedTimes, ok bool) {
 	b, err := base64.StdEncoding.DecodeString(s)
-	if err != nil || len(b) < timesHead || string(b[:2]) != timesMagic || b[2] != timesVersion {
+	if err != nil || len(b) < timesHead || string(b[:2]) != timesMagic || b[2] != timesVersion && b[2] != hopVersion {
 		return m, false
 	}
 	m.partition = int64(binary.BigEndian.Uint64(b[3:]))
 	m.stream = int64(binary.BigEndian.Uint64(b[11:]))
 	n, rest := int(binary.BigEndian.Uint16(b[19:])), b[timesHead:]
-	if len(rest) != 16*n {
+	if len(rest) < 16*n || (len(rest) > 16*n) != (b[2] == hopVersion) {
 		return committedTimes{}, false
+	}
+	if b[2] == hopVersion {
+		m.cursor = rest[16*n:]
 	}
 	m.observed = make(map[uint64]int64, n)
 	for ; n > 0; n, rest = n-1, rest[16:] {

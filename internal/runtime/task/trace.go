@@ -31,8 +31,8 @@ type Trace = func(r Taken) (headers []plan.Header, ended func(err error))
 // errLeft ends the traces of records that a task has begun when it ends.
 var errLeft = errors.New("the task has ended before the record was processed: its next owner takes the record again")
 
-// EndTraces ends the traces of records that wait for portions or for calls. The owner calls it when it lets the task go.
-func (t *Task) EndTraces() {
+// endTraces ends the traces of records that wait for portions or for calls.
+func (t *Task) endTraces() {
 	for _, in := range t.inputs {
 		if ended := in.endTrace; ended != nil {
 			in.endTrace = nil

@@ -47,8 +47,9 @@ func (t *Task) Foresee(topic string, q Queue, unread []byte, perRecord int) {
 	if perRecord > mostWalked {
 		unread = nil
 	}
-	in := t.byTopic[topic]
-	in.queue, in.unread = q, prefetch.NewWalk(unread, walkRecords*perRecord)
+	if in := t.byTopic[topic]; in.hop == nil { // the next records of a hop are in its buffer
+		in.queue, in.unread = q, prefetch.NewWalk(unread, walkRecords*perRecord)
+	}
 }
 
 // findWarmers notes the stores that the records of an input reach.

@@ -63,9 +63,9 @@ func TestTheDriverGivesTheResultsOfTheModel(t *testing.T) {
 	}
 }
 
-// Behind a repartition topic the engine does not restore the order of time, so these topologies have none.
+// Within a foreign-key join the engine does not restore the order of time, so these topologies have none.
 func TestTheEngineGivesTheResultsOfTheDriver(t *testing.T) {
-	for _, seed := range testkit.Seeds(t, 200) {
+	for _, seed := range testkit.Seeds(t, 400) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := newScenario(seed, false, 4*grace)
 			d := s.loaded(t)

@@ -97,13 +97,13 @@ func combined(a, b string) string { return fmt.Sprintf("%x", hash(a+"+"+b)) } //
 type generator struct {
 	*rand.Rand
 	*scenario
-	hops     bool  // repartition topics are allowed
+	foreign  bool  // foreign-key joins are allowed
 	disorder int64 // how far a record may be behind its partition
 	steps    int
 }
 
-func newScenario(seed uint64, hops bool, disorder int64) *scenario {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), scenario: &scenario{}, hops: hops, disorder: disorder}
+func newScenario(seed uint64, foreign bool, disorder int64) *scenario {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), scenario: &scenario{}, foreign: foreign, disorder: disorder}
 	g.partitions = 1 << g.IntN(3)
 	switch g.result = g.stream(3); g.IntN(5) {
 	case 0:
@@ -139,10 +139,8 @@ func (g *generator) stream(depth int) *step {
 		return g.step(joinStream, in, g.stream(0))
 	case choice == 5:
 		return g.step(updatesOf, g.step(reduce, in))
-	case g.hops:
-		return g.step(rekey, in)
 	}
-	return in
+	return g.step(rekey, in)
 }
 
 func (g *generator) table(depth int) *step {
@@ -152,7 +150,7 @@ func (g *generator) table(depth int) *step {
 		return g.step(toTable, g.stream(depth-1))
 	case choice == 1:
 		return g.step(reduce, g.stream(depth-1))
-	case choice == 2 && g.hops:
+	case choice == 2 && g.foreign:
 		return g.step(joinForeign, g.table(depth-1), g.table(0))
 	}
 	return g.source(tableOf)

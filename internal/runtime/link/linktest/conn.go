@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/internal/runtime/link"
 )
 
@@ -161,8 +162,28 @@ func (k *conn) TopicConfigs(ctx context.Context, topics, keys []string) (map[str
 }
 
 func (k *conn) Committed(ctx context.Context, parts []link.Partition) (map[link.Partition]link.Position, error) {
+	return k.committed(ctx, "committed", parts)
+}
+
+func (k *conn) LastCommitted(ctx context.Context, parts []link.Partition) (map[link.Partition]link.Position, error) {
+	return k.committed(ctx, "last committed", parts)
+}
+
+func (k *conn) HighWatermarks(ctx context.Context, parts []link.Partition) (map[link.Partition]int64, error) {
+	found := map[link.Partition]int64{}
+	err := k.do(ctx, "high watermarks", parts[0], func() {
+		for _, p := range parts {
+			if l := k.c.log(p); l != nil {
+				found[p] = l.end
+			}
+		}
+	})
+	return found, err
+}
+
+func (k *conn) committed(ctx context.Context, step string, parts []link.Partition) (map[link.Partition]link.Position, error) {
 	found := map[link.Partition]link.Position{}
-	err := k.do(ctx, "committed", parts[0], func() {
+	err := k.do(ctx, step, parts[0], func() {
 		for _, p := range parts {
 			if pos, ok := k.c.offsets[k.cfg.Group][p]; ok {
 				found[p] = pos
@@ -273,6 +294,9 @@ func (k *conn) DeleteRecords(ctx context.Context, before map[link.Partition]int6
 func (k *conn) Read(p link.Partition, _ [16]byte, from, end int64) link.Reader {
 	return &reader{k: k, p: p, next: link.Position{Offset: from, Epoch: -1}, end: end}
 }
+
+// Members implements link.Cluster. The members of this one are all of the present release, and are not listed.
+func (k *conn) Members(context.Context) ([]assign.Member, error) { return nil, nil }
 
 // Yield implements link.Cluster.
 func (k *conn) Yield(ctx context.Context, instance string) (others bool, err error) {

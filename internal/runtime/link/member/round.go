@@ -46,7 +46,7 @@ func (c *Core) Gather(joined []Joined) *Round {
 			continue
 		}
 		seen[j.ID] = true
-		m, err := parse(j)
+		m, err := Parse(j)
 		if err != nil {
 			r.Refused = append(r.Refused, &RefusedError{j.ID, err})
 		}
@@ -58,7 +58,8 @@ func (c *Core) Gather(joined []Joined) *Round {
 	return r
 }
 
-func parse(j Joined) (assign.Member, error) {
+// Parse reads what a member says when it joins.
+func Parse(j Joined) (assign.Member, error) {
 	m := assign.Member{ID: j.ID, Instance: j.Instance, Generation: -1}
 	meta := kmsg.NewConsumerMemberMetadata()
 	if err := meta.ReadFrom(j.Metadata); err != nil {

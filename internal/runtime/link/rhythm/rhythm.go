@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// MostPeriod bounds a rest. Below it, the period is the linger.
-const MostPeriod = 10 * time.Millisecond
+// mostPeriod bounds a rest. Below it, the period is the linger.
+const mostPeriod = 10 * time.Millisecond
 
 const (
 	// leastPeriod is the shortest linger with rests: Go's timers are up to a millisecond late.
@@ -64,7 +64,7 @@ func New(linger time.Duration) *Rhythm {
 	if linger < leastPeriod {
 		return &Rhythm{}
 	}
-	return &Rhythm{period: min(linger, MostPeriod)}
+	return &Rhythm{period: min(linger, mostPeriod)}
 }
 
 // Line adds a connection.

@@ -80,7 +80,7 @@ func (b slowBase) Flush() error {
 	return b.Base.Flush()
 }
 
-func TestTasksThatOnlyWaitForTheirTurnAreNotLeftBehind(t *testing.T) {
+func TestASlowWriterMakesNoRecordLate(t *testing.T) {
 	for name, start := range map[string]func(*testing.T) *runtime.App{
 		"a worker is never idle": func(t *testing.T) *runtime.App {
 			return onBacklog(t, state.Memory(), func(top *processor.Topology, in texts) texts {
@@ -125,7 +125,7 @@ func TestTasksThatOnlyWaitForTheirTurnAreNotLeftBehind(t *testing.T) {
 	}
 }
 
-func TestOthersGoOnWithoutATaskThatHangs(t *testing.T) {
+func TestOtherWritersGoOnBesideOneThatHangs(t *testing.T) {
 	for _, inCall := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			var passed atomic.Int64

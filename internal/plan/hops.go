@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package plan
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// A Hop is a repartition topic whose reader restores the order of event time, because an operator behind it depends on that.
+// Package order has the mechanism. The topics of a foreign-key join form a cycle, and are no hops.
+type Hop struct {
+	Topic   string
+	Writer  *Sub
+	Sources []*Node // those of Writer whose records reach the topic
+	// Loops says that the reader's sub-topology feeds the writer's, or is the same. Its other inputs then can't wait for the hop.
+	Loops bool
+}
+
+// An ordering is what the sub-topologies of a plan know of the order between them.
+type ordering struct {
+	hops   map[string]*Hop  // by topic
+	places map[string]int32 // by origin
+}
+
+// Hop returns the hop through a topic, or nil.
+func (s *Sub) Hop(topic string) *Hop { return s.order.hops[topic] }
+
+// WritesHops reports whether s has the sink of a hop.
+func (s *Sub) WritesHops() bool {
+	return slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Kind == Sink && s.Hop(n.Topic) != nil })
+}
+
+// ReadsHops reports whether s has the source of a hop.
+func (s *Sub) ReadsHops() bool {
+	return slices.ContainsFunc(s.Sources, func(n *Node) bool { return s.Hop(n.Topic) != nil })
+}
+
+// PlaceOf returns the number of one of the topics that s reads, among all sources in the order in which they win a tie.
+// The topics of a pattern share a number.
+func (s *Sub) PlaceOf(topic string) (place int32) {
+	for _, n := range s.Sources {
+		if n.Reads(topic) {
+			place = max(place, s.order.places[n.origin()])
+		}
+	}
+	return place
+}
+
+// findHops fills in the hops of a plan, and the ordering of its sub-topologies.
+func (g *Graph) findHops(p *Plan, precedence map[string]Precedence) {
+	f, subs := newFlows(g.Nodes), map[*Node]*Sub{}
+	o := ordering{hops: map[string]*Hop{}, places: map[string]int32{}}
+	for _, s := range slices.Concat(p.Subs, p.Globals) {
+		s.order = o
+		for _, n := range s.Nodes {
+			subs[n] = s
+		}
+	}
+	for i, origin := range slices.SortedFunc(maps.Keys(f.readers), func(a, b string) int {
+		return cmp.Or(cmp.Compare(precedence[a].Rank, precedence[b].Rank), cmp.Compare(a, b))
+	}) {
+		o.places[origin] = int32(i)
+	}
+	var add func(topic string)
+	add = func(topic string) {
+		if len(f.writers[topic]) == 0 || o.hops[topic] != nil {
+			return
+		}
+		sink, readers := f.writers[topic][0], f.readers[topic]
+		if !sink.Internal || slices.ContainsFunc(readers, (*Node).readsForeignKeys) || !slices.ContainsFunc(f.behind(readers), (*Node).needsOrder) {
+			return
+		}
+		h := &Hop{Topic: topic, Writer: subs[sink]}
+		h.Sources = slices.DeleteFunc(sink.Upstream(), func(n *Node) bool { return n.Kind != Source })
+		h.Loops, o.hops[topic] = f.feeds(subs[readers[0]], h.Writer, subs), h
+		for _, source := range h.Sources {
+			add(source.Topic)
+		}
+		p.Hops = append(p.Hops, h)
+	}
+	for _, n := range g.Nodes {
+		add(n.Topic)
+	}
+}
+
+func (n *Node) needsOrder() bool { return n.Remembers() && !n.IgnoresOrder }
+
+// readsForeignKeys reports whether n is the source of the subscriptions or the answers of a foreign-key join.
+func (n *Node) readsForeignKeys() bool {
+	return n.Returns || slices.ContainsFunc(n.Children, func(c *Node) bool {
+		return slices.ContainsFunc(c.Stores, func(s *Store) bool { return s.Rows.Foreign != nil && s.Rows.Foreign.Subscriptions == n.Topic })
+	})
+}
+
+// behind returns nodes and all that their records reach, through repartition topics too.
+func (f flows) behind(nodes []*Node) []*Node {
+	all, seen := slices.Clone(nodes), map[*Node]bool{}
+	for i := 0; i < len(all); i++ {
+		next := all[i].Children
+		if all[i].Kind == Sink && all[i].Internal {
+			next = f.readers[all[i].Topic]
+		}
+		for _, n := range next {
+			if !seen[n] {
+				all, seen[n] = append(all, n), true
+			}
+		}
+	}
+	return all
+}
+
+// feeds reports whether a chain of repartition topics leads from one sub-topology to another, or both are the same.
+func (f flows) feeds(from, to *Sub, subs map[*Node]*Sub) bool {
+	reached := []*Sub{from}
+	for i := 0; i < len(reached); i++ {
+		for _, n := range f.behind(reached[i].Sources) {
+			if !slices.Contains(reached, subs[n]) {
+				reached = append(reached, subs[n])
+			}
+		}
+	}
+	return slices.Contains(reached, to)
+}

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package order
+
+import (
+	"slices"
+	"sort"
+
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// A Buffer holds the records of one partition that were read and wait for their turn. It belongs to one goroutine at a
+// time. After an error it can only be closed.
+type Buffer struct {
+	store   store
+	queues  []*queue // by writer, from NoWriter on
+	waiting []*queue // those that have records, in the order of their first ones
+	count   int
+	number  int64 // of the next record that is taken
+}
+
+// NewBuffer returns an empty buffer that goes on behind a cursor.
+func NewBuffer(space *Space, from *Cursor) *Buffer {
+	return &Buffer{store: store{space: space}, number: from.Count}
+}
+
+// Len returns the number of records.
+func (b *Buffer) Len() int { return b.count }
+
+// Add copies records that were seen at a time, except for those that a cursor has. It takes their stamps off.
+func (b *Buffer) Add(records []plan.Raw, seen int64, done *Cursor) error {
+	for i := range records {
+		r := &records[i]
+		stamp := Unstamp(r)
+		q := b.queueOf(stamp.Writer)
+		if q.last = stamp.Key; done.Has(stamp.Writer, r.Offset) {
+			continue
+		}
+		if err := q.push(&b.store, r, &stamp, seen); err != nil {
+			return err
+		}
+		if b.count++; q.count == 1 {
+			b.waiting = slices.Insert(b.waiting, 0, q)
+			b.sink(0)
+		}
+	}
+	return nil
+}
+
+func (b *Buffer) queueOf(writer int32) *queue {
+	for int(writer+1) >= len(b.queues) {
+		b.queues = append(b.queues, &queue{head: Entry{Stamp: Stamp{Writer: int32(len(b.queues)) - 1}}, last: MinKey})
+	}
+	return b.queues[writer+1]
+}
+
+// sink moves a queue back to its place among the waiting ones.
+func (b *Buffer) sink(i int) {
+	q, rest := b.waiting[i], b.waiting[i+1:]
+	n := sort.Search(len(rest), func(j int) bool { return q.before(rest[j]) })
+	copy(b.waiting[i:], rest[:n])
+	b.waiting[i+n] = q
+}
+
+// Promised returns the key that each of so many writers has reached with the records that were read.
+func (b *Buffer) Promised(writers int32) Key {
+	if writers == 0 || int(writers) >= len(b.queues) {
+		return MinKey
+	}
+	key := MaxKey
+	for _, q := range b.queues[1 : writers+1] {
+		key = Lower(key, q.last)
+	}
+	return key
+}
+
+// First returns the lowest of the writers' next records that were seen by a time, nil if there is none. It is valid until
+// the buffer changes.
+func (b *Buffer) First(seenBy int64) *Entry {
+	for _, q := range b.waiting {
+		if q.head.Seen <= seenBy {
+			return &q.head
+		}
+	}
+	return nil
+}
+
+// Take moves the record that First has returned to r.
+func (b *Buffer) Take(first *Entry, r *plan.Raw) (Entry, error) {
+	e, q := *first, b.queues[first.Writer+1]
+	if err := q.pop(&b.store, r); err != nil {
+		return e, err
+	}
+	if i := slices.Index(b.waiting, q); q.count > 0 {
+		b.sink(i)
+	} else {
+		b.waiting = slices.Delete(b.waiting, i, i+1)
+	}
+	e.Number, b.number, b.count = b.number, b.number+1, b.count-1
+	return e, nil
+}
+
+// Oldest returns the lowest offset of the records, and the earliest time at which one was seen. Both are the highest
+// int64 if there is none.
+func (b *Buffer) Oldest() (offset, seen int64) {
+	offset, seen = Always, Always
+	for _, q := range b.waiting {
+		offset, seen = min(offset, q.head.Offset), min(seen, q.head.Seen)
+	}
+	return offset, seen
+}
+
+// Close gives back the memory and the files.
+func (b *Buffer) Close() {
+	for _, q := range b.queues {
+		for i := range q.chunks {
+			b.store.release(&q.chunks[i])
+		}
+	}
+	b.queues, b.waiting, b.count = nil, nil, 0
+}

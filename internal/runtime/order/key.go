@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package order
+
+import (
+	"math"
+	"math/bits"
+)
+
+// A Key is the place of a record in the merge of all source partitions: that of the source record that has caused it.
+type Key struct {
+	Time      int64 // the highest event time of the source partition, up to that record
+	Source    int32 // see [plan.Sub.PlaceOf]
+	Partition int32
+	Offset    int64
+	// Path orders the records that one source record causes. It has 16 bits for each repartition topic on the way, from
+	// the highest bits down.
+	Path uint64
+}
+
+// MinKey is below the keys of all records, and MaxKey above them.
+var (
+	MinKey = Key{Time: math.MinInt64, Source: -1}
+	MaxKey = Key{Time: math.MaxInt64}
+)
+
+// Before reports whether k is the lower key.
+func (k *Key) Before(other *Key) bool {
+	switch {
+	case k.Time != other.Time:
+		return k.Time < other.Time
+	case k.Source != other.Source:
+		return k.Source < other.Source
+	case k.Partition != other.Partition:
+		return k.Partition < other.Partition
+	case k.Offset != other.Offset:
+		return k.Offset < other.Offset
+	}
+	return k.Path < other.Path
+}
+
+// Lower returns the lower of two keys.
+func Lower(a, b Key) Key {
+	if b.Before(&a) {
+		return b
+	}
+	return a
+}
+
+// Higher returns the higher of two keys.
+func Higher(a, b Key) Key {
+	if a.Before(&b) {
+		return b
+	}
+	return a
+}
+
+// Child returns the key of the nth record that the record of k causes, counted from 1. Keys that the path has no room
+// to tell apart are equal; the number of their writer orders them.
+func (k Key) Child(n int) Key {
+	if free := bits.TrailingZeros64(k.Path) / 16; free > 0 {
+		k.Path |= uint64(min(n, math.MaxUint16)) << (16 * (free - 1))
+	}
+	return k
+}

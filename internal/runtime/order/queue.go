@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package order
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// An Entry is what a buffer knows of a record beside its contents.
+type Entry struct {
+	Stamp
+	Offset, Timestamp int64
+	Seen              int64 // when the record was first known to be on the broker: see [Bound]
+	// Number counts the records of the partition in the order in which they are processed. It stands in for the offset
+	// where an operator has to recognize a record that is processed again.
+	Number int64
+}
+
+// A queue has the records of one writer, encoded in chunks. The first and the last chunk are in memory. No chunk's memory
+// is used twice, so operators may keep what points into it.
+type queue struct {
+	head  Entry // of the first record
+	count int
+	last  Key // of the record that was read last, processed or not
+
+	chunks []chunk
+	read   int // bytes of the first chunk: up to the contents of the first record
+}
+
+// leastChunk is the size of the first chunk of a queue. Each further one has twice that of the last, up to [Space.Chunk].
+const leastChunk = 512
+
+// mostFraming is the most that a record takes beside its key, value and headers, and a header beside its own.
+const mostFraming, mostHeaderFraming = 12 * binary.MaxVarintLen64, 2 * binary.MaxVarintLen32
+
+func (q *queue) push(s *store, r *plan.Raw, stamp *Stamp, seen int64) error {
+	size := mostFraming + len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += mostHeaderFraming + len(h.Key) + len(h.Value)
+	}
+	if err := q.reserve(s, size); err != nil {
+		return err
+	}
+	tail := &q.chunks[len(q.chunks)-1]
+	b := binary.AppendUvarint(tail.bytes, uint64(r.Offset))
+	b = binary.AppendVarint(binary.AppendVarint(b, seen), r.Timestamp)
+	b = appendBytes(appendBytes(appendKey(b, &stamp.Key, r.Timestamp), r.Key), r.Value)
+	b = binary.AppendUvarint(b, uint64(len(r.Headers)))
+	for _, h := range r.Headers {
+		b = appendBytes(appendBytes(b, []byte(h.Key)), h.Value)
+	}
+	tail.bytes = b
+	if q.count++; q.count == 1 {
+		q.readHead()
+	}
+	return nil
+}
+
+// reserve makes room for so many bytes in the last chunk.
+func (q *queue) reserve(s *store, size int) error {
+	n, next := len(q.chunks), leastChunk
+	if n > 0 {
+		tail := &q.chunks[n-1]
+		if len(tail.bytes)+size <= cap(tail.bytes) {
+			return nil
+		}
+		next = 2 * cap(tail.bytes)
+		if n > 1 {
+			if err := s.spillIfFull(tail); err != nil {
+				return err
+			}
+		}
+	}
+	q.chunks = append(q.chunks, s.allocate(max(size, min(next, s.space.Chunk))))
+	return nil
+}
+
+func (q *queue) readHead() {
+	bytes := q.chunks[0].bytes
+	in := reader{rest: bytes[q.read:]}
+	q.head.Offset, q.head.Seen, q.head.Timestamp = int64(in.uvarint()), in.varint(), in.varint()
+	q.head.Key = in.key(q.head.Timestamp)
+	q.read = len(bytes) - len(in.rest)
+}
+
+// pop moves the first record to r.
+func (q *queue) pop(s *store, r *plan.Raw) error {
+	bytes := q.chunks[0].bytes
+	in := reader{rest: bytes[q.read:]}
+	*r = plan.Raw{Key: in.bytes(), Value: in.bytes(), Timestamp: q.head.Timestamp, Offset: q.head.Offset, Epoch: -1}
+	for n := in.uvarint(); n > 0 && !in.failed; n-- {
+		r.Headers = append(r.Headers, plan.Header{Key: string(in.bytes()), Value: in.bytes()})
+	}
+	if in.failed {
+		return errors.New("a record that waited for its turn is damaged")
+	}
+	if q.read = len(bytes) - len(in.rest); len(in.rest) == 0 {
+		s.release(&q.chunks[0])
+		q.chunks, q.read = q.chunks[1:], 0
+	}
+	if q.count--; q.count == 0 {
+		return nil
+	}
+	if err := s.load(&q.chunks[0]); err != nil {
+		return err
+	}
+	q.readHead()
+	return nil
+}
+
+// before reports whether the first record of q comes before that of another queue.
+func (q *queue) before(other *queue) bool {
+	if q.head.Key == other.head.Key {
+		return q.head.Writer < other.head.Writer
+	}
+	return q.head.Key.Before(&other.head.Key)
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package order_test
+
+import (
+	"encoding/hex"
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/order"
+)
+
+var aKey = order.Key{Time: 1005, Source: 1, Partition: 3, Offset: 300}.Child(2)
+
+func TestStampsAndCursorsKeepTheirFormat(t *testing.T) {
+	stamp, cursor := order.Stamp{Writer: 3, Key: aKey}, order.Cursor{Last: aKey, Count: 9, Next: []int64{0, 12, 3, 210, 10}}
+	if got, want := hex.EncodeToString(stamp.Append(nil, 1000)), "040a0203ac028004"; got != want {
+		t.Errorf("stamp = %s, want %s", got, want)
+	}
+	if got, want := hex.EncodeToString(cursor.Append(nil, 10)), "da0f0203ac02800409000200c801"; got != want {
+		t.Errorf("cursor = %s, want %s", got, want)
+	}
+}
+
+func TestResultsFollowTheirCauseDepthFirst(t *testing.T) {
+	first, next := order.Key{Offset: 1}, order.Key{Offset: 2}
+	keys := []order.Key{
+		order.MinKey, {Time: math.MinInt64}, first, first.Child(1), first.Child(1).Child(256), first.Child(1).Child(256).Child(1).Child(9),
+		first.Child(256), first.Child(1 << 20), first.Child(1 << 20).Child(1), next, order.MaxKey,
+	}
+	for i := range keys[1:] {
+		if !keys[i].Before(&keys[i+1]) || keys[i+1].Before(&keys[i]) {
+			t.Errorf("%+v is not before %+v", keys[i], keys[i+1])
+		}
+	}
+}
+
+func FuzzUnstamp(f *testing.F) {
+	f.Add((&order.Stamp{Writer: 3, Key: aKey}).Append(nil, 1000), int64(1000))
+	f.Add((&order.Stamp{Key: order.Key{Time: math.MinInt64}}).Append(nil, 7), int64(7))
+	f.Fuzz(func(t *testing.T, value []byte, timestamp int64) {
+		r := plan.Raw{Timestamp: timestamp, Headers: []plan.Header{{Key: order.Header, Value: value}}}
+		stamp := order.Unstamp(&r)
+		if len(r.Headers) > 0 && stamp != (order.Stamp{Writer: order.NoWriter, Key: order.MinKey}) {
+			t.Errorf("a header that stays gives %+v", stamp)
+		}
+		if again := order.Unstamp(new(stamped(r, stamp))); again != stamp {
+			t.Errorf("%+v comes back as %+v", stamp, again)
+		}
+	})
+}
+
+func FuzzReadCursor(f *testing.F) {
+	f.Add((&order.Cursor{Last: aKey, Count: 9, Next: []int64{0, 12}}).Append(nil, 10))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		c, _ := order.ReadCursor(b, 0)
+		written := c.Append(nil, 0)
+		if again, ok := order.ReadCursor(written, 0); !ok || !slices.Equal(again.Append(nil, 0), written) {
+			t.Errorf("%+v comes back as %+v", c, again)
+		}
+	})
+}

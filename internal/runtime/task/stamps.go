@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package task
+
+import (
+	"math"
+	"slices"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/runtime/order"
+)
+
+// A cause is the record that was taken last, which gives its key to all that the task writes into hops. So do results of
+// timers and of commits.
+type cause struct {
+	key     order.Key
+	source  *input // whose partition time is that of the key, and is known once the record is decoded; nil: key has its time
+	results int
+}
+
+// noteCause is called for each record in a task that reads or writes hops. It is called again for one that has waited for portions.
+func (t *Task) noteCause(in *input, r *plan.Raw) {
+	if h := in.hop; h != nil {
+		e := &h.run[in.done]
+		if t.current.Shift = e.Number - r.Offset; t.cause.key != e.Key {
+			t.cause = cause{key: e.Key}
+		}
+	} else if t.cause.source != in || t.cause.key.Offset != r.Offset {
+		t.cause = cause{key: t.keyOf(in, 0, r.Offset), source: in}
+	}
+}
+
+// nextKey returns the key of the next result.
+func (t *Task) nextKey() order.Key {
+	c := &t.cause
+	if in := c.source; in != nil && !in.order.First {
+		if c.key.Time = in.time; t.portions.pending {
+			c.key.Time = max(in.time, t.portions.before)
+		}
+	}
+	c.results++
+	return c.key.Child(c.results)
+}
+
+// laterCause returns the cause for a result that waits for calls, while the task takes further records.
+func (t *Task) laterCause() cause {
+	if !t.ordered {
+		return cause{}
+	}
+	return cause{key: t.nextKey()}
+}
+
+// resumeCause finds the record that was taken last before the task began.
+func (t *Task) resumeCause() {
+	t.cause.key = order.MinKey
+	for _, in := range t.inputs {
+		if in.hop != nil {
+			t.cause.key = order.Higher(t.cause.key, in.hop.cursor.Last)
+		} else if in.next.Offset > 0 {
+			t.cause.key = order.Higher(t.cause.key, t.keyOf(in, in.time, in.next.Offset-1))
+		}
+	}
+}
+
+// stamping returns a way that adds the header of package order, if the topic is a hop.
+func (t *Task) stamping(topic string, out plan.Output) plan.Output {
+	if !t.ordered || t.cfg.Sub.Hop(topic) == nil {
+		return out
+	}
+	var value []byte
+	var all []plan.Header
+	return func(key, body []byte, timestamp int64, headers []plan.Header) error {
+		stamp := order.Stamp{Writer: t.id.Partition, Key: t.nextKey()}
+		value = stamp.Append(value[:0], timestamp)
+		all = append(append(all[:0], headers...), plan.Header{Key: order.Header, Value: value})
+		return out(key, body, timestamp, all)
+	}
+}
+
+// unstamp takes the stamps off the records of a repartition topic that an earlier version of the program has had as a hop.
+func (in *input) unstamp(batch []plan.Raw) {
+	if !slices.ContainsFunc(in.sources, func(s source) bool { return s.node.Internal }) {
+		return
+	}
+	for i := range batch {
+		if len(batch[i].Headers) > 0 {
+			order.Unstamp(&batch[i])
+		}
+	}
+}
+
+// CommitOf says what a committed offset of an input of sub means for the hops behind it. topic is the one that its sources read.
+func CommitOf(sub *plan.Sub, topic string, p assign.Partition, at Origin) order.Commit {
+	m, ok := decodeTimes(at.Metadata)
+	c := order.Commit{Offset: at.Offset, Floor: order.MinKey}
+	if _, unfinished := m.observed[HashName(punctuatedName)]; unfinished {
+		c.Offset--
+	}
+	switch {
+	case sub.Hop(p.Topic) != nil:
+		c.Floor = CursorOf(at).Last
+	case sub.PrecedenceOf(topic).First:
+		c.Floor = order.Key{Time: math.MinInt64, Source: sub.PlaceOf(topic), Partition: p.Num, Offset: c.Offset}
+	case ok && m.partition >= 0:
+		c.Floor = order.Key{Time: m.partition, Source: sub.PlaceOf(topic), Partition: p.Num, Offset: c.Offset}
+	}
+	return c
+}

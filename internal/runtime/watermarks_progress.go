@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package runtime
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/order"
+)
+
+// longStall is how long a watermark stands still before the log is told.
+const longStall = 10 * time.Second
+
+// WatermarkProgress is how far the writers of a repartition topic are, whose records this instance puts into the order of
+// event time.
+type WatermarkProgress struct {
+	Topic string
+	// Time is the event time that all writers have reached which have input left, in ms since the Unix epoch. It is
+	// NoTime if one has not begun.
+	Time int64
+	// HeldBy is the input that is furthest behind, and Since when the watermark has moved last.
+	HeldBy link.Partition
+	Since  time.Time
+
+	settled int64
+}
+
+// Watermarks returns those of the hops while tasks of this instance wait for them, and else none.
+func (a *App) Watermarks() []WatermarkProgress {
+	if list := a.watermarks.Load(); list != nil {
+		return slices.Clone(*list)
+	}
+	return nil
+}
+
+// publish shows the watermarks of a round, and logs one that stands still.
+func (m *watermarker) publish(marks map[string]order.Watermark, now time.Time) {
+	was := m.app.Watermarks()
+	list := make([]WatermarkProgress, len(m.hops))
+	for i, h := range m.hops {
+		w := marks[h.Topic]
+		p := WatermarkProgress{Topic: h.Topic, Time: w.Bound.Unsettled().Time, HeldBy: w.HeldBy, Since: now, settled: w.Bound.Settled()}
+		if p.Time < 0 || p.Time > plan.LastTime {
+			p.Time = plan.NoTime
+		}
+		if i < len(was) && was[i].settled == p.settled && was[i].HeldBy == p.HeldBy && m.round.Commits[p.HeldBy] == m.before[p.HeldBy] {
+			p.Since = was[i].Since
+		}
+		if list[i] = p; now.Sub(p.Since) >= longStall && m.stalled.due(now, toldEvery) {
+			m.app.log.Warn("records wait for their turn, because an input before their repartition topic does not advance: "+
+				"its task may be restoring, paused, slow or without an instance, or a transaction in it may be open",
+				"topic", p.Topic, "held_by", p.HeldBy.String(), "for", now.Sub(p.Since).Round(time.Second))
+		}
+	}
+	m.app.watermarks.Store(&list)
+}
