@@ -24,7 +24,7 @@ func TestABacklogOfSeveralInputsIsWorkedOffWithoutAWait(t *testing.T) {
 		then               func(texts) texts
 	}{
 		"the inputs of a task": {5, 1, func(in texts) texts { return in }},
-		"tasks that keep step": {1, 5, func(in texts) texts { return in.Repartition("by") }},
+		"a repartition topic":  {1, 5, func(in texts) texts { return in.Repartition("by") }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -233,7 +233,7 @@ func TestARecordThatFailsAgainAndAgainHoldsUpOnlyTheTasksOfItsHome(t *testing.T)
 		f.add(1, "poison")
 		f.flow(100*time.Millisecond, "")
 		f.expectWorkers(t, "while they wait for their restart,", 8)
-		f.flow(20*time.Second, "") // the others keep step with its task at first
+		f.flow(20*time.Second, "")
 		for range 130 {
 			if f.flow(time.Second, ""); time.Since(time.UnixMilli(last.Load())) > 500*time.Millisecond {
 				t.Fatalf("another partition stands still after %d restarts", f.Progress().Restarts)

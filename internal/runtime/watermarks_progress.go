@@ -28,7 +28,7 @@ type WatermarkProgress struct {
 	settled int64
 }
 
-// Watermarks returns those of the hops while tasks of this instance wait for them, and else none.
+// Watermarks returns those of the hops whose writers have input left, while tasks of this instance wait for any.
 func (a *App) Watermarks() []WatermarkProgress {
 	if list := a.watermarks.Load(); list != nil {
 		return slices.Clone(*list)
@@ -39,17 +39,21 @@ func (a *App) Watermarks() []WatermarkProgress {
 // publish shows the watermarks of a round, and logs one that stands still.
 func (m *watermarker) publish(marks map[string]order.Watermark, now time.Time) {
 	was := m.app.Watermarks()
-	list := make([]WatermarkProgress, len(m.hops))
-	for i, h := range m.hops {
+	var list []WatermarkProgress
+	for _, h := range m.hops {
 		w := marks[h.Topic]
+		if w.Bound.Settled() >= m.round.At-order.Linger {
+			continue
+		}
 		p := WatermarkProgress{Topic: h.Topic, Time: w.Bound.Unsettled().Time, HeldBy: w.HeldBy, Since: now, settled: w.Bound.Settled()}
 		if p.Time < 0 || p.Time > plan.LastTime {
 			p.Time = plan.NoTime
 		}
-		if i < len(was) && was[i].settled == p.settled && was[i].HeldBy == p.HeldBy && m.round.Commits[p.HeldBy] == m.before[p.HeldBy] {
+		i := slices.IndexFunc(was, func(old WatermarkProgress) bool { return old.Topic == h.Topic })
+		if i >= 0 && was[i].settled == p.settled && was[i].HeldBy == p.HeldBy && m.round.Commits[p.HeldBy] == m.before[p.HeldBy] {
 			p.Since = was[i].Since
 		}
-		if list[i] = p; now.Sub(p.Since) >= longStall && m.stalled.due(now, toldEvery) {
+		if list = append(list, p); now.Sub(p.Since) >= longStall && m.stalled.due(now, toldEvery) {
 			m.app.log.Warn("records wait for their turn, because an input before their repartition topic does not advance: "+
 				"its task may be restoring, paused, slow or without an instance, or a transaction in it may be open",
 				"topic", p.Topic, "held_by", p.HeldBy.String(), "for", now.Sub(p.Since).Round(time.Second))

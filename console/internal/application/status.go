@@ -41,10 +41,12 @@ type Status struct {
 	Misplaced int64     `json:"misplaced,omitzero"`
 	Tasks     []Task    `json:"tasks"`
 	Standbys  []Standby `json:"standbys,omitzero"`
-	Steps     []Step    `json:"steps"`
-	Globals   []Input   `json:"globals,omitzero"`
-	Dead      []string  `json:"deadLetters,omitzero"` // topics
-	Replays   bool      `json:"replays,omitzero"`     // they can be replayed here
+	// Watermarks are those that records of the instance wait for.
+	Watermarks []Watermark `json:"watermarks,omitzero"`
+	Steps      []Step      `json:"steps"`
+	Globals    []Input     `json:"globals,omitzero"`
+	Dead       []string    `json:"deadLetters,omitzero"` // topics
+	Replays    bool        `json:"replays,omitzero"`     // they can be replayed here
 }
 
 // Memory is what an instance takes of its limit, in bytes.
@@ -84,6 +86,14 @@ type Standby struct {
 	Partition int32  `json:"partition"`
 	WarmUp    bool   `json:"warmUp"` // the task moves here once the copy has caught up
 	Lag       int64  `json:"lag"`
+}
+
+// A Watermark is the event time that the writers of a repartition topic have reached.
+type Watermark struct {
+	Topic  string `json:"topic"`
+	Time   *int64 `json:"time,omitzero"` // none: a writer has not begun
+	HeldBy string `json:"heldBy"`        // the partition that is furthest behind
+	Since  int64  `json:"since"`         // when it has moved last
 }
 
 // An Input is how far a partition is processed. -1: it is not known yet.
@@ -143,6 +153,13 @@ func StatusOf(app *processor.App) Status {
 	}
 	for _, c := range p.Standbys {
 		s.Standbys = append(s.Standbys, Standby{c.ID.Sub, c.ID.Partition, c.WarmUp, c.Lag()})
+	}
+	for _, w := range p.Watermarks {
+		mark := Watermark{Topic: w.Topic, HeldBy: w.HeldBy.String(), Since: w.Since.UnixMilli()}
+		if w.Time != plan.NoTime {
+			mark.Time = &w.Time
+		}
+		s.Watermarks = append(s.Watermarks, mark)
 	}
 	s.Steps = stepsOf(engine, dropped, waiting)
 	return s

@@ -14,7 +14,7 @@ import (
 
 // mends say what helps against records that are dropped, by the reason that the application gives.
 var mends = map[string]string{
-	"late":                         "the records came after the grace period of a window, and Late can keep them. The log says how late they were. Possible causes: disorder at the producer, an input that lags, a record that is dated ahead, or a backlog behind a repartition topic",
+	"late":                         "the records came after the grace period of a window, and Late can keep them. The log says how late they were. Possible causes: disorder at the producer, a producer that lags, or a record that is dated ahead",
 	"null key":                     "the producer leaves out keys: write records with keys, or choose one by GroupBy or SelectKey",
 	"null value":                   "the producer leaves out values, and the step's type has no null: read the topic as a table, or as pointers",
 	"no row to join":               "the table had no row for the key at the record's time: check that both sides have the same keys and declare their event time, or use a left join if misses are expected",
@@ -50,6 +50,7 @@ func ofApplication(before, now *running.Overview) []Finding {
 			say("write the topics that meet with one partitioner: librdkafka's clients need partitioner=murmur2_random; the application's log names the topics",
 				"keys of %s lie in other partitions than those of the topics that they are to meet, so that records miss each other", cli.Count(i.Misplaced, "source topic"))
 		}
+		all = append(all, stallsOf(&i, at)...)
 		ahead := aheadOf(&i)
 		if ahead != nil {
 			all = append(all, *ahead)
@@ -76,6 +77,19 @@ func ofApplication(before, now *running.Overview) []Finding {
 				f.What = fmt.Sprintf("%s dropped at instance %s: %s, by %s", cli.Count(fresh, "record"), at, d.Reason, s.Place)
 				all = append(all, f)
 			}
+		}
+	}
+	return all
+}
+
+// stallsOf finds the watermarks that have stood still for long.
+func stallsOf(i *running.Instance, at string) (all []Finding) {
+	for _, w := range i.Watermarks {
+		if stalled := i.Stalled(w); stalled >= 10*time.Second {
+			all = append(all, Finding{
+				What: fmt.Sprintf("records of %s wait at instance %s: partition %s has held their watermark back for %s", w.Topic, at, w.HeldBy, stalled),
+				Mend: "see whether the task of that partition is restoring, paused, slow or without an instance; millrace txns find-hanging shows open transactions",
+			})
 		}
 	}
 	return all

@@ -25,6 +25,9 @@ func TestAnApplicationIsJudgedByWhatHappensNow(t *testing.T) {
 		return `{"instances":[{"application":"shop","address":"a:1","time":1000000,"deadLetters":["bad"],"steps":[{"place":"x.go:1","dropped":[{"reason":"` +
 			reason + `","failed":` + failed + `,"count":` + count + `}]}]}]}`
 	}
+	waiting := func(since string) string {
+		return strings.Replace(well, `"tasks"`, `"watermarks":[{"topic":"by","heldBy":"in-3","since":`+since+`}],"tasks"`, 1)
+	}
 	for _, test := range []struct {
 		name, before, now string
 		what, mend        string // "": nothing is wrong
@@ -32,6 +35,8 @@ func TestAnApplicationIsJudgedByWhatHappensNow(t *testing.T) {
 	}{
 		{"all is well", well, well, "", "", false},
 		{"a record dated ahead", well, strings.Replace(well, `"streamTime":1000000`, `"streamTime":1042000`, 1), "the time of task in-0 is 42s ahead of the clock", "--max-ahead", false},
+		{"a watermark that moves", well, waiting("999000"), "", "", false},
+		{"one that stands still", well, waiting("958000"), "partition in-3 has held their watermark back for 42s", "paused", false},
 		{"late records", dropped("late", "false", "5"), dropped("late", "false", "35"), "30 records dropped at instance a:1: late, by x.go:1", "grace period", false},
 		{"late records of yesterday", dropped("late", "false", "35"), dropped("late", "false", "35"), "35 records dropped", "grace period", true},
 		{"failures", well, dropped("failed: process", "true", "1"), "1 record dropped", "millrace consume bad --offset -1", false},

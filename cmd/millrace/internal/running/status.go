@@ -32,19 +32,20 @@ type Silent struct {
 
 // An Instance is how one instance of an application is.
 type Instance struct {
-	Application string   `json:"application"`
-	Instance    string   `json:"instance"`
-	Address     string   `json:"address"`
-	State       string   `json:"state"`
-	Time        int64    `json:"time"`
-	Paused      bool     `json:"paused"`
-	Error       string   `json:"error"`
-	Topology    string   `json:"topology"`
-	Misplaced   int64    `json:"misplaced"`
-	DeadLetters []string `json:"deadLetters"`
-	Records     int64    `json:"records"`
-	Lag         int64    `json:"lag"`
-	Tasks       []Task   `json:"tasks"`
+	Application string      `json:"application"`
+	Instance    string      `json:"instance"`
+	Address     string      `json:"address"`
+	State       string      `json:"state"`
+	Time        int64       `json:"time"`
+	Paused      bool        `json:"paused"`
+	Error       string      `json:"error"`
+	Topology    string      `json:"topology"`
+	Misplaced   int64       `json:"misplaced"`
+	DeadLetters []string    `json:"deadLetters"`
+	Records     int64       `json:"records"`
+	Lag         int64       `json:"lag"`
+	Tasks       []Task      `json:"tasks"`
+	Watermarks  []Watermark `json:"watermarks"`
 	Steps       []struct {
 		Place   string `json:"place"`
 		Dropped []struct {
@@ -53,6 +54,19 @@ type Instance struct {
 			Count  int64  `json:"count"`
 		} `json:"dropped"`
 	} `json:"steps"`
+}
+
+// A Watermark is the event time that the writers of a repartition topic have reached.
+type Watermark struct {
+	Topic  string `json:"topic"`
+	Time   int64  `json:"time"`
+	HeldBy string `json:"heldBy"`
+	Since  int64  `json:"since"`
+}
+
+// Stalled returns how long one of the instance's watermarks has not moved.
+func (i *Instance) Stalled(w Watermark) time.Duration {
+	return (time.Duration(max(i.Time-w.Since, 0)) * time.Millisecond).Truncate(time.Second)
 }
 
 // A Task is a task of an Instance.
@@ -132,6 +146,13 @@ func (o *Overview) write(w io.Writer) error {
 	for _, i := range o.Instances {
 		if i.Error != "" {
 			say("\n%s has failed: %s", i.Address, cli.Clean(i.Error))
+		}
+		for _, w := range i.Watermarks {
+			at := "at its start"
+			if w.Time != 0 {
+				at = "at " + time.UnixMilli(w.Time).Format(time.RFC3339)
+			}
+			say("\nrecords of %s wait for the watermark of %s: %s has held it %s for %s", cmp.Or(i.Address, i.Instance), cli.Clean(w.Topic), cli.Clean(w.HeldBy), at, i.Stalled(w))
 		}
 		for _, s := range i.Steps {
 			for _, d := range s.Dropped {

@@ -57,6 +57,15 @@ const state = t => t.running ? html`<span class="good">running</span>${spilled(t
   : t.toRestore > t.restored ? html`<progress max=${t.toRestore} value=${t.restored} aria-label="restored" /> ${number(t.toRestore - t.restored)} records left${t.restoreLeft ? `, ${number(t.restoreLeft)} s` : ''}`
   : html`<span class="warn">starting</span>`
 
+const Watermarks = ({instances}) => {
+  const marks = instances.flatMap(i => (i.watermarks ?? []).map(w => ({...w, stalled: (i.time - w.since) / 1000, instance: i.address || i.instance || 'this one'})))
+  return marks.length > 0 && html`<h2>Watermarks</h2>
+    <${Table} label="Watermarks" items=${marks} keyOf=${w => `${w.instance} ${w.topic}`} columns=${[
+      ['Repartition topic', w => w.topic, 'text'], ['Instance', w => w.instance, 'text'], ['Event time', w => w.time === undefined ? '–' : time(w.time)],
+      ['Held back by', w => w.heldBy, 'text'], ['Unchanged for', w => html`<span class=${w.stalled >= 10 && 'warn'}>${number(Math.floor(w.stalled))} s</span>`, 'n'],
+    ]} />`
+}
+
 export const Application = ({topology}) => {
   const {data, before, error} = usePoll('./api/app', 2000)
   const [chosen, choose] = useState(null)
@@ -85,6 +94,7 @@ export const Application = ({topology}) => {
     ]} />
     ${data?.silent.map(s => html`<p key=${s.address + s.instance} class="warn">${s.address || s.instance || 'An instance'} does not answer: ${s.error}</p>`)}
     <${Drops} instances=${instances} />
+    <${Watermarks} instances=${instances} />
     <h2>Tasks</h2>
     <${Table} label="Tasks" items=${tasks.slice(0, 500)} keyOf=${t => `${t.subTopology} ${t.partition}`} columns=${[
       ...topologies.size ? [['Topology', t => topologies.get(t.subTopology) ?? '–', 'text']] : [],
