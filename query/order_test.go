@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/cep"
 	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/query"
@@ -152,4 +153,29 @@ func TestSignedKeysOverSeveralInstances(t *testing.T) {
 			t.Errorf("got %v", got)
 		}
 	})
+}
+
+func TestWindowedKeysWithZeroBytesAreInOrder(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	top, in := processor.NewTopology("zeros"), topic.Windowed[string, int64]("windows", time.Second)
+	table := ktable.FromWith(top, "rows", in, ktable.NoExpiry(), ktable.PartitionedBy(topic.Custom))
+	i := start(t, top, millrace.Config{Listen: "127.0.0.1:0", Partitions: 4})
+	var want []window.Key[string]
+	var written []query.Option
+	for _, name := range []string{"a", "a\x00", "a\x00\x00", "b"} {
+		for _, at := range []int64{1000, 1 << 41} {
+			key := window.Key[string]{Key: name, Start: at, End: at + 1000}
+			partition, offset := i.put(t, in, key, 1, 1)
+			want, written = append(want, key), append(written, query.After(in.Name(), partition, offset))
+		}
+	}
+	rows := query.Table(i.App, table)
+	if got, err := listKeys(rows.All(ctx, written...)); !slices.Equal(got, want) || err != nil {
+		t.Errorf("got %#v, %v; want %#v", got, err, want)
+	}
+	slices.Reverse(want)
+	if got, err := listKeys(rows.All(ctx, query.Backward())); !slices.Equal(got, want) || err != nil {
+		t.Errorf("backward: got %#v, %v; want %#v", got, err, want)
+	}
 }

@@ -18,7 +18,8 @@ import (
 // wanted are the rows that a query is to give.
 type wanted struct {
 	span state.Span
-	key  []byte // the only one, if there is one
+	key  []byte            // the only one, if there is one
+	keys keyorder.Encoding // zero: rows come in the order of their encodings
 }
 
 // scan gives the rows that a query wants. What fails before the first one is tried again.
@@ -43,6 +44,9 @@ func scan[R any](ctx context.Context, s *source, given []Option, want func() (wa
 				return err
 			}
 			defer rows.Close()
+			if sorter := w.keys.Sorter(w.span.First, w.span.Last, o.order == state.Backward); sorter != nil {
+				rows = &sortedRows{RawRows: rows, sorter: sorter}
+			}
 			for rows.Next() {
 				if ctx.Err() != nil {
 					return context.Cause(ctx)
@@ -56,7 +60,7 @@ func scan[R any](ctx context.Context, s *source, given []Option, want func() (wa
 					return nil
 				}
 			}
-			if err := rows.Err(); err != nil && begun {
+			if err := rows.Err(); err != nil && begun && !errors.Is(err, state.ErrUnordered) {
 				return s.brokenOff(err)
 			}
 			return rows.Err()
@@ -77,14 +81,19 @@ func (s *source) ordered(want func() (wanted, error), o *options) (wanted, error
 	case w.span.Prefix:
 		err = store.KeyOrder().CheckPrefix()
 	default:
-		keys := store.KeyOrder()
-		w.span.Suffix = keys.Suffix
-		w.span.Keys, err = keys.Between(w.span.First, w.span.Last)
+		w.keys = store.KeyOrder()
+		w.span.Suffix = w.keys.Suffix
+		w.span.Keys, err = w.keys.Between(w.span.First, w.span.Last)
 	}
-	if err != nil {
-		err = fmt.Errorf("%w: %w; to page through all rows, compare keys by encoding (query.ByEncoding, by=encoding, --by-encoding)", ErrQuestion, err)
+	return w, unordered(err)
+}
+
+// unordered adds the remedy to an error about the order of keys. Nil stays nil.
+func unordered(err error) error {
+	if err == nil {
+		return nil
 	}
-	return w, err
+	return fmt.Errorf("%w: %w; to page through all rows, compare keys by encoding (query.ByEncoding, by=encoding, --by-encoding)", ErrQuestion, err)
 }
 
 // tryOpen begins to read the rows wanted, of all partitions that may have some.

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync/atomic"
 
@@ -18,6 +19,7 @@ import (
 type span struct {
 	ranges    []keyRange            // in key order
 	keys      keyorder.Order        // in a key-value store: of the keys within a range
+	sorter    *keyorder.Sorter      // in a key-value store: puts windowed keys in order; nil: they are
 	only      []byte                // in place of ranges, for a RawView: the key of the one row that the span can have
 	accept    func(key []byte) bool // selects rows within the ranges; nil: all
 	most      int                   // rows that are read; 0: all
@@ -97,10 +99,18 @@ type rowScan[V any] struct {
 	liveRows []liveRow[V]
 
 	given, most int // rows so far, and that of the span
+	sorted      sortedRows[V]
 
 	key       []byte // valid until next
 	value     V
 	timestamp int64
+}
+
+// sortedRows are the rows that a scan of windowed keys has read ahead.
+type sortedRows[V any] struct {
+	*keyorder.Sorter              // nil: the scan needs none
+	rows             []liveRow[V] // by slot
+	left             int          // rows that the scan may still return
 }
 
 // openScan opens a scan of the store as it is now, open layer included.
@@ -174,6 +184,7 @@ func (s *core[V]) openLayers(sc *rowScan[V], seen committedLayers, o Order, wher
 	if err != nil {
 		return err
 	}
+	sc.sorted.Sorter, sc.sorted.left = sp.sorter, math.MaxInt
 	sc.accept, sc.parts = sp.accept, make([]part[V], len(sp.ranges))
 	for i, r := range ordered(sp.ranges, o) {
 		sc.parts[i].order = sp.direction(r, o)
@@ -219,6 +230,40 @@ func (sc *rowScan[V]) next() bool {
 	return false
 }
 
+// nextByKey is next for a key-value store, whose windowed keys may be stored out of order.
+func (sc *rowScan[V]) nextByKey() bool {
+	s := &sc.sorted
+	if s.Sorter == nil {
+		return sc.next()
+	}
+	if s.left == 0 {
+		sc.err = sc.close()
+		return false
+	}
+	for s.NeedsRow() {
+		if !sc.next() {
+			if sc.err != nil {
+				return false
+			}
+			s.End()
+			break
+		}
+		slot := s.Add(sc.key)
+		if slot == len(s.rows) {
+			s.rows = append(s.rows, liveRow[V]{})
+		}
+		s.rows[slot] = liveRow[V]{value: sc.value, timestamp: sc.timestamp}
+	}
+	key, slot, err := s.Take()
+	if key == nil {
+		sc.fail(err)
+		return false
+	}
+	s.left--
+	sc.key, sc.value, sc.timestamp = key, s.rows[slot].value, s.rows[slot].timestamp
+	return true
+}
+
 func (sc *rowScan[V]) read(c *cursor) bool {
 	sc.key = c.key
 	if open := sc.parts[0].open; open != nil && c.age == 0 {
@@ -247,6 +292,7 @@ func (sc *rowScan[V]) close() error {
 	for i := range sc.parts {
 		err = errors.Join(err, sc.closePart(&sc.parts[i]))
 	}
+	sc.sorted = sortedRows[V]{}
 	if sc.parts, sc.held, sc.live, sc.liveRows = nil, nil, nil, nil; err != nil {
 		return fmt.Errorf("scan store %s: %w", sc.name, err)
 	}

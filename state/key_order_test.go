@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/keyorder"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -183,9 +184,10 @@ func TestRangesOfWindowedKeysCompareTheKeyFirst(t *testing.T) {
 		eachRange(bounds, func(from, to opt.V[key], want []int) {
 			want = slices.DeleteFunc(want, func(i int) bool { return !isRow(i) })
 			for _, o := range []state.Order{state.Forward, state.Backward} {
-				if got := slices.Sorted(slices.Values(valuesIn(t, scan(from, to, o)))); !slices.Equal(got, want) {
+				if got := valuesIn(t, scan(from, to, o)); !slices.Equal(got, want) {
 					t.Fatalf("from %#v to %#v, order %v: got %v, want %v", from, to, o, got, want)
 				}
+				slices.Reverse(want)
 			}
 		})
 	}
@@ -193,4 +195,45 @@ func TestRangesOfWindowedKeysCompareTheKeyFirst(t *testing.T) {
 	commit(t, s, 1)
 	check(s.Range)
 	check(s.Committed().Range)
+}
+
+func TestWindowedKeysWithZeroBytesAreInOrder(t *testing.T) {
+	var texts []window.Key[string]
+	var sessions []window.SessionKey[[]byte]
+	for _, name := range []string{"", "\x00", "\x00\x00", "a", "a\x00", "a\x00\x00\x01", "a\x00\x00\x01\x00", "a\x00b", "b"} {
+		for _, at := range []int64{5, 1 << 41} {
+			texts = append(texts, window.Key[string]{Key: name, Start: at})
+			sessions = append(sessions, window.SessionKey[[]byte]{Key: []byte(name), Start: at, End: at})
+		}
+	}
+	scansInOrder(t, window.TimeKey(serde.String, time.Second), texts...)
+	scansInOrder(t, window.SessionKeys(serde.Bytes), sessions...)
+}
+
+func TestAScanFailsAtAWindowedKeyThatIsTooFarFromItsPlace(t *testing.T) {
+	type key = window.Key[string]
+	const rows = keyorder.MaxHeld + 10
+	s, _ := open(t, state.KeyValue[key, int]("s").Keys(window.TimeKey(serde.String, time.Second)), state.Options{})
+	for i := range rows {
+		if err := s.Put(key{Key: "a\x00\x00", Start: int64(i)}, i, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, o := range []state.Order{state.Forward, state.Backward} {
+		if got := valuesIn(t, s.All(o)); len(got) != rows {
+			t.Errorf("order %v: got %d rows of one key, want %d", o, len(got), rows)
+		}
+	}
+	if err := s.Put(key{Key: "a", Start: 1 << 41}, -1, 0); err != nil {
+		t.Fatal(err)
+	}
+	sc := s.All(state.Forward)
+	for range sc.Seq() {
+	}
+	if !errors.Is(sc.Err(), state.ErrUnordered) {
+		t.Errorf("the scan ends with %v, want ErrUnordered", sc.Err())
+	}
+	if got := valuesIn(t, s.Prefix(nil, state.Forward)); len(got) != rows+1 {
+		t.Errorf("got %d rows in the order of their encodings, want %d", len(got), rows+1)
+	}
 }

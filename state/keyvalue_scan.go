@@ -4,9 +4,12 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"iter"
+	"math"
 
+	"github.com/millrace/millrace/internal/keyorder"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 )
@@ -19,7 +22,8 @@ func (s *KeyValueStore[K, V]) All(o Order) *Scan[K, V] {
 // Range scans the keys between from and to, both included. An absent bound leaves that end open.
 // Numbers, times and strings are in their natural order, other keys in the order of their encodings. Where
 // that is not the order of the keys, as in JSON and for most structs, bounds end the scan with [ErrUnordered]. Windowed keys compare
-// by key, then window; the rows of a key that continues another one with a zero byte may come before or among the other's.
+// by key, then window. Where one such key continues another with zero bytes and their rows are stored over 16,384 rows out of
+// order, the scan ends with ErrUnordered when it finds that; Prefix reads them in the stored order.
 //
 // The scan sees the store as it is
 // at this call, not what is changed later, through the same store either. It must be closed unless it
@@ -41,24 +45,30 @@ func (s *KeyValueStore[K, V]) First(n int, from, to opt.V[K], o Order) *Scan[K, 
 }
 
 func (s *KeyValueStore[K, V]) rangeOf(most int, from, to opt.V[K], o Order) *Scan[K, V] {
-	sp, err := s.span(from, to)
+	sp, err := s.span(from, to, o)
 	if err != nil {
 		rows := &rowScan[V]{name: s.c.name}
 		rows.fail(err)
 		return s.scan(rows)
 	}
-	sp.most = most
-	return s.scan(s.c.openRange(sp, o))
+	if sp.most = most; most > 0 && sp.sorter != nil {
+		sp.most = min(most, math.MaxInt-keyorder.MaxHeld) + keyorder.MaxHeld
+	}
+	rows := s.c.openRange(sp, o)
+	rows.sorted.Sorter, rows.sorted.left = sp.sorter, cmp.Or(most, math.MaxInt)
+	return s.scan(rows)
 }
 
 // span returns the span of the keys between from and to.
-func (s *KeyValueStore[K, V]) span(from, to opt.V[K]) (span, error) {
+func (s *KeyValueStore[K, V]) span(from, to opt.V[K], o Order) (span, error) {
 	first, last, err := encodeBounds(s.keys, from, to)
 	if err != nil {
 		return span{}, err
 	}
-	o, err := s.order().Between(first, last)
-	return keySpan(o, s.keys.Suffix, first, last), err
+	keys, err := s.order().Between(first, last)
+	sp := keySpan(keys, s.keys.Suffix, first, last)
+	sp.sorter = s.order().Sorter(first, last, o == Backward)
+	return sp, err
 }
 
 // Prefix scans the keys whose encodings begin with prefix, in order of their encodings. See Range.
@@ -87,7 +97,7 @@ type Scan[K, V any] struct {
 // Next moves to the next entry. It returns false at the end or after an error, which Err returns; the
 // scan has then freed its resources.
 func (sc *Scan[K, V]) Next() bool {
-	if !sc.rows.next() {
+	if !sc.rows.nextByKey() {
 		return false
 	}
 	var err error

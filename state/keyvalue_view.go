@@ -42,10 +42,10 @@ func (v View[K, V]) All(o Order) *Scan[K, V] { return v.Range(opt.None[K](), opt
 // Range is [KeyValueStore.Range] over what is committed: all of one commit, and nothing of the next.
 func (v View[K, V]) Range(from, to opt.V[K], o Order) *Scan[K, V] {
 	s := v.s
-	return s.scan(s.c.openView(o, func(marks) (span, error) { return s.span(from, to) }))
+	return s.scan(s.c.openView(o, func(marks) (span, error) { return s.span(from, to, o) }))
 }
 
-// Resume continues a forward All at a key. Unlike Range, it works with every encoding.
+// Resume scans forward from a key, or from the start, to continue an earlier Resume. Unlike Range, it works with every encoding.
 func (v View[K, V]) Resume(at opt.V[K]) *Scan[K, V] {
 	s := v.s
 	return s.scan(s.c.openView(Forward, func(marks) (span, error) {

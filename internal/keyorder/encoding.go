@@ -25,10 +25,11 @@ type Encoding struct {
 	// Suffix is the length of a window behind the key.
 	Suffix int
 
-	name      string
-	unordered bool
-	tuple     bool   // a MessagePack array of fields
-	floor     []byte // not nil: bounds from here on are in order, as with decimal digits behind zeros
+	name        string
+	unordered   bool
+	interleaved bool   // one key may continue another, so the rows of their windows may mix
+	tuple       bool   // a MessagePack array of fields
+	floor       []byte // not nil: bounds from here on are in order, as with decimal digits behind zeros
 }
 
 // Of examines the serde of that name for keys of type t. Numbers, times and strings are judged by what encode makes of
@@ -41,12 +42,26 @@ func Of(name string, t reflect.Type, suffix int, encode func(key any) ([]byte, e
 	}
 	key := reflect.New(t).Elem()
 	inner := innermost(key)
+	e = e.examine(key, inner, encode)
+	e.interleaved = suffix > 0 && inner.Type() != t && !e.unordered && e.Order == Bytes && !selfDelimiting(name, inner)
+	return e
+}
+
+// selfDelimiting reports whether no encoded key is the beginning of another.
+func selfDelimiting(name string, key reflect.Value) bool {
+	return key.CanInt() || key.CanUint() || key.Kind() == reflect.Array || strings.Contains(name, tupleName)
+}
+
+const tupleName = "msgpack-key("
+
+// examine returns e with the order of key, whose inner key is the program's.
+func (e Encoding) examine(key, inner reflect.Value, encode func(any) ([]byte, error)) Encoding {
 	if negatives, others := samplesOf(inner.Type()); others != nil {
 		return e.judge(encodeAll(key, inner, negatives, encode), encodeAll(key, inner, others, encode))
 	}
-	_, layout, tuple := strings.Cut(name, "msgpack-key(")
-	if internal(inner.Type()) || !tuple && !unorderedName.MatchString(name) || tuple && unsignedLayout.MatchString(layout) {
-		return Encoding{name: name, Suffix: suffix}
+	_, layout, tuple := strings.Cut(e.name, tupleName)
+	if internal(inner.Type()) || !tuple && !unorderedName.MatchString(e.name) || tuple && unsignedLayout.MatchString(layout) {
+		return Encoding{name: e.name, Suffix: e.Suffix}
 	}
 	e.tuple = tuple
 	return e
@@ -144,6 +159,7 @@ func (e Encoding) Timed() Encoding {
 	if e.Order == Float {
 		e.Order, e.unordered = Bytes, true
 	}
+	e.interleaved = false // such a store ends each key with a separator
 	return e
 }
 

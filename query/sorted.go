@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package query
+
+import (
+	"cmp"
+
+	"github.com/millrace/millrace/internal/keyorder"
+	"github.com/millrace/millrace/state"
+)
+
+// sortedRows are rows with windowed keys, by key and then window. Stores and other instances send them in the order of their bytes.
+type sortedRows struct {
+	state.RawRows
+	sorter *keyorder.Sorter
+	held   []heldRow // by slot
+	place  []byte
+	slot   int
+	err    error
+}
+
+type heldRow struct {
+	value     []byte
+	timestamp int64
+}
+
+func (r *sortedRows) Next() bool {
+	for r.sorter.NeedsRow() {
+		if !r.RawRows.Next() {
+			r.sorter.End()
+			break
+		}
+		slot := r.sorter.Add(r.RawRows.Place())
+		if slot == len(r.held) {
+			r.held = append(r.held, heldRow{value: []byte{}}) // an empty value is not a null
+		}
+		r.held[slot] = heldRow{append(r.held[slot].value[:0], r.RawRows.Value()...), r.RawRows.Timestamp()}
+	}
+	if r.Err() != nil {
+		return false
+	}
+	r.place, r.slot, r.err = r.sorter.Take()
+	return r.place != nil
+}
+
+func (r *sortedRows) Place() []byte    { return r.place }
+func (r *sortedRows) Value() []byte    { return r.held[r.slot].value }
+func (r *sortedRows) Timestamp() int64 { return r.held[r.slot].timestamp }
+func (r *sortedRows) Err() error       { return cmp.Or(r.RawRows.Err(), unordered(r.err)) }
