@@ -30,7 +30,7 @@ func Expire(life time.Duration) Option {
 
 // NoExpiry keeps rows until they are deleted. A window ends without a deletion, so a store that has no retention and is
 // filled from windows needs either this option or [Expire]: a [Store] of a table of windows, the aggregation of its groups,
-// and any table whose keys are windows.
+// and any table or global table whose keys are windows.
 func NoExpiry() Option {
 	return optionFunc(func(o *tableOptions) { o.forever = true })
 }
@@ -62,7 +62,7 @@ func expiry[K, V, A any](in flow.Stream[K, V], rows *plan.Store, life opt.V[time
 	rows.Rules.RetentionMs = ms
 	rows.Drains = true // no record that is read again would send a lost deletion
 	deletions := flow.Then(in, "expire", alarms.Name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[A]]) flow.Next[K, V] {
-		e := &expiring[K, A]{life: ms, keys: verbatim.Guarded(keys), rows: env.Store(rows.Name).(*state.KeyValueStore[K, A])}
+		e := &expiring[K, A]{life: ms, keys: verbatim.Guarded(keys), rows: plan.Unwrapped(env.Store(rows.Name)).(*state.KeyValueStore[K, A])}
 		e.timers = openKeyTimers(env.Store(alarms.Name), e.rows.WarmerOf(nil, nil))
 		if tells { // else the next commit finds each deletion in the store
 			e.rows.ExpectChurn()

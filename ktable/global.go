@@ -4,7 +4,6 @@ package ktable
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
@@ -41,26 +40,47 @@ func Global[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]) 
 }
 
 // A GlobalOption is an option of [GlobalWith].
-type GlobalOption struct{ allowRetention bool }
+type GlobalOption interface{ applyGlobal(*globalOptions) }
+
+type globalOptions struct {
+	tableOptions
+	allowRetention bool
+}
+
+type allowRetention struct{}
+
+func (allowRetention) applyGlobal(o *globalOptions) { o.allowRetention = true }
 
 // AllowRetention accepts a topic whose retention deletes records: for rows that are written again before that, or
-// that may be lost. An instance keeps the rows that it has read, and one with an empty store has only those that are
-// still in the topic. If Millrace creates the topic, it is not compacted.
-func AllowRetention() GlobalOption { return GlobalOption{allowRetention: true} }
+// that may be lost. Without [Expire] an instance keeps the rows that it has read, and one with an empty store has only those
+// that are still in the topic. If Millrace creates the topic, it is not compacted.
+func AllowRetention() GlobalOption { return allowRetention{} }
 
-// GlobalWith is Global with options: [AllowRetention].
+// GlobalWith is Global with options: [AllowRetention], [Expire], [NoExpiry]. A table whose keys are windows needs one of the
+// last two. Rows expire by the highest time in all partitions of the topic, whatever the time of a stream that joins them.
 func GlobalWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...GlobalOption) *GlobalTable[K, V] {
+	var o globalOptions
+	for _, option := range options {
+		option.applyGlobal(&o)
+	}
+	what := fmt.Sprintf("store %q", name)
+	o.refuse(t, "a global table", "Versioned", "DeleteIf", "Emit", "Retention", "PartitionedBy", "Values", "Store")
+	if isWindow[K]() {
+		o.requireExpiry(t, what+" (ktable.GlobalWith takes options)")
+	}
 	flow.CheckTopic(t, in)
 	if len(serde.EncodingOf(serde.Stored(in.ValueSerde()))) > 1 {
 		t.Graph().Fail(plan.Site(), "store %q: a global table has no upgrades: its rows come from topic %q, which does not mark their versions", name, in.Name())
 	}
 	rows := rowSource(t, in)
 	rows.Node.Global = true
-	rows.Node.Table = !rows.Node.Keyless && !slices.Contains(options, AllowRetention())
-	keys := flow.KeySerde(rows, fmt.Sprintf("store %q", name))
+	rows.Node.Table = !rows.Node.Keyless && !o.allowRetention
+	keys := flow.KeySerde(rows, what)
 	values := serde.Kept(in.ValueSerde(), t.Graph().Schemas, false)
 	def := keyValue(t, name, keys, values)
 	def.Open = func(base state.Base, o state.Options) state.Store { return openGlobal(name, keys, values, base, o) }
+	expiry[K, opt.V[V], V](rows, def, o.life, true)
+	expires, life := o.life.OK, o.life.Value.Milliseconds()
 	flow.Then(rows, "global-table", name, func(env plan.Env, n *plan.Node, _ flow.Next[K, opt.V[V]]) flow.Next[K, opt.V[V]] {
 		store := env.Store(name).(*globalStore[K, V]).KeyValueStore
 		return func(r processor.Record[K, opt.V[V]]) error {
@@ -68,7 +88,19 @@ func GlobalWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, 
 				env.Drop(n, "null key")
 				return nil
 			}
-			return put(store, r.Key, r.Value, r.Timestamp)
+			if !expires {
+				return put(store, r.Key, r.Value, r.Timestamp)
+			}
+			c, err := store.Cell(r.Key)
+			if err != nil {
+				return err
+			}
+			timestamp := later(r.Timestamp, c.OK, c.Timestamp)
+			if timestamp <= env.StreamTime()-life { // it has expired already
+				r.Value = opt.None[V]()
+			}
+			set(store, c, r.Value, timestamp)
+			return nil
 		}
 	}, def)
 	return &GlobalTable[K, V]{name: name, keys: keys, own: def}

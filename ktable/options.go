@@ -16,7 +16,10 @@ import (
 )
 
 // An Option is an option of an operator that makes a table with a store.
-type Option interface{ applyTable(*tableOptions) }
+type Option interface {
+	GlobalOption
+	applyTable(*tableOptions)
+}
 
 type tableOptions struct {
 	emit    window.EmitMode
@@ -33,7 +36,8 @@ type tableOptions struct {
 
 type optionFunc func(*tableOptions)
 
-func (f optionFunc) applyTable(o *tableOptions) { f(o) }
+func (f optionFunc) applyTable(o *tableOptions)   { f(o) }
+func (f optionFunc) applyGlobal(o *globalOptions) { f(&o.tableOptions) }
 
 // Emit says when the table sends its changes on. The default is OnUpdate.
 func Emit(mode window.EmitMode) Option {
@@ -130,7 +134,7 @@ func retention(t *processor.Topology, o tableOptions, least int64, what string) 
 func (o tableOptions) refuse(t *processor.Topology, where string, names ...string) {
 	set := map[string]bool{
 		"Versioned": o.history.OK, "Expire": o.life.OK, "DeleteIf": o.empty != nil, "Emit": o.emit != window.OnUpdate, "Retention": o.retain != 0,
-		"PartitionedBy": o.partitioner != "",
+		"PartitionedBy": o.partitioner != "", "Values": o.values != nil, "Store": o.store != "",
 	}
 	for _, name := range names {
 		if set[name] {

@@ -135,6 +135,9 @@ func (g *global) run(ctx context.Context) {
 		trimStores(g.stores)
 		g.addPartitions()
 		err := g.updateForJoins(ctx)
+		if err == nil {
+			err = g.punctuate()
+		}
 		if err == nil && time.Since(g.notedAt) >= g.app.cfg.BaseLagTime {
 			err = g.note()
 		}
@@ -278,6 +281,20 @@ func (g *global) apply(recs []plan.Raw) error {
 	if err := g.task.Process(g.sub.Name, recs); err != nil {
 		return err
 	}
+	return g.commit()
+}
+
+// punctuate runs what is due by the wall clock: an expiry looks for rows without a timer.
+func (g *global) punctuate() error {
+	ran, err := g.task.Punctuate(time.Now().UnixMilli())
+	if err != nil || !ran {
+		return err
+	}
+	g.unnoted = true
+	return g.commit()
+}
+
+func (g *global) commit() error {
 	sealed, err := g.task.Seal()
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ package runtime_test
 import (
 	"context"
 	"errors"
+	"maps"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/runtime/link/linktest"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -46,6 +48,39 @@ func TestAGlobalTableNeedsATopicThatKeepsItsRows(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTheRowsOfAGlobalTableExpireAlsoIfTheyAreOlderThanTheOption(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, disk := globalCluster(), newDisk("")
+		start := func(options ...ktable.GlobalOption) *runtime.App {
+			return app(t, c, defined(t, func(top *processor.Topology) {
+				kstream.From(top, plain("in")).LeftJoinGlobal(ktable.GlobalWith(top, "rows", plain("g"), options...),
+					func(k, _ string) string { return k }, func(_ string, row opt.V[string]) string { return "=" + row.Value }).To(plain("out"))
+			}), func(cfg *runtime.Config) { cfg.Stores = disk })
+		}
+		expect := func(want map[string]string) {
+			t.Helper()
+			runOut()
+			if got := ask(t, c, "k1", "k2", "k3"); !maps.Equal(got, want) {
+				t.Errorf("got %v, want %v", got, want)
+			}
+		}
+		restart := func(a *runtime.App) *runtime.App {
+			if err := closeApp(a); err != nil {
+				t.Fatal(err)
+			}
+			return start(ktable.Expire(time.Second))
+		}
+		a := start()
+		expect(map[string]string{"k1": "=v1", "k2": "=v2", "k3": "=v3"})
+		a = restart(a)
+		c.Append("g", link.AnyPartition, plan.Raw{Key: []byte("k2"), Value: []byte("new"), Timestamp: 1500})
+		expect(map[string]string{"k1": "=", "k2": "=new", "k3": "="})
+		restart(a)
+		c.Append("g", link.AnyPartition, plan.Raw{Key: []byte("k3"), Value: []byte("new"), Timestamp: 2500})
+		expect(map[string]string{"k1": "=", "k2": "=", "k3": "=new"})
+	})
 }
 
 func TestAGlobalTableReadsThePartitionsThatItsTopicGains(t *testing.T) {

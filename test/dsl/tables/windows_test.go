@@ -179,3 +179,58 @@ func TestSuppressedWindowsAreJoinedByForeignKey(t *testing.T) {
 		t.Errorf("got %v, want the first window", got)
 	}
 }
+
+func TestAGlobalTableOfWindowsNeedsAnExpiry(t *testing.T) {
+	for name, tt := range map[string]struct {
+		options []ktable.GlobalOption
+		want    string
+	}{
+		"no option":   {nil, "ktable.Expire"},
+		"a retention": {[]ktable.GlobalOption{ktable.AllowRetention()}, "ktable.Expire"},
+		"an expiry":   {[]ktable.GlobalOption{ktable.AllowRetention(), ktable.Expire(time.Hour)}, ""},
+		"no expiry":   {[]ktable.GlobalOption{ktable.NoExpiry()}, ""},
+		"versions":    {[]ktable.GlobalOption{ktable.NoExpiry(), ktable.Versioned(time.Hour)}, "ktable.Versioned is not for a global table"},
+	} {
+		top := processor.NewTopology("app")
+		ktable.GlobalWith(top, "g", topic.Windowed[string, string]("g", ms(10)), tt.options...)
+		windowsOf(top, "l", window.Tumbling(ms(10)))
+		if err := top.Graph().Check(); (err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(err), tt.want) {
+			t.Errorf("%s: got %v, want an error with %q", name, err, tt.want)
+		}
+	}
+}
+
+func TestTheWindowsOfAGlobalTableExpire(t *testing.T) {
+	top, windows := processor.NewTopology("app"), topic.Windowed[string, string]("g", ms(10))
+	g := ktable.GlobalWith(top, "g", windows, ktable.Expire(ms(100)))
+	at := func(start int64) window.Key[string] {
+		return window.Key[string]{Key: "k", Start: start, End: start + 10}
+	}
+	starts, out := topic.Of[string, int64]("in"), topic.Of[string, string]("out")
+	kstream.From(top, starts).LeftJoinGlobal(g, func(_ string, start int64) window.Key[string] { return at(start) },
+		func(_ int64, row text) string { return row.Value }).To(out)
+	d := testdriver.New(t, top)
+	put := func(start int64, value string, timestamp int64) {
+		d.Pipe(windows, processor.Record[window.Key[string], string]{Key: at(start), Value: value, Timestamp: timestamp})
+	}
+	expect := func(when string, want ...string) {
+		t.Helper()
+		var got []string
+		for i := range want {
+			d.Pipe(starts, processor.Record[string, int64]{Key: "k", Value: 10 * int64(i)})
+			got = append(got, d.ReadAll(out)[0].Value)
+		}
+		same(t, when, want, got)
+	}
+	put(0, "a", 5)
+	put(10, "b", 19)
+	put(10, "c", 10)
+	put(20, "d", 104)
+	expect("within their life", "a", "c", "d")
+	put(30, "e", 118)
+	expect("after the life of the first", "", "c", "d", "e")
+	put(0, "late", 6)
+	expect("after an update that has expired", "", "c")
+	put(30, "f", 119)
+	expect("after the life of the second", "", "", "d", "f")
+}
