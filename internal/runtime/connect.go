@@ -93,8 +93,7 @@ func (a *App) setUpTopics(ctx context.Context) error {
 	a.keys.plan(a.plan)
 	a.topics.Store(known)
 	a.layout = was
-	a.publishLayout(ctx)
-	return nil
+	return a.publishLayout(ctx, len(a.fields) > 0)
 }
 
 // keepPlacings has windowed keys go on to the partitions that have their rows, where the plan would move them.

@@ -34,7 +34,6 @@ func inUse(dir string, err error) error {
 //	<app>.instance    the instance id, which makes a restart the same group member
 //	<app>.starts      how many starts have ended early, one after the other
 //	<cluster id>/<app>/<task>/   the stores of a task
-//	<cluster id>/<app>/fields.json   see localFields
 //
 // The lock makes the instance id unique. Without a folder there is neither.
 type dataDir struct {

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/runtime/link"
 )
 
-// layoutTimeout bounds how long a start waits for the topic of the layout, which no task needs.
+// layoutTimeout bounds how long a start waits for the topic of the layout, unless it must record fields there.
 const layoutTimeout = 5 * time.Second
 
 // checkRescale fails if a rescale is not finished, producers have not followed it, or stored types have lost fields. It
@@ -54,28 +54,37 @@ func (a *App) checkRescale(ctx context.Context) (map[string]link.Topic, *layout.
 }
 
 // publishLayout describes the application in the cluster, unless it is described so already. An application without internal topics
-// leaves nothing there.
-func (a *App) publishLayout(ctx context.Context) {
+// leaves nothing there. A failure is logged, unless the layout is required.
+func (a *App) publishLayout(ctx context.Context, required bool) error {
 	was, known := a.layout, a.topics.Load()
 	now := layout.Of(a.plan, known)
 	if now.Fields = a.fields; was != nil {
 		now.Past = was.Past
 	}
 	if !a.cfg.Rescalable || a.layoutUnread != nil || was == nil && len(now.Internals) == 0 || was != nil && now.Equal(was) {
-		return
+		return nil
 	}
 	a.layout = now
+	topic := plan.LayoutTopic(a.plan.App)
+	write := func(ctx context.Context) error {
+		if err := layout.Create(ctx, a.cluster, topic, a.cfg.Replication); err != nil {
+			return err
+		}
+		return layout.Save(ctx, a.cluster, topic, now)
+	}
+	if required {
+		if err := write(ctx); err != nil {
+			return fmt.Errorf("the fields of the stored types cannot be recorded, so a later version could lose one unnoticed: create topic %s "+
+				"with one partition and cleanup.policy=compact, and grant Read and Write on it: %w", topic, err)
+		}
+		return nil
+	}
 	brief, cancel := a.throttle.withTimeout(ctx, layoutTimeout)
 	defer cancel()
-	topic := plan.LayoutTopic(a.plan.App)
-	err := layout.Create(brief, a.cluster, topic, a.cfg.Replication)
-	if err == nil {
-		err = layout.Save(brief, a.cluster, topic, now)
+	if err := write(brief); err != nil && ctx.Err() == nil {
+		a.log.Warn("the application's layout was not written: \"millrace app rescale\" needs it", "topic", topic, "err", err)
 	}
-	if err != nil && ctx.Err() == nil {
-		a.log.Warn("the application's layout was not written: \"millrace app rescale\" needs it, and so does the check of stored fields at a start without this data directory",
-			"topic", topic, "err", errors.Join(err, a.saveLocalFields(ctx)))
-	}
+	return nil
 }
 
 // backlogsOf returns the backlogs among the inputs of a task, each with its topic.

@@ -24,10 +24,6 @@ import (
 // layout says of them. An encoding stays in the layout for as long as its changelog exists: a version of the program that
 // has another one, or lacks the store, may never write a row.
 func (a *App) checkFields(ctx context.Context, was *layout.Layout, topics map[string]link.Topic) error {
-	stores := a.plan.StoreFields()
-	if a.layoutUnread != nil && len(stores) > 0 {
-		return fmt.Errorf("the fields of the stored types cannot be checked: read topic %s: %w", plan.LayoutTopic(a.plan.App), a.layoutUnread)
-	}
 	a.fields = map[string][]plan.EncodingDescription{}
 	if was != nil {
 		for topic, encodings := range was.Fields {
@@ -35,11 +31,9 @@ func (a *App) checkFields(ctx context.Context, was *layout.Layout, topics map[st
 				a.fields[topic] = encodings
 			}
 		}
-	} else if err := a.loadLocalFields(topics); err != nil {
-		return err
 	}
 	var errs []error
-	for _, s := range stores {
+	for _, s := range a.plan.StoreFields() {
 		earlier := slices.Clone(a.fields[s.Changelog])
 		switch lost := plan.CompareFields(earlier, s.Encodings, s.Keys).Lost; {
 		case len(lost) > 0 && a.cfg.OnStoreChange == RebuildStore:
@@ -53,7 +47,11 @@ func (a *App) checkFields(ctx context.Context, was *layout.Layout, topics map[st
 		})
 		a.fields[s.Changelog] = append(earlier, s.Encodings...)
 	}
-	return errors.Join(append(errs, a.checkWaitingFields(ctx, topics))...)
+	errs = append(errs, a.checkWaitingFields(ctx, topics))
+	if a.layoutUnread != nil && len(a.fields) > 0 {
+		return fmt.Errorf("the fields of the stored types cannot be checked: read topic %s: %w", plan.LayoutTopic(a.plan.App), a.layoutUnread)
+	}
+	return errors.Join(errs...)
 }
 
 // checkWaitingFields rejects a change of the types in a repartition topic while it has unread records.

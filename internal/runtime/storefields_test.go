@@ -14,7 +14,6 @@ import (
 	"github.com/millrace/millrace/internal/runtime/link/linktest"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 )
 
 // carrying sends values of type V through a repartition topic.
@@ -44,40 +43,23 @@ func (c withoutLayout) CreateTopics(ctx context.Context, topics []link.NewTopic)
 	return c.Cluster.CreateTopics(ctx, topics)
 }
 
-// inDirectory gives an application a data directory.
-type inDirectory struct {
-	state.Backend
-	dir string
-}
-
-func (b inDirectory) Dir() string { return b.dir }
-
 func TestAFieldIsNotDroppedFromUnreadRecordsOfARepartitionTopic(t *testing.T) {
 	const lost = "field Cents of msgpack(runtime_test.order) is dropped"
 	old, now := orderVersions(t)
 	for name, tt := range map[string]struct {
-		unread, noLayout bool
-		onChange         runtime.OnStoreChange
-		stop             string
-		results          int
+		unread   bool
+		onChange runtime.OnStoreChange
+		stop     string
+		results  int
 	}{
-		"drained":                  {results: 1},
-		"unread":                   {unread: true, stop: lost},
-		"unread, without a layout": {unread: true, noLayout: true, stop: lost},
-		"given up":                 {unread: true, onChange: runtime.RebuildStore, results: 2},
+		"drained":  {results: 1},
+		"unread":   {unread: true, stop: lost},
+		"given up": {unread: true, onChange: runtime.RebuildStore, results: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, dir := cluster(1), t.TempDir()
-				with := func(cfg *runtime.Config) {
-					cfg.Rescalable, cfg.OnStoreChange = true, tt.onChange
-					if tt.noLayout {
-						cfg.Stores, cfg.Connect = inDirectory{state.Memory(), dir}, func(cfg link.Config) (link.Cluster, error) {
-							k, err := c.Connect(cfg)
-							return withoutLayout{k}, err
-						}
-					}
-				}
+				c := cluster(1)
+				with := func(cfg *runtime.Config) { cfg.Rescalable, cfg.OnStoreChange = true, tt.onChange }
 				c.Append("in", 0, plan.Raw{Key: []byte("k"), Value: []byte("v")})
 				runAndClose(t, c, app(t, c, old, with))
 				if tt.unread {
@@ -87,6 +69,54 @@ func TestAFieldIsNotDroppedFromUnreadRecordsOfARepartitionTopic(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFieldsNeedALayoutThatCanBeWritten(t *testing.T) {
+	fields, _ := orderVersions(t)
+	for name, tt := range map[string]struct {
+		plan    *plan.Plan
+		created bool
+		stop    string
+	}{
+		"fields":                     {plan: fields, stop: "create topic " + plan.LayoutTopic("app")},
+		"fields, topic made by hand": {plan: fields, created: true},
+		"no fields":                  {plan: carrying[string](t)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := cluster(1)
+				if tt.created {
+					c.Create(plan.LayoutTopic("app"), 1, map[string]string{"cleanup.policy": "compact"})
+				}
+				fill(c, 1)
+				wantOutcome(t, c, app(t, c, tt.plan, func(cfg *runtime.Config) {
+					cfg.Rescalable, cfg.Connect = true, func(cfg link.Config) (link.Cluster, error) {
+						k, err := c.Connect(cfg)
+						return withoutLayout{k}, err
+					}
+				}), tt.stop, 1)
+				if tt.created && len(c.Records(link.Partition{Topic: plan.LayoutTopic("app")})) != 1 {
+					t.Error("the layout was not written")
+				}
+			})
+		})
+	}
+}
+
+func TestFieldsNeedALayoutThatCanBeRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old, now := orderVersions(t)
+		c, with := cluster(1), func(cfg *runtime.Config) { cfg.Rescalable = true }
+		fill(c, 1)
+		runAndClose(t, c, app(t, c, old, with))
+		c.Fault(func(_ string, p link.Partition) error {
+			if p.Topic == plan.LayoutTopic("app") {
+				return errors.New("not authorized")
+			}
+			return nil
+		})
+		wantOutcome(t, c, app(t, c, now, with), "the fields of the stored types cannot be checked", 1)
+	})
 }
 
 func runAndClose(t *testing.T, c *linktest.Cluster, a *runtime.App) {

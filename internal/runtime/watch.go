@@ -92,8 +92,7 @@ func (w *watcher) look(ctx context.Context) error {
 	now.Limits = topics.LimitsOf(ctx, a.cluster, a.plan, a.cfg.Policies, a.log)
 	w.tell(known, now)
 	a.adopt(ctx, now)
-	a.publishLayout(ctx)
-	return nil
+	return a.publishLayout(ctx, false) // the start has recorded the fields
 }
 
 // count notes which topics are not there. The error is that one is gone which is read by

@@ -4,6 +4,7 @@ package layout
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/json"
@@ -24,15 +25,19 @@ const maxDocument = 256 << 20
 
 // Create makes such a topic unless it exists, and waits until it is known.
 func Create(ctx context.Context, c link.Cluster, name string, replication int16) error {
-	err := topics.Create(ctx, c, []link.NewTopic{topics.NewInternal(plan.Internal{Name: name, Changelog: true}, 1, replication)})
-	for err == nil {
-		var found map[string]link.Topic
-		if found, err = c.Topics(ctx, name); err != nil || len(found) > 0 {
-			break
+	failed := topics.Create(ctx, c, []link.NewTopic{topics.NewInternal(plan.Internal{Name: name, Changelog: true}, 1, replication)})
+	for {
+		found, err := c.Topics(ctx, name)
+		if len(found) > 0 { // also for a user who may not create it
+			return nil
 		}
-		err = link.Pause(ctx, 20*time.Millisecond)
+		if err := cmp.Or(failed, err); err != nil {
+			return err
+		}
+		if err := link.Pause(ctx, 20*time.Millisecond); err != nil {
+			return err
+		}
 	}
-	return err
 }
 
 // Save appends a value to a topic.
