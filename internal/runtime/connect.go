@@ -86,6 +86,9 @@ func (a *App) setUpTopics(ctx context.Context) error {
 	a.tellLeftovers(all, s.Matches)
 	known := topics.NewSet(a.plan, s, nil)
 	known.Limits = topics.LimitsOf(ctx, a.cluster, a.plan, a.cfg.Policies, a.log)
+	if err := topics.Fatal(known.Limits.HiddenOutputs()); err != nil && !a.cfg.WriteExpiredResults {
+		return err
+	}
 	known.AddBacklogs(a.plan.App, all)
 	if err := a.keepPlacings(ctx, known); err != nil {
 		return err

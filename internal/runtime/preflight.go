@@ -23,5 +23,9 @@ func Preflight(ctx context.Context, p *plan.Plan, cfg Config) ([]Finding, error)
 		return nil, err
 	}
 	defer c.Close()
-	return topics.Preflight(ctx, c, p, cfg.Policies)
+	findings, err := topics.Preflight(ctx, c, p, cfg.Policies)
+	if err != nil || cfg.WriteExpiredResults {
+		return findings, err
+	}
+	return append(findings, topics.LimitsOf(ctx, c, p, cfg.Policies, cfg.Log).HiddenOutputs()...), nil
 }

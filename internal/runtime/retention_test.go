@@ -135,8 +135,9 @@ func (unalterable) SetTopicConfigs(context.Context, string, map[string]string) e
 // restricted is a cluster that creates topics on demand, with a retention of an hour, for a user who may lack permissions.
 type restricted struct {
 	link.Cluster
-	all             *linktest.Cluster
-	describe, alter bool
+	all    *linktest.Cluster
+	hidden string // the topic whose configs the user may not describe
+	alter  bool
 }
 
 func (r restricted) into(cfg *runtime.Config) {
@@ -157,10 +158,11 @@ func (r restricted) Outputs(ctx context.Context, names ...string) (map[string]li
 }
 
 func (r restricted) TopicConfigs(ctx context.Context, topics, keys []string) (map[string]map[string]string, error) {
-	if !r.describe {
-		topics = nil
+	found, err := r.Cluster.TopicConfigs(ctx, topics, keys)
+	if _, ok := found[r.hidden]; ok {
+		found[r.hidden] = nil
 	}
-	return r.Cluster.TopicConfigs(ctx, topics, keys)
+	return found, err
 }
 
 func (r restricted) SetTopicConfigs(ctx context.Context, topic string, configs map[string]string) error {
@@ -171,16 +173,14 @@ func (r restricted) SetTopicConfigs(ctx context.Context, topic string, configs m
 }
 
 func TestAnExpiredResultStopsWhereTheRetentionIsNotKnownAtTheStart(t *testing.T) {
-	const day = 24 * time.Hour
 	for name, tt := range map[string]struct {
-		chosen, describe bool
-		age              time.Duration
-		stop             string
+		hidden string
+		age    time.Duration
+		stop   string
 	}{
-		"chosen, expired": {true, true, 2 * time.Hour, `topic "out" keeps records for 1h0m0s`},
-		"chosen, recent":  {true, true, 30 * time.Minute, ""},
-		"hidden, expired": {false, false, 8 * day, "Grant DescribeConfigs"},
-		"hidden, recent":  {false, false, 6 * day, ""},
+		"expired":         {"", 2 * time.Hour, `topic "out" keeps records for 1h0m0s`},
+		"recent":          {"", 30 * time.Minute, ""},
+		"hidden, expired": {"out", 2 * time.Hour, "grant DescribeConfigs"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -188,12 +188,43 @@ func TestAnExpiredResultStopsWhereTheRetentionIsNotKnownAtTheStart(t *testing.T)
 				c.Delete("out")
 				c.Append("in", 0, plan.Raw{Key: []byte("k"), Value: []byte("v"), Timestamp: time.Now().Add(-tt.age).UnixMilli()})
 				wantOutcome(t, c, app(t, c, defined(t, func(top *processor.Topology) {
-					if s := kstream.From(top, plain("in")).Repartition("r"); tt.chosen {
-						s.ToChosen(func(processor.Record[string, string]) string { return "out" })
+					kstream.From(top, plain("in")).Repartition("r").ToChosen(func(processor.Record[string, string]) string { return "out" })
+				}), restricted{all: c, hidden: tt.hidden}.into), tt.stop, 1)
+			})
+		})
+	}
+}
+
+func TestATopicWhoseRetentionIsHiddenIsRejectedAtTheStart(t *testing.T) {
+	const cure = "grant DescribeConfigs"
+	for name, tt := range map[string]struct {
+		hidden  string
+		allowed bool // retentions may delete results and global rows
+		stop    string
+	}{
+		"output":                {"out", false, cure},
+		"output, allowed":       {"out", true, ""},
+		"global table":          {"g", false, cure},
+		"global table, allowed": {"g", true, ""},
+		"changelog":             {"app-n-changelog", true, cure},
+		"repartition topic":     {"app-r-repartition", true, cure},
+		"input":                 {"in", false, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := cluster(1)
+				c.Create("g", 1, nil)
+				fill(c, 1)
+				p := defined(t, func(top *processor.Topology) {
+					if tt.allowed {
+						ktable.GlobalWith(top, "rows", plain("g"), ktable.AllowRetention())
 					} else {
-						s.To(plain("out"))
+						ktable.Global(top, "rows", plain("g"))
 					}
-				}), restricted{all: c, describe: tt.describe}.into), tt.stop, 1)
+					kstream.From(top, plain("in")).Repartition("r").ToTable("n").To(plain("out"))
+				})
+				expired := func(cfg *runtime.Config) { cfg.WriteExpiredResults = tt.allowed }
+				wantOutcome(t, c, app(t, c, p, restricted{all: c, hidden: tt.hidden}.into, expired), tt.stop, 1)
 			})
 		})
 	}
@@ -203,9 +234,9 @@ func TestTheTopicOfATableIsCreatedOnDemandOnlyIfItCanBeCompacted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, p := cluster(1), defined(t, func(top *processor.Topology) { kstream.From(top, plain("in")).ToTable("n").To(plain("rows")) })
 		for range 2 { // a restart does not get past it
-			wantOutcome(t, c, app(t, c, p, restricted{all: c, describe: true}.into), "grant AlterConfigs", 0)
+			wantOutcome(t, c, app(t, c, p, restricted{all: c}.into), "grant AlterConfigs", 0)
 		}
-		wantOutcome(t, c, app(t, c, p, restricted{all: c, describe: true, alter: true}.into), "", 0)
+		wantOutcome(t, c, app(t, c, p, restricted{all: c, alter: true}.into), "", 0)
 		if _, configs := c.Topic("rows"); configs["cleanup.policy"] != "compact" {
 			t.Errorf("the topic has %v", configs)
 		}

@@ -39,13 +39,15 @@ func leastRights(app, in, out string) rights {
 	}
 	const literal, prefixed = kadm.ACLPatternLiteral, kadm.ACLPatternPrefixed
 	return rights{
-		"READ input":      allow(kadm.OpRead, literal).Topics(in),
-		"WRITE output":    allow(kadm.OpWrite, literal).Topics(out),
-		"READ group":      allow(kadm.OpRead, literal).Groups(app),
-		"CREATE internal": allow(kadm.OpCreate, prefixed).Topics(app + "-"),
-		"READ internal":   allow(kadm.OpRead, prefixed).Topics(app + "-"),
-		"WRITE internal":  allow(kadm.OpWrite, prefixed).Topics(app + "-"),
-		"WRITE id":        allow(kadm.OpWrite, prefixed).TransactionalIDs(app + "/"),
+		"READ input":                allow(kadm.OpRead, literal).Topics(in),
+		"WRITE output":              allow(kadm.OpWrite, literal).Topics(out),
+		"READ group":                allow(kadm.OpRead, literal).Groups(app),
+		"CREATE internal":           allow(kadm.OpCreate, prefixed).Topics(app + "-"),
+		"READ internal":             allow(kadm.OpRead, prefixed).Topics(app + "-"),
+		"WRITE internal":            allow(kadm.OpWrite, prefixed).Topics(app + "-"),
+		"DESCRIBE_CONFIGS internal": allow(kadm.OpDescribeConfigs, prefixed).Topics(app + "-"),
+		"DESCRIBE_CONFIGS output":   allow(kadm.OpDescribeConfigs, literal).Topics(out),
+		"WRITE id":                  allow(kadm.OpWrite, prefixed).TransactionalIDs(app + "/"),
 	}
 }
 

@@ -193,7 +193,8 @@ func (k *Kafka) TopicConfigs(ctx context.Context, topics, keys []string) (map[st
 		err := kerr.ErrorForCode(r.ErrorCode)
 		switch {
 		case errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.ClusterAuthorizationFailed):
-			continue // DescribeConfigs is a right of its own, which applications need not have
+			found[r.ResourceName] = nil
+			continue
 		case errors.Is(err, kerr.UnknownTopicOrPartition):
 			continue // it is new, or gone
 		case err != nil:
@@ -207,6 +208,12 @@ func (k *Kafka) TopicConfigs(ctx context.Context, topics, keys []string) (map[st
 		}
 	}
 	return found, nil
+}
+
+// Hidden reports whether a result of TopicConfigs lacks a topic's configs because the client may not see them.
+func Hidden(found map[string]map[string]string, topic string) bool {
+	configs, ok := found[topic]
+	return ok && configs == nil
 }
 
 // SetTopicConfigs implements [Cluster].

@@ -51,7 +51,8 @@ type Cluster interface {
 	TopicConfig(ctx context.Context, topic, key string) (string, error)
 	// SetTopicConfigs changes some of a topic's configs, all or none.
 	SetTopicConfigs(ctx context.Context, topic string, configs map[string]string) error
-	// TopicConfigs gives some configs of many topics, by topic and key, as TopicConfig does.
+	// TopicConfigs gives some configs of many topics, by topic and key. A topic that does not exist has no entry, and one
+	// whose configs the client may not see has a nil entry: see [Hidden].
 	TopicConfigs(ctx context.Context, topics, keys []string) (map[string]map[string]string, error)
 	// Committed gives the group's committed offsets; those without are left out.
 	Committed(ctx context.Context, parts []Partition) (map[Partition]Position, error)

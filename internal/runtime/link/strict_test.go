@@ -124,4 +124,7 @@ func TestTopicsAreCreatedWhereAClusterIsStrict(t *testing.T) {
 	if v, err := k.TopicConfig(t.Context(), "a", "cleanup.policy"); v != "" || err != nil {
 		t.Errorf("a config that may not be seen: %q, %v; want none", v, err)
 	}
+	if found, err := k.TopicConfigs(t.Context(), []string{"a"}, []string{"cleanup.policy"}); !link.Hidden(found, "a") || err != nil {
+		t.Errorf("configs that may not be seen: %v, %v; want them hidden", found, err)
+	}
 }

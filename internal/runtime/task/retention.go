@@ -16,8 +16,8 @@ var ErrExpiredResult = errors.New("a result is older than the retention of its t
 
 // A Retention is how long after its timestamp a topic keeps a record.
 type Retention struct {
-	Ms      int64
-	Assumed bool // the topic's configs could not be read
+	Ms     int64
+	Hidden bool // the user may not see the topic's configs; Ms is 0
 }
 
 // Unlimited is the Ms of a topic that does not delete records by their timestamps.
@@ -57,10 +57,10 @@ func (t *Task) output(outputs SinkOutputs, to Way) plan.Output {
 }
 
 func (r Retention) expired(topic string, timestamp int64) error {
-	keeps, cure := "keeps", "Give the topic a longer retention.ms, or -1, or message.timestamp.type=LogAppendTime"
-	if r.Assumed {
-		keeps, cure = "has configs that the user may not see, so it is taken to keep", "Grant DescribeConfigs on the topic"
+	cause := fmt.Sprintf("keeps records for %s. Give the topic a longer retention.ms, or -1, or message.timestamp.type=LogAppendTime", time.Duration(r.Ms)*time.Millisecond)
+	if r.Hidden {
+		cause = "has a retention that the user may not see: grant DescribeConfigs on it"
 	}
-	return fmt.Errorf("%w: its time is %s, and topic %q %s records for %s. %s; --write-expired-results (Config.WriteExpiredResults) writes it as it is",
-		ErrExpiredResult, time.UnixMilli(timestamp).UTC().Format(time.RFC3339), topic, keeps, time.Duration(r.Ms)*time.Millisecond, cure)
+	return fmt.Errorf("%w: its time is %s, and topic %q %s; --write-expired-results (Config.WriteExpiredResults) writes it as it is",
+		ErrExpiredResult, time.UnixMilli(timestamp).UTC().Format(time.RFC3339), topic, cause)
 }

@@ -25,6 +25,19 @@ type Limits struct {
 	Bytes map[string]int
 	// Ages has the age at which a topic deletes a record by its timestamp.
 	Ages map[string]task.Retention
+
+	hidden []string // topics whose configs the user may not see
+}
+
+// HiddenOutputs returns a fatal finding for each output topic whose retention the user may not see.
+func (l Limits) HiddenOutputs() []Finding {
+	var s Survey
+	for _, name := range l.hidden {
+		if _, internal := l.Ages[name]; !internal {
+			s.addHidden(name, "it; or, if old results may be deleted at once, say --write-expired-results (Config.WriteExpiredResults)")
+		}
+	}
+	return s.Findings
 }
 
 // LimitsOf returns the limits of the topics that a plan writes by name.
@@ -55,9 +68,16 @@ func LimitsOf(ctx context.Context, c link.Cluster, p *plan.Plan, policies plan.P
 }
 
 func describeLimits(ctx context.Context, c link.Cluster, names []string) (Limits, error) {
-	limits := Limits{map[string]int{}, map[string]task.Retention{}}
+	limits := Limits{Bytes: map[string]int{}, Ages: map[string]task.Retention{}}
 	configs, err := c.TopicConfigs(ctx, names, []string{maxMessageBytes, cleanupPolicy, retentionMs, timestampType, fromArrival})
-	for name, config := range configs {
+	for _, name := range names {
+		config := configs[name]
+		if link.Hidden(configs, name) {
+			limits.hidden = append(limits.hidden, name)
+		}
+		if config == nil {
+			continue
+		}
 		if n, err := strconv.ParseInt(config[maxMessageBytes], 10, 32); err == nil {
 			limits.Bytes[name] = int(n)
 		}

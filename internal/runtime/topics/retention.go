@@ -44,21 +44,32 @@ func retentionLimit(configs map[string]string, name string) (limit int64, delete
 	return limit, err == nil && limit >= 0 && (policy == "" || strings.Contains(policy, "delete"))
 }
 
-// RetentionOf returns the retention of an output topic that [Limits] lacks. Brokers that create topics on demand create it
-// first. Where the user may not see its configs, it is taken to have Kafka's default.
+// RetentionOf returns the retention of an output topic that [Limits] lacks. Brokers that create topics on demand create it first.
 func RetentionOf(ctx context.Context, c link.Cluster, name string, log *slog.Logger) (task.Retention, error) {
-	err := awaitCreation(ctx, c, []string{name}, log)
-	if _, missing := errors.AsType[*Error](err); missing || errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return task.Retention{Ms: task.Unlimited}, nil // the write fails, and reports why
+	for {
+		err := awaitCreation(ctx, c, []string{name}, log)
+		if _, missing := errors.AsType[*Error](err); missing || errors.Is(err, kerr.TopicAuthorizationFailed) {
+			return task.Retention{Ms: task.Unlimited}, nil // the write fails, and reports why
+		}
+		if err != nil {
+			return task.Retention{}, err
+		}
+		limits, err := describeLimits(ctx, c, []string{name})
+		if known, ok := limits.Ages[name]; ok || err != nil {
+			return known, err
+		}
+		if len(limits.hidden) > 0 {
+			return task.Retention{Hidden: true}, nil
+		}
+		if err := link.Pause(ctx, absentPause); err != nil { // not all brokers know the topic yet
+			return task.Retention{}, err
+		}
 	}
-	if err != nil {
-		return task.Retention{}, err
-	}
-	limits, err := describeLimits(ctx, c, []string{name})
-	if known, ok := limits.Ages[name]; ok || err != nil {
-		return known, err
-	}
-	return task.Retention{Ms: defaultRetention.Milliseconds(), Assumed: true}, nil
+}
+
+// addHidden adds the finding that the retention of a topic cannot be checked. cure begins with the topics that need the permission.
+func (s *Survey) addHidden(topic, cure string) {
+	s.add(true, topic, "could lose records to its retention unnoticed, since the user may not DESCRIBE_CONFIGS it: grant DescribeConfigs on %s", cure)
 }
 
 // checkGlobals finds global tables whose topics delete rows. Such a topic is the only durable copy of its table.
@@ -74,7 +85,9 @@ func (s *Survey) checkGlobals(ctx context.Context, c link.Cluster, p *plan.Plan)
 		return err
 	}
 	for _, name := range names {
-		if limit := retention(configs[name]); limit != "" {
+		if link.Hidden(configs, name) {
+			s.addHidden(name, "it; or use ktable.GlobalWith and ktable.AllowRetention if rows may expire")
+		} else if limit := retention(configs[name]); limit != "" {
 			s.add(true, name, "is that of a global table and has %s, so an instance with an empty store would miss the rows that were deleted: "+
 				"compact it (millrace configs alter topic %s --set %s=compact), or use ktable.GlobalWith and ktable.AllowRetention if rows may expire", limit, name, cleanupPolicy)
 		}

@@ -166,6 +166,9 @@ func (s *Survey) checkInternals(ctx context.Context, c link.Cluster, internals [
 	if err != nil {
 		return err
 	}
+	if i := slices.IndexFunc(there, func(name string) bool { return link.Hidden(configs, name) }); i >= 0 {
+		s.addHidden(there[i], "all topics that begin with the application's name and a dash")
+	}
 	for _, in := range internals {
 		t, ok := s.Found[in.Name]
 		switch n := s.Counts[in.Name]; {
@@ -295,9 +298,12 @@ func (s *Survey) checkPolicy(in plan.Internal, configs map[string]string) {
 }
 
 // fatal joins the findings that keep the application from starting.
-func (s *Survey) fatal() error {
+func (s *Survey) fatal() error { return Fatal(s.Findings) }
+
+// Fatal joins the fatal ones of some findings.
+func Fatal(findings []Finding) error {
 	var errs []error
-	for _, f := range s.Findings {
+	for _, f := range findings {
 		if f.Fatal {
 			errs = append(errs, errors.New(f.String()))
 		}
