@@ -20,6 +20,13 @@ func TestMurmur2IsKafkas(t *testing.T) {
 	}
 }
 
+func TestMurmur2DropsTheSignOfItsHash(t *testing.T) {
+	const want = (1<<31 - 973932308) % 1000
+	if got := Murmur2.Partition([]byte("21"), 1000); got != want {
+		t.Errorf(`Murmur2.Partition("21", 1000) = %d, want %d`, got, want)
+	}
+}
+
 func TestAKeyFitsTheSchemesThatPutItThere(t *testing.T) {
 	// Of "123456789", CRC-32 is 0xcbf43926 and FNV-1a is 0xbb86b11c, which Sarama takes for a negative number.
 	const partitions = 1000
@@ -39,11 +46,12 @@ func TestTheMostKeysWinAVoteAndThenTheOldest(t *testing.T) {
 		samples []Sample
 		want    Set
 	}{
-		"no keys":                 {nil, KeyOnly},
-		"a key that fits nothing": {[]Sample{{0, 1}}, KeyOnly},
-		"keys that fit two":       {[]Sample{{m | c, 1}, {KeyOnly, 2}}, m | c},
-		"a stray key comes first": {[]Sample{{c, 1}, {m, 2}, {m | f, 3}}, m},
-		"a tie":                   {[]Sample{{m, 2}, {c, 1}}, c},
+		"no keys":                      {nil, KeyOnly},
+		"a key that fits nothing":      {[]Sample{{0, 1}}, KeyOnly},
+		"keys that fit two":            {[]Sample{{m | c, 1}, {KeyOnly, 2}}, m | c},
+		"a stray key comes first":      {[]Sample{{c, 1}, {m, 2}, {m | f, 3}}, m},
+		"a stray Java key comes first": {[]Sample{{m, 1}, {c, 2}, {c, 3}}, c},
+		"a tie":                        {[]Sample{{m, 2}, {c, 1}}, c},
 	} {
 		if got := KeyOnly.Vote(tt.samples); got != tt.want {
 			t.Errorf("%s: %q wins, want %q", name, got, tt.want)
