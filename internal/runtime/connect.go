@@ -90,6 +90,9 @@ func (a *App) setUpTopics(ctx context.Context) error {
 	a.tellLeftovers(all, s.Matches)
 	known := topics.NewSet(a.plan, s, nil)
 	known.Limits = topics.LimitsOf(ctx, a.cluster, a.plan, a.cfg.Policies, a.log)
+	if err := topics.Fatal(known.Limits.HiddenOutputs()); err != nil && !a.cfg.WriteExpiredResults {
+		return err
+	}
 	known.AddBacklogs(a.plan.App, all)
 	if err := a.keepPlacings(ctx, known); err != nil {
 		return err
@@ -97,8 +100,7 @@ func (a *App) setUpTopics(ctx context.Context) error {
 	a.keys.plan(a.plan)
 	a.topics.Store(known)
 	a.layout = was
-	a.publishLayout(ctx)
-	return nil
+	return a.publishLayout(ctx, len(a.fields) > 0)
 }
 
 // keepPlacings has windowed keys go on to the partitions that have their rows, where the plan would move them.

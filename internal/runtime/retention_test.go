@@ -5,6 +5,7 @@ package runtime_test
 import (
 	"context"
 	"errors"
+	"maps"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/runtime/link/linktest"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -46,6 +48,39 @@ func TestAGlobalTableNeedsATopicThatKeepsItsRows(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTheRowsOfAGlobalTableExpireAlsoIfTheyAreOlderThanTheOption(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, disk := globalCluster(), newDisk("")
+		start := func(options ...ktable.GlobalOption) *runtime.App {
+			return app(t, c, defined(t, func(top *processor.Topology) {
+				kstream.From(top, plain("in")).LeftJoinGlobal(ktable.GlobalWith(top, "rows", plain("g"), options...),
+					func(k, _ string) string { return k }, func(_ string, row opt.V[string]) string { return "=" + row.Value }).To(plain("out"))
+			}), func(cfg *runtime.Config) { cfg.Stores = disk })
+		}
+		expect := func(want map[string]string) {
+			t.Helper()
+			runOut()
+			if got := ask(t, c, "k1", "k2", "k3"); !maps.Equal(got, want) {
+				t.Errorf("got %v, want %v", got, want)
+			}
+		}
+		restart := func(a *runtime.App) *runtime.App {
+			if err := closeApp(a); err != nil {
+				t.Fatal(err)
+			}
+			return start(ktable.Expire(time.Second))
+		}
+		a := start()
+		expect(map[string]string{"k1": "=v1", "k2": "=v2", "k3": "=v3"})
+		a = restart(a)
+		c.Append("g", link.AnyPartition, plan.Raw{Key: []byte("k2"), Value: []byte("new"), Timestamp: 1500})
+		expect(map[string]string{"k1": "=", "k2": "=new", "k3": "="})
+		restart(a)
+		c.Append("g", link.AnyPartition, plan.Raw{Key: []byte("k3"), Value: []byte("new"), Timestamp: 2500})
+		expect(map[string]string{"k1": "=", "k2": "=", "k3": "=new"})
+	})
 }
 
 func TestAGlobalTableReadsThePartitionsThatItsTopicGains(t *testing.T) {
@@ -100,8 +135,9 @@ func (unalterable) SetTopicConfigs(context.Context, string, map[string]string) e
 // restricted is a cluster that creates topics on demand, with a retention of an hour, for a user who may lack permissions.
 type restricted struct {
 	link.Cluster
-	all             *linktest.Cluster
-	describe, alter bool
+	all    *linktest.Cluster
+	hidden string // the topic whose configs the user may not describe
+	alter  bool
 }
 
 func (r restricted) into(cfg *runtime.Config) {
@@ -122,10 +158,11 @@ func (r restricted) Outputs(ctx context.Context, names ...string) (map[string]li
 }
 
 func (r restricted) TopicConfigs(ctx context.Context, topics, keys []string) (map[string]map[string]string, error) {
-	if !r.describe {
-		topics = nil
+	found, err := r.Cluster.TopicConfigs(ctx, topics, keys)
+	if _, ok := found[r.hidden]; ok {
+		found[r.hidden] = nil
 	}
-	return r.Cluster.TopicConfigs(ctx, topics, keys)
+	return found, err
 }
 
 func (r restricted) SetTopicConfigs(ctx context.Context, topic string, configs map[string]string) error {
@@ -136,16 +173,14 @@ func (r restricted) SetTopicConfigs(ctx context.Context, topic string, configs m
 }
 
 func TestAnExpiredResultStopsWhereTheRetentionIsNotKnownAtTheStart(t *testing.T) {
-	const day = 24 * time.Hour
 	for name, tt := range map[string]struct {
-		chosen, describe bool
-		age              time.Duration
-		stop             string
+		hidden string
+		age    time.Duration
+		stop   string
 	}{
-		"chosen, expired": {true, true, 2 * time.Hour, `topic "out" keeps records for 1h0m0s`},
-		"chosen, recent":  {true, true, 30 * time.Minute, ""},
-		"hidden, expired": {false, false, 8 * day, "Grant DescribeConfigs"},
-		"hidden, recent":  {false, false, 6 * day, ""},
+		"expired":         {"", 2 * time.Hour, `topic "out" keeps records for 1h0m0s`},
+		"recent":          {"", 30 * time.Minute, ""},
+		"hidden, expired": {"out", 2 * time.Hour, "grant DescribeConfigs"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -153,12 +188,43 @@ func TestAnExpiredResultStopsWhereTheRetentionIsNotKnownAtTheStart(t *testing.T)
 				c.Delete("out")
 				c.Append("in", 0, plan.Raw{Key: []byte("k"), Value: []byte("v"), Timestamp: time.Now().Add(-tt.age).UnixMilli()})
 				wantOutcome(t, c, app(t, c, defined(t, func(top *processor.Topology) {
-					if s := kstream.From(top, plain("in")).Repartition("r"); tt.chosen {
-						s.ToChosen(func(processor.Record[string, string]) string { return "out" })
+					kstream.From(top, plain("in")).Repartition("r").ToChosen(func(processor.Record[string, string]) string { return "out" })
+				}), restricted{all: c, hidden: tt.hidden}.into), tt.stop, 1)
+			})
+		})
+	}
+}
+
+func TestATopicWhoseRetentionIsHiddenIsRejectedAtTheStart(t *testing.T) {
+	const cure = "grant DescribeConfigs"
+	for name, tt := range map[string]struct {
+		hidden  string
+		allowed bool // retentions may delete results and global rows
+		stop    string
+	}{
+		"output":                {"out", false, cure},
+		"output, allowed":       {"out", true, ""},
+		"global table":          {"g", false, cure},
+		"global table, allowed": {"g", true, ""},
+		"changelog":             {"app-n-changelog", true, cure},
+		"repartition topic":     {"app-r-repartition", true, cure},
+		"input":                 {"in", false, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := cluster(1)
+				c.Create("g", 1, nil)
+				fill(c, 1)
+				p := defined(t, func(top *processor.Topology) {
+					if tt.allowed {
+						ktable.GlobalWith(top, "rows", plain("g"), ktable.AllowRetention())
 					} else {
-						s.To(plain("out"))
+						ktable.Global(top, "rows", plain("g"))
 					}
-				}), restricted{all: c, describe: tt.describe}.into), tt.stop, 1)
+					kstream.From(top, plain("in")).Repartition("r").ToTable("n").To(plain("out"))
+				})
+				expired := func(cfg *runtime.Config) { cfg.WriteExpiredResults = tt.allowed }
+				wantOutcome(t, c, app(t, c, p, restricted{all: c, hidden: tt.hidden}.into, expired), tt.stop, 1)
 			})
 		})
 	}
@@ -168,9 +234,9 @@ func TestTheTopicOfATableIsCreatedOnDemandOnlyIfItCanBeCompacted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, p := cluster(1), defined(t, func(top *processor.Topology) { kstream.From(top, plain("in")).ToTable("n").To(plain("rows")) })
 		for range 2 { // a restart does not get past it
-			wantOutcome(t, c, app(t, c, p, restricted{all: c, describe: true}.into), "grant AlterConfigs", 0)
+			wantOutcome(t, c, app(t, c, p, restricted{all: c}.into), "grant AlterConfigs", 0)
 		}
-		wantOutcome(t, c, app(t, c, p, restricted{all: c, describe: true, alter: true}.into), "", 0)
+		wantOutcome(t, c, app(t, c, p, restricted{all: c, alter: true}.into), "", 0)
 		if _, configs := c.Topic("rows"); configs["cleanup.policy"] != "compact" {
 			t.Errorf("the topic has %v", configs)
 		}
