@@ -52,7 +52,9 @@ func (c *Cursor) Append(dst []byte, offset int64) []byte {
 // ReadCursor reads what [Cursor.Append] has written. It returns false, and a new cursor, for anything else.
 func ReadCursor(b []byte, offset int64) (Cursor, bool) {
 	in := reader{rest: b}
-	c := Cursor{Last: in.key(0), Count: int64(in.uvarint())}
+	var c Cursor
+	in.key(&c.Last, 0)
+	c.Count = int64(in.uvarint())
 	for len(in.rest) > 0 {
 		c.Next = append(c.Next, offset+int64(in.uvarint()))
 	}

@@ -26,6 +26,7 @@ type queue struct {
 	count int
 	last  Key // of the record that was read last, processed or not
 
+	tail   struct{ offset, seen, timestamp int64 } // of the last record: each is encoded as its distance from the one before
 	chunks []chunk
 	read   int // bytes of the first chunk: up to the contents of the first record
 }
@@ -45,8 +46,9 @@ func (q *queue) push(s *store, r *plan.Raw, stamp *Stamp, seen int64) error {
 		return err
 	}
 	tail := &q.chunks[len(q.chunks)-1]
-	b := binary.AppendUvarint(tail.bytes, uint64(r.Offset))
-	b = binary.AppendVarint(binary.AppendVarint(b, seen), r.Timestamp)
+	b := binary.AppendVarint(tail.bytes, r.Offset-q.tail.offset)
+	b = binary.AppendVarint(binary.AppendVarint(b, seen-q.tail.seen), r.Timestamp-q.tail.timestamp)
+	q.tail.offset, q.tail.seen, q.tail.timestamp = r.Offset, seen, r.Timestamp
 	b = appendBytes(appendBytes(appendKey(b, &stamp.Key, r.Timestamp), r.Key), r.Value)
 	b = binary.AppendUvarint(b, uint64(len(r.Headers)))
 	for _, h := range r.Headers {
@@ -81,8 +83,10 @@ func (q *queue) reserve(s *store, size int) error {
 func (q *queue) readHead() {
 	bytes := q.chunks[0].bytes
 	in := reader{rest: bytes[q.read:]}
-	q.head.Offset, q.head.Seen, q.head.Timestamp = int64(in.uvarint()), in.varint(), in.varint()
-	q.head.Key = in.key(q.head.Timestamp)
+	q.head.Offset += in.varint()
+	q.head.Seen += in.varint()
+	q.head.Timestamp += in.varint()
+	in.key(&q.head.Key, q.head.Timestamp)
 	q.read = len(bytes) - len(in.rest)
 }
 

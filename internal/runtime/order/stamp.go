@@ -31,15 +31,16 @@ func (s *Stamp) Append(dst []byte, timestamp int64) []byte {
 }
 
 // Unstamp takes the header off a record. One without it has the lowest key, and so is taken in the order of arrival.
-func Unstamp(r *plan.Raw) Stamp {
+func Unstamp(r *plan.Raw) (s Stamp) {
 	if n := len(r.Headers) - 1; n >= 0 && r.Headers[n].Key == Header {
 		in := reader{rest: r.Headers[n].Value}
-		writer, key := in.uvarint(), in.key(r.Timestamp)
-		if in.isSpent() && writer <= mostWriters {
+		writer := in.uvarint()
+		if in.key(&s.Key, r.Timestamp); in.isSpent() && writer <= mostWriters {
 			if r.Headers = r.Headers[:n:n]; n == 0 {
 				r.Headers = nil
 			}
-			return Stamp{int32(writer) - 1, key}
+			s.Writer = int32(writer) - 1
+			return s
 		}
 	}
 	return Stamp{NoWriter, MinKey}
@@ -63,6 +64,10 @@ type reader struct {
 func (r *reader) isSpent() bool { return !r.failed && len(r.rest) == 0 }
 
 func (r *reader) uvarint() uint64 {
+	if b := r.rest; len(b) > 0 && b[0] < 0x80 { // most are
+		r.rest = b[1:]
+		return uint64(b[0])
+	}
 	v, n := binary.Uvarint(r.rest)
 	if n <= 0 {
 		r.rest, r.failed = nil, true
@@ -77,8 +82,9 @@ func (r *reader) varint() int64 {
 	return int64(u>>1) ^ -int64(u&1)
 }
 
-func (r *reader) key(timestamp int64) Key {
-	return Key{r.varint() + timestamp, int32(r.uvarint()) - 1, int32(r.uvarint()), int64(r.uvarint()), bits.ReverseBytes64(r.uvarint())}
+func (r *reader) key(k *Key, timestamp int64) {
+	k.Time, k.Source, k.Partition = r.varint()+timestamp, int32(r.uvarint())-1, int32(r.uvarint())
+	k.Offset, k.Path = int64(r.uvarint()), bits.ReverseBytes64(r.uvarint())
 }
 
 // appendBytes appends the length plus 1 and the bytes, or 0 for a null.

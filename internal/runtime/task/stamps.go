@@ -21,13 +21,16 @@ type cause struct {
 
 // noteCause is called for each record in a task that reads or writes hops. It is called again for one that has waited for portions.
 func (t *Task) noteCause(in *input, r *plan.Raw) {
-	if h := in.hop; h != nil {
-		e := &h.run[in.done]
-		if t.current.Shift = e.Number - r.Offset; t.cause.key != e.Key {
-			t.cause = cause{key: e.Key}
+	switch c := &t.cause; {
+	case in.hop != nil:
+		e := &in.hop.run[in.done]
+		if t.current.Shift = e.Number - r.Offset; c.key != e.Key {
+			c.key, c.source, c.results = e.Key, nil, 0
 		}
-	} else if t.cause.source != in || t.cause.key.Offset != r.Offset {
-		t.cause = cause{key: t.keyOf(in, 0, r.Offset), source: in}
+	case c.source != in:
+		*c = cause{key: t.keyOf(in, 0, r.Offset), source: in}
+	case c.key.Offset != r.Offset:
+		c.key.Offset, c.results = r.Offset, 0
 	}
 }
 
