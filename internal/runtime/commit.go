@@ -39,7 +39,7 @@ func (c *commit) has(s *slot) bool {
 	return c != nil && slices.ContainsFunc(c.parts, func(p commitPart) bool { return p.slot == s })
 }
 
-// commitIfDue starts a commit when the interval is over or too much is open, or of the tasks that queries wait for.
+// commitIfDue starts a commit when the interval is over or too much is open, or of the tasks that queries or watermarks wait for.
 // idle says that there is nothing else to do.
 func (w *worker) commitIfDue(now time.Time, idle bool) {
 	w.commitCalling()
@@ -57,7 +57,7 @@ func (w *worker) commitIfDue(now time.Time, idle bool) {
 	}
 	if now.Sub(w.lastCommit) < w.app.cfg.CommitInterval && w.dirty < w.openBytes() && !w.shouldCommitEarly() && !early {
 		if len(demanded) > 0 {
-			if w.startCommit(demanded); w.inFlight != nil {
+			if w.startCommit(demanded); w.inFlight != nil && (len(w.demands) > 0 || w.isWatched(now)) {
 				w.app.demanded.Add(1)
 			}
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/runtime/link"
 )
 
-// demandedEvery is the least time between two commits of a task that queries bring on.
+// demandedEvery is the least time between two commits of a task that queries or watermarks bring on.
 const demandedEvery = 100 * time.Millisecond
 
 // A demand waits until a task has committed its inputs up to some offsets, and brings the commit on. It
@@ -82,12 +82,14 @@ func (a *App) Watch(tasks []assign.TaskID) {
 	}
 }
 
+func (w *worker) isWatched(now time.Time) bool { return now.UnixNano() < w.watched.Load() }
+
 // demanded ends the demands that are met. It returns the tasks that somebody waits for, and whose last commit was long
 // enough ago.
 func (w *worker) demanded(now time.Time) []*slot {
 	w.demandedAt = time.Time{}
-	watched := now.UnixNano() < w.watched.Load()
-	feeds := len(w.app.plan.Hops) > 0 && w.txn == nil // results are sent at once, so only the watermarks would be late
+	watched := w.isWatched(now)
+	feeds := len(w.app.plan.Hops) > 0 && w.txn == nil // without transactions, the interval is too long for watermarks
 	if !watched && !feeds && len(w.demands) == 0 {
 		return nil
 	}

@@ -99,7 +99,9 @@ func TestABacklogCrossesARepartitionTopicInTheOrderOfTime(t *testing.T) {
 		}, 1},
 		"calls":             {func(in texts) texts { return in.MapValuesAsync(16, call) }, 1},
 		"calls between two": {func(in texts) texts { return in.Repartition("one").FlatMapValues(twice).MapValuesAsync(16, call) }, 2},
-		"a diamond":         {func(in texts) texts { return in.Repartition("left").Merge(in.Repartition("far").Repartition("right")) }, 2},
+		"a diamond": {func(in texts) texts {
+			return in.Repartition("left", kstream.Partitions(2)).Merge(in.Repartition("far").Repartition("right"))
+		}, 2},
 		"a writer that filters all": {func(in texts) texts {
 			return in.Filter(func(key, _ string) bool { return key < "2" }).FlatMapValues(twice)
 		}, 1},
@@ -274,6 +276,21 @@ func TestOffsetsWithoutRecordsHoldNothingBack(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRecordsBehindALostEndOfTheRepartitionTopicAreNotTakenForProcessed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, got, p := cluster(1), new(arrivals), link.Partition{Topic: "app-by-repartition"}
+		oldBacklog(c, 1, 100, 1)
+		a := app(t, c, got.plan(t), func(cfg *runtime.Config) { cfg.PurgeInterval = time.Hour })
+		time.Sleep(5 * time.Second)
+		c.Truncate(p, 50)
+		time.Sleep(5 * time.Second)
+		oldBacklog(c, 1, 10, 1)
+		if time.Sleep(5 * time.Second); got.count() != 110 {
+			t.Errorf("%d records have arrived, want 110; error: %v", got.count(), a.Err())
+		}
+	})
 }
 
 func TestOnlyRecordsThatWaitCostRequestsForWatermarks(t *testing.T) {

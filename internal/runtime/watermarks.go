@@ -22,6 +22,8 @@ import (
 const (
 	// roundEvery is the time between two rounds, and slowRound that after stalledAfter without any change.
 	roundEvery, slowRound, stalledAfter = 50 * time.Millisecond, 250 * time.Millisecond, 2 * time.Second
+	// longestRound ends the wait for a topic that a pattern has matched, and that is deleted.
+	longestRound = 10 * time.Second
 	// startsEvery is how often the starts of the partitions are read. A task commits nothing for records that were deleted.
 	startsEvery = time.Second
 )
@@ -84,6 +86,8 @@ func (a *App) waitingSlots() (waiting []*slot) {
 // look runs a round, and gives its watermarks to tasks.
 func (m *watermarker) look(ctx context.Context, slots []*slot) error {
 	m.plan()
+	ctx, cancel := m.app.throttle.withTimeout(ctx, longestRound)
+	defer cancel()
 	if err := m.read(ctx); err != nil {
 		return err
 	}

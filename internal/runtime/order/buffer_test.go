@@ -72,7 +72,7 @@ func (r *reader) restart(space *order.Space) {
 	first, _ := r.Oldest()
 	r.next = min(r.next, first)
 	r.Close()
-	r.cursor, _ = order.ReadCursor(r.cursor.Append(nil, r.next), r.next)
+	r.cursor = order.ReadCursor(r.cursor.Append(nil, r.next), r.next)
 	r.Buffer = order.NewBuffer(space, &r.cursor)
 }
 

@@ -42,24 +42,36 @@ func (c *Cursor) writersAhead(offset int64) int {
 
 // Append appends the cursor as it is committed with an offset.
 func (c *Cursor) Append(dst []byte, offset int64) []byte {
-	dst = binary.AppendUvarint(appendKey(dst, &c.Last, 0), uint64(c.Count))
+	dst = binary.AppendUvarint(binary.AppendUvarint(appendKey(dst, &c.Last, 0), uint64(c.Count)), uint64(offset))
 	for _, next := range c.Next[:c.writersAhead(offset)] {
 		dst = binary.AppendUvarint(dst, uint64(max(next-offset, 0)))
 	}
 	return dst
 }
 
-// ReadCursor reads what [Cursor.Append] has written. It returns false, and a new cursor, for anything else.
-func ReadCursor(b []byte, offset int64) (Cursor, bool) {
+// ReadCursor reads what [Cursor.Append] has written, for a partition that is read from an offset on. It returns a new
+// cursor for anything else.
+func ReadCursor(b []byte, offset int64) Cursor {
 	in := reader{rest: b}
 	var c Cursor
 	in.key(&c.Last, 0)
 	c.Count = int64(in.uvarint())
+	committed := int64(in.uvarint())
 	for len(in.rest) > 0 {
-		c.Next = append(c.Next, offset+int64(in.uvarint()))
+		c.Next = append(c.Next, committed+int64(in.uvarint()))
 	}
-	if in.failed {
-		return NewCursor(offset), false
+	switch {
+	case in.failed:
+		return NewCursor(offset)
+	case offset < committed:
+		c.Cut(offset)
 	}
-	return c, true
+	return c
+}
+
+// Cut notes that the partition has lost its records from an offset on, so that others get their offsets.
+func (c *Cursor) Cut(offset int64) {
+	for i, next := range c.Next {
+		c.Next[i] = min(next, offset)
+	}
 }

@@ -19,8 +19,18 @@ func TestStampsAndCursorsKeepTheirFormat(t *testing.T) {
 	if got, want := hex.EncodeToString(stamp.Append(nil, 1000)), "040a0203ac028004"; got != want {
 		t.Errorf("stamp = %s, want %s", got, want)
 	}
-	if got, want := hex.EncodeToString(cursor.Append(nil, 10)), "da0f0203ac02800409000200c801"; got != want {
+	if got, want := hex.EncodeToString(cursor.Append(nil, 10)), "da0f0203ac028004090a000200c801"; got != want {
 		t.Errorf("cursor = %s, want %s", got, want)
+	}
+}
+
+func TestACursorHoldsWhereItsPartitionGoesOnElsewhere(t *testing.T) {
+	committed := (&order.Cursor{Next: []int64{0, 20}}).Append(nil, 10)
+	if c := order.ReadCursor(committed, 15); !c.Has(0, 19) || c.Has(0, 20) {
+		t.Errorf("behind deleted records it has %v, want what it had", c.Next)
+	}
+	if c := order.ReadCursor(committed, 5); c.Has(0, 5) {
+		t.Errorf("in a log that was cut it has %v, want none of the new records", c.Next)
 	}
 }
 
@@ -55,9 +65,9 @@ func FuzzUnstamp(f *testing.F) {
 func FuzzReadCursor(f *testing.F) {
 	f.Add((&order.Cursor{Last: aKey, Count: 9, Next: []int64{0, 12}}).Append(nil, 10))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		c, _ := order.ReadCursor(b, 0)
+		c := order.ReadCursor(b, 0)
 		written := c.Append(nil, 0)
-		if again, ok := order.ReadCursor(written, 0); !ok || !slices.Equal(again.Append(nil, 0), written) {
+		if again := order.ReadCursor(written, 0); !slices.Equal(again.Append(nil, 0), written) {
 			t.Errorf("%+v comes back as %+v", c, again)
 		}
 	})

@@ -41,13 +41,12 @@ const mostComing = 256
 
 // openHop gives an input a hop if the plan has one, or if an earlier version has processed records beyond the offset.
 func (t *Task) openHop(in *input, start Origin) {
-	if t.cfg.Space == nil || in.backlog {
+	out, ok := t.cfg.Out.(SinkOutputs)
+	if !ok || t.cfg.Space == nil || t.id.Partition >= out.Partitions(in.topic) { // other topics of the task may have more
 		return
 	}
-	m, _ := decodeTimes(start.Metadata)
-	cursor, _ := order.ReadCursor(m.cursor, in.next.Offset)
-	planned := t.cfg.Sub.Hop(in.topic)
-	if planned == nil && !cursor.IsAhead(in.next.Offset) {
+	cursor, planned := CursorOf(start), t.cfg.Sub.Hop(in.topic)
+	if planned == nil && !cursor.IsAhead(start.Offset) {
 		return
 	}
 	h := &hop{Buffer: order.NewBuffer(t.cfg.Space, &cursor), cursor: cursor, starved: true, promised: order.MinKey, passed: planned == nil}
@@ -77,6 +76,9 @@ func (t *Task) Observe(topic string, w order.Watermark, end int64) {
 func (t *Task) takeIn(in *input) error {
 	h := in.hop
 	if n := len(h.offered); n > 0 {
+		if first := h.offered[0].Offset; first < in.next.Offset {
+			h.cursor.Cut(first)
+		}
 		in.next = Position{h.offered[n-1].Offset + 1, h.offered[n-1].Epoch}
 		if err := h.Add(h.offered, in.seen, &h.cursor); err != nil {
 			return fmt.Errorf("task %s: %w", t.id, err)
@@ -151,8 +153,7 @@ func (in *input) cursorAt(offset int64) []byte {
 // CursorOf returns which records behind a committed offset are processed.
 func CursorOf(at Origin) order.Cursor {
 	m, _ := decodeTimes(at.Metadata)
-	cursor, _ := order.ReadCursor(m.cursor, at.Offset)
-	return cursor
+	return order.ReadCursor(m.cursor, at.Offset)
 }
 
 // Buffered returns the number of records that were read and wait for their turn.

@@ -80,7 +80,8 @@ func (s *site) results() (events []event) {
 	return events
 }
 
-// engineResults kills the first instance within the backlog, and then starts so many, one after the other.
+// engineResults kills the first instance within the backlog, and then starts so many, one after the other. Each
+// is paused for a while.
 func (s *scenario) engineResults(t *testing.T, instances int) []event {
 	t.Helper()
 	var names []string
@@ -102,6 +103,12 @@ func (s *scenario) engineResults(t *testing.T, instances int) []event {
 	for range instances {
 		site.start(slow())
 		time.Sleep(130 * time.Millisecond)
+	}
+	for _, app := range site.apps {
+		app.Pause()
+		time.Sleep(2 * time.Second)
+		app.Resume()
+		time.Sleep(70 * time.Millisecond)
 	}
 	return site.results()
 }
