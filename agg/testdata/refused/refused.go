@@ -63,6 +63,7 @@ func (own) AddOwned(a int64, _ order) int64    { return a }
 func (own) Own(a int64) int64                  { return a }
 func (own) Changes() (bool, func(int64) int64) { return false, nil }
 func (own) Check(string) error                 { return nil }
+func (own) IgnoresOrder() bool                 { return false }
 
 func (own) Exact(bool) func(int64, *exact.Sum, opt.V[order], opt.V[order]) int64 { return nil }
 
