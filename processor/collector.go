@@ -4,7 +4,6 @@ package processor
 
 import (
 	"strconv"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -145,7 +144,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		if w.Time >= 0 {
 			gauge(ch, c.watermark, w.Time, w.Topic)
 		}
-		ch <- prometheus.MustNewConstMetric(c.stalled, prometheus.GaugeValue, time.Since(w.Since).Seconds(), w.Topic, w.HeldBy.String())
+		ch <- prometheus.MustNewConstMetric(c.stalled, prometheus.GaugeValue, w.Stalled.Seconds(), w.Topic, w.HeldBy.String())
 	}
 	gauge(ch, c.tasks, running, "running")
 	gauge(ch, c.tasks, int64(len(p.Tasks))-running, "starting")

@@ -246,7 +246,7 @@ func TestAPausedInstanceHoldsTimeBackAndIsNamed(t *testing.T) {
 		oldBacklog(c, 4, 400, 1)
 		time.Sleep(time.Minute)
 		marks := apps[0].Progress().Watermarks
-		if len(marks) != 1 || got.count() > 0 || time.Since(marks[0].Since) < 50*time.Second || log.count("held_by=in-") == 0 {
+		if len(marks) != 1 || got.count() > 0 || marks[0].Stalled < 50*time.Second || log.count("held_by=in-") == 0 {
 			t.Fatalf("%d records have gone on; the watermarks are %+v", got.count(), marks)
 		}
 		if !slices.ContainsFunc(apps[1].Progress().Tasks, func(task runtime.TaskProgress) bool {

@@ -21,19 +21,23 @@ type WatermarkProgress struct {
 	// Time is the event time that all writers have reached which have input left, in ms since the Unix epoch. It is
 	// NoTime if one has not begun.
 	Time int64
-	// HeldBy is the input that is furthest behind, and Since when the watermark has moved last.
-	HeldBy link.Partition
-	Since  time.Time
+	// HeldBy is the input that is furthest behind, and Stalled how long the watermark has not moved.
+	HeldBy  link.Partition
+	Stalled time.Duration
 
+	since   time.Time
 	settled int64
 }
 
 // Watermarks returns those of the hops whose writers have input left, while tasks of this instance wait for any.
-func (a *App) Watermarks() []WatermarkProgress {
-	if list := a.watermarks.Load(); list != nil {
-		return slices.Clone(*list)
+func (a *App) Watermarks() (list []WatermarkProgress) {
+	if published := a.watermarks.Load(); published != nil {
+		for _, p := range *published {
+			p.Stalled = time.Since(p.since)
+			list = append(list, p)
+		}
 	}
-	return nil
+	return list
 }
 
 // publish shows the watermarks of a round, and logs one that stands still.
@@ -45,18 +49,18 @@ func (m *watermarker) publish(marks map[string]order.Watermark, now time.Time) {
 		if w.Bound.Settled() >= m.round.At-order.Linger {
 			continue
 		}
-		p := WatermarkProgress{Topic: h.Topic, Time: w.Bound.Unsettled().Time, HeldBy: w.HeldBy, Since: now, settled: w.Bound.Settled()}
+		p := WatermarkProgress{Topic: h.Topic, Time: w.Bound.Unsettled().Time, HeldBy: w.HeldBy, since: now, settled: w.Bound.Settled()}
 		if p.Time < 0 || p.Time > plan.LastTime {
 			p.Time = plan.NoTime
 		}
 		i := slices.IndexFunc(was, func(old WatermarkProgress) bool { return old.Topic == h.Topic })
 		if i >= 0 && was[i].settled == p.settled && was[i].HeldBy == p.HeldBy && m.round.Commits[p.HeldBy] == m.before[p.HeldBy] {
-			p.Since = was[i].Since
+			p.since = was[i].since
 		}
-		if list = append(list, p); now.Sub(p.Since) >= longStall && m.stalled.due(now, toldEvery) {
+		if list = append(list, p); now.Sub(p.since) >= longStall && m.stalled.due(now, toldEvery) {
 			m.app.log.Warn("records wait for their turn, because an input before their repartition topic does not advance: "+
 				"its task may be restoring, paused, slow or without an instance, or a transaction in it may be open",
-				"topic", p.Topic, "held_by", p.HeldBy.String(), "for", now.Sub(p.Since).Round(time.Second))
+				"topic", p.Topic, "held_by", p.HeldBy.String(), "for", now.Sub(p.since).Round(time.Second))
 		}
 	}
 	m.app.watermarks.Store(&list)

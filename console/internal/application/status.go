@@ -155,7 +155,7 @@ func StatusOf(app *processor.App) Status {
 		s.Standbys = append(s.Standbys, Standby{c.ID.Sub, c.ID.Partition, c.WarmUp, c.Lag()})
 	}
 	for _, w := range p.Watermarks {
-		mark := Watermark{Topic: w.Topic, HeldBy: w.HeldBy.String(), Since: w.Since.UnixMilli()}
+		mark := Watermark{Topic: w.Topic, HeldBy: w.HeldBy.String(), Since: s.Time - w.Stalled.Milliseconds()}
 		if w.Time != plan.NoTime {
 			mark.Time = &w.Time
 		}

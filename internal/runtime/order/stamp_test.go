@@ -35,9 +35,9 @@ func TestACursorHoldsWhereItsPartitionGoesOnElsewhere(t *testing.T) {
 }
 
 func TestResultsFollowTheirCauseDepthFirst(t *testing.T) {
-	first, next := order.Key{Offset: 1}, order.Key{Offset: 2}
+	readFirst, first, next := order.Key{Time: math.MinInt64}, order.Key{Offset: 1}, order.Key{Offset: 2}
 	keys := []order.Key{
-		order.MinKey, {Time: math.MinInt64}, first, first.Child(1), first.Child(1).Child(256), first.Child(1).Child(256).Child(1).Child(9),
+		order.MinKey, readFirst, first, first.Child(1), first.Child(1).Child(256), first.Child(1).Child(256).Child(1).Child(9),
 		first.Child(256), first.Child(1 << 20), first.Child(1 << 20).Child(1), next, order.MaxKey,
 	}
 	for i := range keys[1:] {

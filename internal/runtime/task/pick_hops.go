@@ -61,27 +61,31 @@ func (t *Task) pickAmongHops(now int64, most int) (*input, int, error) {
 func (t *Task) oldestHead() (oldest *input, seen int64, err error) {
 	seen = order.Always
 	for _, in := range t.live {
-		at, ok := in.seen, false
-		if in.hop != nil {
-			_, at = in.hop.Oldest()
-			ok = in.hop.Len() > 0
-		} else if in.head, ok, err = t.peekTime(in); err != nil {
+		at, err := t.seenOf(in)
+		if err != nil {
 			return nil, 0, err
 		}
-		if ok && at < seen {
+		if at < seen {
 			oldest, seen = in, at
 		}
 	}
 	return oldest, seen, nil
 }
 
-// peekTime is peek with the record's own time, also in an input that is read first.
-func (t *Task) peekTime(in *input) (int64, bool, error) {
-	at, ok, err := t.peek(in)
-	if in.order.First {
-		at = in.head
+// seenOf returns when the oldest of an input's next records was seen, [order.Always] if it has none.
+func (t *Task) seenOf(in *input) (int64, error) {
+	if in.hop != nil {
+		_, seen := in.hop.Oldest()
+		return seen, nil
 	}
-	return at, ok, err
+	at, ok, err := t.peek(in)
+	if !ok {
+		return order.Always, err
+	}
+	if !in.order.First { // else peek does not tell
+		in.head = at
+	}
+	return in.seen, nil
 }
 
 // headOf returns the key of an input's next record and when that was seen, or false if it has none that was seen by a time.

@@ -45,7 +45,7 @@ type input struct {
 	buf     []plan.Raw
 	done    int      // of buf, processed
 	decoded bool     // the first source has decoded buf[done]: headTime is its time
-	head    int64    // time of buf[done], if decoded
+	head    int64    // time of buf[done], if decoded; in a task with hops, once it is peeked at
 	time    int64    // partition time: the highest of the records taken, -1 if none
 	stamp   int64    // see [plan.PartitionTime]
 	stream  *int64   // the stream time that its records move: that of the task, unless it is read first

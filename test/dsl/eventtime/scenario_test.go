@@ -126,18 +126,18 @@ func (g *generator) stream(depth int) *step {
 		return g.source(streamOf)
 	}
 	in := g.stream(depth - 1)
-	switch choice := g.IntN(9); {
-	case choice == 0:
+	switch g.IntN(9) {
+	case 0:
 		return g.step(filter, in)
-	case choice == 1:
+	case 1:
 		return g.step(merge, in, g.stream(g.IntN(depth)))
-	case choice == 2:
+	case 2:
 		return g.step(joinTable, in, g.table(g.IntN(depth+1)))
-	case choice == 3:
+	case 3:
 		return g.step(leftJoinTable, in, g.table(g.IntN(depth+1)))
-	case choice == 4:
+	case 4:
 		return g.step(joinStream, in, g.stream(0))
-	case choice == 5:
+	case 5:
 		return g.step(updatesOf, g.step(reduce, in))
 	}
 	return g.step(rekey, in)
