@@ -8,8 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/cep"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime"
+	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
@@ -77,6 +79,33 @@ func TestAnOldBacklogStaysWithinTheDurationOfDropDuplicates(t *testing.T) {
 		}
 		if err := closeApp(a); err != nil || dropped != ids {
 			t.Errorf("%d duplicates are dropped, want %d; error: %v", dropped, ids, err)
+		}
+	})
+}
+
+// A pattern skips an event of the present millisecond whose position it has passed, and behind a hop offsets go back.
+func TestAPatternMeetsEveryEventOfAnOldBacklogThroughARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const events = 2000
+		c, always := cluster(4), func(string) bool { return true }
+		for i := range int64(events) {
+			c.Append("in", int32(i%4), plan.Raw{Key: fmt.Append(nil, i%4), Value: []byte("v"), Timestamp: i / 4 * 1000})
+		}
+		pairs := func() *plan.Plan {
+			return defined(t, func(top *processor.Topology) {
+				all := slowIn(kstream.From(top, plain("in")), "1", 10*time.Millisecond).GroupBy("by", func(_, _ string) string { return "all" })
+				cep.Detect(all, "pairs", cep.Begin("a", always).Next("b", always).Within(2*time.Second), func(cep.Match[string]) string { return "" }).To(plain("out"))
+			})
+		}
+		first := app(t, c, pairs())
+		time.Sleep(3 * time.Second) // of the bubble, as the next one
+		if err, n := closeApp(first), len(c.Records(link.Partition{Topic: "out"})); err != nil || n == 0 || n == events-1 {
+			t.Fatalf("%d matches before the restart; error: %v", n, err)
+		}
+		app(t, c, pairs())
+		time.Sleep(time.Minute)
+		if n := len(c.Records(link.Partition{Topic: "out"})); n != events-1 {
+			t.Errorf("%d matches, want %d", n, events-1)
 		}
 	})
 }

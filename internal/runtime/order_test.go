@@ -22,6 +22,7 @@ import (
 	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/link/linktest"
+	"github.com/millrace/millrace/internal/runtime/order"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 )
@@ -261,21 +262,18 @@ func TestAPausedInstanceHoldsTimeBackAndIsNamed(t *testing.T) {
 }
 
 func TestOffsetsWithoutRecordsHoldNothingBack(t *testing.T) {
-	for name, empty := range map[string]func(c *linktest.Cluster, p link.Partition){
-		"markers": func(c *linktest.Cluster, p link.Partition) { c.Skip(p, 3) },
-		"deleted": func(c *linktest.Cluster, p link.Partition) { c.Skip(p, 3); c.DeleteBefore(p, 3) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c, got := cluster(4), new(arrivals)
-				oldBacklog(c, 3, 30, 1)
-				empty(c, link.Partition{Topic: "in", Num: 3})
-				app(t, c, got.plan(t))
-				time.Sleep(5 * time.Second)
-				got.expectInOrder(t, 30)
-			})
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c, got := cluster(4), new(arrivals)
+		deleted, markers := link.Partition{Topic: "in", Num: 2}, link.Partition{Topic: "in", Num: 3}
+		c.Skip(deleted, 3)
+		c.DeleteBefore(deleted, 3)
+		app(t, c, got.plan(t))
+		time.Sleep(time.Second)
+		c.Skip(markers, 3)
+		oldBacklog(c, 2, 30, 1)
+		time.Sleep(5 * time.Second)
+		got.expectInOrder(t, 30)
+	})
 }
 
 func TestRecordsBehindALostEndOfTheRepartitionTopicAreNotTakenForProcessed(t *testing.T) {
@@ -343,6 +341,20 @@ func TestAVersionThatNeedsNoOrderTakesEachRecordOnceAndWithoutItsStamp(t *testin
 		got.expectInOrder(t, 2000)
 		if n := len(slices.Compact(got.times)); n != 2000 {
 			t.Errorf("%d different records, want 2000", n)
+		}
+	})
+}
+
+func TestUnreadRecordsLoseTheirStampsInAVersionThatNeedsNoOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, own := cluster(1), plan.Header{Key: "own", Value: []byte("header")}
+		c.Create("app-by-repartition", 1, map[string]string{"retention.ms": "-1"})
+		stamp := plan.Header{Key: order.Header, Value: new(order.Stamp).Append(nil, 0)}
+		c.Append("app-by-repartition", 0, plan.Raw{Key: []byte("k"), Value: []byte("v"), Headers: []plan.Header{own, stamp}})
+		app(t, c, defined(t, func(top *processor.Topology) { kstream.From(top, plain("in")).Repartition("by").To(plain("out")) }))
+		time.Sleep(time.Second)
+		if out := c.Records(link.Partition{Topic: "out"}); len(out) != 1 || len(out[0].Headers) != 1 || out[0].Headers[0].Key != own.Key {
+			t.Errorf("the results are %v, want one with its own header", out)
 		}
 	})
 }
