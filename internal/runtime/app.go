@@ -75,6 +75,8 @@ type App struct {
 	standbys   *standbys
 	registries registries
 
+	fingerprint int64 // of the stored fields: see checkLostLayout
+
 	// Set by the control goroutine before joined is closed.
 	cluster   link.Cluster
 	clusterID string
@@ -134,15 +136,16 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 		pressure: newPressure(),
 		memory:   mem,
 		slots:    map[assign.TaskID]*slot{}, owners: map[link.Partition]*slot{}, ended: map[assign.TaskID]chan struct{}{},
-		dormant:    map[assign.TaskID]int64{},
-		dropLog:    newDropLog(p),
-		times:      task.NewStepTimes(p, sinceNow()),
-		replays:    newReplays(),
-		began:      time.Now(),
-		wantsRound: make(chan struct{}, 1),
-		sharing:    sharing{allowed: mayShare(p, &cfg)},
-		reassigned: make(chan struct{}, 1),
-		starts:     starts{of: map[link.Partition]start{}, found: make(chan struct{})},
+		dormant:     map[assign.TaskID]int64{},
+		dropLog:     newDropLog(p),
+		fingerprint: fieldsFingerprint(p),
+		times:       task.NewStepTimes(p, sinceNow()),
+		replays:     newReplays(),
+		began:       time.Now(),
+		wantsRound:  make(chan struct{}, 1),
+		sharing:     sharing{allowed: mayShare(p, &cfg)},
+		reassigned:  make(chan struct{}, 1),
+		starts:      starts{of: map[link.Partition]start{}, found: make(chan struct{})},
 	}
 	var err error
 	if a.dir, err = openDataDir(cfg.Stores.Dir(), p.App); err != nil {

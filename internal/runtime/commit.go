@@ -107,6 +107,7 @@ func (w *worker) seal(c *commit, s *slot) error {
 	if err != nil {
 		return err
 	}
+	sealed.NoteFields(w.app.fingerprint)
 	kept := s.keep(w.app, sealed)
 	for _, l := range s.drainsLast(sealed.Layers) {
 		if err := w.awaitDrained(s, l); err != nil {

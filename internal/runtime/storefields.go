@@ -24,6 +24,11 @@ import (
 // layout says of them. An encoding stays in the layout for as long as its changelog exists: a version of the program that
 // has another one, or lacks the store, may never write a row.
 func (a *App) checkFields(ctx context.Context, was *layout.Layout, topics map[string]link.Topic) error {
+	if was == nil && a.layoutUnread == nil && a.cfg.Rescalable && a.cfg.OnStoreChange != RebuildStore {
+		if err := a.checkLostLayout(ctx, topics); err != nil {
+			return err
+		}
+	}
 	a.fields = map[string][]plan.EncodingDescription{}
 	if was != nil {
 		for topic, encodings := range was.Fields {

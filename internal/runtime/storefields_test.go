@@ -5,14 +5,17 @@ package runtime_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 
+	"github.com/millrace/millrace/internal/placement"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/link/linktest"
 	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -125,4 +128,86 @@ func runAndClose(t *testing.T, c *linktest.Cluster, a *runtime.App) {
 	if err := closeApp(a); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// keeping stores values of type V.
+func keeping[V any](t *testing.T) *plan.Plan {
+	return defined(t, func(top *processor.Topology) {
+		rows := kstream.From(top, plain("in")).MapValues(func(string) (v V) { return v }).GroupByKey().Reduce("rows", func(_, v V) V { return v })
+		kstream.FromTable(rows).MapValues(func(opt.V[V]) string { return "v" }).To(plain("out"))
+	})
+}
+
+// storeVersions returns three versions of a program. The second has added a field, and the third has renamed one.
+func storeVersions(t *testing.T) (first, grown, renamed *plan.Plan) {
+	{
+		type order struct{ Cents int64 }
+		first = keeping[order](t)
+	}
+	{
+		type order struct{ Cents, Items int64 }
+		grown = keeping[order](t)
+	}
+	type order struct{ Amount, Items int64 }
+	return first, grown, keeping[order](t)
+}
+
+func TestWithoutItsLayoutAnApplicationStartsOnlyWithTheSameFields(t *testing.T) {
+	const lost = "start that version once"
+	first, grown, renamed := storeVersions(t)
+	carried, carriedRenamed := orderVersions(t)
+	forget := func(c *linktest.Cluster) { c.Forget("app", link.Partitions("in", 2)...) }
+	reset := func(c *linktest.Cluster) { c.Delete("app-rows-changelog") }
+	type start struct {
+		plan     *plan.Plan
+		onChange runtime.OnStoreChange
+		stop     string
+	}
+	for name, tt := range map[string]struct {
+		before []*plan.Plan // each processes one record, in a partition of its own
+		also   func(*linktest.Cluster)
+		after  []start
+	}{
+		"unchanged":         {before: []*plan.Plan{first}, after: []start{{plan: first}}},
+		"renamed":           {before: []*plan.Plan{grown}, after: []start{{plan: renamed, stop: lost}, {plan: renamed, stop: lost}}},
+		"cured":             {before: []*plan.Plan{first}, after: []start{{plan: grown, stop: lost}, {plan: first}, {plan: grown}}},
+		"given up":          {before: []*plan.Plan{grown}, after: []start{{plan: renamed, onChange: runtime.RebuildStore}, {plan: renamed}}},
+		"the latest counts": {before: []*plan.Plan{first, grown}, after: []start{{plan: first, stop: lost}, {plan: grown}}},
+		"offsets lost too":  {before: []*plan.Plan{grown}, also: forget, after: []start{{plan: renamed, stop: lost}}},
+		"changelog deleted": {before: []*plan.Plan{grown}, also: reset, after: []start{{plan: renamed}}},
+		"repartition topic": {before: []*plan.Plan{carried}, after: []start{{plan: carriedRenamed, stop: lost}, {plan: carried}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := cluster(2)
+				run := func(s start) {
+					t.Helper()
+					a := app(t, c, s.plan, func(cfg *runtime.Config) { cfg.Rescalable, cfg.OnStoreChange = true, s.onChange })
+					runOut()
+					if err := closeApp(a); (err == nil) != (s.stop == "") || err != nil && !strings.Contains(err.Error(), s.stop) {
+						t.Fatalf("the application ends with %v, want %q", err, s.stop)
+					}
+				}
+				for i, p := range tt.before {
+					c.Append("in", int32(i), plan.Raw{Value: []byte("v"), Key: keyIn(int32(i))})
+					run(start{plan: p})
+				}
+				if c.Delete(plan.LayoutTopic("app")); tt.also != nil {
+					tt.also(c)
+				}
+				for _, s := range tt.after {
+					run(s)
+				}
+			})
+		})
+	}
+}
+
+// keyIn returns a key that belongs to one of two partitions.
+func keyIn(partition int32) []byte {
+	key := []byte("a")
+	for int32(placement.Murmur2Hash(key)%2) != partition {
+		key[0]++
+	}
+	return key
 }

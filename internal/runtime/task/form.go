@@ -58,3 +58,31 @@ func (m committedTimes) setIfRoom(name string, v int64) {
 // storeForm and storeUpgrades are the names under which the form of a store is committed.
 func storeForm(store string) string     { return "form " + store }
 func storeUpgrades(store string) string { return "upgrades " + store }
+
+// fieldsName is the name under which the fingerprint of the fields of all stored types is committed.
+const fieldsName = "fields of the stored types"
+
+// NoteFields adds the fingerprint of the application's stored fields to the metadata, if there is room. 0 is none.
+func (s *Sealed) NoteFields(fingerprint int64) {
+	if fingerprint == 0 {
+		return
+	}
+	for topic, metadata := range s.Metadata {
+		if m, ok := decodeTimes(metadata); ok {
+			m.setIfRoom(fieldsName, fingerprint)
+			s.Metadata[topic] = m.encode()
+		}
+	}
+}
+
+// LatestFields returns the fingerprint of the latest commit among some metadata, or 0 if that commit has none.
+func LatestFields(metadata []string) (fingerprint int64) {
+	var latest int64
+	for _, text := range metadata {
+		m, _ := decodeTimes(text)
+		if number := m.observed[HashName(numberName)]; number > latest {
+			latest, fingerprint = number, m.observed[HashName(fieldsName)]
+		}
+	}
+	return fingerprint
+}
