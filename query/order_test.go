@@ -15,8 +15,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/cep"
+	"github.com/millrace/millrace/internal/keyorder"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -174,8 +177,57 @@ func TestWindowedKeysWithZeroBytesAreInOrder(t *testing.T) {
 	if got, err := listKeys(rows.All(ctx, written...)); !slices.Equal(got, want) || err != nil {
 		t.Errorf("got %#v, %v; want %#v", got, err, want)
 	}
+	none := opt.None[window.Key[string]]()
+	var watched []window.Key[string]
+	for c, err := range rows.Watch(ctx, none, none) {
+		if watched = append(watched, c.Key); err != nil || len(watched) == len(want) {
+			break
+		}
+	}
+	if !slices.Equal(watched, want) {
+		t.Errorf("a watch begins with %#v, want %#v", watched, want)
+	}
 	slices.Reverse(want)
 	if got, err := listKeys(rows.All(ctx, query.Backward())); !slices.Equal(got, want) || err != nil {
 		t.Errorf("backward: got %#v, %v; want %#v", got, err, want)
+	}
+}
+
+func TestAQueryFailsBeforeItSkipsAWindowedKey(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	top, in := processor.NewTopology("far"), topic.Windowed[string, int64]("windows", time.Second)
+	table := ktable.FromWith(top, "rows", in, ktable.NoExpiry(), ktable.PartitionedBy(topic.Custom))
+	i := start(t, top, millrace.Config{Listen: "127.0.0.1:0", Partitions: 1})
+	put := func(key window.Key[string]) query.Option {
+		partition, offset := i.put(t, in, key, 1, 1)
+		return query.After(in.Name(), partition, offset)
+	}
+	var records []*kgo.Record
+	for at := range int64(keyorder.MaxHeld) {
+		key, err := in.KeySerde().Encode(window.Key[string]{Key: "a\x00\x00", Start: at})
+		if err != nil {
+			t.Fatal(err)
+		}
+		records = append(records, &kgo.Record{Topic: in.Name(), Key: key, Value: make([]byte, 8)})
+	}
+	if err := i.client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	rows, none := query.Table(i.App, table), opt.None[window.Key[string]]()
+	if got, err := listKeys(rows.All(ctx, put(window.Key[string]{Key: "b"}))); len(got) != len(records)+1 || err != nil {
+		t.Errorf("got %d rows, %v; want %d", len(got), err, len(records)+1)
+	}
+	for row, err := range rows.All(ctx, put(window.Key[string]{Key: "a", Start: 1 << 41})) {
+		if !errors.Is(err, state.ErrUnordered) || !errors.Is(err, query.ErrQuestion) {
+			t.Errorf("a scan begins with %#v, %v; want ErrUnordered", row.Key, err)
+		}
+		break
+	}
+	for c, err := range rows.Watch(ctx, none, none) {
+		if !errors.Is(err, state.ErrUnordered) || errors.Is(err, query.ErrBrokenOff) {
+			t.Errorf("a watch begins with %#v, %v; want ErrUnordered", c.Key, err)
+		}
+		break
 	}
 }

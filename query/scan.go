@@ -44,9 +44,7 @@ func scan[R any](ctx context.Context, s *source, given []Option, want func() (wa
 				return err
 			}
 			defer rows.Close()
-			if sorter := w.keys.Sorter(w.span.First, w.span.Last, o.order == state.Backward); sorter != nil {
-				rows = &sortedRows{RawRows: rows, sorter: sorter}
-			}
+			rows = s.sorted(ctx, rows, w, o)
 			for rows.Next() {
 				if ctx.Err() != nil {
 					return context.Cause(ctx)

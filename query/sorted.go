@@ -4,6 +4,8 @@ package query
 
 import (
 	"cmp"
+	"context"
+	"errors"
 
 	"github.com/millrace/millrace/internal/keyorder"
 	"github.com/millrace/millrace/state"
@@ -24,6 +26,26 @@ type heldRow struct {
 	timestamp int64
 }
 
+// sorted returns the wanted rows in the order of their keys.
+func (s *source) sorted(ctx context.Context, rows state.RawRows, w wanted, o *options) state.RawRows {
+	sorter := w.keys.Sorter(w.span.First, w.span.Last, w.span.Order == state.Backward)
+	if sorter == nil {
+		return rows
+	}
+	sorter.Rescan = func(prefix []byte, each func([]byte) error) error {
+		again, err := s.tryOpen(ctx, wanted{span: state.Span{First: prefix, Prefix: true, Order: w.span.Order}}, o)
+		if err != nil {
+			return err
+		}
+		defer again.Close()
+		for err == nil && again.Next() {
+			err = cmp.Or(context.Cause(ctx), each(again.Place()))
+		}
+		return cmp.Or(err, again.Err())
+	}
+	return &sortedRows{RawRows: rows, sorter: sorter}
+}
+
 func (r *sortedRows) Next() bool {
 	for r.sorter.NeedsRow() {
 		if !r.RawRows.Next() {
@@ -39,11 +61,13 @@ func (r *sortedRows) Next() bool {
 	if r.Err() != nil {
 		return false
 	}
-	r.place, r.slot, r.err = r.sorter.Take()
+	if r.place, r.slot, r.err = r.sorter.Take(); errors.Is(r.err, state.ErrUnordered) {
+		r.err = unordered(r.err)
+	}
 	return r.place != nil
 }
 
 func (r *sortedRows) Place() []byte    { return r.place }
 func (r *sortedRows) Value() []byte    { return r.held[r.slot].value }
 func (r *sortedRows) Timestamp() int64 { return r.held[r.slot].timestamp }
-func (r *sortedRows) Err() error       { return cmp.Or(r.RawRows.Err(), unordered(r.err)) }
+func (r *sortedRows) Err() error       { return cmp.Or(r.RawRows.Err(), r.err) }

@@ -31,7 +31,7 @@ func watch[K, V any](ctx context.Context, s *source, given []Option, want func()
 		o := optionsOf(given)
 		w, err := s.ordered(want, o)
 		if err == nil {
-			err = s.watch(ctx, w.span, o, func(c rawChange) (bool, error) {
+			err = s.watch(ctx, w, o, func(c rawChange) (bool, error) {
 				row, err := decode(c.place, c.value, c.timestamp)
 				return err == nil && yield(Change[K, V]{row, c.value == nil, c.present}, nil), err
 			})
@@ -48,8 +48,8 @@ type rawChange struct {
 	present      bool
 }
 
-// watch calls each for the rows of a span and their changes until it returns false.
-func (s *source) watch(ctx context.Context, span state.Span, o *options, each func(rawChange) (bool, error)) error {
+// watch calls each for the wanted rows and their changes until it returns false.
+func (s *source) watch(ctx context.Context, want wanted, o *options, each func(rawChange) (bool, error)) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	var rows state.RawRows
@@ -62,7 +62,7 @@ func (s *source) watch(ctx context.Context, span state.Span, o *options, each fu
 		}
 		if err == nil {
 			next, began = changelogs{}, time.Now()
-			rows, err = s.openParts(ctx, allOf(n), wanted{span: span}, o, next)
+			rows, err = s.openParts(ctx, allOf(n), wanted{span: want.span}, o, next)
 		}
 		return err
 	})
@@ -77,13 +77,13 @@ func (s *source) watch(ctx context.Context, span state.Span, o *options, each fu
 	defer f.close()
 	defer context.AfterFunc(f.ctx, func() { stop(context.Cause(f.ctx)) })()
 	defer s.app.CountWatch()()
-	if on, err := s.present(rows, each); !on {
+	if on, err := s.present(s.sorted(ctx, rows, want, o), each); !on {
 		return err
 	}
 	if o.caughtUp != nil {
 		o.caughtUp()
 	}
-	w := &follower{f, fanout.NewSubscriber(span.Cover()), codec.Places(span), each, began}
+	w := &follower{f, fanout.NewSubscriber(want.span.Cover()), codec.Places(want.span), each, began}
 	return w.follow(ctx, next)
 }
 
@@ -95,8 +95,8 @@ func (s *source) present(rows state.RawRows, each func(rawChange) (bool, error))
 			return false, err
 		}
 	}
-	if err := rows.Err(); err != nil {
-		return false, s.brokenOff(err)
+	if err = rows.Err(); err != nil && !errors.Is(err, state.ErrUnordered) {
+		err = s.brokenOff(err)
 	}
-	return true, nil
+	return err == nil, err
 }

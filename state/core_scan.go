@@ -264,6 +264,19 @@ func (sc *rowScan[V]) nextByKey() bool {
 	return true
 }
 
+// rescan returns a [keyorder.Sorter.Rescan] that reads the scans that open returns.
+func rescan[V any](open func(span) *rowScan[V]) func([]byte, func([]byte) error) error {
+	return func(prefix []byte, each func([]byte) error) error {
+		rows := open(prefixSpan(prefix))
+		for rows.next() {
+			if err := each(rows.key); err != nil {
+				return errors.Join(err, rows.close())
+			}
+		}
+		return rows.err
+	}
+}
+
 func (sc *rowScan[V]) read(c *cursor) bool {
 	sc.key = c.key
 	if open := sc.parts[0].open; open != nil && c.age == 0 {

@@ -227,13 +227,40 @@ func TestAScanFailsAtAWindowedKeyThatIsTooFarFromItsPlace(t *testing.T) {
 	if err := s.Put(key{Key: "a", Start: 1 << 41}, -1, 0); err != nil {
 		t.Fatal(err)
 	}
-	sc := s.All(state.Forward)
-	for range sc.Seq() {
+	commit(t, s, 1)
+	none := opt.None[key]()
+	for name, sc := range map[string]*state.Scan[key, int]{
+		"All": s.All(state.Forward), "First": s.First(1, none, none, state.Forward), "committed": s.Committed().All(state.Forward),
+	} {
+		if sc.Next() || !errors.Is(sc.Err(), state.ErrUnordered) {
+			t.Errorf("%s begins with %#v, %v; want ErrUnordered", name, sc.Key(), sc.Err())
+		}
+		sc.Close()
 	}
-	if !errors.Is(sc.Err(), state.ErrUnordered) {
-		t.Errorf("the scan ends with %v, want ErrUnordered", sc.Err())
+	if got := valuesIn(t, s.Range(opt.Some(key{Key: "a\x00"}), none, state.Forward)); len(got) != rows {
+		t.Errorf("got %d rows in a range without the misplaced one, want %d", len(got), rows)
 	}
 	if got := valuesIn(t, s.Prefix(nil, state.Forward)); len(got) != rows+1 {
 		t.Errorf("got %d rows in the order of their encodings, want %d", len(got), rows+1)
+	}
+}
+
+func TestABackwardScanFailsBeforeItSkipsAWindowedKey(t *testing.T) {
+	type key = window.Key[string]
+	s, _ := open(t, state.KeyValue[key, int]("s").Keys(window.TimeKey(serde.String, time.Second)), state.Options{})
+	err := errors.Join(s.Put(key{Key: "b"}, 0, 0), s.Put(key{Key: "a\x00\x00"}, 0, 0))
+	for i := range keyorder.MaxHeld + 10 {
+		err = errors.Join(err, s.Put(key{Key: "a", Start: 1<<41 + int64(i)}, i, 0))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	sc := s.First(2, opt.None[key](), opt.None[key](), state.Backward)
+	var got []key
+	for k := range sc.Seq() {
+		got = append(got, k)
+	}
+	if !slices.Equal(got, []key{{Key: "b", End: 1000}}) || !errors.Is(sc.Err(), state.ErrUnordered) {
+		t.Errorf("got %#v, %v; want key b and ErrUnordered", got, sc.Err())
 	}
 }

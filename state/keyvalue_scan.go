@@ -23,7 +23,7 @@ func (s *KeyValueStore[K, V]) All(o Order) *Scan[K, V] {
 // Numbers, times and strings are in their natural order, other keys in the order of their encodings. Where
 // that is not the order of the keys, as in JSON and for most structs, bounds end the scan with [ErrUnordered]. Windowed keys compare
 // by key, then window. Where one such key continues another with zero bytes and their rows are stored over 16,384 rows out of
-// order, the scan ends with ErrUnordered when it finds that; Prefix reads them in the stored order.
+// order, the scan ends with ErrUnordered before it skips a row; Prefix reads them in the stored order.
 //
 // The scan sees the store as it is
 // at this call, not what is changed later, through the same store either. It must be closed unless it
@@ -56,6 +56,9 @@ func (s *KeyValueStore[K, V]) rangeOf(most int, from, to opt.V[K], o Order) *Sca
 	}
 	rows := s.c.openRange(sp, o)
 	rows.sorted.Sorter, rows.sorted.left = sp.sorter, cmp.Or(most, math.MaxInt)
+	if sp.sorter != nil {
+		sp.sorter.Rescan = rescan(func(sp span) *rowScan[V] { return s.c.openScan(sp, o) })
+	}
 	return s.scan(rows)
 }
 
@@ -73,8 +76,11 @@ func (s *KeyValueStore[K, V]) span(from, to opt.V[K], o Order) (span, error) {
 
 // Prefix scans the keys whose encodings begin with prefix, in order of their encodings. See Range.
 func (s *KeyValueStore[K, V]) Prefix(prefix []byte, o Order) *Scan[K, V] {
-	r := keyRange{bytes.Clone(prefix), successor(bytes.Clone(prefix))}
-	return s.scan(s.c.openRange(span{ranges: []keyRange{r}}, o))
+	return s.scan(s.c.openRange(prefixSpan(prefix), o))
+}
+
+func prefixSpan(prefix []byte) span {
+	return span{ranges: []keyRange{{bytes.Clone(prefix), successor(bytes.Clone(prefix))}}}
 }
 
 func (s *KeyValueStore[K, V]) scan(rows *rowScan[V]) *Scan[K, V] {

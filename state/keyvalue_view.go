@@ -42,7 +42,11 @@ func (v View[K, V]) All(o Order) *Scan[K, V] { return v.Range(opt.None[K](), opt
 // Range is [KeyValueStore.Range] over what is committed: all of one commit, and nothing of the next.
 func (v View[K, V]) Range(from, to opt.V[K], o Order) *Scan[K, V] {
 	s := v.s
-	return s.scan(s.c.openView(o, func(marks) (span, error) { return s.span(from, to, o) }))
+	rows := s.c.openView(o, func(marks) (span, error) { return s.span(from, to, o) })
+	if rows.sorted.Sorter != nil {
+		rows.sorted.Rescan = rescan(func(sp span) *rowScan[V] { return s.c.openView(o, func(marks) (span, error) { return sp, nil }) })
+	}
+	return s.scan(rows)
 }
 
 // Resume scans forward from a key, or from the start, to continue an earlier Resume. Unlike Range, it works with every encoding.

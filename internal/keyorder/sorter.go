@@ -19,6 +19,10 @@ var timePrefix = []byte{0, 0}
 //
 // The caller keeps the rest of each row, in the slot that Add returns.
 type Sorter struct {
+	// Rescan must be set before Take. It calls each, until that fails, with the store's keys that begin with a prefix, in
+	// the direction of the scan. It is used where [MaxHeld] rows do not show which one is next.
+	Rescan func(prefix []byte, each func(key []byte) error) error
+
 	windows  Windows
 	backward bool
 	keys     [][]byte // by slot
@@ -26,6 +30,7 @@ type Sorter struct {
 	free     []int
 	added    []byte // the last key of Add
 	taken    []byte // the last key of Take
+	checked  []byte // the last prefix of Rescan
 	ended    bool
 }
 
@@ -34,7 +39,7 @@ func (e Encoding) Sorter(first, last []byte, backward bool) *Sorter {
 	if !e.interleaved || first != nil && last != nil && bytes.Equal(stem(first, e.Suffix), stem(last, e.Suffix)) {
 		return nil
 	}
-	return &Sorter{windows: Windows{Suffix: e.Suffix}, backward: backward}
+	return &Sorter{windows: Windows{Order: e.Order, Suffix: e.Suffix, First: first, Last: last}, backward: backward}
 }
 
 // NeedsRow reports whether Add or End must be called before Take.
@@ -73,8 +78,52 @@ func (s *Sorter) Add(key []byte) (slot int) {
 func (s *Sorter) End() { s.ended = true }
 
 // Take returns the next row's key and slot, which are valid until the next call of Add or Take. The key is nil at the end, and
-// with an error: the row belongs before one that was returned already.
+// with an error. No row is returned before one that precedes it, so a caller may stop at any row.
 func (s *Sorter) Take() (key []byte, slot int, err error) {
+	if len(s.held) == MaxHeld {
+		if err := s.checkAhead(); err != nil {
+			return nil, 0, err
+		}
+	}
+	return s.take()
+}
+
+// checkAhead sorts the keys that may mix with the next one in a second scan, once, and fails where this scan would.
+// They all have the same bytes up to their first timePrefix.
+func (s *Sorter) checkAhead() error {
+	next := s.keys[s.held[0]]
+	prefix := stem(next, s.windows.Suffix)
+	if i := bytes.Index(next, timePrefix); i >= 0 {
+		prefix = next[:i+len(timePrefix)]
+	}
+	if s.checked != nil && bytes.Equal(prefix, s.checked) {
+		return nil
+	}
+	s.checked = bytes.Clone(prefix)
+	trial := Sorter{windows: s.windows, backward: s.backward}
+	err := s.Rescan(s.checked, func(key []byte) error {
+		if s.windows.Has(key) {
+			trial.Add(key)
+		}
+		return trial.dropReady()
+	})
+	if err != nil {
+		return err
+	}
+	trial.End()
+	return trial.dropReady()
+}
+
+// dropReady takes all rows that need no further one.
+func (s *Sorter) dropReady() (err error) {
+	for err == nil && len(s.held) > 0 && !s.NeedsRow() {
+		_, _, err = s.take()
+	}
+	return err
+}
+
+// take is Take without a look ahead. It fails at a row that belongs before one that was returned already.
+func (s *Sorter) take() (key []byte, slot int, err error) {
 	if len(s.held) == 0 {
 		return nil, 0, nil
 	}
