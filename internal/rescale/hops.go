@@ -4,6 +4,8 @@ package rescale
 
 import (
 	"context"
+	"errors"
+	"io"
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -18,47 +20,62 @@ const sortMemory, sortChunk = 256 << 20, 8 << 10
 // mergeHop routes the unprocessed records of a repartition topic in the order of their keys: see package order. They keep
 // these, so that they take their places among the records that the application has yet to write.
 func mergeHop(ctx context.Context, readers []link.Reader, was found, route router) error {
-	space, buffers := &order.Space{Limit: sortMemory, Chunk: sortChunk}, make([]*order.Buffer, 0, len(readers))
-	defer func() {
-		for _, b := range buffers {
-			b.Close()
-		}
-	}()
+	space, sorted := &order.Space{Limit: sortMemory, Chunk: sortChunk}, make([]link.Reader, len(readers))
 	for n, r := range readers {
 		done := order.NewCursor(0)
 		if n < len(was.Metadata) {
 			done = task.CursorOf(task.Origin{Position: task.Position{Offset: was.Next[n]}, Metadata: was.Metadata[n]})
 		}
-		buffers = append(buffers, order.NewBuffer(space, &done))
-		if err := link.Each(ctx, r, func(r *plan.Raw) error { return buffers[n].Add([]plan.Raw{*r}, 0, &done) }); err != nil {
-			return err
-		}
+		buffer := order.NewBuffer(space, &done)
+		defer buffer.Close()
+		sorted[n] = &hopReader{log: r, buffer: buffer, done: done}
 	}
-	for n := lowest(buffers); n >= 0; n = lowest(buffers) {
-		var r plan.Raw
-		e, err := buffers[n].Take(buffers[n].First(order.Always), &r)
-		if err != nil {
+	return merge(ctx, sorted, route)
+}
+
+// A hopReader reads the unprocessed records of a partition one by one, in the order of their keys. Records without a stamp
+// come first, so it streams an unordered topic. From the first stamp on, it buffers the rest of the partition.
+type hopReader struct {
+	log    link.Reader // nil: it was read to its end
+	buffer *order.Buffer
+	done   order.Cursor
+	record [1]plan.Raw
+	key    order.Key // of record
+}
+
+// Next implements [link.Reader], without positions.
+func (h *hopReader) Next(ctx context.Context) ([]plan.Raw, link.Position, error) {
+	if err := h.fill(ctx); err != nil {
+		return nil, link.Position{}, err
+	}
+	first, r := h.buffer.First(order.Always), &h.record[0]
+	if first == nil {
+		return nil, link.Position{}, io.EOF
+	}
+	e, err := h.buffer.Take(first, r)
+	if err != nil {
+		return nil, link.Position{}, err
+	}
+	if h.key, e.Writer = e.Key, order.NoWriter; e.Key != order.MinKey {
+		r.Headers = append(slices.Clip(r.Headers), plan.Header{Key: order.Header, Value: e.Append(nil, r.Timestamp)})
+	}
+	return h.record[:], link.Position{}, nil
+}
+
+// fill reads until no unread record can come before the first one of the buffer.
+func (h *hopReader) fill(ctx context.Context) error {
+	for h.log != nil {
+		if e := h.buffer.First(order.Always); e != nil && e.Stamp == (order.Stamp{Writer: order.NoWriter, Key: order.MinKey}) {
+			return nil
+		}
+		records, _, err := h.log.Next(ctx)
+		if errors.Is(err, io.EOF) {
+			h.log = nil
+		} else if err != nil {
 			return err
-		}
-		if e.Writer = order.NoWriter; e.Key != order.MinKey {
-			r.Headers = append(slices.Clip(r.Headers), plan.Header{Key: order.Header, Value: e.Append(nil, r.Timestamp)})
-		}
-		if err := route(int32(n), &r); err != nil {
+		} else if err := h.buffer.Add(records, 0, &h.done); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// lowest returns the index of the buffer whose next record comes first, -1 if all are empty. Between records without a key
-// the timestamps decide.
-func lowest(buffers []*order.Buffer) int {
-	index, first := -1, (*order.Entry)(nil)
-	for n, b := range buffers {
-		e := b.First(order.Always)
-		if e != nil && (first == nil || e.Key.Before(&first.Key) || e.Key == first.Key && e.Timestamp < first.Timestamp) {
-			index, first = n, e
-		}
-	}
-	return index
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/order"
 )
 
 // A router takes a record of an old partition.
@@ -50,12 +51,16 @@ type cursor struct {
 	link.Reader
 	partition int32
 	rest      []plan.Raw
+	key       order.Key // of rest[0], in a repartition topic
 }
 
 // more reports whether there is another record, rest[0].
 func (c *cursor) more(ctx context.Context) (_ bool, err error) {
 	for len(c.rest) == 0 && err == nil {
 		c.rest, _, err = c.Next(ctx)
+	}
+	if hop, ok := c.Reader.(*hopReader); ok {
+		c.key = hop.key
 	}
 	if errors.Is(err, io.EOF) {
 		return false, nil
@@ -95,7 +100,7 @@ func merge(ctx context.Context, readers []link.Reader, route router) error {
 	return nil
 }
 
-// byTime is a heap of cursors that have a next record.
+// byTime is a heap of cursors that have a next record. Between equal keys the timestamps decide.
 type byTime []*cursor
 
 func (h byTime) Len() int      { return len(h) }
@@ -103,6 +108,9 @@ func (h byTime) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
 func (h *byTime) Push(c any)   { *h = append(*h, c.(*cursor)) }
 
 func (h byTime) Less(i, j int) bool {
+	if h[i].key != h[j].key {
+		return h[i].key.Before(&h[j].key)
+	}
 	return cmp.Or(cmp.Compare(h[i].rest[0].Timestamp, h[j].rest[0].Timestamp), cmp.Compare(h[i].partition, h[j].partition)) < 0
 }
 
