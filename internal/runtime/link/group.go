@@ -81,11 +81,8 @@ func (k *Kafka) streamsMembers(ctx context.Context) (members []string) {
 }
 
 // AllCommitted returns the group's offsets of all topics. If stable is set, it waits for those of open transactions.
-func (k *Kafka) AllCommitted(ctx context.Context, stable bool) (found map[Partition]Position, _ error) {
-	err := retrying(ctx, func() (err error) {
-		found, err = k.committed(ctx, nil, stable)
-		return err
-	})
+func (k *Kafka) AllCommitted(ctx context.Context, stable bool) (map[Partition]Position, error) {
+	found, err := k.committed(ctx, nil, stable)
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, nil
 	}

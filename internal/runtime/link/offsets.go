@@ -13,25 +13,26 @@ import (
 
 // Committed implements [Cluster]. The offsets are stable ones: those of an open
 // transaction are waited for (KIP-447).
-func (k *Kafka) Committed(ctx context.Context, parts []Partition) (found map[Partition]Position, _ error) {
-	err := retrying(ctx, func() (err error) {
-		found, err = k.committed(ctx, parts, true)
-		return err
-	})
-	return found, err
+func (k *Kafka) Committed(ctx context.Context, parts []Partition) (map[Partition]Position, error) {
+	return k.committed(ctx, parts, true)
 }
 
 // LastCommitted implements [Cluster].
-func (k *Kafka) LastCommitted(ctx context.Context, parts []Partition) (found map[Partition]Position, _ error) {
+func (k *Kafka) LastCommitted(ctx context.Context, parts []Partition) (map[Partition]Position, error) {
+	return k.committed(ctx, parts, false)
+}
+
+// committed is fetchOffsets with retries.
+func (k *Kafka) committed(ctx context.Context, parts []Partition, stable bool) (found map[Partition]Position, _ error) {
 	err := retrying(ctx, func() (err error) {
-		found, err = k.committed(ctx, parts, false)
+		found, err = k.fetchOffsets(ctx, parts, stable)
 		return err
 	})
 	return found, err
 }
 
-// committed asks once. No partitions are all.
-func (k *Kafka) committed(ctx context.Context, parts []Partition, stable bool) (map[Partition]Position, error) {
+// fetchOffsets asks once. No partitions are all.
+func (k *Kafka) fetchOffsets(ctx context.Context, parts []Partition, stable bool) (map[Partition]Position, error) {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.RequireStable = stable
 	g := kmsg.NewOffsetFetchRequestGroup()
