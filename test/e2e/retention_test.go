@@ -55,16 +55,23 @@ func TestAResultIsWrittenOnlyWhereItsTopicKeepsIt(t *testing.T) {
 			check(t, err)
 			defer client.Close()
 			check(t, client.ProduceSync(ctx, &kgo.Record{Topic: app + ".in", Key: []byte("k"), Value: []byte("v"), Timestamp: time.Now().Add(-tt.age)}).FirstErr())
-			if !tt.stops {
-				check(t, errors.Join(client.PollRecords(ctx, 1).Err(), in.App.Err()))
-				return
-			}
+			polled := make(chan error, 1)
+			go func() { polled <- client.PollRecords(ctx, 1).Err() }()
 			select {
+			case err := <-polled:
+				if err != nil {
+					t.Fatalf("no result has come, and the application has not ended: %v", err)
+				}
+				if tt.stops {
+					t.Fatalf("the result was written, want %v", processor.ErrExpiredResult)
+				}
+				check(t, in.App.Err())
 			case <-in.App.Done():
-			case <-ctx.Done():
-			}
-			if err := in.App.Err(); !errors.Is(err, processor.ErrExpiredResult) || !strings.Contains(err.Error(), app+".out") {
-				t.Errorf("the application ends with %v, want %v and the topic", err, processor.ErrExpiredResult)
+				if err := in.App.Err(); !tt.stops {
+					t.Errorf("the application ends with %v, want the result", err)
+				} else if !errors.Is(err, processor.ErrExpiredResult) || !strings.Contains(err.Error(), app+".out") {
+					t.Errorf("the application ends with %v, want %v and the topic", err, processor.ErrExpiredResult)
+				}
 			}
 		})
 	}
