@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Rides is the backend of a ride-hailing service. It joins each completed trip with its driver's city, sums up the last
+// hour of each city every 15 minutes, finds the drivers' shifts in their pings, and reports riders who cancel three
+// trips in a row.
+//
+//	go run ./examples/rides
+//	go run ./examples/rides/feed --span 6h --speed 600
+//	kcat -C -b 127.0.0.1:9092 -t city-hours -f '%k %s\n'
+//
+// Everything goes by the time in the records. Trips and pings may be out of order by up to the grace period. The tables
+// keep no history, so a trip that arrives after a later change of its driver can meet the new row: [ktable.Versioned]
+// prevents that.
+package main
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/cep"
+	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/ktable"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/topic"
+	"github.com/millrace/millrace/window"
+)
+
+// A Trip was completed or cancelled. Its key is the region that has dispatched it.
+type Trip struct {
+	ID        string    `json:"id"`
+	Rider     string    `json:"rider"`
+	Driver    string    `json:"driver"`
+	Cents     int64     `json:"cents"`
+	Cancelled bool      `json:"cancelled"`
+	At        time.Time `json:"at"`
+}
+
+// A Ping shows that the driver in its key is at work.
+type Ping struct {
+	At time.Time `json:"at"`
+}
+
+// A Driver works in a city since a time.
+type Driver struct {
+	City  string    `json:"city"`
+	Since time.Time `json:"since"`
+}
+
+// A City has a name since a time.
+type City struct {
+	Name  string    `json:"name"`
+	Since time.Time `json:"since"`
+}
+
+// A Place is the id and the name of a city.
+type Place struct {
+	City string `json:"city"`
+	Name string `json:"name"`
+}
+
+// A Ride is a completed trip with the place where its driver worked at that time.
+type Ride struct {
+	Trip   string `json:"trip"`
+	Driver string `json:"driver"`
+	Cents  int64  `json:"cents"`
+	Place  Place  `json:"place"`
+}
+
+// An Hour sums up the rides of a city.
+type Hour struct {
+	From  time.Time `json:"from"`
+	Rides int64     `json:"rides"`
+	Top   []Earner  `json:"top"`       // the five drivers who earned most
+	P95   float64   `json:"p95_cents"` // of the fares, within 1%
+}
+
+// An Earner is a driver with the sum of their fares.
+type Earner struct {
+	Driver string `json:"driver"`
+	Cents  int64  `json:"cents"`
+}
+
+// A Shift is a driver's pings that are at most ten minutes apart.
+type Shift struct {
+	From  time.Time `json:"from"`
+	To    time.Time `json:"to"`
+	Pings int64     `json:"pings"`
+}
+
+// An Alert names three trips in a row that a rider has cancelled within half an hour.
+type Alert struct {
+	Trips []string `json:"trips"`
+}
+
+// The topics. A null value deletes a driver.
+var (
+	Trips   = topic.JSON[string, Trip]("trips").Time(func(t Trip) time.Time { return t.At })
+	Pings   = topic.JSON[string, Ping]("pings").Time(func(p Ping) time.Time { return p.At })
+	Drivers = topic.JSON[string, Driver]("drivers").Time(func(d Driver) time.Time { return d.Since })
+	Cities  = topic.JSON[string, City]("cities").Time(func(c City) time.Time { return c.Since })
+
+	Rides  = topic.JSON[string, Ride]("rides")         // by driver
+	Hours  = topic.JSON[string, Hour]("city-hours")    // by city
+	Shifts = topic.JSON[string, Shift]("shifts")       // by driver
+	Alerts = topic.JSON[string, Alert]("rider-alerts") // by rider
+)
+
+// grace is how long results wait for records that are out of order.
+const grace = 2 * time.Minute
+
+func topology() *processor.Topology {
+	t := processor.NewTopology("rides")
+	trips := kstream.From(t, Trips)
+
+	places := ktable.From(t, "drivers", Drivers).JoinForeign("driver-cities", ktable.From(t, "cities", Cities),
+		func(_ string, d Driver) string { return d.City },
+		func(d Driver, c City) Place { return Place{d.City, c.Name} },
+		ktable.Store("places"))
+	rides := trips.
+		Filter(func(_ string, t Trip) bool { return !t.Cancelled }).
+		SelectKey(func(_ string, t Trip) string { return t.Driver }).
+		JoinTable(places, func(t Trip, p Place) Ride { return Ride{t.ID, t.Driver, t.Cents, p} }, kstream.Named("by-driver"))
+	rides.To(Rides)
+
+	hours := rides.GroupBy("by-city", func(_ string, r Ride) string { return r.Place.City }).
+		Windowed(window.Hopping(time.Hour, 15*time.Minute).Grace(grace)).
+		Emit(window.OnClose).
+		Aggregate("hours", agg.Of(newTakings, addRide))
+	kstream.FromTable(hours).Map(hour).To(Hours)
+
+	shifts := kstream.From(t, Pings).GroupByKey().
+		Sessions(window.Session(10 * time.Minute).Grace(grace)).
+		Emit(window.OnClose).
+		Count("shifts")
+	kstream.FromTable(shifts).Map(shift).To(Shifts)
+
+	byRider := trips.GroupBy("by-rider", func(_ string, t Trip) string { return t.Rider })
+	cep.Detect(byRider, "cancellations", threeCancellations, alert, cep.Lateness(grace)).To(Alerts)
+	return t
+}
+
+// Takings are the aggregate of a city's open window.
+type Takings struct {
+	ByDriver map[string]int64
+	Fares    agg.Distribution
+}
+
+var fares = agg.Quantiles(func(r Ride) int64 { return r.Cents })
+
+func newTakings() Takings { return Takings{map[string]int64{}, fares.Init()} }
+
+func addRide(t Takings, r Ride) Takings {
+	t.ByDriver[r.Driver] += r.Cents
+	t.Fares = fares.Add(t.Fares, r)
+	return t
+}
+
+func hour(w window.Key[string], t opt.V[Takings]) (string, Hour) {
+	var top []Earner
+	for driver, cents := range t.Value.ByDriver {
+		top = append(top, Earner{driver, cents})
+	}
+	slices.SortFunc(top, func(a, b Earner) int { return cmp.Or(cmp.Compare(b.Cents, a.Cents), cmp.Compare(a.Driver, b.Driver)) })
+	return w.Key, Hour{utc(w.Start), t.Value.Fares.Count(), top[:min(5, len(top))], t.Value.Fares.Quantile(0.95)}
+}
+
+func shift(s window.SessionKey[string], pings opt.V[int64]) (string, Shift) {
+	return s.Key, Shift{utc(s.Start), utc(s.End), pings.Value}
+}
+
+func utc(ms int64) time.Time { return time.UnixMilli(ms).UTC() }
+
+var threeCancellations = cep.Begin("cancelled", func(t Trip) bool { return t.Cancelled }).Times(3).Consecutive().
+	Within(30 * time.Minute).
+	AfterMatch(cep.SkipPastLast)
+
+func alert(m cep.Match[Trip]) (a Alert) {
+	for _, t := range m.Of("cancelled") {
+		a.Trips = append(a.Trips, t.ID)
+	}
+	return a
+}
+
+func main() { millrace.Main(topology()) }
