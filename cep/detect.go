@@ -196,7 +196,7 @@ func (d *detection[K, V]) process(r processor.Record[K, V]) error {
 		return nil
 	}
 	if d.lateness > 0 {
-		now := max(d.clock.Now, r.Timestamp)
+		now := max(d.clock.Now, d.clock.With(r.Timestamp))
 		if r.Timestamp < now-d.lateness {
 			return d.tooLate(r, now-d.lateness-r.Timestamp)
 		}

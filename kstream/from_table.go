@@ -15,7 +15,7 @@ import (
 // KTable.toStream of Kafka Streams.)
 func FromTable[K, V any](t *ktable.KTable[K, V]) *KStream[K, opt.V[V]] {
 	changes := t.Changes()
-	out := flow.Then(changes, flow.TableChanges, "", func(_ plan.Env, _ *plan.Node, next flow.Next[K, opt.V[V]]) flow.Next[K, flow.Change[V]] {
+	out := flow.Then(changes, plan.TableChanges, "", func(_ plan.Env, _ *plan.Node, next flow.Next[K, opt.V[V]]) flow.Next[K, flow.Change[V]] {
 		return func(r processor.Record[K, flow.Change[V]]) error {
 			return next(processor.Record[K, opt.V[V]]{Key: r.Key, Value: r.Value.New, Timestamp: r.Timestamp, Headers: r.Headers})
 		}

@@ -46,7 +46,7 @@ func (o streamOptions) checkGrace(history time.Duration) error {
 	return nil
 }
 
-// inOrder holds records back until the highest timestamp is wait past theirs, and sends them on in the order of their
+// inOrder holds records back until the watermark is wait past theirs, and sends them on in the order of their
 // timestamps. Records with a null key or value pass: they meet no row.
 func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) flow.Stream[K, V] {
 	store, what := name+"-waiting", fmt.Sprintf("join %q", name)
@@ -61,11 +61,11 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 	nullValue := flow.NullValue(in)
 	out := flow.Then(in, "in-order", store, func(env plan.Env, n *plan.Node, next flow.Next[K, V]) flow.Next[K, V] {
 		o := &ordering[K, V]{
-			wait: wait.Milliseconds(), keys: keys, observed: env.Observed(n), next: flow.Guard(env, n, next),
+			wait: wait.Milliseconds(), keys: keys, observed: env.Observed(n), watermark: env.Watermark(n), next: flow.Guard(env, n, next),
 			store: env.Store(store).(*state.KeyValueStore[place, processor.Record[K, V]]),
 		}
 		o.store.ExpectChurn()
-		env.AtTime(n, o.release)
+		env.AtTime(n, o.nextDue, o.release)
 		o.portions.Rest = func() error { return o.release(*o.observed) }
 		env.InPortions(n, &o.portions)
 		return func(r processor.Record[K, V]) error {
@@ -81,11 +81,12 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 
 // An ordering is an inOrder in one task.
 type ordering[K, V any] struct {
-	wait     int64
-	keys     serde.Serde[K]
-	observed *int64 // highest timestamp seen
-	store    *state.KeyValueStore[place, processor.Record[K, V]]
-	next     flow.Next[K, V]
+	wait      int64
+	keys      serde.Serde[K]
+	observed  *int64 // the operator's time
+	watermark plan.Watermark
+	store     *state.KeyValueStore[place, processor.Record[K, V]]
+	next      flow.Next[K, V]
 
 	queue *timers.Queue[uint64] // of the numbers of the records that wait; nil until the first use
 	seq   uint64                // the number of the next one
@@ -96,7 +97,7 @@ type ordering[K, V any] struct {
 }
 
 func (o *ordering[K, V]) process(r processor.Record[K, V]) error {
-	if err := o.release(r.Timestamp); err != nil {
+	if err := o.release(o.watermark.With(r.Timestamp)); err != nil {
 		return err
 	}
 	if r.Timestamp <= *o.observed-o.wait {
@@ -134,6 +135,14 @@ func (o *ordering[K, V]) scan(from int64, first *uint64, fn func(at, number int6
 	for sc.Next() && fn(sc.Key().at, int64(sc.Key().seq), sc.Key().seq) {
 	}
 	return sc.Err()
+}
+
+// nextDue returns a time before which no record has waited long enough.
+func (o *ordering[K, V]) nextDue() int64 {
+	if o.queue == nil {
+		return 0
+	}
+	return plan.After(o.queue.Next(), o.wait)
 }
 
 // release sends on the records that have waited long enough.

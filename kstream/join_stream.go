@@ -105,6 +105,7 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 	}
 	l := joinInput(left.end, name+"-left", kind != innerJoin)
 	r := joinInput(right.end, name+"-right", kind == outerJoin)
+	l, r = flow.Abreast(l, r.Node), flow.Abreast(r, l.Node)
 	flow.CheckWindowSizes(l.T, l.Keys.Name, r.Keys.Name)
 	if !l.Keys.Valid() {
 		l.Keys = r.Keys
@@ -124,7 +125,7 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 	out := flow.Step(both, kind.String(), func(env plan.Env, n *plan.Node, next flow.Next[K, Out]) flow.Next[K, *sided[L, R]] {
 		j := &streamJoin[K, L, R, Out]{
 			here: flow.PlaceOf(env, n), env: env, node: n, kind: kind, nullKey: keys.IsNull, f: f, next: next,
-			observed: env.Observed(n), grace: within.GraceMs(),
+			observed: env.Observed(n), watermark: env.Watermark(n), grace: within.GraceMs(),
 		}
 		j.left = joinSide[K, L]{
 			store: env.Store(this).(*state.WindowStore[K, L]), null: lefts.IsNull,
@@ -136,13 +137,13 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 		}
 		if kind != innerJoin {
 			j.unmatched = newUnmatched[K, L, R](env, n, shared, kind, within)
-			env.AtTime(n, j.atTime)
+			env.AtTime(n, j.unmatched.nextDue, j.atTime)
 			j.portions.Rest = func() error { return j.emitRest(&j.portions) }
 			env.InPortions(n, &j.portions)
 		}
 		return j.process
 	}, stores...)
-	out.Keys, out.Node.Name = keys, name
+	out.Keys, out.Node.Name, out.Node.UsesWatermark = keys, name, true
 	if kind != innerJoin {
 		out.Node.DelayMs = max(within.BeforeMs(), within.AfterMs()) + within.GraceMs() + 1
 	}
@@ -208,17 +209,18 @@ func joinBuffer[K, V any](t *processor.Topology, name string, keys serde.Serde[K
 
 // A streamJoin is a join of two streams in one task.
 type streamJoin[K, L, R, Out any] struct {
-	here     flow.Place
-	env      plan.Env
-	node     *plan.Node
-	kind     joinKind
-	nullKey  func(K) bool // nil if K has no null
-	f        func(*pair[L, R]) (Out, error)
-	next     flow.Next[K, Out]
-	observed *int64 // highest timestamp seen in either stream
-	grace    int64
-	left     joinSide[K, L]
-	right    joinSide[K, R]
+	here      flow.Place
+	env       plan.Env
+	node      *plan.Node
+	kind      joinKind
+	nullKey   func(K) bool // nil if K has no null
+	f         func(*pair[L, R]) (Out, error)
+	next      flow.Next[K, Out]
+	observed  *int64 // the operator's time, by either stream
+	watermark plan.Watermark
+	grace     int64
+	left      joinSide[K, L]
+	right     joinSide[K, R]
 
 	unmatched *unmatched[K, L, R] // nil in an inner join
 	portions  plan.Portions
@@ -265,7 +267,7 @@ func (j *streamJoin[K, L, R, Out]) process(r processor.Record[K, *sided[L, R]]) 
 // processSide processes a record of the stream own: it stores the record, sends on the unmatched
 // records that are due, and joins the record with the other stream. v and partner are the parts of the record's pair.
 func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, *sided[L, R]], own *joinSide[K, V], other *joinSide[K, O], v *V, partner *opt.V[O]) error {
-	*j.observed = max(*j.observed, r.Timestamp)
+	*j.observed = max(*j.observed, j.watermark.With(r.Timestamp))
 	if own.null != nil && own.null(*v) {
 		j.env.Drop(j.node, "null value")
 		return nil
@@ -349,10 +351,10 @@ func (j *streamJoin[K, L, R, Out]) emit(key K, p *pair[L, R], timestamp int64, h
 	}
 }
 
-// atTime advances stream time while all inputs are idle.
-func (j *streamJoin[K, L, R, Out]) atTime(streamTime int64) error {
-	*j.observed = max(*j.observed, streamTime)
-	return j.emitDue(min(j.left.after, j.right.after), nil, &j.portions)
+// atTime sends on the unmatched records that are due without a record.
+func (j *streamJoin[K, L, R, Out]) atTime(now int64) error {
+	*j.observed, j.headers = max(*j.observed, now), nil
+	return j.emitRest(&j.portions)
 }
 
 // emitDue sends on unmatched records that no match can follow any more. after is the bound by which

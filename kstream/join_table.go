@@ -48,7 +48,9 @@ func joinTable[K, V, V2, R any](s *KStream[K, V], t *ktable.KTable[K, V2], op st
 		in = s.partitioned(options)
 	}
 	flow.CheckWindowSizes(in.T, in.Keys.Name, t.Changes().Keys.Name)
-	row, stores := rowsFor(t)
+	in = flow.Abreast(in, t.Changes().Node)
+	earlier := t.EarlierRows("")
+	row, stores := rowsFor(t, earlier)
 	if o.grace != 0 {
 		_, history := t.LookupAsOf()
 		flow.Check(in.T, o.checkGrace(history))
@@ -84,18 +86,19 @@ func joinTable[K, V, V2, R any](s *KStream[K, V], t *ktable.KTable[K, V2], op st
 	out.Keys, out.Node.Use = in.Keys, plan.Use{Forgets: true, BorrowsHeaders: true}
 	asOf, _ := t.LookupAsOf()
 	out.Node.Lookup = &plan.Lookup{Table: t.Changes().Node, AsOf: asOf != nil}
+	earlier.ReadBy(out.Node)
 	return of(out)
 }
 
 // rowsFor returns how a task finds the row of a table that a record meets: as it was at the record's time, if the table
 // has versions.
-func rowsFor[K, V any](t *ktable.KTable[K, V]) (func(plan.Env) ktable.AsOf[K, V], []*plan.Store) {
-	lookup, stores := t.Lookup()
+func rowsFor[K, V any](t *ktable.KTable[K, V], earlier *ktable.EarlierRows[K, V]) (func(plan.Env) ktable.AsOf[K, V], []*plan.Store) {
+	_, stores := t.Lookup()
 	if asOf, _ := t.LookupAsOf(); asOf != nil {
 		return asOf, stores
 	}
 	return func(env plan.Env) ktable.AsOf[K, V] {
-		rows := lookup(env)
+		rows := earlier.Rows(env)
 		return func(key K, _ int64) (opt.V[V], error) {
 			row, _, err := rows(key)
 			return row, err

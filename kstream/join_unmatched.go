@@ -103,6 +103,16 @@ func (u *unmatched[K, L, R]) due(observed, after int64, p *plan.Portions, emit e
 	return u.endLook(u.lines, last)
 }
 
+// nextDue returns a time before which no row is due.
+func (u *unmatched[K, L, R]) nextDue() int64 {
+	next := int64(math.MaxInt64)
+	for i := range u.lines {
+		l := &u.lines[i]
+		next = min(next, plan.After(l.begin(), u.waitOf(l.takes(true))+1))
+	}
+	return next
+}
+
 type emitter[K, L, R any] = func(key K, p *pair[L, R], at int64) error
 
 // sendClosed sends on a portion of the due rows, or all if p is nil. It returns the time of the last one, or NoTime.

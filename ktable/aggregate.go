@@ -149,7 +149,7 @@ func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V
 		return a.entry(env, n, store, next)
 	}, append([]*plan.Store{def}, sums...)...)
 	out.Keys, out.Node.Name, out.Node.Use = keys, name, useOf(keys, steps, o.emit)
-	out.Node.IgnoresOrder = steps.IgnoresOrder && o.empty == nil && !o.life.OK
+	out.Node.IgnoresOrder, out.Node.Untimely = steps.IgnoresOrder && o.empty == nil && !o.life.OK, o.emit == window.OnCommit
 	table := withExpiry(&KTable[K, A]{changes: out, values: values, old: need, rows: storeRows[K, A](name), stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate})
 	if sums != nil && o.life.OK {
 		expireExactSums(table, keys, sums)

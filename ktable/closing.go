@@ -51,9 +51,18 @@ func (c *closing) before(length int64) int64 {
 	return *c.done - length
 }
 
-// look tells whether there is a look at the time to.
-func (c *closing) look(to int64) bool {
-	if interval := c.env.EmitInterval(); interval > 0 {
+// upTo returns the time up to which windows are closed, if by the grace period that is at. Those that were sent on stay so,
+// also if a new version of the program has a longer one.
+func (c *closing) upTo(at int64) int64 {
+	if c.done == nil {
+		return at
+	}
+	return max(at, *c.done)
+}
+
+// look tells whether there is a look at the time to. Only those after a record keep the interval.
+func (c *closing) look(to int64, afterRecord bool) bool {
+	if interval := c.env.EmitInterval(); interval > 0 && afterRecord {
 		now := c.env.WallTime()
 		if now < c.next {
 			return false

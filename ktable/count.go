@@ -76,6 +76,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 		return func(r processor.Record[K, V]) error { return c.process(&r) }
 	}, def)
 	out.Keys, out.Node.Name, out.Node.Use = window.CountKeys(keys), name, useOf(keys, steps, o.emit)
+	out.Node.Untimely = o.emit == window.OnCommit
 	if out.Node.DelayMs = spec.OrAfterMs(); spec.OrAfterMs() != 0 { // timers keep their keys
 		out.Node.Use.BorrowsKeys = false
 	}

@@ -72,11 +72,12 @@ func expiry[K, V, A any](in flow.Stream[K, V], rows *plan.Store, life opt.V[time
 		e.portions.Crowded = func(rows int) int64 { return e.crowded(rows, env.StreamTime()) }
 		e.portions.Expires = true
 		env.InPortions(n, &e.portions)
-		env.AtTime(n, e.expire)
+		env.AtTime(n, nil, e.expire)
 		env.Schedule(n, plan.Schedule{Every: 1, Start: plan.NoTime}, e.expire)
 		e.endSweep = env.Schedule(n, plan.Schedule{Wall: true, Every: sweepEvery, Start: plan.NoTime}, func(int64) error { return e.sweep(env.StreamTime()) })
 		return func(r processor.Record[K, V]) error { return e.before(r.Key, r.Timestamp, env.StreamTime()) }
 	}, rows, alarms)
+	deletions.Node.UsesStreamTime, deletions.Node.Untimely = true, true
 	return func(t *KTable[K, A]) *KTable[K, A] {
 		t.changes = flow.Merge(t.changes, deletions)
 		t.asOf = unexpired(t.rows, ms)

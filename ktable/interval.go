@@ -49,7 +49,7 @@ func (t *KTable[K, V]) EmitEvery[D interface{ time.Duration }](name string, inte
 		}
 		s.emptyAtIntervals(env, n, every.Milliseconds())
 	})
-	out.own = t.own
+	out.own, out.changes.Node.Untimely = t.own, true
 	return out
 }
 

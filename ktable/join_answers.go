@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 )
@@ -40,7 +41,10 @@ func answerAll[K2, V2 any](asked flow.Stream[K2, subscription], other *KTable[K2
 			if err != nil || r.Value.do == unsubscribe {
 				return err
 			}
-			row, at, err := rows(r.Key)
+			row, at := opt.None[V2](), int64(0)
+			if subscribes || !left { // a left join withdraws rows with a null key too
+				row, at, err = rows(r.Key)
+			}
 			if err != nil || !row.OK && r.Value.do == subscribe {
 				return err
 			}

@@ -28,6 +28,9 @@ import (
 // the two tables may have any number of partitions. With [Store] the result has a store of its own. A table that is such a
 // join without one, or a left table that sends its changes at commits, is kept in the store <name>-rows or <name>-other-rows.
 //
+// If a stream is joined with the result, or its changes go to an operator that depends on order, the results come in the order of
+// event time. Rows of t then stay in the store <name>-earlier-rows until their changes are answered.
+//
 // A left table of windows needs the option [Expire] or [NoExpiry], unless it has a [Store], or is an aggregation over time windows
 // or sessions that sends each update. Its rows are then kept in <name>-rows, and a row that expires deletes its result.
 func (t *KTable[K, V]) JoinForeign[K2, V2, R any](name string, other *KTable[K2, V2], keyOf func(K, V) K2, f func(V, V2) R, options ...Option) *KTable[K, R] {
@@ -72,30 +75,32 @@ func joinForeign[K, V, K2, V2, R any](t *KTable[K, V], name string, other *KTabl
 	back := flow.Source(top, answer, true, rawBytes, answers)
 	back.Node.Returns = true
 
-	rows, stores := t.Lookup()
+	_, stores := t.Lookup()
+	earlier := t.EarlierRows(name)
 	results := flow.Then(back, "join-foreign", name, func(env plan.Env, _ *plan.Node, next flow.Next[K, flow.Change[R]]) flow.Next[[]byte, answerOf[V2]] {
-		r := &answering[K, V, K2]{rows: rows(env), keys: verbatim.Guarded(keys), foreign: foreign}
+		r := &answering[K, V, K2]{rows: earlier.Rows(env), keys: verbatim.Guarded(keys), foreign: foreign}
 		return func(a processor.Record[[]byte, answerOf[V2]]) error {
 			key, row, _, ok, err := r.current(a.Key)
 			if err != nil || ok == a.Value.withdrawn || ok && !bytes.Equal(r.buf, a.Value.foreign) {
 				return err
 			}
 			c := flow.Change[R]{}
-			if ok {
+			if row.OK {
 				c.New = join(row.Value, a.Value.row)
 			}
 			return next(processor.Record[K, flow.Change[R]]{Key: key, Value: c, Timestamp: a.Timestamp, Headers: a.Headers})
 		}
 	}, stores...)
+	earlier.ReadBy(results.Node)
 
 	subscriptions := flow.Then(t.changes, "subscribe", "", func(env plan.Env, n *plan.Node, next flow.Next[K2, subscription]) flow.Next[K, flow.Change[V]] {
-		s := &subscribing[K, V, K2]{env: env, node: n, left: left, keys: keys, foreign: foreign, next: flow.Guard(env, n, next)}
+		s := &subscribing[K, V, K2]{env: env, node: n, left: left, ordered: earlier.Kept(), keys: keys, foreign: foreign, next: flow.Guard(env, n, next)}
 		return s.process
 	})
 	if left {
-		results = flow.Merge(results, unmatched(t, foreign, join))
+		results = flow.Merge(results, unmatched(t, earlier, foreign, join))
 	} else {
-		subscriptions = flow.Merge(subscriptions, askAgain(back, rows, stores, keys, foreign))
+		subscriptions = flow.Merge(subscriptions, askAgain(back, earlier, stores, keys, foreign))
 	}
 	flow.Sink(subscriptions, ask, true, foreign.keys, subscriptionSerde)
 	results.Keys = keys
@@ -107,6 +112,7 @@ type subscribing[K, V, K2 any] struct {
 	env      plan.Env
 	node     *plan.Node
 	left     bool
+	ordered  bool // all results have to come by way of answers
 	keys     serde.Serde[K]
 	foreign  keying[K, V, K2]
 	next     flow.Next[K2, subscription]
@@ -126,7 +132,7 @@ func (s *subscribing[K, V, K2]) process(r processor.Record[K, flow.Change[V]]) e
 	if !s.left && !in && r.Value.New.OK {
 		s.env.Drop(s.node, "null foreign key")
 	}
-	if !out && !in {
+	if !out && !in && (!s.left || !s.ordered || !r.Value.Old.OK && !r.Value.New.OK) {
 		return nil
 	}
 	if s.key, err = s.keys.Append(s.key[:0], r.Key); err != nil {
@@ -137,7 +143,7 @@ func (s *subscribing[K, V, K2]) process(r processor.Record[K, flow.Change[V]]) e
 	}
 	moved := out && in && !bytes.Equal(s.from, s.to)
 	switch {
-	case !in && !s.left:
+	case !in && (!s.left || s.ordered):
 		return send(was, withdraw)
 	case !in:
 		return send(was, unsubscribe)
@@ -152,9 +158,13 @@ func (s *subscribing[K, V, K2]) process(r processor.Record[K, flow.Change[V]]) e
 	return send(now, subscribe)
 }
 
-// unmatched makes the results of a left join that need no other row: of rows without a foreign key, and deletions.
-func unmatched[K, V, K2, V2, R any](t *KTable[K, V], foreign keying[K, V, K2], join func(V, opt.V[V2]) opt.V[R]) flow.Stream[K, flow.Change[R]] {
-	return flow.Then(t.changes, "unmatched", "", func(_ plan.Env, _ *plan.Node, next flow.Next[K, flow.Change[R]]) flow.Next[K, flow.Change[V]] {
+// unmatched makes the results of a left join that need no other row: of rows without a foreign key, and deletions. In a join
+// that is ordered, the answers to their withdrawals make them.
+func unmatched[K, V, K2, V2, R any](t *KTable[K, V], earlier *EarlierRows[K, V], foreign keying[K, V, K2], join func(V, opt.V[V2]) opt.V[R]) flow.Stream[K, flow.Change[R]] {
+	out := flow.Then(t.changes, "unmatched", "", func(_ plan.Env, _ *plan.Node, next flow.Next[K, flow.Change[R]]) flow.Next[K, flow.Change[V]] {
+		if earlier.Kept() {
+			return func(processor.Record[K, flow.Change[V]]) error { return nil }
+		}
 		foreign, buf := foreign, []byte(nil)
 		return func(r processor.Record[K, flow.Change[V]]) error {
 			_, matches, err := foreign.row(r.Key, r.Value.New, &buf)
@@ -168,24 +178,32 @@ func unmatched[K, V, K2, V2, R any](t *KTable[K, V], foreign keying[K, V, K2], j
 			return next(processor.Record[K, flow.Change[R]]{Key: r.Key, Value: c, Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	})
+	out.Node.Shortcut = true
+	return out
 }
 
 // askAgain subscribes left rows that came back before the end of their last subscription was answered: the answer
 // would delete the result of the new row, and without it the last result would stay if the new row has none.
-func askAgain[K, V, K2, V2 any](back flow.Stream[[]byte, answerOf[V2]], rows func(plan.Env) Rows[K, V], stores []*plan.Store, keys serde.Serde[K], foreign keying[K, V, K2]) flow.Stream[K2, subscription] {
-	return flow.Then(back, "subscribe-again", "", func(env plan.Env, _ *plan.Node, next flow.Next[K2, subscription]) flow.Next[[]byte, answerOf[V2]] {
-		r := &answering[K, V, K2]{rows: rows(env), keys: verbatim.Guarded(keys), foreign: foreign}
+func askAgain[K, V, K2, V2 any](back flow.Stream[[]byte, answerOf[V2]], earlier *EarlierRows[K, V], stores []*plan.Store, keys serde.Serde[K], foreign keying[K, V, K2]) flow.Stream[K2, subscription] {
+	out := flow.Then(back, "subscribe-again", "", func(env plan.Env, _ *plan.Node, next flow.Next[K2, subscription]) flow.Next[[]byte, answerOf[V2]] {
+		then := &answering[K, V, K2]{rows: earlier.Rows(env), keys: verbatim.Guarded(keys), foreign: foreign}
+		now := &answering[K, V, K2]{rows: earlier.presentRows(env), keys: then.keys, foreign: foreign}
 		return func(a processor.Record[[]byte, answerOf[V2]]) error {
 			if !a.Value.withdrawn {
 				return nil
 			}
-			_, _, to, ok, err := r.current(a.Key)
+			_, _, to, ok, err := then.current(a.Key)
+			if err == nil && ok && earlier.Kept() { // the answer was out of order
+				_, _, to, ok, err = now.current(a.Key)
+			}
 			if err != nil || !ok {
 				return err
 			}
 			return next(processor.Record[K2, subscription]{Key: to, Value: subscription{subscribeAnyhow, env.Current().Partition, a.Key}, Timestamp: a.Timestamp, Headers: a.Headers})
 		}
 	}, stores...)
+	out.Node.Shortcut = true
+	return out
 }
 
 // answering finds the left rows that answers are for, in one task.

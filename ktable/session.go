@@ -20,7 +20,7 @@ import (
 // stream of the records that are too late for a session.
 //
 // It follows KStreamSessionWindowAggregate of Kafka Streams: a session takes
-// records until the highest timestamp that the operator has seen passes its last
+// records until the operator's watermark passes its last
 // record by gap plus grace.
 func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec window.SessionSpec, late func(flow.Stream[K, V]), init func() opt.V[A], steps Steps[V, A], merge func(A, A) A, options ...Option) *KTable[window.SessionKey[K], A] {
 	o := gather(options)
@@ -48,14 +48,14 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 	out := flow.ThenAside(in, op, name, opLate, late, func(env plan.Env, n *plan.Node, next flow.Next[window.SessionKey[K], flow.Change[A]], late flow.Next[K, V]) flow.Next[K, V] {
 		s := &sessionAggregation[K, V, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, spec: spec, init: init, merge: steps.merging(merge), emit: o.emit,
-			store: env.Store(name).(*state.SessionStore[K, A]), observed: env.Observed(n), next: flow.Guard(env, n, sharing(steps, next)), late: late,
+			store: env.Store(name).(*state.SessionStore[K, A]), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.Guard(env, n, sharing(steps, next)), late: late,
 		}
 		s.steps = steps.in(env, n, o.emit == window.OnUpdate && steps.exposes(n, need))
 		if o.emit == window.OnClose {
 			s.closing = newClosing(env, name, s.store, least)
 			s.store.Released(s.closing.before(1))
 			s.close = s.sendClosed
-			env.AtTime(n, s.atTime)
+			env.AtTime(n, func() int64 { return plan.After(s.store.NextRelease(), least+1) }, s.atTime)
 		}
 		if o.emit == window.OnCommit {
 			env.AtCommit(n, func() error { return s.emitDirty(need) })
@@ -66,7 +66,7 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 	if late == nil {
 		out.Node.Use = useOf(keys, steps, o.emit)
 	}
-	if o.emit == window.OnClose {
+	if out.Node.UsesWatermark, out.Node.Untimely = true, o.emit == window.OnCommit; o.emit == window.OnClose {
 		out.Node.DelayMs = least + 1
 	}
 	return &KTable[window.SessionKey[K], A]{
@@ -86,23 +86,24 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 
 // A sessionAggregation is an aggregation over sessions in one task.
 type sessionAggregation[K, V, A any] struct {
-	here     flow.Place
-	env      plan.Env
-	node     *plan.Node
-	nullKey  func(K) bool // nil where K has no null
-	spec     window.SessionSpec
-	init     func() opt.V[A]
-	steps    Steps[V, A]
-	merge    func(A, A) A
-	emit     window.EmitMode
-	store    *state.SessionStore[K, A]
-	observed *int64 // highest timestamp seen
-	next     flow.Next[window.SessionKey[K], flow.Change[A]]
-	late     flow.Next[K, V] // nil: late records are dropped
-	joined   []state.Row[A]  // that the record in hand touches
-	closing  closing
-	headers  []processor.Header // of the record that closes sessions
-	close    func(key K, start, end int64, result A, timestamp int64) error
+	here      flow.Place
+	env       plan.Env
+	node      *plan.Node
+	nullKey   func(K) bool // nil where K has no null
+	spec      window.SessionSpec
+	init      func() opt.V[A]
+	steps     Steps[V, A]
+	merge     func(A, A) A
+	emit      window.EmitMode
+	store     *state.SessionStore[K, A]
+	observed  *int64 // the operator's time
+	watermark plan.Watermark
+	next      flow.Next[window.SessionKey[K], flow.Change[A]]
+	late      flow.Next[K, V] // nil: late records are dropped
+	joined    []state.Row[A]  // that the record in hand touches
+	closing   closing
+	headers   []processor.Header // of the record that closes sessions
+	close     func(key K, start, end int64, result A, timestamp int64) error
 }
 
 // A session is the time from its first record to its last.
@@ -114,8 +115,7 @@ func (s *sessionAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
 		s.env.Drop(s.node, "null key")
 		return nil
 	}
-	*s.observed = max(*s.observed, r.Timestamp)
-	open := *s.observed - s.spec.GraceMs() - s.spec.GapMs() // a session that ends before is closed
+	open := s.observe(s.watermark.With(r.Timestamp))
 	if err := s.find(r, open); err != nil {
 		return err
 	}
@@ -135,13 +135,18 @@ func (s *sessionAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
 	if s.emit != window.OnClose {
 		return nil
 	}
-	return s.emitClosed(r.Headers, open)
+	return s.emitClosed(r.Headers, open, true)
 }
 
-// atTime closes sessions while all inputs are idle.
-func (s *sessionAggregation[K, V, A]) atTime(streamTime int64) error {
-	*s.observed = max(*s.observed, streamTime)
-	return s.emitClosed(nil, *s.observed-s.spec.GraceMs()-s.spec.GapMs())
+// observe moves the operator's time, and returns the time before which sessions end that are closed.
+func (s *sessionAggregation[K, V, A]) observe(now int64) (open int64) {
+	*s.observed = max(*s.observed, now)
+	return s.closing.upTo(*s.observed - s.spec.GraceMs() - s.spec.GapMs())
+}
+
+// atTime closes sessions without a record.
+func (s *sessionAggregation[K, V, A]) atTime(now int64) error {
+	return s.emitClosed(nil, s.observe(now), false)
 }
 
 // take puts the session of r in place, unless it has closed.
@@ -218,8 +223,8 @@ func (s *sessionAggregation[K, V, A]) update(r *processor.Record[K, V], at sessi
 
 // emitClosed sends on the sessions that have closed: those that end before open, but
 // for those that were sent on before.
-func (s *sessionAggregation[K, V, A]) emitClosed(headers []processor.Header, open int64) error {
-	if !s.closing.look(open) {
+func (s *sessionAggregation[K, V, A]) emitClosed(headers []processor.Header, open int64, afterRecord bool) error {
+	if !s.closing.look(open, afterRecord) {
 		return nil
 	}
 	s.headers = headers

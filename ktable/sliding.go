@@ -42,8 +42,7 @@ func (s *slidingAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
 		s.env.Drop(s.node, "null value")
 		return nil
 	}
-	*s.observed = max(*s.observed, r.Timestamp)
-	closed := *s.observed - s.grace
+	closed := s.observe(s.watermark.With(r.Timestamp))
 	missesAll := r.Timestamp+s.length <= closed
 	if missesAll && s.late != nil {
 		return s.late(*r)
@@ -60,7 +59,7 @@ func (s *slidingAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
 	if s.emit != window.OnClose {
 		return nil
 	}
-	return s.emitClosed(r.Headers, closed)
+	return s.emitClosed(r.Headers, closed, true)
 }
 
 // slide takes r into the windows that exist and hold it, the latest first, and begins

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/internal/flow"
@@ -94,16 +95,31 @@ type closes[K any] struct {
 func (t *KTable[K, V]) Suppress[S interface{ Suppression }](name string, until S) *KTable[K, V] {
 	rule := Suppression(until)
 	flow.Check(t.changes.T, rule.check(t.closes != nil))
-	out := buffered(latest(t), "suppress", name, func(_ plan.Env, _ *plan.Node, s *suppressing[K, V]) {
+	var windows []*plan.Node
+	out := buffered(latest(t), "suppress", name, func(env plan.Env, _ *plan.Node, s *suppressing[K, V]) {
 		s.until, s.wait = rule, rule.limit.Milliseconds()
 		if rule.untilClose {
 			s.windowEnd, s.wait = t.closes.end, t.closes.grace
 		}
+		for _, n := range windows {
+			s.closes = append(s.closes, env.Observed(n))
+		}
 	})
 	if out.changes.Node.DelayMs = rule.limit.Milliseconds(); rule.untilClose && t.closes != nil {
 		out.changes.Node.DelayMs = t.closes.length + t.closes.grace
+		windows = closeWindows(out.changes.Node, t.stores)
 	}
 	return out
+}
+
+// closeWindows returns the operators that send the updates of the windows in stores, and notes that by closes those.
+func closeWindows(by *plan.Node, stores []*plan.Store) (windows []*plan.Node) {
+	for _, n := range by.Upstream() {
+		if n.UsesWatermark && n.DelayMs == 0 && slices.Contains(stores, n.Stores[0]) {
+			n.ClosedBy, windows = by, append(windows, n)
+		}
+	}
+	return windows
 }
 
 // buffered adds a step that holds the changes of t back in a store. setUp says, in each task, when they are sent on.
@@ -123,13 +139,13 @@ func buffered[K, V any](t *KTable[K, V], op, name string, setUp func(plan.Env, *
 	}
 	out := flow.Then(t.changes, op, name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, flow.Change[V]] {
 		s := &suppressing[K, V]{
-			null: values.IsNull, observed: env.Observed(n), next: flow.Guard(env, n, next),
+			null: values.IsNull, observed: env.Observed(n), watermark: env.Watermark(n), next: flow.Guard(env, n, next),
 			buffer: buffer[K, V]{places: verbatim.Guarded(places), rows: rows, store: env.Store(name).(*heldStore[K, V])},
 		}
 		s.buffer.store.ExpectChurn()
 		setUp(env, n, s)
 		s.buffer.weighs, s.buffer.store.of = s.until.bytes > 0, &s.buffer
-		env.AtTime(n, s.atTime)
+		env.AtTime(n, s.nextDue, s.atTime)
 		s.portions.Rest = s.rest
 		env.InPortions(n, &s.portions)
 		return s.process
@@ -169,7 +185,9 @@ type suppressing[K, V any] struct {
 	forgets   bool          // a row that is deleted before it was ever sent on leaves the buffer
 	lend      Rows[K, V]    // if set, it is called before a row is sent on; see onlyBuffered
 	null      func(V) bool  // nil where V has no null
-	observed  *int64        // highest timestamp seen
+	observed  *int64        // the operator's time
+	watermark plan.Watermark
+	closes    []*int64 // the times of the operators whose windows it closes
 	next      flow.Next[K, flow.Change[V]]
 	buffer    buffer[K, V]
 	portions  plan.Portions
@@ -182,7 +200,7 @@ func (s *suppressing[K, V]) process(r processor.Record[K, flow.Change[V]]) error
 			return err
 		}
 	}
-	*s.observed = max(*s.observed, r.Timestamp)
+	*s.observed = max(*s.observed, s.watermark.With(r.Timestamp))
 	if err := s.buffer.load(); err != nil {
 		return err
 	}
@@ -226,9 +244,23 @@ func (s *suppressing[K, V]) rest() error {
 	return s.release()
 }
 
-// atTime sends on what is due while all inputs are idle.
-func (s *suppressing[K, V]) atTime(streamTime int64) error {
-	*s.observed = max(*s.observed, streamTime)
+// nextDue returns a time before which no row is due.
+func (s *suppressing[K, V]) nextDue() int64 {
+	switch {
+	case s.wait == forever:
+		return forever
+	case !s.buffer.loaded:
+		return 0
+	}
+	return plan.After(s.buffer.first, s.wait)
+}
+
+// atTime sends on what is due without a record. Windows that it sends on take no more records.
+func (s *suppressing[K, V]) atTime(now int64) error {
+	*s.observed = max(*s.observed, now)
+	for _, observed := range s.closes {
+		*observed = max(*observed, now)
+	}
 	if err := s.buffer.load(); err != nil {
 		return err
 	}

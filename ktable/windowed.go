@@ -19,7 +19,7 @@ import (
 // not nil, gets the stream of the records that are too late for all their windows.
 //
 // It follows KStreamWindowAggregate of Kafka Streams: a window takes records until
-// the highest timestamp that the operator has seen reaches its end plus grace; for
+// the operator's watermark reaches its end plus grace; for
 // sliding windows, KStreamSlidingWindowAggregate: until that has passed it.
 func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec window.TimeSpec, late func(flow.Stream[K, V]), steps Steps[V, A], options ...Option) *KTable[window.Key[K], A] {
 	o := gather(options)
@@ -37,7 +37,7 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 		t := &timeAggregation[K, V, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, size: spec.SizeMs(), length: spec.LengthMs(), emit: o.emit,
 			grace: spec.GraceMs(), advance: spec.AdvanceMs(), starts: starts{spec: spec},
-			store: env.Store(name).(*state.WindowStore[K, A]), observed: env.Observed(n), next: next, late: late,
+			store: env.Store(name).(*state.WindowStore[K, A]), observed: env.Observed(n), watermark: env.Watermark(n), next: next, late: late,
 		}
 		if spec.IsCalendar() {
 			t.calendar = &calendar{spec: spec}
@@ -52,7 +52,7 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 			t.closing = newClosing(env, name, t.store, spec.GraceMs())
 			t.store.Released(t.lastEnded(t.closing.before(0)))
 			t.close = t.sendClosed
-			env.AtTime(n, t.atTime)
+			env.AtTime(n, t.nextClose, t.atTime)
 		}
 		if o.emit == window.OnCommit {
 			env.AtCommit(n, func() error { return t.emitDirty(need) })
@@ -67,6 +67,7 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 	if late == nil {
 		out.Node.Use = useOf(keys, steps, o.emit)
 	}
+	out.Node.UsesWatermark, out.Node.Untimely = true, o.emit == window.OnCommit
 	length := spec.LengthMs()
 	if spec.IsCalendar() {
 		length += longestClockChange
@@ -130,7 +131,8 @@ type timeAggregation[K, V, A any] struct {
 	emit           window.EmitMode
 	tells          bool // each update is sent on
 	store          *state.WindowStore[K, A]
-	observed       *int64 // highest timestamp seen
+	observed       *int64 // the operator's time
+	watermark      plan.Watermark
 	next           flow.Next[window.Key[K], flow.Change[A]]
 	late           flow.Next[K, V] // nil: late records are dropped
 	closing        closing
@@ -144,21 +146,35 @@ func (t *timeAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
 		t.env.Drop(t.node, "null key")
 		return nil
 	}
-	*t.observed = max(*t.observed, r.Timestamp)
-	closed := *t.observed - t.grace // windows that end up to here are closed
+	closed := t.observe(t.watermark.With(r.Timestamp))
 	if err := t.take(r, closed); err != nil {
 		return err
 	}
 	if t.emit != window.OnClose {
 		return nil
 	}
-	return t.emitClosed(r.Headers, closed)
+	return t.emitClosed(r.Headers, closed, true)
 }
 
-// atTime closes windows while all inputs are idle.
-func (t *timeAggregation[K, V, A]) atTime(streamTime int64) error {
-	*t.observed = max(*t.observed, streamTime)
-	return t.emitClosed(nil, *t.observed-t.grace)
+// observe moves the operator's time, and returns the time up to which windows end that are closed.
+func (t *timeAggregation[K, V, A]) observe(now int64) (closed int64) {
+	*t.observed = max(*t.observed, now)
+	return t.closing.upTo(*t.observed - t.grace)
+}
+
+// atTime closes windows without a record.
+func (t *timeAggregation[K, V, A]) atTime(now int64) error {
+	return t.emitClosed(nil, t.observe(now), false)
+}
+
+// nextClose returns a time before which no window closes that has a row.
+func (t *timeAggregation[K, V, A]) nextClose() int64 {
+	start := t.store.NextRelease()
+	if t.calendar == nil || start > plan.LastTime {
+		return plan.After(start, t.length+t.grace)
+	}
+	_, end := t.calendar.bounds(max(t.closing.upTo(start), 0))
+	return end + t.grace
 }
 
 // take takes r into its windows that are not closed.
@@ -239,8 +255,8 @@ func (t *timeAggregation[K, V, A]) lastEnded(closed int64) int64 {
 
 // emitClosed sends on the windows that have closed: those that end up to closed, but
 // for those that were sent on before.
-func (t *timeAggregation[K, V, A]) emitClosed(headers []processor.Header, closed int64) error {
-	if !t.closing.look(closed) {
+func (t *timeAggregation[K, V, A]) emitClosed(headers []processor.Header, closed int64, afterRecord bool) error {
+	if !t.closing.look(closed, afterRecord) {
 		return nil
 	}
 	t.headers = headers

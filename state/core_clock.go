@@ -96,6 +96,8 @@ type clock struct {
 	needed    int64 // ms for which the store's own step reads a row; 0: until it expires
 	segment   int64 // ms: expired rows are removed from the base by whole segments
 
+	limit func(int64) int64 // see LimitTime; nil: none
+
 	loaded    bool // now has been read from the store
 	now       marks
 	sealed    marks    // as of the last Seal
@@ -159,6 +161,9 @@ func (k *clock) at(m marks) *clock {
 }
 
 func (k *clock) observe(t int64) {
+	if t > k.now.observed && k.limit != nil {
+		t = k.limit(t)
+	}
 	if t > k.now.observed {
 		k.now.observed = t
 		k.floor = k.floorOf(t)

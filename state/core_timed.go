@@ -16,6 +16,8 @@ type Timed interface {
 	// Observe moves the observed time to t, ms since the Unix epoch. Rows whose time is not after
 	// ObservedTime - retention expire. An earlier t has no effect.
 	Observe(t int64)
+	// LimitTime has each time pass limit before it is observed. Rows with a later time are kept all the same.
+	LimitTime(limit func(t int64) int64)
 	// Resume sets the observed time to that of the last commit. It is called after Restored, before the
 	// store is used. A changelog that is not written in transactions may end with records that were
 	// never committed. Their observed time is too high: records that are processed again would find
@@ -45,6 +47,9 @@ func (s *timedCore[V]) Observe(t int64) {
 	s.c.clock.err = s.c.ensureClock()
 	s.c.clock.observe(t)
 }
+
+// LimitTime implements [Timed].
+func (s *timedCore[V]) LimitTime(limit func(int64) int64) { s.c.clock.limit = limit }
 
 // Resume implements [Timed].
 func (s *timedCore[V]) Resume(observed int64) {
@@ -151,6 +156,16 @@ func (s *timedCore[V]) Released(t int64) {
 	}
 	k.release(t)
 	k.waiting.reset(k.released, k.now.reach == NoTime)
+}
+
+// NextRelease returns a time before which no row waits for Release, math.MaxInt64 if none does.
+func (s *timedCore[V]) NextRelease() int64 {
+	k := s.c.clock
+	next := min(k.waiting.keys.First(), min(k.waiting.completeUpTo, math.MaxInt64-1)+1)
+	if k.waiting.given < len(k.waiting.ended) {
+		next = NoTime
+	}
+	return max(next, min(k.released, math.MaxInt64-1)+1)
 }
 
 // await adds a row of the encoded key to the index of those that wait for Release.

@@ -107,7 +107,7 @@ const mostSteps = 4
 // A value ends when the next one begins, unless its key is deleted. So endsAfter steps back from the latest value, and scans
 // only if the time is many values behind, or before a deletion. Where it often does, the store lists the values of each key.
 func (s *pastStore) endsAfter(key []byte, at, since int64) (p pastValue, to int64, ok bool, err error) {
-	if at >= s.ObservedTime() {
+	if at >= max(s.ObservedTime(), s.c.clock.now.reach) {
 		return p, 0, false, nil
 	}
 	if s.c.shelf != nil {

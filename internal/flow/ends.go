@@ -23,14 +23,11 @@ func textOf[T any](s serde.Serde[T]) serde.Text {
 	return s.Text()
 }
 
-// TableChanges is the operator that makes a stream of a table's changes.
-const TableChanges = "to-stream"
-
 // Sink adds a sink behind s that writes a topic. All windows of a key go to the partition of the key, also where the
 // topic's encoding does not tell the two apart.
 func Sink[K, V any](s Stream[K, V], topic string, internal bool, keys serde.Serde[K], values serde.Serde[V]) *plan.Node {
 	n := addSink(s, topic, internal, keys, values)
-	n.Table = s.Node.Op == TableChanges && !internal && !n.Keyless
+	n.Table = s.Node.Op == plan.TableChanges && !internal && !n.Keyless
 	return n
 }
 

@@ -30,6 +30,16 @@ func RepartitionAll[K, V any](s Stream[K, V], name string) Stream[K, V] {
 	return repartition(s, name, 0, true)
 }
 
+// Abreast returns s for a join with the records of other. If those come from the same input by way of a repartition topic,
+// s passes one too: it could not wait for them otherwise.
+func Abreast[K, V any](s Stream[K, V], other *plan.Node) Stream[K, V] {
+	g := s.T.Graph()
+	if loop := g.LoopTo(s.Node, other); loop != "" {
+		return RepartitionAll(s, g.FreeName(loop+"-direct"))
+	}
+	return s
+}
+
 // RepartitionBy is Repartition by the key that f computes. selectKey adds the step that calls f; it is
 // not called if s goes through the topic by the same function already.
 func RepartitionBy[K, V, K2 any](s Stream[K, V], name string, f func(K, V) K2, selectKey func() Stream[K2, V]) Stream[K2, V] {

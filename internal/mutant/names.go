@@ -21,9 +21,10 @@ const (
 	SendBeforeCommit       Name = "send-before-commit"         // a lane sends records of the next transaction while one ends
 	CommitWhatWasGivenAway Name = "commit-what-was-given-away" // a transaction is committed without the offsets of partitions that others have
 
-	TieToTheStream   Name = "tie-to-the-stream"   // on equal times a task takes a stream before a table
-	WatermarkAhead   Name = "watermark-ahead"     // a watermark holds before the records that it follows are read
-	IdleWithABacklog Name = "idle-with-a-backlog" // a writer with unprocessed input holds nothing back
+	TieToTheStream     Name = "tie-to-the-stream"     // on equal times a task takes a stream before a table
+	WatermarkAhead     Name = "watermark-ahead"       // a watermark holds before the records that it follows are read
+	IdleWithABacklog   Name = "idle-with-a-backlog"   // a writer with unprocessed input holds nothing back
+	IdleWithResultsDue Name = "idle-with-results-due" // nor does one with results that are due
 
 	TruncateToHighWatermark Name = "truncate-to-high-watermark" // a follower whose log diverges cuts it at its own high watermark
 	LeaderOutsideISR        Name = "leader-outside-isr"         // the controller elects any replica that is alive

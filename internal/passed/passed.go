@@ -2,7 +2,7 @@
 
 // Package passed remembers for a time which records a step has let pass: the state of DropDuplicates and Throttle.
 //
-// Time is the highest timestamp that the step has seen, and is cut into periods. The marks are rows of a window store, in the
+// Time is the highest timestamp that the step has seen, except for those dated ahead, and is cut into periods. The marks are rows of a window store, in the
 // period in which they were made, so they expire by segments, without timers or tombstones.
 //
 // Under at-least-once, a changelog may have marks of records whose offsets were never committed and whose results were lost.
@@ -82,9 +82,9 @@ var ErrTooLate = errors.New("the record may be a duplicate of one that is no lon
 // A record that is older than both periods may be the copy of one whose mark is gone. It gets [ErrTooLate], unless passLate is set.
 func First(env plan.Env, n *plan.Node, passLate bool) Test {
 	// After a crash the store's time may be ahead of the committed offsets. By it, records that are read again would be too late.
-	m, seen := open(env, n.Name), env.Observed(n)
+	m, seen, watermark := open(env, n.Name), env.Observed(n), env.Watermark(n)
 	return func(key []byte, timestamp int64) (bool, error) {
-		*seen = max(*seen, timestamp)
+		*seen = max(*seen, watermark.With(timestamp))
 		if late := *seen - timestamp; !passLate && late > m.period && late-m.period > *seen%m.period {
 			return false, fmt.Errorf("%w: it is %s older than the latest record, and ids are remembered for %s. "+
 				"Choose a longer duration, handle such records with OnError, or let them pass with the option kstream.PassLate",
@@ -108,11 +108,11 @@ func (m *marker) first(key []byte, timestamp int64) (bool, error) {
 	case err != nil:
 		return false, err
 	case before == nil:
-		return m.store.Set(c, m.mark(now), now), nil
+		return m.store.Set(c, m.mark(max(now, timestamp)), now), nil
 	case m.blocks(before, timestamp):
 		return false, nil
 	}
-	return m.store.Put(key, start, m.mark(now), now)
+	return m.store.Put(key, start, m.mark(max(now, timestamp)), now)
 }
 
 // blocks reports whether a cell has the mark of another record, which has passed later than a period before timestamp.

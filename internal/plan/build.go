@@ -43,7 +43,7 @@ type Sub struct {
 	Topology string
 
 	precedence map[string]Precedence // by the origins of the graph's sources
-	order      ordering
+	order      *ordering
 }
 
 // Build checks the graph and cuts it.
@@ -51,9 +51,19 @@ func (g *Graph) Build() (*Plan, error) {
 	if g.topology != "" {
 		return nil, fmt.Errorf("%s: topology %q is only a part of the application: run or describe the one that NewTopology has returned", g.site, g.topology)
 	}
-	if err := g.Check(); err != nil {
-		return nil, err
+	g.building.Lock() // several instances may start with one graph: the first one changes it
+	defer g.building.Unlock()
+	for {
+		if err := g.Check(); err != nil {
+			return nil, err
+		}
+		if p := g.cut(); !p.keepEarlierRows() {
+			return p, nil
+		}
 	}
+}
+
+func (g *Graph) cut() *Plan {
 	p := &Plan{App: g.App, Schemas: g.Schemas, encodings: g.encodings}
 	root, precedence := g.components(), g.precedences()
 	subs := map[*Node]*Sub{}
@@ -75,8 +85,8 @@ func (g *Graph) Build() (*Plan, error) {
 		}
 	}
 	g.placeWindows(p)
-	g.findHops(p, precedence)
-	return p, nil
+	g.findOrder(p, precedence)
+	return p
 }
 
 func (s *Sub) add(n *Node) {

@@ -2,18 +2,19 @@
 
 package plan
 
-// A Clock has the time of a step: the highest of the records that came from the sources before it, so that
-// other inputs of its task make no difference, and, while all inputs are idle, that of the task.
+// A Clock has the watermark of a step. The records of the sources before the step move it, also those that do not reach
+// the step, and the other inputs of its task do not.
 type Clock struct {
 	Now  int64                 // NoTime before the first record
 	Due  int64                 // when Run is called; math.MaxInt64: never
 	Run  func(now int64) error // sets Due anew
 	Node *Node
+	Watermark
 }
 
 // See notes the time of a record, and reports whether Run is due.
 func (c *Clock) See(at int64) (due bool) {
-	c.Now = max(c.Now, at)
+	c.Now = max(c.Now, c.With(at))
 	return c.Due <= c.Now
 }
 

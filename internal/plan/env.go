@@ -19,6 +19,9 @@ var ErrTooLarge = errors.New("the record is larger than its topic takes")
 // NoRow is the reason for which an inner join with a table drops a record that finds no row.
 const NoRow = "no row to join"
 
+// TurnBytes is the length of what [Env.AppendTurn] appends.
+const TurnBytes = 32
+
 // Env is what a node is built with: its task, as far as a node may know it. It
 // is used by the task's worker only.
 type Env interface {
@@ -72,9 +75,18 @@ type Env interface {
 	// EmitInterval is the shortest time, in ms of the time of day, between two looks of
 	// an operator for results that are due by stream time. 0: it looks at each record.
 	EmitInterval() int64
-	// AtTime registers fn to run when stream time moves on without a record, since
-	// all inputs are idle, before punctuations that are due then.
-	AtTime(n *Node, fn func(streamTime int64) error)
+	// Watermark says how far the records of n move its time.
+	Watermark(n *Node) Watermark
+	// AtTime registers run for when the time of n moves without one of its records. next returns a time before which run
+	// has nothing to do, math.MaxInt64 if nothing waits. After run it is later than the time that run got. A step
+	// without a DelayMs needs no next.
+	AtTime(n *Node, next func() int64, run func(now int64) error)
+	// AppendTurn appends the place of the record in hand in the order of event time, as TurnBytes that sort like it.
+	// It appends nothing if no input runs ahead of another, as in the test driver.
+	AppendTurn(dst []byte) []byte
+	// AfterTurns registers sweep, which is called now and then with a turn that all later records of n come after.
+	// It is called again soon if it has not ended.
+	AfterTurns(n *Node, sweep func(turn []byte) (ended bool, err error))
 	// Clock gives a step its clock, which calls run when it is due.
 	Clock(n *Node, run func(now int64) error) *Clock
 	// InPortions registers the portions of n, which must have a name.

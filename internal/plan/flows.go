@@ -9,13 +9,17 @@ import (
 
 // flows follows records across tasks, through the topics that the application both writes and reads.
 type flows struct {
-	writers map[string][]*Node // by topic
-	readers map[string][]*Node // by origin
+	writers  map[string][]*Node // by topic
+	readers  map[string][]*Node // by origin
+	lookedUp map[*Node]bool     // those that send the changes of a table that a stream is joined with
 }
 
 func newFlows(nodes []*Node) flows {
-	f := flows{writers: sinksByTopic(nodes), readers: map[string][]*Node{}}
+	f := flows{writers: sinksByTopic(nodes), readers: map[string][]*Node{}, lookedUp: map[*Node]bool{}}
 	for _, n := range nodes {
+		if n.Lookup != nil {
+			f.lookedUp[n.Lookup.Table] = true
+		}
 		if n.Kind == Source {
 			f.readers[n.origin()] = append(f.readers[n.origin()], n)
 		}

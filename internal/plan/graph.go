@@ -37,7 +37,7 @@ type definition struct {
 	routes     map[string]*Route
 	errs       []error
 	runs       bool
-	placing    sync.Mutex // see placeWindows
+	building   sync.Mutex
 
 	encodings []form.Encoding // of values, for the description
 }
@@ -76,6 +76,15 @@ func (g *Graph) AddStore(s *Store) *Store {
 	}
 	g.stores[s.Name], s.topology = s, g.topology
 	return s
+}
+
+// FreeName returns name, with a number if a store or a repartition topic has it already.
+func (g *Graph) FreeName(name string) string {
+	free := name
+	for i := 2; g.stores[free] != nil || g.routes[free] != nil; i++ {
+		free = fmt.Sprintf("%s-%d", name, i)
+	}
+	return free
 }
 
 // Fail notes an error of the definition; site is the file:line that it is about.

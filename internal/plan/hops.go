@@ -9,12 +9,13 @@ import (
 )
 
 // A Hop is a repartition topic whose reader restores the order of event time, because an operator behind it depends on that.
-// Package order has the mechanism. The topics of a foreign-key join form a cycle, and are no hops.
+// Package order has the mechanism.
 type Hop struct {
 	Topic   string
 	Writer  *Sub
 	Sources []*Node // those of Writer whose records reach the topic
-	// Loops says that the reader's sub-topology feeds the writer's, or is the same. Its other inputs then can't wait for the hop.
+	Timers  []*Node // the operators of Writer that send results into it when other tasks move their time
+	// Loops says that the reader's sub-topology feeds the writer's, or is the same: see [Sub.StageOf].
 	Loops bool
 }
 
@@ -22,6 +23,9 @@ type Hop struct {
 type ordering struct {
 	hops   map[string]*Hop  // by topic
 	places map[string]int32 // by origin
+	stages stages
+	rules  map[*Node]TimeRule
+	timers map[*Sub][]*Node
 }
 
 // Hop returns the hop through a topic, or nil.
@@ -31,6 +35,9 @@ func (s *Sub) Hop(topic string) *Hop { return s.order.hops[topic] }
 func (s *Sub) WritesHops() bool {
 	return slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Kind == Sink && s.Hop(n.Topic) != nil })
 }
+
+// HopTimers returns the Timers of the hops that s writes.
+func (s *Sub) HopTimers() []*Node { return s.order.timers[s] }
 
 // ReadsHops reports whether s has the source of a hop.
 func (s *Sub) ReadsHops() bool {
@@ -48,10 +55,10 @@ func (s *Sub) PlaceOf(topic string) (place int32) {
 	return place
 }
 
-// findHops fills in the hops of a plan, and the ordering of its sub-topologies.
-func (g *Graph) findHops(p *Plan, precedence map[string]Precedence) {
+// findOrder fills in the hops of a plan, and the ordering of its sub-topologies.
+func (g *Graph) findOrder(p *Plan, precedence map[string]Precedence) {
 	f, subs := newFlows(g.Nodes), map[*Node]*Sub{}
-	o := ordering{hops: map[string]*Hop{}, places: map[string]int32{}}
+	o := &ordering{hops: map[string]*Hop{}, places: map[string]int32{}}
 	for _, s := range slices.Concat(p.Subs, p.Globals) {
 		s.order = o
 		for _, n := range s.Nodes {
@@ -65,16 +72,12 @@ func (g *Graph) findHops(p *Plan, precedence map[string]Precedence) {
 	}
 	var add func(topic string)
 	add = func(topic string) {
-		if len(f.writers[topic]) == 0 || o.hops[topic] != nil {
+		if len(f.writers[topic]) == 0 || o.hops[topic] != nil || !f.writers[topic][0].Internal || !f.needsOrder(f.readers[topic]) {
 			return
 		}
-		sink, readers := f.writers[topic][0], f.readers[topic]
-		if !sink.Internal || slices.ContainsFunc(readers, (*Node).readsForeignKeys) || !slices.ContainsFunc(f.behind(readers), (*Node).needsOrder) {
-			return
-		}
-		h := &Hop{Topic: topic, Writer: subs[sink]}
-		h.Sources = slices.DeleteFunc(sink.Upstream(), func(n *Node) bool { return n.Kind != Source })
-		h.Loops, o.hops[topic] = f.feeds(subs[readers[0]], h.Writer, subs), h
+		sink := f.writers[topic][0]
+		h := &Hop{Topic: topic, Writer: subs[sink], Sources: sink.inputs()}
+		h.Loops, o.hops[topic] = f.feeds(subs[f.readers[topic][0]], h.Writer, subs), h
 		for _, source := range h.Sources {
 			add(source.Topic)
 		}
@@ -83,9 +86,22 @@ func (g *Graph) findHops(p *Plan, precedence map[string]Precedence) {
 	for _, n := range g.Nodes {
 		add(n.Topic)
 	}
+	o.stages = findStages(p)
+	o.findTimeRules(p, f)
 }
 
-func (n *Node) needsOrder() bool { return n.Remembers() && !n.IgnoresOrder }
+// needsOrder reports whether a result depends on the order of the records of sources. The last rows of a foreign-key
+// join do not, and neither do those of the tables that are made of it: only the streams that see their changes.
+func (f flows) needsOrder(sources []*Node) bool {
+	behind := f.behind(sources)
+	if slices.ContainsFunc(behind, func(n *Node) bool { return f.lookedUp[n] }) {
+		return true
+	}
+	if slices.ContainsFunc(sources, (*Node).readsForeignKeys) {
+		return slices.ContainsFunc(behind, func(n *Node) bool { return n.Op == TableChanges && f.needsOrder(n.Children) })
+	}
+	return slices.ContainsFunc(behind, func(n *Node) bool { return n.Remembers() && !n.IgnoresOrder })
+}
 
 // readsForeignKeys reports whether n is the source of the subscriptions or the answers of a foreign-key join.
 func (n *Node) readsForeignKeys() bool {

@@ -19,6 +19,9 @@ const (
 	Sink                 // writes a topic: has Make, no children
 )
 
+// TableChanges is the Op of the operator that makes a stream of a table's changes.
+const TableChanges = "to-stream"
+
 // A Node is one step of the graph. It is untyped: Input or Make bring the types
 // when a task is built, once a task.
 type Node struct {
@@ -100,6 +103,18 @@ type Node struct {
 	// DelayMs is how far the timestamps of an operator's results may be behind its event time when it sends them. It is
 	// positive exactly where results may wait for event time.
 	DelayMs int64
+	// UsesWatermark says that an operator closes windows or stops waiting by event time. A positive DelayMs implies it.
+	UsesWatermark bool
+	// ClosedBy is the later operator that sends the windows of this one on when they close; nil: there is none.
+	ClosedBy *Node
+	// UsesStreamTime says that an operator may go by the stream time of its task.
+	UsesStreamTime bool
+	// Untimely says that nothing bounds how far the timestamps of an operator's results are from its event time.
+	Untimely bool
+	// Shortcut says that an operator is part of a foreign-key join, and idle while the topics of that join are in order.
+	Shortcut bool
+	// Earlier describes the table that an operator looks rows up in, if the earlier rows of that can be kept.
+	Earlier *EarlierRows
 	// Lookup describes the table that an operator joins its stream with; nil: it has none.
 	Lookup *Lookup
 	// GlobalRows is the store of the global table that an operator looks rows up in; nil: it has none.

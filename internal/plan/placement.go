@@ -81,8 +81,6 @@ func (s *Sub) Home(st *Store) Home {
 // placeWindows lets windowed keys that meet have one partition. A repartition topic hashes the window with its key,
 // unless it meets a topic that does not.
 func (g *Graph) placeWindows(p *Plan) {
-	g.placing.Lock() // several instances may start with one graph: the first one changes its nodes
-	defer g.placing.Unlock()
 	writers := sinksByTopic(g.Nodes)
 	for _, s := range p.Subs {
 		for _, group := range s.keyGroups() {

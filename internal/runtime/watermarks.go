@@ -17,11 +17,13 @@ import (
 )
 
 // While a task of this instance waits for watermarks, the instance reads the group's offsets and the ends of the partitions
-// before the hops. An idle application asks nothing.
+// before the hops. So it does while results wait for time, which other instances may move.
 
 const (
 	// roundEvery is the time between two rounds, and slowRound that after stalledAfter without any change.
 	roundEvery, slowRound, stalledAfter = 50 * time.Millisecond, 250 * time.Millisecond, 2 * time.Second
+	// idleRound is the time between two rounds after stalledAfter if no record waits.
+	idleRound = time.Second
 	// longestRound ends the wait for a topic that a pattern has matched, and that is deleted.
 	longestRound = 10 * time.Second
 	// startsEvery is how often the starts of the partitions are read. A task commits nothing for records that were deleted.
@@ -33,10 +35,11 @@ type watermarker struct {
 	app     *App
 	tracker order.Tracker
 
-	known  *topics.Set
-	hops   []order.Hop
-	inputs []link.Partition // of all hops
-	parts  []link.Partition // the inputs and the hops
+	known   *topics.Set
+	hops    []order.Hop
+	origins map[*plan.Node][]link.Partition // of the operators whose time other tasks move
+	inputs  []link.Partition                // of all hops, and those
+	parts   []link.Partition                // the inputs and the hops
 
 	starts    map[link.Partition]link.Range
 	startsAt  time.Time
@@ -61,10 +64,18 @@ func (a *App) trackWatermarks(ctx context.Context) {
 			if err := m.look(ctx, waiting); err != nil && ctx.Err() == nil && m.failed.due(began, toldEvery) {
 				a.log.Warn("records wait for their turn, and how far other tasks are can't be read", "err", err)
 			}
-			if time.Since(m.changed) > stalledAfter {
+			wakes := (<-chan struct{})(nil)
+			switch {
+			case time.Since(m.changed) <= stalledAfter:
+			case slices.ContainsFunc(waiting, func(s *slot) bool { return s.waits.Load() }):
 				every = slowRound
+			default:
+				every, wakes = idleRound, a.wantsRound
 			}
-			if link.Pause(ctx, every-time.Since(began)) != nil {
+			select {
+			case <-time.After(every - time.Since(began)):
+			case <-wakes:
+			case <-ctx.Done():
 				return
 			}
 		}
@@ -76,7 +87,7 @@ func (a *App) waitingSlots() (waiting []*slot) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, s := range a.slots {
-		if s.phase == running && s.waits.Load() {
+		if s.phase == running && (s.waits.Load() || s.listens.Load()) {
 			waiting = append(waiting, s)
 		}
 	}
@@ -91,7 +102,15 @@ func (m *watermarker) look(ctx context.Context, slots []*slot) error {
 	if err := m.read(ctx); err != nil {
 		return err
 	}
-	marks, ends, starts := m.tracker.Observe(m.hops, &m.round), m.round.Ends, m.starts
+	r, starts, drained := &m.round, m.starts, map[link.Partition]int64{}
+	r.Reaches = make(map[*plan.Node]order.Reach, len(m.origins))
+	for n, origins := range m.origins {
+		r.Reaches[n] = m.tracker.Reach(origins, r)
+		for _, p := range origins {
+			drained[p] = m.tracker.Settled(p, r)
+		}
+	}
+	marks, ends, reaches := m.tracker.Observe(m.hops, r), r.Ends, r.Reaches
 	m.publish(marks, time.Now())
 	for _, s := range slots {
 		s.do(func(*worker) {
@@ -99,6 +118,9 @@ func (m *watermarker) look(ctx context.Context, slots []*slot) error {
 				return
 			}
 			for p := range s.inputs() {
+				if at, ok := drained[p]; ok {
+					s.task.Drained(p.Topic, at)
+				}
 				switch w, ok := marks[p.Topic]; {
 				case !ok:
 				case ends[p] <= starts[p].Start: // there is nothing to read first
@@ -106,6 +128,9 @@ func (m *watermarker) look(ctx context.Context, slots []*slot) error {
 				default:
 					s.task.Observe(p.Topic, w, ends[p])
 				}
+			}
+			for n, reach := range reaches {
+				s.task.Reach(n, reach)
 			}
 			s.offer()
 		})
@@ -119,27 +144,43 @@ func (m *watermarker) plan() {
 	if known == m.known {
 		return
 	}
-	m.known, m.hops, m.startsAt = known, nil, time.Time{}
-	inputs, parts := map[link.Partition]bool{}, map[link.Partition]bool{}
+	m.known, m.hops, m.origins, m.startsAt = known, nil, map[*plan.Node][]link.Partition{}, time.Time{}
+	var inputs, hops []link.Partition
 	for _, h := range m.app.plan.Hops {
-		hop := order.Hop{Topic: h.Topic}
-		for topic, sub := range known.Subs {
-			read := cmp.Or(known.Backlogs[topic], topic)
-			if sub == h.Writer && slices.ContainsFunc(h.Sources, func(n *plan.Node) bool { return n.Reads(read) }) {
-				hop.Inputs = append(hop.Inputs, link.Partitions(topic, known.Topics[topic].Partitions)...)
-				hop.Writers = max(hop.Writers, known.Topics[topic].Partitions)
-			}
-		}
-		slices.SortFunc(hop.Inputs, func(x, y link.Partition) int { return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Num, y.Num)) })
+		hop := order.Hop{Topic: h.Topic, Inputs: m.partitionsOf(h.Sources), Timers: h.Timers}
 		for _, p := range hop.Inputs {
-			inputs[p], parts[p] = true, true
+			hop.Writers = max(hop.Writers, p.Num+1)
 		}
-		for _, p := range link.Partitions(h.Topic, known.Topics[h.Topic].Partitions) {
-			parts[p] = true
-		}
+		inputs, hops = append(inputs, hop.Inputs...), append(hops, link.Partitions(h.Topic, known.Topics[h.Topic].Partitions)...)
 		m.hops = append(m.hops, hop)
 	}
-	m.inputs, m.parts = slices.Collect(maps.Keys(inputs)), slices.Collect(maps.Keys(parts))
+	for _, sub := range m.app.plan.Subs {
+		for _, n := range sub.Nodes {
+			if origins := sub.TimeRule(n).Origins; origins != nil {
+				m.origins[n] = m.partitionsOf(origins)
+				inputs = append(inputs, m.origins[n]...)
+			}
+		}
+	}
+	m.inputs, m.parts = distinct(inputs), distinct(append(hops, inputs...))
+}
+
+// partitionsOf returns the partitions that sources read.
+func (m *watermarker) partitionsOf(sources []*plan.Node) (parts []link.Partition) {
+	for topic, sub := range m.known.Subs {
+		read := cmp.Or(m.known.Backlogs[topic], topic)
+		if slices.ContainsFunc(sources, func(n *plan.Node) bool { return n.Reads(read) && slices.Contains(sub.Sources, n) }) {
+			parts = append(parts, link.Partitions(topic, m.known.Topics[topic].Partitions)...)
+		}
+	}
+	return distinct(parts)
+}
+
+// distinct returns each of the partitions once, in order.
+func distinct(parts []link.Partition) []link.Partition {
+	return slices.Compact(slices.SortedFunc(slices.Values(parts), func(x, y link.Partition) int {
+		return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Num, y.Num))
+	}))
 }
 
 // read fills in the next round.
@@ -155,7 +196,7 @@ func (m *watermarker) read(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	r.At = a.uptime()
+	r.At, r.Latest = a.uptime(), time.Now().UnixMilli()+plan.MostAheadMs
 	if r.Ends, err = a.cluster.HighWatermarks(ctx, m.parts); err != nil {
 		return err
 	}
@@ -180,7 +221,8 @@ func (a *App) uptime() int64 { return time.Since(a.began).Milliseconds() }
 
 // noteWaits publishes whether a task waits for watermarks, and asks for them.
 func (s *slot) noteWaits() {
-	if waits := s.task.Waits(); s.waits.Swap(waits) != waits && waits {
+	waits, listens := s.task.Waits(), s.task.Listens()
+	if waited, listened := s.waits.Swap(waits), s.listens.Swap(listens); waits && !waited || listens && !listened {
 		signal(s.home.app.wantsRound)
 	}
 }

@@ -54,7 +54,7 @@ func (m *watermarker) publish(marks map[string]order.Watermark, now time.Time) {
 			p.Time = plan.NoTime
 		}
 		i := slices.IndexFunc(was, func(old WatermarkProgress) bool { return old.Topic == h.Topic })
-		if i >= 0 && was[i].settled == p.settled && was[i].HeldBy == p.HeldBy && m.round.Commits[p.HeldBy] == m.before[p.HeldBy] {
+		if i >= 0 && was[i].settled == p.settled && was[i].HeldBy == p.HeldBy && m.round.Commits[p.HeldBy].Offset == m.before[p.HeldBy].Offset {
 			p.since = was[i].since
 		}
 		if list = append(list, p); now.Sub(p.since) >= longStall && m.stalled.due(now, toldEvery) {

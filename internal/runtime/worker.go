@@ -274,7 +274,7 @@ func (w *worker) process(s *slot, now time.Time) bool {
 	if s.sorts {
 		s.noteWaits()
 	}
-	if ended := w.notePositions(s); n == 0 && !ended { // a batch may end with records that can't be decoded
+	if ended, moved := w.notePositions(s), s.task.Moved(); n == 0 && !ended && !moved { // a batch may end with records that can't be decoded
 		return s.task.Unfinished()
 	}
 	s.processed.Add(int64(n))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/task"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
@@ -22,6 +23,7 @@ func (d *Driver) Load[K, V any](in topic.Topic[K, V], records ...processor.Recor
 // LoadInto is [Driver.Load] into one partition, for a test of partitions that are quiet or lag.
 func (d *Driver) LoadInto[K, V any](in topic.Topic[K, V], partition int32, records ...processor.Record[K, V]) {
 	d.tb.Helper()
+	d.loaded = true
 	for _, r := range records {
 		b, err := encode(in, r)
 		if err == nil {
@@ -34,6 +36,7 @@ func (d *Driver) LoadInto[K, V any](in topic.Topic[K, V], partition int32, recor
 // LoadBytes is [Driver.Load] for the bytes of keys and values; nil is a null.
 func (d *Driver) LoadBytes(in string, records ...processor.Record[[]byte, []byte]) {
 	d.tb.Helper()
+	d.loaded = true
 	for _, r := range records {
 		d.check("load a record into "+in, d.load(in, task.AnyPartition, r))
 	}
@@ -50,11 +53,15 @@ func (d *Driver) load(topic string, partition int32, r processor.Record[[]byte, 
 	if to.Partition = partition; d.topics[topic].global { // it is read before all else
 		return d.send(to, rawOf(r).Clone())
 	}
-	in, err := d.write(to, rawOf(r).Clone())
-	if err == nil && !in.backlog {
+	raw := rawOf(r).Clone()
+	in, err := d.write(to, raw)
+	if err != nil {
+		return err
+	}
+	if in.unread = append(in.unread, in.numbered(raw)); !in.backlog {
 		in.backlog, d.backlog = true, append(d.backlog, in)
 	}
-	return err
+	return nil
 }
 
 // Run processes all that was loaded. It always takes the partition whose next record has the oldest event time, and
@@ -81,6 +88,9 @@ func (d *Driver) TryRun() error {
 		in := slices.MinFunc(d.backlog, func(a, b *input) int {
 			return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.rank, b.rank), cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
 		})
+		if err := d.runTimers(in.task.Reached(in.topic), (*timer).reached); err != nil {
+			return err
+		}
 		if err := in.task.Take(in.topic); err != nil {
 			return err
 		}
@@ -88,7 +98,7 @@ func (d *Driver) TryRun() error {
 			return err
 		}
 	}
-	return nil
+	return d.runTimers(plan.LastTime, (*timer).reached)
 }
 
 // peek processes what is pending, and finds the turn of an input's next record. An input without one leaves the backlog.
@@ -102,7 +112,7 @@ func (d *Driver) peek(in *input) (err error) {
 			return nil
 		}
 		if err = in.task.Offer(in.topic, in.next()); err == nil {
-			in.at, found, err = in.task.Peek(in.topic)
+			in.at, found, err = in.task.Peek(in.topic, in.first())
 		}
 	}
 	return err

@@ -51,8 +51,11 @@ type Driver struct {
 	counts     map[string]int32
 	topics     map[string]*log
 	backlog    []*input // those with loaded records
-	pending    []*input // once for each record that is processed without waiting for a turn
-	written    int      // records that tasks have written
+	pending    []pendingRecord
+	timers     []timer
+	instant    plan.Instant // of the record in hand
+	written    int          // records that tasks have written
+	loaded     bool         // the last records were, and not piped
 	finished   bool
 }
 
@@ -70,7 +73,7 @@ func New(tb TB, t *processor.Topology, cfg ...processor.Config) *Driver {
 // placed as by the Java client. If there is more than one partition, repartition topics get as many as in an application.
 func Partitioned(tb TB, t *processor.Topology, partitions int32, cfg ...processor.Config) *Driver {
 	tb.Helper()
-	d := &Driver{tb: tb, partitions: partitions, topics: map[string]*log{}, subs: map[*plan.Sub][]*task.Task{}}
+	d := &Driver{tb: tb, partitions: partitions, topics: map[string]*log{}, subs: map[*plan.Sub][]*task.Task{}, instant: plan.Instant{Time: plan.NoTime}}
 	if partitions < 1 {
 		tb.Fatalf("%d partitions, at least 1 is needed", partitions)
 		return d
@@ -110,6 +113,7 @@ func Partitioned(tb TB, t *processor.Topology, partitions int32, cfg ...processo
 			return d
 		}
 	}
+	d.findTimers()
 	return d
 }
 
@@ -156,6 +160,7 @@ func (d *Driver) newTask(sub *plan.Sub, partition int32) (*task.Task, error) {
 	return task.New(task.Config{
 		App: d.plan.App, Sub: sub, Partition: partition, Stores: stores, Out: outputs{d}, Global: d.global, Policies: d.cfg.Policies(),
 		EmitInterval: d.cfg.EmitInterval.Milliseconds(),
+		Instant:      &d.instant,
 		Trace:        d.cfg.Trace,
 		Interceptors: d.cfg.Interceptors,
 		Pause:        func(ms int64) error { d.now += ms; return nil },

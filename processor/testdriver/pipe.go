@@ -37,13 +37,18 @@ func (d *Driver) PipeBytes(in string, r processor.Record[[]byte, []byte]) error 
 	if err == nil {
 		err = d.TryRun()
 	}
-	if err == nil {
+	d.loaded = false
+	switch {
+	case err != nil:
+	case len(d.timers) > 0: // their results may be due before it
+		err = d.load(in, task.AnyPartition, r)
+	default:
 		err = d.send(to, rawOf(r))
 	}
 	if err != nil {
 		return err
 	}
-	return d.drain()
+	return d.TryRun()
 }
 
 // wayInto returns the way of a test's records into an input topic.

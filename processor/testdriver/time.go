@@ -36,6 +36,7 @@ func (d *Driver) AdvanceStreamTime(to int64) {
 	d.tb.Helper()
 	d.check("advance stream time", plan.CheckTime(to))
 	d.Run()
+	d.check("advance stream time", d.runTimers(to, func(*timer) int64 { return to }))
 	lags := d.plan.Lags()
 	sources := slices.DeleteFunc(slices.Clone(lags), func(l plan.Lag) bool { return l.Node.Kind != plan.Source })
 	lags = slices.DeleteFunc(lags, func(l plan.Lag) bool { return l.Node.Kind == plan.Source })
@@ -53,6 +54,7 @@ func (d *Driver) Finish() {
 	d.tb.Helper()
 	d.Run()
 	d.finished = true
+	d.check("finish", d.runTimers(plan.LastTime, func(*timer) int64 { return plan.LastTime }))
 	for _, l := range d.plan.Lags() {
 		if l.Node.DelayMs > 0 || l.Node.OwnState {
 			d.settle()

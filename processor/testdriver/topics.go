@@ -36,6 +36,13 @@ type input struct {
 	at      int64 // the time of that turn, during Run
 }
 
+// A pendingRecord is processed without waiting for a turn. It gets its offset then.
+type pendingRecord struct {
+	*input
+	record  plan.Raw
+	instant plan.Instant // at which it was written
+}
+
 func (d *Driver) log(topic string) *log {
 	l := d.topics[topic]
 	if l == nil {
@@ -100,7 +107,7 @@ func (d *Driver) match(topic string) (*log, error) {
 	return l, nil
 }
 
-// write appends a record to a topic, and returns the input that has got it, or nil.
+// write appends a record to a topic, and returns the input that it is for, or nil.
 func (d *Driver) write(to task.Way, r plan.Raw) (*input, error) {
 	l, err := d.match(to.Topic)
 	if err != nil {
@@ -109,10 +116,13 @@ func (d *Driver) write(to task.Way, r plan.Raw) (*input, error) {
 	if l.records = append(l.records, r); len(l.inputs) == 0 {
 		return nil, nil //nolint:nilnil // nobody reads the topic
 	}
-	in := l.inputs[l.partitionFor(to, r.Key)]
-	r.Offset = in.end
-	in.unread, in.end = append(in.unread, r), in.end+1
-	return in, nil
+	return l.inputs[l.partitionFor(to, r.Key)], nil
+}
+
+// numbered returns a record with the next offset.
+func (in *input) numbered(r plan.Raw) plan.Raw {
+	r.Offset, in.end = in.end, in.end+1
+	return r
 }
 
 func (l *log) partitionFor(to task.Way, key []byte) int32 {
@@ -132,18 +142,30 @@ func (l *log) partitionFor(to task.Way, key []byte) int32 {
 // send writes a record, and has it processed by the next call of drain. Behind a backlog it waits for its turn.
 func (d *Driver) send(to task.Way, r plan.Raw) error {
 	in, err := d.write(to, r)
-	if in != nil && !in.backlog {
-		d.pending = append(d.pending, in)
+	switch {
+	case in == nil:
+	case in.backlog:
+		in.unread = append(in.unread, in.numbered(r))
+	default:
+		d.pending = append(d.pending, pendingRecord{in, r, d.instant})
 	}
 	return err
 }
 
-// drain processes the pending records, and what comes of them, until none is left.
+// drain processes the pending records, and what comes of them, until none is left. A piped record's results come in the
+// order in which they were written, as in the test driver of Kafka Streams. Of a loaded record each is followed by its own, as
+// hops have it.
 func (d *Driver) drain() error {
-	for len(d.pending) > 0 {
+	var earlier [][]pendingRecord // wait for the results of the record before them
+	for len(d.pending) > 0 || len(earlier) > 0 {
+		if last := len(earlier) - 1; len(d.pending) == 0 {
+			d.pending, earlier = earlier[last], earlier[:last]
+		}
 		in := d.pending[0]
-		d.pending = d.pending[1:]
-		err := in.task.Process(in.topic, in.next())
+		if d.pending, d.instant = d.pending[1:], in.instant; d.loaded && len(d.pending) > 0 {
+			d.pending, earlier = nil, append(earlier, d.pending)
+		}
+		err := in.task.Process(in.topic, []plan.Raw{in.numbered(in.record)})
 		if err == nil && d.topics[in.topic].global { // tasks see what is committed
 			err = commit(in.task)
 		}
@@ -153,6 +175,14 @@ func (d *Driver) drain() error {
 		}
 	}
 	return nil
+}
+
+// first returns the first unread record, or nil.
+func (in *input) first() *plan.Raw {
+	if len(in.unread) == 0 {
+		return nil
+	}
+	return &in.unread[0]
 }
 
 // next takes the first unread record.

@@ -3,6 +3,7 @@
 package order
 
 import (
+	"encoding/binary"
 	"math"
 	"math/bits"
 )
@@ -23,6 +24,19 @@ var (
 	MinKey = Key{Time: math.MinInt64, Source: -1}
 	MaxKey = Key{Time: math.MaxInt64}
 )
+
+// DueKey returns the key of results that a step sends in the task of a partition when they fall due. They come before the
+// records of that time, and before those of later steps.
+func DueKey(at int64, step int, partition int32) Key {
+	return Key{Time: at, Source: -1, Partition: int32(step), Offset: int64(partition)}
+}
+
+// AppendSorted appends 32 bytes that sort like the key.
+func (k *Key) AppendSorted(dst []byte) []byte {
+	e := binary.BigEndian
+	dst = e.AppendUint32(e.AppendUint32(e.AppendUint64(dst, uint64(k.Time)^1<<63), uint32(k.Source+1)), uint32(k.Partition))
+	return e.AppendUint64(e.AppendUint64(dst, uint64(k.Offset)), k.Path)
+}
 
 // Before reports whether k is the lower key.
 func (k *Key) Before(other *Key) bool {

@@ -17,6 +17,7 @@ const Header = "mr.o"
 type Stamp struct {
 	Writer int32 // the partition of the task, or NoWriter
 	Key    Key
+	Ahead  bool // see [plan.Instant]
 }
 
 // NoWriter is the writer of records that a rescale has moved, and of those without a stamp.
@@ -27,7 +28,10 @@ const mostWriters = 1 << 20
 
 // Append appends the header's value for a record with that timestamp.
 func (s *Stamp) Append(dst []byte, timestamp int64) []byte {
-	return appendKey(binary.AppendUvarint(dst, uint64(s.Writer+1)), &s.Key, timestamp)
+	if dst = appendKey(binary.AppendUvarint(dst, uint64(s.Writer+1)), &s.Key, timestamp); s.Ahead {
+		dst = append(dst, 1)
+	}
+	return dst
 }
 
 // Unstamp takes the header off a record. One without it has the lowest key, and so is taken in the order of arrival.
@@ -35,7 +39,8 @@ func Unstamp(r *plan.Raw) (s Stamp) {
 	if n := len(r.Headers) - 1; n >= 0 && r.Headers[n].Key == Header {
 		in := reader{rest: r.Headers[n].Value}
 		writer := in.uvarint()
-		if in.key(&s.Key, r.Timestamp); in.isSpent() && writer <= mostWriters {
+		in.key(&s.Key, r.Timestamp)
+		if s.Ahead = len(in.rest) == 1 && in.uvarint() == 1; in.isSpent() && writer <= mostWriters {
 			if r.Headers = r.Headers[:n:n]; n == 0 {
 				r.Headers = nil
 			}
@@ -43,7 +48,7 @@ func Unstamp(r *plan.Raw) (s Stamp) {
 			return s
 		}
 	}
-	return Stamp{NoWriter, MinKey}
+	return Stamp{Writer: NoWriter, Key: MinKey}
 }
 
 func appendKey(dst []byte, k *Key, timestamp int64) []byte {

@@ -6,14 +6,48 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/state"
 )
 
-// listen has an input move the clocks of the steps behind its sources.
+// limitStores keeps the time of each store whose rows expire within the watermark of the step that writes it, which is the
+// first that has it.
+func (t *Task) limitStores(nodes []*plan.Node) {
+	for _, n := range slices.Backward(nodes) {
+		w := env{t}.Watermark(n)
+		for _, def := range n.Stores {
+			if s, ok := t.byName[def.Name].(state.Timed); ok {
+				s.LimitTime(w.Limit)
+			}
+		}
+	}
+}
+
+// noteInstant notes that of the next record of an input, which moves its partition to a time.
+func (t *Task) noteInstant(in *input, at int64, ahead bool) {
+	switch {
+	case in.hop != nil:
+		e := &in.hop.run[in.done]
+		at, ahead = e.Key.Time, e.Ahead
+	case in.told:
+		return
+	case in.order.First:
+		at = plan.NoTime
+	}
+	if at > t.trusted {
+		at = plan.NoTime
+	}
+	*t.instant = plan.Instant{Time: at, Ahead: ahead}
+}
+
+// listen has an input move the clocks and timers of the steps behind its sources.
 func (t *Task) listen(in *input) {
 	in.clocks, in.later = nil, nil
+	in.timers = slices.DeleteFunc(slices.Clone(t.merge.timers), func(x *timer) bool { return x.stage != in.stage || !in.feeds(x.node) })
 	for _, c := range t.clocks {
-		if in.feeds(c.Node) {
-			c.Now = max(c.Now, in.time)
+		if in.feeds(c.Node) && in.stage.number == t.cfg.Sub.StageAt(c.Node) {
+			if c.LagMs == 0 && !c.Follows {
+				c.Now = max(c.Now, in.time)
+			}
 			if t.level(c.Node) > 0 {
 				in.later = append(in.later, c)
 			} else {

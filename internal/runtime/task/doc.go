@@ -10,7 +10,7 @@
 //
 //	New        with the stores, restored, and the committed offsets
 //	Offer      with each fetched batch, when the last one of its topic is processed
-//	Observe    with the watermarks of its hops, while it Waits
+//	Observe    with the watermarks of its hops, while it Waits or Listens
 //	Run        to process records, the oldest of all inputs first
 //	Continue   in place of Run, while the task is Unfinished
 //	Punctuate  when the time that NextWall returns has come
@@ -23,6 +23,8 @@
 //	task.go       the task, how it is built and committed
 //	inputs.go     which input comes next, and when the task waits for one
 //	hop.go        an input that restores the order of time; pick_hops.go merges those, stamps.go writes them
+//	timers.go     results that fall due between records; turns.go has what stages that run ahead need
+//	ahead.go      records with a date that is far ahead
 //	record.go     a record's way through its source
 //	env.go        what nodes may ask of their task
 //	punctuate.go  timers

@@ -85,14 +85,18 @@ func (e env) EmitInterval() int64 { return e.t.cfg.EmitInterval }
 
 func (e env) Observed(n *plan.Node) *int64 { return e.t.observed(n.Name) }
 
-func (e env) AtTime(n *plan.Node, fn func(int64) error) {
-	e.t.timed = append(e.t.timed, timed{n, fn})
+func (e env) Watermark(n *plan.Node) plan.Watermark {
+	return plan.Watermark{At: e.t.instant, TimeRule: e.t.cfg.Sub.TimeRule(n)}
+}
+
+func (e env) AtTime(n *plan.Node, next func() int64, run func(int64) error) {
+	e.t.timed = append(e.t.timed, timed{n, next, run, e.Watermark(n)})
 }
 
 func (e env) Clock(n *plan.Node, run func(int64) error) *plan.Clock {
-	c := &plan.Clock{Now: plan.NoTime, Due: Never, Run: run, Node: n}
+	c := &plan.Clock{Now: plan.NoTime, Due: Never, Run: run, Node: n, Watermark: e.Watermark(n)}
 	e.t.clocks = append(e.t.clocks, c)
-	e.AtTime(n, c.Ring)
+	e.AtTime(n, func() int64 { return c.Due }, c.Ring)
 	return c
 }
 

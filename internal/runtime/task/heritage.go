@@ -18,6 +18,7 @@ func HeritageOf(metadata map[string]string) Heritage {
 	var h Heritage
 	for topic, text := range metadata {
 		if m, ok := decodeTimes(text); ok {
+			delete(m.observed, HashName(announcedName)) // it is of one input
 			h.join(Heritage{map[string]int64{topic: m.partition}, m.stream, m.observed}, func(a, b int64) int64 { return max(a, b) })
 		}
 	}

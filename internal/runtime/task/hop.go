@@ -16,7 +16,6 @@ import (
 type hop struct {
 	*order.Buffer
 	cursor order.Cursor
-	loops  bool // see [plan.Hop]
 	passed bool // the topic is no hop any more: only the records of the cursor are left out
 
 	offered []plan.Raw
@@ -50,7 +49,7 @@ func (t *Task) openHop(in *input, start Origin) {
 		return
 	}
 	h := &hop{Buffer: order.NewBuffer(t.cfg.Space, &cursor), cursor: cursor, starved: true, promised: order.MinKey, passed: planned == nil}
-	if h.loops = h.passed || planned.Loops; h.passed {
+	if h.passed {
 		h.watermark.Bound = order.UpTo(order.MaxKey)
 	}
 	in.hop, t.merge.hops = h, append(t.merge.hops, in)
@@ -111,7 +110,7 @@ func (t *Task) beginRun(in *input, most int, seenBy int64, before order.Key) err
 	limit, limitOf := order.MinKey, order.Always
 	for e := h.First(seenBy); e != nil && len(h.run) < most; e = h.First(seenBy) {
 		if e.Seen != limitOf {
-			limit, limitOf = order.Lower(before, t.limitOf(in, e.Seen)), e.Seen
+			limit, limitOf = order.Lower(before, t.limitOf(in.stage, e.Seen)), e.Seen
 		}
 		if limit.Before(&e.Key) {
 			break

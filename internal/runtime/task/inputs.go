@@ -3,6 +3,7 @@
 package task
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -49,7 +50,8 @@ func (in *input) fill(batch []plan.Raw) {
 		in.fetched, batch = batch, in.reading.intercept(batch)
 	}
 	in.buf, in.done, in.warmed, in.decoded = batch, 0, 0, false
-	in.fastPath = in.copying
+	in.fastPath, in.isLast = in.copying, false
+	in.prependCarried()
 }
 
 // KeepsBytes reports whether something may still point to the keys and values of a topic's processed records.
@@ -93,7 +95,7 @@ func (in Input) Position() int64 { return in.of.position().Offset }
 // that compaction has removed. false: the task does not stand there.
 func (t *Task) Pass(topic string, from int64, to Position) bool {
 	in := t.byTopic[topic]
-	if len(in.offered()) > 0 || in.next.Offset >= 0 && in.next.Offset != from {
+	if len(in.offered()) > 0 || in.carried != nil || in.next.Offset >= 0 && in.next.Offset != from {
 		return false
 	}
 	in.next = Position{to.Offset, max(in.next.Epoch, to.Epoch)} // an older epoch would end before the offset, like a log that was cut
@@ -104,7 +106,12 @@ func (t *Task) Pass(topic string, from int64, to Position) bool {
 // that were not fetched yet.
 func (t *Task) Behind(topic string, behind bool) {
 	in := t.byTopic[topic]
-	if in.behind = behind; in.backlog && !behind && !in.spent {
+	switch in.behind = behind; {
+	case behind:
+	case in.carried != nil:
+		in.fill(nil)
+		in.isLast = true
+	case in.backlog && !in.spent:
 		in.spent = true
 		t.findLive()
 	}
@@ -131,33 +138,49 @@ func (t *Task) Run(now int64, limit int) (n int, err error) {
 	}
 	for n < limit && !t.blocked() && t.held == 0 {
 		in, run, err := t.pick(now, min(most, limit-n))
-		if in == nil || err != nil {
+		switch {
+		case err != nil:
 			return n, err
+		case in == nil && run == 0:
+			return n, t.runSweeps()
+		case in == nil:
+			limit -= run
+			continue
 		}
-		from, all := in.done, len(in.buf)
-		if t.watch != nil {
-			err = t.drainTimed(in, from+run)
-		} else {
-			err = t.drain(in, from+run)
-		}
-		if in.buf == nil {
-			n += all - from
-		} else {
-			n += in.done - from
-		}
-		if err != nil {
-			return n, unlessStopped(err)
-		}
-		if in.buf == nil && in.hop == nil {
-			return n, nil // the owner may have more of it
+		done, err := t.runRecords(in, run)
+		if n += done; err != nil || in.buf == nil && in.hop == nil { // the owner may have more of it
+			return n, err
 		}
 	}
 	return n, nil
 }
 
+// runRecords processes up to so many records of an input that was picked, and returns their number.
+func (t *Task) runRecords(in *input, run int) (n int, err error) {
+	from, all := in.done, len(in.buf)
+	if in.screens && run > 1 && from+run == all { // the last one is peeked at
+		run--
+	}
+	if t.watch != nil {
+		err = t.drainTimed(in, from+run)
+	} else {
+		err = t.drain(in, from+run)
+	}
+	if in.buf == nil {
+		return all - from, unlessStopped(err)
+	}
+	return in.done - from, unlessStopped(err)
+}
+
 // Peek returns the time by which the next offered record of a topic is merged with other inputs, false if there is none.
-// It is for an owner that merges the inputs of several tasks, and calls Take instead of Run.
-func (t *Task) Peek(topic string) (at int64, ok bool, err error) { return t.peek(t.byTopic[topic]) }
+// It is for an owner that merges the inputs of several tasks, and calls Take instead of Run. beyond is the record that follows
+// the offered ones, or nil.
+func (t *Task) Peek(topic string, beyond *plan.Raw) (at int64, ok bool, err error) {
+	in := t.byTopic[topic]
+	in.beyond, in.isLast = beyond, beyond == nil
+	defer func() { in.beyond = nil }()
+	return t.peek(in)
+}
 
 // Take processes the record that Peek has found.
 func (t *Task) Take(topic string) error {
@@ -165,9 +188,21 @@ func (t *Task) Take(topic string) error {
 	return unlessStopped(t.drain(in, in.done+1))
 }
 
-// peek gives the time of an input's next record. Records that cannot be decoded are
+// peek gives the time by which an input's next record is merged, and notes it in in.at.
+func (t *Task) peek(in *input) (_ int64, ok bool, err error) {
+	if in.at, ok, err = t.timeOfHead(in); ok && !in.order.First && in.jumps(in.at) {
+		if in.judged != in.buf[in.done].Offset+1 && in.lacksNeighbor() {
+			in.carry()
+			return 0, false, nil
+		}
+		in.at = t.judge(in, in.at)
+	}
+	return in.at, ok, err
+}
+
+// timeOfHead gives the time of an input's next record. Records that cannot be decoded are
 // dealt with on the way, where the time is in what is decoded.
-func (t *Task) peek(in *input) (int64, bool, error) {
+func (t *Task) timeOfHead(in *input) (int64, bool, error) {
 	for len(in.buf) > 0 {
 		if in.order.First {
 			return math.MinInt64, true, nil
@@ -187,7 +222,7 @@ func (t *Task) peek(in *input) (int64, bool, error) {
 		}
 		if !ok {
 			t.src = 1 // the first source is done with it
-			if err := t.drain(in, in.done+1); err != nil {
+			if err := t.drain(in, in.done+1); err != nil && !errors.Is(err, errDue) {
 				return 0, false, err
 			}
 		}
@@ -278,7 +313,7 @@ func (t *Task) isIdle(in *input) bool {
 func (t *Task) Confirm(now int64, topic string) (moved bool, err error) {
 	t.tell(now)
 	in := t.byTopic[topic]
-	if len(in.offered()) > 0 || (Input{in}).Buffered() > 0 || t.blocked() {
+	if len(in.offered()) > 0 || in.carried != nil || (Input{in}).Buffered() > 0 || t.blocked() {
 		return false, nil
 	}
 	if in.idleSince == 0 || now-in.confirmed > t.cfg.ConfirmEvery {
@@ -308,6 +343,7 @@ func (t *Task) Doubt(topic string) { t.byTopic[topic].idleSince = 0 }
 func (t *Task) advance(to int64) error {
 	t.current = plan.Current{Partition: t.id.Partition}
 	t.streamTime = max(t.streamTime, to)
+	*t.instant = plan.Instant{Time: t.streamTime}
 	t.BeginPortion()
 	return t.runTimed(t.timed)
 }
@@ -315,7 +351,7 @@ func (t *Task) advance(to int64) error {
 // runTimed tells steps the stream time, and then runs the punctuations.
 func (t *Task) runTimed(steps []timed) error {
 	for i, h := range steps {
-		if err := t.runStoppable(h.node, func() error { return h.run(t.streamTime) }); err != nil {
+		if err := t.runStoppable(h.node, func() error { return h.run(h.Limit(t.streamTime)) }); err != nil {
 			return err
 		}
 		if t.Unfinished() {

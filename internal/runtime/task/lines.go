@@ -58,6 +58,7 @@ type entry struct {
 
 	current       plan.Current
 	cause         cause
+	instant       plan.Instant
 	raw           plan.Raw // what current points to
 	streamTime    int64
 	in            *input
@@ -129,7 +130,7 @@ func (t *Task) edgeTo(n, child *plan.Node, entry any) any {
 func (l *lines) newEntry(n *plan.Node, to int, h plan.Held) *entry {
 	t, e := l.t, l.spare.Get()
 	e.held, e.node, e.to, e.current, e.streamTime, e.span = h, n, to, t.current, t.streamTime, l.span
-	if e.cause = t.laterCause(); t.current.Raw != nil {
+	if e.cause, e.instant = t.laterCause(), *t.instant; t.current.Raw != nil {
 		e.raw, e.current.Raw = *t.current.Raw, &e.raw
 	}
 	if t.at.Timer != nil {
@@ -183,7 +184,7 @@ func (l *lines) deliver(e *entry) (err error) {
 	t := l.t
 	current, streamTime, node, span, failure := t.current, t.streamTime, t.at.Node, l.span, t.failure
 	t.current, t.streamTime, l.span, t.failure = e.current, e.streamTime, e.span, nil
-	t.cause, e.cause = e.cause, t.cause
+	t.cause, e.cause, *t.instant, e.instant = e.cause, t.cause, e.instant, *t.instant
 	timed := e.weight > 0 && t.at.Timer == nil
 	if timed {
 		t.watch.resume(int32(e.node.ID), e.weight)
@@ -201,7 +202,7 @@ func (l *lines) deliver(e *entry) (err error) {
 	}
 	l.leave(e.span, t.failure, err)
 	t.current, t.streamTime, l.span, t.failure = current, streamTime, span, failure
-	t.cause = e.cause
+	t.cause, *t.instant = e.cause, e.instant
 	t.at.Resume(node)
 	*e = entry{}
 	l.spare.Put(e)

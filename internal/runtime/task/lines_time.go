@@ -30,7 +30,7 @@ func (l *lines) tick(from int, in *input, partitionTime int64) error {
 	}
 	e := l.spare.Get()
 	e.to, e.in, e.partitionTime, e.streamTime, e.current.Partition = from+1, in, partitionTime, l.t.streamTime, l.t.id.Partition
-	e.cause = l.t.laterCause()
+	e.cause, e.instant = l.t.laterCause(), *l.t.instant
 	return l.send(e, from)
 }
 

@@ -13,11 +13,16 @@ import (
 //
 // A task may read hundreds of topics. Within a call of Run, only the input that was picked last has changed.
 func (t *Task) pick(now int64, limit int) (*input, int, error) {
-	if len(t.merge.hops) > 0 {
-		return t.pickAmongHops(now, limit)
+	if len(t.merge.hops) > 0 || len(t.merge.timers) > 0 {
+		return t.pickByKey(now, limit)
 	}
 	if len(t.live) == 1 {
 		in := t.live[0]
+		if in.done == len(in.buf)-1 && in.screens {
+			if _, _, err := t.peek(in); err != nil {
+				return nil, 0, err
+			}
+		}
 		if len(in.buf) == 0 {
 			return nil, 0, nil
 		}

@@ -4,6 +4,7 @@ package task
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -20,6 +21,9 @@ import (
 
 // errStopped unwinds the loop over records when the task has become unfinished.
 var errStopped = errors.New("the task goes on in portions")
+
+// errDue does so when a timer may be due before the next record.
+var errDue = fmt.Errorf("a timer is due: %w", errStopped)
 
 func unlessStopped(err error) error {
 	if errors.Is(err, errStopped) {
@@ -156,8 +160,8 @@ func (t *Task) stop(s *portioned) {
 	s.Stopped = true
 }
 
-// stopBefore has the next record of an input wait for the rows that its time makes due.
-func (t *Task) stopBefore(in *input, at int64) error {
+// stopBefore has the next record of an input wait for the rows that are due at a time. own is that of the record.
+func (t *Task) stopBefore(in *input, own, at int64) error {
 	for _, s := range in.early {
 		if t.stop(s); s.Clock != nil {
 			s.Clock.See(at)
@@ -165,7 +169,7 @@ func (t *Task) stopBefore(in *input, at int64) error {
 	}
 	// After a crash, the same offset brings other rows. So no step may take it as a sign that it has seen them.
 	t.portions.before, t.portions.current.Again = at, true
-	in.head, in.decoded = at, in.extracts
+	in.head, in.decoded = own, in.extracts
 	return errStopped
 }
 
@@ -217,6 +221,9 @@ func (t *Task) runTimers() error {
 	}
 	for _, in := range t.inputs {
 		for _, c := range in.clocks {
+			if c.Follows { // its timer runs it
+				continue
+			}
 			if err := t.run(c.Node, func() error { return c.Ring(in.time) }); err != nil {
 				return err
 			}

@@ -24,7 +24,7 @@ func (t *Task) planPortions(in *input) {
 		switch {
 		case s.Crowded == nil:
 			s.mayWait = s.mayWait && (!fed || t.isApart(s, in.hasSource))
-		case !oneTime || s.Clock != nil && (!fed || slices.ContainsFunc(s.node.Upstream()[1:], t.mayBackdate)):
+		case !oneTime || s.Clock != nil && (!fed || s.Clock.Follows || s.Clock.LagMs > 0 || slices.ContainsFunc(s.node.Upstream()[1:], t.mayBackdate)):
 		case t.isApart(s, func(n *plan.Node) bool { return in.hasSource(n) || t.mayPunctuate(n) }):
 			in.early = append(in.early, s)
 		}

@@ -15,17 +15,25 @@ import (
 // An input is one topic of a task: what was fetched of its partition and not
 // processed, and how far that is.
 type input struct {
-	topic    string
-	shown    string   // the topic that steps see: of a backlog, the one that its records were written to
-	backlog  bool     // see backlog.go
-	spent    bool     // it is a backlog, and has no more records
-	sources  []source // in the order of the graph: each gets every record
-	extracts bool     // the time of a record is known only when it is decoded
-	first    int32    // ID of the first source
-	order    plan.Precedence
-	place    int32 // see [plan.Sub.PlaceOf]
-	hop      *hop  // nil: its records are processed in the order of their offsets
-	seen     int64 // see Offer
+	topic     string
+	shown     string   // the topic that steps see: of a backlog, the one that its records were written to
+	backlog   bool     // see backlog.go
+	spent     bool     // it is a backlog, and has no more records
+	sources   []source // in the order of the graph: each gets every record
+	extracts  bool     // the time of a record is known only when it is decoded
+	first     int32    // ID of the first source
+	order     plan.Precedence
+	place     int32 // see [plan.Sub.PlaceOf]
+	hop       *hop  // nil: its records are processed in the order of their offsets
+	told      bool  // it is a hop by the plan, and the owner sets the instant of each record
+	internal  bool  // it is a repartition topic
+	stage     *stage
+	watermark plan.Watermark // of its sources
+	seen      int64          // see [Task.Seen]
+	drained   int64          // see [Task.Drained]
+	announced int64          // the time of a next record that other tasks are told of
+	timers    []*timer       // of the steps behind the sources
+	screening
 	fastPaths
 	fastPath plan.Take     // the one of them for buf
 	clocks   []*plan.Clock // of the steps behind the sources
@@ -45,10 +53,11 @@ type input struct {
 	buf     []plan.Raw
 	done    int      // of buf, processed
 	decoded bool     // the first source has decoded buf[done]: headTime is its time
-	head    int64    // time of buf[done], if decoded; in a task with hops, once it is peeked at
+	head    int64    // time of buf[done], if decoded
+	at      int64    // time by which buf[done] is merged, once it is peeked at
 	time    int64    // partition time: the highest of the records taken, -1 if none
 	stamp   int64    // see [plan.PartitionTime]
-	stream  *int64   // the stream time that its records move: that of the task, unless it is read first
+	stream  *int64   // the stream time that its records move: that of the task, if it does
 	next    Position // Offset -1: nothing was read yet
 
 	wait
@@ -60,17 +69,19 @@ type source struct {
 }
 
 func (t *Task) addInput(topic string) *input {
-	in := &input{topic: topic, shown: cmp.Or(t.cfg.Backlogs[topic], topic), time: -1, stamp: -1, next: Position{-1, -1}, crowdedAt: Never}
+	in := &input{topic: topic, shown: cmp.Or(t.cfg.Backlogs[topic], topic), time: -1, stamp: -1, next: Position{-1, -1}, crowdedAt: Never, drained: Never}
 	in.backlog, in.place = in.shown != topic, t.cfg.Sub.PlaceOf(in.shown)
-	if in.order, in.stream = t.cfg.Sub.PrecedenceOf(in.shown), &t.streamTime; in.order.First {
+	if in.order, in.stream = t.cfg.Sub.PrecedenceOf(in.shown), &t.streamTime; !t.cfg.Sub.MovesStreamTime(in.shown) {
 		in.stream = new(plan.NoTime)
 	}
 	for _, n := range t.cfg.Sub.Sources {
 		if n.Reads(in.shown) {
 			in.sources = append(in.sources, source{node: n})
-			in.extracts = in.extracts || n.Extracts
+			in.watermark = env{t}.Watermark(n)
+			in.extracts, in.internal, in.screens = in.extracts || n.Extracts, n.Internal, !n.Internal && !n.Global && !in.order.First
 		}
 	}
+	in.stage, in.told = t.merge.stageOf(t.cfg.Sub.StageOf(in.shown)), t.cfg.Instant != nil && t.cfg.Sub.Hop(topic) != nil
 	t.byTopic[topic] = in
 	t.inputs = append(t.inputs, in)
 	slices.SortFunc(t.inputs, func(a, b *input) int {
@@ -95,6 +106,9 @@ func (t *Task) buildInput(in *input) error {
 		var err error
 		if s.in, err = s.node.Input(env{t}, t.outs[s.node]); err != nil {
 			return fmt.Errorf("%s: %w", Describe(s.node), err)
+		}
+		if i == 0 {
+			in.decode = s.in.Decode
 		}
 		if c := t.newKeyCheck(in, s.node); c != nil {
 			s.in = c.guard(s.in)
@@ -139,7 +153,11 @@ func (t *Task) Process(topic string, batch []plan.Raw) error {
 	if err := t.Offer(topic, batch); err != nil {
 		return err
 	}
-	return unlessStopped(t.drain(t.byTopic[topic], len(batch)))
+	in, err := t.byTopic[topic], errDue
+	for errors.Is(err, errDue) {
+		err = t.drain(in, len(in.buf))
+	}
+	return unlessStopped(err)
 }
 
 // drain processes records of an input up to buf[n]. A panic that its policy gets
@@ -193,8 +211,10 @@ func (t *Task) guarded(in *input, n int) (err error) {
 			t.noteCause(in, r)
 		}
 		taken := false
-		if in.fastPath != nil && t.src == 0 && uint64(r.Timestamp) <= uint64(t.latest) && r.Timestamp < in.crowdedAt { // and not negative
+		if in.fastPath != nil && t.src == 0 && uint64(r.Timestamp) <= uint64(t.latest) && r.Timestamp < in.crowdedAt && // and not negative
+			r.Timestamp-in.time <= plan.MostAheadMs {
 			var err error
+			t.noteInstant(in, max(in.time, r.Timestamp), false)
 			t.at.Enter(in.first)
 			if taken, err = in.fastPath(r, &in.time, in.stream); err != nil {
 				if err = t.refused(in.sources[0].node, err); err != nil {
@@ -228,6 +248,9 @@ func (t *Task) guarded(in *input, n int) (err error) {
 			if err := t.ring(c, in, r); err != nil {
 				return err
 			}
+		}
+		if len(in.stage.timers) > 0 && in.done < len(in.buf) && t.lines == nil && t.dueBefore(in) {
+			return errDue
 		}
 	}
 	return nil
@@ -266,13 +289,19 @@ func (t *Task) take(in *input, s *source, r *plan.Raw) error {
 			time.UnixMilli(ts).UTC().Format(time.RFC3339), time.Duration(t.cfg.MaxAhead)*time.Millisecond))
 		return err
 	}
-	if ts >= in.crowdedAt && t.src == 0 {
-		return t.stopBefore(in, ts)
+	at := ts // to which it moves time
+	if in.jumps(ts) {
+		at = t.judge(in, ts)
 	}
-	if ts >= in.time {
-		in.time, in.stamp = ts, r.Timestamp
+	if t.noteInstant(in, max(in.time, at), at != ts); in.internal {
+		at = in.watermark.Limit(at)
 	}
-	*in.stream = max(*in.stream, ts)
+	if at >= in.crowdedAt && t.src == 0 {
+		return t.stopBefore(in, ts, at)
+	}
+	if at >= max(in.time, 0) {
+		in.time, in.stamp, *in.stream = at, r.Timestamp, max(*in.stream, at)
+	}
 	t.at.Enter(int32(s.node.ID))
 	if err := s.in.Run(); err != nil {
 		return t.asRecordError(err)
@@ -283,7 +312,10 @@ func (t *Task) take(in *input, s *source, r *plan.Raw) error {
 // tell tells the task the time of day, which does not go back.
 func (t *Task) tell(now int64) {
 	t.now = max(t.now, now)
-	t.latest = plan.LastTime
+	t.latest, t.trusted = plan.LastTime, plan.LastTime
+	if t.cfg.Instant == nil && t.now > 0 {
+		t.trusted = t.now + plan.MostAheadMs
+	}
 	if t.cfg.MaxAhead > 0 {
 		t.latest = min(t.latest, t.now+t.cfg.MaxAhead)
 	}

@@ -185,11 +185,11 @@ type replayEnv struct {
 
 func (e replayEnv) AtCommit(*plan.Node, func() error) { *e.lasting = true }
 
-func (e replayEnv) AtTime(*plan.Node, func(int64) error) { *e.lasting = true }
+func (e replayEnv) AtTime(*plan.Node, func() int64, func(int64) error) { *e.lasting = true }
 
 func (e replayEnv) Clock(n *plan.Node, run func(int64) error) *plan.Clock {
 	*e.lasting = true
-	return &plan.Clock{Now: plan.NoTime, Due: Never, Run: run, Node: n}
+	return &plan.Clock{Now: plan.NoTime, Due: Never, Run: run, Node: n, Watermark: e.Watermark(n)}
 }
 
 func (e replayEnv) Schedule(*plan.Node, plan.Schedule, func(int64) error) func() {

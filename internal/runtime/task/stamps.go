@@ -3,9 +3,6 @@
 package task
 
 import (
-	"math"
-	"slices"
-
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/internal/runtime/order"
@@ -34,16 +31,21 @@ func (t *Task) noteCause(in *input, r *plan.Raw) {
 	}
 }
 
-// nextKey returns the key of the next result.
-func (t *Task) nextKey() order.Key {
+// causeKey returns the key of the cause.
+func (t *Task) causeKey() order.Key {
 	c := &t.cause
 	if in := c.source; in != nil && !in.order.First {
 		if c.key.Time = in.time; t.portions.pending {
 			c.key.Time = max(in.time, t.portions.before)
 		}
 	}
-	c.results++
-	return c.key.Child(c.results)
+	return c.key
+}
+
+// nextKey returns the key of the next result.
+func (t *Task) nextKey() order.Key {
+	t.cause.results++
+	return t.causeKey().Child(t.cause.results)
 }
 
 // laterCause returns the cause for a result that waits for calls, while the task takes further records.
@@ -74,7 +76,7 @@ func (t *Task) stamping(topic string, out plan.Output) plan.Output {
 	var value []byte
 	var all []plan.Header
 	return func(key, body []byte, timestamp int64, headers []plan.Header) error {
-		stamp := order.Stamp{Writer: t.id.Partition, Key: t.nextKey()}
+		stamp := order.Stamp{Writer: t.id.Partition, Key: t.nextKey(), Ahead: t.instant.Ahead}
 		value = stamp.Append(value[:0], timestamp)
 		all = append(append(all[:0], headers...), plan.Header{Key: order.Header, Value: value})
 		return out(key, body, timestamp, all)
@@ -83,7 +85,7 @@ func (t *Task) stamping(topic string, out plan.Output) plan.Output {
 
 // unstamp takes the stamps off the records of a repartition topic that an earlier version of the program has had as a hop.
 func (in *input) unstamp(batch []plan.Raw) {
-	if !slices.ContainsFunc(in.sources, func(s source) bool { return s.node.Internal }) {
+	if !in.internal {
 		return
 	}
 	for i := range batch {
@@ -96,17 +98,24 @@ func (in *input) unstamp(batch []plan.Raw) {
 // CommitOf says what a committed offset of an input of sub means for the hops behind it. topic is the one that its sources read.
 func CommitOf(sub *plan.Sub, topic string, p assign.Partition, at Origin) order.Commit {
 	m, ok := decodeTimes(at.Metadata)
-	c := order.Commit{Offset: at.Offset, Floor: order.MinKey}
-	if _, unfinished := m.observed[HashName(punctuatedName)]; unfinished {
+	times, first := namedTimes(m.observed), sub.PrecedenceOf(topic).First
+	c := order.Commit{Offset: at.Offset, Floor: order.MinKey, Reached: plan.NoTime, Due: map[*plan.Node]int64{}}
+	if times.of(punctuatedName) != plan.NoTime { // the task is unfinished
 		c.Offset--
+	}
+	for _, n := range sub.HopTimers() {
+		if due := times.of(dueName(n)); due != plan.NoTime {
+			c.Due[n] = due
+		}
 	}
 	switch {
 	case sub.Hop(p.Topic) != nil:
-		c.Floor = CursorOf(at).Last
-	case sub.PrecedenceOf(topic).First:
-		c.Floor = order.Key{Time: math.MinInt64, Source: sub.PlaceOf(topic), Partition: p.Num, Offset: c.Offset}
-	case ok && m.partition >= 0:
-		c.Floor = order.Key{Time: m.partition, Source: sub.PlaceOf(topic), Partition: p.Num, Offset: c.Offset}
+		c.Floor = order.ReadCursor(m.cursor, at.Offset).Last
+	case first || ok && m.partition >= 0:
+		c.Floor = sourceKey(first, sub.PlaceOf(topic), p.Num, m.partition, c.Offset)
+	}
+	if ok && !first {
+		c.Reached = max(m.partition, times.of(announcedName))
 	}
 	return c
 }

@@ -5,7 +5,6 @@ package task
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -110,6 +109,8 @@ type Task struct {
 	ordered bool // it reads or writes hops
 	merge   merge
 	cause   cause
+	instant *plan.Instant
+	trusted int64 // a later instant is that of a wrong clock
 
 	lines   *lines // nil: the task has no concurrent step
 	held    int64  // see Hold
@@ -123,7 +124,9 @@ type hook struct {
 
 type timed struct {
 	node *plan.Node
-	run  func(streamTime int64) error
+	next func() int64
+	run  func(now int64) error
+	plan.Watermark
 }
 
 // A Drop says what was dropped: where, and for which reason.
@@ -200,6 +203,8 @@ type Config struct {
 	// Space is for the records that wait in hops. Nil: the owner passes the records of repartition topics on in the right
 	// order by itself.
 	Space *order.Space
+	// Instant is shared by the tasks of such an owner, which sets it for each record of a hop. Its time of day is not real.
+	Instant *plan.Instant
 
 	// Pool runs the calls of concurrent steps. Nil: each call is made at once, on the task's goroutine.
 	Pool Pool
@@ -233,7 +238,7 @@ func New(cfg Config) (*Task, error) {
 		current:        plan.Current{Partition: cfg.Partition},
 		now:            cfg.Now,
 		streamTime:     plan.NoTime,
-		merge:          merge{settled: math.MinInt64},
+		instant:        cmp.Or(cfg.Instant, &plan.Instant{Time: plan.NoTime}),
 	}
 	if cfg.Times != nil {
 		t.watch = newStopwatch(cfg.Times, &t.at)
@@ -269,7 +274,7 @@ func New(cfg Config) (*Task, error) {
 	if err := t.checkKeyIDs(); err != nil {
 		return nil, err
 	}
-	if n := len(t.times) + len(t.timedStores()); n > maxObserved {
+	if n := len(t.times) + len(t.timedStores()) + len(t.cfg.Sub.HopTimers()); n > maxObserved {
 		return nil, fmt.Errorf("task %s: %d operators and stores keep a time of their own, more than %d in one sub-topology", t.id, n, maxObserved)
 	}
 	return t, nil
@@ -301,6 +306,8 @@ func (t *Task) build(nodes []*plan.Node) error {
 	slices.SortStableFunc(t.hooks, func(a, b hook) int { return byID(a.node, b.node) })
 	slices.SortStableFunc(t.timed, func(a, b timed) int { return byID(a.node, b.node) })
 	slices.SortStableFunc(t.clocks, func(a, b *plan.Clock) int { return byID(a.Node, b.Node) })
+	t.planTimers()
+	t.limitStores(nodes)
 	for _, in := range t.inputs {
 		t.listen(in)
 		t.planPortions(in)

@@ -51,7 +51,7 @@ func (t *Task) restoreTimes(starts map[string]Origin) {
 			continue
 		}
 		t.resumed = true
-		in.time, in.stamp = m.partition, namedTimes(m.observed).of(stampName)
+		in.time, in.stamp = max(m.partition, -1), namedTimes(m.observed).of(stampName)
 		t.streamTime = max(t.streamTime, m.stream)
 		t.committedTimes.raise(m.observed)
 		if n, ok := m.observed[HashName(numberName)]; ok {
@@ -171,6 +171,7 @@ func (t *Task) metadata(in *input, offset int64) string {
 	}
 	times[numberName] = t.number
 	t.markStopped(times)
+	t.markTimers(in, times)
 	m := committedTimes{partition: in.time, stream: t.streamTime, observed: make(map[uint64]int64, len(times)), cursor: in.cursorAt(offset)}
 	for name, at := range times {
 		m.observed[HashName(name)] = at

@@ -6,6 +6,7 @@ package agenda
 
 import (
 	"bytes"
+	"math"
 	"slices"
 )
 
@@ -81,6 +82,14 @@ func (a *Agenda) bytesOf(e entry) int64 {
 func (a *Agenda) Due(to int64) bool {
 	e := a.queue.first()
 	return e != nil && e.time <= to
+}
+
+// First returns the earliest time, math.MaxInt64 if there is none.
+func (a *Agenda) First() int64 {
+	if e := a.queue.first(); e != nil {
+		return e.time
+	}
+	return math.MaxInt64
 }
 
 // Count returns the number of keys up to a time, each as often as it was added.

@@ -63,7 +63,6 @@ func TestTheDriverGivesTheResultsOfTheModel(t *testing.T) {
 	}
 }
 
-// Within a foreign-key join the engine does not restore the order of time, so these topologies have none.
 func TestTheEngineGivesTheResultsOfTheDriver(t *testing.T) {
 	for _, seed := range testkit.Seeds(t, 400) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
 
@@ -29,6 +30,13 @@ func TestOnlyOperatorsThatDependOnOrderMakeTheirTopicsHops(t *testing.T) {
 		"a foreign key": {func(top *processor.Topology, in stream) {
 			in.ToTable("t").JoinForeign("a", ktable.From(top, "prices", prices).MapValues(value.text), same, pair, ktable.Store("joined"))
 		}, nil},
+		"a foreign key before a join": {func(top *processor.Topology, in stream) {
+			rows := ktable.From(top, "prices", prices).MapValues(value.text)
+			in.JoinTable(rows.JoinForeign("a", ktable.From(top, "others", topic.Of[string, string]("others")), same, pair, ktable.Store("joined")), pair)
+		}, []string{"a loops", "a loops"}},
+		"a count before a join": {func(top *processor.Topology, in stream) {
+			kstream.From(top, prices).JoinTable(in.GroupBy("a", same).Count("n"), func(_ value, n int64) int64 { return n })
+		}, []string{"a"}},
 		"a count that expires": {func(_ *processor.Topology, in stream) { in.GroupBy("a", same).Count("n", ktable.Expire(time.Hour)) }, []string{"a"}},
 		"windows": {func(_ *processor.Topology, in stream) {
 			in.GroupBy("a", same).Windowed(window.Tumbling(time.Hour)).Count("n")
@@ -36,7 +44,7 @@ func TestOnlyOperatorsThatDependOnOrderMakeTheirTopicsHops(t *testing.T) {
 		"two topics on": {func(_ *processor.Topology, in stream) { in.Repartition("b").GroupBy("a", same).Reduce("n", pair) }, []string{"b", "a"}},
 		"a join with itself": {func(_ *processor.Topology, in stream) {
 			in.Join("j", in.SelectKey(same).Repartition("a"), window.Within(time.Hour), pair)
-		}, []string{"a loops"}},
+		}, []string{"a", "a"}},
 	} {
 		top := processor.NewTopology("app")
 		tt.define(top, kstream.From(top, orders).MapValues(value.text))

@@ -71,7 +71,7 @@ func (m *model) merge(inputs []*input) {
 	var all []placed
 	for _, in := range inputs {
 		latest := map[int32]record{}
-		for _, r := range in.records {
+		for i, r := range in.records {
 			before, known := latest[r.partition]
 			switch {
 			case r.text != "" || in.timing < inField:
@@ -80,8 +80,12 @@ func (m *model) merge(inputs []*input) {
 			default:
 				r.at = 0
 			}
-			if r.at >= before.at {
-				latest[r.partition] = r
+			moves := r
+			if r.at > epoch+wrongBy/2 { // it takes the place of the next one
+				moves.at = in.records[i+1+slices.IndexFunc(in.records[i+1:], func(next record) bool { return next.partition == r.partition })].at
+			}
+			if moves.at >= before.at {
+				latest[r.partition] = moves
 			}
 			order := latest[r.partition].at
 			if m.first[in] {
@@ -121,6 +125,8 @@ func (m *model) eval(s *step) []event {
 		return reduced(in)
 	case windows:
 		return windowed(in)
+	case counts:
+		return counted(in)
 	case sessions:
 		return inSessions(in)
 	default: // the changes of a table are its records
@@ -134,10 +140,10 @@ func inTurns(lists ...[]event) []event {
 
 // rows returns a lookup of a table's row before a turn.
 func (m *model) rows(s *step) func(key string, turn int) string {
-	if s.op == joinForeign {
+	if s.op == joinForeign || s.op == leftJoinForeign {
 		left, right := m.rows(s.from[0]), m.rows(s.from[1])
 		return func(key string, turn int) string {
-			if row := left(key, turn); row != "" && right(keyOf(row), turn) != "" {
+			if row := left(key, turn); row != "" && (s.op == leftJoinForeign || right(keyOf(row), turn) != "") {
 				return pair(row, right(keyOf(row), turn))
 			}
 			return ""
@@ -209,6 +215,18 @@ func windowed(in []event) (out []event) {
 	}
 	for _, e := range last {
 		out = append(out, e)
+	}
+	return out
+}
+
+func counted(in []event) (out []event) {
+	windows := map[string][]int64{}
+	for _, e := range in {
+		key := fmt.Sprint(e.key, "/", e.at/span*span)
+		windows[key] = append(windows[key], e.at)
+	}
+	for key, times := range windows {
+		out = append(out, event{key: key, text: fmt.Sprint(len(times)), at: slices.Max(times)})
 	}
 	return out
 }

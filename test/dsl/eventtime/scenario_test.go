@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
+	"slices"
 	"strings"
 )
 
@@ -15,6 +16,7 @@ const (
 	loadedAt = epoch + 86_400_000     // when a history is written to its topic
 	span     = 20                     // of windows, session gaps and joins
 	grace    = 15
+	wrongBy  = 3_600_000 // how far a record with a wrong date is ahead
 )
 
 // A scenario is a topology with its input. It is plain data, which the model and the DSL each interpret.
@@ -48,7 +50,7 @@ type record struct {
 	partition     int32
 }
 
-// A step is an operator with the steps that it reads. Each step has one reader.
+// A step is an operator with the steps that it reads.
 type step struct {
 	op    operator
 	name  string
@@ -72,17 +74,32 @@ const (
 
 // Tables.
 const (
-	tableOf     operator = "table"
-	toTable     operator = "to-table"
-	reduce      operator = "reduce"
-	joinForeign operator = "join-foreign"
+	tableOf         operator = "table"
+	toTable         operator = "to-table"
+	reduce          operator = "reduce"
+	joinForeign     operator = "join-foreign"
+	leftJoinForeign operator = "left-join-foreign"
 )
 
-// Steps whose results wait for time. They come last.
+// Steps whose results wait for time. In the model only counts follow them, which do not depend on order.
 const (
 	windows        operator = "windows"
 	sessions       operator = "sessions"
 	leftJoinStream operator = "left-join"
+	counts         operator = "counts"
+)
+
+// Steps that the model lacks.
+const (
+	joinWithGrace operator = "join-with-grace"
+	sliding       operator = "sliding"
+	suppressed    operator = "suppressed"
+	heldBack      operator = "held-back"
+	countWindows  operator = "count-windows"
+	pattern       operator = "pattern"
+	firstOnly     operator = "first-only"
+	throttle      operator = "throttle"
+	own           operator = "own"
 )
 
 // The functions of the program.
@@ -97,23 +114,55 @@ func combined(a, b string) string { return fmt.Sprintf("%x", hash(a+"+"+b)) } //
 type generator struct {
 	*rand.Rand
 	*scenario
-	foreign  bool  // foreign-key joins are allowed
+	modeled  bool  // only steps that the model has are allowed
 	disorder int64 // how far a record may be behind its partition
 	steps    int
 }
 
-func newScenario(seed uint64, foreign bool, disorder int64) *scenario {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), scenario: &scenario{}, foreign: foreign, disorder: disorder}
+func newScenario(seed uint64, modeled bool, disorder int64) *scenario {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), scenario: &scenario{}, modeled: modeled, disorder: disorder}
 	g.partitions = 1 << g.IntN(3)
-	switch g.result = g.stream(3); g.IntN(5) {
-	case 0:
-		g.result = g.step(windows, g.result)
-	case 1:
-		g.result = g.step(sessions, g.result)
-	case 2:
-		g.result = g.step(leftJoinStream, g.result, g.stream(1))
+	if g.result = g.stream(3); g.IntN(3) > 0 {
+		if g.result = g.waiting(g.result); g.IntN(2) == 0 {
+			g.result = g.step(counts, g.step(rekey, g.result))
+		}
 	}
 	return g.scenario
+}
+
+// waiting adds a step whose results wait for time.
+func (g *generator) waiting(in *step) *step {
+	ops := []operator{windows, sessions, leftJoinStream}
+	if !g.modeled {
+		ops = append(ops, joinWithGrace, sliding, suppressed, heldBack, countWindows, pattern)
+	}
+	switch op := ops[g.IntN(len(ops))]; op {
+	case leftJoinStream:
+		return g.step(op, in, g.stream(1))
+	case joinWithGrace:
+		return g.step(op, in, g.source(tableOf))
+	default:
+		return g.step(op, in)
+	}
+}
+
+// beyondTheModel adds a step that only the driver and the engine have.
+func (g *generator) beyondTheModel(in *step) *step {
+	switch g.IntN(8) {
+	case 0:
+		return g.step([]operator{firstOnly, throttle, own}[g.IntN(3)], in)
+	case 1:
+		return g.step(joinStream, in, g.step(rekey, in))
+	case 2:
+		return g.step(leftJoinTable, in, g.step(reduce, g.step(rekey, in)))
+	case 3:
+		return g.step(updatesOf, g.step(reduce, g.step(updatesOf, g.foreignJoin(g.step(toTable, in)))))
+	}
+	return g.waiting(in)
+}
+
+func (g *generator) foreignJoin(left *step) *step {
+	return g.step([]operator{joinForeign, leftJoinForeign}[g.IntN(2)], left, g.table(0))
 }
 
 func (g *generator) step(op operator, from ...*step) *step {
@@ -126,7 +175,16 @@ func (g *generator) stream(depth int) *step {
 		return g.source(streamOf)
 	}
 	in := g.stream(depth - 1)
-	switch g.IntN(9) {
+	if !g.modeled && g.IntN(4) == 0 {
+		return g.beyondTheModel(in)
+	}
+	switch g.IntN(11) {
+	case 6: // a table on both sides of a repartition topic
+		rows := g.table(0)
+		return g.step(leftJoinTable, g.step(rekey, g.step(leftJoinTable, in, rows)), rows)
+	case 7: // a table and its join by foreign key
+		rows := g.table(0)
+		return g.step(leftJoinTable, g.step(leftJoinTable, in, rows), g.foreignJoin(rows))
 	case 0:
 		return g.step(filter, in)
 	case 1:
@@ -150,8 +208,8 @@ func (g *generator) table(depth int) *step {
 		return g.step(toTable, g.stream(depth-1))
 	case choice == 1:
 		return g.step(reduce, g.stream(depth-1))
-	case choice == 2 && g.foreign:
-		return g.step(joinForeign, g.table(depth-1), g.table(0))
+	case choice == 2:
+		return g.foreignJoin(g.table(depth - 1))
 	}
 	return g.source(tableOf)
 }
@@ -173,6 +231,14 @@ func (g *generator) source(op operator) *step {
 		r.timestamp = map[timing]int64{undeclared: r.at, inTimestamps: r.at, inField: now, inLoadedField: loadedAt + i}[s.input.timing]
 		r.partition = partitionOf(r.key, g.partitions)
 		s.input.records = append(s.input.records, r)
+	}
+	if all := s.input.records; len(all) > 0 && !s.input.table && g.IntN(4) == 0 {
+		i := g.IntN(len(all))
+		if slices.ContainsFunc(all[i+1:], func(r record) bool { return r.partition == all[i].partition }) {
+			if all[i].at += wrongBy; s.input.timing < inField {
+				all[i].timestamp = all[i].at
+			}
+		}
 	}
 	g.inputs = append(g.inputs, s.input)
 	return s

@@ -5,8 +5,10 @@ package eventtime
 import (
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"time"
 
+	"github.com/millrace/millrace/cep"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
@@ -58,59 +60,131 @@ func (r record) bytes() processor.Record[[]byte, []byte] {
 
 // topology defines the scenario in the DSL. It calls work for each result.
 func (s *scenario) topology(work func()) *processor.Topology {
-	t := processor.NewTopology("app")
-	s.result.stream(t).Peek(func(processor.Record[string, string]) { work() }).To(results)
-	return t
+	b := builder{processor.NewTopology("app"), map[*step]stream{}, map[*step]table{}}
+	b.stream(s.result).Peek(func(processor.Record[string, string]) { work() }).To(results)
+	return b.t
 }
 
-func (s *step) stream(t *processor.Topology) stream {
-	const length, wait = span * time.Millisecond, grace * time.Millisecond
+// A builder defines each step once, however many read it.
+type builder struct {
+	t       *processor.Topology
+	streams map[*step]stream
+	tables  map[*step]table
+}
+
+func (b builder) stream(s *step) stream {
+	if b.streams[s] == nil {
+		b.streams[s] = b.newStream(s)
+	}
+	return b.streams[s]
+}
+
+func (b builder) table(s *step) table {
+	if b.tables[s] == nil {
+		b.tables[s] = b.newTable(s)
+	}
+	return b.tables[s]
+}
+
+const length, wait = span * time.Millisecond, grace * time.Millisecond
+
+func orNone(a string, b opt.V[string]) string { return pair(a, b.Value) }
+
+func changesOf(rows table) stream {
+	return kstream.FromTable(rows).MapValues(func(row opt.V[string]) string { return row.Value })
+}
+
+func (b builder) newStream(s *step) stream {
 	switch s.op {
 	case streamOf:
-		return kstream.From(t, s.input.topic()).MapValues(value.text)
+		return kstream.From(b.t, s.input.topic()).MapValues(value.text)
 	case updatesOf:
-		return kstream.FromTable(s.from[0].table(t)).MapValues(func(row opt.V[string]) string { return row.Value })
+		return changesOf(b.table(s.from[0]))
 	default:
 	}
-	in, orNone := s.from[0].stream(t), func(a string, b opt.V[string]) string { return pair(a, b.Value) }
-	switch s.op {
+	switch in := b.stream(s.from[0]); s.op {
 	case filter:
 		return in.Filter(func(_, text string) bool { return kept(text) })
 	case rekey:
 		return in.SelectKey(func(_, text string) string { return keyOf(text) }).Repartition(s.name)
 	case merge:
-		return in.Merge(s.from[1].stream(t))
+		return in.Merge(b.stream(s.from[1]))
 	case joinTable:
-		return in.JoinTable(s.from[1].table(t), pair)
+		return in.JoinTable(b.table(s.from[1]), pair)
 	case leftJoinTable:
-		return in.LeftJoinTable(s.from[1].table(t), orNone)
+		return in.LeftJoinTable(b.table(s.from[1]), orNone)
 	case joinStream:
-		return in.Join(s.name, s.from[1].stream(t), window.Within(length).Grace(wait), pair)
-	case leftJoinStream:
-		return in.LeftJoin(s.name, s.from[1].stream(t), window.Within(length).Grace(wait), orNone)
-	case windows:
-		rows := in.GroupByKey().Windowed(window.Tumbling(length).Grace(wait)).Emit(window.OnClose).Reduce(s.name, combined)
-		return kstream.FromTable(rows).Map(func(k window.Key[string], row opt.V[string]) (string, string) {
-			return fmt.Sprint(k.Key, "/", k.Start), row.Value
+		return in.Join(s.name, b.stream(s.from[1]), window.Within(length).Grace(wait), pair)
+	case firstOnly:
+		return in.DropDuplicates(s.name, length, func(_, text string) string { return keyOf(text) }, kstream.PassLate())
+	case throttle:
+		return in.Throttle(s.name, 2, length)
+	case own:
+		return in.ProcessValues(s.name, func(pc *processor.Context[string, string], r processor.Record[string, string]) error {
+			now, _ := pc.StreamTime()
+			r.Value = fmt.Sprint(r.Value, "@", now-epoch)
+			return pc.Forward(r)
 		})
+	default:
+		return b.waiting(s, in)
+	}
+}
+
+// waiting defines a step whose results wait for time.
+func (b builder) waiting(s *step, in stream) stream {
+	tumbling := in.GroupByKey().Windowed(window.Tumbling(length).Grace(wait))
+	switch s.op {
+	case leftJoinStream:
+		return in.LeftJoin(s.name, b.stream(s.from[1]), window.Within(length).Grace(wait), orNone)
+	case joinWithGrace:
+		rows := ktable.FromWith(b.t, s.from[1].name, s.from[1].input.topic(), ktable.Versioned(length)).MapValues(value.text)
+		return in.LeftJoinTable(rows, orNone, kstream.Named(s.name), kstream.Grace(wait))
+	case windows:
+		return closed(s, tumbling.Emit(window.OnClose).Reduce(s.name, combined))
+	case counts:
+		return closed(s, tumbling.Emit(window.OnClose).Fold(s.name, func(n opt.V[string], _ string) opt.V[string] {
+			count, _ := strconv.Atoi(n.Value)
+			return opt.Some(strconv.Itoa(count + 1))
+		}))
+	case suppressed:
+		return closed(s, tumbling.Reduce(s.name, combined).Suppress(s.name+"-held", ktable.UntilWindowCloses()))
+	case sliding:
+		return closed(s, in.GroupByKey().Windowed(window.Sliding(length).Grace(wait)).Emit(window.OnClose).Reduce(s.name, combined))
+	case heldBack:
+		return changesOf(in.ToTable(s.name).Suppress(s.name+"-held", ktable.UntilTimeLimit(length)))
+	case countWindows:
+		rows := in.GroupByKey().CountWindows(window.Count(3).OrAfter(length)).Emit(window.OnClose).Reduce(s.name, combined)
+		return kstream.FromTable(rows).Map(func(k window.CountKey[string], row opt.V[string]) (string, string) { return k.Key, row.Value }).Repartition(s.name)
+	case pattern:
+		p := cep.Begin("first", kept).NotFollowedBy("second", func(text string) bool { return !kept(text) }).Within(length)
+		return cep.Detect(in.GroupByKey(), s.name, p, func(m cep.Match[string]) string { return m.Of("first")[0] }, cep.Lateness(wait))
 	default:
 		rows := in.GroupByKey().Sessions(window.Session(length).Grace(wait)).Emit(window.OnClose).Count(s.name)
 		return kstream.FromTable(rows).Map(func(k window.SessionKey[string], row opt.V[int64]) (string, string) {
 			return fmt.Sprint(k.Key, "/", k.Start), fmt.Sprint(row.Value)
-		})
+		}).Repartition(s.name)
 	}
 }
 
-func (s *step) table(t *processor.Topology) table {
+// closed returns the results of windows, each in the partition of its new key.
+func closed(s *step, rows *ktable.KTable[window.Key[string], string]) stream {
+	return kstream.FromTable(rows).Map(func(k window.Key[string], row opt.V[string]) (string, string) {
+		return fmt.Sprint(k.Key, "/", k.Start), row.Value
+	}).Repartition(s.name)
+}
+
+func (b builder) newTable(s *step) table {
+	foreignKey := func(_, text string) string { return keyOf(text) }
 	switch s.op {
 	case tableOf:
-		return ktable.From(t, s.name, s.input.topic()).MapValues(value.text)
+		return ktable.From(b.t, s.name, s.input.topic()).MapValues(value.text)
 	case toTable:
-		return s.from[0].stream(t).ToTable(s.name)
+		return b.stream(s.from[0]).ToTable(s.name)
 	case reduce:
-		return s.from[0].stream(t).GroupByKey().Reduce(s.name, combined)
+		return b.stream(s.from[0]).GroupByKey().Reduce(s.name, combined)
+	case leftJoinForeign:
+		return b.table(s.from[0]).LeftJoinForeign(s.name, b.table(s.from[1]), foreignKey, orNone, ktable.Store(s.name+"-result"))
 	default:
-		foreignKey := func(_, text string) string { return keyOf(text) }
-		return s.from[0].table(t).JoinForeign(s.name, s.from[1].table(t), foreignKey, pair, ktable.Store(s.name+"-result"))
+		return b.table(s.from[0]).JoinForeign(s.name, b.table(s.from[1]), foreignKey, pair, ktable.Store(s.name+"-result"))
 	}
 }

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package task
+
+import (
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/order"
+)
+
+// sweepEvery is the least time, in ms, between the starts of two passes of a sweep.
+const sweepEvery = 1000
+
+// A sweep removes the earlier rows of a table once the stage that reads them has passed their turns.
+type sweep struct {
+	node  *plan.Node
+	stage *stage
+	run   func(turn []byte) (ended bool, err error)
+
+	highest order.Key // of the turns since the last pass began
+	notYet  int64     // the time of day before which no pass begins
+
+	// If pending, a pass is for the rows up to the key goal, which was known at the time seen.
+	pending bool
+	goal    order.Key
+	seen    int64
+}
+
+func (e env) AppendTurn(dst []byte) []byte {
+	if !e.t.ordered {
+		return dst
+	}
+	key := e.t.causeKey()
+	for _, s := range e.t.merge.sweeps {
+		s.highest = order.Higher(s.highest, key)
+	}
+	return key.AppendSorted(dst)
+}
+
+func (e env) AfterTurns(n *plan.Node, run func([]byte) (bool, error)) {
+	if t := e.t; t.ordered {
+		t.merge.sweeps = append(t.merge.sweeps, &sweep{
+			node: n, stage: t.merge.stageOf(t.cfg.Sub.StageAt(n)), run: run, highest: t.cause.key,
+		})
+	}
+}
+
+func (s *sweep) hasRows() bool { return s.pending || s.highest != order.MinKey }
+
+// runSweeps runs a part of each pass whose time has come. The inputs must have been peeked at.
+func (t *Task) runSweeps() error {
+	for _, s := range t.merge.sweeps {
+		if !s.pending && s.hasRows() && t.now >= s.notYet {
+			s.pending, s.goal, s.seen = true, s.highest, t.merge.latest
+			s.highest, s.notYet = order.MinKey, t.now+sweepEvery
+		}
+		if !s.pending || t.Busy() || !t.hasPassed(s.stage, s.goal, s.seen) {
+			continue
+		}
+		t.current, t.merge.moved = plan.Current{Partition: t.id.Partition}, true
+		err := t.run(s.node, func() error {
+			ended, err := s.run(s.goal.AppendSorted(nil))
+			s.pending = !ended
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package testdriver
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runtime/order"
+	"github.com/millrace/millrace/internal/runtime/task"
+)
+
+// A timer is an operator in one task whose results fall due between records.
+type timer struct {
+	task.Timer
+	driver  *Driver
+	sources []*plan.Node // move its time
+	task    *task.Task   // whose inputs do; nil: those of all tasks
+}
+
+func (d *Driver) findTimers() {
+	for _, sub := range d.plan.Subs {
+		for _, t := range d.subs[sub] {
+			for _, x := range t.Timers() {
+				found := timer{Timer: x, driver: d, sources: sub.TimeRule(x.Node()).Origins}
+				if found.sources == nil {
+					found.sources, found.task = slices.DeleteFunc(x.Node().Upstream(), func(n *plan.Node) bool { return n.Kind != plan.Source }), t
+				}
+				d.timers = append(d.timers, found)
+			}
+		}
+	}
+}
+
+// reached returns the highest event time of the partitions that move the timer, with their next records.
+func (x *timer) reached() int64 {
+	reached := plan.NoTime
+	for topic, l := range x.driver.topics {
+		if !slices.ContainsFunc(x.sources, func(n *plan.Node) bool { return n.Reads(topic) }) {
+			continue
+		}
+		for _, in := range l.inputs {
+			if x.task == nil || x.task == in.task {
+				reached = max(reached, in.task.Reached(topic))
+			}
+		}
+	}
+	return reached
+}
+
+// runTimers runs the timers in the order in which they fall due, each up to a time and as far as its sources have reached.
+func (d *Driver) runTimers(until int64, reached func(*timer) int64) error {
+	for {
+		first, lowest := (*timer)(nil), order.MaxKey
+		for i := range d.timers {
+			x := &d.timers[i]
+			if key := x.Key(); key.Time <= until && key.Before(&lowest) && key.Time <= reached(x) {
+				first, lowest = x, key
+			}
+		}
+		if first == nil {
+			return nil
+		}
+		if err := first.Run(); err != nil {
+			return err
+		}
+		if err := d.drain(); err != nil {
+			return err
+		}
+	}
+}
