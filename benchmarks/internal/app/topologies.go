@@ -33,17 +33,17 @@ var topologies = map[string]func(t *processor.Topology, a *app, output string){
 		a.stream(t).GroupByKey().CountWindows(window.Count(100)).Count("counts").To(out)
 	},
 	"tumbling": func(t *processor.Topology, a *app, output string) {
-		a.windowed(t, window.Tumbling(10*time.Second), output)
+		a.windowed(t, window.Tumbling(10*time.Second).Grace(0), output)
 	},
 	"hopping": func(t *processor.Topology, a *app, output string) {
-		a.windowed(t, window.Hopping(time.Minute, 10*time.Second), output)
+		a.windowed(t, window.Hopping(time.Minute, 10*time.Second).Grace(0), output)
 	},
 	"sliding": func(t *processor.Topology, a *app, output string) {
-		a.windowed(t, window.Sliding(5*time.Second), output)
+		a.windowed(t, window.Sliding(5*time.Second).Grace(0), output)
 	},
 	"session": func(t *processor.Topology, a *app, output string) {
 		out := topic.Of[window.SessionKey[string], int64](output).Keys(window.SessionKeys(serde.String))
-		a.stream(t).GroupByKey().Sessions(window.Session(5*time.Second)).Emit(a.mode()).
+		a.stream(t).GroupByKey().Sessions(window.Session(5*time.Second).Grace(0)).Emit(a.mode()).
 			Count("counts", ktable.Retention(time.Hour)).To(out)
 	},
 	"stream-table": func(t *processor.Topology, a *app, output string) {
@@ -56,7 +56,7 @@ var topologies = map[string]func(t *processor.Topology, a *app, output string){
 	},
 	"stream-stream": func(t *processor.Topology, a *app, output string) {
 		right := kstream.From(t, topic.Of[string, []byte](a.table))
-		a.stream(t).Join("both", right, window.Within(5*time.Second), func(v, w []byte) []byte {
+		a.stream(t).Join("both", right, window.Within(5*time.Second).Grace(0), func(v, w []byte) []byte {
 			return append(append(make([]byte, 0, 16), v[:8]...), w[:8]...)
 		}).To(topic.Of[string, []byte](output))
 	},
@@ -96,7 +96,7 @@ func withUser(v []byte, u opt.V[[]byte]) []byte {
 // sizedWindows counts in tumbling windows of -size ms. The store keeps only the open ones.
 func (a *app) sizedWindows(t *processor.Topology, output string) (*ktable.KTable[window.Key[string], int64], topic.Topic[window.Key[string], int64]) {
 	size := time.Duration(a.size) * time.Millisecond
-	return a.stream(t).GroupByKey().Windowed(window.Tumbling(size)).Emit(a.mode()).Count("counts"),
+	return a.stream(t).GroupByKey().Windowed(window.Tumbling(size).Grace(0)).Emit(a.mode()).Count("counts"),
 		topic.Of[window.Key[string], int64](output).Keys(window.TimeKey(serde.String, size))
 }
 

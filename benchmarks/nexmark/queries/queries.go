@@ -90,7 +90,7 @@ func categoryPrices(t *processor.Topology, in topics, out string) {
 // hotItems is query 5: the auction with the most bids in each hopping window, by the window's start.
 func hotItems(t *processor.Topology, in topics, out string) {
 	counts := kstream.From(t, in.bids).GroupByKey().
-		Windowed(window.Hopping(period, 2*time.Second)).Emit(window.OnCommit).
+		Windowed(window.Hopping(period, 2*time.Second).Grace(0)).Emit(window.OnCommit).
 		Count("counts")
 	kstream.FromTable(counts).
 		Map(func(w window.Key[int64], n opt.V[int64]) (int64, tally) {
@@ -147,7 +147,7 @@ func highestBid(t *processor.Topology, in topics, out string) {
 		return a
 	}
 	ofAuctions := kstream.From(t, in.bids).GroupByKey().
-		Windowed(window.Tumbling(period)).Emit(window.OnCommit).
+		Windowed(window.Tumbling(period).Grace(0)).Emit(window.OnCommit).
 		Reduce("of-auctions", higher)
 	kstream.FromTable(ofAuctions).
 		Map(func(w window.Key[int64], b opt.V[bid]) (int64, bid) { return w.Start, b.Value }).
@@ -218,7 +218,7 @@ func byBidder(t *processor.Topology, in topics) *kstream.Grouped[int64, int64] {
 // auctionStatistics is query 17: figures about the bids of each auction and day.
 func auctionStatistics(t *processor.Topology, in topics, out string) {
 	kstream.From(t, in.bids).GroupByKey().
-		Windowed(window.Tumbling(day)).Emit(window.OnCommit).
+		Windowed(window.Tumbling(day).Grace(0)).Emit(window.OnCommit).
 		Aggregate("statistics", agg.Of(func() statistics { return statistics{Min: math.MaxInt64} }, withBid)).
 		To(topic.Windowed[int64, statistics](out, day))
 }
