@@ -22,8 +22,8 @@ import (
 //
 //	alerts := cep.Detect(payments.GroupByKey(), "fraud", pattern, toAlert)
 //
-// The events of a key are taken in the order of their times. One that comes after a later one
-// of its key is late: see [Lateness]. A result has the time of its last event, or that at which
+// The events of a key are taken in the order of their times. They wait 2 s of event time
+// for earlier ones: see [Lateness]. A result has the time of its last event, or that at which
 // it was known that an event does not come.
 func Detect[K, V, R any](s *kstream.Grouped[K, V], name string, p Pattern[V], of func(Match[V]) R, options ...Option) *kstream.KStream[K, R] {
 	return DetectAll(s, name, Patterns[V]{name: p}, of, options...)
@@ -116,11 +116,14 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		d.loadPresent()
 		d.clock = env.Clock(n, d.advance)
 		d.clock.Due = d.wakeAt(min(d.early.queue.Next(), d.timers.Next()))
+		if o.lenient {
+			env.AtPause(n, func() bool { return d.early.queue.Next() != timers.Never }, d.takeWaiting)
+		}
 		d.portions = d.clock.Portions(d.crowded)
 		env.InPortions(n, &d.portions)
 		return d.process
 	}, def)
-	out.Keys = keys
+	out.Keys, out.Node.Use.TakesHeaders = keys, o.lateness > 0
 	for _, m := range machines {
 		out.Node.DelayMs = max(out.Node.DelayMs, o.lateness+m.within+1) // a match may wait for a preferred one
 	}
@@ -195,21 +198,19 @@ func (d *detection[K, V]) process(r processor.Record[K, V]) error {
 		d.env.Drop(d.node, "null value")
 		return nil
 	}
-	if d.lateness > 0 {
-		now := max(d.clock.Now, d.clock.With(r.Timestamp))
-		if r.Timestamp < now-d.lateness {
-			return d.tooLate(r, now-d.lateness-r.Timestamp)
-		}
+	behind := max(d.clock.Now, d.clock.With(r.Timestamp)) - d.lateness - r.Timestamp
+	waits := d.lateness > 0 && behind <= 0
+	switch {
+	case waits:
 		if err := d.early.add(&r, d.origins.next()); err != nil {
 			return err
 		}
 		d.clock.Before(d.wakeAt(r.Timestamp))
+	case d.lateness > 0 && !d.lenient:
+		return d.tooLate(r, behind)
 	}
-	if err := d.clock.Ring(r.Timestamp); err != nil {
+	if err := d.clock.Ring(r.Timestamp); err != nil || waits {
 		return err
-	}
-	if d.lateness > 0 {
-		return nil
 	}
 	return d.take(&r, d.origins.next())
 }
@@ -240,7 +241,7 @@ func (d *detection[K, V]) take(r *processor.Record[K, V], at origin) error {
 	}
 	if c.OK && r.Timestamp <= c.Value.last {
 		switch {
-		case at.isUpTo(c.Value.origin) || d.lateness > 0 && r.Timestamp < c.Value.last:
+		case at.isUpTo(c.Value.origin):
 			return nil // the state has it: it is processed again after a crash
 		case r.Timestamp < c.Value.last:
 			return d.tooLate(*r, c.Value.last-r.Timestamp)

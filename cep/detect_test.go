@@ -99,8 +99,8 @@ func TestWhatDoesNotComeIsFoundWithoutAnotherEventOfTheKey(t *testing.T) {
 	cep.Detect(kstream.From(topology, logins).GroupByKey(), "silent", silent, text).To(alerts)
 	d := testdriver.New(t, topology)
 	pipe(
-		d, input{1, "a", "beat", ""}, input{2, "b", "beat", ""}, input{30, "a", "beat", ""}, input{61, "c", "other", ""},
-		input{62, "c", "other", ""}, input{95, "c", "other", ""},
+		d, input{1, "a", "beat", ""}, input{2, "b", "beat", ""}, input{30, "a", "beat", ""}, input{63, "c", "other", ""},
+		input{64, "c", "other", ""}, input{95, "c", "other", ""},
 	)
 	want := []string{"62 b beat:beat-", "90 a beat:beat-"}
 	if diff := cmp.Diff(want, read(d, alerts)); diff != "" {
@@ -154,6 +154,7 @@ func TestPartialMatchesHaveALimit(t *testing.T) {
 		pipe(d, input{i, "k", "a", ""})
 	}
 	pipe(d, input{1000, "k", "b", ""})
+	d.Finish()
 	if n := len(read(d, alerts)); n == 0 || n > 20 {
 		t.Errorf("%d matches with a limit of 20 partial ones", n)
 	}
@@ -231,6 +232,7 @@ func TestWhatTheGuideSays(t *testing.T) {
 		for n, e := range strings.Fields(tt.events) {
 			pipe(d, input{n, "k", e[:1], e[1:]})
 		}
+		d.Finish()
 		var got []string
 		for _, r := range d.ReadAll(alerts) {
 			got = append(got, r.Value)
@@ -249,7 +251,7 @@ func TestAnEventThatBeginsNothingAllocatesNothing(t *testing.T) {
 	topology := processor.NewTopology("lean")
 	cep.Detect(kstream.From(topology, topic.Of[int64, int64]("in")).GroupByKey(), "p",
 		cep.Begin("one", func(n int64) bool { return n == 1 }).Next("two", func(n int64) bool { return n == 2 }).Within(time.Hour),
-		func(m cep.Match[int64]) int64 { return 0 }).To(topic.Of[int64, int64]("out"))
+		func(m cep.Match[int64]) int64 { return 0 }, cep.Lateness(0)).To(topic.Of[int64, int64]("out"))
 	d := testdriver.New(t, topology)
 	key, value := make([]byte, 8), make([]byte, 8)
 	r := processor.Record[[]byte, []byte]{Key: key, Value: value, Timestamp: 1}
@@ -324,6 +326,7 @@ func TestAConditionOfSeveralPatternsIsAskedOnceAnEvent(t *testing.T) {
 	cep.DetectAll(kstream.From(topology, logins).GroupByKey(), "rules", all, text).To(alerts)
 	d := testdriver.New(t, topology)
 	pipe(d, input{1, "k", "a", ""}, input{2, "k", "a", ""}, input{3, "k", "b", ""})
+	d.Finish()
 	if n := len(read(d, alerts)); n != 3 {
 		t.Errorf("%d matches, want a1 b, a2 b and a1 a2 b", n)
 	}
@@ -337,7 +340,7 @@ func TestAPatternThatWasChangedFinishesWhatItHasBegun(t *testing.T) {
 	now := cep.Begin("a", is("a")).FollowedBy("b", is("b")).FollowedBy("c", is("c")).Within(time.Hour)
 	build := func(p cep.Pattern[login], options ...cep.Option) *processor.Topology {
 		topology := processor.NewTopology("changes")
-		cep.Detect(kstream.From(topology, logins).GroupByKey(), "p", p, text, options...).To(alerts)
+		cep.Detect(kstream.From(topology, logins).GroupByKey(), "p", p, text, append(options, cep.Lateness(0))...).To(alerts)
 		return topology
 	}
 	for _, tt := range []struct {

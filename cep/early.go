@@ -4,6 +4,7 @@ package cep
 
 import (
 	"math"
+	"slices"
 
 	"github.com/millrace/millrace/internal/timers"
 	"github.com/millrace/millrace/processor"
@@ -70,7 +71,7 @@ func (e *earlyEvents[K, V]) add(r *processor.Record[K, V], from origin) error {
 	if kept == nil {
 		kept = &row[V]{event: new(V)}
 	}
-	*kept.event = r.Value
+	*kept.event, kept.headers = r.Value, slices.Clone(r.Headers)
 	e.store.Set(c, kept, r.Timestamp)
 	return nil
 }
@@ -97,9 +98,9 @@ func (e *earlyEvents[K, V]) take(r *processor.Record[K, V], upTo int64) (from or
 		if !c.OK {
 			continue
 		}
-		r.Key, r.Value, r.Timestamp = due.Row.key, *c.Value.event, due.At
+		r.Key, r.Value, r.Timestamp, r.Headers = due.Row.key, *c.Value.event, due.At, c.Value.headers
 		if !c.Lent() {
-			*c.Value.event = *new(V)
+			*c.Value.event, c.Value.headers = *new(V), nil
 			e.free.giveUpTo(c.Value, maxFreeEvents)
 		}
 		e.store.Drop(c, due.At)

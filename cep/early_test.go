@@ -4,6 +4,7 @@ package cep_test
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -43,6 +44,53 @@ func TestEventsOutOfOrderMatchAsIfTheyWereSorted(t *testing.T) {
 	if got, want := read(mixed, alerts), read(sorted, alerts); len(want) < 1000 || !slices.Equal(got, want) {
 		t.Errorf("%d matches, want %d", len(got), len(want))
 	}
+}
+
+func TestEventsWaitTwoSecondsByDefault(t *testing.T) {
+	ab := cep.Begin("a", is("a")).Next("b", is("b")).Within(time.Minute)
+	for name, tt := range map[string]struct {
+		options []cep.Option
+		behind  int64 // a is so many ms before b, and comes after it
+		want    int
+	}{
+		"slightly out of order": {nil, 2, 1},
+		"by the lateness":       {nil, 2000, 1},
+		"by more":               {nil, 2001, 1}, // b still waits
+		"by more than is given": {[]cep.Option{cep.Lateness(2 * time.Second)}, 2001, 0},
+		"an explicit zero":      {[]cep.Option{cep.Lateness(0)}, 2, 0},
+	} {
+		topology := processor.NewTopology("default")
+		cep.Detect(kstream.From(topology, logins).GroupByKey(), "ab", ab, text, tt.options...).To(alerts)
+		d := testdriver.New(t, topology)
+		d.Pipe(logins, processor.Record[string, login]{Key: "k", Value: login{Kind: "b"}, Timestamp: 60_001})
+		d.Pipe(logins, processor.Record[string, login]{Key: "k", Value: login{Kind: "a"}, Timestamp: 60_001 - tt.behind})
+		d.Finish()
+		if got := read(d, alerts); len(got) != tt.want {
+			t.Errorf("%s: got %q, want %d matches", name, got, tt.want)
+		}
+	}
+}
+
+func TestAnEventBeforeThoseTakenWithLessLatenessIsCounted(t *testing.T) {
+	stores := pebble.At(t.TempDir())
+	defer stores.Close()
+	t.Run("without lateness", func(t *testing.T) {
+		d := testdriver.New(t, pairs(0), processor.Config{Stores: stores})
+		pipe(d, input{10, "k", "a", "1"})
+		d.Commit()
+	})
+	t.Run("with lateness", func(t *testing.T) {
+		d := testdriver.New(t, pairs(2*time.Second), processor.Config{Stores: stores})
+		pipe(d, input{10, "k", "a", "1"}) // a driver begins with the offset 0, which the state has
+		pipe(d, input{9, "k", "a", "2"}, input{11, "k", "b", "3"})
+		d.Finish()
+		if got, want := read(d, alerts), []string{"11 k a:a-1 b:b-3"}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		if got := slices.Collect(maps.Values(d.Dropped())); !slices.Equal(got, []int64{1}) {
+			t.Errorf("dropped %v, want one late event", d.Dropped())
+		}
+	})
 }
 
 // Each driver begins with the offset 0, as a task does whose commit has written its state and not its offsets.

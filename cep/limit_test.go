@@ -18,7 +18,7 @@ func doubling(t *testing.T, cfg processor.Config) *testdriver.Driver {
 	t.Helper()
 	topology := processor.NewTopology("many")
 	p := cep.Begin("a", is("a")).OneOrMore().Combinations().FollowedBy("b", is("b")).Within(time.Hour)
-	cep.Detect(kstream.From(topology, logins).GroupByKey(), "all", p, text).To(alerts)
+	cep.Detect(kstream.From(topology, logins).GroupByKey(), "all", p, text, cep.Lateness(0)).To(alerts)
 	d := testdriver.New(t, topology, cfg)
 	for i := range 12 {
 		pipe(d, input{i, "k", "a", ""})

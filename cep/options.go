@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/window"
 )
 
 // An Option is an option of a detection.
@@ -14,6 +15,7 @@ type Option interface{ apply(o *settings) }
 
 type settings struct {
 	lateness int64 // ms
+	lenient  bool  // lateness is the default
 	late     any   // func(*kstream.KStream[K, V])
 	limit    int   // 0: defaultLimit
 	drop     bool
@@ -22,7 +24,7 @@ type settings struct {
 }
 
 func settingsOf(options []Option) settings {
-	var o settings
+	o := settings{lateness: window.DefaultGrace.Milliseconds(), lenient: true}
 	for _, opt := range options {
 		opt.apply(&o)
 	}
@@ -31,10 +33,13 @@ func settingsOf(options []Option) settings {
 
 type lateness time.Duration
 
-func (l lateness) apply(o *settings) { o.lateness = time.Duration(l).Milliseconds() }
+func (l lateness) apply(o *settings) { o.lateness, o.lenient = time.Duration(l).Milliseconds(), false }
 
-// Lateness has events wait so long, by the times of the records, for earlier ones. Without it
-// each is taken as it comes, and one that is earlier than the last event of its key is late.
+// Lateness has events wait so long, by the times of the records, for earlier ones. An event that is more than d
+// behind the watermark is late. With 0 each event is taken as it comes, and is late only if it is earlier than the last
+// event of its key.
+//
+// By default events wait for 2 s, or until the input pauses for as long. An older event is taken as with 0.
 func Lateness(d time.Duration) Option { return lateness(d) }
 
 type limit int

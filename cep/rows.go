@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/packed"
+	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -18,7 +19,7 @@ import (
 // The rows of a detection's store, in their order:
 //
 //	timer: 0 | time, the latest first, 8 bytes | key                     -> 0
-//	early: 1 | time, the latest first | number, likewise, 8 bytes | key   -> 1 | event
+//	early: 1 | time, the latest first | number, likewise, 8 bytes | key   -> 1 | event, or 3 | headers | event
 //	key:   2 | key                                                       -> 2 | timer, time and origin of the last event | partials of each pattern
 //
 // A commit writes them in this order. One that was not finished leaves the first of them in the
@@ -27,6 +28,7 @@ const (
 	timerRow = iota
 	earlyRow
 	keyRow
+	earlyWithHeaders // only begins a value
 )
 
 // A rowKey is the key of a row.
@@ -40,12 +42,13 @@ type rowKey[K any] struct {
 
 // A row is its value; nil: that of a timer.
 type row[T any] struct {
-	partials[T]               // of a key: of the first pattern
-	others      []partials[T] // likewise, of the patterns behind it that have any, in their order
-	timer       int64         // likewise, the time of its timer, 0: it has none
-	last        int64         // likewise, the time of the last event
-	origin      origin        // likewise, the origin of the last event
-	event       *T            // of an early event; nil: the row is a key's
+	partials[T]                    // of a key: of the first pattern
+	others      []partials[T]      // likewise, of the patterns behind it that have any, in their order
+	timer       int64              // likewise, the time of its timer, 0: it has none
+	last        int64              // likewise, the time of the last event
+	origin      origin             // likewise, the origin of the last event
+	event       *T                 // of an early event; nil: the row is a key's
+	headers     []processor.Header // of an early event
 }
 
 func rowKeys[K any](keys serde.Serde[K]) serde.Serde[rowKey[K]] {
@@ -90,6 +93,8 @@ func rowValues[T any](events serde.Serde[T], patterns []*machine[T], name string
 			switch {
 			case r == nil:
 				return append(dst, timerRow), nil
+			case r.event != nil && len(r.headers) > 0:
+				return events.Append(packed.AppendHeaders(append(dst, earlyWithHeaders), r.headers), *r.event)
 			case r.event != nil:
 				return events.Append(append(dst, earlyRow), *r.event)
 			}
@@ -119,6 +124,14 @@ func rowValues[T any](events serde.Serde[T], patterns []*machine[T], name string
 			case earlyRow:
 				event, err := events.Decode(src)
 				return &row[T]{event: &event}, err
+			case earlyWithHeaders:
+				in := packed.Reader{Rest: src, Damaged: errDamaged}
+				headers := in.Headers()
+				if in.Err != nil {
+					return nil, in.Err
+				}
+				event, err := events.Decode(in.Rest)
+				return &row[T]{event: &event, headers: headers}, err
 			case keyRow:
 			default:
 				return nil, errDamaged

@@ -52,6 +52,24 @@ func (d *detection[K, V]) advance(now int64) error {
 	return nil
 }
 
+// takenAtOnce is how many events one call of takeWaiting takes.
+const takenAtOnce = 4096
+
+// takeWaiting takes the next events that wait, although their time is not closed.
+func (d *detection[K, V]) takeWaiting() error {
+	var event processor.Record[K, V]
+	for range takenAtOnce {
+		from, ok, err := d.early.take(&event, timers.Never)
+		if err == nil && ok {
+			err = d.take(&event, from)
+		}
+		if err != nil || !ok {
+			return err
+		}
+	}
+	return nil
+}
+
 // crowded is the Crowded of the step's portions.
 func (d *detection[K, V]) crowded(rows int) int64 {
 	return d.wakeAt(min(d.early.queue.Crowded(rows), d.timers.Crowded(rows)))

@@ -75,10 +75,10 @@ func TestValuesThatAProgramSeesAreCopiesAlsoBesideACount(t *testing.T) {
 	for name, build := range map[string]func(top *processor.Topology){
 		"another step": func(top *processor.Topology) { s := kstream.From(top, in); s.GroupByKey().Count("n"); see(s) },
 		"late for a window": func(top *processor.Topology) {
-			kstream.From(top, in).GroupByKey().Windowed(window.Tumbling(time.Second)).Late(see).Count("n")
+			kstream.From(top, in).GroupByKey().Windowed(window.Tumbling(time.Second).Grace(0)).Late(see).Count("n")
 		},
 		"late for a session": func(top *processor.Topology) {
-			kstream.From(top, in).GroupByKey().Sessions(window.Session(time.Second)).Late(see).Count("n")
+			kstream.From(top, in).GroupByKey().Sessions(window.Session(time.Second).Grace(0)).Late(see).Count("n")
 		},
 		"its time": func(top *processor.Topology) {
 			kstream.From(top, in, kstream.TimeBy(func(r processor.Record[int64, []byte], _ int64) int64 { seen = r.Value; return 0 })).GroupByKey().Count("n")
@@ -151,18 +151,18 @@ func TestKeysThatAProgramSeesOutliveTheirFetch(t *testing.T) {
 			in.To(out, kstream.PartitionBy(func(k, _ string, _ int32) int32 { see(k); return -1 }))
 		},
 		"late for a window": func(in, _ textStream) {
-			in.GroupByKey().Windowed(window.Tumbling(time.Second)).Emit(window.OnClose).Late(each).Count("n")
+			in.GroupByKey().Windowed(window.Tumbling(time.Second).Grace(0)).Emit(window.OnClose).Late(each).Count("n")
 		},
 		"late for a session": func(in, _ textStream) {
-			in.GroupByKey().Sessions(window.Session(time.Second)).Emit(window.OnClose).Late(each).Count("n")
+			in.GroupByKey().Sessions(window.Session(time.Second).Grace(0)).Emit(window.OnClose).Late(each).Count("n")
 		},
 		"each update": func(in, _ textStream) { seeKeys(in.GroupByKey().Count("n"), see) },
 		"behind a join": func(in, other textStream) {
-			each(in.LeftJoin("j", other, window.Within(time.Second), func(v string, _ opt.V[string]) string { return v }))
+			each(in.LeftJoin("j", other, window.Within(time.Second).Grace(0), func(v string, _ opt.V[string]) string { return v }))
 		},
 	}
 	for mode, emit := range map[string]window.EmitMode{"update": window.OnUpdate, "commit": window.OnCommit, "close": window.OnClose} {
-		for kind, spec := range map[string]window.TimeSpec{"tumbling": window.Tumbling(time.Second), "sliding": window.Sliding(time.Second)} {
+		for kind, spec := range map[string]window.TimeSpec{"tumbling": window.Tumbling(time.Second).Grace(0), "sliding": window.Sliding(time.Second).Grace(0)} {
 			steps[kind+" on "+mode] = func(in, _ textStream) {
 				seeKeys(in.GroupByKey().Windowed(spec).Emit(emit).Count("n"), func(w window.Key[string]) { see(w.Key) })
 			}
@@ -173,7 +173,7 @@ func TestKeysThatAProgramSeesOutliveTheirFetch(t *testing.T) {
 			}
 		}
 		steps["sessions on "+mode] = func(in, _ textStream) {
-			seeKeys(in.GroupByKey().Sessions(window.Session(time.Second)).Emit(emit).Count("n"), func(w window.SessionKey[string]) { see(w.Key) })
+			seeKeys(in.GroupByKey().Sessions(window.Session(time.Second).Grace(0)).Emit(emit).Count("n"), func(w window.SessionKey[string]) { see(w.Key) })
 		}
 	}
 	check := func(name string, s *speedTask) {

@@ -315,13 +315,13 @@ func TestAPanicBehindAnAggregationLosesOneResult(t *testing.T) {
 	in := topic.Of[string, int64]("in")
 	for name, build := range map[string]func(g *kstream.Grouped[string, int64], fail func()){
 		"hopping": func(g *kstream.Grouped[string, int64], fail func()) {
-			g.Windowed(window.Hopping(ms(30), ms(10))).Count("n").Filter(func(window.Key[string], int64) bool { fail(); return true })
+			g.Windowed(window.Hopping(ms(30), ms(10)).Grace(0)).Count("n").Filter(func(window.Key[string], int64) bool { fail(); return true })
 		},
 		"sliding": func(g *kstream.Grouped[string, int64], fail func()) {
-			g.Windowed(window.Sliding(ms(30))).Count("n").Filter(func(window.Key[string], int64) bool { fail(); return true })
+			g.Windowed(window.Sliding(ms(30)).Grace(0)).Count("n").Filter(func(window.Key[string], int64) bool { fail(); return true })
 		},
 		"session": func(g *kstream.Grouped[string, int64], fail func()) {
-			kstream.FromTable(g.Sessions(window.Session(ms(30))).Count("n")).
+			kstream.FromTable(g.Sessions(window.Session(ms(30)).Grace(0)).Count("n")).
 				Foreach(func(processor.Record[window.SessionKey[string], opt.V[int64]]) { fail() })
 		},
 	} {

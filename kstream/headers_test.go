@@ -65,14 +65,14 @@ func TestResultsHaveTheHeadersOfTheirRecord(t *testing.T) {
 			counts(s.GroupBy("by", func(_, _ string) string { return "k2" }))
 		}},
 		{"count once a commit", "-", func(_ *processor.Topology, s in) { counts(s.GroupByKey(), ktable.Emit(window.OnCommit)) }},
-		{"tumbling", "a b c d", func(_ *processor.Topology, s in) { windows(s.GroupByKey().Windowed(window.Tumbling(ms(10)))) }},
+		{"tumbling", "a b c d", func(_ *processor.Topology, s in) { windows(s.GroupByKey().Windowed(window.Tumbling(ms(10)).Grace(0))) }},
 		{"tumbling, on close", "c", func(_ *processor.Topology, s in) {
-			windows(s.GroupByKey().Windowed(window.Tumbling(ms(10))).Emit(window.OnClose))
+			windows(s.GroupByKey().Windowed(window.Tumbling(ms(10)).Grace(0)).Emit(window.OnClose))
 		}},
-		{"sliding", "a b b c d d", func(_ *processor.Topology, s in) { windows(s.GroupByKey().Windowed(window.Sliding(ms(10)))) }},
-		{"sessions", "a b b c d d", func(_ *processor.Topology, s in) { sessions(s.GroupByKey().Sessions(window.Session(ms(10)))) }},
+		{"sliding", "a b b c d d", func(_ *processor.Topology, s in) { windows(s.GroupByKey().Windowed(window.Sliding(ms(10)).Grace(0))) }},
+		{"sessions", "a b b c d d", func(_ *processor.Topology, s in) { sessions(s.GroupByKey().Sessions(window.Session(ms(10)).Grace(0))) }},
 		{"sessions, on close", "c", func(_ *processor.Topology, s in) {
-			sessions(s.GroupByKey().Sessions(window.Session(ms(10))).Emit(window.OnClose))
+			sessions(s.GroupByKey().Sessions(window.Session(ms(10)).Grace(0)).Emit(window.OnClose))
 		}},
 		{"count windows", "a b c d", func(_ *processor.Topology, s in) {
 			s.GroupByKey().CountWindows(window.Count(2)).Emit(window.OnUpdate).Count("n").To(topic.Of[window.CountKey[string], int64]("out"))
@@ -81,14 +81,14 @@ func TestResultsHaveTheHeadersOfTheirRecord(t *testing.T) {
 			s.ToTable("t").MapValues(same).Filter(func(_, _ string) bool { return true }).To(out)
 		}},
 		{"suppress", "b", func(_ *processor.Topology, s in) {
-			s.GroupByKey().Windowed(window.Tumbling(ms(10))).Count("n").Suppress("held", ktable.UntilWindowCloses()).
+			s.GroupByKey().Windowed(window.Tumbling(ms(10)).Grace(0)).Count("n").Suppress("held", ktable.UntilWindowCloses()).
 				To(topic.Of[window.Key[string], int64]("out"))
 		}},
 		{"join of streams", "a b", func(top *processor.Topology, s in) {
-			s.Join("j", kstream.From(top, joined), window.Within(ms(10)), join).To(out)
+			s.Join("j", kstream.From(top, joined), window.Within(ms(10)).Grace(0), join).To(out)
 		}},
 		{"left join of streams", "a b", func(top *processor.Topology, s in) {
-			s.LeftJoin("j", kstream.From(top, joined), window.Within(ms(10)), left).To(out)
+			s.LeftJoin("j", kstream.From(top, joined), window.Within(ms(10)).Grace(0), left).To(out)
 		}},
 		{"join with a table", "a b c d", func(top *processor.Topology, s in) {
 			s.JoinTable(ktable.From(top, "t", joined), join).To(out)

@@ -195,7 +195,10 @@ func side[K, V, L, R any](s flow.Stream[K, V], op string, part func(*pair[L, R])
 // joinBuffer registers the store that keeps the records of one stream.
 func joinBuffer[K, V any](t *processor.Topology, name string, keys serde.Serde[K], values serde.Serde[V], within window.JoinSpec) *plan.Store {
 	o := state.WindowOptions{
-		Size: max(0, within.BeforeMs()+within.AfterMs()), Retention: within.KeepMs(), Duplicates: true,
+		Size: max(0, within.BeforeMs()+within.AfterMs()), Retention: max(1, within.KeepMs()-within.DefaultGraceMs()), Duplicates: true,
+	}
+	if o.Retention < within.KeepMs() { // the layout of a store depends on its retention
+		o.Needed = within.KeepMs()
 	}
 	return t.Graph().AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: plan.Rows{Suffix: keys.Suffix},

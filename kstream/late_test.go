@@ -67,7 +67,7 @@ func TestLateRecordsGoAside(t *testing.T) {
 
 func TestTwoAggregationsHaveTheirOwnLateRecords(t *testing.T) {
 	top := processor.NewTopology("app")
-	w := kstream.From(top, words).GroupByKey().Windowed(window.Tumbling(ms(10))).
+	w := kstream.From(top, words).GroupByKey().Windowed(window.Tumbling(ms(10)).Grace(0)).
 		Late(func(late *kstream.KStream[string, string]) { late.To(lower) })
 	w.Count("one")
 	w.Reduce("two", func(a, b string) string { return a + b }, ktable.Emit(window.OnClose))

@@ -37,19 +37,19 @@ var speedTopologies = []struct {
 	}},
 	{"count", 0, func(in, _ *kstream.KStream[int64, int64]) { in.GroupByKey().Count("n").To(numbers("out")) }},
 	{"tumbling", 0.05, func(in, _ *kstream.KStream[int64, int64]) {
-		in.GroupByKey().Windowed(window.Tumbling(time.Minute)).Count("n", ktable.Retention(time.Hour))
+		in.GroupByKey().Windowed(window.Tumbling(time.Minute).Grace(0)).Count("n", ktable.Retention(time.Hour))
 	}},
 	{"hopping", 0.1, func(in, _ *kstream.KStream[int64, int64]) {
-		in.GroupByKey().Windowed(window.Hopping(time.Minute, 10*time.Second)).Count("n", ktable.Retention(time.Hour))
+		in.GroupByKey().Windowed(window.Hopping(time.Minute, 10*time.Second).Grace(0)).Count("n", ktable.Retention(time.Hour))
 	}},
 	{"sliding", 0.02, func(in, _ *kstream.KStream[int64, int64]) {
-		in.GroupByKey().Windowed(window.Sliding(time.Second)).Emit(window.OnClose).Count("n")
+		in.GroupByKey().Windowed(window.Sliding(time.Second).Grace(0)).Emit(window.OnClose).Count("n")
 	}},
 	{"session", 0.02, func(in, _ *kstream.KStream[int64, int64]) {
-		in.GroupByKey().Sessions(window.Session(time.Second)).Count("n", ktable.Retention(time.Minute))
+		in.GroupByKey().Sessions(window.Session(time.Second).Grace(0)).Count("n", ktable.Retention(time.Minute))
 	}},
 	{"join", 0.02, func(in, other *kstream.KStream[int64, int64]) {
-		in.Join("both", other, window.Within(time.Second), func(a, b int64) int64 { return a + b }).To(numbers("out"))
+		in.Join("both", other, window.Within(time.Second).Grace(0), func(a, b int64) int64 { return a + b }).To(numbers("out"))
 	}},
 }
 
@@ -192,16 +192,16 @@ func BenchmarkClosing(b *testing.B) {
 		build      func(in grouped, emit window.EmitMode)
 	}{
 		{"sessions", 1, 100_000, func(in grouped, emit window.EmitMode) {
-			in.Sessions(window.Session(30 * time.Second)).Emit(emit).Count("n").To(topic.Of[window.SessionKey[int64], int64]("out"))
+			in.Sessions(window.Session(30 * time.Second).Grace(0)).Emit(emit).Count("n").To(topic.Of[window.SessionKey[int64], int64]("out"))
 		}},
 		{"many sessions", 1, 1_000_000, func(in grouped, emit window.EmitMode) {
-			in.Sessions(window.Session(300 * time.Second)).Emit(emit).Count("n").To(topic.Of[window.SessionKey[int64], int64]("out"))
+			in.Sessions(window.Session(300 * time.Second).Grace(0)).Emit(emit).Count("n").To(topic.Of[window.SessionKey[int64], int64]("out"))
 		}},
 		{"tumbling", 20, 100, func(in grouped, emit window.EmitMode) {
-			in.Windowed(window.Tumbling(time.Minute)).Emit(emit).Count("n", ktable.Retention(24*time.Hour)).To(topic.Of[window.Key[int64], int64]("out"))
+			in.Windowed(window.Tumbling(time.Minute).Grace(0)).Emit(emit).Count("n", ktable.Retention(24*time.Hour)).To(topic.Of[window.Key[int64], int64]("out"))
 		}},
 		{"hopping", 1, 10_000, func(in grouped, emit window.EmitMode) {
-			in.Windowed(window.Hopping(time.Minute, 10*time.Second)).Emit(emit).Count("n").To(topic.Of[window.Key[int64], int64]("out"))
+			in.Windowed(window.Hopping(time.Minute, 10*time.Second).Grace(0)).Emit(emit).Count("n").To(topic.Of[window.Key[int64], int64]("out"))
 		}},
 	} {
 		for _, emit := range []string{"update", "close"} {

@@ -67,7 +67,7 @@ func Store(name string) Option {
 // Retention says how long a window's row is kept after the window's start, by
 // stream time: at least the window's size and grace, which is the default. For
 // sessions: after their end. With window.OnClose a row stays in any case until its
-// result was sent on.
+// result was sent on. It need not allow for the default grace period.
 func Retention(d time.Duration) Option {
 	return optionFunc(func(o *tableOptions) { o.retain = d })
 }
@@ -122,7 +122,7 @@ func deleting[V, A any](t *processor.Topology, s Steps[V, A], o tableOptions, wh
 func retention(t *processor.Topology, o tableOptions, least int64, what string) int64 {
 	o.refuse(t, "windows, whose rows go by ktable.Retention", "Versioned", "Expire")
 	if o.retain == 0 {
-		return least
+		return max(least, 1) // 0 would be for ever
 	}
 	if o.retain.Milliseconds() < least {
 		t.Graph().Fail(plan.Site(), "%s: a retention of %s is shorter than the %d ms in which its windows change", what, o.retain, least)

@@ -33,7 +33,7 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 	}
 	least := spec.GapMs() + spec.GraceMs()
 	w := state.SessionOptions{
-		Retention: retention(in.T, o, least, what), Needed: least + 1, // a record joins one that ended just as long before
+		Retention: retention(in.T, o, least-spec.DefaultGraceMs(), what), Needed: least + 1, // a record joins one that ended just as long before
 		Brief: o.emit != window.OnCommit, UntilReleased: o.emit == window.OnClose,
 	}
 	def := in.T.Graph().AddStore(&plan.Store{

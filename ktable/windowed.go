@@ -93,7 +93,8 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 
 // windowStore registers the store of an aggregation over time windows. life is that of [closes].
 func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[K], values serde.Serde[A], spec window.TimeSpec, o tableOptions) (def *plan.Store, life int64) {
-	w := state.WindowOptions{Size: spec.SizeMs(), Retention: retention(t, o, spec.RetentionMs(), fmt.Sprintf("store %q", name)), UntilReleased: o.emit == window.OnClose}
+	// The layout of a store depends on its retention, so the default grace period is only part of what is needed.
+	w := state.WindowOptions{Size: spec.SizeMs(), Retention: retention(t, o, spec.RetentionMs()-spec.DefaultGraceMs(), fmt.Sprintf("store %q", name)), UntilReleased: o.emit == window.OnClose}
 	doneAfter, advance := int64(0), int64(1)
 	switch {
 	case spec.IsCalendar():
@@ -102,7 +103,9 @@ func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[
 		w.Needed, w.Listed = neededBySliding(spec), true
 	default:
 		doneAfter, advance = spec.LengthMs(), spec.AdvanceMs()
-		w.Advance = advance
+		if w.Advance = advance; w.Retention < spec.RetentionMs() {
+			w.Needed = spec.RetentionMs()
+		}
 	}
 	// The store's time is the start of the latest window. A calendar window may be longer than its size.
 	life = max(w.Retention, w.Needed) + 2*spec.LengthMs()

@@ -35,7 +35,7 @@ func TestMetricsTellWhatTheAppHasDone(t *testing.T) {
 		}).
 		GroupByKey()
 	good.Count("n").To(topic.Of[string, int64]("out"))
-	good.Windowed(window.Tumbling(time.Second)).Late(func(late *kstream.KStream[string, string]) {
+	good.Windowed(window.Tumbling(time.Second).Grace(0)).Late(func(late *kstream.KStream[string, string]) {
 		late.To(topic.Of[string, string]("late"))
 	}).Count("seconds")
 	i, err := millrace.Start(ctx, top, millrace.Config{Partitions: 2, Engine: processor.Config{

@@ -49,7 +49,7 @@ func startBuilding(t *testing.T, cfg millrace.Config) building {
 	calls, hours := byFloor.Count("calls"), byFloor.Windowed(window.Tumbling(time.Hour)).Count("hours")
 	jsonCalls := kstream.From(top, jsonFloors).GroupByKey().Count("json-calls")
 	up := func(s string) bool { return s == "up" }
-	cep.Detect(byFloor, "twice", cep.Begin("first", up).Next("second", up).Within(time.Hour), func(cep.Match[string]) string { return "" })
+	cep.Detect(byFloor, "twice", cep.Begin("first", up).Next("second", up).Within(time.Hour), func(cep.Match[string]) string { return "" }, cep.Lateness(0))
 	i := start(t, top, cfg)
 	return building{i, query.Table(i.App, calls), query.Table(i.App, jsonCalls), query.Windows(i.App, hours)}
 }

@@ -56,7 +56,7 @@ type calendar struct {
 
 func (c calendar) spec() TimeSpec {
 	size := time.Duration(c.unit) * 24 * time.Hour
-	return TimeSpec{size: size, advance: size, calendar: c}
+	return TimeSpec{size: size, advance: size, grace: DefaultGrace, calendar: c}
 }
 
 func (c calendar) check() error {

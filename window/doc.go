@@ -8,4 +8,5 @@
 // Time is event time. The stream time that an operator has observed is the highest
 // timestamp of the records that reached it; a window closes when that passes its
 // end by the grace period, and records that come later are dropped and counted.
+// The grace period is 2 s unless given: see [DefaultGrace].
 package window

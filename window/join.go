@@ -12,10 +12,11 @@ import (
 // follows JoinWindows of Kafka Streams.
 type JoinSpec struct {
 	before, after, grace time.Duration
+	graceGiven           bool
 }
 
 // Within is a rule of records that are at most d apart, whole milliseconds.
-func Within(d time.Duration) JoinSpec { return JoinSpec{before: d, after: d} }
+func Within(d time.Duration) JoinSpec { return JoinSpec{before: d, after: d, grace: DefaultGrace} }
 
 // Before is s with another bound for earlier records of the other stream. One below
 // zero says how much later they must be at least.
@@ -32,9 +33,10 @@ func (s JoinSpec) After(d time.Duration) JoinSpec {
 }
 
 // Grace is s with a grace period: records are kept that much longer for those that
-// come late, and a record without a match is waited for as much longer.
+// come late, and a record without a match is waited for as much longer. The default
+// is [DefaultGrace].
 func (s JoinSpec) Grace(grace time.Duration) JoinSpec {
-	s.grace = grace
+	s.grace, s.graceGiven = grace, true
 	return s
 }
 
@@ -49,9 +51,12 @@ func (s JoinSpec) GraceMs() int64 { return s.grace.Milliseconds() }
 
 // KeepMs is how long records of a stream are kept for the other's, in ms, by the
 // highest timestamp of those that are kept: at least one, so that records of the same
-// millisecond meet. Kafka Streams 4.3 keeps none for a rule of 0 ms without grace, and no
+// millisecond meet. Kafka Streams 4.3 keeps none for a rule of 0 ms with a grace of 0, and no
 // records meet by it.
 func (s JoinSpec) KeepMs() int64 { return max(1, s.BeforeMs()+s.AfterMs()+s.GraceMs()) }
+
+// DefaultGraceMs is GraceMs if no grace period was given, and else 0.
+func (s JoinSpec) DefaultGraceMs() int64 { return defaultMs(s.graceGiven) }
 
 // Check returns what is wrong with the rule.
 func (s JoinSpec) Check() error {

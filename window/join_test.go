@@ -16,13 +16,13 @@ func TestJoinSpec(t *testing.T) {
 		before, after, grace, keep int64
 		ok                         bool
 	}{
-		"symmetric":                   {window.Within(10 * s), 10_000, 10_000, 0, 20_000, true},
+		"symmetric":                   {window.Within(10 * s), 10_000, 10_000, 2000, 22_000, true},
 		"with grace":                  {window.Within(10 * s).Grace(s), 10_000, 10_000, 1000, 21_000, true},
-		"only later":                  {window.Within(10 * s).Before(0), 0, 10_000, 0, 10_000, true},
-		"later by 3 to 10":            {window.Within(10 * s).Before(-3 * s), -3000, 10_000, 0, 7000, true},
-		"the same ms":                 {window.Within(0), 0, 0, 0, 1, true},
-		"no time between":             {window.Within(3 * s).Before(-4 * s), -4000, 3000, 0, 1, false},
-		"a part of a ms":              {window.Within(time.Microsecond), 0, 0, 0, 1, false},
+		"only later":                  {window.Within(10 * s).Before(0), 0, 10_000, 2000, 12_000, true},
+		"later by 3 to 10":            {window.Within(10 * s).Before(-3 * s), -3000, 10_000, 2000, 9000, true},
+		"the same ms":                 {window.Within(0).Grace(0), 0, 0, 0, 1, true},
+		"no time between":             {window.Within(3 * s).Grace(0).Before(-4 * s), -4000, 3000, 0, 1, false},
+		"a part of a ms":              {window.Within(time.Microsecond).Grace(0), 0, 0, 0, 1, false},
 		"a grace period in the past ": {window.Within(s).Grace(-s), 1000, 1000, -1000, 1000, false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -12,16 +12,17 @@ import (
 // Kafka Streams.
 type SessionSpec struct {
 	gap, grace time.Duration
+	graceGiven bool
 }
 
 // Session is a rule of sessions that end after an inactivity longer than gap,
 // whole milliseconds.
-func Session(gap time.Duration) SessionSpec { return SessionSpec{gap: gap} }
+func Session(gap time.Duration) SessionSpec { return SessionSpec{gap: gap, grace: DefaultGrace} }
 
 // Grace is s with a grace period: a session closes when stream time passes its last
-// record by gap plus grace.
+// record by gap plus grace. The default is [DefaultGrace].
 func (s SessionSpec) Grace(grace time.Duration) SessionSpec {
-	s.grace = grace
+	s.grace, s.graceGiven = grace, true
 	return s
 }
 
@@ -30,6 +31,9 @@ func (s SessionSpec) GapMs() int64 { return s.gap.Milliseconds() }
 
 // GraceMs is the grace period in ms.
 func (s SessionSpec) GraceMs() int64 { return s.grace.Milliseconds() }
+
+// DefaultGraceMs is GraceMs if no grace period was given, and else 0.
+func (s SessionSpec) DefaultGraceMs() int64 { return defaultMs(s.graceGiven) }
 
 // Check returns what is wrong with the rule.
 func (s SessionSpec) Check() error {

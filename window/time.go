@@ -8,21 +8,27 @@ import (
 	"time"
 )
 
+// DefaultGrace is the grace period of time windows, sessions and joins of two streams that are given none. It covers
+// the disorder that batching, retries and the clocks of ordinary producers cause.
+const DefaultGrace = 2 * time.Second
+
 // A TimeSpec is a rule of windows of time: aligned to the epoch, as TimeWindows of
 // Kafka Streams are, to the records, as its SlidingWindows are, or to a calendar.
 type TimeSpec struct {
 	size, advance, grace time.Duration
-	sliding              bool
+	sliding, graceGiven  bool
 	calendar             calendar
 }
 
 // Tumbling is a rule of windows that follow each other without a gap: a record is
 // in one. The size is whole milliseconds, at least one.
-func Tumbling(size time.Duration) TimeSpec { return TimeSpec{size: size, advance: size} }
+func Tumbling(size time.Duration) TimeSpec { return Hopping(size, size) }
 
 // Hopping is a rule of windows of the given size that begin every advance, which
 // is at most size: a record is in size/advance of them.
-func Hopping(size, advance time.Duration) TimeSpec { return TimeSpec{size: size, advance: advance} }
+func Hopping(size, advance time.Duration) TimeSpec {
+	return TimeSpec{size: size, advance: advance, grace: DefaultGrace}
+}
 
 // Sliding is a rule of windows that begin and end with records: each holds the
 // records of a key that are at most difference apart, so that there is one for every
@@ -31,13 +37,14 @@ func Hopping(size, advance time.Duration) TimeSpec { return TimeSpec{size: size,
 // whole milliseconds, and may be none. Records with a null value are dropped. It
 // follows SlidingWindows of Kafka Streams (KIP-450).
 func Sliding(difference time.Duration) TimeSpec {
-	return TimeSpec{size: difference, advance: time.Millisecond, sliding: true}
+	return TimeSpec{size: difference, advance: time.Millisecond, grace: DefaultGrace, sliding: true}
 }
 
 // Grace is s with a grace period: a window closes when stream time reaches its end
-// plus grace, and takes late records until then. Without it, at its end.
+// plus grace, and takes late records until then. The default is [DefaultGrace];
+// with 0 a window closes at its end.
 func (s TimeSpec) Grace(grace time.Duration) TimeSpec {
-	s.grace = grace
+	s.grace, s.graceGiven = grace, true
 	return s
 }
 
@@ -74,6 +81,16 @@ func (s TimeSpec) AdvanceMs() int64 { return s.advance.Milliseconds() }
 
 // GraceMs is the grace period in ms.
 func (s TimeSpec) GraceMs() int64 { return s.grace.Milliseconds() }
+
+// DefaultGraceMs is GraceMs if no grace period was given, and else 0.
+func (s TimeSpec) DefaultGraceMs() int64 { return defaultMs(s.graceGiven) }
+
+func defaultMs(given bool) int64 {
+	if given {
+		return 0
+	}
+	return DefaultGrace.Milliseconds()
+}
 
 // Check returns what is wrong with the rule.
 func (s TimeSpec) Check() error {

@@ -14,7 +14,7 @@ func TestSensorsThatFellSilent(t *testing.T) {
 	for _, r := range []struct {
 		second          int64
 		sensor, reading string
-	}{{0, "boiler", "70"}, {1, "pump", "3"}, {40, "boiler", "71"}, {62, "door", "shut"}} {
+	}{{0, "boiler", "70"}, {1, "pump", "3"}, {40, "boiler", "71"}, {64, "door", "shut"}} {
 		d.Pipe(Readings, processor.Record[string, string]{Key: r.sensor, Value: r.reading, Timestamp: r.second * 1000})
 	}
 	got := d.ReadAll(Silent)

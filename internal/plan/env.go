@@ -19,6 +19,9 @@ var ErrTooLarge = errors.New("the record is larger than its topic takes")
 // NoRow is the reason for which an inner join with a table drops a record that finds no row.
 const NoRow = "no row to join"
 
+// PauseMs is that of [Env.AtPause].
+const PauseMs = 2000
+
 // TurnBytes is the length of what [Env.AppendTurn] appends.
 const TurnBytes = 32
 
@@ -81,6 +84,9 @@ type Env interface {
 	// has nothing to do, math.MaxInt64 if nothing waits. After run it is later than the time that run got. A step
 	// without a DelayMs needs no next.
 	AtTime(n *Node, next func() int64, run func(now int64) error)
+	// AtPause registers run for when the input has paused for PauseMs of the time of day, with nothing on its way. It is
+	// called for as long as waits reports true.
+	AtPause(n *Node, waits func() bool, run func() error)
 	// AppendTurn appends the place of the record in hand in the order of event time, as TurnBytes that sort like it.
 	// It appends nothing if no input runs ahead of another, as in the test driver.
 	AppendTurn(dst []byte) []byte

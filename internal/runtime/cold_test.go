@@ -52,7 +52,7 @@ func TestRowsThatHaveWaitedAreReadInBatches(t *testing.T) {
 		}, 2*keys - wait, 15_000},
 		"patterns": {func(_ *processor.Topology, s stream) {
 			all, text := func(string) bool { return true }, func(cep.Match[string]) string { return "v" }
-			_, expired := cep.DetectExpired(s.GroupByKey(), "p", cep.Begin("a", all).FollowedBy("b", all).Within(after), text, text)
+			_, expired := cep.DetectExpired(s.GroupByKey(), "p", cep.Begin("a", all).FollowedBy("b", all).Within(after), text, text, cep.Lateness(0))
 			expired.To(texts("out"))
 		}, 2*keys - wait, 15_000},
 	} {

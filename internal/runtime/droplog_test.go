@@ -21,7 +21,7 @@ const hour = int64(time.Hour / time.Millisecond)
 func perSecond(t *testing.T, aside bool) *plan.Plan {
 	t.Helper()
 	top := processor.NewTopology("app")
-	w := kstream.From(top, topic.Of[string, string]("in"), anyPartition).GroupByKey().Windowed(window.Tumbling(time.Second))
+	w := kstream.From(top, topic.Of[string, string]("in"), anyPartition).GroupByKey().Windowed(window.Tumbling(time.Second).Grace(0))
 	if aside {
 		w = w.Late(func(late *kstream.KStream[string, string]) { late.To(topic.Of[string, string]("out")) })
 	}

@@ -94,7 +94,7 @@ func TestAPatternMeetsEveryEventOfAnOldBacklogThroughARestart(t *testing.T) {
 		pairs := func() *plan.Plan {
 			return defined(t, func(top *processor.Topology) {
 				all := slowIn(kstream.From(top, plain("in")), "1", 10*time.Millisecond).GroupBy("by", func(_, _ string) string { return "all" })
-				cep.Detect(all, "pairs", cep.Begin("a", always).Next("b", always).Within(2*time.Second), func(cep.Match[string]) string { return "" }).To(plain("out"))
+				cep.Detect(all, "pairs", cep.Begin("a", always).Next("b", always).Within(2*time.Second), func(cep.Match[string]) string { return "" }, cep.Lateness(0)).To(plain("out"))
 			})
 		}
 		first := app(t, c, pairs())

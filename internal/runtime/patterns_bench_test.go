@@ -144,7 +144,7 @@ func hashOf(m cep.Match[tick]) uint64 {
 func detecting(pattern string) func(*processor.Topology, *tally) {
 	return func(top *processor.Topology, t *tally) {
 		in := kstream.From(top, topic.Of[tickKey, tick]("in").Keys(tickKeys).Values(tickValues))
-		t.add(cep.Detect(in.GroupByKey(), "found", tickPatterns[pattern], hashOf))
+		t.add(cep.Detect(in.GroupByKey(), "found", tickPatterns[pattern], hashOf, cep.Lateness(0)))
 	}
 }
 
@@ -243,7 +243,7 @@ func BenchmarkManyPatterns(b *testing.B) {
 		b.Run(fmt.Sprintf("rules=%d", rules), func(b *testing.B) {
 			measurePatterns(b, ticks(1_000_000, 1000, true), func(top *processor.Topology, t *tally) {
 				in := kstream.From(top, topic.Of[tickKey, tick]("in").Keys(tickKeys).Values(tickValues))
-				t.add(cep.DetectAll(in.GroupByKey(), "found", all, hashOf))
+				t.add(cep.DetectAll(in.GroupByKey(), "found", all, hashOf, cep.Lateness(0)))
 			}, state.Memory)
 		})
 	}

@@ -31,12 +31,12 @@ import (
 // results must not depend on crashes. What is read again must change nothing that
 // was taken already: results are sets.
 var windowedCases = map[string]func(t *processor.Topology, in *kstream.KStream[string, string]){
-	"tumbling, on update": timeCase(window.Tumbling(100*time.Millisecond), window.OnUpdate),
-	"tumbling, on commit": timeCase(window.Tumbling(100*time.Millisecond), window.OnCommit),
-	"tumbling, on close":  timeCase(window.Tumbling(100*time.Millisecond), window.OnClose),
-	"hopping, on update":  timeCase(window.Hopping(100*time.Millisecond, 40*time.Millisecond), window.OnUpdate),
-	"hopping, on commit":  timeCase(window.Hopping(100*time.Millisecond, 40*time.Millisecond), window.OnCommit),
-	"hopping, on close":   timeCase(window.Hopping(100*time.Millisecond, 40*time.Millisecond), window.OnClose),
+	"tumbling, on update": timeCase(window.Tumbling(100*time.Millisecond).Grace(0), window.OnUpdate),
+	"tumbling, on commit": timeCase(window.Tumbling(100*time.Millisecond).Grace(0), window.OnCommit),
+	"tumbling, on close":  timeCase(window.Tumbling(100*time.Millisecond).Grace(0), window.OnClose),
+	"hopping, on update":  timeCase(window.Hopping(100*time.Millisecond, 40*time.Millisecond).Grace(0), window.OnUpdate),
+	"hopping, on commit":  timeCase(window.Hopping(100*time.Millisecond, 40*time.Millisecond).Grace(0), window.OnCommit),
+	"hopping, on close":   timeCase(window.Hopping(100*time.Millisecond, 40*time.Millisecond).Grace(0), window.OnClose),
 	"session, on update":  sessionCase(window.OnUpdate),
 	"session, on commit":  sessionCase(window.OnCommit),
 	"session, on close":   sessionCase(window.OnClose),

@@ -213,6 +213,8 @@ func commit(t *task.Task) error {
 // ReadBytes gives the next record of a topic as bytes, false if there is none.
 // Each record of a topic is given once, by whichever Read.
 func (d *Driver) ReadBytes(out string) (processor.Record[[]byte, []byte], bool) {
+	d.tb.Helper()
+	d.pause()
 	l := d.log(out)
 	if l.read == len(l.records) {
 		return processor.Record[[]byte, []byte]{}, false
@@ -256,6 +258,8 @@ func (d *Driver) ReadAll[K, V any](out topic.Topic[K, V]) []processor.Record[K, 
 // Dropped gives the number of records that operators dropped by their rules, by
 // reason.
 func (d *Driver) Dropped() map[string]int64 {
+	d.tb.Helper()
+	d.pause()
 	sums := map[string]int64{}
 	for _, t := range d.tasks {
 		for drop, n := range t.Drops() {

@@ -86,6 +86,7 @@ func (d *Driver) AllSessions[K, V any](h state.Sessions[K, V]) (all []WindowEntr
 
 // storesOf returns the partitions of a store. It ends the test if there is no such store, or if it is of another type.
 func storesOf[S state.Store](d *Driver, name string) (stores []S) {
+	d.pause()
 	d.tb.Helper()
 	for _, t := range d.tasks {
 		open := t.Store(name)

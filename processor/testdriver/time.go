@@ -3,6 +3,7 @@
 package testdriver
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -24,6 +25,9 @@ func (d *Driver) AdvanceWallClock(by time.Duration) {
 		_, err := t.Punctuate(d.now)
 		d.check("punctuate", err)
 		d.check("punctuate", d.drain())
+	}
+	if by.Milliseconds() >= plan.PauseMs {
+		d.pause()
 	}
 }
 
@@ -62,6 +66,21 @@ func (d *Driver) Finish() {
 		}
 	}
 	d.settle()
+}
+
+// pause lets the input pause, as it does while a test looks at results. Patterns then stop waiting for earlier events.
+func (d *Driver) pause() {
+	d.tb.Helper()
+	for len(d.backlog) == 0 {
+		i := slices.IndexFunc(d.tasks, (*task.Task).WaitsForPause)
+		if i < 0 {
+			return
+		}
+		if err := cmp.Or(d.tasks[i].Pause(), d.drain()); err != nil {
+			d.check("pause", err)
+			return
+		}
+	}
 }
 
 // settle commits until no step sends anything more.

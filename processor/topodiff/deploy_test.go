@@ -39,6 +39,21 @@ func windowed(size, retention time.Duration) program {
 	}
 }
 
+func inWindows(spec window.TimeSpec, options ...ktable.Option) program {
+	return func(t *processor.Topology) {
+		kstream.From(t, in).GroupByKey().Windowed(spec).Reduce("s", tally, options...).To(shown[window.Key[string], string](""))
+	}
+}
+
+func joined(spec window.JoinSpec) program {
+	return func(t *processor.Topology) {
+		kstream.From(t, in).Join("j", kstream.From(t, other), spec, func(l, r string) string { return l + r }).To(out)
+	}
+}
+
+// unusual is a retention that the start does not find among the usual ones.
+const unusual = 150500 * time.Millisecond
+
 // shown writes values to the topic out as text.
 func shown[K, V any](label string) topic.Topic[K, V] {
 	return topic.Of[K, V]("out").Keys(printed[K]("")).Values(printed[V](label))
@@ -137,6 +152,22 @@ var pairs = []struct {
 	{name: "windows get longer", old: windowed(time.Minute, time.Hour), now: windowed(time.Hour, time.Hour), says: "its windows change", loses: true},
 	{name: "the retention gets longer", old: windowed(time.Minute, time.Hour), now: windowed(time.Minute, 48*time.Hour), says: "rebuilt      store s", results: "xxy"},
 	{name: "the retention gets shorter", old: windowed(time.Minute, time.Hour), now: windowed(time.Minute, time.Minute), says: "older ones go", loses: true, results: "xxy"},
+	{
+		name: "short windows get the default grace", old: inWindows(window.Tumbling(time.Minute).Grace(0)), now: inWindows(window.Tumbling(time.Minute)),
+		says: "from 0s to 2s", results: "xxy",
+	},
+	{
+		name: "long windows get the default grace", old: inWindows(window.Tumbling(unusual).Grace(0)), now: inWindows(window.Tumbling(unusual)),
+		says: "from 0s to 2s", results: "xxy",
+	},
+	{
+		name: "a retention has no room for the default grace", old: inWindows(window.Tumbling(time.Hour).Grace(0), ktable.Retention(time.Hour)),
+		now: inWindows(window.Tumbling(time.Hour), ktable.Retention(time.Hour)), says: "from 0s to 2s", results: "xxy",
+	},
+	{
+		name: "a join gets the default grace", old: joined(window.Within(time.Hour).Grace(0)), now: joined(window.Within(time.Hour)),
+		says: "from 0s to 2s", results: "xp xp yo yp",
+	},
 	{name: "a new input needs offsets", old: tallied("s", in), now: func(t *processor.Topology) {
 		tallied("s", in)(t)
 		kstream.From(t, other, kstream.CommittedOnly()).To(out)

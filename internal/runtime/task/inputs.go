@@ -142,7 +142,7 @@ func (t *Task) Run(now int64, limit int) (n int, err error) {
 		case err != nil:
 			return n, err
 		case in == nil && run == 0:
-			return n, t.runSweeps()
+			return n, errors.Join(t.runSweeps(), t.pauseIfDue())
 		case in == nil:
 			limit -= run
 			continue
@@ -158,6 +158,7 @@ func (t *Task) Run(now int64, limit int) (n int, err error) {
 // runRecords processes up to so many records of an input that was picked, and returns their number.
 func (t *Task) runRecords(in *input, run int) (n int, err error) {
 	from, all := in.done, len(in.buf)
+	t.activeAt = t.now
 	if in.screens && run > 1 && from+run == all { // the last one is peeked at
 		run--
 	}
@@ -288,6 +289,9 @@ func (t *Task) NextRun() int64 {
 		return t.held
 	}
 	next := Never
+	if at := t.pauseAt(); at > t.now {
+		next = at
+	}
 	for _, in := range t.inputs {
 		if in.deadline > t.now {
 			next = min(next, in.deadline)

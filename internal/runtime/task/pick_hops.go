@@ -50,7 +50,7 @@ func (t *Task) Waits() bool { return t.merge.blocked }
 // Listens reports whether watermarks may give the task something to do, even if it has no record.
 func (t *Task) Listens() bool {
 	return slices.ContainsFunc(t.merge.timers, func(x *timer) bool { return x.Origins != nil && x.due() != Never }) ||
-		slices.ContainsFunc(t.merge.sweeps, (*sweep).hasRows)
+		slices.ContainsFunc(t.merge.sweeps, (*sweep).hasRows) || len(t.merge.hops) > 0 && t.WaitsForPause()
 }
 
 // Moved reports whether Run has done something to commit, beside processing records, since the last call.

@@ -187,6 +187,8 @@ func (e replayEnv) AtCommit(*plan.Node, func() error) { *e.lasting = true }
 
 func (e replayEnv) AtTime(*plan.Node, func() int64, func(int64) error) { *e.lasting = true }
 
+func (e replayEnv) AtPause(*plan.Node, func() bool, func() error) { *e.lasting = true }
+
 func (e replayEnv) Clock(n *plan.Node, run func(int64) error) *plan.Clock {
 	*e.lasting = true
 	return &plan.Clock{Now: plan.NoTime, Due: Never, Run: run, Node: n, Watermark: e.Watermark(n)}

@@ -74,6 +74,7 @@ type Task struct {
 	byTopic        map[string]*input
 	hooks          []hook
 	timed          []timed
+	pauseHooks     []pauseHook
 	drops          map[drop]*dropCount
 	lastDrop       *dropCount             // saves the lookup: an inner join may drop most of its records
 	dropped        int64                  // all of them
@@ -94,6 +95,7 @@ type Task struct {
 	watch                    *stopwatch // nil: records are not timed
 	src                      int        // which source of its topic has the record in hand
 	now                      int64      // the time of day, as the owner told it last
+	activeAt                 int64      // the time of day at which it processed a record last
 	latest                   int64      // time that a record may have: see TaskConfig.MaxAhead
 	streamTime               int64
 	idle                     spell
@@ -237,6 +239,7 @@ func New(cfg Config) (*Task, error) {
 		dead:           map[string]plan.Output{},
 		current:        plan.Current{Partition: cfg.Partition},
 		now:            cfg.Now,
+		activeAt:       cfg.Now,
 		streamTime:     plan.NoTime,
 		instant:        cmp.Or(cfg.Instant, &plan.Instant{Time: plan.NoTime}),
 	}

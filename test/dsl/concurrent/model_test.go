@@ -243,7 +243,7 @@ func TestSlowCallsChangeNothingBehindThem(t *testing.T) {
 	type slow = func(stream) stream
 	for name, define := range map[string]func(*processor.Topology, stream, slow) stream{
 		"window": func(_ *processor.Topology, s stream, slow slow) stream {
-			t := slow(s).GroupByKey().Windowed(window.Tumbling(50*time.Millisecond)).Emit(window.OnClose).Reduce("w", mix)
+			t := slow(s).GroupByKey().Windowed(window.Tumbling(50*time.Millisecond).Grace(0)).Emit(window.OnClose).Reduce("w", mix)
 			return kstream.FromTable(t).Map(func(k window.Key[string], v opt.V[int64]) (string, int64) { return k.Key, mix(k.Start, v.Value) })
 		},
 		"timers": func(_ *processor.Topology, s stream, slow slow) stream {
@@ -257,7 +257,7 @@ func TestSlowCallsChangeNothingBehindThem(t *testing.T) {
 			return slow(slow(s)).JoinTable(ktable.From(top, "t", other), mix)
 		},
 		"join": func(top *processor.Topology, s stream, slow slow) stream {
-			return slow(s).Join("j", kstream.From(top, other), window.Within(60*time.Millisecond), mix)
+			return slow(s).Join("j", kstream.From(top, other), window.Within(60*time.Millisecond).Grace(0), mix)
 		},
 		"merge": func(_ *processor.Topology, s stream, slow slow) stream {
 			return mixed(slow(slow(s).Filter(even)).Merge(s, slow(s.Filter(even))), "m")

@@ -37,23 +37,23 @@ var waitingSteps = map[string]func(t *processor.Topology, in stream) stream{
 		return textsOf(in.GroupByKey().Windowed(window.Tumbling(100*ms).Grace(100*ms)).Emit(window.OnClose).Reduce("step", pair))
 	},
 	"windows between concurrent steps": func(_ *processor.Topology, in stream) stream {
-		return concurrently(textsOf(concurrently(in).GroupByKey().Windowed(window.Tumbling(200*ms)).Emit(window.OnClose).Reduce("step", pair)))
+		return concurrently(textsOf(concurrently(in).GroupByKey().Windowed(window.Tumbling(200*ms).Grace(0)).Emit(window.OnClose).Reduce("step", pair)))
 	},
 	"sessions": func(_ *processor.Topology, in stream) stream {
-		return textsOf(in.GroupByKey().Sessions(window.Session(100*ms)).Emit(window.OnClose).Reduce("step", pair))
+		return textsOf(in.GroupByKey().Sessions(window.Session(100*ms).Grace(0)).Emit(window.OnClose).Reduce("step", pair))
 	},
 	"count windows": func(_ *processor.Topology, in stream) stream {
 		return textsOf(in.GroupByKey().CountWindows(window.Count(5).OrAfter(100*ms)).Emit(window.OnClose).Reduce("step", pair))
 	},
 	"suppress until close": func(_ *processor.Topology, in stream) stream {
-		return textsOf(in.GroupByKey().Windowed(window.Tumbling(200*ms)).Reduce("step", pair).Suppress("held", ktable.UntilWindowCloses()))
+		return textsOf(in.GroupByKey().Windowed(window.Tumbling(200*ms).Grace(0)).Reduce("step", pair).Suppress("held", ktable.UntilWindowCloses()))
 	},
 	"suppress for a time": func(_ *processor.Topology, in stream) stream {
 		return textsOf(in.ToTable("step").Suppress("held", ktable.UntilTimeLimit(100*ms)))
 	},
 	"left join": func(t *processor.Topology, in stream) stream {
 		others := kstream.From(t, prices).MapValues(value.text)
-		return in.LeftJoin("step", others, window.Within(100*ms), func(text string, _ opt.V[string]) string { return text })
+		return in.LeftJoin("step", others, window.Within(100*ms).Grace(0), func(text string, _ opt.V[string]) string { return text })
 	},
 	"join with grace": func(t *processor.Topology, in stream) stream {
 		rows := ktable.FromWith(t, "prices", prices, ktable.Versioned(time.Hour))
@@ -71,7 +71,7 @@ func summed(t *testing.T, waiting func(*processor.Topology, stream) stream, cfg 
 	top := processor.NewTopology("app")
 	held := waiting(top, kstream.From(top, orders).MapValues(value.text))
 	all := held.GroupBy("all", func(_, _ string) string { return "all" })
-	textsOf(all.Windowed(window.Tumbling(100*ms)).Emit(window.OnClose).Reduce("sums", pair)).To(results)
+	textsOf(all.Windowed(window.Tumbling(100*ms).Grace(0)).Emit(window.OnClose).Reduce("sums", pair)).To(results)
 	d := testdriver.Partitioned(t, top, 4, cfg...)
 	load(d, "orders", at(90, "a", 0))
 	return d
@@ -99,7 +99,7 @@ func TestFinishSendsAllThatWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	steps := maps.Clone(waitingSteps)
-	for name, spec := range map[string]window.TimeSpec{"sliding": window.Sliding(ms), "months": window.Months(zone)} {
+	for name, spec := range map[string]window.TimeSpec{"sliding": window.Sliding(ms).Grace(0), "months": window.Months(zone).Grace(0)} {
 		steps[name] = func(_ *processor.Topology, in stream) stream {
 			return textsOf(in.GroupByKey().Windowed(spec).Emit(window.OnClose).Reduce("step", pair))
 		}
@@ -124,7 +124,7 @@ func TestFinishEndsPartialMatchesAtTheirOwnTime(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			top, none := processor.NewTopology("app"), func(cep.Match[string]) string { return "none" }
-			_, expired := cep.DetectExpired(kstream.From(top, orders).MapValues(value.text).GroupByKey(), "step", p, none, none)
+			_, expired := cep.DetectExpired(kstream.From(top, orders).MapValues(value.text).GroupByKey(), "step", p, none, none, cep.Lateness(0))
 			expired.To(results)
 			d := testdriver.New(t, top)
 			load(d, "orders", at(90, "a", 0))

@@ -4,6 +4,7 @@ package eventtime
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -94,8 +95,13 @@ func (s *scenario) engineResults(t *testing.T, instances int) []event {
 			site.write(in.name, r)
 		}
 	}
+	var results atomic.Int64
 	slow := func() *processor.Topology {
-		return s.topology(func() { time.Sleep(20 * time.Millisecond) }) // of the bubble
+		return s.topology(func() {
+			if results.Add(1) <= 200 {
+				time.Sleep(20 * time.Millisecond) // of the bubble
+			}
+		})
 	}
 	site.start(slow())
 	time.Sleep(350 * time.Millisecond)

@@ -52,7 +52,7 @@ func TestHeadersPassAsInKafkaStreams(t *testing.T) {
 		build      func(top *processor.Topology, s stream)
 	}{
 		{"sliding, on close", "c c d e e", func(_ *processor.Topology, s stream) {
-			s.GroupByKey().Windowed(window.Sliding(10*ms)).Emit(window.OnClose).Reduce("n", value).To(windows)
+			s.GroupByKey().Windowed(window.Sliding(10*ms).Grace(0)).Emit(window.OnClose).Reduce("n", value).To(windows)
 		}},
 		{"groups of a table", "a b b c c d d e e", func(_ *processor.Topology, s stream) {
 			s.ToTable("t").GroupBy("by", value).Reduce("n", value, value).To(out)
@@ -61,7 +61,7 @@ func TestHeadersPassAsInKafkaStreams(t *testing.T) {
 			s.GroupByKey().Cogroup(value).Aggregate("n", func() string { return "" }).To(out)
 		}},
 		{"outer join of streams", "a b k k e", func(top *processor.Topology, s stream) {
-			s.OuterJoin("j", kstream.From(top, other), window.Within(10*ms), func(_, _ opt.V[string]) string { return "" }).To(out)
+			s.OuterJoin("j", kstream.From(top, other), window.Within(10*ms).Grace(0), func(_, _ opt.V[string]) string { return "" }).To(out)
 		}},
 		{"join with grace", "a b c d", func(top *processor.Topology, s stream) {
 			s.JoinTable(ktable.FromWith(top, "o", other, ktable.Versioned(time.Hour)), value, kstream.Named("j"), kstream.Grace(10*ms)).To(out)

@@ -31,7 +31,7 @@ func TestOneRecordEndsAllThatWaitsOnceAndInOrder(t *testing.T) {
 		},
 		"patterns": func(_ *processor.Topology, in stream, out func(string)) {
 			silent := cep.Begin("first", anyText).NotFollowedBy("second", anyText).Within(time.Hour)
-			cep.Detect(in.GroupByKey(), "p", silent, firstText).Foreach(func(r processor.Record[string, string]) { out(r.Value) })
+			cep.Detect(in.GroupByKey(), "p", silent, firstText, cep.Lateness(0)).Foreach(func(r processor.Record[string, string]) { out(r.Value) })
 		},
 		"early events": func(_ *processor.Topology, in stream, out func(string)) {
 			cep.Detect(in.GroupByKey(), "p", cep.Begin("first", anyText).Within(time.Second), firstText, cep.Lateness(time.Hour)).

@@ -57,7 +57,7 @@ var holding = map[string]func(site) texts{
 			Map(func(k window.CountKey[string], v text) (string, string) { return k.Key, fmt.Sprint(k, v) })
 	},
 	"pattern": func(s site) texts {
-		return cep.Detect(s.in.GroupByKey(), s.name, cep.Begin("first", anyText).NotFollowedBy("second", anyText).Within(hold), firstText)
+		return cep.Detect(s.in.GroupByKey(), s.name, cep.Begin("first", anyText).NotFollowedBy("second", anyText).Within(hold), firstText, cep.Lateness(0))
 	},
 	"Lateness": func(s site) texts {
 		return cep.Detect(s.in.GroupByKey(), s.name, cep.Begin("first", anyText).Within(hold), firstText, cep.Lateness(hold))
@@ -65,9 +65,9 @@ var holding = map[string]func(site) texts{
 	"Grace": func(s site) texts {
 		return s.in.LeftJoinTable(s.versions, withRow, kstream.Named(s.name), kstream.Grace(hold))
 	},
-	"LeftJoin": func(s site) texts { return s.in.LeftJoin(s.name, s.other, window.Within(hold), withRow) },
+	"LeftJoin": func(s site) texts { return s.in.LeftJoin(s.name, s.other, window.Within(hold).Grace(0), withRow) },
 	"OuterJoin": func(s site) texts {
-		return s.in.OuterJoin(s.name, s.other, window.Within(hold).Before(hold/2), func(a, b text) string { return withRow(a.Value, b) })
+		return s.in.OuterJoin(s.name, s.other, window.Within(hold).Grace(0).Before(hold/2), func(a, b text) string { return withRow(a.Value, b) })
 	},
 }
 
@@ -339,7 +339,7 @@ func TestRowsThatAPortionHasLeftDoNotFillABuffer(t *testing.T) {
 // A pattern skips events that it has had from the same offset before a crash.
 func TestAPatternTakesAllPortionsOfARecordThatIsReadAgain(t *testing.T) {
 	run := inPortions(t, rand.New(rand.NewPCG(1, 0)), crashsim.Config{}, 1, func(s site) {
-		cep.Detect(holding["Lateness"](s).GroupByKey(), "pairs", cep.Begin("first", anyText).Next("second", anyText).Within(time.Hour), firstText).To(named("out"))
+		cep.Detect(holding["Lateness"](s).GroupByKey(), "pairs", cep.Begin("first", anyText).Next("second", anyText).Within(time.Hour), firstText, cep.Lateness(0)).To(named("out"))
 	})
 	send(run, slices.Repeat([]input{{"in", change{Key: "k", Value: opt.Some("v"), Timestamp: 1}}}, dueRows))
 	jump(run)

@@ -59,7 +59,7 @@ func TestAJoinOfWindowsNeedsOneSize(t *testing.T) {
 }
 
 func TestALateRecordCountsOnce(t *testing.T) {
-	for _, spec := range []window.TimeSpec{window.Hopping(ms(10), ms(1)), window.Sliding(ms(10))} {
+	for _, spec := range []window.TimeSpec{window.Hopping(ms(10), ms(1)).Grace(0), window.Sliding(ms(10)).Grace(0)} {
 		top := processor.NewTopology("app")
 		windowsOf(top, "in", spec)
 		d := testdriver.New(t, top)
@@ -75,7 +75,7 @@ func TestSubscriptionsEndWithTheirWindows(t *testing.T) {
 	const windows = 2000
 	crashsim.Trials(t, 2, func(t *testing.T, rnd *rand.Rand, cfg crashsim.Config) {
 		top := processor.NewTopology("app")
-		l := kstream.From(top, named("l")).GroupByKey().Windowed(window.Tumbling(ms(10))).Reduce("l", concat, ktable.Retention(ms(200)))
+		l := kstream.From(top, named("l")).GroupByKey().Windowed(window.Tumbling(ms(10)).Grace(0)).Reduce("l", concat, ktable.Retention(ms(200)))
 		l.JoinForeign("join", ktable.From(top, "r", named("r")), onlyProduct, concat).To(topic.Windowed[string, string]("out", ms(10)))
 		cfg.Partitions = 2
 		run, behind := crashsim.New(t, rnd, top, cfg), "a"
@@ -108,7 +108,7 @@ func onlyProduct(window.Key[string], string) string { return "p" }
 func TestStoresOfWindowsNeedAnExpiry(t *testing.T) {
 	const windows = 300
 	type options = []ktable.Option
-	spec, via := window.Tumbling(ms(10)), topic.Windowed[string, string]("via", ms(10))
+	spec, via := window.Tumbling(ms(10)).Grace(0), topic.Windowed[string, string]("via", ms(10))
 	stored := func(o options) options { return append(o, ktable.Store("s")) }
 	closed := func(top *processor.Topology) windowTable {
 		return kstream.From(top, named("l")).GroupByKey().Windowed(spec).Emit(window.OnClose).Reduce("l", concat)
@@ -168,7 +168,7 @@ func TestStoresOfWindowsNeedAnExpiry(t *testing.T) {
 // The store of the aggregation has dropped a window by the time at which Suppress sends it on.
 func TestSuppressedWindowsAreJoinedByForeignKey(t *testing.T) {
 	top, out := processor.NewTopology("app"), topic.Windowed[string, string]("out", ms(10))
-	windowsOf(top, "l", window.Tumbling(ms(10))).Suppress("held", ktable.UntilWindowCloses()).
+	windowsOf(top, "l", window.Tumbling(ms(10)).Grace(0)).Suppress("held", ktable.UntilWindowCloses()).
 		JoinForeign("join", ktable.From(top, "r", named("r")), onlyProduct, concat, ktable.NoExpiry()).To(out)
 	d := testdriver.New(t, top)
 	d.Pipe(withNulls("r"), change{Key: "p", Value: opt.Some("p")})
@@ -193,7 +193,7 @@ func TestAGlobalTableOfWindowsNeedsAnExpiry(t *testing.T) {
 	} {
 		top := processor.NewTopology("app")
 		ktable.GlobalWith(top, "g", topic.Windowed[string, string]("g", ms(10)), tt.options...)
-		windowsOf(top, "l", window.Tumbling(ms(10)))
+		windowsOf(top, "l", window.Tumbling(ms(10)).Grace(0))
 		if err := top.Graph().Check(); (err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("%s: got %v, want an error with %q", name, err, tt.want)
 		}

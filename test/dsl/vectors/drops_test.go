@@ -33,7 +33,7 @@ var overlapping = map[string]func(params) window.TimeSpec{
 	"final_hopping": hopping(4), "final_hopping_default_retention": hopping(4), "final_hopping_throttled": hopping(4),
 	"sliding_count_g0": sliding10, "sliding_count_g5": sliding10,
 	"final_sliding": final10, "final_sliding_throttled": final10, "suppress_close_sliding": final10,
-	"suppress_close_hopping": func(params) window.TimeSpec { return window.Hopping(ms(10), ms(5)) },
+	"suppress_close_hopping": func(params) window.TimeSpec { return window.Hopping(ms(10), ms(5)).Grace(0) },
 	"sliding_reduce":         func(params) window.TimeSpec { return window.Sliding(ms(10)).Grace(ms(10)) },
 	"sliding_aggregate":      func(params) window.TimeSpec { return window.Sliding(ms(7)).Grace(ms(30)) },
 	"cogroup_sliding":        func(params) window.TimeSpec { return window.Sliding(ms(5)).Grace(ms(10)) },

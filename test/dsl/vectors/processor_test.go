@@ -301,7 +301,7 @@ var goldenProcessors = map[string]func(params) goldenTopology{
 
 	"err_deser_continue": func(params) goldenTopology {
 		t := processor.NewTopology("golden")
-		table := kstream.From(t, topic.Of[text, opt.V[int64]]("in")).GroupByKey().Windowed(window.Tumbling(ms(10))).Count("st")
+		table := kstream.From(t, topic.Of[text, opt.V[int64]]("in")).GroupByKey().Windowed(window.Tumbling(ms(10)).Grace(0)).Count("st")
 		table.To(topic.Of[window.Key[text], int64]("out").Keys(window.TimeKey(in().KeySerde(), ms(10))))
 		return goldenTopology{t, map[string]func(*testdriver.Driver) []vectorRow{"st": windowRows[int64]}}
 	},

@@ -149,7 +149,7 @@ var goldenRegrouped = map[string]func(params) goldenTopology{
 	}),
 	"suppress_top": goldenStore[string]("last", func(t *processor.Topology) {
 		in := stream(t, "in")
-		counts := in.GroupByKey().Windowed(window.Tumbling(ms(10))).Count("st").Suppress("held", ktable.UntilWindowCloses())
+		counts := in.GroupByKey().Windowed(window.Tumbling(ms(10)).Grace(0)).Count("st").Suppress("held", ktable.UntilWindowCloses())
 		last := kstream.FromTable(counts).
 			Filter(func(_ window.Key[text], n opt.V[int64]) bool { return n.Value >= 2 }).
 			Map(func(k window.Key[text], n opt.V[int64]) (text, string) {

@@ -28,7 +28,7 @@ var goldenSuppress = map[string]func(params) goldenTopology{
 	"suppress_close_tumbling": timeWindows(tumbling10, suppressed(ktable.UntilWindowCloses(), countTime)),
 	"suppress_close_maxrec":   timeWindows(tumbling10, suppressed(ktable.UntilWindowCloses().MaxRecords(2), countTime)),
 	"suppress_close_sliding":  timeWindows(final10, suppressed(ktable.UntilWindowCloses(), reduceTime)),
-	"suppress_close_hopping": timeWindows(func(params) window.TimeSpec { return window.Hopping(ms(10), ms(5)) },
+	"suppress_close_hopping": timeWindows(func(params) window.TimeSpec { return window.Hopping(ms(10), ms(5)).Grace(0) },
 		suppressed(ktable.UntilWindowCloses(), reduceTime)),
 	"suppress_limit_windowed": timeWindows(func(params) window.TimeSpec { return window.Tumbling(ms(10)).Grace(ms(100)) },
 		suppressed(ktable.UntilTimeLimit(ms(7)), countTime)),
@@ -53,7 +53,7 @@ var goldenSuppress = map[string]func(params) goldenTopology{
 		place := func(k window.Key[text], n int64) (text, int64) {
 			return opt.Some(java(k.Key) + strconv.FormatInt(k.Start, 10)), n
 		}
-		counted := s.GroupByKey().Windowed(window.Tumbling(ms(10)))
+		counted := s.GroupByKey().Windowed(window.Tumbling(ms(10)).Grace(0))
 		kstream.FromTable(counted.Count("a").Suppress("held", ktable.UntilWindowCloses())).
 			Map(func(k window.Key[text], n opt.V[int64]) (text, int64) { return place(k, n.Value) }).To(topic.Of[text, int64]("out"))
 		kstream.FromTable(counted.Emit(window.OnClose).Count("b", ktable.Retention(time.Second))).

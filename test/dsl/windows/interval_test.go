@@ -37,7 +37,7 @@ func pipe(d *testdriver.Driver, times ...int64) {
 }
 
 func TestAWindowIsSentAtEachIntervalAndWhenItCloses(t *testing.T) {
-	d := testdriver.New(t, rule{spec: window.Tumbling(ms(10))}.topology("interval"))
+	d := testdriver.New(t, rule{spec: window.Tumbling(ms(10)).Grace(0)}.topology("interval"))
 	pipe(d, 1, 2)
 	d.Commit()
 	d.AdvanceWallClock(ms(999))
