@@ -56,6 +56,7 @@ func (a *App) Collector() prometheus.Collector {
 	c.topology = d("task_topology", "1 for the topology that the task belongs to, if AddTopology has named it.", "task", "topology")
 	c.records = d("task_records_total", "Records processed since the task was assigned.", "task")
 	c.dropped = d("task_dropped_records_total", "Records dropped by the rules of a step, or by the policy for failures.", "task", "step", "reason")
+	c.stepWatermark = d("task_watermark_ms", "Event time, in ms since the Unix epoch, that a step has reached which closes windows or holds results back.", "task", "step")
 	c.late = d("task_late_records_total", "Records that came too late for the windows of a step and that Late gave to other steps.", "task", "step")
 	c.retryWaiting = d("task_retry_waiting_records", "Records that RetryLater has laid aside, with those that wait behind them.", "task", "step")
 	c.postponed = d("task_retry_postponed_total", "Failures after which RetryLater has laid a record aside.", "task", "step")
@@ -98,7 +99,7 @@ type collector struct {
 	lag, uncommitted, globalLag                          *prometheus.Desc
 	watches, watchesBehind                               *prometheus.Desc
 	scans, oldestScan, demanded, standbyLag              *prometheus.Desc
-	watermark, stalled, waitingDisk                      *prometheus.Desc
+	stepWatermark, watermark, stalled, waitingDisk       *prometheus.Desc
 	copiedTasks, copiedBytes                             *prometheus.Desc
 }
 
@@ -198,6 +199,9 @@ func (c *collector) collectTask(ch chan<- prometheus.Metric, id string, t TaskPr
 	counter(ch, c.records, t.Records, id)
 	for drop, n := range t.Dropped {
 		counter(ch, c.dropped, n, id, drop.Node, drop.Reason)
+	}
+	for step, at := range t.Watermarks {
+		gauge(ch, c.stepWatermark, at, id, step)
 	}
 	for step, n := range t.LateTaken {
 		counter(ch, c.late, n, id, step)

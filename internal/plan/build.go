@@ -65,8 +65,9 @@ func (g *Graph) Build() (*Plan, error) {
 
 func (g *Graph) cut() *Plan {
 	p := &Plan{App: g.App, Schemas: g.Schemas, encodings: g.encodings}
-	root, precedence := g.components(), g.precedences()
-	subs := map[*Node]*Sub{}
+	root, f := g.components(), newFlows(g.Nodes)
+	f.findPassing(g.Nodes, root)
+	subs, precedence := map[*Node]*Sub{}, g.precedences(f)
 	for _, n := range g.Nodes {
 		r := root(n)
 		s := subs[r]
@@ -85,7 +86,7 @@ func (g *Graph) cut() *Plan {
 		}
 	}
 	g.placeWindows(p)
-	g.findOrder(p, precedence)
+	g.findOrder(p, f, root, precedence)
 	return p
 }
 

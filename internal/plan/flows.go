@@ -11,6 +11,7 @@ import (
 type flows struct {
 	writers  map[string][]*Node // by topic
 	readers  map[string][]*Node // by origin
+	passing  map[string]bool    // topics that lead from one sub-topology to another as repartition topics do: see passesOn
 	lookedUp map[*Node]bool     // those that send the changes of a table that a stream is joined with
 }
 
@@ -25,6 +26,38 @@ func newFlows(nodes []*Node) flows {
 		}
 	}
 	return f
+}
+
+// passesOn reports whether the topic of a source or a sink is a repartition topic, or an output that serves as one.
+func (f flows) passesOn(n *Node) bool { return n.Internal || f.passing[n.Topic] }
+
+// findPassing finds the outputs that one sink writes and that are read again, but not in a cycle. root gives the
+// representative of a node's sub-topology.
+func (f *flows) findPassing(nodes []*Node, root func(*Node) *Node) {
+	f.passing = map[string]bool{}
+	for topic, sinks := range f.writers {
+		if readers := f.readers[topic]; len(sinks) == 1 && len(readers) > 0 && !readers[0].Global {
+			f.passing[topic] = !f.feeds(root(readers[0]), root(sinks[0]), nodes, root)
+		}
+	}
+}
+
+// feeds reports whether a chain of topics leads from one sub-topology to another, or both are the same.
+func (f flows) feeds(from, to *Node, nodes []*Node, root func(*Node) *Node) bool {
+	reached := []*Node{from}
+	for i := 0; i < len(reached); i++ {
+		for _, sink := range nodes {
+			if sink.Kind != Sink || root(sink) != reached[i] {
+				continue
+			}
+			for _, source := range f.readers[sink.Topic] {
+				if !slices.Contains(reached, root(source)) {
+					reached = append(reached, root(source))
+				}
+			}
+		}
+	}
+	return slices.Contains(reached, to)
 }
 
 // before returns the nodes that pass records to n.

@@ -9,7 +9,7 @@ import (
 )
 
 // A Hop is a repartition topic whose reader restores the order of event time, because an operator behind it depends on that.
-// Package order has the mechanism.
+// So is an output that the application reads again. Package order has the mechanism.
 type Hop struct {
 	Topic   string
 	Writer  *Sub
@@ -56,8 +56,8 @@ func (s *Sub) PlaceOf(topic string) (place int32) {
 }
 
 // findOrder fills in the hops of a plan, and the ordering of its sub-topologies.
-func (g *Graph) findOrder(p *Plan, precedence map[string]Precedence) {
-	f, subs := newFlows(g.Nodes), map[*Node]*Sub{}
+func (g *Graph) findOrder(p *Plan, f flows, root func(*Node) *Node, precedence map[string]Precedence) {
+	subs := map[*Node]*Sub{}
 	o := &ordering{hops: map[string]*Hop{}, places: map[string]int32{}}
 	for _, s := range slices.Concat(p.Subs, p.Globals) {
 		s.order = o
@@ -72,12 +72,12 @@ func (g *Graph) findOrder(p *Plan, precedence map[string]Precedence) {
 	}
 	var add func(topic string)
 	add = func(topic string) {
-		if len(f.writers[topic]) == 0 || o.hops[topic] != nil || !f.writers[topic][0].Internal || !f.needsOrder(f.readers[topic]) {
+		if len(f.writers[topic]) == 0 || o.hops[topic] != nil || !f.passesOn(f.writers[topic][0]) || !f.needsOrder(f.readers[topic]) {
 			return
 		}
 		sink := f.writers[topic][0]
 		h := &Hop{Topic: topic, Writer: subs[sink], Sources: sink.inputs()}
-		h.Loops, o.hops[topic] = f.feeds(subs[f.readers[topic][0]], h.Writer, subs), h
+		h.Loops, o.hops[topic] = f.feeds(root(f.readers[topic][0]), root(sink), g.Nodes, root), h
 		for _, source := range h.Sources {
 			add(source.Topic)
 		}
@@ -115,7 +115,7 @@ func (f flows) behind(nodes []*Node) []*Node {
 	all, seen := slices.Clone(nodes), map[*Node]bool{}
 	for i := 0; i < len(all); i++ {
 		next := all[i].Children
-		if all[i].Kind == Sink && all[i].Internal {
+		if all[i].Kind == Sink && f.passesOn(all[i]) {
 			next = f.readers[all[i].Topic]
 		}
 		for _, n := range next {
@@ -125,17 +125,4 @@ func (f flows) behind(nodes []*Node) []*Node {
 		}
 	}
 	return all
-}
-
-// feeds reports whether a chain of repartition topics leads from one sub-topology to another, or both are the same.
-func (f flows) feeds(from, to *Sub, subs map[*Node]*Sub) bool {
-	reached := []*Sub{from}
-	for i := 0; i < len(reached); i++ {
-		for _, n := range f.behind(reached[i].Sources) {
-			if !slices.Contains(reached, subs[n]) {
-				reached = append(reached, subs[n])
-			}
-		}
-	}
-	return slices.Contains(reached, to)
 }

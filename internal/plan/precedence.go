@@ -39,8 +39,8 @@ func (s *Sub) PrecedenceOf(topic string) Precedence {
 type lookupSides struct{ table, stream []string }
 
 // precedences returns the precedence of each origin.
-func (g *Graph) precedences() map[string]Precedence {
-	f, all := newFlows(g.Nodes), map[string]Precedence{}
+func (g *Graph) precedences(f flows) map[string]Precedence {
+	all := map[string]Precedence{}
 	for _, n := range g.Nodes {
 		if n.Kind == Source && !f.onlyFillsTables(n) {
 			all[n.origin()] = Precedence{Rank: 1}
@@ -116,7 +116,7 @@ func (f flows) onlyFillsTables(n *Node) bool {
 		return true
 	case n.Remembers():
 		return false
-	case n.Kind == Sink && n.Internal:
+	case n.Kind == Sink && f.passesOn(n):
 		next = f.readers[n.Topic]
 	}
 	return len(next) > 0 && every(next, f.onlyFillsTables)

@@ -88,9 +88,9 @@ func (o *ordering) pathTo(n *Node, f flows, paths map[*Node]path) path {
 	if ok {
 		return p
 	}
-	if n.Kind == Source && n.Internal {
+	if n.Kind == Source {
 		p.hops = o.hops[n.Topic] != nil
-		p.untimely = !p.hops
+		p.untimely = p.hops && n.Extracts || !p.hops && n.Internal
 	}
 	for _, up := range o.before(n, f) {
 		from := o.pathTo(up, f, paths)

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/layout"
 	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/runtime/task"
 	"github.com/millrace/millrace/internal/runtime/topics"
 )
 
@@ -117,6 +118,11 @@ func (j *job) find(ctx context.Context, l log, backlog bool) (found, error) {
 			if at.Offset, err = j.firstOffset(ctx, p, source.Reset, l.ends[n]); err != nil {
 				return f, err
 			}
+		}
+		done := task.CursorOf(task.Origin{Position: task.Position{Offset: at.Offset}, Metadata: at.Metadata})
+		if !source.Internal && done.IsAhead(at.Offset) {
+			return f, fmt.Errorf("the application writes and reads topic %q, and was stopped while it had records of it waiting for their turn: "+
+				"run it until it has caught up, stop it, and rescale then", l.name)
 		}
 		f.Next, f.Metadata = append(f.Next, min(max(at.Offset, l.starts[n]), l.ends[n])), append(f.Metadata, at.Metadata)
 	}

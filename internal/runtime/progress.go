@@ -74,6 +74,9 @@ type TaskProgress struct {
 	// StreamTime is the highest time of the records seen, in ms since the Unix epoch,
 	// NoTime before the first one.
 	StreamTime int64
+	// Watermarks has the event time that each step has reached which closes windows or holds results back, in ms since the
+	// Unix epoch. In a partition without records it moves only when results fall due.
+	Watermarks map[string]int64
 	// Dropped is the number of records that were dropped, by step and reason. It is
 	// not changed any more.
 	Dropped map[task.Drop]int64
@@ -151,7 +154,7 @@ func (a *App) Progress() Progress {
 			t.Dropped = *dropped
 		}
 		if t.Running {
-			t.Retries = s.task.Retries()
+			t.Retries, t.Watermarks = s.task.Retries(), s.task.Watermarks()
 		}
 		if taken := s.lateTaken.Load(); taken != nil {
 			t.LateTaken = *taken

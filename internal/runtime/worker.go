@@ -167,6 +167,7 @@ func (w *worker) ran(s *slot) {
 	s.touch()
 	w.noteDirty(s)
 	s.streamTime.Store(s.task.StreamTime())
+	s.task.PublishWatermarks()
 	s.noteDrops()
 }
 

@@ -91,6 +91,7 @@ func (d *Driver) TryRun() error {
 		if err := d.runTimers(in.task.Reached(in.topic), (*timer).reached); err != nil {
 			return err
 		}
+		d.instant = plan.Instant{Time: in.at} // counts if the topic is a hop
 		if err := in.task.Take(in.topic); err != nil {
 			return err
 		}

@@ -37,7 +37,7 @@ func (d *Driver) PipeBytes(in string, r processor.Record[[]byte, []byte]) error 
 	if err == nil {
 		err = d.TryRun()
 	}
-	d.loaded = false
+	d.loaded, d.instant = false, plan.Instant{Time: r.Timestamp}
 	switch {
 	case err != nil:
 	case len(d.timers) > 0: // their results may be due before it

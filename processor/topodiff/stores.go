@@ -186,7 +186,7 @@ func windows(it *Item, old, now plan.Rules) {
 	}
 	grace := fmt.Sprintf("its grace period changes from %v to %v", plan.Ms(old.GraceMs), plan.Ms(now.GraceMs))
 	if now.GraceMs > old.GraceMs {
-		it.note(grace+": closed windows open again, and those whose rows are gone begin anew", "expect partial results for late records around the change")
+		it.note(grace+": closed windows open again, unless window.OnClose has sent them, and those whose rows are gone begin anew", "expect partial results for late records around the change")
 	} else if now.GraceMs < old.GraceMs {
 		it.note(grace+": windows close earlier", "expect more late records")
 	}

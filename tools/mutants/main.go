@@ -47,6 +47,7 @@ var mutants = []mutant{
 	{"tie-to-the-stream", "./test/dsl/eventtime", "TestTheEngineGivesTheResultsOfTheDriver"},
 	{"watermark-ahead", "./test/dsl/eventtime", "TestTheEngineGivesTheResultsOfTheDriver"},
 	{"idle-with-a-backlog", "./test/dsl/eventtime", "TestTheEngineGivesTheResultsOfTheDriver"},
+	{"idle-with-results-due", "./test/dsl/eventtime", "TestTheEngineGivesTheResultsOfTheDriver"},
 	{"group-answer-before-append", "./broker/internal/group", "TestNothingIsAnsweredBeforeTheAppend"},
 	{"group-empty-while-loading", "./broker/internal/group", "TestNoEmptyGroupBeforeTheReplayHasEnded"},
 }

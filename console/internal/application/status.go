@@ -113,6 +113,8 @@ type Step struct {
 	Seconds float64        `json:"seconds"` // without the steps behind it
 	Dropped []DroppedCount `json:"dropped,omitzero"`
 	Waiting int64          `json:"waiting,omitzero"` // records, for RetryLater
+	// Watermark is the highest event time that the step has reached in a task of the instance.
+	Watermark int64 `json:"watermark,omitzero"`
 }
 
 // A DroppedCount says how many records a step has dropped for a reason.
@@ -141,11 +143,14 @@ func StatusOf(app *processor.App) Status {
 			s.Instance = h.Instance
 		}
 	}
-	dropped, waiting := map[task.Drop]int64{}, map[string]int64{}
+	dropped, waiting, watermarks := map[task.Drop]int64{}, map[string]int64{}, map[string]int64{}
 	for _, t := range p.Tasks {
 		s.Tasks = append(s.Tasks, taskOf(t))
 		for step, n := range t.Retries {
 			waiting[step] += n.Waiting
+		}
+		for step, at := range t.Watermarks {
+			watermarks[step] = max(watermarks[step], at)
 		}
 		for d, n := range t.Dropped {
 			dropped[d] += n
@@ -161,7 +166,7 @@ func StatusOf(app *processor.App) Status {
 		}
 		s.Watermarks = append(s.Watermarks, mark)
 	}
-	s.Steps = stepsOf(engine, dropped, waiting)
+	s.Steps = stepsOf(engine, dropped, waiting, watermarks)
 	return s
 }
 
@@ -189,12 +194,12 @@ func inputsOf(all []processor.InputProgress) []Input {
 }
 
 // stepsOf gives all steps. Of those that are described alike the first has what was dropped.
-func stepsOf(engine *runtime.App, dropped map[task.Drop]int64, waiting map[string]int64) []Step {
+func stepsOf(engine *runtime.App, dropped map[task.Drop]int64, waiting, watermarks map[string]int64) []Step {
 	steps := []Step{}
 	for _, sub := range slices.Concat(engine.Plan().Subs, engine.Plan().Globals) {
 		for _, n := range sub.Nodes {
 			t := engine.StepTime(n)
-			s := Step{Name: n.Label(), Place: t.Step, Records: t.Records, Seconds: t.Time.Seconds(), Waiting: waiting[t.Step]}
+			s := Step{Name: n.Label(), Place: t.Step, Records: t.Records, Seconds: t.Time.Seconds(), Waiting: waiting[t.Step], Watermark: watermarks[t.Step]}
 			delete(waiting, t.Step)
 			for d, count := range dropped {
 				if d.Node == t.Step {

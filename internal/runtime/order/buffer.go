@@ -17,6 +17,9 @@ type Buffer struct {
 	waiting []*queue // those that have records, in the order of their first ones
 	count   int
 	number  int64 // of the next record that is taken
+
+	// Foreign is set if other producers may write the partition. Their records get this key, with their timestamps and offsets.
+	Foreign *Key
 }
 
 // NewBuffer returns an empty buffer that goes on behind a cursor.
@@ -32,6 +35,9 @@ func (b *Buffer) Add(records []plan.Raw, seen int64, done *Cursor) error {
 	for i := range records {
 		r := &records[i]
 		stamp := Unstamp(r)
+		if stamp.Writer == NoWriter && b.Foreign != nil {
+			stamp.Key = Key{Time: r.Timestamp, Source: b.Foreign.Source, Partition: b.Foreign.Partition, Offset: r.Offset}
+		}
 		q := b.queueOf(stamp.Writer)
 		if q.last = stamp.Key; done.Has(stamp.Writer, r.Offset) {
 			continue
@@ -64,7 +70,7 @@ func (b *Buffer) sink(i int) {
 
 // Promised returns the key that each of so many writers has reached with the records that were read.
 func (b *Buffer) Promised(writers int32) Key {
-	if writers == 0 || int(writers) >= len(b.queues) {
+	if writers == 0 || b.Foreign != nil || int(writers) >= len(b.queues) {
 		return MinKey
 	}
 	key := MaxKey

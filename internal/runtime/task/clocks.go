@@ -4,6 +4,7 @@ package task
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/state"
@@ -69,4 +70,46 @@ func (t *Task) ring(c *plan.Clock, in *input, r *plan.Raw) error {
 	return t.afterRecord(in, r, func() error {
 		return t.run(c.Node, func() error { return c.Run(c.Now) })
 	})
+}
+
+// A stepWatermark is the event time that an operator has reached in one task.
+type stepWatermark struct {
+	step string
+	time atomic.Int64 // NoTime before the first record
+
+	of *int64
+}
+
+// findWatermarks finds the operators that go by one.
+func (t *Task) findWatermarks(nodes []*plan.Node) {
+	for _, n := range nodes {
+		at := t.times[n.Name]
+		if i := slices.IndexFunc(t.clocks, func(c *plan.Clock) bool { return c.Node == n }); i >= 0 {
+			at = &t.clocks[i].Now
+		}
+		if at != nil && (n.UsesWatermark || n.DelayMs > 0) {
+			t.watermarks = append(t.watermarks, &stepWatermark{step: Describe(n), of: at})
+		}
+	}
+	t.PublishWatermarks()
+}
+
+// PublishWatermarks brings the Watermarks up to date.
+func (t *Task) PublishWatermarks() {
+	for _, w := range t.watermarks {
+		w.time.Store(*w.of)
+	}
+}
+
+// Watermarks returns the event time of each operator that has one, by step. Any goroutine may call it.
+func (t *Task) Watermarks() (all map[string]int64) {
+	for _, w := range t.watermarks {
+		if at := w.time.Load(); at != plan.NoTime {
+			if all == nil {
+				all = map[string]int64{}
+			}
+			all[w.step] = at
+		}
+	}
+	return all
 }

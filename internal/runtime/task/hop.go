@@ -52,7 +52,10 @@ func (t *Task) openHop(in *input, start Origin) {
 	if h.passed {
 		h.watermark.Bound = order.UpTo(order.MaxKey)
 	}
-	in.hop, t.merge.hops = h, append(t.merge.hops, in)
+	if !in.internal {
+		h.Foreign = new(t.keyOf(in, 0, 0))
+	}
+	in.hop, in.screens, t.merge.hops = h, false, append(t.merge.hops, in)
 }
 
 // Close gives back what the task holds beside its stores. The owner calls it when it lets the task go.

@@ -27,6 +27,7 @@ type input struct {
 	hop       *hop  // nil: its records are processed in the order of their offsets
 	told      bool  // it is a hop by the plan, and the owner sets the instant of each record
 	internal  bool  // it is a repartition topic
+	stamped   bool  // its records may have stamps
 	stage     *stage
 	watermark plan.Watermark // of its sources
 	seen      int64          // see [Task.Seen]
@@ -82,6 +83,7 @@ func (t *Task) addInput(topic string) *input {
 		}
 	}
 	in.stage, in.told = t.merge.stageOf(t.cfg.Sub.StageOf(in.shown)), t.cfg.Instant != nil && t.cfg.Sub.Hop(topic) != nil
+	in.stamped = in.internal || t.cfg.Sub.Hop(in.shown) != nil
 	t.byTopic[topic] = in
 	t.inputs = append(t.inputs, in)
 	slices.SortFunc(t.inputs, func(a, b *input) int {
@@ -290,10 +292,10 @@ func (t *Task) take(in *input, s *source, r *plan.Raw) error {
 		return err
 	}
 	at := ts // to which it moves time
-	if in.jumps(ts) {
+	if in.jumps(ts) && !in.told {
 		at = t.judge(in, ts)
 	}
-	if t.noteInstant(in, max(in.time, at), at != ts); in.internal {
+	if t.noteInstant(in, max(in.time, at), at != ts); in.hop != nil || in.told {
 		at = in.watermark.Limit(at)
 	}
 	if at >= in.crowdedAt && t.src == 0 {

@@ -83,9 +83,9 @@ func (t *Task) stamping(topic string, out plan.Output) plan.Output {
 	}
 }
 
-// unstamp takes the stamps off the records of a repartition topic that an earlier version of the program has had as a hop.
+// unstamp takes the stamps off records that an earlier version of the program has written into a hop, or that a rescale has moved.
 func (in *input) unstamp(batch []plan.Raw) {
-	if !in.internal {
+	if !in.stamped {
 		return
 	}
 	for i := range batch {

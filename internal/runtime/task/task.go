@@ -74,6 +74,7 @@ type Task struct {
 	byTopic        map[string]*input
 	hooks          []hook
 	timed          []timed
+	watermarks     []*stepWatermark // not changed after New
 	pauseHooks     []pauseHook
 	drops          map[drop]*dropCount
 	lastDrop       *dropCount             // saves the lookup: an inner join may drop most of its records
@@ -315,6 +316,7 @@ func (t *Task) build(nodes []*plan.Node) error {
 		t.listen(in)
 		t.planPortions(in)
 	}
+	t.findWatermarks(nodes)
 	if t.lines != nil {
 		t.lines.quota = newQuota(t.hooks, t.lines.steps)
 	}

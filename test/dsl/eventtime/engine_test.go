@@ -4,6 +4,7 @@ package eventtime
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -85,7 +86,7 @@ func (s *site) results() (events []event) {
 // is paused for a while.
 func (s *scenario) engineResults(t *testing.T, instances int) []event {
 	t.Helper()
-	var names []string
+	names := slices.Clone(s.outputs)
 	for _, in := range s.inputs {
 		names = append(names, in.name)
 	}

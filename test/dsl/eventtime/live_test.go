@@ -4,6 +4,7 @@ package eventtime
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -233,6 +234,38 @@ func TestEarlierRowsLeaveTheirStore(t *testing.T) {
 		}
 		if len(written) == 0 || len(stored) > 0 {
 			t.Errorf("%d of %d rows are left", len(stored), len(written))
+		}
+	})
+}
+
+func TestOtherProducersOfAnOutputAreMergedByTheirTimestamps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, top, between := newSite(t, 1, "orders", "between"), processor.NewTopology("app"), topic.JSON[string, value]("between")
+		kstream.From(top, orders).To(between)
+		minutesOf(kstream.From(top, between).MapValues(value.text).GroupByKey(), 0).To(results)
+		s.write("between", at(20, "b", 0))
+		s.write("between", at(minute, "d", 0))
+		s.write("orders", at(10, "a", 0))
+		s.write("orders", at(30, "c", 0))
+		s.start(top)
+		expect(t, s.results(), "k=a&b&c@30")
+	})
+}
+
+func TestTheWatermarkOfAStepIsBehindTheDelaysBeforeIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, top := newSite(t, 1, "orders"), processor.NewTopology("app")
+		minutesOf(ordersOf(top).GroupByKey(), time.Second).GroupBy("all", all).Windowed(window.Tumbling(time.Hour)).Count("hours")
+		s.start(top)
+		s.feed("orders", at(10, "a", 0), at(3*minute, "b", 0))
+		var got []int64
+		for _, task := range s.apps[0].Progress().Tasks {
+			for _, at := range task.Watermarks {
+				got = append(got, at-epoch)
+			}
+		}
+		if slices.Sort(got); !slices.Equal(got, []int64{0, 3 * minute}) {
+			t.Errorf("the watermarks are %v, want the start of the first minute and the last record's time", got)
 		}
 	})
 }

@@ -24,6 +24,7 @@ type scenario struct {
 	partitions int32
 	inputs     []*input
 	result     *step
+	outputs    []string // that it reads again
 }
 
 // A timing says where the records of a topic have their event time.
@@ -99,6 +100,7 @@ const (
 	pattern       operator = "pattern"
 	firstOnly     operator = "first-only"
 	throttle      operator = "throttle"
+	through       operator = "through"
 	own           operator = "own"
 )
 
@@ -150,7 +152,7 @@ func (g *generator) waiting(in *step) *step {
 func (g *generator) beyondTheModel(in *step) *step {
 	switch g.IntN(8) {
 	case 0:
-		return g.step([]operator{firstOnly, throttle, own}[g.IntN(3)], in)
+		return g.step([]operator{firstOnly, throttle, own, through}[g.IntN(4)], in)
 	case 1:
 		return g.step(joinStream, in, g.step(rekey, in))
 	case 2:
@@ -167,7 +169,11 @@ func (g *generator) foreignJoin(left *step) *step {
 
 func (g *generator) step(op operator, from ...*step) *step {
 	g.steps++
-	return &step{op: op, name: fmt.Sprint(op, "-", g.steps), from: from}
+	s := &step{op: op, name: fmt.Sprint(op, "-", g.steps), from: from}
+	if op == through {
+		g.outputs = append(g.outputs, s.name)
+	}
+	return s
 }
 
 func (g *generator) stream(depth int) *step {

@@ -117,6 +117,9 @@ func (b builder) newStream(s *step) stream {
 		return in.Join(s.name, b.stream(s.from[1]), window.Within(length).Grace(wait), pair)
 	case firstOnly:
 		return in.DropDuplicates(s.name, length, func(_, text string) string { return keyOf(text) }, kstream.PassLate())
+	case through:
+		in.SelectKey(func(_, text string) string { return keyOf(text) }).To(topic.Of[string, string](s.name))
+		return kstream.From(b.t, topic.Of[string, string](s.name))
 	case throttle:
 		return in.Throttle(s.name, 2, length)
 	case own:

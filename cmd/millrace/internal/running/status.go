@@ -47,8 +47,9 @@ type Instance struct {
 	Tasks       []Task      `json:"tasks"`
 	Watermarks  []Watermark `json:"watermarks"`
 	Steps       []struct {
-		Place   string `json:"place"`
-		Dropped []struct {
+		Place     string `json:"place"`
+		Watermark int64  `json:"watermark"`
+		Dropped   []struct {
 			Reason string `json:"reason"`
 			Failed bool   `json:"failed"`
 			Count  int64  `json:"count"`
@@ -155,6 +156,9 @@ func (o *Overview) write(w io.Writer) error {
 			say("\nrecords of %s wait for the watermark of %s: %s has held it %s for %s", cmp.Or(i.Address, i.Instance), cli.Clean(w.Topic), cli.Clean(w.HeldBy), at, i.Stalled(w))
 		}
 		for _, s := range i.Steps {
+			if s.Watermark != 0 {
+				say("\nwatermark at %s: %s, of %s", cmp.Or(i.Address, i.Instance), time.UnixMilli(s.Watermark).Format(time.RFC3339), cli.Clean(s.Place))
+			}
 			for _, d := range s.Dropped {
 				say("\n%s of %s dropped: %s, by %s", cli.Count(d.Count, "record"), cmp.Or(i.Address, i.Instance), cli.Clean(d.Reason), cli.Clean(s.Place))
 			}

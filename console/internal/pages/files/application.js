@@ -44,6 +44,7 @@ const Details = ({id, overview, before}) => {
   return html`<div class="sheet"><h2>Step ${name}</h2><p class="quiet mono">${f?.place}</p>
     <${Figures} of=${[['records per second', number(f?.rate)], ['per record', f?.records ? `${number(f.seconds / f.records * 1e6)} µs` : '–'],
       ['busy', f?.busy === undefined ? '–' : `${number(f.busy * 100)} %`], ['dropped', number(f?.dropped), f?.dropped && f.loses && 'bad']]} />
+    ${f?.watermark > 0 && html`<p>Watermark: ${time(f.watermark)}</p>`}
     ${f?.waiting > 0 && html`<p class="bad">${number(f.waiting)} records wait for a retry</p>`}
     ${Object.entries(f?.reasons ?? {}).map(([reason, n]) => html`<p key=${reason} class=${f.loses ? 'bad' : 'quiet'}>${number(n)} dropped: ${reason}</p>`)}</div>`
 }

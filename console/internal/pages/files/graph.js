@@ -55,6 +55,7 @@ export const figuresOf = (now, before) => {
       f.seconds += s.seconds
       f.place = s.place
       f.waiting = (f.waiting ?? 0) + (s.waiting ?? 0)
+      f.watermark = Math.max(f.watermark ?? 0, s.watermark ?? 0)
       for (const d of s.dropped ?? []) {
         if (!['duplicate', 'throttled'].includes(d.reason)) f.loses = true // these two are the purpose of their steps
         if (!d.failed) f.dropped += d.count
