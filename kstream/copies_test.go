@@ -87,7 +87,7 @@ func TestValuesThatAProgramSeesAreCopiesAlsoBesideACount(t *testing.T) {
 		top, fetched := processor.NewTopology("speed"), []byte("value")
 		build(top)
 		seen = nil
-		err := speedTaskOf(t, top).task.Process("in", []plan.Raw{{Key: number(1), Value: fetched, Timestamp: 1e6}, {Key: number(1), Value: fetched, Offset: 1}})
+		err := speedTaskOf(t, top).task.Process("in", []plan.Raw{{Key: number(1), Value: fetched, Timestamp: 1e5}, {Key: number(1), Value: fetched, Offset: 1}})
 		if clear(fetched); err != nil || string(seen) != "value" {
 			t.Errorf("%s: the program has %q: %v", name, seen, err)
 		}

@@ -49,7 +49,7 @@ func joinTable[K, V, V2, R any](s *KStream[K, V], t *ktable.KTable[K, V2], op st
 	}
 	flow.CheckWindowSizes(in.T, in.Keys.Name, t.Changes().Keys.Name)
 	in = flow.Abreast(in, t.Changes().Node)
-	earlier := t.EarlierRows("")
+	earlier := ktable.EarlierRowsOf(t, "")
 	row, stores := rowsFor(t, earlier)
 	if o.grace != 0 {
 		_, history := t.LookupAsOf()

@@ -29,9 +29,9 @@ type EarlierRows[K, V any] struct {
 	values serde.Serde[V]
 }
 
-// EarlierRows returns those of the table for one operator. If they have to be kept, they are in the store <name>-earlier-rows.
+// EarlierRowsOf returns those of a table for one operator. If they have to be kept, they are in the store <name>-earlier-rows.
 // The default name is that of the table's store.
-func (t *KTable[K, V]) EarlierRows(name string) *EarlierRows[K, V] {
+func EarlierRowsOf[K, V any](t *KTable[K, V], name string) *EarlierRows[K, V] {
 	return &EarlierRows[K, V]{table: t, name: name}
 }
 

@@ -76,7 +76,7 @@ func joinForeign[K, V, K2, V2, R any](t *KTable[K, V], name string, other *KTabl
 	back.Node.Returns = true
 
 	_, stores := t.Lookup()
-	earlier := t.EarlierRows(name)
+	earlier := EarlierRowsOf(t, name)
 	results := flow.Then(back, "join-foreign", name, func(env plan.Env, _ *plan.Node, next flow.Next[K, flow.Change[R]]) flow.Next[[]byte, answerOf[V2]] {
 		r := &answering[K, V, K2]{rows: earlier.Rows(env), keys: verbatim.Guarded(keys), foreign: foreign}
 		return func(a processor.Record[[]byte, answerOf[V2]]) error {

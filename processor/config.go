@@ -107,9 +107,9 @@ type Config struct {
 	// goes on by the time that passes. A broker that is away is not an idle source. 0:
 	// stream time comes from records alone.
 	SourceIdleness time.Duration
-	// MaxAhead is how far ahead of the clock the time of a record may be. The stream time of
-	// a task follows the highest time that it has seen: one record that is dated a day ahead
-	// makes windows drop as late what comes in that day. One that is further ahead meets
+	// MaxAhead is how far ahead of the clock the time of a record may be. One record that is
+	// dated a day ahead moves no time, but several in a row make windows drop as late what
+	// comes in that day. A record that is further ahead than MaxAhead meets
 	// OnDecodeError and moves no time. 0: any time is taken, as in Kafka Streams.
 	MaxAhead time.Duration
 	// SkipDeletedInput lets the application go on, with a warning, when records of a source topic were deleted before it
@@ -124,7 +124,7 @@ type Config struct {
 	// for results that are due by stream time: of windows that are emitted on close, of
 	// records that left and outer joins wait with. 0: it looks at each record, so that
 	// what comes out, and in which order, follows from the records alone. Kafka Streams
-	// has a second.
+	// has a second. It does not delay steps that go by the time of their sources (docs/guide/time.md).
 	EmitInterval time.Duration
 	// TopicsInterval is the time between two looks for topics that match a pattern and are
 	// new, for source topics that have got more partitions, and for those that are gone.

@@ -26,6 +26,8 @@ const numberBytes = 8
 const sweptAtOnce = 2048
 
 // Store returns the definition of a store for a table whose keys have a suffix: see [plan.Rows].
+//
+//go:noinline
 func Store(name, site string, suffix int) *plan.Store {
 	return &plan.Store{
 		Name: name, Site: site, Rows: plan.Rows{Suffix: suffix + numberBytes}, Warmers: plan.NoWarmers,
@@ -35,16 +37,29 @@ func Store(name, site string, suffix int) *plan.Store {
 	}
 }
 
-// Rows is such a store in one task. Keys and rows are encoded.
-type Rows struct {
+// Rows is such a store in one task. Keys and rows are encoded. It is an interface so that programs do not compile the store.
+type Rows interface {
+	// Add notes a change of key. change is its turn, followed by the row that it has replaced; the store keeps it. If the
+	// turn is before that of the last change, the order is broken, and no row from before that one is kept.
+	Add(key, change []byte, timestamp int64) error
+	// At returns the row that key had after the changes up to a turn, or nil if that is its present one. An empty turn is
+	// after all.
+	At(key, turn []byte, timestamp int64) ([]byte, error)
+	// Sweep removes some more rows up to a turn, of whatever key. It reports whether it has come to the end of the store.
+	Sweep(turn []byte) (ended bool, _ error)
+}
+
+type rows struct {
 	store *state.KeyValueStore[[]byte, []byte]
 	place []byte        // reused
 	next  opt.V[[]byte] // where the sweep goes on
 }
 
 // Open returns the rows of an open store.
-func Open(store state.Store) *Rows {
-	r := &Rows{store: store.(*state.KeyValueStore[[]byte, []byte])}
+//
+//go:noinline
+func Open(store state.Store) Rows {
+	r := &rows{store: store.(*state.KeyValueStore[[]byte, []byte])}
 	r.store.ExpectChurn()
 	return r
 }
@@ -55,13 +70,13 @@ type head struct {
 	first, end uint64
 }
 
-func (r *Rows) at(key []byte, number uint64) []byte {
+func (r *rows) at(key []byte, number uint64) []byte {
 	r.place = binary.BigEndian.AppendUint64(append(r.place[:0], key...), number)
 	return r.place
 }
 
 // get returns the turn and the rest of a stored value, or nil.
-func (r *Rows) get(key []byte, number uint64) (turn, rest []byte, _ error) {
+func (r *rows) get(key []byte, number uint64) (turn, rest []byte, _ error) {
 	v, _, ok, err := r.store.Get(r.at(key, number))
 	switch {
 	case err != nil || !ok:
@@ -72,7 +87,7 @@ func (r *Rows) get(key []byte, number uint64) (turn, rest []byte, _ error) {
 	return v[:plan.TurnBytes], v[plan.TurnBytes:], nil
 }
 
-func (r *Rows) head(key []byte) (head, error) {
+func (r *rows) head(key []byte) (head, error) {
 	turn, rest, err := r.get(key, 0)
 	if turn == nil {
 		return head{first: 1, end: 1}, err
@@ -80,16 +95,14 @@ func (r *Rows) head(key []byte) (head, error) {
 	return head{turn, binary.BigEndian.Uint64(rest), binary.BigEndian.Uint64(rest[numberBytes:])}, nil
 }
 
-func (r *Rows) setHead(key []byte, h head, timestamp int64) error {
+func (r *rows) setHead(key []byte, h head, timestamp int64) error {
 	if h.first == h.end {
 		return r.store.Delete(r.at(key, 0), timestamp)
 	}
 	return r.store.Put(r.at(key, 0), binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(bytes.Clone(h.turn), h.first), h.end), timestamp)
 }
 
-// Add notes a change of key. change is its turn, followed by the row that it has replaced; the store keeps it. If the turn is before
-// that of the last change, the order is broken, and no row from before that one is kept.
-func (r *Rows) Add(key, change []byte, timestamp int64) error {
+func (r *rows) Add(key, change []byte, timestamp int64) error {
 	h, err := r.head(key)
 	if err == nil && bytes.Compare(change[:plan.TurnBytes], h.turn) < 0 {
 		_, err = r.pass(key, &h, h.turn, timestamp)
@@ -103,13 +116,12 @@ func (r *Rows) Add(key, change []byte, timestamp int64) error {
 	return r.setHead(key, head{change[:plan.TurnBytes], h.first, h.end + 1}, timestamp)
 }
 
-// At returns the row that key had after the changes up to a turn, or nil if that is its present one. A nil turn is after all.
-func (r *Rows) At(key, turn []byte, timestamp int64) (row []byte, _ error) {
+func (r *rows) At(key, turn []byte, timestamp int64) (row []byte, _ error) {
 	h, err := r.head(key)
 	if err != nil || h.turn == nil {
 		return nil, err
 	}
-	if turn == nil {
+	if len(turn) == 0 {
 		turn = h.turn
 	}
 	first := h.first
@@ -120,7 +132,7 @@ func (r *Rows) At(key, turn []byte, timestamp int64) (row []byte, _ error) {
 }
 
 // pass removes the rows up to a turn, and returns the next one or nil. Sweep may have removed some before.
-func (r *Rows) pass(key []byte, h *head, turn []byte, timestamp int64) ([]byte, error) {
+func (r *rows) pass(key []byte, h *head, turn []byte, timestamp int64) ([]byte, error) {
 	for ; h.first < h.end; h.first++ {
 		at, row, err := r.get(key, h.first)
 		switch {
@@ -135,8 +147,7 @@ func (r *Rows) pass(key []byte, h *head, turn []byte, timestamp int64) ([]byte, 
 	return nil, nil
 }
 
-// Sweep removes some more rows up to a turn, of whatever key. It reports whether it has come to the end of the store.
-func (r *Rows) Sweep(turn []byte) (ended bool, _ error) {
+func (r *rows) Sweep(turn []byte) (ended bool, _ error) {
 	sc := r.store.First(sweptAtOnce+1, r.next, opt.None[[]byte](), state.Forward)
 	defer sc.Close()
 	for read := 0; sc.Next(); read++ {

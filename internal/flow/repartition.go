@@ -35,7 +35,8 @@ func RepartitionAll[K, V any](s Stream[K, V], name string) Stream[K, V] {
 func Abreast[K, V any](s Stream[K, V], other *plan.Node) Stream[K, V] {
 	g := s.T.Graph()
 	if loop := g.LoopTo(s.Node, other); loop != "" {
-		return RepartitionAll(s, g.FreeName(loop+"-direct"))
+		s = RepartitionAll(s, g.FreeName(loop+"-direct"))
+		s.Node.Direct = true
 	}
 	return s
 }

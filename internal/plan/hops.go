@@ -16,7 +16,8 @@ type Hop struct {
 	Sources []*Node // those of Writer whose records reach the topic
 	Timers  []*Node // the operators of Writer that send results into it when other tasks move their time
 	// Loops says that the reader's sub-topology feeds the writer's, or is the same: see [Sub.StageOf].
-	Loops bool
+	Loops  bool
+	Direct bool // see [Node.Direct]
 }
 
 // An ordering is what the sub-topologies of a plan know of the order between them.
@@ -32,8 +33,23 @@ type ordering struct {
 func (s *Sub) Hop(topic string) *Hop { return s.order.hops[topic] }
 
 // WritesHops reports whether s has the sink of a hop.
-func (s *Sub) WritesHops() bool {
-	return slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Kind == Sink && s.Hop(n.Topic) != nil })
+func (s *Sub) WritesHops() bool { return s.writes(func(*Hop) bool { return true }) }
+
+// WritesDirect reports whether s has the sink of a hop that is Direct.
+func (s *Sub) WritesDirect() bool { return s.writes(func(h *Hop) bool { return h.Direct }) }
+
+func (s *Sub) writes(such func(*Hop) bool) bool {
+	return slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Kind == Sink && s.Hop(n.Topic) != nil && such(s.Hop(n.Topic)) })
+}
+
+// IsAwaited reports whether watermarks follow from the commits of s.
+func (s *Sub) IsAwaited() bool {
+	for _, rule := range s.order.rules {
+		if slices.ContainsFunc(rule.Origins, func(n *Node) bool { return slices.Contains(s.Sources, n) }) {
+			return true
+		}
+	}
+	return s.WritesHops()
 }
 
 // HopTimers returns the Timers of the hops that s writes.
@@ -76,7 +92,7 @@ func (g *Graph) findOrder(p *Plan, f flows, root func(*Node) *Node, precedence m
 			return
 		}
 		sink := f.writers[topic][0]
-		h := &Hop{Topic: topic, Writer: subs[sink], Sources: sink.inputs()}
+		h := &Hop{Topic: topic, Writer: subs[sink], Sources: sink.inputs(), Direct: f.readers[topic][0].Direct}
 		h.Loops, o.hops[topic] = f.feeds(root(f.readers[topic][0]), root(sink), g.Nodes, root), h
 		for _, source := range h.Sources {
 			add(source.Topic)

@@ -63,6 +63,9 @@ type Node struct {
 	Keyless bool
 	// Windowed says that the keys of a source or a sink have windows, whether or not KeySuffix tells them apart.
 	Windowed bool
+	// Direct says that the topic of a source only has records wait for a loop: see [Graph.LoopTo]. They come before all else
+	// that their source record causes, as they would without it.
+	Direct bool
 	// Table says that the topic of a source or a sink holds the rows of a table, which must not expire.
 	Table bool
 	// Rekeyed says that the keys of an operator's input may differ from those that have chosen the partition.

@@ -37,7 +37,7 @@ type slot struct {
 	pinned atomic.Pointer[worker] // where a test wants it; nil: see App.placeOf
 	// ins are its inputs, from its beginning on; the map is replaced when they grow.
 	ins    atomic.Pointer[map[link.Partition]*progress]
-	feeds  bool            // it writes hops, whose readers wait for its commits
+	feeds  bool            // watermarks wait for its commits
 	sorts  bool            // it needs watermarks
 	listed atomic.Bool     // the worker knows that there is something to do
 	ctx    context.Context // of opening and restoring: the worker's way to end it is a message
@@ -168,7 +168,7 @@ type openStore struct {
 
 func (a *App) newSlot(id assign.TaskID, sub *plan.Sub) *slot {
 	s := &slot{
-		id: id, sub: sub, feeds: sub.WritesHops(), sorts: sub.ReadsHops() || len(sub.HopTimers()) > 0, traffic: a.dropLog.traffic[sub.Name],
+		id: id, sub: sub, feeds: sub.IsAwaited(), sorts: sub.ReadsHops() || len(sub.HopTimers()) > 0, traffic: a.dropLog.traffic[sub.Name],
 		have:     map[link.Partition]bool{},
 		released: make(chan struct{}),
 		sought:   make(chan struct{}),

@@ -25,7 +25,7 @@ func TestAnOutageClosesNoWindow(t *testing.T) {
 		c.Create("out", 1, nil)
 		var stream atomic.Int64
 		p := joined(t, func(env plan.Env, next entry) entry {
-			env.AtTime(&plan.Node{Op: "w", ID: 2}, func(at int64) error { stream.Store(at); return nil })
+			env.AtTime(&plan.Node{Op: "w", ID: 2}, nil, func(at int64) error { stream.Store(at); return nil })
 			return next
 		})
 		a := app(t, c, p, func(cfg *runtime.Config) { cfg.SourceIdleness = time.Minute })

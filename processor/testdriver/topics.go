@@ -28,6 +28,7 @@ type input struct {
 	topic     string
 	partition int32
 	rank      int
+	direct    bool // its records come before others: see [plan.Node.Direct]
 	task      *task.Task
 	unread    []plan.Raw // not yet offered to the task
 	end       int64      // the next offset
@@ -71,8 +72,9 @@ func (d *Driver) partitionsOf(topic string) int32 { return cmp.Or(d.counts[topic
 // subscribe has the tasks of a sub-topology read a topic. A task does not read a partition that the topic lacks.
 func (d *Driver) subscribe(sub *plan.Sub, topic string) {
 	l, tasks := d.log(topic), d.subs[sub]
+	direct := slices.ContainsFunc(sub.Sources, func(n *plan.Node) bool { return n.Direct && n.Topic == topic })
 	for p, t := range tasks[:min(len(tasks), int(d.partitionsOf(topic)))] {
-		l.inputs = append(l.inputs, &input{topic: topic, partition: int32(p), rank: sub.PrecedenceOf(topic).Rank, task: t})
+		l.inputs = append(l.inputs, &input{topic: topic, partition: int32(p), rank: sub.PrecedenceOf(topic).Rank, direct: direct, task: t})
 	}
 	for _, n := range sub.Sources {
 		if n.Reads(topic) {
@@ -146,6 +148,12 @@ func (d *Driver) send(to task.Way, r plan.Raw) error {
 	case in == nil:
 	case in.backlog:
 		in.unread = append(in.unread, in.numbered(r))
+	case in.direct:
+		i := slices.IndexFunc(d.pending, func(p pendingRecord) bool { return !p.direct })
+		if i < 0 {
+			i = len(d.pending)
+		}
+		d.pending = slices.Insert(d.pending, i, pendingRecord{in, r, d.instant})
 	default:
 		d.pending = append(d.pending, pendingRecord{in, r, d.instant})
 	}

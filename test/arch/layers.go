@@ -89,6 +89,7 @@ var rooms = []room{
 	{"internal/timers", streams, 7},
 	{"internal/retry", streams, 7},
 	{"internal/passed", streams, 7},
+	{"internal/earlier", streams, 7},
 	{"internal/packed", streams, 7},
 	{"internal/rescale", streams, 8},
 	{"ktable", streams, 8},

@@ -33,7 +33,7 @@ var detected = []operation{
 	}, silent},
 	{"detect-all", anyway, func(in inputs) texts {
 		pair := cep.Begin("click", anyClick).FollowedBy("next", anyClick).Within(30 * time.Second)
-		pairs, lone := cep.DetectAllExpired(in.clicks.GroupByKey(), "detect-all", cep.Patterns[int64]{"pair": pair, "odd": cep.Begin("odd", odd).Unbounded()}, titled, values)
+		pairs, lone := cep.DetectAllExpired(in.clicks.GroupByKey(), "detect-all", cep.Patterns[int64]{"pair": pair, "odd": cep.Begin("odd", odd).Unbounded()}, titled, values, cep.Lateness(0))
 		return pairs.Merge(lone)
 	}, func(clicks, visits []record) []result {
 		list := silent(clicks, visits)

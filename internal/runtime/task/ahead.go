@@ -24,6 +24,9 @@ type screening struct {
 	beyond  *plan.Raw  // follows the last record of buf, if the owner has told
 	isLast  bool       // else: none does
 	carried []plan.Raw // the last record of a batch, which waits for the next one; as fetched too, if interceptors read it
+	// The offsets behind that record that have none, as Pass has told.
+	gapFrom int64
+	gapTo   Position
 }
 
 // jumps reports whether a record's time is far ahead of its partition.

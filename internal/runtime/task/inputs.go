@@ -95,7 +95,11 @@ func (in Input) Position() int64 { return in.of.position().Offset }
 // that compaction has removed. false: the task does not stand there.
 func (t *Task) Pass(topic string, from int64, to Position) bool {
 	in := t.byTopic[topic]
-	if len(in.offered()) > 0 || in.carried != nil || in.next.Offset >= 0 && in.next.Offset != from {
+	if in.carried != nil {
+		in.gapFrom, in.gapTo = in.carried[0].Offset+1, to
+		return true
+	}
+	if len(in.offered()) > 0 || in.next.Offset >= 0 && in.next.Offset != from {
 		return false
 	}
 	in.next = Position{to.Offset, max(in.next.Epoch, to.Epoch)} // an older epoch would end before the offset, like a log that was cut

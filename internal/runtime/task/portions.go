@@ -102,7 +102,7 @@ func (t *Task) resumePortions() {
 		return
 	}
 	p := &t.portions
-	p.pending, p.current, p.before, p.then = true, t.current, plan.NoTime, t.runTimers
+	p.pending, p.current, p.before, p.then = true, t.current, plan.NoTime, func() error { return t.runTimers(nil) }
 	for _, s := range p.steps {
 		s.Stopped = t.committedTimes.of(stoppedName(s.node)) != plan.NoTime
 	}
@@ -214,14 +214,15 @@ func (t *Task) runStoppable(n *plan.Node, fn func() error) error {
 	return err
 }
 
-// runTimers runs the punctuations and clocks that have waited for the portions after a record.
-func (t *Task) runTimers() error {
+// runTimers runs the punctuations and clocks that have waited for the portions after a record of an input, which is nil if
+// it is not known.
+func (t *Task) runTimers(of *input) error {
 	if err := t.punctuate(&t.streamPuncts, t.streamTime); err != nil {
 		return err
 	}
 	for _, in := range t.inputs {
 		for _, c := range in.clocks {
-			if c.Follows { // its timer runs it
+			if c.Follows && in != of { // the instant is not its own
 				continue
 			}
 			if err := t.run(c.Node, func() error { return c.Ring(in.time) }); err != nil {

@@ -184,7 +184,9 @@ func (t *Task) drain(in *input, n int) error {
 		}
 	} else if in.done > 0 {
 		last := &in.buf[in.done-1]
-		in.next = Position{last.Offset + 1, last.Epoch}
+		if in.next = (Position{last.Offset + 1, last.Epoch}); in.next.Offset == in.gapFrom {
+			in.next = Position{in.gapTo.Offset, max(last.Epoch, in.gapTo.Epoch)}
+		}
 	}
 	if in.done == len(in.buf) {
 		in.buf, in.fetched, in.done = nil, nil, 0
@@ -235,7 +237,7 @@ func (t *Task) guarded(in *input, n int) (err error) {
 		in.done++
 		t.records++
 		if t.portions.pending {
-			t.portions.then = t.runTimers
+			t.portions.then = func() error { return t.runTimers(in) }
 			return errStopped
 		}
 		if len(t.streamPuncts.list) > 0 && t.streamPuncts.due <= t.streamTime {

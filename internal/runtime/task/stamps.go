@@ -42,10 +42,10 @@ func (t *Task) causeKey() order.Key {
 	return c.key
 }
 
-// nextKey returns the key of the next result.
-func (t *Task) nextKey() order.Key {
+// nextKey returns the key of the next result, which comes after so many others.
+func (t *Task) nextKey(after int) order.Key {
 	t.cause.results++
-	return t.causeKey().Child(t.cause.results)
+	return t.causeKey().Child(after + t.cause.results)
 }
 
 // laterCause returns the cause for a result that waits for calls, while the task takes further records.
@@ -53,7 +53,7 @@ func (t *Task) laterCause() cause {
 	if !t.ordered {
 		return cause{}
 	}
-	return cause{key: t.nextKey()}
+	return cause{key: t.nextKey(0)}
 }
 
 // resumeCause finds the record that was taken last before the task began.
@@ -68,15 +68,22 @@ func (t *Task) resumeCause() {
 	}
 }
 
+// mostDirect is how many results of one record can go into direct hops before all others.
+const mostDirect = 1 << 15
+
 // stamping returns a way that adds the header of package order, if the topic is a hop.
 func (t *Task) stamping(topic string, out plan.Output) plan.Output {
 	if !t.ordered || t.cfg.Sub.Hop(topic) == nil {
 		return out
 	}
+	after := 0
+	if t.cfg.Sub.WritesDirect() && !t.cfg.Sub.Hop(topic).Direct {
+		after = mostDirect
+	}
 	var value []byte
 	var all []plan.Header
 	return func(key, body []byte, timestamp int64, headers []plan.Header) error {
-		stamp := order.Stamp{Writer: t.id.Partition, Key: t.nextKey(), Ahead: t.instant.Ahead}
+		stamp := order.Stamp{Writer: t.id.Partition, Key: t.nextKey(after), Ahead: t.instant.Ahead}
 		value = stamp.Append(value[:0], timestamp)
 		all = append(append(all[:0], headers...), plan.Header{Key: order.Header, Value: value})
 		return out(key, body, timestamp, all)

@@ -54,12 +54,25 @@ func (m *Model) emit(key *string, left int, v, other string, at int64) {
 
 // Process takes a record of the left side if left is 1, and of the right side if it is 0. A nil is a null.
 func (m *Model) Process(left int, key, value *string, at int64) {
+	m.ProcessAt(at, left, key, value, at)
+}
+
+// Advance moves the time of the join without a record, and sends on what can meet nothing any more.
+func (m *Model) Advance(to int64) {
+	oldest := m.oldest // only the looks after a record move it
+	m.time = max(m.time, to)
+	m.due()
+	m.oldest = oldest
+}
+
+// ProcessAt is Process for a join whose time the record moves to now.
+func (m *Model) ProcessAt(now int64, left int, key, value *string, at int64) {
 	before, after := m.within.BeforeMs(), m.within.AfterMs()
 	if left == 0 {
 		before, after = after, before
 	}
 	outer := m.kind == "outer" || m.kind == "left" && left == 1
-	m.time = max(m.time, at)
+	m.time = max(m.time, now)
 	switch {
 	case value == nil:
 		return
@@ -71,7 +84,7 @@ func (m *Model) Process(left int, key, value *string, at int64) {
 	}
 	r := row{at, left, *key, *value}
 	m.kept[left] = append(m.kept[left], r)
-	m.seen[left] = max(m.seen[left], at)
+	m.seen[left] = max(m.seen[left], min(at, now))
 	if at == m.time && m.kind != "inner" && m.oldest != math.MaxInt64 && m.oldest+after+m.within.GraceMs() < m.time {
 		m.due()
 	}

@@ -269,3 +269,20 @@ func TestTheWatermarkOfAStepIsBehindTheDelaysBeforeIt(t *testing.T) {
 		}
 	})
 }
+
+// A record that follows a long pause waits to see the next one, which is the marker of its transaction.
+func TestARecordAfterAPauseDoesNotWaitForAMarker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, top := newSite(t, 1, "orders"), processor.NewTopology("app")
+		changesOf(ordersOf(top).GroupBy("all", all).Reduce("texts", pair)).To(results)
+		s.start(top)
+		for _, r := range []record{at(10, "a", 0), at(60*minute, "b", 0)} {
+			s.write("orders", r)
+			s.Skip(link.Partition{Topic: "orders"}, 1)
+			time.Sleep(5 * time.Second) // of the bubble
+		}
+		if expect(t, s.results(), "all=a@10", fmt.Sprint("all=a&b@", 60*minute)); s.apps[0].Progress().Lag() != 0 {
+			t.Errorf("the lag is %d", s.apps[0].Progress().Lag())
+		}
+	})
+}

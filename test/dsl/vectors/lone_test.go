@@ -47,11 +47,7 @@ func joinInputs(topology string, early bool, out func(key *string, value string,
 func (v *vector) joined(early bool) []vectorOutput {
 	step, outs := 0, []vectorOutput{}
 	inputs := joinInputs(v.TopologyID, early, func(key *string, value string, at int64) {
-		o := vectorOutput{Topic: "out", Value: value, TS: at, AfterStep: step}
-		if key != nil {
-			o.Key = *key
-		}
-		outs = append(outs, o)
+		outs = append(outs, outputOf(key, value, at, step))
 	})
 	if inputs == nil {
 		return nil
@@ -61,12 +57,8 @@ func (v *vector) joined(early bool) []vectorOutput {
 			continue
 		}
 		step = i
-		var value *string
-		if text, ok := s.Pipe.Value.(string); ok {
-			value = &text
-		}
 		in := inputs[s.Pipe.Topic]
-		in.join.Process(in.side, s.Pipe.Key, value, s.Pipe.TS)
+		in.join.Process(in.side, s.Pipe.Key, textOf(s.Pipe.Value), s.Pipe.TS)
 	}
 	return outs
 }
@@ -83,5 +75,53 @@ func (v *vector) rightJoins(t *testing.T) {
 	if diff := cmp.Diff(v.Outputs, early); diff != "" {
 		t.Fatalf("the model of joins is wrong (-Kafka Streams +model):\n%s", diff)
 	}
-	v.Outputs = v.joined(false)
+	if v.Outputs = v.joined(false); v.TopologyID == "ss_three_way" {
+		v.Outputs = v.chained()
+	}
+}
+
+// chained is joined for two joins in a row. The time of the second one is behind by as long as the first holds results back.
+func (v *vector) chained() []vectorOutput {
+	const delay = 11
+	step, outs, now := 0, []vectorOutput{}, int64(0)
+	second := joinmodel.New("outer", within(10, 10, 5), func(key *string, value string, at int64) {
+		outs = append(outs, outputOf(key, value, at, step))
+	})
+	second.Format = "<%s|%s>"
+	first := joinmodel.New("left", within(10, 10, 0), func(key *string, value string, at int64) {
+		second.ProcessAt(max(now-delay, 0), 1, key, &value, at)
+	})
+	times := map[string]int64{} // of the topics
+	for i, s := range v.Steps {
+		if s.Pipe == nil {
+			continue
+		}
+		in := s.Pipe.Topic
+		step, times[in] = i, max(times[in], s.Pipe.TS)
+		for now = 0; now <= times[in]; now++ {
+			first.Advance(min(now, max(times["l"], times["r"])))
+			second.Advance(now - delay)
+		}
+		if now = times[in]; in == "m" {
+			second.ProcessAt(max(now-delay, 0), 0, s.Pipe.Key, textOf(s.Pipe.Value), s.Pipe.TS)
+		} else {
+			first.ProcessAt(now, map[string]int{"l": 1}[in], s.Pipe.Key, textOf(s.Pipe.Value), s.Pipe.TS)
+		}
+	}
+	return outs
+}
+
+func outputOf(key *string, value string, at int64, step int) vectorOutput {
+	o := vectorOutput{Topic: "out", Value: value, TS: at, AfterStep: step}
+	if key != nil {
+		o.Key = *key
+	}
+	return o
+}
+
+func textOf(value any) *string {
+	if text, ok := value.(string); ok {
+		return &text
+	}
+	return nil
 }

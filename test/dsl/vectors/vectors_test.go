@@ -89,6 +89,7 @@ type vectorRow struct {
 //  9. An update of a session has the headers of its record: rightSessions.
 //  10. Repartition keeps records with a null key: keepNullKeys.
 //  11. A late record counts once, however many windows it misses: countLateOnce.
+//  12. The results that a join has held back are not late for the next one: chained.
 func TestGoldenStreams(t *testing.T) {
 	streams := func(name string) bool { return !strings.HasPrefix(name, "query_") } // package query has these
 	golden.Vectors(t, "streams", streams, func(t *testing.T, v *vector) {
