@@ -110,7 +110,7 @@ func (o *ordering) findTimeRules(p *Plan, f flows) {
 	for _, n := range nodes {
 		switch to := o.pathTo(n, f, paths); {
 		case to.untimely:
-		case n.Kind == Source:
+		case n.Kind != Operator:
 			o.rules[n] = TimeRule{Bounded: true}
 		case n.usesWatermark():
 			o.rules[n] = TimeRule{Bounded: true, LagMs: to.lagMs}
@@ -120,7 +120,7 @@ func (o *ordering) findTimeRules(p *Plan, f flows) {
 		if n.DelayMs == 0 || paths[n].calls {
 			continue
 		}
-		later := slices.DeleteFunc(f.behind(n.Children), func(d *Node) bool { return d.Kind == Source || !o.rules[d].Bounded })
+		later := slices.DeleteFunc(f.behind(n.Children), func(d *Node) bool { return d.Kind != Operator || !o.rules[d].Bounded })
 		if paths[n].hops || slices.ContainsFunc(later, func(d *Node) bool { return paths[d].hops }) {
 			rule.Origins = o.origins(n)
 		}

@@ -86,7 +86,8 @@ func TestTheLogTellsOfDroppedRecordsOnceInAPeriod(t *testing.T) {
 		c, logs := cluster(1), &logBuffer{}
 		app(t, c, perSecond(t, false), logs.into)
 		appendAt(c, 0, 1, hour)
-		for range 11 { // one a minute
+		time.Sleep(time.Millisecond) // with the next record it would count as dated ahead
+		for range 11 {               // one a minute
 			appendAt(c, 0, 150, 0)
 			c.Append("in", 0, plan.Raw{Value: []byte("v"), Timestamp: hour})
 			time.Sleep(time.Minute)

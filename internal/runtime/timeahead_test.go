@@ -21,7 +21,7 @@ func TestARecordFarAheadOfTheClockMeetsThePolicyWhereThereIsABound(t *testing.T)
 				c, logs := cluster(1), &logBuffer{}
 				now := time.Now().UnixMilli()
 				const day = 24 * 60 * 60 * 1000
-				for _, at := range []int64{now, now + day, now + 1000} {
+				for _, at := range []int64{now, now + day, now + day, now + 1000} {
 					c.Append("in", 0, plan.Raw{Key: []byte("k"), Value: []byte("v"), Timestamp: at})
 				}
 				a := app(t, c, counting(t, "n"), logs.into, func(cfg *runtime.Config) {
@@ -29,9 +29,9 @@ func TestARecordFarAheadOfTheClockMeetsThePolicyWhereThereIsABound(t *testing.T)
 					cfg.Policies[plan.Decoding].Action = plan.Skip
 				})
 				time.Sleep(time.Second)
-				written, latest, warnings, refusals := 3, now+day, 1, 0
+				written, latest, warnings, refusals := 4, now+day, 1, 0
 				if bound > 0 {
-					written, latest, warnings, refusals = 2, now+1000, 0, 1
+					written, latest, warnings, refusals = 2, now+1000, 0, 2
 				}
 				if n := len(c.Records(link.Partition{Topic: "out"})); n != written {
 					t.Errorf("%d records were processed, want %d", n, written)

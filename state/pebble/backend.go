@@ -157,6 +157,8 @@ func openDB(fsys vfs.FS, full string, b *backend) (*db, error) {
 			FlushEnd:       d.flushEnd,
 		},
 	}
+	// The default scheduler wakes ten times a second in each DB, to see whether more compactions may run at once. That number is fixed.
+	opts.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
 	d.setLevels(opts)
 	d.opts = opts
 	p, err := pebble.Open(full, opts)

@@ -52,12 +52,12 @@ func (c *Cursor) Append(dst []byte, offset int64) []byte {
 // ReadCursor reads what [Cursor.Append] has written, for a partition that is read from an offset on. It returns a new
 // cursor for anything else.
 func ReadCursor(b []byte, offset int64) Cursor {
-	in := reader{rest: b}
+	in := reader{from: b}
 	var c Cursor
 	in.key(&c.Last, 0)
 	c.Count = int64(in.uvarint())
 	committed := int64(in.uvarint())
-	for len(in.rest) > 0 {
+	for in.left() > 0 {
 		c.Next = append(c.Next, committed+int64(in.uvarint()))
 	}
 	switch {

@@ -69,11 +69,11 @@ func Higher(a, b Key) Key {
 	return a
 }
 
-// Child returns the key of the nth record that the record of k causes, counted from 1. Keys that the path has no room
+// ChildPath returns the path of the nth record that the record of k causes, counted from 1. Keys that the path has no room
 // to tell apart are equal; the number of their writer orders them.
-func (k Key) Child(n int) Key {
+func (k *Key) ChildPath(n int) uint64 {
 	if free := bits.TrailingZeros64(k.Path) / 16; free > 0 {
-		k.Path |= uint64(min(n, math.MaxUint16)) << (16 * (free - 1))
+		return k.Path | uint64(min(n, math.MaxUint16))<<(16*(free-1))
 	}
-	return k
+	return k.Path
 }

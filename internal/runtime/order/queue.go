@@ -84,20 +84,18 @@ func (q *queue) reserve(s *store, size int) error {
 }
 
 func (q *queue) readHead() {
-	bytes := q.chunks[0].bytes
-	in := reader{rest: bytes[q.read:]}
+	in := reader{from: q.chunks[0].bytes, at: q.read}
 	q.head.Offset += in.varint()
 	q.head.Seen += in.varint()
 	q.head.Timestamp += in.varint()
 	q.head.Ahead = in.uvarint() == 1
 	in.key(&q.head.Key, q.head.Timestamp)
-	q.read = len(bytes) - len(in.rest)
+	q.read = in.at
 }
 
 // pop moves the first record to r.
 func (q *queue) pop(s *store, r *plan.Raw) error {
-	bytes := q.chunks[0].bytes
-	in := reader{rest: bytes[q.read:]}
+	in := reader{from: q.chunks[0].bytes, at: q.read}
 	*r = plan.Raw{Key: in.bytes(), Value: in.bytes(), Timestamp: q.head.Timestamp, Offset: q.head.Offset, Epoch: -1}
 	for n := in.uvarint(); n > 0 && !in.failed; n-- {
 		r.Headers = append(r.Headers, plan.Header{Key: string(in.bytes()), Value: in.bytes()})
@@ -105,7 +103,7 @@ func (q *queue) pop(s *store, r *plan.Raw) error {
 	if in.failed {
 		return errors.New("a record that waited for its turn is damaged")
 	}
-	if q.read = len(bytes) - len(in.rest); len(in.rest) == 0 {
+	if q.read = in.at; in.left() == 0 {
 		s.release(&q.chunks[0])
 		q.chunks, q.read = q.chunks[1:], 0
 	}

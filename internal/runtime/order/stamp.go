@@ -37,10 +37,10 @@ func (s *Stamp) Append(dst []byte, timestamp int64) []byte {
 // Unstamp takes the header off a record. One without it has the lowest key, and so is taken in the order of arrival.
 func Unstamp(r *plan.Raw) (s Stamp) {
 	if n := len(r.Headers) - 1; n >= 0 && r.Headers[n].Key == Header {
-		in := reader{rest: r.Headers[n].Value}
+		in := reader{from: r.Headers[n].Value}
 		writer := in.uvarint()
 		in.key(&s.Key, r.Timestamp)
-		if s.Ahead = len(in.rest) == 1 && in.uvarint() == 1; in.isSpent() && writer <= mostWriters {
+		if s.Ahead = in.left() == 1 && in.uvarint() == 1; in.isSpent() && writer <= mostWriters {
 			if r.Headers = r.Headers[:n:n]; n == 0 {
 				r.Headers = nil
 			}
@@ -59,27 +59,32 @@ func appendKey(dst []byte, k *Key, timestamp int64) []byte {
 	return binary.AppendUvarint(dst, bits.ReverseBytes64(k.Path))
 }
 
-// A reader takes varints and bytes apart. After a failure it returns zeros.
+// A reader takes varints and bytes apart. After a failure it returns zeros. It moves an index, since slicing for each
+// number would cost as much as all else that a buffer does.
 type reader struct {
-	rest   []byte
+	from   []byte
+	at     int
 	failed bool
 }
 
-// isSpent reports whether all was read, and no more.
-func (r *reader) isSpent() bool { return !r.failed && len(r.rest) == 0 }
+// left returns the number of unread bytes.
+func (r *reader) left() int { return len(r.from) - r.at }
 
-func (r *reader) uvarint() uint64 {
-	if b := r.rest; len(b) > 0 && b[0] < 0x80 { // most are
-		r.rest = b[1:]
-		return uint64(b[0])
+// isSpent reports whether all was read, and no more.
+func (r *reader) isSpent() bool { return !r.failed && r.left() == 0 }
+
+func (r *reader) fail() { r.at, r.failed = len(r.from), true }
+
+func (r *reader) uvarint() (v uint64) {
+	for i, shift := r.at, uint(0); i < len(r.from) && shift < 64; i, shift = i+1, shift+7 {
+		b := r.from[i]
+		if v |= uint64(b&0x7f) << shift; b < 0x80 {
+			r.at = i + 1
+			return v
+		}
 	}
-	v, n := binary.Uvarint(r.rest)
-	if n <= 0 {
-		r.rest, r.failed = nil, true
-		return 0
-	}
-	r.rest = r.rest[n:]
-	return v
+	r.fail()
+	return 0
 }
 
 func (r *reader) varint() int64 {
@@ -103,10 +108,11 @@ func appendBytes(dst, b []byte) []byte {
 func (r *reader) bytes() (b []byte) {
 	switch n := r.uvarint(); {
 	case n == 0:
-	case n-1 > uint64(len(r.rest)):
-		r.rest, r.failed = nil, true
+	case n-1 > uint64(r.left()):
+		r.fail()
 	default:
-		b, r.rest = r.rest[:n-1:n-1], r.rest[n-1:]
+		end := r.at + int(n-1)
+		b, r.at = r.from[r.at:end:end], end
 	}
 	return b
 }

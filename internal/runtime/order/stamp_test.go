@@ -12,7 +12,15 @@ import (
 	"github.com/millrace/millrace/internal/runtime/order"
 )
 
-var aKey = order.Key{Time: 1005, Source: 1, Partition: 3, Offset: 300}.Child(2)
+var aKey = child(order.Key{Time: 1005, Source: 1, Partition: 3, Offset: 300}, 2)
+
+// child returns the key of a result of a result, and so on.
+func child(k order.Key, numbers ...int) order.Key {
+	for _, n := range numbers {
+		k.Path = k.ChildPath(n)
+	}
+	return k
+}
 
 func TestStampsAndCursorsKeepTheirFormat(t *testing.T) {
 	stamp, cursor := order.Stamp{Writer: 3, Key: aKey}, order.Cursor{Last: aKey, Count: 9, Next: []int64{0, 12, 3, 210, 10}}
@@ -37,8 +45,8 @@ func TestACursorHoldsWhereItsPartitionGoesOnElsewhere(t *testing.T) {
 func TestResultsFollowTheirCauseDepthFirst(t *testing.T) {
 	readFirst, first, next := order.Key{Time: math.MinInt64}, order.Key{Offset: 1}, order.Key{Offset: 2}
 	keys := []order.Key{
-		order.MinKey, readFirst, first, first.Child(1), first.Child(1).Child(256), first.Child(1).Child(256).Child(1).Child(9),
-		first.Child(256), first.Child(1 << 20), first.Child(1 << 20).Child(1), next, order.MaxKey,
+		order.MinKey, readFirst, first, child(first, 1), child(first, 1, 256), child(first, 1, 256, 1, 9),
+		child(first, 256), child(first, 1<<20), child(first, 1<<20, 1), next, order.MaxKey,
 	}
 	for i := range keys[1:] {
 		if !keys[i].Before(&keys[i+1]) || keys[i+1].Before(&keys[i]) {

@@ -96,3 +96,22 @@ func (t *Task) timeOfNext(in *input, at int64) (next int64) {
 	}
 	return next
 }
+
+// mostAfterMs is how far ahead of their clocks brokers take timestamps, by default.
+const mostAfterMs = 60 * 60_000
+
+// redating returns a way that gives the time of day to the results of aggregates and joins which have their timestamp from a
+// record that is dated ahead, if a broker would refuse that.
+func (t *Task) redating(sink *plan.Node, out plan.Output) plan.Output {
+	remembers := func(n *plan.Node) bool { return len(n.Stores) > 0 && !n.OwnState }
+	if sink.Internal || t.cfg.Instant != nil || t.cfg.Sub.Hop(sink.Topic) != nil || !slices.ContainsFunc(sink.Upstream(), remembers) {
+		return out
+	}
+	w := env{t}.Watermark(sink)
+	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
+		if timestamp > t.now+mostAfterMs && t.now > 0 && w.Limit(timestamp) < timestamp {
+			timestamp = t.now
+		}
+		return out(key, value, timestamp, headers)
+	}
+}

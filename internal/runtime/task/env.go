@@ -47,13 +47,13 @@ func (t *Task) way(sink *plan.Node, topic string, partition int32) plan.Output {
 	if !ok {
 		return t.cfg.Out.Output(topic)
 	}
-	return t.stamping(topic, t.output(out, Way{
+	return t.redating(sink, t.stamping(topic, t.output(out, Way{
 		Topic: topic, Partition: partition, KeySuffix: sink.KeySuffix,
 		Refused: func(r Refused) (func() error, error) {
 			order.Unstamp(&r.Record)
 			return t.turnedDown(sink, r)
 		},
-	}))
+	})))
 }
 
 func (e env) Tombstones(source, target *plan.Node) any {

@@ -32,28 +32,30 @@ func (t *Task) noteCause(in *input, r *plan.Raw) {
 }
 
 // causeKey returns the key of the cause.
-func (t *Task) causeKey() order.Key {
+func (t *Task) causeKey() *order.Key {
 	c := &t.cause
 	if in := c.source; in != nil && !in.order.First {
 		if c.key.Time = in.time; t.portions.pending {
 			c.key.Time = max(in.time, t.portions.before)
 		}
 	}
-	return c.key
+	return &c.key
 }
 
-// nextKey returns the key of the next result, which comes after so many others.
-func (t *Task) nextKey(after int) order.Key {
+// nextKey sets the key of the next result, which comes after so many others. A copy of the whole key would wait for the
+// fields that were just written.
+func (t *Task) nextKey(k *order.Key, after int) {
 	t.cause.results++
-	return t.causeKey().Child(after + t.cause.results)
+	c := t.causeKey()
+	k.Time, k.Source, k.Partition, k.Offset, k.Path = c.Time, c.Source, c.Partition, c.Offset, c.ChildPath(after+t.cause.results)
 }
 
 // laterCause returns the cause for a result that waits for calls, while the task takes further records.
-func (t *Task) laterCause() cause {
-	if !t.ordered {
-		return cause{}
+func (t *Task) laterCause() (c cause) {
+	if t.ordered {
+		t.nextKey(&c.key, 0)
 	}
-	return cause{key: t.nextKey(0)}
+	return c
 }
 
 // resumeCause finds the record that was taken last before the task began.
@@ -80,12 +82,15 @@ func (t *Task) stamping(topic string, out plan.Output) plan.Output {
 	if t.cfg.Sub.WritesDirect() && !t.cfg.Sub.Hop(topic).Direct {
 		after = mostDirect
 	}
-	var value []byte
+	stamp, alone := order.Stamp{Writer: t.id.Partition}, []plan.Header{{Key: order.Header}}
 	var all []plan.Header
 	return func(key, body []byte, timestamp int64, headers []plan.Header) error {
-		stamp := order.Stamp{Writer: t.id.Partition, Key: t.nextKey(after), Ahead: t.instant.Ahead}
-		value = stamp.Append(value[:0], timestamp)
-		all = append(append(all[:0], headers...), plan.Header{Key: order.Header, Value: value})
+		t.nextKey(&stamp.Key, after)
+		stamp.Ahead = t.instant.Ahead
+		if alone[0].Value = stamp.Append(alone[0].Value[:0], timestamp); len(headers) == 0 {
+			return out(key, body, timestamp, alone)
+		}
+		all = append(append(all[:0], headers...), alone...)
 		return out(key, body, timestamp, all)
 	}
 }

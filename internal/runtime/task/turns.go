@@ -31,7 +31,7 @@ func (e env) AppendTurn(dst []byte) []byte {
 	}
 	key := e.t.causeKey()
 	for _, s := range e.t.merge.sweeps {
-		s.highest = order.Higher(s.highest, key)
+		s.highest = order.Higher(s.highest, *key)
 	}
 	return key.AppendSorted(dst)
 }

@@ -286,3 +286,17 @@ func TestARecordAfterAPauseDoesNotWaitForAMarker(t *testing.T) {
 		}
 	})
 }
+
+func TestAResultOfARecordDatedAheadGetsATimestampThatBrokersTake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, top, now := newSite(t, 1, "orders"), processor.NewTopology("app"), time.Now().UnixMilli()-epoch
+		changesOf(ordersOf(top).GroupByKey().Reduce("texts", pair)).To(results)
+		s.write("orders", at(now+365*24*60*minute, "ahead", 0))
+		s.write("orders", at(now, "a", 0))
+		s.start(top)
+		got := s.results()
+		if len(got) != 2 || got[1].text != "ahead&a" || max(got[0].at, got[1].at) > time.Now().UnixMilli() {
+			t.Errorf("the results are %v, want two that are not ahead of the clock", got)
+		}
+	})
+}
