@@ -80,7 +80,7 @@ func (s *KStream[K, V]) keyless() bool {
 // partitioned is the stream with its records in the partitions of their keys.
 func (s *KStream[K, V]) partitioned(options []Option) flow.Stream[K, V] {
 	if !s.end.Rekeyed {
-		return s.end
+		return flow.InOrder(s.end)
 	}
 	return flow.Repartition(s.end, gather(options).name)
 }

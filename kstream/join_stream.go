@@ -156,7 +156,7 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 func joinInput[K, V any](s flow.Stream[K, V], topic string, nulls bool) flow.Stream[K, V] {
 	switch {
 	case !s.Rekeyed:
-		return s
+		return flow.InOrder(s)
 	case nulls:
 		return flow.RepartitionAll(s, topic)
 	default:

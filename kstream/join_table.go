@@ -44,7 +44,7 @@ func joinTable[K, V, V2, R any](s *KStream[K, V], t *ktable.KTable[K, V2], op st
 	switch {
 	case in.Rekeyed && left: // a null key makes a result, too
 		in = flow.RepartitionAll(in, o.name)
-	case in.Rekeyed:
+	default:
 		in = s.partitioned(options)
 	}
 	flow.CheckWindowSizes(in.T, in.Keys.Name, t.Changes().Keys.Name)

@@ -15,8 +15,8 @@ import (
 )
 
 // answerAll answers subscriptions with the rows of the other table, and each of its changes to all who have
-// subscribed to the key. left says that the join is a left one, and life is lifeOfRows of the left table.
-func answerAll[K2, V2 any](asked flow.Stream[K2, subscription], other *KTable[K2, V2], store string, keys serde.Serde[K2], join *plan.Foreign, left bool, life int64) flow.Stream[[]byte, answerOf[V2]] {
+// subscribed to the key. left says that the join is a left one, ordered that it keeps earlier left rows, and life is lifeOfRows of the left table.
+func answerAll[K2, V2 any](asked flow.Stream[K2, subscription], other *KTable[K2, V2], store string, keys serde.Serde[K2], join *plan.Foreign, left bool, ordered func() bool, life int64) flow.Stream[[]byte, answerOf[V2]] {
 	def := addSubscribers(asked.T, store, plan.Rows{Format: plan.SubscriptionRows, Suffix: keys.Suffix, Foreign: join})
 	lookup, stores := other.Lookup()
 	if other.lags {
@@ -45,10 +45,11 @@ func answerAll[K2, V2 any](asked flow.Stream[K2, subscription], other *KTable[K2
 			if subscribes || !left { // a left join withdraws rows with a null key too
 				row, at, err = rows(r.Key)
 			}
-			if err != nil || !row.OK && r.Value.do == subscribe {
+			confirms := !row.OK && r.Value.do == subscribe
+			if err != nil || confirms && !ordered() {
 				return err
 			}
-			a := answerOf[V2]{home: r.Value.home, withdrawn: !subscribes, foreign: place[foreignAt:foreign]}
+			a := answerOf[V2]{home: r.Value.home, withdrawn: !subscribes, confirms: confirms, foreign: place[foreignAt:foreign]}
 			if subscribes {
 				a.row = row
 			}

@@ -69,19 +69,19 @@ func joinForeign[K, V, K2, V2, R any](t *KTable[K, V], name string, other *KTabl
 	ask, answer := top.Graph().Repartition(name+"-subscription"), top.Graph().Repartition(name+"-answer")
 	answers := answerSerde(flow.Values(top, other.values, what))
 
+	earlier := EarlierRowsOf(t, name)
 	asked := flow.Source(top, ask, true, foreign.keys, subscriptionSerde)
-	answered := answerAll(asked, other, name+"-subscriptions", foreign.keys, &plan.Foreign{Subscriptions: ask, Answers: answer, Suffix: keys.Suffix}, left, lifeOfRows(t))
+	answered := answerAll(asked, other, name+"-subscriptions", foreign.keys, &plan.Foreign{Subscriptions: ask, Answers: answer, Suffix: keys.Suffix}, left, earlier.Kept, lifeOfRows(t))
 	flow.ReturnSink(answered, answer, rawBytes, answers, func(_ []byte, a answerOf[V2], _ int32) int32 { return a.home })
 	back := flow.Source(top, answer, true, rawBytes, answers)
 	back.Node.Returns = true
 
 	_, stores := t.Lookup()
-	earlier := EarlierRowsOf(t, name)
 	results := flow.Then(back, "join-foreign", name, func(env plan.Env, _ *plan.Node, next flow.Next[K, flow.Change[R]]) flow.Next[[]byte, answerOf[V2]] {
 		r := &answering[K, V, K2]{rows: earlier.Rows(env), keys: verbatim.Guarded(keys), foreign: foreign}
 		return func(a processor.Record[[]byte, answerOf[V2]]) error {
 			key, row, _, ok, err := r.current(a.Key)
-			if err != nil || ok == a.Value.withdrawn || ok && !bytes.Equal(r.buf, a.Value.foreign) {
+			if err != nil || a.Value.confirms || ok == a.Value.withdrawn || ok && !bytes.Equal(r.buf, a.Value.foreign) {
 				return err
 			}
 			c := flow.Change[R]{}

@@ -57,12 +57,15 @@ var rawBytes = serde.Serde[[]byte]{
 // An answerOf is the row of the other table for the left row whose encoded key is the record's key. Its parts are
 // those of package packed; an answer to a withdrawal has neither:
 //
-//	foreign key | row
+//	foreign key | row | 1 if it only confirms
 type answerOf[V any] struct {
-	home      int32  // the partition that it goes to; not encoded
-	withdrawn bool   // the left row has no subscription any more
-	foreign   []byte // the encoded foreign key; valid while the record is processed
-	row       opt.V[V]
+	home      int32 // the partition that it goes to; not encoded
+	withdrawn bool  // the left row has no subscription any more
+	// confirms says that the subscription has found no row, and that no result changes. In an ordered join, later answers must
+	// not meet an earlier left row than the one that has subscribed, whatever their times.
+	confirms bool
+	foreign  []byte // the encoded foreign key; valid while the record is processed
+	row      opt.V[V]
 }
 
 var errAnswer = fmt.Errorf("answer of a join: %w", state.ErrDamaged)
@@ -72,16 +75,21 @@ func answerSerde[V any](values serde.Serde[V]) serde.Serde[answerOf[V]] {
 	return serde.Serde[answerOf[V]]{
 		Name: fmt.Sprintf("answer(%s)", values.Name),
 		Append: func(dst []byte, a answerOf[V]) ([]byte, error) {
-			return packed.AppendValue(packed.AppendBytes(dst, a.foreign, !a.withdrawn), values, a.row)
+			dst, err := packed.AppendValue(packed.AppendBytes(dst, a.foreign, !a.withdrawn), values, a.row)
+			if a.confirms {
+				dst = append(dst, 1)
+			}
+			return dst, err
 		},
 		Decode: func(src []byte) (answerOf[V], error) {
 			r := packed.Reader{Rest: src, Damaged: errAnswer}
 			foreign, ok := r.Bytes()
 			row, err := packed.Value(&r, values)
-			if err == nil && len(r.Rest) > 0 {
+			confirms := string(r.Rest) == "\x01"
+			if err == nil && len(r.Rest) > 0 && !confirms {
 				err = errAnswer
 			}
-			return answerOf[V]{withdrawn: !ok, foreign: foreign, row: row}, err
+			return answerOf[V]{withdrawn: !ok, confirms: confirms, foreign: foreign, row: row}, err
 		},
 	}
 }

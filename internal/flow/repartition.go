@@ -30,6 +30,16 @@ func RepartitionAll[K, V any](s Stream[K, V], name string) Stream[K, V] {
 	return repartition(s, name, 0, true)
 }
 
+// InOrder returns s for an operator that depends on order. If s merges an input with its own repartitioned records, it
+// passes a repartition topic, which sorts them.
+func InOrder[K, V any](s Stream[K, V]) Stream[K, V] {
+	g := s.T.Graph()
+	if loop := g.LoopTo(s.Node, s.Node); loop != "" {
+		return RepartitionAll(s, g.FreeName(loop+"-merged"))
+	}
+	return s
+}
+
 // Abreast returns s for a join with the records of other. If those come from the same input by way of a repartition topic,
 // s passes one too: it could not wait for them otherwise.
 func Abreast[K, V any](s Stream[K, V], other *plan.Node) Stream[K, V] {

@@ -15,6 +15,7 @@ type Hop struct {
 	Writer  *Sub
 	Sources []*Node // those of Writer whose records reach the topic
 	Timers  []*Node // the operators of Writer that send results into it when other tasks move their time
+	Stages  []int   // those of Sources, each once. A task writes in order only within one, so it counts as a writer for each
 	// Loops says that the reader's sub-topology feeds the writer's, or is the same: see [Sub.StageOf].
 	Loops  bool
 	Direct bool // see [Node.Direct]
@@ -103,6 +104,13 @@ func (g *Graph) findOrder(p *Plan, f flows, root func(*Node) *Node, precedence m
 		add(n.Topic)
 	}
 	o.stages = findStages(p)
+	for _, h := range p.Hops {
+		for _, source := range h.Sources {
+			h.Stages = append(h.Stages, o.stages[source.origin()])
+		}
+		slices.Sort(h.Stages)
+		h.Stages = slices.Compact(h.Stages)
+	}
 	o.findTimeRules(p, f)
 }
 

@@ -146,14 +146,14 @@ func (p *Plan) keepEarlierRows() (grown bool) {
 }
 
 // LoopTo returns the name of a repartition topic by which records reach the node later from an input of the node direct,
-// or "". An operator that joins the two would get the direct records a round trip early.
+// or "". An operator that gets both would get the direct records a round trip early. The two may be one node.
 func (g *Graph) LoopTo(direct, later *Node) string {
 	f, own := newFlows(g.Nodes), direct.inputs()
-	isOwn := func(n *Node) bool {
-		return slices.ContainsFunc(own, func(source *Node) bool { return source.origin() == n.origin() })
-	}
 	for _, source := range later.inputs() {
-		if source.Internal && !isOwn(source) && slices.ContainsFunc(f.sources(source), isOwn) {
+		isOwn := func(n *Node) bool {
+			return n != source && slices.ContainsFunc(own, func(in *Node) bool { return in.origin() == n.origin() })
+		}
+		if source.Internal && (direct == later || !slices.Contains(own, source)) && slices.ContainsFunc(f.sources(source), isOwn) {
 			return source.Topic[len(g.App)+1 : len(source.Topic)-len("-repartition")]
 		}
 	}

@@ -15,7 +15,7 @@ const Header = "mr.o"
 
 // A Stamp says who has written a record, and where it stands in the order.
 type Stamp struct {
-	Writer int32 // the partition of the task, or NoWriter
+	Writer int32 // the number of the task and its stage, or NoWriter
 	Key    Key
 	Ahead  bool // see [plan.Instant]
 }

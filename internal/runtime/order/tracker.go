@@ -14,7 +14,7 @@ const Linger = 100
 // A Hop is an ordered repartition topic, with the partitions whose records reach it.
 type Hop struct {
 	Topic   string
-	Writers int32 // tasks
+	Writers int32
 	Inputs  []assign.Partition
 	Timers  []*plan.Node // see [plan.Hop]
 }

@@ -23,6 +23,7 @@
 //	task.go       the task, how it is built and committed
 //	inputs.go     which input comes next, and when the task waits for one
 //	hop.go        an input that restores the order of time; pick_hops.go merges those, stamps.go writes them
+//	watermarks.go the event time of each step
 //	timers.go     results that fall due between records; turns.go has what stages that run ahead need
 //	pauses.go     what waits for a pause of the input
 //	ahead.go      records with a date that is far ahead

@@ -58,7 +58,7 @@ type input struct {
 	at      int64    // time by which buf[done] is merged, once it is peeked at
 	time    int64    // partition time: the highest of the records taken, -1 if none
 	stamp   int64    // see [plan.PartitionTime]
-	stream  *int64   // the stream time that its records move: that of the task, if it does
+	stream  *int64   // the stream time that its records move: see [plan.Sub.MovesStreamTime]
 	next    Position // Offset -1: nothing was read yet
 
 	wait
@@ -322,6 +322,7 @@ func (t *Task) tell(now int64) {
 	}
 	if t.cfg.MaxAhead > 0 {
 		t.latest = min(t.latest, t.now+t.cfg.MaxAhead)
+		t.trusted = min(t.trusted, t.latest)
 	}
 }
 

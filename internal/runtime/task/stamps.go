@@ -3,6 +3,8 @@
 package task
 
 import (
+	"slices"
+
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/internal/runtime/order"
@@ -14,11 +16,13 @@ type cause struct {
 	key     order.Key
 	source  *input // whose partition time is that of the key, and is known once the record is decoded; nil: key has its time
 	results int
+	stage   int
 }
 
 // noteCause is called for each record in a task that reads or writes hops. It is called again for one that has waited for portions.
 func (t *Task) noteCause(in *input, r *plan.Raw) {
-	switch c := &t.cause; {
+	c := &t.cause
+	switch {
 	case in.hop != nil:
 		e := &in.hop.run[in.done]
 		if t.current.Shift = e.Number - r.Offset; c.key != e.Key {
@@ -29,6 +33,7 @@ func (t *Task) noteCause(in *input, r *plan.Raw) {
 	case c.key.Offset != r.Offset:
 		c.key.Offset, c.results = r.Offset, 0
 	}
+	c.stage = in.stage.number
 }
 
 // causeKey returns the key of the cause.
@@ -52,7 +57,7 @@ func (t *Task) nextKey(k *order.Key, after int) {
 
 // laterCause returns the cause for a result that waits for calls, while the task takes further records.
 func (t *Task) laterCause() (c cause) {
-	if t.ordered {
+	if c.stage = t.cause.stage; t.ordered {
 		t.nextKey(&c.key, 0)
 	}
 	return c
@@ -82,11 +87,11 @@ func (t *Task) stamping(topic string, out plan.Output) plan.Output {
 	if t.cfg.Sub.WritesDirect() && !t.cfg.Sub.Hop(topic).Direct {
 		after = mostDirect
 	}
-	stamp, alone := order.Stamp{Writer: t.id.Partition}, []plan.Header{{Key: order.Header}}
+	stamp, stages, alone := order.Stamp{}, t.cfg.Sub.Hop(topic).Stages, []plan.Header{{Key: order.Header}}
 	var all []plan.Header
 	return func(key, body []byte, timestamp int64, headers []plan.Header) error {
 		t.nextKey(&stamp.Key, after)
-		stamp.Ahead = t.instant.Ahead
+		stamp.Writer, stamp.Ahead = t.id.Partition*int32(len(stages))+int32(max(slices.Index(stages, t.cause.stage), 0)), t.instant.Ahead
 		if alone[0].Value = stamp.Append(alone[0].Value[:0], timestamp); len(headers) == 0 {
 			return out(key, body, timestamp, alone)
 		}

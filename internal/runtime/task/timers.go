@@ -134,7 +134,7 @@ func (t *Task) isDrained(x *timer) bool {
 func (t *Task) runTimer(x *timer) error {
 	due := x.due()
 	if key := t.dueKey(x, due); t.cause.key != key {
-		t.cause = cause{key: key}
+		t.cause = cause{key: key, stage: x.stage.number}
 	}
 	t.current, *t.instant = plan.Current{Partition: t.id.Partition}, plan.Instant{Time: due}
 	x.ran, t.merge.moved = due-x.LagMs, true
@@ -214,7 +214,7 @@ func (x Timer) Run() error { return x.task.runTimer(x.of) }
 // Reached returns the event time that an input has with the record that Peek has found, NoTime if it is read first.
 func (t *Task) Reached(topic string) int64 {
 	in := t.byTopic[topic]
-	if key, _, ok := t.headOf(in, order.Always); ok {
+	if key, _, ok := t.headOf(in, order.Always); ok && key.Time <= t.trusted {
 		return key.Time
 	}
 	return t.keyOf(in, in.time, 0).Time

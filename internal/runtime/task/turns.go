@@ -10,11 +10,11 @@ import (
 // sweepEvery is the least time, in ms, between the starts of two passes of a sweep.
 const sweepEvery = 1000
 
-// A sweep removes the earlier rows of a table once the stage that reads them has passed their turns.
+// A sweep lets the earlier rows of a table go once the stage that reads them has passed their turns.
 type sweep struct {
 	node  *plan.Node
 	stage *stage
-	run   func(turn []byte) (ended bool, err error)
+	run   func(turn *order.Key) (ended bool, err error)
 
 	highest order.Key // of the turns since the last pass began
 	notYet  int64     // the time of day before which no pass begins
@@ -29,19 +29,26 @@ func (e env) AppendTurn(dst []byte) []byte {
 	if !e.t.ordered {
 		return dst
 	}
-	key := e.t.causeKey()
-	for _, s := range e.t.merge.sweeps {
+	return e.t.noteTurn().AppendSorted(dst)
+}
+
+// noteTurn returns the key of the record in hand, for which rows may be kept now.
+func (t *Task) noteTurn() *order.Key {
+	key := t.causeKey()
+	for _, s := range t.merge.sweeps {
 		s.highest = order.Higher(s.highest, *key)
 	}
-	return key.AppendSorted(dst)
+	return key
 }
 
 func (e env) AfterTurns(n *plan.Node, run func([]byte) (bool, error)) {
-	if t := e.t; t.ordered {
-		t.merge.sweeps = append(t.merge.sweeps, &sweep{
-			node: n, stage: t.merge.stageOf(t.cfg.Sub.StageAt(n)), run: run, highest: t.cause.key,
-		})
+	if e.t.ordered {
+		e.t.addSweep(n, func(turn *order.Key) (bool, error) { return run(turn.AppendSorted(nil)) })
 	}
+}
+
+func (t *Task) addSweep(reader *plan.Node, run func(*order.Key) (bool, error)) {
+	t.merge.sweeps = append(t.merge.sweeps, &sweep{node: reader, stage: t.merge.stageOf(t.cfg.Sub.StageAt(reader)), run: run, highest: t.cause.key})
 }
 
 func (s *sweep) hasRows() bool { return s.pending || s.highest != order.MinKey }
@@ -58,7 +65,7 @@ func (t *Task) runSweeps() error {
 		}
 		t.current, t.merge.moved = plan.Current{Partition: t.id.Partition}, true
 		err := t.run(s.node, func() error {
-			ended, err := s.run(s.goal.AppendSorted(nil))
+			ended, err := s.run(&s.goal)
 			s.pending = !ended
 			return err
 		})

@@ -205,30 +205,29 @@ func (s *Survey) settleCounts(internals []plan.Internal, groups [][]string) {
 		}
 		s.settleGroup(g)
 	}
-	left := internals
-	for len(left) > 0 {
+	for left, stuck := internals, false; len(left) > 0; {
 		var later []plan.Internal
 		for _, in := range left {
 			if s.Counts[in.Name] > 0 {
 				continue
 			}
-			n, ok := largest(in.Sources, s.Counts)
-			if !ok {
+			n, all := largest(in.Sources, s.Counts)
+			if !all && (!stuck || n == 0) {
 				later = append(later, in)
 				continue
 			}
-			s.Counts[in.Name] = n
+			s.Counts[in.Name], stuck = n, false
 			for _, peer := range together[in.Name] {
 				if s.Counts[peer] == 0 {
 					s.Counts[peer] = n
 				}
 			}
 		}
-		if len(later) == len(left) {
+		if stuck && len(later) == len(left) {
 			s.add(true, left[0].Name, "follows itself in the number of its partitions: give it another source")
 			return
 		}
-		left = later
+		left, stuck = later, len(later) == len(left) // a loop: one of its topics goes by the sources outside
 	}
 }
 
@@ -252,16 +251,14 @@ func (s *Survey) settleGroup(group []string) {
 	}
 }
 
-func largest(topics []string, counts map[string]int32) (int32, bool) {
-	var n int32
+// largest returns the highest count of the topics, and whether all have one.
+func largest(topics []string, counts map[string]int32) (n int32, all bool) {
+	all = true
 	for _, t := range topics {
 		c, ok := counts[t]
-		if !ok {
-			return 0, false
-		}
-		n = max(n, c)
+		n, all = max(n, c), all && ok
 	}
-	return n, true
+	return n, all
 }
 
 const (

@@ -49,6 +49,7 @@ type record struct {
 	key, text     string // without a text it is a tombstone
 	at, timestamp int64
 	partition     int32
+	plain         bool // the value is the text alone
 }
 
 // A step is an operator with the steps that it reads.
@@ -150,7 +151,9 @@ func (g *generator) waiting(in *step) *step {
 
 // beyondTheModel adds a step that only the driver and the engine have.
 func (g *generator) beyondTheModel(in *step) *step {
-	switch g.IntN(8) {
+	switch g.IntN(9) {
+	case 4:
+		return g.step(updatesOf, g.step(reduce, g.step(merge, g.step(filter, in), g.step(rekey, in))))
 	case 0:
 		return g.step([]operator{firstOnly, throttle, own, through}[g.IntN(4)], in)
 	case 1:

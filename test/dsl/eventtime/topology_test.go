@@ -52,7 +52,11 @@ func (in *input) topic() topic.Topic[string, value] {
 
 func (r record) bytes() processor.Record[[]byte, []byte] {
 	b := processor.Record[[]byte, []byte]{Key: []byte(r.key), Timestamp: r.timestamp}
-	if r.text != "" {
+	switch {
+	case r.text == "":
+	case r.plain:
+		b.Value = []byte(r.text)
+	default:
 		b.Value, _ = json.Marshal(value{r.text, r.at})
 	}
 	return b
