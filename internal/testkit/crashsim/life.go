@@ -127,7 +127,7 @@ func (l *life) ready() (names []string) {
 	return names
 }
 
-// unfinished reports whether the task has portions to run, or a record that has waited for them.
+// unfinished reports whether the task has portions to run, or a record that has waited for them or for timers.
 func (l *life) unfinished() bool {
 	return l.task.Unfinished() || slices.ContainsFunc(l.sub.Topics(nil), func(name string) bool { return l.task.Input(name).Pending() > 0 })
 }
@@ -141,12 +141,19 @@ func (l *life) goOn() {
 	l.task.BeginPortion()
 	_, err := l.task.Run(l.run.wall, 1)
 	l.run.must(err)
+	for _, name := range l.sub.Topics(nil) {
+		l.task.Behind(name, false) // a record may wait to hear that none follows it
+	}
 }
 
 func (l *life) process(topic string) {
 	l.burst = 0
 	l.task.BeginPortion()
-	l.run.must(l.task.Process(topic, []plan.Raw{l.run.topics[partition{topic, l.index}][l.next[topic]].Raw}))
+	take := l.task.Process
+	if len(l.task.Timers()) > 0 { // only Run has them send their results before the record
+		take = l.task.Offer
+	}
+	l.run.must(take(topic, []plan.Raw{l.run.topics[partition{topic, l.index}][l.next[topic]].Raw}))
 	_, err := l.task.Collect(l.run.wall)
 	l.run.must(err)
 	l.next[topic]++
