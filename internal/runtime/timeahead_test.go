@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/internal/runtime/link"
 )
 
-// One record is dated a day ahead. It moves stream time, which the log tells, unless there is a
-// bound: then it meets the policy alone.
+// Two records are dated a day ahead. They move stream time, which the log tells, unless there is a
+// bound: then they meet the policy alone.
 func TestARecordFarAheadOfTheClockMeetsThePolicyWhereThereIsABound(t *testing.T) {
 	for _, bound := range []time.Duration{0, time.Hour} {
 		t.Run(bound.String(), func(t *testing.T) {
@@ -28,7 +28,7 @@ func TestARecordFarAheadOfTheClockMeetsThePolicyWhereThereIsABound(t *testing.T)
 					cfg.MaxAhead = bound
 					cfg.Policies[plan.Decoding].Action = plan.Skip
 				})
-				time.Sleep(time.Second)
+				time.Sleep(3 * time.Second) // the log tells of one record a second
 				written, latest, warnings, refusals := 4, now+day, 1, 0
 				if bound > 0 {
 					written, latest, warnings, refusals = 2, now+1000, 0, 2
