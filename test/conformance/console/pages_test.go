@@ -123,7 +123,9 @@ func TestATaskThatSendsPortionsIsMarked(t *testing.T) {
 	for n := range records {
 		records[n] = &kgo.Record{Topic: "orders", Key: fmt.Append(nil, "key ", n), Value: []byte("v")}
 	}
-	records[len(records)-1].Timestamp = time.Now().Add(40 * time.Minute)
+	for _, r := range records[len(records)-2:] { // one alone would move no time
+		r.Key, r.Timestamp = []byte("last"), time.Now().Add(40*time.Minute)
+	}
 	if err := s.client.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
