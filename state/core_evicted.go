@@ -24,7 +24,6 @@ type evictions struct {
 	unneededUpTo  int64        // by the clock at the last Seal; never if the open layer has changed such a row
 	askedFrom     int64        // earliest time of the lookups since the last eviction; notAsked: there was none
 	askedLast     int64        // earliest time of the last lookup that the shelf could not answer
-	skips         bool         // first rows skip the shelf until the next review, and times has room for them
 
 	unsurveyed int64 // rows up to this time were there when the shelf began, and no pass was tried (core_survey.go)
 	futile     int64 // scans of them that found nothing
@@ -40,7 +39,7 @@ func (v *evictions) sinceOf(hash uint64) int64 {
 
 // dropTimes frees the table of times.
 func (v *evictions) dropTimes() {
-	v.completeAfter, v.times, v.skips = max(v.completeAfter, v.times.Newest()), latest.Table{}, false
+	v.completeAfter, v.times = max(v.completeAfter, v.times.Newest()), latest.Table{}
 }
 
 // expire notes that the rows up to floor have expired, or are not needed any more.
@@ -70,9 +69,6 @@ func (h *shelf[V]) evict(g *generation[held[V]]) {
 				wanted++
 			}
 		}
-	}
-	if h.skips {
-		wanted += h.lone.left
 	}
 	if newest <= stale || !h.times.Reserve(wanted, stale, h.timesLimit) {
 		h.completeAfter = max(h.completeAfter, newest)
@@ -126,9 +122,6 @@ func (s *core[V]) recall(hash uint64, key []byte, since int64, newer []heldRow[V
 	if ok, err := s.readRow(key, r); !ok {
 		return nil, err // the note may be another key's
 	}
-	if s.countRecall(r.rest); h.skips && len(newer) == 0 && h.times.FirstUse(hash) {
-		return h.recalled[:], nil
-	}
 	rows := slices.Concat(h.recalled[:], newer)
 	if limit := s.cacheBytes(); fitsShelf(rows, limit) {
 		h.times.Remove(hash) // so that the key's next eviction has a note too
@@ -142,7 +135,7 @@ func (s *core[V]) recall(hash uint64, key []byte, since int64, newer []heldRow[V
 func (s *core[V]) evictedRow(key []byte) (row []byte, hash uint64, ok bool) {
 	h := s.shelf
 	time, note := h.times.Of(s.hash(key))
-	if note == 0 || time < h.askedLast || time > s.writtenUpTo || h.numbered && s.layerOf(note-1) != nil {
+	if note == 0 || time < h.askedLast || time > s.writtenUpTo {
 		return nil, 0, false
 	}
 	s.encodeRow(key, time, h.shortRest(time, int64(note-1)))
@@ -165,11 +158,11 @@ func (s *core[V]) readRow(key []byte, r *heldRow[V]) (ok bool, err error) {
 	if s.readJournal(r) {
 		return true, nil
 	}
-	if e := s.openRow(r.rest); e != nil {
+	if e := s.openRow(); e != nil {
 		r.value, r.timestamp, r.vlen = e.cell.lend(), e.cell.Timestamp, e.vlen
 		return e.cell.OK, nil
 	}
-	body, ok, found := s.sealedRow(key, r.rest)
+	body, ok, found := inLayers(s.layersWith(key), s.hash(s.keyBuf), s.keyBuf)
 	if body = append(s.valBuf[:0], body...); !found {
 		body, ok, err = s.readBase(body, s.hash(s.keyBuf), s.keyBuf)
 	}
@@ -180,4 +173,16 @@ func (s *core[V]) readRow(key []byte, r *heldRow[V]) (ok bool, err error) {
 	r.value, r.timestamp, err = decodeBody(s.values, body)
 	r.vlen = s.valueBytes(r.value)
 	return err == nil, s.failed(err)
+}
+
+// openRow returns the dirty entry of the row in keyBuf, which the shelf lacks, or nil.
+func (s *core[V]) openRow() *entry[V] {
+	if len(s.dirty) == 0 || !s.shelf.hidden {
+		return nil
+	}
+	s.indexLoose()
+	if e := s.young.find(s.hash(s.keyBuf), s.keyBuf); e != nil && e.cell.state&cellDirty != 0 {
+		return e
+	}
+	return nil
 }

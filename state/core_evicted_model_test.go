@@ -37,7 +37,6 @@ type shelved struct {
 	buffer   *WindowStore[string, int64]
 	sessions *SessionStore[string, int64]
 
-	wraps           bool // the numbers of rows wrap around
 	rows, committed map[string][]Row[int64]
 }
 
@@ -114,11 +113,6 @@ func (s *shelved) check(key string, from int64) {
 	}
 	want := slices.DeleteFunc(slices.Clone(s.rows[key]), func(r Row[int64]) bool { return timeOfRow(r) < from || timeOfRow(r) <= s.c.clock.floor })
 	got, err := list(nil, key, from, math.MaxInt64)
-	if s.wraps { // then rows of one time are not in order of their Put
-		for _, rows := range [][]Row[int64]{got, want} {
-			slices.SortFunc(rows, func(a, b Row[int64]) int { return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(a.Value, b.Value)) })
-		}
-	}
 	if err != nil || !slices.Equal(got, want) {
 		s.t.Fatalf("key %s from %d has %v, %v; want %v", key, from, got, err, want)
 	}
@@ -170,7 +164,7 @@ func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
 	for i := range 60 {
 		keys = append(keys, "key\x00"+strconv.Itoa(i))
 	}
-	for _, seed := range testkit.Seeds(t, 72) {
+	for _, seed := range testkit.Seeds(t, 48) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			s, base := newShelved(t, seed)
 			o, window := Options{CacheBytes: 3000 + s.rnd.Int64N(9000), ApplyBytes: 1 << s.rnd.IntN(17)}, 4+s.rnd.Int64N(20)
@@ -184,9 +178,6 @@ func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
 			}
 			s.c.seed = hashes
 			for i := range int64(10_000) {
-				if seed >= 48 { // each late record comes as a surprise
-					s.c.shelf.demand.behind = [2]uint64{}
-				}
 				s.step(keys[s.rnd.IntN(len(keys))], 59_900+i/40, window) // across the end of a segment
 			}
 			if m := s.Misses(); m.Filtered == 0 || m.Single == 0 {
@@ -217,49 +208,8 @@ func TestLookupsAreRightWhileUnneededRowsLeaveTheShelf(t *testing.T) {
 	}
 }
 
-func TestLookupsAreRightWhileFirstRowsSkipTheShelf(t *testing.T) {
-	testkit.Sequential(t)
-	hashes := keyhash.NewSeed()
-	keys := twins(hashes, 100)
-	for i := range 300 {
-		keys = slices.Insert(keys, i*4/3&^1, "key\x00"+strconv.Itoa(i))
-	}
-	for _, seed := range testkit.Seeds(t, 32) {
-		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-			s, base := newShelved(t, seed)
-			o, window := Options{CacheBytes: 4000 + s.rnd.Int64N(30_000), ApplyBytes: 1 << s.rnd.IntN(17)}, 4+s.rnd.Int64N(20)
-			w := WindowOptions{Retention: s.rnd.Int64N(4) * window, Duplicates: true, ByTime: seed%8 == 0}
-			s.buffer = OpenWindow("s", serde.String, serde.Int64, w, base, o)
-			s.timedCore, s.buffer.c.seed = &s.buffer.timedCore, hashes
-			if s.wraps = seed%4 == 1; s.wraps {
-				s.put("first", 59_900)
-				s.commit()
-				s.c.clock.now.seq = math.MaxUint32 - 1000
-				s.commit()
-			}
-			skipping := 0
-			for i := range 10_000 { // a few keys at a time, each for about four steps
-				if h := s.c.shelf; s.rnd.IntN(500) > 0 {
-					h.lone.firsts = h.lone.period
-				}
-				s.step(keys[(i/4+s.rnd.IntN(30))%len(keys)], 59_900+int64(i)/40, window)
-				h := s.c.shelf
-				if h.skippedFrom != noneSkipped {
-					skipping++
-				}
-				if times := h.times; h.skips && (!times.Reserve(h.lone.left, h.completeAfter, math.MaxInt64) || times.Bytes() != h.times.Bytes()) {
-					t.Fatalf("the table of times has no room for %d rows", h.lone.left)
-				}
-			}
-			if skipping < 1000 {
-				t.Errorf("rows have skipped the shelf in only %d steps", skipping)
-			}
-		})
-	}
-}
-
 // At some number of rows the key outgrows its share of the shelf. Its first row is then no longer the only one elsewhere.
-func TestAKeyThatSkippedTheShelfAndOutgrowsItKeepsAllItsRows(t *testing.T) {
+func TestAKeyThatOutgrowsTheShelfKeepsAllItsRows(t *testing.T) {
 	for n := range int64(120) {
 		s, base := newShelved(t, 0)
 		s.buffer = OpenWindow("s", serde.String, serde.Int64, WindowOptions{Duplicates: true}, base, Options{CacheBytes: 16_000})

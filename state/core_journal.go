@@ -83,12 +83,12 @@ func (s *core[V]) appendRow(layout keyenc.Window, key []byte, time int64, v V, t
 	return true
 }
 
-// shelveNew puts a row of the journal on the shelf, unless it skips that. It reports whether the row certainly did not exist.
+// shelveNew puts a row of the journal on the shelf. It reports whether the row certainly did not exist.
 func (s *core[V]) shelveNew(key []byte, r *heldRow[V]) (fresh bool) {
 	h := s.shelf
 	hash, p := s.spotOf(key, r.time, r.rest)
-	if skipped := h.skip(p, hash, r.time, r.rest); p.known && !skipped {
-		h.set(p, hash, key, r, s.spareUpTo(r.time), s.shelfLimit)
+	if p.known {
+		h.set(p, hash, key, r, s.clock.floor, s.shelfLimit)
 	} else {
 		s.journal.unshelved += int64(r.vlen)
 	}
@@ -119,7 +119,7 @@ func (s *core[V]) sealJournal(ticked bool) (*Layer, error) {
 	l := s.newLayer(j.len(), nil, ticked)
 	j.rows.appendAllTo(&l.records)
 	l.fresh = append(l.fresh, j.fresh...)
-	l.sorted, l.numbers.inStep = new(sortedLayer), true
+	l.sorted = new(sortedLayer)
 	return l, nil
 }
 

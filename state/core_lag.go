@@ -89,7 +89,7 @@ func (s *stack) makeRoom(limit int64) error {
 		return err
 	}
 	n, kept := s.committed, int64(0)
-	for s.keepNewer && !s.written.wanted && n > 1 && s.committed-n < s.maxCommitted/2 && kept+s.layers[n-1].bytes() <= limit/2 {
+	for s.keepNewer && n > 1 && s.committed-n < s.maxCommitted/2 && kept+s.layers[n-1].bytes() <= limit/2 {
 		n--
 		kept += s.layers[n].bytes()
 	}
@@ -162,13 +162,11 @@ func (s *stack) write(m *merged) error {
 	w := m.writes()
 	s.cold, s.baseReads = 4*s.baseReads > w.Len(), 0
 	if w.Len() > 0 {
-		s.packBefore(w, m.write(m.picks[0]).Key)
 		s.filterBefore(int64(w.Len()))
 		s.top.raise(m.write(m.picks[w.Len()-1]).Key)
 		s.writtenUpTo = s.layers[n-1].marks.reach
 	}
 	s.noteWritten(m)
-	s.dropIdleEarly()
 	var err error
 	if w.Bytes() >= loadBytes {
 		err, w = s.base.Load(w, h), nil
@@ -180,7 +178,6 @@ func (s *stack) write(m *merged) error {
 		return fmt.Errorf("apply to store %s: %w", s.name, err)
 	}
 	s.headerPending = n < s.committed
-	s.written.add(s.layers[:n])
 	s.replace(0, n, nil, nil)
 	return nil
 }

@@ -76,3 +76,13 @@ func (s *core[V]) longRows(hash uint64, key []byte, lo, hi, since int64, newer [
 	}
 	return append(rows, newer[:sort.Search(len(newer), func(i int) bool { return newer[i].time > hi })]...), hi, nil
 }
+
+// shed drops the rows up to floor with their room, and returns the bytes that it has freed.
+func (g *held[V]) shed(floor int64) int64 {
+	was := g.bytes
+	if g.drop(floor, 0) > 0 && 2*cap(g.rows) > 3*len(g.rows) {
+		g.rows = append([]heldRow[V](nil), g.rows...)
+		g.bytes = rowBytes(g.rows)
+	}
+	return was - g.bytes
+}

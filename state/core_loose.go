@@ -19,7 +19,7 @@ func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp i
 	s.spillJournal()
 	h := s.shelf
 	hash, p := s.spotOf(key, time, rest)
-	if h.needsIndex || !ok && h.skippedFrom != noneSkipped {
+	if h.needsIndex {
 		s.indexLoose()
 	}
 	fresh := h.isFresh(p, time)
@@ -35,7 +35,7 @@ func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp i
 	}
 	if ok {
 		w := s.valueBytes(v)
-		if skipped := h.numbered && h.skip(p, hash, time, rest); p.known && !skipped {
+		if p.known {
 			var r heldRow[V] // see assign
 			r.time, r.rest, r.timestamp, r.value, r.vlen, r.cell = time, rest, timestamp, v, w, c.index+1
 			h.set(p, hash, key, &r, s.clock.floor, s.shelfLimit)
@@ -57,9 +57,6 @@ func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp i
 // spotOf makes room on the shelf for a row that is about to change, and returns the hash of its key and its spot.
 func (s *core[V]) spotOf(key []byte, time, rest int64) (hash uint64, p spot[V]) {
 	h := s.shelf
-	if h.numbered && h.lone.left <= 0 {
-		s.review()
-	}
 	h.trim(s.shelfLimit)
 	hash = s.hash(key)
 	s.warmth.lookedUp(hash)

@@ -9,9 +9,6 @@ func (s *core[V]) cacheBytes() int64 {
 	if s.shelf != nil {
 		beside += min(s.shelf.times.Bytes(), limit/2) // without a shelf, even a partner of a moment ago is read
 	}
-	if s.written.wanted {
-		beside += (limit - beside) / 2
-	}
 	if s.packed.rows != nil {
 		beside = min(beside+s.packed.rows.Bytes(), limit/16*15)
 	}
@@ -25,7 +22,6 @@ func (s *core[V]) add(hash uint64, vlen uint32) *entry[V] {
 	}
 	if limit := s.cacheBytes(); s.young.bytes-s.dirtyBytes+s.old.bytes > limit {
 		s.packing.period.evicted = true
-		s.packing.outgrown = s.packing.outgrown || s.lookups == 0
 		s.evict(limit)
 	}
 	return s.young.add(hash, s.keyBuf, vlen)
@@ -81,10 +77,6 @@ func (s *core[V]) memory() (dirty, cached int64) {
 	} else if s.fold != nil {
 		dirty += s.fold.size()
 	}
-	if len(s.written.layers) > 0 {
-		s.written.trim(max(s.shelf.completeAfter, s.clock.floor), s.share.room(s.opt.CacheBytes, dirty)-cached)
-		cached += s.written.bytes
-	}
 	s.share.tell(dirty, open, cached, s.laggingBytes, s.packedBytes())
 	if s.shelf != nil {
 		s.limitShelf()
@@ -95,7 +87,7 @@ func (s *core[V]) memory() (dirty, cached int64) {
 // shrink implements [Store.Shrink].
 func (s *core[V]) shrink(target int64) {
 	if _, cached := s.memory(); cached > target {
-		s.old, s.written = newGeneration[V](), written{}
+		s.old = newGeneration[V]()
 	}
 	if _, cached := s.memory(); cached > target {
 		s.rotate()

@@ -21,7 +21,6 @@ type packed struct {
 	scanning  bool
 	unscanned []byte // the key at which the scan goes on
 	partial   bool   // a row did not fit
-	early     bool   // the rows were packed as the base got them, before any lookup needed them
 
 	scanned, scannedBytes int64 // rows so far, and their keys and values
 

@@ -14,8 +14,6 @@ type packing struct {
 	entryBytes int64 // of a decoded row in the cache; 0: the store does not pack
 	outside    bool  // its value takes memory beside that
 	decodes    bool  // that is more than a copy
-	expected   bool  // see [KeyValueStore.ExpectLookups]
-	outgrown   bool  // the cache was full before the first lookup
 
 	period packPeriod
 	rest   int64 // periods until the next try

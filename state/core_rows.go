@@ -112,9 +112,7 @@ func (s *core[V]) heldRows(key []byte, lo, hi int64, upTo func(hi int64) (span, 
 	lo = max(lo, never+1) // no row has that time, and fill needs the one before
 	newer, since := s.shelf.rowsFrom(hash, key, lo)
 	if lo > since {
-		if len(newer) > 0 {
-			s.shelf.lone.met++
-		} else if lo <= s.shelf.times.Newest() {
+		if len(newer) == 0 && lo <= s.shelf.times.Newest() {
 			s.misses.Filtered++
 		}
 		return newer, math.MaxInt64, nil
@@ -162,7 +160,7 @@ func (s *core[V]) readRows(key []byte, lo, hi int64, upTo func(hi int64) (span, 
 	if err != nil {
 		return nil, 0, s.failed(err)
 	}
-	sp.unchanged = s.shelf != nil && !s.shelf.hidden && hi < s.shelf.skippedFrom
+	sp.unchanged = s.shelf != nil && !s.shelf.hidden
 	sp.unwritten = lo > s.writtenUpTo
 	rows, page, sc := s.clock.rows, s.pageBytes(), s.openScanOf(s.layersWith(key), sp, Forward)
 	for size := int64(0); sc.next(); size += int64(list[len(list)-1].vlen) {

@@ -33,17 +33,12 @@ func (s *core[V]) seal() (*Layer, error) {
 	}
 	if s.shelf == nil { // else the shelf answers most lookups
 		l.allowIndex(s.seed)
-	} else {
-		l.numbers.from, l.numbers.count = s.clock.sealed.seq, s.clock.now.seq-s.clock.sealed.seq
 	}
 	s.addSealed(l)
 	s.noteTypical(l.recs[l.firstRow():])
-	switch {
-	case s.shelf != nil:
+	if s.shelf != nil {
 		s.young.reset() // the shelf has the rows
-	case s.filling():
-		s.dropSealedEntries()
-	default:
+	} else {
 		s.cachedLayers++
 		for _, index := range gone {
 			if e := s.young.at(index); s.clock != nil {

@@ -14,16 +14,13 @@ import (
 //
 // The shelf knows which rows it lacks: of each key it has all rows after some time. A lookup from a later
 // time on reads neither layers nor base. If records arrive roughly in order of time, that answers nearly
-// all lookups. Keys that have not been used for long are evicted with their generation (core_thin.go, core_evicted.go).
+// all lookups. Keys that have not been used for long are evicted with their generation (core_evicted.go).
 type shelf[V any] struct {
 	young, old           *generation[held[V]]
-	youngBytes, oldBytes int64 // memory of the rows in the young and in the old generation
-	sessions             bool  // the rest of a row is a time
-	numbered             bool  // the rest of a row is its number, which no other row of the store has
-	lone                 lone
-	oldUpTo              int64         // highest time of a row when review last rotated the generations
+	youngBytes, oldBytes int64         // memory of the rows in the young and in the old generation
+	sessions             bool          // the rest of a row is a time
+	numbered             bool          // the rest of a row is its number, which no other row of the store has
 	recalled             [1]heldRow[V] // what recall has read last
-	demand               demand
 	long                 longKeys
 	scanRest             int64 // scans that are still to read nothing for the shelf, of any key: too many have over mostHeld rows to note each
 	evictions
@@ -39,7 +36,6 @@ type shelf[V any] struct {
 	free         []uint32 // loose entries whose rows were removed
 	needsIndex   bool     // rows that led to loose entries may have been dropped: these must get into the hash table
 	hidden       bool     // the layer may have changes of rows that the shelf lacks
-	skippedFrom  int64    // earliest time of the layer's rows that have skipped the shelf (core_lone.go)
 	rotated      bool     // the old generation may have changes of the layer
 	reuseEntries bool     // an entry whose row was put and removed within the layer serves the next row
 }
@@ -70,7 +66,7 @@ func (r *heldRow[V]) assign(from *heldRow[V]) {
 const never = math.MinInt64
 
 func newShelf[V any]() *shelf[V] {
-	h := &shelf[V]{discardedUpTo: never, oldUpTo: never, skippedFrom: noneSkipped, hashedUpTo: never}
+	h := &shelf[V]{discardedUpTo: never, hashedUpTo: never}
 	h.forget(never)
 	return h
 }
@@ -79,7 +75,6 @@ func newShelf[V any]() *shelf[V] {
 func (h *shelf[V]) forget(completeAfter int64) {
 	h.young, h.old = newGeneration[held[V]](), newGeneration[held[V]]()
 	h.youngBytes, h.oldBytes, h.needsIndex, h.hidden = 0, 0, true, true
-	h.demand = demand{front: never, released: never}
 	h.evictions = evictions{
 		completeAfter: completeAfter, unsurveyed: completeAfter, timesLimit: h.timesLimit, unneededUpTo: never, askedFrom: notAsked,
 	}
@@ -88,7 +83,7 @@ func (h *shelf[V]) forget(completeAfter int64) {
 // startLayer resets what belongs to the open layer.
 func (h *shelf[V]) startLayer() {
 	h.indexed, h.free, h.needsIndex, h.hidden, h.rotated = 0, h.free[:0], false, false, false
-	h.skippedFrom, h.hashedUpTo = noneSkipped, never
+	h.hashedUpTo = never
 }
 
 // memory returns the memory of the whole shelf.
@@ -98,16 +93,12 @@ func (h *shelf[V]) memory() int64 {
 
 func (h *shelf[V]) oldMemory() int64 { return h.oldBytes + h.old.bytes }
 
-// trim rotates the generations if both together take more than limit, and the young one more than half of it.
+// trim rotates the generations if the young one takes more than half of limit. The new one gets the table of the dropped
+// one, if that fits.
 func (h *shelf[V]) trim(limit int64) {
-	if young := h.youngBytes + h.young.bytes; young > limit/2 && young+h.oldMemory() > limit {
-		h.recycle(limit)
-		h.thin(limit)
+	if h.youngBytes+h.young.bytes <= limit/2 {
+		return
 	}
-}
-
-// recycle is rotate for a shelf that goes on growing: the young generation gets the table of the dropped one, if that fits.
-func (h *shelf[V]) recycle(limit int64) {
 	dropped := h.old
 	if h.rotate(); max(dropped.bytes, dropped.spare) <= limit/2 {
 		dropped.reset()
@@ -119,14 +110,12 @@ func (h *shelf[V]) recycle(limit int64) {
 func (h *shelf[V]) trimIdle(limit int64) {
 	if h.memory()-h.times.Bytes() > limit {
 		h.rotate()
-		h.thin(limit)
 	}
 }
 
 // rotate drops the old generation, and the young one becomes old.
 func (h *shelf[V]) rotate() {
 	h.evict(h.old)
-	h.demand.turn()
 	h.hidden, h.rotated = h.hidden || h.rotated, true
 	h.old, h.young = h.young, newGeneration[held[V]]()
 	h.oldBytes, h.youngBytes, h.needsIndex = h.youngBytes, 0, true
@@ -276,7 +265,6 @@ func (h *shelf[V]) unset(p spot[V]) {
 // rowsFrom returns the rows of a key from time lo on, valid until the next call. Those up to since are missing.
 func (h *shelf[V]) rowsFrom(hash uint64, key []byte, lo int64) (rows []heldRow[V], since int64) {
 	h.askedFrom = min(h.askedFrom, lo)
-	h.demand.note(lo)
 	g := h.find(hash, key)
 	if g == nil {
 		return nil, h.sinceOf(hash)

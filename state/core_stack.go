@@ -34,7 +34,6 @@ type stack struct {
 	cold          bool     // before that write there were many for its rows: the state is larger than the cache
 	lookups       int64    // of single keys, wherever they are found
 	scans         int      // ranges that the worker has scanned since the last commit
-	written       written
 	packed        packed
 	packing       packing
 	packedView    packedView
@@ -159,7 +158,7 @@ func inLayers(layers []*Layer, hash uint64, key []byte) (body []byte, ok, found 
 
 // forgetKeys drops what is known of the keys in the base. It is called when a restore writes there.
 func (s *stack) forgetKeys() {
-	s.top.known, s.written, s.writtenUpTo = false, written{}, Latest
+	s.top.known, s.writtenUpTo = false, Latest
 	s.filter.drop()
 	s.packed.drop()
 	s.dropView()

@@ -17,7 +17,6 @@ func (s *core[V]) sweep() {
 	if s.shelf != nil {
 		unneeded := s.clock.unneeded()
 		s.shelf.expire(unneeded)
-		s.shelf.demand.released = s.clock.released
 		s.shelf.sweep(unneeded)
 		return
 	}

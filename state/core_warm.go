@@ -175,16 +175,14 @@ func (s *core[V]) warmPlaces(hashes []uint64, found []uint32) (cached int) {
 
 // warmShelf reads the places of keys on the shelf, and their newest rows.
 func (s *core[V]) warmShelf(keys [][]byte) {
-	if !s.shelf.skips && (s.shelf.young.n < warmEntries || len(keys) == 0 || s.warmth.rests()) {
+	if s.shelf.young.n < warmEntries || len(keys) == 0 || s.warmth.rests() {
 		return
 	}
 	var found, old [warmKeys]uint32
 	hashes := s.hashesOf(keys, rowsOf{})
 	young := s.shelf.young
 	missing := young.warm(&s.warmth, hashes, found[:])
-	if evicted := s.shelf.old.warm(&s.warmth, missing, old[:]); s.shelf.skips {
-		s.warmSkipped(evicted)
-	} else if s.shelf.times.Prefetch(evicted); len(missing) == len(hashes) {
+	if s.shelf.times.Prefetch(s.shelf.old.warm(&s.warmth, missing, old[:])); len(missing) == len(hashes) {
 		s.warmth.pause(hashes)
 		return
 	}
@@ -229,29 +227,6 @@ func (s *core[V]) warmEnded(rows []waitingRow) {
 		keys[i] = r.key
 	}
 	s.warmDue(keys[:])
-}
-
-// warmSkipped reads the times of hashes, and the rows that these lead to in sealed layers.
-func (s *core[V]) warmSkipped(hashes []uint64) {
-	type row struct {
-		l  *Layer
-		at int
-	}
-	rows := make([]row, 0, warmKeys)
-	s.shelf.times.PrefetchAll(hashes)
-	for _, hash := range hashes {
-		if _, note := s.shelf.times.Of(hash); note > 0 {
-			if l := s.layerOf(note - 1); l != nil && l.hasTable() {
-				rows = append(rows, row{l, l.placeOf(note - 1)})
-			}
-		}
-	}
-	for _, r := range rows {
-		prefetch.Value(&r.l.recs[r.at])
-	}
-	for _, r := range rows {
-		r.l.warmRecord(r.at)
-	}
 }
 
 // warmNewest asks for the entry of a key's newest session, which the next record replaces.

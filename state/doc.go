@@ -32,10 +32,8 @@
 // takes a shelf once it is fetched often (window_listing.go).
 // Rows that come and go between two commits are reached only through the shelf,
 // and never get into the hash table (core_loose.go). Keys whose rows have all expired are swept off it.
-// A full shelf drops the rows that lookups have passed before it evicts keys; that of a join buffer does not wait until then (core_thin.go).
 // Of a key that is evicted, it keeps the time of the newest row (core_evicted.go). After a restart, one
-// pass over the rows finds these times again (core_survey.go). Where the keys of a join have one row each, these rows
-// skip the shelf, and are read from the layers by their numbers (core_lone.go). Of a key with very many rows, the shelf has
+// pass over the rows finds these times again (core_survey.go). Of a key with very many rows, the shelf has
 // only the newest, and lookups read the others by pages (core_long.go).
 //
 // A join buffer only adds rows, so it encodes each at once, into a journal that becomes its layer (core_journal.go). Such a
@@ -46,7 +44,7 @@
 //
 // A key-value store that has outgrown its cache by little keeps the rows of its base encoded in memory, where more of
 // them fit (core_packed.go), as long as that pays (core_packing.go). Readers of the committed view can have such rows
-// too (keyvalue_packed.go). The new table of a join is packed while it is filled (core_filling.go).
+// too (keyvalue_packed.go).
 //
 // Committed layers wait in memory and are merged there, so the base gets a key once per many
 // commits, mostly in a finished table. A new key is not looked for in layers whose keys are all
@@ -56,8 +54,8 @@
 //
 // The records that a standby restores wait for the base in the same way (core_follow.go).
 //
-// A scan searches each layer. Where scans are frequent, layers are merged early (core_lag.go), and a sample of
-// their keys shortens the searches (layer_heads.go). A program's own key-value store whose scans pass many removed keys, as those of
+// A scan searches each layer. Where scans are frequent, layers are merged early (core_lag.go).
+// A program's own key-value store whose scans pass many removed keys, as those of
 // a buffer or a queue do, keeps all its rows in a tree for them (core_live.go).
 //
 // The engine tells a store the keys of the next records ([Warmer]). It reads their places in memory together

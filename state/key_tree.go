@@ -4,8 +4,11 @@ package state
 
 import (
 	"bytes"
+	"math"
 
 	"github.com/tidwall/btree"
+
+	"github.com/millrace/millrace/internal/keysort"
 )
 
 // A keyTree holds dirty or live keys in order. It hides the library's generic type, which every package that uses a store would
@@ -63,4 +66,18 @@ func (t *keyTree) walk(first dirtyKey, order Order, take func(dirtyKey) bool) {
 	default:
 		tree.Descend(first, take)
 	}
+}
+
+// A stem is a prefix that most keys of a set have. The 8 bytes behind it decide most comparisons.
+type stem []byte
+
+// head returns a number that is not lower for a greater key.
+func (p stem) head(key []byte) uint64 {
+	switch d := bytes.Compare(key[:min(len(key), len(p))], p); {
+	case d < 0:
+		return 0
+	case d > 0:
+		return math.MaxUint64
+	}
+	return keysort.HeadAt(key, len(p))
 }

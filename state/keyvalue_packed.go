@@ -22,6 +22,7 @@ type packedView struct {
 // markedRows are packed rows with the keys that have changed since their scan began.
 type markedRows struct {
 	packed
+	early    bool            // the rows were packed as the base got them, before any lookup needed them
 	expected int64           // rows, by the base's estimate
 	marks    []atomic.Uint32 // a bit for each class of hashes
 	marked   int64           // bits that are set
@@ -42,7 +43,7 @@ func (s *KeyValueStore[K, V]) PackEarly() bool {
 	if c.packing.entryBytes == 0 || !c.emptyBase() {
 		return false
 	}
-	c.packedView.rows, c.packedView.filling = &markedRows{packed: packed{rows: pack.New(c.seed), early: true}}, true
+	c.packedView.rows, c.packedView.filling = &markedRows{packed: packed{rows: pack.New(c.seed)}, early: true}, true
 	return true
 }
 

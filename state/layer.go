@@ -20,9 +20,7 @@ type Layer struct {
 	records              // in key order, unless sorted is set
 	sorted  *sortedLayer // nil: recs are in key order
 	index   layerIndex
-	heads   layerHeads
-	keys    layerKeys    // only the store's worker uses it
-	numbers layerNumbers // the same
+	keys    layerKeys // only the store's worker uses it
 
 	gone     int       // number of tombstones in recs
 	layout   layout    // of the keys; nil: they are the same in the changelog
@@ -170,14 +168,8 @@ func (l *Layer) seek(key []byte) int {
 	if key == nil {
 		return 0
 	}
-	lo, hi := l.narrow(key)
-	return l.seekBetween(key, lo, hi)
-}
-
-// seekBetween is seek for a position from lo to hi.
-func (l *Layer) seekBetween(key []byte, lo, hi int) int {
 	invariant.Check(l.sorted == nil, "a search in a layer that is not in key order")
-	return lo + sort.Search(hi-lo, func(i int) bool { return bytes.Compare(l.key(lo+i), key) >= 0 })
+	return sort.Search(len(l.recs), func(i int) bool { return bytes.Compare(l.key(i), key) >= 0 })
 }
 
 // within returns the positions [lo, hi) of the keys of [lower, upper); nil leaves an end open.
@@ -200,7 +192,7 @@ func (l *Layer) within(lower, upper []byte) (lo, hi int) {
 
 // bytes returns the layer's memory.
 func (l *Layer) bytes() int64 {
-	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(layerRec{})) + int64(l.index.size)*4 + l.headsBytes() + l.keysBytes() + l.numbersBytes() + l.sortedBytes() + int64(cap(l.fresh))
+	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(layerRec{})) + int64(l.index.size)*4 + l.keysBytes() + l.sortedBytes() + int64(cap(l.fresh))
 }
 
 // hides reports whether the row under key has expired as of the layer.

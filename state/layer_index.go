@@ -54,13 +54,10 @@ func (l *Layer) find(hash uint64, key []byte) int {
 
 // search is find without the table. One caller makes it when it is time, and others search meanwhile.
 func (l *Layer) search(key []byte) int {
-	lo, hi := 0, len(l.recs)
-	if l.index.size == 0 { // else the table comes before heads would pay
-		lo, hi = l.narrow(key)
-	} else if l.index.searches.Add(1) == int64(len(l.recs)/keysPerSearch+1) {
+	if l.index.size > 0 && l.index.searches.Add(1) == int64(len(l.recs)/keysPerSearch+1) {
 		l.makeIndex()
 	}
-	if i := l.seekBetween(key, lo, hi); i < len(l.recs) && bytes.Equal(l.key(i), key) {
+	if i := l.seek(key); i < len(l.recs) && bytes.Equal(l.key(i), key) {
 		return i
 	}
 	return -1

@@ -157,8 +157,6 @@ func (m *merged) layer(seed *keyhash.Seed) *Layer {
 		recs: make([]layerRec, 0, len(m.picks)), data: make([]byte, 0, m.data),
 		layout: newest.layout, marks: newest.marks, keepFrom: newestKeepFrom(m.layers), rows: newest.rows, floor: newest.floor,
 	}
-	l.numbers.from = m.layers[0].numbers.from
-	l.numbers.count = newest.numbers.from + newest.numbers.count - l.numbers.from
 	if newest.fresh != nil {
 		l.fresh = make([]bool, len(m.picks))
 	}

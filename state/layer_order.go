@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/keysort"
 )
 
-// The layer of a journal has its rows in the order of Put. The changelog takes them so, and lookups find them by their
-// numbers. Only scans and merges need the order of keys, and the rows of a short join window expire before either.
+// The layer of a journal has its rows in the order of Put. The changelog takes them so, and the shelf answers most
+// lookups. Only the others and merges need the order of keys, and the rows of a short join window expire before either.
 
 // A sortedLayer is the twin of such a layer, in key order. Both have the same data.
 type sortedLayer struct {
@@ -35,7 +35,6 @@ func (l *Layer) sort() *Layer {
 		recs: make([]layerRec, l.Len()), fresh: make([]bool, l.Len()), data: l.data,
 		layout: l.layout, marks: l.marks, keepFrom: l.keepFrom, rows: l.rows, floor: l.floor,
 	}
-	twin.numbers.from, twin.numbers.count = l.numbers.from, l.numbers.count
 	first := copy(twin.recs, l.recs[:l.firstRow()]) // the marks share no prefix with the rows
 	room := keysort.NewRoom()
 	defer room.Free()

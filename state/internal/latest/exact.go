@@ -70,7 +70,7 @@ func (t *exact) Raise(hash uint64, time int64, note uint32) {
 	} else if was := t.facts[i].at(); was > t.stale {
 		time, note = max(was, time), 0
 	}
-	t.tags[i], t.facts[i] = tag|t.tags[i]&seen, factOf(time, note)
+	t.tags[i], t.facts[i] = tag, factOf(time, note)
 }
 
 // DropNote removes the note of a hash.
@@ -78,14 +78,6 @@ func (t *exact) DropNote(hash uint64) {
 	if t.used > 0 {
 		t.facts[t.slot(tagOf(hash))].note = 0
 	}
-}
-
-// FirstUse reports whether this is the first call for a hash that has a note. It may say so again after a Reserve.
-func (t *exact) FirstUse(hash uint64) bool {
-	i := t.slot(tagOf(hash))
-	first := t.tags[i]&seen == 0
-	t.tags[i] |= seen
-	return first
 }
 
 // Remove removes the time and the note of a hash that has them. A later Reserve frees their room.
@@ -119,10 +111,7 @@ func (t *exact) Reserve(n int, stale, limit int64) bool {
 	return true
 }
 
-// seen is the bit beside a tag that FirstUse sets.
-const seen = 1
-
-func tagOf(hash uint64) uint32 { return max(uint32(hash>>32)&^seen, seen+1) }
+func tagOf(hash uint64) uint32 { return max(uint32(hash>>32), 1) }
 
 // home keeps the order of tags, so a new table is filled from front to back.
 func (t *exact) home(tag uint32) int { return int(uint64(tag) * uint64(len(t.tags)) >> 32) }
@@ -130,7 +119,7 @@ func (t *exact) home(tag uint32) int { return int(uint64(tag) * uint64(len(t.tag
 // slot returns the slot of a tag, or the free one for it.
 func (t *exact) slot(tag uint32) int {
 	i := t.home(tag)
-	for t.tags[i] != 0 && t.tags[i]&^seen != tag {
+	for t.tags[i] != 0 && t.tags[i] != tag {
 		if i++; i == len(t.tags) {
 			i = 0
 		}

@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/millrace/millrace/internal/prefetch"
 	"github.com/millrace/millrace/state/internal/bloom"
 )
 
@@ -41,10 +40,10 @@ func spread(tag uint32) uint64 {
 }
 
 // Bytes returns the table's memory.
-func (t *Table) Bytes() int64 { return t.exact.Bytes() + t.RoughBytes() }
+func (t *Table) Bytes() int64 { return t.exact.Bytes() + t.roughBytes() }
 
-// RoughBytes returns the memory of the eras.
-func (t *Table) RoughBytes() (n int64) {
+// roughBytes returns the memory of the eras.
+func (t *Table) roughBytes() (n int64) {
 	for i := range t.eras {
 		n += t.eras[i].hashes.Bytes()
 	}
@@ -81,23 +80,15 @@ func (t *Table) Prefetch(hashes []uint64) {
 	}
 }
 
-// PrefetchAll is Prefetch for hashes that probably have a time, or get one.
-func (t *Table) PrefetchAll(hashes []uint64) {
-	t.Prefetch(hashes)
-	for i := 0; t.used > 0 && i < len(hashes); i++ {
-		prefetch.Value(&t.facts[t.home(tagOf(hashes[i]))])
-	}
-}
-
 // Reserve makes room for n more hashes, for which it may drop those whose time is up to stale. It returns false if that
 // takes more than limit bytes.
 func (t *Table) Reserve(n int, stale, limit int64) bool {
 	t.eras = slices.DeleteFunc(t.eras, func(e era) bool { return e.newest <= stale })
-	if t.exact.Reserve(n, stale, limit-t.RoughBytes()) {
+	if t.exact.Reserve(n, stale, limit-t.roughBytes()) {
 		return true
 	}
 	t.spill(stale)
-	return t.exact.Reserve(n, stale, limit-t.RoughBytes())
+	return t.exact.Reserve(n, stale, limit-t.roughBytes())
 }
 
 // spill moves the hashes of the exact table to an era, unless they are stale.
@@ -113,7 +104,7 @@ func (t *Table) spill(stale int64) {
 	e := &t.eras[len(t.eras)-1]
 	for i, tag := range t.tags {
 		if time := t.facts[i].at(); tag != 0 && time > stale {
-			e.hashes.Add(spread(tag &^ seen))
+			e.hashes.Add(spread(tag))
 			e.n, e.newest = e.n+1, max(e.newest, time)
 		}
 	}
