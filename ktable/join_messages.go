@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/packed"
-	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -48,11 +47,7 @@ var subscriptionSerde = serde.Serde[subscription]{
 }
 
 // rawBytes passes bytes on as they are. What it decodes is valid while the record is processed.
-var rawBytes = serde.Serde[[]byte]{
-	Name:   serde.Bytes.Name,
-	Append: serde.Bytes.Append,
-	Decode: verbatim.Borrow,
-}
+var rawBytes = serde.Borrowed()
 
 // An answerOf is the row of the other table for the left row whose encoded key is the record's key. Its parts are
 // those of package packed; an answer to a withdrawal has neither:

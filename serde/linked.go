@@ -5,7 +5,6 @@ package serde
 import (
 	"cmp"
 	"fmt"
-	"unsafe"
 
 	"github.com/millrace/millrace/internal/remote"
 )
@@ -36,11 +35,7 @@ type linked[T any] struct {
 	at   func(remote.Place) Serde[T]
 	// The serde had this name and these functions: a program may have changed its copy since.
 	name  string
-	funcs [2]unsafe.Pointer
-}
-
-func funcsOf[T any](s *Serde[T]) [2]unsafe.Pointer {
-	return [2]unsafe.Pointer{*(*unsafe.Pointer)(unsafe.Pointer(&s.Append)), *(*unsafe.Pointer)(unsafe.Pointer(&s.Decode))}
+	funcs funcs
 }
 
 // Linked returns s with its link to a registry, and with the function behind [At]. It is for the packages of this module.

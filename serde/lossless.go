@@ -22,11 +22,6 @@ type twin[T any] struct {
 // for the packages of this module.
 func Lossless[T any](s Serde[T]) Serde[T] { return variant(s, true) }
 
-// Copies reports whether s is known to keep nothing of the bytes that it decodes. It is for the packages of this module.
-func Copies[T any](s Serde[T]) bool {
-	return s.twin != nil && s.twin.copies && funcsOf(&s) == funcsOf(&s.twin.of)
-}
-
 func variant[T any](s Serde[T], lossless bool) Serde[T] {
 	if s.twin == nil || s.twin.lossless == lossless || s.Err != nil || funcsOf(&s) != funcsOf(&s.twin.of) {
 		return s

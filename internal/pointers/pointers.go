@@ -82,7 +82,8 @@ func pointerless(t reflect.Type) bool {
 	}
 }
 
-// Into reports whether the value at v points into src.
+// Into reports whether the value at v points into src. Only unsafe can compare addresses; reflection would cost an
+// allocation for each record.
 func (p Offsets) Into[T any](v *T, src []byte) bool {
 	for _, at := range p {
 		if *(*uintptr)(unsafe.Add(unsafe.Pointer(v), at))-uintptr(unsafe.Pointer(unsafe.SliceData(src))) < uintptr(len(src)) {

@@ -2,8 +2,6 @@
 
 package verbatim
 
-import "github.com/millrace/millrace/internal/prefetch"
-
 const (
 	// blockBytes is small, since a copy that a program keeps holds its whole block in memory.
 	blockBytes = 128
@@ -24,16 +22,10 @@ func (b *Block) Copy(src []byte) []byte {
 		return nil
 	}
 	if b.left < n {
-		fresh := new([blockBytes]byte)
-		fresh[0] = src[0]                       // before the check for nil reads it: a new page that is read first costs two faults
-		prefetch.ForWrite(fresh[:], blockBytes) // see Clone
-		b.bytes, b.left = fresh, blockBytes
+		b.bytes, b.left = new([blockBytes]byte), blockBytes
 	}
 	dst := b.bytes[blockBytes-b.left:][:n:n]
-	if b.left -= n; n >= 8 && n <= 16 { // two words hold it, which are copied without a call
-		*(*[8]byte)(dst), *(*[8]byte)(dst[n-8:]) = [8]byte(src), [8]byte(src[n-8:])
-	} else {
-		copy(dst, src)
-	}
+	b.left -= n
+	copy(dst, src)
 	return dst
 }

@@ -2,8 +2,6 @@
 
 package verbatim
 
-import "github.com/millrace/millrace/internal/prefetch"
-
 // slabBytes is the smallest size for which Go's allocator takes two pages at a time.
 const slabBytes = 1408
 
@@ -27,7 +25,6 @@ func (s *Slab) Copy(src []byte) []byte {
 	}
 	dst := s.bytes[slabBytes-s.left:][:n:n]
 	s.left -= n
-	prefetch.ForWrite(dst, slabBytes) // the same place in the next slab; see Clone
 	copy(dst, src)
 	return dst
 }

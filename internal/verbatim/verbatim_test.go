@@ -7,36 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/verbatim"
-	"github.com/millrace/millrace/serde"
 )
-
-func both[T any](s serde.Serde[T]) [2]bool { return [2]bool{verbatim.Encodes(s), verbatim.Decodes(s)} }
-
-func TestOnlyTheFunctionsOfStringAndBytesAreVerbatim(t *testing.T) {
-	type name string
-	named, err := serde.For[name]()
-	if err != nil {
-		t.Fatal(err)
-	}
-	writes, reads, nullable := serde.String, serde.Bytes, serde.String
-	writes.Append = func(dst []byte, v string) ([]byte, error) { return append(dst, v+"!"...), nil }
-	reads.Decode = func(src []byte) ([]byte, error) { return bytes.ToUpper(src), nil }
-	nullable.IsNull = func(v string) bool { return v == "" }
-	for what, c := range map[string]struct{ got, want [2]bool }{
-		"string":         {both(serde.String), [2]bool{true, true}},
-		"bytes":          {both(serde.Bytes), [2]bool{true, true}},
-		"a named string": {both(named), [2]bool{true, true}},
-		"its own Append": {both(writes), [2]bool{false, true}},
-		"its own Decode": {both(reads), [2]bool{true, false}},
-		"with a null":    {both(nullable), [2]bool{}},
-		"a number":       {both(serde.Int64), [2]bool{}},
-		"no serde":       {both(serde.Serde[string]{}), [2]bool{}},
-	} {
-		if c.got != c.want {
-			t.Errorf("%s encodes and decodes verbatim: %v, want %v", what, c.got, c.want)
-		}
-	}
-}
 
 func TestAnEmptyValueIsNoNull(t *testing.T) {
 	if verbatim.Bytes(new("")) == nil || verbatim.Bytes(new([]byte(nil))) == nil {
@@ -81,15 +52,5 @@ func TestCopiesInASlabLeaveEachOtherAlone(t *testing.T) {
 		if _ = append(c, "more"...); !bytes.Equal(c, value(i)) {
 			t.Fatalf("copy %d is %v, want %v", i, c, value(i))
 		}
-	}
-}
-
-func TestFunctionsThatAProgramAssignsToABuiltInSerdeAreCalled(t *testing.T) {
-	original := serde.String
-	defer func() { serde.String = original }()
-	serde.String.Append = func(dst []byte, v string) ([]byte, error) { return append(dst, v+"!"...), nil }
-	serde.String.Decode = func(src []byte) (string, error) { return string(bytes.ToUpper(src)), nil }
-	if both(serde.String) != [2]bool{} || both(original) != [2]bool{true, true} {
-		t.Errorf("verbatim: the changed serde %v, the original %v", both(serde.String), both(original))
 	}
 }
