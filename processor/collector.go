@@ -44,7 +44,6 @@ func (a *App) Collector() prometheus.Collector {
 	c.takenOver = d("take_over_records_total", "Records that a take-over from Kafka Streams has checked or copied.")
 	c.limit = d("memory_limit_bytes", "Config.MemoryLimit.")
 	c.lagging = d("memory_lagging_bytes", "Uncommitted memory of stores that the changelogs have already, and the bases not yet.")
-	c.given = d("memory_given_bytes", "Fetches that functions of the process have got without a copy, and that the garbage collector has not freed.")
 	c.used = d("memory_bytes", "Memory that counts against the limit, but for the caches of the stores' backend.", "kind")
 	c.stops = d("memory_stops_total", "How often records had to wait for a commit to make room.")
 	c.scans = d("query_scans", "Scans of queries that are open.")
@@ -93,7 +92,7 @@ type collector struct {
 	commitTime, silences, lost, misplaced                *prometheus.Desc
 	fetchRests, moves, workers, stalledTasks             *prometheus.Desc
 	takeOver, takenOver                                  *prometheus.Desc
-	limit, used, lagging, given, stops                   *prometheus.Desc
+	limit, used, lagging, stops                          *prometheus.Desc
 	records, dropped, streamTime, toRestore, memory      *prometheus.Desc
 	restoreLeft, disk, spilled, portions, late, stepTime *prometheus.Desc
 	retryWaiting, postponed, misses                      *prometheus.Desc
@@ -181,7 +180,6 @@ func (c *collector) collectInstance(ch chan<- prometheus.Metric, p Progress) {
 	gauge(ch, c.limit, p.Memory.Limit)
 	gauge(ch, c.used, p.Memory.Uncommitted, "uncommitted")
 	gauge(ch, c.lagging, p.Memory.Lagging)
-	gauge(ch, c.given, p.Memory.Given)
 	gauge(ch, c.used, p.Memory.Cached, "cached")
 	gauge(ch, c.used, p.Memory.Queued, "queued")
 	gauge(ch, c.waitingDisk, p.Memory.WaitingOnDisk)

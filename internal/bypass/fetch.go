@@ -35,14 +35,6 @@ func (a *Answer) Release() {
 	}
 }
 
-// Memory returns the allocation that holds the batches of the answer, or nil if the client has read them.
-func (a *Answer) Memory() []byte {
-	if a.memory == nil {
-		return nil
-	}
-	return *a.memory
-}
-
 // room gives the answer memory for n bytes, and returns it.
 func (a *Answer) room(n int) []byte {
 	a.memory = takeMemory(n)

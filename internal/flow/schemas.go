@@ -34,7 +34,6 @@ func readSchemaHeaders(n *plan.Node) {
 		in, err := build(env, outs)
 		j, decode, take := &joiner{node: n}, in.Decode, in.Take
 		in.Decode = func(r *plan.Raw, before plan.PartitionTime) (int64, error) { return decode(j.join(r), before) }
-		in.TakeGiven = nil // it would not join
 		// The source would copy the headers of the joined record, but processors also see those of the fetched one.
 		in.BorrowsHeaders = in.BorrowsHeaders && n.HeadersBorrowed()
 		if take != nil {

@@ -49,9 +49,6 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 		if !n.Extracts {
 			in.Take = s.taker()
 		}
-		if given := s.withGivenBytes(); given != nil {
-			in.TakeGiven, in.Mutable = given.taker(), verbatim.Mutable[V]() || given.lendsKeys && verbatim.Mutable[K]()
-		}
 		return in, nil
 	}
 	return readsSchemas(Stream[K, V]{T: t, Node: t.Graph().Add(n), Keys: keys, Values: values})

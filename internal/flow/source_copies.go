@@ -29,17 +29,6 @@ func (s *source[K, V]) borrowsHeaders() bool {
 	return !s.node.Extracts && s.wanted == nil && (s.keepsHeaders || s.node.HeadersBorrowed())
 }
 
-// withGivenBytes returns the source for fetches whose memory is never used again, or nil if s has little to gain by them.
-// Only the program's functions could keep the bytes that it passes on, and few do.
-func (s source[K, V]) withGivenBytes() *source[K, V] {
-	if s.viewsValues || !s.sharesValues {
-		return nil
-	}
-	s.viewsValues = true
-	s.lendsKeys = s.lendsKeys || s.plainKeys && s.wanted == nil && s.node.RecordsForgotten()
-	return &s
-}
-
 // taker returns the quickest form of take.
 func (s *source[K, V]) taker() plan.Take {
 	if s.lendsKeys && s.viewsValues {

@@ -230,7 +230,7 @@ type Header struct {
 }
 
 // Raw is a record as it was fetched. Key and Value stay valid until it is processed, or for good if [Input.Keeps]
-// says so or [Input.TakeGiven] gets it. Headers may be kept, unless the source has [Input.BorrowsHeaders].
+// says so. Headers may be kept, unless the source has [Input.BorrowsHeaders].
 type Raw struct {
 	Key, Value []byte // nil is a null
 	Headers    []Header
@@ -253,10 +253,6 @@ type Input struct {
 	// for a record that it leaves to Decode and Run, nothing done. What went wrong before
 	// time moved is a [*DecodeError].
 	Take Take
-	// TakeGiven is Take for a record whose memory is never used again: it passes bytes on that Take would copy. Nil: that
-	// gains nothing. If Mutable is set, the program may change those bytes.
-	TakeGiven Take
-	Mutable   bool
 	// BorrowsHeaders says that nothing points to a record's headers once it is processed.
 	BorrowsHeaders bool
 	// Keeps reports whether something that was decoded may point into a record's key or value. Nil: it may.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/link/batch"
 	"github.com/millrace/millrace/internal/runtime/order"
 	"github.com/millrace/millrace/state"
 )
@@ -44,12 +43,6 @@ func FetchBytes(limit int64) (all, partition int32) {
 func flightBytes(limit int64) int64 {
 	return min(max(limit/16, leastFlight), mostFlight)
 }
-
-// gifts are the fetches that sources have passed on without copies. Like the garbage collector, they are the process's.
-var gifts batch.Gifts
-
-// giftBytes is the bound of the gifts. It is above the garbage between two cycles of the collector.
-func (m *memory) giftBytes() int64 { return m.limit / 4 }
 
 // memory holds the tasks of an App within its limit: they commit early when layers
 // take much of it, and stop taking records when they take all. What is committed
@@ -313,9 +306,6 @@ type MemoryUse struct {
 	Queued      int64 // fetched and not processed
 	// WaitingOnDisk is the records of repartition topics that wait for their turn in files. It does not count against Limit.
 	WaitingOnDisk int64
-	// Given is the fetches whose keys and values the functions of the program have got without a copy, until the garbage
-	// collector has freed them. It is that of the whole process, and does not count against Limit.
-	Given int64
 	// Stops counts how often processing had to wait for a commit to make room.
 	Stops int64
 }
@@ -325,6 +315,6 @@ func (m *memory) use() MemoryUse {
 	waiting, onDisk := m.inHops()
 	return MemoryUse{
 		Limit: m.limit, Uncommitted: dirty, Lagging: m.budget.Lagging(), Cached: cached, Queued: m.queued.Load() + waiting, Stops: m.stops.Load(),
-		Given: gifts.Held(), WaitingOnDisk: onDisk,
+		WaitingOnDisk: onDisk,
 	}
 }

@@ -78,10 +78,6 @@ func (w *worker) refill(s *slot) {
 		if s.sorts {
 			s.task.Seen(in.part.Topic, in.seen(b.Records, w.app.uptime()))
 		}
-		if in.inTask.WantsBytes() && gifts.Give(b.Loan, in.part.Topic, w.app.memory.giftBytes()) {
-			in.inTask.GiveBytes()
-			b.More.Give()
-		}
 		if in.inTask.BorrowsHeaders() { // the next piece is decoded when this one is processed
 			b.More.LendHeaders()
 		}

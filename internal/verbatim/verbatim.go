@@ -5,7 +5,6 @@
 package verbatim
 
 import (
-	"reflect"
 	"unsafe"
 
 	"github.com/millrace/millrace/serde"
@@ -32,9 +31,6 @@ func Bytes[T any](v *T) []byte {
 func View[T any](b []byte) T {
 	return *(*T)(unsafe.Pointer(&b))
 }
-
-// Mutable reports whether a program can change what [View] returns.
-func Mutable[T any]() bool { return reflect.TypeFor[T]().Kind() != reflect.String }
 
 // Clone returns a copy of src, which is not nil.
 func Clone(src []byte) []byte {

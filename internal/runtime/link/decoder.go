@@ -33,7 +33,7 @@ func (d *decoder) decode(fetch *unpack.Fetch, p Partition, offset int64, rp *kms
 	unpacker := d.unpackers.For(fetch, len(rp.RecordBatches))
 	got, err := batch.Begin(rp.RecordBatches, offset, rp.AbortedTransactions, unpacker, d.piece)
 	if len(got.Records) > 0 {
-		got.Loan = loan.ShareOf(p.Topic, got.Stored)
+		got.Loan = loan.Share()
 	}
 	unpacker.End(&got)
 	if got.Next == offset && errors.Is(err, batch.ErrFormat) {

@@ -74,7 +74,7 @@ func (f *fetcher) send(ctx context.Context, broker *kgo.Broker, req *kmsg.FetchR
 	if err != nil {
 		return nil, nil, err
 	}
-	return answer.FetchResponse, batch.NewLoan(answer.Memory(), answer.Release), nil
+	return answer.FetchResponse, batch.NewLoan(answer.Release), nil
 }
 
 // countsBytes reports whether a hook of the user's is told the bytes of requests or answers.

@@ -31,12 +31,10 @@ func (t *Task) spoilHeaders(source *plan.Input) {
 		defer lend(t.current.Raw).spoil()
 		return run()
 	}
-	for _, field := range []*plan.Take{&source.Take, &source.TakeGiven} {
-		if take := *field; take != nil {
-			*field = func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
-				defer lend(r).spoil()
-				return take(r, partitionTime, streamTime)
-			}
+	if take := source.Take; take != nil {
+		source.Take = func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
+			defer lend(r).spoil()
+			return take(r, partitionTime, streamTime)
 		}
 	}
 }

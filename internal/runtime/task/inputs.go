@@ -50,7 +50,7 @@ func (in *input) fill(batch []plan.Raw) {
 		in.fetched, batch = batch, in.reading.intercept(batch)
 	}
 	in.buf, in.done, in.warmed, in.decoded = batch, 0, 0, false
-	in.fastPath, in.isLast = in.copying, false
+	in.isLast = false
 	in.prependCarried()
 }
 

@@ -78,7 +78,7 @@ func (c *keyCheck) guard(in plan.Input) plan.Input {
 		}
 		return timestamp, err
 	}
-	in.Take, in.TakeGiven = c.guardTake(in.Take), c.guardTake(in.TakeGiven)
+	in.Take = c.guardTake(in.Take)
 	return in
 }
 

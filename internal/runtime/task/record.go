@@ -36,8 +36,7 @@ type input struct {
 	timers      []*timer       // of the steps behind the sources
 	awaitsCalls bool           // its records wait for all calls before them, which may set timers
 	screening
-	fastPaths
-	fastPath plan.Take     // the one of them for buf
+	fastPath plan.Take     // of the only source; nil: there are several, or it has none
 	clocks   []*plan.Clock // of the steps behind the sources
 	later    []*plan.Clock // the same behind concurrent steps
 
@@ -127,9 +126,8 @@ func (t *Task) buildInput(in *input) error {
 	t.findWarmers(in)
 	t.planHeaders(in)
 	if len(in.sources) == 1 && !in.extracts {
-		in.copying, in.first = in.sources[0].in.Take, int32(in.sources[0].node.ID)
+		in.fastPath, in.first = in.sources[0].in.Take, int32(in.sources[0].node.ID)
 	}
-	t.planGifts(in)
 	return nil
 }
 

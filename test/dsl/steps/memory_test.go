@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"runtime"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -33,8 +32,8 @@ func readBacklog(t *testing.T, build func(top *processor.Topology, cfg *processo
 	readCompressed(t, kgo.NoCompression(), build)
 }
 
-// readCompressed is readBacklog with a codec. It returns the bytes of fetches that the program has got without copies.
-func readCompressed(t *testing.T, codec kgo.CompressionCodec, build func(top *processor.Topology, cfg *processor.Config, keep func([]byte))) (given int64) {
+// readCompressed is readBacklog with a codec.
+func readCompressed(t *testing.T, codec kgo.CompressionCodec, build func(top *processor.Topology, cfg *processor.Config, keep func([]byte))) {
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	must, kept := (&rig{t: t}).must, make(chan []byte, backlogRecords)
@@ -44,10 +43,6 @@ func readCompressed(t *testing.T, codec kgo.CompressionCodec, build func(top *pr
 	instance, err := millrace.Start(ctx, top, cfg)
 	must(err)
 	defer func() { must(instance.Close(ctx)) }()
-	for instance.App.Progress().Memory.Given > 0 { // of other tests
-		runtime.GC()
-		must(ctx.Err())
-	}
 	client, err := instance.NewClient(kgo.ProducerBatchCompression(codec))
 	must(err)
 	defer client.Close()
@@ -66,19 +61,17 @@ func readCompressed(t *testing.T, codec kgo.CompressionCodec, build func(top *pr
 			t.Fatalf("record %d did not come", i)
 		}
 	}
-	given = instance.App.Progress().Memory.Given
 	for i, b := range all {
 		if len(b) < 10 || !bytes.HasPrefix(backlogValue(i), b) {
 			t.Fatalf("record %d has become %.20q", i, b)
 		}
 	}
-	return given
 }
 
-func TestWhatAFilterKeepsOfAFetchStaysIntactAndIsCounted(t *testing.T) {
+func TestWhatAFilterKeepsOfAFetchStaysIntact(t *testing.T) {
 	for name, codec := range map[string]kgo.CompressionCodec{"plain": kgo.NoCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression()} {
 		t.Run(name, func(t *testing.T) {
-			given := readCompressed(t, codec, func(top *processor.Topology, _ *processor.Config, keep func([]byte)) {
+			readCompressed(t, codec, func(top *processor.Topology, _ *processor.Config, keep func([]byte)) {
 				kstream.From(top, topic.Of[[]byte, []byte]("in")).Filter(func(k, v []byte) bool {
 					if _, _ = append(k, "more"...), append(v, "behind the value"...); k[9]%2 == 0 {
 						v = k
@@ -87,9 +80,6 @@ func TestWhatAFilterKeepsOfAFetchStaysIntactAndIsCounted(t *testing.T) {
 					return false
 				}).To(topic.Of[[]byte, []byte]("out"))
 			})
-			if given == 0 {
-				t.Error("all was copied")
-			}
 		})
 	}
 }

@@ -22,7 +22,6 @@ type headerSlab struct {
 	bytes   []byte        // those that are free
 	headers []plan.Header // the same
 	all     []plan.Header // the allocation that headers is the end of
-	given   bool          // the fetch is never used again either, so bytes stay in it
 	lends   bool          // bytes stay in the fetch, and headers are valid until reuse
 }
 
@@ -56,7 +55,7 @@ func (m *headerSlab) read(src []byte, records int) []plan.Header {
 		m.grow(n, records)
 	}
 	headers, own := m.headers[:n:n], src
-	if m.headers = m.headers[n:]; !m.given && !m.lends {
+	if m.headers = m.headers[n:]; !m.lends {
 		if len(src) > len(m.bytes) {
 			m.bytes = make([]byte, max(len(src), min(len(src)*records, slabBytes)))
 		}

@@ -4,7 +4,6 @@ package batch
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -73,21 +72,6 @@ func TestHeadersOfNeighboursShareAllocations(t *testing.T) {
 	src := built(records...)
 	if n := testing.AllocsPerRun(10, func() { _, _ = Decode(src, 0, nil, nil) }); n > 50 {
 		t.Errorf("%v allocations for 1000 records", n)
-	}
-}
-
-func TestOnlyHeadersOfAFetchThatIsGivenStayInIt(t *testing.T) {
-	headers := []plan.Header{{Key: "trace", Value: []byte("1")}, {Key: "null"}}
-	src := built(slices.Repeat([]plan.Raw{{Headers: headers}}, 9)...)
-	f, err := Begin(src, 0, nil, nil, 1)
-	copied, err2 := f.More.Next()
-	f.More.Give()
-	given, err3 := f.More.Next()
-	if err := errors.Join(err, err2, err3); err != nil || !reflect.DeepEqual(given[0].Headers, headers) {
-		t.Fatalf("%v, %v", given, err)
-	}
-	if clear(src); !reflect.DeepEqual(copied[0].Headers, headers) || given[0].Headers[0].Value[0] != 0 {
-		t.Errorf("after the fetch is overwritten, a copy has %v and a gift %v", copied[0].Headers, given[0].Headers)
 	}
 }
 

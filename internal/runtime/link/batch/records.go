@@ -20,13 +20,6 @@ type Unread struct {
 	slab    headerSlab
 }
 
-// Give says that the memory of the records has become one of the [Gifts]. Their headers then point into it. u may be nil.
-func (u *Unread) Give() {
-	if u != nil {
-		u.slab.given = true
-	}
-}
-
 // LendHeaders says that the headers of the records from Next are needed only until the next call, and no longer than their
 // keys and values. u may be nil.
 func (u *Unread) LendHeaders() {

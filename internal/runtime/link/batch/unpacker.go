@@ -62,8 +62,7 @@ type Unpacker struct {
 	growth float64 // of the last batch
 	free   []byte  // empty; its capacity is the rest of the newest memory
 	taken  []*[]byte
-	spare  int      // bytes of taken that hold no batch
-	memory [][]byte // taken, and what batches have got of their own
+	spare  int // bytes of taken that hold no batch
 }
 
 // Decompress implements kgo.Decompressor.
@@ -73,8 +72,6 @@ func (u *Unpacker) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byt
 	plain, err := u.codecs.Decompress(src, codec)
 	if unsafe.SliceData(plain) == unsafe.SliceData(u.free) {
 		u.free, u.spare = plain[len(plain):], u.spare-len(plain)
-	} else if cap(plain) > 0 {
-		u.memory = append(u.memory, plain)
 	}
 	u.left, u.growth = u.left-len(src), float64(len(plain))/float64(len(src)+1)
 	return plain, err
@@ -85,7 +82,6 @@ func (u *Unpacker) room(compressed int) []byte {
 	if need := u.estimate(compressed); need > cap(u.free) && need <= blocks.Most {
 		memory := blocks.Take(min(max(need, u.estimate(u.left)), blocks.Most))
 		u.free, u.taken, u.spare = *memory, append(u.taken, memory), u.spare+cap(*memory)
-		u.memory = append(u.memory, *memory)
 	}
 	return u.free
 }
@@ -94,11 +90,12 @@ func (u *Unpacker) estimate(compressed int) int { return int(float64(compressed)
 
 // End gives f the memory of its batches: with its loan, and in its bytes. The Unpacker is not used afterwards.
 func (u *Unpacker) End(f *Fetched) {
-	if len(u.memory) == 0 {
+	if len(u.taken) == 0 {
 		return
 	}
-	taken := u.taken
-	loan := NewLoan(nil, func() {
+	taken, fetch := u.taken, f.Loan
+	f.Loan = NewLoan(func() {
+		fetch.Return() // batches that are not compressed stay in it
 		for _, memory := range taken {
 			if invariant.Enabled { // a test notices who still reads it
 				clear((*memory)[:cap(*memory)])
@@ -106,6 +103,5 @@ func (u *Unpacker) End(f *Fetched) {
 			blocks.Give(memory)
 		}
 	})
-	loan.memory, loan.packed, f.Loan = u.memory, f.Loan, loan
 	f.Bytes += int64(u.spare)
 }

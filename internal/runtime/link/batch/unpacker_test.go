@@ -89,7 +89,7 @@ func TestUnpackedBatchesLieSideBySideAndTheirMemoryCounts(t *testing.T) {
 		if err != nil || len(u.taken) > 4 || taken-u.spare < batches*length*3/4 {
 			t.Errorf("%d bytes lie in %d pieces of memory: %v", taken-u.spare, len(u.taken), err)
 		}
-		f.Loan = NewLoan(nil, func() { returned = true })
+		f.Loan = NewLoan(func() { returned = true })
 		u.End(&f)
 		if f.Loan.Return(); f.Bytes < int64(taken) || !returned {
 			t.Errorf("%d of %d bytes count; the fetch's loan is returned: %t", f.Bytes, taken, returned)
