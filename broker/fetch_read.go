@@ -35,10 +35,8 @@ func (f *fetching) each(fn func(p *fetchPart)) {
 // lets through counts as all that the limit allows, as if a batch could be cut.
 func (f *fetching) read() (size int, failed bool) {
 	f.b.counts.partitionReads.Add(uint64(len(f.parts)))
-	left, found, next := f.maxBytes(), false, f.first
+	left, found := f.maxBytes(), false
 	f.each(func(p *fetchPart) {
-		next++
-		topics.AskAhead(len(f.parts)-next, false, func(i int) *topics.Partition { return f.parts[next+i].part })
 		p.reset()
 		limit := min(int(p.maxBytes), left)
 		p.code = f.readPartition(p, limit, !found)

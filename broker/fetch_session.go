@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/topics"
-	"github.com/millrace/millrace/internal/prefetch"
 )
 
 // Incremental fetch sessions (KIP-227): the broker remembers what a client asks
@@ -127,10 +126,7 @@ func (ss *fetchSessions) resume(f *fetching, principal string) (code int16) {
 	}
 	f.asked, f.room = len(s.parts), s.room
 	f.makeRoom(len(s.order))
-	for i, m := range s.order {
-		if ahead := i + 4; ahead < len(s.order) {
-			prefetch.Whole(s.order[ahead].part)
-		}
+	for _, m := range s.order {
 		if m.part == nil || m.part.Gone() != nil {
 			m.part = f.b.find(f.req, m.key)
 		}

@@ -49,7 +49,6 @@ func (b *Broker) produce(ctx context.Context, r *request) kmsg.Response {
 		return b.answerBeforeAppend(work, resp)
 	}
 	for i := range work {
-		topics.AskAhead(len(work)-i-1, true, func(j int) *topics.Partition { return work[i+1+j].part })
 		b.appendBatch(&work[i])
 	}
 	for b.beginTransactions(ctx, req, work) {

@@ -10,13 +10,3 @@ import "unsafe"
 //
 //go:noescape
 func lines(p unsafe.Pointer, n int)
-
-// forLater asks for all n bytes at p, and leaves the nearest cache alone. It never faults.
-//
-//go:noescape
-func forLater(p unsafe.Pointer, n int)
-
-// forWrite asks for the [WriteBytes] from p + at on. It never faults.
-//
-//go:noescape
-func forWrite(p unsafe.Pointer, at int)

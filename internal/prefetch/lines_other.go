@@ -7,7 +7,3 @@ package prefetch
 import "unsafe"
 
 func lines(unsafe.Pointer, int) {}
-
-func forLater(unsafe.Pointer, int) {}
-
-func forWrite(unsafe.Pointer, int) {}

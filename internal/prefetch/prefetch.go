@@ -13,9 +13,6 @@ import (
 // Value asks for both ends and the middle of *v.
 func Value[T any](v *T) { lines(unsafe.Pointer(v), int(unsafe.Sizeof(*v))) }
 
-// Whole asks for all of *v, for a use that is some microseconds away.
-func Whole[T any](v *T) { forLater(unsafe.Pointer(v), int(unsafe.Sizeof(*v))) }
-
 // Slice asks for both ends and the middle of the elements of s.
 func Slice[T any](s []T) {
 	if len(s) > 0 {
@@ -29,14 +26,6 @@ func Text[T string | []byte](b T) {
 		lines(*(*unsafe.Pointer)(unsafe.Pointer(&b)), len(b)) // both types begin with their pointer
 	}
 }
-
-// WriteBytes is how much [ForWrite] asks for.
-const WriteBytes = 256
-
-// ForWrite asks for memory that is written soon, from b[at] on. That may lie beyond the capacity of b.
-//
-// A write that misses the cache holds up all later ones. So a profile shows its time in the functions that follow.
-func ForWrite(b []byte, at int) { forWrite(unsafe.Pointer(unsafe.SliceData(b)), at) }
 
 // mostPointers bounds the pointers of a value that are followed. A program may read only one of many.
 const mostPointers = 4

@@ -81,8 +81,7 @@ func (w *worker) refill(s *slot) {
 		if in.inTask.BorrowsHeaders() { // the next piece is decoded when this one is processed
 			b.More.LendHeaders()
 		}
-		unread, perRecord := b.More.Memory()
-		s.task.Foresee(in.part.Topic, in.queue, unread, perRecord)
+		s.task.Foresee(in.part.Topic, in.queue)
 		s.fetchSchemas(in.part.Topic)
 	}
 }

@@ -4,8 +4,6 @@ package seglog
 
 import (
 	"math"
-
-	"github.com/millrace/millrace/internal/prefetch"
 )
 
 // A keyMap knows the latest offset of each key, for as many keys as it has room
@@ -34,7 +32,6 @@ func (s *keySlot) sameKey(other keySlot) bool { return s.rank == other.rank && s
 const (
 	keySlotBytes = 16
 	marksShare   = 16 // they take one in so many bytes at most
-	keysAhead    = 16 // how many keys before its search a slot is asked for
 )
 
 // reset empties the map and gives it room for so many records, in at most maxBytes. It fills the share load of its table.
@@ -66,18 +63,6 @@ func (m *keyMap) admit(keys int, first, last int64) bool {
 
 // home returns the slot at which the search for k begins.
 func (m *keyMap) home(k keyHash) int { return int(uint64(k.home) * uint64(len(m.slots)) >> 32) }
-
-// askAhead is called before the search for each keys[i] in turn. It asks the processor for the slots of later ones.
-func (m *keyMap) askAhead(keys []seenKey, i int) {
-	from := i + keysAhead
-	if i == 0 {
-		from = 0
-	}
-	for j := from; j <= i+keysAhead && j < len(keys); j++ {
-		at := m.home(keys[j].key)
-		prefetch.Slice(m.slots[at:min(at+6, len(m.slots))])
-	}
-}
 
 // search returns the first slot from i on that is free, has k's key, or has a key of a lower rank.
 func (m *keyMap) search(k keySlot, i int) int {

@@ -56,8 +56,7 @@ func (w *rewrite) learnBatch(h *Header, b []byte, from int64, void bool) bool {
 	if !rising(w.c.seen) { // nobody has checked those in a compressed batch, and one mark could stand for two records
 		m.marks = nil
 	}
-	for i, k := range w.c.seen {
-		m.askAhead(w.c.seen, i)
+	for _, k := range w.c.seen {
 		if m.room() <= 0 {
 			return false
 		}

@@ -213,7 +213,6 @@ func (w *rewrite) judge(h *Header, b []byte, aborted bool) (filtered, error) {
 	f, next := filtered{n: int64(len(c.fates))}, 0
 	for i := range c.fates {
 		if c.fates[i] >= keyedValue && !marked {
-			c.keys.askAhead(c.seen, next)
 			if k := c.seen[next]; k.offset < c.keys.latest(k.key) {
 				c.fates[i] = dropped
 			}

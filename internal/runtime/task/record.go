@@ -210,9 +210,6 @@ func (t *Task) guarded(in *input, n int) (err error) {
 		if in.done >= in.warmed {
 			t.warm(in)
 		}
-		if in.done%walkRecords == 0 && !in.unread.Ended() {
-			in.unread.Step()
-		}
 		r := &in.buf[in.done]
 		if t.current.Raw = r; t.ordered {
 			t.noteCause(in, r)

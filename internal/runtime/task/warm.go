@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/prefetch"
 	"github.com/millrace/millrace/state"
 )
 
@@ -16,13 +15,12 @@ type Queue interface {
 	Keys(yield func(key []byte) bool)
 }
 
-// hints is what an input needs to tell its stores the next keys, and the processor the next bytes.
+// hints is what an input needs to tell its stores the next keys.
 type hints struct {
 	warmers  []state.Warmer
 	foreseen iter.Seq[[]byte] // laterKeys, bound once
 	warmed   int              // the stores have got the keys of buf up to here
 	queue    Queue            // nil: unknown
-	unread   prefetch.Walk    // over the bytes of the records behind buf
 
 	since  int64 // time of day from which hinted counts
 	hinted int64
@@ -35,20 +33,12 @@ const (
 	// A store sees as many later keys as the input has processed in foresight ms. The worker commits nothing and runs no
 	// other task while the store reads them, however slow its disk is.
 	foresight = 200
-	// walkRecords is how many records are processed between two steps over unread bytes.
-	walkRecords = 4
-	// mostWalked is the length of records up to which that pays. Decoding skips most lines of a longer one.
-	mostWalked = 256
 )
 
-// Foresee tells the task where the next batches of a topic wait, and which bytes are decoded next. The task brings these
-// into the processor's cache while it processes the offered records.
-func (t *Task) Foresee(topic string, q Queue, unread []byte, perRecord int) {
-	if perRecord > mostWalked {
-		unread = nil
-	}
+// Foresee tells the task where the next batches of a topic wait, so that its stores can look their keys up in batches.
+func (t *Task) Foresee(topic string, q Queue) {
 	if in := t.byTopic[topic]; in.hop == nil { // the next records of a hop are in its buffer
-		in.queue, in.unread = q, prefetch.NewWalk(unread, walkRecords*perRecord)
+		in.queue = q
 	}
 }
 

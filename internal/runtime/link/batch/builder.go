@@ -13,7 +13,6 @@ import (
 
 	"github.com/millrace/millrace/internal/crc"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/prefetch"
 )
 
 // A Builder makes one batch after another, in the same memory. The zero value is ready.
@@ -88,13 +87,7 @@ func (b *Builder) add(key, value []byte, timestamp int64, tail int) {
 	if !copyShort(afterKey, value) {
 		copy(unsafe.Slice((*byte)(afterKey), len(value)), value)
 	}
-	if over := len(b.buf) % prefetch.WriteBytes; over < n+size { // once for each so many bytes
-		prefetch.ForWrite(b.buf, len(b.buf)-over+writeAhead)
-	}
 }
-
-// writeAhead is how many bytes behind a batch's end are on their way to the processor's cache.
-const writeAhead = 1 << 10
 
 // put writes four bytes of a varint that has n, and returns the place behind it.
 func put(at unsafe.Pointer, varint uint32, n int) unsafe.Pointer {

@@ -77,24 +77,6 @@ func TestRecycledRecordsLeaveNothingInTheNextOnes(t *testing.T) {
 	}
 }
 
-func TestUnreadMemoryBeginsWithTheNextRecord(t *testing.T) {
-	var records []plan.Raw
-	for i := range 30 {
-		records = append(records, plan.Raw{Value: bytes.Repeat([]byte{byte(i)}, 100)})
-	}
-	f, err := Begin(built(records...), 0, nil, nil, 10)
-	for next := 10; next < len(records) && err == nil; next += 10 {
-		memory, perRecord := f.More.Memory()
-		if perRecord > 120 || !bytes.Contains(memory[:perRecord], records[next].Value) {
-			t.Errorf("record %d is said to be %v", next, memory[:perRecord])
-		}
-		_, err = f.More.Next()
-	}
-	if memory, _ := f.More.Memory(); memory != nil || err != nil {
-		t.Errorf("%d bytes are left at the end (%v)", len(memory), err)
-	}
-}
-
 // headOf returns the head of a batch of n records, whose other fields are 0.
 func headOf(n int) head {
 	return head(binary.BigEndian.AppendUint32(make([]byte, headBytes-4), uint32(n)))

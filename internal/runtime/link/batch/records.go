@@ -68,16 +68,6 @@ func (u *Unread) Keys(yield func(key []byte) bool) bool {
 	return true
 }
 
-// Memory returns the bytes from the next record on, and about how many of them a record takes. They may end before the
-// last record, or after it. A nil Unread has none.
-func (u *Unread) Memory() (memory []byte, perRecord int) {
-	if u.Empty() {
-		return nil, 0
-	}
-	r := &u.runs[0]
-	return r.body[:cap(r.body)], len(r.body)/max(r.most(), 1) + 1
-}
-
 // Empty reports whether all records are decoded. A nil Unread is empty.
 func (u *Unread) Empty() bool { return u == nil || len(u.runs) == 0 }
 
