@@ -8,9 +8,7 @@ package blocks
 
 import (
 	"math/bits"
-	"strings"
 	"sync"
-	"unsafe"
 )
 
 const (
@@ -29,24 +27,16 @@ const (
 // unused has the blocks of each size.
 var unused [mostShift - leastShift + 1]sync.Pool
 
-// Take returns an empty slice with room for n bytes, which are not cleared. n is above 0.
+// Take returns an empty slice with room for n bytes, which may hold those of an earlier user. n is above 0.
 func Take(n int) *[]byte {
 	shift := max(bits.Len(uint(n-1)), leastShift)
 	if shift > mostShift {
-		return new(New(n + mostGrowth))
+		return new(make([]byte, 0, n+mostGrowth))
 	}
 	if block, ok := unused[shift-leastShift].Get().(*[]byte); ok {
 		return block
 	}
-	return new(New(1 << shift))
-}
-
-// New returns an empty slice with room for n bytes, which are not cleared. n is above 0.
-func New(n int) []byte {
-	var b strings.Builder // unlike make, it writes no zeros
-	b.Grow(n)
-	b.WriteByte(0) // an empty string need not point to its memory
-	return unsafe.Slice(unsafe.StringData(b.String()), n)[:0]
+	return new(make([]byte, 0, 1<<shift))
 }
 
 // Give gives a block of Take to others, which may be nil. Nothing may read its memory afterwards.

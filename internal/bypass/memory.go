@@ -7,7 +7,6 @@ import (
 	"sync"
 	"weak"
 
-	"github.com/millrace/millrace/internal/blocks"
 	"github.com/millrace/millrace/internal/invariant"
 )
 
@@ -18,13 +17,13 @@ var spares struct {
 	all []weak.Pointer[[]byte]
 }
 
-// takeMemory returns n bytes, which are not cleared. Their capacity is at most twice that.
+// takeMemory returns n bytes, which may hold an earlier answer. Their capacity is at most twice that.
 func takeMemory(n int) *[]byte {
 	if memory := takeSpare(n); memory != nil {
 		*memory = (*memory)[:n]
 		return memory
 	}
-	return new(blocks.New(n + n/16)[:n]) // the next answer may be a little longer
+	return new(make([]byte, n, n+n/16)) // the next answer may be a little longer
 }
 
 func takeSpare(n int) *[]byte {
