@@ -109,7 +109,6 @@ test-long: ## hours: all tests in their long form, with random seeds and in rand
 	@$(call in,. $(modules),$(gotest) -shuffle=on -timeout 4h ./...)
 	@cd tools && go test -count=1 ./...
 	@$(with_rocksdb) TEST_GUARANTEE=exactly-once $(gotest) -short ./internal/runtime
-	@$(with_rocksdb) MILLRACE_LINK=records $(gotest) -short -run 'Broker|Process|Silent|TooLarge|FindsNothingLate|InstancesComeAndGo' ./internal/runtime ./test/sim
 	@$(MAKE) test-older-kafka
 	@MILLRACE_TIER= CGO_ENABLED=0 go test -short . ./state/... ./test/upgrade
 	@$(call in,. $(modules),MILLRACE_TIER= $(gotest) -race -shuffle=on -timeout 1h ./...)

@@ -66,7 +66,6 @@ func main() {
 	flag.StringVar(&b.backend, "backend", "rocksdb", "rocksdb or pebble: where Millrace keeps what Kafka Streams keeps in RocksDB")
 	flag.StringVar(&b.profs, "profiles", "", "a `folder` for CPU and allocation profiles of Millrace's runs; they cost some of the time")
 	tune := flag.Bool("tunings", false, "Millrace under several settings of Go's collector, and with a profile built in where there is a bench-app-pgo, in place of the sides")
-	ways := flag.Bool("links", false, "Millrace by record batches and by the client's records, in place of the others")
 	out := flag.String("out", "", "the `file` for the result, without ending: .md, .svg and .txt, for benchstat, are written")
 	flag.Usage = func() {
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] [exactly-once] [topology or name of a workload | start | restore | latency | steady | recovery | queries | broker | quotas | engine | patterns] ...")
@@ -80,9 +79,6 @@ func main() {
 	b.only = flag.Args()
 	if b.wantsNexmark() {
 		b.among = nexmarkSides()
-	}
-	if *ways {
-		b.among = links()
 	}
 	if *tune {
 		b.among = tunings(b.bin)

@@ -40,7 +40,7 @@ func (b *bench) queries(ctx context.Context, r *report) error {
 	}
 	w := workload{name: "queries", topology: "count", stores: "memory", folded: true, input: input{records: queryKeys, keys: queryKeys, full: true, every: 1, step: time.Millisecond}}
 	for _, s := range b.takesPart(w) {
-		if s.on == inside || s.name == byRecord {
+		if s.on == inside {
 			continue
 		}
 		q, err := b.query(ctx, w, s, seconds)

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
@@ -57,24 +56,6 @@ func sides() []side {
 		{"Kafka Streams", theirs, streams, never},
 	}
 }
-
-// links compare the ways to the brokers: docs/internals/decisions/record-batches.md.
-func links() []side {
-	onlyInside := func(w workload) bool { return !w.inside }
-	return []side{
-		{"Millrace", ours, millrace, notByHand},
-		{byRecord, ours, millrace, notByHand},
-		{"Millrace", inside, millrace, onlyInside},
-		{byRecord, inside, millrace, onlyInside},
-		{"Millrace", theirs, millrace, notByHand},
-		{byRecord, theirs, millrace, notByHand},
-		{"loop by hand", ours, byHand, notByHand},
-		{"loop by hand", theirs, byHand, notByHand},
-	}
-}
-
-// byRecord is the engine on the client's own records.
-const byRecord = "Millrace by the client's records"
 
 // tunings compare settings of Go's collector: docs/internals/decisions/collector.md.
 func tunings(bin string) []side {
@@ -173,9 +154,6 @@ func millrace(b *bench, s side, w workload, n *node, data string) []string {
 	argv := append([]string{filepath.Join(bin, "bench-app")}, b.flags(w, n, data)...)
 	if w.query != nil {
 		argv[0] = filepath.Join(bin, "bench-nexmark")
-	}
-	if s.name == byRecord {
-		argv = append([]string{"env", link.Env + "=" + link.Records}, argv...)
 	}
 	if w.size != 0 {
 		argv = append(argv, "-size", strconv.Itoa(w.size))

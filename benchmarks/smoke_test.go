@@ -93,7 +93,7 @@ func (b *bench) withoutKafka() []side {
 
 func TestHarnessMeasuresWithoutPeers(t *testing.T) {
 	b := smoke(t)
-	b.among = append(b.withoutKafka(), side{byRecord, ours, millrace, notByHand})
+	b.among = b.withoutKafka()
 	r := &report{}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()

@@ -26,13 +26,7 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-func TestMain(m *testing.M) {
-	var known []goleak.Option
-	if byRecords { // the client may leave a goroutine behind when it leaves a group
-		known = append(known, goleak.IgnoreAnyFunction("github.com/twmb/franz-go/pkg/kgo.(*Client).LeaveGroupContext.func1"))
-	}
-	goleak.VerifyTestMain(m, known...)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // Plans of hand-made nodes.
 type (

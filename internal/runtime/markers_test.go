@@ -19,9 +19,6 @@ import (
 func TestAMarkerOfALaterLeaderIsNotTakenForALogThatWasCut(t *testing.T) {
 	for name, end := range map[string]kgo.TransactionEndTry{"with its records": kgo.TryCommit, "without any": kgo.TryAbort} {
 		t.Run(name, func(t *testing.T) {
-			if byRecords {
-				t.Skip("the client's own records do not tell of markers")
-			}
 			t.Parallel()
 			b := copied{dir: t.TempDir(), listen: "127.0.0.1:0"}
 			at := b.open(t, "data")

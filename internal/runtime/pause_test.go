@@ -35,6 +35,7 @@ import (
 const (
 	pausedBroker = "MILLRACE_PAUSED_BROKER"
 	pausedName   = "MILLRACE_PAUSED_NAME" // of a static member, "": of none
+	pausedWay    = "MILLRACE_PAUSED_WAY"  // "batches" or "records"
 	pausedTasks  = 4
 )
 
@@ -48,7 +49,7 @@ func TestPausedInstance(t *testing.T) {
 	net := &flakyNet{}
 	a, err := runtime.Start(t.Context(), counting(t, "n"), runtime.Config{
 		Guarantee: runtime.AtLeastOnce,
-		Link:      link.Config{Brokers: []string{addr}, Dialer: net.dial}, Workers: 2,
+		Link:      link.Config{Brokers: []string{addr}, Dialer: net.dial, ByRecord: os.Getenv(pausedWay) == "records"}, Workers: 2,
 		CommitInterval: 100 * time.Millisecond, SessionTimeout: 2 * time.Second, Instance: os.Getenv(pausedName),
 		Log: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	})
@@ -133,7 +134,7 @@ func startInstance(t *testing.T, addr, way, name string, logs io.Writer) *instan
 		t.Fatal(err)
 	}
 	i := &instance{cmd: exec.Command(self, "-test.run=^TestPausedInstance$", "-test.timeout=2m"), ended: make(chan struct{})}
-	i.cmd.Env = append(os.Environ(), pausedBroker+"="+addr, link.Env+"="+way, pausedName+"="+name)
+	i.cmd.Env = append(os.Environ(), pausedBroker+"="+addr, pausedWay+"="+way, pausedName+"="+name)
 	i.cmd.Stderr = logs
 	if i.in, err = i.cmd.StdinPipe(); err != nil {
 		t.Fatal(err)
@@ -187,7 +188,7 @@ func TestAnInstanceThatWasSilentOverwritesNothing(t *testing.T) {
 		way   string
 		names [2]string
 		kafka bool
-	}{"batches": {"batches", [2]string{"a", "b"}, false}, "records": {way: link.Records}, "kafka": {"batches", [2]string{"a", "b"}, true}} {
+	}{"batches": {"batches", [2]string{"a", "b"}, false}, "records": {way: "records"}, "kafka": {"batches", [2]string{"a", "b"}, true}} {
 		t.Run(name, func(t *testing.T) {
 			way, names := tt.way, tt.names
 			var b target

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -24,15 +23,9 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// byRecords tells whether the environment has the link go by the client's records.
-var byRecords = os.Getenv(link.Env) == link.Records
-
 // One record of ten is dated a day ahead by the program, which topics refuse by default, those of
 // dead letters as well: the policy for records that cannot be written meets that one.
 func TestARecordThatTheBrokerRefusesMeetsThePolicy(t *testing.T) {
-	if byRecords {
-		t.Skip("the client's own producer ends the application there")
-	}
 	top := processor.NewTopology("ahead")
 	ahead := kstream.TimeBy(func(r processor.Record[string, string], _ int64) int64 {
 		if r.Value == "v7" {

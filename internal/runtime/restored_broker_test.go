@@ -26,7 +26,7 @@ func TestABrokerThatIsRestoredFromACopy(t *testing.T) {
 	for name, byRecord := range map[string]bool{"batches": false, "records": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			restoreFromCopy(t, byRecord || byRecords)
+			restoreFromCopy(t, byRecord)
 		})
 	}
 }

@@ -45,9 +45,6 @@ func (c countedConn) Write(frame []byte) (int, error) {
 // steadyFlow sends records at an interval through an application, on the clock of a bubble. It returns the application's
 // requests and rests, and the longest way of a record to a reader of the results.
 func steadyFlow(t *testing.T, linger, every time.Duration, records int) (n *requestCounts, rests int64, longest time.Duration) {
-	if byRecords {
-		t.Skip("the client's own way of fetching has no rests")
-	}
 	n = new(requestCounts)
 	synctest.Test(t, func(t *testing.T) {
 		b := bundled(t, broker.Config{Logger: slog.New(slog.DiscardHandler)})

@@ -64,18 +64,10 @@ type Config struct {
 	// Extra is an escape to franz-go: options that are applied last.
 	Extra []kgo.Opt
 
-	// ByRecord sends and fetches through the client's own records, which costs more than
-	// batches do. Extra options that only the client's own ways know have it go so, too, and
-	// [Env] set to [Records] in the environment has the same effect.
+	// ByRecord sends and fetches through the client's own records. The link does that by itself if Extra has options that
+	// only they support; tests set it to take that path without such an option.
 	ByRecord bool
 }
-
-// Env is the environment variable that chooses how all links go, for a comparison, and for
-// whoever suspects a fault.
-const (
-	Env     = "MILLRACE_LINK"
-	Records = "records"
-)
 
 // NoLinger is the Linger of who wants each record sent at once.
 const NoLinger time.Duration = -1

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -100,7 +99,6 @@ func Open(cfg Config) (*Kafka, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	cfg.ByRecord = cfg.ByRecord || os.Getenv(Env) == Records
 	if cfg.MaxRecordBytes == 0 {
 		cfg.MaxRecordBytes = DefaultMaxRecordBytes
 	}
@@ -148,7 +146,7 @@ func Open(cfg Config) (*Kafka, error) {
 		return nil, fmt.Errorf("link: %w", err)
 	}
 	if cfg.ByRecord {
-		needs = Env + "=" + Records
+		needs = "Config.ByRecord"
 	}
 	k.batches = needs == ""
 	if cfg.Transactions && !k.batches {

@@ -31,13 +31,7 @@ import (
 	"github.com/millrace/millrace/internal/verbatim"
 )
 
-// Tests say themselves which way the link is to go.
-func TestMain(m *testing.M) {
-	if err := os.Unsetenv(link.Env); err != nil {
-		panic(err)
-	}
-	goleak.VerifyTestMain(m)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // onBrokers runs a test on the bundled broker and on Apache Kafka, by batches and by the
 // client's records.

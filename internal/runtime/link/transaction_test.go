@@ -185,10 +185,15 @@ func TestWhatAnInstanceHasLeftOpenIsEnded(t *testing.T) {
 	})
 }
 
+type batchHook struct{}
+
+func (batchHook) OnProduceBatchWritten(kgo.BrokerMetadata, string, int32, kgo.ProduceBatchMetrics) {}
+
 func TestTransactionsNeedTheEnginesOwnWayOfSending(t *testing.T) {
 	for want, cfg := range map[string]link.Config{
 		"kgo.DisableIdempotentWrite": {Extra: []kgo.Opt{kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite()}},
-		link.Env:                     {ByRecord: true},
+		"kgo.WithHooks":              {Extra: []kgo.Opt{kgo.WithHooks(batchHook{})}},
+		"ByRecord":                   {ByRecord: true},
 	} {
 		cfg.Brokers, cfg.Group, cfg.Transactions = []string{"127.0.0.1:1"}, "g", true
 		if _, err := link.Open(cfg); !errors.Is(err, link.ErrNoTransactions) || !strings.Contains(err.Error(), want) {

@@ -30,7 +30,6 @@ func TestOptionsOfTheClientKeepTheirMeaning(t *testing.T) {
 		"delivery":    {Config{Extra: []kgo.Opt{kgo.RecordDeliveryTimeout(time.Minute)}}, false, true},
 		"by record":   {Config{ByRecord: true}, false, false},
 	}
-	t.Setenv(Env, "")
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			tt.cfg.Brokers, tt.cfg.Group = []string{"127.0.0.1:1"}, "g"
