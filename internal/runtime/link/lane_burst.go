@@ -62,11 +62,7 @@ func (d *Dest) InBursts(most int, other plan.Output) plan.Output {
 			b.SetDest(d)
 		}
 		l.burst.credit -= int64(size)
-		if len(headers) == 0 {
-			b.Builder().AddPlain(key, value, timestamp)
-		} else {
-			b.Builder().Add(key, value, timestamp, headers)
-		}
+		b.Builder().Add(key, value, timestamp, headers)
 		return nil
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"math/bits"
 	"sync"
-	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -39,92 +38,37 @@ func (b *Builder) Reset() { b.buf, b.records = b.buf[:0], 0 }
 // Add encodes a record. Nil is a null. Nothing of what is given is kept.
 func (b *Builder) Add(key, value []byte, timestamp int64, headers []plan.Header) {
 	if len(headers) == 0 {
-		b.AddPlain(key, value, timestamp)
+		b.buf = append(b.begin(key, value, timestamp, 1), 0)
 		return
 	}
-	tail := headersLen(headers)
-	b.add(key, value, timestamp, tail)
-	putHeaders(b.buf[len(b.buf)-tail:], headers)
+	b.buf = AppendHeaders(b.begin(key, value, timestamp, headersLen(headers)), headers...)
 }
-
-// AddPlain is Add without headers.
-func (b *Builder) AddPlain(key, value []byte, timestamp int64) { b.add(key, value, timestamp, 1) }
 
 // AddEncoded is Add with headers from [AppendHeaders].
 func (b *Builder) AddEncoded(key, value []byte, timestamp int64, headers []byte) {
-	b.add(key, value, timestamp, len(headers))
-	copy(b.buf[len(b.buf)-len(headers):], headers)
-}
-
-// add encodes a record whose headers take tail bytes. It writes only the first of them, a zero, which means none.
-//
-// In the usual record no number has more than four bytes. Each is written as four, and the rest is overwritten. The
-// room for the whole record is checked once, so its parts are written without checks of bounds.
-func (b *Builder) add(key, value []byte, timestamp int64, tail int) {
-	const most = 1 << 26
-	size, delta := len(key)+len(value)+tail, zigzag(timestamp-b.first)
-	if b.records == 0 || uint64(size)|delta|uint64(b.records) >= most || size+framing > cap(b.buf)-len(b.buf) {
-		b.addAny(key, value, timestamp, tail)
-		return
-	}
-	b.latest = max(b.latest, timestamp)
-	time, n1 := spread(uint32(delta))
-	offset, n2 := spread(uint32(b.records) << 1)
-	b.records++
-	keySize, n3 := spread(sizeOf(key))
-	valueSize, n4 := spread(sizeOf(value))
-	size += 1 + n1 + n2 + n3 + n4
-	length, n := spread(uint32(size) << 1)
-	at := unsafe.Add(unsafe.Pointer(unsafe.SliceData(b.buf)), len(b.buf))
-	b.buf = b.buf[:len(b.buf)+n+size]
-	at = put(put(at, length, n), 0, 1) // and the attributes
-	at = put(put(put(at, time, n1), offset, n2), keySize, n3)
-	afterKey := put(unsafe.Add(at, len(key)), valueSize, n4)
-	*(*byte)(unsafe.Add(afterKey, len(value))) = 0
-	if !copyShort(at, key) {
-		copy(unsafe.Slice((*byte)(at), len(key)), key)
-	}
-	if !copyShort(afterKey, value) {
-		copy(unsafe.Slice((*byte)(afterKey), len(value)), value)
-	}
-}
-
-// put writes four bytes of a varint that has n, and returns the place behind it.
-func put(at unsafe.Pointer, varint uint32, n int) unsafe.Pointer {
-	binary.LittleEndian.PutUint32((*[4]byte)(at)[:], varint)
-	return unsafe.Add(at, n)
-}
-
-// copyShort copies src if it has 8 to 16 bytes, as most keys and numbers do. That needs no call.
-func copyShort(to unsafe.Pointer, src []byte) bool {
-	last := len(src) - 8
-	if uint(last) > 8 {
-		return false
-	}
-	from := unsafe.Pointer(unsafe.SliceData(src))
-	*(*[8]byte)(to) = *(*[8]byte)(from)
-	*(*[8]byte)(unsafe.Add(to, last)) = *(*[8]byte)(unsafe.Add(from, last))
-	return true
+	b.buf = append(b.begin(key, value, timestamp, len(headers)), headers...)
 }
 
 // framing is the most bytes of a record's lengths, attributes and deltas.
 const framing = 4*binary.MaxVarintLen32 + 1 + binary.MaxVarintLen64
 
-// addAny is add for any record.
-func (b *Builder) addAny(key, value []byte, timestamp int64, tail int) {
+// begin returns the batch with a further record up to its headers, and with room for the tail bytes that these take.
+func (b *Builder) begin(key, value []byte, timestamp int64, tail int) []byte {
 	size := len(key) + len(value) + tail
-	b.Reserve(max(len(b.buf), headBytes) + size + framing)
+	if n := max(len(b.buf), headBytes) + size + framing; n > cap(b.buf) {
+		b.Reserve(n)
+	}
 	if b.records == 0 {
 		b.first, b.latest, b.buf = timestamp, timestamp, b.buf[:headBytes]
 	}
 	delta, offset := zigzag(timestamp-b.first), uint64(b.records)<<1
-	keySize, valueSize := uint64(sizeOf(key)), uint64(sizeOf(value))
-	buf := binary.AppendVarint(b.buf, int64(1+uvarintLen(delta)+uvarintLen(offset)+uvarintLen(keySize)+uvarintLen(valueSize)+size))
-	buf = binary.AppendUvarint(binary.AppendUvarint(append(buf, 0), delta), offset) // 0: the attributes
+	b.latest, b.records = max(b.latest, timestamp), b.records+1
+	keySize, valueSize := sizeOf(key), sizeOf(value)
+	size += 1 + uvarintLen(delta) + uvarintLen(offset) + uvarintLen(keySize) + uvarintLen(valueSize)
+	buf := append(binary.AppendUvarint(b.buf, uint64(size)<<1), 0) // 0: the attributes
+	buf = binary.AppendUvarint(binary.AppendUvarint(buf, delta), offset)
 	buf = append(binary.AppendUvarint(buf, keySize), key...)
-	buf = append(binary.AppendUvarint(buf, valueSize), value...)
-	b.buf, b.latest = append(buf, 0)[:len(buf)+tail], max(b.latest, timestamp)
-	b.records++
+	return append(binary.AppendUvarint(buf, valueSize), value...)
 }
 
 // A Producer is who a batch is from, for the broker to know it again (KIP-98).
@@ -181,24 +125,11 @@ func (b *Builder) Finish(p Producer, sequence int32, comp kgo.Compressor, s *Scr
 func zigzag(v int64) uint64 { return uint64(v<<1 ^ v>>63) }
 
 // sizeOf returns the length of b, which is -1 for nil, in zigzag form.
-func sizeOf(b []byte) uint32 {
+func sizeOf(b []byte) uint64 {
 	if b == nil {
 		return 1
 	}
-	return uint32(len(b)) << 1
-}
-
-// spread returns the n bytes of the varint of u, which is below 1<<28, the first one lowest.
-func spread(u uint32) (varint uint32, n int) {
-	switch {
-	case u < 1<<7:
-		return u, 1
-	case u < 1<<14:
-		return u + u&^0x7f + 0x80, 2
-	case u < 1<<21:
-		return u + u&^0x7f + u&^0x3fff<<1 + 0x8080, 3
-	}
-	return u + u&^0x7f + u&^0x3fff<<1 + u&^0x1fffff<<2 + 0x808080, 4
+	return uint64(len(b)) << 1
 }
 
 func uvarintLen(u uint64) int { return (bits.Len64(u|1) + 6) / 7 }

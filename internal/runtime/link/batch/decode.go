@@ -81,7 +81,7 @@ func Begin(src []byte, from int64, aborted []kmsg.FetchResponseTopicPartitionAbo
 	return decode(room(min(count(src, piece), piece)), src, from, aborted, decomp, piece)
 }
 
-// DecodeInto is [Decode] for batches of which none was aborted. It appends to dst, whose room must be cleared.
+// DecodeInto is [Decode] for batches of which none was aborted. It appends to dst.
 func DecodeInto(dst []plan.Raw, src []byte, from int64, decomp kgo.Decompressor) (Fetched, error) {
 	return decode(slices.Grow(dst, count(src, math.MaxInt)), src, from, nil, decomp, math.MaxInt)
 }
@@ -110,7 +110,7 @@ func decode(dst []plan.Raw, src []byte, from int64, aborted []kmsg.FetchResponse
 		if h.sum() != crc.Sum(src[summedAt:n]) {
 			return f, corruptAt(h.base(), errors.New("its checksum is wrong"))
 		}
-		if err := f.add(h, src[headBytes:n:len(src)], from, &open, decomp, piece); errors.Is(err, kgo.ErrMaxDecompress) {
+		if err := f.add(h, src[headBytes:n], from, &open, decomp, piece); errors.Is(err, kgo.ErrMaxDecompress) {
 			return f, fmt.Errorf("the batch at offset %d %w", h.base(), errors.Unwrap(err))
 		} else if err != nil {
 			return f, corruptAt(h.base(), err)
@@ -266,18 +266,9 @@ type reader struct {
 }
 
 func (r *reader) varint() int64 {
-	if len(r.src) > 0 && r.src[0] < 0x80 { // most are short
-		u := uint64(r.src[0])
-		r.src = r.src[1:]
-		return int64(u>>1) ^ -int64(u&1)
-	}
-	v, n := binary.Varint(r.src)
-	if n <= 0 {
-		r.failed = true
-		return 0
-	}
-	r.src = r.src[n:]
-	return v
+	u, n := uvarint(r.src, 0)
+	r.skip(n)
+	return unzigzag(u)
 }
 
 func (r *reader) skip(n int) {

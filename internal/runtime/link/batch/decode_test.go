@@ -299,13 +299,9 @@ func FuzzDecode(f *testing.F) {
 	decomp := uncompressed{}
 	f.Fuzz(func(t *testing.T, src []byte, from int64) {
 		if len(src) > headBytes { // else hardly any gets over the checksum
-			quick := run{head: head(src[:headBytes]), body: src[headBytes:], left: 8, from: math.MinInt64}
-			slow, lazy := quick, Unread{runs: []run{quick}, records: quick.most(), piece: 3, slab: headerSlab{lends: from%2 == 1}}
-			for _, got := range quick.readPlain(make([]plan.Raw, 0, 8), 8, new(headerSlab)) {
-				if want, err := slow.readAny(); err != nil || !reflect.DeepEqual(want, got) {
-					t.Errorf("readPlain reads %v, readAny %v, %v", got, want, err)
-				}
-			}
+			checkFirstRecord(t, src[headBytes:])
+			r := run{head: head(src[:headBytes]), body: src[headBytes:], left: 8, from: math.MinInt64}
+			lazy := Unread{runs: []run{r}, records: r.most(), piece: 3, slab: headerSlab{lends: from%2 == 1}}
 			lazy.Keys(func([]byte) bool { return true })
 			for !lazy.Empty() {
 				_, _ = lazy.Next()

@@ -3,7 +3,7 @@
 package batch
 
 import (
-	"slices"
+	"encoding/binary"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -43,80 +43,47 @@ func (m *headerSlab) grow(n, records int) {
 	}
 }
 
-// read decodes the headers that are all of src, if their numbers have at most three bytes. Else it returns nil.
-// Three bytes behind src must be readable. records is how many may still need the slab, with this one.
-func (m *headerSlab) read(src []byte, records int) []plan.Header {
-	from := unsafe.Pointer(unsafe.SliceData(src))
-	n, at := short(from, 0)
-	if n&1 != 0 || n >= tooLong || n == 0 || n>>1 > len(src)/leastHeader {
+// read decodes the n headers of a record from src, or returns nil if they are damaged. records is how many may still need
+// the slab, with this one.
+func (m *headerSlab) read(src []byte, n int64, records int) []plan.Header {
+	if n <= 0 || n > int64(len(src)/leastHeader) {
 		return nil
 	}
-	if n >>= 1; n > len(m.headers) {
-		m.grow(n, records)
+	if int(n) > len(m.headers) {
+		m.grow(int(n), records)
 	}
-	headers, own := m.headers[:n:n], src
+	headers := m.headers[:n:n]
 	if m.headers = m.headers[n:]; !m.lends {
 		if len(src) > len(m.bytes) {
 			m.bytes = make([]byte, max(len(src), min(len(src)*records, slabBytes)))
 		}
-		own, m.bytes = m.bytes[:len(src)], m.bytes[len(src):]
-		copy(own, src)
+		copy(m.bytes, src)
+		src, m.bytes = m.bytes[:len(src)], m.bytes[len(src):]
 	}
+	end := 0
 	for i := range headers {
-		if at >= len(own) {
-			return nil
-		}
-		keySize, key := short(from, at)
-		keyEnd := key + keySize>>1
-		if keySize&1 != 0 || keySize >= tooLong || keyEnd >= len(own) {
-			return nil
-		}
-		valueSize, value := short(from, keyEnd)
-		if at = value + valueSize>>1; valueSize&1 != 0 && valueSize != 1 || valueSize >= tooLong || at > len(own) {
-			return nil
-		}
-		h := &headers[i]
-		h.Key, h.Value = unsafe.String(&own[key], keyEnd-key), own[value:at:at] // no value reaches the key, so it does not change
-		if valueSize == 1 {
-			h.Value = nil
-		}
+		size, at := uvarint(src, end)
+		key, at := field(src, at, size)
+		size, at = uvarint(src, at)
+		headers[i].Value, end = field(src, at, size)
+		// A conversion would allocate for each header. The bytes do not change, since no value's capacity reaches them.
+		headers[i].Key = unsafe.String(unsafe.SliceData(key), len(key))
+	}
+	if end > len(src) {
+		return nil
 	}
 	return headers
 }
 
 // AppendHeaders appends the headers of a record as they stand in a batch.
 func AppendHeaders(dst []byte, headers ...plan.Header) []byte {
-	n := headersLen(headers)
-	dst = slices.Grow(dst, n)[:len(dst)+n]
-	putHeaders(dst[len(dst)-n:], headers)
-	return dst
-}
-
-// putHeaders writes headers to dst, which has their [headersLen]. So the parts need no checks of bounds.
-func putHeaders(dst []byte, headers []plan.Header) {
-	to := unsafe.Pointer(unsafe.SliceData(dst))
-	at := putUvarint(to, 0, uint32(len(headers))<<1)
+	dst = binary.AppendUvarint(dst, uint64(len(headers))<<1)
 	for i := range headers {
 		h := &headers[i]
-		key := unsafe.Slice(unsafe.StringData(h.Key), len(h.Key))
-		if at = putUvarint(to, at, uint32(len(key))<<1); !copyShort(unsafe.Add(to, at), key) {
-			copy(dst[at:], key)
-		}
-		if at = putUvarint(to, at+len(key), sizeOf(h.Value)); len(h.Value) > 0 && !copyShort(unsafe.Add(to, at), h.Value) {
-			copy(dst[at:], h.Value)
-		}
-		at += len(h.Value)
+		dst = append(binary.AppendUvarint(dst, uint64(len(h.Key))<<1), h.Key...)
+		dst = append(binary.AppendUvarint(dst, sizeOf(h.Value)), h.Value...)
 	}
-}
-
-// putUvarint writes u at to[at], and returns the position behind it. The checks of bounds in binary.PutUvarint would cost
-// a pass-through with headers about 2 %.
-func putUvarint(to unsafe.Pointer, at int, u uint32) int {
-	for ; u >= 0x80; u, at = u>>7, at+1 {
-		*(*byte)(unsafe.Add(to, at)) = byte(u) | 0x80
-	}
-	*(*byte)(unsafe.Add(to, at)) = byte(u)
-	return at + 1
+	return dst
 }
 
 // headersLen returns how many bytes [AppendHeaders] appends.
@@ -128,7 +95,7 @@ func headersLen(headers []plan.Header) int {
 	for i := range headers {
 		h := &headers[i]
 		if n += 2 + len(h.Key) + len(h.Value); len(h.Key)|len(h.Value) >= 0x40 { // else each length has one byte
-			n += uvarintLen(uint64(len(h.Key))<<1) + uvarintLen(uint64(sizeOf(h.Value))) - 2
+			n += uvarintLen(uint64(len(h.Key))<<1) + uvarintLen(sizeOf(h.Value)) - 2
 		}
 	}
 	return n

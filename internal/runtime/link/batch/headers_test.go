@@ -28,7 +28,7 @@ func TestHeadersOfAllSizesAreCopiesThatKeepToThemselves(t *testing.T) {
 			}
 		}
 	}
-	want = append(want, plan.Raw{Offset: int64(len(want)), Epoch: -1, Headers: []plan.Header{{Key: "long", Value: make([]byte, tooLong)}}})
+	want = append(want, plan.Raw{Offset: int64(len(want)), Epoch: -1, Headers: []plan.Header{{Key: "long", Value: make([]byte, 1<<21)}}})
 	src := append(built(want...), "an incomplete batch"...)
 	got, err := Decode(src, 0, nil, nil)
 	clear(src)
@@ -106,22 +106,5 @@ func TestLentHeadersAreRightUntilTheNextPieceWhichUsesTheirMemory(t *testing.T) 
 	}
 	if err != nil || len(want) > 0 || len(places) > 5 { // the memory grows a few times
 		t.Errorf("%d records are missing, and the pieces begin at %d places: %v", len(want), len(places), err)
-	}
-}
-
-func TestDamagedHeadersAreReadAsWithoutTheShortWay(t *testing.T) {
-	whole := built(plan.Raw{Headers: []plan.Header{{Key: "a", Value: []byte("bc")}, {Key: "d"}, {}}})
-	for at := headBytes; at < len(whole); at++ {
-		for b := range 256 {
-			body := slices.Concat(whole[headBytes:], make([]byte, 32))[:len(whole)-headBytes]
-			body[at-headBytes] = byte(b)
-			quick := run{head: headOf(1), body: body, left: 1}
-			slow := quick
-			for _, got := range quick.readPlain(make([]plan.Raw, 0, 1), 1, new(headerSlab)) {
-				if want, err := slow.readAny(); err != nil || !reflect.DeepEqual(got, want) {
-					t.Fatalf("%x is read as %v, want %v, %v", body, got, want, err)
-				}
-			}
-		}
 	}
 }

@@ -25,7 +25,7 @@ func TestBuildersThatShareTheirMemoryKeepTheirOwnRecords(t *testing.T) {
 		if rng.IntN(50) == 0 {
 			value = some(1 << rng.IntN(21))
 		}
-		b.AddPlain(key, value, 0)
+		b.Add(key, value, 0, nil)
 		if added[i] = append(added[i], [2][]byte{key, value}); rng.IntN(10<<i) > 0 {
 			continue
 		}
@@ -55,7 +55,7 @@ func TestCompressedBatchesKeepTheirOwnBytesAndLittleMore(t *testing.T) {
 		for i := range scratches {
 			var b Builder
 			values[i] = bytes.Repeat([]byte{byte(round), byte(i)}, 100_000>>(3*round))
-			b.AddPlain(nil, values[i], 0)
+			b.Add(nil, values[i], 0, nil)
 			sent[i] = b.Finish(Producer{}, 0, snappy, &scratches[i])
 			b.Release()
 		}

@@ -3,10 +3,8 @@
 package batch
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"unsafe"
 
 	"github.com/millrace/millrace/internal/plan"
 )
@@ -78,7 +76,7 @@ func corruptAt(offset int64, err error) error {
 // A run is the records of one batch that are left to be decoded.
 type run struct {
 	head head
-	body []byte // not compressed; the capacity behind it may be read
+	body []byte // not compressed
 	left uint32
 	from int64 // records before this offset are left out
 }
@@ -88,52 +86,70 @@ func (r *run) most() int { return int(min(int64(r.left), int64(len(r.body)/least
 
 // read appends records to dst until that has limit of them, or the run ends.
 func (r *run) read(dst []plan.Raw, limit int, slab *headerSlab) ([]plan.Raw, error) {
-	first := len(dst)
-	for r.left > 0 && len(dst) < limit {
-		if dst = r.readPlain(dst, limit, slab); r.left == 0 || len(dst) == limit {
-			break
+	base, epoch, firstTime := r.head.base(), r.head.epoch(), r.head.firstTime()
+	body, first, begin := r.body, len(dst), 0
+	for ; r.left > 0 && len(dst) < limit; r.left-- {
+		length, at := uvarint(body, begin)
+		if length&1 != 0 || at > len(body) || length>>1 > uint64(len(body)-at) {
+			return dst, errShort
 		}
-		raw, err := r.readAny()
-		if err != nil {
-			return dst, err
+		begin = at + int(length>>1)
+		record := body[:begin]
+		time, at := uvarint(record, at+1) // behind the attributes, of which there are none
+		delta, at := uvarint(record, at)
+		size, at := uvarint(record, at)
+		key, at := field(record, at, size)
+		size, at = uvarint(record, at)
+		value, at := field(record, at, size)
+		count, at := uvarint(record, at)
+		if at > len(record) {
+			return dst, errShort
 		}
-		if raw.Offset >= r.from {
-			dst = append(dst, raw)
+		var headers []plan.Header
+		if count != 0 {
+			if headers = slab.read(record[at:], unzigzag(count), min(r.most(), limit-len(dst))); headers == nil {
+				return dst, errShort
+			}
+		}
+		if offset := base + unzigzag(delta); offset >= r.from {
+			dst = append(dst, plan.Raw{})
+			raw := &dst[len(dst)-1] // in place: a literal would be built and then copied
+			raw.Key, raw.Value, raw.Headers = key, value, headers
+			raw.Timestamp, raw.Offset, raw.Epoch = firstTime+unzigzag(time), offset, epoch
 		}
 	}
+	r.body = body[begin:]
 	for i := first; r.head.attributes()&attrLogTime != 0 && i < len(dst); i++ {
 		dst[i].Timestamp = r.head.latestTime()
 	}
 	return dst, nil
 }
 
-// readAny decodes the next record.
-func (r *run) readAny() (plan.Raw, error) {
-	in := reader{src: r.body}
-	length := in.varint()
-	if in.failed || length < 0 || length > int64(len(in.src)) {
-		return plan.Raw{}, errShort
-	}
-	r.body, in.src = in.src[length:], in.src[:length]
-	r.left--
-	in.skip(1) // attributes, of which there are none
-	raw := plan.Raw{Timestamp: r.head.firstTime() + in.varint(), Offset: r.head.base() + in.varint(), Epoch: r.head.epoch()}
-	raw.Key, raw.Value = in.bytes(), in.bytes()
-	n := in.varint()
-	if n < 0 || n > int64(len(in.src)/leastHeader) {
-		return plan.Raw{}, errShort
-	}
-	if n > 0 {
-		raw.Headers, in.src = make([]plan.Header, n), bytes.Clone(in.src) // steps may keep headers
-		for i := range raw.Headers {
-			key := in.bytes() // no value reaches it, so it does not change
-			raw.Headers[i].Key, raw.Headers[i].Value = unsafe.String(unsafe.SliceData(key), len(key)), in.bytes()
+// uvarint reads the number at src[at], and returns the position behind it. After a failure that is beyond len(src), where
+// all later reads fail too. Unlike a [reader], it keeps the position in a register.
+func uvarint(src []byte, at int) (u uint64, next int) {
+	for shift := 0; uint(at) < uint(len(src)) && shift < 64; shift += 7 {
+		b := src[at]
+		at++
+		if u |= uint64(b&0x7f) << (shift & 63); b < 0x80 {
+			return u, at
 		}
 	}
-	if in.failed {
-		return plan.Raw{}, errShort
-	}
-	return raw, nil
+	return 0, len(src) + 1
 }
+
+// field returns the bytes at src[at] whose size is given in zigzag form, or nil if that is negative. It fails like [uvarint].
+func field(src []byte, at int, size uint64) (b []byte, next int) {
+	if size&1 != 0 || at > len(src) {
+		return nil, at
+	}
+	if size>>1 > uint64(len(src)-at) {
+		return nil, len(src) + 1
+	}
+	next = at + int(size>>1)
+	return src[at:next:next], next
+}
+
+func unzigzag(u uint64) int64 { return int64(u>>1) ^ -int64(u&1) }
 
 var errShort = errors.New("it is shorter than it says")

@@ -4,7 +4,6 @@ package batch
 
 import (
 	"sync"
-	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -22,7 +21,7 @@ type Unpackers struct {
 // GetDecompressBytes implements kgo.PoolDecompressBytes.
 func (p *Unpackers) GetDecompressBytes(src []byte, _ kgo.CompressionCodecType) []byte {
 	p.mu.Lock()
-	u := p.busy[unsafe.SliceData(src)]
+	u := p.busy[startOf(src)]
 	p.mu.Unlock()
 	if u == nil {
 		return nil
@@ -39,13 +38,13 @@ func (p *Unpackers) enter(src []byte, u *Unpacker) {
 	if p.busy == nil {
 		p.busy = map[*byte]*Unpacker{}
 	}
-	p.busy[unsafe.SliceData(src)] = u
+	p.busy[startOf(src)] = u
 }
 
 func (p *Unpackers) leave(src []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.busy, unsafe.SliceData(src))
+	delete(p.busy, startOf(src))
 }
 
 // For returns the Unpacker of a fetch of so many bytes. Unless codecs has p as its pool, each batch gets new memory.
@@ -70,7 +69,7 @@ func (u *Unpacker) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byt
 	u.pool.enter(src, u)
 	defer u.pool.leave(src)
 	plain, err := u.codecs.Decompress(src, codec)
-	if unsafe.SliceData(plain) == unsafe.SliceData(u.free) {
+	if startOf(plain) == startOf(u.free) {
 		u.free, u.spare = plain[len(plain):], u.spare-len(plain)
 	}
 	u.left, u.growth = u.left-len(src), float64(len(plain))/float64(len(src)+1)
@@ -104,4 +103,12 @@ func (u *Unpacker) End(f *Fetched) {
 		}
 	})
 	f.Bytes += int64(u.spare)
+}
+
+// startOf returns where the memory of b begins, or nil if it has none.
+func startOf(b []byte) *byte {
+	if cap(b) == 0 {
+		return nil
+	}
+	return &b[:1][0]
 }

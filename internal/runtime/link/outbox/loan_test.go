@@ -16,7 +16,7 @@ func TestALentBatchIsSentOnceItIsReclaimed(t *testing.T) {
 	add := func(value string) bool {
 		b := q.Lent(sizeOf(value))
 		if b != nil {
-			b.Builder().AddPlain(nil, []byte(value), 1)
+			b.Builder().Add(nil, []byte(value), 1, nil)
 		}
 		return b != nil
 	}

@@ -3,9 +3,10 @@
 package batch
 
 import (
-	"bytes"
 	"encoding/binary"
+	"math"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -39,17 +40,6 @@ func TestANegativeSizeIsANullWithoutBytes(t *testing.T) {
 	}
 }
 
-func TestShortVarintsAreWrittenAsByTheStandardLibrary(t *testing.T) {
-	for edge := uint32(1); edge < 1<<28; edge <<= 1 {
-		for _, u := range []uint32{edge - 1, edge, edge | edge>>1 | 0x55, 2*edge - 1} {
-			varint, n := spread(u)
-			if got, want := binary.LittleEndian.AppendUint32(nil, varint)[:n], binary.AppendUvarint(nil, uint64(u)); !bytes.Equal(got, want) {
-				t.Errorf("%d is written as %x, want %x", u, got, want)
-			}
-		}
-	}
-}
-
 func TestRecycledRecordsLeaveNothingInTheNextOnes(t *testing.T) {
 	decode := func(value string, headers ...plan.Header) []plan.Raw {
 		var b Builder
@@ -77,6 +67,36 @@ func TestRecycledRecordsLeaveNothingInTheNextOnes(t *testing.T) {
 	}
 }
 
+// checkFirstRecord compares what read makes of the first record of any bytes with a plain decoder.
+func checkFirstRecord(t *testing.T, body []byte) {
+	all := reader{src: body}
+	in := reader{src: all.bytes()}
+	in.skip(1)
+	want := plan.Raw{Timestamp: in.varint(), Offset: in.varint(), Key: in.bytes(), Value: in.bytes()}
+	n := in.varint()
+	for ; n > 0 && !in.failed; n-- {
+		want.Headers = append(want.Headers, plan.Header{Key: string(in.bytes()), Value: in.bytes()})
+	}
+	r := run{head: headOf(1), body: slices.Clip(body), left: 1, from: math.MinInt64}
+	got, err := r.read(nil, 1, new(headerSlab))
+	if damaged := all.failed || in.failed || n < 0; damaged != (err != nil) || !damaged && !reflect.DeepEqual(got[0], want) {
+		t.Fatalf("%x is read as %v, %v; want %v, damaged: %t", body, got, err, want, damaged)
+	}
+}
+
+func TestADamagedRecordIsAnErrorOrIsReadAsItStands(t *testing.T) {
+	headers := []plan.Header{{Key: "a", Value: []byte("bc")}, {Key: "d"}, {}}
+	whole := built(plan.Raw{Key: []byte("k"), Value: []byte("value"), Headers: headers})[headBytes:]
+	for at := range whole {
+		checkFirstRecord(t, whole[:at])
+		for b := range 256 {
+			body := slices.Clone(whole)
+			body[at] = byte(b)
+			checkFirstRecord(t, body)
+		}
+	}
+}
+
 // headOf returns the head of a batch of n records, whose other fields are 0.
 func headOf(n int) head {
 	return head(binary.BigEndian.AppendUint32(make([]byte, headBytes-4), uint32(n)))
@@ -87,11 +107,21 @@ func BenchmarkRecords(b *testing.B) {
 	traced := []plan.Header{{Key: "traceparent", Value: make([]byte, 55)}, {Key: "content-type", Value: make([]byte, 16)}}
 	for name, headers := range map[string][]plan.Header{"plain": nil, "headers": traced} {
 		var batch Builder
-		for i := range int64(n) {
-			batch.Add(make([]byte, 8), make([]byte, 100), i/3, headers)
+		key, value := make([]byte, 8), make([]byte, 100)
+		write := func() {
+			batch.Reset()
+			for i := range int64(n) {
+				batch.Add(key, value, i/3, headers)
+			}
 		}
+		write()
+		b.Run("write/"+name, func(b *testing.B) {
+			for b.Loop() {
+				write()
+			}
+		})
 		h, room := headOf(n), make([]plan.Raw, 0, n)
-		b.Run(name, func(b *testing.B) {
+		b.Run("read/"+name, func(b *testing.B) {
 			for b.Loop() {
 				r := run{head: h, body: batch.buf[headBytes:], left: n}
 				if _, err := r.read(room, n, &headerSlab{}); err != nil {
