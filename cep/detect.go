@@ -89,8 +89,8 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 	def := in.T.Graph().AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: plan.Rows{Format: plan.PatternRows, Suffix: keys.Suffix},
 		Rules: plan.Rules{Stamps: stamps(machines), DropsOthers: o.drop},
-		Open: func(base state.Base, opt state.Options) state.Store {
-			return state.OpenKeyValue(name, rowKeys(keys), rows, base, opt)
+		Open: func(base state.Base, opt state.Options) state.Core {
+			return state.CoreOf(state.OpenKeyValue(name, rowKeys(keys), rows, base, opt))
 		},
 		Warmers: plan.NoWarmers, Shown: showRows(keys.Text(), values, rows, machines),
 	})
@@ -101,7 +101,7 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 	out := flow.ThenAside(in, "detect", name, "late", aside, func(env plan.Env, n *plan.Node, next flow.Next[K, found[V]], late flow.Next[K, V]) flow.Next[K, V] {
 		d := &detection[K, V]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue, settings: o, look: &look[V]{}, present: newPresent(keys), origins: origins{env: env, hashes: map[string]origin{}},
-			store: env.Store(name).(*state.KeyValueStore[rowKey[K], *row[V]]), next: flow.Guard(env, n, next), late: late, ends: env.Ends(n),
+			store: state.Typed[*state.KeyValueStore[rowKey[K], *row[V]]](env.Store(name)), next: flow.Guard(env, n, next), late: late, ends: env.Ends(n),
 		}
 		for i, m := range machines {
 			step := newStep(m, d.look)
@@ -111,10 +111,11 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 				d.starts.add(step)
 			}
 		}
-		d.store.ExpectChurn()
-		d.early, d.letter = newEarlyEvents(d.store, keys), letterOf(&d.waited, keys, asItCame)
+		core := state.KeyValueCoreOf(env.Store(name))
+		core.ExpectChurn()
+		d.early, d.letter = newEarlyEvents(d.store, core.WarmerOf(nil, nil), keys), letterOf(&d.waited, keys, asItCame)
 		scanTimers := timers.InvertedScan(d.store, timerKey[K], func(k rowKey[K]) (int64, K) { return k.at, k.key })
-		d.timers = timers.NewKeyQueue(scanTimers, d.saveTimer, keys.Append, d.store.WarmerOf([]byte{keyRow}, nil))
+		d.timers = timers.NewKeyQueue(scanTimers, d.saveTimer, keys.Append, core.WarmerOf([]byte{keyRow}, nil))
 		env.AtCommit(n, d.timers.Save)
 		d.loadPresent()
 		d.clock = env.Clock(n, d.advance)

@@ -34,7 +34,7 @@ func (k earlyKey[K]) at(time int64) rowKey[K] {
 	return rowKey[K]{kind: earlyRow, at: time, number: k.number, key: k.key}
 }
 
-func newEarlyEvents[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], keys serde.Serde[K]) *earlyEvents[K, V] {
+func newEarlyEvents[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], warm state.Warmer, keys serde.Serde[K]) *earlyEvents[K, V] {
 	e, places := &earlyEvents[K, V]{store: store, restored: math.MinInt64}, rowKeys(keys)
 	if scan(store, earlyRow, rowsFrom[K](earlyRow, allTimes), state.Forward, func(latest rowKey[K]) bool { e.restored = latest.at; return false }) != nil {
 		e.restored = timers.Never // the read of that row returns the error
@@ -46,7 +46,7 @@ func newEarlyEvents[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], ke
 		}
 		return scan(store, earlyRow, begin, state.Backward, func(k rowKey[K]) bool { return fn(k.at, k.number, earlyKey[K]{k.number, k.key}) })
 	}, nil)
-	e.queue.Announce(func(dst []byte, at int64, k earlyKey[K]) ([]byte, error) { return places.Append(dst, k.at(at)) }, store.WarmerOf(nil, nil))
+	e.queue.Announce(func(dst []byte, at int64, k earlyKey[K]) ([]byte, error) { return places.Append(dst, k.at(at)) }, warm)
 	return e
 }
 

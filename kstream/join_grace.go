@@ -53,8 +53,8 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 	keys, values := flow.KeySerde(in, what), flow.ValueSerde(in, what)
 	def := in.T.Graph().AddStore(&plan.Store{
 		Name: store, Site: plan.Site(), Drains: true, Rows: plan.Rows{Format: plan.WaitingRows, Suffix: keys.Suffix},
-		Open: func(base state.Base, opt state.Options) state.Store {
-			return state.OpenKeyValue(store, places, packed.Records(keys, values), base, opt)
+		Open: func(base state.Base, opt state.Options) state.Core {
+			return state.CoreOf(state.OpenKeyValue(store, places, packed.Records(keys, values), base, opt))
 		},
 		Warmers: plan.NoWarmers,
 	})
@@ -62,9 +62,10 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 	out := flow.Then(in, "in-order", store, func(env plan.Env, n *plan.Node, next flow.Next[K, V]) flow.Next[K, V] {
 		o := &ordering[K, V]{
 			wait: wait.Milliseconds(), keys: keys, observed: env.Observed(n), watermark: env.Watermark(n), next: flow.Guard(env, n, next),
-			store: env.Store(store).(*state.KeyValueStore[place, processor.Record[K, V]]),
+			store: state.Typed[*state.KeyValueStore[place, processor.Record[K, V]]](env.Store(store)),
 		}
-		o.store.ExpectChurn()
+		o.core = state.KeyValueCoreOf(env.Store(store))
+		o.core.ExpectChurn()
 		env.AtTime(n, o.nextDue, o.release)
 		o.portions.Rest = func() error { return o.release(*o.observed) }
 		env.InPortions(n, &o.portions)
@@ -85,6 +86,7 @@ type ordering[K, V any] struct {
 	keys      serde.Serde[K]
 	observed  *int64 // the operator's time
 	watermark plan.Watermark
+	core      *state.KeyValueCore
 	store     *state.KeyValueStore[place, processor.Record[K, V]]
 	next      flow.Next[K, V]
 
@@ -160,7 +162,7 @@ func (o *ordering[K, V]) sendDue(p *plan.Portions) error {
 			return err
 		}
 		o.queue = timers.NewQueue(o.scan, nil)
-		o.queue.Announce(func(dst []byte, at int64, seq uint64) ([]byte, error) { return places.Append(dst, place{at, seq}) }, o.store.WarmerOf(nil, nil))
+		o.queue.Announce(func(dst []byte, at int64, seq uint64) ([]byte, error) { return places.Append(dst, place{at, seq}) }, o.core.WarmerOf(nil, nil))
 	}
 	for {
 		if err := o.takeFirst(); err != nil || len(o.due) == 0 {

@@ -127,11 +127,11 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 			observed: env.Observed(n), watermark: env.Watermark(n), grace: within.GraceMs(),
 		}
 		j.left = joinSide[K, L]{
-			store: env.Store(this).(*state.WindowStore[K, L]), null: lefts.IsNull,
+			store: state.Typed[*state.WindowStore[K, L]](env.Store(this)), null: lefts.IsNull,
 			before: within.BeforeMs(), after: within.AfterMs(), outer: kind != innerJoin,
 		}
 		j.right = joinSide[K, R]{
-			store: env.Store(other).(*state.WindowStore[K, R]), null: rights.IsNull,
+			store: state.Typed[*state.WindowStore[K, R]](env.Store(other)), null: rights.IsNull,
 			before: within.AfterMs(), after: within.BeforeMs(), outer: kind == outerJoin,
 		}
 		if kind != innerJoin {
@@ -203,8 +203,8 @@ func joinBuffer[K, V any](t *processor.Topology, name string, keys serde.Serde[K
 		Name: name, Site: plan.Site(), Rows: plan.Rows{Suffix: keys.Suffix},
 		Rules: plan.Rules{Windows: fmt.Sprintf("%v before to %v after", plan.Ms(within.BeforeMs()), plan.Ms(within.AfterMs())), GraceMs: within.GraceMs()},
 		Java:  plan.Java{Same: true},
-		Open: func(base state.Base, opt state.Options) state.Store {
-			return state.OpenWindow(name, keys, values, o, base, opt)
+		Open: func(base state.Base, opt state.Options) state.Core {
+			return state.CoreOf(state.OpenWindow(name, keys, values, o, base, opt))
 		},
 	})
 }

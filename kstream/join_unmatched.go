@@ -33,10 +33,10 @@ type unmatched[K, L, R any] struct {
 
 func newUnmatched[K, L, R any](env plan.Env, n *plan.Node, store string, kind joinKind, within window.JoinSpec) *unmatched[K, L, R] {
 	u := &unmatched[K, L, R]{
-		env: env, within: within, store: env.Store(store).(*state.KeyValueStore[waitKey[K], waiting[L, R]]), newest: math.MaxInt64,
+		env: env, within: within, store: state.Typed[*state.KeyValueStore[waitKey[K], waiting[L, R]]](env.Store(store)), newest: math.MaxInt64,
 		oldest: env.Observed(&plan.Node{Name: store + " oldest"}), // no other name has a space,
 	}
-	u.store.ExpectChurn()
+	state.KeyValueCoreOf(env.Store(store)).ExpectChurn()
 	start := waitKey[K]{bare: true}
 	u.lines = []line[K, L, R]{{store: u.store, from: start}}
 	if kind != leftJoin {

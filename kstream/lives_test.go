@@ -27,7 +27,7 @@ type lives struct {
 	dir     string
 	backend state.Backend
 	db      state.DB
-	stores  []state.Store
+	stores  []state.Core
 	task    *task.Task
 
 	input     []plan.Raw
@@ -72,7 +72,7 @@ func (l *lives) must(err error) {
 	}
 }
 
-func (l *lives) header(s state.Store) state.Header {
+func (l *lives) header(s state.Core) state.Header {
 	return state.Header{
 		Changelog: s.Name(), Position: int64(len(l.logs[s.Name()])), LeaderEpoch: state.NoEpoch,
 		Kind: s.Kind(), Serdes: s.Serdes(), Format: state.Format,

@@ -3,6 +3,8 @@
 package kstream
 
 import (
+	"reflect"
+
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/processor"
@@ -31,7 +33,7 @@ func (s *KStream[K, V]) MapValues[V2 any](f func(V) V2) *KStream[K, V2] {
 		}
 	}))
 	out.end.Keys, out.end.Node.Use.BorrowsKeys = s.end.Keys, true
-	out.end.Node.Use.DigestsValues = pointers.None[V2]()
+	out.end.Node.Use.DigestsValues = pointers.None(reflect.TypeFor[V2]())
 	return out
 }
 
@@ -44,7 +46,7 @@ func (s *KStream[K, V]) MapValuesWithKey[V2 any](f func(K, V) V2) *KStream[K, V2
 			return next(processor.Record[K, V2]{Key: r.Key, Value: f(r.Key, r.Value), Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	}))
-	out.end.Keys, out.end.Node.Use.DigestsValues = s.end.Keys, pointers.None[V2]()
+	out.end.Keys, out.end.Node.Use.DigestsValues = s.end.Keys, pointers.None(reflect.TypeFor[V2]())
 	return out
 }
 

@@ -97,7 +97,7 @@ func speedTaskWith(t testing.TB, top *processor.Topology, pool task.Pool) *speed
 		if sub.Sources[0].Topic != "in" && len(sub.Sources) == 1 {
 			continue
 		}
-		var stores []state.Store
+		var stores []state.Core
 		for _, def := range sub.Stores {
 			base, err := db.Base(def.Name)
 			if err != nil {
@@ -138,7 +138,7 @@ func (s *speedTask) run(t testing.TB, both bool) {
 	}
 	sealed, err := s.task.Seal()
 	if err == nil {
-		err = s.task.Commit(sealed, func(store state.Store) state.Header {
+		err = s.task.Commit(sealed, func(store state.Core) state.Header {
 			return state.Header{Kind: store.Kind(), Serdes: store.Serdes(), Format: state.Format, Position: s.at}
 		})
 	}

@@ -3,6 +3,8 @@
 package kstream
 
 import (
+	"reflect"
+
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/pointers"
@@ -65,7 +67,7 @@ func (s *KStream[K, V]) TryMapValues[V2 any](f func(V) (V2, error)) *KStream[K, 
 		func(r processor.Record[K, V], v V2, next flow.Next[K, V2]) error {
 			return next(processor.Record[K, V2]{Key: r.Key, Value: v, Timestamp: r.Timestamp, Headers: r.Headers})
 		}))
-	out.end.Keys, out.end.Node.Use.DigestsValues = s.end.Keys, pointers.None[V2]()
+	out.end.Keys, out.end.Node.Use.DigestsValues = s.end.Keys, pointers.None(reflect.TypeFor[V2]())
 	return out
 }
 

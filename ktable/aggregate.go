@@ -4,6 +4,7 @@ package ktable
 
 import (
 	"fmt"
+	"reflect"
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/form"
@@ -108,7 +109,7 @@ func tells(emit window.EmitMode, n *plan.Node, aside int) bool {
 // useOf returns what an aggregation does with its records. Results that it sends later take their keys from the store.
 func useOf[K, V, A any](keys serde.Serde[K], steps Steps[V, A], emit window.EmitMode) plan.Use {
 	return plan.Use{
-		IgnoresValues: steps.IgnoresValues, DigestsValues: pointers.None[A](),
+		IgnoresValues: steps.IgnoresValues, DigestsValues: pointers.None(reflect.TypeFor[A]()),
 		BorrowsKeys: verbatim.Encodes(keys), CopiesKeys: emit != window.OnUpdate, BorrowsHeaders: true,
 	}
 }
@@ -135,7 +136,7 @@ func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V
 	later := unsentBy[K, A](o.emit)
 	withExpiry := expiry[K, V, A](in, def, o.life, later)
 	out := flow.Step(in, op, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[A]]) flow.Next[K, V] {
-		store := env.Store(name).(*state.KeyValueStore[K, A])
+		store := state.Typed[*state.KeyValueStore[K, A]](env.Store(name))
 		next = sharing(steps, next)
 		if o.emit == window.OnCommit {
 			results := flow.Guard(env, n, next)

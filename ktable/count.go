@@ -42,10 +42,10 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 	def := in.T.Graph().AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: plan.Rows{Format: plan.CountRows, Suffix: keys.Suffix},
 		Rules: plan.Rules{Stamps: fmt.Sprintf("windows of %d records every %d, in pieces of %d", spec.Size(), spec.Step(), unit)},
-		Open: func(base state.Base, opt state.Options) state.Store {
-			return state.OpenKeyValue(name, places, rows, base, opt)
+		Open: func(base state.Base, opt state.Options) state.Core {
+			return state.NewKeyValueCore(name, state.CodecOf(places), state.CodecOf(rows), base, opt)
 		},
-		Warmers: countWarmers[K, A],
+		Warmers: countWarmers,
 	})
 	need, nullValue := &oldNeed{}, flow.NullValue(in)
 	out := flow.Step(in, op, func(env plan.Env, n *plan.Node, next flow.Next[window.CountKey[K], flow.Change[A]]) flow.Next[K, V] {
@@ -53,14 +53,15 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue,
 			size: spec.Size(), every: spec.Step(), unit: unit, orAfter: spec.OrAfterMs(), steps: steps.in(env, n, tells(o.emit, n, 0) && steps.exposes(n, need)), emit: o.emit,
 			length: cmp.Or(unit, spec.Step()), keys: keys, plainKeys: verbatim.Encodes(keys), merge: &panes.Merger[A]{Join: steps.joining(merge.Join)},
-			store: env.Store(name).(*state.KeyValueStore[countPlace[K], countRow[A]]),
+			store: state.Typed[*state.KeyValueStore[countPlace[K], countRow[A]]](env.Store(name)),
 			next:  flow.Guard(env, n, sharing(steps, next)),
 		}
-		c.store.ExpectChurn()
+		core := state.KeyValueCoreOf(env.Store(name))
+		core.ExpectChurn()
 		c.finish = flow.Guard(env, n, c.finished)
 		if overlap := c.size / c.every; unit > 0 && overlap >= leastKept {
 			c.nests = merge.Nests && overlap >= leastNested
-			c.keepMerged(rows)
+			c.keepMerged(core, rows)
 		}
 		if o.emit == window.OnCommit {
 			env.AtCommit(n, c.emitDirty)
@@ -68,7 +69,7 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 		c.clock = env.Clock(n, c.expire)
 		if c.orAfter > 0 {
 			scan := timers.InvertedScan(c.store, countTimerPlace[K], func(p countPlace[K]) (int64, K) { return p.at, p.key })
-			c.timers = timers.NewKeyQueue(scan, c.saveTimer, keys.Append, countWarmers[K, A](c.store)...)
+			c.timers = timers.NewKeyQueue(scan, c.saveTimer, keys.Append, countWarmers(core)...)
 			env.AtCommit(n, c.timers.Save)
 			c.clock.Due, c.portions = c.timers.Next(), c.clock.Portions(c.timers.Crowded)
 			env.InPortions(n, &c.portions)

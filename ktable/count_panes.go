@@ -6,6 +6,7 @@ import (
 	"github.com/millrace/millrace/internal/panes"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
 )
 
 // A Merging tells how the panes of a count window become its result, for the DSL packages of this module.
@@ -20,9 +21,9 @@ type Merging[A any] struct {
 const leastKept, leastNested = 4, 16
 
 // keepMerged has the aggregation keep single and merged panes, within the memory of its store.
-func (c *counting[K, V, A]) keepMerged(rows serde.Serde[countRow[A]]) {
+func (c *counting[K, V, A]) keepMerged(store *state.KeyValueCore, rows serde.Serde[countRow[A]]) {
 	var encoded []byte
-	c.merged = panes.NewCache(c.merge, c.store.Reserve, func(a A) int {
+	c.merged = panes.NewCache(c.merge, store.Reserve, func(a A) int {
 		encoded, _ = rows.Append(encoded[:0], countRow[A]{value: opt.Some(a)}) // only for its size
 		return len(encoded)
 	})

@@ -88,8 +88,8 @@ func countPlaces[K any](keys serde.Serde[K]) serde.Serde[countPlace[K]] {
 
 // countWarmers returns the warmers of the heads of keys, and of their first pieces: most keys that are not cached have had
 // few records.
-func countWarmers[K, A any](open state.Store) []state.Warmer {
-	s := open.(*state.KeyValueStore[countPlace[K], countRow[A]])
+func countWarmers(open state.Core) []state.Warmer {
+	s := state.KeyValueCoreOf(open)
 	return []state.Warmer{s.WarmerOf([]byte{countHead}, nil), s.WarmerOf([]byte{countPiece}, make([]byte, 8))}
 }
 

@@ -42,7 +42,7 @@ func openExactSums(env plan.Env, stores []*plan.Store) *exactSums {
 	if stores == nil {
 		return nil
 	}
-	return &exactSums{store: env.Store(stores[0].Name).(*state.KeyValueStore[[]byte, exact.Sum])}
+	return &exactSums{store: state.Typed[*state.KeyValueStore[[]byte, exact.Sum]](env.Store(stores[0].Name))}
 }
 
 // change calls step with the sum of e.key, which is empty unless the row exists. step reports whether it exists afterwards.

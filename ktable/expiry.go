@@ -71,13 +71,14 @@ func expiry[K, V, A any](in flow.Stream[K, V], rows *plan.Store, after opt.V[tim
 	rows.Drains = true // no record that is read again would send a lost deletion
 	life := &life{ms: ms}
 	deletions := flow.Then(in, "expire", alarms.Name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[A]]) flow.Next[K, V] {
-		e := &expiring[K, A]{life: ms, reached: plan.NoTime, keys: verbatim.Guarded(keys), rows: plan.Unwrapped(env.Store(rows.Name)).(*state.KeyValueStore[K, A])}
-		e.timers = openKeyTimers(env.Store(alarms.Name), e.rows.WarmerOf(nil, nil))
+		e := &expiring[K, A]{life: ms, reached: plan.NoTime, keys: verbatim.Guarded(keys), rows: state.Typed[*state.KeyValueStore[K, A]](env.Store(rows.Name))}
+		e.core = state.KeyValueCoreOf(env.Store(rows.Name))
+		e.timers = openKeyTimers(env.Store(alarms.Name), e.core.WarmerOf(nil, nil))
 		if e.env, e.watermark = env, env.Watermark(n); life.watched {
 			e.replaced = env.Observed(n)
 		}
 		if later == nil {
-			e.rows.ExpectChurn()
+			e.core.ExpectChurn()
 			e.next = flow.Guard(env, n, next)
 		} else { // the next commit finds each deletion in the store
 			e.next = later.keeper(env)
@@ -119,6 +120,7 @@ type expiring[K, V any] struct {
 	life   int64
 	keys   serde.Serde[K]
 	rows   *state.KeyValueStore[K, V]
+	core   *state.KeyValueCore
 	timers rowTimers
 	next   flow.Next[K, flow.Change[V]] // nil: nothing takes each deletion
 	key    []byte                       // encoded; reused
@@ -130,8 +132,8 @@ type expiring[K, V any] struct {
 	reached   int64  // by the watermark
 	replaced  *int64 // see life.watched; nil: nobody watches
 
-	swept    opt.V[K] // where the sweep goes on
-	allTimed bool     // the sweep has ended
+	swept    []byte // where the sweep goes on
+	allTimed bool   // the sweep has ended
 	endSweep func()
 
 	portions plan.Portions
@@ -244,7 +246,10 @@ const sweepRows, sweepEvery = 2048, 100
 // sweep gives timers to the next rows that have none. It passes the table once after each start: rows may be older than
 // the option, and under at-least-once a crash may have kept a row and lost its timer.
 func (e *expiring[K, V]) sweep(now int64) (err error) {
-	sc := e.rows.Committed().Resume(e.swept)
+	sc, err := e.core.Raw().Scan(state.Span{First: e.swept})
+	if err != nil {
+		return err
+	}
 	defer sc.Close()
 	for range sweepRows {
 		if !sc.Next() {
@@ -252,11 +257,8 @@ func (e *expiring[K, V]) sweep(now int64) (err error) {
 			e.allTimed = sc.Err() == nil
 			break
 		}
-		e.swept = opt.Some(sc.Key())
-		if e.key, err = e.keys.Append(e.key[:0], sc.Key()); err != nil {
-			return err
-		}
-		if err := e.timers.repair(e.key, sc.Timestamp()); err != nil {
+		e.swept = append(e.swept[:0], sc.Place()...)
+		if err := e.timers.repair(e.swept, sc.Timestamp()); err != nil {
 			return err
 		}
 	}

@@ -49,8 +49,8 @@ const (
 func addKeyTimers(t *processor.Topology, name string, suffix int) *plan.Store {
 	def := keyValue(t, name, rawBytes, serde.Int64)
 	def.Rows, def.Java = plan.Rows{Format: plan.ExpiryRows, Suffix: suffix}, plan.Java{}
-	def.Warmers = func(open state.Store) []state.Warmer {
-		return []state.Warmer{open.(*state.KeyValueStore[[]byte, int64]).WarmerOf([]byte{timersByKey}, nil)}
+	def.Warmers = func(open state.Core) []state.Warmer {
+		return []state.Warmer{state.KeyValueCoreOf(open).WarmerOf([]byte{timersByKey}, nil)}
 	}
 	return def
 }
@@ -58,9 +58,9 @@ func addKeyTimers(t *processor.Topology, name string, suffix int) *plan.Store {
 // openKeyTimers returns the timers in a store of addKeyTimers. rows is told the keys that are due soon.
 //
 //go:noinline
-func openKeyTimers(open state.Store, rows state.Warmer) rowTimers {
-	t := &keyTimers{store: open.(*state.KeyValueStore[[]byte, int64])}
-	t.store.ExpectChurn()
+func openKeyTimers(open state.Core, rows state.Warmer) rowTimers {
+	t := &keyTimers{store: state.Typed[*state.KeyValueStore[[]byte, int64]](open)}
+	state.KeyValueCoreOf(open).ExpectChurn()
 	t.queue = timers.NewKeyQueue(t.scan, nil, func(dst, key []byte) ([]byte, error) { return append(dst, key...), nil }, rows)
 	return t
 }

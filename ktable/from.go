@@ -108,7 +108,7 @@ func rowsOf[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Ser
 	def, need := keyValue(in.T, name, keys, values), &oldNeed{foresees: true}
 	withExpiry, expires := expiry[K, opt.V[V], V](in, def, o.life, nil), o.life.OK
 	out := flow.Then(in, "table", name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, opt.V[V]] {
-		store, reads := env.Store(name).(*state.KeyValueStore[K, V]), oldReads{need: need}
+		store, reads := state.Typed[*state.KeyValueStore[K, V]](env.Store(name)), oldReads{need: need}
 		return func(r processor.Record[K, opt.V[V]]) error {
 			if keys.IsNull != nil && keys.IsNull(r.Key) {
 				env.Drop(n, "null key")
@@ -147,8 +147,8 @@ func set[K, V any](store *state.KeyValueStore[K, V], c *state.Cell[V], row opt.V
 func keyValue[K, V any](t *processor.Topology, name string, keys serde.Serde[K], values serde.Serde[V]) *plan.Store {
 	return t.Graph().AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: plan.Rows{Suffix: keys.Suffix}, Java: plan.Java{Same: true},
-		Open: func(base state.Base, opt state.Options) state.Store {
-			return state.OpenKeyValue(name, keys, values, base, opt)
+		Open: func(base state.Base, opt state.Options) state.Core {
+			return state.NewKeyValueCore(name, state.CodecOf(keys), state.CodecOf(values), base, opt)
 		},
 	})
 }

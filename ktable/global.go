@@ -78,11 +78,11 @@ func GlobalWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, 
 	keys := flow.KeySerde(rows, what)
 	values := serde.Kept(in.ValueSerde(), t.Graph().Schemas, false)
 	def := keyValue(t, name, keys, values)
-	def.Open = func(base state.Base, o state.Options) state.Store { return openGlobal(name, keys, values, base, o) }
+	def.Open = func(base state.Base, o state.Options) state.Core { return openGlobal(name, keys, values, base, o) }
 	expiry[K, opt.V[V], V](rows, def, o.life, nil)
 	expires, life := o.life.OK, o.life.Value.Milliseconds()
 	flow.Then(rows, "global-table", name, func(env plan.Env, n *plan.Node, _ flow.Next[K, opt.V[V]]) flow.Next[K, opt.V[V]] {
-		store := env.Store(name).(*globalStore[K, V]).KeyValueStore
+		store := state.Typed[*state.KeyValueStore[K, V]](env.Store(name))
 		return func(r processor.Record[K, opt.V[V]]) error {
 			if keys.IsNull != nil && keys.IsNull(r.Key) {
 				env.Drop(n, "null key")

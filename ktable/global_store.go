@@ -5,6 +5,7 @@ package ktable
 import (
 	"fmt"
 	"math"
+	"reflect"
 
 	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/internal/rowcache"
@@ -16,7 +17,7 @@ import (
 // A globalStore has the rows of a global table. One goroutine writes it, and all tasks read what is committed. The cache of
 // the embedded store would serve only the writer, so its memory goes to one that the tasks share.
 type globalStore[K, V any] struct {
-	*state.KeyValueStore[K, V]
+	*state.KeyValueCore
 	raw     state.RawView
 	keys    serde.Serde[K]
 	values  serde.Serde[V]
@@ -33,10 +34,10 @@ type globalRow[V any] struct {
 }
 
 func openGlobal[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base state.Base, o state.Options) *globalStore[K, V] {
-	store := state.OpenKeyValue(name, keys, values, base, o)
+	store := state.NewKeyValueCore(name, state.CodecOf(keys), state.CodecOf(values), base, o)
 	s := &globalStore[K, V]{
-		KeyValueStore: store, raw: store.Raw(), keys: keys, values: values,
-		cache: rowcache.New[globalRow[V]](), decoded: pointers.Immutable[V](),
+		KeyValueCore: store, raw: store.Raw(), keys: keys, values: values,
+		cache: rowcache.New[globalRow[V]](), decoded: pointers.Immutable(reflect.TypeFor[V]()),
 	}
 	if store.PackEarly() {
 		s.packing = math.MaxInt64
@@ -44,9 +45,9 @@ func openGlobal[K, V any](name string, keys serde.Serde[K], values serde.Serde[V
 	return s
 }
 
-// Commit implements [state.Store].
+// Commit implements [state.Core].
 func (s *globalStore[K, V]) Commit(l *state.Layer, h state.Header) error {
-	err := s.KeyValueStore.Commit(l, h) // even after an error, readers may see the layer
+	err := s.KeyValueCore.Commit(l, h) // even after an error, readers may see the layer
 	if l == nil {
 		return err
 	}
@@ -56,9 +57,6 @@ func (s *globalStore[K, V]) Commit(l *state.Layer, h state.Header) error {
 	s.Shrink(0)
 	return err
 }
-
-// Unwrap returns the embedded store, for queries and the test driver.
-func (s *globalStore[K, V]) Unwrap() state.Store { return s.KeyValueStore }
 
 // packedPerCached bounds the packed rows by the cache that lookups have outgrown: few rows of a large table may be in use.
 const packedPerCached = 64

@@ -16,7 +16,8 @@ import (
 // subscribers are the store of subscriptions of a foreign-key join in one task. A scan of the store costs more than all else that a
 // change of the other table does, so the subscribers of recently changed rows are kept in memory.
 type subscribers struct {
-	*state.KeyValueStore[[]byte, int32]
+	*state.KeyValueCore
+	rows   *state.KeyValueStore[[]byte, int32]
 	recent map[string]*[]subscriber // by the prefix of a foreign key; complete, and in the order of the store
 	room   int
 	bytes  int // added to recent since it was empty
@@ -39,12 +40,13 @@ const (
 func addSubscribers(t *processor.Topology, name string, rows plan.Rows) *plan.Store {
 	return t.Graph().AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: rows,
-		Open: func(base state.Base, opt state.Options) state.Store {
+		Open: func(base state.Base, opt state.Options) state.Core {
 			room := cmp.Or(opt.CacheBytes, recentBytes)
 			if opt.Budget != nil {
 				room = min(room, opt.Budget.Limit()/256)
 			}
-			return &subscribers{KeyValueStore: state.OpenKeyValue(name, rawBytes, serde.Int32, base, opt), recent: map[string]*[]subscriber{}, room: int(room)}
+			rows := state.OpenKeyValue(name, rawBytes, serde.Int32, base, opt)
+			return &subscribers{KeyValueCore: state.KeyValueCoreOf(state.CoreOf(rows)), rows: rows, recent: map[string]*[]subscriber{}, room: int(room)}
 		},
 	})
 }
@@ -67,9 +69,9 @@ func (s *subscribers) set(place []byte, prefix int, home int32, subscribes bool,
 		}
 	}
 	if subscribes {
-		return s.Put(place, home, timestamp)
+		return s.rows.Put(place, home, timestamp)
 	}
-	return s.Delete(place, timestamp)
+	return s.rows.Delete(place, timestamp)
 }
 
 // each calls fn for the subscribers of a foreign key, until it fails.
@@ -84,7 +86,7 @@ func (s *subscribers) each(prefix []byte, fn func(subscriber) error) error {
 	}
 	var list []subscriber
 	size := len(prefix) + recentPrefixBytes
-	sc := s.Prefix(prefix, state.Forward)
+	sc := s.rows.Prefix(prefix, state.Forward)
 	defer sc.Close()
 	for sc.Next() {
 		one := subscriber{sc.Key()[len(prefix):], sc.Value()}
@@ -108,10 +110,10 @@ func (s *subscribers) grow(bytes int) {
 	}
 }
 
-// Discard implements [state.Store].
+// Discard implements [state.Core].
 func (s *subscribers) Discard() {
 	s.forget()
-	s.KeyValueStore.Discard()
+	s.KeyValueCore.Discard()
 }
 
 func (s *subscribers) forget() {

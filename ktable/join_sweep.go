@@ -40,7 +40,7 @@ func (s *subscriptionSweep) saw(home int32, timestamp int64) error {
 	if s.wait--; s.wait > 0 {
 		return nil
 	}
-	sc := s.store.First(sweptAtOnce+1, s.next, opt.None[[]byte](), state.Forward)
+	sc := s.store.rows.First(sweptAtOnce+1, s.next, opt.None[[]byte](), state.Forward)
 	defer sc.Close()
 	for read := 0; sc.Next(); read++ {
 		place := sc.Key()

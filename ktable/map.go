@@ -4,6 +4,7 @@ package ktable
 
 import (
 	"fmt"
+	"reflect"
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
@@ -83,7 +84,7 @@ func mapRows[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], f 
 	out := flow.Then(t.changes, op, o.store, func(env plan.Env, _ *plan.Node, next flow.Next[K, flow.Change[V2]]) flow.Next[K, flow.Change[V]] {
 		var store *state.KeyValueStore[K, V2]
 		if o.store != "" {
-			store = env.Store(o.store).(*state.KeyValueStore[K, V2])
+			store = state.Typed[*state.KeyValueStore[K, V2]](env.Store(o.store))
 		}
 		return func(r processor.Record[K, flow.Change[V]]) error {
 			c := flow.Change[V2]{New: apply(r.Key, r.Value.New)}
@@ -101,7 +102,7 @@ func mapRows[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], f 
 			return next(processor.Record[K, flow.Change[V2]]{Key: r.Key, Value: c, Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	}, uses...)
-	out.Keys, out.Node.Use = t.changes.Keys, plan.Use{PassesValues: own == nil, DigestsValues: pointers.None[V2](), BorrowsHeaders: true}
+	out.Keys, out.Node.Use = t.changes.Keys, plan.Use{PassesValues: own == nil, DigestsValues: pointers.None(reflect.TypeFor[V2]()), BorrowsHeaders: true}
 	var parts rowsFor[K, V2]
 	if t.parts != nil && own == nil {
 		parts = func(reader *plan.Node) func(plan.Env) Rows[K, V2] { return mapped(t.parts(reader), apply) }

@@ -40,25 +40,26 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 		Name: name, Site: plan.Site(), Rows: closingRows(name, keys.Suffix, o, 1),
 		Rules: plan.Rules{Windows: fmt.Sprintf("sessions with a gap of %v", plan.Ms(spec.GapMs())), GraceMs: spec.GraceMs()},
 		Java:  plan.Java{Same: true},
-		Open: func(base state.Base, opt state.Options) state.Store {
-			return state.OpenSession(name, keys, values, w, base, opt)
+		Open: func(base state.Base, opt state.Options) state.Core {
+			return state.CoreOf(state.OpenSession(name, keys, values, w, base, opt))
 		},
 	})
 	need, later := &oldNeed{}, unsentBy[window.SessionKey[K], A](o.emit)
 	out := flow.ThenAside(in, op, name, opLate, late, func(env plan.Env, n *plan.Node, next flow.Next[window.SessionKey[K], flow.Change[A]], late flow.Next[K, V]) flow.Next[K, V] {
 		s := &sessionAggregation[K, V, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, spec: spec, init: init, merge: steps.merging(merge), emit: o.emit,
-			store: env.Store(name).(*state.SessionStore[K, A]), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.Guard(env, n, sharing(steps, next)), late: late,
+			store: state.Typed[*state.SessionStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.Guard(env, n, sharing(steps, next)), late: late,
 		}
 		if s.updated = later.keeper(env); o.emit == window.OnUpdate {
 			s.updated = s.next
 		}
 		s.steps = steps.in(env, n, later.kept() || o.emit == window.OnUpdate && steps.exposes(n, need))
 		if o.emit == window.OnClose {
-			s.closing = newClosing(env, name, s.store, least)
-			s.store.Released(s.closing.before(1))
+			core := env.Store(name).(*state.SessionCore)
+			s.closing = newClosing(env, name, core, least)
+			core.Released(s.closing.before(1))
 			s.close = s.sendClosed
-			env.AtTime(n, func() int64 { return plan.After(s.store.NextRelease(), least+1) }, s.atTime)
+			env.AtTime(n, func() int64 { return plan.After(core.NextRelease(), least+1) }, s.atTime)
 		}
 		if o.emit == window.OnCommit {
 			env.AtCommit(n, func() error { return s.emitDirty(need) })
@@ -78,7 +79,7 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 			end: func(k window.SessionKey[K]) int64 { return k.End }, grace: least + 1, merge: true, store: def, life: max(w.Retention, w.Needed) + 1,
 		},
 		rows: func(env plan.Env) Rows[window.SessionKey[K], A] {
-			store := env.Store(name).(*state.SessionStore[K, A])
+			store := state.Typed[*state.SessionStore[K, A]](env.Store(name))
 			return func(k window.SessionKey[K]) (opt.V[A], int64, error) {
 				v, timestamp, ok, err := store.Get(k.Key, k.Start, k.End)
 				return steps.shared(opt.V[A]{Value: v, OK: ok}), timestamp, err

@@ -130,21 +130,22 @@ func buffered[K, V any](t *KTable[K, V], op, name string, setUp func(plan.Env, *
 	def := keyValue(t.changes.T, name, places, rows)
 	def.Drains, def.Rows = true, plan.Rows{Format: plan.HeldRows, Suffix: keys.Suffix}
 	def.Java = plan.Java{}
-	def.Open = func(base state.Base, opt state.Options) state.Store {
-		return &heldStore[K, V]{KeyValueStore: state.OpenKeyValue(name, places, rows, base, opt), suffix: keys.Suffix}
+	def.Open = func(base state.Base, opt state.Options) state.Core {
+		return &heldStore{KeyValueCore: state.NewKeyValueCore(name, state.CodecOf(places), state.CodecOf(rows), base, opt), suffix: keys.Suffix}
 	}
 	need := &oldNeed{of: []*oldNeed{t.old}}
 	if t.rows != nil {
 		need.require() // rows are looked up by the values that were sent on
 	}
 	out := flow.Then(t.changes, op, name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, flow.Change[V]] {
+		core := env.Store(name).(*heldStore)
 		s := &suppressing[K, V]{
 			null: values.IsNull, observed: env.Observed(n), watermark: env.Watermark(n), next: flow.Guard(env, n, next),
-			buffer: buffer[K, V]{places: verbatim.Guarded(places), rows: rows, store: env.Store(name).(*heldStore[K, V])},
+			buffer: buffer[K, V]{places: verbatim.Guarded(places), rows: rows, core: core, store: state.Typed[*state.KeyValueStore[heldPlace[K], held[V]]](core)},
 		}
-		s.buffer.store.ExpectChurn()
+		core.ExpectChurn()
 		setUp(env, n, s)
-		s.buffer.weighs, s.buffer.store.of = s.until.bytes > 0, &s.buffer
+		s.buffer.weighs, core.of = s.until.bytes > 0, &s.buffer.bufferState
 		env.AtTime(n, s.nextDue, s.atTime)
 		s.portions.Rest = s.rest
 		env.InPortions(n, &s.portions)
@@ -163,7 +164,7 @@ func heldBack[K, V any](rows func(plan.Env) Rows[K, V], name string) func(plan.E
 		return nil
 	}
 	return func(env plan.Env) Rows[K, V] {
-		up, store := rows(env), env.Store(name).(*heldStore[K, V])
+		up, store := rows(env), state.CellsOf[heldPlace[K], held[V]](env.Store(name))
 		return func(key K) (opt.V[V], int64, error) {
 			h, _, ok, err := store.Get(heldPlace[K]{key: key})
 			if err != nil || !ok {

@@ -18,49 +18,55 @@ import (
 // key. The rows are in a store. Their order is in an index in memory, which also tells a new key without a lookup. If the
 // index outgrows its share of the memory, time rows in the store take its place (suppress_spilled.go).
 type buffer[K, V any] struct {
+	bufferState
 	places serde.Serde[heldPlace[K]]
 	rows   serde.Serde[held[V]]
-	store  *heldStore[K, V]
+	store  *state.KeyValueStore[heldPlace[K], held[V]]
+	core   *heldStore
 	weighs bool // bytes is counted
 
-	loaded bool  // the fields below are valid
-	count  int   // rows in the buffer
-	bytes  int64 // their size
-	first  int64 // no row has an earlier time
+	bytes int64 // their size
+	first int64 // no row has an earlier time
 
-	index    *due.Index // of the places of all rows, and of some that were removed; nil: the store has time rows
-	reserved int64      // its memory, as the store knows it
-	coming   [64][]byte
-	warm     state.Warmer     // takes them
+	reserved int64            // the memory of index, as the store knows it
+	warm     state.Warmer     // takes the coming places
 	later    iter.Seq[[]byte] // the places after them
 	warmed   int              // so many of the first places were given to the store as a hint
-	moving   *due.List        // places of the index that are still to get a time row; nil: it does not spill
 	movedAt  int64            // first, when the spill began
 	spilled  int              // length of the index when it was given up
 	ahead    int64            // ms by which the last scan of time rows went beyond what was due, if it found nothing there
 	passed   heldPlace[K]     // if it has a row: no time row of its time is before it, but many tombstones may be
 	batch    []heldPlace[K]   // due rows that a scan has found, with the times of their time rows
 
-	row    []byte // the encoded place of the row at hand
 	valBuf []byte
 }
 
+// bufferState is the part of a buffer that has no type parameters, which its store reads too.
+type bufferState struct {
+	loaded bool       // count, index and the like are valid
+	moving *due.List  // places of the index that are still to get a time row; nil: it does not spill
+	count  int        // rows in the buffer
+	index  *due.Index // of the places of all rows, and of some that were removed; nil: the store has time rows
+	row    []byte     // the encoded place of the row at hand
+	coming [64][]byte
+}
+
 // A heldStore is the store of a buffer.
-type heldStore[K, V any] struct {
-	*state.KeyValueStore[heldPlace[K], held[V]]
-	of     *buffer[K, V]
+type heldStore struct {
+	*state.KeyValueCore
+	of     *bufferState
 	suffix int // bytes of the window at the end of a key
 	hints  []byte
 }
 
 // Warmer hides that of the embedded store, which would take the keys of records for those of rows.
-func (s *heldStore[K, V]) Warmer() state.Warmer {
-	warm := s.KeyValueStore.Warmer()
+func (s *heldStore) Warmer() state.Warmer {
+	warm := s.KeyValueCore.Warmer()
 	return func(keys [][]byte, _ iter.Seq[[]byte]) { s.warmRows(warm, keys) }
 }
 
 // warmRows takes the keys of the next records as a hint, and guesses that they fall into the window of the last one.
-func (s *heldStore[K, V]) warmRows(warm state.Warmer, keys [][]byte) {
+func (s *heldStore) warmRows(warm state.Warmer, keys [][]byte) {
 	b := s.of
 	if b == nil || b.count < leastWarmed || len(b.row) <= s.suffix {
 		return
@@ -148,7 +154,7 @@ func (b *buffer[K, V]) addToIndex(h held[V]) bool {
 // reserve reports whether the store has room for the index.
 func (b *buffer[K, V]) reserve() bool {
 	b.reserved = b.index.Bytes()
-	return b.store.Reserve(b.reserved)
+	return b.core.Reserve(b.reserved)
 }
 
 // remove removes the row of c, if there is one. The index keeps its place, which is skipped when it is due.

@@ -20,7 +20,7 @@ func (b *buffer[K, V]) load() error {
 
 // read reads the buffer. With keepTimes, one that has time rows gets no index.
 func (b *buffer[K, V]) read(keepTimes bool) error {
-	b.warm = b.store.KeyValueStore.Warmer()
+	b.warm = b.core.KeyValueCore.Warmer()
 	b.loaded, b.count, b.bytes, b.first, b.index, b.reserved, b.warmed = false, 0, 0, math.MaxInt64, &due.Index{}, 0, 0
 	b.later, b.moving = b.index.Later(len(b.coming)), nil
 	pairs := &pairing{seed: maphash.MakeSeed()}

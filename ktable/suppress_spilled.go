@@ -14,7 +14,7 @@ import (
 // A buffer whose index has outgrown its memory has a time row in the store for each row, and scans these.
 
 // Spilled implements [plan.Buffer]. It holds from the beginning of the move.
-func (s *heldStore[K, V]) Spilled() bool {
+func (s *heldStore) Spilled() bool {
 	return s.of != nil && s.of.loaded && (s.of.index == nil || s.of.moving != nil)
 }
 
@@ -50,7 +50,7 @@ func (b *buffer[K, V]) spill(h held[V]) error {
 func (b *buffer[K, V]) dropIndex() {
 	b.spilled = b.index.Len()
 	b.index, b.moving, b.later, b.passed.row = nil, nil, nil, nil
-	b.store.Reserve(0)
+	b.core.Reserve(0)
 }
 
 // putTime writes a time row that may be there already.

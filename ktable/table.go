@@ -38,7 +38,7 @@ type Rows[K, V any] = func(key K) (row opt.V[V], timestamp int64, err error)
 // storeRows looks rows up in a store.
 func storeRows[K, V any](name string) func(plan.Env) Rows[K, V] {
 	return func(env plan.Env) Rows[K, V] {
-		store := env.Store(name).(*state.KeyValueStore[K, V])
+		store := state.Typed[*state.KeyValueStore[K, V]](env.Store(name))
 		return func(key K) (opt.V[V], int64, error) {
 			v, timestamp, ok, err := store.Get(key)
 			return opt.V[V]{Value: v, OK: ok}, timestamp, err

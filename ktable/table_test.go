@@ -14,10 +14,10 @@ import (
 // oneStore is a task that has nothing but a store.
 type oneStore struct {
 	plan.Env
-	store state.Store
+	store state.Core
 }
 
-func (e oneStore) Store(string) state.Store { return e.store }
+func (e oneStore) Store(string) state.Core { return e.store }
 
 func TestTheFirstLookupInANewTableBeyondTheCacheReadsNoBase(t *testing.T) {
 	db, err := state.Memory().Open("task")

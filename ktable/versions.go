@@ -98,7 +98,7 @@ func (v *versions[K, V]) table(changes flow.Stream[K, flow.Change[V]]) *KTable[K
 
 // in returns the store of a task.
 func (v *versions[K, V]) in(env plan.Env, refused func(by int64)) *state.VersionedStore[K, V] {
-	return state.VersionsIn(env.Store(v.latest.Name).(*state.KeyValueStore[K, V]), env.Store(v.past.Name), refused)
+	return state.VersionsIn[K, V](env.Store(v.latest.Name), env.Store(v.past.Name), refused)
 }
 
 func (v *versions[K, V]) asOf(env plan.Env) AsOf[K, V] {

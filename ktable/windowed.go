@@ -37,7 +37,7 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 		t := &timeAggregation[K, V, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, size: spec.SizeMs(), length: spec.LengthMs(), emit: o.emit,
 			grace: spec.GraceMs(), advance: spec.AdvanceMs(), starts: starts{spec: spec},
-			store: env.Store(name).(*state.WindowStore[K, A]), observed: env.Observed(n), watermark: env.Watermark(n), next: next, late: late,
+			store: state.Typed[*state.WindowStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: next, late: late,
 		}
 		if spec.IsCalendar() {
 			t.calendar = &calendar{spec: spec}
@@ -52,8 +52,9 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 		}
 		t.steps = steps.in(env, n, later.kept() || tells && !onlyBuffered(n) && steps.exposes(n, need))
 		if o.emit == window.OnClose {
-			t.closing = newClosing(env, name, t.store, spec.GraceMs())
-			t.store.Released(t.lastEnded(t.closing.before(0)))
+			t.core = env.Store(name).(*state.WindowCore)
+			t.closing = newClosing(env, name, t.core, spec.GraceMs())
+			t.core.Released(t.lastEnded(t.closing.before(0)))
 			t.close = t.sendClosed
 			env.AtTime(n, t.nextClose, t.atTime)
 		}
@@ -85,7 +86,7 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 			length: length,
 		},
 		rows: func(env plan.Env) Rows[window.Key[K], A] {
-			store := env.Store(name).(*state.WindowStore[K, A])
+			store := state.Typed[*state.WindowStore[K, A]](env.Store(name))
 			return func(k window.Key[K]) (opt.V[A], int64, error) {
 				v, timestamp, ok, err := store.Get(k.Key, k.Start)
 				return opt.V[A]{Value: v, OK: ok}, timestamp, err
@@ -116,8 +117,8 @@ func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[
 		Name: name, Site: plan.Site(), Rows: closingRows(name, keys.Suffix, o, doneAfter),
 		Rules: plan.Rules{Windows: windowsOf(spec), GraceMs: spec.GraceMs()},
 		Java:  plan.Java{Same: true, Advance: advance},
-		Open: func(base state.Base, opt state.Options) state.Store {
-			return state.OpenWindow(name, keys, values, w, base, opt)
+		Open: func(base state.Base, opt state.Options) state.Core {
+			return state.CoreOf(state.OpenWindow(name, keys, values, w, base, opt))
 		},
 	}), life
 }
@@ -137,7 +138,8 @@ type timeAggregation[K, V, A any] struct {
 	emit           window.EmitMode
 	updated        flow.Next[window.Key[K], flow.Change[A]] // nil: nothing takes each update
 	store          *state.WindowStore[K, A]
-	observed       *int64 // the operator's time
+	core           *state.WindowCore // of store, if windows are sent on when they close
+	observed       *int64            // the operator's time
 	watermark      plan.Watermark
 	next           flow.Next[window.Key[K], flow.Change[A]]
 	late           flow.Next[K, V] // nil: late records are dropped
@@ -175,7 +177,7 @@ func (t *timeAggregation[K, V, A]) atTime(now int64) error {
 
 // nextClose returns a time before which no window closes that has a row.
 func (t *timeAggregation[K, V, A]) nextClose() int64 {
-	start := t.store.NextRelease()
+	start := t.core.NextRelease()
 	if t.calendar == nil || start > plan.LastTime {
 		return plan.After(start, t.length+t.grace)
 	}

@@ -22,7 +22,7 @@ type Context[K, V any] struct {
 
 type foundStore struct {
 	def  *plan.Store
-	open state.Store
+	open state.Core
 }
 
 // NewContext makes the context of a node, for the DSL packages of this module.
@@ -110,7 +110,7 @@ func (pc *Context[K, V]) schedule(s plan.Schedule, fn func(int64) error, options
 
 func (pc *Context[K, V]) scope() plan.Env { return pc.env }
 
-func (pc *Context[K, V]) store(def *plan.Store) state.Store {
+func (pc *Context[K, V]) store(def *plan.Store) state.Core {
 	for i := range pc.stores {
 		if pc.stores[i].def == def {
 			return pc.stores[i].open

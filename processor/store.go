@@ -40,13 +40,13 @@ func AddStore[S state.Store](t *Topology, h StoreHandle[S]) *Store[S] {
 	}
 	return &Store[S]{t.graph.AddStore(&plan.Store{
 		Name: h.Name(), Site: site, Rows: plan.Rows{OwnKeys: true}, Java: plan.Java{Same: true},
-		Open: func(base state.Base, opt state.Options) state.Store {
+		Open: func(base state.Base, opt state.Options) state.Core {
 			opt.Schemas = t.graph.Schemas
 			s, err := h.Open(base, opt)
 			if err != nil {
 				panic(err) // tryOpen has found it
 			}
-			return s
+			return state.Bind(s)
 		},
 	})}
 }
@@ -68,13 +68,13 @@ func tryOpen[S state.Store](h StoreHandle[S], opt state.Options) error {
 // A Scope is the context of any step.
 type Scope interface {
 	scope() plan.Env
-	store(def *plan.Store) state.Store
+	store(def *plan.Store) state.Core
 	dropLate(by int64)
 }
 
 // In gives the store of the task that a step runs in. The step must have been given the
 // store.
-func (s *Store[S]) In(pc Scope) S { return pc.store(s.def).(S) }
+func (s *Store[S]) In(pc Scope) S { return state.Typed[S](pc.store(s.def)) }
 
 // A StoreRef is a store of any kind, as steps are given it.
 type StoreRef interface{ Plan() *plan.Store }

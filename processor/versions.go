@@ -3,16 +3,13 @@
 package processor
 
 import (
-	"time"
-
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/state"
 )
 
 // Versions is a versioned store that low-level steps of a topology use, as [Store] is.
 type Versions[K, V any] struct {
-	latest *Store[*state.KeyValueStore[K, V]]
-	past   *Store[state.Store]
+	latest, past *plan.Store
 }
 
 // AddVersions adds a versioned store to t: one that also knows what a value was at an earlier time. It has two
@@ -24,23 +21,18 @@ type Versions[K, V any] struct {
 //		…
 //	}, prices)
 func AddVersions[K, V any](t *Topology, h state.Versioned[K, V]) *Versions[K, V] {
-	if h.History() < time.Millisecond {
-		t.Graph().Fail(plan.Site(), "store %q: a history of %s is less than a millisecond", h.Name(), h.History())
-	}
-	v := &Versions[K, V]{AddStore(t, h.Latest()), AddStore(t, h.PastIn(t.graph.Schemas))}
-	v.latest.def.Java, v.past.def.Java = plan.Java{}, plan.Java{} // Kafka Streams has all versions in one changelog
-	v.past.def.Warmers = plan.NoWarmers
-	return v
+	latest := AddStore(t, h.Latest()).def
+	return &Versions[K, V]{latest, t.graph.AddPast(latest, h.PastIn(t.graph.Schemas))}
 }
 
 // In gives the store of the task that a step runs in, as [Store.In] does. Values that it refuses are counted as
 // late records of the step.
 func (v *Versions[K, V]) In(pc Scope) *state.VersionedStore[K, V] {
-	return state.VersionsIn(v.latest.In(pc), v.past.In(pc), pc.dropLate)
+	return state.VersionsIn[K, V](pc.store(v.latest), pc.store(v.past), pc.dropLate)
 }
 
 // Plan is the definition of the latest values, as the DSL packages of this module read it.
-func (v *Versions[K, V]) Plan() *plan.Store { return v.latest.def }
+func (v *Versions[K, V]) Plan() *plan.Store { return v.latest }
 
 // History is the definition of the earlier values, as the DSL packages of this module read it.
-func (v *Versions[K, V]) History() *plan.Store { return v.past.def }
+func (v *Versions[K, V]) History() *plan.Store { return v.past }

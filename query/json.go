@@ -56,7 +56,8 @@ func JSON(app *processor.App, store string) (JSONRows, error) {
 	if def == nil {
 		return JSONRows{}, fmt.Errorf("%w: %q", ErrNoStore, store)
 	}
-	s, codec := sourceOf[state.Readable](app, def, "")
+	s := knownSource(app, def)
+	codec, _ := s.codec.(state.Readable)
 	if codec == nil {
 		return JSONRows{}, fmt.Errorf("%w that can be asked: %q holds what a step works with", ErrNoStore, store)
 	}

@@ -34,7 +34,7 @@ type source struct {
 	home     plan.Home
 	global   bool
 	shown    *plan.Shown // nil: rows are shown as they are
-	codec    state.Store // an empty one that reads and writes rows
+	codec    state.Core  // an empty one that reads and writes rows
 	upgrades int         // of its values
 	way      []*plan.Sub // the sub-topologies that records pass to the store
 	hops     int         // the most topics that a record passes on the way
@@ -53,21 +53,30 @@ type source struct {
 // sourceOf finds a store by its definition, and returns its codec too. right is what makes handles of a store of
 // another kind.
 func sourceOf[S state.Store](app *processor.App, def *plan.Store, right string) (s *source, codec S) {
-	if app == nil {
-		return &source{err: errors.New("there is no application to ask")}, codec
+	if s = knownSource(app, def); s.err != nil {
+		return s, codec
 	}
-	known, ok := app.Engine().Sources.Load(def)
+	codec, ok := state.As[S](s.codec)
 	if !ok {
-		if s = newSource(app, def); s.err != nil {
-			return s, codec
-		}
-		known, _ = app.Engine().Sources.LoadOrStore(def, s)
-	}
-	s = known.(*source)
-	if codec, ok = s.codec.(S); !ok {
 		return &source{err: fmt.Errorf("store %q is one of %ss: ask it by query.%s", def.Name, s.codec.Kind(), right)}, codec
 	}
 	return s, codec
+}
+
+// knownSource returns the source of a store, which it makes at the first call.
+func knownSource(app *processor.App, def *plan.Store) *source {
+	if app == nil {
+		return &source{err: errors.New("there is no application to ask")}
+	}
+	known, ok := app.Engine().Sources.Load(def)
+	if !ok {
+		s := newSource(app, def)
+		if s.err != nil {
+			return s
+		}
+		known, _ = app.Engine().Sources.LoadOrStore(def, s)
+	}
+	return known.(*source)
 }
 
 func newSource(app *processor.App, def *plan.Store) *source {
@@ -75,7 +84,7 @@ func newSource(app *processor.App, def *plan.Store) *source {
 	if s.err = s.find(def); s.err != nil {
 		return s
 	}
-	s.home, s.codec = s.sub.Home(def), plan.Unwrapped(def.Empty())
+	s.home, s.codec = s.sub.Home(def), def.Empty()
 	s.shown = def.Shown
 	s.upgrades = form.Upgrades(s.codec.Serdes())
 	s.way = wayTo(s.sub, s.app.Plan().Subs)

@@ -4,16 +4,14 @@ package state
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
-	"unsafe"
+	"sync"
 
 	"github.com/millrace/millrace/internal/invariant"
+	"github.com/millrace/millrace/internal/keyorder"
 	"github.com/millrace/millrace/internal/pointers"
-	"github.com/millrace/millrace/internal/prefetch"
 	"github.com/millrace/millrace/internal/remote"
-	"github.com/millrace/millrace/internal/verbatim"
-	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state/internal/slab"
 )
 
 // Options are the limits of one store. The zero value of a field means the default in its comment.
@@ -44,41 +42,46 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// A core is a store without the type of its keys: it sees them as the bytes of the base. Each kind of
-// store embeds a core through [life] and encodes the keys for it.
+// A core is the part of a store that all kinds share. It has no type parameters: keys are the bytes of the base, and
+// values lie in the memory of package slab. Each kind of store embeds a core and encodes the keys for it.
 //
 // keyBuf is an implicit argument: the methods that find, read or write an entry work on the key that
 // the kind of store has put there. Only cell takes its key, and sets keyBuf only if the cache lacks that.
-type core[V any] struct {
+type core struct {
 	stack
-	values       serde.Serde[V]
-	flat         bool        // V holds no pointer: all its memory is in the entry
-	valueLen     func(V) int // memory of a value outside its entry, if that is cheap to compute; nil: known once Seal has encoded it
-	typicalBytes uint32      // of the last sealed values, on average: the estimate for those that are not encoded yet
-	layout       layout      // nil: keys are the same in the changelog and in the base
-	clock        *clock      // nil: rows do not expire
+	keys, values Codec
+	typed        Store // see [Bind]
+	entries      entryType
+	rowType      *slab.Type               // of a rowList; nil: rows have no time
+	keyOrder     func() keyorder.Encoding // of the keys
+	passed       slab.Ref                 // a value on its way between the core and the typed store
+	moving       slab.Ref                 // a value on its way to the young generation
+	flat         bool                     // a value holds no pointer: all its memory is in the entry
+	typicalBytes uint32                   // of the last sealed values, on average: the estimate for those that are not encoded yet
+	layout       layout                   // nil: keys are the same in the changelog and in the base
+	clock        *clock                   // nil: rows do not expire
 
-	young, old  *generation[V]
+	young, old  *generation
 	rotations   uint64            // times that young was replaced or swept
 	dirty       []uint32          // entries of young that the open layer has changed, in order of their first change
 	dirtyBytes  int64             // memory of these entries
-	journal     journal[V]        // the open layer in place of these entries
+	journal     journal           // the open layer in place of these entries
 	order       dirtyOrder        // of the entries or the journal, for scans
-	shelf       *shelf[V]         // rows by key; nil if the store has none
-	live        *liveRows[V]      // all rows in key order; nil unless scans of the layers have wasted much
+	shelf       *shelf            // rows by key; nil if the store has none
+	live        *liveRows         // all rows in key order; nil unless scans of the layers have wasted much
 	frozen      map[string][]byte // under -tags invariants: each value as encoded when it was set
 	fold        *fold             // not nil during a restore
 	following   *following        // not nil if that is a follower's
-	reserved    int64             // see [KeyValueStore.Reserve]
+	reserved    int64             // see [KeyValueCore.Reserve]
 	shared      int               // length of the common prefix of the keys at the last Seal
 	churn       churn
 	waste       scanWaste
 	warmth      warmth
-	warmValue   func(*V) // nil: values are not warmed
-	keyBuf      []byte   // the current key, encoded
-	valBuf      []byte   // the last value read
-	shelfKeyBuf []byte   // see shelfKey
-	shelfLimit  int64    // cacheBytes as of the last call of memory
+	warmValue   func(slab.Ref) // nil: values are not warmed
+	keyBuf      []byte         // the current key, encoded
+	valBuf      []byte         // the last value read
+	shelfKeyBuf []byte         // see shelfKey
+	shelfLimit  int64          // cacheBytes as of the last call of memory
 }
 
 // A layout converts keys between the base and the changelog.
@@ -89,15 +92,13 @@ type layout interface {
 	FromChangelog(dst, key []byte) ([]byte, error)
 }
 
-// valuesOf is the serde of the values of a store.
-type valuesOf[V any] = serde.Serde[V]
-
 // init prepares the zero core for use.
-func (s *core[V]) init(name string, values valuesOf[V], base Base, opt Options) {
+func (s *core) init(name string, keys, values Codec, base Base, opt Options) {
 	s.stack.init(name, base, opt.withDefaults())
-	s.values = verbatim.Guarded(values)
-	s.flat, s.valueLen, s.warmValue = pointers.None[V](), lengthOf[V](), prefetch.Behind[V]()
-	s.young, s.old, s.typicalBytes = newGeneration[V](), newGeneration[V](), uint32(unsafe.Sizeof(*new(V)))
+	s.keys, s.values, s.keyOrder = keys, values, sync.OnceValue(keys.order)
+	s.entries, s.passed, s.moving = entryType{values.cells, values.slab}, values.slab.New(), values.slab.New()
+	s.flat, s.warmValue, s.typicalBytes = pointers.None(values.of), slab.Behind(values.of), uint32(values.slab.Size())
+	s.young, s.old, s.journal = s.entries.newGeneration(), s.entries.newGeneration(), s.newJournal()
 	if invariant.Enabled {
 		s.frozen = map[string][]byte{}
 	}
@@ -105,32 +106,32 @@ func (s *core[V]) init(name string, values valuesOf[V], base Base, opt Options) 
 
 // cell returns the cell of key, which may be keyBuf. If it is not in the cache, its value is read from the
 // layers and the base.
-func (s *core[V]) cell(key []byte) (*Cell[V], error) {
+func (s *core) cell(key []byte) (*entry, error) {
 	s.lookups++
 	if w := &s.warmth; w.next < uint(len(w.found)) {
 		index := w.found[w.next] - 1
 		if w.next++; int64(index) < int64(s.young.n) {
-			if e := s.young.at(index); e.cell.state&cellLoaded != 0 && (e.hasWords(key) || bytes.Equal(s.young.key(e), key)) {
-				return &e.cell, nil
+			if e := s.young.at(index); e.state&cellLoaded != 0 && (e.hasWords(key) || bytes.Equal(s.young.key(e), key)) {
+				return e, nil
 			}
 		}
 	}
 	hash := s.hash(key)
-	if e := s.young.find(hash, key); e != nil && e.cell.state&cellLoaded != 0 {
-		return &e.cell, nil
+	if e := s.young.find(hash, key); e != nil && e.state&cellLoaded != 0 {
+		return e, nil
 	}
 	s.keyBuf = append(s.keyBuf[:0], key...)
 	return s.load(hash)
 }
 
 // cellIfAny is cell for keyBuf. If that has no value, it returns nil and leaves the cache as it is.
-func (s *core[V]) cellIfAny() (*Cell[V], error) {
+func (s *core) cellIfAny() (*entry, error) {
 	hash := s.hash(s.keyBuf)
-	for _, g := range [...]*generation[V]{s.young, s.old} {
+	for _, g := range [...]*generation{s.young, s.old} {
 		switch e := g.find(hash, s.keyBuf); {
-		case e == nil || e.cell.state&cellLoaded == 0:
-		case e.cell.OK:
-			return &s.cached(hash).cell, nil
+		case e == nil || e.state&cellLoaded == 0:
+		case e.OK:
+			return s.cached(hash), nil
 		default:
 			return nil, nil
 		}
@@ -148,12 +149,12 @@ func (s *core[V]) cellIfAny() (*Cell[V], error) {
 
 // cellToSet is cell for keyBuf, if the caller sets the cell before it reads it. It repeats the first look of cell, so that
 // no lookup pays for a call.
-func (s *core[V]) cellToSet() (*Cell[V], error) {
+func (s *core) cellToSet() (*entry, error) {
 	if w := &s.warmth; w.nextSet < uint(len(w.found)) {
 		index := w.found[w.nextSet] - 1
 		if w.nextSet++; int64(index) < int64(s.young.n) {
-			if e := s.young.at(index); e.cell.state&cellLoaded != 0 && (e.hasWords(s.keyBuf) || bytes.Equal(s.young.key(e), s.keyBuf)) {
-				return &e.cell, nil
+			if e := s.young.at(index); e.state&cellLoaded != 0 && (e.hasWords(s.keyBuf) || bytes.Equal(s.young.key(e), s.keyBuf)) {
+				return e, nil
 			}
 		}
 	}
@@ -162,7 +163,7 @@ func (s *core[V]) cellToSet() (*Cell[V], error) {
 
 // cellUnread returns the cell of keyBuf without reading layers or base. state is cellBlind if the caller sets
 // the cell before it reads it, and 0 if the key has no value.
-func (s *core[V]) cellUnread(state uint8) (*Cell[V], error) {
+func (s *core) cellUnread(state uint8) (*entry, error) {
 	hash := s.hash(s.keyBuf)
 	s.warmth.lookedUp(hash)
 	e := s.cached(hash)
@@ -171,9 +172,9 @@ func (s *core[V]) cellUnread(state uint8) (*Cell[V], error) {
 			return nil, s.failed(ErrRestoring)
 		}
 		e = s.ensureEntry(hash, stampLen)
-		e.cell.state = cellLoaded | state
+		e.state = cellLoaded | state
 	}
-	return &e.cell, nil
+	return e, nil
 }
 
 // wanted are keys that are read from the base in one call.
@@ -183,12 +184,12 @@ type wanted struct {
 }
 
 // onlyBaseKnows reports whether a lookup of keyBuf would read the base, or be refused during a restore.
-func (s *core[V]) onlyBaseKnows(hash uint64) bool {
+func (s *core) onlyBaseKnows(hash uint64) bool {
 	return s.cached(hash) == nil && (s.fold != nil || s.needsBase(hash, s.keyBuf))
 }
 
 // want adds keyBuf to w if only the base can have it.
-func (s *core[V]) want(w *wanted) {
+func (s *core) want(w *wanted) {
 	hash := s.hash(s.keyBuf)
 	if s.onlyBaseKnows(hash) { // fetch refuses during a restore
 		w.keys = append(w.keys, append([]byte(nil), s.keyBuf...))
@@ -197,7 +198,7 @@ func (s *core[V]) want(w *wanted) {
 }
 
 // fetch reads w into the cache.
-func (s *core[V]) fetch(w *wanted) error {
+func (s *core) fetch(w *wanted) error {
 	if len(w.keys) == 0 {
 		return nil
 	}
@@ -218,33 +219,33 @@ func (s *core[V]) fetch(w *wanted) error {
 }
 
 // changed returns the number of keys that the open layer has changed.
-func (s *core[V]) changed() int { return len(s.dirty) + s.journal.len() }
+func (s *core) changed() int { return len(s.dirty) + s.journal.len() }
 
 // eachDirty calls fn for each key that the open layer has changed, in order of the first change, until
 // fn fails.
-func (s *core[V]) eachDirty(fn func(key []byte, c *Cell[V]) error) error {
+func (s *core) eachDirty(fn func(key []byte, e *entry) error) error {
 	s.spillJournal()
 	for _, index := range s.dirty {
 		e := s.young.at(index)
-		if e.cell.state&cellFree != 0 {
+		if e.state&cellFree != 0 {
 			continue
 		}
-		e.cell.lend()
-		timestamp := e.cell.Timestamp
-		if !e.cell.OK {
-			e.cell.Timestamp = e.removed // for the tombstone that fn sends on
+		e.lend()
+		timestamp := e.Timestamp
+		if !e.OK {
+			e.Timestamp = e.removed // for the tombstone that fn sends on
 		}
-		err := fn(s.young.key(e), &e.cell)
-		if e.cell.Timestamp = timestamp; err != nil {
+		err := fn(s.young.key(e), e)
+		if e.Timestamp = timestamp; err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// set sets the key of c to v. If v is the null of its type, it removes the key.
-func (s *core[V]) set(c *Cell[V], v V, timestamp int64) {
-	if s.values.IsNull != nil && s.values.IsNull(v) {
+// set sets the key of c to the value that the caller has put into c. If that is the null of its type, it removes the key.
+func (s *core) set(c *entry, timestamp int64) {
+	if s.values.isNull(c.value()) {
 		s.unset(c, timestamp)
 		return
 	}
@@ -256,12 +257,12 @@ func (s *core[V]) set(c *Cell[V], v V, timestamp int64) {
 			c.state |= cellFresh
 		}
 	}
-	c.Value, c.OK = v, true
+	c.OK = true
 	s.update(c, timestamp)
 }
 
 // update notes that c has got a new value, which is not null.
-func (s *core[V]) update(c *Cell[V], timestamp int64) {
+func (s *core) update(c *entry, timestamp int64) {
 	c.Timestamp = timestamp
 	c.state &^= cellLent | cellBlind | cellDropped
 	if s.shelf != nil {
@@ -272,8 +273,8 @@ func (s *core[V]) update(c *Cell[V], timestamp int64) {
 	if c.state&cellDirty == 0 {
 		s.markDirty(c)
 	}
-	if s.valueLen != nil {
-		s.setValueBytes(s.young.at(c.index), uint32(s.valueLen(c.Value)))
+	if s.values.length != nil {
+		s.setValueBytes(c, uint32(s.values.length(c.value())))
 	}
 	if invariant.Enabled {
 		s.freeze(c)
@@ -281,9 +282,9 @@ func (s *core[V]) update(c *Cell[V], timestamp int64) {
 }
 
 // unset removes the key of c.
-func (s *core[V]) unset(c *Cell[V], timestamp int64) {
-	var none V
-	c.Value, c.Timestamp, c.OK = none, 0, false
+func (s *core) unset(c *entry, timestamp int64) {
+	s.values.slab.Clear(c.value())
+	c.Timestamp, c.OK = 0, false
 	c.state &^= cellBlind
 	if s.shelf != nil {
 		s.updateShelf(c)
@@ -293,7 +294,7 @@ func (s *core[V]) unset(c *Cell[V], timestamp int64) {
 	if c.state&cellDirty == 0 {
 		s.markDirty(c)
 	}
-	s.young.at(c.index).removed = timestamp
+	c.removed = timestamp
 	if s.churn.expected && !c.returned {
 		s.drop(c)
 	}
@@ -304,30 +305,31 @@ func (s *core[V]) unset(c *Cell[V], timestamp int64) {
 
 // cached returns the loaded entry of keyBuf, or nil if neither generation has it. An entry of the old
 // generation moves to the young one.
-func (s *core[V]) cached(hash uint64) *entry[V] {
+func (s *core) cached(hash uint64) *entry {
 	e := s.young.find(hash, s.keyBuf)
-	if e != nil && e.cell.state&cellLoaded != 0 {
+	if e != nil && e.state&cellLoaded != 0 {
 		return e
 	}
 	was := s.old.find(hash, s.keyBuf)
-	if was == nil || was.cell.state&cellLoaded == 0 {
+	if was == nil || was.state&cellLoaded == 0 {
 		return nil
 	}
-	cell := was.cell
-	was.unload()
+	head := *was // add may evict it
+	s.values.slab.Copy(s.moving, was.value())
+	s.old.unload(was)
 	if e == nil {
-		e = s.add(hash, was.vlen)
+		e = s.add(hash, head.vlen)
 	}
-	cell.index = e.cell.index
-	e.cell = cell
+	s.values.slab.Move(e.value(), s.moving)
+	e.takeState(&head)
 	return e
 }
 
 // load returns the cell of keyBuf if the young generation does not have it.
-func (s *core[V]) load(hash uint64) (*Cell[V], error) {
+func (s *core) load(hash uint64) (*entry, error) {
 	s.warmth.lookedUp(hash)
 	if e := s.cached(hash); e != nil {
-		return &e.cell, nil
+		return e, nil
 	}
 	if s.fold != nil {
 		return nil, s.failed(ErrRestoring)
@@ -346,23 +348,20 @@ func (s *core[V]) load(hash uint64) (*Cell[V], error) {
 }
 
 // fill makes the cell of keyBuf from body, which is a value as stored in a base.
-func (s *core[V]) fill(hash uint64, body []byte, ok bool) (*Cell[V], error) {
-	var v V
-	var timestamp int64
+func (s *core) fill(hash uint64, body []byte, ok bool) (*entry, error) {
+	e, timestamp := s.ensureEntry(hash, len(body)), int64(0)
 	if ok {
 		var err error
-		if v, timestamp, err = decodeBody(s.values, body); err != nil {
+		if timestamp, err = s.values.decodeBody(e.value(), body); err != nil {
 			return nil, s.failed(err)
 		}
 	}
-	e := s.ensureEntry(hash, len(body))
-	c := &e.cell
-	c.Value, c.Timestamp, c.OK, c.state = v, timestamp, ok, cellLoaded|cellLent // a serde may keep what it returns
-	return c, nil
+	e.Timestamp, e.OK, e.state = timestamp, ok, cellLoaded|cellLent // a serde may keep what it returns
+	return e, nil
 }
 
 // ensureEntry returns the young entry of keyBuf, which it adds if there is none.
-func (s *core[V]) ensureEntry(hash uint64, body int) *entry[V] {
+func (s *core) ensureEntry(hash uint64, body int) *entry {
 	if e := s.young.find(hash, s.keyBuf); e != nil {
 		return e
 	}
@@ -374,36 +373,25 @@ func (s *core[V]) ensureEntry(hash uint64, body int) *entry[V] {
 }
 
 // markDirty adds c to the changes of the open layer.
-func (s *core[V]) markDirty(c *Cell[V]) {
-	e := s.young.at(c.index)
+func (s *core) markDirty(c *entry) {
 	if invariant.Enabled { // building the arguments allocates
-		invariant.Check(&e.cell == c, "store %s: cell used after the store moved on", s.name)
+		invariant.Check(s.young.at(c.index) == c, "store %s: cell used after the store moved on", s.name)
 	}
-	if !s.flat && e.vlen == 0 && c.OK {
+	if !s.flat && c.vlen == 0 && c.OK {
 		s.young.bytes += int64(s.typicalBytes)
-		e.vlen = s.typicalBytes
+		c.vlen = s.typicalBytes
 	}
 	c.state |= cellDirty
 	s.dirty = append(s.dirty, c.index)
-	s.dirtyBytes += entryBytes(e)
+	s.dirtyBytes += s.entries.bytes(c)
 }
 
 // failed adds the store's name to an error.
-func (s *core[V]) failed(err error) error {
+func (s *core) failed(err error) error { return failedIn(s.name, err) }
+
+func failedIn(store string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("store %s: %w", s.name, err)
-}
-
-// decodeBody decodes an entry of a base: timestamp and value.
-func decodeBody[V any](values serde.Serde[V], body []byte) (v V, timestamp int64, err error) {
-	if len(body) < stampLen {
-		return v, 0, fmt.Errorf("value of %d bytes: %w", len(body), ErrDamaged)
-	}
-	v, err = values.Decode(body[stampLen:])
-	if err != nil {
-		return v, 0, fmt.Errorf("decode value: %w", err)
-	}
-	return v, int64(binary.BigEndian.Uint64(body)), nil
+	return fmt.Errorf("store %s: %w", store, err)
 }

@@ -40,7 +40,7 @@ const (
 )
 
 // newLane returns a lane for lookups of single rows.
-func (s *core[V]) newLane(rows rowsOf) *lane {
+func (s *core) newLane(rows rowsOf) *lane {
 	return &lane{rows: rows, cold: func(key []byte) ([]byte, uint64, bool) {
 		hash := s.hash(key)
 		return key, hash, !s.filter.lacks(hash, key) && !s.young.has(hash, key) && !s.old.has(hash, key) && s.needsBase(hash, key)
@@ -48,7 +48,7 @@ func (s *core[V]) newLane(rows rowsOf) *lane {
 }
 
 // readAhead takes the next hints of a lane, and makes a new list when the last one is used up. later may be nil.
-func (s *core[V]) readAhead(l *lane, next [][]byte, later iter.Seq[[]byte]) {
+func (s *core) readAhead(l *lane, next [][]byte, later iter.Seq[[]byte]) {
 	a := &s.ahead
 	next = next[:min(len(next), warmKeys)]
 	if l.seen = a.lookups; l.hinted+len(next)/2 < l.span {
@@ -72,7 +72,7 @@ func (s *core[V]) readAhead(l *lane, next [][]byte, later iter.Seq[[]byte]) {
 }
 
 // readList extends the list of a lane to most keys, and reads as many of them as fit into limit bytes.
-func (s *core[V]) readList(l *lane, later iter.Seq[[]byte], most, limit int) {
+func (s *core) readList(l *lane, later iter.Seq[[]byte], most, limit int) {
 	if later != nil && len(l.list.rows) < most {
 		s.listLater(l, later, most, limit)
 	}
@@ -96,7 +96,7 @@ func (l *lane) add(hints [][]byte) {
 }
 
 // listLater takes hints until the list has most keys or limit bytes, or too few of them are for the base.
-func (s *core[V]) listLater(l *lane, later iter.Seq[[]byte], most, limit int) {
+func (s *core) listLater(l *lane, later iter.Seq[[]byte], most, limit int) {
 	hints := make([][]byte, 0, warmKeys)
 	for hint := range later {
 		if hints = append(hints, hint); len(hints) < warmKeys {

@@ -15,16 +15,16 @@ type churn struct {
 }
 
 // ExpectChurn is a hint that keys come and go. A key that is removed then soon leaves the cache, unless it has come back before.
-// [KeyValueStore.EachDirty] may skip keys that were both added and removed since the last Seal. Call it before the first change.
-func (s *KeyValueStore[K, V]) ExpectChurn() { s.c.churn.expected = true }
+// [Cells.EachDirty] may skip keys that were both added and removed since the last Seal. Call it before the first change.
+func (s *KeyValueCore) ExpectChurn() { s.churn.expected = true }
 
 // isVoid reports whether the open layer has added and dropped the key of c, which has not come back so far.
-func (c *Cell[V]) isVoid() bool {
+func (c *entry) isVoid() bool {
 	return c.state&(cellFresh|cellDropped) == cellFresh|cellDropped && !c.returned
 }
 
 // drop lets a cell that was unset leave the cache.
-func (s *core[V]) drop(c *Cell[V]) {
+func (s *core) drop(c *entry) {
 	first := c.state&cellDropped == 0
 	if c.state |= cellDropped; first && s.churn.expected && c.isVoid() {
 		s.churn.void++
@@ -32,7 +32,7 @@ func (s *core[V]) drop(c *Cell[V]) {
 }
 
 // revive is called before a dropped cell is set.
-func (s *core[V]) revive(c *Cell[V]) {
+func (s *core) revive(c *entry) {
 	if s.churn.expected && c.isVoid() {
 		s.churn.void--
 	}
@@ -41,16 +41,16 @@ func (s *core[V]) revive(c *Cell[V]) {
 
 // mostlyVoid reports whether forgetVoid is worth a pass over the young generation. With invariants small stores make it too,
 // so that tests find a cell that is kept too long.
-func (s *core[V]) mostlyVoid() bool {
+func (s *core) mostlyVoid() bool {
 	return 2*s.churn.void > s.young.n && (s.churn.void >= leastSwept || invariant.Enabled)
 }
 
 // forgetVoid removes the void entries from the young generation and the open layer, whose other changes keep their order.
-func (s *core[V]) forgetVoid() {
+func (s *core) forgetVoid() {
 	moved, kept := make([]uint32, 0, s.young.n), uint32(0) // of each entry its new index + 1, or 0
-	s.young.removeIf(func(e *entry[V]) bool {
-		if e.cell.isVoid() {
-			moved, s.dirtyBytes = append(moved, 0), s.dirtyBytes-entryBytes(e)
+	s.young.removeIf(func(e *entry) bool {
+		if e.isVoid() {
+			moved, s.dirtyBytes = append(moved, 0), s.dirtyBytes-s.entries.bytes(e)
 			return true
 		}
 		kept++

@@ -193,14 +193,14 @@ func (k *clock) keepFrom(observed int64) []byte {
 }
 
 // ensureClock reads the clock's marks before the first use of the store.
-func (s *core[V]) ensureClock() error {
+func (s *core) ensureClock() error {
 	if s.clock.loaded && s.clock.err == nil {
 		return nil
 	}
 	return s.readClock()
 }
 
-func (s *core[V]) readClock() error {
+func (s *core) readClock() error {
 	k := s.clock
 	if s.fold != nil {
 		return s.failed(ErrRestoring)

@@ -4,7 +4,6 @@ package state
 
 import (
 	"math"
-	"slices"
 
 	"github.com/millrace/millrace/state/internal/keyenc"
 	"github.com/millrace/millrace/state/internal/latest"
@@ -59,12 +58,12 @@ func (v *evictions) stale() int64 {
 }
 
 // evict notes the keys of a generation that is dropped.
-func (h *shelf[V]) evict(g *generation[held[V]]) {
+func (h *shelf) evict(g *generation) {
 	stale, newest, wanted := h.stale(), h.times.Newest(), 0
 	h.askedFrom = notAsked
 	for i := range uint32(g.n) {
-		if c := &g.at(i).cell; c.OK { // else it has moved to another generation
-			time := c.Value.newest()
+		if e := g.at(i); e.OK { // else it has moved to another generation
+			time := e.held().newest()
 			if newest = max(newest, time); time > stale {
 				wanted++
 			}
@@ -77,23 +76,23 @@ func (h *shelf[V]) evict(g *generation[held[V]]) {
 	}
 	h.completeAfter = stale
 	for i := range uint32(g.n) {
-		if e := g.at(i); e.cell.OK && e.cell.Value.newest() > stale {
-			h.times.Raise(e.hash, e.cell.Value.newest(), h.noteOf(&e.cell.Value))
+		if e := g.at(i); e.OK && e.held().newest() > stale {
+			h.times.Raise(e.hash, e.held().newest(), h.noteOf(e.held()))
 		}
 	}
 }
 
 // noteOf returns the note of a key's only row after completeAfter, or 0 if the key may have more.
-func (h *shelf[V]) noteOf(g *held[V]) uint32 {
-	n := len(g.rows)
-	if g.since > h.completeAfter || n == 0 || n > 1 && g.rows[n-2].time > h.completeAfter {
+func (h *shelf) noteOf(g *held) uint32 {
+	n := g.rows.Len()
+	if g.since > h.completeAfter || n == 0 || n > 1 && g.rows.at(n-2).time > h.completeAfter {
 		return 0
 	}
-	return h.note(g.rows[n-1].time, g.rows[n-1].rest)
+	return h.note(g.rows.at(n-1).time, g.rows.at(n-1).rest)
 }
 
 // note returns the short rest of a row + 1, or 0 if that is too large.
-func (h *shelf[V]) note(time, rest int64) uint32 {
+func (h *shelf) note(time, rest int64) uint32 {
 	if short := h.shortRest(time, rest); uint64(short) < math.MaxUint32 {
 		return uint32(short) + 1
 	}
@@ -101,7 +100,7 @@ func (h *shelf[V]) note(time, rest int64) uint32 {
 }
 
 // shortRest turns the rest of a row into a small number, and back: the start of a session becomes its length.
-func (h *shelf[V]) shortRest(time, rest int64) int64 {
+func (h *shelf) shortRest(time, rest int64) int64 {
 	if h.sessions {
 		return time - rest
 	}
@@ -109,20 +108,22 @@ func (h *shelf[V]) shortRest(time, rest int64) int64 {
 }
 
 // recall reads the row that the shelf lacks of a key, if there is only one after completeAfter. newer are the key's rows
-// after since. It returns all of them, or nil if the key needs a scan.
-func (s *core[V]) recall(hash uint64, key []byte, since int64, newer []heldRow[V]) ([]heldRow[V], error) {
+// after since. It returns all of them, or none if the key needs a scan.
+func (s *core) recall(hash uint64, key []byte, since int64, newer rowList) (rowList, error) {
 	h := s.shelf
 	time, note := h.times.Of(hash)
 	// Where rows have no numbers, the note of another key could fit a row of one that is on the shelf.
 	if note == 0 || time != since || !h.numbered && h.find(hash, key) != nil {
-		return nil, nil
+		return rowList{}, nil
 	}
-	r := &h.recalled[0]
-	*r = heldRow[V]{time: time, rest: h.shortRest(time, int64(note-1))}
+	rows := s.newRows()
+	rows.Grow(1 + newer.Len())
+	r := rows.insert(0)
+	*r = heldRow{time: time, rest: h.shortRest(time, int64(note-1))}
 	if ok, err := s.readRow(key, r); !ok {
-		return nil, err // the note may be another key's
+		return rowList{}, err // the note may be another key's
 	}
-	rows := slices.Concat(h.recalled[:], newer)
+	rows.AppendAll(newer.Slice)
 	if limit := s.cacheBytes(); fitsShelf(rows, limit) {
 		h.times.Remove(hash) // so that the key's next eviction has a note too
 		h.fill(hash, key, h.completeAfter+1, rows, limit)
@@ -132,7 +133,7 @@ func (s *core[V]) recall(hash uint64, key []byte, since int64, newer []heldRow[V
 }
 
 // evictedRow returns the row that a lookup of a key would probably recall from the base, and its hash.
-func (s *core[V]) evictedRow(key []byte) (row []byte, hash uint64, ok bool) {
+func (s *core) evictedRow(key []byte) (row []byte, hash uint64, ok bool) {
 	h := s.shelf
 	time, note := h.times.Of(s.hash(key))
 	if note == 0 || time < h.askedLast || time > s.writtenUpTo {
@@ -143,7 +144,7 @@ func (s *core[V]) evictedRow(key []byte) (row []byte, hash uint64, ok bool) {
 }
 
 // encodeRow sets keyBuf.
-func (s *core[V]) encodeRow(key []byte, time, rest int64) {
+func (s *core) encodeRow(key []byte, time, rest int64) {
 	switch layout := s.clock.rows.(type) {
 	case keyenc.Window:
 		s.keyBuf = layout.Append(s.keyBuf[:0], key, time, uint32(rest))
@@ -153,14 +154,15 @@ func (s *core[V]) encodeRow(key []byte, time, rest int64) {
 }
 
 // readRow reads the row of a key that has the time and the rest of r, and reports whether it exists.
-func (s *core[V]) readRow(key []byte, r *heldRow[V]) (ok bool, err error) {
+func (s *core) readRow(key []byte, r *heldRow) (ok bool, err error) {
 	s.encodeRow(key, r.time, r.rest)
 	if s.readJournal(r) {
 		return true, nil
 	}
 	if e := s.openRow(); e != nil {
-		r.value, r.timestamp, r.vlen = e.cell.lend(), e.cell.Timestamp, e.vlen
-		return e.cell.OK, nil
+		s.values.slab.Copy(r.value(), e.lend())
+		r.timestamp, r.vlen = e.Timestamp, e.vlen
+		return e.OK, nil
 	}
 	body, ok, found := inLayers(s.layersWith(key), s.hash(s.keyBuf), s.keyBuf)
 	if body = append(s.valBuf[:0], body...); !found {
@@ -170,18 +172,18 @@ func (s *core[V]) readRow(key []byte, r *heldRow[V]) (ok bool, err error) {
 		return false, s.failed(err)
 	}
 	s.valBuf = body
-	r.value, r.timestamp, err = decodeBody(s.values, body)
-	r.vlen = s.valueBytes(r.value)
+	r.timestamp, err = s.values.decodeBody(r.value(), body)
+	r.vlen = s.valueBytes(r.value())
 	return err == nil, s.failed(err)
 }
 
 // openRow returns the dirty entry of the row in keyBuf, which the shelf lacks, or nil.
-func (s *core[V]) openRow() *entry[V] {
+func (s *core) openRow() *entry {
 	if len(s.dirty) == 0 || !s.shelf.hidden {
 		return nil
 	}
 	s.indexLoose()
-	if e := s.young.find(s.hash(s.keyBuf), s.keyBuf); e != nil && e.cell.state&cellDirty != 0 {
+	if e := s.young.find(s.hash(s.keyBuf), s.keyBuf); e != nil && e.state&cellDirty != 0 {
 		return e
 	}
 	return nil

@@ -7,7 +7,7 @@ import "fmt"
 // The restore of a standby has no end. Its fold waits for the base as committed layers do, within their memory: a table for each
 // second of the changelog would keep the base compacting. No commit removes its expired rows, so each write to the base does.
 
-// A following is the part of a fold that only a [Follower] has.
+// A following is the part of a fold that only a standby has.
 type following struct {
 	observed int64 // by this time rows have expired for good
 	sortAt   int64 // size of the fold at which replaced records are dropped
@@ -19,8 +19,8 @@ const (
 	leastSort  = 512 << 10
 )
 
-// follow implements [Follower.Follow].
-func (s *core[V]) follow(observed int64) {
+// Follow implements [Core].
+func (s *core) Follow(observed int64) {
 	if s.fold == nil {
 		s.fold = &fold{}
 	}
@@ -32,7 +32,7 @@ func (s *core[V]) follow(observed int64) {
 }
 
 // boundFollowed keeps the fold of a follower within limit bytes, and within the store's share of committed layers.
-func (s *core[V]) boundFollowed(limit int64) error {
+func (s *core) boundFollowed(limit int64) error {
 	f := s.following
 	limit = min(limit, s.share.leastLag(s.opt.ApplyBytes, s.laggingBytes)/2) // a fold has room to double
 	size := s.fold.size()
@@ -51,7 +51,7 @@ func (s *core[V]) boundFollowed(limit int64) error {
 
 // thinFollowed sorts the fold, and drops the rows that have expired. It also drops the tombstones of rows that are later
 // than all in the base: a session leaves one with each record.
-func (s *core[V]) thinFollowed() error {
+func (s *core) thinFollowed() error {
 	if s.clock == nil {
 		s.fold.sort()
 		return nil
@@ -69,4 +69,4 @@ func (s *core[V]) thinFollowed() error {
 }
 
 // followedClock returns a clock by which no row waits for Release.
-func (s *core[V]) followedClock() *clock { return s.clock.at(marks{observed: s.following.observed}) }
+func (s *core) followedClock() *clock { return s.clock.at(marks{observed: s.following.observed}) }

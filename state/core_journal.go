@@ -7,10 +7,10 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
-	"unsafe"
 
 	"github.com/millrace/millrace/internal/invariant"
 	"github.com/millrace/millrace/state/internal/keyenc"
+	"github.com/millrace/millrace/state/internal/slab"
 )
 
 // A join buffer adds rows and changes none. So its open layer needs no entries: each row is encoded when it is put, while
@@ -18,65 +18,70 @@ import (
 // (layer_order.go). A call that needs entries, such as Delete, turns the rows into entries until the next Seal.
 
 // A journal is the open layer of a store with duplicates. It has rows only while the store has no dirty entries.
-type journal[V any] struct {
+type journal struct {
 	rows      journalRows // a row's position is its number less that of the first
-	values    []V         // of each row
+	values    slab.Slice  // of each row
 	fresh     []bool      // of each row: it did not exist before
 	earliest  int64       // time of a row; undefined without rows
 	unshelved int64       // memory of the values that the shelf does not have
 	kept      int         // capacity of values at the last reset
 }
 
-func (j *journal[V]) len() int { return len(j.values) }
+func (s *core) newJournal() journal { return journal{values: s.values.slab.Make(0)} }
+
+func (j *journal) len() int { return j.values.Len() }
 
 // bytes returns the memory of the open layer, and what earlier layers have left beyond that.
-func (j *journal[V]) bytes() (open, spare int64) {
-	perRow, rows := placeBytes+int64(unsafe.Sizeof(j.values[0])), j.len()
-	if cap(j.values) > j.kept {
-		rows = cap(j.values)
+func (j *journal) bytes() (open, spare int64) {
+	room := j.values.Cap()
+	if room == 0 {
+		return int64(j.rows.held), 0
 	}
-	return int64(rows)*perRow + int64(j.rows.held) + j.unshelved, int64(cap(j.values)-rows) * perRow
+	perRow, rows := placeBytes+j.values.Bytes()/int64(room), j.len()
+	if room > j.kept {
+		rows = room
+	}
+	return int64(rows)*perRow + int64(j.rows.held) + j.unshelved, int64(room-rows) * perRow
 }
 
 // reset removes all rows. It keeps the memory of their lists, unless they have used little of it.
-func (j *journal[V]) reset() {
+func (j *journal) reset() {
 	j.rows.reset()
-	if j.len() < cap(j.values)/16 {
-		*j = journal[V]{}
+	if j.len() < j.values.Cap()/16 {
+		*j = journal{values: j.values.UpTo(0).Clone(0)}
 	}
-	clear(j.values)
-	j.values, j.fresh, j.unshelved, j.kept = j.values[:0], j.fresh[:0], 0, cap(j.values)
+	j.values.Delete(0, j.len())
+	j.fresh, j.unshelved, j.kept = j.fresh[:0], 0, j.values.Cap()
 }
 
 // freeSpare frees what earlier layers have left.
-func (j *journal[V]) freeSpare() {
+func (j *journal) freeSpare() {
 	if _, spare := j.bytes(); spare > 0 {
 		j.rows.recs, j.fresh = append([]journalRec(nil), j.rows.recs...), append([]bool(nil), j.fresh...)
-		j.values, j.kept = append([]V(nil), j.values...), 0
+		j.values, j.kept = j.values.Clone(0), 0
 	}
 }
 
 // appendRow adds the row with the next number to journal and shelf. It returns false, and adds nothing, if the row needs an
 // entry: others have one, or v cannot be encoded, which Seal reports.
-func (s *core[V]) appendRow(layout keyenc.Window, key []byte, time int64, v V, timestamp int64) bool {
+func (s *core) appendRow(layout keyenc.Window, key []byte, time int64, v slab.Ref, timestamp int64) bool {
 	if len(s.dirty) > 0 || s.fold != nil {
 		return false
 	}
 	j, number := &s.journal, s.clock.now.seq
 	data := layout.Append(j.rows.room(), key, time, number)
 	klen := len(data)
-	data, err := s.values.Append(binary.BigEndian.AppendUint64(data, uint64(timestamp)), v)
+	data, err := s.values.append(binary.BigEndian.AppendUint64(data, uint64(timestamp)), v)
 	if err != nil || len(data) > math.MaxInt32 {
 		return false
 	}
-	var row heldRow[V] // see assign
-	row.time, row.rest, row.timestamp, row.value, row.vlen = time, int64(number), timestamp, v, s.valueBytes(v)
-	fresh := s.shelveNew(key, &row)
+	fresh := s.shelveNew(key, &heldRow{time: time, rest: int64(number), timestamp: timestamp, vlen: s.valueBytes(v)}, v)
 	if j.len() == 0 || time < j.earliest {
 		j.earliest = time
 	}
 	j.rows.add(data, klen)
-	j.fresh, j.values = append(j.fresh, fresh), append(j.values, v)
+	j.fresh = append(j.fresh, fresh)
+	j.values.Append(v)
 	if invariant.Enabled {
 		s.frozen[string(data[:klen])] = slices.Clone(data[klen+stampLen:])
 	}
@@ -84,11 +89,11 @@ func (s *core[V]) appendRow(layout keyenc.Window, key []byte, time int64, v V, t
 }
 
 // shelveNew puts a row of the journal on the shelf. It reports whether the row certainly did not exist.
-func (s *core[V]) shelveNew(key []byte, r *heldRow[V]) (fresh bool) {
+func (s *core) shelveNew(key []byte, r *heldRow, v slab.Ref) (fresh bool) {
 	h := s.shelf
 	hash, p := s.spotOf(key, r.time, r.rest)
 	if p.known {
-		h.set(p, hash, key, r, s.clock.floor, s.shelfLimit)
+		h.set(p, hash, key, r, v, s.clock.floor, s.shelfLimit)
 	} else {
 		s.journal.unshelved += int64(r.vlen)
 	}
@@ -96,17 +101,18 @@ func (s *core[V]) shelveNew(key []byte, r *heldRow[V]) (fresh bool) {
 }
 
 // readJournal completes r if the journal has its row, which is in keyBuf.
-func (s *core[V]) readJournal(r *heldRow[V]) bool {
+func (s *core) readJournal(r *heldRow) bool {
 	j, at := &s.journal, uint32(r.rest)-s.clock.sealed.seq
 	if int64(at) >= int64(j.len()) || !bytes.Equal(j.rows.key(int(at)), s.keyBuf) {
 		return false
 	}
-	r.value, r.timestamp, r.vlen = j.values[at], j.rows.stamp(int(at)), s.valueBytes(j.values[at])
+	s.values.slab.Copy(r.value(), j.values.At(int(at)))
+	r.timestamp, r.vlen = j.rows.stamp(int(at)), s.valueBytes(r.value())
 	return true
 }
 
 // sealJournal returns the layer of the journal's rows that have not expired.
-func (s *core[V]) sealJournal(ticked bool) (*Layer, error) {
+func (s *core) sealJournal(ticked bool) (*Layer, error) {
 	j := &s.journal
 	if invariant.Enabled {
 		if err := s.checkJournal(); err != nil {
@@ -124,11 +130,11 @@ func (s *core[V]) sealJournal(ticked bool) (*Layer, error) {
 }
 
 // checkJournal compares each value with its encoding at the Put.
-func (s *core[V]) checkJournal() error {
+func (s *core) checkJournal() error {
 	j := &s.journal
 	invariant.Check(s.clock.now.seq-s.clock.sealed.seq == uint32(j.len()), "store %s: rows and numbers are not in step", s.name)
-	for i, v := range j.values {
-		if now, err := s.values.Append(nil, v); err == nil {
+	for i := range j.len() {
+		if now, err := s.values.append(nil, j.values.At(i)); err == nil {
 			if err := s.checkFrozen(j.rows.key(i), now); err != nil {
 				return err
 			}
@@ -138,7 +144,7 @@ func (s *core[V]) checkJournal() error {
 }
 
 // sealUnexpired is sealJournal where some rows have expired.
-func (s *core[V]) sealUnexpired(ticked bool) *Layer {
+func (s *core) sealUnexpired(ticked bool) *Layer {
 	j, live, size := &s.journal, 0, marksBytes
 	for i, r := range j.rows.recs {
 		if !s.clock.gone(j.rows.key(i), s.clock.floor) {
@@ -157,15 +163,15 @@ func (s *core[V]) sealUnexpired(ticked bool) *Layer {
 }
 
 // spillJournal turns the journal's rows into dirty entries.
-func (s *core[V]) spillJournal() {
+func (s *core) spillJournal() {
 	j := &s.journal
 	if j.len() == 0 {
 		return
 	}
-	for i, v := range j.values {
-		e := s.young.addLoose(j.rows.key(i), s.valueBytes(v))
-		c := &e.cell
-		c.Value, c.Timestamp, c.OK = v, j.rows.stamp(i), true
+	for i := range j.len() {
+		c := s.young.addLoose(j.rows.key(i), s.valueBytes(j.values.At(i)))
+		s.values.slab.Copy(c.value(), j.values.At(i))
+		c.Timestamp, c.OK = j.rows.stamp(i), true
 		if c.state |= cellLoaded | cellLent; j.fresh[i] {
 			c.state |= cellFresh
 		}
@@ -173,5 +179,5 @@ func (s *core[V]) spillJournal() {
 	}
 	s.indexLoose() // no shelf row leads to them
 	j.rows.reset()
-	s.journal, s.order = journal[V]{}, dirtyOrder{}
+	s.journal, s.order = s.newJournal(), dirtyOrder{}
 }

@@ -7,6 +7,7 @@ import (
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/invariant"
+	"github.com/millrace/millrace/state/internal/slab"
 )
 
 // A scan passes every removed key between its bounds, and begins with a copy of the open layer's changes there. In a buffer
@@ -50,39 +51,42 @@ func (w *scanWaste) take() (all, each int64, ok bool) {
 
 // liveRows are all rows of a store, open layer included. Keys and rows are only appended, so a scan needs no more than
 // a copy of the tree, whose nodes are copied when they change.
-type liveRows[V any] struct {
-	tree  *keyTree // pos is the index in rows
-	keys  arena
-	rows  []liveRow[V] // also those that were replaced or removed since
-	bytes int64
+type liveRows struct {
+	tree   *keyTree // pos is the index in rows
+	keys   arena
+	rows   []liveRow  // also those that were replaced or removed since
+	values slab.Slice // of rows
+	bytes  int64
 
+	rowBytes   int64 // of a row in rows, values and tree
 	gain       int64 // of a scan
 	credit     int64 // what scans have gained, less what changes have cost
 	mostCredit int64
 }
 
-type liveRow[V any] struct {
-	value     V
+type liveRow struct {
 	timestamp int64
 	vlen      uint32 // memory of the value outside the row
 }
 
 // add appends a row, and returns its key for the tree.
-func (l *liveRows[V]) add(key []byte, r liveRow[V]) dirtyKey {
+func (l *liveRows) add(key []byte, r liveRow, v slab.Ref) dirtyKey {
 	chunk, off := l.keys.add(key)
 	l.rows = append(l.rows, r)
-	l.bytes += int64(len(key)) + int64(r.vlen) + 2*int64(unsafe.Sizeof(r)+unsafe.Sizeof(dirtyKey{})) // with spare room
+	l.values.Append(v)
+	l.bytes += int64(len(key)) + int64(r.vlen) + 2*l.rowBytes // with spare room
 	return liveKey(l.keys.at(chunk, off, uint32(len(key))), len(l.rows)-1)
 }
 
 func liveKey(key []byte, pos int) dirtyKey { return dirtyKey{key, pos, stem(nil).head(key)} }
 
 // repack frees the rows that were replaced or removed.
-func (l *liveRows[V]) repack() {
-	tree, rows := l.tree, l.rows
-	l.tree, l.keys, l.rows, l.bytes = newKeyTree(copiedDegree), arena{}, make([]liveRow[V], 0, tree.len()+fewStale), 0
+func (l *liveRows) repack() {
+	tree, rows, values := l.tree, l.rows, l.values
+	l.values = values.UpTo(0).Clone(tree.len() + fewStale)
+	l.tree, l.keys, l.rows, l.bytes = newKeyTree(copiedDegree), arena{}, make([]liveRow, 0, tree.len()+fewStale), 0
 	tree.walk(dirtyKey{}, Forward, func(d dirtyKey) bool {
-		l.tree.load(l.add(d.key, rows[d.pos]))
+		l.tree.load(l.add(d.key, rows[d.pos], values.At(d.pos)))
 		return true
 	})
 }
@@ -91,9 +95,9 @@ func (l *liveRows[V]) repack() {
 const fewStale = 64
 
 // liveLimit returns the most memory of the live rows.
-func (s *core[V]) liveLimit() int64 { return s.share.cache(s.opt.CacheBytes) / 4 }
+func (s *core) liveLimit() int64 { return s.share.cache(s.opt.CacheBytes) / 4 }
 
-func (s *core[V]) liveBytes() int64 {
+func (s *core) liveBytes() int64 {
 	if s.live == nil {
 		return 0
 	}
@@ -101,7 +105,7 @@ func (s *core[V]) liveBytes() int64 {
 }
 
 // openRange opens a scan of a key-value store.
-func (s *core[V]) openRange(sp span, o Order) *rowScan[V] {
+func (s *core) openRange(sp span, o Order) *rowScan {
 	if !s.waste.counts {
 		return s.openScan(sp, o)
 	}
@@ -112,7 +116,7 @@ func (s *core[V]) openRange(sp span, o Order) *rowScan[V] {
 	}
 	if l := s.live; l != nil {
 		l.credit = min(l.credit+l.gain, l.mostCredit)
-		return &rowScan[V]{name: s.name, accept: sp.accept, most: sp.most, live: openLiveScans(l.tree, &sp, o), liveRows: l.rows}
+		return &rowScan{name: s.name, values: &s.values, accept: sp.accept, most: sp.most, live: openLiveScans(l.tree, &sp, o), liveRows: l.rows, liveValues: l.values}
 	}
 	s.waste.scans++
 	sc := s.openScan(sp, o)
@@ -122,12 +126,13 @@ func (s *core[V]) openRange(sp span, o Order) *rowScan[V] {
 
 // gather reads all rows into the tree, unless that would cost more than scans have wasted. It leaves an error to the scan
 // that meets it.
-func (s *core[V]) gather(wasted, each int64) {
-	l := &liveRows[V]{tree: newKeyTree(copiedDegree), gain: each + costOfOpening, credit: wasted, mostCredit: max(wasted, 8*each)}
+func (s *core) gather(wasted, each int64) {
+	l := &liveRows{tree: newKeyTree(copiedDegree), gain: each + costOfOpening, credit: wasted, mostCredit: max(wasted, 8*each)}
+	l.values, l.rowBytes = s.values.slab.Make(0), s.values.slab.Size()+int64(unsafe.Sizeof(liveRow{})+unsafe.Sizeof(dirtyKey{}))
 	sc := s.openScanOf(s.layers, span{ranges: []keyRange{{}}}, Forward)
 	defer sc.close() //nolint:errcheck // only after a return before the end
 	for limit := s.liveLimit() / 2; sc.next(); {
-		l.tree.load(l.add(sc.key, liveRow[V]{sc.value, sc.timestamp, s.valueBytes(sc.value)}))
+		l.tree.load(l.add(sc.key, liveRow{sc.timestamp, s.valueBytes(sc.value)}, sc.value))
 		if l.bytes > limit || int64(len(l.rows)) > max(wasted/costOfGathered, fewStale) {
 			return
 		}
@@ -138,11 +143,11 @@ func (s *core[V]) gather(wasted, each int64) {
 }
 
 // updateLive makes a change of c in the live rows as well. It is called before markDirty.
-func (s *core[V]) updateLive(c *Cell[V]) {
-	l, key := s.live, s.young.key(s.young.at(c.index))
+func (s *core) updateLive(c *entry) {
+	l, key := s.live, s.young.key(c)
 	if !c.OK {
 		l.tree.remove(liveKey(key, 0))
-	} else if l.tree.set(l.add(key, liveRow[V]{c.lend(), c.Timestamp, s.valueBytes(c.Value)})) && c.state&cellDirty == 0 {
+	} else if l.tree.set(l.add(key, liveRow{c.Timestamp, s.valueBytes(c.value())}, c.lend())) && c.state&cellDirty == 0 {
 		c.state |= cellFresh // Put has not looked. If the row leaves before the next Seal, it needs no tombstone
 	}
 	limit := s.liveLimit()

@@ -5,6 +5,8 @@ package state
 import (
 	"bytes"
 	"slices"
+
+	"github.com/millrace/millrace/state/internal/slab"
 )
 
 // Keys that a scan reads from the tree at once. It begins with few, since it may end early.
@@ -80,17 +82,16 @@ func (sc *liveScan) find(room []dirtyKey) {
 }
 
 // nextLive is next for a scan of live rows.
-func (sc *rowScan[V]) nextLive() bool {
+func (sc *rowScan) nextLive() bool {
 	for sc.live != nil {
 		if d := sc.live.next(); d == nil {
 			sc.live = sc.live.then
 		} else if sc.accept == nil || sc.accept(d.key) {
-			r := &sc.liveRows[d.pos]
-			sc.key, sc.value, sc.timestamp = d.key, r.value, r.timestamp
+			sc.key, sc.value, sc.timestamp = d.key, sc.liveValues.At(d.pos), sc.liveRows[d.pos].timestamp
 			sc.given++
 			return true
 		}
 	}
-	sc.liveRows = nil
+	sc.liveRows, sc.liveValues = nil, slab.Slice{}
 	return false
 }

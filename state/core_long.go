@@ -2,11 +2,7 @@
 
 package state
 
-import (
-	"sort"
-
-	"github.com/millrace/millrace/internal/invariant"
-)
+import "github.com/millrace/millrace/internal/invariant"
 
 // One key can have more rows than its place on the shelf holds, or so many that a late row would move most of them. The shelf
 // then keeps only its newest rows. A lookup of older ones reads just the times that it needs, a page at a time.
@@ -48,12 +44,12 @@ func (l *longKeys) list(rows int) { l.listed = max(rows, l.listed-1) }
 
 // shorten drops the older rows of a key, if a new row at a position would move too many. It reports whether it has: the shelf
 // then lacks the time of that row. A lookup of sessions needs all later ones, so these stay.
-func (h *shelf[V]) shorten(hash uint64, g *held[V], at int) bool {
-	last := len(g.rows) - max(mostMoved, movesPerListed*h.long.listed) - 1
+func (h *shelf) shorten(hash uint64, g *held, at int) bool {
+	last := g.rows.Len() - max(mostMoved, movesPerListed*h.long.listed) - 1
 	if last < at || h.sessions {
 		return false
 	}
-	freed := g.shed(g.rows[last].time)
+	freed := g.shed(g.rows.at(last).time)
 	h.youngBytes, h.needsIndex = h.youngBytes-freed, true
 	h.long.add(hash, max(freed, h.long.credit[hash]))
 	return true
@@ -61,7 +57,7 @@ func (h *shelf[V]) shorten(hash uint64, g *held[V], at int) bool {
 
 // pageBytes returns the memory of the rows after which a read ends. More would not fit the shelf. With invariants, small
 // stores have small pages, so that tests meet their ends.
-func (s *core[V]) pageBytes() int64 {
+func (s *core) pageBytes() int64 {
 	if invariant.Enabled {
 		return s.cacheBytes() / 8
 	}
@@ -69,20 +65,21 @@ func (s *core[V]) pageBytes() int64 {
 }
 
 // longRows is missingRows for a long key.
-func (s *core[V]) longRows(hash uint64, key []byte, lo, hi, since int64, newer []heldRow[V], upTo func(hi int64) (span, error)) ([]heldRow[V], int64, error) {
+func (s *core) longRows(hash uint64, key []byte, lo, hi, since int64, newer rowList, upTo func(hi int64) (span, error)) (rowList, int64, error) {
 	rows, end, err := s.readRows(key, lo, min(hi, since), upTo)
-	if s.shelf.long.spend(hash, rowBytes(rows)); err != nil || end < since {
+	if s.shelf.long.spend(hash, rows.bytes()); err != nil || end < since {
 		return rows, end, err
 	}
-	return append(rows, newer[:sort.Search(len(newer), func(i int) bool { return newer[i].time > hi })]...), hi, nil
+	rows.AppendAll(newer.until(hi).Slice)
+	return rows, hi, nil
 }
 
 // shed drops the rows up to floor with their room, and returns the bytes that it has freed.
-func (g *held[V]) shed(floor int64) int64 {
+func (g *held) shed(floor int64) int64 {
 	was := g.bytes
-	if g.drop(floor, 0) > 0 && 2*cap(g.rows) > 3*len(g.rows) {
-		g.rows = append([]heldRow[V](nil), g.rows...)
-		g.bytes = rowBytes(g.rows)
+	if g.drop(floor, 0) > 0 && 2*g.rows.Cap() > 3*g.rows.Len() {
+		g.rows.Slice = g.rows.Clone(0)
+		g.bytes = g.rows.bytes()
 	}
 	return was - g.bytes
 }

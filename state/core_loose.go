@@ -9,10 +9,10 @@ import (
 	"github.com/millrace/millrace/internal/invariant"
 )
 
-// setRow sets the row of keyBuf to v, or removes it if ok is false, without reading its old value. It
+// setRow sets the row of keyBuf to the passed value, or removes it if ok is false, without reading its old value. It
 // is for stores with a shelf: the shelf row leads to the entry, so most rows get
 // a loose one. key, time and rest are the parts of keyBuf.
-func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp int64) error {
+func (s *core) setRow(key []byte, time, rest int64, ok bool, timestamp int64) error {
 	if s.fold != nil {
 		return s.failed(ErrRestoring)
 	}
@@ -23,9 +23,8 @@ func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp i
 		s.indexLoose()
 	}
 	fresh := h.isFresh(p, time)
-	e := s.rowEntry(p, time, fresh && ok)
-	c := &e.cell
-	c.Value, c.Timestamp, c.OK = v, timestamp, ok
+	c := s.rowEntry(p, time, fresh && ok)
+	c.Timestamp, c.OK = timestamp, ok
 	c.state &^= cellLent
 	if c.state&cellDirty == 0 {
 		if fresh {
@@ -34,19 +33,19 @@ func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp i
 		s.markDirty(c)
 	}
 	if ok {
-		w := s.valueBytes(v)
+		s.values.slab.Copy(c.value(), s.passed)
+		w := s.valueBytes(s.passed)
 		if p.known {
-			var r heldRow[V] // see assign
-			r.time, r.rest, r.timestamp, r.value, r.vlen, r.cell = time, rest, timestamp, v, w, c.index+1
-			h.set(p, hash, key, &r, s.clock.floor, s.shelfLimit)
+			h.set(p, hash, key, &heldRow{time, rest, timestamp, w, c.index + 1}, s.passed, s.clock.floor, s.shelfLimit)
 		}
-		if s.valueLen != nil {
-			s.setValueBytes(e, w)
+		if s.values.length != nil {
+			s.setValueBytes(c, w)
 		}
 	} else {
-		c.Timestamp, e.removed = 0, timestamp
+		s.values.slab.Clear(c.value())
+		c.Timestamp, c.removed = 0, timestamp
 		h.unset(p)
-		s.releaseEntry(e, time)
+		s.releaseEntry(c, time)
 	}
 	if invariant.Enabled {
 		s.freeze(c)
@@ -55,7 +54,7 @@ func (s *core[V]) setRow(key []byte, time, rest int64, v V, ok bool, timestamp i
 }
 
 // spotOf makes room on the shelf for a row that is about to change, and returns the hash of its key and its spot.
-func (s *core[V]) spotOf(key []byte, time, rest int64) (hash uint64, p spot[V]) {
+func (s *core) spotOf(key []byte, time, rest int64) (hash uint64, p spot) {
 	h := s.shelf
 	h.trim(s.shelfLimit)
 	hash = s.hash(key)
@@ -64,15 +63,15 @@ func (s *core[V]) spotOf(key []byte, time, rest int64) (hash uint64, p spot[V]) 
 }
 
 // isFresh reports whether the row of a time at p certainly does not exist, not even in the changelog.
-func (h *shelf[V]) isFresh(p spot[V], time int64) bool {
+func (h *shelf) isFresh(p spot, time int64) bool {
 	return p.known && !p.found && time > h.discardedUpTo
 }
 
 // rowEntry returns the entry of keyBuf, whose row is at p, and adds it if there is none. fresh reports
 // that the row is put, and did not exist before the open layer.
-func (s *core[V]) rowEntry(p spot[V], time int64, fresh bool) *entry[V] {
+func (s *core) rowEntry(p spot, time int64, fresh bool) *entry {
 	if p.found {
-		if e := s.entryOf(p.held.rows[p.at].cell); e != nil {
+		if e := s.entryOf(p.held.rows.at(p.at).cell); e != nil {
 			return e
 		}
 	}
@@ -93,24 +92,24 @@ func (s *core[V]) rowEntry(p spot[V], time int64, fresh bool) *entry[V] {
 		return s.looseEntry()
 	}
 	e := s.ensureEntry(hash, stampLen)
-	e.cell.state = cellLoaded
+	e.state = cellLoaded
 	return e
 }
 
 // entryOf returns the entry that a shelf row leads to, or nil if it is not that of keyBuf.
-func (s *core[V]) entryOf(cell uint32) *entry[V] {
+func (s *core) entryOf(cell uint32) *entry {
 	if cell == 0 || int(cell) > s.young.n {
 		return nil
 	}
 	e := s.young.at(cell - 1)
-	if e.cell.state&(cellDirty|cellFree) != cellDirty || !bytes.Equal(s.young.key(e), s.keyBuf) {
+	if e.state&(cellDirty|cellFree) != cellDirty || !bytes.Equal(s.young.key(e), s.keyBuf) {
 		return nil
 	}
 	return e
 }
 
 // looseEntry returns a loose entry for keyBuf: a released one if possible, else a new one.
-func (s *core[V]) looseEntry() *entry[V] {
+func (s *core) looseEntry() *entry {
 	if invariant.Enabled {
 		invariant.Check(!s.young.has(s.hash(s.keyBuf), s.keyBuf), "store %s: a second entry for a row", s.name)
 	}
@@ -119,23 +118,23 @@ func (s *core[V]) looseEntry() *entry[V] {
 		if e := s.young.at(h.free[n-1]); int(e.klen) == len(s.keyBuf) {
 			h.free = h.free[:n-1]
 			copy(s.young.key(e), s.keyBuf)
-			e.cell.state &^= cellFree
+			e.state &^= cellFree
 			return e
 		}
 	}
 	e := s.young.addLoose(s.keyBuf, 0)
-	e.cell.state |= cellLoaded
+	e.state |= cellLoaded
 	return e
 }
 
 // releaseEntry is called after an entry's row was removed from the shelf, which was the only way to a
 // loose entry. The entry is reused, or gets into the hash table.
-func (s *core[V]) releaseEntry(e *entry[V], time int64) {
+func (s *core) releaseEntry(e *entry, time int64) {
 	switch h := s.shelf; {
-	case e.cell.state&cellLoose == 0:
+	case e.state&cellLoose == 0:
 	case h.reuseEntries:
-		e.cell.state |= cellFree
-		h.free = append(h.free, e.cell.index)
+		e.state |= cellFree
+		h.free = append(h.free, e.index)
 	default:
 		h.hashedUpTo = max(h.hashedUpTo, time)
 		s.young.link(s.hash(s.young.key(e)), e)
@@ -143,13 +142,13 @@ func (s *core[V]) releaseEntry(e *entry[V], time int64) {
 }
 
 // indexLoose puts all loose entries into the hash table, for lookups without the shelf.
-func (s *core[V]) indexLoose() {
+func (s *core) indexLoose() {
 	h := s.shelf
 	if h == nil {
 		return
 	}
 	for _, index := range s.dirty[min(h.indexed, len(s.dirty)):] {
-		if e := s.young.at(index); e.cell.state&(cellLoose|cellFree) == cellLoose {
+		if e := s.young.at(index); e.state&(cellLoose|cellFree) == cellLoose {
 			s.young.link(s.hash(s.young.key(e)), e)
 		}
 	}
@@ -158,15 +157,15 @@ func (s *core[V]) indexLoose() {
 
 // compactDirty removes released entries from the list of changes, and puts all others into the hash
 // table.
-func (s *core[V]) compactDirty() {
+func (s *core) compactDirty() {
 	if s.shelf == nil {
 		return
 	}
 	s.indexLoose()
 	kept := s.dirty[:0]
 	for _, index := range s.dirty {
-		if e := s.young.at(index); e.cell.state&cellFree != 0 {
-			s.dirtyBytes -= entryBytes(e)
+		if e := s.young.at(index); e.state&cellFree != 0 {
+			s.dirtyBytes -= s.entries.bytes(e)
 		} else {
 			kept = append(kept, index)
 		}

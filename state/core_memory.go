@@ -3,7 +3,7 @@
 package state
 
 // cacheBytes returns the present limit for unchanged entries.
-func (s *core[V]) cacheBytes() int64 {
+func (s *core) cacheBytes() int64 {
 	limit := s.share.cache(s.opt.CacheBytes)
 	beside := s.filter.bits.Bytes() + s.ahead.bytes + min(s.reserved, limit/2) + s.liveBytes()
 	if s.shelf != nil {
@@ -16,7 +16,7 @@ func (s *core[V]) cacheBytes() int64 {
 }
 
 // add adds an entry for keyBuf to the young generation. If the cache is full, entries of the old one make room.
-func (s *core[V]) add(hash uint64, vlen uint32) *entry[V] {
+func (s *core) add(hash uint64, vlen uint32) *entry {
 	if s.mostlyVoid() {
 		s.forgetVoid()
 	}
@@ -28,7 +28,7 @@ func (s *core[V]) add(hash uint64, vlen uint32) *entry[V] {
 }
 
 // evict drops the oldest unchanged entries, until the others take about limit bytes.
-func (s *core[V]) evict(limit int64) {
+func (s *core) evict(limit int64) {
 	clean := s.young.bytes - s.dirtyBytes
 	if clean > limit && clean > s.dirtyBytes/2 {
 		s.rotate()
@@ -36,30 +36,29 @@ func (s *core[V]) evict(limit int64) {
 		s.memory()
 	}
 	if s.old.n > 0 && !s.old.dropFirst(limit-clean, s.young) {
-		s.old = newGeneration[V]()
+		s.old = s.entries.newGeneration()
 	}
 }
 
 // rotate drops the old generation, and the young one becomes old. Dirty entries move to the new young
 // generation.
-func (s *core[V]) rotate() {
+func (s *core) rotate() {
 	s.compactDirty()
 	s.order = dirtyOrder{} // its keys lie in entries whose memory is used again
-	s.old, s.young, s.cachedLayers = s.young, newGeneration[V](), 0
+	s.old, s.young, s.cachedLayers = s.young, s.entries.newGeneration(), 0
 	s.rotations++
 	for i, index := range s.dirty {
 		was := s.old.at(index)
 		e := s.young.add(was.hash, s.old.key(was), was.vlen)
-		index := e.cell.index
-		e.cell, e.removed = was.cell, was.removed
-		e.cell.index = index
-		s.dirty[i] = index
-		was.unload()
+		s.values.slab.Copy(e.value(), was.value())
+		e.takeState(was)
+		e.removed, s.dirty[i] = was.removed, e.index
+		s.old.unload(was)
 	}
 }
 
-// memory implements [Store.Bytes], and reports to the budget.
-func (s *core[V]) memory() (dirty, cached int64) {
+// memory is [Core.Bytes], and reports to the budget.
+func (s *core) memory() (dirty, cached int64) {
 	s.dropUnfitPack()
 	open, spare := s.journal.bytes()
 	open += s.dirtyBytes
@@ -84,14 +83,14 @@ func (s *core[V]) memory() (dirty, cached int64) {
 	return dirty, cached
 }
 
-// shrink implements [Store.Shrink].
-func (s *core[V]) shrink(target int64) {
+// Shrink implements [Core].
+func (s *core) Shrink(target int64) {
 	if _, cached := s.memory(); cached > target {
-		s.old = newGeneration[V]()
+		s.old = s.entries.newGeneration()
 	}
 	if _, cached := s.memory(); cached > target {
 		s.rotate()
-		s.old = newGeneration[V]()
+		s.old = s.entries.newGeneration()
 		s.journal.freeSpare()
 	}
 	if _, cached := s.memory(); s.shelf != nil && cached > target {
@@ -115,8 +114,8 @@ func (s *core[V]) shrink(target int64) {
 	s.memory()
 }
 
-// trim is shrink for a store with more than its share. It keeps the newer entries, and the indexes.
-func (s *core[V]) trim() {
+// Trim implements [Core]. Unlike Shrink, it keeps the newer entries, and the indexes.
+func (s *core) Trim() {
 	if s.memory(); !s.share.exceeded() {
 		return
 	}

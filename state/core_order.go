@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/keysort"
+	"github.com/millrace/millrace/state/internal/slab"
 )
 
 // A dirtyOrder gives scans the keys of the open layer in order. A key costs much more in a tree than in a search of the
@@ -39,9 +40,9 @@ func (o *dirtyOrder) inTree(key []byte, pos int) dirtyKey {
 }
 
 // eachUnsorted calls fn for the dirty keys that are not in the tree.
-func (s *core[V]) eachUnsorted(fn func(dirtyKey)) {
+func (s *core) eachUnsorted(fn func(dirtyKey)) {
 	for pos := s.order.sorted; pos < len(s.dirty); pos++ {
-		if e := s.young.at(s.dirty[pos]); e.cell.state&cellFree == 0 {
+		if e := s.young.at(s.dirty[pos]); e.state&cellFree == 0 {
 			fn(dirtyKey{key: s.young.key(e), pos: pos})
 		}
 	}
@@ -51,7 +52,7 @@ func (s *core[V]) eachUnsorted(fn func(dirtyKey)) {
 }
 
 // sortDirty puts all dirty keys into the tree. In their order, that takes few comparisons.
-func (s *core[V]) sortDirty() {
+func (s *core) sortDirty() {
 	o := &s.order
 	room := keysort.NewRoom()
 	defer room.Free()
@@ -76,7 +77,7 @@ func (s *core[V]) sortDirty() {
 
 // dirtyKeys returns the dirty keys of r in the order of a scan, valid until its next call. With sp.most it may leave out
 // keys after so many rows.
-func (s *core[V]) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
+func (s *core) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 	o, whole := &s.order, r
 	unsorted := s.changed() - o.sorted
 	if o.searched += unsorted; o.searched > searchesPerSort*unsorted {
@@ -110,14 +111,14 @@ func (s *core[V]) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 }
 
 // sortedKeys is dirtyKeys for those in the tree. It also returns the part of r that the scan can reach.
-func (s *core[V]) sortedKeys(r keyRange, sp *span, order Order) ([]dirtyKey, keyRange) {
+func (s *core) sortedKeys(r keyRange, sp *span, order Order) ([]dirtyKey, keyRange) {
 	keys, rows := s.order.found[:0], 0
 	take := func(d dirtyKey) bool {
 		if !r.has(d.key) {
 			return order == Backward && bytes.Equal(d.key, r.upper)
 		}
 		keys = append(keys, d)
-		if sp.most > 0 && s.young.at(s.dirty[d.pos]).cell.OK && (sp.accept == nil || sp.accept(d.key)) {
+		if sp.most > 0 && s.young.at(s.dirty[d.pos]).OK && (sp.accept == nil || sp.accept(d.key)) {
 			rows++
 		}
 		return rows == 0 || rows < sp.most
@@ -138,13 +139,13 @@ func (s *core[V]) sortedKeys(r keyRange, sp *span, order Order) ([]dirtyKey, key
 }
 
 // A snapshot is a copy of changes of the open layer, made when a scan began.
-type snapshot[V any] struct {
+type snapshot struct {
 	records // in key order, with empty values
-	values  []V
+	values  slab.Slice
 }
 
 // snapshot copies the open layer's changes in r, a range of sp. It returns nil if there are none.
-func (s *core[V]) snapshot(r keyRange, sp *span, o Order) *snapshot[V] {
+func (s *core) snapshot(r keyRange, sp *span, o Order) *snapshot {
 	if sp.unchanged {
 		return nil
 	}
@@ -158,18 +159,20 @@ func (s *core[V]) snapshot(r keyRange, sp *span, o Order) *snapshot[V] {
 	for _, d := range keys {
 		size += len(d.key) + stampLen
 	}
-	recs, data, values := make([]layerRec, len(keys)), make([]byte, 0, size), make([]V, len(keys))
+	recs, data, values := make([]layerRec, len(keys)), make([]byte, 0, size), s.values.slab.Make(len(keys))
 	for i, d := range keys {
 		recs[i] = layerRec{off: len(data), klen: uint32(len(d.key))}
 		var timestamp int64
 		if j := &s.journal; j.len() > 0 {
-			values[i], timestamp = j.values[d.pos], j.rows.stamp(d.pos)
-		} else if c := &s.young.at(s.dirty[d.pos]).cell; c.OK {
-			values[i], timestamp = c.lend(), c.Timestamp
+			s.values.slab.Copy(values.At(i), j.values.At(d.pos))
+			timestamp = j.rows.stamp(d.pos)
+		} else if e := s.young.at(s.dirty[d.pos]); e.OK {
+			s.values.slab.Copy(values.At(i), e.lend())
+			timestamp = e.Timestamp
 		} else {
 			recs[i].vlen = tombstone
 		}
 		data = binary.BigEndian.AppendUint64(append(data, d.key...), uint64(timestamp)) // Seal reuses the memory of keys
 	}
-	return &snapshot[V]{records{recs, data}, values}
+	return &snapshot{records{recs, data}, values}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/state/internal/distinct"
 	"github.com/millrace/millrace/state/internal/keyhash"
 	"github.com/millrace/millrace/state/internal/pack"
+	"github.com/millrace/millrace/state/internal/slab"
 )
 
 // A packed is an encoded copy of the rows of a base on disk. It takes the place of most of the decoded cache, and holds up to
@@ -120,16 +121,16 @@ func (s *stack) passesCache() bool {
 }
 
 // peek returns the value of keyBuf, and adds nothing to the cache.
-func (s *core[V]) peek() (v V, timestamp int64, ok bool, err error) {
+func (s *core) peek() (v slab.Ref, timestamp int64, ok bool, err error) {
 	hash := s.hash(s.keyBuf)
 	s.lookups++
 	s.warmth.next++
 	s.warmth.lookedUp(hash)
 	if e := s.cached(hash); e != nil {
-		return e.cell.lend(), e.cell.Timestamp, e.cell.OK, nil
+		return e.lend(), e.Timestamp, e.OK, nil
 	}
 	if s.fold != nil {
-		return v, 0, false, s.failed(ErrRestoring)
+		return s.noValue(ErrRestoring)
 	}
 	return s.decoded(s.uncachedLayers(), hash, s.keyBuf)
 }

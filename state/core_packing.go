@@ -44,9 +44,9 @@ const (
 )
 
 // allowPacking is for a store whose rows do not expire. A base in memory is hardly slower than packed rows.
-func (s *core[V]) allowPacking() {
+func (s *core) allowPacking() {
 	if _, inMemory := s.base.(*memoryBase); !inMemory {
-		s.packing = packing{entryBytes: entryBytes(&entry[V]{}), outside: !s.flat, decodes: s.valueLen == nil}
+		s.packing = packing{entryBytes: s.entries.bytes(&entry{}), outside: !s.flat, decodes: s.values.length == nil}
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 	"fmt"
 )
 
-// restore implements [Store.Restore].
-func (s *core[V]) restore(recs []Change, h Header) error {
+// Restore implements [Core].
+func (s *core) Restore(recs []Change, h Header) error {
 	if s.fold == nil {
 		s.fold = &fold{}
 		s.share.restoring(true)
@@ -36,7 +36,7 @@ func (s *core[V]) restore(recs []Change, h Header) error {
 }
 
 // foldChange adds c to the fold, under its key in the base.
-func (s *core[V]) foldChange(c Change) error {
+func (s *core) foldChange(c Change) error {
 	if s.clock != nil && bytes.Equal(c.Key, marksRecord) {
 		if len(c.Value) != marksLen {
 			return fmt.Errorf("observed time of %d bytes: %w", len(c.Value), ErrDamaged)
@@ -58,8 +58,8 @@ func (s *core[V]) foldChange(c Change) error {
 	return nil
 }
 
-// restored implements [Store.Restored].
-func (s *core[V]) restored() error {
+// Restored implements [Core].
+func (s *core) Restored() error {
 	if s.fold == nil {
 		return nil
 	}
@@ -81,7 +81,7 @@ func (s *core[V]) restored() error {
 
 // endFold ends a restore that is cut short. The base gets the fold before the header that covers it: the
 // next restore begins at that header's position.
-func (s *core[V]) endFold() error {
+func (s *core) endFold() error {
 	if s.fold == nil {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (s *core[V]) endFold() error {
 }
 
 // applyFold hands all that was restored so far to the base. The restore may go on.
-func (s *core[V]) applyFold() error {
+func (s *core) applyFold() error {
 	if s.fold == nil || !s.headerPending {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (s *core[V]) applyFold() error {
 
 // foldMarks corrects the marks in the fold by the restored rows. The last rows may have been written
 // without the marks of their commit, and changelogs of Kafka Streams have none.
-func (s *core[V]) foldMarks() error {
+func (s *core) foldMarks() error {
 	if s.clock == nil {
 		return nil
 	}
@@ -131,7 +131,7 @@ func (s *core[V]) foldMarks() error {
 }
 
 // loadFold writes the fold to the base.
-func (s *core[V]) loadFold() error {
+func (s *core) loadFold() error {
 	if err := s.foldMarks(); err != nil {
 		return err
 	}

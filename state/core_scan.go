@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/keyorder"
-	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state/internal/keyenc"
+	"github.com/millrace/millrace/state/internal/slab"
 )
 
 // A span says where the rows of a scan lie.
@@ -80,41 +80,44 @@ func successor(prefix []byte) []byte {
 }
 
 // A part is one range of a scan.
-type part[V any] struct {
+type part struct {
 	merge
-	open *snapshot[V] // the source of age 0; nil: the open layer has no key of the range
+	open *snapshot // the source of age 0; nil: the open layer has no key of the range
 }
 
 // A rowScan reads encoded keys and decoded values.
-type rowScan[V any] struct {
+type rowScan struct {
 	name   string
-	values serde.Serde[V]
-	parts  []part[V]    // one per range, in the order of the scan
-	held   []heldRow[V] // in place of parts: the rows that are left (core_held_scan.go)
+	values *Codec
+	parts  []part  // one per range, in the order of the scan
+	held   rowList // in place of parts: the rows that are left (core_held_scan.go)
 	accept func(key []byte) bool
 	waste  *atomic.Int64 // gets the keys that the scan has passed or copied in vain; may be nil
 	err    error
 
-	live     *liveScan // in place of parts
-	liveRows []liveRow[V]
+	live       *liveScan // in place of parts
+	liveRows   []liveRow
+	liveValues slab.Slice
 
 	given, most int // rows so far, and that of the span
-	sorted      sortedRows[V]
+	sorted      sortedRows
 
-	key       []byte // valid until next
-	value     V
+	key       []byte   // valid until next
+	value     slab.Ref // the same
 	timestamp int64
+	decoded   slab.Slice // the place of a value that is decoded; empty until there is one
 }
 
 // sortedRows are the rows that a scan of windowed keys has read ahead.
-type sortedRows[V any] struct {
-	*keyorder.Sorter              // nil: the scan needs none
-	rows             []liveRow[V] // by slot
-	left             int          // rows that the scan may still return
+type sortedRows struct {
+	*keyorder.Sorter            // nil: the scan needs none
+	timestamps       []int64    // by slot
+	values           slab.Slice // the same
+	left             int        // rows that the scan may still return
 }
 
 // openScan opens a scan of the store as it is now, open layer included.
-func (s *core[V]) openScan(sp span, o Order) *rowScan[V] {
+func (s *core) openScan(sp span, o Order) *rowScan {
 	if s.shelf == nil { // else the layers are many on purpose
 		s.scans += len(sp.ranges)
 	}
@@ -122,18 +125,18 @@ func (s *core[V]) openScan(sp span, o Order) *rowScan[V] {
 }
 
 // openScanOf is openScan where only the given layers may have rows of the span.
-func (s *core[V]) openScanOf(layers []*Layer, sp span, o Order) *rowScan[V] {
-	sc := &rowScan[V]{name: s.name, values: s.values, accept: sp.accept, most: sp.most}
+func (s *core) openScanOf(layers []*Layer, sp span, o Order) *rowScan {
+	sc := &rowScan{name: s.name, values: &s.values, accept: sp.accept, most: sp.most}
 	if s.fold != nil {
 		sc.fail(ErrRestoring)
 		return sc
 	}
-	sc.parts = make([]part[V], len(sp.ranges))
+	sc.parts = make([]part, len(sp.ranges))
 	for i, r := range ordered(sp.ranges, o) {
 		p, base := &sc.parts[i], s.base
 		p.order = sp.direction(r, o)
 		if p.open = s.snapshot(r, &sp, p.order); p.open != nil {
-			p.addLayer(&p.open.records, 0, len(p.open.values), len(layers)+1)
+			p.addLayer(&p.open.records, 0, p.open.values.Len(), len(layers)+1)
 		}
 		if sp.unwritten || s.beyondBase(r.lower) {
 			base = nil
@@ -148,31 +151,31 @@ func (s *core[V]) openScanOf(layers []*Layer, sp span, o Order) *rowScan[V] {
 
 // openView opens a scan of what is committed. Any goroutine may call it. where gets the marks of the
 // commit if the store has a clock.
-func (s *core[V]) openView(o Order, where func(marks) (span, error)) *rowScan[V] {
-	sc := &rowScan[V]{name: s.name, values: s.values}
+func (s *core) openView(o Order, where func(marks) (span, error)) *rowScan {
+	sc := &rowScan{name: s.name, values: &s.values}
 	sc.fail(s.openCommitted(func(seen committedLayers) error { return s.openLayers(sc, seen, o, where) }, sc.close))
 	return sc
 }
 
 // openTimed is openScan for a store whose rows expire. where returns the span of the scan by the
 // clock that it gets.
-func (s *core[V]) openTimed(o Order, where func(*clock) (span, error)) *rowScan[V] {
+func (s *core) openTimed(o Order, where func(*clock) (span, error)) *rowScan {
 	if err := s.ensureClock(); err != nil {
-		return &rowScan[V]{err: err}
+		return &rowScan{err: err}
 	}
 	sp, err := where(s.clock)
 	if err != nil {
-		return &rowScan[V]{err: s.failed(err)}
+		return &rowScan{err: s.failed(err)}
 	}
 	return s.openScan(sp, o)
 }
 
 // openTimedView is openView for a store whose rows expire, with where as that of openTimed.
-func (s *core[V]) openTimedView(o Order, where func(*clock) (span, error)) *rowScan[V] {
+func (s *core) openTimedView(o Order, where func(*clock) (span, error)) *rowScan {
 	return s.openView(o, func(m marks) (span, error) { return where(s.clock.at(m)) })
 }
 
-func (s *core[V]) openLayers(sc *rowScan[V], seen committedLayers, o Order, where func(marks) (span, error)) error {
+func (s *core) openLayers(sc *rowScan, seen committedLayers, o Order, where func(marks) (span, error)) error {
 	m := noMarks
 	var err error
 	if s.clock != nil {
@@ -184,8 +187,8 @@ func (s *core[V]) openLayers(sc *rowScan[V], seen committedLayers, o Order, wher
 	if err != nil {
 		return err
 	}
-	sc.sorted.Sorter, sc.sorted.left = sp.sorter, math.MaxInt
-	sc.accept, sc.parts = sp.accept, make([]part[V], len(sp.ranges))
+	sc.sortBy(sp.sorter, math.MaxInt)
+	sc.accept, sc.parts = sp.accept, make([]part, len(sp.ranges))
 	for i, r := range ordered(sp.ranges, o) {
 		sc.parts[i].order = sp.direction(r, o)
 		if err := sc.parts[i].stack(seen.layers, s.base, r); err != nil {
@@ -203,7 +206,7 @@ func ordered(ranges []keyRange, o Order) []keyRange {
 }
 
 // next moves to the next row. At the end, or after an error, it frees all resources.
-func (sc *rowScan[V]) next() bool {
+func (sc *rowScan) next() bool {
 	if sc.most > 0 && sc.given == sc.most && sc.err == nil {
 		sc.err = sc.close()
 	}
@@ -230,8 +233,13 @@ func (sc *rowScan[V]) next() bool {
 	return false
 }
 
+// sortBy has nextByKey return so many rows in the order of a sorter, which may be nil.
+func (sc *rowScan) sortBy(sorter *keyorder.Sorter, rows int) {
+	sc.sorted = sortedRows{Sorter: sorter, values: sc.values.slab.Make(0), left: rows}
+}
+
 // nextByKey is next for a key-value store, whose windowed keys may be stored out of order.
-func (sc *rowScan[V]) nextByKey() bool {
+func (sc *rowScan) nextByKey() bool {
 	s := &sc.sorted
 	if s.Sorter == nil {
 		return sc.next()
@@ -249,10 +257,12 @@ func (sc *rowScan[V]) nextByKey() bool {
 			break
 		}
 		slot := s.Add(sc.key)
-		if slot == len(s.rows) {
-			s.rows = append(s.rows, liveRow[V]{})
+		if slot == len(s.timestamps) {
+			s.timestamps = append(s.timestamps, 0)
+			s.values.Insert(slot)
 		}
-		s.rows[slot] = liveRow[V]{value: sc.value, timestamp: sc.timestamp}
+		s.timestamps[slot] = sc.timestamp
+		sc.values.slab.Copy(s.values.At(slot), sc.value)
 	}
 	key, slot, err := s.Take()
 	if key == nil {
@@ -260,12 +270,12 @@ func (sc *rowScan[V]) nextByKey() bool {
 		return false
 	}
 	s.left--
-	sc.key, sc.value, sc.timestamp = key, s.rows[slot].value, s.rows[slot].timestamp
+	sc.key, sc.value, sc.timestamp = key, s.values.At(slot), s.timestamps[slot]
 	return true
 }
 
 // rescan returns a [keyorder.Sorter.Rescan] that reads the scans that open returns.
-func rescan[V any](open func(span) *rowScan[V]) func([]byte, func([]byte) error) error {
+func rescan(open func(span) *rowScan) func([]byte, func([]byte) error) error {
 	return func(prefix []byte, each func([]byte) error) error {
 		rows := open(prefixSpan(prefix))
 		for rows.next() {
@@ -277,14 +287,18 @@ func rescan[V any](open func(span) *rowScan[V]) func([]byte, func([]byte) error)
 	}
 }
 
-func (sc *rowScan[V]) read(c *cursor) bool {
+func (sc *rowScan) read(c *cursor) bool {
 	sc.key = c.key
 	if open := sc.parts[0].open; open != nil && c.age == 0 {
-		sc.value, sc.timestamp = open.values[c.at], open.stamp(c.at)
+		sc.value, sc.timestamp = open.values.At(c.at), open.stamp(c.at)
 		return true
 	}
+	if sc.decoded.Len() == 0 {
+		sc.decoded = sc.values.slab.Make(1)
+	}
 	var err error
-	if sc.value, sc.timestamp, err = decodeBody(sc.values, c.body()); err != nil {
+	sc.value = sc.decoded.At(0)
+	if sc.timestamp, err = sc.values.decodeBody(sc.value, c.body()); err != nil {
 		sc.fail(fmt.Errorf("key %x: %w", sc.key, err))
 		return false
 	}
@@ -292,7 +306,7 @@ func (sc *rowScan[V]) read(c *cursor) bool {
 }
 
 // fail ends the scan with err. It ignores nil.
-func (sc *rowScan[V]) fail(err error) {
+func (sc *rowScan) fail(err error) {
 	if err == nil || sc.err != nil {
 		return
 	}
@@ -300,57 +314,26 @@ func (sc *rowScan[V]) fail(err error) {
 	_ = sc.close() // the first failure is reported
 }
 
-func (sc *rowScan[V]) close() error {
+func (sc *rowScan) close() error {
 	var err error
 	for i := range sc.parts {
 		err = errors.Join(err, sc.closePart(&sc.parts[i]))
 	}
-	sc.sorted = sortedRows[V]{}
-	if sc.parts, sc.held, sc.live, sc.liveRows = nil, nil, nil, nil; err != nil {
+	sc.sorted = sortedRows{}
+	sc.parts, sc.held, sc.live, sc.liveRows, sc.liveValues = nil, rowList{}, nil, nil, slab.Slice{}
+	if err != nil {
 		return fmt.Errorf("scan store %s: %w", sc.name, err)
 	}
 	return nil
 }
 
-func (sc *rowScan[V]) closePart(p *part[V]) error {
+func (sc *rowScan) closePart(p *part) error {
 	wasted := p.removed
 	if p.open != nil {
-		wasted += max(len(p.open.values)-sc.given, 0)
+		wasted += max(p.open.values.Len()-sc.given, 0)
 	}
 	if sc.waste != nil && wasted > 0 {
 		sc.waste.Add(int64(wasted))
 	}
 	return p.close()
-}
-
-// A keyScan is the common part of the scans of all kinds of store. The kind's own Next decodes the key.
-type keyScan[K, V any] struct {
-	rows *rowScan[V]
-	key  K
-}
-
-// Key returns the key of the entry.
-func (sc *keyScan[K, V]) Key() K { return sc.key }
-
-// Value returns the value of the entry.
-func (sc *keyScan[K, V]) Value() V { return sc.rows.value }
-
-// Timestamp returns that of the value, ms since the Unix epoch.
-func (sc *keyScan[K, V]) Timestamp() int64 { return sc.rows.timestamp }
-
-// Err returns the error that ended the scan early, if any.
-func (sc *keyScan[K, V]) Err() error { return sc.rows.err }
-
-// Close frees the scan's resources. A second call does nothing.
-func (sc *keyScan[K, V]) Close() error { return sc.rows.close() }
-
-func encodeBound[K any](keys serde.Serde[K], key K) ([]byte, error) {
-	b, err := keys.Encode(key)
-	if err != nil {
-		return nil, fmt.Errorf("encode bound: %w", err)
-	}
-	if b == nil {
-		return nil, fmt.Errorf("bound: %w", serde.ErrNull)
-	}
-	return b, nil
 }

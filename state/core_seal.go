@@ -8,16 +8,15 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"reflect"
 	"slices"
 
 	"github.com/millrace/millrace/internal/invariant"
 	"github.com/millrace/millrace/internal/keysort"
-	"github.com/millrace/millrace/internal/prefetch"
+	"github.com/millrace/millrace/state/internal/slab"
 )
 
-// seal implements [Store.Seal].
-func (s *core[V]) seal() (*Layer, error) {
+// Seal implements [Core].
+func (s *core) Seal() (*Layer, error) {
 	if s.clock != nil && s.clock.err != nil {
 		return nil, s.failed(fmt.Errorf("seal: %w", s.clock.err))
 	}
@@ -42,9 +41,9 @@ func (s *core[V]) seal() (*Layer, error) {
 		s.cachedLayers++
 		for _, index := range gone {
 			if e := s.young.at(index); s.clock != nil {
-				e.unload() // Discard may turn the clock back
+				s.young.unload(e) // Discard may turn the clock back
 			} else {
-				e.cell.state &^= cellDirty | cellFresh
+				e.state &^= cellDirty | cellFresh
 			}
 		}
 	}
@@ -58,7 +57,7 @@ func (s *core[V]) seal() (*Layer, error) {
 }
 
 // encodeOpen returns the open layer as a Layer, and the dirty entries that this lacks.
-func (s *core[V]) encodeOpen(ticked bool) (l *Layer, gone []uint32, err error) {
+func (s *core) encodeOpen(ticked bool) (l *Layer, gone []uint32, err error) {
 	if s.journal.len() > 0 {
 		l, err = s.sealJournal(ticked)
 		return l, nil, err
@@ -71,7 +70,7 @@ func (s *core[V]) encodeOpen(ticked bool) (l *Layer, gone []uint32, err error) {
 }
 
 // newLayer returns a layer with room for so many rows. If the marks have changed, it appends them to data as its first record.
-func (s *core[V]) newLayer(rows int, data []byte, ticked bool) *Layer {
+func (s *core) newLayer(rows int, data []byte, ticked bool) *Layer {
 	l := &Layer{recs: make([]layerRec, 0, rows+1), data: data, layout: s.layout}
 	if s.clock != nil {
 		l.rows, l.floor = s.clock.rows, s.clock.floor
@@ -84,7 +83,7 @@ func (s *core[V]) newLayer(rows int, data []byte, ticked bool) *Layer {
 }
 
 // noteTypical notes the average size of the values of recs, if they have any.
-func (s *core[V]) noteTypical(recs []layerRec) {
+func (s *core) noteTypical(recs []layerRec) {
 	values, size := 0, 0
 	for _, r := range recs {
 		if r.vlen != tombstone {
@@ -97,7 +96,7 @@ func (s *core[V]) noteTypical(recs []layerRec) {
 }
 
 // encodeMarks sets the layer's marks, and writes them as its first record if they have changed.
-func (s *core[V]) encodeMarks(l *Layer, changed bool) {
+func (s *core) encodeMarks(l *Layer, changed bool) {
 	m := s.clock.now
 	l.marks, l.keepFrom = m, s.clock.keepFrom(m.observed)
 	if !changed {
@@ -114,7 +113,7 @@ func (s *core[V]) encodeMarks(l *Layer, changed bool) {
 //
 // Each pass over the entries of a large table misses the processor's cache, so this one also sets the heads for the
 // sort. It guesses that the keys share as many bytes as at the last Seal.
-func (s *core[V]) changes(room []keysort.Item) (live []keysort.Item, gone []uint32, size int) {
+func (s *core) changes(room []keysort.Item) (live []keysort.Item, gone []uint32, size int) {
 	live, size = room, marksBytes
 	var prefix []byte
 	values := 0 // bytes
@@ -123,11 +122,11 @@ func (s *core[V]) changes(room []keysort.Item) (live []keysort.Item, gone []uint
 			s.warmDirty(s.dirty[i:min(i+warmKeys, len(s.dirty))])
 		}
 		if next := i + warmKeys; next < len(s.dirty) {
-			prefetch.Value(s.young.at(s.dirty[next]))
+			s.young.prefetch(s.dirty[next])
 		}
 		e := s.young.at(index)
 		key := s.young.key(e)
-		addedAndRemoved := !e.cell.OK && e.cell.state&cellFresh != 0
+		addedAndRemoved := !e.OK && e.state&cellFresh != 0
 		if addedAndRemoved || s.clock != nil && s.clock.gone(key, s.clock.floor) {
 			gone = append(gone, index)
 			continue
@@ -136,12 +135,12 @@ func (s *core[V]) changes(room []keysort.Item) (live []keysort.Item, gone []uint
 			prefix = key
 		}
 		prefix = prefix[:keysort.Alike(prefix, key)]
-		live = append(live, keysort.Item{Head: keysort.HeadAt(key, min(s.shared, len(key))), Index: index, State: e.cell.state})
-		if size += len(key) + stampLen; e.cell.OK {
+		live = append(live, keysort.Item{Head: keysort.HeadAt(key, min(s.shared, len(key))), Index: index, State: e.state})
+		if size += len(key) + stampLen; e.OK {
 			values += int(cmp.Or(e.vlen, s.typicalBytes))
 		}
 	}
-	if size += values; s.valueLen == nil {
+	if size += values; s.values.length == nil {
 		size += values / 16 // they may have grown
 	}
 	key := func(index uint32) []byte { return s.young.key(s.young.at(index)) }
@@ -153,22 +152,22 @@ func (s *core[V]) changes(room []keysort.Item) (live []keysort.Item, gone []uint
 }
 
 // encodeAll appends the entries to the layer and marks them as clean. After an error they are as before.
-func (s *core[V]) encodeAll(l *Layer, live []keysort.Item) error {
+func (s *core) encodeAll(l *Layer, live []keysort.Item) error {
 	done := false
 	defer func() { // also if a serde panics
 		for i := 0; !done && i < len(live); i++ {
-			s.young.at(live[i].Index).cell.state = live[i].State
+			s.young.at(live[i].Index).state = live[i].State
 		}
 	}()
 	next := warmKeys // the entry that is asked for while one is encoded
 	for some := range slices.Chunk(live, warmKeys) {
 		for _, it := range some { // in a loop of its own, the misses of the processor's cache overlap
-			s.young.at(it.Index).cell.state &^= cellDirty | cellFresh
+			s.young.at(it.Index).state &^= cellDirty | cellFresh
 		}
 		s.warmOutside(some)
 		for _, it := range some {
 			if next < len(live) {
-				prefetch.Value(s.young.at(live[next].Index))
+				s.young.prefetch(live[next].Index)
 				next++
 			}
 			if err := s.encode(l, s.young.at(it.Index)); err != nil {
@@ -184,17 +183,17 @@ func (s *core[V]) encodeAll(l *Layer, live []keysort.Item) error {
 }
 
 // encode appends the entry to the layer.
-func (s *core[V]) encode(l *Layer, e *entry[V]) error {
+func (s *core) encode(l *Layer, e *entry) error {
 	r := layerRec{off: len(l.data), klen: e.klen, vlen: tombstone}
 	key := s.young.key(e)
 	l.data = append(l.data, key...)
-	if !e.cell.OK {
+	if !e.OK {
 		l.gone++
 		l.data = binary.BigEndian.AppendUint64(l.data, uint64(e.removed))
 	} else {
-		l.data = binary.BigEndian.AppendUint64(l.data, uint64(e.cell.Timestamp))
+		l.data = binary.BigEndian.AppendUint64(l.data, uint64(e.Timestamp))
 		start := len(l.data)
-		data, err := s.values.Append(l.data, e.cell.Value)
+		data, err := s.values.append(l.data, e.value())
 		if err != nil {
 			return fmt.Errorf("encode value of key %x: %w", key, err)
 		}
@@ -214,7 +213,7 @@ func (s *core[V]) encode(l *Layer, e *entry[V]) error {
 }
 
 // setValueBytes updates the memory of the entry's value outside the entry.
-func (s *core[V]) setValueBytes(e *entry[V], vlen uint32) {
+func (s *core) setValueBytes(e *entry, vlen uint32) {
 	if s.flat || e.vlen == vlen {
 		return
 	}
@@ -223,8 +222,8 @@ func (s *core[V]) setValueBytes(e *entry[V], vlen uint32) {
 	e.vlen = vlen
 }
 
-// commitUpTo implements [Store.Commit].
-func (s *core[V]) commitUpTo(l *Layer, h Header) error {
+// Commit implements [Core].
+func (s *core) Commit(l *Layer, h Header) error {
 	if l != nil {
 		s.resumed = nil
 	}
@@ -236,17 +235,17 @@ func (s *core[V]) commitUpTo(l *Layer, h Header) error {
 	return err
 }
 
-// discard implements [Store.Discard].
-func (s *core[V]) discard() {
+// Discard implements [Core].
+func (s *core) Discard() {
 	if s.live = nil; s.clock != nil {
 		s.clock.discarded = max(s.clock.discarded, s.reach())
 	}
 	if s.shelf != nil { // the values are on the shelf or in the remaining layers
 		s.young.reset()
-		s.old = newGeneration[V]()
+		s.old = s.entries.newGeneration()
 	} else {
 		for _, index := range s.dirty {
-			s.young.at(index).unload()
+			s.young.unload(s.young.at(index))
 		}
 	}
 	s.forgetDirty()
@@ -259,9 +258,9 @@ func (s *core[V]) discard() {
 	}
 	for _, l := range s.dropSealed() {
 		for i := range l.recs {
-			for _, g := range []*generation[V]{s.young, s.old} {
+			for _, g := range []*generation{s.young, s.old} {
 				if e := g.find(s.hash(l.key(i)), l.key(i)); e != nil {
-					e.unload()
+					g.unload(e)
 				}
 			}
 		}
@@ -273,7 +272,7 @@ func (s *core[V]) discard() {
 	s.memory()
 }
 
-func (s *core[V]) forgetDirty() {
+func (s *core) forgetDirty() {
 	s.dirty, s.dirtyBytes, s.order, s.churn.void = s.dirty[:0], 0, dirtyOrder{}, 0
 	s.journal.reset()
 	if s.shelf != nil {
@@ -283,30 +282,38 @@ func (s *core[V]) forgetDirty() {
 }
 
 // oldOf returns the value that the key of c had when the open layer began.
-func (s *core[V]) oldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
+func (s *core) oldOf(c *entry) (v slab.Ref, timestamp int64, ok bool, err error) {
 	if c.state&cellDirty == 0 {
 		return c.lend(), c.Timestamp, c.OK, nil
 	}
-	key := s.young.key(s.young.at(c.index))
+	key := s.young.key(c)
 	return s.decoded(s.layers, s.hash(key), key) // a loose entry has no hash
 }
 
-// decoded returns the value of key in layers or base.
-func (s *core[V]) decoded(layers []*Layer, hash uint64, key []byte) (v V, timestamp int64, ok bool, err error) {
+// decoded returns the value of key in layers or base, valid until the next call on the store.
+func (s *core) decoded(layers []*Layer, hash uint64, key []byte) (v slab.Ref, timestamp int64, ok bool, err error) {
 	body, ok, err := s.lookup(s.valBuf[:0], layers, hash, key)
 	if err != nil || !ok {
-		return v, 0, false, s.failed(err)
+		return s.noValue(err)
 	}
 	s.valBuf = body
-	v, timestamp, err = decodeBody(s.values, body)
-	return v, timestamp, err == nil, s.failed(err)
+	if timestamp, err = s.values.decodeBody(s.passed, body); err != nil {
+		return s.noValue(err)
+	}
+	return s.passed, timestamp, true, nil
 }
 
-// close implements [Store.Close].
-func (s *core[V]) close() error {
+// noValue returns the result of a lookup that has found nothing, or has failed.
+func (s *core) noValue(err error) (zero slab.Ref, timestamp int64, ok bool, _ error) {
+	s.values.slab.Clear(s.passed)
+	return s.passed, 0, false, s.failed(err)
+}
+
+// Close implements [Core].
+func (s *core) Close() error {
 	s.dropSealed()
 	s.forgetDirty()
-	s.young, s.old, s.journal, s.live = newGeneration[V](), newGeneration[V](), journal[V]{}, nil
+	s.young, s.old, s.journal, s.live = s.entries.newGeneration(), s.entries.newGeneration(), s.newJournal(), nil
 	s.rotations++
 	if s.shelf != nil {
 		s.shelf.forget(s.reach())
@@ -320,27 +327,25 @@ func (s *core[V]) close() error {
 }
 
 // freeze records the present encoding of c's value.
-func (s *core[V]) freeze(c *Cell[V]) {
-	key := string(s.young.key(s.young.at(c.index)))
+func (s *core) freeze(c *entry) {
+	key := string(s.young.key(c))
 	delete(s.frozen, key)
 	if !c.OK {
 		return
 	}
-	if b, err := s.values.Append(nil, c.Value); err == nil { // Seal returns the error
+	if b, err := s.values.append(nil, c.value()); err == nil { // Seal returns the error
 		s.frozen[key] = b
 	}
 }
 
 // checkFrozen compares a sealed value with the one that was set. Encodings may differ from call to call
 // (maps), so it compares the decoded values.
-func (s *core[V]) checkFrozen(key, now []byte) error {
+func (s *core) checkFrozen(key, now []byte) error {
 	was, ok := s.frozen[string(key)]
 	if !ok || bytes.Equal(was, now) {
 		return nil
 	}
-	a, errA := s.values.Decode(was)
-	b, errB := s.values.Decode(now)
-	if errA != nil || errB != nil || reflect.DeepEqual(a, b) {
+	if s.values.decodeAlike(was, now) {
 		return nil
 	}
 	return fmt.Errorf("key %x was %x, is %x: %w", key, was, now, ErrNotFrozen)

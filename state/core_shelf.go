@@ -4,8 +4,8 @@ package state
 
 import (
 	"math"
-	"slices"
-	"unsafe"
+
+	"github.com/millrace/millrace/state/internal/slab"
 )
 
 // A shelf holds decoded rows, sorted by time under each key. Stores that read the rows of one key with
@@ -15,12 +15,12 @@ import (
 // The shelf knows which rows it lacks: of each key it has all rows after some time. A lookup from a later
 // time on reads neither layers nor base. If records arrive roughly in order of time, that answers nearly
 // all lookups. Keys that have not been used for long are evicted with their generation (core_evicted.go).
-type shelf[V any] struct {
-	young, old           *generation[held[V]]
-	youngBytes, oldBytes int64         // memory of the rows in the young and in the old generation
-	sessions             bool          // the rest of a row is a time
-	numbered             bool          // the rest of a row is its number, which no other row of the store has
-	recalled             [1]heldRow[V] // what recall has read last
+type shelf struct {
+	young, old           *generation // the value of an entry is a held
+	rowType, valueType   *slab.Type
+	youngBytes, oldBytes int64 // memory of the rows in the young and in the old generation
+	sessions             bool  // the rest of a row is a time
+	numbered             bool  // the rest of a row is its number, which no other row of the store has
 	long                 longKeys
 	scanRest             int64 // scans that are still to read nothing for the shelf, of any key: too many have over mostHeld rows to note each
 	evictions
@@ -41,39 +41,41 @@ type shelf[V any] struct {
 }
 
 // held are the rows of one key.
-type held[V any] struct {
-	since int64        // all rows after this time are in rows, and no others
-	rows  []heldRow[V] // in order of time and rest; the first ones may have expired
-	bytes int64        // this key's part of the shelf's youngBytes or oldBytes
+type held struct {
+	since int64   // all rows after this time are in rows, and no others
+	rows  rowList // in order of time and rest; the first ones may have expired
+	bytes int64   // this key's part of the shelf's youngBytes or oldBytes
 }
 
-// A heldRow is a row. Its time and rest are those of [rowLayout].
-type heldRow[V any] struct {
+// shelfEntries is the type of the entries of a shelf.
+var shelfEntries = entryType{slab.TypeOf[Cell[held]](), slab.TypeOf[held]()}
+
+// held returns the value of an entry of a shelf.
+func (e *entry) held() *held { return slab.As[held](e.value()) }
+
+// A heldRow is a row without its value, which follows it in a [rowList]. Its time and rest are those of [rowLayout].
+type heldRow struct {
 	time, rest int64
 	timestamp  int64
-	value      V
 	vlen       uint32 // memory of the value outside the row
 	cell       uint32 // index of its entry in the open layer + 1. The entry may be that of another row by now
 }
 
-// assign is *r = *from for a row that was just written. The compiler copies a whole struct in wider words than it has written
-// it in, and the processor then waits until all earlier writes have reached its cache.
-func (r *heldRow[V]) assign(from *heldRow[V]) {
-	r.time, r.rest, r.timestamp, r.value, r.vlen, r.cell = from.time, from.rest, from.timestamp, from.value, from.vlen, from.cell
-}
+// value returns the value of a row that is in a list.
+func (r *heldRow) value() slab.Ref { return slab.After(r) }
 
 // never is before all times.
 const never = math.MinInt64
 
-func newShelf[V any]() *shelf[V] {
-	h := &shelf[V]{discardedUpTo: never, hashedUpTo: never}
+func newShelf(rows, values *slab.Type) *shelf {
+	h := &shelf{rowType: rows, valueType: values, discardedUpTo: never, hashedUpTo: never}
 	h.forget(never)
 	return h
 }
 
 // forget drops all rows. Rows up to completeAfter may exist in layers and base.
-func (h *shelf[V]) forget(completeAfter int64) {
-	h.young, h.old = newGeneration[held[V]](), newGeneration[held[V]]()
+func (h *shelf) forget(completeAfter int64) {
+	h.young, h.old = shelfEntries.newGeneration(), shelfEntries.newGeneration()
 	h.youngBytes, h.oldBytes, h.needsIndex, h.hidden = 0, 0, true, true
 	h.evictions = evictions{
 		completeAfter: completeAfter, unsurveyed: completeAfter, timesLimit: h.timesLimit, unneededUpTo: never, askedFrom: notAsked,
@@ -81,21 +83,21 @@ func (h *shelf[V]) forget(completeAfter int64) {
 }
 
 // startLayer resets what belongs to the open layer.
-func (h *shelf[V]) startLayer() {
+func (h *shelf) startLayer() {
 	h.indexed, h.free, h.needsIndex, h.hidden, h.rotated = 0, h.free[:0], false, false, false
 	h.hashedUpTo = never
 }
 
 // memory returns the memory of the whole shelf.
-func (h *shelf[V]) memory() int64 {
+func (h *shelf) memory() int64 {
 	return h.youngBytes + max(h.young.bytes, h.young.spare) + h.oldMemory() + h.times.Bytes()
 }
 
-func (h *shelf[V]) oldMemory() int64 { return h.oldBytes + h.old.bytes }
+func (h *shelf) oldMemory() int64 { return h.oldBytes + h.old.bytes }
 
 // trim rotates the generations if the young one takes more than half of limit. The new one gets the table of the dropped
 // one, if that fits.
-func (h *shelf[V]) trim(limit int64) {
+func (h *shelf) trim(limit int64) {
 	if h.youngBytes+h.young.bytes <= limit/2 {
 		return
 	}
@@ -107,59 +109,53 @@ func (h *shelf[V]) trim(limit int64) {
 }
 
 // trimIdle rotates the generations if both together take more than limit.
-func (h *shelf[V]) trimIdle(limit int64) {
+func (h *shelf) trimIdle(limit int64) {
 	if h.memory()-h.times.Bytes() > limit {
 		h.rotate()
 	}
 }
 
 // rotate drops the old generation, and the young one becomes old.
-func (h *shelf[V]) rotate() {
+func (h *shelf) rotate() {
 	h.evict(h.old)
 	h.hidden, h.rotated = h.hidden || h.rotated, true
-	h.old, h.young = h.young, newGeneration[held[V]]()
+	h.old, h.young = h.young, shelfEntries.newGeneration()
 	h.oldBytes, h.youngBytes, h.needsIndex = h.youngBytes, 0, true
 }
 
 // find returns the rows of a key, or nil if the key is not here. They move to the young generation.
-func (h *shelf[V]) find(hash uint64, key []byte) *held[V] {
+func (h *shelf) find(hash uint64, key []byte) *held {
 	e := h.young.find(hash, key)
 	if e != nil {
-		return &e.cell.Value
+		return e.held()
 	}
 	was := h.old.find(hash, key)
-	if was == nil || !was.cell.OK {
+	if was == nil || !was.OK {
 		return nil
 	}
-	g := moveKey(h.young, was, key)
+	g := h.addNew(hash, key)
+	*g = *was.held()
+	h.old.unload(was)
 	h.youngBytes += g.bytes
 	h.oldBytes -= g.bytes
 	return g
 }
 
-// moveKey moves the rows of a key from their entry to another generation.
-func moveKey[V any](to *generation[held[V]], was *entry[held[V]], key []byte) *held[V] {
-	c := &to.add(was.hash, key, 0).cell
-	c.Value, c.OK = was.cell.Value, true
-	was.unload()
-	return &c.Value
+// addNew adds a key to the young generation. The caller sets its rows.
+func (h *shelf) addNew(hash uint64, key []byte) *held {
+	e := h.young.add(hash, key, 0)
+	e.OK = true
+	return e.held()
 }
 
-// add returns the rows of a key, which it adds if it is not here. The caller sets them.
-func (h *shelf[V]) add(hash uint64, key []byte) *held[V] {
-	if g := h.find(hash, key); g != nil {
-		return g
-	}
-	e := h.young.add(hash, key, 0)
-	e.cell.OK = true
-	return &e.cell.Value
-}
+// noRows returns the rows of a key that has none after a time.
+func (h *shelf) noRows(since int64) held { return held{since: since, rows: rowList{h.rowType.Make(0)}} }
 
 // A spot is the place of a row on the shelf, or the place where it would be inserted. It is valid until
 // the next call.
-type spot[V any] struct {
-	held *held[V] // rows of the key; nil: there are none here
-	at   int      // position in held.rows
+type spot struct {
+	held *held // rows of the key; nil: there are none here
+	at   int   // position in held.rows
 	finding
 }
 
@@ -171,62 +167,60 @@ type finding struct {
 }
 
 // seek returns the spot of a row that is about to change.
-func (h *shelf[V]) seek(hash uint64, key []byte, time, rest int64) spot[V] {
+func (h *shelf) seek(hash uint64, key []byte, time, rest int64) spot {
 	if time <= h.unneededUpTo { // only the shelf may know of the change
 		h.unneededUpTo = never
 	}
 	g := h.find(hash, key)
 	if g == nil {
 		if since := h.sinceOf(hash); time > since {
-			return spot[V]{finding: finding{known: true, first: since == h.completeAfter}}
+			return spot{finding: finding{known: true, first: since == h.completeAfter}}
 		}
 	}
 	if g != nil && time > g.since {
-		if at, found := g.search(time, rest); found || len(g.rows)-at <= mostMoved || !h.shorten(hash, g, at) {
-			return spot[V]{g, at, finding{found: found, known: true}}
+		if at, found := g.search(time, rest); found || g.rows.Len()-at <= mostMoved || !h.shorten(hash, g, at) {
+			return spot{g, at, finding{found: found, known: true}}
 		}
 	}
 	h.hidden = true
 	h.times.DropNote(hash)
-	return spot[V]{}
+	return spot{}
 }
 
 // put adds or replaces a row. fresh reports that the row certainly did not exist. Rows up to floor have
 // expired; limit is the memory for all rows.
-func (h *shelf[V]) put(hash uint64, key []byte, r heldRow[V], floor, limit int64) (fresh bool) {
+func (h *shelf) put(hash uint64, key []byte, r *heldRow, v slab.Ref, floor, limit int64) (fresh bool) {
 	h.trim(limit)
 	p := h.seek(hash, key, r.time, r.rest)
 	if !p.known {
 		return false
 	}
-	h.set(p, hash, key, &r, floor, limit)
+	h.set(p, hash, key, r, v, floor, limit)
 	return !p.found
 }
 
 // set writes a row to the spot that seek returned. The rows up to floor, which is before it, and unneeded ones are
 // dropped only for their room: a look at the oldest row is one more miss of the processor's cache.
-func (h *shelf[V]) set(p spot[V], hash uint64, key []byte, r *heldRow[V], floor, limit int64) {
+func (h *shelf) set(p spot, hash uint64, key []byte, r *heldRow, v slab.Ref, floor, limit int64) {
 	g := p.held
 	if floor = max(floor, h.unneededUpTo); g == nil {
-		e := h.young.add(hash, key, 0)
-		g = &e.cell.Value
-		*g, e.cell.OK = held[V]{since: h.sinceOf(hash)}, true
+		g = h.addNew(hash, key)
+		*g = h.noRows(h.sinceOf(hash))
 	}
 	was := g.bytes
 	if p.found {
-		g.bytes += int64(r.vlen) - int64(g.rows[p.at].vlen)
+		g.bytes -= int64(g.rows.at(p.at).vlen)
 	} else {
-		room := cap(g.rows)
-		if len(g.rows) == room {
+		room := g.rows.Cap()
+		if g.rows.Len() == room {
 			p.at -= g.makeRoom(floor)
 		}
-		n := len(g.rows)
-		if g.rows = slices.Grow(g.rows, 1)[:n+1]; p.at < n {
-			copy(g.rows[p.at+1:], g.rows[p.at:])
-		}
-		g.bytes += int64(r.vlen) + int64(cap(g.rows)-room)*int64(unsafe.Sizeof(*r))
+		g.rows.Insert(p.at)
+		g.bytes += int64(g.rows.Cap()-room) * h.rowType.Size()
 	}
-	g.rows[p.at].assign(r)
+	row := g.rows.at(p.at)
+	*row, g.bytes = *r, g.bytes+int64(r.vlen)
+	h.valueType.Copy(row.value(), v)
 	most := limit / 4
 	if g.bytes > most {
 		g.drop(floor, 0)
@@ -235,96 +229,87 @@ func (h *shelf[V]) set(p spot[V], hash uint64, key []byte, r *heldRow[V], floor,
 	h.youngBytes += g.bytes - was
 	if g.bytes > most { // this key alone would evict all others
 		h.youngBytes -= g.bytes
-		*g = held[V]{since: g.rows[len(g.rows)-1].time}
+		*g = h.noRows(g.rows.at(g.rows.Len() - 1).time)
 		h.needsIndex, h.hidden = true, true
 	}
 }
 
 // remove removes a row. fresh reports that the row certainly did not exist.
-func (h *shelf[V]) remove(hash uint64, key []byte, time, rest int64) (fresh bool) {
+func (h *shelf) remove(hash uint64, key []byte, time, rest int64) (fresh bool) {
 	p := h.seek(hash, key, time, rest)
 	h.unset(p)
 	return p.known && !p.found
 }
 
 // unset removes the row at the spot that seek returned.
-func (h *shelf[V]) unset(p spot[V]) {
+func (h *shelf) unset(p spot) {
 	if !p.found {
 		return
 	}
 	g := p.held
-	g.bytes -= int64(g.rows[p.at].vlen)
-	h.youngBytes -= int64(g.rows[p.at].vlen)
-	last := len(g.rows) - 1
-	if p.at < last {
-		copy(g.rows[p.at:], g.rows[p.at+1:])
-	}
-	g.rows[last], g.rows = heldRow[V]{}, g.rows[:last]
+	freed := int64(g.rows.at(p.at).vlen)
+	g.bytes, h.youngBytes = g.bytes-freed, h.youngBytes-freed
+	g.rows.Delete(p.at, p.at+1)
 }
 
 // rowsFrom returns the rows of a key from time lo on, valid until the next call. Those up to since are missing.
-func (h *shelf[V]) rowsFrom(hash uint64, key []byte, lo int64) (rows []heldRow[V], since int64) {
+func (h *shelf) rowsFrom(hash uint64, key []byte, lo int64) (rows rowList, since int64) {
 	h.askedFrom = min(h.askedFrom, lo)
 	g := h.find(hash, key)
 	if g == nil {
-		return nil, h.sinceOf(hash)
+		return rowList{}, h.sinceOf(hash)
 	}
 	at, _ := g.search(lo, math.MinInt64)
-	return g.rows[at:], g.since
+	return g.rows.from(at), g.since
 }
 
 // peekFrom is rowsFrom without moving the key to the young generation: it is hardly used again. It returns
 // false if rows may be missing.
-func (h *shelf[V]) peekFrom(hash uint64, key []byte, lo int64) ([]heldRow[V], bool) {
+func (h *shelf) peekFrom(hash uint64, key []byte, lo int64) (rowList, bool) {
 	e := h.young.find(hash, key)
 	if e == nil {
 		e = h.old.find(hash, key)
 	}
-	if e == nil || !e.cell.OK || lo <= e.cell.Value.since {
-		return nil, false
+	if e == nil || !e.OK || lo <= e.held().since {
+		return rowList{}, false
 	}
-	g := &e.cell.Value
+	g := e.held()
 	at, _ := g.search(lo, math.MinInt64)
-	return g.rows[at:], true
+	return g.rows.from(at), true
 }
 
 // fill stores rows, which are all rows of a key from time lo on, and keeps the slice. They fit the shelf.
-func (h *shelf[V]) fill(hash uint64, key []byte, lo int64, rows []heldRow[V], limit int64) {
+func (h *shelf) fill(hash uint64, key []byte, lo int64, rows rowList, limit int64) {
 	h.trim(limit)          // may evict this key
 	h.times.DropNote(hash) // changes on the shelf would not reach it
-	g, n := h.add(hash, key), rowBytes(rows)
+	g, n := h.find(hash, key), rows.bytes()
+	if g == nil {
+		g = h.addNew(hash, key)
+	}
 	h.youngBytes += n - g.bytes
-	*g = held[V]{since: lo - 1, rows: rows, bytes: n}
+	*g = held{since: lo - 1, rows: rows, bytes: n}
 }
 
 // fitsShelf reports whether rows that were read are worth their place on a shelf of limit bytes.
-func fitsShelf[V any](rows []heldRow[V], limit int64) bool { return rowBytes(rows) <= limit/8 }
-
-func rowBytes[V any](rows []heldRow[V]) int64 {
-	n := int64(cap(rows)) * int64(unsafe.Sizeof(heldRow[V]{}))
-	for i := range rows {
-		n += int64(rows[i].vlen)
-	}
-	return n
-}
+func fitsShelf(rows rowList, limit int64) bool { return rows.bytes() <= limit/8 }
 
 // newest returns a time after which the key has no row.
-func (g *held[V]) newest() int64 {
-	if n := len(g.rows); n > 0 {
-		return max(g.since, g.rows[n-1].time)
+func (g *held) newest() int64 {
+	if n := g.rows.Len(); n > 0 {
+		return max(g.since, g.rows.at(n-1).time)
 	}
 	return g.since
 }
 
 // search returns the position of a row, or the one where it would be inserted.
-func (g *held[V]) search(time, rest int64) (int, bool) {
-	n := len(g.rows)
-	if n == 0 || g.rows[n-1].before(time, rest) {
+func (g *held) search(time, rest int64) (int, bool) {
+	n := g.rows.Len()
+	if n == 0 || g.rows.at(n-1).before(time, rest) {
 		return n, false // the usual case: the row is the newest
 	}
 	lo, hi := 0, n
 	for step := 1; hi-step > lo; step *= 2 { // most rows that are looked for are among the newest
-		if g.rows[hi-step].before(time, rest) {
+		if g.rows.at(hi-step).before(time, rest) {
 			lo = hi - step + 1
 			break
 		}
@@ -332,40 +317,40 @@ func (g *held[V]) search(time, rest int64) (int, bool) {
 	}
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)
-		if g.rows[mid].before(time, rest) {
+		if g.rows.at(mid).before(time, rest) {
 			lo = mid + 1
 		} else {
 			hi = mid
 		}
 	}
-	return lo, g.rows[lo].time == time && g.rows[lo].rest == rest
+	return lo, g.rows.at(lo).time == time && g.rows.at(lo).rest == rest
 }
 
-func (r *heldRow[V]) before(time, rest int64) bool {
+func (r *heldRow) before(time, rest int64) bool {
 	return r.time < time || r.time == time && r.rest < rest
 }
 
 // makeRoom makes room for a row, and returns how many rows up to floor it has removed for that. The slice grows by half
 // only: its spare room fills with expired rows, which keep their values.
-func (g *held[V]) makeRoom(floor int64) int {
-	n := len(g.rows)
+func (g *held) makeRoom(floor int64) int {
+	n := g.rows.Len()
 	dropped := g.drop(floor, n/8)
 	if dropped == 0 && n >= 4 {
-		g.rows = append(slices.Grow([]heldRow[V](nil), n+n/2), g.rows...)
+		g.rows.Slice = g.rows.Clone(n + n/2)
 	}
 	return dropped
 }
 
 // drop removes the rows up to floor if they are more than least, and returns how many it has removed.
-func (g *held[V]) drop(floor int64, least int) int {
-	if least >= len(g.rows) || g.rows[least].time > floor {
+func (g *held) drop(floor int64, least int) int {
+	if least >= g.rows.Len() || g.rows.at(least).time > floor {
 		return 0
 	}
 	n := 0
-	for ; n < len(g.rows) && g.rows[n].time <= floor; n++ {
-		g.bytes -= int64(g.rows[n].vlen)
+	for ; n < g.rows.Len() && g.rows.at(n).time <= floor; n++ {
+		g.bytes -= int64(g.rows.at(n).vlen)
 	}
-	g.since = g.rows[n-1].time
-	g.rows = slices.Delete(g.rows, 0, n)
+	g.since = g.rows.at(n - 1).time
+	g.rows.Delete(0, n)
 	return n
 }

@@ -14,7 +14,7 @@ const (
 )
 
 // countFutile counts a scan from time lo on that has found nothing, and makes the pass when it is time.
-func (s *core[V]) countFutile(lo int64) {
+func (s *core) countFutile(lo int64) {
 	h := s.shelf
 	if lo > h.unsurveyed {
 		return
@@ -34,7 +34,7 @@ func (s *core[V]) countFutile(lo int64) {
 
 // survey returns the times of all keys with rows after a time. It gives up at a limit or an error: a lookup that needs
 // the same part of the base returns that.
-func (s *core[V]) survey(after int64) (known evictions, ok bool) {
+func (s *core) survey(after int64) (known evictions, ok bool) {
 	h, layout := s.shelf, s.clock.rows
 	sc := s.openScan(span{ranges: []keyRange{{lower: layout.Head(nil, after+1)}}}, Forward)
 	defer sc.close() //nolint:errcheck // it has only read

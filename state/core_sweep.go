@@ -2,7 +2,11 @@
 
 package state
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/millrace/millrace/state/internal/slab"
+)
 
 // Windows expire, and rows of a buffer leave for good. Their entries would stay in the cache until it is full, and spread
 // the entries in use over far more memory than the processor's caches hold. So a seal sweeps them out.
@@ -13,7 +17,7 @@ const (
 )
 
 // sweep removes the useless entries of the young generation, if they are about half of it or more. No entry is dirty.
-func (s *core[V]) sweep() {
+func (s *core) sweep() {
 	if s.shelf != nil {
 		unneeded := s.clock.unneeded()
 		s.shelf.expire(unneeded)
@@ -21,8 +25,8 @@ func (s *core[V]) sweep() {
 		return
 	}
 	g := s.young
-	useless := func(e *entry[V]) bool {
-		return e.cell.state&(cellLoaded|cellDropped) != cellLoaded || s.clock != nil && s.clock.gone(g.key(e), s.clock.floor)
+	useless := func(e *entry) bool {
+		return e.state&(cellLoaded|cellDropped) != cellLoaded || s.clock != nil && s.clock.gone(g.key(e), s.clock.floor)
 	}
 	if g.mostly(useless) {
 		g.removeIf(useless)
@@ -35,23 +39,23 @@ func (s *core[V]) sweep() {
 
 // sweep removes the keys whose rows are all up to floor, if they are about half of the young generation or more. Such are
 // the ids of orders in a join: they never come again, and so their rows are never dropped for newer ones.
-func (h *shelf[V]) sweep(floor int64) {
-	expired := func(e *entry[held[V]]) bool { return e.cell.Value.newest() <= floor }
+func (h *shelf) sweep(floor int64) {
+	expired := func(e *entry) bool { return e.held().newest() <= floor }
 	if h.completeAfter > floor || !h.young.mostly(expired) { // until then, a key without rows spares a read
 		return
 	}
-	h.young.removeIf(func(e *entry[held[V]]) bool {
+	h.young.removeIf(func(e *entry) bool {
 		if !expired(e) {
 			return false
 		}
-		h.youngBytes -= e.cell.Value.bytes
-		h.completeAfter = max(h.completeAfter, e.cell.Value.newest())
+		h.youngBytes -= e.held().bytes
+		h.completeAfter = max(h.completeAfter, e.held().newest())
 		return true
 	})
 }
 
 // mostly reports whether the table is large enough for a sweep, and half of a sample of its entries are useless.
-func (g *generation[V]) mostly(useless func(*entry[V]) bool) bool {
+func (g *generation) mostly(useless func(*entry) bool) bool {
 	found := 0
 	for i := 0; g.n >= leastSwept && i < sweepSamples; i++ {
 		if useless(g.at(uint32(i * g.n / sweepSamples))) {
@@ -63,25 +67,26 @@ func (g *generation[V]) mostly(useless func(*entry[V]) bool) bool {
 
 // removeIf removes the entries for which remove returns true, and moves the others together. It keeps the memory that was in
 // use. It is for a young generation without loose entries. Keys that were returned before become invalid.
-func (g *generation[V]) removeIf(remove func(*entry[V]) bool) {
+func (g *generation) removeIf(remove func(*entry) bool) {
 	n, keys := g.n, g.keys.rewind()
 	g.chunks = slices.Delete(g.chunks, (n+chunkLen-1)/chunkLen, len(g.chunks))
 	g.spare, g.n, g.bytes = g.bytes, 0, 0
 	for i := range uint32(n) {
 		e := g.at(i)
 		if remove(e) {
-			*e = entry[V]{}
+			g.of.whole.Clear(slab.RefTo(e))
 			continue
 		}
-		kept := *e
-		*e = entry[V]{}
-		if kept.klen > shortKey {
-			kept.setPlace(keys.add(g.key(&kept))) // never after its old place
+		kept := g.at(uint32(g.n))
+		if kept != e {
+			g.of.whole.Move(slab.RefTo(kept), slab.RefTo(e))
 		}
-		kept.cell.index = uint32(g.n)
-		*g.at(kept.cell.index) = kept
+		if kept.klen > shortKey {
+			kept.setPlace(keys.add(g.key(kept))) // never after its old place
+		}
+		kept.index = uint32(g.n)
 		g.n++
-		g.bytes += entryBytes(&kept)
+		g.bytes += g.of.bytes(kept)
 	}
 	g.keys, g.used = keys, g.n
 	size := len(g.slots)

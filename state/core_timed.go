@@ -2,14 +2,20 @@
 
 package state
 
-import "math"
+import (
+	"fmt"
+	"math"
+
+	"github.com/millrace/millrace/state/internal/keyenc"
+	"github.com/millrace/millrace/state/internal/slab"
+)
 
 // NoTime is the observed time of a store that has seen none.
 const NoTime int64 = math.MinInt64
 
-// A Timed store knows the highest time that it has seen, and its rows expire.
+// Timed is the [Core] of a store that knows the highest time that it has seen, and its rows expire.
 type Timed interface {
-	Store
+	Core
 	// ObservedTime returns the highest time that the store has seen, in Observe or in a row that was
 	// put. [NoTime] if there was none.
 	ObservedTime() int64
@@ -26,132 +32,108 @@ type Timed interface {
 }
 
 // A timedCore is the common part of the stores whose rows expire.
-type timedCore[V any] struct {
-	life[V]
-	expired Cell[V] // returned in place of the cell of an expired row
+type timedCore struct {
+	core
+	expired *entry // returned in place of the cell of an expired row
 }
 
-func (s *timedCore[V]) init(name string, values valuesOf[V], base Base, opt Options, k *clock) {
-	s.c.init(name, values, base, opt)
-	s.c.clock, s.c.layout = k, k.rows
+func (s *timedCore) init(name string, keys, values Codec, rows *slab.Type, base Base, opt Options, k *clock) {
+	s.core.init(name, keys, values, base, opt)
+	s.rowType, s.expired = rows, slab.As[entry](values.cells.New())
+	s.clock, s.layout = k, k.rows
 }
 
 // ObservedTime implements [Timed].
-func (s *timedCore[V]) ObservedTime() int64 {
-	s.c.clock.err = s.c.ensureClock()
-	return s.c.clock.now.observed
+func (s *timedCore) ObservedTime() int64 {
+	s.clock.err = s.ensureClock()
+	return s.clock.now.observed
 }
 
 // Observe implements [Timed].
-func (s *timedCore[V]) Observe(t int64) {
-	s.c.clock.err = s.c.ensureClock()
-	s.c.clock.observe(t)
+func (s *timedCore) Observe(t int64) {
+	s.clock.err = s.ensureClock()
+	s.clock.observe(t)
 }
 
 // LimitTime implements [Timed].
-func (s *timedCore[V]) LimitTime(limit func(int64) int64) { s.c.clock.limit = limit }
+func (s *timedCore) LimitTime(limit func(int64) int64) { s.clock.limit = limit }
 
 // Resume implements [Timed].
-func (s *timedCore[V]) Resume(observed int64) {
-	k := s.c.clock
-	if k.err = s.c.ensureClock(); k.err != nil || observed == k.now.observed {
+func (s *timedCore) Resume(observed int64) {
+	k := s.clock
+	if k.err = s.ensureClock(); k.err != nil || observed == k.now.observed {
 		return
 	}
 	m := k.now
 	m.observed = observed
 	k.set(m)
-	s.c.cachedLayers = 0
+	s.cachedLayers = 0
 	k.committed = m // the next Seal writes it
-	if s.c.shelf != nil {
-		s.c.shelf.forget(m.reach) // with an earlier time, expired rows exist again
+	if s.shelf != nil {
+		s.shelf.forget(m.reach) // with an earlier time, expired rows exist again
 	}
-	s.c.resumed = &m
-	s.c.publish()
+	s.resumed = &m
+	s.publish()
 }
 
 // Outlived reports whether all rows of the base, and all that were restored since, have expired at the observed time. It is
 // called before Restored. Such a store lacks nothing that the expired front of its changelog had.
-func (s *timedCore[V]) Outlived(observed int64) (bool, error) {
-	k := s.c.clock.at(marks{observed: observed})
-	inBase, err := s.c.readMarks(nil)
-	return err == nil && max(inBase.reach, s.c.clock.restored.reach) <= k.floor, s.c.failed(err)
+func (s *timedCore) Outlived(observed int64) (bool, error) {
+	k := s.clock.at(marks{observed: observed})
+	inBase, err := s.readMarks(nil)
+	return err == nil && max(inBase.reach, s.clock.restored.reach) <= k.floor, s.failed(err)
 }
 
 // Refused returns how many changes were refused since the store was opened, because their row had
 // expired.
-func (s *timedCore[V]) Refused() int64 { return s.c.clock.refused }
-
-// Set sets the row of c, which Cell returned, to v. If v is the null of its type, it removes the row.
-// It returns false, and only counts the refusal, if the row has expired.
-func (s *timedCore[V]) Set(c *Cell[V], v V, timestamp int64) bool {
-	if !s.admit(c) {
-		return false
-	}
-	s.c.set(c, v, timestamp)
-	return true
-}
-
-// Unset removes the row of c, which Cell returned. It returns false if the row has expired. The
-// changelog gets a tombstone with the timestamp, even if there was no value.
-func (s *timedCore[V]) Unset(c *Cell[V], timestamp int64) bool {
-	if !s.admit(c) {
-		return false
-	}
-	s.c.unset(c, timestamp)
-	return true
-}
-
-// OldOf returns the value that the row of c had at the last Seal, when the open layer began. For an
-// unchanged row that is the value of c. c stays valid.
-func (s *timedCore[V]) OldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
-	return s.c.oldOf(c)
-}
+func (s *timedCore) Refused() int64 { return s.clock.refused }
 
 // rowCell returns the cell of keyBuf, whose time is t. If the row has expired, it returns an empty cell
 // that Set refuses.
-func (s *timedCore[V]) rowCell(t int64) (*Cell[V], error) {
-	if t <= s.c.clock.floor {
-		s.expired = Cell[V]{}
-		return &s.expired, nil
+func (s *timedCore) rowCell(t int64) (*entry, error) {
+	if t <= s.clock.floor {
+		return s.expired, nil
 	}
-	s.c.indexLoose()
-	return s.c.cell(s.c.keyBuf)
+	s.indexLoose()
+	return s.cell(s.keyBuf)
 }
 
-// putRow sets the row of keyBuf without reading it. If ok is false, it removes the row. key, t and rest are the
+// putRow sets the row of keyBuf to the passed value without reading it. If ok is false, it removes the row. key, t and rest are the
 // parts of keyBuf.
-func (s *timedCore[V]) putRow(key []byte, t, rest int64, v V, ok bool, timestamp int64) (bool, error) {
-	if !s.c.clock.admit(t) {
+func (s *timedCore) putRow(key []byte, t, rest int64, ok bool, timestamp int64) (bool, error) {
+	if !s.clock.admit(t) {
 		return false, nil
 	}
-	if s.c.shelf != nil {
-		return true, s.c.setRow(key, t, rest, v, ok, timestamp)
+	if s.shelf != nil {
+		return true, s.setRow(key, t, rest, ok, timestamp)
 	}
-	c, err := s.c.cellUnread(cellBlind)
+	c, err := s.cellUnread(cellBlind)
 	if err != nil {
 		return false, err
 	}
 	if ok {
-		s.c.set(c, v, timestamp)
+		s.values.slab.Copy(c.value(), s.passed)
+		s.set(c, timestamp)
 	} else {
-		s.c.unset(c, timestamp)
+		s.unset(c, timestamp)
 	}
 	return true, nil
 }
 
-func (s *timedCore[V]) admit(c *Cell[V]) bool {
-	if c == &s.expired {
-		s.c.clock.refused++
+// admit reports whether the row of c may be changed, and counts it if not.
+func (s *timedCore) admit(c *entry) bool {
+	if c == s.expired {
+		s.clock.refused++
 		return false
 	}
-	return s.c.clock.admit(s.c.clock.rows.Time(s.c.young.key(s.c.young.at(c.index))))
+	return s.clock.admit(s.clock.rows.Time(s.young.key(c)))
 }
 
 // Released tells the store up to which time Release returned all rows before the store was opened;
 // [NoTime] if it never did. Stores with UntilReleased need the call before any use.
-func (s *timedCore[V]) Released(t int64) {
-	k := s.c.clock
-	if k.err = s.c.ensureClock(); k.err != nil {
+func (s *timedCore) Released(t int64) {
+	k := s.clock
+	if k.err = s.ensureClock(); k.err != nil {
 		return
 	}
 	k.release(t)
@@ -159,8 +141,8 @@ func (s *timedCore[V]) Released(t int64) {
 }
 
 // NextRelease returns a time before which no row waits for Release, math.MaxInt64 if none does.
-func (s *timedCore[V]) NextRelease() int64 {
-	k := s.c.clock
+func (s *timedCore) NextRelease() int64 {
+	k := s.clock
 	next := min(k.waiting.keys.First(), min(k.waiting.completeUpTo, math.MaxInt64-1)+1)
 	if k.waiting.given < len(k.waiting.ended) {
 		next = NoTime
@@ -168,12 +150,62 @@ func (s *timedCore[V]) NextRelease() int64 {
 	return max(next, min(k.released, math.MaxInt64-1)+1)
 }
 
-// await adds a row of the encoded key to the index of those that wait for Release.
-func (s *timedCore[V]) await(time int64, key []byte, err error) error {
-	if err != nil {
-		return s.c.failed(err)
+// parseRow takes the key of a row in the base apart.
+func (s *timedCore) parseRow(row []byte) (key []byte, time, rest int64, err error) {
+	switch layout := s.clock.rows.(type) {
+	case keyenc.Window:
+		var seq uint32
+		key, time, seq, err = layout.Parse(nil, row)
+		rest = int64(seq)
+	case keyenc.Session:
+		key, time, rest, err = layout.Parse(nil, row)
 	}
-	s.c.keyBuf = key
-	s.c.clock.waiting.add(time, key)
-	return nil
+	if err != nil {
+		err = fmt.Errorf("key %x: %w: %w", row, ErrDamaged, err)
+	}
+	return key, time, rest, err
+}
+
+// ready takes the error of encoding a key. Each use of the store begins here, so it first reads the clock if necessary.
+func (s *timedCore) ready(err error) error {
+	if failed := s.ensureClock(); failed != nil {
+		return failed
+	}
+	return err
+}
+
+// get returns the value of an entry, or of a lookup that has failed.
+func (s *timedCore) get(e *entry, err error) (v slab.Ref, timestamp int64, ok bool, _ error) {
+	if err != nil {
+		e = s.expired
+	}
+	return e.lend(), e.Timestamp, e.OK, err
+}
+
+// remove removes the row of an entry, unless it has expired.
+func (s *timedCore) remove(e *entry, timestamp int64) bool {
+	ok := s.admit(e)
+	if ok {
+		s.unset(e, timestamp)
+	}
+	return ok
+}
+
+// eachDirtyRow is eachDirty with the parts of each row's key.
+func (s *timedCore) eachDirtyRow(fn func(key []byte, time, rest int64, e *entry) error) error {
+	return s.eachDirty(func(row []byte, e *entry) error {
+		key, time, rest, err := s.parseRow(row)
+		if err != nil {
+			return s.failed(err)
+		}
+		return fn(key, time, rest, e)
+	})
+}
+
+// await adds a row of an encoded key to the index of those that wait for Release.
+func (s *timedCore) await(key []byte, err error, time int64) error {
+	if err == nil {
+		s.clock.waiting.add(time, key)
+	}
+	return err
 }

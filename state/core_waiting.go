@@ -117,13 +117,13 @@ func (w *waiting) reset(released int64, empty bool) {
 }
 
 // hold makes all rows wait for Release.
-func (s *core[V]) hold() {
+func (s *core) hold() {
 	s.clock.released = NoTime
 	s.clock.waiting = &waiting{completeUpTo: NoTime, limit: s.waitingBytes, soon: s.warmDue}
 }
 
 // waitingBytes returns the memory limit of the index: half of the cache's.
-func (s *core[V]) waitingBytes() int64 { return min(s.cacheBytes()/2, agenda.MostBytes) }
+func (s *core) waitingBytes() int64 { return min(s.cacheBytes()/2, agenda.MostBytes) }
 
 // release lets rows up to the time t expire.
 func (k *clock) release(t int64) {

@@ -7,7 +7,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/keysort"
-	"github.com/millrace/millrace/internal/prefetch"
+	"github.com/millrace/millrace/state/internal/prefetch"
+	"github.com/millrace/millrace/state/internal/slab"
 )
 
 // A lookup in a large table waits twice for the main memory: for the slot, and then for the entry. Warm goes to these
@@ -71,7 +72,7 @@ func (w *warmth) rests() bool {
 }
 
 // hashesOf returns the hashes of the rows of the first keys, valid until its next call.
-func (s *core[V]) hashesOf(keys [][]byte, rows rowsOf) []uint64 {
+func (s *core) hashesOf(keys [][]byte, rows rowsOf) []uint64 {
 	hashes := s.warmth.hashes[:0]
 	for _, key := range keys[:min(len(keys), warmKeys)] {
 		for n := range rows.more + 1 {
@@ -83,7 +84,7 @@ func (s *core[V]) hashesOf(keys [][]byte, rows rowsOf) []uint64 {
 }
 
 // warm prepares the lookups of keys, in memory if cache and packed rows have least entries.
-func (s *core[V]) warm(l *lane, keys [][]byte, later iter.Seq[[]byte], least int) {
+func (s *core) warm(l *lane, keys [][]byte, later iter.Seq[[]byte], least int) {
 	if s.young.n+s.old.n+s.packed.rows.Len() >= least && len(keys) > 0 && !s.warmth.rests() {
 		s.warmMemory(l, keys)
 	}
@@ -91,7 +92,7 @@ func (s *core[V]) warm(l *lane, keys [][]byte, later iter.Seq[[]byte], least int
 }
 
 // warmMemory reads the places of keys, and notes their entries for the lookups.
-func (s *core[V]) warmMemory(l *lane, keys [][]byte) {
+func (s *core) warmMemory(l *lane, keys [][]byte) {
 	w, hashes, cached := &s.warmth, s.hashesOf(keys, l.rows), 0
 	w.found, w.next, w.nextSet = slices.Grow(w.found[:0], len(hashes))[:len(hashes)], 0, 0
 	for from := 0; from < len(hashes); from += warmKeys {
@@ -103,7 +104,7 @@ func (s *core[V]) warmMemory(l *lane, keys [][]byte) {
 }
 
 // warmOnly reads the places of hashes, and notes nothing.
-func (s *core[V]) warmOnly(hashes []uint64) {
+func (s *core) warmOnly(hashes []uint64) {
 	var found [warmKeys]uint32
 	for some := range slices.Chunk(hashes, warmKeys) {
 		s.warmPlaces(some, found[:])
@@ -112,7 +113,7 @@ func (s *core[V]) warmOnly(hashes []uint64) {
 
 // readTogether reads the places of n rows, and from the base those that only it has. It returns how many these are. seek
 // puts the key of a row into keyBuf.
-func (s *core[V]) readTogether(n int, seek func(i int)) (read int, err error) {
+func (s *core) readTogether(n int, seek func(i int)) (read int, err error) {
 	var w wanted
 	var hashes [warmKeys]uint64
 	var found [warmKeys]uint32
@@ -137,7 +138,7 @@ func (s *core[V]) readTogether(n int, seek func(i int)) (read int, err error) {
 
 // warmCold reads the places that tell whether the rows of keys would be read from the base. Of most new keys, the filter
 // alone tells that.
-func (s *core[V]) warmCold(keys [][]byte, rows rowsOf) {
+func (s *core) warmCold(keys [][]byte, rows rowsOf) {
 	hashes := s.hashesOf(keys, rows)
 	if s.shelf != nil {
 		s.shelf.times.Prefetch(hashes)
@@ -154,7 +155,7 @@ func (s *core[V]) warmCold(keys [][]byte, rows rowsOf) {
 
 // warmPlaces reads the places of hashes in the order of a lookup: both generations, the layers, the filter, the values. It
 // sets found to their young entries, and returns how many of them the cache has. It removes these from hashes.
-func (s *core[V]) warmPlaces(hashes []uint64, found []uint32) (cached int) {
+func (s *core) warmPlaces(hashes []uint64, found []uint32) (cached int) {
 	var old [warmKeys]uint32
 	missing := s.young.warm(&s.warmth, hashes, found)
 	missing = s.old.warm(&s.warmth, missing, old[:])
@@ -164,7 +165,7 @@ func (s *core[V]) warmPlaces(hashes []uint64, found []uint32) (cached int) {
 	}
 	for i := 0; s.warmValue != nil && i < len(hashes); i++ {
 		if found[i] > 0 {
-			s.warmValue(&s.young.at(found[i] - 1).cell.Value)
+			s.warmValue(s.young.at(found[i] - 1).value())
 		}
 	}
 	if s.packed.rows != nil {
@@ -174,7 +175,7 @@ func (s *core[V]) warmPlaces(hashes []uint64, found []uint32) (cached int) {
 }
 
 // warmShelf reads the places of keys on the shelf, and their newest rows.
-func (s *core[V]) warmShelf(keys [][]byte) {
+func (s *core) warmShelf(keys [][]byte) {
 	if s.shelf.young.n < warmEntries || len(keys) == 0 || s.warmth.rests() {
 		return
 	}
@@ -188,19 +189,19 @@ func (s *core[V]) warmShelf(keys [][]byte) {
 	}
 	for _, end := range found[:len(hashes)] {
 		if end > 0 {
-			rows := young.at(end - 1).cell.Value.rows
-			prefetch.Slice(rows[max(len(rows)-warmRows, 0):min(len(rows)+1, cap(rows))]) // with the place of the next one
+			rows := young.at(end - 1).held().rows
+			rows.UpTo(min(rows.Len()+1, rows.Cap())).From(max(rows.Len()-warmRows, 0)).Prefetch() // with the place of the next one
 		}
 	}
 	for i := 0; s.shelf.reuseEntries && i < len(hashes); i++ {
 		if found[i] > 0 {
-			s.warmNewest(&young.at(found[i] - 1).cell.Value)
+			s.warmNewest(young.at(found[i] - 1).held())
 		}
 	}
 }
 
 // warmDue reads the places of keys on the shelf whose rows are soon released, and these rows.
-func (s *core[V]) warmDue(keys [][]byte) {
+func (s *core) warmDue(keys [][]byte) {
 	h := s.shelf
 	if h == nil || h.young.n+h.old.n < warmEntries {
 		return
@@ -208,17 +209,17 @@ func (s *core[V]) warmDue(keys [][]byte) {
 	var found [2][warmKeys]uint32
 	missing := h.young.warm(&s.warmth, s.hashesOf(keys, rowsOf{}), found[0][:])
 	h.times.Prefetch(h.old.warm(&s.warmth, missing, found[1][:]))
-	for i, g := range [...]*generation[held[V]]{h.young, h.old} {
+	for i, g := range [...]*generation{h.young, h.old} {
 		for _, end := range found[i][:min(len(keys), warmKeys)] {
 			if end > 0 {
-				prefetch.Slice(g.at(end - 1).cell.Value.rows)
+				g.at(end - 1).held().rows.Prefetch()
 			}
 		}
 	}
 }
 
 // warmEnded is warmDue once more, for a part of a long list of rows: they have left the processor's cache since.
-func (s *core[V]) warmEnded(rows []waitingRow) {
+func (s *core) warmEnded(rows []waitingRow) {
 	if len(rows) < warmKeys {
 		return
 	}
@@ -230,17 +231,17 @@ func (s *core[V]) warmEnded(rows []waitingRow) {
 }
 
 // warmNewest asks for the entry of a key's newest session, which the next record replaces.
-func (s *core[V]) warmNewest(g *held[V]) {
-	if len(g.rows) == 0 {
+func (s *core) warmNewest(g *held) {
+	if g.rows.Len() == 0 {
 		return
 	}
-	if cell := g.rows[len(g.rows)-1].cell; cell > 0 && int(cell) <= s.young.n {
-		prefetch.Value(s.young.at(cell - 1))
+	if cell := g.rows.at(g.rows.Len() - 1).cell; cell > 0 && int(cell) <= s.young.n {
+		s.young.prefetch(cell - 1)
 	}
 }
 
 // warmDirty reads entries of the young generation, and asks for their keys.
-func (s *core[V]) warmDirty(indexes []uint32) {
+func (s *core) warmDirty(indexes []uint32) {
 	for _, index := range indexes {
 		s.warmth.sum += uint64(s.young.at(index).klen)
 	}
@@ -250,19 +251,19 @@ func (s *core[V]) warmDirty(indexes []uint32) {
 }
 
 // warmOutside asks for the keys and values that lie outside of their entries.
-func (s *core[V]) warmOutside(items []keysort.Item) {
+func (s *core) warmOutside(items []keysort.Item) {
 	for _, it := range items {
 		e := s.young.at(it.Index)
 		s.young.warmKey(e)
 		if s.warmValue != nil {
-			s.warmValue(&e.cell.Value)
+			s.warmValue(e.value())
 		}
 	}
 }
 
 // warm reads the slots and entries of hashes. It sets found to the index + 1 of each entry or to 0, and returns the hashes
 // that have none, in the place of the given ones.
-func (g *generation[V]) warm(w *warmth, hashes []uint64, found []uint32) (missing []uint64) {
+func (g *generation) warm(w *warmth, hashes []uint64, found []uint32) (missing []uint64) {
 	found = found[:len(hashes)]
 	if g.n == 0 {
 		clear(found)
@@ -286,7 +287,7 @@ func (g *generation[V]) warm(w *warmth, hashes []uint64, found []uint32) (missin
 	}
 	for _, end := range found {
 		if end > 0 {
-			prefetch.Value(g.at(end - 1))
+			g.prefetch(end - 1)
 		}
 	}
 	for i := 0; g.hasLongKeys() && i < len(found); i++ {
@@ -297,10 +298,12 @@ func (g *generation[V]) warm(w *warmth, hashes []uint64, found []uint32) (missin
 	return missing
 }
 
-func (g *generation[V]) hasLongKeys() bool { return len(g.keys.chunks) > 0 }
+func (g *generation) prefetch(i uint32) { g.of.whole.Prefetch(slab.RefTo(g.at(i))) }
+
+func (g *generation) hasLongKeys() bool { return len(g.keys.chunks) > 0 }
 
 // warmKey asks for the entry's key, if it lies outside.
-func (g *generation[V]) warmKey(e *entry[V]) {
+func (g *generation) warmKey(e *entry) {
 	if e.klen > shortKey {
 		prefetch.Text(g.key(e))
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/internal/blocks"
 	"github.com/millrace/millrace/internal/invariant"
-	"github.com/millrace/millrace/internal/prefetch"
+	"github.com/millrace/millrace/state/internal/prefetch"
 )
 
 // journalRows are the encoded rows of a journal: key | timestamp int64 | value. They lie in blocks, so that none is

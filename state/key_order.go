@@ -4,53 +4,14 @@ package state
 
 import (
 	"bytes"
-	"reflect"
 	"slices"
-	"sync"
 
 	"github.com/millrace/millrace/internal/keyorder"
-	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state/internal/keyenc"
 )
 
 // ErrUnordered is wrapped by the error of a scan whose bounds mean nothing in the encoding of its keys, such as JSON.
 var ErrUnordered = keyorder.ErrUnordered
-
-// orderOf returns a function that examines keys at its first call.
-func orderOf[K any](keys serde.Serde[K]) func() keyorder.Encoding {
-	var encode func(any) ([]byte, error)
-	if serde.LinkOf(keys) == nil {
-		encode = func(key any) ([]byte, error) { return keys.Append(nil, key.(K)) }
-	}
-	return lazyOrder(keys.Name, reflect.TypeFor[K](), keys.Suffix, encode)
-}
-
-func lazyOrder(name string, t reflect.Type, suffix int, encode func(any) ([]byte, error)) func() keyorder.Encoding {
-	return sync.OnceValue(func() keyorder.Encoding { return keyorder.Of(name, t, suffix, encode) })
-}
-
-// KeyOrder returns the order of the keys, for the packages of this module.
-func (s *KeyValueStore[K, V]) KeyOrder() keyorder.Encoding { return s.order() }
-
-// KeyOrder returns the order of the keys, for the packages of this module.
-func (s *WindowStore[K, V]) KeyOrder() keyorder.Encoding { return s.keys.order().Timed() }
-
-// KeyOrder returns the order of the keys, for the packages of this module.
-func (s *SessionStore[K, V]) KeyOrder() keyorder.Encoding { return s.keys.order().Timed() }
-
-// encodeBounds encodes the first and the last key of a scan; nil leaves an end open.
-func encodeBounds[K any](keys serde.Serde[K], from, to opt.V[K]) (first, last []byte, err error) {
-	if from.OK {
-		if first, err = encodeBound(keys, from.Value); err != nil {
-			return nil, nil, err
-		}
-	}
-	if to.OK {
-		last, err = encodeBound(keys, to.Value)
-	}
-	return first, last, err
-}
 
 // keySpan returns the span of the keys from first to last in a key-value store. suffix is that of [Span].
 func keySpan(o keyorder.Order, suffix int, first, last []byte) span {
@@ -102,15 +63,17 @@ func escaped(key []byte) []byte {
 	return keyenc.Escape(append(make([]byte, 0, 2*len(key)+2), key...), 0)
 }
 
-// escapedBounds returns the keys from one to another. Without bounds they are in the order of the base.
-func (e *rowKeys[K, V]) escapedBounds(from, to opt.V[K]) (escapedKeys, error) {
-	first, last, err := encodeBounds(e.Serde, from, to)
-	o := keyorder.Bytes
-	if err == nil && (from.OK || to.OK) && !oneKey(first, last) {
-		o, err = e.order().Timed().Between(first, last)
+// escapedBounds returns the keys between bounds. Without bounds they are in the order of the base.
+func (s *timedCore) escapedBounds(b bounds) (escapedKeys, error) {
+	o, err := keyorder.Bytes, b.err
+	if err == nil && (b.first != nil || b.last != nil) && !oneKey(b.first, b.last) {
+		o, err = s.KeyOrder().Between(b.first, b.last)
 	}
-	return escapeKeys(o, first, last), err
+	return escapeKeys(o, b.first, b.last), err
 }
+
+// KeyOrder returns the order of the keys.
+func (s *timedCore) KeyOrder() keyorder.Encoding { return s.keyOrder().Timed() }
 
 // all reports whether there are no bounds.
 func (e escapedKeys) all() bool { return e.n == 1 && e.parts[0].First == nil && e.parts[0].Last == nil }

@@ -3,68 +3,53 @@
 package state
 
 import (
-	"fmt"
-
-	"github.com/millrace/millrace/internal/keyorder"
-	"github.com/millrace/millrace/internal/verbatim"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 )
-
-// KindKeyValue is the [Store.Kind] of a [KeyValueStore].
-const KindKeyValue = "keyvalue"
 
 // A KeyValueStore holds the latest value of each key, with its timestamp. Keys are equal if their
 // encodings are. Values given to it are frozen: neither the caller
 // nor readers may change what they refer to.
 //
-// It belongs to one worker, except for the view that Committed returns. It is a [Store].
+// Get, Put, Delete and the other methods for single keys are those of [Cells]. The store belongs to one worker, except for
+// the view that Committed returns.
 type KeyValueStore[K, V any] struct {
-	life[V]
-	keys  serde.Serde[K]
-	order func() keyorder.Encoding
-	plain bool // a key is its own encoding
+	Cells[K, V]
+	values *serde.Serde[V]
 }
 
-var _ Store = (*KeyValueStore[string, int64])(nil)
-
-// OpenKeyValue makes the store called name on base. It reads nothing yet. The caller checks the header
-// of the base to see whether its data are those of the store.
+// OpenKeyValue makes the store called name on base, as [NewKeyValueCore] does.
 func OpenKeyValue[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base Base, opt Options) *KeyValueStore[K, V] {
-	s := &KeyValueStore[K, V]{keys: verbatim.Guarded(keys), order: orderOf(keys), plain: verbatim.Encodes(keys)}
-	s.c.init(name, values, base, opt)
-	s.c.allowPacking()
-	return s
+	return Typed[*KeyValueStore[K, V]](NewKeyValueCore(name, CodecOf(keys), CodecOf(values), base, opt))
 }
 
-// Kind implements [Store].
-func (s *KeyValueStore[K, V]) Kind() string { return KindKeyValue }
+func (s *KeyValueStore[K, V]) core() Core { return s.c }
 
-// Serdes implements [Store]: the names of the serdes of key and value.
-func (s *KeyValueStore[K, V]) Serdes() string { return s.keys.Name + "," + s.c.values.Name }
-
-// Cell returns the cell of key. If key is not in the cache, its value is read from the layers and the
-// base. Cell allocates nothing for a key in the cache. The cell is valid until the next call on the
-// store.
-func (s *KeyValueStore[K, V]) Cell(key K) (*Cell[V], error) {
-	if s.plain {
-		return s.c.cell(verbatim.Bytes(&key))
+func (*KeyValueStore[K, V]) on(c Core) Store {
+	kv := KeyValueCoreOf(c)
+	if kv == nil || serdeIn[K](&kv.keys) == nil || serdeIn[V](&kv.values) == nil {
+		return nil
 	}
-	if err := s.encodeKey(key); err != nil {
-		return nil, err
-	}
-	return s.c.cell(s.c.keyBuf)
+	return &KeyValueStore[K, V]{Cells[K, V]{kv, keysOf[K](&kv.core)}, serdeIn[V](&kv.values)}
 }
+
+// Name implements [Store].
+func (s *KeyValueStore[K, V]) Name() string { return s.c.name }
 
 // CellAt is Cell for a key that the caller has encoded, with fewer calls than a serde that wraps another one takes. It is
 // for the packages of this module.
-func (s *KeyValueStore[K, V]) CellAt(encoded []byte) (*Cell[V], error) { return s.c.cell(encoded) }
+func (s *KeyValueStore[K, V]) CellAt(encoded []byte) (*Cell[V], error) {
+	e, err := s.c.cell(encoded)
+	return cellAt[V](e), err
+}
 
 // NewCell is Cell for a key that has no value, as the caller knows: nothing is read.
 func (s *KeyValueStore[K, V]) NewCell(key K) (*Cell[V], error) {
-	if err := s.encodeKey(key); err != nil {
+	if err := s.c.seek(s.keys.encode(key)); err != nil {
 		return nil, err
 	}
-	return s.c.cellUnread(0)
+	e, err := s.c.cellUnread(0)
+	return cellAt[V](e), err
 }
 
 // A Bookmark leads back to the cell of a key without a lookup. It may be kept for any time. The zero
@@ -81,52 +66,17 @@ func (s *KeyValueStore[K, V]) Bookmark(c *Cell[V]) Bookmark {
 
 // Bookmarked returns what Cell would return for the key of b, which is a bookmark of this store. It
 // returns nil if the key may have left the cache since.
-func (s *KeyValueStore[K, V]) Bookmarked(b Bookmark) *Cell[V] {
-	if b.rotations != s.c.rotations || b.end == 0 || int(b.end) > s.c.young.n {
-		return nil
-	}
-	if c := &s.c.young.at(b.end - 1).cell; c.state&cellLoaded != 0 {
-		return c
-	}
-	return nil
-}
-
-// Set sets the key of c, which Cell returned, to v. If v is the null of its type, Set removes the key.
-func (s *KeyValueStore[K, V]) Set(c *Cell[V], v V, timestamp int64) { s.c.set(c, v, timestamp) }
+func (s *KeyValueStore[K, V]) Bookmarked(b Bookmark) *Cell[V] { return cellAt[V](s.c.bookmarked(b)) }
 
 // Update is Set for a cell that has a value, after the caller has assigned to c.Value or to some of its fields. That
 // saves copies of a large struct. The new value is not null, and no call on the store comes in between.
-func (s *KeyValueStore[K, V]) Update(c *Cell[V], timestamp int64) { s.c.update(c, timestamp) }
-
-// Unset removes the key of c, which Cell returned. The changelog gets a tombstone with the timestamp,
-// even if there was no value; but nothing if the first value was set after the last Seal.
-func (s *KeyValueStore[K, V]) Unset(c *Cell[V], timestamp int64) { s.c.unset(c, timestamp) }
+func (s *KeyValueStore[K, V]) Update(c *Cell[V], timestamp int64) {
+	s.c.update((*entry)(&c.cellHead), timestamp)
+}
 
 // Drop is Unset for a key that will hardly be looked up again: the cache does not keep that it has no value.
 func (s *KeyValueStore[K, V]) Drop(c *Cell[V], timestamp int64) {
-	s.c.unset(c, timestamp)
-	s.c.drop(c)
-}
-
-// Reserve asks for so many bytes in all for an index that the caller keeps beside the store. They count as part of
-// the store's cache. If they are more than the store's share, it reserves nothing and returns false.
-func (s *KeyValueStore[K, V]) Reserve(bytes int64) bool {
-	ok := bytes <= s.c.share.beside(s.c.opt.CacheBytes)
-	if v := &s.c.packedView; ok && v.rows != nil && bytes > s.c.share.room(s.c.opt.CacheBytes, 0)-v.bytes() {
-		if ok = v.rows.early; ok {
-			s.c.dropView()
-		}
-	}
-	if s.c.reserved = 0; ok {
-		s.c.reserved = bytes
-	}
-	return ok
-}
-
-// OldOf returns the value that the key of c had at the last Seal, when the open layer began. For an
-// unchanged key that is the value of c. c stays valid.
-func (s *KeyValueStore[K, V]) OldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
-	return s.c.oldOf(c)
+	s.c.remove((*entry)(&c.cellHead), timestamp, true)
 }
 
 // SealedBytes returns the length of the encoded value of c, which Cell returned. It returns 0 if the value was set after the
@@ -135,72 +85,24 @@ func (s *KeyValueStore[K, V]) SealedBytes(c *Cell[V]) int {
 	if !c.OK || c.state&cellDirty != 0 {
 		return 0
 	}
-	return int(s.c.young.at(c.index).vlen)
-}
-
-// Get returns the value of key. ok is false if there is none.
-func (s *KeyValueStore[K, V]) Get(key K) (v V, timestamp int64, ok bool, err error) {
-	if s.c.passesCache() {
-		if err := s.encodeKey(key); err != nil {
-			return v, 0, false, err
-		}
-		return s.c.peek()
-	}
-	c, err := s.Cell(key)
-	if err != nil {
-		return v, 0, false, err
-	}
-	return c.lend(), c.Timestamp, c.OK, nil
-}
-
-// Put sets key to v without reading its old value.
-func (s *KeyValueStore[K, V]) Put(key K, v V, timestamp int64) error {
-	c, err := s.blind(key)
-	if err == nil {
-		s.c.set(c, v, timestamp)
-	}
-	return err
-}
-
-// Delete removes key without reading its old value.
-func (s *KeyValueStore[K, V]) Delete(key K, timestamp int64) error {
-	c, err := s.blind(key)
-	if err == nil {
-		s.c.unset(c, timestamp)
-	}
-	return err
+	return int(c.vlen)
 }
 
 // DropKey is Delete for a key that will hardly be looked up again: see [KeyValueStore.Drop].
 func (s *KeyValueStore[K, V]) DropKey(key K, timestamp int64) error {
-	c, err := s.blind(key)
-	if err == nil {
-		s.Drop(c, timestamp)
-	}
-	return err
+	return s.c.removeKey(s.c.seek(s.keys.encode(key)), timestamp, true)
 }
 
 // DeleteIfAny is Delete, but does nothing if the store knows without a read of the base that key has no value.
 func (s *KeyValueStore[K, V]) DeleteIfAny(key K, timestamp int64) error {
-	if err := s.encodeKey(key); err != nil {
-		return err
-	}
-	hash := s.c.hash(s.c.keyBuf)
-	if s.c.onlyBaseKnows(hash) {
-		return s.Delete(key, timestamp)
-	}
-	c, err := s.c.load(hash)
-	if err == nil && c.OK {
-		s.c.unset(c, timestamp)
-	}
-	return err
+	return s.c.removeIfAny(s.c.seek(s.keys.encode(key)), timestamp)
 }
 
 // Prefetch reads the keys that are not in the cache, in one call of the base.
 func (s *KeyValueStore[K, V]) Prefetch(keys []K) error {
 	var w wanted
 	for _, key := range keys {
-		if err := s.encodeKey(key); err != nil {
+		if err := s.c.seek(s.keys.encode(key)); err != nil {
 			return err
 		}
 		s.c.want(&w)
@@ -208,38 +110,67 @@ func (s *KeyValueStore[K, V]) Prefetch(keys []K) error {
 	return s.c.fetch(&w)
 }
 
-// EachDirty calls fn for each key that the open layer has changed, in order of the first change, until
-// fn fails. c is valid during the call. fn calls no method of the store except OldOf.
-func (s *KeyValueStore[K, V]) EachDirty(fn func(key K, c *Cell[V]) error) error {
-	return s.c.eachDirty(func(k []byte, c *Cell[V]) error {
-		key, err := s.keys.Decode(k)
-		if err != nil {
-			return s.c.failed(fmt.Errorf("decode key: %w", err))
-		}
-		return fn(key, c)
-	})
+// All scans the whole store; see Range.
+func (s *KeyValueStore[K, V]) All(o Order) *Scan[K, V] { return s.scan(s.c.scan(0, bounds{}, o)) }
+
+// Range scans the keys between from and to, both included. An absent bound leaves that end open.
+// Numbers, times and strings are in their natural order, other keys in the order of their encodings. Where
+// that is not the order of the keys, as in JSON and for most structs, bounds end the scan with [ErrUnordered]. Windowed keys compare
+// by key, then window. Where one such key continues another with zero bytes and their rows are stored over 16,384 rows out of
+// order, the scan ends with ErrUnordered before it skips a row; Prefix reads them in the stored order.
+//
+// The scan sees the store as it is
+// at this call, not what is changed later, through the same store either. It must be closed unless it
+// is read to its end: the base on disk cannot close before.
+//
+// A scan passes the keys that were removed between its bounds. Where that has cost much and the rows fit an eighth of the
+// cache, the store of a [KV] keeps them in order in memory, and scans read only those.
+func (s *KeyValueStore[K, V]) Range(from, to opt.V[K], o Order) *Scan[K, V] {
+	return s.scan(s.c.scan(0, s.keys.bounds(from, to), o))
 }
 
-// encodeKey sets keyBuf.
-func (s *KeyValueStore[K, V]) encodeKey(key K) error {
-	if s.keys.IsNull == nil { // avoids the calls below
-		if b, err := s.keys.Append(s.c.keyBuf[:0], key); err == nil {
-			s.c.keyBuf = b
-			return nil
-		}
+// First is Range for at most n entries. Range begins by copying all keys between its bounds that have changed since the
+// last commit, so a step that often reads the head of a long queue uses First.
+func (s *KeyValueStore[K, V]) First(n int, from, to opt.V[K], o Order) *Scan[K, V] {
+	if n < 1 {
+		return s.scan(&rowScan{})
 	}
-	b, err := appendKey(s.c.keyBuf[:0], &s.keys, key)
-	if err != nil {
-		return s.c.failed(err)
-	}
-	s.c.keyBuf = b
-	return nil
+	return s.scan(s.c.scan(n, s.keys.bounds(from, to), o))
 }
 
-// blind returns the cell of key without reading layers or base.
-func (s *KeyValueStore[K, V]) blind(key K) (*Cell[V], error) {
-	if err := s.encodeKey(key); err != nil {
-		return nil, err
+// Prefix scans the keys whose encodings begin with prefix, in order of their encodings. See Range.
+func (s *KeyValueStore[K, V]) Prefix(prefix []byte, o Order) *Scan[K, V] {
+	return s.scan(s.c.openRange(prefixSpan(prefix), o))
+}
+
+func (s *KeyValueStore[K, V]) scan(rows *rowScan) *Scan[K, V] {
+	return &Scan[K, V]{keyScan[K, V]{rows: rows, keys: &s.keys}}
+}
+
+// Committed returns the committed view. Any goroutine may call it.
+func (s *KeyValueStore[K, V]) Committed() View[K, V] { return View[K, V]{s} }
+
+// A View reads what is committed in a key-value store: the base and the committed layers. It takes no
+// lock of the store, and any number of goroutines may use it beside the worker. After the base is
+// closed its methods return [ErrClosed].
+type View[K, V any] struct {
+	s *KeyValueStore[K, V] // only fields that never change, and stack.view
+}
+
+// Get returns the value of key as of the last Commit. ok is false if there is none.
+func (v View[K, V]) Get(key K) (value V, timestamp int64, ok bool, err error) {
+	encoded, timestamp, ok, err := v.s.c.getCommitted(v.s.keys.serde.Encode(key))
+	if !ok {
+		return value, 0, false, err
 	}
-	return s.c.cellToSet()
+	value, err = v.s.DecodeValue(encoded)
+	return value, timestamp, err == nil, v.s.c.failed(err)
+}
+
+// All scans everything that is committed; see Range.
+func (v View[K, V]) All(o Order) *Scan[K, V] { return v.s.scan(v.s.c.scanCommitted(bounds{}, o)) }
+
+// Range is [KeyValueStore.Range] over what is committed: all of one commit, and nothing of the next.
+func (v View[K, V]) Range(from, to opt.V[K], o Order) *Scan[K, V] {
+	return v.s.scan(v.s.c.scanCommitted(v.s.keys.bounds(from, to), o))
 }

@@ -36,14 +36,13 @@ const (
 )
 
 // PackEarly has a store that is still empty pack the rows that it writes to its base, and reports whether it does so.
-// The next call of [KeyValueStore.PackView] only gives them to the readers. They give way to [KeyValueStore.Reserve], and are
+// The next call of [KeyValueCore.PackView] only gives them to the readers. They give way to [KeyValueCore.Reserve], and are
 // dropped if one does not fit.
-func (s *KeyValueStore[K, V]) PackEarly() bool {
-	c := &s.c
-	if c.packing.entryBytes == 0 || !c.emptyBase() {
+func (s *KeyValueCore) PackEarly() bool {
+	if s.packing.entryBytes == 0 || !s.emptyBase() {
 		return false
 	}
-	c.packedView.rows, c.packedView.filling = &markedRows{packed: packed{rows: pack.New(c.seed)}, early: true}, true
+	s.packedView.rows, s.packedView.filling = &markedRows{packed: packed{rows: pack.New(s.seed)}, early: true}, true
 	return true
 }
 
@@ -51,17 +50,17 @@ func (s *KeyValueStore[K, V]) PackEarly() bool {
 // share of the memory, it packs them for [RawView.Packed], some 250,000 in one call. It returns true while more calls are
 // needed. A later call packs the rows anew if many have changed, and Get has often been called since. After a failure of the
 // base there are no packed rows, and the next read or write there returns the error.
-func (s *KeyValueStore[K, V]) PackView(most int64) (more bool) {
-	defer s.c.memory()
-	if s.c.packedView.filling {
-		s.c.endEarly()
+func (s *KeyValueCore) PackView(most int64) (more bool) {
+	defer s.memory()
+	if s.packedView.filling {
+		s.endEarly()
 		return false
 	}
-	most = min(most, s.c.packCeiling()) // the estimate may be too high
-	return s.c.beginView(most) && s.c.scanView(most)
+	most = min(most, s.packCeiling()) // the estimate may be too high
+	return s.beginView(most) && s.scanView(most)
 }
 
-// Packed is [RawView.Get] for the rows of [KeyValueStore.PackView]. known is false if they do not tell. The caller does not
+// Packed is [RawView.Get] for the rows of [KeyValueCore.PackView]. known is false if they do not tell. The caller does not
 // change value.
 func (v RawView) Packed(key []byte) (value []byte, timestamp int64, ok, known bool) {
 	rows := v.stack.packedView.ready.Load()

@@ -11,7 +11,7 @@ import (
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/invariant"
-	"github.com/millrace/millrace/internal/prefetch"
+	"github.com/millrace/millrace/state/internal/prefetch"
 )
 
 // A Layer is a sealed layer: the changes of one store between two commits, each key once, encoded.

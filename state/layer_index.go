@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/millrace/millrace/internal/prefetch"
 	"github.com/millrace/millrace/state/internal/keyhash"
+	"github.com/millrace/millrace/state/internal/prefetch"
 )
 
 // A layerIndex is the hash table of a layer. While the cache has all keys of a layer, only queries look into it. So

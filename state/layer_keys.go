@@ -23,7 +23,7 @@ func (l *Layer) keysBytes() int64 {
 }
 
 // layersWith returns the layers that may have rows of an encoded key.
-func (s *core[V]) layersWith(key []byte) (layers []*Layer) {
+func (s *core) layersWith(key []byte) (layers []*Layer) {
 	s.shelfKeyBuf = keyenc.AppendEscaped(s.shelfKeyBuf[:0], key)
 	hash := s.hash(s.shelfKeyBuf)
 	for _, l := range s.layers {

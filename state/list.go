@@ -6,13 +6,14 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"reflect"
 
-	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state/internal/keyenc"
+	"github.com/millrace/millrace/state/internal/slab"
 )
 
-// KindList is the [Store.Kind] of a [ListStore].
+// KindList is the [Core.Kind] of a [ListStore].
 const KindList = "list"
 
 // A ListStore holds a list of values of each key, each with a timestamp. Values are added at the end
@@ -23,12 +24,19 @@ const KindList = "list"
 // which the list begins and ends. Adding, dropping and Len read only this row. An empty list has no
 // rows.
 type ListStore[K, V any] struct {
-	life[listRow[V]]
-	keys serde.Serde[K]
+	c    *listCore
+	keys typedKeys[K]
 	head []byte // the escaped key of the current list
 }
 
-var _ Store = (*ListStore[string, int64])(nil)
+// A listCore is the [Core] of a [ListStore].
+type listCore struct{ core }
+
+// Kind implements [Core].
+func (s *listCore) Kind() string { return KindList }
+
+// Serdes implements [Core]: the names of the serdes of key and value.
+func (s *listCore) Serdes() string { return s.keys.name + "," + s.values.name }
 
 // listRow is a row of a list store: a value, or the ends of a list.
 type listRow[V any] struct {
@@ -43,13 +51,26 @@ const listLast = math.MaxUint64
 // OpenList makes the store called name on base. It reads nothing yet. The caller checks the header of
 // the base to see whether its data are those of the store.
 func OpenList[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base Base, opt Options) *ListStore[K, V] {
-	s := &ListStore[K, V]{keys: verbatim.Guarded(keys)}
-	s.c.init(name, listSerde(values), base, opt)
-	if length := lengthOf[V](); length != nil {
-		s.c.valueLen = func(r listRow[V]) int { return length(r.value) }
+	c, rows := &listCore{}, CodecOf(listSerde(values))
+	if slab.IsText(reflect.TypeFor[V]()) {
+		rows.length = textLength // a row begins with its value
 	}
-	return s
+	c.init(name, CodecOf(keys), rows, base, opt)
+	return Typed[*ListStore[K, V]](c)
 }
+
+func (s *ListStore[K, V]) core() Core { return s.c }
+
+func (*ListStore[K, V]) on(c Core) Store {
+	lists, ok := c.(*listCore)
+	if !ok || serdeIn[K](&lists.keys) == nil || serdeIn[listRow[V]](&lists.values) == nil {
+		return nil
+	}
+	return &ListStore[K, V]{c: lists, keys: keysOf[K](&lists.core)}
+}
+
+// Name implements [Store].
+func (s *ListStore[K, V]) Name() string { return s.c.name }
 
 // The first byte of an encoded row.
 const (
@@ -91,12 +112,6 @@ func listSerde[V any](values serde.Serde[V]) serde.Serde[listRow[V]] {
 	}
 }
 
-// Kind implements [Store].
-func (s *ListStore[K, V]) Kind() string { return KindList }
-
-// Serdes implements [Store]: the names of the serdes of key and value.
-func (s *ListStore[K, V]) Serdes() string { return s.keys.Name + "," + s.c.values.Name }
-
 // Append adds v at the end of the list of key. It reads only the ends of the list, if they are not in
 // the cache.
 func (s *ListStore[K, V]) Append(key K, v V, timestamp int64) error {
@@ -110,11 +125,11 @@ func (s *ListStore[K, V]) Append(key K, v V, timestamp int64) error {
 	}
 	at := row.tail
 	row.tail++
-	s.c.set(ends, row, timestamp)
+	s.set(ends, row, timestamp)
 	s.seek(at)
-	c, err := s.c.cellUnread(cellBlind)
+	e, err := s.c.cellUnread(cellBlind)
 	if err == nil {
-		s.c.set(c, listRow[V]{value: v}, timestamp)
+		s.set(cellAt[listRow[V]](e), listRow[V]{value: v}, timestamp)
 	}
 	return err
 }
@@ -175,9 +190,9 @@ func (s *ListStore[K, V]) DropFront(key K, n int) error {
 	from := row.head
 	row.head += min(uint64(n), row.tail-row.head)
 	if row.head == row.tail {
-		s.c.unset(ends, timestamp)
+		s.c.unset((*entry)(&ends.cellHead), timestamp)
 	} else {
-		s.c.set(ends, row, timestamp)
+		s.set(ends, row, timestamp)
 	}
 	for at := from; at < row.head; at++ {
 		s.seek(at)
@@ -205,18 +220,19 @@ func (s *ListStore[K, V]) EachKey(fn func(key K, n int) error) error {
 	sc := s.c.openScan(span{ranges: []keyRange{{}}}, Forward)
 	defer sc.close() //nolint:errcheck // the scan is at its end, or another error is returned
 	for sc.next() {
-		if sc.value.tail == 0 {
+		row := slab.As[listRow[V]](sc.value)
+		if row.tail == 0 {
 			continue
 		}
 		k, _, err := keyenc.ParseList(nil, sc.key)
 		if err != nil {
 			return s.c.failed(fmt.Errorf("key %x: %w: %w", sc.key, ErrDamaged, err))
 		}
-		key, err := s.keys.Decode(k)
+		key, err := s.keys.decode(k)
 		if err != nil {
-			return s.c.failed(fmt.Errorf("decode key %x: %w", k, err))
+			return s.c.failed(err)
 		}
-		if err := fn(key, int(sc.value.tail-sc.value.head)); err != nil {
+		if err := fn(key, int(row.tail-row.head)); err != nil {
 			return err
 		}
 	}
@@ -225,11 +241,11 @@ func (s *ListStore[K, V]) EachKey(fn func(key K, n int) error) error {
 
 // ends returns the cell with the ends of the list of key, and makes it the current list.
 func (s *ListStore[K, V]) ends(key K) (*Cell[listRow[V]], error) {
-	b, err := appendKey(s.head[:0], &s.keys, key)
+	b, err := s.keys.encode(key)
 	if err != nil {
-		return nil, s.c.failed(err)
+		return nil, err
 	}
-	s.head = keyenc.Escape(b, 0)
+	s.head = keyenc.Escape(append(s.head[:0], b...), 0)
 	c, err := s.row(listLast)
 	if err == nil && c.OK && c.Value.tail == 0 {
 		err = s.c.failed(fmt.Errorf("ends of list %x: %w", s.head, ErrDamaged))
@@ -240,7 +256,13 @@ func (s *ListStore[K, V]) ends(key K) (*Cell[listRow[V]], error) {
 // row returns the cell of a row of the current list.
 func (s *ListStore[K, V]) row(seq uint64) (*Cell[listRow[V]], error) {
 	s.seek(seq)
-	return s.c.cell(s.c.keyBuf)
+	e, err := s.c.cell(s.c.keyBuf)
+	return cellAt[listRow[V]](e), err
+}
+
+func (s *ListStore[K, V]) set(c *Cell[listRow[V]], row listRow[V], timestamp int64) {
+	c.Value = row
+	s.c.set((*entry)(&c.cellHead), timestamp)
 }
 
 // value returns the cell of a value of the current list.

@@ -29,9 +29,9 @@ type RawView struct {
 	ranges func(k *clock, s Span) (sp span, before int)
 }
 
-// A Readable is a store whose rows can be read in bytes.
+// Readable is the [Core] of a store whose rows can be read in bytes.
 type Readable interface {
-	Store
+	Core
 	// Raw returns the view of the store in bytes. Any goroutine may call it.
 	Raw() RawView
 	// Places returns what gives the place of the row that a record of the changelog is about, by the record's key.
@@ -69,12 +69,12 @@ func (s Span) Cover() (lower, upper []byte) {
 }
 
 // Raw implements [Readable].
-func (s *KeyValueStore[K, V]) Raw() RawView {
-	return RawView{stack: &s.c.stack, ranges: keyValueRanges}
+func (s *KeyValueCore) Raw() RawView {
+	return RawView{stack: &s.stack, ranges: keyValueRanges}
 }
 
 // Places implements [Readable].
-func (s *KeyValueStore[K, V]) Places(q Span) func([]byte) ([]byte, bool, error) {
+func (s *KeyValueCore) Places(q Span) func([]byte) ([]byte, bool, error) {
 	sp, _ := keyValueRanges(nil, q)
 	return func(record []byte) ([]byte, bool, error) {
 		covered := slices.ContainsFunc(sp.ranges, func(r keyRange) bool { return r.has(record) })
@@ -83,27 +83,27 @@ func (s *KeyValueStore[K, V]) Places(q Span) func([]byte) ([]byte, bool, error) 
 }
 
 // Raw implements [Readable].
-func (s *WindowStore[K, V]) Raw() RawView {
-	return RawView{&s.c.stack, s.c.clock, func(k *clock, q Span) (span, int) { return windowRanges(s.layout, s.options.Duplicates, k, q) }}
+func (s *WindowCore) Raw() RawView {
+	return RawView{&s.stack, s.clock, func(k *clock, q Span) (span, int) { return windowRanges(s.rows, s.options.Duplicates, k, q) }}
 }
 
 // Places implements [Readable].
-func (s *WindowStore[K, V]) Places(q Span) func([]byte) ([]byte, bool, error) {
+func (s *WindowCore) Places(q Span) func([]byte) ([]byte, bool, error) {
 	before := 8
-	if s.layout.ByTime {
+	if s.rows.ByTime {
 		before = 0
 	}
-	return places(s.layout, before, acceptWindows(s.layout, q.From, q.To, escapeKeys(q.Keys, q.First, q.Last)))
+	return places(s.rows, before, acceptWindows(s.rows, q.From, q.To, escapeKeys(q.Keys, q.First, q.Last)))
 }
 
 // Raw implements [Readable].
-func (s *SessionStore[K, V]) Raw() RawView {
-	return RawView{&s.c.stack, s.c.clock, func(k *clock, q Span) (span, int) { return sessionRanges(s.layout, k, q) }}
+func (s *SessionCore) Raw() RawView {
+	return RawView{&s.stack, s.clock, func(k *clock, q Span) (span, int) { return sessionRanges(s.rows, k, q) }}
 }
 
 // Places implements [Readable].
-func (s *SessionStore[K, V]) Places(q Span) func([]byte) ([]byte, bool, error) {
-	return places(s.layout, 8, acceptSessions(s.layout, q.From, math.MaxInt64, q.To, escapeKeys(q.Keys, q.First, q.Last)))
+func (s *SessionCore) Places(q Span) func([]byte) ([]byte, bool, error) {
+	return places(s.rows, 8, acceptSessions(s.rows, q.From, math.MaxInt64, q.To, escapeKeys(q.Keys, q.First, q.Last)))
 }
 
 func places(l layout, before int, accept func(row []byte) bool) func([]byte) ([]byte, bool, error) {

@@ -5,97 +5,84 @@ package state
 import (
 	"math"
 
-	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/state/internal/slab"
 )
 
-// Await tells the store that the row of key and start is new, so that Release finds it. It is for
-// stores with UntilReleased. Cells stay valid.
-func (s *WindowStore[K, V]) Await(key K, start int64) error {
-	b, err := appendKey(s.c.keyBuf[:0], &s.keys.Serde, key)
-	return s.await(start, b, err)
-}
+// A releaser takes a row that is released: its encoded key, its time and rest as in [rowLayout], its value and timestamp.
+type releaser = func(key []byte, time, rest int64, v slab.Ref, timestamp int64) error
 
-// Await tells the store that a new session of key begins at the time at, one that joins no other.
-// Release finds it by that time, however long it grows. It is for stores with UntilReleased.
-func (s *SessionStore[K, V]) Await(key K, at int64) error {
-	b, err := appendKey(s.c.keyBuf[:0], &s.keys.Serde, key)
-	return s.await(at, b, err)
-}
-
-// Release calls fn once for each row whose start is not after to, until fn fails. These rows may expire
-// from then on. It is for stores with UntilReleased. fn must not change the store.
-func (s *WindowStore[K, V]) Release(to int64, fn func(key K, start int64, v V, timestamp int64) error) error {
-	k := s.c.clock
-	if k.releaseIfNoneDue(to) {
+// release is [WindowStore.Release].
+func (s *WindowCore) release(to int64, fn releaser) error {
+	if s.clock.releaseIfNoneDue(to) {
 		return nil
 	}
 	has := func(waitingRow) (bool, error) { return true, nil }
 	give := func(r waitingRow) error {
-		key, err := s.keys.Decode(r.key)
-		if err != nil {
-			return s.c.failed(err)
-		}
 		if row := s.onShelf(r); row != nil {
-			return fn(key, r.time, row.value, row.timestamp)
+			return fn(r.key, r.time, 0, row.value(), row.timestamp)
 		}
-		c, err := s.Cell(key, r.time)
-		if err != nil || !c.OK {
+		e, err := s.cellOf(r.key, nil, r.time)
+		if err != nil || !e.OK {
 			return err
 		}
-		return fn(key, r.time, c.lend(), c.Timestamp)
+		return fn(r.key, r.time, 0, e.lend(), e.Timestamp)
 	}
-	return k.releaseAll(to, has, s.prepare, give, func(after int64) error {
-		sc := s.FetchAll(after+1, math.MaxInt64, Forward)
-		defer sc.Close() //nolint:errcheck // Err has told
-		for sc.Next() {
-			var err error
-			if sc.Start() > to {
-				err = s.Await(sc.Key(), sc.Start())
-			} else {
-				err = fn(sc.Key(), sc.Start(), sc.Value(), sc.Timestamp())
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return sc.Err()
+	return s.clock.releaseAll(to, has, s.prepare, give, func(after int64) error {
+		return s.releaseScanned(s.scan(bounds{}, after+1, math.MaxInt64, Forward), to, fn)
 	})
 }
 
+// releaseScanned releases the rows of a scan up to a time, and adds the later ones to the index.
+func (s *timedCore) releaseScanned(rows *rowScan, to int64, fn releaser) error {
+	defer rows.close() //nolint:errcheck // rows.err has told
+	for at := (timedScan{store: s}); ; {
+		key, _, ok := at.next(rows)
+		switch {
+		case !ok:
+			return rows.err
+		case at.time > to:
+			s.clock.waiting.add(at.time, key)
+		default:
+			if err := fn(key, at.time, at.rest, rows.value, rows.timestamp); err != nil {
+				return err
+			}
+		}
+	}
+}
+
 // onShelf returns a row if the shelf has it, else nil.
-func (s *WindowStore[K, V]) onShelf(r waitingRow) *heldRow[V] {
-	if s.c.shelf == nil || s.options.Duplicates { // Cell refuses those
+func (s *WindowCore) onShelf(r waitingRow) *heldRow {
+	if s.shelf == nil || s.options.Duplicates { // Cell refuses those
 		return nil
 	}
-	if rows, _ := s.c.shelf.peekFrom(s.c.hash(r.key), r.key, r.time); len(rows) > 0 && rows[0].time == r.time {
-		return &rows[0]
+	if rows, _ := s.shelf.peekFrom(s.hash(r.key), r.key, r.time); rows.Len() > 0 && rows.at(0).time == r.time {
+		return rows.at(0)
 	}
 	return nil
 }
 
 // prepare reads the places of up to warmKeys rows together, and those rows that only the base has.
-func (s *WindowStore[K, V]) prepare(rows []waitingRow) {
-	if s.c.shelf != nil {
-		s.c.warmEnded(rows)
+func (s *WindowCore) prepare(rows []waitingRow) {
+	if s.shelf != nil {
+		s.warmEnded(rows)
 		return
 	}
-	read, _ := s.c.readTogether(len(rows), func(i int) { // the lookup of the row returns the error
-		s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], rows[i].key, rows[i].time, 0)
+	read, _ := s.readTogether(len(rows), func(i int) { // the lookup of the row returns the error
+		s.keyBuf = s.rows.Append(s.keyBuf[:0], rows[i].key, rows[i].time, 0)
 	})
-	s.c.misses.Batched += int64(read)
+	s.misses.Batched += int64(read)
 }
 
-// Release is [WindowStore.Release] by the ends of sessions.
-func (s *SessionStore[K, V]) Release(to int64, fn func(key K, start, end int64, v V, timestamp int64) error) error {
-	k := s.c.clock
-	if k.releaseIfNoneDue(to) {
+// release is [SessionStore.Release].
+func (s *SessionCore) release(to int64, fn releaser) error {
+	if s.clock.releaseIfNoneDue(to) {
 		return nil
 	}
 	has := func(r waitingRow) (ended bool, err error) {
-		s.ended, err = s.appendAt(s.ended[:0], r.key, r.time)
-		for _, row := range s.ended {
-			if row.End > r.time { // the session has grown
-				k.waiting.add(row.End, r.key)
+		err = s.findEnded(r)
+		for i := range s.ended.Len() {
+			if end := s.ended.at(i).time; end > r.time { // the session has grown
+				s.clock.waiting.add(end, r.key)
 			} else {
 				ended = true
 			}
@@ -103,37 +90,33 @@ func (s *SessionStore[K, V]) Release(to int64, fn func(key K, start, end int64, 
 		return ended, err
 	}
 	give := func(r waitingRow) error {
-		key, err := s.keys.Decode(r.key)
-		if err != nil {
-			return s.c.failed(err)
-		}
-		if s.ended, err = s.appendAt(s.ended[:0], r.key, r.time); err != nil {
-			return err
-		}
-		for _, row := range s.ended {
-			if row.End > r.time {
-				continue
-			}
-			if err := fn(key, row.Start, row.End, row.Value, row.Timestamp); err != nil {
-				return err
+		err := s.findEnded(r)
+		for i := 0; err == nil && i < s.ended.Len(); i++ {
+			if row := s.ended.at(i); row.time <= r.time {
+				err = fn(r.key, row.time, row.rest, row.value(), row.timestamp)
 			}
 		}
+		return err
+	}
+	return s.clock.releaseAll(to, has, s.warmEnded, give, func(after int64) error {
+		return s.releaseScanned(s.scan(bounds{}, after+1, math.MaxInt64, Forward), to, fn)
+	})
+}
+
+// findEnded sets s.ended to the sessions that contain the time of r. They are hardly read again, so it does not keep them
+// on the shelf for longer.
+func (s *SessionCore) findEnded(r waitingRow) error {
+	s.ended.Slice = s.ended.UpTo(0)
+	take := func(rows rowList) {
+		for i := range rows.Len() {
+			if rows.at(i).rest <= r.time {
+				s.ended.Append(rows.At(i))
+			}
+		}
+	}
+	if rows, ok := s.shelf.peekFrom(s.hash(r.key), r.key, r.time); ok {
+		take(rows)
 		return nil
 	}
-	return k.releaseAll(to, has, s.c.warmEnded, give, func(after int64) error {
-		sc := s.FindRange(opt.None[K](), opt.None[K](), after+1, math.MaxInt64, Forward)
-		defer sc.Close() //nolint:errcheck // Err has told
-		for sc.Next() {
-			var err error
-			if sc.End() > to {
-				err = s.Await(sc.Key(), sc.End())
-			} else {
-				err = fn(sc.Key(), sc.Start(), sc.End(), sc.Value(), sc.Timestamp())
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return sc.Err()
-	})
+	return s.eachPage(r.key, nil, r.time, take)
 }

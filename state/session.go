@@ -3,29 +3,9 @@
 package state
 
 import (
-	"fmt"
-
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state/internal/keyenc"
+	"github.com/millrace/millrace/state/internal/slab"
 )
-
-// KindSession is the [Store.Kind] of a [SessionStore].
-const KindSession = "session"
-
-// SessionOptions are the properties of a session store beside its types.
-type SessionOptions struct {
-	// Gap is the inactivity gap in ms. The store only records it.
-	Gap int64
-	// Retention is how long sessions are kept, in ms: a session expires once the observed time is
-	// Retention or more after its end. 0: sessions are kept for ever.
-	Retention int64
-	// Needed and UntilReleased are those of [WindowOptions].
-	Needed        int64
-	UntilReleased bool
-	// Brief lets EachDirty skip sessions that were put and removed since the last Seal. They need no
-	// memory then.
-	Brief bool
-}
 
 // A SessionStore holds the latest value of each key, session start and session end, with its timestamp.
 // The end is the last ms of the session. Sessions expire by their end, see [Timed]. Values given to it
@@ -33,104 +13,125 @@ type SessionOptions struct {
 //
 // It belongs to one worker, except for the view that Committed returns.
 type SessionStore[K, V any] struct {
-	timedCore[V]
-	keys    rowKeys[K, V]
-	options SessionOptions
-	layout  keyenc.Session
-	ended   []Row[V] // reused by Release
+	c      *SessionCore
+	keys   typedKeys[K]
+	values *serde.Serde[V]
 }
-
-var _ Timed = (*SessionStore[string, int64])(nil)
 
 // OpenSession makes the store called name on base. It reads nothing yet. The caller checks the header
 // of the base to see whether its data are those of the store.
 func OpenSession[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], o SessionOptions, base Base, opt Options) *SessionStore[K, V] {
-	length := keyenc.SegmentLength(o.Retention)
-	s := &SessionStore[K, V]{keys: rowKeysOf[K, V](keys), options: o, layout: keyenc.Session(length)}
-	s.init(name, values, base, opt, newClock(s.layout, keptFor(o.Retention, o.Needed), length))
-	if o.UntilReleased {
-		s.c.hold()
+	return Typed[*SessionStore[K, V]](newSessionCore(name, CodecOf(keys), CodecOf(values), slab.TypeOf[typedRow[V]](), o, base, opt))
+}
+
+func (s *SessionStore[K, V]) core() Core { return s.c }
+
+func (*SessionStore[K, V]) on(c Core) Store {
+	kind, ok := c.(interface{ sessions() *SessionCore })
+	if !ok {
+		return nil
 	}
-	s.c.useShelf(o.Needed)
-	s.c.shelf.sessions, s.c.shelf.reuseEntries = true, o.Brief
-	return s
+	core := kind.sessions()
+	if serdeIn[K](&core.keys) == nil || serdeIn[V](&core.values) == nil {
+		return nil
+	}
+	return &SessionStore[K, V]{core, keysOf[K](&core.core), serdeIn[V](&core.values)}
 }
 
-// Kind implements [Store].
-func (s *SessionStore[K, V]) Kind() string { return KindSession }
-
-// Serdes implements [Store]: the names of the serdes of key and value, the gap, and the length of
-// segments, which changes the bytes in a base.
-func (s *SessionStore[K, V]) Serdes() string {
-	return fmt.Sprintf("%s,%s,gap=%d,segment=%d", s.keys.Name, s.c.values.Name, s.options.Gap, int64(s.layout))
-}
+// Name implements [Store].
+func (s *SessionStore[K, V]) Name() string { return s.c.name }
 
 // Options returns the options that the store was opened with.
-func (s *SessionStore[K, V]) Options() SessionOptions { return s.options }
+func (s *SessionStore[K, V]) Options() SessionOptions { return s.c.options }
+
+// ObservedTime is [Timed.ObservedTime].
+func (s *SessionStore[K, V]) ObservedTime() int64 { return s.c.ObservedTime() }
+
+// Observe is [Timed.Observe].
+func (s *SessionStore[K, V]) Observe(t int64) { s.c.Observe(t) }
+
+// Set sets the row of c, which Cell returned, to v. If v is the null of its type, it removes the row.
+// It returns false, and only counts the refusal, if the row has expired.
+func (s *SessionStore[K, V]) Set(c *Cell[V], v V, timestamp int64) bool {
+	e := (*entry)(&c.cellHead)
+	if !s.c.admit(e) {
+		return false
+	}
+	c.Value = v
+	s.c.set(e, timestamp)
+	return true
+}
+
+// Unset removes the row of c, which Cell returned. It returns false if the row has expired. The
+// changelog gets a tombstone with the timestamp, even if there was no value.
+func (s *SessionStore[K, V]) Unset(c *Cell[V], timestamp int64) bool {
+	return s.c.remove((*entry)(&c.cellHead), timestamp)
+}
+
+// OldOf returns the value that the row of c had at the last Seal, when the open layer began. For an
+// unchanged row that is the value of c. c stays valid.
+func (s *SessionStore[K, V]) OldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
+	old, timestamp, ok, err := s.c.oldOf((*entry)(&c.cellHead))
+	return *slab.As[V](old), timestamp, ok, err
+}
 
 // Cell returns the cell of a session. If the session is not in the cache, its value is read from the
 // layers and the base. The cell is valid until the next call on the store. The cell of an expired
 // session is empty, and Set refuses it.
 func (s *SessionStore[K, V]) Cell(key K, start, end int64) (*Cell[V], error) {
-	k, err := s.keys.encode(&s.c, key)
-	if err != nil {
-		return nil, err
-	}
-	s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], k, end, start)
-	return s.rowCell(end)
+	k, err := s.keys.encode(key)
+	e, err := s.c.cellOf(k, err, start, end)
+	return cellAt[V](e), err
 }
 
 // Get returns the value of a session. ok is false if there is none.
 func (s *SessionStore[K, V]) Get(key K, start, end int64) (v V, timestamp int64, ok bool, err error) {
-	c, err := s.Cell(key, start, end)
-	if err != nil {
-		return v, 0, false, err
-	}
-	return c.lend(), c.Timestamp, c.OK, nil
+	k, err := s.keys.encode(key)
+	value, timestamp, ok, err := s.c.get(s.c.cellOf(k, err, start, end))
+	return *slab.As[V](value), timestamp, ok, err
 }
 
 // Put sets a session to v without reading its old value. If v is the null of its type, Put removes the
 // session. It returns false if the session has expired.
 func (s *SessionStore[K, V]) Put(key K, start, end int64, v V, timestamp int64) (bool, error) {
-	k, err := s.keys.encode(&s.c, key)
-	if err != nil {
-		return false, err
-	}
-	s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], k, end, start)
-	return s.putRow(k, end, start, v, s.c.values.IsNull == nil || !s.c.values.IsNull(v), timestamp)
+	k, err := s.keys.encode(key)
+	*slab.As[V](s.c.passed) = v
+	return s.c.put(k, err, start, end, true, timestamp)
 }
 
 // Remove removes a session without reading its old value. It returns false if the session has expired.
 func (s *SessionStore[K, V]) Remove(key K, start, end, timestamp int64) (bool, error) {
-	var none V
-	k, err := s.keys.encode(&s.c, key)
-	if err != nil {
-		return false, err
-	}
-	s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], k, end, start)
-	return s.putRow(k, end, start, none, false, timestamp)
+	k, err := s.keys.encode(key)
+	return s.c.put(k, err, start, end, false, timestamp)
 }
 
 // EachDirty calls fn for each session that the open layer has changed, in order of the first change,
 // until fn fails. Sessions that have expired since are included. c is valid during the call. fn calls
 // no method of the store except OldOf.
 func (s *SessionStore[K, V]) EachDirty(fn func(key K, start, end int64, c *Cell[V]) error) error {
-	return s.c.eachDirty(func(k []byte, c *Cell[V]) error {
-		key, start, end, err := s.decode(k)
+	return s.c.eachDirtyRow(func(k []byte, end, start int64, e *entry) error {
+		key, err := s.keys.decode(k)
 		if err != nil {
 			return s.c.failed(err)
 		}
-		return fn(key, start, end, c)
+		return fn(key, start, end, cellAt[V](e))
 	})
 }
 
-func (s *SessionStore[K, V]) decode(row []byte) (key K, start, end int64, err error) {
-	k, end, start, err := s.layout.Parse(nil, row)
-	if err != nil {
-		return key, 0, 0, fmt.Errorf("key %x: %w: %w", row, ErrDamaged, err)
-	}
-	if key, err = s.keys.Decode(k); err != nil {
-		return key, 0, 0, fmt.Errorf("decode key %x: %w", k, err)
-	}
-	return key, start, end, nil
+// Await tells the store that a new session of key begins at the time at, one that joins no other.
+// Release finds it by that time, however long it grows. It is for stores with UntilReleased.
+func (s *SessionStore[K, V]) Await(key K, at int64) error {
+	k, err := s.keys.encode(key)
+	return s.c.await(k, err, at)
+}
+
+// Release is [WindowStore.Release] by the ends of sessions.
+func (s *SessionStore[K, V]) Release(to int64, fn func(key K, start, end int64, v V, timestamp int64) error) error {
+	return s.c.release(to, func(k []byte, end, start int64, v slab.Ref, timestamp int64) error {
+		key, err := s.keys.decode(k)
+		if err != nil {
+			return s.c.failed(err)
+		}
+		return fn(key, start, end, *slab.As[V](v), timestamp)
+	})
 }

@@ -2,7 +2,50 @@
 
 package state
 
-// A Store is what the engine sees of a store of any kind. It belongs to one
+import "fmt"
+
+// A Store is a store of any kind, with the types of its keys and values, as the steps of a topology use it.
+type Store interface {
+	// Name is the store's name, unique in its application.
+	Name() string
+
+	core() Core
+	// on returns a store of the same kind and types on c, or nil if c has others. It does not use its receiver.
+	on(c Core) Store
+}
+
+// CoreOf returns the core of s. It is for the packages of this module.
+func CoreOf(s Store) Core { return s.core() }
+
+// Bind is CoreOf, and has [As] return s itself from then on. It is for the packages of this module.
+func Bind(s Store) Core {
+	c := s.core()
+	*c.bound() = s
+	return c
+}
+
+// As returns c with its types. ok is false if S is of another kind, or has other types. It is for the packages of this module.
+func As[S Store](c Core) (s S, ok bool) {
+	if s, ok = (*c.bound()).(S); !ok {
+		s, ok = s.on(c).(S)
+	}
+	return s, ok
+}
+
+// Typed is [As] for a caller that knows the types.
+func Typed[S Store](c Core) S {
+	s, ok := As[S](c)
+	if !ok {
+		panic(otherTypes(c))
+	}
+	return s
+}
+
+func otherTypes(c Core) string {
+	return fmt.Sprintf("state: store %s is used with another kind or other types than it has", c.Name())
+}
+
+// A Core is a store as the engine drives it, without types. It is for the packages of this module. It belongs to one
 // worker; only the committed view, which each kind gives in its own way, may be
 // read by other goroutines.
 //
@@ -10,7 +53,7 @@ package state
 //
 //	Set -> open layer -> Seal -> sealed layer -> Commit -> committed layer -> base
 //	           \------------ Discard ------/
-type Store interface {
+type Core interface {
 	// Name is the store's name, unique in its application.
 	Name() string
 	// Kind is the kind of store: "keyvalue", "window", "session", "list".
@@ -18,6 +61,8 @@ type Store interface {
 	// Serdes names the encodings of key and value: the fingerprint in a [Header].
 	Serdes() string
 
+	// Dirty returns the number of keys that the open layer has changed.
+	Dirty() int
 	// Seal ends the open layer: every changed key is encoded once, and stands
 	// in the layer that is returned. Nil if nothing changed. Values stay
 	// decoded in the cache. After an error the open layer is as it was.
@@ -32,6 +77,10 @@ type Store interface {
 	Discard()
 	// Flush hands all committed layers to the base and makes them durable.
 	Flush() error
+	// Apply is Flush, but does not wait until the layers are durable.
+	Apply() error
+	// Checkpoint copies the DB of the base, as [Base] does. Any goroutine may call it.
+	Checkpoint(dir string) error
 	// Unflushed is about how many committed bytes are not durable yet: what would
 	// have to be restored after a crash.
 	Unflushed() int64
@@ -40,6 +89,11 @@ type Store interface {
 	// before any use of the store. h.Position is that after them. No slice of recs
 	// is kept.
 	Restore(recs []Change, h Header) error
+	// Follow makes the restore one that may go on for any time, as that of a standby does. It is called before the first
+	// Restore, and again as the time goes on. Until Restored, the records wait for the base
+	// as committed layers do; Apply and Flush hand them over. Rows that have expired at the observed time leave the base
+	// then, even those that wait for Release: the store must never be resumed at an earlier time. With [NoTime] all stay.
+	Follow(observed int64)
 	// Restored ends the restore: the store may be used. Much of what was restored last
 	// is handed to the base beside that; the next call that changes the base waits for
 	// it, as Flush and Close do, and gives its error.
@@ -48,30 +102,20 @@ type Store interface {
 	// Bytes is the memory of the open, sealed and committed layers, and that of
 	// clean entries, which Shrink can free. Values that are not encoded yet are estimated.
 	Bytes() (dirty, cached int64)
+	// Lagging returns the part of the dirty Bytes that is committed and waits for the base.
+	Lagging() int64
+	// Misses returns the counts since the store was opened.
+	Misses() Misses
 	// Shrink evicts clean entries until they take no more than about target bytes.
 	Shrink(target int64)
+	// Trim evicts entries if the [Budget] is crowded and the store has more than its share, because others have grown. A store
+	// that gets new keys does so by itself.
+	Trim()
 	// Close hands committed layers to the base, drops the others and frees the
 	// memory. The base stays open: it is closed, and made durable, by its DB.
 	Close() error
-}
 
-// A Copied is a [Store] whose committed rows can be copied while it is used. All stores of this package are.
-type Copied interface {
-	// Apply hands all committed layers to the base, as Flush does, and does not wait until
-	// they are durable. It belongs to the worker.
-	Apply() error
-	// Checkpoint copies the DB of the base, as [Base] does. Any goroutine may call it.
-	Checkpoint(dir string) error
-}
-
-// A Follower is a [Store] whose restore may go on for any time, as that of a standby does. All stores of this package are.
-type Follower interface {
-	// Follow is called before the first Restore, and again as the time goes on. Until Restored, the records wait for the base
-	// as committed layers do; Apply and Flush hand them over. Rows that have expired at the observed time leave the base
-	// then, even those that wait for Release: the store must never be resumed at an earlier time. With [NoTime] all stay.
-	Follow(observed int64)
-	// Apply is that of [Copied].
-	Apply() error
+	bound() *Store
 }
 
 // A Change is one record of a changelog.

@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state/internal/slab"
 )
 
 // A history has the earlier values of a versioned store, by encoded key. It has no type parameters, and is an interface,
@@ -41,19 +41,19 @@ type pastValue struct {
 
 // A pastStore is a history in a window store: the start of a row is the time when its value ended.
 type pastStore struct {
-	*WindowStore[[]byte, pastValue]
+	*WindowCore
+	typed   *WindowStore[[]byte, pastValue]
 	of      Past
 	deleted int64  // time of the latest deletion since the store was opened
 	room    []byte // for the next values, which saves an allocation for each
 }
 
 // openPast opens a history.
-//
-//go:noinline
-func openPast(h Past, base Base, opt Options) Store {
-	encoded := serde.Serde[[]byte]{Name: h.keys, Append: serde.Bytes.Append, Decode: serde.Bytes.Decode}
-	rows := serde.Serde[pastValue]{Name: "past(" + h.values + ")", Append: appendPast, Decode: decodePast}
-	return &pastStore{of: h, deleted: NoTime, WindowStore: OpenWindow(h.Name(), encoded, rows, WindowOptions{Retention: max(h.history.Milliseconds(), 1)}, base, opt)}
+func openPast(h Past, base Base, opt Options) Core {
+	encoded := serde.Serde[[]byte]{Name: h.keys.name, Append: serde.Bytes.Append, Decode: serde.Bytes.Decode}
+	rows := serde.Serde[pastValue]{Name: "past(" + h.values.name + ")", Append: appendPast, Decode: decodePast}
+	typed := OpenWindow(h.Name(), encoded, rows, WindowOptions{Retention: max(h.history.Milliseconds(), 1)}, base, opt)
+	return &pastStore{WindowCore: typed.c, typed: typed, of: h, deleted: NoTime}
 }
 
 // appendPast encodes a row:
@@ -76,7 +76,7 @@ func decodePast(src []byte) (pastValue, error) {
 
 // Texts implements [Readable]: a row is shown as {"from":1700000000000,"value":...}.
 func (s *pastStore) Texts() (keys, values serde.Text) {
-	values = serde.Guess
+	values, valueText := serde.Guess, s.of.values.source.Text()
 	values.ToJSON = func(src []byte) (jsontext.Value, error) {
 		p, err := decodePast(src)
 		if err != nil {
@@ -85,10 +85,10 @@ func (s *pastStore) Texts() (keys, values serde.Text) {
 		if !p.ok {
 			p.value = nil
 		}
-		text, err := s.of.valueText.ToJSON(p.value)
+		text, err := valueText.ToJSON(p.value)
 		return fmt.Appendf(nil, `{"from":%d,"value":%s}`, p.from, text), err
 	}
-	return s.of.keyText, values
+	return s.of.keys.source.Text(), values
 }
 
 func (s *pastStore) admit(at int64) int64 {
@@ -107,17 +107,17 @@ const mostSteps = 4
 // A value ends when the next one begins, unless its key is deleted. So endsAfter steps back from the latest value, and scans
 // only if the time is many values behind, or before a deletion. Where it often does, the store lists the values of each key.
 func (s *pastStore) endsAfter(key []byte, at, since int64) (p pastValue, to int64, ok bool, err error) {
-	if at >= max(s.ObservedTime(), s.c.clock.now.reach) {
+	if at >= max(s.ObservedTime(), s.clock.now.reach) {
 		return p, 0, false, nil
 	}
-	if s.c.shelf != nil {
+	if s.shelf != nil {
 		return s.listedAfter(key, at)
 	}
 	for steps := 0; since < Latest; steps++ {
 		if steps == mostSteps {
 			return s.scanAfter(key, at)
 		}
-		before, _, found, err := s.Get(key, since)
+		before, _, found, err := s.typed.Get(key, since)
 		if err != nil || found && before.from <= at {
 			return before, since, found, err
 		}
@@ -126,33 +126,33 @@ func (s *pastStore) endsAfter(key []byte, at, since int64) (p pastValue, to int6
 		}
 		p, to, ok, since = before, since, true, before.from
 	}
-	if at < max(s.deleted, s.c.clock.inherited) {
+	if at < max(s.deleted, s.clock.inherited) {
 		return s.scanAfter(key, at)
 	}
 	return p, to, ok, nil
 }
 
 func (s *pastStore) listedAfter(key []byte, at int64) (p pastValue, to int64, ok bool, err error) {
-	lo, _, ok := s.c.clock.live(at+1, math.MaxInt64)
+	lo, _, ok := s.clock.live(at+1, math.MaxInt64)
 	if !ok {
 		return p, 0, false, nil
 	}
-	rows, ok := s.c.fewRows(key, lo, math.MaxInt64, func(lo, hi int64) (span, error) {
-		return s.span(s.c.clock, opt.Some(key), opt.Some(key), lo, hi)
+	rows, ok := s.fewRows(key, lo, math.MaxInt64, func(lo, hi int64) (span, error) {
+		return s.span(s.clock, oneKeyOnly(key), lo, hi)
 	})
 	switch {
 	case !ok:
 		return s.scanAfter(key, at)
-	case len(rows) == 0:
+	case rows.Len() == 0:
 		return p, 0, false, nil
 	}
-	return rows[0].value, rows[0].time, true, nil
+	return *slab.As[pastValue](rows.at(0).value()), rows.at(0).time, true, nil
 }
 
 func (s *pastStore) scanAfter(key []byte, at int64) (p pastValue, to int64, ok bool, err error) {
 	s.listing.fetches++
-	sc := s.scan(s.c.openTimed(Forward, func(k *clock) (span, error) {
-		sp, err := s.span(k, opt.Some(key), opt.Some(key), at+1, math.MaxInt64)
+	sc := s.typed.scan(s.openTimed(Forward, func(k *clock) (span, error) {
+		sp, err := s.span(k, oneKeyOnly(key), at+1, math.MaxInt64)
 		sp.most = 1
 		return sp, err
 	}))
@@ -170,7 +170,7 @@ func (s *pastStore) keep(key []byte, p pastValue, to int64) error {
 	}
 	copy(s.room, p.value)
 	p.value, s.room = s.room[:n:n], s.room[n:]
-	_, err := s.Put(key, to, p, to)
+	_, err := s.typed.Put(key, to, p, to)
 	return err
 }
 
@@ -193,7 +193,7 @@ func (s *pastStore) insert(key []byte, p pastValue, since int64) (int64, error) 
 
 func (s *pastStore) end(key []byte, at int64) error {
 	s.deleted = max(s.deleted, at)
-	_, _, ok, err := s.Get(key, at)
+	_, _, ok, err := s.typed.Get(key, at)
 	if err != nil || ok {
 		return err
 	}

@@ -12,40 +12,40 @@ import "iter"
 type Warmer func(keys [][]byte, later iter.Seq[[]byte])
 
 // Warmer returns a new [Warmer].
-func (s *KeyValueStore[K, V]) Warmer() Warmer { return s.c.warmer(warmEntries, rowsOf{}) }
+func (s *KeyValueCore) Warmer() Warmer { return s.warmer(warmEntries, rowsOf{}) }
 
 // WarmerOf returns a new [Warmer] for lookups that are mixed with others. The encoded key of each is a hint between
 // prefix and suffix.
-func (s *KeyValueStore[K, V]) WarmerOf(prefix, suffix []byte) Warmer {
-	l := s.c.newLane(rowsOf{nth: func(key []byte, _ int) []byte {
-		s.c.keyBuf = append(append(append(s.c.keyBuf[:0], prefix...), key...), suffix...)
-		return s.c.keyBuf
+func (s *KeyValueCore) WarmerOf(prefix, suffix []byte) Warmer {
+	l := s.newLane(rowsOf{nth: func(key []byte, _ int) []byte {
+		s.keyBuf = append(append(append(s.keyBuf[:0], prefix...), key...), suffix...)
+		return s.keyBuf
 	}})
 	return func(keys [][]byte, later iter.Seq[[]byte]) {
-		if s.c.young.n+s.c.old.n >= warmMixed {
-			s.c.warmOnly(s.c.hashesOf(keys, l.rows))
+		if s.young.n+s.old.n >= warmMixed {
+			s.warmOnly(s.hashesOf(keys, l.rows))
 		}
-		s.c.readAhead(l, keys, later)
+		s.readAhead(l, keys, later)
 	}
 }
 
 // Warmer returns a new [Warmer] for rows in the window that was used last, and with an Advance in the earlier ones that
 // overlap it. While the store lists the rows of each key, it is for Fetch and AppendRows.
-func (s *WindowStore[K, V]) Warmer() Warmer {
-	listed := s.c.shelfWarmer()
-	if s.c.shelf != nil {
+func (s *WindowCore) Warmer() Warmer {
+	listed := s.shelfWarmer()
+	if s.shelf != nil {
 		return listed
 	}
 	more := 0
 	if o := s.options; o.Advance > 0 {
 		more = int(min(max(o.Size/o.Advance, 1), mostWarmedWindows)) - 1
 	}
-	single := s.c.warmer(warmWindows, rowsOf{more: more, nth: func(key []byte, n int) []byte {
-		s.c.keyBuf = s.layout.Append(s.c.keyBuf[:0], key, s.lastStart-int64(more-n)*s.options.Advance, 0)
-		return s.c.keyBuf
+	single := s.warmer(warmWindows, rowsOf{more: more, nth: func(key []byte, n int) []byte {
+		s.keyBuf = s.rows.Append(s.keyBuf[:0], key, s.lastStart-int64(more-n)*s.options.Advance, 0)
+		return s.keyBuf
 	}})
 	return func(keys [][]byte, later iter.Seq[[]byte]) {
-		if s.c.shelf != nil { // window_listing.go
+		if s.shelf != nil { // window_listing.go
 			listed(keys, later)
 		} else {
 			single(keys, later)
@@ -57,15 +57,15 @@ func (s *WindowStore[K, V]) Warmer() Warmer {
 const mostWarmedWindows = 64
 
 // Warmer returns a new [Warmer].
-func (s *SessionStore[K, V]) Warmer() Warmer { return s.c.shelfWarmer() }
+func (s *SessionCore) Warmer() Warmer { return s.shelfWarmer() }
 
 // warmer returns a Warmer whose lookups mostly follow each other. It prepares a cache of least entries.
-func (s *core[V]) warmer(least int, rows rowsOf) Warmer {
+func (s *core) warmer(least int, rows rowsOf) Warmer {
 	l := s.newLane(rows)
 	return func(keys [][]byte, later iter.Seq[[]byte]) { s.warm(l, keys, later, least) }
 }
 
-func (s *core[V]) shelfWarmer() Warmer {
+func (s *core) shelfWarmer() Warmer {
 	l := &lane{cold: s.evictedRow}
 	return func(keys [][]byte, later iter.Seq[[]byte]) {
 		s.warmShelf(keys)

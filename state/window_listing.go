@@ -13,22 +13,22 @@ const (
 // A listing counts what a window store has done since it was opened.
 type listing struct{ fetches, changes int64 }
 
-// Seal implements [Store].
-func (s *WindowStore[K, V]) Seal() (*Layer, error) {
-	s.listing.changes += int64(s.c.changed())
-	l, err := s.c.seal()
-	if n := s.listing.fetches; err == nil && s.c.shelf == nil && n >= leastFetches && n*usesPerFetch >= s.listing.changes+s.c.lookups {
-		s.c.takeShelf(s.options.Needed)
+// Seal implements [Core].
+func (s *WindowCore) Seal() (*Layer, error) {
+	s.listing.changes += int64(s.changed())
+	l, err := s.core.Seal()
+	if n := s.listing.fetches; err == nil && s.shelf == nil && n >= leastFetches && n*usesPerFetch >= s.listing.changes+s.lookups {
+		s.takeShelf(s.options.Needed)
 	}
 	return l, err
 }
 
 // takeShelf is useShelf for a store that is in use, and has no open layer. The shelf replaces the cache of entries.
-func (s *core[V]) takeShelf(needed int64) {
+func (s *core) takeShelf(needed int64) {
 	s.useShelf(needed)
 	s.shelf.forget(s.reach())
 	s.shelf.discardedUpTo = s.clock.discarded
-	s.young, s.old, s.cachedLayers, s.warmth = newGeneration[V](), newGeneration[V](), 0, warmth{}
+	s.young, s.old, s.cachedLayers, s.warmth = s.entries.newGeneration(), s.entries.newGeneration(), 0, warmth{}
 	s.rotations++
 	s.ahead.forget()
 	s.memory()

@@ -31,8 +31,8 @@ const sweptAtOnce = 2048
 func Store(name, site string, suffix int) *plan.Store {
 	return &plan.Store{
 		Name: name, Site: site, Rows: plan.Rows{Suffix: suffix + numberBytes}, Warmers: plan.NoWarmers,
-		Open: func(base state.Base, opt state.Options) state.Store {
-			return state.OpenKeyValue(name, serde.Bytes, serde.Bytes, base, opt)
+		Open: func(base state.Base, opt state.Options) state.Core {
+			return state.NewKeyValueCore(name, state.CodecOf(serde.Bytes), state.CodecOf(serde.Bytes), base, opt)
 		},
 	}
 }
@@ -62,9 +62,9 @@ type rows struct {
 // Open returns the rows of an open store.
 //
 //go:noinline
-func Open(store state.Store) Rows {
-	r := &rows{store: store.(*state.KeyValueStore[[]byte, []byte])}
-	r.store.ExpectChurn()
+func Open(store state.Core) Rows {
+	r := &rows{store: state.Typed[*state.KeyValueStore[[]byte, []byte]](store)}
+	state.KeyValueCoreOf(store).ExpectChurn()
 	return r
 }
 

@@ -70,7 +70,7 @@ func ConcurrentRows[K, V, S, V2 any](s Stream[K, V], op string, calls plan.Calls
 	keys, values, _ := rows.Serdes() // AddStore has reported the error
 	def.Rows.Suffix = keys.Suffix
 	out := Then(s, op, def.Name, func(env plan.Env, n *plan.Node, next Next[K, V2]) Next[K, V] {
-		step := &rowCaller[K, V, S, V2]{f: f, next: next, isNull: values.IsNull, store: env.Store(def.Name).(*state.KeyValueStore[K, S])}
+		step := &rowCaller[K, V, S, V2]{f: f, next: next, isNull: values.IsNull, store: state.Typed[*state.KeyValueStore[K, S]](env.Store(def.Name))}
 		add, enc := env.Calls(n), encoder[K]{serde: keys, what: "key"}
 		return func(r processor.Record[K, V]) error {
 			key, err := enc.encode(r.Key)

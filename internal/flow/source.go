@@ -31,8 +31,8 @@ func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys
 	}
 	describeKeys(n, reflect.TypeFor[K]())
 	time.describe(n, wanted != nil)
-	keyPointers, keysOK := pointers.Of[K]()
-	valuePointers, valuesOK := pointers.Of[V]()
+	keyPointers, keysOK := pointers.Of(reflect.TypeFor[K]())
+	valuePointers, valuesOK := pointers.Of(reflect.TypeFor[V]())
 	keeps := new(atomic.Bool)
 	keeps.Store(!keysOK || !valuesOK)
 	n.Input = func(env plan.Env, outs []any) (plan.Input, error) {

@@ -4,6 +4,7 @@ package panes
 
 import (
 	"math/bits"
+	"reflect"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/pointers"
@@ -55,7 +56,7 @@ type block[A any] struct {
 
 // NewCache returns an empty cache. reserve asks for its memory in all, and weigh returns the memory that a value refers to.
 func NewCache[A any](m *Merger[A], reserve func(bytes int64) bool, weigh func(A) int) *Cache[A] {
-	if pointers.None[A]() {
+	if pointers.None(reflect.TypeFor[A]()) {
 		weigh = nil
 	}
 	return &Cache[A]{merger: m, reserve: reserve, weigh: weigh, keys: map[string]*tree[A]{}}

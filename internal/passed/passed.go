@@ -51,8 +51,8 @@ func AddStore(g *plan.Graph, name, keys string, period, periods int64) *plan.Sto
 	encoded.Name = keys
 	return g.AddStore(&plan.Store{
 		Name: name, Site: plan.Site(),
-		Open: func(base state.Base, opt state.Options) state.Store {
-			return state.OpenWindow(name, encoded, marks, state.WindowOptions{Size: period, Retention: periods * period}, base, opt)
+		Open: func(base state.Base, opt state.Options) state.Core {
+			return state.CoreOf(state.OpenWindow(name, encoded, marks, state.WindowOptions{Size: period, Retention: periods * period}, base, opt))
 		},
 	})
 }
@@ -66,7 +66,7 @@ type marker struct {
 }
 
 func open(env plan.Env, name string) *marker {
-	store := env.Store(name).(*state.WindowStore[[]byte, mark])
+	store := state.Typed[*state.WindowStore[[]byte, mark]](env.Store(name))
 	return &marker{env: env, store: store, period: store.Options().Size, life: rand.Uint32()}
 }
 

@@ -40,7 +40,7 @@ type Rules struct {
 func (g *Graph) Encodes(e form.Encoding) { g.encodings = append(g.encodings, e) }
 
 // Empty opens the store without rows, to ask it for its form.
-func (s *Store) Empty() state.Store {
+func (s *Store) Empty() state.Core {
 	db, err := state.Memory().Open("empty")
 	if err != nil { // new memory can be opened
 		panic(err)

@@ -29,10 +29,10 @@ const TurnBytes = 32
 // is used by the task's worker only.
 type Env interface {
 	// Store gives an open store of this task by name.
-	Store(name string) state.Store
+	Store(name string) state.Core
 	// Global gives an open global store by name, for its committed view: another
 	// goroutine writes it.
-	Global(name string) state.Store
+	Global(name string) state.Core
 	// Output gives the way out of a sink: the partition is chosen as the Java
 	// client's default partitioner does, murmur2 of the key, any for a null key.
 	Output(sink *Node) Output

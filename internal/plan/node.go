@@ -3,6 +3,8 @@
 package plan
 
 import (
+	"time"
+
 	"github.com/millrace/millrace/internal/placement"
 	"github.com/millrace/millrace/internal/remote"
 	"github.com/millrace/millrace/serde"
@@ -193,9 +195,9 @@ type Store struct {
 	// Shown is how queries by name show the rows; nil: as they are.
 	Shown *Shown
 	// Open makes the store of one task over its base.
-	Open func(base state.Base, opt state.Options) state.Store
+	Open func(base state.Base, opt state.Options) state.Core
 	// Warmers returns what takes the keys of one input's next records, if they are not the keys of the store's lookups.
-	Warmers func(open state.Store) []state.Warmer
+	Warmers func(open state.Core) []state.Warmer
 
 	topology string // that has added it
 }
@@ -206,16 +208,8 @@ type Shown struct {
 	Keys, Values serde.Text
 }
 
-// Unwrapped returns the store that has the rows of an open one, which may have a cache around it.
-func Unwrapped(open state.Store) state.Store {
-	if outer, ok := open.(interface{ Unwrap() state.Store }); ok {
-		return outer.Unwrap()
-	}
-	return open
-}
-
 // NoWarmers is the Warmers of a store that is seldom read by the keys of the records.
-func NoWarmers(state.Store) []state.Warmer { return nil }
+func NoWarmers(state.Core) []state.Warmer { return nil }
 
 // A Buffer is an open store of rows that are held back.
 type Buffer interface {
@@ -291,3 +285,12 @@ func (e *DecodeError) Unwrap() error { return e.Err }
 // Output appends one record to a sink's topic. Nil key or value is a null. It
 // copies key, value and headers before it returns, and does not change them.
 type Output func(key, value []byte, timestamp int64, headers []Header) error
+
+// AddPast adds the store of the earlier values of a versioned store, whose latest values are in another one.
+func (g *Graph) AddPast(latest *Store, past state.Past) *Store {
+	if past.History() < time.Millisecond {
+		g.Fail(Site(), "store %q: a history of %s is less than a millisecond", latest.Name, past.History())
+	}
+	latest.Java = Java{} // Kafka Streams has all versions in one changelog
+	return g.AddStore(&Store{Name: past.Name(), Site: Site(), Rows: latest.Rows, Open: past.Open, Warmers: NoWarmers})
+}

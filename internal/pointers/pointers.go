@@ -12,29 +12,24 @@ import (
 // Offsets are the places in a type of all pointers that a decoder could direct into its input.
 type Offsets []uintptr
 
-// Of returns the pointers of T. ok is false if more can be reached through them, as in a map.
-func Of[T any]() (all Offsets, ok bool) {
-	ok = all.add(reflect.TypeFor[T](), 0)
+// Of returns the pointers of t. ok is false if more can be reached through them, as in a map.
+func Of(t reflect.Type) (all Offsets, ok bool) {
+	ok = all.add(t, 0)
 	return all, ok
 }
 
-// None reports whether a T holds no pointer, so that its size is all its memory.
-func None[T any]() bool { return pointerless(reflect.TypeFor[T]()) }
-
-// Immutable reports whether the holder of a copy of a T cannot change the original: it has only numbers, strings and times.
-func Immutable[T any]() bool { return immutable(reflect.TypeFor[T]()) }
-
-func immutable(t reflect.Type) bool {
+// Immutable reports whether the holder of a copy of a value cannot change the original: t has only numbers, strings and times.
+func Immutable(t reflect.Type) bool {
 	switch {
 	case t.Kind() == reflect.String || t == reflect.TypeFor[time.Time]():
 		return true
 	case t.Kind() == reflect.Array:
-		return immutable(t.Elem())
+		return Immutable(t.Elem())
 	case t.Kind() != reflect.Struct:
-		return pointerless(t)
+		return None(t)
 	}
 	for f := range t.Fields() {
-		if !immutable(f.Type) {
+		if !Immutable(f.Type) {
 			return false
 		}
 	}
@@ -54,29 +49,30 @@ func (p *Offsets) add(t reflect.Type, at uintptr) bool {
 		}
 		return true
 	case reflect.Array:
-		return pointerless(t.Elem())
+		return None(t.Elem())
 	case reflect.Slice, reflect.Pointer:
 		*p = append(*p, at)
-		return pointerless(t.Elem())
+		return None(t.Elem())
 	case reflect.String:
 		*p = append(*p, at)
 		return true
 	default:
-		return pointerless(t)
+		return None(t)
 	}
 }
 
-func pointerless(t reflect.Type) bool {
+// None reports whether t holds no pointer, so that the size of a value is all its memory.
+func None(t reflect.Type) bool {
 	switch t.Kind() {
 	case reflect.Struct:
 		for f := range t.Fields() {
-			if !pointerless(f.Type) {
+			if !None(f.Type) {
 				return false
 			}
 		}
 		return true
 	case reflect.Array:
-		return pointerless(t.Elem())
+		return None(t.Elem())
 	default:
 		return t.Kind() >= reflect.Bool && t.Kind() <= reflect.Complex128
 	}

@@ -3,6 +3,7 @@
 package pointers
 
 import (
+	"reflect"
 	"testing"
 	"time"
 	"unsafe"
@@ -11,7 +12,7 @@ import (
 )
 
 func mayPointInto[T any](v T, src []byte) bool {
-	all, ok := Of[T]()
+	all, ok := Of(reflect.TypeFor[T]())
 	return !ok || all.Into(&v, src)
 }
 
@@ -48,8 +49,8 @@ func TestOnlyNumbersAndWhatIsMadeOfThemHaveNoPointer(t *testing.T) {
 		OK   bool
 		Sums [2]struct{ N complex128 }
 	}
-	if !None[numbers]() || None[string]() || None[time.Time]() || None[[1]*int]() || None[any]() {
-		t.Error(None[numbers](), None[string](), None[time.Time](), None[[1]*int](), None[any]())
+	if !None(reflect.TypeFor[numbers]()) || None(reflect.TypeFor[string]()) || None(reflect.TypeFor[time.Time]()) || None(reflect.TypeFor[[1]*int]()) || None(reflect.TypeFor[any]()) {
+		t.Error(None(reflect.TypeFor[numbers]()), None(reflect.TypeFor[string]()), None(reflect.TypeFor[time.Time]()), None(reflect.TypeFor[[1]*int]()), None(reflect.TypeFor[any]()))
 	}
 }
 
@@ -59,7 +60,7 @@ func TestValuesWithoutSlicesMapsAndPointersAreImmutable(t *testing.T) {
 		Since opt.V[time.Time]
 		Price float64
 	}
-	if !Immutable[product]() || Immutable[*product]() || Immutable[opt.V[[]byte]]() || Immutable[[1]map[int]int]() || Immutable[any]() {
-		t.Error(Immutable[product](), Immutable[*product](), Immutable[opt.V[[]byte]](), Immutable[[1]map[int]int](), Immutable[any]())
+	if !Immutable(reflect.TypeFor[product]()) || Immutable(reflect.TypeFor[*product]()) || Immutable(reflect.TypeFor[opt.V[[]byte]]()) || Immutable(reflect.TypeFor[[1]map[int]int]()) || Immutable(reflect.TypeFor[any]()) {
+		t.Error(Immutable(reflect.TypeFor[product]()), Immutable(reflect.TypeFor[*product]()), Immutable(reflect.TypeFor[opt.V[[]byte]]()), Immutable(reflect.TypeFor[[1]map[int]int]()), Immutable(reflect.TypeFor[any]()))
 	}
 }

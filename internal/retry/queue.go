@@ -28,7 +28,7 @@ type queue struct {
 	node   *plan.Node
 	policy *plan.Later
 	task   plan.Retries
-	store  rowStore
+	store  *state.KeyValueStore[int64, []byte] // the encoded rows by their numbers
 	step   typed
 
 	first   byDue              // the records that wait behind no other
@@ -42,14 +42,6 @@ type queue struct {
 	cancel    func()
 }
 
-// A rowStore has the encoded rows by their numbers. It is an interface, so that programs do not compile the store.
-type rowStore interface {
-	Name() string
-	Get(number int64) (row []byte, timestamp int64, ok bool, err error)
-	Put(number int64, row []byte, timestamp int64) error
-	Delete(number, timestamp int64) error
-}
-
 // A ticket stands for a row in memory.
 type ticket struct {
 	due, number int64
@@ -59,13 +51,13 @@ type ticket struct {
 func newQueue(env plan.Env, n *plan.Node, store string, step typed) *queue {
 	return &queue{
 		Env: env, node: n, policy: n.Policy.Later, task: env.Retries(n), step: step,
-		store: env.Store(store).(rowStore),
+		store: state.Typed[*state.KeyValueStore[int64, []byte]](env.Store(store)),
 	}
 }
 
 // load finds the records that wait from before the task's start.
 func (q *queue) load() error {
-	sc := q.store.(*state.KeyValueStore[int64, []byte]).All(state.Forward)
+	sc := q.store.All(state.Forward)
 	for number, b := range sc.Seq() {
 		r, err := decodeRow(b)
 		if err != nil {

@@ -83,8 +83,8 @@ func Allow[K, V any](in flow.Stream[K, V], n *plan.Node) {
 func addStore(g *plan.Graph, n *plan.Node, name string, suffix int, values serde.Serde[[]byte]) {
 	n.Stores = append(n.Stores, g.AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Drains: true, Rows: plan.Rows{Format: plan.RetryRows, Suffix: suffix},
-		Open: func(base state.Base, opt state.Options) state.Store {
-			return state.OpenKeyValue(name, serde.Int64, values, base, opt)
+		Open: func(base state.Base, opt state.Options) state.Core {
+			return state.NewKeyValueCore(name, state.CodecOf(serde.Int64), state.CodecOf(values), base, opt)
 		},
 	}))
 }

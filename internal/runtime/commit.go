@@ -160,7 +160,7 @@ func (w *worker) appendChanges(o *openStore, layer *state.Layer, kept []plan.Hea
 	})
 }
 
-func (s *slot) store(st state.Store) *openStore {
+func (s *slot) store(st state.Core) *openStore {
 	i := slices.IndexFunc(s.stores, func(o *openStore) bool { return o.store == st })
 	return s.stores[i]
 }
@@ -278,7 +278,7 @@ func (w *worker) finishCommit(c *commit, err error) {
 
 func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 	s := p.slot
-	err := s.task.Commit(p.sealed, func(st state.Store) state.Header {
+	err := s.task.Commit(p.sealed, func(st state.Core) state.Header {
 		o := s.store(st)
 		if last := o.changelog.Last(); last >= 0 { // less than before where the log was cut
 			o.header.Position = last + 1

@@ -39,8 +39,8 @@ type global struct {
 	task   *task.Task
 	db     state.DB
 	stores []*openStore
-	part   *Part // for queries
-	noted  positionStore
+	part   *Part               // for queries
+	noted  *state.KeyValueCore // a state.Header for each partition
 	parts  []*globalPart
 	wake   chan struct{} // capacity 1: fetched records wait for a round
 
@@ -51,14 +51,6 @@ type global struct {
 
 	lane   link.Lane // for dead letters; nil before the first one
 	buried bool      // one was sent, and is not known to be there
-}
-
-// A positionStore has a state.Header for each partition. It is an interface, so that the packages that use an App do not
-// compile the store.
-type positionStore interface {
-	state.Store
-	Get(partition int32) (header []byte, timestamp int64, ok bool, err error)
-	Put(partition int32, header []byte, timestamp int64) error
 }
 
 // A globalPart is a partition of a global store's topic.
@@ -107,7 +99,7 @@ func (g *global) addPartitions() {
 }
 
 // globalStore gives a global store by name.
-func (a *App) globalStore(name string) state.Store {
+func (a *App) globalStore(name string) state.Core {
 	for _, g := range a.globals {
 		if s := g.task.Store(name); s != nil {
 			return s
@@ -305,7 +297,7 @@ func (g *global) commit() error {
 	if err != nil {
 		return err
 	}
-	return g.task.Commit(sealed, func(s state.Store) state.Header { return g.header(s) })
+	return g.task.Commit(sealed, func(s state.Core) state.Header { return g.header(s) })
 }
 
 // settle waits until dead letters are acknowledged: the position behind their records
@@ -344,7 +336,7 @@ func (g *global) note() error {
 		if p.cut {
 			h.Position = -1 // nowhere in the log
 		}
-		if err := g.noted.Put(p.Num, h.Append(nil), 0); err != nil {
+		if err := state.CellsOf[int32, []byte](g.noted).Put(p.Num, h.Append(nil), 0); err != nil {
 			return err
 		}
 	}

@@ -47,7 +47,7 @@ func (g *global) tryOpen(ctx context.Context, path string) (err error) {
 	if err != nil {
 		return fmt.Errorf("open the positions: %w", err)
 	}
-	g.noted = state.OpenKeyValue("positions", serde.Int32, serde.Bytes, base, state.Options{})
+	g.noted = state.NewKeyValueCore("positions", state.CodecOf(serde.Int32), state.CodecOf(serde.Bytes), base, state.Options{})
 	for _, def := range g.sub.Stores {
 		if err := g.openStore(def); err != nil {
 			return err
@@ -87,7 +87,7 @@ func (g *global) openStore(def *plan.Store) error {
 
 // header is that of a global store: it holds all partitions, so it says nothing of
 // how far it is.
-func (g *global) header(s state.Store) state.Header {
+func (g *global) header(s state.Core) state.Header {
 	return state.Header{
 		Cluster: g.app.clusterID, ChangelogID: g.app.topics.Load().Topics[g.sub.Name].ID, Changelog: g.sub.Name, Partition: -1,
 		LeaderEpoch: state.NoEpoch, Kind: s.Kind(), Serdes: s.Serdes(), Format: state.Format,
@@ -116,7 +116,7 @@ func (g *global) locate(ctx context.Context) error {
 	for _, p := range g.parts {
 		p.epoch, p.last = state.NoEpoch, witness.Record{}
 		p.end.Store(ranges[p.Partition].End)
-		b, _, ok, err := g.noted.Get(p.Num)
+		b, _, ok, err := state.CellsOf[int32, []byte](g.noted).Get(p.Num)
 		if err != nil {
 			return &errRebuild{err.Error()}
 		}

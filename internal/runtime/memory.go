@@ -238,9 +238,7 @@ func (w *worker) trim() {
 
 func trimStores(stores []*openStore) {
 	for _, o := range stores {
-		if store, ok := o.store.(interface{ Trim() }); ok {
-			store.Trim()
-		}
+		o.store.Trim()
 	}
 }
 
@@ -277,14 +275,12 @@ type misses struct{ filtered, batched, single, packed, long atomic.Int64 }
 func (m *misses) note(stores []*openStore) {
 	var sum state.Misses
 	for _, o := range stores {
-		if s, ok := o.store.(interface{ Misses() state.Misses }); ok {
-			n := s.Misses()
-			sum.Filtered += n.Filtered
-			sum.Batched += n.Batched
-			sum.Single += n.Single
-			sum.Packed += n.Packed
-			sum.Long += n.Long
-		}
+		n := o.store.Misses()
+		sum.Filtered += n.Filtered
+		sum.Batched += n.Batched
+		sum.Single += n.Single
+		sum.Packed += n.Packed
+		sum.Long += n.Long
 	}
 	m.filtered.Store(sum.Filtered)
 	m.batched.Store(sum.Batched)

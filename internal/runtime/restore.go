@@ -114,8 +114,8 @@ func (a *App) prepare(s *slot, before chan struct{}) error {
 	return err
 }
 
-func storesOf(opened []*openStore) []state.Store {
-	var stores []state.Store
+func storesOf(opened []*openStore) []state.Core {
+	var stores []state.Core
 	for _, o := range opened {
 		stores = append(stores, o.store)
 	}

@@ -55,7 +55,7 @@ type Part struct {
 	app    *App
 	id     assign.TaskID
 	slot   *slot // nil: of a global table
-	stores []state.Store
+	stores []state.Core
 	ended  atomic.Bool
 
 	mu    sync.Mutex
@@ -66,7 +66,7 @@ type Part struct {
 const wholeTopic = -1
 
 // serve lets queries read the stores of a task, or of a global table if s is nil, until end.
-func (a *App) serve(id assign.TaskID, s *slot, stores []state.Store) *Part {
+func (a *App) serve(id assign.TaskID, s *slot, stores []state.Core) *Part {
 	p := &Part{app: a, id: id, slot: s, stores: stores, scans: map[*Scan]struct{}{}}
 	a.served.Store(id, p)
 	return p

@@ -160,7 +160,7 @@ func (s *slot) offer() {
 // An openStore is a store of a slot with its way to the changelog.
 type openStore struct {
 	base      state.Base
-	store     state.Store
+	store     state.Core
 	header    state.Header // as of the last commit
 	changelog *link.Dest
 	sentSum   uint64 // of the last record appended to a changelog without a topic id

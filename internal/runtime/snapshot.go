@@ -220,13 +220,11 @@ func (p *Part) applyCommitted(ctx context.Context) error {
 			return
 		}
 		for _, st := range p.stores {
-			if c, ok := st.(state.Copied); ok {
-				if err := c.Apply(); err != nil {
-					err = fmt.Errorf("task %s: %w", p.id, err)
-					done <- err
-					w.failed(err)
-					return
-				}
+			if err := st.Apply(); err != nil {
+				err = fmt.Errorf("task %s: %w", p.id, err)
+				done <- err
+				w.failed(err)
+				return
 			}
 		}
 		done <- nil
@@ -243,21 +241,17 @@ func (p *Part) applyCommitted(ctx context.Context) error {
 
 // checkpoint copies the DB of the part's stores to the folder dir, which must not exist.
 func (p *Part) checkpoint(dir string) error {
-	for _, st := range p.stores {
-		c, ok := st.(state.Copied)
-		if !ok {
-			continue
-		}
-		err := c.Checkpoint(dir)
-		if errors.Is(err, state.ErrClosed) {
-			return &ElsewhereError{Task: p.id}
-		}
-		if err != nil {
-			return fmt.Errorf("task %s: %w", p.id, err)
-		}
-		return nil
+	if len(p.stores) == 0 {
+		return fmt.Errorf("task %s: %w", p.id, errors.ErrUnsupported)
 	}
-	return fmt.Errorf("task %s: %w", p.id, errors.ErrUnsupported)
+	err := p.stores[0].Checkpoint(dir)
+	if errors.Is(err, state.ErrClosed) {
+		return &ElsewhereError{Task: p.id}
+	}
+	if err != nil {
+		return fmt.Errorf("task %s: %w", p.id, err)
+	}
+	return nil
 }
 
 // snapshotMark stands in the names of folders of checkpoints. No name of an application has it.

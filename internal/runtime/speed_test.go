@@ -22,13 +22,13 @@ import (
 // hot is in -> count of the key, without a sink: what the engine itself costs.
 func hot(t testing.TB, topic string) *plan.Plan {
 	g := plan.NewGraph("hot")
-	n := g.AddStore(&plan.Store{Name: "n", Open: func(b state.Base, o state.Options) state.Store {
-		return state.OpenKeyValue("n", serde.Bytes, serde.Int64, b, o)
+	n := g.AddStore(&plan.Store{Name: "n", Open: func(b state.Base, o state.Options) state.Core {
+		return state.NewKeyValueCore("n", state.CodecOf(serde.Bytes), state.CodecOf(serde.Int64), b, o)
 	}})
 	g.Add(&plan.Node{
 		Kind: plan.Source, Op: "source", Topic: topic, Stores: []*plan.Store{n},
 		Input: func(env plan.Env, _ []any) (plan.Input, error) {
-			s := env.Store("n").(*state.KeyValueStore[[]byte, int64])
+			s := state.Typed[*state.KeyValueStore[[]byte, int64]](env.Store("n"))
 			var got *plan.Raw
 			return plan.Input{
 				Decode: func(r *plan.Raw, _ plan.PartitionTime) (int64, error) { got = r; return r.Timestamp, nil },
@@ -101,7 +101,7 @@ func BenchmarkTask(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	stores := []state.Store{pl.Subs[0].Stores[0].Open(base, state.Options{})}
+	stores := []state.Core{pl.Subs[0].Stores[0].Open(base, state.Options{})}
 	task, err := task.New(task.Config{Sub: pl.Subs[0], Stores: stores, Out: &tasktest.Outputs{}})
 	if err != nil {
 		b.Fatal(err)

@@ -75,7 +75,7 @@ type standby struct {
 
 // A follower is how a standby reads the changelog of one store.
 type follower struct {
-	store  state.Follower
+	store  state.Core
 	part   link.Partition
 	reader link.Reader // used as long as all goes well: a new one looks for the leader
 	epoch  int32       // the leader epoch in which the log was last known to hold what was read
@@ -326,7 +326,7 @@ func (c *standby) openStores() error {
 	c.logs = make([]follower, len(s.stores))
 	var logs []link.Partition
 	for i, o := range s.stores {
-		c.logs[i] = follower{store: c.follower(i), part: o.log(), epoch: state.NoEpoch}
+		c.logs[i] = follower{store: c.slot.stores[i].store, part: o.log(), epoch: state.NoEpoch}
 		logs = append(logs, c.logs[i].part)
 	}
 	ranges, err := a.cluster.Ranges(s.ctx, logs)
@@ -391,9 +391,6 @@ func (c *standby) readUpTo(i int, end int64) error {
 	}
 	o.header.AppliedAt = time.Now().UnixMilli()
 	c.changes = nil
-	if plain, ok := c.logs[i].store.(reopened); ok {
-		return plain.Apply()
-	}
 	return nil
 }
 

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/task"
 	"github.com/millrace/millrace/state"
@@ -18,39 +17,6 @@ import (
 
 // timesTimeout bounds the wait for offsets that the transaction of a task holds.
 const timesTimeout = 2 * time.Second
-
-// follower returns a store of the standby as a follower.
-func (c *standby) follower(i int) state.Follower {
-	o := c.slot.stores[i]
-	if f, ok := o.store.(state.Follower); ok {
-		return f
-	}
-	return reopened{o, c.slot.sub.Stores[i], &c.all.app.cfg.StoreOptions}
-}
-
-// A reopened is a store of the program's own that hides the methods of a follower. Its base does not lag, and keeps expired
-// rows until a task has it.
-type reopened struct {
-	*openStore
-	def *plan.Store
-	opt *state.Options
-}
-
-// Follow implements [state.Follower].
-func (reopened) Follow(int64) {}
-
-// Apply implements [state.Follower]. A store that is being restored writes to its base when it is closed.
-func (r reopened) Apply() error {
-	if dirty, _ := r.store.Bytes(); dirty == 0 {
-		return nil
-	}
-	err := r.store.Close()
-	r.store = r.def.Open(r.base, *r.opt)
-	if err != nil {
-		return fmt.Errorf("close store %q: %w", r.def.Name, err)
-	}
-	return nil
-}
 
 // boundLag makes durable what has waited long enough or has grown too large, and makes room if tasks have none.
 func (c *standby) boundLag(now time.Time) error {

@@ -313,7 +313,7 @@ func TestStoresAreSetAsideIfTheChangelogLacksRowsThatMayBeOpen(t *testing.T) {
 
 // A wrapped is a store of a program's own, which has only the methods of the interface.
 type wrapped struct {
-	state.Store
+	state.Core
 	rows *state.KeyValueStore[string, int64]
 }
 

@@ -88,7 +88,7 @@ func upgradedHeader(have, want state.Header) state.Header {
 
 // checkForm compares a store with a form that was committed for it. RebuildStore does not undo an upgrade: the bytes
 // are known to differ.
-func (a *App) checkForm(id assign.TaskID, store state.Store, was task.Form) error {
+func (a *App) checkForm(id assign.TaskID, store state.Core, was task.Form) error {
 	is := form.Of(store.Kind(), store.Serdes())
 	later := was.Upgrades > task.FormOf(store).Upgrades
 	if a.cfg.OnStoreChange == RebuildStore && !later {
@@ -101,7 +101,7 @@ func (a *App) checkForm(id assign.TaskID, store state.Store, was task.Form) erro
 }
 
 // checkForms compares the stores of a task with what was committed of them. It returns those that go on in another form.
-func (a *App) checkForms(s *slot, logs map[link.Partition]link.Range) (changed []state.Store, err error) {
+func (a *App) checkForms(s *slot, logs map[link.Partition]link.Range) (changed []state.Core, err error) {
 	for _, o := range s.stores {
 		forms, err := a.committedForms(s, o, logs)
 		if err != nil {
@@ -122,7 +122,7 @@ func (a *App) checkForms(s *slot, logs map[link.Partition]link.Range) (changed [
 			changed = append(changed, o.store)
 		}
 	}
-	if slices.ContainsFunc(changed, func(s state.Store) bool { return task.FormOf(s).Upgrades > 0 }) {
+	if slices.ContainsFunc(changed, func(s state.Core) bool { return task.FormOf(s).Upgrades > 0 }) {
 		a.allForms.once.Do(func() { a.allForms.err = a.checkAllForms() })
 		err = a.allForms.err
 	}
@@ -220,7 +220,7 @@ func (a *App) checkAllForms() error {
 
 // commitForms commits the new forms of stores before the task writes to them, and whether or not records come. After
 // any crash an older program then finds that it can't read the changelogs.
-func (a *App) commitForms(s *slot, changed []state.Store) error {
+func (a *App) commitForms(s *slot, changed []state.Core) error {
 	if len(changed) == 0 {
 		return nil
 	}

@@ -4,6 +4,7 @@ package verbatim
 
 import (
 	"bytes"
+	"reflect"
 
 	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/serde"
@@ -13,10 +14,10 @@ import (
 // gives it a copy to keep.
 func Guarded[T any](s serde.Serde[T]) serde.Serde[T] {
 	decode, traits := s.Decode, serde.TraitsOf(s)
-	if decode == nil || pointers.None[T]() || traits.Copies || traits.Borrows {
+	if decode == nil || pointers.None(reflect.TypeFor[T]()) || traits.Copies || traits.Borrows {
 		return s
 	}
-	offsets, visible := pointers.Of[T]()
+	offsets, visible := pointers.Of(reflect.TypeFor[T]())
 	s.Decode = func(src []byte) (T, error) {
 		if visible {
 			if v, err := decode(src); err == nil && !offsets.Into(&v, src) {

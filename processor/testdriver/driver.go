@@ -149,7 +149,7 @@ func (d *Driver) newTask(sub *plan.Sub, partition int32) (*task.Task, error) {
 		return nil, err
 	}
 	d.dbs = append(d.dbs, db)
-	var stores []state.Store
+	var stores []state.Core
 	for _, def := range sub.Stores {
 		base, err := db.Base(def.Name)
 		if err != nil {
@@ -207,7 +207,7 @@ func commit(t *task.Task) error {
 	if err != nil {
 		return err
 	}
-	return t.Commit(sealed, func(state.Store) state.Header { return state.Header{} })
+	return t.Commit(sealed, func(state.Core) state.Header { return state.Header{} })
 }
 
 // ReadBytes gives the next record of a topic as bytes, false if there is none.

@@ -2,10 +2,7 @@
 
 package testdriver
 
-import (
-	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
-)
+import "github.com/millrace/millrace/state"
 
 // An Entry is a row of a store.
 type Entry[K, V any] struct {
@@ -42,11 +39,10 @@ func (d *Driver) All[K, V any](h state.KV[K, V]) (all []Entry[K, V]) {
 // AsOf reads what a key of a versioned store had at a time, in ms since the Unix epoch.
 func (d *Driver) AsOf[K, V any](h state.Versioned[K, V], key K, at int64) (v state.Version[V], ok bool) {
 	d.tb.Helper()
-	latest := storesOf[*state.KeyValueStore[K, V]](d, h.Latest().Name())
-	past := storesOf[state.Store](d, h.Past().Name())
+	latest, past := storesOf[*state.KeyValueStore[K, V]](d, h.Latest().Name()), d.cores(h.Past().Name())
 	for i := 0; i < min(len(latest), len(past)) && !ok; i++ {
 		var err error
-		v, ok, err = state.VersionsIn(latest[i], past[i], nil).GetAsOf(key, at)
+		v, ok, err = state.VersionsIn[K, V](state.CoreOf(latest[i]), past[i], nil).GetAsOf(key, at)
 		d.check("read store "+h.Name(), err)
 	}
 	return v, ok
@@ -86,24 +82,31 @@ func (d *Driver) AllSessions[K, V any](h state.Sessions[K, V]) (all []WindowEntr
 
 // storesOf returns the partitions of a store. It ends the test if there is no such store, or if it is of another type.
 func storesOf[S state.Store](d *Driver, name string) (stores []S) {
-	d.pause()
 	d.tb.Helper()
-	for _, t := range d.tasks {
-		open := t.Store(name)
-		if open == nil {
-			continue
-		}
-		s, ok := plan.Unwrapped(open).(S)
+	for _, core := range d.cores(name) {
+		s, ok := state.As[S](core)
 		if !ok {
 			d.tb.Fatalf("store %q is not of the handle's types", name)
 			return nil
 		}
 		stores = append(stores, s)
 	}
-	if stores == nil {
+	return stores
+}
+
+// cores returns the partitions of a store. It ends the test if there is no such store.
+func (d *Driver) cores(name string) (cores []state.Core) {
+	d.pause()
+	d.tb.Helper()
+	for _, t := range d.tasks {
+		if core := t.Store(name); core != nil {
+			cores = append(cores, core)
+		}
+	}
+	if cores == nil {
 		d.tb.Fatalf("the topology has no store %q", name)
 	}
-	return stores
+	return cores
 }
 
 // appendEntries reads a scan to its end. entry returns the current entry.
@@ -125,7 +128,7 @@ type scan interface {
 }
 
 // global returns the store of a global table by name, or nil if there is none.
-func (d *Driver) global(name string) state.Store {
+func (d *Driver) global(name string) state.Core {
 	for _, t := range d.tasks {
 		if s := t.Store(name); s != nil {
 			return s

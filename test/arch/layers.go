@@ -37,7 +37,6 @@ var rooms = []room{
 	{"internal/keyorder", seams, 0},
 	{"internal/parallel", seams, 0},
 	{"internal/pointers", seams, 0},
-	{"internal/prefetch", seams, 0},
 	{"internal/socket", seams, 0},
 	{"internal/watchdog", seams, 0},
 	{"internal/bypass", seams, 0},

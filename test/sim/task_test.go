@@ -39,7 +39,7 @@ type task struct {
 	late  []assign.Partition // of have: those that have come since
 	phase taskPhase
 	core  *core.Task
-	store state.Store
+	store state.Core
 	db    state.DB
 
 	position  int64 // of its changelog
@@ -195,7 +195,7 @@ func (p *process) ready(t *task, origins map[string]core.Origin, changes []plan.
 			w.fail("%s: open %v: %v", p.id, t.id, err)
 			return
 		}
-		cfg.Stores = []state.Store{t.store}
+		cfg.Stores = []state.Core{t.store}
 	}
 	var err error
 	if t.core, err = core.New(cfg); err != nil {
@@ -538,7 +538,7 @@ func (p *process) finish(c *commit) {
 		if t.store != nil {
 			t.position = int64(len(*p.w.log(assign.Partition{Topic: changelogOf(t.id.Sub), Num: t.id.Partition})))
 		}
-		if err := t.core.Commit(part.sealed, func(state.Store) state.Header { return t.header() }); err != nil {
+		if err := t.core.Commit(part.sealed, func(state.Core) state.Header { return t.header() }); err != nil {
 			p.w.fail("%s: %v", p.id, err)
 			return
 		}

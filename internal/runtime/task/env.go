@@ -13,9 +13,9 @@ type env struct{ t *Task }
 
 var _ plan.Env = env{}
 
-func (e env) Store(name string) state.Store { return e.t.byName[name] }
+func (e env) Store(name string) state.Core { return e.t.byName[name] }
 
-func (e env) Global(name string) state.Store {
+func (e env) Global(name string) state.Core {
 	if e.t.cfg.Global == nil {
 		return nil
 	}

@@ -14,7 +14,7 @@ type Form struct {
 }
 
 // FormOf returns the form of a store.
-func FormOf(s state.Store) Form {
+func FormOf(s state.Core) Form {
 	text := form.Of(s.Kind(), s.Serdes())
 	return Form{form.Hash(text), int64(form.Upgrades(text))}
 }
@@ -28,7 +28,7 @@ func CommittedForm(metadata, store string) (f Form, ok bool) {
 }
 
 // WithForms returns metadata with the present forms of stores. It leaves metadata as it is that is not the engine's.
-func WithForms(metadata string, stores []state.Store) string {
+func WithForms(metadata string, stores []state.Core) string {
 	m, ok := decodeTimes(metadata)
 	if !ok {
 		return metadata
@@ -38,7 +38,7 @@ func WithForms(metadata string, stores []state.Store) string {
 }
 
 // setForms notes as many forms as there is room for.
-func (m committedTimes) setForms(stores []state.Store) {
+func (m committedTimes) setForms(stores []state.Core) {
 	for _, s := range stores {
 		f := FormOf(s)
 		m.setIfRoom(storeForm(s.Name()), f.Hash)

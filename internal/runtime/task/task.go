@@ -63,8 +63,8 @@ type Position struct {
 type Task struct {
 	id             assign.TaskID
 	cfg            Config
-	stores         []state.Store // in the order of the plan
-	byName         map[string]state.Store
+	stores         []state.Core // in the order of the plan
+	byName         map[string]state.Core
 	nodes          map[int32]*plan.Node
 	entries        map[*plan.Node]any   // of all nodes but sources
 	outs           map[*plan.Node][]any // of sources: the entries of their children
@@ -169,7 +169,7 @@ type Config struct {
 	Backlogs map[string]string
 	// Stores are those of the sub-topology, open and restored. The task uses them;
 	// they are closed by who opened them.
-	Stores []state.Store
+	Stores []state.Core
 	Out    Outputs
 	// Start is where the inputs stand, by topic, those that have a committed offset.
 	Start map[string]Origin
@@ -179,7 +179,7 @@ type Config struct {
 	// Keys returns the rule for the keys of a source in one of its topics, nil if they are not checked. Nil: none are.
 	Keys func(source *plan.Node, topic string) *KeyRule
 	// Global gives the global stores by name. Nil: there are none.
-	Global func(name string) state.Store
+	Global func(name string) state.Core
 	// EmitInterval is that of [plan.Env].
 	EmitInterval int64
 
@@ -235,7 +235,7 @@ func New(cfg Config) (*Task, error) {
 	t := &Task{
 		id: assign.TaskID{Sub: cfg.Sub.Name, Partition: cfg.Partition}, cfg: cfg,
 		stores:         cfg.Stores,
-		byName:         map[string]state.Store{},
+		byName:         map[string]state.Core{},
 		nodes:          map[int32]*plan.Node{},
 		outs:           map[*plan.Node][]any{},
 		byTopic:        map[string]*input{},
@@ -359,7 +359,7 @@ type Sealed struct {
 
 // A SealedLayer is the changes of one store between two commits.
 type SealedLayer struct {
-	Store state.Store
+	Store state.Core
 	Layer *state.Layer
 }
 
@@ -399,7 +399,7 @@ func (t *Task) Seal() (*Sealed, error) {
 // Commit hands sealed layers to their stores' bases, once they are acknowledged in
 // the changelogs and the offsets are committed. header gives the header that goes
 // with a store's layer.
-func (t *Task) Commit(sealed *Sealed, header func(s state.Store) state.Header) error {
+func (t *Task) Commit(sealed *Sealed, header func(s state.Core) state.Header) error {
 	for _, l := range sealed.Layers {
 		if err := l.Store.Commit(l.Layer, header(l.Store)); err != nil {
 			return fmt.Errorf("task %s: commit store %q: %w", t.id, l.Store.Name(), err)
@@ -416,20 +416,17 @@ func (t *Task) Discard() {
 }
 
 // Stores gives the stores, in the order of the graph.
-func (t *Task) Stores() []state.Store { return t.stores }
+func (t *Task) Stores() []state.Core { return t.stores }
 
 // Store gives a store by name, nil if the task has none of that name.
-func (t *Task) Store(name string) state.Store { return t.byName[name] }
+func (t *Task) Store(name string) state.Core { return t.byName[name] }
 
 // DirtyBytes is the memory of what is not committed.
 func (t *Task) DirtyBytes() int64 {
 	var sum int64
 	for _, s := range t.stores {
 		dirty, _ := s.Bytes()
-		sum += dirty
-		if s, ok := s.(interface{ Lagging() int64 }); ok {
-			sum -= s.Lagging()
-		}
+		sum += dirty - s.Lagging()
 	}
 	return sum
 }

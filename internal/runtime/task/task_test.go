@@ -37,7 +37,7 @@ func newTask(t *testing.T, p *plan.Plan, out task.Outputs) *task.Task {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
-	var stores []state.Store
+	var stores []state.Core
 	for _, def := range p.Subs[0].Stores {
 		base, err := db.Base(def.Name)
 		if err != nil {
@@ -74,7 +74,7 @@ func TestTaskProcessesSealsAndCommits(t *testing.T) {
 	if len(sealed.Layers) != 1 || sealed.Layers[0].Layer.Len() != 2 {
 		t.Fatalf("sealed %v, want one layer with two keys", sealed.Layers)
 	}
-	err = tk.Commit(sealed, func(state.Store) state.Header { return state.Header{Position: 2} })
+	err = tk.Commit(sealed, func(state.Core) state.Header { return state.Header{Position: 2} })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestTaskDiscardGoesBackToTheLastCommit(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(batch) == 1 {
-			if err := tk.Commit(sealed, func(state.Store) state.Header { return state.Header{} }); err != nil {
+			if err := tk.Commit(sealed, func(state.Core) state.Header { return state.Header{} }); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -207,7 +207,7 @@ func TestTaskAllocatesNothingPerRecord(t *testing.T) {
 	g.Add(&plan.Node{
 		Kind: plan.Source, Op: "source", Topic: "in", Stores: []*plan.Store{n},
 		Input: func(env plan.Env, _ []any) (plan.Input, error) {
-			s := env.Store("n").(*state.KeyValueStore[string, int64])
+			s := state.Typed[*state.KeyValueStore[string, int64]](env.Store("n"))
 			var got *plan.Raw
 			return plan.Input{
 				Decode: func(r *plan.Raw, _ plan.PartitionTime) (int64, error) { got = r; return r.Timestamp, nil },

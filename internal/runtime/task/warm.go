@@ -65,7 +65,7 @@ func (t *Task) findWarmers(in *input) {
 }
 
 // warmersOf returns new warmers of an open store.
-func warmersOf(def *plan.Store, open state.Store) []state.Warmer {
+func warmersOf(def *plan.Store, open state.Core) []state.Warmer {
 	if def.Warmers != nil {
 		return def.Warmers(open)
 	}

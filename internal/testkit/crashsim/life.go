@@ -37,7 +37,7 @@ type written struct {
 	plan.Raw
 }
 
-func (l *life) header(s state.Store) state.Header {
+func (l *life) header(s state.Core) state.Header {
 	return state.Header{
 		Changelog: s.Name(), Position: int64(len(l.changelogs[s.Name()])), LeaderEpoch: state.NoEpoch,
 		Kind: s.Kind(), Serdes: s.Serdes(), Format: state.Format,
@@ -64,7 +64,7 @@ func (l *life) start() {
 }
 
 // restore opens the stores, with caches that keep everything or nothing, and brings them to the ends of their changelogs.
-func (l *life) restore() (stores []state.Store) {
+func (l *life) restore() (stores []state.Core) {
 	r := l.run
 	if l.backend = state.Memory(); r.cfg.Stores != nil {
 		l.backend = r.cfg.Stores(l.dir)

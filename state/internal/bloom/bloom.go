@@ -7,7 +7,7 @@ package bloom
 import (
 	"math/bits"
 
-	"github.com/millrace/millrace/internal/prefetch"
+	"github.com/millrace/millrace/state/internal/prefetch"
 )
 
 // A Filter is a set of hashes that may seem to have more than were added.

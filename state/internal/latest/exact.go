@@ -2,7 +2,7 @@
 
 package latest
 
-import "github.com/millrace/millrace/internal/prefetch"
+import "github.com/millrace/millrace/state/internal/prefetch"
 
 const (
 	slotBytes = 4 + 8 + 4

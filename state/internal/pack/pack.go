@@ -8,8 +8,8 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"github.com/millrace/millrace/internal/prefetch"
 	"github.com/millrace/millrace/state/internal/keyhash"
+	"github.com/millrace/millrace/state/internal/prefetch"
 )
 
 const (

@@ -26,7 +26,7 @@ func TestARecordIsNotDroppedForItsOwnMark(t *testing.T) {
 			equal(t, "results", r.process("a1 a1 a2 b1 a2 a3"), want)
 			sealed, err := r.Seal()
 			r.must(err)
-			r.must(r.Commit(sealed, func(state.Store) state.Header { return state.Header{} }))
+			r.must(r.Commit(sealed, func(state.Core) state.Header { return state.Header{} }))
 		}
 	}
 }

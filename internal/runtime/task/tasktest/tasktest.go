@@ -83,8 +83,8 @@ func Sink(topic string, internal bool) *plan.Node {
 
 // CountStore is a store of counts.
 func CountStore(name string) *plan.Store {
-	return &plan.Store{Name: name, Site: "test:4", Open: func(b state.Base, o state.Options) state.Store {
-		return state.OpenKeyValue(name, serde.String, serde.Int64, b, o)
+	return &plan.Store{Name: name, Site: "test:4", Open: func(b state.Base, o state.Options) state.Core {
+		return state.NewKeyValueCore(name, state.CodecOf(serde.String), state.CodecOf(serde.Int64), b, o)
 	}}
 }
 
@@ -93,7 +93,7 @@ func Count(names ...string) func(env plan.Env, next Entry) Entry {
 	return func(env plan.Env, next Entry) Entry {
 		var stores []*state.KeyValueStore[string, int64]
 		for _, n := range names {
-			stores = append(stores, env.Store(n).(*state.KeyValueStore[string, int64]))
+			stores = append(stores, state.Typed[*state.KeyValueStore[string, int64]](env.Store(n)))
 		}
 		return func(r Record) error {
 			var n int64
