@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/timers"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
 
@@ -76,15 +77,15 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		in.T.Graph().Fail(plan.Site(), "%w", err)
 		machines, begin = nil, 0
 	}
-	var aside func(flow.Stream[K, V])
+	var aside func(flow.Stream)
 	if o.late != nil {
 		if use, ok := o.late.(func(*kstream.KStream[K, V])); ok {
-			aside = func(s flow.Stream[K, V]) { use(kstream.At(s)) }
+			aside = func(s flow.Stream) { use(kstream.At[K, V](s)) }
 		} else {
 			in.T.Graph().Fail(plan.Site(), "%s: Late has a stream of other types than the pattern", what)
 		}
 	}
-	keys, values := flow.KeySerde(in, what), flow.ValueSerde(in, what)
+	keys, values := flow.KeySerde[K](in, what), flow.ValueSerde[V](in, what)
 	rows := rowValues(values, machines, name, o.drop)
 	def := in.T.Graph().AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: plan.Rows{Format: plan.PatternRows, Suffix: keys.Suffix},
@@ -94,14 +95,14 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		},
 		Warmers: plan.NoWarmers, Shown: showRows(keys.Text(), values, rows, machines),
 	})
-	nullValue, asItCame := flow.NullValue(in), values
+	nullValue, asItCame := flow.NullValue[V](in), values
 	if in.Values.Valid() {
-		asItCame = in.Values
+		asItCame = serde.Restore[V](in.Values)
 	}
-	out := flow.ThenAside(in, "detect", name, "late", aside, func(env plan.Env, n *plan.Node, next flow.Next[K, found[V]], late flow.Next[K, V]) flow.Next[K, V] {
+	out := in.StepAside("detect", name, "late", in.With(state.TypeOf[found[V]]()), aside, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
 		d := &detection[K, V]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue, settings: o, look: &look[V]{}, present: newPresent(keys), origins: origins{env: env, hashes: map[string]origin{}},
-			store: state.Typed[*state.KeyValueStore[rowKey[K], *row[V]]](env.Store(name)), next: flow.Guard(env, n, next), late: late, ends: env.Ends(n),
+			store: state.Typed[*state.KeyValueStore[rowKey[K], *row[V]]](env.Store(name)), next: flow.Send[K, found[V]](flow.Guard(env, n, next)), late: flow.Send[K, V](late), ends: env.Ends(n),
 		}
 		for i, m := range machines {
 			step := newStep(m, d.look)
@@ -125,13 +126,13 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		}
 		d.portions = d.clock.Portions(d.crowded)
 		env.InPortions(n, &d.portions)
-		return d.process
+		return flow.Take(d.process)
 	}, def)
-	out.Keys, out.Node.Use.TakesHeaders = keys, o.lateness > 0
+	out.Keys, out.Node.Use.TakesHeaders = serde.Erase(keys), o.lateness > 0
 	for _, m := range machines {
 		out.Node.DelayMs = max(out.Node.DelayMs, o.lateness+m.within+1) // a match may wait for a preferred one
 	}
-	return kstream.At(out)
+	return kstream.At[K, found[V]](out)
 }
 
 // compileAll compiles the patterns in the order of their names, and behind them those that only go on:

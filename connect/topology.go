@@ -27,7 +27,7 @@ import (
 // The instances of the application share the connector's tasks. Its name is <application>-<topic>-source, and its
 // guarantee is the application's. The test driver runs no connectors.
 func Source[K, V any](t *processor.Topology, to topic.Topic[K, V], from SourceConnector, settings ...Setting) {
-	t.Graph().Schemas.Add(remote.Writes, serde.LinkOf(to.KeySerde()), serde.LinkOf(to.ValueSerde()))
+	t.Graph().Schemas.Add(remote.Writes, topic.Erase(to).Keys.Link(), topic.Erase(to).Values.Link())
 	attach(t, KindSource, from, to.Err(), settings, serdes{to.Name(), textOf(to.KeySerde()), textOf(to.ValueSerde())})
 }
 
@@ -38,7 +38,7 @@ func Source[K, V any](t *processor.Topology, to topic.Topic[K, V], from SourceCo
 //
 // The connector's name is <application>-<topic>-sink. See [Source].
 func Sink[K, V any](t *processor.Topology, from topic.Topic[K, V], to SinkConnector, settings ...Setting) {
-	t.Graph().Schemas.Add(remote.Reads, serde.LinkOf(from.KeySerde()), serde.LinkOf(from.ValueSerde()))
+	t.Graph().Schemas.Add(remote.Reads, topic.Erase(from).Keys.Link(), topic.Erase(from).Values.Link())
 	attach(t, KindSink, to, from.Err(), settings, serdes{from.Name(), textOf(from.KeySerde()), textOf(from.ValueSerde())})
 }
 

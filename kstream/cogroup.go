@@ -18,7 +18,7 @@ import (
 
 // A Cogrouped is several grouped streams, of any types of values, that make one aggregate for each key.
 type Cogrouped[K, A any] struct {
-	ends    []flow.Stream[K, part[A]]
+	ends    []flow.Stream
 	options []agg.Option[A]
 }
 
@@ -38,18 +38,18 @@ type part[A any] struct {
 //
 // The functions may change the aggregate that they are given, as those of [agg.Of] may.
 func (g *Grouped[K, V]) Cogroup[A any](add func(A, V) A, options ...agg.Option[A]) *Cogrouped[K, A] {
-	return &Cogrouped[K, A]{ends: []flow.Stream[K, part[A]]{partsOf(g.stream, add)}, options: options}
+	return &Cogrouped[K, A]{ends: []flow.Stream{partsOf[K](g.stream, add)}, options: options}
 }
 
 // And adds a stream. The topics of all streams must have the same number of partitions, and be partitioned alike.
 func (c *Cogrouped[K, A]) And[V any](g *Grouped[K, V], add func(A, V) A) *Cogrouped[K, A] {
-	return &Cogrouped[K, A]{ends: append(slices.Clip(c.ends), partsOf(g.stream, add)), options: c.options}
+	return &Cogrouped[K, A]{ends: append(slices.Clip(c.ends), partsOf[K](g.stream, add)), options: c.options}
 }
 
 // partsOf makes parts of the values of a stream. There is one function for each task: an aggregation calls it before it
 // takes the next record.
-func partsOf[K, V, A any](s flow.Stream[K, V], add func(A, V) A) flow.Stream[K, part[A]] {
-	isNull := flow.NullValue(s)
+func partsOf[K, V, A any](s flow.Stream, add func(A, V) A) flow.Stream {
+	isNull := flow.NullValue[V](s)
 	if copyValue := deepcopy.Parts[V, A](nil); copyValue != nil { // the aggregation cannot see the value in a part
 		addOriginal := add
 		add = func(a A, v V) A { return addOriginal(a, copyValue(v)) }
@@ -63,17 +63,17 @@ func partsOf[K, V, A any](s flow.Stream[K, V], add func(A, V) A) flow.Stream[K, 
 		}
 	})
 	out.Keys, out.Node.Use.BorrowsHeaders = s.Keys, true
-	out.Values = serde.Serde[part[A]]{ // parts are never encoded
+	out.Values = serde.Erase(serde.Serde[part[A]]{ // parts are never encoded
 		Name:   "part",
 		Append: func(dst []byte, _ part[A]) ([]byte, error) { return dst, nil },
 		Decode: func([]byte) (part[A], error) { return part[A]{}, nil },
 		IsNull: func(p part[A]) bool { return p.null },
-	}
+	})
 	return out
 }
 
 // merged returns the parts of all streams.
-func (c *Cogrouped[K, A]) merged() flow.Stream[K, part[A]] { return flow.Merge(c.ends...) }
+func (c *Cogrouped[K, A]) merged() flow.Stream { return flow.Merge(c.ends...) }
 
 func (c *Cogrouped[K, A]) aggregator(init func() A) agg.Aggregator[part[A], A] {
 	return agg.Of(init, func(a A, p part[A]) A { return p.add(a) }, c.options...)
@@ -83,7 +83,7 @@ func (c *Cogrouped[K, A]) aggregator(init func() A) agg.Aggregator[part[A], A] {
 // init returns. Records with a null key or value are dropped and counted. With [ktable.DeleteIf] a row goes when its result
 // is empty.
 func (c *Cogrouped[K, A]) Aggregate(name string, init func() A, options ...ktable.Option) *ktable.KTable[K, A] {
-	return ktable.Aggregate(c.merged(), "aggregate", name, aggregate(c.aggregator(init)), options...)
+	return ktable.Typed[K, A](ktable.Aggregate(c.merged(), "aggregate", name, aggregate(c.aggregator(init)), options...))
 }
 
 // A CogroupedWindows is several grouped streams that are cut into the same time windows. See [TimeWindowed].
@@ -107,7 +107,7 @@ func (w *CogroupedWindows[K, A]) Emit(mode window.EmitMode) *CogroupedWindows[K,
 
 // Aggregate folds the values of each key and window from what init returns.
 func (w *CogroupedWindows[K, A]) Aggregate(name string, init func() A, options ...ktable.Option) *ktable.KTable[window.Key[K], A] {
-	return ktable.AggregateTime(w.from.merged(), "aggregate", name, w.spec, nil, aggregate(w.from.aggregator(init)), withEmit(w.emit, options)...)
+	return ktable.AggregateTime[K, A](w.from.merged(), "aggregate", name, w.spec, nil, aggregate(w.from.aggregator(init)), withEmit(w.emit, options)...)
 }
 
 // A CogroupedSessions is several grouped streams that are cut into the same sessions. See [SessionWindowed].
@@ -135,7 +135,7 @@ func (w *CogroupedSessions[K, A]) Emit(mode window.EmitMode) *CogroupedSessions[
 func (w *CogroupedSessions[K, A]) Aggregate(name string, init func() A, merge func(A, A) A, options ...ktable.Option) *ktable.KTable[window.SessionKey[K], A] {
 	a := w.from.aggregator(init).Merge(merge)
 	first := func() opt.V[A] { return opt.Some(a.Init()) }
-	return ktable.AggregateSession(w.from.merged(), "aggregate", name, w.spec, nil, first, aggregate(a), a.Combine, withEmit(w.emit, options)...)
+	return ktable.AggregateSession[K, A](w.from.merged(), "aggregate", name, w.spec, nil, first, aggregate(a), a.Combine, withEmit(w.emit, options)...)
 }
 
 // A CogroupedCounts is several grouped streams that are cut into the same windows of records. See [CountWindowed].
@@ -160,5 +160,5 @@ func (w *CogroupedCounts[K, A]) Emit(mode window.EmitMode) *CogroupedCounts[K, A
 
 // Aggregate folds the values of each window from what init returns.
 func (w *CogroupedCounts[K, A]) Aggregate(name string, init func() A, options ...ktable.Option) *ktable.KTable[window.CountKey[K], A] {
-	return ktable.AggregateCount(w.from.merged(), "aggregate", name, w.spec, aggregate(w.from.aggregator(init)), ktable.Merging[A]{}, withEmit(w.emit, options)...)
+	return ktable.AggregateCount[K, A](w.from.merged(), "aggregate", name, w.spec, aggregate(w.from.aggregator(init)), ktable.Merging[A]{}, withEmit(w.emit, options)...)
 }

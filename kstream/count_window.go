@@ -13,7 +13,7 @@ import (
 // A CountWindowed is a grouped stream cut into windows of records. Its tables have a row for each key
 // and window. Records with a null key or value are dropped and counted, and are in no window.
 type CountWindowed[K, V any] struct {
-	stream flow.Stream[K, V]
+	stream flow.Stream
 	spec   window.CountSpec
 	emit   window.EmitMode
 }
@@ -42,7 +42,7 @@ func (w *CountWindowed[K, V]) Emit(mode window.EmitMode) *CountWindowed[K, V] {
 
 // Count counts the records of each window. It is less than the size if time has completed the window.
 func (w *CountWindowed[K, V]) Count(name string, options ...ktable.Option) *ktable.KTable[window.CountKey[K], int64] {
-	return ktable.AggregateCount(w.stream, "count", name, w.spec, counting[V](), panes(agg.Count[V]()), withEmit(w.emit, options)...)
+	return ktable.AggregateCount[K, int64](w.stream, "count", name, w.spec, counting, panes(agg.Count[V]()), withEmit(w.emit, options)...)
 }
 
 // Reduce combines the values of each window. The first value is the first result; then f gets the
@@ -58,7 +58,7 @@ func (w *CountWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...kta
 	}
 	// With panes of one record, a function that is not associative works too, and programs may rely on that.
 	merge := ktable.Merging[V]{Join: join, Nests: w.spec.Pane() > 1}
-	return ktable.AggregateCount(w.stream, "reduce", name, w.spec, reduce(f), merge, inherit(w.stream, withEmit(w.emit, options))...)
+	return ktable.AggregateCount[K, V](w.stream, "reduce", name, w.spec, reduce(f), merge, inherit(w.stream, withEmit(w.emit, options))...)
 }
 
 // Aggregate folds the values of each window with an aggregator of package agg, starting from its Init.
@@ -70,13 +70,13 @@ func (w *CountWindowed[K, V]) Aggregate[A any](name string, a agg.Any[V, A], opt
 	if m, ok := a.(agg.WithMerge[V, A]); ok {
 		join = panes(m)
 	}
-	return ktable.AggregateCount(w.stream, "aggregate", name, w.spec, aggregate(a), join, withEmit(w.emit, options)...)
+	return ktable.AggregateCount[K, A](w.stream, "aggregate", name, w.spec, aggregate(a), join, withEmit(w.emit, options)...)
 }
 
 // Fold is an aggregation that may also have no result: see [Grouped.Fold]. A complete window without a
 // result is not sent on.
 func (w *CountWindowed[K, V]) Fold[A any](name string, f func(opt.V[A], V) opt.V[A], options ...ktable.Option) *ktable.KTable[window.CountKey[K], A] {
-	return ktable.AggregateCount(w.stream, "aggregate", name, w.spec, ktable.Steps[V, A]{Next: f}, ktable.Merging[A]{}, withEmit(w.emit, options)...)
+	return ktable.AggregateCount[K, A](w.stream, "aggregate", name, w.spec, fold(f), ktable.Merging[A]{}, withEmit(w.emit, options)...)
 }
 
 // panes merges the aggregates of a window's panes, one or more, into a new one that shares no memory

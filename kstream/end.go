@@ -3,10 +3,13 @@
 package kstream
 
 import (
+	"reflect"
+
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/retry"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -15,7 +18,8 @@ type EndOption interface{ applyEnd(*endOptions) }
 
 type endOptions struct {
 	policy    *plan.Policy
-	partition any // a flow.PartitionOf of the stream's types
+	partition flow.PartitionOf
+	given     any // the program's function behind partition
 }
 
 type endOption func(*endOptions)
@@ -37,7 +41,11 @@ func OnError(p processor.Policy) EndOption {
 // application started: the topic must exist then, and partitions that it is given later
 // count from the next start on. K and V must be the stream's types.
 func PartitionBy[K, V any](f func(key K, value V, n int32) int32) EndOption {
-	return endOption(func(o *endOptions) { o.partition = f })
+	return endOption(func(o *endOptions) {
+		if o.given, o.partition = f, nil; f != nil {
+			o.partition = func(r flow.Record, n int32) int32 { return f(*r.Key.(*K), *r.Value.(*V), n) }
+		}
+	})
 }
 
 func gatherEnd(options []EndOption) endOptions {
@@ -52,7 +60,7 @@ func gatherEnd(options []EndOption) endOptions {
 // takes.
 func (o endOptions) end(s *plan.Graph, n *plan.Node) {
 	retry.SetPolicy(s, n, o.policy)
-	if o.partition != nil && !n.Partitioned {
+	if o.given != nil && !n.Partitioned {
 		s.Fail(n.Site, "%s: PartitionBy is for To alone", n.Op)
 	}
 }
@@ -62,24 +70,40 @@ func (o endOptions) end(s *plan.Graph, n *plan.Node) {
 // hash of the key, or any for a null key; or see [PartitionBy]. Timestamps and headers
 // go along.
 func (s *KStream[K, V]) To(out topic.Topic[K, V], options ...EndOption) {
-	flow.CheckTopic(s.end.T, out)
-	o := gatherEnd(options)
-	choose, ok := o.partition.(flow.PartitionOf[K, V])
-	if o.partition != nil && !ok {
-		s.end.T.Graph().Fail(plan.Site(), "topic %q: PartitionBy was given a %T, the records are of other types", out.Name(), o.partition)
-		o.partition = nil
-	}
-	if choose != nil {
-		o.end(s.end.T.Graph(), flow.PartitionedSink(s.end, out.Name(), out.KeySerde(), out.ValueSerde(), choose))
-		return
-	}
-	o.end(s.end.T.Graph(), flow.Sink(s.end, out.Name(), false, out.KeySerde(), out.ValueSerde()))
+	to(s.end, topic.Erase(out), gatherEnd(options))
 }
 
 // ToChosen writes each record to the topic that choose names, with the encodings of
 // the stream: see Keys and Values. The topics must exist when the first record comes;
 // a name that no topic can have is a failure of the record.
 func (s *KStream[K, V]) ToChosen(choose func(processor.Record[K, V]) string, options ...EndOption) {
-	keys, values := flow.TopicSerdes(s.end, "chosen topics")
-	gatherEnd(options).end(s.end.T.Graph(), flow.DynamicSink(s.end, keys, values, choose))
+	toChosen(s.end, func(r flow.Record) string { return choose(flow.Typed[K, V](r)) }, gatherEnd(options))
+}
+
+func to(s flow.Stream, out topic.Untyped, o endOptions) {
+	flow.CheckTopic(s.T, out)
+	if o.given != nil && !takes(reflect.TypeOf(o.given), s.Key, s.Value) {
+		s.T.Graph().Fail(plan.Site(), "topic %q: PartitionBy was given a %T, the records are of other types", out.Name, o.given)
+		o.given, o.partition = nil, nil
+	}
+	if o.partition != nil {
+		o.end(s.T.Graph(), s.PartitionedSink(out.Name, out.Keys, out.Values, o.partition))
+		return
+	}
+	o.end(s.T.Graph(), s.Sink(out.Name, false, out.Keys, out.Values))
+}
+
+func toChosen(s flow.Stream, choose func(flow.Record) string, o endOptions) {
+	keys, values := s.TopicSerdes("chosen topics")
+	o.end(s.T.Graph(), s.DynamicSink(keys, values, choose))
+}
+
+// takes reports whether the first parameters of a function are of some types.
+func takes(f reflect.Type, types ...*state.Type) bool {
+	for i, t := range types {
+		if f.In(i) != t.Reflect() {
+			return false
+		}
+	}
+	return true
 }

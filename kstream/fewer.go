@@ -30,17 +30,17 @@ import (
 func (s *KStream[K, V]) DropDuplicates[ID any](name string, within time.Duration, id func(K, V) ID, options ...DuplicatesOption) *KStream[K, V] {
 	what := fmt.Sprintf("DropDuplicates %q", name)
 	needFunction(s.end.T, what, id != nil)
-	keys, ids := flow.KeySerde(s.end, what), idSerde[ID](s.end.T, what)
+	keys, ids := s.end.KeySerde(what), idSerde[ID](s.end.T, what)
 	store := passed.AddStore(s.end.T.Graph(), name, fmt.Sprintf("id(%s,%s)", keys.Name, ids.Name), period(s.end.T, what, within), 2)
 	store.Rows, store.Warmers = plan.Rows{Format: plan.DuplicateRows, Suffix: keys.Suffix}, plan.NoWarmers
-	return thinned(s, what, "drop-duplicates", "duplicate", store, keys, firstOnly(store, within, options), func(b []byte, k K, v V) ([]byte, error) {
-		x, length := id(k, v), len(b)
+	return At[K, V](thinned(s.end, what, "drop-duplicates", "duplicate", store, keys, firstOnly(store, within, options), func(b []byte, r flow.Record) ([]byte, error) {
+		x, length := id(*r.Key.(*K), *r.Value.(*V)), len(b)
 		if ids.IsNull != nil && ids.IsNull(x) {
 			return nil, nil
 		}
 		b, err := ids.Append(b, x)
 		return binary.BigEndian.AppendUint32(b, uint32(length)), err
-	})
+	}))
 }
 
 // A DuplicatesOption is an option of [KStream.DropDuplicates].
@@ -64,41 +64,44 @@ func firstOnly(store *plan.Store, within time.Duration, options []DuplicatesOpti
 //	alerts.Throttle("sent", 3, time.Hour)
 //
 // The counts are kept in the store of that name. Records with a null key pass. If the key was changed before, the records go
-// through the repartition topic of that name. The type parameter has the method compiled only where it is called.
-func (s *KStream[K, V]) Throttle[D interface{ time.Duration }](name string, records int, per D) *KStream[K, V] {
+// through the repartition topic of that name.
+func (s *KStream[K, V]) Throttle(name string, records int, per time.Duration) *KStream[K, V] {
+	return At[K, V](throttle(s.end, name, records, per))
+}
+
+func throttle(s flow.Stream, name string, records int, per time.Duration) flow.Stream {
 	what := fmt.Sprintf("Throttle %q", name)
 	if records < 1 {
-		flow.Check(s.end.T, fmt.Errorf("%s: %d records per period, at least 1 is needed", what, records))
+		flow.Check(s.T, fmt.Errorf("%s: %d records per period, at least 1 is needed", what, records))
 	}
-	keys := flow.KeySerde(s.end, what)
-	store := passed.AddStore(s.end.T.Graph(), name, keys.Name, period(s.end.T, what, time.Duration(per)), 1)
+	keys := s.KeySerde(what)
+	store := passed.AddStore(s.T.Graph(), name, keys.Name, period(s.T, what, per), 1)
 	store.Rows = plan.Rows{Format: plan.ThrottleRows, Suffix: keys.Suffix}
 	return thinned(s, what, "throttle", "throttled", store, keys, func(env plan.Env, n *plan.Node) passed.Test {
 		return passed.Count(env, n, int64(records))
-	}, func(b []byte, _ K, _ V) ([]byte, error) { return b, nil })
+	}, func(b []byte, _ flow.Record) ([]byte, error) { return b, nil })
 }
 
 // thinned adds a step that drops records by the marks in a store. extend makes the key of a record's mark from its encoded key;
 // if that is nil, the record passes.
-func thinned[K, V any](s *KStream[K, V], what, op, reason string, store *plan.Store, keys serde.Serde[K],
-	test func(plan.Env, *plan.Node) passed.Test, extend func([]byte, K, V) ([]byte, error),
-) *KStream[K, V] {
-	in := s.end
-	if s.keyless() {
+func thinned(in flow.Stream, what, op, reason string, store *plan.Store, keys serde.Untyped,
+	test func(plan.Env, *plan.Node) passed.Test, extend func([]byte, flow.Record) ([]byte, error),
+) flow.Stream {
+	if keyless(in) {
 		flow.Check(in.T, fmt.Errorf("%s works by key, and the records have none (topic.NoKey): SelectKey gives them some", what))
 	}
 	if in.Rekeyed {
-		in = flow.RepartitionAll(in, store.Name)
+		in = in.RepartitionAll(store.Name)
 	}
-	out := flow.Then(flow.InOrder(in), op, store.Name, func(env plan.Env, n *plan.Node, next flow.Next[K, V]) flow.Next[K, V] {
+	out := in.InOrder().Then(op, store.Name, in.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		passes, buf := test(env, n), []byte{}
-		return func(r processor.Record[K, V]) error {
-			if keys.IsNull != nil && keys.IsNull(r.Key) {
+		return func(r flow.Record) error {
+			if keys.IsNull(r.Key) {
 				return next(r)
 			}
 			key, err := keys.Append(buf[:0], r.Key)
 			if err == nil {
-				key, err = extend(key, r.Key, r.Value)
+				key, err = extend(key, r)
 			}
 			if err != nil {
 				return unencoded(env, n, err)
@@ -121,7 +124,7 @@ func thinned[K, V any](s *KStream[K, V], what, op, reason string, store *plan.St
 			return next(r)
 		}
 	}, store)
-	return of(flow.Same(out, in))
+	return out.Like(in)
 }
 
 // unencoded gives a record whose bytes a step needs, and cannot get, to the step's policy.

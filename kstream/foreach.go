@@ -11,8 +11,12 @@ import (
 // Foreach calls do for each record and ends the chain: for an effect outside.
 // After a crash a record may be done again.
 func (s *KStream[K, V]) Foreach(do func(processor.Record[K, V])) {
-	out := flow.Then(s.end, "foreach", "", func(plan.Env, *plan.Node, flow.Next[K, V]) flow.Next[K, V] {
-		return func(r processor.Record[K, V]) error {
+	foreach(s.end, func(r flow.Record) { do(flow.Typed[K, V](r)) })
+}
+
+func foreach(s flow.Stream, do func(flow.Record)) {
+	out := s.Then("foreach", "", s.Types, func(plan.Env, *plan.Node, flow.Entry) flow.Entry {
+		return func(r flow.Record) error {
 			do(r)
 			return nil
 		}

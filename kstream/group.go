@@ -7,22 +7,22 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/agg"
-	"github.com/millrace/millrace/internal/exact"
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 )
 
 // A Grouped is a stream whose records of equal keys meet in one task: what
 // aggregations start from. Several aggregations may follow one grouping.
 type Grouped[K, V any] struct {
-	stream flow.Stream[K, V]
+	stream flow.Stream
 }
 
 // Flow is what the stream ends with, for packages of this module that add operators.
-func (g *Grouped[K, V]) Flow() flow.Stream[K, V] { return g.stream }
+func (g *Grouped[K, V]) Flow() flow.Stream { return g.stream }
 
 // An Option is an option of an operator that may have to repartition its stream.
 type Option interface{ applyStream(*streamOptions) }
@@ -50,40 +50,42 @@ func Named(name string) Option { return streamName(name) }
 // Calls on one stream with the same name and the same f share the topic. f is the same if it is
 // one declared function without type parameters, or the value of one variable.
 func (s *KStream[K, V]) GroupBy[K2 any](name string, f func(K, V) K2) *Grouped[K2, V] {
-	return &Grouped[K2, V]{flow.RepartitionBy(s.end, name, f, func() flow.Stream[K2, V] { return s.SelectKey(f).end })}
+	return &Grouped[K2, V]{s.end.RepartitionBy(name, flow.FuncID(f), state.TypeOf[K2](), func() flow.Stream { return selectKey(s.end, f) })}
 }
 
 // GroupByKey groups the records by the key that they have. Where the key was
 // changed since the records were last read from a topic, they go through a
 // repartition topic, which [Named] must then name.
 func (s *KStream[K, V]) GroupByKey(options ...Option) *Grouped[K, V] {
-	s.needKeys()
+	return &Grouped[K, V]{groupByKey(s.end, options)}
+}
+
+func groupByKey(s flow.Stream, options []Option) flow.Stream {
+	needKeys(s)
 	if gather(options).grace != 0 {
-		flow.Check(s.end.T, errors.New("the option kstream.Grace is for joins with a table; windows have a method Grace"))
+		flow.Check(s.T, errors.New("the option kstream.Grace is for joins with a table; windows have a method Grace"))
 	}
-	return &Grouped[K, V]{s.partitioned(options)}
+	return partitioned(s, options)
 }
 
 // needKeys notes an error if the records have no keys: they would all be dropped.
-func (s *KStream[K, V]) needKeys() {
-	if s.keyless() {
-		flow.Check(s.end.T, errors.New("the records have no keys (topic.NoKey) and would all be dropped: GroupBy or SelectKey gives them some"))
+func needKeys(s flow.Stream) {
+	if keyless(s) {
+		flow.Check(s.T, errors.New("the records have no keys (topic.NoKey) and would all be dropped: GroupBy or SelectKey gives them some"))
 	}
 }
 
 // keyless reports whether all keys are null. A NoKey is a real key if its encoding says so, or is found by its type.
-func (s *KStream[K, V]) keyless() bool {
-	keys, ok := any(s.end.Keys).(serde.Serde[topic.NoKey])
-	return ok && keys.IsNull != nil && keys.IsNull(topic.NoKey{})
+func keyless(s flow.Stream) bool {
+	return s.Keys.Type == serde.TypeOf[topic.NoKey]() && s.Keys.IsNull(&topic.NoKey{})
 }
 
 // partitioned is the stream with its records in the partitions of their keys.
-func (s *KStream[K, V]) partitioned(options []Option) flow.Stream[K, V] {
-	in := s.end
+func partitioned(in flow.Stream, options []Option) flow.Stream {
 	if in.Rekeyed {
-		in = flow.Repartition(in, gather(options).name)
+		in = in.Repartition(gather(options).name)
 	}
-	return flow.InOrder(in)
+	return in.InOrder()
 }
 
 func gather(options []Option) streamOptions {
@@ -97,70 +99,32 @@ func gather(options []Option) streamOptions {
 // Count counts the records of each key in the store of that name. Records with
 // a null key or value are dropped and not counted.
 func (g *Grouped[K, V]) Count(name string, options ...ktable.Option) *ktable.KTable[K, int64] {
-	return ktable.Aggregate(g.stream, "count", name, counting[V](), options...)
+	return ktable.Typed[K, int64](ktable.Aggregate(g.stream, "count", name, counting, options...))
 }
 
 // Reduce combines the values of each key: the first is the result as it is, then
 // f gets the result so far and the next value, in the order of the partition.
 func (g *Grouped[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.Option) *ktable.KTable[K, V] {
-	return ktable.Aggregate(g.stream, "reduce", name, reduce(f), inherit(g.stream, options)...)
+	return ktable.Typed[K, V](ktable.Aggregate(g.stream, "reduce", name, reduce(f), inherit(g.stream, options)...))
 }
 
 // Aggregate folds the values of each key with an aggregator of package agg, from
 // what its Init gives.
 func (g *Grouped[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.Option) *ktable.KTable[K, A] {
-	return ktable.Aggregate(g.stream, "aggregate", name, aggregate(a), options...)
+	return ktable.Typed[K, A](ktable.Aggregate(g.stream, "aggregate", name, aggregate(a), options...))
 }
 
 // Fold is the aggregation that may also remove a row: none in is the first value
 // of a key, none out deletes the row, and the next value starts afresh.
 func (g *Grouped[K, V]) Fold[A any](name string, f func(opt.V[A], V) opt.V[A], options ...ktable.Option) *ktable.KTable[K, A] {
-	return ktable.Aggregate(g.stream, "aggregate", name, ktable.Steps[V, A]{Next: f}, options...)
+	return ktable.Typed[K, A](ktable.Aggregate(g.stream, "aggregate", name, fold(f), options...))
 }
 
 // inherit gives a table the encoding of the values of its stream, unless the
 // options say another.
-func inherit[K, V any](s flow.Stream[K, V], options []ktable.Option) []ktable.Option {
+func inherit(s flow.Stream, options []ktable.Option) []ktable.Option {
 	if !s.Values.Valid() {
 		return options
 	}
-	return append([]ktable.Option{ktable.Values(s.Values)}, options...)
-}
-
-func counting[V any]() ktable.Steps[V, int64] {
-	return ktable.Steps[V, int64]{Next: count[V], IgnoresValues: true, IgnoresOrder: true}
-}
-
-func count[V any](old opt.V[int64], _ V) opt.V[int64] { return opt.Some(old.Value + 1) }
-
-func reduce[V any](f func(V, V) V) ktable.Steps[V, V] {
-	return ktable.Steps[V, V]{Next: func(old opt.V[V], v V) opt.V[V] {
-		if !old.OK {
-			return opt.Some(v)
-		}
-		return opt.Some(f(old.Value, v))
-	}}
-}
-
-func aggregate[V, A any](a agg.Any[V, A]) ktable.Steps[V, A] {
-	steps := ktable.Steps[V, A]{Check: a.Check, IgnoresOrder: a.IgnoresOrder(), Next: func(old opt.V[A], v V) opt.V[A] {
-		if !old.OK {
-			old.Value = a.Init()
-		}
-		return opt.Some(a.Add(old.Value, v))
-	}}
-	if change := a.Exact(false); change != nil {
-		steps.Exact = func(old opt.V[A], sum *exact.Sum, v V) opt.V[A] {
-			return opt.Some(change(old.Or(a.Init()), sum, opt.None[V](), opt.Some(v)))
-		}
-	}
-	if changes, share := a.Changes(); changes {
-		steps.Share, steps.Own, steps.Change = share, a.Own, func(old opt.V[A], v V) opt.V[A] {
-			if !old.OK {
-				return steps.Next(old, v)
-			}
-			return opt.Some(a.AddOwned(old.Value, v))
-		}
-	}
-	return steps
+	return append([]ktable.Option{ktable.UntypedValues(s.Values)}, options...)
 }

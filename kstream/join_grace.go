@@ -48,9 +48,9 @@ func (o streamOptions) checkGrace(history time.Duration) error {
 
 // inOrder holds records back until the watermark is wait past theirs, and sends them on in the order of their
 // timestamps. Records with a null key or value pass: they meet no row.
-func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) flow.Stream[K, V] {
+func inOrder[K, V any](in flow.Stream, name string, wait time.Duration) flow.Stream {
 	store, what := name+"-waiting", fmt.Sprintf("join %q", name)
-	keys, values := flow.KeySerde(in, what), flow.ValueSerde(in, what)
+	keys, values := flow.KeySerde[K](in, what), flow.ValueSerde[V](in, what)
 	def := in.T.Graph().AddStore(&plan.Store{
 		Name: store, Site: plan.Site(), Drains: true, Rows: plan.Rows{Format: plan.WaitingRows, Suffix: keys.Suffix},
 		Open: func(base state.Base, opt state.Options) state.Core {
@@ -58,7 +58,7 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 		},
 		Warmers: plan.NoWarmers,
 	})
-	nullValue := flow.NullValue(in)
+	nullValue := flow.NullValue[V](in)
 	out := flow.Then(in, "in-order", store, func(env plan.Env, n *plan.Node, next flow.Next[K, V]) flow.Next[K, V] {
 		o := &ordering[K, V]{
 			wait: wait.Milliseconds(), keys: keys, observed: env.Observed(n), watermark: env.Watermark(n), next: flow.Guard(env, n, next),
@@ -77,7 +77,7 @@ func inOrder[K, V any](in flow.Stream[K, V], name string, wait time.Duration) fl
 		}
 	}, def)
 	out.Node.Use.TakesHeaders, out.Node.DelayMs = true, wait.Milliseconds()
-	return flow.Same(out, in)
+	return out.Like(in)
 }
 
 // An ordering is an inOrder in one task.

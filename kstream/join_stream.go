@@ -7,7 +7,6 @@ import (
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -101,7 +100,7 @@ func (k joinKind) stores(name string) (this, other, shared string) {
 func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], kind joinKind, name string, within window.JoinSpec, f func(*pair[L, R]) (Out, error)) *KStream[K, Out] {
 	flow.Check(left.end.T, within.Check())
 	if kind == innerJoin {
-		left.needKeys()
+		needKeys(left.end)
 	}
 	l := joinInput(left.end, name+"-left", kind != innerJoin)
 	r := joinInput(right.end, name+"-right", kind == outerJoin)
@@ -110,9 +109,9 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 		l.Keys = r.Keys
 	}
 	this, other, shared := kind.stores(name)
-	keys := flow.KeySerde(l, fmt.Sprintf("store %q", this))
-	lefts := flow.ValueSerde(l, fmt.Sprintf("store %q", this))
-	rights := flow.ValueSerde(r, fmt.Sprintf("store %q", other))
+	keys := flow.KeySerde[K](l, fmt.Sprintf("store %q", this))
+	lefts := flow.ValueSerde[L](l, fmt.Sprintf("store %q", this))
+	rights := flow.ValueSerde[R](r, fmt.Sprintf("store %q", other))
 	stores := []*plan.Store{joinBuffer(left.end.T, this, keys, lefts, within), joinBuffer(left.end.T, other, keys, rights, within)}
 	if kind != innerJoin {
 		stores = append(stores, unmatchedStore(left.end.T, shared, keys, lefts, rights))
@@ -121,9 +120,9 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 		side(l, "join-left", func(p *pair[L, R]) *opt.V[L] { return &p.left }),
 		side(r, "join-right", func(p *pair[L, R]) *opt.V[R] { return &p.right }),
 	)
-	out := flow.Step(both, kind.String(), func(env plan.Env, n *plan.Node, next flow.Next[K, Out]) flow.Next[K, *sided[L, R]] {
+	out := both.Step(kind.String(), name, flow.TypesOf[K, Out](), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		j := &streamJoin[K, L, R, Out]{
-			here: flow.PlaceOf(env, n), env: env, node: n, kind: kind, nullKey: keys.IsNull, f: f, next: next,
+			here: flow.PlaceOf(env, n), env: env, node: n, kind: kind, nullKey: keys.IsNull, f: f, next: flow.Send[K, Out](next),
 			observed: env.Observed(n), watermark: env.Watermark(n), grace: within.GraceMs(),
 		}
 		j.left = joinSide[K, L]{
@@ -140,27 +139,27 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 			j.portions.Rest = func() error { return j.emitRest(&j.portions) }
 			env.InPortions(n, &j.portions)
 		}
-		return j.process
+		return flow.Take(j.process)
 	}, stores...)
-	out.Keys, out.Node.Name, out.Node.UsesWatermark = keys, name, true
+	out.Keys, out.Node.UsesWatermark = serde.Erase(keys), true
 	if kind != innerJoin {
 		out.Node.DelayMs = max(within.BeforeMs(), within.AfterMs()) + within.GraceMs() + 1
 	}
-	out.Rekeyed, out.Node.Use = false, plan.Use{BorrowsKeys: verbatim.Encodes(keys), BorrowsHeaders: true}
-	return of(out)
+	out.Rekeyed, out.Node.Use = false, plan.Use{BorrowsKeys: out.Keys.Traits().AppendsVerbatim, BorrowsHeaders: true}
+	return At[K, Out](out)
 }
 
 // joinInput returns the stream with each record in the partition of its key. nulls keeps records with a
 // null key, in any partition.
-func joinInput[K, V any](s flow.Stream[K, V], topic string, nulls bool) flow.Stream[K, V] {
+func joinInput(s flow.Stream, topic string, nulls bool) flow.Stream {
 	switch {
 	case !s.Rekeyed:
 	case nulls:
-		s = flow.RepartitionAll(s, topic)
+		s = s.RepartitionAll(topic)
 	default:
-		s = flow.Repartition(s, topic)
+		s = s.Repartition(topic)
 	}
-	return flow.InOrder(s)
+	return s.InOrder()
 }
 
 // A pair has the arguments of a joiner.
@@ -177,14 +176,15 @@ type sided[L, R any] struct {
 }
 
 // side adds the step that puts each value of s into a part of a sided.
-func side[K, V, L, R any](s flow.Stream[K, V], op string, part func(*pair[L, R]) *opt.V[V]) flow.Stream[K, *sided[L, R]] {
-	out := flow.Step(s, op, func(_ plan.Env, _ *plan.Node, next flow.Next[K, *sided[L, R]]) flow.Next[K, V] {
-		spares := new(plan.Spares[sided[L, R]])
-		return func(r processor.Record[K, V]) error {
-			v := spares.Get()
+func side[V, L, R any](s flow.Stream, op string, part func(*pair[L, R]) *opt.V[V]) flow.Stream {
+	out := s.Step(op, "", s.With(state.TypeOf[*sided[L, R]]()), func(_ plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
+		spares, v := new(plan.Spares[sided[L, R]]), (*sided[L, R])(nil)
+		return func(r flow.Record) error {
+			v = spares.Get()
 			own := part(&v.pair)
-			own.Value, own.OK, v.spares = r.Value, true, spares
-			return next(processor.Record[K, *sided[L, R]]{Key: r.Key, Value: v, Timestamp: r.Timestamp, Headers: r.Headers})
+			own.Value, own.OK, v.spares = *r.Value.(*V), true, spares
+			r.Value = &v
+			return next(r)
 		}
 	})
 	out.Node.Use = plan.Use{BorrowsKeys: true, BorrowsHeaders: true}

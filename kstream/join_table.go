@@ -3,11 +3,13 @@
 package kstream
 
 import (
+	"time"
+
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/state"
 )
 
 // JoinTable joins each record with the row that the table holds for its key when
@@ -20,54 +22,52 @@ import (
 // A change of the table alone makes no result. If the table has versions, the record
 // meets the row as it was at the record's time: see [ktable.Versioned] and [Grace].
 func (s *KStream[K, V]) JoinTable[V2, R any](t *ktable.KTable[K, V2], f func(V, V2) R, options ...Option) *KStream[K, R] {
-	return joinTable(s, t, "join", func(v V, row opt.V[V2]) (R, bool) {
-		if !row.OK {
-			var none R
-			return none, false
-		}
-		return f(v, row.Value), true
-	}, false, options)
+	return At[K, R](joinTable(s.end, ktable.Erase(t), "join", state.TypeOf[R](), func(result, value, row any) {
+		*result.(*R) = f(*value.(*V), *row.(*V2))
+	}, false, gather(options), inOrder[K, V]))
 }
 
 // LeftJoinTable is JoinTable, but a record without a row, or with a null key, makes
 // a result, too.
 func (s *KStream[K, V]) LeftJoinTable[V2, R any](t *ktable.KTable[K, V2], f func(V, opt.V[V2]) R, options ...Option) *KStream[K, R] {
-	return joinTable(s, t, "left-join", func(v V, row opt.V[V2]) (R, bool) { return f(v, row), true }, true, options)
+	return At[K, R](joinTable(s.end, ktable.Erase(t), "left-join", state.TypeOf[R](), func(result, value, row any) {
+		*result.(*R) = f(*value.(*V), flow.Row[V2](row))
+	}, true, gather(options), inOrder[K, V]))
 }
 
 // joinTable follows KStreamKTableJoin of Kafka Streams.
-func joinTable[K, V, V2, R any](s *KStream[K, V], t *ktable.KTable[K, V2], op string, join func(V, opt.V[V2]) (R, bool), left bool, options []Option) *KStream[K, R] {
-	in, o := s.end, gather(options)
+func joinTable(in flow.Stream, t *ktable.Untyped, op string, result *state.Type, join func(result, value, row any), left bool, o streamOptions,
+	wait func(in flow.Stream, name string, grace time.Duration) flow.Stream,
+) flow.Stream {
 	if !left {
-		s.needKeys()
+		needKeys(in)
 	}
 	switch {
 	case in.Rekeyed && left: // a null key makes a result, too
-		in = flow.InOrder(flow.RepartitionAll(in, o.name))
+		in = in.RepartitionAll(o.name).InOrder()
 	default:
-		in = s.partitioned(options)
+		in = partitioned(in, []Option{Named(o.name)})
 	}
 	flow.CheckWindowSizes(in.T, in.Keys.Name, t.Changes().Keys.Name)
 	earlier := ktable.EarlierRowsOf(t, "")
-	_, stores := t.Lookup()
+	stores := t.Stores()
+	timed, history := t.History()
 	if o.grace != 0 {
-		_, history := t.LookupAsOf()
 		flow.Check(in.T, o.checkGrace(history))
-		in = inOrder(in, o.name, o.grace)
+		in = wait(in, o.name, o.grace)
 		in.Node.LooksUp = t.Changes().Node
 	}
-	nullKey, nullValue := flow.KeySerde(in, op).IsNull, flow.NullValue(in)
-	out := flow.Step(in, op, func(env plan.Env, n *plan.Node, next flow.Next[K, R]) flow.Next[K, V] {
-		here, find := flow.PlaceOf(env, n), earlier.AsOf(env, n)
-		return func(r processor.Record[K, V]) error {
+	nullKey, nullValue := flow.NullTest(in.KeySerde(op)), flow.NullTest(in.Nulls())
+	out := in.Step(op, "", in.With(result), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		here, find, place := flow.PlaceOf(env, n), earlier.AsOf(env, n), result.New()
+		return func(r flow.Record) (err error) {
 			here.Enter()
 			if nullValue != nil && nullValue(r.Value) {
 				env.Drop(n, "null value")
 				return nil
 			}
-			var row opt.V[V2]
+			var row any
 			if nullKey == nil || !nullKey(r.Key) {
-				var err error
 				if row, err = find(r.Key, r.Timestamp); err != nil {
 					return err
 				}
@@ -75,17 +75,17 @@ func joinTable[K, V, V2, R any](s *KStream[K, V], t *ktable.KTable[K, V2], op st
 				env.Drop(n, "null key")
 				return nil
 			}
-			result, ok := join(r.Value, row)
-			if !ok {
+			if row == nil && !left {
 				env.Drop(n, plan.NoRow)
 				return nil
 			}
-			return next(processor.Record[K, R]{Key: r.Key, Value: result, Timestamp: r.Timestamp, Headers: r.Headers})
+			join(place, r.Value, row)
+			r.Value = place
+			return next(r)
 		}
 	}, stores...)
 	out.Keys, out.Node.Use = in.Keys, plan.Use{Forgets: true, BorrowsHeaders: true}
-	asOf, _ := t.LookupAsOf()
-	out.Node.Lookup = &plan.Lookup{Table: t.Changes().Node, AsOf: asOf != nil}
+	out.Node.Lookup = &plan.Lookup{Table: t.Changes().Node, AsOf: timed}
 	earlier.ReadBy(out.Node)
-	return of(out)
+	return out
 }

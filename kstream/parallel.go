@@ -19,7 +19,7 @@ import (
 // f must not change what key and value refer to.
 func (s *KStream[K, V]) MapValuesParallel[V2 any](goroutines int, f func(ctx context.Context, key K, value V) (V2, error)) *KStream[K, V2] {
 	flow.Check(s.end.T, checkConcurrent("MapValuesParallel", goroutines, f == nil))
-	return of(flow.Concurrent(s.end, "map-values-parallel", parallelCalls(goroutines), f))
+	return At[K, V2](flow.Concurrent(s.end, "map-values-parallel", parallelCalls(goroutines), f))
 }
 
 // ProcessParallel is [KStream.MapValuesParallel] with state: f also gets the row of its key in the store
@@ -30,7 +30,7 @@ func (s *KStream[K, V]) MapValuesParallel[V2 any](goroutines int, f func(ctx con
 // may differ from run to run. Records with a null key are dropped and counted.
 func (g *Grouped[K, V]) ProcessParallel[S, V2 any](rows state.KV[K, S], goroutines int, f func(ctx context.Context, key K, value V, row *opt.V[S]) (V2, error)) *KStream[K, V2] {
 	flow.Check(g.stream.T, checkConcurrent("ProcessParallel", goroutines, f == nil))
-	return of(flow.ConcurrentRows(g.stream, "process-parallel", parallelCalls(goroutines), rows, f))
+	return At[K, V2](flow.ConcurrentRows(g.stream, "process-parallel", parallelCalls(goroutines), rows, f))
 }
 
 func parallelCalls(goroutines int) plan.Calls {

@@ -31,7 +31,7 @@ func (s *KStream[K, V]) Process[K2, V2 any](name string, f func(pc *processor.Co
 func (s *KStream[K, V]) ProcessWith[K2, V2 any](name string, open func(pc *processor.Context[K2, V2]) (func(processor.Record[K, V]) error, error), stores ...processor.StoreRef) *KStream[K2, V2] {
 	out := process(s, "process", name, open, false, stores)
 	out.Rekeyed = true
-	return of(out)
+	return At[K2, V2](out)
 }
 
 // ProcessValues is Process for a step that keeps the key: what it forwards while it
@@ -48,21 +48,22 @@ func (s *KStream[K, V]) ProcessValues[V2 any](name string, f func(pc *processor.
 func (s *KStream[K, V]) ProcessValuesWith[V2 any](name string, open func(pc *processor.Context[K, V2]) (func(processor.Record[K, V]) error, error), stores ...processor.StoreRef) *KStream[K, V2] {
 	out := process(s, "process-values", name, open, true, stores)
 	out.Keys = s.end.Keys
-	return of(out)
+	return At[K, V2](out)
 }
 
 // process adds a step of the program's own. With keepsKey, K2 is K. Each closure on a record's way copies it, so there
 // is one in front of the program's function and one behind it.
-func process[K, V, K2, V2 any](s *KStream[K, V], op, name string, open func(*processor.Context[K2, V2]) (func(processor.Record[K, V]) error, error), keepsKey bool, stores []processor.StoreRef) flow.Stream[K2, V2] {
-	out := flow.StepTry(flow.InOrder(s.end), op, name, func(env plan.Env, n *plan.Node, next flow.Next[K2, V2]) (flow.Next[K, V], error) {
+func process[K, V, K2, V2 any](s *KStream[K, V], op, name string, open func(*processor.Context[K2, V2]) (func(processor.Record[K, V]) error, error), keepsKey bool, stores []processor.StoreRef) flow.Stream {
+	out := s.end.InOrder().StepTry(op, name, flow.TypesOf[K2, V2](), func(env plan.Env, n *plan.Node, next flow.Entry) (flow.Entry, error) {
 		var key K // of the record in hand
 		way, here := &wayOn[K2]{timestamp: plan.NoTime}, flow.PlaceOf(env, n)
 		if keepsKey {
 			way.key = any(&key).(*K2)
 		}
-		f, err := open(processor.NewContext(env, n, forwarding(env, n, way, next)))
-		return func(r processor.Record[K, V]) error {
+		f, err := open(processor.NewContext(env, n, forwarding(env, n, way, flow.Send[K2, V2](next))))
+		return func(in flow.Record) error {
 			here.Enter()
+			r := flow.Typed[K, V](in)
 			if way.timestamp = r.Timestamp; keepsKey {
 				key, way.inHand = r.Key, true
 				defer func() { way.inHand = false }() // also when f panics
@@ -114,7 +115,7 @@ func forwarding[K, V any](env plan.Env, n *plan.Node, way *wayOn[K], next flow.N
 }
 
 // triedAgain gives the first error of f to the node's policy, and calls f again as long as that says so.
-func triedAgain[K, V any](env plan.Env, n *plan.Node, f func(processor.Record[K, V]) error, r processor.Record[K, V], err error) error {
+func triedAgain[R any](env plan.Env, n *plan.Node, f func(R) error, r R, err error) error {
 	for try := 1; err != nil; try++ {
 		if again, err := env.Failed(n, plan.Processing, try, err); !again {
 			return err

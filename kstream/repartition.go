@@ -31,12 +31,16 @@ func Partitions(n int32) RepartitionOption { return repartitionPartitions(n) }
 // id>-<name>-repartition, partitioned by the present key, so that what follows
 // runs in other tasks. Records with a null key go to any partition.
 func (s *KStream[K, V]) Repartition(name string, options ...RepartitionOption) *KStream[K, V] {
+	return At[K, V](repartition(s.end, name, options))
+}
+
+func repartition(s flow.Stream, name string, options []RepartitionOption) flow.Stream {
 	var o repartitionOptions
 	for _, option := range options {
 		option.applyRepartition(&o)
 	}
 	if o.given && o.partitions < 1 {
-		s.end.T.Graph().Fail(plan.Site(), "repartition %q: %d partitions, at least 1 is needed", name, o.partitions)
+		s.T.Graph().Fail(plan.Site(), "repartition %q: %d partitions, at least 1 is needed", name, o.partitions)
 	}
-	return of(flow.RepartitionInto(s.end, name, o.partitions))
+	return s.RepartitionInto(name, o.partitions)
 }

@@ -14,7 +14,7 @@ import (
 // session. A record that joins sessions deletes their rows and adds a row for the joined session.
 // Records with a null key are dropped and counted; a null value is aggregated like any other.
 type SessionWindowed[K, V any] struct {
-	stream flow.Stream[K, V]
+	stream flow.Stream
 	spec   window.SessionSpec
 	emit   window.EmitMode
 	late   func(*KStream[K, V])
@@ -45,17 +45,17 @@ func (w *SessionWindowed[K, V]) Late(use func(late *KStream[K, V])) *SessionWind
 // Count counts the records of each session.
 func (w *SessionWindowed[K, V]) Count(name string, options ...ktable.Option) *ktable.KTable[window.SessionKey[K], int64] {
 	merge := func(a, b int64) int64 { return a + b }
-	return ktable.AggregateSession(w.stream, "count", name, w.spec, lateStream(w.late), opt.None[int64], counting[V](), merge, withEmit(w.emit, options)...)
+	return ktable.AggregateSession[K, int64](w.stream, "count", name, w.spec, lateStream(w.late), opt.None[int64], counting, merge, withEmit(w.emit, options)...)
 }
 
 // Reduce combines the values of each session. The first value is the first result; then f gets the
 // result so far and the next value, or the results of two sessions that are joined, the earlier first.
 func (w *SessionWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.Option) *ktable.KTable[window.SessionKey[K], V] {
-	return ktable.AggregateSession(w.stream, "reduce", name, w.spec, lateStream(w.late), opt.None[V], reduce(f), f, inherit(w.stream, withEmit(w.emit, options))...)
+	return ktable.AggregateSession[K, V](w.stream, "reduce", name, w.spec, lateStream(w.late), opt.None[V], reduce(f), f, inherit(w.stream, withEmit(w.emit, options))...)
 }
 
 // Aggregate folds the values of each session with an aggregator that can merge.
 func (w *SessionWindowed[K, V]) Aggregate[A any](name string, a agg.WithMerge[V, A], options ...ktable.Option) *ktable.KTable[window.SessionKey[K], A] {
 	init := func() opt.V[A] { return opt.Some(a.Init()) }
-	return ktable.AggregateSession(w.stream, "aggregate", name, w.spec, lateStream(w.late), init, aggregate(a), a.Combine, withEmit(w.emit, options)...)
+	return ktable.AggregateSession[K, A](w.stream, "aggregate", name, w.spec, lateStream(w.late), init, aggregate(a), a.Combine, withEmit(w.emit, options)...)
 }

@@ -4,12 +4,14 @@ package kstream
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -17,11 +19,24 @@ import (
 type SourceOption interface{ applySource(*sourceOptions) }
 
 type sourceOptions struct {
-	time        any   // a flow.TimeOf of the source's types
-	only        []any // each a flow.Wanted of the source's key type
+	time        *timeBy
+	only        []only
 	skipInvalid bool
 	reset       plan.Reset
 	partitioner topic.Partitioner
+}
+
+// A timeBy is the function of TimeBy.
+type timeBy struct {
+	given      any
+	key, value reflect.Type
+	time       func(r flow.Record, partitionTime int64) int64 // nil if given is
+}
+
+// An only is the function of Only.
+type only struct {
+	given any
+	keep  flow.Wanted // nil if given is
 }
 
 type sourceOption func(*sourceOptions)
@@ -36,7 +51,11 @@ func (f sourceOption) applySource(o *sourceOptions) { f(o) }
 // It overrides [topic.Topic.Time], which is the simpler way where the time is in the value. A null that V cannot carry is
 // dated as described there.
 func TimeBy[K, V any](f func(r processor.Record[K, V], partitionTime int64) int64) SourceOption {
-	return sourceOption(func(o *sourceOptions) { o.time = f })
+	by := &timeBy{given: f, key: reflect.TypeFor[K](), value: reflect.TypeFor[V]()}
+	if f != nil {
+		by.time = func(r flow.Record, partitionTime int64) int64 { return f(flow.Typed[K, V](r), partitionTime) }
+	}
+	return sourceOption(func(o *sourceOptions) { o.time = by })
 }
 
 // Only passes on the records for which keep answers true, and does not decode the values of the others. That saves
@@ -47,7 +66,11 @@ func TimeBy[K, V any](f func(r processor.Record[K, V], partitionTime int64) int6
 // window. If event time comes from a field they move no time, since theirs is unknown.
 // Several Only of one source must all hold.
 func Only[K any](keep func(key K, headers processor.Headers) bool) SourceOption {
-	return sourceOption(func(o *sourceOptions) { o.only = append(o.only, keep) })
+	one := only{given: keep}
+	if keep != nil {
+		one.keep = func(key any, headers processor.Headers) bool { return keep(*key.(*K), headers) }
+	}
+	return sourceOption(func(o *sourceOptions) { o.only = append(o.only, one) })
 }
 
 // SkipInvalidTime drops and counts records with a negative timestamp. Without it they
@@ -93,44 +116,46 @@ func reset(r plan.Reset) SourceOption {
 // A record with a null that K or V cannot carry meets the source's error policy, unless every
 // operator that would get it drops it. For records without keys use [topic.Unkeyed].
 func From[K, V any](t *processor.Topology, in topic.Topic[K, V], options ...SourceOption) *KStream[K, V] {
-	flow.CheckTopic(t, in)
-	return from(t, in, fmt.Sprintf("topic %q", in.Name()), options)
+	flow.CheckTopic(t, topic.Erase(in))
+	return At[K, V](from(t, topic.Erase(in), flow.TypesOf[K, V](), fmt.Sprintf("topic %q", in.Name()), options))
 }
 
 // from adds a source; what is its topic or pattern in messages.
-func from[K, V any](t *processor.Topology, in topic.Topic[K, V], what string, options []SourceOption) *KStream[K, V] {
+func from(t *processor.Topology, in topic.Untyped, types flow.Types, what string, options []SourceOption) flow.Stream {
 	var o sourceOptions
 	for _, option := range options {
 		option.applySource(&o)
 	}
-	times, ok := o.time.(flow.TimeOf[K, V])
-	if o.time != nil && !ok {
-		t.Graph().Fail(plan.Site(), "%s: TimeBy was given a %T, the records are of other types", what, o.time)
+	reading := flow.ReadingOf(in, types)
+	switch {
+	case o.time == nil:
+	case o.time.key == types.Key.Reflect() && o.time.value == types.Value.Reflect():
+		reading.Time.By = o.time.time
+	default:
+		t.Graph().Fail(plan.Site(), "%s: TimeBy was given a %T, the records are of other types", what, o.time.given)
 	}
 	if o.reset.AgoMs < 0 {
 		t.Graph().Fail(plan.Site(), "%s: Since was given a negative time", what)
 	}
-	field, declared := in.EventTime()
-	timing := flow.Timing[K, V]{By: times, Field: field, FieldID: flow.FieldID(field), Declared: declared}
-	s := flow.SourceAt(t, in.Name(), false, in.KeySerde(), in.ValueSerde(), timing, wantedByAll[K](t, what, o.only))
+	reading.Wanted = wantedByAll(t, what, types.Key, o.only)
+	s := flow.Source(t, reading)
 	s.Node.SkipInvalid, s.Node.Reset = o.skipInvalid, o.reset
 	flow.DeclarePartitioner(t.Graph(), s.Node, o.partitioner)
-	return of(s)
+	return s
 }
 
 // wantedByAll joins the functions of a source's [Only]. It returns nil if there is none.
-func wantedByAll[K any](t *processor.Topology, what string, only []any) (all flow.Wanted[K]) {
-	for _, f := range only {
-		keep, ok := f.(flow.Wanted[K])
-		switch before := all; {
-		case !ok:
-			t.Graph().Fail(plan.Site(), "%s: Only was given a %T, the keys are of another type", what, f)
+func wantedByAll(t *processor.Topology, what string, key *state.Type, options []only) (all flow.Wanted) {
+	for _, f := range options {
+		switch before, keep := all, f.keep; {
+		case !takes(reflect.TypeOf(f.given), key):
+			t.Graph().Fail(plan.Site(), "%s: Only was given a %T, the keys are of another type", what, f.given)
 		case keep == nil:
 			t.Graph().Fail(plan.Site(), "%s: Only was given no function", what)
 		case before == nil:
 			all = keep
 		default:
-			all = func(key K, headers processor.Headers) bool { return before(key, headers) && keep(key, headers) }
+			all = func(key any, headers processor.Headers) bool { return before(key, headers) && keep(key, headers) }
 		}
 	}
 	return all
@@ -158,7 +183,7 @@ func FromPattern[K, V any](t *processor.Topology, in topic.Pattern[K, V], option
 	if err := in.Err(); err != nil {
 		t.Graph().Fail(plan.Site(), "%w (defined at %s)", err, in.Site())
 	}
-	s := from(t, in.Topic(""), fmt.Sprintf("pattern %q", in), options)
+	s := At[K, V](from(t, topic.Erase(in.Topic("")), flow.TypesOf[K, V](), fmt.Sprintf("pattern %q", in), options))
 	s.end.Node.Pattern = &plan.Pattern{Expr: in.String(), Matches: in.Matches}
 	return s
 }
@@ -171,7 +196,7 @@ func FromPattern[K, V any](t *processor.Topology, in topic.Pattern[K, V], option
 func FromAll[K, V any](t *processor.Topology, topics []topic.Topic[K, V], options ...SourceOption) *KStream[K, V] {
 	if len(topics) == 0 {
 		t.Graph().Fail(plan.Site(), "FromAll needs a topic")
-		return of(flow.Stream[K, V]{T: t, Node: t.Graph().Add(&plan.Node{Kind: plan.Source, Op: "source", Site: plan.Site()})})
+		return At[K, V](flow.Stream{T: t, Types: flow.TypesOf[K, V](), Node: t.Graph().Add(&plan.Node{Kind: plan.Source, Op: "source", Site: plan.Site()})})
 	}
 	var streams []*KStream[K, V]
 	for i, in := range topics {

@@ -15,17 +15,17 @@ func (s *KStream[K, V]) Branch(is func(K, V) bool) (yes, no *KStream[K, V]) {
 // true, or into the last stream, which has no predicate, if none does. The
 // result has one stream more than there are predicates.
 func (s *KStream[K, V]) Split(cases ...func(K, V) bool) []*KStream[K, V] {
-	choose := func(k K, v V) int {
+	choose := func(r flow.Record) int {
 		for i, is := range cases {
-			if is(k, v) {
+			if is(*r.Key.(*K), *r.Value.(*V)) {
 				return i
 			}
 		}
 		return len(cases)
 	}
 	var branches []*KStream[K, V]
-	for _, b := range flow.Split(s.end, len(cases)+1, choose) {
-		branches = append(branches, of(b))
+	for _, b := range s.end.Split(len(cases)+1, choose) {
+		branches = append(branches, At[K, V](b))
 	}
 	return branches
 }

@@ -3,57 +3,96 @@
 package kstream
 
 import (
+	"cmp"
+
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
 )
 
 // A KStream is a stream of events with keys of type K and values of type V, at
 // one point of a topology. It is a value to chain on: several steps may follow
 // the same stream, and each gets every record.
 type KStream[K, V any] struct {
-	end flow.Stream[K, V]
+	end flow.Stream
 }
 
 // At is the stream that ends with s. It is for packages of this module that add operators.
-func At[K, V any](s flow.Stream[K, V]) *KStream[K, V] { return of(s) }
-
-func of[K, V any](s flow.Stream[K, V]) *KStream[K, V] { return &KStream[K, V]{s} }
+func At[K, V any](s flow.Stream) *KStream[K, V] { return &KStream[K, V]{s} }
 
 // Keys says how the stream's keys are encoded, where they leave the task: in a
 // repartition topic, a store, a changelog. Without it the encoding is found by type.
 func (s *KStream[K, V]) Keys(keys serde.Serde[K]) *KStream[K, V] {
-	if !s.end.Rekeyed && keys.Name != s.end.Keys.Name {
-		s.end.Node.Recoded = true
-	}
-	next := *s
-	next.end.Keys = keys
-	return &next
+	return At[K, V](withKeys(s.end, serde.Erase(keys)))
 }
 
 // Values says how the stream's values are encoded, as Keys does.
 func (s *KStream[K, V]) Values(values serde.Serde[V]) *KStream[K, V] {
-	next := *s
-	next.end.Values = values
-	return &next
-}
-
-// then adds an operator behind s that ends with a call of next, if it has one. build
-// gives its entry, which begins with here.Enter(). The operator keeps nothing of its records, and shows the program no headers.
-func then[K, V, K2, V2 any](s *KStream[K, V], op string, build func(here flow.Place, next flow.Next[K2, V2]) flow.Next[K, V]) flow.Stream[K2, V2] {
-	out := flow.Step(s.end, op, func(env plan.Env, n *plan.Node, next flow.Next[K2, V2]) flow.Next[K, V] {
-		return build(flow.PlaceOf(env, n), next)
-	})
-	out.Node.Use = plan.Use{Forgets: true, BorrowsHeaders: true}
+	out := At[K, V](s.end)
+	out.end.Values = serde.Erase(values)
 	return out
 }
 
-// thenMany is then for a step that calls next any number of times.
-func thenMany[K, V, K2, V2 any](s *KStream[K, V], op string, step func(r processor.Record[K, V], next flow.Next[K2, V2]) error) flow.Stream[K2, V2] {
-	out := flow.Then(s.end, op, "", func(env plan.Env, n *plan.Node, next flow.Next[K2, V2]) flow.Next[K, V] {
-		next = flow.Guard(env, n, next)
-		return func(r processor.Record[K, V]) error { return step(r, next) }
+func withKeys(s flow.Stream, keys serde.Untyped) flow.Stream {
+	if !s.Rekeyed && keys.Name != s.Keys.Name {
+		s.Node.Recoded = true
+	}
+	s.Keys = keys
+	return s
+}
+
+// Go compiles each method of KStream that has no type parameters of its own for each type of stream in a program, used or not.
+// So the methods only wrap the program's functions, and the operators are the functions below.
+
+// filtered adds an operator that passes on the records for which keep is true.
+func filtered(s flow.Stream, op string, keep func(flow.Record) bool) flow.Stream {
+	out := s.Step(op, "", s.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		here := flow.PlaceOf(env, n)
+		return func(r flow.Record) error {
+			if here.Enter(); !keep(r) {
+				return nil
+			}
+			return next(r)
+		}
+	})
+	out.Node.Use = plan.Use{Forgets: true, BorrowsHeaders: true}
+	return out.Like(s)
+}
+
+// mapped adds an operator that makes one record of each. key and value are the types of the parts that f replaces, or nil.
+// f sets those parts at the places that it gets.
+func mapped(s flow.Stream, op string, key, value *state.Type, f func(r flow.Record, key, value any)) flow.Stream {
+	types := flow.Types{Key: cmp.Or(key, s.Key), Value: cmp.Or(value, s.Value)}
+	out := s.Step(op, "", types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		here, newKey, newValue := flow.PlaceOf(env, n), types.Key.New(), types.Value.New()
+		return func(r flow.Record) error {
+			here.Enter()
+			if f(r, newKey, newValue); key != nil {
+				r.Key = newKey
+			}
+			if value != nil {
+				r.Value = newValue
+			}
+			return next(r)
+		}
+	})
+	out.Node.Use = plan.Use{Forgets: true, BorrowsHeaders: true}
+	if out.Rekeyed = out.Rekeyed || key != nil; key == nil {
+		out.Keys = s.Keys
+	}
+	if value == nil {
+		out.Values = s.Values
+	}
+	return out
+}
+
+// flattened adds an operator that makes any number of records of each, and gives them to next.
+func flattened[K, V, K2, V2 any](s flow.Stream, op string, step func(r processor.Record[K, V], next flow.Next[K2, V2]) error) flow.Stream {
+	out := s.Then(op, "", flow.TypesOf[K2, V2](), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		send := flow.Send[K2, V2](flow.Guard(env, n, next))
+		return func(r flow.Record) error { return step(flow.Typed[K, V](r), send) }
 	})
 	out.Node.Use = plan.Use{Forgets: true, BorrowsHeaders: true}
 	return out

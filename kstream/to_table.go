@@ -2,7 +2,10 @@
 
 package kstream
 
-import "github.com/millrace/millrace/ktable"
+import (
+	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/ktable"
+)
 
 // ToTable makes a table of the stream, with a store of that name: each record sets
 // the row of its key; a null, where V has one, deletes it. Where the key was
@@ -13,6 +16,10 @@ import "github.com/millrace/millrace/ktable"
 // if they keep the key and the order of records. If one does not, as SelectKey, the tombstone meets the source's policy
 // for records that cannot be decoded.
 func (s *KStream[K, V]) ToTable(name string, options ...ktable.Option) *ktable.KTable[K, V] {
-	s.needKeys()
-	return ktable.FromStream(s.partitioned([]Option{Named(name)}), name, options...)
+	return ktable.Typed[K, V](toTable(s.end, name, options))
+}
+
+func toTable(s flow.Stream, name string, options []ktable.Option) *ktable.Untyped {
+	needKeys(s)
+	return ktable.FromStream(partitioned(s, []Option{Named(name)}), name, options...)
 }

@@ -3,8 +3,6 @@
 package kstream
 
 import (
-	"reflect"
-
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/pointers"
@@ -23,16 +21,18 @@ func (s *KStream[K, V]) OnError(p processor.Policy) *KStream[K, V] {
 	return s
 }
 
-// thenTry is then for a function of the program that may fail. An error meets the
-// step's policy, which may have the function called again; no record was sent on yet.
-func thenTry[K, V, K2, V2, T any](s *KStream[K, V], op string, f func(r processor.Record[K, V]) (T, error), step func(r processor.Record[K, V], result T, next flow.Next[K2, V2]) error) flow.Stream[K2, V2] {
-	out := flow.Then(s.end, op, "", func(env plan.Env, n *plan.Node, next flow.Next[K2, V2]) flow.Next[K, V] {
-		next = flow.Guard(env, n, next)
-		return func(r processor.Record[K, V]) error {
+// An attempt is an operator in one task whose function may fail: try calls that and keeps the result, and send sends it on.
+type attempt struct{ try, send func(flow.Record) error }
+
+// tried adds such an operator. The failures of try meet its policy.
+func tried(s flow.Stream, op string, out flow.Types, build func(next flow.Entry) attempt) flow.Stream {
+	end := s.Then(op, "", out, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		a := build(flow.Guard(env, n, next))
+		return func(r flow.Record) error {
 			for try := 1; ; try++ {
-				result, err := f(r)
+				err := a.try(r)
 				if err == nil {
-					return step(r, result, next)
+					return a.send(r)
 				}
 				if again, err := env.Failed(n, plan.Processing, try, err); !again {
 					return err
@@ -40,72 +40,96 @@ func thenTry[K, V, K2, V2, T any](s *KStream[K, V], op string, f func(r processo
 			}
 		}
 	})
-	out.Node.Use.BorrowsHeaders = true
-	retry.Allow(s.end, out.Node)
-	return out
+	end.Node.Use.BorrowsHeaders = true
+	retry.Allow(s, end.Node)
+	return end
 }
 
 // TryMap is [KStream.Map] for a function that may fail: see [KStream.OnError].
 func (s *KStream[K, V]) TryMap[K2, V2 any](f func(K, V) (K2, V2, error)) *KStream[K2, V2] {
-	type pair struct {
-		key   K2
-		value V2
-	}
-	out := of(thenTry(s, "map", func(r processor.Record[K, V]) (p pair, err error) {
-		p.key, p.value, err = f(r.Key, r.Value)
-		return p, err
-	}, func(r processor.Record[K, V], p pair, next flow.Next[K2, V2]) error {
-		return next(processor.Record[K2, V2]{Key: p.key, Value: p.value, Timestamp: r.Timestamp, Headers: r.Headers})
-	}))
-	out.end.Rekeyed = true
-	return out
+	out := tried(s.end, "map", flow.TypesOf[K2, V2](), func(next flow.Entry) attempt {
+		key, value := new(K2), new(V2)
+		return attempt{func(r flow.Record) (err error) {
+			*key, *value, err = f(*r.Key.(*K), *r.Value.(*V))
+			return err
+		}, func(r flow.Record) error {
+			r.Key, r.Value = key, value
+			return next(r)
+		}}
+	})
+	out.Rekeyed = true
+	return At[K2, V2](out)
 }
 
 // TryMapValues is [KStream.MapValues] for a function that may fail: see [KStream.OnError].
 func (s *KStream[K, V]) TryMapValues[V2 any](f func(V) (V2, error)) *KStream[K, V2] {
-	out := of(thenTry(s, "map-values", func(r processor.Record[K, V]) (V2, error) { return f(r.Value) },
-		func(r processor.Record[K, V], v V2, next flow.Next[K, V2]) error {
-			return next(processor.Record[K, V2]{Key: r.Key, Value: v, Timestamp: r.Timestamp, Headers: r.Headers})
-		}))
-	out.end.Keys, out.end.Node.Use.DigestsValues = s.end.Keys, pointers.None(reflect.TypeFor[V2]())
-	return out
+	out := tried(s.end, "map-values", flow.TypesOf[K, V2](), func(next flow.Entry) attempt {
+		value := new(V2)
+		return attempt{func(r flow.Record) (err error) {
+			*value, err = f(*r.Value.(*V))
+			return err
+		}, func(r flow.Record) error {
+			r.Value = value
+			return next(r)
+		}}
+	})
+	out.Keys, out.Node.Use.DigestsValues = s.end.Keys, pointers.None(out.Value.Reflect())
+	return At[K, V2](out)
 }
 
 // TryFilter is [KStream.Filter] for a function that may fail: see [KStream.OnError].
 func (s *KStream[K, V]) TryFilter(keep func(K, V) (bool, error)) *KStream[K, V] {
-	out := thenTry(s, "filter", func(r processor.Record[K, V]) (bool, error) { return keep(r.Key, r.Value) },
-		func(r processor.Record[K, V], kept bool, next flow.Next[K, V]) error {
-			if !kept {
-				return nil
-			}
-			return next(r)
-		})
-	return of(flow.Same(out, s.end))
+	return At[K, V](tryFilter(s.end, func(r flow.Record) (bool, error) { return keep(*r.Key.(*K), *r.Value.(*V)) }))
 }
 
 // TryFlatMapValues is [KStream.FlatMapValues] for a function that may fail: see
 // [KStream.OnError].
 func (s *KStream[K, V]) TryFlatMapValues[V2 any](f func(V) ([]V2, error)) *KStream[K, V2] {
-	out := of(thenTry(s, "flat-map-values", func(r processor.Record[K, V]) ([]V2, error) { return f(r.Value) },
-		func(r processor.Record[K, V], values []V2, next flow.Next[K, V2]) error {
-			for _, v := range values {
-				if err := next(processor.Record[K, V2]{Key: r.Key, Value: v, Timestamp: r.Timestamp, Headers: r.Headers}); err != nil {
-					return err
-				}
+	out := tried(s.end, "flat-map-values", flow.TypesOf[K, V2](), func(next flow.Entry) attempt {
+		var values []V2
+		return attempt{func(r flow.Record) (err error) {
+			values, err = f(*r.Value.(*V))
+			return err
+		}, func(r flow.Record) (err error) {
+			value := values
+			values = nil
+			for i := 0; err == nil && i < len(value); i++ {
+				r.Value = &value[i]
+				err = next(r)
 			}
-			return nil
-		}))
-	out.end.Keys = s.end.Keys
-	return out
+			return err
+		}}
+	})
+	out.Keys = s.end.Keys
+	return At[K, V2](out)
 }
 
 // TryForeach is [KStream.Foreach] for a function that may fail. The options say what
 // becomes of its record then: see [OnError].
 func (s *KStream[K, V]) TryForeach(do func(processor.Record[K, V]) error, options ...EndOption) {
-	out := flow.Then(s.end, "foreach", "", func(env plan.Env, n *plan.Node, _ flow.Next[K, V]) flow.Next[K, V] {
-		return func(r processor.Record[K, V]) error { return triedAgain(env, n, do, r, do(r)) }
+	tryForeach(s.end, func(r flow.Record) error { return do(flow.Typed[K, V](r)) }, gatherEnd(options))
+}
+
+func tryFilter(s flow.Stream, keep func(flow.Record) (bool, error)) flow.Stream {
+	return tried(s, "filter", s.Types, func(next flow.Entry) attempt {
+		var kept bool
+		return attempt{func(r flow.Record) (err error) {
+			kept, err = keep(r)
+			return err
+		}, func(r flow.Record) error {
+			if !kept {
+				return nil
+			}
+			return next(r)
+		}}
+	}).Like(s)
+}
+
+func tryForeach(s flow.Stream, do flow.Entry, o endOptions) {
+	out := s.Then("foreach", "", s.Types, func(env plan.Env, n *plan.Node, _ flow.Entry) flow.Entry {
+		return func(r flow.Record) error { return triedAgain(env, n, do, r, do(r)) }
 	})
 	out.Node.Use.TakesHeaders = true
-	retry.Allow(s.end, out.Node)
-	gatherEnd(options).end(s.end.T.Graph(), out.Node)
+	retry.Allow(s, out.Node)
+	o.end(s.T.Graph(), out.Node)
 }

@@ -13,7 +13,7 @@ import (
 // A TimeWindowed is a grouped stream cut into time windows. Its tables have a row for each key and
 // window. Records with a null key are dropped and counted; a null value is aggregated like any other.
 type TimeWindowed[K, V any] struct {
-	stream flow.Stream[K, V]
+	stream flow.Stream
 	spec   window.TimeSpec
 	emit   window.EmitMode
 	late   func(*KStream[K, V])
@@ -51,33 +51,33 @@ func (w *TimeWindowed[K, V]) Late(use func(late *KStream[K, V])) *TimeWindowed[K
 // Count counts the records of each key and window. Windows stay for their size and grace; a [ktable.Retention] keeps
 // them for queries.
 func (w *TimeWindowed[K, V]) Count(name string, options ...ktable.Option) *ktable.KTable[window.Key[K], int64] {
-	return ktable.AggregateTime(w.stream, "count", name, w.spec, lateStream(w.late), counting[V](), withEmit(w.emit, options)...)
+	return ktable.AggregateTime[K, int64](w.stream, "count", name, w.spec, lateStream(w.late), counting, withEmit(w.emit, options)...)
 }
 
 // Reduce combines the values of each key and window. The first value is the first result; then f gets
 // the result so far and the next value.
 func (w *TimeWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.Option) *ktable.KTable[window.Key[K], V] {
-	return ktable.AggregateTime(w.stream, "reduce", name, w.spec, lateStream(w.late), reduce(f), inherit(w.stream, withEmit(w.emit, options))...)
+	return ktable.AggregateTime[K, V](w.stream, "reduce", name, w.spec, lateStream(w.late), reduce(f), inherit(w.stream, withEmit(w.emit, options))...)
 }
 
 // Aggregate folds the values of each key and window with an aggregator of package agg, starting from
 // its Init. In sliding windows each record copies the aggregates that it is added to, if they have slices,
 // maps or pointers.
 func (w *TimeWindowed[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.Option) *ktable.KTable[window.Key[K], A] {
-	return ktable.AggregateTime(w.stream, "aggregate", name, w.spec, lateStream(w.late), aggregate(a), withEmit(w.emit, options)...)
+	return ktable.AggregateTime[K, A](w.stream, "aggregate", name, w.spec, lateStream(w.late), aggregate(a), withEmit(w.emit, options)...)
 }
 
 // Fold is an aggregation that may also remove a row; see [Grouped.Fold].
 func (w *TimeWindowed[K, V]) Fold[A any](name string, f func(opt.V[A], V) opt.V[A], options ...ktable.Option) *ktable.KTable[window.Key[K], A] {
-	return ktable.AggregateTime(w.stream, "aggregate", name, w.spec, lateStream(w.late), ktable.Steps[V, A]{Next: f}, withEmit(w.emit, options)...)
+	return ktable.AggregateTime[K, A](w.stream, "aggregate", name, w.spec, lateStream(w.late), fold(f), withEmit(w.emit, options)...)
 }
 
 // lateStream returns late in the form that package ktable takes.
-func lateStream[K, V any](late func(*KStream[K, V])) func(flow.Stream[K, V]) {
+func lateStream[K, V any](late func(*KStream[K, V])) func(flow.Stream) {
 	if late == nil {
 		return nil
 	}
-	return func(s flow.Stream[K, V]) { late(of(s)) }
+	return func(s flow.Stream) { late(At[K, V](s)) }
 }
 
 // withEmit puts mode before the options of an aggregation, which may replace it.

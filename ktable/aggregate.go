@@ -4,155 +4,49 @@ package ktable
 
 import (
 	"fmt"
-	"reflect"
 
 	"github.com/millrace/millrace/internal/flow"
-	"github.com/millrace/millrace/internal/form"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/pointers"
-	"github.com/millrace/millrace/internal/verbatim"
-	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
 
-// A Step gives the next result of a key from the one so far, none if there is
-// none, and a value. None out deletes the row.
-type Step[V, A any] = func(opt.V[A], V) opt.V[A]
-
-// Steps are the two forms of an aggregation's step.
-type Steps[V, A any] struct {
-	Next   Step[V, A] // leaves the result so far as it was, at the latest after isolated
-	Change Step[V, A] // does the same, but may change the result so far; nil: Next is as cheap
-	// Share returns a result in a form in which no later Change shows; nil: there is none.
-	Share func(A) A
-	// Own returns a copy of a result that Change may change; nil: the program has not said how to copy one.
-	Own func(A) A
-	// Exact takes the place of Next in aggregations without windows; nil: Next does not round.
-	Exact ExactStep[V, A]
-	// Check returns what is wrong with the steps, given the name of the results' encoding; nil: nothing is.
-	Check func(encoding string) error
-	// IgnoresValues says that the steps neither read nor keep the values that they are given.
-	IgnoresValues bool
-	// IgnoresOrder says that the last result is the same in whatever order the values come.
-	IgnoresOrder bool
-
-	copyResult func(A) A // nil: the functions cannot change a result that others see
-	undeclared bool      // the program has not said whether its functions change a result
-}
-
-// check makes an error of the topology of what Check returns.
-func (s Steps[V, A]) check(t *processor.Topology, encoding, what string) {
-	if s.Check == nil {
-		return
-	}
-	if err := s.Check(form.Latest(encoding)); err != nil {
-		t.Graph().Fail(plan.Site(), "%s: %w", what, err)
-	}
-}
-
-// in returns the steps for n in one task. Without Share a result may be changed only if the
-// updates are not sent on one by one, and if a panic in n ends the processing: where n
-// goes on, the store would keep a result that is half changed.
-func (s Steps[V, A]) in(env plan.Env, n *plan.Node, tells bool) Steps[V, A] {
-	if s.Share == nil && (tells || !env.Ends(n)) {
-		s.Change = nil
-	}
-	return s
-}
-
-// of returns the step for a result that others may hold (lent), or that nobody else holds.
-func (s *Steps[V, A]) of(lent bool) Step[V, A] {
-	if s.Change == nil || lent {
-		return s.Next
-	}
-	return s.Change
-}
-
-// ofCell is of for a result that was read from a list of rows. That may be a decoded twin of the one in the row's cell c, and only
-// the latter may be changed, so it replaces the former.
-func (s *Steps[V, A]) ofCell(c *state.Cell[A], result *opt.V[A]) Step[V, A] {
-	if !c.OK || c.Lent() {
-		return s.Next
-	}
-	result.Value = c.Value
-	return s.Change
-}
-
-// shared returns a result as others may hold it while the store's own one is changed.
-func (s *Steps[V, A]) shared(r opt.V[A]) opt.V[A] {
-	if s.Share != nil && r.OK {
-		r.Value = s.Share(r.Value)
-	}
-	return r
-}
-
-// sharing returns next for results of s, which are shared on the way.
-func sharing[K, V, A any](s Steps[V, A], next flow.Next[K, flow.Change[A]]) flow.Next[K, flow.Change[A]] {
-	if s.Share == nil {
-		return next
-	}
-	return func(r processor.Record[K, flow.Change[A]]) error {
-		r.Value = flow.Change[A]{Old: s.shared(r.Value.Old), New: s.shared(r.Value.New)}
-		return next(r)
-	}
-}
-
-// tells reports whether an aggregation sends each update on. aside is the number of
-// children of n that get something else.
-func tells(emit window.EmitMode, n *plan.Node, aside int) bool {
-	return emit == window.OnUpdate && len(n.Children) > aside
-}
-
-// useOf returns what an aggregation does with its records. Results that it sends later take their keys from the store.
-func useOf[K, V, A any](keys serde.Serde[K], steps Steps[V, A], emit window.EmitMode) plan.Use {
-	return plan.Use{
-		IgnoresValues: steps.IgnoresValues, DigestsValues: pointers.None(reflect.TypeFor[A]()),
-		BorrowsKeys: verbatim.Encodes(keys), CopiesKeys: emit != window.OnUpdate, BorrowsHeaders: true,
-	}
-}
-
 // Aggregate adds an aggregation of a grouped stream with a store of that name.
 // It is what the methods of kstream.Grouped stand on. A result's timestamp is
 // the highest of the values that went into it.
-func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V, A], options ...Option) *KTable[K, A] {
+func Aggregate(in flow.Stream, op, name string, steps Steps, options ...Option) *Untyped {
 	o := gather(options)
 	what := fmt.Sprintf("store %q", name)
-	keys, values := flow.KeySerde(in, what), valuesOf[A](in.T, o, what)
-	steps.check(in.T, values.Name, what)
-	steps = deleting(in.T, steps.isolated(values), o, what)
-	if isWindow[K]() {
+	keys := in.KeySerde(what)
+	steps, values := steps.prepare(in, o, what)
+	if flow.Windowed(in.Key.Reflect()) {
 		o.requireExpiry(in.T, what)
 	}
 	if o.history.OK {
 		return aggregateVersions(in, op, name, steps, values, o)
 	}
-	def := keyValue(in.T, name, keys, values)
+	def := keyValue(in.T, name, in.Key.Codec(keys), steps.Result.Codec(values))
 	sums := addExactSums(in.T, name, keys.Suffix, steps.Exact != nil)
-	need := &oldNeed{}
-	nullValue := flow.NullValue(in)
-	later := unsentBy[K, A](o.emit)
-	withExpiry := expiry[K, V, A](in, def, o.life, later)
-	out := flow.Step(in, op, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[A]]) flow.Next[K, V] {
-		store := state.Typed[*state.KeyValueStore[K, A]](env.Store(name))
-		next = sharing(steps, next)
+	need, later := &oldNeed{}, unsentBy(o.emit)
+	withExpiry := expiry(in, def, steps.Result, o.life, later)
+	out := in.Step(op, name, in.With(steps.Result), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		a := newAggregation(env, n, in, keys, steps, sums)
+		a.store, a.next = storeOf(env, name), steps.sharing(next)
 		if o.emit == window.OnCommit {
-			results := flow.Guard(env, n, next)
-			env.AtCommit(n, func() error { return emitDirty(store, need, results) })
+			key, results := in.Key.New(), flow.Guard(env, n, a.next)
+			env.AtCommit(n, func() error { return a.emitDirty(key, need, results) })
 		}
 		tells := tells(o.emit, n, 0)
 		if !tells {
-			next = later.keeper(env)
+			a.next = later.keeper(env)
 		}
-		a := aggregation[K, V, A]{steps: steps.in(env, n, later.kept() || tells && !onlyBuffered(n) && steps.exposes(n, need)), nullKey: keys.IsNull, nullValue: nullValue}
-		a.keys, a.sums = keys, openExactSums(env, sums)
-		return a.entry(env, n, store, next)
+		a.steps = steps.in(env, n, later.kept() || tells && !onlyBuffered(n) && steps.exposes(n, need))
+		return a.process
 	}, append([]*plan.Store{def}, sums...)...)
-	out.Keys, out.Node.Name, out.Node.Use = keys, name, useOf(keys, steps, o.emit)
+	out.Keys, out.Node.Use = keys, steps.use(keys, o.emit)
 	out.Node.IgnoresOrder, out.Node.Untimely = steps.IgnoresOrder && o.empty == nil && !o.life.OK, o.emit == window.OnCommit
-	table := withExpiry(&KTable[K, A]{changes: out, values: values, old: need, rows: storeRows[K, A](name), stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate})
+	table := withExpiry(&Untyped{changes: out, values: values, old: need, rows: storeRows(name, steps.Result), stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate})
 	if sums != nil && o.life.OK {
 		expireExactSums(table, keys, sums)
 	}
@@ -160,72 +54,88 @@ func Aggregate[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V
 }
 
 // An aggregation is that of one task.
-type aggregation[K, V, A any] struct {
-	steps     Steps[V, A]
-	nullKey   func(K) bool // nil where K has no null
-	nullValue func(V) bool // nil where V has no null
-	keys      serde.Serde[K]
-	sums      *exactSums // nil: the steps do not round
+type aggregation struct {
+	here      flow.Place
+	env       plan.Env
+	node      *plan.Node
+	steps     Steps
+	nullKey   func(any) bool // nil where the keys have no null
+	nullValue func(any) bool // the same for values
+	sums      *exactSums     // nil: the steps do not round
+	old, now  any            // places of results
+
+	store *state.KeyValueCore
+	next  flow.Entry // nil: nothing is sent on
 }
 
-// entry is what takes its records. Without next nothing is sent on.
-func (a aggregation[K, V, A]) entry(env plan.Env, n *plan.Node, store *state.KeyValueStore[K, A], next flow.Next[K, flow.Change[A]]) flow.Next[K, V] {
-	here := flow.PlaceOf(env, n)
-	return func(r processor.Record[K, V]) error {
-		here.Enter()
-		if a.nullKey != nil && a.nullKey(r.Key) {
-			env.Drop(n, "null key")
-			return nil
-		}
-		if a.nullValue != nil && a.nullValue(r.Value) {
-			env.Drop(n, "null value")
-			return nil
-		}
-		c, err := store.Cell(r.Key)
-		if err != nil {
-			return err
-		}
-		old, ts := opt.V[A]{Value: c.Value, OK: c.OK}, r.Timestamp
-		if old.OK {
-			ts = max(ts, c.Timestamp)
-		}
-		var now opt.V[A]
-		if a.sums == nil {
-			now = a.steps.of(c.Lent())(old, r.Value)
-		} else if now, err = stepExactly(a.sums, &a.keys, a.steps.Exact, old, r); err != nil {
-			return err
-		}
-		// The call copies the result in wider pieces than it was written in. Right after the writes, that stalls the processor.
-		result := processor.Record[K, flow.Change[A]]{Key: r.Key, Value: flow.Change[A]{Old: old, New: now}, Timestamp: ts, Headers: r.Headers}
-		set(store, c, now, ts)
-		if next == nil {
-			return nil
-		}
-		return next(result)
+func newAggregation(env plan.Env, n *plan.Node, in flow.Stream, keys serde.Untyped, steps Steps, sums []*plan.Store) *aggregation {
+	return &aggregation{
+		here: flow.PlaceOf(env, n), env: env, node: n, steps: steps, nullKey: flow.NullTest(keys), nullValue: flow.NullTest(in.Nulls()),
+		sums: openExactSums(env, keys, sums), old: steps.Result.New(), now: steps.Result.New(),
 	}
+}
+
+// drops counts a record with a null key or value, and reports whether r is one.
+func (a *aggregation) drops(r *flow.Record) bool {
+	switch {
+	case a.nullKey != nil && a.nullKey(r.Key):
+		a.env.Drop(a.node, "null key")
+	case a.nullValue != nil && a.nullValue(r.Value):
+		a.env.Drop(a.node, "null value")
+	default:
+		return false
+	}
+	return true
+}
+
+// result returns the result after r, or nil. lent says that others may hold the old one.
+func (a *aggregation) result(r *flow.Record, old any, lent bool) (_ any, err error) {
+	var ok bool
+	if a.sums == nil {
+		ok = a.steps.of(lent)(a.now, old, r.Value)
+	} else {
+		ok, err = a.sums.step(a.steps.Exact, a.now, old, r)
+	}
+	if !ok {
+		return nil, err
+	}
+	return a.now, err
+}
+
+func (a *aggregation) process(r flow.Record) error {
+	if a.here.Enter(); a.drops(&r) {
+		return nil
+	}
+	e, err := a.store.Entry(r.Key)
+	if err != nil {
+		return err
+	}
+	old, timestamp := a.store.Value(e), later(r.Timestamp, e.OK, e.Timestamp)
+	now, err := a.result(&r, old, e.Lent())
+	if err != nil {
+		return err
+	}
+	if a.next == nil {
+		a.store.Set(e, now, timestamp)
+		return nil
+	}
+	r.Old, r.Value, r.Timestamp = flow.Keep(a.steps.Result, a.old, old), now, timestamp
+	a.store.Set(e, now, timestamp)
+	return a.next(r)
 }
 
 // emitDirty sends on the latest result of each key that the open layer has
-// changed, with what it was at the last commit if anyone needs that.
-func emitDirty[K, A any](store *state.KeyValueStore[K, A], need *oldNeed, next flow.Next[K, flow.Change[A]]) error {
-	return store.EachDirty(func(key K, c *state.Cell[A]) error {
-		timestamp := c.Timestamp
-		change, err := changeOf(c, need, store.OldOf)
-		if err != nil {
-			return err
+// changed, with what it was at the last commit if anyone needs that. key is a place for keys.
+func (a *aggregation) emitDirty(key any, need *oldNeed, next flow.Entry) error {
+	return a.store.EachDirty(key, func(e *state.Entry) error {
+		r := flow.Record{Key: key, Value: flow.Keep(a.steps.Result, a.now, a.store.Value(e)), Timestamp: e.Timestamp}
+		if need.on {
+			old, err := a.store.OldOf(e)
+			if err != nil {
+				return err
+			}
+			r.Old = flow.Keep(a.steps.Result, a.old, old)
 		}
-		return next(processor.Record[K, flow.Change[A]]{Key: key, Value: change, Timestamp: timestamp})
+		return next(r)
 	})
-}
-
-// changeOf is what the open layer has made of a row, with what it was at the last commit
-// if anyone needs that.
-func changeOf[A any](c *state.Cell[A], need *oldNeed, oldOf func(*state.Cell[A]) (A, int64, bool, error)) (flow.Change[A], error) {
-	change := flow.Change[A]{New: opt.V[A]{Value: c.Value, OK: c.OK}}
-	if !need.on {
-		return change, nil
-	}
-	old, _, ok, err := oldOf(c)
-	change.Old = opt.V[A]{Value: old, OK: ok}
-	return change, err
 }

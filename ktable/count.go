@@ -24,13 +24,13 @@ import (
 // With merge, and where windows overlap and only complete ones are sent on, the store has a
 // result for each pane, as large as all windows can be put together from; a record then
 // changes one of them. Without it there is a result for each window.
-func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec window.CountSpec, steps Steps[V, A], merge Merging[A], options ...Option) *KTable[window.CountKey[K], A] {
+func AggregateCount[K, A any](in flow.Stream, op, name string, spec window.CountSpec, steps Steps, merge Merging[A], options ...Option) *KTable[window.CountKey[K], A] {
 	o := gather(options)
 	what := fmt.Sprintf("store %q", name)
-	keys, values := flow.KeySerde(in, what), valuesOf[A](in.T, o, what)
+	untypedKeys := in.KeySerde(what)
+	steps, results := steps.prepare(in, o, what)
+	keys, values := serde.Restore[K](untypedKeys), serde.Restore[A](results)
 	o.refuse(in.T, "count windows", "Versioned", "Expire")
-	steps.check(in.T, values.Name, what)
-	steps = deleting(in.T, steps.isolated(values), o, what)
 	if o.retain != 0 {
 		in.T.Graph().Fail(plan.Site(), "%s: a retention is for windows of time; a count window is kept until it is complete", what)
 	}
@@ -47,14 +47,14 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 		},
 		Warmers: countWarmers,
 	})
-	need, nullValue := &oldNeed{}, flow.NullValue(in)
-	out := flow.Step(in, op, func(env plan.Env, n *plan.Node, next flow.Next[window.CountKey[K], flow.Change[A]]) flow.Next[K, V] {
-		c := &counting[K, V, A]{
+	need, nullValue := &oldNeed{}, flow.NullTest(in.Nulls())
+	out := in.Step(op, name, flow.TypesOf[window.CountKey[K], A](), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		c := &counting[K, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue,
-			size: spec.Size(), every: spec.Step(), unit: unit, orAfter: spec.OrAfterMs(), steps: steps.in(env, n, tells(o.emit, n, 0) && steps.exposes(n, need)), emit: o.emit,
-			length: cmp.Or(unit, spec.Step()), keys: keys, plainKeys: verbatim.Encodes(keys), merge: &panes.Merger[A]{Join: steps.joining(merge.Join)},
+			size: spec.Size(), every: spec.Step(), unit: unit, orAfter: spec.OrAfterMs(), steps: typedSteps[A]{untyped: steps.in(env, n, tells(o.emit, n, 0) && steps.exposes(n, need))}, emit: o.emit,
+			length: cmp.Or(unit, spec.Step()), keys: keys, plainKeys: untypedKeys.Traits().AppendsVerbatim, merge: &panes.Merger[A]{Join: joining(steps, merge.Join)},
 			store: state.Typed[*state.KeyValueStore[countPlace[K], countRow[A]]](env.Store(name)),
-			next:  flow.Guard(env, n, sharing(steps, next)),
+			next:  flow.SendChanges[window.CountKey[K], A](flow.Guard(env, n, steps.sharing(next))),
 		}
 		core := state.KeyValueCoreOf(env.Store(name))
 		core.ExpectChurn()
@@ -74,14 +74,14 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 			c.clock.Due, c.portions = c.timers.Next(), c.clock.Portions(c.timers.Crowded)
 			env.InPortions(n, &c.portions)
 		}
-		return func(r processor.Record[K, V]) error { return c.process(&r) }
+		return func(r flow.Record) error { return c.process(&r) }
 	}, def)
-	out.Keys, out.Node.Name, out.Node.Use = window.CountKeys(keys), name, useOf(keys, steps, o.emit)
+	out.Keys, out.Node.Use = serde.Erase(window.CountKeys(keys)), steps.use(untypedKeys, o.emit)
 	out.Node.Untimely = o.emit == window.OnCommit
 	if out.Node.DelayMs = spec.OrAfterMs(); spec.OrAfterMs() != 0 { // timers keep their keys
 		out.Node.Use.BorrowsKeys = false
 	}
-	return &KTable[window.CountKey[K], A]{changes: out, values: values, old: need, vague: o.emit == window.OnCommit, endless: true}
+	return Typed[window.CountKey[K], A](&Untyped{changes: out, values: results, old: need, vague: o.emit == window.OnCommit, endless: true})
 }
 
 // A counting is an aggregation over count windows in one task.
@@ -90,15 +90,16 @@ func AggregateCount[K, V, A any](in flow.Stream[K, V], op, name string, spec win
 // w*every. What is kept are pieces, by number: a result for each window, or, with a
 // unit, for each pane of that many records. Functions of the program are called before
 // a record changes anything: one that fails leaves the state as it was.
-type counting[K, V, A any] struct {
+type counting[K, A any] struct {
 	here                       flow.Place
 	env                        plan.Env
 	node                       *plan.Node
-	nullKey                    func(K) bool // nil where K has no null
-	nullValue                  func(V) bool // nil where V has no null
+	nullKey                    func(K) bool   // nil where K has no null
+	nullValue                  func(any) bool // nil where V has no null
+	ownKey                     K              // a copy of a key that was borrowed
 	size, every, unit, orAfter int64
 	length                     int64 // records from the beginning of one piece to that of the next
-	steps                      Steps[V, A]
+	steps                      typedSteps[A]
 	merge                      *panes.Merger[A]
 	merged                     *panes.Cache[A] // nil: each result reads all its panes
 	nests                      bool            // results are made of merged panes
@@ -124,9 +125,9 @@ type pieceChange[A any] struct {
 
 func (ch *pieceChange[A]) row() countRow[A] { return countRow[A]{start: ch.start, value: ch.value} }
 
-func (c *counting[K, V, A]) process(r *processor.Record[K, V]) error {
+func (c *counting[K, A]) process(r *flow.Record) error {
 	c.here.Enter()
-	if c.nullKey != nil && c.nullKey(r.Key) {
+	if c.nullKey != nil && c.nullKey(*r.Key.(*K)) {
 		c.env.Drop(c.node, "null key")
 		return nil
 	}
@@ -140,12 +141,12 @@ func (c *counting[K, V, A]) process(r *processor.Record[K, V]) error {
 		}
 	}
 	now := c.clock.Now
-	cell, err := c.head(r.Key, now)
+	cell, err := c.head(*r.Key.(*K), now)
 	if err != nil {
 		return err
 	}
 	if piece := c.onlyPiece(&cell.Value); piece != nil {
-		piece.Value.value = c.steps.of(piece.Lent())(piece.Value.value, r.Value)
+		piece.Value.value = c.steps.apply(c.steps.untyped.of(piece.Lent()), piece.Value.value, r.Value)
 		c.store.Update(piece, max(piece.Timestamp, r.Timestamp))
 		cell.Value.count++
 		c.store.Update(cell, now)
@@ -156,7 +157,7 @@ func (c *counting[K, V, A]) process(r *processor.Record[K, V]) error {
 
 // onlyPiece returns the cell of a piece if the key's next record does nothing but change that one, as most do: it begins
 // and ends no window, sets no timer, and is not sent on. Else it returns nil.
-func (c *counting[K, V, A]) onlyPiece(head *countRow[A]) *state.Cell[countRow[A]] {
+func (c *counting[K, A]) onlyPiece(head *countRow[A]) *state.Cell[countRow[A]] {
 	if c.emit == window.OnUpdate || c.orAfter > 0 && head.timer == 0 || head.count+1 == head.oldest*c.every+c.size {
 		return nil
 	}
@@ -170,7 +171,7 @@ func (c *counting[K, V, A]) onlyPiece(head *countRow[A]) *state.Cell[countRow[A]
 }
 
 // count takes any record into its windows. cell is that of its key's head.
-func (c *counting[K, V, A]) count(r *processor.Record[K, V], cell *state.Cell[countRow[A]], now int64) (err error) {
+func (c *counting[K, A]) count(r *flow.Record, cell *state.Cell[countRow[A]], now int64) (err error) {
 	head, headCell := cell.Value, c.store.Bookmark(cell)
 	if err := c.take(r, &head, now); err != nil {
 		return err
@@ -179,21 +180,21 @@ func (c *counting[K, V, A]) count(r *processor.Record[K, V], cell *state.Cell[co
 		head.start = now
 	}
 	head.count++
-	w := window.CountKey[K]{Key: r.Key, Index: head.oldest}
+	w := window.CountKey[K]{Key: *r.Key.(*K), Index: head.oldest}
 	full := head.count == w.Index*c.every+c.size
 	var result panes.Part[A]
 	if full {
-		if result, err = c.result(r.Key, w.Index, head.count); err != nil {
+		if result, err = c.result(*r.Key.(*K), w.Index, head.count); err != nil {
 			return err
 		}
 		w.Start = result.Start
 	}
-	if err := c.write(r.Key, &head, full, now); err != nil {
+	if err := c.write(*r.Key.(*K), &head, full, now); err != nil {
 		return err
 	}
 	if cell = c.store.Bookmarked(headCell); cell != nil {
 		c.store.Set(cell, head, now)
-	} else if err := c.store.Put(countPlace[K]{kind: countHead, key: r.Key}, head, now); err != nil {
+	} else if err := c.store.Put(countPlace[K]{kind: countHead, key: *r.Key.(*K)}, head, now); err != nil {
 		return err
 	}
 	switch {
@@ -202,7 +203,9 @@ func (c *counting[K, V, A]) count(r *processor.Record[K, V], cell *state.Cell[co
 	case !result.Value.OK:
 		return nil
 	case c.node.Use.BorrowsKeys: // the steps behind may keep the key
-		w.Key = verbatim.View[K](verbatim.Clone(verbatim.Bytes(&w.Key)))
+		c.ownKey = w.Key
+		verbatim.TargetOf(&c.ownKey).Set(verbatim.Clone(verbatim.Bytes(&c.ownKey)))
+		w.Key = c.ownKey
 	}
 	return c.next(processor.Record[window.CountKey[K], flow.Change[A]]{
 		Key: w, Value: flow.Change[A]{New: result.Value}, Timestamp: result.Timestamp, Headers: r.Headers,
@@ -211,7 +214,7 @@ func (c *counting[K, V, A]) count(r *processor.Record[K, V], cell *state.Cell[co
 
 // head returns the cell of a key's head, at the time now. One whose timer is due, and was not
 // found, comes from a commit that was not finished.
-func (c *counting[K, V, A]) head(key K, now int64) (cell *state.Cell[countRow[A]], err error) {
+func (c *counting[K, A]) head(key K, now int64) (cell *state.Cell[countRow[A]], err error) {
 	if c.plainKeys {
 		c.encoded = append(append(c.encoded[:0], countHead), verbatim.Bytes(&key)...)
 		cell, err = c.store.CellAt(c.encoded)
@@ -228,7 +231,7 @@ func (c *counting[K, V, A]) head(key K, now int64) (cell *state.Cell[countRow[A]
 }
 
 // take puts what r makes of its pieces into changes.
-func (c *counting[K, V, A]) take(r *processor.Record[K, V], head *countRow[A], now int64) error {
+func (c *counting[K, A]) take(r *flow.Record, head *countRow[A], now int64) error {
 	c.changes = c.changes[:0]
 	first, last := head.oldest, head.count/c.every
 	if c.unit > 0 {
@@ -236,7 +239,7 @@ func (c *counting[K, V, A]) take(r *processor.Record[K, V], head *countRow[A], n
 		last = first
 	}
 	for number := first; number <= last; number++ {
-		cell, err := c.pieceCell(r.Key, head, number)
+		cell, err := c.pieceCell(*r.Key.(*K), head, number)
 		if err != nil {
 			return err
 		}
@@ -244,14 +247,14 @@ func (c *counting[K, V, A]) take(r *processor.Record[K, V], head *countRow[A], n
 		if cell.OK {
 			ch.start, ch.timestamp = cell.Value.start, max(ch.timestamp, cell.Timestamp)
 		}
-		ch.value = c.steps.of(cell.Lent())(ch.old, r.Value)
+		ch.value = c.steps.apply(c.steps.untyped.of(cell.Lent()), ch.old, r.Value)
 		c.changes = append(c.changes, ch)
 	}
 	return nil
 }
 
 // pieceCell returns the cell of a piece, and notes it in the head: most records change the same piece as the one before.
-func (c *counting[K, V, A]) pieceCell(key K, head *countRow[A], number int64) (cell *state.Cell[countRow[A]], err error) {
+func (c *counting[K, A]) pieceCell(key K, head *countRow[A], number int64) (cell *state.Cell[countRow[A]], err error) {
 	if number == head.newestAt {
 		if cell := c.store.Bookmarked(head.newest); cell != nil {
 			return cell, nil
@@ -270,7 +273,7 @@ func (c *counting[K, V, A]) pieceCell(key K, head *countRow[A], number int64) (c
 }
 
 // write stores the pieces of the record in hand, drops the oldest window if it is full, and brings head up to date.
-func (c *counting[K, V, A]) write(key K, head *countRow[A], full bool, now int64) error {
+func (c *counting[K, A]) write(key K, head *countRow[A], full bool, now int64) error {
 	changes := c.changes
 	if last, cell := len(changes)-1, c.store.Bookmarked(head.newest); last >= 0 && cell != nil {
 		c.store.Set(cell, changes[last].row(), changes[last].timestamp)
@@ -295,7 +298,7 @@ func (c *counting[K, V, A]) write(key K, head *countRow[A], full bool, now int64
 }
 
 // drop removes the pieces that no window after w has.
-func (c *counting[K, V, A]) drop(key K, w, now int64) error {
+func (c *counting[K, A]) drop(key K, w, now int64) error {
 	first, end := w, w+1
 	if c.unit > 0 {
 		first, end = w*c.every/c.unit, (w+1)*c.every/c.unit
@@ -309,13 +312,13 @@ func (c *counting[K, V, A]) drop(key K, w, now int64) error {
 }
 
 // update sends on what the record in hand has made of each window that it is in.
-func (c *counting[K, V, A]) update(r *processor.Record[K, V]) error {
+func (c *counting[K, A]) update(r *flow.Record) error {
 	for _, ch := range c.changes {
 		if !ch.old.OK && !ch.value.OK {
 			continue
 		}
 		err := c.next(processor.Record[window.CountKey[K], flow.Change[A]]{
-			Key:   window.CountKey[K]{Key: r.Key, Start: ch.start, Index: ch.number},
+			Key:   window.CountKey[K]{Key: *r.Key.(*K), Start: ch.start, Index: ch.number},
 			Value: flow.Change[A]{Old: ch.old, New: ch.value}, Timestamp: ch.timestamp, Headers: r.Headers,
 		})
 		if err != nil {
@@ -327,7 +330,7 @@ func (c *counting[K, V, A]) update(r *processor.Record[K, V]) error {
 
 // emitDirty sends on the latest result of each window that the open layer has changed
 // and that is not complete: what is complete was sent when it was.
-func (c *counting[K, V, A]) emitDirty() error {
+func (c *counting[K, A]) emitDirty() error {
 	return c.store.EachDirty(func(p countPlace[K], cell *state.Cell[countRow[A]]) error {
 		if p.kind != countPiece || !cell.OK || !cell.Value.value.OK {
 			return nil

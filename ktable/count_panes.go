@@ -21,7 +21,7 @@ type Merging[A any] struct {
 const leastKept, leastNested = 4, 16
 
 // keepMerged has the aggregation keep single and merged panes, within the memory of its store.
-func (c *counting[K, V, A]) keepMerged(store *state.KeyValueCore, rows serde.Serde[countRow[A]]) {
+func (c *counting[K, A]) keepMerged(store *state.KeyValueCore, rows serde.Serde[countRow[A]]) {
 	var encoded []byte
 	c.merged = panes.NewCache(c.merge, store.Reserve, func(a A) int {
 		encoded, _ = rows.Append(encoded[:0], countRow[A]{value: opt.Some(a)}) // only for its size
@@ -30,7 +30,7 @@ func (c *counting[K, V, A]) keepMerged(store *state.KeyValueCore, rows serde.Ser
 }
 
 // span gives the numbers of the pieces of a window, of a key with count records.
-func (c *counting[K, V, A]) span(w, count int64) (first, last int64) {
+func (c *counting[K, A]) span(w, count int64) (first, last int64) {
 	if c.unit == 0 {
 		return w, w
 	}
@@ -38,7 +38,7 @@ func (c *counting[K, V, A]) span(w, count int64) (first, last int64) {
 }
 
 // result returns a window as the record in hand leaves it.
-func (c *counting[K, V, A]) result(key K, w, count int64) (_ panes.Part[A], err error) {
+func (c *counting[K, A]) result(key K, w, count int64) (_ panes.Part[A], err error) {
 	first, last := c.span(w, count)
 	if c.unit == 0 {
 		return c.piece(key, first)
@@ -58,7 +58,7 @@ func (c *counting[K, V, A]) result(key K, w, count int64) (_ panes.Part[A], err 
 }
 
 // piece reads a piece as the record in hand leaves it. It is empty if the commit that wrote it was not finished.
-func (c *counting[K, V, A]) piece(key K, number int64) (panes.Part[A], error) {
+func (c *counting[K, A]) piece(key K, number int64) (panes.Part[A], error) {
 	for i := range c.changes {
 		if ch := &c.changes[i]; ch.number == number {
 			return panes.Part[A]{Value: ch.value, Start: ch.start, Timestamp: ch.timestamp}, nil
@@ -72,7 +72,7 @@ func (c *counting[K, V, A]) piece(key K, number int64) (panes.Part[A], error) {
 }
 
 // forgetMerged is called when a key is forgotten: its next pane has the number 0 again.
-func (c *counting[K, V, A]) forgetMerged(key K) (err error) {
+func (c *counting[K, A]) forgetMerged(key K) (err error) {
 	if c.merged != nil {
 		c.encoded, err = c.keys.Append(c.encoded[:0], key)
 		c.merged.Forget(c.encoded)

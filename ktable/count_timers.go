@@ -16,7 +16,7 @@ import (
 
 // expire completes the windows of all keys whose time is over, in the order of their
 // timers.
-func (c *counting[K, V, A]) expire(now int64) error {
+func (c *counting[K, A]) expire(now int64) error {
 	for {
 		timer, ok, err := c.timers.Take(now)
 		if err != nil {
@@ -39,7 +39,7 @@ func (c *counting[K, V, A]) expire(now int64) error {
 
 // settle completes the windows of a key whose time is over, and sets its timer anew or
 // forgets it.
-func (c *counting[K, V, A]) settle(key K, now int64) error {
+func (c *counting[K, A]) settle(key K, now int64) error {
 	c.changes = c.changes[:0] // of a record before
 	head, _, ok, err := c.store.Get(countPlace[K]{kind: countHead, key: key})
 	if err != nil || !ok {
@@ -70,7 +70,7 @@ func (c *counting[K, V, A]) settle(key K, now int64) error {
 }
 
 // finished sends on the result of a window whose time is over. The value of r is the number of its key's records.
-func (c *counting[K, V, A]) finished(r processor.Record[window.CountKey[K], int64]) error {
+func (c *counting[K, A]) finished(r processor.Record[window.CountKey[K], int64]) error {
 	result, err := c.result(r.Key.Key, r.Key.Index, r.Value)
 	if err != nil || !result.Value.OK {
 		return err
@@ -81,7 +81,7 @@ func (c *counting[K, V, A]) finished(r processor.Record[window.CountKey[K], int6
 }
 
 // putHead stores a key's head with a timer at end, or forgets the key.
-func (c *counting[K, V, A]) putHead(key K, head countRow[A], end, now int64) error {
+func (c *counting[K, A]) putHead(key K, head countRow[A], end, now int64) error {
 	place := countPlace[K]{kind: countHead, key: key}
 	if end <= now {
 		return errors.Join(c.forgetMerged(key), c.store.Delete(place, now))
@@ -92,13 +92,13 @@ func (c *counting[K, V, A]) putHead(key K, head countRow[A], end, now int64) err
 }
 
 // setTimer sets the timer of a key.
-func (c *counting[K, V, A]) setTimer(key K, at int64) {
+func (c *counting[K, A]) setTimer(key K, at int64) {
 	c.timers.Add(at, 0, key)
 	c.clock.Before(at)
 }
 
 // saveTimer puts a timer into the store.
-func (c *counting[K, V, A]) saveTimer(at, _ int64, key K) error {
+func (c *counting[K, A]) saveTimer(at, _ int64, key K) error {
 	return c.store.Put(countPlace[K]{kind: countTimer, at: at, key: key}, countRow[A]{timer: at}, c.clock.Now)
 }
 

@@ -5,12 +5,10 @@ package ktable
 import (
 	"fmt"
 	"math"
-	"reflect"
 	"time"
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -43,9 +41,6 @@ func (o tableOptions) requireExpiry(t *processor.Topology, what string) {
 	}
 }
 
-// isWindow reports whether K is the key of a time window, a session or a count window.
-func isWindow[K any]() bool { return flow.Windowed(reflect.TypeFor[K]()) }
-
 // A life says when the rows of a table expire.
 type life struct {
 	ms   int64
@@ -57,28 +52,27 @@ type life struct {
 // expiry adds the step that deletes the expired rows of a store, if they have a life. It is called before the step
 // that takes in into the store is added, so that it gets each record first. The step sends deletions on, or gives them to
 // later if that is not nil. The function that it returns adds them to the table.
-func expiry[K, V, A any](in flow.Stream[K, V], rows *plan.Store, after opt.V[time.Duration], later *unsent[K, A]) func(*KTable[K, A]) *KTable[K, A] {
+func expiry(in flow.Stream, rows *plan.Store, value *state.Type, after opt.V[time.Duration], later *unsent) func(*Untyped) *Untyped {
 	if !after.OK {
-		return func(t *KTable[K, A]) *KTable[K, A] { return t }
+		return func(t *Untyped) *Untyped { return t }
 	}
 	what, ms := fmt.Sprintf("store %q", rows.Name), after.Value.Milliseconds()
 	if ms < 1 {
 		in.T.Graph().Fail(plan.Site(), "%s: rows can't expire after %s, which is less than a millisecond", what, after.Value)
 	}
-	keys := flow.KeySerde(in, what)
+	keys := in.KeySerde(what)
 	alarms := addKeyTimers(in.T, rows.Name+"-expiry", keys.Suffix)
 	rows.Rules.RetentionMs = ms
 	rows.Drains = true // no record that is read again would send a lost deletion
 	life := &life{ms: ms}
-	deletions := flow.Then(in, "expire", alarms.Name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[A]]) flow.Next[K, V] {
-		e := &expiring[K, A]{life: ms, reached: plan.NoTime, keys: verbatim.Guarded(keys), rows: state.Typed[*state.KeyValueStore[K, A]](env.Store(rows.Name))}
-		e.core = state.KeyValueCoreOf(env.Store(rows.Name))
-		e.timers = openKeyTimers(env.Store(alarms.Name), e.core.WarmerOf(nil, nil))
+	deletions := in.Then("expire", alarms.Name, in.With(value), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		e := &expiring{life: ms, reached: plan.NoTime, keys: keys, rows: storeOf(env, rows.Name), value: value, expiredKey: in.Key.New(), expiredValue: value.New()}
+		e.timers = openKeyTimers(env.Store(alarms.Name), e.rows.WarmerOf(nil, nil))
 		if e.env, e.watermark = env, env.Watermark(n); life.watched {
 			e.replaced = env.Observed(n)
 		}
 		if later == nil {
-			e.core.ExpectChurn()
+			e.rows.ExpectChurn()
 			e.next = flow.Guard(env, n, next)
 		} else { // the next commit finds each deletion in the store
 			e.next = later.keeper(env)
@@ -90,10 +84,10 @@ func expiry[K, V, A any](in flow.Stream[K, V], rows *plan.Store, after opt.V[tim
 		e.node = n
 		e.punctuate()
 		e.endSweep = env.Schedule(n, plan.Schedule{Wall: true, Every: sweepEvery, Start: plan.NoTime}, func(int64) error { return e.sweep(e.now()) })
-		return func(r processor.Record[K, V]) error { return e.before(r.Key, r.Timestamp) }
+		return func(r flow.Record) error { return e.before(r.Key, r.Timestamp) }
 	}, rows, alarms)
 	life.step, deletions.Node.UsesStreamTime, deletions.Node.Expires = deletions.Node, true, true
-	return func(t *KTable[K, A]) *KTable[K, A] {
+	return func(t *Untyped) *Untyped {
 		t.changes = flow.Merge(t.changes, deletions)
 		t.asOf, t.life = unexpired(t.rows, ms), life
 		return t
@@ -101,13 +95,13 @@ func expiry[K, V, A any](in flow.Stream[K, V], rows *plan.Store, after opt.V[tim
 }
 
 // unexpired looks rows up for the records of a stream, whose own time may be the one that ends a row.
-func unexpired[K, V any](rows func(plan.Env) Rows[K, V], life int64) func(plan.Env) AsOf[K, V] {
-	return func(env plan.Env) AsOf[K, V] {
+func unexpired(rows func(plan.Env) Lookup, life int64) func(plan.Env) AsOf {
+	return func(env plan.Env) AsOf {
 		find := rows(env)
-		return func(key K, _ int64) (opt.V[V], error) {
+		return func(key any, _ int64) (any, error) {
 			row, timestamp, err := find(key)
 			if timestamp+life <= env.StreamTime() {
-				row = opt.None[V]()
+				row = nil
 			}
 			return row, err
 		}
@@ -116,14 +110,16 @@ func unexpired[K, V any](rows func(plan.Env) Rows[K, V], life int64) func(plan.E
 
 // An expiring deletes the rows of one task. Each row has a timer that is not after its timestamp. The timer is moved when
 // it is due, not with each update.
-type expiring[K, V any] struct {
+type expiring struct {
 	life   int64
-	keys   serde.Serde[K]
-	rows   *state.KeyValueStore[K, V]
-	core   *state.KeyValueCore
-	timers rowTimers
-	next   flow.Next[K, flow.Change[V]] // nil: nothing takes each deletion
-	key    []byte                       // encoded; reused
+	keys   serde.Untyped
+	rows   *state.KeyValueCore
+	timers *keyTimers
+	next   flow.Entry // nil: nothing takes each deletion
+	key    []byte     // encoded; reused
+
+	value                    *state.Type
+	expiredKey, expiredValue any // places for a deletion
 
 	env       plan.Env
 	node      *plan.Node
@@ -140,7 +136,7 @@ type expiring[K, V any] struct {
 }
 
 // now returns the time by which rows expire. That is the step's own watermark if windows rely on the times of the deletions.
-func (e *expiring[K, V]) now() int64 {
+func (e *expiring) now() int64 {
 	if e.watermark.Follows && !e.watermark.Lapsed() {
 		return e.reached
 	}
@@ -148,20 +144,20 @@ func (e *expiring[K, V]) now() int64 {
 }
 
 // punctuate has rows expire whenever stream time moves, and first after the record in hand.
-func (e *expiring[K, V]) punctuate() {
+func (e *expiring) punctuate() {
 	e.cancel = e.env.Schedule(e.node, plan.Schedule{Every: 1, Start: plan.NoTime}, func(at int64) error { return e.expire(min(at, e.now())) })
 }
 
 // advance moves the watermark without a record.
-func (e *expiring[K, V]) advance(to int64) error {
+func (e *expiring) advance(to int64) error {
 	e.reached = max(e.reached, to)
 	return e.expire(to)
 }
 
 // before runs before a record changes the row of key.
-func (e *expiring[K, V]) before(key K, timestamp int64) (err error) {
+func (e *expiring) before(key any, timestamp int64) (err error) {
 	e.reached = max(e.reached, e.watermark.With(timestamp))
-	if err := e.expire(e.now()); err != nil || e.keys.IsNull != nil && e.keys.IsNull(key) {
+	if err := e.expire(e.now()); err != nil || e.keys.IsNull(key) {
 		return err
 	}
 	if timestamp+e.life <= e.now() { // else the sweep might delete its row, at any time of day
@@ -181,8 +177,8 @@ func (e *expiring[K, V]) before(key K, timestamp int64) (err error) {
 
 // hasRow reports whether key has a row, whose timestamp never goes back. It notes that for who watches, and leaves an
 // error to the next step, which reads the same row.
-func (e *expiring[K, V]) hasRow(key K) bool {
-	c, err := e.rows.Cell(key)
+func (e *expiring) hasRow(key any) bool {
+	c, err := e.rows.Entry(key)
 	if err == nil && e.replaced != nil {
 		*e.replaced = c.Timestamp
 	}
@@ -190,7 +186,7 @@ func (e *expiring[K, V]) hasRow(key K) bool {
 }
 
 // expire deletes the rows whose life is over.
-func (e *expiring[K, V]) expire(now int64) error {
+func (e *expiring) expire(now int64) error {
 	for now != plan.NoTime {
 		encoded, at, ok, err := e.timers.take(now - e.life)
 		if err == nil && ok {
@@ -204,7 +200,7 @@ func (e *expiring[K, V]) expire(now int64) error {
 }
 
 // crowded is the Crowded of the step's portions. If a new version has shortened the life, a record of any time finds them due.
-func (e *expiring[K, V]) crowded(rows int) int64 {
+func (e *expiring) crowded(rows int) int64 {
 	if e.watermark.Follows { // its timer runs before the record anyway
 		return math.MaxInt64
 	}
@@ -215,12 +211,11 @@ func (e *expiring[K, V]) crowded(rows int) int64 {
 }
 
 // check deletes the row of a timer that is due, or moves the timer if the row is younger.
-func (e *expiring[K, V]) check(encoded []byte, at int64) error {
-	key, err := e.keys.Decode(encoded)
-	if err != nil {
-		return fmt.Errorf("decode the key of a row that expires: %w", err)
+func (e *expiring) check(encoded []byte, at int64) error {
+	if err := e.rows.DecodeKey(e.expiredKey, encoded); err != nil {
+		return fmt.Errorf("a row that expires: %w", err)
 	}
-	c, err := e.rows.Cell(key)
+	c, err := e.rows.EntryAt(encoded)
 	if err != nil {
 		return err
 	}
@@ -230,11 +225,11 @@ func (e *expiring[K, V]) check(encoded []byte, at int64) error {
 	if err := e.timers.remove(encoded, at); err != nil || !c.OK {
 		return err
 	}
-	r := processor.Record[K, flow.Change[V]]{Key: key, Value: flow.Change[V]{Old: opt.Some(c.Value)}, Timestamp: c.Timestamp + e.life}
+	r := flow.Record{Key: e.expiredKey, Old: flow.Keep(e.value, e.expiredValue, e.rows.Value(c)), Timestamp: c.Timestamp + e.life}
 	if e.replaced != nil {
 		*e.replaced = c.Timestamp
 	}
-	if e.rows.Unset(c, r.Timestamp); e.next == nil {
+	if e.rows.Set(c, nil, r.Timestamp); e.next == nil {
 		return nil
 	}
 	return e.next(r)
@@ -245,8 +240,8 @@ const sweepRows, sweepEvery = 2048, 100
 
 // sweep gives timers to the next rows that have none. It passes the table once after each start: rows may be older than
 // the option, and under at-least-once a crash may have kept a row and lost its timer.
-func (e *expiring[K, V]) sweep(now int64) (err error) {
-	sc, err := e.core.Raw().Scan(state.Span{First: e.swept})
+func (e *expiring) sweep(now int64) (err error) {
+	sc, err := e.rows.Raw().Scan(state.Span{First: e.swept})
 	if err != nil {
 		return err
 	}

@@ -16,17 +16,6 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// rowTimers are keyTimers behind an interface, so that programs do not compile their store.
-type rowTimers interface {
-	set(key []byte, at int64) error
-	repair(key []byte, at int64) error
-	take(now int64) (key []byte, at int64, ok bool, err error)
-	move(key []byte, at, to int64) error
-	remove(key []byte, at int64) error
-	next() int64
-	crowded(rows int) int64
-}
-
 // keyTimers has one timer for each encoded key. A timer is two rows of a store, whose values are its time:
 //
 //	0 | time, uint64 | key   finds the earliest timers
@@ -44,10 +33,8 @@ const (
 )
 
 // addKeyTimers registers their store. suffix is that of the keys' serde.
-//
-//go:noinline
 func addKeyTimers(t *processor.Topology, name string, suffix int) *plan.Store {
-	def := keyValue(t, name, rawBytes, serde.Int64)
+	def := keyValue(t, name, state.CodecOf(rawBytes), state.CodecOf(serde.Int64))
 	def.Rows, def.Java = plan.Rows{Format: plan.ExpiryRows, Suffix: suffix}, plan.Java{}
 	def.Warmers = func(open state.Core) []state.Warmer {
 		return []state.Warmer{state.KeyValueCoreOf(open).WarmerOf([]byte{timersByKey}, nil)}
@@ -56,9 +43,7 @@ func addKeyTimers(t *processor.Topology, name string, suffix int) *plan.Store {
 }
 
 // openKeyTimers returns the timers in a store of addKeyTimers. rows is told the keys that are due soon.
-//
-//go:noinline
-func openKeyTimers(open state.Core, rows state.Warmer) rowTimers {
+func openKeyTimers(open state.Core, rows state.Warmer) *keyTimers {
 	t := &keyTimers{store: state.Typed[*state.KeyValueStore[[]byte, int64]](open)}
 	state.KeyValueCoreOf(open).ExpectChurn()
 	t.queue = timers.NewKeyQueue(t.scan, nil, func(dst, key []byte) ([]byte, error) { return append(dst, key...), nil }, rows)

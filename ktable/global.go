@@ -7,7 +7,6 @@ import (
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -19,7 +18,7 @@ import (
 // small, or change rarely. It sends no changes on.
 type GlobalTable[K, V any] struct {
 	name string
-	keys serde.Serde[K]
+	keys serde.Untyped
 	own  *plan.Store
 }
 
@@ -59,51 +58,58 @@ func AllowRetention() GlobalOption { return allowRetention{} }
 // GlobalWith is Global with options: [AllowRetention], [Expire], [NoExpiry]. A table whose keys are windows needs one of the
 // last two. Rows expire by the highest time in all partitions of the topic, whatever the time of a stream that joins them.
 func GlobalWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...GlobalOption) *GlobalTable[K, V] {
+	def, keys, values := addGlobal(t, name, topic.Erase(in), flow.TypesOf[K, V](), options)
+	def.Open = func(base state.Base, o state.Options) state.Core {
+		return openGlobal(name, serde.Restore[K](keys), serde.Restore[V](values), base, o)
+	}
+	return &GlobalTable[K, V]{name: name, keys: keys, own: def}
+}
+
+// addGlobal adds the source and the store of a global table.
+func addGlobal(t *processor.Topology, name string, in topic.Untyped, types flow.Types, options []GlobalOption) (def *plan.Store, keys, values serde.Untyped) {
 	var o globalOptions
 	for _, option := range options {
 		option.applyGlobal(&o)
 	}
 	what := fmt.Sprintf("store %q", name)
 	o.refuse(t, "a global table", "Versioned", "DeleteIf", "Emit", "Retention", "PartitionedBy", "Values", "Store")
-	if isWindow[K]() {
+	if flow.Windowed(types.Key.Reflect()) {
 		o.requireExpiry(t, what+" (ktable.GlobalWith takes options)")
 	}
 	flow.CheckTopic(t, in)
-	if len(serde.EncodingOf(serde.Stored(in.ValueSerde()))) > 1 {
-		t.Graph().Fail(plan.Site(), "store %q: a global table has no upgrades: its rows come from topic %q, which does not mark their versions", name, in.Name())
+	if len(in.Values.Stored().Encoding()) > 1 {
+		t.Graph().Fail(plan.Site(), "store %q: a global table has no upgrades: its rows come from topic %q, which does not mark their versions", name, in.Name)
 	}
-	rows := rowSource(t, in)
+	rows := rowSource(t, in, types)
 	rows.Node.Global = true
 	rows.Node.Table = !rows.Node.Keyless && !o.allowRetention
-	keys := flow.KeySerde(rows, what)
-	values := serde.Kept(in.ValueSerde(), t.Graph().Schemas, false)
-	def := keyValue(t, name, keys, values)
-	def.Open = func(base state.Base, o state.Options) state.Core { return openGlobal(name, keys, values, base, o) }
-	expiry[K, opt.V[V], V](rows, def, o.life, nil)
+	keys, values = rows.KeySerde(what), in.Values.Kept(t.Graph().Schemas, false)
+	def = keyValue(t, name, types.Key.Codec(keys), types.Value.Codec(values))
+	expiry(rows, def, types.Value, o.life, nil)
 	expires, life := o.life.OK, o.life.Value.Milliseconds()
-	flow.Then(rows, "global-table", name, func(env plan.Env, n *plan.Node, _ flow.Next[K, opt.V[V]]) flow.Next[K, opt.V[V]] {
-		store := state.Typed[*state.KeyValueStore[K, V]](env.Store(name))
-		return func(r processor.Record[K, opt.V[V]]) error {
-			if keys.IsNull != nil && keys.IsNull(r.Key) {
+	rows.Then("global-table", name, types, func(env plan.Env, n *plan.Node, _ flow.Entry) flow.Entry {
+		store := storeOf(env, name)
+		return func(r flow.Record) error {
+			if keys.IsNull(r.Key) {
 				env.Drop(n, "null key")
 				return nil
 			}
 			if !expires {
-				return put(store, r.Key, r.Value, r.Timestamp)
+				return store.Put(r.Key, r.Value, r.Timestamp)
 			}
-			c, err := store.Cell(r.Key)
+			e, err := store.Entry(r.Key)
 			if err != nil {
 				return err
 			}
-			timestamp := later(r.Timestamp, c.OK, c.Timestamp)
+			timestamp := later(r.Timestamp, e.OK, e.Timestamp)
 			if timestamp <= env.StreamTime()-life { // it has expired already
-				r.Value = opt.None[V]()
+				r.Value = nil
 			}
-			set(store, c, r.Value, timestamp)
+			store.Set(e, r.Value, timestamp)
 			return nil
 		}
 	}, def)
-	return &GlobalTable[K, V]{name: name, keys: keys, own: def}
+	return def, keys, values
 }
 
 // OwnStore is the store that has the rows, for package query.
@@ -112,5 +118,5 @@ func (g *GlobalTable[K, V]) OwnStore() *plan.Store { return g.own }
 // Lookup is how a task looks rows up, and the encoding of their keys, for the DSL
 // packages of this module.
 func (g *GlobalTable[K, V]) Lookup() (rows func(plan.Env) Rows[K, V], keys serde.Serde[K]) {
-	return func(env plan.Env) Rows[K, V] { return env.Global(g.name).(*globalStore[K, V]).rows() }, g.keys
+	return func(env plan.Env) Rows[K, V] { return env.Global(g.name).(*globalStore[K, V]).rows() }, serde.Restore[K](g.keys)
 }

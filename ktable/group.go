@@ -14,13 +14,14 @@ import (
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
 )
 
 // A Grouped is a table whose rows are brought together by another key. Its aggregations are tables as well,
 // which follow each change of a row: the row's old value is taken out of its group, and the new one is added.
 type Grouped[K, V any] struct {
-	changes flow.Stream[K, flow.Change[V]]
-	values  serde.Serde[V]
+	changes flow.Stream
+	values  serde.Untyped
 	windows bool // the rows are windows, which end without a deletion
 }
 
@@ -53,22 +54,22 @@ func (t *KTable[K, V]) GroupBy[K2 any](name string, f func(K, V) K2, options ...
 		option.applyGroup(&o)
 	}
 	what := fmt.Sprintf("group %q", name)
-	values := flow.Values(t.changes.T, t.values, what)
-	from := keptIf(t.vague, t, name+"-rows")
+	values := flow.Values(t.table.changes.T, t.table.values, t.table.changes.Value, what)
+	from := keptIf(t.table.vague, t.table, name+"-rows")
 	from.old.require()
 	keys, ok := o.keys.(serde.Serde[K2])
 	if !ok && o.keys != nil {
-		t.changes.T.Graph().Fail(plan.Site(), "%s: Keys was given %T, the keys are of another type", what, o.keys)
+		t.table.changes.T.Graph().Fail(plan.Site(), "%s: Keys was given %T, the keys are of another type", what, o.keys)
 	}
-	keyed := flow.Stream[K2, flow.Change[V]]{T: t.changes.T, Keys: keys}
-	keys = flow.KeySerde(keyed, what)
-	grouped := flow.Then(from.changes, "group-by", "", func(env plan.Env, n *plan.Node, next flow.Next[K2, flow.Change[V]]) flow.Next[K, flow.Change[V]] {
-		g := &grouping[K, K2, V]{of: keying[K, V, K2]{f, keys}, next: flow.Guard(env, n, next)}
-		return g.process
+	types := flow.TypesOf[K2, flow.Change[V]]() // from here on a change is the value of a record
+	keys = flow.KeySerde[K2](flow.Stream{T: from.changes.T, Types: types, Keys: serde.Erase(keys)}, what)
+	grouped := from.changes.Then("group-by", "", types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		g := &grouping[K, K2, V]{of: keying[K, V, K2]{f, keys}, next: flow.Send[K2, flow.Change[V]](flow.Guard(env, n, next))}
+		return flow.TakeChanges(g.process)
 	})
 	grouped.Node.Retracts = true
-	grouped.Keys, grouped.Values = keys, changeSerde(values)
-	return &Grouped[K2, V]{flow.Repartition(grouped, name), values, t.closes != nil || t.endless}
+	grouped.Keys, grouped.Values = serde.Erase(keys), serde.Erase(changeSerde(serde.Restore[V](values)))
+	return &Grouped[K2, V]{grouped.Repartition(name), values, t.table.closes != nil || t.table.endless}
 }
 
 // A grouping is a GroupBy in one task.
@@ -109,7 +110,7 @@ func (g *grouping[K, K2, V]) process(r processor.Record[K, flow.Change[V]]) erro
 // Count counts the rows of each group in the store of that name. A group without rows stays, with 0; with
 // [DeleteIf] it goes.
 func (g *Grouped[K, V]) Count(name string, options ...Option) *KTable[K, int64] {
-	return g.aggregate("count", name, regroup(agg.Count[V]()), options)
+	return Typed[K, int64](aggregateGroups(g.changes, g.windows, "count", name, regroup(agg.Count[V]()), options))
 }
 
 // Reduce combines the values of each group. The first value is the first result; then add gets the result so far
@@ -128,32 +129,32 @@ func (g *Grouped[K, V]) Reduce(name string, add, remove func(V, V) V, options ..
 		return opt.Some(add(a.Value, c.New.Value))
 	}
 	if g.values.Valid() {
-		options = append([]Option{Values(g.values)}, options...)
+		options = append([]Option{UntypedValues(g.values)}, options...)
 	}
-	return g.aggregate("reduce", name, Steps[flow.Change[V], V]{Next: next}, options)
+	return Typed[K, V](aggregateGroups(g.changes, g.windows, "reduce", name, Steps{Result: state.TypeOf[V](), Next: StepOf(next)}, options))
 }
 
 // Aggregate folds the values of each group with an aggregator of package agg that can take values out again.
 func (g *Grouped[K, V]) Aggregate[A any](name string, a agg.WithRemove[V, A], options ...Option) *KTable[K, A] {
-	return g.aggregate("aggregate", name, regroup(a), options)
+	return Typed[K, A](aggregateGroups(g.changes, g.windows, "aggregate", name, regroup(a), options))
 }
 
-func (g *Grouped[K, V]) aggregate[A any](op, name string, steps Steps[flow.Change[V], A], options []Option) *KTable[K, A] {
+func aggregateGroups(changes flow.Stream, windows bool, op, name string, steps Steps, options []Option) *Untyped {
 	o := gather(options)
 	steps.IgnoresOrder = true // values are taken out in any order, and the changes of one row keep theirs
-	o.refuse(g.changes.T, "groups of a table", "Retention")
-	if !g.windows {
-		o.refuse(g.changes.T, "groups of a table without windows, which last as long as their rows", "Expire")
+	o.refuse(changes.T, "groups of a table", "Retention")
+	if !windows {
+		o.refuse(changes.T, "groups of a table without windows, which last as long as their rows", "Expire")
 		options = append(slices.Clip(options), NoExpiry())
 	} else {
-		o.requireExpiry(g.changes.T, fmt.Sprintf("%s %q of groups", op, name))
+		o.requireExpiry(changes.T, fmt.Sprintf("%s %q of groups", op, name))
 	}
-	return Aggregate(g.changes, op, name, steps, options...)
+	return Aggregate(changes, op, name, steps, options...)
 }
 
 // regroup returns the steps of a for changes of rows. Nothing is taken out of a group that has no result.
-func regroup[V, A any](a agg.WithRemove[V, A]) Steps[flow.Change[V], A] {
-	steps := Steps[flow.Change[V], A]{Check: a.Check, Next: func(old opt.V[A], c flow.Change[V]) opt.V[A] {
+func regroup[V, A any](a agg.WithRemove[V, A]) Steps {
+	next := func(old opt.V[A], c flow.Change[V]) opt.V[A] {
 		out, in := old.OK && c.Old.OK, c.New.OK
 		switch {
 		case !old.OK && !in:
@@ -168,24 +169,27 @@ func regroup[V, A any](a agg.WithRemove[V, A]) Steps[flow.Change[V], A] {
 			return opt.Some(a.Add(old.Value, c.New.Value))
 		}
 		return old
-	}}
+	}
+	steps := Steps{Result: state.TypeOf[A](), Check: a.Check, Next: StepOf(next)}
 	if change := a.Exact(true); change != nil {
-		steps.Exact = func(old opt.V[A], sum *exact.Sum, c flow.Change[V]) opt.V[A] {
-			switch {
-			case old.OK:
-				return opt.Some(change(old.Value, sum, c.Old, c.New))
+		steps.Exact = func(now, old any, sum *exact.Sum, value any) bool {
+			switch c := value.(*flow.Change[V]); {
+			case old != nil:
+				*now.(*A) = change(*old.(*A), sum, c.Old, c.New)
 			case c.New.OK:
-				return opt.Some(change(a.Init(), sum, opt.None[V](), c.New))
+				*now.(*A) = change(a.Init(), sum, opt.None[V](), c.New)
+			default:
+				return false
 			}
-			return old
+			return true
 		}
 	}
 	if changes, _ := a.Changes(); !changes {
 		return steps
 	}
-	steps.Change = func(old opt.V[A], c flow.Change[V]) opt.V[A] {
+	steps.Change = StepOf(func(old opt.V[A], c flow.Change[V]) opt.V[A] {
 		if !old.OK {
-			return steps.Next(old, c)
+			return next(old, c)
 		}
 		if c.Old.OK {
 			old.Value = a.SubtractOwned(old.Value, c.Old.Value)
@@ -194,6 +198,6 @@ func regroup[V, A any](a agg.WithRemove[V, A]) Steps[flow.Change[V], A] {
 			old.Value = a.AddOwned(old.Value, c.New.Value)
 		}
 		return old
-	}
+	})
 	return steps
 }

@@ -32,7 +32,10 @@ const (
 //
 // (D is time.Duration. As a type parameter it keeps this code out of programs that do not use it.)
 func (t *KTable[K, V]) EmitEvery[D interface{ time.Duration }](name string, interval D) *KTable[K, V] {
-	every := time.Duration(interval)
+	return Typed[K, V](emitEvery[K, V](t.table, name, time.Duration(interval)))
+}
+
+func emitEvery[K, V any](t *Untyped, name string, every time.Duration) *Untyped {
 	if every <= 0 || every%time.Millisecond != 0 {
 		flow.Check(t.changes.T, fmt.Errorf("EmitEvery %q: the interval %s is not a whole number of milliseconds above 0", name, every))
 	}
@@ -45,7 +48,7 @@ func (t *KTable[K, V]) EmitEvery[D interface{ time.Duration }](name string, inte
 			}
 		}
 		if t.inPlace {
-			s.lend = t.rows(env)
+			s.lend = typedRows[K, V](t.rows(env))
 		}
 		s.emptyAtIntervals(env, n, every.Milliseconds())
 	})

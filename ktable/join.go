@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/state"
 )
 
 // Join is the table of the keys that have a row in both tables. f makes its values, again whenever one of
@@ -20,69 +20,75 @@ import (
 // The topics of the two tables must have the same number of partitions, and be partitioned alike. With
 // [Store] the result has a store of its own. Tables of time windows must have the same window size.
 func (t *KTable[K, V]) Join[V2, R any](other *KTable[K, V2], f func(V, V2) R, options ...Option) *KTable[K, R] {
-	return joinTables(t, other, "join", false, false, func(v opt.V[V], v2 opt.V[V2]) R { return f(v.Value, v2.Value) }, gather(options))
+	join := func(result, a, b any) { *result.(*R) = f(*a.(*V), *b.(*V2)) }
+	return Typed[K, R](joinTables(t.table, other.table, "join", false, false, state.TypeOf[R](), join, gather(options)))
 }
 
 // LeftJoin is Join with a result for each row of t, whether or not the other table has one for its key.
 func (t *KTable[K, V]) LeftJoin[V2, R any](other *KTable[K, V2], f func(V, opt.V[V2]) R, options ...Option) *KTable[K, R] {
-	return joinTables(t, other, "left-join", true, false, func(v opt.V[V], v2 opt.V[V2]) R { return f(v.Value, v2) }, gather(options))
+	join := func(result, a, b any) { *result.(*R) = f(*a.(*V), flow.Row[V2](b)) }
+	return Typed[K, R](joinTables(t.table, other.table, "left-join", true, false, state.TypeOf[R](), join, gather(options)))
 }
 
 // OuterJoin is Join with a result for each key that has a row in one of the tables, or in both.
 func (t *KTable[K, V]) OuterJoin[V2, R any](other *KTable[K, V2], f func(opt.V[V], opt.V[V2]) R, options ...Option) *KTable[K, R] {
-	return joinTables(t, other, "outer-join", true, true, f, gather(options))
+	join := func(result, a, b any) { *result.(*R) = f(flow.Row[V](a), flow.Row[V2](b)) }
+	return Typed[K, R](joinTables(t.table, other.table, "outer-join", true, true, state.TypeOf[R](), join, gather(options)))
 }
+
+// A joiner returns the result of two rows, which it has put at place, or nil. Either row may be nil.
+type joiner = func(place, a, b any) any
 
 // joinTables follows KTableKTableInnerJoin and its neighbours of Kafka Streams: a step behind each table
 // joins its changes with the row that the other table has. aAlone and bAlone say whose rows make a result
 // without a match.
-func joinTables[K, A, B, R any](a *KTable[K, A], b *KTable[K, B], op string, aAlone, bAlone bool, f func(opt.V[A], opt.V[B]) R, o tableOptions) *KTable[K, R] {
+func joinTables(a *Untyped, b *Untyped, op string, aAlone, bAlone bool, value *state.Type, f func(result, a, b any), o tableOptions) *Untyped {
 	flow.CheckWindowSizes(a.changes.T, a.changes.Keys.Name, b.changes.Keys.Name)
 	a, b = operand(a), operand(b)
-	_, aStores := a.Lookup()
-	_, bStores := b.Lookup()
+	aStores, bStores := a.Stores(), b.Stores()
 	lefts, rights := delayedOf(a), delayedOf(b)
 	as, bs := lefts.rows, rights.rows
-	join := func(l opt.V[A], r opt.V[B]) opt.V[R] {
-		if !l.OK && (!bAlone || !r.OK) || !r.OK && !aAlone {
-			return opt.None[R]()
+	join := func(place, l, r any) any {
+		if l == nil && (!bAlone || r == nil) || r == nil && !aAlone {
+			return nil
 		}
-		return opt.Some(f(l, r))
+		f(place, l, r)
+		return place
 	}
 	vague := a.vague || b.vague || a.lags || b.lags || passes(a.changes.Node, bStores) || passes(b.changes.Node, aStores)
 	need := &oldNeed{of: []*oldNeed{a.old, b.old}}
-	left := joinSide(a, op, aAlone, vague, bs, bStores, need, join)
-	right := joinSide(b, op, bAlone, vague, as, aStores, need, func(r opt.V[B], l opt.V[A]) opt.V[R] { return join(l, r) })
+	left := joinSide(a, op, aAlone, vague, bs, bStores, need, value, join)
+	right := joinSide(b, op, bAlone, vague, as, aStores, need, value, func(place, r, l any) any { return join(place, l, r) })
 	lefts.feed(left.Node, b.changes.Node)
 	rights.feed(right.Node, a.changes.Node)
 	out := flow.Merge(left, right)
 	if out.Keys = a.changes.Keys; !out.Keys.Valid() {
 		out.Keys = b.changes.Keys
 	}
-	return result(op, o, &KTable[K, R]{
+	return result(op, o, &Untyped{
 		changes: out, old: need, stores: slices.Concat(aStores, bStores), vague: vague, lags: a.lags || b.lags, closes: lastToClose(a.closes, b.closes),
 		endless: a.endless || b.endless,
-		rows:    joinedRows(as, bs, join),
-		parts: func(reader *plan.Node) func(plan.Env) Rows[K, R] {
-			return joinedRows(earlierRowsFor(a, reader), earlierRowsFor(b, reader), join)
+		rows:    joinedRows(as, bs, value, join),
+		parts: func(reader *plan.Node) func(plan.Env) Lookup {
+			return joinedRows(earlierRowsFor(a, reader), earlierRowsFor(b, reader), value, join)
 		},
 	})
 }
 
 // joinedRows looks the rows of a join up in its two tables.
-func joinedRows[K, A, B, R any](lefts func(plan.Env) Rows[K, A], rights func(plan.Env) Rows[K, B], join func(opt.V[A], opt.V[B]) opt.V[R]) func(plan.Env) Rows[K, R] {
-	return func(env plan.Env) Rows[K, R] {
-		as, bs := lefts(env), rights(env)
-		return func(key K) (opt.V[R], int64, error) {
+func joinedRows(lefts func(plan.Env) Lookup, rights func(plan.Env) Lookup, value *state.Type, join joiner) func(plan.Env) Lookup {
+	return func(env plan.Env) Lookup {
+		as, bs, place := lefts(env), rights(env), value.New()
+		return func(key any) (any, int64, error) {
 			l, at, err := as(key)
 			if err != nil {
-				return opt.None[R](), 0, err
+				return nil, 0, err
 			}
 			r, rightAt, err := bs(key)
-			if !l.OK {
+			if l == nil {
 				at = rightAt
 			}
-			return join(l, r), later(at, r.OK, rightAt), err
+			return join(place, l, r), later(at, r != nil, rightAt), err
 		}
 	}
 }
@@ -96,7 +102,7 @@ func passes(n *plan.Node, stores []*plan.Store) bool {
 }
 
 // lastToClose returns when the windows of a join close, nil unless both tables have windows.
-func lastToClose[K any](a, b *closes[K]) *closes[K] {
+func lastToClose(a, b *closes) *closes {
 	switch {
 	case a == nil || b == nil:
 		return nil
@@ -109,29 +115,29 @@ func lastToClose[K any](a, b *closes[K]) *closes[K] {
 // joinSide joins the changes of t with the rows of the other table. alone says that a row of t makes a
 // result without a match. With vague a deletion is sent on even where there seems to be no result: the other row may
 // be gone by now, though its own change has not come.
-func joinSide[K, V, O, R any](t *KTable[K, V], op string, alone, vague bool, other func(plan.Env) Rows[K, O], stores []*plan.Store, need *oldNeed, join func(opt.V[V], opt.V[O]) opt.V[R]) flow.Stream[K, flow.Change[R]] {
+func joinSide(t *Untyped, op string, alone, vague bool, other func(plan.Env) Lookup, stores []*plan.Store, need *oldNeed, value *state.Type, join joiner) flow.Stream {
 	if t.lags {
 		t.old.requireAll()
 	}
 	if alone {
 		t.old.requireOfDeletions()
 	}
-	return flow.Then(t.changes, op, "", func(env plan.Env, _ *plan.Node, next flow.Next[K, flow.Change[R]]) flow.Next[K, flow.Change[V]] {
-		rows := other(env)
-		return func(r processor.Record[K, flow.Change[V]]) error {
+	return t.changes.Then(op, "", t.changes.With(value), func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
+		rows, old, now := other(env), value.New(), value.New()
+		return func(r flow.Record) error {
 			match, at, err := rows(r.Key)
 			if err != nil {
 				return err
 			}
-			unmatched := alone && (r.Value.Old.OK || r.Value.New.OK) || vague && !r.Value.New.OK
-			if !match.OK && !unmatched {
+			unmatched := alone && (r.Old != nil || r.Value != nil) || vague && r.Value == nil
+			if match == nil && !unmatched {
 				return nil
 			}
-			c := flow.Change[R]{New: join(r.Value.New, match)}
+			c := flow.Record{Key: r.Key, Value: join(now, r.Value, match), Timestamp: later(r.Timestamp, match != nil, at), Headers: r.Headers}
 			if need.on {
-				c.Old = join(r.Value.Old, match)
+				c.Old = join(old, r.Old, match)
 			}
-			return next(processor.Record[K, flow.Change[R]]{Key: r.Key, Value: c, Timestamp: later(r.Timestamp, match.OK, at), Headers: r.Headers})
+			return next(c)
 		}
 	}, stores...)
 }
@@ -145,14 +151,14 @@ func later(at int64, ok bool, other int64) int64 {
 }
 
 // result applies the options of a join to its table.
-func result[K, V any](what string, o tableOptions, t *KTable[K, V]) *KTable[K, V] {
+func result(what string, o tableOptions, t *Untyped) *Untyped {
 	o.refuse(t.changes.T, "a join", "Emit", "Retention", "DeleteIf")
 	if o.store != "" {
 		return kept(t, o.store, o)
 	}
 	o.refuse(t.changes.T, "a join without ktable.Store", "Versioned", "Expire")
 	if o.values != nil {
-		t.values = valuesOf[V](t.changes.T, o, what)
+		t.values = valuesOf(t.changes.T, o, t.changes.Value, what)
 	}
 	return t
 }

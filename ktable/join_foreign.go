@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
 )
 
 // JoinForeign joins each row of t with a row of another table whose key keyOf finds in it, as an order has the
@@ -40,71 +41,71 @@ func (t *KTable[K, V]) JoinForeign[K2, V2, R any](name string, other *KTable[K2,
 		}
 		return opt.Some(f(v, v2.Value))
 	}
-	return joinForeign(t, name, other, keyOf, false, join, gather(options))
+	return Typed[K, R](joinForeign(t.table, name, other.table, keyOf, false, join, gather(options)))
 }
 
 // LeftJoinForeign is JoinForeign with a result for each row of t, whether or not it has a foreign key, and the
 // other table a row for it.
 func (t *KTable[K, V]) LeftJoinForeign[K2, V2, R any](name string, other *KTable[K2, V2], keyOf func(K, V) K2, f func(V, opt.V[V2]) R, options ...Option) *KTable[K, R] {
 	join := func(v V, v2 opt.V[V2]) opt.V[R] { return opt.Some(f(v, v2)) }
-	return joinForeign(t, name, other, keyOf, true, join, gather(options))
+	return Typed[K, R](joinForeign(t.table, name, other.table, keyOf, true, join, gather(options)))
 }
 
 // joinForeign subscribes each row of t, the left table, to its foreign key, in the partition that has the row of
 // the other table. From there each change comes back as an answer. An answer counts if the left row still has the
 // foreign key that it is for.
-func joinForeign[K, V, K2, V2, R any](t *KTable[K, V], name string, other *KTable[K2, V2], keyOf func(K, V) K2, left bool, join func(V, opt.V[V2]) opt.V[R], o tableOptions) *KTable[K, R] {
+func joinForeign[K, V, K2, V2, R any](t *Untyped, name string, other *Untyped, keyOf func(K, V) K2, left bool, join func(V, opt.V[V2]) opt.V[R], o tableOptions) *Untyped {
 	what, top := fmt.Sprintf("join %q", name), t.changes.T
 	needsRows := t.vague || t.lags || t.rows == nil
 	if t.endless && (needsRows || lifeOfRows(t) == 0) { // only a deletion ends its subscriptions
 		o.requireExpiry(top, what)
-		t, needsRows = kept(t, name+"-rows", tableOptions{values: t.values, life: o.life, forever: o.forever}), false
+		t, needsRows = kept(t, name+"-rows", tableOptions{values: &t.values, life: o.life, forever: o.forever}), false
 		if o.store == "" {
 			o.life = opt.None[time.Duration]()
 		}
 	}
 	t, other = keptIf(needsRows, t, name+"-rows"), keptIf(other.rows == nil, other, name+"-other-rows")
 	t.old.require()
-	keys, foreign := flow.KeySerde(t.changes, what), keying[K, V, K2]{keyOf, flow.KeySerde(other.changes, what)}
+	keys, foreign := t.changes.KeySerde(what), keying[K, V, K2]{keyOf, flow.KeySerde[K2](other.changes, what)}
 	ask, answer := top.Graph().Repartition(name+"-subscription"), top.Graph().Repartition(name+"-answer")
-	answers := answerSerde(flow.Values(top, other.values, what))
+	answers := serde.Erase(answerSerde(serde.Restore[V2](flow.Values(top, other.values, other.changes.Value, what))))
 
 	earlier := EarlierRowsOf(t, name)
-	asked := flow.Source(top, ask, true, foreign.keys, subscriptionSerde)
-	answered := answerAll(asked, other, name+"-subscriptions", foreign.keys, &plan.Foreign{Subscriptions: ask, Answers: answer, Suffix: keys.Suffix}, left, earlier.Kept, lifeOfRows(t))
-	flow.ReturnSink(answered, answer, rawBytes, answers, func(_ []byte, a answerOf[V2], _ int32) int32 { return a.home })
-	back := flow.Source(top, answer, true, rawBytes, answers)
+	asked := flow.InternalSource(top, ask, other.changes.With(subscriptionType), serde.Erase(foreign.keys), subscriptionSerde)
+	answered := answerAll[V2](asked, other, name+"-subscriptions", asked.Keys, &plan.Foreign{Subscriptions: ask, Answers: answer, Suffix: keys.Suffix}, left, earlier.Kept, lifeOfRows(t))
+	answered.ReturnSink(answer, serde.Erase(rawBytes), answers, func(r flow.Record, _ int32) int32 { return r.Value.(*answerOf[V2]).home })
+	back := flow.InternalSource(top, answer, answered.Types, serde.Erase(rawBytes), answers)
 	back.Node.Returns = true
 
-	_, stores := t.Lookup()
-	results := flow.Then(back, "join-foreign", name, func(env plan.Env, _ *plan.Node, next flow.Next[K, flow.Change[R]]) flow.Next[[]byte, answerOf[V2]] {
-		r := &answering[K, V, K2]{rows: earlier.Rows(env), keys: verbatim.Guarded(keys), foreign: foreign}
-		return func(a processor.Record[[]byte, answerOf[V2]]) error {
-			key, row, _, ok, err := r.current(a.Key)
-			if err != nil || a.Value.confirms || ok == a.Value.withdrawn || ok && !bytes.Equal(r.buf, a.Value.foreign) {
+	stores, types := t.Stores(), t.changes.With(state.TypeOf[R]())
+	results := back.Then("join-foreign", name, types, func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
+		r, result := &answering[K, V, K2]{rows: earlier.Rows(env), decode: verbatim.Guarded(keys), foreign: foreign}, new(opt.V[R])
+		return func(in flow.Record) error {
+			a := in.Value.(*answerOf[V2])
+			row, _, ok, err := r.current(*in.Key.(*[]byte))
+			if err != nil || a.confirms || ok == a.withdrawn || ok && !bytes.Equal(r.buf, a.foreign) {
 				return err
 			}
-			c := flow.Change[R]{}
-			if row.OK {
-				c.New = join(row.Value, a.Value.row)
+			if result.OK = false; row.OK {
+				*result = join(row.Value, a.row)
 			}
-			return next(processor.Record[K, flow.Change[R]]{Key: key, Value: c, Timestamp: a.Timestamp, Headers: a.Headers})
+			return next(flow.Record{Key: &r.key, Value: flow.Pointer(result), Timestamp: in.Timestamp, Headers: in.Headers})
 		}
 	}, stores...)
 	earlier.ReadBy(results.Node)
 
-	subscriptions := flow.Then(t.changes, "subscribe", "", func(env plan.Env, n *plan.Node, next flow.Next[K2, subscription]) flow.Next[K, flow.Change[V]] {
-		s := &subscribing[K, V, K2]{env: env, node: n, left: left, ordered: earlier.Kept(), keys: keys, foreign: foreign, next: flow.Guard(env, n, next)}
-		return s.process
+	subscriptions := t.changes.Then("subscribe", "", asked.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		s := &subscribing[K, V, K2]{env: env, node: n, left: left, ordered: earlier.Kept(), keys: serde.Restore[K](keys), foreign: foreign, next: flow.Send[K2, subscription](flow.Guard(env, n, next))}
+		return flow.TakeChanges(s.process)
 	})
 	if left {
-		results = flow.Merge(results, unmatched(t, earlier, foreign, join))
+		results = flow.Merge(results, unmatched(t, types, earlier, foreign, join))
 	} else {
-		subscriptions = flow.Merge(subscriptions, askAgain(back, earlier, stores, keys, foreign))
+		subscriptions = flow.Merge(subscriptions, askAgain[K, V, K2, V2](back, asked.Types, earlier, stores, keys, foreign))
 	}
-	flow.Sink(subscriptions, ask, true, foreign.keys, subscriptionSerde)
+	subscriptions.Sink(ask, true, asked.Keys, subscriptionSerde)
 	results.Keys = keys
-	return result(what, o, &KTable[K, R]{changes: results, old: &oldNeed{}, vague: true, endless: t.endless})
+	return result(what, o, &Untyped{changes: results, old: &oldNeed{}, vague: true, endless: t.endless})
 }
 
 // subscribing sends subscriptions for the changes of the left table, in one task.
@@ -160,22 +161,23 @@ func (s *subscribing[K, V, K2]) process(r processor.Record[K, flow.Change[V]]) e
 
 // unmatched makes the results of a left join that need no other row: of rows without a foreign key, and deletions. In a join
 // that is ordered, the answers to their withdrawals make them.
-func unmatched[K, V, K2, V2, R any](t *KTable[K, V], earlier *EarlierRows[K, V], foreign keying[K, V, K2], join func(V, opt.V[V2]) opt.V[R]) flow.Stream[K, flow.Change[R]] {
-	out := flow.Then(t.changes, "unmatched", "", func(_ plan.Env, _ *plan.Node, next flow.Next[K, flow.Change[R]]) flow.Next[K, flow.Change[V]] {
+func unmatched[K, V, K2, V2, R any](t *Untyped, types flow.Types, earlier *EarlierRows, foreign keying[K, V, K2], join func(V, opt.V[V2]) opt.V[R]) flow.Stream {
+	out := t.changes.Then("unmatched", "", types, func(_ plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
 		if earlier.Kept() {
-			return func(processor.Record[K, flow.Change[V]]) error { return nil }
+			return func(flow.Record) error { return nil }
 		}
-		foreign, buf := foreign, []byte(nil)
-		return func(r processor.Record[K, flow.Change[V]]) error {
-			_, matches, err := foreign.row(r.Key, r.Value.New, &buf)
-			if err != nil || matches || !r.Value.New.OK && !r.Value.Old.OK {
+		foreign, buf, result := foreign, []byte(nil), new(opt.V[R])
+		return func(r flow.Record) error {
+			row := flow.Row[V](r.Value)
+			_, matches, err := foreign.row(*r.Key.(*K), row, &buf)
+			if err != nil || matches || !row.OK && r.Old == nil {
 				return err
 			}
-			c := flow.Change[R]{}
-			if r.Value.New.OK {
-				c.New = join(r.Value.New.Value, opt.None[V2]())
+			if result.OK = false; row.OK {
+				*result = join(row.Value, opt.V[V2]{})
 			}
-			return next(processor.Record[K, flow.Change[R]]{Key: r.Key, Value: c, Timestamp: r.Timestamp, Headers: r.Headers})
+			r.Value, r.Old = flow.Pointer(result), nil
+			return next(r)
 		}
 	})
 	out.Node.Shortcut = true
@@ -184,22 +186,24 @@ func unmatched[K, V, K2, V2, R any](t *KTable[K, V], earlier *EarlierRows[K, V],
 
 // askAgain subscribes left rows that came back before the end of their last subscription was answered: the answer
 // would delete the result of the new row, and without it the last result would stay if the new row has none.
-func askAgain[K, V, K2, V2 any](back flow.Stream[[]byte, answerOf[V2]], earlier *EarlierRows[K, V], stores []*plan.Store, keys serde.Serde[K], foreign keying[K, V, K2]) flow.Stream[K2, subscription] {
-	out := flow.Then(back, "subscribe-again", "", func(env plan.Env, _ *plan.Node, next flow.Next[K2, subscription]) flow.Next[[]byte, answerOf[V2]] {
-		then := &answering[K, V, K2]{rows: earlier.Rows(env), keys: verbatim.Guarded(keys), foreign: foreign}
-		now := &answering[K, V, K2]{rows: earlier.presentRows(env), keys: then.keys, foreign: foreign}
-		return func(a processor.Record[[]byte, answerOf[V2]]) error {
-			if !a.Value.withdrawn {
+func askAgain[K, V, K2, V2 any](back flow.Stream, types flow.Types, earlier *EarlierRows, stores []*plan.Store, keys serde.Untyped, foreign keying[K, V, K2]) flow.Stream {
+	out := back.Then("subscribe-again", "", types, func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
+		then := &answering[K, V, K2]{rows: earlier.Rows(env), decode: verbatim.Guarded(keys), foreign: foreign}
+		now := &answering[K, V, K2]{rows: earlier.presentRows(env), decode: then.decode, foreign: foreign}
+		send := flow.Send[K2, subscription](next)
+		return func(a flow.Record) error {
+			if !a.Value.(*answerOf[V2]).withdrawn {
 				return nil
 			}
-			_, _, to, ok, err := then.current(a.Key)
+			key := *a.Key.(*[]byte)
+			_, to, ok, err := then.current(key)
 			if err == nil && ok && earlier.Kept() { // the answer was out of order
-				_, _, to, ok, err = now.current(a.Key)
+				_, to, ok, err = now.current(key)
 			}
 			if err != nil || !ok {
 				return err
 			}
-			return next(processor.Record[K2, subscription]{Key: to, Value: subscription{subscribeAnyhow, env.Current().Partition, a.Key}, Timestamp: a.Timestamp, Headers: a.Headers})
+			return send(processor.Record[K2, subscription]{Key: to, Value: subscription{subscribeAnyhow, env.Current().Partition, key}, Timestamp: a.Timestamp, Headers: a.Headers})
 		}
 	}, stores...)
 	out.Node.Shortcut = true
@@ -208,19 +212,21 @@ func askAgain[K, V, K2, V2 any](back flow.Stream[[]byte, answerOf[V2]], earlier 
 
 // answering finds the left rows that answers are for, in one task.
 type answering[K, V, K2 any] struct {
-	rows    Rows[K, V]
-	keys    serde.Serde[K]
+	rows    Lookup
+	decode  func(key any, src []byte) error
 	foreign keying[K, V, K2]
-	buf     []byte // the encoded foreign key of the current row
+	key     K      // of the current row
+	buf     []byte // its encoded foreign key
 }
 
 // current returns the left row of a key and its foreign key; ok is false if it has none.
-func (r *answering[K, V, K2]) current(encoded []byte) (key K, row opt.V[V], other K2, ok bool, err error) {
-	if key, err = r.keys.Decode(encoded); err != nil {
-		return key, row, other, false, fmt.Errorf("decode the key of an answer: %w", err)
+func (r *answering[K, V, K2]) current(encoded []byte) (row opt.V[V], other K2, ok bool, err error) {
+	if err := r.decode(&r.key, encoded); err != nil {
+		return row, other, false, fmt.Errorf("decode the key of an answer: %w", err)
 	}
-	if row, _, err = r.rows(key); err == nil {
-		other, ok, err = r.foreign.row(key, row, &r.buf)
+	found, _, err := r.rows(&r.key)
+	if row = flow.Row[V](found); err == nil {
+		other, ok, err = r.foreign.row(r.key, row, &r.buf)
 	}
-	return key, row, other, ok, err
+	return row, other, ok, err
 }

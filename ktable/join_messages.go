@@ -33,7 +33,9 @@ type subscription struct {
 
 var errSubscription = fmt.Errorf("subscription of a join: %w", state.ErrDamaged)
 
-var subscriptionSerde = serde.Serde[subscription]{
+var subscriptionType = state.TypeOf[subscription]()
+
+var subscriptionSerde = serde.Erase(serde.Serde[subscription]{
 	Name: "subscription",
 	Append: func(dst []byte, s subscription) ([]byte, error) {
 		return append(binary.BigEndian.AppendUint32(append(dst, byte(s.do)), uint32(s.home)), s.key...), nil
@@ -44,7 +46,7 @@ var subscriptionSerde = serde.Serde[subscription]{
 		}
 		return subscription{order(src[0]), int32(binary.BigEndian.Uint32(src[1:])), src[5:]}, nil
 	},
-}
+})
 
 // rawBytes passes bytes on as they are. What it decodes is valid while the record is processed.
 var rawBytes = serde.Borrowed()

@@ -62,7 +62,7 @@ func (s *subscriptionSweep) saw(home int32, timestamp int64) error {
 
 // lifeOfRows returns how much later than any change of a row another change must be to show that the row is gone, in ms.
 // It returns 0 unless the rows are those of one store of windows.
-func lifeOfRows[K, V any](t *KTable[K, V]) int64 {
+func lifeOfRows(t *Untyped) int64 {
 	if t.closes == nil || len(t.stores) != 1 || t.stores[0] != t.closes.store {
 		return 0
 	}

@@ -3,14 +3,13 @@
 package ktable
 
 import (
+	"cmp"
 	"fmt"
-	"reflect"
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -18,130 +17,149 @@ import (
 // Filter is the table of the rows for which keep answers true. A row that was kept
 // and is not any more is deleted. With [Store] the result has a store of its own.
 func (t *KTable[K, V]) Filter(keep func(K, V) bool, options ...Option) *KTable[K, V] {
-	return derive(t, "filter", t.values, true, func(k K, v V) opt.V[V] { return opt.V[V]{Value: v, OK: keep(k, v)} }, gather(options))
+	return Typed[K, V](filter(t.table, func(key, value any) bool { return keep(*key.(*K), *value.(*V)) }, options))
+}
+
+func filter(t *Untyped, keep func(key, value any) bool, options []Option) *Untyped {
+	return derive(t, "filter", t.changes.Value, t.values, true, keeping(keep), gather(options))
 }
 
 // MapValues is the table whose values are f of these. With [Store] the result has
 // a store of its own.
 func (t *KTable[K, V]) MapValues[V2 any](f func(V) V2, options ...Option) *KTable[K, V2] {
-	return derive(t, "map-values", serde.Serde[V2]{}, false, func(_ K, v V) opt.V[V2] { return opt.Some(f(v)) }, gather(options))
+	return Typed[K, V2](derive(t.table, "map-values", state.TypeOf[V2](), serde.Untyped{}, false, func(place, _, value any) any {
+		*place.(*V2) = f(*value.(*V))
+		return place
+	}, gather(options)))
 }
 
 // MapRows is MapValues for a function that looks at the key as well, and that may
 // leave a row out.
 func (t *KTable[K, V]) MapRows[V2 any](f func(K, V) opt.V[V2], options ...Option) *KTable[K, V2] {
-	return derive(t, "map-values", serde.Serde[V2]{}, true, f, gather(options))
+	return Typed[K, V2](derive(t.table, "map-values", state.TypeOf[V2](), serde.Untyped{}, true, func(place, key, value any) any {
+		row := f(*key.(*K), *value.(*V))
+		if *place.(*V2) = row.Value; !row.OK {
+			return nil
+		}
+		return place
+	}, gather(options)))
+}
+
+// A mapper returns what becomes of a row: value itself, a new one that it has put at place, or nil.
+type mapper func(place, key, value any) any
+
+// keeping returns the mapper that leaves rows out.
+func keeping(keep func(key, value any) bool) mapper {
+	return func(_, key, value any) any {
+		if !keep(key, value) {
+			return nil
+		}
+		return value
+	}
+}
+
+// apply is f for a row that may not be there.
+func (f mapper) apply(place, key, row any) any {
+	if row == nil {
+		return nil
+	}
+	return f(place, key, row)
 }
 
 // derive is mapRows for the program. If f leaves rows out, the operator needs the old values to tell a row that was left out
 // before. A store of windows is a table of its own, so that it can expire.
-func derive[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], leavesOut bool, f func(K, V) opt.V[V2], o tableOptions) *KTable[K, V2] {
+func derive(t *Untyped, op string, value *state.Type, known serde.Untyped, leavesOut bool, f mapper, o tableOptions) *Untyped {
 	own, storesWindows := o, o.store != "" && t.endless
 	if storesWindows {
 		own = tableOptions{values: o.values}
 	}
-	out := mapRows(t, op, known, f, own)
+	out := mapRows(t, op, value, known, f, own)
 	if leavesOut && t.rows != nil {
 		out.old.require()
 	}
 	if !storesWindows {
 		return out
 	}
-	o.values = out.values
+	o.values = &out.values
 	return kept(out, o.store, o)
 }
 
 // mapRows follows KTableFilter and KTableMapValues of Kafka Streams, but for rows that are
 // left out before and after a change: a table behind a store knows both, and sends nothing.
 // Kafka Streams sends a deletion, unless the filter has a store of its own.
-func mapRows[K, V, V2 any](t *KTable[K, V], op string, known serde.Serde[V2], f func(K, V) opt.V[V2], o tableOptions) *KTable[K, V2] {
+func mapRows(t *Untyped, op string, value *state.Type, known serde.Untyped, f mapper, o tableOptions) *Untyped {
 	o.refuse(t.changes.T, "a table that is filtered or mapped: give it to the table before", "Versioned", "Expire", "DeleteIf")
 	if o.store != "" {
 		t = latest(t)
 	}
-	apply := func(k K, row opt.V[V]) opt.V[V2] {
-		if !row.OK {
-			return opt.None[V2]()
-		}
-		return f(k, row.Value)
-	}
 	if o.values != nil || o.store != "" {
-		if o.values == nil {
-			o.values = known
-		}
-		known = valuesOf[V2](t.changes.T, o, fmt.Sprintf("store %q", o.store))
+		o.values = cmp.Or(o.values, &known)
+		known = valuesOf(t.changes.T, o, value, fmt.Sprintf("store %q", o.store))
 	}
 	need := &oldNeed{of: []*oldNeed{t.old}}
-	rows, asOf, life, defs := mapped(t.rows, apply), mappedAsOf(t.asOf, apply), t.life, t.stores
+	rows, asOf, life, defs := mapped(t.rows, value, f), mappedAsOf(t.asOf, value, f), t.life, t.stores
 	var own *plan.Store
 	var uses []*plan.Store
 	if o.store != "" {
-		keys := flow.KeySerde(t.changes, fmt.Sprintf("store %q", o.store))
-		own = keyValue(t.changes.T, o.store, keys, known)
+		keys := t.changes.KeySerde(fmt.Sprintf("store %q", o.store))
+		own = keyValue(t.changes.T, o.store, t.changes.Key.Codec(keys), value.Codec(known))
 		uses = []*plan.Store{own}
-		rows, asOf, life, defs = storeRows[K, V2](o.store), nil, nil, uses
+		rows, asOf, life, defs = storeRows(o.store, value), nil, nil, uses
 	}
-	out := flow.Then(t.changes, op, o.store, func(env plan.Env, _ *plan.Node, next flow.Next[K, flow.Change[V2]]) flow.Next[K, flow.Change[V]] {
-		var store *state.KeyValueStore[K, V2]
+	out := t.changes.Then(op, o.store, t.changes.With(value), func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
+		var store *state.KeyValueCore
 		if o.store != "" {
-			store = state.Typed[*state.KeyValueStore[K, V2]](env.Store(o.store))
+			store = storeOf(env, o.store)
 		}
-		return func(r processor.Record[K, flow.Change[V]]) error {
-			c := flow.Change[V2]{New: apply(r.Key, r.Value.New)}
-			if need.on || need.deletions {
-				c.Old = apply(r.Key, r.Value.Old)
-				if !t.vague && !need.all && t.history == nil && !c.Old.OK && !c.New.OK && (op == "filter" || r.Value.New.OK) {
+		old, now := value.New(), value.New()
+		return func(r flow.Record) error {
+			c := r
+			if c.Value, c.Old = f.apply(now, r.Key, r.Value), nil; need.on || need.deletions {
+				c.Old = f.apply(old, r.Key, r.Old)
+				if !t.vague && !need.all && t.history == nil && c.Old == nil && c.Value == nil && (op == "filter" || r.Value != nil) {
 					return nil
 				}
 			}
 			if store != nil {
-				if err := put(store, r.Key, c.New, r.Timestamp); err != nil {
+				if err := store.Put(c.Key, c.Value, c.Timestamp); err != nil {
 					return err
 				}
 			}
-			return next(processor.Record[K, flow.Change[V2]]{Key: r.Key, Value: c, Timestamp: r.Timestamp, Headers: r.Headers})
+			return next(c)
 		}
 	}, uses...)
-	out.Keys, out.Node.Use = t.changes.Keys, plan.Use{PassesValues: own == nil, DigestsValues: pointers.None(reflect.TypeFor[V2]()), BorrowsHeaders: true}
-	var parts rowsFor[K, V2]
+	out.Keys, out.Node.Use = t.changes.Keys, plan.Use{PassesValues: own == nil, DigestsValues: pointers.None(value.Reflect()), BorrowsHeaders: true}
+	var parts rowsFor
 	if t.parts != nil && own == nil {
-		parts = func(reader *plan.Node) func(plan.Env) Rows[K, V2] { return mapped(t.parts(reader), apply) }
+		parts = func(reader *plan.Node) func(plan.Env) Lookup { return mapped(t.parts(reader), value, f) }
 	}
-	return &KTable[K, V2]{changes: out, values: known, old: need, rows: rows, parts: parts, asOf: asOf, life: life, history: t.history, stores: defs, own: own, closes: t.closes, lags: t.lags && own == nil, vague: t.vague, endless: t.endless}
+	return &Untyped{changes: out, values: known, old: need, rows: rows, parts: parts, asOf: asOf, life: life, history: t.history, stores: defs, own: own, closes: t.closes, lags: t.lags && own == nil, vague: t.vague, endless: t.endless}
 }
 
 // mapped looks rows up in the table that they are made of.
-func mapped[K, V, V2 any](rows func(plan.Env) Rows[K, V], apply func(K, opt.V[V]) opt.V[V2]) func(plan.Env) Rows[K, V2] {
+func mapped(rows func(plan.Env) Lookup, value *state.Type, f mapper) func(plan.Env) Lookup {
 	if rows == nil {
 		return nil
 	}
-	return func(env plan.Env) Rows[K, V2] {
-		up := rows(env)
-		return func(key K) (opt.V[V2], int64, error) {
+	return func(env plan.Env) Lookup {
+		up, place := rows(env), value.New()
+		return func(key any) (any, int64, error) {
 			row, timestamp, err := up(key)
-			return apply(key, row), timestamp, err
+			return f.apply(place, key, row), timestamp, err
 		}
 	}
 }
 
 // mappedAsOf is mapped for rows as they were at a time.
-func mappedAsOf[K, V, V2 any](asOf func(plan.Env) AsOf[K, V], apply func(K, opt.V[V]) opt.V[V2]) func(plan.Env) AsOf[K, V2] {
+func mappedAsOf(asOf func(plan.Env) AsOf, value *state.Type, f mapper) func(plan.Env) AsOf {
 	if asOf == nil {
 		return nil
 	}
-	return func(env plan.Env) AsOf[K, V2] {
-		up := asOf(env)
-		return func(key K, at int64) (opt.V[V2], error) {
+	return func(env plan.Env) AsOf {
+		up, place := asOf(env), value.New()
+		return func(key any, at int64) (any, error) {
 			row, err := up(key, at)
-			return apply(key, row), err
+			return f.apply(place, key, row), err
 		}
 	}
-}
-
-// put sets or deletes a row without reading it.
-func put[K, V any](store *state.KeyValueStore[K, V], key K, row opt.V[V], timestamp int64) error {
-	if row.OK {
-		return store.Put(key, row.Value, timestamp)
-	}
-	return store.Delete(key, timestamp)
 }

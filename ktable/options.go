@@ -5,12 +5,12 @@ package ktable
 import (
 	"time"
 
-	"github.com/millrace/millrace/internal/exact"
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
@@ -23,10 +23,10 @@ type Option interface {
 
 type tableOptions struct {
 	emit    window.EmitMode
-	values  any // a serde.Serde of the table's value type
+	values  *serde.Untyped // of the table's value type
 	retain  time.Duration
 	store   string
-	empty   any                  // a func(A) bool of the table's value type
+	empty   *emptiness
 	history opt.V[time.Duration] // of Versioned
 	life    opt.V[time.Duration] // of Expire
 	forever bool                 // NoExpiry
@@ -47,7 +47,12 @@ func Emit(mode window.EmitMode) Option {
 // Values says how the table's values are encoded in its store and changelog.
 // Without it the encoding is found by type. A must be the type of the values.
 func Values[A any](s serde.Serde[A]) Option {
-	return optionFunc(func(o *tableOptions) { o.values = s })
+	return UntypedValues(serde.Erase(s))
+}
+
+// UntypedValues is [Values] without a type parameter. It is for the packages of this module.
+func UntypedValues(s serde.Untyped) Option {
+	return optionFunc(func(o *tableOptions) { o.values = &s })
 }
 
 // DeleteIf deletes a row of an aggregation when its result is empty, as the function tells; the next value starts
@@ -55,7 +60,14 @@ func Values[A any](s serde.Serde[A]) Option {
 //
 //	orders.GroupBy("by-region", region).Count("orders", ktable.DeleteIf(func(n int64) bool { return n == 0 }))
 func DeleteIf[A any](empty func(A) bool) Option {
-	return optionFunc(func(o *tableOptions) { o.empty = empty })
+	e := &emptiness{serde.TypeOf[A](), func(p any) bool { return empty(*p.(*A)) }}
+	return optionFunc(func(o *tableOptions) { o.empty = e })
+}
+
+// An emptiness is the function of DeleteIf.
+type emptiness struct {
+	of serde.Type
+	is func(p any) bool
 }
 
 // Store gives a table that needs none a store of that name, with a changelog: for
@@ -81,41 +93,16 @@ func PartitionedBy(p topic.Partitioner) Option {
 
 // valuesOf is the encoding of a table's values: what Values was given, else that
 // found by type.
-func valuesOf[A any](t *processor.Topology, o tableOptions, what string) serde.Serde[A] {
-	given, ok := o.values.(serde.Serde[A])
-	if !ok && o.values != nil {
-		t.Graph().Fail(plan.Site(), "%s: Values was given %T, the table's values are of another type", what, o.values)
+func valuesOf(t *processor.Topology, o tableOptions, of *state.Type, what string) serde.Untyped {
+	var given serde.Untyped
+	switch {
+	case o.values == nil:
+	case o.values.Type == nil || o.values.Type == of.Type:
+		given = *o.values
+	default:
+		t.Graph().Fail(plan.Site(), "%s: Values was given serde.Serde[%v], the table's values are of another type", what, o.values.Type.Reflect())
 	}
-	return flow.Values(t, given, what)
-}
-
-// deleting returns the steps of an aggregation with what DeleteIf says.
-func deleting[V, A any](t *processor.Topology, s Steps[V, A], o tableOptions, what string) Steps[V, A] {
-	if o.empty == nil {
-		return s
-	}
-	empty, ok := o.empty.(func(A) bool)
-	if !ok {
-		t.Graph().Fail(plan.Site(), "%s: DeleteIf was given %T, the table's values are of another type", what, o.empty)
-		return s
-	}
-	unlessEmpty := func(now opt.V[A]) opt.V[A] {
-		if now.OK && empty(now.Value) {
-			return opt.None[A]()
-		}
-		return now
-	}
-	if step := s.Exact; step != nil {
-		s.Exact = func(old opt.V[A], sum *exact.Sum, v V) opt.V[A] { return unlessEmpty(step(old, sum, v)) }
-	}
-	checked := func(step Step[V, A]) Step[V, A] {
-		if step == nil {
-			return nil
-		}
-		return func(old opt.V[A], v V) opt.V[A] { return unlessEmpty(step(old, v)) }
-	}
-	s.Next, s.Change = checked(s.Next), checked(s.Change)
-	return s
+	return flow.Values(t, given, of, what)
 }
 
 // retention is how long rows are kept, in ms, of windows that are done with after least.

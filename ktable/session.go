@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
@@ -22,12 +23,12 @@ import (
 // It follows KStreamSessionWindowAggregate of Kafka Streams: a session takes
 // records until the operator's watermark passes its last
 // record by gap plus grace.
-func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec window.SessionSpec, late func(flow.Stream[K, V]), init func() opt.V[A], steps Steps[V, A], merge func(A, A) A, options ...Option) *KTable[window.SessionKey[K], A] {
+func AggregateSession[K, A any](in flow.Stream, op, name string, spec window.SessionSpec, late func(flow.Stream), init func() opt.V[A], steps Steps, merge func(A, A) A, options ...Option) *KTable[window.SessionKey[K], A] {
 	o := gather(options)
 	what := fmt.Sprintf("store %q", name)
-	keys, values := flow.KeySerde(in, what), valuesOf[A](in.T, o, what)
-	steps.check(in.T, values.Name, what)
-	steps = deleting(in.T, steps.isolated(values), o, what)
+	untypedKeys := in.KeySerde(what)
+	steps, results := steps.prepare(in, o, what)
+	keys, values := serde.Restore[K](untypedKeys), serde.Restore[A](results)
 	if steps.Share != nil || steps.copyResult != nil { // merging with an empty aggregate would copy a session
 		init = opt.None[A]
 	}
@@ -44,16 +45,16 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 			return state.CoreOf(state.OpenSession(name, keys, values, w, base, opt))
 		},
 	})
-	need, later := &oldNeed{}, unsentBy[window.SessionKey[K], A](o.emit)
-	out := flow.ThenAside(in, op, name, opLate, late, func(env plan.Env, n *plan.Node, next flow.Next[window.SessionKey[K], flow.Change[A]], late flow.Next[K, V]) flow.Next[K, V] {
-		s := &sessionAggregation[K, V, A]{
-			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, spec: spec, init: init, merge: steps.merging(merge), emit: o.emit,
-			store: state.Typed[*state.SessionStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.Guard(env, n, sharing(steps, next)), late: late,
+	need, later := &oldNeed{}, unsentBy(o.emit)
+	out := in.StepAside(op, name, opLate, flow.TypesOf[window.SessionKey[K], A](), late, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
+		s := &sessionAggregation[K, A]{
+			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, spec: spec, init: init, merge: merge, emit: o.emit,
+			store: state.Typed[*state.SessionStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[window.SessionKey[K], A](flow.Guard(env, n, steps.sharing(next))), late: late,
 		}
-		if s.updated = later.keeper(env); o.emit == window.OnUpdate {
+		if s.updated = flow.SendChanges[window.SessionKey[K], A](later.keeper(env)); o.emit == window.OnUpdate {
 			s.updated = s.next
 		}
-		s.steps = steps.in(env, n, later.kept() || o.emit == window.OnUpdate && steps.exposes(n, need))
+		s.steps.untyped = steps.in(env, n, later.kept() || o.emit == window.OnUpdate && steps.exposes(n, need))
 		if o.emit == window.OnClose {
 			core := env.Store(name).(*state.SessionCore)
 			s.closing = newClosing(env, name, core, least)
@@ -64,39 +65,42 @@ func AggregateSession[K, V, A any](in flow.Stream[K, V], op, name string, spec w
 		if o.emit == window.OnCommit {
 			env.AtCommit(n, func() error { return s.emitDirty(need) })
 		}
-		return func(r processor.Record[K, V]) error { return s.process(&r) }
+		return func(r flow.Record) error { return s.process(&r) }
 	}, def)
-	out.Keys = window.SessionKeys(keys)
+	out.Keys = serde.Erase(window.SessionKeys(keys))
 	if late == nil {
-		out.Node.Use = useOf(keys, steps, o.emit)
+		out.Node.Use = steps.use(untypedKeys, o.emit)
 	}
 	if out.Node.UsesWatermark, out.Node.Untimely = true, o.emit == window.OnCommit; o.emit == window.OnClose {
 		out.Node.DelayMs = least + 1
 	}
-	return later.watch(&KTable[window.SessionKey[K], A]{
-		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, lags: o.emit != window.OnUpdate, endless: true,
-		closes: &closes[window.SessionKey[K]]{
-			end: func(k window.SessionKey[K]) int64 { return k.End }, grace: least + 1, merge: true, store: def, life: max(w.Retention, w.Needed) + 1,
+	return Typed[window.SessionKey[K], A](later.watch(&Untyped{
+		changes: out, values: results, old: need, stores: []*plan.Store{def}, own: def, lags: o.emit != window.OnUpdate, endless: true,
+		closes: &closes{
+			end: func(k any) int64 { return k.(*window.SessionKey[K]).End }, grace: least + 1, merge: true, store: def, life: max(w.Retention, w.Needed) + 1,
 		},
-		rows: func(env plan.Env) Rows[window.SessionKey[K], A] {
-			store := state.Typed[*state.SessionStore[K, A]](env.Store(name))
-			return func(k window.SessionKey[K]) (opt.V[A], int64, error) {
+		rows: func(env plan.Env) Lookup {
+			store, shared := state.Typed[*state.SessionStore[K, A]](env.Store(name)), &typedSteps[A]{}
+			return untypedRows(func(k window.SessionKey[K]) (opt.V[A], int64, error) {
 				v, timestamp, ok, err := store.Get(k.Key, k.Start, k.End)
-				return steps.shared(opt.V[A]{Value: v, OK: ok}), timestamp, err
-			}
+				if ok {
+					v = shared.replaced(v, steps.Share)
+				}
+				return opt.V[A]{Value: v, OK: ok}, timestamp, err
+			})
 		},
-	}, out.Node)
+	}, out.Node))
 }
 
 // A sessionAggregation is an aggregation over sessions in one task.
-type sessionAggregation[K, V, A any] struct {
+type sessionAggregation[K, A any] struct {
 	here      flow.Place
 	env       plan.Env
 	node      *plan.Node
 	nullKey   func(K) bool // nil where K has no null
 	spec      window.SessionSpec
 	init      func() opt.V[A]
-	steps     Steps[V, A]
+	steps     typedSteps[A]
 	merge     func(A, A) A
 	emit      window.EmitMode
 	store     *state.SessionStore[K, A]
@@ -104,7 +108,7 @@ type sessionAggregation[K, V, A any] struct {
 	watermark plan.Watermark
 	next      flow.Next[window.SessionKey[K], flow.Change[A]]
 	updated   flow.Next[window.SessionKey[K], flow.Change[A]] // nil: nothing takes each update
-	late      flow.Next[K, V]                                 // nil: late records are dropped
+	late      flow.Entry                                      // nil: late records are dropped
 	joined    []state.Row[A]                                  // that the record in hand touches
 	closing   closing
 	headers   []processor.Header // of the record that closes sessions
@@ -114,9 +118,9 @@ type sessionAggregation[K, V, A any] struct {
 // A session is the time from its first record to its last.
 type session struct{ start, end int64 }
 
-func (s *sessionAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
+func (s *sessionAggregation[K, A]) process(r *flow.Record) error {
 	s.here.Enter()
-	if s.nullKey != nil && s.nullKey(r.Key) {
+	if s.nullKey != nil && s.nullKey(*r.Key.(*K)) {
 		s.env.Drop(s.node, "null key")
 		return nil
 	}
@@ -131,7 +135,7 @@ func (s *sessionAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
 		if !old.OK {
 			old = opt.Some(j.Value)
 		} else {
-			old.Value = s.merge(old.Value, j.Value)
+			old.Value = s.steps.merged(s.merge, old.Value, j.Value)
 		}
 	}
 	if err := s.take(r, now, old, open); err != nil {
@@ -144,18 +148,18 @@ func (s *sessionAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
 }
 
 // observe moves the operator's time, and returns the time before which sessions end that are closed.
-func (s *sessionAggregation[K, V, A]) observe(now int64) (open int64) {
+func (s *sessionAggregation[K, A]) observe(now int64) (open int64) {
 	*s.observed = max(*s.observed, now)
 	return s.closing.upTo(*s.observed - s.spec.GraceMs() - s.spec.GapMs())
 }
 
 // atTime closes sessions without a record.
-func (s *sessionAggregation[K, V, A]) atTime(now int64) error {
+func (s *sessionAggregation[K, A]) atTime(now int64) error {
 	return s.emitClosed(nil, s.observe(now), false)
 }
 
 // take puts the session of r in place, unless it has closed.
-func (s *sessionAggregation[K, V, A]) take(r *processor.Record[K, V], now session, old opt.V[A], open int64) error {
+func (s *sessionAggregation[K, A]) take(r *flow.Record, now session, old opt.V[A], open int64) error {
 	switch {
 	case now.end >= open:
 		return s.replace(r, now, old)
@@ -168,18 +172,18 @@ func (s *sessionAggregation[K, V, A]) take(r *processor.Record[K, V], now sessio
 
 // find gathers the open sessions that r touches: one that ends before open takes nothing,
 // whether the store still has it or not.
-func (s *sessionAggregation[K, V, A]) find(r *processor.Record[K, V], open int64) error {
+func (s *sessionAggregation[K, A]) find(r *flow.Record, open int64) error {
 	var err error
-	s.joined, err = s.store.AppendSessions(s.joined[:0], r.Key, max(open, r.Timestamp-s.spec.GapMs()), r.Timestamp+s.spec.GapMs())
+	s.joined, err = s.store.AppendSessions(s.joined[:0], *r.Key.(*K), max(open, r.Timestamp-s.spec.GapMs()), r.Timestamp+s.spec.GapMs())
 	return err
 }
 
 // replace puts the session now, with r taken into it, in the place of those that
 // it joins. A session that r leaves as long as it was is updated in its place.
-func (s *sessionAggregation[K, V, A]) replace(r *processor.Record[K, V], now session, old opt.V[A]) error {
-	step := s.steps.of(false) // a merge has made a new result, and those with Share are safe from changes
-	if len(s.joined) == 1 && s.steps.Change != nil && s.steps.copyResult != nil {
-		c, err := s.store.Cell(r.Key, s.joined[0].Start, s.joined[0].End)
+func (s *sessionAggregation[K, A]) replace(r *flow.Record, now session, old opt.V[A]) error {
+	step := s.steps.untyped.of(false) // a merge has made a new result, and those with Share are safe from changes
+	if len(s.joined) == 1 && s.steps.untyped.Change != nil && s.steps.untyped.copyResult != nil {
+		c, err := s.store.Cell(*r.Key.(*K), s.joined[0].Start, s.joined[0].End)
 		if err != nil {
 			return err
 		}
@@ -192,7 +196,7 @@ func (s *sessionAggregation[K, V, A]) replace(r *processor.Record[K, V], now ses
 			before = opt.Some(j.Value)
 			break
 		}
-		if _, err := s.store.Remove(r.Key, j.Start, j.End, j.End); err != nil {
+		if _, err := s.store.Remove(*r.Key.(*K), j.Start, j.End, j.End); err != nil {
 			return err
 		}
 		if err := s.update(r, session{j.Start, j.End}, opt.Some(j.Value), opt.None[A]()); err != nil {
@@ -200,35 +204,35 @@ func (s *sessionAggregation[K, V, A]) replace(r *processor.Record[K, V], now ses
 		}
 	}
 	if s.emit == window.OnClose && len(s.joined) == 0 {
-		if err := s.store.Await(r.Key, r.Timestamp); err != nil {
+		if err := s.store.Await(*r.Key.(*K), r.Timestamp); err != nil {
 			return err
 		}
 	}
-	result := step(old, r.Value)
+	result := s.steps.apply(step, old, r.Value)
 	if result.OK {
-		if _, err := s.store.Put(r.Key, now.start, now.end, result.Value, now.end); err != nil {
+		if _, err := s.store.Put(*r.Key.(*K), now.start, now.end, result.Value, now.end); err != nil {
 			return err
 		}
-	} else if _, err := s.store.Remove(r.Key, now.start, now.end, now.end); err != nil {
+	} else if _, err := s.store.Remove(*r.Key.(*K), now.start, now.end, now.end); err != nil {
 		return err
 	}
 	return s.update(r, now, before, result)
 }
 
 // update sends a change of a session on, if that is what is asked for.
-func (s *sessionAggregation[K, V, A]) update(r *processor.Record[K, V], at session, old, now opt.V[A]) error {
+func (s *sessionAggregation[K, A]) update(r *flow.Record, at session, old, now opt.V[A]) error {
 	if s.updated == nil {
 		return nil
 	}
 	return s.updated(processor.Record[window.SessionKey[K], flow.Change[A]]{
-		Key: window.SessionKey[K]{Key: r.Key, Start: at.start, End: at.end}, Value: flow.Change[A]{Old: old, New: now},
+		Key: window.SessionKey[K]{Key: *r.Key.(*K), Start: at.start, End: at.end}, Value: flow.Change[A]{Old: old, New: now},
 		Timestamp: at.end, Headers: r.Headers,
 	})
 }
 
 // emitClosed sends on the sessions that have closed: those that end before open, but
 // for those that were sent on before.
-func (s *sessionAggregation[K, V, A]) emitClosed(headers []processor.Header, open int64, afterRecord bool) error {
+func (s *sessionAggregation[K, A]) emitClosed(headers []processor.Header, open int64, afterRecord bool) error {
 	if !s.closing.look(open, afterRecord) {
 		return nil
 	}
@@ -238,7 +242,7 @@ func (s *sessionAggregation[K, V, A]) emitClosed(headers []processor.Header, ope
 	return err
 }
 
-func (s *sessionAggregation[K, V, A]) sendClosed(key K, start, end int64, result A, _ int64) error {
+func (s *sessionAggregation[K, A]) sendClosed(key K, start, end int64, result A, _ int64) error {
 	return s.next(processor.Record[window.SessionKey[K], flow.Change[A]]{
 		Key: window.SessionKey[K]{Key: key, Start: start, End: end}, Value: flow.Change[A]{New: opt.Some(result)},
 		Timestamp: end, Headers: s.headers,
@@ -246,7 +250,7 @@ func (s *sessionAggregation[K, V, A]) sendClosed(key K, start, end int64, result
 }
 
 // emitDirty sends on the latest result of each session that the open layer has changed.
-func (s *sessionAggregation[K, V, A]) emitDirty(need *oldNeed) error {
+func (s *sessionAggregation[K, A]) emitDirty(need *oldNeed) error {
 	return s.store.EachDirty(func(key K, start, end int64, c *state.Cell[A]) error {
 		change, err := changeOf(c, need, s.store.OldOf)
 		if err != nil {

@@ -18,9 +18,9 @@ import (
 // the one that begins just after it, if that holds anything, and the one that begins
 // just after the record before it. Windows that would begin before the epoch are the
 // one that begins there.
-type slidingAggregation[K, V, A any] struct {
-	*timeAggregation[K, V, A]
-	nullValue func(V) bool   // nil where V has no null
+type slidingAggregation[K, A any] struct {
+	*timeAggregation[K, A]
+	nullValue func(any) bool // nil where V has no null
 	found     []state.Row[A] // windows that exist; the timestamp is that of their last record
 	// latest is the window that the record in hand has set last. A window that begins just after the record before and
 	// ends with this one is begun twice, and the second change needs the first result as its old value.
@@ -32,10 +32,10 @@ type slidingAggregation[K, V, A any] struct {
 // windows with what those hold that began up to size + 1 before it.
 func neededBySliding(spec window.TimeSpec) int64 { return 2*spec.LengthMs() + spec.GraceMs() }
 
-func (s *slidingAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
+func (s *slidingAggregation[K, A]) process(r *flow.Record) error {
 	s.here.Enter()
 	switch {
-	case s.nullKey != nil && s.nullKey(r.Key):
+	case s.nullKey != nil && s.nullKey(*r.Key.(*K)):
 		s.env.Drop(s.node, "null key")
 		return nil
 	case s.nullValue != nil && s.nullValue(r.Value):
@@ -64,8 +64,8 @@ func (s *slidingAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
 
 // slide takes r into the windows that exist and hold it, the latest first, and begins
 // those that it needs.
-func (s *slidingAggregation[K, V, A]) slide(r *processor.Record[K, V], closed int64) error {
-	if err := s.find(r.Key, max(0, r.Timestamp-2*s.size), r.Timestamp+1); err != nil {
+func (s *slidingAggregation[K, A]) slide(r *flow.Record, closed int64) error {
+	if err := s.find(*r.Key.(*K), max(0, r.Timestamp-2*s.size), r.Timestamp+1); err != nil {
 		return err
 	}
 	if r.Timestamp < s.size {
@@ -103,7 +103,7 @@ func (s *slidingAggregation[K, V, A]) slide(r *processor.Record[K, V], closed in
 
 // early is slide for a record so close to the epoch that the window which begins there
 // is the one that ends with it.
-func (s *slidingAggregation[K, V, A]) early(r *processor.Record[K, V], closed int64) error {
+func (s *slidingAggregation[K, A]) early(r *flow.Record, closed int64) error {
 	var right, first opt.V[state.Row[A]]
 	for _, w := range s.found {
 		switch {
@@ -131,7 +131,7 @@ func (s *slidingAggregation[K, V, A]) early(r *processor.Record[K, V], closed in
 }
 
 // find gathers the windows of key that begin from from to to, in order.
-func (s *slidingAggregation[K, V, A]) find(key K, from, to int64) (err error) {
+func (s *slidingAggregation[K, A]) find(key K, from, to int64) (err error) {
 	s.latest.OK = false
 	s.found, err = s.store.AppendRows(s.found[:0], key, from, to)
 	return err
@@ -139,7 +139,7 @@ func (s *slidingAggregation[K, V, A]) find(key K, from, to int64) (err error) {
 
 // before gives the time of the last record before t, as Kafka Streams finds it: that of
 // the latest window found which ended before t, else of the one that ends with it.
-func (s *slidingAggregation[K, V, A]) before(t int64) (last int64, ok bool) {
+func (s *slidingAggregation[K, A]) before(t int64) (last int64, ok bool) {
 	for _, w := range slices.Backward(s.found) {
 		switch end := w.Start + s.size; {
 		case end < t:
@@ -151,13 +151,13 @@ func (s *slidingAggregation[K, V, A]) before(t int64) (last int64, ok bool) {
 	return last, ok
 }
 
-func (s *slidingAggregation[K, V, A]) exists(start int64) bool {
+func (s *slidingAggregation[K, A]) exists(start int64) bool {
 	return slices.ContainsFunc(s.found, func(w state.Row[A]) bool { return w.Start == start })
 }
 
 // begin makes the window that begins at start, with what from holds and r, unless it
 // is there.
-func (s *slidingAggregation[K, V, A]) begin(r *processor.Record[K, V], start int64, from opt.V[state.Row[A]], closed int64) error {
+func (s *slidingAggregation[K, A]) begin(r *flow.Record, start int64, from opt.V[state.Row[A]], closed int64) error {
 	if s.exists(start) {
 		return nil
 	}
@@ -165,7 +165,7 @@ func (s *slidingAggregation[K, V, A]) begin(r *processor.Record[K, V], start int
 }
 
 // laterThan returns w for after, before r changes it. If it has records after r, a new window may begin with its result.
-func (s *slidingAggregation[K, V, A]) laterThan(r *processor.Record[K, V], w state.Row[A]) opt.V[state.Row[A]] {
+func (s *slidingAggregation[K, A]) laterThan(r *flow.Record, w state.Row[A]) opt.V[state.Row[A]] {
 	if w.Timestamp > r.Timestamp {
 		w.Value = s.steps.detached(w.Value)
 	}
@@ -174,7 +174,7 @@ func (s *slidingAggregation[K, V, A]) laterThan(r *processor.Record[K, V], w sta
 
 // after makes the window that begins just after r, unless it is there or holds
 // nothing: what of holds is all after r.
-func (s *slidingAggregation[K, V, A]) after(r *processor.Record[K, V], of opt.V[state.Row[A]]) error {
+func (s *slidingAggregation[K, A]) after(r *flow.Record, of opt.V[state.Row[A]]) error {
 	start := r.Timestamp + 1
 	if !of.OK || of.Value.Timestamp <= r.Timestamp || s.exists(start) {
 		return nil
@@ -184,38 +184,38 @@ func (s *slidingAggregation[K, V, A]) after(r *processor.Record[K, V], of opt.V[
 
 // put takes r into the window that begins at start and holds what from holds, unless it
 // has closed.
-func (s *slidingAggregation[K, V, A]) put(r *processor.Record[K, V], start int64, from opt.V[state.Row[A]], closed int64) error {
+func (s *slidingAggregation[K, A]) put(r *flow.Record, start int64, from opt.V[state.Row[A]], closed int64) error {
 	if start+s.length <= closed {
 		return nil
 	}
 	was, old, ts := opt.V[A]{Value: from.Value.Value, OK: from.OK}, opt.None[A](), r.Timestamp
-	step := s.steps.Next
+	step := s.steps.untyped.Next
 	if from.OK && from.Value.Start == start {
 		old, ts = was, max(ts, from.Value.Timestamp)
-		if s.steps.Change != nil {
-			c, err := s.store.Cell(r.Key, start)
+		if s.steps.untyped.Change != nil {
+			c, err := s.store.Cell(*r.Key.(*K), start)
 			if err != nil {
 				return err
 			}
 			step = s.steps.ofCell(c, &was)
 		}
 	}
-	return s.set(r, start, old, step(was, r.Value), ts)
+	return s.set(r, start, old, s.steps.apply(step, was, r.Value), ts)
 }
 
 // set puts a result in place and sends it on, if that is what is asked for.
-func (s *slidingAggregation[K, V, A]) set(r *processor.Record[K, V], start int64, old, now opt.V[A], ts int64) error {
+func (s *slidingAggregation[K, A]) set(r *flow.Record, start int64, old, now opt.V[A], ts int64) error {
 	s.store.Observe(start)
 	var err error
 	if s.emit == window.OnClose && !old.OK {
-		if err = s.store.Await(r.Key, start); err != nil {
+		if err = s.store.Await(*r.Key.(*K), start); err != nil {
 			return err
 		}
 	}
 	if now.OK {
-		_, err = s.store.Put(r.Key, start, now.Value, ts)
+		_, err = s.store.Put(*r.Key.(*K), start, now.Value, ts)
 	} else {
-		_, err = s.store.Delete(r.Key, start, ts)
+		_, err = s.store.Delete(*r.Key.(*K), start, ts)
 	}
 	if err != nil || s.updated == nil {
 		return err
@@ -225,6 +225,6 @@ func (s *slidingAggregation[K, V, A]) set(r *processor.Record[K, V], start int64
 	}
 	s.latest = opt.V[state.Row[A]]{Value: state.Row[A]{Start: start, Value: now.Value, Timestamp: ts}, OK: now.OK}
 	return s.updated(processor.Record[window.Key[K], flow.Change[A]]{
-		Key: s.key(r.Key, start), Value: flow.Change[A]{Old: old, New: now}, Timestamp: ts, Headers: r.Headers,
+		Key: s.key(*r.Key.(*K), start), Value: flow.Change[A]{Old: old, New: now}, Timestamp: ts, Headers: r.Headers,
 	})
 }

@@ -11,9 +11,9 @@ import (
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
 
@@ -74,8 +74,8 @@ func (s Suppression) check(windowed bool) error {
 }
 
 // closes says when the windows of a table close.
-type closes[K any] struct {
-	end    func(K) int64
+type closes struct {
+	end    func(key any) int64
 	grace  int64 // ms from end until the window closes, one more where end is part of the window
 	length int64 // ms by which the timestamp of a result may lie before end
 	merge  bool  // windows replace each other, as sessions do
@@ -93,7 +93,10 @@ type closes[K any] struct {
 //
 // (S is Suppression. As a type parameter it keeps this code out of programs that do not use it.)
 func (t *KTable[K, V]) Suppress[S interface{ Suppression }](name string, until S) *KTable[K, V] {
-	rule := Suppression(until)
+	return Typed[K, V](suppress[K, V](t.table, name, Suppression(until)))
+}
+
+func suppress[K, V any](t *Untyped, name string, rule Suppression) *Untyped {
 	flow.Check(t.changes.T, rule.check(t.closes != nil))
 	var windows []*plan.Node
 	out := buffered(latest(t), "suppress", name, func(env plan.Env, _ *plan.Node, s *suppressing[K, V]) {
@@ -123,11 +126,11 @@ func closeWindows(by *plan.Node, stores []*plan.Store) (windows []*plan.Node) {
 }
 
 // buffered adds a step that holds the changes of t back in a store. setUp says, in each task, when they are sent on.
-func buffered[K, V any](t *KTable[K, V], op, name string, setUp func(plan.Env, *plan.Node, *suppressing[K, V])) *KTable[K, V] {
+func buffered[K, V any](t *Untyped, op, name string, setUp func(plan.Env, *plan.Node, *suppressing[K, V])) *Untyped {
 	what := fmt.Sprintf("store %q", name)
-	keys, values := flow.KeySerde(t.changes, what), flow.Values(t.changes.T, t.values, what)
-	places, rows := heldPlaces(keys), heldRows(values)
-	def := keyValue(t.changes.T, name, places, rows)
+	keys, values := t.changes.KeySerde(what), flow.Values(t.changes.T, t.values, t.changes.Value, what)
+	places, rows := heldPlaces(serde.Restore[K](keys)), heldRows(serde.Restore[V](values))
+	def := keyValue(t.changes.T, name, state.CodecOf(places), state.CodecOf(rows))
 	def.Drains, def.Rows = true, plan.Rows{Format: plan.HeldRows, Suffix: keys.Suffix}
 	def.Java = plan.Java{}
 	def.Open = func(base state.Base, opt state.Options) state.Core {
@@ -137,11 +140,11 @@ func buffered[K, V any](t *KTable[K, V], op, name string, setUp func(plan.Env, *
 	if t.rows != nil {
 		need.require() // rows are looked up by the values that were sent on
 	}
-	out := flow.Then(t.changes, op, name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, flow.Change[V]] {
+	out := t.changes.Then(op, name, t.changes.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		core := env.Store(name).(*heldStore)
 		s := &suppressing[K, V]{
-			null: values.IsNull, observed: env.Observed(n), watermark: env.Watermark(n), next: flow.Guard(env, n, next),
-			buffer: buffer[K, V]{places: verbatim.Guarded(places), rows: rows, core: core, store: state.Typed[*state.KeyValueStore[heldPlace[K], held[V]]](core)},
+			null: serde.Restore[V](values).IsNull, observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[K, V](flow.Guard(env, n, next)),
+			buffer: buffer[K, V]{places: places, rows: rows, core: core, store: state.Typed[*state.KeyValueStore[heldPlace[K], held[V]]](core)},
 		}
 		core.ExpectChurn()
 		setUp(env, n, s)
@@ -149,29 +152,29 @@ func buffered[K, V any](t *KTable[K, V], op, name string, setUp func(plan.Env, *
 		env.AtTime(n, s.nextDue, s.atTime)
 		s.portions.Rest = s.rest
 		env.InPortions(n, &s.portions)
-		return s.process
+		return flow.TakeChanges(s.process)
 	}, def)
 	out.Keys, out.Node.Use.TakesHeaders = keys, true
-	return &KTable[K, V]{
+	return &Untyped{
 		changes: out, values: values, old: need, closes: t.closes, lags: t.lags, vague: t.vague, endless: t.endless,
 		rows: heldBack[K, V](t.rows, name), stores: append([]*plan.Store{def}, t.stores...),
 	}
 }
 
 // heldBack returns a lookup of the values that were sent on.
-func heldBack[K, V any](rows func(plan.Env) Rows[K, V], name string) func(plan.Env) Rows[K, V] {
+func heldBack[K, V any](rows func(plan.Env) Lookup, name string) func(plan.Env) Lookup {
 	if rows == nil {
 		return nil
 	}
-	return func(env plan.Env) Rows[K, V] {
-		up, store := rows(env), state.CellsOf[heldPlace[K], held[V]](env.Store(name))
-		return func(key K) (opt.V[V], int64, error) {
+	return func(env plan.Env) Lookup {
+		up, store := typedRows[K, V](rows(env)), state.Typed[*state.KeyValueStore[heldPlace[K], held[V]]](env.Store(name))
+		return untypedRows(func(key K) (opt.V[V], int64, error) {
 			h, _, ok, err := store.Get(heldPlace[K]{key: key})
 			if err != nil || !ok {
 				return up(key)
 			}
 			return h.old, h.timestamp, nil
-		}
+		})
 	}
 }
 
@@ -181,12 +184,13 @@ const forever = math.MaxInt64
 // A suppressing is a Suppress or an EmitEvery in one task.
 type suppressing[K, V any] struct {
 	until     Suppression
-	windowEnd func(K) int64 // nil: the time of a row is that of its first change
-	wait      int64         // ms from the time of a row in the buffer until it is sent on
-	forgets   bool          // a row that is deleted before it was ever sent on leaves the buffer
-	lend      Rows[K, V]    // if set, it is called before a row is sent on; see onlyBuffered
-	null      func(V) bool  // nil where V has no null
-	observed  *int64        // the operator's time
+	key       K                   // on its way to windowEnd
+	windowEnd func(key any) int64 // nil: the time of a row is that of its first change
+	wait      int64               // ms from the time of a row in the buffer until it is sent on
+	forgets   bool                // a row that is deleted before it was ever sent on leaves the buffer
+	lend      Rows[K, V]          // if set, it is called before a row is sent on; see onlyBuffered
+	null      func(V) bool        // nil where V has no null
+	observed  *int64              // the operator's time
 	watermark plan.Watermark
 	closes    []*int64 // the times of the operators whose windows it closes
 	next      flow.Next[K, flow.Change[V]]
@@ -221,7 +225,7 @@ func (s *suppressing[K, V]) keepOrder(key K, at int64) error {
 		return err
 	}
 	if s.windowEnd != nil {
-		at = s.windowEnd(key)
+		at = s.endOf(key)
 	}
 	if c.OK {
 		at = min(at, c.Value.at)
@@ -278,12 +282,18 @@ func (s *suppressing[K, V]) hold(r processor.Record[K, flow.Change[V]]) error {
 	if c.OK {
 		now.at, now.old = c.Value.at, c.Value.old
 	} else if s.windowEnd != nil {
-		now.at = s.windowEnd(r.Key)
+		now.at = s.endOf(r.Key)
 	}
 	if s.forgets && !now.old.OK && !now.now.OK {
 		return s.buffer.remove(c, r.Timestamp)
 	}
 	return s.buffer.set(c, now)
+}
+
+// endOf returns the end of the window of a key.
+func (s *suppressing[K, V]) endOf(key K) int64 {
+	s.key = key
+	return s.windowEnd(&s.key)
 }
 
 func (s *suppressing[K, V]) full() bool {

@@ -38,7 +38,8 @@ type buffer[K, V any] struct {
 	passed   heldPlace[K]     // if it has a row: no time row of its time is before it, but many tombstones may be
 	batch    []heldPlace[K]   // due rows that a scan has found, with the times of their time rows
 
-	valBuf []byte
+	decoded heldPlace[K] // the last place that was taken from the index
+	valBuf  []byte
 }
 
 // bufferState is the part of a buffer that has no type parameters, which its store reads too.
@@ -210,10 +211,10 @@ func (b *buffer[K, V]) takeOldest(timestamp int64, take taker[K, V]) error {
 	}
 	at, row := b.index.First()
 	b.row = append(b.row[:0], row...)
-	p, err := b.places.Decode(row)
-	if err != nil {
-		return fmt.Errorf("store %s: decode key %x: %w", b.store.Name(), row, err)
+	if err := b.core.DecodeKey(&b.decoded, row); err != nil {
+		return fmt.Errorf("store %s: %w", b.store.Name(), err)
 	}
+	p := b.decoded
 	h, ok, err := b.removeAt(at, timestamp)
 	if err != nil {
 		return err

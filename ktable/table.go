@@ -6,6 +6,7 @@ import (
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
@@ -15,58 +16,104 @@ import (
 // a topology. It is a value to chain on: several steps may follow the same
 // table, and each gets every change.
 type KTable[K, V any] struct {
-	changes flow.Stream[K, flow.Change[V]]
-	values  serde.Serde[V] // zero: to be found by type when needed
-	old     *oldNeed
-	rows    func(env plan.Env) Rows[K, V] // how a task looks rows up
-	parts   rowsFor[K, V]                 // the earlier rows of a table whose changes do not tell them; nil: they do, or nothing does
-	stores  []*plan.Store                 // that rows needs
-	own     *plan.Store                   // that has the rows; nil: they are made of another table's
-	closes  *closes[K]                    // nil: it is not one of windows that close
-	lags    bool                          // its rows change before the changes are sent on
-	inPlace bool                          // its aggregation changes a row in place until the row is looked up
-	asOf    func(env plan.Env) AsOf[K, V] // nil: a row is the same at all times
-	life    *life                         // nil: its rows do not expire
-	history *history[K]                   // nil: it has no versions
-	vague   bool                          // the old value of a change may not be the one that was sent on before
-	endless bool                          // its rows are windows, which end without a deletion
-}
-
-// Rows looks rows of a table up in one task: the value of a key and its timestamp.
-type Rows[K, V any] = func(key K) (row opt.V[V], timestamp int64, err error)
-
-// storeRows looks rows up in a store.
-func storeRows[K, V any](name string) func(plan.Env) Rows[K, V] {
-	return func(env plan.Env) Rows[K, V] {
-		store := state.Typed[*state.KeyValueStore[K, V]](env.Store(name))
-		return func(key K) (opt.V[V], int64, error) {
-			v, timestamp, ok, err := store.Get(key)
-			return opt.V[V]{Value: v, OK: ok}, timestamp, err
-		}
-	}
-}
-
-// Lookup is how a task looks the table's rows up, and the stores that it needs for
-// it, for the DSL packages of this module. A table whose rows can't be looked up is an
-// error of the topology.
-func (t *KTable[K, V]) Lookup() (rows func(plan.Env) Rows[K, V], stores []*plan.Store) {
-	if t.rows == nil {
-		t.changes.T.Graph().Fail(plan.Site(), "the rows of this table can't be looked up: the option ktable.Store keeps those of a join by foreign key; a table of count windows has none")
-	}
-	return t.rows, t.stores
+	table *Untyped
 }
 
 // OwnStore is the store that has the table's rows, nil if they are made of another table's, for package query.
-func (t *KTable[K, V]) OwnStore() *plan.Store { return t.own }
-
-// Changes is the table's stream of changes, for the DSL packages of this module.
-func (t *KTable[K, V]) Changes() flow.Stream[K, flow.Change[V]] { return t.changes }
+func (t *KTable[K, V]) OwnStore() *plan.Store { return t.table.own }
 
 // To writes each change of the table to a topic, which must exist when the
 // application starts: a record with the row's key, its new value and the
 // update's timestamp; a null value (a tombstone) where the row was deleted. A
 // topic that is compacted keeps the table.
-func (t *KTable[K, V]) To(out topic.Topic[K, V]) {
-	flow.CheckTopic(t.changes.T, out)
-	flow.TableSink(t.changes, out.Name(), out.KeySerde(), out.ValueSerde())
+func (t *KTable[K, V]) To(out topic.Topic[K, V]) { t.table.changes.TableSink(topic.Erase(out)) }
+
+// Erase returns t without its type parameters. It is for the packages of this module.
+func Erase[K, V any](t *KTable[K, V]) *Untyped { return t.table }
+
+// Typed undoes [Erase]. It is for the packages of this module.
+func Typed[K, V any](t *Untyped) *KTable[K, V] { return &KTable[K, V]{t} }
+
+// An Untyped is a [KTable] without its type parameters, so that programs do not compile the operators of tables for each of
+// their types. Keys and values are pointers, as in a [flow.Record]. It is for the packages of this module.
+type Untyped struct {
+	changes flow.Stream
+	values  serde.Untyped // zero: to be found by type when needed
+	old     *oldNeed
+	rows    func(env plan.Env) Lookup // how a task looks rows up
+	parts   rowsFor                   // the earlier rows of a table whose changes do not tell them; nil: they do, or nothing does
+	stores  []*plan.Store             // that rows needs
+	own     *plan.Store               // that has the rows; nil: they are made of another table's
+	closes  *closes                   // nil: it is not one of windows that close
+	lags    bool                      // its rows change before the changes are sent on
+	inPlace bool                      // its aggregation changes a row in place until the row is looked up
+	asOf    func(env plan.Env) AsOf   // nil: a row is the same at all times
+	life    *life                     // nil: its rows do not expire
+	history *history                  // nil: it has no versions
+	vague   bool                      // the old value of a change may not be the one that was sent on before
+	endless bool                      // its rows are windows, which end without a deletion
+}
+
+// A Lookup looks rows of a table up in one task: the value of a key, or nil, and its timestamp. The value is valid until the
+// next call.
+type Lookup = func(key any) (row any, timestamp int64, err error)
+
+// storeRows looks rows of a type up in a store.
+func storeRows(name string, value *state.Type) func(plan.Env) Lookup {
+	return func(env plan.Env) Lookup {
+		store, place := storeOf(env, name), value.New()
+		return func(key any) (any, int64, error) {
+			row, timestamp, err := store.Get(key)
+			return flow.Keep(value, place, row), timestamp, err
+		}
+	}
+}
+
+// storeOf returns a key-value store of a task.
+func storeOf(env plan.Env, name string) *state.KeyValueCore {
+	return state.KeyValueCoreOf(env.Store(name))
+}
+
+// keyValue registers a key-value store.
+func keyValue(t *processor.Topology, name string, keys, values state.Codec) *plan.Store {
+	return t.Graph().AddStore(&plan.Store{
+		Name: name, Site: plan.Site(), Rows: plan.Rows{Suffix: keys.Suffix()}, Java: plan.Java{Same: true},
+		Open: func(base state.Base, opt state.Options) state.Core {
+			return state.NewKeyValueCore(name, keys, values, base, opt)
+		},
+	})
+}
+
+// Stores returns the stores that a task needs to look the table's rows up. A table whose rows can't be looked up is an
+// error of the topology.
+func (t *Untyped) Stores() []*plan.Store {
+	if t.rows == nil {
+		t.changes.T.Graph().Fail(plan.Site(), "the rows of this table can't be looked up: the option ktable.Store keeps those of a join by foreign key; a table of count windows has none")
+	}
+	return t.stores
+}
+
+// Changes is the table's stream of changes.
+func (t *Untyped) Changes() flow.Stream { return t.changes }
+
+// Rows is a [Lookup] with types.
+type Rows[K, V any] = func(key K) (row opt.V[V], timestamp int64, err error)
+
+// typedRows returns a Lookup with its types.
+func typedRows[K, V any](find Lookup) Rows[K, V] {
+	place := new(K)
+	return func(key K) (opt.V[V], int64, error) {
+		*place = key
+		row, timestamp, err := find(place)
+		return flow.Row[V](row), timestamp, err
+	}
+}
+
+// untypedRows undoes typedRows.
+func untypedRows[K, V any](find Rows[K, V]) Lookup {
+	place := new(opt.V[V])
+	return func(key any) (_ any, timestamp int64, err error) {
+		*place, timestamp, err = find(*key.(*K))
+		return flow.Pointer(place), timestamp, err
+	}
 }

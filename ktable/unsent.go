@@ -7,26 +7,25 @@ import (
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/window"
 )
 
 // unsent are the updates of an aggregation that sends its results later, at commits or when windows close. Lookups see each
 // update at once, so the [EarlierRows] of such a table are kept from these.
-type unsent[K, V any] struct {
-	keepers []func(plan.Env) flow.Next[K, flow.Change[V]]
+type unsent struct {
+	keepers []func(plan.Env) flow.Entry
 }
 
 // unsentBy returns those of an aggregation, or nil if it sends each update on.
-func unsentBy[K, V any](emit window.EmitMode) *unsent[K, V] {
+func unsentBy(emit window.EmitMode) *unsent {
 	if emit == window.OnUpdate {
 		return nil
 	}
-	return &unsent[K, V]{}
+	return &unsent{}
 }
 
 // watch lets readers of a table ask for its earlier rows. writer is the aggregation.
-func (u *unsent[K, V]) watch(t *KTable[K, V], writer *plan.Node) *KTable[K, V] {
+func (u *unsent) watch(t *Untyped, writer *plan.Node) *Untyped {
 	if u == nil {
 		return t
 	}
@@ -34,7 +33,7 @@ func (u *unsent[K, V]) watch(t *KTable[K, V], writer *plan.Node) *KTable[K, V] {
 	if t.life != nil {
 		writers = append(writers, t.life.step)
 	}
-	t.parts = func(reader *plan.Node) func(plan.Env) Rows[K, V] {
+	t.parts = func(reader *plan.Node) func(plan.Env) Lookup {
 		e := EarlierRowsOf(t, "")
 		u.keepers = append(u.keepers, e.addStore(reader, false))
 		for _, n := range writers {
@@ -46,14 +45,14 @@ func (u *unsent[K, V]) watch(t *KTable[K, V], writer *plan.Node) *KTable[K, V] {
 }
 
 // keeper returns what takes the updates in a task, or nil.
-func (u *unsent[K, V]) keeper(env plan.Env) (next flow.Next[K, flow.Change[V]]) {
+func (u *unsent) keeper(env plan.Env) (next flow.Entry) {
 	if !u.kept() {
 		return nil
 	}
 	for _, keeper := range u.keepers {
 		before, keep := next, keeper(env)
 		if next = keep; before != nil {
-			next = func(r processor.Record[K, flow.Change[V]]) error {
+			next = func(r flow.Record) error {
 				if err := before(r); err != nil {
 					return err
 				}
@@ -65,4 +64,4 @@ func (u *unsent[K, V]) keeper(env plan.Env) (next flow.Next[K, flow.Change[V]]) 
 }
 
 // kept reports whether earlier rows are kept. An update then must not change a row in place.
-func (u *unsent[K, V]) kept() bool { return u != nil && len(u.keepers) > 0 }
+func (u *unsent) kept() bool { return u != nil && len(u.keepers) > 0 }

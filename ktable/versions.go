@@ -9,7 +9,6 @@ import (
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -27,34 +26,34 @@ func Versioned(history time.Duration) Option {
 	return optionFunc(func(o *tableOptions) { o.history = opt.Some(history) })
 }
 
-// AsOf looks up the row of a key as it was at a time, in one task.
-type AsOf[K, V any] = func(key K, at int64) (opt.V[V], error)
+// AsOf looks up the row of a key as it was at a time, in one task. It is like a [Lookup].
+type AsOf = func(key any, at int64) (row any, err error)
 
-// LookupAsOf is [KTable.Lookup] for rows as they were at a time, nil if the time makes no difference. kept is how long
-// earlier values are kept, 0 without versions.
-func (t *KTable[K, V]) LookupAsOf() (rows func(plan.Env) AsOf[K, V], kept time.Duration) {
+// History reports whether the time makes a difference to a lookup. kept is how long earlier values are kept, 0 without
+// versions.
+func (t *Untyped) History() (timed bool, kept time.Duration) {
 	if t.history != nil {
 		kept = t.history.kept
 	}
-	return t.asOf, kept
+	return t.asOf != nil, kept
 }
 
 // A history is what a table knows of its versions, or of those of the table that it is made of.
-type history[K any] struct {
+type history struct {
 	kept         time.Duration
-	changedAfter func(plan.Env) func(key K, at int64) (bool, error)
+	changedAfter func(plan.Env) func(key any, at int64) (bool, error)
 }
 
 // latest returns t without the changes that are older than the latest one of their row.
-func latest[K, V any](t *KTable[K, V]) *KTable[K, V] {
+func latest(t *Untyped) *Untyped {
 	if t.history == nil {
 		return t
 	}
 	out := *t
 	out.history = nil
-	changes := flow.Then(t.changes, "latest", "", func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, flow.Change[V]] {
+	changes := t.changes.Then("latest", "", t.changes.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		changedAfter := t.history.changedAfter(env)
-		return func(r processor.Record[K, flow.Change[V]]) error {
+		return func(r flow.Record) error {
 			outdated, err := changedAfter(r.Key, r.Timestamp)
 			if err != nil {
 				return err
@@ -66,110 +65,99 @@ func latest[K, V any](t *KTable[K, V]) *KTable[K, V] {
 			return next(r)
 		}
 	}, t.stores...)
-	out.changes = flow.Same(changes, t.changes)
+	out.changes = changes.Like(t.changes)
 	return &out
 }
 
 // versions are the stores of a versioned table.
-type versions[K, V any] struct {
-	keys         serde.Serde[K]
-	values       serde.Serde[V]
+type versions struct {
+	types        flow.Types
+	keys, values serde.Untyped
 	kept         time.Duration
 	latest, past *plan.Store
 }
 
-func addVersions[K, V any](t *processor.Topology, name string, keys serde.Serde[K], values serde.Serde[V], o tableOptions) *versions[K, V] {
-	o.refuse(t, "a table with versions", "Expire", "Emit", "Retention")
-	v := processor.AddVersions(t, state.Versions[K, V](name, o.history.Value).Keys(keys).Values(values))
-	rows := plan.Rows{Suffix: keys.Suffix}
-	v.Plan().Rows, v.History().Rows = rows, rows
-	return &versions[K, V]{keys, values, o.history.Value, v.Plan(), v.History()}
+func addVersions(in flow.Stream, name string, value *state.Type, values serde.Untyped, o tableOptions) *versions {
+	o.refuse(in.T, "a table with versions", "Expire", "Emit", "Retention")
+	v := &versions{types: in.With(value), keys: in.KeySerde(fmt.Sprintf("store %q", name)), values: values, kept: o.history.Value}
+	keyCodec, valueCodec := in.Key.Codec(v.keys), value.Codec(values)
+	v.latest = keyValue(in.T, name, keyCodec, valueCodec)
+	v.past = in.T.Graph().AddPast(v.latest, state.PastOf(name, keyCodec, valueCodec, v.kept))
+	return v
 }
 
 // table returns the table of the changes that write sends on.
-func (v *versions[K, V]) table(changes flow.Stream[K, flow.Change[V]]) *KTable[K, V] {
+func (v *versions) table(changes flow.Stream) *Untyped {
 	changes.Keys = v.keys
-	return &KTable[K, V]{
-		changes: changes, values: v.values, old: &oldNeed{}, rows: storeRows[K, V](v.latest.Name),
+	return &Untyped{
+		changes: changes, values: v.values, old: &oldNeed{}, rows: storeRows(v.latest.Name, v.types.Value),
 		stores: []*plan.Store{v.latest, v.past}, own: v.latest, asOf: v.asOf,
-		history: &history[K]{v.kept, func(env plan.Env) func(K, int64) (bool, error) { return v.in(env, nil).ChangedAfter }},
+		history: &history{v.kept, func(env plan.Env) func(any, int64) (bool, error) { return v.in(env, nil).ChangedAfter }},
 	}
 }
 
 // in returns the store of a task.
-func (v *versions[K, V]) in(env plan.Env, refused func(by int64)) *state.VersionedStore[K, V] {
-	return state.VersionsIn[K, V](env.Store(v.latest.Name), env.Store(v.past.Name), refused)
+func (v *versions) in(env plan.Env, refused func(by int64)) *state.VersionedCore {
+	return state.NewVersionedCore(env.Store(v.latest.Name), env.Store(v.past.Name), refused)
 }
 
-func (v *versions[K, V]) asOf(env plan.Env) AsOf[K, V] {
-	store := v.in(env, nil)
-	return func(key K, at int64) (opt.V[V], error) {
-		version, ok, err := store.GetAsOf(key, at)
-		return opt.V[V]{Value: version.Value, OK: ok}, err
+func (v *versions) asOf(env plan.Env) AsOf {
+	store, place := v.in(env, nil), v.types.Value.New()
+	return func(key any, at int64) (any, error) {
+		row, err := store.AsOf(key, at)
+		return flow.Keep(v.types.Value, place, row), err
 	}
 }
 
 // write puts a row, and sends it on.
-func (v *versions[K, V]) write(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, opt.V[V]] {
-	store := v.in(env, func(by int64) { env.DropLate(n, by) })
-	return func(r processor.Record[K, opt.V[V]]) error {
-		w, err := store.Write(r.Key, r.Value, r.Timestamp)
+func (v *versions) write(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+	store, old := v.in(env, func(by int64) { env.DropLate(n, by) }), v.types.Value.New()
+	return func(r flow.Record) error {
+		w, err := store.Write(r.Key, r.Value, r.Timestamp, old)
 		if err != nil || w.Refused {
 			return err
 		}
-		return next(processor.Record[K, flow.Change[V]]{
-			Key: r.Key, Value: flow.Change[V]{Old: w.Old, New: r.Value}, Timestamp: r.Timestamp, Headers: r.Headers,
-		})
+		if r.Old = nil; w.Old {
+			r.Old = old
+		}
+		return next(r)
 	}
 }
 
 // versionedRows is rowsOf for a table with versions.
-func versionedRows[K, V any](in flow.Stream[K, opt.V[V]], name string, values serde.Serde[V], o tableOptions) *KTable[K, V] {
-	keys := flow.KeySerde(in, fmt.Sprintf("store %q", name))
-	v := addVersions(in.T, name, keys, values, o)
-	out := flow.Then(in, "table", name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[V]]) flow.Next[K, opt.V[V]] {
+func versionedRows(in flow.Stream, name string, values serde.Untyped, o tableOptions) *Untyped {
+	v := addVersions(in, name, in.Value, values, o)
+	return v.table(in.Then("table", name, v.types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		write := v.write(env, n, next)
-		return func(r processor.Record[K, opt.V[V]]) error {
-			if keys.IsNull != nil && keys.IsNull(r.Key) {
+		return func(r flow.Record) error {
+			if v.keys.IsNull(r.Key) {
 				env.Drop(n, "null key")
 				return nil
 			}
 			return write(r)
 		}
-	}, v.latest, v.past)
-	return v.table(out)
+	}, v.latest, v.past))
 }
 
 // aggregateVersions is Aggregate for a table with versions.
-func aggregateVersions[K, V, A any](in flow.Stream[K, V], op, name string, steps Steps[V, A], values serde.Serde[A], o tableOptions) *KTable[K, A] {
-	keys, nullValue := flow.KeySerde(in, fmt.Sprintf("store %q", name)), flow.NullValue(in)
-	v := addVersions(in.T, name, keys, values, o)
-	sumStores := addExactSums(in.T, name, keys.Suffix, steps.Exact != nil)
-	out := flow.Then(in, op, name, func(env plan.Env, n *plan.Node, next flow.Next[K, flow.Change[A]]) flow.Next[K, V] {
-		write, rows, sums := v.write(env, n, next), storeRows[K, A](name)(env), openExactSums(env, sumStores)
-		return func(r processor.Record[K, V]) error {
-			if keys.IsNull != nil && keys.IsNull(r.Key) {
-				env.Drop(n, "null key")
-				return nil
-			}
-			if nullValue != nil && nullValue(r.Value) {
-				env.Drop(n, "null value")
+func aggregateVersions(in flow.Stream, op, name string, steps Steps, values serde.Untyped, o tableOptions) *Untyped {
+	v := addVersions(in, name, steps.Result, values, o)
+	sums := addExactSums(in.T, name, v.keys.Suffix, steps.Exact != nil)
+	return v.table(in.Then(op, name, v.types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		a, write, rows := newAggregation(env, n, in, v.keys, steps, sums), v.write(env, n, next), storeRows(name, steps.Result)(env)
+		return func(r flow.Record) error {
+			if a.drops(&r) {
 				return nil
 			}
 			old, at, err := rows(r.Key)
 			if err != nil {
 				return err
 			}
-			var now opt.V[A]
-			if sums == nil {
-				now = steps.Next(old, r.Value)
-			} else if now, err = stepExactly(sums, &keys, steps.Exact, old, r); err != nil {
+			if r.Value, err = a.result(&r, old, true); err != nil {
 				return err
 			}
-			return write(processor.Record[K, opt.V[A]]{
-				Key: r.Key, Value: now, Timestamp: later(r.Timestamp, old.OK, at), Headers: r.Headers,
-			})
+			r.Timestamp = later(r.Timestamp, old != nil, at)
+			return write(r)
 		}
-	}, append([]*plan.Store{v.latest, v.past}, sumStores...)...)
-	return v.table(out)
+	}, append([]*plan.Store{v.latest, v.past}, sums...)...))
 }

@@ -21,23 +21,23 @@ import (
 // It follows KStreamWindowAggregate of Kafka Streams: a window takes records until
 // the operator's watermark reaches its end plus grace; for
 // sliding windows, KStreamSlidingWindowAggregate: until that has passed it.
-func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec window.TimeSpec, late func(flow.Stream[K, V]), steps Steps[V, A], options ...Option) *KTable[window.Key[K], A] {
+func AggregateTime[K, A any](in flow.Stream, op, name string, spec window.TimeSpec, late func(flow.Stream), steps Steps, options ...Option) *KTable[window.Key[K], A] {
 	o := gather(options)
 	what := fmt.Sprintf("store %q", name)
-	keys, values := flow.KeySerde(in, what), valuesOf[A](in.T, o, what)
-	steps.check(in.T, values.Name, what)
-	steps = deleting(in.T, steps.isolated(values), o, what)
+	untypedKeys := in.KeySerde(what)
+	steps, results := steps.prepare(in, o, what)
+	keys, values := serde.Restore[K](untypedKeys), serde.Restore[A](results)
 	def, life := windowStore(in.T, name, keys, values, spec, o)
-	need, later := &oldNeed{}, unsentBy[window.Key[K], A](o.emit)
-	out := flow.ThenAside(in, op, name, opLate, late, func(env plan.Env, n *plan.Node, next flow.Next[window.Key[K], flow.Change[A]], late flow.Next[K, V]) flow.Next[K, V] {
-		next = sharing(steps, next)
+	need, later := &oldNeed{}, unsentBy(o.emit)
+	out := in.StepAside(op, name, opLate, flow.TypesOf[window.Key[K], A](), late, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
+		next = steps.sharing(next)
 		if o.emit != window.OnUpdate || spec.AdvanceMs() < spec.SizeMs() { // a record has several results
 			next = flow.Guard(env, n, next)
 		}
-		t := &timeAggregation[K, V, A]{
+		t := &timeAggregation[K, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, size: spec.SizeMs(), length: spec.LengthMs(), emit: o.emit,
 			grace: spec.GraceMs(), advance: spec.AdvanceMs(), starts: starts{spec: spec},
-			store: state.Typed[*state.WindowStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: next, late: late,
+			store: state.Typed[*state.WindowStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[window.Key[K], A](next), late: late,
 		}
 		if spec.IsCalendar() {
 			t.calendar = &calendar{spec: spec}
@@ -47,10 +47,10 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 			aside = 1
 		}
 		tells := tells(o.emit, n, aside)
-		if t.updated = later.keeper(env); tells {
-			t.updated = next
+		if t.updated = flow.SendChanges[window.Key[K], A](later.keeper(env)); tells {
+			t.updated = t.next
 		}
-		t.steps = steps.in(env, n, later.kept() || tells && !onlyBuffered(n) && steps.exposes(n, need))
+		t.steps.untyped = steps.in(env, n, later.kept() || tells && !onlyBuffered(n) && steps.exposes(n, need))
 		if o.emit == window.OnClose {
 			t.core = env.Store(name).(*state.WindowCore)
 			t.closing = newClosing(env, name, t.core, spec.GraceMs())
@@ -62,14 +62,14 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 			env.AtCommit(n, func() error { return t.emitDirty(need) })
 		}
 		if spec.IsSliding() {
-			s := &slidingAggregation[K, V, A]{timeAggregation: t, nullValue: flow.NullValue(in)}
-			return func(r processor.Record[K, V]) error { return s.process(&r) }
+			s := &slidingAggregation[K, A]{timeAggregation: t, nullValue: flow.NullTest(in.Nulls())}
+			return func(r flow.Record) error { return s.process(&r) }
 		}
-		return func(r processor.Record[K, V]) error { return t.process(&r) }
+		return func(r flow.Record) error { return t.process(&r) }
 	}, def)
-	out.Keys = window.Keys(keys, spec)
+	out.Keys = serde.Erase(window.Keys(keys, spec))
 	if late == nil {
-		out.Node.Use = useOf(keys, steps, o.emit)
+		out.Node.Use = steps.use(untypedKeys, o.emit)
 	}
 	out.Node.UsesWatermark, out.Node.Untimely = true, o.emit == window.OnCommit
 	length := spec.LengthMs()
@@ -79,20 +79,20 @@ func AggregateTime[K, V, A any](in flow.Stream[K, V], op, name string, spec wind
 	if o.emit == window.OnClose {
 		out.Node.DelayMs = length + spec.GraceMs()
 	}
-	return later.watch(&KTable[window.Key[K], A]{
-		changes: out, values: values, old: need, stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate, endless: true,
-		closes: &closes[window.Key[K]]{
-			end: func(k window.Key[K]) int64 { return k.End }, grace: spec.GraceMs() + spec.LengthMs() - spec.SizeMs(), store: def, life: life,
+	return Typed[window.Key[K], A](later.watch(&Untyped{
+		changes: out, values: results, old: need, stores: []*plan.Store{def}, own: def, inPlace: steps.Change != nil, lags: o.emit != window.OnUpdate, endless: true,
+		closes: &closes{
+			end: func(k any) int64 { return k.(*window.Key[K]).End }, grace: spec.GraceMs() + spec.LengthMs() - spec.SizeMs(), store: def, life: life,
 			length: length,
 		},
-		rows: func(env plan.Env) Rows[window.Key[K], A] {
+		rows: func(env plan.Env) Lookup {
 			store := state.Typed[*state.WindowStore[K, A]](env.Store(name))
-			return func(k window.Key[K]) (opt.V[A], int64, error) {
+			return untypedRows(func(k window.Key[K]) (opt.V[A], int64, error) {
 				v, timestamp, ok, err := store.Get(k.Key, k.Start)
 				return opt.V[A]{Value: v, OK: ok}, timestamp, err
-			}
+			})
 		},
-	}, out.Node)
+	}, out.Node))
 }
 
 // windowStore registers the store of an aggregation over time windows. life is that of [closes].
@@ -124,7 +124,7 @@ func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[
 }
 
 // A timeAggregation is an aggregation over time windows in one task.
-type timeAggregation[K, V, A any] struct {
+type timeAggregation[K, A any] struct {
 	here           flow.Place
 	env            plan.Env
 	node           *plan.Node
@@ -134,7 +134,7 @@ type timeAggregation[K, V, A any] struct {
 	grace, advance int64
 	size           int64
 	length         int64 // as window.TimeSpec has it
-	steps          Steps[V, A]
+	steps          typedSteps[A]
 	emit           window.EmitMode
 	updated        flow.Next[window.Key[K], flow.Change[A]] // nil: nothing takes each update
 	store          *state.WindowStore[K, A]
@@ -142,15 +142,15 @@ type timeAggregation[K, V, A any] struct {
 	observed       *int64            // the operator's time
 	watermark      plan.Watermark
 	next           flow.Next[window.Key[K], flow.Change[A]]
-	late           flow.Next[K, V] // nil: late records are dropped
+	late           flow.Entry // nil: late records are dropped
 	closing        closing
 	headers        []processor.Header // of the record that closes windows
 	close          func(key K, start int64, result A, timestamp int64) error
 }
 
-func (t *timeAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
+func (t *timeAggregation[K, A]) process(r *flow.Record) error {
 	t.here.Enter()
-	if t.nullKey != nil && t.nullKey(r.Key) {
+	if t.nullKey != nil && t.nullKey(*r.Key.(*K)) {
 		t.env.Drop(t.node, "null key")
 		return nil
 	}
@@ -165,18 +165,18 @@ func (t *timeAggregation[K, V, A]) process(r *processor.Record[K, V]) error {
 }
 
 // observe moves the operator's time, and returns the time up to which windows end that are closed.
-func (t *timeAggregation[K, V, A]) observe(now int64) (closed int64) {
+func (t *timeAggregation[K, A]) observe(now int64) (closed int64) {
 	*t.observed = max(*t.observed, now)
 	return t.closing.upTo(*t.observed - t.grace)
 }
 
 // atTime closes windows without a record.
-func (t *timeAggregation[K, V, A]) atTime(now int64) error {
+func (t *timeAggregation[K, A]) atTime(now int64) error {
 	return t.emitClosed(nil, t.observe(now), false)
 }
 
 // nextClose returns a time before which no window closes that has a row.
-func (t *timeAggregation[K, V, A]) nextClose() int64 {
+func (t *timeAggregation[K, A]) nextClose() int64 {
 	start := t.core.NextRelease()
 	if t.calendar == nil || start > plan.LastTime {
 		return plan.After(start, t.length+t.grace)
@@ -186,7 +186,7 @@ func (t *timeAggregation[K, V, A]) nextClose() int64 {
 }
 
 // take takes r into its windows that are not closed.
-func (t *timeAggregation[K, V, A]) take(r *processor.Record[K, V], closed int64) error {
+func (t *timeAggregation[K, A]) take(r *flow.Record, closed int64) error {
 	var first, last, length int64
 	if t.calendar == nil {
 		first, last = t.starts.of(r.Timestamp)
@@ -213,9 +213,9 @@ func (t *timeAggregation[K, V, A]) take(r *processor.Record[K, V], closed int64)
 }
 
 // update takes r into the window from start to end.
-func (t *timeAggregation[K, V, A]) update(r *processor.Record[K, V], start, end int64) error {
+func (t *timeAggregation[K, A]) update(r *flow.Record, start, end int64) error {
 	t.store.Observe(start)
-	c, err := t.store.Cell(r.Key, start)
+	c, err := t.store.Cell(*r.Key.(*K), start)
 	if err != nil {
 		return err
 	}
@@ -224,11 +224,11 @@ func (t *timeAggregation[K, V, A]) update(r *processor.Record[K, V], start, end 
 	case old.OK:
 		ts = max(ts, c.Timestamp)
 	case t.emit == window.OnClose:
-		if err := t.store.Await(r.Key, start); err != nil {
+		if err := t.store.Await(*r.Key.(*K), start); err != nil {
 			return err
 		}
 	}
-	now := t.steps.of(c.Lent())(old, r.Value)
+	now := t.steps.apply(t.steps.untyped.of(c.Lent()), old, r.Value)
 	if now.OK {
 		t.store.Set(c, now.Value, ts)
 	} else {
@@ -238,11 +238,11 @@ func (t *timeAggregation[K, V, A]) update(r *processor.Record[K, V], start, end 
 		return nil
 	}
 	return t.updated(processor.Record[window.Key[K], flow.Change[A]]{
-		Key: window.Key[K]{Key: r.Key, Start: start, End: end}, Value: flow.Change[A]{Old: old, New: now}, Timestamp: ts, Headers: r.Headers,
+		Key: window.Key[K]{Key: *r.Key.(*K), Start: start, End: end}, Value: flow.Change[A]{Old: old, New: now}, Timestamp: ts, Headers: r.Headers,
 	})
 }
 
-func (t *timeAggregation[K, V, A]) key(k K, start int64) window.Key[K] {
+func (t *timeAggregation[K, A]) key(k K, start int64) window.Key[K] {
 	end := start + t.size
 	if t.calendar != nil {
 		_, end = t.calendar.bounds(start)
@@ -251,7 +251,7 @@ func (t *timeAggregation[K, V, A]) key(k K, start int64) window.Key[K] {
 }
 
 // lastEnded returns the time up to which the windows start that have ended at closed.
-func (t *timeAggregation[K, V, A]) lastEnded(closed int64) int64 {
+func (t *timeAggregation[K, A]) lastEnded(closed int64) int64 {
 	switch {
 	case closed == state.NoTime:
 		return closed
@@ -263,7 +263,7 @@ func (t *timeAggregation[K, V, A]) lastEnded(closed int64) int64 {
 
 // emitClosed sends on the windows that have closed: those that end up to closed, but
 // for those that were sent on before.
-func (t *timeAggregation[K, V, A]) emitClosed(headers []processor.Header, closed int64, afterRecord bool) error {
+func (t *timeAggregation[K, A]) emitClosed(headers []processor.Header, closed int64, afterRecord bool) error {
 	if !t.closing.look(closed, afterRecord) {
 		return nil
 	}
@@ -273,14 +273,14 @@ func (t *timeAggregation[K, V, A]) emitClosed(headers []processor.Header, closed
 	return err
 }
 
-func (t *timeAggregation[K, V, A]) sendClosed(key K, start int64, result A, timestamp int64) error {
+func (t *timeAggregation[K, A]) sendClosed(key K, start int64, result A, timestamp int64) error {
 	return t.next(processor.Record[window.Key[K], flow.Change[A]]{
 		Key: t.key(key, start), Value: flow.Change[A]{New: opt.Some(result)}, Timestamp: timestamp, Headers: t.headers,
 	})
 }
 
 // emitDirty sends on the latest result of each window that the open layer has changed.
-func (t *timeAggregation[K, V, A]) emitDirty(need *oldNeed) error {
+func (t *timeAggregation[K, A]) emitDirty(need *oldNeed) error {
 	return t.store.EachDirty(func(key K, start int64, c *state.Cell[A]) error {
 		timestamp := c.Timestamp
 		change, err := changeOf(c, need, t.store.OldOf)

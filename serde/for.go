@@ -5,6 +5,8 @@ package serde
 import (
 	"reflect"
 	"unsafe"
+
+	"github.com/millrace/millrace/internal/nullable"
 )
 
 // For finds the serde for values of T by its type. The first line that fits
@@ -38,7 +40,10 @@ import (
 // part of without a word: a struct that only unexported fields fill, or one
 // that has its marshalling from an embedded field and others besides. The error
 // wraps [ErrNone] and names the place.
-func For[T any]() (Serde[T], error) { return find(false, packed[T]) }
+func For[T any]() (Serde[T], error) {
+	u, err := Find(TypeOf[T](), false)
+	return Restore[T](u), err
+}
 
 // ForKey finds the serde for keys of T by its type. The engine knows a key by
 // its bytes, so that only canonical encodings will do, where equal keys have
@@ -57,30 +62,39 @@ func For[T any]() (Serde[T], error) { return find(false, packed[T]) }
 //
 // Where a refused type is wanted all the same, a topic takes any serde by its
 // method Keys.
-func ForKey[T any]() (Serde[T], error) { return find(true, packed[T]) }
+func ForKey[T any]() (Serde[T], error) {
+	u, err := Find(TypeOf[T](), true)
+	return Restore[T](u), err
+}
+
+// Find is [For], or [ForKey], without a type parameter. It is for the packages of this module.
+func Find(t Type, key bool) (Untyped, error) { return find(t, key, packed) }
 
 // find looks for a serde by type. last makes that of a type that no other line fits.
-func find[T any](key bool, last func(t reflect.Type, key bool) (Serde[T], error)) (Serde[T], error) {
-	t := reflect.TypeFor[T]()
+func find(of Type, key bool, last func(t Type, key bool) (Untyped, error)) (Untyped, error) {
+	t := of.Reflect()
 	got, ok, err := provided(t, key)
+	if o, isOptional := got.(optional); isOptional && nullable.IsOpt(t) {
+		return o.find(of, key)
+	}
 	if ok {
-		if s, _ := got.(Serde[T]); s.Valid() {
+		if s := of.erase(got); s.Valid() {
 			return s, nil
 		}
-		err = none(t, "its method returns %T, want a valid %v", got, reflect.TypeFor[Serde[T]]())
+		err = none(t, "its method returns %T, want a valid serde.Serde[%v]", got, t)
 	}
 	if err != nil {
-		return Serde[T]{}, err
+		return Untyped{}, err
 	}
 	switch builtin, m, err := knownEncoding(t, key); {
 	case err != nil:
-		return Serde[T]{}, err
+		return Untyped{}, err
 	case builtin != nil:
-		return *(*Serde[T])(builtin), nil
+		return of.erase(builtin), nil
 	case m != nil:
-		return marshaled[T](m), nil
+		return m.serde(of), nil
 	}
-	return last(t, key)
+	return last(of, key)
 }
 
 // knownEncoding returns the built-in serde that fits t, or its marshaler, or neither.

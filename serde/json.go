@@ -41,17 +41,24 @@ const OnlyKnownFields JSONOption = 1
 //
 // [json.Number]: https://pkg.go.dev/encoding/json#Number
 func JSON[T any](options ...JSONOption) Serde[T] {
-	c := newJSONCodec[T](false, options)
-	return Noted(Serde[T]{Name: c.name, Append: c.append, Decode: c.decode, IsNull: nullable.IsNull[T](), Err: c.err}, jsonFormat)
+	return Restore[T](JSONOf(TypeOf[T](), options))
 }
 
-func newJSONCodec[T any](key bool, options []JSONOption) *jsonCodec[T] {
-	return &jsonCodec[T]{jsonType: newJSONType(reflect.TypeFor[T](), key, slices.Contains(options, OnlyKnownFields))}
+// JSONOf is [JSON] without a type parameter. It is for the packages of this module.
+func JSONOf(t Type, options []JSONOption) Untyped {
+	return newJSONType(t.Reflect(), false, slices.Contains(options, OnlyKnownFields)).serde(t).noted(jsonFormat)
+}
+
+func (j *jsonType) serde(t Type) Untyped {
+	s := codec{append: j.append, decode: j.decode}.serde(t, j.name)
+	s.Err = j.err
+	return s
 }
 
 // A jsonType is what the JSON serde knows of its type.
 type jsonType struct {
 	name    string
+	kind    reflect.Kind
 	err     error // why there is no JSON of the type
 	reading json.Options
 	quick   *quickjson.Codec
@@ -59,9 +66,9 @@ type jsonType struct {
 	times   keyTimes // of a key
 }
 
-func newJSONType(t reflect.Type, key, onlyKnown bool) jsonType {
-	j := jsonType{
-		name: "json(" + pointee(t).String() + ")", err: jsonShape(t, key), isOpt: nullable.IsOpt(t),
+func newJSONType(t reflect.Type, key, onlyKnown bool) *jsonType {
+	j := &jsonType{
+		kind: t.Kind(), name: "json(" + pointee(t).String() + ")", err: jsonShape(t, key), isOpt: nullable.IsOpt(t),
 		reading: json.JoinOptions(reading, json.RejectUnknownMembers(onlyKnown)),
 	}
 	if j.isOpt {
@@ -71,14 +78,12 @@ func newJSONType(t reflect.Type, key, onlyKnown bool) jsonType {
 	return j
 }
 
-// present returns p, or the pointer to the Value of the opt.V that p points to, which it marks as present.
+// present returns p, or for an opt.V the pointer to its Value.
 func (j *jsonType) present(p any) any {
 	if !j.isOpt {
 		return p
 	}
-	v := reflect.ValueOf(p).Elem()
-	v.Field(1).SetBool(true)
-	return v.Field(0).Addr().Interface()
+	return present(p)
 }
 
 // read reads a text that is not null into the zero value that p points to.
@@ -109,31 +114,22 @@ func wholeNumber(d *jsontext.Decoder, v *any) error {
 	return err
 }
 
-// jsonCodec writes and reads values of T as JSON.
-type jsonCodec[T any] struct {
-	jsonType
-	places places[T]
-}
-
 // outputs holds buffers, each without memory of its own between two uses.
 var outputs = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-func (c *jsonCodec[T]) append(dst []byte, v T) ([]byte, error) {
-	if c.err != nil {
-		return dst, c.err
+func (j *jsonType) append(dst []byte, p any) ([]byte, error) {
+	if j.err != nil {
+		return dst, j.err
 	}
-	p := c.places.get()
-	*p = v
-	c.times.toUTC(p)
-	written, err := appendJSON(dst, c.present(p), c.quick)
-	if c.places.put(p); err != nil {
-		return dst, fmt.Errorf("%s: %w", c.name, jsonError{err, nil})
+	j.times.toUTC(p)
+	written, err := appendJSON(dst, j.present(p), j.quick)
+	if err != nil {
+		return dst, fmt.Errorf("%s: %w", j.name, jsonError{err, nil})
 	}
 	return written, nil
 }
 
-// appendJSON appends what p points to. It is not generic: in a package that does not import bytes, NewBuffer would not be
-// inlined, and would allocate.
+// appendJSON appends what p points to.
 func appendJSON(dst []byte, p any, quick *quickjson.Codec) (written []byte, err error) {
 	out := outputs.Get().(*bytes.Buffer)
 	*out = *bytes.NewBuffer(dst)
@@ -152,32 +148,29 @@ var (
 	null          = []byte("null")
 )
 
-func (c *jsonCodec[T]) decode(src []byte) (v T, err error) {
-	if c.err != nil {
-		return v, c.err
+func (j *jsonType) decode(p any, src []byte) error {
+	if j.err != nil {
+		return j.err
 	}
 	text := bytes.TrimPrefix(src, byteOrderMark)
 	if src == nil || bytes.Equal(bytes.TrimSpace(text), null) {
-		return v, c.noNull(src == nil)
+		return j.noNull(src == nil)
 	}
-	var none T
-	p := c.places.get()
-	err = c.read(text, p)
-	if v = c.places.put(p); err != nil {
-		return none, fmt.Errorf("%s: %w", c.name, jsonError{err, text})
+	if err := j.read(text, p); err != nil {
+		return fmt.Errorf("%s: %w", j.name, jsonError{err, text})
 	}
-	return v, nil
+	return nil
 }
 
-// noNull is the error for a null, of Kafka or as JSON text, if T has no value for it.
-func (c *jsonCodec[T]) noNull(kafka bool) error {
-	switch kind := reflect.TypeFor[T]().Kind(); {
-	case c.isOpt, kind == reflect.Pointer:
+// noNull is the error for a null, of Kafka or as JSON text, if the type has no value for it.
+func (j *jsonType) noNull(kafka bool) error {
+	switch {
+	case j.isOpt, j.kind == reflect.Pointer:
 		return nil
-	case kind == reflect.Map, kind == reflect.Slice, kind == reflect.Interface: // a nil one is written as null
+	case j.kind == reflect.Map, j.kind == reflect.Slice, j.kind == reflect.Interface: // a nil one is written as null
 		if !kafka {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s: %w", c.name, ErrNull)
+	return fmt.Errorf("%s: %w", j.name, ErrNull)
 }

@@ -15,15 +15,21 @@ import (
 // JSON: an object with the fields in their order. No field may be left out. Times are
 // written and read in UTC, so that an instant is one key in all zones.
 func JSONKey[T any]() (Serde[T], error) {
-	return find(true, func(t reflect.Type, key bool) (Serde[T], error) {
-		if _, err := shapeOf(t, key); err != nil {
-			return Serde[T]{}, err
+	u, err := JSONKeyOf(TypeOf[T]())
+	return Restore[T](u), err
+}
+
+// JSONKeyOf is [JSONKey] without a type parameter. It is for the packages of this module.
+func JSONKeyOf(t Type) (Untyped, error) {
+	return find(t, true, func(t Type, key bool) (Untyped, error) {
+		if _, err := shapeOf(t.Reflect(), key); err != nil {
+			return Untyped{}, err
 		}
-		c := newJSONCodec[T](key, nil)
-		if c.times = timesIn(t); c.times != nil {
-			c.name = form.KeysInUTC(c.name)
+		j := newJSONType(t.Reflect(), key, false)
+		if j.times = timesIn(t.Reflect()); j.times != nil {
+			j.name = form.KeysInUTC(j.name)
 		}
-		return Serde[T]{Name: c.name, Append: c.append, Decode: c.decode, Err: c.err}, c.err
+		return j.serde(t), j.err
 	})
 }
 

@@ -14,25 +14,29 @@ import (
 // called again for each topic and store that gets the result. With a registry, its bytes should begin with those of
 // inner, so that schemas are fetched before records are processed.
 func Wrap[T, U any](inner Serde[T], wrap func(Serde[T]) Serde[U]) Serde[U] {
-	s := wrap(inner)
-	if inner.twin != nil && s.Valid() {
-		s.twin = &twin[U]{of: s, lossless: inner.twin.lossless, other: func() Serde[U] {
-			other := variant(inner, !inner.twin.lossless)
+	return Restore[U](Erase(inner).wrap(func(inner Untyped) Untyped { return Erase(wrap(Restore[T](inner))) }))
+}
+
+func (u Untyped) wrap(wrap func(Untyped) Untyped) Untyped {
+	s := wrap(u)
+	if u.twin != nil && s.Valid() {
+		s.twin = &twin{of: s.funcs, lossless: u.twin.lossless, other: func() Untyped {
+			other := u.variant(!u.twin.lossless)
 			wrapped := wrap(other)
 			wrapped.Err = cmp.Or(wrapped.Err, other.Err)
 			return wrapped
 		}}
 	}
-	if inner.linked == nil {
+	if u.linked == nil {
 		return s
 	}
-	return Linked(s, inner.linked.link, func(p remote.Place) Serde[U] { return Wrap(At(inner, p), wrap) })
+	return s.link(u.linked.link, func(p remote.Place) Untyped { return u.At(p).wrap(wrap) })
 }
 
 // linked is the part of a serde that depends on a schema registry.
-type linked[T any] struct {
+type linked struct {
 	link remote.Link
-	at   func(remote.Place) Serde[T]
+	at   func(remote.Place) Untyped
 	// The serde had this name and these functions: a program may have changed its copy since.
 	name  string
 	funcs funcs
@@ -40,41 +44,47 @@ type linked[T any] struct {
 
 // Linked returns s with its link to a registry, and with the function behind [At]. It is for the packages of this module.
 func Linked[T any](s Serde[T], link remote.Link, at func(remote.Place) Serde[T]) Serde[T] {
-	s.linked = &linked[T]{link, at, s.Name, funcsOf(&s)}
-	return s
+	return Restore[T](Erase(s).link(link, func(p remote.Place) Untyped { return Erase(at(p)) }))
 }
 
-// LinkOf returns the link of s to a registry, or nil. It is for the packages of this module.
-func LinkOf[T any](s Serde[T]) remote.Link {
-	if s.linked == nil {
+func (u Untyped) link(link remote.Link, at func(remote.Place) Untyped) Untyped {
+	u.linked = &linked{link, at, u.Name, u.funcs}
+	return u
+}
+
+// Link returns the link of u to a registry, or nil.
+func (u Untyped) Link() remote.Link {
+	if u.linked == nil {
 		return nil
 	}
-	return s.linked.link
+	return u.linked.link
 }
 
-// At returns s for a place. Only serdes with a registry differ by place. It is for the packages of this module.
-func At[T any](s Serde[T], p remote.Place) Serde[T] {
-	if s.linked == nil || s.Err != nil {
-		return s
+// At is [Untyped.At]. It is for the packages of this module.
+func At[T any](s Serde[T], p remote.Place) Serde[T] { return Restore[T](Erase(s).At(p)) }
+
+// At returns u for a place. Only serdes with a registry differ by place.
+func (u Untyped) At(p remote.Place) Untyped {
+	if u.linked == nil || u.Err != nil {
+		return u
 	}
-	if funcsOf(&s) != s.linked.funcs {
-		s.Err = fmt.Errorf("%s has a schema registry, and its Append or Decode was replaced: do that inside serde.Wrap", s.Name)
-		return s
+	if u.funcs != u.linked.funcs {
+		u.Err = fmt.Errorf("%s has a schema registry, and its Append or Decode was replaced: do that inside serde.Wrap", u.Name)
+		return u
 	}
-	there := s.linked.at(p)
-	if s.Name != s.linked.name {
-		there.Name = s.Name
+	there := u.linked.at(p)
+	if u.Name != u.linked.name {
+		there.Name = u.Name
 	}
 	return there
 }
 
-// Kept returns s for the stores and internal topics of an application, and notes that use. It is for the packages of
-// this module.
-func Kept[T any](s Serde[T], by *remote.Uses, key bool) Serde[T] {
-	if s.linked == nil || by == nil {
-		return s
+// Kept returns u for the stores and internal topics of an application, and notes that use.
+func (u Untyped) Kept(by *remote.Uses, key bool) Untyped {
+	if u.linked == nil || by == nil {
+		return u
 	}
-	s = At(s, remote.Place{App: by.App, Key: key})
-	by.Add(remote.Keeps, LinkOf(s))
-	return s
+	u = u.At(remote.Place{App: by.App, Key: key})
+	by.Add(remote.Keeps, u.Link())
+	return u
 }

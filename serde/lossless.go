@@ -3,6 +3,7 @@
 package serde
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 
@@ -10,44 +11,50 @@ import (
 )
 
 // A twin links the two variants of a serde: the plain one, whose bytes other programs read, and the lossless one.
-type twin[T any] struct {
-	of       Serde[T] // the variant that has the twin; a program may have changed the functions of its copy since
-	lossless bool     // which one that is
-	other    func() Serde[T]
+type twin struct {
+	of       funcs // of the variant that has the twin; a program may have changed the functions of its copy since
+	lossless bool  // which one that is
+	other    func() Untyped
 	copies   bool // both decode by code of this module, which keeps nothing of its input
 }
 
 // Lossless returns s as it keeps values in stores and repartition topics: with what its bytes alone would lose, such
 // as the zones of times. It also reads the bytes of s. If the type has parts that cannot be kept, Err names one. It is
 // for the packages of this module.
-func Lossless[T any](s Serde[T]) Serde[T] { return variant(s, true) }
+func Lossless[T any](s Serde[T]) Serde[T] { return Restore[T](Erase(s).Lossless()) }
 
-func variant[T any](s Serde[T], lossless bool) Serde[T] {
-	if s.twin == nil || s.twin.lossless == lossless || s.Err != nil || funcsOf(&s) != funcsOf(&s.twin.of) {
-		return s
+// Lossless is the function of that name.
+func (u Untyped) Lossless() Untyped { return u.variant(true) }
+
+func (u Untyped) variant(lossless bool) Untyped {
+	if u.twin == nil || u.twin.lossless == lossless || u.Err != nil || u.funcs != u.twin.of {
+		return u
 	}
-	was, other := s, s.twin.other()
-	s.Append, s.Decode, s.Err = other.Append, other.Decode, other.Err
-	if s.linked != nil {
-		s.linked = &linked[T]{s.linked.link, s.linked.at, s.linked.name, funcsOf(&s)}
+	was, other := u, u.twin.other()
+	u.append, u.decode, u.funcs, u.codec, u.Err = other.append, other.decode, other.funcs, other.codec, other.Err
+	if u.linked != nil {
+		u.linked = &linked{u.linked.link, u.linked.at, u.linked.name, u.funcs}
 	}
-	s.twin = &twin[T]{s, lossless, func() Serde[T] { return was }, s.twin.copies}
-	return s
+	u.twin = &twin{u.funcs, lossless, func() Untyped { return was }, u.twin.copies}
+	return u
 }
 
 // Noted returns s with a lossless variant, which writes notes before the bytes of s. It is for the packages of this module.
 func Noted[T any](s Serde[T], format *lossless.Format) Serde[T] {
-	plain := s
-	s.twin = &twin[T]{of: plain, copies: true, other: func() Serde[T] {
-		c := &notedCodec[T]{plain: plain}
-		s := plain
-		if c.plan, s.Err = planNotes(reflect.TypeFor[T](), format); c.plan != nil {
-			s.Append = c.append
-		}
-		s.Decode = c.decode // an earlier version of the type may have had notes
+	return Restore[T](Erase(s).noted(format))
+}
+
+func (u Untyped) noted(format *lossless.Format) Untyped {
+	plain := u
+	u.twin = &twin{of: plain.funcs, copies: true, other: func() Untyped {
+		c := &notedCodec{name: plain.Name, plain: cmp.Or(plain.ownCodec(), &codec{append: plain.Append, decode: plain.Decode})}
+		var err error
+		c.plan, err = planNotes(plain.Type.Reflect(), format)
+		s := codec{append: c.append, decode: c.decode, keeps: c.plain.keeps}.serde(plain.Type, plain.Name)
+		s.Err = err
 		return s
 	}}
-	return s
+	return u
 }
 
 func planNotes(t reflect.Type, format *lossless.Format) (*lossless.Plan, error) {
@@ -58,38 +65,35 @@ func planNotes(t reflect.Type, format *lossless.Format) (*lossless.Plan, error) 
 	return plan, nil
 }
 
-// notedCodec writes and reads values of T with their notes.
-type notedCodec[T any] struct {
-	plain  Serde[T]
-	plan   *lossless.Plan // nil: T needs no notes
-	places places[T]
+// notedCodec writes and reads values with their notes.
+type notedCodec struct {
+	name  string
+	plain *codec
+	plan  *lossless.Plan // nil: the type needs no notes, though an earlier version of it may have had some
 }
 
-func (c *notedCodec[T]) append(dst []byte, v T) ([]byte, error) {
-	p := c.places.get()
-	*p = v
-	noted, err := c.plan.Append(dst, p)
-	if c.places.put(p); err != nil {
-		return dst, fmt.Errorf("%s: %w", c.plain.Name, err)
+func (c *notedCodec) append(dst []byte, p any) (noted []byte, err error) {
+	if noted = dst; c.plan != nil {
+		if noted, err = c.plan.Append(dst, p); err != nil {
+			return dst, fmt.Errorf("%s: %w", c.name, err)
+		}
 	}
-	if noted, err = c.plain.Append(noted, v); err != nil {
+	if noted, err = c.plain.append(noted, p); err != nil {
 		return dst, err
 	}
 	return noted, nil
 }
 
-func (c *notedCodec[T]) decode(src []byte) (v T, err error) {
+func (c *notedCodec) decode(p any, src []byte) error {
 	notes, src, err := lossless.Cut(src)
 	if err != nil {
-		return v, fmt.Errorf("%s: %w", c.plain.Name, err)
+		return fmt.Errorf("%s: %w", c.name, err)
 	}
-	if v, err = c.plain.Decode(src); err != nil || notes == nil || c.plan == nil {
-		return v, err
+	if err := c.plain.decode(p, src); err != nil || notes == nil || c.plan == nil {
+		return err
 	}
-	p := c.places.get()
-	*p = v
-	if err = c.plan.Restore(notes, p); err != nil {
-		err = fmt.Errorf("%s: %w", c.plain.Name, err)
+	if err := c.plan.Restore(notes, p); err != nil {
+		return fmt.Errorf("%s: %w", c.name, err)
 	}
-	return c.places.put(p), err
+	return nil
 }

@@ -5,8 +5,6 @@ package serde
 import (
 	"fmt"
 	"reflect"
-
-	"github.com/millrace/millrace/internal/nullable"
 )
 
 // A marshaler encodes a type by methods that take a pointer to it: those of package encoding, or of Protobuf.
@@ -17,32 +15,15 @@ type marshaler struct {
 	fresh     func() any // returns a pointer to a zero value; nil if the serde's type is no pointer
 }
 
-// marshaled returns the serde of T by its marshaler.
-//
-//go:noinline
-func marshaled[T any](m *marshaler) Serde[T] {
+// serde returns the serde of t by its marshaler.
+func (m *marshaler) serde(t Type) Untyped {
 	if m.fresh == nil {
-		return Serde[T]{
-			Name:   m.name,
-			Append: func(dst []byte, v T) ([]byte, error) { return m.append(dst, &v) },
-			Decode: func(src []byte) (v T, err error) {
-				err = m.decode(src, &v)
-				return v, err
-			},
-		}
+		return codec{append: m.append, decode: m.decode, keeps: true}.serde(t, m.name)
 	}
-	return Serde[T]{
-		Name:   m.name,
-		IsNull: nullable.IsNull[T](),
-		Append: func(dst []byte, v T) ([]byte, error) { return m.append(dst, v) },
-		Decode: func(src []byte) (v T, err error) {
-			p, err := m.decodeFresh(src)
-			if p != nil {
-				v = p.(T)
-			}
-			return v, err
-		},
-	}
+	return codec{
+		append: func(dst []byte, p any) ([]byte, error) { return m.append(dst, reflect.ValueOf(p).Elem().Interface()) },
+		decode: m.decodeFresh,
+	}.serde(t, m.name)
 }
 
 func (m *marshaler) append(dst []byte, p any) ([]byte, error) {
@@ -53,7 +34,7 @@ func (m *marshaler) append(dst []byte, p any) ([]byte, error) {
 	return b, nil
 }
 
-func (m *marshaler) decode(src []byte, p any) error {
+func (m *marshaler) decode(p any, src []byte) error {
 	err := ErrNull
 	if src != nil {
 		if err = m.unmarshal(src, p); err == nil {
@@ -63,16 +44,14 @@ func (m *marshaler) decode(src []byte, p any) error {
 	return fmt.Errorf("%s: %w", m.name, err)
 }
 
-// decodeFresh returns a pointer to the value in src, or nil for a null.
-func (m *marshaler) decodeFresh(src []byte) (any, error) {
+// decodeFresh sets the pointer *p to the value in src. A null leaves it nil.
+func (m *marshaler) decodeFresh(p any, src []byte) error {
 	if src == nil {
-		return nil, nil
+		return nil
 	}
-	p := m.fresh()
-	if err := m.decode(src, p); err != nil {
-		return nil, err
-	}
-	return p, nil
+	fresh := m.fresh()
+	reflect.ValueOf(p).Elem().Set(reflect.ValueOf(fresh))
+	return m.decode(fresh, src)
 }
 
 // pointee returns what t points to, or t itself.

@@ -10,67 +10,47 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"github.com/millrace/millrace/internal/nullable"
 	"github.com/millrace/millrace/serde/internal/quickpack"
 )
 
-// packed returns the MessagePack serde of T.
-func packed[T any](t reflect.Type, key bool) (Serde[T], error) {
-	p, err := newPacker(t, key)
+// packed returns the MessagePack serde of t.
+func packed(t Type, key bool) (Untyped, error) {
+	p, err := newPacker(t.Reflect(), key)
 	if err != nil {
-		return Serde[T]{}, err
+		return Untyped{}, err
 	}
-	c := &packCodec[T]{packer: p, isNull: nullable.IsNull[T]()}
-	s := Serde[T]{Name: p.name, Append: c.append, Decode: c.decode, IsNull: c.isNull}
+	s := codec{append: p.append, decode: p.decode, keeps: p.shape.methods}.serde(t, p.name) // a method may keep the address of a field
 	if key {
 		return s, nil
 	}
-	return Noted(s, packFormat), nil
+	return s.noted(packFormat), nil
 }
 
-// packCodec writes and reads values of T as MessagePack.
-type packCodec[T any] struct {
-	packer *packer
-	isNull func(T) bool // nil unless T is a pointer
-	places places[T]
-}
-
-func (c *packCodec[T]) append(dst []byte, v T) ([]byte, error) {
-	at := c.places.get()
-	*at = v
-	dst, err := c.packer.append(dst, at)
-	c.places.put(at)
-	return dst, err
-}
-
-func (c *packCodec[T]) decode(src []byte) (v T, err error) {
-	p := c.packer
+func (p *packer) decode(at any, src []byte) error {
 	switch {
-	case src == nil && c.isNull != nil:
-		return v, nil
+	case src == nil && p.pointer:
+		return nil
 	case src == nil:
-		return v, fmt.Errorf("%s: %w", p.name, ErrNull)
+		return fmt.Errorf("%s: %w", p.name, ErrNull)
 	}
-	at := c.places.get()
-	if err = p.read(src, at); err == nil && p.key {
+	err := p.read(src, at)
+	if err == nil && p.key {
 		err = p.canonical(src, at)
 	}
-	if v = *at; !p.shape.methods { // a method may have kept the address of a field
-		c.places.put(at)
-	}
-	if err == nil && c.isNull != nil && c.isNull(v) {
+	if err == nil && p.pointer && reflect.ValueOf(at).Elem().IsNil() {
 		err = fmt.Errorf("%s: a MessagePack nil, want a struct", p.name)
 	}
-	return v, err
+	return err
 }
 
 // A packer encodes and decodes one type by MessagePack. It guards the library,
 // which takes the lengths that it reads at their word and panics on some input.
 type packer struct {
-	name  string
-	key   bool
-	shape shape
-	plan  func() *quickpack.Plan
+	name    string
+	key     bool
+	pointer bool // the type is one, and nil is its null
+	shape   shape
+	plan    func() *quickpack.Plan
 }
 
 func newPacker(t reflect.Type, key bool) (*packer, error) {
@@ -81,7 +61,7 @@ func newPacker(t reflect.Type, key bool) (*packer, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &packer{name: "msgpack(" + pointee(t).String() + ")", key: key, shape: sh}
+	p := &packer{name: "msgpack(" + pointee(t).String() + ")", key: key, pointer: t.Kind() == reflect.Pointer, shape: sh}
 	if key {
 		// Without names in the bytes, the names and types are the encoding.
 		p.name = "msgpack-key(" + sh.layout + ")"

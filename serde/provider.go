@@ -9,7 +9,7 @@ import (
 
 // A Provider brings its own serde: [For] calls Serde on the zero value of T and
 // uses the result, which must be a Serde[T]. It is how generic types are done,
-// whose serde is made of those of their type parameters; opt.V is one.
+// whose serde is made of those of their type parameters.
 type Provider interface {
 	// Serde returns a Serde of the type that has the method.
 	Serde() (any, error)

@@ -56,14 +56,11 @@ type Serde[T any] struct {
 	// of a topic. 0: all bytes count.
 	Suffix int
 
-	linked *linked[T] // nil: the serde has no schema registry
-
 	// Err says why the serde is of no use, where nothing could be returned instead: the
 	// check of a topology tells it, and so do Append and Decode.
 	Err error
 
-	upgrade *upgrade[T] // nil: T has no earlier versions
-	twin    *twin[T]    // nil: stores and topics get the same bytes
+	extras extras
 }
 
 // Valid tells whether s is more than the zero Serde: it has a name and both its functions.

@@ -38,31 +38,25 @@ func (t Text) Encoding() form.Encoding { return t.encoding }
 func (t Text) Valid() bool { return t.ToJSON != nil }
 
 // Text returns s between bytes and JSON.
-func (s Serde[T]) Text() Text {
-	if !s.Valid() {
+func (s Serde[T]) Text() Text { return Erase(s).Text() }
+
+// Text is [Serde.Text].
+func (u Untyped) Text() Text {
+	if !u.Valid() {
 		return Text{}
 	}
-	text := untyped{
-		name: s.Name, of: reflect.TypeFor[T](),
-		encode: func(v any) ([]byte, error) { return s.Encode(*v.(*T)) },
-		decode: func(src []byte) (any, bool, error) {
-			v, err := s.Decode(src)
-			return v, err == nil && s.IsNull != nil && s.IsNull(v), err
-		},
-	}.text()
-	text.encoding = EncodingOf(s)
+	text := texter{&u, u.Type.Reflect()}.text()
+	text.encoding = u.Encoding()
 	return text
 }
 
-// untyped is a Serde without its type parameter, so that programs do not compile the code below for each of their types.
-type untyped struct {
-	name   string
-	of     reflect.Type
-	encode func(pointer any) ([]byte, error)
-	decode func(src []byte) (v any, null bool, err error)
+// A texter makes the functions of a Text.
+type texter struct {
+	*Untyped
+	of reflect.Type
 }
 
-func (s untyped) text() Text {
+func (s texter) text() Text {
 	switch t := s.of; {
 	case !ownJSON(t) && (t.Kind() == reflect.String || t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8):
 		return s.plainText()
@@ -83,7 +77,7 @@ func (s untyped) text() Text {
 }
 
 // show marshals a pointer to v, so that the methods of pointers to its fields count, such as those of a big.Rat.
-func (s untyped) show(v any) ([]byte, error) {
+func (s texter) show(v any) ([]byte, error) {
 	p := reflect.New(s.of)
 	if v != nil {
 		p.Elem().Set(reflect.ValueOf(v))
@@ -100,7 +94,7 @@ var decimals = json.WithMarshalers(json.MarshalToFunc(func(e *jsontext.Encoder, 
 }))
 
 // plainText is the Text of strings and bytes.
-func (s untyped) plainText() Text {
+func (s texter) plainText() Text {
 	return Text{
 		ToJSON: func(src []byte) (jsontext.Value, error) {
 			v, null, err := s.decodeText(src)
@@ -116,13 +110,13 @@ func (s untyped) plainText() Text {
 		FromText: func(text string) ([]byte, error) {
 			v := reflect.New(s.of)
 			v.Elem().Set(reflect.ValueOf(text).Convert(s.of))
-			return s.encode(v.Interface())
+			return s.Encode(v.Interface())
 		},
 	}
 }
 
 // textBy is the Text of a type that marshal and unmarshal carry; nil: nothing does.
-func (s untyped) textBy(marshal func(any) ([]byte, error), unmarshal func([]byte, any) error) Text {
+func (s texter) textBy(marshal func(any) ([]byte, error), unmarshal func([]byte, any) error) Text {
 	return Text{
 		ToJSON: func(src []byte) (jsontext.Value, error) {
 			if marshal == nil {
@@ -143,29 +137,31 @@ func (s untyped) textBy(marshal func(any) ([]byte, error), unmarshal func([]byte
 				return b, nil
 			}
 			if unmarshal == nil {
-				return nil, fmt.Errorf(`%s has no JSON: write its bytes as {"$bytes": "..."}, in Base64`, s.name)
+				return nil, fmt.Errorf(`%s has no JSON: write its bytes as {"$bytes": "..."}, in Base64`, s.Name)
 			}
 			v := reflect.New(s.of).Interface()
 			err := unmarshal([]byte(text), v)
 			if err == nil {
-				return s.encode(v)
+				return s.Encode(v)
 			}
 			if quoted, bad := jsontext.AppendQuote(nil, text); bad == nil { // a time, an id: the quotes may be missing
 				v := reflect.New(s.of).Interface()
 				if unmarshal(quoted, v) == nil {
-					return s.encode(v)
+					return s.Encode(v)
 				}
 			}
-			return nil, fmt.Errorf("%q is not a value of %s: %w", text, s.name, jsonError{err, []byte(text)})
+			return nil, fmt.Errorf("%q is not a value of %s: %w", text, s.Name, jsonError{err, []byte(text)})
 		},
 	}
 }
 
-func (s untyped) decodeText(src []byte) (v any, null bool, err error) {
+func (s texter) decodeText(src []byte) (v any, null bool, err error) {
 	if src == nil {
 		return nil, true, nil
 	}
-	return s.decode(src)
+	p := s.Type.New()
+	err = s.Decode(p, src)
+	return reflect.ValueOf(p).Elem().Interface(), err == nil && s.IsNull(p), err
 }
 
 // inBytes is a value as its encoded bytes.

@@ -28,13 +28,9 @@ type Traits struct {
 	Borrows bool
 }
 
-// TraitsOf returns the traits of s. A function that a program has supplied has none. It is for the packages of this module.
-func TraitsOf[T any](s Serde[T]) Traits {
-	f := funcsOf(&s)
-	return f.traits(s.IsNull != nil, s.twin != nil && s.twin.copies && f == funcsOf(&s.twin.of))
-}
-
-func (f funcs) traits(nullable, copies bool) Traits {
+// Traits returns the traits of u. A function that a program has supplied has none.
+func (u Untyped) Traits() Traits {
+	f, nullable, copies := u.funcs, u.Nullable(), u.twin != nil && u.twin.copies && u.funcs == u.twin.of
 	decodes := f.decode == stringFuncs.decode || f.decode == bytesFuncs.decode
 	return Traits{
 		AppendsVerbatim: !nullable && (f.append == stringFuncs.append || f.append == bytesFuncs.append),

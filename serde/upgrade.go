@@ -33,7 +33,7 @@ func Upgrade[A, B any](f func(A) B) Serde[B] { return found[A]().Then(f) }
 //	serde.Upgrade(toV2).Then(toV3)
 func (s Serde[T]) Then[B any](f func(T) B) Serde[B] {
 	if _, own := receiver(reflect.TypeFor[B]()).(Provider); own { // its method may be the caller
-		return failed[B](fmt.Errorf("%v brings its own serde: name that with UpgradeWith", reflect.TypeFor[B]()))
+		return Restore[B](failed(TypeOf[B](), fmt.Errorf("%v brings its own serde: name that with UpgradeWith", reflect.TypeFor[B]())))
 	}
 	return UpgradeWith(s, f, found[B]())
 }
@@ -41,63 +41,72 @@ func (s Serde[T]) Then[B any](f func(T) B) Serde[B] {
 // UpgradeWith is [Upgrade] from values that old has written to values that now writes. If the store knows the old
 // encoding by another name than old has, set old.Name to it.
 func UpgradeWith[A, B any](old Serde[A], f func(A) B, now Serde[B]) Serde[B] {
-	old = Stored(old)
-	versions := slices.Concat(EncodingOf(old), EncodingOf(now))
+	var convert func(b, a any)
+	if f != nil {
+		convert = func(b, a any) { *b.(*B) = f(*a.(*A)) }
+	}
+	return Restore[B](upgradeWith(Erase(old), convert, Erase(now)))
+}
+
+func upgradeWith(old Untyped, f func(b, a any), now Untyped) Untyped {
+	old = old.Stored()
+	versions := slices.Concat(old.Encoding(), now.Encoding())
 	switch {
 	case old.Err != nil || now.Err != nil:
-		return failed[B](errors.Join(old.Err, now.Err))
+		return failed(now.Type, errors.Join(old.Err, now.Err))
 	case !old.Valid() || !now.Valid() || f == nil:
-		return failed[B](errors.New("it needs a function and two valid serdes"))
+		return failed(now.Type, errors.New("it needs a function and two valid serdes"))
 	case now.upgrade != nil:
-		return failed[B](errors.New("the new serde has an upgrade itself: earlier upgrades belong to the old one"))
+		return failed(now.Type, errors.New("the new serde has an upgrade itself: earlier upgrades belong to the old one"))
 	case len(versions) > form.MaxVersions:
-		return failed[B](fmt.Errorf("more than %d versions", form.MaxVersions))
+		return failed(now.Type, fmt.Errorf("more than %d versions", form.MaxVersions))
 	}
 	for _, v := range versions {
 		if !v.Listable() {
-			return failed[B](fmt.Errorf(`the name %q has " | " or "}}" in it, or ends with "}"`, v.Name))
+			return failed(now.Type, fmt.Errorf(`the name %q has " | " or "}}" in it, or ends with "}"`, v.Name))
 		}
 	}
 	version := byte(len(versions))
-	u := &upgrade[B]{versions: versions, plain: now}
+	u := &upgrade{versions: versions, plain: now}
 	u.plain.upgrade = u
-	u.stored = marked(u, old, f, now)
-	u.stored.twin = &twin[B]{of: u.stored, other: func() Serde[B] { return marked(u, Lossless(old), f, Lossless(now)) }}
+	u.stored = u.marked(old, f, now)
+	u.stored.twin = &twin{of: u.stored.funcs, other: func() Untyped { return u.marked(old.Lossless(), f, now.Lossless()) }}
 	if old.linked != nil || now.linked != nil {
-		at := func(p remote.Place) Serde[B] { return UpgradeWith(At(old, p), f, At(now, p.Upgraded(version))) }
-		u.stored = Linked(u.stored, LinkOf(now), at)
-		u.plain = Linked(u.plain, LinkOf(now), func(p remote.Place) Serde[B] { return Plain(at(p)) })
+		at := func(p remote.Place) Untyped { return upgradeWith(old.At(p), f, now.At(p.Upgraded(version))) }
+		u.stored = u.stored.link(now.Link(), at)
+		u.plain = u.plain.link(now.Link(), func(p remote.Place) Untyped { return at(p).Plain() })
 	}
 	return u.stored
 }
 
 // marked returns the serde that writes values of now behind the mark of their version, and upgrades those of old.
-func marked[A, B any](u *upgrade[B], old Serde[A], f func(A) B, now Serde[B]) Serde[B] {
+func (u *upgrade) marked(old Untyped, f func(b, a any), now Untyped) Untyped {
 	version := byte(len(u.versions))
-	return Serde[B]{
-		Name: u.versions.Name(), IsNull: now.IsNull, Err: now.Err, upgrade: u,
-		Append: func(dst []byte, v B) ([]byte, error) { return now.Append(append(append(dst, mark...), version), v) },
-		Decode: func(src []byte) (v B, err error) {
+	s := codec{
+		append: func(dst []byte, p any) ([]byte, error) { return now.Append(append(append(dst, mark...), version), p) },
+		decode: func(p any, src []byte) error {
 			switch has := versionOf(src); {
 			case has == version:
-				return now.Decode(src[len(mark)+1:])
+				return now.Decode(p, src[len(mark)+1:])
 			case has > version:
-				return v, fmt.Errorf("%s: a later program has written the value: it has version %d, and this one knows %d", now.Name, has, version)
-			case src == nil && now.IsNull != nil:
-				return now.Decode(nil)
+				return fmt.Errorf("%s: a later program has written the value: it has version %d, and this one knows %d", now.Name, has, version)
+			case src == nil && now.Nullable():
+				return now.Decode(p, nil)
 			}
-			if v, err = upgraded(src, old.Decode, f, now.IsNull); err != nil {
-				err = fmt.Errorf("upgrade to %s: %w", now.Name, err)
+			if err := upgraded(p, src, &old, f, &now); err != nil {
+				return fmt.Errorf("upgrade to %s: %w", now.Name, err)
 			}
-			return v, err
+			return nil
 		},
-	}
+	}.serde(now.Type, u.versions.Name())
+	s.isNull, s.Err, s.upgrade = now.isNull, now.Err, u
+	return s
 }
 
 // An upgrade holds the two serdes of a type with earlier versions.
-type upgrade[T any] struct {
+type upgrade struct {
 	versions      form.Encoding
-	stored, plain Serde[T]
+	stored, plain Untyped
 }
 
 // mark and the number of the version stand before a value. No MessagePack, JSON, protobuf or UTF-8 begins so, and the
@@ -111,21 +120,21 @@ func versionOf(src []byte) byte {
 	return 1
 }
 
-// upgraded reads an old value and returns what f makes of it.
-func upgraded[A, B any](src []byte, decode func([]byte) (A, error), f func(A) B, isNull func(B) bool) (v B, err error) {
-	old, err := decode(src)
-	if err != nil {
-		return v, err
+// upgraded reads an old value, and sets *p to what f makes of it.
+func upgraded(p any, src []byte, old *Untyped, f func(b, a any), now *Untyped) (err error) {
+	was := old.Type.New()
+	if err := old.Decode(was, src); err != nil {
+		return err
 	}
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("the function panicked: %v", r)
 		}
 	}()
-	if v = f(old); isNull != nil && isNull(v) {
-		err = errors.New("the function returned a null: an upgrade can't delete a row")
+	if f(p, was); now.IsNull(p) {
+		return errors.New("the function returned a null: an upgrade can't delete a row")
 	}
-	return v, err
+	return nil
 }
 
 // found is For with its error in the serde.
@@ -138,39 +147,49 @@ func found[T any]() Serde[T] {
 }
 
 // failed returns the serde of an upgrade that can't be made.
-func failed[T any](err error) Serde[T] {
+func failed(t Type, err error) Untyped {
 	err = fmt.Errorf("serde: upgrade: %w", err)
-	return Serde[T]{
-		Name: "upgrade", Err: err,
-		Append: func(dst []byte, _ T) ([]byte, error) { return dst, err },
-		Decode: func([]byte) (v T, _ error) { return v, err },
-	}
+	s := codec{
+		append: func(dst []byte, _ any) ([]byte, error) { return dst, err },
+		decode: func(any, []byte) error { return err },
+	}.serde(t, "upgrade")
+	s.isNull, s.Err = nil, err
+	return s
 }
 
 // Plain returns s as topics use it: without the marks and the earlier versions of an [Upgrade], and without
 // the notes of [Lossless].
-func Plain[T any](s Serde[T]) Serde[T] {
+func Plain[T any](s Serde[T]) Serde[T] { return Restore[T](Erase(s).Plain()) }
+
+// Plain is the function of that name.
+func (u Untyped) Plain() Untyped {
 	switch {
-	case form.Upgrades(s.Name) == 0:
-		return variant(s, false)
-	case s.upgrade == nil || s.Name != s.upgrade.stored.Name:
-		return failed[T](fmt.Errorf("%s would put marks into a topic: wrap the old and the new serde, and give those to UpgradeWith", s.Name))
+	case form.Upgrades(u.Name) == 0:
+		return u.variant(false)
+	case u.upgrade == nil || u.Name != u.upgrade.stored.Name:
+		return failed(u.Type, fmt.Errorf("%s would put marks into a topic: wrap the old and the new serde, and give those to UpgradeWith", u.Name))
 	}
-	return s.upgrade.plain
+	return u.upgrade.plain
 }
 
 // Stored returns s as stores use it. It undoes [Plain].
-func Stored[T any](s Serde[T]) Serde[T] {
-	if s.upgrade != nil && s.Name == s.upgrade.plain.Name {
-		return s.upgrade.stored
+func Stored[T any](s Serde[T]) Serde[T] { return Restore[T](Erase(s).Stored()) }
+
+// Stored is the function of that name.
+func (u Untyped) Stored() Untyped {
+	if u.upgrade != nil && u.Name == u.upgrade.plain.Name {
+		return u.upgrade.stored
 	}
-	return s
+	return u
 }
 
-// EncodingOf returns the versions of s, for the packages of this module.
-func EncodingOf[T any](s Serde[T]) form.Encoding {
-	if s.upgrade != nil && s.Name == s.upgrade.stored.Name {
-		return s.upgrade.versions
+// Encoding returns the versions of u.
+func (u Untyped) Encoding() form.Encoding {
+	if u.upgrade != nil && u.Name == u.upgrade.stored.Name {
+		return u.upgrade.versions
 	}
-	return form.Encoding{{Name: s.Name, Type: reflect.TypeFor[T]()}}
+	if u.Type == nil {
+		return form.Encoding{{Name: u.Name}}
+	}
+	return form.Encoding{{Name: u.Name, Type: u.Type.Reflect()}}
 }

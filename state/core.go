@@ -79,6 +79,7 @@ type core struct {
 	warmth      warmth
 	warmValue   func(slab.Ref) // nil: values are not warmed
 	keyBuf      []byte         // the current key, encoded
+	keyRoom     []byte         // see EncodeKey
 	valBuf      []byte         // the last value read
 	shelfKeyBuf []byte         // see shelfKey
 	shelfLimit  int64          // cacheBytes as of the last call of memory
@@ -95,9 +96,9 @@ type layout interface {
 // init prepares the zero core for use.
 func (s *core) init(name string, keys, values Codec, base Base, opt Options) {
 	s.stack.init(name, base, opt.withDefaults())
-	s.keys, s.values, s.keyOrder = keys, values, sync.OnceValue(keys.order)
+	s.keys, s.values, s.keyRoom, s.keyOrder = keys, values, []byte{}, sync.OnceValue(keys.order)
 	s.entries, s.passed, s.moving = entryType{values.cells, values.slab}, values.slab.New(), values.slab.New()
-	s.flat, s.warmValue, s.typicalBytes = pointers.None(values.of), slab.Behind(values.of), uint32(values.slab.Size())
+	s.flat, s.warmValue, s.typicalBytes = pointers.None(values.Reflect()), slab.Behind(values.Reflect()), uint32(values.slab.Size())
 	s.young, s.old, s.journal = s.entries.newGeneration(), s.entries.newGeneration(), s.newJournal()
 	if invariant.Enabled {
 		s.frozen = map[string][]byte{}

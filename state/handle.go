@@ -22,39 +22,58 @@ func (h handle[K, V]) Name() string { return h.name }
 
 // keptSerdes returns the serdes that the store of an application uses.
 func keptSerdes[K, V any](h handle[K, V], opt Options) (serde.Serde[K], serde.Serde[V], error) {
-	if keys, values, err := h.Serdes(); err == nil {
-		h.keys, h.values = serde.Kept(keys, opt.Schemas, true), serde.Kept(values, opt.Schemas, false) // Serdes makes them lossless again
-	}
-	return h.Serdes()
+	keys, values, err := h.of().kept(opt)
+	return serde.Restore[K](keys), serde.Restore[V](values), err
 }
 
 // Serdes gives the serdes of the store. Errors are those of serde.For.
 func (h handle[K, V]) Serdes() (serde.Serde[K], serde.Serde[V], error) {
-	keys, values := h.keys, serde.Stored(h.values)
-	err := errors.Join(keys.Err, values.Err, form.CheckKeys(keys.Name))
-	if err != nil {
-		return keys, values, fmt.Errorf("store %s: %w", h.name, err)
-	}
-	if !keys.Valid() {
-		if keys, err = serde.ForKey[K](); err != nil {
-			return keys, values, fmt.Errorf("keys of store %s: %w", h.name, err)
-		}
-	}
-	if !values.Valid() {
-		if values, err = serde.For[V](); err != nil {
-			return keys, values, fmt.Errorf("values of store %s: %w", h.name, err)
-		}
-	}
-	if values = serde.Lossless(values); values.Err != nil {
-		return keys, values, fmt.Errorf("values of store %s: %w", h.name, values.Err)
-	}
-	return keys, values, nil
+	keys, values, err := h.of().serdes()
+	return serde.Restore[K](keys), serde.Restore[V](values), err
 }
 
 // Encoding returns the versions of the values' serde, for the packages of this module.
 func (h handle[K, V]) Encoding() form.Encoding {
-	_, values, _ := h.Serdes() // Open tells the error
-	return serde.EncodingOf(values)
+	_, values, _ := h.of().serdes() // Open tells the error
+	return values.Encoding()
+}
+
+func (h handle[K, V]) of() untypedHandle {
+	return untypedHandle{h.name, serde.Erase(h.keys), serde.Erase(h.values)}
+}
+
+// An untypedHandle is a handle without its type parameters.
+type untypedHandle struct {
+	name         string
+	keys, values serde.Untyped
+}
+
+func (h untypedHandle) kept(opt Options) (keys, values serde.Untyped, err error) {
+	if keys, values, err := h.serdes(); err == nil {
+		h.keys, h.values = keys.Kept(opt.Schemas, true), values.Kept(opt.Schemas, false) // serdes makes them lossless again
+	}
+	return h.serdes()
+}
+
+func (h untypedHandle) serdes() (keys, values serde.Untyped, err error) {
+	keys, values = h.keys, h.values.Stored()
+	if err := errors.Join(keys.Err, values.Err, form.CheckKeys(keys.Name)); err != nil {
+		return keys, values, fmt.Errorf("store %s: %w", h.name, err)
+	}
+	if !keys.Valid() {
+		if keys, err = serde.Find(h.keys.Type, true); err != nil {
+			return keys, values, fmt.Errorf("keys of store %s: %w", h.name, err)
+		}
+	}
+	if !values.Valid() {
+		if values, err = serde.Find(h.values.Type, false); err != nil {
+			return keys, values, fmt.Errorf("values of store %s: %w", h.name, err)
+		}
+	}
+	if values = values.Lossless(); values.Err != nil {
+		return keys, values, fmt.Errorf("values of store %s: %w", h.name, values.Err)
+	}
+	return keys, values, nil
 }
 
 // A KV names a key-value store and its encodings: a handle that is declared once

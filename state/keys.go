@@ -10,44 +10,54 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// typedKeys encodes and decodes the keys of a typed store.
-type typedKeys[K any] struct {
-	serde *serde.Serde[K] // nil: the store has other keys
-	plain bool            // a key is its own encoding
-	store string
-	room  []byte // belongs to the worker
-}
-
-func keysOf[K any](c *core) typedKeys[K] {
-	return typedKeys[K]{serde: serdeIn[K](&c.keys), plain: c.keys.plain, store: c.name, room: []byte{}}
-}
-
-// encode returns the bytes of key, valid until the next call. The caller does not change them.
-func (t *typedKeys[K]) encode(key K) ([]byte, error) {
+// EncodeKey returns the bytes of the key that p points to, valid until the next call. The caller does not change them.
+func (s *core) EncodeKey(p any) ([]byte, error) {
 	switch {
-	case t.plain:
-		return verbatim.Bytes(&key), nil
-	case t.serde.IsNull != nil && t.serde.IsNull(key):
-		return nil, encodingFailed(t.store, "key", serde.ErrNull)
+	case s.keys.plain:
+		return verbatim.BytesAt(p), nil
+	case s.keys.serde.IsNull(p):
+		return nil, encodingFailed(s.name, "key", serde.ErrNull)
 	}
-	b, err := t.serde.Append(t.room[:0], key)
+	b, err := s.keys.serde.Append(s.keyRoom[:0], p)
 	if err != nil {
-		return nil, encodingFailed(t.store, "encode key", err)
+		return nil, encodingFailed(s.name, "encode key", err)
 	}
-	if cap(b) > cap(t.room) {
-		t.room = b
+	if cap(b) > cap(s.keyRoom) {
+		s.keyRoom = b
 	}
 	return b, nil
 }
 
-func encodingFailed(store, what string, err error) error {
-	return failedIn(store, fmt.Errorf("%s: %w", what, err))
+// DecodeKey reads a key into *p. Any goroutine may call it.
+func (s *core) DecodeKey(p any, key []byte) error {
+	if err := s.keys.decode(p, key); err != nil {
+		return fmt.Errorf("decode key %x: %w", key, err)
+	}
+	return nil
 }
 
-// decode returns a key. Any goroutine may call it.
+// typedKeys encodes and decodes the keys of a typed store, for its worker.
+type typedKeys[K any] struct {
+	c   *core
+	key K // on its way to or from the serde
+}
+
+// encode is [core.EncodeKey].
+func (t *typedKeys[K]) encode(key K) ([]byte, error) {
+	if t.c.keys.plain {
+		return verbatim.Bytes(&key), nil
+	}
+	t.key = key
+	return t.c.EncodeKey(&t.key)
+}
+
 func (t *typedKeys[K]) decode(b []byte) (K, error) {
-	key, err := t.serde.Decode(b)
-	return key, keyError(b, err)
+	err := t.c.DecodeKey(&t.key, b)
+	return t.key, t.c.failed(err)
+}
+
+func encodingFailed(store, what string, err error) error {
+	return failedIn(store, fmt.Errorf("%s: %w", what, err))
 }
 
 // bounds are the first and the last encoded key of a scan. Nil leaves an end open.
@@ -68,7 +78,7 @@ func oneKeyOnly(key []byte) bounds {
 func (t *typedKeys[K]) only(key K) bounds {
 	k, err := t.encode(key)
 	if err != nil {
-		return t.bounds(opt.Some(key), opt.Some(key)) // with the error of a scan
+		return t.bounds(opt.V[K]{Value: key, OK: true}, opt.V[K]{}) // with the error of a scan
 	}
 	return oneKeyOnly(k)
 }
@@ -76,16 +86,17 @@ func (t *typedKeys[K]) only(key K) bounds {
 // bounds encodes the ends of a scan. Any goroutine may call it.
 func (t *typedKeys[K]) bounds(from, to opt.V[K]) (b bounds) {
 	if from.OK {
-		b.first, b.err = checkBound(t.serde.Encode(from.Value))
+		b.first, b.err = t.c.encodeBound(new(from.Value))
 	}
 	if to.OK && b.err == nil {
-		b.last, b.err = checkBound(t.serde.Encode(to.Value))
+		b.last, b.err = t.c.encodeBound(new(to.Value))
 	}
 	return b
 }
 
-// checkBound takes the result of [serde.Serde.Encode], and rejects a null.
-func checkBound(key []byte, err error) ([]byte, error) {
+// encodeBound returns a copy of the bytes of the key that p points to. Any goroutine may call it.
+func (s *core) encodeBound(p any) ([]byte, error) {
+	key, err := s.keys.serde.Encode(p)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("encode bound: %w", err)

@@ -3,19 +3,21 @@
 package state
 
 import (
+	"reflect"
+
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state/internal/slab"
 )
 
 // A KeyValueStore holds the latest value of each key, with its timestamp. Keys are equal if their
 // encodings are. Values given to it are frozen: neither the caller
 // nor readers may change what they refer to.
 //
-// Get, Put, Delete and the other methods for single keys are those of [Cells]. The store belongs to one worker, except for
-// the view that Committed returns.
+// It belongs to one worker, except for the view that Committed returns.
 type KeyValueStore[K, V any] struct {
-	Cells[K, V]
-	values *serde.Serde[V]
+	c    *KeyValueCore
+	keys typedKeys[K]
 }
 
 // OpenKeyValue makes the store called name on base, as [NewKeyValueCore] does.
@@ -27,14 +29,68 @@ func (s *KeyValueStore[K, V]) core() Core { return s.c }
 
 func (*KeyValueStore[K, V]) on(c Core) Store {
 	kv := KeyValueCoreOf(c)
-	if kv == nil || serdeIn[K](&kv.keys) == nil || serdeIn[V](&kv.values) == nil {
+	if kv == nil || !kv.has(reflect.TypeFor[K](), reflect.TypeFor[V]()) {
 		return nil
 	}
-	return &KeyValueStore[K, V]{Cells[K, V]{kv, keysOf[K](&kv.core)}, serdeIn[V](&kv.values)}
+	return &KeyValueStore[K, V]{kv, typedKeys[K]{c: &kv.core}}
 }
 
 // Name implements [Store].
 func (s *KeyValueStore[K, V]) Name() string { return s.c.name }
+
+// Cell returns the cell of key. If key is not in the cache, its value is read from the layers and the
+// base. Cell allocates nothing for a key in the cache. The cell is valid until the next call on the
+// store.
+func (s *KeyValueStore[K, V]) Cell(key K) (*Cell[V], error) {
+	e, err := s.c.cellOf(s.keys.encode(key))
+	return cellAt[V](e), err
+}
+
+// Set sets the key of c, which Cell returned, to v. If v is the null of its type, Set removes the key.
+func (s *KeyValueStore[K, V]) Set(c *Cell[V], v V, timestamp int64) {
+	c.Value = v
+	s.c.set((*entry)(&c.cellHead), timestamp)
+}
+
+// Unset removes the key of c, which Cell returned. The changelog gets a tombstone with the timestamp,
+// even if there was no value; but nothing if the first value was set after the last Seal.
+func (s *KeyValueStore[K, V]) Unset(c *Cell[V], timestamp int64) {
+	s.c.unset((*entry)(&c.cellHead), timestamp)
+}
+
+// OldOf returns the value that the key of c had at the last Seal, when the open layer began. For an
+// unchanged key that is the value of c. c stays valid.
+func (s *KeyValueStore[K, V]) OldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
+	old, timestamp, ok, err := s.c.oldOf((*entry)(&c.cellHead))
+	return *slab.As[V](old), timestamp, ok, err
+}
+
+// Get returns the value of key. ok is false if there is none.
+func (s *KeyValueStore[K, V]) Get(key K) (v V, timestamp int64, ok bool, err error) {
+	value, timestamp, ok, err := s.c.get(s.keys.encode(key))
+	return *slab.As[V](value), timestamp, ok, err
+}
+
+// Put sets key to v without reading its old value.
+func (s *KeyValueStore[K, V]) Put(key K, v V, timestamp int64) error {
+	e, err := s.c.blind(s.keys.encode(key))
+	if err == nil {
+		cellAt[V](e).Value = v
+		s.c.set(e, timestamp)
+	}
+	return err
+}
+
+// Delete removes key without reading its old value.
+func (s *KeyValueStore[K, V]) Delete(key K, timestamp int64) error {
+	return s.c.removeKey(s.c.seek(s.keys.encode(key)), timestamp, false)
+}
+
+// EachDirty calls fn for each key that the open layer has changed, in order of the first change, until
+// fn fails. c is valid during the call. fn calls no method of the store except OldOf.
+func (s *KeyValueStore[K, V]) EachDirty(fn func(key K, c *Cell[V]) error) error {
+	return s.c.EachDirty(&s.keys.key, func(e *entry) error { return fn(s.keys.key, cellAt[V](e)) })
+}
 
 // CellAt is Cell for a key that the caller has encoded, with fewer calls than a serde that wraps another one takes. It is
 // for the packages of this module.
@@ -144,7 +200,7 @@ func (s *KeyValueStore[K, V]) Prefix(prefix []byte, o Order) *Scan[K, V] {
 }
 
 func (s *KeyValueStore[K, V]) scan(rows *rowScan) *Scan[K, V] {
-	return &Scan[K, V]{keyScan[K, V]{rows: rows, keys: &s.keys}}
+	return &Scan[K, V]{keyScan[K, V]{rows: rows, store: &s.c.core}}
 }
 
 // Committed returns the committed view. Any goroutine may call it.
@@ -159,7 +215,7 @@ type View[K, V any] struct {
 
 // Get returns the value of key as of the last Commit. ok is false if there is none.
 func (v View[K, V]) Get(key K) (value V, timestamp int64, ok bool, err error) {
-	encoded, timestamp, ok, err := v.s.c.getCommitted(v.s.keys.serde.Encode(key))
+	encoded, timestamp, ok, err := v.s.c.getCommitted(&key)
 	if !ok {
 		return value, 0, false, err
 	}

@@ -63,15 +63,6 @@ func (s *KeyValueCore) Reserve(bytes int64) bool {
 	return ok
 }
 
-// Timestamp returns that of the value of an encoded key. ok is false if there is none.
-func (s *KeyValueCore) Timestamp(key []byte) (timestamp int64, ok bool, err error) {
-	e, err := s.cell(key)
-	if err != nil {
-		return 0, false, err
-	}
-	return e.Timestamp, e.OK, nil
-}
-
 // The methods below that take a key and an error take the results of [typedKeys.encode], and return that error.
 
 func (s *KeyValueCore) cellOf(key []byte, err error) (*entry, error) {
@@ -185,7 +176,7 @@ func (s *KeyValueCore) span(b bounds, o Order) (span, error) {
 		return span{}, b.err
 	}
 	keys, err := s.keyOrder().Between(b.first, b.last)
-	sp := keySpan(keys, s.keys.suffix, b.first, b.last)
+	sp := keySpan(keys, s.keys.serde.Suffix, b.first, b.last)
 	sp.sorter = s.keyOrder().Sorter(b.first, b.last, o == Backward)
 	return sp, err
 }
@@ -194,8 +185,9 @@ func prefixSpan(prefix []byte) span {
 	return span{ranges: []keyRange{{bytes.Clone(prefix), successor(bytes.Clone(prefix))}}}
 }
 
-// getCommitted is [RawView.Get] for the result of [serde.Serde.Encode].
-func (s *KeyValueCore) getCommitted(key []byte, err error) (value []byte, timestamp int64, ok bool, _ error) {
+// getCommitted is [RawView.Get] for the key that p points to.
+func (s *KeyValueCore) getCommitted(p any) (value []byte, timestamp int64, ok bool, _ error) {
+	key, err := s.keys.serde.Encode(p)
 	if err == nil && key == nil {
 		err = serde.ErrNull
 	}

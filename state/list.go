@@ -63,10 +63,10 @@ func (s *ListStore[K, V]) core() Core { return s.c }
 
 func (*ListStore[K, V]) on(c Core) Store {
 	lists, ok := c.(*listCore)
-	if !ok || serdeIn[K](&lists.keys) == nil || serdeIn[listRow[V]](&lists.values) == nil {
+	if !ok || !lists.has(reflect.TypeFor[K](), reflect.TypeFor[listRow[V]]()) {
 		return nil
 	}
-	return &ListStore[K, V]{c: lists, keys: keysOf[K](&lists.core)}
+	return &ListStore[K, V]{c: lists, keys: typedKeys[K]{c: &lists.core}}
 }
 
 // Name implements [Store].
@@ -230,7 +230,7 @@ func (s *ListStore[K, V]) EachKey(fn func(key K, n int) error) error {
 		}
 		key, err := s.keys.decode(k)
 		if err != nil {
-			return s.c.failed(err)
+			return err
 		}
 		if err := fn(key, int(row.tail-row.head)); err != nil {
 			return err

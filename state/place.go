@@ -2,39 +2,37 @@
 
 package state
 
-import (
-	"fmt"
-
-	"github.com/millrace/millrace/serde"
-)
+import "fmt"
 
 // The methods here read and write what a [RawView] gives and takes. They use nothing but the encodings of the
 // store: any goroutine may call them, also of a store that is never filled.
 
 // EncodeKey returns the bytes of a key.
 func (s *KeyValueStore[K, V]) EncodeKey(key K) ([]byte, error) {
-	return checkBound(s.keys.serde.Encode(key))
+	return s.c.encodeBound(&key)
 }
 
 // EncodeKey returns the bytes of a key.
 func (s *WindowStore[K, V]) EncodeKey(key K) ([]byte, error) {
-	return checkBound(s.keys.serde.Encode(key))
+	return s.c.encodeBound(&key)
 }
 
 // EncodeKey returns the bytes of a key.
 func (s *SessionStore[K, V]) EncodeKey(key K) ([]byte, error) {
-	return checkBound(s.keys.serde.Encode(key))
+	return s.c.encodeBound(&key)
 }
 
 // DecodeValue reads a value.
 func (s *KeyValueStore[K, V]) DecodeValue(value []byte) (V, error) {
-	v, err := s.values.Decode(value)
+	var v V
+	err := s.c.values.decode(&v, value)
 	return v, valueError(err)
 }
 
 // DecodeRow reads a row from its place and value.
 func (s *KeyValueStore[K, V]) DecodeRow(place, value []byte) (key K, v V, err error) {
-	return decodeRow(&s.keys, s.values, place, value)
+	err = s.c.decodeRow(&key, &v, place, value)
+	return key, v, err
 }
 
 // Split implements [Readable].
@@ -64,7 +62,7 @@ func (s *WindowStore[K, V]) DecodeRow(place, value []byte) (key K, start int64, 
 	if err != nil {
 		return key, 0, v, err
 	}
-	key, v, err = decodeRow(&s.keys, s.values, k, value)
+	err = s.c.decodeRow(&key, &v, k, value)
 	return key, start, v, err
 }
 
@@ -74,15 +72,14 @@ func (s *SessionStore[K, V]) DecodeRow(place, value []byte) (key K, start, end i
 	if err != nil {
 		return key, 0, 0, v, err
 	}
-	key, v, err = decodeRow(&s.keys, s.values, k, value)
+	err = s.c.decodeRow(&key, &v, k, value)
 	return key, start, end, v, err
 }
 
 // decodeRow reads a row; of one that was deleted, whose value is nil, only the key.
-func decodeRow[K, V any](keys *typedKeys[K], values *serde.Serde[V], k, value []byte) (key K, v V, err error) {
-	if key, err = keys.decode(k); err != nil || value == nil {
-		return key, v, err
+func (s *core) decodeRow(key, v any, k, value []byte) error {
+	if err := s.DecodeKey(key, k); err != nil || value == nil {
+		return err
 	}
-	v, err = values.Decode(value)
-	return key, v, valueError(err)
+	return valueError(s.values.decode(v, value))
 }

@@ -11,16 +11,15 @@ import (
 // A keyScan is the common part of the scans of all kinds of store.
 type keyScan[K, V any] struct {
 	rows  *rowScan
-	keys  *typedKeys[K]
+	store *core
 	key   K
 	value V
 }
 
 // take decodes the key of the row that the scan has moved to.
 func (sc *keyScan[K, V]) take(key []byte) bool {
-	var err error
 	sc.value = *slab.As[V](sc.rows.value)
-	sc.key, err = sc.keys.decode(key)
+	err := sc.store.DecodeKey(&sc.key, key)
 	sc.rows.fail(err)
 	return err == nil
 }

@@ -3,6 +3,8 @@
 package state
 
 import (
+	"reflect"
+
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state/internal/slab"
 )
@@ -13,9 +15,8 @@ import (
 //
 // It belongs to one worker, except for the view that Committed returns.
 type SessionStore[K, V any] struct {
-	c      *SessionCore
-	keys   typedKeys[K]
-	values *serde.Serde[V]
+	c    *SessionCore
+	keys typedKeys[K]
 }
 
 // OpenSession makes the store called name on base. It reads nothing yet. The caller checks the header
@@ -32,10 +33,10 @@ func (*SessionStore[K, V]) on(c Core) Store {
 		return nil
 	}
 	core := kind.sessions()
-	if serdeIn[K](&core.keys) == nil || serdeIn[V](&core.values) == nil {
+	if !core.has(reflect.TypeFor[K](), reflect.TypeFor[V]()) {
 		return nil
 	}
-	return &SessionStore[K, V]{core, keysOf[K](&core.core), serdeIn[V](&core.values)}
+	return &SessionStore[K, V]{core, typedKeys[K]{c: &core.core}}
 }
 
 // Name implements [Store].
@@ -112,7 +113,7 @@ func (s *SessionStore[K, V]) EachDirty(fn func(key K, start, end int64, c *Cell[
 	return s.c.eachDirtyRow(func(k []byte, end, start int64, e *entry) error {
 		key, err := s.keys.decode(k)
 		if err != nil {
-			return s.c.failed(err)
+			return err
 		}
 		return fn(key, start, end, cellAt[V](e))
 	})
@@ -130,7 +131,7 @@ func (s *SessionStore[K, V]) Release(to int64, fn func(key K, start, end int64, 
 	return s.c.release(to, func(k []byte, end, start int64, v slab.Ref, timestamp int64) error {
 		key, err := s.keys.decode(k)
 		if err != nil {
-			return s.c.failed(err)
+			return err
 		}
 		return fn(key, start, end, *slab.As[V](v), timestamp)
 	})

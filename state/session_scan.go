@@ -46,7 +46,7 @@ func (s *SessionStore[K, V]) FindRange(first, last opt.V[K], earliestEnd, latest
 }
 
 func (s *SessionStore[K, V]) scan(rows *rowScan) *SessionScan[K, V] {
-	return &SessionScan[K, V]{keyScan[K, V]{rows: rows, keys: &s.keys}, timedScan{store: &s.c.timedCore}}
+	return &SessionScan[K, V]{keyScan[K, V]{rows: rows, store: &s.c.core}, timedScan{store: &s.c.timedCore}}
 }
 
 // All is FindRange without bounds.

@@ -4,6 +4,7 @@ package state
 
 import (
 	"math"
+	"reflect"
 	"time"
 
 	"github.com/millrace/millrace/internal/remote"
@@ -76,15 +77,20 @@ func (h Past) Open(base Base, opt Options) Core { return openPast(h, base, opt) 
 // in any order of their timestamps. Timestamps count from the highest one that the store has seen; a value that is
 // older than the history is refused, even if its key has no later one. It belongs to one worker.
 type VersionedStore[K, V any] struct {
-	c    versionedCore
-	keys typedKeys[K]
+	c *VersionedCore
+	// These are on their way to or from c.
+	key        K
+	value, old V
 }
 
 // VersionsIn returns the versioned store that the open stores of [Versioned.Latest] and [Versioned.Past] make up.
 // refused, if not nil, is told by how many ms a value is older than the history.
 func VersionsIn[K, V any](latest, past Core, refused func(by int64)) *VersionedStore[K, V] {
-	cells := CellsOf[K, V](latest)
-	return &VersionedStore[K, V]{versionedCore{latest: cells.c, past: past.(history), refused: refused}, cells.keys}
+	c := NewVersionedCore(latest, past, refused)
+	if !c.latest.has(reflect.TypeFor[K](), reflect.TypeFor[V]()) {
+		panic(otherTypes(latest))
+	}
+	return &VersionedStore[K, V]{c: c}
 }
 
 // A Version is a value with the time for which it holds, in ms since the Unix epoch: from From on, and before To.
@@ -103,8 +109,8 @@ func (s *VersionedStore[K, V]) Get(key K) (v Version[V], ok bool, err error) {
 
 // GetAsOf returns the value that key had at a time. ok is false if it had none, or if the time is before the history.
 func (s *VersionedStore[K, V]) GetAsOf(key K, at int64) (v Version[V], ok bool, err error) {
-	k, err := s.keys.encode(key)
-	found, ok, err := s.c.asOf(k, err, at)
+	s.key = key
+	found, ok, err := s.c.asOf(&s.key, at)
 	if v.From, v.To = found.from, found.to; ok {
 		v.Value = *slab.As[V](found.value)
 	}
@@ -113,8 +119,8 @@ func (s *VersionedStore[K, V]) GetAsOf(key K, at int64) (v Version[V], ok bool, 
 
 // ChangedAfter reports whether key was set or deleted after a time within the history.
 func (s *VersionedStore[K, V]) ChangedAfter(key K, at int64) (bool, error) {
-	k, err := s.keys.encode(key)
-	return s.c.changedAfter(k, err, at)
+	s.key = key
+	return s.c.ChangedAfter(&s.key, at)
 }
 
 // Put sets the value that key has from a time on, until the time of the next one. That time is returned: [Latest] if
@@ -141,15 +147,14 @@ type Written[V any] struct {
 
 // Write is Put and Delete in one: none ends the value of key.
 func (s *VersionedStore[K, V]) Write(key K, row opt.V[V], from int64) (Written[V], error) {
-	k, err := s.keys.encode(key)
-	passed := slab.As[V](s.c.latest.passed)
-	*passed = row.Value
-	e, refused, err := s.c.admit(k, err, from)
-	if refused || err != nil {
-		return Written[V]{Refused: refused}, err
+	var value any
+	if s.key, s.value = key, row.Value; row.OK {
+		value = &s.value
 	}
-	c := cellAt[V](e)
-	w := Written[V]{Old: opt.V[V]{Value: c.Value, OK: c.OK}}
-	w.To, err = s.c.write(k, e, row.OK, from)
-	return w, err
+	w, err := s.c.Write(&s.key, value, from, &s.old)
+	written := Written[V]{Refused: w.Refused, To: w.To}
+	if w.Old {
+		written.Old = opt.V[V]{Value: s.old, OK: true}
+	}
+	return written, err
 }

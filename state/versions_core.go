@@ -4,12 +4,24 @@ package state
 
 import "github.com/millrace/millrace/state/internal/slab"
 
-// A versionedCore is a [VersionedStore] without types. Its methods take the results of [typedKeys.encode].
-type versionedCore struct {
+// A VersionedCore is a [VersionedStore] without types. It is for the packages of this module. Keys and values are as for
+// [KeyValueCore.Get].
+type VersionedCore struct {
 	latest  *KeyValueCore
 	past    history
 	refused func(by int64)
 	buf     []byte // an encoded value; reused
+}
+
+// NewVersionedCore is [VersionsIn] without types.
+func NewVersionedCore(latest, past Core, refused func(by int64)) *VersionedCore {
+	return &VersionedCore{latest: KeyValueCoreOf(latest), past: past.(history), refused: refused}
+}
+
+// AsOf is [VersionedStore.GetAsOf].
+func (s *VersionedCore) AsOf(key any, at int64) (any, error) {
+	v, ok, err := s.asOf(key, at)
+	return s.latest.pointer(v.value, ok), err
 }
 
 // A foundVersion is a [Version] whose value is valid until the next call.
@@ -18,7 +30,8 @@ type foundVersion struct {
 	from, to int64
 }
 
-func (s *versionedCore) asOf(key []byte, err error, at int64) (v foundVersion, ok bool, _ error) {
+func (s *VersionedCore) asOf(k any, at int64) (v foundVersion, ok bool, _ error) {
+	key, err := s.latest.EncodeKey(k)
 	e, err := s.latest.cellOf(key, err)
 	if err != nil {
 		return foundVersion{to: Latest}, false, err
@@ -33,7 +46,7 @@ func (s *versionedCore) asOf(key []byte, err error, at int64) (v foundVersion, o
 	if err != nil || !ok || p.from > at || !p.ok {
 		return v, false, err
 	}
-	err = s.latest.values.funcs.decode(s.latest.passed, p.value)
+	err = s.latest.values.decode(s.latest.pointer(s.latest.passed, true), p.value)
 	return foundVersion{s.latest.passed, p.from, to}, err == nil, s.latest.failed(err)
 }
 
@@ -45,7 +58,9 @@ func sinceOf(e *entry) int64 {
 	return e.Timestamp
 }
 
-func (s *versionedCore) changedAfter(key []byte, err error, at int64) (bool, error) {
+// ChangedAfter is [VersionedStore.ChangedAfter].
+func (s *VersionedCore) ChangedAfter(k any, at int64) (bool, error) {
+	key, err := s.latest.EncodeKey(k)
 	e, err := s.latest.cellOf(key, err)
 	switch {
 	case err != nil:
@@ -57,40 +72,56 @@ func (s *versionedCore) changedAfter(key []byte, err error, at int64) (bool, err
 	return ok, err
 }
 
-// admit returns the entry of a key that changes at a time, unless that is before the history.
-func (s *versionedCore) admit(key []byte, err error, from int64) (e *entry, refused bool, _ error) {
+// A Replaced is a [Written] without the old value.
+type Replaced struct {
+	Refused bool
+	To      int64
+	Old     bool // there was a latest value
+}
+
+// Write is [VersionedStore.Write]. It copies the latest value so far to *old.
+func (s *VersionedCore) Write(k, value any, from int64, old any) (w Replaced, err error) {
 	if late := s.past.admit(from); late > 0 {
 		if s.refused != nil {
 			s.refused(late)
 		}
-		return nil, true, nil
+		return Replaced{Refused: true}, nil
 	}
-	e, err = s.latest.cellOf(key, err)
-	return e, false, err
+	latest := s.latest
+	key, err := latest.EncodeKey(k)
+	e, err := latest.cellOf(key, err)
+	if err != nil {
+		return w, err
+	}
+	latest.values.Copy(old, latest.pointer(e.lend(), true))
+	if value != nil && latest.values.serde.IsNull(value) {
+		value = nil
+	}
+	w.Old = e.OK
+	w.To, err = s.write(key, e, value, from)
+	return w, err
 }
 
-// write gives the key of an entry the passed value from a time on, or none if ok is false. It returns when that value ends.
-func (s *versionedCore) write(key []byte, e *entry, ok bool, from int64) (to int64, err error) {
+// write gives the key of an entry a value from a time on. It returns when that value ends.
+func (s *VersionedCore) write(key []byte, e *entry, value any, from int64) (to int64, err error) {
 	latest, since := s.latest, sinceOf(e)
-	to, ok = Latest, ok && !latest.values.isNull(latest.passed)
-	old := e.lend()
+	to = Latest
 	var p pastValue
 	switch {
 	case from < since:
-		if p, err = s.encode(latest.passed, ok, from); err == nil {
+		if p, err = s.encode(value, from); err == nil {
 			to, err = s.past.insert(key, p, since)
 		}
 	case from > since:
-		if p, err = s.encode(old, true, since); err == nil {
+		if p, err = s.encode(latest.Value(e), since); err == nil {
 			err = s.past.keep(key, p, from)
 		}
 	}
 	switch {
 	case err != nil || to < Latest:
 		return to, err
-	case ok:
-		latest.values.slab.Copy(e.value(), latest.passed)
-		latest.set(e, from)
+	case value != nil:
+		latest.Set(e, value, from)
 		return to, nil
 	case e.OK:
 		latest.unset(e, from)
@@ -99,9 +130,9 @@ func (s *versionedCore) write(key []byte, e *entry, ok bool, from int64) (to int
 }
 
 // encode returns a value as the history has it, valid until the next call.
-func (s *versionedCore) encode(v slab.Ref, ok bool, from int64) (p pastValue, err error) {
-	if s.buf = s.buf[:0]; ok {
-		s.buf, err = s.latest.values.append(s.buf, v)
+func (s *VersionedCore) encode(value any, from int64) (p pastValue, err error) {
+	if s.buf = s.buf[:0]; value != nil {
+		s.buf, err = s.latest.values.serde.Append(s.buf, value)
 	}
-	return pastValue{from, ok, s.buf}, s.latest.failed(err)
+	return pastValue{from, value != nil, s.buf}, s.latest.failed(err)
 }

@@ -76,7 +76,7 @@ func decodePast(src []byte) (pastValue, error) {
 
 // Texts implements [Readable]: a row is shown as {"from":1700000000000,"value":...}.
 func (s *pastStore) Texts() (keys, values serde.Text) {
-	values, valueText := serde.Guess, s.of.values.source.Text()
+	values, valueText := serde.Guess, s.of.values.serde.Text()
 	values.ToJSON = func(src []byte) (jsontext.Value, error) {
 		p, err := decodePast(src)
 		if err != nil {
@@ -88,7 +88,7 @@ func (s *pastStore) Texts() (keys, values serde.Text) {
 		text, err := valueText.ToJSON(p.value)
 		return fmt.Appendf(nil, `{"from":%d,"value":%s}`, p.from, text), err
 	}
-	return s.of.keys.source.Text(), values
+	return s.of.keys.serde.Text(), values
 }
 
 func (s *pastStore) admit(at int64) int64 {

@@ -3,6 +3,8 @@
 package state
 
 import (
+	"reflect"
+
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state/internal/slab"
 )
@@ -13,9 +15,8 @@ import (
 //
 // It belongs to one worker, except for the view that Committed returns.
 type WindowStore[K, V any] struct {
-	c      *WindowCore
-	keys   typedKeys[K]
-	values *serde.Serde[V]
+	c    *WindowCore
+	keys typedKeys[K]
 }
 
 // OpenWindow makes the store called name on base. It reads nothing yet. The caller checks the header of
@@ -32,10 +33,10 @@ func (*WindowStore[K, V]) on(c Core) Store {
 		return nil
 	}
 	core := kind.windows()
-	if serdeIn[K](&core.keys) == nil || serdeIn[V](&core.values) == nil {
+	if !core.has(reflect.TypeFor[K](), reflect.TypeFor[V]()) {
 		return nil
 	}
-	return &WindowStore[K, V]{core, keysOf[K](&core.core), serdeIn[V](&core.values)}
+	return &WindowStore[K, V]{core, typedKeys[K]{c: &core.core}}
 }
 
 // Name implements [Store].
@@ -124,7 +125,7 @@ func (s *WindowStore[K, V]) EachDirty(fn func(key K, start int64, c *Cell[V]) er
 	return s.c.eachDirtyRow(func(k []byte, start, _ int64, e *entry) error {
 		key, err := s.keys.decode(k)
 		if err != nil {
-			return s.c.failed(err)
+			return err
 		}
 		return fn(key, start, cellAt[V](e))
 	})
@@ -143,7 +144,7 @@ func (s *WindowStore[K, V]) Release(to int64, fn func(key K, start int64, v V, t
 	return s.c.release(to, func(k []byte, start, _ int64, v slab.Ref, timestamp int64) error {
 		key, err := s.keys.decode(k)
 		if err != nil {
-			return s.c.failed(err)
+			return err
 		}
 		return fn(key, start, *slab.As[V](v), timestamp)
 	})

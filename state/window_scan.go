@@ -63,7 +63,7 @@ func (s *WindowStore[K, V]) All(o Order) *WindowScan[K, V] {
 }
 
 func (s *WindowStore[K, V]) scan(rows *rowScan) *WindowScan[K, V] {
-	return &WindowScan[K, V]{keyScan[K, V]{rows: rows, keys: &s.keys}, timedScan{store: &s.c.timedCore}}
+	return &WindowScan[K, V]{keyScan[K, V]{rows: rows, store: &s.c.core}, timedScan{store: &s.c.timedCore}}
 }
 
 // Committed returns the committed view. Any goroutine may call it.

@@ -29,7 +29,7 @@ func Matching[K, V any](expr string) Pattern[K, V] {
 	p := Pattern[K, V]{expr: expr, of: Of[K, V]("")}
 	var pcs [1]uintptr
 	runtime.Callers(2, pcs[:])
-	p.of.pc = pcs[0]
+	p.of.of.pc = pcs[0]
 	if expr == "" {
 		p.exprErr = errors.New("it is empty")
 		return p
@@ -62,17 +62,18 @@ func (p Pattern[K, V]) Matches(name string) bool { return p.re != nil && p.re.Ma
 // clients that write to one.
 func (p Pattern[K, V]) Topic(name string) Topic[K, V] {
 	t := p.of
-	t.name = name
-	return t.placed()
+	t.of.Name = name
+	t.of.place()
+	return t
 }
 
 // KeySerde returns the serde of the keys. It is not valid if Err is not nil because of
 // it.
-func (p Pattern[K, V]) KeySerde() serde.Serde[K] { return p.of.keys }
+func (p Pattern[K, V]) KeySerde() serde.Serde[K] { return p.of.KeySerde() }
 
 // ValueSerde returns the serde of the values. It is not valid if Err is not nil
 // because of it.
-func (p Pattern[K, V]) ValueSerde() serde.Serde[V] { return p.of.values }
+func (p Pattern[K, V]) ValueSerde() serde.Serde[V] { return p.of.ValueSerde() }
 
 // Err returns what is wrong with the pattern, all problems joined, or nil: an
 // expression that cannot be read, or a type without an encoding.
@@ -84,9 +85,9 @@ func (p Pattern[K, V]) Err() error {
 		}
 	}
 	add("", p.exprErr)
-	add(": keys", p.of.keyErr)
-	add(": values", p.of.valueErr)
-	add("", p.of.time.err)
+	add(": keys", p.of.of.keyErr)
+	add(": values", p.of.of.valueErr)
+	add("", p.of.of.Time.err)
 	return errors.Join(errs...)
 }
 

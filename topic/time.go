@@ -4,14 +4,27 @@ package topic
 
 import (
 	"errors"
+	"reflect"
 	"time"
 )
 
-// eventTime is how the records of a topic get their event time. The zero value declares nothing.
-type eventTime[V any] struct {
-	declared bool
-	field    func(V) time.Time // nil: the record's timestamp
-	err      error
+// EventTime is how the records of a topic get their event time. The zero value declares nothing. It is for the packages of
+// this module.
+type EventTime struct {
+	Declared bool
+	Field    func(value any) time.Time // takes a pointer; nil: the record's timestamp
+	// FieldID identifies the program's function, so that several sources can tell that they agree.
+	FieldID uintptr
+
+	err error
+}
+
+// timeBy returns the event time of the program's function typed, which field calls.
+func timeBy(typed any, field func(any) time.Time) EventTime {
+	if f := reflect.ValueOf(typed); !f.IsNil() {
+		return EventTime{Declared: true, Field: field, FieldID: f.Pointer()}
+	}
+	return EventTime{Declared: true, err: errors.New("the function given to Time is nil")}
 }
 
 // Time returns t with the event time of its records taken from their values. Every stream and table that reads the
@@ -24,10 +37,7 @@ type eventTime[V any] struct {
 // field is not called for a null value. A tombstone is dated from the latest event time in its partition: it comes as long
 // after that record as its timestamp is after that record's timestamp.
 func (t Topic[K, V]) Time(field func(V) time.Time) Topic[K, V] {
-	t.time = eventTime[V]{declared: true, field: field}
-	if field == nil {
-		t.time.err = errors.New("the function given to Time is nil")
-	}
+	t.of.Time = timeBy(field, func(value any) time.Time { return field(*value.(*V)) })
 	return t
 }
 
@@ -36,13 +46,8 @@ func (t Topic[K, V]) Time(field func(V) time.Time) Topic[K, V] {
 // That is the default, with one exception: when a stream that takes its time from a field is joined with a table whose
 // time is not declared, the table is read to its end first. With this declaration the two are merged by time.
 func (t Topic[K, V]) TimeFromTimestamps() Topic[K, V] {
-	t.time = eventTime[V]{declared: true}
+	t.of.Time = EventTime{Declared: true}
 	return t
-}
-
-// EventTime returns the function given to [Topic.Time], or nil. declared is also true after [Topic.TimeFromTimestamps].
-func (t Topic[K, V]) EventTime() (field func(V) time.Time, declared bool) {
-	return t.time.field, t.time.declared
 }
 
 // Time returns p with the event time of its records taken from their values, as [Topic.Time].

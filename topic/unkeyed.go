@@ -15,21 +15,22 @@ type NoKey struct{}
 // in [Of].
 func Unkeyed[V any](name string) Topic[NoKey, V] {
 	t := Of[NoKey, V](name).Keys(noKey)
-	t.pc = caller()
+	t.of.pc = caller()
 	return t
 }
 
-// nullForNoKey returns t, with null keys if they are of the type NoKey.
-func (t Topic[K, V]) nullForNoKey() Topic[K, V] {
-	if none, ok := any(noKey).(serde.Serde[K]); ok {
-		t.keys, t.keyErr = none, nil
+// nullForNoKey gives t null keys if they are of the type NoKey.
+func (t *Untyped) nullForNoKey() {
+	if t.Keys.Type == serde.TypeOf[NoKey]() {
+		t.Keys, t.keyErr = serde.Erase(noKey), nil
 	}
-	return t
 }
 
-// readAnyKey lets keys read any key and a null. Its name and its bytes stay, because stores and topics hold them.
-func readAnyKey(keys *serde.Serde[NoKey]) {
-	keys.Decode, keys.IsNull = noKey.Decode, func(NoKey) bool { return false }
+// readingAnyKey lets keys read any key and a null. Its name and its bytes stay, because stores and topics hold them.
+func readingAnyKey(keys serde.Untyped) serde.Untyped {
+	s := serde.Restore[NoKey](keys)
+	s.Decode, s.IsNull = noKey.Decode, func(NoKey) bool { return false }
+	return serde.Erase(s)
 }
 
 var noKey = serde.Serde[NoKey]{

@@ -18,21 +18,31 @@ func Of[A any](fallback func(A) A) func(A) A { return Parts[A](fallback) }
 
 // Parts is [Of] for those parts of a V that an A can refer to. The other parts stay shared, and keep their identity.
 func Parts[V, A any](fallback func(A) A) func(V) V {
-	var opaque copier
+	var opaque func(any)
 	if fallback != nil {
-		opaque = func(v reflect.Value, _ int) {
-			a, _ := reflect.TypeAssert[*A](v.Addr())
-			*a = fallback(*a)
-		}
+		opaque = func(p any) { *p.(*A) = fallback(*p.(*A)) }
 	}
-	detach := plan(reflect.TypeFor[V](), reflect.TypeFor[A](), opaque)
+	detach := InPlace(reflect.TypeFor[V](), reflect.TypeFor[A](), opaque)
 	if detach == nil {
 		return nil
 	}
 	return func(v V) V {
-		detach(reflect.ValueOf(&v).Elem(), 0)
+		detach(&v)
 		return v
 	}
+}
+
+// InPlace is [Parts] without type parameters. Its functions take a pointer, and replace the value by its copy.
+func InPlace(t, aggregate reflect.Type, fallback func(p any)) func(p any) {
+	var opaque copier
+	if fallback != nil {
+		opaque = func(v reflect.Value, _ int) { fallback(v.Addr().Interface()) }
+	}
+	detach := plan(t, aggregate, opaque)
+	if detach == nil {
+		return nil
+	}
+	return func(p any) { detach(reflect.ValueOf(p).Elem(), 0) }
 }
 
 // A copier replaces what a settable value refers to by copies. depth is the number of references that led to the value.

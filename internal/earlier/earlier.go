@@ -26,8 +26,6 @@ const numberBytes = 8
 const sweptAtOnce = 2048
 
 // Store returns the definition of a store for a table whose keys have a suffix: see [plan.Rows].
-//
-//go:noinline
 func Store(name, site string, suffix int) *plan.Store {
 	return &plan.Store{
 		Name: name, Site: site, Rows: plan.Rows{Suffix: suffix + numberBytes}, Warmers: plan.NoWarmers,
@@ -37,33 +35,16 @@ func Store(name, site string, suffix int) *plan.Store {
 	}
 }
 
-// Rows is such a store in one task. Keys and rows are encoded. It is an interface so that programs do not compile the store.
-type Rows interface {
-	// Add notes a change of key. change is its turn, followed by the row that it has replaced; the store keeps it. If the
-	// turn is before that of the last change, the order is broken, and no row from before that one is kept.
-	Add(key, change []byte, timestamp int64) error
-	// Append is Add for a reader that takes each change by At. It keeps all rows, whatever their turns.
-	Append(key, change []byte, timestamp int64) error
-	// First returns the oldest row of key, or nil. It is for rows that are not swept.
-	First(key []byte) ([]byte, error)
-	// At returns the row that key had after the changes up to a turn, or nil if that is its present one. An empty turn is
-	// after all.
-	At(key, turn []byte, timestamp int64) ([]byte, error)
-	// Sweep removes some more rows up to a turn, of whatever key. It reports whether it has come to the end of the store.
-	Sweep(turn []byte) (ended bool, _ error)
-}
-
-type rows struct {
+// Rows is such a store in one task. Keys and rows are encoded.
+type Rows struct {
 	store *state.KeyValueStore[[]byte, []byte]
 	place []byte        // reused
 	next  opt.V[[]byte] // where the sweep goes on
 }
 
 // Open returns the rows of an open store.
-//
-//go:noinline
-func Open(store state.Core) Rows {
-	r := &rows{store: state.Typed[*state.KeyValueStore[[]byte, []byte]](store)}
+func Open(store state.Core) *Rows {
+	r := &Rows{store: state.Typed[*state.KeyValueStore[[]byte, []byte]](store)}
 	state.KeyValueCoreOf(store).ExpectChurn()
 	return r
 }
@@ -74,13 +55,13 @@ type head struct {
 	first, end uint64
 }
 
-func (r *rows) at(key []byte, number uint64) []byte {
+func (r *Rows) at(key []byte, number uint64) []byte {
 	r.place = binary.BigEndian.AppendUint64(append(r.place[:0], key...), number)
 	return r.place
 }
 
 // get returns the turn and the rest of a stored value, or nil.
-func (r *rows) get(key []byte, number uint64) (turn, rest []byte, _ error) {
+func (r *Rows) get(key []byte, number uint64) (turn, rest []byte, _ error) {
 	v, _, ok, err := r.store.Get(r.at(key, number))
 	switch {
 	case err != nil || !ok:
@@ -91,7 +72,7 @@ func (r *rows) get(key []byte, number uint64) (turn, rest []byte, _ error) {
 	return v[:plan.TurnBytes], v[plan.TurnBytes:], nil
 }
 
-func (r *rows) head(key []byte) (head, error) {
+func (r *Rows) head(key []byte) (head, error) {
 	turn, rest, err := r.get(key, 0)
 	if turn == nil {
 		return head{first: 1, end: 1}, err
@@ -99,14 +80,16 @@ func (r *rows) head(key []byte) (head, error) {
 	return head{turn, binary.BigEndian.Uint64(rest), binary.BigEndian.Uint64(rest[numberBytes:])}, nil
 }
 
-func (r *rows) setHead(key []byte, h head, timestamp int64) error {
+func (r *Rows) setHead(key []byte, h head, timestamp int64) error {
 	if h.first == h.end {
 		return r.store.Delete(r.at(key, 0), timestamp)
 	}
 	return r.store.Put(r.at(key, 0), binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(bytes.Clone(h.turn), h.first), h.end), timestamp)
 }
 
-func (r *rows) Add(key, change []byte, timestamp int64) error {
+// Add notes a change of key. change is its turn, followed by the row that it has replaced; the store keeps it. If the
+// turn is before that of the last change, the order is broken, and no row from before that one is kept.
+func (r *Rows) Add(key, change []byte, timestamp int64) error {
 	h, err := r.head(key)
 	if err == nil && bytes.Compare(change[:plan.TurnBytes], h.turn) < 0 {
 		_, err = r.pass(key, &h, h.turn, timestamp)
@@ -117,7 +100,8 @@ func (r *rows) Add(key, change []byte, timestamp int64) error {
 	return r.push(key, h, change, timestamp)
 }
 
-func (r *rows) Append(key, change []byte, timestamp int64) error {
+// Append is Add for a reader that takes each change by At. It keeps all rows, whatever their turns.
+func (r *Rows) Append(key, change []byte, timestamp int64) error {
 	h, err := r.head(key)
 	if err != nil {
 		return err
@@ -125,14 +109,15 @@ func (r *rows) Append(key, change []byte, timestamp int64) error {
 	return r.push(key, h, change, timestamp)
 }
 
-func (r *rows) push(key []byte, h head, change []byte, timestamp int64) error {
+func (r *Rows) push(key []byte, h head, change []byte, timestamp int64) error {
 	if err := r.store.Put(r.at(key, h.end), change, timestamp); err != nil {
 		return err
 	}
 	return r.setHead(key, head{change[:plan.TurnBytes], h.first, h.end + 1}, timestamp)
 }
 
-func (r *rows) First(key []byte) ([]byte, error) {
+// First returns the oldest row of key, or nil. It is for rows that are not swept.
+func (r *Rows) First(key []byte) ([]byte, error) {
 	h, err := r.head(key)
 	if err != nil || h.turn == nil {
 		return nil, err
@@ -141,7 +126,9 @@ func (r *rows) First(key []byte) ([]byte, error) {
 	return row, err
 }
 
-func (r *rows) At(key, turn []byte, timestamp int64) (row []byte, _ error) {
+// At returns the row that key had after the changes up to a turn, or nil if that is its present one. An empty turn is
+// after all.
+func (r *Rows) At(key, turn []byte, timestamp int64) (row []byte, _ error) {
 	h, err := r.head(key)
 	if err != nil || h.turn == nil {
 		return nil, err
@@ -157,7 +144,7 @@ func (r *rows) At(key, turn []byte, timestamp int64) (row []byte, _ error) {
 }
 
 // pass removes the rows up to a turn, and returns the next one or nil. Sweep may have removed some before.
-func (r *rows) pass(key []byte, h *head, turn []byte, timestamp int64) ([]byte, error) {
+func (r *Rows) pass(key []byte, h *head, turn []byte, timestamp int64) ([]byte, error) {
 	for ; h.first < h.end; h.first++ {
 		at, row, err := r.get(key, h.first)
 		switch {
@@ -172,7 +159,8 @@ func (r *rows) pass(key []byte, h *head, turn []byte, timestamp int64) ([]byte, 
 	return nil, nil
 }
 
-func (r *rows) Sweep(turn []byte) (ended bool, _ error) {
+// Sweep removes some more rows up to a turn, of whatever key. It reports whether it has come to the end of the store.
+func (r *Rows) Sweep(turn []byte) (ended bool, _ error) {
 	sc := r.store.First(sweptAtOnce+1, r.next, opt.None[[]byte](), state.Forward)
 	defer sc.Close()
 	for read := 0; sc.Next(); read++ {

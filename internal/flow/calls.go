@@ -13,24 +13,24 @@ import (
 )
 
 // Concurrent adds a step that maps values on other goroutines.
-func Concurrent[K, V, V2 any](s Stream[K, V], op string, calls plan.Calls, f func(context.Context, K, V) (V2, error)) Stream[K, V2] {
-	var keys serde.Serde[K]
+func Concurrent[K, V, V2 any](s Stream, op string, calls plan.Calls, f func(context.Context, K, V) (V2, error)) Stream {
+	var keys serde.Untyped
 	if calls.ByKey {
-		keys = KeySerde(s, op+" tells keys apart by their encoding")
+		keys = s.KeySerde(op + " tells keys apart by their encoding")
 	}
-	out := Then(s, op, "", func(env plan.Env, n *plan.Node, next Next[K, V2]) Next[K, V] {
-		step := &caller[K, V, V2]{f: f, next: next}
-		add, enc := env.Calls(n), encoder[K]{serde: keys, what: "key"}
-		return func(r processor.Record[K, V]) (err error) {
+	out := s.Then(op, "", TypesOf[K, V2](), func(env plan.Env, n *plan.Node, next Entry) Entry {
+		step := &caller[K, V, V2]{f: f, next: Send[K, V2](next)}
+		add, enc := env.Calls(n), NewEncoder(keys, "key")
+		return func(r Record) (err error) {
 			var key []byte
 			if calls.ByKey {
-				if key, err = enc.encode(r.Key); err != nil {
+				if key, err = enc.Encode(r.Key); err != nil {
 					_, err = env.Failed(n, plan.Processing, 0, err)
 					return err
 				}
 			}
 			c := step.spare.Get()
-			c.step, c.in = step, r
+			c.step, c.in = step, Typed[K, V](r)
 			return add(c, key)
 		}
 	})
@@ -65,15 +65,15 @@ func (c *call[K, V, V2]) Forward() error {
 }
 
 // ConcurrentRows is Concurrent for a function that also changes the row of its key in a store.
-func ConcurrentRows[K, V, S, V2 any](s Stream[K, V], op string, calls plan.Calls, rows state.KV[K, S], f func(context.Context, K, V, *opt.V[S]) (V2, error)) Stream[K, V2] {
+func ConcurrentRows[K, V, S, V2 any](s Stream, op string, calls plan.Calls, rows state.KV[K, S], f func(context.Context, K, V, *opt.V[S]) (V2, error)) Stream {
 	def := processor.AddStore(s.T, rows).Plan()
 	keys, values, _ := rows.Serdes() // AddStore has reported the error
 	def.Rows.Suffix = keys.Suffix
-	out := Then(s, op, def.Name, func(env plan.Env, n *plan.Node, next Next[K, V2]) Next[K, V] {
-		step := &rowCaller[K, V, S, V2]{f: f, next: next, isNull: values.IsNull, store: state.Typed[*state.KeyValueStore[K, S]](env.Store(def.Name))}
-		add, enc := env.Calls(n), encoder[K]{serde: keys, what: "key"}
-		return func(r processor.Record[K, V]) error {
-			key, err := enc.encode(r.Key)
+	out := s.Then(op, def.Name, TypesOf[K, V2](), func(env plan.Env, n *plan.Node, next Entry) Entry {
+		step := &rowCaller[K, V, S, V2]{f: f, next: Send[K, V2](next), isNull: values.IsNull, store: state.Typed[*state.KeyValueStore[K, S]](env.Store(def.Name))}
+		add, enc := env.Calls(n), NewEncoder(serde.Erase(keys), "key")
+		return func(r Record) error {
+			key, err := enc.Encode(r.Key)
 			if err != nil {
 				_, err = env.Failed(n, plan.Processing, 0, err)
 				return err
@@ -83,7 +83,7 @@ func ConcurrentRows[K, V, S, V2 any](s Stream[K, V], op string, calls plan.Calls
 				return nil
 			}
 			c := step.spare.Get()
-			c.step, c.in = step, r
+			c.step, c.in = step, Typed[K, V](r)
 			return add(c, key)
 		}
 	}, def)

@@ -4,37 +4,61 @@ package flow
 
 import (
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/state"
 )
 
-// entryOf returns the way to a child, whose records are of type R.
-func entryOf[R any](out any) func(R) error {
+// entryOf returns the way to a child, for records of some types.
+func entryOf(out any, types Types) Entry {
 	d, ok := out.(plan.Delayed)
 	if !ok {
-		return out.(func(R) error)
+		return out.(Entry)
 	}
-	next := d.Entry.(func(R) error)
-	var spare plan.Spares[held]
-	return func(r R) error {
-		h := spare.Get()
-		if h.record == nil {
-			kept := new(R)
-			h.record, h.forward = kept, func() error {
-				r := *kept
-				*kept = *new(R)
-				spare.Put(h)
-				return next(r)
-			}
+	edge := &delayedEdge{next: d.Entry.(Entry), types: types}
+	return func(r Record) error {
+		h := edge.spare.Get()
+		if h.edge == nil {
+			*h = held{edge: edge, key: types.Key.New(), value: types.Value.New(), old: types.Value.New()}
 		}
-		*h.record.(*R) = r
+		h.record = r
+		h.record.Key, h.record.Value, h.record.Old = Keep(types.Key, h.key, r.Key), Keep(types.Value, h.value, r.Value), Keep(types.Value, h.old, r.Old)
 		return d.Hold(h)
 	}
 }
 
-// A held is a record that bypasses a concurrent step. It has no type parameter, because every edge of
-// every program would compile its methods.
-type held struct {
-	record  any // a pointer
-	forward func() error
+// Keep copies *p to *place, and returns place. It returns nil for a nil p.
+func Keep(t *state.Type, place, p any) any {
+	if p == nil {
+		return nil
+	}
+	t.Copy(place, p)
+	return place
 }
 
-func (h *held) Forward() error { return h.forward() }
+// A delayedEdge bypasses a concurrent step.
+type delayedEdge struct {
+	next  Entry
+	types Types
+	spare plan.Spares[held]
+}
+
+// A held is a record that waits on such an edge, with the places of its copies.
+type held struct {
+	edge            *delayedEdge
+	record          Record
+	key, value, old any
+}
+
+// Forward implements [plan.Held].
+func (h *held) Forward() error {
+	defer h.free()
+	return h.edge.next(h.record)
+}
+
+func (h *held) free() {
+	types := h.edge.types
+	types.Key.Clear(h.key)
+	types.Value.Clear(h.value)
+	types.Value.Clear(h.old)
+	h.record = Record{}
+	h.edge.spare.Put(h)
+}

@@ -1,58 +1,76 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package flow is what the DSL packages share: typed edges between untyped
-// nodes. A node's entry is a func(Record[K, V]) error; the nodes of a task call
-// each other directly, without boxing, channels or look-ups.
+// Package flow has what the DSL packages share: the edges between nodes, sources, sinks and repartition topics. Nodes call
+// each other directly, without channels or lookups.
+//
+// Records cross an edge as pointers to their key and value, so the package has few type parameters, and programs do not
+// compile it for each of their types. typed.go is for the operators that need the types.
 package flow
 
 import (
-	"github.com/millrace/millrace/internal/form"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/topic"
 )
 
-// Next is the entry of a node: it takes a record and returns when the record,
+// A Record is a record on an edge. Key, Value and Old are pointers to values of the edge's [Types]. They belong to the
+// sender, and are valid until the receiver returns. No node runs again before it has returned, so each needs only one place
+// for each part of its results. A receiver changes nothing that they point to.
+//
+// In the changes of a table, Value is what the row holds now and Old what it held before; nil is a row that is not there. A
+// table that sends its changes on once a commit, or that has no store, leaves Old out if nobody needs it. A tombstone has no
+// Value either.
+type Record struct {
+	Key, Value, Old any
+	Timestamp       int64
+	Headers         []processor.Header
+}
+
+// An Entry is the entry of a node: it takes a record and returns when the record,
 // with all that follows from it in this task, is processed.
-type Next[K, V any] = func(processor.Record[K, V]) error
+type Entry = func(Record) error
 
-// A Change is an update of a table's row. Old is what the row held before, New
-// what it holds now; none is a row that is not there. A table that sends its changes
-// on once a commit, or that has no store, leaves Old out if nobody needs it.
-type Change[V any] struct {
-	Old, New opt.V[V]
+// Types are those of the keys and values of a stream or a table.
+type Types struct{ Key, Value *state.Type }
+
+// TypesOf returns the Types K and V.
+func TypesOf[K, V any]() Types { return Types{state.TypeOf[K](), state.TypeOf[V]()} }
+
+// With returns t with another type of values.
+func (t Types) With(value *state.Type) Types { return Types{t.Key, value} }
+
+// A Stream is the end of a chain under construction: the node that
+// produces records, their types and the encodings known for them.
+type Stream struct {
+	T    *processor.Topology
+	Node *plan.Node
+	Types
+	Keys    serde.Untyped // zero: to be found by type when needed
+	Values  serde.Untyped // zero: to be found by type when needed
+	Rekeyed bool          // the key may no longer be the one its partition was chosen by
+	Detour  plan.Detour   // of the next operator: see [Stream.InOrder]
 }
 
-// A Stream is the end of a typed chain under construction: the node that
-// produces Record[K, V] and the encodings known for them.
-type Stream[K, V any] struct {
-	T       *processor.Topology
-	Node    *plan.Node
-	Keys    serde.Serde[K] // zero: to be found by type when needed
-	Values  serde.Serde[V] // zero: to be found by type when needed
-	Rekeyed bool           // the key may no longer be the one its partition was chosen by
-	Detour  plan.Detour    // of the next operator: see [InOrder]
-}
-
-// Fan joins the entries of n's children into one. Records reach the children in the
+// Fan joins the entries of n's children into one, for records of some types. Records reach the children in the
 // order in which the children were defined. Where a child fails and its policy is to
 // go on, those after it still get the record.
-func Fan[K, V any](env plan.Env, n *plan.Node, outs []any) Next[K, V] {
+func Fan(env plan.Env, n *plan.Node, types Types, outs []any) Entry {
 	switch len(outs) {
 	case 0:
-		return func(processor.Record[K, V]) error { return nil }
+		return func(Record) error { return nil }
 	case 1:
-		return entryOf[processor.Record[K, V]](outs[0])
+		return entryOf(outs[0], types)
 	}
-	next := make([]Next[K, V], len(outs))
+	next := make([]Entry, len(outs))
 	for i, o := range outs {
-		next[i] = entryOf[processor.Record[K, V]](o)
+		next[i] = entryOf(o, types)
 		if i < len(outs)-1 {
 			next[i] = Guard(env, n, next[i])
 		}
 	}
-	return func(r processor.Record[K, V]) error {
+	return func(r Record) error {
 		for _, f := range next {
 			if err := f(r); err != nil {
 				return err
@@ -65,9 +83,9 @@ func Fan[K, V any](env plan.Env, n *plan.Node, outs []any) Next[K, V] {
 // Guard is next for an operator of node n that has something to do when next
 // returns: to send more records, or to call a function of the program. A panic below
 // meets its policy here, and does not end what the operator is doing.
-func Guard[K, V any](env plan.Env, n *plan.Node, next Next[K, V]) Next[K, V] {
+func Guard[R any](env plan.Env, n *plan.Node, next func(R) error) func(R) error {
 	at, id := env.At(), int32(n.ID)
-	return func(r processor.Record[K, V]) (err error) {
+	return func(r R) (err error) {
 		defer func() {
 			if v := recover(); v != nil {
 				err = env.Panicked(v)
@@ -78,67 +96,66 @@ func Guard[K, V any](env plan.Env, n *plan.Node, next Next[K, V]) Next[K, V] {
 	}
 }
 
-// Then adds an operator behind s. build is called once a task with the way on
-// and returns the operator's entry. The encodings of the result are unknown.
+// A Build returns the entry of an operator in a task. next is the way on.
+type Build = func(env plan.Env, n *plan.Node, next Entry) Entry
+
+// Then adds an operator behind s, whose results have the types out. Their encodings are unknown.
 //
 // A failure that the operator's policy is to decide goes through env.Failed, which
 // answers nil to go on; an error that it returns ends the processing. A panic unwinds
 // the stack to the next Guard or Fan above, so an operator that does not end with a
 // call of next gives [Guard] the way on.
-func Then[K, V, K2, V2 any](s Stream[K, V], op, name string, build func(env plan.Env, n *plan.Node, next Next[K2, V2]) Next[K, V], stores ...*plan.Store) Stream[K2, V2] {
-	return StepTry(s, op, name, func(env plan.Env, n *plan.Node, next Next[K2, V2]) (Next[K, V], error) {
-		return entered(PlaceOf(env, n), build(env, n, next)), nil
+func (s Stream) Then(op, name string, out Types, build Build, stores ...*plan.Store) Stream {
+	return s.Step(op, name, out, func(env plan.Env, n *plan.Node, next Entry) Entry {
+		here, entry := PlaceOf(env, n), build(env, n, next)
+		return func(r Record) error {
+			here.Enter()
+			return entry(r)
+		}
 	}, stores...)
-}
-
-// entered is entry for a node that does not note by itself that it runs. If it were inlined, Enter would not be.
-//
-//go:noinline
-func entered[K, V any](here Place, entry Next[K, V]) Next[K, V] {
-	return func(r processor.Record[K, V]) error {
-		here.Enter()
-		return entry(r)
-	}
-}
-
-// ThenAside is Then for an operator that has a second way on: for records of its input
-// that come too late for it. They are counted. use gets that stream when the operator is defined; without use
-// build gets a nil way.
-//
-// The operator notes by itself that it is the one that runs, as one of [Step] does.
-func ThenAside[K, V, K2, V2 any](s Stream[K, V], op, name, aside string, use func(Stream[K, V]), build func(env plan.Env, n *plan.Node, next Next[K2, V2], aside Next[K, V]) Next[K, V], stores ...*plan.Store) Stream[K2, V2] {
-	if use == nil {
-		out := Step(s, op, func(env plan.Env, n *plan.Node, next Next[K2, V2]) Next[K, V] { return build(env, n, next, nil) }, stores...)
-		out.Node.Name = name
-		return out
-	}
-	out := Then(s, op, name, func(plan.Env, *plan.Node, Next[K2, V2]) Next[K, V] { return nil }, stores...)
-	n := out.Node
-	side := Then(Stream[K, V]{T: s.T, Node: n}, aside, "", func(_ plan.Env, _ *plan.Node, next Next[K, V]) Next[K, V] { return next })
-	n.Make = func(env plan.Env, outs []any) (any, error) { // the first child is side
-		late := Guard(env, n, outs[0].(Next[K, V]))
-		return build(env, n, Fan[K2, V2](env, n, outs[1:]), func(r processor.Record[K, V]) error {
-			env.Aside(n)
-			return late(r)
-		}), nil
-	}
-	use(Same(side, s))
-	return out
 }
 
 // Step is Then for an operator that notes by itself, at each record, that it is the
 // one that runs, as [plan.Env.At] says: it saves a call.
-func Step[K, V, K2, V2 any](s Stream[K, V], op string, build func(env plan.Env, n *plan.Node, next Next[K2, V2]) Next[K, V], stores ...*plan.Store) Stream[K2, V2] {
-	return StepTry(s, op, "", func(env plan.Env, n *plan.Node, next Next[K2, V2]) (Next[K, V], error) {
-		return build(env, n, next), nil
-	}, stores...)
+func (s Stream) Step(op, name string, out Types, build Build, stores ...*plan.Store) Stream {
+	return s.StepTry(op, name, out, func(env plan.Env, n *plan.Node, next Entry) (Entry, error) { return build(env, n, next), nil }, stores...)
 }
 
 // StepTry is Step for an operator whose building may fail.
-func StepTry[K, V, K2, V2 any](s Stream[K, V], op, name string, build func(env plan.Env, n *plan.Node, next Next[K2, V2]) (Next[K, V], error), stores ...*plan.Store) Stream[K2, V2] {
+func (s Stream) StepTry(op, name string, out Types, build func(env plan.Env, n *plan.Node, next Entry) (Entry, error), stores ...*plan.Store) Stream {
 	n := &plan.Node{Kind: plan.Operator, Op: op, Name: name, Site: plan.Site(), Stores: stores, Rekeyed: s.Rekeyed, Detour: s.Detour}
-	n.Make = func(env plan.Env, outs []any) (any, error) { return build(env, n, Fan[K2, V2](env, n, outs)) }
-	return Stream[K2, V2]{T: s.T, Node: s.T.Graph().Add(n, s.Node), Rekeyed: s.Rekeyed}
+	n.Make = func(env plan.Env, outs []any) (any, error) { return build(env, n, Fan(env, n, out, outs)) }
+	return Stream{T: s.T, Node: s.T.Graph().Add(n, s.Node), Types: out, Rekeyed: s.Rekeyed}
+}
+
+// StepAside is Step for an operator that has a second way on: for records of its input
+// that come too late for it. They are counted. use gets that stream when the operator is defined; without use
+// build gets a nil way.
+func (s Stream) StepAside(op, name, aside string, types Types, use func(Stream), build func(env plan.Env, n *plan.Node, next, aside Entry) Entry, stores ...*plan.Store) Stream {
+	out := s.Step(op, name, types, func(env plan.Env, n *plan.Node, next Entry) Entry { return build(env, n, next, nil) }, stores...)
+	if use == nil {
+		return out
+	}
+	n := out.Node
+	side := Stream{T: s.T, Node: n}.Then(aside, "", s.Types, PassOn)
+	n.Make = func(env plan.Env, outs []any) (any, error) { // the first child is side
+		late := Guard(env, n, entryOf(outs[0], s.Types))
+		return build(env, n, Fan(env, n, types, outs[1:]), func(r Record) error {
+			env.Aside(n)
+			return late(r)
+		}), nil
+	}
+	use(side.Like(s))
+	return out
+}
+
+// PassOn builds an operator that does nothing.
+func PassOn(_ plan.Env, _ *plan.Node, next Entry) Entry { return next }
+
+// Like returns s with the encodings of from: for the result of an operator that keeps both types.
+func (s Stream) Like(from Stream) Stream {
+	s.Keys, s.Values = from.Keys, from.Values
+	return s
 }
 
 // A Place notes that a node runs, for an operator of [Step].
@@ -156,57 +173,16 @@ func (p Place) Enter() { p.at.Enter(p.id) }
 // Resume notes that the node goes on after those behind it.
 func (p Place) Resume() { p.at.Resume(p.id) }
 
-// KeySerde is the encoding of s's keys, found by type if none was given. A type
-// without one becomes an error of the topology.
-func KeySerde[K, V any](s Stream[K, V], what string) serde.Serde[K] {
-	Check(s.T, form.CheckKeys(s.Keys.Name))
-	return kept(s.T, find(s.T, s.Keys, serde.ForKey[K], what+": key"), true)
-}
-
-// ValueSerde is the encoding of s's values, as KeySerde.
-func ValueSerde[K, V any](s Stream[K, V], what string) serde.Serde[V] {
-	return Values(s.T, s.Values, what)
-}
-
-// Values gives known if it is one, else the encoding found by type: as stores and repartition topics use it.
-func Values[V any](t *processor.Topology, known serde.Serde[V], what string) serde.Serde[V] {
-	values := HashedValues(t, known, what)
-	if values.Err == nil {
-		if values = serde.Lossless(values); values.Err != nil {
-			t.Graph().Fail(plan.Site(), "%s: value: %w", what, values.Err)
-		}
+// CheckTopic notes what is wrong with a topic that the program gave.
+func CheckTopic(t *processor.Topology, given topic.Untyped) {
+	if err := given.Err(); err != nil {
+		t.Graph().Fail(plan.Site(), "%w (defined at %s)", err, given.Site())
 	}
-	t.Graph().Encodes(serde.EncodingOf(values))
-	return values
 }
 
-// HashedValues is [Values] for bytes that are never decoded, and so need not have all of a value.
-func HashedValues[V any](t *processor.Topology, known serde.Serde[V], what string) serde.Serde[V] {
-	return kept(t, serde.Stored(find(t, known, serde.For[V], what+": value")), false)
-}
-
-func find[T any](t *processor.Topology, known serde.Serde[T], byType func() (serde.Serde[T], error), what string) serde.Serde[T] {
-	s, err := known, known.Err
-	if err == nil && !known.Valid() {
-		s, err = byType()
-	}
+// Check notes an error in what the program gave to a call of the DSL.
+func Check(t *processor.Topology, err error) {
 	if err != nil {
-		t.Graph().Fail(plan.Site(), "%s: %w", what, err)
+		t.Graph().Fail(plan.Site(), "%w", err)
 	}
-	return s
-}
-
-// NullValue tells a value of s that is the null of its type; nil if the type has none.
-func NullValue[K, V any](s Stream[K, V]) func(V) bool {
-	if s.Values.Valid() {
-		return s.Values.IsNull
-	}
-	byType, _ := serde.For[V]() // a type without an encoding has no null
-	return byType.IsNull
-}
-
-// Same returns s with the encodings of from: for the result of an operator that keeps both types.
-func Same[K, V any](s, from Stream[K, V]) Stream[K, V] {
-	s.Keys, s.Values = from.Keys, from.Values
-	return s
 }

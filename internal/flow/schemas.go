@@ -3,7 +3,6 @@
 package flow
 
 import (
-	"github.com/millrace/millrace/internal/form"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/remote"
 	"github.com/millrace/millrace/processor"
@@ -14,15 +13,15 @@ import (
 
 // readsSchemas completes the stream of a source. Later steps inherit the application's own form of the serdes, which
 // never registers under the subjects of the topic.
-func readsSchemas[K, V any](s Stream[K, V]) Stream[K, V] {
+func (s Stream) readsSchemas() Stream {
 	n, uses := s.Node, s.T.Graph().Schemas
-	n.KeySchema, n.ValueSchema = serde.LinkOf(s.Keys), serde.LinkOf(s.Values)
+	n.KeySchema, n.ValueSchema = s.Keys.Link(), s.Values.Link()
 	if !n.HasSchemas() || n.Internal {
 		return s
 	}
 	uses.Add(remote.Reads, n.KeySchema, n.ValueSchema)
-	s.Keys, s.Values = serde.At(s.Keys, remote.Place{App: uses.App, Key: true}), serde.At(s.Values, remote.Place{App: uses.App})
-	n.KeySchema, n.Keys = serde.LinkOf(s.Keys), textOf(s.Keys)
+	s.Keys, s.Values = s.Keys.At(remote.Place{App: uses.App, Key: true}), s.Values.At(remote.Place{App: uses.App})
+	n.KeySchema, n.Keys = s.Keys.Link(), textOf(s.Keys)
 	readSchemaHeaders(n)
 	return s
 }
@@ -79,11 +78,11 @@ func writesSchemas(t *processor.Topology, n *plan.Node, role remote.Role, keys, 
 
 // withoutSchemaHeaders removes the headers that name the schemas of what n decodes or encodes. Readers trust such a
 // header more than the id in the payload.
-func withoutSchemaHeaders[K, V any](n *plan.Node, next Next[K, V]) Next[K, V] {
+func withoutSchemaHeaders(n *plan.Node, next Entry) Entry {
 	if !n.HasSchemas() {
 		return next
 	}
-	return func(r processor.Record[K, V]) error {
+	return func(r Record) error {
 		if n.KeySchema != nil {
 			r.Headers = plan.Headers(r.Headers).Without(remote.KeyHeader)
 		}
@@ -95,9 +94,9 @@ func withoutSchemaHeaders[K, V any](n *plan.Node, next Next[K, V]) Next[K, V] {
 }
 
 // bySubject is the entry of a dynamic sink that encodes each record under the subjects of its topic.
-func bySubject[K, V any](env plan.Env, n *plan.Node, keys serde.Serde[K], values serde.Serde[V], choose func(processor.Record[K, V]) string, way func(topic string) (plan.Output, error)) Next[K, V] {
-	entries, here := map[string]Next[K, V]{}, PlaceOf(env, n)
-	return func(r processor.Record[K, V]) error {
+func bySubject(env plan.Env, n *plan.Node, keys, values serde.Untyped, choose func(Record) string, way func(topic string) (plan.Output, error)) Entry {
+	entries, here := map[string]Entry{}, PlaceOf(env, n)
+	return func(r Record) error {
 		here.Enter()
 		name := choose(r)
 		entry := entries[name]
@@ -107,28 +106,9 @@ func bySubject[K, V any](env plan.Env, n *plan.Node, keys serde.Serde[K], values
 				_, err = env.Failed(n, plan.Producing, 0, err)
 				return err
 			}
-			entry = output[K, V](env, n, serde.At(keys, remote.Place{Topic: name, Key: true}), serde.At(values, remote.Place{Topic: name}), out, nil)
+			entry = output(env, n, keys.At(remote.Place{Topic: name, Key: true}), values.At(remote.Place{Topic: name}), out, nil)
 			entries[name] = entry
 		}
 		return entry(r)
 	}
-}
-
-// kept returns s for stores and internal topics.
-func kept[T any](t *processor.Topology, s serde.Serde[T], key bool) serde.Serde[T] {
-	if s.Err == nil {
-		s = serde.Kept(s, t.Graph().Schemas, key)
-		Check(t, s.Err)
-	}
-	return s
-}
-
-// TopicSerdes is KeySerde and ValueSerde for records that leave the application.
-func TopicSerdes[K, V any](s Stream[K, V], what string) (serde.Serde[K], serde.Serde[V]) {
-	Check(s.T, form.CheckKeys(s.Keys.Name))
-	keys, values := find(s.T, s.Keys, serde.ForKey[K], what+": key"), serde.Plain(find(s.T, s.Values, serde.For[V], what+": value"))
-	if s.Values.Err == nil { // else it is reported already
-		Check(s.T, values.Err)
-	}
-	return keys, values
 }

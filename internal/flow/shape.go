@@ -8,10 +8,10 @@ import (
 )
 
 // Merge adds a node behind several streams that passes the records of all on.
-func Merge[K, V any](ends ...Stream[K, V]) Stream[K, V] {
+func Merge(ends ...Stream) Stream {
 	n := &plan.Node{Kind: plan.Operator, Op: "merge", Site: plan.Site(), Use: plan.Use{Forgets: true, BorrowsKeys: true, BorrowsHeaders: true}}
-	n.Make = func(env plan.Env, outs []any) (any, error) { return Fan[K, V](env, n, outs), nil }
-	merged := Stream[K, V]{T: ends[0].T, Keys: ends[0].Keys, Values: ends[0].Values}
+	n.Make = func(env plan.Env, outs []any) (any, error) { return Fan(env, n, ends[0].Types, outs), nil }
+	merged := Stream{T: ends[0].T, Types: ends[0].Types, Keys: ends[0].Keys, Values: ends[0].Values}
 	parents := make([]*plan.Node, len(ends))
 	for i, s := range ends {
 		if s.T != merged.T {
@@ -28,24 +28,24 @@ func Merge[K, V any](ends ...Stream[K, V]) Stream[K, V] {
 
 // Split adds a node behind s that sends each record to one of n streams: the one
 // whose index choose answers.
-func Split[K, V any](s Stream[K, V], n int, choose func(K, V) int) []Stream[K, V] {
+func (s Stream) Split(n int, choose func(Record) int) []Stream {
 	node := &plan.Node{Kind: plan.Operator, Op: "split", Site: plan.Site(), Use: plan.Use{Forgets: true, BorrowsHeaders: true}}
 	node.Make = func(env plan.Env, outs []any) (any, error) {
 		at, id := env.At(), int32(node.ID)
-		next := make([]Next[K, V], len(outs)) // its children are the n branches, nothing else
+		next := make([]Entry, len(outs)) // its children are the n branches, nothing else
 		for i, o := range outs {
-			next[i] = o.(Next[K, V])
+			next[i] = entryOf(o, s.Types)
 		}
-		return func(r processor.Record[K, V]) error {
+		return func(r Record) error {
 			at.Enter(id)
-			return next[choose(r.Key, r.Value)](r)
+			return next[choose(r)](r)
 		}, nil
 	}
 	split := s
 	split.Node = s.T.Graph().Add(node, s.Node)
-	branches := make([]Stream[K, V], n)
+	branches := make([]Stream, n)
 	for i := range branches {
-		branches[i] = Same(Then(split, "branch", "", func(_ plan.Env, _ *plan.Node, next Next[K, V]) Next[K, V] { return next }), s)
+		branches[i] = split.Then("branch", "", s.Types, PassOn).Like(s)
 		branches[i].Node.Use = node.Use
 	}
 	return branches

@@ -4,7 +4,6 @@ package flow
 
 import (
 	"fmt"
-	"reflect"
 	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -12,60 +11,89 @@ import (
 	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/topic"
 )
 
-// Source adds a source of a topic. A record with a null that K or V cannot carry is an error, or is dropped and counted:
-// see [plan.Graph.NullKeyError]. For the tombstones of tables see [plan.Graph.TombstoneTargets].
-func Source[K, V any](t *processor.Topology, topic string, internal bool, keys serde.Serde[K], values serde.Serde[V]) Stream[K, V] {
-	return SourceAt(t, topic, internal, keys, values, Timing[K, V]{}, nil)
+// A Wanted reports whether a source decodes the value of a record and passes it on.
+type Wanted = func(key any, headers processor.Headers) bool
+
+// A Reading says what a source reads, and how.
+type Reading struct {
+	Topic        string
+	Internal     bool
+	Types        Types
+	Keys, Values serde.Untyped
+	Time         Timing
+	Wanted       Wanted // nil: all records are
+	// Rows has the records be the rows of a table: a null is sent on as no value, whatever nulls their type has.
+	Rows bool
 }
 
-// A Wanted reports whether a source decodes the value of a record and passes it on.
-type Wanted[K any] = func(key K, headers processor.Headers) bool
+// ReadingOf returns the Reading of a topic that the program has given.
+func ReadingOf(in topic.Untyped, types Types) Reading {
+	return Reading{Topic: in.Name, Types: types, Keys: in.Keys, Values: in.Values, Time: Timing{EventTime: in.Time}}
+}
 
-// SourceAt is Source with an event time other than the records' own, and for some of the records. wanted may be nil.
-func SourceAt[K, V any](t *processor.Topology, topic string, internal bool, keys serde.Serde[K], values serde.Serde[V], time Timing[K, V], wanted Wanted[K]) Stream[K, V] {
+// InternalSource adds the source of a topic that the application makes.
+func InternalSource(t *processor.Topology, topic string, types Types, keys, values serde.Untyped) Stream {
+	return Source(t, Reading{Topic: topic, Internal: true, Types: types, Keys: keys, Values: values})
+}
+
+// Source adds a source of a topic. A record with a null that its type cannot carry is an error, or is dropped and counted:
+// see [plan.Graph.NullKeyError]. For the tombstones of tables see [plan.Graph.TombstoneTargets].
+func Source(t *processor.Topology, in Reading) Stream {
+	keys, values := in.Keys, in.Values
+	keys.Type, values.Type = in.Types.Key.Type, in.Types.Value.Type // a serde that is not valid has none
 	n := &plan.Node{
-		Kind: plan.Source, Op: "source", Site: plan.Site(), Topic: topic, Internal: internal,
-		KeySuffix: keys.Suffix, ZeroKey: zeroKey(keys, internal), OwnKey: ownKey(keys), Keys: textOf(keys), Values: textOf(values),
+		Kind: plan.Source, Op: "source", Site: plan.Site(), Topic: in.Topic, Internal: in.Internal,
+		KeySuffix: keys.Suffix, ZeroKey: zeroKey(keys, in.Internal), OwnKey: ownKey(keys), Keys: textOf(keys), Values: textOf(values),
 	}
-	describeKeys(n, reflect.TypeFor[K]())
-	time.describe(n, wanted != nil)
-	keyPointers, keysOK := pointers.Of(reflect.TypeFor[K]())
-	valuePointers, valuesOK := pointers.Of(reflect.TypeFor[V]())
+	describeKeys(n, keys.Type.Reflect())
+	in.Time.describe(n, in.Wanted != nil)
+	keyPointers, keysOK := pointers.Of(keys.Type.Reflect())
+	valuePointers, valuesOK := pointers.Of(values.Type.Reflect())
 	keeps := new(atomic.Bool)
 	keeps.Store(!keysOK || !valuesOK)
 	n.Input = func(env plan.Env, outs []any) (plan.Input, error) {
-		s := source[K, V]{env: env, node: n, keys: keys, values: values, time: time, wanted: wanted, next: withoutSchemaHeaders(n, Fan[K, V](env, n, outs))}
-		s.keeps, s.keyPointers, s.valuePointers = keeps, keyPointers, valuePointers
+		s := &source{
+			env: env, node: n, keys: keys, values: values, time: in.Time, wanted: in.Wanted, rows: in.Rows,
+			hasNullKey: keys.Nullable(), hasNullValue: in.Rows || values.Nullable(),
+			next:  withoutSchemaHeaders(n, Fan(env, n, in.Types, outs)),
+			keeps: keeps, keyPointers: keyPointers, valuePointers: valuePointers,
+		}
 		s.spareCopies()
-		if keys.IsNull == nil {
+		s.decoded, s.taken = s.newPlaces(), s.newPlaces()
+		if !s.hasNullKey {
 			s.nullKey = t.Graph().NullKeyError(n)
 		}
-		if values.IsNull == nil {
-			s.tombstones = tombstonesOf[K](env, t.Graph(), n)
+		if !s.hasNullValue {
+			s.tombstones = tombstonesOf(env, t.Graph(), n, in.Types)
 		}
-		in := plan.Input{Decode: s.decode, Run: s.run, Keeps: keeps.Load, BorrowsHeaders: s.borrowsHeaders()}
+		input := plan.Input{Decode: s.decode, Run: s.run, Keeps: keeps.Load, BorrowsHeaders: s.borrowsHeaders()}
 		if !n.Extracts {
-			in.Take = s.taker()
+			input.Take = s.take
 		}
-		return in, nil
+		return input, nil
 	}
-	return readsSchemas(Stream[K, V]{T: t, Node: t.Graph().Add(n), Keys: keys, Values: values})
+	return Stream{T: t, Node: t.Graph().Add(n), Types: in.Types, Keys: keys, Values: values}.readsSchemas()
 }
 
 // A source is the source of a task, with the record that was decoded last.
-type source[K, V any] struct {
+type source struct {
 	env    plan.Env
 	node   *plan.Node
-	keys   serde.Serde[K]
-	values serde.Serde[V]
-	time   Timing[K, V]
-	wanted Wanted[K]
-	next   Next[K, V]
+	keys   serde.Untyped
+	values serde.Untyped
+	time   Timing
+	wanted Wanted
+	next   Entry
+	rows   bool // see [Reading.Rows]
+
+	hasNullKey, hasNullValue bool   // a null can be sent on
+	decoded, taken           places // of decode and of take
 
 	nullKey    error // of a record whose key is null and must not be; nil: it is dropped
-	tombstones tombstones[K]
+	tombstones tombstones
 
 	plainKeys    bool // keys are their bytes, and short ones are copied into shortKeys
 	shortKeys    verbatim.Block
@@ -82,29 +110,43 @@ type source[K, V any] struct {
 	keyPointers, valuePointers pointers.Offsets
 	keeps                      *atomic.Bool // see [plan.Input.Keeps]; shared by all tasks
 
-	record   processor.Record[K, V]
+	record   Record
 	null     string // what of it is null and must not be
 	unwanted bool
 	deletes  bool // it is a tombstone that goes to tables, or is an error
 }
 
-func (s *source[K, V]) decode(r *plan.Raw, before plan.PartitionTime) (int64, error) {
+// places are where a source puts the key and the value of a record.
+type places struct {
+	key, value           any
+	keyBytes, valueBytes verbatim.Target // the same, if they are their bytes
+}
+
+func (s *source) newPlaces() places {
+	p := places{key: s.keys.Type.New(), value: s.values.Type.New()}
+	if s.plainKeys {
+		p.keyBytes = verbatim.TargetOf(p.key)
+	}
+	if s.plainValues {
+		p.valueBytes = verbatim.TargetOf(p.value)
+	}
+	return p
+}
+
+func (s *source) decode(r *plan.Raw, before plan.PartitionTime) (_ int64, err error) {
 	s.null, s.unwanted = "", false
-	nullValue := r.Value == nil && s.values.IsNull == nil
+	nullValue := r.Value == nil && !s.hasNullValue
 	s.deletes = nullValue && r.Key != nil && s.tombstones.matter()
 	switch {
-	case r.Key == nil && s.keys.IsNull == nil:
+	case r.Key == nil && !s.hasNullKey:
 		s.null = "null key"
 		return s.timeOfNull(r, before), s.nullKey
 	case nullValue && s.wanted == nil && !s.deletes:
 		s.null = "null value"
 		return s.timeOfNull(r, before), nil
 	}
-	var err error
-	s.record.Timestamp = r.Timestamp
-	if short := s.shortKey(r.Key); short != nil {
-		s.record.Key = verbatim.View[K](short)
-	} else if s.record.Key, err = s.key(r.Key); err != nil {
+	s.record = Record{Key: s.decoded.key, Timestamp: r.Timestamp}
+	if err := s.key(&s.decoded, r.Key); err != nil {
 		return 0, err
 	}
 	s.unwanted = s.wanted != nil && !s.wanted(s.record.Key, r.Headers)
@@ -120,14 +162,15 @@ func (s *source[K, V]) decode(r *plan.Raw, before plan.PartitionTime) (int64, er
 		return s.timeOfNull(r, before), nil
 	}
 	if s.viewsValues {
-		s.record.Value = verbatim.View[V](r.Value)
-	} else if s.record.Value, err = s.value(r.Value); err != nil {
+		s.decoded.valueBytes.Set(r.Value)
+		s.record.Value = s.decoded.value
+	} else if s.record.Value, err = s.value(&s.decoded, r.Value); err != nil {
 		return 0, err
 	}
 	return s.timeOfValue(r, before)
 }
 
-func (s *source[K, V]) run() error {
+func (s *source) run() error {
 	if s.unwanted {
 		return nil
 	}
@@ -137,85 +180,85 @@ func (s *source[K, V]) run() error {
 	}
 	raw := s.env.Current().Raw
 	plan.OwnHeaders(raw, s.keepsHeaders)
-	if s.deletes {
-		return s.tombstones.next(processor.Record[K, Tombstone]{Key: s.record.Key, Timestamp: s.record.Timestamp, Headers: raw.Headers})
+	r := s.record
+	if r.Headers = raw.Headers; s.deletes { // a trace may have changed the headers since
+		return s.tombstones.next(r)
 	}
-	s.record.Headers = raw.Headers // a trace may have changed them since
-	err := s.next(s.record)
-	s.record.Headers = nil // they may hold a fetch's memory
-	return err
+	return s.next(r)
 }
 
-// take is decode and run in one: the record stays where the processor has it.
-func (s *source[K, V]) take(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
-	if r.Key == nil && s.keys.IsNull == nil || r.Value == nil && s.values.IsNull == nil {
+// take is decode and run in one.
+func (s *source) take(r *plan.Raw, partitionTime, streamTime *int64) (_ bool, err error) {
+	if r.Key == nil && !s.hasNullKey || r.Value == nil && !s.hasNullValue {
 		return false, nil
 	}
-	var key K
-	var err error
+	to := &s.taken
 	if s.lendsKeys {
-		key = verbatim.View[K](r.Key)
-	} else if short := s.shortKey(r.Key); short != nil {
-		key = verbatim.View[K](short)
-	} else if key, err = s.key(r.Key); err != nil {
+		to.keyBytes.Set(r.Key)
+	} else if err := s.key(to, r.Key); err != nil {
 		return true, &plan.DecodeError{Err: err}
 	}
-	if s.wanted != nil && !s.wanted(key, r.Headers) {
+	if s.wanted != nil && !s.wanted(to.key, r.Headers) {
 		*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
 		return true, nil
 	}
-	var value V
-	if s.viewsValues {
-		value = verbatim.View[V](r.Value)
-	} else if s.sharesValues && len(r.Value) > 0 {
-		value = verbatim.View[V](s.slab.Copy(r.Value))
-	} else if s.plainValues && len(r.Value) > 1 { // a shorter string needs no allocation
-		value = verbatim.View[V](verbatim.Clone(r.Value))
-	} else if value, err = s.value(r.Value); err != nil {
-		return true, &plan.DecodeError{Err: err}
+	value := to.value
+	switch {
+	case s.viewsValues:
+		to.valueBytes.Set(r.Value)
+	case s.sharesValues && len(r.Value) > 0:
+		to.valueBytes.Set(s.slab.Copy(r.Value))
+	default:
+		if value, err = s.value(to, r.Value); err != nil {
+			return true, &plan.DecodeError{Err: err}
+		}
 	}
 	plan.OwnHeaders(r, s.keepsHeaders)
 	*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
-	return true, s.next(processor.Record[K, V]{Key: key, Value: value, Timestamp: r.Timestamp, Headers: r.Headers})
+	return true, s.next(Record{Key: to.key, Value: value, Timestamp: r.Timestamp, Headers: r.Headers})
 }
 
-// shortKey returns a copy of a key that is its bytes and is short, and nil for any other.
-func (s *source[K, V]) shortKey(src []byte) []byte {
-	if !s.plainKeys {
-		return nil
+// key decodes a key into its place.
+func (s *source) key(to *places, src []byte) error {
+	if s.plainKeys {
+		if short := s.shortKeys.Copy(src); short != nil {
+			to.keyBytes.Set(short)
+			return nil
+		}
 	}
-	return s.shortKeys.Copy(src)
-}
-
-func (s *source[K, V]) key(src []byte) (K, error) {
-	key, err := s.keys.Decode(src)
-	if err != nil {
-		return key, s.undecodable("key", err)
+	if err := s.keys.Decode(to.key, src); err != nil {
+		return s.undecodable("key", err)
 	}
-	if s.keyPointers.Into(&key, src) {
+	if s.keyPointers.Into(to.key, src) {
 		s.keep()
 	}
-	return key, nil
+	return nil
 }
 
-func (s *source[K, V]) value(src []byte) (V, error) {
-	value, err := s.values.Decode(src)
-	if err != nil {
-		return value, s.undecodable("value", err)
+// value decodes a value into its place, and returns that. It returns nil for a row that is deleted.
+func (s *source) value(to *places, src []byte) (any, error) {
+	if s.rows && src == nil {
+		return nil, nil
 	}
-	if s.valuePointers.Into(&value, src) {
+	if err := s.values.Decode(to.value, src); err != nil {
+		return nil, s.undecodable("value", err)
+	}
+	if s.valuePointers.Into(to.value, src) {
 		s.keep()
 	}
-	return value, nil
+	if s.rows && s.values.IsNull(to.value) { // JSON has a null as text, too
+		return nil, nil
+	}
+	return to.value, nil
 }
 
 // undecodable names the part of a record in a serde's error, which may point into it.
-func (s *source[K, V]) undecodable(part string, err error) error {
+func (s *source) undecodable(part string, err error) error {
 	s.keep()
 	return fmt.Errorf("decode the %s: %w", part, err)
 }
 
-func (s *source[K, V]) keep() {
+func (s *source) keep() {
 	if !s.keeps.Load() { // a store for each record would move the cache line between workers
 		s.keeps.Store(true)
 	}

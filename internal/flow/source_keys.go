@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/millrace/millrace/internal/nullable"
 	"github.com/millrace/millrace/internal/placement"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
@@ -36,16 +36,16 @@ func DeclarePartitioner(g *plan.Graph, source *plan.Node, declared topic.Partiti
 
 // zeroKey returns [plan.Node.ZeroKey] for a source. Encodings with different names may write the same bytes, so a
 // sample tells more than a name.
-func zeroKey[K any](keys serde.Serde[K], internal bool) func() []byte {
+func zeroKey(keys serde.Untyped, internal bool) func() []byte {
 	return sync.OnceValue(func() []byte {
 		defer func() { _ = recover() }() // a serde need not work on a zero value
 		switch {
-		case serde.LinkOf(keys) != nil: // encoding would ask the registry
+		case keys.Link() != nil: // encoding would ask the registry
 			return []byte("with a schema")
-		case Windowed(reflect.TypeFor[K]()) && keys.Suffix == 0 && !internal: // its writer may have placed it by the key alone
+		case Windowed(keys.Type.Reflect()) && keys.Suffix == 0 && !internal: // its writer may have placed it by the key alone
 			return nil
 		}
-		b, err := keys.Encode(someKey[K]())
+		b, err := keys.Encode(someKey(keys.Type))
 		if err != nil || b == nil {
 			return nil
 		}
@@ -53,26 +53,27 @@ func zeroKey[K any](keys serde.Serde[K], internal bool) func() []byte {
 	})
 }
 
-// someKey returns the zero K, or for an optional key the zero value that it can hold.
-func someKey[K any]() (key K) {
-	switch v := reflect.ValueOf(&key).Elem(); {
+// someKey returns a pointer to the zero key, or for an optional key the zero value that it can hold.
+func someKey(t serde.Type) any {
+	key := t.New()
+	switch v := reflect.ValueOf(key).Elem(); {
 	case v.Kind() == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-	case v.Type().PkgPath() == reflect.TypeFor[opt.V[int]]().PkgPath():
+	case nullable.IsOpt(v.Type()):
 		v.FieldByName("OK").SetBool(true)
 	}
 	return key
 }
 
 // ownKey returns [plan.Node.OwnKey] for a source.
-func ownKey[K any](keys serde.Serde[K]) func([]byte) []byte {
+func ownKey(keys serde.Untyped) func([]byte) []byte {
 	return func(src []byte) (own []byte) {
 		defer func() {
 			if recover() != nil { // the task reports what is wrong with the record
 				own = src
 			}
 		}()
-		if key, err := keys.Decode(src); err == nil {
+		if key := keys.Type.New(); keys.Decode(key, src) == nil {
 			if b, err := keys.Encode(key); err == nil && b != nil {
 				return b
 			}

@@ -30,6 +30,23 @@ func AppendValue[V any](dst []byte, values serde.Serde[V], v opt.V[V]) ([]byte, 
 		return append(dst, 1), nil
 	}
 	b, err := values.Append(dst, v.Value)
+	return withLength(dst, b, err)
+}
+
+// AppendAt is AppendValue for a pointer to the value, which is nil if there is none.
+func AppendAt(dst []byte, values *serde.Untyped, p any) ([]byte, error) {
+	switch {
+	case p == nil:
+		return append(dst, 0), nil
+	case values.IsNull(p):
+		return append(dst, 1), nil
+	}
+	b, err := values.Append(dst, p)
+	return withLength(dst, b, err)
+}
+
+// withLength inserts the length of the value that b has after dst.
+func withLength(dst, b []byte, err error) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
@@ -127,15 +144,18 @@ func (r *Reader) Headers() (headers []processor.Header) {
 	return headers
 }
 
-// Value reads what AppendValue has written. The error is that of values; Err has those of the row.
-func Value[V any](r *Reader, values serde.Serde[V]) (v opt.V[V], err error) {
+// Encoded reads what AppendValue has written, and returns the input of the serde's Decode: nil for a null.
+func (r *Reader) Encoded() (b []byte, ok bool) {
 	if r.Err == nil && len(r.Rest) > 0 && r.Rest[0] == 1 {
 		r.Rest = r.Rest[1:]
-		v.OK = true
-		v.Value, err = values.Decode(nil)
-		return v, err
+		return nil, true
 	}
-	b, ok := r.Bytes()
+	return r.Bytes()
+}
+
+// Value reads what AppendValue has written. The error is that of values; Err has those of the row.
+func Value[V any](r *Reader, values serde.Serde[V]) (v opt.V[V], err error) {
+	b, ok := r.Encoded()
 	if !ok {
 		return v, r.Err
 	}

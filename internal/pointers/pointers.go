@@ -78,11 +78,11 @@ func None(t reflect.Type) bool {
 	}
 }
 
-// Into reports whether the value at v points into src. Only unsafe can compare addresses; reflection would cost an
+// Into reports whether the value that v points to points into src. Only unsafe can compare addresses; reflection would cost an
 // allocation for each record.
-func (p Offsets) Into[T any](v *T, src []byte) bool {
+func (p Offsets) Into(v any, src []byte) bool {
 	for _, at := range p {
-		if *(*uintptr)(unsafe.Add(unsafe.Pointer(v), at))-uintptr(unsafe.Pointer(unsafe.SliceData(src))) < uintptr(len(src)) {
+		if *(*uintptr)(unsafe.Add(reflect.ValueOf(v).UnsafePointer(), at))-uintptr(unsafe.Pointer(unsafe.SliceData(src))) < uintptr(len(src)) {
 			return true
 		}
 	}

@@ -14,14 +14,6 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// typed is what a queue needs of the types of its step.
-type typed interface {
-	// encode returns the bytes of the new record in hand.
-	encode() (plan.Raw, error)
-	// try gives the step a record that has waited.
-	try(*plan.Raw) error
-}
-
 // A queue has the records that wait at one step of one task. It is the environment of that step.
 type queue struct {
 	plan.Env
@@ -29,7 +21,7 @@ type queue struct {
 	policy *plan.Later
 	task   plan.Retries
 	store  *state.KeyValueStore[int64, []byte] // the encoded rows by their numbers
-	step   typed
+	step   *step
 
 	first   byDue              // the records that wait behind no other
 	last    map[string]*ticket // by encoded key; empty if the policy is unordered
@@ -48,7 +40,7 @@ type ticket struct {
 	next        *ticket // waits behind it
 }
 
-func newQueue(env plan.Env, n *plan.Node, store string, step typed) *queue {
+func newQueue(env plan.Env, n *plan.Node, store string, step *step) *queue {
 	return &queue{
 		Env: env, node: n, policy: n.Policy.Later, task: env.Retries(n), step: step,
 		store: state.Typed[*state.KeyValueStore[int64, []byte]](env.Store(store)),

@@ -15,7 +15,6 @@ import (
 
 	"github.com/millrace/millrace/internal/flow"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -60,26 +59,25 @@ func storeName(n *plan.Node) string {
 
 // Allow lets n, the step behind in, have the policy. The step must report a failure to Env.Failed, with its try, before its
 // entry returns.
-func Allow[K, V any](in flow.Stream[K, V], n *plan.Node) {
+func Allow(in flow.Stream, n *plan.Node) {
 	n.RetryLater = func(store string) {
 		what := fmt.Sprintf("RetryLater: store %q", store)
-		keys, values, build := flow.KeySerde(in, what), flow.ValueSerde(in, what), n.Make
+		keys, values, build := in.KeySerde(what), in.ValueSerde(what), n.Make
 		n.Use.BorrowsHeaders = false
 		addStore(in.T.Graph(), n, store, keys.Suffix, rows(keys.Name, values.Name))
 		n.Make = func(env plan.Env, outs []any) (any, error) {
-			s := &step[K, V]{keys: keys, values: values, buf: []byte{}, here: flow.PlaceOf(env, n)}
+			s := &step{keys: keys, values: values, key: in.Key.New(), value: in.Value.New(), buf: []byte{}, here: flow.PlaceOf(env, n)}
 			s.queue = newQueue(env, n, store, s)
 			entry, err := build(s.queue, outs)
 			if err != nil {
 				return nil, err
 			}
-			s.entry = entry.(flow.Next[K, V])
+			s.entry = entry.(flow.Entry)
 			return s.process, s.queue.load()
 		}
 	}
 }
 
-//go:noinline
 func addStore(g *plan.Graph, n *plan.Node, name string, suffix int, values serde.Serde[[]byte]) {
 	n.Stores = append(n.Stores, g.AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Drains: true, Rows: plan.Rows{Format: plan.RetryRows, Suffix: suffix},
@@ -90,19 +88,19 @@ func addStore(g *plan.Graph, n *plan.Node, name string, suffix int, values serde
 }
 
 // A step is the typed part, in one task. It implements [typed].
-type step[K, V any] struct {
-	keys   serde.Serde[K]
-	values serde.Serde[V]
-	here   flow.Place
-	entry  flow.Next[K, V]
-	queue  *queue
-	record processor.Record[K, V] // the new one in hand
-	buf    []byte
+type step struct {
+	keys, values serde.Untyped
+	key, value   any // of a record that has waited
+	here         flow.Place
+	entry        flow.Entry
+	queue        *queue
+	record       flow.Record // the new one in hand
+	buf          []byte
 }
 
-func (s *step[K, V]) process(r processor.Record[K, V]) error {
+func (s *step) process(r flow.Record) error {
 	s.record = r
-	if len(s.queue.last) == 0 || s.keys.IsNull != nil && s.keys.IsNull(r.Key) {
+	if len(s.queue.last) == 0 || s.keys.IsNull(r.Key) {
 		return s.entry(r)
 	}
 	s.here.Enter()
@@ -114,7 +112,7 @@ func (s *step[K, V]) process(r processor.Record[K, V]) error {
 	return s.entry(r)
 }
 
-func (s *step[K, V]) encode() (r plan.Raw, err error) {
+func (s *step) encode() (r plan.Raw, err error) {
 	r.Timestamp, r.Headers = s.record.Timestamp, s.record.Headers
 	if r.Key, err = s.keys.Encode(s.record.Key); err == nil {
 		r.Value, err = s.values.Encode(s.record.Value)
@@ -122,10 +120,10 @@ func (s *step[K, V]) encode() (r plan.Raw, err error) {
 	return r, err
 }
 
-func (s *step[K, V]) try(raw *plan.Raw) (err error) {
-	r := processor.Record[K, V]{Timestamp: raw.Timestamp, Headers: raw.Headers}
-	if r.Key, err = s.keys.Decode(raw.Key); err == nil {
-		r.Value, err = s.values.Decode(raw.Value)
+func (s *step) try(raw *plan.Raw) (err error) {
+	r := flow.Record{Key: s.key, Value: s.value, Timestamp: raw.Timestamp, Headers: raw.Headers}
+	if err = s.keys.Decode(r.Key, raw.Key); err == nil {
+		err = s.values.Decode(r.Value, raw.Value)
 	}
 	if err != nil {
 		return s.queue.giveUp(fmt.Errorf("decode the record that has waited: %w", err))

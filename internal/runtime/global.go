@@ -336,7 +336,7 @@ func (g *global) note() error {
 		if p.cut {
 			h.Position = -1 // nowhere in the log
 		}
-		if err := state.CellsOf[int32, []byte](g.noted).Put(p.Num, h.Append(nil), 0); err != nil {
+		if err := state.Typed[*state.KeyValueStore[int32, []byte]](g.noted).Put(p.Num, h.Append(nil), 0); err != nil {
 			return err
 		}
 	}

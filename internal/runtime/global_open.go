@@ -116,7 +116,7 @@ func (g *global) locate(ctx context.Context) error {
 	for _, p := range g.parts {
 		p.epoch, p.last = state.NoEpoch, witness.Record{}
 		p.end.Store(ranges[p.Partition].End)
-		b, _, ok, err := state.CellsOf[int32, []byte](g.noted).Get(p.Num)
+		b, _, ok, err := state.Typed[*state.KeyValueStore[int32, []byte]](g.noted).Get(p.Num)
 		if err != nil {
 			return &errRebuild{err.Error()}
 		}

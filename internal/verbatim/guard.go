@@ -4,27 +4,22 @@ package verbatim
 
 import (
 	"bytes"
-	"reflect"
 
 	"github.com/millrace/millrace/internal/pointers"
 	"github.com/millrace/millrace/serde"
 )
 
-// Guarded returns s for bytes whose memory is used again. If s decodes a value that points into its input, the result
-// gives it a copy to keep.
-func Guarded[T any](s serde.Serde[T]) serde.Serde[T] {
-	decode, traits := s.Decode, serde.TraitsOf(s)
-	if decode == nil || pointers.None(reflect.TypeFor[T]()) || traits.Copies || traits.Borrows {
-		return s
+// Guarded returns the Decode of s for bytes whose memory is used again. If s decodes a value that points into its input, the
+// result gives it a copy to keep.
+func Guarded(s serde.Untyped) func(p any, src []byte) error {
+	if traits := s.Traits(); !s.Valid() || pointers.None(s.Type.Reflect()) || traits.Copies || traits.Borrows {
+		return s.Decode
 	}
-	offsets, visible := pointers.Of(reflect.TypeFor[T]())
-	s.Decode = func(src []byte) (T, error) {
-		if visible {
-			if v, err := decode(src); err == nil && !offsets.Into(&v, src) {
-				return v, nil
-			}
+	offsets, visible := pointers.Of(s.Type.Reflect())
+	return func(p any, src []byte) error {
+		if visible && s.Decode(p, src) == nil && !offsets.Into(p, src) {
+			return nil
 		}
-		return decode(bytes.Clone(src))
+		return s.Decode(p, bytes.Clone(src))
 	}
-	return s
 }

@@ -5,20 +5,13 @@
 package verbatim
 
 import (
+	"reflect"
 	"unsafe"
-
-	"github.com/millrace/millrace/serde"
 )
-
-// Encodes reports whether [Bytes] returns what s appends, for each value.
-func Encodes[T any](s serde.Serde[T]) bool { return serde.TraitsOf(s).AppendsVerbatim }
-
-// Decodes reports whether s decodes bytes that are not nil into a copy of what [View] returns.
-func Decodes[T any](s serde.Serde[T]) bool { return serde.TraitsOf(s).DecodesVerbatim }
 
 // Bytes returns the memory of a string or a slice of bytes, which the caller must not change. It is not nil.
 //
-// It needs unsafe because T is known to be one of these only at run time, by [Encodes], and a conversion would copy.
+// It needs unsafe because T is known to be one of these only at run time, by [serde.Traits], and a conversion would copy.
 func Bytes[T any](v *T) []byte {
 	s := *(*string)(unsafe.Pointer(v)) // a slice begins like a string
 	if len(s) == 0 {
@@ -27,9 +20,31 @@ func Bytes[T any](v *T) []byte {
 	return unsafe.Slice(unsafe.StringData(s), len(s))
 }
 
-// View returns b as a string or a slice of bytes, without a copy. It needs unsafe for the same reason as [Bytes].
-func View[T any](b []byte) T {
-	return *(*T)(unsafe.Pointer(&b))
+// BytesAt is [Bytes] for a pointer in an any.
+func BytesAt(p any) []byte { return Bytes((*string)(reflect.ValueOf(p).UnsafePointer())) }
+
+// A Target is a string or a slice of bytes that is set without a copy. It needs unsafe for the same reason as [Bytes].
+type Target struct {
+	text  *string
+	bytes *[]byte // nil if it is a string
+}
+
+// TargetOf returns the Target that p points to.
+func TargetOf(p any) Target {
+	v := reflect.ValueOf(p)
+	if v.Elem().Kind() == reflect.String {
+		return Target{text: (*string)(v.UnsafePointer())}
+	}
+	return Target{bytes: (*[]byte)(v.UnsafePointer())}
+}
+
+// Set has the target point to b.
+func (t Target) Set(b []byte) {
+	if t.bytes != nil {
+		*t.bytes = b
+	} else {
+		*t.text = unsafe.String(unsafe.SliceData(b), len(b))
+	}
 }
 
 // Clone returns a copy of src, which is not nil.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package slab lets code without type parameters keep values of a program's types unboxed. Go compiles generic code again
-// for each type, in the program's own package, so the stores have only three small functions for each: those of a [Type].
+// for each type, in the program's own package, so the stores have only four small functions for each: those of a [Type].
 //
 // All memory is allocated, copied and cleared with its real type, so the garbage collector sees every pointer. unsafe only
 // computes addresses within such memory. See docs/internals/decisions/generics.md.
@@ -21,9 +21,6 @@ type Ref struct{ p unsafe.Pointer }
 // RefTo returns p as a Ref.
 func RefTo[T any](p *T) Ref { return Ref{unsafe.Pointer(p)} }
 
-// RefOf returns a pointer of package reflect as a Ref.
-func RefOf(p reflect.Value) Ref { return Ref{p.UnsafePointer()} }
-
 // As returns r as a pointer to its value, or to the first field of that.
 func As[T any](r Ref) *T { return (*T)(r.p) }
 
@@ -41,6 +38,7 @@ type operations interface {
 	grow(p unsafe.Pointer, used, more int) (unsafe.Pointer, int)
 	copy(dst, src unsafe.Pointer, n int)
 	clear(p unsafe.Pointer, n int)
+	pointer(p unsafe.Pointer) any
 }
 
 // TypeOf returns the Type of T.
@@ -62,6 +60,11 @@ func (*of[T]) copy(dst, src unsafe.Pointer, n int) {
 }
 
 func (*of[T]) clear(p unsafe.Pointer, n int) { clear(unsafe.Slice((*T)(p), n)) }
+
+func (*of[T]) pointer(p unsafe.Pointer) any { return (*T)(p) }
+
+// Pointer returns r as a pointer of its type.
+func (t *Type) Pointer(r Ref) any { return t.ops.pointer(r.p) }
 
 // Size returns the bytes of a value, without those that it points to.
 func (t *Type) Size() int64 { return int64(t.size) }

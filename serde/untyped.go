@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package serde
+
+import (
+	"reflect"
+	"sync"
+	"unsafe"
+
+	"github.com/millrace/millrace/internal/nullable"
+)
+
+// An Untyped is a [Serde] without its type parameter, so that programs do not compile its users for each of their types. Its
+// methods take values as pointers: a *T in an any. It is for the packages of this module.
+type Untyped struct {
+	Name   string
+	Suffix int
+	Err    error
+	Type   Type // nil in the zero Untyped, which is not valid
+
+	append, decode, isNull any // the functions of the Serde, or nil
+	funcs                  funcs
+	extras
+}
+
+// extras are the parts of a serde that only this package sets.
+type extras struct {
+	linked  *linked  // nil: the serde has no schema registry
+	upgrade *upgrade // nil: the type has no earlier versions
+	twin    *twin    // nil: stores and topics get the same bytes
+	codec   *codec   // nil: the functions were not made from one
+}
+
+// Erase returns s without its type parameter. It is for the packages of this module.
+func Erase[T any](s Serde[T]) Untyped {
+	u := Untyped{Name: s.Name, Suffix: s.Suffix, Err: s.Err, Type: TypeOf[T](), funcs: funcsOf(&s), extras: s.extras}
+	if s.Append != nil {
+		u.append = s.Append
+	}
+	if s.Decode != nil {
+		u.decode = s.Decode
+	}
+	if s.IsNull != nil {
+		u.isNull = s.IsNull
+	}
+	return u
+}
+
+// Restore undoes [Erase]. It is for the packages of this module.
+func Restore[T any](u Untyped) Serde[T] {
+	s := Serde[T]{Name: u.Name, Suffix: u.Suffix, Err: u.Err, extras: u.extras}
+	s.Append, _ = u.append.(func([]byte, T) ([]byte, error))
+	s.Decode, _ = u.decode.(func([]byte) (T, error))
+	s.IsNull, _ = u.isNull.(func(T) bool)
+	return s
+}
+
+// Valid is [Serde.Valid].
+func (u Untyped) Valid() bool { return u.Name != "" && u.append != nil && u.decode != nil }
+
+// Nullable is [Serde.Nullable].
+func (u Untyped) Nullable() bool { return u.isNull != nil }
+
+// IsNull reports whether *p is the null of its type. It is false if the type has none.
+func (u *Untyped) IsNull(p any) bool { return u.isNull != nil && u.Type.isNull(u.isNull, p) }
+
+// Append appends the bytes of *p, which is not null.
+func (u *Untyped) Append(dst []byte, p any) ([]byte, error) { return u.Type.append(u.append, dst, p) }
+
+// Encode is [Serde.Encode].
+func (u *Untyped) Encode(p any) ([]byte, error) {
+	if u.IsNull(p) {
+		return nil, nil
+	}
+	return u.Append([]byte{}, p)
+}
+
+// Decode reads a value into *p. After an error that is zero.
+func (u *Untyped) Decode(p any, src []byte) (err error) {
+	if c := u.ownCodec(); c != nil && !c.keeps { // that saves a copy
+		u.Type.Clear(p)
+		err = c.decode(p, src)
+	} else {
+		err = u.Type.decode(u.decode, p, src)
+	}
+	if err != nil {
+		u.Type.Clear(p)
+	}
+	return err
+}
+
+// ownCodec returns the codec that the functions were made from, or nil.
+func (u *Untyped) ownCodec() *codec {
+	if u.codec == nil || u.codec.funcs != u.funcs {
+		return nil
+	}
+	return u.codec
+}
+
+// A codec encodes values through pointers, as the formats that work by reflection do.
+type codec struct {
+	append func(dst []byte, p any) ([]byte, error) // may change *p, which is a copy
+	decode func(p any, src []byte) error           // *p is zero before
+	keeps  bool                                    // decode may keep p
+	funcs  funcs                                   // that were made from it
+}
+
+// serde returns the serde of t with the functions of c. A pointer and an opt.V have a null.
+func (c codec) serde(t Type, name string) Untyped {
+	u := t.adapt(&c)
+	u.Name, u.codec, c.funcs = name, &c, u.funcs
+	return u
+}
+
+// A Type is all that code without type parameters needs of a type. It is for the packages of this module.
+type Type interface {
+	// Reflect returns the type.
+	Reflect() reflect.Type
+	// New returns a pointer to a zero value.
+	New() any
+	// Copy is *dst = *src.
+	Copy(dst, src any)
+	// Clear sets *p to zero.
+	Clear(p any)
+
+	// These call a function of a Serde.
+	append(f any, dst []byte, p any) ([]byte, error)
+	decode(f, p any, src []byte) error
+	isNull(f, p any) bool
+
+	// erase is Erase of s, or of a builtin that s points to. It returns the zero Untyped for anything else.
+	erase(s any) Untyped
+	// adapt returns a serde without a name that calls c.
+	adapt(c *codec) Untyped
+}
+
+// TypeOf returns the Type of T. It is for the packages of this module.
+func TypeOf[T any]() Type { return (*typeOf[T])(nil) }
+
+// typeOf implements Type. An instance that is not nil has the state of the functions that adapt returns.
+type typeOf[T any] struct {
+	codec  *codec
+	places sync.Pool // of *T: a variable whose address the codec gets would be allocated for each record
+}
+
+func (*typeOf[T]) Reflect() reflect.Type { return reflect.TypeFor[T]() }
+func (*typeOf[T]) New() any              { return new(T) }
+func (*typeOf[T]) Copy(dst, src any)     { *dst.(*T) = *src.(*T) }
+func (*typeOf[T]) Clear(p any)           { *p.(*T) = *new(T) }
+
+func (*typeOf[T]) append(f any, dst []byte, p any) ([]byte, error) {
+	return f.(func([]byte, T) ([]byte, error))(dst, *p.(*T))
+}
+
+func (*typeOf[T]) decode(f, p any, src []byte) (err error) {
+	*p.(*T), err = f.(func([]byte) (T, error))(src)
+	return err
+}
+
+func (*typeOf[T]) isNull(f, p any) bool { return f.(func(T) bool)(*p.(*T)) }
+
+func (*typeOf[T]) erase(s any) Untyped {
+	if builtin, ok := s.(unsafe.Pointer); ok { // see byKind
+		s = *(*Serde[T])(builtin)
+	}
+	if typed, ok := s.(Serde[T]); ok {
+		return Erase(typed)
+	}
+	return Untyped{}
+}
+
+func (*typeOf[T]) adapt(c *codec) Untyped {
+	t := &typeOf[T]{codec: c}
+	t.places.New = t.New
+	return Erase(Serde[T]{
+		IsNull: nullable.IsNull[T](),
+		Append: func(dst []byte, v T) ([]byte, error) {
+			p := t.places.Get().(*T)
+			*p = v
+			dst, err := t.codec.append(dst, p)
+			*p = *new(T)
+			t.places.Put(p)
+			return dst, err
+		},
+		Decode: func(src []byte) (v T, err error) {
+			p := t.places.Get().(*T)
+			if err = t.codec.decode(p, src); err == nil {
+				v = *p
+			}
+			if !t.codec.keeps {
+				*p = *new(T)
+				t.places.Put(p)
+			}
+			return v, err
+		},
+	})
+}
