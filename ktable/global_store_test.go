@@ -50,6 +50,10 @@ func globalOn[V any](t *testing.T, values serde.Serde[V], base *readBase, o stat
 	}
 }
 
+func writerOf[V any](s *globalStore[string, V]) *state.KeyValueStore[string, V] {
+	return state.Typed[*state.KeyValueStore[string, V]](s)
+}
+
 func TestLookupsOfAGlobalTableFollowItsCommits(t *testing.T) {
 	s, commit := globalOf(t, serde.String)
 	rows := s.rows()
@@ -66,20 +70,20 @@ func TestLookupsOfAGlobalTableFollowItsCommits(t *testing.T) {
 			}
 		}
 		expect("", false, 0)
-		err := s.Put(key, "first", 1)
+		err := writerOf(s).Put(key, "first", 1)
 		expect("", false, 0)
 		commit(err)
 		expect("first", true, 1)
-		commit(s.Put(key, "", 2))
+		commit(writerOf(s).Put(key, "", 2))
 		expect("", true, 2)
-		commit(s.Delete(key, 3))
+		commit(writerOf(s).Delete(key, 3))
 		expect("", false, 0)
 	}
 }
 
 func TestAJoinerMayChangeItsRowOfAGlobalTable(t *testing.T) {
 	s, commit := globalOf(t, serde.Bytes)
-	commit(s.Put("k", []byte("row"), 1))
+	commit(writerOf(s).Put("k", []byte("row"), 1))
 	for range 3 {
 		row, _, err := s.rows()("k")
 		if string(row.Value) != "row" || err != nil {
@@ -93,7 +97,7 @@ func TestALookupNamesTheGlobalTableWhoseRowCannotBeDecoded(t *testing.T) {
 	values := serde.String
 	values.Decode = func([]byte) (string, error) { return "", errors.ErrUnsupported }
 	s, commit := globalOf(t, values)
-	commit(s.Put("k", "row", 1))
+	commit(writerOf(s).Put("k", "row", 1))
 	for range 2 {
 		if row, _, err := s.rows()("k"); row.OK || !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "store g") {
 			t.Errorf("the row is %v, %v", row, err)
@@ -112,7 +116,7 @@ func TestANewGlobalTableIsLookedUpWithoutReads(t *testing.T) {
 	base := &readBase{}
 	s, commit := globalOn(t, serde.String, base, state.Options{})
 	for n := range 100 {
-		commit(s.Put(strconv.Itoa(n), "row", 1))
+		commit(writerOf(s).Put(strconv.Itoa(n), "row", 1))
 	}
 	s.Trim()
 	for n := range 200 {
@@ -129,7 +133,7 @@ func lookUpAll[V string | []byte](t *testing.T, values serde.Serde[V], restart b
 	want := map[string]string{}
 	put := func(n int, value string) error {
 		want[strconv.Itoa(n)] = value
-		return s.Put(strconv.Itoa(n), V(value), int64(n))
+		return writerOf(s).Put(strconv.Itoa(n), V(value), int64(n))
 	}
 	for n := range keys {
 		if err := put(n, "first"); err != nil {
@@ -143,7 +147,7 @@ func lookUpAll[V string | []byte](t *testing.T, values serde.Serde[V], restart b
 	rows := s.rows()
 	for round := range 6 {
 		delete(want, strconv.Itoa(100+round))
-		commit(errors.Join(put(round, "second"), put(keys+round, "new"), s.Delete(strconv.Itoa(100+round), 0)))
+		commit(errors.Join(put(round, "second"), put(keys+round, "new"), writerOf(s).Delete(strconv.Itoa(100+round), 0)))
 		s.Trim()
 		base.reads = 0
 		for n := range 2 * keys {

@@ -32,7 +32,7 @@ func FuzzMessagesBetweenTasks(f *testing.F) {
 	f.Fuzz(func(t *testing.T, src []byte) {
 		survives(t, changeSerde(serde.String), src)
 		survives(t, answerSerde(serde.String), src)
-		survives(t, subscriptionSerde, src)
+		survives(t, serde.Restore[subscription](subscriptionSerde), src)
 	})
 }
 
@@ -46,5 +46,5 @@ func TestMessagesKeepTheirBytes(t *testing.T) {
 	}
 	check("\x00\x04bc")(changeSerde(serde.String).Append(nil, flow.Change[string]{New: opt.Some("bc")}))
 	check("\x03f\x04bc")(answerSerde(serde.String).Append(nil, answerOf[string]{foreign: []byte("f"), row: opt.Some("bc")}))
-	check("\x04\x00\x00\x00\x02key")(subscriptionSerde.Append(nil, subscription{withdraw, 2, []byte("key")}))
+	check("\x04\x00\x00\x00\x02key")(serde.Restore[subscription](subscriptionSerde).Append(nil, subscription{withdraw, 2, []byte("key")}))
 }

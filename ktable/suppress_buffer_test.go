@@ -26,9 +26,9 @@ func newBufferScene(t *testing.T, memory int64) *bufferScene {
 	base, err := db.Base("held")
 	s.check(err)
 	places, rows := heldPlaces(serde.String), heldRows(serde.Int)
-	store := &heldStore[string, int]{KeyValueStore: state.OpenKeyValue("held", places, rows, base, state.Options{CacheBytes: memory})}
-	s.buffer = &buffer[string, int]{places: places, rows: rows, store: store}
-	store.of = s.buffer
+	store := &heldStore{KeyValueCore: state.NewKeyValueCore("held", state.CodecOf(places), state.CodecOf(rows), base, state.Options{CacheBytes: memory})}
+	s.buffer = &buffer[string, int]{places: places, rows: rows, core: store, store: state.Typed[*state.KeyValueStore[heldPlace[string], held[int]]](store)}
+	store.of = &s.bufferState
 	return s
 }
 
@@ -45,7 +45,7 @@ func bufferKey(n int) string { return fmt.Sprintf("%05d", n) }
 func (s *bufferScene) add(from, to int) {
 	for n := to - 1; n >= from; n-- {
 		s.check(s.load())
-		s.store.Warmer()([][]byte{[]byte(bufferKey(n)), nil, []byte(bufferKey(n + 1))}, nil)
+		s.core.Warmer()([][]byte{[]byte(bufferKey(n)), nil, []byte(bufferKey(n + 1))}, nil)
 		c, err := s.cell(bufferKey(n))
 		s.check(err)
 		s.check(s.set(c, held[int]{at: int64(n / 10), now: opt.Some(n)}))
@@ -137,11 +137,11 @@ func TestRowsThatHaveLeftDoNotMakeAnIndexTooLarge(t *testing.T) {
 
 // changes commits, and returns the number of rows that have changed since the last time.
 func (s *bufferScene) changes() int {
-	l, err := s.store.Seal()
+	l, err := s.core.Seal()
 	if s.check(err); l == nil {
 		return 0
 	}
-	defer func() { s.check(s.store.Commit(l, state.Header{})) }()
+	defer func() { s.check(s.core.Commit(l, state.Header{})) }()
 	return l.Len()
 }
 
@@ -205,7 +205,7 @@ func TestRowsLeaveInOrderWhileABufferSpills(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		s := newBufferScene(t, 64<<10)
 		n := s.beginSpill(0)
-		if !(&heldStore[string, int]{of: s.buffer}).Spilled() {
+		if !(&heldStore{of: &s.bufferState}).Spilled() {
 			t.Error("the move is not reported before its end")
 		}
 		s.add(n, n+50)

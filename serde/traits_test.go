@@ -23,17 +23,17 @@ func TestAReplacedFunctionLosesItsTraits(t *testing.T) {
 	changedJSON.Decode = reads.Decode
 	all := serde.Traits{AppendsVerbatim: true, DecodesVerbatim: true, Copies: true}
 	for what, c := range map[string]struct{ got, want serde.Traits }{
-		"string":                   {serde.TraitsOf(serde.String), all},
-		"bytes":                    {serde.TraitsOf(serde.Bytes), all},
-		"a named string":           {serde.TraitsOf(named), all},
-		"its own Append":           {serde.TraitsOf(writes), serde.Traits{DecodesVerbatim: true, Copies: true}},
-		"its own Decode":           {serde.TraitsOf(reads), serde.Traits{AppendsVerbatim: true}},
-		"with a null":              {serde.TraitsOf(nullable), serde.Traits{Copies: true}},
-		"borrowed":                 {serde.TraitsOf(serde.Borrowed()), serde.Traits{AppendsVerbatim: true, Borrows: true}},
-		"JSON":                     {serde.TraitsOf(json), serde.Traits{Copies: true}},
-		"JSON with its own Decode": {serde.TraitsOf(changedJSON), serde.Traits{}},
-		"a number":                 {serde.TraitsOf(serde.Int64), serde.Traits{}},
-		"no serde":                 {serde.TraitsOf(serde.Serde[string]{}), serde.Traits{}},
+		"string":                   {serde.Erase(serde.String).Traits(), all},
+		"bytes":                    {serde.Erase(serde.Bytes).Traits(), all},
+		"a named string":           {serde.Erase(named).Traits(), all},
+		"its own Append":           {serde.Erase(writes).Traits(), serde.Traits{DecodesVerbatim: true, Copies: true}},
+		"its own Decode":           {serde.Erase(reads).Traits(), serde.Traits{AppendsVerbatim: true}},
+		"with a null":              {serde.Erase(nullable).Traits(), serde.Traits{Copies: true}},
+		"borrowed":                 {serde.Erase(serde.Borrowed()).Traits(), serde.Traits{AppendsVerbatim: true, Borrows: true}},
+		"JSON":                     {serde.Erase(json).Traits(), serde.Traits{Copies: true}},
+		"JSON with its own Decode": {serde.Erase(changedJSON).Traits(), serde.Traits{}},
+		"a number":                 {serde.Erase(serde.Int64).Traits(), serde.Traits{}},
+		"no serde":                 {serde.Erase(serde.Serde[string]{}).Traits(), serde.Traits{}},
 	} {
 		if c.got != c.want {
 			t.Errorf("%s has %+v, want %+v", what, c.got, c.want)

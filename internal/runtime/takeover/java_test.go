@@ -16,14 +16,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/flow"
-	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
@@ -58,18 +56,15 @@ func (s shop) out(name string, results *kstream.KStream[string, string]) {
 	results.Map(func(k, v string) (string, string) { return name, k + "=" + v }).To(topic.Of[string, string](s.app + ".out"))
 }
 
-// counted is out for a table. It does without streams of further types, which take long to compile.
+// counted is out for a table.
 func counted[K any](s shop, name string, t *ktable.KTable[K, int64]) {
-	texts := flow.Then(t.Changes(), "map", "", func(_ plan.Env, _ *plan.Node, next flow.Next[string, string]) flow.Next[K, flow.Change[int64]] {
-		return func(r processor.Record[K, flow.Change[int64]]) error {
-			n := "null"
-			if r.Value.New.OK {
-				n = strconv.FormatInt(r.Value.New.Value, 10)
-			}
-			return next(processor.Record[string, string]{Key: name, Value: keyText(r.Key) + "=" + n, Timestamp: r.Timestamp})
+	kstream.FromTable(t).Map(func(key K, count opt.V[int64]) (string, string) {
+		n := "null"
+		if count.OK {
+			n = strconv.FormatInt(count.Value, 10)
 		}
-	})
-	flow.Sink(texts, s.app+".out", false, serde.String, serde.String)
+		return name, keyText(key) + "=" + n
+	}).To(topic.Of[string, string](s.app + ".out"))
 }
 
 func keyText(key any) string {

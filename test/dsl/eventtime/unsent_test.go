@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
+	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/window"
 )
 
@@ -23,7 +24,7 @@ import (
 func lookUp[K any](in stream, rows *ktable.KTable[K, string], key func(key string, at int64) K) {
 	in.Process("keys", func(pc *processor.Context[K, string], r processor.Record[string, string]) error {
 		return pc.Forward(processor.Record[K, string]{Key: key(keyOf(r.Value), r.Timestamp), Value: r.Value, Timestamp: r.Timestamp})
-	}).Keys(rows.Changes().Keys).LeftJoinTable(rows, orNone, kstream.Named("keys")).
+	}).Keys(serde.Restore[K](ktable.Erase(rows).Changes().Keys)).LeftJoinTable(rows, orNone, kstream.Named("keys")).
 		SelectKey(func(K, string) string { return "k" }).To(results)
 }
 
