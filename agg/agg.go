@@ -38,31 +38,31 @@ import (
 // An Aggregator folds values of V into an aggregate of type A. The zero
 // Aggregator is not valid. The functions in it are called by several goroutines
 // at the same time, each with aggregates of its own.
-type Aggregator[V, A any] struct{ adder[V, A] }
+type Aggregator[V, A any] struct{ *adder[V, A] }
 
 // A Mergeable is an aggregator that can also merge two aggregates.
 type Mergeable[V, A any] struct {
-	adder[V, A]
-	merger[A]
+	*adder[V, A]
+	*merger[A]
 }
 
 // A Reversible is an aggregator that can also take a value out again.
 type Reversible[V, A any] struct {
-	adder[V, A]
-	remover[V, A]
+	*adder[V, A]
+	*remover[V, A]
 }
 
 // A Full is an aggregator that can both merge and take values out.
 type Full[V, A any] struct {
-	adder[V, A]
-	merger[A]
-	remover[V, A]
+	*adder[V, A]
+	*merger[A]
+	*remover[V, A]
 }
 
 // Of makes an aggregator. init returns the aggregate of no values;
 // add returns the aggregate a with the value v in it as well.
 func Of[V, A any](init func() A, add func(a A, v V) A, options ...Option[A]) Aggregator[V, A] {
-	g := adder[V, A]{init: init, add: add}
+	g := &adder[V, A]{init: init, add: add}
 	for _, o := range options {
 		g.clone, g.share = o.cloner()
 	}
@@ -76,7 +76,7 @@ func Of[V, A any](init func() A, add func(a A, v V) A, options ...Option[A]) Agg
 // aggregate of the values of a and those of b; it must not matter how values
 // are divided between the two, and the init of g must change nothing.
 func (g Aggregator[V, A]) Merge(f func(a, b A) A) Mergeable[V, A] {
-	return Mergeable[V, A]{g.adder, merger[A]{f, g.clone}}
+	return Mergeable[V, A]{g.adder, &merger[A]{f, g.clone}}
 }
 
 // Remove returns the aggregator that takes values out with f as well. f returns
@@ -94,7 +94,7 @@ func (g Mergeable[V, A]) Remove(f func(a A, v V) A) Full[V, A] {
 // Merge returns the aggregator that merges with f as well, under the terms of
 // [Aggregator.Merge].
 func (g Reversible[V, A]) Merge(f func(a, b A) A) Full[V, A] {
-	return Full[V, A]{g.adder, merger[A]{f, g.clone}, g.remover}
+	return Full[V, A]{g.adder, &merger[A]{f, g.clone}, g.remover}
 }
 
 // An Option says more about an aggregator whose aggregate is an A.

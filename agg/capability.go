@@ -81,7 +81,7 @@ type adder[V, A any] struct {
 }
 
 // Exact returns the function that changes an aggregate without an error of rounding, if that is needed.
-func (g adder[V, A]) Exact(removes bool) func(a A, sum *exact.Sum, out, in opt.V[V]) A {
+func (g *adder[V, A]) Exact(removes bool) func(a A, sum *exact.Sum, out, in opt.V[V]) A {
 	if removes || g.drifts {
 		return g.exact
 	}
@@ -89,20 +89,20 @@ func (g adder[V, A]) Exact(removes bool) func(a A, sum *exact.Sum, out, in opt.V
 }
 
 // IgnoresOrder reports whether the aggregate is the same in whatever order the values are added.
-func (g adder[V, A]) IgnoresOrder() bool { return g.anyOrder }
+func (g *adder[V, A]) IgnoresOrder() bool { return g.anyOrder }
 
 func (g Aggregator[V, A]) inAnyOrder() Aggregator[V, A] {
 	g.anyOrder = true
 	return g
 }
 
-func (g adder[V, A]) sealed() {}
+func (g *adder[V, A]) sealed() {}
 
 // Init returns a new aggregate of no values.
-func (g adder[V, A]) Init() A { return g.init() }
+func (g *adder[V, A]) Init() A { return g.init() }
 
 // Add returns a with v in it as well, and leaves a as it was.
-func (g adder[V, A]) Add(a A, v V) A {
+func (g *adder[V, A]) Add(a A, v V) A {
 	if g.share != nil {
 		return g.add(g.share(a), v)
 	}
@@ -110,10 +110,10 @@ func (g adder[V, A]) Add(a A, v V) A {
 }
 
 // AddOwned is Add for an a that the caller owns.
-func (g adder[V, A]) AddOwned(a A, v V) A { return g.add(a, v) }
+func (g *adder[V, A]) AddOwned(a A, v V) A { return g.add(a, v) }
 
 // Own returns an aggregate equal to a that the caller owns.
-func (g adder[V, A]) Own(a A) A { return own(g.clone, a) }
+func (g *adder[V, A]) Own(a A) A { return own(g.clone, a) }
 
 // merger holds what an aggregator that merges has besides.
 type merger[A any] struct {
@@ -123,10 +123,10 @@ type merger[A any] struct {
 
 // Combine returns the aggregate of the values in a and those in b, and leaves
 // both as they were.
-func (g merger[A]) Combine(a, b A) A { return g.merge(own(g.cloneInto, a), b) }
+func (g *merger[A]) Combine(a, b A) A { return g.merge(own(g.cloneInto, a), b) }
 
 // CombineOwned is Combine for an a that the caller owns.
-func (g merger[A]) CombineOwned(a, b A) A { return g.merge(a, b) }
+func (g *merger[A]) CombineOwned(a, b A) A { return g.merge(a, b) }
 
 // remover holds what an aggregator that takes values out has besides.
 type remover[V, A any] struct {
@@ -136,22 +136,22 @@ type remover[V, A any] struct {
 }
 
 // removing returns the remover of g that takes values out with f.
-func (g adder[V, A]) removing(f func(a A, v V) A) remover[V, A] {
-	return remover[V, A]{f, g.clone, func(a A, out, in V) A { return g.add(f(a, out), in) }}
+func (g *adder[V, A]) removing(f func(a A, v V) A) *remover[V, A] {
+	return &remover[V, A]{f, g.clone, func(a A, out, in V) A { return g.add(f(a, out), in) }}
 }
 
 // Replace returns a without out and with in, and leaves a as it was.
-func (g remover[V, A]) Replace(a A, out, in V) A { return g.replace(own(g.cloneFrom, a), out, in) }
+func (g *remover[V, A]) Replace(a A, out, in V) A { return g.replace(own(g.cloneFrom, a), out, in) }
 
 // Subtract returns a without v, and leaves a as it was.
-func (g remover[V, A]) Subtract(a A, v V) A { return g.remove(own(g.cloneFrom, a), v) }
+func (g *remover[V, A]) Subtract(a A, v V) A { return g.remove(own(g.cloneFrom, a), v) }
 
 // SubtractOwned is Subtract for an a that the caller owns.
-func (g remover[V, A]) SubtractOwned(a A, v V) A { return g.remove(a, v) }
+func (g *remover[V, A]) SubtractOwned(a A, v V) A { return g.remove(a, v) }
 
 // Changes reports whether the Owned forms may change their argument, and how others may
 // hold it all the same.
-func (g adder[V, A]) Changes() (changes bool, share func(A) A) { return g.clone != nil, g.share }
+func (g *adder[V, A]) Changes() (changes bool, share func(A) A) { return g.clone != nil, g.share }
 
 func own[A any](clone func(A) A, a A) A {
 	if clone == nil {

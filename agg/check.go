@@ -12,7 +12,7 @@ import (
 type summarized interface{ summarized() }
 
 // Check returns what is wrong with the aggregator, if its aggregates are stored in the encoding of that name.
-func (g adder[V, A]) Check(encoding string) error {
+func (g *adder[V, A]) Check(encoding string) error {
 	if _, ok := any((*A)(nil)).(summarized); ok && strings.HasPrefix(encoding, "json(") {
 		return errors.Join(g.err, errSummary)
 	}

@@ -38,7 +38,7 @@ func (s *KStream[K, V]) MapValuesAsync[V2 any](limit int, f func(ctx context.Con
 	calls, err := asyncCalls(limit, options)
 	flow.Check(s.end.T, err)
 	flow.Check(s.end.T, checkConcurrent("MapValuesAsync", limit, f == nil))
-	return At[K, V2](flow.Concurrent(s.end, "map-values-async", calls, f))
+	return At[K, V2](flow.Concurrent(*s.end, "map-values-async", calls, f))
 }
 
 // An AsyncOption is an option of [KStream.MapValuesAsync].

@@ -80,7 +80,7 @@ func (s *KStream[K, V]) ToChosen(choose func(processor.Record[K, V]) string, opt
 	toChosen(s.end, func(r flow.Record) string { return choose(flow.Typed[K, V](r)) }, gatherEnd(options))
 }
 
-func to(s flow.Stream, out topic.Untyped, o endOptions) {
+func to(s *flow.Stream, out *topic.Untyped, o endOptions) {
 	flow.CheckTopic(s.T, out)
 	if o.given != nil && !takes(reflect.TypeOf(o.given), s.Key, s.Value) {
 		s.T.Graph().Fail(plan.Site(), "topic %q: PartitionBy was given a %T, the records are of other types", out.Name, o.given)
@@ -93,7 +93,7 @@ func to(s flow.Stream, out topic.Untyped, o endOptions) {
 	o.end(s.T.Graph(), s.Sink(out.Name, false, out.Keys, out.Values))
 }
 
-func toChosen(s flow.Stream, choose func(flow.Record) string, o endOptions) {
+func toChosen(s *flow.Stream, choose func(flow.Record) string, o endOptions) {
 	keys, values := s.TopicSerdes("chosen topics")
 	o.end(s.T.Graph(), s.DynamicSink(keys, values, choose))
 }

@@ -33,7 +33,7 @@ func (s *KStream[K, V]) DropDuplicates[ID any](name string, within time.Duration
 	keys, ids := s.end.KeySerde(what), idSerde[ID](s.end.T, what)
 	store := passed.AddStore(s.end.T.Graph(), name, fmt.Sprintf("id(%s,%s)", keys.Name, ids.Name), period(s.end.T, what, within), 2)
 	store.Rows, store.Warmers = plan.Rows{Format: plan.DuplicateRows, Suffix: keys.Suffix}, plan.NoWarmers
-	return At[K, V](thinned(s.end, what, "drop-duplicates", "duplicate", store, keys, firstOnly(store, within, options), func(b []byte, r flow.Record) ([]byte, error) {
+	return At[K, V](thinned(*s.end, what, "drop-duplicates", "duplicate", store, keys, firstOnly(store, within, options), func(b []byte, r flow.Record) ([]byte, error) {
 		x, length := id(*r.Key.(*K), *r.Value.(*V)), len(b)
 		if ids.IsNull != nil && ids.IsNull(x) {
 			return nil, nil
@@ -66,10 +66,10 @@ func firstOnly(store *plan.Store, within time.Duration, options []DuplicatesOpti
 // The counts are kept in the store of that name. Records with a null key pass. If the key was changed before, the records go
 // through the repartition topic of that name.
 func (s *KStream[K, V]) Throttle(name string, records int, per time.Duration) *KStream[K, V] {
-	return At[K, V](throttle(s.end, name, records, per))
+	return &KStream[K, V]{throttle(s.end, name, records, per)}
 }
 
-func throttle(s flow.Stream, name string, records int, per time.Duration) flow.Stream {
+func throttle(s *flow.Stream, name string, records int, per time.Duration) *flow.Stream {
 	what := fmt.Sprintf("Throttle %q", name)
 	if records < 1 {
 		flow.Check(s.T, fmt.Errorf("%s: %d records per period, at least 1 is needed", what, records))
@@ -77,9 +77,9 @@ func throttle(s flow.Stream, name string, records int, per time.Duration) flow.S
 	keys := s.KeySerde(what)
 	store := passed.AddStore(s.T.Graph(), name, keys.Name, period(s.T, what, per), 1)
 	store.Rows = plan.Rows{Format: plan.ThrottleRows, Suffix: keys.Suffix}
-	return thinned(s, what, "throttle", "throttled", store, keys, func(env plan.Env, n *plan.Node) passed.Test {
+	return new(thinned(*s, what, "throttle", "throttled", store, keys, func(env plan.Env, n *plan.Node) passed.Test {
 		return passed.Count(env, n, int64(records))
-	}, func(b []byte, _ flow.Record) ([]byte, error) { return b, nil })
+	}, func(b []byte, _ flow.Record) ([]byte, error) { return b, nil }))
 }
 
 // thinned adds a step that drops records by the marks in a store. extend makes the key of a record's mark from its encoded key;

@@ -14,7 +14,7 @@ func (s *KStream[K, V]) Foreach(do func(processor.Record[K, V])) {
 	foreach(s.end, func(r flow.Record) { do(flow.Typed[K, V](r)) })
 }
 
-func foreach(s flow.Stream, do func(flow.Record)) {
+func foreach(s *flow.Stream, do func(flow.Record)) {
 	out := s.Then("foreach", "", s.Types, func(plan.Env, *plan.Node, flow.Entry) flow.Entry {
 		return func(r flow.Record) error {
 			do(r)

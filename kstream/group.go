@@ -50,22 +50,22 @@ func Named(name string) Option { return streamName(name) }
 // Calls on one stream with the same name and the same f share the topic. f is the same if it is
 // one declared function without type parameters, or the value of one variable.
 func (s *KStream[K, V]) GroupBy[K2 any](name string, f func(K, V) K2) *Grouped[K2, V] {
-	return &Grouped[K2, V]{s.end.RepartitionBy(name, flow.FuncID(f), state.TypeOf[K2](), func() flow.Stream { return selectKey(s.end, f) })}
+	return &Grouped[K2, V]{s.end.RepartitionBy(name, flow.FuncID(f), state.TypeOf[K2](), func() flow.Stream { return selectKey(*s.end, f) })}
 }
 
 // GroupByKey groups the records by the key that they have. Where the key was
 // changed since the records were last read from a topic, they go through a
 // repartition topic, which [Named] must then name.
 func (s *KStream[K, V]) GroupByKey(options ...Option) *Grouped[K, V] {
-	return &Grouped[K, V]{groupByKey(s.end, options)}
+	return &Grouped[K, V]{*groupByKey(s.end, options)}
 }
 
-func groupByKey(s flow.Stream, options []Option) flow.Stream {
-	needKeys(s)
+func groupByKey(s *flow.Stream, options []Option) *flow.Stream {
+	needKeys(*s)
 	if gather(options).grace != 0 {
 		flow.Check(s.T, errors.New("the option kstream.Grace is for joins with a table; windows have a method Grace"))
 	}
-	return partitioned(s, options)
+	return new(partitioned(*s, options))
 }
 
 // needKeys notes an error if the records have no keys: they would all be dropped.
@@ -99,13 +99,13 @@ func gather(options []Option) streamOptions {
 // Count counts the records of each key in the store of that name. Records with
 // a null key or value are dropped and not counted.
 func (g *Grouped[K, V]) Count(name string, options ...ktable.Option) *ktable.KTable[K, int64] {
-	return ktable.Typed[K, int64](ktable.Aggregate(g.stream, "count", name, counting, options...))
+	return ktable.Typed[K, int64](count(&g.stream, name, options))
 }
 
 // Reduce combines the values of each key: the first is the result as it is, then
 // f gets the result so far and the next value, in the order of the partition.
 func (g *Grouped[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.Option) *ktable.KTable[K, V] {
-	return ktable.Typed[K, V](ktable.Aggregate(g.stream, "reduce", name, reduce(f), inherit(g.stream, options)...))
+	return ktable.Typed[K, V](reduceBy(&g.stream, name, reducing(f), options))
 }
 
 // Aggregate folds the values of each key with an aggregator of package agg, from
@@ -127,4 +127,12 @@ func inherit(s flow.Stream, options []ktable.Option) []ktable.Option {
 		return options
 	}
 	return append([]ktable.Option{ktable.UntypedValues(s.Values)}, options...)
+}
+
+func count(s *flow.Stream, name string, options []ktable.Option) *ktable.Untyped {
+	return ktable.Aggregate(*s, "count", name, counting, options...)
+}
+
+func reduceBy(s *flow.Stream, name string, step ktable.Step, options []ktable.Option) *ktable.Untyped {
+	return ktable.Aggregate(*s, "reduce", name, ktable.Steps{Result: s.Value, Next: step}, inherit(*s, options)...)
 }

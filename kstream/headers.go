@@ -27,13 +27,13 @@ func (s *KStream[K, V]) MapHeaders[H ~[]processor.Header](f func(K, V, processor
 		}
 	})
 	out.Node.Use = plan.Use{Forgets: true}
-	return At[K, V](out.Like(s.end))
+	return At[K, V](out.Like(*s.end))
 }
 
 // MapValuesWithHeaders is [KStream.MapValuesWithKey] for a function that reads the headers as well.
 func (s *KStream[K, V]) MapValuesWithHeaders[V2 any](f func(K, V, processor.Headers) V2) *KStream[K, V2] {
 	needFunction(s.end.T, "MapValuesWithHeaders", f != nil)
-	out := mapped(s.end, "map-values", nil, state.TypeOf[V2](), func(r flow.Record, _, value any) {
+	out := mapped(*s.end, "map-values", nil, state.TypeOf[V2](), func(r flow.Record, _, value any) {
 		*value.(*V2) = f(*r.Key.(*K), *r.Value.(*V), slices.Clip(r.Headers))
 	})
 	out.Node.Use = plan.Use{Forgets: true, TakesHeaders: true}
@@ -45,7 +45,7 @@ func (s *KStream[K, V]) FilterWithHeaders(keep func(K, V, processor.Headers) boo
 	needFunction(s.end.T, "FilterWithHeaders", keep != nil)
 	out := filtered(s.end, "filter", func(r flow.Record) bool { return keep(*r.Key.(*K), *r.Value.(*V), slices.Clip(r.Headers)) })
 	out.Node.Use = plan.Use{Forgets: true}
-	return At[K, V](out)
+	return &KStream[K, V]{out}
 }
 
 // needFunction notes an error if an operator was given no function.

@@ -35,8 +35,8 @@ func (s *KStream[K, V]) LeftJoinGlobal[GK, GV, R any](g *ktable.GlobalTable[GK, 
 // joinGlobal follows KStreamGlobalKTableJoin of Kafka Streams.
 func joinGlobal[K, V, GK, GV, R any](s *KStream[K, V], g *ktable.GlobalTable[GK, GV], op string, keyOf func(K, V) GK, join func(V, opt.V[GV]) (R, bool), left bool) *KStream[K, R] {
 	lookup, keys := g.Lookup()
-	nullValue := flow.NullValue[V](s.end)
-	out := flow.Then(s.end, op, "", func(env plan.Env, n *plan.Node, next flow.Next[K, R]) flow.Next[K, V] {
+	nullValue := flow.NullValue[V](*s.end)
+	out := flow.Then(*s.end, op, "", func(env plan.Env, n *plan.Node, next flow.Next[K, R]) flow.Next[K, V] {
 		rows := lookup(env)
 		return func(r processor.Record[K, V]) error {
 			if nullValue != nil && nullValue(r.Value) {

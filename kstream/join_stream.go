@@ -100,10 +100,10 @@ func (k joinKind) stores(name string) (this, other, shared string) {
 func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], kind joinKind, name string, within window.JoinSpec, f func(*pair[L, R]) (Out, error)) *KStream[K, Out] {
 	flow.Check(left.end.T, within.Check())
 	if kind == innerJoin {
-		needKeys(left.end)
+		needKeys(*left.end)
 	}
-	l := joinInput(left.end, name+"-left", kind != innerJoin)
-	r := joinInput(right.end, name+"-right", kind == outerJoin)
+	l := joinInput(*left.end, name+"-left", kind != innerJoin)
+	r := joinInput(*right.end, name+"-right", kind == outerJoin)
 	flow.CheckWindowSizes(l.T, l.Keys.Name, r.Keys.Name)
 	if !l.Keys.Valid() {
 		l.Keys = r.Keys

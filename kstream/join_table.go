@@ -22,7 +22,7 @@ import (
 // A change of the table alone makes no result. If the table has versions, the record
 // meets the row as it was at the record's time: see [ktable.Versioned] and [Grace].
 func (s *KStream[K, V]) JoinTable[V2, R any](t *ktable.KTable[K, V2], f func(V, V2) R, options ...Option) *KStream[K, R] {
-	return At[K, R](joinTable(s.end, ktable.Erase(t), "join", state.TypeOf[R](), func(result, value, row any) {
+	return At[K, R](joinTable(*s.end, ktable.Erase(t), "join", state.TypeOf[R](), func(result, value, row any) {
 		*result.(*R) = f(*value.(*V), *row.(*V2))
 	}, false, gather(options), inOrder[K, V]))
 }
@@ -30,7 +30,7 @@ func (s *KStream[K, V]) JoinTable[V2, R any](t *ktable.KTable[K, V2], f func(V, 
 // LeftJoinTable is JoinTable, but a record without a row, or with a null key, makes
 // a result, too.
 func (s *KStream[K, V]) LeftJoinTable[V2, R any](t *ktable.KTable[K, V2], f func(V, opt.V[V2]) R, options ...Option) *KStream[K, R] {
-	return At[K, R](joinTable(s.end, ktable.Erase(t), "left-join", state.TypeOf[R](), func(result, value, row any) {
+	return At[K, R](joinTable(*s.end, ktable.Erase(t), "left-join", state.TypeOf[R](), func(result, value, row any) {
 		*result.(*R) = f(*value.(*V), flow.Row[V2](row))
 	}, true, gather(options), inOrder[K, V]))
 }

@@ -7,9 +7,17 @@ import "github.com/millrace/millrace/internal/flow"
 // Merge joins the records of s and of others into one stream. The order within
 // each is kept, that between them is not defined.
 func (s *KStream[K, V]) Merge(others ...*KStream[K, V]) *KStream[K, V] {
-	ends := []flow.Stream{s.end}
+	ends := []*flow.Stream{s.end}
 	for _, o := range others {
 		ends = append(ends, o.end)
 	}
-	return At[K, V](flow.Merge(ends...))
+	return &KStream[K, V]{merge(ends)}
+}
+
+func merge(streams []*flow.Stream) *flow.Stream {
+	ends := make([]flow.Stream, len(streams))
+	for i, s := range streams {
+		ends[i] = *s
+	}
+	return new(flow.Merge(ends...))
 }

@@ -19,7 +19,7 @@ import (
 // f must not change what key and value refer to.
 func (s *KStream[K, V]) MapValuesParallel[V2 any](goroutines int, f func(ctx context.Context, key K, value V) (V2, error)) *KStream[K, V2] {
 	flow.Check(s.end.T, checkConcurrent("MapValuesParallel", goroutines, f == nil))
-	return At[K, V2](flow.Concurrent(s.end, "map-values-parallel", parallelCalls(goroutines), f))
+	return At[K, V2](flow.Concurrent(*s.end, "map-values-parallel", parallelCalls(goroutines), f))
 }
 
 // ProcessParallel is [KStream.MapValuesParallel] with state: f also gets the row of its key in the store

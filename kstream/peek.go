@@ -16,5 +16,5 @@ func (s *KStream[K, V]) Peek(look func(processor.Record[K, V])) *KStream[K, V] {
 		return true
 	})
 	out.Node.Use = plan.Use{TakesHeaders: true} // the function is called for what it does on the side
-	return At[K, V](out)
+	return &KStream[K, V]{out}
 }

@@ -78,7 +78,7 @@ func process[K, V, K2, V2 any](s *KStream[K, V], op, name string, open func(*pro
 	}, definitions(stores)...)
 	out.Node.OwnState, out.Node.UsesStreamTime, out.Node.MayRetime, out.Node.Use.TakesHeaders = true, true, true, true
 	out.Node.Strewn = s.end.Rekeyed && needKeysTogether(stores)
-	retry.Allow(s.end, out.Node)
+	retry.Allow(*s.end, out.Node)
 	return out
 }
 

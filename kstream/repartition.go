@@ -31,10 +31,10 @@ func Partitions(n int32) RepartitionOption { return repartitionPartitions(n) }
 // id>-<name>-repartition, partitioned by the present key, so that what follows
 // runs in other tasks. Records with a null key go to any partition.
 func (s *KStream[K, V]) Repartition(name string, options ...RepartitionOption) *KStream[K, V] {
-	return At[K, V](repartition(s.end, name, options))
+	return &KStream[K, V]{repartition(s.end, name, options)}
 }
 
-func repartition(s flow.Stream, name string, options []RepartitionOption) flow.Stream {
+func repartition(s *flow.Stream, name string, options []RepartitionOption) *flow.Stream {
 	var o repartitionOptions
 	for _, option := range options {
 		option.applyRepartition(&o)
@@ -42,5 +42,5 @@ func repartition(s flow.Stream, name string, options []RepartitionOption) flow.S
 	if o.given && o.partitions < 1 {
 		s.T.Graph().Fail(plan.Site(), "repartition %q: %d partitions, at least 1 is needed", name, o.partitions)
 	}
-	return s.RepartitionInto(name, o.partitions)
+	return new(s.RepartitionInto(name, o.partitions))
 }

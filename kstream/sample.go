@@ -16,17 +16,19 @@ import (
 // Sample keeps about a share of the records, above 0 and up to 1. It chooses by a hash of the timestamp and of the encoded key
 // and value, so a record has the same fate after a crash, on every instance and in every run. A smaller sample is a part of a
 // larger one.
-func (s *KStream[K, V]) Sample(share float64) *KStream[K, V] { return At[K, V](sample(s.end, share)) }
+func (s *KStream[K, V]) Sample(share float64) *KStream[K, V] {
+	return &KStream[K, V]{sample(s.end, share)}
+}
 
-func sample(s flow.Stream, share float64) flow.Stream {
+func sample(s *flow.Stream, share float64) *flow.Stream {
 	keys, values := s.KeySerde("Sample"), flow.HashedValues(s.T, s.Values, s.Value, "Sample")
-	return sampled(s, "Sample", share, func(b []byte, r flow.Record) ([]byte, error) {
+	return new(sampled(*s, "Sample", share, func(b []byte, r flow.Record) ([]byte, error) {
 		b, err := appendUnlessNull(b, &keys, r.Key)
 		if err != nil {
 			return nil, err
 		}
 		return appendUnlessNull(binary.BigEndian.AppendUint64(b, uint64(r.Timestamp)), &values, r.Value)
-	})
+	}))
 }
 
 // SampleBy is [KStream.Sample] by a hash of an id alone: it keeps all records of about a share of the ids, the same ids in every
@@ -36,7 +38,7 @@ func sample(s flow.Stream, share float64) flow.Stream {
 func (s *KStream[K, V]) SampleBy[ID any](share float64, id func(K, V) ID) *KStream[K, V] {
 	needFunction(s.end.T, "SampleBy", id != nil)
 	ids := idSerde[ID](s.end.T, "SampleBy")
-	return At[K, V](sampled(s.end, "SampleBy", share, func(b []byte, r flow.Record) ([]byte, error) {
+	return At[K, V](sampled(*s.end, "SampleBy", share, func(b []byte, r flow.Record) ([]byte, error) {
 		x := id(*r.Key.(*K), *r.Value.(*V))
 		if ids.IsNull != nil && ids.IsNull(x) {
 			return b, nil

@@ -121,7 +121,7 @@ func From[K, V any](t *processor.Topology, in topic.Topic[K, V], options ...Sour
 }
 
 // from adds a source; what is its topic or pattern in messages.
-func from(t *processor.Topology, in topic.Untyped, types flow.Types, what string, options []SourceOption) flow.Stream {
+func from(t *processor.Topology, in *topic.Untyped, types flow.Types, what string, options []SourceOption) flow.Stream {
 	var o sourceOptions
 	for _, option := range options {
 		option.applySource(&o)

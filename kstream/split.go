@@ -25,7 +25,7 @@ func (s *KStream[K, V]) Split(cases ...func(K, V) bool) []*KStream[K, V] {
 	}
 	var branches []*KStream[K, V]
 	for _, b := range s.end.Split(len(cases)+1, choose) {
-		branches = append(branches, At[K, V](b))
+		branches = append(branches, &KStream[K, V]{b})
 	}
 	return branches
 }

@@ -23,14 +23,18 @@ var counting = ktable.Steps{Result: state.TypeOf[int64](), IgnoresValues: true, 
 
 // reduce returns the steps of Reduce.
 func reduce[V any](f func(V, V) V) ktable.Steps {
-	return ktable.Steps{Result: state.TypeOf[V](), Next: func(now, old, value any) bool {
+	return ktable.Steps{Result: state.TypeOf[V](), Next: reducing(f)}
+}
+
+func reducing[V any](f func(V, V) V) ktable.Step {
+	return func(now, old, value any) bool {
 		result := *value.(*V)
 		if old != nil {
 			result = f(*old.(*V), result)
 		}
 		*now.(*V) = result
 		return true
-	}}
+	}
 }
 
 // fold returns the steps of Fold.

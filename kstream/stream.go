@@ -16,38 +16,43 @@ import (
 // one point of a topology. It is a value to chain on: several steps may follow
 // the same stream, and each gets every record.
 type KStream[K, V any] struct {
-	end flow.Stream
+	end *flow.Stream // a pointer keeps the methods small
 }
 
 // At is the stream that ends with s. It is for packages of this module that add operators.
-func At[K, V any](s flow.Stream) *KStream[K, V] { return &KStream[K, V]{s} }
+func At[K, V any](s flow.Stream) *KStream[K, V] { return &KStream[K, V]{&s} }
 
 // Keys says how the stream's keys are encoded, where they leave the task: in a
 // repartition topic, a store, a changelog. Without it the encoding is found by type.
 func (s *KStream[K, V]) Keys(keys serde.Serde[K]) *KStream[K, V] {
-	return At[K, V](withKeys(s.end, serde.Erase(keys)))
+	return &KStream[K, V]{withKeys(s.end, serde.Erase(keys))}
 }
 
 // Values says how the stream's values are encoded, as Keys does.
 func (s *KStream[K, V]) Values(values serde.Serde[V]) *KStream[K, V] {
-	out := At[K, V](s.end)
-	out.end.Values = serde.Erase(values)
-	return out
+	return &KStream[K, V]{withValues(s.end, serde.Erase(values))}
 }
 
-func withKeys(s flow.Stream, keys serde.Untyped) flow.Stream {
+func withKeys(s *flow.Stream, keys serde.Untyped) *flow.Stream {
 	if !s.Rekeyed && keys.Name != s.Keys.Name {
 		s.Node.Recoded = true
 	}
-	s.Keys = keys
-	return s
+	out := *s
+	out.Keys = keys
+	return &out
+}
+
+func withValues(s *flow.Stream, values serde.Untyped) *flow.Stream {
+	out := *s
+	out.Values = values
+	return &out
 }
 
 // Go compiles each method of KStream that has no type parameters of its own for each type of stream in a program, used or not.
 // So the methods only wrap the program's functions, and the operators are the functions below.
 
 // filtered adds an operator that passes on the records for which keep is true.
-func filtered(s flow.Stream, op string, keep func(flow.Record) bool) flow.Stream {
+func filtered(s *flow.Stream, op string, keep func(flow.Record) bool) *flow.Stream {
 	out := s.Step(op, "", s.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		here := flow.PlaceOf(env, n)
 		return func(r flow.Record) error {
@@ -58,7 +63,7 @@ func filtered(s flow.Stream, op string, keep func(flow.Record) bool) flow.Stream
 		}
 	})
 	out.Node.Use = plan.Use{Forgets: true, BorrowsHeaders: true}
-	return out.Like(s)
+	return new(out.Like(*s))
 }
 
 // mapped adds an operator that makes one record of each. key and value are the types of the parts that f replaces, or nil.

@@ -19,7 +19,7 @@ func (s *KStream[K, V]) ToTable(name string, options ...ktable.Option) *ktable.K
 	return ktable.Typed[K, V](toTable(s.end, name, options))
 }
 
-func toTable(s flow.Stream, name string, options []ktable.Option) *ktable.Untyped {
-	needKeys(s)
-	return ktable.FromStream(partitioned(s, []Option{Named(name)}), name, options...)
+func toTable(s *flow.Stream, name string, options []ktable.Option) *ktable.Untyped {
+	needKeys(*s)
+	return ktable.FromStream(partitioned(*s, []Option{Named(name)}), name, options...)
 }

@@ -47,7 +47,7 @@ func tried(s flow.Stream, op string, out flow.Types, build func(next flow.Entry)
 
 // TryMap is [KStream.Map] for a function that may fail: see [KStream.OnError].
 func (s *KStream[K, V]) TryMap[K2, V2 any](f func(K, V) (K2, V2, error)) *KStream[K2, V2] {
-	out := tried(s.end, "map", flow.TypesOf[K2, V2](), func(next flow.Entry) attempt {
+	out := tried(*s.end, "map", flow.TypesOf[K2, V2](), func(next flow.Entry) attempt {
 		key, value := new(K2), new(V2)
 		return attempt{func(r flow.Record) (err error) {
 			*key, *value, err = f(*r.Key.(*K), *r.Value.(*V))
@@ -63,7 +63,7 @@ func (s *KStream[K, V]) TryMap[K2, V2 any](f func(K, V) (K2, V2, error)) *KStrea
 
 // TryMapValues is [KStream.MapValues] for a function that may fail: see [KStream.OnError].
 func (s *KStream[K, V]) TryMapValues[V2 any](f func(V) (V2, error)) *KStream[K, V2] {
-	out := tried(s.end, "map-values", flow.TypesOf[K, V2](), func(next flow.Entry) attempt {
+	out := tried(*s.end, "map-values", flow.TypesOf[K, V2](), func(next flow.Entry) attempt {
 		value := new(V2)
 		return attempt{func(r flow.Record) (err error) {
 			*value, err = f(*r.Value.(*V))
@@ -79,13 +79,13 @@ func (s *KStream[K, V]) TryMapValues[V2 any](f func(V) (V2, error)) *KStream[K, 
 
 // TryFilter is [KStream.Filter] for a function that may fail: see [KStream.OnError].
 func (s *KStream[K, V]) TryFilter(keep func(K, V) (bool, error)) *KStream[K, V] {
-	return At[K, V](tryFilter(s.end, func(r flow.Record) (bool, error) { return keep(*r.Key.(*K), *r.Value.(*V)) }))
+	return &KStream[K, V]{tryFilter(s.end, func(r flow.Record) (bool, error) { return keep(*r.Key.(*K), *r.Value.(*V)) })}
 }
 
 // TryFlatMapValues is [KStream.FlatMapValues] for a function that may fail: see
 // [KStream.OnError].
 func (s *KStream[K, V]) TryFlatMapValues[V2 any](f func(V) ([]V2, error)) *KStream[K, V2] {
-	out := tried(s.end, "flat-map-values", flow.TypesOf[K, V2](), func(next flow.Entry) attempt {
+	out := tried(*s.end, "flat-map-values", flow.TypesOf[K, V2](), func(next flow.Entry) attempt {
 		var values []V2
 		return attempt{func(r flow.Record) (err error) {
 			values, err = f(*r.Value.(*V))
@@ -110,8 +110,8 @@ func (s *KStream[K, V]) TryForeach(do func(processor.Record[K, V]) error, option
 	tryForeach(s.end, func(r flow.Record) error { return do(flow.Typed[K, V](r)) }, gatherEnd(options))
 }
 
-func tryFilter(s flow.Stream, keep func(flow.Record) (bool, error)) flow.Stream {
-	return tried(s, "filter", s.Types, func(next flow.Entry) attempt {
+func tryFilter(s *flow.Stream, keep func(flow.Record) (bool, error)) *flow.Stream {
+	return new(tried(*s, "filter", s.Types, func(next flow.Entry) attempt {
 		var kept bool
 		return attempt{func(r flow.Record) (err error) {
 			kept, err = keep(r)
@@ -122,14 +122,14 @@ func tryFilter(s flow.Stream, keep func(flow.Record) (bool, error)) flow.Stream 
 			}
 			return next(r)
 		}}
-	}).Like(s)
+	}).Like(*s))
 }
 
-func tryForeach(s flow.Stream, do flow.Entry, o endOptions) {
+func tryForeach(s *flow.Stream, do flow.Entry, o endOptions) {
 	out := s.Then("foreach", "", s.Types, func(env plan.Env, n *plan.Node, _ flow.Entry) flow.Entry {
 		return func(r flow.Record) error { return triedAgain(env, n, do, r, do(r)) }
 	})
 	out.Node.Use.TakesHeaders = true
-	retry.Allow(s, out.Node)
+	retry.Allow(*s, out.Node)
 	o.end(s.T.Graph(), out.Node)
 }

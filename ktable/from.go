@@ -26,7 +26,7 @@ func FromWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]
 	return Typed[K, V](fromTopic(t, name, topic.Erase(in), flow.TypesOf[K, V](), gather(options)))
 }
 
-func fromTopic(t *processor.Topology, name string, in topic.Untyped, types flow.Types, o tableOptions) *Untyped {
+func fromTopic(t *processor.Topology, name string, in *topic.Untyped, types flow.Types, o tableOptions) *Untyped {
 	o.refuse(t, "the table of a topic", "Emit", "Retention")
 	values := in.Values
 	if o.values != nil {
@@ -47,7 +47,7 @@ func fromTopic(t *processor.Topology, name string, in topic.Untyped, types flow.
 }
 
 // rowSource adds a source that reads the records of a topic as rows, with the event time that the topic declares.
-func rowSource(t *processor.Topology, in topic.Untyped, types flow.Types) flow.Stream {
+func rowSource(t *processor.Topology, in *topic.Untyped, types flow.Types) flow.Stream {
 	reading := flow.ReadingOf(in, types)
 	reading.Rows = true
 	return flow.Source(t, reading)

@@ -66,7 +66,7 @@ func GlobalWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, 
 }
 
 // addGlobal adds the source and the store of a global table.
-func addGlobal(t *processor.Topology, name string, in topic.Untyped, types flow.Types, options []GlobalOption) (def *plan.Store, keys, values serde.Untyped) {
+func addGlobal(t *processor.Topology, name string, in *topic.Untyped, types flow.Types, options []GlobalOption) (def *plan.Store, keys, values serde.Untyped) {
 	var o globalOptions
 	for _, option := range options {
 		option.applyGlobal(&o)

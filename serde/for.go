@@ -78,7 +78,7 @@ func find(of Type, key bool, last func(t Type, key bool) (Untyped, error)) (Unty
 		return o.find(of, key)
 	}
 	if ok {
-		if s := of.erase(got); s.Valid() {
+		if s := erase(of, got); s.Valid() {
 			return s, nil
 		}
 		err = none(t, "its method returns %T, want a valid serde.Serde[%v]", got, t)
@@ -90,7 +90,7 @@ func find(of Type, key bool, last func(t Type, key bool) (Untyped, error)) (Unty
 	case err != nil:
 		return Untyped{}, err
 	case builtin != nil:
-		return of.erase(builtin), nil
+		return erase(of, builtin), nil
 	case m != nil:
 		return m.serde(of), nil
 	}

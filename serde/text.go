@@ -38,7 +38,9 @@ func (t Text) Encoding() form.Encoding { return t.encoding }
 func (t Text) Valid() bool { return t.ToJSON != nil }
 
 // Text returns s between bytes and JSON.
-func (s Serde[T]) Text() Text { return Erase(s).Text() }
+func (s Serde[T]) Text() Text { return textOf(TypeOf[T](), s) }
+
+func textOf(t Type, s any) Text { return erase(t, s).Text() }
 
 // Text is [Serde.Text].
 func (u Untyped) Text() Text {

@@ -32,18 +32,13 @@ type extras struct {
 }
 
 // Erase returns s without its type parameter. It is for the packages of this module.
-func Erase[T any](s Serde[T]) Untyped {
-	u := Untyped{Name: s.Name, Suffix: s.Suffix, Err: s.Err, Type: TypeOf[T](), funcs: funcsOf(&s), extras: s.extras}
-	if s.Append != nil {
-		u.append = s.Append
-	}
-	if s.Decode != nil {
-		u.decode = s.Decode
-	}
-	if s.IsNull != nil {
-		u.isNull = s.IsNull
-	}
-	return u
+func Erase[T any](s Serde[T]) Untyped { return erase(TypeOf[T](), s) }
+
+// erase is Erase of s, or of a builtin that s points to. For anything else it returns a serde that is not valid.
+func erase(t Type, s any) Untyped {
+	u := &Untyped{Type: t}
+	t.erase(u, s)
+	return *u
 }
 
 // Restore undoes [Erase]. It is for the packages of this module.
@@ -102,12 +97,15 @@ type codec struct {
 	append func(dst []byte, p any) ([]byte, error) // may change *p, which is a copy
 	decode func(p any, src []byte) error           // *p is zero before
 	keeps  bool                                    // decode may keep p
-	funcs  funcs                                   // that were made from it
+
+	funcs  funcs      // that were made from it
+	places *sync.Pool // of pointers: a variable whose address the codec gets would be allocated for each record
 }
 
 // serde returns the serde of t with the functions of c. A pointer and an opt.V have a null.
 func (c codec) serde(t Type, name string) Untyped {
-	u := t.adapt(&c)
+	c.places = &sync.Pool{New: t.New}
+	u := erase(t, t.adapt(&c, nullable.TestOf(t.Reflect())))
 	u.Name, u.codec, c.funcs = name, &c, u.funcs
 	return u
 }
@@ -128,20 +126,16 @@ type Type interface {
 	decode(f, p any, src []byte) error
 	isNull(f, p any) bool
 
-	// erase is Erase of s, or of a builtin that s points to. It returns the zero Untyped for anything else.
-	erase(s any) Untyped
-	// adapt returns a serde without a name that calls c.
-	adapt(c *codec) Untyped
+	// erase sets the other fields of u to those of s: see the function of that name.
+	erase(u *Untyped, s any)
+	// adapt returns a Serde without a name that calls c.
+	adapt(c *codec, null nullable.Test) any
 }
 
 // TypeOf returns the Type of T. It is for the packages of this module.
 func TypeOf[T any]() Type { return (*typeOf[T])(nil) }
 
-// typeOf implements Type. An instance that is not nil has the state of the functions that adapt returns.
-type typeOf[T any] struct {
-	codec  *codec
-	places sync.Pool // of *T: a variable whose address the codec gets would be allocated for each record
-}
+type typeOf[T any] struct{}
 
 func (*typeOf[T]) Reflect() reflect.Type { return reflect.TypeFor[T]() }
 func (*typeOf[T]) New() any              { return new(T) }
@@ -159,39 +153,47 @@ func (*typeOf[T]) decode(f, p any, src []byte) (err error) {
 
 func (*typeOf[T]) isNull(f, p any) bool { return f.(func(T) bool)(*p.(*T)) }
 
-func (*typeOf[T]) erase(s any) Untyped {
+func (*typeOf[T]) erase(u *Untyped, s any) {
+	typed, _ := s.(Serde[T])
 	if builtin, ok := s.(unsafe.Pointer); ok { // see byKind
-		s = *(*Serde[T])(builtin)
+		typed = *(*Serde[T])(builtin)
 	}
-	if typed, ok := s.(Serde[T]); ok {
-		return Erase(typed)
-	}
-	return Untyped{}
+	u.Name, u.Suffix, u.Err, u.funcs, u.extras = typed.Name, typed.Suffix, typed.Err, funcsOf(&typed), typed.extras
+	u.append, u.decode, u.isNull = unlessNil(typed.Append), unlessNil(typed.Decode), unlessNil(typed.IsNull)
 }
 
-func (*typeOf[T]) adapt(c *codec) Untyped {
-	t := &typeOf[T]{codec: c}
-	t.places.New = t.New
-	return Erase(Serde[T]{
-		IsNull: nullable.IsNull[T](),
+// unlessNil returns a function as it is, and nil for a nil one.
+func unlessNil(f any) any {
+	if reflect.ValueOf(f).IsNil() {
+		return nil
+	}
+	return f
+}
+
+func (*typeOf[T]) adapt(c *codec, null nullable.Test) any {
+	s := Serde[T]{
 		Append: func(dst []byte, v T) ([]byte, error) {
-			p := t.places.Get().(*T)
+			p := c.places.Get().(*T)
 			*p = v
-			dst, err := t.codec.append(dst, p)
+			dst, err := c.append(dst, p)
 			*p = *new(T)
-			t.places.Put(p)
+			c.places.Put(p)
 			return dst, err
 		},
 		Decode: func(src []byte) (v T, err error) {
-			p := t.places.Get().(*T)
-			if err = t.codec.decode(p, src); err == nil {
+			p := c.places.Get().(*T)
+			if err = c.decode(p, src); err == nil {
 				v = *p
 			}
-			if !t.codec.keeps {
+			if !c.keeps {
 				*p = *new(T)
-				t.places.Put(p)
+				c.places.Put(p)
 			}
 			return v, err
 		},
-	})
+	}
+	if null.Applies() {
+		s.IsNull = func(v T) bool { return null.Of(&v) }
+	}
+	return s
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"sync"
 
 	"github.com/millrace/millrace/internal/form"
 	"github.com/millrace/millrace/internal/remote"
@@ -81,7 +82,7 @@ func upgradeWith(old Untyped, f func(b, a any), now Untyped) Untyped {
 
 // marked returns the serde that writes values of now behind the mark of their version, and upgrades those of old.
 func (u *upgrade) marked(old Untyped, f func(b, a any), now Untyped) Untyped {
-	version := byte(len(u.versions))
+	version, olds := byte(len(u.versions)), &sync.Pool{New: old.Type.New}
 	s := codec{
 		append: func(dst []byte, p any) ([]byte, error) { return now.Append(append(append(dst, mark...), version), p) },
 		decode: func(p any, src []byte) error {
@@ -93,7 +94,10 @@ func (u *upgrade) marked(old Untyped, f func(b, a any), now Untyped) Untyped {
 			case src == nil && now.Nullable():
 				return now.Decode(p, nil)
 			}
-			if err := upgraded(p, src, &old, f, &now); err != nil {
+			was := olds.Get()
+			err := upgraded(p, was, src, &old, f, &now)
+			old.Type.Clear(was)
+			if olds.Put(was); err != nil {
 				return fmt.Errorf("upgrade to %s: %w", now.Name, err)
 			}
 			return nil
@@ -120,9 +124,8 @@ func versionOf(src []byte) byte {
 	return 1
 }
 
-// upgraded reads an old value, and sets *p to what f makes of it.
-func upgraded(p any, src []byte, old *Untyped, f func(b, a any), now *Untyped) (err error) {
-	was := old.Type.New()
+// upgraded reads an old value into *was, and sets *p to what f makes of it.
+func upgraded(p, was any, src []byte, old *Untyped, f func(b, a any), now *Untyped) (err error) {
 	if err := old.Decode(was, src); err != nil {
 		return err
 	}

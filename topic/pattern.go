@@ -61,10 +61,10 @@ func (p Pattern[K, V]) Matches(name string) bool { return p.re != nil && p.re.Ma
 // Topic returns the topic of that name with the pattern's serdes, for tests and
 // clients that write to one.
 func (p Pattern[K, V]) Topic(name string) Topic[K, V] {
-	t := p.of
-	t.of.Name = name
-	t.of.place()
-	return t
+	t := p.of.of.clone()
+	t.Name = name
+	t.place()
+	return Topic[K, V]{t}
 }
 
 // KeySerde returns the serde of the keys. It is not valid if Err is not nil because of
@@ -85,9 +85,9 @@ func (p Pattern[K, V]) Err() error {
 		}
 	}
 	add("", p.exprErr)
-	add(": keys", p.of.of.keyErr)
-	add(": values", p.of.of.valueErr)
-	add("", p.of.of.Time.err)
+	add(": keys", Erase(p.of).keyErr)
+	add(": values", Erase(p.of).valueErr)
+	add("", Erase(p.of).Time.err)
 	return errors.Join(errs...)
 }
 

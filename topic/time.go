@@ -19,12 +19,18 @@ type EventTime struct {
 	err error
 }
 
-// timeBy returns the event time of the program's function typed, which field calls.
-func timeBy(typed any, field func(any) time.Time) EventTime {
-	if f := reflect.ValueOf(typed); !f.IsNil() {
-		return EventTime{Declared: true, Field: field, FieldID: f.Pointer()}
+// withTime returns t with a declared event time: that of the program's function typed, which field calls, or without either
+// the timestamps.
+func (t *Untyped) withTime(typed any, field func(any) time.Time) *Untyped {
+	t = t.clone()
+	switch t.Time = (EventTime{Declared: true}); {
+	case typed == nil:
+	case reflect.ValueOf(typed).IsNil():
+		t.Time.err = errors.New("the function given to Time is nil")
+	default:
+		t.Time.Field, t.Time.FieldID = field, reflect.ValueOf(typed).Pointer()
 	}
-	return EventTime{Declared: true, err: errors.New("the function given to Time is nil")}
+	return t
 }
 
 // Time returns t with the event time of its records taken from their values. Every stream and table that reads the
@@ -37,8 +43,7 @@ func timeBy(typed any, field func(any) time.Time) EventTime {
 // field is not called for a null value. A tombstone is dated from the latest event time in its partition: it comes as long
 // after that record as its timestamp is after that record's timestamp.
 func (t Topic[K, V]) Time(field func(V) time.Time) Topic[K, V] {
-	t.of.Time = timeBy(field, func(value any) time.Time { return field(*value.(*V)) })
-	return t
+	return Topic[K, V]{t.of.withTime(field, func(value any) time.Time { return field(*value.(*V)) })}
 }
 
 // TimeFromTimestamps returns t with the declaration that the timestamps of its records are their event times.
@@ -46,8 +51,7 @@ func (t Topic[K, V]) Time(field func(V) time.Time) Topic[K, V] {
 // That is the default, with one exception: when a stream that takes its time from a field is joined with a table whose
 // time is not declared, the table is read to its end first. With this declaration the two are merged by time.
 func (t Topic[K, V]) TimeFromTimestamps() Topic[K, V] {
-	t.of.Time = EventTime{Declared: true}
-	return t
+	return Topic[K, V]{t.of.withTime(nil, nil)}
 }
 
 // Time returns p with the event time of its records taken from their values, as [Topic.Time].

@@ -14,7 +14,7 @@ import (
 // A Topic is the name of a topic with the serdes of its keys and values. It is
 // a plain value: copying it is cheap, and its methods change nothing.
 type Topic[K, V any] struct {
-	of Untyped
+	of *Untyped // never changed; nil in the zero Topic
 }
 
 // Of returns the topic of that name, its serdes found by type: serde.ForKey
@@ -38,7 +38,7 @@ func JSON[K, V any](name string, options ...serde.JSONOption) Topic[K, V] {
 // At is [Of] for the packages of this module that make topics for their callers. With [NoKey] the keys do not matter.
 func At[K, V any](p remote.Place) Topic[K, V] {
 	t := Of[K, V](p.Topic)
-	t.of.nullForNoKey()
+	t.of.nullForNoKey() // nobody else has it yet
 	var pcs [1]uintptr
 	runtime.Callers(3, pcs[:])
 	t.of.pc = pcs[0]
@@ -55,31 +55,29 @@ func caller() uintptr {
 // Keys returns t with s for its keys. The engine compares keys by their bytes:
 // s must write equal keys as equal bytes.
 func (t Topic[K, V]) Keys(s serde.Serde[K]) Topic[K, V] {
-	t.of.setKeys(serde.Erase(s))
-	return t
+	return Topic[K, V]{t.of.withKeys(serde.Erase(s))}
 }
 
 // Values returns t with s for its values.
 func (t Topic[K, V]) Values(s serde.Serde[V]) Topic[K, V] {
-	t.of.setValues(serde.Erase(s))
-	return t
+	return Topic[K, V]{t.of.withValues(serde.Erase(s))}
 }
 
 // Name returns the name of the topic.
-func (t Topic[K, V]) Name() string { return t.of.Name }
+func (t Topic[K, V]) Name() string { return t.of.orZero().Name }
 
 // KeySerde returns the serde of the keys. It is not valid if Err is not nil
 // because of it.
-func (t Topic[K, V]) KeySerde() serde.Serde[K] { return serde.Restore[K](t.of.Keys) }
+func (t Topic[K, V]) KeySerde() serde.Serde[K] { return serde.Restore[K](t.of.orZero().Keys) }
 
 // ValueSerde returns the serde of the values. It is not valid if Err is not nil
 // because of it.
-func (t Topic[K, V]) ValueSerde() serde.Serde[V] { return serde.Restore[V](t.of.Values) }
+func (t Topic[K, V]) ValueSerde() serde.Serde[V] { return serde.Restore[V](t.of.orZero().Values) }
 
 // Err returns what is wrong with the topic, all problems joined, or nil: a name
 // that Kafka would refuse, or a type without an encoding.
-func (t Topic[K, V]) Err() error { return t.of.Err() }
+func (t Topic[K, V]) Err() error { return t.of.orZero().Err() }
 
 // Site returns where the function that made t was called, as "file:line", for messages. It is empty
 // for the zero Topic.
-func (t Topic[K, V]) Site() string { return t.of.Site() }
+func (t Topic[K, V]) Site() string { return t.of.orZero().Site() }

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// An Untyped is a [Topic] without its type parameters. It is for the packages of this module.
+// An Untyped is a [Topic] without its type parameters. It is for the packages of this module, which do not change it.
 type Untyped struct {
 	Name         string
 	Keys, Values serde.Untyped
@@ -25,11 +25,20 @@ type Untyped struct {
 }
 
 // Erase returns t without its type parameters. It is for the packages of this module.
-func Erase[K, V any](t Topic[K, V]) Untyped { return t.of }
+func Erase[K, V any](t Topic[K, V]) *Untyped { return t.of.orZero() }
+
+func (t *Untyped) orZero() *Untyped {
+	if t == nil {
+		return &Untyped{}
+	}
+	return t
+}
+
+func (t *Untyped) clone() *Untyped { return new(*t.orZero()) }
 
 // byType returns a topic whose serdes are found by type.
-func byType(name string, key, value serde.Type, pc uintptr) Untyped {
-	t := Untyped{Name: name, pc: pc}
+func byType(name string, key, value serde.Type, pc uintptr) *Untyped {
+	t := &Untyped{Name: name, pc: pc}
 	if t.Keys, t.keyErr = serde.Find(key, true); key.Reflect() == reflect.TypeFor[NoKey]() {
 		t.Keys = readingAnyKey(t.Keys)
 	}
@@ -47,12 +56,11 @@ func (t *Untyped) findValues(value serde.Type) {
 }
 
 // inJSON returns a topic of [JSON].
-func inJSON(name string, key, value serde.Type, options []serde.JSONOption, pc uintptr) Untyped {
-	t := Untyped{Name: name, pc: pc}
+func inJSON(name string, key, value serde.Type, options []serde.JSONOption, pc uintptr) *Untyped {
+	t := &Untyped{Name: name, pc: pc}
 	t.Keys, t.keyErr = serde.JSONKeyOf(key)
 	t.nullForNoKey()
-	t.setValues(serde.JSONOf(value, options))
-	return t
+	return t.withValues(serde.JSONOf(value, options))
 }
 
 // place tells serdes with a schema registry the name of the topic.
@@ -60,14 +68,18 @@ func (t *Untyped) place() {
 	t.Keys, t.Values = t.Keys.At(remote.Place{Topic: t.Name, Key: true}), t.Values.At(remote.Place{Topic: t.Name})
 }
 
-func (t *Untyped) setKeys(s serde.Untyped) {
+func (t *Untyped) withKeys(s serde.Untyped) *Untyped {
+	t = t.clone()
 	t.Keys = s.At(remote.Place{Topic: t.Name, Key: true})
 	t.keyErr = errors.Join(given(t.Keys), form.CheckKeys(t.Keys.Name))
+	return t
 }
 
-func (t *Untyped) setValues(s serde.Untyped) {
+func (t *Untyped) withValues(s serde.Untyped) *Untyped {
+	t = t.clone()
 	t.Values = s.Plain().At(remote.Place{Topic: t.Name})
 	t.valueErr = given(t.Values)
+	return t
 }
 
 // given checks a serde that the program gave.

@@ -32,7 +32,7 @@ func Sessions[K, V any](name string) Topic[window.SessionKey[K], V] {
 }
 
 func windowed[K, V any](name string, keys serde.Serde[K], keyErr error, pc uintptr) Topic[K, V] {
-	t := Untyped{Name: name, Keys: serde.Erase(keys), keyErr: keyErr, pc: pc}
+	t := &Untyped{Name: name, Keys: serde.Erase(keys), keyErr: keyErr, pc: pc}
 	t.findValues(serde.TypeOf[V]())
 	return Topic[K, V]{t}
 }

@@ -174,7 +174,7 @@ func (p Place) Enter() { p.at.Enter(p.id) }
 func (p Place) Resume() { p.at.Resume(p.id) }
 
 // CheckTopic notes what is wrong with a topic that the program gave.
-func CheckTopic(t *processor.Topology, given topic.Untyped) {
+func CheckTopic(t *processor.Topology, given *topic.Untyped) {
 	if err := given.Err(); err != nil {
 		t.Graph().Fail(plan.Site(), "%w (defined at %s)", err, given.Site())
 	}

@@ -28,7 +28,7 @@ func Merge(ends ...Stream) Stream {
 
 // Split adds a node behind s that sends each record to one of n streams: the one
 // whose index choose answers.
-func (s Stream) Split(n int, choose func(Record) int) []Stream {
+func (s *Stream) Split(n int, choose func(Record) int) []*Stream {
 	node := &plan.Node{Kind: plan.Operator, Op: "split", Site: plan.Site(), Use: plan.Use{Forgets: true, BorrowsHeaders: true}}
 	node.Make = func(env plan.Env, outs []any) (any, error) {
 		at, id := env.At(), int32(node.ID)
@@ -41,11 +41,11 @@ func (s Stream) Split(n int, choose func(Record) int) []Stream {
 			return next[choose(r)](r)
 		}, nil
 	}
-	split := s
+	split := *s
 	split.Node = s.T.Graph().Add(node, s.Node)
-	branches := make([]Stream, n)
+	branches := make([]*Stream, n)
 	for i := range branches {
-		branches[i] = split.Then("branch", "", s.Types, PassOn).Like(s)
+		branches[i] = new(split.Then("branch", "", s.Types, PassOn).Like(*s))
 		branches[i].Node.Use = node.Use
 	}
 	return branches

@@ -35,7 +35,7 @@ func (s Stream) Sink(topic string, internal bool, keys, values serde.Untyped) *p
 }
 
 // TableSink is Sink for the changes of a table. It writes a row's new value, or a null where the row is deleted.
-func (s Stream) TableSink(out topic.Untyped) {
+func (s *Stream) TableSink(out *topic.Untyped) {
 	CheckTopic(s.T, out)
 	n := s.Sink(out.Name, false, out.Keys, out.Values)
 	n.Table = !n.Keyless // a compacted topic rejects null keys

@@ -30,7 +30,7 @@ type Reading struct {
 }
 
 // ReadingOf returns the Reading of a topic that the program has given.
-func ReadingOf(in topic.Untyped, types Types) Reading {
+func ReadingOf(in *topic.Untyped, types Types) Reading {
 	return Reading{Topic: in.Name, Types: types, Keys: in.Keys, Values: in.Values, Time: Timing{EventTime: in.Time}}
 }
 

@@ -25,14 +25,38 @@ func Present(t reflect.Type) reflect.Type {
 	return t
 }
 
-// IsNull returns the test for the null of T, or nil. It avoids reflection, which would move each value to the heap.
-func IsNull[T any]() func(T) bool {
-	switch t := reflect.TypeFor[T](); {
-	case IsOpt(t):
-		ok := t.Field(1).Offset
-		return func(v T) bool { return !*(*bool)(unsafe.Add(unsafe.Pointer(&v), ok)) }
-	case t.Kind() == reflect.Pointer:
-		return func(v T) bool { return *(*unsafe.Pointer)(unsafe.Pointer(&v)) == nil }
+// A Test tells the null of a type. It uses unsafe to avoid reflection, which would move each value to the heap.
+type Test struct {
+	opt, pointer bool
+	ok           uintptr // the offset of that field of an opt.V
+}
+
+// TestOf returns the Test of t.
+func TestOf(t reflect.Type) Test {
+	if IsOpt(t) {
+		return Test{opt: true, ok: t.Field(1).Offset}
 	}
-	return nil
+	return Test{pointer: t.Kind() == reflect.Pointer}
+}
+
+// Applies reports whether the type has a null.
+func (t Test) Applies() bool { return t.opt || t.pointer }
+
+// Of reports whether *v is the null of the type, which has one.
+func (t Test) Of[T any](v *T) bool { return t.at(unsafe.Pointer(v)) }
+
+func (t Test) at(p unsafe.Pointer) bool {
+	if t.opt {
+		return !*(*bool)(unsafe.Add(p, t.ok))
+	}
+	return *(*unsafe.Pointer)(p) == nil
+}
+
+// IsNull returns the test for the null of T, or nil.
+func IsNull[T any]() func(T) bool {
+	t := TestOf(reflect.TypeFor[T]())
+	if !t.Applies() {
+		return nil
+	}
+	return func(v T) bool { return t.Of(&v) }
 }

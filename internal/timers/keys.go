@@ -20,12 +20,18 @@ type ties[R any] struct {
 	sorted  bool // the entries of the time at are the first of the run, in their order
 	at      int64
 	encoded []byte
-	keyed   []keyed[R]
+	keyed   []keyed
+	entries []entry[R] // a copy of those that are sorted
 }
 
-type keyed[R any] struct {
+// A keyed is the encoded key of the entry at a position.
+type keyed struct {
 	key []byte
-	entry[R]
+	at  int
+}
+
+func sortKeyed(all []keyed) {
+	slices.SortFunc(all, func(a, b keyed) int { return bytes.Compare(a.key, b.key) })
 }
 
 // NewKeyQueue is [NewQueue] for timers of keys, which are added with the number 0. See [Queue.Announce] for key and warmers.
@@ -54,19 +60,19 @@ func (q *Queue[R]) sortTies(at int64) (err error) {
 		tied = tied[:n]
 	}
 	if len(tied) > 1 {
-		t.encoded, t.keyed = t.encoded[:0], t.keyed[:0]
-		for _, e := range tied {
+		t.encoded, t.keyed, t.entries = t.encoded[:0], t.keyed[:0], append(t.entries[:0], tied...)
+		for i, e := range tied {
 			from := len(t.encoded)
 			if t.encoded, err = q.key(t.encoded, at, e.row); err != nil {
 				return err
 			}
-			t.keyed = append(t.keyed, keyed[R]{t.encoded[from:], e})
+			t.keyed = append(t.keyed, keyed{t.encoded[from:], i})
 		}
-		slices.SortFunc(t.keyed, func(a, b keyed[R]) int { return bytes.Compare(a.key, b.key) })
+		sortKeyed(t.keyed)
 		for i := range tied {
-			tied[i] = t.keyed[i].entry
+			tied[i] = t.entries[t.keyed[i].at]
 		}
-		if clear(t.keyed); len(tied) > q.announced {
+		if clear(t.entries); len(tied) > q.announced {
 			q.announced = 0
 		}
 	}

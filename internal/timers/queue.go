@@ -5,9 +5,9 @@
 package timers
 
 import (
-	"cmp"
 	"math"
 	"slices"
+	"sort"
 )
 
 // Never is after all times.
@@ -38,10 +38,6 @@ type entry[R any] struct {
 	at, number int64
 	row        R
 	new        bool // it is not in the store
-}
-
-func (a *entry[R]) compare(b *entry[R]) int {
-	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.number, b.number))
 }
 
 func (a *entry[R]) before(b *entry[R]) bool {
@@ -129,7 +125,7 @@ func (q *Queue[R]) Save() error {
 // forget drops the later rows from memory.
 func (q *Queue[R]) forget() {
 	all := append(slices.Delete(q.run, 0, q.head), q.heap...)
-	slices.SortFunc(all, func(a, b entry[R]) int { return a.compare(&b) })
+	sort.Slice(all, func(i, j int) bool { return all[i].before(&all[j]) }) // slices.SortFunc would be compiled for each R
 	q.run, q.head, q.heap, q.known, q.ties.sorted = all, 0, nil, all[most].at-1, false
 	q.dropUnknown()
 }

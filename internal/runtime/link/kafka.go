@@ -206,7 +206,7 @@ func (k *Kafka) Close() {
 	k.budget.close()
 	if t := k.txn.Load(); t != nil {
 		t.pool.close()
-		t.Close()
+		t.kafka.Close()
 	}
 	k.pool.close()
 	k.main.Close()

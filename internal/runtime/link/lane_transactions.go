@@ -145,7 +145,7 @@ func (t *transactions) end(ctx context.Context, p batch.Producer) (batch.Produce
 	for try := 1; ; try++ {
 		req := kmsg.NewPtrEndTxnRequest()
 		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = t.id, p.ID, p.Epoch, true
-		resp, err := req.RequestWith(ctx, asker{t.client.Client})
+		resp, err := req.RequestWith(ctx, asker{t.client.kafka})
 		if err != nil {
 			return p, err
 		}
@@ -204,7 +204,7 @@ func (l *batchLane) announce(r *outbox.Request, p batch.Producer) error {
 
 // add sends a request that adds partitions. The error is the first of any partition.
 func (l *batchLane) add(req *kmsg.AddPartitionsToTxnRequest) error {
-	resp, err := req.RequestWith(l.ctx, asker{l.txn.client.Client})
+	resp, err := req.RequestWith(l.ctx, asker{l.txn.client.kafka})
 	if err != nil {
 		return err
 	}

@@ -105,7 +105,7 @@ func (m *member) sendWithin(ctx context.Context, t *transactions, p batch.Produc
 		}
 		req.Topics = append(req.Topics, rt)
 	}
-	resp, err := req.RequestWith(ctx, asker{t.client.Client})
+	resp, err := req.RequestWith(ctx, asker{t.client.kafka})
 	if err != nil {
 		return false, nil, err
 	}
@@ -134,7 +134,7 @@ func (t *transactions) addOffsets(ctx context.Context, p batch.Producer, group s
 	for try := 1; ; try++ {
 		req := kmsg.NewPtrAddOffsetsToTxnRequest()
 		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = t.id, p.ID, p.Epoch, group
-		resp, err := req.RequestWith(ctx, asker{t.client.Client})
+		resp, err := req.RequestWith(ctx, asker{t.client.kafka})
 		if err != nil {
 			return err
 		}

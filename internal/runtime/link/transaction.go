@@ -21,8 +21,8 @@ import (
 
 // A txnClient sends the requests of transactions, in the versions that fit the transactions of the cluster.
 type txnClient struct {
-	*kgo.Client
-	pool pool // of their lanes
+	kafka *kgo.Client // not embedded: each program would compile all its methods for the atomic pointer to a txnClient
+	pool  pool        // of their lanes
 	// announces is set for clusters whose transactions are of version 0 or 1: partitions are added to a transaction before
 	// anything is written there, and a producer keeps its epoch. Since version 2 (KIP-890) writing adds them, and
 	// each transaction has an epoch of its own.
@@ -60,7 +60,7 @@ func (k *Kafka) transactional(ctx context.Context) (*txnClient, error) {
 	}
 	capVersions(versions, func(key int16) (most int16, ok bool) { most, ok = limits[key]; return most, ok })
 	t.pool.options = []kgo.Opt{kgo.MaxVersions(versions)}
-	if t.Client, err = k.clientAfter(k.ctx, k.produceOptions(), t.pool.options...); err != nil {
+	if t.kafka, err = k.clientAfter(k.ctx, k.produceOptions(), t.pool.options...); err != nil {
 		return nil, fmt.Errorf("make the client for transactions: %w", err)
 	}
 	k.txn.Store(t)
@@ -137,7 +137,7 @@ func (k *Kafka) initTransactions(ctx context.Context, id string, timeout time.Du
 		req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(timeout.Milliseconds())
 		req.ProducerID, req.ProducerEpoch = -1, -1
 		var resp *kmsg.InitProducerIDResponse
-		if resp, err = req.RequestWith(ctx, asker{t.Client}); err != nil {
+		if resp, err = req.RequestWith(ctx, asker{t.kafka}); err != nil {
 			break
 		}
 		if err = kerr.ErrorForCode(resp.ErrorCode); err == nil {
@@ -164,7 +164,7 @@ func (k *Kafka) Fence(ctx context.Context, prefix string, from int) error {
 		for n := range fenceAtOnce {
 			req.TransactionalIDs = append(req.TransactionalIDs, prefix+strconv.Itoa(from+n))
 		}
-		resp, err := req.RequestWith(ctx, asker{t.Client})
+		resp, err := req.RequestWith(ctx, asker{t.kafka})
 		if err != nil {
 			return fmt.Errorf("describe transactions: %w", err)
 		}
