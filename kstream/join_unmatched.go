@@ -36,7 +36,7 @@ func newUnmatched[K, L, R any](env plan.Env, n *plan.Node, store string, kind jo
 		env: env, within: within, store: state.Typed[*state.KeyValueStore[waitKey[K], waiting[L, R]]](env.Store(store)), newest: math.MaxInt64,
 		oldest: env.Observed(&plan.Node{Name: store + " oldest"}), // no other name has a space,
 	}
-	state.KeyValueCoreOf(env.Store(store)).ExpectChurn()
+	u.store.ExpectChurn()
 	start := waitKey[K]{bare: true}
 	u.lines = []line[K, L, R]{{store: u.store, from: start}}
 	if kind != leftJoin {

@@ -21,11 +21,11 @@ type closing struct {
 
 // newClosing takes up where the last look went. Where that is not known, though the
 // store has seen a time, results were sent on in another mode, or offsets were set by
-// somebody else: then what has closed by the store's time counts as sent on. grace is
+// somebody else: then what has closed by seen, the store's time, counts as sent on. grace is
 // how long results wait beyond their last moment.
-func newClosing(env plan.Env, name string, store state.Timed, grace int64) closing {
+func newClosing(env plan.Env, name string, seen, grace int64) closing {
 	c := closing{env: env, done: env.Observed(&plan.Node{Name: plan.Emitted(name)})}
-	if seen := store.ObservedTime(); *c.done == plan.NoTime && seen != state.NoTime {
+	if *c.done == plan.NoTime && seen != state.NoTime {
 		*c.done = seen - grace
 	}
 	return c

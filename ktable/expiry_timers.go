@@ -45,7 +45,7 @@ func addKeyTimers(t *processor.Topology, name string, suffix int) *plan.Store {
 // openKeyTimers returns the timers in a store of addKeyTimers. rows is told the keys that are due soon.
 func openKeyTimers(open state.Core, rows state.Warmer) *keyTimers {
 	t := &keyTimers{store: state.Typed[*state.KeyValueStore[[]byte, int64]](open)}
-	state.KeyValueCoreOf(open).ExpectChurn()
+	t.store.ExpectChurn()
 	t.queue = timers.NewKeyQueue(t.scan, nil, func(dst, key []byte) ([]byte, error) { return append(dst, key...), nil }, rows)
 	return t
 }

@@ -56,11 +56,10 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec window.Ses
 		}
 		s.steps.untyped = steps.in(env, n, later.kept() || o.emit == window.OnUpdate && steps.exposes(n, need))
 		if o.emit == window.OnClose {
-			core := env.Store(name).(*state.SessionCore)
-			s.closing = newClosing(env, name, core, least)
-			core.Released(s.closing.before(1))
+			s.closing = newClosing(env, name, s.store.ObservedTime(), least)
+			s.store.Released(s.closing.before(1))
 			s.close = s.sendClosed
-			env.AtTime(n, func() int64 { return plan.After(core.NextRelease(), least+1) }, s.atTime)
+			env.AtTime(n, func() int64 { return plan.After(s.store.NextRelease(), least+1) }, s.atTime)
 		}
 		if o.emit == window.OnCommit {
 			env.AtCommit(n, func() error { return s.emitDirty(need) })

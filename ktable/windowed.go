@@ -52,9 +52,8 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec window.TimeSp
 		}
 		t.steps.untyped = steps.in(env, n, later.kept() || tells && !onlyBuffered(n) && steps.exposes(n, need))
 		if o.emit == window.OnClose {
-			t.core = env.Store(name).(*state.WindowCore)
-			t.closing = newClosing(env, name, t.core, spec.GraceMs())
-			t.core.Released(t.lastEnded(t.closing.before(0)))
+			t.closing = newClosing(env, name, t.store.ObservedTime(), spec.GraceMs())
+			t.store.Released(t.lastEnded(t.closing.before(0)))
 			t.close = t.sendClosed
 			env.AtTime(n, t.nextClose, t.atTime)
 		}
@@ -138,8 +137,7 @@ type timeAggregation[K, A any] struct {
 	emit           window.EmitMode
 	updated        flow.Next[window.Key[K], flow.Change[A]] // nil: nothing takes each update
 	store          *state.WindowStore[K, A]
-	core           *state.WindowCore // of store, if windows are sent on when they close
-	observed       *int64            // the operator's time
+	observed       *int64 // the operator's time
 	watermark      plan.Watermark
 	next           flow.Next[window.Key[K], flow.Change[A]]
 	late           flow.Entry // nil: late records are dropped
@@ -177,7 +175,7 @@ func (t *timeAggregation[K, A]) atTime(now int64) error {
 
 // nextClose returns a time before which no window closes that has a row.
 func (t *timeAggregation[K, A]) nextClose() int64 {
-	start := t.core.NextRelease()
+	start := t.store.NextRelease()
 	if t.calendar == nil || start > plan.LastTime {
 		return plan.After(start, t.length+t.grace)
 	}

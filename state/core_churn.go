@@ -14,8 +14,7 @@ type churn struct {
 	void     int // entries for which isVoid holds; 0 unless expected
 }
 
-// ExpectChurn is a hint that keys come and go. A key that is removed then soon leaves the cache, unless it has come back before.
-// [KeyValueStore.EachDirty] may skip keys that were both added and removed since the last Seal. Call it before the first change.
+// ExpectChurn is [KeyValueStore.ExpectChurn].
 func (s *KeyValueCore) ExpectChurn() { s.churn.expected = true }
 
 // isVoid reports whether the open layer has added and dropped the key of c, which has not come back so far.

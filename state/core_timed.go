@@ -129,8 +129,7 @@ func (s *timedCore) admit(c *entry) bool {
 	return s.clock.admit(s.clock.rows.Time(s.young.key(c)))
 }
 
-// Released tells the store up to which time Release returned all rows before the store was opened;
-// [NoTime] if it never did. Stores with UntilReleased need the call before any use.
+// Released is [WindowStore.Released].
 func (s *timedCore) Released(t int64) {
 	k := s.clock
 	if k.err = s.ensureClock(); k.err != nil {
@@ -140,7 +139,7 @@ func (s *timedCore) Released(t int64) {
 	k.waiting.reset(k.released, k.now.reach == NoTime)
 }
 
-// NextRelease returns a time before which no row waits for Release, math.MaxInt64 if none does.
+// NextRelease is [WindowStore.NextRelease].
 func (s *timedCore) NextRelease() int64 {
 	k := s.clock
 	next := min(k.waiting.keys.First(), min(k.waiting.completeUpTo, math.MaxInt64-1)+1)

@@ -68,7 +68,8 @@
 //
 // # Files
 //
-// All kinds of store share one type, core, in the files core_*.go. It handles encoded keys.
-// keyvalue.go, window.go, session.go and list.go add the types of keys, each with its own
-// methods.
+// All kinds of store share one type, core, in the files core_*.go. It has no type parameters: it handles encoded keys, and
+// values through package slab. The files *_core.go add the layout of each kind, and the engine drives those as a [Core].
+// keyvalue.go, window.go, session.go and list.go are the typed stores that programs see. Go compiles their methods in each
+// program, so they only convert: see docs/internals/decisions/generics.md.
 package state

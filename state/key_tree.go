@@ -12,7 +12,7 @@ import (
 )
 
 // A keyTree holds dirty or live keys in order. It hides the library's generic type, which every package that uses a store would
-// compile again: see docs/internals/decisions/generic-methods.md.
+// compile again: see docs/internals/decisions/generics.md.
 type keyTree struct{ hidden any } // a *dirtyTree
 
 type dirtyTree = btree.BTreeG[dirtyKey]

@@ -92,6 +92,10 @@ func (s *KeyValueStore[K, V]) EachDirty(fn func(key K, c *Cell[V]) error) error 
 	return s.c.EachDirty(&s.keys.key, func(e *entry) error { return fn(s.keys.key, cellAt[V](e)) })
 }
 
+// ExpectChurn is a hint that keys come and go. A key that is removed then soon leaves the cache, unless it has come back before.
+// EachDirty may skip keys that were both added and removed since the last commit. Call it before the first change.
+func (s *KeyValueStore[K, V]) ExpectChurn() { s.c.ExpectChurn() }
+
 // CellAt is Cell for a key that the caller has encoded, with fewer calls than a serde that wraps another one takes. It is
 // for the packages of this module.
 func (s *KeyValueStore[K, V]) CellAt(encoded []byte) (*Cell[V], error) {

@@ -119,6 +119,12 @@ func (s *SessionStore[K, V]) EachDirty(fn func(key K, start, end int64, c *Cell[
 	})
 }
 
+// Released is [WindowStore.Released].
+func (s *SessionStore[K, V]) Released(t int64) { s.c.Released(t) }
+
+// NextRelease is [WindowStore.NextRelease].
+func (s *SessionStore[K, V]) NextRelease() int64 { return s.c.NextRelease() }
+
 // Await tells the store that a new session of key begins at the time at, one that joins no other.
 // Release finds it by that time, however long it grows. It is for stores with UntilReleased.
 func (s *SessionStore[K, V]) Await(key K, at int64) error {

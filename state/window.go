@@ -131,6 +131,13 @@ func (s *WindowStore[K, V]) EachDirty(fn func(key K, start int64, c *Cell[V]) er
 	})
 }
 
+// Released tells the store up to which time Release returned all rows before the store was opened;
+// [NoTime] if it never did. Stores with UntilReleased need the call before any use.
+func (s *WindowStore[K, V]) Released(t int64) { s.c.Released(t) }
+
+// NextRelease returns a time before which no row waits for Release, math.MaxInt64 if none does.
+func (s *WindowStore[K, V]) NextRelease() int64 { return s.c.NextRelease() }
+
 // Await tells the store that the row of key and start is new, so that Release finds it. It is for
 // stores with UntilReleased. Cells stay valid.
 func (s *WindowStore[K, V]) Await(key K, start int64) error {

@@ -45,7 +45,7 @@ type Rows struct {
 // Open returns the rows of an open store.
 func Open(store state.Core) *Rows {
 	r := &Rows{store: state.Typed[*state.KeyValueStore[[]byte, []byte]](store)}
-	state.KeyValueCoreOf(store).ExpectChurn()
+	r.store.ExpectChurn()
 	return r
 }
 

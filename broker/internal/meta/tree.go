@@ -5,7 +5,7 @@ package meta
 import "github.com/tidwall/btree"
 
 // A tree is an immutable sorted map. The zero value is empty. It hides the library's generic type, which every package
-// that starts a broker would compile again: see docs/internals/decisions/generic-methods.md.
+// that starts a broker would compile again: see docs/internals/decisions/generics.md.
 type tree struct{ hidden any } // a *sortedMap, or nil
 
 type sortedMap = btree.Map[string, any]
