@@ -92,6 +92,7 @@ func (s *timedCore) Refused() int64 { return s.clock.refused }
 // that Set refuses.
 func (s *timedCore) rowCell(t int64) (*entry, error) {
 	if t <= s.clock.floor {
+		s.entries.whole.Clear(slab.RefTo(s.expired))
 		return s.expired, nil
 	}
 	s.indexLoose()

@@ -4,6 +4,7 @@ package state
 
 import (
 	"math"
+	"slices"
 
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/state/internal/slab"
@@ -35,11 +36,11 @@ func (s *WindowStore[K, V]) AppendFirstRows(dst []Row[V], key K, from, to int64)
 	k, err := s.keys.encode(key)
 	list, end, err := s.c.firstRows(k, err, from, to)
 	rows, had := slab.Elements[typedRow[V]](list.Slice), len(dst)
-	dst = append(dst, make([]Row[V], len(rows))...)
+	dst = slices.Grow(dst, len(rows))[:had+len(rows)]
 	for i := range rows {
 		// Field by field: a whole struct is copied in wider words than it was written in, which stalls the processor.
 		r, row := &rows[i], &dst[had+i]
-		row.Start, row.Value, row.Timestamp = r.head.time, r.value, r.head.timestamp
+		row.Start, row.End, row.Value, row.Timestamp = r.head.time, 0, r.value, r.head.timestamp
 	}
 	return dst, end, err
 }
