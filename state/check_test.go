@@ -9,11 +9,11 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-func ExampleKeyValueStore_CheckRow() {
+func ExampleKeyValueCoreOf() {
 	db, _ := state.Memory().Open("task")
 	defer db.Close()
 	base, _ := db.Base("counts")
 	counts := state.OpenKeyValue("counts", serde.String, serde.Int64, base, state.Options{})
-	fmt.Println(counts.CheckRow([]byte("ann"), []byte{0, 0, 0, 7}))
+	fmt.Println(state.KeyValueCoreOf(state.CoreOf(counts)).CheckRow([]byte("ann"), []byte{0, 0, 0, 7}))
 	// Output: decode value: int64: length 4, want 8
 }

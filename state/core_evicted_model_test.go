@@ -31,7 +31,7 @@ func twins(seed *keyhash.Seed, n int) (keys []string) {
 
 // A shelved is a join buffer, a listed window store or a session store beside its model.
 type shelved struct {
-	*timedCore[int64]
+	*timedCore
 	t        *testing.T
 	rnd      *rand.Rand
 	buffer   *WindowStore[string, int64]
@@ -69,7 +69,7 @@ func (s *shelved) put(key string, at int64) {
 			s.must(s.sessions.Put(key, r.Start, at, r.Value, at))
 		} else {
 			c, err := s.sessions.Cell(key, r.Start, at)
-			s.must(err == nil && s.Set(c, r.Value, at), err)
+			s.must(err == nil && s.sessions.Set(c, r.Value, at), err)
 		}
 	}
 	s.rows[key] = append(slices.Clone(s.rows[key]), r)
@@ -79,11 +79,11 @@ func (s *shelved) put(key string, at int64) {
 }
 
 func (s *shelved) putWindow(key string, r Row[int64]) {
-	if s.buffer.options.Listed {
+	if s.buffer.Options().Listed {
 		s.drop(key, r)
 		if s.rnd.IntN(5) == 0 {
 			c, err := s.buffer.Cell(key, r.Start)
-			s.must(err == nil && s.Set(c, r.Value, r.Start), err)
+			s.must(err == nil && s.buffer.Set(c, r.Value, r.Start), err)
 			return
 		}
 	}
@@ -111,12 +111,12 @@ func (s *shelved) check(key string, from int64) {
 	if s.buffer != nil {
 		list = s.buffer.AppendRows
 	}
-	want := slices.DeleteFunc(slices.Clone(s.rows[key]), func(r Row[int64]) bool { return timeOfRow(r) < from || timeOfRow(r) <= s.c.clock.floor })
+	want := slices.DeleteFunc(slices.Clone(s.rows[key]), func(r Row[int64]) bool { return timeOfRow(r) < from || timeOfRow(r) <= s.clock.floor })
 	got, err := list(nil, key, from, math.MaxInt64)
 	if err != nil || !slices.Equal(got, want) {
 		s.t.Fatalf("key %s from %d has %v, %v; want %v", key, from, got, err, want)
 	}
-	if len(want) > 0 && s.buffer != nil && s.buffer.options.Listed && s.rnd.IntN(5) == 0 {
+	if len(want) > 0 && s.buffer != nil && s.buffer.Options().Listed && s.rnd.IntN(5) == 0 {
 		if v, _, _, err := s.buffer.Get(key, want[0].Start); v != want[0].Value {
 			s.t.Fatalf("key %s has %d, %v; want %v", key, v, err, want[0])
 		}
@@ -149,7 +149,7 @@ func (s *shelved) step(key string, now, window int64) {
 	case n < 473:
 		s.Shrink(s.rnd.Int64N(4000))
 	case n < 490:
-		s.c.shelf.futile = surveyEvery - 1
+		s.shelf.futile = surveyEvery - 1
 	case n < 495:
 		s.check(key, now-s.rnd.Int64N(4*window))
 	default:
@@ -171,12 +171,12 @@ func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
 			if kept, needed := s.rnd.Int64N(4)*window, s.rnd.Int64N(3)*window/2; seed%2 == 0 {
 				w := WindowOptions{Retention: kept, Needed: needed, Duplicates: seed%3 > 0, Listed: seed%3 == 0, ByTime: seed%8 == 0}
 				s.buffer = OpenWindow("s", serde.String, serde.Int64, w, base, o)
-				s.timedCore = &s.buffer.timedCore
+				s.timedCore = &s.buffer.c.timedCore
 			} else {
 				s.sessions = OpenSession("s", serde.String, serde.Int64, SessionOptions{Retention: kept, Needed: needed, Brief: seed%4 == 1}, base, o)
-				s.timedCore = &s.sessions.timedCore
+				s.timedCore = &s.sessions.c.timedCore
 			}
-			s.c.seed = hashes
+			s.seed = hashes
 			for i := range int64(10_000) {
 				s.step(keys[s.rnd.IntN(len(keys))], 59_900+i/40, window) // across the end of a segment
 			}
@@ -196,10 +196,10 @@ func TestLookupsAreRightWhileUnneededRowsLeaveTheShelf(t *testing.T) {
 			const window = 8
 			if seed%3 == 0 {
 				s.sessions = OpenSession("s", serde.String, serde.Int64, SessionOptions{Needed: window / 2, Brief: seed%2 == 0}, base, Options{})
-				s.timedCore = &s.sessions.timedCore
+				s.timedCore = &s.sessions.c.timedCore
 			} else {
 				s.buffer = OpenWindow("s", serde.String, serde.Int64, WindowOptions{Needed: window / 2, Listed: true}, base, Options{})
-				s.timedCore = &s.buffer.timedCore
+				s.timedCore = &s.buffer.c.timedCore
 			}
 			for i := range int64(10_000) {
 				s.step(strconv.Itoa(s.rnd.IntN(5)), 59_900+i/10, window)
@@ -213,7 +213,7 @@ func TestAKeyThatOutgrowsTheShelfKeepsAllItsRows(t *testing.T) {
 	for n := range int64(120) {
 		s, base := newShelved(t, 0)
 		s.buffer = OpenWindow("s", serde.String, serde.Int64, WindowOptions{Duplicates: true}, base, Options{CacheBytes: 16_000})
-		s.timedCore = &s.buffer.timedCore
+		s.timedCore = &s.buffer.c.timedCore
 		for i := range 100 {
 			s.put(strconv.Itoa(i), 5)
 			s.check("none", 5)
@@ -231,26 +231,27 @@ func TestAKeyThatOutgrowsTheShelfKeepsAllItsRows(t *testing.T) {
 }
 
 // The note that the eviction leaves would say that the key has one row, also after it has got another.
-func TestAKeyThatIsEvictedToMakeRoomForItsOwnRowsKeepsThemAll(t *testing.T) {
+func TestAnEvictedKeyThatAScanBringsBackKeepsAllItsRows(t *testing.T) {
 	s, base := newShelved(t, 1)
 	s.buffer = OpenWindow("s", serde.String, serde.Int64, WindowOptions{Duplicates: true}, base, Options{CacheBytes: 64 << 10})
-	s.timedCore = &s.buffer.timedCore
+	s.timedCore = &s.buffer.c.timedCore
 	s.put("first", 10)
 	s.commit()
 	s.Discard() // the shelf begins after this row
 	s.put("k", 100)
-	h := s.c.shelf
+	h := s.shelf
 	for i := range 100 {
 		s.put(strconv.Itoa(i), 200)
 	}
 	s.commit()
-	s.c.opt.CacheBytes = h.memory() - 1
+	h.rotate()
+	h.rotate()
 	s.check("k", 0)
 	if h.times.Newest() < 100 {
 		t.Fatal("no key was evicted")
 	}
 	s.put("k", 50)
-	g := h.find(s.c.hash([]byte("k")), []byte("k"))
+	g := h.find(s.hash([]byte("k")), []byte("k"))
 	h.youngBytes -= g.shed(100)
 	s.check("k", 20)
 }

@@ -4,8 +4,6 @@ package state
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"slices"
 	"testing"
 )
 

@@ -17,7 +17,7 @@ func newLong(t *testing.T, seed uint64, o WindowOptions, cache, rows int64) (s *
 	values, decoded := serde.Int64, new(int)
 	values.Decode = func(b []byte) (int64, error) { *decoded++; return serde.Int64.Decode(b) }
 	s.buffer = OpenWindow("s", serde.String, values, o, base, Options{CacheBytes: cache})
-	s.timedCore = &s.buffer.timedCore
+	s.timedCore = &s.buffer.c.timedCore
 	for i := range rows {
 		s.must(s.buffer.Put("hot", 2*i, i, 2*i))
 		s.rows["hot"] = append(s.rows["hot"], Row[int64]{Start: 2 * i, Value: i, Timestamp: 2 * i})
@@ -70,8 +70,8 @@ func TestALateRowMovesFewOthersUnlessLookupsNeedThemAll(t *testing.T) {
 		s, _ := newLong(t, 1, WindowOptions{Duplicates: true}, 16<<20, rows)
 		s.check("hot", from)
 		s.put("hot", 1)
-		if held := s.c.shelf.find(s.c.hash([]byte("hot")), []byte("hot")); len(held.rows) != want {
-			t.Errorf("after a lookup from %d and a late row the shelf has %d rows, want %d", from, len(held.rows), want)
+		if held := s.shelf.find(s.hash([]byte("hot")), []byte("hot")); held.rows.Len() != want {
+			t.Errorf("after a lookup from %d and a late row the shelf has %d rows, want %d", from, held.rows.Len(), want)
 		}
 		s.check("hot", 0)
 	}
@@ -85,7 +85,7 @@ func TestLookupsOfALongKeyAreRightWhileItIsShortenedAndFilledAgain(t *testing.T)
 			o := WindowOptions{Duplicates: seed%2 == 0, Listed: seed%2 == 1, ByTime: seed > 3}
 			s, _ := newLong(t, seed, o, []int64{16 << 20, 1 << 20, 256 << 10}[seed%3], rows)
 			for now := int64(2 * rows); now < 2*rows+300; now++ {
-				switch s.c.shelf.long.listed = 0; s.rnd.IntN(10) {
+				switch s.shelf.long.listed = 0; s.rnd.IntN(10) {
 				case 0:
 					s.commit()
 				case 1, 2, 3:

@@ -108,7 +108,6 @@ func rangeError[K any](t *testing.T, keys serde.Serde[K], from, to K) error {
 	s, _ := open(t, state.KeyValue[K, int]("s").Keys(keys), state.Options{})
 	valuesIn(t, s.All(state.Forward))
 	valuesIn(t, s.Range(opt.Some(from), opt.Some(from), state.Forward))
-	valuesIn(t, s.Committed().Resume(opt.Some(from)))
 	sc := s.Range(opt.Some(from), opt.Some(to), state.Forward)
 	sc.Next()
 	return sc.Err()

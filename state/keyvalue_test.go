@@ -44,6 +44,11 @@ func open[K, V any](t testing.TB, h state.KV[K, V], o state.Options) (*state.Key
 // commit seals the open layer and commits it.
 func commit(t testing.TB, s state.Store, position int64) {
 	t.Helper()
+	commitCore(t, state.CoreOf(s), position)
+}
+
+func commitCore(t testing.TB, s state.Core, position int64) {
+	t.Helper()
 	l, err := s.Seal()
 	if err == nil {
 		err = s.Commit(l, state.Header{Position: position})

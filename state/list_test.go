@@ -15,17 +15,18 @@ func TestTheValuesOfAListAreNotReadOneByOne(t *testing.T) {
 		noError(t, s.Append("k", n, 0))
 	}
 	commit(t, s, 1)
-	noError(t, s.Flush())
-	s.Shrink(0)
+	core := state.CoreOf(s)
+	noError(t, core.Flush())
+	core.Shrink(0)
 	_, _, _, err := s.At("k", 70)
-	before, next := s.Misses().Single, 0
+	before, next := core.Misses().Single, 0
 	noError(t, err, s.Each("k", func(n int, _ int64) error {
 		if next++; n != next-1 {
 			t.Fatalf("value %d is %d", next-1, n)
 		}
 		return nil
 	}))
-	if single := s.Misses().Single - before; next != 200 || single > 0 {
+	if single := core.Misses().Single - before; next != 200 || single > 0 {
 		t.Errorf("%d of %d values were read alone", single, next)
 	}
 }

@@ -35,7 +35,7 @@ func TestRawRowsAreInTheOrderOfKeysAndTimes(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			for _, of := range []state.Readable{w, s} {
+			for _, of := range []state.Readable{readable(w), readable(s)} {
 				notePlaces(t, of, places, int64(n))
 			}
 		}
@@ -47,11 +47,11 @@ func TestRawRowsAreInTheOrderOfKeysAndTimes(t *testing.T) {
 			sessions = append(sessions, rowText(sc.Key(), sc.End(), sc.Start()))
 		}
 		for _, order := range []state.Order{state.Forward, state.Backward} {
-			compareRaw(t, w, order, windows, places, func(place, value []byte) (string, error) {
+			compareRaw(t, readable(w), order, windows, places, func(place, value []byte) (string, error) {
 				key, start, _, err := w.DecodeRow(place, value)
 				return rowText(key, start, 0), err
 			})
-			compareRaw(t, s, order, sessions, places, func(place, value []byte) (string, error) {
+			compareRaw(t, readable(s), order, sessions, places, func(place, value []byte) (string, error) {
 				key, start, end, _, err := s.DecodeRow(place, value)
 				return rowText(key, end, start), err
 			})
@@ -136,7 +136,7 @@ func TestRawRowsOfOneKeyAreThoseAmongAll(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			for _, of := range []state.Readable{w, s} {
+			for _, of := range []state.Readable{readable(w), readable(s)} {
 				if notePlaces(t, of, map[string]bool{}, n); n%3 == 0 {
 					if err := of.Flush(); err != nil {
 						t.Fatal(err)
@@ -173,3 +173,5 @@ func rawRowsOf(t *testing.T, s state.Readable, span state.Span, keys []string) (
 	}
 	return texts
 }
+
+func readable(s state.Store) state.Readable { return state.CoreOf(s).(state.Readable) }

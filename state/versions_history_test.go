@@ -17,11 +17,10 @@ func openVersions(t *testing.T, latest, past state.Base) (s *state.VersionedStor
 	t.Helper()
 	o := state.Options{ApplyBytes: 1}
 	rows := state.OpenKeyValue("s", serde.Int, serde.Int, latest, o)
-	history, err := state.Versions[int, int]("s", time.Hour).Past().Open(past, o)
-	noError(t, err)
-	return state.VersionsIn(rows, history, nil), func() {
+	history := state.Versions[int, int]("s", time.Hour).Past().Open(past, o)
+	return state.VersionsIn[int, int](state.CoreOf(rows), history, nil), func() {
 		commit(t, rows, 1)
-		commit(t, history, 1)
+		commitCore(t, history, 1)
 	}
 }
 

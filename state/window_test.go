@@ -308,8 +308,8 @@ func TestFingerprints(t *testing.T) {
 		{session, "session", "string,int64,gap=3,segment=500000"},
 		{list, "list", "string,int64"},
 	} {
-		if c.s.Kind() != c.kind || c.s.Serdes() != c.serdes {
-			t.Errorf("Kind, Serdes = %q, %q; want %q, %q", c.s.Kind(), c.s.Serdes(), c.kind, c.serdes)
+		if s := state.CoreOf(c.s); s.Kind() != c.kind || s.Serdes() != c.serdes {
+			t.Errorf("Kind, Serdes = %q, %q; want %q, %q", s.Kind(), s.Serdes(), c.kind, c.serdes)
 		}
 	}
 }
@@ -340,7 +340,7 @@ func TestListWithNulls(t *testing.T) {
 		}
 	}
 	commit(t, s, 1)
-	s.Shrink(0) // read it from below
+	state.CoreOf(s).Shrink(0) // read it from below
 	var got []opt.V[string]
 	if err := s.Each("k", func(v opt.V[string], _ int64) error {
 		got = append(got, v)

@@ -46,14 +46,14 @@ func benchRestore(b *testing.B, r Rig, log []state.Change) {
 	s := state.OpenKeyValue("counts", serde.Int64, serde.Int64, k.base(b, "counts"), state.Options{})
 	for i := 0; i < len(log); i += batch {
 		end := min(i+batch, len(log))
-		if err := s.Restore(log[i:end], state.Header{Position: int64(end)}); err != nil {
+		if err := state.CoreOf(s).Restore(log[i:end], state.Header{Position: int64(end)}); err != nil {
 			b.Fatal(err)
 		}
 	}
-	if err := s.Restored(); err != nil {
+	if err := state.CoreOf(s).Restored(); err != nil {
 		b.Fatal(err)
 	}
-	for _, close := range []func() error{s.Close, k.db.Close, k.backend.Close} {
+	for _, close := range []func() error{state.CoreOf(s).Close, k.db.Close, k.backend.Close} {
 		if err := close(); err != nil {
 			b.Fatal(err)
 		}
@@ -72,7 +72,7 @@ func BenchCold(b *testing.B, at func(dir string) state.Backend) {
 		random := rand.New(rand.NewPCG(1, 2))
 		benchCounts(b, s, "ns/new-key", keys, func(i int64) int64 { return i * prime % keys })
 		benchCounts(b, s, "ns/known-key", keys/2, func(int64) int64 { return random.Int64N(keys) })
-		if err := errors.Join(s.Close(), backend.Close()); err != nil {
+		if err := errors.Join(state.CoreOf(s).Close(), backend.Close()); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -81,7 +81,7 @@ func BenchCold(b *testing.B, at func(dir string) state.Backend) {
 // benchCounts counts records with hints and commits as the engine makes them, and reports the time for one.
 func benchCounts(b *testing.B, s *state.KeyValueStore[[]byte, int64], unit string, records int64, key func(i int64) int64) {
 	const hinted, committed, fetched = 64, 4096, 8192
-	began, fetch, warm := b.Elapsed(), make([][]byte, fetched), s.Warmer()
+	began, fetch, warm := b.Elapsed(), make([][]byte, fetched), state.KeyValueCoreOf(state.CoreOf(s)).Warmer()
 	for i := int64(0); i < records; i += hinted {
 		for j := 0; i%fetched == 0 && j < fetched; j++ {
 			fetch[j] = fmt.Appendf(fetch[j][:0], "k%08d", key(i+int64(j)))
@@ -96,8 +96,8 @@ func benchCounts(b *testing.B, s *state.KeyValueStore[[]byte, int64], unit strin
 			s.Set(c, c.Value+1, i)
 		}
 		if i%committed == 0 {
-			l, err := s.Seal()
-			if err := errors.Join(err, s.Commit(l, header(i))); err != nil {
+			l, err := state.CoreOf(s).Seal()
+			if err := errors.Join(err, state.CoreOf(s).Commit(l, header(i))); err != nil {
 				b.Fatal(err)
 			}
 		}

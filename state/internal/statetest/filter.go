@@ -33,11 +33,11 @@ func newKeys(t *testing.T, r Rig) {
 		_, err := s.Put(key, key%3*10, key, 0)
 		must(t, err)
 	}
-	l, err := s.Seal()
+	l, err := state.CoreOf(s).Seal()
 	must(t, err)
-	must(t, s.Commit(l, state.Header{Position: rows}))
-	must(t, s.Flush())
-	s.Shrink(0)
+	must(t, state.CoreOf(s).Commit(l, state.Header{Position: rows}))
+	must(t, state.CoreOf(s).Flush())
+	state.CoreOf(s).Shrink(0)
 	base.reads = 0
 	for key := range int64(2 * rows) {
 		if v, _, ok, err := s.Get(key, key%3*10); err != nil || ok != (key%2 == 0) || ok && v != key {
@@ -47,5 +47,5 @@ func newKeys(t *testing.T, r Rig) {
 	if base.reads < rows || base.reads > rows+rows/4 {
 		t.Errorf("%d rows and as many new keys cost %d reads of the base", rows, base.reads)
 	}
-	must(t, s.Close())
+	must(t, state.CoreOf(s).Close())
 }

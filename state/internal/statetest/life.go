@@ -26,7 +26,7 @@ type life[M any] struct {
 
 	task      task
 	base      state.Base
-	store     state.Store
+	store     state.Core
 	now       M // with the open layer
 	before    M // after the last Seal
 	committed M // after the last Commit
@@ -161,7 +161,7 @@ func (l *life[M]) restart(t *testing.T) {
 func (l *life[M]) reopen(t *testing.T) {
 	t.Helper()
 	l.base = l.task.base(t, "s")
-	l.store = l.open(l.base, l.opt)
+	l.store = state.CoreOf(l.open(l.base, l.opt))
 	h, _, err := l.base.Header()
 	must(t, err)
 	at := int(h.Position)
@@ -187,11 +187,11 @@ func (l *life[M]) settled() int64 {
 }
 
 // restore gives a store its changelog from a position on, half of the times as a standby does.
-func restore(t *testing.T, rnd *rand.Rand, s state.Store, changelog []state.Change, at int, settled int64) {
+func restore(t *testing.T, rnd *rand.Rand, s state.Core, changelog []state.Change, at int, settled int64) {
 	t.Helper()
 	follows := rnd.IntN(2) == 0
 	if follows {
-		s.(state.Follower).Follow(settled)
+		s.Follow(settled)
 	}
 	for at < len(changelog) {
 		n := min(len(changelog)-at, 1+rnd.IntN(40))

@@ -41,7 +41,7 @@ func listModel(t *testing.T, r Rig) {
 	}
 	s.check = func(t *testing.T, _ []state.Change) {
 		t.Helper()
-		if n := s.s.Dirty(); n > 0 {
+		if n := s.store.Dirty(); n > 0 {
 			t.Fatalf("%d rows are open after Seal", n)
 		}
 	}

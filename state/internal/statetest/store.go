@@ -60,6 +60,7 @@ type storeRun[V any] struct {
 	task  task
 	base  state.Base
 	store *state.KeyValueStore[string, V]
+	core  state.Core
 
 	now       contentsOf[V]    // with the open layer
 	before    contentsOf[V]    // after the last Seal
@@ -87,7 +88,7 @@ func storeModel[V any](t *testing.T, r Rig, values serde.Serde[V], value func(*r
 	for step := range 750 {
 		s.step(t, step)
 	}
-	if err := s.store.Close(); err != nil {
+	if err := s.core.Close(); err != nil {
 		t.Fatal(err)
 	}
 	s.task.close(t)
@@ -113,8 +114,8 @@ func (s *storeRun[V]) step(t *testing.T, step int) {
 	case op < 90:
 		s.discard()
 	case op < 92:
-		must(t, s.store.Flush())
-		if n := s.store.Unflushed(); n != 0 {
+		must(t, s.core.Flush())
+		if n := s.core.Unflushed(); n != 0 {
 			t.Fatalf("step %d: %d bytes unflushed after a flush", step, n)
 		}
 	case op < 94:
@@ -268,7 +269,7 @@ func (s *storeRun[V]) eachDirty(t *testing.T) {
 // seal checks that the layer has each changed key once, in order, with its last value.
 func (s *storeRun[V]) seal(t *testing.T) {
 	t.Helper()
-	l, err := s.store.Seal()
+	l, err := s.core.Seal()
 	must(t, err)
 	var want, got []state.Change
 	written := map[string]bool{}
@@ -322,21 +323,21 @@ func logged(changes []state.Change) []state.Change {
 func (s *storeRun[V]) commit(t *testing.T) {
 	t.Helper()
 	if len(s.sealed) == 0 {
-		must(t, s.store.Commit(nil, header(int64(s.end))))
+		must(t, s.core.Commit(nil, header(int64(s.end))))
 		return
 	}
 	if len(s.sealed) > 1 && s.rnd.IntN(5) == 0 {
-		if err := s.store.Commit(s.sealed[1].layer, header(0)); err == nil {
+		if err := s.core.Commit(s.sealed[1].layer, header(0)); err == nil {
 			t.Fatal("a layer was committed before an older one")
 		}
 	}
 	oldest := s.sealed[0]
-	must(t, s.store.Commit(oldest.layer, header(int64(oldest.end))))
+	must(t, s.core.Commit(oldest.layer, header(int64(oldest.end))))
 	s.sealed, s.committed, s.end = s.sealed[1:], oldest.held, oldest.end
 }
 
 func (s *storeRun[V]) discard() {
-	s.store.Discard()
+	s.core.Discard()
 	s.back()
 }
 
@@ -349,8 +350,8 @@ func (s *storeRun[V]) back() {
 
 func (s *storeRun[V]) shrink(t *testing.T) {
 	t.Helper()
-	s.store.Shrink(0)
-	dirty, cached := s.store.Bytes()
+	s.core.Shrink(0)
+	dirty, cached := s.core.Bytes()
 	if cached != 0 || dirty < 0 {
 		t.Fatalf("after Shrink(0) Bytes = %d, %d", dirty, cached)
 	}
@@ -360,7 +361,7 @@ func (s *storeRun[V]) shrink(t *testing.T) {
 func (s *storeRun[V]) restart(t *testing.T) {
 	t.Helper()
 	if s.rnd.IntN(3) == 0 {
-		must(t, s.store.Close())
+		must(t, s.core.Close())
 		s.task.close(t)
 		s.task = s.rig.open(t, s.task.dir)
 	} else {
@@ -374,17 +375,18 @@ func (s *storeRun[V]) reopen(t *testing.T) {
 	t.Helper()
 	s.base = s.task.base(t, "s")
 	s.store = state.OpenKeyValue("s", serde.String, s.values, s.base, s.opt)
+	s.core = state.CoreOf(s.store)
 	h, _, err := s.base.Header()
 	must(t, err)
 	at := int(h.Position)
 	if at > s.end {
 		t.Fatalf("base came back at %d; committed up to %d", at, s.end)
 	}
-	restore(t, s.rnd, s.store, s.changelog[:s.end], at, state.NoTime)
+	restore(t, s.rnd, s.core, s.changelog[:s.end], at, state.NoTime)
 	if s.rnd.IntN(2) == 0 {
 		return // its base may not have all yet
 	}
-	must(t, s.store.Flush())
+	must(t, s.core.Flush())
 	if h, _, err := s.base.Header(); err != nil || h.Position != int64(s.end) {
 		t.Fatalf("restored up to %d, %v; want %d", h.Position, err, s.end)
 	}

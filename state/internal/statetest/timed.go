@@ -84,7 +84,9 @@ type timedKind struct {
 
 // A timedStore is a store of strings by string and time.
 type timedStore interface {
-	state.Timed
+	state.Store
+	ObservedTime() int64
+	Observe(t int64)
 	put(r row, v string, ts int64) (bool, error)
 	remove(r row, ts int64) (bool, error)
 	cell(r row) (*state.Cell[string], error)
@@ -98,7 +100,6 @@ type timedStore interface {
 	view(first, last opt.V[string], from, to int64, o state.Order) rowScan
 	// list is a forward scan of one key.
 	list(key string, from, to int64) ([]state.Row[string], error)
-	Refused() int64
 }
 
 type rowScan interface {
@@ -155,7 +156,7 @@ func timedModel(t *testing.T, r Rig, kind timedKind, retention int64) {
 		if got := s.s.ObservedTime(); got != s.now.observed {
 			t.Fatalf("observed %d, want %d", got, s.now.observed)
 		}
-		if got := s.s.Refused(); got != s.refused {
+		if got := s.store.(interface{ Refused() int64 }).Refused(); got != s.refused {
 			t.Fatalf("%d refused, want %d", got, s.refused)
 		}
 	}
@@ -502,7 +503,7 @@ func (s *timedRun) resumed(t *testing.T, tail []state.Change) {
 	}
 	m.written = [3]int64{claimed, m.reach, int64(m.seq)}
 	if s.rnd.IntN(2) == 0 {
-		s.s.Resume(m.observed)
+		s.store.(state.Timed).Resume(m.observed)
 	} else {
 		m.observed = claimed
 	}
