@@ -34,9 +34,9 @@ func BenchmarkGet(b *testing.B) {
 		if err := s.Put("a", 1, 1); err != nil {
 			b.Fatal(err)
 		}
-		l, err := s.Seal()
+		l, err := state.CoreOf(s).Seal()
 		if err == nil {
-			err = s.Commit(l, state.Header{})
+			err = state.CoreOf(s).Commit(l, state.Header{})
 		}
 		if err != nil {
 			b.Fatal(err)

@@ -77,7 +77,7 @@ func storeIn(t *testing.T, db state.DB) (int32, held) {
 		t.Fatal(err)
 	}
 	scan.Close()
-	if err := store.Close(); err != nil {
+	if err := state.CoreOf(store).Close(); err != nil {
 		t.Error(err)
 	}
 	return header.Partition, h

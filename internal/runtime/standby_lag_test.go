@@ -131,11 +131,11 @@ func fillBudget(t *testing.T, budget *state.Budget) (free func()) {
 	if err == nil {
 		err = s.Put(1, make([]byte, budget.Layers()), 0)
 	}
-	if s.Bytes(); err != nil || !budget.Full() {
+	if state.CoreOf(s).Bytes(); err != nil || !budget.Full() {
 		t.Fatalf("the budget is not full: %v", err)
 	}
 	return func() {
-		if err := errors.Join(s.Close(), db.Close()); err != nil {
+		if err := errors.Join(state.CoreOf(s).Close(), db.Close()); err != nil {
 			t.Error(err)
 		}
 	}
@@ -311,10 +311,9 @@ func TestStoresAreSetAsideIfTheChangelogLacksRowsThatMayBeOpen(t *testing.T) {
 	}
 }
 
-// A wrapped is a store of a program's own, which has only the methods of the interface.
+// A wrapped is a store of a program's own, which embeds one of package state.
 type wrapped struct {
-	state.Core
-	rows *state.KeyValueStore[string, int64]
+	*state.KeyValueStore[string, int64]
 }
 
 type wrappedHandle struct{}
@@ -323,14 +322,14 @@ func (wrappedHandle) Name() string { return "n" }
 
 func (wrappedHandle) Open(base state.Base, opt state.Options) (wrapped, error) {
 	s, err := state.KeyValue[string, int64]("n").Open(base, opt)
-	return wrapped{s, s}, err
+	return wrapped{s}, err
 }
 
 func TestAStoreOfTheProgramsOwnHasAStandby(t *testing.T) {
 	p := defined(t, func(top *processor.Topology) {
 		store := processor.AddStore(top, wrappedHandle{})
 		kstream.From(top, plain("in")).Process("count", func(pc *processor.Context[string, string], r processor.Record[string, string]) error {
-			rows := store.In(pc).rows
+			rows := store.In(pc)
 			n, _, _, err := rows.Get(r.Key)
 			return errors.Join(err, rows.Put(r.Key, n+1, r.Timestamp))
 		}, store)

@@ -22,7 +22,7 @@ func listing(t *testing.T) *plan.Plan {
 	t.Helper()
 	g := plan.NewGraph("app")
 	n := g.AddStore(&plan.Store{Name: "n", Site: "test:9", Open: func(b state.Base, o state.Options) state.Core {
-		return state.OpenList("n", serde.String, serde.String, b, o)
+		return state.CoreOf(state.OpenList("n", serde.String, serde.String, b, o))
 	}})
 	g.Add(operator("look", func(_ plan.Env, next entry) entry { return next }, n), g.Add(source("in")))
 	return build(t, g)

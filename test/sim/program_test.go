@@ -97,7 +97,7 @@ func counter(name string, st *plan.Store, counted func(*plan.Current)) *plan.Nod
 	return &plan.Node{
 		Kind: plan.Operator, Op: "count", Site: "sim:3", Stores: []*plan.Store{st},
 		Make: func(env plan.Env, _ []any) (any, error) {
-			s, ok := state.Typed[*state.KeyValueStore[string, int64]](env.Store(name))
+			s, ok := state.As[*state.KeyValueStore[string, int64]](env.Store(name))
 			if !ok {
 				return nil, fmt.Errorf("store %q is of another kind", name)
 			}
