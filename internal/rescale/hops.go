@@ -52,8 +52,8 @@ func (h *hopReader) Next(ctx context.Context) ([]plan.Raw, link.Position, error)
 	if first == nil {
 		return nil, link.Position{}, io.EOF
 	}
-	e, err := h.buffer.Take(first, r)
-	if err != nil {
+	var e order.Entry
+	if err := h.buffer.Take(first, &e, r); err != nil {
 		return nil, link.Position{}, err
 	}
 	if h.key, e.Writer = e.Key, order.NoWriter; e.Key != order.MinKey {

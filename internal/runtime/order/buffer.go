@@ -32,14 +32,15 @@ func (b *Buffer) Len() int { return b.count }
 
 // Add copies records that were seen at a time, except for those that a cursor has. It takes their stamps off.
 func (b *Buffer) Add(records []plan.Raw, seen int64, done *Cursor) error {
+	var stamp Stamp
 	for i := range records {
 		r := &records[i]
-		stamp := Unstamp(r)
+		stamp.takeFrom(r)
 		if stamp.Writer == NoWriter && b.Foreign != nil {
 			stamp.Key = Key{Time: r.Timestamp, Source: b.Foreign.Source, Partition: b.Foreign.Partition, Offset: r.Offset}
 		}
 		q := b.queueOf(stamp.Writer)
-		if q.last = stamp.Key; done.Has(stamp.Writer, r.Offset) {
+		if q.last.Set(&stamp.Key); done.Has(stamp.Writer, r.Offset) {
 			continue
 		}
 		if err := q.push(&b.store, r, &stamp, seen); err != nil {
@@ -63,6 +64,9 @@ func (b *Buffer) queueOf(writer int32) *queue {
 // sink moves a queue back to its place among the waiting ones.
 func (b *Buffer) sink(i int) {
 	q, rest := b.waiting[i], b.waiting[i+1:]
+	if len(rest) == 0 || q.before(rest[0]) { // a writer often has several records in a row
+		return
+	}
 	n := sort.Search(len(rest), func(j int) bool { return q.before(rest[j]) })
 	copy(b.waiting[i:], rest[:n])
 	b.waiting[i+n] = q
@@ -91,11 +95,12 @@ func (b *Buffer) First(seenBy int64) *Entry {
 	return nil
 }
 
-// Take moves the record that First has returned to r.
-func (b *Buffer) Take(first *Entry, r *plan.Raw) (Entry, error) {
-	e, q := *first, b.queues[first.Writer+1]
+// Take moves the record that First has returned to e and r.
+func (b *Buffer) Take(first, e *Entry, r *plan.Raw) error {
+	q := b.queues[first.Writer+1]
+	*e = *first
 	if err := q.pop(&b.store, r); err != nil {
-		return e, err
+		return err
 	}
 	if i := slices.Index(b.waiting, q); q.count > 0 {
 		b.sink(i)
@@ -103,7 +108,7 @@ func (b *Buffer) Take(first *Entry, r *plan.Raw) (Entry, error) {
 		b.waiting = slices.Delete(b.waiting, i, i+1)
 	}
 	e.Number, b.number, b.count = b.number, b.number+1, b.count-1
-	return e, nil
+	return nil
 }
 
 // Oldest returns the lowest offset of the records, and the earliest time at which one was seen. Both are the highest

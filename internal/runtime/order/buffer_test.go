@@ -59,8 +59,8 @@ type reader struct {
 func (r *reader) take(t *testing.T, upTo order.Key) {
 	for e := r.First(order.Always); e != nil && !upTo.Before(&e.Key); e = r.First(order.Always) {
 		var record plan.Raw
-		entry, err := r.Take(e, &record)
-		if err != nil || entry.Number != int64(len(r.taken)) {
+		var entry order.Entry
+		if err := r.Take(e, &entry, &record); err != nil || entry.Number != int64(len(r.taken)) {
 			t.Fatalf("record %d has the number %d; error: %v", len(r.taken), entry.Number, err)
 		}
 		r.cursor.Pass(&entry)
@@ -117,5 +117,39 @@ func TestABufferThatCannotSpillSaysSo(t *testing.T) {
 	defer b.Close()
 	if err := b.Add(log, 0, &done); err == nil || !strings.Contains(err.Error(), "gone") {
 		t.Errorf("error = %v, want one that names the directory", err)
+	}
+}
+
+// BenchmarkBuffer passes records of four writers through a buffer that holds some megabytes, 512 at a time.
+func BenchmarkBuffer(b *testing.B) {
+	const piece, writers, waiting = 512, 4, 64
+	done := order.NewCursor(0)
+	buffer := order.NewBuffer(&order.Space{Limit: 1 << 30, Chunk: 64 << 10}, &done)
+	defer buffer.Close()
+	key, value := make([]byte, 10), make([]byte, 200)
+	records, entries, headers := make([]plan.Raw, piece), make([]order.Entry, piece), make([]plan.Header, piece)
+	var pieces int64
+	add := func() {
+		stamp := order.Stamp{Writer: int32(pieces % writers)}
+		for i := range int64(piece) {
+			n := pieces/writers*piece + i
+			stamp.Key = order.Key{Time: 1<<40 + n/12, Partition: stamp.Writer, Offset: 1<<18 + 4*n, Path: 1 << 60}
+			headers[i] = plan.Header{Key: order.Header, Value: stamp.Append(headers[i].Value[:0], stamp.Key.Time)}
+			records[i] = plan.Raw{Key: key, Value: value, Headers: headers[i : i+1], Timestamp: stamp.Key.Time, Offset: pieces*piece + i}
+		}
+		if pieces++; buffer.Add(records, pieces, &done) != nil {
+			b.Fatal("the buffer has spilled")
+		}
+	}
+	for range waiting {
+		add()
+	}
+	for b.Loop() {
+		add()
+		for i := range records {
+			if err := buffer.Take(buffer.First(order.Always), &entries[i], &records[i]); err != nil {
+				b.Fatal(err)
+			}
+		}
 	}
 }

@@ -30,6 +30,11 @@ func DueKey(at int64, step int, partition int32) Key {
 	return Key{Time: at, Source: -1, Partition: int32(step), Offset: int64(partition)}
 }
 
+// Set copies a key field by field. An assignment would stall the CPU if the fields of from were just written.
+func (k *Key) Set(from *Key) {
+	k.Time, k.Source, k.Partition, k.Offset, k.Path = from.Time, from.Source, from.Partition, from.Offset, from.Path
+}
+
 // IsFirst reports whether k is the key of a record of a table that is read first.
 func (k *Key) IsFirst() bool { return k.Time == math.MinInt64 && k.Source >= 0 }
 

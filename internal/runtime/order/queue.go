@@ -93,7 +93,8 @@ func (q *queue) readHead() {
 // pop moves the first record to r.
 func (q *queue) pop(s *store, r *plan.Raw) error {
 	in := reader{from: q.chunks[0].bytes, at: q.read}
-	*r = plan.Raw{Key: in.bytes(), Value: in.bytes(), Timestamp: q.head.Timestamp, Offset: q.head.Offset, Epoch: -1}
+	r.Key, r.Value, r.Headers = in.bytes(), in.bytes(), nil
+	r.Timestamp, r.Offset, r.Epoch = q.head.Timestamp, q.head.Offset, -1
 	for n := in.uvarint(); n > 0 && !in.failed; n-- {
 		r.Headers = append(r.Headers, plan.Header{Key: string(in.bytes()), Value: in.bytes()})
 	}
@@ -116,8 +117,6 @@ func (q *queue) pop(s *store, r *plan.Raw) error {
 
 // before reports whether the first record of q comes before that of another queue.
 func (q *queue) before(other *queue) bool {
-	if q.head.Key == other.head.Key {
-		return q.head.Writer < other.head.Writer
-	}
-	return q.head.Key.Before(&other.head.Key)
+	a, b := &q.head, &other.head
+	return a.Key.Before(&b.Key) || a.Writer < b.Writer && !b.Key.Before(&a.Key)
 }

@@ -54,22 +54,29 @@ func (s *Stamp) Append(dst []byte, timestamp int64) []byte {
 
 // Unstamp takes the header off a record. One without it has the lowest key, and so is taken in the order of arrival.
 func Unstamp(r *plan.Raw) (s Stamp) {
+	s.takeFrom(r)
+	return s
+}
+
+// takeFrom is [Unstamp] in place. Copying a struct whose fields were just written stalls the CPU.
+func (s *Stamp) takeFrom(r *plan.Raw) {
 	if n := len(r.Headers) - 1; n >= 0 && r.Headers[n].Key == Header {
 		in := reader{from: r.Headers[n].Value}
-		writer := in.uvarint()
+		writer, flags := in.uvarint(), uint64(0)
 		in.key(&s.Key, r.Timestamp)
 		if in.left() == 1 {
-			s.setFlags(in.uvarint())
+			flags = in.uvarint()
 		}
 		if in.isSpent() && writer <= mostWriters {
 			if r.Headers = r.Headers[:n:n]; n == 0 {
 				r.Headers = nil
 			}
 			s.Writer = int32(writer) - 1
-			return s
+			s.setFlags(flags)
+			return
 		}
 	}
-	return Stamp{Writer: NoWriter, Key: MinKey}
+	*s = Stamp{Writer: NoWriter, Key: MinKey}
 }
 
 func appendKey(dst []byte, k *Key, timestamp int64) []byte {

@@ -109,7 +109,7 @@ func (t *Task) beginRun(in *input, most int, seenBy int64, before order.Key) err
 	if t.lines != nil { // records that wait for calls point to them
 		h.records = nil
 	}
-	h.run, h.records = h.run[:0], slices.Grow(h.records[:0], most)
+	h.run, h.records = slices.Grow(h.run[:0], most), slices.Grow(h.records[:0], most)
 	limit, limitOf := order.MinKey, order.Always
 	for e := h.First(seenBy); e != nil && len(h.run) < most; e = h.First(seenBy) {
 		if e.Seen != limitOf {
@@ -118,12 +118,11 @@ func (t *Task) beginRun(in *input, most int, seenBy int64, before order.Key) err
 		if limit.Before(&e.Key) {
 			break
 		}
-		h.records = h.records[:len(h.run)+1]
-		taken, err := h.Take(e, &h.records[len(h.run)])
-		if err != nil {
+		n := len(h.run)
+		h.run, h.records = h.run[:n+1], h.records[:n+1]
+		if err := h.Take(e, &h.run[n], &h.records[n]); err != nil {
 			return fmt.Errorf("task %s: %w", t.id, err)
 		}
-		h.run = append(h.run, taken)
 	}
 	in.fill(h.records)
 	return nil

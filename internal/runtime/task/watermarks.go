@@ -12,25 +12,27 @@ import (
 
 // noteInstant notes the [plan.Instant] of the next record of an input, which moves its partition to a time.
 func (t *Task) noteInstant(in *input, at int64, ahead bool) {
-	now := plan.Instant{Time: at, Ahead: ahead, First: in.order.First}
+	now, first, retimed := t.instant, in.order.First, false
 	switch {
 	case in.hop != nil:
 		e := &in.hop.run[in.done]
-		now = plan.Instant{Time: e.Key.Time, Ahead: e.Ahead, First: e.Key.IsFirst(), Retimed: e.Retimed}
+		at, ahead, first, retimed = e.Key.Time, e.Ahead, e.Key.IsFirst(), e.Retimed
 	case in.told:
-		now = *t.instant
+		at, ahead, first, retimed = now.Time, now.Ahead, now.First, now.Retimed
 	}
-	if now.Retimed && in.watermark.Provisional {
-		t.retime(in.stage.number)
+	stage := in.stage.number
+	if retimed && in.watermark.Provisional {
+		t.retime(stage)
 	}
-	if in.stream = in.moves; now.First {
+	if in.stream = in.moves; first {
 		in.stream = &t.unmoved
 	}
-	if now.First || now.Time > t.trusted {
-		now.Time = plan.NoTime
+	if first || at > t.trusted {
+		at = plan.NoTime
 	}
-	now.Stage = in.stage.number
-	t.setInstant(now)
+	// Field by field: this runs for each record, and setInstant would stall on copying a struct that was just written.
+	now.Time, now.Ahead, now.First, now.Stage = at, ahead, first, stage
+	now.Retimed = t.retiming.retimed(stage, t.retiming.level)
 }
 
 func (t *Task) setInstant(now plan.Instant) {
