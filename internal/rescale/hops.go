@@ -52,6 +52,7 @@ func (h *hopReader) Next(ctx context.Context) ([]plan.Raw, link.Position, error)
 	if first == nil {
 		return nil, link.Position{}, io.EOF
 	}
+	h.buffer.Recycle(false) // the caller may keep the records
 	var e order.Entry
 	if err := h.buffer.Take(first, &e, r); err != nil {
 		return nil, link.Position{}, err

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -26,6 +27,7 @@ import (
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
 )
 
 // All sleeps in this file are on the clock of the bubble.
@@ -181,6 +183,45 @@ func TestRecordsThatWaitForASlowWriterStayWithinTheMemoryLimit(t *testing.T) {
 			t.Errorf("up to %d bytes have waited in memory and %d on disk; %d and %d are left", queued, disk, m.Queued, m.WaitingOnDisk)
 		}
 	})
+}
+
+func TestWhatAStepKeepsOfARecordOutlivesTheBufferOfItsHop(t *testing.T) {
+	view := func(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+	uncopied := serde.String
+	uncopied.Decode = func(src []byte) (string, error) { return view(src), nil }
+	for name, build := range map[string]func(top *processor.Topology, keep func(string)){
+		"a value that its serde has not copied": func(top *processor.Topology, keep func(string)) {
+			kstream.From(top, plain("in").Values(uncopied)).Repartition("by").
+				Filter(func(_, v string) bool { keep(v); return false }).
+				GroupByKey().Reduce("last", func(_, v string) string { return v })
+		},
+		"a header": func(top *processor.Topology, keep func(string)) {
+			kstream.From(top, plain("in")).Repartition("by").
+				FilterWithHeaders(func(_, _ string, h processor.Headers) bool { keep(view(h[0].Value)); return false }).
+				GroupByKey().Reduce("last", func(_, v string) string { return v })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const records = 3000
+				c, kept := cluster(1), make(chan string, records)
+				for i := range records {
+					text := fmt.Append(nil, i)
+					c.Append("in", 0, plan.Raw{Key: []byte("k"), Value: text, Headers: []plan.Header{{Key: "h", Value: text}}, Timestamp: time.Now().UnixMilli()})
+				}
+				app(t, c, defined(t, func(top *processor.Topology) { build(top, func(s string) { kept <- s }) }))
+				time.Sleep(time.Minute)
+				if len(kept) != records {
+					t.Fatalf("%d of %d records have come", len(kept), records)
+				}
+				for i := range records {
+					if got := <-kept; got != fmt.Sprint(i) {
+						t.Fatalf("record %d has become %q", i, got)
+					}
+				}
+			})
+		})
+	}
 }
 
 // flow writes a record to each partition every so often, for ten seconds. at gives its timestamp.

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -237,5 +238,6 @@ func (a *App) spaceFor(known *topics.Set) *order.Space {
 		}
 	}
 	share := a.memory.queueShare() / 4 // for chunks that may spill, and again for the two of each queue that do not
-	return &order.Space{Limit: share, Chunk: int(min(max(share/2/queues, leastChunk), mostChunk)), Dir: a.dir.path}
+	chunk := uint(min(max(share/2/queues, leastChunk), mostChunk))
+	return &order.Space{Limit: share, Chunk: 1 << (bits.Len(chunk) - 1), Dir: a.dir.path}
 }

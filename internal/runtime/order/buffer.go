@@ -95,7 +95,8 @@ func (b *Buffer) First(seenBy int64) *Entry {
 	return nil
 }
 
-// Take moves the record that First has returned to e and r.
+// Take moves the record that First has returned to e and r. The bytes of r point into the buffer: see
+// [Buffer.Recycle].
 func (b *Buffer) Take(first, e *Entry, r *plan.Raw) error {
 	q := b.queues[first.Writer+1]
 	*e = *first
@@ -110,6 +111,10 @@ func (b *Buffer) Take(first, e *Entry, r *plan.Raw) error {
 	e.Number, b.number, b.count = b.number, b.number+1, b.count-1
 	return nil
 }
+
+// Recycle says that the records that were taken are processed. With reuse, nothing points to their bytes any more, and
+// their memory is used again. Until this call the buffer holds on to it.
+func (b *Buffer) Recycle(reuse bool) { b.store.recycle(reuse) }
 
 // Oldest returns the lowest offset of the records, and the earliest time at which one was seen. Both are the highest
 // int64 if there is none.

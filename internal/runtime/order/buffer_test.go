@@ -54,9 +54,11 @@ type reader struct {
 	cursor order.Cursor
 	next   int64
 	taken  []plan.Raw
+	reuses bool // it copies its records, so that their memory is used again
 }
 
 func (r *reader) take(t *testing.T, upTo order.Key) {
+	from := len(r.taken)
 	for e := r.First(order.Always); e != nil && !upTo.Before(&e.Key); e = r.First(order.Always) {
 		var record plan.Raw
 		var entry order.Entry
@@ -66,6 +68,14 @@ func (r *reader) take(t *testing.T, upTo order.Key) {
 		r.cursor.Pass(&entry)
 		r.taken = append(r.taken, record)
 	}
+	if r.reuses {
+		for i := from; i < len(r.taken); i++ {
+			record := &r.taken[i]
+			record.Key, record.Value = bytes.Clone(record.Key), bytes.Clone(record.Value)
+			plan.OwnHeaders(record, true)
+		}
+	}
+	r.Recycle(r.reuses)
 }
 
 func (r *reader) restart(space *order.Space) {
@@ -83,7 +93,7 @@ func TestABufferSortsThroughSpillsAndRestarts(t *testing.T) {
 		space := &order.Space{Limit: 1 << rnd.IntN(18), Chunk: 1 << (8 + rnd.IntN(5)), Dir: t.TempDir()}
 		writers := 1 + rnd.Int32N(9)
 		log, want := interleaved(rnd, writers, 500)
-		r := &reader{cursor: order.NewCursor(0)}
+		r := &reader{cursor: order.NewCursor(0), reuses: rnd.IntN(2) == 0}
 		for r.Buffer = order.NewBuffer(space, &r.cursor); r.next < int64(2*len(log)); {
 			batch := slices.Clone(log[r.next/2 : min(int(r.next/2)+1+rnd.IntN(40), len(log))])
 			if err := r.Add(batch, 0, &r.cursor); err != nil {
@@ -146,6 +156,7 @@ func BenchmarkBuffer(b *testing.B) {
 	}
 	for b.Loop() {
 		add()
+		buffer.Recycle(true)
 		for i := range records {
 			if err := buffer.Take(buffer.First(order.Always), &entries[i], &records[i]); err != nil {
 				b.Fatal(err)

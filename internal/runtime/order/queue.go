@@ -19,8 +19,7 @@ type Entry struct {
 	Number int64
 }
 
-// A queue has the records of one writer, encoded in chunks. The first and the last chunk are in memory. No chunk's memory
-// is used twice, so operators may keep what points into it.
+// A queue has the records of one writer, encoded in chunks. The first and the last chunk are in memory.
 type queue struct {
 	head  Entry // of the first record
 	count int
@@ -102,6 +101,7 @@ func (q *queue) pop(s *store, r *plan.Raw) error {
 		return errors.New("a record that waited for its turn is damaged")
 	}
 	if q.read = in.at; in.left() == 0 {
+		s.spent = append(s.spent, q.chunks[0].block)
 		s.release(&q.chunks[0])
 		q.chunks, q.read = q.chunks[1:], 0
 	}

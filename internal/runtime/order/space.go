@@ -6,13 +6,16 @@ import (
 	"fmt"
 	"os"
 	"sync/atomic"
+
+	"github.com/millrace/millrace/internal/blocks"
+	"github.com/millrace/millrace/internal/invariant"
 )
 
 // A Space is the memory and the directory that the buffers of an instance share. Writers never wait for readers, so a
 // buffer may have to hold all that the fastest writer is ahead of the slowest.
 type Space struct {
 	Limit int64  // bytes of memory from which chunks go to files
-	Chunk int    // the size of a chunk, unless a record needs more. Each queue keeps two in memory
+	Chunk int    // the size of a chunk, a power of two, unless a record needs more. Each queue keeps two in memory
 	Dir   string // "": the system's directory for temporary files
 
 	memory, disk atomic.Int64
@@ -23,7 +26,8 @@ func (s *Space) Used() (memory, disk int64) { return s.memory.Load(), s.disk.Loa
 
 // A chunk is a run of encoded records.
 type chunk struct {
-	bytes []byte // nil while it is in a file
+	bytes []byte  // nil while it is in a file
+	block *[]byte // the memory of bytes
 	file  *segment
 	at    int64
 	size  int
@@ -41,12 +45,28 @@ const segmentBytes = 64 << 20
 // A store is one buffer's part of a space.
 type store struct {
 	space *Space
-	open  *segment // the one that is written, if any
+	open  *segment  // the one that is written, if any
+	spent []*[]byte // blocks whose records are all taken, and may still be in use
 }
 
 func (s *store) allocate(size int) chunk {
-	s.space.memory.Add(int64(size))
-	return chunk{bytes: make([]byte, 0, size)}
+	block := blocks.Take(size)
+	s.space.memory.Add(int64(cap(*block)))
+	return chunk{bytes: *block, block: block}
+}
+
+// recycle gives the spent blocks to other users, or else to the garbage collector.
+func (s *store) recycle(reuse bool) {
+	if reuse {
+		for _, block := range s.spent {
+			if invariant.Enabled { // a test notices who still reads it
+				clear((*block)[:cap(*block)])
+			}
+			blocks.Give(block)
+		}
+	}
+	clear(s.spent)
+	s.spent = s.spent[:0]
 }
 
 // release gives up a chunk's memory, and its place in a file.
@@ -90,6 +110,7 @@ func (s *store) spillIfFull(c *chunk) error {
 		return fmt.Errorf("write records that wait for their turn: %w", err)
 	}
 	spilled := chunk{file: f, at: f.size, size: len(c.bytes)}
+	blocks.Give(c.block) // none of its records has been taken
 	s.release(c)
 	*c, s.open = spilled, f
 	f.size, f.chunks = f.size+int64(c.size), f.chunks+1

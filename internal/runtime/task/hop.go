@@ -109,6 +109,7 @@ func (t *Task) beginRun(in *input, most int, seenBy int64, before order.Key) err
 	if t.lines != nil { // records that wait for calls point to them
 		h.records = nil
 	}
+	h.Recycle(in.borrowsHeaders && !t.keepsBytes(in))
 	h.run, h.records = slices.Grow(h.run[:0], most), slices.Grow(h.records[:0], most)
 	limit, limitOf := order.MinKey, order.Always
 	for e := h.First(seenBy); e != nil && len(h.run) < most; e = h.First(seenBy) {

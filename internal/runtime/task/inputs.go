@@ -57,8 +57,13 @@ func (in *input) fill(batch []plan.Raw) {
 // KeepsBytes reports whether something may still point to the keys and values of a topic's processed records.
 func (t *Task) KeepsBytes(topic string) bool {
 	in := t.byTopic[topic]
-	return in.hop == nil && (t.readsAgain(in) ||
-		slices.ContainsFunc(in.sources, func(s source) bool { return s.node.HasSchemas() || s.in.Keeps == nil || s.in.Keeps() }))
+	return in.hop == nil && t.keepsBytes(in) // a hop has copied them
+}
+
+// keepsBytes reports whether something may still point to the keys and values that an input's sources have got.
+func (t *Task) keepsBytes(in *input) bool {
+	return t.readsAgain(in) ||
+		slices.ContainsFunc(in.sources, func(s source) bool { return s.node.HasSchemas() || s.in.Keeps == nil || s.in.Keeps() })
 }
 
 // readsAgain reports whether concurrent steps, a trace or interceptors see the fetched records of an input.
