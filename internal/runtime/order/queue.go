@@ -25,7 +25,6 @@ type queue struct {
 	count int
 	last  Key // of the record that was read last, processed or not
 
-	tail   struct{ offset, seen, timestamp int64 } // of the last record: each is encoded as its distance from the one before
 	chunks []chunk
 	read   int // bytes of the first chunk: up to the contents of the first record
 }
@@ -33,8 +32,33 @@ type queue struct {
 // leastChunk is the size of the first chunk of a queue. Each further one has twice that of the last, up to [Space.Chunk].
 const leastChunk = 512
 
+// entryBytes is the size of the [Entry] before each record. Varints would be shorter, but cost a sixth of the
+// buffer's time. The layout is private to a process: spilled chunks do not outlive it.
+const entryBytes = 57
+
+func putEntry(b *[entryBytes]byte, r *plan.Raw, stamp *Stamp, seen int64) {
+	le, k := binary.LittleEndian, &stamp.Key
+	le.PutUint64(b[0:], uint64(r.Offset))
+	le.PutUint64(b[8:], uint64(r.Timestamp))
+	le.PutUint64(b[16:], uint64(seen))
+	le.PutUint64(b[24:], uint64(k.Time))
+	le.PutUint64(b[32:], uint64(k.Offset))
+	le.PutUint64(b[40:], k.Path)
+	le.PutUint32(b[48:], uint32(k.Source))
+	le.PutUint32(b[52:], uint32(k.Partition))
+	b[56] = stamp.flags()
+}
+
+func (e *Entry) read(b *[entryBytes]byte) {
+	le, k := binary.LittleEndian, &e.Key
+	e.Offset, e.Timestamp, e.Seen = int64(le.Uint64(b[0:])), int64(le.Uint64(b[8:])), int64(le.Uint64(b[16:]))
+	k.Time, k.Offset, k.Path = int64(le.Uint64(b[24:])), int64(le.Uint64(b[32:])), le.Uint64(b[40:])
+	k.Source, k.Partition = int32(le.Uint32(b[48:])), int32(le.Uint32(b[52:]))
+	e.setFlags(uint64(b[56]))
+}
+
 // mostFraming is the most that a record takes beside its key, value and headers, and a header beside its own.
-const mostFraming, mostHeaderFraming = 12 * binary.MaxVarintLen64, 2 * binary.MaxVarintLen32
+const mostFraming, mostHeaderFraming = entryBytes + 3*binary.MaxVarintLen32, 2 * binary.MaxVarintLen32
 
 func (q *queue) push(s *store, r *plan.Raw, stamp *Stamp, seen int64) error {
 	size := mostFraming + len(r.Key) + len(r.Value)
@@ -45,10 +69,9 @@ func (q *queue) push(s *store, r *plan.Raw, stamp *Stamp, seen int64) error {
 		return err
 	}
 	tail := &q.chunks[len(q.chunks)-1]
-	b := binary.AppendVarint(tail.bytes, r.Offset-q.tail.offset)
-	b = binary.AppendVarint(binary.AppendVarint(b, seen-q.tail.seen), r.Timestamp-q.tail.timestamp)
-	q.tail.offset, q.tail.seen, q.tail.timestamp = r.Offset, seen, r.Timestamp
-	b = appendBytes(appendBytes(appendKey(append(b, stamp.flags()), &stamp.Key, r.Timestamp), r.Key), r.Value)
+	b := tail.bytes[:len(tail.bytes)+entryBytes]
+	putEntry((*[entryBytes]byte)(b[len(tail.bytes):]), r, stamp, seen)
+	b = appendBytes(appendBytes(b, r.Key), r.Value)
 	b = binary.AppendUvarint(b, uint64(len(r.Headers)))
 	for _, h := range r.Headers {
 		b = appendBytes(appendBytes(b, []byte(h.Key)), h.Value)
@@ -80,13 +103,8 @@ func (q *queue) reserve(s *store, size int) error {
 }
 
 func (q *queue) readHead() {
-	in := reader{from: q.chunks[0].bytes, at: q.read}
-	q.head.Offset += in.varint()
-	q.head.Seen += in.varint()
-	q.head.Timestamp += in.varint()
-	q.head.setFlags(in.uvarint())
-	in.key(&q.head.Key, q.head.Timestamp)
-	q.read = in.at
+	q.head.read((*[entryBytes]byte)(q.chunks[0].bytes[q.read:]))
+	q.read += entryBytes
 }
 
 // pop moves the first record to r.
@@ -97,7 +115,7 @@ func (q *queue) pop(s *store, r *plan.Raw) error {
 	for n := in.uvarint(); n > 0 && !in.failed; n-- {
 		r.Headers = append(r.Headers, plan.Header{Key: string(in.bytes()), Value: in.bytes()})
 	}
-	if in.failed {
+	if in.failed || in.left() > 0 && in.left() < entryBytes {
 		return errors.New("a record that waited for its turn is damaged")
 	}
 	if q.read = in.at; in.left() == 0 {
