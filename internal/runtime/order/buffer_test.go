@@ -54,18 +54,28 @@ type reader struct {
 	cursor order.Cursor
 	next   int64
 	taken  []plan.Raw
+	reuses bool // it copies its records, so that their memory is used again
 }
 
 func (r *reader) take(t *testing.T, upTo order.Key) {
+	from := len(r.taken)
 	for e := r.First(order.Always); e != nil && !upTo.Before(&e.Key); e = r.First(order.Always) {
 		var record plan.Raw
-		entry, err := r.Take(e, &record)
-		if err != nil || entry.Number != int64(len(r.taken)) {
+		var entry order.Entry
+		if err := r.Take(e, &entry, &record); err != nil || entry.Number != int64(len(r.taken)) {
 			t.Fatalf("record %d has the number %d; error: %v", len(r.taken), entry.Number, err)
 		}
 		r.cursor.Pass(&entry)
 		r.taken = append(r.taken, record)
 	}
+	if r.reuses {
+		for i := from; i < len(r.taken); i++ {
+			record := &r.taken[i]
+			record.Key, record.Value = bytes.Clone(record.Key), bytes.Clone(record.Value)
+			plan.OwnHeaders(record, true)
+		}
+	}
+	r.Recycle(r.reuses)
 }
 
 func (r *reader) restart(space *order.Space) {
@@ -83,7 +93,7 @@ func TestABufferSortsThroughSpillsAndRestarts(t *testing.T) {
 		space := &order.Space{Limit: 1 << rnd.IntN(18), Chunk: 1 << (8 + rnd.IntN(5)), Dir: t.TempDir()}
 		writers := 1 + rnd.Int32N(9)
 		log, want := interleaved(rnd, writers, 500)
-		r := &reader{cursor: order.NewCursor(0)}
+		r := &reader{cursor: order.NewCursor(0), reuses: rnd.IntN(2) == 0}
 		for r.Buffer = order.NewBuffer(space, &r.cursor); r.next < int64(2*len(log)); {
 			batch := slices.Clone(log[r.next/2 : min(int(r.next/2)+1+rnd.IntN(40), len(log))])
 			if err := r.Add(batch, 0, &r.cursor); err != nil {
@@ -117,5 +127,40 @@ func TestABufferThatCannotSpillSaysSo(t *testing.T) {
 	defer b.Close()
 	if err := b.Add(log, 0, &done); err == nil || !strings.Contains(err.Error(), "gone") {
 		t.Errorf("error = %v, want one that names the directory", err)
+	}
+}
+
+// BenchmarkBuffer passes records of four writers through a buffer that holds some megabytes, 512 at a time.
+func BenchmarkBuffer(b *testing.B) {
+	const piece, writers, waiting = 512, 4, 64
+	done := order.NewCursor(0)
+	buffer := order.NewBuffer(&order.Space{Limit: 1 << 30, Chunk: 64 << 10}, &done)
+	defer buffer.Close()
+	key, value := make([]byte, 10), make([]byte, 200)
+	records, entries, headers := make([]plan.Raw, piece), make([]order.Entry, piece), make([]plan.Header, piece)
+	var pieces int64
+	add := func() {
+		stamp := order.Stamp{Writer: int32(pieces % writers)}
+		for i := range int64(piece) {
+			n := pieces/writers*piece + i
+			stamp.Key = order.Key{Time: 1<<40 + n/12, Partition: stamp.Writer, Offset: 1<<18 + 4*n, Path: 1 << 60}
+			headers[i] = plan.Header{Key: order.Header, Value: stamp.Append(headers[i].Value[:0], stamp.Key.Time)}
+			records[i] = plan.Raw{Key: key, Value: value, Headers: headers[i : i+1], Timestamp: stamp.Key.Time, Offset: pieces*piece + i}
+		}
+		if pieces++; buffer.Add(records, pieces, &done) != nil {
+			b.Fatal("the buffer has spilled")
+		}
+	}
+	for range waiting {
+		add()
+	}
+	for b.Loop() {
+		add()
+		buffer.Recycle(true)
+		for i := range records {
+			if err := buffer.Take(buffer.First(order.Always), &entries[i], &records[i]); err != nil {
+				b.Fatal(err)
+			}
+		}
 	}
 }
