@@ -11,21 +11,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func Sum(b []byte) uint32 { return Update(0, b) }
 
 // Update returns the checksum of bytes with the checksum sum, and b behind them.
-//
-// Long input is seldom in the processor's nearest cache. Given 4032 bytes or more, hash/crc32 on amd64 reads three
-// distant places in turn, which the prefetcher does not follow. Folding is faster then, and without it shorter steps are.
-func Update(sum uint32, b []byte) uint32 {
-	const (
-		long = 64 << 10
-		step = 7*504 + 8 // its blocks for shorter input, and what it may need for alignment
-	)
-	if sum, b = updateFront(sum, b); len(b) >= long {
-		for ; len(b) > step; b = b[step:] {
-			sum = crc32.Update(sum, castagnoli, b[:step])
-		}
-	}
-	return crc32.Update(sum, castagnoli, b)
-}
+func Update(sum uint32, b []byte) uint32 { return crc32.Update(sum, castagnoli, b) }
 
 // Rehead returns the checksum of bytes that had the checksum sum, after their head was replaced by one of the same
 // length. rest is the number of bytes behind the head, which are not read: damage to them stays visible.
