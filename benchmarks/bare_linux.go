@@ -14,8 +14,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/millrace/millrace/internal/socket"
 )
 
 // unkeyedOverhead is what a record of "millrace perf" takes in a batch beside its value.
@@ -113,14 +111,14 @@ func inBatches[C any](c C, size int64, move func(c C, at, n int64) error) (err e
 	return err
 }
 
-// connected returns both ends of a connection with the settings of Millrace's.
+// connected returns both ends of a TCP connection.
 func connected(ctx context.Context) (server *os.File, client net.Conn, err error) {
-	l, err := socket.Listen("tcp", "127.0.0.1:0") //nolint:contextcheck // it does not block
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, nil, err
 	}
 	defer l.Close()
-	if client, err = (&net.Dialer{Control: socket.Unpaced}).DialContext(ctx, "tcp", l.Addr().String()); err != nil {
+	if client, err = new(net.Dialer).DialContext(ctx, "tcp", l.Addr().String()); err != nil {
 		return nil, nil, err
 	}
 	accepted, err := l.Accept()

@@ -127,7 +127,7 @@ func machine(ctx context.Context) []string {
 		lines[0] += ", " + model
 	}
 	if text, err := os.ReadFile("/proc/sys/net/ipv4/tcp_congestion_control"); err == nil {
-		lines = append(lines, "congestion control of TCP: "+strings.TrimSpace(string(text))+"; on loopback Millrace's brokers and applications choose reno")
+		lines = append(lines, "congestion control of TCP: "+strings.TrimSpace(string(text)))
 	}
 	for _, argv := range [][]string{{"java", "-version"}, {"git", "rev-parse", "--short", "HEAD"}} {
 		if text, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput(); err == nil {

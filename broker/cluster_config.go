@@ -15,7 +15,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/broker/internal/mesh"
-	"github.com/millrace/millrace/internal/socket"
 )
 
 // Cluster makes a broker one of several. The zero value is a single broker. docs/guide/cluster.md has the steps.
@@ -118,7 +117,7 @@ func (c *Config) settleCluster(ctx context.Context) (err error) {
 	setDefault(&cl.ReplicaLag, 10*time.Second)
 	setDefault(&cl.PreferredLeaderInterval, 30*time.Second)
 	if cl.Dial == nil {
-		cl.Dial = (&net.Dialer{Control: socket.Unpaced}).DialContext
+		cl.Dial = new(net.Dialer).DialContext
 	}
 	cl.Peers = slices.Clone(cl.Peers)
 	for i := range cl.Peers {

@@ -15,7 +15,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
-	"github.com/millrace/millrace/internal/socket"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -241,7 +240,7 @@ func (c Config) withDefaults(ctx context.Context) (Config, error) {
 		c.now = time.Now
 	}
 	if c.ListenFunc == nil {
-		c.ListenFunc = socket.Listen
+		c.ListenFunc = net.Listen
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()

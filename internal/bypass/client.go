@@ -21,7 +21,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/socket"
 	"github.com/millrace/millrace/internal/watchdog"
 )
 
@@ -32,7 +31,7 @@ type Way struct {
 }
 
 // Wrap returns what a client's dialer returns in place of raw.
-func (w *Way) Wrap(raw net.Conn) net.Conn { return newConn(socket.Quick(raw), &w.pending) }
+func (w *Way) Wrap(raw net.Conn) net.Conn { return newConn(raw, &w.pending) }
 
 // A Client is a client of franz-go with a Way.
 type Client struct {
@@ -49,7 +48,7 @@ type exchange interface {
 	encode(head []byte) net.Buffers
 }
 
-// Open returns a client with the given options, under a watchdog that writes to log. Its connections are [socket.Quiet].
+// Open returns a client with the given options, under a watchdog that writes to log.
 func Open(log *slog.Logger, opts ...kgo.Opt) (*Client, error) {
 	dial, err := watchdog.DialerOf(opts...)
 	if err != nil {
@@ -61,7 +60,7 @@ func Open(log *slog.Logger, opts ...kgo.Opt) (*Client, error) {
 		if err != nil {
 			return nil, err
 		}
-		return newConn(socket.Quiet(raw), &c.Way.pending), nil
+		return c.Way.Wrap(raw), nil
 	}, log, nil)
 	return c.With()
 }

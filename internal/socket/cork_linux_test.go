@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build !race
-
 package socket_test
 
 import (
@@ -29,9 +27,13 @@ func (l *layered) Write(b []byte) (int, error) {
 }
 
 func (l *layered) corked() bool {
+	raw, err := l.Conn.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		l.t.Fatal(err)
+	}
 	var value int
 	var failed error
-	if err := rawOf(l.t, l.Conn, nil).Control(func(fd uintptr) {
+	if err := raw.Control(func(fd uintptr) {
 		value, failed = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_CORK)
 	}); err != nil || failed != nil {
 		l.t.Fatal(err, failed)

@@ -18,7 +18,6 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/broker/internal/topics"
-	"github.com/millrace/millrace/internal/socket"
 )
 
 const (
@@ -121,7 +120,7 @@ func (f *fetcher) follow(ctx context.Context) (answered bool, err error) {
 	}
 	defer nc.Close()
 	defer context.AfterFunc(ctx, func() { _ = nc.Close() })()
-	c := conn{Conn: socket.Quiet(nc), timeout: f.m.cfg.Timeout}
+	c := conn{Conn: nc, timeout: f.m.cfg.Timeout}
 	f.session.restart()
 	for ; ; answered = true {
 		req := f.request(time.Now())

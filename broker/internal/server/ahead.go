@@ -14,7 +14,6 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/beat"
 	"github.com/millrace/millrace/broker/internal/memory"
-	"github.com/millrace/millrace/internal/socket"
 )
 
 // fewConnections is the number up to which lookaheads are timed by the beat. More at once would hold requests up.
@@ -62,7 +61,6 @@ func (a *lookahead) beside(request []byte) {
 	defer a.mu.Unlock()
 	a.allowed, a.newer = true, a.timer != nil
 	if !movesRecords(request) {
-		socket.WakeMonitor() // the others have it woken by their files, or by the timer
 		a.startLocked()
 	} else if a.timer == nil {
 		a.timer = time.AfterFunc(a.untilLook(), a.look)

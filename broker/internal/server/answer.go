@@ -149,8 +149,8 @@ func (c *Conn) send(ctx context.Context, a *Answer) error {
 	c.sending = &a.charge
 	defer func() { c.sending = nil }()
 	if len(a.pieces) > 0 || c.Listener.TLS != nil && len(a.Buf) > socket.TLSRecord {
-		socket.Cork(c.quick)
-		defer socket.Uncork(c.quick)
+		socket.Cork(c.nc)
+		defer socket.Uncork(c.nc)
 	}
 	if len(a.pieces) == 0 {
 		return c.write(ctx, a.Buf)
@@ -251,7 +251,7 @@ func (w *pieceWriter) slice(ctx context.Context, s *seglog.Slice) error {
 
 // write sends bytes.
 func (c *Conn) write(ctx context.Context, b []byte) error {
-	return c.inChunks(ctx, len(b), func(at, least int) (int, error) { return c.quick.Write(b[at : at+least]) })
+	return c.inChunks(ctx, len(b), func(at, least int) (int, error) { return c.nc.Write(b[at : at+least]) })
 }
 
 // A sender sends at least so many bytes from a position on, and returns how many it has sent.

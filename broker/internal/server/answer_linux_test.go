@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build !race
-
 package server
 
 import (
@@ -45,7 +43,7 @@ func TestASocketIsCorkedOnlyWhileAnAnswerTakesSeveralWrites(t *testing.T) {
 	}
 	defer nc.Close()
 	w := &corkWatcher{TCPConn: nc.(*net.TCPConn)}
-	c := &Conn{s: new(Server), nc: w, quick: socket.Quiet(nc)}
+	c := &Conn{s: new(Server), nc: w}
 	plain, secure, long := new(Listener), &Listener{TLS: new(certs.Store)}, make([]byte, socket.TLSRecord+1)
 	for i, a := range []struct {
 		listener *Listener

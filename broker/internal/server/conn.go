@@ -21,7 +21,6 @@ import (
 	"github.com/millrace/millrace/broker/internal/metrics"
 	"github.com/millrace/millrace/broker/internal/quota"
 	"github.com/millrace/millrace/broker/internal/sasl"
-	"github.com/millrace/millrace/internal/socket"
 )
 
 // A Conn is the connection of one client. Its goroutine reads requests and answers them in order, one at a time, as
@@ -42,7 +41,6 @@ type Conn struct {
 	s       *Server
 	socket  net.Conn // below TLS; never changes
 	nc      net.Conn
-	quick   net.Conn // nc, for reads and writes
 	quota   quota.Conn
 	log     *slog.Logger
 	in      *bufio.Reader // of nc, after the login
@@ -105,7 +103,7 @@ func newConn(s *Server, l *Listener, nc net.Conn) *Conn {
 		nc, principal, addr = v.Conn, v.principal, netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	}
 	return &Conn{
-		s: s, socket: nc, nc: nc, quick: nc, Listener: l, Principal: principal, Addr: addr.Unmap().WithZone(""), Host: "/" + host,
+		s: s, socket: nc, nc: nc, Listener: l, Principal: principal, Addr: addr.Unmap().WithZone(""), Host: "/" + host,
 		log:  s.cfg.Logger.With("client", nc.RemoteAddr().String()),
 		gone: make(chan struct{}),
 	}
@@ -146,8 +144,7 @@ func (c *Conn) run(ctx context.Context) {
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	c.quick = socket.Quiet(c.nc)
-	c.in = bufio.NewReaderSize(c.quick, shortFrame)
+	c.in = bufio.NewReaderSize(c.nc, shortFrame)
 	c.ahead = newLookahead(func() (frame, error) { return c.readOrCancel(ctx, cancel) }, c.s.untilLook)
 	freed := make(chan struct{})
 	context.AfterFunc(ctx, func() { // frees the reader at once, the writer soon

@@ -61,7 +61,7 @@ func (c *Conn) loginTLS(ctx context.Context) error {
 	if err := secured.HandshakeContext(ctx); err != nil {
 		return fmt.Errorf("TLS handshake: %w", err)
 	}
-	c.nc, c.quick = secured, secured
+	c.nc = secured
 	shown := secured.ConnectionState().PeerCertificates
 	if len(shown) == 0 || l.SASL != nil {
 		return nil

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/socket"
 	"github.com/millrace/millrace/internal/unpack"
 	"github.com/millrace/millrace/internal/watchdog"
 )
@@ -139,7 +138,7 @@ func (c *Config) options() []kgo.Opt {
 func (c *Config) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	open := c.Dialer
 	if open == nil {
-		open = (&net.Dialer{Timeout: 10 * time.Second, Control: socket.Unpaced}).DialContext
+		open = (&net.Dialer{Timeout: 10 * time.Second}).DialContext
 	}
 	conn, err := open(ctx, network, address)
 	if err != nil {

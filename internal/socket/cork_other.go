@@ -4,4 +4,6 @@
 
 package socket
 
-func unpace(uintptr) {}
+import "net"
+
+func setCork(net.Conn, int) {}
