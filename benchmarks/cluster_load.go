@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 const (
@@ -271,9 +273,7 @@ func (d *loadDriver) send(ctx context.Context, l clusterLoad, batches int, begin
 			records[j] = &kgo.Record{Partition: int32(i % loadPartitions), Value: value, Timestamp: begin.Add(due)}
 		}
 		records[l.batch-1].Key = binary.BigEndian.AppendUint64(nil, uint64(due))
-		select {
-		case <-time.After(due - time.Since(begin)):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, due-time.Since(begin)) != nil {
 			return nil, fmt.Errorf("produce: %w", ctx.Err())
 		}
 		wg.Go(func() {

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/mesh"
 	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/broker/internal/txn"
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // In a cluster the coordinator of a transaction and the leaders of its partitions call each other.
@@ -24,12 +25,10 @@ const (
 	callAdd     mesh.Method[txnAdd, []int16]   = "transaction add"
 )
 
-const (
-	// leaderPatience is how long a coordinator tries to reach the leaders before it answers its client.
-	leaderPatience = 15 * time.Second
-	// leaderPause is the longest time between two tries.
-	leaderPause = 200 * time.Millisecond
-)
+// leaderPatience is how long a coordinator tries to reach the leaders before it answers its client.
+const leaderPatience = 15 * time.Second
+
+var leaderBackoff = backoff.Exponential{First: loadPause, Max: 200 * time.Millisecond}
 
 // answerTransactionCalls has the broker answer each call once it knows the metadata that the caller has known: a topic
 // that it does not know then was deleted.
@@ -88,7 +87,7 @@ func (l *txnLogs) atLeaders(ctx context.Context, w txnWork) ([]int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderPatience)
 	defer cancel()
 	ends, errs := make([]int64, len(w.Places)), slices.Repeat([]error{topics.ErrNotLeader}, len(w.Places))
-	for pause := loadPause; ; pause = min(2*pause, leaderPause) {
+	for try := 1; ; try++ {
 		byLeader := make(map[int32][]int) // indexes of the places that are not done
 		for i, p := range w.Places {
 			if part := l.find(p.Partition); errs[i] != nil && part != nil {
@@ -102,7 +101,7 @@ func (l *txnLogs) atLeaders(ctx context.Context, w txnWork) ([]int64, error) {
 			wg.Go(func() { l.atLeader(ctx, leader, w, indexes, ends, errs) })
 		}
 		wg.Wait()
-		if err := cmp.Or(errs...); err == nil || !machine.Pause(ctx, pause) {
+		if err := cmp.Or(errs...); err == nil || !machine.Pause(ctx, leaderBackoff.Delay(try)) {
 			return ends, err
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // The keys of the config topic, each before a connector's name. docs/reference/connect.md has their values.
@@ -146,7 +146,7 @@ const configInterval = time.Second
 
 func (w *Worker) followConfigs(ctx context.Context) {
 	var told string
-	for w.configs != nil && link.Pause(ctx, configInterval) == nil {
+	for w.configs != nil && backoff.Sleep(ctx, configInterval) == nil {
 		if err := w.refresh(ctx); err != nil && ctx.Err() == nil && err.Error() != told {
 			told = err.Error()
 			w.log.Warn("the worker goes on with the configs that it has", "err", err)

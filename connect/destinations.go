@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/topic"
 )
@@ -61,7 +62,7 @@ func ensure(ctx context.Context, cluster link.Cluster, t link.NewTopic, log *slo
 			return n, err
 		}
 		if created {
-			err = link.Pause(ctx, 50*time.Millisecond)
+			err = backoff.Sleep(ctx, 50*time.Millisecond)
 		} else {
 			log.Info("a topic is created for a connector", "topic", t.Name)
 		}

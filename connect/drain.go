@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/runtime/link"
 )
 
@@ -49,7 +50,7 @@ func (w *Worker) await(ctx context.Context, reached func([]Status) (bool, error)
 		if ok, err := reached(all); ok || err != nil {
 			return err
 		}
-		if err := link.Pause(ctx, 50*time.Millisecond); err != nil {
+		if err := backoff.Sleep(ctx, 50*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -97,7 +98,7 @@ func (w *Worker) drainSink(ctx context.Context, d *definition) error {
 func (w *Worker) settled(ctx context.Context, parts []link.Partition) (map[link.Partition]link.Position, error) {
 	for try := 1; ; try++ {
 		ends, err := w.cluster.Settled(ctx, parts, nil)
-		if !link.UnknownTopic(err) || try == 100 || link.Pause(ctx, 50*time.Millisecond) != nil {
+		if !link.UnknownTopic(err) || try == 100 || backoff.Sleep(ctx, 50*time.Millisecond) != nil {
 			return ends, err
 		}
 	}

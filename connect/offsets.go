@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/connect/internal/options"
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/connectstatus"
-	"github.com/millrace/millrace/internal/runtime/link"
 )
 
 // Offsets say how far a connector is.
@@ -155,7 +155,7 @@ func awaitEmpty(ctx context.Context, admin *kadm.Client, group string) error {
 		if err != nil || len(described[group].Members) == 0 {
 			return err
 		}
-		if err := link.Pause(ctx, 100*time.Millisecond); err != nil {
+		if err := backoff.Sleep(ctx, 100*time.Millisecond); err != nil {
 			return fmt.Errorf("wait until group %s has no members: %w", group, err)
 		}
 	}

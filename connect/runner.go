@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/connect/internal/group"
 	"github.com/millrace/millrace/connect/internal/options"
 	"github.com/millrace/millrace/connect/internal/table"
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/connectstatus"
-	"github.com/millrace/millrace/internal/runtime/link"
 )
 
 const (
@@ -84,7 +84,7 @@ func (r *runner) run() {
 		if !errors.Is(err, errOutdated) && !errors.Is(err, errUndivided) {
 			pause = r.failed(err, time.Since(began), longest)
 		}
-		if link.Pause(r.ctx, pause) != nil {
+		if backoff.Sleep(r.ctx, pause) != nil {
 			return
 		}
 	}
@@ -124,7 +124,7 @@ func (r *runner) watch(hard context.Context, cutOff func()) {
 			r.recovered()
 		case <-r.ctx.Done():
 			if !r.dropped() {
-				_ = link.Pause(hard, farewell) // either way it is over
+				_ = backoff.Sleep(hard, farewell) // either way it is over
 			}
 			cutOff()
 			return
@@ -169,8 +169,8 @@ func (r *runner) failed(err error, lasted, longest time.Duration) (pause time.Du
 		if lasted > longest {
 			r.failures = 0
 		}
-		pause = min(firstRetryDelay<<min(r.failures, 20), longest)
 		r.failures++
+		pause = backoff.Exponential{First: firstRetryDelay, Max: longest}.Delay(r.failures)
 		text := err.Error()
 		s.State, s.Trace, s.RetryAt = Failed, text[:min(len(text), maxTraceBytes)], time.Now().Add(pause).UnixMilli()
 		s.Restarts++

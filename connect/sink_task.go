@@ -17,6 +17,7 @@ import (
 
 	"github.com/millrace/millrace/connect/internal/group"
 	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/connectstatus"
 	"github.com/millrace/millrace/internal/gaps"
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -98,7 +99,7 @@ func (r *runner) runSink(ctx context.Context, c *Connector) (err error) {
 	}
 	for s.poll.Err() == nil {
 		if began := time.Now(); s.turn() {
-			_ = link.Pause(s.poll, min(gatherTime, c.sink.FlushEvery/10)-time.Since(began)) // the loop sees a stop
+			_ = backoff.Sleep(s.poll, min(gatherTime, c.sink.FlushEvery/10)-time.Since(began)) // the loop sees a stop
 		}
 	}
 	stopped := r.ctx.Err() != nil && !r.dropped()

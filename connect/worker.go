@@ -23,6 +23,7 @@ import (
 
 	"github.com/millrace/millrace/connect/internal/group"
 	"github.com/millrace/millrace/connect/internal/table"
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/connectstatus"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/topic"
@@ -222,7 +223,7 @@ func (w *Worker) watchTopics(ctx context.Context) error {
 				missed = 0
 			}
 		}
-		if link.Pause(ctx, interval) != nil {
+		if backoff.Sleep(ctx, interval) != nil {
 			return nil
 		}
 	}

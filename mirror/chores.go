@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
@@ -21,7 +21,7 @@ func (f *flow) every(interval time.Duration, what string, job func(context.Conte
 	return func(ctx context.Context) error {
 		for {
 			_ = f.attempt(ctx, what, job)
-			if link.Pause(ctx, interval) != nil {
+			if backoff.Sleep(ctx, interval) != nil {
 				return nil
 			}
 		}

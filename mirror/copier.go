@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/feed"
 	"github.com/millrace/millrace/mirror/internal/ledger"
 	"github.com/millrace/millrace/mirror/internal/repack"
@@ -65,11 +66,8 @@ func (c *copier) run(ctx context.Context) error {
 	writing, stopWriting := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopWriting()
 	defer context.AfterFunc(ctx, func() {
-		select {
-		case <-time.After(grace):
-			stopWriting()
-		case <-writing.Done():
-		}
+		_ = backoff.Sleep(writing, grace) // or until the last commit is made
+		stopWriting()
 	})()
 	due := time.NewTicker(c.CommitInterval)
 	defer due.Stop()

@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/newtopic"
-	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/mirror/internal/repack"
 )
 
@@ -58,6 +58,7 @@ func (f *follower) hurry() {
 func (f *follower) run(ctx context.Context) error {
 	refresh := time.NewTicker(f.RefreshInterval)
 	defer refresh.Stop()
+	delays := backoff.Exponential{First: 20 * time.Millisecond, Max: min(time.Second, f.RefreshInterval)}
 	for thorough, pause := true, time.Duration(0); ; {
 		if err := f.attempt(ctx, "follow the topics", func(ctx context.Context) error { return f.survey(ctx, thorough) }); err != nil {
 			if errors.Is(err, errCopyDeleted) {
@@ -66,8 +67,8 @@ func (f *follower) run(ctx context.Context) error {
 			f.hurry()
 		}
 		// A partition may be without a leader for long.
-		pause = min(2*pause+20*time.Millisecond, time.Second, f.RefreshInterval)
-		if link.Pause(ctx, pause) != nil {
+		pause = delays.After(pause)
+		if backoff.Sleep(ctx, pause) != nil {
 			return nil
 		}
 		select {

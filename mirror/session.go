@@ -15,8 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/feed"
-	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
@@ -70,8 +70,8 @@ func isMistake(err error) bool {
 
 // run starts one session after another until ctx ends.
 func (f *flow) run(ctx context.Context) error {
-	const shortest, longest = 100 * time.Millisecond, 10 * time.Second
-	for pause := shortest; ; pause = min(2*pause, longest) {
+	delays := backoff.Exponential{First: 100 * time.Millisecond, Max: 10 * time.Second}
+	for pause := delays.First; ; pause = delays.After(pause) {
 		began := time.Now()
 		err := f.session(ctx)
 		switch {
@@ -82,13 +82,13 @@ func (f *flow) run(ctx context.Context) error {
 			return nil
 		case !f.entered && isMistake(err):
 			return fmt.Errorf("mirror %s: %w", f, err)
-		case time.Since(began) > longest:
-			pause = shortest
+		case time.Since(began) > delays.Max:
+			pause = delays.First
 		}
 		f.fenced = f.fenced || isFenced(err)
 		f.meter.restarts.Add(1)
 		f.log.Warn("interrupted, going on from the last commit", "error", err, "pause", pause)
-		if link.Pause(ctx, pause) != nil {
+		if backoff.Sleep(ctx, pause) != nil {
 			return nil
 		}
 	}
@@ -174,7 +174,7 @@ func (f *flow) standBy(ctx context.Context) error {
 			told = true
 			f.meter.standBy()
 		}
-		if err := link.Pause(ctx, f.TakeoverAfter/15); err != nil {
+		if err := backoff.Sleep(ctx, f.TakeoverAfter/15); err != nil {
 			return err
 		}
 	}
@@ -210,7 +210,7 @@ func (f *flow) claim(ctx context.Context, p *producer) error {
 func (f *flow) watchOwner(from int64) func(context.Context) error {
 	claims := &tail[ledger.Ledger]{site: f.target, topic: f.book.topic, next: from, state: ledger.Ledger{Owner: f.me}, apply: (*ledger.Ledger).ApplyOwner}
 	return func(ctx context.Context) error {
-		for link.Pause(ctx, f.CommitInterval) == nil {
+		for backoff.Sleep(ctx, f.CommitInterval) == nil {
 			if err := claims.catchUp(ctx, feed.LastStable); err != nil {
 				return err
 			}

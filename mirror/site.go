@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/bypass"
 	"github.com/millrace/millrace/internal/newtopic"
-	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/unpack"
 )
 
@@ -142,12 +142,13 @@ func (s *site) ensure(ctx context.Context, log *slog.Logger, topic string, repli
 
 // retry calls try again while it fails with an error of the protocol that passes by itself.
 func retry(ctx context.Context, try func() error) error {
-	for pause, began := 2*time.Millisecond, time.Now(); ; pause = min(2*pause, 500*time.Millisecond) {
+	delays := backoff.Exponential{First: 2 * time.Millisecond, Max: 500 * time.Millisecond}
+	for n, began := 1, time.Now(); ; n++ {
 		err := try()
 		if !passes(err) || time.Since(began) > patience {
 			return err
 		}
-		if err := link.Pause(ctx, pause); err != nil {
+		if err := delays.Wait(ctx, n); err != nil {
 			return err
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/runtime"
-	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/state"
 )
 
@@ -58,7 +58,8 @@ func (s *source) again(ctx context.Context, try int, o *options, err error) erro
 	if o.here {
 		return err
 	}
-	if ended := link.Pause(ctx, min(5*time.Millisecond<<min(try, 10), 200*time.Millisecond)); ended != nil {
+	delays := backoff.Exponential{First: 5 * time.Millisecond, Max: 200 * time.Millisecond}
+	if ended := delays.Wait(ctx, try+1); ended != nil {
 		return fmt.Errorf("%w (%w)", err, ended)
 	}
 	return nil

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 const pollEvery = 200 * time.Millisecond
@@ -35,9 +37,7 @@ func AwaitPromotion(ctx context.Context, cl *kgo.Client, topics ...string) error
 				return describe(&t)
 			}
 		}
-		select {
-		case <-time.After(pollEvery):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, pollEvery) != nil {
 			if waits == nil {
 				return ctx.Err()
 			}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -22,10 +23,8 @@ func lock(ctx context.Context, disk vfs.FS, name string) (io.Closer, error) {
 		if !errors.Is(err, vfs.ErrLocked) {
 			return held, err
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, 5*time.Millisecond) != nil {
 			return nil, fmt.Errorf("wait for another writer, which has %s: %w", name, ctx.Err())
-		case <-time.After(5 * time.Millisecond):
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/internal/formats"
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // Reading has the options of formats: the fields Key, Encoding, Replaced, BlankLines, Separator, HeaderLine, Columns, Text, Null,
@@ -76,10 +77,8 @@ func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output
 		if err := w.round(ctx, files); err != nil || !s.Follow {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, min(pause, max(s.Poll, longestPause))) != nil {
 			return ctx.Err()
-		case <-time.After(min(pause, max(s.Poll, longestPause))):
 		}
 	}
 }

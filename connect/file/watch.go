@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/internal/formats"
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // A watch is one run of a source's task. It holds no file open between two visits, and visits only files that have changed.
@@ -143,12 +144,10 @@ func (w *watch) awaitWriters(ctx context.Context, path string) error {
 			_ = f.file.Close() // it was only read
 		}
 	}
-	select {
-	case <-ctx.Done():
+	if backoff.Sleep(ctx, wait) != nil {
 		return ctx.Err()
-	case <-time.After(wait):
-		return nil
 	}
+	return nil
 }
 
 func (s stamp) age() time.Duration { return time.Since(time.Unix(0, s.Modified)) }

@@ -12,6 +12,7 @@ import (
 	proto "github.com/go-mysql-org/go-mysql/mysql"
 
 	"github.com/millrace/millrace/connect/change"
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // errMoved says that a snapshot must begin again.
@@ -48,15 +49,15 @@ func (r *reader) snapshots(ctx context.Context) error {
 }
 
 func (r *reader) retry(ctx context.Context, try func() error) error {
-	for pause := time.Millisecond; ; pause *= 2 {
+	const retries = 13 // some 8 s in all
+	delays := backoff.Exponential{First: time.Millisecond, Max: 5 * time.Second}
+	for n := 1; ; n++ {
 		err := try()
-		if again := errors.Is(err, errMoved) || isGone(err) || code(err) == proto.ER_TABLE_DEF_CHANGED; !again || pause > 5*time.Second {
+		if again := errors.Is(err, errMoved) || isGone(err) || code(err) == proto.ER_TABLE_DEF_CHANGED; !again || n > retries {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if delays.Wait(ctx, n) != nil {
 			return ctx.Err()
-		case <-time.After(pause):
 		}
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // lockWait is how long a statement waits for a table, unless it says otherwise. The stream waits with it.
@@ -130,13 +132,12 @@ var errPending = errors.New("still not so")
 // await asks for a condition until it holds. It returns errPending after half the timeout.
 func (c *conn) await(ctx context.Context, condition string) error {
 	end := time.Now().Add(c.timeout / 2)
-	for pause := time.Millisecond; time.Now().Before(end); pause = min(2*pause, time.Second) {
+	delays := backoff.Exponential{First: time.Millisecond, Max: time.Second}
+	for try := 1; time.Now().Before(end); try++ {
 		if holds, err := value[bool](ctx, c, condition); holds || err != nil {
 			return err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if delays.Wait(ctx, try) != nil {
 			return ctx.Err()
 		}
 	}

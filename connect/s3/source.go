@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/internal/formats"
 	"github.com/millrace/millrace/connect/s3/internal/columnar"
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // Reading has the options of formats, which are those of package connect/file.
@@ -70,10 +71,8 @@ func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output
 		case !s.Follow:
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, s.Poll) != nil {
 			return ctx.Err()
-		case <-time.After(s.Poll):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/internal/httpclient"
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/charset"
 )
 
@@ -102,10 +103,8 @@ func (p Poll) Read(ctx context.Context, task *connect.Task, out connect.Output) 
 			return err
 		}
 		if !more {
-			select {
-			case <-ctx.Done():
+			if backoff.Sleep(ctx, p.Every) != nil {
 				return ctx.Err()
-			case <-time.After(p.Every):
 			}
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // ErrConfig says that a broker rejects a topic's config, or does not know it.
@@ -42,7 +43,8 @@ func Create(ctx context.Context, client kmsg.Requestor, log *slog.Logger, topics
 	}
 	var errs []error
 	size := clusterSize{client: client}
-	for pause := 100 * time.Millisecond; len(open) > 0; {
+	delays := backoff.Exponential{First: 100 * time.Millisecond, Max: 2 * time.Second}
+	for pause := delays.First; len(open) > 0; {
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.TimeoutMillis = 30_000
 		for _, t := range topics {
@@ -78,12 +80,10 @@ func Create(ctx context.Context, client kmsg.Requestor, log *slog.Logger, topics
 		}
 		if open = again; throttled > 0 {
 			log.Info("a quota of the cluster slows the creation of topics down", "topics left", throttled)
-			select {
-			case <-time.After(pause):
-				pause = min(2*pause, 2*time.Second)
-			case <-ctx.Done():
+			if backoff.Sleep(ctx, pause) != nil {
 				return created, fmt.Errorf("create topics, which a quota of the cluster slows down: %w", context.Cause(ctx))
 			}
+			pause = delays.After(pause)
 		}
 	}
 	return created, errors.Join(errs...)

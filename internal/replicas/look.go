@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 const retryPause = 200 * time.Millisecond
@@ -38,10 +40,8 @@ func Look(ctx context.Context, cl *kgo.Client) (*State, error) {
 		if refusal, ok := errors.AsType[*kerr.Error](err); ok && !refusal.Retriable {
 			return nil, err
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, retryPause) != nil {
 			return nil, fmt.Errorf("%w: %w", ctx.Err(), err)
-		case <-time.After(retryPause):
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/layout"
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -63,7 +64,7 @@ func (c *cluster) await(ctx context.Context, names []string, done func(found map
 		if done(found) {
 			break
 		}
-		if err := link.Pause(ctx, 20*time.Millisecond); err != nil {
+		if err := backoff.Sleep(ctx, 20*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -247,7 +248,7 @@ func (c *cluster) commit(ctx context.Context, offsets kadm.Offsets) error {
 		if err = cmp.Or(err, done.Error()); err == nil {
 			return nil
 		}
-		if !kerr.IsRetriable(err) || try == 300 || link.Pause(ctx, 100*time.Millisecond) != nil {
+		if !kerr.IsRetriable(err) || try == 300 || backoff.Sleep(ctx, 100*time.Millisecond) != nil {
 			return fmt.Errorf("commit the offsets of %v: %w", offsets.TopicsSet().Topics(), err)
 		}
 	}

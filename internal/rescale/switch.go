@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/layout"
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -42,7 +43,7 @@ func (j *job) growInputs(ctx context.Context) error {
 	for _, input := range inputs {
 		if was := j.Before[input]; was.Partitions != j.Target && !slices.Equal(logs[input].ends[:was.Partitions], was.Ends) {
 			j.Tell(fmt.Sprintf("%s is being written: waiting %s (--settle) for its producers to notice the new partitions", input, j.Settle))
-			return link.Pause(ctx, j.Settle)
+			return backoff.Sleep(ctx, j.Settle)
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/runtime/layout"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/topics"
@@ -154,7 +155,7 @@ func (a *App) join() error {
 	}
 	close(a.joined)
 	a.wg.Go(func() {
-		if link.Pause(a.hard, earlyEnd) == nil {
+		if backoff.Sleep(a.hard, earlyEnd) == nil {
 			a.dir.setStarts(0)
 		}
 	})

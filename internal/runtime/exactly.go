@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/task"
 )
@@ -116,7 +117,7 @@ const coordinatorPatience = 10 * time.Second
 // explainWait returns the reason why the cluster can have no transaction coordinator, or nil when ctx ends. Without such a
 // reason the coordinator is slow or unreachable, and is waited for like any broker.
 func (a *App) explainWait(ctx context.Context) error {
-	for link.Pause(ctx, coordinatorPatience) == nil {
+	for backoff.Sleep(ctx, coordinatorPatience) == nil {
 		if err := a.cluster.CheckTransactionLog(ctx, a.transactions+"0"); errors.Is(err, link.ErrNoTransactions) {
 			return err
 		}

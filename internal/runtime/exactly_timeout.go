@@ -6,8 +6,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/task"
 )
 
@@ -54,7 +54,7 @@ const timeoutGrowth = 4
 // transactions.
 func (a *App) countAwake(ctx context.Context) {
 	step := max(time.Duration(a.txnTimeout.Load())/(4*timeoutGrowth), time.Millisecond)
-	for link.Pause(ctx, step) == nil {
+	for backoff.Sleep(ctx, step) == nil {
 		a.awake.Add(int64(step))
 	}
 }

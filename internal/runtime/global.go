@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -149,7 +150,7 @@ func (g *global) run(ctx context.Context) {
 			}
 			return
 		}
-		_ = link.Pause(ctx, globalRest) // the loop's condition tells
+		_ = backoff.Sleep(ctx, globalRest) // the loop's condition tells
 		select {
 		case <-g.wake:
 		case <-time.After(globalPoll - globalRest):

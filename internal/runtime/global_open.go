@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/task"
@@ -58,7 +59,7 @@ func (g *global) tryOpen(ctx context.Context, path string) (err error) {
 	}
 	g.task, err = task.New(task.Config{
 		Sub: g.sub, Stores: storesOf(g.stores), Out: deadOutputs{g}, Now: time.Now().UnixMilli(), MaxIdle: -1, Interceptors: g.app.cfg.Interceptors,
-		Policies: g.app.cfg.Policies, Pause: func(ms int64) error { return link.Pause(g.app.hard, time.Duration(ms)*time.Millisecond) },
+		Policies: g.app.cfg.Policies, Pause: func(ms int64) error { return backoff.Sleep(g.app.hard, time.Duration(ms)*time.Millisecond) },
 		Report: func(e *task.RecordError) { g.failures.report(g.app.log, e) },
 	})
 	return err

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/runtime/link"
 )
 
@@ -29,7 +30,7 @@ func (a *App) missingTopic(ctx context.Context) error {
 	var gone string
 	for try := range missingTries {
 		if try > 0 {
-			if err := link.Pause(ctx, missingPause); err != nil {
+			if err := backoff.Sleep(ctx, missingPause); err != nil {
 				return nil //nolint:nilerr // nothing is known
 			}
 		}

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/runtime/assign"
-	"github.com/millrace/millrace/internal/runtime/link"
 )
 
 // ErrOlderInstances says that instances of a release without hops run the application. If one of them took over the reader of
@@ -34,7 +34,7 @@ func (a *App) awaitOlderInstances(ctx context.Context) error {
 		case !told:
 			a.log.Warn("waiting for the instances of an older release to stop: this topology can't run beside them", "member", members[i].ID)
 		}
-		if err := link.Pause(ctx, time.Second); err != nil {
+		if err := backoff.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -196,7 +197,7 @@ func (a *App) awaitReplay(ctx context.Context, s *slot, name string) error {
 		if s.abortCtx.Err() != nil {
 			return errors.New("the task has ended while it replayed the dead letter: ask again, it happens once")
 		}
-		if err := link.Pause(ctx, replayPoll); err != nil {
+		if err := backoff.Sleep(ctx, replayPoll); err != nil {
 			return err
 		}
 	}

@@ -10,18 +10,17 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/remote"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/task"
 )
 
-// Bounds of the wait before tasks are started again, and how long without a failure
-// makes the next one the first again.
-const (
-	firstRestart = time.Second
-	lastRestart  = 30 * time.Second
-	calm         = 2 * time.Minute
-)
+// restartBackoff is the wait before tasks are started again.
+var restartBackoff = backoff.Exponential{First: time.Second, Max: 30 * time.Second}
+
+// calm is the time without a failure after which the backoff starts over.
+const calm = 2 * time.Minute
 
 // failed ends what an error ends: the worker's tasks, which are started again, or the
 // App.
@@ -94,10 +93,9 @@ func (w *worker) restartDelay(now time.Time) time.Duration {
 	if now.Sub(w.lastFailure) > calm {
 		w.failures = 0
 	}
-	delay := min(firstRestart<<min(w.failures, 10), lastRestart)
 	w.failures++
 	w.lastFailure = now
-	return delay
+	return restartBackoff.Delay(w.failures)
 }
 
 // startAgain puts new tasks in the place of the worker's.

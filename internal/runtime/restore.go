@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/task"
@@ -57,7 +58,7 @@ func (a *App) startTask(s *slot, before chan struct{}) {
 
 // prepareAgain has a task that could not be made ready tried again, after a wait that doubles.
 func (a *App) prepareAgain(s *slot, err error) {
-	delay := min(max(firstRestart, 2*s.delay), lastRestart)
+	delay := restartBackoff.After(s.delay)
 	a.restarts.Add(1)
 	a.log.Error("a task could not be made ready, and is tried again", "task", s.id, "after", delay, "err", err)
 	a.again(s, delay)
@@ -72,7 +73,7 @@ func (a *App) prepare(s *slot, before chan struct{}) error {
 		}
 	}
 	if s.delay > 0 {
-		if err := link.Pause(s.ctx, s.delay); err != nil {
+		if err := backoff.Sleep(s.ctx, s.delay); err != nil {
 			return err
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/remote"
-	"github.com/millrace/millrace/internal/runtime/link"
 )
 
 // Schemas are fetched before a batch is processed. While a registry is unavailable, only the tasks that need it wait;
@@ -36,7 +36,7 @@ func (a *App) prepareSchemas(ctx context.Context) error {
 		}
 		a.registries.detach = append(a.registries.detach, detach)
 	}
-	return a.plan.Schemas.Prepare(ctx, func() error { return link.Pause(ctx, schemaRetry) })
+	return a.plan.Schemas.Prepare(ctx, func() error { return backoff.Sleep(ctx, schemaRetry) })
 }
 
 func (r *registries) close() {
@@ -67,7 +67,7 @@ func (s *slot) retrySchemas(now int64) {
 // awaitSchemas waits until the schemas of a batch are fetched.
 func (g *global) awaitSchemas(ctx context.Context, batch []plan.Raw) error {
 	for !g.sub.SchemasReady(g.sub.Name, batch) {
-		if err := link.Pause(ctx, schemaRetry); err != nil {
+		if err := backoff.Sleep(ctx, schemaRetry); err != nil {
 			return err
 		}
 	}

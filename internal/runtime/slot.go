@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -139,7 +140,7 @@ func (s *slot) closeQueues() {
 // pause waits before a record is tried again. A task that is dropped ends it.
 func (s *slot) pause(ms int64) error {
 	s.endBurst()
-	return link.Pause(s.abortCtx, time.Duration(ms)*time.Millisecond)
+	return backoff.Sleep(s.abortCtx, time.Duration(ms)*time.Millisecond)
 }
 
 // endBurst lets the lane send the results so far.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -190,7 +191,7 @@ func (c *standby) run() {
 			return
 		}
 	}
-	for delay := firstRestart; ; delay = min(2*delay, lastRestart) {
+	for try := 1; ; try++ {
 		err := c.follow()
 		if err == nil {
 			return
@@ -211,7 +212,7 @@ func (c *standby) run() {
 		if !retryable(err) {
 			<-s.ctx.Done()
 		}
-		if link.Pause(s.ctx, delay) != nil {
+		if restartBackoff.Wait(s.ctx, try) != nil {
 			return
 		}
 	}
@@ -304,7 +305,7 @@ func (c *standby) follow() error {
 		if err := c.boundLag(time.Now()); err != nil {
 			return err
 		}
-		if link.Pause(s.ctx, c.all.interval()) != nil {
+		if backoff.Sleep(s.ctx, c.all.interval()) != nil {
 			return nil
 		}
 	}
@@ -380,7 +381,7 @@ func (c *standby) readUpTo(i int, end int64) error {
 			if err := c.unload(); err != nil {
 				return err
 			}
-			_ = link.Pause(s.ctx, copyEvery)
+			_ = backoff.Sleep(s.ctx, copyEvery)
 			if a.memory.budget.Full() {
 				return nil
 			}

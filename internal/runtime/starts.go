@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -19,11 +19,11 @@ import (
 // membership): no other one takes its tasks, which stand still for as long as that goes on. So
 // starts are counted that end early, one after the other, and after some the instance gives way.
 const (
-	earlyEnd    = 15 * time.Second // a process that lives longer works
-	earlyEnds   = 4                // that are put up with
-	firstWait   = 15 * time.Second // doubled with each start that follows
-	longestWait = 2 * time.Minute
+	earlyEnd  = 15 * time.Second // a process that lives longer works
+	earlyEnds = 4                // that are put up with
 )
+
+var startBackoff = backoff.Exponential{First: 15 * time.Second, Max: 2 * time.Minute}
 
 // startsFile holds the number of starts that have ended early: four digits that are written in
 // place, as a full disk may be the cause.
@@ -66,8 +66,8 @@ func (a *App) giveWay(ctx context.Context) error {
 		a.log.Debug("the instance has ended early again and again, and has nobody to leave its tasks to", "err", err)
 		return ctx.Err()
 	}
-	wait := min(firstWait<<min(a.dir.early-earlyEnds, 10), longestWait)
+	wait := startBackoff.Delay(a.dir.early - earlyEnds + 1)
 	a.log.Error("this instance has ended early again and again: others take its tasks, and it joins them after a wait",
 		"starts", a.dir.early, "wait", wait)
-	return link.Pause(ctx, wait)
+	return backoff.Sleep(ctx, wait)
 }

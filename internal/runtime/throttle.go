@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // throttleMemory is for how long after a throttle time the application counts as throttled.
@@ -35,7 +35,7 @@ func (t *throttle) withTimeout(ctx context.Context, d time.Duration) (context.Co
 	latest := time.Now().Add(5 * time.Minute)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for link.Pause(ctx, d) == nil {
+		for backoff.Sleep(ctx, d) == nil {
 			if !t.active() || time.Now().After(latest) {
 				cancel(context.DeadlineExceeded)
 			}

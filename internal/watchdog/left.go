@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // BrokerLeft reports whether a request has failed because its broker left the metadata after it was chosen. The client
@@ -27,9 +29,7 @@ func AskAll[T any](ctx context.Context, ask func() (T, error)) (T, error) {
 		if !lost(err) || try == tries {
 			return v, err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, pause) != nil {
 			return v, err
 		}
 	}

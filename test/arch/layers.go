@@ -29,6 +29,8 @@ type room struct {
 var rooms = []room{
 	{"internal/vfs", seams, 0},
 	{"internal/vnet", seams, 0},
+	{"internal/backoff", seams, 0},
+	{"internal/bytesize", seams, 0},
 	{"internal/blocks", seams, 0},
 	{"internal/charset", seams, 0},
 	{"internal/collector", seams, 0},

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // Config is what a cleaner needs to know. All fields are required.
@@ -73,16 +74,8 @@ func (c *Cleaner) Run(ctx context.Context) {
 
 // every calls fn until ctx ends, with a pause before each call.
 func every(ctx context.Context, pause time.Duration, fn func()) {
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
-	for {
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			return
-		}
+	for backoff.Sleep(ctx, pause) == nil {
 		fn()
-		timer.Reset(pause)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/metrics"
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // What a machine answers itself, by the codes of the protocol.
@@ -32,17 +33,10 @@ type Answer struct {
 	Code int16
 }
 
-// Pause waits for a time. It reports false if ctx ends first.
+// Pause sleeps, and counts that as waiting in the metrics of ctx's request. It reports false if ctx ends first.
 func Pause(ctx context.Context, d time.Duration) bool {
 	defer metrics.WorkOf(ctx).Waited(time.Now())
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return backoff.Sleep(ctx, d) == nil
 }
 
 // Machines are those of all partitions of a topic. Their methods may be called from many goroutines.

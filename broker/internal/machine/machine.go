@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/mutant"
 )
 
@@ -45,10 +46,7 @@ type Config struct {
 	Logger         *slog.Logger
 }
 
-const (
-	firstReloadDelay = 100 * time.Millisecond // doubled each time
-	maxReloadDelay   = 5 * time.Second
-)
+var reloadBackoff = backoff.Exponential{First: 100 * time.Millisecond, Max: 5 * time.Second}
 
 // A Machine runs one core. All fields below the channels belong to the goroutine in run.
 //
@@ -346,7 +344,7 @@ func (m *Machine) unload(ctx context.Context) {
 	m.core, m.pending, m.steps, m.held = nil, nil, nil, nil
 	m.refuseAll(CodeLoading)
 	if m.reload == 0 {
-		m.reload = firstReloadDelay
+		m.reload = reloadBackoff.First
 		m.load(ctx)
 		return
 	}
@@ -356,7 +354,7 @@ func (m *Machine) unload(ctx context.Context) {
 // loadLater has tick load again after a pause.
 func (m *Machine) loadLater() {
 	m.timer.Reset(m.reload)
-	m.reload = min(2*m.reload, maxReloadDelay)
+	m.reload = reloadBackoff.After(m.reload)
 }
 
 // refuseAll answers all requests that wait.
@@ -407,7 +405,7 @@ func (m *Machine) replay(ctx context.Context, c Core) error {
 // activate takes a core that was loaded; nil means that the replay failed.
 func (m *Machine) activate(ctx context.Context, c Core) {
 	if c == nil {
-		m.reload = max(m.reload, firstReloadDelay)
+		m.reload = max(m.reload, reloadBackoff.First)
 		m.loadLater()
 		return
 	}

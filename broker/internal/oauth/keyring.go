@@ -19,6 +19,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/charset"
 )
 
@@ -95,10 +96,7 @@ func (r *keyring) run(ctx context.Context, every time.Duration) {
 			r.log.Error("keys of the OAuth provider are not renewed", "err", err, "keys_in_force", len(r.current()))
 			due = time.After(min(every, retryAfter))
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(fetchPause):
-		}
+		_ = backoff.Sleep(ctx, fetchPause) // the next step sees the end of ctx
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 const (
@@ -27,9 +28,12 @@ const (
 
 	longWait  = 500 * time.Millisecond // replica.fetch.wait.max.ms
 	shortWait = 50 * time.Millisecond  // while a replica is out of sync: each fetch is a chance to join
-	// A partition is left out for firstPause after an error, and twice as long after each further one.
-	firstPause = 10 * time.Millisecond
-	longPause  = time.Second
+)
+
+var (
+	// partitionBackoff is how long a partition is left out after an error.
+	partitionBackoff = backoff.Exponential{First: 10 * time.Millisecond, Max: time.Second}
+	connectBackoff   = backoff.Exponential{First: 10 * time.Millisecond, Max: 250 * time.Millisecond}
 )
 
 // A fetcher copies the partitions of one leader. A request costs by the replicas that are due: those that the last answer
@@ -96,15 +100,15 @@ func (f *fetcher) takeAssigned(ctx context.Context) (context.Context, context.Ca
 }
 
 func (f *fetcher) run(ctx context.Context) {
-	for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, longPause/4) {
+	for try := 1; ctx.Err() == nil; try++ {
 		round, cancel := f.takeAssigned(ctx)
 		answered, err := f.follow(round)
 		if answered {
-			pause = firstPause
+			try = 1
 		}
 		if round.Err() == nil {
 			f.m.cfg.Logger.Debug("fetch from a leader", "leader", f.leader, "err", err)
-			machine.Pause(round, pause)
+			machine.Pause(round, connectBackoff.Delay(try))
 		}
 		cancel()
 	}
@@ -262,9 +266,9 @@ func (f *fetcher) settle(r *replica, err error) {
 		return
 	}
 	before := r.pause
-	r.pause = min(max(2*r.pause, firstPause), longPause)
+	r.pause = partitionBackoff.After(r.pause)
 	r.resume = time.Now().Add(r.pause)
-	if r.pause == longPause && before < longPause {
+	if r.pause == partitionBackoff.Max && before < r.pause {
 		f.m.cfg.Logger.Warn("a replica can't follow its leader", "topic", r.Topic.Name, "partition", r.Index, "leader", f.leader, "err", err)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"io"
 	"math"
 	"time"
+
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // A Compaction says what is compacted of a log and when.
@@ -340,12 +342,6 @@ func (p *pace) wait(ctx context.Context, n int) error {
 	if p.ahead < slack*p.rate {
 		return ctx.Err()
 	}
-	timer := time.NewTimer(time.Duration(p.ahead / p.rate * float64(time.Second)))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	_ = backoff.Sleep(ctx, time.Duration(p.ahead/p.rate*float64(time.Second)))
+	return ctx.Err()
 }

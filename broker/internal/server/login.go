@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // maxLoginFrames is twice what a client needs: ApiVersions in two versions, the handshake, two messages.
@@ -158,8 +160,5 @@ func (o observer) Failed(ctx context.Context, cause error) {
 	o.Listener.logins[failed].Add(1)
 	o.log.Warn("authentication failed", "listener", o.Listener.Name, "err", fmt.Sprintf("%.500s", cause.Error()))
 	defer o.Timing.Waited(time.Now())
-	select {
-	case <-time.After(o.s.cfg.FailureDelay):
-	case <-ctx.Done():
-	}
+	_ = backoff.Sleep(ctx, o.s.cfg.FailureDelay) // the next step sees the end of ctx
 }

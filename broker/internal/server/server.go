@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/memory"
 	"github.com/millrace/millrace/broker/internal/quota"
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // Config is what a server needs to know. All fields are required.
@@ -102,10 +103,11 @@ func (s *Server) AnswerMemory() int64 { return s.answers.InUse() }
 // FrameBuffers returns the bytes of the buffers for long frames, and how many of them are unused.
 func (s *Server) FrameBuffers() (used, free int) { return s.frames.InUse() }
 
+var acceptBackoff = backoff.Exponential{First: 5 * time.Millisecond, Max: time.Second}
+
 // Serve serves the connections of a listener until ctx ends. The caller closes socket then.
 func (s *Server) Serve(ctx context.Context, l *Listener, socket net.Listener) {
-	pause := newBackoff()
-	for {
+	for failures := 0; ; {
 		nc, err := socket.Accept()
 		if ctx.Err() != nil {
 			if err == nil {
@@ -115,10 +117,11 @@ func (s *Server) Serve(ctx context.Context, l *Listener, socket net.Listener) {
 		}
 		if err != nil { // out of file descriptors, say: it may pass
 			s.cfg.Logger.Error("accept", "addr", socket.Addr().String(), "err", err)
-			pause.wait(ctx)
+			failures++
+			_ = acceptBackoff.Wait(ctx, failures) // the next round sees the end of ctx
 			continue
 		}
-		pause.reset()
+		failures = 0
 		c := newConn(s, l, nc)
 		delay, ok := c.withinRate(ctx)
 		if !ok {
@@ -135,22 +138,5 @@ func (s *Server) Serve(ctx context.Context, l *Listener, socket net.Listener) {
 			sleep(ctx, delay)
 			c.run(ctx)
 		})
-	}
-}
-
-// backoff doubles from 5 ms to 1 s.
-type backoff struct{ d time.Duration }
-
-func newBackoff() *backoff { return &backoff{d: 5 * time.Millisecond} }
-
-func (p *backoff) reset() { p.d = 5 * time.Millisecond }
-
-func (p *backoff) wait(ctx context.Context) {
-	t := time.NewTimer(p.d)
-	defer t.Stop()
-	p.d = min(2*p.d, time.Second)
-	select {
-	case <-t.C:
-	case <-ctx.Done():
 	}
 }

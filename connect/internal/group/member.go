@@ -22,8 +22,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/connectstatus"
-	"github.com/millrace/millrace/internal/runtime/link"
 )
 
 const (
@@ -86,7 +86,7 @@ func (m *Member) Run(ctx context.Context) error {
 			if time.Since(m.confirmed) > m.Session {
 				m.lose(err)
 			}
-			_ = link.Pause(ctx, heartbeat) // the loop looks at ctx
+			_ = backoff.Sleep(ctx, heartbeat) // the loop looks at ctx
 		}
 	}
 	return nil

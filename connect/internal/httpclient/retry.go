@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 const (
@@ -41,7 +43,7 @@ func (c *Client) Send(ctx context.Context, r Request) (answer Answer, err error)
 // Retry calls try again while it fails by the network, by a [Busy] status or with a [Temporary] error, as often as the
 // options allow.
 func (c *Client) Retry(ctx context.Context, try func() error) error {
-	backoff := c.options.Backoff
+	delays := backoff.Exponential{First: c.options.Backoff, Max: max(c.options.Backoff, maxBackoff)}
 	for tries := 1; ; tries++ {
 		err := try()
 		_, passes := errors.AsType[temporary](err)
@@ -53,16 +55,14 @@ func (c *Client) Retry(ctx context.Context, try func() error) error {
 		case tries > c.options.Retries:
 			return fmt.Errorf("try %d: %w", tries, err)
 		}
-		pause := max(backoff+rand.N(backoff/4+1), retryAfter(err))
+		delay := delays.Delay(tries)
+		pause := max(delay+rand.N(delay/4+1), retryAfter(err))
 		if tries == 1 {
 			c.log.Warn("a request has failed and is repeated", "in", pause.Round(time.Millisecond), "err", err)
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, pause) != nil {
 			return ctx.Err()
-		case <-time.After(pause):
 		}
-		backoff = max(backoff, min(2*backoff, maxBackoff))
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // Round is the least time between the ends of two rests.
@@ -20,6 +20,6 @@ type Pace struct{ ended time.Time }
 // Rest waits for the end of the round, or of ctx. A source calls it after a commit, if it has nothing more to read.
 // After a quiet time it returns at once, so a single change never waits.
 func (p *Pace) Rest(ctx context.Context) {
-	_ = link.Pause(ctx, Round-time.Since(p.ended)) // the source's next step sees a stop
+	_ = backoff.Sleep(ctx, Round-time.Since(p.ended)) // the source's next step sees a stop
 	p.ended = time.Now()
 }

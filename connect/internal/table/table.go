@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/feed"
 	"github.com/millrace/millrace/internal/newtopic"
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -99,14 +100,15 @@ func (t *Table) catchUp(ctx context.Context) error {
 
 // retry calls read again while it fails with an error that passes.
 func retry(ctx context.Context, read func() error) error {
-	for pause := 2 * time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
+	delays := backoff.Exponential{First: 2 * time.Millisecond, Max: 100 * time.Millisecond}
+	for try := 1; ; try++ {
 		err := read()
 		_, refused := errors.AsType[*kerr.Error](err)
 		_, broken := errors.AsType[*net.OpError](err)
 		if !kerr.IsRetriable(err) && (refused || !broken && !link.Unreached(err)) {
 			return access.Needs("READ", err)
 		}
-		if cause := link.Pause(ctx, pause); cause != nil {
+		if cause := delays.Wait(ctx, try); cause != nil {
 			return fmt.Errorf("%w: %w", cause, err)
 		}
 	}

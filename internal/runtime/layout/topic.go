@@ -13,6 +13,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/topics"
@@ -34,7 +35,7 @@ func Create(ctx context.Context, c link.Cluster, name string, replication int16)
 		if err := cmp.Or(failed, err); err != nil {
 			return err
 		}
-		if err := link.Pause(ctx, 20*time.Millisecond); err != nil {
+		if err := backoff.Sleep(ctx, 20*time.Millisecond); err != nil {
 			return err
 		}
 	}

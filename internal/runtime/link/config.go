@@ -116,7 +116,7 @@ func (c *Config) access() []kgo.Opt {
 		kgo.Dialer(c.persistent),
 		kgo.RequestRetries(math.MaxInt32),
 		kgo.RetryTimeout(0),
-		kgo.RetryBackoffFn(backoff),
+		kgo.RetryBackoffFn(retryBackoff.Delay),
 		kgo.AlwaysRetryEOF(), // a broker that is stopping closes what it has just accepted
 	)
 	if m, err := c.SASL.Client(); err == nil && m != nil {

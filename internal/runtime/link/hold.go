@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // ErrNotHeld says that the group has other members, or has dropped its holder.
@@ -44,7 +46,7 @@ func (k *Kafka) Hold(ctx context.Context, topics []string, session time.Duration
 	defer beats.Wait()
 	defer lose(nil)
 	beats.Go(func() {
-		for Pause(held, session/5) == nil {
+		for backoff.Sleep(held, session/5) == nil {
 			if err := h.Confirm(held); err != nil {
 				lose(err)
 			}

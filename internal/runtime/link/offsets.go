@@ -169,7 +169,7 @@ func (k *Kafka) Settled(ctx context.Context, parts []Partition, waits func(open 
 		if try == 1 && waits != nil {
 			waits(open)
 		}
-		if err := Pause(ctx, min(soon<<min(try-1, 4), backoff(1))); err != nil {
+		if err := txnBackoff.Wait(ctx, try); err != nil {
 			return nil, err
 		}
 	}

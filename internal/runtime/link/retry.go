@@ -11,16 +11,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/watchdog"
 )
 
-// backoff returns the wait before retry n, from 1: 100 ms, doubled up to 2 s.
-func backoff(n int) time.Duration {
-	return min(100*time.Millisecond<<min(max(n, 1)-1, 5), 2*time.Second)
-}
+var (
+	retryBackoff = backoff.Exponential{First: 100 * time.Millisecond, Max: 2 * time.Second}
+	// txnBackoff is for a request that came while the transaction before it was ending.
+	txnBackoff = backoff.Exponential{First: 5 * time.Millisecond, Max: 80 * time.Millisecond}
+)
 
 // wait waits before retry n. The error is that of the context.
-func wait(ctx context.Context, n int) error { return Pause(ctx, backoff(n)) }
+func wait(ctx context.Context, n int) error { return retryBackoff.Wait(ctx, n) }
 
 // retrying calls ask until it succeeds, or fails in a way that another try does not change.
 func retrying(ctx context.Context, ask func() error) error {
@@ -31,18 +33,6 @@ func retrying(ctx context.Context, ask func() error) error {
 		if err := wait(ctx, try); err != nil {
 			return err
 		}
-	}
-}
-
-// Pause waits, or returns why ctx ended.
-func Pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
 	}
 }
 

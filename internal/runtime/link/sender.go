@@ -191,9 +191,9 @@ type fate struct {
 // backoff is the wait before retry n.
 func (f *fate) backoff(n int) time.Duration {
 	if errors.Is(f.err, kerr.ConcurrentTransactions) { // the one before is ending
-		return min(soon<<min(n-1, 4), backoff(1))
+		return txnBackoff.Delay(n)
 	}
-	return backoff(n)
+	return retryBackoff.Delay(n)
 }
 
 type end int

@@ -77,7 +77,7 @@ func (s *session) run(ctx context.Context) {
 			try = 0
 		} else {
 			try++
-			pause, ask = backoff(try), nil
+			pause, ask = retryBackoff.Delay(try), nil
 		}
 		timer.Reset(pause)
 		select {

@@ -93,14 +93,11 @@ func capVersions(versions *kversion.Versions, most func(key int16) (int16, bool)
 	})
 }
 
-// soon is the wait before a request is sent again that came while the transaction before it was ending.
-const soon = 5 * time.Millisecond
-
 // retryTxn waits before retry n of a request of a transaction, if err allows one.
 func retryTxn(ctx context.Context, err error, n int) bool {
 	switch {
 	case errors.Is(err, kerr.ConcurrentTransactions):
-		return Pause(ctx, min(soon<<min(n-1, 4), backoff(1))) == nil
+		return txnBackoff.Wait(ctx, n) == nil
 	case kerr.IsRetriable(err):
 		return wait(ctx, n) == nil
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/remote"
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -132,7 +133,7 @@ func (t *takeOver) wait(ctx context.Context, why string, args ...any) error {
 		t.Log.Warn(why, args...)
 	}
 	t.Meter.phase.Store(waiting)
-	return link.Pause(ctx, lookEvery)
+	return backoff.Sleep(ctx, lookEvery)
 }
 
 // rehearse checks the stores while Java runs, so that a refusal costs no downtime.

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
@@ -109,7 +110,7 @@ func (w *world) send(recs ...*kgo.Record) {
 func (w *world) await(what string, met func() bool) {
 	w.Helper()
 	for !met() {
-		if link.Pause(w.ctx, 20*time.Millisecond) != nil {
+		if backoff.Sleep(w.ctx, 20*time.Millisecond) != nil {
 			w.Fatal("waited in vain for ", what)
 		}
 	}

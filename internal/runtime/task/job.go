@@ -49,7 +49,7 @@ func (j *Job) Run(ctx context.Context, pause func(ms int64) error) {
 			if e.err == nil || panicked || try > p.Retries {
 				break
 			}
-			if p.BackoffMs > 0 && pause != nil && pause(backoff(p, try)) != nil {
+			if p.BackoffMs > 0 && pause != nil && pause(backoffMs(p, try)) != nil {
 				return
 			}
 			j.retries++

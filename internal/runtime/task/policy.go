@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/remote"
 )
@@ -18,8 +19,8 @@ const failedReason = "failed: "
 // Failed reports whether records failed, and a policy went on without them.
 func (d Drop) Failed() bool { return strings.HasPrefix(d.Reason, failedReason) }
 
-// maxBackoffMs bounds the wait before a record is tried again.
-const maxBackoffMs = 30_000
+// maxBackoff bounds the wait before a record is tried again.
+const maxBackoff = 30 * time.Second
 
 // failed applies the policy of a node, or the application's for the stage.
 func (t *Task) failed(n *plan.Node, stage plan.Stage, try int, cause error) (again bool, _ error) {
@@ -65,18 +66,20 @@ func (t *Task) policyOf(n *plan.Node, stage plan.Stage) *plan.Policy {
 func LongestWait(p *plan.Policy, limit int64) int64 {
 	wait := int64(0)
 	for try := 1; p != nil && p.BackoffMs > 0 && try <= p.Retries && wait < limit; try++ {
-		wait += backoff(p, try)
+		wait += backoffMs(p, try)
 	}
 	return min(wait, limit)
 }
 
-func backoff(p *plan.Policy, try int) int64 { return min(p.BackoffMs<<min(try-1, 20), maxBackoffMs) }
+func backoffMs(p *plan.Policy, try int) int64 {
+	return backoff.Exponential{First: time.Duration(p.BackoffMs) * time.Millisecond, Max: maxBackoff}.Delay(try).Milliseconds()
+}
 
 func (t *Task) pause(p *plan.Policy, try int) error {
 	if t.cfg.Pause == nil || p.BackoffMs <= 0 {
 		return nil
 	}
-	return t.cfg.Pause(backoff(p, try))
+	return t.cfg.Pause(backoffMs(p, try))
 }
 
 // panicked applies the policy to a panic at the node that t.at tells. A panic is not

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 )
@@ -43,7 +44,7 @@ func adoptWindows(ctx context.Context, c link.Cluster, topic string) error {
 			err = c.SetTopicConfigs(ctx, topic, trimmedConfigs)
 		}
 	}
-	for ; err == nil; err = link.Pause(ctx, 50*time.Millisecond) {
+	for ; err == nil; err = backoff.Sleep(ctx, 50*time.Millisecond) {
 		if policy, err := c.TopicConfig(ctx, topic, cleanupPolicy); policy != "delete" {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 )
@@ -67,7 +68,7 @@ func awaitCreation(ctx context.Context, c link.Cluster, names []string, log *slo
 				log.Info("waiting for the brokers to list topics that were created", "topics", names)
 			}
 		}
-		if err := link.Pause(ctx, absentPause); err != nil {
+		if err := backoff.Sleep(ctx, absentPause); err != nil {
 			return err
 		}
 	}

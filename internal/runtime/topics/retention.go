@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/runtime/task"
@@ -61,7 +62,7 @@ func RetentionOf(ctx context.Context, c link.Cluster, name string, log *slog.Log
 		if len(limits.hidden) > 0 {
 			return task.Retention{Hidden: true}, nil
 		}
-		if err := link.Pause(ctx, absentPause); err != nil { // not all brokers know the topic yet
+		if err := backoff.Sleep(ctx, absentPause); err != nil { // not all brokers know the topic yet
 			return task.Retention{}, err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime/link"
 )
@@ -39,7 +40,7 @@ func SetUp(ctx context.Context, c link.Cluster, p *plan.Plan, replication int16)
 	}
 	for try := 0; len(s.missing) > 0; try++ { // a new topic takes a moment to be known everywhere
 		if try > 0 {
-			if err := link.Pause(ctx, 50*time.Millisecond); err != nil {
+			if err := backoff.Sleep(ctx, 50*time.Millisecond); err != nil {
 				return nil, err
 			}
 		}
@@ -66,7 +67,7 @@ func settledSurvey(ctx context.Context, c link.Cluster, p *plan.Plan) (*Survey, 
 		if err != nil || !s.absent || try == absentTries {
 			return s, err
 		}
-		if err := link.Pause(ctx, absentPause); err != nil {
+		if err := backoff.Sleep(ctx, absentPause); err != nil {
 			return nil, err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/testkit"
 )
 
@@ -18,7 +19,8 @@ import (
 func Await(t testing.TB, what string, check func() error) {
 	t.Helper()
 	end := time.Now().Add(3 * time.Minute)
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
+	delays := backoff.Exponential{First: 5 * time.Millisecond, Max: 200 * time.Millisecond}
+	for try := 1; ; try++ {
 		err := check()
 		if err == nil {
 			return
@@ -26,7 +28,7 @@ func Await(t testing.TB, what string, check func() error) {
 		if time.Now().After(end) {
 			t.Fatalf("waiting for %s: %v", what, err)
 		}
-		<-time.After(pause)
+		<-time.After(delays.Delay(try))
 	}
 }
 

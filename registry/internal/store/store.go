@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/feed"
 	"github.com/millrace/millrace/internal/subjects"
 	"github.com/millrace/millrace/internal/watchdog"
@@ -150,7 +151,7 @@ func (s *Store) Sync(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		if pause(short, 100*time.Millisecond) != nil {
+		if backoff.Sleep(short, 100*time.Millisecond) != nil {
 			return fmt.Errorf("read topic %s to its end within %v: %s", s.cfg.Topic, patience, err.Error()) // not the timeout of a change
 		}
 	}
@@ -252,13 +253,4 @@ func (s *Store) apply(news feed.News) {
 		s.last.Store(r.Offset)
 		s.awaited.CompareAndSwap(r.Offset, none)
 	}
-}
-
-// pause waits for a time, and returns the error of ctx if that ends first.
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }

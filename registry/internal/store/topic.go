@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/newtopic"
 )
 
@@ -32,7 +33,7 @@ func (s *Store) load(ctx context.Context) error {
 		if err == nil {
 			err = s.read(ctx)
 		}
-		if !kerr.IsRetriable(err) || pause(limited, 100*time.Millisecond) != nil {
+		if !kerr.IsRetriable(err) || backoff.Sleep(limited, 100*time.Millisecond) != nil {
 			return err
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/feed"
 	"github.com/millrace/millrace/internal/subjects"
 )
@@ -62,7 +63,8 @@ func (s *Store) write(ctx context.Context, d *decision) error {
 		return fmt.Errorf("wait for earlier changes: %w", ctx.Err())
 	}
 	var cause error
-	for wait := 40 * time.Millisecond; ; wait *= 2 {
+	delays := backoff.Exponential{First: 40 * time.Millisecond, Max: time.Second}
+	for wait := delays.First; ; wait = delays.After(wait) {
 		began := time.Now()
 		err := s.attempt(ctx, d)
 		if err == nil {
@@ -78,8 +80,8 @@ func (s *Store) write(ctx context.Context, d *decision) error {
 		if cause == nil || ctx.Err() == nil {
 			cause = err
 		}
-		wait = min(max(wait, time.Since(began)), time.Second) // on a slow cluster, the other registry needs longer too
-		if err := pause(ctx, wait+rand.N(2*wait)); err != nil {
+		wait = min(max(wait, time.Since(began)), delays.Max) // on a slow cluster, the other registry needs longer too
+		if err := backoff.Sleep(ctx, wait+rand.N(2*wait)); err != nil {
 			return fmt.Errorf("%w after %v: %w", err, s.cfg.Timeout, cause)
 		}
 		s.Retried.Add(1)
@@ -201,8 +203,9 @@ func (s *Store) outcome(ctx context.Context, d *decision) (applied bool, err err
 
 // readUpTo waits until all offsets below end are read. A broker writes the marker of a transaction after it has answered.
 func (s *Store) readUpTo(ctx context.Context, end int64) error {
-	for wait := time.Duration(0); s.end.Load() < end; wait = min(2*wait+time.Millisecond, 100*time.Millisecond) {
-		if err := pause(ctx, wait); err != nil {
+	delays := backoff.Exponential{First: time.Millisecond, Max: 100 * time.Millisecond}
+	for wait := time.Duration(0); s.end.Load() < end; wait = delays.After(wait) {
+		if err := backoff.Sleep(ctx, wait); err != nil {
 			return err
 		}
 		if err := s.catchUp(ctx); err != nil {

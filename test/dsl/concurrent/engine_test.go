@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/link"
@@ -106,7 +107,7 @@ func pass(d time.Duration) {
 
 // sleepy takes as many ms as the value says.
 func sleepy(ctx context.Context, _ string, v int64) (int64, error) {
-	return v, link.Pause(ctx, time.Duration(v)*time.Millisecond)
+	return v, backoff.Sleep(ctx, time.Duration(v)*time.Millisecond)
 }
 
 // numbered returns n records of one value, with so many keys.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // Producing has the flags of commands that produce.
@@ -60,7 +62,6 @@ func (p *Producing) Options() ([]kgo.Opt, error) {
 type Pace struct {
 	start time.Time
 	rate  float64
-	timer *time.Timer
 }
 
 // NewPace begins now. A rate of 0 means that all is due at once.
@@ -83,16 +84,6 @@ func (p *Pace) Wait(ctx context.Context, n int64) error {
 	if d <= 0 {
 		return nil
 	}
-	if p.timer == nil {
-		p.timer = time.NewTimer(d)
-	} else {
-		p.timer.Reset(d)
-	}
-	select {
-	case <-p.timer.C:
-		return nil
-	case <-ctx.Done():
-		p.timer.Stop()
-		return ctx.Err()
-	}
+	_ = backoff.Sleep(ctx, d)
+	return ctx.Err()
 }

@@ -9,16 +9,18 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/backoff"
 	"github.com/millrace/millrace/internal/replicas"
 )
 
 const (
-	firstPoll, longestPoll = 25 * time.Millisecond, time.Second
 	// staleTime is how long a broker may take to learn of a move that the controller has accepted.
 	staleTime = 5 * time.Second
 	// logEvery is the time between lines of progress where standard error is no terminal.
 	logEvery = 10 * time.Second
 )
+
+var pollBackoff = backoff.Exponential{First: 25 * time.Millisecond, Max: time.Second}
 
 // await waits until none of the selected partitions moves, and the cluster shows the result of the moves that were
 // started. It returns the state at that time.
@@ -26,7 +28,7 @@ func (s *session) await(ctx context.Context, sel selection, started []move) (*re
 	line := cli.NewProgress(s.notes)
 	defer line.Clear()
 	lastMoving, logged := time.Now(), time.Now()
-	for pause := firstPoll; ; pause = min(pause*3/2, longestPoll) {
+	for try := 1; ; try++ {
 		state, err := s.look(ctx)
 		if err != nil {
 			return nil, err
@@ -45,10 +47,8 @@ func (s *session) await(ctx context.Context, sel selection, started []move) (*re
 		} else if len(strayed(state, started)) == 0 || time.Since(lastMoving) > staleTime {
 			return state, nil
 		}
-		select {
-		case <-ctx.Done():
+		if pollBackoff.Wait(ctx, try) != nil {
 			return nil, ctx.Err()
-		case <-time.After(pause):
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // A start says where a consumer begins.
@@ -91,10 +92,8 @@ func (s start) spans(ctx context.Context, adm *kadm.Client, topics []string, par
 		if !errors.Is(err, kerr.OffsetNotAvailable) || time.Now().After(giveUp) {
 			return all, err
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, 100*time.Millisecond) != nil {
 			return nil, ctx.Err()
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 const (
@@ -172,9 +173,7 @@ func (s *snapshot) copyAll(ctx context.Context) error {
 			return nil
 		}
 		s.progress.Show("%d of %d tasks; the others move or are restored", len(s.done), len(s.all))
-		select {
-		case <-time.After(roundEvery):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, roundEvery) != nil {
 			return ctx.Err()
 		}
 	}
