@@ -8,17 +8,16 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"os"
 	"os/signal"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/bytesize"
 	"github.com/millrace/millrace/internal/collector"
 	"github.com/millrace/millrace/internal/version"
 	"github.com/millrace/millrace/processor"
@@ -170,18 +169,14 @@ type size int64
 func (s *size) String() string { return strconv.FormatInt(int64(*s), 10) }
 
 func (s *size) Set(text string) error {
-	number := strings.TrimSuffix(strings.TrimSuffix(text, "B"), "i")
-	shift := 0
-	if n := len(number); n > 0 {
-		if i := strings.IndexByte("KMGT", number[n-1]); i >= 0 {
-			number, shift = number[:n-1], 10*(i+1)
-		}
+	n, err := bytesize.Parse(text)
+	if err != nil {
+		return err
 	}
-	v, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || v <= 0 || v > math.MaxInt64>>shift {
-		return fmt.Errorf("%q is not a size such as 512M", text)
+	if n == 0 {
+		return errors.New("the size must be above 0")
 	}
-	*s = size(v << shift)
+	*s = size(n)
 	return nil
 }
 

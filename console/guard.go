@@ -4,7 +4,6 @@ package console
 
 import (
 	"crypto/sha256"
-	"crypto/subtle"
 	"encoding/hex"
 	"errors"
 	"net/http"
@@ -45,11 +44,11 @@ const loginPath = "/login"
 func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c, err := r.Cookie(g.cookie)
 	switch {
-	case same(r.Header.Get("Authorization"), g.token), err == nil && same(c.Value, g.value):
+	case access.SameSecret(r.Header.Get("Authorization"), g.token), err == nil && access.SameSecret(c.Value, g.value):
 		g.next.ServeHTTP(w, r)
 	case r.URL.Path == loginPath && r.Method == http.MethodPost:
 		r.Body = http.MaxBytesReader(w, r.Body, 64<<10)
-		if !same("Bearer "+r.PostFormValue("token"), g.token) {
+		if !access.SameSecret("Bearer "+r.PostFormValue("token"), g.token) {
 			pages.Login(w, r, http.StatusForbidden)
 			return
 		}
@@ -71,5 +70,3 @@ func redirect(w http.ResponseWriter, to string) {
 	w.Header().Set("Location", to)
 	w.WriteHeader(http.StatusSeeOther)
 }
-
-func same(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }

@@ -3,7 +3,6 @@
 package query
 
 import (
-	"crypto/subtle"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/access"
 	"github.com/millrace/millrace/internal/peer"
 	"github.com/millrace/millrace/internal/runtime"
 	"github.com/millrace/millrace/internal/runtime/assign"
@@ -35,7 +35,7 @@ func Handler(app *processor.App) http.Handler {
 			answerProblem(w, http.StatusServiceUnavailable, fmt.Errorf("application %q answers here", id))
 			return
 		}
-		if how.Token != "" && subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte(h.token)) != 1 {
+		if how.Token != "" && !access.SameSecret(r.Header.Get("Authorization"), h.token) {
 			answerProblem(w, http.StatusUnauthorized, errors.New("the token is missing or wrong"))
 			return
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/bytesize"
 	"github.com/millrace/millrace/internal/quotas"
 )
 
@@ -109,7 +110,8 @@ func setsQuotas(entity kadm.ClientQuotaEntity, pairs []string) (quotaAction, err
 
 func parseRate(name, text string) (float64, error) {
 	if strings.HasSuffix(name, "_byte_rate") {
-		return cli.ParseBytes(text)
+		n, err := bytesize.Parse(text)
+		return float64(n), err
 	}
 	return strconv.ParseFloat(text, 64)
 }

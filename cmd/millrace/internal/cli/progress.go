@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"golang.org/x/term"
 )
 
 // A Progress is one line on a terminal that tells how far a long command is. It
@@ -28,15 +30,10 @@ func NewProgress(w io.Writer) *Progress {
 	return p
 }
 
-// IsTerminal tells whether a person looks at what is written to, or writes what
-// is read from, v.
+// IsTerminal reports whether v, a reader or a writer, is a terminal.
 func IsTerminal(v any) bool {
 	f, ok := v.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
+	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // Show writes the line, a few times a second at most.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/bytesize"
 	"github.com/millrace/millrace/internal/replicas"
 )
 
@@ -36,8 +37,8 @@ func (r *rate) Type() string   { return "rate" }
 func (r *rate) String() string { return strconv.FormatInt(int64(*r), 10) }
 
 func (r *rate) Set(text string) error {
-	n, err := cli.ParseBytes(strings.TrimSuffix(text, "/s"))
-	if err != nil || !(n >= minRate && n < 1<<62) {
+	n, err := bytesize.Parse(strings.TrimSuffix(text, "/s"))
+	if err != nil || n < minRate || n >= 1<<62 {
 		return errors.New("want bytes per second, 1KiB or more, such as 50MiB")
 	}
 	*r = rate(n)
