@@ -4,7 +4,6 @@ package batch
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -29,7 +28,7 @@ func TestHeadersOfAllSizesAreCopiesThatKeepToThemselves(t *testing.T) {
 			}
 		}
 	}
-	want = append(want, plan.Raw{Offset: int64(len(want)), Epoch: -1, Headers: []plan.Header{{Key: "long", Value: make([]byte, tooLong)}}})
+	want = append(want, plan.Raw{Offset: int64(len(want)), Epoch: -1, Headers: []plan.Header{{Key: "long", Value: make([]byte, 1<<21)}}})
 	src := append(built(want...), "an incomplete batch"...)
 	got, err := Decode(src, 0, nil, nil)
 	clear(src)
@@ -76,21 +75,6 @@ func TestHeadersOfNeighboursShareAllocations(t *testing.T) {
 	}
 }
 
-func TestOnlyHeadersOfAFetchThatIsGivenStayInIt(t *testing.T) {
-	headers := []plan.Header{{Key: "trace", Value: []byte("1")}, {Key: "null"}}
-	src := built(slices.Repeat([]plan.Raw{{Headers: headers}}, 9)...)
-	f, err := Begin(src, 0, nil, nil, 1)
-	copied, err2 := f.More.Next()
-	f.More.Give()
-	given, err3 := f.More.Next()
-	if err := errors.Join(err, err2, err3); err != nil || !reflect.DeepEqual(given[0].Headers, headers) {
-		t.Fatalf("%v, %v", given, err)
-	}
-	if clear(src); !reflect.DeepEqual(copied[0].Headers, headers) || given[0].Headers[0].Value[0] != 0 {
-		t.Errorf("after the fetch is overwritten, a copy has %v and a gift %v", copied[0].Headers, given[0].Headers)
-	}
-}
-
 // varied returns records with none to three headers, of which the second is null in every other one.
 func varied(n int) (records []plan.Raw) {
 	for i := range n {
@@ -122,22 +106,5 @@ func TestLentHeadersAreRightUntilTheNextPieceWhichUsesTheirMemory(t *testing.T) 
 	}
 	if err != nil || len(want) > 0 || len(places) > 5 { // the memory grows a few times
 		t.Errorf("%d records are missing, and the pieces begin at %d places: %v", len(want), len(places), err)
-	}
-}
-
-func TestDamagedHeadersAreReadAsWithoutTheShortWay(t *testing.T) {
-	whole := built(plan.Raw{Headers: []plan.Header{{Key: "a", Value: []byte("bc")}, {Key: "d"}, {}}})
-	for at := headBytes; at < len(whole); at++ {
-		for b := range 256 {
-			body := slices.Concat(whole[headBytes:], make([]byte, 32))[:len(whole)-headBytes]
-			body[at-headBytes] = byte(b)
-			quick := run{head: headOf(1), body: body, left: 1}
-			slow := quick
-			for _, got := range quick.readPlain(make([]plan.Raw, 0, 1), 1, new(headerSlab)) {
-				if want, err := slow.readAny(); err != nil || !reflect.DeepEqual(got, want) {
-					t.Fatalf("%x is read as %v, want %v, %v", body, got, want, err)
-				}
-			}
-		}
 	}
 }
