@@ -16,13 +16,14 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // gzipUnder returns the compressed records of one batch under the header of another.
 func gzipUnder(header, records []byte) []byte {
-	buf := bytes.NewBuffer(bytes.Clone(header[:seglog.HeaderSize]))
+	buf := bytes.NewBuffer(bytes.Clone(header[:recordbatch.HeaderSize]))
 	w := gzip.NewWriter(buf)
-	_, _ = w.Write(records[seglog.HeaderSize:])
+	_, _ = w.Write(records[recordbatch.HeaderSize:])
 	_ = w.Close()
 	b := buf.Bytes()
 	b[22] = 1

@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/recordbatch"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -334,7 +335,7 @@ func TestConfigsTakeEffectAtOnce(t *testing.T) {
 	b := open(t, broker.Config{FS: vfs.NewMem(), Dir: "/d"})
 	c := dial(t, b)
 	mustCreate(c, "t", 1)
-	stored := func(offset int64) seglog.Header {
+	stored := func(offset int64) recordbatch.Header {
 		t.Helper()
 		h, err := seglog.ParseHeader(fetch(c, "t", offset).RecordBatches)
 		if err != nil {
@@ -353,7 +354,7 @@ func TestConfigsTakeEffectAtOnce(t *testing.T) {
 		set(c, ofTopic, "t", "compression.type", codec)
 		at := mustProduce(c, "t", numbered(codec, 50)...)
 		checkCRC(t, fetch(c, "t", at).RecordBatches)
-		if h := stored(at); h.Codec() != seglog.Codec(i) {
+		if h := stored(at); h.Codec() != recordbatch.Codec(i) {
 			t.Errorf("%s: stored with codec %d", codec, h.Codec())
 		}
 		if got := values(t, fetch(c, "t", at).RecordBatches, at); !cmp.Equal(got, numbered(codec, 50)) {

@@ -4,7 +4,6 @@ package broker
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,6 +19,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/internal/acl"
 	"github.com/millrace/millrace/internal/mutant"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // Produce (0), versions 3-13; 0-2 are announced and refused, as by Kafka 4.
@@ -265,7 +265,7 @@ func checkBatch(w *appending, cfg *conf.Topic) (seglog.Batch, error) {
 	if err != nil {
 		return none, err
 	}
-	if w.old && h.Codec() == seglog.CodecZstd {
+	if w.old && h.Codec() == recordbatch.CodecZstd {
 		return none, fmt.Errorf("%w: zstd takes version 7 of the request", seglog.ErrBadCodec)
 	}
 	return checkRecords(w, &h, cfg)
@@ -277,26 +277,27 @@ var errNoBatch = fmt.Errorf("%w: not one batch", seglog.ErrInvalidRecord)
 // with Kafka's code for it: what can't be read at all is an invalid record, what
 // contradicts itself is corrupt.
 func checkFrame(b []byte) error {
-	if len(b) < 17 { // up to the format
+	if len(b) < recordbatch.MagicEnd {
 		return fmt.Errorf("%w: %d bytes are no batch", errNoBatch, len(b))
 	}
-	be := binary.BigEndian
-	length, magic := int32(be.Uint32(b[8:])), int8(b[16])
-	switch {
-	case length < 14 || magic < 0 || magic > 2:
+	const leastMessage = 26 // bytes of an empty message of format 0
+	switch size, magic := recordbatch.Size(b), recordbatch.MagicOf(b); {
+	case size < leastMessage || magic < 0 || magic > recordbatch.Magic:
 		return nil // corrupt, which the log itself says
-	case magic < 2:
+	case magic < recordbatch.Magic:
 		return fmt.Errorf("%w: format %d of batches", errNoBatch, magic)
-	case int64(length)+12 > int64(len(b)):
-		return fmt.Errorf("%w: %d bytes of a batch of %d", errNoBatch, len(b), int64(length)+12)
-	case length < seglog.HeaderSize-12:
+	case size > int64(len(b)):
+		return fmt.Errorf("%w: %d bytes of a batch of %d", errNoBatch, len(b), size)
+	case size < recordbatch.HeaderSize:
 		return nil // corrupt
-	case int64(length)+12 < int64(len(b)):
-		return fmt.Errorf("%w: %d bytes follow it", errNoBatch, int64(len(b))-int64(length)-12)
-	case be.Uint64(b) != 0:
-		return fmt.Errorf("%w: the batch begins at offset %d", seglog.ErrInvalidRecord, int64(be.Uint64(b)))
-	case int32(be.Uint32(b[23:])) < 0 || int32(be.Uint32(b[57:])) < 0:
-		return fmt.Errorf("%w: last offset delta %d, %d records", seglog.ErrInvalidRecord, int32(be.Uint32(b[23:])), int32(be.Uint32(b[57:])))
+	case size < int64(len(b)):
+		return fmt.Errorf("%w: %d bytes follow it", errNoBatch, int64(len(b))-size)
+	}
+	switch h := recordbatch.ReadHeader(b); {
+	case h.BaseOffset != 0:
+		return fmt.Errorf("%w: the batch begins at offset %d", seglog.ErrInvalidRecord, h.BaseOffset)
+	case h.LastOffsetDelta < 0 || h.Records < 0:
+		return fmt.Errorf("%w: last offset delta %d, %d records", seglog.ErrInvalidRecord, h.LastOffsetDelta, h.Records)
 	}
 	return nil
 }

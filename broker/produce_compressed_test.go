@@ -18,38 +18,39 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/recordbatch"
 	"github.com/millrace/millrace/internal/testkit"
 )
 
-var codecs = map[string]seglog.Codec{
-	"none": seglog.CodecNone, "gzip": seglog.CodecGzip, "snappy": seglog.CodecSnappy, "lz4": seglog.CodecLZ4, "zstd": seglog.CodecZstd,
+var codecs = map[string]recordbatch.Codec{
+	"none": recordbatch.CodecNone, "gzip": recordbatch.CodecGzip, "snappy": recordbatch.CodecSnappy, "lz4": recordbatch.CodecLZ4, "zstd": recordbatch.CodecZstd,
 }
 
 // withBody returns a batch that has the header of plain, a codec, and a body in place of the records.
-func withBody(plain []byte, codec seglog.Codec, body []byte) []byte {
-	return edit(append(plain[:seglog.HeaderSize:seglog.HeaderSize], body...), func(b []byte) {
+func withBody(plain []byte, codec recordbatch.Codec, body []byte) []byte {
+	return edit(append(plain[:recordbatch.HeaderSize:recordbatch.HeaderSize], body...), func(b []byte) {
 		binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
 		b[22] = byte(codec)
 	})
 }
 
 // compressed compresses the records of a batch as they are, right or wrong.
-func compressed(plain []byte, codec seglog.Codec) []byte {
+func compressed(plain []byte, codec recordbatch.Codec) []byte {
 	var body bytes.Buffer
 	var w io.WriteCloser
 	switch codec {
-	case seglog.CodecNone:
-		return withBody(plain, codec, plain[seglog.HeaderSize:])
-	case seglog.CodecSnappy:
-		return withBody(plain, codec, snappy.Encode(nil, plain[seglog.HeaderSize:]))
-	case seglog.CodecGzip:
+	case recordbatch.CodecNone:
+		return withBody(plain, codec, plain[recordbatch.HeaderSize:])
+	case recordbatch.CodecSnappy:
+		return withBody(plain, codec, snappy.Encode(nil, plain[recordbatch.HeaderSize:]))
+	case recordbatch.CodecGzip:
 		w = gzip.NewWriter(&body)
-	case seglog.CodecLZ4:
+	case recordbatch.CodecLZ4:
 		w = lz4.NewWriter(&body)
-	case seglog.CodecZstd:
+	case recordbatch.CodecZstd:
 		w, _ = zstd.NewWriter(&body, zstd.WithEncoderConcurrency(1)) // fails on bad options only
 	}
-	_, _ = w.Write(plain[seglog.HeaderSize:])
+	_, _ = w.Write(plain[recordbatch.HeaderSize:])
 	w.Close()
 	return withBody(plain, codec, body.Bytes())
 }
@@ -62,7 +63,7 @@ func TestABatchThatNoConsumerCouldReadIsRefused(t *testing.T) {
 	c := dial(t, open(t, broker.Config{}))
 	mustCreate(c, "t", 1)
 	good := batch(numbered("a value", 20)...)
-	const offsetAt, keyAt, valueAt = seglog.HeaderSize + 3, seglog.HeaderSize + 4, seglog.HeaderSize + 5
+	const offsetAt, keyAt, valueAt = recordbatch.HeaderSize + 3, recordbatch.HeaderSize + 4, recordbatch.HeaderSize + 5
 	for name, codec := range codecs {
 		packed := compressed(good, codec)
 		bad := map[string][]byte{
@@ -72,7 +73,7 @@ func TestABatchThatNoConsumerCouldReadIsRefused(t *testing.T) {
 			"a long key":       compressed(edit(good, func(b []byte) { b[keyAt] = 60 }), codec),
 			"a long value":     compressed(edit(good, func(b []byte) { b[valueAt] += 2 }), codec),
 			"a missing header": compressed(edit(good, func(b []byte) { b[len(b)-1] = 2 }), codec),
-			"a cut end":        withBody(good, codec, packed[seglog.HeaderSize:len(packed)-1]),
+			"a cut end":        withBody(good, codec, packed[recordbatch.HeaderSize:len(packed)-1]),
 			"another format":   withBody(good, codec, []byte("these bytes are of no codec")),
 			"a wrong last bit": edit(packed, func(b []byte) { b[len(b)-1] ^= 1 }),
 		}
@@ -118,7 +119,7 @@ func zeros(n, size int, fields func(zeros int) []byte) []byte {
 		rest := size - len(head)
 		body = append(w.EncodeAll(append(head, make([]byte, rest%chunk)...), body), bytes.Repeat(frame, rest/chunk)...)
 	}
-	return withBody(counted(batch("v"), uint32(n)), seglog.CodecZstd, body)
+	return withBody(counted(batch("v"), uint32(n)), recordbatch.CodecZstd, body)
 }
 
 func TestWhatABatchDecompressesToIsBounded(t *testing.T) {

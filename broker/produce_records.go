@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 var errInvalidTimestamp = errors.New("invalid timestamp")
@@ -35,9 +36,9 @@ func newUnpackers() *unpackers {
 //
 // A compressed batch is always read to its end. The records of another, whose structure [seglog.ValidateBatch] checks, are
 // read only if the program's check, the topic's configs or the batch's header give a reason.
-func checkRecords(w *appending, h *seglog.Header, cfg *conf.Topic) (seglog.Batch, error) {
+func checkRecords(w *appending, h *recordbatch.Header, cfg *conf.Topic) (seglog.Batch, error) {
 	c := recordCheck{keys: cfg.Compact, earliest: math.MinInt64, latest: math.MaxInt64, stamped: cfg.LogAppendTime && h.LogAppendTime(), longest: math.MaxInt}
-	compressed := h.Codec() != seglog.CodecNone
+	compressed := h.Codec() != recordbatch.CodecNone
 	if compressed && cfg.MaxRecordBytes > 0 { // others are as long as their batch at most
 		c.longest = cfg.MaxRecordBytes
 	}

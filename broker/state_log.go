@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/internal/failpoint"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // A stateLog is an internal topic as the coordinator sees it whose state it holds.
@@ -177,7 +178,7 @@ func eachEntry(data []byte, fn func(machine.Entry) error) error {
 	return nil
 }
 
-func eachOf(h *seglog.Header, batch []byte, fn func(machine.Entry) error) error {
+func eachOf(h *recordbatch.Header, batch []byte, fn func(machine.Entry) error) error {
 	var t *machine.Transaction
 	if h.Transactional() {
 		t = &machine.Transaction{ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch}

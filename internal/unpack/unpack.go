@@ -10,11 +10,13 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 const (
 	// BatchBytes is the most that one batch may decompress to, unless a client's options say otherwise.
-	BatchBytes = 256 << 20
+	BatchBytes = recordbatch.MaxDecompressed
 	// FetchBytes is the amount of decompressed data at which a reader leaves the rest of a fetch to the next one.
 	FetchBytes = 256 << 20
 )

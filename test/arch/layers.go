@@ -40,6 +40,7 @@ var rooms = []room{
 	{"internal/parallel", seams, 0},
 	{"internal/pointers", seams, 0},
 	{"internal/prefetch", seams, 0},
+	{"internal/recordbatch", seams, 0},
 	{"internal/socket", seams, 0},
 	{"internal/watchdog", seams, 0},
 	{"internal/bypass", seams, 0},

@@ -14,10 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // codecs are those that a push may be compressed with, the best first.
-var codecs = []int8{int8(seglog.CodecZstd), int8(seglog.CodecLZ4), int8(seglog.CodecGzip), int8(seglog.CodecSnappy)}
+var codecs = []int8{int8(recordbatch.CodecZstd), int8(recordbatch.CodecLZ4), int8(recordbatch.CodecGzip), int8(recordbatch.CodecSnappy)}
 
 // A Receiver answers the requests of KIP-714 and is the Prometheus collector of the pushed values. Its methods
 // may be called from many goroutines.
@@ -108,7 +109,7 @@ func (r *Receiver) unpack(req *kmsg.PushTelemetryRequest, o order) (report, erro
 	}
 	r.unpacking.Lock()
 	defer r.unpacking.Unlock()
-	data, err := seglog.Decompress(seglog.Codec(req.CompressionType), req.Metrics, r.maxPushBytes)
+	data, err := seglog.Decompress(recordbatch.Codec(req.CompressionType), req.Metrics, r.maxPushBytes)
 	if err != nil {
 		return report{}, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/broker/mirrors"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // A Topic has the configs that hold for a topic, its own and the broker's, by type. It never changes: a
@@ -117,15 +118,15 @@ func (d *Defaults) CheckTopic(set map[string]string) error {
 func (v *values) packing() seglog.Packing {
 	switch v.string("compression.type") {
 	case "uncompressed":
-		return seglog.Packing{Repack: true, Codec: seglog.CodecNone}
+		return seglog.Packing{Repack: true, Codec: recordbatch.CodecNone}
 	case "gzip":
-		return seglog.Packing{Repack: true, Codec: seglog.CodecGzip, Level: int(v.number("compression.gzip.level"))}
+		return seglog.Packing{Repack: true, Codec: recordbatch.CodecGzip, Level: int(v.number("compression.gzip.level"))}
 	case "snappy":
-		return seglog.Packing{Repack: true, Codec: seglog.CodecSnappy}
+		return seglog.Packing{Repack: true, Codec: recordbatch.CodecSnappy}
 	case "lz4":
-		return seglog.Packing{Repack: true, Codec: seglog.CodecLZ4, Level: int(v.number("compression.lz4.level"))}
+		return seglog.Packing{Repack: true, Codec: recordbatch.CodecLZ4, Level: int(v.number("compression.lz4.level"))}
 	case "zstd":
-		return seglog.Packing{Repack: true, Codec: seglog.CodecZstd, Level: int(v.number("compression.zstd.level"))}
+		return seglog.Packing{Repack: true, Codec: recordbatch.CodecZstd, Level: int(v.number("compression.zstd.level"))}
 	default:
 		return seglog.Packing{}
 	}

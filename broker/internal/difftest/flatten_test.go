@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // flatten writes every field of an answer under its path, with symbols for what
@@ -250,7 +251,7 @@ func (s *script) batches(fields map[string]string, path string, x []byte) {
 }
 
 // sum is the sum of a batch, unless it is over what no two nodes have in common.
-func (s *script) sum(h *seglog.Header) uint32 {
+func (s *script) sum(h *recordbatch.Header) uint32 {
 	if h.MaxTimestamp > today || h.ProducerID >= 0 {
 		return 0
 	}

@@ -4,7 +4,6 @@ package seglog
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/failpoint"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // Appended tells where a batch went.
@@ -140,7 +140,7 @@ func (l *Log) wrote(s *segment, b *Batch, nowMs int64) {
 }
 
 // duplicate tells where the original of a batch is that came again.
-func (l *Log) duplicate(h *Header, original *sequenced) Appended {
+func (l *Log) duplicate(h *recordbatch.Header, original *sequenced) Appended {
 	return Appended{
 		BaseOffset: original.lastOffset - int64(h.LastOffsetDelta), LastOffset: original.lastOffset,
 		LogStartOffset: l.start.Load(), MaxTimestamp: original.maxTimestamp, LogAppendTime: -1, Duplicate: true,
@@ -169,9 +169,8 @@ func (l *Log) Refuse(batch []byte, now time.Time) (Appended, bool) {
 }
 
 // write puts the batch at the end of s and publishes the bytes.
-func (l *Log) write(s *segment, batch []byte, h *Header) error {
-	binary.BigEndian.PutUint64(batch, uint64(h.BaseOffset))
-	binary.BigEndian.PutUint32(batch[epochAt:], uint32(h.LeaderEpoch))
+func (l *Log) write(s *segment, batch []byte, h *recordbatch.Header) error {
+	h.PutPosition(batch)
 	size := s.size.Load()
 	if err := s.acquire(); err != nil {
 		return err
@@ -203,7 +202,7 @@ func (l *Log) write(s *segment, batch []byte, h *Header) error {
 
 // activeFor returns the segment that the batch goes to, a new one if the active
 // one is full or old.
-func (l *Log) activeFor(h *Header, nowMs int64) (*segment, error) {
+func (l *Log) activeFor(h *recordbatch.Header, nowMs int64) (*segment, error) {
 	s, end := l.active(), l.end.Load()
 	size, tuning := s.size.Load(), l.Tuning()
 	switch {

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/recordbatch"
 	"github.com/millrace/millrace/internal/testkit"
 )
 
@@ -137,7 +138,7 @@ func TestCodecs(t *testing.T) {
 			b := kmsgBatch(tc.codec, sample, tc.pack)
 			h, err := seglog.ValidateBatch(b, len(b))
 			must(t, err)
-			if h.Codec() != seglog.Codec(tc.codec) || h.MaxTimestamp != 1_700_000_001_000 || h.Records != 5 {
+			if h.Codec() != recordbatch.Codec(tc.codec) || h.MaxTimestamp != 1_700_000_001_000 || h.Records != 5 {
 				t.Errorf("header = %+v", h)
 			}
 			got, err := records(b)
@@ -227,7 +228,7 @@ func TestValidateBatch(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			b := tc.change(bytes.Clone(good))
-			if len(b) >= seglog.HeaderSize {
+			if len(b) >= recordbatch.HeaderSize {
 				n := min(len(b), len(good))
 				fixCRC(b[:n])
 			}
@@ -334,7 +335,7 @@ func FuzzValidateBatch(f *testing.F) {
 	f.Add(transactionalBatch(batch("x", 3, 0, seglog.WithProducer(1, 2, 3))))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = seglog.ValidateBatch(b, 1<<20)
-		if len(b) < seglog.HeaderSize {
+		if len(b) < recordbatch.HeaderSize {
 			return
 		}
 		b = fixCRC(bytes.Clone(b))

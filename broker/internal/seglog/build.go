@@ -5,7 +5,7 @@ package seglog
 import (
 	"encoding/binary"
 
-	"github.com/millrace/millrace/internal/crc"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // A Record is one record of a batch.
@@ -33,22 +33,22 @@ type RecordHeader struct {
 }
 
 // A BatchOption changes what BuildBatch writes into the header.
-type BatchOption interface{ apply(*Header) }
+type BatchOption interface{ apply(*recordbatch.Header) }
 
-type batchOption func(*Header)
+type batchOption func(*recordbatch.Header)
 
-func (o batchOption) apply(h *Header) { o(h) }
+func (o batchOption) apply(h *recordbatch.Header) { o(h) }
 
 // WithProducer makes the batch that of an idempotent producer.
 func WithProducer(id int64, epoch int16, baseSequence int32) BatchOption {
-	return batchOption(func(h *Header) { h.ProducerID, h.ProducerEpoch, h.BaseSequence = id, epoch, baseSequence })
+	return batchOption(func(h *recordbatch.Header) { h.ProducerID, h.ProducerEpoch, h.BaseSequence = id, epoch, baseSequence })
 }
 
 // InTransaction makes the batch part of a transaction of a producer that sends no sequences: the broker itself, in the
 // name of one.
 func InTransaction(id int64, epoch int16) BatchOption {
-	return batchOption(func(h *Header) {
-		h.Attributes |= transactional
+	return batchOption(func(h *recordbatch.Header) {
+		h.Attributes |= recordbatch.AttrTransactional
 		h.ProducerID, h.ProducerEpoch, h.BaseSequence = id, epoch, noSequence
 	})
 }
@@ -69,13 +69,13 @@ func OwnBatch(recs []Record, opts ...BatchOption) Batch {
 // BuildBatch makes an uncompressed v2 batch of recs, ready for [Log.Append]:
 // for the topics that the broker itself writes to. recs must not be empty.
 func BuildBatch(recs []Record, opts ...BatchOption) []byte {
-	h := Header{LeaderEpoch: -1, ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
+	h := recordbatch.Header{LeaderEpoch: -1, ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
 	for _, o := range opts {
 		o.apply(&h)
 	}
 	h.LastOffsetDelta, h.Records = int32(len(recs)-1), int32(len(recs))
 	h.BaseTimestamp, h.MaxTimestamp = recs[0].Timestamp, recs[0].Timestamp
-	b := make([]byte, HeaderSize)
+	b := make([]byte, recordbatch.HeaderSize)
 	var scratch []byte
 	for i := range recs {
 		h.MaxTimestamp = max(h.MaxTimestamp, recs[i].Timestamp)
@@ -83,28 +83,8 @@ func BuildBatch(recs []Record, opts ...BatchOption) []byte {
 		b = binary.AppendVarint(b, int64(len(scratch)))
 		b = append(b, scratch...)
 	}
-	h.Length = len(b)
-	putHeader(b, &h)
+	h.Seal(b)
 	return b
-}
-
-// putHeader writes h into b, which is the whole batch, after it has set the CRC in h.
-func putHeader(b []byte, h *Header) {
-	be := binary.BigEndian
-	be.PutUint64(b, uint64(h.BaseOffset))
-	be.PutUint32(b[8:], uint32(h.Length-lengthEnd))
-	be.PutUint32(b[epochAt:], uint32(h.LeaderEpoch))
-	b[magicAt] = 2
-	be.PutUint16(b[attrsAt:], uint16(h.Attributes))
-	be.PutUint32(b[23:], uint32(h.LastOffsetDelta))
-	be.PutUint64(b[27:], uint64(h.BaseTimestamp))
-	be.PutUint64(b[35:], uint64(h.MaxTimestamp))
-	be.PutUint64(b[43:], uint64(h.ProducerID))
-	be.PutUint16(b[51:], uint16(h.ProducerEpoch))
-	be.PutUint32(b[53:], uint32(h.BaseSequence))
-	be.PutUint32(b[57:], uint32(h.Records))
-	h.CRC = crc.Sum(b[attrsAt:])
-	be.PutUint32(b[crcAt:], h.CRC)
 }
 
 // appendRecord appends a record without its length.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/backoff"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // A Compaction says what is compacted of a log and when.
@@ -90,7 +91,7 @@ func (s *segment) beganBefore(t time.Time) (bool, error) {
 		return false, err
 	}
 	defer s.release()
-	h, _, err := newWalker(s, 0, s.base, s.size.Load(), HeaderSize).next()
+	h, _, err := newWalker(s, 0, s.base, s.size.Load(), recordbatch.HeaderSize).next()
 	if errors.Is(err, io.EOF) {
 		return false, nil
 	}
@@ -286,7 +287,7 @@ func (c *Cleaner) mapBytes() int64 {
 
 // eachBatch calls fn for the batches of s that end after from, whole and checked,
 // until it is false. A batch whose records the map has all replaced is not read: fn gets nil.
-func (w *rewrite) eachBatch(ctx context.Context, s *segment, from int64, fn func(*Header, []byte) (bool, error)) error {
+func (w *rewrite) eachBatch(ctx context.Context, s *segment, from int64, fn func(*recordbatch.Header, []byte) (bool, error)) error {
 	if err := s.acquire(); err != nil {
 		return err
 	}
@@ -294,7 +295,7 @@ func (w *rewrite) eachBatch(ctx context.Context, s *segment, from int64, fn func
 	walk := newWalker(s, 0, s.base, s.size.Load(), scanWindow)
 	walk.window = w.c.window[:0]
 	defer func() { w.c.window = walk.window }()
-	var h Header // escapes to fn
+	var h recordbatch.Header // escapes to fn
 	for {
 		next, pos, err := walk.next()
 		if errors.Is(err, io.EOF) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/recordbatch"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -25,7 +26,7 @@ func orders(random *rand.Rand, n, keys int) seglog.Batch {
 }
 
 func packing(codec int) seglog.Packing {
-	return seglog.Packing{Repack: true, Codec: seglog.Codec(codec), Level: []int{0, -1, 0, 9, 3}[codec]}
+	return seglog.Packing{Repack: true, Codec: recordbatch.Codec(codec), Level: []int{0, -1, 0, 9, 3}[codec]}
 }
 
 func BenchmarkPack(b *testing.B) {

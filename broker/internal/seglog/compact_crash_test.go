@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/recordbatch"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
@@ -58,7 +59,7 @@ func (tr *compactTrace) open() {
 	tr.log = l
 }
 
-func (tr *compactTrace) append(codec seglog.Codec, idempotent bool, kvs ...string) {
+func (tr *compactTrace) append(codec recordbatch.Codec, idempotent bool, kvs ...string) {
 	tr.mu.Lock()
 	base := int64(len(tr.m.records))
 	tr.m.records = append(tr.m.records, kvs...)
@@ -243,22 +244,22 @@ func TestEachCrashPointOfCompactions(t *testing.T) {
 				tr := newCompactTrace(t, 3, crashesPerEffect(t, 16), delay)
 				long := strings.Repeat("v", 250)
 				c := &seglog.Cleaner{}
-				tr.append(seglog.CodecNone, true, "a=1", "x="+long, "y="+long)
-				tr.append(seglog.CodecGzip, false, "b=1", "a=2")
-				tr.append(seglog.CodecNone, false, "c=1", "x=2"+long, "y=2"+long)
-				tr.append(seglog.CodecNone, false, "d=1", "x=3"+long, "y"+long)
-				tr.append(seglog.CodecLZ4, true, "b")
-				tr.append(seglog.CodecNone, false, "e=1", "x=4"+long, "y=3"+long)
+				tr.append(recordbatch.CodecNone, true, "a=1", "x="+long, "y="+long)
+				tr.append(recordbatch.CodecGzip, false, "b=1", "a=2")
+				tr.append(recordbatch.CodecNone, false, "c=1", "x=2"+long, "y=2"+long)
+				tr.append(recordbatch.CodecNone, false, "d=1", "x=3"+long, "y"+long)
+				tr.append(recordbatch.CodecLZ4, true, "b")
+				tr.append(recordbatch.CodecNone, false, "e=1", "x=4"+long, "y=3"+long)
 				tr.compact(c) // leaves short segments
-				tr.append(seglog.CodecZstd, false, "a=3", "f=1", "b=2")
-				tr.append(seglog.CodecNone, false, "x=5"+long, "y=4"+long)
-				tr.append(seglog.CodecNone, false, "x=6"+long, "y=5"+long)
+				tr.append(recordbatch.CodecZstd, false, "a=3", "f=1", "b=2")
+				tr.append(recordbatch.CodecNone, false, "x=5"+long, "y=4"+long)
+				tr.append(recordbatch.CodecNone, false, "x=6"+long, "y=5"+long)
 				c.MapBytes = 24 * 4 // several rounds
 				tr.compact(c)       // and puts them together
 				time.Sleep(2 * time.Minute)
 				must(t, tr.log.Sweep(time.Now()))
 				tr.reopen()
-				tr.append(seglog.CodecNone, false, "a=5"+long)
+				tr.append(recordbatch.CodecNone, false, "a=5"+long)
 				must(t, tr.log.Close())
 				t.Logf("%d effects", tr.effects)
 			})

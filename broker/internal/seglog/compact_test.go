@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/recordbatch"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/vfs"
 )
@@ -240,8 +241,8 @@ func TestLastSequencesSurviveCompaction(t *testing.T) {
 	must(t, err)
 	h, err := seglog.ParseHeader(r.Data)
 	must(t, err)
-	want := seglog.Header{
-		BaseOffset: 2, Length: seglog.HeaderSize, CRC: h.CRC, LastOffsetDelta: 1, BaseTimestamp: -1, MaxTimestamp: -1,
+	want := recordbatch.Header{
+		BaseOffset: 2, Length: recordbatch.HeaderSize, CRC: h.CRC, LastOffsetDelta: 1, BaseTimestamp: -1, MaxTimestamp: -1,
 		ProducerID: 7, ProducerEpoch: 1, BaseSequence: 2,
 	}
 	if diff := cmp.Diff(want, h); diff != "" {
@@ -391,7 +392,7 @@ func (m *model) check(l *seglog.Log, from int64) error {
 	return nil
 }
 
-var packings = []seglog.Codec{seglog.CodecNone, seglog.CodecGzip, seglog.CodecSnappy, seglog.CodecLZ4, seglog.CodecZstd}
+var packings = []recordbatch.Codec{recordbatch.CodecNone, recordbatch.CodecGzip, recordbatch.CodecSnappy, recordbatch.CodecLZ4, recordbatch.CodecZstd}
 
 // append appends a batch of random records to l.
 func (m *model) append(t testing.TB, l *seglog.Log, rng *rand.Rand, keys int) {

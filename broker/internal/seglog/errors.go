@@ -5,6 +5,8 @@ package seglog
 import (
 	"errors"
 	"fmt"
+
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // What an operation of the log can answer, for the broker to map to Kafka's
@@ -14,7 +16,7 @@ var (
 	ErrUnsupportedMagic   = errors.New("unsupported record format")    // magic is not 2 (UNSUPPORTED_FOR_MESSAGE_FORMAT)
 	ErrInvalidRecord      = errors.New("invalid record batch")         // well-formed but not allowed (INVALID_RECORD)
 	ErrTooLarge           = errors.New("batch too large")              // over MaxBatchBytes (MESSAGE_TOO_LARGE)
-	ErrBadCodec           = errors.New("unknown compression codec")    // (UNSUPPORTED_COMPRESSION_TYPE)
+	ErrBadCodec           = recordbatch.ErrBadCodec                    // (UNSUPPORTED_COMPRESSION_TYPE)
 	ErrOutOfOrderSequence = errors.New("out of order sequence number") // (OUT_OF_ORDER_SEQUENCE_NUMBER)
 
 	// ErrInvalidProducerEpoch: a newer epoch of this producer was seen (INVALID_PRODUCER_EPOCH).

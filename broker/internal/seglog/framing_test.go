@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 func wantOneVerdict(t *testing.T, body []byte, n int32) {
@@ -17,7 +19,7 @@ func wantOneVerdict(t *testing.T, body []byte, n int32) {
 
 func TestUsualRecordsAreSkipped(t *testing.T) {
 	const n = 10_000 // offset deltas of three lengths
-	if rest, i := skipUsual(BuildBatch(changes(n))[HeaderSize:], n); len(rest) != 0 || i != n {
+	if rest, i := skipUsual(BuildBatch(changes(n))[recordbatch.HeaderSize:], n); len(rest) != 0 || i != n {
 		t.Errorf("%d records are skipped, and %d bytes left", i, len(rest))
 	}
 }
@@ -26,7 +28,7 @@ func TestSkippingChangesNoVerdictOnADamagedBatch(t *testing.T) {
 	recs := changes(6)
 	recs[1].Value, recs[2].Timestamp, recs[3].Timestamp, recs[4].Timestamp = make([]byte, 70), -100, 1<<33, 1<<40
 	recs[5].Value = make([]byte, 20_000) // room for lengths that are wrong
-	body := BuildBatch(recs)[HeaderSize:]
+	body := BuildBatch(recs)[recordbatch.HeaderSize:]
 	for at := range 250 {
 		wantOneVerdict(t, body[:at], 6)
 		wantOneVerdict(t, body, int32(at))
@@ -39,9 +41,9 @@ func TestSkippingChangesNoVerdictOnADamagedBatch(t *testing.T) {
 }
 
 func FuzzCheckRecords(f *testing.F) {
-	f.Add(BuildBatch(changes(3))[HeaderSize:], int32(3))
+	f.Add(BuildBatch(changes(3))[recordbatch.HeaderSize:], int32(3))
 	endless := append([]byte{40, 0}, bytes.Repeat([]byte{0x80}, 19)...) // a timestamp
-	f.Add(append(BuildBatch(changes(32))[HeaderSize:], endless...), int32(33))
+	f.Add(append(BuildBatch(changes(32))[recordbatch.HeaderSize:], endless...), int32(33))
 	f.Fuzz(wantOneVerdict)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // FuzzOpenSegment puts any bytes into the files of a log: Open answers an error or
@@ -172,14 +173,14 @@ func FuzzCompact(f *testing.F) {
 	for _, codec := range packings {
 		b, err := pack(seglog.Packing{Repack: true, Codec: codec}, kvBatch(5, nil, "a=1", "b=2", "a", "=3", "b=4"), 1<<20)
 		must(f, err)
-		f.Add(b[seglog.HeaderSize:], int32(5), byte(codec))
+		f.Add(b[recordbatch.HeaderSize:], int32(5), byte(codec))
 	}
 	f.Fuzz(func(t *testing.T, records []byte, n int32, attributes byte) {
 		if n < 1 {
 			return
 		}
 		be := binary.BigEndian
-		b := kvBatch(5, nil, "x=0")[:seglog.HeaderSize]
+		b := kvBatch(5, nil, "x=0")[:recordbatch.HeaderSize]
 		b = append(b, records...)
 		be.PutUint32(b[8:], uint32(len(b)-12))
 		b[22] = attributes

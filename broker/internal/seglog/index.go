@@ -9,6 +9,7 @@ import (
 	"sort"
 
 	"github.com/millrace/millrace/internal/crc"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // indexes are the two sparse indexes of a segment. Offsets are relative to the
@@ -236,7 +237,7 @@ type indexer struct {
 }
 
 // add takes note of a batch at pos, h.BaseOffset-rel bytes into the segment.
-func (b *indexer) add(x *indexes, h *Header, rel int32, pos int64) {
+func (b *indexer) add(x *indexes, h *recordbatch.Header, rel int32, pos int64) {
 	if b.since > b.interval {
 		x.offsets = append(x.offsets, offsetEntry{rel, int32(pos)})
 		b.flushTime(x)
@@ -251,7 +252,7 @@ func (b *indexer) add(x *indexes, h *Header, rel int32, pos int64) {
 	}
 }
 
-func (b *indexer) begin(h *Header) {
+func (b *indexer) begin(h *recordbatch.Header) {
 	if _, open := b.began[h.ProducerID]; open {
 		return
 	}

@@ -5,6 +5,8 @@ package seglog
 import (
 	"encoding/binary"
 	"math/bits"
+
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // Keyed describes the records of which a topic needs to know no more: they are well-formed, and have a key, no headers,
@@ -20,7 +22,7 @@ const KeyedBytes = 1 << 13
 
 // pass passes such records at the front of b, which begins with the record of index first. It may stop before any of
 // them, and does before the last of the batch.
-func (k *Keyed) pass(h *Header, b []byte, first int32) (bytes int, records int32) {
+func (k *Keyed) pass(h *recordbatch.Header, b []byte, first int32) (bytes int, records int32) {
 	const front = 24 // bytes that are looked at
 	if h.LogAppendTime() {
 		return 0, 0

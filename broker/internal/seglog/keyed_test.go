@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 const keyedFrom, keyedUpTo = -50, 1 << 31
@@ -58,7 +60,7 @@ func TestPassingChangesNoVerdictOnADamagedBatch(t *testing.T) {
 	recs[1].Value, recs[2].Timestamp, recs[3].Timestamp, recs[4].Value = make([]byte, 70), -20, 1<<30, nil
 	recs[6].Value = make([]byte, 20_000) // room for lengths that are wrong
 	batch := BuildBatch(recs)
-	for at := range HeaderSize + 250 {
+	for at := range recordbatch.HeaderSize + 250 {
 		damaged := bytes.Clone(batch)
 		for range 255 {
 			damaged[at]++
@@ -69,6 +71,6 @@ func TestPassingChangesNoVerdictOnADamagedBatch(t *testing.T) {
 
 func FuzzKeyed(f *testing.F) {
 	f.Add(BuildBatch(changes(5)))
-	f.Add(packedWith(f, CodecSnappy, changes(5)))
+	f.Add(packedWith(f, recordbatch.CodecSnappy, changes(5)))
 	f.Fuzz(wantSameOddRecords)
 }

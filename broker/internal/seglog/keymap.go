@@ -4,6 +4,8 @@ package seglog
 
 import (
 	"math"
+
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // A keyMap knows the latest offset of each key, for as many keys as it has room
@@ -116,7 +118,7 @@ func (m *keyMap) replaced(offset int64) (is, known bool) {
 }
 
 // allReplaced reports whether each offset of a batch is marked.
-func (m *keyMap) allReplaced(h *Header) bool {
+func (m *keyMap) allReplaced(h *recordbatch.Header) bool {
 	for offset := h.BaseOffset; offset < h.NextOffset(); offset++ {
 		if is, _ := m.replaced(offset); !is {
 			return false

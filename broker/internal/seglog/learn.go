@@ -5,6 +5,8 @@ package seglog
 import (
 	"cmp"
 	"context"
+
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // learn puts the keys from offset from on into the map, until it is full or upTo
@@ -21,7 +23,7 @@ func (w *rewrite) learn(ctx context.Context, segs []*segment, from, upTo int64) 
 			break
 		}
 		full := false
-		err := w.eachBatch(ctx, s, from, func(h *Header, b []byte) (bool, error) {
+		err := w.eachBatch(ctx, s, from, func(h *recordbatch.Header, b []byte) (bool, error) {
 			full = !w.learnBatch(h, b, from, h.Control() || o.isAborted(h))
 			return !full, nil
 		})
@@ -35,7 +37,7 @@ func (w *rewrite) learn(ctx context.Context, segs []*segment, from, upTo int64) 
 
 // learnBatch puts the keys of a batch into the map, unless it is void, and sets end
 // after it. It is false if there was no room for all of them.
-func (w *rewrite) learnBatch(h *Header, b []byte, from int64, void bool) bool {
+func (w *rewrite) learnBatch(h *recordbatch.Header, b []byte, from int64, void bool) bool {
 	m := &w.c.keys
 	w.c.seen = w.c.seen[:0]
 	if !void {

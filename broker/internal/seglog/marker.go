@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // A Marker ends the transaction of a producer in one log.
@@ -68,15 +70,15 @@ func (l *Log) appendMarker(m *Marker, first int64, epoch int32, now time.Time) (
 }
 
 // header is that of the control batch, as long as it gets at most.
-func (m *Marker) header() Header {
-	return Header{
-		Length: HeaderSize + 64, LeaderEpoch: -1, Attributes: transactional | control,
+func (m *Marker) header() recordbatch.Header {
+	return recordbatch.Header{
+		Length: recordbatch.HeaderSize + 64, LeaderEpoch: -1, Attributes: recordbatch.AttrTransactional | recordbatch.AttrControl,
 		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, BaseSequence: -1, Records: 1,
 	}
 }
 
 // encode makes the control batch, and its header in h.
-func (m *Marker) encode(h *Header, first int64, tell bool, nowMs int64) []byte {
+func (m *Marker) encode(h *recordbatch.Header, first int64, tell bool, nowMs int64) []byte {
 	be := binary.BigEndian
 	kind := uint16(controlAbort)
 	if m.Commit {
@@ -87,10 +89,10 @@ func (m *Marker) encode(h *Header, first int64, tell bool, nowMs int64) []byte {
 		r.Headers = []RecordHeader{{Key: controlFirst, Value: be.AppendUint64(nil, uint64(first))}}
 	}
 	rec := appendRecord(nil, &r, nowMs, 0)
-	b := binary.AppendVarint(make([]byte, HeaderSize, HeaderSize+len(rec)+1), int64(len(rec)))
+	b := binary.AppendVarint(make([]byte, recordbatch.HeaderSize, recordbatch.HeaderSize+len(rec)+1), int64(len(rec)))
 	b = append(b, rec...)
-	h.Length, h.BaseTimestamp, h.MaxTimestamp = len(b), nowMs, nowMs
-	putHeader(b, h)
+	h.BaseTimestamp, h.MaxTimestamp = nowMs, nowMs
+	h.Seal(b)
 	return b
 }
 
@@ -121,7 +123,7 @@ func (l *Log) Ticket(producerID int64) uint32 {
 }
 
 // ParseMarker reads a control batch; false if it is no marker.
-func ParseMarker(h *Header, batch []byte) (Marker, bool) {
+func ParseMarker(h *recordbatch.Header, batch []byte) (Marker, bool) {
 	e, err := parseMarker(h, batch)
 	return e.Marker, err == nil
 }
@@ -135,7 +137,7 @@ type ending struct {
 var errNoMarker = errors.New("no marker")
 
 // parseMarker reads a control batch. Other control batches than markers are errNoMarker.
-func parseMarker(h *Header, batch []byte) (ending, error) {
+func parseMarker(h *recordbatch.Header, batch []byte) (ending, error) {
 	be := binary.BigEndian
 	e := ending{Marker: Marker{ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch, CoordinatorEpoch: -1}, first: -1}
 	err := errNoMarker
@@ -162,7 +164,7 @@ func parseMarker(h *Header, batch []byte) (ending, error) {
 }
 
 // marker reads the control batch h, which next returned with pos.
-func (w *walker) marker(h *Header, pos int64) (ending, error) {
+func (w *walker) marker(h *recordbatch.Header, pos int64) (ending, error) {
 	if h.Length > maxControlBatch {
 		return ending{}, errNoMarker
 	}

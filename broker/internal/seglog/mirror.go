@@ -3,9 +3,10 @@
 package seglog
 
 import (
-	"encoding/binary"
 	"fmt"
 	"time"
+
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // foreignProducer is set in the producer ids of mirrored batches. This broker's ids are far below it. Else a producer
@@ -30,8 +31,8 @@ func (l *Log) Mirror(data []byte, epoch int32, now time.Time) (bytes int, record
 }
 
 // FirstBatch returns the header of the batch at the start of data, and whether that batch is whole and sound.
-func FirstBatch(data []byte) (h Header, ok bool, err error) {
-	if len(data) < lengthEnd || int64(int32(binary.BigEndian.Uint32(data[8:]))) > int64(len(data)-lengthEnd) {
+func FirstBatch(data []byte) (h recordbatch.Header, ok bool, err error) {
+	if len(data) < recordbatch.LengthEnd || recordbatch.Size(data) > int64(len(data)) {
 		return h, false, nil
 	}
 	if h, err = ParseHeader(data); err == nil {
@@ -41,18 +42,18 @@ func FirstBatch(data []byte) (h Header, ok bool, err error) {
 }
 
 // adopt makes a batch of another cluster one of this log.
-func adopt(batch []byte, h *Header, epoch int32) {
+func adopt(batch []byte, h *recordbatch.Header, epoch int32) {
 	if h.LeaderEpoch = epoch; h.ProducerID < 0 {
-		binary.BigEndian.PutUint32(batch[epochAt:], uint32(epoch))
+		h.PutPosition(batch)
 		return
 	}
 	h.ProducerID |= foreignProducer
-	putHeader(batch, h)
+	h.Seal(batch)
 }
 
 // EndsWith reports whether the log's last batch may be a copy of the batch at the start of data, which [FirstBatch] has
 // accepted as h. Compactions on either side may have thinned it out or removed it.
-func (l *Log) EndsWith(data []byte, h Header) (bool, error) {
+func (l *Log) EndsWith(data []byte, h recordbatch.Header) (bool, error) {
 	end := l.end.Load()
 	if h.NextOffset() != end {
 		return false, nil
@@ -74,12 +75,14 @@ func (l *Log) EndsWith(data []byte, h Header) (bool, error) {
 		theirs, _ := ParseMarker(&h, data[:h.Length])
 		return ours == theirs, nil
 	default:
-		return own.CRC == h.CRC || own.compacted() || h.compacted(), nil
+		return own.CRC == h.CRC || compacted(&own) || compacted(&h), nil
 	}
 }
 
 // compacted reports whether a compaction has written the batch anew.
-func (h *Header) compacted() bool { return h.Records <= h.LastOffsetDelta || h.HasDeleteHorizon() }
+func compacted(h *recordbatch.Header) bool {
+	return h.Records <= h.LastOffsetDelta || h.HasDeleteHorizon()
+}
 
 // AbortOpen appends an abort marker for each open transaction.
 func (l *Log) AbortOpen(epoch int32, now time.Time) error {

@@ -7,14 +7,14 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/millrace/millrace/internal/crc"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // A Packing says how batches are to be stored. The zero value: as they come.
 type Packing struct {
 	Repack bool // pack what comes with another codec anew
-	Codec  Codec
-	Level  int // of gzip (-1: its default), of LZ4 (1 to 17) and of zstd (its own scale)
+	Codec  recordbatch.Codec
+	Level  int // see [recordbatch.NewCompressor]
 }
 
 // Pack returns the batch compressed with the codec of p: the batch itself if it already is. Otherwise each
@@ -50,8 +50,8 @@ func (u *Unpackers) Pack(p Packing, batch Batch, maxBytes int) (Batch, error) {
 // A packer makes one batch at a time. It is used again: a new compressor costs as much as hundreds of records.
 type packer struct {
 	pool       *sync.Pool
-	compressor compressor
-	header     Header
+	compressor recordbatch.Compressor
+	header     recordbatch.Header
 	out        bounded
 	record     []byte
 	pending    []byte // records for the compressor's next write
@@ -63,21 +63,21 @@ const pendingBytes = 32 << 10
 var packers sync.Map
 
 // begin begins a batch like h, of at most maxBytes, in the memory of buf.
-func (p Packing) begin(h Header, buf []byte, maxBytes int) (*packer, error) {
+func (p Packing) begin(h recordbatch.Header, buf []byte, maxBytes int) (*packer, error) {
 	pool, ok := packers.Load(p)
 	if !ok {
 		pool, _ = packers.LoadOrStore(p, new(sync.Pool))
 	}
 	w, ok := pool.(*sync.Pool).Get().(*packer)
 	if !ok {
-		c, err := p.compressor()
+		c, err := recordbatch.NewCompressor(p.Codec, p.Level)
 		if err != nil {
 			return nil, err
 		}
 		w = &packer{pool: pool.(*sync.Pool), compressor: c}
 	}
-	h.Records, h.Attributes = 0, h.Attributes&^7|int16(p.Codec)
-	w.header, w.out = h, bounded{append(buf[:0], make([]byte, HeaderSize)...), maxBytes}
+	h.Records, h.Attributes = 0, h.Attributes&^recordbatch.AttrCodec|int16(p.Codec)
+	w.header, w.out = h, bounded{append(buf[:0], make([]byte, recordbatch.HeaderSize)...), maxBytes}
 	w.compressor.Reset(&w.out)
 	return w, nil
 }
@@ -112,8 +112,7 @@ func (w *packer) finish() (Batch, error) {
 		return Batch{}, err
 	}
 	b := Batch{Header: w.header, bytes: w.out.b}
-	b.Length = len(b.bytes)
-	putHeader(b.bytes, &b.Header)
+	b.Seal(b.bytes)
 	if w.out.b = nil; cap(w.pending) <= keptBytes {
 		w.pool.Put(w)
 	}
@@ -136,10 +135,7 @@ func (w *bounded) Write(p []byte) (int, error) {
 
 // stamp gives all records of a batch the time of its append, as Kafka does: by
 // its header alone.
-func stamp(batch []byte, h *Header, nowMs int64) {
-	h.MaxTimestamp, h.Attributes = nowMs, h.Attributes|logAppendTime
-	binary.BigEndian.PutUint16(batch[attrsAt:], uint16(h.Attributes))
-	binary.BigEndian.PutUint64(batch[maxTimestampAt:], uint64(nowMs))
-	h.CRC = crc.Sum(batch[attrsAt:h.Length])
-	binary.BigEndian.PutUint32(batch[crcAt:], h.CRC)
+func stamp(batch []byte, h *recordbatch.Header, nowMs int64) {
+	h.MaxTimestamp, h.Attributes = nowMs, h.Attributes|recordbatch.AttrLogAppendTime
+	h.Seal(batch[:h.Length])
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/recordbatch"
 	"github.com/millrace/millrace/internal/testkit"
 )
 
@@ -41,14 +42,14 @@ func TestPack(t *testing.T) {
 	testkit.Sequential(t)
 	to := []seglog.Packing{
 		{Repack: true},
-		{Repack: true, Codec: seglog.CodecGzip, Level: -1},
-		{Repack: true, Codec: seglog.CodecGzip, Level: 9},
-		{Repack: true, Codec: seglog.CodecSnappy},
-		{Repack: true, Codec: seglog.CodecLZ4, Level: 1},
-		{Repack: true, Codec: seglog.CodecLZ4, Level: 9},
-		{Repack: true, Codec: seglog.CodecLZ4, Level: 17},
-		{Repack: true, Codec: seglog.CodecZstd, Level: -131072},
-		{Repack: true, Codec: seglog.CodecZstd, Level: 22},
+		{Repack: true, Codec: recordbatch.CodecGzip, Level: -1},
+		{Repack: true, Codec: recordbatch.CodecGzip, Level: 9},
+		{Repack: true, Codec: recordbatch.CodecSnappy},
+		{Repack: true, Codec: recordbatch.CodecLZ4, Level: 1},
+		{Repack: true, Codec: recordbatch.CodecLZ4, Level: 9},
+		{Repack: true, Codec: recordbatch.CodecLZ4, Level: 17},
+		{Repack: true, Codec: recordbatch.CodecZstd, Level: -131072},
+		{Repack: true, Codec: recordbatch.CodecZstd, Level: 22},
 	}
 	for _, n := range []int{1, 300} { // 300: more than a block of snappy and LZ4
 		plain := packed(n)
@@ -76,7 +77,7 @@ func TestPack(t *testing.T) {
 }
 
 func TestPackRefuses(t *testing.T) {
-	gzip := seglog.Packing{Repack: true, Codec: seglog.CodecGzip, Level: -1}
+	gzip := seglog.Packing{Repack: true, Codec: recordbatch.CodecGzip, Level: -1}
 	zeros := seglog.BuildBatch([]seglog.Record{{Value: make([]byte, 1<<20)}})
 	small, err := pack(gzip, zeros, 1<<20)
 	must(t, err)

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/mutant"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // keptBatches is how many batches a producer may have in flight, and so how many
@@ -160,7 +161,7 @@ func (ps *producers) open() []OpenTransaction {
 //
 // A producer that is not known, be it new or forgotten, may begin with any sequence
 // (KIP-360), but not after a batch that was refused: that one would lose its place.
-func (ps *producers) checkSequence(h *Header) (*sequenced, error) {
+func (ps *producers) checkSequence(h *recordbatch.Header) (*sequenced, error) {
 	p := ps.find(h.ProducerID)
 	if h.ProducerID < 0 || p == nil {
 		return nil, nil
@@ -203,7 +204,7 @@ func (ps *producers) checkSequence(h *Header) (*sequenced, error) {
 // refuse takes note of a batch that does not get into the log, if its producer has
 // none there: those that it has sent after it must wait until it comes again. The
 // note is not in snapshots: after a restart a producer sends all again, in order.
-func (ps *producers) refuse(h *Header, nowMs int64) {
+func (ps *producers) refuse(h *recordbatch.Header, nowMs int64) {
 	if h.ProducerID < 0 || h.ProducerEpoch < 0 || h.BaseSequence < 0 {
 		return
 	}
@@ -221,7 +222,7 @@ func (ps *producers) refuse(h *Header, nowMs int64) {
 
 // update takes note of a batch of records that is in the log; nowMs is 0 in a replay. It tells whether a
 // transaction begins with it.
-func (ps *producers) update(h *Header, nowMs int64) (begins bool) {
+func (ps *producers) update(h *recordbatch.Header, nowMs int64) (begins bool) {
 	if h.ProducerID < 0 || h.Control() {
 		return false
 	}

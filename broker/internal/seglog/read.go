@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"sort"
+
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // Read is a piece of a log.
@@ -120,7 +122,7 @@ func (s *segment) read(r *Read, from int64, maxBytes int, limit int64, minOne bo
 	next, cut, sparse := h.BaseOffset, 0, s.log.sparse.Load()
 	for cut < len(data) {
 		h, err := ParseHeader(data[cut:])
-		if err != nil && len(data)-cut < HeaderSize || next >= limit || err == nil && h.Length > len(data)-cut {
+		if err != nil && len(data)-cut < recordbatch.HeaderSize || next >= limit || err == nil && h.Length > len(data)-cut {
 			break // the rest is not asked for, or is a batch in part
 		}
 		if err == nil && cut > 0 && h.BaseOffset >= limit {
@@ -143,10 +145,10 @@ func (s *segment) read(r *Read, from int64, maxBytes int, limit int64, minOne bo
 
 // locate returns the batch that holds offset and its position, or the first after
 // offset if a compaction took that one away; io.EOF if there is none in the segment.
-func (s *segment) locate(offset int64) (Header, int64, error) {
+func (s *segment) locate(offset int64) (recordbatch.Header, int64, error) {
 	w, err := s.walkFrom(offset)
 	if err != nil {
-		return Header{}, 0, err
+		return recordbatch.Header{}, 0, err
 	}
 	for {
 		h, pos, err := w.next()

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // maxHeaders bounds those of a record. One of two bytes takes twenty times as much when it is parsed.
@@ -17,9 +19,8 @@ const maxHeaders = 1 << 20
 
 // Limits on what is decompressed. Records stream, so those of a batch bound work, not memory.
 const (
-	maxRecordBytes = 64 << 20  // of one record
-	maxNewBatch    = 256 << 20 // of all records of a batch that a client sends; the project's readers take as much
-	maxBatchMemory = 1 << 30   // of those of a stored batch, which a mirror or an earlier release may have taken
+	maxRecordBytes = 64 << 20 // of one record
+	maxBatchMemory = 1 << 30  // of all records of a stored batch, which a mirror or an earlier release may have taken
 )
 
 // EachRecord calls fn for each record of batch, in order, and returns fn's first
@@ -52,8 +53,8 @@ func eachRecord(from *Unpackers, batch []byte, fn func(Record) error, skip *Keye
 	if h.Length > len(batch) {
 		return fmt.Errorf("%w: %d bytes of a batch of %d", ErrCorruptBatch, len(batch), h.Length)
 	}
-	body := batch[HeaderSize:h.Length]
-	if h.Codec() == CodecNone {
+	body := batch[recordbatch.HeaderSize:h.Length]
+	if h.Codec() == recordbatch.CodecNone {
 		return eachPlain(&h, body, skip, fn)
 	}
 	u, err := unpack(from, h.Codec(), body)
@@ -64,18 +65,18 @@ func eachRecord(from *Unpackers, batch []byte, fn func(Record) error, skip *Keye
 	if !isNew {
 		return eachStreamed(&h, u, skip, false, fn)
 	}
-	u.limited.N = maxNewBatch + 1
+	u.limited.N = recordbatch.MaxDecompressed + 1
 	if err = eachStreamed(&h, u, skip, true, fn); err == nil {
 		err = u.end(&h)
 	}
 	if u.limited.N == 0 {
-		return fmt.Errorf("%w: the batch decompresses to more than %d MiB", ErrTooLarge, maxNewBatch>>20)
+		return fmt.Errorf("%w: the batch decompresses to more than %d MiB", ErrTooLarge, recordbatch.MaxDecompressed>>20)
 	}
 	return err
 }
 
 // eachPlain reads the records of an uncompressed batch where they lie.
-func eachPlain(h *Header, body []byte, skip *Keyed, fn func(Record) error) error {
+func eachPlain(h *recordbatch.Header, body []byte, skip *Keyed, fn func(Record) error) error {
 	var rec Record
 	for i := int32(0); i < h.Records; i++ {
 		if skip != nil && len(rec.Headers) == 0 { // else the next one probably has headers too
@@ -98,7 +99,7 @@ func eachPlain(h *Header, body []byte, skip *Keyed, fn func(Record) error) error
 }
 
 // eachStreamed reads the records of a decompressed stream, one at a time. gapless: offset deltas must be 0, 1, ...
-func eachStreamed(h *Header, u *unpacker, skip *Keyed, gapless bool, fn func(Record) error) error {
+func eachStreamed(h *recordbatch.Header, u *unpacker, skip *Keyed, gapless bool, fn func(Record) error) error {
 	var rec Record
 	br := u.Reader
 	for i := int32(0); i < h.Records; i++ {
@@ -155,7 +156,7 @@ func unexpected(err error) error {
 var errMalformed = fmt.Errorf("%w: malformed record", ErrInvalidRecord)
 
 // parse reads a record without its length; r's slices alias b.
-func (r *Record) parse(h *Header, b []byte) error {
+func (r *Record) parse(h *recordbatch.Header, b []byte) error {
 	if len(b) == 0 {
 		return errMalformed
 	}

@@ -12,9 +12,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/klauspost/compress/snappy"
+
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
-var everyCodec = map[string]Codec{"none": CodecNone, "gzip": CodecGzip, "snappy": CodecSnappy, "lz4": CodecLZ4, "zstd": CodecZstd}
+var everyCodec = map[string]recordbatch.Codec{"none": recordbatch.CodecNone, "gzip": recordbatch.CodecGzip, "snappy": recordbatch.CodecSnappy, "lz4": recordbatch.CodecLZ4, "zstd": recordbatch.CodecZstd}
 
 // changes returns records like those of a changelog.
 func changes(n int) []Record {
@@ -25,7 +27,7 @@ func changes(n int) []Record {
 	return recs
 }
 
-func packedWith(t testing.TB, c Codec, recs []Record) []byte {
+func packedWith(t testing.TB, c recordbatch.Codec, recs []Record) []byte {
 	t.Helper()
 	b, err := Packing{Repack: true, Codec: c, Level: 1}.Pack(OwnBatch(recs), math.MaxInt32)
 	if err != nil || b.Codec() != c {
@@ -52,7 +54,7 @@ func TestRecordsOfAnyLengthAreReadAfterADamagedBatch(t *testing.T) {
 		if testUnpackers.EveryRecord(damaged, nil, ignoreRecord) == nil {
 			t.Errorf("%s: half a batch is read", name)
 		}
-		if _, err := Decompress(CodecSnappy, snappy.Encode(nil, make([]byte, 100)), 1); err == nil { // stops within a block
+		if _, err := Decompress(recordbatch.CodecSnappy, snappy.Encode(nil, make([]byte, 100)), 1); err == nil { // stops within a block
 			t.Error("100 bytes fit into one")
 		}
 		n := 0
@@ -107,7 +109,7 @@ func TestABatchIsPackedAlikeAfterOthersAndInAnyBubble(t *testing.T) {
 		for range 2 {
 			synctest.Test(t, func(t *testing.T) {
 				_, err := Packing{Repack: true, Codec: codec, Level: 1}.Pack(OwnBatch(long), 1000)
-				if codec != CodecNone && !errors.Is(err, ErrTooLarge) {
+				if codec != recordbatch.CodecNone && !errors.Is(err, ErrTooLarge) {
 					t.Errorf("%s: a long batch: %v", name, err)
 				}
 				if err := EachRecord(packedWith(t, codec, long), ignoreRecord); err != nil {
@@ -143,7 +145,7 @@ func TestCodecsAreNotMadeAnewForEachBatch(t *testing.T) {
 
 // PackedAsTheyAre returns a compressed batch whose records have the offsets that they say, counted from its first.
 func PackedAsTheyAre(recs []Record) ([]byte, error) {
-	w, err := defaultPacking(CodecSnappy).begin(OwnBatch(recs).Header, nil, 1<<20)
+	w, err := Packing{Codec: recordbatch.CodecSnappy}.begin(OwnBatch(recs).Header, nil, 1<<20)
 	for i := 0; err == nil && i < len(recs); i++ {
 		err = w.add(&recs[i])
 	}

@@ -10,6 +10,8 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // Open opens the log in cfg.Dir, or makes an empty one. After an unclean stop it
@@ -362,7 +364,7 @@ func (r *recovery) scanSegment(s *segment) (int64, error) {
 }
 
 // replay takes note of who has sent a batch, and of transactions that end.
-func (r *recovery) replay(s *segment, w *walker, h *Header, pos int64) error {
+func (r *recovery) replay(s *segment, w *walker, h *recordbatch.Header, pos int64) error {
 	if !h.Control() {
 		if h.BaseOffset >= r.known {
 			r.l.producers.update(h, 0)
@@ -493,7 +495,7 @@ func (r *recovery) readAge(s *segment) error {
 		return err
 	}
 	defer s.release()
-	h, _, err := newWalker(s, 0, s.base, s.size.Load(), HeaderSize).next()
+	h, _, err := newWalker(s, 0, s.base, s.size.Load(), recordbatch.HeaderSize).next()
 	if err != nil {
 		return err
 	}

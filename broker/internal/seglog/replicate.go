@@ -7,6 +7,8 @@ import (
 	"math"
 	"sort"
 	"time"
+
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // Replicate appends whole batches of a leader's log with their offsets and leader epochs. They may skip offsets that
@@ -43,7 +45,7 @@ func (l *Log) Replicate(data []byte, maxEpoch int32, now time.Time) error {
 func (l *Log) allowGaps(data []byte) error {
 	sparse, next := int64(0), l.end.Load()
 	for {
-		h, err := ParseHeader(data[:min(len(data), HeaderSize)])
+		h, err := ParseHeader(data[:min(len(data), recordbatch.HeaderSize)])
 		if err != nil || h.Length > len(data) {
 			break // the append reports it
 		}
@@ -65,7 +67,7 @@ func (l *Log) allowGaps(data []byte) error {
 	return l.writeCleaned(l.cleaned.Load(), max(sparse, l.sparse.Load()))
 }
 
-func (l *Log) checkCopy(data []byte, h *Header, maxEpoch int32) error {
+func (l *Log) checkCopy(data []byte, h *recordbatch.Header, maxEpoch int32) error {
 	switch latest := l.epochs.latest(); {
 	case h.Length > len(data):
 		return fmt.Errorf("%w: %d bytes of a batch of %d", ErrCorruptBatch, len(data), h.Length)
@@ -123,12 +125,12 @@ func (l *Log) FirstBatchOffset() int64 {
 // Filler returns a batch without records that ends at end. A follower gets it if a compaction has removed all
 // batches from its position to the end of the log, which it could not reach otherwise.
 func (l *Log) Filler(end int64) []byte {
-	h := Header{
-		BaseOffset: end - 1, Length: HeaderSize, LeaderEpoch: l.EpochAt(end - 1),
+	h := recordbatch.Header{
+		BaseOffset: end - 1, LeaderEpoch: l.EpochAt(end - 1),
 		BaseTimestamp: -1, MaxTimestamp: -1, ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1,
 	}
-	b := make([]byte, HeaderSize)
-	putHeader(b, &h)
+	b := make([]byte, recordbatch.HeaderSize)
+	h.Seal(b)
 	return b
 }
 

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 
 	"github.com/millrace/millrace/internal/mutant"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // rewriteGroup writes the segments of old, which end before end, anew into one.
@@ -58,7 +59,7 @@ func (w *rewrite) rewriteGroup(ctx context.Context, old []*segment, end int64) (
 // copy writes what is to stay of s.
 func (w *rewrite) copy(ctx context.Context, s *segment) error {
 	w.done.BytesRead += s.size.Load()
-	return w.eachBatch(ctx, s, 0, func(h *Header, b []byte) (bool, error) {
+	return w.eachBatch(ctx, s, 0, func(h *recordbatch.Header, b []byte) (bool, error) {
 		kept, err := w.filter(h, b)
 		if err != nil || kept == nil {
 			return err == nil, err
@@ -105,7 +106,7 @@ func (w *rewrite) flush() error {
 }
 
 // filter returns what is to stay of a batch: b itself, another batch, or nil.
-func (w *rewrite) filter(h *Header, b []byte) ([]byte, error) {
+func (w *rewrite) filter(h *recordbatch.Header, b []byte) ([]byte, error) {
 	if h.Control() {
 		return w.filterMarker(h, b)
 	}
@@ -118,7 +119,7 @@ func (w *rewrite) filter(h *Header, b []byte) ([]byte, error) {
 
 // filterMarker lets the marker of a transaction stay as long as something else of it does, and then as long as a
 // tombstone: who reads the log meanwhile may have begun with the records.
-func (w *rewrite) filterMarker(h *Header, b []byte) ([]byte, error) {
+func (w *rewrite) filterMarker(h *recordbatch.Header, b []byte) ([]byte, error) {
 	left := w.left[h.ProducerID]
 	delete(w.left, h.ProducerID)
 	switch {
@@ -131,7 +132,7 @@ func (w *rewrite) filterMarker(h *Header, b []byte) ([]byte, error) {
 }
 
 // filterRecords is filter for a batch of records. Those of an aborted transaction go.
-func (w *rewrite) filterRecords(h *Header, b []byte, aborted bool) ([]byte, error) {
+func (w *rewrite) filterRecords(h *recordbatch.Header, b []byte, aborted bool) ([]byte, error) {
 	f, err := w.judge(h, b, aborted)
 	if err != nil { // as in learnBatch
 		return b, nil //nolint:nilerr // told there
@@ -172,7 +173,7 @@ const (
 
 // fateOf returns a record's fate as far as it follows without the map. Records without a key, from before the topic
 // was compacted, go, as do tombstones whose time is over.
-func (w *rewrite) fateOf(h *Header, r *Record, aborted bool) fate {
+func (w *rewrite) fateOf(h *recordbatch.Header, r *Record, aborted bool) fate {
 	switch {
 	case r.Offset >= w.end:
 		return unreached
@@ -188,7 +189,7 @@ func (w *rewrite) fateOf(h *Header, r *Record, aborted bool) fate {
 }
 
 // judge sets the cleaner's fates to those of a batch's records, and counts them. b is nil if all are replaced.
-func (w *rewrite) judge(h *Header, b []byte, aborted bool) (filtered, error) {
+func (w *rewrite) judge(h *recordbatch.Header, b []byte, aborted bool) (filtered, error) {
 	if b == nil {
 		return filtered{n: int64(h.Records)}, nil
 	}
@@ -229,13 +230,13 @@ func (w *rewrite) judge(h *Header, b []byte, aborted bool) (filtered, error) {
 // repack writes the records of b that stay, all if fates is nil, as a batch with the same offsets,
 // producer, sequences and codec. With horizon, its base timestamp tells from then on
 // when its tombstones may go, as in Kafka: timestamps of records count from that.
-func (w *rewrite) repack(h *Header, b []byte, horizon bool, fates []fate) ([]byte, error) {
+func (w *rewrite) repack(h *recordbatch.Header, b []byte, horizon bool, fates []fate) ([]byte, error) {
 	nh := *h
 	if horizon {
-		nh.Attributes |= deleteHorizon
+		nh.Attributes |= recordbatch.AttrDeleteHorizon
 		nh.BaseTimestamp = w.nowMs + w.p.TombstoneLifetime.Milliseconds()
 	}
-	p, err := defaultPacking(h.Codec()).begin(nh, w.c.batch, max(w.log.cfg.MaxBatchBytes, 2*h.Length))
+	p, err := Packing{Codec: h.Codec(), Level: h.Codec().DefaultLevel()}.begin(nh, w.c.batch, max(w.log.cfg.MaxBatchBytes, 2*h.Length))
 	if err != nil {
 		return nil, err
 	}
@@ -254,29 +255,14 @@ func (w *rewrite) repack(h *Header, b []byte, horizon bool, fates []fate) ([]byt
 	return out.bytes, err
 }
 
-// defaultPacking packs with a codec at Kafka's default level.
-func defaultPacking(c Codec) Packing {
-	p := Packing{Codec: c}
-	switch c {
-	case CodecGzip:
-		p.Level = -1
-	case CodecLZ4:
-		p.Level = lz4Fast
-	case CodecZstd:
-		p.Level = 3
-	default: // no levels
-	}
-	return p
-}
-
 // emptyBatch is what stays of the last batch of a producer when none of its
 // records does: where its sequences are would else be forgotten with it. It has no
 // timestamp, since there is no record of that time.
-func emptyBatch(h *Header) []byte {
+func emptyBatch(h *recordbatch.Header) []byte {
 	nh := *h
-	nh.Attributes &^= 7 | deleteHorizon
-	nh.BaseTimestamp, nh.MaxTimestamp, nh.Records, nh.Length = -1, -1, 0, HeaderSize
-	b := make([]byte, HeaderSize)
-	putHeader(b, &nh)
+	nh.Attributes &^= recordbatch.AttrCodec | recordbatch.AttrDeleteHorizon
+	nh.BaseTimestamp, nh.MaxTimestamp, nh.Records = -1, -1, 0
+	b := make([]byte, recordbatch.HeaderSize)
+	nh.Seal(b)
 	return b
 }

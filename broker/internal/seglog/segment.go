@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/failpoint"
+	"github.com/millrace/millrace/internal/recordbatch"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -235,7 +236,7 @@ func (r *ring) add(s *segment) *segment {
 func (s *segment) readIndex() (*indexes, error) {
 	dir := filepath.Dir(s.path)
 	size := s.size.Load()
-	limit := size/HeaderSize*(timeEntrySize+abortedSize) + abortedTrailer + indexTrailer
+	limit := size/recordbatch.HeaderSize*(timeEntrySize+abortedSize) + abortedTrailer + indexTrailer
 	offsets, err1 := readFile(s.log.cfg.FS, fileName(dir, s.base, indexSuffix), limit)
 	times, err2 := readFile(s.log.cfg.FS, fileName(dir, s.base, timeSuffix), limit)
 	if err := errors.Join(err1, err2); err != nil {
@@ -354,7 +355,7 @@ func (s *segment) maxTimestamp() (ts, base int64, ok bool, err error) {
 }
 
 // add takes note of a batch at pos in the indexes. It is the appender's.
-func (s *segment) add(h *Header, pos int64) {
+func (s *segment) add(h *recordbatch.Header, pos int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.idx == nil {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/recordbatch"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -165,7 +166,7 @@ func TestSlicesOfLongBatchesReadOnlyHeaders(t *testing.T) {
 			from, bytes = s.NextOffset, bytes+int64(s.Len())
 			s.Release()
 		}
-		if bytes != l.Size() || longest != seglog.HeaderSize {
+		if bytes != l.Size() || longest != recordbatch.HeaderSize {
 			t.Errorf("slices of %d bytes have %d of %d, by reads of up to %d", maxBytes, bytes, l.Size(), longest)
 		}
 	}

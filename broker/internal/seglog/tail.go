@@ -2,6 +2,10 @@
 
 package seglog
 
+import (
+	"github.com/millrace/millrace/internal/recordbatch"
+)
+
 // tailBatches is how many of its last batches a segment remembers. Followers and consumers that keep up read among them.
 const tailBatches = 16
 
@@ -13,7 +17,7 @@ type tailBatch struct {
 }
 
 // remember notes the batch that was just written at pos. It is the appender's.
-func (s *segment) remember(h *Header, batch []byte, pos int64) {
+func (s *segment) remember(h *recordbatch.Header, batch []byte, pos int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.tail) == tailBatches {

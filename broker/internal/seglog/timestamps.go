@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"math"
+
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // OffsetForTimestamp finds the first record of timestamp ts (ms) or later, below
@@ -163,7 +165,7 @@ func (s *segment) findFrom(f *find, from int64) error {
 var errFound = errors.New("found")
 
 // findIn looks into one batch, whose header claims a record that late.
-func (s *segment) findIn(f *find, h *Header, pos int64) error {
+func (s *segment) findIn(f *find, h *recordbatch.Header, pos int64) error {
 	batch := make([]byte, h.Length) // not longer than the file: the walker has seen to it
 	if err := readFull(s.file(), batch, pos); err != nil {
 		return &CorruptError{File: s.path, Position: pos, Offset: h.BaseOffset, Cause: err}
@@ -182,7 +184,7 @@ func (s *segment) findIn(f *find, h *Header, pos int64) error {
 }
 
 // claim takes the word of a header for what its records can't tell.
-func (f *find) claim(h *Header) {
+func (f *find) claim(h *recordbatch.Header) {
 	f.offset, f.timestamp, f.epoch, f.ok = max(h.BaseOffset, f.start), h.MaxTimestamp, h.LeaderEpoch, true
 }
 
@@ -223,7 +225,7 @@ func (s *segment) highest(start, limit int64) (ts, base int64, ok bool, err erro
 
 // latestIn is the highest timestamp of the records from start to limit in a batch
 // that has others too; where they can't be decoded, what the header says.
-func (s *segment) latestIn(h *Header, pos, start, limit int64) (int64, error) {
+func (s *segment) latestIn(h *recordbatch.Header, pos, start, limit int64) (int64, error) {
 	batch := make([]byte, h.Length) // not longer than the file: the walker has seen to it
 	if err := readFull(s.file(), batch, pos); err != nil {
 		return 0, &CorruptError{File: s.path, Position: pos, Offset: h.BaseOffset, Cause: err}

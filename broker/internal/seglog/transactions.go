@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/internal/mutant"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // transactions are those that a reader of committed records may not read past: the open ones, and those whose end is
@@ -141,7 +142,7 @@ type outcomes struct {
 	until   map[int64]int64 // by producer: the end of the aborted transaction that the walk is in
 }
 
-func (o *outcomes) isAborted(h *Header) bool {
+func (o *outcomes) isAborted(h *recordbatch.Header) bool {
 	if !h.Transactional() {
 		return false
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/crc"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // A walker goes over the batches of a segment by their headers. It takes nothing
@@ -48,20 +49,20 @@ func follows(base, want, sparse int64) bool {
 
 // next returns the header of the next batch and its position. At the end it is
 // io.EOF; damage is a *CorruptError, after which the walker stays where it is.
-func (w *walker) next() (Header, int64, error) {
+func (w *walker) next() (recordbatch.Header, int64, error) {
 	if w.pos >= w.end {
-		return Header{}, w.pos, io.EOF
+		return recordbatch.Header{}, w.pos, io.EOF
 	}
-	if w.end-w.pos < HeaderSize {
-		return Header{}, w.pos, w.damage(fmt.Errorf("%d bytes are no header", w.end-w.pos))
+	if w.end-w.pos < recordbatch.HeaderSize {
+		return recordbatch.Header{}, w.pos, w.damage(fmt.Errorf("%d bytes are no header", w.end-w.pos))
 	}
 	span := w.span
 	if w.alone {
-		span = HeaderSize
+		span = recordbatch.HeaderSize
 	}
-	b, err := w.bytes(w.pos, HeaderSize, span)
+	b, err := w.bytes(w.pos, recordbatch.HeaderSize, span)
 	if err != nil {
-		return Header{}, w.pos, err
+		return recordbatch.Header{}, w.pos, err
 	}
 	h, err := ParseHeader(b)
 	switch {
@@ -80,9 +81,9 @@ func (w *walker) next() (Header, int64, error) {
 }
 
 // checkCRC reads the whole batch h, which next returned with pos.
-func (w *walker) checkCRC(h *Header, pos int64) error {
+func (w *walker) checkCRC(h *recordbatch.Header, pos int64) error {
 	var sum uint32
-	for at, end := pos+attrsAt, pos+int64(h.Length); at < end; {
+	for at, end := pos+recordbatch.CRCEnd, pos+int64(h.Length); at < end; {
 		b, err := w.bytes(at, int(min(end-at, w.span)), w.span)
 		if err != nil {
 			return err
@@ -98,7 +99,7 @@ func (w *walker) checkCRC(h *Header, pos int64) error {
 }
 
 // batch returns the batch h, which next returned with pos, after a check of its CRC. It is valid until the next call.
-func (w *walker) batch(h *Header, pos int64) ([]byte, error) {
+func (w *walker) batch(h *recordbatch.Header, pos int64) ([]byte, error) {
 	b, err := w.bytes(pos, h.Length, max(w.span, int64(h.Length)))
 	if err == nil {
 		err = checkCRC(b, h)

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // errUnfit says that a topic can't take dead letters until somebody changes a config.
@@ -143,7 +144,7 @@ func (p *posting) letter(r *run, offset int64) seglog.Record {
 }
 
 func (p *posting) fits(bytes int) bool {
-	return seglog.HeaderSize+recordOverhead+bytes <= p.to.Topic.Config().MaxMessageBytes
+	return recordbatch.HeaderSize+recordOverhead+bytes <= p.to.Topic.Config().MaxMessageBytes
 }
 
 func (p *posting) add(letter seglog.Record) error {

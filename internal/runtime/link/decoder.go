@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/recordbatch"
 	"github.com/millrace/millrace/internal/runtime/link/batch"
 	"github.com/millrace/millrace/internal/unpack"
 )
@@ -51,7 +52,7 @@ func decodeOld(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, 
 	fp, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
 		Offset: offset, IsolationLevel: kgo.ReadCommitted(), Topic: p.Topic, Partition: p.Num,
 	}, own(rp), decomp, func(m kgo.FetchBatchMetrics) {
-		got.Stored += batchHead + m.CompressedBytes
+		got.Stored += recordbatch.HeaderSize + m.CompressedBytes
 		got.Memory += m.UncompressedBytes + clientRecord*m.NumRecords
 	})
 	if fp.Err != nil && len(fp.Records) == 0 {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/internal/crc"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/recordbatch"
 	"github.com/millrace/millrace/internal/runtime/link/batch"
 	"github.com/millrace/millrace/internal/testkit"
 )
@@ -78,7 +79,7 @@ func TestBatchesAreDecompressedAsTheClientsOptionsSay(t *testing.T) {
 func TestABatchThatClaimsMoreThanTheDefaultLimitIsNotDecompressed(t *testing.T) {
 	fetched := compressed(kgo.SnappyCompression(), 'v', 2000)
 	one := fetched.RecordBatches
-	binary.PutUvarint(one[batchHead:], 256<<20+1) // the length that a block begins with
+	binary.PutUvarint(one[recordbatch.HeaderSize:], 256<<20+1) // the length that a block begins with
 	binary.BigEndian.PutUint32(one[17:], crc.Sum(one[21:]))
 	if _, err := decoderWith(t).decodeOne(0, fetched); !errors.Is(err, kgo.ErrMaxDecompress) ||
 		err.Error() != "the batch at offset 0 decompresses to more than the limit of 256 MiB" {

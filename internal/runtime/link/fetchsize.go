@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // growth measures how much memory what is fetched takes for each byte of it as it
@@ -25,8 +27,6 @@ const (
 	leastFetch = 16 << 10
 	// clientRecord is the memory of a record besides its bytes while the client has it.
 	clientRecord = 192
-	// batchHead is the size of the head of a batch.
-	batchHead = 61
 )
 
 func newGrowth() growth { return growth{firstGrowth * firstBytes, firstBytes} }
@@ -80,7 +80,7 @@ func (s *fetchSize) use(client *kgo.Client) {
 
 // OnFetchBatchRead implements kgo.HookFetchBatchRead.
 func (s *fetchSize) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, m kgo.FetchBatchMetrics) {
-	s.add(batchHead+m.CompressedBytes, m.UncompressedBytes+clientRecord*m.NumRecords)
+	s.add(recordbatch.HeaderSize+m.CompressedBytes, m.UncompressedBytes+clientRecord*m.NumRecords)
 }
 
 // add counts something that came as fetched bytes, and takes memory.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/recordbatch"
 	"github.com/millrace/millrace/internal/runtime/link/outbox"
 	"github.com/millrace/millrace/internal/watchdog"
 )
@@ -74,7 +75,7 @@ func (k *Kafka) limit(topic string) int32 {
 
 // RecordBytes is at most what a record takes as a batch of its own, not compressed.
 func RecordBytes(key, value []byte, headers []plan.Header) int {
-	n := 61 + 1 + 6*5 + 10 + len(key) + len(value) // head of a batch, lengths and deltas as varints
+	n := recordbatch.HeaderSize + 1 + 6*5 + 10 + len(key) + len(value) // attributes; lengths and deltas as varints
 	for _, h := range headers {
 		n += 2*5 + len(h.Key) + len(h.Value)
 	}

@@ -6,10 +6,10 @@ import (
 	"bytes"
 	"sync"
 
-	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/recordbatch"
 	"github.com/millrace/millrace/internal/runtime/link/batch"
 	"github.com/millrace/millrace/internal/unpack"
 )
@@ -64,13 +64,12 @@ func lazy(codec kgo.CompressionCodec) func() kgo.Compressor {
 
 // An lz4Compressor writes frames as Kafka's Java client does: blocks of 64 KiB, and no checksum beside the batch's.
 // franz-go's have one, and are copied to a buffer of 4 MiB first.
-type lz4Compressor struct{ w *lz4.Writer }
+type lz4Compressor struct{ w recordbatch.Compressor }
 
 // Compress implements kgo.Compressor.
 func (c *lz4Compressor) Compress(dst *bytes.Buffer, src []byte, _ ...kgo.CompressFlag) ([]byte, kgo.CompressionCodecType) {
 	if c.w == nil {
-		c.w = lz4.NewWriter(nil)
-		_ = c.w.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false)) // both are valid
+		c.w, _ = recordbatch.NewCompressor(recordbatch.CodecLZ4, recordbatch.CodecLZ4.DefaultLevel()) // both are valid
 	}
 	c.w.Reset(dst)
 	if _, err := c.w.Write(src); err != nil || c.w.Close() != nil {

@@ -118,18 +118,18 @@ type cutter struct {
 func (c *cutter) take(s *stored, many bool) error {
 	merge := many && (len(s.bytes) < tiny || len(s.bytes) < small && (s.codec() == kgo.CodecNone || c.Hurry))
 	switch {
-	case s.after() <= c.out.Next:
+	case s.NextOffset() <= c.out.Next:
 		return nil
 	case s.hidden:
 		if err := s.verify(); err != nil {
 			return err
 		}
-	case s.intact() && s.FirstOffset >= c.out.Next && c.From == nil && len(s.bytes) <= c.Limit && !merge:
+	case s.intact() && s.BaseOffset >= c.out.Next && c.From == nil && len(s.bytes) <= c.Limit && !merge:
 		if err := s.verify(); err != nil {
 			return err
 		}
 		c.flush()
-		c.out.Batches = append(c.out.Batches, Batch{Bytes: s.bytes, Spans: []Span{{s.FirstOffset, s.after() - s.FirstOffset}}, Latest: s.MaxTimestamp})
+		c.out.Batches = append(c.out.Batches, Batch{Bytes: s.bytes, Spans: []Span{{s.BaseOffset, s.NextOffset() - s.BaseOffset}}, Latest: s.MaxTimestamp})
 	default:
 		got, err := batch.DecodeInto(c.records, s.bytes, c.out.Next, c.decompressor)
 		if err != nil {
@@ -146,7 +146,7 @@ func (c *cutter) take(s *stored, many bool) error {
 		clear(got.Records)
 		c.records = got.Records[:0]
 	}
-	c.out.Next, c.out.Epoch = s.after(), s.PartitionLeaderEpoch
+	c.out.Next, c.out.Epoch = s.NextOffset(), s.LeaderEpoch
 	return nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/recordbatch"
 	"github.com/millrace/millrace/internal/runtime/link/batch"
 )
 
@@ -127,9 +128,9 @@ func FuzzCut(f *testing.F) {
 	f.Add(logOf(6, kgo.CodecLz4), int64(0))
 	f.Fuzz(func(t *testing.T, log []byte, from int64) {
 		log = slices.Clone(log)
-		if len(log) > headBytes { // a right checksum lets the fuzzer into the first batch
-			end := min(epochAt+int(binary.BigEndian.Uint32(log[lengthAt:])), len(log))
-			binary.BigEndian.PutUint32(log[sumAt:], crc32.Checksum(log[attributesAt:max(end, attributesAt)], crc32.MakeTable(crc32.Castagnoli)))
+		if len(log) > recordbatch.HeaderSize { // a right checksum lets the fuzzer into the first batch
+			end := max(min(int(recordbatch.Size(log)), len(log)), recordbatch.CRCEnd)
+			binary.BigEndian.PutUint32(log[recordbatch.MagicEnd:], recordbatch.Checksum(log[:end]))
 		}
 		got, _ := Cut(&kmsg.FetchResponseTopicPartition{RecordBatches: log}, from, Rules{Limit: 1000})
 		for _, b := range got.Batches {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/crc"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // A Builder makes one batch after another, in the same memory. The zero value is ready.
@@ -55,11 +55,11 @@ const framing = 4*binary.MaxVarintLen32 + 1 + binary.MaxVarintLen64
 // begin returns the batch with a further record up to its headers, and with room for the tail bytes that these take.
 func (b *Builder) begin(key, value []byte, timestamp int64, tail int) []byte {
 	size := len(key) + len(value) + tail
-	if n := max(len(b.buf), headBytes) + size + framing; n > cap(b.buf) {
+	if n := max(len(b.buf), recordbatch.HeaderSize) + size + framing; n > cap(b.buf) {
 		b.Reserve(n)
 	}
 	if b.records == 0 {
-		b.first, b.latest, b.buf = timestamp, timestamp, b.buf[:headBytes]
+		b.first, b.latest, b.buf = timestamp, timestamp, b.buf[:recordbatch.HeaderSize]
 	}
 	delta, offset := zigzag(timestamp-b.first), uint64(b.records)<<1
 	b.latest, b.records = max(b.latest, timestamp), b.records+1
@@ -78,6 +78,15 @@ type Producer struct {
 	Transactional bool
 }
 
+// Assign makes h the header of a batch that p sends. Of its attributes, only the codec stays.
+func (p Producer) Assign(h *recordbatch.Header, sequence int32) {
+	h.BaseOffset, h.LeaderEpoch = 0, -1 // the broker sets them
+	h.ProducerID, h.ProducerEpoch, h.BaseSequence = p.ID, p.Epoch, sequence
+	if h.Attributes &= recordbatch.AttrCodec; p.Transactional {
+		h.Attributes |= recordbatch.AttrTransactional
+	}
+}
+
 // A Scratch is the memory of compressed batches, one after the other.
 type Scratch struct{ out Builder }
 
@@ -91,35 +100,23 @@ func (s *Scratch) Release() { s.out.Release() }
 // are the builder's until Reset, or the scratch's until its next use. Without a compressor, nil,
 // the scratch may be nil as well.
 func (b *Builder) Finish(p Producer, sequence int32, comp kgo.Compressor, s *Scratch) []byte {
-	h, codec := b.buf, kgo.CodecNone
+	batch, codec := b.buf, kgo.CodecNone
 	if comp != nil {
 		room := packers.Get().(*bytes.Buffer)
 		defer packers.Put(room)
 		room.Reset()
-		packed, with := comp.Compress(room, h[headBytes:])
-		if with > kgo.CodecNone && len(packed) < len(h)-headBytes {
-			s.out.Reserve(headBytes + len(packed))
-			h, codec = append(append(s.out.buf[:0], h[:headBytes]...), packed...), with
+		packed, with := comp.Compress(room, batch[recordbatch.HeaderSize:])
+		if with > kgo.CodecNone && len(packed) < len(batch)-recordbatch.HeaderSize {
+			s.out.Reserve(recordbatch.HeaderSize + len(packed))
+			batch, codec = append(s.out.buf[:recordbatch.HeaderSize], packed...), with
 		}
 	}
-	clear(h[:8]) // base offset
-	binary.BigEndian.PutUint32(h[8:], uint32(len(h)-lengthAfter))
-	binary.BigEndian.PutUint32(h[12:], ^uint32(0)) // leader epoch: the broker's to fill in
-	h[16] = magic
-	attributes := uint16(codec)
-	if p.Transactional {
-		attributes |= attrTransactional
+	h := recordbatch.Header{
+		Attributes: int16(codec), LastOffsetDelta: b.records - 1, Records: b.records, BaseTimestamp: b.first, MaxTimestamp: b.latest,
 	}
-	binary.BigEndian.PutUint16(h[21:], attributes)
-	binary.BigEndian.PutUint32(h[23:], uint32(b.records-1))
-	binary.BigEndian.PutUint64(h[27:], uint64(b.first))
-	binary.BigEndian.PutUint64(h[35:], uint64(b.latest))
-	binary.BigEndian.PutUint64(h[43:], uint64(p.ID))
-	binary.BigEndian.PutUint16(h[51:], uint16(p.Epoch))
-	binary.BigEndian.PutUint32(h[53:], uint32(sequence))
-	binary.BigEndian.PutUint32(h[57:], uint32(b.records))
-	binary.BigEndian.PutUint32(h[17:], crc.Sum(h[summedAt:]))
-	return h
+	p.Assign(&h, sequence)
+	h.Seal(batch)
+	return batch
 }
 
 func zigzag(v int64) uint64 { return uint64(v<<1 ^ v>>63) }

@@ -16,32 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/crc"
 	"github.com/millrace/millrace/internal/plan"
-)
-
-// A batch, big endian:
-//
-//	 0 base offset int64 | 8 length int32 | 12 leader epoch int32 | 16 magic int8
-//	17 crc uint32 | 21 attributes int16 | 23 last offset delta int32
-//	27 first timestamp int64 | 35 max timestamp int64
-//	43 producer id int64 | 51 producer epoch int16 | 53 base sequence int32 | 57 records int32
-const (
-	headBytes = 61
-	// lengthAfter is where what the length counts begins.
-	lengthAfter = 12
-	magicAt     = 16
-	// summedAt is where what the checksum covers begins.
-	summedAt = 21
-)
-
-const (
-	magic = 2
-
-	attrCodec         = 0x07
-	attrLogTime       = 0x08
-	attrTransactional = 0x10
-	attrControl       = 0x20
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // RecordCost is the memory of a record besides its bytes.
@@ -95,25 +71,25 @@ func decode(dst []plan.Raw, src []byte, from int64, aborted []kmsg.FetchResponse
 			return cmp.Compare(a.FirstOffset, b.FirstOffset)
 		})
 	}
-	for len(src) > lengthAfter {
-		n := lengthAfter + int64(int32(binary.BigEndian.Uint32(src[8:])))
+	for len(src) > recordbatch.LengthEnd {
+		n := recordbatch.Size(src)
 		if n > int64(len(src)) {
 			break
 		}
-		if n > magicAt && src[magicAt] != magic {
+		if n >= recordbatch.MagicEnd && recordbatch.MagicOf(src) != recordbatch.Magic {
 			return f, ErrFormat
 		}
-		if n < headBytes {
+		if n < recordbatch.HeaderSize {
 			return f, fmt.Errorf("%w at offset %d: it is %d bytes long", ErrCorrupt, f.Next, n)
 		}
-		h := head(src[:headBytes:headBytes])
-		if h.sum() != crc.Sum(src[summedAt:n]) {
-			return f, corruptAt(h.base(), errors.New("its checksum is wrong"))
+		h := recordbatch.ReadHeader(src)
+		if h.CRC != recordbatch.Checksum(src[:n]) {
+			return f, corruptAt(h.BaseOffset, errors.New("its checksum is wrong"))
 		}
-		if err := f.add(h, src[headBytes:n], from, &open, decomp, piece); errors.Is(err, kgo.ErrMaxDecompress) {
-			return f, fmt.Errorf("the batch at offset %d %w", h.base(), errors.Unwrap(err))
+		if err := f.add(&h, src[recordbatch.HeaderSize:n], from, &open, decomp, piece); errors.Is(err, kgo.ErrMaxDecompress) {
+			return f, fmt.Errorf("the batch at offset %d %w", h.BaseOffset, errors.Unwrap(err))
 		} else if err != nil {
-			return f, corruptAt(h.base(), err)
+			return f, corruptAt(h.BaseOffset, err)
 		}
 		src = src[n:]
 	}
@@ -124,14 +100,13 @@ func decode(dst []plan.Raw, src []byte, from int64, aborted []kmsg.FetchResponse
 // than there is room for. It stops at enough of them.
 func count(src []byte, enough int) int {
 	records := 0
-	for len(src) >= headBytes && records < enough {
-		n := lengthAfter + int64(int32(binary.BigEndian.Uint32(src[8:])))
-		if n < headBytes || n > int64(len(src)) {
+	for len(src) >= recordbatch.HeaderSize && records < enough {
+		n := recordbatch.Size(src)
+		if n < recordbatch.HeaderSize || n > int64(len(src)) {
 			break
 		}
-		h := head(src[:headBytes])
-		if h.attributes()&(attrControl|attrCodec) == 0 {
-			records += min(int(h.records()), int(n-headBytes)/leastRecord)
+		if h := recordbatch.ReadHeader(src); !h.Control() && h.Codec() == recordbatch.CodecNone {
+			records += min(int(uint32(h.Records)), int(n-recordbatch.HeaderSize)/leastRecord)
 		}
 		src = src[n:]
 	}
@@ -144,23 +119,10 @@ const (
 	leastHeader = 2
 )
 
-// head is the head of a batch.
-type head []byte
-
-func (h head) base() int64       { return int64(binary.BigEndian.Uint64(h)) }
-func (h head) epoch() int32      { return int32(binary.BigEndian.Uint32(h[12:])) }
-func (h head) sum() uint32       { return binary.BigEndian.Uint32(h[17:]) }
-func (h head) attributes() int   { return int(binary.BigEndian.Uint16(h[21:])) }
-func (h head) after() int64      { return h.base() + int64(int32(binary.BigEndian.Uint32(h[23:]))) + 1 }
-func (h head) firstTime() int64  { return int64(binary.BigEndian.Uint64(h[27:])) }
-func (h head) latestTime() int64 { return int64(binary.BigEndian.Uint64(h[35:])) }
-func (h head) producer() int64   { return int64(binary.BigEndian.Uint64(h[43:])) }
-func (h head) records() uint32   { return binary.BigEndian.Uint32(h[57:]) }
-
 // add takes a batch, and decodes its records until there are piece of them.
-func (f *Fetched) add(h head, body []byte, from int64, open *aborts, decomp kgo.Decompressor, piece int) (err error) {
-	after := h.after()
-	if after <= h.base() {
+func (f *Fetched) add(h *recordbatch.Header, body []byte, from int64, open *aborts, decomp kgo.Decompressor, piece int) (err error) {
+	after := h.NextOffset()
+	if after <= h.BaseOffset {
 		return errors.New("its offsets go backwards")
 	}
 	skip := open.hides(h, body) // looks at markers as well
@@ -168,8 +130,8 @@ func (f *Fetched) add(h head, body []byte, from int64, open *aborts, decomp kgo.
 		return nil // a compacted log may begin a fetch before what was asked for
 	}
 	if !skip {
-		r := run{head: h, body: body, left: h.records(), from: max(from, f.Next)}
-		if codec := h.attributes() & attrCodec; codec != 0 {
+		r := run{head: *h, body: body, left: uint32(h.Records), from: max(from, f.Next)}
+		if codec := h.Codec(); codec != recordbatch.CodecNone {
 			if r.body, err = decomp.Decompress(body, kgo.CompressionCodecType(codec)); err != nil {
 				return fmt.Errorf("decompress it: %w", err)
 			}
@@ -178,9 +140,9 @@ func (f *Fetched) add(h head, body []byte, from int64, open *aborts, decomp kgo.
 		if err := f.take(r, piece); err != nil {
 			return err
 		}
-		f.Stored += headBytes + len(body)
+		f.Stored += recordbatch.HeaderSize + len(body)
 	}
-	f.Next, f.Epoch = max(f.Next, after), h.epoch()
+	f.Next, f.Epoch = max(f.Next, after), h.LeaderEpoch
 	return nil
 }
 
@@ -224,22 +186,21 @@ type aborts struct {
 
 // hides says that a batch is none of the application's: a marker, or of an aborted
 // transaction.
-func (a *aborts) hides(h head, body []byte) bool {
-	attrs := h.attributes()
-	for len(a.left) > 0 && a.left[0].FirstOffset < h.after() {
+func (a *aborts) hides(h *recordbatch.Header, body []byte) bool {
+	for len(a.left) > 0 && a.left[0].FirstOffset < h.NextOffset() {
 		if a.open == nil {
 			a.open = map[int64]bool{}
 		}
 		a.open[a.left[0].ProducerID] = true
 		a.left = a.left[1:]
 	}
-	if attrs&attrControl != 0 {
-		if attrs&attrTransactional != 0 && marker(body) == markerAbort {
-			delete(a.open, h.producer())
+	if h.Control() {
+		if h.Transactional() && marker(body) == markerAbort {
+			delete(a.open, h.ProducerID)
 		}
 		return true
 	}
-	return attrs&attrTransactional != 0 && a.open[h.producer()]
+	return h.Transactional() && a.open[h.ProducerID]
 }
 
 const markerAbort = 0

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/recordbatch"
 	"github.com/millrace/millrace/internal/testkit"
 )
 
@@ -27,7 +28,7 @@ type aborted = kmsg.FetchResponseTopicPartitionAbortedTransaction
 
 // sealed gives a batch its length and checksum.
 func sealed(b []byte) []byte {
-	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-lengthAfter))
+	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-recordbatch.LengthEnd))
 	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
 	return b
 }
@@ -95,18 +96,18 @@ func (l *log) grow() {
 			l.ends = append(l.ends, l.next)
 		}
 		delete(l.began, producer)
-		l.add(attrControl|attrTransactional, producer, [][]byte{l.record(0, []byte{0, 0, 0, kind}, make([]byte, 6), nil)}, 1, nil)
+		l.add(recordbatch.AttrControl|recordbatch.AttrTransactional, producer, [][]byte{l.record(0, []byte{0, 0, 0, kind}, make([]byte, 6), nil)}, 1, nil)
 		return
 	}
 	attrs := 0
 	if l.rng.IntN(3) > 0 {
-		attrs = attrTransactional
+		attrs = recordbatch.AttrTransactional
 		if _, open := l.began[producer]; !open {
 			l.began[producer] = l.next
 		}
 	}
 	if l.rng.IntN(4) == 0 {
-		attrs |= attrLogTime
+		attrs |= recordbatch.AttrLogAppendTime
 	}
 	span := 1 + l.rng.Int32N(20)
 	var records [][]byte
@@ -294,19 +295,19 @@ func FuzzDecode(f *testing.F) {
 	f.Add(append(built(plan.Raw{}), built(plan.Raw{}, plan.Raw{})...), int64(1))
 	f.Add(built(plan.Raw{Key: []byte("k"), Value: []byte("v")}, plan.Raw{Value: make([]byte, 20)}), int64(0))
 	old := built(plan.Raw{})
-	old[magicAt] = 1
+	old[recordbatch.MagicEnd-1] = 1
 	f.Add(old, int64(0))
 	decomp := uncompressed{}
 	f.Fuzz(func(t *testing.T, src []byte, from int64) {
-		if len(src) > headBytes { // else hardly any gets over the checksum
-			checkFirstRecord(t, src[headBytes:])
-			r := run{head: head(src[:headBytes]), body: src[headBytes:], left: 8, from: math.MinInt64}
+		if len(src) > recordbatch.HeaderSize { // else hardly any gets over the checksum
+			checkFirstRecord(t, src[recordbatch.HeaderSize:])
+			r := run{head: recordbatch.ReadHeader(src), body: src[recordbatch.HeaderSize:], left: 8, from: math.MinInt64}
 			lazy := Unread{runs: []run{r}, records: r.most(), piece: 3, slab: headerSlab{lends: from%2 == 1}}
 			lazy.Keys(func([]byte) bool { return true })
 			for !lazy.Empty() {
 				_, _ = lazy.Next()
 			}
-			_ = marker(src[headBytes:])
+			_ = marker(src[recordbatch.HeaderSize:])
 			_, _ = Decode(sealed(bytes.Clone(src)), from, []aborted{{ProducerID: 1, FirstOffset: from}}, decomp)
 		}
 		got, err := Decode(src, from, nil, decomp)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // Unread is records of a fetch that are not decoded yet. Their batches are verified and decompressed.
@@ -37,7 +38,7 @@ func (u *Unread) Next() ([]plan.Raw, error) {
 		var err error
 		if records, err = r.read(records, u.piece, &u.slab); err != nil {
 			u.runs = nil
-			return nil, corruptAt(r.head.base(), err)
+			return nil, corruptAt(r.head.BaseOffset, err)
 		}
 		if u.records += r.most(); r.left == 0 {
 			*r, u.runs = run{}, u.runs[1:]
@@ -57,7 +58,7 @@ func (u *Unread) Keys(yield func(key []byte) bool) bool {
 			in := reader{src: all.bytes()}
 			in.skip(1)  // attributes
 			in.varint() // time
-			offset := r.head.base() + in.varint()
+			offset := r.head.BaseOffset + in.varint()
 			if key := in.bytes(); in.failed || offset >= r.from && !yield(key) {
 				return false
 			}
@@ -75,7 +76,7 @@ func corruptAt(offset int64, err error) error {
 
 // A run is the records of one batch that are left to be decoded.
 type run struct {
-	head head
+	head recordbatch.Header
 	body []byte // not compressed
 	left uint32
 	from int64 // records before this offset are left out
@@ -86,7 +87,7 @@ func (r *run) most() int { return int(min(int64(r.left), int64(len(r.body)/least
 
 // read appends records to dst until that has limit of them, or the run ends.
 func (r *run) read(dst []plan.Raw, limit int, slab *headerSlab) ([]plan.Raw, error) {
-	base, epoch, firstTime := r.head.base(), r.head.epoch(), r.head.firstTime()
+	base, epoch, firstTime := r.head.BaseOffset, r.head.LeaderEpoch, r.head.BaseTimestamp
 	body, first, begin := r.body, len(dst), 0
 	for ; r.left > 0 && len(dst) < limit; r.left-- {
 		length, at := uvarint(body, begin)
@@ -119,8 +120,8 @@ func (r *run) read(dst []plan.Raw, limit int, slab *headerSlab) ([]plan.Raw, err
 		}
 	}
 	r.body = body[begin:]
-	for i := first; r.head.attributes()&attrLogTime != 0 && i < len(dst); i++ {
-		dst[i].Timestamp = r.head.latestTime()
+	for i := first; r.head.LogAppendTime() && i < len(dst); i++ {
+		dst[i].Timestamp = r.head.MaxTimestamp
 	}
 	return dst, nil
 }

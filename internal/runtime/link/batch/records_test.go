@@ -3,13 +3,13 @@
 package batch
 
 import (
-	"encoding/binary"
 	"math"
 	"reflect"
 	"slices"
 	"testing"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 func TestRecordsOfAllSizesAreReadAsTheyWereWritten(t *testing.T) {
@@ -25,7 +25,7 @@ func TestRecordsOfAllSizesAreReadAsTheyWereWritten(t *testing.T) {
 			}
 		}
 	}
-	r := run{head: headOf(len(want)), body: b.buf[headBytes:], left: uint32(len(want)), from: 3}
+	r := run{body: b.buf[recordbatch.HeaderSize:], left: uint32(len(want)), from: 3}
 	if got, err := r.read(make([]plan.Raw, 0, len(want)), len(want), &headerSlab{}); err != nil || !reflect.DeepEqual(got, want[3:]) {
 		t.Errorf("%d records are read, not the %d from offset 3: %v", len(got), len(want)-3, err)
 	}
@@ -34,7 +34,7 @@ func TestRecordsOfAllSizesAreReadAsTheyWereWritten(t *testing.T) {
 func TestANegativeSizeIsANullWithoutBytes(t *testing.T) {
 	// The key has the size -2, and the value is one byte. If the key had a byte, the value would be five, and fill the record.
 	record := []byte{2 * 12, 0, 0, 0, 3, 2, 2 * 5, 0, 0, 0, 0, 0, 0}
-	r := run{head: headOf(1), body: append(record, make([]byte, 32)...), left: 1}
+	r := run{body: append(record, make([]byte, 32)...), left: 1}
 	if got, err := r.read(make([]plan.Raw, 0, 1), 1, &headerSlab{}); err != nil || got[0].Key != nil || len(got[0].Value) != 1 {
 		t.Errorf("the record is read as %+v: %v", got, err)
 	}
@@ -77,7 +77,7 @@ func checkFirstRecord(t *testing.T, body []byte) {
 	for ; n > 0 && !in.failed; n-- {
 		want.Headers = append(want.Headers, plan.Header{Key: string(in.bytes()), Value: in.bytes()})
 	}
-	r := run{head: headOf(1), body: slices.Clip(body), left: 1, from: math.MinInt64}
+	r := run{body: slices.Clip(body), left: 1, from: math.MinInt64}
 	got, err := r.read(nil, 1, new(headerSlab))
 	if damaged := all.failed || in.failed || n < 0; damaged != (err != nil) || !damaged && !reflect.DeepEqual(got[0], want) {
 		t.Fatalf("%x is read as %v, %v; want %v, damaged: %t", body, got, err, want, damaged)
@@ -86,7 +86,7 @@ func checkFirstRecord(t *testing.T, body []byte) {
 
 func TestADamagedRecordIsAnErrorOrIsReadAsItStands(t *testing.T) {
 	headers := []plan.Header{{Key: "a", Value: []byte("bc")}, {Key: "d"}, {}}
-	whole := built(plan.Raw{Key: []byte("k"), Value: []byte("value"), Headers: headers})[headBytes:]
+	whole := built(plan.Raw{Key: []byte("k"), Value: []byte("value"), Headers: headers})[recordbatch.HeaderSize:]
 	for at := range whole {
 		checkFirstRecord(t, whole[:at])
 		for b := range 256 {
@@ -95,11 +95,6 @@ func TestADamagedRecordIsAnErrorOrIsReadAsItStands(t *testing.T) {
 			checkFirstRecord(t, body)
 		}
 	}
-}
-
-// headOf returns the head of a batch of n records, whose other fields are 0.
-func headOf(n int) head {
-	return head(binary.BigEndian.AppendUint32(make([]byte, headBytes-4), uint32(n)))
 }
 
 func BenchmarkRecords(b *testing.B) {
@@ -120,10 +115,10 @@ func BenchmarkRecords(b *testing.B) {
 				write()
 			}
 		})
-		h, room := headOf(n), make([]plan.Raw, 0, n)
+		room := make([]plan.Raw, 0, n)
 		b.Run("read/"+name, func(b *testing.B) {
 			for b.Loop() {
-				r := run{head: h, body: batch.buf[headBytes:], left: n}
+				r := run{body: batch.buf[recordbatch.HeaderSize:], left: n}
 				if _, err := r.read(room, n, &headerSlab{}); err != nil {
 					b.Fatal(err)
 				}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package seglog
+package recordbatch
 
 import (
 	"encoding/binary"
@@ -13,40 +13,42 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// packBlock is how many bytes LZ4 and snappy pack at a time, as Kafka does.
+// LZ4 and snappy compress blocks of the same size as Kafka's Java client.
 const (
 	lz4Block    = lz4.Block64Kb
 	snappyBlock = 32 << 10
 	lz4Fast     = 9 // Kafka's default level stands for LZ4's fast method
 )
 
-// A compressor packs what it is given between Reset and Close. None may use a channel: they pass between the synctest
+// A Compressor compresses the bytes written between Reset and Close. None may use a channel: they pass between the synctest
 // bubbles of users' tests.
-type compressor interface {
+type Compressor interface {
 	io.WriteCloser
 	Reset(out io.Writer)
 }
 
-func (p Packing) compressor() (compressor, error) {
-	switch p.Codec {
+// NewCompressor returns a compressor with a level of gzip (-1: its default), of LZ4 (1 to 17) or of zstd (its own scale).
+func NewCompressor(c Codec, level int) (Compressor, error) {
+	switch c {
 	case CodecNone:
 		return new(plain), nil
 	case CodecGzip:
-		return gzip.NewWriterLevel(nil, p.Level)
+		return gzip.NewWriterLevel(nil, level)
 	case CodecSnappy:
 		return &snappyWriter{block: make([]byte, 0, snappyBlock)}, nil
 	case CodecLZ4:
 		w := lz4.NewWriter(nil)
-		level := lz4.Fast
-		if p.Level != lz4Fast {
-			level = lz4.Level1 << min(max(p.Level-1, 0), 8)
+		effort := lz4.Fast
+		if level != lz4Fast {
+			effort = lz4.Level1 << min(max(level-1, 0), 8)
 		}
-		return w, w.Apply(lz4.BlockSizeOption(lz4Block), lz4.CompressionLevelOption(level), lz4.ConcurrencyOption(1))
+		// As in the Java client, the frame has no checksum beside the batch's.
+		return w, w.Apply(lz4.BlockSizeOption(lz4Block), lz4.CompressionLevelOption(effort), lz4.ChecksumOption(false), lz4.ConcurrencyOption(1))
 	case CodecZstd:
 		return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true),
-			zstd.WithWindowSize(zstdWindow), zstd.WithEncoderLevel(zstd.EncoderLevelFromZstd(p.Level)))
+			zstd.WithWindowSize(zstdWindow), zstd.WithEncoderLevel(zstd.EncoderLevelFromZstd(level)))
 	default:
-		return nil, fmt.Errorf("%w %d", ErrBadCodec, p.Codec)
+		return nil, fmt.Errorf("%w %d", ErrBadCodec, c)
 	}
 }
 
