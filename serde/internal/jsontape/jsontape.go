@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package jsontape lists where the values of a JSON text lie, so that they can be visited in any order without
-// allocations. It checks no syntax: the text is one that a library has just written or accepted.
+// an allocation for each. It checks no syntax: the text is one that a library has just written or accepted.
 package jsontape
 
 import (
 	"encoding/json/jsontext"
 	"strings"
 	"sync"
-	"unsafe"
 )
 
 // A Tape has the values of a text in the order of their beginnings. They are named by their index, and 0 is the
@@ -30,17 +29,15 @@ const maxKept = 16 << 10
 
 var tapes = sync.Pool{New: func() any { return new(Tape) }}
 
-// Of returns the tape of valid JSON. The text must not change until [Tape.Free].
+// Of returns the tape of valid JSON.
 func Of(text []byte) *Tape {
 	t := tapes.Get().(*Tape)
-	t.text = view(text)
+	t.text = string(text)
 	t.scan()
 	return t
 }
 
-func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
-
-// Free ends the use of t and of the strings that it has returned.
+// Free ends the use of t.
 func (t *Tape) Free() {
 	if t.text = ""; cap(t.values) <= maxKept {
 		tapes.Put(t)
@@ -121,7 +118,7 @@ func (t *Tape) String(i int) string {
 		return t.text[v.from+1 : v.to-1]
 	}
 	content, _ := jsontext.AppendUnquote(make([]byte, 0, v.to-v.from), t.Text(i)) // it is valid
-	return view(content)
+	return string(content)
 }
 
 // ownString is String in memory of its own.
