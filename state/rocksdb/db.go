@@ -35,6 +35,8 @@ type shared struct {
 	opts   *grocksdb.Options
 	large  *grocksdb.Options // opts for the open of a DB with manyTables
 	unused *grocksdb.Options // of the family that each DB has and that no store is in
+	plain  *grocksdb.Options // of plain tables: see writeTable
+	env    *grocksdb.EnvOptions
 	read   *grocksdb.ReadOptions
 	pass   *grocksdb.ReadOptions // read that leaves no block in the cache
 	write  *grocksdb.WriteOptions
@@ -43,8 +45,10 @@ type shared struct {
 }
 
 const (
-	levels     = 7
-	filterBits = 10 // per key
+	// formatVersion keeps the stored format from changing with RocksDB's default.
+	formatVersion = 6
+	levels        = 7
+	filterBits    = 10 // per key
 	// readaheadBytes is what a compaction reads at once of each of its inputs.
 	readaheadBytes = 256 << 10
 	// partitionBytes is the size of the pieces of filters and indexes, below that from which malloc maps memory.
@@ -65,6 +69,8 @@ func newShared(l limits) *shared {
 		table:       grocksdb.NewDefaultBlockBasedTableOptions(),
 		opts:        grocksdb.NewDefaultOptions(),
 		unused:      grocksdb.NewDefaultOptions(),
+		plain:       plainOptions(),
+		env:         grocksdb.NewDefaultEnvOptions(),
 		read:        grocksdb.NewDefaultReadOptions(),
 		pass:        grocksdb.NewDefaultReadOptions(),
 		write:       grocksdb.NewDefaultWriteOptions(),
@@ -94,7 +100,7 @@ func newCache(l limits) *grocksdb.Cache {
 }
 
 func (s *shared) setTable() {
-	s.table.SetFormatVersion(6) // the stored format does not change with RocksDB's default
+	s.table.SetFormatVersion(formatVersion)
 	s.table.SetBlockCache(s.cache)
 	s.table.SetFilterPolicy(grocksdb.NewBloomFilterFull(filterBits))
 	s.table.SetCacheIndexAndFilterBlocks(true) // so that the cache bounds them too
@@ -147,6 +153,8 @@ func (s *shared) destroy() {
 	s.write.Destroy()
 	s.pass.Destroy()
 	s.read.Destroy()
+	s.env.Destroy()
+	s.plain.Destroy()
 	s.unused.Destroy()
 	s.large.Destroy()
 	s.opts.Destroy()

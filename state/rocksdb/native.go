@@ -90,6 +90,7 @@ func handleOf(wrapper any) unsafe.Pointer {
 	return reflect.ValueOf(wrapper).Elem().FieldByName("c").UnsafePointer()
 }
 
+// bytesOf views memory of the library, which cgo allows only through unsafe. It is valid while the library pins it.
 func bytesOf(s C.span) []byte { return unsafe.Slice((*byte)(unsafe.Pointer(s.data)), s.size) }
 
 // A nativeIterator is valid as long as the iterator that it was made of.

@@ -6,10 +6,12 @@ package rocksdb
 
 import (
 	"errors"
+	"io"
 	"os"
 
+	"github.com/linxGnu/grocksdb"
+
 	"github.com/millrace/millrace/state"
-	"github.com/millrace/millrace/state/rocksdb/internal/sst"
 )
 
 // plainFirstBytes is the size up to which the first table of a base is a plain one too.
@@ -21,23 +23,57 @@ const plainFirstBytes = 16 << 20
 // passes, and are soon compacted. The cache never drops filter and index of a table there that is no larger than a memtable.
 // So such a table is a plain one: not compressed, with both in one piece, which is faster to write and to search.
 func (b *base) writeTable(w *state.Writes, h state.Header) error {
-	format := sst.Format{Compressed: true, PieceBytes: partitionBytes}
+	opts := b.db.shared.opts
 	if w.Bytes() <= b.db.shared.memtable && (w.Bytes() <= plainFirstBytes || b.About() > 0) {
-		format = sst.Format{}
+		opts = b.db.shared.plain
 	}
-	f, err := os.Create(b.db.loadFile(b.family.ID()))
+	path := b.db.loadFile(b.family.ID())
+	tw := grocksdb.NewSSTFileWriter(b.db.shared.env, opts)
+	defer tw.Destroy()
+	if err := tw.Open(path); err != nil {
+		return err
+	}
+	if err := tw.Put([]byte{headerKey}, h.Append(nil)); err != nil {
+		return err
+	}
+	var key []byte
+	for c := range w.All() {
+		var err error
+		if key = appendKey(key[:0], dataKey, c.Key); c.Delete {
+			err = tw.Delete(key)
+		} else {
+			err = tw.Put(key, c.Value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := tw.Finish(); err != nil {
+		return err
+	}
+	return readThrough(path)
+}
+
+// plainOptions returns the options of a plain table.
+func plainOptions() *grocksdb.Options {
+	table := grocksdb.NewDefaultBlockBasedTableOptions()
+	defer table.Destroy()
+	table.SetFormatVersion(formatVersion)
+	table.SetFilterPolicy(grocksdb.NewBloomFilterFull(filterBits))
+	table.SetNoBlockCache(true)
+	opts := grocksdb.NewDefaultOptions()
+	opts.SetBlockBasedTableFactory(table)
+	opts.SetCompression(grocksdb.NoCompression)
+	return opts
+}
+
+// readThrough brings a file back into the page cache, from which RocksDB's writer drops it. Lookups would otherwise read it
+// from the disk block by block.
+func readThrough(path string) error {
+	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	tw := sst.NewWriter(f, 1+w.Len(), format)
-	tw.Put([]byte{headerKey}, h.Append(nil))
-	var key []byte
-	for c := range w.All() {
-		if key = appendKey(key[:0], dataKey, c.Key); c.Delete {
-			tw.Delete(key)
-		} else {
-			tw.Put(key, c.Value)
-		}
-	}
-	return errors.Join(tw.Finish(), f.Sync(), f.Close())
+	_, err = io.Copy(io.Discard, f)
+	return errors.Join(err, f.Close())
 }
