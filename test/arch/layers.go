@@ -29,6 +29,8 @@ type room struct {
 var rooms = []room{
 	{"internal/vfs", seams, 0},
 	{"internal/vnet", seams, 0},
+	{"internal/backoff", seams, 0},
+	{"internal/bytesize", seams, 0},
 	{"internal/blocks", seams, 0},
 	{"internal/charset", seams, 0},
 	{"internal/collector", seams, 0},
@@ -37,6 +39,7 @@ var rooms = []room{
 	{"internal/keyorder", seams, 0},
 	{"internal/parallel", seams, 0},
 	{"internal/pointers", seams, 0},
+	{"internal/recordbatch", seams, 0},
 	{"internal/socket", seams, 0},
 	{"internal/watchdog", seams, 0},
 	{"internal/bypass", seams, 0},

@@ -9,6 +9,9 @@ import (
 	"io"
 	"math"
 	"time"
+
+	"github.com/millrace/millrace/internal/backoff"
+	"github.com/millrace/millrace/internal/recordbatch"
 )
 
 // A Compaction says what is compacted of a log and when.
@@ -88,7 +91,7 @@ func (s *segment) beganBefore(t time.Time) (bool, error) {
 		return false, err
 	}
 	defer s.release()
-	h, _, err := newWalker(s, 0, s.base, s.size.Load(), HeaderSize).next()
+	h, _, err := newWalker(s, 0, s.base, s.size.Load(), recordbatch.HeaderSize).next()
 	if errors.Is(err, io.EOF) {
 		return false, nil
 	}
@@ -284,7 +287,7 @@ func (c *Cleaner) mapBytes() int64 {
 
 // eachBatch calls fn for the batches of s that end after from, whole and checked,
 // until it is false. A batch whose records the map has all replaced is not read: fn gets nil.
-func (w *rewrite) eachBatch(ctx context.Context, s *segment, from int64, fn func(*Header, []byte) (bool, error)) error {
+func (w *rewrite) eachBatch(ctx context.Context, s *segment, from int64, fn func(*recordbatch.Header, []byte) (bool, error)) error {
 	if err := s.acquire(); err != nil {
 		return err
 	}
@@ -292,7 +295,7 @@ func (w *rewrite) eachBatch(ctx context.Context, s *segment, from int64, fn func
 	walk := newWalker(s, 0, s.base, s.size.Load(), scanWindow)
 	walk.window = w.c.window[:0]
 	defer func() { w.c.window = walk.window }()
-	var h Header // escapes to fn
+	var h recordbatch.Header // escapes to fn
 	for {
 		next, pos, err := walk.next()
 		if errors.Is(err, io.EOF) {
@@ -340,12 +343,6 @@ func (p *pace) wait(ctx context.Context, n int) error {
 	if p.ahead < slack*p.rate {
 		return ctx.Err()
 	}
-	timer := time.NewTimer(time.Duration(p.ahead / p.rate * float64(time.Second)))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	_ = backoff.Sleep(ctx, time.Duration(p.ahead/p.rate*float64(time.Second)))
+	return ctx.Err()
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/backoff"
 )
 
 // maxLoginFrames is twice what a client needs: ApiVersions in two versions, the handshake, two messages.
@@ -61,7 +63,7 @@ func (c *Conn) loginTLS(ctx context.Context) error {
 	if err := secured.HandshakeContext(ctx); err != nil {
 		return fmt.Errorf("TLS handshake: %w", err)
 	}
-	c.nc, c.quick = secured, secured
+	c.nc = secured
 	shown := secured.ConnectionState().PeerCertificates
 	if len(shown) == 0 || l.SASL != nil {
 		return nil
@@ -158,8 +160,5 @@ func (o observer) Failed(ctx context.Context, cause error) {
 	o.Listener.logins[failed].Add(1)
 	o.log.Warn("authentication failed", "listener", o.Listener.Name, "err", fmt.Sprintf("%.500s", cause.Error()))
 	defer o.Timing.Waited(time.Now())
-	select {
-	case <-time.After(o.s.cfg.FailureDelay):
-	case <-ctx.Done():
-	}
+	_ = backoff.Sleep(ctx, o.s.cfg.FailureDelay) // the next step sees the end of ctx
 }

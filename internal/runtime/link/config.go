@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/socket"
 	"github.com/millrace/millrace/internal/unpack"
 	"github.com/millrace/millrace/internal/watchdog"
 )
@@ -109,7 +108,7 @@ func (c *Config) access() []kgo.Opt {
 		kgo.Dialer(c.persistent),
 		kgo.RequestRetries(math.MaxInt32),
 		kgo.RetryTimeout(0),
-		kgo.RetryBackoffFn(backoff),
+		kgo.RetryBackoffFn(retryBackoff.Delay),
 		kgo.AlwaysRetryEOF(), // a broker that is stopping closes what it has just accepted
 	)
 	if m, err := c.SASL.Client(); err == nil && m != nil {
@@ -131,7 +130,7 @@ func (c *Config) options() []kgo.Opt {
 func (c *Config) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	open := c.Dialer
 	if open == nil {
-		open = (&net.Dialer{Timeout: 10 * time.Second, Control: socket.Unpaced}).DialContext
+		open = (&net.Dialer{Timeout: 10 * time.Second}).DialContext
 	}
 	conn, err := open(ctx, network, address)
 	if err != nil {
