@@ -34,7 +34,7 @@ programs     = examples/... benchmarks/... test/operators test/upgrade/... test/
   $(addprefix test/dsl/,tables windows concurrent topologies vectors eventtime) internal/runtime/takeover processor/topodiff query console
 # They also leave out what only a debugger reads, and the directory of the clone, so that all clones share Go's build cache.
 # But the files that cgo generates name that directory, and the linter opens them: a flag without effect keeps those apart.
-cgo          = state/internal/malloc state/rocksdb
+cgo          = internal/malloc state/rocksdb
 clone       := $(firstword $(shell pwd | cksum))
 check test test-% race mutants vet lint: export GOFLAGS += -trimpath -ldflags=-w -gcflags=github.com/millrace/millrace/...=-dwarf=false \
   $(cgo:%='-gcflags=github.com/millrace/millrace/%=-dwarf=false -D=$(clone)') $(programs:%='-gcflags=github.com/millrace/millrace/%=-l -dwarf=false')

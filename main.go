@@ -20,6 +20,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/collector"
+	"github.com/millrace/millrace/internal/malloc"
 	"github.com/millrace/millrace/internal/version"
 	"github.com/millrace/millrace/processor"
 )
@@ -49,6 +50,8 @@ const closeBound = 30 * time.Second
 // Unless GOGC is set, Go's collector runs as with GOGC=400 while the heap is small or full of
 // pointers, and lets less garbage gather beside large state that has none. A call of debug.SetGCPercent or
 // debug.SetMemoryLimit while Main runs ends its care for that setting.
+//
+// With cgo on glibc, Main also has malloc return freed memory to the system, so that the stores keep to the memory limit.
 func Main(t *processor.Topology) { MainWith(t, Config{}) }
 
 // MainWith is [Main] with settings that have no flag, such as policies for records that
@@ -79,6 +82,7 @@ func MainWith(t *processor.Topology, cfg Config) {
 	}
 	defer collector.Limit(processor.HeapLimit(s.Engine.MemoryLimit))()
 	defer collector.Tune()()
+	defer malloc.Tune()()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := Run(ctx, t, s.Config)
 	stop()

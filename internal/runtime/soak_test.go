@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/malloc"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/opt"
@@ -90,6 +91,7 @@ func TestSoakApplication(t *testing.T) {
 		t.Fatal(err)
 	}
 	debug.SetMemoryLimit(processor.HeapLimit(limit))
+	defer malloc.Tune()()
 	stores := soakBackends()[os.Getenv(soakBackend)](os.Getenv(soakDir))
 	a, err := processor.Start(t.Context(), soakTopology(), processor.Config{
 		Brokers: []string{addr}, Stores: stores, MemoryLimit: limit, CommitInterval: 5 * time.Second,

@@ -6,8 +6,7 @@
 // tree it is one moment of the whole task.
 //
 // Where cgo is there, Pebble keeps its cache and write buffers in the C library's memory.
-// With glibc [At] then has malloc make no more arenas, and give back at once what is
-// large, for the whole process, as in package rocksdb.
+// What package rocksdb says about tuning malloc then applies here too.
 //
 // Two failures are Pebble's own: while the disk is full writes wait, and a
 // manifest that can't be written ends the process.
@@ -27,7 +26,6 @@ import (
 
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/internal/folder"
-	"github.com/millrace/millrace/state/internal/malloc"
 )
 
 const kind = "pebble"
@@ -66,7 +64,6 @@ func Budget(b *state.Budget) Option {
 // At makes a backend whose DBs lie in folders below dir. Nothing is touched before
 // the first Open.
 func At(dir string, opts ...Option) state.Backend {
-	malloc.Tune() // with cgo the cache is in the C library's memory
 	b := &backend{root: folder.At(dir, kind), cacheBytes: 64 << 20, memtableBytes: 16 << 20}
 	for _, o := range opts {
 		o.apply(b)

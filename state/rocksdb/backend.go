@@ -12,9 +12,8 @@
 // and filters of their tables are charged. Outside of it are some 100 KiB a DB, what a
 // flush or a compaction has in its hands (two run at a time, a few MiB each), and what
 // the C library keeps of what was freed. With glibc that would grow with the number of
-// threads: [At] has malloc make no further arenas, and give back
-// at once what is large, for the whole process, unless MALLOC_ARENA_MAX,
-// MALLOC_MMAP_THRESHOLD_, MALLOC_TRIM_THRESHOLD_ or GLIBC_TUNABLES say otherwise.
+// threads, so millrace.Main tunes malloc. Other programs set MALLOC_ARENA_MAX=1,
+// MALLOC_MMAP_THRESHOLD_=32768 and MALLOC_TRIM_THRESHOLD_=1048576 in the environment.
 package rocksdb
 
 import (
@@ -24,7 +23,6 @@ import (
 
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/internal/folder"
-	"github.com/millrace/millrace/state/internal/malloc"
 )
 
 const kind = "rocksdb"
@@ -95,9 +93,6 @@ func Budget(b *state.Budget) Option {
 // At makes a backend whose DBs lie in folders below dir. Nothing is touched before
 // the first Open.
 func At(dir string, opts ...Option) state.Backend {
-	if Built {
-		malloc.Tune()
-	}
 	b := &backend{root: folder.At(dir, kind), limits: limits{blockCache: 64 << 20, writeBuffers: 128 << 20}}
 	for _, o := range opts {
 		o.apply(&b.limits)

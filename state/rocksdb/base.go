@@ -13,14 +13,12 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/linxGnu/grocksdb"
 
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/internal/folder"
-	"github.com/millrace/millrace/state/internal/malloc"
 )
 
 // base is the base of one store. In its family lie:
@@ -138,7 +136,6 @@ func (b *base) apply(w *state.Writes, h state.Header) error {
 	if err := b.db.r.Write(b.db.shared.write, native); err != nil {
 		return fmt.Errorf("rocksdb apply: %w", classify(err))
 	}
-	malloc.Trim(time.Now())
 	b.unflushed.Add(w.Bytes())
 	b.pending.Store(true)
 	if int64(b.db.shared.buffers.MemoryUsage()) <= b.db.shared.mostBuffers {
@@ -171,7 +168,6 @@ func (b *base) Load(w *state.Writes, h state.Header) error {
 	if err := b.db.r.IngestExternalFileCF(b.family, []string{b.db.loadFile(b.family.ID())}, b.db.shared.ingest); err != nil {
 		return fmt.Errorf("rocksdb load: %w", classify(err))
 	}
-	malloc.Trim(time.Now())
 	return nil
 }
 

@@ -110,6 +110,7 @@ var rooms = []room{
 
 	{"broker", bundled, 0},
 
+	{"internal/malloc", programs, 0},
 	{"internal/monitor", programs, 0},
 	{"", programs, 0},
 	{"registry", programs, 1},
@@ -130,7 +131,7 @@ var rooms = []room{
 // cgoRooms are the only packages that may use cgo: a store, and what keeps the C
 // library's memory small where there is cgo. cgoModules need it.
 var (
-	cgoRooms   = []string{"state/rocksdb", "state/internal/malloc"}
+	cgoRooms   = []string{"state/rocksdb", "internal/malloc"}
 	cgoModules = []string{"C", "github.com/linxGnu/grocksdb"}
 )
 

@@ -33,6 +33,7 @@ import (
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/collector"
+	"github.com/millrace/millrace/internal/malloc"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/pebble"
@@ -80,7 +81,8 @@ func Run(argv []string, orders io.Reader, answers io.Writer, queries Queries) er
 	// franz-go compresses with Snappy by itself; the other sides do not.
 	a.cfg.Client = []kgo.Opt{kgo.ProducerLinger(a.linger), kgo.ProducerBatchCompression(kgo.NoCompression())}
 	a.cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	defer collector.Tune()() // this and the limit: as millrace.Main
+	defer malloc.Tune()() // these three as in millrace.Main
+	defer collector.Tune()()
 	defer collector.Limit(processor.HeapLimit(a.cfg.MemoryLimit))()
 	err := a.startBroker(*dir)
 	if err == nil {
