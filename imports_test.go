@@ -3,11 +3,12 @@
 package millrace_test
 
 import (
-	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -22,14 +23,34 @@ func TestImportingAddsNoHandlerToTheDefaultMux(t *testing.T) {
 }
 
 func TestNoCCodeRunsWhenAProgramIsLoaded(t *testing.T) {
-	check(t, filepath.WalkDir("state", func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
+	for _, pattern := range []string{"internal/malloc/*.*", "state/rocksdb/*.*"} {
+		paths, err := filepath.Glob(pattern)
+		if err != nil || len(paths) == 0 {
+			t.Fatalf("Glob(%q) = %v, %v", pattern, paths, err)
 		}
-		source, err := os.ReadFile(path)
-		if strings.Contains(string(source), "((constructor") {
-			t.Errorf("%s has a C constructor", path)
+		for _, path := range paths {
+			source, err := os.ReadFile(path)
+			check(t, err)
+			if strings.Contains(string(source), "((constructor") {
+				t.Errorf("%s has a C constructor", path)
+			}
 		}
-		return err
-	}))
+	}
+}
+
+func TestAFirstProgramImportsOneBackendAndNoTemplates(t *testing.T) {
+	const pebble, rocksdb = "github.com/cockroachdb/pebble/v2", "github.com/millrace/millrace/state/rocksdb"
+	for _, c := range []struct{ tags, used, unused string }{{"", pebble, rocksdb}, {"rocksdb", rocksdb, pebble}} {
+		cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-buildvcs=false", "-tags="+c.tags, "./examples/hello")
+		cmd.Env, cmd.Stderr = append(cmd.Environ(), "CGO_ENABLED=1"), os.Stderr
+		out, err := cmd.Output()
+		check(t, err)
+		imports := strings.Fields(string(out))
+		// Templates call methods by name, so the linker would keep all exported methods.
+		for path, want := range map[string]bool{c.used: true, c.unused: false, "text/template": false, "encoding/gob": false} {
+			if got := slices.Contains(imports, path); got != want {
+				t.Errorf("with the tags %q, hello imports %s: %t, want %t", c.tags, path, got, want)
+			}
+		}
+	}
 }

@@ -28,8 +28,6 @@ import (
 	"github.com/millrace/millrace/internal/watchdog"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
-	"github.com/millrace/millrace/state/pebble"
-	"github.com/millrace/millrace/state/rocksdb"
 )
 
 // Config says where a topology runs. The zero value of a field means the
@@ -165,7 +163,7 @@ func (i *Instance) tellWhere(t *processor.Topology, cfg Config, engine processor
 	if dir := engine.Stores.Dir(); dir != "" {
 		where = append(where, "folder", dir)
 	}
-	if i.stores != nil && cfg.Data != "" && !rocksdb.Built {
+	if i.stores != nil && cfg.Data != "" && !withRocksDB {
 		where = append(where, "because", "built without RocksDB")
 	}
 	if i.server != nil {
@@ -227,15 +225,10 @@ func (i *Instance) startBroker(ctx context.Context, cfg Config, log *slog.Logger
 // Stores is the backend that Start takes: RocksDB under <data>/state where this
 // program was built with it, else Pebble; in memory if data is "".
 func Stores(data string) state.Backend {
-	dir := filepath.Join(data, "state")
-	switch {
-	case data == "":
+	if data == "" {
 		return state.Memory()
-	case rocksdb.Built:
-		return rocksdb.At(dir)
-	default:
-		return pebble.At(dir)
 	}
+	return diskStores(filepath.Join(data, "state"))
 }
 
 // NewClient opens a franz-go client of the brokers that the topology runs on,

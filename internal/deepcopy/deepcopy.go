@@ -5,7 +5,6 @@ package deepcopy
 
 import (
 	"encoding"
-	"encoding/gob"
 	"reflect"
 	"time"
 
@@ -239,8 +238,8 @@ func marshaled(t reflect.Type) copier {
 		encoding.BinaryUnmarshaler
 	}
 	type gobbed interface { // the numbers of math/big
-		gob.GobEncoder
-		gob.GobDecoder
+		GobEncode() ([]byte, error)
+		GobDecode([]byte) error
 	}
 	for f := range t.Fields() {
 		if f.Anonymous && t.NumField() > 1 { // the methods may be those of one field
