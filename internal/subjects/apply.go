@@ -58,7 +58,7 @@ func (s *State) applyTombstone(k key, n Name) {
 		delete(s.modes, n)
 	case contextKey:
 		if k.Context != DefaultContext && First(s.Versions(Name{Context: k.Context}), All) == nil {
-			s.contexts.Delete(k.Context)
+			delete(s.contexts, k.Context)
 		}
 	}
 }
@@ -113,7 +113,7 @@ func (s *State) applyShort(k key, n Name, raw []byte) error {
 	case modeKey:
 		s.modes[n] = value.Mode
 	case contextKey:
-		s.contexts.Insert(cmp.Or(k.Context, DefaultContext))
+		s.contexts[cmp.Or(k.Context, DefaultContext)] = true
 	case deleteKey:
 		for _, v := range slices.Collect(s.Newest(n)) {
 			if deleted := *v; !v.Deleted && v.Number <= value.Version {
@@ -142,7 +142,7 @@ func (s *State) set(v Version) {
 	s.byPlace.Set(&v)
 	s.byID.Set(&v)
 	s.byGUID.Set(&v)
-	s.contexts.Insert(v.Context)
+	s.contexts[v.Context] = true
 	for _, r := range v.References {
 		target := r.Target(v.Context)
 		if s.referrers[target] == nil {

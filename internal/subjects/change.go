@@ -30,7 +30,7 @@ func (c *Change) remove(k key) {
 
 // PutVersion adds or replaces a version.
 func (c *Change) PutVersion(v Version) {
-	if !c.contexts.Contains(v.Context) {
+	if !c.contexts[v.Context] {
 		k := key{Type: contextKey, Context: v.Context}.usual()
 		c.put(k, shortValue{Tenant: k.Tenant, Context: k.Context})
 	}
@@ -100,7 +100,7 @@ func (c *Change) PutMode(n Name, mode string) {
 
 // RemoveContext takes a context off the list. Its ids stay used.
 func (c *Change) RemoveContext(context string) {
-	if c.contexts.Contains(context) {
+	if c.contexts[context] {
 		c.remove(key{Type: contextKey, Context: context})
 	}
 }

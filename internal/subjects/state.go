@@ -36,7 +36,7 @@ type State struct {
 	subjects  int // that have a version
 	configs   map[Name]Config
 	modes     map[Name]string
-	contexts  btree.Set[string]
+	contexts  map[string]bool
 	highest   map[string]int32 // the highest id that a context ever had
 	recorded  map[string]int32 // the same, as far as a record of its own says it
 	spellings map[key][]string // other bytes under which the topic holds a key
@@ -44,19 +44,18 @@ type State struct {
 
 // New returns the State of an empty topic.
 func New() *State {
-	s := &State{
+	return &State{
 		byPlace: newIndex(comparePlaces), byID: newIndex(compareIDs), byGUID: newIndex(compareGUIDs),
 		referrers: map[Place]map[*Version]bool{}, configs: map[Name]Config{}, modes: map[Name]string{},
 		highest: map[string]int32{}, recorded: map[string]int32{}, spellings: map[key][]string{},
+		contexts: map[string]bool{DefaultContext: true},
 	}
-	s.contexts.Insert(DefaultContext)
-	return s
 }
 
 // Clone returns a copy that Apply may change while s is being read.
 func (s *State) Clone() *State {
 	c := &State{
-		byPlace: index{s.byPlace.Copy()}, byID: index{s.byID.Copy()}, byGUID: index{s.byGUID.Copy()}, contexts: *s.contexts.Copy(),
+		byPlace: index{s.byPlace.Copy()}, byID: index{s.byID.Copy()}, byGUID: index{s.byGUID.Copy()}, contexts: maps.Clone(s.contexts),
 		referrers: maps.Clone(s.referrers), subjects: s.subjects, configs: maps.Clone(s.configs), modes: maps.Clone(s.modes),
 		highest: maps.Clone(s.highest), recorded: maps.Clone(s.recorded), spellings: maps.Clone(s.spellings),
 	}
@@ -170,7 +169,7 @@ func (s *State) Subjects(prefix Name) iter.Seq[Name] {
 func (s *State) Referrers(p Place) iter.Seq[*Version] { return maps.Keys(s.referrers[p]) }
 
 // Contexts returns all contexts in order, the default one first.
-func (s *State) Contexts() []string { return s.contexts.Keys() }
+func (s *State) Contexts() []string { return slices.Sorted(maps.Keys(s.contexts)) }
 
 // Config returns the config that a subject or context has of its own, or nil. The caller must not modify it.
 func (s *State) Config(n Name) Config { return s.configs[n] }

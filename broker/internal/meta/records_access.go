@@ -26,7 +26,7 @@ type Credential struct {
 }
 
 func (r User) apply(m *Image) error {
-	m.Users.put(r.Name, r, len(r.Credentials) > 0)
+	put(&m.Users, r.Name, r, len(r.Credentials) > 0)
 	return checkNames(r.Name)
 }
 
@@ -97,7 +97,7 @@ func (r ACL) apply(m *Image) error {
 		r.Permission != kmsg.ACLPermissionTypeAllow && r.Permission != kmsg.ACLPermissionTypeDeny {
 		return fmt.Errorf("no ACL is %s %s on %s %s", r.Permission, r.Operation, r.Pattern, r.Resource)
 	}
-	m.ACLs.put(r.Key(), r, true)
+	put(&m.ACLs, r.Key(), r, true)
 	return checkNames(r.Name, r.Principal, r.Host)
 }
 
@@ -105,7 +105,7 @@ func (r ACL) apply(m *Image) error {
 type RemoveACL struct{ ACL }
 
 func (r RemoveACL) apply(m *Image) error {
-	m.ACLs.put(r.Key(), ACL{}, false)
+	put(&m.ACLs, r.Key(), ACL{}, false)
 	return checkNames(r.Name, r.Principal, r.Host)
 }
 
@@ -139,6 +139,6 @@ func (r Quota) apply(m *Image) error {
 			return fmt.Errorf("the quota %.100q is %v", name, v)
 		}
 	}
-	m.Quotas.put(r.Entity.Key(), r, len(r.Values) > 0)
+	put(&m.Quotas, r.Entity.Key(), r, len(r.Values) > 0)
 	return checkNames(r.Entity.User.Name, r.Entity.ClientID.Name, r.Entity.IP.Name)
 }

@@ -41,7 +41,7 @@ func (r Broker) apply(m *Image) error {
 	if r.ID <= 0 || r.Directory == 0 {
 		return fmt.Errorf("broker %d with the directory %x", r.ID, r.Directory)
 	}
-	m.Brokers.put(brokerKey(r.ID), r, true)
+	put(&m.Brokers, brokerKey(r.ID), r, true)
 	return checkNames(r.Addr, r.Rack)
 }
 
@@ -51,8 +51,8 @@ type RemoveBroker struct {
 }
 
 func (r RemoveBroker) apply(m *Image) error {
-	m.Brokers.put(brokerKey(r.ID), Broker{}, false)
-	m.BrokerConfigs.put(strconv.Itoa(int(r.ID)), Configs{}, false)
+	put(&m.Brokers, brokerKey(r.ID), Broker{}, false)
+	put(&m.BrokerConfigs, strconv.Itoa(int(r.ID)), Configs{}, false)
 	return nil
 }
 

@@ -64,7 +64,7 @@ type Feature struct {
 }
 
 func (r Feature) apply(m *Image) error {
-	m.Features.put(r.Name, r, true)
+	put(&m.Features, r.Name, r, true)
 	return checkNames(r.Name)
 }
 
@@ -94,11 +94,11 @@ func (r Configs) apply(m *Image) error {
 	case ScopeCluster:
 		m.ClusterConfigs = r.Set
 	case ScopeBroker:
-		m.BrokerConfigs.put(r.Name, r, len(r.Set) > 0)
+		put(&m.BrokerConfigs, r.Name, r, len(r.Set) > 0)
 	case ScopeGroup:
-		m.GroupConfigs.put(r.Name, r, len(r.Set) > 0)
+		put(&m.GroupConfigs, r.Name, r, len(r.Set) > 0)
 	case ScopeClientMetrics:
-		m.ClientMetrics.put(r.Name, r, len(r.Set) > 0)
+		put(&m.ClientMetrics, r.Name, r, len(r.Set) > 0)
 	default:
 		return fmt.Errorf("configs of the unknown scope %q", r.Scope)
 	}

@@ -67,7 +67,7 @@ func (r Partition) apply(m *Image) error {
 	case exists && (r.Epoch != old.Epoch+1 || r.LeaderEpoch < old.LeaderEpoch):
 		return fmt.Errorf("%s-%d goes from epoch %d to %d, leader epoch %d to %d", t.Name, r.Index, old.Epoch, r.Epoch, old.LeaderEpoch, r.LeaderEpoch)
 	}
-	m.Partitions.put(r.key(), r, true)
+	put(&m.Partitions, r.key(), r, true)
 	return nil
 }
 

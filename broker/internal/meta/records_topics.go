@@ -27,8 +27,8 @@ func (r Topic) apply(m *Image) error {
 	case r.Partitions < max(1, old.Partitions), r.Born < 0, r.Born > m.Incarnation:
 		return fmt.Errorf("topic %q has %d partitions, born %d", r.Name, r.Partitions, r.Born)
 	}
-	m.Topics.put(r.Name, r, true)
-	m.topicNames.put(r.ID.String(), r.Name, true)
+	put(&m.Topics, r.Name, r, true)
+	put(&m.topicNames, r.ID.String(), r.Name, true)
 	return nil
 }
 
@@ -43,10 +43,10 @@ func (r RemoveTopic) apply(m *Image) error {
 		return fmt.Errorf("no topic has the id %s", r.ID)
 	}
 	for i := int32(0); i < t.Partitions && m.Partitions.Len() > 0; i++ {
-		m.Partitions.put(PartitionID{r.ID, i}.key(), Partition{}, false)
+		put(&m.Partitions, PartitionID{r.ID, i}.key(), Partition{}, false)
 	}
-	m.Topics.put(t.Name, Topic{}, false)
-	m.topicNames.put(r.ID.String(), "", false)
+	put(&m.Topics, t.Name, Topic{}, false)
+	put(&m.topicNames, r.ID.String(), "", false)
 	return nil
 }
 

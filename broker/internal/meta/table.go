@@ -27,7 +27,8 @@ func (t Table[R]) All() iter.Seq[R] {
 }
 
 // put sets the row of a key, or removes it unless keep. Copies of t stay as they are.
-func (t *Table[R]) put(key string, row R, keep bool) {
+// As a method it would be compiled again in each package that sees an [Image].
+func put[R any](t *Table[R], key string, row R, keep bool) {
 	if keep {
 		t.rows = t.rows.with(key, &row)
 	} else {
