@@ -141,20 +141,22 @@ mutants: ## deliberate mistakes, each of which a named test must catch
 	@$(with_rocksdb) go run -C tools ./mutants
 
 .PHONY: bench
-bench: bench-programs ## Millrace beside Kafka Streams and the loop by hand, within 25 minutes; choose by ARGS=
-	@mkdir -p benchmarks/results && exec bin/bench -out benchmarks/results/$(or $(filter nexmark cluster connect growth broker queries steady,$(ARGS)),latest) $(ARGS)
+bench: $(if $(filter build,$(ARGS)),bench-driver,bench-programs) ## Millrace beside Kafka Streams and the loop by hand, within 25 minutes; choose by ARGS=
+	@mkdir -p benchmarks/results && exec bin/bench -out benchmarks/results/$(or $(filter nexmark cluster connect growth build broker queries steady,$(ARGS)),latest) $(ARGS)
 
 .PHONY: bench-quick
 bench-quick: bench-programs ## the same with a tenth of the records, within 5 minutes, for a look
 	@exec bin/bench -quick $(ARGS)
 
-.PHONY: bench-programs
-bench-programs:
+.PHONY: bench-driver bench-programs
+bench-driver:
+	@go build -o bin/bench ./benchmarks
+
+bench-programs: bench-driver
 	@$(with_rocksdb) echo "bench: building the programs" >&2 && \
 	go build -C cmd/millrace -tags "$$TAGS" -o ../../bin/millrace && \
 	go build -tags "$$TAGS" -o bin/bench-app ./benchmarks/app && \
 	$(if $(filter nexmark,$(ARGS)),go build -tags "$$TAGS" -o bin/bench-nexmark ./benchmarks/nexmark/app &&) \
-	go build -o bin/bench ./benchmarks && \
 	go test -c -tags "$$TAGS" -o bin/bench-engine.test ./internal/runtime && \
 	cd benchmarks/peers && go build -o ../../bin/bench-byhand ./byhand
 

@@ -29,10 +29,12 @@ import (
 type bench struct {
 	bin    string // the folder of our programs
 	other  string // the folder of another build's programs; "" for none
+	base   string // the commit that the group build compares with; "" for none
 	dir    string // of all files of this run; removed at a good end
 	kafka  string // class path of Apache Kafka
 	peers  string // class path of Peer
 	cpus   string // processors that all programs share; "" for any
+	noCgo  bool   // the group build also measures this tree with CGO_ENABLED=0
 	quick  bool
 	long   bool
 	scale  float64 // share of the records
@@ -56,6 +58,8 @@ func main() {
 	b := &bench{linger: linger, nodes: map[string]*node{}, begin: time.Now()}
 	flag.StringVar(&b.bin, "bin", "bin", "the `folder` of millrace, bench-app, bench-nexmark, bench-byhand and bench-engine.test")
 	flag.StringVar(&b.other, "against", "", "a `folder` like that of -bin: its application and broker take turns with Millrace, in place of the other sides")
+	flag.StringVar(&b.base, "base", defaultBase, "the `commit` that build compares this tree with; none if it is empty")
+	flag.BoolVar(&b.noCgo, "nocgo", false, "build also measures this tree with CGO_ENABLED=0")
 	flag.StringVar(&b.cpus, "cpus", "two", "`processors` that all programs share, as taskset takes them: 0,1; two: the first two; any")
 	flag.BoolVar(&b.quick, "quick", false, "a tenth of the records, one repetition after the first, within 5 minutes")
 	flag.BoolVar(&b.long, "all", false, "the workloads that take many minutes as well, and all repetitions, whatever time it takes")
@@ -74,6 +78,7 @@ func main() {
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] cluster [loads | failover]")
 		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] connect [mirror | file]")
 		fmt.Fprintf(flag.CommandLine.Output(), "benchmarks [flags] growth [%s] ...\n", dimensionNames())
+		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] build [franz-go | hello | rides | generated | first] ...")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
@@ -214,7 +219,7 @@ func (b *bench) run(ctx context.Context, out string) (err error) {
 	return errors.Join(errors.Join(r.failed...), r.write(os.Stdout, out))
 }
 
-// standalone returns the group that was asked for if it starts its own brokers, and else nil.
+// standalone returns the group that was asked for if it needs none of the common brokers, and else nil.
 func (b *bench) standalone() func(context.Context, *report) error {
 	switch {
 	case b.wantsCluster():
@@ -223,13 +228,15 @@ func (b *bench) standalone() func(context.Context, *report) error {
 		return b.connect
 	case b.wantsGrowth():
 		return b.growth
+	case b.wantsBuild():
+		return b.builds
 	default:
 		return nil
 	}
 }
 
 func (b *bench) kind() string {
-	if b.scale == 1 {
+	if b.scale == 1 || b.wantsBuild() {
 		return ""
 	}
 	if b.wantsCluster() || b.wantsConnect() {

@@ -33,6 +33,8 @@ func (r *report) markdown() string {
 		r.connect.configurations(&b)
 	case r.growth != nil:
 		r.growth.configurations(&b)
+	case r.build != nil:
+		r.build.configurations(&b)
 	case r.other != "":
 		fmt.Fprintf(&b, "- two builds of Millrace take turns; on %s, application and broker are those of %s\n", others, r.other)
 	case len(r.patterns) > 0:
@@ -41,7 +43,7 @@ func (r *report) markdown() string {
 		r.configurations(&b)
 	}
 	fmt.Fprintf(&b, "- took %v\n\n", r.took.Round(time.Second))
-	for _, part := range []func(*strings.Builder){r.nexmarkTable, r.workloads, r.engineAlone, r.patternTable, r.restores, r.latencyTable, r.recoveryTable, r.queryTable, r.brokersAlone, r.quotaTable, r.clusterTables, r.connectTables, r.growthTables, r.startTable} {
+	for _, part := range []func(*strings.Builder){r.nexmarkTable, r.workloads, r.engineAlone, r.patternTable, r.restores, r.latencyTable, r.recoveryTable, r.queryTable, r.brokersAlone, r.quotaTable, r.clusterTables, r.connectTables, r.growthTables, r.buildTables, r.startTable} {
 		part(&b)
 	}
 	return strings.TrimRight(b.String(), "\n") + "\n"

@@ -38,6 +38,7 @@ type report struct {
 	cluster   *clusterReport // nil unless the run is the group cluster
 	connect   *connectReport // nil unless the run is the group connect
 	growth    *growthReport  // nil unless the run is the group growth
+	build     *buildReport   // nil unless the run is the group build
 }
 
 // A row is one side of a workload.

@@ -29,6 +29,9 @@ func processorTime(pid int) (time.Duration, error) {
 	return time.Duration(at.Nano()), nil
 }
 
+// peakMemory returns the most resident bytes of an ended process or any one of its descendants.
+func peakMemory(p *os.ProcessState) int64 { return p.SysUsage().(*syscall.Rusage).Maxrss << 10 }
+
 // compilerTime returns the processor time of a JVM's just-in-time compilers; 0 for any other process.
 func compilerTime(pid int) (time.Duration, error) {
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", pid))

@@ -7,6 +7,7 @@ package main
 import (
 	"context"
 	"errors"
+	"os"
 	"time"
 )
 
@@ -14,6 +15,9 @@ import (
 func processorTime(int) (time.Duration, error) {
 	return 0, errors.New("measure: Linux is needed")
 }
+
+// peakMemory is known on Linux only.
+func peakMemory(*os.ProcessState) int64 { return 0 }
 
 // compilerTime is known on Linux only.
 func compilerTime(pid int) (time.Duration, error) { return processorTime(pid) }

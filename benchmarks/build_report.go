@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A buildReport is what the group build has found.
+type buildReport struct {
+	base string // the commit to compare with
+	rows []buildRow
+}
+
+// A buildRow is the builds of one program on one tree.
+type buildRow struct {
+	program buildCase
+	tree    string
+	samples []buildSample
+}
+
+// A buildSample is one run of "go build".
+type buildSample struct {
+	cpu           time.Duration // of the go command with all that it starts
+	compile, link time.Duration // parts of cpu
+	peak, size    int64         // bytes: of the largest process; of the binary
+}
+
+// sorted returns the samples, the cheapest first.
+func (x buildRow) sorted() []buildSample {
+	return slices.SortedFunc(slices.Values(x.samples), func(a, b buildSample) int { return cmp.Compare(a.cpu, b.cpu) })
+}
+
+func (x buildRow) median() buildSample { return x.sorted()[len(x.samples)/2] }
+
+func (r *buildReport) configurations(b *strings.Builder) {
+	b.WriteString("- each program is a module of its own, built by `go build -trimpath` without tags after one word in it has changed; the trees take turns\n")
+	b.WriteString("- a generated topology has N branches, each with two struct types of its own and seven operators\n")
+}
+
+func (r *report) buildTables(b *strings.Builder) {
+	if r.build == nil || len(r.build.rows) == 0 {
+		return
+	}
+	heading(b, "Builds", "| program | Millrace | runs | CPU time, s | least - most | compiling | linking | peak memory, MB | binary, MB |", "|---|---|--:|--:|--:|--:|--:|--:|--:|")
+	for _, x := range r.build.rows {
+		all, mid := x.sorted(), x.median()
+		fmt.Fprintf(b, "| %s | %s | %d | %.1f | %.1f - %.1f | %.1f | %.1f | %d | %d |\n", x.program.name, x.tree, len(all), mid.cpu.Seconds(),
+			all[0].cpu.Seconds(), all[len(all)-1].cpu.Seconds(), mid.compile.Seconds(), mid.link.Seconds(), mid.peak/1e6, mid.size/1e6)
+	}
+	b.WriteString("\nFigures are those of the run with the median CPU time: user and system time of the go command with all that it starts.\n" +
+		"Peak memory is that of the largest process.\n\n")
+	r.build.ratioTable(b)
+}
+
+// ratioTable compares this tree with the base, and the larger generated topology with the smaller.
+func (r *buildReport) ratioTable(b *strings.Builder) {
+	var rows strings.Builder
+	for _, x := range r.rows {
+		for _, y := range r.rows {
+			isBase := y.program == x.program && y.tree == r.base && x.tree != r.base
+			isHalf := y.program.branches > 0 && 2*y.program.branches == x.program.branches
+			if !isBase && !isHalf {
+				continue
+			}
+			ours, theirs := x.median(), y.median()
+			fmt.Fprintf(&rows, "| %s; %s | %s; %s | %.2f | %.2f | %.2f | %.2f |\n", x.program.name, x.tree, y.program.name, y.tree, float64(ours.cpu)/float64(theirs.cpu),
+				float64(ours.compile)/float64(theirs.compile), float64(ours.link)/float64(theirs.link), float64(ours.peak)/float64(theirs.peak))
+		}
+	}
+	if rows.Len() > 0 {
+		heading(b, "Ratios", "| build | divided by | CPU time | compiling | linking | peak memory |", "|---|---|--:|--:|--:|--:|")
+		b.WriteString(rows.String() + "\n")
+	}
+}
