@@ -34,7 +34,7 @@ programs     = examples/... benchmarks/... test/operators test/upgrade/... test/
   $(addprefix test/dsl/,tables windows concurrent topologies vectors eventtime) internal/runtime/takeover processor/topodiff query console
 # They also leave out what only a debugger reads, and the directory of the clone, so that all clones share Go's build cache.
 # But the files that cgo generates name that directory, and the linter opens them: a flag without effect keeps those apart.
-cgo          = state/internal/malloc state/rocksdb
+cgo          = internal/malloc state/rocksdb
 clone       := $(firstword $(shell pwd | cksum))
 check test test-% race mutants vet lint: export GOFLAGS += -trimpath -ldflags=-w -gcflags=github.com/millrace/millrace/...=-dwarf=false \
   $(cgo:%='-gcflags=github.com/millrace/millrace/%=-dwarf=false -D=$(clone)') $(programs:%='-gcflags=github.com/millrace/millrace/%=-l -dwarf=false')
@@ -140,20 +140,22 @@ mutants: ## deliberate mistakes, each of which a named test must catch
 	@$(with_rocksdb) go run -C tools ./mutants
 
 .PHONY: bench
-bench: bench-programs ## Millrace beside Kafka Streams and the loop by hand, within 25 minutes; choose by ARGS=
-	@mkdir -p benchmarks/results && exec bin/bench -out benchmarks/results/$(or $(filter nexmark cluster connect growth broker queries steady,$(ARGS)),latest) $(ARGS)
+bench: $(if $(filter build,$(ARGS)),bench-driver,bench-programs) ## Millrace beside Kafka Streams and the loop by hand, within 25 minutes; choose by ARGS=
+	@mkdir -p benchmarks/results && exec bin/bench -out benchmarks/results/$(or $(filter nexmark cluster connect growth build broker queries steady,$(ARGS)),latest) $(ARGS)
 
 .PHONY: bench-quick
 bench-quick: bench-programs ## the same with a tenth of the records, within 5 minutes, for a look
 	@exec bin/bench -quick $(ARGS)
 
-.PHONY: bench-programs
-bench-programs:
+.PHONY: bench-driver bench-programs
+bench-driver:
+	@go build -o bin/bench ./benchmarks
+
+bench-programs: bench-driver
 	@$(with_rocksdb) echo "bench: building the programs" >&2 && \
 	go build -C cmd/millrace -tags "$$TAGS" -o ../../bin/millrace && \
 	go build -tags "$$TAGS" -o bin/bench-app ./benchmarks/app && \
 	$(if $(filter nexmark,$(ARGS)),go build -tags "$$TAGS" -o bin/bench-nexmark ./benchmarks/nexmark/app &&) \
-	go build -o bin/bench ./benchmarks && \
 	go test -c -tags "$$TAGS" -o bin/bench-engine.test ./internal/runtime && \
 	cd benchmarks/peers && go build -o ../../bin/bench-byhand ./byhand
 
