@@ -24,7 +24,6 @@ func (s *KeyValueStore[K, V]) Warmer() Warmer                        { return s.
 func (s *KeyValueStore[K, V]) Raw() RawView                          { return s.c.Raw() }
 func (s *KeyValueStore[K, V]) Kind() string                          { return s.c.Kind() }
 func (s *KeyValueStore[K, V]) Serdes() string                        { return s.c.Serdes() }
-func (s *KeyValueStore[K, V]) ExpectChurn()                          { s.c.ExpectChurn() }
 func (s *KeyValueStore[K, V]) PackEarly() bool                       { return s.c.PackEarly() }
 func (s *KeyValueStore[K, V]) PackView(most int64) bool              { return s.c.PackView(most) }
 func (s *KeyValueStore[K, V]) Reserve(bytes int64) bool              { return s.c.Reserve(bytes) }
@@ -52,7 +51,6 @@ func (s *WindowStore[K, V]) Warmer() Warmer                        { return s.c.
 func (s *WindowStore[K, V]) Raw() RawView                          { return s.c.Raw() }
 func (s *WindowStore[K, V]) Kind() string                          { return s.c.Kind() }
 func (s *WindowStore[K, V]) Serdes() string                        { return s.c.Serdes() }
-func (s *WindowStore[K, V]) Released(t int64)                      { s.c.Released(t) }
 func (s *WindowStore[K, V]) Resume(observed int64)                 { s.c.Resume(observed) }
 func (s *WindowStore[K, V]) Refused() int64                        { return s.c.Refused() }
 
@@ -76,6 +74,5 @@ func (s *SessionStore[K, V]) Warmer() Warmer                        { return s.c
 func (s *SessionStore[K, V]) Raw() RawView                          { return s.c.Raw() }
 func (s *SessionStore[K, V]) Kind() string                          { return s.c.Kind() }
 func (s *SessionStore[K, V]) Serdes() string                        { return s.c.Serdes() }
-func (s *SessionStore[K, V]) Released(t int64)                      { s.c.Released(t) }
 func (s *SessionStore[K, V]) Resume(observed int64)                 { s.c.Resume(observed) }
 func (s *SessionStore[K, V]) Refused() int64                        { return s.c.Refused() }
