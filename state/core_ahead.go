@@ -65,7 +65,7 @@ func (s *core) readAhead(l *lane, next [][]byte, later iter.Seq[[]byte]) {
 	}
 	l.list.reset(most + warmKeys*(l.rows.more+1))
 	if l.add(next); right {
-		limit := min(max(s.share.beside(s.opt.CacheBytes)/4, leastAheadBytes), mostAheadBytes)
+		limit := min(max(s.share.Beside(s.opt.CacheBytes)/4, leastAheadBytes), mostAheadBytes)
 		s.readList(l, later, most, int(max(limit-a.bytes, limit/int64(len(a.lanes)+1))))
 	}
 	a.lanes, a.bytes = append(a.lanes, l), a.bytes+l.list.memory()

@@ -28,13 +28,13 @@ func (s *core) Follow(observed int64) {
 		s.following = &following{observed: observed, sortAt: leastSort}
 	}
 	s.following.observed = max(s.following.observed, observed)
-	s.share.restoring(false) // nobody waits for its end
+	s.share.Restoring(false) // nobody waits for its end
 }
 
 // boundFollowed keeps the fold of a follower within limit bytes, and within the store's share of committed layers.
 func (s *core) boundFollowed(limit int64) error {
 	f := s.following
-	limit = min(limit, s.share.leastLag(s.opt.ApplyBytes, s.laggingBytes)/2) // a fold has room to double
+	limit = min(limit, s.share.LeastLag(s.opt.ApplyBytes, s.laggingBytes)/2) // a fold has room to double
 	size := s.fold.size()
 	if size < min(limit, f.sortAt) {
 		return nil

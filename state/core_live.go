@@ -95,7 +95,7 @@ func (l *liveRows) repack() {
 const fewStale = 64
 
 // liveLimit returns the most memory of the live rows.
-func (s *core) liveLimit() int64 { return s.share.cache(s.opt.CacheBytes) / 4 }
+func (s *core) liveLimit() int64 { return s.share.Cache(s.opt.CacheBytes) / 4 }
 
 func (s *core) liveBytes() int64 {
 	if s.live == nil {

@@ -2,9 +2,11 @@
 
 package state
 
+import "github.com/millrace/millrace/state/internal/budget"
+
 // cacheBytes returns the present limit for unchanged entries.
 func (s *core) cacheBytes() int64 {
-	limit := s.share.cache(s.opt.CacheBytes)
+	limit := s.share.Cache(s.opt.CacheBytes)
 	beside := s.filter.bits.Bytes() + s.ahead.bytes + min(s.reserved, limit/2) + s.liveBytes()
 	if s.shelf != nil {
 		beside += min(s.shelf.times.Bytes(), limit/2) // without a shelf, even a partner of a moment ago is read
@@ -12,7 +14,7 @@ func (s *core) cacheBytes() int64 {
 	if s.packed.rows != nil {
 		beside = min(beside+s.packed.rows.Bytes(), limit/16*15)
 	}
-	return max(limit-beside, min(limit, leastCache))
+	return max(limit-beside, min(limit, budget.LeastCache))
 }
 
 // add adds an entry for keyBuf to the young generation. If the cache is full, entries of the old one make room.
@@ -76,7 +78,7 @@ func (s *core) memory() (dirty, cached int64) {
 	} else if s.fold != nil {
 		dirty += s.fold.size()
 	}
-	s.share.tell(dirty, open, cached, s.laggingBytes, s.packedBytes())
+	s.share.Tell(dirty, open, cached, s.laggingBytes, s.packedBytes())
 	if s.shelf != nil {
 		s.limitShelf()
 	}
@@ -116,10 +118,10 @@ func (s *core) Shrink(target int64) {
 
 // Trim implements [Core]. Unlike Shrink, it keeps the newer entries, and the indexes.
 func (s *core) Trim() {
-	if s.memory(); !s.share.exceeded() {
+	if s.memory(); !s.share.Exceeded() {
 		return
 	}
-	target := s.share.steady()
+	target := s.share.Steady()
 	if s.shelf != nil {
 		s.shelf.trimIdle(target)
 	} else {
@@ -129,7 +131,7 @@ func (s *core) Trim() {
 		s.live = nil
 	}
 	if s.filter.bits != nil {
-		s.filter.dropUnfit(s.share.beside(s.opt.CacheBytes) / 2)
+		s.filter.dropUnfit(s.share.Beside(s.opt.CacheBytes) / 2)
 	}
 	s.memory()
 }

@@ -12,7 +12,7 @@ import (
 func (s *core) Restore(recs []Change, h Header) error {
 	if s.fold == nil {
 		s.fold = &fold{}
-		s.share.restoring(true)
+		s.share.Restoring(true)
 	}
 	for _, c := range recs {
 		if err := s.foldChange(c); err != nil {
@@ -21,7 +21,7 @@ func (s *core) Restore(recs []Change, h Header) error {
 	}
 	s.header, s.headerPending = h, true
 	s.memory()
-	limit := s.opt.Budget.restore(s.opt.RestoreBytes)
+	limit := s.opt.Budget.RestoreLimit(s.opt.RestoreBytes)
 	if s.following != nil {
 		defer s.memory()
 		return s.boundFollowed(limit)
@@ -68,7 +68,7 @@ func (s *core) Restored() error {
 	}
 	l := s.fold.layer()
 	s.fold, s.following, s.laggingBytes = nil, nil, 0
-	s.share.restoring(false)
+	s.share.Restoring(false)
 	if err := s.addRestored(l); err != nil {
 		return err
 	}

@@ -90,7 +90,7 @@ type rowScan struct {
 	name   string
 	values *Codec
 	parts  []part  // one per range, in the order of the scan
-	held   rowList // in place of parts: the rows that are left (core_held_scan.go)
+	held   rowList // in place of parts: the rows that are left (keycache_scan.go)
 	accept func(key []byte) bool
 	waste  *atomic.Int64 // gets the keys that the scan has passed or copied in vain; may be nil
 	err    error

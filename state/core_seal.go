@@ -319,7 +319,7 @@ func (s *core) Close() error {
 		s.shelf.forget(s.reach())
 	}
 	s.forgetKeys()
-	s.share.end()
+	s.share.End()
 	if err := s.endFold(); err != nil {
 		return err
 	}

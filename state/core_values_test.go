@@ -163,7 +163,8 @@ func TestACoreLeadsBackToItsStore(t *testing.T) {
 	}
 	_, values := state.As[*state.KeyValueStore[string, string]](core)
 	_, kind := state.As[*state.WindowStore[string, int64]](core)
-	if values || kind {
-		t.Errorf("it passes for a store of other values: %t; of another kind: %t", values, kind)
+	_, wrapper := state.As[*struct{ counter }](core)
+	if values || kind || wrapper {
+		t.Errorf("it passes for a store of other values: %t; of another kind: %t; of another own type: %t", values, kind, wrapper)
 	}
 }

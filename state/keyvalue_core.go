@@ -51,8 +51,8 @@ func (s *KeyValueCore) KeyOrder() keyorder.Encoding { return s.keyOrder() }
 // Reserve asks for so many bytes in all for an index that the caller keeps beside the store. They count as part of
 // the store's cache. If they are more than the store's share, it reserves nothing and returns false.
 func (s *KeyValueCore) Reserve(bytes int64) bool {
-	ok := bytes <= s.share.beside(s.opt.CacheBytes)
-	if v := &s.packedView; ok && v.rows != nil && bytes > s.share.room(s.opt.CacheBytes, 0)-v.bytes() {
+	ok := bytes <= s.share.Beside(s.opt.CacheBytes)
+	if v := &s.packedView; ok && v.rows != nil && bytes > s.share.Room(s.opt.CacheBytes, 0)-v.bytes() {
 		if ok = v.rows.early; ok {
 			s.dropView()
 		}

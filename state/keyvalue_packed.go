@@ -162,7 +162,7 @@ func (v *packedView) bytes() int64 {
 func (s *stack) dropView() {
 	v := &s.packedView
 	if v.rows != nil && v.rows.early {
-		s.share.peak = 0
+		s.share.ForgetPeak()
 	}
 	v.rows = nil
 	v.ready.Store(nil)

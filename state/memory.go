@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/millrace/millrace/state/internal/gate"
+	"github.com/millrace/millrace/state/internal/memdb"
 )
 
 // Memory makes a backend whose bases are sorted tables in memory, copied on write: a read
@@ -69,7 +69,7 @@ func (db *memoryDB) Base(name string) (Base, error) {
 	b := db.bases[name]
 	if b == nil {
 		b = &memoryBase{gate: &db.gate}
-		b.now.Store(&memoryState{table: &table{}})
+		b.now.Store(&memoryState{table: &memdb.Table{}})
 		db.bases[name] = b
 	}
 	return b, nil
@@ -80,7 +80,7 @@ func (db *memoryDB) Close() error {
 		return nil
 	}
 	for _, b := range db.bases {
-		b.now.Store(&memoryState{table: &table{}})
+		b.now.Store(&memoryState{table: &memdb.Table{}})
 	}
 	db.m.mu.Lock()
 	defer db.m.mu.Unlock()
@@ -90,17 +90,13 @@ func (db *memoryDB) Close() error {
 
 // memoryState is what a base holds at a moment. It does not change.
 type memoryState struct {
-	table  *table
+	table  *memdb.Table
 	header *Header
 }
 
 // About implements [Counted]: it is exact.
 func (b *memoryBase) About() int64 {
-	n := int64(0)
-	for _, ref := range b.now.Load().table.blocks {
-		n += int64(len(ref.block.recs))
-	}
-	return n
+	return int64(b.now.Load().table.Len())
 }
 
 type memoryBase struct {
@@ -123,7 +119,7 @@ func (b *memoryBase) AppendGet(dst, key []byte) ([]byte, bool, error) {
 		return dst, false, err
 	}
 	defer b.gate.Leave()
-	v, ok := now.table.get(key)
+	v, ok := now.table.Get(key)
 	return append(dst, v...), ok, nil
 }
 
@@ -134,7 +130,7 @@ func (b *memoryBase) MultiGet(keys [][]byte, each func(i int, value []byte, ok b
 	}
 	defer b.gate.Leave()
 	for i, key := range keys {
-		v, ok := now.table.get(key)
+		v, ok := now.table.Get(key)
 		each(i, v, ok)
 	}
 	return nil
@@ -147,7 +143,7 @@ func (b *memoryBase) Iterate(lower, upper []byte, o Order) (Iterator, error) {
 	}
 	defer b.gate.Leave() // the table stays as it is, also after Close
 	return &memoryIterator{
-		scan: tableScan{t: now.table}, order: o, lower: bytes.Clone(lower), upper: bytes.Clone(upper),
+		scan: now.table.Scan(), order: o, lower: bytes.Clone(lower), upper: bytes.Clone(upper),
 	}, nil
 }
 
@@ -157,19 +153,15 @@ func (b *memoryBase) Apply(w *Writes, h Header) error {
 		return err
 	}
 	defer b.gate.Leave()
-	t, list := now.table, w.List()
-	for len(list) > 0 {
-		n := len(list)
-		if w.Ranges() {
-			if n = slices.IndexFunc(list, func(c Write) bool { return c.Range }); n < 0 {
-				n = len(list)
-			}
-		}
-		t = t.with(list[:n])
-		if list = list[n:]; len(list) > 0 {
-			t, list = t.without(list[0].Key, list[0].Value), list[1:]
+	t, changes := now.table, make([]memdb.Change, 0, w.Len())
+	for c := range w.All() {
+		if c.Range {
+			t, changes = t.With(changes).Without(c.Key, c.Value), changes[:0]
+		} else {
+			changes = append(changes, memdb.Change{Key: c.Key, Value: c.Value, Delete: c.Delete})
 		}
 	}
+	t = t.With(changes)
 	b.now.Store(&memoryState{t, &h})
 	b.size.Add(w.Bytes())
 	return nil
@@ -213,7 +205,7 @@ func (b *memoryBase) Checkpoint(string) error {
 
 // memoryIterator walks over one table.
 type memoryIterator struct {
-	scan         tableScan
+	scan         memdb.Scan
 	order        Order
 	lower, upper []byte
 	begun        bool
@@ -226,12 +218,12 @@ func (i *memoryIterator) Next() bool {
 	}
 	i.move()
 	switch {
-	case !i.scan.at():
+	case !i.scan.At():
 		i.ended = true
 	case i.order == Backward:
-		i.ended = bytes.Compare(i.scan.key(), i.lower) < 0
+		i.ended = bytes.Compare(i.scan.Key(), i.lower) < 0
 	default:
-		i.ended = i.upper != nil && bytes.Compare(i.scan.key(), i.upper) >= 0
+		i.ended = i.upper != nil && bytes.Compare(i.scan.Key(), i.upper) >= 0
 	}
 	return !i.ended
 }
@@ -241,21 +233,21 @@ func (i *memoryIterator) move() {
 	i.begun = true
 	switch {
 	case begun && i.order == Backward:
-		i.scan.prev()
+		i.scan.Prev()
 	case begun:
-		i.scan.next()
+		i.scan.Next()
 	case i.order == Forward:
-		i.scan.seek(i.lower)
+		i.scan.Seek(i.lower)
 	case i.upper == nil:
-		i.scan.last()
+		i.scan.Last()
 	default:
-		i.scan.seek(i.upper)
-		i.scan.prev()
+		i.scan.Seek(i.upper)
+		i.scan.Prev()
 	}
 }
 
-func (i *memoryIterator) Key() []byte   { return i.scan.key() }
-func (i *memoryIterator) Value() []byte { return i.scan.value() }
+func (i *memoryIterator) Key() []byte   { return i.scan.Key() }
+func (i *memoryIterator) Value() []byte { return i.scan.Value() }
 func (i *memoryIterator) Err() error    { return nil }
 
 func (i *memoryIterator) Close() error {

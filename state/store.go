@@ -2,7 +2,10 @@
 
 package state
 
-import "fmt"
+import (
+	"fmt"
+	"reflect"
+)
 
 // A Store is a store of any kind, with the types of its keys and values, as the steps of a topology use it.
 type Store interface {
@@ -26,10 +29,16 @@ func Bind(s Store) Core {
 
 // As returns c with its types. ok is false if S is of another kind, or has other types. It is for the packages of this module.
 func As[S Store](c Core) (s S, ok bool) {
-	if s, ok = (*c.bound()).(S); !ok {
+	if s, ok = (*c.bound()).(S); !ok && builtIn(s) {
 		s, ok = s.on(c).(S)
 	}
 	return s, ok
+}
+
+// builtIn reports whether s has a type of this package. A program's own type, which embeds one, can only be bound.
+func builtIn(s Store) bool {
+	t := reflect.TypeOf(s)
+	return t != nil && t.Kind() == reflect.Pointer && t.Elem().PkgPath() == reflect.TypeFor[Core]().PkgPath()
 }
 
 // Typed is [As] for a caller that knows the types.

@@ -14,7 +14,7 @@ import (
 //
 // The shelf knows which rows it lacks: of each key it has all rows after some time. A lookup from a later
 // time on reads neither layers nor base. If records arrive roughly in order of time, that answers nearly
-// all lookups. Keys that have not been used for long are evicted with their generation (core_evicted.go).
+// all lookups. Keys that have not been used for long are evicted with their generation (keycache_evicted.go).
 type shelf struct {
 	young, old           *generation // the value of an entry is a held
 	rowType, valueType   *slab.Type
@@ -280,7 +280,7 @@ func (h *shelf) peekFrom(hash uint64, key []byte, lo int64) (rowList, bool) {
 
 // fill stores rows, which are all rows of a key from time lo on, and keeps the slice. They fit the shelf.
 func (h *shelf) fill(hash uint64, key []byte, lo int64, rows rowList, limit int64) {
-	h.trim(limit)          // may evict this key
+	h.trim(limit)
 	h.times.DropNote(hash) // changes on the shelf would not reach it
 	g, n := h.find(hash, key), rows.bytes()
 	if g == nil {

@@ -30,7 +30,7 @@ func (s *stack) addRestored(l *Layer) error {
 	s.layers, s.commits, s.committed = []*Layer{l}, []commit{{s.header, l.bytes()}}, 1
 	s.layerBytes, s.cachedLayers = s.layerBytes+l.bytes(), 0
 	s.publish()
-	if l.bytes() < s.opt.RestoreBytes/leastLoading || !s.opt.Budget.mayLoad() {
+	if l.bytes() < s.opt.RestoreBytes/leastLoading || !s.opt.Budget.MayLoad() {
 		return s.waitLoaded()
 	}
 	return nil
@@ -53,7 +53,7 @@ func (s *stack) pollLoading() {
 	switch p := s.loading; {
 	case p == nil:
 	case p.done == nil:
-		if s.opt.Budget.shouldLoad() {
+		if s.opt.Budget.ShouldLoad() {
 			p.start(s.base)
 		}
 	default:

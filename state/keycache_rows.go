@@ -65,7 +65,7 @@ func (s *core) useShelf(needed int64) {
 
 // limitShelf brings the limits of the shelf up to date.
 func (s *core) limitShelf() {
-	s.shelfLimit, s.shelf.timesLimit = s.cacheBytes(), s.share.beside(s.opt.CacheBytes)/2
+	s.shelfLimit, s.shelf.timesLimit = s.cacheBytes(), s.share.Beside(s.opt.CacheBytes)/2
 }
 
 // shelfKey returns the encoded key of a row that the store has made, valid until the next call.
@@ -134,7 +134,7 @@ func (s *core) cellFromShelf(hash uint64) *entry {
 }
 
 // heldRows returns the rows of an encoded key from time lo to end, valid until the next call on the store. end is hi or later,
-// unless the rows up to hi fill more than a page (core_long.go). If the shelf lacks those up to a time, they are read from
+// unless the rows up to hi fill more than a page (keycache_long.go). If the shelf lacks those up to a time, they are read from
 // layers and base, in the span that upTo returns.
 func (s *core) heldRows(key []byte, lo, hi int64, upTo func(hi int64) (span, error)) (rows rowList, end int64, err error) {
 	if s.shelf == nil {

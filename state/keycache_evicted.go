@@ -24,7 +24,7 @@ type evictions struct {
 	askedFrom     int64        // earliest time of the lookups since the last eviction; notAsked: there was none
 	askedLast     int64        // earliest time of the last lookup that the shelf could not answer
 
-	unsurveyed int64 // rows up to this time were there when the shelf began, and no pass was tried (core_survey.go)
+	unsurveyed int64 // rows up to this time were there when the shelf began, and no pass was tried (keycache_survey.go)
 	futile     int64 // scans of them that found nothing
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/state/internal/budget"
 	"github.com/millrace/millrace/state/internal/keyhash"
 )
 
@@ -16,7 +17,7 @@ type stack struct {
 	name          string
 	base          Base
 	opt           Options
-	share         share
+	share         budget.Share
 	seed          *keyhash.Seed
 	layers        []*Layer // oldest first: the committed ones, then those that are sealed only
 	committed     int      // number of committed layers
@@ -70,7 +71,7 @@ const (
 func (s *stack) init(name string, base Base, opt Options) {
 	s.name, s.base, s.opt, s.maxCommitted, s.seed = name, base, opt, maxCommittedLayers, keyhash.NewSeed()
 	s.writtenUpTo = Latest
-	s.share.begin(opt.Budget)
+	s.share.Begin(opt.Budget)
 }
 
 func (s *stack) hash(key []byte) uint64 { return s.seed.Sum(key) }
@@ -172,7 +173,7 @@ func (s *stack) addSealed(l *Layer) {
 
 // commit marks l, the oldest layer that is not committed, as committed.
 func (s *stack) commit(l *Layer, h Header) error {
-	limit := s.lagBesidePack(s.share.lag(s.opt.ApplyBytes, s.laggingBytes, s.cold)) // while the budget knows this size
+	limit := s.lagBesidePack(s.share.Lag(s.opt.ApplyBytes, s.laggingBytes, s.cold)) // while the budget knows this size
 	if l != nil {
 		if s.committed >= len(s.layers) || s.layers[s.committed] != l {
 			return fmt.Errorf("commit store %s: %w", s.name, ErrOrder)

@@ -65,7 +65,7 @@ func (s *stack) countLookup(found bool) {
 
 // stepFilter makes a filter or drops one that does not fit, and goes on with the scan.
 func (s *stack) stepFilter() {
-	f, limit := &s.filter, s.share.beside(s.opt.CacheBytes)/2
+	f, limit := &s.filter, s.share.Beside(s.opt.CacheBytes)/2
 	f.rest, f.onTrial = f.rest-1, false
 	if f.bits != nil {
 		f.dropUnfit(limit)
@@ -84,7 +84,7 @@ func (s *stack) filterBefore(rows int64) {
 	case f.onTrial && rows >= filterFromKeys:
 		f.drop()
 	case f.bits == nil && s.top.known && s.top.empty && s.top.passed*filterFromShare >= rows:
-		f.begin(rows, s.share.beside(s.opt.CacheBytes)/2)
+		f.begin(rows, s.share.Beside(s.opt.CacheBytes)/2)
 		f.complete, f.onTrial = f.bits != nil, f.bits != nil
 	}
 }

@@ -16,7 +16,7 @@ import (
 // twice as many rows. A lookup there costs a tenth of a read of the base, and the decoding.
 //
 // The base is scanned into it in steps between reads, and later writes to the base change it too. Nothing is evicted: rows
-// that do not fit stay outside. core_packing.go decides when a store has one.
+// that do not fit stay outside. stack_packing.go decides when a store has one.
 type packed struct {
 	rows      *pack.Table // nil: there are none
 	scanning  bool
@@ -83,7 +83,7 @@ func (p *packed) scan(base Base, seed *keyhash.Seed, limit int64) error {
 func (p *packed) drop() { *p = packed{} }
 
 // packLimit returns the limit of the packed rows. The rest of the store's part is for the rows that are used most.
-func (s *stack) packLimit() int64 { return s.share.room(s.opt.CacheBytes, 0) / 16 * 15 }
+func (s *stack) packLimit() int64 { return s.share.Room(s.opt.CacheBytes, 0) / 16 * 15 }
 
 // packCeiling returns the size at which packed rows are dropped. It is above their limit, which moves with the other stores.
 func (s *stack) packCeiling() int64 { return s.packLimit() / 8 * 9 }

@@ -124,7 +124,7 @@ func (k *packing) decoded(keyBytes, bodyBytes int64) int64 {
 
 // fitDecoded reports whether the cache would hold so many usual rows, were there no packed ones.
 func (s *stack) fitDecoded(rows int64) bool {
-	return rows*s.packing.decodedBytes <= s.share.cache(s.opt.CacheBytes)
+	return rows*s.packing.decodedBytes <= s.share.Cache(s.opt.CacheBytes)
 }
 
 // countPacked counts a lookup that has come as far as the packed rows.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package state
+// Package memdb has the sorted table that holds a base in memory.
+package memdb
 
 import (
 	"bytes"
@@ -9,11 +10,11 @@ import (
 	"github.com/millrace/millrace/internal/keysort"
 )
 
-// A table is an immutable ordered map from keys to values. A change makes a new table that shares all
+// A Table is an immutable ordered map from keys to values. A change makes a new table that shares all
 // unchanged blocks. Keys and values lie side by side in blocks of some KiB without pointers: a lookup
 // has few cache misses, the garbage collector sees one object per block instead of one per entry, and a
 // sorted batch of changes copies each block once. The zero value is empty.
-type table struct {
+type Table struct {
 	blocks []blockRef // in order of their first keys; none is empty
 	same   int        // length of the common prefix of all keys
 }
@@ -88,7 +89,7 @@ func (b *block) search(key []byte, from int) (int, bool) {
 
 // seek returns the index of the block that has key, or where it would be inserted: the last block whose
 // first key is not greater, or the first block.
-func (t *table) seek(key []byte) int {
+func (t *Table) seek(key []byte) int {
 	if len(t.blocks) == 0 {
 		return 0
 	}
@@ -110,8 +111,8 @@ func (t *table) seek(key []byte) int {
 	return max(lo-1, 0)
 }
 
-// get returns the value of key. The caller does not change it.
-func (t *table) get(key []byte) ([]byte, bool) {
+// Get returns the value of key. The caller does not change it.
+func (t *Table) Get(key []byte) ([]byte, bool) {
 	if len(t.blocks) == 0 {
 		return nil, false
 	}
@@ -123,13 +124,27 @@ func (t *table) get(key []byte) ([]byte, bool) {
 	return b.value(i), true
 }
 
-// with returns the table after changes that set or remove keys. Of several changes of a key the last
+// Len returns the number of keys.
+func (t *Table) Len() (n int) {
+	for _, ref := range t.blocks {
+		n += len(ref.block.recs)
+	}
+	return n
+}
+
+// A Change sets a key to a value, or deletes it.
+type Change struct {
+	Key, Value []byte
+	Delete     bool
+}
+
+// With returns the table after changes that set or remove keys. Of several changes of a key the last
 // counts.
-func (t *table) with(list []Write) *table {
+func (t *Table) With(list []Change) *Table {
 	if len(list) == 0 {
 		return t
 	}
-	m := tableMaker{from: t, list: list, order: sortWrites(list)}
+	m := tableMaker{from: t, list: list, order: sortChanges(list)}
 	m.next.blocks = make([]blockRef, 0, len(t.blocks)+8)
 	for len(m.order) > 0 {
 		at := t.seek(m.first())
@@ -144,8 +159,8 @@ func (t *table) with(list []Write) *table {
 	return m.done()
 }
 
-// without returns the table without the keys of [lower, upper).
-func (t *table) without(lower, upper []byte) *table {
+// Without returns the table without the keys of [lower, upper).
+func (t *Table) Without(lower, upper []byte) *Table {
 	if len(t.blocks) == 0 || bytes.Compare(lower, upper) >= 0 {
 		return t
 	}
@@ -164,11 +179,11 @@ func (t *table) without(lower, upper []byte) *table {
 
 // A tableMaker builds a table from an older one and changes.
 type tableMaker struct {
-	from  *table
+	from  *Table
 	at    int            // index of the first block of from that is not done
-	list  []Write        // changes
+	list  []Change       // changes
 	order []keysort.Item // changes to do, in key order
-	next  table
+	next  Table
 	recs  []blockRec // entries for the next blocks, without heads
 	data  []byte
 }
@@ -280,7 +295,7 @@ func (m *tableMaker) block(from, to int) {
 }
 
 // done returns the finished table.
-func (m *tableMaker) done() *table {
+func (m *tableMaker) done() *Table {
 	t := &m.next
 	if n := len(t.blocks); n > 0 {
 		last := t.blocks[n-1].block
@@ -295,53 +310,9 @@ func (m *tableMaker) done() *table {
 	return t
 }
 
-// sortWrites returns the last change of each key, by its position in the list, in key order. Changes
+// sortChanges returns the last change of each key, by its position in the list, in key order. Changes
 // come in sorted runs, one per layer, which are merged.
-func sortWrites(list []Write) []keysort.Item {
+func sortChanges(list []Change) []keysort.Item {
 	key := func(at uint32) []byte { return list[at].Key }
 	return keysort.LastOfEach(keysort.Merge(keysort.Numbered(nil, len(list)), key), key)
 }
-
-// A tableScan moves through a table.
-type tableScan struct {
-	t        *table
-	block, i int
-}
-
-// at reports whether the scan is at an entry.
-func (s *tableScan) at() bool { return s.block >= 0 && s.block < len(s.t.blocks) }
-
-// seek moves to the first key that is not less than key.
-func (s *tableScan) seek(key []byte) {
-	s.block, s.i = s.t.seek(key), 0
-	if s.at() {
-		b := s.t.blocks[s.block].block
-		if s.i, _ = b.search(key, 0); s.i == len(b.recs) {
-			s.block, s.i = s.block+1, 0
-		}
-	}
-}
-
-// last moves to the last key.
-func (s *tableScan) last() {
-	s.block, s.i = len(s.t.blocks), 0
-	s.prev()
-}
-
-func (s *tableScan) next() {
-	if s.i++; s.i == len(s.t.blocks[s.block].block.recs) {
-		s.block, s.i = s.block+1, 0
-	}
-}
-
-func (s *tableScan) prev() {
-	if s.i--; s.i >= 0 {
-		return
-	}
-	if s.block--; s.block >= 0 {
-		s.i = len(s.t.blocks[s.block].block.recs) - 1
-	}
-}
-
-func (s *tableScan) key() []byte   { return s.t.blocks[s.block].block.key(s.i) }
-func (s *tableScan) value() []byte { return s.t.blocks[s.block].block.value(s.i) }
