@@ -28,16 +28,12 @@ in           = $(with_rocksdb) for folder in $(1); do (cd $$folder && $(2)) || e
 checked      = $$TAGS,invariants,synctests
 tool         = go tool -modfile=tools/go.mod
 
-# Programs on the DSL compile in two thirds of the time without inlining. Checks build them so, and the packages whose
-# tests are many such programs; benchmarks and the demo don't. kstream must inline, or the programs that import it can't.
-programs     = examples/... benchmarks/... test/operators test/upgrade/... test/schema internal/rescale \
-  $(addprefix test/dsl/,tables windows concurrent topologies vectors eventtime) internal/runtime/takeover processor/topodiff query console
-# They also leave out what only a debugger reads, and the directory of the clone, so that all clones share Go's build cache.
+# Checks leave out what only a debugger reads, and the directory of the clone, so that all clones share Go's build cache.
 # But the files that cgo generates name that directory, and the linter opens them: a flag without effect keeps those apart.
 cgo          = internal/malloc state/rocksdb
 clone       := $(firstword $(shell pwd | cksum))
 check test test-% race mutants vet lint: export GOFLAGS += -trimpath -ldflags=-w -gcflags=github.com/millrace/millrace/...=-dwarf=false \
-  $(cgo:%='-gcflags=github.com/millrace/millrace/%=-dwarf=false -D=$(clone)') $(programs:%='-gcflags=github.com/millrace/millrace/%=-l -dwarf=false')
+  $(cgo:%='-gcflags=github.com/millrace/millrace/%=-dwarf=false -D=$(clone)')
 
 .PHONY: help
 help: ## this list
@@ -54,6 +50,8 @@ integration  = test/e2e test/chaos broker/internal/difftest
 databases    = connect/mysql connect/postgres connect/redis
 # The engine, state, queries and the broker, which CI runs under the race detector.
 concurrent   = ./internal/runtime/... ./state/... ./query/... ./broker/...
+# So it runs each package that imports unsafe: -race checks pointer arithmetic too.
+with_unsafe  = $$(go list -f '{{range .Imports}}{{if eq . "unsafe"}}{{$$.ImportPath}}{{end}}{{end}}' ./serde/... ./internal/...)
 # $(call without,PATTERNS,DIRECTORIES) lists packages.
 without      = $$(go list $(1) | grep -vx $(addprefix -e github.com/millrace/millrace/,$(2)))
 # The packages below the working directory that have tests of the integration tier.
@@ -100,8 +98,8 @@ test-clients: ## foreign clients on the bundled broker and on Apache Kafka, see 
 	@$(call in,test/conformance,$(gotest) -v -run '^TestRegistry$$/^($(CLIENTS))$$' ./clients)
 
 .PHONY: race
-race: ## the quick tests of engine, state, queries and broker under the race detector; the engine's under exactly-once
-	@$(with_rocksdb) MILLRACE_TIER=unit TEST_GUARANTEE=exactly-once $(gotest) -race -short -timeout 40m $(call without,$(concurrent),$(integration))
+race: ## the quick tests of engine, state, queries, broker and all unsafe code under the race detector; the engine's under exactly-once
+	@$(with_rocksdb) MILLRACE_TIER=unit TEST_GUARANTEE=exactly-once $(gotest) -race -short -timeout 40m $(call without,$(concurrent),$(integration)) $(with_unsafe)
 
 .PHONY: test-long
 test-long: export MILLRACE_TIER = long
