@@ -18,7 +18,7 @@ import (
 const dontNeed = 4
 
 // processorTime is what all threads of a process have used, of the process's own
-// clock: to the nanosecond, where /proc counts hundredths of a second.
+// clock: to the nanosecond, where /proc counts hundredths of a second. The system call takes an address, hence unsafe.
 func processorTime(pid int) (time.Duration, error) {
 	const sched = 2 // CPUCLOCK_SCHED, of a process
 	clock := ^pid<<3 | sched

@@ -49,7 +49,7 @@ func (j *journalRows) addBlock(need int) {
 	j.blocks, j.free, j.held = append(j.blocks, block), *block, j.held+cap(*block)
 }
 
-// add adds a row that was appended to room.
+// add adds a row that was appended to room. Only unsafe tells whether two slices, which may be empty, begin at one address.
 func (j *journalRows) add(row []byte, klen int) {
 	if unsafe.SliceData(row) != unsafe.SliceData(j.free) {
 		if cap(j.free) < len(row) {

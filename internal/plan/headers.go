@@ -58,7 +58,7 @@ func OwnHeaders(r *Raw, kept bool) {
 	}
 }
 
-// CloneHeaders returns a copy that shares no memory with headers.
+// CloneHeaders returns a copy that shares no memory with headers. With unsafe, all keys and values take one allocation.
 func CloneHeaders(headers []Header) []Header {
 	size := 0
 	for _, h := range headers {

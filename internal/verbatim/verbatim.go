@@ -38,7 +38,7 @@ func TargetOf(p any) Target {
 	return Target{bytes: (*[]byte)(v.UnsafePointer())}
 }
 
-// Set has the target point to b.
+// Set has the target point to b. A conversion to a string, without unsafe, would copy it.
 func (t Target) Set(b []byte) {
 	if t.bytes != nil {
 		*t.bytes = b
