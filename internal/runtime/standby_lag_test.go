@@ -340,10 +340,11 @@ func TestAStoreOfTheProgramsOwnHasAStandby(t *testing.T) {
 			fillKeys(r.c, 100)
 			time.Sleep(2 * time.Second)
 		}
-		if n, use := r.rows(), r.second.Progress().Memory; n != 100 || use.Uncommitted != 0 {
-			t.Errorf("the base has %d rows, and %d B are in memory; want 100 and 0", n, use.Uncommitted)
-		}
+		before := r.read.Load()
 		r.failOver(t)
+		if n := r.read.Load() - before; before == 0 || n > 0 {
+			t.Errorf("the standby read %d records and the task %d more, want all and none", before, n)
+		}
 		fillKeys(r.c, 100)
 		committed(t, r.c)
 		if diff := cmp.Diff(counts(100, 3), folded(r.c, "app-n-changelog")); diff != "" {

@@ -13,7 +13,7 @@ import (
 )
 
 // ridesInstances is the number of generic instances that examples/rides compiled when it was last recorded.
-const ridesInstances = 29713
+const ridesInstances = 4856
 
 // instance matches a line of "go tool nm" for a function or closure that is compiled for a shape.
 var instance = regexp.MustCompile(`(?m)^ *[0-9a-f]+ [Tt] .*go\.shape\.`)

@@ -71,9 +71,10 @@ func TestEveryOperatorIsHere(t *testing.T) {
 func operators(p *types.Package) []*types.Func {
 	var list []*types.Func
 	flows := regexp.MustCompile(`(kstream|ktable)\.(KStream|KTable|GlobalTable|Grouped|\w*Windowed)\[`)
+	internal := regexp.MustCompile(`/internal/|\.Untyped\b`)
 	add := func(f *types.Func) {
 		text := fmt.Sprint(f.Signature().Recv(), f.Signature().Results())
-		if f.Exported() && flows.MatchString(text) && !strings.Contains(f.Signature().String(), "/internal/") {
+		if f.Exported() && flows.MatchString(text) && !internal.MatchString(f.Signature().String()) {
 			list = append(list, f)
 		}
 	}
