@@ -81,8 +81,12 @@ func None(t reflect.Type) bool {
 // Into reports whether the value that v points to points into src. Only unsafe can compare addresses; reflection would cost an
 // allocation for each record.
 func (p Offsets) Into(v any, src []byte) bool {
+	if len(p) == 0 {
+		return false
+	}
+	value := reflect.ValueOf(v).UnsafePointer()
 	for _, at := range p {
-		if *(*uintptr)(unsafe.Add(reflect.ValueOf(v).UnsafePointer(), at))-uintptr(unsafe.Pointer(unsafe.SliceData(src))) < uintptr(len(src)) {
+		if *(*uintptr)(unsafe.Add(value, at))-uintptr(unsafe.Pointer(unsafe.SliceData(src))) < uintptr(len(src)) {
 			return true
 		}
 	}
