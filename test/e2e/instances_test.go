@@ -25,7 +25,7 @@ func TestTheGenericInstancesOfRidesHaveNotGrown(t *testing.T) {
 	}
 	t.Parallel()
 	const rides = "github.com/millrace/millrace/examples/rides"
-	// Inlining would copy closures. The Makefile has the same flags, so the other tests of rides share the archive.
+	// Inlining would copy closures.
 	archive := goOutput(t, "list", "-buildvcs=false", "-tags", testkit.Tags(), "-gcflags", rides+"=-l -dwarf=false", "-export", "-f", "{{.Export}}", rides)
 	n := len(instance.FindAllString(goOutput(t, "tool", "nm", archive), -1))
 	t.Logf("examples/rides compiles %d generic instances; ridesInstances = %d", n, ridesInstances)
