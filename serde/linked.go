@@ -42,7 +42,7 @@ type linked struct {
 	funcs funcs
 }
 
-// Linked returns s with its link to a registry, and with the function behind [At]. It is for the packages of this module.
+// Linked returns s with its link to a registry, and with the function behind [Untyped.At]. It is for the packages of this module.
 func Linked[T any](s Serde[T], link remote.Link, at func(remote.Place) Serde[T]) Serde[T] {
 	return Restore[T](Erase(s).link(link, func(p remote.Place) Untyped { return Erase(at(p)) }))
 }
@@ -59,9 +59,6 @@ func (u Untyped) Link() remote.Link {
 	}
 	return u.linked.link
 }
-
-// At is [Untyped.At]. It is for the packages of this module.
-func At[T any](s Serde[T], p remote.Place) Serde[T] { return Restore[T](Erase(s).At(p)) }
 
 // At returns u for a place. Only serdes with a registry differ by place.
 func (u Untyped) At(p remote.Place) Untyped {

@@ -87,7 +87,7 @@ func TestTopicsGetPlainBytesAndStoresReadThem(t *testing.T) {
 		want  string
 	}{
 		{s, plain},
-		{serde.Plain(serde.Lossless(s)), plain},
+		{asPlain(serde.Lossless(s)), plain},
 		{serde.Lossless(serde.Lossless(s)), "\xc1\x01\x03f\xa0\x38\x00" + plain},
 	} {
 		if b, err := tt.serde.Encode(v); string(b) != tt.want {
@@ -249,3 +249,5 @@ func FuzzNotes(f *testing.F) {
 		}
 	})
 }
+
+func asPlain[T any](s serde.Serde[T]) serde.Serde[T] { return serde.Restore[T](serde.Erase(s).Plain()) }

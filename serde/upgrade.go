@@ -160,11 +160,8 @@ func failed(t Type, err error) Untyped {
 	return s
 }
 
-// Plain returns s as topics use it: without the marks and the earlier versions of an [Upgrade], and without
+// Plain returns u as topics use it: without the marks and the earlier versions of an [Upgrade], and without
 // the notes of [Lossless].
-func Plain[T any](s Serde[T]) Serde[T] { return Restore[T](Erase(s).Plain()) }
-
-// Plain is the function of that name.
 func (u Untyped) Plain() Untyped {
 	switch {
 	case form.Upgrades(u.Name) == 0:
@@ -175,10 +172,7 @@ func (u Untyped) Plain() Untyped {
 	return u.upgrade.plain
 }
 
-// Stored returns s as stores use it. It undoes [Plain].
-func Stored[T any](s Serde[T]) Serde[T] { return Restore[T](Erase(s).Stored()) }
-
-// Stored is the function of that name.
+// Stored returns u as stores use it. It undoes [Untyped.Plain].
 func (u Untyped) Stored() Untyped {
 	if u.upgrade != nil && u.Name == u.upgrade.plain.Name {
 		return u.upgrade.stored

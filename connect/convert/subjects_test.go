@@ -51,11 +51,11 @@ func TestTheAvroSchemaBytesHasALengthUnlessItIsRaw(t *testing.T) {
 		serde serde.Serde[[]byte]
 		want  string
 	}{
-		{serde.At(plain, value), withLength},
-		{serde.At(plain, key), withLength},
-		{serde.At(java, value), raw},
-		{serde.At(java, key), raw},
-		{serde.At(java, remote.Place{Topic: "t", App: "app"}), withLength},
+		{placed(plain, value), withLength},
+		{placed(plain, key), withLength},
+		{placed(java, value), raw},
+		{placed(java, key), raw},
+		{placed(java, remote.Place{Topic: "t", App: "app"}), withLength},
 	} {
 		if got, err := c.serde.Encode([]byte("\x02Z")); err != nil || string(got) != c.want {
 			t.Errorf("Encode = %q, %v, want %q", got, err, c.want)
@@ -64,10 +64,10 @@ func TestTheAvroSchemaBytesHasALengthUnlessItIsRaw(t *testing.T) {
 			t.Errorf("Decode(%q) = %q, %v", c.want, got, err)
 		}
 	}
-	if serde.At(plain, key).Name == serde.At(java, key).Name {
+	if placed(plain, key).Name == placed(java, key).Name {
 		t.Error("stores can't tell raw keys from others")
 	}
-	if _, err := serde.At(plain, key).Decode([]byte("\x00\x00\x00\x00\x01hello")); err == nil || !strings.Contains(err.Error(), "RawBytes") {
+	if _, err := placed(plain, key).Decode([]byte("\x00\x00\x00\x00\x01hello")); err == nil || !strings.Contains(err.Error(), "RawBytes") {
 		t.Errorf("raw bytes give the error %v, want the option's name", err)
 	}
 	for option, want := range map[string]string{"false": withLength, "true": raw} {
@@ -75,4 +75,8 @@ func TestTheAvroSchemaBytesHasALengthUnlessItIsRaw(t *testing.T) {
 			t.Errorf("with raw.bytes=%s a source wrote %q, want %q", option, got.Value, want)
 		}
 	}
+}
+
+func placed[T any](s serde.Serde[T], p remote.Place) serde.Serde[T] {
+	return serde.Restore[T](serde.Erase(s).At(p))
 }
