@@ -27,6 +27,7 @@ import "C"
 import (
 	"os"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -57,7 +58,8 @@ func Tune() (stop func()) {
 		}
 	}
 	done := make(chan struct{})
-	go func() {
+	var trimmer sync.WaitGroup
+	trimmer.Go(func() {
 		for tick := time.Tick(trimEvery); ; {
 			select {
 			case <-tick:
@@ -66,6 +68,9 @@ func Tune() (stop func()) {
 				return
 			}
 		}
-	}()
-	return func() { close(done) }
+	})
+	return func() {
+		close(done)
+		trimmer.Wait()
+	}
 }
