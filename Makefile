@@ -30,7 +30,7 @@ tool         = go tool -modfile=tools/go.mod
 
 # Checks leave out what only a debugger reads, and the directory of the clone, so that all clones share Go's build cache.
 # But the files that cgo generates name that directory, and the linter opens them: a flag without effect keeps those apart.
-cgo          = internal/malloc state/rocksdb
+cgo          = internal/app/malloc state/rocksdb
 clone       := $(firstword $(shell pwd | cksum))
 check test test-% race mutants vet lint: export GOFLAGS += -trimpath -ldflags=-w -gcflags=github.com/millrace/millrace/...=-dwarf=false \
   $(cgo:%='-gcflags=github.com/millrace/millrace/%=-dwarf=false -D=$(clone)')
@@ -49,7 +49,7 @@ demo: ## the main job: word count over the Go source tree on the bundled broker;
 integration  = test/e2e test/chaos broker/internal/difftest
 databases    = connect/mysql connect/postgres connect/redis
 # The engine, state, queries and the broker, which CI runs under the race detector.
-concurrent   = ./internal/runtime/... ./state/... ./query/... ./broker/...
+concurrent   = ./internal/engine/... ./state/... ./query/... ./broker/...
 # So it runs each package that imports unsafe: -race checks pointer arithmetic too.
 with_unsafe  = $$(go list -f '{{range .Imports}}{{if eq . "unsafe"}}{{$$.ImportPath}}{{end}}{{end}}' ./serde/... ./internal/...)
 # $(call without,PATTERNS,DIRECTORIES) lists packages.
@@ -106,7 +106,7 @@ test-long: export MILLRACE_TIER = long
 test-long: ## hours: all tests in their long form, with random seeds and in random order, and all that CI leaves out
 	@$(call in,. $(modules),$(gotest) -shuffle=on -timeout 4h ./...)
 	@cd tools && go test -count=1 ./...
-	@$(with_rocksdb) TEST_GUARANTEE=exactly-once $(gotest) -short ./internal/runtime
+	@$(with_rocksdb) TEST_GUARANTEE=exactly-once $(gotest) -short ./internal/engine
 	@$(MAKE) test-older-kafka
 	@MILLRACE_TIER= CGO_ENABLED=0 go test -short . ./state/... ./test/upgrade
 	@$(call in,. $(modules),MILLRACE_TIER= $(gotest) -race -shuffle=on -timeout 1h ./...)
@@ -118,7 +118,7 @@ test-long: ## hours: all tests in their long form, with random seeds and in rand
 test-older-kafka: ## the engine and every operator on Apache Kafka 2.8 and 3.9, with and without topic ids
 	@$(with_rocksdb) for release in 2.8.2 3.9.1 '3.9.1 inter.broker.protocol.version=2.7'; do \
 		MILLRACE_KAFKA="$$release" MILLRACE_TIER=long TEST_GUARANTEE=exactly-once go run ./internal/testkit/withkafka \
-			$(gotest) -run '(OnBrokers|FromBrokers|KilledComesBack)/^kafka$$|OperatorsOnKafka' ./internal/runtime ./test/operators || exit; \
+			$(gotest) -run '(OnBrokers|FromBrokers|KilledComesBack)/^kafka$$|OperatorsOnKafka' ./internal/engine ./test/operators || exit; \
 	done
 
 .PHONY: test-build
@@ -131,7 +131,7 @@ fuzz: ## every fuzz target for FUZZTIME, none begun after FUZZTOTAL
 
 .PHONY: failpoints
 failpoints: ## processes that die at named places, and what they leave; MILLRACE_TIER=long: 200 times under load
-	@go test -count=1 -timeout 1h -tags failpoint,mutant -run 'Hit|Killed' ./internal/failpoint ./broker ./broker/internal/seglog
+	@go test -count=1 -timeout 1h -tags failpoint,mutant -run 'Hit|Killed' ./internal/debug/failpoint ./broker ./broker/internal/seglog
 
 .PHONY: mutants
 mutants: ## deliberate mistakes, each of which a named test must catch
@@ -154,7 +154,7 @@ bench-programs: bench-driver
 	go build -C cmd/millrace -tags "$$TAGS" -o ../../bin/millrace && \
 	go build -tags "$$TAGS" -o bin/bench-app ./benchmarks/app && \
 	$(if $(filter nexmark,$(ARGS)),go build -tags "$$TAGS" -o bin/bench-nexmark ./benchmarks/nexmark/app &&) \
-	go test -c -tags "$$TAGS" -o bin/bench-engine.test ./internal/runtime && \
+	go test -c -tags "$$TAGS" -o bin/bench-engine.test ./internal/engine && \
 	cd benchmarks/peers && go build -o ../../bin/bench-byhand ./byhand
 
 .PHONY: bench-go
@@ -182,7 +182,7 @@ fmt-check: ## fails if a Go file is not formatted
 .PHONY: vet
 vet: ## go vet, with all tags
 	@$(call in,. $(modules),go vet -tags "$(checked)" ./...)
-	@$(with_rocksdb) go vet -tags failpoint,mutant ./internal/mutant ./internal/failpoint ./broker/internal/seglog
+	@$(with_rocksdb) go vet -tags failpoint,mutant ./internal/debug/mutant ./internal/debug/failpoint ./broker/internal/seglog
 	@cd tools && go vet ./...
 	@$(with_rocksdb) cd test/conformance && go vet -tags "$(checked)" ./...
 	@$(with_rocksdb) cd benchmarks/peers && go vet ./...

@@ -23,7 +23,7 @@ func TestImportingAddsNoHandlerToTheDefaultMux(t *testing.T) {
 }
 
 func TestNoCCodeRunsWhenAProgramIsLoaded(t *testing.T) {
-	for _, pattern := range []string{"internal/malloc/*.*", "state/rocksdb/*.*"} {
+	for _, pattern := range []string{"internal/app/malloc/*.*", "state/rocksdb/*.*"} {
 		paths, err := filepath.Glob(pattern)
 		if err != nil || len(paths) == 0 {
 			t.Fatalf("Glob(%q) = %v, %v", pattern, paths, err)

@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/millrace/millrace/console"
-	"github.com/millrace/millrace/internal/monitor"
+	"github.com/millrace/millrace/internal/app/monitor"
 	"github.com/millrace/millrace/processor"
 )
 

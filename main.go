@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker"
-	"github.com/millrace/millrace/internal/bytesize"
-	"github.com/millrace/millrace/internal/collector"
-	"github.com/millrace/millrace/internal/malloc"
-	"github.com/millrace/millrace/internal/version"
+	"github.com/millrace/millrace/internal/app/bytesize"
+	"github.com/millrace/millrace/internal/app/gctune"
+	"github.com/millrace/millrace/internal/app/malloc"
+	"github.com/millrace/millrace/internal/app/version"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -79,8 +79,8 @@ func MainWith(t *processor.Topology, cfg Config) {
 		}
 		return
 	}
-	defer collector.Limit(processor.HeapLimit(s.Engine.MemoryLimit))()
-	defer collector.Tune()()
+	defer gctune.Limit(processor.HeapLimit(s.Engine.MemoryLimit))()
+	defer gctune.Tune()()
 	defer malloc.Tune()()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := Run(ctx, t, s.Config)

@@ -22,10 +22,10 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/console"
-	"github.com/millrace/millrace/internal/monitor"
+	"github.com/millrace/millrace/internal/app/monitor"
+	"github.com/millrace/millrace/internal/app/version"
+	"github.com/millrace/millrace/internal/kafka/watchdog"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/version"
-	"github.com/millrace/millrace/internal/watchdog"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
 )

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -23,9 +23,9 @@ import (
 type settings struct {
 	Config
 	brokers   string
-	tls       access.TLS
-	httpTLS   access.TLS
-	tokens    access.Tokens
+	tls       clientconfig.TLS
+	httpTLS   clientconfig.TLS
+	tokens    clientconfig.Tokens
 	logLevel  string
 	logFormat string
 	describe  describeFlag
@@ -124,7 +124,7 @@ func (f *guaranteeFlag) Set(name string) error {
 
 // finish makes the Config whole: of what needs more than one flag.
 func (s *settings) finish() error {
-	s.Brokers = access.Addresses(s.brokers)
+	s.Brokers = clientconfig.Addresses(s.brokers)
 	if s.httpOrFree {
 		s.HTTP = defaultHTTP
 	}
@@ -143,14 +143,14 @@ func (s *settings) finish() error {
 		return errors.New("--http-ca needs --http-cert and --http-key")
 	}
 	if encrypted != nil {
-		s.HTTPTLS, s.Engine.Queries.TLS = access.ServerOf(encrypted), encrypted
+		s.HTTPTLS, s.Engine.Queries.TLS = clientconfig.ServerOf(encrypted), encrypted
 		if encrypted.RootCAs == nil { // the instances have certificates of one authority, or the same
-			if encrypted.RootCAs, err = access.Trusted(s.httpTLS.Cert); err != nil {
+			if encrypted.RootCAs, err = clientconfig.Trusted(s.httpTLS.Cert); err != nil {
 				return err
 			}
 		}
 	}
-	login, err := s.tokens.Complete(access.SASL(s.Engine.SASL), s.tls.CA)
+	login, err := s.tokens.Complete(clientconfig.SASL(s.Engine.SASL), s.tls.CA)
 	if err != nil {
 		return err
 	}

@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/engine/topics"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/topics"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -117,7 +117,7 @@ func create(ctx context.Context, admin *kadm.Client, partitions int32, configs m
 			continue // brokers check the right to create a topic before they look for it
 		}
 		if topic.Err != nil && !errors.Is(topic.Err, kerr.TopicAlreadyExists) {
-			return fmt.Errorf("create topic %q: %w", topic.Topic, access.Needs("CREATE", topic.Err))
+			return fmt.Errorf("create topic %q: %w", topic.Topic, clientconfig.Needs("CREATE", topic.Err))
 		}
 	}
 	return nil

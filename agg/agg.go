@@ -32,7 +32,7 @@ package agg
 import (
 	"slices"
 
-	"github.com/millrace/millrace/internal/deepcopy"
+	"github.com/millrace/millrace/internal/dsl/deepcopy"
 )
 
 // An Aggregator folds values of V into an aggregate of type A. The zero

@@ -8,7 +8,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/millrace/millrace/internal/exact"
+	"github.com/millrace/millrace/internal/dsl/exactsum"
 	"github.com/millrace/millrace/opt"
 )
 
@@ -19,7 +19,7 @@ func Average[V any, N Number](f func(V) N) Full[V, Mean] {
 		checked("Average", f != nil, nil).
 		Merge(func(a, b Mean) Mean { return a.plus(b) }).
 		Remove(func(m Mean, v V) Mean { return m.add(-float64(f(v)), -1) })
-	g.exact = func(m Mean, sum *exact.Sum, out, in opt.V[V]) Mean {
+	g.exact = func(m Mean, sum *exactsum.Sum, out, in opt.V[V]) Mean {
 		sum.Resume(m.Sum)
 		if out.OK {
 			m = m.addExactly(sum, -float64(f(out.Value)), -1)
@@ -72,11 +72,11 @@ func (m Mean) plus(other Mean) Mean {
 }
 
 // addExactly is add with the sum kept in sum.
-func (m Mean) addExactly(sum *exact.Sum, x float64, n int64) Mean {
+func (m Mean) addExactly(sum *exactsum.Sum, x float64, n int64) Mean {
 	switch {
 	case !finite(x):
 	case m.Count+n <= 0:
-		sum.Set(exact.Sum{})
+		sum.Set(exactsum.Sum{})
 		m.Count = 0
 	default:
 		sum.Add(x)

@@ -7,7 +7,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/millrace/millrace/internal/keysort"
+	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
 // A node is a leaf or a branch of a bag's tree. A leaf has its items as a store keeps them: a commit only copies them, and

@@ -3,7 +3,7 @@
 package agg
 
 import (
-	"github.com/millrace/millrace/internal/exact"
+	"github.com/millrace/millrace/internal/dsl/exactsum"
 	"github.com/millrace/millrace/opt"
 )
 
@@ -33,7 +33,7 @@ type Any[V, A any] interface {
 	Check(encoding string) error
 	// Exact returns a function that takes out from a and adds in without an error of rounding, given the exact sum behind
 	// a. It returns nil if the other methods are good enough for an aggregation that removes values, or that does not.
-	Exact(removes bool) func(a A, sum *exact.Sum, out, in opt.V[V]) A
+	Exact(removes bool) func(a A, sum *exactsum.Sum, out, in opt.V[V]) A
 	// IgnoresOrder reports whether the aggregate is the same in whatever order the values are added.
 	IgnoresOrder() bool
 
@@ -76,12 +76,12 @@ type adder[V, A any] struct {
 
 	anyOrder bool
 
-	exact  func(a A, sum *exact.Sum, out, in opt.V[V]) A // nil: nothing is rounded
-	drifts bool                                          // errors of rounding matter even if no value is removed
+	exact  func(a A, sum *exactsum.Sum, out, in opt.V[V]) A // nil: nothing is rounded
+	drifts bool                                             // errors of rounding matter even if no value is removed
 }
 
 // Exact returns the function that changes an aggregate without an error of rounding, if that is needed.
-func (g *adder[V, A]) Exact(removes bool) func(a A, sum *exact.Sum, out, in opt.V[V]) A {
+func (g *adder[V, A]) Exact(removes bool) func(a A, sum *exactsum.Sum, out, in opt.V[V]) A {
 	if removes || g.drifts {
 		return g.exact
 	}

@@ -7,7 +7,7 @@ import (
 	"math"
 	"reflect"
 
-	"github.com/millrace/millrace/internal/exact"
+	"github.com/millrace/millrace/internal/dsl/exactsum"
 	"github.com/millrace/millrace/opt"
 )
 
@@ -61,7 +61,7 @@ func floatSum[V any, N Number](f func(V) N, bits int) Full[V, N] {
 		Merge(add).
 		Remove(func(sum N, v V) N { return add(sum, -f(v)) })
 	g.drifts = bits == 32
-	g.exact = func(a N, sum *exact.Sum, out, in opt.V[V]) N {
+	g.exact = func(a N, sum *exactsum.Sum, out, in opt.V[V]) N {
 		sum.Resume(float64(a))
 		if out.OK {
 			sum.Remove(float64(f(out.Value)))
@@ -81,7 +81,7 @@ const negligible = 0x1p-40
 func checkFloatSum(a, b, sum float64, bits int) {
 	switch {
 	case !finite(sum) && finite(a) && finite(b):
-		panic(exact.ErrOverflow)
+		panic(exactsum.ErrOverflow)
 	case bits == 32 && sum == a && math.Abs(b) > math.Abs(a)*negligible:
 		panic(fmt.Errorf("agg.Sum: a float32 of %g is too coarse to add %g: let its function return float64", a, b))
 	}

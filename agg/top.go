@@ -12,7 +12,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/millrace/millrace/internal/lossless"
+	"github.com/millrace/millrace/internal/encoding/lossless"
 	"github.com/millrace/millrace/serde"
 )
 

@@ -15,7 +15,7 @@ import (
 )
 
 // An engineRow is the engine alone: the Go benchmark BenchmarkEngine of
-// internal/runtime, which feeds the whole engine from memory and has what comes out
+// internal/engine, which feeds the whole engine from memory and has what comes out
 // encoded and thrown away. Median of its runs.
 type engineRow struct {
 	workload string

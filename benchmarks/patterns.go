@@ -17,7 +17,7 @@ import (
 )
 
 // A patternRow is a pattern that Millrace and Apache Flink's CEP library find in the same events: the Go
-// benchmark BenchmarkPatterns of internal/runtime, and peers/flink, each in one process and fed from memory.
+// benchmark BenchmarkPatterns of internal/engine, and peers/flink, each in one process and fed from memory.
 type patternRow struct {
 	pattern    string
 	keys       int

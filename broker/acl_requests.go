@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/acl"
+	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
 // DescribeAcls (29), CreateAcls (30) and DeleteAcls (31), versions 1-3. A change holds when its answer comes.

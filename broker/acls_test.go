@@ -16,8 +16,8 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/broker/internal/requesttest"
-	"github.com/millrace/millrace/internal/acl"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/kafka/acl"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 func dialUser(t testing.TB, b *broker.Broker, user string) *client {

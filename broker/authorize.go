@@ -11,7 +11,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/broker/internal/topics"
-	"github.com/millrace/millrace/internal/acl"
+	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
 // A handler checks an operation before it looks whether the resource exists, so that a refusal tells nothing:

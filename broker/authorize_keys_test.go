@@ -22,7 +22,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/broker/internal/requesttest"
-	"github.com/millrace/millrace/internal/acl"
+	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the table of docs/reference/authorization.md anew")

@@ -28,8 +28,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/broker/internal/share"
 	"github.com/millrace/millrace/broker/internal/topics"
-	"github.com/millrace/millrace/internal/vfs"
-	"github.com/millrace/millrace/internal/vnet"
+	"github.com/millrace/millrace/internal/sys/vfs"
+	"github.com/millrace/millrace/internal/sys/vnet"
 )
 
 // ErrLocked says that another broker, in this process or in another, has the

@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/topics"
-	"github.com/millrace/millrace/internal/acl"
+	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
 // What AlterConfigs and IncrementalAlterConfigs have in common.

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/quota"
-	"github.com/millrace/millrace/internal/acl"
+	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
 // DescribeClientQuotas (48) and AlterClientQuotas (49), versions 0-1. A change holds, and is durable, when it is

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 func TestAReplicaThatWasDamagedAfterACleanStopErasesNothingFromWholeOnes(t *testing.T) {

@@ -21,8 +21,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
-	"github.com/millrace/millrace/internal/vfs"
-	"github.com/millrace/millrace/internal/vnet"
+	"github.com/millrace/millrace/internal/sys/vfs"
+	"github.com/millrace/millrace/internal/sys/vnet"
 )
 
 const clusterSecret = "a secret for the tests"

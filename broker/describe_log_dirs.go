@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/topics"
-	"github.com/millrace/millrace/internal/acl"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/kafka/acl"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // DescribeLogDirs (35), versions 1-5: the one data directory, the bytes of the

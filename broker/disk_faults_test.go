@@ -20,8 +20,8 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/sys/vfs"
 	"github.com/millrace/millrace/internal/testkit"
-	"github.com/millrace/millrace/internal/vfs"
 )
 
 // on matches an operation of a kind on files whose name contains a part.

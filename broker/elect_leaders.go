@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/control"
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/refusal"
-	"github.com/millrace/millrace/internal/acl"
+	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
 // ElectLeaders (43), versions 0-2. If no topics are named (null), all partitions are meant, and the answer leaves out

@@ -2,7 +2,7 @@
 
 package broker
 
-import "github.com/millrace/millrace/internal/acl"
+import "github.com/millrace/millrace/internal/kafka/acl"
 
 // authorize marks the partitions that the sender of r may not read. It runs before each read, so neither a session
 // nor a long wait outlasts a right.

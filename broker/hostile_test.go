@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
-	"github.com/millrace/millrace/internal/vnet"
+	"github.com/millrace/millrace/internal/sys/vnet"
 )
 
 // closed fails the test unless the broker closes the connection without a word.

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/sys/vfs"
 	"github.com/millrace/millrace/internal/testkit"
-	"github.com/millrace/millrace/internal/vfs"
 )
 
 // BenchmarkIdlePartitions compares the CPU time of three brokers without and with 5,000 idle partitions: for a produce

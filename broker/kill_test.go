@@ -22,7 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/millrace/millrace/broker"
-	"github.com/millrace/millrace/internal/failpoint"
+	"github.com/millrace/millrace/internal/debug/failpoint"
 	"github.com/millrace/millrace/internal/testkit"
 )
 

@@ -22,7 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/failpoint"
+	"github.com/millrace/millrace/internal/debug/failpoint"
 	"github.com/millrace/millrace/internal/testkit"
 )
 

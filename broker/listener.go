@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/sasl"
 	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/broker/internal/users"
-	"github.com/millrace/millrace/internal/vnet"
+	"github.com/millrace/millrace/internal/sys/vnet"
 )
 
 // inProcessAddr is what a broker without TCP advertises. No name server

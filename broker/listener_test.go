@@ -21,8 +21,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/sys/vnet"
 	"github.com/millrace/millrace/internal/testkit/securetest"
-	"github.com/millrace/millrace/internal/vnet"
 )
 
 // setLines sets lines of a server.properties.

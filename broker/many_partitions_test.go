@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // toEach has req, which has one batch, write that to the first n partitions.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/acl"
+	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
 // OffsetForLeaderEpoch (23), versions 2-4: where an epoch ended, for clients

@@ -17,9 +17,9 @@ import (
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/broker/internal/topics"
-	"github.com/millrace/millrace/internal/acl"
-	"github.com/millrace/millrace/internal/mutant"
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/debug/mutant"
+	"github.com/millrace/millrace/internal/kafka/acl"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // Produce (0), versions 3-13; 0-2 are announced and refused, as by Kafka 4.

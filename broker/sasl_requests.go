@@ -10,7 +10,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/users"
-	"github.com/millrace/millrace/internal/acl"
+	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
 // SaslHandshake (17), versions 0-1; SaslAuthenticate (36), versions 0-2; DescribeUserScramCredentials (50)

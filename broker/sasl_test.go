@@ -23,10 +23,10 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/sys/vfs"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 	"github.com/millrace/millrace/internal/testkit/securetest"
-	"github.com/millrace/millrace/internal/vfs"
 )
 
 // try returns the answer to a request, or nil if the connection is closed.

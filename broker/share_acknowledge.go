@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/share"
-	"github.com/millrace/millrace/internal/acl"
+	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
 // ShareAcknowledge (79), versions 1-2: from 2 on it can renew locks.

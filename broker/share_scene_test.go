@@ -15,7 +15,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/broker/internal/share/sharetest"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // A workshop is a broker in a bubble with the topic "jobs", which the share group "workers" reads from its beginning.

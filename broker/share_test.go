@@ -22,8 +22,8 @@ import (
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/broker/internal/share/sharetest"
+	"github.com/millrace/millrace/internal/sys/vfs"
 	"github.com/millrace/millrace/internal/testkit"
-	"github.com/millrace/millrace/internal/vfs"
 )
 
 func TestShareLocksExpireUnlessTheyAreRenewed(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/broker/internal/topics"
-	"github.com/millrace/millrace/internal/failpoint"
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/debug/failpoint"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // A stateLog is an internal topic as the coordinator sees it whose state it holds.

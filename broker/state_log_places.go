@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/machine"
-	"github.com/millrace/millrace/internal/failpoint"
+	"github.com/millrace/millrace/internal/debug/failpoint"
 )
 
 // hitWritten hits the places that records stand for, which were just written to an internal topic.

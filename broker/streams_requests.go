@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/group/tasks"
 	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/broker/internal/topics"
-	"github.com/millrace/millrace/internal/acl"
+	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
 // The requests of streams groups (KIP-1071, KIP-1331): see package group.

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/mesh"
 	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/broker/internal/txn"
-	"github.com/millrace/millrace/internal/backoff"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // In a cluster the coordinator of a transaction and the leaders of its partitions call each other.

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/broker/internal/txn"
-	"github.com/millrace/millrace/internal/failpoint"
+	"github.com/millrace/millrace/internal/debug/failpoint"
 )
 
 // txnLogs are the partitions as the transaction coordinator sees them. This file has the work on those that this broker

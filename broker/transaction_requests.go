@@ -12,8 +12,8 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/refusal"
 	"github.com/millrace/millrace/broker/internal/txn"
-	"github.com/millrace/millrace/internal/acl"
-	"github.com/millrace/millrace/internal/failpoint"
+	"github.com/millrace/millrace/internal/debug/failpoint"
+	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
 // The requests that the transaction coordinator answers: see package txn.

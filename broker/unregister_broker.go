@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/control"
 	"github.com/millrace/millrace/broker/internal/meta"
-	"github.com/millrace/millrace/internal/acl"
+	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
 // UnregisterBroker (64), version 0. Unlike Apache Kafka, the cluster refuses to forget a broker that has replicas.

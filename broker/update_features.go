@@ -11,7 +11,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/refusal"
-	"github.com/millrace/millrace/internal/acl"
+	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
 // UpdateFeatures (57), versions 0-2. The updates of a request are made all or none, and are durable when the answer

@@ -9,9 +9,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/timers"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/timers"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -93,7 +93,7 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		Open: func(base state.Base, opt state.Options) state.Core {
 			return state.CoreOf(state.OpenKeyValue(name, rowKeys(keys), rows, base, opt))
 		},
-		Warmers: plan.NoWarmers, Shown: showRows(keys.Text(), values, rows, machines),
+		Prefetchers: plan.NoPrefetchers, Shown: showRows(keys.Text(), values, rows, machines),
 	})
 	nullValue, asItCame := flow.NullValue[V](in), values
 	if in.Values.Valid() {
@@ -114,9 +114,9 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		}
 		core := state.KeyValueCoreOf(env.Store(name))
 		core.ExpectChurn()
-		d.early, d.letter = newEarlyEvents(d.store, core.WarmerOf(nil, nil), keys), letterOf(&d.waited, keys, asItCame)
+		d.early, d.letter = newEarlyEvents(d.store, core.PrefetcherOf(nil, nil), keys), letterOf(&d.waited, keys, asItCame)
 		scanTimers := timers.InvertedScan(d.store, timerKey[K], func(k rowKey[K]) (int64, K) { return k.at, k.key })
-		d.timers = timers.NewKeyQueue(scanTimers, d.saveTimer, keys.Append, core.WarmerOf([]byte{keyRow}, nil))
+		d.timers = timers.NewKeyQueue(scanTimers, d.saveTimer, keys.Append, core.PrefetcherOf([]byte{keyRow}, nil))
 		env.AtCommit(n, d.timers.Save)
 		d.loadPresent()
 		d.clock = env.Clock(n, d.advance)

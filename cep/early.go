@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/millrace/millrace/internal/timers"
+	"github.com/millrace/millrace/internal/dsl/timers"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -34,7 +34,7 @@ func (k earlyKey[K]) at(time int64) rowKey[K] {
 	return rowKey[K]{kind: earlyRow, at: time, number: k.number, key: k.key}
 }
 
-func newEarlyEvents[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], warm state.Warmer, keys serde.Serde[K]) *earlyEvents[K, V] {
+func newEarlyEvents[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], warm state.Prefetcher, keys serde.Serde[K]) *earlyEvents[K, V] {
 	e, places := &earlyEvents[K, V]{store: store, restored: math.MinInt64}, rowKeys(keys)
 	if scan(store, earlyRow, rowsFrom[K](earlyRow, allTimes), state.Forward, func(latest rowKey[K]) bool { e.restored = latest.at; return false }) != nil {
 		e.restored = timers.Never // the read of that row returns the error

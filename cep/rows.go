@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/packed"
+	"github.com/millrace/millrace/internal/dsl/rowcodec"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -94,7 +94,7 @@ func rowValues[T any](events serde.Serde[T], patterns []*machine[T], name string
 			case r == nil:
 				return append(dst, timerRow), nil
 			case r.event != nil && len(r.headers) > 0:
-				return events.Append(packed.AppendHeaders(append(dst, earlyWithHeaders), r.headers), *r.event)
+				return events.Append(rowcodec.AppendHeaders(append(dst, earlyWithHeaders), r.headers), *r.event)
 			case r.event != nil:
 				return events.Append(append(dst, earlyRow), *r.event)
 			}
@@ -125,7 +125,7 @@ func rowValues[T any](events serde.Serde[T], patterns []*machine[T], name string
 				event, err := events.Decode(src)
 				return &row[T]{event: &event}, err
 			case earlyWithHeaders:
-				in := packed.Reader{Rest: src, Damaged: errDamaged}
+				in := rowcodec.Reader{Rest: src, Damaged: errDamaged}
 				headers := in.Headers()
 				if in.Err != nil {
 					return nil, in.Err
@@ -137,7 +137,7 @@ func rowValues[T any](events serde.Serde[T], patterns []*machine[T], name string
 				return nil, errDamaged
 			}
 			r := &row[T]{}
-			in := packed.Reader{Rest: src, Damaged: errDamaged}
+			in := rowcodec.Reader{Rest: src, Damaged: errDamaged}
 			r.timer, r.last, r.origin = in.Varint(), in.Varint(), origin(in.Varint())
 			for len(in.Rest) > 0 {
 				p, known, err := decode(&in, events, patterns)
@@ -239,12 +239,12 @@ func ints(dst []byte, all ...int64) []byte {
 }
 
 // decode reads what encode has written. Those of a pattern that is not known are skipped.
-func decode[T any](in *packed.Reader, events serde.Serde[T], patterns []*machine[T]) (p partials[T], known bool, err error) {
+func decode[T any](in *rowcodec.Reader, events serde.Serde[T], patterns []*machine[T]) (p partials[T], known bool, err error) {
 	head := in.Next(12)
 	if in.Err != nil {
 		return p, false, in.Err
 	}
-	body := packed.Reader{Rest: in.Next(uint64(binary.BigEndian.Uint32(head[8:]))), Damaged: errDamaged}
+	body := rowcodec.Reader{Rest: in.Next(uint64(binary.BigEndian.Uint32(head[8:]))), Damaged: errDamaged}
 	by := binary.BigEndian.Uint64(head)
 	i := slices.IndexFunc(patterns, func(m *machine[T]) bool { return m.fingerprint == by })
 	if i < 0 || in.Err != nil {
@@ -254,7 +254,7 @@ func decode[T any](in *packed.Reader, events serde.Serde[T], patterns []*machine
 	return p, true, p.decode(&body, events, patterns[i])
 }
 
-func (p *partials[T]) decode(in *packed.Reader, events serde.Serde[T], m *machine[T]) error {
+func (p *partials[T]) decode(in *rowcodec.Reader, events serde.Serde[T], m *machine[T]) error {
 	p.next = in.Varint()
 	nodes := make([]node[T], in.Below(len(in.Rest)/5+1)) // each has 5 numbers at least
 	at := func(id int) *node[T] {

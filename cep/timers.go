@@ -5,8 +5,8 @@ package cep
 import (
 	"math"
 
+	"github.com/millrace/millrace/internal/dsl/timers"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/timers"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"

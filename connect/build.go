@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/connect/internal/options"
-	"github.com/millrace/millrace/internal/nearest"
+	"github.com/millrace/millrace/internal/app/suggest"
 )
 
 // A Connector is a config that has been checked, with its secrets as they were then.
@@ -182,7 +182,7 @@ func (b *builder) refuseUnknown() {
 			continue
 		}
 		hint := ""
-		if near := nearest.Of(key, names); near != "" {
+		if near := suggest.Of(key, names); near != "" {
 			hint = ": did you mean " + near + "?"
 		}
 		b.problems.Add(key, fmt.Errorf("%s has no such option%s", b.c.Plugin.Class(), hint))

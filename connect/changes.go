@@ -10,7 +10,7 @@ import (
 	"maps"
 
 	"github.com/millrace/millrace/connect/internal/table"
-	"github.com/millrace/millrace/internal/connectstatus"
+	"github.com/millrace/millrace/internal/kafka/connectstatus"
 )
 
 // Errors of changes. Any worker of a group takes them. If two change one connector at the same time, the later holds.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connect/internal/options"
-	"github.com/millrace/millrace/internal/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
 // A Concealer is a [Transform] that masks or removes fields. Dead letters and errors don't show their values either.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connect/internal/options"
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 )
 
 // rejectLogInterval is the least time between two log lines about bad records, unless "errors.log.enable" is set.
@@ -21,7 +21,7 @@ const rejectLogInterval = 10 * time.Second
 type deadLetters struct {
 	r      *runner
 	c      *Connector
-	lane   link.Lane
+	lane   kafkaio.Producer
 	to     *destination // nil before the first
 	logged time.Time
 }
@@ -96,7 +96,7 @@ func (d *deadLetters) append(ctx context.Context, r *Record) (err error) {
 	if s := d.c.settings; d.to == nil {
 		// It takes the records that were too large for their own topic.
 		configs := map[string]string{"max.message.bytes": strconv.Itoa(8 * createdRecordBytes)}
-		t := link.NewTopic{Name: s.DeadLetters, Partitions: 1, Replication: s.DeadReplicas, Optional: configs}
+		t := kafkaio.NewTopic{Name: s.DeadLetters, Partitions: 1, Replication: s.DeadReplicas, Optional: configs}
 		if d.to, err = d.r.w.destination(ctx, t, d.r.task.Index); err != nil {
 			return err
 		}

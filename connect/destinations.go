@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/sys/backoff"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -22,8 +22,8 @@ const createdRecordBytes = 8 << 20
 // A destination is a topic that a task writes.
 type destination struct {
 	name     string
-	keyed    *link.Dest
-	keyless  *link.Dest
+	keyed    *kafkaio.Dest
+	keyless  *kafkaio.Dest
 	maxBytes int  // of a record
 	used     bool // in the open transaction
 }
@@ -33,7 +33,7 @@ var errUnfit = errors.New("the record can't be written")
 
 // destination creates a topic if it is missing. Records without a key go to the partition of a task's index, or to
 // any if that is negative.
-func (w *Worker) destination(ctx context.Context, t link.NewTopic, task int) (*destination, error) {
+func (w *Worker) destination(ctx context.Context, t kafkaio.NewTopic, task int) (*destination, error) {
 	if err := topic.CheckName(t.Name); err != nil {
 		return nil, fmt.Errorf("%w: %w", errUnfit, err)
 	}
@@ -41,21 +41,21 @@ func (w *Worker) destination(ctx context.Context, t link.NewTopic, task int) (*d
 	if err != nil {
 		return nil, err
 	}
-	d := &destination{name: t.Name, keyed: link.NewDest(t.Name, link.AnyPartition), maxBytes: createdRecordBytes}
+	d := &destination{name: t.Name, keyed: kafkaio.NewDest(t.Name, kafkaio.AnyPartition), maxBytes: createdRecordBytes}
 	if d.keyless = d.keyed; task >= 0 {
-		d.keyless = link.NewDest(t.Name, int32(task)%partitions)
+		d.keyless = kafkaio.NewDest(t.Name, int32(task)%partitions)
 	}
 	text, err := w.cluster.TopicConfig(ctx, t.Name, "max.message.bytes")
 	if limit, unknown := strconv.Atoi(text); unknown == nil {
 		d.maxBytes = limit
-		w.cluster.Limit(t.Name, int32(min(limit, link.DefaultMaxRecordBytes)))
+		w.cluster.Limit(t.Name, int32(min(limit, kafkaio.DefaultMaxRecordBytes)))
 	}
 	return d, err
 }
 
 // ensure creates a topic if it is missing, and returns the number of its partitions. A new topic takes a moment
 // to be known to all brokers.
-func ensure(ctx context.Context, cluster link.Cluster, t link.NewTopic, log *slog.Logger) (int32, error) {
+func ensure(ctx context.Context, cluster kafkaio.Cluster, t kafkaio.NewTopic, log *slog.Logger) (int32, error) {
 	for created := false; ; created = true {
 		found, err := cluster.Topics(ctx, t.Name)
 		if n := found[t.Name].Partitions; err != nil || n > 0 {
@@ -69,14 +69,14 @@ func ensure(ctx context.Context, cluster link.Cluster, t link.NewTopic, log *slo
 		if err != nil {
 			return 0, err
 		}
-		if err := cluster.CreateTopics(ctx, []link.NewTopic{t}); err != nil {
+		if err := cluster.CreateTopics(ctx, []kafkaio.NewTopic{t}); err != nil {
 			return 0, err
 		}
 	}
 }
 
 // newTopic describes a topic that a source creates.
-func (s sourceSettings) newTopic(name string) link.NewTopic {
+func (s sourceSettings) newTopic(name string) kafkaio.NewTopic {
 	configs := maps.Clone(s.Configs)
 	delete(configs, "partitions")
 	delete(configs, "replication.factor")
@@ -84,18 +84,18 @@ func (s sourceSettings) newTopic(name string) link.NewTopic {
 	if s.keepsHistory {
 		defaults["retention.ms"], defaults["retention.bytes"] = "-1", "-1"
 	}
-	return link.NewTopic{Name: name, Partitions: s.Partitions, Replication: s.Replicas, Configs: configs, Optional: defaults}
+	return kafkaio.NewTopic{Name: name, Partitions: s.Partitions, Replication: s.Replicas, Configs: configs, Optional: defaults}
 }
 
 // fits returns an error if the topic would refuse a record for its size.
 func (d *destination) fits(r *Record) error {
-	if size := link.RecordBytes(r.Key, r.Value, r.Headers); size > d.maxBytes {
+	if size := kafkaio.RecordBytes(r.Key, r.Value, r.Headers); size > d.maxBytes {
 		return fmt.Errorf("%w: it takes %d bytes, and topic %s has max.message.bytes=%d", errUnfit, size, d.name, d.maxBytes)
 	}
 	return nil
 }
 
-func (d *destination) append(lane link.Lane, r *Record) error {
+func (d *destination) append(lane kafkaio.Producer, r *Record) error {
 	if r.Key == nil {
 		return lane.Append(d.keyless, nil, r.Value, r.Timestamp, r.Headers)
 	}

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // Drain waits until all sources are exhausted, and until all sinks have flushed what their topics held then. It
@@ -66,7 +66,7 @@ func (w *Worker) drainSink(ctx context.Context, d *definition) error {
 		return err
 	}
 	for _, name := range c.Topics {
-		if !slices.Contains(parts, link.Partition{Topic: name}) {
+		if !slices.Contains(parts, kafkaio.Partition{Topic: name}) {
 			return fmt.Errorf("connector %s: topic %s does not exist", c.Name, name)
 		}
 	}
@@ -86,7 +86,7 @@ func (w *Worker) drainSink(ctx context.Context, d *definition) error {
 			return false, nil
 		}
 		committed, err := w.sinkOffsets(ctx, c.Name)
-		return !slices.ContainsFunc(parts, func(p link.Partition) bool {
+		return !slices.ContainsFunc(parts, func(p kafkaio.Partition) bool {
 			next, begun := committed[Partition{p.Topic, p.Num}]
 			return max(next, ranges[p].Start) < ends[p].Offset && (begun || c.sink.Reset == "earliest")
 		}), err
@@ -95,22 +95,22 @@ func (w *Worker) drainSink(ctx context.Context, d *definition) error {
 
 // settled waits until the transactions have ended that are open in partitions, and returns their ends at the call. Their
 // topics may be so new that a broker does not know them yet.
-func (w *Worker) settled(ctx context.Context, parts []link.Partition) (map[link.Partition]link.Position, error) {
+func (w *Worker) settled(ctx context.Context, parts []kafkaio.Partition) (map[kafkaio.Partition]kafkaio.Position, error) {
 	for try := 1; ; try++ {
 		ends, err := w.cluster.Settled(ctx, parts, nil)
-		if !link.UnknownTopic(err) || try == 100 || backoff.Sleep(ctx, 50*time.Millisecond) != nil {
+		if !kafkaio.UnknownTopic(err) || try == 100 || backoff.Sleep(ctx, 50*time.Millisecond) != nil {
 			return ends, err
 		}
 	}
 }
 
 // partitionsOf returns the partitions that a sink reads.
-func (w *Worker) partitionsOf(ctx context.Context, c *Connector) (parts []link.Partition, _ error) {
+func (w *Worker) partitionsOf(ctx context.Context, c *Connector) (parts []kafkaio.Partition, _ error) {
 	topics, err := w.cluster.AllTopics(ctx)
 	for name, t := range topics {
 		if c.sink.reads(name) && (c.sink.Regex == "" || !t.Private && !slices.Contains(w.ownTopics(), name)) {
 			for n := range t.Partitions {
-				parts = append(parts, link.Partition{Topic: name, Num: n})
+				parts = append(parts, kafkaio.Partition{Topic: name, Num: n})
 			}
 		}
 	}

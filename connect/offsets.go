@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/connect/internal/options"
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/connectstatus"
+	"github.com/millrace/millrace/internal/kafka/connectstatus"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // Offsets say how far a connector is.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 )
 
 // positionPrefix begins the keys of a source's positions, which are ["name",{part}] as in Kafka Connect.
@@ -42,17 +42,17 @@ type positionWriter struct {
 	w         *Worker
 	connector string
 	task      int
-	lane      link.Lane
-	txn       link.TransactionalLane // lane, or nil under at-least-once
-	offsets   *link.Dest
+	lane      kafkaio.Producer
+	txn       kafkaio.TransactionalProducer // lane, or nil under at-least-once
+	offsets   *kafkaio.Dest
 }
 
 func (w *Worker) positionWriter(connector string, task int) *positionWriter {
-	p := &positionWriter{w: w, connector: connector, task: task, offsets: link.NewDest(w.offsets.Topic, 0)}
+	p := &positionWriter{w: w, connector: connector, task: task, offsets: kafkaio.NewDest(w.offsets.Topic, 0)}
 	if w.cfg.AtLeastOnce {
-		p.lane = w.cluster.Lane()
+		p.lane = w.cluster.Producer()
 	} else {
-		p.txn = w.cluster.TransactionalLane(w.cfg.Group + "-" + connector + "-" + strconv.Itoa(task))
+		p.txn = w.cluster.TransactionalProducer(w.cfg.Group + "-" + connector + "-" + strconv.Itoa(task))
 		p.lane = p.txn
 	}
 	return p
@@ -83,7 +83,7 @@ func (w *Worker) fence(ctx context.Context, connector string, from, to int) erro
 // fenced, the id is another run's.
 func (p *positionWriter) abort(ctx context.Context, failed error) {
 	p.lane.Close()
-	if !link.ProducerFenced(failed) {
+	if !kafkaio.ProducerFenced(failed) {
 		ctx, cancel := context.WithTimeout(ctx, farewell)
 		defer cancel()
 		_ = p.w.fence(ctx, p.connector, p.task, p.task+1) // the next run does it too
@@ -166,7 +166,7 @@ func (p *positionWriter) commit(ctx context.Context, positions map[Part][]byte) 
 
 func (p *positionWriter) commitEntries(ctx context.Context, entries map[string][]byte) error {
 	if p.txn == nil { // a position must not overtake its records
-		if err := link.Acknowledged(ctx, p.lane); err != nil {
+		if err := kafkaio.Acknowledged(ctx, p.lane); err != nil {
 			return err
 		}
 	}
@@ -179,7 +179,7 @@ func (p *positionWriter) commitEntries(ctx context.Context, entries map[string][
 	if p.txn != nil {
 		p.txn.Cut()
 	}
-	if err := link.Acknowledged(ctx, p.lane); err != nil || p.txn == nil {
+	if err := kafkaio.Acknowledged(ctx, p.lane); err != nil || p.txn == nil {
 		return err
 	}
 	return p.txn.Commit(ctx, nil, nil)

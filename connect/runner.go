@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/connect/internal/group"
 	"github.com/millrace/millrace/connect/internal/options"
 	"github.com/millrace/millrace/connect/internal/table"
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/connectstatus"
+	"github.com/millrace/millrace/internal/kafka/connectstatus"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 const (

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/connectstatus"
-	"github.com/millrace/millrace/internal/gaps"
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/kafka/connectstatus"
+	"github.com/millrace/millrace/internal/kafka/gaps"
 )
 
 // inTarget is the metadata of a group's offset if the sink's target has an offset for the partition too. A target that
@@ -148,9 +148,9 @@ func (s *sinkTask) targetLost(lost []Partition, reached map[Partition]int64) err
 func (s *sinkTask) logStarts(of []Partition) (map[Partition]int64, error) {
 	ctx, cancel := context.WithTimeout(s.poll, listTimeout)
 	defer cancel()
-	parts := make([]link.Partition, len(of))
+	parts := make([]kafkaio.Partition, len(of))
 	for i, p := range of {
-		parts[i] = link.Partition{Topic: p.Topic, Num: p.Number}
+		parts[i] = kafkaio.Partition{Topic: p.Topic, Num: p.Number}
 	}
 	ranges, err := s.r.w.cluster.Ranges(ctx, parts)
 	starts := map[Partition]int64{}

@@ -16,12 +16,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/connect/internal/group"
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/connectstatus"
-	"github.com/millrace/millrace/internal/gaps"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/unpack"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
+	"github.com/millrace/millrace/internal/kafka/connectstatus"
+	"github.com/millrace/millrace/internal/kafka/decompress"
+	"github.com/millrace/millrace/internal/kafka/gaps"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // idleTime is how long a sink that is being drained must have got nothing before it flushes early.
@@ -41,7 +41,7 @@ type sinkTask struct {
 	ctx    context.Context // lasts beyond a stop
 	poll   context.Context // ends with a stop or a failure
 	fail   context.CancelCauseFunc
-	client *unpack.Consumer
+	client *decompress.Consumer
 	most   int // records in the next write
 
 	// mu gives the task's loop and the client's callbacks their turns. It is held while the writer works.
@@ -77,7 +77,7 @@ func (r *runner) runSink(ctx context.Context, c *Connector) (err error) {
 	defer s.fail(nil)
 	s.seen = witnesses{r.w, c.Name, map[Partition]*witnessed{}}
 	s.held, s.stamps = map[Partition]int64{}, map[Partition]string{}
-	s.dead = deadLetters{r: r, c: c, lane: r.w.cluster.Lane()}
+	s.dead = deadLetters{r: r, c: c, lane: r.w.cluster.Producer()}
 	defer s.dead.lane.Close()
 	defer context.AfterFunc(ctx, s.dead.lane.Close)()
 	if s.step, err = c.Steps(ctx); err != nil {
@@ -94,7 +94,7 @@ func (r *runner) runSink(ctx context.Context, c *Connector) (err error) {
 	defer func() { err = errors.Join(err, s.writer.Close()) }()
 	clientCtx, hangUp := context.WithCancel(ctx)
 	defer hangUp()
-	if s.client, err = unpack.Open(r.w.newClient, append(s.options(), kgo.WithContext(clientCtx))...); err != nil {
+	if s.client, err = decompress.Open(r.w.newClient, append(s.options(), kgo.WithContext(clientCtx))...); err != nil {
 		return err
 	}
 	for s.poll.Err() == nil {
@@ -176,14 +176,14 @@ func (s *sinkTask) take(fetches kgo.Fetches) error {
 		_, truncated := errors.AsType[*kgo.ErrDataLoss](e.Err)
 		switch {
 		case errors.Is(e.Err, context.DeadlineExceeded), errors.Is(e.Err, context.Canceled):
-		case truncated, link.UnknownTopic(e.Err) && s.c.sink.Regex != "":
+		case truncated, kafkaio.UnknownTopic(e.Err) && s.c.sink.Regex != "":
 			s.r.log.Warn("the sink goes on", "topic", e.Topic, "partition", e.Partition, "err", e.Err)
 		case e.Topic == "":
-			return fmt.Errorf("read the topics: %w", access.Needs("READ", e.Err))
+			return fmt.Errorf("read the topics: %w", clientconfig.Needs("READ", e.Err))
 		case errors.Is(e.Err, kgo.ErrMaxDecompress):
 			return fmt.Errorf("read %s:%d: %w", e.Topic, e.Partition, e.Err)
 		default:
-			return fmt.Errorf("read %s: %w", e.Topic, access.Needs("READ", e.Err))
+			return fmt.Errorf("read %s: %w", e.Topic, clientconfig.Needs("READ", e.Err))
 		}
 	}
 	if err := s.seen.renew(s.ctx, fetches); err != nil {
@@ -317,7 +317,7 @@ func (s *sinkTask) sendDeadLetter(r Record, cause error) error {
 	return nil
 }
 
-func (s *sinkTask) awaitDeadLetters() error { return link.Acknowledged(s.ctx, s.dead.lane) }
+func (s *sinkTask) awaitDeadLetters() error { return kafkaio.Acknowledged(s.ctx, s.dead.lane) }
 
 // flush makes what was written durable, and commits the offsets behind it.
 func (s *sinkTask) flush() error {
@@ -342,7 +342,7 @@ func (s *sinkTask) flush() error {
 		s.due = time.Now().Add(idleTime) // the partitions are still this task's, or lost is called
 		return nil
 	case err != nil:
-		return fmt.Errorf("commit offsets: %w", access.Needs("READ", err))
+		return fmt.Errorf("commit offsets: %w", clientconfig.Needs("READ", err))
 	}
 	s.r.committed(s.written, topics)
 	s.written = 0
@@ -357,7 +357,7 @@ func (s *sinkTask) commit(offsets map[string]map[int32]kgo.EpochOffset) (failed 
 		}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				if err := kerr.ErrorForCode(p.ErrorCode); !link.UnknownTopic(err) { // a deleted topic has no offsets
+				if err := kerr.ErrorForCode(p.ErrorCode); !kafkaio.UnknownTopic(err) { // a deleted topic has no offsets
 					failed = cmp.Or(failed, err)
 				}
 			}

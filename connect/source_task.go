@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 )
 
 // commitInterval is the age at which a transaction is committed by the next Mark.
@@ -57,7 +57,7 @@ func (r *runner) runSource(ctx context.Context, c *Connector) error {
 	if !o.began.IsZero() && !r.dropped() {
 		o.to.abort(ctx, o.failed)
 	}
-	if link.ProducerFenced(o.failed) { // where the source was does not matter
+	if kafkaio.ProducerFenced(o.failed) { // where the source was does not matter
 		return fmt.Errorf("another run of source %s has taken over, or a transaction has timed out: %w", c.Name, o.failed)
 	}
 	if o.failed == nil || errors.Is(err, o.failed) { // the source may have added where it was
@@ -67,7 +67,7 @@ func (r *runner) runSource(ctx context.Context, c *Connector) error {
 }
 
 func (o *output) open() (err error) {
-	if err := link.Compress(o.to.lane, o.c.source.codec()); err != nil {
+	if err := kafkaio.Compress(o.to.lane, o.c.source.codec()); err != nil {
 		return err
 	}
 	if o.step, err = o.c.Steps(o.ctx); err != nil {
@@ -179,7 +179,7 @@ func (o *output) append(r *Record) (err error) {
 	}
 	partitions, err := ensure(o.ctx, o.r.w.cluster, o.c.source.newTopic(d.name), o.r.log)
 	for p := int32(0); p < partitions && err == nil; p++ {
-		err = o.to.lane.Append(link.NewDest(d.name, p), r.Key, r.Value, r.Timestamp, r.Headers)
+		err = o.to.lane.Append(kafkaio.NewDest(d.name, p), r.Key, r.Value, r.Timestamp, r.Headers)
 	}
 	return err
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connect/internal/group"
 	"github.com/millrace/millrace/connect/internal/table"
-	"github.com/millrace/millrace/internal/connectstatus"
+	"github.com/millrace/millrace/internal/kafka/connectstatus"
 )
 
 // A State is what a connector or a task is doing, in the words of Kafka Connect.

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/remote"
-	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/topic"
@@ -27,7 +27,7 @@ import (
 // The instances of the application share the connector's tasks. Its name is <application>-<topic>-source, and its
 // guarantee is the application's. The test driver runs no connectors.
 func Source[K, V any](t *processor.Topology, to topic.Topic[K, V], from SourceConnector, settings ...Setting) {
-	t.Graph().Schemas.Add(remote.Writes, topic.Erase(to).Keys.Link(), topic.Erase(to).Values.Link())
+	t.Graph().Schemas.Add(schemabinding.Writes, topic.Erase(to).Keys.Link(), topic.Erase(to).Values.Link())
 	attach(t, KindSource, from, to.Err(), settings, serdes{to.Name(), textOf(to.KeySerde()), textOf(to.ValueSerde())})
 }
 
@@ -38,7 +38,7 @@ func Source[K, V any](t *processor.Topology, to topic.Topic[K, V], from SourceCo
 //
 // The connector's name is <application>-<topic>-sink. See [Source].
 func Sink[K, V any](t *processor.Topology, from topic.Topic[K, V], to SinkConnector, settings ...Setting) {
-	t.Graph().Schemas.Add(remote.Reads, topic.Erase(from).Keys.Link(), topic.Erase(from).Values.Link())
+	t.Graph().Schemas.Add(schemabinding.Reads, topic.Erase(from).Keys.Link(), topic.Erase(from).Values.Link())
 	attach(t, KindSink, to, from.Err(), settings, serdes{from.Name(), textOf(from.KeySerde()), textOf(from.ValueSerde())})
 }
 
@@ -92,7 +92,7 @@ type attached struct {
 }
 
 // CreateTopics creates the topics of the sources, which the application must find when it starts.
-func (a *attached) CreateTopics(ctx context.Context, cluster link.Cluster) error {
+func (a *attached) CreateTopics(ctx context.Context, cluster kafkaio.Cluster) error {
 	for _, d := range a.fixed {
 		c, err := d.build()
 		if err == nil && c.Source != nil {
@@ -106,7 +106,7 @@ func (a *attached) CreateTopics(ctx context.Context, cluster link.Cluster) error
 }
 
 // Run runs a worker until ctx ends.
-func (a *attached) Run(ctx context.Context, cluster link.Config, instance string, atLeastOnce bool, log *slog.Logger) error {
+func (a *attached) Run(ctx context.Context, cluster kafkaio.Config, instance string, atLeastOnce bool, log *slog.Logger) error {
 	if instance == "" {
 		instance = rand.Text()
 	}
@@ -161,7 +161,7 @@ func (s serdes) step(key bool, convert func(serde.Text, []byte) ([]byte, error))
 		if *data != nil {
 			*data, err = convert(text, *data)
 		}
-		if errors.Is(err, remote.ErrUnavailable) {
+		if errors.Is(err, schemabinding.ErrUnavailable) {
 			err = fmt.Errorf("%w: %w", ErrUnavailable, err)
 		}
 		return true, err

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/connect/internal/table"
-	"github.com/millrace/millrace/internal/parallel"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/witness"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/kafka/topicidentity"
+	"github.com/millrace/millrace/internal/sys/parallel"
 )
 
 // A [Resumer] tells a topic from an earlier one of its name by [Task.TopicID]. For topics without an id the worker does
@@ -42,7 +42,7 @@ type witnesses struct {
 }
 
 type witnessed struct {
-	stored  witness.Record
+	stored  topicidentity.Record
 	next    int64 // behind the last record that was fetched
 	renewed time.Time
 }
@@ -73,7 +73,7 @@ func (ws *witnesses) resume(ctx context.Context, target Resumer, gained []Partit
 	for _, offset := range []int64{-1, 0} {
 		offsets := map[Partition]int64{}
 		for _, p := range replaced {
-			offsets[p], ws.of[p].stored = offset, witness.Record{}
+			offsets[p], ws.of[p].stored = offset, topicidentity.Record{}
 		}
 		if err := target.Move(ctx, offsets); err != nil {
 			return nil, err
@@ -108,7 +108,7 @@ func (ws *witnesses) refuted(ctx context.Context, parts []Partition) (refuted []
 		if w.IsZero() {
 			return nil
 		}
-		found, err := ws.w.cluster.Find(ctx, link.Partition{Topic: parts[i].Topic, Num: parts[i].Number}, w.Offset)
+		found, err := ws.w.cluster.Find(ctx, kafkaio.Partition{Topic: parts[i].Topic, Num: parts[i].Number}, w.Offset)
 		refutes[i] = found.Refutes(w)
 		return err
 	})
@@ -126,13 +126,13 @@ func (ws *witnesses) renew(ctx context.Context, fetches kgo.Fetches) error {
 	if len(ws.of) == 0 {
 		return nil
 	}
-	fresh := map[Partition]witness.Record{}
+	fresh := map[Partition]topicidentity.Record{}
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		at := Partition{p.Topic, p.Partition}
 		if seen := ws.of[at]; seen != nil && len(p.Records) > 0 {
 			last := p.Records[len(p.Records)-1]
 			if p.Records[0].Offset < seen.next || time.Since(seen.renewed) > witnessInterval {
-				fresh[at] = witness.OfFetched(last)
+				fresh[at] = topicidentity.OfFetched(last)
 			}
 			seen.next = last.Offset + 1
 		}

@@ -23,9 +23,9 @@ import (
 
 	"github.com/millrace/millrace/connect/internal/group"
 	"github.com/millrace/millrace/connect/internal/table"
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/connectstatus"
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/kafka/connectstatus"
+	"github.com/millrace/millrace/internal/sys/backoff"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -60,9 +60,9 @@ var ErrReplaced = group.ErrReplaced
 type Worker struct {
 	cfg     Config
 	log     *slog.Logger
-	access  link.Config
-	cluster *link.Kafka // sources and dead letters write through it
-	client  *kgo.Client // for the tables, the group and administration
+	access  kafkaio.Config
+	cluster *kafkaio.Kafka // sources and dead letters write through it
+	client  *kgo.Client    // for the tables, the group and administration
 
 	configs, offsets, statuses *table.Table // configs is nil with fixed connectors
 
@@ -98,13 +98,13 @@ func Start(ctx context.Context, cfg Config) (*Worker, error) {
 }
 
 // link returns the way to the brokers. The link dials by itself, so TLS becomes a part of its dialer.
-func (cfg Config) link() (link.Config, error) {
+func (cfg Config) link() (kafkaio.Config, error) {
 	probe, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(cfg.Brokers...)}, cfg.ClientOptions...)...)
 	if err != nil {
-		return link.Config{}, err
+		return kafkaio.Config{}, err
 	}
 	defer probe.Close()
-	return link.Config{
+	return kafkaio.Config{
 		Brokers: probe.OptValue(kgo.SeedBrokers).([]string),
 		Dialer:  probe.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error)),
 		Extra:   append(slices.Clone(cfg.ClientOptions), kgo.DialTLSConfig(nil)),
@@ -112,7 +112,7 @@ func (cfg Config) link() (link.Config, error) {
 }
 
 // start runs the fixed connectors if there are any, else those of the config topic.
-func start(ctx context.Context, cfg Config, access link.Config, fixed []*definition) (*Worker, error) {
+func start(ctx context.Context, cfg Config, access kafkaio.Config, fixed []*definition) (*Worker, error) {
 	w := &Worker{
 		cfg: cfg, access: access, runners: map[group.Task]*runner{},
 		changed: make(chan struct{}, 1), claimed: make(chan struct{}, 1), done: make(chan struct{}),
@@ -146,7 +146,7 @@ func (w *Worker) open(ctx context.Context, fixed []*definition) (err error) {
 	w.access.NoAutoCreate = true // a broker would create a deleted topic of the worker without compaction
 	// The client remembers for so long that a topic is missing, which the worker then creates.
 	w.access.Extra = append([]kgo.Opt{kgo.MetadataMinAge(100 * time.Millisecond)}, w.access.Extra...)
-	if w.cluster, err = link.Open(w.access); err != nil {
+	if w.cluster, err = kafkaio.Open(w.access); err != nil {
 		return err
 	}
 	if w.client, err = w.newClient(kgo.ProducerLinger(0)); err != nil {
@@ -207,7 +207,7 @@ func (w *Worker) watchTopics(ctx context.Context) error {
 	if w.configs != nil {
 		names = append(names, w.configs.Topic)
 	}
-	known := map[string]link.Topic{}
+	known := map[string]kafkaio.Topic{}
 	var lost []error
 	for missed := 0; missed < patience; {
 		if found, err := w.cluster.Topics(ctx, names...); err == nil {

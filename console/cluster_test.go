@@ -16,7 +16,7 @@ import (
 
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/console/internal/cluster"
-	"github.com/millrace/millrace/internal/replicas"
+	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 	"github.com/millrace/millrace/internal/testkit/brokertest"
 )
 

@@ -18,9 +18,9 @@ import (
 	"github.com/millrace/millrace/console/internal/cluster"
 	"github.com/millrace/millrace/console/internal/pages"
 	"github.com/millrace/millrace/console/internal/reply"
+	"github.com/millrace/millrace/internal/kafka/decompress"
+	"github.com/millrace/millrace/internal/kafka/watchdog"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/unpack"
-	"github.com/millrace/millrace/internal/watchdog"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/query"
 	"github.com/millrace/millrace/serde"
@@ -67,7 +67,7 @@ func New(app *processor.App, options ...Option) (*Console, error) {
 // answered.
 func ForCluster(token string, options ...kgo.Opt) (*Console, error) {
 	c, mux := newConsole()
-	newClient := watchdog.Clients(nil, append([]kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted()), unpack.Limit()}, options...)...)
+	newClient := watchdog.Clients(nil, append([]kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted()), decompress.Limit()}, options...)...)
 	open := func(more ...kgo.Opt) (*kgo.Client, error) {
 		client, err := newClient(more...)
 		if err != nil {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/millrace/millrace/console/internal/pages"
 	"github.com/millrace/millrace/console/internal/reply"
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 // guard answers only who has the token: as a bearer, or, in a browser, as the cookie that the log-in gives. Without a
@@ -20,7 +20,7 @@ import (
 func guard(token string, next http.Handler) http.Handler {
 	if token == "" {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if err := access.CheckHost(r); err != nil {
+			if err := clientconfig.CheckHost(r); err != nil {
 				reply.Fail(w, reply.NewProblem(http.StatusForbidden, "foreign-host", err))
 				return
 			}
@@ -44,11 +44,11 @@ const loginPath = "/login"
 func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c, err := r.Cookie(g.cookie)
 	switch {
-	case access.SameSecret(r.Header.Get("Authorization"), g.token), err == nil && access.SameSecret(c.Value, g.value):
+	case clientconfig.SameSecret(r.Header.Get("Authorization"), g.token), err == nil && clientconfig.SameSecret(c.Value, g.value):
 		g.next.ServeHTTP(w, r)
 	case r.URL.Path == loginPath && r.Method == http.MethodPost:
 		r.Body = http.MaxBytesReader(w, r.Body, 64<<10)
-		if !access.SameSecret("Bearer "+r.PostFormValue("token"), g.token) {
+		if !clientconfig.SameSecret("Bearer "+r.PostFormValue("token"), g.token) {
 			pages.Login(w, r, http.StatusForbidden)
 			return
 		}

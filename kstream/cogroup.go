@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/agg"
-	"github.com/millrace/millrace/internal/deepcopy"
-	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/dsl/deepcopy"
+	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"

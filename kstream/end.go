@@ -5,9 +5,9 @@ package kstream
 import (
 	"reflect"
 
-	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/retryqueue"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/retry"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
@@ -59,7 +59,7 @@ func gatherEnd(options []EndOption) endOptions {
 // end gives a node that ends a chain its options, but for a partitioner, which only To
 // takes.
 func (o endOptions) end(s *plan.Graph, n *plan.Node) {
-	retry.SetPolicy(s, n, o.policy)
+	retryqueue.SetPolicy(s, n, o.policy)
 	if o.given != nil && !n.Partitioned {
 		s.Fail(n.Site, "%s: PartitionBy is for To alone", n.Op)
 	}

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/flow"
-	"github.com/millrace/millrace/internal/passed"
+	"github.com/millrace/millrace/internal/dsl/dedup"
+	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -31,8 +31,8 @@ func (s *KStream[K, V]) DropDuplicates[ID any](name string, within time.Duration
 	what := fmt.Sprintf("DropDuplicates %q", name)
 	needFunction(s.end.T, what, id != nil)
 	keys, ids := s.end.KeySerde(what), idSerde[ID](s.end.T, what)
-	store := passed.AddStore(s.end.T.Graph(), name, fmt.Sprintf("id(%s,%s)", keys.Name, ids.Name), period(s.end.T, what, within), 2)
-	store.Rows, store.Warmers = plan.Rows{Format: plan.DuplicateRows, Suffix: keys.Suffix}, plan.NoWarmers
+	store := dedup.AddStore(s.end.T.Graph(), name, fmt.Sprintf("id(%s,%s)", keys.Name, ids.Name), period(s.end.T, what, within), 2)
+	store.Rows, store.Prefetchers = plan.Rows{Format: plan.DuplicateRows, Suffix: keys.Suffix}, plan.NoPrefetchers
 	return At[K, V](thinned(*s.end, what, "drop-duplicates", "duplicate", store, keys, firstOnly(store, within, options), func(b []byte, r flow.Record) ([]byte, error) {
 		x, length := id(*r.Key.(*K), *r.Value.(*V)), len(b)
 		if ids.IsNull != nil && ids.IsNull(x) {
@@ -50,12 +50,12 @@ type DuplicatesOption struct{ passLate bool }
 func PassLate() DuplicatesOption { return DuplicatesOption{passLate: true} }
 
 // firstOnly returns what builds the test of DropDuplicates in a task.
-func firstOnly(store *plan.Store, within time.Duration, options []DuplicatesOption) func(plan.Env, *plan.Node) passed.Test {
+func firstOnly(store *plan.Store, within time.Duration, options []DuplicatesOption) func(plan.Env, *plan.Node) dedup.Test {
 	passLate := slices.Contains(options, PassLate())
 	if !passLate {
 		store.MaxDisorderMs = within.Milliseconds()
 	}
-	return func(env plan.Env, n *plan.Node) passed.Test { return passed.First(env, n, passLate) }
+	return func(env plan.Env, n *plan.Node) dedup.Test { return dedup.First(env, n, passLate) }
 }
 
 // Throttle lets the first records of each key pass, so many per period, and drops and counts the others. Periods are counted
@@ -75,17 +75,17 @@ func throttle(s *flow.Stream, name string, records int, per time.Duration) *flow
 		flow.Check(s.T, fmt.Errorf("%s: %d records per period, at least 1 is needed", what, records))
 	}
 	keys := s.KeySerde(what)
-	store := passed.AddStore(s.T.Graph(), name, keys.Name, period(s.T, what, per), 1)
+	store := dedup.AddStore(s.T.Graph(), name, keys.Name, period(s.T, what, per), 1)
 	store.Rows = plan.Rows{Format: plan.ThrottleRows, Suffix: keys.Suffix}
-	return new(thinned(*s, what, "throttle", "throttled", store, keys, func(env plan.Env, n *plan.Node) passed.Test {
-		return passed.Count(env, n, int64(records))
+	return new(thinned(*s, what, "throttle", "throttled", store, keys, func(env plan.Env, n *plan.Node) dedup.Test {
+		return dedup.Count(env, n, int64(records))
 	}, func(b []byte, _ flow.Record) ([]byte, error) { return b, nil }))
 }
 
 // thinned adds a step that drops records by the marks in a store. extend makes the key of a record's mark from its encoded key;
 // if that is nil, the record passes.
 func thinned(in flow.Stream, what, op, reason string, store *plan.Store, keys serde.Untyped,
-	test func(plan.Env, *plan.Node) passed.Test, extend func([]byte, flow.Record) ([]byte, error),
+	test func(plan.Env, *plan.Node) dedup.Test, extend func([]byte, flow.Record) ([]byte, error),
 ) flow.Stream {
 	if keyless(in) {
 		flow.Check(in.T, fmt.Errorf("%s works by key, and the records have none (topic.NoKey): SelectKey gives them some", what))
@@ -112,7 +112,7 @@ func thinned(in flow.Stream, what, op, reason string, store *plan.Store, keys se
 			buf = key
 			ok, err := passes(key, r.Timestamp)
 			if err != nil {
-				if errors.Is(err, passed.ErrTooLate) {
+				if errors.Is(err, dedup.ErrTooLate) {
 					_, err = env.Failed(n, plan.Processing, 0, err)
 				}
 				return err

@@ -2,7 +2,7 @@
 
 package kstream
 
-import "github.com/millrace/millrace/internal/flow"
+import "github.com/millrace/millrace/internal/dsl/flow"
 
 // Filter keeps the records for which keep answers true.
 func (s *KStream[K, V]) Filter(keep func(K, V) bool) *KStream[K, V] {

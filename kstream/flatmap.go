@@ -5,7 +5,7 @@ package kstream
 import (
 	"iter"
 
-	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/processor"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/agg"
-	"github.com/millrace/millrace/internal/invariant"
+	"github.com/millrace/millrace/internal/debug/invariant"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"

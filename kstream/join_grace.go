@@ -11,10 +11,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/flow"
-	"github.com/millrace/millrace/internal/packed"
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/rowcodec"
+	"github.com/millrace/millrace/internal/dsl/timers"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/timers"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -54,9 +54,9 @@ func inOrder[K, V any](in flow.Stream, name string, wait time.Duration) flow.Str
 	def := in.T.Graph().AddStore(&plan.Store{
 		Name: store, Site: plan.Site(), Drains: true, Rows: plan.Rows{Format: plan.WaitingRows, Suffix: keys.Suffix},
 		Open: func(base state.Base, opt state.Options) state.Core {
-			return state.CoreOf(state.OpenKeyValue(store, places, packed.Records(keys, values), base, opt))
+			return state.CoreOf(state.OpenKeyValue(store, places, rowcodec.Records(keys, values), base, opt))
 		},
-		Warmers: plan.NoWarmers,
+		Prefetchers: plan.NoPrefetchers,
 	})
 	nullValue := flow.NullValue[V](in)
 	out := flow.Then(in, "in-order", store, func(env plan.Env, n *plan.Node, next flow.Next[K, V]) flow.Next[K, V] {
@@ -162,7 +162,7 @@ func (o *ordering[K, V]) sendDue(p *plan.Portions) error {
 			return err
 		}
 		o.queue = timers.NewQueue(o.scan, nil)
-		o.queue.Announce(func(dst []byte, at int64, seq uint64) ([]byte, error) { return places.Append(dst, place{at, seq}) }, o.core.WarmerOf(nil, nil))
+		o.queue.Announce(func(dst []byte, at int64, seq uint64) ([]byte, error) { return places.Append(dst, place{at, seq}) }, o.core.PrefetcherOf(nil, nil))
 	}
 	for {
 		if err := o.takeFirst(); err != nil || len(o.due) == 0 {

@@ -3,8 +3,8 @@
 package kstream
 
 import (
-	"github.com/millrace/millrace/internal/flow"
-	"github.com/millrace/millrace/internal/pointers"
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/sys/pointers"
 	"github.com/millrace/millrace/state"
 )
 

@@ -2,7 +2,7 @@
 
 package kstream
 
-import "github.com/millrace/millrace/internal/flow"
+import "github.com/millrace/millrace/internal/dsl/flow"
 
 // Merge joins the records of s and of others into one stream. The order within
 // each is kept, that between them is not defined.

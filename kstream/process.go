@@ -5,9 +5,9 @@ package kstream
 import (
 	"slices"
 
-	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/retryqueue"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/retry"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -78,7 +78,7 @@ func process[K, V, K2, V2 any](s *KStream[K, V], op, name string, open func(*pro
 	}, definitions(stores)...)
 	out.Node.OwnState, out.Node.UsesStreamTime, out.Node.MayRetime, out.Node.Use.TakesHeaders = true, true, true, true
 	out.Node.Strewn = s.end.Rekeyed && needKeysTogether(stores)
-	retry.Allow(*s.end, out.Node)
+	retryqueue.Allow(*s.end, out.Node)
 	return out
 }
 

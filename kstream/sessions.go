@@ -4,7 +4,7 @@ package kstream
 
 import (
 	"github.com/millrace/millrace/agg"
-	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/window"

@@ -2,7 +2,7 @@
 
 package kstream
 
-import "github.com/millrace/millrace/internal/flow"
+import "github.com/millrace/millrace/internal/dsl/flow"
 
 // Branch splits the stream in two: the records for which is answers true, and
 // the others.

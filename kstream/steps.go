@@ -4,8 +4,8 @@ package kstream
 
 import (
 	"github.com/millrace/millrace/agg"
-	"github.com/millrace/millrace/internal/exact"
-	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/dsl/exactsum"
+	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/state"
@@ -53,7 +53,7 @@ func aggregate[V, A any](a agg.Any[V, A]) ktable.Steps {
 	}
 	steps := ktable.Steps{Result: state.TypeOf[A](), Check: a.Check, IgnoresOrder: a.IgnoresOrder(), Next: next}
 	if change := a.Exact(false); change != nil {
-		steps.Exact = func(now, old any, sum *exact.Sum, value any) bool {
+		steps.Exact = func(now, old any, sum *exactsum.Sum, value any) bool {
 			if old == nil {
 				*now.(*A), old = a.Init(), now
 			}

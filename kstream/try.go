@@ -3,10 +3,10 @@
 package kstream
 
 import (
-	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/retryqueue"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/pointers"
-	"github.com/millrace/millrace/internal/retry"
+	"github.com/millrace/millrace/internal/sys/pointers"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -17,7 +17,7 @@ import (
 //	s.TryMapValues(parse).OnError(processor.DeadLetter("unparsed"))
 func (s *KStream[K, V]) OnError(p processor.Policy) *KStream[K, V] {
 	policy := p.Plan()
-	retry.SetPolicy(s.end.T.Graph(), s.end.Node, &policy)
+	retryqueue.SetPolicy(s.end.T.Graph(), s.end.Node, &policy)
 	return s
 }
 
@@ -41,7 +41,7 @@ func tried(s flow.Stream, op string, out flow.Types, build func(next flow.Entry)
 		}
 	})
 	end.Node.Use.BorrowsHeaders = true
-	retry.Allow(s, end.Node)
+	retryqueue.Allow(s, end.Node)
 	return end
 }
 
@@ -130,6 +130,6 @@ func tryForeach(s *flow.Stream, do flow.Entry, o endOptions) {
 		return func(r flow.Record) error { return triedAgain(env, n, do, r, do(r)) }
 	})
 	out.Node.Use.TakesHeaders = true
-	retry.Allow(*s, out.Node)
+	retryqueue.Allow(*s, out.Node)
 	o.end(s.T.Graph(), out.Node)
 }

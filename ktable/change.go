@@ -5,8 +5,8 @@ package ktable
 import (
 	"fmt"
 
-	"github.com/millrace/millrace/internal/flow"
-	"github.com/millrace/millrace/internal/packed"
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/rowcodec"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -20,18 +20,18 @@ func changeSerde[V any](values serde.Serde[V]) serde.Serde[flow.Change[V]] {
 	return serde.Serde[flow.Change[V]]{
 		Name: fmt.Sprintf("change(%s)", values.Name),
 		Append: func(dst []byte, c flow.Change[V]) ([]byte, error) {
-			dst, err := packed.AppendValue(dst, values, c.Old)
+			dst, err := rowcodec.AppendValue(dst, values, c.Old)
 			if err != nil {
 				return dst, err
 			}
-			return packed.AppendValue(dst, values, c.New)
+			return rowcodec.AppendValue(dst, values, c.New)
 		},
 		Decode: func(src []byte) (c flow.Change[V], err error) {
-			r := packed.Reader{Rest: src, Damaged: errChange}
-			if c.Old, err = packed.Value(&r, values); err != nil {
+			r := rowcodec.Reader{Rest: src, Damaged: errChange}
+			if c.Old, err = rowcodec.Value(&r, values); err != nil {
 				return c, err
 			}
-			if c.New, err = packed.Value(&r, values); err == nil && len(r.Rest) > 0 {
+			if c.New, err = rowcodec.Value(&r, values); err == nil && len(r.Rest) > 0 {
 				err = errChange
 			}
 			return c, err

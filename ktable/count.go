@@ -6,11 +6,11 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/millrace/millrace/internal/flow"
-	"github.com/millrace/millrace/internal/panes"
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/panes"
+	"github.com/millrace/millrace/internal/dsl/timers"
+	"github.com/millrace/millrace/internal/encoding/rawbytes"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/timers"
-	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -45,7 +45,7 @@ func AggregateCount[K, A any](in flow.Stream, op, name string, spec window.Count
 		Open: func(base state.Base, opt state.Options) state.Core {
 			return state.NewKeyValueCore(name, state.CodecOf(places), state.CodecOf(rows), base, opt)
 		},
-		Warmers: countWarmers,
+		Prefetchers: countPrefetchers,
 	})
 	need, nullValue := &oldNeed{}, flow.NullTest(in.Nulls())
 	out := in.Step(op, name, flow.TypesOf[window.CountKey[K], A](), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
@@ -69,7 +69,7 @@ func AggregateCount[K, A any](in flow.Stream, op, name string, spec window.Count
 		c.clock = env.Clock(n, c.expire)
 		if c.orAfter > 0 {
 			scan := timers.InvertedScan(c.store, countTimerPlace[K], func(p countPlace[K]) (int64, K) { return p.at, p.key })
-			c.timers = timers.NewKeyQueue(scan, c.saveTimer, keys.Append, countWarmers(core)...)
+			c.timers = timers.NewKeyQueue(scan, c.saveTimer, keys.Append, countPrefetchers(core)...)
 			env.AtCommit(n, c.timers.Save)
 			c.clock.Due, c.portions = c.timers.Next(), c.clock.Portions(c.timers.Crowded)
 			env.InPortions(n, &c.portions)
@@ -204,7 +204,7 @@ func (c *counting[K, A]) count(r *flow.Record, cell *state.Cell[countRow[A]], no
 		return nil
 	case c.node.Use.BorrowsKeys: // the steps behind may keep the key
 		c.ownKey = w.Key
-		verbatim.TargetOf(&c.ownKey).Set(verbatim.Clone(verbatim.Bytes(&c.ownKey)))
+		rawbytes.TargetOf(&c.ownKey).Set(rawbytes.Clone(rawbytes.Bytes(&c.ownKey)))
 		w.Key = c.ownKey
 	}
 	return c.next(processor.Record[window.CountKey[K], flow.Change[A]]{
@@ -216,7 +216,7 @@ func (c *counting[K, A]) count(r *flow.Record, cell *state.Cell[countRow[A]], no
 // found, comes from a commit that was not finished.
 func (c *counting[K, A]) head(key K, now int64) (cell *state.Cell[countRow[A]], err error) {
 	if c.plainKeys {
-		c.encoded = append(append(c.encoded[:0], countHead), verbatim.Bytes(&key)...)
+		c.encoded = append(append(c.encoded[:0], countHead), rawbytes.Bytes(&key)...)
 		cell, err = c.store.CellAt(c.encoded)
 	} else {
 		cell, err = c.store.Cell(countPlace[K]{kind: countHead, key: key})

@@ -3,7 +3,7 @@
 package ktable
 
 import (
-	"github.com/millrace/millrace/internal/panes"
+	"github.com/millrace/millrace/internal/dsl/panes"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"

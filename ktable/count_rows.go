@@ -86,11 +86,11 @@ func countPlaces[K any](keys serde.Serde[K]) serde.Serde[countPlace[K]] {
 	}
 }
 
-// countWarmers returns the warmers of the heads of keys, and of their first pieces: most keys that are not cached have had
+// countPrefetchers returns the warmers of the heads of keys, and of their first pieces: most keys that are not cached have had
 // few records.
-func countWarmers(open state.Core) []state.Warmer {
+func countPrefetchers(open state.Core) []state.Prefetcher {
 	s := state.KeyValueCoreOf(open)
-	return []state.Warmer{s.WarmerOf([]byte{countHead}, nil), s.WarmerOf([]byte{countPiece}, make([]byte, 8))}
+	return []state.Prefetcher{s.PrefetcherOf([]byte{countHead}, nil), s.PrefetcherOf([]byte{countPiece}, make([]byte, 8))}
 }
 
 // Whether a piece has a value.

@@ -3,8 +3,8 @@
 package ktable
 
 import (
-	"github.com/millrace/millrace/internal/earlier"
-	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/rowhistory"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -25,7 +25,7 @@ func (d delayed) feed(n, other *plan.Node) {
 
 // rows returns the lookup of a task.
 func (d delayed) rows(env plan.Env) Lookup {
-	return d.earlier.rowsBy(env, (*earlier.Rows).First)
+	return d.earlier.rowsBy(env, (*rowhistory.Rows).First)
 }
 
 func (d delayed) detour(name string) *plan.Node {

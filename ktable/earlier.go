@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/millrace/millrace/internal/earlier"
-	"github.com/millrace/millrace/internal/flow"
-	"github.com/millrace/millrace/internal/packed"
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/rowcodec"
+	"github.com/millrace/millrace/internal/dsl/rowhistory"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -84,13 +84,13 @@ func (e *EarlierRows) addStore(reader *plan.Node, delayed bool) func(plan.Env) f
 	name := g.FreeName(cmp.Or(e.name, t.stores[0].Name) + "-earlier-rows")
 	what := fmt.Sprintf("store %q", name)
 	e.keys, e.values = t.changes.KeySerde(what), flow.Values(t.changes.T, t.values, t.changes.Value, what)
-	e.store = g.AddStore(earlier.Store(name, reader.Site, e.keys.Suffix))
+	e.store = g.AddStore(rowhistory.Store(name, reader.Site, e.keys.Suffix))
 	reader.Stores = append(slices.Clip(reader.Stores), e.store)
 	if t.life != nil {
 		t.life.watched = true
 	}
 	return func(env plan.Env) flow.Entry {
-		rows, key := earlier.Open(env.Store(name)), []byte(nil)
+		rows, key := rowhistory.Open(env.Store(name)), []byte(nil)
 		add := rows.Append
 		if !delayed {
 			add = rows.Add
@@ -112,7 +112,7 @@ func (e *EarlierRows) addStore(reader *plan.Node, delayed bool) func(plan.Env) f
 			if key, err = e.keys.Append(key[:0], r.Key); err != nil {
 				return err
 			}
-			if change, err = packed.AppendAt(change, &e.values, r.Old); err != nil {
+			if change, err = rowcodec.AppendAt(change, &e.values, r.Old); err != nil {
 				return err
 			}
 			if timestamp != nil && r.Old != nil {
@@ -156,19 +156,19 @@ func (e *EarlierRows) presentRows(env plan.Env) Lookup {
 
 func (e *EarlierRows) rowsAt(env plan.Env, appendTurn func([]byte) []byte) Lookup {
 	var turn []byte
-	return e.rowsBy(env, func(rows *earlier.Rows, key []byte) ([]byte, error) {
+	return e.rowsBy(env, func(rows *rowhistory.Rows, key []byte) ([]byte, error) {
 		turn = appendTurn(turn[:0])
 		return rows.At(key, turn, max(env.StreamTime(), 0))
 	})
 }
 
 // rowsBy returns the lookup of the earlier row that find chooses, or else of the present one.
-func (e *EarlierRows) rowsBy(env plan.Env, find func(rows *earlier.Rows, key []byte) ([]byte, error)) Lookup {
+func (e *EarlierRows) rowsBy(env plan.Env, find func(rows *rowhistory.Rows, key []byte) ([]byte, error)) Lookup {
 	present := e.table.rows(env)
 	if !e.Kept() {
 		return present
 	}
-	rows, place := earlier.Open(env.Store(e.store.Name)), e.table.changes.Value.New()
+	rows, place := rowhistory.Open(env.Store(e.store.Name)), e.table.changes.Value.New()
 	var encoded []byte
 	return func(key any) (row any, timestamp int64, err error) {
 		if encoded, err = e.keys.Append(encoded[:0], key); err != nil {
@@ -184,7 +184,7 @@ func (e *EarlierRows) rowsBy(env plan.Env, find func(rows *earlier.Rows, key []b
 			}
 			return row, timestamp, err
 		}
-		in := packed.Reader{Rest: was, Damaged: errEarlierRow}
+		in := rowcodec.Reader{Rest: was, Damaged: errEarlierRow}
 		value, ok := in.Encoded()
 		if err = in.Err; ok {
 			row, err = place, e.values.Decode(place, value)

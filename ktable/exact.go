@@ -3,8 +3,8 @@
 package ktable
 
 import (
-	"github.com/millrace/millrace/internal/exact"
-	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/dsl/exactsum"
+	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -15,24 +15,24 @@ import (
 // all, so the table's own rows stay plain numbers for queries and for earlier releases.
 
 // An ExactStep is a [Step] that also changes the exact sum behind the result.
-type ExactStep = func(now, old any, sum *exact.Sum, value any) bool
+type ExactStep = func(now, old any, sum *exactsum.Sum, value any) bool
 
 // addExactSums returns the store of the exact sums of an aggregation, or none if it needs none.
 func addExactSums(t *processor.Topology, name string, suffix int, needed bool) []*plan.Store {
 	if !needed {
 		return nil
 	}
-	def := keyValue(t, name+"-exact", state.CodecOf(rawBytes), state.CodecOf(exact.Serde))
+	def := keyValue(t, name+"-exact", state.CodecOf(rawBytes), state.CodecOf(exactsum.Serde))
 	def.Rows.Suffix, def.Java = suffix, plan.Java{Optional: true}
 	return []*plan.Store{def}
 }
 
 // exactSums is that store in one task.
 type exactSums struct {
-	store *state.KeyValueStore[[]byte, exact.Sum]
+	store *state.KeyValueStore[[]byte, exactsum.Sum]
 	keys  serde.Untyped
-	key   []byte    // encoded; reused
-	sum   exact.Sum // a copy for the step, which may panic
+	key   []byte       // encoded; reused
+	sum   exactsum.Sum // a copy for the step, which may panic
 }
 
 // openExactSums opens what addExactSums has returned. It returns nil for no store.
@@ -40,7 +40,7 @@ func openExactSums(env plan.Env, keys serde.Untyped, stores []*plan.Store) *exac
 	if stores == nil {
 		return nil
 	}
-	return &exactSums{keys: keys, store: state.Typed[*state.KeyValueStore[[]byte, exact.Sum]](env.Store(stores[0].Name))}
+	return &exactSums{keys: keys, store: state.Typed[*state.KeyValueStore[[]byte, exactsum.Sum]](env.Store(stores[0].Name))}
 }
 
 // step calls a step with the sum of the key of r, which is empty unless the row exists.
@@ -52,7 +52,7 @@ func (e *exactSums) step(step ExactStep, now, old any, r *flow.Record) (ok bool,
 	if err != nil {
 		return false, err
 	}
-	if e.sum.Set(exact.Sum{}); old != nil {
+	if e.sum.Set(exactsum.Sum{}); old != nil {
 		e.sum.Set(c.Value)
 	}
 	switch ok = step(now, old, &e.sum, r.Value); {

@@ -7,7 +7,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
@@ -67,7 +67,7 @@ func expiry(in flow.Stream, rows *plan.Store, value *state.Type, after opt.V[tim
 	life := &life{ms: ms}
 	deletions := in.Then("expire", alarms.Name, in.With(value), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		e := &expiring{life: ms, reached: plan.NoTime, keys: keys, rows: storeOf(env, rows.Name), value: value, expiredKey: in.Key.New(), expiredValue: value.New()}
-		e.timers = openKeyTimers(env.Store(alarms.Name), e.rows.WarmerOf(nil, nil))
+		e.timers = openKeyTimers(env.Store(alarms.Name), e.rows.PrefetcherOf(nil, nil))
 		if e.env, e.watermark = env, env.Watermark(n); life.watched {
 			e.replaced = env.Observed(n)
 		}

@@ -8,8 +8,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/millrace/millrace/internal/dsl/timers"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/timers"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -36,14 +36,14 @@ const (
 func addKeyTimers(t *processor.Topology, name string, suffix int) *plan.Store {
 	def := keyValue(t, name, state.CodecOf(rawBytes), state.CodecOf(serde.Int64))
 	def.Rows, def.Java = plan.Rows{Format: plan.ExpiryRows, Suffix: suffix}, plan.Java{}
-	def.Warmers = func(open state.Core) []state.Warmer {
-		return []state.Warmer{state.KeyValueCoreOf(open).WarmerOf([]byte{timersByKey}, nil)}
+	def.Prefetchers = func(open state.Core) []state.Prefetcher {
+		return []state.Prefetcher{state.KeyValueCoreOf(open).PrefetcherOf([]byte{timersByKey}, nil)}
 	}
 	return def
 }
 
 // openKeyTimers returns the timers in a store of addKeyTimers. rows is told the keys that are due soon.
-func openKeyTimers(open state.Core, rows state.Warmer) *keyTimers {
+func openKeyTimers(open state.Core, rows state.Prefetcher) *keyTimers {
 	t := &keyTimers{store: state.Typed[*state.KeyValueStore[[]byte, int64]](open)}
 	t.store.ExpectChurn()
 	t.queue = timers.NewKeyQueue(t.scan, nil, func(dst, key []byte) ([]byte, error) { return append(dst, key...), nil }, rows)

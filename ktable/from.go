@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"

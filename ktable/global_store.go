@@ -7,8 +7,8 @@ import (
 	"math"
 	"reflect"
 
-	"github.com/millrace/millrace/internal/pointers"
-	"github.com/millrace/millrace/internal/rowcache"
+	"github.com/millrace/millrace/internal/dsl/rowcache"
+	"github.com/millrace/millrace/internal/sys/pointers"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/agg"
-	"github.com/millrace/millrace/internal/exact"
-	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/dsl/exactsum"
+	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
@@ -172,7 +172,7 @@ func regroup[V, A any](a agg.WithRemove[V, A]) Steps {
 	}
 	steps := Steps{Result: state.TypeOf[A](), Check: a.Check, Next: StepOf(next)}
 	if change := a.Exact(true); change != nil {
-		steps.Exact = func(now, old any, sum *exact.Sum, value any) bool {
+		steps.Exact = func(now, old any, sum *exactsum.Sum, value any) bool {
 			switch c := value.(*flow.Change[V]); {
 			case old != nil:
 				*now.(*A) = change(*old.(*A), sum, c.Old, c.New)

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/rawbytes"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/verbatim"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -79,7 +79,7 @@ func joinForeign[K, V, K2, V2, R any](t *Untyped, name string, other *Untyped, k
 
 	stores, types := t.Stores(), t.changes.With(state.TypeOf[R]())
 	results := back.Then("join-foreign", name, types, func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
-		r, result := &answering[K, V, K2]{rows: earlier.Rows(env), decode: verbatim.Guarded(keys), foreign: foreign}, new(opt.V[R])
+		r, result := &answering[K, V, K2]{rows: earlier.Rows(env), decode: rawbytes.Guarded(keys), foreign: foreign}, new(opt.V[R])
 		return func(in flow.Record) error {
 			a := in.Value.(*answerOf[V2])
 			row, _, ok, err := r.current(*in.Key.(*[]byte))
@@ -188,7 +188,7 @@ func unmatched[K, V, K2, V2, R any](t *Untyped, types flow.Types, earlier *Earli
 // would delete the result of the new row, and without it the last result would stay if the new row has none.
 func askAgain[K, V, K2, V2 any](back flow.Stream, types flow.Types, earlier *EarlierRows, stores []*plan.Store, keys serde.Untyped, foreign keying[K, V, K2]) flow.Stream {
 	out := back.Then("subscribe-again", "", types, func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
-		then := &answering[K, V, K2]{rows: earlier.Rows(env), decode: verbatim.Guarded(keys), foreign: foreign}
+		then := &answering[K, V, K2]{rows: earlier.Rows(env), decode: rawbytes.Guarded(keys), foreign: foreign}
 		now := &answering[K, V, K2]{rows: earlier.presentRows(env), decode: then.decode, foreign: foreign}
 		send := flow.Send[K2, subscription](next)
 		return func(a flow.Record) error {

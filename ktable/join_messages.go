@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/millrace/millrace/internal/packed"
+	"github.com/millrace/millrace/internal/dsl/rowcodec"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -72,16 +72,16 @@ func answerSerde[V any](values serde.Serde[V]) serde.Serde[answerOf[V]] {
 	return serde.Serde[answerOf[V]]{
 		Name: fmt.Sprintf("answer(%s)", values.Name),
 		Append: func(dst []byte, a answerOf[V]) ([]byte, error) {
-			dst, err := packed.AppendValue(packed.AppendBytes(dst, a.foreign, !a.withdrawn), values, a.row)
+			dst, err := rowcodec.AppendValue(rowcodec.AppendBytes(dst, a.foreign, !a.withdrawn), values, a.row)
 			if a.confirms {
 				dst = append(dst, 1)
 			}
 			return dst, err
 		},
 		Decode: func(src []byte) (answerOf[V], error) {
-			r := packed.Reader{Rest: src, Damaged: errAnswer}
+			r := rowcodec.Reader{Rest: src, Damaged: errAnswer}
 			foreign, ok := r.Bytes()
-			row, err := packed.Value(&r, values)
+			row, err := rowcodec.Value(&r, values)
 			confirms := string(r.Rest) == "\x01"
 			if err == nil && len(r.Rest) > 0 && !confirms {
 				err = errAnswer

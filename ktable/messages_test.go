@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 )

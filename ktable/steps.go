@@ -5,12 +5,12 @@ package ktable
 import (
 	"fmt"
 
-	"github.com/millrace/millrace/internal/deepcopy"
-	"github.com/millrace/millrace/internal/exact"
-	"github.com/millrace/millrace/internal/flow"
-	"github.com/millrace/millrace/internal/form"
+	"github.com/millrace/millrace/internal/dsl/deepcopy"
+	"github.com/millrace/millrace/internal/dsl/exactsum"
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/pointers"
+	"github.com/millrace/millrace/internal/sys/pointers"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -58,7 +58,7 @@ type Steps struct {
 func (s Steps) prepare(in flow.Stream, o tableOptions, what string) (Steps, serde.Untyped) {
 	values := valuesOf(in.T, o, s.Result, what)
 	if s.Check != nil {
-		if err := s.Check(form.Latest(values.Name)); err != nil {
+		if err := s.Check(storeformat.Latest(values.Name)); err != nil {
 			in.T.Graph().Fail(plan.Site(), "%s: %w", what, err)
 		}
 	}
@@ -130,7 +130,9 @@ func (s Steps) deleting(t *processor.Topology, o tableOptions, what string) Step
 	}
 	empty := o.empty.is
 	if step := s.Exact; step != nil {
-		s.Exact = func(now, old any, sum *exact.Sum, value any) bool { return step(now, old, sum, value) && !empty(now) }
+		s.Exact = func(now, old any, sum *exactsum.Sum, value any) bool {
+			return step(now, old, sum, value) && !empty(now)
+		}
 	}
 	checked := func(step Step) Step {
 		if step == nil {

@@ -3,7 +3,7 @@
 package ktable
 
 import (
-	"github.com/millrace/millrace/internal/flow"
+	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/state"
 )

@@ -8,7 +8,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/millrace/millrace/internal/due"
+	"github.com/millrace/millrace/internal/dsl/duequeue"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
@@ -29,7 +29,7 @@ type buffer[K, V any] struct {
 	first int64 // no row has an earlier time
 
 	reserved int64            // the memory of index, as the store knows it
-	warm     state.Warmer     // takes the coming places
+	warm     state.Prefetcher // takes the coming places
 	later    iter.Seq[[]byte] // the places after them
 	warmed   int              // so many of the first places were given to the store as a hint
 	movedAt  int64            // first, when the spill began
@@ -44,11 +44,11 @@ type buffer[K, V any] struct {
 
 // bufferState is the part of a buffer that has no type parameters, which its store reads too.
 type bufferState struct {
-	loaded bool       // count, index and the like are valid
-	moving *due.List  // places of the index that are still to get a time row; nil: it does not spill
-	count  int        // rows in the buffer
-	index  *due.Index // of the places of all rows, and of some that were removed; nil: the store has time rows
-	row    []byte     // the encoded place of the row at hand
+	loaded bool            // count, index and the like are valid
+	moving *duequeue.List  // places of the index that are still to get a time row; nil: it does not spill
+	count  int             // rows in the buffer
+	index  *duequeue.Index // of the places of all rows, and of some that were removed; nil: the store has time rows
+	row    []byte          // the encoded place of the row at hand
 	coming [64][]byte
 }
 
@@ -60,14 +60,14 @@ type heldStore struct {
 	hints  []byte
 }
 
-// Warmer hides that of the embedded store, which would take the keys of records for those of rows.
-func (s *heldStore) Warmer() state.Warmer {
-	warm := s.KeyValueCore.Warmer()
+// Prefetcher hides that of the embedded store, which would take the keys of records for those of rows.
+func (s *heldStore) Prefetcher() state.Prefetcher {
+	warm := s.KeyValueCore.Prefetcher()
 	return func(keys [][]byte, _ iter.Seq[[]byte]) { s.warmRows(warm, keys) }
 }
 
 // warmRows takes the keys of the next records as a hint, and guesses that they fall into the window of the last one.
-func (s *heldStore) warmRows(warm state.Warmer, keys [][]byte) {
+func (s *heldStore) warmRows(warm state.Prefetcher, keys [][]byte) {
 	b := s.of
 	if b == nil || b.count < leastWarmed || len(b.row) <= s.suffix {
 		return

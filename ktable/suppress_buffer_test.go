@@ -45,7 +45,7 @@ func bufferKey(n int) string { return fmt.Sprintf("%05d", n) }
 func (s *bufferScene) add(from, to int) {
 	for n := to - 1; n >= from; n-- {
 		s.check(s.load())
-		s.core.Warmer()([][]byte{[]byte(bufferKey(n)), nil, []byte(bufferKey(n + 1))}, nil)
+		s.core.Prefetcher()([][]byte{[]byte(bufferKey(n)), nil, []byte(bufferKey(n + 1))}, nil)
 		c, err := s.cell(bufferKey(n))
 		s.check(err)
 		s.check(s.set(c, held[int]{at: int64(n / 10), now: opt.Some(n)}))

@@ -6,7 +6,7 @@ import (
 	"hash/maphash"
 	"math"
 
-	"github.com/millrace/millrace/internal/due"
+	"github.com/millrace/millrace/internal/dsl/duequeue"
 	"github.com/millrace/millrace/state"
 )
 
@@ -20,8 +20,8 @@ func (b *buffer[K, V]) load() error {
 
 // read reads the buffer. With keepTimes, one that has time rows gets no index.
 func (b *buffer[K, V]) read(keepTimes bool) error {
-	b.warm = b.core.KeyValueCore.Warmer()
-	b.loaded, b.count, b.bytes, b.first, b.index, b.reserved, b.warmed = false, 0, 0, math.MaxInt64, &due.Index{}, 0, 0
+	b.warm = b.core.KeyValueCore.Prefetcher()
+	b.loaded, b.count, b.bytes, b.first, b.index, b.reserved, b.warmed = false, 0, 0, math.MaxInt64, &duequeue.Index{}, 0, 0
 	b.later, b.moving = b.index.Later(len(b.coming)), nil
 	pairs := &pairing{seed: maphash.MakeSeed()}
 	err := b.eachRow(func(p heldPlace[K], h held[V], timestamp int64) error {

@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/millrace/millrace/internal/packed"
+	"github.com/millrace/millrace/internal/dsl/rowcodec"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -85,11 +85,11 @@ func heldRows[V any](values serde.Serde[V]) serde.Serde[held[V]] {
 			}
 			dst = binary.AppendVarint(append(dst, 1), h.at)
 			dst = binary.AppendVarint(dst, h.timestamp)
-			dst, err := packed.AppendValue(packed.AppendHeaders(dst, h.headers), values, h.old)
+			dst, err := rowcodec.AppendValue(rowcodec.AppendHeaders(dst, h.headers), values, h.old)
 			if err != nil {
 				return dst, err
 			}
-			return packed.AppendValue(dst, values, h.now)
+			return rowcodec.AppendValue(dst, values, h.now)
 		},
 		Decode: func(src []byte) (h held[V], err error) {
 			if len(src) == 1 && src[0] == 0 {
@@ -98,11 +98,11 @@ func heldRows[V any](values serde.Serde[V]) serde.Serde[held[V]] {
 			if len(src) == 0 || src[0] != 1 {
 				return h, errHeld
 			}
-			c := packed.Reader{Rest: src[1:], Damaged: errHeld}
+			c := rowcodec.Reader{Rest: src[1:], Damaged: errHeld}
 			h.at, h.timestamp = c.Varint(), c.Varint()
 			h.headers = c.Headers()
-			if h.old, err = packed.Value(&c, values); err == nil {
-				h.now, err = packed.Value(&c, values)
+			if h.old, err = rowcodec.Value(&c, values); err == nil {
+				h.now, err = rowcodec.Value(&c, values)
 			}
 			switch {
 			case c.Err != nil:

@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/feed"
+	"github.com/millrace/millrace/internal/kafka/topicreader"
+	"github.com/millrace/millrace/internal/sys/backoff"
 	"github.com/millrace/millrace/mirror/internal/ledger"
 	"github.com/millrace/millrace/mirror/internal/repack"
 )
@@ -178,7 +178,7 @@ func (c *copier) take(r *fetch) (fresh []*asked) {
 				l.Witness, l.witnessed = a.newWitness, now
 			}
 			l.logStart, l.stable, l.Started = a.logStart, a.stable, true
-			l.doubt = feed.Doubt{}
+			l.doubt = topicreader.Doubt{}
 			l.compared = a.route.from.leader(a.partition).epoch
 			fresh = append(fresh, a)
 		}

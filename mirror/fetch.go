@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/bypass"
-	"github.com/millrace/millrace/internal/parallel"
-	"github.com/millrace/millrace/internal/witness"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
+	"github.com/millrace/millrace/internal/kafka/topicidentity"
+	"github.com/millrace/millrace/internal/kafka/zerocopy"
+	"github.com/millrace/millrace/internal/sys/parallel"
 	"github.com/millrace/millrace/mirror/internal/ledger"
 	"github.com/millrace/millrace/mirror/internal/repack"
 )
@@ -42,7 +42,7 @@ func fetchOf(partition int32, from leader, offset int64) kmsg.FetchRequestTopicP
 type fetch struct {
 	node   int32
 	asked  []*asked
-	answer *bypass.Answer // their batches may point into it
+	answer *zerocopy.Answer // their batches may point into it
 	err    error
 }
 
@@ -56,7 +56,7 @@ type asked struct {
 	lastEpoch int32 // of the offset before, if the leader is to be asked whether it has the same log; else -1
 	hurry     bool
 
-	witness    witness.Record // the lane's
+	witness    topicidentity.Record // the lane's
 	witnessDue bool
 
 	// The answer.
@@ -65,7 +65,7 @@ type asked struct {
 	outside          bool // the offset is not in the source's log, which ends at Next
 	diverged         bool // from Next on the log is another than the one that was read
 	replaced         bool // the topic is not the one of the witness
-	newWitness       witness.Record
+	newWitness       topicidentity.Record
 	err              error
 }
 
@@ -155,7 +155,7 @@ func (f *flow) checkWitnesses(ctx context.Context, r *fetch) {
 	due := slices.DeleteFunc(slices.Clone(r.asked), func(a *asked) bool { return a.witness.IsZero() || a.newWitness.IsZero() })
 	parallel.Each(len(due), atOnce, func(i int) {
 		a := due[i]
-		found, err := witness.Find(ctx, f.source.client.Client, a.route.topic, a.partition, a.witness.Offset)
+		found, err := topicidentity.Find(ctx, f.source.client.Client, a.route.topic, a.partition, a.witness.Offset)
 		if a.replaced = found.Refutes(a.witness); err != nil {
 			a.err = fmt.Errorf("%w: %w", kerr.OffsetNotAvailable, err) // the records are fetched again
 		}
@@ -171,13 +171,13 @@ func (f *flow) read(ctx context.Context, a *asked, answer *kmsg.FetchResponseTop
 			return fmt.Errorf("%w: ask where the log begins: %w", kerr.OffsetNotAvailable, err)
 		}
 	case answer.ErrorCode != 0:
-		return access.Needs("READ", kerr.ErrorForCode(answer.ErrorCode))
+		return clientconfig.Needs("READ", kerr.ErrorForCode(answer.ErrorCode))
 	default:
 		rules := a.route.rules
 		rules.Hurry = a.hurry
 		a.Fetched, err = repack.Cut(answer, a.offset, rules)
 		if a.witnessDue && err == nil {
-			a.newWitness, _, err = witness.First(f.source.client.Client, answer, a.offset)
+			a.newWitness, _, err = topicidentity.First(f.source.client.Client, answer, a.offset)
 		}
 	}
 	return err

@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/newtopic"
+	"github.com/millrace/millrace/internal/kafka/newtopic"
+	"github.com/millrace/millrace/internal/sys/backoff"
 	"github.com/millrace/millrace/mirror/internal/repack"
 )
 

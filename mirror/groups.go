@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/feed"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
+	"github.com/millrace/millrace/internal/kafka/topicreader"
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
@@ -93,7 +93,7 @@ func (g *groupSync) look(ctx context.Context) (_ kadm.FetchOffsetsResponses, err
 	}
 	_, mirrorsBack := g.from.topics[g.back.topic]
 	if _, ok := g.from.topics[g.heard.topic]; ok {
-		if err := g.heard.catchUp(ctx, feed.LastStable); err != nil {
+		if err := g.heard.catchUp(ctx, topicreader.LastStable); err != nil {
 			return nil, err
 		}
 	}
@@ -103,14 +103,14 @@ func (g *groupSync) look(ctx context.Context) (_ kadm.FetchOffsetsResponses, err
 	}
 	offsets := g.source.admin.FetchManyOffsets(ctx, slices.DeleteFunc(listed.Groups(), func(name string) bool { return !g.groups.selects(name) })...)
 	if mirrorsBack || g.back.exists {
-		if err := g.back.catchUp(ctx, feed.LastStable); err != nil {
+		if err := g.back.catchUp(ctx, topicreader.LastStable); err != nil {
 			return nil, err
 		}
 	}
-	if err := g.book.catchUp(ctx, feed.HighWatermark); err != nil {
+	if err := g.book.catchUp(ctx, topicreader.HighWatermark); err != nil {
 		return nil, err
 	}
-	return offsets, g.written.catchUp(ctx, feed.LastStable)
+	return offsets, g.written.catchUp(ctx, topicreader.LastStable)
 }
 
 // addMove translates one offset of a group, if that is possible.
@@ -206,7 +206,7 @@ func (g *groupSync) moveIdle(ctx context.Context, moves map[place]move) (failure
 		}
 		// The coordinator refuses the commit of a stranger while the group has members.
 		if err != nil && !errors.Is(err, kerr.UnknownMemberID) && !errors.Is(err, kerr.RebalanceInProgress) {
-			failure = fmt.Errorf("move group %s on %s: %w", group, g.target.alias, access.Needs("READ", err))
+			failure = fmt.Errorf("move group %s on %s: %w", group, g.target.alias, clientconfig.Needs("READ", err))
 		}
 	}
 	return failure

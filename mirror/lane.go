@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/internal/feed"
-	"github.com/millrace/millrace/internal/witness"
+	"github.com/millrace/millrace/internal/kafka/topicidentity"
+	"github.com/millrace/millrace/internal/kafka/topicreader"
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
@@ -26,9 +26,9 @@ type lane struct {
 	turn       int   // grows when ahead is set back; answers to earlier turns are dropped
 	fetching   bool
 	notBefore  time.Time
-	served     time.Time  // when an answer last had records
-	doubt      feed.Doubt // since the last good answer
-	witnessed  time.Time  // when the witness was last checked; zero after an error
+	served     time.Time         // when an answer last had records
+	doubt      topicreader.Doubt // since the last good answer
+	witnessed  time.Time         // when the witness was last checked; zero after an error
 
 	// A lane hurries from when one request per batch is too slow for it until it has caught up.
 	hurry  bool
@@ -120,7 +120,7 @@ func (c *copier) reset(l *lane, next int64, from ledger.Point, why string) {
 	c.log.Error(why, "topic", l.key.Topic, "partition", l.key.Partition, "position", l.Next, "next", next)
 	l.Reset(from)
 	l.Next, l.Epoch, l.Started, l.stable, l.logStart, l.unsynced = next, -1, false, -1, 0, false
-	l.compared, l.Witness, l.witnessed = 0, witness.Record{}, time.Time{}
+	l.compared, l.Witness, l.witnessed = 0, topicidentity.Record{}, time.Time{}
 	l.Resets++
 	l.rewind()
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/link/batch"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/kafkaio/batch"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 	"github.com/millrace/millrace/mirror/internal/ledger"
 	"github.com/millrace/millrace/mirror/internal/repack"
 )
@@ -71,7 +71,7 @@ func openProducer(target *site) (*producer, error) {
 
 // repeatable makes the failure of a connection one that [retry] repeats. The client turns to another broker then.
 func repeatable(err error) error {
-	if _, broken := errors.AsType[*net.OpError](err); broken || link.Unreached(err) {
+	if _, broken := errors.AsType[*net.OpError](err); broken || kafkaio.Unreached(err) {
 		return fmt.Errorf("%w: %w", kerr.NetworkException, err)
 	}
 	return err
@@ -198,7 +198,7 @@ func (p *producer) request(ctx context.Context, node int32, parcels []*parcel) {
 	for _, t := range resp.Topics {
 		for _, answer := range t.Partitions {
 			if c := byKey[ledger.Key{Topic: t.Topic, Partition: answer.Partition}]; c != nil {
-				c.base, c.err = answer.BaseOffset, explain(access.Needs("WRITE", kerr.ErrorForCode(answer.ErrorCode)), answer.ErrorMessage)
+				c.base, c.err = answer.BaseOffset, explain(clientconfig.Needs("WRITE", kerr.ErrorForCode(answer.ErrorCode)), answer.ErrorMessage)
 			}
 		}
 	}

@@ -15,8 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/feed"
+	"github.com/millrace/millrace/internal/kafka/topicreader"
+	"github.com/millrace/millrace/internal/sys/backoff"
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
@@ -158,7 +158,7 @@ func (f *flow) checkEnds(ctx context.Context) error {
 func (f *flow) standBy(ctx context.Context) error {
 	told := false
 	for seen, since := int64(-1), time.Now(); f.entered; {
-		if err := f.book.catchUp(ctx, feed.LastStable); err != nil {
+		if err := f.book.catchUp(ctx, topicreader.LastStable); err != nil {
 			return err
 		}
 		if f.book.next != seen {
@@ -203,7 +203,7 @@ func (f *flow) claim(ctx context.Context, p *producer) error {
 	if err := p.commit(ctx); err != nil {
 		return err
 	}
-	return f.book.catchUp(ctx, feed.HighWatermark)
+	return f.book.catchUp(ctx, topicreader.HighWatermark)
 }
 
 // watchOwner ends a session without transactions when another process claims the flow after the given offset.
@@ -211,7 +211,7 @@ func (f *flow) watchOwner(from int64) func(context.Context) error {
 	claims := &tail[ledger.Ledger]{site: f.target, topic: f.book.topic, next: from, state: ledger.Ledger{Owner: f.me}, apply: (*ledger.Ledger).ApplyOwner}
 	return func(ctx context.Context) error {
 		for backoff.Sleep(ctx, f.CommitInterval) == nil {
-			if err := claims.catchUp(ctx, feed.LastStable); err != nil {
+			if err := claims.catchUp(ctx, topicreader.LastStable); err != nil {
 				return err
 			}
 			if owner := claims.state.Owner; owner != f.me && owner != "" {

@@ -16,11 +16,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/bypass"
-	"github.com/millrace/millrace/internal/newtopic"
-	"github.com/millrace/millrace/internal/unpack"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
+	"github.com/millrace/millrace/internal/kafka/decompress"
+	"github.com/millrace/millrace/internal/kafka/newtopic"
+	"github.com/millrace/millrace/internal/kafka/zerocopy"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // patience is how long a request is tried again before the session ends.
@@ -29,19 +29,19 @@ const patience = 30 * time.Second
 // A site is a client of a cluster.
 type site struct {
 	alias  string
-	client *bypass.Client
+	client *zerocopy.Client
 	admin  *kadm.Client
 }
 
 func openSite(c Cluster, log *slog.Logger) (*site, error) {
 	opts := []kgo.Opt{
 		kgo.ClientID("millrace-mirror"), kgo.MetadataMinAge(250 * time.Millisecond), kgo.BrokerMaxReadBytes(1 << 30),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), unpack.Limit(),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), decompress.Limit(),
 	}
-	if seeds := access.Addresses(c.Brokers); len(seeds) > 0 {
+	if seeds := clientconfig.Addresses(c.Brokers); len(seeds) > 0 {
 		opts = append(opts, kgo.SeedBrokers(seeds...))
 	}
-	client, err := bypass.Open(log.With("cluster", c.Alias), append(opts, c.ClientOptions...)...)
+	client, err := zerocopy.Open(log.With("cluster", c.Alias), append(opts, c.ClientOptions...)...)
 	if err != nil {
 		return nil, fmt.Errorf("cluster %s: %w", c.Alias, err)
 	}
@@ -95,7 +95,7 @@ func (s *site) layout(ctx context.Context, topics ...string) (layout, error) {
 	slices.Sort(l.brokers)
 	for _, t := range resp.Topics {
 		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code && len(topics) > 0 {
-			return l, fmt.Errorf("topic %s of %s: %w", text(t.Topic), s.alias, access.Needs("DESCRIBE", kerr.TopicAuthorizationFailed))
+			return l, fmt.Errorf("topic %s of %s: %w", text(t.Topic), s.alias, clientconfig.Needs("DESCRIBE", kerr.TopicAuthorizationFailed))
 		}
 		if t.ErrorCode != 0 || len(t.Partitions) == 0 {
 			continue

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/millrace/millrace/internal/feed"
+	"github.com/millrace/millrace/internal/kafka/topicreader"
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
@@ -53,7 +53,7 @@ func ReadStatus(ctx context.Context, flow Flow) (Status, error) {
 		return Status{}, fmt.Errorf("mirror %s: %w", flow, err)
 	}
 	defer f.close()
-	if err := f.book.catchUp(ctx, feed.LastStable); err != nil {
+	if err := f.book.catchUp(ctx, topicreader.LastStable); err != nil {
 		return Status{}, fmt.Errorf("mirror %s: %w", flow, err)
 	}
 	book := &f.book.state

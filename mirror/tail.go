@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/bypass"
-	"github.com/millrace/millrace/internal/feed"
-	"github.com/millrace/millrace/internal/runtime/link/batch"
-	"github.com/millrace/millrace/internal/unpack"
+	"github.com/millrace/millrace/internal/engine/kafkaio/batch"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
+	"github.com/millrace/millrace/internal/kafka/decompress"
+	"github.com/millrace/millrace/internal/kafka/topicreader"
+	"github.com/millrace/millrace/internal/kafka/zerocopy"
 )
 
 // A tail keeps the state that the committed records of one of the mirror's own topics make. It is for one goroutine.
@@ -30,7 +30,7 @@ type tail[S any] struct {
 }
 
 // catchUp reads all that is before an end of the topic at the call. The state of a topic that does not exist is empty.
-func (t *tail[S]) catchUp(ctx context.Context, bound feed.Bound) error {
+func (t *tail[S]) catchUp(ctx context.Context, bound topicreader.Bound) error {
 	until := int64(-1)
 	err := retry(ctx, func() error {
 		l, err := t.site.layout(ctx, t.topic)
@@ -43,7 +43,7 @@ func (t *tail[S]) catchUp(ctx context.Context, bound feed.Bound) error {
 		}
 		t.exists, t.id = exists, topic.id
 		if exists && until < 0 {
-			end, err := feed.End(ctx, t.site.client.Client, t.topic, bound)
+			end, err := topicreader.End(ctx, t.site.client.Client, t.topic, bound)
 			if err != nil {
 				return repeatable(err)
 			}
@@ -61,7 +61,7 @@ func (t *tail[S]) catchUp(ctx context.Context, bound feed.Bound) error {
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("read topic %s of %s: %w", t.topic, t.site.alias, access.Needs("READ", err))
+		return fmt.Errorf("read topic %s of %s: %w", t.topic, t.site.alias, clientconfig.Needs("READ", err))
 	}
 	return nil
 }
@@ -72,7 +72,7 @@ func (t *tail[S]) fetch(ctx context.Context, from leader, waitMs int32) (*kmsg.F
 	}
 	req := newFetch(waitMs, 1)
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.topic, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{fetchOf(0, from, t.next)}}}
-	resp, err := bypass.FetchBy(ctx, t.site.client.Broker(int(from.node)).Request, req)
+	resp, err := zerocopy.FetchBy(ctx, t.site.client.Broker(int(from.node)).Request, req)
 	if err != nil {
 		return nil, err
 	}
@@ -91,8 +91,8 @@ func (t *tail[S]) fetch(ctx context.Context, from leader, waitMs int32) (*kmsg.F
 	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
 		return nil, err
 	}
-	got, err := batch.Decode(answer.RecordBatches, t.next, answer.AbortedTransactions, unpack.Of(t.site.client.Client).Fetch())
-	if err != nil && !errors.Is(err, unpack.ErrPostponed) {
+	got, err := batch.Decode(answer.RecordBatches, t.next, answer.AbortedTransactions, decompress.Of(t.site.client.Client).Fetch())
+	if err != nil && !errors.Is(err, decompress.ErrPostponed) {
 		return nil, err
 	}
 	for _, r := range got.Records {

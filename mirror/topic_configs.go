@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/acl"
+	"github.com/millrace/millrace/internal/kafka/acl"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 const (
@@ -57,7 +57,7 @@ func (s *site) describe(ctx context.Context, topics []string) (map[string]descri
 		for _, r := range resp.Resources {
 			d := description{own: topicConfigs{}, inherited: topicConfigs{}, all: topicConfigs{}}
 			if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-				d.err = fmt.Errorf("ask %s for the configs of %s: %w", s.alias, r.ResourceName, access.Needs("DESCRIBE_CONFIGS", err))
+				d.err = fmt.Errorf("ask %s for the configs of %s: %w", s.alias, r.ResourceName, clientconfig.Needs("DESCRIBE_CONFIGS", err))
 			}
 			for _, c := range r.Configs {
 				d.all[c.Name] = text(c.Value)

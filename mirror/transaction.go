@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/link/batch"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/kafkaio/batch"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
@@ -25,7 +25,7 @@ var errReplaced = errors.New("another process has taken the flow over")
 
 // isFenced reports whether the session has lost the flow to another process, or its transaction to the timeout.
 func isFenced(err error) bool {
-	return errors.Is(err, errReplaced) || link.ProducerFenced(err)
+	return errors.Is(err, errReplaced) || kafkaio.ProducerFenced(err)
 }
 
 // refusesTransactions reports whether an error of [producer.begin] is one that a producer without an id would not get.
@@ -49,7 +49,7 @@ func (p *producer) begin(ctx context.Context, id string) error {
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})
 	if err != nil {
-		return fmt.Errorf("get a producer id from %s (transactional id %q): %w", p.alias, id, access.Needs("WRITE", err))
+		return fmt.Errorf("get a producer id from %s (transactional id %q): %w", p.alias, id, clientconfig.Needs("WRITE", err))
 	}
 	return nil
 }
@@ -95,7 +95,7 @@ func (p *producer) takeAdded(resp *kmsg.AddPartitionsToTxnResponse, fresh map[le
 			case err == nil:
 				p.added[key] = true
 			case isRefusal(err):
-				fresh[key].refused = access.Needs("WRITE", err)
+				fresh[key].refused = clientconfig.Needs("WRITE", err)
 			case errors.Is(err, kerr.OperationNotAttempted): // because of another partition
 				if failure == nil {
 					failure = kerr.ConcurrentTransactions

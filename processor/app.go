@@ -11,15 +11,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/peer"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/peer"
+	"github.com/millrace/millrace/internal/engine/takeover"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
+	"github.com/millrace/millrace/internal/kafka/watchdog"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime"
-	"github.com/millrace/millrace/internal/runtime/assign"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/takeover"
-	"github.com/millrace/millrace/internal/runtime/task"
-	"github.com/millrace/millrace/internal/watchdog"
 )
 
 // An App is a running instance of a topology: a member of the group that is
@@ -27,7 +27,7 @@ import (
 // methods may be called concurrently.
 type App struct {
 	id      string // of the application
-	app     *runtime.App
+	app     *engine.App
 	queries Queries
 	peers   *http.Client
 	client  watchdog.Opener
@@ -50,13 +50,13 @@ func Start(ctx context.Context, t *Topology, cfg Config) (*App, error) {
 		return nil, fmt.Errorf("topology %s:\n%w", t.ApplicationID(), err)
 	}
 	t.graph.Run()
-	engine, peers := cfg.runtime(), cfg.Queries.client()
-	engine.Peers = peer.Client{App: p.App, Token: cfg.Queries.Token, TLS: cfg.Queries.TLS != nil, HTTP: peers}
+	config, peers := cfg.runtime(), cfg.Queries.client()
+	config.Peers = peer.Client{App: p.App, Token: cfg.Queries.Token, TLS: cfg.Queries.TLS != nil, HTTP: peers}
 	attached, _ := t.graph.Connectors.(connectors)
 	if attached != nil {
-		engine.Provide = attached.CreateTopics
+		config.Provide = attached.CreateTopics
 	}
-	app, err := runtime.Start(ctx, p, engine)
+	app, err := engine.Start(ctx, p, config)
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", t.ApplicationID(), err)
 	}
@@ -132,18 +132,18 @@ type TaskID = assign.TaskID
 
 // ErrFenced says that another instance has taken this one's place in the group, under the
 // same Config.InstanceID.
-var ErrFenced = link.ErrFenced
+var ErrFenced = kafkaio.ErrFenced
 
 // ErrInUse says that another process works in the same folder of stores.
-var ErrInUse = runtime.ErrInUse
+var ErrInUse = engine.ErrInUse
 
 // ErrNotCommitted says that a source that begins only where its group has committed
 // has found no committed offset.
-var ErrNotCommitted = runtime.ErrNotCommitted
+var ErrNotCommitted = engine.ErrNotCommitted
 
 // ErrInputDeleted says that records of a source topic were deleted before the application had read them.
 // See Config.SkipDeletedInput.
-var ErrInputDeleted = runtime.ErrInputDeleted
+var ErrInputDeleted = engine.ErrInputDeleted
 
 // ErrExpiredResult says that a result is older than the retention of its topic, on a cluster that would delete it at once.
 // See Config.WriteExpiredResults.
@@ -151,7 +151,7 @@ var ErrExpiredResult = task.ErrExpiredResult
 
 // ErrOffsetsLost says that an application has state, but that its group's committed offsets are lost,
 // and that the state does not tell where it stands: it was written by a version that did not note it.
-var ErrOffsetsLost = runtime.ErrOffsetsLost
+var ErrOffsetsLost = engine.ErrOffsetsLost
 
 // ErrTakeOver says that Kafka Streams has run the application so far, and that the topology would lose or misread some of
 // its state. The text lists the causes. Java can go on.
@@ -162,7 +162,7 @@ type TakeOverProgress = takeover.Progress
 
 // ErrTopicDeleted says that a topic that the application reads by its name, or made for itself, was deleted
 // while it ran. A topic that matches a pattern may be: the rest goes on.
-var ErrTopicDeleted = runtime.ErrTopicDeleted
+var ErrTopicDeleted = engine.ErrTopicDeleted
 
 // A RecordError says at which record, by topic, partition and offset, and in which
 // step the processing ended.
@@ -170,7 +170,7 @@ type RecordError = task.RecordError
 
 // A StoreChangedError says that a store in the topology has another kind or other
 // encodings than the one that was written: which store, why, and what can be done.
-type StoreChangedError = runtime.StoreChangedError
+type StoreChangedError = engine.StoreChangedError
 
 // A PanicError is a panic of a function of the program, in a [RecordError].
 type PanicError = task.PanicError
@@ -186,33 +186,33 @@ const (
 )
 
 // A State is what an App is doing.
-type State = runtime.State
+type State = engine.State
 
 // The states of an App. Restoring stores is part of Rebalancing.
 const (
-	Created          = runtime.Created
-	WaitingForBroker = runtime.WaitingForBroker
-	Rebalancing      = runtime.Rebalancing
-	Running          = runtime.Running
-	Closing          = runtime.Closing
-	Closed           = runtime.Closed
-	Failed           = runtime.Failed
+	Created          = engine.Created
+	WaitingForBroker = engine.WaitingForBroker
+	Rebalancing      = engine.Rebalancing
+	Running          = engine.Running
+	Closing          = engine.Closing
+	Closed           = engine.Closed
+	Failed           = engine.Failed
 )
 
 // Progress is how far an App is: its state, its tasks, their inputs and restores.
-type Progress = runtime.Progress
+type Progress = engine.Progress
 
 // WatermarkProgress is how far the writers of a repartition topic are in event time, and which input holds them back.
-type WatermarkProgress = runtime.WatermarkProgress
+type WatermarkProgress = engine.WatermarkProgress
 
 // TaskProgress is how far a task is.
-type TaskProgress = runtime.TaskProgress
+type TaskProgress = engine.TaskProgress
 
 // CallUse is what a step such as MapValuesAsync has done in a task.
 type CallUse = task.CallUse
 
 // StandbyProgress is how far the copy of a task's state is that an instance keeps while another one runs the task.
-type StandbyProgress = runtime.StandbyProgress
+type StandbyProgress = engine.StandbyProgress
 
 // StepTime is how long records have taken in a step, estimated from a sample.
 type StepTime = task.StepTime
@@ -221,16 +221,16 @@ type StepTime = task.StepTime
 type Drop = task.Drop
 
 // MemoryUse is what an App takes of its Config.MemoryLimit.
-type MemoryUse = runtime.MemoryUse
+type MemoryUse = engine.MemoryUse
 
 // QueryUse is what queries keep open on an instance, and how often they had something committed.
-type QueryUse = runtime.QueryUse
+type QueryUse = engine.QueryUse
 
 // A Stall is a time in which tasks have input and commit nothing.
-type Stall = runtime.Stall
+type Stall = engine.Stall
 
 // InputProgress is how far an input of a task is.
-type InputProgress = runtime.InputProgress
+type InputProgress = engine.InputProgress
 
 // ClientOptions are the options of a franz-go client for the cluster of cfg, with
 // the same way to it, the same security and the options of cfg.Client. The client
@@ -239,18 +239,18 @@ func ClientOptions(cfg Config) []kgo.Opt {
 	return append([]kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted())}, cfg.link().ClientOptions()...)
 }
 
-func (c Config) link() link.Config {
-	return link.Config{
-		Brokers: c.Brokers, ClientID: c.ClientID, TLS: c.TLS, SASL: access.SASL(c.SASL),
+func (c Config) link() kafkaio.Config {
+	return kafkaio.Config{
+		Brokers: c.Brokers, ClientID: c.ClientID, TLS: c.TLS, SASL: clientconfig.SASL(c.SASL),
 		Dialer: c.Dial, Log: c.Logger, Extra: c.Client, MaxRecordBytes: c.MaxRecordBytes,
 	}
 }
 
-func (c Config) runtime() runtime.Config {
+func (c Config) runtime() engine.Config {
 	lc := c.link()
-	all, partition := runtime.FetchBytes(c.MemoryLimit)
+	all, partition := engine.FetchBytes(c.MemoryLimit)
 	lc.Extra = append([]kgo.Opt{kgo.FetchMaxBytes(all), kgo.FetchMaxPartitionBytes(partition)}, lc.Extra...)
-	return runtime.Config{
+	return engine.Config{
 		Link: lc, Stores: c.Stores, Workers: c.Workers, Guarantee: c.Guarantee, Rescalable: true,
 		CommitInterval: c.CommitInterval, OpenBytes: c.OpenBytes, MemoryLimit: c.MemoryLimit, Replication: c.ReplicationFactor,
 		SessionTimeout: c.SessionTimeout, Instance: c.InstanceID, Stay: c.StayOnClose, Address: c.Address, QueryAddress: c.Queries.Address, TopicsInterval: c.TopicsInterval,

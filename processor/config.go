@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/runtime"
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/state"
 )
 
@@ -176,36 +176,36 @@ type Config struct {
 }
 
 // Guarantee says how often an input record can change state and results.
-type Guarantee = runtime.Guarantee
+type Guarantee = engine.Guarantee
 
 // The guarantees.
 const (
 	// AtLeastOnce processes again what came after the last commit of an instance that dies: a count may
 	// have those records twice.
-	AtLeastOnce = runtime.AtLeastOnce
+	AtLeastOnce = engine.AtLeastOnce
 	// ExactlyOnce writes results, state and offsets in transactions: each record changes state and results once, whatever
 	// dies. Others have to read the results as committed (isolation.level=read_committed), and see them
 	// after the commit. An instance whose place another one has taken can write nothing more.
-	ExactlyOnce = runtime.ExactlyOnce
+	ExactlyOnce = engine.ExactlyOnce
 )
 
 // OnFailure is what a failure ends that no policy gets over.
-type OnFailure = runtime.OnFailure
+type OnFailure = engine.OnFailure
 
 // What a failure ends. Tasks that fail again and again are started after waits that
 // double from 1 s up to 30 s.
 const (
-	StopApp      = runtime.StopApp
-	RestartTasks = runtime.RestartTasks
+	StopApp      = engine.StopApp
+	RestartTasks = engine.RestartTasks
 )
 
 // OnStoreChange is what happens at a store that has changed.
-type OnStoreChange = runtime.OnStoreChange
+type OnStoreChange = engine.OnStoreChange
 
 // What happens at a store that has changed.
 const (
-	RefuseStore  = runtime.RefuseStore
-	RebuildStore = runtime.RebuildStore
+	RefuseStore  = engine.RefuseStore
+	RebuildStore = engine.RebuildStore
 )
 
 // HeapLimit is the limit of Go's heap, for debug.SetMemoryLimit, that fits to a
@@ -214,7 +214,7 @@ const (
 // stores takes outside of the heap is beside it.
 func HeapLimit(memoryLimit int64) int64 {
 	if memoryLimit == 0 {
-		memoryLimit = runtime.DefaultMemoryLimit
+		memoryLimit = engine.DefaultMemoryLimit
 	}
 	return memoryLimit/16*11 + heapBase
 }
@@ -223,10 +223,10 @@ func HeapLimit(memoryLimit int64) int64 {
 const heapBase = 32 << 20
 
 // NoWarmups is the Warmups of an application whose tasks move at once.
-const NoWarmups = runtime.NoWarmups
+const NoWarmups = engine.NoWarmups
 
 // NoTaskIdle is the MaxTaskIdle of tasks that wait for no input.
-const NoTaskIdle = runtime.NoTaskIdle
+const NoTaskIdle = engine.NoTaskIdle
 
 // SASL is how a client authenticates. The zero value is not at all.
 type SASL struct {

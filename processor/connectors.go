@@ -10,16 +10,16 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 )
 
 // connectors are what package connect has attached to a topology.
 type connectors interface {
 	prometheus.Collector
 	// CreateTopics creates the topics of the sources where they are missing.
-	CreateTopics(ctx context.Context, cluster link.Cluster) error
+	CreateTopics(ctx context.Context, cluster kafkaio.Cluster) error
 	// Run returns when ctx has ended and the connectors have stopped, or with the failure of their worker.
-	Run(ctx context.Context, cluster link.Config, instance string, atLeastOnce bool, log *slog.Logger) error
+	Run(ctx context.Context, cluster kafkaio.Config, instance string, atLeastOnce bool, log *slog.Logger) error
 }
 
 // runConnectors runs them for as long as the application. The failure of their worker ends it.

@@ -2,7 +2,7 @@
 
 package processor
 
-import "github.com/millrace/millrace/internal/runtime/task"
+import "github.com/millrace/millrace/internal/engine/task"
 
 // An Interceptor sees the records that an application reads and writes, as bytes, and may change them: see
 // [Config.Interceptors]. It has two functions, one of which may be nil:

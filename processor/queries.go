@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/runtime"
+	"github.com/millrace/millrace/internal/engine"
 )
 
 // Queries is how the instances of an application ask each other for the rows of their tasks: package query does it.
@@ -66,4 +66,4 @@ func (a *App) NewClient(options ...kgo.Opt) (*kgo.Client, error) {
 }
 
 // Engine is what runs the topology, for package query.
-func (a *App) Engine() *runtime.App { return a.app }
+func (a *App) Engine() *engine.App { return a.app }

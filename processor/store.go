@@ -3,7 +3,7 @@
 package processor
 
 import (
-	"github.com/millrace/millrace/internal/form"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/state"
 )
@@ -35,7 +35,7 @@ func AddStore[S state.Store](t *Topology, h StoreHandle[S]) *Store[S] {
 	if err := tryOpen(h, state.Options{Schemas: t.graph.Schemas}); err != nil {
 		t.graph.Fail(site, "store %q: %w", h.Name(), err)
 	}
-	if h, ok := h.(interface{ Encoding() form.Encoding }); ok {
+	if h, ok := h.(interface{ Encoding() storeformat.Encoding }); ok {
 		t.graph.Encodes(h.Encoding())
 	}
 	return &Store[S]{t.graph.AddStore(&plan.Store{

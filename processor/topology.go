@@ -6,8 +6,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime"
 )
 
 // A Topology is the definition of a streaming application: what the packages
@@ -53,7 +53,7 @@ func (t *Topology) Check() error { return t.graph.Check() }
 // A Finding is something about a topic that matters to the application: one that is
 // missing, of the wrong size, or with a config that does not fit. A Fatal one keeps
 // the application from starting.
-type Finding = runtime.Finding
+type Finding = engine.Finding
 
 // Preflight compares what t needs with what the cluster of cfg has, and changes
 // nothing: source topics that are missing, topics whose records meet and that differ
@@ -65,7 +65,7 @@ func (t *Topology) Preflight(ctx context.Context, cfg Config) ([]Finding, error)
 	if err != nil {
 		return nil, fmt.Errorf("topology %s:\n%w", t.ApplicationID(), err)
 	}
-	findings, err := runtime.Preflight(ctx, p, cfg.runtime())
+	findings, err := engine.Preflight(ctx, p, cfg.runtime())
 	if err != nil {
 		return nil, fmt.Errorf("preflight of %s: %w", t.ApplicationID(), err)
 	}

@@ -2,7 +2,7 @@
 
 package processor
 
-import "github.com/millrace/millrace/internal/runtime/task"
+import "github.com/millrace/millrace/internal/engine/task"
 
 // A Trace follows records through an application, see [Config.Trace]. Module
 // github.com/millrace/millrace/otel has one that makes OpenTelemetry spans.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/assign"
 )
 
 // awaitInputs waits until tasks have committed their inputs up to offsets. It waits side by side, because each wait

@@ -15,13 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/unpack"
+	"github.com/millrace/millrace/internal/kafka/decompress"
 	"github.com/millrace/millrace/query/internal/fanout"
 )
 
 // A changelog is a client that reads what is committed of a store's changelog.
 type changelog struct {
-	client       *unpack.Consumer
+	client       *decompress.Consumer
 	store, topic string
 	prompt       bool          // its reader takes all that comes at once
 	retention    time.Duration // of tombstones; 0 until it is needed
@@ -39,7 +39,7 @@ func newChangelog(open func(...kgo.Opt) (*kgo.Client, error), store, topic strin
 	c := &changelog{store: store, topic: topic, horizon: horizon{changelogs{}, complete}}
 	maps.Copy(c.horizon.next, from)
 	var err error
-	c.client, err = unpack.Open(open, kgo.ConsumePartitions(c.offsets(from)), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+	c.client, err = decompress.Open(open, kgo.ConsumePartitions(c.offsets(from)), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.KeepControlRecords(),      // so that all readers of a log come to the same end
 		kgo.FetchMaxWait(time.Second)) // an added partition waits for the running fetch
 	return c, err

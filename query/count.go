@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/millrace/millrace/internal/runtime"
-	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/assign"
 )
 
 // About returns how many rows there are in all: exactly where no partition has more than ten thousand, else estimated.
@@ -65,7 +65,7 @@ func (s *source) about(ctx context.Context, o *options) (n int64, err error) {
 }
 
 // countPart counts the rows of one task of this instance.
-func countPart(part *runtime.Part, store string) (int64, error) {
+func countPart(part *engine.Part, store string) (int64, error) {
 	view, err := part.View(store)
 	if err != nil {
 		return 0, err

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/query/internal/fanout"
 	"github.com/millrace/millrace/state"
 )

@@ -10,12 +10,12 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/millrace/millrace/internal/runtime"
+	"github.com/millrace/millrace/internal/engine"
 )
 
 // negating returns a gatherer whose requests wait for their outcome, and negate their items. It notes their sizes.
 func negating(t *testing.T, sizes chan<- int, outcomes <-chan error) *gatherer[string, int] {
-	s := &source{app: &runtime.App{}, beside: func(f func(context.Context)) bool { go f(t.Context()); return true }}
+	s := &source{app: &engine.App{}, beside: func(f func(context.Context)) bool { go f(t.Context()); return true }}
 	return newGatherer(s, func(_ context.Context, _ string, items []*int) error {
 		sizes <- len(items)
 		for _, n := range items {

@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/millrace/millrace/internal/runtime"
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/state"
 )
 
@@ -112,7 +112,7 @@ func unavailable(err error) bool {
 
 // A held is the store in a task of this instance.
 type held struct {
-	part *runtime.Part
+	part *engine.Part
 	view state.RawView
 }
 

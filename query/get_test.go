@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
-	"github.com/millrace/millrace/internal/peer"
-	"github.com/millrace/millrace/internal/runtime"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/peer"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/query"
 )
@@ -57,7 +57,7 @@ func TestAKeyIsFoundInAnyPartition(t *testing.T) {
 			if rows[n].Key != string(r.Key) || rows[n].Value != 1 || rows[n].Timestamp != r.Timestamp.UnixMilli() {
 				t.Errorf("instance %d gives %+v for key %s", i, rows[n], r.Key)
 			}
-			home := here[runtime.PartitionFor(r.Key, 6)]
+			home := here[engine.PartitionFor(r.Key, 6)]
 			if _, ok, err := at.users.Get(ctx, string(r.Key), query.Here()); (err == nil) != home || ok != (home && here[r.Partition]) {
 				t.Errorf("instance %d alone answers %v, %v for key %s in partition %d; it has %v", i, ok, err, r.Key, r.Partition, here)
 			}

@@ -11,10 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/peer"
-	"github.com/millrace/millrace/internal/runtime"
-	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/peer"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
 )
@@ -35,7 +35,7 @@ func Handler(app *processor.App) http.Handler {
 			answerProblem(w, http.StatusServiceUnavailable, fmt.Errorf("application %q answers here", id))
 			return
 		}
-		if how.Token != "" && !access.SameSecret(r.Header.Get("Authorization"), h.token) {
+		if how.Token != "" && !clientconfig.SameSecret(r.Header.Get("Authorization"), h.token) {
 			answerProblem(w, http.StatusUnauthorized, errors.New("the token is missing or wrong"))
 			return
 		}
@@ -44,7 +44,7 @@ func Handler(app *processor.App) http.Handler {
 }
 
 type handler struct {
-	app      *runtime.App
+	app      *engine.App
 	token    string
 	upgrades func() map[string]int // by store
 }
@@ -109,7 +109,7 @@ func (h *handler) open(q question, next changelogs) (state.RawRows, error) {
 			return h.open(question{Sub: q.Sub, Store: q.Store, Partitions: partitions, Span: span}, nil)
 		}}, nil
 	}
-	var parts []*runtime.Part
+	var parts []*engine.Part
 	for _, p := range q.Partitions {
 		part, err := h.app.Part(assign.TaskID{Sub: q.Sub, Partition: p})
 		if err != nil {

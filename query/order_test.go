@@ -19,7 +19,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/cep"
-	"github.com/millrace/millrace/internal/keyorder"
+	"github.com/millrace/millrace/internal/encoding/keyorder"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"

@@ -12,8 +12,8 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/millrace/millrace/internal/peer"
-	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/peer"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
 )

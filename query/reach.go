@@ -8,9 +8,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime"
-	"github.com/millrace/millrace/internal/runtime/assign"
 )
 
 // offsets are those up to which partitions are to be processed and committed.
@@ -157,7 +157,7 @@ func (s *source) reachGlobal(after []position) error {
 		if err := s.checkPartition(at); err != nil {
 			return err
 		}
-		i := slices.IndexFunc(read, func(in runtime.InputProgress) bool { return in.Topic == at.topic && in.Partition == at.partition })
+		i := slices.IndexFunc(read, func(in engine.InputProgress) bool { return in.Topic == at.topic && in.Partition == at.partition })
 		if i < 0 {
 			return fmt.Errorf("%w: it has not begun to read partition %d", errBehind, at.partition)
 		}

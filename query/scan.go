@@ -10,8 +10,8 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/millrace/millrace/internal/keyorder"
-	"github.com/millrace/millrace/internal/runtime"
+	"github.com/millrace/millrace/internal/encoding/keyorder"
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/state"
 )
 
@@ -171,7 +171,7 @@ func (s *source) astray(ctx context.Context, home, n int32, o *options) ([]int32
 
 // spread finds who has some partitions: this instance, and others by their addresses. If a partition has no owner, it
 // returns the others and an error.
-func (s *source) spread(partitions []int32, o *options) (here []*runtime.Part, remote map[string][]int32, failed error) {
+func (s *source) spread(partitions []int32, o *options) (here []*engine.Part, remote map[string][]int32, failed error) {
 	remote = map[string][]int32{}
 	for _, p := range partitions {
 		part, err := s.part(p)
@@ -195,10 +195,10 @@ func (s *source) spread(partitions []int32, o *options) (here []*runtime.Part, r
 type changelogs map[int32]int64
 
 // scanParts begins to read tasks of this instance; see openParts.
-func scanParts(parts []*runtime.Part, store string, span state.Span, next changelogs) (state.RawRows, error) {
+func scanParts(parts []*engine.Part, store string, span state.Span, next changelogs) (state.RawRows, error) {
 	var all []state.RawRows
 	for _, part := range parts {
-		var rows *runtime.Scan
+		var rows *engine.Scan
 		var err error
 		if next == nil {
 			rows, err = part.Scan(store, span)

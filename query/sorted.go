@@ -7,7 +7,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/millrace/millrace/internal/keyorder"
+	"github.com/millrace/millrace/internal/encoding/keyorder"
 	"github.com/millrace/millrace/state"
 )
 

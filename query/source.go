@@ -12,10 +12,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/form"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime"
-	"github.com/millrace/millrace/internal/runtime/assign"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
 )
@@ -23,7 +23,7 @@ import (
 // A source is a store of an application, as one of its instances asks for it. All handles of the store share it: a
 // program may make one for each request.
 type source struct {
-	app    *runtime.App
+	app    *engine.App
 	peers  peers
 	client func(...kgo.Opt) (*kgo.Client, error)
 	beside func(func(context.Context)) bool // runs something until the application ends
@@ -86,7 +86,7 @@ func newSource(app *processor.App, def *plan.Store) *source {
 	}
 	s.home, s.codec = s.sub.Home(def), def.Empty()
 	s.shown = def.Shown
-	s.upgrades = form.Upgrades(s.codec.Serdes())
+	s.upgrades = storeformat.Upgrades(s.codec.Serdes())
 	s.way = wayTo(s.sub, s.app.Plan().Subs)
 	s.hops = longest(s.way)
 	s.lookups, s.scans, s.ends = newGatherer(s, s.lookUp), newGatherer(s, s.scanKeys), newGatherer(s, s.listEnds)
@@ -118,7 +118,7 @@ func (s *source) question() question {
 }
 
 // part gives a partition of the store, if this instance has it.
-func (s *source) part(partition int32) (*runtime.Part, error) {
+func (s *source) part(partition int32) (*engine.Part, error) {
 	if s.global {
 		return s.app.Global(s.sub.Name)
 	}
@@ -139,7 +139,7 @@ func (s *source) homeOf(key []byte, n int32) int32 {
 	if s.shown != nil {
 		key = key[len(s.shown.Prefix):]
 	}
-	return runtime.PartitionFor(key[:max(len(key)-s.home.Suffix, 0)], n)
+	return engine.PartitionFor(key[:max(len(key)-s.home.Suffix, 0)], n)
 }
 
 // restoring reports whether this instance will have a task that it can't answer for yet.

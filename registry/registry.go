@@ -23,9 +23,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/feed"
-	"github.com/millrace/millrace/internal/subjects"
-	"github.com/millrace/millrace/internal/unpack"
+	"github.com/millrace/millrace/internal/encoding/subjects"
+	"github.com/millrace/millrace/internal/kafka/decompress"
+	"github.com/millrace/millrace/internal/kafka/topicreader"
 	"github.com/millrace/millrace/registry/internal/policy"
 	"github.com/millrace/millrace/registry/internal/store"
 )
@@ -68,7 +68,7 @@ func (c *Config) complete() (err error) {
 	if strings.HasPrefix(c.Listen, ":") {
 		c.Listen = "127.0.0.1" + c.Listen
 	}
-	options := []kgo.Opt{kgo.ClientID("millrace-registry"), unpack.Limit()}
+	options := []kgo.Opt{kgo.ClientID("millrace-registry"), decompress.Limit()}
 	if len(c.Brokers) > 0 {
 		options = append(options, kgo.SeedBrokers(c.Brokers...))
 	}
@@ -144,7 +144,7 @@ func (r *Registry) URL() string { return r.url }
 // Health returns an error if the registry must be restarted to take changes again, because its topic was
 // truncated or created anew. A cluster that is out of reach is no such error.
 func (r *Registry) Health() error {
-	if err := r.store.Behind(); errors.Is(err, feed.ErrLost) {
+	if err := r.store.Behind(); errors.Is(err, topicreader.ErrLost) {
 		return err
 	}
 	return nil

@@ -18,7 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/millrace/millrace/broker"
-	"github.com/millrace/millrace/internal/feed"
+	"github.com/millrace/millrace/internal/kafka/topicreader"
 	"github.com/millrace/millrace/registry"
 )
 
@@ -61,7 +61,7 @@ func produce(t testing.TB, cl *kgo.Client, key, value []byte) {
 }
 
 func records(t testing.TB, cfg registry.Config) []*kgo.Record {
-	return must((&feed.Reader{Client: client(t, cfg), Topic: cfg.Topic}).Read(t.Context())).Records
+	return must((&topicreader.Reader{Client: client(t, cfg), Topic: cfg.Topic}).Read(t.Context())).Records
 }
 
 func record(name, fields string) string {

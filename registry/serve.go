@@ -11,9 +11,9 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/charset"
-	"github.com/millrace/millrace/internal/subjects"
+	"github.com/millrace/millrace/internal/encoding/charset"
+	"github.com/millrace/millrace/internal/encoding/subjects"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 	"github.com/millrace/millrace/registry/internal/api"
 	"github.com/millrace/millrace/registry/internal/policy"
 	"github.com/millrace/millrace/registry/internal/store"
@@ -57,9 +57,9 @@ func contentType(accepted string) string {
 
 // admit checks who asks, and reads the request. Pages of other sites must not reach the registry through a browser.
 func (r *Registry) admit(w http.ResponseWriter, req *http.Request) (*api.Request, error) {
-	foreign := access.CheckHost(req)
+	foreign := clientconfig.CheckHost(req)
 	switch user, password, _ := req.BasicAuth(); {
-	case r.cfg.User != "" && !access.SameSecret(user+":"+password, r.cfg.User+":"+r.cfg.Password):
+	case r.cfg.User != "" && !clientconfig.SameSecret(user+":"+password, r.cfg.User+":"+r.cfg.Password):
 		w.Header().Set("WWW-Authenticate", `Basic realm="schema registry", charset="UTF-8"`)
 		return nil, policy.Errorf(http.StatusUnauthorized, "The user or password is missing or wrong")
 	case r.cfg.User == "" && !r.public && foreign != nil:

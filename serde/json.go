@@ -13,7 +13,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/millrace/millrace/internal/nullable"
+	"github.com/millrace/millrace/internal/encoding/nullable"
 	"github.com/millrace/millrace/serde/internal/quickjson"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/form"
-	"github.com/millrace/millrace/internal/nullable"
+	"github.com/millrace/millrace/internal/encoding/nullable"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 )
 
 // JSONKey finds the serde for keys of T as [ForKey] does, but structs and arrays are
@@ -27,7 +27,7 @@ func JSONKeyOf(t Type) (Untyped, error) {
 		}
 		j := newJSONType(t.Reflect(), key, false)
 		if j.times = timesIn(t.Reflect()); j.times != nil {
-			j.name = form.KeysInUTC(j.name)
+			j.name = storeformat.KeysInUTC(j.name)
 		}
 		return j.serde(t), j.err
 	})

@@ -11,7 +11,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/millrace/millrace/internal/nullable"
+	"github.com/millrace/millrace/internal/encoding/nullable"
 )
 
 // jsonShape says why JSON cannot carry t, before a record has met it.

@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/millrace/millrace/internal/remote"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
 )
 
 // Wrap returns wrap(inner). A serde that is made of another one needs it, because the inner serde depends on its
@@ -30,30 +30,30 @@ func (u Untyped) wrap(wrap func(Untyped) Untyped) Untyped {
 	if u.linked == nil {
 		return s
 	}
-	return s.link(u.linked.link, func(p remote.Place) Untyped { return u.At(p).wrap(wrap) })
+	return s.link(u.linked.link, func(p schemabinding.Place) Untyped { return u.At(p).wrap(wrap) })
 }
 
 // linked is the part of a serde that depends on a schema registry.
 type linked struct {
-	link remote.Link
-	at   func(remote.Place) Untyped
+	link schemabinding.Link
+	at   func(schemabinding.Place) Untyped
 	// The serde had this name and these functions: a program may have changed its copy since.
 	name  string
 	funcs funcs
 }
 
 // Linked returns s with its link to a registry, and with the function behind [Untyped.At]. It is for the packages of this module.
-func Linked[T any](s Serde[T], link remote.Link, at func(remote.Place) Serde[T]) Serde[T] {
-	return Restore[T](Erase(s).link(link, func(p remote.Place) Untyped { return Erase(at(p)) }))
+func Linked[T any](s Serde[T], link schemabinding.Link, at func(schemabinding.Place) Serde[T]) Serde[T] {
+	return Restore[T](Erase(s).link(link, func(p schemabinding.Place) Untyped { return Erase(at(p)) }))
 }
 
-func (u Untyped) link(link remote.Link, at func(remote.Place) Untyped) Untyped {
+func (u Untyped) link(link schemabinding.Link, at func(schemabinding.Place) Untyped) Untyped {
 	u.linked = &linked{link, at, u.Name, u.funcs}
 	return u
 }
 
 // Link returns the link of u to a registry, or nil.
-func (u Untyped) Link() remote.Link {
+func (u Untyped) Link() schemabinding.Link {
 	if u.linked == nil {
 		return nil
 	}
@@ -61,7 +61,7 @@ func (u Untyped) Link() remote.Link {
 }
 
 // At returns u for a place. Only serdes with a registry differ by place.
-func (u Untyped) At(p remote.Place) Untyped {
+func (u Untyped) At(p schemabinding.Place) Untyped {
 	if u.linked == nil || u.Err != nil {
 		return u
 	}
@@ -77,11 +77,11 @@ func (u Untyped) At(p remote.Place) Untyped {
 }
 
 // Kept returns u for the stores and internal topics of an application, and notes that use.
-func (u Untyped) Kept(by *remote.Uses, key bool) Untyped {
+func (u Untyped) Kept(by *schemabinding.Uses, key bool) Untyped {
 	if u.linked == nil || by == nil {
 		return u
 	}
-	u = u.At(remote.Place{App: by.App, Key: key})
-	by.Add(remote.Keeps, u.Link())
+	u = u.At(schemabinding.Place{App: by.App, Key: key})
+	by.Add(schemabinding.Keeps, u.Link())
 	return u
 }

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/millrace/millrace/internal/lossless"
+	"github.com/millrace/millrace/internal/encoding/lossless"
 )
 
 // A twin links the two variants of a serde: the plain one, whose bytes other programs read, and the lossless one.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/lossless"
+	"github.com/millrace/millrace/internal/encoding/lossless"
 )
 
 var (

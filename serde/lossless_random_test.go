@@ -13,7 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/millrace/millrace/internal/lossless"
+	"github.com/millrace/millrace/internal/encoding/lossless"
 	"github.com/millrace/millrace/internal/testkit"
 )
 

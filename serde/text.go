@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/millrace/millrace/internal/form"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 )
 
 // A Text is a [Serde] between its bytes and JSON, for programs that show values of any type: a console, an HTTP API.
@@ -28,11 +28,11 @@ type Text struct {
 	// types their JSON, with or without the quotes.
 	FromText func(text string) ([]byte, error)
 
-	encoding form.Encoding
+	encoding storeformat.Encoding
 }
 
 // Encoding returns the versions of the serde that t was made of, for the packages of this module.
-func (t Text) Encoding() form.Encoding { return t.encoding }
+func (t Text) Encoding() storeformat.Encoding { return t.encoding }
 
 // Valid reports whether t is more than the zero Text.
 func (t Text) Valid() bool { return t.ToJSON != nil }

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"unsafe"
 
-	"github.com/millrace/millrace/internal/nullable"
+	"github.com/millrace/millrace/internal/encoding/nullable"
 )
 
 // An Untyped is a [Serde] without its type parameter, so that programs do not compile its users for each of their types. Its

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/millrace/millrace/internal/form"
-	"github.com/millrace/millrace/internal/remote"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 )
 
 // Upgrade returns the serde for values of B in a store that earlier versions of the program have filled with values
@@ -59,8 +59,8 @@ func upgradeWith(old Untyped, f func(b, a any), now Untyped) Untyped {
 		return failed(now.Type, errors.New("it needs a function and two valid serdes"))
 	case now.upgrade != nil:
 		return failed(now.Type, errors.New("the new serde has an upgrade itself: earlier upgrades belong to the old one"))
-	case len(versions) > form.MaxVersions:
-		return failed(now.Type, fmt.Errorf("more than %d versions", form.MaxVersions))
+	case len(versions) > storeformat.MaxVersions:
+		return failed(now.Type, fmt.Errorf("more than %d versions", storeformat.MaxVersions))
 	}
 	for _, v := range versions {
 		if !v.Listable() {
@@ -73,9 +73,9 @@ func upgradeWith(old Untyped, f func(b, a any), now Untyped) Untyped {
 	u.stored = u.marked(old, f, now)
 	u.stored.twin = &twin{of: u.stored.funcs, other: func() Untyped { return u.marked(old.Lossless(), f, now.Lossless()) }}
 	if old.linked != nil || now.linked != nil {
-		at := func(p remote.Place) Untyped { return upgradeWith(old.At(p), f, now.At(p.Upgraded(version))) }
+		at := func(p schemabinding.Place) Untyped { return upgradeWith(old.At(p), f, now.At(p.Upgraded(version))) }
 		u.stored = u.stored.link(now.Link(), at)
-		u.plain = u.plain.link(now.Link(), func(p remote.Place) Untyped { return at(p).Plain() })
+		u.plain = u.plain.link(now.Link(), func(p schemabinding.Place) Untyped { return at(p).Plain() })
 	}
 	return u.stored
 }
@@ -109,7 +109,7 @@ func (u *upgrade) marked(old Untyped, f func(b, a any), now Untyped) Untyped {
 
 // An upgrade holds the two serdes of a type with earlier versions.
 type upgrade struct {
-	versions      form.Encoding
+	versions      storeformat.Encoding
 	stored, plain Untyped
 }
 
@@ -164,7 +164,7 @@ func failed(t Type, err error) Untyped {
 // the notes of [Lossless].
 func (u Untyped) Plain() Untyped {
 	switch {
-	case form.Upgrades(u.Name) == 0:
+	case storeformat.Upgrades(u.Name) == 0:
 		return u.variant(false)
 	case u.upgrade == nil || u.Name != u.upgrade.stored.Name:
 		return failed(u.Type, fmt.Errorf("%s would put marks into a topic: wrap the old and the new serde, and give those to UpgradeWith", u.Name))
@@ -181,12 +181,12 @@ func (u Untyped) Stored() Untyped {
 }
 
 // Encoding returns the versions of u.
-func (u Untyped) Encoding() form.Encoding {
+func (u Untyped) Encoding() storeformat.Encoding {
 	if u.upgrade != nil && u.Name == u.upgrade.stored.Name {
 		return u.upgrade.versions
 	}
 	if u.Type == nil {
-		return form.Encoding{{Name: u.Name}}
+		return storeformat.Encoding{{Name: u.Name}}
 	}
-	return form.Encoding{{Name: u.Name, Type: u.Type.Reflect()}}
+	return storeformat.Encoding{{Name: u.Name, Type: u.Type.Reflect()}}
 }

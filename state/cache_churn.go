@@ -2,7 +2,7 @@
 
 package state
 
-import "github.com/millrace/millrace/internal/invariant"
+import "github.com/millrace/millrace/internal/debug/invariant"
 
 // In many stores rows come and go: timers, records that wait, orders. Between two commits far more of them pass than are
 // there at any time. Their entries would fill the open layer until memory forces a commit, which then writes all rows

@@ -6,7 +6,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/millrace/millrace/internal/keysort"
+	"github.com/millrace/millrace/internal/sys/keysort"
 	"github.com/millrace/millrace/state/internal/prefetch"
 	"github.com/millrace/millrace/state/internal/slab"
 )

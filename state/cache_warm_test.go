@@ -19,7 +19,7 @@ func TestWarmChangesNoResult(t *testing.T) {
 		counts := state.OpenKeyValue("s", serde.String, serde.Int64, bases(t), o)
 		windows := state.OpenWindow("s", serde.String, serde.Int64, state.WindowOptions{}, bases(t), o)
 		sessions := state.OpenSession("s", serde.String, serde.Int64, state.SessionOptions{Gap: sessionGap}, bases(t), o)
-		warmers := []state.Warmer{counts.Warmer(), counts.WarmerOf(nil, nil), windows.Warmer(), sessions.Warmer()}
+		warmers := []state.Prefetcher{counts.Prefetcher(), counts.PrefetcherOf(nil, nil), windows.Prefetcher(), sessions.Prefetcher()}
 		rnd := rand.New(rand.NewPCG(1, 2))
 		for round := range int64(400) {
 			keys := make([][]byte, rnd.IntN(100))
@@ -63,7 +63,7 @@ func (b *batchedBase) MultiGet(keys [][]byte, each func(int, []byte, bool)) erro
 
 type warmedStore struct {
 	*state.KeyValueStore[string, int]
-	warm state.Warmer
+	warm state.Prefetcher
 }
 
 // coldStore has the value i under the keys of coldKey(i), all in the base and none in the cache.
@@ -76,7 +76,7 @@ func coldStore(t *testing.T, keys int) (warmedStore, *batchedBase) {
 	}
 	commit(t, s, 1)
 	s.Shrink(0)
-	return warmedStore{s, s.Warmer()}, base
+	return warmedStore{s, s.Prefetcher()}, base
 }
 
 func coldKey(i int) string { return fmt.Sprintf("%05d", i) }
@@ -135,7 +135,7 @@ func TestLookupsAfterHintsFindTheirOwnKeys(t *testing.T) {
 	}
 	commit(t, s, 1)
 	rnd := rand.New(rand.NewPCG(1, 2))
-	warm := s.Warmer()
+	warm := s.Prefetcher()
 	for range 300 {
 		first, hints := rnd.IntN(keys-100), make([][]byte, 1+rnd.IntN(80))
 		for i := range hints {
@@ -160,7 +160,7 @@ func TestWritesAfterHintsChangeTheirOwnKeys(t *testing.T) {
 		noError(t, s.Put(n, 0, 0))
 	}
 	commit(t, s, 1)
-	rnd, warm := rand.New(rand.NewPCG(1, 2)), s.Warmer()
+	rnd, warm := rand.New(rand.NewPCG(1, 2)), s.Prefetcher()
 	for round := range 300 {
 		first, hints := rnd.IntN(len(want)-100), make([][]byte, 1+rnd.IntN(80))
 		for i := range hints {

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/millrace/millrace/internal/keyorder"
-	"github.com/millrace/millrace/internal/verbatim"
+	"github.com/millrace/millrace/internal/encoding/keyorder"
+	"github.com/millrace/millrace/internal/encoding/rawbytes"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state/internal/slab"
 )
@@ -35,7 +35,7 @@ type Codec struct {
 
 // Codec returns the Codec of a serde of t.
 func (t *Type) Codec(s serde.Untyped) Codec {
-	c := Codec{Type: t, name: s.Name, serde: &s, decode: verbatim.Guarded(s), plain: s.Traits().AppendsVerbatim}
+	c := Codec{Type: t, name: s.Name, serde: &s, decode: rawbytes.Guarded(s), plain: s.Traits().AppendsVerbatim}
 	if slab.IsText(t.Reflect()) {
 		c.length = textLength
 	}

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/millrace/millrace/internal/invariant"
-	"github.com/millrace/millrace/internal/keyorder"
-	"github.com/millrace/millrace/internal/pointers"
-	"github.com/millrace/millrace/internal/remote"
+	"github.com/millrace/millrace/internal/debug/invariant"
+	"github.com/millrace/millrace/internal/encoding/keyorder"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/sys/pointers"
 	"github.com/millrace/millrace/state/internal/slab"
 )
 
@@ -26,7 +26,7 @@ type Options struct {
 
 	Budget *Budget // nil: no limit on the stores of the process together
 
-	Schemas *remote.Uses // the application of the store, for serdes with a schema registry; set by processor.AddStore
+	Schemas *schemabinding.Uses // the application of the store, for serdes with a schema registry; set by processor.AddStore
 }
 
 func (o Options) withDefaults() Options {

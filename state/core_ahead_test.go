@@ -146,9 +146,9 @@ func TestLookupsSeeWritesThatCameAfterTheReadAhead(t *testing.T) {
 
 // inTurn calls fn for each key, as if the keys were spread over so many inputs, each with its warmer.
 func (b backlog) inTurn(inputs int, fn func(i int, key []byte)) {
-	n, warmers := len(b.keys)/inputs, make([]state.Warmer, inputs)
+	n, warmers := len(b.keys)/inputs, make([]state.Prefetcher, inputs)
 	for in := range warmers {
-		warmers[in] = b.Warmer()
+		warmers[in] = b.Prefetcher()
 	}
 	for i := range n {
 		for in, warm := range warmers {
@@ -212,7 +212,7 @@ func TestAllHoppingWindowsOfAKeyAreReadAhead(t *testing.T) {
 	}
 	commit(t, s, 1)
 	s.Shrink(0)
-	warm := s.Warmer()
+	warm := s.Prefetcher()
 	for i := range keys {
 		if end := min(i+64, keys); i%64 == 0 {
 			warm(hints[i:end], slices.Values(hints[end:]))

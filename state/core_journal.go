@@ -8,7 +8,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/millrace/millrace/internal/invariant"
+	"github.com/millrace/millrace/internal/debug/invariant"
 	"github.com/millrace/millrace/state/internal/keyenc"
 	"github.com/millrace/millrace/state/internal/slab"
 )

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
-	"github.com/millrace/millrace/internal/invariant"
+	"github.com/millrace/millrace/internal/debug/invariant"
 	"github.com/millrace/millrace/state/internal/slab"
 )
 

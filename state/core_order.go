@@ -7,7 +7,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/millrace/millrace/internal/keysort"
+	"github.com/millrace/millrace/internal/sys/keysort"
 	"github.com/millrace/millrace/state/internal/slab"
 )
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/millrace/millrace/internal/keyorder"
+	"github.com/millrace/millrace/internal/encoding/keyorder"
 	"github.com/millrace/millrace/state/internal/keyenc"
 	"github.com/millrace/millrace/state/internal/slab"
 )

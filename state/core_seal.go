@@ -10,8 +10,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/millrace/millrace/internal/invariant"
-	"github.com/millrace/millrace/internal/keysort"
+	"github.com/millrace/millrace/internal/debug/invariant"
+	"github.com/millrace/millrace/internal/sys/keysort"
 	"github.com/millrace/millrace/state/internal/slab"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/invariant"
+	"github.com/millrace/millrace/internal/debug/invariant"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )

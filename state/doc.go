@@ -58,7 +58,7 @@
 // A program's own key-value store whose scans pass many removed keys, as those of
 // a buffer or a queue do, keeps all its rows in a tree for them (core_live.go).
 //
-// The engine tells a store the keys of the next records ([Warmer]). It reads their places in memory together
+// The engine tells a store the keys of the next records ([Prefetcher]). It reads their places in memory together
 // (cache_warm.go), and lookups that come in the same order go straight to these places. Keys that only
 // the base has are read in key order, for thousands of fetched records at a time (core_ahead.go).
 //

@@ -20,15 +20,15 @@ func (s *KeyValueStore[K, V]) Dirty() int                            { return s.
 func (s *KeyValueStore[K, V]) Lagging() int64                        { return s.c.Lagging() }
 func (s *KeyValueStore[K, V]) Unflushed() int64                      { return s.c.Unflushed() }
 func (s *KeyValueStore[K, V]) Trim()                                 { s.c.Trim() }
-func (s *KeyValueStore[K, V]) Warmer() Warmer                        { return s.c.Warmer() }
+func (s *KeyValueStore[K, V]) Prefetcher() Prefetcher                { return s.c.Prefetcher() }
 func (s *KeyValueStore[K, V]) Raw() RawView                          { return s.c.Raw() }
 func (s *KeyValueStore[K, V]) Kind() string                          { return s.c.Kind() }
 func (s *KeyValueStore[K, V]) Serdes() string                        { return s.c.Serdes() }
 func (s *KeyValueStore[K, V]) PackEarly() bool                       { return s.c.PackEarly() }
 func (s *KeyValueStore[K, V]) PackView(most int64) bool              { return s.c.PackView(most) }
 func (s *KeyValueStore[K, V]) Reserve(bytes int64) bool              { return s.c.Reserve(bytes) }
-func (s *KeyValueStore[K, V]) WarmerOf(prefix, suffix []byte) Warmer {
-	return s.c.WarmerOf(prefix, suffix)
+func (s *KeyValueStore[K, V]) PrefetcherOf(prefix, suffix []byte) Prefetcher {
+	return s.c.PrefetcherOf(prefix, suffix)
 }
 
 func (s *WindowStore[K, V]) Seal() (*Layer, error)                 { return s.c.Seal() }
@@ -47,7 +47,7 @@ func (s *WindowStore[K, V]) Dirty() int                            { return s.c.
 func (s *WindowStore[K, V]) Lagging() int64                        { return s.c.Lagging() }
 func (s *WindowStore[K, V]) Unflushed() int64                      { return s.c.Unflushed() }
 func (s *WindowStore[K, V]) Trim()                                 { s.c.Trim() }
-func (s *WindowStore[K, V]) Warmer() Warmer                        { return s.c.Warmer() }
+func (s *WindowStore[K, V]) Prefetcher() Prefetcher                { return s.c.Prefetcher() }
 func (s *WindowStore[K, V]) Raw() RawView                          { return s.c.Raw() }
 func (s *WindowStore[K, V]) Kind() string                          { return s.c.Kind() }
 func (s *WindowStore[K, V]) Serdes() string                        { return s.c.Serdes() }
@@ -70,7 +70,7 @@ func (s *SessionStore[K, V]) Dirty() int                            { return s.c
 func (s *SessionStore[K, V]) Lagging() int64                        { return s.c.Lagging() }
 func (s *SessionStore[K, V]) Unflushed() int64                      { return s.c.Unflushed() }
 func (s *SessionStore[K, V]) Trim()                                 { s.c.Trim() }
-func (s *SessionStore[K, V]) Warmer() Warmer                        { return s.c.Warmer() }
+func (s *SessionStore[K, V]) Prefetcher() Prefetcher                { return s.c.Prefetcher() }
 func (s *SessionStore[K, V]) Raw() RawView                          { return s.c.Raw() }
 func (s *SessionStore[K, V]) Kind() string                          { return s.c.Kind() }
 func (s *SessionStore[K, V]) Serdes() string                        { return s.c.Serdes() }

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/millrace/millrace/internal/form"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -33,7 +33,7 @@ func (h handle[K, V]) Serdes() (serde.Serde[K], serde.Serde[V], error) {
 }
 
 // Encoding returns the versions of the values' serde, for the packages of this module.
-func (h handle[K, V]) Encoding() form.Encoding {
+func (h handle[K, V]) Encoding() storeformat.Encoding {
 	_, values, _ := h.of().serdes() // Open tells the error
 	return values.Encoding()
 }
@@ -57,7 +57,7 @@ func (h untypedHandle) kept(opt Options) (keys, values serde.Untyped, err error)
 
 func (h untypedHandle) serdes() (keys, values serde.Untyped, err error) {
 	keys, values = h.keys, h.values.Stored()
-	if err := errors.Join(keys.Err, values.Err, form.CheckKeys(keys.Name)); err != nil {
+	if err := errors.Join(keys.Err, values.Err, storeformat.CheckKeys(keys.Name)); err != nil {
 		return keys, values, fmt.Errorf("store %s: %w", h.name, err)
 	}
 	if !keys.Valid() {

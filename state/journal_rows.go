@@ -7,8 +7,8 @@ import (
 	"encoding/binary"
 	"unsafe"
 
-	"github.com/millrace/millrace/internal/blocks"
-	"github.com/millrace/millrace/internal/invariant"
+	"github.com/millrace/millrace/internal/debug/invariant"
+	"github.com/millrace/millrace/internal/sys/bufpool"
 	"github.com/millrace/millrace/state/internal/prefetch"
 )
 
@@ -45,7 +45,7 @@ func (j *journalRows) room() []byte {
 }
 
 func (j *journalRows) addBlock(need int) {
-	block := blocks.Take(max(min(j.held, journalBlock), min(4*need, blocks.Most), need))
+	block := bufpool.Take(max(min(j.held, journalBlock), min(4*need, bufpool.Most), need))
 	j.blocks, j.free, j.held = append(j.blocks, block), *block, j.held+cap(*block)
 }
 
@@ -107,7 +107,7 @@ func (j *journalRows) reset() {
 		if invariant.Enabled { // a test notices who still reads it
 			clear(*block)
 		}
-		blocks.Give(block)
+		bufpool.Give(block)
 	}
 	clear(j.blocks)
 	j.recs, j.blocks, j.free, j.held = j.recs[:0], j.blocks[:0], nil, 0

@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/millrace/millrace/internal/keyorder"
+	"github.com/millrace/millrace/internal/encoding/keyorder"
 	"github.com/millrace/millrace/state/internal/keyenc"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"github.com/millrace/millrace/internal/keysort"
+	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
 // A keyTree holds dirty or live keys in order. It hides the library's generic type, which every package that uses a store would

@@ -172,7 +172,7 @@ func TestAKeyTooLargeForTheShelfKeepsAllItsRows(t *testing.T) {
 func TestEvictedSessionsAreReadAhead(t *testing.T) {
 	const keys = 5000
 	s := state.OpenSession("s", serde.String, serde.Int64, state.SessionOptions{Gap: sessionGap}, bases(t), state.Options{CacheBytes: ordersCache, ApplyBytes: 1})
-	warm, hints := s.Warmer(), make([][]byte, 4*keys)
+	warm, hints := s.Prefetcher(), make([][]byte, 4*keys)
 	for i := range hints {
 		hints[i] = fmt.Append(nil, i%keys)
 	}

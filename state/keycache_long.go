@@ -2,7 +2,7 @@
 
 package state
 
-import "github.com/millrace/millrace/internal/invariant"
+import "github.com/millrace/millrace/internal/debug/invariant"
 
 // One key can have more rows than its place on the shelf holds, or so many that a late row would move most of them. The shelf
 // then keeps only its newest rows. A lookup of older ones reads just the times that it needs, a page at a time.

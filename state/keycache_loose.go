@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"math"
 
-	"github.com/millrace/millrace/internal/invariant"
+	"github.com/millrace/millrace/internal/debug/invariant"
 )
 
 // setRow sets the row of keyBuf to the passed value, or removes it if ok is false, without reading its old value. It

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/millrace/millrace/internal/invariant"
+	"github.com/millrace/millrace/internal/debug/invariant"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -297,7 +297,7 @@ func BenchmarkJoinOfIDs(b *testing.B) {
 	const hinted, live = 64, 10_000
 	o := state.WindowOptions{Size: live, Retention: live, Duplicates: true}
 	s := state.OpenWindow("s", serde.Bytes, serde.Bytes, o, bases(b), state.Options{Budget: state.NewBudget(384 << 20)})
-	next, most, warm := make([][]byte, hinted), int64(0), s.Warmer()
+	next, most, warm := make([][]byte, hinted), int64(0), s.Prefetcher()
 	for at := int64(0); b.Loop(); at++ {
 		if at%hinted == 0 {
 			for i := range next {

@@ -5,7 +5,7 @@ package state
 import (
 	"fmt"
 
-	"github.com/millrace/millrace/internal/verbatim"
+	"github.com/millrace/millrace/internal/encoding/rawbytes"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 )
@@ -14,7 +14,7 @@ import (
 func (s *core) EncodeKey(p any) ([]byte, error) {
 	switch {
 	case s.keys.plain:
-		return verbatim.BytesAt(p), nil
+		return rawbytes.BytesAt(p), nil
 	case s.keys.serde.IsNull(p):
 		return nil, encodingFailed(s.name, "key", serde.ErrNull)
 	}
@@ -45,7 +45,7 @@ type typedKeys[K any] struct {
 // encode is [core.EncodeKey].
 func (t *typedKeys[K]) encode(key K) ([]byte, error) {
 	if t.c.keys.plain {
-		return verbatim.Bytes(&key), nil
+		return rawbytes.Bytes(&key), nil
 	}
 	t.key = key
 	return t.c.EncodeKey(&t.key)

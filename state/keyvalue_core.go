@@ -7,7 +7,7 @@ import (
 	"cmp"
 	"math"
 
-	"github.com/millrace/millrace/internal/keyorder"
+	"github.com/millrace/millrace/internal/encoding/keyorder"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state/internal/slab"
 )

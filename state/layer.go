@@ -10,7 +10,7 @@ import (
 	"sort"
 	"unsafe"
 
-	"github.com/millrace/millrace/internal/invariant"
+	"github.com/millrace/millrace/internal/debug/invariant"
 	"github.com/millrace/millrace/state/internal/prefetch"
 )
 

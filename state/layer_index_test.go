@@ -59,7 +59,7 @@ func TestALayerGetsItsTableWhileManyLookIntoIt(t *testing.T) {
 func TestOnlyHintsThatNobodyLooksUpPauseWarm(t *testing.T) {
 	for key, pauses := range map[string]bool{"hinted": false, "another": true} {
 		s, _ := filled(t, 4*warmEntries)
-		s.Warmer()([][]byte{[]byte("hinted")}, nil)
+		s.Prefetcher()([][]byte{[]byte("hinted")}, nil)
 		if _, err := s.Cell(key); err != nil || (s.c.warmth.rest > 0) != pauses {
 			t.Errorf("after a lookup of %s, %d hints are skipped: %v", key, s.c.warmth.rest, err)
 		}

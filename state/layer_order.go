@@ -5,7 +5,7 @@ package state
 import (
 	"sync"
 
-	"github.com/millrace/millrace/internal/keysort"
+	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
 // The layer of a journal has its rows in the order of Put. The changelog takes them so, and the shelf answers most

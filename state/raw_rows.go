@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/millrace/millrace/internal/keyorder"
+	"github.com/millrace/millrace/internal/encoding/keyorder"
 )
 
 // RawRows are read one by one, in bytes. They belong to one goroutine, and must be closed unless Next has returned

@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/millrace/millrace/internal/remote"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state/internal/slab"
@@ -47,7 +47,7 @@ func (h Versioned[K, V]) Latest() KV[K, V] { return KV[K, V]{h.handle} }
 func (h Versioned[K, V]) Past() Past { return h.PastIn(nil) }
 
 // PastIn is Past for the store of an application. It is for the packages of this module.
-func (h Versioned[K, V]) PastIn(app *remote.Uses) Past {
+func (h Versioned[K, V]) PastIn(app *schemabinding.Uses) Past {
 	keys, values, _ := keptSerdes(h.handle, Options{Schemas: app}) // Latest tells the error
 	return PastOf(h.name, CodecOf(keys), CodecOf(values), h.history)
 }

@@ -4,19 +4,19 @@ package state
 
 import "iter"
 
-// A Warmer takes the encoded keys of a store's next lookups, up to 64, as a hint. It changes no result. later, if not nil,
+// A Prefetcher takes the encoded keys of a store's next lookups, up to 64, as a hint. It changes no result. later, if not nil,
 // yields the keys of its next calls, which stay valid until this one returns. A store that often reads its base takes
 // thousands of them now and then, and reads them together.
 //
-// Each sequence of lookups needs a Warmer of its own. The engine has one for each input that leads to a store.
-type Warmer func(keys [][]byte, later iter.Seq[[]byte])
+// Each sequence of lookups needs a Prefetcher of its own. The engine has one for each input that leads to a store.
+type Prefetcher func(keys [][]byte, later iter.Seq[[]byte])
 
-// Warmer returns a new [Warmer].
-func (s *KeyValueCore) Warmer() Warmer { return s.warmer(warmEntries, rowsOf{}) }
+// Prefetcher returns a new [Prefetcher].
+func (s *KeyValueCore) Prefetcher() Prefetcher { return s.warmer(warmEntries, rowsOf{}) }
 
-// WarmerOf returns a new [Warmer] for lookups that are mixed with others. The encoded key of each is a hint between
+// PrefetcherOf returns a new [Prefetcher] for lookups that are mixed with others. The encoded key of each is a hint between
 // prefix and suffix.
-func (s *KeyValueCore) WarmerOf(prefix, suffix []byte) Warmer {
+func (s *KeyValueCore) PrefetcherOf(prefix, suffix []byte) Prefetcher {
 	l := s.newLane(rowsOf{nth: func(key []byte, _ int) []byte {
 		s.keyBuf = append(append(append(s.keyBuf[:0], prefix...), key...), suffix...)
 		return s.keyBuf
@@ -29,10 +29,10 @@ func (s *KeyValueCore) WarmerOf(prefix, suffix []byte) Warmer {
 	}
 }
 
-// Warmer returns a new [Warmer] for rows in the window that was used last, and with an Advance in the earlier ones that
+// Prefetcher returns a new [Prefetcher] for rows in the window that was used last, and with an Advance in the earlier ones that
 // overlap it. While the store lists the rows of each key, it is for Fetch and AppendRows.
-func (s *WindowCore) Warmer() Warmer {
-	listed := s.shelfWarmer()
+func (s *WindowCore) Prefetcher() Prefetcher {
+	listed := s.shelfPrefetcher()
 	if s.shelf != nil {
 		return listed
 	}
@@ -56,16 +56,16 @@ func (s *WindowCore) Warmer() Warmer {
 // mostWarmedWindows limits the rows of a hint, so that those of one call stay in the processor's cache.
 const mostWarmedWindows = 64
 
-// Warmer returns a new [Warmer].
-func (s *SessionCore) Warmer() Warmer { return s.shelfWarmer() }
+// Prefetcher returns a new [Prefetcher].
+func (s *SessionCore) Prefetcher() Prefetcher { return s.shelfPrefetcher() }
 
-// warmer returns a Warmer whose lookups mostly follow each other. It prepares a cache of least entries.
-func (s *core) warmer(least int, rows rowsOf) Warmer {
+// warmer returns a Prefetcher whose lookups mostly follow each other. It prepares a cache of least entries.
+func (s *core) warmer(least int, rows rowsOf) Prefetcher {
 	l := s.newLane(rows)
 	return func(keys [][]byte, later iter.Seq[[]byte]) { s.warm(l, keys, later, least) }
 }
 
-func (s *core) shelfWarmer() Warmer {
+func (s *core) shelfPrefetcher() Prefetcher {
 	l := &lane{cold: s.evictedRow}
 	return func(keys [][]byte, later iter.Seq[[]byte]) {
 		s.warmShelf(keys)

@@ -7,7 +7,7 @@ package topic
 import (
 	"runtime"
 
-	"github.com/millrace/millrace/internal/remote"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -36,7 +36,7 @@ func JSON[K, V any](name string, options ...serde.JSONOption) Topic[K, V] {
 }
 
 // At is [Of] for the packages of this module that make topics for their callers. With [NoKey] the keys do not matter.
-func At[K, V any](p remote.Place) Topic[K, V] {
+func At[K, V any](p schemabinding.Place) Topic[K, V] {
 	t := Of[K, V](p.Topic)
 	t.of.nullForNoKey() // nobody else has it yet
 	var pcs [1]uintptr

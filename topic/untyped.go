@@ -9,8 +9,8 @@ import (
 	"runtime"
 	"strconv"
 
-	"github.com/millrace/millrace/internal/form"
-	"github.com/millrace/millrace/internal/remote"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -65,19 +65,19 @@ func inJSON(name string, key, value serde.Type, options []serde.JSONOption, pc u
 
 // place tells serdes with a schema registry the name of the topic.
 func (t *Untyped) place() {
-	t.Keys, t.Values = t.Keys.At(remote.Place{Topic: t.Name, Key: true}), t.Values.At(remote.Place{Topic: t.Name})
+	t.Keys, t.Values = t.Keys.At(schemabinding.Place{Topic: t.Name, Key: true}), t.Values.At(schemabinding.Place{Topic: t.Name})
 }
 
 func (t *Untyped) withKeys(s serde.Untyped) *Untyped {
 	t = t.clone()
-	t.Keys = s.At(remote.Place{Topic: t.Name, Key: true})
-	t.keyErr = errors.Join(given(t.Keys), form.CheckKeys(t.Keys.Name))
+	t.Keys = s.At(schemabinding.Place{Topic: t.Name, Key: true})
+	t.keyErr = errors.Join(given(t.Keys), storeformat.CheckKeys(t.Keys.Name))
 	return t
 }
 
 func (t *Untyped) withValues(s serde.Untyped) *Untyped {
 	t = t.clone()
-	t.Values = s.Plain().At(remote.Place{Topic: t.Name})
+	t.Values = s.Plain().At(schemabinding.Place{Topic: t.Name})
 	t.valueErr = given(t.Values)
 	return t
 }

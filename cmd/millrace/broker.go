@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/links"
-	"github.com/millrace/millrace/internal/monitor"
+	"github.com/millrace/millrace/internal/app/monitor"
 )
 
 // brokerFlags are the flags that are not fields of broker.Config as they are.

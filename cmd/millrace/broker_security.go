@@ -14,7 +14,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 // Secrets come from the environment or from files: a list of processes shows flags.
@@ -34,7 +34,7 @@ func (s *securityFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&s.tls.Cert, "tls-cert", "", "`file` of the certificate that encrypts --listen, PEM or PKCS #12; reloaded when it changes")
 	f.StringVar(&s.tls.Key, "tls-key", "", "`file` of its private key (default: --tls-cert)")
 	f.StringVar(&s.tls.ClientCA, "tls-client-ca", "", "`file` of authorities: clients of --listen must show a certificate of one of them")
-	f.StringVar(&s.sasl, "sasl", "", "clients of --listen must log in with one of these `mechanisms`: "+access.Mechanisms)
+	f.StringVar(&s.sasl, "sasl", "", "clients of --listen must log in with one of these `mechanisms`: "+clientconfig.Mechanisms)
 	f.StringVar(&s.admin, "admin", "", "`name` of a super user; it is created with the given password if the data directory has no user")
 	f.StringVar(&s.passwordFile, "admin-password-file", "", "`file` with the password of --admin; or $"+envAdminPassword)
 }
@@ -108,7 +108,9 @@ func (flags *brokerFlags) guardHTTP(listeners []broker.Endpoint, metricsAddr str
 		return nil, cli.Usagef("the broker authenticates, so its registry must: give --registry-http-user and $MILLRACE_HTTP_PASSWORD, or --registry-http-ca")
 	}
 	if token := os.Getenv(envHTTPToken); token != "" {
-		return func(r *http.Request) bool { return access.SameSecret(r.Header.Get("Authorization"), "Bearer "+token) }, nil
+		return func(r *http.Request) bool {
+			return clientconfig.SameSecret(r.Header.Get("Authorization"), "Bearer "+token)
+		}, nil
 	}
 	if at, _ := netip.ParseAddrPort(metricsAddr); metricsAddr != "" && !at.Addr().IsLoopback() {
 		return nil, cli.Usagef("the broker authenticates, and metrics name topics and users: set $%s, or give --metrics a loopback address", envHTTPToken)

@@ -7,7 +7,7 @@ import (
 	"errors"
 
 	"github.com/millrace/millrace/broker"
-	"github.com/millrace/millrace/internal/monitor"
+	"github.com/millrace/millrace/internal/app/monitor"
 )
 
 var errStarting = errors.New("the broker is starting: it recovers its logs, or waits for the brokers that its log names")

@@ -15,8 +15,8 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/sys/vnet"
 	"github.com/millrace/millrace/internal/testkit"
-	"github.com/millrace/millrace/internal/vnet"
 )
 
 func TestABrokerThatWaitsForItsClusterAnswersProbes(t *testing.T) {

@@ -38,7 +38,7 @@ import (
 	"github.com/millrace/millrace/connect/sqldb"
 	"github.com/millrace/millrace/connect/transform"
 	"github.com/millrace/millrace/connect/web"
-	"github.com/millrace/millrace/internal/monitor"
+	"github.com/millrace/millrace/internal/app/monitor"
 )
 
 func bundledPlugins() connect.Plugins {

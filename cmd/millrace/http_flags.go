@@ -10,13 +10,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 // httpFlags say whom an HTTP API answers, and how it is encrypted.
 type httpFlags struct {
 	user, password string
-	tls            access.TLS
+	tls            clientconfig.TLS
 	server         *tls.Config // set by complete; nil: not encrypted
 }
 
@@ -42,7 +42,7 @@ func (flags *httpFlags) complete() error {
 	case security != nil && flags.tls.Cert == "":
 		return cli.Usagef("--%[1]sca needs --%[1]scert and --%[1]skey", flags.tls.Of)
 	case security != nil:
-		flags.server = access.ServerOf(security)
+		flags.server = clientconfig.ServerOf(security)
 	}
 	return nil
 }

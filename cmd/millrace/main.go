@@ -46,7 +46,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/running"
 	"github.com/millrace/millrace/cmd/millrace/internal/subjects"
 	"github.com/millrace/millrace/cmd/millrace/internal/topology"
-	"github.com/millrace/millrace/internal/version"
+	"github.com/millrace/millrace/internal/app/version"
 )
 
 func main() {

@@ -15,9 +15,9 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/broker"
-	"github.com/millrace/millrace/internal/monitor"
+	"github.com/millrace/millrace/internal/app/monitor"
+	"github.com/millrace/millrace/internal/sys/vfs"
 	"github.com/millrace/millrace/internal/testkit"
-	"github.com/millrace/millrace/internal/vfs"
 )
 
 // get returns the code and the text of a page.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/monitor"
-	"github.com/millrace/millrace/internal/subjects"
+	"github.com/millrace/millrace/internal/app/monitor"
+	"github.com/millrace/millrace/internal/encoding/subjects"
 	"github.com/millrace/millrace/registry"
 )
 

@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/convert"
 	"github.com/millrace/millrace/connect/internal/options"
-	"github.com/millrace/millrace/internal/jsondoc"
-	"github.com/millrace/millrace/internal/remote"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 	"github.com/millrace/millrace/registry"
 	"github.com/millrace/millrace/serde/avro"
@@ -233,7 +233,7 @@ func TestFormatsOfARegistry(t *testing.T) {
 			t.Fatal(err)
 		}
 		decode, _ := steps(t, "Avro"+access)
-		for _, r := range []connect.Record{{Value: data}, {Value: data[5:], Headers: connect.Headers{{Key: remote.ValueHeader, Value: data[:5]}}}} {
+		for _, r := range []connect.Record{{Value: data}, {Value: data[5:], Headers: connect.Headers{{Key: schemabinding.ValueHeader, Value: data[:5]}}}} {
 			if _, err := decode(&r); err != nil || string(r.Value) != `{"Units":2,"Cents":1}` || len(r.Headers) > 0 {
 				t.Errorf("got %s with %v, %v", r.Value, r.Headers, err)
 			}

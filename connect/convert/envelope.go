@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/millrace/millrace/internal/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
 // A schema is that of an envelope, as far as it says how to read the payload.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/change"
-	"github.com/millrace/millrace/internal/changeop"
-	"github.com/millrace/millrace/internal/jsondoc"
-	"github.com/millrace/millrace/internal/schemas/derived"
+	"github.com/millrace/millrace/internal/encoding/changeop"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/schemaclient/derived"
 )
 
 // envelopeOf returns the fields of a record's value as its source has sent it. A transform may have taken the row out.

@@ -8,26 +8,26 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connect/change"
-	"github.com/millrace/millrace/internal/jsondoc"
-	"github.com/millrace/millrace/internal/schemas"
-	"github.com/millrace/millrace/internal/schemas/derived"
-	"github.com/millrace/millrace/internal/schemas/jsonform"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
+	"github.com/millrace/millrace/internal/encoding/schemaclient/derived"
+	"github.com/millrace/millrace/internal/encoding/schemaclient/jsonform"
 )
 
 // A givenSchema is one that a user has registered.
 type givenSchema struct {
-	schemas.Registered
-	encode schemas.Encoder[[]byte]
-	decode schemas.Decoder[[]byte]
+	schemaclient.Registered
+	encode schemaclient.Encoder[[]byte]
+	decode schemaclient.Decoder[[]byte]
 }
 
-func newGivenSchema(v schemas.Registered, message string, rawBytes bool) (g *givenSchema, err error) {
+func newGivenSchema(v schemaclient.Registered, message string, rawBytes bool) (g *givenSchema, err error) {
 	g = &givenSchema{Registered: v}
 	if g.encode, err = jsonform.Writer(v.Doc, message); err == nil {
 		g.decode, err = jsonform.Reader(v.Doc)
 	}
 	if rawBytes {
-		g.encode = schemas.RawEncoder(v.Doc, g.encode)
+		g.encode = schemaclient.RawEncoder(v.Doc, g.encode)
 	}
 	return g, err
 }

@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/jsondoc"
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
 type jsonText struct {
@@ -28,7 +28,7 @@ func (c jsonText) Decoder(_ context.Context, key bool) (connect.Step, error) {
 	return plainStep(key, func(data []byte) (_ []byte, err error) {
 		v, ok := jsondoc.Parse(data)
 		switch {
-		case !ok && schemas.Framed(data):
+		case !ok && schemaclient.Framed(data):
 			return nil, errors.New("it is not JSON, and begins like the id of a schema: the converters Avro, Protobuf and JSONSchema read that")
 		case !ok:
 			return nil, errors.New("it is not JSON: the converter String reads text")

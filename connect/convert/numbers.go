@@ -10,7 +10,7 @@ import (
 	"strconv"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
 // A number is a value in a fixed count of bytes, big endian.

@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/remote"
-	"github.com/millrace/millrace/internal/schemas"
-	"github.com/millrace/millrace/internal/schemas/jsonform"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
+	"github.com/millrace/millrace/internal/encoding/schemaclient/jsonform"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 // registered is a format whose schemas are in a registry. It reads all three formats, and writes its own.
@@ -47,20 +47,20 @@ type registered struct {
 }
 
 // client returns one whose requests end with ctx.
-func (c registered) client(ctx context.Context) (_ *schemas.Client, err error) {
-	cfg := schemas.Config{URL: c.URL, Headers: map[string]string{"target-sr-cluster": c.Cluster, "Confluent-Identity-Pool-Id": c.Pool}}
+func (c registered) client(ctx context.Context) (_ *schemaclient.Client, err error) {
+	cfg := schemaclient.Config{URL: c.URL, Headers: map[string]string{"target-sr-cluster": c.Cluster, "Confluent-Identity-Pool-Id": c.Pool}}
 	maps.Copy(cfg.Headers, c.Headers)
 	maps.DeleteFunc(cfg.Headers, func(_, value string) bool { return value == "" })
 	cfg.User, cfg.Password, _ = strings.Cut(c.UserInfo, ":")
 	if c.Token != "" {
 		cfg.Token = func(context.Context) (string, error) { return c.Token, nil }
 	}
-	if cfg.TLS, err = (access.TLS{CA: c.CA, Cert: c.Cert, Key: c.Key}).Config(); err != nil {
+	if cfg.TLS, err = (clientconfig.TLS{CA: c.CA, Cert: c.Cert, Key: c.Key}).Config(); err != nil {
 		return nil, errors.New(strings.ReplaceAll(err.Error(), "--", "schema.registry.tls."))
 	}
-	client := schemas.NewClient(cfg)
+	client := schemaclient.NewClient(cfg)
 	// The client is dropped with its step, so it needs no detaching. The worker logs an outage.
-	_, err = client.Attach(&remote.User{Context: ctx, Log: slog.New(slog.DiscardHandler), Failures: new(atomic.Int64)})
+	_, err = client.Attach(&schemabinding.User{Context: ctx, Log: slog.New(slog.DiscardHandler), Failures: new(atomic.Int64)})
 	return client, err
 }
 
@@ -69,17 +69,17 @@ func (c registered) Decoder(ctx context.Context, key bool) (connect.Step, error)
 	if err != nil {
 		return nil, err
 	}
-	library, header := schemas.NewLibrary(client, jsonform.Reader), remote.ValueHeader
+	library, header := schemaclient.NewLibrary(client, jsonform.Reader), schemabinding.ValueHeader
 	if key {
-		header = remote.KeyHeader
+		header = schemabinding.KeyHeader
 	}
 	return step(key, func(r *connect.Record, data []byte) ([]byte, error) {
 		if id, ok := r.Headers.Get(header); ok {
 			data = slices.Concat(id, data)
 			r.Headers = r.Headers.Without(header)
 		}
-		text, err := library.For(schemas.Origin{Subject: c.subjectOf(r.Origin().Topic, key), RawBytes: c.RawBytes}).Decode(data)
-		if errors.Is(err, remote.ErrUnavailable) {
+		text, err := library.For(schemaclient.Origin{Subject: c.subjectOf(r.Origin().Topic, key), RawBytes: c.RawBytes}).Decode(data)
+		if errors.Is(err, schemabinding.ErrUnavailable) {
 			return nil, unavailable{err}
 		}
 		return orNil(withoutPlaceholders(text)), err

@@ -10,9 +10,9 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/jsondoc"
-	"github.com/millrace/millrace/internal/schemas"
-	"github.com/millrace/millrace/internal/schemas/derived"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
+	"github.com/millrace/millrace/internal/encoding/schemaclient/derived"
 )
 
 // subjectOf returns the subject of a topic's keys or values.
@@ -46,7 +46,7 @@ func (c registered) Encoder(ctx context.Context, key bool) (connect.Step, error)
 // A subject writes the keys or values of a topic, for one run of a task.
 type subject struct {
 	options registered
-	client  *schemas.Client
+	client  *schemaclient.Client
 	name    string
 	key     bool
 
@@ -59,14 +59,14 @@ type subject struct {
 
 type derivedVersion struct {
 	*derived.Schema
-	schemas.Registered
+	schemaclient.Registered
 }
 
 func (s *subject) load(ctx context.Context) error {
 	s.given, s.derived = nil, nil
 	latest, err := s.client.Latest(ctx, s.name)
 	switch {
-	case schemas.IsMissing(err):
+	case schemaclient.IsMissing(err):
 		return nil
 	case err != nil:
 		return err
@@ -78,7 +78,7 @@ func (s *subject) load(ctx context.Context) error {
 		}
 		return nil
 	}
-	versions := []schemas.Registered{latest}
+	versions := []schemaclient.Registered{latest}
 	if s.key {
 		versions, err = s.client.Versions(ctx, s.name)
 	}
@@ -174,7 +174,7 @@ func (s *subject) extend(ctx context.Context, r *connect.Record, data []byte) er
 		return err
 	}
 	v, err := s.client.Register(ctx, s.name, next.Doc())
-	if errors.Is(err, schemas.ErrIncompatible) {
+	if errors.Is(err, schemaclient.ErrIncompatible) {
 		err = fmt.Errorf("%w: derived schemas are backward compatible, so set the subject's compatibility to BACKWARD", err)
 	}
 	if err != nil {

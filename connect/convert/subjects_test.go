@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/remote"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/serde/avro"
 	"github.com/millrace/millrace/serde/schema"
@@ -46,7 +46,7 @@ func TestTheAvroSchemaBytesHasALengthUnlessItIsRaw(t *testing.T) {
 	s := newSite(t)
 	registry := schema.NewRegistry(schema.Config{URL: s.url})
 	plain, java := avro.Serde[[]byte](registry, schema.Text(`"bytes"`)), avro.Serde[[]byte](registry, schema.Text(`"bytes"`), schema.RawBytes())
-	value, key := remote.Place{Topic: "t"}, remote.Place{Topic: "t", Key: true}
+	value, key := schemabinding.Place{Topic: "t"}, schemabinding.Place{Topic: "t", Key: true}
 	for _, c := range []struct {
 		serde serde.Serde[[]byte]
 		want  string
@@ -55,7 +55,7 @@ func TestTheAvroSchemaBytesHasALengthUnlessItIsRaw(t *testing.T) {
 		{placed(plain, key), withLength},
 		{placed(java, value), raw},
 		{placed(java, key), raw},
-		{placed(java, remote.Place{Topic: "t", App: "app"}), withLength},
+		{placed(java, schemabinding.Place{Topic: "t", App: "app"}), withLength},
 	} {
 		if got, err := c.serde.Encode([]byte("\x02Z")); err != nil || string(got) != c.want {
 			t.Errorf("Encode = %q, %v, want %q", got, err, c.want)
@@ -77,6 +77,6 @@ func TestTheAvroSchemaBytesHasALengthUnlessItIsRaw(t *testing.T) {
 	}
 }
 
-func placed[T any](s serde.Serde[T], p remote.Place) serde.Serde[T] {
+func placed[T any](s serde.Serde[T], p schemabinding.Place) serde.Serde[T] {
 	return serde.Restore[T](serde.Erase(s).At(p))
 }

@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/backoff"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // lock waits for the lock on a file.

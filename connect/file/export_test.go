@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // On returns the sink on another disk.

@@ -15,9 +15,9 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/file"
+	"github.com/millrace/millrace/internal/sys/vfs"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
-	"github.com/millrace/millrace/internal/vfs"
 )
 
 // unzipped returns the text of a file in gzip, or that of all files of a folder.

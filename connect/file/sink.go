@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/internal/formats"
 	"github.com/millrace/millrace/connect/internal/objects"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // Layout has the options of a folder's files: Compression, Folders, Metadata, and when a file ends.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/file"
+	"github.com/millrace/millrace/internal/sys/vfs"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
-	"github.com/millrace/millrace/internal/vfs"
 )
 
 var orders = connect.Partition{Topic: "orders"}

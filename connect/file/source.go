@@ -20,7 +20,7 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/internal/formats"
-	"github.com/millrace/millrace/internal/backoff"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // Reading has the options of formats: the fields Key, Encoding, Replaced, BlankLines, Separator, HeaderLine, Columns, Text, Null,

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/millrace/millrace/connect/internal/objects"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // A store is a folder as an [objects.Store]. The version of a file is its content.

@@ -14,7 +14,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // A ledger is the file .NAME.offsets beside a sink's file.

@@ -12,7 +12,7 @@ import (
 	proto "github.com/go-mysql-org/go-mysql/mysql"
 
 	"github.com/millrace/millrace/connect/change"
-	"github.com/millrace/millrace/internal/backoff"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // errMoved says that a snapshot must begin again.

@@ -23,8 +23,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/charset"
+	"github.com/millrace/millrace/internal/encoding/charset"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 // Config says whom the API answers. The comment of a field begins with its default.
@@ -123,10 +123,10 @@ func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *api) admit(w http.ResponseWriter, r *http.Request) error {
-	foreign := access.CheckHost(r)
+	foreign := clientconfig.CheckHost(r)
 	switch user, password, _ := r.BasicAuth(); {
 	case r.URL.Path == "/health":
-	case a.User != "" && !access.SameSecret(user+":"+password, a.User+":"+a.Password):
+	case a.User != "" && !clientconfig.SameSecret(user+":"+password, a.User+":"+a.Password):
 		w.Header().Set("WWW-Authenticate", `Basic realm="connect", charset="UTF-8"`)
 		return refusal(http.StatusUnauthorized, "The user or password is missing or wrong")
 	case a.User == "" && !a.AnyHost && foreign != nil:

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/version"
+	"github.com/millrace/millrace/internal/app/version"
 )
 
 // apiVersion is the release of Kafka Connect whose API this is. Consoles choose their requests by it.

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/internal/formats"
 	"github.com/millrace/millrace/connect/s3/internal/columnar"
-	"github.com/millrace/millrace/internal/backoff"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // Reading has the options of formats, which are those of package connect/file.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/change"
-	"github.com/millrace/millrace/internal/envelope"
-	"github.com/millrace/millrace/internal/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/envelope"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
 // An edit replaces one value.

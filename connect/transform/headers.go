@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
 type insertHeader struct {

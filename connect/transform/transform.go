@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
 const javaPackage = "org.apache.kafka.connect.transforms."

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 // heldRequests is how many of the largest requests fit into the memory of a source.
@@ -92,7 +92,7 @@ func (in *intake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // admit checks who asks for what. Pages of other sites must not reach the source through a browser.
 func (in *intake) admit(answer http.Header, r *http.Request) *refusal {
-	guarded, foreign := in.Token != "" || in.User != "", access.CheckHost(r)
+	guarded, foreign := in.Token != "" || in.User != "", clientconfig.CheckHost(r)
 	switch {
 	case guarded && !in.knows(r):
 		answer.Set("WWW-Authenticate", "Bearer")
@@ -117,10 +117,10 @@ func (in *intake) admit(answer http.Header, r *http.Request) *refusal {
 
 func (in *intake) knows(r *http.Request) bool {
 	if user, password, ok := r.BasicAuth(); ok {
-		return in.User != "" && access.SameSecret(user+":"+password, in.User+":"+in.Password)
+		return in.User != "" && clientconfig.SameSecret(user+":"+password, in.User+":"+in.Password)
 	}
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	return token != "" && strings.EqualFold(scheme, "Bearer") && access.SameSecret(token, strings.TrimSpace(in.Token))
+	return token != "" && strings.EqualFold(scheme, "Bearer") && clientconfig.SameSecret(token, strings.TrimSpace(in.Token))
 }
 
 func (in *intake) tooLong() *refusal {

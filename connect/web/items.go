@@ -11,7 +11,7 @@ import (
 	"mime"
 	"strings"
 
-	"github.com/millrace/millrace/internal/charset"
+	"github.com/millrace/millrace/internal/encoding/charset"
 )
 
 // maxItems bounds the records of one body.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/internal/httpclient"
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/charset"
+	"github.com/millrace/millrace/internal/encoding/charset"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // A Poll asks a URL at an interval, follows the pages of the answer, and makes a record of each item. A page is

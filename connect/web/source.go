@@ -18,7 +18,7 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/internal/httpclient"
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 // A Source listens for POST and PUT requests, and turns their bodies into records. It answers 200 once all records of a
@@ -127,7 +127,7 @@ func (s Source) listen(ctx context.Context, log *slog.Logger) (net.Listener, err
 		log.Warn("anybody who reaches the address can write to the topic: set token, user or tls.ca")
 	}
 	if secure != nil {
-		listener = tls.NewListener(listener, access.ServerOf(secure))
+		listener = tls.NewListener(listener, clientconfig.ServerOf(secure))
 	}
 	return listener, nil
 }

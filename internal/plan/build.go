@@ -8,8 +8,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/internal/form"
-	"github.com/millrace/millrace/internal/remote"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 )
 
 // A Plan is a checked graph, cut into sub-topologies.
@@ -19,10 +19,10 @@ type Plan struct {
 	// Globals are those of global stores: each instance runs all of them, over all
 	// partitions. Their stores have no changelog but the topic, and all tasks read them.
 	Globals []*Sub
-	Hops    []*Hop       // each after those that it reads
-	Schemas *remote.Uses // the serdes that have a schema registry
+	Hops    []*Hop              // each after those that it reads
+	Schemas *schemabinding.Uses // the serdes that have a schema registry
 
-	encodings []form.Encoding // of the graph
+	encodings []storeformat.Encoding // of the graph
 }
 
 // A Sub is a sub-topology: the nodes that one record can reach without leaving

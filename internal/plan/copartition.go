@@ -5,7 +5,7 @@ package plan
 import (
 	"slices"
 
-	"github.com/millrace/millrace/internal/placement"
+	"github.com/millrace/millrace/internal/kafka/partitioning"
 )
 
 // A KeyedGroup is sources whose records reach common stores with unchanged keys. All their topics must be partitioned by
@@ -18,7 +18,7 @@ type KeyedGroup struct {
 	// the writer may have hashed either.
 	Opaque []*Node
 	// Allowed are the schemes that fit what the topology says of the sources. If there is none, their records cannot meet.
-	Allowed placement.Set
+	Allowed partitioning.Set
 	// Repartition is a source of a repartition topic, which fixes the scheme; nil if there is none.
 	Repartition *Node
 	// Declared says that the program has declared a known partitioner for one of the sources.
@@ -36,7 +36,7 @@ func (p *Plan) KeyedGroups() (groups []*KeyedGroup) {
 			if every(sources, chosen) || every(sources, func(n *Node) bool { return n.Internal }) {
 				continue // the program or the engine chooses all partitions
 			}
-			g := &KeyedGroup{Sources: sources, Allowed: placement.All}
+			g := &KeyedGroup{Sources: sources, Allowed: partitioning.All}
 			for _, n := range sources {
 				g.add(n, writers[n.Topic])
 			}
@@ -54,7 +54,7 @@ func every(nodes []*Node, holds func(*Node) bool) bool {
 func (g *KeyedGroup) add(n *Node, writers []*Node) {
 	opaque := n.Windowed && n.KeySuffix == 0
 	switch {
-	case n.Returns || n.Stays || n.Keyless || n.Partitioner == placement.Custom:
+	case n.Returns || n.Stays || n.Keyless || n.Partitioner == partitioning.Custom:
 	case n.Internal:
 		g.Repartition = n
 		g.addWriters(n, writers)
@@ -67,9 +67,9 @@ func (g *KeyedGroup) add(n *Node, writers []*Node) {
 		g.Declared = g.Declared || n.Partitioner != ""
 		g.Allowed &= n.Partitioner.Schemes()
 		if opaque {
-			g.Allowed &= placement.WithWindow
+			g.Allowed &= partitioning.WithWindow
 		} else if n.KeySuffix == 0 {
-			g.Allowed &= placement.KeyOnly
+			g.Allowed &= partitioning.KeyOnly
 		}
 	}
 }
@@ -77,11 +77,11 @@ func (g *KeyedGroup) add(n *Node, writers []*Node) {
 // addWriters allows only the scheme by which the application writes the topic of a source.
 func (g *KeyedGroup) addWriters(source *Node, writers []*Node) {
 	for _, sink := range writers {
-		form := placement.KeyOnly
+		form := partitioning.KeyOnly
 		if source.Windowed && !sink.ByHome && sink.KeySuffix == 0 {
-			form = placement.WithWindow
+			form = partitioning.WithWindow
 		}
-		g.Allowed &= form & placement.Murmur2.Schemes()
+		g.Allowed &= form & partitioning.Murmur2.Schemes()
 	}
 }
 

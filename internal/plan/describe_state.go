@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/form"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/state"
 )
 
@@ -37,7 +37,7 @@ type Rules struct {
 }
 
 // Encodes notes an encoding of values for the description.
-func (g *Graph) Encodes(e form.Encoding) { g.encodings = append(g.encodings, e) }
+func (g *Graph) Encodes(e storeformat.Encoding) { g.encodings = append(g.encodings, e) }
 
 // Empty opens the store without rows, to ask it for its form.
 func (s *Store) Empty() state.Core {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/form"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 )
 
 // FieldChanges are the differences between two versions of a type, in words.
@@ -21,7 +21,7 @@ type FieldChanges struct {
 func EncodingsIn(all []EncodingDescription, of string) []EncodingDescription {
 	var used []EncodingDescription
 	for _, e := range all {
-		if len(e.Versions) > 0 && form.Uses(of, e.Name) {
+		if len(e.Versions) > 0 && storeformat.Uses(of, e.Name) {
 			used = append(used, e)
 		}
 	}
@@ -33,8 +33,8 @@ func EncodingsIn(all []EncodingDescription, of string) []EncodingDescription {
 func CompareFields(was, is []EncodingDescription, keys string) (all FieldChanges) {
 	for _, now := range is {
 		for _, old := range was {
-			if n := len(old.Versions); n > 0 && n <= len(now.Versions) && slices.Contains(form.Readable(now.Name), old.Name) {
-				all.add(form.Latest(old.Name), old.Versions[n-1], now.Versions[n-1], now.Name == keys)
+			if n := len(old.Versions); n > 0 && n <= len(now.Versions) && slices.Contains(storeformat.Readable(now.Name), old.Name) {
+				all.add(storeformat.Latest(old.Name), old.Versions[n-1], now.Versions[n-1], now.Name == keys)
 			}
 		}
 	}
@@ -127,7 +127,7 @@ func (p *Plan) RepartitionFields() map[string][]EncodingDescription {
 func LostInRecords(was, is []EncodingDescription) []string {
 	lost := CompareFields(was, is, "").Lost
 	for _, old := range was {
-		if !slices.ContainsFunc(is, func(now EncodingDescription) bool { return slices.Contains(form.Readable(now.Name), old.Name) }) {
+		if !slices.ContainsFunc(is, func(now EncodingDescription) bool { return slices.Contains(storeformat.Readable(now.Name), old.Name) }) {
 			lost = append(lost, "the encoding "+old.Name+" is gone")
 		}
 	}

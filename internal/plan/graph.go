@@ -13,8 +13,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/millrace/millrace/internal/form"
-	"github.com/millrace/millrace/internal/remote"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 )
 
 // A Graph is under construction by one goroutine. The Graphs of an application's topologies
@@ -30,8 +30,8 @@ type Graph struct {
 
 type definition struct {
 	Nodes      []*Node
-	Schemas    *remote.Uses // the serdes that have a schema registry
-	Connectors any          // of package connect, for package processor; nil: none
+	Schemas    *schemabinding.Uses // the serdes that have a schema registry
+	Connectors any                 // of package connect, for package processor; nil: none
 	topologies []*Graph
 	stores     map[string]*Store
 	routes     map[string]*Route
@@ -39,12 +39,12 @@ type definition struct {
 	runs       bool
 	building   sync.Mutex
 
-	encodings []form.Encoding // of values, for the description
+	encodings []storeformat.Encoding // of values, for the description
 }
 
 // NewGraph starts the graph of an application.
 func NewGraph(app string) *Graph {
-	return &Graph{App: app, definition: &definition{stores: map[string]*Store{}, routes: map[string]*Route{}, Schemas: &remote.Uses{App: app}}}
+	return &Graph{App: app, definition: &definition{stores: map[string]*Store{}, routes: map[string]*Route{}, Schemas: &schemabinding.Uses{App: app}}}
 }
 
 // Run says that an application runs the graph, which stays as it is from then on.

@@ -5,8 +5,8 @@ package plan
 import (
 	"time"
 
-	"github.com/millrace/millrace/internal/placement"
-	"github.com/millrace/millrace/internal/remote"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/kafka/partitioning"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
@@ -60,7 +60,7 @@ type Node struct {
 	// keys with a schema, which could wait for their registry: see [Node.WrittenKey].
 	OwnKey func(key []byte) []byte
 	// Partitioner is the one that the program has declared for the topic of a source; "": none.
-	Partitioner placement.Partitioner
+	Partitioner partitioning.Partitioner
 	// Keyless says that the keys of a source or a sink do not matter.
 	Keyless bool
 	// Windowed says that the keys of a source or a sink have windows, whether or not KeySuffix tells them apart.
@@ -78,7 +78,7 @@ type Node struct {
 	// known.
 	Keys, Values serde.Text
 	// KeySchema and ValueSchema link the serdes of a source or a sink to their registry. Nil: they have none.
-	KeySchema, ValueSchema remote.Link
+	KeySchema, ValueSchema schemabinding.Link
 	// Strewn says that an operator keeps rows by keys that were changed since the records were
 	// last in the partition of their key.
 	Strewn bool
@@ -196,8 +196,8 @@ type Store struct {
 	Shown *Shown
 	// Open makes the store of one task over its base.
 	Open func(base state.Base, opt state.Options) state.Core
-	// Warmers returns what takes the keys of one input's next records, if they are not the keys of the store's lookups.
-	Warmers func(open state.Core) []state.Warmer
+	// Prefetchers returns what takes the keys of one input's next records, if they are not the keys of the store's lookups.
+	Prefetchers func(open state.Core) []state.Prefetcher
 
 	topology string // that has added it
 }
@@ -208,8 +208,8 @@ type Shown struct {
 	Keys, Values serde.Text
 }
 
-// NoWarmers is the Warmers of a store that is seldom read by the keys of the records.
-func NoWarmers(state.Core) []state.Warmer { return nil }
+// NoPrefetchers is the Prefetchers of a store that is seldom read by the keys of the records.
+func NoPrefetchers(state.Core) []state.Prefetcher { return nil }
 
 // A Buffer is an open store of rows that are held back.
 type Buffer interface {
@@ -292,5 +292,5 @@ func (g *Graph) AddPast(latest *Store, past state.Past) *Store {
 		g.Fail(Site(), "store %q: a history of %s is less than a millisecond", latest.Name, past.History())
 	}
 	latest.Java = Java{} // Kafka Streams has all versions in one changelog
-	return g.AddStore(&Store{Name: past.Name(), Site: Site(), Rows: latest.Rows, Open: past.Open, Warmers: NoWarmers})
+	return g.AddStore(&Store{Name: past.Name(), Site: Site(), Rows: latest.Rows, Open: past.Open, Prefetchers: NoPrefetchers})
 }

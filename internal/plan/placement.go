@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/millrace/millrace/internal/placement"
+	"github.com/millrace/millrace/internal/kafka/partitioning"
 )
 
 // A keyGroup is sources whose records meet by their keys.
@@ -131,7 +131,7 @@ func (p *Plan) KeyConflicts() (all []KeyConflict) {
 			for _, internal := range []bool{false, true} {
 				for _, n := range group {
 					same := func(peer *Node) bool { return bytes.Equal(peer.ZeroKey(), n.ZeroKey()) }
-					if n.Internal == internal && !n.Returns && n.Partitioner != placement.Custom && n.ZeroKey != nil && n.ZeroKey() != nil && !slices.ContainsFunc(encodings, same) {
+					if n.Internal == internal && !n.Returns && n.Partitioner != partitioning.Custom && n.ZeroKey != nil && n.ZeroKey() != nil && !slices.ContainsFunc(encodings, same) {
 						encodings = append(encodings, n)
 					}
 				}

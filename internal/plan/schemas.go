@@ -2,7 +2,7 @@
 
 package plan
 
-import "github.com/millrace/millrace/internal/remote"
+import "github.com/millrace/millrace/internal/encoding/schemabinding"
 
 // HasSchemas reports whether a source or a sink has a serde with a schema registry.
 func (n *Node) HasSchemas() bool { return n.KeySchema != nil || n.ValueSchema != nil }
@@ -10,10 +10,10 @@ func (n *Node) HasSchemas() bool { return n.KeySchema != nil || n.ValueSchema !=
 // SchemaHeaders returns the headers that tell the source n the schemas of a record's key and value, or nil.
 func (n *Node) SchemaHeaders(r *Raw) (key, value []byte) {
 	if n.KeySchema != nil && r.Key != nil {
-		key, _ = Headers(r.Headers).Get(remote.KeyHeader)
+		key, _ = Headers(r.Headers).Get(schemabinding.KeyHeader)
 	}
 	if n.ValueSchema != nil && r.Value != nil {
-		value, _ = Headers(r.Headers).Get(remote.ValueHeader)
+		value, _ = Headers(r.Headers).Get(schemabinding.ValueHeader)
 	}
 	return key, value
 }
@@ -45,7 +45,7 @@ func (s *Sub) SchemasReady(topic string, batch []Raw) bool {
 	return true
 }
 
-func ready(l remote.Link, header, payload []byte) bool {
+func ready(l schemabinding.Link, header, payload []byte) bool {
 	if len(header) > 0 {
 		return l.Ready(header)
 	}

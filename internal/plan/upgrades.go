@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/internal/form"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 )
 
 // checkUpgrades finds stores that hold a struct without the upgrade that it has elsewhere. If the struct has kept its
@@ -31,7 +31,7 @@ func (g *Graph) checkUpgrades() (errs []error) {
 			seen[s] = true
 			serdes := s.Empty().Serdes()
 			for _, name := range slices.Sorted(maps.Keys(upgraded)) {
-				if form.Uses(serdes, name) {
+				if storeformat.Uses(serdes, name) {
 					errs = append(errs, fmt.Errorf("%s: store %q holds %s without the upgrade that the type has elsewhere, so it could misread old values: give it that serde by Values; if it has new values already, give it an upgrade that changes nothing", s.Site, s.Name, name))
 				}
 			}
@@ -45,7 +45,7 @@ func (p *Plan) Upgrades() map[string]int {
 	of := map[string]int{}
 	for _, sub := range p.Subs {
 		for _, s := range sub.Stores {
-			of[s.Name] = form.Upgrades(s.Empty().Serdes())
+			of[s.Name] = storeformat.Upgrades(s.Empty().Serdes())
 		}
 	}
 	return of

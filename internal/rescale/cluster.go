@@ -15,16 +15,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/backoff"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/layout"
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // A cluster is the way to the brokers.
 type cluster struct {
-	cfg   link.Config
-	kafka *link.Kafka
+	cfg   kafkaio.Config
+	kafka *kafkaio.Kafka
 	admin *kadm.Client
 	raw   *kgo.Client // of admin
 	tell  func(string)
@@ -33,9 +33,9 @@ type cluster struct {
 // readMemory is what is held of each partition that is read.
 const readMemory = 4 << 20
 
-func connect(cfg link.Config, tell func(string)) (*cluster, error) {
+func connect(cfg kafkaio.Config, tell func(string)) (*cluster, error) {
 	cfg.ReadMemory = readMemory
-	kafka, err := link.Open(cfg)
+	kafka, err := kafkaio.Open(cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func (c *cluster) close() {
 }
 
 // await waits until the brokers tell of a change of topics, and then forgets what the clients have cached of them.
-func (c *cluster) await(ctx context.Context, names []string, done func(found map[string]link.Topic) bool) error {
+func (c *cluster) await(ctx context.Context, names []string, done func(found map[string]kafkaio.Topic) bool) error {
 	for {
 		found, err := c.kafka.Topics(ctx, names...)
 		if err != nil {
@@ -91,11 +91,11 @@ func (c *cluster) logs(ctx context.Context, names ...string) (map[string]log, er
 	if err != nil {
 		return nil, err
 	}
-	var parts []link.Partition
+	var parts []kafkaio.Partition
 	for name, t := range found {
-		parts = append(parts, link.Partitions(name, t.Partitions)...)
+		parts = append(parts, kafkaio.Partitions(name, t.Partitions)...)
 	}
-	if _, err := c.kafka.Settled(ctx, parts, func(open []link.Partition) {
+	if _, err := c.kafka.Settled(ctx, parts, func(open []kafkaio.Partition) {
 		c.tell(fmt.Sprintf("waiting for an open transaction in %s, which \"millrace txns list\" shows", open[0]))
 	}); err != nil {
 		return nil, err
@@ -115,9 +115,9 @@ func (c *cluster) log(ctx context.Context, name string) (log, error) {
 }
 
 // readers opens a reader of each partition, between two offsets as far as the log has them.
-func (c *cluster) readers(l log, from, to []int64) []link.Reader {
-	all := make([]link.Reader, len(l.ends))
-	for n, p := range link.Partitions(l.name, l.partitions()) {
+func (c *cluster) readers(l log, from, to []int64) []kafkaio.Reader {
+	all := make([]kafkaio.Reader, len(l.ends))
+	for n, p := range kafkaio.Partitions(l.name, l.partitions()) {
 		all[n] = c.kafka.Read(p, l.id, max(offsetIn(from, n), l.starts[n]), offsetIn(to, n))
 	}
 	return all
@@ -137,12 +137,12 @@ type writer func(partition int32, r *plan.Raw) error
 // write has fn fill a topic that is empty, and checks that the topic has nothing else afterwards.
 func (c *cluster) write(ctx context.Context, name string, m *move, fn func(writer) (counts []int64, _ error)) error {
 	c.kafka.Limit(name, m.Settings.MaxBytes)
-	dests := make([]*link.Dest, m.Partitions)
+	dests := make([]*kafkaio.Dest, m.Partitions)
 	for n := range m.Partitions {
-		dests[n] = link.NewDest(name, n)
+		dests[n] = kafkaio.NewDest(name, n)
 	}
 	var counts []int64
-	err := link.Send(ctx, c.kafka, func(lane link.Lane) (err error) {
+	err := kafkaio.Send(ctx, c.kafka, func(lane kafkaio.Producer) (err error) {
 		counts, err = fn(func(n int32, r *plan.Raw) error { return lane.Append(dests[n], r.Key, r.Value, r.Timestamp, r.Headers) })
 		return err
 	})
@@ -166,7 +166,7 @@ func (c *cluster) document(ctx context.Context, name string, value any) error {
 }
 
 // create makes topics.
-func (c *cluster) create(ctx context.Context, list []link.NewTopic) error {
+func (c *cluster) create(ctx context.Context, list []kafkaio.NewTopic) error {
 	var names []string
 	for batch := range slices.Chunk(list, topicsAtOnce(list)) {
 		if err := c.kafka.CreateTopics(ctx, batch); err != nil {
@@ -177,7 +177,7 @@ func (c *cluster) create(ctx context.Context, list []link.NewTopic) error {
 		}
 	}
 	var wrong error
-	err := c.await(ctx, names, func(found map[string]link.Topic) bool {
+	err := c.await(ctx, names, func(found map[string]kafkaio.Topic) bool {
 		for _, t := range list {
 			if n := found[t.Name].Partitions; n != 0 && n != t.Partitions {
 				wrong = fmt.Errorf("somebody else has made topic %q, with %d partitions: stop the clients that use it", t.Name, n)
@@ -189,7 +189,7 @@ func (c *cluster) create(ctx context.Context, list []link.NewTopic) error {
 }
 
 // topicsAtOnce keeps a request below the 10,000 records of metadata that Apache Kafka allows it.
-func topicsAtOnce(list []link.NewTopic) int {
+func topicsAtOnce(list []kafkaio.NewTopic) int {
 	most := 1
 	for _, t := range list {
 		most = max(most, 1+int(t.Partitions)+len(t.Configs))
@@ -215,8 +215,8 @@ func (c *cluster) drop(ctx context.Context, names ...string) error {
 			return fmt.Errorf("delete topic %q: %w", d.Topic, d.Err)
 		}
 	}
-	return c.await(ctx, names, func(found map[string]link.Topic) bool {
-		maps.DeleteFunc(found, func(name string, t link.Topic) bool { return t.ID != before[name].ID }) // a client has made it again
+	return c.await(ctx, names, func(found map[string]kafkaio.Topic) bool {
+		maps.DeleteFunc(found, func(name string, t kafkaio.Topic) bool { return t.ID != before[name].ID }) // a client has made it again
 		return len(found) == 0
 	})
 }
@@ -236,7 +236,7 @@ func (c *cluster) grow(ctx context.Context, n int32, names []string, onlyAsk boo
 			return fmt.Errorf("add partitions to topic %q: %w %s", name, err, grown[name].ErrMessage)
 		}
 	}
-	return c.await(ctx, names, func(found map[string]link.Topic) bool {
+	return c.await(ctx, names, func(found map[string]kafkaio.Topic) bool {
 		return onlyAsk || !slices.ContainsFunc(names, func(name string) bool { return found[name].Partitions < n })
 	})
 }

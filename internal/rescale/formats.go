@@ -6,11 +6,11 @@ import (
 	"encoding/binary"
 	"math"
 
-	"github.com/millrace/millrace/internal/packed"
+	"github.com/millrace/millrace/internal/dsl/retryqueue"
+	"github.com/millrace/millrace/internal/dsl/rowcodec"
+	"github.com/millrace/millrace/internal/engine/layout"
+	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/retry"
-	"github.com/millrace/millrace/internal/runtime/layout"
-	"github.com/millrace/millrace/internal/runtime/task"
 	"github.com/millrace/millrace/state"
 )
 
@@ -37,14 +37,14 @@ var formats = map[plan.RowFormat]format{
 	plan.PatternRows:      {adapt: forgetOrigin},
 	plan.UnmatchedRows:    {},
 	plan.WaitingRows:      {numbered: waitingKey, adapt: renumber},
-	plan.RetryRows:        {numbered: retry.KeyOf, adapt: renumber, anywhere: true},
+	plan.RetryRows:        {numbered: retryqueue.KeyOf, adapt: renumber, anywhere: true},
 	plan.ThrottleRows:     {adapt: forgetOffset, timeAt: layout.WindowEnd},
 	plan.DuplicateRows:    {adapt: forgetOffset, timeAt: layout.WindowEnd},
 	plan.SubscriptionRows: {adapt: readdress},
 }
 
 func waitingKey(r *plan.Raw) ([]byte, bool) {
-	c := packed.Reader{Rest: r.Value, Damaged: state.ErrDamaged}
+	c := rowcodec.Reader{Rest: r.Value, Damaged: state.ErrDamaged}
 	c.Headers()
 	return c.Bytes()
 }
@@ -86,7 +86,7 @@ func forgetOrigin(_ *rowMover, r *plan.Raw) bool {
 			binary.BigEndian.PutUint64(r.Key[9:], turned+1<<62)
 		}
 	case r.Key[0] == partials && r.Value != nil:
-		c := packed.Reader{Rest: r.Value, Damaged: state.ErrDamaged}
+		c := rowcodec.Reader{Rest: r.Value, Damaged: state.ErrDamaged}
 		_, _, _ = c.Next(1), c.Varint(), c.Varint() // kind, timer, time of the last event
 		head := r.Value[:len(r.Value)-len(c.Rest)]
 		if c.Varint(); c.Err != nil {

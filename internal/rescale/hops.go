@@ -8,10 +8,10 @@ import (
 	"io"
 	"slices"
 
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/order"
+	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/order"
-	"github.com/millrace/millrace/internal/runtime/task"
 )
 
 // The memory for sorting the unprocessed records of a repartition topic. The rest goes to temporary files.
@@ -19,8 +19,8 @@ const sortMemory, sortChunk = 256 << 20, 8 << 10
 
 // mergeHop routes the unprocessed records of a repartition topic in the order of their keys: see package order. They keep
 // these, so that they take their places among the records that the application has yet to write.
-func mergeHop(ctx context.Context, readers []link.Reader, was found, route router) error {
-	space, sorted := &order.Space{Limit: sortMemory, Chunk: sortChunk}, make([]link.Reader, len(readers))
+func mergeHop(ctx context.Context, readers []kafkaio.Reader, was found, route router) error {
+	space, sorted := &order.Space{Limit: sortMemory, Chunk: sortChunk}, make([]kafkaio.Reader, len(readers))
 	for n, r := range readers {
 		done := order.NewCursor(0)
 		if n < len(was.Metadata) {
@@ -36,31 +36,31 @@ func mergeHop(ctx context.Context, readers []link.Reader, was found, route route
 // A hopReader reads the unprocessed records of a partition one by one, in the order of their keys. Records without a stamp
 // come first, so it streams an unordered topic. From the first stamp on, it buffers the rest of the partition.
 type hopReader struct {
-	log    link.Reader // nil: it was read to its end
+	log    kafkaio.Reader // nil: it was read to its end
 	buffer *order.Buffer
 	done   order.Cursor
 	record [1]plan.Raw
 	key    order.Key // of record
 }
 
-// Next implements [link.Reader], without positions.
-func (h *hopReader) Next(ctx context.Context) ([]plan.Raw, link.Position, error) {
+// Next implements [kafkaio.Reader], without positions.
+func (h *hopReader) Next(ctx context.Context) ([]plan.Raw, kafkaio.Position, error) {
 	if err := h.fill(ctx); err != nil {
-		return nil, link.Position{}, err
+		return nil, kafkaio.Position{}, err
 	}
 	first, r := h.buffer.First(order.Always), &h.record[0]
 	if first == nil {
-		return nil, link.Position{}, io.EOF
+		return nil, kafkaio.Position{}, io.EOF
 	}
 	h.buffer.Recycle(false) // the caller may keep the records
 	var e order.Entry
 	if err := h.buffer.Take(first, &e, r); err != nil {
-		return nil, link.Position{}, err
+		return nil, kafkaio.Position{}, err
 	}
 	if h.key, e.Writer = e.Key, order.NoWriter; e.Key != order.MinKey {
 		r.Headers = append(slices.Clip(r.Headers), plan.Header{Key: order.Header, Value: e.Append(nil, r.Timestamp)})
 	}
-	return h.record[:], link.Position{}, nil
+	return h.record[:], kafkaio.Position{}, nil
 }
 
 // fill reads until no unread record can come before the first one of the buffer.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/layout"
 )
 
 // A journal has all that is needed to go on with a rescale whose topics may be gone.

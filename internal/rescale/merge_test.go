@@ -8,20 +8,20 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/order"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/order"
 )
 
 // oneByOne is a reader of one record at a time.
 type oneByOne struct{ unread []plan.Raw }
 
-func (r *oneByOne) Next(context.Context) (records []plan.Raw, _ link.Position, _ error) {
+func (r *oneByOne) Next(context.Context) (records []plan.Raw, _ kafkaio.Position, _ error) {
 	if len(r.unread) == 0 {
-		return nil, link.Position{}, io.EOF
+		return nil, kafkaio.Position{}, io.EOF
 	}
 	records, r.unread = r.unread[:1], r.unread[1:]
-	return records, link.Position{}, nil
+	return records, kafkaio.Position{}, nil
 }
 
 func TestRecordsWithoutStampsAreStreamedAndTheOthersSorted(t *testing.T) {
@@ -32,7 +32,7 @@ func TestRecordsWithoutStampsAreStreamedAndTheOthersSorted(t *testing.T) {
 	a := &oneByOne{[]plan.Raw{{Timestamp: 1}, {Timestamp: 4}, stamped(0, 30, 5), stamped(1, 10, 7)}}
 	b := &oneByOne{[]plan.Raw{{Timestamp: 2}, {Timestamp: 3}, stamped(0, 20, 6)}}
 	var got []int64
-	err := mergeHop(t.Context(), []link.Reader{a, b}, found{}, func(_ int32, r *plan.Raw) error {
+	err := mergeHop(t.Context(), []kafkaio.Reader{a, b}, found{}, func(_ int32, r *plan.Raw) error {
 		if unread := len(a.unread) + len(b.unread); len(got) == 0 && unread != 5 {
 			t.Errorf("%d records are unread when the first is routed, want 5", unread)
 		}

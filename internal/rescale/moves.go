@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/millrace/millrace/internal/engine/layout"
+	"github.com/millrace/millrace/internal/kafka/watchdog"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/layout"
-	"github.com/millrace/millrace/internal/watchdog"
 	"github.com/millrace/millrace/topic"
 )
 

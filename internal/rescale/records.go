@@ -11,9 +11,9 @@ import (
 	"errors"
 	"io"
 
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/order"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/order"
 )
 
 // A router takes a record of an old partition.
@@ -48,7 +48,7 @@ func (j *journal) homeOf(source string) func(key []byte) int32 {
 
 // A cursor is a reader whose next record can be looked at.
 type cursor struct {
-	link.Reader
+	kafkaio.Reader
 	partition int32
 	rest      []plan.Raw
 	key       order.Key // of rest[0], in a repartition topic
@@ -70,7 +70,7 @@ func (c *cursor) more(ctx context.Context) (_ bool, err error) {
 
 // merge routes the records of all partitions, each in its own order, the one with the oldest next record first. If one
 // partition came after the other, time would jump back, and windows would drop records as late.
-func merge(ctx context.Context, readers []link.Reader, route router) error {
+func merge(ctx context.Context, readers []kafkaio.Reader, route router) error {
 	var open byTime
 	for n, r := range readers {
 		c := &cursor{Reader: r, partition: int32(n)}
@@ -121,7 +121,7 @@ func (h *byTime) Pop() any {
 }
 
 // isPrefix reports whether whole begins with the records of part.
-func isPrefix(ctx context.Context, part, whole link.Reader) (bool, error) {
+func isPrefix(ctx context.Context, part, whole kafkaio.Reader) (bool, error) {
 	for a, b := (&cursor{Reader: part}), (&cursor{Reader: whole}); ; a.rest, b.rest = a.rest[1:], b.rest[1:] {
 		if more, err := a.more(ctx); !more {
 			return err == nil, err

@@ -25,9 +25,9 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/millrace/millrace/internal/placement"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/kafka/partitioning"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/link"
 )
 
 // MaxPartitions is the most that can be asked for.
@@ -36,11 +36,11 @@ const MaxPartitions = 10_000
 // Options say what is to be done.
 type Options struct {
 	// Link is the way to the cluster. Its Group is the id of the application.
-	Link link.Config
+	Link kafkaio.Config
 	// Partitions is how many each input is to have. 0: go on with the rescale that was begun.
 	Partitions int32
 	// Partitioner is that of the producers of the inputs. "": murmur2.
-	Partitioner placement.Partitioner
+	Partitioner partitioning.Partitioner
 	// RewriteInputs allows that inputs are deleted and written again, which fewer partitions need.
 	RewriteInputs bool
 	// KeyedByRecord promises that the program uses the keys of the records in its own stores, where that can't be checked.

@@ -17,15 +17,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/placement"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/kafka/partitioning"
 	"github.com/millrace/millrace/internal/rescale"
-	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/testkit/brokerproxy"
 	"github.com/millrace/millrace/state/pebble"
 )
 
 // begun returns a shop that has processed the first half of its input. A window has closed in some partitions only.
-func begun(t *testing.T, way link.Config, partitions int32) *shop {
+func begun(t *testing.T, way kafkaio.Config, partitions int32) *shop {
 	s := newShop(t, way, partitions)
 	s.send(241)
 	s.must(s.run())
@@ -33,7 +33,7 @@ func begun(t *testing.T, way link.Config, partitions int32) *shop {
 }
 
 func TestResultsAreThoseOfARunWithoutTheChange(t *testing.T) {
-	for name, cluster := range map[string]func(*testing.T) link.Config{"bundled": bundled, "Apache Kafka": kafka} {
+	for name, cluster := range map[string]func(*testing.T) kafkaio.Config{"bundled": bundled, "Apache Kafka": kafka} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newShop(t, cluster(t), 3)
@@ -152,7 +152,7 @@ func TestAnInputThatHasGrownIsSortedBeforeItIsReadAgain(t *testing.T) {
 	s.rescale(o)
 	s.send(50)
 	s.must(s.run())
-	start := map[link.Partition]int64{{Topic: s.topic("orders")}: 0}
+	start := map[kafkaio.Partition]int64{{Topic: s.topic("orders")}: 0}
 	wantError(t, rescale.CheckRewind(s.ctx, s.way, start), "--partitions 6 --rewrite-inputs")
 	o.RewriteInputs = true
 	s.rescale(o)
@@ -165,7 +165,7 @@ func hashing(h kgo.PartitionerHasher) []kgo.Opt {
 	return []kgo.Opt{kgo.RecordPartitioner(kgo.StickyKeyPartitioner(h))}
 }
 
-var overThree = hashing(func(key []byte, _ int) int { return int(link.PartitionFor(key, 3)) })
+var overThree = hashing(func(key []byte, _ int) int { return int(kafkaio.PartitionFor(key, 3)) })
 
 func TestProducersNeedNotStop(t *testing.T) {
 	t.Parallel()
@@ -200,9 +200,9 @@ func TestAProducerThatHasNotNoticedIsFoundAtTheStart(t *testing.T) {
 }
 
 func TestOtherPartitionersMustBeNamed(t *testing.T) {
-	for by, hasher := range map[placement.Partitioner]kgo.PartitionerHasher{
-		placement.CRC32: func(key []byte, n int) int { return int(crc32.ChecksumIEEE(key) % uint32(n)) },
-		placement.FNV1a: kgo.SaramaCompatHasher(func(key []byte) uint32 { h := fnv.New32a(); h.Write(key); return h.Sum32() }),
+	for by, hasher := range map[partitioning.Partitioner]kgo.PartitionerHasher{
+		partitioning.CRC32: func(key []byte, n int) int { return int(crc32.ChecksumIEEE(key) % uint32(n)) },
+		partitioning.FNV1a: kgo.SaramaCompatHasher(func(key []byte) uint32 { h := fnv.New32a(); h.Write(key); return h.Sum32() }),
 	} {
 		t.Run(string(by), func(t *testing.T) {
 			t.Parallel()

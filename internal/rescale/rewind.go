@@ -6,13 +6,13 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/layout"
-	"github.com/millrace/millrace/internal/runtime/link"
 )
 
 // ReadLayout returns the layout of an application, which is empty if the application has written none.
-func ReadLayout(ctx context.Context, way link.Config) (*layout.Layout, error) {
+func ReadLayout(ctx context.Context, way kafkaio.Config) (*layout.Layout, error) {
 	c, err := connect(way, nil)
 	if err != nil {
 		return nil, err
@@ -24,7 +24,7 @@ func ReadLayout(ctx context.Context, way link.Config) (*layout.Layout, error) {
 
 // CheckRewind fails if stores of an application would get records from before a rescale, when it goes back to some offsets.
 // These lie in the partitions that their keys had then.
-func CheckRewind(ctx context.Context, way link.Config, to map[link.Partition]int64) error {
+func CheckRewind(ctx context.Context, way kafkaio.Config, to map[kafkaio.Partition]int64) error {
 	l, err := ReadLayout(ctx, way)
 	if err != nil {
 		return err

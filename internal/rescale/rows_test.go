@@ -11,8 +11,8 @@ import (
 	"math"
 	"testing"
 
+	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/layout"
 )
 
 // twoToOne returns a mover of a store's two partitions into one, and what it writes.

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/topics"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/topics"
 )
 
 // settings are what a topic keeps when it is made again.
@@ -40,7 +40,7 @@ func (c *cluster) settingsOf(ctx context.Context, names []string) (map[string]se
 		if d.Err != nil {
 			return nil, fmt.Errorf("configs of topic %q: %w", d.Name, d.Err)
 		}
-		s := settings{int16(details[d.Name].Partitions.NumReplicas()), map[string]string{}, link.DefaultMaxRecordBytes}
+		s := settings{int16(details[d.Name].Partitions.NumReplicas()), map[string]string{}, kafkaio.DefaultMaxRecordBytes}
 		for _, c := range d.Configs {
 			if c.Source == kmsg.ConfigSourceDynamicTopicConfig {
 				s.Configs[c.Key] = c.MaybeValue()
@@ -55,7 +55,7 @@ func (c *cluster) settingsOf(ctx context.Context, names []string) (map[string]se
 }
 
 // keeping returns a topic that takes all records of m, and deletes none of them by itself.
-func (m *move) keeping(name string) link.NewTopic {
+func (m *move) keeping(name string) kafkaio.NewTopic {
 	t := topics.NewInternal(plan.Internal{Name: name}, m.Partitions, m.Settings.Replication)
 	t.Configs["retention.bytes"], t.Configs[maxBytesConfig] = "-1", strconv.Itoa(int(m.Settings.MaxBytes))
 	return t
@@ -63,11 +63,11 @@ func (m *move) keeping(name string) link.NewTopic {
 
 // again returns the topic that takes the place of the old one. An input gets its own configs once it is filled, since they
 // may refuse or replace old timestamps.
-func (m *move) again() link.NewTopic {
+func (m *move) again() kafkaio.NewTopic {
 	if m.Role == Input || m.Role == Backlog {
 		return m.keeping(m.Topic)
 	}
-	return link.NewTopic{Name: m.Topic, Partitions: m.Partitions, Replication: m.Settings.Replication, Configs: m.Settings.Configs}
+	return kafkaio.NewTopic{Name: m.Topic, Partitions: m.Partitions, Replication: m.Settings.Replication, Configs: m.Settings.Configs}
 }
 
 // restoreConfigs gives an input the configs that it had.

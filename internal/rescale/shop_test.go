@@ -20,9 +20,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/rescale"
-	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 	"github.com/millrace/millrace/kstream"
@@ -37,7 +37,7 @@ import (
 type shop struct {
 	t      *testing.T
 	ctx    context.Context
-	way    link.Config
+	way    kafkaio.Config
 	admin  *kadm.Client
 	stores state.Backend
 	client []kgo.Opt // of producers
@@ -51,21 +51,21 @@ type shop struct {
 
 var shops atomic.Int64
 
-func bundled(t *testing.T) link.Config {
+func bundled(t *testing.T) kafkaio.Config {
 	b, err := broker.Open(t.Context(), broker.Config{Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { b.Close() })
-	return link.Config{Brokers: []string{b.Addr()}, Dialer: b.Dial}
+	return kafkaio.Config{Brokers: []string{b.Addr()}, Dialer: b.Dial}
 }
 
-func kafka(t *testing.T) link.Config {
+func kafka(t *testing.T) kafkaio.Config {
 	testkit.OnlyLong(t)
-	return link.Config{Brokers: []string{kafkatest.Shared(t).Addr}}
+	return kafkaio.Config{Brokers: []string{kafkatest.Shared(t).Addr}}
 }
 
-func newShop(t *testing.T, way link.Config, partitions int32) *shop {
+func newShop(t *testing.T, way kafkaio.Config, partitions int32) *shop {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
 	way.Group = fmt.Sprintf("shop%d.%d", os.Getpid(), shops.Add(1))
@@ -248,7 +248,7 @@ func (s *shop) check() {
 
 // partitions returns the numbers of partitions of the shop's topics, but for its layout.
 func (s *shop) partitions() map[string]int32 {
-	c, err := link.Open(s.way)
+	c, err := kafkaio.Open(s.way)
 	s.must(err)
 	defer c.Close()
 	all, err := c.AllTopics(s.ctx)

@@ -8,8 +8,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/link"
 )
 
 // stage copies all topics but the backlogs, whose inputs have to grow first. Then it decides that the rescale is carried out.
@@ -54,7 +54,7 @@ func (j *job) copyAll(ctx context.Context, moves []*move) error {
 		return nil
 	}
 	var names []string
-	var copies []link.NewTopic
+	var copies []kafkaio.NewTopic
 	for _, m := range moves {
 		m.Copy = nil
 		names, copies = append(names, j.copyOf(m)), append(copies, m.keeping(j.copyOf(m)))
@@ -134,7 +134,7 @@ func (j *job) dealRows(ctx context.Context, l log, to writer) error {
 	rows := newRowMover(j.journal, l.name, to)
 	for n, r := range j.readers(l, l.starts, l.ends) {
 		rows.begin(int32(n))
-		if err := link.Each(ctx, r, rows.move); err != nil {
+		if err := kafkaio.Each(ctx, r, rows.move); err != nil {
 			return err
 		}
 		if err := rows.end(); err != nil {
@@ -175,7 +175,7 @@ func (j *job) dealUnread(ctx context.Context, input string, route router) ([]int
 func (j *job) hasStrays(ctx context.Context, l log) (bool, error) {
 	hash := j.Layout.Hash(j.Layout.Sources[l.name].Place)
 	for n, r := range j.readers(l, j.Before[l.name].Next, l.ends) {
-		if stray, err := hash.Stray(ctx, r, link.Partition{Topic: l.name, Num: int32(n)}, j.Target); stray != "" || err != nil {
+		if stray, err := hash.Stray(ctx, r, kafkaio.Partition{Topic: l.name, Num: int32(n)}, j.Target); stray != "" || err != nil {
 			return stray != "", err
 		}
 	}

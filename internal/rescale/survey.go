@@ -14,12 +14,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/internal/placement"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/layout"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/topics"
+	"github.com/millrace/millrace/internal/kafka/partitioning"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/layout"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/task"
-	"github.com/millrace/millrace/internal/runtime/topics"
 )
 
 // survey begins a journal with what the cluster has of the application.
@@ -28,7 +28,7 @@ func (j *job) survey(ctx context.Context) (err error) {
 	if j.Layout, err = j.findLayout(ctx); err != nil {
 		return err
 	}
-	j.Layout.Partitioner = cmp.Or(j.Partitioner, j.Layout.Partitioner, placement.Murmur2)
+	j.Layout.Partitioner = cmp.Or(j.Partitioner, j.Layout.Partitioner, partitioning.Murmur2)
 	inputs, names := map[string]int32{}, slices.Sorted(maps.Keys(j.Layout.Sources))
 	for _, s := range j.Layout.Stores {
 		names = append(names, s.Changelog)
@@ -107,7 +107,7 @@ func (j *job) find(ctx context.Context, l log, backlog bool) (found, error) {
 	if !ok && !backlog {
 		return f, nil
 	}
-	parts := link.Partitions(l.name, f.Partitions)
+	parts := kafkaio.Partitions(l.name, f.Partitions)
 	committed, err := j.kafka.Committed(ctx, parts)
 	if err != nil {
 		return f, err
@@ -130,7 +130,7 @@ func (j *job) find(ctx context.Context, l log, backlog bool) (found, error) {
 }
 
 // firstOffset returns where a source would begin in a partition for which nothing is committed.
-func (j *job) firstOffset(ctx context.Context, p link.Partition, reset plan.Reset, end int64) (int64, error) {
+func (j *job) firstOffset(ctx context.Context, p kafkaio.Partition, reset plan.Reset, end int64) (int64, error) {
 	switch {
 	case j.Layout.Group(p.Topic) != nil || reset.From == plan.ResetNever:
 		return 0, fmt.Errorf("the group has no offset of %s: start the application, which finds it, and stop it once all tasks run", p)

@@ -12,10 +12,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/millrace/millrace/internal/backoff"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/layout"
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // switchOver changes the application's topics. Each step finds out how much of it was done before.
@@ -73,7 +73,7 @@ func (j *job) replace(ctx context.Context) error {
 		return err
 	}
 	var names []string
-	var fresh []link.NewTopic
+	var fresh []kafkaio.NewTopic
 	moves := j.pending(func(*move) bool { return true })
 	for _, m := range slices.Backward(moves) { // inputs last: others may write to them
 		if err := j.checkCopy(ctx, m); err != nil {
@@ -138,7 +138,7 @@ func (j *job) fill(ctx context.Context) error {
 		}
 		if err := j.write(ctx, m.Topic, m, func(to writer) ([]int64, error) {
 			for n, r := range j.readers(c, c.starts, c.ends) {
-				if err := link.Each(ctx, r, func(r *plan.Raw) error { return to(int32(n), r) }); err != nil {
+				if err := kafkaio.Each(ctx, r, func(r *plan.Raw) error { return to(int32(n), r) }); err != nil {
 					return nil, err
 				}
 			}

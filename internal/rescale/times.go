@@ -3,19 +3,19 @@
 package rescale
 
 import (
+	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/task"
 )
 
 // times are those of the tasks of a sub-topology, before and after the rescale. A key keeps the remainder of its partition by
 // the greatest common divisor of the two numbers of partitions. So a new task gets keys of the old tasks with its own
 // remainder: of just one, if the number is multiplied.
 type times struct {
-	old   []task.Heritage // by partition
-	heirs []task.Heritage // by remainder
+	old   []task.RescaledTimes // by partition
+	heirs []task.RescaledTimes // by remainder
 }
 
-func (t times) heir(partition int32) task.Heritage { return t.heirs[int(partition)%len(t.heirs)] }
+func (t times) heir(partition int32) task.RescaledTimes { return t.heirs[int(partition)%len(t.heirs)] }
 
 // timesOf returns those of the tasks that read a source.
 func (j *journal) timesOf(source string) times {
@@ -35,9 +35,9 @@ func (j *journal) timesOf(source string) times {
 			}
 		}
 	}
-	t := times{heirs: make([]task.Heritage, classes)}
+	t := times{heirs: make([]task.RescaledTimes, classes)}
 	for n, texts := range metadata {
-		t.old = append(t.old, task.HeritageOf(texts))
+		t.old = append(t.old, task.RescaledTimesOf(texts))
 		t.heirs[n%len(t.heirs)].Merge(t.old[n])
 	}
 	return t

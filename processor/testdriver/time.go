@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/task"
 )
 
 // AdvanceWallClock lets the time of day pass, and runs what is due by it, each

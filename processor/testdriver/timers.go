@@ -5,9 +5,9 @@ package testdriver
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/engine/order"
+	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/order"
-	"github.com/millrace/millrace/internal/runtime/task"
 )
 
 // A timer is an operator in one task whose results fall due between records.

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/topics"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/task"
-	"github.com/millrace/millrace/internal/runtime/topics"
 )
 
 // A log is a topic as the driver keeps it.
@@ -135,7 +135,7 @@ func (l *log) partitionFor(to task.Way, key []byte) int32 {
 	case to.Partition != task.AnyPartition:
 		return to.Partition
 	case key != nil:
-		return link.PartitionFor(key[:max(0, len(key)-to.KeySuffix)], n)
+		return kafkaio.PartitionFor(key[:max(0, len(key)-to.KeySuffix)], n)
 	}
 	l.unkeyed++
 	return (l.unkeyed - 1) % n

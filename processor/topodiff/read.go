@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/millrace/millrace/internal/charset"
+	"github.com/millrace/millrace/internal/encoding/charset"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
 )

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/form"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/internal/plan"
 )
 
@@ -65,9 +65,9 @@ func (c comparison) globalStore(it *Item, old, now *store) {
 func (c comparison) keptStore(it *Item, old, now *store) {
 	if c.detailed {
 		c.form(it, old, now)
-	} else if form.Upgrades(now.Encodings) > 0 { // a release that describes only names has no upgrades
+	} else if storeformat.Upgrades(now.Encodings) > 0 { // a release that describes only names has no upgrades
 		upgrade(it)
-	} else if form.Upgrades(old.Encodings) > 0 {
+	} else if storeformat.Upgrades(old.Encodings) > 0 {
 		refuseRollback(it)
 	}
 	if was, is := c.old.partitions(old.tasks), c.now.partitions(now.tasks); was != is && was > 0 && is > 0 {
@@ -95,7 +95,7 @@ func (c comparison) keptStore(it *Item, old, now *store) {
 func resegmented(old, now *version) map[*tasks]string {
 	found := map[*tasks]string{}
 	for name, is := range now.stores {
-		if was := old.stores[name]; was != nil && form.Follows(was.Encodings, is.Encodings) && !slices.Contains(form.Readable(is.Encodings), was.Encodings) {
+		if was := old.stores[name]; was != nil && storeformat.Follows(was.Encodings, is.Encodings) && !slices.Contains(storeformat.Readable(is.Encodings), was.Encodings) {
 			found[is.tasks] = max(found[is.tasks], name)
 		}
 	}
@@ -104,16 +104,16 @@ func resegmented(old, now *version) map[*tasks]string {
 
 // form predicts the check of a store at the start of its tasks.
 func (c comparison) form(it *Item, old, now *store) {
-	was, is := form.Of(old.Kind, old.Encodings), form.Of(now.Kind, now.Encodings)
-	if !form.Follows(was, is) {
+	was, is := storeformat.Of(old.Kind, old.Encodings), storeformat.Of(now.Kind, now.Encodings)
+	if !storeformat.Follows(was, is) {
 		c.otherForm(it, old, now)
 		return
 	}
-	if _, ok := form.Find(form.Hash(was), is); !ok {
+	if _, ok := storeformat.Find(storeformat.Hash(was), is); !ok {
 		it.refuse("its retention changes from an unusual one, which the start does not recognize", rebuildOnce)
 		return
 	}
-	if form.Upgrades(is) > form.Upgrades(was) {
+	if storeformat.Upgrades(is) > storeformat.Upgrades(was) {
 		upgrade(it)
 	}
 	changes := c.fields(was, is, plan.KeysIn(c.now.Encodings, now.Encodings))
@@ -145,11 +145,11 @@ func (c comparison) otherForm(it *Item, old, now *store) {
 		it.refuse(fmt.Sprintf("it was a %s store and is a %s store now", old.Kind, now.Kind), "keep its kind, "+orRename)
 	case old.Rules.Windows != now.Rules.Windows:
 		it.refuse(windowsChange(old.Rules, now.Rules), "keep the windows, "+orRename)
-	case form.Upgrades(old.Encodings) > 0:
+	case storeformat.Upgrades(old.Encodings) > 0:
 		refuseRollback(it)
 	case c.onlyRenamed(old.Encodings, now.Encodings):
 		it.refuse(what+": the type has another name and the same fields", rebuildOnce)
-	case form.Upgrades(now.Encodings) > 0:
+	case storeformat.Upgrades(now.Encodings) > 0:
 		it.refuse(what, "let the upgrade begin with the encoding that was written: serde.UpgradeWith takes it, and its Name can be set")
 	default:
 		it.refuse(what, "keep the keys and convert the values with serde.Upgrade, "+orRename)

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/form"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/internal/plan"
 )
 
@@ -44,7 +44,7 @@ func (c comparison) waiting(it *Item, old, now *topic) {
 	changes := c.records(old, now)
 	if len(changes.Lost) > 0 {
 		it.lose("records that still wait in it are misread or fail: "+strings.Join(changes.Lost, "; "), "give the stream's Values a serde.Upgrade; or "+c.drain())
-	} else if form.Upgrades(now.Values) > form.Upgrades(old.Values) {
+	} else if storeformat.Upgrades(now.Values) > storeformat.Upgrades(old.Values) {
 		upgrade(it)
 	}
 	if len(changes.Lost)+len(changes.Grown) > 0 {
@@ -59,7 +59,7 @@ func (c comparison) records(old, now *topic) plan.FieldChanges {
 	}
 	all := c.fields(old.Keys+","+old.Values, now.Keys+","+now.Values, "")
 	for _, p := range [][3]string{{"keys", old.Keys, now.Keys}, {"values", old.Values, now.Values}} {
-		if was, is := p[1], p[2]; was != "" && is != "" && !slices.Contains(form.Readable(is), was) && !c.onlyRenamed(was, is) {
+		if was, is := p[1], p[2]; was != "" && is != "" && !slices.Contains(storeformat.Readable(is), was) && !c.onlyRenamed(was, is) {
 			all.Lost = append(all.Lost, fmt.Sprintf("%s change from %s to %s", p[0], was, is))
 		}
 	}

@@ -22,9 +22,9 @@ import (
 	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/millrace/millrace/internal/nullable"
-	"github.com/millrace/millrace/internal/remote"
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/nullable"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/serde/schema"
 	"github.com/millrace/millrace/topic"
@@ -33,16 +33,16 @@ import (
 // Topic returns the topic of that name with values in Avro. Its keys are those of [topic.Of], or any with
 // [topic.NoKey]. For keys in Avro, add .Keys(avro.Serde[K](registry)).
 func Topic[K, V any](registry *schema.Registry, name string, options ...schema.Option) topic.Topic[K, V] {
-	return topic.At[K, V](remote.Place{Topic: name}).Values(Serde[V](registry, options...))
+	return topic.At[K, V](schemabinding.Place{Topic: name}).Values(Serde[V](registry, options...))
 }
 
 // Serde returns the serde of T for the keys or values of a topic or a store, from which it learns its subject. If T
 // or the options are wrong, its Err says why.
 func Serde[T any](registry *schema.Registry, options ...schema.Option) serde.Serde[T] {
-	return schemas.Serde("avro", (*schemas.Client)(registry), schemas.Gather(options), format[T])
+	return schemaclient.Serde("avro", (*schemaclient.Client)(registry), schemaclient.Gather(options), format[T])
 }
 
-func format[T any](o *schemas.Options) (f schemas.Format[T], err error) {
+func format[T any](o *schemaclient.Options) (f schemaclient.Format[T], err error) {
 	if o.Given != nil {
 		f.Own = o.Given(sr.TypeAvro)
 	} else if f.Own, err = derive[T](o.Name); err != nil {
@@ -59,8 +59,8 @@ func format[T any](o *schemas.Options) (f schemas.Format[T], err error) {
 	}
 	c := newCodec[T](own)
 	tagged, err := checkFields(root, c.present)
-	f = schemas.Format[T]{
-		Record: fullName(root), Own: f.Own, Flat: &schemas.Doc{Text: flat.String()},
+	f = schemaclient.Format[T]{
+		Record: fullName(root), Own: f.Own, Flat: &schemaclient.Doc{Text: flat.String()},
 		IsNull: nullable.IsNull[T](), KeyErr: checkKey(root), Reader: c.reader, Writer: c.writer, Shape: shape, Stored: stored(root),
 	}
 	if o.Given == nil {
@@ -72,7 +72,7 @@ func format[T any](o *schemas.Options) (f schemas.Format[T], err error) {
 	return f, err
 }
 
-func parse(doc *schemas.Doc) (*avro.Schema, error) {
+func parse(doc *schemaclient.Doc) (*avro.Schema, error) {
 	var named avro.SchemaCache
 	for _, r := range doc.Imports() {
 		if _, err := named.Parse(r.Text); err != nil {

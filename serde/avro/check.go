@@ -13,9 +13,9 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/millrace/millrace/internal/lossless"
-	"github.com/millrace/millrace/internal/nullable"
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/lossless"
+	"github.com/millrace/millrace/internal/encoding/nullable"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
 // These checks refuse what the library would accept, and then lose or change without an error.
@@ -79,19 +79,19 @@ func (c fieldCheck) value(n *avro.SchemaNode, t reflect.Type) error {
 }
 
 func (c fieldCheck) record(n *avro.SchemaNode, t reflect.Type) error {
-	fields := schemas.Fields(t, "avro")
+	fields := schemaclient.Fields(t, "avro")
 	if len(fields) == 0 && t.NumField() > 0 {
 		return fmt.Errorf("%v has no exported field", t)
 	}
 	for i, want := range n.Fields {
-		at := slices.IndexFunc(fields, func(f schemas.Field) bool { return f.Name == want.Name })
+		at := slices.IndexFunc(fields, func(f schemaclient.Field) bool { return f.Name == want.Name })
 		if at < 0 {
 			return fmt.Errorf("%v has no field with the tag `avro:%q`, which record %s needs", t, want.Name, n.Name)
 		}
 		if err := c.value(&n.Fields[i].Type, fields[at].Type); err != nil {
 			return fmt.Errorf("field %q: %w", want.Name, err)
 		}
-		c.tagged[timePlace{schemas.ShortName(n.Name), want.Name}] = slices.Contains(fields[at].Options, millis)
+		c.tagged[timePlace{schemaclient.ShortName(n.Name), want.Name}] = slices.Contains(fields[at].Options, millis)
 		fields = slices.Delete(fields, at, at+1)
 	}
 	if len(fields) > 0 {
@@ -115,7 +115,7 @@ func (c unitCheck) value(writer, reader *avro.SchemaNode) error {
 	choices := c.reader.choices(reader)
 	for _, w := range c.writer.choices(writer) {
 		for _, r := range choices {
-			matches := len(choices) == 1 || w.Type == r.Type && schemas.ShortName(w.Name) == schemas.ShortName(r.Name)
+			matches := len(choices) == 1 || w.Type == r.Type && schemaclient.ShortName(w.Name) == schemaclient.ShortName(r.Name)
 			if !matches || c.seen[[2]any{w, r}] {
 				continue
 			}

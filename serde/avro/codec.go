@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/millrace/millrace/internal/nullable"
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/nullable"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
 // A codec moves values of T to and from the library.
@@ -47,7 +47,7 @@ func (c *codec[T]) release(cell *cell[T]) {
 	c.cells.Put(cell)
 }
 
-func (c *codec[T]) encoder(own *avro.Schema) schemas.Encoder[T] {
+func (c *codec[T]) encoder(own *avro.Schema) schemaclient.Encoder[T] {
 	return func(dst []byte, v T) ([]byte, error) {
 		cell := c.cells.Get().(*cell[T])
 		cell.v = v
@@ -58,14 +58,14 @@ func (c *codec[T]) encoder(own *avro.Schema) schemas.Encoder[T] {
 }
 
 // beside returns another schema, and the program's with the units of that one.
-func (c *codec[T]) beside(doc *schemas.Doc) (other, own *avro.Schema, err error) {
+func (c *codec[T]) beside(doc *schemaclient.Doc) (other, own *avro.Schema, err error) {
 	if other, err = parse(doc); err == nil {
 		own, err = withUnitsOf(c.own, c.open, other)
 	}
 	return other, own, err
 }
 
-func (c *codec[T]) reader(doc *schemas.Doc) (schemas.Decoder[T], error) {
+func (c *codec[T]) reader(doc *schemaclient.Doc) (schemaclient.Decoder[T], error) {
 	writer, own, err := c.beside(doc)
 	if err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func (c *codec[T]) reader(doc *schemas.Doc) (schemas.Decoder[T], error) {
 }
 
 // writer converts values to another schema as a reader with that schema would.
-func (c *codec[T]) writer(doc *schemas.Doc) (schemas.Encoder[T], error) {
+func (c *codec[T]) writer(doc *schemaclient.Doc) (schemaclient.Encoder[T], error) {
 	target, source, err := c.beside(doc)
 	encode := c.encoder(source)
 	if err != nil || shapeOf(target) == shapeOf(source) {

@@ -9,17 +9,17 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/millrace/millrace/internal/nullable"
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/nullable"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
 // derive returns the schema of T. The library derives only structs, so T is a field of one.
-func derive[T any](name string) (*schemas.Doc, error) {
+func derive[T any](name string) (*schemaclient.Doc, error) {
 	t, schemaFor := reflect.TypeFor[T](), avro.SchemaFor[struct{ Value T }]
 	if nullable.IsOpt(t) {
 		schemaFor = avro.SchemaFor[T]
 	}
-	short := schemas.ShortName(name)
+	short := schemaclient.ShortName(name)
 	outer, err := schemaFor(avro.WithName("_outer"), avro.WithNamespace(strings.TrimSuffix(strings.TrimSuffix(name, short), ".")))
 	if err != nil && strings.Contains(err.Error(), "V[") {
 		return nil, fmt.Errorf("%w: %w", errOptField, err)
@@ -41,7 +41,7 @@ func derive[T any](name string) (*schemas.Doc, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &schemas.Doc{Text: s.String()}, nil
+	return &schemaclient.Doc{Text: s.String()}, nil
 }
 
 // rename also changes the references of a recursive type to itself.

@@ -14,12 +14,12 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/millrace/millrace/internal/jsondoc"
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
 // FromRows returns the reverse of [Rows]. It refuses a field that the schema lacks. It is for the connectors of this module.
-func FromRows(doc *schemas.Doc) (schemas.Encoder[[]byte], error) {
+func FromRows(doc *schemaclient.Doc) (schemaclient.Encoder[[]byte], error) {
 	s, err := parse(doc)
 	if err != nil {
 		return nil, err

@@ -14,8 +14,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/twmb/avro"
 
-	"github.com/millrace/millrace/internal/jsondoc"
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
 // The layouts of times, as connectors write them.
@@ -26,7 +26,7 @@ const (
 
 // Rows returns a function that converts the data of a schema to JSON, with fields in the schema's order, and dates and
 // times in ISO 8601. It is for the connectors and commands of this module.
-func Rows(doc *schemas.Doc) (schemas.Decoder[[]byte], error) {
+func Rows(doc *schemaclient.Doc) (schemaclient.Decoder[[]byte], error) {
 	s, err := parse(doc)
 	if err != nil {
 		return nil, err

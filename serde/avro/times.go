@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
 // A time.Time without a tag has no unit of its own. In a derived schema it takes the unit that the other schema has
@@ -39,7 +39,7 @@ func eachTime(root *avro.SchemaNode, visit func(places []timePlace, n *avro.Sche
 			var places []timePlace
 			for _, record := range slices.Concat([]string{n.Name}, n.Aliases) {
 				for _, field := range slices.Concat([]string{f.Name}, f.Aliases) {
-					places = append(places, timePlace{schemas.ShortName(record), field})
+					places = append(places, timePlace{schemaclient.ShortName(record), field})
 				}
 			}
 			below(&n.Fields[i].Type, places)
@@ -80,8 +80,8 @@ func withUnitsOf(own *avro.Schema, open []timePlace, other *avro.Schema) (*avro.
 	return root.Schema()
 }
 
-// like implements [schemas.Format.Like].
-func (c *codec[T]) like(doc *schemas.Doc) (*schemas.Doc, error) {
+// like implements [schemaclient.Format.Like].
+func (c *codec[T]) like(doc *schemaclient.Doc) (*schemaclient.Doc, error) {
 	var other *avro.Schema
 	if doc != nil {
 		other, _ = parse(doc) // one of another format gives no units
@@ -90,5 +90,5 @@ func (c *codec[T]) like(doc *schemas.Doc) (*schemas.Doc, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &schemas.Doc{Text: own.String()}, nil
+	return &schemaclient.Doc{Text: own.String()}, nil
 }

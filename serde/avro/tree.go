@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
 func fullName(n *avro.SchemaNode) string {
@@ -46,7 +46,7 @@ func namesIn(root *avro.SchemaNode) names {
 		if n.Name == "" {
 			return
 		}
-		short := schemas.ShortName(n.Name)
+		short := schemaclient.ShortName(n.Name)
 		if _, taken := all[short]; taken {
 			all[short] = nil
 		} else {
@@ -77,7 +77,7 @@ func (all names) choices(n *avro.SchemaNode) (types []*avro.SchemaNode) {
 	return types
 }
 
-func shape(doc *schemas.Doc) string {
+func shape(doc *schemaclient.Doc) string {
 	s, err := parse(doc)
 	if err != nil {
 		return ""

@@ -12,27 +12,27 @@ import (
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
 const rootURL = "registry:///_schema"
 
-func compile(doc *schemas.Doc) (*jsonschema.Schema, error) {
+func compile(doc *schemaclient.Doc) (*jsonschema.Schema, error) {
 	c := jsonschema.NewCompiler()
 	c.DefaultDraft(jsonschema.Draft7)
-	c.UseLoader(references(append(doc.Imports(), schemas.Ref{Name: rootURL, Doc: doc})))
+	c.UseLoader(references(append(doc.Imports(), schemaclient.Ref{Name: rootURL, Doc: doc})))
 	return c.Compile(rootURL)
 }
 
 // references is the compiler's only source of schemas: it reads no file and asks no host.
-type references []schemas.Ref
+type references []schemaclient.Ref
 
 // Load returns the reference with the longest name that location ends with: a relative "$ref" comes with its base.
 func (refs references) Load(location string) (any, error) {
 	if plain, err := url.PathUnescape(location); err == nil {
 		location = plain
 	}
-	var best schemas.Ref
+	var best schemaclient.Ref
 	for _, r := range refs {
 		if len(r.Name) > len(best.Name) && strings.HasSuffix("/"+location, "/"+strings.TrimLeft(r.Name, "./")) {
 			best = r
@@ -98,7 +98,7 @@ func checkTypes(other, own *jsonschema.Schema, seen map[[2]*jsonschema.Schema]bo
 }
 
 // shape returns the names and types of the properties.
-func shape(doc *schemas.Doc) string {
+func shape(doc *schemaclient.Doc) string {
 	s, err := compile(doc)
 	if err != nil {
 		return ""

@@ -14,18 +14,18 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/millrace/millrace/internal/nullable"
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/nullable"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
 type object = map[string]any
 
 // derive returns a schema of draft 7 that all values of t fit.
-func derive(t reflect.Type, title string) (*schemas.Doc, error) {
+func derive(t reflect.Type, title string) (*schemaclient.Doc, error) {
 	s := enclosing{}.schema(t, "#")
 	s["$schema"], s["title"] = "http://json-schema.org/draft-07/schema#", title
 	text, err := json.Marshal(s, json.Deterministic(true))
-	return &schemas.Doc{Type: sr.TypeJSON, Text: string(text)}, err
+	return &schemaclient.Doc{Type: sr.TypeJSON, Text: string(text)}, err
 }
 
 // enclosing has the JSON pointers of the types that are being derived, for those that contain themselves.
@@ -58,7 +58,7 @@ var pointerEscapes = strings.NewReplacer("~", "~0", "/", "~1")
 
 func (e enclosing) structure(t reflect.Type, at string) object {
 	properties, open := object{}, false
-	for _, f := range schemas.Fields(t, "json") {
+	for _, f := range schemaclient.Fields(t, "json") {
 		switch {
 		case slices.Contains(f.Options, "embed"):
 			open = true

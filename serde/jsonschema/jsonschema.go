@@ -20,9 +20,9 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/millrace/millrace/internal/nullable"
-	"github.com/millrace/millrace/internal/remote"
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/nullable"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/serde/internal/quickschema"
 	"github.com/millrace/millrace/serde/schema"
@@ -32,16 +32,16 @@ import (
 // Topic returns the topic of that name with values in JSON. Its keys are those of [topic.Of], or any with
 // [topic.NoKey]. For keys in JSON, add .Keys(jsonschema.Serde[K](registry)).
 func Topic[K, V any](registry *schema.Registry, name string, options ...schema.Option) topic.Topic[K, V] {
-	return topic.At[K, V](remote.Place{Topic: name}).Values(Serde[V](registry, options...))
+	return topic.At[K, V](schemabinding.Place{Topic: name}).Values(Serde[V](registry, options...))
 }
 
 // Serde returns the serde of T for the keys or values of a topic or a store, from which it learns its subject. If T
 // or the options are wrong, its Err says why.
 func Serde[T any](registry *schema.Registry, options ...schema.Option) serde.Serde[T] {
-	return schemas.Serde("json", (*schemas.Client)(registry), schemas.Gather(options), format[T])
+	return schemaclient.Serde("json", (*schemaclient.Client)(registry), schemaclient.Gather(options), format[T])
 }
 
-func format[T any](o *schemas.Options) (f schemas.Format[T], err error) {
+func format[T any](o *schemaclient.Options) (f schemaclient.Format[T], err error) {
 	c, t := codec[T]{plain: serde.JSON[T]()}, nullable.Present(reflect.TypeFor[T]())
 	if c.plain.Err != nil {
 		return f, c.plain.Err
@@ -61,7 +61,7 @@ func format[T any](o *schemas.Options) (f schemas.Format[T], err error) {
 	if err != nil {
 		return f, err
 	}
-	return schemas.Format[T]{
+	return schemaclient.Format[T]{
 		Record: cmp.Or(own.Title, name), Own: doc, IsNull: c.plain.IsNull, Plain: c.plain,
 		Reader: c.reader, Writer: c.writer, Shape: shape,
 	}, nil
@@ -69,12 +69,12 @@ func format[T any](o *schemas.Options) (f schemas.Format[T], err error) {
 
 type codec[T any] struct {
 	plain   serde.Serde[T]
-	derived *schemas.Doc
+	derived *schemaclient.Doc
 	goType  *jsonschema.Schema // derived, compiled
 }
 
 // fit compiles a schema and compares it with the Go type.
-func (c codec[T]) fit(doc *schemas.Doc) (*jsonschema.Schema, error) {
+func (c codec[T]) fit(doc *schemaclient.Doc) (*jsonschema.Schema, error) {
 	s, err := compile(doc)
 	if err != nil {
 		return nil, err
@@ -84,14 +84,14 @@ func (c codec[T]) fit(doc *schemas.Doc) (*jsonschema.Schema, error) {
 
 // reader also takes a schema that can't be compiled here, such as one with Java's regular expressions: JSON can be read
 // without it.
-func (c codec[T]) reader(doc *schemas.Doc) (schemas.Decoder[T], error) {
+func (c codec[T]) reader(doc *schemaclient.Doc) (schemaclient.Decoder[T], error) {
 	if s, err := c.fit(doc); s != nil && err != nil {
 		return nil, err
 	}
 	return c.plain.Decode, nil
 }
 
-func (c codec[T]) writer(doc *schemas.Doc) (schemas.Encoder[T], error) {
+func (c codec[T]) writer(doc *schemaclient.Doc) (schemaclient.Encoder[T], error) {
 	if doc == c.derived {
 		return c.plain.Append, nil
 	}

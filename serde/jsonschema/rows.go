@@ -3,12 +3,12 @@
 package jsonschema
 
 import (
-	"github.com/millrace/millrace/internal/jsondoc"
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
 // FromRows returns a function that validates JSON, or other text as a string, and appends it. It is for the connectors of this module.
-func FromRows(doc *schemas.Doc) (schemas.Encoder[[]byte], error) {
+func FromRows(doc *schemaclient.Doc) (schemaclient.Encoder[[]byte], error) {
 	s, err := compile(doc)
 	return func(dst, data []byte) ([]byte, error) {
 		text := jsondoc.Of(data)

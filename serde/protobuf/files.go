@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
 // builtIn reports whether registries know a file without a reference.
@@ -24,12 +24,12 @@ func builtIn(path string) bool {
 }
 
 // docOf returns the schema of a file. done has those of the imports so far.
-func docOf(file protoreflect.FileDescriptor, done map[string]*schemas.Doc) (*schemas.Doc, error) {
+func docOf(file protoreflect.FileDescriptor, done map[string]*schemaclient.Doc) (*schemaclient.Doc, error) {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(protodesc.ToFileDescriptorProto(file))
 	if err != nil {
 		return nil, err
 	}
-	doc := &schemas.Doc{Type: sr.TypeProtobuf, Text: base64.StdEncoding.EncodeToString(b)}
+	doc := &schemaclient.Doc{Type: sr.TypeProtobuf, Text: base64.StdEncoding.EncodeToString(b)}
 	for i := range file.Imports().Len() {
 		imported := file.Imports().Get(i)
 		path := imported.Path()
@@ -41,13 +41,13 @@ func docOf(file protoreflect.FileDescriptor, done map[string]*schemas.Doc) (*sch
 				return nil, err
 			}
 		}
-		doc.Refs = append(doc.Refs, schemas.Ref{Name: path, Subject: path, Doc: done[path]})
+		doc.Refs = append(doc.Refs, schemaclient.Ref{Name: path, Subject: path, Doc: done[path]})
 	}
 	return doc, nil
 }
 
 // parse returns the file of a schema, and all files with its imports.
-func parse(doc *schemas.Doc) (protoreflect.FileDescriptor, *protoregistry.Files, error) {
+func parse(doc *schemaclient.Doc) (protoreflect.FileDescriptor, *protoregistry.Files, error) {
 	files := new(protoregistry.Files)
 	for _, r := range doc.Imports() {
 		if _, err := addFile(files, r.Name, r.Text); err != nil {

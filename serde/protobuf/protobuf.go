@@ -18,8 +18,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	"github.com/millrace/millrace/internal/remote"
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/serde/schema"
 	"github.com/millrace/millrace/topic"
@@ -28,16 +28,16 @@ import (
 // Topic returns the topic of that name with values in Protobuf. Its keys are those of [topic.Of], or any with
 // [topic.NoKey]. For keys in Protobuf, add .Keys(protobuf.Serde[K](registry)).
 func Topic[K any, V proto.Message](registry *schema.Registry, name string, options ...schema.Option) topic.Topic[K, V] {
-	return topic.At[K, V](remote.Place{Topic: name}).Values(Serde[V](registry, options...))
+	return topic.At[K, V](schemabinding.Place{Topic: name}).Values(Serde[V](registry, options...))
 }
 
 // Serde returns the serde of T for the keys or values of a topic or a store, from which it learns its subject. If T
 // or the options are wrong, its Err says why.
 func Serde[T proto.Message](registry *schema.Registry, options ...schema.Option) serde.Serde[T] {
-	return schemas.Serde("protobuf", (*schemas.Client)(registry), schemas.Gather(options), format[T])
+	return schemaclient.Serde("protobuf", (*schemaclient.Client)(registry), schemaclient.Gather(options), format[T])
 }
 
-func format[T proto.Message](o *schemas.Options) (f schemas.Format[T], err error) {
+func format[T proto.Message](o *schemaclient.Options) (f schemaclient.Format[T], err error) {
 	if o.Given != nil || o.Name != "" {
 		return f, errors.New("schema.Text and schema.Name are not for Protobuf: the message has both")
 	}
@@ -49,8 +49,8 @@ func format[T proto.Message](o *schemas.Options) (f schemas.Format[T], err error
 	if c.plain, err = serde.For[T](); err != nil {
 		return f, err
 	}
-	doc, err := docOf(c.own.ParentFile(), map[string]*schemas.Doc{})
-	return schemas.Format[T]{
+	doc, err := docOf(c.own.ParentFile(), map[string]*schemaclient.Doc{})
+	return schemaclient.Format[T]{
 		Record: string(c.own.FullName()), Own: doc, IsNull: c.plain.IsNull, Plain: c.plain,
 		Reader: c.reader, Writer: c.writer, Shape: c.shape,
 	}, err
@@ -62,7 +62,7 @@ type codec[T any] struct {
 }
 
 // find returns the message of a schema that has the name of the program's, whatever its package.
-func (c codec[T]) find(doc *schemas.Doc) (protoreflect.MessageDescriptor, error) {
+func (c codec[T]) find(doc *schemaclient.Doc) (protoreflect.MessageDescriptor, error) {
 	file, _, err := parse(doc)
 	if err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (c codec[T]) find(doc *schemas.Doc) (protoreflect.MessageDescriptor, error)
 	return m, checkFields(m, c.own, map[[2]protoreflect.FullName]bool{})
 }
 
-func (c codec[T]) reader(doc *schemas.Doc) (schemas.Decoder[T], error) {
+func (c codec[T]) reader(doc *schemaclient.Doc) (schemaclient.Decoder[T], error) {
 	want, err := c.find(doc)
 	if err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func (c codec[T]) reader(doc *schemas.Doc) (schemas.Decoder[T], error) {
 	}, nil
 }
 
-func (c codec[T]) writer(doc *schemas.Doc) (schemas.Encoder[T], error) {
+func (c codec[T]) writer(doc *schemaclient.Doc) (schemaclient.Encoder[T], error) {
 	m, err := c.find(doc)
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (c codec[T]) writer(doc *schemas.Doc) (schemas.Encoder[T], error) {
 	return func(dst []byte, v T) ([]byte, error) { return c.plain.Append(append(dst, indexes...), v) }, nil
 }
 
-func (c codec[T]) shape(doc *schemas.Doc) string {
+func (c codec[T]) shape(doc *schemaclient.Doc) string {
 	m, err := c.find(doc)
 	if err != nil {
 		return ""
@@ -113,7 +113,7 @@ func (c codec[T]) shape(doc *schemas.Doc) string {
 }
 
 // JSON returns a function that converts the data of a schema to JSON. It is for the commands of this module.
-func JSON(doc *schemas.Doc) (schemas.Decoder[[]byte], error) {
+func JSON(doc *schemaclient.Doc) (schemaclient.Decoder[[]byte], error) {
 	file, files, err := parse(doc)
 	marshal := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true, Resolver: dynamicpb.NewTypes(files)}
 	return func(payload []byte) ([]byte, error) {

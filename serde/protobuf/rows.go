@@ -10,12 +10,12 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	"github.com/millrace/millrace/internal/jsondoc"
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
 // Rows is [JSON] for connectors: integers of 64 bits are numbers, not strings.
-func Rows(doc *schemas.Doc) (schemas.Decoder[[]byte], error) {
+func Rows(doc *schemaclient.Doc) (schemaclient.Decoder[[]byte], error) {
 	toJSON, err := JSON(doc)
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func unquote(f protoreflect.FieldDescriptor, v jsondoc.Value) jsondoc.Value {
 
 // FromRows returns the reverse of [Rows] for a message of the schema, by its full name, or for the first if that is "".
 // It refuses a field that the message lacks. It is for the connectors of this module.
-func FromRows(doc *schemas.Doc, message string) (schemas.Encoder[[]byte], error) {
+func FromRows(doc *schemaclient.Doc, message string) (schemaclient.Encoder[[]byte], error) {
 	file, files, err := parse(doc)
 	if err != nil {
 		return nil, err

@@ -19,22 +19,22 @@ import (
 	"os"
 	"time"
 
-	"github.com/millrace/millrace/internal/remote"
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
 var (
 	// ErrIncompatible is wrapped by the error for a schema that the registry refuses as incompatible, and for one that
 	// the program's type can't read or write.
-	ErrIncompatible = schemas.ErrIncompatible
+	ErrIncompatible = schemaclient.ErrIncompatible
 	// ErrUnavailable is wrapped by the errors of a serde whose registry does not answer or denies access. The same call
 	// may succeed later. An application never skips a record for it.
-	ErrUnavailable = remote.ErrUnavailable
+	ErrUnavailable = schemabinding.ErrUnavailable
 )
 
 // A Registry is the client of a schema registry with Confluent's API. Any number of serdes and goroutines may share it.
 // It needs no closing.
-type Registry schemas.Client
+type Registry schemaclient.Client
 
 // Config says how a registry is reached.
 type Config struct {
@@ -54,7 +54,9 @@ type Config struct {
 }
 
 // NewRegistry returns the client of a registry. A wrong configuration fails the start of the application that uses it.
-func NewRegistry(cfg Config) *Registry { return (*Registry)(schemas.NewClient(schemas.Config(cfg))) }
+func NewRegistry(cfg Config) *Registry {
+	return (*Registry)(schemaclient.NewClient(schemaclient.Config(cfg)))
+}
 
 // FromEnv is [NewRegistry] with these variables of the environment:
 //
@@ -64,8 +66,10 @@ func NewRegistry(cfg Config) *Registry { return (*Registry)(schemas.NewClient(sc
 //	MILLRACE_REGISTRY_HEADERS                      name=value,name=value
 //	MILLRACE_REGISTRY_CA                           a PEM file of the certificates to trust
 //	MILLRACE_REGISTRY_CERT, MILLRACE_REGISTRY_KEY  PEM files of the client's certificate and key
-func FromEnv() *Registry { return (*Registry)(schemas.FromEnv(os.Getenv(schemas.EnvPrefix + "URL"))) }
+func FromEnv() *Registry {
+	return (*Registry)(schemaclient.FromEnv(os.Getenv(schemaclient.EnvPrefix + "URL")))
+}
 
 // Memory returns a registry for tests. It takes every schema, also with [LookUpOnly] and [Latest], and its ids mean
 // nothing to anyone else.
-func Memory() *Registry { return (*Registry)(schemas.InMemory()) }
+func Memory() *Registry { return (*Registry)(schemaclient.InMemory()) }

@@ -16,7 +16,7 @@ import (
 
 	"github.com/linxGnu/grocksdb"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/internal/folder"
 )

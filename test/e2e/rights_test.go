@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace"
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/securetest"
 	"github.com/millrace/millrace/kstream"
@@ -158,7 +158,7 @@ func (s *secured) tokensFail(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "token")
 		put := func(token string) { check(t, os.WriteFile(file, []byte(token), 0o600)) }
 		put(s.Provider.Token(a.app))
-		login, err := access.Tokens{File: file}.Complete(access.SASL{}, "")
+		login, err := clientconfig.Tokens{File: file}.Complete(clientconfig.SASL{}, "")
 		check(t, err)
 		log := &testkit.Log{}
 		a.cfg.Brokers, a.cfg.Engine.SASL = []string{s.addrs["SASL_SSL"]}, processor.SASL(login)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/vnet"
+	"github.com/millrace/millrace/internal/sys/vnet"
 )
 
 // proxy returns a dialer whose requests pass through edit. If that returns a function, it may have changed the

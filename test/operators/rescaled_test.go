@@ -11,8 +11,8 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/rescale"
-	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -30,7 +30,7 @@ func TestOperatorsThroughRescales(t *testing.T) {
 // rescale sends the first of some records to the application, which is closed, and rescales it. It returns how many it has sent.
 func (r *run) rescale(ctx context.Context, partitions int32, next []*kgo.Record) int {
 	r.t.Helper()
-	way := link.Config{Brokers: r.cfg.Brokers, Dialer: r.cfg.Engine.Dial, Group: "operators"}
+	way := kafkaio.Config{Brokers: r.cfg.Brokers, Dialer: r.cfg.Engine.Dial, Group: "operators"}
 	var err error
 	if r.client, err = kgo.NewClient(way.ClientOptions()...); err != nil {
 		r.t.Fatal(err)

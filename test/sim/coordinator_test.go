@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/internal/runtime/link/member"
+	"github.com/millrace/millrace/internal/engine/kafkaio/member"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/engine/assign"
 )
 
 // orderly is a run in which instances come and go one at a time, and in good order, or

@@ -20,9 +20,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime"
-	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 )
@@ -33,7 +33,7 @@ type shells struct {
 	t      *testing.T
 	rng    *rand.Rand
 	b      *broker.Broker
-	probe  *link.Kafka
+	probe  *kafkaio.Kafka
 	client *kgo.Client
 	apps   []*cabled
 	truth  tally
@@ -43,12 +43,12 @@ type shells struct {
 
 // cabled is an instance with the cable that ties it to the broker.
 type cabled struct {
-	*runtime.App
+	*engine.App
 	mu    sync.Mutex
 	pulls []net.Conn
 	cut   bool
 	// counted has the offset after the last record of each partition. Progress can't tell it after a kill: the tasks are gone.
-	counted map[link.Partition]int64
+	counted map[kafkaio.Partition]int64
 
 	losesCommits atomic.Bool
 	lostCommit   chan struct{} // capacity 1
@@ -57,7 +57,7 @@ type cabled struct {
 func (c *cabled) noteCounted(r *plan.Current) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.counted[link.Partition{Topic: r.Topic, Num: r.Partition}] = r.Raw.Offset + 1
+	c.counted[kafkaio.Partition{Topic: r.Topic, Num: r.Partition}] = r.Raw.Offset + 1
 }
 
 // A wire is a connection of an instance.
@@ -127,13 +127,13 @@ func newShells(t *testing.T, seed uint64) *shells {
 		t.Fatal(err)
 	}
 	w := &shells{t: t, rng: rand.New(rand.NewPCG(seed, 9)), b: b, truth: tally{}}
-	cfg := link.Config{Brokers: b.Bootstrap(), Group: "app", Dialer: b.Dial}
-	if w.probe, err = link.Open(cfg); err != nil {
+	cfg := kafkaio.Config{Brokers: b.Bootstrap(), Group: "app", Dialer: b.Dial}
+	if w.probe, err = kafkaio.Open(cfg); err != nil {
 		t.Fatal(err)
 	}
-	var topics []link.NewTopic
+	var topics []kafkaio.NewTopic
 	for _, name := range shellTopics {
-		topics = append(topics, link.NewTopic{Name: name, Partitions: shellParts, Replication: -1})
+		topics = append(topics, kafkaio.NewTopic{Name: name, Partitions: shellParts, Replication: -1})
 	}
 	if err := w.probe.CreateTopics(t.Context(), topics); err != nil {
 		t.Fatal(err)
@@ -145,10 +145,10 @@ func newShells(t *testing.T, seed uint64) *shells {
 }
 
 func (w *shells) start() {
-	c := &cabled{counted: map[link.Partition]int64{}, lostCommit: make(chan struct{}, 1)}
-	app, err := runtime.Start(w.t.Context(), newProgram(true, c.noteCounted).plan, runtime.Config{
-		Guarantee: runtime.AtLeastOnce,
-		Link:      link.Config{Brokers: w.b.Bootstrap(), Dialer: c.dial(w.b)},
+	c := &cabled{counted: map[kafkaio.Partition]int64{}, lostCommit: make(chan struct{}, 1)}
+	app, err := engine.Start(w.t.Context(), newProgram(true, c.noteCounted).plan, engine.Config{
+		Guarantee: engine.AtLeastOnce,
+		Link:      kafkaio.Config{Brokers: w.b.Bootstrap(), Dialer: c.dial(w.b)},
 		Workers:   2, CommitInterval: 100 * time.Millisecond, SessionTimeout: shellSession,
 		Log: slog.New(slog.DiscardHandler),
 	})
@@ -203,17 +203,17 @@ func (w *shells) kill(c *cabled) {
 	}
 }
 
-func (w *shells) inputs() []link.Partition {
-	var parts []link.Partition
+func (w *shells) inputs() []kafkaio.Partition {
+	var parts []kafkaio.Partition
 	for _, topic := range shellTopics[:4] {
 		for n := range int32(shellParts) {
-			parts = append(parts, link.Partition{Topic: topic, Num: n})
+			parts = append(parts, kafkaio.Partition{Topic: topic, Num: n})
 		}
 	}
 	return parts
 }
 
-func (w *shells) committed() map[link.Partition]link.Position {
+func (w *shells) committed() map[kafkaio.Partition]kafkaio.Position {
 	w.t.Helper()
 	committed, err := w.probe.Committed(w.t.Context(), w.inputs())
 	if err != nil {
@@ -250,8 +250,8 @@ func (w *shells) counts(store string) map[string]int64 {
 	topic := changelogOf(store)
 	got := map[string]int64{}
 	for n := range int32(shellParts) {
-		p := link.Partition{Topic: topic, Num: n}
-		ends, err := w.probe.Ends(w.t.Context(), []link.Partition{p})
+		p := kafkaio.Partition{Topic: topic, Num: n}
+		ends, err := w.probe.Ends(w.t.Context(), []kafkaio.Partition{p})
 		if err != nil {
 			w.t.Fatal(err)
 		}

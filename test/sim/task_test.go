@@ -7,11 +7,11 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/kafkaio/member"
+	core "github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/assign"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/link/member"
-	core "github.com/millrace/millrace/internal/runtime/task"
 	"github.com/millrace/millrace/state"
 )
 
@@ -381,7 +381,7 @@ func (p *process) release(t *task) {
 // A commit is what tasks have done since the last one, on its way.
 type commit struct {
 	parts   []commitPart
-	offsets map[assign.Partition]link.Position
+	offsets map[assign.Partition]kafkaio.Position
 	acked   bool
 	mine    *member.Commit
 }
@@ -427,7 +427,7 @@ func (p *process) startCommit(tasks []*task) {
 	if len(tasks) == 0 {
 		return
 	}
-	c := &commit{offsets: map[assign.Partition]link.Position{}}
+	c := &commit{offsets: map[assign.Partition]kafkaio.Position{}}
 	for _, t := range tasks {
 		sealed, err := t.core.Seal()
 		if err != nil {
@@ -442,7 +442,7 @@ func (p *process) startCommit(tasks []*task) {
 			})
 		}
 		for topic, pos := range sealed.Next {
-			c.offsets[assign.Partition{Topic: topic, Num: t.id.Partition}] = link.Position{Offset: pos.Offset, Metadata: sealed.Metadata[topic]}
+			c.offsets[assign.Partition{Topic: topic, Num: t.id.Partition}] = kafkaio.Position{Offset: pos.Offset, Metadata: sealed.Metadata[topic]}
 		}
 		c.parts = append(c.parts, commitPart{t: t, sealed: sealed})
 		t.touched = false
@@ -467,7 +467,7 @@ func (p *process) commitOffsets(c *commit) {
 	if c.mine == nil {
 		c.mine = p.core.Commit(c.live()...)
 	}
-	left := map[assign.Partition]link.Position{}
+	left := map[assign.Partition]kafkaio.Position{}
 	for part, pos := range c.offsets {
 		if c.mine.Holds(part) {
 			left[part] = pos
@@ -508,7 +508,7 @@ func (p *process) committed(c *commit, err error) {
 }
 
 // take is a commit at the broker.
-func (w *world) take(p *process, offsets map[assign.Partition]link.Position) {
+func (w *world) take(p *process, offsets map[assign.Partition]kafkaio.Position) {
 	for _, part := range slices.SortedFunc(maps.Keys(offsets), comparePartitions) {
 		pos := offsets[part]
 		if old := w.offsets[part].Offset; pos.Offset < old {

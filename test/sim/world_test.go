@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/assign"
-	"github.com/millrace/millrace/internal/runtime/link"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -24,7 +24,7 @@ type world struct {
 	counts   map[string]int32
 	matched  []string // topics that a pattern matches, in the order of their creation
 	logs     map[assign.Partition]*[]plan.Raw
-	offsets  map[assign.Partition]link.Position // committed
+	offsets  map[assign.Partition]kafkaio.Position // committed
 	group    *coordinator
 	procs    []*process
 	born     int
@@ -83,7 +83,7 @@ func (t tally) add(sub, key string, n int64) {
 func newWorld(seed uint64) *world {
 	w := &world{
 		counts: map[string]int32{}, logs: map[assign.Partition]*[]plan.Raw{},
-		offsets: map[assign.Partition]link.Position{},
+		offsets: map[assign.Partition]kafkaio.Position{},
 		truth:   tally{}, most: tally{}, reached: map[assign.Partition]int64{},
 		holders: map[assign.Partition]*process{},
 	}

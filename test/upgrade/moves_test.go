@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/broker"
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/test/upgrade/testdata/94ee7f8/instance"
 )
@@ -158,7 +158,7 @@ func (m *moves) minute(names ...string) {
 	want := map[string][]string{}
 	for p := range partitions {
 		key := "user"
-		for link.PartitionFor([]byte(key), partitions) != int32(p) {
+		for kafkaio.PartitionFor([]byte(key), partitions) != int32(p) {
 			key += "+"
 		}
 		if m.minutes > 0 {

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/millrace/millrace/internal/form"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -26,9 +26,9 @@ func TestStoresOfTheEnginesOwnTypesGoOn(t *testing.T) {
 		"runtime.TaskProgress":        processor.TaskProgress{},
 		"map[string][]runtime.TaskID": map[string][]processor.TaskID{},
 	} {
-		of := func(name string) string { return form.Of("keyvalue", "string,json("+name+")") }
+		of := func(name string) string { return storeformat.Of("keyvalue", "string,json("+name+")") }
 		was, now := of(released), of(reflect.TypeOf(value).String())
-		if _, found := form.Find(form.Hash(was), now); !found || !form.Follows(was, now) {
+		if _, found := storeformat.Find(storeformat.Hash(was), now); !found || !storeformat.Follows(was, now) {
 			t.Errorf("a %s does not go on as a %s", was, now)
 		}
 	}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command mutants switches on each deliberate mistake of package
-// internal/mutant and expects a named test to fail: a test that passes all the
+// internal/debug/mutant and expects a named test to fail: a test that passes all the
 // same proves nothing. It fails as well if a mistake has no test, or if a test
 // fails without its mistake.
 package main
@@ -42,8 +42,8 @@ var mutants = []mutant{
 	{"leader-outside-isr", "./broker/internal/clustersim", "TestNoCommittedRecordIsLostUnderFaults"},
 	{"isr-without-controller", "./broker/internal/clustersim", "TestNoCommittedRecordIsLostUnderFaults"},
 	{"marker-before-state", "./broker/internal/txn", "TestMarkersWaitForTheRecordOfTheEnd"},
-	{"send-before-commit", "./internal/runtime/link/outbox", "TestTheNextTransactionWaitsForTheOneBefore"},
-	{"commit-what-was-given-away", "./internal/runtime/link", "TestATransactionIsNotCommittedWithoutItsPartitions"},
+	{"send-before-commit", "./internal/engine/kafkaio/accumulator", "TestTheNextTransactionWaitsForTheOneBefore"},
+	{"commit-what-was-given-away", "./internal/engine/kafkaio", "TestATransactionIsNotCommittedWithoutItsPartitions"},
 	{"tie-to-the-stream", "./test/dsl/eventtime", "TestTheEngineGivesTheResultsOfTheDriver"},
 	{"watermark-ahead", "./test/dsl/eventtime", "TestTheEngineGivesTheResultsOfTheDriver"},
 	{"idle-with-a-backlog", "./test/dsl/eventtime", "TestTheEngineGivesTheResultsOfTheDriver"},
@@ -132,7 +132,7 @@ func complete(names []string, table []mutant) error {
 	}
 	for _, m := range table {
 		if !slices.Contains(names, m.name) {
-			return fmt.Errorf("%s: package internal/mutant has no such mistake", m.name)
+			return fmt.Errorf("%s: package internal/debug/mutant has no such mistake", m.name)
 		}
 	}
 	return nil

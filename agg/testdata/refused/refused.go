@@ -6,7 +6,7 @@ package refused
 
 import (
 	"github.com/millrace/millrace/agg"
-	"github.com/millrace/millrace/internal/exact"
+	"github.com/millrace/millrace/internal/dsl/exactsum"
 	"github.com/millrace/millrace/opt"
 )
 
@@ -65,6 +65,6 @@ func (own) Changes() (bool, func(int64) int64) { return false, nil }
 func (own) Check(string) error                 { return nil }
 func (own) IgnoresOrder() bool                 { return false }
 
-func (own) Exact(bool) func(int64, *exact.Sum, opt.V[order], opt.V[order]) int64 { return nil }
+func (own) Exact(bool) func(int64, *exactsum.Sum, opt.V[order], opt.V[order]) int64 { return nil }
 
 var _ agg.Any[order, int64] = own{} // want: sealed

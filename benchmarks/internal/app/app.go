@@ -32,8 +32,8 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/console"
-	"github.com/millrace/millrace/internal/collector"
-	"github.com/millrace/millrace/internal/malloc"
+	"github.com/millrace/millrace/internal/app/gctune"
+	"github.com/millrace/millrace/internal/app/malloc"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/pebble"
@@ -82,8 +82,8 @@ func Run(argv []string, orders io.Reader, answers io.Writer, queries Queries) er
 	a.cfg.Client = []kgo.Opt{kgo.ProducerLinger(a.linger), kgo.ProducerBatchCompression(kgo.NoCompression())}
 	a.cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	defer malloc.Tune()() // these three as in millrace.Main
-	defer collector.Tune()()
-	defer collector.Limit(processor.HeapLimit(a.cfg.MemoryLimit))()
+	defer gctune.Tune()()
+	defer gctune.Limit(processor.HeapLimit(a.cfg.MemoryLimit))()
 	err := a.startBroker(*dir)
 	if err == nil {
 		err = a.serve(orders)

@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/mesh"
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/quorum"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // Config is what a member needs to know. All fields are required.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/isr"
 	"github.com/millrace/millrace/broker/internal/meta"
-	"github.com/millrace/millrace/internal/mutant"
+	"github.com/millrace/millrace/internal/debug/mutant"
 )
 
 // settleAll is change for all partitions.

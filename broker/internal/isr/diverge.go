@@ -5,7 +5,7 @@ package isr
 import (
 	"cmp"
 
-	"github.com/millrace/millrace/internal/mutant"
+	"github.com/millrace/millrace/internal/debug/mutant"
 )
 
 // A Log is a replica's log as the rules see it.

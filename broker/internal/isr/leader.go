@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/meta"
-	"github.com/millrace/millrace/internal/mutant"
+	"github.com/millrace/millrace/internal/debug/mutant"
 )
 
 // Config is what a leader needs to know.

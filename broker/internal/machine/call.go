@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/metrics"
-	"github.com/millrace/millrace/internal/backoff"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // What a machine answers itself, by the codes of the protocol.

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/mutant"
+	"github.com/millrace/millrace/internal/debug/mutant"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // ErrPassedOver is the fate of an entry that a core does not know: a newer release may have written it.

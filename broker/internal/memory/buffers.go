@@ -5,7 +5,7 @@ package memory
 import (
 	"sync"
 
-	"github.com/millrace/millrace/internal/invariant"
+	"github.com/millrace/millrace/internal/debug/invariant"
 )
 
 // Buffers of frames below [LongFrame] are reused, those of short frames by themselves: a fetch that is parked

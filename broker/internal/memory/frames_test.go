@@ -5,7 +5,7 @@ package memory
 import (
 	"testing"
 
-	"github.com/millrace/millrace/internal/invariant"
+	"github.com/millrace/millrace/internal/debug/invariant"
 )
 
 // usedBy is what p counts as used: what is free, and what was lent ahead.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // A Proposer commits changes in a cluster.

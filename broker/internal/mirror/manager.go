@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/broker/mirrors"
-	"github.com/millrace/millrace/internal/watchdog"
+	"github.com/millrace/millrace/internal/kafka/watchdog"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/broker/mirrors"
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 type configs = []kmsg.DescribeConfigsResponseResourceConfig
@@ -161,7 +161,7 @@ func (m *Manager) followTopic(ctx context.Context, source *catalog, d *kmsg.Desc
 	case t != nil && !t.Config().Mirror.Copies():
 		return nil, nil
 	case d.ErrorCode != 0:
-		return nil, fmt.Errorf("describe its configs: %w", access.Needs("DESCRIBE_CONFIGS", kerr.ErrorForCode(d.ErrorCode)))
+		return nil, fmt.Errorf("describe its configs: %w", clientconfig.Needs("DESCRIBE_CONFIGS", kerr.ErrorForCode(d.ErrorCode)))
 	case t == nil:
 		return m.create(ctx, source.origin(theirs), theirs, d.Configs)
 	}

@@ -20,7 +20,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/control"
 	"github.com/millrace/millrace/broker/internal/meta"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // The metadata file of a member is text: [meta.ClusterHeader], then a line for each save, then zeros.

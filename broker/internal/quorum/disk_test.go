@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/broker/internal/meta"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 func newDisk(t testing.TB, fsys vfs.FS) *Disk {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/users"
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 // plain is the exchange of RFC 4616: authorization id, user and password, with NUL between them.
@@ -41,7 +41,7 @@ func (s *Server) checkPassword(user, password string) (known, right bool) {
 		return known, users.HasPassword(image, user, password)
 	}
 	stored, known := s.cfg.Passwords[user]
-	return known, access.SameSecret(stored, password)
+	return known, clientconfig.SameSecret(stored, password)
 }
 
 // wrongLogin leaves out a name that no user has: it may be a password in the wrong field.

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/failpoint"
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/debug/failpoint"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // Appended tells where a batch went.

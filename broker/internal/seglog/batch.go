@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // ParseHeader reads the header at the start of b, which may be longer or

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // benchBatch is n records of 100 bytes.

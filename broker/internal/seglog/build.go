@@ -5,7 +5,7 @@ package seglog
 import (
 	"encoding/binary"
 
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // A Record is one record of a batch.

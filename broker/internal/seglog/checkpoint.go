@@ -9,7 +9,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"github.com/millrace/millrace/internal/crc"
+	"github.com/millrace/millrace/internal/kafka/crc"
 )
 
 // The small files of a log, big endian:

@@ -2,7 +2,7 @@
 
 package seglog
 
-import "github.com/millrace/millrace/internal/vfs"
+import "github.com/millrace/millrace/internal/sys/vfs"
 
 // ClosedAt returns the end offset of the log in dir, which is not open. ok is false unless its files are as
 // [Log.Close] has left them, as far as that shows without reading a segment. It changes nothing.

@@ -10,7 +10,7 @@ import (
 	"io"
 	"sync"
 
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 const (

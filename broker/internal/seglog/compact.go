@@ -10,8 +10,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // A Compaction says what is compacted of a log and when.

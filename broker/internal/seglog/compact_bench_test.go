@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
-	"github.com/millrace/millrace/internal/recordbatch"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 var codecNames = []string{"none", "gzip", "snappy", "lz4", "zstd"}

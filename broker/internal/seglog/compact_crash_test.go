@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
+	"github.com/millrace/millrace/internal/sys/vfs"
 	"github.com/millrace/millrace/internal/testkit"
-	"github.com/millrace/millrace/internal/vfs"
 )
 
 // A compactTrace drives a log of keyed records through appends, compactions,

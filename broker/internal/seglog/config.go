@@ -8,7 +8,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // Config is what a log needs to know. The zero value of a field means the

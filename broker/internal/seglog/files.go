@@ -8,8 +8,8 @@ import (
 	"io"
 	"os"
 
-	"github.com/millrace/millrace/internal/failpoint"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/debug/failpoint"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 var errTooLong = errors.New("file is too long")

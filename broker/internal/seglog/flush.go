@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/internal/failpoint"
-	"github.com/millrace/millrace/internal/mutant"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/debug/failpoint"
+	"github.com/millrace/millrace/internal/debug/mutant"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // A flusher lets those who wait for the disk share one sync: who comes while one

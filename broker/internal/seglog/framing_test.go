@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 func wantOneVerdict(t *testing.T, body []byte, n int32) {

@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // FuzzOpenSegment puts any bytes into the files of a log: Open answers an error or

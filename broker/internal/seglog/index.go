@@ -8,8 +8,8 @@ import (
 	"math"
 	"sort"
 
-	"github.com/millrace/millrace/internal/crc"
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/crc"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // indexes are the two sparse indexes of a segment. Offsets are relative to the

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 const keyedFrom, keyedUpTo = -50, 1 << 31

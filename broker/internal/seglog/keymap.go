@@ -5,7 +5,7 @@ package seglog
 import (
 	"math"
 
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // A keyMap knows the latest offset of each key, for as many keys as it has room

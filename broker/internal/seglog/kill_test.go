@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
-	"github.com/millrace/millrace/internal/failpoint"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/debug/failpoint"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // TestKilledAtFailPoints lets a process that appends and compacts on the real disk

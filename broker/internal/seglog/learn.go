@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // learn puts the keys from offset from on into the map, until it is full or upTo

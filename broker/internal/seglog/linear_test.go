@@ -19,8 +19,8 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/sys/vfs"
 	"github.com/millrace/millrace/internal/testkit"
-	"github.com/millrace/millrace/internal/vfs"
 )
 
 // A history is clients at work on one log, which crashes now and then: a crash

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // maxRelative is how far an offset may lie from the base of its segment: the

@@ -16,8 +16,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/sys/vfs"
 	"github.com/millrace/millrace/internal/testkit"
-	"github.com/millrace/millrace/internal/vfs"
 )
 
 func TestAppendAndRead(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // A Marker ends the transaction of a producer in one log.

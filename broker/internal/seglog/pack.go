@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // A Packing says how batches are to be stored. The zero value: as they come.

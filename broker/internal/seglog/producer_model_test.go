@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/internal/sys/vfs"
 	"github.com/millrace/millrace/internal/testkit"
-	"github.com/millrace/millrace/internal/vfs"
 )
 
 // A sentBatch is a batch of a model producer that was not acknowledged yet.

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/internal/crc"
+	"github.com/millrace/millrace/internal/kafka/crc"
 )
 
 // The producer snapshot, big endian:

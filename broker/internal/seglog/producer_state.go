@@ -9,8 +9,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/millrace/millrace/internal/mutant"
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/debug/mutant"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // keptBatches is how many batches a producer may have in flight, and so how many

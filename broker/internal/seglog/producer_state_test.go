@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // A send is one batch of an idempotent producer and what is expected of it.

@@ -8,7 +8,7 @@ import (
 	"io"
 	"sort"
 
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // Read is a piece of a log.

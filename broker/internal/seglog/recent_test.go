@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // A ringScene has logs that share a ring, and counts the reads of their files.

@@ -11,7 +11,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // maxHeaders bounds those of a record. One of two bytes takes twenty times as much when it is parsed.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // TestRecoveryOfALongLog measures: it kills a process that has written a log of

@@ -5,7 +5,7 @@ package seglog
 import (
 	"path/filepath"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // shortTail is how many bytes a recovery leaves above the recovery point, at most. Checking them again after the next

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/sys/vfs"
 	"github.com/millrace/millrace/internal/testkit"
-	"github.com/millrace/millrace/internal/vfs"
 )
 
 func appendValues(l *Log, sizes ...int) error {

@@ -8,7 +8,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // Replicate appends whole batches of a leader's log with their offsets and leader epochs. They may skip offsets that

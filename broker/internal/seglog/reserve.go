@@ -2,7 +2,7 @@
 
 package seglog
 
-import "github.com/millrace/millrace/internal/vfs"
+import "github.com/millrace/millrace/internal/sys/vfs"
 
 // A segment of more than reserveFrom bytes has room set aside behind its end: up to one byte for each reserveShare of its
 // length or one reserveUnit, and reserveMost at most. That saves a fifth of the time that writes to the page cache take.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // A Retention says what a log may keep. Negative values are no limit.

@@ -10,8 +10,8 @@ import (
 	"io"
 	"io/fs"
 
-	"github.com/millrace/millrace/internal/mutant"
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/debug/mutant"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // rewriteGroup writes the segments of old, which end before end, anew into one.

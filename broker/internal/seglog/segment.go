@@ -14,9 +14,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/millrace/millrace/internal/failpoint"
-	"github.com/millrace/millrace/internal/recordbatch"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/debug/failpoint"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 const (

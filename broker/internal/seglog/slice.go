@@ -8,7 +8,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // A Slice is a piece of a log where it lies on the disk: whole batches of one

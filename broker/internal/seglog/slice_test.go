@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/broker/internal/seglog"
-	"github.com/millrace/millrace/internal/recordbatch"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // A slice has the bytes that a read returns, whatever is asked for.

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/millrace/millrace/internal/failpoint"
+	"github.com/millrace/millrace/internal/debug/failpoint"
 )
 
 // A swap is a file that is to take the place of the segments from base to before

@@ -3,7 +3,7 @@
 package seglog
 
 import (
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // tailBatches is how many of its last batches a segment remembers. Followers and consumers that keep up read among them.

@@ -8,7 +8,7 @@ import (
 	"io"
 	"math"
 
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // OffsetForTimestamp finds the first record of timestamp ts (ms) or later, below

@@ -8,8 +8,8 @@ import (
 	"sort"
 	"sync"
 
-	"github.com/millrace/millrace/internal/mutant"
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/debug/mutant"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // transactions are those that a reader of committed records may not read past: the open ones, and those whose end is

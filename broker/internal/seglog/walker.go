@@ -8,8 +8,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/millrace/millrace/internal/crc"
-	"github.com/millrace/millrace/internal/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/crc"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // A walker goes over the batches of a segment by their headers. It takes nothing

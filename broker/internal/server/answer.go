@@ -19,7 +19,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/memory"
 	"github.com/millrace/millrace/broker/internal/seglog"
-	"github.com/millrace/millrace/internal/socket"
+	"github.com/millrace/millrace/internal/sys/socket"
 )
 
 // An Answer is a response with its length in front. It consists of bytes in memory and of pieces of logs, which

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/millrace/millrace/broker/internal/certs"
-	"github.com/millrace/millrace/internal/socket"
+	"github.com/millrace/millrace/internal/sys/socket"
 )
 
 // A corkWatcher notes whether a socket is corked, before each write.

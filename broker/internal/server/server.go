@@ -13,7 +13,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/memory"
 	"github.com/millrace/millrace/broker/internal/quota"
-	"github.com/millrace/millrace/internal/backoff"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // Config is what a server needs to know. All fields are required.

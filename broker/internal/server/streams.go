@@ -5,7 +5,7 @@ package server
 import (
 	"net"
 
-	"github.com/millrace/millrace/internal/vnet"
+	"github.com/millrace/millrace/internal/sys/vnet"
 )
 
 // Streams is a listener whose connections were accepted and authenticated elsewhere.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/seglog"
-	"github.com/millrace/millrace/internal/parallel"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/parallel"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // openAll opens the logs of all topics, several at a time because each waits for syncs after a crash.

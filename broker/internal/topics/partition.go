@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/isr"
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/seglog"
-	"github.com/millrace/millrace/internal/mutant"
+	"github.com/millrace/millrace/internal/debug/mutant"
 )
 
 // Errors of a partition. Each has a code of the protocol.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/seglog"
-	"github.com/millrace/millrace/internal/parallel"
+	"github.com/millrace/millrace/internal/sys/parallel"
 )
 
 // In a cluster the registry follows the metadata: it gives each partition the role that the controller has chosen.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/seglog"
-	"github.com/millrace/millrace/internal/parallel"
+	"github.com/millrace/millrace/internal/sys/parallel"
 )
 
 // syncs reports whether only an fsync acknowledges the records of the partition in a state. Within a leader epoch that

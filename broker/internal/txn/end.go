@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"math"
 
-	"github.com/millrace/millrace/internal/mutant"
+	"github.com/millrace/millrace/internal/debug/mutant"
 )
 
 // An ending is what is done to end the transaction of an id.

@@ -5,7 +5,7 @@ package txn
 import (
 	"time"
 
-	"github.com/millrace/millrace/internal/mutant"
+	"github.com/millrace/millrace/internal/debug/mutant"
 )
 
 // An initEvent is an InitProducerId request with a transactional id. Its reply is an ended: who may begin transactions

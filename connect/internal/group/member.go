@@ -21,9 +21,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/connectstatus"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
+	"github.com/millrace/millrace/internal/kafka/connectstatus"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 const (
@@ -81,7 +81,7 @@ func (m *Member) Run(ctx context.Context) error {
 			m.id = ""
 			m.lose(err)
 		case refused && !kerr.IsRetriable(err):
-			return fmt.Errorf("join group %s: %w", m.Group, access.Needs("READ", err))
+			return fmt.Errorf("join group %s: %w", m.Group, clientconfig.Needs("READ", err))
 		case ctx.Err() == nil:
 			if time.Since(m.confirmed) > m.Session {
 				m.lose(err)

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 // Options are those of all connectors that send requests.
@@ -68,7 +68,7 @@ func (o Options) header() http.Header {
 
 // TLS reads the files of the options tls.ca, tls.cert and tls.key. Without any it returns nil.
 func TLS(ca, cert, key string) (*tls.Config, error) {
-	config, err := access.TLS{CA: ca, Cert: cert, Key: key, Of: "tls."}.Config()
+	config, err := clientconfig.TLS{CA: ca, Cert: cert, Key: key, Of: "tls."}.Config()
 	if err != nil { // it names flags
 		return nil, errors.New(strings.ReplaceAll(err.Error(), "--tls.", "tls."))
 	}

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/millrace/millrace/internal/backoff"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/millrace/millrace/internal/charset"
+	"github.com/millrace/millrace/internal/encoding/charset"
 )
 
 var reference = regexp.MustCompile(`\$\{(env|file):([^}]+)\}`)

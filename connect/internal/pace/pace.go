@@ -8,7 +8,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/millrace/millrace/internal/backoff"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // Round is the least time between the ends of two rests.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/millrace/millrace/connect/change"
-	"github.com/millrace/millrace/internal/changeop"
+	"github.com/millrace/millrace/internal/encoding/changeop"
 )
 
 // An Event is a [change.Event] whose rows are taken apart.

@@ -15,11 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/feed"
-	"github.com/millrace/millrace/internal/newtopic"
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
+	"github.com/millrace/millrace/internal/kafka/newtopic"
+	"github.com/millrace/millrace/internal/kafka/topicreader"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // A Table is the newest committed value of each key of a topic. Its methods may be called concurrently.
@@ -27,17 +27,17 @@ type Table struct {
 	Topic string
 
 	turn   chan struct{} // capacity 1: holds one while the fields below are used
-	reader feed.Reader
+	reader topicreader.Reader
 	values map[string][]byte
 }
 
 // New returns the table of a topic. It reads nothing yet.
 func New(client *kgo.Client, topic string) *Table {
-	return &Table{Topic: topic, turn: make(chan struct{}, 1), reader: feed.Reader{Client: client, Topic: topic}, values: map[string][]byte{}}
+	return &Table{Topic: topic, turn: make(chan struct{}, 1), reader: topicreader.Reader{Client: client, Topic: topic}, values: map[string][]byte{}}
 }
 
 // Create makes the topics of tables where they are missing, and refuses those whose records would expire.
-func Create(ctx context.Context, cluster *link.Kafka, replicas int16, tables ...*Table) error {
+func Create(ctx context.Context, cluster *kafkaio.Kafka, replicas int16, tables ...*Table) error {
 	for _, t := range tables {
 		found, err := cluster.Topics(ctx, t.Topic)
 		if err != nil {
@@ -50,7 +50,7 @@ func Create(ctx context.Context, cluster *link.Kafka, replicas int16, tables ...
 			continue
 		}
 		// Small segments are compacted early, and a worker reads the whole topic when it starts.
-		if err := cluster.CreateTopics(ctx, []link.NewTopic{{
+		if err := cluster.CreateTopics(ctx, []kafkaio.NewTopic{{
 			Name: t.Topic, Partitions: 1, Replication: replicas, Configs: map[string]string{"cleanup.policy": "compact"},
 			Optional: map[string]string{"segment.bytes": "52428800", newtopic.MinInSync: "2"},
 		}}); err != nil {
@@ -84,7 +84,7 @@ func (t *Table) Read(ctx context.Context, prefixes ...string) (map[string][]byte
 func (t *Table) catchUp(ctx context.Context) error {
 	var end int64
 	if err := retry(ctx, func() (err error) {
-		end, err = feed.End(ctx, t.reader.Client, t.Topic, feed.HighWatermark)
+		end, err = topicreader.End(ctx, t.reader.Client, t.Topic, topicreader.HighWatermark)
 		return err
 	}); err != nil {
 		return err
@@ -105,8 +105,8 @@ func retry(ctx context.Context, read func() error) error {
 		err := read()
 		_, refused := errors.AsType[*kerr.Error](err)
 		_, broken := errors.AsType[*net.OpError](err)
-		if !kerr.IsRetriable(err) && (refused || !broken && !link.Unreached(err)) {
-			return access.Needs("READ", err)
+		if !kerr.IsRetriable(err) && (refused || !broken && !kafkaio.Unreached(err)) {
+			return clientconfig.Needs("READ", err)
 		}
 		if cause := delays.Wait(ctx, try); cause != nil {
 			return fmt.Errorf("%w: %w", cause, err)
@@ -114,7 +114,7 @@ func retry(ctx context.Context, read func() error) error {
 	}
 }
 
-func (t *Table) apply(news feed.News) {
+func (t *Table) apply(news topicreader.News) {
 	if news.Whole {
 		clear(t.values)
 	}
@@ -151,7 +151,7 @@ func (t *Table) Write(ctx context.Context, entries ...Entry) error {
 			err = context.Cause(ctx)
 		}
 		if err != nil {
-			return fmt.Errorf("write to topic %s: %w", t.Topic, access.Needs("WRITE", err))
+			return fmt.Errorf("write to topic %s: %w", t.Topic, clientconfig.Needs("WRITE", err))
 		}
 	}
 	return nil
@@ -161,7 +161,7 @@ func (t *Table) Write(ctx context.Context, entries ...Entry) error {
 func (t *Table) Post(e Entry, failed func(error)) {
 	t.reader.Client.TryProduce(context.Background(), t.record(e), func(_ *kgo.Record, err error) {
 		if err != nil && !errors.Is(err, kgo.ErrClientClosed) {
-			failed(fmt.Errorf("write to topic %s: %w", t.Topic, access.Needs("WRITE", err)))
+			failed(fmt.Errorf("write to topic %s: %w", t.Topic, clientconfig.Needs("WRITE", err)))
 		}
 	})
 }

@@ -12,8 +12,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/console/internal/reply"
-	"github.com/millrace/millrace/internal/runtime"
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -38,8 +38,8 @@ func Replay(app *processor.App) http.Handler {
 			reply.Fail(w, reply.NewProblem(http.StatusBadRequest, "request", errors.Join(errors.New("want the place of a dead letter as JSON: topic, partition and offset"), err)))
 			return
 		}
-		err := app.Engine().Replay(r.Context(), link.Partition{Topic: at.Topic, Num: at.Partition}, at.Offset)
-		if e, ok := errors.AsType[*runtime.ElsewhereError](err); ok && !e.Starting && !e.Restoring && !e.Unsure && r.Header.Get(asked) == "" {
+		err := app.Engine().Replay(r.Context(), kafkaio.Partition{Topic: at.Topic, Num: at.Partition}, at.Offset)
+		if e, ok := errors.AsType[*engine.ElsewhereError](err); ok && !e.Starting && !e.Restoring && !e.Unsure && r.Header.Get(asked) == "" {
 			var problem *reply.Problem
 			if problem, err = passOn(r.Context(), app, e.Task, at); problem != nil {
 				reply.Fail(w, *problem)
@@ -56,13 +56,13 @@ func Replay(app *processor.App) http.Handler {
 
 func replayProblem(err error) reply.Problem {
 	status, name := http.StatusInternalServerError, "replay"
-	if _, ok := errors.AsType[*runtime.ElsewhereError](err); ok {
+	if _, ok := errors.AsType[*engine.ElsewhereError](err); ok {
 		status, name = http.StatusServiceUnavailable, "unavailable"
 	}
 	switch {
-	case errors.Is(err, runtime.ErrReplayed):
+	case errors.Is(err, engine.ErrReplayed):
 		status, name = http.StatusConflict, "replayed"
-	case errors.Is(err, runtime.ErrNoReplay):
+	case errors.Is(err, engine.ErrNoReplay):
 		status, name = http.StatusUnprocessableEntity, "no-replay"
 	case errors.Is(err, context.DeadlineExceeded):
 		status, name = http.StatusGatewayTimeout, "time-out"
@@ -75,7 +75,7 @@ func passOn(ctx context.Context, app *processor.App, id processor.TaskID, at Pla
 	hosts := app.Hosts()
 	i := slices.IndexFunc(hosts, func(h processor.Host) bool { return h.QueryAddress != "" && slices.Contains(h.Tasks, id) })
 	if i < 0 {
-		return nil, &runtime.ElsewhereError{Task: id}
+		return nil, &engine.ElsewhereError{Task: id}
 	}
 	text, err := json.Marshal(at)
 	if err != nil {

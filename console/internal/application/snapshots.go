@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/console/internal/reply"
-	"github.com/millrace/millrace/internal/runtime"
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -24,7 +24,7 @@ type Snapshots struct {
 	app *processor.App
 
 	mu     sync.Mutex
-	open   map[string]*runtime.Snapshot // by id
+	open   map[string]*engine.Snapshot // by id
 	ending chan struct{}
 	closed bool
 	using  sync.WaitGroup // for the ends of those in open
@@ -32,7 +32,7 @@ type Snapshots struct {
 
 // NewSnapshots answers for an application.
 func NewSnapshots(app *processor.App) *Snapshots {
-	return &Snapshots{app: app, open: map[string]*runtime.Snapshot{}, ending: make(chan struct{})}
+	return &Snapshots{app: app, open: map[string]*engine.Snapshot{}, ending: make(chan struct{})}
 }
 
 // A SnapshotBegin is the first event of a snapshot.
@@ -73,7 +73,7 @@ func (s *Snapshots) Begin(w http.ResponseWriter, r *http.Request) {
 // maxSnapshots may be open at a time: each keeps files that the stores have replaced.
 const maxSnapshots = 8
 
-func (s *Snapshots) add(id string, snapshot *runtime.Snapshot) error {
+func (s *Snapshots) add(id string, snapshot *engine.Snapshot) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -87,7 +87,7 @@ func (s *Snapshots) add(id string, snapshot *runtime.Snapshot) error {
 	return nil
 }
 
-func (s *Snapshots) remove(id string, snapshot *runtime.Snapshot) {
+func (s *Snapshots) remove(id string, snapshot *engine.Snapshot) {
 	s.mu.Lock()
 	delete(s.open, id)
 	s.mu.Unlock()
@@ -95,7 +95,7 @@ func (s *Snapshots) remove(id string, snapshot *runtime.Snapshot) {
 }
 
 // find gives the snapshot that a request is about; nil if it has ended, which is answered.
-func (s *Snapshots) find(w http.ResponseWriter, r *http.Request) *runtime.Snapshot {
+func (s *Snapshots) find(w http.ResponseWriter, r *http.Request) *engine.Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	snapshot := s.open[r.PathValue("snapshot")]
@@ -140,11 +140,11 @@ func (s *Snapshots) File(w http.ResponseWriter, r *http.Request) {
 
 func failSnapshot(w http.ResponseWriter, err error) {
 	status, name := http.StatusInternalServerError, "snapshot-failed"
-	_, elsewhere := errors.AsType[*runtime.ElsewhereError](err)
+	_, elsewhere := errors.AsType[*engine.ElsewhereError](err)
 	switch {
-	case errors.Is(err, runtime.ErrNoFiles):
+	case errors.Is(err, engine.ErrNoFiles):
 		status, name = http.StatusConflict, "no-files"
-	case errors.Is(err, runtime.ErrNoTask):
+	case errors.Is(err, engine.ErrNoTask):
 		status, name = http.StatusNotFound, "no-such-task"
 	case elsewhere:
 		status, name = http.StatusServiceUnavailable, "unavailable"

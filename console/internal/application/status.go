@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime"
-	"github.com/millrace/millrace/internal/runtime/task"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -199,7 +199,7 @@ func inputsOf(all []processor.InputProgress) []Input {
 }
 
 // stepsOf gives all steps. Of those that are described alike the first has what was dropped.
-func stepsOf(engine *runtime.App, dropped map[task.Drop]int64, waiting, watermarks map[string]int64) []Step {
+func stepsOf(engine *engine.App, dropped map[task.Drop]int64, waiting, watermarks map[string]int64) []Step {
 	steps := []Step{}
 	for _, sub := range slices.Concat(engine.Plan().Subs, engine.Plan().Globals) {
 		for _, n := range sub.Nodes {

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/console/internal/reply"
-	"github.com/millrace/millrace/internal/acl"
-	"github.com/millrace/millrace/internal/quotas"
+	"github.com/millrace/millrace/internal/kafka/acl"
+	"github.com/millrace/millrace/internal/kafka/admin/quotas"
 )
 
 // A Listing is a page of things that the cluster may refuse to list.

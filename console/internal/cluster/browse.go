@@ -20,8 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/console/internal/reply"
-	"github.com/millrace/millrace/internal/groups"
-	"github.com/millrace/millrace/internal/remote"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/kafka/admin/groups"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -421,8 +421,8 @@ func (s *search) show(r *kgo.Record) Record {
 		return out
 	}
 	var why, why2 error
-	out.Key, why = shownWith(s.keys, r.Key, r.Headers, remote.KeyHeader)
-	out.Value, why2 = shownWith(s.values, r.Value, r.Headers, remote.ValueHeader)
+	out.Key, why = shownWith(s.keys, r.Key, r.Headers, schemabinding.KeyHeader)
+	out.Value, why2 = shownWith(s.values, r.Value, r.Headers, schemabinding.ValueHeader)
 	if err := errors.Join(why, why2); err != nil {
 		out.Error = err.Error()
 	}

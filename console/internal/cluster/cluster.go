@@ -20,8 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/console/internal/reply"
-	"github.com/millrace/millrace/internal/groups"
-	"github.com/millrace/millrace/internal/watchdog"
+	"github.com/millrace/millrace/internal/kafka/admin/groups"
+	"github.com/millrace/millrace/internal/kafka/watchdog"
 	"github.com/millrace/millrace/serde"
 )
 

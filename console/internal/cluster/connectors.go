@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/console/internal/reply"
-	"github.com/millrace/millrace/internal/connectstatus"
-	"github.com/millrace/millrace/internal/groups"
+	"github.com/millrace/millrace/internal/kafka/admin/groups"
+	"github.com/millrace/millrace/internal/kafka/connectstatus"
 )
 
 // A Connector is what the workers of a group tell of its tasks.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/console/internal/reply"
-	"github.com/millrace/millrace/internal/replicas"
+	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 )
 
 // An Overview is the brokers of a cluster, and the partitions that need attention.

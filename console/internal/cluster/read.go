@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/console/internal/reply"
-	"github.com/millrace/millrace/internal/unpack"
+	"github.com/millrace/millrace/internal/kafka/decompress"
 )
 
 // quietTime is after how long without a record the rest of a span is taken to be empty: compaction may have removed
@@ -29,7 +29,7 @@ func (c *Cluster) read(ctx context.Context, topic string, spans map[int32]span, 
 		at[p] = kgo.NewOffset().At(in.from)
 	}
 	fetched := fetchSeen{busy: map[int32]bool{}}
-	client, err := unpack.Open(c.open, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: at}), kgo.KeepControlRecords(),
+	client, err := decompress.Open(c.open, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: at}), kgo.KeepControlRecords(),
 		kgo.FetchMaxWait(100*time.Millisecond), kgo.WithHooks(&fetched))
 	if err != nil {
 		return err
@@ -127,7 +127,7 @@ func (c *Cluster) Tail(w http.ResponseWriter, r *http.Request) {
 	for p, in := range spans {
 		at[p] = kgo.NewOffset().At(in.to)
 	}
-	client, err := unpack.Open(c.open, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{s.topic: at}))
+	client, err := decompress.Open(c.open, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{s.topic: at}))
 	if err != nil {
 		reply.Fail(w, problemOf(err))
 		return
@@ -148,7 +148,7 @@ type Skipped struct {
 	Count int `json:"count"`
 }
 
-func (s *search) tail(ctx context.Context, client *unpack.Consumer, events *reply.Events) error {
+func (s *search) tail(ctx context.Context, client *decompress.Consumer, events *reply.Events) error {
 	sent, skipped, since := 0, 0, time.Now()
 	for {
 		fetches := client.PollFetches(ctx)

@@ -13,14 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/console/internal/reply"
-	"github.com/millrace/millrace/internal/feed"
-	"github.com/millrace/millrace/internal/subjects"
+	"github.com/millrace/millrace/internal/encoding/subjects"
+	"github.com/millrace/millrace/internal/kafka/topicreader"
 )
 
 // A registry is the content of the schema registry's topic, as far as requests have read it.
 type registry struct {
 	mu     sync.Mutex
-	reader *feed.Reader // nil: the topic is read from its start
+	reader *topicreader.Reader // nil: the topic is read from its start
 	state  *subjects.State
 }
 
@@ -58,7 +58,7 @@ func (c *Cluster) withSubjects(r *http.Request, look func(*subjects.State)) erro
 	known.mu.Lock()
 	defer known.mu.Unlock()
 	if known.reader == nil {
-		known.reader = &feed.Reader{Client: c.client, Topic: subjects.DefaultTopic}
+		known.reader = &topicreader.Reader{Client: c.client, Topic: subjects.DefaultTopic}
 	}
 	news, err := known.reader.Read(ctx)
 	if err != nil {

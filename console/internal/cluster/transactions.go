@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/millrace/millrace/console/internal/reply"
-	"github.com/millrace/millrace/internal/txns"
+	"github.com/millrace/millrace/internal/kafka/admin/txns"
 )
 
 // Transactions lists the open transactions, and what they hold back.

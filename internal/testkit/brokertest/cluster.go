@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker"
-	"github.com/millrace/millrace/internal/vfs"
-	"github.com/millrace/millrace/internal/vnet"
+	"github.com/millrace/millrace/internal/sys/vfs"
+	"github.com/millrace/millrace/internal/sys/vnet"
 )
 
 // Seeds are the addresses of the first three brokers, for clients that use [Cluster.Dial].

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/millrace/millrace/internal/vnet"
+	"github.com/millrace/millrace/internal/sys/vnet"
 )
 
 // A Fault stops traffic of one broker. Bytes that are held back arrive when the fault ends.

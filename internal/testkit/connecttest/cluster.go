@@ -11,8 +11,8 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/link"
 )
 
 // A Cluster is the brokers of a test.
@@ -20,7 +20,7 @@ type Cluster struct {
 	Addr string
 
 	t      testing.TB
-	link   *link.Kafka
+	link   *kafkaio.Kafka
 	client *kgo.Client
 }
 
@@ -36,9 +36,9 @@ func Broker(t testing.TB) *Cluster {
 // At returns a cluster that runs already.
 func At(t testing.TB, addr string) *Cluster {
 	t.Helper()
-	c, cfg := &Cluster{Addr: addr, t: t}, link.Config{Brokers: []string{addr}, Group: "test"}
+	c, cfg := &Cluster{Addr: addr, t: t}, kafkaio.Config{Brokers: []string{addr}, Group: "test"}
 	var err error
-	c.link, err = link.Open(cfg)
+	c.link, err = kafkaio.Open(cfg)
 	must(t, err)
 	t.Cleanup(c.link.Close)
 	c.client, err = kgo.NewClient(append(cfg.ClientOptions(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))...)
@@ -53,23 +53,23 @@ func (c *Cluster) Client() *kgo.Client { return c.client }
 // CreateTopic creates a topic unless it exists.
 func (c *Cluster) CreateTopic(name string, partitions int32) {
 	c.t.Helper()
-	must(c.t, c.link.CreateTopics(c.t.Context(), []link.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}))
+	must(c.t, c.link.CreateTopics(c.t.Context(), []kafkaio.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}))
 }
 
 // Produce writes records, and creates missing topics with one partition. A record with a key and Partition 0 goes to the
 // partition of its key, any other to its Partition.
 func (c *Cluster) Produce(records ...connect.Record) {
 	c.t.Helper()
-	dests := map[connect.Partition]*link.Dest{}
-	must(c.t, link.Send(c.t.Context(), c.link, func(lane link.Lane) error {
+	dests := map[connect.Partition]*kafkaio.Dest{}
+	must(c.t, kafkaio.Send(c.t.Context(), c.link, func(lane kafkaio.Producer) error {
 		for _, r := range records {
 			p := connect.Partition{Topic: r.Topic, Number: r.Partition}
 			if r.Key != nil && r.Partition == 0 {
-				p.Number = link.AnyPartition
+				p.Number = kafkaio.AnyPartition
 			}
 			if dests[p] == nil {
 				c.CreateTopic(r.Topic, 1)
-				dests[p] = link.NewDest(p.Topic, p.Number)
+				dests[p] = kafkaio.NewDest(p.Topic, p.Number)
 			}
 			if err := lane.Append(dests[p], r.Key, r.Value, timestampOf(r), r.Headers); err != nil {
 				return err
@@ -86,10 +86,10 @@ func (c *Cluster) Records(topic string) (records []connect.Record) {
 	found, err := c.link.Topics(ctx, topic)
 	must(c.t, err)
 	for n := range found[topic].Partitions {
-		p := link.Partition{Topic: topic, Num: n}
-		ranges, err := c.link.Ranges(ctx, []link.Partition{p})
+		p := kafkaio.Partition{Topic: topic, Num: n}
+		ranges, err := c.link.Ranges(ctx, []kafkaio.Partition{p})
 		must(c.t, err)
-		must(c.t, link.Each(ctx, c.link.Read(p, found[topic].ID, ranges[p].Start, ranges[p].End), func(r *plan.Raw) error {
+		must(c.t, kafkaio.Each(ctx, c.link.Read(p, found[topic].ID, ranges[p].Start, ranges[p].End), func(r *plan.Raw) error {
 			records = append(records, connect.Record{
 				Topic: topic, Partition: n, Offset: r.Offset, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp,
 			})

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/backoff"
+	"github.com/millrace/millrace/internal/sys/backoff"
 	"github.com/millrace/millrace/internal/testkit"
 )
 

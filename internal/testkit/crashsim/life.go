@@ -8,8 +8,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/task"
 	"github.com/millrace/millrace/state"
 )
 

@@ -18,9 +18,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/task"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
@@ -111,7 +111,7 @@ func (r *Run) PartitionOf(key []byte) int32 {
 	if key == nil {
 		return 0
 	}
-	return link.PartitionFor(key, r.cfg.Partitions)
+	return kafkaio.PartitionFor(key, r.cfg.Partitions)
 }
 
 func (r *Run) append(p partition, rec record) {

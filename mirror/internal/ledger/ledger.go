@@ -21,7 +21,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/millrace/millrace/internal/witness"
+	"github.com/millrace/millrace/internal/kafka/topicidentity"
 )
 
 const (
@@ -135,7 +135,7 @@ func (l *Ledger) Apply(key, value []byte) error {
 	case kindWitness:
 		p := l.Of(Key{k.text(), int32(k.count())})
 		if offset, sum := v.count(), v.take(8); !v.failed {
-			p.Witness = witness.Record{Offset: offset, Sum: binary.BigEndian.Uint64(sum)}
+			p.Witness = topicidentity.Record{Offset: offset, Sum: binary.BigEndian.Uint64(sum)}
 		}
 	case kindRuns:
 		l.Of(Key{k.text(), int32(k.count())}).applyPage(k.count(), &v)

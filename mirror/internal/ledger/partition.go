@@ -8,20 +8,20 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/millrace/millrace/internal/witness"
+	"github.com/millrace/millrace/internal/kafka/topicidentity"
 )
 
 // A Position is how far a partition has been copied.
 type Position struct {
-	SourceID, TargetID [16]byte       // of the topics; zero on clusters without topic ids
-	Witness            witness.Record // of the source, if it has no id
-	Next               int64          // the source's offset at which copying goes on
-	Started            bool           // the source's log has reached Next, so records before a later log start offset are lost
-	Epoch              int32          // the source's leader epoch before Next, or -1
-	Latest             int64          // the timestamp of the last batch that was copied, in ms
-	Lost               int64          // offsets that the source deleted before they were copied
-	Resets             int64          // how often a topic was made anew or the source was truncated
-	Problem            string         // why copying is held up, if it is
+	SourceID, TargetID [16]byte             // of the topics; zero on clusters without topic ids
+	Witness            topicidentity.Record // of the source, if it has no id
+	Next               int64                // the source's offset at which copying goes on
+	Started            bool                 // the source's log has reached Next, so records before a later log start offset are lost
+	Epoch              int32                // the source's leader epoch before Next, or -1
+	Latest             int64                // the timestamp of the last batch that was copied, in ms
+	Lost               int64                // offsets that the source deleted before they were copied
+	Resets             int64                // how often a topic was made anew or the source was truncated
+	Problem            string               // why copying is held up, if it is
 }
 
 // A Point is an offset of the source and one of the copy.

@@ -8,10 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/engine/kafkaio/batch"
+	"github.com/millrace/millrace/internal/kafka/decompress"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/recordbatch"
-	"github.com/millrace/millrace/internal/runtime/link/batch"
-	"github.com/millrace/millrace/internal/unpack"
 )
 
 // A workspace is the memory in which one batch after the other is read and compressed.
@@ -26,7 +26,7 @@ type workspace struct {
 
 var workspaces = sync.Pool{New: func() any {
 	w := new(workspace)
-	w.decompressor = unpack.New(w)
+	w.decompressor = decompress.New(w)
 	return w
 }}
 

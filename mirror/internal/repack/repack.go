@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/engine/kafkaio/batch"
+	"github.com/millrace/millrace/internal/kafka/decompress"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime/link/batch"
-	"github.com/millrace/millrace/internal/unpack"
 )
 
 // Via is the name of the header that holds the id of a topic that a record has come through.
@@ -152,7 +152,7 @@ func (c *cutter) take(s *stored, many bool) error {
 
 // takeOld reads an answer that begins with messages of the formats before Kafka 0.11.
 func (c *cutter) takeOld(answer *kmsg.FetchResponseTopicPartition) error {
-	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: c.out.Next, IsolationLevel: kgo.ReadCommitted()}, answer, unpack.New().Fetch(), nil)
+	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: c.out.Next, IsolationLevel: kgo.ReadCommitted()}, answer, decompress.New().Fetch(), nil)
 	for _, r := range got.Records {
 		raw := plan.Raw{Key: r.Key, Value: r.Value, Timestamp: max(r.Timestamp.UnixMilli(), -1), Offset: r.Offset}
 		for _, h := range r.Headers {

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/engine/kafkaio/batch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/recordbatch"
-	"github.com/millrace/millrace/internal/runtime/link/batch"
 )
 
 // logOf returns batches of ten records each, from offset 0. A record's key is its offset.

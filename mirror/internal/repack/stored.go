@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/recordbatch"
-	"github.com/millrace/millrace/internal/runtime/link/batch"
+	"github.com/millrace/millrace/internal/engine/kafkaio/batch"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
 // A stored is a batch of a fetch whose records have not been read.

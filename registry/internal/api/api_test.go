@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/subjects"
+	"github.com/millrace/millrace/internal/encoding/subjects"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/registry/internal/api"
 	"github.com/millrace/millrace/registry/internal/policy"

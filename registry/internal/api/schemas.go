@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/millrace/millrace/internal/subjects"
+	"github.com/millrace/millrace/internal/encoding/subjects"
 	"github.com/millrace/millrace/registry/internal/policy"
 )
 

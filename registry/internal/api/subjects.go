@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/millrace/millrace/internal/subjects"
+	"github.com/millrace/millrace/internal/encoding/subjects"
 	"github.com/millrace/millrace/registry/internal/policy"
 )
 

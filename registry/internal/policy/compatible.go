@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/subjects"
+	"github.com/millrace/millrace/internal/encoding/subjects"
 	"github.com/millrace/millrace/registry/internal/schema"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/millrace/millrace/internal/subjects"
+	"github.com/millrace/millrace/internal/encoding/subjects"
 )
 
 // versionProperty is the property of metadata that repeats the number of its version.

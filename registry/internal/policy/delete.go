@@ -5,7 +5,7 @@ package policy
 import (
 	"slices"
 
-	"github.com/millrace/millrace/internal/subjects"
+	"github.com/millrace/millrace/internal/encoding/subjects"
 )
 
 // DeleteVersion deletes a version and returns its number. A permanent deletion must follow a soft one.

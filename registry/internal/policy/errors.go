@@ -7,7 +7,7 @@ package policy
 import (
 	"fmt"
 
-	"github.com/millrace/millrace/internal/subjects"
+	"github.com/millrace/millrace/internal/encoding/subjects"
 )
 
 // A Code is an error_code of the API. Its first three digits are the status of HTTP.

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/millrace/millrace/internal/charset"
+	"github.com/millrace/millrace/internal/encoding/charset"
 	"github.com/millrace/millrace/registry/internal/schema/avro"
 	"github.com/millrace/millrace/registry/internal/schema/jsonschema"
 	"github.com/millrace/millrace/registry/internal/schema/jsontree"

@@ -17,10 +17,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/feed"
-	"github.com/millrace/millrace/internal/subjects"
-	"github.com/millrace/millrace/internal/watchdog"
+	"github.com/millrace/millrace/internal/encoding/subjects"
+	"github.com/millrace/millrace/internal/kafka/topicreader"
+	"github.com/millrace/millrace/internal/kafka/watchdog"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 const (
@@ -44,7 +44,7 @@ type Store struct {
 
 	cfg       Config
 	newClient watchdog.Opener
-	reader    feed.Reader
+	reader    topicreader.Reader
 	open      context.Context // ends with Close
 	stop      context.CancelFunc
 	running   sync.WaitGroup
@@ -85,7 +85,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open a client: %w", err)
 	}
-	s := &Store{cfg: cfg, newClient: newClient, reader: feed.Reader{Client: client, Topic: cfg.Topic}, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+	s := &Store{cfg: cfg, newClient: newClient, reader: topicreader.Reader{Client: client, Topic: cfg.Topic}, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 	s.last.Store(none)
 	if err := s.load(ctx); err != nil {
 		client.Close()
@@ -144,7 +144,7 @@ func (s *Store) Sync(ctx context.Context) error {
 	short, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for {
-		end, err := feed.End(short, s.reader.Client, s.cfg.Topic, feed.LastStable)
+		end, err := topicreader.End(short, s.reader.Client, s.cfg.Topic, topicreader.LastStable)
 		if err == nil {
 			err = s.readUpTo(short, end)
 		}
@@ -197,7 +197,7 @@ func (s *Store) follow() {
 		}
 		r := s.next.Swap(&round{done: make(chan struct{})})
 		for range 2 { // the first may find a closed connection, or a leader that has moved
-			if errors.Is(err, feed.ErrLost) {
+			if errors.Is(err, topicreader.ErrLost) {
 				break
 			}
 			if err = s.read(s.open); err == nil {
@@ -216,7 +216,7 @@ func (s *Store) note(err error) {
 	s.failure.Store(&err)
 	switch {
 	case s.open.Err() != nil:
-	case errors.Is(err, feed.ErrLost) && !errors.Is(before, feed.ErrLost):
+	case errors.Is(err, topicreader.ErrLost) && !errors.Is(before, topicreader.ErrLost):
 		s.cfg.Logger.Error("the registry's topic has lost records: save the schemas by GET /schemas, then restart", "err", err)
 	case err != nil && before == nil:
 		s.cfg.Logger.Warn("the registry's topic is out of reach: known schemas are served from memory", "err", err)
@@ -237,7 +237,7 @@ func (s *Store) read(ctx context.Context) error {
 	return nil
 }
 
-func (s *Store) apply(news feed.News) {
+func (s *Store) apply(news topicreader.News) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if news.Whole {

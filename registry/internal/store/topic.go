@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/newtopic"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
+	"github.com/millrace/millrace/internal/kafka/newtopic"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // maxMessageBytes is the max.message.bytes of a new topic.
@@ -47,7 +47,7 @@ func (s *Store) prepareTopic(ctx context.Context) error {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return s.createTopic(ctx)
 	case err != nil:
-		return fmt.Errorf("describe topic %s: %w", s.cfg.Topic, access.Needs("DESCRIBE_CONFIGS", err))
+		return fmt.Errorf("describe topic %s: %w", s.cfg.Topic, clientconfig.Needs("DESCRIBE_CONFIGS", err))
 	}
 	for _, c := range topic.Configs {
 		if c.Key == "cleanup.policy" && c.MaybeValue() != "compact" {

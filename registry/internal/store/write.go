@@ -21,9 +21,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/feed"
-	"github.com/millrace/millrace/internal/subjects"
+	"github.com/millrace/millrace/internal/encoding/subjects"
+	"github.com/millrace/millrace/internal/kafka/topicreader"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // ErrTooLarge says that the topic does not take a record of that length.
@@ -92,7 +92,7 @@ func (s *Store) write(ctx context.Context, d *decision) error {
 // lasting reports whether another attempt would fail in the same way.
 func lasting(err error) bool {
 	return slices.ContainsFunc([]error{
-		feed.ErrLost, kerr.TopicAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed, kerr.ClusterAuthorizationFailed,
+		topicreader.ErrLost, kerr.TopicAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed, kerr.ClusterAuthorizationFailed,
 		kerr.SaslAuthenticationFailed, kerr.InvalidTransactionTimeout, kerr.PolicyViolation,
 	}, func(target error) bool { return errors.Is(err, target) })
 }

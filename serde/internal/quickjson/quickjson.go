@@ -22,7 +22,7 @@ import (
 	"github.com/goccy/go-json/jsontext"
 	"github.com/goccy/go-json/v2"
 
-	"github.com/millrace/millrace/internal/nullable"
+	"github.com/millrace/millrace/internal/encoding/nullable"
 )
 
 // Writing has the standard library's options for package serde: those of encoding/json, but for what serde.JSON lists.

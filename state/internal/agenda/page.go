@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/millrace/millrace/internal/keysort"
+	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
 const pageBytes = 100 // without its keys, with its places in heap and map

@@ -7,7 +7,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/millrace/millrace/internal/keysort"
+	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
 // A Table is an immutable ordered map from keys to values. A change makes a new table that shares all

@@ -11,7 +11,7 @@ import (
 	"reflect"
 	"unsafe"
 
-	"github.com/millrace/millrace/internal/pointers"
+	"github.com/millrace/millrace/internal/sys/pointers"
 	"github.com/millrace/millrace/state/internal/prefetch"
 )
 

@@ -81,7 +81,7 @@ func BenchCold(b *testing.B, at func(dir string) state.Backend) {
 // benchCounts counts records with hints and commits as the engine makes them, and reports the time for one.
 func benchCounts(b *testing.B, s *state.KeyValueStore[[]byte, int64], unit string, records int64, key func(i int64) int64) {
 	const hinted, committed, fetched = 64, 4096, 8192
-	began, fetch, warm := b.Elapsed(), make([][]byte, fetched), state.KeyValueCoreOf(state.CoreOf(s)).Warmer()
+	began, fetch, warm := b.Elapsed(), make([][]byte, fetched), state.KeyValueCoreOf(state.CoreOf(s)).Prefetcher()
 	for i := int64(0); i < records; i += hinted {
 		for j := 0; i%fetched == 0 && j < fetched; j++ {
 			fetch[j] = fmt.Appendf(fetch[j][:0], "k%08d", key(i+int64(j)))

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/xdg-go/scram"
 
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 func inProcess(run runner) func(*testing.T) runner {
@@ -27,7 +27,7 @@ func inProcess(run runner) func(*testing.T) runner {
 func franzClient(e errand) (*kgo.Client, error) {
 	opts := []kgo.Opt{kgo.SeedBrokers(e.Addr), kgo.ClientID(e.ClientID), kgo.DialTLSConfig(e.tls), kgo.ProducerBatchCompression(kgo.NoCompression())}
 	if e.Mechanism != "" {
-		mechanism, err := access.SASL{Mechanism: e.Mechanism, User: e.User, Password: e.Password}.Complete().Client()
+		mechanism, err := clientconfig.SASL{Mechanism: e.Mechanism, User: e.User, Password: e.Password}.Complete().Client()
 		if err != nil {
 			return nil, err
 		}

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 )
 
 // turns is how often a second member comes and goes.
@@ -21,12 +21,12 @@ const turns = 6
 // shared is what the members of a group have read.
 type shared struct {
 	mu      sync.Mutex
-	read    map[link.Partition]int // the next number of a partition that nobody has read
+	read    map[kafkaio.Partition]int // the next number of a partition that nobody has read
 	err     error
 	changed chan struct{} // capacity 1
 }
 
-func (s *shared) took(b link.Batch) {
+func (s *shared) took(b kafkaio.Batch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, rec := range b.Records {
@@ -52,7 +52,7 @@ func (s *shared) await(ctx context.Context, t *testing.T, n int) {
 		s.mu.Lock()
 		err, behind := s.err, 0
 		for num := range int32(parts) {
-			if s.read[link.Partition{Topic: "t", Num: num}] < n {
+			if s.read[kafkaio.Partition{Topic: "t", Num: num}] < n {
 				behind++
 			}
 		}
@@ -74,15 +74,15 @@ func (s *shared) await(ctx context.Context, t *testing.T, n int) {
 
 // reading joins the group and reads until it is told to leave: what is polled is committed when
 // partitions are given up.
-func reading(t *testing.T, k *link.Kafka, s *shared) (leave func()) {
+func reading(t *testing.T, k *kafkaio.Kafka, s *shared) (leave func()) {
 	t.Helper()
 	joined := make(chan struct{})
-	next := map[link.Partition]link.Position{}
+	next := map[kafkaio.Partition]kafkaio.Position{}
 	var mu sync.Mutex
-	var m link.Member
-	give := func(parts []link.Partition) {
+	var m kafkaio.Member
+	give := func(parts []kafkaio.Partition) {
 		mu.Lock()
-		at := map[link.Partition]link.Position{}
+		at := map[kafkaio.Partition]kafkaio.Position{}
 		for _, p := range parts {
 			if pos, ok := next[p]; ok {
 				at[p] = pos
@@ -94,10 +94,10 @@ func reading(t *testing.T, k *link.Kafka, s *shared) (leave func()) {
 			t.Error(err)
 		}
 	}
-	m, err := k.Join(link.MemberConfig{
+	m, err := k.Join(kafkaio.MemberConfig{
 		Topics: []string{"t"}, SessionTimeout: 6 * time.Second, FetchMemory: 64 << 10, PartitionMemory: 16 << 10,
-		Assigned: func(parts []link.Partition) { <-joined; m.Resume(parts...) },
-		Revoked:  give, Lost: func([]link.Partition) {},
+		Assigned: func(parts []kafkaio.Partition) { <-joined; m.Resume(parts...) },
+		Revoked:  give, Lost: func([]kafkaio.Partition) {},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -115,7 +115,7 @@ func reading(t *testing.T, k *link.Kafka, s *shared) (leave func()) {
 			mu.Lock()
 			for _, b := range batches {
 				last := b.Records[len(b.Records)-1]
-				next[b.Partition] = link.Position{Offset: last.Offset + 1, Epoch: -1}
+				next[b.Partition] = kafkaio.Position{Offset: last.Offset + 1, Epoch: -1}
 			}
 			mu.Unlock()
 			for _, b := range batches {
@@ -139,13 +139,13 @@ func TestMembersThatComeAndGoReadOn(t *testing.T) {
 	ways(t, func(t *testing.T, byRecord bool) {
 		c := cluster(t)
 		k := open(t, c, byRecord)
-		s := &shared{read: map[link.Partition]int{}, changed: make(chan struct{}, 1)}
+		s := &shared{read: map[kafkaio.Partition]int{}, changed: make(chan struct{}, 1)}
 		rng := rand.New(rand.NewPCG(5, 6))
 		ctx := within(t)
-		l := k.Lane()
-		var dests []*link.Dest
+		l := k.Producer()
+		var dests []*kafkaio.Dest
 		for num := range int32(parts) {
-			dests = append(dests, link.NewDest("t", num))
+			dests = append(dests, kafkaio.NewDest("t", num))
 		}
 		n := 0
 		more := func() {

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/testkit"
 )
 
@@ -35,9 +35,9 @@ func cluster(t *testing.T) *kfake.Cluster {
 	return c
 }
 
-func open(t *testing.T, c *kfake.Cluster, byRecord bool) *link.Kafka {
+func open(t *testing.T, c *kfake.Cluster, byRecord bool) *kafkaio.Kafka {
 	t.Helper()
-	k, err := link.Open(link.Config{
+	k, err := kafkaio.Open(kafkaio.Config{
 		Brokers: c.ListenAddrs(), Group: "g", ByRecord: byRecord, Linger: time.Millisecond,
 	})
 	if err != nil {
@@ -84,13 +84,13 @@ func trouble(c *kfake.Cluster, rng *rand.Rand) {
 }
 
 // fill appends the same numbers to each partition, while there is trouble.
-func fill(t *testing.T, c *kfake.Cluster, k *link.Kafka) {
+func fill(t *testing.T, c *kfake.Cluster, k *kafkaio.Kafka) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(1, 2))
-	l := k.Lane()
-	var dests []*link.Dest
+	l := k.Producer()
+	var dests []*kafkaio.Dest
 	for num := range int32(parts) {
-		dests = append(dests, link.NewDest("t", num))
+		dests = append(dests, kafkaio.NewDest("t", num))
 	}
 	for i := range records {
 		for _, d := range dests {
@@ -125,7 +125,7 @@ func TestALaneFollowsLeaders(t *testing.T) {
 			t.Fatal(err)
 		}
 		for num := range int32(parts) {
-			r := k.Read(link.Partition{Topic: "t", Num: num}, info["t"].ID, 0, records)
+			r := k.Read(kafkaio.Partition{Topic: "t", Num: num}, info["t"].ID, 0, records)
 			n := 0
 			for {
 				recs, _, err := r.Next(within(t))
@@ -142,8 +142,8 @@ func TestALaneFollowsLeaders(t *testing.T) {
 					n++
 				}
 			}
-			ends, err := k.Ends(within(t), []link.Partition{{Topic: "t", Num: num}})
-			if err != nil || n != records || ends[link.Partition{Topic: "t", Num: num}].Offset != records {
+			ends, err := k.Ends(within(t), []kafkaio.Partition{{Topic: "t", Num: num}})
+			if err != nil || n != records || ends[kafkaio.Partition{Topic: "t", Num: num}].Offset != records {
 				t.Errorf("partition %d has %d records and ends at %v (%v), want %d", num, n, ends, err, records)
 			}
 		}
@@ -156,18 +156,18 @@ func TestAMemberFollowsLeaders(t *testing.T) {
 		fill(t, c, open(t, c, false))
 		k := open(t, c, byRecord)
 		joined := make(chan struct{})
-		var m link.Member
-		m, err := k.Join(link.MemberConfig{
+		var m kafkaio.Member
+		m, err := k.Join(kafkaio.MemberConfig{
 			Topics: []string{"t"}, FetchMemory: 64 << 10, PartitionMemory: 16 << 10, // many fetches
-			Assigned: func(parts []link.Partition) { <-joined; m.Resume(parts...) },
-			Revoked:  func([]link.Partition) {}, Lost: func([]link.Partition) {},
+			Assigned: func(parts []kafkaio.Partition) { <-joined; m.Resume(parts...) },
+			Revoked:  func([]kafkaio.Partition) {}, Lost: func([]kafkaio.Partition) {},
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		close(joined)
 		rng := rand.New(rand.NewPCG(3, 4))
-		next := map[link.Partition]int{}
+		next := map[kafkaio.Partition]int{}
 		ctx := within(t)
 		for left := parts * records; left > 0; {
 			batches, err := m.Poll(ctx)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/agg"
-	"github.com/millrace/millrace/internal/exact"
+	"github.com/millrace/millrace/internal/dsl/exactsum"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
@@ -23,7 +23,7 @@ var prices = topic.Of[string, float64]("prices")
 func price(x float64) float64 { return x }
 
 func exactSums(d *testdriver.Driver, name string) int {
-	return len(d.All(state.KeyValue[[]byte, exact.Sum](name + "-exact")))
+	return len(d.All(state.KeyValue[[]byte, exactsum.Sum](name + "-exact")))
 }
 
 func TestSumsOfGroupsRecoverFromRowsThatWereCorrected(t *testing.T) {

@@ -15,11 +15,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/millrace/millrace/internal/backoff"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/kafkaio/kafkaiotest"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/link/linktest"
+	"github.com/millrace/millrace/internal/sys/backoff"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
@@ -29,23 +29,23 @@ import (
 // A rig runs the engine on a cluster in memory, in a bubble: all times are simulated.
 type rig struct {
 	*testing.T
-	cluster *linktest.Cluster
-	cfg     runtime.Config
-	app     *runtime.App
+	cluster *kafkaiotest.Cluster
+	cfg     engine.Config
+	app     *engine.App
 }
 
 const partitions = 2
 
-func engine(t *testing.T, name string, test func(*rig)) {
-	for _, g := range []runtime.Guarantee{runtime.AtLeastOnce, runtime.ExactlyOnce} {
+func withEngine(t *testing.T, name string, test func(*rig)) {
+	for _, g := range []engine.Guarantee{engine.AtLeastOnce, engine.ExactlyOnce} {
 		t.Run(strings.TrimSpace(name+" "+g.String()), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := linktest.New("cluster")
+				c := kafkaiotest.New("cluster")
 				c.Create("in", partitions, nil)
 				c.Create("out", 1, nil)
 				c.Create("dead", 1, nil)
 				t.Cleanup(c.Wait)
-				test(&rig{T: t, cluster: c, cfg: runtime.Config{Connect: c.Connect, Guarantee: g, Workers: 1, Log: slog.New(slog.DiscardHandler)}})
+				test(&rig{T: t, cluster: c, cfg: engine.Config{Connect: c.Connect, Guarantee: g, Workers: 1, Log: slog.New(slog.DiscardHandler)}})
 			})
 		})
 	}
@@ -61,7 +61,7 @@ func (r *rig) must(err error) {
 func (r *rig) start(define func(stream) stream) {
 	p, err := topology(func(_ *processor.Topology, s stream) stream { return define(s) }).Graph().Build()
 	r.must(err)
-	app, err := runtime.Start(r.Context(), p, r.cfg)
+	app, err := engine.Start(r.Context(), p, r.cfg)
 	r.must(err)
 	r.app = app
 	r.Cleanup(func() { <-app.Done() })
@@ -76,7 +76,7 @@ func (r *rig) send(partition int32, list ...record) {
 }
 
 func (r *rig) read(topic string) (list []record) {
-	for _, raw := range r.cluster.Records(link.Partition{Topic: topic}) {
+	for _, raw := range r.cluster.Records(kafkaio.Partition{Topic: topic}) {
 		v, err := out.ValueSerde().Decode(raw.Value)
 		r.must(err)
 		list = append(list, record{Key: string(raw.Key), Value: v})
@@ -85,7 +85,7 @@ func (r *rig) read(topic string) (list []record) {
 }
 
 func (r *rig) committed(partition int32) int64 {
-	return max(0, r.cluster.Committed("app", link.Partition{Topic: "in", Num: partition}))
+	return max(0, r.cluster.Committed("app", kafkaio.Partition{Topic: "in", Num: partition}))
 }
 
 // until returns how long it took for a condition to hold.
@@ -120,7 +120,7 @@ func numbered(n, keys int, value int64) (list []record) {
 
 func TestResultsLeaveInTheChosenOrderWithoutMoreInput(t *testing.T) {
 	for name, want := range map[string][]int64{"by key": {200, 300, 100}, "unordered": {100, 200, 300}, "in order": {300, 100, 200}, "parallel": {300, 100, 200}} {
-		engine(t, name, func(r *rig) {
+		withEngine(t, name, func(r *rig) {
 			r.send(0, record{Key: "a", Value: 300}, record{Key: "a", Value: 100}, record{Key: "b", Value: 200})
 			r.start(func(s stream) stream { return kinds[name](s, sleepy) })
 			pass(time.Second)
@@ -134,7 +134,7 @@ func TestResultsLeaveInTheChosenOrderWithoutMoreInput(t *testing.T) {
 }
 
 func TestNoOffsetIsCommittedPastACall(t *testing.T) {
-	engine(t, "", func(r *rig) {
+	withEngine(t, "", func(r *rig) {
 		r.cfg.CommitInterval = 100 * time.Millisecond
 		r.send(0, record{Key: "a", Value: 5000}, record{Key: "b", Value: 1})
 		r.start(func(s stream) stream { return s.MapValuesAsync(4, sleepy) })
@@ -143,7 +143,7 @@ func TestNoOffsetIsCommittedPastACall(t *testing.T) {
 		pass(time.Second)
 		equal(r.T, "committed", r.committed(0), int64(0))
 		equal(r.T, "running calls", r.app.Progress().Tasks[0].Calls[0].Running, int64(1))
-		if r.cfg.Guarantee == runtime.AtLeastOnce {
+		if r.cfg.Guarantee == engine.AtLeastOnce {
 			equal(r.T, "committed by the other task", r.committed(1), int64(1))
 		}
 		r.must(r.app.Close(r.Context()))
@@ -155,7 +155,7 @@ func TestThroughputIsNearLimitOverLatency(t *testing.T) {
 	const limit, n = 8, 800
 	for _, latency := range []int64{20, 200, 1000} {
 		for _, kind := range []string{"async", "rows"} {
-			engine(t, kind+strconv.Itoa(int(latency)), func(r *rig) {
+			withEngine(t, kind+strconv.Itoa(int(latency)), func(r *rig) {
 				rnd := rand.New(rand.NewPCG(1, 1))
 				for i := range int32(partitions * n) {
 					r.send(i%partitions, record{Key: strconv.Itoa(rnd.IntN(200)), Value: latency/2 + rnd.Int64N(latency)})
@@ -186,7 +186,7 @@ func TestThroughputIsNearLimitOverLatency(t *testing.T) {
 
 func TestCommitsStayWithinATransaction(t *testing.T) {
 	for name, keys := range map[string]int{"hot key": 1, "emission at commits": 1000} {
-		engine(t, name, func(r *rig) {
+		withEngine(t, name, func(r *rig) {
 			r.cfg.CommitInterval = 100 * time.Millisecond
 			r.send(0, numbered(1000, keys, 200)...)
 			r.start(func(s stream) stream {
@@ -206,7 +206,7 @@ func TestCommitsStayWithinATransaction(t *testing.T) {
 }
 
 func TestATimeOutIsRetriedAndThenMeetsThePolicy(t *testing.T) {
-	engine(t, "", func(r *rig) {
+	withEngine(t, "", func(r *rig) {
 		traced := make(chan error, 2)
 		r.cfg.Trace = func(taken processor.Taken) ([]processor.Header, func(error)) {
 			return taken.Headers, func(err error) { traced <- err }
@@ -229,8 +229,8 @@ func TestATimeOutIsRetriedAndThenMeetsThePolicy(t *testing.T) {
 }
 
 func TestALetterIsReplayedWhileACommitWaits(t *testing.T) {
-	engine(t, "", func(r *rig) {
-		if r.cfg.Guarantee != runtime.ExactlyOnce {
+	withEngine(t, "", func(r *rig) {
+		if r.cfg.Guarantee != engine.ExactlyOnce {
 			return
 		}
 		var calls atomic.Int64
@@ -246,7 +246,7 @@ func TestALetterIsReplayedWhileACommitWaits(t *testing.T) {
 		pass(time.Second)
 		r.send(0, record{Key: "b", Value: 5000})
 		pass(time.Second)
-		r.must(r.app.Replay(r.Context(), link.Partition{Topic: "dead"}, 0))
+		r.must(r.app.Replay(r.Context(), kafkaio.Partition{Topic: "dead"}, 0))
 		equal(r.T, "results", byKey(r.read("out")), map[string][]int64{"a": {1}, "b": {5000}})
 	})
 }
@@ -265,7 +265,7 @@ func TestCallsAreCancelledAndAwaited(t *testing.T) {
 			pass(5 * time.Second)
 		},
 	} {
-		engine(t, name, func(r *rig) {
+		withEngine(t, name, func(r *rig) {
 			var running, ended, cutTraces atomic.Int64
 			r.cfg.Trace = func(taken processor.Taken) ([]processor.Header, func(error)) {
 				return taken.Headers, func(err error) {
@@ -296,7 +296,7 @@ func TestCallsAreCancelledAndAwaited(t *testing.T) {
 }
 
 func TestAFailureStopsTheLaterCallsOfItsKey(t *testing.T) {
-	engine(t, "", func(r *rig) {
+	withEngine(t, "", func(r *rig) {
 		r.send(0, record{Key: "b", Value: 5000}, record{Key: "a", Value: 7}, record{Key: "a", Value: 2})
 		r.start(func(s stream) stream {
 			return s.MapValuesParallel(4, func(ctx context.Context, key string, v int64) (int64, error) {
@@ -315,7 +315,7 @@ func TestAFailureStopsTheLaterCallsOfItsKey(t *testing.T) {
 }
 
 func TestTheNumberOfGoroutinesChangesBetweenRuns(t *testing.T) {
-	engine(t, "", func(r *rig) {
+	withEngine(t, "", func(r *rig) {
 		input := random(rand.New(rand.NewPCG(1, 1)), 3000, 20)
 		r.send(0, input...)
 		for goroutines := 1; r.committed(0) < int64(len(input)); goroutines++ {
@@ -327,7 +327,7 @@ func TestTheNumberOfGoroutinesChangesBetweenRuns(t *testing.T) {
 					})(nil, s)
 			})
 			pass(30 * time.Millisecond)
-			if r.cfg.Guarantee == runtime.ExactlyOnce {
+			if r.cfg.Guarantee == engine.ExactlyOnce {
 				r.cluster.Evict("app")
 				pass(30 * time.Millisecond)
 			}
@@ -340,7 +340,7 @@ func TestTheNumberOfGoroutinesChangesBetweenRuns(t *testing.T) {
 }
 
 func TestTasksKeepStepWithASlowCall(t *testing.T) {
-	engine(t, "", func(r *rig) {
+	withEngine(t, "", func(r *rig) {
 		began := time.Now().Add(-5 * time.Minute).UnixMilli()
 		for i, rec := range numbered(400, 400, 10) {
 			if rec.Timestamp = began + int64(i)*250; i == 100 {
@@ -363,7 +363,7 @@ func TestTasksKeepStepWithASlowCall(t *testing.T) {
 }
 
 func TestOneRecordMayMakeMoreCallsThanALineHolds(t *testing.T) {
-	engine(t, "", func(r *rig) {
+	withEngine(t, "", func(r *rig) {
 		const n = 70_000
 		r.send(0, record{Key: "a"})
 		r.start(func(s stream) stream {

@@ -22,7 +22,7 @@ func TestRetryLaterIsRefusedOnAConcurrentStep(t *testing.T) {
 }
 
 func TestRetryLaterWorksBeforeAndBehindACall(t *testing.T) {
-	engine(t, "", func(r *rig) {
+	withEngine(t, "", func(r *rig) {
 		began := time.Now()
 		downFor := func(s stream, store string, d time.Duration) stream {
 			return s.TryMapValues(func(v int64) (int64, error) {

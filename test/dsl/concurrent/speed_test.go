@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/kafkaio/kafkaiotest"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime"
-	"github.com/millrace/millrace/internal/runtime/link/linktest"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 )
@@ -38,7 +38,7 @@ func BenchmarkOnePartition(b *testing.B) {
 }
 
 func benchmark(b *testing.B, step func(stream) stream) {
-	c := linktest.New("cluster")
+	c := kafkaiotest.New("cluster")
 	defer c.Wait()
 	c.Create("in", 1, nil)
 	value, _ := in.ValueSerde().Encode(1)
@@ -57,7 +57,7 @@ func benchmark(b *testing.B, step func(stream) stream) {
 	}
 	b.ReportAllocs()
 	b.ResetTimer()
-	app, err := runtime.Start(b.Context(), p, runtime.Config{Connect: c.Connect, Guarantee: runtime.AtLeastOnce, Log: slog.New(slog.DiscardHandler)})
+	app, err := engine.Start(b.Context(), p, engine.Config{Connect: c.Connect, Guarantee: engine.AtLeastOnce, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -9,23 +9,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/kafkaio/kafkaiotest"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runtime"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/link/linktest"
 	"github.com/millrace/millrace/processor"
 )
 
 // A site is a cluster in memory with instances of one application, within a synctest bubble.
 type site struct {
-	*linktest.Cluster
+	*kafkaiotest.Cluster
 	t    *testing.T
-	apps []*runtime.App
+	apps []*engine.App
 }
 
 func newSite(t *testing.T, partitions int32, inputs ...string) *site {
 	t.Helper()
-	s := &site{Cluster: linktest.New("cluster"), t: t}
+	s := &site{Cluster: kafkaiotest.New("cluster"), t: t}
 	for _, name := range inputs {
 		s.Create(name, partitions, map[string]string{"retention.ms": "-1"})
 	}
@@ -40,7 +40,7 @@ func (s *site) start(topology *processor.Topology) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	app, err := runtime.Start(context.Background(), p, runtime.Config{Connect: s.Connect, Workers: 2, Log: quiet})
+	app, err := engine.Start(context.Background(), p, engine.Config{Connect: s.Connect, Workers: 2, Log: quiet})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func (s *site) write(topic string, r record) {
 // results lets the instances work until they are idle, and returns all that they have written.
 func (s *site) results() (events []event) {
 	time.Sleep(time.Minute) // of the bubble
-	for _, r := range s.Records(link.Partition{Topic: results.Name()}) {
+	for _, r := range s.Records(kafkaio.Partition{Topic: results.Name()}) {
 		events = append(events, event{key: string(r.Key), text: string(r.Value), at: r.Timestamp})
 	}
 	return events
@@ -97,7 +97,7 @@ func (s *scenario) engineResults(t *testing.T, instances int) []event {
 		}
 	}
 	if instances == 1 { // watermarks overtake the records that they follow
-		site.Fault(func(step string, _ link.Partition) error {
+		site.Fault(func(step string, _ kafkaio.Partition) error {
 			if step == "deliver" {
 				time.Sleep(300 * time.Millisecond) // of the bubble
 			}

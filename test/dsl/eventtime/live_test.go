@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cep"
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -299,7 +299,7 @@ func TestEarlierRowsLeaveTheirStore(t *testing.T) {
 		s.write("prices", at(30, "4", 0))
 		s.start(top)
 		expect(t, s.results(), "k=a&3&3@20")
-		stored, written := map[string]bool{}, s.Records(link.Partition{Topic: "app-prices-earlier-rows-changelog"})
+		stored, written := map[string]bool{}, s.Records(kafkaio.Partition{Topic: "app-prices-earlier-rows-changelog"})
 		for _, r := range written {
 			if stored[string(r.Key)] = true; r.Value == nil {
 				delete(stored, string(r.Key))
@@ -351,7 +351,7 @@ func TestARecordAfterAPauseDoesNotWaitForAMarker(t *testing.T) {
 		s.start(top)
 		for _, r := range []record{at(10, "a", 0), at(60*minute, "b", 0)} {
 			s.write("orders", r)
-			s.Skip(link.Partition{Topic: "orders"}, 1)
+			s.Skip(kafkaio.Partition{Topic: "orders"}, 1)
 			time.Sleep(5 * time.Second) // of the bubble
 		}
 		if expect(t, s.results(), "all=a@10", fmt.Sprint("all=a&b@", 60*minute)); s.apps[0].Progress().Lag() != 0 {

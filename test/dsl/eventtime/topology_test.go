@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cep"
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -35,7 +35,7 @@ func (v value) text() string    { return v.Text }
 var results = topic.Of[string, string]("results")
 
 func partitionOf(key string, partitions int32) int32 {
-	return link.PartitionFor([]byte(key), partitions)
+	return kafkaio.PartitionFor([]byte(key), partitions)
 }
 
 func (in *input) topic() topic.Topic[string, value] {

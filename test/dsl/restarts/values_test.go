@@ -15,7 +15,7 @@ import (
 	"time"
 	_ "time/tzdata"
 
-	"github.com/millrace/millrace/internal/nullable"
+	"github.com/millrace/millrace/internal/encoding/nullable"
 )
 
 func pick[T any](rnd *rand.Rand, from ...T) T { return from[rnd.IntN(len(from))] }

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
-	"github.com/millrace/millrace/internal/runtime"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/runtime/link/linktest"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/kafkaio/kafkaiotest"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
@@ -86,17 +86,17 @@ func live(t *testing.T, top *processor.Topology, cfg millrace.Config, send, want
 }
 
 func TestARecordStaysInTheChangelogUntilItsResultIsAcknowledged(t *testing.T) {
-	c, changelog := linktest.New("cluster"), link.Partition{Topic: "app-retries-changelog"}
+	c, changelog := kafkaiotest.New("cluster"), kafkaio.Partition{Topic: "app-retries-changelog"}
 	c.Create("in", 1, nil)
 	c.Create("out", 1, nil)
 	c.Append("in", 0, raws("a1")[0])
 	must := (&rig{t: t}).must
 	p, err := topology(func(s stream) stream {
 		return s.TryMapValues(func(v string) (string, error) {
-			if c.Committed("app", link.Partition{Topic: "in"}) < 1 {
+			if c.Committed("app", kafkaio.Partition{Topic: "in"}) < 1 {
 				return "", errDown
 			}
-			c.Fault(func(step string, _ link.Partition) error {
+			c.Fault(func(step string, _ kafkaio.Partition) error {
 				if step == "ack" {
 					return errDown
 				}
@@ -106,7 +106,7 @@ func TestARecordStaysInTheChangelogUntilItsResultIsAcknowledged(t *testing.T) {
 		}).OnError(patient)
 	}).Graph().Build()
 	must(err)
-	app, err := runtime.Start(t.Context(), p, runtime.Config{Connect: c.Connect, CommitInterval: ms, Log: slog.New(slog.DiscardHandler)})
+	app, err := engine.Start(t.Context(), p, engine.Config{Connect: c.Connect, CommitInterval: ms, Log: slog.New(slog.DiscardHandler)})
 	must(err)
 	<-app.Done()
 	if rows := c.Records(changelog); rows[len(rows)-1].Value == nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
-	"github.com/millrace/millrace/internal/runtime"
-	"github.com/millrace/millrace/internal/runtime/assign"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/golden"
 	"github.com/millrace/millrace/processor"
@@ -123,7 +123,7 @@ func (v *vector) playOnBroker(t *testing.T, top *processor.Topology) (got []vect
 }
 
 // awaitAllCommitted waits until all inputs are committed to their ends, and those ends stay.
-func awaitAllCommitted(ctx context.Context, app *runtime.App) error {
+func awaitAllCommitted(ctx context.Context, app *engine.App) error {
 	reached := map[assign.Partition]int64{}
 	for moved := true; moved; {
 		moved = false

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/acl"
+	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
 // roleRights returns the rights of the shorthands. Those of producers and consumers are the ones of kafka-acls, so

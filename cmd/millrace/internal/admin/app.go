@@ -16,12 +16,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/groups"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/kafka/admin/groups"
+	"github.com/millrace/millrace/internal/kafka/watchdog"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/rescale"
-	"github.com/millrace/millrace/internal/runtime"
-	"github.com/millrace/millrace/internal/runtime/link"
-	"github.com/millrace/millrace/internal/watchdog"
 )
 
 // NewApp is "millrace app", with more commands.
@@ -34,7 +34,7 @@ func NewApp(f *cli.Flags, more ...*cobra.Command) *cobra.Command {
 // A reset is what "app reset" is asked for.
 type reset struct {
 	app           string
-	way           link.Config
+	way           kafkaio.Config
 	inputs        []string
 	internals     []string
 	layout        []string // the topic that describes the internal ones, if it goes with them
@@ -139,7 +139,7 @@ func (r *reset) run(ctx context.Context, adm *kadm.Client, cl *kgo.Client) (*app
 		return nil, err
 	}
 	if r.state != "" {
-		if report.State, err = runtime.RemoveState(r.state, r.app, cluster, true); err != nil {
+		if report.State, err = engine.RemoveState(r.state, r.app, cluster, true); err != nil {
 			return nil, err
 		}
 	}
@@ -157,9 +157,9 @@ func (r *reset) checkRewind(ctx context.Context, moves []move) error {
 	if r.force || r.layout == nil {
 		return nil
 	}
-	to := map[link.Partition]int64{}
+	to := map[kafkaio.Partition]int64{}
 	for _, m := range moves {
-		to[link.Partition{Topic: m.Topic, Num: m.Partition}] = m.To
+		to[kafkaio.Partition{Topic: m.Topic, Num: m.Partition}] = m.To
 	}
 	if err := rescale.CheckRewind(ctx, r.way, to); err != nil {
 		return fmt.Errorf("%w; --force resets anyway", err)
@@ -174,7 +174,7 @@ func (r *reset) execute(ctx context.Context, adm *kadm.Client, cl *kgo.Client, r
 		return err
 	}
 	if r.state != "" {
-		if _, err := runtime.RemoveState(r.state, r.app, cluster, false); err != nil {
+		if _, err := engine.RemoveState(r.state, r.app, cluster, false); err != nil {
 			return err
 		}
 	}

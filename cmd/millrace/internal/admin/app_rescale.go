@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/placement"
+	"github.com/millrace/millrace/internal/kafka/partitioning"
 	"github.com/millrace/millrace/internal/rescale"
 )
 
@@ -58,8 +58,8 @@ func (r *rescaling) check(cmd *cobra.Command) error {
 	switch {
 	case cmd.Flags().Changed("partitions") && (r.Partitions < 1 || r.Partitions > rescale.MaxPartitions):
 		return cli.Usagef("--partitions %d: must be from 1 to %d", r.Partitions, rescale.MaxPartitions)
-	case r.Partitioner != "" && !slices.Contains(placement.Known[:], r.Partitioner):
-		return cli.Usagef("--partitioner %q: must be one of %v", r.Partitioner, placement.Known)
+	case r.Partitioner != "" && !slices.Contains(partitioning.Known[:], r.Partitioner):
+		return cli.Usagef("--partitioner %q: must be one of %v", r.Partitioner, partitioning.Known)
 	case r.Settle < 0:
 		return cli.Usagef("--settle %s: must not be negative", r.Settle)
 	case r.cancel && r.DryRun:

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/groups"
+	"github.com/millrace/millrace/internal/kafka/admin/groups"
 )
 
 // NewGroups is "millrace groups".

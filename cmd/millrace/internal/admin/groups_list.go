@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/watchdog"
+	"github.com/millrace/millrace/internal/kafka/watchdog"
 )
 
 // A listedGroup is a row of "groups list".

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/groups"
+	"github.com/millrace/millrace/internal/kafka/admin/groups"
 )
 
 // A memberResult is what became of one member.

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/groups"
+	"github.com/millrace/millrace/internal/kafka/admin/groups"
 )
 
 // A move is what a reset does to one partition.

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/bytesize"
-	"github.com/millrace/millrace/internal/quotas"
+	"github.com/millrace/millrace/internal/app/bytesize"
+	"github.com/millrace/millrace/internal/kafka/admin/quotas"
 )
 
 const quotasHelp = `An ENTITY is user=NAME, client-id=NAME, both, or ip=ADDRESS. In place of one of them, default-user,

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/groups"
+	"github.com/millrace/millrace/internal/kafka/admin/groups"
 )
 
 // A topicDescription is what "topics describe" tells of a topic.

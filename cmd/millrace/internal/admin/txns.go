@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/txns"
-	"github.com/millrace/millrace/internal/watchdog"
+	"github.com/millrace/millrace/internal/kafka/admin/txns"
+	"github.com/millrace/millrace/internal/kafka/watchdog"
 )
 
 // NewTxns is "millrace txns".

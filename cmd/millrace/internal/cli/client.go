@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/unpack"
-	"github.com/millrace/millrace/internal/watchdog"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
+	"github.com/millrace/millrace/internal/kafka/decompress"
+	"github.com/millrace/millrace/internal/kafka/watchdog"
 )
 
 // Client returns a client of the cluster that the flags name, after one of its
@@ -36,8 +36,8 @@ func (f *Flags) Client(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error
 }
 
 // Consumer is Client for polling records.
-func (f *Flags) Consumer(ctx context.Context, opts ...kgo.Opt) (*unpack.Consumer, error) {
-	cl, err := unpack.Open(f.open, opts...)
+func (f *Flags) Consumer(ctx context.Context, opts ...kgo.Opt) (*decompress.Consumer, error) {
+	cl, err := decompress.Open(f.open, opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -107,14 +107,14 @@ const tooOld = "broker is too old"
 
 // Options are the flags as the client's.
 func (f *Flags) Options() ([]kgo.Opt, error) {
-	seeds := access.Addresses(f.Brokers)
+	seeds := clientconfig.Addresses(f.Brokers)
 	if len(seeds) == 0 {
 		return nil, Usagef("--brokers names none")
 	}
 	if f.Timeout <= 0 {
 		return nil, Usagef("--timeout %v: must be above 0", f.Timeout)
 	}
-	opts := []kgo.Opt{kgo.ClientID("millrace"), kgo.SeedBrokers(seeds...), unpack.Limit(), kgo.AlwaysRetryEOF()} // a broker that is cut off hangs up; Client finds wrong logins
+	opts := []kgo.Opt{kgo.ClientID("millrace"), kgo.SeedBrokers(seeds...), decompress.Limit(), kgo.AlwaysRetryEOF()} // a broker that is cut off hangs up; Client finds wrong logins
 	security, err := f.TLSConfig()
 	switch {
 	case err != nil:
@@ -136,7 +136,7 @@ func (f *Flags) Options() ([]kgo.Opt, error) {
 
 // TLSConfig is how connections are encrypted, nil without the flags of TLS.
 func (f *Flags) TLSConfig() (*tls.Config, error) {
-	cfg, err := access.TLS{On: f.TLS, Insecure: f.Insecure, CA: f.CA, Cert: f.Cert, Key: f.Key}.Config()
+	cfg, err := clientconfig.TLS{On: f.TLS, Insecure: f.Insecure, CA: f.CA, Cert: f.Cert, Key: f.Key}.Config()
 	if err != nil {
 		return nil, Usagef("%v", err)
 	}
@@ -144,8 +144,8 @@ func (f *Flags) TLSConfig() (*tls.Config, error) {
 }
 
 // credentials are those of the flags. What no flag says is in the environment.
-func (f *Flags) credentials() (access.SASL, error) {
-	return f.Tokens.Complete(access.SASL{
+func (f *Flags) credentials() (clientconfig.SASL, error) {
+	return f.Tokens.Complete(clientconfig.SASL{
 		Mechanism: cmp.Or(f.Mechanism, os.Getenv(envMechanism)),
 		User:      cmp.Or(f.User, os.Getenv(envUser)), Password: cmp.Or(f.Password, os.Getenv(envPassword)),
 	}, f.CA)

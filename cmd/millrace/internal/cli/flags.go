@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 // Flags are the flags that all commands share. The zero value, registered, is
@@ -26,7 +26,7 @@ type Flags struct {
 	CA, Cert, Key string // files, PEM
 
 	Mechanism, User, Password string // SASL
-	Tokens                    access.Tokens
+	Tokens                    clientconfig.Tokens
 
 	// Dial connects to a broker in the tests' process; nil: TCP.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -74,7 +74,7 @@ func (f *Flags) Add(cmd *cobra.Command) {
 	for _, name := range []string{"ca", "cert", "key", "token-file"} {
 		_ = cmd.MarkPersistentFlagFilename(name)
 	}
-	_ = cmd.RegisterFlagCompletionFunc("sasl-mechanism", cobra.FixedCompletions(strings.Split(access.Mechanisms, ", "), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("sasl-mechanism", cobra.FixedCompletions(strings.Split(clientconfig.Mechanisms, ", "), cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("context", contextNames)
 	_ = cmd.RegisterFlagCompletionFunc("brokers", cobra.NoFileCompletions)
 }

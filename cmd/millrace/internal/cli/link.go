@@ -8,13 +8,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/runtime/link"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 // Link returns the flags as the engine's way to the cluster, for a group.
-func (f *Flags) Link(group string) (link.Config, error) {
-	cfg := link.Config{Brokers: access.Addresses(f.Brokers), Group: group, ClientID: "millrace", Dialer: f.Dial}
+func (f *Flags) Link(group string) (kafkaio.Config, error) {
+	cfg := kafkaio.Config{Brokers: clientconfig.Addresses(f.Brokers), Group: group, ClientID: "millrace", Dialer: f.Dial}
 	var err error
 	if cfg.SASL, err = f.credentials(); err != nil {
 		return cfg, Usagef("%v", err)

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 // probeTime bounds each question of mismatch.
@@ -72,7 +72,7 @@ func mismatchOfTLS(tried bool, speaks func(*tls.Config) bool) string {
 // probe reports whether a broker tells its versions to a client that does not log in, and whether its metadata too.
 func (f *Flags) probe(ctx context.Context, security *tls.Config) (understood, open bool) {
 	var heard anyAnswer
-	opts := []kgo.Opt{kgo.ClientID("millrace"), kgo.SeedBrokers(access.Addresses(f.Brokers)...), kgo.RequestRetries(0), kgo.WithHooks(&heard)}
+	opts := []kgo.Opt{kgo.ClientID("millrace"), kgo.SeedBrokers(clientconfig.Addresses(f.Brokers)...), kgo.RequestRetries(0), kgo.WithHooks(&heard)}
 	switch {
 	case f.Dial != nil:
 		opts = append(opts, kgo.Dialer(f.Dial))

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/backoff"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // Producing has the flags of commands that produce.

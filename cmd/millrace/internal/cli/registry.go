@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
 // A Registry is the flag --registry of a command that needs a schema registry.
@@ -20,8 +20,8 @@ func (r *Registry) Add(flags *pflag.FlagSet) {
 }
 
 // Client returns the registry's client.
-func (r *Registry) Client() (*schemas.Client, error) {
-	client := schemas.FromEnv(cmp.Or(r.url, os.Getenv(schemas.EnvPrefix+"URL")))
+func (r *Registry) Client() (*schemaclient.Client, error) {
+	client := schemaclient.FromEnv(cmp.Or(r.url, os.Getenv(schemaclient.EnvPrefix+"URL")))
 	if err := client.Err(); err != nil {
 		return nil, Usagef("--registry: %v", err)
 	}

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/millrace/millrace/internal/charset"
+	"github.com/millrace/millrace/internal/encoding/charset"
 )
 
 // Text returns the text of r as UTF-8, without a byte-order mark. Zero bytes in its first line are an error.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/groups"
+	"github.com/millrace/millrace/internal/kafka/admin/groups"
 )
 
 // A Finding is something wrong, and what mends it.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 const (
@@ -28,10 +28,10 @@ type Source struct {
 	mirror       broker.Mirror
 	from         string
 	acls         bool
-	tls          access.TLS
-	login        access.SASL
+	tls          clientconfig.TLS
+	login        clientconfig.SASL
 	passwordFile string
-	tokens       access.Tokens
+	tokens       clientconfig.Tokens
 }
 
 // Register adds the flags to f.
@@ -46,7 +46,7 @@ func (s *Source) Register(f *pflag.FlagSet) {
 	f.StringVar(&s.tls.CA, prefix+"ca", "", "`file` of certificates (PEM) that the source's are checked by (default: the system's)")
 	f.StringVar(&s.tls.Cert, prefix+"cert", "", "`file` of the certificate (PEM) to show to the source")
 	f.StringVar(&s.tls.Key, prefix+"key", "", "`file` of its private key (PEM)")
-	f.StringVar(&s.login.Mechanism, prefix+"sasl-mechanism", "", access.Mechanisms+" (default PLAIN if there is a user)")
+	f.StringVar(&s.login.Mechanism, prefix+"sasl-mechanism", "", clientconfig.Mechanisms+" (default PLAIN if there is a user)")
 	f.StringVar(&s.login.User, prefix+"user", "", "user at the source")
 	f.StringVar(&s.passwordFile, prefix+"password-file", "", "`file` with the user's password (default: $"+envPassword+")")
 	f.StringVar(&s.tokens.File, prefix+"token-file", "", "`file` with the token of OAUTHBEARER, read for each login")
@@ -57,7 +57,7 @@ func (s *Source) Register(f *pflag.FlagSet) {
 
 // Apply sets m by the flags, which f has parsed.
 func (s *Source) Apply(m *broker.Mirror, f *pflag.FlagSet) (err error) {
-	if s.mirror.From = access.Addresses(s.from); len(s.mirror.From) == 0 {
+	if s.mirror.From = clientconfig.Addresses(s.from); len(s.mirror.From) == 0 {
 		f.Visit(func(given *pflag.Flag) {
 			if strings.HasPrefix(given.Name, prefix) {
 				err = cli.Usagef("--%s needs an address in --%sfrom", given.Name, prefix)

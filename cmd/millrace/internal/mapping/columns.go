@@ -14,7 +14,7 @@ import (
 	"cel.dev/cel-go/common/types/ref"
 
 	"github.com/millrace/millrace/connect/change"
-	"github.com/millrace/millrace/internal/envelope"
+	"github.com/millrace/millrace/internal/encoding/envelope"
 )
 
 // An output is a column of the rows that a mapping makes. Its name, type and inputs follow from the expression and the

@@ -13,7 +13,7 @@ import (
 	"cel.dev/cel-go/common/types/ref"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
 // digits has the text of each double that was read from the current record. A double that is found here is written

@@ -11,8 +11,8 @@ import (
 	"cel.dev/cel-go/common/types/ref"
 
 	"github.com/millrace/millrace/connect/change"
-	"github.com/millrace/millrace/internal/envelope"
-	"github.com/millrace/millrace/internal/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/envelope"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
 // A tablePlan is how a mapping treats the change events of one table.

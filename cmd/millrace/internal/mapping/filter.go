@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connect/change"
-	"github.com/millrace/millrace/internal/envelope"
-	"github.com/millrace/millrace/internal/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/envelope"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
 // A verdict is what a filter makes of an event.

@@ -23,7 +23,7 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/change"
-	"github.com/millrace/millrace/internal/envelope"
+	"github.com/millrace/millrace/internal/encoding/envelope"
 )
 
 // A Mapping is a transform. Each expression sees the record as it came in; a part without one stays as it is.

@@ -14,7 +14,7 @@ import (
 	"cel.dev/cel-go/common/types/traits"
 	"cel.dev/cel-go/interpreter"
 
-	"github.com/millrace/millrace/internal/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
 // An object is a map of CEL that keeps the order of its fields. As in JSON, names are text: 1 and "1" are one name.

@@ -15,14 +15,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"software.sslmate.com/src/go-pkcs12"
 
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 	"github.com/millrace/millrace/mirror"
 )
 
 // cluster reads the properties of Kafka's clients that say where a cluster is and how to log in.
 func (s scope) cluster(dial dialer) mirror.Cluster {
 	c := mirror.Cluster{Alias: s.owner, Brokers: s.text("bootstrap.servers")}
-	if len(access.Addresses(c.Brokers)) == 0 {
+	if len(clientconfig.Addresses(c.Brokers)) == 0 {
 		s.fail("bootstrap.servers", "it is missing")
 	}
 	protocol := s.oneOf("security.protocol", "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
@@ -131,8 +131,8 @@ func keyPair(data []byte, password string) (tls.Certificate, error) {
 
 func (s scope) sasl() []kgo.Opt {
 	jaas := jaasOptions(s.text("sasl.jaas.config"))
-	login := access.SASL{
-		Mechanism:  s.oneOf("sasl.mechanism", strings.Split(access.Mechanisms, ", ")...),
+	login := clientconfig.SASL{
+		Mechanism:  s.oneOf("sasl.mechanism", strings.Split(clientconfig.Mechanisms, ", ")...),
 		User:       cmp.Or(s.text("sasl.oauthbearer.client.credentials.client.id"), jaas["username"], jaas["clientId"]),
 		Password:   cmp.Or(s.text("sasl.oauthbearer.client.credentials.client.secret"), jaas["password"], jaas["clientSecret"]),
 		Extensions: map[string]string{},
@@ -142,9 +142,9 @@ func (s scope) sasl() []kgo.Opt {
 			login.Extensions[name] = value
 		}
 	}
-	tokens := access.Tokens{URL: s.text("sasl.oauthbearer.token.endpoint.url"), Scope: cmp.Or(s.text("sasl.oauthbearer.scope"), jaas["scope"])}
+	tokens := clientconfig.Tokens{URL: s.text("sasl.oauthbearer.token.endpoint.url"), Scope: cmp.Or(s.text("sasl.oauthbearer.scope"), jaas["scope"])}
 	if file, ok := strings.CutPrefix(tokens.URL, "file:"); ok {
-		tokens = access.Tokens{File: strings.TrimPrefix(file, "//")}
+		tokens = clientconfig.Tokens{File: strings.TrimPrefix(file, "//")}
 	}
 	switch {
 	case login.Mechanism == "OAUTHBEARER" && tokens.URL == "" && tokens.File == "":

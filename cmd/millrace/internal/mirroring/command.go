@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/collector"
-	"github.com/millrace/millrace/internal/monitor"
+	"github.com/millrace/millrace/internal/app/gctune"
+	"github.com/millrace/millrace/internal/app/monitor"
 	"github.com/millrace/millrace/mirror"
 )
 
@@ -63,7 +63,7 @@ also takes TLS and SASL. Flags win over the file.
 }
 
 func run(cmd *cobra.Command, cfg mirror.Config, metrics string, profiles bool) error {
-	defer collector.Tune()()
+	defer gctune.Tune()()
 	collectors := monitor.NewRegistry()
 	m, err := monitor.Listen(metrics, collectors, cfg.Logger)
 	if err != nil {

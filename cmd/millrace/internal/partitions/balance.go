@@ -13,7 +13,7 @@ import (
 
 	"github.com/millrace/millrace/cmd/millrace/internal/balance"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/replicas"
+	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 )
 
 func newBalance(f *cli.Flags) *cobra.Command {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/replicas"
+	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 )
 
 func newBrokersList(f *cli.Flags) *cobra.Command {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/millrace/millrace/cmd/millrace/internal/balance"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/replicas"
+	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 )
 
 // A removal takes a broker out of its cluster.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/replicas"
+	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 	"github.com/millrace/millrace/internal/testkit/brokertest"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/replicas"
+	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 )
 
 // A filter lets a partition pass that is in any of the states asked for. The zero value lets all pass.

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/replicas"
+	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 )
 
 // New is "millrace partitions".

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/replicas"
+	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 )
 
 // A selection is the partitions that a command is about. An empty one is all of the cluster.

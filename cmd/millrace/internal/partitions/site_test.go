@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/partitions"
 	"github.com/millrace/millrace/cmd/millrace/internal/records"
-	"github.com/millrace/millrace/internal/replicas"
+	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 	"github.com/millrace/millrace/internal/testkit/brokertest"
 )
 

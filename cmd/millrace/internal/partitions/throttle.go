@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/bytesize"
-	"github.com/millrace/millrace/internal/replicas"
+	"github.com/millrace/millrace/internal/app/bytesize"
+	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 )
 
 // Kafka's throttle (KIP-73) is a rate on each broker, and on each topic the replicas for which the rate holds.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/backoff"
-	"github.com/millrace/millrace/internal/replicas"
+	"github.com/millrace/millrace/internal/kafka/admin/replicas"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 const (

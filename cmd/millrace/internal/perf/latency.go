@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/unpack"
+	"github.com/millrace/millrace/internal/kafka/decompress"
 )
 
 // A latencyResult is what "perf latency" prints.
@@ -120,7 +120,7 @@ func endOf(ctx context.Context, f *cli.Flags, topic string) (map[int32]kgo.Offse
 
 // A receiver takes the records of one run and notes how old they are.
 type receiver struct {
-	cl    *unpack.Consumer
+	cl    *decompress.Consumer
 	run   uint64
 	start time.Time // of the run
 	want  int64

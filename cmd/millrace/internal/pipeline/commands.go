@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/mapping"
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/collector"
+	"github.com/millrace/millrace/internal/app/gctune"
 )
 
 // Commands returns run, test, source, sink and plugins. Their parent must have the flags f. The mapping is added to
@@ -102,7 +102,7 @@ func (s *session) start(cmd *cobra.Command, p *pipeline) error {
 	if s.dryRun {
 		return p.dryRun(cmd.Context(), s)
 	}
-	defer collector.Tune()()
+	defer gctune.Tune()()
 	return p.run(cmd.Context(), s)
 }
 

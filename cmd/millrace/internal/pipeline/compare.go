@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
 // differences are lines that each name a place, what is there, and what should be.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/millrace/millrace/cmd/millrace/internal/mapping"
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -132,7 +132,7 @@ func (l *loader) checkTopicEnd(c config, kind connect.Kind) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(c)) {
 		if !slices.Contains(known, key) && !isBelow(key, "transforms", "predicates", "key.converter", "value.converter", "topic.creation.default") {
-			l.fail(l.keys[string(kind)+"."+key], "%s: a topic has no such option: %s", key, suggest(key, known, "a connector needs a type"))
+			l.fail(l.keys[string(kind)+"."+key], "%s: a topic has no such option: %s", key, didYouMean(key, known, "a connector needs a type"))
 		}
 	}
 	if one, given := c["topic"]; given && kind == connect.KindSource {

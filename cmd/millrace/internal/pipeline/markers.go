@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/change"
-	"github.com/millrace/millrace/internal/envelope"
+	"github.com/millrace/millrace/internal/encoding/envelope"
 )
 
 // A marker is a truncation or the end of a snapshot. Every partition of its topic has a copy, and every partition of

@@ -73,7 +73,7 @@ func newPlugins(f *cli.Flags, plugins connect.Plugins) *cobra.Command {
 			return f.Print(cmd.OutOrStdout(), found, func(w io.Writer) error { return printPlugins(w, found) })
 		}
 		if len(found) == 0 {
-			return cli.Usagef("there is no plugin %q: %s", args[0], suggest(args[0], names, "see millrace connect plugins"))
+			return cli.Usagef("there is no plugin %q: %s", args[0], didYouMean(args[0], names, "see millrace connect plugins"))
 		}
 		return f.Print(cmd.OutOrStdout(), found, func(w io.Writer) error { return printOptions(w, found, *common) })
 	}

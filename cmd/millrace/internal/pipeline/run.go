@@ -19,8 +19,8 @@ import (
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/gaps"
-	"github.com/millrace/millrace/internal/monitor"
+	"github.com/millrace/millrace/internal/app/monitor"
+	"github.com/millrace/millrace/internal/kafka/gaps"
 )
 
 // run runs the pipeline until it has nothing more to do, or ctx ends. Or it shows or resets its offsets.

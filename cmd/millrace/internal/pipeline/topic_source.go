@@ -16,9 +16,9 @@ import (
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/internal/gaps"
-	"github.com/millrace/millrace/internal/unpack"
-	"github.com/millrace/millrace/internal/witness"
+	"github.com/millrace/millrace/internal/kafka/decompress"
+	"github.com/millrace/millrace/internal/kafka/gaps"
+	"github.com/millrace/millrace/internal/kafka/topicidentity"
 )
 
 // A topicSource reads topics as a source. The worker commits its offsets in the transaction that writes its records,
@@ -59,9 +59,9 @@ const discoveryInterval = 5 * time.Second
 // A position is where a partition is read next. TopicID tells the topic from an earlier one of its name, or Witness if
 // the cluster has no ids.
 type position struct {
-	Offset  int64          `json:"offset"`
-	TopicID string         `json:"topic_id,omitempty"`
-	Witness witness.Record `json:"witness,omitzero"`
+	Offset  int64                `json:"offset"`
+	TopicID string               `json:"topic_id,omitempty"`
+	Witness topicidentity.Record `json:"witness,omitzero"`
 	// Rejected says that a record was rejected since the last truncation, so that a snapshot is incomplete.
 	Rejected bool `json:"rejected,omitempty"`
 	// Marker identifies the last [marker] that the partition has passed.
@@ -73,8 +73,8 @@ type cursor struct {
 	part connect.Part
 	position
 	end     int64
-	noID    bool           // the topic has none
-	checked witness.Record // an earlier Witness: a newer one may be of a topic that has replaced this one
+	noID    bool                 // the topic has none
+	checked topicidentity.Record // an earlier Witness: a newer one may be of a topic that has replaced this one
 	at      connect.Partition
 	split   bool    // another task reads a partition of the topic
 	waiting *marker // at Offset, or nil
@@ -85,7 +85,7 @@ type reading struct {
 	topicSource
 	task    *connect.Task
 	out     connect.Output
-	client  *unpack.Consumer
+	client  *decompress.Consumer
 	decode  connect.Step
 	guard   *gaps.Guard
 	named   []string
@@ -197,9 +197,9 @@ func (r *reading) add(ctx context.Context, admin *kadm.Client, t kadm.TopicDetai
 		if err != nil {
 			return err
 		}
-		var found witness.Finding
+		var found topicidentity.Finding
 		if !c.Witness.IsZero() {
-			if found, err = witness.Find(ctx, r.client.Client, t.Topic, n, c.Witness.Offset); err != nil {
+			if found, err = topicidentity.Find(ctx, r.client.Client, t.Topic, n, c.Witness.Offset); err != nil {
 				return err
 			}
 		}
@@ -235,7 +235,7 @@ func (r *reading) checkSame(ctx context.Context, at connect.Partition, c *cursor
 	if c.checked == c.Witness {
 		return nil
 	}
-	found, err := witness.Find(ctx, r.client.Client, at.Topic, at.Number, c.checked.Offset)
+	found, err := topicidentity.Find(ctx, r.client.Client, at.Topic, at.Number, c.checked.Offset)
 	if err != nil {
 		r.task.Log.Debug("a topic could not be checked", "err", err) // the next check has the same witness
 		return nil
@@ -296,7 +296,7 @@ func (r *reading) value(fetched *kgo.Record) ([]byte, error) {
 func (r *reading) send(c *cursor, records []*kgo.Record) error {
 	var in, decoded connect.Record
 	if c.noID && len(records) > 0 {
-		c.Witness = witness.OfFetched(records[len(records)-1])
+		c.Witness = topicidentity.OfFetched(records[len(records)-1])
 		c.checked = cmp.Or(c.checked, c.Witness)
 	}
 	for i, fetched := range records {

@@ -15,8 +15,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/jsondoc"
-	"github.com/millrace/millrace/internal/nearest"
+	"github.com/millrace/millrace/internal/app/suggest"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
 // Limits of a file. Aliases count as what they stand for.
@@ -152,14 +152,14 @@ func (d *document) fields(n *yaml.Node, what string, known ...string) map[string
 	all := map[string]*yaml.Node{}
 	for key, value := range d.pairs(n, what) {
 		if all[key.Value] = value; !slices.Contains(known, key.Value) {
-			d.fail(key, "%s has no key %q: %s", what, key.Value, suggest(key.Value, known, "its keys are "+strings.Join(known, ", ")))
+			d.fail(key, "%s has no key %q: %s", what, key.Value, didYouMean(key.Value, known, "its keys are "+strings.Join(known, ", ")))
 		}
 	}
 	return all
 }
 
-func suggest(word string, known []string, otherwise string) string {
-	if near := nearest.Of(word, known); near != "" {
+func didYouMean(word string, known []string, otherwise string) string {
+	if near := suggest.Of(word, known); near != "" {
 		return "did you mean " + near + "?"
 	}
 	return otherwise

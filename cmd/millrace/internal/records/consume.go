@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/access"
-	"github.com/millrace/millrace/internal/unpack"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
+	"github.com/millrace/millrace/internal/kafka/decompress"
 )
 
 // consumeFlags are those of "consume".
@@ -173,7 +173,7 @@ func offsets(spans map[topicPartition]span) map[string]map[int32]kgo.Offset {
 // A printer prints what a client fetches.
 type printer struct {
 	c        *consumeFlags
-	cl       *unpack.Consumer
+	cl       *decompress.Consumer
 	track    *tracker
 	out      *bufio.Writer
 	progress *cli.Progress
@@ -221,9 +221,9 @@ func (p *printer) all(fetches kgo.Fetches) (done bool, err error) {
 		switch {
 		case errors.Is(e.Err, context.DeadlineExceeded), errors.Is(e.Err, context.Canceled):
 		case e.Topic == "": // of the group
-			return true, access.Needs("READ", e.Err)
+			return true, clientconfig.Needs("READ", e.Err)
 		default:
-			return true, fmt.Errorf("fetch %s:%d: %w", e.Topic, e.Partition, access.Needs("READ", e.Err))
+			return true, fmt.Errorf("fetch %s:%d: %w", e.Topic, e.Partition, clientconfig.Needs("READ", e.Err))
 		}
 	}
 	for it := fetches.RecordIter(); !it.Done(); {

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/schemas"
-	"github.com/millrace/millrace/internal/schemas/jsonform"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
+	"github.com/millrace/millrace/internal/encoding/schemaclient/jsonform"
 )
 
 // schemaFlags say which schemas "produce" writes.
@@ -50,15 +50,15 @@ func (s *schemaFlags) encoders(cmd *cobra.Command, topic string) (key, value byt
 	}
 	client, err := s.registry.Client()
 	if err == nil && s.parts != "value" {
-		key, err = encoder(cmd.Context(), client, schemas.Origin{Subject: topic + "-key", RawBytes: s.rawBytes}, "")
+		key, err = encoder(cmd.Context(), client, schemaclient.Origin{Subject: topic + "-key", RawBytes: s.rawBytes}, "")
 	}
 	if err == nil && s.parts != "key" {
-		value, err = encoder(cmd.Context(), client, schemas.Origin{Subject: cmp.Or(s.subject, topic+"-value"), RawBytes: s.rawBytes}, s.message)
+		value, err = encoder(cmd.Context(), client, schemaclient.Origin{Subject: cmp.Or(s.subject, topic+"-value"), RawBytes: s.rawBytes}, s.message)
 	}
 	return key, value, err
 }
 
-func encoder(ctx context.Context, client *schemas.Client, of schemas.Origin, message string) (byteType, error) {
+func encoder(ctx context.Context, client *schemaclient.Client, of schemaclient.Origin, message string) (byteType, error) {
 	latest, err := client.Latest(ctx, of.Subject)
 	if err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func encoder(ctx context.Context, client *schemas.Client, of schemas.Origin, mes
 		return nil, fmt.Errorf("subject %q: %w", of.Subject, err)
 	}
 	if of.RawBytes {
-		encode = schemas.RawEncoder(latest.Doc, encode)
+		encode = schemaclient.RawEncoder(latest.Doc, encode)
 	}
 	return func(text []byte) ([]byte, error) { return encode(slices.Clone(latest.Prefix), text) }, nil
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/remote"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
 )
 
 // An input says how records are read.
@@ -247,7 +247,7 @@ func (in *input) encode(r *kgo.Record) (err error) {
 		name, header string
 		encode       byteType
 		data         *[]byte
-	}{{"key", remote.KeyHeader, in.encodeKey, &r.Key}, {"value", remote.ValueHeader, in.encodeValue, &r.Value}} {
+	}{{"key", schemabinding.KeyHeader, in.encodeKey, &r.Key}, {"value", schemabinding.ValueHeader, in.encodeValue, &r.Value}} {
 		if part.encode == nil || *part.data == nil {
 			continue
 		}

@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 // NewProduce is "millrace produce".
@@ -174,7 +174,7 @@ func (p *producer) run(ctx context.Context, next func(context.Context) (*kgo.Rec
 	defer p.mu.Unlock()
 	switch {
 	case p.err != nil:
-		return fmt.Errorf("produce: %w", access.Needs("WRITE", p.err))
+		return fmt.Errorf("produce: %w", clientconfig.Needs("WRITE", p.err))
 	case ended == io.EOF: //nolint:errorlint // next's own word, never wrapped
 		return nil
 	default:

@@ -13,25 +13,25 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/remote"
-	"github.com/millrace/millrace/internal/schemas"
-	"github.com/millrace/millrace/internal/schemas/derived"
-	"github.com/millrace/millrace/internal/schemas/jsonform"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
+	"github.com/millrace/millrace/internal/encoding/schemaclient/derived"
+	"github.com/millrace/millrace/internal/encoding/schemaclient/jsonform"
 	"github.com/millrace/millrace/serde/protobuf"
 )
 
 // A schemaReader turns keys and values that name a schema into JSON.
 type schemaReader struct {
-	library  *schemas.Library[[]byte]
+	library  *schemaclient.Library[[]byte]
 	rawBytes bool
 }
 
 func newSchemaReader(url string, rawBytes bool) (*schemaReader, error) {
-	client := schemas.FromEnv(url)
+	client := schemaclient.FromEnv(url)
 	if err := client.Err(); err != nil {
 		return nil, cli.Usagef("--registry: %v", err)
 	}
-	return &schemaReader{schemas.NewLibrary(client, func(doc *schemas.Doc) (schemas.Decoder[[]byte], error) {
+	return &schemaReader{schemaclient.NewLibrary(client, func(doc *schemaclient.Doc) (schemaclient.Decoder[[]byte], error) {
 		if doc.Type == sr.TypeProtobuf && derived.Parse(doc) == nil {
 			return protobuf.JSON(doc) // Protobuf's own form, with integers of 64 bits as strings
 		}
@@ -43,15 +43,15 @@ func newSchemaReader(url string, rawBytes bool) (*schemaReader, error) {
 func (s *schemaReader) types(r *kgo.Record, key, value byteType) (_, _ byteType) {
 	if s != nil && key == nil {
 		key = func(b []byte) ([]byte, error) {
-			text, err := s.read(r, remote.KeyHeader, b)
-			if err != nil && !errors.Is(err, remote.ErrUnavailable) {
+			text, err := s.read(r, schemabinding.KeyHeader, b)
+			if err != nil && !errors.Is(err, schemabinding.ErrUnavailable) {
 				return b, nil // a number, or a key with a window, only begins like a key with a schema
 			}
 			return text, err
 		}
 	}
 	if s != nil && value == nil {
-		value = func(b []byte) ([]byte, error) { return s.read(r, remote.ValueHeader, b) }
+		value = func(b []byte) ([]byte, error) { return s.read(r, schemabinding.ValueHeader, b) }
 	}
 	return key, value
 }
@@ -63,11 +63,11 @@ func (s *schemaReader) read(r *kgo.Record, header string, b []byte) ([]byte, err
 			whole = slices.Concat(h.Value, b)
 		}
 	}
-	if !schemas.Framed(whole) {
+	if !schemaclient.Framed(whole) {
 		return b, nil
 	}
-	origin := schemas.Origin{Subject: r.Topic + "-value", RawBytes: s.rawBytes}
-	if header == remote.KeyHeader {
+	origin := schemaclient.Origin{Subject: r.Topic + "-value", RawBytes: s.rawBytes}
+	if header == schemabinding.KeyHeader {
 		origin.Subject = r.Topic + "-key"
 	}
 	text, err := s.library.For(origin).Decode(whole)
@@ -83,6 +83,6 @@ func (s *schemaReader) read(r *kgo.Record, header string, b []byte) ([]byte, err
 
 // namesSchema reports whether a value looks as if it had a schema. Small integers begin with the id 0, which none has.
 func namesSchema(r *kgo.Record) bool {
-	return len(r.Value) > 5 && r.Value[0] == 0 && schemas.Framed(r.Value) && !bytes.HasPrefix(r.Value, make([]byte, 5)) ||
-		slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == remote.ValueHeader })
+	return len(r.Value) > 5 && r.Value[0] == 0 && schemaclient.Framed(r.Value) && !bytes.HasPrefix(r.Value, make([]byte, 5)) ||
+		slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == schemabinding.ValueHeader })
 }

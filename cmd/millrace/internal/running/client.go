@@ -20,7 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/access"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
 // Commands are those below "millrace app" that ask a running application.
@@ -37,11 +37,11 @@ func Commands(f *cli.Flags) []*cobra.Command {
 type Client struct {
 	flags       *cli.Flags
 	addr, token string
-	tls         access.TLS
+	tls         clientconfig.TLS
 }
 
 // New makes a client that asks where the flags of Add say.
-func New(f *cli.Flags) *Client { return &Client{flags: f, tls: access.TLS{Of: "http-"}} }
+func New(f *cli.Flags) *Client { return &Client{flags: f, tls: clientconfig.TLS{Of: "http-"}} }
 
 const (
 	envHTTP   = "MILLRACE_HTTP"

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // A snapshotFolder is where a snapshot is kept, in the layout of a program's data folder:

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/schemas"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
 // A file says how a schema is read.
@@ -66,7 +66,7 @@ func (f *file) read(in io.Reader, path string) (s sr.Schema, _ error) {
 	if len(text) > maxFile {
 		return s, fmt.Errorf("%s: a schema has at most %d MiB", path, maxFile>>20)
 	}
-	s.Schema = schemas.CleanText(string(text))
+	s.Schema = schemaclient.CleanText(string(text))
 	return s, err
 }
 

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package monitor serves the metrics of a program and says whether it is well.
+package monitor
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
+)
+
+// A Server answers
+//
+//	/metrics      in the format of Prometheus
+//	/healthz      200, or 503 with what is wrong: the program should be started again
+//	/readyz       200, or 503 with what it waits for
+//	POST /NAME    for each of Checks.Commands
+//
+// and what Checks.Handlers and Checks.Console do.
+//
+// Close ends it. A nil Server does nothing.
+type Server struct {
+	registry *prometheus.Registry
+	listener net.Listener
+	server   *http.Server
+	log      *slog.Logger
+	wg       sync.WaitGroup
+
+	encrypted bool
+}
+
+// Checks are what a Server tells beside metrics. A function returns nil if all is well.
+type Checks struct {
+	Healthy  func() error
+	Ready    func() error            // nil: as Healthy
+	Commands map[string]func() error // by name
+	Handlers map[string]http.Handler // by the pattern of an [http.ServeMux]
+	Console  http.Handler            // answers all other paths, and checks token and Host itself
+	TLS      *tls.Config             // nil: not encrypted
+
+	// Admits, if set, reports whether a request may have more than the status of /healthz and /readyz.
+	Admits func(*http.Request) bool
+}
+
+const consolePattern = "/"
+
+// NewRegistry has the metrics of the process and of Go.
+func NewRegistry() *prometheus.Registry {
+	r := prometheus.NewRegistry()
+	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return r
+}
+
+// Listen listens on addr; it returns nil if that is empty. An address without a host is
+// one of the loopback interface: metrics name topics and groups.
+func Listen(addr string, registry *prometheus.Registry, log *slog.Logger) (*Server, error) {
+	if addr == "" {
+		return nil, nil
+	}
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return nil, fmt.Errorf("listen: %w", err)
+	}
+	if host == "" {
+		host = "127.0.0.1"
+	}
+	l, err := net.Listen("tcp", net.JoinHostPort(host, port))
+	if err != nil {
+		return nil, fmt.Errorf("listen: %w", err)
+	}
+	return &Server{registry: registry, listener: l, log: log}, nil
+}
+
+// Addr is the address that it listens on, "" for a nil Server.
+func (s *Server) Addr() string {
+	if s == nil {
+		return ""
+	}
+	return s.listener.Addr().String()
+}
+
+// URL is what a browser is told to find it, "" for a nil Server.
+func (s *Server) URL() string {
+	switch {
+	case s == nil:
+		return ""
+	case s.encrypted:
+		return "https://" + s.Addr() + "/"
+	}
+	return "http://" + s.Addr() + "/"
+}
+
+// Serve answers until Close. It returns at once.
+func (s *Server) Serve(c Checks) {
+	if s == nil {
+		return
+	}
+	if c.Ready == nil {
+		c.Ready = c.Healthy
+	}
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{
+		ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelError), MaxRequestsInFlight: 4, Timeout: 20 * time.Second,
+	}))
+	mux.HandleFunc("GET /healthz", answer(c.Healthy))
+	mux.HandleFunc("GET /readyz", answer(c.Ready))
+	own := http.NewCrossOriginProtection() // no page of another site gives commands through a browser
+	for name, run := range c.Commands {
+		mux.Handle("POST /"+name, own.Handler(answer(run)))
+	}
+	for pattern, h := range c.Handlers {
+		mux.Handle(pattern, h)
+	}
+	if c.Console != nil {
+		mux.Handle(consolePattern, c.Console)
+	}
+	public := !s.listener.Addr().(*net.TCPAddr).IP.IsLoopback()
+	s.server = &http.Server{Handler: c.guard(mux, public), ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: time.Minute, TLSConfig: c.TLS}
+	serve := s.server.Serve
+	if s.encrypted = c.TLS != nil; s.encrypted {
+		serve = func(l net.Listener) error { return s.server.ServeTLS(l, "", "") }
+	}
+	s.wg.Go(func() {
+		if err := serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
+			s.log.Error("serve HTTP", "err", err)
+		}
+	})
+}
+
+// guard gives a request that is not admitted only the status of a probe. A listener on a public address takes any Host:
+// scrapers and probes have their own names for it, and a sidecar brings them in over the loopback interface.
+func (c *Checks) guard(mux *http.ServeMux, public bool) http.Handler {
+	probes := map[string]func() error{"/healthz": c.Healthy, "/readyz": c.Ready}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var foreign error
+		if _, pattern := mux.Handler(r); c.Admits == nil && !public && pattern != consolePattern {
+			foreign = clientconfig.CheckHost(r)
+		}
+		switch probe := probes[r.URL.Path]; {
+		case foreign == nil && (c.Admits == nil || c.Admits(r)):
+			mux.ServeHTTP(w, r)
+		case probe != nil:
+			if probe() != nil {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		case foreign != nil:
+			http.Error(w, foreign.Error(), http.StatusForbidden)
+		default:
+			w.Header().Set("WWW-Authenticate", "Bearer")
+			http.Error(w, "the token is missing or wrong", http.StatusUnauthorized)
+		}
+	})
+}
+
+func answer(check func() error) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+		text := "ok"
+		if err := check(); err != nil {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			text = err.Error()
+		}
+		fmt.Fprintln(w, text) //nolint:errcheck // the client has gone
+	}
+}
+
+// Close stops the server and waits for it.
+func (s *Server) Close() error {
+	if s == nil {
+		return nil
+	}
+	if s.server == nil {
+		return s.listener.Close()
+	}
+	err := s.server.Close()
+	s.wg.Wait()
+	return err
+}

@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package exactsum adds and subtracts floats without rounding, so that a value that is removed leaves no trace.
+package exactsum
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+
+	"github.com/millrace/millrace/serde"
+)
+
+// ErrOverflow says that a sum of finite values is not finite.
+var ErrOverflow = errors.New("the sum is beyond the range of its float type: add up float64, or scale the values down")
+
+// A Sum is the exact sum behind a rounded result. The zero Sum is that of no values.
+type Sum struct {
+	result float64   // as of the last call of Resume or Rounded
+	parts  []float64 // add up to the finite values: not zero, ascending in magnitude, without common bits (Shewchuk's expansion)
+	others [3]int64  // how many values are NaN, +Inf and -Inf
+}
+
+// forever is the count of a NaN or infinity whose values are unknown: no removal brings it down to 0.
+const forever = 1 << 60
+
+// Set makes s a copy of from, in the memory of s.
+func (s *Sum) Set(from Sum) {
+	from.parts = append(s.parts[:0], from.parts...)
+	*s = from
+}
+
+// Resume makes s the sum behind result. If s belongs to another result, result is taken to be exact.
+func (s *Sum) Resume(result float64) {
+	if s.result == result || math.IsNaN(s.result) && math.IsNaN(result) {
+		return
+	}
+	s.Set(Sum{result: result})
+	if n := s.counter(result); n != nil {
+		*n = forever
+	} else {
+		s.Add(result)
+	}
+}
+
+// counter returns the count of x if x is not finite, else nil.
+func (s *Sum) counter(x float64) *int64 {
+	switch {
+	case math.IsNaN(x):
+		return &s.others[0]
+	case x > math.MaxFloat64:
+		return &s.others[1]
+	case x < -math.MaxFloat64:
+		return &s.others[2]
+	}
+	return nil
+}
+
+// Add adds x. It panics with [ErrOverflow], and s is then of no further use.
+func (s *Sum) Add(x float64) {
+	if n := s.counter(x); n != nil {
+		*n++
+		return
+	}
+	kept := s.parts[:0]
+	for _, part := range s.parts {
+		var lost float64
+		if x, lost = twoSum(x, part); lost != 0 {
+			kept = append(kept, lost)
+		}
+	}
+	if s.counter(x) != nil {
+		panic(ErrOverflow)
+	}
+	if s.parts = kept; x != 0 {
+		s.parts = append(kept, x)
+	}
+}
+
+// Remove takes out an x that was added. It panics as Add does.
+func (s *Sum) Remove(x float64) {
+	if n := s.counter(x); n != nil {
+		*n = max(*n-1, 0)
+	} else {
+		s.Add(-x)
+	}
+}
+
+// twoSum returns a+b, and what its rounding has lost.
+func twoSum(a, b float64) (sum, lost float64) {
+	if math.Abs(a) < math.Abs(b) {
+		a, b = b, a
+	}
+	sum = a + b
+	return sum, b - (sum - a)
+}
+
+// Rounded returns the sum as a float of 32 or 64 bits. It panics with [ErrOverflow] if that is too small.
+func (s *Sum) Rounded(bits int) float64 {
+	switch nan, above, below := s.others[0] > 0, s.others[1] > 0, s.others[2] > 0; {
+	case nan || above && below:
+		s.result = math.NaN()
+	case above:
+		s.result = math.Inf(1)
+	case below:
+		s.result = math.Inf(-1)
+	default:
+		if s.result = s.nearest(); bits == 32 {
+			s.result = float64(float32(s.result))
+		}
+		if s.counter(s.result) != nil {
+			panic(ErrOverflow)
+		}
+	}
+	return s.result
+}
+
+// nearest returns the float64 that is nearest to the sum of the parts.
+func (s *Sum) nearest() float64 {
+	var sum, lost float64
+	i := len(s.parts)
+	for i > 0 && lost == 0 {
+		i--
+		sum, lost = twoSum(sum, s.parts[i])
+	}
+	if i > 0 && (lost < 0) == (s.parts[i-1] < 0) { // if the last addition was a tie, the smaller parts break it
+		if neighbor := sum + 2*lost; neighbor-sum == 2*lost {
+			return neighbor
+		}
+	}
+	return sum
+}
+
+// Redundant reports whether the result says all that s does.
+func (s *Sum) Redundant() bool {
+	return s.others == [3]int64{} && (len(s.parts) == 0 || len(s.parts) == 1 && s.parts[0] == s.result)
+}
+
+const format = 1
+
+var errDamaged = errors.New("the bytes are not those of an exact sum")
+
+// Serde is the encoding in a store. docs/reference/store.md describes it.
+var Serde = serde.Serde[Sum]{Name: "exact-sum", Append: appendSum, Decode: decodeSum}
+
+func appendSum(dst []byte, s Sum) ([]byte, error) {
+	dst = append(dst, format)
+	for _, n := range s.others {
+		dst = binary.AppendUvarint(dst, uint64(n))
+	}
+	dst = binary.BigEndian.AppendUint64(dst, math.Float64bits(s.result))
+	for _, part := range s.parts {
+		dst = binary.BigEndian.AppendUint64(dst, math.Float64bits(part))
+	}
+	return dst, nil
+}
+
+func decodeSum(src []byte) (s Sum, _ error) {
+	if len(src) == 0 || src[0] != format {
+		return s, errDamaged
+	}
+	src = src[1:]
+	for i := range s.others {
+		n, size := binary.Uvarint(src)
+		if size <= 0 || n > math.MaxInt64 {
+			return s, errDamaged
+		}
+		s.others[i], src = int64(n), src[size:]
+	}
+	if len(src) == 0 || len(src)%8 != 0 {
+		return s, errDamaged
+	}
+	floats := make([]float64, len(src)/8)
+	for i := range floats {
+		floats[i] = math.Float64frombits(binary.BigEndian.Uint64(src[8*i:]))
+	}
+	s.result, s.parts = floats[0], floats[1:]
+	return s, nil
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package flow
+
+import (
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+)
+
+// Sources and sinks whose serdes have a schema registry are wrapped here, so that others pay nothing per record.
+
+// readsSchemas completes the stream of a source. Later steps inherit the application's own form of the serdes, which
+// never registers under the subjects of the topic.
+func (s Stream) readsSchemas() Stream {
+	n, uses := s.Node, s.T.Graph().Schemas
+	n.KeySchema, n.ValueSchema = s.Keys.Link(), s.Values.Link()
+	if !n.HasSchemas() || n.Internal {
+		return s
+	}
+	uses.Add(schemabinding.Reads, n.KeySchema, n.ValueSchema)
+	s.Keys, s.Values = s.Keys.At(schemabinding.Place{App: uses.App, Key: true}), s.Values.At(schemabinding.Place{App: uses.App})
+	n.KeySchema, n.Keys = s.Keys.Link(), textOf(s.Keys)
+	readSchemaHeaders(n)
+	return s
+}
+
+// readSchemaHeaders has a source put the headers that name schemas before the payloads.
+func readSchemaHeaders(n *plan.Node) {
+	build := n.Input
+	n.Input = func(env plan.Env, outs []any) (plan.Input, error) {
+		in, err := build(env, outs)
+		j, decode, take := &joiner{node: n}, in.Decode, in.Take
+		in.Decode = func(r *plan.Raw, before plan.PartitionTime) (int64, error) { return decode(j.join(r), before) }
+		// The source would copy the headers of the joined record, but processors also see those of the fetched one.
+		in.BorrowsHeaders = in.BorrowsHeaders && n.HeadersBorrowed()
+		if take != nil {
+			in.Take = func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
+				return take(j.join(r), partitionTime, streamTime)
+			}
+		}
+		return in, err
+	}
+}
+
+// A joiner has the buffers for one record whose schemas are named in headers.
+type joiner struct {
+	node       *plan.Node
+	raw        plan.Raw
+	key, value []byte
+}
+
+func (j *joiner) join(r *plan.Raw) *plan.Raw {
+	if len(r.Headers) == 0 {
+		return r
+	}
+	j.raw = *r
+	key, value := j.node.SchemaHeaders(r)
+	if key != nil {
+		j.key = append(append(j.key[:0], key...), r.Key...)
+		j.raw.Key = j.key
+	}
+	if value != nil {
+		j.value = append(append(j.value[:0], value...), r.Value...)
+		j.raw.Value = j.value
+	}
+	return &j.raw
+}
+
+// writesSchemas notes the links of a sink.
+func writesSchemas(t *processor.Topology, n *plan.Node, role schemabinding.Role, keys, values schemabinding.Link) {
+	n.KeySchema, n.ValueSchema = keys, values
+	if !n.Internal {
+		t.Graph().Schemas.Add(role, keys, values)
+	}
+}
+
+// withoutSchemaHeaders removes the headers that name the schemas of what n decodes or encodes. Readers trust such a
+// header more than the id in the payload.
+func withoutSchemaHeaders(n *plan.Node, next Entry) Entry {
+	if !n.HasSchemas() {
+		return next
+	}
+	return func(r Record) error {
+		if n.KeySchema != nil {
+			r.Headers = plan.Headers(r.Headers).Without(schemabinding.KeyHeader)
+		}
+		if n.ValueSchema != nil {
+			r.Headers = plan.Headers(r.Headers).Without(schemabinding.ValueHeader)
+		}
+		return next(r)
+	}
+}
+
+// bySubject is the entry of a dynamic sink that encodes each record under the subjects of its topic.
+func bySubject(env plan.Env, n *plan.Node, keys, values serde.Untyped, choose func(Record) string, way func(topic string) (plan.Output, error)) Entry {
+	entries, here := map[string]Entry{}, PlaceOf(env, n)
+	return func(r Record) error {
+		here.Enter()
+		name := choose(r)
+		entry := entries[name]
+		if entry == nil {
+			out, err := way(name)
+			if err != nil {
+				_, err = env.Failed(n, plan.Producing, 0, err)
+				return err
+			}
+			entry = output(env, n, keys.At(schemabinding.Place{Topic: name, Key: true}), values.At(schemabinding.Place{Topic: name}), out, nil)
+			entries[name] = entry
+		}
+		return entry(r)
+	}
+}

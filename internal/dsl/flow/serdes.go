@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package flow
+
+import (
+	"fmt"
+
+	"github.com/millrace/millrace/internal/encoding/rawbytes"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/topic"
+)
+
+// KeySerde is the encoding of s's keys, found by type if none was given. A type
+// without one becomes an error of the topology.
+func (s Stream) KeySerde(what string) serde.Untyped {
+	Check(s.T, storeformat.CheckKeys(s.Keys.Name))
+	return kept(s.T, find(s.T, s.Keys, s.Key, true, what), true)
+}
+
+// ValueSerde is the encoding of s's values, as KeySerde.
+func (s Stream) ValueSerde(what string) serde.Untyped { return Values(s.T, s.Values, s.Value, what) }
+
+// Values gives known if it is one, else the encoding found by type: as stores and repartition topics use it.
+func Values(t *processor.Topology, known serde.Untyped, of *state.Type, what string) serde.Untyped {
+	values := HashedValues(t, known, of, what)
+	if values.Err == nil {
+		if values = values.Lossless(); values.Err != nil {
+			t.Graph().Fail(plan.Site(), "%s: value: %w", what, values.Err)
+		}
+	}
+	t.Graph().Encodes(values.Encoding())
+	return values
+}
+
+// HashedValues is [Values] for bytes that are never decoded, and so need not have all of a value.
+func HashedValues(t *processor.Topology, known serde.Untyped, of *state.Type, what string) serde.Untyped {
+	return kept(t, find(t, known, of, false, what).Stored(), false)
+}
+
+// TopicSerdes is KeySerde and ValueSerde for records that leave the application.
+func (s Stream) TopicSerdes(what string) (keys, values serde.Untyped) {
+	Check(s.T, storeformat.CheckKeys(s.Keys.Name))
+	keys, values = find(s.T, s.Keys, s.Key, true, what), find(s.T, s.Values, s.Value, false, what).Plain()
+	if s.Values.Err == nil { // else it is reported already
+		Check(s.T, values.Err)
+	}
+	return keys, values
+}
+
+func find(t *processor.Topology, known serde.Untyped, of *state.Type, key bool, what string) serde.Untyped {
+	s, err, part := known, known.Err, "value"
+	if err == nil && !known.Valid() {
+		s, err = serde.Find(of.Type, key)
+	}
+	if key {
+		part = "key"
+	}
+	if err != nil {
+		t.Graph().Fail(plan.Site(), "%s: %s: %w", what, part, err)
+	}
+	s.Type = of.Type
+	return s
+}
+
+// kept returns s for stores and internal topics.
+func kept(t *processor.Topology, s serde.Untyped, key bool) serde.Untyped {
+	if s.Err == nil {
+		s = s.Kept(t.Graph().Schemas, key)
+		Check(t, s.Err)
+	}
+	return s
+}
+
+// Nulls returns a serde whose IsNull tells the values of s that are the null of their type.
+func (s Stream) Nulls() serde.Untyped {
+	if s.Values.Valid() {
+		return s.Values
+	}
+	byType, _ := serde.Find(s.Value.Type, false) // a type without an encoding has no null
+	return byType
+}
+
+// NullTest returns the IsNull of s, or nil if its type has no null.
+func NullTest(s serde.Untyped) func(p any) bool {
+	if !s.Nullable() {
+		return nil
+	}
+	return s.IsNull
+}
+
+// textOf is how records are shown: keys that do not matter as whatever they are.
+func textOf(s serde.Untyped) serde.Text {
+	if s.Type == serde.TypeOf[topic.NoKey]() {
+		return serde.Guess
+	}
+	return s.Text()
+}
+
+// An Encoder encodes into a buffer of its own.
+type Encoder struct {
+	serde serde.Untyped
+	plain bool   // a value is its bytes
+	what  string // in errors
+	buf   []byte
+}
+
+// NewEncoder returns an Encoder of keys or values, as what says.
+func NewEncoder(s serde.Untyped, what string) *Encoder {
+	return &Encoder{serde: s, plain: s.Traits().AppendsVerbatim, what: what}
+}
+
+// Encode gives the bytes of *p until the next call. They are nil for a null, and for a nil p.
+func (e *Encoder) Encode(p any) ([]byte, error) {
+	switch {
+	case p == nil || e.serde.IsNull(p):
+		return nil, nil
+	case e.plain:
+		return rawbytes.BytesAt(p), nil
+	}
+	b, err := e.serde.Append(e.buf[:0], p)
+	if err != nil {
+		return nil, fmt.Errorf("encode the %s: %w", e.what, err)
+	}
+	if b == nil {
+		b = []byte{} // present, though of no bytes
+	}
+	if cap(b) > cap(e.buf) {
+		e.buf = b
+	}
+	return b, nil
+}

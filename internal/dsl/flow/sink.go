@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package flow
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/topic"
+)
+
+// Sink adds a sink behind s that writes a topic. All windows of a key go to the partition of the key, also where the
+// topic's encoding does not tell the two apart.
+func (s Stream) Sink(topic string, internal bool, keys, values serde.Untyped) *plan.Node {
+	n := &plan.Node{Kind: plan.Sink, Op: "sink", Site: plan.Site(), Topic: topic, Internal: internal, Keys: textOf(keys), Values: textOf(values)}
+	if !internal { // that of a repartition topic follows from the topics that it meets
+		n.KeySuffix = keys.Suffix
+	}
+	describeKeys(n, s.Key.Reflect())
+	writesSchemas(s.T, n, schemabinding.Writes, keys.Link(), values.Link())
+	n.ByHome = !internal && keys.Suffix == 0 && s.Keys.Suffix > 0
+	n.Table = s.Node.Op == plan.TableChanges && !internal && !n.Keyless
+	n.Use = plan.Use{Forgets: true, BorrowsKeys: keys.Traits().AppendsVerbatim && !n.ByHome, BorrowsHeaders: true}
+	n.Make = func(env plan.Env, _ []any) (any, error) {
+		if n.ByHome {
+			return output(env, n, keys, values, nil, chosen(env, n, homes(s.Keys))), nil
+		}
+		return output(env, n, keys, values, env.Output(n), nil), nil
+	}
+	return s.T.Graph().Add(n, s.Node)
+}
+
+// TableSink is Sink for the changes of a table. It writes a row's new value, or a null where the row is deleted.
+func (s *Stream) TableSink(out *topic.Untyped) {
+	CheckTopic(s.T, out)
+	n := s.Sink(out.Name, false, out.Keys, out.Values)
+	n.Table = !n.Keyless // a compacted topic rejects null keys
+}
+
+// homes chooses the partition of a windowed key without its window, for one task.
+func homes(keys serde.Untyped) PartitionOf {
+	enc := NewEncoder(keys, "key")
+	return func(r Record, n int32) int32 {
+		b, err := enc.Encode(r.Key)
+		if err != nil || n == 0 || len(b) < keys.Suffix { // n is 0 where the topic was made after the start
+			return -1
+		}
+		return kafkaio.PartitionFor(b[:len(b)-keys.Suffix], n)
+	}
+}
+
+// A PartitionOf chooses a partition, of n, for a record; a negative one is that of the
+// default partitioner.
+type PartitionOf = func(r Record, n int32) int32
+
+// PartitionedSink is Sink with partitions of the program's choice.
+func (s Stream) PartitionedSink(topic string, keys, values serde.Untyped, choose PartitionOf) *plan.Node {
+	n := &plan.Node{Kind: plan.Sink, Op: "sink", Site: plan.Site(), Topic: topic, Partitioned: true, KeySuffix: keys.Suffix, Keys: textOf(keys), Values: textOf(values)}
+	writesSchemas(s.T, n, schemabinding.Writes, keys.Link(), values.Link())
+	n.Use.BorrowsHeaders = true
+	n.Make = func(env plan.Env, _ []any) (any, error) {
+		return output(env, n, keys, values, nil, chosen(env, n, choose)), nil
+	}
+	return s.T.Graph().Add(n, s.Node)
+}
+
+// ReturnSink adds a sink that writes a repartition topic, each record to the partition that choose answers.
+func (s Stream) ReturnSink(topic string, keys, values serde.Untyped, choose PartitionOf) {
+	n := s.PartitionedSink(topic, keys, values, choose)
+	n.Internal, n.Partitioned = true, false // the application makes the topic
+}
+
+// chosen gives the way to the partition that choose answers for a record.
+func chosen(env plan.Env, n *plan.Node, choose PartitionOf) func(Record) (plan.Output, error) {
+	count, byKey := env.Partitions(n), env.Output(n)
+	outs := make([]plan.Output, count)
+	return func(r Record) (plan.Output, error) {
+		p := choose(r, count)
+		switch {
+		case p < 0:
+			return byKey, nil
+		case p >= count:
+			return nil, fmt.Errorf("partition %d was chosen, and topic %q has %d", p, n.Topic, count)
+		case outs[p] == nil:
+			outs[p] = env.OutputAt(n, p)
+		}
+		return outs[p], nil
+	}
+}
+
+// DynamicSink adds a sink that writes each record to the topic that choose names.
+func (s Stream) DynamicSink(keys, values serde.Untyped, choose func(Record) string) *plan.Node {
+	n := &plan.Node{Kind: plan.Sink, Op: "dynamic sink", Site: plan.Site(), KeySuffix: keys.Suffix}
+	writesSchemas(s.T, n, schemabinding.Chooses, keys.Link(), values.Link())
+	n.Make = func(env plan.Env, _ []any) (any, error) {
+		outs := map[string]plan.Output{}
+		way := func(name string) (plan.Output, error) {
+			out := outs[name]
+			if out == nil {
+				if err := topic.CheckName(name); err != nil {
+					return nil, fmt.Errorf("chosen by the record: %w", err)
+				}
+				out = env.OutputTo(n, name)
+				outs[name] = out
+			}
+			return out, nil
+		}
+		if n.HasSchemas() {
+			return bySubject(env, n, keys, values, choose, way), nil
+		}
+		to := func(r Record) (plan.Output, error) { return way(choose(r)) }
+		return output(env, n, keys, values, nil, to), nil
+	}
+	return s.T.Graph().Add(n, s.Node)
+}
+
+// A sink is the sink of a task.
+type sink struct {
+	env          plan.Env
+	node         *plan.Node
+	here         Place
+	keys, values *Encoder
+	out          plan.Output
+	to           func(Record) (plan.Output, error)
+}
+
+// output encodes records and sends them to out, or where to says.
+func output(env plan.Env, n *plan.Node, keys, values serde.Untyped, out plan.Output, to func(Record) (plan.Output, error)) Entry {
+	s := &sink{env, n, PlaceOf(env, n), NewEncoder(keys, "key"), NewEncoder(values, "value"), out, to}
+	return withoutSchemaHeaders(n, s.write)
+}
+
+func (s *sink) write(r Record) error {
+	s.here.Enter()
+	key, err := s.keys.Encode(r.Key)
+	if err != nil {
+		return s.failed(err)
+	}
+	value, err := s.values.Encode(r.Value)
+	if err != nil {
+		return s.failed(err)
+	}
+	if r.Timestamp < 0 {
+		return s.failed(fmt.Errorf("timestamp %d is negative", r.Timestamp))
+	}
+	way := s.out
+	if s.to != nil {
+		if way, err = s.to(r); err != nil {
+			return s.failed(err)
+		}
+	}
+	if err = way(key, value, r.Timestamp, r.Headers); err != nil && errors.Is(err, plan.ErrTooLarge) {
+		return s.failed(err)
+	}
+	return err
+}
+
+func (s *sink) failed(err error) error {
+	_, err = s.env.Failed(s.node, plan.Producing, 0, err)
+	return err
+}

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package flow
+
+import (
+	"github.com/millrace/millrace/internal/debug/invariant"
+	"github.com/millrace/millrace/internal/encoding/rawbytes"
+)
+
+// spareCopies decides which strings and bytes need no allocation of their own, by the [plan.Use] of the steps behind s.
+func (s *source) spareCopies() {
+	s.plainKeys, s.plainValues = s.keys.Traits().DecodesVerbatim, s.values.Traits().DecodesVerbatim
+	s.keepsHeaders = s.node.HeadersKept()
+	if s.node.Extracts { // the program sees each record
+		return
+	}
+	s.viewsValues = s.plainValues && !s.rows && s.node.ValuesUnread()
+	s.sharesValues = s.plainValues && s.node.ValuesForgotten()
+	s.lendsKeys = s.plainKeys && s.wanted == nil && !s.env.Concurrent() && s.node.KeysBorrowed()
+	if invariant.Enabled && s.lendsKeys {
+		s.next = spoilingKeys(s.keys.Type.New(), s.next)
+	}
+}
+
+// borrowsHeaders reports whether the steps get copies of the headers, or need none.
+func (s *source) borrowsHeaders() bool {
+	return !s.node.Extracts && s.wanted == nil && (s.keepsHeaders || s.node.HeadersBorrowed())
+}
+
+// spoilingKeys wipes each key after its steps, so that tests show a step that keeps a key against its [plan.Use].
+func spoilingKeys(key any, next Entry) Entry {
+	target := rawbytes.TargetOf(key)
+	return func(r Record) error {
+		lent := rawbytes.Clone(rawbytes.BytesAt(r.Key))
+		defer clear(lent)
+		target.Set(lent)
+		r.Key = key
+		return next(r)
+	}
+}

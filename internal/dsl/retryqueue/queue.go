@@ -1,0 +1,276 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retryqueue
+
+import (
+	"cmp"
+	"container/heap"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/state"
+)
+
+// A queue has the records that wait at one step of one task. It is the environment of that step.
+type queue struct {
+	plan.Env
+	node   *plan.Node
+	policy *plan.Later
+	task   plan.Retries
+	store  *state.KeyValueStore[int64, []byte] // the encoded rows by their numbers
+	step   *step
+
+	first   byDue              // the records that wait behind no other
+	last    map[string]*ticket // by encoded key; empty if the policy is unordered
+	waiting int
+	number  int64 // of the next row
+
+	trying    *row  // the record that is tried again; nil while the step has a new one
+	postponed bool  // it has failed and has another try
+	alarm     int64 // when ring is called, if cancel is not nil
+	cancel    func()
+}
+
+// A ticket stands for a row in memory.
+type ticket struct {
+	due, number int64
+	next        *ticket // waits behind it
+}
+
+func newQueue(env plan.Env, n *plan.Node, store string, step *step) *queue {
+	return &queue{
+		Env: env, node: n, policy: n.Policy.Later, task: env.Retries(n), step: step,
+		store: state.Typed[*state.KeyValueStore[int64, []byte]](env.Store(store)),
+	}
+}
+
+// load finds the records that wait from before the task's start.
+func (q *queue) load() error {
+	sc := q.store.All(state.Forward)
+	for number, b := range sc.Seq() {
+		r, err := decodeRow(b)
+		if err != nil {
+			return err
+		}
+		q.enter(number, &r)
+	}
+	q.setAlarm(0)
+	return sc.Err()
+}
+
+// ordered reports whether later records of its key wait behind r.
+func (q *queue) ordered(r *row) bool { return !q.policy.Unordered && r.record.Key != nil }
+
+// enter adds the ticket of the newest row.
+func (q *queue) enter(number int64, r *row) {
+	t := &ticket{due: r.due, number: number}
+	var before *ticket
+	if q.ordered(r) {
+		if q.last == nil {
+			q.last = map[string]*ticket{}
+		}
+		key := string(r.record.Key)
+		before, q.last[key] = q.last[key], t
+	}
+	if before != nil {
+		before.next = t
+	} else {
+		heap.Push(&q.first, t)
+	}
+	q.number, q.waiting = number+1, q.waiting+1
+	q.task.Waiting(q.waiting)
+}
+
+// leave removes a row that was the first of its key.
+func (q *queue) leave(t *ticket, r *row) error {
+	if t.next != nil {
+		heap.Push(&q.first, t.next)
+	} else if q.ordered(r) {
+		delete(q.last, string(r.record.Key))
+	}
+	if q.waiting--; q.waiting == 0 {
+		q.first, q.last = nil, nil // frees the memory of an outage
+	}
+	q.task.Waiting(q.waiting)
+	return q.store.Delete(t.number, r.record.Timestamp)
+}
+
+// Failed implements [plan.Env]. It takes the failures of the step's function that the quick tries have not got over.
+func (q *queue) Failed(n *plan.Node, stage plan.Stage, try int, cause error) (again bool, _ error) {
+	if _, decided := errors.AsType[*processor.RecordError](cause); decided || try <= max(n.Policy.Retries, 0) {
+		return q.Env.Failed(n, stage, try, cause)
+	}
+	switch r := q.trying; {
+	case r == nil:
+		return false, q.add(cause)
+	case r.tries < int64(len(q.policy.Waits)):
+		q.postpone(r, cause)
+		q.postponed = true
+		return false, nil
+	}
+	return false, q.giveUp(cause)
+}
+
+// postpone notes a failed try in r.
+func (q *queue) postpone(r *row, cause error) {
+	wait := q.policy.Waits[r.tries]
+	r.tries, r.due = r.tries+1, q.WallTime()+wait.Milliseconds()
+	q.task.Postponed(cause, wait)
+}
+
+// giveUp leaves the record in hand to the end of the policy.
+func (q *queue) giveUp(cause error) error {
+	if c := q.Current(); c.Raw == nil { // a timer or a commit has made it, so the dead letter is the step's input
+		var letter plan.Raw
+		if q.trying != nil {
+			letter = q.trying.record
+		} else {
+			letter, _ = q.step.encode() // as much as can be encoded
+		}
+		letter.Offset, c.Raw = -1, &letter
+		defer func() { c.Raw = nil }()
+	}
+	_, err := q.Env.Failed(q.node, plan.Processing, 0, cause)
+	return err
+}
+
+var errBehind = errors.New("an earlier record of its key has failed")
+
+// add lays the new record in hand aside. failure is nil if it was not tried.
+func (q *queue) add(failure error) error {
+	r, err := q.newRow()
+	if err != nil {
+		return q.giveUp(fmt.Errorf("%w; RetryLater cannot keep the record: %s", cmp.Or(failure, errBehind), err.Error()))
+	}
+	if failure != nil {
+		q.postpone(&r, failure)
+	}
+	if err := q.store.Put(q.number, r.encode(), r.record.Timestamp); err != nil {
+		return err
+	}
+	q.enter(q.number, &r)
+	q.setAlarm(0)
+	return nil
+}
+
+// newRow returns the row of the new record in hand, or why it cannot wait.
+func (q *queue) newRow() (r row, err error) {
+	if q.waiting >= q.policy.Most {
+		return r, fmt.Errorf("%d records wait already (MaxWaiting)", q.waiting)
+	}
+	r = row{due: q.WallTime(), topic: q.Current().Topic, source: q.Current().AsFetched()}
+	if r.record, err = q.step.encode(); err != nil {
+		return r, err
+	}
+	if size, most := r.size(), q.task.MaxRow(q.store.Name()); size > most {
+		return r, fmt.Errorf("it takes up to %d bytes with its source record, and the changelog takes %d", size, most)
+	}
+	return r, nil
+}
+
+// behind has the new record in hand wait behind those of its key. It then tries up to two records that are due: without
+// that, a key whose records come faster than the step takes them would never catch up.
+func (q *queue) behind() error {
+	if err := q.add(nil); err != nil {
+		return err
+	}
+	return q.tryDue(2)
+}
+
+func (q *queue) ring(int64) error {
+	for {
+		if err := q.tryDue(1); err != nil {
+			return err
+		}
+		if !q.due() || q.task.Overdue() {
+			q.setAlarm(q.WallTime() + 1)
+			return nil
+		}
+	}
+}
+
+func (q *queue) due() bool { return len(q.first) > 0 && q.first[0].due <= q.WallTime() }
+
+// setAlarm has ring called when the first record is due, and not before earliest.
+func (q *queue) setAlarm(earliest int64) {
+	at := int64(math.MaxInt64)
+	if len(q.first) > 0 {
+		at = max(q.first[0].due, earliest)
+	}
+	if q.cancel != nil && at != q.alarm {
+		q.cancel()
+		q.cancel = nil
+	}
+	if q.cancel == nil && len(q.first) > 0 {
+		q.alarm, q.cancel = at, q.Schedule(q.node, plan.Schedule{Wall: true, Start: at, Every: 1}, q.ring)
+	}
+}
+
+// tryDue tries so many records again, as far as they are due.
+func (q *queue) tryDue(records int) error {
+	for ; records > 0 && q.due(); records-- {
+		if err := q.tryAgain(heap.Pop(&q.first).(*ticket)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// tryAgain tries the record of a ticket, which then leaves or waits again.
+func (q *queue) tryAgain(t *ticket) error {
+	b, _, _, err := q.store.Get(t.number)
+	if err != nil {
+		return err
+	}
+	r, err := decodeRow(b)
+	if err != nil {
+		return err
+	}
+	if err := q.run(&r); err != nil {
+		return err
+	}
+	if !q.postponed {
+		return q.leave(t, &r)
+	}
+	t.due = r.due
+	heap.Push(&q.first, t)
+	return q.store.Put(t.number, r.encode(), r.record.Timestamp)
+}
+
+// run gives r to the step with its source record in hand, for the errors and dead letters of this step and of those behind it.
+func (q *queue) run(r *row) (err error) {
+	c := q.Current()
+	before := *c
+	*c = plan.Current{Topic: r.topic, Partition: c.Partition, Raw: r.source, Again: true}
+	q.trying, q.postponed = r, false
+	defer q.task.EnterAnew()()
+	defer func() {
+		if v := recover(); v != nil {
+			err = q.Panicked(v)
+		}
+		*c, q.trying = before, nil
+		q.At().Resume(int32(q.node.ID))
+	}()
+	return q.step.try(&r.record)
+}
+
+// byDue is a heap of tickets. Those that are due at one time come in the order of their arrival.
+type byDue []*ticket
+
+func (h byDue) Len() int      { return len(h) }
+func (h byDue) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
+func (h *byDue) Push(t any)   { *h = append(*h, t.(*ticket)) }
+
+func (h byDue) Less(i, j int) bool {
+	return cmp.Or(cmp.Compare(h[i].due, h[j].due), cmp.Compare(h[i].number, h[j].number)) < 0
+}
+
+func (h *byDue) Pop() any {
+	last := len(*h) - 1
+	t := (*h)[last]
+	(*h)[last], *h = nil, (*h)[:last]
+	return t
+}

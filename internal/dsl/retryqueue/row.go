@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retryqueue
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/dsl/rowcodec"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// A row is a record that waits. docs/reference/store.md has its format.
+type row struct {
+	due    int64     // time of day, in ms
+	tries  int64     // that have failed
+	record plan.Raw  // the step's input
+	topic  string    // of source
+	source *plan.Raw // the record that was read; nil if a timer or a commit has made the input
+}
+
+// What a row has of its source record.
+const (
+	noSource   = iota
+	sameSource // topic and offset: all else is as in the step's input
+	ownSource
+)
+
+var errRow = fmt.Errorf("record that waits for a retry: %w", state.ErrDamaged)
+
+// rows is the encoding of the store's values. Its name has those of the input's encodings, so that a change is noticed.
+func rows(keys, values string) serde.Serde[[]byte] {
+	s := serde.Bytes
+	s.Name = fmt.Sprintf("retry(%s,%s)", keys, values)
+	return s
+}
+
+func (r *row) sourceKind() byte {
+	same := func(a, b []byte) bool { return bytes.Equal(a, b) && (a == nil) == (b == nil) }
+	switch a, b := r.source, &r.record; {
+	case a == nil:
+		return noSource
+	case a.Timestamp == b.Timestamp && same(a.Key, b.Key) && same(a.Value, b.Value) &&
+		slices.EqualFunc(a.Headers, b.Headers, func(x, y plan.Header) bool { return x.Key == y.Key && same(x.Value, y.Value) }):
+		return sameSource
+	}
+	return ownSource
+}
+
+// size returns an upper bound of the encoded length, whatever due and tries become.
+func (r *row) size() int {
+	n := 4*binary.MaxVarintLen64 + len(r.topic) + recordSize(&r.record)
+	if r.sourceKind() == ownSource {
+		n += recordSize(r.source)
+	}
+	return n
+}
+
+func recordSize(r *plan.Raw) int {
+	n := binary.MaxVarintLen64 + 3*binary.MaxVarintLen32 + len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += 2*binary.MaxVarintLen32 + len(h.Key) + len(h.Value)
+	}
+	return n
+}
+
+func (r *row) encode() []byte {
+	kind := r.sourceKind()
+	b := binary.AppendVarint(binary.AppendVarint(make([]byte, 0, r.size()), r.due), r.tries)
+	b = append(appendRecord(b, &r.record), kind)
+	if kind != noSource {
+		b = binary.AppendVarint(rowcodec.AppendBytes(b, []byte(r.topic), true), r.source.Offset)
+	}
+	if kind == ownSource {
+		b = appendRecord(b, r.source)
+	}
+	return b
+}
+
+func appendRecord(b []byte, r *plan.Raw) []byte {
+	b = rowcodec.AppendHeaders(binary.AppendVarint(b, r.Timestamp), r.Headers)
+	return rowcodec.AppendBytes(rowcodec.AppendBytes(b, r.Key, r.Key != nil), r.Value, r.Value != nil)
+}
+
+// decodeRow returns a row whose keys and values are parts of b.
+func decodeRow(b []byte) (row, error) {
+	c := &rowcodec.Reader{Rest: b, Damaged: errRow}
+	r := row{due: c.Varint(), tries: c.Varint(), record: readRecord(c)}
+	kind := c.Uvarint()
+	if kind != noSource {
+		topic, _ := c.Bytes()
+		offset, source := c.Varint(), r.record
+		if kind == ownSource {
+			source = readRecord(c)
+		}
+		source.Offset, r.topic, r.source = offset, string(topic), &source
+	}
+	if c.Err != nil || len(c.Rest) > 0 || kind > ownSource || r.tries < 0 {
+		return row{}, errRow
+	}
+	return r, nil
+}
+
+// KeyOf returns the key that has brought the record in a row of the changelog to its partition. false: the row is damaged.
+func KeyOf(change *plan.Raw) ([]byte, bool) {
+	r, err := decodeRow(change.Value)
+	if r.source != nil {
+		return r.source.Key, true
+	}
+	return r.record.Key, err == nil
+}
+
+func readRecord(c *rowcodec.Reader) plan.Raw {
+	r := plan.Raw{Timestamp: c.Varint(), Headers: c.Headers()}
+	r.Key, _ = c.Bytes()
+	r.Value, _ = c.Bytes()
+	return r
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package retryqueue is the policy RetryLater: it lays the records at which a step fails aside in a store, and gives them to the
+// step again by the time of day.
+//
+// The step itself does not know of it. It is built with an environment whose Failed takes the record, and its entry is wrapped.
+//
+// The store has one row per record and nothing else, so a changelog that ends in the middle of a commit is consistent. The
+// order of the rows, by due time and within a key, is kept in memory and rebuilt by one scan when the task starts.
+package retryqueue
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// SetPolicy gives a step its policy, with the store that RetryLater needs.
+func SetPolicy(g *plan.Graph, n *plan.Node, p *plan.Policy) {
+	if n.Policy != nil && n.Policy.Later != nil {
+		g.Fail(plan.Site(), "%s: the step has a policy with RetryLater already", n.Op)
+		return
+	}
+	if n.Policy = p; p == nil || p.Later == nil {
+		return
+	}
+	store := storeName(n)
+	taken := slices.IndexFunc(g.Nodes, func(other *plan.Node) bool {
+		return slices.ContainsFunc(other.Stores, func(s *plan.Store) bool { return s.Name == store })
+	})
+	switch err := p.Later.Check(); {
+	case err != nil:
+		g.Fail(plan.Site(), "%s: %w", n.Op, err)
+	case n.Calls != nil:
+		g.Fail(plan.Site(), "%s: RetryLater is not for a step that runs on other goroutines: use Retry, which holds up no other call there", n.Op)
+	case n.RetryLater == nil:
+		g.Fail(plan.Site(), "%s: RetryLater is for the steps TryMap, TryMapValues, TryFlatMapValues, TryFilter, TryForeach and Process…, and this is none of them", n.Op)
+	case taken >= 0:
+		g.Fail(plan.Site(), "%s: RetryLater: the step of %s has the store %q: give the policy of the step that is new another one, by StoredIn",
+			n.Op, g.Nodes[taken].Site, store)
+	default:
+		n.RetryLater(store)
+	}
+}
+
+func storeName(n *plan.Node) string {
+	switch l := n.Policy.Later; {
+	case l.Named:
+		return l.Store
+	case n.Name != "":
+		return n.Name + "-retries"
+	}
+	return "retries"
+}
+
+// Allow lets n, the step behind in, have the policy. The step must report a failure to Env.Failed, with its try, before its
+// entry returns.
+func Allow(in flow.Stream, n *plan.Node) {
+	n.RetryLater = func(store string) {
+		what := fmt.Sprintf("RetryLater: store %q", store)
+		keys, values, build := in.KeySerde(what), in.ValueSerde(what), n.Make
+		n.Use.BorrowsHeaders = false
+		addStore(in.T.Graph(), n, store, keys.Suffix, rows(keys.Name, values.Name))
+		n.Make = func(env plan.Env, outs []any) (any, error) {
+			s := &step{keys: keys, values: values, key: in.Key.New(), value: in.Value.New(), buf: []byte{}, here: flow.PlaceOf(env, n)}
+			s.queue = newQueue(env, n, store, s)
+			entry, err := build(s.queue, outs)
+			if err != nil {
+				return nil, err
+			}
+			s.entry = entry.(flow.Entry)
+			return s.process, s.queue.load()
+		}
+	}
+}
+
+func addStore(g *plan.Graph, n *plan.Node, name string, suffix int, values serde.Serde[[]byte]) {
+	n.Stores = append(n.Stores, g.AddStore(&plan.Store{
+		Name: name, Site: plan.Site(), Drains: true, Rows: plan.Rows{Format: plan.RetryRows, Suffix: suffix},
+		Open: func(base state.Base, opt state.Options) state.Core {
+			return state.NewKeyValueCore(name, state.CodecOf(serde.Int64), state.CodecOf(values), base, opt)
+		},
+	}))
+}
+
+// A step is the typed part, in one task. It implements [typed].
+type step struct {
+	keys, values serde.Untyped
+	key, value   any // of a record that has waited
+	here         flow.Place
+	entry        flow.Entry
+	queue        *queue
+	record       flow.Record // the new one in hand
+	buf          []byte
+}
+
+func (s *step) process(r flow.Record) error {
+	s.record = r
+	if len(s.queue.last) == 0 || s.keys.IsNull(r.Key) {
+		return s.entry(r)
+	}
+	s.here.Enter()
+	if key, err := s.keys.Append(s.buf[:0], r.Key); err == nil { // a key without bytes has no record that waits
+		if s.buf = key; s.queue.last[string(key)] != nil {
+			return s.queue.behind()
+		}
+	}
+	return s.entry(r)
+}
+
+func (s *step) encode() (r plan.Raw, err error) {
+	r.Timestamp, r.Headers = s.record.Timestamp, s.record.Headers
+	if r.Key, err = s.keys.Encode(s.record.Key); err == nil {
+		r.Value, err = s.values.Encode(s.record.Value)
+	}
+	return r, err
+}
+
+func (s *step) try(raw *plan.Raw) (err error) {
+	r := flow.Record{Key: s.key, Value: s.value, Timestamp: raw.Timestamp, Headers: raw.Headers}
+	if err = s.keys.Decode(r.Key, raw.Key); err == nil {
+		err = s.values.Decode(r.Value, raw.Value)
+	}
+	if err != nil {
+		return s.queue.giveUp(fmt.Errorf("decode the record that has waited: %w", err))
+	}
+	return s.entry(r)
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package timers
+
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/state"
+)
+
+// Timers of keys have no numbers. Those of one time come in the order of the encoded keys, which is the same before and after
+// a restart. They are sorted when the first of them is taken.
+
+// ties is the state of that.
+type ties[R any] struct {
+	byKey   bool
+	sorted  bool // the entries of the time at are the first of the run, in their order
+	at      int64
+	encoded []byte
+	keyed   []keyed
+	entries []entry[R] // a copy of those that are sorted
+}
+
+// A keyed is the encoded key of the entry at a position.
+type keyed struct {
+	key []byte
+	at  int
+}
+
+func sortKeyed(all []keyed) {
+	slices.SortFunc(all, func(a, b keyed) int { return bytes.Compare(a.key, b.key) })
+}
+
+// NewKeyQueue is [NewQueue] for timers of keys, which are added with the number 0. See [Queue.Announce] for key and warmers.
+// scan may give the rows of a time after from in any order.
+func NewKeyQueue[R any](scan Scan[R], save func(at, number int64, row R) error, key func(dst []byte, row R) ([]byte, error), warmers ...state.Prefetcher) *Queue[R] {
+	q := &Queue[R]{scan: scan, save: save, ties: ties[R]{byKey: true}}
+	q.Announce(func(dst []byte, _ int64, row R) ([]byte, error) { return key(dst, row) }, warmers...)
+	_ = q.load() // what fails is tried again, and told, by Take
+	return q
+}
+
+// sortTies puts the entries of the earliest time at the beginning of the run, in their order.
+func (q *Queue[R]) sortTies(at int64) (err error) {
+	for len(q.heap) > 0 && q.heap[0].at == at {
+		if q.head == 0 {
+			q.head = len(q.run)/8 + 1
+			q.run = slices.Insert(q.run, 0, make([]entry[R], q.head)...)
+		}
+		q.head--
+		q.run[q.head] = q.heap[0]
+		q.announced++
+		q.pop()
+	}
+	tied, t := q.run[q.head:], &q.ties
+	if n := slices.IndexFunc(tied, func(e entry[R]) bool { return e.at != at }); n >= 0 {
+		tied = tied[:n]
+	}
+	if len(tied) > 1 {
+		t.encoded, t.keyed, t.entries = t.encoded[:0], t.keyed[:0], append(t.entries[:0], tied...)
+		for i, e := range tied {
+			from := len(t.encoded)
+			if t.encoded, err = q.key(t.encoded, at, e.row); err != nil {
+				return err
+			}
+			t.keyed = append(t.keyed, keyed{t.encoded[from:], i})
+		}
+		sortKeyed(t.keyed)
+		for i := range tied {
+			tied[i] = t.entries[t.keyed[i].at]
+		}
+		if clear(t.entries); len(tied) > q.announced {
+			q.announced = 0
+		}
+	}
+	t.sorted, t.at = true, at
+	return nil
+}
+
+// InvertedScan returns the [Scan] for [NewKeyQueue] of a store in which later times sort first. place returns the store's key of
+// a timer, or without a row the lowest key of a time. split takes a key apart.
+func InvertedScan[P, V, R any](store *state.KeyValueStore[P, V], place func(at int64, row *R) P, split func(P) (int64, R)) Scan[R] {
+	return func(from int64, first *R, fn func(at, number int64, row R) bool) error {
+		from = max(from, 0)
+		more := true
+		pass := func(low, high P, order state.Order, earliest int64) error {
+			sc := store.Range(opt.Some(low), opt.Some(high), order)
+			defer sc.Close() //nolint:errcheck // Err has told
+			for more && sc.Next() {
+				if at, row := split(sc.Key()); at >= earliest { // a bound equals the timer of an empty key
+					more = fn(at, 0, row)
+				}
+			}
+			return sc.Err()
+		}
+		if err := pass(place(from, first), place(from-1, nil), state.Forward, from); err != nil || !more {
+			return err
+		}
+		return pass(place(math.MaxInt64, nil), place(from, nil), state.Backward, from+1)
+	}
+}

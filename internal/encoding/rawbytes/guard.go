@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rawbytes
+
+import (
+	"bytes"
+
+	"github.com/millrace/millrace/internal/sys/pointers"
+	"github.com/millrace/millrace/serde"
+)
+
+// Guarded returns the Decode of s for bytes whose memory is used again. If s decodes a value that points into its input, the
+// result gives it a copy to keep.
+func Guarded(s serde.Untyped) func(p any, src []byte) error {
+	if traits := s.Traits(); !s.Valid() || pointers.None(s.Type.Reflect()) || traits.Copies || traits.Borrows {
+		return s.Decode
+	}
+	offsets, visible := pointers.Of(s.Type.Reflect())
+	return func(p any, src []byte) error {
+		if visible && s.Decode(p, src) == nil && !offsets.Into(p, src) {
+			return nil
+		}
+		return s.Decode(p, bytes.Clone(src))
+	}
+}

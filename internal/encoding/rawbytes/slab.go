@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rawbytes
+
+// slabBytes is the smallest size for which Go's allocator takes two pages at a time.
+const slabBytes = 1408
+
+// A Slab is a [Block] for values that are not expected to be kept, so longer ones share an allocation too. The zero Slab is ready.
+type Slab struct {
+	short Block
+	bytes *[slabBytes]byte
+	left  int // bytes at the end that are free
+}
+
+// Copy returns a copy of src, which is not empty.
+func (s *Slab) Copy(src []byte) []byte {
+	n := len(src)
+	switch {
+	case n <= blockBytes/4:
+		return s.short.Copy(src)
+	case n > slabBytes/4:
+		return Clone(src)
+	case s.left < n:
+		s.bytes, s.left = new([slabBytes]byte), slabBytes
+	}
+	dst := s.bytes[slabBytes-s.left:][:n:n]
+	s.left -= n
+	copy(dst, src)
+	return dst
+}

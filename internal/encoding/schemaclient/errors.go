@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package schemaclient
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+)
+
+// ErrIncompatible is schema.ErrIncompatible.
+var ErrIncompatible = errors.New("incompatible schema")
+
+var (
+	errNotFound = errors.New("not in the registry")
+	// errAccess ends an application at its start. Later it counts as an outage: it says nothing about a record.
+	errAccess = errors.New("no access to the schema registry")
+)
+
+// The registry's codes for a missing subject and a missing schema. That for a version lies between them.
+const codeNoSubject, codeNoSchema = 40401, 40403
+
+// classify turns the error of a request into one of this package. It does not wrap the cause, because the engine
+// would take a canceled request for its own end.
+func classify(err error) error {
+	if err == nil {
+		return nil
+	}
+	answer, ok := errors.AsType[*sr.ResponseError](err)
+	if !ok {
+		if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted || errors.Is(err, http.ErrSchemeMismatch) {
+			return fmt.Errorf("%w: %s", errAccess, err.Error())
+		}
+		return fmt.Errorf("%w: %s", schemabinding.ErrUnavailable, err.Error())
+	}
+	kind := errAccess
+	switch status := answer.StatusCode; {
+	case answer.ErrorCode >= codeNoSubject && answer.ErrorCode <= codeNoSchema:
+		return errNotFound
+	case status == http.StatusConflict:
+		return fmt.Errorf("%w: %s", ErrIncompatible, answer.Error())
+	case status == http.StatusUnprocessableEntity:
+		return fmt.Errorf("the registry refuses it: %s", answer.Error())
+	case status >= http.StatusInternalServerError || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout:
+		kind = schemabinding.ErrUnavailable
+	}
+	return fmt.Errorf("%w: %s %s: status %d: %.200q", kind, answer.Method, answer.URL, answer.StatusCode, answer.Error())
+}
+
+// whileRunning returns the error for a record.
+func whileRunning(err error) error {
+	if errors.Is(err, errAccess) {
+		return fmt.Errorf("%w: %w", schemabinding.ErrUnavailable, err)
+	}
+	return err
+}
+
+// errNoKeySchema has an application wait at its start, as an outage does.
+type errNoKeySchema struct{}
+
+func (errNoKeySchema) Error() string {
+	return "it has no schema yet, and stored keys must have the id that the topic's producer uses"
+}
+
+func (errNoKeySchema) Unwrap() error { return schemabinding.ErrUnavailable }
+
+func ofSubject(subject string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("subject %q: %w", subject, err)
+}

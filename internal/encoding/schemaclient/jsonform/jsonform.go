@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package jsonform converts between JSON and the data of any schema, for connectors and commands.
+package jsonform
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	// Schemas import these files without a reference.
+	_ "google.golang.org/protobuf/types/known/anypb"
+	_ "google.golang.org/protobuf/types/known/durationpb"
+	_ "google.golang.org/protobuf/types/known/emptypb"
+	_ "google.golang.org/protobuf/types/known/fieldmaskpb"
+	_ "google.golang.org/protobuf/types/known/structpb"
+	_ "google.golang.org/protobuf/types/known/timestamppb"
+	_ "google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
+	"github.com/millrace/millrace/internal/encoding/schemaclient/derived"
+	"github.com/millrace/millrace/serde/avro"
+	"github.com/millrace/millrace/serde/jsonschema"
+	"github.com/millrace/millrace/serde/protobuf"
+)
+
+// Reader returns a function that converts the data of a schema to JSON.
+func Reader(doc *schemaclient.Doc) (_ schemaclient.Decoder[[]byte], err error) {
+	var decode schemaclient.Decoder[[]byte]
+	switch doc.Type {
+	case sr.TypeAvro:
+		decode, err = avro.Rows(doc)
+	case sr.TypeProtobuf:
+		decode, err = protobuf.Rows(doc)
+	default:
+		return checkJSON, nil
+	}
+	s := derived.Parse(doc)
+	if err != nil || s == nil {
+		return decode, err
+	}
+	return func(payload []byte) ([]byte, error) {
+		text, err := decode(payload)
+		if err != nil {
+			return nil, err
+		}
+		return s.Restore(text)
+	}, nil
+}
+
+func checkJSON(payload []byte) ([]byte, error) {
+	if v, ok := jsondoc.Parse(payload); ok {
+		return v, nil
+	}
+	return nil, errors.New("it is not JSON")
+}
+
+// Writer returns the reverse of [Reader]. message is the full name of a Protobuf message, or "" for the first.
+func Writer(doc *schemaclient.Doc, message string) (schemaclient.Encoder[[]byte], error) {
+	if s := derived.Parse(doc); s != nil {
+		return func(dst, data []byte) ([]byte, error) { return s.Append(dst, jsondoc.Of(data), nil) }, nil
+	}
+	switch doc.Type {
+	case sr.TypeAvro:
+		return avro.FromRows(doc)
+	case sr.TypeProtobuf:
+		return protobuf.FromRows(doc, message)
+	default:
+		return jsonschema.FromRows(doc)
+	}
+}

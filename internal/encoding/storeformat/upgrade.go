@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package storeformat
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// The name of an encoding with upgrades lists its versions, the oldest first:
+//
+//	upgrade{{int64#84222325 | msgpack(main.Total)}}
+//
+// An encoding that wraps another has that one's name in its own, so the form of any store tells which forms came
+// before it. Each earlier version has a hash of its fields. Without it, a program that edits its old type instead of
+// adding a version would keep its form and misread its rows.
+const (
+	opens   = "upgrade{{"
+	between = " | "
+	closes  = "}}"
+)
+
+// MaxVersions is how many versions an encoding may have.
+const MaxVersions = 100
+
+// maxForms bounds the result of beforeUpgrades. The store of an outer join has two encodings, whose names multiply.
+const maxForms = 1 << 16
+
+// A Version is an encoding without upgrades, and the type that it encodes.
+type Version struct {
+	Name string
+	Type reflect.Type
+}
+
+// Listable reports whether v can be a version among others.
+func (v Version) Listable() bool {
+	return !strings.Contains(v.Name+"}", closes) && !strings.Contains(" "+v.Name+" ", between)
+}
+
+// An Encoding is its versions, the oldest first. Without an upgrade it has one.
+type Encoding []Version
+
+// Name returns the name of the encoding.
+func (e Encoding) Name() string {
+	names := make([]string, len(e))
+	for i, v := range e {
+		names[i] = v.Name
+		if i < len(e)-1 {
+			names[i] += fmt.Sprintf("#%08x", hashFields(v.Fields()))
+		}
+	}
+	return join(names)
+}
+
+func hashFields(fields map[string]string) uint32 {
+	h := uint64(fnvStart)
+	for _, path := range slices.Sorted(maps.Keys(fields)) {
+		h = fnv(h, path+" "+fields[path]+"\n")
+	}
+	return uint32(h)
+}
+
+func join(names []string) string {
+	if len(names) < 2 {
+		return strings.Join(names, "")
+	}
+	return opens + strings.Join(names, between) + closes
+}
+
+// cut returns the versions of the first encoding with upgrades in a text, nil if there is none, and the text around it.
+func cut(text string) (before string, versions []string, after string) {
+	before, rest, _ := strings.Cut(text, opens)
+	list, after, ok := strings.Cut(rest, closes)
+	if !ok {
+		return text, nil, ""
+	}
+	return before, strings.SplitN(list, between, MaxVersions), after
+}
+
+// Upgrades counts the upgrades in a form or in the name of an encoding.
+func Upgrades(text string) (n int) {
+	for _, versions, rest := cut(text); versions != nil; _, versions, rest = cut(rest) {
+		n += len(versions) - 1
+	}
+	return n
+}
+
+// Uses reports whether a form has the encoding of that name, other than as a version among others.
+func Uses(form, encoding string) bool {
+	before, versions, after := cut(form)
+	return strings.Contains(before, encoding) || versions != nil && (join(versions) == encoding || Uses(after, encoding))
+}
+
+// asReleased gives types of package processor the names that stores of the first release have for them. They are
+// aliases, whose names follow the internal package that defines them.
+var asReleased = strings.NewReplacer(
+	"engine.", "runtime.",
+	"assign.TaskID", "runtime.TaskID",
+	"task.Drop", "runtime.Drop",
+	"task.PanicError", "runtime.PanicError",
+	"task.RecordError", "runtime.RecordError",
+	"topics.Finding", "runtime.Finding",
+)
+
+// inUTC ends the name of an encoding of JSON keys whose times are in UTC.
+const inUTC = ";utc)"
+
+// KeysInUTC returns the name of an encoding of JSON keys, for keys with times that are written in UTC.
+func KeysInUTC(name string) string { return strings.TrimSuffix(name, ")") + inUTC }
+
+// HasKeysInUTC reports whether a form has an encoding that [KeysInUTC] has named.
+func HasKeysInUTC(form string) bool { return strings.Contains(form, inUTC) }
+
+// Readable returns a form or the name of an encoding, followed by all that it may have been before its upgrades, or in
+// earlier releases.
+func Readable(text string) []string {
+	all := beforeUpgrades(text)
+	if old := asReleased.Replace(text); old != text {
+		all = append(all, beforeUpgrades(old)...)
+	}
+	if HasKeysInUTC(text) {
+		all = append(all, Readable(strings.ReplaceAll(text, inUTC, ")"))...)
+	}
+	return all
+}
+
+func beforeUpgrades(text string) []string {
+	before, versions, after := cut(text)
+	if versions == nil {
+		return []string{text}
+	}
+	var all []string
+	rests := beforeUpgrades(after)
+	for _, name := range earlier(versions) {
+		for _, rest := range rests[:min(len(rests), maxForms-len(all))] {
+			all = append(all, before+name+rest)
+		}
+	}
+	return all
+}
+
+// earlier returns the names that an encoding has had, the present one first. A type often hands its name on:
+// Account becomes AccountV1, and the new type is Account. So a version may have had the type name of a later one.
+func earlier(versions []string) []string {
+	names := []string{join(versions)}
+	for i := len(versions) - 2; i >= 0; i-- {
+		own := versions[i][:max(0, strings.LastIndexByte(versions[i], '#'))]
+		names = append(names, join(append(versions[:i:i], own)))
+		for _, later := range versions[i+1:] {
+			format, _, typed := strings.Cut(own, "(")
+			from, to := strings.IndexByte(later, '('), strings.LastIndexByte(later, ')')
+			if typed && 0 <= from && from < to {
+				names = append(names, join(append(versions[:i:i], format+later[from:to+1])))
+			}
+		}
+	}
+	return names
+}
+
+// CheckKeys returns an error if the encoding of that name has upgrades.
+func CheckKeys(encoding string) error {
+	if Upgrades(encoding) > 0 {
+		return errors.New("keys have no upgrades: their bytes choose the partition and the row")
+	}
+	return nil
+}
+
+// Latest returns the name of the last version of an encoding.
+func Latest(encoding string) string {
+	if before, versions, after := cut(encoding); versions != nil {
+		return before + versions[len(versions)-1] + after
+	}
+	return encoding
+}

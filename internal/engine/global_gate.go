@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// A record must meet the rows of a global table that were written before it. So it waits for a round of the table's updater
+// that begins after the record is known to exist. One round clears an input up to its end, so a backlog waits only once.
+
+// A gate holds back the fetched records of one input until a global table is up to date for them.
+type gate struct {
+	table   *global
+	cleared *atomic.Int64 // records before this offset may be processed
+}
+
+// gatesOf makes the gates for an input of a sub-topology.
+func (a *App) gatesOf(sub *plan.Sub) (gates []gate) {
+	for _, g := range a.globals {
+		if slices.ContainsFunc(sub.Nodes, func(n *plan.Node) bool { return slices.Contains(g.sub.Stores, n.GlobalRows) }) {
+			gates = append(gates, gate{g, new(atomic.Int64)})
+		}
+	}
+	return gates
+}
+
+// gated reports whether the next batch in the queue must wait.
+func (in *progress) gated() bool {
+	return slices.ContainsFunc(in.gates, func(g gate) bool { return in.queue.firstEnd() > g.cleared.Load() })
+}
+
+// requestRounds wakes the updaters that records before an offset wait for.
+func (in *progress) requestRounds(next int64) {
+	for _, g := range in.gates {
+		if next > g.cleared.Load() {
+			signal(g.table.wake)
+		}
+	}
+}
+
+// A clearance is what a round allows once it has ended.
+type clearance struct {
+	slot *slot
+	gate gate
+	upTo int64
+}
+
+// updateForJoins runs a round, and then lets tasks go on with the records that existed before it.
+func (g *global) updateForJoins(ctx context.Context) error {
+	due := g.clearances()
+	if err := g.update(ctx); err != nil {
+		return err
+	}
+	for _, c := range due {
+		c.gate.cleared.Store(c.upTo)
+		c.slot.offer()
+	}
+	return nil
+}
+
+func (g *global) clearances() (due []clearance) {
+	g.app.mu.Lock()
+	defer g.app.mu.Unlock()
+	for _, s := range g.app.slots {
+		for _, in := range s.inputs() {
+			for _, gate := range in.gates {
+				if known := max(in.end.Load(), in.fetched.Load()); gate.table == g && known > gate.cleared.Load() {
+					due = append(due, clearance{s, gate, known})
+				}
+			}
+		}
+	}
+	return due
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package batch
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math/bits"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// A Builder makes one batch after another, in the same memory. The zero value is ready.
+type Builder struct {
+	buf     []byte  // the head, to be filled in, and records
+	memory  *[]byte // of buf, empty
+	first   int64   // timestamp
+	latest  int64   // timestamp
+	records int32
+}
+
+// Records is how many records there are so far.
+func (b *Builder) Records() int32 { return b.records }
+
+// Len is the size so far in bytes, not compressed.
+func (b *Builder) Len() int { return len(b.buf) }
+
+// Cap is the memory that it holds, in bytes.
+func (b *Builder) Cap() int { return cap(b.buf) }
+
+// Reset empties it.
+func (b *Builder) Reset() { b.buf, b.records = b.buf[:0], 0 }
+
+// Add encodes a record. Nil is a null. Nothing of what is given is kept.
+func (b *Builder) Add(key, value []byte, timestamp int64, headers []plan.Header) {
+	if len(headers) == 0 {
+		b.buf = append(b.begin(key, value, timestamp, 1), 0)
+		return
+	}
+	b.buf = AppendHeaders(b.begin(key, value, timestamp, headersLen(headers)), headers...)
+}
+
+// AddEncoded is Add with headers from [AppendHeaders].
+func (b *Builder) AddEncoded(key, value []byte, timestamp int64, headers []byte) {
+	b.buf = append(b.begin(key, value, timestamp, len(headers)), headers...)
+}
+
+// framing is the most bytes of a record's lengths, attributes and deltas.
+const framing = 4*binary.MaxVarintLen32 + 1 + binary.MaxVarintLen64
+
+// begin returns the batch with a further record up to its headers, and with room for the tail bytes that these take.
+func (b *Builder) begin(key, value []byte, timestamp int64, tail int) []byte {
+	size := len(key) + len(value) + tail
+	if n := max(len(b.buf), recordbatch.HeaderSize) + size + framing; n > cap(b.buf) {
+		b.Reserve(n)
+	}
+	if b.records == 0 {
+		b.first, b.latest, b.buf = timestamp, timestamp, b.buf[:recordbatch.HeaderSize]
+	}
+	delta, offset := zigzag(timestamp-b.first), uint64(b.records)<<1
+	b.latest, b.records = max(b.latest, timestamp), b.records+1
+	keySize, valueSize := sizeOf(key), sizeOf(value)
+	size += 1 + uvarintLen(delta) + uvarintLen(offset) + uvarintLen(keySize) + uvarintLen(valueSize)
+	buf := append(binary.AppendUvarint(b.buf, uint64(size)<<1), 0) // 0: the attributes
+	buf = binary.AppendUvarint(binary.AppendUvarint(buf, delta), offset)
+	buf = append(binary.AppendUvarint(buf, keySize), key...)
+	return append(binary.AppendUvarint(buf, valueSize), value...)
+}
+
+// A Producer is who a batch is from, for the broker to know it again (KIP-98).
+type Producer struct {
+	ID            int64
+	Epoch         int16
+	Transactional bool
+}
+
+// Assign makes h the header of a batch that p sends. Of its attributes, only the codec stays.
+func (p Producer) Assign(h *recordbatch.Header, sequence int32) {
+	h.BaseOffset, h.LeaderEpoch = 0, -1 // the broker sets them
+	h.ProducerID, h.ProducerEpoch, h.BaseSequence = p.ID, p.Epoch, sequence
+	if h.Attributes &= recordbatch.AttrCodec; p.Transactional {
+		h.Attributes |= recordbatch.AttrTransactional
+	}
+}
+
+// A Scratch is the memory of compressed batches, one after the other.
+type Scratch struct{ out Builder }
+
+// packers are the buffers of compressors. They need room for the worst case, which is more than the batch itself.
+var packers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// Release gives the memory to others.
+func (s *Scratch) Release() { s.out.Release() }
+
+// Finish gives the batch that has been added, compressed if that makes it smaller. Its bytes
+// are the builder's until Reset, or the scratch's until its next use. Without a compressor, nil,
+// the scratch may be nil as well.
+func (b *Builder) Finish(p Producer, sequence int32, comp kgo.Compressor, s *Scratch) []byte {
+	batch, codec := b.buf, kgo.CodecNone
+	if comp != nil {
+		room := packers.Get().(*bytes.Buffer)
+		defer packers.Put(room)
+		room.Reset()
+		packed, with := comp.Compress(room, batch[recordbatch.HeaderSize:])
+		if with > kgo.CodecNone && len(packed) < len(batch)-recordbatch.HeaderSize {
+			s.out.Reserve(recordbatch.HeaderSize + len(packed))
+			batch, codec = append(s.out.buf[:recordbatch.HeaderSize], packed...), with
+		}
+	}
+	h := recordbatch.Header{
+		Attributes: int16(codec), LastOffsetDelta: b.records - 1, Records: b.records, BaseTimestamp: b.first, MaxTimestamp: b.latest,
+	}
+	p.Assign(&h, sequence)
+	h.Seal(batch)
+	return batch
+}
+
+func zigzag(v int64) uint64 { return uint64(v<<1 ^ v>>63) }
+
+// sizeOf returns the length of b, which is -1 for nil, in zigzag form.
+func sizeOf(b []byte) uint64 {
+	if b == nil {
+		return 1
+	}
+	return uint64(len(b)) << 1
+}
+
+func uvarintLen(u uint64) int { return (bits.Len64(u|1) + 6) / 7 }

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package batch
+
+import "github.com/millrace/millrace/internal/sys/bufpool"
+
+// Reserve makes room for a batch of n bytes.
+func (b *Builder) Reserve(n int) {
+	if n <= cap(b.buf) {
+		return
+	}
+	memory := bufpool.Take(n)
+	buf := append(*memory, b.buf...)
+	bufpool.Give(b.memory)
+	b.buf, b.memory = buf, memory
+}
+
+// Release empties the builder, and gives its memory to others.
+func (b *Builder) Release() {
+	bufpool.Give(b.memory)
+	*b = Builder{}
+}

@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fetchstate
+
+import (
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/engine/assign"
+)
+
+// A Kind is what a request asks for.
+type Kind uint8
+
+const (
+	// Nothing is the kind when there is nothing to ask now.
+	Nothing Kind = iota
+	// EpochEnds asks where leader epochs end (OffsetForLeaderEpoch).
+	EpochEnds
+	// Fetch asks for records.
+	Fetch
+)
+
+// A Request is one to be sent to a broker. The next fetch but one of its connection overwrites it.
+type Request struct {
+	Kind Kind
+	Conn Conn
+	// MaxBytes is the bound on the answer that a fetch was sent with. The sender sets it.
+	MaxBytes int32
+
+	items []Item // in the order of their partitions
+	turn  uint   // counts the fetches of the connection
+
+	emptyFetches int  // in a row, of the partition with the fewest
+	idleFetches  int  // in a row, of the connection
+	backlog      bool // of any partition at this broker
+}
+
+// While a fetch waits on the second connection, a partition that is resumed has no way to the broker.
+const (
+	secondWait  = 100 * time.Millisecond // doubles with each empty fetch
+	backlogWait = 2 * time.Millisecond   // in its place while a backlog is worked off; each empty fetch adds as much
+)
+
+// Wait returns how long the broker may wait for records, up to most.
+func (r *Request) Wait(most time.Duration) time.Duration {
+	switch {
+	case !r.Conn.Second:
+		return most
+	case r.backlog:
+		return min(most, backlogWait*time.Duration(1+r.idleFetches))
+	}
+	return min(most, secondWait<<min(r.emptyFetches, 10))
+}
+
+// An Item is a partition in a request.
+type Item struct {
+	Partition assign.Partition
+	Offset    int64
+	Epoch     int32 // leader epoch of the record before Offset, -1 if unknown
+
+	cursor      *cursor
+	term        uint64 // of the cursor
+	id          [16]byte
+	leaderEpoch int32
+	batchBytes  int32 // is asked for at least
+}
+
+// A line is the state of a connection.
+type line struct {
+	fetching bool      // a fetch is under way
+	turn     uint      // counts the fetches
+	idle     int       // fetches in a row that returned nothing
+	items    [2][]Item // memory for even and odd turns: a Session keeps the items of the last one
+}
+
+// ended is called for each fetch. progress reports whether it has moved a partition on.
+func (l *line) ended(progress bool) {
+	if l.fetching, l.idle = false, l.idle+1; progress {
+		l.idle = 0
+	}
+}
+
+func (s *Set) line(conn Conn) *line {
+	if s.lines[conn] == nil {
+		s.lines[conn] = new(line)
+	}
+	return s.lines[conn]
+}
+
+// Idle reports whether Next has nothing for a connection, as far as that is known without a pass over the partitions.
+func (s *Set) Idle(conn Conn) bool {
+	return conn.Second && !s.line(Conn{Node: conn.Node}).fetching || s.busy == len(s.order)
+}
+
+// Next returns the request to be sent over a connection now. Done ends it.
+func (s *Set) Next(conn Conn) Request {
+	if s.Idle(conn) {
+		return Request{Conn: conn}
+	}
+	blocked := slices.ContainsFunc(s.ready, func(c *cursor) bool { return c.flows() && c.ahead.conn == conn })
+	l := s.line(conn)
+	var checks []Item
+	fetches := l.items[l.turn%2][:0]
+	r := Request{Conn: conn, turn: l.turn, idleFetches: l.idle}
+	for _, c := range s.order {
+		r.backlog = r.backlog || c.leader.Node == conn.Node && c.hasBacklog()
+		switch {
+		case c.leader.Node != conn.Node || c.ahead != nil:
+		case c.leaderless || c.busy || c.failed || !c.begun:
+		case c.checkEpoch:
+			checks = append(checks, c.item())
+		case !c.paused && !blocked:
+			fetches = append(fetches, c.item())
+		}
+	}
+	switch {
+	case len(checks) > 0:
+		r.Kind, r.items = EpochEnds, checks
+	case len(fetches) > 0:
+		r.Kind, r.items = Fetch, fetches
+		l.items[l.turn%2], l.fetching = fetches, true
+		l.turn++
+	}
+	for i := range r.items {
+		c := r.items[i].cursor
+		if c.busy = true; i == 0 || c.emptyFetches < r.emptyFetches {
+			r.emptyFetches = c.emptyFetches
+		}
+	}
+	s.busy += len(r.items)
+	return r
+}
+
+// free takes a cursor out of the request that is under way, if it is in one.
+func (s *Set) free(c *cursor) {
+	if c.busy {
+		c.busy = false
+		s.busy--
+	}
+}
+
+// hasBacklog reports whether the broker has more of a partition, or may get more while its task is busy.
+func (c *cursor) hasBacklog() bool { return c.offset < c.end || c.paused && c.moved }
+
+func (c *cursor) item() Item {
+	return Item{Partition: c.part, cursor: c, term: c.term, id: c.id, leaderEpoch: c.leader.Epoch, Offset: c.offset, Epoch: c.epoch, batchBytes: *c.batchBytes}
+}
+
+// byTopic yields the items of each topic, which stand together.
+func byTopic(items []Item) iter.Seq[[]Item] {
+	return func(yield func([]Item) bool) {
+		for rest := items; len(rest) > 0; {
+			n := 1
+			for n < len(rest) && rest[n].Partition.Topic == rest[0].Partition.Topic && rest[n].id == rest[0].id {
+				n++
+			}
+			if !yield(rest[:n]) {
+				return
+			}
+			rest = rest[n:]
+		}
+	}
+}
+
+// EpochRequest returns a request of the kind EpochEnds as it is sent.
+func (r *Request) EpochRequest() *kmsg.OffsetForLeaderEpochRequest {
+	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
+	req.ReplicaID = -1
+	for items := range byTopic(r.items) {
+		t := kmsg.NewOffsetForLeaderEpochRequestTopic()
+		t.Topic = items[0].Partition.Topic
+		for _, it := range items {
+			p := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
+			p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = it.Partition.Num, it.leaderEpoch, it.Epoch
+			t.Partitions = append(t.Partitions, p)
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	return req
+}
+
+// fetchTopics returns items as a fetch names them. A broker fills its answer from the first one on, so turn chooses that.
+func fetchTopics(items []Item, turn uint, partitionBytes int32) (topics []kmsg.FetchRequestTopic) {
+	if len(items) == 0 {
+		return nil
+	}
+	first, firstTopic := int(turn%uint(len(items))), 0
+	for run := range byTopic(items) {
+		t := kmsg.NewFetchRequestTopic()
+		t.Topic, t.TopicID, t.Partitions = run[0].Partition.Topic, run[0].id, slices.Grow(t.Partitions, len(run))
+		for i := range run {
+			it, p := &run[i], kmsg.NewFetchRequestTopicPartition()
+			p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = it.Partition.Num, it.leaderEpoch, it.Offset, max(partitionBytes, it.batchBytes)
+			t.Partitions = append(t.Partitions, p)
+		}
+		if 0 <= first && first < len(run) {
+			firstTopic = len(topics)
+			rotate(t.Partitions, first)
+		}
+		topics, first = append(topics, t), first-len(run)
+	}
+	rotate(topics, firstTopic)
+	return topics
+}
+
+// rotate moves the first n elements to the end.
+func rotate[T any](s []T, n int) {
+	slices.Reverse(s[:n])
+	slices.Reverse(s[n:])
+	slices.Reverse(s)
+}

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafkaio
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// hopeless are the answers of a group that no other try changes, with what to do.
+var hopeless = map[*kerr.Error]string{
+	kerr.InvalidSessionTimeout:     "the session timeout is outside of the brokers' bounds, group.min.session.timeout.ms and group.max.session.timeout.ms",
+	kerr.InconsistentGroupProtocol: "the group has members of another kind: the application's id is that of another consumer group",
+	kerr.GroupAuthorizationFailed:  "the user may not READ the group",
+	kerr.TopicAuthorizationFailed:  "the user may not DESCRIBE or READ a topic",
+	kerr.InvalidGroupID:            "the brokers do not take the application's id as that of a group",
+	kerr.SaslAuthenticationFailed:  "the brokers do not know the user or the password",
+}
+
+// joinErrors tells why a member does not get into its group: the client tries again for ever.
+type joinErrors struct {
+	group string
+	log   *slog.Logger
+	fail  func(error)
+
+	mu   sync.Mutex
+	last string // what was logged last, and when
+	at   time.Time
+}
+
+var _ kgo.HookGroupManageError = (*joinErrors)(nil)
+
+// OnGroupManageError implements [kgo.HookGroupManageError].
+func (j *joinErrors) OnGroupManageError(err error) {
+	for code, what := range hopeless {
+		if errors.Is(err, code) {
+			j.fail(fmt.Errorf("join the group %q: %s: %w", j.group, what, err))
+			return
+		}
+	}
+	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.FencedInstanceID) {
+		return // Lost and Poll tell
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if err.Error() == j.last && time.Since(j.at) < time.Minute {
+		return
+	}
+	j.last, j.at = err.Error(), time.Now()
+	j.log.Warn("the group cannot be joined for now: it is tried again", "err", err)
+}

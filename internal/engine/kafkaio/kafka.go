@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafkaio
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio/accumulator"
+	"github.com/millrace/millrace/internal/kafka/recordbatch"
+	"github.com/millrace/millrace/internal/kafka/watchdog"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// Kafka is a [Cluster] over the Kafka protocol.
+type Kafka struct {
+	cfg      Config
+	main     *kgo.Client // administers, fetches, and produces the client's own records
+	pool     pool        // of lanes without transactions
+	reads    *kgo.Client // restores: its fetches must not queue behind the member's
+	budget   *budget
+	reach    *reach
+	lead     *leaders
+	readLead *leaders        // of readers: the client learns the addresses of brokers from its own requests
+	ctx      context.Context // ends with Close
+	cancel   context.CancelFunc
+
+	limits sync.Map // of batches in bytes, int32 by topic
+
+	batches bool // else by the client's own records
+	wire    wire
+	lanes   sync.WaitGroup
+
+	txn     atomic.Pointer[txnClient] // nil until the first transaction
+	asksTxn chan struct{}             // capacity 1: holds one while txn is made
+
+	watchdog *watchdog.Watchdog
+
+	guard   guard                   // of the connections of all clients
+	current atomic.Pointer[session] // of the member, once it has got partitions
+
+	mu      sync.Mutex
+	closed  bool
+	members []*member
+}
+
+// Limit implements [Cluster].
+func (k *Kafka) Limit(topic string, bytes int32) {
+	k.limits.Store(topic, min(max(bytes, minBatchBytes), maxBatchBytes))
+}
+
+// DefaultMaxRecordBytes is the default of max.message.bytes in Kafka.
+const DefaultMaxRecordBytes = 1_000_012
+
+// The client takes batch sizes in these bounds; a request has room for the larger.
+const (
+	minBatchBytes = accumulator.MinBatchBytes
+	maxBatchBytes = 64 << 20
+)
+
+func (k *Kafka) limit(topic string) int32 {
+	if v, ok := k.limits.Load(topic); ok {
+		return v.(int32)
+	}
+	return k.cfg.MaxRecordBytes
+}
+
+// RecordBytes is at most what a record takes as a batch of its own, not compressed.
+func RecordBytes(key, value []byte, headers []plan.Header) int {
+	n := recordbatch.HeaderSize + 1 + 6*5 + 10 + len(key) + len(value) // attributes; lengths and deltas as varints
+	for _, h := range headers {
+		n += 2*5 + len(h.Key) + len(h.Value)
+	}
+	return n
+}
+
+var _ Cluster = (*Kafka)(nil)
+
+// Producer implements [Cluster].
+func (k *Kafka) Producer() Producer {
+	if k.batches {
+		return k.batchLane()
+	}
+	return k.recordLane()
+}
+
+// Open makes a link. It checks the configuration and reaches for no broker yet.
+func Open(cfg Config) (*Kafka, error) {
+	if err := cfg.Check(); err != nil {
+		return nil, fmt.Errorf("link: %w", err)
+	}
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	if cfg.MaxRecordBytes == 0 {
+		cfg.MaxRecordBytes = DefaultMaxRecordBytes
+	}
+	if cfg.MaxInFlight == 0 {
+		cfg.MaxInFlight = 32 << 20
+	}
+	if cfg.ReadMemory == 0 {
+		cfg.ReadMemory = 64 << 20
+	}
+	if cfg.TransactionTimeout == 0 {
+		cfg.TransactionTimeout = 30 * time.Second
+	}
+	switch cfg.Linger {
+	case 0:
+		cfg.Linger = 5 * time.Millisecond
+	case NoLinger:
+		cfg.Linger = 0
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	k := &Kafka{
+		cfg: cfg, ctx: ctx, cancel: cancel,
+		budget: newBudget(cfg.MaxInFlight),
+		reach:  &reach{changed: cfg.OnAway, throttled: cfg.OnThrottle}, asksTxn: make(chan struct{}, 1),
+	}
+	var err error
+	k.guard.hold = func() bool { return k.session().hold() != nil }
+	if k.guard.dial, err = cfg.dialer(); err != nil {
+		cancel()
+		return nil, fmt.Errorf("link: %w", err)
+	}
+	k.watchdog = watchdog.New(k.guard.open, cfg.Log, k.reach.failed)
+	if k.main, err = k.client(ctx, k.produceOptions()...); err != nil {
+		cancel()
+		return nil, fmt.Errorf("link: %w", err)
+	}
+	if k.reads, err = k.client(ctx); err != nil {
+		cancel()
+		k.main.Close()
+		return nil, fmt.Errorf("link: %w", err)
+	}
+	k.lead, k.readLead = newLeaders(k.main), newLeaders(k.reads)
+	var needs string // that only the client's own way of sending has
+	if k.wire, needs, err = newWire(k.main); err != nil {
+		k.Close()
+		return nil, fmt.Errorf("link: %w", err)
+	}
+	if cfg.ByRecord {
+		needs = "Config.ByRecord"
+	}
+	k.batches = needs == ""
+	if cfg.Transactions && !k.batches {
+		k.Close()
+		return nil, fmt.Errorf("%w with %s: do without it", ErrNoTransactions, needs)
+	}
+	return k, nil
+}
+
+func (k *Kafka) client(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {
+	return k.clientAfter(ctx, more)
+}
+
+// clientAfter makes a client with some options before those of Config.Extra, and some after them.
+func (k *Kafka) clientAfter(ctx context.Context, before []kgo.Opt, after ...kgo.Opt) (*kgo.Client, error) {
+	opts := append(k.cfg.options(), kgo.WithContext(ctx), kgo.WithHooks(k.reach))
+	return k.watchdog.NewClient(slices.Concat(opts, before, k.cfg.Extra, after))
+}
+
+// NewClient opens a client with [Config.ClientOptions] and more, under the link's watchdog. The caller closes it.
+func (k *Kafka) NewClient(more ...kgo.Opt) (*kgo.Client, error) {
+	return k.watchdog.NewClient(k.cfg.ClientOptions(), more...)
+}
+
+// produceOptions: the bound on what is in flight is the link's own (see budget),
+// because the client's costs a goroutine for each record that waits.
+func (k *Kafka) produceOptions() []kgo.Opt {
+	opts := []kgo.Opt{
+		kgo.RequiredAcks(kgo.AllISRAcks()),
+		kgo.RecordPartitioner(partitioner{}),
+		kgo.MaxBufferedRecords(math.MaxInt32),
+		kgo.ProducerLinger(k.cfg.Linger),
+		kgo.ProducerBatchMaxBytesFn(k.limit),
+		kgo.UnknownTopicRetries(10),
+	}
+	if !k.cfg.NoAutoCreate {
+		opts = append(opts, kgo.AllowAutoTopicCreation()) // of sinks, where the broker does that
+	}
+	return opts
+}
+
+// Close implements [Cluster].
+func (k *Kafka) Close() {
+	k.mu.Lock()
+	if k.closed {
+		k.mu.Unlock()
+		return
+	}
+	k.closed = true
+	members := k.members
+	k.mu.Unlock()
+	k.cancel() // before the clients' own close, which would wait for a broker
+	k.lanes.Wait()
+	for _, m := range members {
+		m.close()
+	}
+	k.budget.close()
+	if t := k.txn.Load(); t != nil {
+		t.pool.close()
+		t.kafka.Close()
+	}
+	k.pool.close()
+	k.main.Close()
+	k.reads.Close()
+}

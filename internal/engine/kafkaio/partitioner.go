@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafkaio
+
+import (
+	"math"
+	"math/bits"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/kafka/partitioning"
+)
+
+// PartitionFor is the partition, of n, that the Java client's default partitioner
+// gives a key: the positive part of its murmur2 hash, modulo n.
+func PartitionFor(key []byte, n int32) int32 { return int32(partitioning.Murmur2Hash(key) % uint32(n)) }
+
+// A modulus gives remainders by two multiplications, which are much faster than a division on older processors
+// (Lemire, Kaser and Kurz, "Faster remainder by direct computation").
+type modulus struct {
+	n       uint64
+	inverse uint64 // 2^64 / n, rounded up
+}
+
+func newModulus(n int) modulus { return modulus{uint64(n), math.MaxUint64/uint64(n) + 1} }
+
+func (m modulus) of(hash uint32) int32 {
+	rest, _ := bits.Mul64(m.inverse*uint64(hash), m.n)
+	return int32(rest)
+}
+
+// partitioner takes the partition that a record names, else that of its key, else
+// (KIP-480) one that changes with each batch.
+type partitioner struct{}
+
+func (partitioner) ForTopic(topic string) kgo.TopicPartitioner {
+	return &topicPartitioner{sticky: kgo.StickyPartitioner().ForTopic(topic)}
+}
+
+type topicPartitioner struct{ sticky kgo.TopicPartitioner }
+
+func (*topicPartitioner) RequiresConsistency(r *kgo.Record) bool {
+	return r.Partition >= 0 || r.Key != nil
+}
+
+func (t *topicPartitioner) Partition(r *kgo.Record, n int) int {
+	switch {
+	case r.Partition >= 0:
+		return int(r.Partition)
+	case r.Key != nil:
+		return int(PartitionFor(r.Key[:max(0, len(r.Key)-int(r.LeaderEpoch))], int32(n))) // see recordLane.Append
+	}
+	return t.sticky.Partition(r, n)
+}
+
+func (t *topicPartitioner) OnNewBatch() {
+	t.sticky.(kgo.TopicPartitionerOnNewBatch).OnNewBatch()
+}

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafkaio
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/internal/kafka/topicidentity"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// Find implements [Cluster].
+func (k *Kafka) Find(ctx context.Context, p Partition, offset int64) (topicidentity.Finding, error) {
+	for try := 1; ; try++ {
+		found, err := topicidentity.Find(ctx, k.reads, p.Topic, p.Num, offset)
+		if !retriable(err) || wait(ctx, try) != nil {
+			return found, err
+		}
+	}
+}
+
+// WitnessOf returns the witness of a record that was read.
+func WitnessOf(r *plan.Raw) topicidentity.Record {
+	return topicidentity.Of(r.Offset, r.Timestamp, r.Key, r.Value, r.Headers)
+}
+
+// HasID reports whether the cluster has an id for the topic. Without one, positions in it need a [topicidentity.Record].
+func (t Topic) HasID() bool { return t.ID != [16]byte{} }

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package layout
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine/topics"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// Of describes a plan whose topics are set up.
+func Of(p *plan.Plan, known *topics.Set) *Layout {
+	m := known.Matches
+	d := describer{
+		Layout:  &Layout{Version: Version, Sources: map[string]Source{}, Internals: p.Internals(m), Groups: p.Copartitioned(m)},
+		readers: map[string]*plan.Node{}, writers: map[string]*plan.Node{},
+	}
+	for _, sub := range p.Subs {
+		for _, n := range sub.Nodes {
+			if n.Kind == plan.Sink && n.Internal {
+				d.writers[n.Topic] = n
+			}
+		}
+	}
+	for _, sub := range p.Subs {
+		for _, n := range sub.Sources {
+			for _, topic := range m.Of(n) {
+				d.readers[topic] = n
+				place := Place{topic, known.KeySuffix(topic, cmp.Or(d.writers[topic], n).KeySuffix)}
+				d.Sources[topic] = Source{sub.Name, known.Topics[topic].Partitions, n.Internal, n.Reset, place}
+			}
+		}
+		for _, def := range sub.Stores {
+			if topic := feeder(sub, def, m); topic != "" {
+				d.addStore(def, p.Changelog(def.Name), topic)
+			}
+		}
+	}
+	for _, s := range d.Stores {
+		if f := s.Rows.Foreign; f != nil { // answers go to the rows of the left table
+			answers := d.Sources[f.Answers]
+			answers.Place = d.place(f.Answers, f.Suffix)
+			d.Sources[f.Answers] = answers
+		}
+	}
+	return d.Layout
+}
+
+type describer struct {
+	*Layout
+	readers, writers map[string]*plan.Node // by topic; writers of internal ones
+}
+
+func (d describer) addStore(def *plan.Store, changelog, feeder string) {
+	rows := def.Rows
+	rows.Format = formatOf(def)
+	d.Stores = append(d.Stores, Store{def.Name, changelog, rows, d.place(feeder, rows.Suffix)})
+}
+
+func formatOf(def *plan.Store) plan.RowFormat {
+	if def.Rows.Format != "" {
+		return def.Rows.Format
+	}
+	return plan.RowFormat(def.Empty().Kind())
+}
+
+// place returns that of keys with a suffix, in the stores that a topic reaches. If a window has come through a repartition
+// topic, it was hashed with its key.
+func (d describer) place(topic string, suffix int) Place {
+	place := Place{topic, suffix}
+	for _, peer := range d.Group(topic) {
+		switch n := d.readers[peer]; {
+		case n.Returns:
+		case n.Internal:
+			return Place{peer, max(suffix-n.KeySuffix+d.Sources[peer].Place.Suffix, 0)}
+		default:
+			place.Like = peer
+		}
+	}
+	return place
+}
+
+// feeder returns a topic whose records reach a store, "" if only patterns do that match nothing.
+func feeder(sub *plan.Sub, def *plan.Store, m plan.Matches) string {
+	for _, n := range sub.Nodes {
+		if !slices.Contains(n.Stores, def) {
+			continue
+		}
+		for _, up := range n.Upstream() {
+			if names := m.Of(up); len(names) > 0 {
+				return names[0]
+			}
+		}
+	}
+	return ""
+}

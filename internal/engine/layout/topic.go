@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package layout
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/topics"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/sys/backoff"
+)
+
+// The layout, and the journal of a rescale, are each the last record of a topic: JSON, compressed by gzip.
+
+// maxDocument bounds such a value when it is unpacked.
+const maxDocument = 256 << 20
+
+// Create makes such a topic unless it exists, and waits until it is known.
+func Create(ctx context.Context, c kafkaio.Cluster, name string, replication int16) error {
+	failed := c.CreateTopics(ctx, []kafkaio.NewTopic{topics.NewInternal(plan.Internal{Name: name, Changelog: true}, 1, replication)})
+	for {
+		found, err := c.Topics(ctx, name)
+		if len(found) > 0 { // also for a user who may not create it
+			return nil
+		}
+		if err := cmp.Or(failed, err); err != nil {
+			return err
+		}
+		if err := backoff.Sleep(ctx, 20*time.Millisecond); err != nil {
+			return err
+		}
+	}
+}
+
+// Save appends a value to a topic.
+func Save(ctx context.Context, c kafkaio.Cluster, name string, value any) error {
+	var b bytes.Buffer
+	z := gzip.NewWriter(&b)
+	if err := errors.Join(json.NewEncoder(z).Encode(value), z.Close()); err != nil {
+		return err
+	}
+	return kafkaio.Send(ctx, c, func(lane kafkaio.Producer) error {
+		return lane.Append(kafkaio.NewDest(name, 0), []byte("json.gz"), b.Bytes(), time.Now().UnixMilli(), nil)
+	})
+}
+
+// ErrDamaged says that a value was read, and makes no sense.
+var ErrDamaged = errors.New("damaged")
+
+// Load reads the last value of a topic. If the topic is not among those found, or is empty, value stays as it is.
+func Load(ctx context.Context, c kafkaio.Cluster, name string, found map[string]kafkaio.Topic, value any) error {
+	t, ok := found[name]
+	if !ok {
+		return nil
+	}
+	p := kafkaio.Partition{Topic: name}
+	ranges, err := c.Ranges(ctx, []kafkaio.Partition{p})
+	if err != nil {
+		return err
+	}
+	last, err := kafkaio.Last(ctx, c, p, t.ID, ranges[p])
+	if err != nil || last == nil {
+		return err
+	}
+	z, err := gzip.NewReader(bytes.NewReader(last.Value))
+	if err == nil {
+		err = json.NewDecoder(io.LimitReader(z, maxDocument)).Decode(value)
+	}
+	if err != nil {
+		return fmt.Errorf("record %d of topic %q is %w: %w", last.Offset, name, ErrDamaged, err)
+	}
+	return nil
+}

@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/internal/encoding/storeformat"
+	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/state"
+)
+
+// OnStoreChange says what happens at a store whose kind, encodings or fields are not those that
+// it was written with.
+type OnStoreChange int
+
+// What happens at a store that has changed.
+const (
+	// RefuseStore ends the application with a [*StoreChangedError] before it reads or
+	// writes any of it.
+	RefuseStore OnStoreChange = iota
+	// RebuildStore reads the changelog as if it had been written in the new form: for
+	// encodings that have changed in name only, and to give up fields.
+	RebuildStore
+)
+
+// A StoreChangedError says that a store in the topology is not the one that was written.
+type StoreChangedError struct {
+	App, Store, Changelog string
+	Task                  assign.TaskID
+	Was, Is               string // kind and encodings; Was is "" where it is not known
+
+	later    bool     // the store has had upgrades that the program lacks
+	fields   []string // how its types have changed, under the same encodings
+	zonedKey string   // a stored key that the program would not find
+}
+
+// Error tells which store, why, and what to do.
+func (e *StoreChangedError) Error() string {
+	if e.fields != nil {
+		return fmt.Sprintf("store %q would not read its rows whole: %s. Keep the old type as it was, under another name, and convert it with serde.Upgrade; or give the store another name, which begins it empty; or, if what the rows lose is not needed, start once with OnStoreChange = RebuildStore",
+			e.Store, strings.Join(e.fields, "; "))
+	}
+	if e.zonedKey != "" {
+		return fmt.Sprintf("store %q (task %s) has the key %.200q, which it would not find: the times in JSON keys are written in UTC. To keep such rows, with one key for each zone, give the topic .Keys(serde.JSON[K]()) and start once with OnStoreChange = RebuildStore; else give the store another name, which begins it empty, or reset the application (millrace app reset %s)",
+			e.Store, e.Task, e.zonedKey, e.App)
+	}
+	was := "in another form"
+	if e.Was != "" {
+		was = "as " + e.Was
+	}
+	if e.later {
+		return fmt.Sprintf("store %q was upgraded by a later version of the program (task %s): it was written %s, which a %s can't read: run a version that has all its upgrades (serde.Upgrade), or give the store another name, which begins it empty",
+			e.Store, e.Task, was, e.Is)
+	}
+	return fmt.Sprintf("store %q was written %s and is %s now, and so is its changelog %s (task %s): if the values have another type, add a serde.Upgrade and keep the earlier ones as they are; else give the store another name, which begins it empty, or reset the application (millrace app reset %s; the bundled broker is started for that by millrace broker --data <data>/broker), or, if the bytes are the same, start it once with OnStoreChange = RebuildStore",
+		e.Store, was, e.Is, e.Changelog, e.Task, e.App)
+}
+
+// changedStore compares a base with the store that is to be opened on it, both of the
+// same changelog. Nil: it may be used, or other differences have it rebuilt.
+func (a *App) changedStore(id assign.TaskID, store string, have, want state.Header) error {
+	same := have.Cluster == want.Cluster && have.ChangelogID == want.ChangelogID && have.Changelog == want.Changelog
+	was, is := storeformat.Of(have.Kind, have.Serdes), storeformat.Of(want.Kind, want.Serdes)
+	if a.cfg.OnStoreChange == RebuildStore || !same || storeformat.Follows(was, is) {
+		return nil
+	}
+	return &StoreChangedError{
+		App: a.plan.App, Store: store, Changelog: want.Changelog, Task: id, Was: was, Is: is, later: storeformat.Upgrades(was) > storeformat.Upgrades(is),
+	}
+}
+
+// upgradedHeader returns have with the encodings of want, if those read its rows.
+func upgradedHeader(have, want state.Header) state.Header {
+	if slices.Contains(storeformat.Readable(want.Serdes), have.Serdes) {
+		have.Serdes = want.Serdes
+	}
+	return have
+}
+
+// checkForm compares a store with a form that was committed for it. RebuildStore does not undo an upgrade: the bytes
+// are known to differ.
+func (a *App) checkForm(id assign.TaskID, store state.Core, was task.Form) error {
+	is := storeformat.Of(store.Kind(), store.Serdes())
+	later := was.Upgrades > task.FormOf(store).Upgrades
+	if a.cfg.OnStoreChange == RebuildStore && !later {
+		return nil
+	}
+	if _, ok := storeformat.Find(was.Hash, is); ok {
+		return nil
+	}
+	return &StoreChangedError{App: a.plan.App, Store: store.Name(), Changelog: a.plan.Changelog(store.Name()), Task: id, Is: is, later: later}
+}
+
+// checkForms compares the stores of a task with what was committed of them. It returns those that go on in another form.
+func (a *App) checkForms(s *slot, logs map[kafkaio.Partition]kafkaio.Range) (changed []state.Core, err error) {
+	for _, o := range s.stores {
+		forms, err := a.committedForms(s, o, logs)
+		if err != nil {
+			return nil, err
+		}
+		is := task.FormOf(o.store)
+		unnoted := len(forms) == 0 && is.Upgrades > 0
+		delete(forms, is)
+		for was := range forms {
+			if err := a.checkForm(s.id, o.store, was); err != nil {
+				return nil, err
+			}
+			if err := a.checkKeyZones(s, o, was, logs[o.log()]); err != nil {
+				return nil, err
+			}
+		}
+		if len(forms) > 0 || unnoted {
+			changed = append(changed, o.store)
+		}
+	}
+	if slices.ContainsFunc(changed, func(s state.Core) bool { return task.FormOf(s).Upgrades > 0 }) {
+		a.allForms.once.Do(func() { a.allForms.err = a.checkAllForms() })
+		err = a.allForms.err
+	}
+	return changed, err
+}
+
+// committedForms returns the forms that the offsets of a task's inputs name for a store. If they name none, because
+// the store has other inputs now or the offsets were reset, the last commit in the changelog tells.
+func (a *App) committedForms(s *slot, o *openStore, logs map[kafkaio.Partition]kafkaio.Range) (map[task.Form]bool, error) {
+	forms := map[task.Form]bool{}
+	for _, at := range s.origins {
+		if f, ok := task.CommittedForm(at.Metadata, o.store.Name()); ok {
+			forms[f] = true
+		}
+	}
+	log := o.log()
+	if len(forms) > 0 || o.header.Position >= logs[log].End {
+		return forms, nil
+	}
+	record, err := kafkaio.Last(s.ctx, a.cluster, log, o.header.ChangelogID, logs[log])
+	if record == nil {
+		return forms, err
+	}
+	var last lastCommit
+	last.note(record.Headers)
+	if f, ok := last.form(o.store.Name()); ok {
+		forms[f] = true
+	}
+	return forms, nil
+}
+
+// form returns the form that the commit has written a store in.
+func (l lastCommit) form(store string) (task.Form, bool) {
+	if k, ok := decodeKept(l.inputs); ok {
+		for _, in := range k.now {
+			if f, ok := task.CommittedForm(in.Metadata, store); ok {
+				return f, true
+			}
+		}
+	}
+	return task.Form{}, false
+}
+
+// checkRestored refuses rows that a later version has upgraded while it fed the store from other inputs: the offsets
+// of this task do not tell of that.
+func (a *App) checkRestored(s *slot, o *openStore, recs []plan.Raw) error {
+	var last lastCommit
+	for i := len(recs) - 1; i >= 0 && !last.whole; i-- {
+		last.note(recs[i].Headers)
+	}
+	if was, _ := last.form(o.store.Name()); was.Upgrades > task.FormOf(o.store).Upgrades {
+		return a.checkForm(s.id, o.store, was)
+	}
+	return nil
+}
+
+// A formsCheck is the one call of checkAllForms.
+type formsCheck struct {
+	once sync.Once
+	err  error
+}
+
+// allFormsTimeout bounds the wait for offsets that the transactions of other instances hold.
+const allFormsTimeout = 5 * time.Second
+
+// checkAllForms checks the stores of all tasks before the first one is upgraded. Otherwise one store could refuse the
+// new version after another one has shut out the old.
+func (a *App) checkAllForms() error {
+	topics := a.topics.Load()
+	var parts []kafkaio.Partition
+	for topic := range topics.Subs {
+		parts = append(parts, kafkaio.Partitions(topic, topics.Topics[topic].Partitions)...)
+	}
+	ctx, cancel := context.WithTimeout(a.hard, allFormsTimeout)
+	defer cancel()
+	committed, err := a.cluster.Committed(ctx, parts)
+	if err != nil {
+		a.log.Warn("the forms of other tasks' stores are not known before an upgrade: each task checks its own", "err", err)
+		return nil
+	}
+	checked := map[string]task.Form{}
+	for p, at := range committed {
+		sub := topics.Subs[p.Topic]
+		for _, def := range sub.Stores {
+			if was, ok := task.CommittedForm(at.Metadata, def.Name); ok && checked[def.Name] != was {
+				checked[def.Name] = was
+				if err := a.checkForm(assign.TaskID{Sub: sub.Name, Partition: p.Num}, def.Empty(), was); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// commitForms commits the new forms of stores before the task writes to them, and whether or not records come. After
+// any crash an older program then finds that it can't read the changelogs.
+func (a *App) commitForms(s *slot, changed []state.Core) error {
+	if len(changed) == 0 {
+		return nil
+	}
+	offsets := map[kafkaio.Partition]kafkaio.Position{}
+	for topic, at := range s.origins {
+		offsets[kafkaio.Partition{Topic: topic, Num: s.id.Partition}] = kafkaio.Position{Offset: at.Offset, Epoch: at.Epoch, Metadata: task.WithForms(at.Metadata, changed)}
+	}
+	if err := a.member.Commit(s.ctx, offsets); err != nil {
+		return fmt.Errorf("commit the forms of stores: %w", err)
+	}
+	for _, store := range changed {
+		a.log.Info("a store goes on in a new form", "task", s.id, "store", store.Name(), "encodings", store.Serdes())
+	}
+	return nil
+}

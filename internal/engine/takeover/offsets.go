@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package takeover
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/state"
+)
+
+// A round has the offsets of all partitions of one number. They are committed together, as the times of a task come from
+// all of them. One request for all rounds could be too large.
+type round struct {
+	offsets map[kafkaio.Partition]kafkaio.Position
+	emitted map[string]int64 // by store; Java may have committed it for a repartition topic that we do not have
+	java    bool             // it replaces metadata of Java's
+}
+
+type rounds map[int32]*round
+
+func (all rounds) of(num int32) *round {
+	if all[num] == nil {
+		all[num] = &round{offsets: map[kafkaio.Partition]kafkaio.Position{}, emitted: map[string]int64{}}
+	}
+	return all[num]
+}
+
+// commit replaces the metadata of all offsets of Java's.
+func (s *survey) commit(ctx context.Context, h *kafkaio.Holder, m plan.Matches) error {
+	all := rounds{}
+	for p, was := range s.java {
+		r, at := all.of(p.Num), s.offsets[p]
+		at.Metadata = task.NewMetadata() // stays if no task reads p
+		r.offsets[p], r.java = at, true
+		for name, time := range was.emitted {
+			raise(r.emitted, name, time)
+		}
+	}
+	unread := s.javaInputs()
+	for _, sub := range s.Plan.Subs {
+		inputs := sub.Topics(m)
+		if err := s.addTasks(ctx, all, sub, inputs); err != nil {
+			return err
+		}
+		unread = slices.DeleteFunc(unread, func(topic string) bool { return slices.Contains(inputs, topic) || internal(s.Plan.App, topic) })
+	}
+	if len(unread) > 0 {
+		s.Log.Warn("Kafka Streams has read topics that the topology does not read", "topics", unread)
+	}
+	for _, java := range []bool{false, true} { // the take-over is over with the last offset of Java's
+		for _, r := range all {
+			if r.java != java || len(r.offsets) == 0 {
+				continue
+			}
+			if err := h.Commit(ctx, r.offsets, s.topics); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// addTasks adds the offsets of a sub-topology. An input that is internal or empty gets one even if Java has none, or the
+// engine would take the offsets of a task with state for lost.
+func (s *survey) addTasks(ctx context.Context, all rounds, sub *plan.Sub, inputs []string) error {
+	tasks := map[int32][]kafkaio.Partition{}
+	for _, topic := range inputs {
+		for _, p := range s.partitions(topic) {
+			tasks[p.Num] = append(tasks[p.Num], p)
+		}
+	}
+	ranges, err := s.Cluster.Ranges(ctx, slices.Concat(slices.Collect(maps.Values(tasks))...))
+	if err != nil {
+		return err
+	}
+	for num, parts := range tasks {
+		r := all.of(num)
+		times := s.times(sub, num, s.streamTime(parts), r.emitted)
+		for _, p := range parts {
+			at, committed := s.offsets[p]
+			if _, ok := s.java[p]; ok {
+				at.Metadata = times.Metadata(s.streamTime([]kafkaio.Partition{p}))
+				r.offsets[p] = at
+			} else if have := ranges[p]; !committed && (have.Start == have.End || slices.Contains(s.ours, p.Topic)) {
+				r.offsets[p] = kafkaio.Position{Offset: have.Start, Epoch: -1, Metadata: times.Metadata(plan.NoTime)}
+			}
+		}
+	}
+	return nil
+}
+
+// streamTime returns the latest time that Java has committed for some partitions.
+func (s *survey) streamTime(parts []kafkaio.Partition) int64 {
+	time := plan.NoTime
+	for _, p := range parts {
+		if m, ok := s.java[p]; ok && m.time >= 0 {
+			time = max(time, m.time)
+		}
+	}
+	return time
+}
+
+// times finds what the steps and stores of a task have observed. Java commits only the stream time, which is too high for
+// a step behind a filter. So the latest record in a step's stores counts, up to the stream time: later ones were never
+// committed, and come again.
+func (s *survey) times(sub *plan.Sub, num int32, stream int64, emitted map[string]int64) task.Inherited {
+	h := task.Inherited{Stream: stream, Steps: map[string]int64{}, Stores: map[string]int64{}}
+	for _, st := range s.stores {
+		if st.sub != sub || int(num) >= len(st.scans) {
+			continue
+		}
+		step, rows := st.scans[num].observed(stream)
+		h.Stream = max(h.Stream, step)
+		if st.kind == state.KindKeyValue || step == plan.NoTime {
+			continue
+		}
+		for _, n := range sub.Nodes {
+			if n.Name != "" && slices.Contains(n.Stores, st.Store) {
+				raise(h.Steps, n.Name, step)
+			}
+		}
+		if time, ok := emitted[st.Name]; ok {
+			h.Steps[plan.Emitted(st.Name)] = time
+		} else if st.windows.UntilReleased {
+			rows = step // windows that have closed by the store's time count as sent on, as Java's suppress has done
+		}
+		h.Stores[st.Name] = rows
+	}
+	return h
+}
+
+// observed returns the times of the step and of the store. stream may be plan.NoTime.
+func (c *scan) observed(stream int64) (step, rows int64) {
+	switch {
+	case stream == plan.NoTime:
+		return c.recordTime, c.rowTime
+	case c.records == 0 && c.next > 0: // retention has deleted all
+		return stream, stream
+	}
+	return min(c.recordTime, stream), min(c.rowTime, stream)
+}
+
+func raise(times map[string]int64, name string, time int64) {
+	if was, ok := times[name]; !ok || time > was {
+		times[name] = time
+	}
+}

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package takeover
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+const drain = "let Java run without new input until it has read them"
+
+// checkUnread finds records in Java's repartition topics that the topology would lose or misread.
+func (s *survey) checkUnread(ctx context.Context) error {
+	for _, topic := range s.strays {
+		if isChangelog(topic) {
+			continue
+		}
+		unread, err := s.hasUnread(ctx, topic)
+		if err != nil {
+			return err
+		}
+		if unread {
+			s.miss(topic, "topic %s has unread records, and no step reads it: %s, or, if it is a stream's, name the step %q", topic, drain, s.nameIn(topic))
+		}
+	}
+	for _, sub := range s.Plan.Subs {
+		for _, n := range sub.Nodes {
+			if n.Kind != plan.Sink || !n.Internal {
+				continue
+			}
+			err := s.eachUnread(ctx, n.Topic, func(p kafkaio.Partition, recs []plan.Raw) error { return checkRecords(n, p, recs) })
+			if bad, ok := errors.AsType[*misfit](err); ok {
+				s.refuse("the step at %s cannot take the unread records of its topic (%v): %s", n.Site, bad, drain)
+			} else if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkRecords returns a misfit unless the sink could have written the records.
+func checkRecords(sink *plan.Node, p kafkaio.Partition, recs []plan.Raw) error {
+	if groupsTable(sink) {
+		return misfitAt(p, &recs[0], errors.New("the changes of a table have another form in Java"))
+	}
+	for i := range recs {
+		if err := decode(sink, &recs[i]); err != nil {
+			return misfitAt(p, &recs[i], err)
+		}
+	}
+	return nil
+}
+
+func decode(sink *plan.Node, r *plan.Raw) (err error) {
+	defer catch(&err)
+	if sink.Keys.Valid() {
+		_, err = sink.Keys.ToJSON(r.Key)
+	}
+	if err == nil && sink.Values.Valid() {
+		_, err = sink.Values.ToJSON(r.Value)
+	}
+	return err
+}
+
+// groupsTable reports whether a sink is that of a table's GroupBy.
+func groupsTable(sink *plan.Node) bool {
+	return slices.ContainsFunc(sink.Upstream(), func(n *plan.Node) bool { return n.Retracts })
+}

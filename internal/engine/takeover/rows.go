@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package takeover
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/state"
+)
+
+// A scan is what one partition has shown of a store's rows so far.
+type scan struct {
+	next, records int64
+	rowTime       int64            // latest start of a window, or end of a session
+	recordTime    int64            // latest record that the store has taken
+	plainKeys     bool             // a key is neither a window's nor a session's
+	endsWithJava  bool             // the last record is not ours
+	bad           map[string]error // by key: rows that are of no use, unless a later record replaces them
+}
+
+type scanID struct {
+	store string
+	part  kafkaio.Partition
+	topic [16]byte
+}
+
+// maxBad bounds the memory of a scan. A store with more bad rows at one time is refused, whatever follows.
+const maxBad = 100_000
+
+// scanRows reads the rows of a store from its changelog, or from its source as far as Java has read that.
+func (s *survey) scanRows(ctx context.Context, st *store, topic string) error {
+	st.scans = nil
+	for _, p := range s.partitions(topic) {
+		id := scanID{st.Name, p, s.topics[topic].ID}
+		if s.scans[id] == nil {
+			s.scans[id] = &scan{rowTime: plan.NoTime, recordTime: plan.NoTime, bad: map[string]error{}}
+		}
+		st.scans = append(st.scans, s.scans[id])
+	}
+	return s.eachPartition(ctx, topic, func(ctx context.Context, p kafkaio.Partition, have kafkaio.Range) error {
+		c := st.scans[p.Num]
+		if st.copied {
+			have.End = min(have.End, s.offsets[p].Offset)
+		}
+		c.next = max(c.next, have.Start)
+		if err := s.read(ctx, p, c.next, have.End, func(recs []plan.Raw) error { return c.add(st, p, recs) }); err != nil {
+			return err
+		}
+		for _, bad := range c.bad {
+			return bad
+		}
+		return nil
+	})
+}
+
+func (c *scan) add(st *store, p kafkaio.Partition, recs []plan.Raw) error {
+	for i := range recs {
+		if err := c.addRow(st, p, &recs[i]); err != nil {
+			return err
+		}
+	}
+	last := recs[len(recs)-1]
+	c.next = last.Offset + 1
+	c.endsWithJava = !slices.ContainsFunc(last.Headers, func(h plan.Header) bool { return strings.HasPrefix(h.Key, "millrace.") })
+	return nil
+}
+
+func (c *scan) addRow(st *store, p kafkaio.Partition, r *plan.Raw) error {
+	if r.Key == nil || st.kind != state.KindKeyValue && string(r.Key) == "clock" { // ours, from before a return to Java
+		return nil
+	}
+	key, time, err := st.split(r.Key)
+	if err != nil {
+		return misfitAt(p, r, err)
+	}
+	c.records++
+	c.plainKeys = c.plainKeys || plainKey(r.Key)
+	c.rowTime, c.recordTime = max(c.rowTime, time), max(c.recordTime, time, r.Timestamp)
+	delete(c.bad, string(r.Key))
+	if r.Value == nil {
+		return nil
+	}
+	if err := st.check(p.Num, key, time, r); err != nil {
+		if len(c.bad) == maxBad || errors.Is(err, schemabinding.ErrUnavailable) {
+			return misfitAt(p, r, err)
+		}
+		c.bad[string(r.Key)] = misfitAt(p, r, err)
+	}
+	return nil
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package task
+
+import (
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// A RescaledTimes is what a task has committed of time, for the tasks that get its keys when the number of partitions changes.
+type RescaledTimes struct {
+	partition map[string]int64 // by topic
+	stream    int64
+	observed  map[uint64]int64 // nil: nothing was committed
+}
+
+// RescaledTimesOf reads the metadata of a task's offsets, by topic, as the task would at its start.
+func RescaledTimesOf(metadata map[string]string) RescaledTimes {
+	var h RescaledTimes
+	for topic, text := range metadata {
+		if m, ok := decodeTimes(text); ok {
+			delete(m.observed, HashName(announcedName)) // it is of one input
+			h.join(RescaledTimes{map[string]int64{topic: m.partition}, m.stream, m.observed}, func(a, b int64) int64 { return max(a, b) })
+		}
+	}
+	return h
+}
+
+// Merge adds the heritage of another task. Of two times the earlier one counts, so that no record becomes late by it.
+func (h *RescaledTimes) Merge(other RescaledTimes) { h.join(other, Earlier) }
+
+// Earlier returns the lower of two times, unless that is none.
+func Earlier(a, b int64) int64 {
+	if low := min(a, b); low != plan.NoTime {
+		return low
+	}
+	return max(a, b)
+}
+
+func (h *RescaledTimes) join(other RescaledTimes, choose func(a, b int64) int64) {
+	if other.observed == nil {
+		return
+	}
+	if h.observed == nil {
+		*h = RescaledTimes{map[string]int64{}, other.stream, map[uint64]int64{}}
+	}
+	h.stream = choose(h.stream, other.stream)
+	joinTimes(h.partition, other.partition, choose)
+	joinTimes(h.observed, other.observed, choose)
+}
+
+func joinTimes[K comparable](to, from map[K]int64, choose func(a, b int64) int64) {
+	for name, at := range from {
+		if was, ok := to[name]; ok {
+			at = choose(was, at)
+		}
+		to[name] = at
+	}
+}
+
+// Observed returns the time of a step, [plan.NoTime] if it has none.
+func (h RescaledTimes) Observed(step string) int64 {
+	if at, ok := h.observed[HashName(step)]; ok {
+		return at
+	}
+	return plan.NoTime
+}
+
+// Number returns that of the last commit, negative if it is not known.
+func (h RescaledTimes) Number() int64 { return h.Observed(numberName) }
+
+// Metadata returns what is committed with the offset of a topic.
+func (h RescaledTimes) Metadata(topic string) string {
+	if h.observed == nil {
+		return ""
+	}
+	at, ok := h.partition[topic]
+	if !ok {
+		at = plan.NoTime
+	}
+	return committedTimes{partition: at, stream: h.stream, observed: h.observed}.encode()
+}

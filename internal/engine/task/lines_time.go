@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package task
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine/order"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// Each level has its own stream time: that of the last entry that has reached it. Otherwise a timer behind a
+// concurrent step would fire while earlier records still wait for their calls.
+
+// process processes the next record of an input, and sends its time after it.
+func (l *lines) process(in *input) (err error) {
+	t := l.t
+	for at := in.done; in.done == at && err == nil; {
+		if t.cfg.Trace == nil {
+			err = t.guarded(in, at+1)
+		} else {
+			err = t.traced(in)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return l.tick(0, in, in.time)
+}
+
+// tick tells the next level that an input has reached a time.
+func (l *lines) tick(from int, in *input, partitionTime int64) error {
+	if from >= l.timed {
+		return nil
+	}
+	e := l.spare.Get()
+	e.to, e.in, e.partitionTime, e.current.Partition = from+1, in, partitionTime, l.t.id.Partition
+	e.stream, e.streamTime = in.clock, in.clock.now
+	e.cause, e.instant = l.t.laterCause(), *l.t.instant
+	return l.send(e, from)
+}
+
+// ring runs the punctuations and clocks that a tick makes due at its level.
+func (l *lines) ring(tick *entry) error {
+	t := l.t
+	if err := t.punctuate(&tick.stream.behind[tick.to-1].puncts, tick.stream.now); err != nil {
+		return err
+	}
+	for _, c := range tick.in.later {
+		if l.levels[c.Node] != tick.to || !c.See(tick.partitionTime) {
+			continue
+		}
+		if err := t.run(c.Node, func() error { return c.Run(c.Now) }); err != nil {
+			return err
+		}
+	}
+	return l.tick(tick.to, tick.in, tick.partitionTime)
+}
+
+// runTimers runs the timers of a level that are due before an entry which has reached it. Level 0 could not tell, because
+// the records that set them were still in the line.
+func (l *lines) runTimers(e *entry) (err error) {
+	t, q := l.t, &e.stream.behind[e.to-1]
+	if len(t.merge.timers) == 0 || t.cfg.Instant != nil { // such an owner runs them itself
+		return nil
+	}
+	e.stream.now = q.delivered
+	current, cause, instant, before := t.current, t.cause, *t.instant, order.Key{Time: t.instant.Time}
+	if instant.Time != plan.NoTime && (t.ordered || current.Raw == nil && e.held != nil && cause.key.Time == instant.Time) {
+		before = cause.key
+	}
+	for s, after := t.merge.stageOf(cause.stage), order.MinKey; err == nil; {
+		x, key := t.timerAfter(s, after)
+		if x == nil || !key.Before(&before) {
+			break
+		}
+		fed := e.held == nil && slices.Contains(e.in.timers, x) || l.levels[e.node] < e.to && slices.Contains(x.upstream, e.node)
+		if after = key; fed && l.levels[x.node] == e.to {
+			err = t.runTimerBy(x, t.run)
+		}
+	}
+	t.current, t.cause, *t.instant = current, cause, instant
+	e.stream.now, q.delivered = e.streamTime, max(q.delivered, e.streamTime)
+	return err
+}
+
+type heldFunc func() error
+
+func (f heldFunc) Forward() error { return f() }
+
+// inTurn is run, after all earlier records have reached the level of n.
+func (t *Task) inTurn(n *plan.Node, fn func() error) error {
+	if level := t.level(n); level > 0 {
+		return t.lines.send(t.lines.newEntry(n, level, heldFunc(fn)), 0)
+	}
+	return t.run(n, fn)
+}
+
+// atLevel returns a punctuation by the time of day that sees the stream time of a level.
+func (l *lines) atLevel(level int, fn func(int64) error) func(int64) error {
+	return func(at int64) error {
+		c := l.t.stream
+		defer func(was int64) { c.now = was }(c.now)
+		c.now = c.behind[level-1].now
+		return fn(at)
+	}
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package topics
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// Preflight compares the plan's topics with the cluster's and changes nothing.
+func Preflight(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, policies plan.Policies) ([]Finding, error) {
+	s, err := survey(ctx, c, p)
+	if err != nil {
+		return nil, err
+	}
+	written := p.Written(policies)
+	outputs, err := c.Topics(ctx, written...)
+	if err != nil {
+		return nil, err
+	}
+	chosen := chosenSinks(p) // which survey has looked at
+	for _, name := range written {
+		if _, ok := outputs[name]; !ok && !chosen[name] {
+			s.add(false, name, "does not exist: the application writes to it, and starts only if the brokers create topics on demand")
+		}
+	}
+	all, err := c.AllTopics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, topic := range Leftovers(all, p, s.Matches) {
+		s.add(false, topic, "belongs to nothing in the topology, and is named as if it did: if it is of a step that was removed or renamed, and of no other application, it can be deleted")
+	}
+	return s.Findings, nil
+}

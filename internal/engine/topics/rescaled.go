@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package topics
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// AddBacklogs has the tasks read the backlogs that a rescale has left among the topics of the cluster. It is called before
+// the set is shared.
+func (t *Set) AddBacklogs(app string, all map[string]kafkaio.Topic) {
+	t.Backlogs = map[string]string{}
+	for input := range t.Subs {
+		if name := plan.BacklogTopic(app, input); all[name].Partitions > 0 {
+			t.Backlogs[name] = input
+		}
+	}
+	for name, input := range t.Backlogs {
+		t.Topics[name], t.Subs[name], t.Internal[name], t.Base[name] = all[name], t.Subs[input], true, all[name].Partitions
+	}
+}
+
+// Needed lists the topics that the tasks of a sub-topology wait for before they start.
+func (t *Set) Needed(sub *plan.Sub) []string {
+	names := sub.Topics(nil)
+	for _, name := range slices.Sorted(maps.Keys(t.Backlogs)) {
+		if t.Subs[name] == sub {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Counts returns how many partitions inputs and internal topics have if the inputs have so many. groups are the topics
+// whose records meet.
+func Counts(inputs map[string]int32, internals []plan.Internal, groups [][]string) (map[string]int32, error) {
+	s := Survey{Counts: maps.Clone(inputs)}
+	s.settleCounts(internals, groups)
+	return s.Counts, s.fatal()
+}

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package topics
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// A Set is what is known of the topics of an App at one time. It is never changed:
+// when topics come, go or grow another takes its place.
+type Set struct {
+	Topics   map[string]kafkaio.Topic // sources, internal ones, and sinks that choose partitions
+	Matches  plan.Matches
+	Subs     map[string]*plan.Sub  // by source topic
+	Globals  map[string]bool       // topics of global tables
+	Internal map[string]bool       // repartition topics
+	Resets   map[string]plan.Reset // of source topics, where it is not the start
+	Limits   Limits
+	Tasks    map[*plan.Sub]Tasks
+	// Base is how many partitions the sources that are named had at the start. A task
+	// begins when it has its partitions of those; what has come since comes as it comes.
+	Base map[string]int32
+	// Backlogs are the topics of [plan.BacklogTopic] that there were at the start, each with its input.
+	Backlogs map[string]string
+	kept     []plan.OtherPlacing
+}
+
+// Tasks are those of a sub-topology.
+type Tasks struct {
+	Partitions int32
+	// Ours says that nobody else writes what they read: each key is in the partition that the plan says.
+	Ours bool
+}
+
+// NewSet makes a set of what was found. before is the set in whose place it comes,
+// nil for the first.
+func NewSet(p *plan.Plan, s *Survey, before *Set) *Set {
+	t := &Set{
+		Topics: s.Found, Matches: s.Matches,
+		Subs: map[string]*plan.Sub{}, Internal: map[string]bool{}, Resets: map[string]plan.Reset{}, Base: map[string]int32{},
+	}
+	for _, sub := range p.Subs {
+		for _, n := range sub.Sources {
+			for _, topic := range s.Matches.Of(n) {
+				t.Subs[topic] = sub
+				t.Internal[topic] = t.Internal[topic] || n.Internal
+				if n.Reset != (plan.Reset{}) {
+					t.Resets[topic] = n.Reset
+				}
+				if n.Pattern == nil {
+					t.Base[topic] = s.Found[topic].Partitions
+				}
+			}
+		}
+	}
+	t.Globals = map[string]bool{}
+	for _, sub := range p.Globals {
+		t.Globals[sub.Name] = true
+	}
+	t.Tasks = map[*plan.Sub]Tasks{}
+	for _, sub := range p.Subs {
+		tasks := Tasks{Ours: true}
+		for _, topic := range sub.Topics(t.Matches) {
+			tasks.Partitions = max(tasks.Partitions, t.Topics[topic].Partitions)
+			tasks.Ours = tasks.Ours && t.Internal[topic]
+		}
+		t.Tasks[sub] = tasks
+	}
+	if before == nil {
+		return t
+	}
+	t.Base, t.Backlogs = before.Base, before.Backlogs
+	for _, other := range before.kept {
+		t.Keep(other)
+	}
+	for name, was := range before.Topics { // sinks keep the partitions that tasks have chosen from
+		if !t.Reads(name) {
+			t.Topics[name] = was
+		}
+	}
+	for name := range t.Backlogs {
+		t.Subs[name], t.Internal[name] = before.Subs[name], true
+	}
+	return t
+}
+
+// Keep has windowed keys go where stores already have their rows. It is called before the set is shared.
+func (t *Set) Keep(other plan.OtherPlacing) {
+	t.kept = append(t.kept, other)
+	t.Tasks[other.Sub] = Tasks{Partitions: t.Tasks[other.Sub].Partitions, Ours: false}
+}
+
+// KeySuffix returns how many bytes at the end of a key are not hashed when it is written to a topic.
+func (t *Set) KeySuffix(topic string, planned int) int {
+	for _, other := range t.kept {
+		if suffix, ok := other.Suffixes[topic]; ok {
+			return suffix
+		}
+	}
+	return planned
+}
+
+// Reads reports whether tasks or a global table read a topic.
+func (t *Set) Reads(topic string) bool { return t.Subs[topic] != nil || t.Globals[topic] }
+
+// Has tells whether a partition is one of a source's, as far as it is known.
+func (t *Set) Has(p kafkaio.Partition) bool {
+	return t.Subs[p.Topic] != nil && p.Num < t.Topics[p.Topic].Partitions
+}
+
+// Subscription is what the group's member reads.
+func (t *Set) Subscription(p *plan.Plan) kafkaio.Subscription {
+	s := kafkaio.Subscription{}
+	for topic := range t.Subs {
+		s.Topics = append(s.Topics, topic)
+	}
+	slices.Sort(s.Topics)
+	for _, sub := range p.Subs {
+		as := assign.Sub{Name: sub.Name, Stateful: len(sub.Stores) > 0, Topics: t.Needed(sub), Patterns: sub.Patterns()}
+		for _, expr := range as.Patterns {
+			as.Matched = append(as.Matched, t.Matches[expr]...)
+		}
+		s.Subs = append(s.Subs, as)
+	}
+	return s
+}

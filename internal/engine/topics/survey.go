@@ -1,0 +1,322 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package topics
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// A Finding is something about a topic that an operator of the application should
+// know before it is started.
+type Finding struct {
+	Topic   string
+	Problem string
+	Fatal   bool // the application does not start
+	Pattern bool // Topic is a pattern of names
+}
+
+// String gives the finding as a sentence.
+func (f Finding) String() string {
+	what := "topic"
+	if f.Pattern {
+		what = "pattern"
+	}
+	return fmt.Sprintf("%s %q %s", what, f.Topic, f.Problem)
+}
+
+// A Survey is what the cluster has of a plan's topics.
+type Survey struct {
+	Found    map[string]kafkaio.Topic
+	Matches  plan.Matches
+	Counts   map[string]int32 // of partitions: as they are, or as they are to be
+	Findings []Finding
+	missing  []plan.Internal
+	expiring []string // internal topics whose retention SetUp turns off
+	absent   bool     // a topic is missing that the application does not create
+}
+
+func (s *Survey) add(fatal bool, topic, format string, args ...any) {
+	s.Findings = append(s.Findings, Finding{Topic: topic, Problem: fmt.Sprintf(format, args...), Fatal: fatal})
+}
+
+// Sources describes the source topics of a plan: those that there are, and what its
+// patterns stand for. Overlaps are topics that two of them match.
+func Sources(ctx context.Context, c kafkaio.Cluster, p *plan.Plan) (found map[string]kafkaio.Topic, m plan.Matches, overlaps []plan.Overlap, err error) {
+	if !p.HasPatterns() {
+		found, err = c.Topics(ctx, sourceTopics(p, nil)...)
+		return found, nil, nil, err
+	}
+	all, err := c.AllTopics(ctx)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	var names []string
+	for name, t := range all {
+		if !t.Private {
+			names = append(names, name)
+		}
+	}
+	m, overlaps = p.Match(names)
+	found = map[string]kafkaio.Topic{}
+	for _, name := range sourceTopics(p, m) {
+		if t, ok := all[name]; ok {
+			found[name] = t
+		}
+	}
+	return found, m, overlaps, nil
+}
+
+// sourceTopics lists the topics that a plan reads, repartition topics and those of global
+// tables among them, in order.
+func sourceTopics(p *plan.Plan, m plan.Matches) []string {
+	var topics []string
+	for _, sub := range slices.Concat(p.Subs, p.Globals) {
+		topics = append(topics, sub.Topics(m)...)
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
+
+// survey describes the plan's topics and finds what does not fit.
+func survey(ctx context.Context, c kafkaio.Cluster, p *plan.Plan) (*Survey, error) {
+	s := &Survey{Counts: map[string]int32{}}
+	found, matches, overlaps, err := Sources(ctx, c, p)
+	if err != nil {
+		return nil, err
+	}
+	s.Matches = matches
+	for _, o := range overlaps {
+		s.add(true, o.Topic, "%s", o.Problem)
+	}
+	internals, chosen := p.Internals(matches), chosenSinks(p)
+	external := map[string]bool{}
+	for _, name := range sourceTopics(p, matches) {
+		external[name] = true
+	}
+	var others []string
+	for _, in := range internals {
+		delete(external, in.Name)
+		others = append(others, in.Name)
+	}
+	for name := range external {
+		delete(chosen, name)
+	}
+	others = append(others, slices.Sorted(maps.Keys(chosen))...)
+	if s.Found, err = c.Topics(ctx, others...); err != nil {
+		return nil, err
+	}
+	for name := range external {
+		if t, ok := found[name]; ok {
+			s.Found[name] = t
+		}
+	}
+	for _, expr := range p.Patterns() {
+		if len(matches[expr]) == 0 {
+			s.Findings = append(s.Findings, Finding{Topic: expr, Pattern: true, Problem: "matches no topic yet: what is created later is read"})
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(external)) {
+		t, ok := s.Found[name]
+		if !ok {
+			s.absent = true
+			s.add(true, name, "does not exist: it is a source topic, to be created before the application is started")
+			continue
+		}
+		s.Counts[name] = t.Partitions
+	}
+	for _, name := range slices.Sorted(maps.Keys(chosen)) {
+		if _, ok := s.Found[name]; !ok && chosen[name] {
+			s.absent = true
+			s.add(true, name, "does not exist: records are put into partitions of it that the program chooses, so it is to be created before the application is started")
+		}
+	}
+	if s.fatal() != nil {
+		return s, nil // the rest follows from the sources
+	}
+	s.settleCounts(internals, p.Copartitioned(matches))
+	s.checkOwnStores(p)
+	if s.checkKeyEncodings(p); s.fatal() == nil {
+		s.checkSchemes(p)
+	}
+	if err := s.checkGlobals(ctx, c, p); err != nil {
+		return nil, err
+	}
+	return s, s.checkInternals(ctx, c, internals)
+}
+
+// checkInternals finds which internal topics are missing, and which do not fit.
+func (s *Survey) checkInternals(ctx context.Context, c kafkaio.Cluster, internals []plan.Internal) error {
+	var there []string
+	for _, in := range internals {
+		if _, ok := s.Found[in.Name]; ok {
+			there = append(there, in.Name)
+		}
+	}
+	configs, err := c.TopicConfigs(ctx, there, []string{cleanupPolicy, retentionMs, retentionBytes, afterMaxMs, timestampType})
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(there, func(name string) bool { return kafkaio.Hidden(configs, name) }); i >= 0 {
+		s.addHidden(there[i], "all topics that begin with the application's name and a dash")
+	}
+	for _, in := range internals {
+		t, ok := s.Found[in.Name]
+		switch n := s.Counts[in.Name]; {
+		case !ok && n == 0: // it follows patterns that match nothing yet
+		case !ok:
+			s.missing = append(s.missing, in)
+			s.add(false, in.Name, "does not exist: it is created with %d partitions when the application starts", n)
+		case in.Partitions != 0 && t.Partitions != in.Partitions:
+			s.add(true, in.Name, "has %d partitions, not %d, which Repartition asks for: reset the application (delete the topic and the state), or ask for as many as before",
+				t.Partitions, in.Partitions)
+		case n != 0 && t.Partitions != n:
+			s.add(true, in.Name, "has %d partitions, not %d, which its sources %v have: move the state (millrace app rescale APPLICATION --partitions %d), or reset the application (delete the topic and the state)",
+				t.Partitions, n, in.Sources, n)
+		default:
+			s.checkPolicy(in, configs[in.Name])
+		}
+	}
+	return nil
+}
+
+// settleCounts finds the partition counts of internal topics: a repartition topic has those
+// of the topics whose records it meets, or, if they are all internal, as many as the
+// largest of the topics that it comes from.
+func (s *Survey) settleCounts(internals []plan.Internal, groups [][]string) {
+	for _, in := range internals {
+		if in.Partitions > 0 {
+			s.Counts[in.Name] = in.Partitions
+		}
+	}
+	together := map[string][]string{}
+	for _, g := range groups {
+		for _, name := range g {
+			together[name] = g
+		}
+		s.settleGroup(g)
+	}
+	for left, stuck := internals, false; len(left) > 0; {
+		var later []plan.Internal
+		for _, in := range left {
+			if s.Counts[in.Name] > 0 {
+				continue
+			}
+			n, all := largest(in.Sources, s.Counts)
+			if !all && (!stuck || n == 0) {
+				later = append(later, in)
+				continue
+			}
+			s.Counts[in.Name], stuck = n, false
+			for _, peer := range together[in.Name] {
+				if s.Counts[peer] == 0 {
+					s.Counts[peer] = n
+				}
+			}
+		}
+		if stuck && len(later) == len(left) {
+			s.add(true, left[0].Name, "follows itself in the number of its partitions: give it another source")
+			return
+		}
+		left, stuck = later, len(later) == len(left) // a loop: one of its topics goes by the sources outside
+	}
+}
+
+// settleGroup gives the repartition topics of a group the count of the others, which
+// must be one.
+func (s *Survey) settleGroup(group []string) {
+	first := ""
+	for _, name := range group {
+		switch n := s.Counts[name]; {
+		case n == 0:
+		case first == "":
+			first = name
+		case n != s.Counts[first]:
+			s.add(true, name, "has %d partitions and topic %q, whose records it meets, has %d: repartition one of the streams, or give the topics as many partitions as each other. Records keep their partitions when a topic gets more: write them again, all of them, into a new topic", n, first, s.Counts[first])
+		}
+	}
+	for _, name := range group {
+		if s.Counts[name] == 0 && first != "" {
+			s.Counts[name] = s.Counts[first]
+		}
+	}
+}
+
+// largest returns the highest count of the topics, and whether all have one.
+func largest(topics []string, counts map[string]int32) (n int32, all bool) {
+	all = true
+	for _, t := range topics {
+		c, ok := counts[t]
+		n, all = max(n, c), all && ok
+	}
+	return n, all
+}
+
+const (
+	cleanupPolicy  = "cleanup.policy"
+	retentionMs    = "retention.ms"
+	retentionBytes = "retention.bytes"
+	afterMaxMs     = "message.timestamp.after.max.ms"
+	timestampType  = "message.timestamp.type"
+)
+
+// checkPolicy looks at the configs that an internal topic must have for its records
+// to be there when they are needed.
+func (s *Survey) checkPolicy(in plan.Internal, configs map[string]string) {
+	policy := configs[cleanupPolicy]
+	compacted := strings.Contains(policy, "compact")
+	switch {
+	case policy == "": // the broker does not say
+	case in.Changelog && !compacted:
+		s.add(true, in.Name, "has %s=%s: a changelog must be compacted, or state is lost with its records", cleanupPolicy, policy)
+	case !in.Changelog && compacted:
+		s.add(true, in.Name, "has %s=%s: a repartition topic must not be compacted, or records are lost", cleanupPolicy, policy)
+	}
+	if limit := retention(configs); limit != "" && compacted == in.Changelog {
+		s.expiring = append(s.expiring, in.Name)
+		s.add(false, in.Name, "has %s, which would delete records that are still needed: the start turns its retention off", limit)
+	}
+	v := configs[afterMaxMs]
+	if ms, err := strconv.ParseInt(v, 10, 64); err == nil && ms < math.MaxInt64 {
+		s.add(false, in.Name, "has %s=%s: records of times further in the future are refused, which ends the application", afterMaxMs, v)
+	}
+	if v := configs[timestampType]; v == "LogAppendTime" {
+		s.add(true, in.Name, "has %s=%s: event times would be lost", timestampType, v)
+	}
+}
+
+// fatal joins the findings that keep the application from starting.
+func (s *Survey) fatal() error { return Fatal(s.Findings) }
+
+// Fatal joins the fatal ones of some findings.
+func Fatal(findings []Finding) error {
+	var errs []error
+	for _, f := range findings {
+		if f.Fatal {
+			errs = append(errs, errors.New(f.String()))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// chosenSinks are the topics of sinks that choose partitions, true if they must exist.
+func chosenSinks(p *plan.Plan) map[string]bool {
+	chosen := map[string]bool{}
+	for _, sub := range p.Subs {
+		for _, n := range sub.Nodes {
+			if n.Partitioned || n.ByHome {
+				chosen[n.Topic] = chosen[n.Topic] || n.Partitioned
+			}
+		}
+	}
+	return chosen
+}

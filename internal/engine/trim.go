@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/state"
+)
+
+// Rows of windows, sessions and joins expire by stream time, and nobody removes them one by one. Their
+// changelogs are deleted from the front as far as all rows there are gone. A retention by the clock would take
+// open windows of old records along, so the topics have none.
+
+// A trim says of a changelog what a commit knows of its rows.
+type trim struct {
+	log    kafkaio.Partition
+	dest   *kafkaio.Dest
+	newest int64 // no row that was ever written is later
+	gone   int64 // all rows up to this time are gone
+}
+
+// A trimmer finds how far changelogs can be deleted. It belongs to a committer.
+type trimmer struct {
+	logs map[kafkaio.Partition]*trimmed
+}
+
+// A trimmed is one changelog, for as long as its task has it.
+type trimmed struct {
+	dest  *kafkaio.Dest
+	marks []trimMark // ascending
+}
+
+// All rows before offset end are of time newest or earlier.
+type trimMark struct{ end, newest int64 }
+
+// maxTrimMarks bounds what is remembered of a changelog.
+const maxTrimMarks = 64
+
+// note takes a commit that was acknowledged, before the next one begins, and returns the offsets before which
+// all rows are gone, once its offsets are committed. The last record stays: it tells where the inputs stand.
+func (t *trimmer) note(trims []trim) map[kafkaio.Partition]int64 {
+	before := map[kafkaio.Partition]int64{}
+	for _, c := range trims {
+		l := t.logs[c.log]
+		if l == nil || l.dest != c.dest {
+			l = &trimmed{dest: c.dest}
+			t.logs[c.log] = l
+		}
+		l.marks = append(l.marks, trimMark{c.dest.Last(), c.newest})
+		if len(l.marks) > maxTrimMarks { // each second one tells enough
+			for i := range maxTrimMarks / 2 {
+				l.marks[i] = l.marks[2*i+1]
+			}
+			l.marks = append(l.marks[:maxTrimMarks/2], l.marks[maxTrimMarks:]...)
+		}
+		for len(l.marks) > 0 && l.marks[0].newest <= c.gone {
+			if l.marks[0].end > 0 {
+				before[c.log] = l.marks[0].end
+			}
+			l.marks = l.marks[1:]
+		}
+	}
+	return before
+}
+
+// skipExpired moves a store's header to the start of its changelog if the front was deleted beyond it, and all its rows
+// have expired. A base lags by more than a short window, and to rebuild it would rebuild all stores of its task.
+func (a *App) skipExpired(s *slot, o *openStore, h *state.Header, log kafkaio.Range) bool {
+	store, ok := o.store.(interface{ Outlived(int64) (bool, error) })
+	if !ok || h.Position >= log.Start {
+		return false
+	}
+	if outlived, _ := store.Outlived(task.ObservedTime(o.store.Name(), s.origins)); !outlived { // a damaged base is rebuilt
+		return false
+	}
+	a.log.Debug("a store goes on at the start of its changelog: all its rows have expired", "task", s.id, "store", o.store.Name(), "offset", log.Start)
+	h.Position, h.LeaderEpoch, h.AppliedAt = log.Start, state.NoEpoch, 0
+	return true
+}

@@ -1,0 +1,243 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/order"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/topics"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// While a task of this instance waits for watermarks, the instance reads the group's offsets and the ends of the partitions
+// before the hops. So it does while results wait for time, which other instances may move.
+
+const (
+	// roundEvery is the time between two rounds, and slowRound that after stalledAfter without any change.
+	roundEvery, slowRound, stalledAfter = 50 * time.Millisecond, 250 * time.Millisecond, 2 * time.Second
+	// idleRound is the time between two rounds after stalledAfter if no record waits.
+	idleRound = time.Second
+	// longestRound ends the wait for a topic that a pattern has matched, and that is deleted.
+	longestRound = 10 * time.Second
+	// startsEvery is how often the starts of the partitions are read. A task commits nothing for records that were deleted.
+	startsEvery = time.Second
+)
+
+// A watermarker runs the rounds of an instance.
+type watermarker struct {
+	app     *App
+	tracker order.Tracker
+
+	known   *topics.Set
+	hops    []order.Hop
+	origins map[*plan.Node][]kafkaio.Partition // of the operators whose time other tasks move
+	inputs  []kafkaio.Partition                // of all hops, and those
+	parts   []kafkaio.Partition                // the inputs and the hops
+
+	starts    map[kafkaio.Partition]kafkaio.Range
+	startsAt  time.Time
+	committed map[kafkaio.Partition]kafkaio.Position // as of the last round
+	round     order.Round
+	changed   time.Time
+	before    map[kafkaio.Partition]order.Commit // those of the round before
+
+	failed, stalled lastTime
+}
+
+func (a *App) trackWatermarks(ctx context.Context) {
+	m := watermarker{app: a}
+	for {
+		select {
+		case <-a.wantsRound:
+		case <-ctx.Done():
+			return
+		}
+		for waiting := a.waitingSlots(); len(waiting) > 0; waiting = a.waitingSlots() {
+			began, every := time.Now(), roundEvery
+			if err := m.look(ctx, waiting); err != nil && ctx.Err() == nil && m.failed.due(began, toldEvery) {
+				a.log.Warn("records wait for their turn, and how far other tasks are can't be read", "err", err)
+			}
+			wakes := (<-chan struct{})(nil)
+			switch {
+			case time.Since(m.changed) <= stalledAfter:
+			case slices.ContainsFunc(waiting, func(s *slot) bool { return s.waits.Load() }):
+				every = slowRound
+			default:
+				every, wakes = idleRound, a.wantsRound
+			}
+			select {
+			case <-time.After(every - time.Since(began)):
+			case <-wakes:
+			case <-ctx.Done():
+				return
+			}
+		}
+		a.watermarks.Store(nil)
+	}
+}
+
+func (a *App) waitingSlots() (waiting []*slot) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, s := range a.slots {
+		if s.phase == running && (s.waits.Load() || s.listens.Load()) {
+			waiting = append(waiting, s)
+		}
+	}
+	return waiting
+}
+
+// look runs a round, and gives its watermarks to tasks.
+func (m *watermarker) look(ctx context.Context, slots []*slot) error {
+	m.plan()
+	ctx, cancel := m.app.throttle.withTimeout(ctx, longestRound)
+	defer cancel()
+	if err := m.read(ctx); err != nil {
+		return err
+	}
+	r, starts, drained := &m.round, m.starts, map[kafkaio.Partition]int64{}
+	r.Reaches = make(map[*plan.Node]order.Reach, len(m.origins))
+	for n, origins := range m.origins {
+		r.Reaches[n] = m.tracker.Reach(origins, r)
+		for _, p := range origins {
+			drained[p] = m.tracker.Settled(p, r)
+		}
+	}
+	marks, ends, reaches := m.tracker.Observe(m.hops, r), r.Ends, r.Reaches
+	m.publish(marks, time.Now())
+	for _, s := range slots {
+		s.do(func(*worker) {
+			if !s.started || s.halted() {
+				return
+			}
+			for p := range s.inputs() {
+				if at, ok := drained[p]; ok {
+					s.task.Drained(p.Topic, at)
+				}
+				switch w, ok := marks[p.Topic]; {
+				case !ok:
+				case ends[p] <= starts[p].Start: // there is nothing to read first
+					s.task.Observe(p.Topic, w, 0)
+				default:
+					s.task.Observe(p.Topic, w, ends[p])
+				}
+			}
+			for n, reach := range reaches {
+				s.task.Reach(n, reach)
+			}
+			s.offer()
+		})
+	}
+	return nil
+}
+
+// plan lists the partitions of the hops and of their inputs, if the topics have changed.
+func (m *watermarker) plan() {
+	known := m.app.topics.Load()
+	if known == m.known {
+		return
+	}
+	m.known, m.hops, m.origins, m.startsAt = known, nil, map[*plan.Node][]kafkaio.Partition{}, time.Time{}
+	var inputs, hops []kafkaio.Partition
+	for _, h := range m.app.plan.Hops {
+		hop := order.Hop{Topic: h.Topic, Inputs: m.partitionsOf(h.Causes), Timers: h.Timers}
+		for _, p := range hop.Inputs {
+			hop.Writers = max(hop.Writers, (p.Num+1)*int32(len(h.Writers)))
+		}
+		inputs, hops = append(inputs, hop.Inputs...), append(hops, kafkaio.Partitions(h.Topic, known.Topics[h.Topic].Partitions)...)
+		m.hops = append(m.hops, hop)
+	}
+	for _, sub := range m.app.plan.Subs {
+		for _, n := range sub.Nodes {
+			if origins := sub.TimeRule(n).Origins; origins != nil {
+				m.origins[n] = m.partitionsOf(origins)
+				inputs = append(inputs, m.origins[n]...)
+			}
+		}
+	}
+	m.inputs, m.parts = distinct(inputs), distinct(append(hops, inputs...))
+}
+
+// partitionsOf returns the partitions that sources read.
+func (m *watermarker) partitionsOf(sources []*plan.Node) (parts []kafkaio.Partition) {
+	for topic, sub := range m.known.Subs {
+		read := cmp.Or(m.known.Backlogs[topic], topic)
+		if slices.ContainsFunc(sources, func(n *plan.Node) bool { return n.Reads(read) && slices.Contains(sub.Sources, n) }) {
+			parts = append(parts, kafkaio.Partitions(topic, m.known.Topics[topic].Partitions)...)
+		}
+	}
+	return distinct(parts)
+}
+
+// distinct returns each of the partitions once, in order.
+func distinct(parts []kafkaio.Partition) []kafkaio.Partition {
+	return slices.Compact(slices.SortedFunc(slices.Values(parts), func(x, y kafkaio.Partition) int {
+		return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Num, y.Num))
+	}))
+}
+
+// read fills in the next round.
+func (m *watermarker) read(ctx context.Context) (err error) {
+	a, r := m.app, order.Round{Commits: make(map[kafkaio.Partition]order.Commit, len(m.inputs))}
+	if time.Since(m.startsAt) >= startsEvery {
+		if m.starts, err = a.cluster.Ranges(ctx, m.parts); err != nil {
+			return err
+		}
+		m.startsAt = time.Now()
+	}
+	committed, err := a.cluster.LastCommitted(ctx, m.inputs)
+	if err != nil {
+		return err
+	}
+	r.At, r.Latest = a.uptime(), time.Now().UnixMilli()+min(plan.MostAheadMs, cmp.Or(a.cfg.MaxAhead.Milliseconds(), plan.MostAheadMs))
+	if r.Ends, err = a.cluster.HighWatermarks(ctx, m.parts); err != nil {
+		return err
+	}
+	for _, p := range m.inputs {
+		c, ok := m.round.Commits[p]
+		if at := committed[p]; !ok || at != m.committed[p] {
+			origin := task.Origin{Position: task.Position{Offset: at.Offset}, Metadata: at.Metadata}
+			c, m.changed = task.CommitOf(m.known.Subs[p.Topic], cmp.Or(m.known.Backlogs[p.Topic], p.Topic), p, origin), time.Now()
+		}
+		c.Offset = max(c.Offset, m.starts[p].Start)
+		r.Commits[p] = c
+	}
+	if !maps.Equal(r.Ends, m.round.Ends) {
+		m.changed = time.Now()
+	}
+	m.committed, m.before, m.round = committed, m.round.Commits, r
+	return nil
+}
+
+// uptime is the clock of package order.
+func (a *App) uptime() int64 { return time.Since(a.began).Milliseconds() }
+
+// noteWaits publishes whether a task waits for watermarks, and asks for them.
+func (s *slot) noteWaits() {
+	waits, listens := s.task.Waits(), s.task.Listens()
+	if waited, listened := s.waits.Swap(waits), s.listens.Swap(listens); waits && !waited || listens && !listened {
+		signal(s.home.app.wantsRound)
+	}
+}
+
+// spaceFor returns the memory and the directory for the records that wait in the hops of an application.
+func (a *App) spaceFor(known *topics.Set) *order.Space {
+	const leastChunk, mostChunk = 2 << 10, 64 << 10
+	queues := int64(1)
+	for _, h := range a.plan.Hops {
+		for _, w := range h.Writers {
+			queues += int64(known.Tasks[w.Sub].Partitions) * int64(known.Topics[h.Topic].Partitions)
+		}
+	}
+	share := a.memory.queueShare() / 4 // for chunks that may spill, and again for the two of each queue that do not
+	chunk := uint(min(max(share/2/queues, leastChunk), mostChunk))
+	return &order.Space{Limit: share, Chunk: 1 << (bits.Len(chunk) - 1), Dir: a.dir.path}
+}

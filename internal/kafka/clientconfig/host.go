@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package clientconfig
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+)
+
+// CheckHost rejects a request that has come to the loopback interface under the name of another host, without TLS.
+// A page of another site can send such a request, by making its name mean this machine (DNS rebinding).
+// A listener that asks for credentials needs no such check.
+func CheckHost(r *http.Request) error {
+	if r.TLS != nil || !isLoopback(r) || isLocalName(r.Host) {
+		return nil
+	}
+	return fmt.Errorf("this loopback address is asked by the name %.200q: use localhost or a number", r.Host)
+}
+
+// isLoopback reports whether a request has come to an address of the loopback interface.
+func isLoopback(r *http.Request) bool {
+	at, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	return ok && at.IP.IsLoopback()
+}
+
+func isLocalName(host string) bool {
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
+	}
+	_, err := netip.ParseAddr(strings.Trim(host, "[]"))
+	return err == nil || host == "localhost" || strings.HasSuffix(host, ".localhost")
+}

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package clientconfig
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+)
+
+// SameSecret reports whether two secrets are equal. The time that it takes does not tell where they differ.
+func SameSecret(a, b string) bool {
+	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
+	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
+}

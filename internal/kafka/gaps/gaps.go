@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package gaps tells the readers of sinks and pipelines when records that they need were deleted.
+//
+// Offsets alone can't tell: compaction and transactions leave holes too. Records are lost only if a partition's log
+// begins after the reader's position.
+package gaps
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/encoding/changeop"
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
+)
+
+// GoOn is the option that turns a gap into a warning. The error of every gap names it.
+const GoOn = "gaps=warn"
+
+// New is the position of a reader that has none yet, and begins at the start of the log.
+const New int64 = -1
+
+// A Guard follows the positions of one reader. It belongs to one goroutine at a time.
+type Guard struct {
+	Warn   bool // log a gap and go on
+	Log    *slog.Logger
+	Client *kgo.Client
+	// Value returns the value of a record as its converter decodes it. Its error is never the record's fault.
+	Value func(*kgo.Record) ([]byte, error)
+
+	next map[partition]int64
+}
+
+type partition struct {
+	topic  string
+	number int32
+}
+
+// Found returns the error for a gap, or logs it and returns nil.
+func (g *Guard) Found(cause, remedy string) error {
+	if g.Warn {
+		g.Log.Warn("going on after a gap", "gap", cause)
+		return nil
+	}
+	return fmt.Errorf("%s: %s, or set %s to go on without them", cause, remedy, GoOn)
+}
+
+// Resume notes where a partition is read next, and checks that against the start of its log.
+func (g *Guard) Resume(ctx context.Context, topic string, number int32, next, start int64) error {
+	if g.next == nil {
+		g.next = map[partition]int64{}
+	}
+	p := partition{topic, number}
+	if g.next[p] = next; next == New || start <= next {
+		return nil
+	}
+	g.next[p] = start
+	return g.deleted(ctx, p, next, start)
+}
+
+// Forget ends the checks of a partition, until it has fetched records.
+func (g *Guard) Forget(topic string, number int32) { delete(g.next, partition{topic, number}) }
+
+// Check is called with fetched records, control records among them, before any is used.
+func (g *Guard) Check(ctx context.Context, f kgo.FetchTopicPartition) (err error) {
+	if len(f.Records) == 0 {
+		return nil
+	}
+	p, start := partition{f.Topic, f.Partition}, min(f.LogStartOffset, f.Records[0].Offset)
+	switch next, known := g.next[p]; {
+	case !known || start <= max(next, 0):
+	case next != New:
+		err = g.deleted(ctx, p, next, start)
+	default:
+		i := slices.IndexFunc(f.Records, func(r *kgo.Record) bool { return r.Value != nil && !r.Attrs.IsControl() })
+		if i < 0 {
+			return nil // a later record decides
+		}
+		err = g.checkFirst(ctx, p, f.Records[i], start)
+	}
+	if g.next == nil {
+		g.next = map[partition]int64{}
+	}
+	g.next[p] = f.Records[len(f.Records)-1].Offset + 1
+	return err
+}
+
+func (g *Guard) deleted(ctx context.Context, p partition, from, start int64) error {
+	if g.onlyCompacted(ctx, p.topic) {
+		return nil
+	}
+	return g.Found(fmt.Sprintf("offsets %d to %d of %s-%d were deleted before they were read, by retention or by request", from, start-1, p.topic, p.number),
+		"have the source send its records again")
+}
+
+// checkFirst checks the first record of a new reader, in a log that has lost its beginning. That is normal, except for
+// change events: they make a table only from a truncation on.
+func (g *Guard) checkFirst(ctx context.Context, p partition, first *kgo.Record, start int64) error {
+	value, err := g.Value(first)
+	if err != nil || !continuesTable(value) || g.onlyCompacted(ctx, p.topic) {
+		return err
+	}
+	return g.Found(fmt.Sprintf("the change events of %s-%d begin at offset %d, and the rows of the table's snapshot before it were deleted", p.topic, p.number, start),
+		"have the source take a new snapshot and run once with "+GoOn)
+}
+
+// continuesTable reports whether a value is a change event other than a truncation.
+func continuesTable(value []byte) bool {
+	op := changeop.Of(jsondoc.Of(value).Fields(nil).Get)
+	return op != "" && op != "t"
+}
+
+// onlyCompacted reports whether a topic is known to delete nothing but the older records of a key.
+func (g *Guard) onlyCompacted(ctx context.Context, topic string) bool {
+	described, _ := kadm.NewClient(g.Client).DescribeTopicConfigs(ctx, topic) // without an answer it is a gap
+	return len(described) == 1 && slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
+		return c.Key == "cleanup.policy" && c.MaybeValue() == "compact"
+	})
+}

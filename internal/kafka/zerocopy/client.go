@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package zerocopy moves record batches between connections and the caller's memory, past the buffers of franz-go.
+//
+// The client allocates memory for each answer, and copies each request into a buffer. That is a third of a mirror's
+// work, and a fifth of a filter's. So the client is given a request whose body is only a ticket. It connects,
+// authenticates, chooses the version and keeps the time as always. The connection then writes the real request in the
+// ticket's place, reads a long answer to a fetch into memory that is used again, and hands the client an empty one.
+//
+// The client's hooks count the bytes that it sees, which are not those of the batches.
+package zerocopy
+
+import (
+	"context"
+	"encoding/binary"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/kafka/watchdog"
+)
+
+// A Transport carries requests past the clients whose connections it has wrapped. The zero value is ready.
+type Transport struct {
+	tickets atomic.Uint32
+	pending sync.Map // of exchanges, by ticket
+}
+
+// Wrap returns what a client's dialer returns in place of raw.
+func (w *Transport) Wrap(raw net.Conn) net.Conn { return newConn(raw, &w.pending) }
+
+// A Client is a client of franz-go with a Way.
+type Client struct {
+	*kgo.Client
+	Way *Transport
+
+	opts     []kgo.Opt
+	watchdog *watchdog.Watchdog
+}
+
+// An exchange is a request that a ticket stands for.
+type exchange interface {
+	// encode returns the request behind a copy of its header.
+	encode(head []byte) net.Buffers
+}
+
+// Open returns a client with the given options, under a watchdog that writes to log.
+func Open(log *slog.Logger, opts ...kgo.Opt) (*Client, error) {
+	dial, err := watchdog.DialerOf(opts...)
+	if err != nil {
+		return nil, err
+	}
+	c := &Client{Way: new(Transport), opts: opts}
+	c.watchdog = watchdog.New(func(ctx context.Context, network, address string) (net.Conn, error) {
+		raw, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return c.Way.Wrap(raw), nil
+	}, log, nil)
+	return c.With()
+}
+
+// With opens another client with more options. The two share their Way and their watchdog.
+func (c *Client) With(more ...kgo.Opt) (*Client, error) {
+	client, err := c.watchdog.NewClient(c.opts, more...)
+	if err != nil {
+		return nil, err
+	}
+	return &Client{client, c.Way, c.opts, c.watchdog}, nil
+}
+
+// A ticket is the body of a request as the client sees it. No real fetch or produce request is as short.
+type ticket uint32
+
+const ticketBytes = 4
+
+func (t ticket) appendTo(dst []byte) []byte { return binary.BigEndian.AppendUint32(dst, uint32(t)) }
+
+// send sends a request whose body is t to a broker, once.
+func (w *Transport) send(ctx context.Context, to *kgo.Broker, t ticket, req interface {
+	kmsg.Request
+	exchange
+},
+) (kmsg.Response, error) {
+	w.pending.Store(t, req)
+	defer w.pending.Delete(t)
+	return to.Request(ctx, req)
+}

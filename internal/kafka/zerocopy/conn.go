@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package zerocopy
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/sys/socket"
+)
+
+// Answers of these lengths are read past the client. It applies its own limit to longer ones.
+const leastAnswer, mostAnswer = 32 << 10, 16 << 20
+
+// Places in the frame of a request, which begins with its length.
+const keyAt, correlationAt, clientIDAt = 4, 8, 12
+
+// A conn puts requests in the place of tickets. One goroutine may read at a time, and one may write.
+type conn struct {
+	net.Conn
+	pending *sync.Map // the Way's
+	fetches sync.Map  // those written and not answered, by correlation id
+
+	in    *bufio.Reader
+	left  int64  // bytes of the current frame that the client gets as they come
+	empty []byte // what the client has not read yet of an empty answer
+}
+
+func newConn(c net.Conn, pending *sync.Map) *conn {
+	return &conn{Conn: c, pending: pending, in: bufio.NewReader(c)}
+}
+
+// errGivenUp is for a ticket whose caller has returned. The client closes the connection, as it does when a context
+// ends during a write.
+var errGivenUp = errors.New("the request was given up")
+
+// Write takes a whole request, as the client writes them.
+func (c *conn) Write(frame []byte) (int, error) {
+	if !hasTicket(frame) {
+		return c.Conn.Write(frame)
+	}
+	head := frame[:len(frame)-ticketBytes]
+	req, ok := c.pending.Load(ticket(binary.BigEndian.Uint32(frame[len(head):])))
+	if !ok {
+		return 0, errGivenUp
+	}
+	pieces := req.(exchange).encode(head)
+	length := -keyAt
+	for _, piece := range pieces {
+		length += len(piece)
+	}
+	binary.BigEndian.PutUint32(pieces[0], uint32(length))
+	if f, ok := req.(*fetch); ok {
+		c.fetches.Store(binary.BigEndian.Uint32(frame[correlationAt:]), f)
+	}
+	if n, err := socket.WriteAll(c.Conn, pieces); err != nil {
+		return int(min(n, int64(len(frame)-1))), err
+	}
+	return len(frame), nil
+}
+
+func hasTicket(frame []byte) bool {
+	if len(frame) < clientIDAt+2 {
+		return false
+	}
+	key := kmsg.Key(binary.BigEndian.Uint16(frame[keyAt:]))
+	rest := len(frame) - clientIDAt - 2 - max(int(int16(binary.BigEndian.Uint16(frame[clientIDAt:]))), 0)
+	return (key == kmsg.Produce || key == kmsg.Fetch) && (rest == ticketBytes || rest == ticketBytes+1) // behind no tags
+}
+
+func (c *conn) Read(b []byte) (int, error) {
+	if c.left == 0 && len(c.empty) == 0 {
+		if err := c.nextFrame(); err != nil {
+			return 0, err
+		}
+	}
+	if len(c.empty) > 0 {
+		n := copy(b, c.empty)
+		c.empty = c.empty[n:]
+		return n, nil
+	}
+	n, err := c.in.Read(b[:min(int64(len(b)), c.left)])
+	c.left -= int64(n)
+	return n, err
+}
+
+// nextFrame waits for an answer. If that is a long one to a fetch, it reads all of it.
+func (c *conn) nextFrame() error {
+	head, err := c.in.Peek(8) // the length and the correlation id
+	if err != nil {
+		if c.left = int64(len(head)); c.left > 0 { // the client may know what speaks here
+			return nil
+		}
+		return err
+	}
+	length, id := int64(binary.BigEndian.Uint32(head)), binary.BigEndian.Uint32(head[4:])
+	f, asked := c.fetches.LoadAndDelete(id)
+	if !asked || length < leastAnswer || length > mostAnswer {
+		c.left = 4 + length
+		return nil
+	}
+	_, _ = c.in.Discard(len(head)) // they are buffered
+	if _, err := io.ReadFull(c.in, f.(*fetch).answer.room(int(length)-4)); err != nil {
+		return err
+	}
+	c.empty = append(binary.BigEndian.AppendUint32([]byte{0, 0, 0, 5}, id), 0) // with no tags
+	return nil
+}

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package zerocopy
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// From version 13 on, Fetch and Produce identify topics by their ids alone. A broker may offer these versions although
+// its topics have no ids: Kafka 3 does, with an old inter.broker.protocol.version.
+
+// LastWithNames is the last version of Fetch and Produce that has the names of topics. A fetch whose Version is preset
+// to it is sent with that version at most.
+const LastWithNames = 12
+
+// A Send is a method of the client that sends a request, such as Request of a broker.
+type Send func(context.Context, kmsg.Request) (kmsg.Response, error)
+
+// FetchBy sends a fetch through the client's own buffers. Topics go by their names unless all have an id.
+func FetchBy(ctx context.Context, send Send, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	resp, err := send(ctx, versionedFetch{req})
+	fetched, _ := resp.(*kmsg.FetchResponse)
+	return fetched, err
+}
+
+// ProduceBy is FetchBy for a produce request with acknowledgements.
+func ProduceBy(ctx context.Context, send Send, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
+	resp, err := send(ctx, versionedProduce{req})
+	produced, _ := resp.(*kmsg.ProduceResponse)
+	return produced, err
+}
+
+type versionedFetch struct{ *kmsg.FetchRequest }
+
+func (f versionedFetch) MaxVersion() int16 {
+	if f.Version == LastWithNames || slices.ContainsFunc(f.Topics, func(t kmsg.FetchRequestTopic) bool { return t.TopicID == [16]byte{} }) {
+		return LastWithNames
+	}
+	return f.FetchRequest.MaxVersion()
+}
+
+// Timeout and SetTimeout implement [kmsg.TimeoutRequest], so that the client allows for the broker's wait.
+func (f versionedFetch) Timeout() int32 { return f.MaxWaitMillis }
+
+func (f versionedFetch) SetTimeout(ms int32) { f.MaxWaitMillis = ms }
+
+type versionedProduce struct{ *kmsg.ProduceRequest }
+
+func (p versionedProduce) MaxVersion() int16 {
+	if slices.ContainsFunc(p.Topics, func(t kmsg.ProduceRequestTopic) bool { return t.TopicID == [16]byte{} }) {
+		return LastWithNames
+	}
+	return firstIDs
+}
