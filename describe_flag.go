@@ -9,13 +9,13 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// describeFlag is a flag with a value that may be left out: --describe, --describe=dot.
+// describeFlag is a flag with an optional value: --describe or --describe=dot.
 type describeFlag string
 
 // String implements flag.Value.
 func (f *describeFlag) String() string { return string(*f) }
 
-// IsBoolFlag says that the flag needs no value.
+// IsBoolFlag lets the flag be given without a value.
 func (f *describeFlag) IsBoolFlag() bool { return true }
 
 // Set implements flag.Value.
@@ -34,7 +34,7 @@ func (f *describeFlag) Set(format string) error {
 	return nil
 }
 
-// describe writes a topology in a format.
+// describe writes the description of t in the given format.
 func describe(w io.Writer, t *processor.Topology, format string) error {
 	d, err := t.Describe()
 	if err != nil {

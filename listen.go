@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// listen serves what the configuration asks for. The registry is nil if nobody can read metrics.
+// listen starts the HTTP servers that cfg asks for. It returns a nil registry if no server exposes metrics.
 func (i *Instance) listen(cfg Config, queries *processor.Queries) (prometheus.Registerer, error) {
 	registry := monitor.NewRegistry()
 	i.control = cfg.Control
@@ -42,16 +42,17 @@ func (i *Instance) listen(cfg Config, queries *processor.Queries) (prometheus.Re
 	return registry, i.serveConsole(cfg, queries)
 }
 
-// serveConsole listens for browsers, programs and the other instances, and has these told of the address.
+// serveConsole serves the console, the JSON API and queries, and sets the address that is advertised to the other
+// instances.
 func (i *Instance) serveConsole(cfg Config, queries *processor.Queries) error {
 	if i.http == nil {
 		return nil
 	}
-	i.http.Serve(monitor.Checks{Healthy: i.healthy, Ready: i.isReady, Console: http.HandlerFunc(i.answer), TLS: cfg.HTTPTLS})
+	i.http.Serve(monitor.Checks{Healthy: i.healthy, Ready: i.isReady, Console: http.HandlerFunc(i.serveHTTP), TLS: cfg.HTTPTLS})
 	addr := i.http.Addr()
 	known := queries.Token != "" || cfg.HTTPTLS != nil && cfg.HTTPTLS.ClientAuth == tls.RequireAndVerifyClientCert
 	if host, _, err := net.SplitHostPort(addr); err == nil && !known && !net.ParseIP(host).IsLoopback() {
-		i.log.Warn("whoever reaches this address can read the tables and topics of the application: set a token", "http", addr)
+		i.log.Warn("anyone who reaches this address can read the tables and topics of the application: set a token", "http", addr)
 	}
 	if queries.Address != "" {
 		return nil
@@ -61,8 +62,8 @@ func (i *Instance) serveConsole(cfg Config, queries *processor.Queries) error {
 	return err
 }
 
-// answer answers once the application has started.
-func (i *Instance) answer(w http.ResponseWriter, r *http.Request) {
+// serveHTTP passes a request to the console, or returns 503 while the application starts.
+func (i *Instance) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	if c := i.pages.Load(); c != nil {
 		c.ServeHTTP(w, r)
 		return
@@ -71,7 +72,7 @@ func (i *Instance) answer(w http.ResponseWriter, r *http.Request) {
 	http.Error(w, "the application is starting", http.StatusServiceUnavailable)
 }
 
-func (i *Instance) startAnswering(registry prometheus.Registerer) error {
+func (i *Instance) startConsole(registry prometheus.Registerer) error {
 	if i.http == nil {
 		return nil
 	}
@@ -88,8 +89,8 @@ func (i *Instance) startAnswering(registry prometheus.Registerer) error {
 	return nil
 }
 
-// reachable is the address at which others reach one that is listened on: if that is every address of this machine,
-// the first one that is not of the loopback interface.
+// reachable returns the address to advertise for a listener. For a wildcard address that is the first global unicast
+// address of this machine.
 func reachable(addr string) (string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || !net.ParseIP(host).IsUnspecified() {

@@ -24,49 +24,48 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// closeBound is how long a program that is told to end takes at most to do so.
+// closeBound is the time limit of a graceful shutdown.
 const closeBound = 30 * time.Second
 
-// Main runs t as a program: it reads the flags below, runs until SIGINT or SIGTERM,
-// closes gracefully, and exits the process with 1 after a failure, which it prints. Any
-// argument that belongs to no flag is refused, unless the program has parsed its flags
-// itself. -h lists all flags; the most used are
+// Main runs t as a program. It parses the flags, runs until SIGINT or SIGTERM, and shuts down gracefully. After a
+// failure it prints the error and exits with status 1. It rejects positional arguments, unless the program has parsed
+// the flags itself. -h lists all flags; the most common are:
 //
-//	--brokers HOST:PORT,...  run on a Kafka cluster; without it the bundled broker runs in the process
-//	--data DIR               the folder of logs and stores (millrace-data)
-//	--listen HOST:PORT       where the bundled broker listens (127.0.0.1:9092)
+//	--brokers HOST:PORT,...  run on a Kafka cluster (default: the bundled broker, in this process)
+//	--data DIR               the directory of logs and stores (default: millrace-data)
+//	--listen HOST:PORT       the address of the bundled broker (default: 127.0.0.1:9092)
 //	--metrics HOST:PORT      serve /metrics, /healthz and /readyz
-//	--http HOST:PORT         let the other instances ask for rows of tables, see package query
-//	--describe[=FORMAT]      print the topology as text, mermaid, dot or json, and end
-//	--memory-limit SIZE      memory of state and records in hand, as 512M or 2G (512M); Go's heap is
-//	                         bounded by it too, unless GOMEMLIMIT says otherwise
+//	--http HOST:PORT         the address of the console and of queries (default: 127.0.0.1:8092)
+//	--describe[=FORMAT]      print the topology as text, mermaid, dot or json, and exit
+//	--memory-limit SIZE      memory for state and buffered records, such as 2G (default: 512M);
+//	                         it also bounds the Go heap, unless GOMEMLIMIT is set
 //
-// Each flag has a variable in the environment, such as MILLRACE_BROKERS, which counts
-// where the flag is not given. A flag that the program has defined itself stays the
-// program's, and the variable still works. A program whose topology follows from flags of
-// its own calls [ParseFlags] first.
+// Each flag has an environment variable, such as MILLRACE_BROKERS, which applies if the flag is not given. If the
+// program defines a flag of the same name, the flag is the program's and the variable still configures Millrace. A
+// program whose topology depends on its own flags calls [ParseFlags] first.
 //
-// Unless GOGC is set, Go's collector runs as with GOGC=400 while the heap is small or full of
-// pointers, and lets less garbage gather beside large state that has none. A call of debug.SetGCPercent or
-// debug.SetMemoryLimit while Main runs ends its care for that setting.
+// Unless GOGC is set, Main tunes the garbage collector: it uses GOGC=400 while the heap is small or full of pointers,
+// and a lower value beside large pointer-free state. If the program calls debug.SetGCPercent or debug.SetMemoryLimit,
+// Main stops managing that setting.
 //
-// With cgo on glibc, Main also has malloc return freed memory to the system, so that the stores keep to the memory limit.
+// With cgo on glibc, Main also makes malloc return freed memory to the system, so that the stores stay within the
+// memory limit.
 func Main(t *processor.Topology) { MainWith(t, Config{}) }
 
-// MainWith is [Main] with settings that have no flag, such as policies for records that
-// fail, and with defaults for those that have one.
+// MainWith is [Main] with a Config. Use it for settings that have no flag, such as error policies, and to change the
+// defaults of flags.
 func MainWith(t *processor.Topology, cfg Config) {
 	s := settings{Config: cfg}
 	name := t.ApplicationID()
-	heard := parsed
-	if heard == nil {
+	values := parsed
+	if values == nil {
 		alone := !flag.Parsed()
-		heard = s.parse(name) // also after the program's own parse, which has not known these flags
+		values = s.parse(name) // even if the program has parsed already, since these flags were not defined then
 		if err := checkNoArgs(flag.Args()); alone && err != nil {
 			exit(name, err, 2)
 		}
 	}
-	if err := s.obey(heard); err != nil {
+	if err := s.applyFlags(values); err != nil {
 		exit(name, err, 2)
 	}
 	switch {
@@ -90,25 +89,24 @@ func MainWith(t *processor.Topology, cfg Config) {
 	}
 }
 
-// parsed is what ParseFlags has read.
-var parsed said
+// parsed holds the values that ParseFlags has read.
+var parsed flagValues
 
-// ParseFlags is flag.Parse for a program that needs flags of its own before it has its
-// topology: those of [Main] are read with them. Arguments behind the flags are the
-// program's, in flag.Args.
+// ParseFlags replaces flag.Parse in a program that needs its own flags to build its topology. It also parses the flags
+// of [Main]. Positional arguments are left in flag.Args.
 func ParseFlags() {
 	parsed = new(settings).parse(filepath.Base(os.Args[0]))
 }
 
 // parse reads the environment and the flags.
-func (s *settings) parse(name string) said {
-	heard, err := s.hear(flag.CommandLine, os.Getenv)
+func (s *settings) parse(name string) flagValues {
+	values, err := s.recordFlags(flag.CommandLine, os.Getenv)
 	if err != nil {
 		exit(name, err, 2)
 	}
-	if flag.CommandLine.ErrorHandling() != flag.ExitOnError { // the program wants to be told
+	if flag.CommandLine.ErrorHandling() != flag.ExitOnError { // the program handles flag errors itself
 		flag.Parse()
-		return heard
+		return values
 	}
 	switch err := readFlags(flag.CommandLine, os.Args[1:]); {
 	case errors.Is(err, flag.ErrHelp):
@@ -116,11 +114,11 @@ func (s *settings) parse(name string) said {
 	case err != nil:
 		exit(name, err, 2)
 	}
-	return heard
+	return values
 }
 
-// readFlags parses args. A mistake gives an error of one line: package flag would print
-// all flags after it, and the cause would be gone from the screen.
+// readFlags parses args and returns a one-line error for a mistake. Package flag would print the whole usage, which
+// scrolls the cause off the screen.
 func readFlags(fs *flag.FlagSet, args []string) error {
 	usage, out := fs.Usage, fs.Output()
 	if usage == nil {
@@ -147,22 +145,22 @@ func exit(name string, err error, code int) {
 	fmt.Fprintln(os.Stderr, name+":", err)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		fmt.Fprintln(os.Stderr, "Another program uses that address, perhaps this one, started before: --listen and --metrics choose others.")
+		fmt.Fprintln(os.Stderr, "Another process uses that address, perhaps an earlier run of this program. Choose another with --listen, --metrics or --http.")
 	case errors.Is(err, broker.ErrLocked), errors.Is(err, processor.ErrInUse):
-		fmt.Fprintln(os.Stderr, "Another program uses that folder, perhaps this one, started before: --data chooses another.")
+		fmt.Fprintln(os.Stderr, "Another process uses that directory, perhaps an earlier run of this program. Choose another with --data.")
 	}
 	os.Exit(code)
 }
 
-// checkNoArgs refuses words that belong to no flag: package flag stops at the first, and
-// all flags behind it would go unheeded.
+// checkNoArgs rejects positional arguments. Package flag stops at the first one, and would silently ignore all flags
+// after it.
 func checkNoArgs(args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
 	hint := ""
 	if _, _, err := net.SplitHostPort(args[0]); err == nil {
-		hint = fmt.Sprintf(": for a cluster say --brokers %s", args[0])
+		hint = fmt.Sprintf(": to run on a cluster, use --brokers %s", args[0])
 	}
 	return fmt.Errorf("unexpected argument %q%s (-h lists the flags)", args[0], hint)
 }
@@ -184,8 +182,7 @@ func (s *size) Set(text string) error {
 	return nil
 }
 
-// Run starts t and waits until ctx ends, which closes it gracefully within 30
-// seconds, or until it fails.
+// Run starts t and blocks until it fails or ctx ends. It then shuts down gracefully within 30 seconds.
 func Run(ctx context.Context, t *processor.Topology, cfg Config) error {
 	i, err := Start(ctx, t, cfg)
 	if err != nil {
@@ -193,7 +190,7 @@ func Run(ctx context.Context, t *processor.Topology, cfg Config) error {
 	}
 	select {
 	case <-ctx.Done():
-	case <-i.App.Done(): // it has failed: Close tells with what
+	case <-i.App.Done(): // it has failed, and Close returns the error
 	}
 	bound, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeBound)
 	defer cancel()

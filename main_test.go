@@ -17,7 +17,7 @@ func TestStrayArgumentsAreRefused(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"127.0.0.1:9092", "--listen", "127.0.0.1:0"}, `"127.0.0.1:9092": for a cluster say --brokers 127.0.0.1:9092`},
+		{[]string{"127.0.0.1:9092", "--listen", "127.0.0.1:0"}, `"127.0.0.1:9092": to run on a cluster, use --brokers 127.0.0.1:9092`},
 		{[]string{"orders"}, `"orders" (-h`},
 	} {
 		if err := checkNoArgs(tt.args); err == nil || !strings.Contains(err.Error(), tt.want) {

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package millrace runs a topology with all that it needs around it: the bundled
-// broker in the same process, or a Kafka cluster elsewhere; stores in a folder;
-// the topics. [Main] is a whole program, [Run] is for one with flags of its own,
-// [Start] for one that does other work beside.
+// Package millrace runs a topology together with everything it needs: the bundled broker in the same process or an
+// external Kafka cluster, state stores in a directory, and the topics. [Main] is a whole program. Use [Run] in a
+// program with its own flags, and [Start] in a service that does other work too.
 package millrace
 
 import (
@@ -24,60 +23,55 @@ import (
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/app/monitor"
 	"github.com/millrace/millrace/internal/app/version"
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
 )
 
-// Config says where a topology runs. The zero value of a field means the
-// default in its comment.
+// Config configures where a topology runs. A field with its zero value has the default that its comment states. [Main]
+// has other defaults for Data, Listen and HTTP: those of its flags.
 type Config struct {
-	// Brokers are addresses, host:port, of a Kafka cluster. Without any the
-	// bundled broker runs in this process.
+	// Brokers are the host:port addresses of a Kafka cluster. Default: the bundled broker runs in this process.
 	Brokers []string
-	// Data is the folder of all that lasts: the bundled broker's logs in
-	// <Data>/broker, the stores in <Data>/state. It belongs to one process at a
-	// time. "": everything is kept in memory and gone at the end.
+	// Data is the data directory, with the bundled broker's logs in <Data>/broker and the stores in <Data>/state. Only
+	// one process at a time can use it. Default: everything is kept in memory and lost on exit.
 	Data string
-	// Listen is the address, host:port, at which other programs reach the bundled
-	// broker. "": none do, this process alone uses it.
+	// Listen is the host:port at which other programs reach the bundled broker. Default: only this process can use the
+	// broker.
 	Listen string
-	// Partitions is the number of partitions of the topology's own topics where
-	// they do not exist and are made: 4 on the bundled broker. On other brokers
-	// they are made only if this is set.
+	// Partitions is the partition count with which the topology's missing input and output topics are created. Default:
+	// 4 on the bundled broker; on an external cluster, missing topics are not created.
 	Partitions int32
-	// Metrics is the address, host:port, at which the program answers /metrics in the
-	// format of Prometheus, /healthz, and /readyz, which is 503 until all its tasks run.
-	// Without a host it is one of the loopback interface. "": nowhere.
+	// Metrics is the host:port that serves Prometheus metrics at /metrics, and the probes /healthz and /readyz. /readyz
+	// returns 503 until all tasks run. An address without a host means the loopback interface. Default: none.
 	Metrics string
-	// Control has Metrics take commands as well: POST /pause and POST /resume, which do as
-	// [processor.App.Pause] and [processor.App.Resume]. At HTTP dead letters can be replayed then. Whoever reaches the
-	// addresses can use them.
+	// Control enables POST /pause and POST /resume at the Metrics address, and the replay of dead letters at the HTTP
+	// address. Anyone who can reach these addresses can use them. Default: disabled.
 	Control bool
-	// HTTP is the address, host:port, of the console, of the JSON API, and of the questions that the instances of the
-	// application ask each other, with what Metrics answers: see packages console and query. Without a host it is one of
-	// the loopback interface. Engine.Queries has the token, how other instances are asked by TLS, and the address that they
-	// are told, if it is another one. "": nowhere.
+	// HTTP is the host:port that serves the console, the JSON API, queries from the other instances, and the metrics
+	// and probes. An address without a host means the loopback interface. Engine.Queries sets the token, the TLS client
+	// configuration, and the advertised address if it differs. Default: none.
 	HTTP string
-	// HTTPTLS encrypts HTTP. Nil: it is not encrypted.
+	// HTTPTLS is the server configuration that encrypts the HTTP address. Default: plain HTTP.
 	HTTPTLS *tls.Config
-	// httpOrFree takes any free port where that of HTTP is in use.
+	// httpOrFree falls back to any free port if the port of HTTP is in use.
 	httpOrFree bool
-	// Engine is the rest. Brokers, Dial and, if nil, Stores are filled in. With the bundled
-	// broker, to which a commit costs little, the default of CommitInterval under at-least-once is 1 s.
+	// Engine has all other settings. Its Brokers, Dial and, if nil, Stores are filled in from this Config. With the
+	// bundled broker and at-least-once, its CommitInterval defaults to 1 s. Default: the defaults of processor.Config.
 	Engine processor.Config
 }
 
-// An Instance is a running topology with its surroundings.
+// An Instance is a running topology, with its bundled broker, stores and HTTP servers.
 type Instance struct {
 	App    *processor.App
-	broker *broker.Broker                  // nil if it runs on other brokers
-	stores state.Backend                   // nil if the caller brought his own
+	broker *broker.Broker                  // nil on an external cluster
+	stores state.Backend                   // nil if the caller passed Engine.Stores
 	server *monitor.Server                 // at Config.Metrics
 	http   *monitor.Server                 // at Config.HTTP
 	ready  atomic.Pointer[processor.App]   // App, once it has started
-	pages  atomic.Pointer[console.Console] // answer at Config.HTTP, likewise
+	pages  atomic.Pointer[console.Console] // the console, once it has started
 	client watchdog.Opener
 	tables []string // the topics that are created compacted
 	// control is Config.Control.
@@ -86,14 +80,14 @@ type Instance struct {
 	closed  bool
 }
 
-// Start starts what cfg asks for, makes missing topics and runs t. It waits for
-// brokers elsewhere as long as ctx allows. An error leaves nothing running. The end
-// of ctx closes the application later, too, as with [processor.Start].
+// Start starts the broker and the servers that cfg asks for, creates missing topics, and runs t. If it has topics to
+// create, it waits for unreachable brokers until ctx ends. After an error nothing is left running. Cancelling ctx later
+// closes the application, as with [processor.Start].
 func Start(ctx context.Context, t *processor.Topology, cfg Config) (*Instance, error) {
 	if err := t.Check(); err != nil {
 		return nil, err
 	}
-	i := &Instance{tables: plan.TableTopics(t.Graph().Nodes)}
+	i := &Instance{tables: plan.TableTopics(plan.GraphOf(t).Nodes)}
 	if err := i.start(ctx, t, cfg); err != nil {
 		return nil, errors.Join(err, i.Close(ctx))
 	}
@@ -126,7 +120,7 @@ func (i *Instance) start(ctx context.Context, t *processor.Topology, cfg Config)
 	}
 	i.client = watchdog.Clients(nil, processor.ClientOptions(engine)...)
 	if cfg.Partitions > 0 {
-		if err := i.createTopics(ctx, t, engine.Policies(), cfg.Partitions); err != nil {
+		if err := i.createTopics(ctx, t, plan.PoliciesOf(&engine.OnDecodeError, &engine.OnProcessError, &engine.OnProduceError), cfg.Partitions); err != nil {
 			return err
 		}
 	}
@@ -141,15 +135,15 @@ func (i *Instance) start(ctx context.Context, t *processor.Topology, cfg Config)
 		registry.MustRegister(i.App.Collector())
 	}
 	i.ready.Store(i.App)
-	if err := i.startAnswering(registry); err != nil {
+	if err := i.startConsole(registry); err != nil {
 		return err
 	}
-	i.tellWhere(t, cfg, engine)
+	i.logStart(t, cfg, engine)
 	return nil
 }
 
-// tellWhere logs where everything is.
-func (i *Instance) tellWhere(t *processor.Topology, cfg Config, engine processor.Config) {
+// logStart logs the addresses and directories in use.
+func (i *Instance) logStart(t *processor.Topology, cfg Config, engine processor.Config) {
 	where := []any{"app", t.ApplicationID()}
 	if i.broker == nil {
 		where = append(where, "brokers", strings.Join(cfg.Brokers, ","))
@@ -175,7 +169,7 @@ func (i *Instance) tellWhere(t *processor.Topology, cfg Config, engine processor
 	i.log.Info("started", append(where, "version", version.Line())...)
 }
 
-// healthy says why the program should be started again.
+// healthy returns the error for which the program should be restarted.
 func (i *Instance) healthy() error {
 	if a := i.ready.Load(); a != nil {
 		return a.Err()
@@ -183,7 +177,7 @@ func (i *Instance) healthy() error {
 	return nil
 }
 
-// isReady says what the program waits for.
+// isReady returns an error that says what the program is waiting for.
 func (i *Instance) isReady() error {
 	a := i.ready.Load()
 	if a == nil {
@@ -192,13 +186,13 @@ func (i *Instance) isReady() error {
 	if s := a.State(); s != processor.Running {
 		return errors.New(s.String())
 	}
-	if stall := a.Engine().Stall(); stall != nil {
+	if stall := instance.Of(a).Engine.Stall(); stall != nil {
 		return errors.New(stall.String())
 	}
 	return nil
 }
 
-// command is an order to the application, refused before it has started.
+// command returns a handler that applies do to the application, or fails while it is starting.
 func (i *Instance) command(do func(*processor.App)) func() error {
 	return func() error {
 		a := i.ready.Load()
@@ -222,8 +216,8 @@ func (i *Instance) startBroker(ctx context.Context, cfg Config, log *slog.Logger
 	return nil
 }
 
-// Stores is the backend that Start takes: RocksDB under <data>/state where this
-// program was built with it, else Pebble; in memory if data is "".
+// Stores returns the state backend that Start uses for a data directory: RocksDB in <data>/state if the program was
+// built with it, and otherwise Pebble. If data is "", state is kept in memory.
 func Stores(data string) state.Backend {
 	if data == "" {
 		return state.Memory()
@@ -231,9 +225,8 @@ func Stores(data string) state.Backend {
 	return diskStores(filepath.Join(data, "state"))
 }
 
-// NewClient opens a franz-go client of the brokers that the topology runs on,
-// with its security. It reads committed records only. Its requests wait for brokers that are away for as long as
-// their context allows. The caller closes it.
+// NewClient opens a franz-go client for the topology's brokers, with the same security settings. It reads only
+// committed records. Its requests wait for unreachable brokers until their context ends. The caller closes it.
 func (i *Instance) NewClient(options ...kgo.Opt) (*kgo.Client, error) {
 	client, err := i.client(options...)
 	if err != nil {
@@ -242,7 +235,7 @@ func (i *Instance) NewClient(options ...kgo.Opt) (*kgo.Client, error) {
 	return client, nil
 }
 
-// BrokerAddr is the address at which the bundled broker listens, "" if it does not.
+// BrokerAddr returns the address of the bundled broker, or "" if it does not listen.
 func (i *Instance) BrokerAddr() string {
 	if i.broker == nil {
 		return ""
@@ -250,7 +243,7 @@ func (i *Instance) BrokerAddr() string {
 	return i.broker.Addr()
 }
 
-// ConsoleURL is where a browser finds the console, "" without Config.HTTP.
+// ConsoleURL returns the URL of the console, or "" without Config.HTTP.
 func (i *Instance) ConsoleURL() string {
 	if i.http == nil {
 		return ""
@@ -258,9 +251,8 @@ func (i *Instance) ConsoleURL() string {
 	return i.http.URL()
 }
 
-// Close commits and ends the topology, within the bound of ctx, then the stores
-// and the bundled broker. It returns the first failure. A second call does nothing.
-// App can still be asked how it ended.
+// Close commits and stops the topology, then closes the stores and the bundled broker. ctx bounds the wait for the
+// commit. Close returns all errors, joined. A second call does nothing. App.Err can still be called afterwards.
 func (i *Instance) Close(ctx context.Context) error {
 	if i.closed {
 		return nil

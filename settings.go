@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// settings are what the flags of a program can say.
+// settings hold the values of the flags of [Main].
 type settings struct {
 	Config
 	brokers   string
@@ -32,64 +32,64 @@ type settings struct {
 	version   bool
 }
 
-// flags defines the flags. Their defaults are what s says already.
+// flags defines the flags, with the current values of s as their defaults.
 func (s *settings) flags() *flag.FlagSet {
 	f, e := flag.NewFlagSet("", flag.ContinueOnError), &s.Engine
-	f.StringVar(&s.brokers, "brokers", strings.Join(s.Brokers, ","), "addresses `host:port,...` of a Kafka cluster; without it the bundled broker runs in this process")
-	f.StringVar(&s.Data, "data", cmp.Or(s.Data, "millrace-data"), "`folder` of the bundled broker's logs and of the stores")
-	f.StringVar(&s.Listen, "listen", cmp.Or(s.Listen, "127.0.0.1:9092"), "`host:port` at which the bundled broker listens")
-	f.StringVar(&s.Metrics, "metrics", s.Metrics, "`host:port` of /metrics, /healthz and /readyz (default none)")
+	f.StringVar(&s.brokers, "brokers", strings.Join(s.Brokers, ","), "`host:port,...` of a Kafka cluster (default the bundled broker, in this process)")
+	f.StringVar(&s.Data, "data", cmp.Or(s.Data, "millrace-data"), "`directory` for the bundled broker's logs and the state stores")
+	f.StringVar(&s.Listen, "listen", cmp.Or(s.Listen, "127.0.0.1:9092"), "`host:port` on which the bundled broker listens")
+	f.StringVar(&s.Metrics, "metrics", s.Metrics, "`host:port` that serves /metrics, /healthz and /readyz (default none)")
 
-	f.BoolVar(&s.Control, "control", s.Control, "take POST /pause and /resume at the address of --metrics, and replay dead letters at that of --http")
+	f.BoolVar(&s.Control, "control", s.Control, "enable POST /pause and /resume at the --metrics address, and the replay of dead letters at the --http address")
 
 	s.httpOrFree = s.httpOrFree || s.HTTP == ""
-	f.Var(&httpFlag{&s.HTTP, &s.httpOrFree}, "http", "`host:port` of the console, the JSON API and the other instances' questions, none if it is empty (default "+defaultHTTP+", or a free port)")
-	f.Var((*secret)(&e.Queries.Token), "http-token", "what has to be sent with a question to --http; better in the environment")
-	f.StringVar(&s.httpTLS.Cert, "http-cert", "", "`file` of the certificate (PEM) that encrypts --http")
-	f.StringVar(&s.httpTLS.Key, "http-key", "", "`file` of its private key (PEM)")
-	f.StringVar(&s.httpTLS.CA, "http-ca", "", "`file` of certificates (PEM): only clients with one of theirs are answered at --http")
+	f.Var(&httpFlag{&s.HTTP, &s.httpOrFree}, "http", "`host:port` of the console, the JSON API and queries; empty for none (default "+defaultHTTP+", or a free port)")
+	f.Var((*secret)(&e.Queries.Token), "http-token", "bearer `token` that requests to --http must carry; safer in the environment")
+	f.StringVar(&s.httpTLS.Cert, "http-cert", "", "`file` with the TLS certificate (PEM) for --http")
+	f.StringVar(&s.httpTLS.Key, "http-key", "", "`file` with the private key (PEM) for --http-cert")
+	f.StringVar(&s.httpTLS.CA, "http-ca", "", "`file` with CA certificates (PEM); --http then requires a client certificate signed by one of them")
 
-	f.BoolVar(&s.tls.On, "tls", false, "connect by TLS; implied by the other flags of TLS")
-	f.StringVar(&s.tls.CA, "ca", "", "`file` of certificates (PEM) that the brokers' are checked by (default the system's)")
-	f.StringVar(&s.tls.Cert, "cert", "", "`file` of the client's certificate (PEM)")
-	f.StringVar(&s.tls.Key, "key", "", "`file` of the client's private key (PEM)")
-	f.BoolVar(&s.tls.Insecure, "insecure", false, "don't check the brokers' certificates")
-	f.StringVar(&e.SASL.Mechanism, "sasl-mechanism", e.SASL.Mechanism, "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER (default PLAIN if there is a user)")
-	f.StringVar(&e.SASL.User, "user", e.SASL.User, "user of SASL")
-	f.Var((*secret)(&e.SASL.Password), "password", "password, or token of OAUTHBEARER; better in the environment")
-	f.StringVar(&s.tokens.File, "token-file", "", "`file` with the token of OAUTHBEARER, read for each login")
-	f.StringVar(&s.tokens.URL, "token-url", "", "`URL` at which an OAuth provider gives tokens, for the client id --user and the secret --password")
-	f.StringVar(&s.tokens.Scope, "token-scope", "", "`scopes` to ask for at --token-url")
-	f.StringVar(&s.tokens.Extensions, "token-extensions", "", "`name=value,...` to send with the token of OAUTHBEARER, such as logicalCluster=lkc-1")
+	f.BoolVar(&s.tls.On, "tls", false, "connect to the brokers with TLS; implied by --ca, --cert, --key and --insecure")
+	f.StringVar(&s.tls.CA, "ca", "", "`file` with the CA certificates (PEM) that verify the brokers (default the system's)")
+	f.StringVar(&s.tls.Cert, "cert", "", "`file` with the client certificate (PEM)")
+	f.StringVar(&s.tls.Key, "key", "", "`file` with the client's private key (PEM)")
+	f.BoolVar(&s.tls.Insecure, "insecure", false, "do not verify the brokers' certificates")
+	f.StringVar(&e.SASL.Mechanism, "sasl-mechanism", e.SASL.Mechanism, "SASL `mechanism`: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER (default PLAIN if --user is set)")
+	f.StringVar(&e.SASL.User, "user", e.SASL.User, "SASL user `name`")
+	f.Var((*secret)(&e.SASL.Password), "password", "SASL `password`, or OAUTHBEARER token; safer in the environment")
+	f.StringVar(&s.tokens.File, "token-file", "", "`file` with the OAUTHBEARER token, read again for each login")
+	f.StringVar(&s.tokens.URL, "token-url", "", "token `URL` of an OAuth provider; --user is the client id and --password the secret")
+	f.StringVar(&s.tokens.Scope, "token-scope", "", "OAuth `scopes` to request at --token-url")
+	f.StringVar(&s.tokens.Extensions, "token-extensions", "", "SASL extensions `name=value,...` for OAUTHBEARER, such as logicalCluster=lkc-1")
 
-	f.Var((*count)(&e.Workers), "workers", "`number` of goroutines that run tasks (default one for each processor, and fewer under a light load)")
-	f.Var((*size)(&e.MemoryLimit), "memory-limit", "`bytes` of state and of records in hand, with K, M or G behind it (default 512M)")
-	f.Var((*guaranteeFlag)(&e.Guarantee), "guarantee", "`exactly-once` or at-least-once: how often a record changes state and results when something crashes (default exactly-once)")
-	f.Var((*span)(&e.CommitInterval), "commit-interval", "`time` between commits (default 100ms; under at-least-once 30s, or 1s with the bundled broker)")
-	f.Var((*span)(&e.MaxTaskIdle), "max-task-idle", "wait this `time` for an input without records, to keep several inputs in the order of time (default 0s)")
-	f.Var((*span)(&e.SourceIdleness), "source-idleness", "let windows close without new records, after this `time` without any (default never)")
-	f.Var((*span)(&e.MaxAhead), "max-ahead", "refuse records that are dated ahead of the clock by more than this `time` (default take them)")
-	f.BoolVar(&e.SkipDeletedInput, "skip-deleted-input", e.SkipDeletedInput, "go on where input was deleted before it was read; the results then lack it")
+	f.Var((*count)(&e.Workers), "workers", "`number` of goroutines that run tasks (default one per CPU, fewer under a light load)")
+	f.Var((*size)(&e.MemoryLimit), "memory-limit", "`size` of the memory for state and buffered records, such as 2G (default 512M)")
+	f.Var((*guaranteeFlag)(&e.Guarantee), "guarantee", "processing guarantee: `exactly-once` or at-least-once (default exactly-once)")
+	f.Var((*span)(&e.CommitInterval), "commit-interval", "`time` between commits (default 100ms; with at-least-once 30s, or 1s on the bundled broker)")
+	f.Var((*span)(&e.MaxTaskIdle), "max-task-idle", "`time` to wait for an empty input, in order to process several inputs in timestamp order (default 0s)")
+	f.Var((*span)(&e.SourceIdleness), "source-idleness", "`time` without new records after which the wall clock advances event time and closes windows (default never)")
+	f.Var((*span)(&e.MaxAhead), "max-ahead", "reject records whose timestamp is more than this `time` ahead of the wall clock (default no limit)")
+	f.BoolVar(&e.SkipDeletedInput, "skip-deleted-input", e.SkipDeletedInput, "continue if input was deleted before it was read; the results then lack those records")
 	f.BoolVar(&e.WriteExpiredResults, "write-expired-results", e.WriteExpiredResults, "write results that are older than their topic's retention, although the cluster may delete them at once")
-	f.Var((*span)(&e.SessionTimeout), "session-timeout", "`time` that the tasks wait for an instance that is silent (default 45s)")
-	f.StringVar(&e.InstanceID, "instance-id", e.InstanceID, "`name` by which the group knows this instance again (default one kept in the data folder)")
-	f.BoolVar(&e.StayOnClose, "stay-on-close", e.StayOnClose, "when this instance ends, let its tasks wait for it: for updates that restart it at once")
+	f.Var((*span)(&e.SessionTimeout), "session-timeout", "`time` after which the tasks of an unresponsive instance are reassigned (default 45s)")
+	f.StringVar(&e.InstanceID, "instance-id", e.InstanceID, "static group member `id` of this instance (default one kept in the data directory)")
+	f.BoolVar(&e.StayOnClose, "stay-on-close", e.StayOnClose, "stay in the group on exit, so that the tasks wait for a quick restart")
 
-	f.Var((*count)(&e.Standbys), "standbys", "`number` of copies of each task's state that other instances keep up to date, to go on at once (default none)")
-	f.StringVar(&e.Rack, "rack", e.Rack, "`name` of the place of this instance, such as a zone: copies of its tasks are kept in others")
-	f.Var((*names)(&e.TakeOverWithout), "take-over-without", "internal `topics`, with commas between them, that the take-over of a Kafka Streams application does without")
+	f.Var((*count)(&e.Standbys), "standbys", "`number` of standby replicas of each stateful task, for fast failover (default 0)")
+	f.StringVar(&e.Rack, "rack", e.Rack, "`name` of this instance's rack or zone; standby replicas are placed in other racks")
+	f.Var((*names)(&e.TakeOverWithout), "take-over-without", "comma-separated internal `topics` to ignore when taking over a Kafka Streams application")
 
-	f.StringVar(&s.logLevel, "log-level", "", "debug, info, warn or error (default info)")
-	f.StringVar(&s.logFormat, "log-format", "", "text or json")
-	f.Var(&s.describe, "describe", "print the topology as `text`, mermaid, dot or json (--describe=dot), and end")
-	f.BoolVar(&s.version, "version", false, "print the version, and end")
+	f.StringVar(&s.logLevel, "log-level", "", "`level` of the log: debug, info, warn or error (default info)")
+	f.StringVar(&s.logFormat, "log-format", "", "`format` of the log: text or json")
+	f.Var(&s.describe, "describe", "print the topology as `text`, mermaid, dot or json (--describe=dot) and exit")
+	f.BoolVar(&s.version, "version", false, "print the version and exit")
 	return f
 }
 
-// defaultHTTP is where programs listen that say nothing of it, or at a free port if that is taken.
+// defaultHTTP is the default of --http. If its port is in use, a free port is taken.
 const defaultHTTP = "127.0.0.1:8092"
 
-// An httpFlag is an address that has a default until one is given, which may be none.
+// An httpFlag is the value of --http. Setting it, even to "", turns off the fallback to a free port.
 type httpFlag struct {
 	addr   *string
 	orFree *bool
@@ -107,7 +107,7 @@ func (f *httpFlag) Set(addr string) error {
 	return nil
 }
 
-// A guaranteeFlag is a guarantee as a flag.
+// A guaranteeFlag is the value of --guarantee.
 type guaranteeFlag processor.Guarantee
 
 func (f *guaranteeFlag) String() string { return processor.Guarantee(*f).String() }
@@ -122,7 +122,7 @@ func (f *guaranteeFlag) Set(name string) error {
 	return fmt.Errorf("%q is neither exactly-once nor at-least-once", name)
 }
 
-// finish makes the Config whole: of what needs more than one flag.
+// finish derives the settings that depend on several flags, and validates them.
 func (s *settings) finish() error {
 	s.Brokers = clientconfig.Addresses(s.brokers)
 	if s.httpOrFree {
@@ -144,7 +144,7 @@ func (s *settings) finish() error {
 	}
 	if encrypted != nil {
 		s.HTTPTLS, s.Engine.Queries.TLS = clientconfig.ServerOf(encrypted), encrypted
-		if encrypted.RootCAs == nil { // the instances have certificates of one authority, or the same
+		if encrypted.RootCAs == nil { // without a CA, all instances must use the same certificate
 			if encrypted.RootCAs, err = clientconfig.Trusted(s.httpTLS.Cert); err != nil {
 				return err
 			}
@@ -156,15 +156,15 @@ func (s *settings) finish() error {
 	}
 	s.Engine.SASL = processor.SASL(login)
 	if len(s.Brokers) == 0 && (s.Engine.TLS != nil || s.Engine.SASL.Mechanism != "") {
-		return errors.New("TLS and SASL are for a cluster: say --brokers host:port")
+		return errors.New("TLS and SASL need a cluster: set --brokers host:port")
 	}
 	if s.Control && s.Metrics == "" && s.HTTP == "" {
-		return errors.New("--control is for the addresses of --metrics and --http: say one of them")
+		return errors.New("--control needs --metrics or --http")
 	}
 	return s.startLog()
 }
 
-// startLog makes the logger that the flags ask for, if they do, the program's.
+// startLog installs the logger that --log-level and --log-format ask for as the default logger.
 func (s *settings) startLog() error {
 	if s.logLevel == "" && s.logFormat == "" {
 		return nil
@@ -190,7 +190,7 @@ func (s *settings) startLog() error {
 	return nil
 }
 
-// secret is a text that no help shows.
+// secret is a string flag whose value the help never shows.
 type secret string
 
 func (s *secret) String() string { return "" }
@@ -200,7 +200,7 @@ func (s *secret) Set(text string) error {
 	return nil
 }
 
-// names are a list with commas as a flag.
+// names is a comma-separated list as a flag.
 type names []string
 
 func (n *names) String() string { return strings.Join(*n, ",") }
@@ -210,7 +210,7 @@ func (n *names) Set(text string) error {
 	return nil
 }
 
-// count is a number of things as a flag.
+// count is a non-negative integer as a flag.
 type count int
 
 func (c *count) String() string { return strconv.Itoa(int(*c)) }
@@ -218,13 +218,13 @@ func (c *count) String() string { return strconv.Itoa(int(*c)) }
 func (c *count) Set(text string) error {
 	n, err := strconv.ParseInt(text, 0, strconv.IntSize)
 	if err != nil || n < 0 {
-		return fmt.Errorf("%q is not a whole number from 0 on", text)
+		return fmt.Errorf("%q is not a non-negative integer", text)
 	}
 	*c = count(n)
 	return nil
 }
 
-// span is a time as a flag: 30s, 5m, 1h30m.
+// span is a non-negative duration as a flag, such as 30s or 1h30m.
 type span time.Duration
 
 func (s *span) String() string { return time.Duration(*s).String() }
@@ -232,25 +232,25 @@ func (s *span) String() string { return time.Duration(*s).String() }
 func (s *span) Set(text string) error {
 	d, err := time.ParseDuration(text)
 	if err != nil || d < 0 {
-		return fmt.Errorf("%q is not a time such as 30s", text)
+		return fmt.Errorf("%q is not a duration such as 30s", text)
 	}
 	*s = span(d)
 	return nil
 }
 
-// defaults are what a help text says of them.
+// defaults matches the default that a help text states.
 var defaults = regexp.MustCompile(` \(default [^)]*\)`)
 
-// said holds what flags and environment have said: texts by the name of the flag.
-type said map[string]string
+// flagValues maps flag names to the texts given on the command line or in the environment.
+type flagValues map[string]string
 
-// withoutEnv are flags that no variable of the environment stands for.
+// withoutEnv lists the flags that have no environment variable.
 var withoutEnv = map[string]bool{"describe": true, "version": true}
 
-// hear defines the flags of s in fs, but for names that the program has given to flags of
-// its own, and takes what the environment says.
-func (s *settings) hear(fs *flag.FlagSet, env func(string) string) (said, error) {
-	heard := said{}
+// recordFlags defines the flags of s in fs, except names that the program has defined itself. The result has the values
+// from the environment, and parsing fs adds those from the command line.
+func (s *settings) recordFlags(fs *flag.FlagSet, env func(string) string) (flagValues, error) {
+	values := flagValues{}
 	var errs []error
 	s.flags().VisitAll(func(f *flag.Flag) {
 		usage := f.Usage
@@ -261,25 +261,25 @@ func (s *settings) hear(fs *flag.FlagSet, env func(string) string) (said, error)
 				if err := f.Value.Set(text); err != nil {
 					errs = append(errs, fmt.Errorf("$%s=%s: %w", name, text, err))
 				}
-				heard[f.Name] = text
+				values[f.Name] = text
 			}
 		}
 		if fs.Lookup(f.Name) == nil {
-			fs.Var(&heardFlag{f.Value, f.Name, heard}, f.Name, usage)
-			if slices.Contains([]string{"0", "0s", "false"}, f.DefValue) { // which the help says better, or not at all
+			fs.Var(&recordedFlag{f.Value, f.Name, values}, f.Name, usage)
+			if slices.Contains([]string{"0", "0s", "false"}, f.DefValue) { // the help text states the real default
 				fs.Lookup(f.Name).DefValue = ""
-			} else if f.DefValue != "" { // package flag adds the program's own
+			} else if f.DefValue != "" { // package flag prints the program's own default
 				fs.Lookup(f.Name).Usage = defaults.ReplaceAllString(usage, "")
 			}
 		}
 	})
-	return heard, errors.Join(errs...)
+	return values, errors.Join(errs...)
 }
 
-// obey sets s to what was heard.
-func (s *settings) obey(heard said) error {
+// applyFlags sets the fields of s to the recorded values.
+func (s *settings) applyFlags(values flagValues) error {
 	f := s.flags()
-	for name, text := range heard {
+	for name, text := range values {
 		if err := f.Set(name, text); err != nil {
 			return fmt.Errorf("--%s %s: %w", name, text, err)
 		}
@@ -287,31 +287,31 @@ func (s *settings) obey(heard said) error {
 	return s.finish()
 }
 
-// heardFlag notes the text of a flag beside its value.
-type heardFlag struct {
+// A recordedFlag records the text of a flag when it is set.
+type recordedFlag struct {
 	flag.Value
-	name  string
-	heard said
+	name   string
+	values flagValues
 }
 
-func (f *heardFlag) Set(text string) error {
+func (f *recordedFlag) Set(text string) error {
 	err := f.Value.Set(text)
 	if err == nil {
-		f.heard[f.name] = text
+		f.values[f.name] = text
 	}
 	return err
 }
 
-// String implements flag.Value, also of the zero heardFlag, which package flag asks.
-func (f *heardFlag) String() string {
+// String implements flag.Value. Package flag also calls it on the zero value.
+func (f *recordedFlag) String() string {
 	if f.Value == nil {
 		return ""
 	}
 	return f.Value.String()
 }
 
-// IsBoolFlag tells whether the flag needs no value.
-func (f *heardFlag) IsBoolFlag() bool {
+// IsBoolFlag reports whether the flag can be given without a value.
+func (f *recordedFlag) IsBoolFlag() bool {
 	b, ok := f.Value.(interface{ IsBoolFlag() bool })
 	return ok && b.IsBoolFlag()
 }

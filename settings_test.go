@@ -21,14 +21,14 @@ import (
 // listen has s hear args and an environment, beside the flags of a program.
 func listen(s *settings, program *flag.FlagSet, args []string, env map[string]string) error {
 	program.SetOutput(io.Discard)
-	heard, err := s.hear(program, func(name string) string { return env[name] })
+	heard, err := s.recordFlags(program, func(name string) string { return env[name] })
 	if err != nil {
 		return err
 	}
 	if err := program.Parse(args); err != nil {
 		return err
 	}
-	return s.obey(heard)
+	return s.applyFlags(heard)
 }
 
 func TestFlagsWinOverTheEnvironmentAndThatOverTheProgram(t *testing.T) {
@@ -83,15 +83,15 @@ func TestMistakesInSettingsAreNamed(t *testing.T) {
 		env  string
 		want string
 	}{
-		{nil, "MILLRACE_COMMIT_INTERVAL=5", `$MILLRACE_COMMIT_INTERVAL=5: "5" is not a time such as 30s`},
+		{nil, "MILLRACE_COMMIT_INTERVAL=5", `$MILLRACE_COMMIT_INTERVAL=5: "5" is not a duration such as 30s`},
 		{nil, "MILLRACE_TLS=yes", "$MILLRACE_TLS=yes: parse error"},
-		{[]string{"--user", "ann"}, "", "TLS and SASL are for a cluster: say --brokers host:port"},
+		{[]string{"--user", "ann"}, "", "TLS and SASL need a cluster: set --brokers host:port"},
 		{[]string{"--brokers", "a:1", "--cert", "me.pem"}, "", "--cert and --key go together"},
 		{[]string{"--brokers", "a:1", "--ca", "/no/such.pem"}, "", "--ca: open /no/such.pem: no such file or directory"},
 		{[]string{"--log-level", "loud"}, "", "--log-level loud: want debug, info, warn or error"},
 		{[]string{"--log-format", "xml"}, "", "--log-format xml: want text or json"},
-		{[]string{"--workers=-1"}, "", `invalid value "-1" for flag -workers: "-1" is not a whole number from 0 on`},
-		{nil, "MILLRACE_STANDBYS=two", `$MILLRACE_STANDBYS=two: "two" is not a whole number from 0 on`},
+		{[]string{"--workers=-1"}, "", `invalid value "-1" for flag -workers: "-1" is not a non-negative integer`},
+		{nil, "MILLRACE_STANDBYS=two", `$MILLRACE_STANDBYS=two: "two" is not a non-negative integer`},
 		{[]string{"--memory-limit", "much"}, "", `invalid value "much" for flag -memory-limit: "much" is not a size such as 512M`},
 	} {
 		name, value, _ := strings.Cut(tt.env, "=")

@@ -23,10 +23,9 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// createTopics makes those of the topology's own topics that do not exist: all that it
-// reads or writes, also those of dead letters.
+// createTopics creates the missing topics that the topology reads or writes, including dead-letter topics.
 func (i *Instance) createTopics(ctx context.Context, t *processor.Topology, policies plan.Policies, partitions int32) error {
-	nodes := t.Graph().Nodes
+	nodes := plan.GraphOf(t).Nodes
 	names := plan.Written(nodes, policies)
 	for _, n := range nodes {
 		if n.Kind == plan.Source && !n.Internal && n.Topic != "" && !slices.Contains(names, n.Topic) {
@@ -39,8 +38,8 @@ func (i *Instance) createTopics(ctx context.Context, t *processor.Topology, poli
 	return i.compactTables(ctx)
 }
 
-// compactTables compacts the topics of tables on the bundled broker that nobody has given a cleanup policy or a retention:
-// those that a producer, an earlier version of the topology or an earlier release has created.
+// compactTables turns on compaction for the source topics of tables on the bundled broker, unless they have an explicit
+// cleanup policy or retention. Such topics may have been created by a producer or by an earlier version.
 func (i *Instance) compactTables(ctx context.Context) error {
 	if len(i.tables) == 0 {
 		return nil
@@ -86,11 +85,11 @@ func tableConfigs() map[string]*string {
 	return configs
 }
 
-// CreateTopics makes topics that do not exist yet, with the brokers' default
-// replication, and returns when they are known. It waits for brokers that are away
-// as long as ctx allows, and logs that it does. Topics of the topology's tables are compacted.
+// CreateTopics creates the topics that do not exist yet, with the brokers' default replication factor, and returns once
+// they are visible. Topics of the topology's tables are compacted. It waits for unreachable brokers until ctx ends, and
+// logs a warning.
 func (i *Instance) CreateTopics(ctx context.Context, partitions int32, names ...string) error {
-	client, err := i.NewClient(kgo.WithHooks(&patience{log: i.log}))
+	client, err := i.NewClient(kgo.WithHooks(&waitLogger{log: i.log}))
 	if err != nil {
 		return err
 	}
@@ -104,7 +103,7 @@ func (i *Instance) CreateTopics(ctx context.Context, partitions int32, names ...
 	if err := create(ctx, admin, partitions, nil, slices.DeleteFunc(slices.Clone(names), isTable)); err != nil {
 		return err
 	}
-	return known(ctx, admin, names)
+	return awaitTopics(ctx, admin, names)
 }
 
 func create(ctx context.Context, admin *kadm.Client, partitions int32, configs map[string]*string, names []string) error {
@@ -114,7 +113,7 @@ func create(ctx context.Context, admin *kadm.Client, partitions int32, configs m
 	}
 	for _, topic := range made.Sorted() {
 		if errors.Is(topic.Err, kerr.TopicAuthorizationFailed) && exists(ctx, admin, topic.Topic) {
-			continue // brokers check the right to create a topic before they look for it
+			continue // brokers check the permission before they check whether the topic exists
 		}
 		if topic.Err != nil && !errors.Is(topic.Err, kerr.TopicAlreadyExists) {
 			return fmt.Errorf("create topic %q: %w", topic.Topic, clientconfig.Needs("CREATE", topic.Err))
@@ -128,9 +127,9 @@ func exists(ctx context.Context, admin *kadm.Client, name string) bool {
 	return err == nil && listed.Has(name)
 }
 
-// known waits until the brokers that are asked know topics: on a cluster the answer
-// to who makes one comes before all have heard of it.
-func known(ctx context.Context, admin *kadm.Client, names []string) error {
+// awaitTopics waits until the topics appear in the metadata. On a cluster, CreateTopics returns before every broker
+// knows them.
+func awaitTopics(ctx context.Context, admin *kadm.Client, names []string) error {
 	again := time.NewTicker(20 * time.Millisecond)
 	defer again.Stop()
 	for {
@@ -149,15 +148,15 @@ func known(ctx context.Context, admin *kadm.Client, names []string) error {
 	}
 }
 
-// patience says once that a client waits for a broker.
-type patience struct {
-	log  *slog.Logger
-	told atomic.Bool
+// A waitLogger logs once that a client cannot reach a broker.
+type waitLogger struct {
+	log    *slog.Logger
+	logged atomic.Bool
 }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
-func (p *patience) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
-	if err != nil && p.told.CompareAndSwap(false, true) {
+func (p *waitLogger) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+	if err != nil && p.logged.CompareAndSwap(false, true) {
 		p.log.Warn("no broker can be reached: waiting for one", "cause", err)
 	}
 }

@@ -74,7 +74,7 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 	o := settingsOf(options)
 	machines, begin, err := compileAll(all, &o)
 	if err != nil {
-		in.T.Graph().Fail(plan.Site(), "%w", err)
+		plan.GraphOf(in.T).Fail(plan.Site(), "%w", err)
 		machines, begin = nil, 0
 	}
 	var aside func(flow.Stream)
@@ -82,12 +82,12 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		if use, ok := o.late.(func(*kstream.KStream[K, V])); ok {
 			aside = func(s flow.Stream) { use(kstream.At[K, V](s)) }
 		} else {
-			in.T.Graph().Fail(plan.Site(), "%s: Late has a stream of other types than the pattern", what)
+			plan.GraphOf(in.T).Fail(plan.Site(), "%s: Late has a stream of other types than the pattern", what)
 		}
 	}
 	keys, values := flow.KeySerde[K](in, what), flow.ValueSerde[V](in, what)
 	rows := rowValues(values, machines, name, o.drop)
-	def := in.T.Graph().AddStore(&plan.Store{
+	def := plan.GraphOf(in.T).AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: plan.Rows{Format: plan.PatternRows, Suffix: keys.Suffix},
 		Rules: plan.Rules{Stamps: stamps(machines), DropsOthers: o.drop},
 		Open: func(base state.Base, opt state.Options) state.Core {

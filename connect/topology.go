@@ -27,7 +27,7 @@ import (
 // The instances of the application share the connector's tasks. Its name is <application>-<topic>-source, and its
 // guarantee is the application's. The test driver runs no connectors.
 func Source[K, V any](t *processor.Topology, to topic.Topic[K, V], from SourceConnector, settings ...Setting) {
-	t.Graph().Schemas.Add(schemabinding.Writes, topic.Erase(to).Keys.Link(), topic.Erase(to).Values.Link())
+	plan.GraphOf(t).Schemas.Add(schemabinding.Writes, topic.Erase(to).Keys.Link(), topic.Erase(to).Values.Link())
 	attach(t, KindSource, from, to.Err(), settings, serdes{to.Name(), textOf(to.KeySerde()), textOf(to.ValueSerde())})
 }
 
@@ -38,7 +38,7 @@ func Source[K, V any](t *processor.Topology, to topic.Topic[K, V], from SourceCo
 //
 // The connector's name is <application>-<topic>-sink. See [Source].
 func Sink[K, V any](t *processor.Topology, from topic.Topic[K, V], to SinkConnector, settings ...Setting) {
-	t.Graph().Schemas.Add(schemabinding.Reads, topic.Erase(from).Keys.Link(), topic.Erase(from).Values.Link())
+	plan.GraphOf(t).Schemas.Add(schemabinding.Reads, topic.Erase(from).Keys.Link(), topic.Erase(from).Values.Link())
 	attach(t, KindSink, to, from.Err(), settings, serdes{from.Name(), textOf(from.KeySerde()), textOf(from.ValueSerde())})
 }
 
@@ -49,7 +49,7 @@ type Setting struct{ option, text string }
 func With(option, text string) Setting { return Setting{option, text} }
 
 func attach(t *processor.Topology, kind Kind, connector any, wrong error, settings []Setting, format serdes) {
-	g, site := t.Graph(), plan.Site()
+	g, site := plan.GraphOf(t), plan.Site()
 	if connector == nil {
 		wrong = errors.Join(wrong, errors.New("the connector is nil"))
 	}

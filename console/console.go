@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/console/internal/cluster"
 	"github.com/millrace/millrace/console/internal/pages"
 	"github.com/millrace/millrace/console/internal/reply"
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/kafka/decompress"
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 	"github.com/millrace/millrace/internal/plan"
@@ -49,8 +50,7 @@ func New(app *processor.App, options ...Option) (*Console, error) {
 	for _, o := range options {
 		o(c)
 	}
-	how, _ := app.Peers()
-	if err := c.serveCluster(mux, app.NewClient, encodings(app.Engine().Plan())); err != nil {
+	if err := c.serveCluster(mux, app.NewClient, encodings(instance.Of(app).Engine.Plan())); err != nil {
 		return nil, err
 	}
 	history := application.NewHistory(app)
@@ -59,7 +59,7 @@ func New(app *processor.App, options ...Option) (*Console, error) {
 	c.running.Go(func() { history.Run(ctx) })
 	c.serveApplication(mux, app, history)
 	mux.Handle("/peers/", query.Handler(app))
-	c.handler = c.requests.count(guard(how.Token, mux))
+	c.handler = c.requests.count(guard(instance.Of(app).Peers.Token, mux))
 	return c, nil
 }
 
@@ -80,7 +80,7 @@ func ForCluster(token string, options ...kgo.Opt) (*Console, error) {
 		return nil, err
 	}
 	mux.HandleFunc("GET /api/topology", func(w http.ResponseWriter, _ *http.Request) { // by which the pages know
-		reply.JSON(w, plan.Description{SubTopologies: []plan.SubDescription{}, InternalTopics: []plan.InternalTopic{}})
+		reply.JSON(w, processor.Description{SubTopologies: []processor.SubDescription{}, InternalTopics: []processor.InternalTopic{}})
 	})
 	c.handler = c.requests.count(guard(token, mux))
 	return c, nil
@@ -135,7 +135,7 @@ func (c *Console) serveApplication(mux *http.ServeMux, app *processor.App, histo
 	mux.HandleFunc("GET "+application.HistoryPath, answer(func(context.Context) any { return history.Past() }))
 	mux.HandleFunc("GET /api/app", answer(func(ctx context.Context) any { return application.All(ctx, app) }))
 	mux.HandleFunc("GET /api/history", answer(func(ctx context.Context) any { return history.All(ctx) }))
-	mux.HandleFunc("GET /api/topology", answer(func(context.Context) any { return app.Engine().Plan().Describe() }))
+	mux.HandleFunc("GET /api/topology", answer(func(context.Context) any { return app.Describe() }))
 	c.copies = application.NewSnapshots(app)
 	mux.HandleFunc("GET "+application.SnapshotPath, c.copies.Begin)
 	mux.HandleFunc("GET "+application.SnapshotPath+"/{snapshot}/tasks/{task}", c.copies.Task)

@@ -32,7 +32,7 @@ func textTask(t *testing.T, build func(in, other textStream)) (*speedTask, *plan
 	t.Helper()
 	top := processor.NewTopology("speed")
 	build(kstream.From(top, textTopic("in")), kstream.From(top, textTopic("other")))
-	return speedTaskOf(t, top), top.Graph().Nodes[0]
+	return speedTaskOf(t, top), plan.GraphOf(top).Nodes[0]
 }
 
 func TestTextThatIsOnlyCountedIsNotCopied(t *testing.T) {
@@ -301,7 +301,7 @@ func TestValuesThatBecomeNumbersShareAllocations(t *testing.T) {
 func TestAJoinWithAGlobalTableKeepsNothingOfItsRecords(t *testing.T) {
 	top, first := processor.NewTopology("speed"), func(a, _ string) string { return a }
 	kstream.From(top, textTopic("in")).JoinGlobal(ktable.Global(top, "g", textTopic("g")), first, first).To(textTopic("out"))
-	if !top.Graph().Nodes[0].RecordsForgotten() {
+	if !plan.GraphOf(top).Nodes[0].RecordsForgotten() {
 		t.Error("the source copies each value")
 	}
 }

@@ -30,7 +30,7 @@ func (f endOption) applyEnd(o *endOptions) { f(o) }
 // [KStream.To] those that cannot be encoded, or are larger than the topic takes.
 func OnError(p processor.Policy) EndOption {
 	return endOption(func(o *endOptions) {
-		policy := p.Plan()
+		policy := plan.PolicyOf(&p)
 		o.policy = &policy
 	})
 }
@@ -83,19 +83,19 @@ func (s *KStream[K, V]) ToChosen(choose func(processor.Record[K, V]) string, opt
 func to(s *flow.Stream, out *topic.Untyped, o endOptions) {
 	flow.CheckTopic(s.T, out)
 	if o.given != nil && !takes(reflect.TypeOf(o.given), s.Key, s.Value) {
-		s.T.Graph().Fail(plan.Site(), "topic %q: PartitionBy was given a %T, the records are of other types", out.Name, o.given)
+		plan.GraphOf(s.T).Fail(plan.Site(), "topic %q: PartitionBy was given a %T, the records are of other types", out.Name, o.given)
 		o.given, o.partition = nil, nil
 	}
 	if o.partition != nil {
-		o.end(s.T.Graph(), s.PartitionedSink(out.Name, out.Keys, out.Values, o.partition))
+		o.end(plan.GraphOf(s.T), s.PartitionedSink(out.Name, out.Keys, out.Values, o.partition))
 		return
 	}
-	o.end(s.T.Graph(), s.Sink(out.Name, false, out.Keys, out.Values))
+	o.end(plan.GraphOf(s.T), s.Sink(out.Name, false, out.Keys, out.Values))
 }
 
 func toChosen(s *flow.Stream, choose func(flow.Record) string, o endOptions) {
 	keys, values := s.TopicSerdes("chosen topics")
-	o.end(s.T.Graph(), s.DynamicSink(keys, values, choose))
+	o.end(plan.GraphOf(s.T), s.DynamicSink(keys, values, choose))
 }
 
 // takes reports whether the first parameters of a function are of some types.

@@ -31,7 +31,7 @@ func (s *KStream[K, V]) DropDuplicates[ID any](name string, within time.Duration
 	what := fmt.Sprintf("DropDuplicates %q", name)
 	needFunction(s.end.T, what, id != nil)
 	keys, ids := s.end.KeySerde(what), idSerde[ID](s.end.T, what)
-	store := dedup.AddStore(s.end.T.Graph(), name, fmt.Sprintf("id(%s,%s)", keys.Name, ids.Name), period(s.end.T, what, within), 2)
+	store := dedup.AddStore(plan.GraphOf(s.end.T), name, fmt.Sprintf("id(%s,%s)", keys.Name, ids.Name), period(s.end.T, what, within), 2)
 	store.Rows, store.Prefetchers = plan.Rows{Format: plan.DuplicateRows, Suffix: keys.Suffix}, plan.NoPrefetchers
 	return At[K, V](thinned(*s.end, what, "drop-duplicates", "duplicate", store, keys, firstOnly(store, within, options), func(b []byte, r flow.Record) ([]byte, error) {
 		x, length := id(*r.Key.(*K), *r.Value.(*V)), len(b)
@@ -75,7 +75,7 @@ func throttle(s *flow.Stream, name string, records int, per time.Duration) *flow
 		flow.Check(s.T, fmt.Errorf("%s: %d records per period, at least 1 is needed", what, records))
 	}
 	keys := s.KeySerde(what)
-	store := dedup.AddStore(s.T.Graph(), name, keys.Name, period(s.T, what, per), 1)
+	store := dedup.AddStore(plan.GraphOf(s.T), name, keys.Name, period(s.T, what, per), 1)
 	store.Rows = plan.Rows{Format: plan.ThrottleRows, Suffix: keys.Suffix}
 	return new(thinned(*s, what, "throttle", "throttled", store, keys, func(env plan.Env, n *plan.Node) dedup.Test {
 		return dedup.Count(env, n, int64(records))

@@ -51,7 +51,7 @@ func (o streamOptions) checkGrace(history time.Duration) error {
 func inOrder[K, V any](in flow.Stream, name string, wait time.Duration) flow.Stream {
 	store, what := name+"-waiting", fmt.Sprintf("join %q", name)
 	keys, values := flow.KeySerde[K](in, what), flow.ValueSerde[V](in, what)
-	def := in.T.Graph().AddStore(&plan.Store{
+	def := plan.GraphOf(in.T).AddStore(&plan.Store{
 		Name: store, Site: plan.Site(), Drains: true, Rows: plan.Rows{Format: plan.WaitingRows, Suffix: keys.Suffix},
 		Open: func(base state.Base, opt state.Options) state.Core {
 			return state.CoreOf(state.OpenKeyValue(store, places, rowcodec.Records(keys, values), base, opt))

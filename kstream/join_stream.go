@@ -199,7 +199,7 @@ func joinBuffer[K, V any](t *processor.Topology, name string, keys serde.Serde[K
 	if o.Retention < within.KeepMs() { // the layout of a store depends on its retention
 		o.Needed = within.KeepMs()
 	}
-	return t.Graph().AddStore(&plan.Store{
+	return plan.GraphOf(t).AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: plan.Rows{Suffix: keys.Suffix},
 		Rules: plan.Rules{Windows: fmt.Sprintf("%v before to %v after", plan.Ms(within.BeforeMs()), plan.Ms(within.AfterMs())), GraceMs: within.GraceMs()},
 		Java:  plan.Java{Same: true},

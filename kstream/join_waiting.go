@@ -30,7 +30,7 @@ type waiting[L, R any] struct {
 
 // unmatchedStore registers the store of what has met nothing yet.
 func unmatchedStore[K, L, R any](t *processor.Topology, name string, keys serde.Serde[K], lefts serde.Serde[L], rights serde.Serde[R]) *plan.Store {
-	return t.Graph().AddStore(&plan.Store{
+	return plan.GraphOf(t).AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Drains: true, Prefetchers: plan.NoPrefetchers, Rows: plan.Rows{Format: plan.UnmatchedRows, Suffix: keys.Suffix},
 		Open: func(base state.Base, opt state.Options) state.Core {
 			return state.CoreOf(state.OpenKeyValue(name, waitKeys(keys), waitingValues(lefts, rights), base, opt))

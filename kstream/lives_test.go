@@ -50,7 +50,7 @@ type lifeOut struct {
 
 func newLives(t *testing.T, rnd *rand.Rand, at func(dir string) state.Backend, top *processor.Topology, input []plan.Raw) *lives {
 	t.Helper()
-	p, err := top.Graph().Build()
+	p, err := plan.GraphOf(top).Build()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/retryqueue"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/sys/opaque"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -60,7 +61,9 @@ func process[K, V, K2, V2 any](s *KStream[K, V], op, name string, open func(*pro
 		if keepsKey {
 			way.key = any(&key).(*K2)
 		}
-		f, err := open(processor.NewContext(env, n, forwarding(env, n, way, flow.Send[K2, V2](next))))
+		pc := new(processor.Context[K2, V2])
+		*opaque.In(pc) = plan.Scope[processor.Record[K2, V2]]{Env: env, Node: n, Forward: forwarding(env, n, way, flow.Send[K2, V2](next))}
+		f, err := open(pc)
 		return func(in flow.Record) error {
 			here.Enter()
 			r := flow.Typed[K, V](in)
@@ -127,15 +130,15 @@ func triedAgain[R any](env plan.Env, n *plan.Node, f func(R) error, r R, err err
 
 // needKeysTogether reports whether one of the stores needs all records of a key in one task.
 func needKeysTogether(stores []processor.StoreRef) bool {
-	return slices.ContainsFunc(stores, func(s processor.StoreRef) bool { return !s.Plan().PerPartition })
+	return slices.ContainsFunc(stores, func(s processor.StoreRef) bool { return !plan.StoreOf(s).PerPartition })
 }
 
 func definitions(stores []processor.StoreRef) []*plan.Store {
 	var defs []*plan.Store
 	for _, s := range stores {
-		defs = append(defs, s.Plan())
-		if v, ok := s.(interface{ History() *plan.Store }); ok {
-			defs = append(defs, v.History())
+		def := plan.StoreOf(s)
+		if defs = append(defs, def); def.Past != nil {
+			defs = append(defs, def.Past)
 		}
 	}
 	return defs

@@ -40,7 +40,7 @@ func repartition(s *flow.Stream, name string, options []RepartitionOption) *flow
 		option.applyRepartition(&o)
 	}
 	if o.given && o.partitions < 1 {
-		s.T.Graph().Fail(plan.Site(), "repartition %q: %d partitions, at least 1 is needed", name, o.partitions)
+		plan.GraphOf(s.T).Fail(plan.Site(), "repartition %q: %d partitions, at least 1 is needed", name, o.partitions)
 	}
 	return new(s.RepartitionInto(name, o.partitions))
 }

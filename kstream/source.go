@@ -132,15 +132,15 @@ func from(t *processor.Topology, in *topic.Untyped, types flow.Types, what strin
 	case o.time.key == types.Key.Reflect() && o.time.value == types.Value.Reflect():
 		reading.Time.By = o.time.time
 	default:
-		t.Graph().Fail(plan.Site(), "%s: TimeBy was given a %T, the records are of other types", what, o.time.given)
+		plan.GraphOf(t).Fail(plan.Site(), "%s: TimeBy was given a %T, the records are of other types", what, o.time.given)
 	}
 	if o.reset.AgoMs < 0 {
-		t.Graph().Fail(plan.Site(), "%s: Since was given a negative time", what)
+		plan.GraphOf(t).Fail(plan.Site(), "%s: Since was given a negative time", what)
 	}
 	reading.Wanted = wantedByAll(t, what, types.Key, o.only)
 	s := flow.Source(t, reading)
 	s.Node.SkipInvalid, s.Node.Reset = o.skipInvalid, o.reset
-	flow.DeclarePartitioner(t.Graph(), s.Node, o.partitioner)
+	flow.DeclarePartitioner(plan.GraphOf(t), s.Node, o.partitioner)
 	return s
 }
 
@@ -149,9 +149,9 @@ func wantedByAll(t *processor.Topology, what string, key *state.Type, options []
 	for _, f := range options {
 		switch before, keep := all, f.keep; {
 		case !takes(reflect.TypeOf(f.given), key):
-			t.Graph().Fail(plan.Site(), "%s: Only was given a %T, the keys are of another type", what, f.given)
+			plan.GraphOf(t).Fail(plan.Site(), "%s: Only was given a %T, the keys are of another type", what, f.given)
 		case keep == nil:
-			t.Graph().Fail(plan.Site(), "%s: Only was given no function", what)
+			plan.GraphOf(t).Fail(plan.Site(), "%s: Only was given no function", what)
 		case before == nil:
 			all = keep
 		default:
@@ -181,7 +181,7 @@ func wantedByAll(t *processor.Topology, what string, key *state.Type, options []
 // restored from their changelogs. Several streams of one pattern read the same topics.
 func FromPattern[K, V any](t *processor.Topology, in topic.Pattern[K, V], options ...SourceOption) *KStream[K, V] {
 	if err := in.Err(); err != nil {
-		t.Graph().Fail(plan.Site(), "%w (defined at %s)", err, in.Site())
+		plan.GraphOf(t).Fail(plan.Site(), "%w (defined at %s)", err, in.Site())
 	}
 	s := At[K, V](from(t, topic.Erase(in.Topic("")), flow.TypesOf[K, V](), fmt.Sprintf("pattern %q", in), options))
 	s.end.Node.Pattern = &plan.Pattern{Expr: in.String(), Matches: in.Matches}
@@ -195,17 +195,17 @@ func FromPattern[K, V any](t *processor.Topology, in topic.Pattern[K, V], option
 // topics.
 func FromAll[K, V any](t *processor.Topology, topics []topic.Topic[K, V], options ...SourceOption) *KStream[K, V] {
 	if len(topics) == 0 {
-		t.Graph().Fail(plan.Site(), "FromAll needs a topic")
-		return At[K, V](flow.Stream{T: t, Types: flow.TypesOf[K, V](), Node: t.Graph().Add(&plan.Node{Kind: plan.Source, Op: "source", Site: plan.Site()})})
+		plan.GraphOf(t).Fail(plan.Site(), "FromAll needs a topic")
+		return At[K, V](flow.Stream{T: t, Types: flow.TypesOf[K, V](), Node: plan.GraphOf(t).Add(&plan.Node{Kind: plan.Source, Op: "source", Site: plan.Site()})})
 	}
 	var streams []*KStream[K, V]
 	for i, in := range topics {
 		if name := in.KeySerde().Name; name != topics[0].KeySerde().Name {
-			t.Graph().Fail(plan.Site(), "topics %q and %q are one source, and their keys are encoded as %s and %s",
+			plan.GraphOf(t).Fail(plan.Site(), "topics %q and %q are one source, and their keys are encoded as %s and %s",
 				topics[0].Name(), in.Name(), topics[0].KeySerde().Name, name)
 		}
 		if slices.ContainsFunc(topics[:i], func(other topic.Topic[K, V]) bool { return other.Name() == in.Name() }) {
-			t.Graph().Fail(plan.Site(), "topic %q is in one source twice", in.Name())
+			plan.GraphOf(t).Fail(plan.Site(), "topic %q is in one source twice", in.Name())
 		}
 		streams = append(streams, From(t, in, options...))
 	}

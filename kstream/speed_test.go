@@ -83,7 +83,7 @@ func speedTaskOf(t testing.TB, top *processor.Topology) *speedTask {
 
 func speedTaskWith(t testing.TB, top *processor.Topology, pool task.Pool) *speedTask {
 	t.Helper()
-	p, err := top.Graph().Build()
+	p, err := plan.GraphOf(top).Build()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,8 +16,8 @@ import (
 //
 //	s.TryMapValues(parse).OnError(processor.DeadLetter("unparsed"))
 func (s *KStream[K, V]) OnError(p processor.Policy) *KStream[K, V] {
-	policy := p.Plan()
-	retryqueue.SetPolicy(s.end.T.Graph(), s.end.Node, &policy)
+	policy := plan.PolicyOf(&p)
+	retryqueue.SetPolicy(plan.GraphOf(s.end.T), s.end.Node, &policy)
 	return s
 }
 
@@ -131,5 +131,5 @@ func tryForeach(s *flow.Stream, do flow.Entry, o endOptions) {
 	})
 	out.Node.Use.TakesHeaders = true
 	retryqueue.Allow(*s, out.Node)
-	o.end(s.T.Graph(), out.Node)
+	o.end(plan.GraphOf(s.T), out.Node)
 }

@@ -32,14 +32,14 @@ func AggregateCount[K, A any](in flow.Stream, op, name string, spec window.Count
 	keys, values := serde.Restore[K](untypedKeys), serde.Restore[A](results)
 	o.refuse(in.T, "count windows", "Versioned", "Expire")
 	if o.retain != 0 {
-		in.T.Graph().Fail(plan.Site(), "%s: a retention is for windows of time; a count window is kept until it is complete", what)
+		plan.GraphOf(in.T).Fail(plan.Site(), "%s: a retention is for windows of time; a count window is kept until it is complete", what)
 	}
 	unit := int64(0)
 	if merge.Join != nil && o.emit == window.OnClose && spec.Step() < spec.Size() {
 		unit = spec.Pane()
 	}
 	places, rows := countPlaces(keys), countRows(values, name, spec, unit)
-	def := in.T.Graph().AddStore(&plan.Store{
+	def := plan.GraphOf(in.T).AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: plan.Rows{Format: plan.CountRows, Suffix: keys.Suffix},
 		Rules: plan.Rules{Stamps: fmt.Sprintf("windows of %d records every %d, in pieces of %d", spec.Size(), spec.Step(), unit)},
 		Open: func(base state.Base, opt state.Options) state.Core {

@@ -38,7 +38,7 @@ func (d delayed) detour(name string) *plan.Node {
 		}
 	})
 	keys.Keys, keys.Values = t.changes.Keys, serde.Erase(rawBytes)
-	out := keys.Repartition(keys.T.Graph().FreeName(name)).Then("changed-rows", "", t.changes.Types, func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
+	out := keys.Repartition(plan.GraphOf(keys.T).FreeName(name)).Then("changed-rows", "", t.changes.Types, func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
 		before, after := d.rows(env), d.earlier.Rows(env)
 		return func(r flow.Record) (err error) {
 			if r.Old, _, err = before(r.Key); err != nil {

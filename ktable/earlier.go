@@ -80,7 +80,7 @@ func (e *EarlierRows) keep(reader *plan.Node, delayed bool) {
 
 // addStore adds the store, and returns what takes the table's changes into it in a task.
 func (e *EarlierRows) addStore(reader *plan.Node, delayed bool) func(plan.Env) flow.Entry {
-	t, g := e.table, e.table.changes.T.Graph()
+	t, g := e.table, plan.GraphOf(e.table.changes.T)
 	name := g.FreeName(cmp.Or(e.name, t.stores[0].Name) + "-earlier-rows")
 	what := fmt.Sprintf("store %q", name)
 	e.keys, e.values = t.changes.KeySerde(what), flow.Values(t.changes.T, t.values, t.changes.Value, what)

@@ -36,7 +36,7 @@ func NoExpiry() Option {
 // requireExpiry notes an error unless the options say how long the rows that windows leave in a store last.
 func (o tableOptions) requireExpiry(t *processor.Topology, what string) {
 	if o.life.OK == o.forever {
-		t.Graph().Fail(plan.Site(), "%s: windows end without a deletion, so their rows would pile up. Give it exactly one of the options "+
+		plan.GraphOf(t).Fail(plan.Site(), "%s: windows end without a deletion, so their rows would pile up. Give it exactly one of the options "+
 			"ktable.Expire, well beyond size and grace, and ktable.NoExpiry, which keeps them for good", what)
 	}
 }
@@ -58,7 +58,7 @@ func expiry(in flow.Stream, rows *plan.Store, value *state.Type, after opt.V[tim
 	}
 	what, ms := fmt.Sprintf("store %q", rows.Name), after.Value.Milliseconds()
 	if ms < 1 {
-		in.T.Graph().Fail(plan.Site(), "%s: rows can't expire after %s, which is less than a millisecond", what, after.Value)
+		plan.GraphOf(in.T).Fail(plan.Site(), "%s: rows can't expire after %s, which is less than a millisecond", what, after.Value)
 	}
 	keys := in.KeySerde(what)
 	alarms := addKeyTimers(in.T, rows.Name+"-expiry", keys.Suffix)

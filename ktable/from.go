@@ -38,7 +38,7 @@ func fromTopic(t *processor.Topology, name string, in *topic.Untyped, types flow
 	rows := rowSource(t, in, types)
 	rows.Node.DeclaresTime = rows.Node.DeclaresTime || o.history.OK || o.life.OK
 	rows.Node.Table = !rows.Node.Keyless // a compacted topic rejects null keys
-	flow.DeclarePartitioner(t.Graph(), rows.Node, o.partitioner)
+	flow.DeclarePartitioner(plan.GraphOf(t), rows.Node, o.partitioner)
 	table := rowsOf(rows, name, values, o)
 	if table.own.Java.Same && values.Name == in.Values.Plain().Name {
 		table.own.Java.Source = in.Name

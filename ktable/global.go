@@ -78,12 +78,12 @@ func addGlobal(t *processor.Topology, name string, in *topic.Untyped, types flow
 	}
 	flow.CheckTopic(t, in)
 	if len(in.Values.Stored().Encoding()) > 1 {
-		t.Graph().Fail(plan.Site(), "store %q: a global table has no upgrades: its rows come from topic %q, which does not mark their versions", name, in.Name)
+		plan.GraphOf(t).Fail(plan.Site(), "store %q: a global table has no upgrades: its rows come from topic %q, which does not mark their versions", name, in.Name)
 	}
 	rows := rowSource(t, in, types)
 	rows.Node.Global = true
 	rows.Node.Table = !rows.Node.Keyless && !o.allowRetention
-	keys, values = rows.KeySerde(what), in.Values.Kept(t.Graph().Schemas, false)
+	keys, values = rows.KeySerde(what), in.Values.Kept(plan.GraphOf(t).Schemas, false)
 	def = keyValue(t, name, types.Key.Codec(keys), types.Value.Codec(values))
 	expiry(rows, def, types.Value, o.life, nil)
 	expires, life := o.life.OK, o.life.Value.Milliseconds()

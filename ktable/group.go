@@ -59,7 +59,7 @@ func (t *KTable[K, V]) GroupBy[K2 any](name string, f func(K, V) K2, options ...
 	from.old.require()
 	keys, ok := o.keys.(serde.Serde[K2])
 	if !ok && o.keys != nil {
-		t.table.changes.T.Graph().Fail(plan.Site(), "%s: Keys was given %T, the keys are of another type", what, o.keys)
+		plan.GraphOf(t.table.changes.T).Fail(plan.Site(), "%s: Keys was given %T, the keys are of another type", what, o.keys)
 	}
 	types := flow.TypesOf[K2, flow.Change[V]]() // from here on a change is the value of a record
 	keys = flow.KeySerde[K2](flow.Stream{T: from.changes.T, Types: types, Keys: serde.Erase(keys)}, what)

@@ -67,7 +67,7 @@ func joinForeign[K, V, K2, V2, R any](t *Untyped, name string, other *Untyped, k
 	t, other = keptIf(needsRows, t, name+"-rows"), keptIf(other.rows == nil, other, name+"-other-rows")
 	t.old.require()
 	keys, foreign := t.changes.KeySerde(what), keying[K, V, K2]{keyOf, flow.KeySerde[K2](other.changes, what)}
-	ask, answer := top.Graph().Repartition(name+"-subscription"), top.Graph().Repartition(name+"-answer")
+	ask, answer := plan.GraphOf(top).Repartition(name+"-subscription"), plan.GraphOf(top).Repartition(name+"-answer")
 	answers := serde.Erase(answerSerde(serde.Restore[V2](flow.Values(top, other.values, other.changes.Value, what))))
 
 	earlier := EarlierRowsOf(t, name)

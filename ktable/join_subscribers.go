@@ -38,7 +38,7 @@ const (
 
 // addSubscribers registers their store.
 func addSubscribers(t *processor.Topology, name string, rows plan.Rows) *plan.Store {
-	return t.Graph().AddStore(&plan.Store{
+	return plan.GraphOf(t).AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: rows,
 		Open: func(base state.Base, opt state.Options) state.Core {
 			room := cmp.Or(opt.CacheBytes, recentBytes)

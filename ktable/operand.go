@@ -31,7 +31,7 @@ func keptIf(needed bool, t *Untyped, name string) *Untyped {
 		return operand(t)
 	}
 	if t.endless {
-		t.changes.T.Graph().Fail(plan.Site(), "windows end without a deletion, so their rows would pile up in the store %[1]q. Give the join or MapValues "+
+		plan.GraphOf(t.changes.T).Fail(plan.Site(), "windows end without a deletion, so their rows would pile up in the store %[1]q. Give the join or MapValues "+
 			"that makes the table the option ktable.Store(%[1]q), and ktable.Expire, well beyond size and grace, or ktable.NoExpiry", name)
 	}
 	return operand(kept(t, name, tableOptions{values: &t.values, forever: true}))

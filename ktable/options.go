@@ -100,7 +100,7 @@ func valuesOf(t *processor.Topology, o tableOptions, of *state.Type, what string
 	case o.values.Type == nil || o.values.Type == of.Type:
 		given = *o.values
 	default:
-		t.Graph().Fail(plan.Site(), "%s: Values was given serde.Serde[%v], the table's values are of another type", what, o.values.Type.Reflect())
+		plan.GraphOf(t).Fail(plan.Site(), "%s: Values was given serde.Serde[%v], the table's values are of another type", what, o.values.Type.Reflect())
 	}
 	return flow.Values(t, given, of, what)
 }
@@ -112,7 +112,7 @@ func retention(t *processor.Topology, o tableOptions, least int64, what string) 
 		return max(least, 1) // 0 would be for ever
 	}
 	if o.retain.Milliseconds() < least {
-		t.Graph().Fail(plan.Site(), "%s: a retention of %s is shorter than the %d ms in which its windows change", what, o.retain, least)
+		plan.GraphOf(t).Fail(plan.Site(), "%s: a retention of %s is shorter than the %d ms in which its windows change", what, o.retain, least)
 	}
 	return o.retain.Milliseconds()
 }
@@ -125,7 +125,7 @@ func (o tableOptions) refuse(t *processor.Topology, where string, names ...strin
 	}
 	for _, name := range names {
 		if set[name] {
-			t.Graph().Fail(plan.Site(), "the option ktable.%s is not for %s", name, where)
+			plan.GraphOf(t).Fail(plan.Site(), "the option ktable.%s is not for %s", name, where)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec window.Ses
 		Retention: retention(in.T, o, least-spec.DefaultGraceMs(), what), Needed: least + 1, // a record joins one that ended just as long before
 		Brief: o.emit != window.OnCommit, UntilReleased: o.emit == window.OnClose,
 	}
-	def := in.T.Graph().AddStore(&plan.Store{
+	def := plan.GraphOf(in.T).AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: closingRows(name, keys.Suffix, o, 1),
 		Rules: plan.Rules{Windows: fmt.Sprintf("sessions with a gap of %v", plan.Ms(spec.GapMs())), GraceMs: spec.GraceMs()},
 		Java:  plan.Java{Same: true},

@@ -59,7 +59,7 @@ func (s Steps) prepare(in flow.Stream, o tableOptions, what string) (Steps, serd
 	values := valuesOf(in.T, o, s.Result, what)
 	if s.Check != nil {
 		if err := s.Check(storeformat.Latest(values.Name)); err != nil {
-			in.T.Graph().Fail(plan.Site(), "%s: %w", what, err)
+			plan.GraphOf(in.T).Fail(plan.Site(), "%s: %w", what, err)
 		}
 	}
 	return s.isolated(in.Value, values).deleting(in.T, o, what), values
@@ -125,7 +125,7 @@ func (s Steps) deleting(t *processor.Topology, o tableOptions, what string) Step
 		return s
 	}
 	if o.empty.of != s.Result.Type {
-		t.Graph().Fail(plan.Site(), "%s: DeleteIf was given func(%v) bool, the table's values are of another type", what, o.empty.of.Reflect())
+		plan.GraphOf(t).Fail(plan.Site(), "%s: DeleteIf was given func(%v) bool, the table's values are of another type", what, o.empty.of.Reflect())
 		return s
 	}
 	empty := o.empty.is

@@ -76,7 +76,7 @@ func storeOf(env plan.Env, name string) *state.KeyValueCore {
 
 // keyValue registers a key-value store.
 func keyValue(t *processor.Topology, name string, keys, values state.Codec) *plan.Store {
-	return t.Graph().AddStore(&plan.Store{
+	return plan.GraphOf(t).AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: plan.Rows{Suffix: keys.Suffix()}, Java: plan.Java{Same: true},
 		Open: func(base state.Base, opt state.Options) state.Core {
 			return state.NewKeyValueCore(name, keys, values, base, opt)
@@ -88,7 +88,7 @@ func keyValue(t *processor.Topology, name string, keys, values state.Codec) *pla
 // error of the topology.
 func (t *Untyped) Stores() []*plan.Store {
 	if t.rows == nil {
-		t.changes.T.Graph().Fail(plan.Site(), "the rows of this table can't be looked up: the option ktable.Store keeps those of a join by foreign key; a table of count windows has none")
+		plan.GraphOf(t.changes.T).Fail(plan.Site(), "the rows of this table can't be looked up: the option ktable.Store keeps those of a join by foreign key; a table of count windows has none")
 	}
 	return t.stores
 }

@@ -82,7 +82,7 @@ func addVersions(in flow.Stream, name string, value *state.Type, values serde.Un
 	v := &versions{types: in.With(value), keys: in.KeySerde(fmt.Sprintf("store %q", name)), values: values, kept: o.history.Value}
 	keyCodec, valueCodec := in.Key.Codec(v.keys), value.Codec(values)
 	v.latest = keyValue(in.T, name, keyCodec, valueCodec)
-	v.past = in.T.Graph().AddPast(v.latest, state.PastOf(name, keyCodec, valueCodec, v.kept))
+	v.past = plan.GraphOf(in.T).AddPast(v.latest, state.PastOf(name, keyCodec, valueCodec, v.kept))
 	return v
 }
 

@@ -112,7 +112,7 @@ func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[
 	}
 	// The store's time is the start of the latest window. A calendar window may be longer than its size.
 	life = max(w.Retention, w.Needed) + 2*spec.LengthMs()
-	return t.Graph().AddStore(&plan.Store{
+	return plan.GraphOf(t).AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: closingRows(name, keys.Suffix, o, doneAfter),
 		Rules: plan.Rules{Windows: windowsOf(spec), GraceMs: spec.GraceMs()},
 		Java:  plan.Java{Same: true, Advance: advance},

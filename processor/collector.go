@@ -9,75 +9,74 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Collector gives the App's metrics to a Prometheus registry: the state, lags, times,
-// stores and restores of its tasks, commits, and what was dropped. They are read when
-// they are asked for; a record costs nothing. Labels are the application id and, as
-// "task", the task; several Apps of a process may be in one registry.
+// Collector returns the App's metrics for a Prometheus registry: its state, commits and memory, and the lag, event time,
+// stores and dropped records of each task. They are read at scrape time and cost nothing per record. Each metric has
+// the application id as the label "app", so several Apps can share a registry.
 //
 //	registry.MustRegister(app.Collector())
 func (a *App) Collector() prometheus.Collector {
 	c := &collector{app: a}
-	labels := prometheus.Labels{"app": a.id}
+	labels := prometheus.Labels{"app": a.engine.Plan().App}
 	d := func(name, help string, names ...string) *prometheus.Desc {
 		desc := prometheus.NewDesc("millrace_app_"+name, help, names, labels)
 		c.all = append(c.all, desc)
 		return desc
 	}
 	c.state = d("state", "1 for the state that the application is in.", "state")
-	c.guarantee = d("guarantee", "1 for what holds for each record when something dies: exactly-once or at-least-once.", "guarantee")
+	c.guarantee = d("guarantee", "1 for the processing guarantee: exactly-once or at-least-once.", "guarantee")
 	c.paused = d("paused", "1 while the instance is paused.")
 	c.tasks = d("tasks", "Tasks of this instance.", "phase")
-	c.commits = d("commits_total", "Commits that ended well.")
-	c.commitTime = d("commit_seconds", "How long commits have taken, from sealing the stores until the offsets are committed.")
+	c.commits = d("commits_total", "Successful commits.")
+	c.commitTime = d("commit_seconds", "Duration of commits, from freezing the write buffers until the offsets are committed.")
 	c.restarts = d("restarts_total", "Restarts of tasks after a failure.")
-	c.registryFailures = d("registry_failures_total", "Requests that a schema registry did not answer.")
-	c.fetchRests = d("fetch_rests_total", "Pauses between fetches of a steady flow, in which its records wait at the brokers.")
-	c.moves = d("task_moves_total", "Moves of tasks between workers, for a light load and after it.")
+	c.registryFailures = d("registry_failures_total", "Requests to a schema registry that got no response.")
+	c.fetchRests = d("fetch_rests_total", "Pauses between fetches that let a steady flow form larger batches.")
+	c.moves = d("task_moves_total", "Moves of tasks between workers when the load falls or rises.")
 	c.workers = d("workers_in_use", "Workers that have tasks.")
-	c.silences = d("silences_total", "How often nothing could be written because the group had not answered for a session.")
-	c.watched = d("watched_instances", "Other instances whose death this one would notice before their sessions end.")
-	c.failovers = d("failovers_total", "Deaths of other instances that this one has noticed before their sessions ended.")
-	c.lost = d("dropped_tasks_total", "Tasks that ended without a commit, as others had them.")
-	c.misplaced = d("misplaced_topics_total", "Topics that have had a record in another partition than that of its key.")
+	c.silences = d("silences_total", "Times that writing stopped because the group had not responded for a session timeout.")
+	c.watched = d("watched_instances", "Other instances whose crash this one would detect before the session timeout.")
+	c.failovers = d("failovers_total", "Crashes of other instances that this one detected before the session timeout.")
+	c.lost = d("dropped_tasks_total", "Tasks that ended without a commit because they were reassigned.")
+	c.misplaced = d("misplaced_topics_total", "Source topics in which a record was not in the partition of its key.")
 	c.stalledTasks = d("stalled_tasks", "Tasks that have input and commit nothing.")
 	c.takeOver = d("take_over", "1 for the phase of a take-over from Kafka Streams.", "phase")
 	c.takenOver = d("take_over_records_total", "Records that a take-over from Kafka Streams has checked or copied.")
 	c.limit = d("memory_limit_bytes", "Config.MemoryLimit.")
-	c.lagging = d("memory_lagging_bytes", "Uncommitted memory of stores that the changelogs have already, and the bases not yet.")
-	c.used = d("memory_bytes", "Memory that counts against the limit, but for the caches of the stores' backend.", "kind")
-	c.stops = d("memory_stops_total", "How often records had to wait for a commit to make room.")
-	c.scans = d("query_scans", "Scans of queries that are open.")
-	c.oldestScan = d("query_scan_oldest_seconds", "Since when the oldest of them is open.")
-	c.watches = d("query_watches", "Watches of queries that are open.")
+	c.lagging = d("memory_lagging_bytes", "Memory of state that is in the changelogs but not yet in the backing stores.")
+	c.used = d("memory_bytes", "Memory that counts against the limit, excluding the caches of the state backend.", "kind")
+	c.stops = d("memory_stops_total", "Times that backpressure paused processing until a commit had freed memory.")
+	c.scans = d("query_scans", "Open query scans.")
+	c.oldestScan = d("query_scan_oldest_seconds", "Age of the oldest open query scan.")
+	c.watches = d("query_watches", "Open query watches.")
 	c.watchesBehind = d("query_watches_behind", "Watches that have fallen behind, and read a changelog by themselves.")
-	c.demanded = d("query_commits_total", "Commits that queries have brought on.")
+	c.demanded = d("query_commits_total", "Early commits triggered by queries.")
 	c.copiedTasks = d("snapshot_tasks_total", "Tasks whose state was copied by snapshots.")
 	c.copiedBytes = d("snapshot_bytes_total", "Bytes of files that snapshots have fetched.")
-	c.stepTime = d("step_seconds", "How long records have taken in a step, without the steps behind it; estimated from a sample.", "step")
+	c.stepTime = d("step_seconds", "Time spent in an operator, excluding downstream operators; estimated from a sample.", "step")
 	c.topology = d("task_topology", "1 for the topology that the task belongs to, if AddTopology has named it.", "task", "topology")
 	c.records = d("task_records_total", "Records processed since the task was assigned.", "task")
-	c.dropped = d("task_dropped_records_total", "Records dropped by the rules of a step, or by the policy for failures.", "task", "step", "reason")
-	c.stepWatermark = d("task_watermark_ms", "Event time, in ms since the Unix epoch, that a step has reached which closes windows or holds results back.", "task", "step")
-	c.late = d("task_late_records_total", "Records that came too late for the windows of a step and that Late gave to other steps.", "task", "step")
-	c.retryWaiting = d("task_retry_waiting_records", "Records that RetryLater has laid aside, with those that wait behind them.", "task", "step")
-	c.postponed = d("task_retry_postponed_total", "Failures after which RetryLater has laid a record aside.", "task", "step")
-	c.calls = d("task_calls_running", "Calls that an asynchronous or parallel step is making.", "task", "step")
-	c.callTime = d("task_call_seconds", "How long the calls of such a step have taken per record, with retries.", "task", "step")
-	c.callRetries = d("task_call_retries_total", "Calls that such a step has repeated after an error.", "task", "step")
+	c.dropped = d("task_dropped_records_total", "Records dropped by an operator or skipped by an error policy.", "task", "step", "reason")
+	c.stepWatermark = d("task_watermark_ms", "Event time, in ms since the Unix epoch, of an operator that closes windows or holds results back.", "task", "step")
+	c.late = d("task_late_records_total", "Late records that were routed to a Late stream.", "task", "step")
+	c.retryWaiting = d("task_retry_waiting_records", "Records stored by RetryLater, including those queued behind them.", "task", "step")
+	c.postponed = d("task_retry_postponed_total", "Failures after which RetryLater stored a record.", "task", "step")
+	c.calls = d("task_calls_running", "Calls in flight of an asynchronous or parallel operator.", "task", "step")
+	c.callTime = d("task_call_seconds", "Duration of asynchronous or parallel calls per record, including retries.", "task", "step")
+	c.callRetries = d("task_call_retries_total", "Asynchronous or parallel calls that were retried after an error.", "task", "step")
 	c.streamTime = d("task_stream_time_ms", "Stream time in ms since the Unix epoch.", "task")
 	c.toRestore = d("task_restore_remaining_records", "Changelog offsets still to be read.", "task")
 	c.restoreLeft = d("task_restore_left_seconds", "Estimate of how long the restore will still take.", "task")
-	c.standbyLag = d("standby_lag_records", "Changelog offsets that the copy of a task's state lacks, while another instance runs the task.", "task", "kind")
+	c.standbyLag = d("standby_lag_records", "Changelog offsets that a standby replica has not read yet.", "task", "kind")
 	c.memory = d("task_state_bytes", "Memory of the task's stores as of the last commit.", "task", "kind")
-	c.disk = d("task_state_disk_bytes", "Files of the task's stores, as of a look every 30 s.", "task")
-	c.misses = d("task_state_misses_total", "Lookups of keys that the task's stores did not have cached, by how they were answered.", "task", "kind")
-	c.portions = d("task_portions", "Portions of due rows that the task has sent on while its records wait; 0 if they do not.", "task")
-	c.spilled = d("task_spilled_buffers", "Buffers of Suppress and EmitEvery whose order has outgrown its memory.", "task")
+	c.disk = d("task_state_disk_bytes", "Size of the task's stores on disk, measured every 30 s.", "task")
+	c.misses = d("task_state_misses_total", "Cache misses of the task's stores, by how they were resolved.", "task", "kind")
+	c.portions = d("task_portions", "Chunks of due results emitted while the task's input waits; 0 if it does not wait.", "task")
+	c.spilled = d("task_spilled_buffers", "Buffers of Suppress and EmitEvery whose index no longer fits in memory.", "task")
 	c.watermark = d("watermark_ms", "Event time, in ms since the Unix epoch, that the writers of a repartition topic have reached, while records wait for it.", "topic")
-	c.stalled = d("watermark_stalled_seconds", "How long that watermark has stood still, and the input that holds it back.", "topic", "held_by")
+	c.stalled = d("watermark_stalled_seconds", "Time since the watermark of a repartition topic advanced, and the input that holds it back.", "topic", "held_by")
 	c.waitingDisk = d("waiting_disk_bytes", "Records of repartition topics that wait for their turn in temporary files.")
 	c.lag = d("input_lag_records", "Offsets of an input not processed yet.", "task", "topic", "partition")
-	c.globalLag = d("global_lag_records", "Offsets of a global table's topic not read yet, as of the last look.", "topic", "partition")
+	c.globalLag = d("global_lag_records", "Offsets of a global table's topic not read yet, as of the last check.", "topic", "partition")
 	c.uncommitted = d("input_uncommitted_records", "Offsets of an input processed and not committed.", "task", "topic", "partition")
 	return c
 }
@@ -121,7 +120,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	p := c.app.Progress()
 	c.collectInstance(ch, p)
-	running, topologies := int64(0), c.app.Engine().Plan().Topologies()
+	running, topologies := int64(0), c.app.engine.Plan().Topologies()
 	for _, t := range p.Tasks {
 		id := t.ID.String()
 		if t.Running {
@@ -146,7 +145,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		if w.Time >= 0 {
 			gauge(ch, c.watermark, w.Time, w.Topic)
 		}
-		ch <- prometheus.MustNewConstMetric(c.stalled, prometheus.GaugeValue, w.Stalled.Seconds(), w.Topic, w.HeldBy.String())
+		ch <- prometheus.MustNewConstMetric(c.stalled, prometheus.GaugeValue, w.Stalled.Seconds(), w.Topic, w.HeldBy)
 	}
 	gauge(ch, c.tasks, running, "running")
 	gauge(ch, c.tasks, int64(len(p.Tasks))-running, "starting")

@@ -15,203 +15,186 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// Config is what a run of a topology needs to know. The zero value of a field
-// means the default in its comment.
+// Config configures an instance of an application. A field with its zero value has the default that its comment states.
 type Config struct {
-	// Brokers are the addresses, host:port, of some brokers of the cluster. Required.
+	// Brokers are the host:port addresses of some brokers of the cluster (bootstrap.servers). Required.
 	Brokers []string
-	// Stores is where state lies: rocksdb.At(dir), pebble.At(dir), or
-	// state.Memory(), the default, which is restored from the changelogs at every
-	// start. A folder belongs to one process at a time.
+	// Stores is the state backend: rocksdb.At(dir), pebble.At(dir) or state.Memory(). Only one process at a time can
+	// use a directory. Default: state.Memory(), which is restored from the changelogs at every start.
 	Stores state.Backend
-	// Guarantee says how often an input record can change state and results when processes or brokers die.
-	// State is kept when it changes. Default: [ExactlyOnce]. Where the cluster, the user's permissions or an
-	// option in Client rule that out, the application ends at its start with an error that names the cause.
+	// Guarantee is the processing guarantee (processing.guarantee). Changing it keeps the state. If the cluster, the
+	// user's permissions or an option in Client rule out transactions, an exactly-once application fails at its start
+	// with an error that names the cause. Default: [ExactlyOnce].
 	Guarantee Guarantee
-	// CommitInterval is the time between commits: how much is processed again after
-	// a crash, and how long folded results wait. Default: 100 ms, under [AtLeastOnce] 30 s.
+	// CommitInterval is the time between commits (commit.interval.ms). It bounds the work that is repeated after a
+	// crash, and how long cached updates wait. Default: 100 ms, or 30 s with [AtLeastOnce].
 	CommitInterval time.Duration
-	// Workers is the number of goroutines that run tasks, a task at a time each.
-	// GOMAXPROCS; under a light load the tasks of each sub-topology then share one of them,
-	// which saves requests and transactions. With a number here they never do.
+	// Workers is the number of goroutines that run tasks (num.stream.threads). Default: GOMAXPROCS; under a light
+	// load the tasks of each sub-topology then share one worker, which saves requests and transactions.
 	Workers int
-	// OpenBytes is how much changed state, in bytes over all stores, brings a commit
-	// on early. 64 MiB.
+	// OpenBytes is the size of the uncommitted state, over all stores, that triggers an early commit. Default: 64 MiB.
 	OpenBytes int64
-	// MemoryLimit is the memory, in bytes, that the application's state and the records
-	// in its hands may take: what is not committed, what stores keep to answer reads,
-	// the caches and write buffers of Stores (unless its own options say otherwise), what
-	// was fetched and is not processed, as it is when decoded, and what is on its way to
-	// the brokers. Commits come early when it is used much, and records wait when it is
-	// used up, while brokers are away for instance. Not in it are what functions of the
-	// program keep, and state.Memory(), which holds all in memory; one batch of each
-	// partition, however large it is; and what an idle program takes. Garbage is not in it
-	// either: GOMEMLIMIT bounds that, see [HeapLimit]. With it the resident memory stays
-	// within five quarters of the limit above the idle size; docs/guide/topologies.md has the parts.
-	// Several applications of a process have a limit each. 512 MiB.
-	MemoryLimit int64
-	// ReplicationFactor of the internal topics. The broker's default.
-	ReplicationFactor int16
-	// TLS, if not nil, encrypts all connections. Plain text.
-	TLS *tls.Config
-	// SASL is how the client authenticates. Not at all.
-	SASL SASL
-	// Dial replaces the way to a broker's address: for a broker in this process.
-	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// ClientID names the client to the brokers. The application id.
-	ClientID string
-	// SessionTimeout is how long the group waits for an instance that has gone
-	// silent before its tasks move. 45 s, as in Kafka.
-	SessionTimeout time.Duration
-	// InstanceID names this instance to its group (group.instance.id, KIP-345): one that
-	// comes back under its name within the session time-out, after whatever end, finds its
-	// tasks, and no other instance notices; but see Standbys. Letters, digits, ".", "_" and "-", at most 249.
-	// Of two that run under one name the older one fails with [ErrFenced]. An id that is
-	// made once and kept in the folder of Stores; none where there is no folder.
-	InstanceID string
-	// StayOnClose leaves the instance a member of its group when it is closed, so
-	// that one that comes back within the session time-out finds its tasks. It
-	// needs InstanceID, or Stores with a folder, where such an id is kept.
-	StayOnClose bool
-	// Standbys is how many copies of each stateful task's state other instances keep up to date, so that a lost task
-	// goes on at one of them at once. A copy takes the disk, and the reading of changelogs, that the task's own state
-	// takes. Give all instances the same number: that of the group's leader counts. 0, as in Kafka Streams
-	// (num.standby.replicas).
+	// MemoryLimit bounds, in bytes, the memory for uncommitted and cached state, the caches and write buffers of Stores
+	// (unless the backend has options of its own), and records that wait to be processed or sent. Near the limit the
+	// application commits early. At the limit it applies backpressure and stops processing until memory is free.
 	//
-	// Under [ExactlyOnce], the tasks of an instance whose process has died move without a wait for SessionTimeout, if
-	// the instance has answered at the address of Queries.
+	// The limit excludes memory that your own functions retain, the data of state.Memory(), one batch per partition,
+	// and the footprint of an idle program. It also excludes garbage: bound that with [HeapLimit], and the resident
+	// memory stays within 1.25 times the limit above the idle size. Each application in a process has its own limit.
+	// Default: 512 MiB.
+	MemoryLimit int64
+	// ReplicationFactor is the replication factor of the internal topics. Default: the broker's.
+	ReplicationFactor int16
+	// TLS encrypts all connections to the brokers. Default: plain text.
+	TLS *tls.Config
+	// SASL configures authentication with the brokers. Default: none.
+	SASL SASL
+	// Dial opens the connections to the brokers, for example to a broker in this process. Default: TCP.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// ClientID identifies the client to the brokers (client.id). Default: the application id.
+	ClientID string
+	// SessionTimeout is how long the group waits for an unresponsive instance before it reassigns the instance's tasks
+	// (session.timeout.ms). Default: 45 s.
+	SessionTimeout time.Duration
+	// InstanceID makes the instance a static member of its group (group.instance.id). If it restarts within
+	// SessionTimeout, it gets its tasks back without a rebalance, unless a standby has taken over. The id has at most
+	// 249 letters, digits, dots, underscores and hyphens. If two instances use the same id, the older one fails with
+	// [ErrFenced]. Default: an id that is generated once and kept in the state directory; none without a directory.
+	InstanceID string
+	// StayOnClose keeps the instance in its group when it is closed, so that its tasks wait for a restart within
+	// SessionTimeout. It needs an InstanceID or a state directory. Default: the instance leaves the group.
+	StayOnClose bool
+	// Standbys is the number of standby replicas of each stateful task (num.standby.replicas). Other instances keep
+	// them up to date, so that one can take the task over without a restore. Each replica needs as much disk as the
+	// task and reads its changelogs. Give all instances the same number: the value of the group's leader applies.
+	//
+	// With [ExactlyOnce], the tasks of a crashed process move without waiting for SessionTimeout, if the other
+	// instances have reached it at Queries.Address before. Default: 0.
 	Standbys int
-	// Rack names where this instance stands, such as an availability zone: copies of its tasks go to instances of
-	// other racks first (KIP-708). It does not choose the brokers that are read from. Not said.
+	// Rack is the location of this instance, such as an availability zone. Standby replicas are placed in other racks
+	// where possible (KIP-708). It does not affect which brokers are read. Default: none.
 	Rack string
-	// Warmups is how many tasks may be copied at a time for a new instance: a task with more than AcceptableLag
-	// records of state runs where it is until its copy has caught up (KIP-441). [NoWarmups] moves tasks at once, which
-	// then stand still until they are restored. 2, as in Kafka Streams (max.warmup.replicas).
+	// Warmups is the number of tasks whose state may be copied to new instances at a time (max.warmup.replicas). A
+	// task keeps running where it is until its copy is within AcceptableLag. With [NoWarmups], tasks move at once and
+	// pause until they are restored. Default: 2.
 	Warmups int
-	// AcceptableLag is how many records of its changelogs a copy may lack for the task to move to it. 10000, as in Kafka
-	// Streams (acceptable.recovery.lag).
+	// AcceptableLag is the number of changelog records by which a replica may lag when the task moves to it
+	// (acceptable.recovery.lag). Default: 10,000.
 	AcceptableLag int64
-	// Address is the host:port at which the program answers questions about this
-	// instance's stores. Nothing listens there for that: the address is told to all
-	// instances, see [App.Hosts]. None.
+	// Address is the host:port of your own API for this instance's stores (application.server). Millrace does not
+	// listen there; it only publishes the address to all instances, see [App.Hosts]. Default: none.
 	Address string
-	// Queries says how the instances ask each other for rows, see package query. None do.
+	// Queries configures interactive queries between instances, see package query. Default: local queries only.
 	Queries Queries
-	// MaxTaskIdle is how long a task with several inputs waits for one that has no
-	// records, so that records are processed in the order of their times: 0 waits only
-	// for what the broker is known to have, [NoTaskIdle] for nothing. 0, as in Kafka
-	// Streams (max.task.idle.ms).
+	// MaxTaskIdle is how long a task with several inputs waits for an empty input, in order to process records in
+	// timestamp order (max.task.idle.ms). [NoTaskIdle] never waits. Default: 0, which waits only for records that the
+	// broker is known to have.
 	MaxTaskIdle time.Duration
-	// SourceIdleness lets time go on without records: when a task's inputs have had
-	// nothing new for so long, as the brokers have confirmed all the while, stream time
-	// goes on by the time that passes. A broker that is away is not an idle source. 0:
-	// stream time comes from records alone.
+	// SourceIdleness advances stream time with the wall clock once a task's inputs have had no new records for this
+	// long, so that windows close. An unreachable broker does not count as an idle source. Default: only records
+	// advance stream time.
 	SourceIdleness time.Duration
-	// MaxAhead is how far ahead of the clock the time of a record may be. One record that is
-	// dated a day ahead moves no time, but several in a row make windows drop as late what
-	// comes in that day. A record that is further ahead than MaxAhead meets
-	// OnDecodeError and moves no time. 0: any time is taken, as in Kafka Streams.
+	// MaxAhead rejects records whose timestamp is further than this ahead of the wall clock. They go to OnDecodeError
+	// and do not advance stream time. Without it, a single record from the future is harmless, but several in a row
+	// advance stream time, and windows then drop current records as late. Default: no limit.
 	MaxAhead time.Duration
-	// SkipDeletedInput lets the application go on, with a warning, when records of a source topic were deleted before it
-	// had read them. The source continues as it begins: at the oldest record, unless it has another option.
-	// Default: the application ends with [ErrInputDeleted], because its results would lack those records.
+	// SkipDeletedInput continues with a warning if records of a source topic were deleted before the application read
+	// them. The source resumes where it would start without offsets: at the oldest record, unless it has another
+	// option. Default: the application fails with [ErrInputDeleted], because its results would lack those records.
 	SkipDeletedInput bool
-	// WriteExpiredResults writes results and dead letters that are older than the retention of their topic, although Apache
-	// Kafka may delete them at once. The bundled broker keeps them, and does not need this.
-	// Default: the application ends with [ErrExpiredResult].
+	// WriteExpiredResults writes results and dead letters that are older than the retention of their topic, although
+	// Apache Kafka may delete them at once. The bundled broker keeps them and does not need this setting. Default: the
+	// application fails with [ErrExpiredResult].
 	WriteExpiredResults bool
-	// EmitInterval is the shortest time, by the time of day, between two looks of a step
-	// for results that are due by stream time: of windows that are emitted on close, of
-	// records that left and outer joins wait with. 0: it looks at each record, so that
-	// what comes out, and in which order, follows from the records alone. Kafka Streams
-	// has a second. It does not delay steps that go by the time of their sources (docs/guide/time.md).
+	// EmitInterval is the minimum wall-clock time between two checks for results that stream time has made due: closed
+	// windows, and unmatched records of left and outer joins. It does not delay operators that follow the watermark of
+	// their sources. Kafka Streams uses 1 s. Default: 0, which checks after every record, so that the output and its
+	// order depend only on the input.
 	EmitInterval time.Duration
-	// TopicsInterval is the time between two looks for topics that match a pattern and are
-	// new, for source topics that have got more partitions, and for those that are gone.
-	// 10 s.
+	// TopicsInterval is the time between checks for new topics that match a pattern, for added partitions, and for
+	// deleted topics. Default: 10 s.
 	TopicsInterval time.Duration
-	// Trace is told of each record that a task takes, and may change its headers: for spans of
-	// distributed traces, see [Trace]. None.
+	// Trace is called for each input record, for distributed tracing. See [Trace]. Default: none.
 	Trace Trace
-	// Interceptors see each record that is read or written and may change it, see [Interceptor]. A record that is read
-	// passes them from the first to the last, one that is written from the last to the first. None.
+	// Interceptors see and may change each record that is read or written. Reads pass them from first to last, and
+	// writes from last to first. See [Interceptor]. Default: none.
 	Interceptors []Interceptor
-	// OnDecodeError is the policy for records of source topics that cannot be decoded,
-	// or have a negative timestamp. [Fail].
+	// OnDecodeError is the policy for source records that cannot be decoded or have an invalid timestamp.
+	// Default: [Fail].
 	OnDecodeError Policy
-	// OnProcessError is the policy for records at which a function of the program
-	// returns an error or panics. [Fail].
+	// OnProcessError is the policy for records at which a function of the program returns an error or panics.
+	// Default: [Fail].
 	OnProcessError Policy
-	// OnProduceError is the policy for records that cannot be written: no encoding,
-	// larger than the topic takes. [Fail].
+	// OnProduceError is the policy for records that cannot be encoded or are too large for their topic.
+	// Default: [Fail].
 	OnProduceError Policy
-	// OnFailure says what a failure ends that no policy gets over: the application
-	// ([StopApp], the default), or the tasks of the worker that has failed, which are
-	// started again from the last commit ([RestartTasks]).
+	// OnFailure selects what happens after a failure that no policy handles: [StopApp] or [RestartTasks].
+	// Default: [StopApp].
 	OnFailure OnFailure
-	// OnStoreChange says what happens at a store whose kind, encodings or fields are others than
-	// it was written with: the application ends with a [*StoreChangedError]
-	// ([RefuseStore], the default), or the changelog is read as if it had been written so
-	// ([RebuildStore]), for encodings that have changed in name only, and to give up fields.
+	// OnStoreChange selects what happens if the kind, encodings or fields of a store differ from those of its stored
+	// data: [RefuseStore] or [RebuildStore]. Default: [RefuseStore].
 	OnStoreChange OnStoreChange
-	// TakeOverWithout names internal topics that the take-over of a Kafka Streams application
-	// does without: Java's, whose state or unread records the topology has no place for, and
-	// changelogs of stores that Java lacks, which begin empty. Any other such topic ends the
-	// application with [ErrTakeOver], whose text has the list. See docs/guide/from-java.md. None.
+	// TakeOverWithout lists internal topics to ignore when taking over a Kafka Streams application: Java topics whose
+	// state or unread records the topology does not use, and changelogs of new stores, which start empty. Any such
+	// topic that is not listed fails the application with [ErrTakeOver], whose message names it. Default: none.
 	TakeOverWithout []string
-	// MaxRecordBytes is the largest record that is written to a topic that does not
-	// say how much it takes (max.message.bytes). 1,000,012, Kafka's default.
+	// MaxRecordBytes is the size limit for records written to a topic whose max.message.bytes is unknown.
+	// Default: 1,000,012.
 	MaxRecordBytes int32
-	// Listener is called with every change of state, in order, on a goroutine of its
-	// own. None.
+	// Listener is called with every change of [State], in order, on a goroutine of its own. Default: none.
 	Listener func(State)
-	// Client are further options of the franz-go client, which win over those that
-	// follow from this Config. Hooks for records or batches, a rack, and options that only the
-	// client's own producer knows make the engine fetch or send through the client's
-	// records, which costs more; sending so needs [AtLeastOnce]. With hooks for reads or writes, each fetch gets new memory,
-	// and each batch that is sent is copied.
+	// Client has further options for the franz-go client, which override those derived from this Config. Record and
+	// batch hooks, a rack, and options of franz-go's own producer switch the engine to a slower path through
+	// kgo.Record; producing on that path requires [AtLeastOnce]. Read and write hooks cost an allocation per fetch and
+	// a copy per produced batch. Default: none.
 	Client []kgo.Opt
-	// Logger gets what an operator of the application should know. slog.Default().
+	// Logger receives the application's log. Default: slog.Default().
 	Logger *slog.Logger
 }
 
-// Guarantee says how often an input record can change state and results.
-type Guarantee = engine.Guarantee
+// A Guarantee defines how often an input record can affect state and results when processes or brokers crash.
+type Guarantee int
 
-// The guarantees.
+// The processing guarantees.
 const (
-	// AtLeastOnce processes again what came after the last commit of an instance that dies: a count may
-	// have those records twice.
-	AtLeastOnce = engine.AtLeastOnce
-	// ExactlyOnce writes results, state and offsets in transactions: each record changes state and results once, whatever
-	// dies. Others have to read the results as committed (isolation.level=read_committed), and see them
-	// after the commit. An instance whose place another one has taken can write nothing more.
-	ExactlyOnce = engine.ExactlyOnce
+	// ExactlyOnce writes results, state and offsets in transactions, so each record takes effect once, even after a
+	// crash. An instance that has been replaced is fenced and can write nothing. Consumers of the results need
+	// isolation.level=read_committed, and see them after the commit.
+	ExactlyOnce = Guarantee(engine.ExactlyOnce)
+	// AtLeastOnce reprocesses the records after the last commit of a crashed instance, so a count may include them twice.
+	AtLeastOnce = Guarantee(engine.AtLeastOnce)
 )
 
-// OnFailure is what a failure ends that no policy gets over.
-type OnFailure = engine.OnFailure
+// String returns "exactly-once" or "at-least-once".
+func (g Guarantee) String() string { return engine.Guarantee(g).String() }
 
-// What a failure ends. Tasks that fail again and again are started after waits that
-// double from 1 s up to 30 s.
+// OnFailure selects what happens after a failure that no error policy handles.
+type OnFailure int
+
+// The reactions to a failure.
 const (
-	StopApp      = engine.StopApp
-	RestartTasks = engine.RestartTasks
+	// StopApp stops the application with the error.
+	StopApp = OnFailure(engine.StopApp)
+	// RestartTasks restarts the tasks of the failed worker from the last commit. After repeated failures the delay
+	// doubles from 1 s up to 30 s.
+	RestartTasks = OnFailure(engine.RestartTasks)
 )
 
-// OnStoreChange is what happens at a store that has changed.
-type OnStoreChange = engine.OnStoreChange
+// OnStoreChange selects what happens if a store's definition no longer matches its data.
+type OnStoreChange int
 
-// What happens at a store that has changed.
+// The reactions to a changed store.
 const (
-	RefuseStore  = engine.RefuseStore
-	RebuildStore = engine.RebuildStore
+	// RefuseStore stops the application with a [*StoreChangedError] before it reads or writes the store.
+	RefuseStore = OnStoreChange(engine.RefuseStore)
+	// RebuildStore reads the changelog as if it had been written with the new definition. Use it once, for an encoding
+	// that has changed only its name, or to drop fields.
+	RebuildStore = OnStoreChange(engine.RebuildStore)
 )
 
-// HeapLimit is the limit of Go's heap, for debug.SetMemoryLimit, that fits to a
-// MemoryLimit: with it the garbage collector works as hard as the limit needs. It is
-// eleven sixteenths, of which ten may be in use, and a base. What the backend of the
-// stores takes outside of the heap is beside it.
+// HeapLimit returns the argument for debug.SetMemoryLimit that suits a Config.MemoryLimit: 11/16 of it, of which 10/16
+// may be live, plus the heap of an idle program. The rest of the limit is for the state backend, which allocates outside
+// the Go heap.
 func HeapLimit(memoryLimit int64) int64 {
 	if memoryLimit == 0 {
 		memoryLimit = engine.DefaultMemoryLimit
@@ -219,22 +202,25 @@ func HeapLimit(memoryLimit int64) int64 {
 	return memoryLimit/16*11 + heapBase
 }
 
-// heapBase is what a program takes that does nothing, in bytes.
+// heapBase is the heap of an idle program, in bytes.
 const heapBase = 32 << 20
 
-// NoWarmups is the Warmups of an application whose tasks move at once.
+// NoWarmups is the value of Config.Warmups that moves tasks at once.
 const NoWarmups = engine.NoWarmups
 
-// NoTaskIdle is the MaxTaskIdle of tasks that wait for no input.
+// NoTaskIdle is the value of Config.MaxTaskIdle with which a task never waits for an input.
 const NoTaskIdle = engine.NoTaskIdle
 
-// SASL is how a client authenticates. The zero value is not at all.
+// SASL configures how a client authenticates with the brokers.
 type SASL struct {
-	Mechanism string // "", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512" or "OAUTHBEARER"
-	User      string
-	Password  string
-	// Token gives the token for OAUTHBEARER, each time a connection needs one.
+	// Mechanism is "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512" or "OAUTHBEARER". Default: no authentication.
+	Mechanism string
+	// User is the user name. Required for PLAIN and SCRAM.
+	User string
+	// Password is the user's password. Required for PLAIN and SCRAM.
+	Password string
+	// Token returns the token for OAUTHBEARER whenever a connection needs one. Required for OAUTHBEARER.
 	Token func(ctx context.Context) (string, error)
-	// Extensions are sent with the token, such as logicalCluster and identityPoolId for Confluent Cloud.
+	// Extensions are sent with the token, such as logicalCluster and identityPoolId for Confluent Cloud. Default: none.
 	Extensions map[string]string
 }

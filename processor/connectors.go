@@ -7,27 +7,31 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 )
 
-// connectors are what package connect has attached to a topology.
+// connectors are the sources and sinks that package connect has attached to a topology.
 type connectors interface {
 	prometheus.Collector
-	// CreateTopics creates the topics of the sources where they are missing.
+	// CreateTopics creates the missing topics of the sources.
 	CreateTopics(ctx context.Context, cluster kafkaio.Cluster) error
-	// Run returns when ctx has ended and the connectors have stopped, or with the failure of their worker.
+	// Run returns when ctx has ended and the connectors have stopped, or when their worker fails.
 	Run(ctx context.Context, cluster kafkaio.Config, instance string, atLeastOnce bool, log *slog.Logger) error
 }
 
-// runConnectors runs them for as long as the application. The failure of their worker ends it.
+// runConnectors runs the connectors as long as the application runs. If their worker fails, the application fails.
 func (a *App) runConnectors(cfg Config) {
-	a.Beside(func(ctx context.Context) {
+	instance.Of(a).Go(func(ctx context.Context) {
 		ctx, stop := context.WithCancel(ctx)
+		var watching sync.WaitGroup
+		defer watching.Wait()
 		defer stop()
-		a.running.Go(func() {
+		watching.Go(func() {
 			select {
 			case <-a.Done():
 				stop()
@@ -35,8 +39,8 @@ func (a *App) runConnectors(cfg Config) {
 			}
 		})
 		log := cmp.Or(cfg.Logger, slog.Default())
-		if err := a.connectors.Run(ctx, cfg.link(), a.app.Instance(), cfg.Guarantee == AtLeastOnce, log); err != nil && ctx.Err() == nil {
-			a.app.Fail(fmt.Errorf("connectors: %w", err))
+		if err := a.connectors.Run(ctx, cfg.kafka(), a.engine.Instance(), cfg.Guarantee == AtLeastOnce, log); err != nil && ctx.Err() == nil {
+			a.engine.Fail(fmt.Errorf("connectors: %w", err))
 		}
 	})
 }

@@ -1,16 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package processor is the front of the engine: a [Topology] is what an
-// application does, an [App] is an instance of it that runs, started by [Start]
-// with a [Config]. The steps of a topology are added by packages kstream and
-// ktable; package testdriver runs a topology in a test.
+// Package processor defines and runs applications. A [Topology] is the graph of operators, which packages kstream and
+// ktable build. [Start] runs it with a [Config] and returns an [App], one running instance. Package testdriver runs a
+// topology in a test.
 //
-// A record that fails - at a decoding, a function of the program, a write - meets a
-// [Policy]: of its step, or of the application. [Context] is what low-level steps
-// see: the way on, times, punctuations, the stores that [AddStore] adds.
+// If a record cannot be decoded, processed or written, a [Policy] of the operator or of the application decides what
+// happens. Custom operators use a [Context] to forward records and set timers, and keep state in stores that [AddRows]
+// or [AddStore] adds.
 //
-// What an application is promised: every record of its sources is processed at
-// least once, those of a partition in order; state and results of what was
-// processed before the last commit survive the loss of the process and of its
-// disk, since they are in the changelogs.
+// By default every input record affects state and results exactly once, see [Guarantee]. The records of a partition are
+// processed in order. Committed state is in changelog topics, so it survives the loss of the process and of its disk.
 package processor

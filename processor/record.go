@@ -2,21 +2,21 @@
 
 package processor
 
-import "github.com/millrace/millrace/internal/plan"
+import "github.com/millrace/millrace/topic"
 
-// A Record is one event on its way through a topology.
+// A Record is one event that passes through a topology.
 type Record[K, V any] struct {
 	Key       K
 	Value     V
 	Timestamp int64    // event time, ms since the Unix epoch
-	Headers   []Header // shared with other records: never changed in place
+	Headers   []Header // shared with other records, so never change them in place
 }
 
-// A Header is one header of a record. A nil Value is a null.
-type Header = plan.Header
+// A Header is one header of a record, with the fields Key and Value. A nil Value is a null.
+type Header = topic.Header
 
-// Headers are the headers of a record, a []Header with the methods Get, Text, With and Without. Get and Text read the last
-// header of a name. With and Without return copies, so other branches of the topology see no change.
+// Headers is a []Header with the methods Get, Text, With and Without. Get and Text read the last header with a given
+// name. With and Without return copies, so other branches of the topology see no change.
 //
 //	r.Headers = processor.Headers(r.Headers).With("region", []byte("north"))
-type Headers = plan.Headers
+type Headers = topic.Headers

@@ -5,25 +5,27 @@ package processor
 import (
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/sys/opaque"
 	"github.com/millrace/millrace/state"
 )
 
-// A StoreHandle is a handle of package state: it names a store and opens it.
+// A StoreHandle is a store definition from package state, such as the result of state.KeyValue.
 type StoreHandle[S state.Store] interface {
 	Name() string
 	Open(base state.Base, opt state.Options) (S, error)
 }
 
-// A Store is a store that low-level steps of a topology use, all those that it is
-// given to: they are then in one sub-topology, and each task has one part of it.
-// S is what it is used as: for state.KV[K, V] a *state.KeyValueStore[K, V].
+// A Store is a state store for custom operators. All operators that it is passed to run in one sub-topology, and each
+// task holds one partition of it. S is the type that [Store.In] returns: *state.KeyValueStore[K, V] for a state.KV[K,
+// V].
 type Store[S state.Store] struct {
-	def *plan.Store
+	definition
 }
 
-// AddStore adds a store to t, with the changelog topic <application
-// id>-<name>-changelog. A name that is taken, and a type without an encoding, are
-// errors of the topology's check.
+type definition = opaque.Value[*plan.Store]
+
+// AddStore adds a store to t. Its changelog is the topic <application id>-<name>-changelog. [Topology.Check] reports a
+// duplicate name, and a type without a serde.
 //
 //	seen := processor.AddStore(t, state.KeyValue[string, int64]("seen"))
 //	s.Process("dedupe", func(pc *processor.Context[…], r processor.Record[…]) error {
@@ -31,27 +33,27 @@ type Store[S state.Store] struct {
 //		…
 //	}, seen)
 func AddStore[S state.Store](t *Topology, h StoreHandle[S]) *Store[S] {
-	site := plan.Site()
-	if err := tryOpen(h, state.Options{Schemas: t.graph.Schemas}); err != nil {
-		t.graph.Fail(site, "store %q: %w", h.Name(), err)
+	g, site := plan.GraphOf(t), plan.Site()
+	if err := tryOpen(h, state.Options{Schemas: g.Schemas}); err != nil {
+		g.Fail(site, "store %q: %w", h.Name(), err)
 	}
 	if h, ok := h.(interface{ Encoding() storeformat.Encoding }); ok {
-		t.graph.Encodes(h.Encoding())
+		g.Encodes(h.Encoding())
 	}
-	return &Store[S]{t.graph.AddStore(&plan.Store{
+	return &Store[S]{opaque.New(g.AddStore(&plan.Store{
 		Name: h.Name(), Site: site, Rows: plan.Rows{OwnKeys: true}, Java: plan.Java{Same: true},
 		Open: func(base state.Base, opt state.Options) state.Core {
-			opt.Schemas = t.graph.Schemas
+			opt.Schemas = g.Schemas
 			s, err := h.Open(base, opt)
 			if err != nil {
-				panic(err) // tryOpen has found it
+				panic(err) // tryOpen has already reported it
 			}
 			return state.Bind(s)
 		},
-	})}
+	}))}
 }
 
-// tryOpen finds out what is wrong with a handle.
+// tryOpen opens the store in memory, to validate its definition.
 func tryOpen[S state.Store](h StoreHandle[S], opt state.Options) error {
 	db, err := state.Memory().Open("try")
 	if err != nil {
@@ -65,28 +67,27 @@ func tryOpen[S state.Store](h StoreHandle[S], opt state.Options) error {
 	return err
 }
 
-// A Scope is the context of any step.
+// A Scope is a [*Context] with any type arguments.
 type Scope interface {
 	scope() plan.Env
 	store(def *plan.Store) state.Core
 	dropLate(by int64)
 }
 
-// In gives the store of the task that a step runs in. The step must have been given the
-// store.
-func (s *Store[S]) In(pc Scope) S { return state.Typed[S](pc.store(s.def)) }
+// In returns the store of the operator's current task. The store must have been passed to the operator.
+func (s *Store[S]) In(pc Scope) S { return state.Typed[S](pc.store(plan.StoreOf(s))) }
 
-// A StoreRef is a store of any kind, as steps are given it.
-type StoreRef interface{ Plan() *plan.Store }
+// A StoreRef is a [*Store], [*RowStore] or [*Versions], as it is passed to an operator.
+type StoreRef interface{ defined }
 
-// Plan is the definition, as the DSL packages of this module read it.
-func (s *Store[S]) Plan() *plan.Store { return s.def }
+type defined = opaque.Holder[*plan.Store]
 
-// PerPartition declares that s is right with the records of each partition as they are, and returns it. An operator behind
-// SelectKey, Map or Process may then use it without a Repartition: for partial sums, for a cache, or if the key has not changed.
+// PerPartition declares that s does not need all records of a key in one partition, and returns s. An operator after
+// SelectKey, Map or Process can then use it without a Repartition. This suits partial sums, caches, and keys that have
+// not really changed.
 //
 //	byRegion.ProcessWith("presum", presum, processor.PerPartition(sums))
 func PerPartition(s StoreRef) StoreRef {
-	s.Plan().PerPartition = true
+	plan.StoreOf(s).PerPartition = true
 	return s
 }

@@ -8,69 +8,81 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/sys/opaque"
 )
 
-// A Topology is the definition of a streaming application: what the packages
-// kstream and ktable add steps to, and [Start] runs. It is built by one
-// goroutine and not changed after it was started.
+// A Topology defines a streaming application. Packages kstream and ktable add operators to it, and [Start] runs it.
+// Build it on one goroutine, and do not change it after it has been started.
 type Topology struct {
-	graph *plan.Graph
+	graph
 }
 
-// NewTopology begins the definition of an application. Its id names the consumer
-// group, prefixes the internal topics (<id>-<name>-repartition and
-// <id>-<name>-changelog) and must be the same in every instance and release.
+type graph = opaque.Value[*plan.Graph]
+
+// NewTopology returns an empty topology. The application id names the consumer group and prefixes the internal topics
+// (<id>-<name>-repartition and <id>-<name>-changelog). It must be the same in every instance and every version of the
+// program.
 func NewTopology(applicationID string) *Topology {
-	return &Topology{graph: plan.NewGraph(applicationID)}
+	return &Topology{opaque.New(plan.NewGraph(applicationID))}
 }
 
-// AddTopology adds an independent topology to the application and returns it, for steps to be added to.
-// Starting t runs all of them, with one consumer group, one pool of workers and one memory limit.
+// AddTopology adds an independent topology to the application and returns it. Starting t runs all its topologies with
+// one consumer group, one pool of workers and one memory limit.
 //
 //	app := processor.NewTopology("shop")
 //	billing(app.AddTopology("billing"))
 //	shipping(app.AddTopology("shipping"))
 //
-// No task has steps of two topologies, so adding, removing or reordering one leaves the others as they are.
-// One may read a topic that another writes, and all may join one global table. Reading the same topic or
-// using the same store is an error of [Topology.Check].
+// No task runs operators of two topologies, so adding, removing or reordering one does not affect the others. One
+// topology may read a topic that another writes, and all may join the same global table. [Topology.Check] rejects two
+// topologies that read the same topic or use the same store.
 //
-// The name appears in descriptions, errors, metrics and the console. It is not part of the names of stores
-// and repartition topics: these must be unique in the application, and keep their contents when their steps
-// move to another topology.
+// The name appears in descriptions, errors, metrics and the console. It is not part of the names of stores and
+// repartition topics. Those names must be unique in the application, and the data stays when its operators move to
+// another topology.
 func (t *Topology) AddTopology(name string) *Topology {
-	return &Topology{graph: t.graph.AddTopology(name)}
+	return &Topology{opaque.New(plan.GraphOf(t).AddTopology(name))}
 }
 
-// ApplicationID is the id that NewTopology was given.
-func (t *Topology) ApplicationID() string { return t.graph.App }
+// ApplicationID returns the id that was passed to NewTopology.
+func (t *Topology) ApplicationID() string { return plan.GraphOf(t).App }
 
-// Check returns all that is wrong with the definition, joined: a type without an
-// encoding, a name that is missing, taken or not a topic's. Each error begins
-// with the file and line of the call that it is about.
-func (t *Topology) Check() error { return t.graph.Check() }
+// Check returns all errors in the definition, joined, such as a type without a serde, or a name that is missing,
+// duplicate or invalid in a topic name. Each error begins with the file and line of the call that caused it.
+func (t *Topology) Check() error { return plan.GraphOf(t).Check() }
 
-// A Finding is something about a topic that matters to the application: one that is
-// missing, of the wrong size, or with a config that does not fit. A Fatal one keeps
-// the application from starting.
-type Finding = engine.Finding
+// A Finding is a problem with a topic that the application uses: the topic is missing, or has an unsuitable partition
+// count or config.
+type Finding struct {
+	Topic   string
+	Problem string
+	Fatal   bool // the application would not start
+	Pattern bool // Topic is a regular expression
+}
 
-// Preflight compares what t needs with what the cluster of cfg has, and changes
-// nothing: source topics that are missing, topics whose records meet and that differ
-// in their partitions, internal topics that do not fit or will be made at the start.
-// Start refuses what is fatal of it. The error is that of the definition, of the
-// configuration, or of a cluster that does not answer before ctx ends.
+// String returns the finding as a sentence.
+func (f Finding) String() string { return engine.Finding(f).String() }
+
+// Preflight checks the topics that t needs against the cluster of cfg, without changing anything. It reports missing
+// source topics, co-partitioned topics whose partition counts differ, and internal topics that are unsuitable or will
+// be created. A fatal finding would fail the start. The error reports an invalid topology or configuration, or a
+// cluster that does not respond before ctx ends.
 func (t *Topology) Preflight(ctx context.Context, cfg Config) ([]Finding, error) {
-	p, err := t.graph.Build()
+	p, err := t.build()
 	if err != nil {
-		return nil, fmt.Errorf("topology %s:\n%w", t.ApplicationID(), err)
+		return nil, err
 	}
-	findings, err := engine.Preflight(ctx, p, cfg.runtime())
+	findings, err := engine.Preflight(ctx, p, cfg.engine())
 	if err != nil {
 		return nil, fmt.Errorf("preflight of %s: %w", t.ApplicationID(), err)
 	}
-	return findings, nil
+	return convertAll(findings, func(f engine.Finding) Finding { return Finding(f) }), nil
 }
 
-// Graph is the definition as the DSL packages of this module extend it.
-func (t *Topology) Graph() *plan.Graph { return t.graph }
+func (t *Topology) build() (*plan.Plan, error) {
+	p, err := plan.GraphOf(t).Build()
+	if err != nil {
+		return nil, fmt.Errorf("topology %s:\n%w", t.ApplicationID(), err)
+	}
+	return p, nil
+}

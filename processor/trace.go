@@ -2,22 +2,25 @@
 
 package processor
 
-import "github.com/millrace/millrace/internal/engine/task"
+import "github.com/millrace/millrace/processor/observe"
 
-// A Trace follows records through an application, see [Config.Trace]. Module
-// github.com/millrace/millrace/otel has one that makes OpenTelemetry spans.
+// A Trace follows records through an application, see [Config.Trace]. The module github.com/millrace/millrace/otel
+// provides one that creates OpenTelemetry spans.
 //
-// It is called when a task begins with a record, before the record is decoded, and returns the
-// headers that the record goes on with: r.Headers, or a copy with the context of a span. Steps see
-// them, and results and dead letters carry them. If ended is not nil, it is called when all steps of
-// the task have processed the record, with the timers by stream time that the record made due. err is
-// the failure that ended the task, or the last one at the record that a policy went on without. If the task
-// leaves the instance while the record waits for a call or for portions, ended gets an error that says so.
+// A task calls the Trace before it decodes a record. The Trace returns the headers that the record continues with:
+// r.Headers, or a copy with the context of a span. Operators see these headers, and results and dead letters carry
+// them.
 //
-// The path behind a repartition topic belongs to another task, which begins with the record anew. What
-// brokers refuse later is not told. Records of global tables are not traced. Workers call a Trace concurrently, and records wait for it:
-// it must be fast for records that need no span, and must not panic.
-type Trace = task.Trace
+// If ended is not nil, the task calls it once all operators have processed the record and the stream-time timers that
+// it triggered have fired. err is the failure that stopped the task, or the last failure of the record that a policy
+// skipped. ended also gets an error if the task leaves the instance while the record waits for an asynchronous call or
+// for a large set of results to be emitted.
+//
+// After a repartition topic, another task traces the record anew. Later rejections by the brokers are not reported, and
+// records of global tables are not traced. Workers call a Trace concurrently and wait for it, so it must be fast for
+// records that need no span. It must not panic.
+type Trace = func(r Taken) (headers []Header, ended func(err error))
 
-// Taken is a record that a task takes from a topic, as a [Trace] sees it.
-type Taken = task.Taken
+// Taken is an input record as a [Trace] sees it. Its fields are Application, Task, Topic, Partition, Offset, Timestamp,
+// and the read-only Key, Value and Headers.
+type Taken = observe.Taken

@@ -7,13 +7,13 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// Versions is a versioned store that low-level steps of a topology use, as [Store] is.
+// Versions is a versioned store for custom operators. It is used like a [Store].
 type Versions[K, V any] struct {
-	latest, past *plan.Store
+	definition // of the latest values
 }
 
-// AddVersions adds a versioned store to t: one that also knows what a value was at an earlier time. It has two
-// changelogs, one of them for the earlier values.
+// AddVersions adds a versioned store to t, which can also return the value that a key had at an earlier time. It has
+// two changelogs: one for the latest values and one for the earlier values.
 //
 //	prices := processor.AddVersions(t, state.Versions[string, int64]("prices", 24*time.Hour))
 //	s.Process("price", func(pc *processor.Context[…], r processor.Record[…]) error {
@@ -21,18 +21,14 @@ type Versions[K, V any] struct {
 //		…
 //	}, prices)
 func AddVersions[K, V any](t *Topology, h state.Versioned[K, V]) *Versions[K, V] {
-	latest := AddStore(t, h.Latest()).def
-	return &Versions[K, V]{latest, t.graph.AddPast(latest, h.PastIn(t.graph.Schemas))}
+	g, latest := plan.GraphOf(t), AddStore(t, h.Latest())
+	g.AddPast(plan.StoreOf(latest), h.PastIn(g.Schemas))
+	return &Versions[K, V]{latest.definition}
 }
 
-// In gives the store of the task that a step runs in, as [Store.In] does. Values that it refuses are counted as
-// late records of the step.
+// In returns the store of the operator's current task, like [Store.In]. Writes that the store rejects as too old are
+// counted as late records of the operator.
 func (v *Versions[K, V]) In(pc Scope) *state.VersionedStore[K, V] {
-	return state.VersionsIn[K, V](pc.store(v.latest), pc.store(v.past), pc.dropLate)
+	latest := plan.StoreOf(v)
+	return state.VersionsIn[K, V](pc.store(latest), pc.store(latest.Past), pc.dropLate)
 }
-
-// Plan is the definition of the latest values, as the DSL packages of this module read it.
-func (v *Versions[K, V]) Plan() *plan.Store { return v.latest }
-
-// History is the definition of the earlier values, as the DSL packages of this module read it.
-func (v *Versions[K, V]) History() *plan.Store { return v.past }

@@ -76,7 +76,7 @@ func (n *fetchedRecords) OnFetchRecordBuffered(r *kgo.Record) {
 var notes = topic.Of[string, string]("notes")
 
 // startNotes starts an application with a table, whose changelog has transactions. Each call of handle makes a new one.
-func startNotes(t *testing.T, cfg millrace.Config) (i *instance, handle func() query.Rows[string, string]) {
+func startNotes(t *testing.T, cfg millrace.Config) (i *running, handle func() query.Rows[string, string]) {
 	t.Helper()
 	top := processor.NewTopology("notes")
 	table := kstream.From(top, notes).GroupByKey().Reduce("last", func(_, v string) string { return v })

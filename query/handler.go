@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/engine/peer"
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 	"github.com/millrace/millrace/processor"
@@ -22,8 +23,8 @@ import (
 // Handler answers the other instances of an application, under /peers/. A program serves it at the address of its
 // [processor.Queries].
 func Handler(app *processor.App) http.Handler {
-	how, _ := app.Peers()
-	h := &handler{app: app.Engine(), token: "Bearer " + how.Token, upgrades: sync.OnceValue(app.Engine().Plan().Upgrades)}
+	self := instance.Of(app)
+	h := &handler{app: self.Engine, token: "Bearer " + self.Peers.Token, upgrades: sync.OnceValue(self.Engine.Plan().Upgrades)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+rowsPath, h.rows)
 	mux.HandleFunc("POST "+aboutPath, h.about)
@@ -35,7 +36,7 @@ func Handler(app *processor.App) http.Handler {
 			answerProblem(w, http.StatusServiceUnavailable, fmt.Errorf("application %q answers here", id))
 			return
 		}
-		if how.Token != "" && !clientconfig.SameSecret(r.Header.Get("Authorization"), h.token) {
+		if self.Peers.Token != "" && !clientconfig.SameSecret(r.Header.Get("Authorization"), h.token) {
 			answerProblem(w, http.StatusUnauthorized, errors.New("the token is missing or wrong"))
 			return
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/query"
 )
@@ -84,7 +85,7 @@ func TestLookupsDoNotWaitBehindAFormerOwnerThatHangs(t *testing.T) {
 	all[2].stop()
 	for _, at := range all[:2] {
 		for again := time.Tick(5 * time.Millisecond); ctx.Err() == nil; <-again { // until it knows the new owners
-			if view := at.App.Engine().View(); view != nil && len(view.Hosts) == 2 {
+			if view := instance.Of(at.App).Engine.View(); view != nil && len(view.Hosts) == 2 {
 				break
 			}
 		}

@@ -20,14 +20,14 @@ import (
 // patience bounds what takes a second on an idle machine.
 const patience = testkit.Patience
 
-// An instance is an application that runs, with a client to write for it.
-type instance struct {
+// A running is an application that runs, with a client to write for it.
+type running struct {
 	*millrace.Instance
 	client *kgo.Client
 }
 
 // start runs an application until the test ends.
-func start(t testing.TB, top *processor.Topology, cfg millrace.Config) *instance {
+func start(t testing.TB, top *processor.Topology, cfg millrace.Config) *running {
 	t.Helper()
 	cfg.Engine.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
 	i, err := millrace.Start(context.Background(), top, cfg) // which is closed in order
@@ -38,12 +38,12 @@ func start(t testing.TB, top *processor.Topology, cfg millrace.Config) *instance
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &instance{i, client}
+	s := &running{i, client}
 	t.Cleanup(s.stop)
 	return s
 }
 
-func (i *instance) stop() {
+func (i *running) stop() {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	i.client.Close()
@@ -51,7 +51,7 @@ func (i *instance) stop() {
 }
 
 // put writes a record, and returns where it is.
-func (i *instance) put[K, V any](t testing.TB, to topic.Topic[K, V], key K, value V, timestamp int64) (partition int32, offset int64) {
+func (i *running) put[K, V any](t testing.TB, to topic.Topic[K, V], key K, value V, timestamp int64) (partition int32, offset int64) {
 	t.Helper()
 	k, err := to.KeySerde().Encode(key)
 	if err != nil {

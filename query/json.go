@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
@@ -47,7 +48,7 @@ type Selection struct {
 // JSON asks app for a store by its name. An error wraps [ErrNoStore].
 func JSON(app *processor.App, store string) (JSONRows, error) {
 	var def *plan.Store
-	p := app.Engine().Plan()
+	p := instance.Of(app).Engine.Plan()
 	for _, sub := range slices.Concat(p.Subs, p.Globals) {
 		if i := slices.IndexFunc(sub.Stores, func(s *plan.Store) bool { return s.Name == store }); i >= 0 {
 			def = sub.Stores[i]

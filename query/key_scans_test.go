@@ -30,7 +30,7 @@ import (
 
 // A timed is an instance that counts clicks by user in windows of a minute, and in sessions.
 type timed struct {
-	*instance
+	*running
 	windows  query.WindowRows[string, int64]
 	sessions query.SessionRows[string, int64]
 }

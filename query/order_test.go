@@ -37,7 +37,7 @@ var (
 )
 
 type building struct {
-	*instance
+	*running
 	calls, jsonCalls query.Rows[int64, int64]
 	hours            query.WindowRows[int64, int64]
 }

@@ -13,6 +13,7 @@ import (
 	"strconv"
 
 	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/engine/peer"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
@@ -63,13 +64,13 @@ type problem struct {
 
 // peers are the other instances.
 type peers struct {
-	how    processor.Queries
+	self   string // the address of this instance
 	client peer.Client
 }
 
 func peersOf(app *processor.App) peers {
-	how, client := app.Peers()
-	return peers{how, peer.Client{App: app.Engine().Plan().App, Token: how.Token, TLS: how.TLS != nil, HTTP: client}}
+	self := instance.Of(app)
+	return peers{self.Address, self.Peers}
 }
 
 // ask asks the instance at an address for rows. next gets what is behind them, if it is not nil.

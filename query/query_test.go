@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
@@ -26,7 +27,7 @@ var clicks = topic.Of[string, string]("clicks") // user, page
 
 // A counter is an instance that counts clicks by user and by page.
 type counter struct {
-	*instance
+	*running
 	users, pages query.Rows[string, int64]
 }
 
@@ -227,7 +228,7 @@ func TestAGlobalTableIsAskedAnywhere(t *testing.T) {
 		t.Errorf("Get after a record of a partition that does not exist = %v, want %v", err, query.ErrQuestion)
 	}
 	whole := assign.TaskID{Sub: "clicks", Partition: -1} // as another instance could name it
-	if _, unavailable := errors.AsType[*query.UnavailableError](i.App.Engine().AwaitCommitted(ctx, whole, nil)); !unavailable {
+	if _, unavailable := errors.AsType[*query.UnavailableError](instance.Of(i.App).Engine.AwaitCommitted(ctx, whole, nil)); !unavailable {
 		t.Error("a commit of a global table is waited for, which has none")
 	}
 }

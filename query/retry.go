@@ -8,14 +8,14 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/sys/backoff"
+	"github.com/millrace/millrace/processor/observe"
 	"github.com/millrace/millrace/state"
 )
 
 // An UnavailableError says that nobody can answer for a task now, and why: it moves, it is being restored, or the
 // instance is starting.
-type UnavailableError = engine.ElsewhereError
+type UnavailableError = observe.UnavailableError
 
 // ErrEnded says that the application has ended on the instance that was asked.
 var ErrEnded = errors.New("the application has ended")

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
@@ -42,7 +43,7 @@ func Global[K, V any](app *processor.App, t *ktable.GlobalTable[K, V]) Rows[K, V
 
 // Store asks app for a store of low-level steps.
 func Store[K, V any](app *processor.App, store *processor.Store[*state.KeyValueStore[K, V]]) Rows[K, V] {
-	s, codec := sourceOf[*state.KeyValueStore[K, V]](app, store.Plan(), "")
+	s, codec := sourceOf[*state.KeyValueStore[K, V]](app, plan.StoreOf(store), "")
 	return Rows[K, V]{s, codec}
 }
 

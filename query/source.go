@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
@@ -68,19 +69,19 @@ func knownSource(app *processor.App, def *plan.Store) *source {
 	if app == nil {
 		return &source{err: errors.New("there is no application to ask")}
 	}
-	known, ok := app.Engine().Sources.Load(def)
+	known, ok := instance.Of(app).Engine.Sources.Load(def)
 	if !ok {
 		s := newSource(app, def)
 		if s.err != nil {
 			return s
 		}
-		known, _ = app.Engine().Sources.LoadOrStore(def, s)
+		known, _ = instance.Of(app).Engine.Sources.LoadOrStore(def, s)
 	}
 	return known.(*source)
 }
 
 func newSource(app *processor.App, def *plan.Store) *source {
-	s := &source{app: app.Engine(), peers: peersOf(app), client: app.NewClient, beside: app.Beside}
+	s := &source{app: instance.Of(app).Engine, peers: peersOf(app), client: app.NewClient, beside: instance.Of(app).Go}
 	if s.err = s.find(def); s.err != nil {
 		return s
 	}
@@ -183,7 +184,7 @@ func (s *source) owner(id assign.TaskID, here error) (string, error) {
 		return "", here
 	case addr == "":
 		return "", fmt.Errorf("the instance that has task %s can't be asked: it has no address for queries", id)
-	case addr == s.peers.how.Address && !restoring(here):
+	case addr == s.peers.self && !restoring(here):
 		return "", fmt.Errorf("%w: if its instance is on another machine, that has the same address for queries, %s: give each one that the others reach", here, addr)
 	}
 	return addr, nil

@@ -94,7 +94,7 @@ func getFromMany(b *testing.B, at counter) {
 }
 
 // feed has 20,000 clicks come each second until it is stopped.
-func (i *instance) feed(b *testing.B) (stop func()) {
+func (i *running) feed(b *testing.B) (stop func()) {
 	ctx, cancel := context.WithCancel(b.Context())
 	var feeding sync.WaitGroup
 	feeding.Go(func() {

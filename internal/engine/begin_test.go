@@ -27,7 +27,7 @@ func defined(t *testing.T, define func(top *processor.Topology)) *plan.Plan {
 	t.Helper()
 	top := processor.NewTopology("app")
 	define(top)
-	return build(t, top.Graph())
+	return build(t, plan.GraphOf(top))
 }
 
 func valuesOf(c *kafkaiotest.Cluster, p kafkaio.Partition) string {

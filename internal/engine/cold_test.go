@@ -64,7 +64,7 @@ func TestRowsThatHaveWaitedAreReadInBatches(t *testing.T) {
 					c.Append("in", 0, plan.Raw{Key: fmt.Append(nil, i%keys), Value: []byte("v"), Timestamp: int64(1 + i)})
 				}
 				tc.build(top, kstream.From(top, texts("in")))
-				p, err := top.Graph().Build()
+				p, err := plan.GraphOf(top).Build()
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -102,7 +102,7 @@ func TestATableReadsOldRowsOnlyForALaterStep(t *testing.T) {
 				c.Append("in", 0, plan.Raw{Key: fmt.Append(nil, i%keys), Value: []byte("v"), Timestamp: int64(1 + i)})
 			}
 			step(top, ktable.From(top, "rows", topic.Of[string, []byte]("in"))).To(topic.Of[string, []byte]("out"))
-			p, err := top.Graph().Build()
+			p, err := plan.GraphOf(top).Build()
 			if err != nil {
 				t.Fatal(err)
 			}

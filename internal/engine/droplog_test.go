@@ -26,7 +26,7 @@ func perSecond(t *testing.T, aside bool) *plan.Plan {
 		w = w.Late(func(late *kstream.KStream[string, string]) { late.To(topic.Of[string, string]("out")) })
 	}
 	w.Count("n")
-	return build(t, top.Graph())
+	return build(t, plan.GraphOf(top))
 }
 
 func appendAt(c *kafkaiotest.Cluster, partition int32, n int, at int64) {

@@ -320,7 +320,7 @@ func startFeed(t testing.TB, topology func(*processor.Topology), f *feed, commit
 	t.Helper()
 	top := processor.NewTopology("engine")
 	topology(top)
-	pl := build(t, top.Graph())
+	pl := build(t, plan.GraphOf(top))
 	cluster := kafkaiotest.New("null")
 	cluster.Create("in", feedPartitions, nil)
 	cluster.Create("out", feedPartitions, nil)
@@ -399,7 +399,7 @@ func TestEngineRunsOverTheNullLink(t *testing.T) {
 func TestTimingStepsAllocatesNothing(t *testing.T) {
 	top := processor.NewTopology("app")
 	engineTopologies["map_and_filter"](top)
-	pl := build(t, top.Graph())
+	pl := build(t, plan.GraphOf(top))
 	task, err := task.New(task.Config{
 		Sub: pl.Subs[0], Out: tasktest.Nowhere{}, Times: task.NewStepTimes(pl, func() time.Duration { return 0 }),
 	})

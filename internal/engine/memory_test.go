@@ -95,7 +95,7 @@ func TestTheMemoryLimitHoldsWhileNothingCanBeCommitted(t *testing.T) {
 func TestTheLogAndTheProgressTellOfABufferThatHasSpilled(t *testing.T) {
 	top := processor.NewTopology("app")
 	ktable.From(top, "st", topic.Of[string, string]("in")).Suppress("held", ktable.UntilTimeLimit(time.Hour)).To(topic.Of[string, string]("out"))
-	p, err := top.Graph().Build()
+	p, err := plan.GraphOf(top).Build()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func perMinute(t *testing.T) *plan.Plan {
 	kstream.From(top, topic.Of[string, string]("in")).GroupByKey().
 		Windowed(window.Tumbling(time.Minute).Grace(10*time.Second)).Emit(window.OnClose).Count("st", ktable.Retention(time.Hour)).
 		To(topic.Of[window.Key[string], int64]("out").Keys(window.TimeKey(topic.Of[string, string]("in").KeySerde(), time.Minute)))
-	p, err := top.Graph().Build()
+	p, err := plan.GraphOf(top).Build()
 	if err != nil {
 		t.Fatal(err)
 	}

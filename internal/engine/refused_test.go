@@ -34,7 +34,7 @@ func TestARecordThatTheBrokerRefusesMeetsThePolicy(t *testing.T) {
 		return r.Timestamp
 	})
 	kstream.From(top, topic.Of[string, string]("in"), ahead).To(topic.Of[string, string]("out"))
-	p, err := top.Graph().Build()
+	p, err := plan.GraphOf(top).Build()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -124,7 +124,7 @@ func resumeRun(t *testing.T, build func(*processor.Topology, *kstream.KStream[st
 	}
 	top := processor.NewTopology("app")
 	build(top, kstream.From(top, topic.Of[string, string]("in")))
-	p, err := top.Graph().Build()
+	p, err := plan.GraphOf(top).Build()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,40 +15,15 @@ import (
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/engine/topics"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor/observe"
 	"github.com/millrace/millrace/state"
 )
 
 // ErrStarting says that an application does not know its topics yet.
 var ErrStarting error = &ElsewhereError{Starting: true}
 
-// An ElsewhereError says that this instance cannot answer for a task now.
-type ElsewhereError struct {
-	Task assign.TaskID
-	// Starting says that the instance does not know its topics yet, and so no task: Task is not set.
-	Starting bool
-	// Restoring says that it will when the stores are restored: so many of so many records of their
-	// changelogs are read, and Left is an estimate of how long the rest takes, 0 if there is none.
-	Restoring bool
-	// Unsure says that the group has not answered this instance for a session, and may have given the task to
-	// another one.
-	Unsure              bool
-	Restored, ToRestore int64
-	Left                time.Duration
-}
-
-func (e *ElsewhereError) Error() string {
-	switch {
-	case e.Starting:
-		return "the application is starting"
-	case e.Unsure:
-		return fmt.Sprintf("task %s may be elsewhere: the group has not answered this instance for a session", e.Task)
-	case !e.Restoring:
-		return fmt.Sprintf("task %s is not here", e.Task)
-	case e.Left > 0:
-		return fmt.Sprintf("task %s is being restored: %d of %d records, about %s left", e.Task, e.Restored, e.ToRestore, e.Left.Round(time.Second))
-	}
-	return fmt.Sprintf("task %s is being restored: %d of %d records", e.Task, e.Restored, e.ToRestore)
-}
+// ElsewhereError is declared in package observe, where programs can look it up.
+type ElsewhereError = observe.UnavailableError
 
 // A Part is what this instance has of the stores of one task, or all of the stores of a global table.
 type Part struct {

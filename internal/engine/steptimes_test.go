@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
@@ -33,7 +34,7 @@ func TestProgressTellsHowLongRecordsTakeInEachStep(t *testing.T) {
 			Peek(func(processor.Record[string, string]) { time.Sleep(100 * time.Millisecond) })
 		c := cluster(1)
 		fill(c, 600)
-		a := app(t, c, build(t, top.Graph()))
+		a := app(t, c, build(t, plan.GraphOf(top)))
 		time.Sleep(time.Hour)
 		got := map[string]time.Duration{}
 		records := map[string]int64{}

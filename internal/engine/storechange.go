@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor/observe"
 	"github.com/millrace/millrace/state"
 )
 
@@ -32,38 +32,8 @@ const (
 	RebuildStore
 )
 
-// A StoreChangedError says that a store in the topology is not the one that was written.
-type StoreChangedError struct {
-	App, Store, Changelog string
-	Task                  assign.TaskID
-	Was, Is               string // kind and encodings; Was is "" where it is not known
-
-	later    bool     // the store has had upgrades that the program lacks
-	fields   []string // how its types have changed, under the same encodings
-	zonedKey string   // a stored key that the program would not find
-}
-
-// Error tells which store, why, and what to do.
-func (e *StoreChangedError) Error() string {
-	if e.fields != nil {
-		return fmt.Sprintf("store %q would not read its rows whole: %s. Keep the old type as it was, under another name, and convert it with serde.Upgrade; or give the store another name, which begins it empty; or, if what the rows lose is not needed, start once with OnStoreChange = RebuildStore",
-			e.Store, strings.Join(e.fields, "; "))
-	}
-	if e.zonedKey != "" {
-		return fmt.Sprintf("store %q (task %s) has the key %.200q, which it would not find: the times in JSON keys are written in UTC. To keep such rows, with one key for each zone, give the topic .Keys(serde.JSON[K]()) and start once with OnStoreChange = RebuildStore; else give the store another name, which begins it empty, or reset the application (millrace app reset %s)",
-			e.Store, e.Task, e.zonedKey, e.App)
-	}
-	was := "in another form"
-	if e.Was != "" {
-		was = "as " + e.Was
-	}
-	if e.later {
-		return fmt.Sprintf("store %q was upgraded by a later version of the program (task %s): it was written %s, which a %s can't read: run a version that has all its upgrades (serde.Upgrade), or give the store another name, which begins it empty",
-			e.Store, e.Task, was, e.Is)
-	}
-	return fmt.Sprintf("store %q was written %s and is %s now, and so is its changelog %s (task %s): if the values have another type, add a serde.Upgrade and keep the earlier ones as they are; else give the store another name, which begins it empty, or reset the application (millrace app reset %s; the bundled broker is started for that by millrace broker --data <data>/broker), or, if the bytes are the same, start it once with OnStoreChange = RebuildStore",
-		e.Store, was, e.Is, e.Changelog, e.Task, e.App)
-}
+// StoreChangedError is declared in package observe, where programs can look it up.
+type StoreChangedError = observe.StoreChangedError
 
 // changedStore compares a base with the store that is to be opened on it, both of the
 // same changelog. Nil: it may be used, or other differences have it rebuilt.
@@ -74,7 +44,7 @@ func (a *App) changedStore(id assign.TaskID, store string, have, want state.Head
 		return nil
 	}
 	return &StoreChangedError{
-		App: a.plan.App, Store: store, Changelog: want.Changelog, Task: id, Was: was, Is: is, later: storeformat.Upgrades(was) > storeformat.Upgrades(is),
+		App: a.plan.App, Store: store, Changelog: want.Changelog, Task: id, Was: was, Is: is, Newer: storeformat.Upgrades(was) > storeformat.Upgrades(is),
 	}
 }
 
@@ -97,7 +67,7 @@ func (a *App) checkForm(id assign.TaskID, store state.Core, was task.Form) error
 	if _, ok := storeformat.Find(was.Hash, is); ok {
 		return nil
 	}
-	return &StoreChangedError{App: a.plan.App, Store: store.Name(), Changelog: a.plan.Changelog(store.Name()), Task: id, Is: is, later: later}
+	return &StoreChangedError{App: a.plan.App, Store: store.Name(), Changelog: a.plan.Changelog(store.Name()), Task: id, Is: is, Newer: later}
 }
 
 // checkForms compares the stores of a task with what was committed of them. It returns those that go on in another form.

@@ -45,7 +45,7 @@ func (a *App) checkFields(ctx context.Context, was *layout.Layout, topics map[st
 			a.log.Info("a store goes on with other fields", "store", s.Store, "changes", lost)
 			earlier = nil
 		case len(lost) > 0:
-			errs = append(errs, &StoreChangedError{App: a.plan.App, Store: s.Store, Changelog: s.Changelog, fields: lost})
+			errs = append(errs, &StoreChangedError{App: a.plan.App, Store: s.Store, Changelog: s.Changelog, Fields: lost})
 		}
 		earlier = slices.DeleteFunc(earlier, func(old plan.EncodingDescription) bool {
 			return slices.ContainsFunc(s.Encodings, func(now plan.EncodingDescription) bool { return now.Name == old.Name })
@@ -137,7 +137,7 @@ func (a *App) checkKeyZones(s *slot, o *openStore, was task.Form, log kafkaio.Ra
 		return err
 	}
 	for key := range zoned {
-		return &StoreChangedError{App: a.plan.App, Store: o.store.Name(), Changelog: o.log().Topic, Task: s.id, Is: is, zonedKey: key}
+		return &StoreChangedError{App: a.plan.App, Store: o.store.Name(), Changelog: o.log().Topic, Task: s.id, Is: is, ZonedKey: key}
 	}
 	return nil
 }

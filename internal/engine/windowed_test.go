@@ -47,7 +47,7 @@ func TestTheWindowsOfAKeyGoToItsPartition(t *testing.T) {
 			}
 			top := processor.NewTopology("app")
 			make(kstream.From(top, topic.Of[string, string]("in")).GroupByKey())
-			p, err := top.Graph().Build()
+			p, err := plan.GraphOf(top).Build()
 			if err != nil {
 				t.Fatal(err)
 			}

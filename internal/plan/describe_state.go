@@ -12,10 +12,10 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// DescriptionVersion is the [Description.Version] of this release.
+// DescriptionVersion is the version of the topology descriptions that this release writes.
 const DescriptionVersion = 1
 
-// An EncodingDescription tells of the fields of a type that stores or topics hold.
+// An EncodingDescription lists the fields of a type that a store or a topic holds.
 type EncodingDescription struct {
 	Name string `json:"name"`
 	// Versions has the types of the fields by their paths: first for each version that is upgraded, then for the
@@ -23,7 +23,7 @@ type EncodingDescription struct {
 	Versions []map[string]string `json:"versions"`
 }
 
-// Rules are the settings of a step that decide what the rows of its store mean, beside the store's encodings.
+// Rules are the settings of an operator that determine what the rows of its store mean. See processor.StoreRules.
 type Rules struct {
 	Windows string `json:"windows,omitempty"` // which records belong together
 	GraceMs int64  `json:"graceMs,omitzero"`
@@ -52,23 +52,23 @@ func (s *Store) Empty() state.Core {
 	return s.Open(base, state.Options{})
 }
 
-func (s *Store) describe(changelog string) StoreDescription {
+// Describe returns the kind of the store, the names of its encodings, and its rules.
+func (s *Store) Describe() (kind, encodings string, rules Rules) {
 	if s.Open == nil { // a graph that is only drawn
-		return StoreDescription{Name: s.Name, Changelog: changelog}
+		return "", "", Rules{}
 	}
-	store := s.Empty()
-	d := StoreDescription{Name: s.Name, Changelog: changelog, Kind: store.Kind(), Encodings: store.Serdes(), Rules: s.Rules}
+	store, rules := s.Empty(), s.Rules
 	switch store := store.(type) {
 	case interface{ Options() state.WindowOptions }:
-		d.Rules.RetentionMs, d.Rules.OnClose = store.Options().Retention, store.Options().UntilReleased
+		rules.RetentionMs, rules.OnClose = store.Options().Retention, store.Options().UntilReleased
 	case interface{ Options() state.SessionOptions }:
-		d.Rules.RetentionMs, d.Rules.OnClose = store.Options().Retention, store.Options().UntilReleased
+		rules.RetentionMs, rules.OnClose = store.Options().Retention, store.Options().UntilReleased
 	}
-	return d
+	return store.Kind(), store.Serdes(), rules
 }
 
-// describeEncodings lists the encodings of values whose fields are known, by name.
-func (p *Plan) describeEncodings() []EncodingDescription {
+// Encodings lists the encodings of values whose fields are known, by name.
+func (p *Plan) Encodings() []EncodingDescription {
 	all := slices.Clone(p.encodings)
 	for _, s := range slices.Concat(p.Subs, p.Globals) {
 		for _, n := range s.Nodes {
@@ -90,7 +90,8 @@ func (p *Plan) describeEncodings() []EncodingDescription {
 	return slices.SortedFunc(maps.Values(named), func(a, b EncodingDescription) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-func (r Reset) describe() string {
+// Describe returns where a source without offsets begins, or "" for the start of its topic.
+func (r Reset) Describe() string {
 	switch r.From {
 	case ResetEnd:
 		return "end"

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 
+	"github.com/millrace/millrace/processor/observe"
 	"github.com/millrace/millrace/state"
 )
 
@@ -148,20 +149,15 @@ type Schedule struct {
 	Start int64
 }
 
-// A Stage is what was being done with a record when it failed.
-type Stage uint8
+// Stage is declared in package observe, where programs can look it up.
+type Stage = observe.Stage
 
 // The stages of a record.
 const (
-	Decoding Stage = iota
-	Processing
-	Producing
+	Decoding   = observe.Decoding
+	Processing = observe.Processing
+	Producing  = observe.Producing
 )
-
-// String names the stage.
-func (s Stage) String() string {
-	return [...]string{"decode", "process", "produce"}[s]
-}
 
 // A Policy says what becomes of a record that fails. The zero value ends the
 // processing.

@@ -96,7 +96,7 @@ type StoreFields struct {
 
 // StoreFields lists the stores that have a changelog and an encoding with fields.
 func (p *Plan) StoreFields() (all []StoreFields) {
-	described := p.describeEncodings()
+	described := p.Encodings()
 	if len(described) == 0 {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (p *Plan) StoreFields() (all []StoreFields) {
 
 // RepartitionFields returns, by repartition topic, those encodings of its records whose fields are known. Each topic has an entry.
 func (p *Plan) RepartitionFields() map[string][]EncodingDescription {
-	described, all := p.describeEncodings(), map[string][]EncodingDescription{}
+	described, all := p.Encodings(), map[string][]EncodingDescription{}
 	for _, n := range p.nodes() {
 		if n.Kind == Source && n.Internal {
 			all[n.Topic] = EncodingsIn(described, n.Keys.Encoding().Name()+","+n.Values.Encoding().Name())

@@ -3,53 +3,13 @@
 package plan
 
 import (
-	"slices"
 	"unsafe"
+
+	"github.com/millrace/millrace/topic"
 )
 
-// Headers are the headers of a record, in order. A name may occur several times. Records share their headers, so no
-// method changes them in place.
-type Headers []Header
-
-// Get returns the value of the last header of a name, and whether there is one.
-func (h Headers) Get(name string) (value []byte, ok bool) {
-	for _, x := range slices.Backward(h) {
-		if x.Key == name {
-			return slices.Clip(x.Value), true
-		}
-	}
-	return nil, false
-}
-
-// Text returns the value of the last header of a name as a string, "" if there is none.
-func (h Headers) Text(name string) string {
-	value, _ := h.Get(name)
-	return string(value)
-}
-
-// With returns a copy that has one header of that name, at its end. The value must not be changed afterwards.
-func (h Headers) With(name string, value []byte) Headers {
-	return append(h.others(name), Header{name, value})
-}
-
-// Without returns the headers that have another name.
-func (h Headers) Without(name string) Headers {
-	if _, ok := h.Get(name); !ok {
-		return slices.Clip(h)
-	}
-	return slices.Clip(h.others(name))
-}
-
-// others copies the headers of other names, with room for one more.
-func (h Headers) others(name string) Headers {
-	others := make(Headers, 0, len(h)+1)
-	for _, x := range h {
-		if x.Key != name {
-			others = append(others, x)
-		}
-	}
-	return others
-}
+// Headers is declared in package topic, where programs can look it up.
+type Headers = topic.Headers
 
 // OwnHeaders gives the headers of r memory of their own, if they are kept. As fetched, they hold that of many records.
 func OwnHeaders(r *Raw, kept bool) {

@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/partitioning"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/topic"
 )
 
 // Kind tells what a node is to the runtime.
@@ -200,6 +201,8 @@ type Store struct {
 	Prefetchers func(open state.Core) []state.Prefetcher
 
 	topology string // that has added it
+	// Past is the store of the earlier values, if this store has the latest values of a versioned store.
+	Past *Store
 }
 
 // Shown selects the rows of an operator's key-value store that queries show, one for each key of its records.
@@ -217,11 +220,8 @@ type Buffer interface {
 	Spilled() bool
 }
 
-// A Header is one header of a record.
-type Header struct {
-	Key   string
-	Value []byte // nil is a null, which differs from an empty value
-}
+// Header is declared in package topic, where programs can look it up.
+type Header = topic.Header
 
 // Raw is a record as it was fetched. Key and Value stay valid until it is processed, or for good if [Input.Keeps]
 // says so. Headers may be kept, unless the source has [Input.BorrowsHeaders].
@@ -292,5 +292,6 @@ func (g *Graph) AddPast(latest *Store, past state.Past) *Store {
 		g.Fail(Site(), "store %q: a history of %s is less than a millisecond", latest.Name, past.History())
 	}
 	latest.Java = Java{} // Kafka Streams has all versions in one changelog
-	return g.AddStore(&Store{Name: past.Name(), Site: Site(), Rows: latest.Rows, Open: past.Open, Prefetchers: NoPrefetchers})
+	latest.Past = g.AddStore(&Store{Name: past.Name(), Site: Site(), Rows: latest.Rows, Open: past.Open, Prefetchers: NoPrefetchers})
+	return latest.Past
 }

@@ -86,20 +86,3 @@ func TestWhatFollowsFromMatches(t *testing.T) {
 	}
 }
 
-func TestDescribeAPattern(t *testing.T) {
-	d := shop(t).Describe()
-	for format, want := range map[string]string{
-		"text":    "Source: source-0 (topics: orders-\\d+)\n",
-		"mermaid": "[/\"topics orders-\\d+\"/]\n",
-		"dot":     `[label="topics orders-\\d+", shape=cds]`,
-		"json":    `"pattern": "orders-\\d+"`,
-	} {
-		got, err := d.Format(format)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !strings.Contains(got, want) {
-			t.Errorf("%s lacks %q:\n%s", format, want, got)
-		}
-	}
-}

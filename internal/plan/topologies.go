@@ -105,8 +105,8 @@ func (p *Plan) Topologies() map[string]string {
 	return of
 }
 
-// qualified puts the name of a topology, if it has one, before that of something in it.
-func qualified(topology, name string) string {
+// Qualified puts the name of a topology, if it has one, before that of something in it.
+func Qualified(topology, name string) string {
 	if topology == "" {
 		return name
 	}

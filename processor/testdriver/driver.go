@@ -85,7 +85,7 @@ func Partitioned(tb TB, t *processor.Topology, partitions int32, cfg ...processo
 	if d.backend == nil {
 		d.backend = state.Memory()
 	}
-	p, err := t.Graph().Build()
+	p, err := plan.GraphOf(t).Build()
 	if err == nil && partitions > 1 {
 		d.counts, err = partitionCounts(p, partitions)
 	}
@@ -93,7 +93,7 @@ func Partitioned(tb TB, t *processor.Topology, partitions int32, cfg ...processo
 		tb.Fatalf("the topology is wrong:\n%v", err)
 		return d
 	}
-	if err := errors.Join(d.cfg.Policies().Check(), task.CheckInterceptors(d.cfg.Interceptors)); err != nil {
+	if err := errors.Join(d.policies().Check(), task.CheckInterceptors(d.cfg.Interceptors)); err != nil {
 		tb.Fatalf("the configuration is wrong:\n%v", err)
 		return d
 	}
@@ -158,7 +158,7 @@ func (d *Driver) newTask(sub *plan.Sub, partition int32) (*task.Task, error) {
 		stores = append(stores, def.Open(base, state.Options{}))
 	}
 	return task.New(task.Config{
-		App: d.plan.App, Sub: sub, Partition: partition, Stores: stores, Out: outputs{d}, Global: d.global, Policies: d.cfg.Policies(),
+		App: d.plan.App, Sub: sub, Partition: partition, Stores: stores, Out: outputs{d}, Global: d.global, Policies: d.policies(),
 		EmitInterval: d.cfg.EmitInterval.Milliseconds(),
 		Instant:      &d.instant,
 		Trace:        d.cfg.Trace,
@@ -267,4 +267,8 @@ func (d *Driver) Dropped() map[string]int64 {
 		}
 	}
 	return sums
+}
+
+func (d *Driver) policies() plan.Policies {
+	return plan.PoliciesOf(&d.cfg.OnDecodeError, &d.cfg.OnProcessError, &d.cfg.OnProduceError)
 }

@@ -12,7 +12,15 @@ import (
 
 // encodings returns those that a form uses.
 func (v *version) encodings(of string) []plan.EncodingDescription {
-	return plan.EncodingsIn(v.Encodings, of)
+	return plan.EncodingsIn(v.allEncodings(), of)
+}
+
+func (v *version) allEncodings() []plan.EncodingDescription {
+	all := make([]plan.EncodingDescription, len(v.Encodings))
+	for i, e := range v.Encodings {
+		all[i] = plan.EncodingDescription(e)
+	}
+	return all
 }
 
 // fields compares the types in two forms. keys is as in [plan.CompareFields].

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor"
 )
 
 // Advice that several notes give.
@@ -116,7 +117,7 @@ func (c comparison) form(it *Item, old, now *store) {
 	if storeformat.Upgrades(is) > storeformat.Upgrades(was) {
 		upgrade(it)
 	}
-	changes := c.fields(was, is, plan.KeysIn(c.now.Encodings, now.Encodings))
+	changes := c.fields(was, is, plan.KeysIn(c.now.allEncodings(), now.Encodings))
 	for _, what := range changes.Lost {
 		it.refuse(what, "keep the old type as it was, under another name, and convert it with serde.Upgrade; or, to give the field up, "+rebuildOnce)
 		it.keepsApart("has other fields")
@@ -156,11 +157,11 @@ func (c comparison) otherForm(it *Item, old, now *store) {
 	}
 }
 
-func windowsChange(old, now plan.Rules) string {
+func windowsChange(old, now processor.StoreRules) string {
 	return fmt.Sprintf("its windows change from %q to %q", old.Windows, now.Windows)
 }
 
-func stamps(it *Item, old, now plan.Rules) {
+func stamps(it *Item, old, now processor.StoreRules) {
 	for stamp := range strings.SplitSeq(old.Stamps, ";") {
 		switch {
 		case stamp == "" || strings.Contains(";"+now.Stamps+";", ";"+stamp+";"):
@@ -174,7 +175,7 @@ func stamps(it *Item, old, now plan.Rules) {
 	}
 }
 
-func windows(it *Item, old, now plan.Rules) {
+func windows(it *Item, old, now processor.StoreRules) {
 	if old != now {
 		it.keepsApart("has other windows, patterns or retention")
 	}
@@ -198,7 +199,7 @@ func windows(it *Item, old, now plan.Rules) {
 	}
 }
 
-func kept(r plan.Rules) string {
+func kept(r processor.StoreRules) string {
 	if r.RetentionMs == 0 {
 		return "ever"
 	}

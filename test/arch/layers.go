@@ -44,6 +44,7 @@ var rooms = []room{
 	{"topic", streams, 0},
 	{"window", streams, 0},
 	{"agg", streams, 0},
+	{"processor/observe", streams, 0},
 	{"state", streams, 1},
 	{"internal/plan", streams, 2},
 	{"internal/engine/assign", streams, 3},

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -78,10 +79,10 @@ type Past struct {
 
 // Past is that of this instance.
 func (h *History) Past() Past {
-	how, _ := h.app.Peers()
+	self := instance.Of(h.app)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return Past{h.app.Engine().Plan().App, how.Address, slices.Clone(h.samples)}
+	return Past{self.Engine.Plan().App, self.Address, slices.Clone(h.samples)}
 }
 
 // All is the past of each instance that can be asked.

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine/instance"
+	"github.com/millrace/millrace/internal/engine/peer"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -42,21 +44,21 @@ const askTime = 2 * time.Second
 
 // each asks every other instance of the application at a path, and gives the answers of those that are of it.
 func each[T any](ctx context.Context, app *processor.App, path string) (answers []T, silent []Silent) {
-	how, client := app.Peers()
+	self := instance.Of(app)
 	ctx, stop := context.WithTimeout(ctx, askTime)
 	defer stop()
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	silent = []Silent{}
 	for _, h := range app.Hosts() {
-		if h.QueryAddress == how.Address && how.Address != "" {
+		if h.QueryAddress == self.Address && self.Address != "" {
 			continue // this instance
 		}
 		asking.Go(func() {
 			var answer T
 			err := errors.New("it has no address for queries")
 			if h.QueryAddress != "" {
-				err = ask(ctx, how, client, h.QueryAddress+path, &answer)
+				err = ask(ctx, self.Peers, h.QueryAddress+path, &answer)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -75,27 +77,27 @@ func each[T any](ctx context.Context, app *processor.App, path string) (answers 
 }
 
 // request makes one to another instance.
-func request(ctx context.Context, how processor.Queries, method, where string, body io.Reader) (*http.Request, error) {
+func request(ctx context.Context, client peer.Client, method, where string, body io.Reader) (*http.Request, error) {
 	scheme := "http://"
-	if how.TLS != nil {
+	if client.TLS {
 		scheme = "https://"
 	}
 	req, err := http.NewRequestWithContext(ctx, method, scheme+where, body)
 	if err != nil {
 		return nil, fmt.Errorf("ask %s: %w", where, err)
 	}
-	if how.Token != "" {
-		req.Header.Set("Authorization", "Bearer "+how.Token)
+	if client.Token != "" {
+		req.Header.Set("Authorization", "Bearer "+client.Token)
 	}
 	return req, nil
 }
 
-func ask(ctx context.Context, how processor.Queries, client *http.Client, where string, answer any) (err error) {
-	req, err := request(ctx, how, http.MethodGet, where, nil)
+func ask(ctx context.Context, client peer.Client, where string, answer any) (err error) {
+	req, err := request(ctx, client, http.MethodGet, where, nil)
 	if err != nil {
 		return err
 	}
-	resp, err := client.Do(req)
+	resp, err := client.HTTP.Do(req)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/console/internal/reply"
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/processor"
 )
@@ -38,7 +39,7 @@ func Replay(app *processor.App) http.Handler {
 			reply.Fail(w, reply.NewProblem(http.StatusBadRequest, "request", errors.Join(errors.New("want the place of a dead letter as JSON: topic, partition and offset"), err)))
 			return
 		}
-		err := app.Engine().Replay(r.Context(), kafkaio.Partition{Topic: at.Topic, Num: at.Partition}, at.Offset)
+		err := instance.Of(app).Engine.Replay(r.Context(), kafkaio.Partition{Topic: at.Topic, Num: at.Partition}, at.Offset)
 		if e, ok := errors.AsType[*engine.ElsewhereError](err); ok && !e.Starting && !e.Restoring && !e.Unsure && r.Header.Get(asked) == "" {
 			var problem *reply.Problem
 			if problem, err = passOn(r.Context(), app, e.Task, at); problem != nil {
@@ -81,13 +82,13 @@ func passOn(ctx context.Context, app *processor.App, id processor.TaskID, at Pla
 	if err != nil {
 		return nil, err
 	}
-	how, client := app.Peers()
-	req, err := request(ctx, how, http.MethodPost, hosts[i].QueryAddress+ReplayPath, bytes.NewReader(text))
+	client := instance.Of(app).Peers
+	req, err := request(ctx, client, http.MethodPost, hosts[i].QueryAddress+ReplayPath, bytes.NewReader(text))
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set(asked, "1")
-	resp, err := client.Do(req)
+	resp, err := client.HTTP.Do(req)
 	if err != nil {
 		return nil, fmt.Errorf("ask the instance that has task %s: %w", id, err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/console/internal/reply"
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -46,7 +47,7 @@ type SnapshotBegin struct {
 
 // Begin begins a snapshot, which the end of the answer ends.
 func (s *Snapshots) Begin(w http.ResponseWriter, r *http.Request) {
-	snapshot, err := s.app.Engine().Snapshot()
+	snapshot, err := instance.Of(s.app).Engine.Snapshot()
 	if err != nil {
 		failSnapshot(w, err)
 		return
@@ -61,7 +62,7 @@ func (s *Snapshots) Begin(w http.ResponseWriter, r *http.Request) {
 	events := reply.NewEvents(w)
 	defer events.Close()
 	all, here := snapshot.Tasks()
-	if events.Send("snapshot", SnapshotBegin{id, s.app.Engine().Plan().App, all, here}) != nil {
+	if events.Send("snapshot", SnapshotBegin{id, instance.Of(s.app).Engine.Plan().App, all, here}) != nil {
 		return
 	}
 	select {

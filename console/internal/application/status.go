@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
 )
@@ -129,10 +129,10 @@ type DroppedCount struct {
 
 // StatusOf is how an instance is.
 func StatusOf(app *processor.App) Status {
-	engine, p := app.Engine(), app.Progress()
-	how, _ := app.Peers()
+	self, p := instance.Of(app), app.Progress()
+	engine := self.Engine
 	s := Status{
-		Application: engine.Plan().App, Address: how.Address, Topology: fingerprint(engine.Plan()), State: p.State.String(), Guarantee: p.Guarantee.String(), Paused: app.Paused(),
+		Application: engine.Plan().App, Address: self.Address, Topology: fingerprint(app.Describe()), State: p.State.String(), Guarantee: p.Guarantee.String(), Paused: app.Paused(),
 		Time: time.Now().UnixMilli(), Records: p.Records, Lag: p.Lag(), Commits: p.Commits, Restarts: p.Restarts, Workers: p.Workers,
 		Memory: Memory{p.Memory.Limit, p.Memory.Uncommitted, p.Memory.Cached, p.Memory.Queued}, Scans: p.Queries.Scans, Misplaced: p.Misplaced,
 		Tasks: []Task{}, Globals: inputsOf(p.Globals), Dead: engine.DeadLetters(),
@@ -144,11 +144,11 @@ func StatusOf(app *processor.App) Status {
 		s.Error = err.Error()
 	}
 	for _, h := range app.Hosts() {
-		if h.QueryAddress == how.Address && how.Address != "" {
+		if h.QueryAddress == self.Address && self.Address != "" {
 			s.Instance = h.Instance
 		}
 	}
-	dropped, waiting, watermarks := map[task.Drop]int64{}, map[string]int64{}, map[string]int64{}
+	dropped, waiting, watermarks := map[processor.Drop]int64{}, map[string]int64{}, map[string]int64{}
 	for _, t := range p.Tasks {
 		s.Tasks = append(s.Tasks, taskOf(t))
 		for step, n := range t.Retries {
@@ -165,7 +165,7 @@ func StatusOf(app *processor.App) Status {
 		s.Standbys = append(s.Standbys, Standby{c.ID.Sub, c.ID.Partition, c.WarmUp, c.Lag()})
 	}
 	for _, w := range p.Watermarks {
-		mark := Watermark{Topic: w.Topic, HeldBy: w.HeldBy.String(), Since: s.Time - w.Stalled.Milliseconds()}
+		mark := Watermark{Topic: w.Topic, HeldBy: w.HeldBy, Since: s.Time - w.Stalled.Milliseconds()}
 		if w.Time != plan.NoTime {
 			mark.Time = &w.Time
 		}
@@ -199,7 +199,7 @@ func inputsOf(all []processor.InputProgress) []Input {
 }
 
 // stepsOf gives all steps. Of those that are described alike the first has what was dropped.
-func stepsOf(engine *engine.App, dropped map[task.Drop]int64, waiting, watermarks map[string]int64) []Step {
+func stepsOf(engine *engine.App, dropped map[processor.Drop]int64, waiting, watermarks map[string]int64) []Step {
 	steps := []Step{}
 	for _, sub := range slices.Concat(engine.Plan().Subs, engine.Plan().Globals) {
 		for _, n := range sub.Nodes {
@@ -218,7 +218,7 @@ func stepsOf(engine *engine.App, dropped map[task.Drop]int64, waiting, watermark
 	return steps
 }
 
-func fingerprint(p *plan.Plan) string {
-	sum := sha256.Sum256([]byte(p.Describe().JSON()))
+func fingerprint(d *processor.Description) string {
+	sum := sha256.Sum256([]byte(d.JSON()))
 	return hex.EncodeToString(sum[:6])
 }

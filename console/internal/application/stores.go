@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/console/internal/reply"
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/query"
@@ -59,7 +60,7 @@ type Store struct {
 
 // List gives all stores.
 func (s *Stores) List(w http.ResponseWriter, _ *http.Request) {
-	p, all := s.app.Engine().Plan(), []Store{}
+	p, all := instance.Of(s.app).Engine.Plan(), []Store{}
 	for i, sub := range slices.Concat(p.Subs, p.Globals) {
 		for _, def := range sub.Stores {
 			st := Store{Name: def.Name, Sub: sub.Name, Topology: sub.Topology, Global: i >= len(p.Subs), Kind: state.KindList}

@@ -66,7 +66,7 @@ func (c *call[K, V, V2]) Forward() error {
 
 // ConcurrentRows is Concurrent for a function that also changes the row of its key in a store.
 func ConcurrentRows[K, V, S, V2 any](s Stream, op string, calls plan.Calls, rows state.KV[K, S], f func(context.Context, K, V, *opt.V[S]) (V2, error)) Stream {
-	def := processor.AddStore(s.T, rows).Plan()
+	def := plan.StoreOf(processor.AddStore(s.T, rows))
 	keys, values, _ := rows.Serdes() // AddStore has reported the error
 	def.Rows.Suffix = keys.Suffix
 	out := s.Then(op, def.Name, TypesOf[K, V2](), func(env plan.Env, n *plan.Node, next Entry) Entry {

@@ -125,7 +125,7 @@ func (s Stream) Step(op, name string, out Types, build Build, stores ...*plan.St
 func (s Stream) StepTry(op, name string, out Types, build func(env plan.Env, n *plan.Node, next Entry) (Entry, error), stores ...*plan.Store) Stream {
 	n := &plan.Node{Kind: plan.Operator, Op: op, Name: name, Site: plan.Site(), Stores: stores, Rekeyed: s.Rekeyed, Detour: s.Detour}
 	n.Make = func(env plan.Env, outs []any) (any, error) { return build(env, n, Fan(env, n, out, outs)) }
-	return Stream{T: s.T, Node: s.T.Graph().Add(n, s.Node), Types: out, Rekeyed: s.Rekeyed}
+	return Stream{T: s.T, Node: plan.GraphOf(s.T).Add(n, s.Node), Types: out, Rekeyed: s.Rekeyed}
 }
 
 // StepAside is Step for an operator that has a second way on: for records of its input
@@ -176,13 +176,13 @@ func (p Place) Resume() { p.at.Resume(p.id) }
 // CheckTopic notes what is wrong with a topic that the program gave.
 func CheckTopic(t *processor.Topology, given *topic.Untyped) {
 	if err := given.Err(); err != nil {
-		t.Graph().Fail(plan.Site(), "%w (defined at %s)", err, given.Site())
+		plan.GraphOf(t).Fail(plan.Site(), "%w (defined at %s)", err, given.Site())
 	}
 }
 
 // Check notes an error in what the program gave to a call of the DSL.
 func Check(t *processor.Topology, err error) {
 	if err != nil {
-		t.Graph().Fail(plan.Site(), "%w", err)
+		plan.GraphOf(t).Fail(plan.Site(), "%w", err)
 	}
 }

@@ -46,7 +46,7 @@ func FuncID[F any](f F) any { return *(*unsafe.Pointer)(unsafe.Pointer(&f)) }
 // RepartitionBy is Repartition by the key that a function computes: by is its [FuncID]. selectKey adds the step that calls it;
 // it is not called if s goes through the topic by the same function already.
 func (s Stream) RepartitionBy(name string, by any, key *state.Type, selectKey func() Stream) Stream {
-	g := s.T.Graph()
+	g := plan.GraphOf(s.T)
 	first := g.Route(name)
 	if first != nil && first.By == by && first.From.Parents[0] == s.Node {
 		return Stream{T: s.T, Node: first.From, Types: Types{key, s.Value}, Values: s.Values}.Repartition(name)
@@ -59,7 +59,7 @@ func (s Stream) RepartitionBy(name string, by any, key *state.Type, selectKey fu
 }
 
 func (s Stream) repartition(name string, partitions int32, nullKeys bool) Stream {
-	g := s.T.Graph()
+	g := plan.GraphOf(s.T)
 	topic := g.Repartition(name)
 	what := fmt.Sprintf("repartition topic %q", topic)
 	if name == "" {

@@ -14,7 +14,7 @@ import (
 // readsSchemas completes the stream of a source. Later steps inherit the application's own form of the serdes, which
 // never registers under the subjects of the topic.
 func (s Stream) readsSchemas() Stream {
-	n, uses := s.Node, s.T.Graph().Schemas
+	n, uses := s.Node, plan.GraphOf(s.T).Schemas
 	n.KeySchema, n.ValueSchema = s.Keys.Link(), s.Values.Link()
 	if !n.HasSchemas() || n.Internal {
 		return s
@@ -72,7 +72,7 @@ func (j *joiner) join(r *plan.Raw) *plan.Raw {
 func writesSchemas(t *processor.Topology, n *plan.Node, role schemabinding.Role, keys, values schemabinding.Link) {
 	n.KeySchema, n.ValueSchema = keys, values
 	if !n.Internal {
-		t.Graph().Schemas.Add(role, keys, values)
+		plan.GraphOf(t).Schemas.Add(role, keys, values)
 	}
 }
 

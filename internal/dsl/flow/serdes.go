@@ -29,10 +29,10 @@ func Values(t *processor.Topology, known serde.Untyped, of *state.Type, what str
 	values := HashedValues(t, known, of, what)
 	if values.Err == nil {
 		if values = values.Lossless(); values.Err != nil {
-			t.Graph().Fail(plan.Site(), "%s: value: %w", what, values.Err)
+			plan.GraphOf(t).Fail(plan.Site(), "%s: value: %w", what, values.Err)
 		}
 	}
-	t.Graph().Encodes(values.Encoding())
+	plan.GraphOf(t).Encodes(values.Encoding())
 	return values
 }
 
@@ -60,7 +60,7 @@ func find(t *processor.Topology, known serde.Untyped, of *state.Type, key bool, 
 		part = "key"
 	}
 	if err != nil {
-		t.Graph().Fail(plan.Site(), "%s: %s: %w", what, part, err)
+		plan.GraphOf(t).Fail(plan.Site(), "%s: %s: %w", what, part, err)
 	}
 	s.Type = of.Type
 	return s
@@ -69,7 +69,7 @@ func find(t *processor.Topology, known serde.Untyped, of *state.Type, key bool, 
 // kept returns s for stores and internal topics.
 func kept(t *processor.Topology, s serde.Untyped, key bool) serde.Untyped {
 	if s.Err == nil {
-		s = s.Kept(t.Graph().Schemas, key)
+		s = s.Kept(plan.GraphOf(t).Schemas, key)
 		Check(t, s.Err)
 	}
 	return s

@@ -16,13 +16,13 @@ func Merge(ends ...Stream) Stream {
 	for i, s := range ends {
 		if s.T != merged.T {
 			for _, t := range []*processor.Topology{merged.T, s.T} {
-				t.Graph().Fail(t.Graph().Place(n.Site), "the streams or tables that meet here are of different topologies: pass one of them through a topic")
+				plan.GraphOf(t).Fail(plan.GraphOf(t).Place(n.Site), "the streams or tables that meet here are of different topologies: pass one of them through a topic")
 			}
 		}
 		parents[i] = s.Node
 		merged.Rekeyed = merged.Rekeyed || s.Rekeyed
 	}
-	merged.Node = merged.T.Graph().Add(n, parents...)
+	merged.Node = plan.GraphOf(merged.T).Add(n, parents...)
 	return merged
 }
 
@@ -42,7 +42,7 @@ func (s *Stream) Split(n int, choose func(Record) int) []*Stream {
 		}, nil
 	}
 	split := *s
-	split.Node = s.T.Graph().Add(node, s.Node)
+	split.Node = plan.GraphOf(s.T).Add(node, s.Node)
 	branches := make([]*Stream, n)
 	for i := range branches {
 		branches[i] = new(split.Then("branch", "", s.Types, PassOn).Like(*s))

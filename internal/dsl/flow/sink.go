@@ -31,7 +31,7 @@ func (s Stream) Sink(topic string, internal bool, keys, values serde.Untyped) *p
 		}
 		return output(env, n, keys, values, env.Output(n), nil), nil
 	}
-	return s.T.Graph().Add(n, s.Node)
+	return plan.GraphOf(s.T).Add(n, s.Node)
 }
 
 // TableSink is Sink for the changes of a table. It writes a row's new value, or a null where the row is deleted.
@@ -65,7 +65,7 @@ func (s Stream) PartitionedSink(topic string, keys, values serde.Untyped, choose
 	n.Make = func(env plan.Env, _ []any) (any, error) {
 		return output(env, n, keys, values, nil, chosen(env, n, choose)), nil
 	}
-	return s.T.Graph().Add(n, s.Node)
+	return plan.GraphOf(s.T).Add(n, s.Node)
 }
 
 // ReturnSink adds a sink that writes a repartition topic, each record to the partition that choose answers.
@@ -115,7 +115,7 @@ func (s Stream) DynamicSink(keys, values serde.Untyped, choose func(Record) stri
 		to := func(r Record) (plan.Output, error) { return way(choose(r)) }
 		return output(env, n, keys, values, nil, to), nil
 	}
-	return s.T.Graph().Add(n, s.Node)
+	return plan.GraphOf(s.T).Add(n, s.Node)
 }
 
 // A sink is the sink of a task.

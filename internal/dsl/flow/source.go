@@ -64,10 +64,10 @@ func Source(t *processor.Topology, in Reading) Stream {
 		s.spareCopies()
 		s.decoded, s.taken = s.newPlaces(), s.newPlaces()
 		if !s.hasNullKey {
-			s.nullKey = t.Graph().NullKeyError(n)
+			s.nullKey = plan.GraphOf(t).NullKeyError(n)
 		}
 		if !s.hasNullValue {
-			s.tombstones = tombstonesOf(env, t.Graph(), n, in.Types)
+			s.tombstones = tombstonesOf(env, plan.GraphOf(t), n, in.Types)
 		}
 		input := plan.Input{Decode: s.decode, Run: s.run, Keeps: keeps.Load, BorrowsHeaders: s.borrowsHeaders()}
 		if !n.Extracts {
@@ -75,7 +75,7 @@ func Source(t *processor.Topology, in Reading) Stream {
 		}
 		return input, nil
 	}
-	return Stream{T: t, Node: t.Graph().Add(n), Types: in.Types, Keys: keys, Values: values}.readsSchemas()
+	return Stream{T: t, Node: plan.GraphOf(t).Add(n), Types: in.Types, Keys: keys, Values: values}.readsSchemas()
 }
 
 // A source is the source of a task, with the record that was decoded last.

@@ -15,7 +15,7 @@ import (
 // of different sizes. An encoded key has only the start of its window, so they would meet wherever they start together.
 func CheckWindowSizes(t *processor.Topology, left, right string) {
 	if l, r := windowSize(left), windowSize(right); l != 0 && r != 0 && l != r {
-		t.Graph().Fail(plan.Site(), "the sides of the join have windows of different sizes, %s and %s, so their keys are never equal: "+
+		plan.GraphOf(t).Fail(plan.Site(), "the sides of the join have windows of different sizes, %s and %s, so their keys are never equal: "+
 			"use one size, or compute the larger window from the smaller one, in JoinForeign or SelectKey", l, r)
 	}
 }

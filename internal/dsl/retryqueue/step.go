@@ -64,7 +64,7 @@ func Allow(in flow.Stream, n *plan.Node) {
 		what := fmt.Sprintf("RetryLater: store %q", store)
 		keys, values, build := in.KeySerde(what), in.ValueSerde(what), n.Make
 		n.Use.BorrowsHeaders = false
-		addStore(in.T.Graph(), n, store, keys.Suffix, rows(keys.Name, values.Name))
+		addStore(plan.GraphOf(in.T), n, store, keys.Suffix, rows(keys.Name, values.Name))
 		n.Make = func(env plan.Env, outs []any) (any, error) {
 			s := &step{keys: keys, values: values, key: in.Key.New(), value: in.Value.New(), buf: []byte{}, here: flow.PlaceOf(env, n)}
 			s.queue = newQueue(env, n, store, s)

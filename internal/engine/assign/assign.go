@@ -21,16 +21,12 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/millrace/millrace/processor/observe"
 )
 
-// A TaskID names a task: the sub-topology and the partition of its inputs.
-type TaskID struct {
-	Sub       string
-	Partition int32
-}
-
-// String gives the id as folders and logs have it: lines-3.
-func (id TaskID) String() string { return fmt.Sprintf("%s-%d", id.Sub, id.Partition) }
+// TaskID is declared in package observe, where programs can look it up.
+type TaskID = observe.TaskID
 
 // A Partition is one partition of a topic.
 type Partition struct {
@@ -243,7 +239,7 @@ func (t *task) copyAt(m int) (holder, bool) {
 	return holder{}, false
 }
 
-func (id TaskID) compare(to TaskID) int {
+func compareTasks(id, to TaskID) int {
 	return cmp.Or(cmp.Compare(id.Sub, to.Sub), cmp.Compare(id.Partition, to.Partition))
 }
 

@@ -131,7 +131,7 @@ func appendCopies(dst []byte, d Data) []byte {
 		_, ok := at[c.Task.Sub]
 		return !ok || c.Task.Partition < 0
 	})
-	slices.SortStableFunc(copies, func(a, b Copy) int { return a.Task.compare(b.Task) })
+	slices.SortStableFunc(copies, func(a, b Copy) int { return compareTasks(a.Task, b.Task) })
 	copies = slices.CompactFunc(copies, func(a, b Copy) bool { return a.Task == b.Task })
 	slices.SortStableFunc(copies, func(a, b Copy) int {
 		return cmp.Or(cmp.Compare(at[a.Task.Sub], at[b.Task.Sub]), cmp.Compare(a.Role, b.Role))

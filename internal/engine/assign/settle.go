@@ -36,7 +36,7 @@ func (p *problem) settle() Plan {
 	for i := range plan.Shares {
 		s := &plan.Shares[i]
 		slices.SortFunc(s.Partitions, Partition.Compare)
-		slices.SortFunc(s.Warmup, TaskID.compare)
+		slices.SortFunc(s.Warmup, compareTasks)
 	}
 	plan.View = p.view(plan.Shares)
 	return plan
@@ -54,7 +54,7 @@ func (p *problem) view(shares []Share) View {
 		}
 		h := Host{Instance: who.Instance, Address: who.Data.Address, Queries: who.Data.Queries, Rack: who.Data.Rack, Active: shares[m].Active}
 		copies := slices.Concat(shares[m].Standby, shares[m].Warmup)
-		slices.SortFunc(copies, TaskID.compare)
+		slices.SortFunc(copies, compareTasks)
 		for _, id := range copies {
 			r := Replica{Task: id, Lag: -1}
 			n, _ := p.find(subs, id)

@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/takeover"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -297,7 +298,7 @@ func TestATakeOverThatIsCutShortIsRepeated(t *testing.T) {
 			w.optimized()
 			w.store("windows", windowOf("ann", 20_000), long(7), windowed)
 			w.click("eve", "a", 60_000)
-			p, err := w.shop(shop.names, final).Graph().Build()
+			p, err := plan.GraphOf(w.shop(shop.names, final)).Build()
 			w.must(err)
 			ctx, die := context.WithCancel(w.ctx)
 			k := w.open()

@@ -8,25 +8,14 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor/observe"
 )
 
-// An Interceptor may change the records that a task reads and writes. One of the functions may be nil.
-type Interceptor struct {
-	Read  func(*Intercepted) error // before a record is decoded
-	Write func(*Intercepted) error // after it is encoded
-}
+// Interceptor is declared in package observe, where programs can look it up.
+type Interceptor = observe.Interceptor
 
-// An Intercepted is a record in the hands of an [Interceptor].
-type Intercepted struct {
-	Topic     string
-	Partition int32 // -1 in Write, and of a global table
-	Offset    int64 // -1 in Write
-	Internal  bool  // Topic is a repartition topic of the application
-
-	Key, Value []byte // nil is a null
-	Timestamp  int64  // ms since the Unix epoch
-	Headers    plan.Headers
-}
+// Intercepted is declared in package observe, where programs can look it up.
+type Intercepted = observe.Intercepted
 
 // CheckInterceptors returns an error for an interceptor that does nothing.
 func CheckInterceptors(list []Interceptor) error {

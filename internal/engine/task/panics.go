@@ -9,28 +9,12 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"github.com/millrace/millrace/processor/observe"
 )
 
-// A PanicError is a panic of user code.
-type PanicError struct {
-	Value any
-	Site  string // file:line of the innermost call outside of this module and Go's runtime
-	// Stack is as [debug.Stack] prints it. If the same calls panic again, goroutine and arguments may be those of the first time.
-	Stack []byte
-}
-
-func (e *PanicError) Error() string {
-	if e.Site == "" {
-		return fmt.Sprintf("panic: %v", e.Value)
-	}
-	return fmt.Sprintf("panic at %s: %v", e.Site, e.Value)
-}
-
-// Unwrap gives the value of the panic, if that is an error.
-func (e *PanicError) Unwrap() error {
-	err, _ := e.Value.(error)
-	return err
-}
+// PanicError is declared in package observe, where programs can look it up.
+type PanicError = observe.PanicError
 
 // panics remembers where the last panics were. Printing a stack takes as long as hundreds of records, and a mistake that
 // panics once mostly does so for many. Any goroutine may use it.

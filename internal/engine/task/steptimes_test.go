@@ -31,7 +31,7 @@ func TestTimedRecordsStandForAll(t *testing.T) {
 			top := processor.NewTopology("app")
 			few := kstream.From(top, topic.Of[string, string]("few")).Filter(func(_, _ string) bool { return true })
 			kstream.From(top, topic.Of[string, string]("many")).Merge(few).To(topic.Of[string, string]("out"))
-			pl, looks := build(t, top.Graph()), 0
+			pl, looks := build(t, plan.GraphOf(top)), 0
 			times := task.NewStepTimes(pl, func() time.Duration { looks++; return 0 })
 			tk, err := task.New(task.Config{Sub: pl.Subs[0], Out: tasktest.Nowhere{}, Times: times})
 			if err != nil {

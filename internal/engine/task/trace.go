@@ -7,21 +7,12 @@ import (
 	"container/list"
 	"errors"
 
-	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor/observe"
 )
 
-// A Taken is a record that a task takes from one of its inputs, as it was read.
-type Taken struct {
-	Application string
-	Task        assign.TaskID
-	Topic       string
-	Partition   int32
-	Offset      int64
-	Timestamp   int64  // ms since the Unix epoch
-	Key, Value  []byte // nil is a null; never changed in place
-	Headers     []plan.Header
-}
+// Taken is declared in package observe, where programs can look it up.
+type Taken = observe.Taken
 
 // A Trace is called when a task begins with a record, and returns the headers that the record goes
 // on with. ended, if not nil, is called once the task has done all that follows from the record. err

@@ -25,7 +25,7 @@ func TestATraceBeginsWhenItIsARecordsTurn(t *testing.T) {
 		var told []string
 		kstream.From(top, topic.Of[string, int64]("a"), byValue).Merge(kstream.From(top, topic.Of[string, int64]("b"), byValue)).
 			Foreach(func(r processor.Record[string, int64]) { told = append(told, "step: "+string(r.Headers[0].Value)) })
-		cfg := task.Config{Sub: build(t, top.Graph()).Subs[0], Out: tasktest.Nowhere{}}
+		cfg := task.Config{Sub: build(t, plan.GraphOf(top)).Subs[0], Out: tasktest.Nowhere{}}
 		cfg.Trace = func(r task.Taken) ([]plan.Header, func(error)) {
 			name := r.Topic + string(rune('0'+r.Offset))
 			told = append(told, name)

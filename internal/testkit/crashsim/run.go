@@ -66,7 +66,7 @@ func New(t testing.TB, rnd *rand.Rand, top *processor.Topology, cfg Config) *Run
 	if cfg.Stores != nil {
 		r.root = t.TempDir()
 	}
-	p, err := top.Graph().Build()
+	p, err := plan.GraphOf(top).Build()
 	r.must(err)
 	for _, sub := range p.Subs {
 		for index := range cfg.Partitions {

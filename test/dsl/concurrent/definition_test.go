@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
@@ -23,7 +24,7 @@ func TestWrongArgumentsAreErrorsOfTheTopology(t *testing.T) {
 		"exclude each other":           func(s stream) stream { return s.MapValuesAsync(1, same, kstream.InOrder(), kstream.Unordered()) },
 		`"rows"`:                       func(s stream) stream { return withRows(withRows(s, 1, same), 1, same) },
 	} {
-		_, err := topology(func(_ *processor.Topology, s stream) stream { return define(s) }).Graph().Build()
+		_, err := plan.GraphOf(topology(func(_ *processor.Topology, s stream) stream { return define(s) })).Build()
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "_test.go") {
 			t.Errorf("Build = %v, want an error with its line and %q", err, want)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/kafkaio/kafkaiotest"
+	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sys/backoff"
 	"github.com/millrace/millrace/kstream"
@@ -59,7 +60,7 @@ func (r *rig) must(err error) {
 }
 
 func (r *rig) start(define func(stream) stream) {
-	p, err := topology(func(_ *processor.Topology, s stream) stream { return define(s) }).Graph().Build()
+	p, err := plan.GraphOf(topology(func(_ *processor.Topology, s stream) stream { return define(s) })).Build()
 	r.must(err)
 	app, err := engine.Start(r.Context(), p, r.cfg)
 	r.must(err)
@@ -222,7 +223,7 @@ func TestATimeOutIsRetriedAndThenMeetsThePolicy(t *testing.T) {
 		if first, second := <-traced, <-traced; first != nil || !errors.Is(second, context.DeadlineExceeded) {
 			r.Errorf("the traces end with %v and %v, want nil and the time-out", first, second)
 		}
-		if !slices.ContainsFunc(r.app.Progress().Steps, func(s processor.StepTime) bool { return strings.Contains(s.Step, "async") && s.Time > 0 }) {
+		if !slices.ContainsFunc(r.app.Progress().Steps, func(s task.StepTime) bool { return strings.Contains(s.Step, "async") && s.Time > 0 }) {
 			r.Error("the time of the calls is not the step's")
 		}
 	})

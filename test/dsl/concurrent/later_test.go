@@ -7,14 +7,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
 )
 
 func TestRetryLaterIsRefusedOnAConcurrentStep(t *testing.T) {
 	for name, step := range kinds {
-		_, err := topology(func(_ *processor.Topology, s stream) stream {
+		_, err := plan.GraphOf(topology(func(_ *processor.Topology, s stream) stream {
 			return step(s, same).OnError(processor.Skip().RetryLater(time.Minute))
-		}).Graph().Build()
+		})).Build()
 		if err == nil || !strings.Contains(err.Error(), "use Retry") {
 			t.Errorf("%s: Build = %v, want the advice to use Retry", name, err)
 		}

@@ -51,7 +51,7 @@ func benchmark(b *testing.B, step func(stream) stream) {
 			close(done)
 		}
 	})
-	p, err := top.Graph().Build()
+	p, err := plan.GraphOf(top).Build()
 	if err != nil {
 		b.Fatal(err)
 	}

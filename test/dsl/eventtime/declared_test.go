@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -140,7 +141,7 @@ func TestSourcesShareATopicThatDeclaresItsTime(t *testing.T) {
 	expect(t, resultsOf(d), "k=a&a@100", "k=b&b@200")
 
 	kstream.From(top, orders.TimeFromTimestamps()).MapValues(value.text).To(results)
-	if _, err := top.Graph().Build(); err == nil || !strings.Contains(err.Error(), "takes the time from elsewhere") {
+	if _, err := plan.GraphOf(top).Build(); err == nil || !strings.Contains(err.Error(), "takes the time from elsewhere") {
 		t.Errorf("two times for one topic give the error %v", err)
 	}
 }

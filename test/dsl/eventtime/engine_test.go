@@ -36,7 +36,7 @@ func newSite(t *testing.T, partitions int32, inputs ...string) *site {
 
 func (s *site) start(topology *processor.Topology) {
 	s.t.Helper()
-	p, err := topology.Graph().Build()
+	p, err := plan.GraphOf(topology).Build()
 	if err != nil {
 		s.t.Fatal(err)
 	}

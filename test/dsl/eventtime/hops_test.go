@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
@@ -48,7 +49,7 @@ func TestOnlyOperatorsThatDependOnOrderMakeTheirTopicsHops(t *testing.T) {
 	} {
 		top := processor.NewTopology("app")
 		tt.define(top, kstream.From(top, orders).MapValues(value.text))
-		p, err := top.Graph().Build()
+		p, err := plan.GraphOf(top).Build()
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}

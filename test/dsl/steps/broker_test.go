@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/kafkaio/kafkaiotest"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
@@ -91,7 +92,7 @@ func TestARecordStaysInTheChangelogUntilItsResultIsAcknowledged(t *testing.T) {
 	c.Create("out", 1, nil)
 	c.Append("in", 0, raws("a1")[0])
 	must := (&rig{t: t}).must
-	p, err := topology(func(s stream) stream {
+	p, err := plan.GraphOf(topology(func(s stream) stream {
 		return s.TryMapValues(func(v string) (string, error) {
 			if c.Committed("app", kafkaio.Partition{Topic: "in"}) < 1 {
 				return "", errDown
@@ -104,7 +105,7 @@ func TestARecordStaysInTheChangelogUntilItsResultIsAcknowledged(t *testing.T) {
 			})
 			return v, nil
 		}).OnError(patient)
-	}).Graph().Build()
+	})).Build()
 	must(err)
 	app, err := engine.Start(t.Context(), p, engine.Config{Connect: c.Connect, CommitInterval: ms, Log: slog.New(slog.DiscardHandler)})
 	must(err)

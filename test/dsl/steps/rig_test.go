@@ -22,7 +22,7 @@ type rig struct {
 
 func newRig(t *testing.T, top *processor.Topology) *rig {
 	r := &rig{t: t}
-	p, err := top.Graph().Build()
+	p, err := plan.GraphOf(top).Build()
 	r.must(err)
 	db, err := state.Memory().Open("task")
 	r.must(err)

@@ -100,7 +100,7 @@ func TestGroupsOfCountWindowsKeepNoCopyOfTheRows(t *testing.T) {
 			windows = windows.MapValues(unchanged, ktable.Store("groups-rows"), ktable.NoExpiry())
 		}
 		regrouped(windows)
-		copied := slices.ContainsFunc(top.Graph().Nodes, func(n *plan.Node) bool { return n.Name == "groups-rows" })
+		copied := slices.ContainsFunc(plan.GraphOf(top).Nodes, func(n *plan.Node) bool { return n.Name == "groups-rows" })
 		same(t, "rows are copied", emit == window.OnCommit, copied)
 		run, want := crashsim.New(t, rnd, top, cfg), rows{}
 		send(run, randomInput(rnd, 50, "l"))

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/kstream"
@@ -50,7 +51,7 @@ func TestAJoinOfWindowsNeedsOneSize(t *testing.T) {
 		} {
 			top := processor.NewTopology("app")
 			join(windowsOf(top, "l", day), tt.other(top))
-			err := top.Graph().Check()
+			err := plan.GraphOf(top).Check()
 			if tt.fits && err != nil || !tt.fits && (err == nil || !strings.Contains(err.Error(), "windows of different sizes, 24h0m0s and ")) {
 				t.Errorf("%s, %s: got %v", kind, name, err)
 			}
@@ -145,7 +146,7 @@ func TestStoresOfWindowsNeedAnExpiry(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			top := processor.NewTopology("app")
 			tt.define(top, nil)
-			if err := top.Graph().Check(); err == nil || !strings.Contains(err.Error(), "ktable.Expire") {
+			if err := plan.GraphOf(top).Check(); err == nil || !strings.Contains(err.Error(), "ktable.Expire") {
 				t.Errorf("without an option: got %v", err)
 			}
 			top = processor.NewTopology("app")
@@ -194,7 +195,7 @@ func TestAGlobalTableOfWindowsNeedsAnExpiry(t *testing.T) {
 		top := processor.NewTopology("app")
 		ktable.GlobalWith(top, "g", topic.Windowed[string, string]("g", ms(10)), tt.options...)
 		windowsOf(top, "l", window.Tumbling(ms(10)).Grace(0))
-		if err := top.Graph().Check(); (err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(err), tt.want) {
+		if err := plan.GraphOf(top).Check(); (err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("%s: got %v, want an error with %q", name, err, tt.want)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
@@ -36,7 +37,7 @@ func TestOptionsThatMakeNoSenseAreErrors(t *testing.T) {
 	} {
 		top := processor.NewTopology("app")
 		define(kstream.From(top, named("in")))
-		if err := top.Graph().Check(); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "wrong_test.go") {
+		if err := plan.GraphOf(top).Check(); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "wrong_test.go") {
 			t.Errorf("got %v, want %q with the place of the call", err, want)
 		}
 	}

@@ -82,7 +82,7 @@ func TestARepartitionedStreamFindsTheWindowsOfATable(t *testing.T) {
 			if got := len(run.Read(found)); got != names {
 				t.Errorf("%d of %d records have found their window", got, names)
 			}
-			p, err := top.Graph().Build()
+			p, err := plan.GraphOf(top).Build()
 			check(t, err)
 			if conflicts := p.KeyConflicts(); len(conflicts) > 0 {
 				t.Errorf("the start would refuse %s", conflicts[0].Source.Topic)
@@ -121,10 +121,10 @@ func TestARepartitionTopicHashesTheWindowUnlessItMeetsATopicThatDoesNot(t *testi
 	} {
 		top := processor.NewTopology("app")
 		tt.define(top)
-		_, err := top.Graph().Build()
+		_, err := plan.GraphOf(top).Build()
 		check(t, err)
 		var without []string
-		for _, n := range top.Graph().Nodes {
+		for _, n := range plan.GraphOf(top).Nodes {
 			if n.Kind == plan.Sink && n.KeySuffix > 0 {
 				without = append(without, strings.TrimSuffix(strings.TrimPrefix(n.Topic, "app-"), "-repartition"))
 			}
@@ -214,7 +214,7 @@ func TestKeysWithASchemaAreComparedWithoutTheRegistry(t *testing.T) {
 		top := processor.NewTopology("app")
 		from(top, "asks").SelectKey(toAccount).Keys(given).
 			JoinTable(ktable.From(top, "rows", topic.Of[account, string]("accounts").Keys(keys)), concat, kstream.Named("by"))
-		p, err := top.Graph().Build()
+		p, err := plan.GraphOf(top).Build()
 		check(t, err)
 		if got := len(p.KeyConflicts()); got != want {
 			t.Errorf("%d conflicts with keys as %q, want %d", got, given.Name, want)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/processor"
 )
@@ -26,6 +27,6 @@ func TestADeadLetterIsReplayedAfterItsStepMovedToATopology(t *testing.T) {
 	c.stop(i)
 	i = c.start("a", after)
 	c.awaitTasks(2, i)
-	check(t, i.App.Engine().Replay(c.ctx, kafkaio.Partition{Topic: "dead", Num: kafkaio.PartitionFor([]byte("x"), 2)}, 0))
+	check(t, instance.Of(i.App).Engine.Replay(c.ctx, kafkaio.Partition{Topic: "dead", Num: kafkaio.PartitionFor([]byte("x"), 2)}, 0))
 	c.expect(i, "passed", 2, c.put("in"))
 }

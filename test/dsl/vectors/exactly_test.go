@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/golden"
 	"github.com/millrace/millrace/processor"
@@ -76,7 +77,7 @@ func (v *vector) playOnBroker(t *testing.T, top *processor.Topology) (got []vect
 	uncompacted := []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("delete")}, {Name: "retention.ms", Value: new("-1")}} // scripts have null keys
 	_, err = kadm.NewClient(client).AlterTopicConfigs(ctx, uncompacted, slices.Collect(maps.Keys(v.Topics))...)
 	must(err)
-	app := in.App.Engine()
+	app := instance.Of(in.App).Engine
 	tick := time.Tick(time.Millisecond)
 	for _, sub := range app.Plan().Subs {
 		for app.AwaitCommitted(ctx, assign.TaskID{Sub: sub.Name}, nil) != nil {

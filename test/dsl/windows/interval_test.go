@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -95,7 +96,7 @@ func TestWrongArgumentsAreErrorsOfTheTopology(t *testing.T) {
 	g.Aggregate("a", everything).EmitEvery("zero", ms(0)).EmitEvery("short", time.Microsecond)
 	g.Windowed(window.Days(nil)).Aggregate("b", agg.Top(0, func(value) int64 { return 0 }))
 	g.Aggregate("c", everything, ktable.Values(serde.JSON[result]()))
-	_, err := top.Graph().Build()
+	_, err := plan.GraphOf(top).Build()
 	for _, want := range []string{"interval 0s", "interval 1µs", "time zone", `store "b": agg.Top: n is 0`, `store "c": the JSON`} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)

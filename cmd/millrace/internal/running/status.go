@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor"
 )
 
 // An Overview is what an application says of its instances.
@@ -176,7 +177,7 @@ func newTopology(c *Client) *cobra.Command {
 		Use: "topology", Short: "Show what a running application consists of", Args: cli.Args(cobra.NoArgs),
 		Example: "  millrace app topology --format mermaid",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var d plan.Description
+			var d processor.Description
 			if err := c.Get(cmd.Context(), "/api/topology", &d); err != nil {
 				return err
 			}
