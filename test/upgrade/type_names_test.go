@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/encoding/storeformat"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 )
 
@@ -25,6 +26,15 @@ func TestStoresOfTheEnginesOwnTypesGoOn(t *testing.T) {
 		"runtime.TaskID":              processor.TaskID{},
 		"runtime.TaskProgress":        processor.TaskProgress{},
 		"map[string][]runtime.TaskID": map[string][]processor.TaskID{},
+		// The second release.
+		"assign.TaskID":     processor.TaskID{},
+		"plan.Headers":      processor.Headers{},
+		"plan.Rules":        processor.StoreRules{},
+		"takeover.Progress": processor.TakeOverProgress{},
+		"task.Drop":         processor.Drop{},
+		"task.Taken":        processor.Taken{},
+		"topics.Finding":    processor.Finding{},
+		"opt.V[github.com/millrace/millrace/internal/runtime/assign.TaskID]": opt.V[processor.TaskID]{},
 	} {
 		of := func(name string) string { return storeformat.Of("keyvalue", "string,json("+name+")") }
 		was, now := of(released), of(reflect.TypeOf(value).String())

@@ -95,17 +95,6 @@ func Uses(form, encoding string) bool {
 	return strings.Contains(before, encoding) || versions != nil && (join(versions) == encoding || Uses(after, encoding))
 }
 
-// asReleased gives types of package processor the names that stores of the first release have for them. They are
-// aliases, whose names follow the internal package that defines them.
-var asReleased = strings.NewReplacer(
-	"engine.", "runtime.",
-	"assign.TaskID", "runtime.TaskID",
-	"task.Drop", "runtime.Drop",
-	"task.PanicError", "runtime.PanicError",
-	"task.RecordError", "runtime.RecordError",
-	"topics.Finding", "runtime.Finding",
-)
-
 // inUTC ends the name of an encoding of JSON keys whose times are in UTC.
 const inUTC = ";utc)"
 
@@ -119,7 +108,7 @@ func HasKeysInUTC(form string) bool { return strings.Contains(form, inUTC) }
 // earlier releases.
 func Readable(text string) []string {
 	all := beforeUpgrades(text)
-	if old := asReleased.Replace(text); old != text {
+	for _, old := range asReleased(text) {
 		all = append(all, beforeUpgrades(old)...)
 	}
 	if HasKeysInUTC(text) {
