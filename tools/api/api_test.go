@@ -9,12 +9,17 @@ import (
 	"go/types"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/fstest"
+
+	"golang.org/x/tools/go/packages"
 )
 
+var mainModule = sync.OnceValues(func() ([]*packages.Package, error) { return load("../..") })
+
 func TestTheReleasedAPIIsStillThere(t *testing.T) {
-	now, err := load("../..")
+	pkgs, err := mainModule()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +30,7 @@ func TestTheReleasedAPIIsStillThere(t *testing.T) {
 	if len(was) == 0 {
 		t.Fatal("nothing is recorded")
 	}
-	if broken := compare(was, now); len(broken) > 0 {
+	if broken := compare(was, list(pkgs).lines); len(broken) > 0 {
 		t.Errorf("programs written for a release would break: see \"What a release promises\" in CONTRIBUTING.md\n%s", strings.Join(broken, "\n"))
 	}
 }
@@ -93,7 +98,7 @@ func listed(t *testing.T, source string) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return list([]*types.Package{pkg})
+	return list([]*packages.Package{{Types: pkg}}).lines
 }
 
 func TestOnlyNamesThatTheDocsShowArePromised(t *testing.T) {

@@ -19,7 +19,7 @@ var (
 	declared = regexp.MustCompile(`^(\S+): (?:method \(.*?\) |field \w+\.|\w+ )(\w+)`)
 )
 
-// documented returns the declarations whose names the README or the guide shows as code. A name that the docs qualify with a package counts
+// documented returns the declarations whose names the README, the guide or the reference shows as code. A name that the docs qualify with a package counts
 // for that package alone; any other counts for all, since the docs do not show the type of a variable.
 func documented(tree fs.FS, api []string) ([]string, error) {
 	packages := map[string]bool{}
@@ -28,8 +28,9 @@ func documented(tree fs.FS, api []string) ([]string, error) {
 	}
 	guides, _ := fs.Glob(tree, "docs/guide/*.md") // only a bad pattern fails
 	nested, _ := fs.Glob(tree, "docs/guide/*/*.md")
+	reference, _ := fs.Glob(tree, "docs/reference/*.md")
 	shown := map[string]bool{}
-	for _, page := range slices.Concat(guides, nested, []string{"README.md"}) {
+	for _, page := range slices.Concat(guides, nested, reference, []string{"README.md"}) {
 		text, err := fs.ReadFile(tree, page)
 		if err != nil {
 			return nil, err

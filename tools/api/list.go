@@ -9,23 +9,27 @@ import (
 	"strings"
 )
 
-// An api collects declarations.
+// An api collects declarations, a line each.
 type api struct {
-	public map[*types.TypeName]string // names of internal types that have an alias
-	pkg    string
-	lines  []string
+	pkg   string
+	lines []string
+	// leaks are the declarations that need an internal type, which programs can neither name nor look up with go doc.
+	leaks []string
 }
 
-// add adds a line, unless it needs a type that programs cannot name.
+// add adds a declaration to the lines or to the leaks.
 func (a *api) add(p *printer, format string, args ...any) {
-	if !p.internal {
-		a.lines = append(a.lines, a.pkg+": "+fmt.Sprintf(format, args...))
+	line := a.pkg + ": " + fmt.Sprintf(format, args...)
+	if p.internal {
+		a.leaks = append(a.leaks, line)
+	} else {
+		a.lines = append(a.lines, line)
 	}
 	p.internal = false
 }
 
 func (a *api) object(obj types.Object) {
-	p := &printer{public: a.public, params: map[*types.TypeParam]string{}}
+	p := &printer{params: map[*types.TypeParam]string{}}
 	switch obj := obj.(type) {
 	case *types.Const:
 		a.add(p, "const %s %s = %s", obj.Name(), p.typ(obj.Type()), obj.Val().ExactString())
@@ -34,16 +38,13 @@ func (a *api) object(obj types.Object) {
 	case *types.Func:
 		a.add(p, "func %s%s", obj.Name(), p.signature(obj.Signature()))
 	case *types.TypeName:
-		t := types.Unalias(obj.Type())
-		named, ok := t.(*types.Named)
-		if obj.IsAlias() && (!ok || a.public[named.Obj()] != a.pkg+"."+obj.Name()) {
-			if alias, ok := obj.Type().(*types.Alias); ok {
-				params := p.typeParams(alias.TypeParams())
-				a.add(p, "type %s%s = %s", obj.Name(), params, p.typ(t))
-			}
-			return
+		switch t := obj.Type().(type) {
+		case *types.Alias:
+			params := p.typeParams(t.TypeParams())
+			a.add(p, "type %s%s = %s", obj.Name(), params, p.typ(t))
+		case *types.Named:
+			a.named(p, obj.Name(), t)
 		}
-		a.named(p, obj.Name(), named)
 	}
 }
 

@@ -15,9 +15,9 @@ import (
 
 const module = "github.com/millrace/millrace"
 
-// load lists the exported API of a module's public packages, as it is without build tags.
-func load(root string) ([]string, error) {
-	found, err := packages.Load(&packages.Config{Mode: packages.NeedName, Dir: root}, "./...")
+// load returns the public packages of the module in a directory, as they are without build tags.
+func load(dir string) ([]*packages.Package, error) {
+	found, err := packages.Load(&packages.Config{Mode: packages.NeedName, Dir: dir}, "./...")
 	if err != nil {
 		return nil, err
 	}
@@ -29,56 +29,39 @@ func load(root string) ([]string, error) {
 		}
 	}
 	loaded, err := packages.Load(&packages.Config{
-		Mode: packages.NeedName | packages.NeedTypes | packages.NeedImports | packages.NeedDeps, // from source: that compiles nothing
-		Dir:  root, Env: append(os.Environ(), "CGO_ENABLED=0"),
+		// From source: that compiles nothing.
+		Mode: packages.NeedName | packages.NeedTypes | packages.NeedSyntax | packages.NeedImports | packages.NeedDeps,
+		Dir:  dir, Env: append(os.Environ(), "CGO_ENABLED=0"),
 	}, public...)
 	if err != nil {
 		return nil, err
 	}
 	var errs []error
-	var pkgs []*types.Package
 	for _, p := range loaded {
 		for _, e := range p.Errors {
 			errs = append(errs, fmt.Errorf("%s: %w", p.PkgPath, e))
 		}
-		pkgs = append(pkgs, p.Types)
 	}
-	if err := errors.Join(errs...); err != nil {
-		return nil, err
-	}
-	return list(pkgs), nil
+	return loaded, errors.Join(errs...)
 }
 
 func isInternal(path string) bool {
 	return strings.HasPrefix(path, module) && slices.Contains(strings.Split(path, "/"), "internal")
 }
 
-// list gives a line for each declaration of some packages.
-func list(pkgs []*types.Package) []string {
-	a := &api{public: map[*types.TypeName]string{}}
-	slices.SortFunc(pkgs, func(x, y *types.Package) int { return strings.Compare(x.Path(), y.Path()) })
-	for _, p := range pkgs { // an alias is the name by which programs know an internal type
-		for _, name := range p.Scope().Names() {
-			if obj, ok := p.Scope().Lookup(name).(*types.TypeName); ok && obj.Exported() && obj.IsAlias() {
-				if other, ok := obj.Type().(*types.Alias).Rhs().(*types.Alias); ok && other.Obj().Pkg() != nil && !isInternal(other.Obj().Pkg().Path()) {
-					continue // it repeats a public name
-				}
-				if t, ok := types.Unalias(obj.Type()).(*types.Named); ok && t.Obj().Pkg() != nil && isInternal(t.Obj().Pkg().Path()) && a.public[t.Obj()] == "" {
-					a.public[t.Obj()] = short(p) + "." + name
-				}
-			}
-		}
-	}
+// list returns the exported declarations of some packages.
+func list(pkgs []*packages.Package) api {
+	var a api
 	for _, p := range pkgs {
-		a.pkg = short(p)
-		for _, name := range p.Scope().Names() {
-			if obj := p.Scope().Lookup(name); obj.Exported() {
+		a.pkg = short(p.Types)
+		for _, name := range p.Types.Scope().Names() {
+			if obj := p.Types.Scope().Lookup(name); obj.Exported() {
 				a.object(obj)
 			}
 		}
 	}
 	slices.Sort(a.lines)
-	return a.lines
+	return a
 }
 
 // short is the path of a package from the module's root.

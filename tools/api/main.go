@@ -28,10 +28,11 @@ func main() {
 }
 
 func run(root string, record bool) error {
-	now, err := load(root)
+	pkgs, err := load(root)
 	if err != nil {
 		return err
 	}
+	now := list(pkgs).lines
 	was, err := recorded(released)
 	if err != nil {
 		return err

@@ -14,7 +14,6 @@ var letters = []string{"A", "B", "C", "D", "E", "F", "G", "H"}
 
 // A printer writes types without the names of parameters.
 type printer struct {
-	public   map[*types.TypeName]string
 	params   map[*types.TypeParam]string
 	named    int  // of the letters
 	internal bool // it has met a type that programs cannot name
@@ -114,17 +113,13 @@ func (p *printer) typ(t types.Type) string {
 	}
 }
 
-// name writes a type by the name that programs know it by.
+// name writes a named type with its package.
 func (p *printer) name(t *types.Named) string {
 	obj := t.Origin().Obj()
 	name := obj.Name()
 	if pkg := obj.Pkg(); pkg != nil {
-		public, ok := p.public[obj]
-		if !ok {
-			p.internal = p.internal || isInternal(pkg.Path())
-			public = short(pkg) + "." + name
-		}
-		name = public
+		p.internal = p.internal || isInternal(pkg.Path())
+		name = short(pkg) + "." + name
 	}
 	if t.TypeArgs().Len() == 0 {
 		return name
