@@ -19,8 +19,8 @@ import (
 
 const firstService = "docs/guide/first-service.md"
 
-// TestFirstService does what the guide says, word by word, in an empty folder: it gets the
-// module from this repository's last commit.
+// TestFirstService does what the guide says, word by word, in an empty directory: it clones
+// this repository's last commit.
 func TestFirstService(t *testing.T) {
 	testkit.OnlyLong(t) // it compiles the module twice more
 	testkit.Program(t, "git")
@@ -40,7 +40,7 @@ func TestFirstService(t *testing.T) {
 	s.run(commandsAfter(t, "## Test it"))
 	s.run("go build -o with-pebble .")
 	t.Run("pebble", func(t *testing.T) { s.serves(t, "pebble") })
-	setUp := commandLine(t, firstService, "cmd/rocksdb@latest")
+	setUp := commandLine(t, firstService, "cmd/rocksdb")
 	s.run(setUp + " && go build -o with-rocksdb .")
 	t.Run("rocksdb", func(t *testing.T) { s.serves(t, "rocksdb") })
 }
@@ -74,7 +74,7 @@ func commandsAfter(t *testing.T, heading string) string {
 	return commands
 }
 
-// gettingThisModule is an environment in which "go get" finds this repository at the
+// gettingThisModule is an environment in which "git clone" finds this repository at the
 // address of the module.
 func gettingThisModule(t *testing.T) []string {
 	t.Helper()
