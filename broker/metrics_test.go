@@ -258,9 +258,9 @@ func TestMetricsTellOfAFailedDisk(t *testing.T) {
 	}
 }
 
-// The guide has all metrics, and none that is not there.
+// The reference lists exactly the metrics that the broker exports.
 func TestMetricsGuide(t *testing.T) {
-	text, err := os.ReadFile("../docs/guide/metrics.md")
+	text, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -283,7 +283,7 @@ func TestMetricsGuide(t *testing.T) {
 	slices.Sort(told)
 	slices.Sort(have)
 	if diff := cmp.Diff(slices.Compact(have), told); diff != "" {
-		t.Errorf("docs/guide/metrics.md (+) and the broker (-) differ:\n%s", diff)
+		t.Errorf("docs/reference/metrics.md (+) and the broker (-) differ:\n%s", diff)
 	}
 }
 

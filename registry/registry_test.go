@@ -136,11 +136,11 @@ func TestMetricsCountAndAreInTheGuide(t *testing.T) {
 	cfg.Metrics = gatherer
 	open(t, cfg).Close() // which frees the names
 	ask(open(t, cfg), "POST /subjects/s/versions {$a}")
-	guide := string(must(os.ReadFile("../docs/guide/registry.md")))
+	guide := string(must(os.ReadFile("../docs/reference/metrics.md")))
 	var ones []string
 	for _, family := range must(gatherer.Gather()) {
 		if !strings.Contains(guide, "`"+family.GetName()+"`") {
-			t.Errorf("the guide lacks %s", family.GetName())
+			t.Errorf("the metrics reference lacks %s", family.GetName())
 		}
 		if m := family.Metric[0]; m.GetCounter().GetValue()+m.GetGauge().GetValue() == 1 {
 			ones = append(ones, strings.TrimPrefix(family.GetName(), "millrace_registry_"))

@@ -31,11 +31,13 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// guide is the page of all commands, brokerGuide that of the broker, consoleGuide that of running applications.
+// The pages whose commands the tests run.
 const (
-	guide        = "../../docs/guide/cli.md"
-	brokerGuide  = "../../docs/guide/broker.md"
-	consoleGuide = "../../docs/guide/console.md"
+	commandReference = "../../docs/reference/cli.md"
+	brokerReference  = "../../docs/reference/broker.md"
+	guide            = "../../docs/guide/cli.md"
+	brokerGuide      = "../../docs/guide/broker.md"
+	consoleGuide     = "../../docs/guide/console.md"
 )
 
 // An example is a command of the guide and what it says that the command prints.
@@ -110,9 +112,12 @@ func asShell(t *testing.T, brokers string) func(line string) string {
 
 // The examples print the same on this broker and on Apache Kafka.
 func TestGuide(t *testing.T) {
+	// The command reference goes first, because it lists the topics and groups of a new cluster.
+	examples := slices.Concat(examplesOf(t, commandReference), examplesOf(t, guide),
+		examplesOf(t, brokerGuide), examplesOf(t, brokerReference))
 	t.Run("on this broker", func(t *testing.T) {
 		run := asShell(t, newBrokerOverTCP(t))
-		for _, e := range append(examplesOf(t, guide), examplesOf(t, brokerGuide)...) {
+		for _, e := range examples {
 			if got := run(e.command); !pattern(e.want).MatchString(got) {
 				t.Errorf("$ %s\nprints\n%s\nwant\n%s", e.command, got, e.want)
 			}
@@ -122,7 +127,7 @@ func TestGuide(t *testing.T) {
 		testkit.OnlyLong(t)
 		run := asShell(t, kafkatest.Start(t, "auto.create.topics.enable=false",
 			"authorizer.class.name="+acl.StandardAuthorizer, "super.users=User:ANONYMOUS").Addr)
-		for _, e := range append(examplesOf(t, guide), examplesOf(t, brokerGuide)...) {
+		for _, e := range examples {
 			if got := runPatiently(run, e); !pattern(narrow(e.want)).MatchString(narrow(got)) {
 				t.Errorf("$ %s\nprints\n%s\nwant\n%s", e.command, got, e.want)
 			}
@@ -225,7 +230,7 @@ func TestGuideOfTheBroker(t *testing.T) {
 // Every command has an example.
 func TestGuideIsComplete(t *testing.T) {
 	text := ""
-	for _, e := range slices.Concat(examplesOf(t, guide), examplesOf(t, consoleGuide), examplesOf(t, mirrorTopicsGuide)) {
+	for _, e := range slices.Concat(examplesOf(t, commandReference), examplesOf(t, consoleGuide), examplesOf(t, mirrorTopicsGuide)) {
 		text += e.command + "\n"
 	}
 	for _, page := range []string{"../../docs/guide/pipelines.md", "../../docs/guide/mirror.md", "../../docs/guide/registry.md"} {
@@ -244,7 +249,7 @@ func TestGuideIsComplete(t *testing.T) {
 			return
 		}
 		if !regexp.MustCompile(regexp.QuoteMeta(c.CommandPath()) + `\b`).MatchString(text) {
-			t.Errorf("%s has no example in %s", c.CommandPath(), guide)
+			t.Errorf("%s has no example in %s", c.CommandPath(), commandReference)
 		}
 	}
 	visit(newRoot(new(cli.Flags)))

@@ -37,7 +37,7 @@ const (
 )
 
 // TestLimits sets up partitions, connections and groups, and measures what each
-// costs. MILLRACE_TIER=long does so with as many as the table of limits in docs/guide/broker.md.
+// costs. MILLRACE_TIER=long does so with as many as the capacity table in docs/internals/broker.md.
 func TestLimits(t *testing.T) {
 	s := scale{topics: 5, partitions: 1000, conns: 200, groups: 100}
 	if testkit.Long() {
