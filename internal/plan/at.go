@@ -2,17 +2,16 @@
 
 package plan
 
-// An At holds which node of a task runs, so that a panic and the time that passes are known to be
-// that node's.
+// An At tracks which node of a task is running, so that panics and elapsed time can be attributed to that node.
 type At struct {
-	Node int32 // its ID
-	// Timer, while a record is timed, is called before Node changes. begins tells whether the next node
-	// begins with a record or resumes after the nodes behind it. It is nil for all other records, which
-	// cost one comparison per node.
+	Node int32 // the ID of the running node
+	// Timer is set while a record is being timed, and is called before Node changes. begins is true if the next node
+	// starts on a record, and false if it resumes after its downstream nodes have returned. For all other records Timer
+	// is nil, which costs one comparison per node.
 	Timer func(next int32, begins bool)
 }
 
-// Enter notes that a node begins with a record.
+// Enter records that a node starts processing a record.
 func (a *At) Enter(id int32) {
 	if a.Timer != nil {
 		a.Timer(id, true)
@@ -20,7 +19,7 @@ func (a *At) Enter(id int32) {
 	a.Node = id
 }
 
-// Resume notes that a node goes on after the nodes behind it, or runs without a record.
+// Resume records that a node continues after its downstream nodes have returned, or runs without a record.
 func (a *At) Resume(id int32) {
 	if a.Timer != nil {
 		a.Timer(id, false)

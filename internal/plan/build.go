@@ -12,46 +12,45 @@ import (
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 )
 
-// A Plan is a checked graph, cut into sub-topologies.
+// A Plan is a validated graph, split into sub-topologies.
 type Plan struct {
 	App  string
 	Subs []*Sub // in the order of their first nodes
-	// Globals are those of global stores: each instance runs all of them, over all
-	// partitions. Their stores have no changelog but the topic, and all tasks read them.
+	// Globals are the sub-topologies that fill global stores. Every instance runs all of them over all partitions, and
+	// all tasks read their stores. The source topic of a global store serves as its changelog.
 	Globals []*Sub
-	Hops    []*Hop              // each after those that it reads
-	Schemas *schemabinding.Uses // the serdes that have a schema registry
+	Hops    []*Hop              // the ordered repartition topics, upstream ones first
+	Schemas *schemabinding.Uses // the serdes that use a schema registry
 
-	encodings []storeformat.Encoding // of the graph
+	encodings []storeformat.Encoding // copied from the graph
 }
 
-// A Sub is a sub-topology: the nodes that one record can reach without leaving
-// through a topic, and the stores they share. A task is a Sub and a partition.
+// A Sub is a sub-topology: the nodes that a record can reach without passing through a topic, and the stores they
+// share. A task runs one Sub for one partition.
 type Sub struct {
-	// Name is that of its first source's topic, or one made of its pattern, which no
-	// other Sub reads: it stays when the rest of the topology changes, and so does the
-	// state's folder. With a number a Sub would find the folder of another one after a
-	// step was added before it.
+	// Name is the topic of the first source, or is derived from that source's pattern. No other Sub reads that topic,
+	// so the name and the state directory survive changes to the rest of the topology. If Subs were numbered, adding an
+	// operator could give one Sub the directory of another.
 	Name    string
 	Nodes   []*Node // in the order of definition: parents first
-	Sources []*Node // several may read one topic: each then gets every record of it
+	Sources []*Node // if several read one topic, each gets every record
 	Stores  []*Store
-	Loose   []*Node // concurrent steps whose results may overtake each other
+	Loose   []*Node // concurrent operators whose results may be emitted out of order
 
-	// Topology is that of all its nodes. It is part of no stored name, so steps keep their state in
-	// another topology.
+	// Topology is the name of the topology that all Nodes belong to. It is not part of any stored name, so operators
+	// keep their state when they move to another topology.
 	Topology string
 
-	precedence map[string]Precedence // by the origins of the graph's sources
+	precedence map[string]Precedence // by origin, for all sources of the graph
 	order      *ordering
 }
 
-// Build checks the graph and cuts it.
+// Build validates the graph and splits it into sub-topologies.
 func (g *Graph) Build() (*Plan, error) {
 	if g.topology != "" {
 		return nil, fmt.Errorf("%s: topology %q is only a part of the application: run or describe the one that NewTopology has returned", g.site, g.topology)
 	}
-	g.building.Lock() // several instances may start with one graph: the first one changes it
+	g.building.Lock() // several instances may start with one graph, and the first one modifies it
 	defer g.building.Unlock()
 	for {
 		if err := g.Check(); err != nil {
@@ -75,7 +74,7 @@ func (g *Graph) cut() (*Plan, flows) {
 			s = &Sub{Topology: n.Topology, precedence: precedence}
 			subs[r] = s
 		}
-		if len(s.Nodes) == 0 && n.Global { // a source, which nothing is before
+		if len(s.Nodes) == 0 && n.Global { // the first node is always a source
 			p.Globals = append(p.Globals, s)
 		} else if len(s.Nodes) == 0 {
 			p.Subs = append(p.Subs, s)
@@ -96,7 +95,7 @@ func (s *Sub) add(n *Node) {
 		if s.Name == "" {
 			s.Name = n.Topic
 			if n.Pattern != nil {
-				s.Name = n.Pattern.folder()
+				s.Name = n.Pattern.dirName()
 			}
 		}
 		s.Sources = append(s.Sources, n)
@@ -108,9 +107,9 @@ func (s *Sub) add(n *Node) {
 	}
 }
 
-// components gives each node's representative: nodes joined by an edge, by a
-// store or by the topic that they read are one sub-topology. A repartition topic
-// written here and read there is no edge.
+// components returns a function that maps each node to the representative of its sub-topology. Nodes are in the same
+// sub-topology if they share an edge, a store or a source topic. A repartition topic does not connect its writer to its
+// reader.
 func (g *Graph) components() func(*Node) *Node {
 	up := map[*Node]*Node{}
 	find := func(n *Node) *Node {
@@ -149,18 +148,18 @@ func (g *Graph) components() func(*Node) *Node {
 	return find
 }
 
-// Internal is a topic that the application keeps for itself.
+// Internal describes an internal topic of the application: a changelog or a repartition topic.
 type Internal struct {
 	Name      string   `json:"name"`
-	Changelog bool     `json:"changelog,omitempty"` // else a repartition topic
-	Sources   []string `json:"sources"`             // the topics whose partition counts it follows: the largest
-	// Partitions is how many a repartition topic has; 0: it follows Sources.
+	Changelog bool     `json:"changelog,omitempty"` // false: a repartition topic
+	Sources   []string `json:"sources"`             // the topic gets the largest partition count of these topics
+	// Partitions is the explicit partition count of a repartition topic; 0: use the count from Sources.
 	Partitions int32 `json:"partitions,omitempty"`
 }
 
-// Internals lists the internal topics, repartition topics before what depends
-// on them, so that partition counts can be settled in order. m is what patterns stand
-// for; without it the Sources lack those topics.
+// Internals lists the internal topics. A repartition topic comes before the topics that depend on it, so that partition
+// counts can be computed in one pass. m resolves topic patterns; if it is nil, Sources omits the topics that patterns
+// match.
 func (p *Plan) Internals(m Matches) []Internal {
 	var reps, logs []Internal
 	for _, s := range p.Subs {
@@ -177,10 +176,10 @@ func (p *Plan) Internals(m Matches) []Internal {
 	return append(reps, logs...)
 }
 
-// Copartitioned gives the groups of source topics whose records meet in a store, so
-// that they must have as many partitions as each other. Names are sorted.
+// Copartitioned returns the groups of source topics whose records reach a common store, and which therefore need the
+// same number of partitions. Each group is sorted by name.
 func (p *Plan) Copartitioned(m Matches) [][]string {
-	group := map[string]map[string]bool{} // by topic: the set that it is in
+	group := map[string]map[string]bool{} // the set that each topic belongs to
 	var order []map[string]bool
 	for _, s := range p.Subs {
 		for _, st := range s.Stores {

@@ -8,25 +8,25 @@ import (
 	"time"
 )
 
-// Calls describes a concurrent step: one whose function runs on other goroutines than its task.
+// Calls describes a concurrent operator: one whose function runs outside the task's goroutine.
 type Calls struct {
-	Limit   int           // calls at a time, per task
-	Timeout time.Duration // of one try; 0: none
-	Batched bool          // a goroutine gets many records at once if the function is quick
+	Limit   int           // maximum number of concurrent calls per task
+	Timeout time.Duration // of one attempt; 0: none
+	Batched bool          // a goroutine gets many records at once if the function is fast
 	ByKey   bool          // a call starts after the previous call of its key has ended
-	InOrder bool          // results leave in the order of the input, whatever follows the step
+	InOrder bool          // results are emitted in input order, even if no downstream operator needs that
 }
 
-// A Held is a record that its task holds until it is the record's turn.
+// A Held is a record that its task holds back until all earlier records have been processed.
 type Held interface {
-	// Forward sends the record on. The task does not use the Held afterwards.
+	// Forward sends the record downstream. The task does not use the Held afterwards.
 	Forward() error
 }
 
-// A Call is a record in a concurrent step. Forward sends its result on, and is not called after a failure.
+// A Call is a record in a concurrent operator. Forward sends its result downstream, and is not called after a failure.
 type Call interface {
 	Held
-	// Run calls the function of the program. It is the only method that runs on another goroutine.
+	// Run calls the user's function. It is the only method that runs on another goroutine.
 	Run(ctx context.Context) error
 }
 
@@ -39,15 +39,16 @@ type RowCall interface {
 	Save() error
 }
 
-// A Delayed stands in place of a child's entry if the child is of a later level: see [Sub.Levels].
+// A Delayed replaces the entry function of a child node that is at a higher level than its parent. See [Sub.Levels].
 type Delayed struct {
 	Entry any
 	Hold  func(Held) error // forwards a record after all earlier records have reached the child's level
 }
 
-// Levels returns for each node how many concurrent steps a record may have passed before it. Nodes that
-// share a store are of one level, unless a concurrent step lies between them. A task keeps the order of
-// records from level to level, so that a join behind a slow call sees both of its sides equally late.
+// Levels returns the level of each node: the number of concurrent operators that a record may have passed before it
+// reaches the node. Nodes that share a store have the same level, unless a concurrent operator lies between them. A
+// task preserves the order of records from level to level, so that a join downstream of a slow call sees both of its
+// sides equally delayed.
 func (s *Sub) Levels() map[*Node]int {
 	var ties [][2]*Node
 	levels, _ := s.levels(nil)
@@ -65,7 +66,7 @@ func (s *Sub) Levels() map[*Node]int {
 	return levels
 }
 
-// levels returns the lowest levels at which tied nodes are equal, or false if there are none.
+// levels returns the lowest levels that put each pair in ties at the same level, or false if that is impossible.
 func (s *Sub) levels(ties [][2]*Node) (map[*Node]int, bool) {
 	levels, most := map[*Node]int{}, len(s.Concurrent())
 	for changed := true; changed; {
@@ -91,7 +92,7 @@ func (s *Sub) levels(ties [][2]*Node) (map[*Node]int, bool) {
 	return levels, true
 }
 
-// ResultLevel is the level of the records that n sends on.
+// ResultLevel returns the level of the records that n emits.
 func (n *Node) ResultLevel(levels map[*Node]int) int {
 	if n.Calls != nil {
 		return levels[n] + 1
@@ -99,7 +100,7 @@ func (n *Node) ResultLevel(levels map[*Node]int) int {
 	return levels[n]
 }
 
-// Concurrent returns the concurrent steps.
+// Concurrent returns the concurrent operators.
 func (s *Sub) Concurrent() []*Node {
 	return slices.DeleteFunc(slices.Clone(s.Nodes), func(n *Node) bool { return n.Calls == nil })
 }
@@ -107,8 +108,8 @@ func (s *Sub) Concurrent() []*Node {
 // Remembers reports whether n may keep state or time, so that its results may depend on the order of records.
 func (n *Node) Remembers() bool { return len(n.Stores) > 0 || n.OwnState }
 
-// keepsOrder reports whether the results of the concurrent step n must leave in the order of its input.
-// A step that remembers needs that, also behind topics. So does a merge, for the order of each key.
+// keepsOrder reports whether the concurrent operator n must emit its results in input order. It must if a stateful
+// operator is downstream, even across topics. If n keeps the order per key, a downstream merge also requires it.
 func (g *Graph) keepsOrder(n *Node) bool {
 	seen := map[*Node]bool{}
 	var needs func(*Node) bool
@@ -117,7 +118,7 @@ func (g *Graph) keepsOrder(n *Node) bool {
 			return false
 		}
 		seen[at] = true
-		if at.Kind == Sink { // without a topic it chooses one per record
+		if at.Kind == Sink { // a sink without a Topic chooses one per record
 			return slices.ContainsFunc(g.Nodes, func(s *Node) bool {
 				return s.Kind == Source && (at.Topic == "" || s.Reads(at.Topic)) && needs(s)
 			})

@@ -2,24 +2,24 @@
 
 package plan
 
-// A Clock has the watermark of a step. The records of the sources before the step move it, also those that do not reach
-// the step, and the other inputs of its task do not.
+// A Clock holds the watermark of one operator. Every record of the sources upstream of the operator advances it, even a
+// record that does not reach the operator. The other inputs of the task do not advance it.
 type Clock struct {
 	Now  int64                 // NoTime before the first record
 	Due  int64                 // when Run is called; math.MaxInt64: never
-	Run  func(now int64) error // sets Due anew
+	Run  func(now int64) error // must set the next Due
 	Node *Node
 	Watermark
 }
 
-// See notes the time of a record, and reports whether Run is due.
+// See advances the clock with the time of a record, and reports whether Run is due.
 func (c *Clock) See(at int64) (due bool) {
 	c.Now = max(c.Now, c.With(at))
 	return c.Due <= c.Now
 }
 
-// Ring notes the time of a record, and calls Run if that is due. A step that has something to end before a
-// record does so with each; otherwise that happens behind the record.
+// Ring advances the clock with the time of a record, and calls Run if it is due. An operator that must finish due work
+// before it processes a record calls Ring for each record. Otherwise Run is called after the record.
 func (c *Clock) Ring(at int64) error {
 	if !c.See(at) {
 		return nil
@@ -27,10 +27,10 @@ func (c *Clock) Ring(at int64) error {
 	return c.Run(c.Now)
 }
 
-// Before has Run called at a time, if that is earlier.
+// Before makes sure that Run is due no later than at.
 func (c *Clock) Before(at int64) { c.Due = min(c.Due, at) }
 
-// Portions returns those of a step whose rows fall due by this clock.
+// Portions returns the [Portions] for an operator whose rows become due by this clock.
 func (c *Clock) Portions(crowded func(rows int) int64) Portions {
 	return Portions{Rest: func() error { return c.Ring(c.Now) }, Crowded: crowded, Clock: c}
 }

@@ -8,20 +8,22 @@ import (
 	"github.com/millrace/millrace/internal/kafka/partitioning"
 )
 
-// A KeyedGroup is sources whose records reach common stores with unchanged keys. All their topics must be partitioned by
-// the same scheme. A source that alone feeds a store is a group too: its producers must agree with each other.
+// A KeyedGroup is a set of sources whose records reach common stores with unchanged keys. All their topics must be
+// partitioned by the same scheme. A source that is the only input of a store also forms a group, because its producers
+// must agree with each other.
 type KeyedGroup struct {
 	Sources []*Node
-	// Checked are the sources whose keys tasks check.
+	// Checked lists the sources for which tasks verify that keys are in the right partition.
 	Checked []*Node
-	// Opaque are the sources of windowed keys that cannot be checked: the encoding does not tell key and window apart, and
-	// the writer may have hashed either.
+	// Opaque lists the sources with windowed keys that cannot be verified: the encoding does not separate key and
+	// window, and the producer may have hashed the key with or without its window.
 	Opaque []*Node
-	// Allowed are the schemes that fit what the topology says of the sources. If there is none, their records cannot meet.
+	// Allowed holds the schemes that are consistent with the topology's declarations. If it is empty, the sources
+	// cannot be co-partitioned.
 	Allowed partitioning.Set
-	// Repartition is a source of a repartition topic, which fixes the scheme; nil if there is none.
+	// Repartition is a source that reads a repartition topic, which determines the scheme; nil if there is none.
 	Repartition *Node
-	// Declared says that the program has declared a known partitioner for one of the sources.
+	// Declared is true if the program has declared a known partitioner for one of the sources.
 	Declared bool
 }
 
@@ -50,7 +52,7 @@ func every(nodes []*Node, holds func(*Node) bool) bool {
 	return !slices.ContainsFunc(nodes, func(n *Node) bool { return !holds(n) })
 }
 
-// add notes what is known of a source. writers are the application's sinks of its topic.
+// add adds a source to the group. writers are the application's sinks that write the source's topic.
 func (g *KeyedGroup) add(n *Node, writers []*Node) {
 	opaque := n.Windowed && n.KeySuffix == 0
 	switch {
@@ -74,7 +76,7 @@ func (g *KeyedGroup) add(n *Node, writers []*Node) {
 	}
 }
 
-// addWriters allows only the scheme by which the application writes the topic of a source.
+// addWriters restricts Allowed to the scheme that the application uses to write the source's topic.
 func (g *KeyedGroup) addWriters(source *Node, writers []*Node) {
 	for _, sink := range writers {
 		form := partitioning.KeyOnly
@@ -85,7 +87,7 @@ func (g *KeyedGroup) addWriters(source *Node, writers []*Node) {
 	}
 }
 
-// Topics lists the topics of some sources, in order.
+// Topics returns the sorted topics that the sources read.
 func Topics(sources []*Node, m Matches) []string {
 	var names []string
 	for _, n := range sources {

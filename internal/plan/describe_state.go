@@ -36,13 +36,13 @@ type Rules struct {
 	DropsOthers bool   `json:"dropsOthers,omitzero"`
 }
 
-// Encodes notes an encoding of values for the description.
+// Encodes registers a value encoding, so that the description lists it.
 func (g *Graph) Encodes(e storeformat.Encoding) { g.encodings = append(g.encodings, e) }
 
-// Empty opens the store without rows, to ask it for its form.
+// Empty opens an empty in-memory instance of the store, from which its format fingerprint can be read.
 func (s *Store) Empty() state.Core {
 	db, err := state.Memory().Open("empty")
-	if err != nil { // new memory can be opened
+	if err != nil { // cannot happen with a new in-memory database
 		panic(err)
 	}
 	base, err := db.Base("empty")
@@ -67,7 +67,7 @@ func (s *Store) Describe() (kind, encodings string, rules Rules) {
 	return store.Kind(), store.Serdes(), rules
 }
 
-// Encodings lists the encodings of values whose fields are known, by name.
+// Encodings returns the key and value encodings whose fields are known, sorted by name.
 func (p *Plan) Encodings() []EncodingDescription {
 	all := slices.Clone(p.encodings)
 	for _, s := range slices.Concat(p.Subs, p.Globals) {

@@ -8,14 +8,15 @@ import (
 	"strings"
 )
 
-// A Detour adds a repartition topic for the input of an operator, and returns the node that sends the records on behind it.
-// Build takes it if the input runs ahead of what it meets in the operator. It can't wait for that, but the topic can:
+// A Detour inserts a repartition topic before an operator, and returns the node that emits the records read back from
+// it. Build calls it if the operator's input has a higher stage than the records it is combined with, and so would
+// arrive too early. That input cannot wait for a loop that it feeds, but the new topic can. The numbers are stages:
 //
 //	orders (1) --+--> by-customer (0) --+--> join
 //	             +--> direct (0) -------+
 type Detour func(name string) *Node
 
-// addDetour takes the first detours that are needed. It reports whether the graph has changed.
+// addDetour inserts detours at the first place that needs them. It reports whether the graph has changed.
 func (g *Graph) addDetour(p *Plan, f flows) bool {
 	for _, s := range p.Subs {
 		for _, n := range s.Nodes {
@@ -23,10 +24,10 @@ func (g *Graph) addDetour(p *Plan, f flows) bool {
 			if awaited == nil {
 				continue
 			}
-			// Operators behind one node may share a store, and must stay in their order.
+			// Children of one node may share a store, and must keep their relative order.
 			siblings := slices.DeleteFunc(slices.Clone(n.Parents[0].Children), func(c *Node) bool { return s.awaited(c, f) == nil })
 			name, direct := g.loopName(awaited, s), len(s.order.stages.of(n)) == 1
-			stays := n.Rekeyed || slices.ContainsFunc(s.sourcesMet(n, f), f.isPartitionedByHand)
+			stays := n.Rekeyed || slices.ContainsFunc(s.combinedSources(n, f), f.isPartitionedByHand)
 			for _, c := range siblings {
 				g.reroute(c, name, direct, stays)
 			}
@@ -36,13 +37,14 @@ func (g *Graph) addDetour(p *Plan, f flows) bool {
 	return false
 }
 
-// awaited returns the source that the input of a node with a Detour runs ahead of, or nil.
+// awaited returns the source of a lower stage that n's input must wait for. It returns nil if there is none, or if n
+// has no Detour.
 func (s *Sub) awaited(n *Node, f flows) *Node {
 	if n.Detour == nil || len(s.order.stages) == 0 || !f.needsOrder([]*Node{n}) {
 		return nil
 	}
-	met := s.sourcesMet(n, f)
-	rank := func(source *Node) int { // a hop gives the better name
+	met := s.combinedSources(n, f)
+	rank := func(source *Node) int { // prefer an ordered repartition topic, which gives the detour a better name
 		if s.Hop(source.Topic) != nil {
 			return 2 * s.StageAt(source)
 		}
@@ -54,8 +56,8 @@ func (s *Sub) awaited(n *Node, f flows) *Node {
 	return nil
 }
 
-// sourcesMet returns the sources whose records or rows meet in the first operator with state, from a node on.
-func (s *Sub) sourcesMet(n *Node, f flows) []*Node {
+// combinedSources returns the sources whose records or rows are combined by the first stateful operator at or after n.
+func (s *Sub) combinedSources(n *Node, f flows) []*Node {
 	for !n.Remembers() && len(n.Children) == 1 {
 		n = n.Children[0]
 	}
@@ -63,27 +65,27 @@ func (s *Sub) sourcesMet(n *Node, f flows) []*Node {
 	if n.LooksUp != nil {
 		return union(met, n.LooksUp.inputs())
 	}
-	behind := f.behind([]*Node{n}) // these can't be waited for
+	downstream := f.downstream([]*Node{n}) // n cannot wait for its own downstream nodes
 	for _, other := range s.Nodes {
-		if n.writesWith(other) && !slices.Contains(behind, other) {
+		if n.writesWith(other) && !slices.Contains(downstream, other) {
 			met = union(met, other.inputs())
 		}
 	}
 	return met
 }
 
-// writesWith reports whether two operators share a store, and neither just looks rows up.
+// writesWith reports whether two operators share a store, and neither of them only looks up rows.
 func (n *Node) writesWith(other *Node) bool {
 	return n.LooksUp == nil && other.LooksUp == nil && !other.Shortcut &&
 		slices.ContainsFunc(n.Stores, func(st *Store) bool { return slices.Contains(other.Stores, st) })
 }
 
-// isPartitionedByHand reports whether the program chooses the partitions of a source.
+// isPartitionedByHand reports whether the program chooses the partitions when it writes the source's topic.
 func (f flows) isPartitionedByHand(source *Node) bool {
 	return slices.ContainsFunc(f.writers[source.Topic], func(sink *Node) bool { return sink.Partitioned })
 }
 
-// loopName returns what the topic of a source of s is called in the program.
+// loopName returns the name that the program uses for the topic of a source of s.
 func (g *Graph) loopName(source *Node, s *Sub) string {
 	if source.Internal {
 		return strings.TrimSuffix(strings.TrimPrefix(source.Topic, g.App+"-"), "-repartition")
@@ -91,8 +93,8 @@ func (g *Graph) loopName(source *Node, s *Sub) string {
 	return cmp.Or(source.Topic, s.Name)
 }
 
-// reroute puts the detour of n between n and its parent. direct says that the input is of one stage, and stays that its keys do
-// not tell its partitions.
+// reroute inserts the detour of n between n and its parent. direct is true if all of n's input has one stage. stays is
+// true if the partition of a record cannot be derived from its key.
 func (g *Graph) reroute(n *Node, loop string, direct, stays bool) {
 	parent, defined, name := n.Parents[0], len(g.Nodes), loop+"-merged"
 	if direct {

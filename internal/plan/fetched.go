@@ -4,7 +4,7 @@ package plan
 
 import "slices"
 
-// AsFetched returns the record in hand as it was before interceptors changed it, nil if there is none.
+// AsFetched returns the current record as it was before interceptors changed it, or nil if there is no current record.
 func (c *Current) AsFetched() *Raw {
 	if c.Raw == nil {
 		return nil
@@ -15,7 +15,8 @@ func (c *Current) AsFetched() *Raw {
 	return c.Raw
 }
 
-// Kept returns a copy for work that goes on outside of the record's turn. It shares no memory with the fetch.
+// Kept returns a copy of c for work that continues after the task has moved on to other records. The copy shares no
+// memory with the fetch buffer.
 func (c *Current) Kept() Current {
 	kept := *c
 	if kept.KeepWaited(); c.Raw != nil {
@@ -24,7 +25,7 @@ func (c *Current) Kept() Current {
 	return kept
 }
 
-// KeepWaited has Waited return the same record after its operator has gone on.
+// KeepWaited makes Waited return the same record even after its operator has moved on.
 func (c *Current) KeepWaited() {
 	if c.Waited != nil {
 		waited := c.Waited()

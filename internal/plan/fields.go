@@ -11,13 +11,13 @@ import (
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 )
 
-// FieldChanges are the differences between two versions of a type, in words.
+// FieldChanges lists the differences between two versions of a type, as messages for the user.
 type FieldChanges struct {
-	Lost  []string // old values are not read whole
-	Grown []string // they are, but not the other way round
+	Lost  []string // changes that lose data when old values are read
+	Grown []string // changes that keep old values readable, but not new values by the old type
 }
 
-// EncodingsIn returns the encodings that a form uses.
+// EncodingsIn returns the encodings among all that are named in the format fingerprint of.
 func EncodingsIn(all []EncodingDescription, of string) []EncodingDescription {
 	var used []EncodingDescription
 	for _, e := range all {
@@ -28,8 +28,9 @@ func EncodingsIn(all []EncodingDescription, of string) []EncodingDescription {
 	return used
 }
 
-// CompareFields compares the types that values were written as with those that they are read as, before any upgrade.
-// keys is the name of the encoding of a store's keys, or "": with a new field, a key does not find its old row.
+// CompareFields compares the types that values were written with (was) to the types that they are read into before any
+// upgrade (is). keys names the encoding of a store's keys, or is "". A new field in a key counts as a loss, because the
+// key then does not match its old row.
 func CompareFields(was, is []EncodingDescription, keys string) (all FieldChanges) {
 	for _, now := range is {
 		for _, old := range was {
@@ -41,7 +42,7 @@ func CompareFields(was, is []EncodingDescription, keys string) (all FieldChanges
 	return all
 }
 
-// KeysIn returns the name of the encoding with which the encodings of a store begin, or "" if it is not among all.
+// KeysIn returns the name of a store's key encoding, which comes first in encodings, or "" if it is not among all.
 func KeysIn(all []EncodingDescription, encodings string) string {
 	for _, e := range all {
 		if strings.HasPrefix(encodings, e.Name+",") {
@@ -62,7 +63,7 @@ func (c *FieldChanges) add(encoding string, old, now map[string]string, isKey bo
 			field = "field " + strings.TrimPrefix(path, ".") + " of " + encoding
 		}
 		switch was, is := old[path], now[path]; {
-		case was == is, path != "" && old[parent] != now[parent]: // the parent tells
+		case was == is, path != "" && old[parent] != now[parent]: // the change is reported for the parent
 		case was == "" && isKey:
 			c.Lost = append(c.Lost, field+" is new, so keys do not find their old rows")
 		case was == "":
@@ -77,7 +78,7 @@ func (c *FieldChanges) add(encoding string, old, now map[string]string, isKey bo
 	}
 }
 
-// wider lists the next types that hold all values of a type.
+// wider maps a type to the next larger types that can hold all its values.
 var wider = map[string][]string{
 	"int8": {"int16"}, "int16": {"int32"}, "int32": {"int64"}, "float32": {"float64"},
 	"uint8": {"uint16", "int16"}, "uint16": {"uint32", "int32"}, "uint32": {"uint64", "int64"},
@@ -87,11 +88,11 @@ func widens(was, is string) bool {
 	return slices.ContainsFunc(wider[was], func(next string) bool { return next == is || widens(next, is) })
 }
 
-// StoreFields are the encodings of a store whose fields are known.
+// StoreFields holds the encodings of a store for which the fields are known.
 type StoreFields struct {
 	Store, Changelog string
 	Encodings        []EncodingDescription
-	Keys             string // the name of that of the keys, if it is among them
+	Keys             string // the name of the key encoding, if it is among Encodings
 }
 
 // StoreFields lists the stores that have a changelog and an encoding with fields.
@@ -111,7 +112,7 @@ func (p *Plan) StoreFields() (all []StoreFields) {
 	return all
 }
 
-// RepartitionFields returns, by repartition topic, those encodings of its records whose fields are known. Each topic has an entry.
+// RepartitionFields maps every repartition topic to the encodings of its records for which the fields are known.
 func (p *Plan) RepartitionFields() map[string][]EncodingDescription {
 	described, all := p.Encodings(), map[string][]EncodingDescription{}
 	for _, n := range p.nodes() {
@@ -122,8 +123,9 @@ func (p *Plan) RepartitionFields() map[string][]EncodingDescription {
 	return all
 }
 
-// LostInRecords lists what records of a repartition topic lose if they are read with other encodings than they were
-// written with. Unlike a store, the topic has no form that would show a new name.
+// LostInRecords lists the data that records of a repartition topic lose if they were written with the encodings was and
+// are read with is. It also reports removed encodings, because a topic, unlike a store, has no format fingerprint that
+// would reveal them.
 func LostInRecords(was, is []EncodingDescription) []string {
 	lost := CompareFields(was, is, "").Lost
 	for _, old := range was {

@@ -11,8 +11,8 @@ import (
 type flows struct {
 	writers  map[string][]*Node // by topic
 	readers  map[string][]*Node // by origin
-	passing  map[string]bool    // topics that lead from one sub-topology to another as repartition topics do: see passesOn
-	lookedUp map[*Node]bool     // those that send the changes of a table that a stream is joined with
+	passing  map[string]bool    // output topics that connect sub-topologies like repartition topics: see passesOn
+	lookedUp map[*Node]bool     // nodes that emit the changes of the table in a stream-table join
 }
 
 func newFlows(nodes []*Node) flows {
@@ -28,10 +28,11 @@ func newFlows(nodes []*Node) flows {
 	return f
 }
 
-// passesOn reports whether the topic of a source or a sink is a repartition topic, or an output that serves as one.
+// passesOn reports whether the topic of a source or a sink is a repartition topic, or an output topic that serves as
+// one.
 func (f flows) passesOn(n *Node) bool { return n.Internal || f.passing[n.Topic] }
 
-// findPassing finds the outputs that are read again, but not in a cycle.
+// findPassing finds the output topics that the application reads back, except those that are part of a cycle.
 func (f *flows) findPassing(nodes []*Node) {
 	f.passing = map[string]bool{}
 	for topic, sinks := range f.writers {
@@ -41,7 +42,7 @@ func (f *flows) findPassing(nodes []*Node) {
 	}
 }
 
-// affected returns the given nodes, and those among all whose results may depend on theirs: by records, topics or stores.
+// affected returns nodes, and every node in all whose results may depend on them through records, topics or stores.
 func (f flows) affected(nodes, all []*Node) []*Node {
 	found := slices.Clone(nodes)
 	for i := 0; i < len(found); i++ {
@@ -54,7 +55,8 @@ func (f flows) affected(nodes, all []*Node) []*Node {
 	return found
 }
 
-// feeds reports whether a chain of topics leads from one sub-topology to another, or both are the same.
+// feeds reports whether a chain of topics leads from one sub-topology to another, or both are the same. from and to are
+// the representatives that root returns.
 func (f flows) feeds(from, to *Node, nodes []*Node, root func(*Node) *Node) bool {
 	reached := []*Node{from}
 	for i := 0; i < len(reached); i++ {
@@ -80,8 +82,8 @@ func (f flows) before(n *Node) []*Node {
 	return n.Parents
 }
 
-// ordered returns the given nodes and all whose records reach them, each after those that pass records to it. A cycle is
-// cut where it returns to the node by which it was entered.
+// ordered returns ends and all nodes upstream of them, in topological order. A cycle is broken at the edge that returns
+// to the node by which the search entered it.
 func (f flows) ordered(ends ...*Node) (order []*Node) {
 	seen := map[*Node]bool{}
 	var visit func(nodes []*Node)
@@ -103,7 +105,7 @@ func (f flows) sources(n *Node) []*Node {
 	return slices.DeleteFunc(f.ordered(n), func(n *Node) bool { return n.Kind != Source })
 }
 
-// A Lag is how far event time at a node is behind that of the application's inputs.
+// A Lag is how far event time at a node trails the event time of the application's inputs.
 type Lag struct {
 	Node *Node
 	Ms   int64 // the largest sum of DelayMs on a path to the node

@@ -1,9 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package plan is the logical graph of an application: what the DSL writes and
-// the runtime reads. It holds nodes, edges, stores and topics, cuts the graph
-// into sub-topologies at its repartition topics, and knows bytes, offsets and
-// time, never a key's or a value's type.
+// Package plan holds the logical graph of an application: its nodes, edges, stores and topics. The DSL builds a
+// [Graph], [Graph.Build] validates it and splits it at its repartition topics into the sub-topologies of a [Plan], and
+// the engine runs that plan. The package deals in bytes, offsets and times; it never knows the type of a key or a
+// value.
+//
+// These terms are particular to it:
+//
+//   - The entry of a node is the typed function that receives its input records.
+//   - The origin of a source is its topic or its topic pattern. Sources with the same origin read the same records.
+//   - A [Hop] is an ordered repartition topic: its reader restores event-time order.
+//   - A loop is a hop whose reader also feeds it. In a plan with loops each input has a numbered stage, and never waits
+//     for inputs of a lower stage; see [Sub.StageOf]. This is unrelated to the type [Stage].
+//   - A [Detour] is an extra repartition topic in which records wait for a loop.
+//   - The [Instant] is the event time that the merged inputs of a task have reached. The watermark of each operator is
+//     derived from it.
 package plan
 
 import (
@@ -17,21 +28,21 @@ import (
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 )
 
-// A Graph is under construction by one goroutine. The Graphs of an application's topologies
-// share their definition, and differ in the topology that they add nodes to.
+// A Graph is the definition of a topology. It is built by one goroutine. The Graphs of one application share all nodes
+// and stores, and differ only in the topology to which they add nodes.
 type Graph struct {
 	App string // application id
 	*definition
 
 	topology string // "": the application itself
 	site     string // file:line of the call that added the topology
-	added    int    // nodes of the topology
+	added    int    // number of nodes in the topology
 }
 
 type definition struct {
 	Nodes      []*Node
-	Schemas    *schemabinding.Uses // the serdes that have a schema registry
-	Connectors any                 // of package connect, for package processor; nil: none
+	Schemas    *schemabinding.Uses // the serdes that use a schema registry
+	Connectors any                 // set by package connect, read by package processor; nil: none
 	topologies []*Graph
 	stores     map[string]*Store
 	routes     map[string]*Route
@@ -39,18 +50,18 @@ type definition struct {
 	runs       bool
 	building   sync.Mutex
 
-	encodings []storeformat.Encoding // of values, for the description
+	encodings []storeformat.Encoding // the value encodings, for the description
 }
 
-// NewGraph starts the graph of an application.
+// NewGraph returns an empty graph for the application id app.
 func NewGraph(app string) *Graph {
 	return &Graph{App: app, definition: &definition{stores: map[string]*Store{}, routes: map[string]*Route{}, Schemas: &schemabinding.Uses{App: app}}}
 }
 
-// Run says that an application runs the graph, which stays as it is from then on.
+// Run marks the graph as running. Adding a node afterwards is an error.
 func (g *Graph) Run() { g.runs = true }
 
-// Add puts n into the graph behind its parents and returns it.
+// Add adds n to the graph as a child of parents, and returns it.
 func (g *Graph) Add(n *Node, parents ...*Node) *Node {
 	if g.runs {
 		g.Fail(Site(), "a step was added after the application had started")
@@ -66,7 +77,7 @@ func (g *Graph) Add(n *Node, parents ...*Node) *Node {
 	return n
 }
 
-// AddStore registers a store. A second one of that name is an error.
+// AddStore registers a store. A second store of the same name is an error.
 func (g *Graph) AddStore(s *Store) *Store {
 	if err := checkName(s.Name); err != nil {
 		g.Fail(s.Site, "store %q: %w", s.Name, err)
@@ -78,10 +89,10 @@ func (g *Graph) AddStore(s *Store) *Store {
 	return s
 }
 
-// FreeName returns name, with a number if a store or a repartition topic has it already.
+// FreeName returns name, with a number appended if a store or a repartition topic already uses it.
 func (g *Graph) FreeName(name string) string { return g.freeName(name, nil) }
 
-// freeName is FreeName for a repartition topic that may be shared with other operators behind a node.
+// freeName is FreeName for a repartition topic that may be shared with other children of the node from.
 func (g *Graph) freeName(name string, from *Node) string {
 	free := name
 	for i := 2; g.stores[free] != nil || g.routes[free] != nil && g.routes[free].From != from; i++ {
@@ -90,22 +101,21 @@ func (g *Graph) freeName(name string, from *Node) string {
 	return free
 }
 
-// Fail notes an error of the definition; site is the file:line that it is about.
+// Fail records an error in the definition, which Check reports. site is the file:line that caused it.
 func (g *Graph) Fail(site, format string, args ...any) {
 	g.errs = append(g.errs, fmt.Errorf("%s: "+format, append([]any{site}, args...)...))
 }
 
-// Replays is the topic that says which dead letters were replayed.
+// Replays returns the name of the topic that records which dead letters were replayed.
 func (p *Plan) Replays() string { return p.App + "-replays" }
 
-// Changelog is the name of a store's changelog topic, as Kafka Streams has it.
+// Changelog returns the name of a store's changelog topic, as in Kafka Streams.
 func (g *Graph) Changelog(store string) string { return g.App + "-" + store + "-changelog" }
 
-// Repartition is the name of a repartition topic, as Kafka Streams has it.
+// Repartition returns the name of a repartition topic, as in Kafka Streams.
 func (g *Graph) Repartition(name string) string { return g.App + "-" + name + "-repartition" }
 
-// Check returns everything that is wrong with the definition, joined, each with
-// the file and line of its call.
+// Check returns all errors in the definition, joined, each with the file and line of the call that caused it.
 func (g *Graph) Check() error {
 	errs := append([]error(nil), g.errs...)
 	if err := checkName(g.App); err != nil {
@@ -122,7 +132,8 @@ func (g *Graph) Check() error {
 	return errors.Join(errs...)
 }
 
-// checkTimes finds topics whose records would have two times, or two beginnings.
+// checkTimes finds topics that several sources read with conflicting settings: global or not, the event time, or the
+// start offset.
 func (g *Graph) checkTimes() []error {
 	var errs []error
 	first := map[string]*Node{}
@@ -147,7 +158,7 @@ func (g *Graph) checkTimes() []error {
 	return errs
 }
 
-// checkName holds the rule for what becomes part of a topic's name.
+// checkName validates a name that becomes part of a topic name.
 func checkName(s string) error {
 	if s == "" {
 		return errors.New("a name is needed")
@@ -169,22 +180,21 @@ func checkName(s string) error {
 
 const module = "github.com/millrace/millrace/"
 
-// Site is the file:line of the first caller outside of this module's library
-// packages: the line of the program that defines the step.
+// Site returns the file:line of the first caller outside this module's library packages: the line of the user's program
+// that defines the operator.
 func Site() string {
 	var pcs [24]uintptr
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])
 	for {
 		f, more := frames.Next()
-		if !library(f) || !more {
+		if !isLibrary(f) || !more {
 			return fmt.Sprintf("%s:%d", f.File, f.Line)
 		}
 	}
 }
 
-// library tells whether a frame is in the DSL or below it. Tests and examples
-// are programs.
-func library(f runtime.Frame) bool {
+// isLibrary reports whether a frame is in the DSL or a package below it. Tests and examples count as user programs.
+func isLibrary(f runtime.Frame) bool {
 	rest, ok := strings.CutPrefix(f.Function, module)
 	if !ok || strings.HasSuffix(f.File, "_test.go") {
 		return false

@@ -11,14 +11,16 @@ import (
 // Headers is declared in package topic, where programs can look it up.
 type Headers = topic.Headers
 
-// OwnHeaders gives the headers of r memory of their own, if they are kept. As fetched, they hold that of many records.
+// OwnHeaders copies the headers of r into their own memory if kept is true. Fetched headers share memory with many
+// other records, which keeping them would retain.
 func OwnHeaders(r *Raw, kept bool) {
 	if kept && len(r.Headers) > 0 {
 		r.Headers = CloneHeaders(r.Headers)
 	}
 }
 
-// CloneHeaders returns a copy that shares no memory with headers. With unsafe, all keys and values take one allocation.
+// CloneHeaders returns a copy that shares no memory with headers. It uses unsafe to put all keys and values into one
+// allocation.
 func CloneHeaders(headers []Header) []Header {
 	size := 0
 	for _, h := range headers {

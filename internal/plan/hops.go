@@ -8,50 +8,50 @@ import (
 	"slices"
 )
 
-// A Hop is a repartition topic whose reader restores the order of event time, because an operator behind it depends on that.
-// So is an output that the application reads again. Package order has the mechanism.
+// A Hop is an ordered repartition topic: its reader restores event-time order, because a downstream operator depends on
+// that order. An output topic that the application reads back can be a Hop too. Package order implements the ordering.
 type Hop struct {
 	Topic   string
 	Writers []Writer
-	Sources []*Node // those whose records reach a sink of the topic within their task
-	Causes  []*Node // the Sources, and those that move the stream time of an operator before such a sink
-	Timers  []*Node // the operators of those tasks that send results into it when other tasks move their time
-	// Loops says that the reader's sub-topology feeds that of a writer, or is the same: see [Sub.StageOf].
+	Sources []*Node // the sources whose records reach a sink of the topic within their task
+	Causes  []*Node // Sources, plus the sources that advance the stream time of an operator upstream of those sinks
+	Timers  []*Node // the operators that emit results into the topic when other tasks advance their time
+	// Loops is true if the reader's sub-topology feeds a writer's sub-topology, or is one itself. See [Sub.StageOf].
 	Loops  bool
 	Direct bool // see [Node.Direct]
 }
 
-// A Writer is a sink with the records of one stage. Only those are written in order.
+// A Writer is a sink together with one stage of its input. Only the records of one Writer are written in order.
 type Writer struct {
 	Sub   *Sub
 	Sink  *Node
 	Stage int
 }
 
-// An ordering is what the sub-topologies of a plan know of the order between them.
+// An ordering holds the event-time ordering rules that all sub-topologies of a plan share.
 type ordering struct {
 	hops   map[string]*Hop  // by topic
-	places map[string]int32 // by origin
-	loose  map[string]bool  // the topics that would be hops if their order mattered
+	places map[string]int32 // the tie-break position of each origin
+	unordered  map[string]bool  // repartition topics whose order does not matter, and which are therefore not hops
 	stages stages
 	rules  map[*Node]TimeRule
 	timers map[*Sub][]*Node
 }
 
-// Hop returns the hop through a topic, or nil.
+// Hop returns the Hop of a topic, or nil if the topic is not ordered.
 func (s *Sub) Hop(topic string) *Hop { return s.order.hops[topic] }
 
-// WritesHops reports whether s has the sink of a hop.
+// WritesHops reports whether s writes an ordered repartition topic.
 func (s *Sub) WritesHops() bool { return s.writes(func(*Hop) bool { return true }) }
 
-// WritesDirect reports whether s has the sink of a hop that is Direct.
+// WritesDirect reports whether s writes an ordered repartition topic with Direct set.
 func (s *Sub) WritesDirect() bool { return s.writes(func(h *Hop) bool { return h.Direct }) }
 
-func (s *Sub) writes(such func(*Hop) bool) bool {
-	return slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Kind == Sink && s.Hop(n.Topic) != nil && such(s.Hop(n.Topic)) })
+func (s *Sub) writes(match func(*Hop) bool) bool {
+	return slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Kind == Sink && s.Hop(n.Topic) != nil && match(s.Hop(n.Topic)) })
 }
 
-// IsAwaited reports whether watermarks follow from the commits of s.
+// IsAwaited reports whether any watermark depends on the commits of s.
 func (s *Sub) IsAwaited() bool {
 	for _, rule := range s.order.rules {
 		if slices.ContainsFunc(rule.Origins, func(n *Node) bool { return slices.Contains(s.Sources, n) }) {
@@ -64,13 +64,13 @@ func (s *Sub) IsAwaited() bool {
 // HopTimers returns the Timers of the hops that s writes.
 func (s *Sub) HopTimers() []*Node { return s.order.timers[s] }
 
-// ReadsHops reports whether s has the source of a hop.
+// ReadsHops reports whether s reads an ordered repartition topic.
 func (s *Sub) ReadsHops() bool {
 	return slices.ContainsFunc(s.Sources, func(n *Node) bool { return s.Hop(n.Topic) != nil })
 }
 
-// PlaceOf returns the number of one of the topics that s reads, among all sources in the order in which they win a tie.
-// The topics of a pattern share a number.
+// PlaceOf returns the tie-break position of a topic that s reads, among all sources of the plan. At equal event times
+// the lower position comes first. The topics of a pattern share one position.
 func (s *Sub) PlaceOf(topic string) (place int32) {
 	for _, n := range s.Sources {
 		if n.Reads(topic) {
@@ -83,7 +83,7 @@ func (s *Sub) PlaceOf(topic string) (place int32) {
 // findOrder fills in the hops of a plan, and the ordering of its sub-topologies.
 func (g *Graph) findOrder(p *Plan, f flows, root func(*Node) *Node, precedence map[string]Precedence) {
 	subs := map[*Node]*Sub{}
-	o := &ordering{hops: map[string]*Hop{}, places: map[string]int32{}, loose: map[string]bool{}}
+	o := &ordering{hops: map[string]*Hop{}, places: map[string]int32{}, unordered: map[string]bool{}}
 	for _, s := range slices.Concat(p.Subs, p.Globals) {
 		s.order = o
 		for _, n := range s.Nodes {
@@ -100,7 +100,7 @@ func (g *Graph) findOrder(p *Plan, f flows, root func(*Node) *Node, precedence m
 		if len(f.writers[topic]) == 0 || o.hops[topic] != nil || !f.passesOn(f.writers[topic][0]) {
 			continue
 		}
-		if o.loose[topic] = !f.needsOrder(f.readers[topic]); o.loose[topic] {
+		if o.unordered[topic] = !f.needsOrder(f.readers[topic]); o.unordered[topic] {
 			continue
 		}
 		h := &Hop{Topic: topic, Direct: f.readers[topic][0].Direct}
@@ -126,7 +126,7 @@ func (g *Graph) findOrder(p *Plan, f flows, root func(*Node) *Node, precedence m
 	o.findTimeRules(p, f)
 }
 
-// causesFirst returns hops so that each comes after those of its Causes.
+// causesFirst sorts hops so that each comes after the hops that its Causes read.
 func (o *ordering) causesFirst(hops []*Hop) (sorted []*Hop) {
 	seen := map[*Hop]bool{nil: true}
 	var add func(h *Hop)
@@ -146,7 +146,7 @@ func (o *ordering) causesFirst(hops []*Hop) (sorted []*Hop) {
 	return sorted
 }
 
-// union appends the nodes that all does not have yet.
+// union appends to all the nodes of more that it does not contain yet.
 func union(all, more []*Node) []*Node {
 	for _, n := range more {
 		if !slices.Contains(all, n) {
@@ -156,28 +156,28 @@ func union(all, more []*Node) []*Node {
 	return all
 }
 
-// needsOrder reports whether a result depends on the order of the records of sources. The last rows of a foreign-key
-// join do not, and neither do those of the tables that are made of it: only the streams that see their changes.
+// needsOrder reports whether any result depends on the order of the records of sources. The final rows of a foreign-key
+// join do not, nor do the rows of tables derived from it. Only streams that observe their changes do.
 func (f flows) needsOrder(sources []*Node) bool {
-	behind := f.behind(sources)
-	if slices.ContainsFunc(behind, func(n *Node) bool { return f.lookedUp[n] }) {
+	downstream := f.downstream(sources)
+	if slices.ContainsFunc(downstream, func(n *Node) bool { return f.lookedUp[n] }) {
 		return true
 	}
 	if slices.ContainsFunc(sources, (*Node).readsForeignKeys) {
-		return slices.ContainsFunc(behind, func(n *Node) bool { return n.Op == TableChanges && f.needsOrder(n.Children) })
+		return slices.ContainsFunc(downstream, func(n *Node) bool { return n.Op == TableChanges && f.needsOrder(n.Children) })
 	}
-	return slices.ContainsFunc(behind, func(n *Node) bool { return n.Remembers() && !n.IgnoresOrder })
+	return slices.ContainsFunc(downstream, func(n *Node) bool { return n.Remembers() && !n.IgnoresOrder })
 }
 
-// readsForeignKeys reports whether n is the source of the subscriptions or the answers of a foreign-key join.
+// readsForeignKeys reports whether n reads the subscription topic or the response topic of a foreign-key join.
 func (n *Node) readsForeignKeys() bool {
 	return n.Returns || slices.ContainsFunc(n.Children, func(c *Node) bool {
 		return slices.ContainsFunc(c.Stores, func(s *Store) bool { return s.Rows.Foreign != nil && s.Rows.Foreign.Subscriptions == n.Topic })
 	})
 }
 
-// behind returns nodes and all that their records reach, through repartition topics too.
-func (f flows) behind(nodes []*Node) []*Node {
+// downstream returns nodes and all nodes that their records reach, also across repartition topics.
+func (f flows) downstream(nodes []*Node) []*Node {
 	all, seen := slices.Clone(nodes), map[*Node]bool{}
 	for i := 0; i < len(all); i++ {
 		next := all[i].Children

@@ -2,19 +2,21 @@
 
 package plan
 
-// Java says how a store relates to the one that Kafka Streams has in its place. The zero value is a store with rows in a
-// form of our own, which cannot be taken over.
+// Java describes how a store relates to the corresponding store of Kafka Streams. The zero value is a store with a row
+// format of its own, whose state cannot be taken over from Kafka Streams.
 type Java struct {
-	// Same says that the two changelogs have the same records.
+	// Same is true if the two changelogs have the same records.
 	Same bool
-	// Optional says that the store may begin empty beside the rows of Kafka Streams.
+	// Optional is true if the store may start empty when the other stores are taken over.
 	Optional bool
-	// Source is the topic whose records are the rows, byte for byte. Kafka Streams may have no changelog beside it.
+	// Source is the topic whose records equal the store's rows, byte for byte. Kafka Streams may use that topic in
+	// place of a changelog.
 	Source string
-	// Advance is the time in ms between the starts of an aggregation's windows, 1 if it varies. 0: another store.
+	// Advance is the time in ms between the starts of an aggregation's windows: 1 if it varies, 0 if the store is not
+	// that of a windowed aggregation.
 	Advance int64
 }
 
-// Emitted returns the name under which an aggregation observes the time up to which it has sent closed windows on. No name
-// of a step has a space.
+// Emitted returns the name under which an aggregation commits the time up to which it has emitted closed windows. The
+// name contains a space, so it cannot collide with the name of an operator.
 func Emitted(store string) string { return store + " emitted" }

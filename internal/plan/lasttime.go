@@ -12,7 +12,7 @@ import (
 // overflow: each is a time.Duration, less than 1<<44 ms.
 const LastTime int64 = math.MaxInt64 - 1<<50
 
-// CheckTime returns what is wrong with the time of a record.
+// CheckTime returns an error if a record's timestamp is negative or later than LastTime.
 func CheckTime(ts int64) error {
 	switch {
 	case ts < 0:

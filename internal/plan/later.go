@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// Later is the part of a [Policy] that lays failed records aside and tries them again by the time of day.
+// Later is the part of a [Policy] that stores failed records and retries them after a wall-clock delay.
 type Later struct {
-	Waits     []time.Duration // before the second try, the third, and so on
+	Waits     []time.Duration // before the second attempt, the third, and so on
 	Store     string          // name of the store, if Named
 	Named     bool
-	Unordered bool // records do not wait behind one of their key
-	Most      int  // records that may wait in one task
+	Unordered bool // a record does not wait for an earlier failed record of its key
+	Most      int  // maximum number of waiting records per task
 }
 
-// Check returns what is wrong with the settings.
+// Check validates the settings.
 func (l *Later) Check() error {
 	if len(l.Waits) == 0 {
 		return errors.New("the policy needs RetryLater with at least one wait; Unordered, StoredIn and MaxWaiting are options of it")
@@ -33,7 +33,7 @@ func (l *Later) Check() error {
 	return nil
 }
 
-// Check returns an error for a policy that an application cannot have.
+// Check returns an error for a policy that cannot be an application-wide default.
 func (p Policies) Check() error {
 	for stage, field := range [...]string{Decoding: "OnDecodeError", Processing: "OnProcessError", Producing: "OnProduceError"} {
 		if p[stage].Later != nil {
@@ -43,16 +43,17 @@ func (p Policies) Check() error {
 	return nil
 }
 
-// Retries is what a step that retries later needs of its task.
+// Retries is the interface through which an operator with delayed retries uses its task.
 type Retries interface {
-	// Waiting notes how many records wait.
+	// Waiting reports the number of waiting records to the task.
 	Waiting(records int)
-	// Postponed counts and logs a failure at the record in hand, which is tried again after wait.
+	// Postponed counts and logs a failure of the current record, which is retried after wait.
 	Postponed(cause error, wait time.Duration)
-	// EnterAnew is called before a record is tried again, and leave after that. Its results go by their own timestamps.
+	// EnterAnew is called before a record is retried, and leave afterwards. In between, results are ordered by their
+	// own timestamps.
 	EnterAnew() (leave func())
-	// Overdue reports whether the task should return to its owner before it tries another record.
+	// Overdue reports whether the task should return to its owner before it retries another record.
 	Overdue() bool
-	// MaxRow returns how many bytes a value may have in the changelog of a store with short keys.
+	// MaxRow returns the maximum size in bytes of a value in the changelog of a store, assuming short keys.
 	MaxRow(store string) int
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// Kind tells what a node is to the runtime.
+// A Kind is the role of a node in the graph.
 type Kind uint8
 
 // The kinds of node.
@@ -22,131 +22,133 @@ const (
 	Sink                 // writes a topic: has Make, no children
 )
 
-// TableChanges is the Op of the operator that makes a stream of a table's changes.
+// TableChanges is the Op of the operator that turns a table into a stream of its changes.
 const TableChanges = "to-stream"
 
-// A Node is one step of the graph. It is untyped: Input or Make bring the types
-// when a task is built, once a task.
+// A Node is a source, an operator or a sink of the graph. It is untyped: Input or Make supply the typed code, once for
+// each task.
 type Node struct {
-	ID       int      // place in the order of definition, from 0
-	Kind     Kind     //
-	Op       string   // what it does, as the field says it: "source", "map", "aggregate" ...
-	Name     string   // the name its author gave it; "" if it has none
-	Site     string   // file:line of the call that made it
-	Topic    string   // of a source or a sink; "" of a source with a Pattern
-	Pattern  *Pattern // of a source of all topics that match; nil: of Topic
+	ID       int // position in the order of definition, from 0
+	Kind     Kind
+	Op       string   // the operation: "source", "map", "aggregate" ...
+	Name     string   // the name that the user gave it; "" if it has none
+	Site     string   // file:line of the call that created it
+	Topic    string   // of a source or a sink; "" for a source with a Pattern
+	Pattern  *Pattern // set for a source that reads all matching topics
 	Internal bool     // Topic is a repartition topic of this application
 	Parents  []*Node
 	Children []*Node
-	Stores   []*Store // those it reads or writes
-	Policy   *Policy  // of records that fail here; nil: the application's
+	Stores   []*Store // the stores that it reads or writes
+	Policy   *Policy  // for records that fail here; nil: the application's default
 
-	// Topology names the topology of the application that has the step; "": the application itself.
+	// Topology is the name of the topology that contains the node; "": the application itself.
 	Topology string
-	number   int // as ID, within Topology
+	number   int // like ID, but counted within Topology
 
-	// Reset says where a source begins where nothing is committed. The zero value is the
-	// start.
+	// Reset is where a source starts if no offset is committed. The zero value is the start of the topic.
 	Reset Reset
-	// Partitions is how many partitions the repartition topic of an internal sink has; 0:
-	// as many as the topics that it comes from.
+	// Partitions is the partition count of an internal sink's repartition topic; 0: the count of the upstream topics.
 	Partitions int32
-	// KeySuffix is how many bytes at the end of the keys of a source or a sink say nothing about
-	// the partition: those of a window.
+	// KeySuffix is the number of bytes at the end of a source's or sink's keys that encode a window, and are not hashed
+	// for partitioning.
 	KeySuffix int
-	// ZeroKey returns the bytes that stand for a source's key of the zero value, without a window; nil if they are not
-	// known.
+	// ZeroKey returns the encoding of the zero value of a source's key type, without a window; nil if it is not known.
 	ZeroKey func() []byte
-	// OwnKey returns a key of a source as the application writes it, or as it is if that is not known. It is not for
-	// keys with a schema, which could wait for their registry: see [Node.WrittenKey].
+	// OwnKey re-encodes a source's key as the application would write it, or returns it unchanged if that encoding is
+	// not known. Do not use it for keys with a schema, because it could block on the registry; use [Node.WrittenKey].
 	OwnKey func(key []byte) []byte
-	// Partitioner is the one that the program has declared for the topic of a source; "": none.
+	// Partitioner is the partitioner that the program has declared for a source's topic; "": none.
 	Partitioner partitioning.Partitioner
-	// Keyless says that the keys of a source or a sink do not matter.
+	// Keyless is true if the keys of a source or a sink do not matter.
 	Keyless bool
-	// Windowed says that the keys of a source or a sink have windows, whether or not KeySuffix tells them apart.
+	// Windowed is true if the keys of a source or a sink contain windows, whether or not KeySuffix can separate them.
 	Windowed bool
-	// Direct says that the topic of a source only has records wait for a loop: see [Detour]. They come before all else
-	// that their source record causes, as they would without it.
+	// Direct is true if a source's topic exists only to make records wait for a loop; see [Detour]. Its records are
+	// ordered before all other effects of their input record, as they would be without the topic.
 	Direct bool
-	// Table says that the topic of a source or a sink holds the rows of a table, which must not expire.
+	// Table is true if the topic of a source or a sink holds the rows of a table, which must not expire.
 	Table bool
-	// Rekeyed says that the keys of an operator's input may differ from those that have chosen the partition.
+	// Rekeyed is true if the keys of an operator's input may differ from the keys by which it was partitioned.
 	Rekeyed bool
-	// Recoded says that later steps encode the node's keys in another way than the one that has chosen their partition.
+	// Recoded is true if downstream operators encode the node's keys differently from the encoding by which they were
+	// partitioned.
 	Recoded bool
-	// Keys and Values are the encodings of the records of a source or a sink, for who shows them. Not valid: none are
-	// known.
+	// Keys and Values are the encodings of a source's or sink's records, for display. They are invalid if not known.
 	Keys, Values serde.Text
 	// KeySchema and ValueSchema link the serdes of a source or a sink to their registry. Nil: they have none.
 	KeySchema, ValueSchema schemabinding.Link
-	// Strewn says that an operator keeps rows by keys that were changed since the records were
-	// last in the partition of their key.
+	// Strewn is true if an operator keeps rows under keys that have changed since the records were last partitioned.
+	// The rows of one key may then be spread over several partitions.
 	Strewn bool
-	// OwnState says that an operator may keep state or timers outside of stores.
+	// OwnState is true if an operator may keep state or timers outside of stores.
 	OwnState bool
-	// IgnoresOrder says that the rows of an operator's stores do not depend on the order or the times of its records.
+	// IgnoresOrder is true if the rows in an operator's stores do not depend on the order or the times of its records.
 	IgnoresOrder bool
-	// Use says what an operator or a sink does with the keys and values of its records.
+	// Use declares what an operator or a sink does with the keys and values of its records.
 	Use Use
-	// Returns says that the records of a source come back to the partition that has asked for them, whatever their key.
+	// Returns is true if a source's records are responses, which go to the partition that requested them regardless of
+	// their key.
 	Returns bool
-	// Retracts says that an operator takes values out of aggregates: a record that counts twice leaves them wrong for good.
+	// Retracts is true if an operator subtracts values from aggregates. A record that is processed twice then leaves
+	// them permanently wrong.
 	Retracts bool
-	// Partitioned says that a sink chooses the partitions of its topic, which must exist.
+	// Partitioned is true if a sink chooses the partitions itself. Its topic must exist.
 	Partitioned bool
-	// ByHome says that a sink puts windows into the partition of their key by the number of
-	// partitions at the start, as its encoding does not tell key and window apart.
+	// ByHome is true if a sink partitions windowed keys by the key alone, using the partition count as of the
+	// application's start. That is needed if the encoding does not separate key and window.
 	ByHome bool
 
-	// Extracts says that a source's Decode gives another time than the record's own,
-	// so that the record must be decoded before its place in the order is known.
+	// Extracts is true if a source's Decode returns another time than the record's timestamp. A record must then be
+	// decoded before its position in event-time order is known.
 	Extracts bool
-	// DeclaresTime says that the program has said what the event time of a source is, or relies on its timestamps.
+	// DeclaresTime is true if the program has declared the event time of a source, or relies on its timestamps.
 	DeclaresTime bool
-	// TimeField is equal in sources that take the time of every record from the same field; 0: the source does not.
+	// TimeField identifies the field from which a source takes the time of every record, so that two sources can be
+	// compared; 0: there is no such field.
 	TimeField uintptr
-	// DelayMs is how far the timestamps of an operator's results may be behind its event time when it sends them. It is
-	// positive exactly where results may wait for event time.
+	// DelayMs is how far the timestamps of an operator's results may trail its event time when it emits them. It is
+	// positive if and only if results may wait for event time.
 	DelayMs int64
-	// UsesWatermark says that an operator closes windows or stops waiting by event time. A positive DelayMs implies it.
+	// UsesWatermark is true if an operator closes windows or stops waiting by event time. A positive DelayMs implies
+	// it.
 	UsesWatermark bool
-	// ClosedBy is the later operator that sends the windows of this one on when they close; nil: there is none.
+	// ClosedBy is the downstream operator that emits this operator's windows when they close; nil: there is none.
 	ClosedBy *Node
-	// UsesStreamTime says that an operator may go by the stream time of its task.
+	// UsesStreamTime is true if an operator may read the stream time of its task.
 	UsesStreamTime bool
-	// Untimely says that nothing bounds how far the timestamps of an operator's results are from its event time.
+	// Untimely is true if the timestamps of an operator's results may be arbitrarily far from its event time.
 	Untimely bool
-	// MayRetime says that an operator is not Untimely until it calls [Env.Retime].
+	// MayRetime is true if an operator becomes Untimely only once it calls [Env.Retime].
 	MayRetime bool
-	// Expires says that an operator deletes rows by stream time, or by its watermark if that follows the instant.
+	// Expires is true if an operator deletes rows by stream time, or by its watermark if [TimeRule.Follows] is set.
 	Expires bool
-	// Shortcut says that an operator is part of a foreign-key join, and idle while the topics of that join are in order.
+	// Shortcut is true for the operator of a foreign-key join that is idle as long as the join's topics are ordered.
 	Shortcut bool
-	// LooksUp is the node whose rows an operator reads; nil: it only has stores of its own.
+	// LooksUp is the node whose rows an operator reads; nil: it uses only its own stores.
 	LooksUp *Node
-	// KeepEarlier adds the step and the store that keep the earlier rows of LooksUp. Build calls it once, if that runs ahead
-	// of the operator. Nil: they cannot be kept.
+	// KeepEarlier adds an operator and a store that keep earlier versions of the rows of LooksUp. Build calls it once
+	// if LooksUp has a higher stage than this operator. Nil: earlier versions cannot be kept.
 	KeepEarlier func()
-	// Stays says that the records of a detour's topic are in the partition of the task that wrote them.
+	// Stays is true if the records of a detour's topic stay in the partition of the task that wrote them.
 	Stays bool
-	// Detour is the way by which the input of an operator can wait for a loop; nil: it has none.
+	// Detour lets an operator's input wait for a loop; nil: the operator does not support that.
 	Detour Detour
 	// Lookup describes the table that an operator joins its stream with; nil: it has none.
 	Lookup *Lookup
-	// GlobalRows is the store of the global table that an operator looks rows up in; nil: it has none.
+	// GlobalRows is the store of the global table in which an operator looks up rows; nil: it has none.
 	GlobalRows *Store
 	// SkipInvalid drops records with a negative timestamp; without it they are errors.
 	SkipInvalid bool
 
-	// RetryLater changes the step so that it lays failed records aside in a store of that name. Nil: it cannot.
+	// RetryLater makes the operator keep failed records in the named store for delayed retries. Nil: it does not
+	// support that.
 	RetryLater func(store string)
 
-	// Calls describes a concurrent step; nil: its function runs on the goroutine of the task.
+	// Calls describes a concurrent operator; nil: its function runs on the task's goroutine.
 	Calls *Calls
 
-	// Global says that a source feeds a global store: each instance reads all partitions
-	// of its topic, with the nodes behind it.
+	// Global is true if a source feeds a global store. Every instance then reads all partitions of its topic, and runs
+	// the downstream nodes.
 	Global bool
 
 	// Input builds a source for one task. outs are its children's entries, in
@@ -155,76 +157,78 @@ type Node struct {
 	// Make builds any other node for one task and returns its entry: a
 	// func(processor.Record[K, V]) error of the types of its input.
 	Make func(env Env, outs []any) (any, error)
-	// Delete builds a second entry, for tombstones that the node's value type cannot carry. The first node of a table that is
-	// made of a stream has one, and the sink of a repartition topic. See [Graph.TombstoneTargets].
+	// Delete builds a second entry, for tombstones that the node's value type cannot represent. It is set on the first
+	// node of a table that is built from a stream, and on the sink of a repartition topic. See
+	// [Graph.TombstoneTargets].
 	Delete func(env Env, outs []any) any
 }
 
-// A Reset is where a topic is read from where nothing is committed, or what is committed
-// is not there any more.
+// A Reset defines where reading starts if no offset is committed, or if the committed offset is out of range.
 type Reset struct {
 	From  ResetFrom `json:"from"`
-	AgoMs int64     `json:"agoMs,omitempty"` // of ResetAgo
+	AgoMs int64     `json:"agoMs,omitempty"` // for ResetAgo
 }
 
 // A ResetFrom is a kind of [Reset].
 type ResetFrom uint8
 
-// The kinds of reset: auto.offset.reset of Kafka.
+// The kinds of reset, which correspond to Kafka's auto.offset.reset.
 const (
 	ResetStart ResetFrom = iota
 	ResetEnd
-	ResetAgo   // records of so long ago (KIP-1106)
-	ResetNever // it is an error
+	ResetAgo   // start AgoMs in the past (KIP-1106)
+	ResetNever // fail with an error
 )
 
 // A Store is the definition of one named store.
 type Store struct {
 	Name string
-	Site string // file:line of the call that made it
-	// Drains says that the store has the only copy of records on their way, and removes them once they are sent on.
+	Site string // file:line of the call that created it
+	// Drains is true if the store buffers the only copy of records in flight, and removes them once they are emitted.
 	Drains bool
 	Rows   Rows
-	// PerPartition says that the program does not need all records of a key to reach one task's part of the store.
+	// PerPartition is true if the program does not need all records of a key to reach the same partition of the store.
 	PerPartition bool
-	// MaxDisorderMs is how far records may be out of order before the store's operator fails; 0: it does not.
+	// MaxDisorderMs is how far records may be out of order before the store's operator fails; 0: no limit.
 	MaxDisorderMs int64
-	// Rules are for the description.
+	// Rules appear in the description.
 	Rules Rules
-	// Java is what a take-over from Kafka Streams goes by.
+	// Java is used when state is taken over from Kafka Streams.
 	Java Java
-	// Shown is how queries by name show the rows; nil: as they are.
+	// Shown defines how queries by store name present the rows; nil: as they are stored.
 	Shown *Shown
-	// Open makes the store of one task over its base.
+	// Open creates the store of one task on top of its backing store.
 	Open func(base state.Base, opt state.Options) state.Core
-	// Prefetchers returns what takes the keys of one input's next records, if they are not the keys of the store's lookups.
+	// Prefetchers returns the prefetchers that receive the keys of an input's upcoming records. It is set if the store
+	// is not read by exactly those keys.
 	Prefetchers func(open state.Core) []state.Prefetcher
 
-	topology string // that has added it
+	topology string // the topology that added the store
 	// Past is the store of the earlier values, if this store has the latest values of a versioned store.
 	Past *Store
 }
 
-// Shown selects the rows of an operator's key-value store that queries show, one for each key of its records.
+// Shown selects the rows of an operator's key-value store that queries return: one row for each record key.
 type Shown struct {
-	Prefix       []byte // before the record's key in the keys of these rows
+	Prefix       []byte // precedes the record's key in the keys of these rows
 	Keys, Values serde.Text
 }
 
-// NoPrefetchers is the Prefetchers of a store that is seldom read by the keys of the records.
+// NoPrefetchers is the [Store.Prefetchers] of a store that is rarely read by record key.
 func NoPrefetchers(state.Core) []state.Prefetcher { return nil }
 
-// A Buffer is an open store of rows that are held back.
+// A Buffer is an open store in which an operator holds rows back.
 type Buffer interface {
-	// Spilled reports whether the order of the rows has outgrown its share of the memory, and is in the store too.
+	// Spilled reports whether the index that orders the rows has outgrown its memory budget, and is kept in the store
+	// too.
 	Spilled() bool
 }
 
 // Header is declared in package topic, where programs can look it up.
 type Header = topic.Header
 
-// Raw is a record as it was fetched. Key and Value stay valid until it is processed, or for good if [Input.Keeps]
-// says so. Headers may be kept, unless the source has [Input.BorrowsHeaders].
+// Raw is a fetched record. Key and Value stay valid until the record is processed, or indefinitely if [Input.Keeps]
+// returns true. Headers may be retained, unless the source sets [Input.BorrowsHeaders].
 type Raw struct {
 	Key, Value []byte // nil is a null
 	Headers    []Header
@@ -233,34 +237,34 @@ type Raw struct {
 	Epoch      int32 // leader epoch of its batch, -1 if unknown
 }
 
-// An Input takes fetched records into the graph of a task, in two steps: what can
-// go wrong with the bytes is known before time moves.
+// An Input feeds fetched records into the graph of a task. Decoding and processing are separate calls, so that a
+// decoding error is detected before time advances.
 type Input struct {
-	// Decode reads a record and tells its time: the record's own, or what the
-	// source's extractor makes of it. before is the time of the records before it in its
-	// partition. The record belongs to the caller.
+	// Decode decodes a record and returns its event time: its timestamp, or the result of the source's extractor.
+	// before is the time of the earlier records in its partition. The caller keeps ownership of the record.
 	Decode func(r *Raw, before PartitionTime) (timestamp int64, err error)
-	// Run passes on what Decode has read last.
+	// Run sends the record that was decoded last downstream.
 	Run func() error
-	// Take, if there is one, is both in one call: it reads a record whose time is its own
-	// and not negative, moves the two times up to that, and passes it on. taken is false
-	// for a record that it leaves to Decode and Run, nothing done. What went wrong before
-	// time moved is a [*DecodeError].
+	// Take is an optional fast path that combines Decode and Run. It decodes a record whose event time is its own
+	// non-negative timestamp, advances the partition time and the stream time to it, and sends the record downstream.
+	// For any other record it does nothing and returns taken = false. An error that occurs before time advances is a
+	// [*DecodeError].
 	Take Take
-	// BorrowsHeaders says that nothing points to a record's headers once it is processed.
+	// BorrowsHeaders is true if nothing references a record's headers once the record is processed.
 	BorrowsHeaders bool
-	// Keeps reports whether something that was decoded may point into a record's key or value. Nil: it may.
+	// Keeps reports whether a decoded object may still point into a record's key or value. Nil means true.
 	Keeps func() bool
 }
 
-// A PartitionTime is how far a partition is in time. Each part is negative if it is not known.
+// A PartitionTime is the time that a partition has reached. A field is negative if it is not known.
 type PartitionTime struct {
 	Event int64 // the highest event time so far
-	Stamp int64 // the timestamp of the last record that had it, if event time comes from a field
+	Stamp int64 // the timestamp of the last record with that event time, if event time comes from a field
 }
 
-// Date returns the event time of a record that lacks the field for it, such as a tombstone. Its own timestamp may be the
-// day on which a history was loaded, and would hold up all records behind it. So only the distance between timestamps counts.
+// Date returns the event time of a record that lacks the time field, such as a tombstone. The record's own timestamp is
+// unsuitable: during a backfill it is the time of loading, far ahead of event time, and would block all later records.
+// Date therefore uses only the distance between timestamps.
 func (p PartitionTime) Date(r *Raw) int64 {
 	if p.Event < 0 || p.Stamp < 0 {
 		return max(p.Event, 0)
@@ -271,22 +275,23 @@ func (p PartitionTime) Date(r *Raw) int64 {
 // A Take is the type of [Input.Take].
 type Take = func(r *Raw, partitionTime, streamTime *int64) (taken bool, err error)
 
-// Timeless is the time of a record that its source skips without knowing its time. It is no failure and no drop.
+// Timeless is returned as the time of a record that its source skips without determining its time. The record counts as
+// neither failed nor dropped.
 const Timeless = -2
 
-// A DecodeError says that the bytes of a record are not what they must be.
+// A DecodeError means that the bytes of a record cannot be decoded.
 type DecodeError struct{ Err error }
 
 func (e *DecodeError) Error() string { return e.Err.Error() }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *DecodeError) Unwrap() error { return e.Err }
 
 // Output appends one record to a sink's topic. Nil key or value is a null. It
 // copies key, value and headers before it returns, and does not change them.
 type Output func(key, value []byte, timestamp int64, headers []Header) error
 
-// AddPast adds the store of the earlier values of a versioned store, whose latest values are in another one.
+// AddPast adds the store for the earlier values of a versioned store. latest is the store for its current values.
 func (g *Graph) AddPast(latest *Store, past state.Past) *Store {
 	if past.History() < time.Millisecond {
 		g.Fail(Site(), "store %q: a history of %s is less than a millisecond", latest.Name, past.History())

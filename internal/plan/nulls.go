@@ -8,22 +8,22 @@ import (
 	"slices"
 )
 
-// A source cannot pass on a null that its key or value type does not have. It drops the record if every operator that
-// would get the null drops it too. Otherwise the record cannot be decoded.
+// A source cannot emit a null that its key or value type cannot represent. It drops the record if every operator that
+// would receive the null would drop it too. Otherwise the record is a decoding error.
 var (
 	aggregations = []string{"count", "reduce", "aggregate"}
-	// routers send records on as they are, and have no other effect.
+	// routers forward records unchanged, and have no other effect.
 	routers = []string{"source", "filter", "split", "branch", "merge", "sample", "map-headers", "cogroup", "in-order"}
-	// keepKey and keepValue do so with one part of a record.
+	// keepKey and keepValue forward the key or the value unchanged.
 	keepKey   = []string{"map-values", "flat-map-values", "to-rows"}
 	keepValue = []string{"select-key"}
-	// dropNullKeys and dropNullValues drop such records themselves, as aggregations do.
+	// dropNullKeys and dropNullValues drop records with a null key or value, as aggregations do.
 	dropNullKeys   = []string{"table", "global-table", "join", "detect", "expire"}
 	dropNullValues = []string{"join", "left-join", "join-global", "left-join-global", "join-left", "join-right", "detect", "expire"}
 )
 
-// NullKeyError returns the error for a record with a null key that a source's key type cannot carry, or nil if the record
-// is dropped.
+// NullKeyError returns the error for a record with a null key that the source's key type cannot represent, or nil if
+// the record should be dropped.
 func (g *Graph) NullKeyError(source *Node) error {
 	user := g.nullUser(source, keepKey, func(n, user *Node) bool { return user == nil && n.dropsNullKeys() })
 	if user == nil {
@@ -33,7 +33,8 @@ func (g *Graph) NullKeyError(source *Node) error {
 		"or its keys as opt.V if some are missing, or skip such records with OnError on the source", user.Op, user.Place())
 }
 
-// NullValueError is NullKeyError for a null value. It leaves the paths to tables to [Graph.TombstoneTargets].
+// NullValueError is NullKeyError for a null value. It ignores paths that lead to tables, which [Graph.TombstoneTargets]
+// handles.
 func (g *Graph) NullValueError(source *Node) error {
 	user := g.nullUser(source, keepValue, func(n, user *Node) bool {
 		return n.Kind == Operator && n.Delete != nil || user == nil && n.dropsNullValues()
@@ -45,11 +46,11 @@ func (g *Graph) NullValueError(source *Node) error {
 		"and handle or filter tombstones in the operators, or skip such records with OnError on the source", user.Op, user.Place())
 }
 
-// nullUser returns a node behind a source that could use a record with a null, or nil. Routers and the operators in
-// keep do not count. A path does not count if it has a node for which settles is true; user is the first node before it
-// that could use the record, or nil.
+// nullUser returns a node downstream of source that could use a record with a null, or nil. It ignores routers, the
+// operators in keep, and every path with a node for which settles returns true. The user argument of settles is the
+// first earlier node on the path that could use the record, or nil.
 func (g *Graph) nullUser(source *Node, keep []string, settles func(n, user *Node) bool) *Node {
-	if source.Internal { // the source before the repartition topic has decided
+	if source.Internal { // the source upstream of the repartition topic has already decided
 		return nil
 	}
 	seen := map[[2]*Node]bool{}

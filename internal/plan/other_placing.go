@@ -4,23 +4,24 @@ package plan
 
 import "slices"
 
-// An OtherPlacing is where an earlier version of the program, or an earlier release, may have put the windowed keys of
-// some repartition topics: with their windows hashed where the plan leaves them out, or the other way round.
+// An OtherPlacing is an alternative partitioning of the windowed keys in some repartition topics, which an earlier
+// version of the program or of the library may have used. It hashes the window where the plan does not, or the other
+// way round.
 type OtherPlacing struct {
 	Sub      *Sub
-	Suffixes map[string]int // of the topics' sinks, by topic
-	Stores   []MovedStore   // that only these topics fill
-	Misses   bool           // records then miss their partners of other topics
+	Suffixes map[string]int // the sinks' KeySuffix in the alternative, by topic
+	Stores   []MovedStore   // the stores that only these topics fill
+	Misses   bool           // in the alternative, records miss their join partners from other topics
 }
 
-// A MovedStore has its rows elsewhere under an [OtherPlacing].
+// A MovedStore is a store whose rows are in different partitions under an [OtherPlacing].
 type MovedStore struct {
 	*Store
 	Planned, Other int  // bytes at the end of a key that are not hashed
 	Exact          bool // see [Home]
 }
 
-// OtherPlacings returns those that would move the rows of a store.
+// OtherPlacings returns the alternative partitionings that would move the rows of a store.
 func (p *Plan) OtherPlacings() (all []OtherPlacing) {
 	for _, s := range p.Subs {
 		if !slices.ContainsFunc(s.Sources, (*Node).repartitionsWindows) {
@@ -29,7 +30,7 @@ func (p *Plan) OtherPlacings() (all []OtherPlacing) {
 		groups := s.keyGroups()
 		grouped := slices.Concat(groups...)
 		for _, n := range s.Sources {
-			if !slices.Contains(grouped, n) { // it may fill a store of the program's own
+			if !slices.Contains(grouped, n) { // it may fill a user-defined store
 				groups = append(groups, keyGroup{n})
 			}
 		}
@@ -56,14 +57,15 @@ func (s *Sub) otherPlacing(group keyGroup) OtherPlacing {
 	}
 	for _, st := range s.Stores {
 		if s.filledBy(st, windowed) {
-			suffix := max(st.Rows.Suffix, whole) // a store of the program's own tells none
+			suffix := max(st.Rows.Suffix, whole) // a user-defined store declares no suffix
 			other.Stores = append(other.Stores, MovedStore{st, suffix - planned, suffix - hashed, s.Home(st).Exact && suffix == st.Rows.Suffix})
 		}
 	}
 	return other
 }
 
-// filledBy reports whether only records of g reach the first step that uses a store. Later ones may be joins that read it.
+// filledBy reports whether only records of g reach the first operator that uses a store. Later operators may be joins
+// that only read it.
 func (s *Sub) filledBy(st *Store, g keyGroup) bool {
 	first := slices.IndexFunc(s.Nodes, func(n *Node) bool { return slices.Contains(n.Stores, st) })
 	if first < 0 {

@@ -10,15 +10,15 @@ import (
 	"strings"
 )
 
-// A Pattern has a source read all topics whose names match.
+// A Pattern makes a source read all topics whose names match.
 type Pattern struct {
-	Expr    string // as its author wrote it; sources of one expression read the same topics
+	Expr    string // as the user wrote it; sources with equal expressions read the same topics
 	Matches func(topic string) bool
 }
 
-// folder is the pattern's name where it stands for the name of a topic, as in a task's:
-// no topic has one with a tilde.
-func (p *Pattern) folder() string {
+// dirName returns a name for the pattern that can replace a topic name in task names and directories. It contains a
+// tilde, so it cannot collide with a topic.
+func (p *Pattern) dirName() string {
 	plain := strings.Map(func(r rune) rune {
 		if checkName(string(r)) == nil || r == '.' {
 			return r
@@ -30,16 +30,15 @@ func (p *Pattern) folder() string {
 	return fmt.Sprintf("%s~%08x", plain[:min(len(plain), 80)], h.Sum32())
 }
 
-// Matches are the topics that each pattern stands for at one time, by expression, in
-// order of their names.
+// Matches maps each pattern expression to the sorted names of the topics that it matched at one time.
 type Matches map[string][]string
 
-// Equal tells whether m and other are the same topics.
+// Equal reports whether m and other hold the same topics.
 func (m Matches) Equal(other Matches) bool {
 	return maps.EqualFunc(m, other, slices.Equal[[]string])
 }
 
-// Of gives the topics that a source reads.
+// Of returns the topics that a source reads.
 func (m Matches) Of(n *Node) []string {
 	switch {
 	case n.Pattern != nil:
@@ -50,8 +49,7 @@ func (m Matches) Of(n *Node) []string {
 	return nil
 }
 
-// Topics gives the topics that a sub-topology reads, each once, in the order of its
-// sources.
+// Topics returns the distinct topics that the sub-topology reads, in the order of its sources.
 func (s *Sub) Topics(m Matches) []string {
 	var topics []string
 	for _, n := range s.Sources {
@@ -64,7 +62,7 @@ func (s *Sub) Topics(m Matches) []string {
 	return topics
 }
 
-// Patterns gives the expressions that a sub-topology reads, each once, in order.
+// Patterns returns the distinct pattern expressions of the sub-topology, in the order of its sources.
 func (s *Sub) Patterns() []string {
 	var exprs []string
 	for _, n := range s.Sources {
@@ -75,7 +73,7 @@ func (s *Sub) Patterns() []string {
 	return exprs
 }
 
-// Reads tells whether a source reads a topic.
+// Reads reports whether n is a source that reads topic.
 func (n *Node) Reads(topic string) bool {
 	if n.Pattern != nil {
 		return n.Pattern.Matches(topic)
@@ -83,7 +81,7 @@ func (n *Node) Reads(topic string) bool {
 	return n.Kind == Source && n.Topic == topic
 }
 
-// reads names what a source reads, for messages.
+// reads describes the topic or pattern of a source, for messages.
 func (n *Node) reads() string {
 	if n.Pattern != nil {
 		return fmt.Sprintf("pattern %q", n.Pattern.Expr)
@@ -91,7 +89,7 @@ func (n *Node) reads() string {
 	return fmt.Sprintf("topic %q", n.Topic)
 }
 
-// origin is what tells whether two sources are the same topics.
+// origin identifies the topic or pattern of a source. Sources with equal origins read the same topics.
 func (n *Node) origin() string {
 	if n.Pattern != nil {
 		return "~" + n.Pattern.Expr
@@ -99,7 +97,7 @@ func (n *Node) origin() string {
 	return n.Topic
 }
 
-// Patterns gives the expressions of all sources, each once, in order.
+// Patterns returns the distinct pattern expressions of all sub-topologies, in order.
 func (p *Plan) Patterns() []string {
 	var exprs []string
 	for _, s := range p.Subs {
@@ -108,15 +106,14 @@ func (p *Plan) Patterns() []string {
 	return exprs
 }
 
-// HasPatterns tells whether any source is a pattern.
+// HasPatterns reports whether any source has a pattern.
 func (p *Plan) HasPatterns() bool { return len(p.Patterns()) > 0 }
 
-// Match finds which of the topics that there are each pattern stands for. Topics of the
-// brokers' own, whose names begin with two underscores, and the application's internal
-// ones, those of its former versions too, are none of them.
+// Match resolves each pattern against the given topics, and also returns the topics that several patterns match. A
+// pattern never matches a topic for which [Plan.Private] is true.
 func (p *Plan) Match(topics []string) (Matches, []Overlap) {
 	m := Matches{}
-	first := map[string]*Node{} // of a topic: who matches it
+	first := map[string]*Node{} // the first source that matches each topic
 	topics = slices.Sorted(slices.Values(topics))
 	seen := map[string]bool{}
 	var overlaps []Overlap
@@ -147,11 +144,11 @@ func (p *Plan) Match(topics []string) (Matches, []Overlap) {
 // An Overlap is a topic that two patterns match.
 type Overlap struct {
 	Topic   string
-	Problem string // says of the topic what is wrong
+	Problem string // an error message, to follow the topic's name
 }
 
-// Private tells whether a topic is the brokers' own or an internal one of the
-// application, which no pattern matches.
+// Private reports whether a topic is internal to the brokers (its name begins with two underscores) or to the
+// application, including its earlier versions.
 func (p *Plan) Private(topic string) bool {
 	return strings.HasPrefix(topic, "__") || topic == p.Replays() || strings.HasPrefix(topic, p.App+"-") &&
 		(strings.HasSuffix(topic, "-changelog") || strings.HasSuffix(topic, "-repartition"))
@@ -164,12 +161,12 @@ func (g *Graph) checkPatterns() []error {
 		if n.Pattern == nil {
 			continue
 		}
-		told := map[string]bool{}
+		reported := map[string]bool{}
 		for _, other := range g.Nodes {
-			if other.Kind != Source || other.Pattern != nil || other.Internal || told[other.Topic] || !n.Pattern.Matches(other.Topic) {
+			if other.Kind != Source || other.Pattern != nil || other.Internal || reported[other.Topic] || !n.Pattern.Matches(other.Topic) {
 				continue
 			}
-			told[other.Topic] = true
+			reported[other.Topic] = true
 			errs = append(errs, fmt.Errorf("%s: pattern %q matches topic %q, which is read at %s as well: a topic has one source",
 				n.Place(), n.Pattern.Expr, other.Topic, other.Place()))
 		}

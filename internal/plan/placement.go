@@ -10,15 +10,17 @@ import (
 	"github.com/millrace/millrace/internal/kafka/partitioning"
 )
 
-// A keyGroup is sources whose records meet by their keys.
+// A keyGroup is a set of sources whose records are combined by key, and must therefore be co-partitioned.
 type keyGroup []*Node
 
-// keyGroups leaves out the program's own steps and stores of failed records: the keys may have changed before those.
+// keyGroups returns the key groups of s. It ignores custom processors and retry stores, because keys may have changed
+// upstream of them.
 func (s *Sub) keyGroups() []keyGroup {
 	return s.groupsAt(func(n *Node, _ *Store) bool { return !n.OwnState })
 }
 
-// groupsAt returns the groups of sources whose records meet in the stores of the operators that count.
+// groupsAt groups the sources whose records reach a common store. It considers only the operators for which counts
+// returns true.
 func (s *Sub) groupsAt(counts func(*Node, *Store) bool) (groups []keyGroup) {
 	for _, st := range s.Stores {
 		met := map[*Node]bool{}
@@ -43,7 +45,7 @@ func (s *Sub) groupsAt(counts func(*Node, *Store) bool) (groups []keyGroup) {
 	return groups
 }
 
-// hashed returns how many bytes of windows count for the partition in all topics of g.
+// hashed returns how many bytes of a key's window all topics of g can include in the partitioning hash.
 func (g keyGroup) hashed() int {
 	least := math.MaxInt
 	for _, n := range g {
@@ -56,14 +58,14 @@ func (g keyGroup) hashed() int {
 	return least
 }
 
-// A Home says in which partition a store has the row of a key.
+// A Home describes how to compute the partition of a store's row from its key.
 type Home struct {
 	Suffix int // bytes at the end of the key that are not hashed
-	// Exact says that the store has the keys of its records, as the topics before it encode them.
+	// Exact is true if the store's keys are the record keys, encoded as in the upstream topics.
 	Exact bool
 }
 
-// Home returns that of one of s's stores.
+// Home returns the Home of a store of s.
 func (s *Sub) Home(st *Store) Home {
 	home := Home{Suffix: st.Rows.Suffix, Exact: !st.Rows.OwnKeys}
 	groups := s.keyGroups()
@@ -78,8 +80,8 @@ func (s *Sub) Home(st *Store) Home {
 	return home
 }
 
-// placeWindows lets windowed keys that meet have one partition. A repartition topic hashes the window with its key,
-// unless it meets a topic that does not.
+// placeWindows makes sure that equal windowed keys of a key group go to the same partition. A repartition topic hashes
+// the window with the key, unless another topic of its group does not.
 func (g *Graph) placeWindows(p *Plan) {
 	writers := sinksByTopic(g.Nodes)
 	for _, s := range p.Subs {
@@ -103,7 +105,7 @@ func sinksByTopic(nodes []*Node) map[string][]*Node {
 	return sinks
 }
 
-// placeFor lets a sink put keys where the group of its topic's source has them.
+// placeFor configures the sink n, which writes the topic of source, to partition keys like the rest of group.
 func (n *Node) placeFor(source *Node, group keyGroup) {
 	if suffix := max(source.KeySuffix-group.hashed(), 0); n.Internal && !source.Returns && n.KeySuffix != suffix {
 		n.KeySuffix = suffix
@@ -112,22 +114,23 @@ func (n *Node) placeFor(source *Node, group keyGroup) {
 		return peer.Internal && peer.Keys.Encoding().Name() == source.Keys.Encoding().Name()
 	}
 	if n.ByHome && slices.ContainsFunc(group, alike) {
-		n.ByHome = false // the repartition topic cannot tell key and window apart
+		n.ByHome = false // the repartition topic cannot separate key and window
 	}
 }
 
-// A KeyConflict is a source whose keys have other bytes than those of a source that it meets. With several partitions,
-// equal keys then lie in different ones. A topic with a custom partitioner has no conflict.
+// A KeyConflict is a pair of sources that must be co-partitioned but encode their keys differently. With several
+// partitions, equal keys then end up in different partitions. A topic with a custom partitioner never conflicts.
 type KeyConflict struct{ Source, Other *Node }
 
-// KeyConflicts returns one for each further encoding in a group. Other is a repartition topic only if Source is one.
+// KeyConflicts returns a conflict for each key encoding in a group after the first. Other reads a repartition topic
+// only if Source does too.
 func (p *Plan) KeyConflicts() (all []KeyConflict) {
 	for _, s := range p.Subs {
 		for _, group := range s.keyGroups() {
 			if len(group) == 1 {
-				continue // its serde is not asked
+				continue // avoid calling its serde
 			}
-			var encodings []*Node // the first source with each
+			var encodings []*Node // the first source with each encoding
 			for _, internal := range []bool{false, true} {
 				for _, n := range group {
 					same := func(peer *Node) bool { return bytes.Equal(peer.ZeroKey(), n.ZeroKey()) }

@@ -2,30 +2,33 @@
 
 package plan
 
-// Portions let a step interrupt its work on due rows, of which one record can bring millions. The task commits in between,
-// and takes no record until the step has finished. The step sets the first group of fields and calls [Env.InPortions].
+// Portions lets an operator process due rows in chunks, because one record can make millions of rows due. The task
+// commits between chunks, and takes no new record until the operator has finished. The operator sets the first group of
+// fields and calls [Env.InPortions].
 type Portions struct {
-	// Rest goes on with the due rows. It is also called after a restart.
+	// Rest resumes the work on the due rows. It is also called after a restart.
 	Rest func() error
-	// Crowded is set by a step whose due rows come before the record. It returns the time at which about so many may be
-	// due, or math.MaxInt64. The task then calls Rest before it passes the record to any step.
-	// Without Crowded, the step takes the record whole, and stops only where the due rows would follow it.
+	// Crowded is set by an operator that must handle due rows before the record that makes them due. It returns the
+	// time at which about the given number of rows may be due, or math.MaxInt64. From that time on, the task calls Rest
+	// before it passes the record to any operator. Without Crowded, the operator processes the record completely, and
+	// can stop only in the due rows that follow it.
 	Crowded func(rows int) int64
-	// Clock has the time of Crowded. Nil: that is stream time.
+	// Clock is the clock to which Crowded refers. Nil: stream time.
 	Clock *Clock
-	// Expires says that the due rows are those of a table. The step runs before its sibling that writes them, and the
-	// lookups of joins skip expired rows, so neither sees when it deletes them.
+	// Expires is true if the due rows are expired rows of a table. The operator runs before its sibling that writes
+	// them, and join lookups skip expired rows, so neither can observe when the rows are deleted.
 	Expires bool
 
-	// Stopped says that a call of Rest is to come. A step that has done the rest by itself may reset it.
+	// Stopped is true while a call of Rest is pending. An operator that has finished the work on its own may reset it.
 	Stopped bool
-	// Left is the number of rows that remain of this portion.
+	// Left is the number of rows that remain in this chunk.
 	Left int
-	// Stop sets Stopped if the step may stop now, and reports whether it has.
+	// Stop sets Stopped if the operator may stop at this point, and reports whether it did.
 	Stop func() bool
 }
 
-// EndsAfter counts rows that the step is done with, and reports whether it must return. A nil p never ends.
+// EndsAfter counts rows that the operator has finished, and reports whether the operator must return. It returns false
+// for a nil p.
 func (p *Portions) EndsAfter(rows int) bool {
 	if p == nil {
 		return false

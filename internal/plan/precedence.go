@@ -7,19 +7,20 @@ import (
 	"slices"
 )
 
-// A Lookup describes the table of a join that looks rows up for the records of a stream.
+// A Lookup describes the table side of a stream-table join.
 type Lookup struct {
-	Table *Node // sends the table's changes
-	AsOf  bool  // the row depends on the times of record and row
+	Table *Node // emits the table's changes
+	AsOf  bool  // the join picks the version of the row that was valid at the record's time
 }
 
-// A Precedence is the place of a topic in the merge of inputs by event time.
+// A Precedence is the priority of a topic when inputs are merged by event time.
 type Precedence struct {
-	// Rank decides between equal times, the lowest first. Tables have 0 and streams 1, and a stream has a higher rank than
-	// the sources of the tables that it is joined with.
+	// Rank breaks ties between equal times, lowest first. Tables have rank 0 and streams at least 1. A stream ranks
+	// higher than the sources of the tables that it is joined with.
 	Rank int
-	// First says that the topic is read to its end before any other. Its records fill tables and have no declared time,
-	// so their timestamps can't be compared with the field times of the stream that looks them up.
+	// First is true if the topic is read to its end before any other. This applies to a topic that only fills tables
+	// and declares no event time, if the stream that is joined with it takes its time from a field. The times of the
+	// two cannot be compared.
 	First bool
 }
 
@@ -35,7 +36,7 @@ func (s *Sub) PrecedenceOf(topic string) Precedence {
 	return p
 }
 
-// A lookupSides has the origins of the sources that reach only one side of a lookup.
+// A lookupSides holds the origins of the sources that reach only one side of a stream-table join.
 type lookupSides struct{ table, stream []string }
 
 // precedences returns the precedence of each origin.
@@ -62,7 +63,7 @@ func (g *Graph) precedences(f flows) map[string]Precedence {
 			}
 		}
 	}
-	for range lookups { // no chain of lookups is longer, and a cycle of them has no right order
+	for range lookups { // enough rounds for the longest chain of joins; a cycle has no correct order
 		for _, sides := range lookups {
 			sides.raise(all)
 		}
@@ -70,7 +71,7 @@ func (g *Graph) precedences(f flows) map[string]Precedence {
 	return all
 }
 
-// raise ranks the sources of the stream after those of the table. None of them is read first.
+// raise ranks the stream's sources after the table's sources, and clears their First.
 func (s lookupSides) raise(all map[string]Precedence) {
 	least := 0
 	for _, origin := range s.table {
@@ -106,7 +107,7 @@ func (f flows) declaresTime(origin string) bool {
 	})
 }
 
-// onlyFillsTables reports whether all records of a node become rows of tables, with no stateful operator on the way.
+// onlyFillsTables reports whether all records of a node become table rows without passing a stateful operator.
 func (f flows) onlyFillsTables(n *Node) bool {
 	next := n.Children
 	switch {

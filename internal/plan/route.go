@@ -4,21 +4,21 @@ package plan
 
 import "fmt"
 
-// A Route is the way of a stream through a repartition topic. Steps that give one stream the same name
-// share the route: each record is written and read once.
+// A Route is the path of a stream through a repartition topic. Operators that repartition one stream under the same
+// name share the route, so each record is written and read once.
 //
-// Routes of different names are never merged. The topic would be named after one of the steps, so
-// removing or reordering them would leave unread records behind.
+// Routes with different names are never merged. The topic would be named after one of the operators, so removing or
+// reordering them would leave unread records behind.
 type Route struct {
-	From          *Node  // its results are written
+	From          *Node  // the node whose results are written to the topic
 	By            any    // the identity of From's function, if GroupBy has added From
 	Keys, Values  string // names of the encodings
 	Partitions    int32  // as Node.Partitions
-	DropsNullKeys bool   // no operator behind the topic takes them
+	DropsNullKeys bool   // no downstream operator accepts null keys
 	Source        *Node  // reads the topic
 }
 
-// Route returns the route of a name, or nil.
+// Route returns the route with the given name, or nil.
 func (g *Graph) Route(name string) *Route { return g.routes[name] }
 
 // AddRoute returns the route of that name if it carries the same stream as r. Otherwise it returns r,
@@ -40,8 +40,8 @@ func (g *Graph) AddRoute(name string, r *Route) *Route {
 	return first
 }
 
-// conflict returns how two steps disagree about their topic and what helps, or "". They must agree so that
-// the topic stays the same when either is removed.
+// conflict describes how two operators disagree about their shared topic and how to fix that, or returns "". They must
+// agree so that the topic stays the same when either is removed.
 func (r *Route) conflict(other *Route) string {
 	switch {
 	case r.Keys != other.Keys || r.Values != other.Values:
@@ -53,7 +53,7 @@ func (r *Route) conflict(other *Route) string {
 	return ""
 }
 
-// checkRepartitions finds repartition topics that two steps write.
+// checkRepartitions finds repartition topics that two sinks write.
 func (g *Graph) checkRepartitions() []error {
 	var errs []error
 	first := map[string]*Node{}

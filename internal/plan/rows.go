@@ -2,20 +2,21 @@
 
 package plan
 
-// Rows says how the key of a record is found in the changelog of a store, so that rows can be moved to other partitions
-// without the program. The zero value fits a store whose keys are those of the records.
+// Rows describes how to extract the record key from a row in a store's changelog, so that a rescale can move rows to
+// other partitions without running the program. The zero value fits a store whose keys are the record keys.
 type Rows struct {
-	// Format is how keys and values are put together; "": as the kind of the store says.
+	// Format is the layout of keys and values; "": the standard layout for the kind of store.
 	Format RowFormat `json:"format,omitempty"`
-	// Suffix is that of the encoding of the records' keys.
+	// Suffix is the number of window bytes at the end of an encoded record key.
 	Suffix int `json:"suffix,omitempty"`
-	// OwnKeys says that the program chooses the keys, which may not be those of the records.
+	// OwnKeys is true if the program chooses the store's keys, which may then differ from the record keys.
 	OwnKeys bool `json:"ownKeys,omitempty"`
-	// Sent names the time up to which closed windows were sent on; "": results are not sent when windows close.
+	// Sent is the name of the committed time up to which closed windows were emitted; "": results are not emitted on
+	// window close.
 	Sent string `json:"sent,omitempty"`
-	// DoneAfter is how far that time must be past the time of a row, in ms, until the row is of no more use; 0: unknown.
+	// DoneAfter is how far, in ms, that time must be past a row's time before the row is obsolete; 0: unknown.
 	DoneAfter int64 `json:"doneAfter,omitempty"`
-	// Foreign is set for the subscriptions of a foreign-key join.
+	// Foreign is set for the subscription store of a foreign-key join.
 	Foreign *Foreign `json:"foreign,omitempty"`
 }
 
@@ -23,7 +24,7 @@ type Rows struct {
 type Foreign struct {
 	Subscriptions string `json:"subscriptions"`
 	Answers       string `json:"answers"`
-	Suffix        int    `json:"suffix,omitempty"` // of the encoding of the left table's keys
+	Suffix        int    `json:"suffix,omitempty"` // like Rows.Suffix, for the left table's keys
 }
 
 // A RowFormat is one of the formats of docs/reference/store.md. Package rescale reads each of them.
@@ -47,13 +48,13 @@ const (
 	PatternRows      RowFormat = "pattern"
 )
 
-// The names of the first two topics end as those of other internal topics do, so that patterns and resets of all releases
-// treat them alike.
+// The names of the next two topics end like the names of other internal topics, so that topic patterns and application
+// resets of all releases treat them as internal.
 
 // LayoutTopic names the topic in which an application describes its topics and stores.
 func LayoutTopic(app string) string { return app + "-millrace.layout-changelog" }
 
-// BacklogTopic names the topic that has the records which were unread when an input got more partitions.
+// BacklogTopic names the topic that holds the records that were still unread when an input topic got more partitions.
 func BacklogTopic(app, input string) string { return app + "-" + input + ".backlog-repartition" }
 
 // RescaleTopic names the journal of a rescale. While it exists, the application does not start.

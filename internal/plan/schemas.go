@@ -7,7 +7,8 @@ import "github.com/millrace/millrace/internal/encoding/schemabinding"
 // HasSchemas reports whether a source or a sink has a serde with a schema registry.
 func (n *Node) HasSchemas() bool { return n.KeySchema != nil || n.ValueSchema != nil }
 
-// SchemaHeaders returns the headers that tell the source n the schemas of a record's key and value, or nil.
+// SchemaHeaders returns the header values that identify the schemas of a record's key and value for the source n, or
+// nil.
 func (n *Node) SchemaHeaders(r *Raw) (key, value []byte) {
 	if n.KeySchema != nil && r.Key != nil {
 		key, _ = Headers(r.Headers).Get(schemabinding.KeyHeader)

@@ -2,10 +2,10 @@
 
 package plan
 
-// Spares keeps objects of one task for reuse, so that a record that is held costs no allocation.
+// Spares is a free list for one task, so that buffering a record costs no allocation.
 type Spares[T any] []*T
 
-// Get returns an object as it was put back, or a new one.
+// Get returns a recycled object, which is not cleared, or a new one.
 func (s *Spares[T]) Get() *T {
 	last := len(*s) - 1
 	if last < 0 {
@@ -16,5 +16,5 @@ func (s *Spares[T]) Get() *T {
 	return v
 }
 
-// Put takes an object back.
+// Put adds an object to the list.
 func (s *Spares[T]) Put(v *T) { *s = append(*s, v) }

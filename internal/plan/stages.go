@@ -8,17 +8,19 @@ import (
 	"slices"
 )
 
-// An input that waited for a hop which it feeds would take a round trip for each record. So the inputs of a sub-topology
-// have stages. An input waits for those of its own stage and of higher ones, and runs ahead of lower ones:
+// Inputs of a task normally wait for each other, to be merged in event-time order. But if an input waited for an
+// ordered repartition topic that it feeds itself, every record would need a round trip through the broker. So each
+// input has a stage. It waits for inputs of the same or a higher stage, and runs ahead of inputs of a lower stage:
 //
 //	drivers (2) --> subscriptions (1) --> answers (0) --> result <-- trips (0)
 //	   |            cities (1) ------------^    |
 //	   +---------------- earlier rows <---------+
 //
-// An operator that looks up a table of a higher stage would see its future, so the earlier rows of that table are kept.
-// Records that would reach an operator before those that they are to meet take a [Detour].
+// An operator that looks up a table of a higher stage would see rows from the future, so earlier versions of that
+// table's rows are kept. Records that would reach an operator before the records they must be combined with take a
+// [Detour].
 
-// stages has the stage of each origin. It lacks those of stage 0.
+// stages maps each origin to its stage. Origins of stage 0 are omitted.
 type stages map[string]int
 
 // StageOf returns the stage of one of the topics that s reads.
@@ -31,10 +33,10 @@ func (s *Sub) StageOf(topic string) (stage int) {
 	return stage
 }
 
-// StageAt returns the stage of a node: the lowest of the inputs whose records reach it.
+// StageAt returns the stage of a node: the lowest stage among the inputs whose records reach it.
 func (s *Sub) StageAt(n *Node) int { return slices.Min(append(s.order.stages.of(n), math.MaxInt)) }
 
-// of returns the stages of the inputs whose records reach a node, each once and the lowest first.
+// of returns the distinct stages of the inputs whose records reach a node, in ascending order.
 func (s stages) of(n *Node) (all []int) {
 	for _, source := range n.inputs() {
 		all = append(all, s[source.origin()])
@@ -43,7 +45,8 @@ func (s stages) of(n *Node) (all []int) {
 	return slices.Compact(all)
 }
 
-// StreamTimeStages returns the stages of the operators that go by stream time, the lowest first. Each has its own.
+// StreamTimeStages returns the stages of the operators that use stream time, in ascending order. Each stage has its own
+// stream time.
 func (s *Sub) StreamTimeStages() (all []int) {
 	for _, n := range s.Nodes {
 		if n.UsesStreamTime {
@@ -54,8 +57,9 @@ func (s *Sub) StreamTimeStages() (all []int) {
 	return slices.Compact(all)
 }
 
-// MovesStreamTime reports whether the records of a topic move a stream time of their task. They do not if they are read first,
-// or are of another stage than all operators that go by it, or come in no certain order and reach none of those.
+// MovesStreamTime reports whether the records of a topic advance a stream time of their task. They do not if the topic
+// is read first, if no operator of the topic's stage uses stream time, or if it is an unordered repartition topic that
+// reaches no such operator.
 func (s *Sub) MovesStreamTime(topic string) bool {
 	if len(s.StreamTimeStages()) == 0 {
 		return !s.PrecedenceOf(topic).First
@@ -63,35 +67,36 @@ func (s *Sub) MovesStreamTime(topic string) bool {
 	return slices.ContainsFunc(s.Sources, func(source *Node) bool { return source.Reads(topic) && s.movesTimeOf(source, s.Nodes) })
 }
 
-// movesTimeOf reports whether the records of a source move the stream time that one of some nodes goes by.
+// movesTimeOf reports whether the records of source advance the stream time that one of nodes uses.
 func (s *Sub) movesTimeOf(source *Node, nodes []*Node) bool {
 	isSource := func(n *Node) bool { return n.origin() == source.origin() }
 	return !s.precedence[source.origin()].First && slices.ContainsFunc(nodes, func(n *Node) bool {
-		return n.UsesStreamTime && s.StageAt(n) == s.StageAt(source) && (!s.order.loose[source.Topic] || slices.ContainsFunc(n.inputs(), isSource))
+		return n.UsesStreamTime && s.StageAt(n) == s.StageAt(source) && (!s.order.unordered[source.Topic] || slices.ContainsFunc(n.inputs(), isSource))
 	})
 }
 
-// A lead says that the stage of one origin is at least so much above that of another.
-type lead struct {
+// A constraint requires that stage(ahead) >= stage(of) + by, where ahead and of are origins.
+type constraint struct {
 	ahead, of string
 	by        int
 }
 
-func leads(ahead, of []*Node, by int) (all []lead) {
+func constraints(ahead, of []*Node, by int) (all []constraint) {
 	for _, a := range ahead {
 		for _, b := range of {
-			all = append(all, lead{a.origin(), b.origin(), by})
+			all = append(all, constraint{a.origin(), b.origin(), by})
 		}
 	}
 	return all
 }
 
-// findStages puts the inputs of each loop ahead of its hop, and keeps other inputs that meet together as far as that allows.
+// findStages puts the inputs of each loop at a higher stage than the loop's topic. As far as that allows, it keeps
+// inputs that are combined with each other at the same stage.
 func findStages(p *Plan) stages {
-	var required []lead
+	var required []constraint
 	for _, h := range p.Hops {
 		if h.Loops {
-			required = append(required, leads(h.Sources, []*Node{{Topic: h.Topic}}, 1)...)
+			required = append(required, constraints(h.Sources, []*Node{{Topic: h.Topic}}, 1)...)
 		}
 	}
 	found, most := stages{}, len(required)
@@ -99,26 +104,27 @@ func findStages(p *Plan) stages {
 		return found
 	}
 	found.raise(required, most)
-	for _, wish := range wishedLeads(p.nodes()) {
-		if slices.Contains(required, wish) {
+	for _, preferred := range preferredConstraints(p.nodes()) {
+		if slices.Contains(required, preferred) {
 			continue
 		}
-		if with := maps.Clone(found); with.raise(append(required, wish), most) {
-			found, required = with, append(required, wish)
+		if with := maps.Clone(found); with.raise(append(required, preferred), most) {
+			found, required = with, append(required, preferred)
 		}
 	}
 	return found
 }
 
-// wishedLeads returns what keeps inputs together, the most important first.
-func wishedLeads(nodes []*Node) []lead {
-	var tablesFirst, meeting, tablesNoFurther []lead
+// preferredConstraints returns the optional constraints that keep combined inputs at the same stage, the most important
+// first.
+func preferredConstraints(nodes []*Node) []constraint {
+	var tablesFirst, meeting, tablesNoFurther []constraint
 	users := map[*Store]*Node{}
 	for _, n := range nodes {
 		own := n.inputs()
 		if n.Lookup != nil {
-			tablesFirst = append(tablesFirst, leads(n.Lookup.Table.inputs(), own, 0)...)
-			tablesNoFurther = append(tablesNoFurther, leads(own, n.Lookup.Table.inputs(), 0)...)
+			tablesFirst = append(tablesFirst, constraints(n.Lookup.Table.inputs(), own, 0)...)
+			tablesNoFurther = append(tablesNoFurther, constraints(own, n.Lookup.Table.inputs(), 0)...)
 			continue
 		}
 		for _, st := range n.Stores {
@@ -128,14 +134,15 @@ func wishedLeads(nodes []*Node) []lead {
 			own = append(own, users[st].inputs()...)
 		}
 		if !n.Shortcut {
-			meeting = append(meeting, leads(own, own, 0)...)
+			meeting = append(meeting, constraints(own, own, 0)...)
 		}
 	}
 	return slices.Concat(tablesFirst, meeting, tablesNoFurther)
 }
 
-// raise raises stages until all leads hold. It reports false if they contradict each other: a stage then passes most.
-func (s stages) raise(all []lead, most int) bool {
+// raise raises stages until all constraints hold. It returns false if they contradict each other, which shows as a
+// stage greater than most.
+func (s stages) raise(all []constraint, most int) bool {
 	for changed := true; changed; {
 		changed = false
 		for _, l := range all {
@@ -149,7 +156,8 @@ func (s stages) raise(all []lead, most int) bool {
 	return true
 }
 
-// keepEarlierRows has the rows kept of the tables that run ahead of their readers. It reports whether the graph has grown.
+// keepEarlierRows adds stores for earlier row versions to the tables that run ahead of their readers. It reports
+// whether the graph has grown.
 func (p *Plan) keepEarlierRows() (grown bool) {
 	for _, s := range p.Subs {
 		for _, n := range s.Nodes {

@@ -8,30 +8,31 @@ import (
 	"slices"
 )
 
-// A source whose value type has no null cannot send a tombstone through its operators. It hands the tombstone straight
-// to the tables that are made of its records, if the operators in between keep the key and the order of records.
+// A source whose value type has no null cannot send a tombstone through its operators. It passes the tombstone directly
+// to the tables that are built from its records, provided that the operators in between preserve keys and record order.
 var (
-	// keepAll are the operators that send one record on for each record.
+	// keepAll lists the operators that emit one record for each input record.
 	keepAll = []string{"map-values", "map-headers", "peek", "merge", "branch", "left-join", "left-join-global"}
-	// keepSome are those that may leave a record out.
+	// keepSome lists the operators that may drop a record.
 	keepSome = []string{"filter", "split", "sample", "flat-map-values", "join", "join-global", "drop-duplicates", "throttle"}
-	// combine are those whose results are no longer the values of one record, so that a tombstone says nothing about them.
+	// combine lists the operators whose results are not the value of a single record, so that a tombstone does not
+	// apply to them.
 	combine = []string{"to-stream", "join-left", "join-right", "detect"}
 )
 
-// TombstoneTargets returns the nodes of a source's task that take its tombstones: see [Node.Delete]. It returns an
-// error if a table is made of the source's records, and a tombstone cannot reach it.
+// TombstoneTargets returns the nodes in a source's task that receive its tombstones; see [Node.Delete]. It returns an
+// error if a table is built from the source's records but a tombstone cannot reach it.
 func (g *Graph) TombstoneTargets(source *Node) ([]*Node, error) {
 	w := tombstoneWalk{graph: g, seen: map[tombstonePath]bool{}}
 	w.children(tombstonePath{at: source})
 	return w.targets, w.err
 }
 
-// A tombstonePath is what is known of a path from the source to a node.
+// A tombstonePath summarizes a path from the source to the node at.
 type tombstonePath struct {
 	at       *Node
 	sink     *Node // of the first repartition topic on the path
-	filter   *Node // the last operator that may leave records out
+	filter   *Node // the last operator that may drop records
 	obstacle *Node // the first operator that a tombstone cannot pass
 }
 
@@ -60,9 +61,9 @@ func (w *tombstoneWalk) visit(p tombstonePath) {
 	case n.Delete != nil:
 		p.sink = cmp.Or(p.sink, n)
 	case slices.ContainsFunc(n.Stores, func(st *Store) bool { return st.Rows.Format == RetryRows }):
-		p.obstacle = n // the tombstone would overtake records that wait
+		p.obstacle = n // the tombstone would overtake records that wait for a retry
 	case p.filter != nil && n.mergesSources():
-		p.obstacle = p.filter // the row may be one of the other source
+		p.obstacle = p.filter // the row may have come from the other source
 	case slices.Contains(keepSome, n.Op):
 		p.filter = n
 	case !slices.Contains(keepAll, n.Op):
@@ -71,7 +72,7 @@ func (w *tombstoneWalk) visit(p tombstonePath) {
 	w.children(p)
 }
 
-// reach notes a path that ends at a table.
+// reach records a path that ends at a table.
 func (w *tombstoneWalk) reach(p tombstonePath) {
 	target := cmp.Or(p.sink, p.at)
 	switch {
@@ -84,7 +85,7 @@ func (w *tombstoneWalk) reach(p tombstonePath) {
 	}
 }
 
-// mergesSources reports whether the records of several sources meet at n.
+// mergesSources reports whether n merges the records of several sources.
 func (n *Node) mergesSources() bool {
 	return len(n.Parents) > 1 && len(slices.DeleteFunc(n.Upstream(), func(up *Node) bool { return up.Kind != Source })) > 1
 }

@@ -25,8 +25,8 @@ func (g *Graph) AddTopology(name string) *Graph {
 	return t
 }
 
-// checkTopologies finds empty topologies, and topics and stores that would put steps of two topologies
-// into one task. Edges between topologies are refused by flow.Merge.
+// checkTopologies finds empty topologies, and topics and stores that would put operators of two topologies into one
+// task. flow.Merge rejects edges between topologies.
 func (g *Graph) checkTopologies() []error {
 	var errs []error
 	for _, t := range g.topologies {
@@ -51,7 +51,7 @@ func (g *Graph) checkTopologies() []error {
 	return errs
 }
 
-// claim makes n the owner of a key that has none. It returns the owner if that is of another topology.
+// claim makes n the owner of key if key has none. It returns the existing owner if that belongs to another topology.
 func claim[K comparable](owners map[K]*Node, key K, n *Node) *Node {
 	if owner := owners[key]; owner == nil {
 		owners[key] = n
@@ -72,8 +72,8 @@ func readTwice(n, other *Node) error {
 
 const inTopology = " in topology "
 
-// Place returns the file and line of a step, with its topology if that has a name. One function may
-// build several topologies.
+// Place returns the file and line that define the node, followed by the name of its topology if it has one. The name is
+// needed because one function may build several topologies.
 func (n *Node) Place() string { return place(n.Site, n.Topology) }
 
 // Place returns a file and line with the topology of g, as [Node.Place] does.
@@ -94,7 +94,7 @@ func WithoutTopology(text string) string {
 	return text
 }
 
-// Topologies returns the topology of each sub-topology with tasks, by name, if it is a named one.
+// Topologies maps the name of each non-global sub-topology to the name of its topology, omitting unnamed topologies.
 func (p *Plan) Topologies() map[string]string {
 	of := map[string]string{}
 	for _, s := range p.Subs {
@@ -105,7 +105,7 @@ func (p *Plan) Topologies() map[string]string {
 	return of
 }
 
-// Qualified puts the name of a topology, if it has one, before that of something in it.
+// Qualified prefixes name with the topology's name, if it has one.
 func Qualified(topology, name string) string {
 	if topology == "" {
 		return name

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 )
 
-// checkUpgrades finds stores that hold a struct without the upgrade that it has elsewhere. If the struct has kept its
-// name, such a store keeps its form and would read old values as new ones.
+// checkUpgrades finds stores that hold a struct without the upgrade that is declared for it elsewhere. If the struct
+// has kept its name, the store's format fingerprint is unchanged, and the store would misread old values as new ones.
 func (g *Graph) checkUpgrades() (errs []error) {
 	upgraded := map[string]bool{}
 	for _, e := range g.encodings {
@@ -40,7 +40,7 @@ func (g *Graph) checkUpgrades() (errs []error) {
 	return errs
 }
 
-// Upgrades returns how many upgrades the values of each store have.
+// Upgrades returns the number of value upgrades of each store, by store name.
 func (p *Plan) Upgrades() map[string]int {
 	of := map[string]int{}
 	for _, sub := range p.Subs {

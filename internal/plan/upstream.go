@@ -7,10 +7,10 @@ import "slices"
 // Upstream returns n and the nodes whose records reach it within a task, the nearest first.
 func (n *Node) Upstream() []*Node { return n.upstream(func(*Node) bool { return true }) }
 
-// inOrder is Upstream without the ways through a [Node.Shortcut].
+// inOrder is Upstream without the paths through a [Node.Shortcut].
 func (n *Node) inOrder() []*Node { return n.upstream(func(p *Node) bool { return !p.Shortcut }) }
 
-// inputs returns the sources among inOrder.
+// inputs returns the sources among the nodes that inOrder returns.
 func (n *Node) inputs() []*Node {
 	return slices.DeleteFunc(n.inOrder(), func(n *Node) bool { return n.Kind != Source })
 }

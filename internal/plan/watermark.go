@@ -7,36 +7,40 @@ import (
 	"slices"
 )
 
-// MostAheadMs is how far a record may be ahead of its neighbors, or of the clock, and still move event time.
+// MostAheadMs is how far a record may be ahead of its neighbors, or of the wall clock, and still advance event time.
 const MostAheadMs = 5 * 60_000
 
-// An Instant is the place of the record in hand in the merge of all source partitions.
+// An Instant is the position of the current record in the event-time merge of all source partitions.
 type Instant struct {
 	// Time is the highest event time of the source partition that the record comes from. It is NoTime if that is not known.
 	Time int64
-	// Ahead says that the source record is dated ahead, and so has not moved Time.
+	// Ahead is true if the source record's timestamp is too far in the future (see [MostAheadMs]), and has therefore
+	// not advanced Time.
 	Ahead bool
-	// First says that the source record is of a table that is read first. What it causes moves no stream time.
+	// First is true if the source record belongs to a table that is read first. Its effects do not advance stream time.
 	First bool
-	// Retimed says that an operator in this task, or in one whose records it has read, has chosen a timestamp of its own.
-	// The stage of the task stays so for good.
+	// Retimed is true if an operator in this task, or in an upstream task, has set a timestamp of its own. Once set, it
+	// stays set for this stage of the task.
 	Retimed bool
-	// Stage is that of the record's input: see [Sub.StageOf].
+	// Stage is the stage of the record's input; see [Sub.StageOf].
 	Stage int
 }
 
-// A TimeRule says how the watermark of an operator, the event time that it has reached, follows from the [Instant].
-// The zero value takes the highest timestamp of the operator's records, except for those that are dated ahead.
+// A TimeRule defines how an operator's watermark, the event time that it has reached, is derived from the [Instant].
+// With the zero value, the watermark is the highest timestamp of the operator's records, ignoring those that are too
+// far in the future.
 type TimeRule struct {
-	// Bounded says that no record comes more than LagMs after its timestamp, unless it was late in its source partition.
-	// The watermark then stays so far behind the instant.
+	// Bounded is true if no record arrives more than LagMs after its timestamp, unless it was already late in its
+	// source partition. The watermark then stays at least LagMs behind the instant.
 	Bounded bool
 	LagMs   int64
-	// Follows says that the watermark is exactly that far behind, and that results are sent at the instant at which they are due.
+	// Follows is true if the watermark is exactly LagMs behind the instant, so that results are emitted at the instant
+	// at which they are due.
 	Follows bool
-	// Origins are the sources whose other partitions move the watermark too. Without any, only the task's own do.
+	// Origins lists the sources whose other partitions also advance the watermark. If it is empty, only the task's own
+	// partitions do.
 	Origins []*Node
-	// Provisional says that the zero value takes the place of this rule once the task is retimed.
+	// Provisional is true if the zero TimeRule replaces this rule once [Instant.Retimed] is set.
 	Provisional bool
 }
 
@@ -49,7 +53,7 @@ type Watermark struct {
 // Lapsed reports whether a provisional rule no longer holds.
 func (w *Watermark) Lapsed() bool { return w.Provisional && w.At.Retimed }
 
-// With returns the time that a record with a timestamp gives to the operator.
+// With returns the watermark that results from a record with the given timestamp.
 func (w *Watermark) With(timestamp int64) int64 {
 	if w.Follows && w.At.Time != NoTime && !w.Lapsed() {
 		return max(w.At.Time-w.LagMs, 0)
@@ -57,7 +61,7 @@ func (w *Watermark) With(timestamp int64) int64 {
 	return w.Limit(timestamp)
 }
 
-// Limit returns a time, but no later one than the record in hand may give to the operator.
+// Limit caps at to the highest watermark that the current record allows.
 func (w *Watermark) Limit(at int64) int64 {
 	if w.At.Time == NoTime || (!w.Bounded || w.Lapsed()) && !w.At.Ahead {
 		return at
@@ -65,7 +69,8 @@ func (w *Watermark) Limit(at int64) int64 {
 	return min(at, max(w.At.Time-w.LagMs, 0))
 }
 
-// After returns the time so many ms after another. It stays math.MaxInt64, which stands for never, and is not negative.
+// After returns the time ms milliseconds after at. The result is never negative, and is math.MaxInt64 (never) if at is
+// later than LastTime.
 func After(at, ms int64) int64 {
 	if at > LastTime {
 		return math.MaxInt64
@@ -73,15 +78,15 @@ func After(at, ms int64) int64 {
 	return max(max(at, -1)+ms, 0)
 }
 
-// TimeRule returns that of one of the nodes of s.
+// TimeRule returns the rule of a node of s.
 func (s *Sub) TimeRule(n *Node) TimeRule { return s.order.rules[n] }
 
-// A path is what the ways to a node have in common.
+// A path summarizes all paths from the sources to a node.
 type path struct {
 	lagMs       int64 // the largest sum of DelayMs
 	untimely    bool
-	provisional bool // one passes an operator with MayRetime
-	hops        bool // one passes a hop
+	provisional bool // some path passes an operator with MayRetime
+	hops        bool // some path passes an ordered repartition topic
 }
 
 // HasWatermark reports whether an operator closes windows or stops waiting by event time.
@@ -95,7 +100,7 @@ func (o *ordering) before(n *Node, f flows) []*Node {
 	return slices.DeleteFunc(slices.Clone(n.Parents), func(p *Node) bool { return p.Shortcut })
 }
 
-// pathTo returns the path of a node, and notes it in paths with those of all nodes before it.
+// pathTo returns the path summary of n. It memoizes the summaries of n and all upstream nodes in paths.
 func (o *ordering) pathTo(n *Node, f flows, paths map[*Node]path) path {
 	p, ok := paths[n]
 	if ok {
@@ -115,8 +120,9 @@ func (o *ordering) pathTo(n *Node, f flows, paths map[*Node]path) path {
 	return p
 }
 
-// findTimeRules finds the rules of all operators. One whose results wait for time follows the instant if it is behind a hop or
-// another such operator, or if a later operator relies on its delay. One whose rows expire does only for a later operator.
+// findTimeRules computes the rules of all operators. An operator whose results wait for event time gets Follows if it
+// is downstream of a hop or of another waiting operator, or if a downstream operator relies on its delay. An operator
+// whose rows expire gets Follows only in the last case.
 func (o *ordering) findTimeRules(p *Plan, f flows) {
 	paths, nodes := map[*Node]path{}, p.nodes()
 	o.rules, o.timers = map[*Node]TimeRule{}, map[*Sub][]*Node{}
@@ -133,7 +139,7 @@ func (o *ordering) findTimeRules(p *Plan, f flows) {
 		if n.DelayMs == 0 && !n.Expires {
 			continue
 		}
-		later := slices.DeleteFunc(f.behind(n.Children), func(d *Node) bool { return !d.HasWatermark() || !o.rules[d].Bounded })
+		later := slices.DeleteFunc(f.downstream(n.Children), func(d *Node) bool { return !d.HasWatermark() || !o.rules[d].Bounded })
 		if n.Expires && len(later) == 0 {
 			continue
 		}
@@ -157,7 +163,7 @@ func (o *ordering) findTimeRules(p *Plan, f flows) {
 	}
 }
 
-// origins returns the sources that are no hops, and whose records reach a node.
+// origins returns the sources whose records reach n, replacing each hop by the sources that feed it.
 func (o *ordering) origins(n *Node) (all []*Node) {
 	for next := n.inputs(); len(next) > 0; next = next[1:] {
 		if h := o.hops[next[0].Topic]; h != nil {

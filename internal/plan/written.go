@@ -4,8 +4,8 @@ package plan
 
 import "slices"
 
-// Written lists the topics that steps write by their names, in order, those of dead
-// letters among them; policies are the application's. Repartition topics are not in it.
+// Written returns the sorted topics that nodes write by name, including dead-letter topics but not repartition topics.
+// policies are the application's default policies.
 func Written(nodes []*Node, policies Policies) []string {
 	topics := DeadLetters(nodes, policies)
 	for _, n := range nodes {
@@ -17,28 +17,28 @@ func Written(nodes []*Node, policies Policies) []string {
 	return slices.Compact(topics)
 }
 
-// DeadLetters lists the topics of dead letters, in order.
+// DeadLetters returns the sorted dead-letter topics.
 func DeadLetters(nodes []*Node, policies Policies) []string {
 	var topics []string
-	bury := func(p *Policy) {
+	add := func(p *Policy) {
 		if p != nil && p.Action == DeadLetter {
 			topics = append(topics, p.Topic)
 		}
 	}
 	for i := range policies {
-		bury(&policies[i])
+		add(&policies[i])
 	}
 	for _, n := range nodes {
-		bury(n.Policy)
+		add(n.Policy)
 	}
 	slices.Sort(topics)
 	return slices.Compact(topics)
 }
 
-// Written lists the topics that the plan's steps write by their names.
+// Written is [Written] for the plan's nodes.
 func (p *Plan) Written(policies Policies) []string { return Written(p.nodes(), policies) }
 
-// DeadLetters lists the topics of dead letters of the plan's steps.
+// DeadLetters is [DeadLetters] for the plan's nodes.
 func (p *Plan) DeadLetters(policies Policies) []string { return DeadLetters(p.nodes(), policies) }
 
 func (p *Plan) nodes() []*Node {
@@ -49,8 +49,8 @@ func (p *Plan) nodes() []*Node {
 	return nodes
 }
 
-// TableTopics lists the topics that must keep the last record of each key, in order: those that a table reads, and those that
-// only tables write. Tables of windows do not count as writers, because their rows expire.
+// TableTopics returns the sorted topics that must keep the last record of each key: the topics that a table reads, and
+// the topics that only tables write. Windowed tables do not count as writers, because their rows expire.
 func TableTopics(nodes []*Node) []string {
 	var topics []string
 	for _, n := range nodes {
