@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package dedup remembers for a time which records a step has let pass: the state of DropDuplicates and Throttle.
+// Package dedup holds the state of DropDuplicates and Throttle: it remembers for a limited time which records an
+// operator has let pass.
 //
-// Time is the highest timestamp that the step has seen, except for those dated ahead, and is cut into periods. The marks are rows of a window store, in the
-// period in which they were made, so they expire by segments, without timers or tombstones.
+// A mark is the entry that is stored for a key when one of its records passes. The operator's time is the highest
+// timestamp that it has seen, ignoring those too far in the future, and is divided into periods. A mark is a row of a
+// window store, in the window of the period in which it was made. Marks therefore expire with their segment, without
+// timers or tombstones.
 //
-// Under at-least-once, a changelog may have marks of records whose offsets were never committed and whose results were lost.
-// Such a record must not be dropped for its own mark when it is processed again, so a mark says which record made it.
+// Under at-least-once, a changelog may contain marks of records whose offsets were never committed and whose results
+// were lost. When such a record is processed again, its own mark must not cause it to be dropped. So each mark
+// identifies the record that made it.
 package dedup
 
 import (
@@ -22,19 +26,19 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A mark is what is known of a key in a period.
+// A mark is the stored state of one key in one period.
 type mark struct {
-	n      int64  // of First the time at which the record passed, of Count how many have
-	offset int64  // the position of the last record that passed; -1 if there was none in hand
+	n      int64  // for First, the time at which the record passed; for Count, the number of records that have passed
+	offset int64  // the position of the last record that passed; -1 if it has none
 	topic  uint32 // hash of its topic
-	life   uint32 // of the task that made the mark
+	runID  uint32 // the runID of the marker that made the mark
 }
 
 var marks = serde.Serde[mark]{
 	Name: "passed",
 	Append: func(dst []byte, m mark) ([]byte, error) {
 		e := binary.BigEndian
-		return e.AppendUint32(e.AppendUint32(e.AppendUint64(e.AppendUint64(dst, uint64(m.n)), uint64(m.offset)), m.topic), m.life), nil
+		return e.AppendUint32(e.AppendUint32(e.AppendUint64(e.AppendUint64(dst, uint64(m.n)), uint64(m.offset)), m.topic), m.runID), nil
 	},
 	Decode: func(b []byte) (mark, error) {
 		if len(b) != 24 {
@@ -45,7 +49,7 @@ var marks = serde.Serde[mark]{
 	},
 }
 
-// AddStore adds a store that keeps the marks of the last few periods, whose length is in ms. keys names the encoding of its keys.
+// AddStore adds a store that keeps marks for the given number of periods. period is in ms. keys names the key encoding.
 func AddStore(g *plan.Graph, name, keys string, period, periods int64) *plan.Store {
 	encoded := serde.Bytes
 	encoded.Name = keys
@@ -57,31 +61,33 @@ func AddStore(g *plan.Graph, name, keys string, period, periods int64) *plan.Sto
 	})
 }
 
-// A marker has the marks of one operator in one task.
+// A marker reads and writes the marks of one operator in one task.
 type marker struct {
 	env    plan.Env
 	store  *state.WindowStore[[]byte, mark]
 	period int64
-	life   uint32 // tells this start of the task from others
+	runID  uint32 // random; distinguishes this run of the task from earlier ones
 }
 
 func open(env plan.Env, name string) *marker {
 	store := state.Typed[*state.WindowStore[[]byte, mark]](env.Store(name))
-	return &marker{env: env, store: store, period: store.Options().Size, life: rand.Uint32()}
+	return &marker{env: env, store: store, period: store.Options().Size, runID: rand.Uint32()}
 }
 
-// A Test reports whether a record with a key and a timestamp passes, and if so notes that.
+// A Test reports whether the record with the given key and timestamp passes. If it does, the Test stores a mark.
 type Test = func(key []byte, timestamp int64) (bool, error)
 
-// ErrTooLate is the error of a [Test] that cannot tell.
+// ErrTooLate is returned by a [Test] for a record that is too old to be checked.
 var ErrTooLate = errors.New("the record may be a duplicate of one that is no longer remembered")
 
-// First returns the test of DropDuplicates for n, whose store of [AddStore] must keep two periods. A record passes unless one of
-// its key has passed later than a period before the record's timestamp.
+// First returns the test of DropDuplicates for n, whose store (see [AddStore]) must keep two periods. A record passes
+// unless another record with its key has passed less than one period before its timestamp, or later.
 //
-// A record that is older than both periods may be the copy of one whose mark is gone. It gets [ErrTooLate], unless passLate is set.
+// A record that is older than both periods may duplicate one whose mark has expired. The test returns [ErrTooLate] for
+// it, unless passLate is set.
 func First(env plan.Env, n *plan.Node, passLate bool) Test {
-	// After a crash the store's time may be ahead of the committed offsets. By it, records that are read again would be too late.
+	// Use a committed time, not the store's. After a crash the store's time may be ahead of the committed offsets, and
+	// reprocessed records would seem too late.
 	m, seen, watermark := open(env, n.Name), env.Observed(n), env.Watermark(n)
 	return func(key []byte, timestamp int64) (bool, error) {
 		*seen = max(*seen, watermark.With(timestamp))
@@ -115,12 +121,13 @@ func (m *marker) first(key []byte, timestamp int64) (bool, error) {
 	return m.store.Put(key, start, m.mark(max(now, timestamp)), now)
 }
 
-// blocks reports whether a cell has the mark of another record, which has passed later than a period before timestamp.
+// blocks reports whether c holds the mark of another record that passed later than one period before timestamp.
 func (m *marker) blocks(c *state.Cell[mark], timestamp int64) bool {
 	return c.OK && timestamp-c.Value.n < m.period && !m.uncommitted(c.Value)
 }
 
-// Count returns the test of Throttle for n. A record passes if fewer than most records of its key have passed in the present period.
+// Count returns the test of Throttle for n. A record passes if fewer than most records with its key have passed in the
+// current period.
 func Count(env plan.Env, n *plan.Node, most int64) Test {
 	m := open(env, n.Name)
 	return func(key []byte, timestamp int64) (bool, error) { return m.count(key, timestamp, most) }
@@ -133,32 +140,33 @@ func (m *marker) count(key []byte, timestamp, most int64) (bool, error) {
 		return false, err
 	case !c.OK:
 		return m.store.Set(c, m.mark(1), now), nil
-	case m.uncommitted(c.Value): // the count has this record already
+	case m.uncommitted(c.Value): // the count already includes this record
 		return true, nil
 	default:
 		return c.Value.n < most && m.store.Set(c, m.mark(c.Value.n+1), now), nil
 	}
 }
 
-// observe returns the step's time with a record's timestamp, and the start of its period.
+// observe advances the operator's time with a record's timestamp. It returns that time and the start of its period.
 func (m *marker) observe(timestamp int64) (now, start int64) {
 	m.store.Observe(timestamp)
 	now = m.store.ObservedTime()
 	return now, now - now%m.period
 }
 
-// mark returns a mark of the record in hand.
+// mark returns a mark for the current record.
 func (m *marker) mark(n int64) mark {
 	c := m.env.Current()
 	if c.Raw == nil || c.Again {
-		return mark{n: n, offset: -1, life: m.life}
+		return mark{n: n, offset: -1, runID: m.runID}
 	}
-	return mark{n, c.Position(), uint32(xxhash.Sum64String(c.Topic)), m.life}
+	return mark{n, c.Position(), uint32(xxhash.Sum64String(c.Topic)), m.runID}
 }
 
-// uncommitted reports whether the record in hand, or a later one of its partition, made a mark before the task started.
+// uncommitted reports whether old was made in an earlier run of the task by the current record or a later record of its
+// partition.
 func (m *marker) uncommitted(old mark) bool {
-	if old.life == m.life {
+	if old.runID == m.runID {
 		return false
 	}
 	own := m.mark(0)

@@ -10,7 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Each function here takes the copier of the elements, which is nil if they need none.
+// elements, slice, mapping and pointer each return a copier for their kind of container. They take the copier of the
+// elements, which is nil if assignment suffices.
 
 func elements(each copier) copier {
 	return func(v reflect.Value, depth int) {
@@ -76,10 +77,11 @@ func message(v reflect.Value, _ int) {
 	}
 }
 
-// dynamicCopiers has the copier of each type that was met in an interface, by that type and the one that keeps it.
+// dynamicCopiers caches the copiers for values found in interfaces, by the value's type and the keeper's type.
 var dynamicCopiers sync.Map
 
-// dynamic copies those parts of an interface's value that a keeper can refer to.
+// dynamic returns a copier for an interface value. It copies the parts of the value that a value of type keeper can
+// refer to.
 func dynamic(keeper reflect.Type) copier {
 	return func(v reflect.Value, depth int) {
 		if v.IsNil() {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package deepcopy copies the arguments of aggregate functions, which may change them or keep them.
+// Package deepcopy makes deep copies by reflection. Aggregations use it for the arguments of user functions, which may
+// modify or retain them.
 package deepcopy
 
 import (
@@ -11,8 +12,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Of returns a function whose result shares no mutable memory with its argument, or nil if an assignment does that.
-// If reflection cannot reach all such memory, the function is fallback. Without a fallback, that memory stays shared.
+// Of returns a function that copies an A so that the copy shares no mutable memory with the original. It returns nil if
+// assignment already does that. If reflection cannot reach all mutable memory of an A, Of uses fallback; if that is
+// nil, the unreachable memory stays shared.
 func Of[A any](fallback func(A) A) func(A) A { return Parts[A](fallback) }
 
 // Parts is [Of] for those parts of a V that an A can refer to. The other parts stay shared, and keep their identity.
@@ -31,7 +33,8 @@ func Parts[V, A any](fallback func(A) A) func(V) V {
 	}
 }
 
-// InPlace is [Parts] without type parameters. Its functions take a pointer, and replace the value by its copy.
+// InPlace is [Parts] without type parameters. fallback and the result take a pointer, and replace the value by its
+// copy.
 func InPlace(t, aggregate reflect.Type, fallback func(p any)) func(p any) {
 	var opaque copier
 	if fallback != nil {
@@ -44,10 +47,11 @@ func InPlace(t, aggregate reflect.Type, fallback func(p any)) func(p any) {
 	return func(p any) { detach(reflect.ValueOf(p).Elem(), 0) }
 }
 
-// A copier replaces what a settable value refers to by copies. depth is the number of references that led to the value.
+// A copier replaces the memory that the settable value v refers to by copies. depth is the number of references that
+// led to v.
 type copier func(v reflect.Value, depth int)
 
-// maxDepth is the depth at which a value is taken for a cycle.
+// maxDepth is the depth at which a value is assumed to contain a cycle.
 const maxDepth = 100_000
 
 // plan returns the copier for the parts of t that an aggregate can refer to, or nil if there are none.
@@ -66,7 +70,8 @@ func plan(t, aggregate reflect.Type, fallback copier) copier {
 	return p.copier(t)
 }
 
-// A reference is a type that refers to mutable memory, without its name: a conversion shares that memory.
+// A reference identifies a type that refers to mutable memory. It ignores the type's name, because a conversion to
+// another named type shares the memory.
 type reference struct {
 	kind reflect.Kind
 	to   reflect.Type
@@ -101,8 +106,8 @@ func walk(t reflect.Type, seen map[reflect.Type]bool, visit func(reflect.Type)) 
 	}
 }
 
-// immutable reports whether a program cannot change a value through a copy of it. The results of package agg have no
-// methods for that.
+// immutable reports whether a value of type t cannot be modified through a shallow copy. That includes the result types
+// of package agg, which have no mutating methods.
 func immutable(t reflect.Type) bool {
 	switch k := t.Kind(); {
 	case t == reflect.TypeFor[time.Time]() || k == reflect.Struct && t.PkgPath() == "github.com/millrace/millrace/agg":
@@ -142,7 +147,7 @@ func hidesMemory(t reflect.Type) bool {
 type planner struct {
 	aggregate reflect.Type
 	wanted    map[reference]bool
-	copiers   map[reflect.Type]*copier // also those that are being made, for recursive types
+	copiers   map[reflect.Type]*copier // includes copiers under construction, for recursive types
 }
 
 // keeps reports whether the aggregate can refer to the memory that a t refers to: by a reference of the same type, by an
@@ -217,7 +222,7 @@ func (p *planner) byKind(t reflect.Type) copier {
 	case t.Implements(reflect.TypeFor[proto.Message]()):
 		return message
 	case hidesMemory(t.Elem()) && marshaled(t.Elem()) == nil && p.copiers[t.Elem()] == nil:
-		return func(reflect.Value, int) {} // half a copy is worse than none
+		return func(reflect.Value, int) {} // share the whole value: a partial copy is worse than none
 	}
 	return pointer(p.copier(t.Elem()))
 }
@@ -241,7 +246,7 @@ func (p *planner) fields(t reflect.Type) copier {
 	}
 }
 
-// marshaled returns a copier that uses the methods of t, or nil if it has none.
+// marshaled returns a copier that marshals and unmarshals a t, or nil if t has no methods for that.
 func marshaled(t reflect.Type) copier {
 	type binary interface {
 		encoding.BinaryMarshaler
@@ -252,7 +257,7 @@ func marshaled(t reflect.Type) copier {
 		GobDecode([]byte) error
 	}
 	for f := range t.Fields() {
-		if f.Anonymous && t.NumField() > 1 { // the methods may be those of one field
+		if f.Anonymous && t.NumField() > 1 { // the methods may be promoted from one field, and miss the others
 			return nil
 		}
 	}

@@ -7,11 +7,11 @@ import (
 	"math/bits"
 )
 
-// A filter is a Bloom filter in which a key sets four bits of one word. It cannot forget a key, so the index makes it
-// anew when it is full. Then it has 16 bits per key, and takes one absent key in 200 for a present one.
+// A filter is a Bloom filter in which a key sets four bits of one word. Keys cannot be removed, so the index rebuilds
+// the filter when it is full. A full filter has 16 bits per key and a false-positive rate of 1 in 200.
 type filter struct {
 	seed  maphash.Seed
-	words []uint64 // a power of two of them
+	words []uint64 // its length is a power of two
 	added int
 }
 
@@ -21,7 +21,7 @@ func (f *filter) bytes() int64 { return 8 * int64(len(f.words)) }
 
 func (f *filter) full() bool { return f.added >= keysPerWord*len(f.words) }
 
-// reset empties the filter, and gives it room for more than twice n keys.
+// reset empties the filter, and sizes it for more than 2*n keys.
 func (f *filter) reset(n int) {
 	size := max(64, 1<<bits.Len(uint(2*n/keysPerWord)))
 	if size > len(f.words) || size < len(f.words)/8 {

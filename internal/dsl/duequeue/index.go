@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package duequeue keeps keys in memory in the order in which they fall due: by time, then by their bytes.
+// Package duequeue is an in-memory priority queue of keys, ordered by due time and then by their bytes.
 //
-// New keys are appended to a list. The list is sorted only when its first key is taken, and becomes a run. So all keys
-// of a window are sorted together, and leave from consecutive memory.
+// New keys are appended to an unsorted list. Only when the smallest key of that list is needed is the list sorted into
+// a run, and the runs are merged through a heap. So all keys of a window are sorted in one go, and are read from
+// consecutive memory.
 package duequeue
 
 import (
@@ -17,22 +18,22 @@ import (
 	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
-// An Index holds keys with their times. A key may be in it several times. The zero Index is empty.
+// An Index is a queue of keys with their due times. It may contain a key several times. The zero Index is empty.
 type Index struct {
-	fresh  run // in the order of their arrival
-	least  int // position of the first of fresh
-	runs   runs
-	spare  *run // an empty run, or nil
-	len    int
-	sorted int64 // memory of runs and spare
-	filter filter
+	unsorted    run // new keys, in insertion order
+	least       int // position of the smallest entry in unsorted
+	runs        runs
+	spare       *run // an empty run for reuse, or nil
+	len         int
+	sortedBytes int64 // bytes used by runs and spare
+	filter      filter
 }
 
 // Len returns the number of keys.
 func (x *Index) Len() int { return x.len }
 
-// Bytes returns the memory of the index. The caller keeps it below 4 GiB.
-func (x *Index) Bytes() int64 { return x.fresh.bytes() + x.sorted + x.filter.bytes() }
+// Bytes returns the memory use of the index. The caller must keep it below 4 GiB.
+func (x *Index) Bytes() int64 { return x.unsorted.bytes() + x.sortedBytes + x.filter.bytes() }
 
 // Add adds a copy of key.
 func (x *Index) Add(at int64, key []byte) {
@@ -43,7 +44,7 @@ func (x *Index) Add(at int64, key []byte) {
 		}
 	}
 	x.filter.add(key)
-	f := &x.fresh
+	f := &x.unsorted
 	f.add(at, key)
 	if last := len(f.ends) - 1; last == 0 || bytes.Compare(f.entry(last), f.entry(x.least)) < 0 {
 		x.least = last
@@ -51,35 +52,36 @@ func (x *Index) Add(at int64, key []byte) {
 	x.len++
 }
 
-// Shrink frees the memory of keys that have left, and that which is kept for later ones. After a sort, each can be as
-// much as the memory in use.
+// Shrink frees the memory of removed keys and the spare capacity for future keys. After a sort, each of the two can be
+// as large as the memory in use.
 func (x *Index) Shrink() {
-	x.fresh.shrink()
-	x.spare, x.sorted = nil, 0
+	x.unsorted.shrink()
+	x.spare, x.sortedBytes = nil, 0
 	for _, r := range x.runs {
 		r.shrink()
-		x.sorted += r.bytes()
+		x.sortedBytes += r.bytes()
 	}
 }
 
-// Lacks reports whether key is certainly not in the index. It does for most keys that were never added.
+// Lacks reports whether key is certainly not in the index. It returns true for most keys that were never added.
 func (x *Index) Lacks(key []byte) bool { return x.filter.lacks(key) }
 
-// FirstTime returns the time of the first key. The index must have one.
+// FirstTime returns the time of the first key. The index must not be empty.
 func (x *Index) FirstTime() int64 {
-	if x.freshIsFirst() {
-		return timeOf(x.fresh.entry(x.least))
+	if x.unsortedIsFirst() {
+		return timeOf(x.unsorted.entry(x.least))
 	}
 	return timeOf(x.runs[0].first())
 }
 
-// First returns the first key, valid until the index changes. The index must have one.
+// First returns the first key, which is valid until the index changes. The index must not be empty.
 func (x *Index) First() (at int64, key []byte) {
 	e := x.firstRun().first()
 	return timeOf(e), e[timeLen:]
 }
 
-// Later returns a guess of the keys that follow the first n, as of each use. The index must have a key then.
+// Later returns the keys that probably follow the first n. They are determined at each iteration, when the index must
+// not be empty.
 func (x *Index) Later(n int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		r := x.firstRun()
@@ -91,7 +93,7 @@ func (x *Index) Later(n int) iter.Seq[[]byte] {
 	}
 }
 
-// Coming fills keys with a guess of the first keys, and returns the part that it has filled.
+// Coming fills keys with the keys that probably come first, and returns the filled part.
 func (x *Index) Coming(keys [][]byte) [][]byte {
 	r := x.firstRun()
 	keys = keys[:min(len(keys), len(r.ends)-r.taken)]
@@ -111,7 +113,7 @@ func (x *Index) RemoveFirst() {
 	}
 	heap.Pop(&x.runs)
 	if x.spare != nil {
-		x.sorted -= x.spare.bytes()
+		x.sortedBytes -= x.spare.bytes()
 	}
 	x.spare = r
 }
@@ -119,7 +121,7 @@ func (x *Index) RemoveFirst() {
 // All returns the keys with their times, in no order.
 func (x *Index) All() iter.Seq2[int64, []byte] {
 	return func(yield func(int64, []byte) bool) {
-		for _, r := range append(runs{&x.fresh}, x.runs...) {
+		for _, r := range append(runs{&x.unsorted}, x.runs...) {
 			for i := r.taken; i < len(r.ends); i++ {
 				if e := r.entry(i); !yield(timeOf(e), e[timeLen:]) {
 					return
@@ -132,7 +134,7 @@ func (x *Index) All() iter.Seq2[int64, []byte] {
 // A List is a copy of the keys of an index, in no order.
 type List struct{ keys run }
 
-// List returns the keys as they are now.
+// List returns a snapshot of the keys.
 func (x *Index) List() *List {
 	l := &List{run{ends: make([]uint32, 0, x.len)}}
 	for at, key := range x.All() {
@@ -154,21 +156,21 @@ func (l *List) Take() (at int64, key []byte, ok bool) {
 	return timeOf(e), e[timeLen:], true
 }
 
-func (x *Index) freshIsFirst() bool {
-	return len(x.fresh.ends) > 0 && (len(x.runs) == 0 || bytes.Compare(x.fresh.entry(x.least), x.runs[0].first()) < 0)
+func (x *Index) unsortedIsFirst() bool {
+	return len(x.unsorted.ends) > 0 && (len(x.runs) == 0 || bytes.Compare(x.unsorted.entry(x.least), x.runs[0].first()) < 0)
 }
 
-// firstRun returns the sorted run that has the first key.
+// firstRun returns the sorted run that contains the first key.
 func (x *Index) firstRun() *run {
-	if x.freshIsFirst() {
-		x.sortFresh()
+	if x.unsortedIsFirst() {
+		x.sortNew()
 	}
 	return x.runs[0]
 }
 
-// sortFresh moves the fresh keys to a run.
-func (x *Index) sortFresh() {
-	f := &x.fresh
+// sortNew sorts the unsorted keys into a new run.
+func (x *Index) sortNew() {
+	f := &x.unsorted
 	room := keysort.NewRoom()
 	defer room.Free()
 	items := keysort.Numbered(room.For(len(f.ends)), len(f.ends))
@@ -181,21 +183,23 @@ func (x *Index) sortFresh() {
 	heap.Push(&x.runs, r)
 }
 
-// emptyRun returns a run with room for n entries of size bytes together: the spare one, unless it is much larger.
+// emptyRun returns a run with capacity for n entries of size bytes in total. It reuses the spare run, unless that is
+// much larger.
 func (x *Index) emptyRun(n, size int) *run {
 	r := x.spare
 	if x.spare = nil; r != nil {
-		x.sorted -= r.bytes()
+		x.sortedBytes -= r.bytes()
 	}
 	if r == nil || cap(r.data) > 4*size+256 {
 		r = &run{}
 	}
 	*r = run{data: slices.Grow(r.data[:0], size), ends: slices.Grow(r.ends[:0], n)}
-	x.sorted += r.bytes()
+	x.sortedBytes += r.bytes()
 	return r
 }
 
-// An entry is a time in 8 bytes, whose sign bit is turned so that entries compare as bytes, and a key.
+// An entry is an 8-byte time followed by a key. The time's sign bit is flipped, so that entries can be compared as
+// bytes.
 const (
 	timeLen = 8
 	signBit = 1 << 63
@@ -206,8 +210,8 @@ func timeOf(entry []byte) int64 { return int64(binary.BigEndian.Uint64(entry) ^ 
 // A run is a list of entries.
 type run struct {
 	data  []byte
-	ends  []uint32 // of each entry in data
-	taken int      // so many entries were removed
+	ends  []uint32 // the end of each entry in data
+	taken int      // number of entries removed from the front
 }
 
 func (r *run) add(at int64, key []byte) {
@@ -224,7 +228,7 @@ func (r *run) entry(i int) []byte {
 
 func (r *run) first() []byte { return r.entry(r.taken) }
 
-// shrink copies the entries that are left, if they take less than half of the memory.
+// shrink reallocates the remaining entries if they use less than half of the capacity.
 func (r *run) shrink() {
 	from := uint32(0)
 	if r.taken > 0 {

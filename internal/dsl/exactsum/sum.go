@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package exactsum adds and subtracts floats without rounding, so that a value that is removed leaves no trace.
+// Package exactsum adds and subtracts floats without rounding, so that removing a value exactly undoes adding it.
 package exactsum
 
 import (
@@ -11,52 +11,53 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// ErrOverflow says that a sum of finite values is not finite.
+// ErrOverflow means that a sum of finite values is not finite.
 var ErrOverflow = errors.New("the sum is beyond the range of its float type: add up float64, or scale the values down")
 
-// A Sum is the exact sum behind a rounded result. The zero Sum is that of no values.
+// A Sum holds an exact sum together with its last rounded result. The zero Sum is the sum of no values.
 type Sum struct {
-	result float64   // as of the last call of Resume or Rounded
-	parts  []float64 // add up to the finite values: not zero, ascending in magnitude, without common bits (Shewchuk's expansion)
-	others [3]int64  // how many values are NaN, +Inf and -Inf
+	result    float64   // as of the last call of Resume or Rounded
+	parts     []float64 // sum of the finite values as a Shewchuk expansion: non-zero, ascending in magnitude, non-overlapping
+	nonFinite [3]int64  // how many values are NaN, +Inf and -Inf
 }
 
-// forever is the count of a NaN or infinity whose values are unknown: no removal brings it down to 0.
-const forever = 1 << 60
+// unknownCount is the count for a NaN or infinity that came from an unknown number of values. Removals never bring it
+// down to 0.
+const unknownCount = 1 << 60
 
-// Set makes s a copy of from, in the memory of s.
+// Set makes s a copy of from, reusing the memory of s.
 func (s *Sum) Set(from Sum) {
 	from.parts = append(s.parts[:0], from.parts...)
 	*s = from
 }
 
-// Resume makes s the sum behind result. If s belongs to another result, result is taken to be exact.
+// Resume prepares s to continue from result. If result is not the last result of s, s is reset to exactly result.
 func (s *Sum) Resume(result float64) {
 	if s.result == result || math.IsNaN(s.result) && math.IsNaN(result) {
 		return
 	}
 	s.Set(Sum{result: result})
 	if n := s.counter(result); n != nil {
-		*n = forever
+		*n = unknownCount
 	} else {
 		s.Add(result)
 	}
 }
 
-// counter returns the count of x if x is not finite, else nil.
+// counter returns the counter for x if x is not finite, else nil.
 func (s *Sum) counter(x float64) *int64 {
 	switch {
 	case math.IsNaN(x):
-		return &s.others[0]
+		return &s.nonFinite[0]
 	case x > math.MaxFloat64:
-		return &s.others[1]
+		return &s.nonFinite[1]
 	case x < -math.MaxFloat64:
-		return &s.others[2]
+		return &s.nonFinite[2]
 	}
 	return nil
 }
 
-// Add adds x. It panics with [ErrOverflow], and s is then of no further use.
+// Add adds x. On overflow it panics with [ErrOverflow], and leaves s unusable.
 func (s *Sum) Add(x float64) {
 	if n := s.counter(x); n != nil {
 		*n++
@@ -77,7 +78,7 @@ func (s *Sum) Add(x float64) {
 	}
 }
 
-// Remove takes out an x that was added. It panics as Add does.
+// Remove subtracts an x that was added before. It panics as Add does.
 func (s *Sum) Remove(x float64) {
 	if n := s.counter(x); n != nil {
 		*n = max(*n-1, 0)
@@ -86,7 +87,7 @@ func (s *Sum) Remove(x float64) {
 	}
 }
 
-// twoSum returns a+b, and what its rounding has lost.
+// twoSum returns a+b and its rounding error.
 func twoSum(a, b float64) (sum, lost float64) {
 	if math.Abs(a) < math.Abs(b) {
 		a, b = b, a
@@ -95,9 +96,9 @@ func twoSum(a, b float64) (sum, lost float64) {
 	return sum, b - (sum - a)
 }
 
-// Rounded returns the sum as a float of 32 or 64 bits. It panics with [ErrOverflow] if that is too small.
+// Rounded returns the sum rounded to a float of 32 or 64 bits. It panics with [ErrOverflow] if the sum does not fit.
 func (s *Sum) Rounded(bits int) float64 {
-	switch nan, above, below := s.others[0] > 0, s.others[1] > 0, s.others[2] > 0; {
+	switch nan, above, below := s.nonFinite[0] > 0, s.nonFinite[1] > 0, s.nonFinite[2] > 0; {
 	case nan || above && below:
 		s.result = math.NaN()
 	case above:
@@ -131,21 +132,21 @@ func (s *Sum) nearest() float64 {
 	return sum
 }
 
-// Redundant reports whether the result says all that s does.
+// Redundant reports whether the rounded result is exact, so that s need not be stored.
 func (s *Sum) Redundant() bool {
-	return s.others == [3]int64{} && (len(s.parts) == 0 || len(s.parts) == 1 && s.parts[0] == s.result)
+	return s.nonFinite == [3]int64{} && (len(s.parts) == 0 || len(s.parts) == 1 && s.parts[0] == s.result)
 }
 
 const format = 1
 
 var errDamaged = errors.New("the bytes are not those of an exact sum")
 
-// Serde is the encoding in a store. docs/reference/store.md describes it.
+// Serde encodes a Sum for a store. docs/reference/store.md describes the format.
 var Serde = serde.Serde[Sum]{Name: "exact-sum", Append: appendSum, Decode: decodeSum}
 
 func appendSum(dst []byte, s Sum) ([]byte, error) {
 	dst = append(dst, format)
-	for _, n := range s.others {
+	for _, n := range s.nonFinite {
 		dst = binary.AppendUvarint(dst, uint64(n))
 	}
 	dst = binary.BigEndian.AppendUint64(dst, math.Float64bits(s.result))
@@ -160,12 +161,12 @@ func decodeSum(src []byte) (s Sum, _ error) {
 		return s, errDamaged
 	}
 	src = src[1:]
-	for i := range s.others {
+	for i := range s.nonFinite {
 		n, size := binary.Uvarint(src)
 		if size <= 0 || n > math.MaxInt64 {
 			return s, errDamaged
 		}
-		s.others[i], src = int64(n), src[size:]
+		s.nonFinite[i], src = int64(n), src[size:]
 	}
 	if len(src) == 0 || len(src)%8 != 0 {
 		return s, errDamaged

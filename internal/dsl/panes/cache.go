@@ -10,17 +10,19 @@ import (
 	"github.com/millrace/millrace/internal/sys/pointers"
 )
 
-// A block of level n has 8^n panes, and the number of its first one is a multiple of that. Level 0 are the panes.
+// A block of level n is the merge of 8^n consecutive panes, starting at a multiple of 8^n. Level 0 is the panes
+// themselves.
 const (
 	levelBits  = 3
 	blockParts = 1 << levelBits
 )
 
-// keyBytes is about the memory of a key with its levels, beside its own bytes and its blocks.
+// keyBytes estimates the memory overhead of a cached key, excluding the key's bytes and its blocks.
 func keyBytes[A any]() int64 { return 136 + int64(unsafe.Sizeof(tree[A]{})) }
 
-// A Cache keeps blocks and panes of each key's last window. Only the numbers of a window's panes decide how they are grouped, and
-// a block that is missing is made again. So a sum of floats is the same after an eviction or a restart.
+// A Cache keeps the blocks and panes of each key's last window. The grouping into blocks depends only on the numbers of
+// the window's panes, and a missing block is recomputed. So a sum of floats has the same result after an eviction or a
+// restart.
 type Cache[A any] struct {
 	merger  *Merger[A]
 	reserve func(bytes int64) bool
@@ -28,22 +30,22 @@ type Cache[A any] struct {
 
 	keys            map[string]*tree[A]
 	bytes, reserved int64
-	refusals        int
+	denials         int
 }
 
-// A tree has the blocks of a key.
+// A tree holds the cached blocks and panes of one key.
 type tree[A any] struct {
 	levels []level[A] // from level 1 on
-	slots  []slot[A]  // may be empty; Window has one half for the panes before the blocks, and one for those behind
+	slots  []slot[A]  // may be empty; Window uses one half for the panes before the blocks, and the other for the panes after them
 
 	middle   Part[A] // the merge of the last window's blocks
-	from, to int64   // its panes
+	from, to int64   // the panes in middle
 }
 
 // slotsFrom returns the slots from the i-th on, if there are any.
 func (t *tree[A]) slotsFrom(i int64) []slot[A] { return t.slots[min(int(i), len(t.slots)):] }
 
-// A level has blocks of one size that follow each other.
+// A level holds consecutive blocks of one size.
 type level[A any] struct {
 	first  int64 // the first pane of blocks[0], divided by that size
 	blocks []block[A]
@@ -54,7 +56,8 @@ type block[A any] struct {
 	bytes int64
 }
 
-// NewCache returns an empty cache. reserve asks for its memory in all, and weigh returns the memory that a value refers to.
+// NewCache returns an empty cache. reserve reports whether the cache may use the given total number of bytes. weigh
+// returns the number of bytes that a value refers to.
 func NewCache[A any](m *Merger[A], reserve func(bytes int64) bool, weigh func(A) int) *Cache[A] {
 	if pointers.None(reflect.TypeFor[A]()) {
 		weigh = nil
@@ -62,13 +65,13 @@ func NewCache[A any](m *Merger[A], reserve func(bytes int64) bool, weigh func(A)
 	return &Cache[A]{merger: m, reserve: reserve, weigh: weigh, keys: map[string]*tree[A]{}}
 }
 
-// Window merges the panes of a key. Those before the last must not change any more, until [Cache.Forget].
+// Window merges the panes of a key's window. All panes before the last must stay unchanged until [Cache.Forget].
 func (c *Cache[A]) Window(key []byte, w Span, read Reader[A]) (Part[A], error) {
 	if w.Last-w.First < blockParts {
 		return c.merger.Each(w, read)
 	}
 	t := c.treeFrom(key, w.First)
-	if len(t.slots) == 0 && c.weigh == nil && c.roomFor(2*blockParts) {
+	if len(t.slots) == 0 && c.weigh == nil && c.canAddSlots(2*blockParts) {
 		c.setSlots(t, 2*blockParts)
 	}
 	from, to := (w.First+blockParts-1)&^(blockParts-1), w.Last&^(blockParts-1) // the panes of the blocks
@@ -86,8 +89,9 @@ func (c *Cache[A]) Window(key []byte, w Span, read Reader[A]) (Part[A], error) {
 	return c.end(&s, t.slotsFrom(blockParts+w.Last-to), w, read)
 }
 
-// addMiddle adds the blocks with the panes [from, to) to s. They stay the same for some windows, so they are added as one.
-// But a value with pointers may be as large as all its parts, which would then be held and copied once more.
+// addMiddle adds the blocks for the panes [from, to) to s. They stay the same for several windows, so their merge is
+// cached. That is not done for values with pointers: their merge may be as large as all its parts, which would be held
+// and copied once more.
 func (c *Cache[A]) addMiddle(s *sum, t *tree[A], from, to int64, read Reader[A]) error {
 	if c.weigh != nil || to-from <= blockParts {
 		return c.addBlocks(s, t, from, to, read)
@@ -104,7 +108,7 @@ func (c *Cache[A]) addMiddle(s *sum, t *tree[A], from, to int64, read Reader[A])
 	return nil
 }
 
-// addBlocks adds the fewest blocks that have the panes [from, to) to s.
+// addBlocks adds the fewest blocks that cover the panes [from, to) to s.
 func (c *Cache[A]) addBlocks(s *sum, t *tree[A], from, to int64, read Reader[A]) error {
 	for from < to {
 		n := min(bits.TrailingZeros64(uint64(from)), bits.Len64(uint64(to-from)>>1)) / levelBits
@@ -116,7 +120,8 @@ func (c *Cache[A]) addBlocks(s *sum, t *tree[A], from, to int64, read Reader[A])
 	return nil
 }
 
-// end adds the last pane of a window and returns the result. A whole pane goes into the first of the slots, if there is one.
+// end adds the last pane of a window and returns the result. If that pane is complete, it is cached in slots[0], if
+// there is one.
 func (c *Cache[A]) end(s *sum, slots []slot[A], w Span, read Reader[A]) (Part[A], error) {
 	c.fit()
 	p, err := read(w.Last)
@@ -125,13 +130,13 @@ func (c *Cache[A]) end(s *sum, slots []slot[A], w Span, read Reader[A]) (Part[A]
 	}
 	c.merger.add(s, &p)
 	result := c.merger.end(s)
-	if w.Whole && len(slots) > 0 { // not earlier: a panic of Join takes the pane's last record back
+	if w.Whole && len(slots) > 0 { // only after the merge: a panic in Join undoes the pane's last record
 		slots[0] = slot[A]{p, w.Last + 1}
 	}
 	return result, nil
 }
 
-// Forget drops all that is kept of a key.
+// Forget drops all cached data of a key.
 func (c *Cache[A]) Forget(key []byte) {
 	if t := c.keys[string(key)]; t != nil {
 		c.remove(string(key), t)
@@ -139,7 +144,7 @@ func (c *Cache[A]) Forget(key []byte) {
 	}
 }
 
-// treeFrom returns the tree of a key, without the blocks that begin before the pane first.
+// treeFrom returns the tree of a key, after dropping the blocks that begin before pane number first.
 func (c *Cache[A]) treeFrom(key []byte, first int64) *tree[A] {
 	t := c.keys[string(key)]
 	if t == nil {
@@ -186,14 +191,14 @@ func (c *Cache[A]) addParts(s *sum, t *tree[A], n int, number int64, read Reader
 	return nil
 }
 
-// keep appends a block to its level, which begins anew if the block does not follow the others.
+// keep appends a block to its level. It clears the level first if the block is not the next in sequence.
 func (c *Cache[A]) keep(l *level[A], number int64, p Part[A]) {
 	if number != l.first+int64(len(l.blocks)) {
 		c.dropFirst(l, len(l.blocks))
 		l.first = number
 	}
 	b := block[A]{Part: p}
-	b.bytes = 2 * int64(unsafe.Sizeof(b)) // with the room that append leaves
+	b.bytes = 2 * int64(unsafe.Sizeof(b)) // allows for the spare capacity that append leaves
 	if c.weigh != nil && p.Value.OK {
 		b.bytes += int64(c.weigh(p.Value.Value))
 	}
@@ -218,7 +223,7 @@ func (c *Cache[A]) remove(key string, t *tree[A]) {
 	delete(c.keys, key)
 }
 
-// fit reserves the cache's memory, and evicts keys until it gets it.
+// fit reserves the cache's memory, evicting keys until the reservation succeeds.
 func (c *Cache[A]) fit() {
 	if c.bytes == c.reserved {
 		return

@@ -1,33 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package panes merges the numbered panes of overlapping windows into results. A [Merger] reads each pane of a window. A
-// [Cache] keeps blocks of merged panes, so that the cost of a result grows with the logarithm of their number, and single ones.
+// Package panes computes the results of overlapping windows from panes. A pane is the partial aggregate of a slice of
+// the input that several windows share, and panes are numbered consecutively.
+//
+// A [Merger] reads and merges every pane of a window. A [Cache] keeps blocks of merged panes and some single panes, so
+// that the cost of a result is logarithmic in the number of its panes.
 package panes
 
 import "github.com/millrace/millrace/opt"
 
-// A Part is a pane, or the merge of panes that follow each other.
+// A Part is a pane, or the merge of consecutive panes.
 type Part[A any] struct {
 	Value     opt.V[A]
 	Start     int64 // of the first pane
-	Timestamp int64 // the highest
+	Timestamp int64 // the highest of its panes
 }
 
-// A Span is the panes of a window, from First to Last.
+// A Span is the range of panes in a window, from First to Last inclusive.
 type Span struct {
 	First, Last int64
-	Whole       bool // once the result is made, the last pane does not change any more
+	Whole       bool // the last pane is complete: it does not change after this result
 }
 
-// A Reader returns the pane with a number.
+// A Reader returns the pane with the given number.
 type Reader[A any] func(number int64) (Part[A], error)
 
 // A Merger merges parts. It belongs to one goroutine, and can be used again after a panic of Join.
 type Merger[A any] struct {
-	// Join merges one or more values in their order. It leaves them as they were. It may overwrite the slice, but not keep it.
+	// Join merges one or more values in order, without modifying them. It may overwrite the slice, but must not retain
+	// it.
 	Join func([]A) A
 
-	values []A // of the sums that have begun, the innermost last
+	values []A // a stack of the operands of the unfinished sums, the innermost last
 }
 
 // Each merges the panes of a window in one call of Join.
@@ -44,7 +48,7 @@ func (m *Merger[A]) Each(w Span, read Reader[A]) (Part[A], error) {
 	return m.end(&s), nil
 }
 
-// A sum is a merge whose parts are being gathered.
+// A sum is an unfinished merge. Its operands are on the Merger's stack.
 type sum struct {
 	parts, values    int
 	start, timestamp int64
@@ -61,7 +65,8 @@ func (m *Merger[A]) add(s *sum, p *Part[A]) {
 	}
 }
 
-// end returns the innermost sum. Join gets a single value too, because it makes the copy that may be sent on.
+// end finishes the innermost sum and returns its result. It calls Join even for a single value, because Join makes the
+// copy that may be sent downstream.
 func (m *Merger[A]) end(s *sum) Part[A] {
 	p, from := Part[A]{Start: s.start, Timestamp: s.timestamp}, len(m.values)-s.values
 	if s.values > 0 {

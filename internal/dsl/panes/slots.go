@@ -4,32 +4,34 @@ package panes
 
 import "unsafe"
 
-// In a store the panes of a key lie far apart, and each costs a lookup. So the cache also keeps the single panes that the next
-// window will need, side by side. They save less than blocks do, and with many keys the store makes better use of the memory.
-// Values with pointers get no slots: to weigh one can cost more than its lookups.
+// In a store the panes of a key are far apart, and each costs a lookup. So the cache also keeps the single panes that
+// the next window needs, in an array of slots. Slots save less than blocks do, and with many keys the store makes
+// better use of the memory, so their share is limited. Values with pointers get no slots, because measuring their size
+// can cost more than the lookups.
 
 const (
-	leastSlots     = 3  // fewer panes cost less than the look for their key
-	slotsShare     = 8  // keys get slots until the cache has this part of its limit
-	refusalsPerKey = 64 // after so many windows without room for slots, another key has to go
+	minSlots           = 3  // reading fewer panes costs less than looking up their key in the cache
+	slotsShare         = 8  // keys get slots until the cache has reached 1/slotsShare of its limit
+	denialsPerEviction = 64 // one key is evicted after this many windows were denied slots
 )
 
-// A slot has a pane that does not change any more.
+// A slot holds a complete pane.
 type slot[A any] struct {
 	Part[A]
-	end int64 // its number + 1; 0: it is empty
+	end int64 // the pane's number + 1; 0: the slot is empty
 }
 
-// Each is [Merger.Each] for the panes of a key. Those before the last must not change any more, until [Cache.Forget].
+// Each is [Merger.Each] with the key's panes cached in slots. All panes before the last must stay unchanged until
+// [Cache.Forget].
 func (c *Cache[A]) Each(key []byte, w Span, read Reader[A]) (Part[A], error) {
 	n := w.Last - w.First
-	if n < leastSlots || c.weigh != nil {
+	if n < minSlots || c.weigh != nil {
 		return c.merger.Each(w, read)
 	}
 	t := c.keys[string(key)]
 	if t == nil || int64(len(t.slots)) < n {
-		if !c.roomFor(n) {
-			c.refuse()
+		if !c.canAddSlots(n) {
+			c.countDenial()
 			return c.merger.Each(w, read)
 		}
 		t = c.treeFrom(key, w.First)
@@ -39,7 +41,7 @@ func (c *Cache[A]) Each(key []byte, w Span, read Reader[A]) (Part[A], error) {
 	var s sum
 	i := int(w.First % int64(len(t.slots)))
 	for at := w.First; at < w.Last; at++ {
-		if err := c.addKept(&s, &t.slots[i], at, read); err != nil {
+		if err := c.addCached(&s, &t.slots[i], at, read); err != nil {
 			return Part[A]{}, err
 		}
 		if i++; i == len(t.slots) {
@@ -49,11 +51,11 @@ func (c *Cache[A]) Each(key []byte, w Span, read Reader[A]) (Part[A], error) {
 	return c.end(&s, t.slots[i:], w, read)
 }
 
-// addPanes adds the panes [from, to) to s. Their slots are the first ones, unless there are none.
+// addPanes adds the panes [from, to) to s. It caches them at the start of slots, which may be empty.
 func (c *Cache[A]) addPanes(s *sum, slots []slot[A], from, to int64, read Reader[A]) error {
 	for i := range int(to - from) {
 		if i < len(slots) {
-			if err := c.addKept(s, &slots[i], from+int64(i), read); err != nil {
+			if err := c.addCached(s, &slots[i], from+int64(i), read); err != nil {
 				return err
 			}
 			continue
@@ -67,8 +69,8 @@ func (c *Cache[A]) addPanes(s *sum, slots []slot[A], from, to int64, read Reader
 	return nil
 }
 
-// addKept adds a pane to s, and reads it only if its slot has another.
-func (c *Cache[A]) addKept(s *sum, in *slot[A], number int64, read Reader[A]) error {
+// addCached adds a pane to s, and reads it only if the slot does not hold it.
+func (c *Cache[A]) addCached(s *sum, in *slot[A], number int64, read Reader[A]) error {
 	if in.end != number+1 {
 		p, err := read(number)
 		if err != nil {
@@ -80,16 +82,17 @@ func (c *Cache[A]) addKept(s *sum, in *slot[A], number int64, read Reader[A]) er
 	return nil
 }
 
-// roomFor reports whether a key may get so many slots.
-func (c *Cache[A]) roomFor(slots int64) bool {
+// canAddSlots reports whether the memory budget allows a key to get the given number of slots.
+func (c *Cache[A]) canAddSlots(slots int64) bool {
 	ok := c.reserve(slotsShare * (c.bytes + keyBytes[A]() + slots*int64(unsafe.Sizeof(slot[A]{}))))
 	c.reserve(c.reserved)
 	return ok
 }
 
-// refuse lets the keys in use replace the others, slowly.
-func (c *Cache[A]) refuse() {
-	if c.refusals++; c.refusals%refusalsPerKey == 0 {
+// countDenial counts a window that was denied slots, and occasionally evicts a key, so that active keys slowly replace
+// idle ones.
+func (c *Cache[A]) countDenial() {
+	if c.denials++; c.denials%denialsPerEviction == 0 {
 		c.evict()
 		c.fit()
 	}

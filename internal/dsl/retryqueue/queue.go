@@ -14,40 +14,41 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A queue has the records that wait at one step of one task. It is the environment of that step.
+// A queue holds the records that wait for a retry at one operator of one task. It is also the plan.Env of that
+// operator.
 type queue struct {
 	plan.Env
 	node   *plan.Node
 	policy *plan.Later
 	task   plan.Retries
-	store  *state.KeyValueStore[int64, []byte] // the encoded rows by their numbers
-	step   *step
+	store  *state.KeyValueStore[int64, []byte] // the encoded rows by sequence number
+	op     *operator
 
-	first   byDue              // the records that wait behind no other
-	last    map[string]*ticket // by encoded key; empty if the policy is unordered
+	first   byDue              // the records that are first in line for their key
+	last    map[string]*ticket // the last record in line, by encoded key; empty if the policy is unordered
 	waiting int
-	number  int64 // of the next row
+	number  int64 // sequence number of the next row
 
-	trying    *row  // the record that is tried again; nil while the step has a new one
-	postponed bool  // it has failed and has another try
-	alarm     int64 // when ring is called, if cancel is not nil
+	trying    *row  // the record being retried; nil while the operator processes a new record
+	postponed bool  // that retry has failed, and another one is scheduled
+	alarm     int64 // when onAlarm is called, if cancel is not nil
 	cancel    func()
 }
 
-// A ticket stands for a row in memory.
+// A ticket is the in-memory index entry of a row.
 type ticket struct {
 	due, number int64
-	next        *ticket // waits behind it
+	next        *ticket // the next record with the same key
 }
 
-func newQueue(env plan.Env, n *plan.Node, store string, step *step) *queue {
+func newQueue(env plan.Env, n *plan.Node, store string, op *operator) *queue {
 	return &queue{
-		Env: env, node: n, policy: n.Policy.Later, task: env.Retries(n), step: step,
+		Env: env, node: n, policy: n.Policy.Later, task: env.Retries(n), op: op,
 		store: state.Typed[*state.KeyValueStore[int64, []byte]](env.Store(store)),
 	}
 }
 
-// load finds the records that wait from before the task's start.
+// load rebuilds the index from the rows that were stored before the task started.
 func (q *queue) load() error {
 	sc := q.store.All(state.Forward)
 	for number, b := range sc.Seq() {
@@ -61,7 +62,7 @@ func (q *queue) load() error {
 	return sc.Err()
 }
 
-// ordered reports whether later records of its key wait behind r.
+// ordered reports whether later records with r's key must wait for r.
 func (q *queue) ordered(r *row) bool { return !q.policy.Unordered && r.record.Key != nil }
 
 // enter adds the ticket of the newest row.
@@ -98,7 +99,8 @@ func (q *queue) leave(t *ticket, r *row) error {
 	return q.store.Delete(t.number, r.record.Timestamp)
 }
 
-// Failed implements [plan.Env]. It takes the failures of the step's function that the quick tries have not got over.
+// Failed implements [plan.Env]. It queues records on which the operator's function still fails after the immediate
+// retries.
 func (q *queue) Failed(n *plan.Node, stage plan.Stage, try int, cause error) (again bool, _ error) {
 	if _, decided := errors.AsType[*processor.RecordError](cause); decided || try <= max(n.Policy.Retries, 0) {
 		return q.Env.Failed(n, stage, try, cause)
@@ -114,21 +116,21 @@ func (q *queue) Failed(n *plan.Node, stage plan.Stage, try int, cause error) (ag
 	return false, q.giveUp(cause)
 }
 
-// postpone notes a failed try in r.
+// postpone records a failed attempt in r, and sets the time of the next one.
 func (q *queue) postpone(r *row, cause error) {
 	wait := q.policy.Waits[r.tries]
 	r.tries, r.due = r.tries+1, q.WallTime()+wait.Milliseconds()
 	q.task.Postponed(cause, wait)
 }
 
-// giveUp leaves the record in hand to the end of the policy.
+// giveUp applies the policy's final action to the current record.
 func (q *queue) giveUp(cause error) error {
-	if c := q.Current(); c.Raw == nil { // a timer or a commit has made it, so the dead letter is the step's input
+	if c := q.Current(); c.Raw == nil { // a timer or a commit produced the record, so the dead letter is the operator's input
 		var letter plan.Raw
 		if q.trying != nil {
 			letter = q.trying.record
 		} else {
-			letter, _ = q.step.encode() // as much as can be encoded
+			letter, _ = q.op.encode() // as much as can be encoded
 		}
 		letter.Offset, c.Raw = -1, &letter
 		defer func() { c.Raw = nil }()
@@ -139,7 +141,7 @@ func (q *queue) giveUp(cause error) error {
 
 var errBehind = errors.New("an earlier record of its key has failed")
 
-// add lays the new record in hand aside. failure is nil if it was not tried.
+// add stores the current new record for a retry. failure is nil if the record was not attempted.
 func (q *queue) add(failure error) error {
 	r, err := q.newRow()
 	if err != nil {
@@ -156,13 +158,13 @@ func (q *queue) add(failure error) error {
 	return nil
 }
 
-// newRow returns the row of the new record in hand, or why it cannot wait.
+// newRow returns the row for the current new record, or an error if the record cannot be queued.
 func (q *queue) newRow() (r row, err error) {
 	if q.waiting >= q.policy.Most {
 		return r, fmt.Errorf("%d records wait already (MaxWaiting)", q.waiting)
 	}
 	r = row{due: q.WallTime(), topic: q.Current().Topic, source: q.Current().AsFetched()}
-	if r.record, err = q.step.encode(); err != nil {
+	if r.record, err = q.op.encode(); err != nil {
 		return r, err
 	}
 	if size, most := r.size(), q.task.MaxRow(q.store.Name()); size > most {
@@ -171,16 +173,16 @@ func (q *queue) newRow() (r row, err error) {
 	return r, nil
 }
 
-// behind has the new record in hand wait behind those of its key. It then tries up to two records that are due: without
-// that, a key whose records come faster than the step takes them would never catch up.
-func (q *queue) behind() error {
+// queueBehind queues the current new record after the waiting records of its key. It then retries up to two due
+// records. Without that, a key whose records arrive faster than they are retried would never catch up.
+func (q *queue) queueBehind() error {
 	if err := q.add(nil); err != nil {
 		return err
 	}
 	return q.tryDue(2)
 }
 
-func (q *queue) ring(int64) error {
+func (q *queue) onAlarm(int64) error {
 	for {
 		if err := q.tryDue(1); err != nil {
 			return err
@@ -194,7 +196,7 @@ func (q *queue) ring(int64) error {
 
 func (q *queue) due() bool { return len(q.first) > 0 && q.first[0].due <= q.WallTime() }
 
-// setAlarm has ring called when the first record is due, and not before earliest.
+// setAlarm schedules onAlarm for when the first record is due, but not before earliest.
 func (q *queue) setAlarm(earliest int64) {
 	at := int64(math.MaxInt64)
 	if len(q.first) > 0 {
@@ -205,11 +207,11 @@ func (q *queue) setAlarm(earliest int64) {
 		q.cancel = nil
 	}
 	if q.cancel == nil && len(q.first) > 0 {
-		q.alarm, q.cancel = at, q.Schedule(q.node, plan.Schedule{Wall: true, Start: at, Every: 1}, q.ring)
+		q.alarm, q.cancel = at, q.Schedule(q.node, plan.Schedule{Wall: true, Start: at, Every: 1}, q.onAlarm)
 	}
 }
 
-// tryDue tries so many records again, as far as they are due.
+// tryDue retries at most the given number of due records.
 func (q *queue) tryDue(records int) error {
 	for ; records > 0 && q.due(); records-- {
 		if err := q.tryAgain(heap.Pop(&q.first).(*ticket)); err != nil {
@@ -219,7 +221,7 @@ func (q *queue) tryDue(records int) error {
 	return nil
 }
 
-// tryAgain tries the record of a ticket, which then leaves or waits again.
+// tryAgain retries the record of a ticket, and then removes or reschedules it.
 func (q *queue) tryAgain(t *ticket) error {
 	b, _, _, err := q.store.Get(t.number)
 	if err != nil {
@@ -240,7 +242,8 @@ func (q *queue) tryAgain(t *ticket) error {
 	return q.store.Put(t.number, r.encode(), r.record.Timestamp)
 }
 
-// run gives r to the step with its source record in hand, for the errors and dead letters of this step and of those behind it.
+// run passes r to the operator. It makes r's source record the current record, for the errors and dead letters of this
+// and downstream operators.
 func (q *queue) run(r *row) (err error) {
 	c := q.Current()
 	before := *c
@@ -254,10 +257,10 @@ func (q *queue) run(r *row) (err error) {
 		*c, q.trying = before, nil
 		q.At().Resume(int32(q.node.ID))
 	}()
-	return q.step.try(&r.record)
+	return q.op.try(&r.record)
 }
 
-// byDue is a heap of tickets. Those that are due at one time come in the order of their arrival.
+// byDue is a heap of tickets, ordered by due time and then by arrival.
 type byDue []*ticket
 
 func (h byDue) Len() int      { return len(h) }

@@ -14,25 +14,26 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A row is a record that waits. docs/reference/store.md has its format.
+// A row is a record that waits for a retry. docs/reference/store.md describes its format.
 type row struct {
-	due    int64     // time of day, in ms
-	tries  int64     // that have failed
-	record plan.Raw  // the step's input
+	due    int64     // wall-clock time in ms
+	tries  int64     // number of failed attempts
+	record plan.Raw  // the operator's input
 	topic  string    // of source
-	source *plan.Raw // the record that was read; nil if a timer or a commit has made the input
+	source *plan.Raw // the record that was consumed; nil if a timer or a commit produced the input
 }
 
-// What a row has of its source record.
+// The ways in which a row stores its source record.
 const (
 	noSource   = iota
-	sameSource // topic and offset: all else is as in the step's input
+	sameSource // only topic and offset; the rest equals the operator's input
 	ownSource
 )
 
 var errRow = fmt.Errorf("record that waits for a retry: %w", state.ErrDamaged)
 
-// rows is the encoding of the store's values. Its name has those of the input's encodings, so that a change is noticed.
+// rows returns the serde of the store's values. Its name includes the names of the input's encodings, so that a change
+// of these is detected.
 func rows(keys, values string) serde.Serde[[]byte] {
 	s := serde.Bytes
 	s.Name = fmt.Sprintf("retry(%s,%s)", keys, values)
@@ -105,7 +106,7 @@ func decodeRow(b []byte) (row, error) {
 	return r, nil
 }
 
-// KeyOf returns the key that has brought the record in a row of the changelog to its partition. false: the row is damaged.
+// KeyOf returns the key by which the record in a changelog row was partitioned. It returns false if the row is damaged.
 func KeyOf(change *plan.Raw) ([]byte, bool) {
 	r, err := decodeRow(change.Value)
 	if r.source != nil {

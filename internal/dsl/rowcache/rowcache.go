@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rowcache caches the rows of a table that one goroutine writes and many read. Nobody takes a lock.
+// Package rowcache is a lock-free cache for the rows of a table that one goroutine writes and many read.
 //
-// A slot of the hash table leads to a chain of entries, which never change. A reader that misses reads the row, and adds it
-// only if the slot is still as it was before the read. The writer puts a new mark into the slots of the keys that it has
-// changed. So a row that was read before a change is either removed or never added.
+// Each slot of the hash table points to a chain of immutable entries. On a miss, a reader reads the row and adds it
+// only if the slot has not changed since before the read. The writer replaces the chains of changed keys with a new
+// marker entry. So a row that was read before a change is either removed or never added.
 package rowcache
 
 import (
@@ -16,29 +16,31 @@ import (
 )
 
 const (
-	// leastRoom is the memory of a new cache, in bytes.
-	leastRoom = 256 << 10
-	// roomPerSlot is about the memory of a small row.
-	roomPerSlot = 128
-	// A cache that cannot grow is emptied after it has refused so many times its room: other keys may be in use by now.
-	refusedRooms = 4
+	// minCapacity is the capacity of a new cache, in bytes.
+	minCapacity = 256 << 10
+	// bytesPerSlot is the approximate size of a small row.
+	bytesPerSlot = 128
+	// A cache that cannot grow is emptied once it has rejected this many times its capacity, because the set of hot
+	// keys may have changed.
+	maxRejectedCapacities = 4
 )
 
-// A Cache holds rows of type R by their encoded keys. Any goroutine may call Get; the other methods belong to the writer.
+// A Cache holds rows of type R by their encoded keys. Any goroutine may call Get; only the writer may call the other
+// methods.
 type Cache[R any] struct {
 	seed  maphash.Seed
 	table atomic.Pointer[table[R]]
 }
 
 type table[R any] struct {
-	slots []atomic.Pointer[entry[R]]
-	room  int64
+	slots    []atomic.Pointer[entry[R]]
+	capacity int64
 
-	_             [64]byte     // hits read the fields above, misses write those below
-	used, refused atomic.Int64 // bytes
+	_              [64]byte     // against false sharing: hits read the fields above, misses write the fields below
+	used, rejected atomic.Int64 // bytes
 }
 
-// An entry with the hash 0 is a mark.
+// An entry is a cached row, or the writer's marker if hash is 0.
 type entry[R any] struct {
 	hash  uint64
 	key   string
@@ -50,12 +52,12 @@ type entry[R any] struct {
 // New returns an empty cache.
 func New[R any]() *Cache[R] {
 	c := &Cache[R]{seed: maphash.MakeSeed()}
-	c.renew(leastRoom)
+	c.renew(minCapacity)
 	return c
 }
 
-func (c *Cache[R]) renew(room int64) {
-	t := &table[R]{slots: make([]atomic.Pointer[entry[R]], 1<<(bits.Len64(uint64(room/roomPerSlot))-1)), room: room}
+func (c *Cache[R]) renew(capacity int64) {
+	t := &table[R]{slots: make([]atomic.Pointer[entry[R]], 1<<(bits.Len64(uint64(capacity/bytesPerSlot))-1)), capacity: capacity}
 	t.used.Store(8 * int64(len(t.slots)))
 	c.table.Store(t)
 }
@@ -66,7 +68,8 @@ func (t *table[R]) slot(hash uint64) *atomic.Pointer[entry[R]] {
 	return &t.slots[hash&uint64(len(t.slots)-1)]
 }
 
-// Get returns the row of key. If the cache lacks it, read returns it, with the memory that it points to.
+// Get returns the row of key. On a miss it calls read, which returns the row and the number of bytes that the row
+// points to.
 func (c *Cache[R]) Get(key []byte, read func(key []byte) (row R, bytes int, err error)) (R, error) {
 	t, hash := c.table.Load(), c.hash(key)
 	slot := t.slot(hash)
@@ -81,15 +84,15 @@ func (c *Cache[R]) Get(key []byte, read func(key []byte) (row R, bytes int, err 
 		return row, err
 	}
 	size := int64(unsafe.Sizeof(*first)) + int64(len(key)+bytes)
-	if t.used.Load()+size > t.room {
-		t.refused.Add(size)
+	if t.used.Load()+size > t.capacity {
+		t.rejected.Add(size)
 	} else if slot.CompareAndSwap(first, &entry[R]{hash, string(key), first, size, row}) {
 		t.used.Add(size)
 	}
 	return row, nil
 }
 
-// Forget removes the rows of keys. The writer calls it when reads give their new values.
+// Forget removes the rows of keys. The writer calls it once the new values are visible to readers.
 func (c *Cache[R]) Forget(keys iter.Seq[[]byte]) {
 	t, mark, freed := c.table.Load(), &entry[R]{}, int64(0)
 	for key := range keys {
@@ -100,19 +103,20 @@ func (c *Cache[R]) Forget(keys iter.Seq[[]byte]) {
 	t.used.Add(-freed)
 }
 
-// Fit enlarges a full cache and shrinks one that has lost its memory; either is empty afterwards. reserve reports whether
-// the cache may have so many bytes in all. If rows were refused, Fit returns the room that was too small, else 0.
+// Fit enlarges a full cache, and shrinks one whose memory budget was reduced. A resized cache is empty. reserve reports
+// whether the cache may use the given total number of bytes. outgrown is the previous capacity if rows were rejected
+// for lack of space, else 0.
 func (c *Cache[R]) Fit(reserve func(bytes int64) bool) (outgrown int64, enlarged bool) {
 	t := c.table.Load()
-	room, refused := t.room, t.refused.Load()
-	if refused > 0 {
-		outgrown, room = room, 4*room
+	capacity, rejected := t.capacity, t.rejected.Load()
+	if rejected > 0 {
+		outgrown, capacity = capacity, 4*capacity
 	}
-	for !reserve(room) && room > leastRoom {
-		room /= 2
+	for !reserve(capacity) && capacity > minCapacity {
+		capacity /= 2
 	}
-	if room != t.room || refused > refusedRooms*room {
-		c.renew(room)
+	if capacity != t.capacity || rejected > maxRejectedCapacities*capacity {
+		c.renew(capacity)
 	}
-	return outgrown, room > t.room
+	return outgrown, capacity > t.capacity
 }

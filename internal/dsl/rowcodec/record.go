@@ -13,7 +13,8 @@ import (
 
 var errRecord = fmt.Errorf("waiting record: %w", state.ErrDamaged)
 
-// Records is the encoding of records that wait in a store, whose row has their timestamp:
+// Records returns the serde for records that are buffered in a store. It omits the timestamp, which the store's row
+// holds:
 //
 //	headers | key | value
 func Records[K, V any](keys serde.Serde[K], values serde.Serde[V]) serde.Serde[processor.Record[K, V]] {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rowcodec encodes the parts that rows of several stores are made of: numbers as varints, values with their
-// length, headers. The formats are part of those stores.
+// Package rowcodec encodes the building blocks of the rows of several stores: varints, length-prefixed values and
+// headers. These encodings are part of the stores' on-disk formats.
 package rowcodec
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// AppendBytes appends a length plus 2 and the bytes, or 0 if ok is false.
+// AppendBytes appends len(b)+2 as a uvarint and then b, or just 0 if ok is false.
 func AppendBytes(dst, b []byte, ok bool) []byte {
 	if !ok {
 		return append(dst, 0)
@@ -21,7 +21,7 @@ func AppendBytes(dst, b []byte, ok bool) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))+2), b...)
 }
 
-// AppendValue appends a value as AppendBytes does, and the null of its type as 1.
+// AppendValue appends an encoded value as AppendBytes does. The null of its type is written as 1.
 func AppendValue[V any](dst []byte, values serde.Serde[V], v opt.V[V]) ([]byte, error) {
 	switch {
 	case !v.OK:
@@ -45,7 +45,7 @@ func AppendAt(dst []byte, values *serde.Untyped, p any) ([]byte, error) {
 	return withLength(dst, b, err)
 }
 
-// withLength inserts the length of the value that b has after dst.
+// withLength inserts the length prefix of the value that was appended to dst to give b.
 func withLength(dst, b []byte, err error) ([]byte, error) {
 	if err != nil {
 		return dst, err
@@ -54,7 +54,7 @@ func withLength(dst, b []byte, err error) ([]byte, error) {
 	return slices.Insert(b, len(dst), binary.AppendUvarint(length[:0], uint64(len(b)-len(dst))+2)...), nil
 }
 
-// AppendHeaders appends the number of headers, and of each the lengths and bytes of its key and value.
+// AppendHeaders appends the number of headers, and then the length-prefixed key and value of each.
 func AppendHeaders(dst []byte, headers []processor.Header) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(headers)))
 	for _, x := range headers {
@@ -65,11 +65,11 @@ func AppendHeaders(dst []byte, headers []processor.Header) []byte {
 	return dst
 }
 
-// A Reader takes a row apart. After a failure everything that it returns is empty.
+// A Reader decodes the fields of a row. After a failure all its methods return zero values.
 type Reader struct {
 	Rest    []byte
 	Err     error
-	Damaged error // what Err is after a failure
+	Damaged error // the error to which Err is set on a failure
 }
 
 // Fail marks the row as damaged.
@@ -96,7 +96,7 @@ func (r *Reader) Below(limit int) int {
 	return int(n)
 }
 
-// Uvarint reads a number.
+// Uvarint reads an unsigned number.
 func (r *Reader) Uvarint() uint64 {
 	v, n := binary.Uvarint(r.Rest)
 	if n <= 0 {
@@ -118,7 +118,7 @@ func (r *Reader) Next(n uint64) []byte {
 	return b
 }
 
-// Bytes reads what AppendBytes has written.
+// Bytes reads a field written by AppendBytes.
 func (r *Reader) Bytes() (b []byte, ok bool) {
 	switch n := r.Uvarint(); {
 	case r.Err != nil || n == 0:
@@ -132,7 +132,7 @@ func (r *Reader) Bytes() (b []byte, ok bool) {
 	}
 }
 
-// Headers reads what AppendHeaders has written. They share no memory with the row.
+// Headers reads headers written by AppendHeaders. They share no memory with the row.
 func (r *Reader) Headers() (headers []processor.Header) {
 	for n := r.Uvarint(); n > 0 && r.Err == nil; n-- {
 		x := processor.Header{Key: string(r.Next(r.Uvarint()))}
@@ -144,7 +144,7 @@ func (r *Reader) Headers() (headers []processor.Header) {
 	return headers
 }
 
-// Encoded reads what AppendValue has written, and returns the input of the serde's Decode: nil for a null.
+// Encoded reads a field written by AppendValue, and returns the input for the serde's Decode: nil for a null.
 func (r *Reader) Encoded() (b []byte, ok bool) {
 	if r.Err == nil && len(r.Rest) > 0 && r.Rest[0] == 1 {
 		r.Rest = r.Rest[1:]
@@ -153,7 +153,7 @@ func (r *Reader) Encoded() (b []byte, ok bool) {
 	return r.Bytes()
 }
 
-// Value reads what AppendValue has written. The error is that of values; Err has those of the row.
+// Value reads and decodes a field written by AppendValue. It returns the serde's error, or r.Err if the row is damaged.
 func Value[V any](r *Reader, values serde.Serde[V]) (v opt.V[V], err error) {
 	b, ok := r.Encoded()
 	if !ok {

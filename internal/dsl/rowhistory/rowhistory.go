@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rowhistory keeps the rows that a table had before its last changes, for an operator that the table runs ahead of:
-// see [plan.Node.KeepEarlier].
+// Package rowhistory keeps earlier versions of a table's rows, for an operator that looks rows up while the table runs
+// ahead of it in event time. See [plan.Node.KeepEarlier].
 //
-// A turn is the place of a record in the order of event time. Each change leaves its turn and the row that it has replaced.
-// The rows of a key form a queue, and a lookup removes those that it has passed. So the operator never sees a row go back,
-// whatever the turns of its records. The format is in docs/reference/store.md.
+// A turn is the position of a record in event-time order, as bytes that sort in that order. For each change, the store
+// keeps the change's turn and the row that it replaced. The rows of a key form a queue, and a lookup removes the rows
+// up to its own turn. So the operator never sees an older version after a newer one, whatever the turns of its records.
+// docs/reference/store.md describes the format.
 package rowhistory
 
 import (
@@ -19,13 +20,14 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// numberBytes follow the table's key in a key of the store. The number 0 is that of the head.
+// numberBytes is the size of the sequence number that follows the table's key in a store key. Number 0 is the key's
+// head.
 const numberBytes = 8
 
 // sweptAtOnce is how many rows one call of Sweep reads.
 const sweptAtOnce = 2048
 
-// Store returns the definition of a store for a table whose keys have a suffix: see [plan.Rows].
+// Store returns the definition of the store for a table. For suffix, see [plan.Rows].
 func Store(name, site string, suffix int) *plan.Store {
 	return &plan.Store{
 		Name: name, Site: site, Rows: plan.Rows{Suffix: suffix + numberBytes}, Prefetchers: plan.NoPrefetchers,
@@ -35,11 +37,11 @@ func Store(name, site string, suffix int) *plan.Store {
 	}
 }
 
-// Rows is such a store in one task. Keys and rows are encoded.
+// Rows is the open store of one task. Its methods take and return encoded keys and rows.
 type Rows struct {
-	store *state.KeyValueStore[[]byte, []byte]
-	place []byte        // reused
-	next  opt.V[[]byte] // where the sweep goes on
+	store  *state.KeyValueStore[[]byte, []byte]
+	keyBuf []byte        // buffer for store keys
+	next   opt.V[[]byte] // the key at which Sweep continues
 }
 
 // Open returns the rows of an open store.
@@ -49,18 +51,19 @@ func Open(store state.Core) *Rows {
 	return r
 }
 
-// A head says which rows a key has. Like those, it is stored behind a turn.
+// A head holds the range [first, end) of the sequence numbers of a key's rows. Like a row, it is stored with a turn as
+// its prefix.
 type head struct {
 	turn       []byte // of the last row
 	first, end uint64
 }
 
 func (r *Rows) at(key []byte, number uint64) []byte {
-	r.place = binary.BigEndian.AppendUint64(append(r.place[:0], key...), number)
-	return r.place
+	r.keyBuf = binary.BigEndian.AppendUint64(append(r.keyBuf[:0], key...), number)
+	return r.keyBuf
 }
 
-// get returns the turn and the rest of a stored value, or nil.
+// get returns the turn and the remainder of a stored value, or nil if there is none.
 func (r *Rows) get(key []byte, number uint64) (turn, rest []byte, _ error) {
 	v, _, ok, err := r.store.Get(r.at(key, number))
 	switch {
@@ -87,12 +90,12 @@ func (r *Rows) setHead(key []byte, h head, timestamp int64) error {
 	return r.store.Put(r.at(key, 0), binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(bytes.Clone(h.turn), h.first), h.end), timestamp)
 }
 
-// Add notes a change of key. change is its turn, followed by the row that it has replaced; the store keeps it. If the
-// turn is before that of the last change, the order is broken, and no row from before that one is kept.
+// Add records a change of key. change is the turn followed by the replaced row, and the store retains the slice. If the
+// turn precedes that of the key's last change, the order is broken, and all earlier rows of the key are dropped.
 func (r *Rows) Add(key, change []byte, timestamp int64) error {
 	h, err := r.head(key)
 	if err == nil && bytes.Compare(change[:plan.TurnBytes], h.turn) < 0 {
-		_, err = r.pass(key, &h, h.turn, timestamp)
+		_, err = r.dropUpTo(key, &h, h.turn, timestamp)
 	}
 	if err != nil {
 		return err
@@ -100,7 +103,7 @@ func (r *Rows) Add(key, change []byte, timestamp int64) error {
 	return r.push(key, h, change, timestamp)
 }
 
-// Append is Add for a reader that takes each change by At. It keeps all rows, whatever their turns.
+// Append is Add for a reader that consumes every change with At. It keeps all rows, whatever their turns.
 func (r *Rows) Append(key, change []byte, timestamp int64) error {
 	h, err := r.head(key)
 	if err != nil {
@@ -116,7 +119,7 @@ func (r *Rows) push(key []byte, h head, change []byte, timestamp int64) error {
 	return r.setHead(key, head{change[:plan.TurnBytes], h.first, h.end + 1}, timestamp)
 }
 
-// First returns the oldest row of key, or nil. It is for rows that are not swept.
+// First returns the oldest row of key, or nil. Do not use it on a store on which Sweep is called.
 func (r *Rows) First(key []byte) ([]byte, error) {
 	h, err := r.head(key)
 	if err != nil || h.turn == nil {
@@ -126,8 +129,8 @@ func (r *Rows) First(key []byte) ([]byte, error) {
 	return row, err
 }
 
-// At returns the row that key had after the changes up to a turn, or nil if that is its present one. An empty turn is
-// after all.
+// At returns the row that key had after all changes up to turn, or nil if that is its current row. An empty turn is
+// later than all others.
 func (r *Rows) At(key, turn []byte, timestamp int64) (row []byte, _ error) {
 	h, err := r.head(key)
 	if err != nil || h.turn == nil {
@@ -137,14 +140,14 @@ func (r *Rows) At(key, turn []byte, timestamp int64) (row []byte, _ error) {
 		turn = h.turn
 	}
 	first := h.first
-	if row, err = r.pass(key, &h, turn, timestamp); err != nil || h.first == first {
+	if row, err = r.dropUpTo(key, &h, turn, timestamp); err != nil || h.first == first {
 		return row, err
 	}
 	return row, r.setHead(key, h, timestamp)
 }
 
-// pass removes the rows up to a turn, and returns the next one or nil. Sweep may have removed some before.
-func (r *Rows) pass(key []byte, h *head, turn []byte, timestamp int64) ([]byte, error) {
+// dropUpTo removes the rows up to turn, and returns the next row or nil. Sweep may already have removed some.
+func (r *Rows) dropUpTo(key []byte, h *head, turn []byte, timestamp int64) ([]byte, error) {
 	for ; h.first < h.end; h.first++ {
 		at, row, err := r.get(key, h.first)
 		switch {
@@ -159,7 +162,8 @@ func (r *Rows) pass(key []byte, h *head, turn []byte, timestamp int64) ([]byte, 
 	return nil, nil
 }
 
-// Sweep removes some more rows up to a turn, of whatever key. It reports whether it has come to the end of the store.
+// Sweep scans the next part of the store, and removes the rows of all keys up to turn. It reports whether it has
+// reached the end of the store.
 func (r *Rows) Sweep(turn []byte) (ended bool, _ error) {
 	sc := r.store.First(sweptAtOnce+1, r.next, opt.None[[]byte](), state.Forward)
 	defer sc.Close()

@@ -8,30 +8,30 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A herald tells stores which keys fall due next. After a long wait these have left the cache.
-type herald[R any] struct {
-	key       func(dst []byte, at int64, row R) ([]byte, error)
-	warmers   []state.Prefetcher
-	later     iter.Seq[[]byte]
-	announced int // so many of the first entries of the run
-	next      [][]byte
-	buf       []byte // of next
+// An announcer asks stores to prefetch the keys that are due next. After a long wait, their rows have left the cache.
+type announcer[R any] struct {
+	key         func(dst []byte, at int64, row R) ([]byte, error)
+	prefetchers []state.Prefetcher
+	later       iter.Seq[[]byte]
+	announced   int // number of entries at the front of the run that were announced
+	next        [][]byte
+	buf         []byte // backs next
 }
 
 const (
-	nextKeys       = 64      // announced at a time
-	laterKeys      = 8 << 10 // that a store may read ahead, while its worker does nothing else
-	leastAnnounced = 4 << 10 // the rows of a shorter queue are still cached
+	nextKeys      = 64      // announced at a time
+	laterKeys     = 8 << 10 // the most that a store may read ahead while its worker is otherwise idle
+	minToAnnounce = 4 << 10 // the rows of a shorter queue are still in the cache
 )
 
-// Announce has Take give the keys of the next rows to warmers. key appends the encoded key of a row.
-func (q *Queue[R]) Announce(key func(dst []byte, at int64, row R) ([]byte, error), warmers ...state.Prefetcher) {
-	q.herald = herald[R]{key: key, warmers: warmers, later: q.yieldLater}
+// Announce makes Take pass the keys of upcoming rows to prefetchers. key appends the encoded key of a row.
+func (q *Queue[R]) Announce(key func(dst []byte, at int64, row R) ([]byte, error), prefetchers ...state.Prefetcher) {
+	q.announcer = announcer[R]{key: key, prefetchers: prefetchers, later: q.yieldLater}
 }
 
 func (q *Queue[R]) announce() {
 	coming := q.run[q.head:]
-	if q.announced = min(len(coming), nextKeys); q.key == nil || len(coming) < leastAnnounced && q.known == Never {
+	if q.announced = min(len(coming), nextKeys); q.key == nil || len(coming) < minToAnnounce && q.known == Never {
 		return
 	}
 	q.next = q.next[:0]
@@ -39,8 +39,8 @@ func (q *Queue[R]) announce() {
 		q.next = append(q.next, key)
 		return true
 	})
-	for _, warm := range q.warmers {
-		warm(q.next, q.later)
+	for _, prefetch := range q.prefetchers {
+		prefetch(q.next, q.later)
 	}
 }
 
@@ -49,8 +49,9 @@ func (q *Queue[R]) yieldLater(yield func([]byte) bool) {
 	q.encode(nil, later[:min(len(later), laterKeys)], yield)
 }
 
-// encode appends the keys of entries to buf, and yields each. It stops at an error, which the lookup of that key meets again.
-func (h *herald[R]) encode(buf []byte, entries []entry[R], yield func([]byte) bool) []byte {
+// encode appends the keys of entries to buf, and yields each. It stops silently at an error, which the later lookup of
+// that key reports.
+func (h *announcer[R]) encode(buf []byte, entries []entry[R], yield func([]byte) bool) []byte {
 	for i := range entries {
 		more, err := h.key(buf, entries[i].at, entries[i].row)
 		if err != nil || !yield(more[len(buf):]) {

@@ -11,20 +11,18 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// Timers of keys have no numbers. Those of one time come in the order of the encoded keys, which is the same before and after
-// a restart. They are sorted when the first of them is taken.
-
-// ties is the state of that.
+// ties orders per-key timers with equal times. These timers have no sequence numbers. They fire in the order of their
+// encoded keys, which is the same after a restart, and are sorted when the first of them is taken.
 type ties[R any] struct {
 	byKey   bool
-	sorted  bool // the entries of the time at are the first of the run, in their order
+	sorted  bool // the entries with time at are sorted and at the front of the run
 	at      int64
 	encoded []byte
 	keyed   []keyed
-	entries []entry[R] // a copy of those that are sorted
+	entries []entry[R] // a copy of the entries being sorted
 }
 
-// A keyed is the encoded key of the entry at a position.
+// A keyed is the encoded key of an entry, with the entry's position.
 type keyed struct {
 	key []byte
 	at  int
@@ -34,16 +32,16 @@ func sortKeyed(all []keyed) {
 	slices.SortFunc(all, func(a, b keyed) int { return bytes.Compare(a.key, b.key) })
 }
 
-// NewKeyQueue is [NewQueue] for timers of keys, which are added with the number 0. See [Queue.Announce] for key and warmers.
-// scan may give the rows of a time after from in any order.
-func NewKeyQueue[R any](scan Scan[R], save func(at, number int64, row R) error, key func(dst []byte, row R) ([]byte, error), warmers ...state.Prefetcher) *Queue[R] {
+// NewKeyQueue is [NewQueue] for per-key timers, which are added with the number 0. See [Queue.Announce] for key and
+// prefetchers. For times after its from argument, scan may return the rows of one time in any order.
+func NewKeyQueue[R any](scan Scan[R], save func(at, number int64, row R) error, key func(dst []byte, row R) ([]byte, error), prefetchers ...state.Prefetcher) *Queue[R] {
 	q := &Queue[R]{scan: scan, save: save, ties: ties[R]{byKey: true}}
-	q.Announce(func(dst []byte, _ int64, row R) ([]byte, error) { return key(dst, row) }, warmers...)
-	_ = q.load() // what fails is tried again, and told, by Take
+	q.Announce(func(dst []byte, _ int64, row R) ([]byte, error) { return key(dst, row) }, prefetchers...)
+	_ = q.load() // on an error, Take retries and reports it
 	return q
 }
 
-// sortTies puts the entries of the earliest time at the beginning of the run, in their order.
+// sortTies moves the entries with the earliest time, at, to the front of the run and sorts them by key.
 func (q *Queue[R]) sortTies(at int64) (err error) {
 	for len(q.heap) > 0 && q.heap[0].at == at {
 		if q.head == 0 {
@@ -80,17 +78,17 @@ func (q *Queue[R]) sortTies(at int64) (err error) {
 	return nil
 }
 
-// InvertedScan returns the [Scan] for [NewKeyQueue] of a store in which later times sort first. place returns the store's key of
-// a timer, or without a row the lowest key of a time. split takes a key apart.
+// InvertedScan returns the [Scan] for [NewKeyQueue] over a store in which later times sort first. place returns the
+// store key of a timer, or the lowest key of a time if row is nil. split is its inverse.
 func InvertedScan[P, V, R any](store *state.KeyValueStore[P, V], place func(at int64, row *R) P, split func(P) (int64, R)) Scan[R] {
 	return func(from int64, first *R, fn func(at, number int64, row R) bool) error {
 		from = max(from, 0)
 		more := true
 		pass := func(low, high P, order state.Order, earliest int64) error {
 			sc := store.Range(opt.Some(low), opt.Some(high), order)
-			defer sc.Close() //nolint:errcheck // Err has told
+			defer sc.Close() //nolint:errcheck // Err reports it
 			for more && sc.Next() {
-				if at, row := split(sc.Key()); at >= earliest { // a bound equals the timer of an empty key
+				if at, row := split(sc.Key()); at >= earliest { // a range bound equals the store key of a timer with an empty key
 					more = fn(at, 0, row)
 				}
 			}

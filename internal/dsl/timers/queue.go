@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package timers has what waits for the time of a step: rows of its own store, so that it outlives a
-// restart, and the earlier part of them in memory as well, so that nobody looks for them in the store.
+// Package timers is a priority queue for an operator's timers and other rows that wait for a time. The rows are kept in
+// the operator's store, so that they survive a restart. The earliest ones are also kept in memory, so that finding due
+// rows needs no store lookup.
 package timers
 
 import (
@@ -10,59 +11,61 @@ import (
 	"sort"
 )
 
-// Never is after all times.
+// Never is later than all times.
 const Never int64 = math.MaxInt64
 
-// most bounds the rows that a queue has in memory, but for half as many again.
-const most = 1 << 16
+// maxLoaded is the number of rows that a queue loads at once. It holds at most 1.5 times as many in memory.
+const maxLoaded = 1 << 16
 
-// A Queue has the rows of a store that wait for a time, the earliest first.
+// A Queue orders the rows of a store by due time, the earliest first.
 type Queue[R any] struct {
 	scan Scan[R]
 	save func(at, number int64, row R) error
-	// Most rows are added in their order. They wait in run, from position head on, and the others in heap.
+	// Most rows are added in order, and are appended to run, whose live part starts at head. The others go to heap.
 	run, heap []entry[R]
 	head      int
-	// known is a time up to which all rows of the store are in memory. Later ones need not be.
+	// known is a time up to which all rows of the store are in memory. Later rows may be only in the store.
 	known int64
-	// unread is the first row that the last load has left, of the time after known. It is nil if another may be before it.
+	// unread is the first row that the last load did not read; its time is known+1. It is nil if another row may
+	// precede it.
 	unread *R
-	loaded bool  // known is not just that of a load that has failed
-	new    int   // entries that are not in the store
-	err    error // of save, for Save
+	loaded bool  // the last load succeeded, so known is valid
+	new    int   // number of entries that are not in the store yet
+	err    error // the first error from save, which Save returns
 	ties   ties[R]
-	herald[R]
+	announcer[R]
 }
 
 type entry[R any] struct {
 	at, number int64
 	row        R
-	new        bool // it is not in the store
+	new        bool // not in the store yet
 }
 
 func (a *entry[R]) before(b *entry[R]) bool {
 	return a.at < b.at || a.at == b.at && a.number < b.number
 }
 
-// A Scan calls fn for the rows of a store whose time is not before from, the earliest first, until fn returns false. If first
-// is not nil, it may begin at that row of the time from.
+// A Scan calls fn for the rows of a store whose time is at least from, the earliest first, until fn returns false. If
+// first is not nil, it is a row with time from, and the scan may start there.
 type Scan[R any] = func(from int64, first *R, fn func(at, number int64, row R) bool) error
 
-// NewQueue returns a queue of the rows that are in the store. save puts a row into the store; nil: that is done before Add.
+// NewQueue returns a queue of the rows in a store. save writes a row to the store. If save is nil, the caller writes
+// each row before Add.
 func NewQueue[R any](scan Scan[R], save func(at, number int64, row R) error) *Queue[R] {
 	q := &Queue[R]{scan: scan, save: save}
-	_ = q.load() // what fails is tried again, and told, by Take
+	_ = q.load() // on an error, Take retries and reports it
 	return q
 }
 
-// Add adds a row. Those of one time come in the order of their numbers.
+// Add adds a row. Rows with equal times are ordered by number.
 func (q *Queue[R]) Add(at, number int64, row R) {
 	e := entry[R]{at, number, row, q.save != nil}
 	if at > q.known {
-		if at == q.known+1 { // it may come before rows that were read
+		if at == q.known+1 { // it may precede rows that were already loaded
 			q.dropUnknown()
 		}
-		q.keep(&e)
+		q.persist(&e)
 		return
 	}
 	if e.new {
@@ -77,8 +80,8 @@ func (q *Queue[R]) Add(at, number int64, row R) {
 		}
 		q.run = append(q.run, e)
 	}
-	if len(q.run)-q.head+len(q.heap) > most+most/2 {
-		q.forget()
+	if len(q.run)-q.head+len(q.heap) > maxLoaded+maxLoaded/2 {
+		q.evictLatest()
 	}
 }
 
@@ -97,45 +100,45 @@ func (q *Queue[R]) push(e entry[R]) {
 	q.heap[i] = e
 }
 
-// keep puts an entry into the store, unless it is there.
-func (q *Queue[R]) keep(e *entry[R]) {
+// persist writes an entry to the store, unless it is already there.
+func (q *Queue[R]) persist(e *entry[R]) {
 	if e.new && q.err == nil {
 		e.new, q.err = false, q.save(e.at, e.number, e.row)
 	}
 }
 
-// Save puts the rows into the store that are not there yet. It is called before each commit: what was added
-// and taken out since the last one never gets there.
+// Save writes the rows that are not in the store yet. It is called before each commit, so a row that is added and taken
+// between two commits is never written.
 func (q *Queue[R]) Save() error {
 	last := len(q.run)
-	for last > q.head && q.run[last-1].new { // mostly these are all
+	for last > q.head && q.run[last-1].new { // usually these are all the unsaved entries
 		last--
 	}
 	for _, part := range [...][]entry[R]{q.run[last:], q.heap, q.run[q.head:last]} {
 		for i := 0; q.new > 0 && i < len(part); i++ {
 			if part[i].new {
 				q.new--
-				q.keep(&part[i])
+				q.persist(&part[i])
 			}
 		}
 	}
 	return q.err
 }
 
-// forget drops the later rows from memory.
-func (q *Queue[R]) forget() {
+// evictLatest drops the latest rows from memory.
+func (q *Queue[R]) evictLatest() {
 	all := append(slices.Delete(q.run, 0, q.head), q.heap...)
 	sort.Slice(all, func(i, j int) bool { return all[i].before(&all[j]) }) // slices.SortFunc would be compiled for each R
-	q.run, q.head, q.heap, q.known, q.ties.sorted = all, 0, nil, all[most].at-1, false
+	q.run, q.head, q.heap, q.known, q.ties.sorted = all, 0, nil, all[maxLoaded].at-1, false
 	q.dropUnknown()
 }
 
-// dropUnknown drops the rows from memory that are after the known time.
+// dropUnknown drops the rows that are later than known from memory, saving them first.
 func (q *Queue[R]) dropUnknown() {
 	for n := len(q.run) - 1; n >= q.head && q.run[n].at > q.known; n-- {
 		if q.run[n].new {
 			q.new--
-			q.keep(&q.run[n])
+			q.persist(&q.run[n])
 		}
 		q.run[n], q.run = entry[R]{}, q.run[:n]
 	}
@@ -153,7 +156,7 @@ func (q *Queue[R]) first() (e *entry[R], inRun bool) {
 	return nil, false
 }
 
-// Next returns a time that is not after that of the first row, Never if there is none.
+// Next returns a lower bound for the time of the first row, or Never if the queue is empty.
 func (q *Queue[R]) Next() int64 {
 	switch first, _ := q.first(); {
 	case first != nil:
@@ -164,8 +167,8 @@ func (q *Queue[R]) Next() int64 {
 	return q.known + 1
 }
 
-// Crowded returns a time at which more than about so many rows may be due, or Never. It is after that of a Take that
-// found none.
+// Crowded returns a time at which roughly more than the given number of rows may be due, or Never. After a Take that
+// found no due row, the result is later than that Take's time.
 func (q *Queue[R]) Crowded(rows int) int64 {
 	at := min(q.known, Never-1) + 1
 	if i := q.head + rows; i < len(q.run) {
@@ -177,14 +180,14 @@ func (q *Queue[R]) Crowded(rows int) int64 {
 	return at
 }
 
-// A Due row is one whose time has come.
+// A Due is a row whose time has come.
 type Due[R any] struct {
 	Row    R
 	At     int64
-	Stored bool // the caller deletes it from the store before the next call of Take
+	Stored bool // if true, the caller must delete the row from the store before the next Take
 }
 
-// Take takes out the first row if its time is not after now.
+// Take removes and returns the first row if its time is at most now.
 func (q *Queue[R]) Take(now int64) (d Due[R], ok bool, err error) {
 	for q.known < now && q.head == len(q.run) && len(q.heap) == 0 {
 		if err := q.load(); err != nil {
@@ -238,8 +241,8 @@ func (q *Queue[R]) pop() {
 	q.heap[i] = e
 }
 
-// load reads the first rows from the store. It begins behind those that were taken: a scan would pass all their tombstones
-// again with each load.
+// load reads the earliest rows from the store. It starts after the rows that were already taken, because otherwise
+// every load would scan their tombstones again.
 func (q *Queue[R]) load() error {
 	from, first := int64(math.MinInt64), (*R)(nil)
 	if q.loaded {
@@ -248,7 +251,7 @@ func (q *Queue[R]) load() error {
 	q.run, q.head, q.known = q.run[:0], 0, Never
 	q.ties.sorted = false
 	err := q.scan(from, first, func(at, number int64, row R) bool {
-		if len(q.run) == most {
+		if len(q.run) == maxLoaded {
 			q.known, q.unread = at-1, new(row)
 			return false
 		}
@@ -257,7 +260,7 @@ func (q *Queue[R]) load() error {
 	})
 	if q.loaded = err == nil; !q.loaded {
 		q.run, q.known = nil, -1
-	} else if q.ties.byKey && q.known != Never && q.known >= from { // the rows of the last time may be any of them
+	} else if q.ties.byKey && q.known != Never && q.known >= from { // the rows loaded for the last time may not be the first in key order
 		q.dropUnknown()
 	}
 	return err

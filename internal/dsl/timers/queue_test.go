@@ -63,7 +63,7 @@ func testOrder(t *testing.T, later bool) {
 			q.Add(r.at, r.number, r)
 		}
 	}
-	put(0, 2*most)
+	put(0, 2*maxLoaded)
 	for now := int64(0); now < 3000; now += 50 {
 		if now%500 == 0 {
 			if err := q.Save(); err != nil {
@@ -101,7 +101,7 @@ func testOrder(t *testing.T, later bool) {
 			out++
 		}
 		if now < 1500 {
-			put(now, most/16)
+			put(now, maxLoaded/16)
 		}
 	}
 	if len(waits) > 0 || out != int(number) || q.Next() != Never {
@@ -123,31 +123,31 @@ func TestARowThatCannotBeStoredIsTold(t *testing.T) {
 
 func TestSaveFindsNewRowsBeforeStoredOnes(t *testing.T) {
 	store := rows{}
-	for n := range int64(most) {
+	for n := range int64(maxLoaded) {
 		store[waiting{2, n}] = true
 	}
 	q := NewQueue(store.scan, func(_, _ int64, row waiting) error {
 		store[row] = true
 		return nil
 	})
-	const added = most/2 + 1 // the queue sorts them in, and forgets later ones
+	const added = maxLoaded/2 + 1 // the queue sorts them in, and forgets later ones
 	for n := range int64(added) {
 		q.Add(1, n, waiting{1, n})
 	}
-	if err := q.Save(); err != nil || len(store) != most+added {
-		t.Errorf("%d of %d rows are stored: %v", len(store), most+added, err)
+	if err := q.Save(); err != nil || len(store) != maxLoaded+added {
+		t.Errorf("%d of %d rows are stored: %v", len(store), maxLoaded+added, err)
 	}
 }
 
 // A store keeps a tombstone of each row that was taken, and a scan passes those in its range.
 func TestRowsThatFallDueTogetherArePassedOnce(t *testing.T) {
-	const n, earliest = 10 * most, 10
+	const n, earliest = 10 * maxLoaded, 10
 	for name, c := range map[string]struct {
 		perTime   int64
 		usesFirst bool
 	}{
 		"few of each time, by a scan that goes by the time alone": {7, false},
-		"more of one time than memory has":                        {3*most + 7, true},
+		"more of one time than memory has":                        {3*maxLoaded + 7, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			taken, passed := int64(0), int64(0)
@@ -179,13 +179,13 @@ func TestRowsThatFallDueTogetherArePassedOnce(t *testing.T) {
 
 func TestARowThatIsAddedBeforeTheFirstUnreadOneIsFound(t *testing.T) {
 	store := rows{}
-	for n := range int64(most + 1) {
+	for n := range int64(maxLoaded + 1) {
 		store[waiting{5, n}] = true
 	}
 	q := NewQueue(store.scan, nil)
 	store[waiting{5, -1}] = true
 	q.Add(5, -1, waiting{5, -1})
-	if at := q.Crowded(2 * most); at != 5 {
+	if at := q.Crowded(2 * maxLoaded); at != 5 {
 		t.Errorf("Crowded = %d, want the time of the unread rows", at)
 	}
 	for d, ok, _ := q.Take(5); ok; d, ok, _ = q.Take(5) {

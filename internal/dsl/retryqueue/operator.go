@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package retryqueue is the policy RetryLater: it lays the records at which a step fails aside in a store, and gives them to the
-// step again by the time of day.
+// Package retryqueue implements the error policy RetryLater. It keeps the records on which an operator fails in a
+// store, and passes them to the operator again after a wall-clock delay.
 //
-// The step itself does not know of it. It is built with an environment whose Failed takes the record, and its entry is wrapped.
+// The operator is unaware of this. Its entry function is wrapped, and it is built with a [plan.Env] whose Failed method
+// queues the record.
 //
-// The store has one row per record and nothing else, so a changelog that ends in the middle of a commit is consistent. The
-// order of the rows, by due time and within a key, is kept in memory and rebuilt by one scan when the task starts.
+// The store has one row per record and nothing else, so a changelog that ends in the middle of a commit is consistent.
+// The order of the rows, by due time and within a key, is kept in memory and rebuilt by one scan when the task starts.
 package retryqueue
 
 import (
@@ -19,7 +20,7 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// SetPolicy gives a step its policy, with the store that RetryLater needs.
+// SetPolicy sets the error policy of n, and adds the store that RetryLater needs.
 func SetPolicy(g *plan.Graph, n *plan.Node, p *plan.Policy) {
 	if n.Policy != nil && n.Policy.Later != nil {
 		g.Fail(plan.Site(), "%s: the step has a policy with RetryLater already", n.Op)
@@ -57,8 +58,8 @@ func storeName(n *plan.Node) string {
 	return "retries"
 }
 
-// Allow lets n, the step behind in, have the policy. The step must report a failure to Env.Failed, with its try, before its
-// entry returns.
+// Allow makes RetryLater available for n, whose input is in. The operator must report each failure to Env.Failed, with
+// the number of the attempt, before its entry function returns.
 func Allow(in flow.Stream, n *plan.Node) {
 	n.RetryLater = func(store string) {
 		what := fmt.Sprintf("RetryLater: store %q", store)
@@ -66,7 +67,7 @@ func Allow(in flow.Stream, n *plan.Node) {
 		n.Use.BorrowsHeaders = false
 		addStore(plan.GraphOf(in.T), n, store, keys.Suffix, rows(keys.Name, values.Name))
 		n.Make = func(env plan.Env, outs []any) (any, error) {
-			s := &step{keys: keys, values: values, key: in.Key.New(), value: in.Value.New(), buf: []byte{}, here: flow.PlaceOf(env, n)}
+			s := &operator{keys: keys, values: values, key: in.Key.New(), value: in.Value.New(), buf: []byte{}, here: flow.PlaceOf(env, n)}
 			s.queue = newQueue(env, n, store, s)
 			entry, err := build(s.queue, outs)
 			if err != nil {
@@ -87,32 +88,32 @@ func addStore(g *plan.Graph, n *plan.Node, name string, suffix int, values serde
 	}))
 }
 
-// A step is the typed part, in one task. It implements [typed].
-type step struct {
+// An operator wraps the entry function of one node in one task, and encodes and decodes its records.
+type operator struct {
 	keys, values serde.Untyped
-	key, value   any // of a record that has waited
+	key, value   any // decoding targets for a retried record
 	here         flow.Place
 	entry        flow.Entry
 	queue        *queue
-	record       flow.Record // the new one in hand
+	record       flow.Record // the current new record
 	buf          []byte
 }
 
-func (s *step) process(r flow.Record) error {
+func (s *operator) process(r flow.Record) error {
 	s.record = r
 	if len(s.queue.last) == 0 || s.keys.IsNull(r.Key) {
 		return s.entry(r)
 	}
 	s.here.Enter()
-	if key, err := s.keys.Append(s.buf[:0], r.Key); err == nil { // a key without bytes has no record that waits
+	if key, err := s.keys.Append(s.buf[:0], r.Key); err == nil { // a key that cannot be encoded has no waiting records
 		if s.buf = key; s.queue.last[string(key)] != nil {
-			return s.queue.behind()
+			return s.queue.queueBehind()
 		}
 	}
 	return s.entry(r)
 }
 
-func (s *step) encode() (r plan.Raw, err error) {
+func (s *operator) encode() (r plan.Raw, err error) {
 	r.Timestamp, r.Headers = s.record.Timestamp, s.record.Headers
 	if r.Key, err = s.keys.Encode(s.record.Key); err == nil {
 		r.Value, err = s.values.Encode(s.record.Value)
@@ -120,7 +121,7 @@ func (s *step) encode() (r plan.Raw, err error) {
 	return r, err
 }
 
-func (s *step) try(raw *plan.Raw) (err error) {
+func (s *operator) try(raw *plan.Raw) (err error) {
 	r := flow.Record{Key: s.key, Value: s.value, Timestamp: raw.Timestamp, Headers: raw.Headers}
 	if err = s.keys.Decode(r.Key, raw.Key); err == nil {
 		err = s.values.Decode(r.Value, raw.Value)
