@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package changeop tells change events from other JSON objects. Package connect/change has their format, and depends
-// on packages that must recognise them.
+// Package changeop distinguishes change-data-capture events from other JSON objects. Package connect/change defines the
+// event format, but imports packages that need this test, so the test cannot live there.
 package changeop
 
 import "bytes"
 
-// Of returns the "op" of a change event, or "" for any other object. field returns the JSON of one of the object's
-// fields without space around it, or nil.
+// Of returns the "op" of a change event, or "" for any other object. field returns the JSON of the object's field with
+// the given name, without surrounding white space, or nil.
 func Of[V ~[]byte](field func(name string) V) string {
 	op := field("op")
 	if len(op) != len(`"c"`) || op[0] != '"' || !bytes.HasPrefix(field("source"), []byte("{")) {

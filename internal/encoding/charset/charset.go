@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package charset turns bytes into text. A byte-order mark decides the encoding. Without one it is the encoding that
-// the user has named, or UTF-8. Nothing is guessed, and invalid UTF-8 is passed on for the caller to reject.
+// Package charset decodes text input to UTF-8. A byte-order mark determines the encoding. Without one, the encoding is
+// the one that the user has named, or UTF-8. Nothing is guessed, and invalid UTF-8 is passed on for the caller to
+// reject.
 package charset
 
 import (
@@ -19,7 +20,7 @@ func NewReader(r io.Reader) io.Reader { return NewReaderFor(r, encoding.Nop) }
 
 // NewReaderFor is [NewReader] for text that has the named encoding unless it begins with a byte-order mark.
 func NewReaderFor(r io.Reader, named encoding.Encoding) io.Reader {
-	return transform.NewReader(r, &prompt{Transformer: decoder(named), decided: named != encoding.Nop})
+	return transform.NewReader(r, &interactive{Transformer: decoder(named), decided: named != encoding.Nop})
 }
 
 // Decode returns data as UTF-8, without a byte-order mark. The result may share memory with data.
@@ -41,22 +42,22 @@ func decoder(named encoding.Encoding) transform.Transformer {
 	return unicode.BOMOverride(named.NewDecoder())
 }
 
-// prompt keeps the decoder from waiting for the three bytes of a mark when a shorter line is typed.
-type prompt struct {
+// interactive keeps the decoder from waiting for the three bytes of a byte-order mark when a user types a shorter line.
+type interactive struct {
 	transform.Transformer
 	decided bool
 }
 
 // Transform implements [transform.Transformer].
-func (p *prompt) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, _ error) {
+func (p *interactive) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, _ error) {
 	if !p.decided && len(src) > 0 {
 		p.decided, atEOF = true, atEOF || src[0] < utf8.RuneSelf
 	}
 	return p.Transformer.Transform(dst, src, atEOF)
 }
 
-// Binary reports whether the first line of decoded text has a zero byte, as UTF-16 without a byte-order mark does.
-// Leading zeros do not count: a log that is truncated under its writer begins with them.
+// Binary reports whether the first line of decoded text contains a zero byte, as UTF-16 without a byte-order mark does.
+// Leading zeros are ignored, because a log file that is truncated while it is being written begins with them.
 func Binary(text []byte) bool {
 	text = bytes.TrimLeft(text, "\x00")
 	i := bytes.IndexAny(text, "\x00\r\n")

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package envelope takes a change event apart and puts it together again, for transforms and mappings that act on its
-// row. What they do to a table's events is planned once for each set of columns.
+// Package envelope parses and rebuilds the envelope of a change event: the JSON object around the "before" and "after"
+// rows. It serves the transforms and mappings that act on the row. [Plans] lets them compute their work once for each
+// table and set of columns.
 package envelope
 
 import (
@@ -17,14 +18,14 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// An Event is a [change.Event] or an event of Debezium.
+// An Event is a parsed [change.Event] or Debezium event.
 type Event struct {
 	Op            change.Op
 	Before, After jsondoc.Object // nil for null
-	Fields        jsondoc.Object // of the envelope
+	Fields        jsondoc.Object // all fields of the envelope
 }
 
-// Parse returns the event that a record's value is, or nil.
+// Parse parses a record's value. It returns nil if the value is not a change event.
 func Parse(value []byte) *Event {
 	if !bytes.Contains(value, []byte(`"op"`)) {
 		return nil
@@ -45,7 +46,7 @@ func rowOf(v jsondoc.Value) jsondoc.Object {
 	return v.Fields(make(jsondoc.Object, 0, 8))
 }
 
-// HasRow is false for a truncation and for the markers of a snapshot.
+// HasRow reports whether the event carries a row. Truncations and snapshot markers do not.
 func (e *Event) HasRow() bool { return e.Before != nil || e.After != nil }
 
 // Row returns the row after the change, or the one that was deleted.
@@ -59,18 +60,18 @@ func (e *Event) Row() jsondoc.Object {
 // Source returns a field of the event's "source", or nil.
 func (e *Event) Source(name string) jsondoc.Value { return e.Fields.Get("source").Get(name) }
 
-// MarkIncomplete makes the end of a snapshot say that rows were rejected.
+// MarkIncomplete marks an end-of-snapshot event to show that rows were rejected.
 func (e *Event) MarkIncomplete() {
 	source := e.Fields.Get("source").Fields(nil).Set("snapshot", jsondoc.String(change.SnapshotIncomplete))
 	e.Fields = e.Fields.Set("source", source.Value())
 }
 
-// Has reports whether the envelope has a field.
+// Has reports whether the envelope has the named field.
 func (e *Event) Has(name string) bool {
 	return name == "before" || name == "after" || e.Fields.Get(name) != nil
 }
 
-// Value returns the event in new memory.
+// Value encodes the event into newly allocated memory.
 func (e *Event) Value() jsondoc.Value {
 	e.setRow("before", e.Before)
 	e.setRow("after", e.After)
@@ -85,7 +86,7 @@ func (e *Event) setRow(name string, row jsondoc.Object) {
 	}
 }
 
-// Declare replaces the event's columns with a result of [Encode], if it declares any.
+// Declare replaces the event's column list, if it has one, with a result of [Encode].
 func (e *Event) Declare(columns jsondoc.Value) {
 	if e.declares() {
 		e.Fields = e.Fields.Set("columns", columns)
@@ -94,19 +95,20 @@ func (e *Event) Declare(columns jsondoc.Value) {
 
 func (e *Event) declares() bool { return e.Fields.Get("columns").Kind() == jsondoc.KindArray }
 
-// Encode returns columns as events have them.
+// Encode returns columns in the format of an event's "columns" field.
 func Encode(columns []change.Column) jsondoc.Value {
 	text, _ := json.Marshal(columns) // strings and bools always encode
 	return text
 }
 
-// Unchanged reports whether a column's value is left out of its row.
+// Unchanged reports whether the source omitted a column's value from the row.
 func Unchanged(v jsondoc.Value) bool { return v == nil || change.IsUnavailable(v) }
 
-// A Table is what an event tells of its table.
+// A Table describes the table of an event, as far as the event reveals it.
 type Table struct {
 	Topic string
-	// Columns are those that the event declares. Failing that they are the fields of its row, without types.
+	// Columns lists the columns that the event declares. If it declares none, they are the fields of its row, without
+	// types.
 	Columns []change.Column
 	Typed   bool
 	// Complete is false if the table may have more columns.
@@ -133,7 +135,7 @@ func (e *Event) complete() bool {
 	return e.declares() || e.Op == change.Read || e.Op == change.Create || e.HasRow() && change.FromDebezium(e.Source)
 }
 
-// Index returns the place of a column, or -1.
+// Index returns the position of a column, or -1.
 func (t Table) Index(name string) int {
 	return slices.IndexFunc(t.Columns, func(c change.Column) bool { return c.Name == name })
 }
@@ -158,17 +160,18 @@ func (t Table) NoColumn(name string) error {
 	return fmt.Errorf("the table of %s has no column %q, only %.300s", t.Topic, name, strings.Join(names, ", "))
 }
 
-// Plans remembers a P for each table. The zero value is ready.
+// Plans caches a P for each table and set of columns. The zero value is ready to use.
 type Plans[P any] struct {
 	known map[string]P
 	id    []byte
 }
 
-// maxPlans is the number of tables at which all are forgotten.
+// maxPlans is the size at which the cache is cleared.
 const maxPlans = 10_000
 
-// For returns the plan for the table of e, which is the value of r. An error of plan is a mistake of the config, so it
-// is [connect.ErrUnavailable]: no setting skips the records or makes them dead letters.
+// For returns the plan for the table of e, which is the value of r, calling plan on a cache miss. An error from plan is
+// a configuration error, so For wraps it as [connect.ErrUnavailable]: no setting then skips the records or turns them
+// into dead letters.
 func (p *Plans[P]) For(r *connect.Record, e *Event, plan func(*Event, Table) (P, error)) (P, error) {
 	p.id = append(append(append(p.id[:0], r.Topic...), 0), e.Fields.Get("columns")...)
 	if !e.declares() {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package jsondoc takes JSON apart and puts it together one level at a time. Values stay text, so fields keep their
-// order and numbers their digits.
+// Package jsondoc reads and edits JSON one level at a time. Values stay in text form, so fields keep their order and
+// numbers keep their digits.
 //
-// [Parse] checks a text once. The methods of [Value] trust that check, and their results alias the text.
+// [Parse] validates a text once. The methods of [Value] rely on that, and their results alias the text.
 package jsondoc
 
 import (
@@ -15,13 +15,13 @@ import (
 	"strings"
 )
 
-// A Value is valid JSON without space around it. Nil is a value that is absent.
+// A Value is valid JSON without surrounding white space. A nil Value is absent.
 type Value []byte
 
 // Null is JSON's null.
 var Null = Value("null")
 
-// A Kind is the type of a value, as errors name it.
+// A Kind is the type of a value, spelled for use in error messages.
 type Kind string
 
 // The kinds. An absent value is a null.
@@ -38,7 +38,8 @@ const space = " \t\r\n"
 
 var duplicates = jsontext.AllowDuplicateNames(true)
 
-// Parse reports whether text is one JSON value in UTF-8. A name may occur twice in an object.
+// Parse returns text as a Value, and reports whether it is a single JSON value in UTF-8. Duplicate names in an object
+// are allowed.
 func Parse(text []byte) (Value, bool) {
 	text = bytes.Trim(text, space)
 	if len(text) == 0 || strings.IndexByte(`{["-0123456789tfn`, text[0]) < 0 || !jsontext.Value(text).IsValid(duplicates) {
@@ -47,7 +48,7 @@ func Parse(text []byte) (Value, bool) {
 	return slices.Clip(text), true
 }
 
-// Of returns a key or value of a record: JSON as it is, other text as a string, nil as nil.
+// Of converts a record's key or value to a Value: JSON stays as it is, other text becomes a string, and nil stays nil.
 func Of(data []byte) Value {
 	if v, ok := Parse(data); ok || data == nil {
 		return v
@@ -55,7 +56,7 @@ func Of(data []byte) Value {
 	return String(data)
 }
 
-// Data returns v as a key or value of a record: a string without its quotes, a null as nil.
+// Data converts v to a record's key or value: a string loses its quotes, and a null becomes nil.
 func (v Value) Data() []byte {
 	if v.Kind() == KindNull {
 		return nil
@@ -66,9 +67,9 @@ func (v Value) Data() []byte {
 // String returns text as a JSON string. Bytes that are not UTF-8 become U+FFFD.
 func String[T ~string | ~[]byte](text T) Value { return AppendString(nil, text) }
 
-// AppendString appends what [String] returns.
+// AppendString appends the result of [String] to dst.
 func AppendString[T ~string | ~[]byte](dst []byte, text T) []byte {
-	dst, _ = jsontext.AppendQuote(dst, text) // the error only tells of the replacement
+	dst, _ = jsontext.AppendQuote(dst, text) // the error only reports that bytes were replaced
 	return dst
 }
 
@@ -80,7 +81,7 @@ func Float(f float64, bits int) Value {
 	return AppendFloat(nil, f, bits)
 }
 
-// AppendFloat appends the fewest digits that tell a finite f from its neighbours, with a point or an exponent.
+// AppendFloat appends the shortest decimal that identifies the finite f. It always has a point or an exponent.
 func AppendFloat(dst []byte, f float64, bits int) []byte {
 	if abs := math.Abs(f); abs != 0 && (abs < 1e-6 || abs >= 1e21) {
 		return strconv.AppendFloat(dst, f, 'e', -1, bits)
@@ -127,7 +128,7 @@ func (v Value) Text() []byte {
 	return text
 }
 
-// Elements returns those of an array, and none of other values.
+// Elements returns the elements of an array, or nil if v is not an array.
 func (v Value) Elements() (all []Value) {
 	if v.Kind() != KindArray {
 		return nil
@@ -138,7 +139,8 @@ func (v Value) Elements() (all []Value) {
 	return all
 }
 
-// Fields returns those of an object, and none of other values. It uses the memory of reuse, which may be nil.
+// Fields returns the fields of an object, or none if v is not an object. It reuses the memory of reuse, which may be
+// nil.
 func (v Value) Fields(reuse Object) Object {
 	o := reuse[:0]
 	if v.Kind() != KindObject {
@@ -152,10 +154,10 @@ func (v Value) Fields(reuse Object) Object {
 	return o
 }
 
-// Get returns the last field of a name, or nil if v is no object or has none.
+// Get returns the value of the last field with the given name, or nil if there is none or v is not an object.
 func (v Value) Get(name string) Value {
-	var room [16]Field
-	return v.Fields(room[:]).Get(name)
+	var buf [16]Field
+	return v.Fields(buf[:]).Get(name)
 }
 
 // next returns the first value in the rest of an object or array, or nil at its end.

@@ -10,10 +10,10 @@ type Field struct {
 	Value Value
 }
 
-// An Object is fields in order. Its methods change it in place.
+// An Object is an ordered list of fields. Its methods modify it in place.
 type Object []Field
 
-// Get returns the last field of a name, or nil.
+// Get returns the value of the last field with the given name, or nil.
 func (o Object) Get(name string) Value {
 	for _, f := range slices.Backward(o) {
 		if string(f.Name) == name {
@@ -23,7 +23,7 @@ func (o Object) Get(name string) Value {
 	return nil
 }
 
-// Set gives all fields of a name the value, or adds one at the end.
+// Set sets all fields with the given name to v, or appends such a field if there is none.
 func (o Object) Set(name string, v Value) Object {
 	found := false
 	for i := range o {
@@ -37,12 +37,12 @@ func (o Object) Set(name string, v Value) Object {
 	return append(o, Field{[]byte(name), v})
 }
 
-// Delete removes all fields of a name.
+// Delete removes all fields with the given name.
 func (o Object) Delete(name string) Object {
 	return slices.DeleteFunc(o, func(f Field) bool { return string(f.Name) == name })
 }
 
-// Value returns o in new memory. An absent value is written as null.
+// Value encodes o into newly allocated memory. An absent value is written as null.
 func (o Object) Value() Value {
 	size := len("{}")
 	for _, f := range o {
@@ -58,7 +58,7 @@ func (o Object) Value() Value {
 	return append(text, '}')
 }
 
-// Array returns elements as an array in new memory.
+// Array encodes elements as an array into newly allocated memory.
 func Array(elements []Value) Value {
 	text := []byte{'['}
 	for i, v := range elements {

@@ -15,26 +15,26 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// ErrUnordered is wrapped by the error for a range that an encoding cannot give.
+// ErrUnordered is wrapped by the error for a range query that the key encoding cannot support.
 var ErrUnordered = errors.New("the encoding does not keep the order of keys")
 
-// An Encoding is what is known of the order of a key serde. The zero Encoding has the order of its bytes.
+// An Encoding describes how a key serde orders its keys. The zero Encoding is in byte order.
 type Encoding struct {
-	// Order is that of a scan without bounds.
+	// Order is the order of an unbounded scan.
 	Order Order
-	// Suffix is the length of a window behind the key.
+	// Suffix is the number of window bytes that follow the key.
 	Suffix int
 
 	name        string
 	unordered   bool
-	interleaved bool   // one key may continue another, so the rows of their windows may mix
+	interleaved bool   // one key may be a prefix of another, so the rows of their windows may interleave
 	tuple       bool   // a MessagePack array of fields
-	floor       []byte // not nil: bounds from here on are in order, as with decimal digits behind zeros
+	floor       []byte // if not nil, keys from floor upwards are in order, as with zero-padded decimal digits
 }
 
-// Of examines the serde of that name for keys of type t. Numbers, times and strings are judged by what encode makes of
-// some of them; a nil encode stands for a serde with a schema, which has no order. Other types with a serde of the
-// program have the order that its author gave their bytes.
+// Of determines the order of the named serde for keys of type t. For numbers, times and strings it encodes sample keys
+// with encode and compares the results. A nil encode stands for a serde with a schema, which has no order. Other types
+// with a custom serde are assumed to be in byte order.
 func Of(name string, t reflect.Type, suffix int, encode func(key any) ([]byte, error)) Encoding {
 	e := Encoding{name: name, Suffix: suffix, unordered: true}
 	if encode == nil {
@@ -47,17 +47,17 @@ func Of(name string, t reflect.Type, suffix int, encode func(key any) ([]byte, e
 	return e
 }
 
-// selfDelimiting reports whether no encoded key is the beginning of another.
+// selfDelimiting reports whether no encoded key is a prefix of another.
 func selfDelimiting(name string, key reflect.Value) bool {
 	return key.CanInt() || key.CanUint() || key.Kind() == reflect.Array || strings.Contains(name, tupleName)
 }
 
 const tupleName = "msgpack-key("
 
-// examine returns e with the order of key, whose inner key is the program's.
+// examine returns e with the order for the type of key. inner is the user's key within key.
 func (e Encoding) examine(key, inner reflect.Value, encode func(any) ([]byte, error)) Encoding {
 	if negatives, others := samplesOf(inner.Type()); others != nil {
-		return e.judge(encodeAll(key, inner, negatives, encode), encodeAll(key, inner, others, encode))
+		return e.classify(encodeAll(key, inner, negatives, encode), encodeAll(key, inner, others, encode))
 	}
 	_, layout, tuple := strings.Cut(e.name, tupleName)
 	if internal(inner.Type()) || !tuple && !unorderedName.MatchString(e.name) || tuple && unsignedLayout.MatchString(layout) {
@@ -67,8 +67,9 @@ func (e Encoding) examine(key, inner reflect.Value, encode func(any) ([]byte, er
 	return e
 }
 
-// judge returns e for a serde that has encoded ascending keys so.
-func (e Encoding) judge(negatives, others [][]byte) Encoding {
+// classify returns e with the order that fits the encodings of ascending sample keys. negatives are the samples below
+// zero.
+func (e Encoding) classify(negatives, others [][]byte) Encoding {
 	for _, o := range []Order{Bytes, Signed, Float} {
 		if slices.IsSortedFunc(slices.Concat(negatives, others), o.Compare) && (o != Float || e.Suffix == 0) {
 			return Encoding{Order: o, Suffix: e.Suffix, name: e.name}
@@ -88,7 +89,7 @@ var (
 	unsignedLayout = regexp.MustCompile(`^([{}]|; |\pL[\pL\d_]* |\[\d+\]|uint\d*|bool|uuid\.UUID)*\)`)
 )
 
-// innermost returns the program's key within optional and windowed keys, which it makes present.
+// innermost returns the user's key within optional and windowed keys. It marks the optional ones as present.
 func innermost(key reflect.Value) reflect.Value {
 	const module = "github.com/millrace/millrace/"
 	for key.Kind() == reflect.Struct {
@@ -103,8 +104,9 @@ func innermost(key reflect.Value) reflect.Value {
 	return key
 }
 
-// internal reports whether t is the key of an operator's own rows. These have an order of their own, under the name of the
-// program's serde. A program's keys have no unexported fields.
+// internal reports whether t is the key type of an operator's own rows. Those keys have an order of their own, although
+// their serde carries the name of the user's serde. They are recognized by unexported fields, which user keys do not
+// have.
 func internal(t reflect.Type) bool {
 	if t.Kind() != reflect.Struct {
 		return t == reflect.TypeFor[[]byte]()
@@ -140,7 +142,7 @@ func samplesOf(t reflect.Type) (negatives, samples []reflect.Value) {
 	return negatives, samples
 }
 
-// encodeAll encodes key with each sample as its inner key. It leaves out those that the serde rejects, even by a panic.
+// encodeAll encodes key with each sample as its inner key. It skips the samples on which the serde fails or panics.
 func encodeAll(key, inner reflect.Value, samples []reflect.Value, encode func(any) ([]byte, error)) (encoded [][]byte) {
 	for _, sample := range samples {
 		func() {
@@ -154,21 +156,21 @@ func encodeAll(key, inner reflect.Value, samples []reflect.Value, encode func(an
 	return encoded
 }
 
-// Timed returns e for a store of windows or sessions, where the rows of a key cannot be read in reverse.
+// Timed returns e for a window or session store, in which the rows of a key cannot be read in reverse.
 func (e Encoding) Timed() Encoding {
 	if e.Order == Float {
 		e.Order, e.unordered = Bytes, true
 	}
-	e.interleaved = false // such a store ends each key with a separator
+	e.interleaved = false // these stores end each key with a separator
 	return e
 }
 
-// Between returns the order in which a scan finds the keys from first to last, or an error if none does. Nil leaves an
-// end open.
+// Between returns the order in which to scan for the keys from first to last, or an error if no scan can find exactly
+// those keys. A nil bound is open.
 func (e Encoding) Between(first, last []byte) (Order, error) {
 	closed := first != nil && last != nil
 	switch {
-	case closed && bytes.Equal(stem(first, e.Suffix), stem(last, e.Suffix)):
+	case closed && bytes.Equal(withoutWindow(first, e.Suffix), withoutWindow(last, e.Suffix)):
 		return Bytes, nil
 	case !e.unordered || first == nil && last == nil:
 		return e.Order, nil
@@ -177,23 +179,24 @@ func (e Encoding) Between(first, last []byte) (Order, error) {
 	case closed && e.tuple && differInLastNumber(first, last):
 		return Bytes, nil
 	case e.tuple:
-		return Bytes, fmt.Errorf("%w: in %s, both bounds must be given and differ only in a last field that is an integer and not negative: %s", ErrUnordered, e.name, cure)
+		return Bytes, fmt.Errorf("%w: in %s, both bounds must be given and differ only in a last field that is an integer and not negative: %s", ErrUnordered, e.name, remedy)
 	}
-	return Bytes, fmt.Errorf("%w: %s has no ranges: %s", ErrUnordered, e.name, cure)
+	return Bytes, fmt.Errorf("%w: %s has no ranges: %s", ErrUnordered, e.name, remedy)
 }
 
-const cure = "read all rows and filter them, or use keys that are strings, integers or times in their default encoding"
+const remedy = "read all rows and filter them, or use keys that are strings, integers or times in their default encoding"
 
-// CheckPrefix returns an error if the encoding of a key's beginning is not the beginning of the key's encoding.
+// CheckPrefix returns an error if the encoding does not support prefix scans, because the encoding of a key's prefix is
+// not a prefix of the key's encoding.
 func (e Encoding) CheckPrefix() error {
 	if e.unordered {
-		return fmt.Errorf("%w: %s has no prefixes: %s", ErrUnordered, e.name, cure)
+		return fmt.Errorf("%w: %s has no prefixes: %s", ErrUnordered, e.name, remedy)
 	}
 	return nil
 }
 
-// differInLastNumber reports whether two MessagePack keys differ only in their last field, which has an unsigned integer
-// in both. The shortest forms of these are in order.
+// differInLastNumber reports whether two MessagePack keys differ only in their last field, and that field is an
+// unsigned integer in both. The shortest encodings of unsigned integers sort in numeric order.
 func differInLastNumber(a, b []byte) bool {
 	unsigned := func(code byte) bool { return code < 0x80 || code >= 0xcc && code <= 0xcf }
 	for left := 1; left > 0; left-- {

@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package keyorder relates the order of keys to the order of their encodings, in which stores keep them. Encodings are
-// those of topics, so a scan in key order may have to read two parts of a store, or be impossible.
+// Package keyorder relates the natural order of keys to the byte order of their encodings, by which stores sort them.
+// Stores use the same encodings as topics, and these do not always preserve order. So a scan in key order may have to
+// read two byte ranges of a store, or may be impossible.
 package keyorder
 
 import "bytes"
 
-// An Order compares encoded keys as their keys compare. Instances send each other its number.
+// An Order compares encoded keys in the order of the decoded keys. Its numeric value is sent between instances.
 type Order uint8
 
 // The orders.
 const (
-	Bytes  Order = iota // that of the encodings
+	Bytes  Order = iota // the byte order of the encodings
 	Signed              // two's complement: keys with the first bit set come first
 	Float               // IEEE 754: keys with the first bit set come first, and in reverse
 )
@@ -26,20 +27,21 @@ func (o Order) Compare(a, b []byte) int {
 	return bytes.Compare(a, b)
 }
 
-// Reverses reports whether the keys of the [Part] that begins at first are in the reverse order of their bytes.
+// Reverses reports whether the keys of the [Part] that begins at first are in reverse byte order.
 func (o Order) Reverses(first []byte) bool { return o == Float && negative(first) }
 
-// A Part is the encodings from First to Last in the order of bytes, both included. Nil leaves an end open.
+// A Part is a range of encodings in byte order, from First to Last inclusive. A nil bound is open.
 type Part struct{ First, Last []byte }
 
-// The ends of the two halves. Numbers and times are shorter than lastPositive, also with windows behind them.
+// The bounds of the negative and the non-negative range. Numbers and times are shorter than lastPositive, even with a
+// window appended.
 var (
 	firstNegative = []byte{0x80}
 	lastPositive  = append([]byte{0x7f}, bytes.Repeat([]byte{0xff}, 63)...)
 )
 
-// AppendParts appends the parts that hold the keys from first to last, in key order: at most two. Nil leaves an end
-// open. The caller must not change their bytes.
+// AppendParts appends the one or two byte ranges that hold the keys from first to last, in key order. A nil bound is
+// open. The caller must not modify the bytes of the parts.
 func (o Order) AppendParts(parts []Part, first, last []byte) []Part {
 	if o == Bytes {
 		return append(parts, Part{first, last})

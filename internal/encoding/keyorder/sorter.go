@@ -8,19 +8,20 @@ import (
 	"slices"
 )
 
-// MaxHeld is how many rows a [Sorter] reads ahead at most.
+// MaxHeld is the maximum number of rows that a [Sorter] reads ahead.
 const MaxHeld = 1 << 14
 
-// timePrefix begins the encoding of every time before the year 10000.
+// timePrefix is the prefix of the encoding of every time before the year 10000.
 var timePrefix = []byte{0, 0}
 
-// A Sorter takes windowed keys in the order of their bytes, and returns them by key and then window. The two orders differ
-// where one key continues another with zero bytes, so it holds a row back until no such key can follow.
+// A Sorter receives windowed keys in byte order, and returns them ordered by key and then by window. The two orders
+// differ where one key is another key followed by zero bytes, so the Sorter holds a row back until no such key can
+// follow.
 //
-// The caller keeps the rest of each row, in the slot that Add returns.
+// The Sorter stores only keys. The caller keeps the rest of each row under the slot number that Add returns.
 type Sorter struct {
-	// Rescan must be set before Take. It calls each, until that fails, with the store's keys that begin with a prefix, in
-	// the direction of the scan. It is used where [MaxHeld] rows do not show which one is next.
+	// Rescan must be set before Take. It calls each with the store's keys that begin with prefix, in the direction of
+	// the scan, until each fails. It is used when [MaxHeld] rows are not enough to determine the next row.
 	Rescan func(prefix []byte, each func(key []byte) error) error
 
 	windows  Windows
@@ -28,15 +29,15 @@ type Sorter struct {
 	keys     [][]byte // by slot
 	held     []int    // slots, in the order in which they are returned
 	free     []int
-	added    []byte // the last key of Add
-	taken    []byte // the last key of Take
-	checked  []byte // the last prefix of Rescan
+	added    []byte // the key last passed to Add
+	taken    []byte // the key last returned by Take
+	checked  []byte // the prefix last passed to Rescan
 	ended    bool
 }
 
-// Sorter returns the sorter for a scan from first to last, or nil if the scan needs none. Nil leaves an end open.
+// Sorter returns the sorter for a scan from first to last, or nil if the scan needs none. A nil bound is open.
 func (e Encoding) Sorter(first, last []byte, backward bool) *Sorter {
-	if !e.interleaved || first != nil && last != nil && bytes.Equal(stem(first, e.Suffix), stem(last, e.Suffix)) {
+	if !e.interleaved || first != nil && last != nil && bytes.Equal(withoutWindow(first, e.Suffix), withoutWindow(last, e.Suffix)) {
 		return nil
 	}
 	return &Sorter{windows: Windows{Order: e.Order, Suffix: e.Suffix, First: first, Last: last}, backward: backward}
@@ -51,7 +52,7 @@ func (s *Sorter) NeedsRow() bool {
 		return true
 	}
 	next := s.keys[s.held[0]]
-	key := stem(next, s.windows.Suffix)
+	key := withoutWindow(next, s.windows.Suffix)
 	if s.backward { // a longer key may follow
 		return bytes.HasPrefix(s.added, key)
 	}
@@ -60,7 +61,8 @@ func (s *Sorter) NeedsRow() bool {
 	return i >= 0 && i < len(key) && bytes.HasPrefix(s.added, next[:i+len(timePrefix)])
 }
 
-// Add copies the key of the scan's next row. A slot that was not returned before is one above the highest so far.
+// Add copies the key of the scan's next row, and returns its slot. A slot is either reused or one above the highest so
+// far.
 func (s *Sorter) Add(key []byte) (slot int) {
 	if n := len(s.free); n > 0 {
 		slot, s.free = s.free[n-1], s.free[:n-1]
@@ -74,11 +76,11 @@ func (s *Sorter) Add(key []byte) (slot int) {
 	return slot
 }
 
-// End notes that the scan has no more rows.
+// End signals that the scan has no more rows.
 func (s *Sorter) End() { s.ended = true }
 
-// Take returns the next row's key and slot, which are valid until the next call of Add or Take. The key is nil at the end, and
-// with an error. No row is returned before one that precedes it, so a caller may stop at any row.
+// Take returns the next row's key and slot, which are valid until the next call of Add or Take. The key is nil at the
+// end and on an error. Rows are never returned out of order, so a caller may stop at any row.
 func (s *Sorter) Take() (key []byte, slot int, err error) {
 	if len(s.held) == MaxHeld {
 		if err := s.checkAhead(); err != nil {
@@ -88,11 +90,12 @@ func (s *Sorter) Take() (key []byte, slot int, err error) {
 	return s.take()
 }
 
-// checkAhead sorts the keys that may mix with the next one in a second scan, once, and fails where this scan would.
-// They all have the same bytes up to their first timePrefix.
+// checkAhead finds out in advance whether this scan would return rows out of order. It sorts, in a second scan, all
+// keys that may interleave with the next one: those with the same bytes up to their first timePrefix. Each prefix is
+// checked once.
 func (s *Sorter) checkAhead() error {
 	next := s.keys[s.held[0]]
-	prefix := stem(next, s.windows.Suffix)
+	prefix := withoutWindow(next, s.windows.Suffix)
 	if i := bytes.Index(next, timePrefix); i >= 0 {
 		prefix = next[:i+len(timePrefix)]
 	}
@@ -114,7 +117,7 @@ func (s *Sorter) checkAhead() error {
 	return trial.dropReady()
 }
 
-// dropReady takes all rows that need no further one.
+// dropReady takes and discards all rows that are ready.
 func (s *Sorter) dropReady() (err error) {
 	for err == nil && len(s.held) > 0 && !s.NeedsRow() {
 		_, _, err = s.take()
@@ -122,7 +125,7 @@ func (s *Sorter) dropReady() (err error) {
 	return err
 }
 
-// take is Take without a look ahead. It fails at a row that belongs before one that was returned already.
+// take is Take without checkAhead. It fails at a row that sorts before one that was already returned.
 func (s *Sorter) take() (key []byte, slot int, err error) {
 	if len(s.held) == 0 {
 		return nil, 0, nil
@@ -130,7 +133,7 @@ func (s *Sorter) take() (key []byte, slot int, err error) {
 	slot = s.held[0]
 	if key = s.keys[slot]; s.taken != nil && s.compare(key, s.taken) < 0 {
 		return nil, 0, fmt.Errorf("%w: the windows of keys %q and %q are stored too far out of order, since one key continues the other",
-			ErrUnordered, stem(key, s.windows.Suffix), stem(s.taken, s.windows.Suffix))
+			ErrUnordered, withoutWindow(key, s.windows.Suffix), withoutWindow(s.taken, s.windows.Suffix))
 	}
 	if len(s.held) == 1 {
 		s.held = s.held[:0] // keeps its capacity

@@ -4,12 +4,12 @@ package keyorder
 
 import "bytes"
 
-// Windows is a range of windowed keys, which compare by key and then by window. Their bytes do not: the Suffix bytes of the window
-// follow the key without a separator, so they are compared with the rest of a longer key.
+// Windows is a range of windowed keys, ordered by key and then by window. Byte order differs from that: the Suffix
+// bytes of the window follow the key without a separator, so they are compared with the tail of a longer key.
 type Windows struct {
 	Order       Order
 	Suffix      int
-	First, Last []byte // both included; nil leaves an end open
+	First, Last []byte // inclusive; a nil bound is open
 }
 
 // Has reports whether an encoded key is in the range.
@@ -18,21 +18,22 @@ func (w Windows) Has(key []byte) bool {
 }
 
 func (w Windows) compare(a, b []byte) int {
-	ofA, ofB := stem(a, w.Suffix), stem(b, w.Suffix)
+	ofA, ofB := withoutWindow(a, w.Suffix), withoutWindow(b, w.Suffix)
 	if d := w.Order.Compare(ofA, ofB); d != 0 {
 		return d
 	}
 	return Signed.Compare(a[len(ofA):], b[len(ofB):]) // a bound may have a negative time
 }
 
-// Cover returns bounds for [Order.AppendParts] between which all keys of the range lie, among others.
+// Cover returns bounds for [Order.AppendParts] that enclose all keys of the range, and possibly others.
 func (w Windows) Cover() (first, last []byte) {
-	from, to := stem(w.First, w.Suffix), stem(w.Last, w.Suffix)
+	from, to := withoutWindow(w.First, w.Suffix), withoutWindow(w.Last, w.Suffix)
 	if w.First != nil && w.Last != nil && bytes.Equal(from, to) && !negative(w.First[len(from):]) {
 		return w.First, w.Last
 	}
 	if w.Order == Bytes {
-		// The time of a row begins with a zero byte. So the rows of a key may lie behind those of one that continues it with a zero.
+		// An encoded time begins with a zero byte. So the rows of a key k may sort after the rows of a key that begins
+		// with k and a zero.
 		for i, b := range to {
 			if b == 0 && bytes.Compare(to[:i], from) >= 0 {
 				return from, append(to[:i:i], 1)
@@ -42,5 +43,5 @@ func (w Windows) Cover() (first, last []byte) {
 	return from, w.Last
 }
 
-// stem returns a key without its window.
-func stem(key []byte, suffix int) []byte { return key[:max(len(key)-suffix, 0)] }
+// withoutWindow returns a key without its window.
+func withoutWindow(key []byte, suffix int) []byte { return key[:max(len(key)-suffix, 0)] }

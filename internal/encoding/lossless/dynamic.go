@@ -13,15 +13,15 @@ import (
 	"github.com/google/uuid"
 )
 
-// JSON reads a bool, a string, a json.Number, a []any or a map[string]any into an any. Other types get a note: for each
-// level of slices, maps with string keys and pointers its code, then the index of a basic type.
+// JSON decodes into an any only a bool, a string, a json.Number, a []any or a map[string]any. Any other type gets a
+// note: one of these codes for each level of slice, string-keyed map or pointer, followed by an index into basicTypes.
 const (
 	codeSlice   = '['
 	codeMap     = '{'
 	codePointer = '*'
 )
 
-// basicTypes are stored by their index: add to the end only.
+// basicTypes are stored by their index, so only append to this list.
 var basicTypes = []reflect.Type{
 	reflect.TypeFor[any](), reflect.TypeFor[bool](), reflect.TypeFor[string](), reflect.TypeFor[json.Number](),
 	reflect.TypeFor[int](), reflect.TypeFor[int8](), reflect.TypeFor[int16](), reflect.TypeFor[int32](), reflect.TypeFor[int64](),
@@ -30,7 +30,7 @@ var basicTypes = []reflect.Type{
 	reflect.TypeFor[time.Time](), reflect.TypeFor[time.Duration](), reflect.TypeFor[uuid.UUID](),
 }
 
-// dynamic walks through the value of an any, and returns the restored one.
+// dynamic walks the value of an any, and returns the restored value.
 func (w *walk) dynamic(v any, path uint64) any {
 	if !w.enter() {
 		return v
@@ -89,7 +89,7 @@ func (w *walk) noteType(v any, path uint64) {
 	}
 }
 
-// converted returns what JSON has read into an any as the type of a note.
+// converted converts a value that JSON has decoded into an any to the type that code describes.
 func (w *walk) converted(v any, code []byte, path uint64) any {
 	t := typeOf(code)
 	if t == nil {
@@ -110,17 +110,17 @@ func (w *walk) converted(v any, code []byte, path uint64) any {
 	return typed.Elem().Interface()
 }
 
-// partOf returns the part of a type that has a code.
+// partOf returns the part for a type that appendType can describe.
 func (p *Plan) partOf(t reflect.Type) *part {
 	known, ok := p.dynamic.Load(t)
 	if !ok {
-		made, _ := (&planner{Format: p.format, parts: map[place]*part{}}).plan(t, "", true) // no such type loses anything
+		made, _ := (&planner{Format: p.format, parts: map[place]*part{}}).plan(t, "", true) // cannot fail for these types
 		known, _ = p.dynamic.LoadOrStore(t, made)
 	}
 	return known.(*part)
 }
 
-// maxLevels bounds the types that damaged notes can make. They are never freed.
+// maxLevels limits the number of types that damaged notes can create. reflect never frees a type.
 const maxLevels = 8
 
 func appendType(dst []byte, t reflect.Type) (_ []byte, ok bool) {
@@ -144,7 +144,7 @@ func appendType(dst []byte, t reflect.Type) (_ []byte, ok bool) {
 	return nil, false
 }
 
-// typeOf returns nil for a code that is damaged.
+// typeOf returns the type that code describes, or nil if the code is damaged.
 func typeOf(code []byte) reflect.Type {
 	last := len(code) - 1
 	if last < 0 || last >= maxLevels || int(code[last]) >= len(basicTypes) {

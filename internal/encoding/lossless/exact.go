@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// instant notes or restores a time that an Avro schema may cut to its unit, or write as a wall-clock time.
+// instant records or restores a time that an Avro schema may truncate to its unit, or write as a local time without a
+// zone.
 func (w *walk) instant(t *time.Time, path uint64) {
 	format := w.plan.format
 	if !format.isAvro() {
@@ -25,7 +26,7 @@ func (w *walk) instant(t *time.Time, path uint64) {
 	}
 }
 
-// duration notes or restores a duration that an Avro schema may cut to milliseconds.
+// duration records or restores a duration that an Avro schema may truncate to milliseconds.
 func (w *walk) duration(v reflect.Value, path uint64) {
 	at := byName(path, "#exact")
 	if w.restoring {
@@ -38,7 +39,8 @@ func (w *walk) duration(v reflect.Value, path uint64) {
 	}
 }
 
-// exact returns the text of the note at path. One of another size is of a type that the field had earlier.
+// exact returns the text of the note at path. It ignores a note of another size, which stems from an earlier type of
+// the field.
 func (w *walk) exact(path uint64, size int) (text []byte, ok bool) {
 	text, ok = w.find(path)
 	return text, ok && len(text) == size

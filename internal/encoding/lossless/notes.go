@@ -12,7 +12,8 @@ import (
 	"sync"
 )
 
-// prefix begins notes of version 1. No MessagePack or JSON begins so, nor does the mark of an upgrade.
+// prefix begins the notes in format version 1. No MessagePack or JSON value begins with it, nor does the marker of an
+// upgraded value.
 const prefix = "\xc1\x01"
 
 var (
@@ -20,18 +21,18 @@ var (
 	errTwice   = errors.New("two keys of a map would become one, such as one instant in two zones")
 )
 
-// A note says what the encoding loses at one place in a value.
+// A note holds the information that the encoding loses at one place in a value.
 type note struct {
-	path   uint64 // a hash of the way to the place
+	path   uint64 // identifies the place
 	text   []byte
 	isZone bool
 }
 
-// walks holds the memory of finished walks.
+// walks pools finished walks for reuse.
 var walks = sync.Pool{New: func() any { return new(walk) }}
 
-// mostKept is the number of notes after which the memory of a walk is not used again.
-const mostKept = 4096
+// maxPooledNotes is the number of notes above which a walk is not returned to the pool.
+const maxPooledNotes = 4096
 
 func (p *Plan) newWalk(restoring bool) *walk {
 	w := walks.Get().(*walk)
@@ -40,14 +41,15 @@ func (p *Plan) newWalk(restoring bool) *walk {
 }
 
 func (w *walk) free() {
-	if len(w.notes) <= mostKept {
+	if len(w.notes) <= maxPooledNotes {
 		clear(w.notes)
 		w.zone = nil
 		walks.Put(w)
 	}
 }
 
-// Append appends the notes of the value that v points to. It appends nothing if the encoding alone keeps the value.
+// Append appends the notes for the value that v points to. It appends nothing if the encoding alone preserves the
+// value.
 func (p *Plan) Append(dst []byte, v any) ([]byte, error) {
 	w := p.newWalk(false)
 	defer w.free()
@@ -90,7 +92,7 @@ func (p *Plan) Restore(notes []byte, v any) error {
 	return w.err
 }
 
-// parse reads the notes at the start of src. zone is that of the times without a note of their own.
+// parse reads the notes at the start of src. zone is the default for times without a note of their own.
 func parse(src []byte, each func(note)) (zone, rest []byte, err error) {
 	zone, rest, ok := cutText(src[len(prefix):])
 	count, size := binary.Uvarint(rest)
@@ -122,7 +124,7 @@ func cutText(src []byte) (text, rest []byte, ok bool) {
 	return src[size : size+int(n)], src[size+int(n):], true
 }
 
-// note adds the text that was appended to w.texts, which gave all.
+// note adds a note. all is w.texts with the note's text appended.
 func (w *walk) note(path uint64, all []byte, isZone bool) {
 	w.notes, w.texts = append(w.notes, note{path, all[len(w.texts):], isZone}), all
 }

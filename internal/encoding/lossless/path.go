@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// A path is an FNV-1a hash of the steps from a value to a place in it. Paths are stored: they must not change. Names
-// and not positions lead to fields, so notes stay valid when a struct gets more of them.
+// A path identifies a place in a value: it is the FNV-1a hash of the field names, indexes and map keys that lead there.
+// Paths are stored, so their computation must not change. Fields count by name and not by position, so notes stay valid
+// when a struct gains fields.
 
 const (
 	rootPath = 14695981039346656037
@@ -30,7 +31,7 @@ func byNumber(path, n uint64) uint64 {
 	return path
 }
 
-// byKey steps to the entry of a map. Times count by their instants.
+// byKey extends a path to the entry of a map. A time key counts by its instant, regardless of zone.
 func byKey(path uint64, key reflect.Value) uint64 {
 	switch {
 	case key.Kind() == reflect.String:

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package lossless makes a value come back from a store or a repartition topic as it went in, where its encoding alone
-// would lose a part of it.
+// Package lossless makes a value come back unchanged from a store or a repartition topic, where its encoding alone
+// would lose information.
 //
-// Some parts are small and can be described: the zone of a time, the type of a number in an any, an empty slice that
-// is left out. They are written as notes before the encoded value, and applied to the decoded one. A type that would lose
-// anything else is rejected. docs/reference/store.md has the format.
+// Some losses are small and can be described: the zone of a time, the type of a number in an any, an omitted empty
+// slice. Each such description is a note. Notes are written before the encoded value, and applied to the decoded value.
+// A type that would lose anything else is rejected. docs/reference/store.md describes the format.
 package lossless
 
 import (
@@ -27,35 +27,37 @@ import (
 type Format struct {
 	// Tag is the key of its struct tags.
 	Tag string
-	// Own reports whether a type encodes itself, or why it could not be read back. Where a value is not addressable, the
-	// methods of its pointer are not called.
+	// Own reports whether a type has its own marshaling methods, or returns an error if its values could not be read
+	// back. Methods with a pointer receiver do not count for a value that is not addressable.
 	Own func(t reflect.Type, addressable bool) (bool, error)
-	// Hidden returns the name of a field of a struct that another field of that name hides, or "".
+	// Hidden returns the name of a struct field that is shadowed by another field of that name, or "".
 	Hidden func(t reflect.Type) string
-	// Precision is the unit, in Avro, of which the schema keeps all multiples in UTC times; 0: it may keep no time.
+	// Precision applies to Avro: the schema preserves UTC times that are multiples of it. 0: it may preserve no time.
 	Precision time.Duration
 }
 
-// isAvro reports whether the format cuts times and durations to the units of a schema, and has no nil slice or map.
+// isAvro reports whether the format is Avro, which truncates times and durations to the units of a schema, and has no
+// nil slice or map.
 func (f *Format) isAvro() bool { return f.Tag == "avro" }
 
-// isJSON reports whether the format writes the offset of a time, any value of an any, and an opt.V as its value.
+// isJSON reports whether the format is JSON, which writes the offset of a time, any value in an any, and an opt.V as
+// its value.
 func (f *Format) isJSON() bool { return f.Tag == "json" }
 
-// A Plan finds the notes of one type's values. It is safe for concurrent use.
+// A Plan writes and applies the notes for values of one type. It is safe for concurrent use.
 type Plan struct {
 	format  *Format
 	root    *part
-	dynamic sync.Map // reflect.Type: *part, of the types that were met in an any
+	dynamic sync.Map // reflect.Type to *part, for the types found in an any
 }
 
-// A part is a place in a type at or below which there may be something to note. The nil part has nothing.
+// A part is a place in a type at or below which notes may be needed. A nil part needs none.
 type part struct {
-	kind   kind
-	elem   *part
-	key    *part   // of a map
-	fields []field // of a struct
-	asked  bool    // of losesPresent: the encoding asks the pointer's IsZero whether to leave it out
+	kind       kind
+	elem       *part
+	key        *part   // of a map
+	fields     []field // of a struct
+	usesIsZero bool    // for losesPresent: the encoding calls the pointer's IsZero to decide whether to omit it
 }
 
 type zeroer interface{ IsZero() bool }
@@ -72,7 +74,7 @@ const (
 	isMap
 	isPointer
 	isOpt
-	// These stand before the part of the same value.
+	// These kinds wrap another part for the same value.
 	losesEmpty   // an empty slice or map comes back nil
 	losesNil     // a nil comes back as another value
 	losesPresent // a pointer or an opt.V comes back absent if it holds a null or a zero
@@ -80,11 +82,12 @@ const (
 
 type field struct {
 	index int
-	name  string // "": its fields count as those of the outer struct
+	name  string // "": an embedded struct, whose fields count as fields of the outer struct
 	part  *part
 }
 
-// For returns the plan of t, nil if its values need no notes, or an error that says what they would lose.
+// For returns the plan for t, or nil if its values need no notes. It returns an error if they would lose something that
+// notes cannot describe.
 func For(t reflect.Type, f *Format) (*Plan, error) {
 	p := planner{Format: f, parts: map[place]*part{}}
 	root, err := p.plan(t, t.String(), true)
@@ -97,7 +100,7 @@ func For(t reflect.Type, f *Format) (*Plan, error) {
 type planner struct {
 	*Format
 	parts   map[place]*part
-	notable bool // a type that contains itself has parts even if this is false
+	notable bool // some value may need a note; a recursive type has parts even if this is false
 }
 
 type place struct {
@@ -110,7 +113,7 @@ func (p *planner) noting(k kind, elem *part) *part {
 	return &part{kind: k, elem: elem}
 }
 
-// plan returns the part of t, which is found at path.
+// plan returns the part for t. path describes its place in error messages.
 func (p *planner) plan(t reflect.Type, path string, addressable bool) (*part, error) {
 	at := place{t, addressable}
 	if known, ok := p.parts[at]; ok {
@@ -167,7 +170,7 @@ func (p *planner) make(t reflect.Type, path string, addressable bool) (*part, er
 	}
 }
 
-// collection puts before the part of a slice, an array or a map what it loses when it has no elements.
+// collection wraps the part of a slice or a map if the format loses the difference between nil and empty.
 func (p *planner) collection(t reflect.Type, inner *part) *part {
 	if !p.isAvro() || t.Kind() == reflect.Array {
 		return inner
@@ -245,7 +248,7 @@ func (p *planner) structure(t reflect.Type, path string, addressable bool) (*par
 	return &part{kind: isStruct, fields: fields}, nil
 }
 
-// omissions puts before the part of a field what the field loses by being left out or embedded.
+// omissions wraps the part of a field if the field loses information by being omitted or embedded.
 func (p *planner) omissions(f reflect.StructField, options string, inner *part) *part {
 	omits := strings.Contains(options, "omitempty") || strings.Contains(options, "embed")
 	switch f.Type.Kind() {
@@ -257,16 +260,16 @@ func (p *planner) omissions(f reflect.StructField, options string, inner *part) 
 		if f.Anonymous && !p.isJSON() {
 			inner = p.noting(losesNil, inner)
 		}
-		if asked := strings.Contains(options, "omit") && f.Type.Implements(reflect.TypeFor[zeroer]()); asked || f.Anonymous {
+		if usesIsZero := strings.Contains(options, "omit") && f.Type.Implements(reflect.TypeFor[zeroer]()); usesIsZero || f.Anonymous {
 			inner = p.noting(losesPresent, inner)
-			inner.asked = asked
+			inner.usesIsZero = usesIsZero
 		}
 	default:
 	}
 	return inner
 }
 
-// holdsNothing reports whether an unexported field of a struct has no data that a program could miss.
+// holdsNothing reports whether the unexported field f holds no user data, so that it can be ignored.
 func holdsNothing(of reflect.Type, f reflect.StructField) bool {
 	locks := []reflect.Type{reflect.TypeFor[sync.Mutex](), reflect.TypeFor[sync.RWMutex]()}
 	return f.Name == "_" || f.Type.Size() == 0 || slices.Contains(locks, f.Type) || slices.Contains(locks, of) ||

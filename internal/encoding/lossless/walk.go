@@ -10,26 +10,27 @@ import (
 	"github.com/millrace/millrace/internal/encoding/nullable"
 )
 
-// maxDepth ends the walk through a value that contains itself.
+// maxDepth stops the walk through a cyclic value.
 const maxDepth = 20_000
 
 var errDeep = fmt.Errorf("the value contains itself, or is nested more than %d deep", maxDepth)
 
-// A walk goes through one value, to take its notes or to restore it from them. Both go the same way, so they find the
-// same paths.
+// A walk traverses one value, either to collect its notes or to restore it from them. Both directions use the same
+// code, so they compute the same paths.
 type walk struct {
 	plan      *Plan
 	restoring bool
 	notes     []note
-	texts     []byte // the memory of the notes that are taken
-	zone      []byte // of the times without a note
-	needed    bool   // a note says more than the encoding does
+	texts     []byte // backs the texts of the collected notes
+	zone      []byte // the default for times without a note
+	needed    bool   // some note holds information that the encoding loses
 	inKey     bool   // the walk is in the key of a map
 	depth     int
 	err       error
 }
 
-// enter reports whether the walk goes on one level down. The caller then decrements depth when it is back.
+// enter descends one level, and reports whether the walk may continue. If so, the caller must decrement depth
+// afterwards.
 func (w *walk) enter() bool {
 	if w.depth == maxDepth {
 		w.err = errDeep
@@ -83,7 +84,7 @@ func (w *walk) value(p *part, v reflect.Value, path uint64) {
 	w.depth--
 }
 
-// content returns what a pointer, an interface or an opt.V holds.
+// content returns the value inside a pointer, an interface or an opt.V.
 func content(v reflect.Value) (held reflect.Value, ok bool) {
 	if v.Kind() == reflect.Struct {
 		return v.Field(0), v.Field(1).Bool()
@@ -91,19 +92,19 @@ func content(v reflect.Value) (held reflect.Value, ok bool) {
 	return v.Elem(), !v.IsNil()
 }
 
-// flag notes or restores that v is empty, nil or present. It returns the path of what is in v.
+// flag records or restores that v is empty, nil or present. It returns the path for the content of v.
 func (w *walk) flag(p *part, v reflect.Value, path uint64) uint64 {
 	k := p.kind
 	at := byName(path, flagNames[k])
 	if w.restoring {
-		if text, ok := w.find(at); ok && len(text) == 0 { // a note with a text is that of a map's entry of this name
+		if text, ok := w.find(at); ok && len(text) == 0 { // a note with a text belongs to a map entry that happens to have this name
 			set(k, v)
 		}
-	} else if has(k, v) || p.asked && !v.IsNil() && v.Interface().(zeroer).IsZero() {
+	} else if has(k, v) || p.usesIsZero && !v.IsNil() && v.Interface().(zeroer).IsZero() {
 		w.note(at, w.texts, false)
 		w.needed = true
 	}
-	if k == losesPresent { // what it holds may have this flag too
+	if k == losesPresent { // the content may have this flag too, and needs a different path
 		return byName(path, "*")
 	}
 	return path
@@ -123,7 +124,7 @@ func has(k kind, v reflect.Value) bool {
 	}
 }
 
-// holdsNull reports whether v is a chain of pointers, interfaces and opt.V that ends in a nil or in none.
+// holdsNull reports whether v is a chain of pointers, interfaces and opt.V that ends in a nil or an absent value.
 func holdsNull(v reflect.Value) bool {
 	for range maxDepth {
 		switch {
@@ -141,7 +142,8 @@ func holdsNull(v reflect.Value) bool {
 	return false
 }
 
-// set gives v its flag. A later version of the type may have another kind of value there, which stays as it is.
+// set makes v nil, empty or present, according to k. A later version of the type may have another kind of value there,
+// which is left unchanged.
 func set(k kind, v reflect.Value) {
 	switch {
 	case k == losesNil:

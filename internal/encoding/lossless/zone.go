@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The note of a zone begins with one of these. All but the first go on with the offset and a name.
+// A zone note begins with one of these bytes. Except for zoneUTC, the offset and a name follow.
 const (
 	zoneUTC   = 'u'
 	zoneLocal = 'l'
@@ -17,7 +17,7 @@ const (
 	zoneNamed = 'n' // of the IANA database
 )
 
-// time notes or restores the zone of a time. The zero time has none.
+// time records or restores the zone of a time. The zero time gets no note.
 func (w *walk) time(t *time.Time, path uint64) {
 	switch {
 	case t.IsZero():
@@ -39,8 +39,8 @@ func (w *walk) time(t *time.Time, path uint64) {
 	}
 }
 
-// checkKey fails for a key that the map would not find again. Go compares the address of a time's zone, and its
-// monotonic clock reading.
+// checkKey fails for a time key that a map lookup would not find after decoding. Go compares the address of a time's
+// zone, and its monotonic clock reading.
 func (w *walk) checkKey(t time.Time, zone []byte) {
 	if back, _ := inZone(t.Round(0), zone, false); any(back) != any(t) { // the zone was just written
 		w.err = fmt.Errorf("the time %v is the key of a map, which would not find it after a restart: use its UTC()", t)
@@ -61,13 +61,13 @@ func appendZone(dst []byte, t time.Time) []byte {
 	return append(binary.AppendVarint(append(dst, kind), int64(offset)), name...)
 }
 
-// keepsZone reports whether t is read back in its zone, which is of that kind.
+// keepsZone reports whether the format alone preserves the zone of t, which is of the given kind.
 func (f *Format) keepsZone(t time.Time, kind byte) bool {
 	return f.isJSON() && textKeeps(t, kind) || f.isAvro() && kind == zoneUTC
 }
 
-// textKeeps reports whether t is read back from RFC 3339 in a zone with the same rules. Parsing chooses the local zone
-// where that has the offset, but UTC for the offset 0.
+// textKeeps reports whether parsing t from RFC 3339 yields a zone with the same rules. Parsing chooses the local zone
+// if its offset matches, but UTC for the offset 0.
 func textKeeps(t time.Time, kind byte) bool {
 	name, offset := t.Zone()
 	if kind == zoneFixed && name == "" {
@@ -83,7 +83,8 @@ func changes(t time.Time) bool {
 	return !start.IsZero() || !end.IsZero()
 }
 
-// inZone returns t in the zone of a note. Where this machine lacks the zone or has other rules for it, the offset holds.
+// inZone returns t in the zone that a note describes. If this machine lacks the zone or has other rules for it, inZone
+// uses the recorded offset.
 func inZone(t time.Time, zone []byte, fromText bool) (time.Time, error) {
 	if zone[0] == zoneUTC {
 		return t.UTC(), nil
@@ -92,7 +93,7 @@ func inZone(t time.Time, zone []byte, fromText bool) (time.Time, error) {
 	if size <= 0 {
 		return t, errDamaged
 	}
-	if fromText { // RFC 3339 has cut the seconds off the offset
+	if fromText { // RFC 3339 has dropped the seconds of the offset
 		t = t.Add(-time.Duration(offset%60) * time.Second)
 	}
 	location := time.Local
@@ -105,14 +106,14 @@ func inZone(t time.Time, zone []byte, fromText bool) (time.Time, error) {
 	return t.In(location), nil
 }
 
-// A locationCache holds zones by their notes. Loading one reads a file.
+// A locationCache caches zones by their notes, because loading a zone reads a file.
 type locationCache struct {
 	mu     sync.RWMutex
 	byNote map[string]*time.Location
 }
 
-// mostLocations bounds the cache: offsets and names may come from the input.
-const mostLocations = 4096
+// maxLocations bounds the cache, because offsets and names may come from the input.
+const maxLocations = 4096
 
 var locations = locationCache{byNote: map[string]*time.Location{}}
 
@@ -131,7 +132,7 @@ func (c *locationCache) of(zone, name []byte, offset int) *time.Location {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.byNote) == mostLocations {
+	if len(c.byNote) == maxLocations {
 		clear(c.byNote)
 	}
 	c.byNote[string(zone)] = location

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package nullable recognizes the types that have a null, opt.V and pointers, for the packages that opt itself imports.
+// Package nullable recognizes the types that have a null: opt.V and pointers. It does not import package opt, so the
+// packages that opt imports can use it.
 package nullable
 
 import (
@@ -25,10 +26,11 @@ func Present(t reflect.Type) reflect.Type {
 	return t
 }
 
-// A Test tells the null of a type. It uses unsafe to avoid reflection, which would move each value to the heap.
+// A Test checks whether a value is the null of its type. It uses unsafe because reflection would move each value to the
+// heap.
 type Test struct {
 	opt, pointer bool
-	ok           uintptr // the offset of that field of an opt.V
+	ok           uintptr // the offset of the OK field of an opt.V
 }
 
 // TestOf returns the Test of t.
@@ -42,7 +44,7 @@ func TestOf(t reflect.Type) Test {
 // Applies reports whether the type has a null.
 func (t Test) Applies() bool { return t.opt || t.pointer }
 
-// Of reports whether *v is the null of the type, which has one.
+// Of reports whether *v is null. The type must have a null.
 func (t Test) Of[T any](v *T) bool { return t.at(unsafe.Pointer(v)) }
 
 func (t Test) at(p unsafe.Pointer) bool {

@@ -3,19 +3,19 @@
 package rawbytes
 
 const (
-	// blockBytes is small, since a copy that a program keeps holds its whole block in memory.
+	// blockBytes is small, because a copy that the program retains keeps its whole block in memory.
 	blockBytes = 128
 	shortBytes = 40 // a UUID has 36
 )
 
-// A Block holds copies of short keys side by side, so that several of them share one allocation. Its memory is never used
-// again. The zero Block is ready.
+// A Block packs copies of short keys into shared allocations. It never reuses memory, so the copies may be retained.
+// The zero Block is ready to use.
 type Block struct {
 	bytes *[blockBytes]byte
-	left  int // bytes at the end that are free
+	left  int // free bytes at the end
 }
 
-// Copy returns a copy of src, or nil if that is empty or not short.
+// Copy returns a copy of src, or nil if src is empty or longer than 40 bytes.
 func (b *Block) Copy(src []byte) []byte {
 	n := len(src)
 	if n == 0 || n > shortBytes {

@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// Guarded returns the Decode of s for bytes whose memory is used again. If s decodes a value that points into its input, the
-// result gives it a copy to keep.
+// Guarded returns a version of s.Decode that is safe for input buffers that will be reused. If the decoded value could
+// point into the input, it decodes from a copy.
 func Guarded(s serde.Untyped) func(p any, src []byte) error {
 	if traits := s.Traits(); !s.Valid() || pointers.None(s.Type.Reflect()) || traits.Copies || traits.Borrows {
 		return s.Decode

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rawbytes handles keys and values whose encoding is their own bytes: those of [serde.String] and [serde.Bytes],
-// also for named types. Stores look such a key up where it lies, and a source that only counts allocates nothing.
+// Package rawbytes avoids copies of keys and values that are their own encoding: the strings and byte slices of
+// [serde.String] and [serde.Bytes], including named types. With it, a store looks up such a key in place, and a source
+// whose records are only counted allocates nothing.
 package rawbytes
 
 import (
@@ -9,9 +10,10 @@ import (
 	"unsafe"
 )
 
-// Bytes returns the memory of a string or a slice of bytes, which the caller must not change. It is not nil.
+// Bytes returns the memory of a string or a byte slice, which the caller must not modify. The result is never nil.
 //
-// It needs unsafe because T is known to be one of these only at run time, by [serde.Traits], and a conversion would copy.
+// It needs unsafe because only [serde.Traits], at run time, shows that T is one of these types, and a conversion would
+// copy.
 func Bytes[T any](v *T) []byte {
 	s := *(*string)(unsafe.Pointer(v)) // a slice begins like a string
 	if len(s) == 0 {
@@ -23,7 +25,8 @@ func Bytes[T any](v *T) []byte {
 // BytesAt is [Bytes] for a pointer in an any.
 func BytesAt(p any) []byte { return Bytes((*string)(reflect.ValueOf(p).UnsafePointer())) }
 
-// A Target is a string or a slice of bytes that is set without a copy. It needs unsafe for the same reason as [Bytes].
+// A Target is a string or byte slice variable that can be set without a copy. It needs unsafe for the same reason as
+// [Bytes].
 type Target struct {
 	text  *string
 	bytes *[]byte // nil if it is a string
@@ -38,7 +41,7 @@ func TargetOf(p any) Target {
 	return Target{bytes: (*[]byte)(v.UnsafePointer())}
 }
 
-// Set has the target point to b. A conversion to a string, without unsafe, would copy it.
+// Set makes the target point to b. A conversion to a string without unsafe would copy b.
 func (t Target) Set(b []byte) {
 	if t.bytes != nil {
 		*t.bytes = b
@@ -47,9 +50,9 @@ func (t Target) Set(b []byte) {
 	}
 }
 
-// Clone returns a copy of src, which is not nil.
+// Clone returns a copy of src. The result is never nil.
 func Clone(src []byte) []byte {
-	b := make([]byte, len(src)) // with the copy behind it, the compiler leaves out the zeroing
+	b := make([]byte, len(src)) // the compiler omits the zeroing because a copy follows
 	copy(b, src)
 	return b
 }

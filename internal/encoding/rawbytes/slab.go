@@ -5,14 +5,15 @@ package rawbytes
 // slabBytes is the smallest size for which Go's allocator takes two pages at a time.
 const slabBytes = 1408
 
-// A Slab is a [Block] for values that are not expected to be kept, so longer ones share an allocation too. The zero Slab is ready.
+// A Slab is like a [Block], for values that are unlikely to be retained, so that longer values can share an allocation
+// too. The zero Slab is ready to use.
 type Slab struct {
 	short Block
 	bytes *[slabBytes]byte
-	left  int // bytes at the end that are free
+	left  int // free bytes at the end
 }
 
-// Copy returns a copy of src, which is not empty.
+// Copy returns a copy of src, which must not be empty.
 func (s *Slab) Copy(src []byte) []byte {
 	n := len(src)
 	switch {

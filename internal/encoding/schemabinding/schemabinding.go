@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package schemabinding is what the engine knows of serdes whose schemas are in a registry. Package schemas implements it, so
-// a program without such serdes links no client of a registry.
+// Package schemabinding is the interface between the engine and the serdes that use a schema registry. Package
+// schemaclient implements it, so a program without such serdes does not link a registry client.
+//
+// A serde is bound to a [Place], such as the values of one topic, because the place determines the subject. A [Link] is
+// the result of that binding.
 package schemabinding
 
 import (
@@ -13,68 +16,69 @@ import (
 	"sync/atomic"
 )
 
-// ErrUnavailable marks failures of a registry. They say nothing about the record, so no failure policy applies.
+// ErrUnavailable marks a failure of the registry. The record is not at fault, so no error policy applies.
 var ErrUnavailable = errors.New("the schema registry is unavailable")
 
-// The headers in which a record may name its schemas. A serde decodes the header's value followed by the payload.
+// The headers in which a record may identify its schemas. A serde decodes the header's value followed by the payload.
 const (
 	KeyHeader   = "__key_schema_id"
 	ValueHeader = "__value_schema_id"
 )
 
-// A Place says where the bytes of a serde go.
+// A Place is where a serde is used: for the keys or values of a topic, or of an application's state.
 type Place struct {
-	Topic string // "": the topic that the serde has already
+	Topic string // "": keep the topic that the serde is already bound to
 	Key   bool
 	App   string // if set, the bytes go to the stores and internal topics of this application
-	// Version is that of stored values after an upgrade function, else 0. Each has its own subject.
+	// Version is the version of stored values after an upgrade function, else 0. Each version has its own subject.
 	Version byte
 }
 
-// Upgraded returns p for a version of the values.
+// Upgraded returns p with the given Version.
 func (p Place) Upgraded(version byte) Place {
 	p.Version = version
 	return p
 }
 
-// A Link connects a serde in one place with its registry.
+// A Link connects a serde in one Place to its registry.
 type Link interface {
 	Registry() Registry
-	// CheckReading reports why the latest schema of the place can't be read.
+	// CheckReading returns an error if the serde cannot read the latest schema of the place.
 	CheckReading(ctx context.Context) error
-	// PrepareWriting finds or registers the schema that is written.
+	// PrepareWriting looks up or registers the schema that the serde writes.
 	PrepareWriting(ctx context.Context) error
-	// Ready fetches the schema that src names. It returns false if the registry is unavailable.
+	// Ready fetches the schema that src refers to. It returns false if the registry is unavailable.
 	Ready(src []byte) bool
 	// KeyID returns the schema id in the stored keys, or 0 if none are stored.
 	KeyID() int
-	// StoredKey returns the bytes of a key with the schema id of the stored keys. header names its schema, or is nil.
+	// StoredKey returns key re-framed with the schema id of the stored keys. header identifies the key's schema, or is
+	// nil.
 	StoredKey(header, key []byte) []byte
 }
 
 // A Registry is the client that links share.
 type Registry interface {
-	// Attach announces a running application.
+	// Attach registers a running application with the client.
 	Attach(*User) (detach func(), _ error)
-	// Offline replaces the server with memory, for a test driver.
+	// Offline replaces the server with an in-memory registry, for a test driver.
 	Offline() (restore func(), _ error)
 }
 
-// A User is a running application.
+// A User is a running application that uses a Registry.
 type User struct {
-	Context  context.Context // its end cancels requests
+	Context  context.Context // cancels requests
 	Log      *slog.Logger
 	Failures *atomic.Int64 // counts failed requests
 }
 
-// A Role is what a topology does with a serde.
+// A Role is how a topology uses a serde.
 type Role int
 
 // The roles, in the order in which they are prepared: a topology may read the subjects that it registers.
 const (
 	Writes Role = iota
 	Reads
-	Keeps   // in stores or internal topics
+	Keeps   // writes stores or internal topics
 	Chooses // writes to topics that are not known at the start
 	roles
 )
@@ -87,7 +91,7 @@ type Uses struct {
 	links [roles][]Link
 }
 
-// Add notes the links that are not nil.
+// Add adds the links that are not nil.
 func (u *Uses) Add(role Role, links ...Link) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -107,7 +111,7 @@ func (u *Uses) byRole() (links [roles][]Link) {
 	return u.links
 }
 
-// Registries returns each registry once.
+// Registries returns the distinct registries of the links.
 func (u *Uses) Registries() (all []Registry) {
 	for _, links := range u.byRole() {
 		for _, l := range links {

@@ -12,15 +12,16 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// If a whole Avro schema is "bytes", Avro puts their length before them, and Confluent's serializers write them raw. No
-// reader can tell the two apart: 02 5A is the one byte 5A, or two raw bytes. So the user says which a topic has.
+// isBytes reports whether the whole schema is Avro's "bytes". Avro prefixes such data with its length, but Confluent's
+// serializers write it raw. No reader can distinguish the two: 02 5A is either the one byte 5A or two raw bytes. So the
+// user must declare which form a topic has.
 
 func (d *Doc) isBytes() bool {
 	schema := jsondoc.Of([]byte(d.Text))
 	return d.Type == sr.TypeAvro && (string(schema) == `"bytes"` || string(schema.Get("type")) == `"bytes"`)
 }
 
-// RawEncoder returns an encoder that leaves the length out if the schema is "bytes".
+// RawEncoder returns an encoder that omits the length prefix if the schema is "bytes".
 func RawEncoder[T any](doc *Doc, encode Encoder[T]) Encoder[T] {
 	if !doc.isBytes() {
 		return encode
@@ -35,7 +36,8 @@ func RawEncoder[T any](doc *Doc, encode Encoder[T]) Encoder[T] {
 	}
 }
 
-// bytesDecoder returns the decoder for data that is raw, or not, if the schema is "bytes".
+// bytesDecoder adapts decode if the schema is "bytes". If raw is set it expects no length prefix, and otherwise it
+// verifies the prefix.
 func bytesDecoder[T any](doc *Doc, decode Decoder[T], raw bool) Decoder[T] {
 	if !doc.isBytes() {
 		return decode

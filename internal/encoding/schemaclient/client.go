@@ -27,7 +27,7 @@ const defaultTimeout = 5 * time.Second
 
 var headerName = regexp.MustCompile(`^[\w.-]+$`)
 
-// Config is schema.Config.
+// Config has the fields of schema.Config, which documents them.
 type Config struct {
 	URL            string
 	User, Password string
@@ -37,26 +37,27 @@ type Config struct {
 	Timeout        time.Duration
 }
 
-// A Client reaches one registry. It keeps no connection and no goroutine, because requests are rare.
+// A Client accesses one registry. It keeps no connection and no goroutine, because requests are rare.
 type Client struct {
 	server, memory *backend
 	current        atomic.Pointer[backend]
 
-	mu      sync.Mutex
-	users   []*schemabinding.User
-	drivers int
-	away    bool
+	mu          sync.Mutex
+	users       []*schemabinding.User
+	drivers     int
+	unavailable bool
 }
 
-// A backend is where schemas are. Ids are valid in one backend only, so each cache names its own.
+// A backend is a registry server or an in-memory registry. Schema ids are valid in one backend only, so every cache
+// entry records its backend.
 type backend struct {
 	api
-	err   error    // of the configuration; api is nil
-	local bool     // it is in memory, where nobody else registers
-	docs  sync.Map // subjectVersion: *Doc, of references
+	err   error    // a configuration error; api is then nil
+	local bool     // in memory, so no other process registers schemas
+	docs  sync.Map // referenced schemas: subjectVersion to *Doc
 }
 
-// api is the part of sr.Client in use.
+// api is the part of sr.Client that this package uses.
 type api interface {
 	RegisterSchema(ctx context.Context, subject string, s sr.Schema, id, version int) (int, error)
 	LookupSchema(ctx context.Context, subject string, s sr.Schema) (sr.SubjectSchema, error)
@@ -66,7 +67,7 @@ type api interface {
 	SubjectVersions(ctx context.Context, subject string) ([]int, error)
 }
 
-// NewClient returns the client of a server. It reports a wrong configuration when it is used.
+// NewClient returns a client for a registry server. A configuration error is reported when the client is used.
 func NewClient(cfg Config) *Client {
 	options, err := cfg.options()
 	if err != nil {
@@ -79,12 +80,12 @@ func NewClient(cfg Config) *Client {
 	return newClient(&backend{api: server})
 }
 
-// Broken returns a client that answers err, except under a test driver.
+// Broken returns a client whose requests fail with err, except under a test driver.
 func Broken(err error) *Client {
 	return newClient(&backend{err: fmt.Errorf("%w: %w", errAccess, err)})
 }
 
-// InMemory returns a client without a server.
+// InMemory returns a client with an in-memory registry.
 func InMemory() *Client {
 	c := newClient(newMemory())
 	c.memory = c.server
@@ -97,11 +98,11 @@ func newClient(server *backend) *Client {
 	return c
 }
 
-// Err returns what is wrong with the configuration.
+// Err returns the configuration error, if any.
 func (c *Client) Err() error { return c.server.err }
 
-// API returns the client of the server, for requests that this package does not make. It is nil if [Client.Err] is not,
-// and for a registry in memory.
+// API returns the underlying HTTP client, for requests that this package does not make. It is nil after a configuration
+// error, and for an in-memory registry.
 func (c *Client) API() *sr.Client {
 	server, _ := c.server.api.(*sr.Client)
 	return server
@@ -133,7 +134,7 @@ func (cfg Config) options() ([]sr.ClientOpt, error) {
 	}, nil
 }
 
-// addresses returns the URLs, and moves credentials out of them: errors quote URLs.
+// addresses returns the URLs. It moves their credentials into cfg, because error messages quote URLs.
 func (cfg *Config) addresses() (urls []string, _ error) {
 	for text := range strings.SplitSeq(cfg.URL, ",") {
 		u, err := url.Parse(strings.TrimSpace(text))
@@ -156,11 +157,12 @@ func (cfg *Config) addresses() (urls []string, _ error) {
 	return urls, nil
 }
 
-// subjectHint is the key of the subject in the context of a request for an id. With sr.WithParams it would replace the
-// other parameters.
+// subjectHint is the context key for the subject of a lookup by id. Passing the subject with sr.WithParams would
+// replace the other parameters.
 type subjectHint struct{}
 
-// qualify lets the registry find a schema in another context, and has it name the context of the schema's references.
+// qualify adds query parameters so that the registry finds a schema in another schema context, and qualifies the
+// schema's references with their context.
 func qualify(r *http.Request) {
 	if r.Method != http.MethodGet {
 		return
@@ -228,13 +230,13 @@ func (c *Client) Offline() (func(), error) {
 	}, nil
 }
 
-var nobody = &schemabinding.User{Context: context.Background(), Log: slog.New(slog.DiscardHandler)}
+var noUser = &schemabinding.User{Context: context.Background(), Log: slog.New(slog.DiscardHandler)}
 
-// user returns the application for which a serde makes its requests: one that is not closing, if there is one.
+// user returns the application on whose behalf requests are made, preferring one that is not closing.
 func (c *Client) user() *schemabinding.User {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	u := nobody
+	u := noUser
 	for _, u = range c.users {
 		if u.Context.Err() == nil {
 			break
@@ -243,22 +245,22 @@ func (c *Client) user() *schemabinding.User {
 	return u
 }
 
-// note counts a failure of the registry, and logs when failures begin and end.
-func (c *Client) note(err error) {
-	away := errors.Is(err, schemabinding.ErrUnavailable)
+// recordResult counts a failed request, and logs when an outage of the registry begins and ends.
+func (c *Client) recordResult(err error) {
+	unavailable := errors.Is(err, schemabinding.ErrUnavailable)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, u := range c.users {
-		if away {
+		if unavailable {
 			u.Failures.Add(1)
 		}
 		switch {
-		case away == c.away || u.Context.Err() != nil:
-		case away:
+		case unavailable == c.unavailable || u.Context.Err() != nil:
+		case unavailable:
 			u.Log.Warn("waiting for the schema registry", "cause", err)
 		default:
 			u.Log.Info("the schema registry is back")
 		}
 	}
-	c.away = away
+	c.unavailable = unavailable
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// EnvPrefix begins the names of the variables that describe a registry.
+// EnvPrefix is the prefix of the environment variables that configure a registry.
 const EnvPrefix = "MILLRACE_REGISTRY_"
 
-// FromEnv returns the client of a URL, with credentials and TLS from the environment.
+// FromEnv returns a client for url, with credentials and TLS settings from the environment.
 func FromEnv(url string) *Client {
 	if url == "" {
 		return Broken(fmt.Errorf("set $%sURL to its address, such as http://localhost:8081", EnvPrefix))

@@ -18,20 +18,21 @@ var ErrIncompatible = errors.New("incompatible schema")
 
 var (
 	errNotFound = errors.New("not in the registry")
-	// errAccess ends an application at its start. Later it counts as an outage: it says nothing about a record.
+	// errAccess is fatal while an application starts. Later it counts as an outage, because no record is at fault.
 	errAccess = errors.New("no access to the schema registry")
 )
 
-// The registry's codes for a missing subject and a missing schema. That for a version lies between them.
+// The registry's error codes for a missing subject and a missing schema. The code for a missing version lies between
+// them.
 const codeNoSubject, codeNoSchema = 40401, 40403
 
-// classify turns the error of a request into one of this package. It does not wrap the cause, because the engine
-// would take a canceled request for its own end.
+// classify converts the error of a request to an error of this package. It does not wrap the cause, because the engine
+// would mistake a canceled request for its own shutdown.
 func classify(err error) error {
 	if err == nil {
 		return nil
 	}
-	answer, ok := errors.AsType[*sr.ResponseError](err)
+	response, ok := errors.AsType[*sr.ResponseError](err)
 	if !ok {
 		if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted || errors.Is(err, http.ErrSchemeMismatch) {
 			return fmt.Errorf("%w: %s", errAccess, err.Error())
@@ -39,20 +40,20 @@ func classify(err error) error {
 		return fmt.Errorf("%w: %s", schemabinding.ErrUnavailable, err.Error())
 	}
 	kind := errAccess
-	switch status := answer.StatusCode; {
-	case answer.ErrorCode >= codeNoSubject && answer.ErrorCode <= codeNoSchema:
+	switch status := response.StatusCode; {
+	case response.ErrorCode >= codeNoSubject && response.ErrorCode <= codeNoSchema:
 		return errNotFound
 	case status == http.StatusConflict:
-		return fmt.Errorf("%w: %s", ErrIncompatible, answer.Error())
+		return fmt.Errorf("%w: %s", ErrIncompatible, response.Error())
 	case status == http.StatusUnprocessableEntity:
-		return fmt.Errorf("the registry refuses it: %s", answer.Error())
+		return fmt.Errorf("the registry refuses it: %s", response.Error())
 	case status >= http.StatusInternalServerError || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout:
 		kind = schemabinding.ErrUnavailable
 	}
-	return fmt.Errorf("%w: %s %s: status %d: %.200q", kind, answer.Method, answer.URL, answer.StatusCode, answer.Error())
+	return fmt.Errorf("%w: %s %s: status %d: %.200q", kind, response.Method, response.URL, response.StatusCode, response.Error())
 }
 
-// whileRunning returns the error for a record.
+// whileRunning converts err for use while records are processed, when an access error counts as an outage.
 func whileRunning(err error) error {
 	if errors.Is(err, errAccess) {
 		return fmt.Errorf("%w: %w", schemabinding.ErrUnavailable, err)
@@ -60,7 +61,7 @@ func whileRunning(err error) error {
 	return err
 }
 
-// errNoKeySchema has an application wait at its start, as an outage does.
+// errNoKeySchema makes a starting application wait, as an outage does.
 type errNoKeySchema struct{}
 
 func (errNoKeySchema) Error() string {

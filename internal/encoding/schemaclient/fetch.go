@@ -14,20 +14,21 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
 )
 
-// A Doc is a schema with those that it refers to. The text of a Protobuf schema is its file descriptor in Base64.
+// A Doc is a schema together with the schemas that it refers to. The Text of a Protobuf schema is its file descriptor
+// in Base64.
 type Doc struct {
 	Type sr.SchemaType
 	Text string
 	Refs []Ref
 }
 
-// A Ref is a schema that another one knows by a name.
+// A Ref is a schema that another schema refers to by name.
 type Ref struct {
 	Name, Subject string
 	*Doc
 }
 
-// Imports returns all direct and indirect references, each name once, and after those that it needs.
+// Imports returns all direct and indirect references, each name once, with dependencies first.
 func (d *Doc) Imports() (all []Ref) {
 	seen := map[string]bool{}
 	var walk func(*Doc)
@@ -56,7 +57,7 @@ type subjectVersion struct {
 }
 
 const (
-	latest   = -1  // the number of a version
+	latest   = -1  // as a version number
 	maxDepth = 100 // of references
 )
 
@@ -68,7 +69,7 @@ func (b *backend) byID(ctx context.Context, id schemaID, subject string) (*Doc, 
 		s.Schema, err = b.SchemaByID(context.WithValue(ctx, subjectHint{}, subject), int(id.number))
 		return s, err
 	})
-	if errors.Is(err, errNotFound) && subject != "" { // a registry may take the subject for a filter
+	if errors.Is(err, errNotFound) && subject != "" { // some registries treat the subject as a filter
 		return b.byID(ctx, id, "")
 	}
 	return v.Doc, err
@@ -78,7 +79,7 @@ func (b *backend) version(ctx context.Context, subject string, number int) (vers
 	return b.fetch(ctx, 0, func(ctx context.Context) (sr.SubjectSchema, error) { return b.SchemaByVersion(ctx, subject, number) })
 }
 
-// versions returns those of a subject, the oldest first. A missing subject has none.
+// versions returns the versions of a subject, the oldest first. A missing subject has none.
 func (b *backend) versions(ctx context.Context, subject string) ([]version, error) {
 	numbers, err := b.SubjectVersions(ctx, subject)
 	if err = classify(err); err != nil && !errors.Is(err, errNotFound) {
@@ -94,7 +95,7 @@ func (b *backend) versions(ctx context.Context, subject string) ([]version, erro
 	return all, nil
 }
 
-// fetch returns the schema that get asks for, with its references.
+// fetch returns the schema that get requests, with its references.
 func (b *backend) fetch(ctx context.Context, depth int, get func(context.Context) (sr.SubjectSchema, error)) (version, error) {
 	if b.err != nil {
 		return version{}, b.err
@@ -144,8 +145,8 @@ func (b *backend) reference(ctx context.Context, at subjectVersion, depth int) (
 	return v.Doc, err
 }
 
-// find looks a schema up in a subject. If register is set, it first registers the schema and its references where they
-// are missing. found has the versions of the references so far, by subject.
+// find looks up a schema in a subject. If register is set, it registers the schema and its references if they are
+// missing. found holds the versions of the references resolved so far, by subject.
 func (b *backend) find(ctx context.Context, subject string, doc *Doc, register bool, found map[string]int) (sr.SubjectSchema, error) {
 	s := sr.Schema{Type: doc.Type, Schema: doc.Text}
 	for _, r := range doc.Refs {

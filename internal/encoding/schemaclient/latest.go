@@ -11,12 +11,12 @@ import (
 type Registered struct {
 	*Doc
 	Number int
-	Prefix []byte // names it at the beginning of a record
+	Prefix []byte // the schema id as it is written at the start of a record
 }
 
 func (v version) registered() Registered { return Registered{v.Doc, v.number, appendID(nil, v.id)} }
 
-// IsMissing reports whether err says that the registry lacks a subject or a schema.
+// IsMissing reports whether err means that the registry lacks a subject or a schema.
 func IsMissing(err error) bool { return errors.Is(err, errNotFound) }
 
 // Latest returns the newest schema of a subject.
@@ -34,7 +34,7 @@ func (c *Client) Versions(ctx context.Context, subject string) (all []Registered
 	return all, ofSubject(subject, err)
 }
 
-// Register adds a schema to a subject, unless that has it.
+// Register adds a schema to a subject, unless the subject already has it.
 func (c *Client) Register(ctx context.Context, subject string, doc *Doc) (Registered, error) {
 	s, err := c.current.Load().find(ctx, subject, doc, true, map[string]int{})
 	return version{s.Version, s.ID, doc}.registered(), ofSubject(subject, err)

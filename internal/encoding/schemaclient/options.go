@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/charset"
 )
 
-// A Mode says which schema a serde writes.
+// A Mode determines which schema a serde writes.
 type Mode int
 
 // The modes.
@@ -25,7 +25,7 @@ const (
 // A Strategy returns a subject, or "" if it needs a topic and there is none. part is "key" or "value".
 type Strategy func(topic, record, part string) string
 
-// Options are what the options of package schema have said.
+// Options holds the settings made by the options of package schema.
 type Options struct {
 	Given    func(sr.SchemaType) *Doc // nil: the schema is derived
 	Name     string
@@ -35,32 +35,32 @@ type Options struct {
 	Strategy Strategy
 	Err      error
 
-	said map[string]bool
+	set map[string]bool
 }
 
 // Gather applies options.
 func Gather[O ~func(*Options)](options []O) *Options {
-	o := &Options{said: map[string]bool{}, Strategy: func(topic, _, part string) string { return OfTopic(topic, part) }}
+	o := &Options{set: map[string]bool{}, Strategy: func(topic, _, part string) string { return OfTopic(topic, part) }}
 	for _, apply := range options {
 		apply(o)
 	}
 	return o
 }
 
-// Once refuses a second option that sets the same thing.
+// Once records an error if an earlier option has already set what.
 func (o *Options) Once(what string) {
-	if o.said[what] {
+	if o.set[what] {
 		o.Fail("two options set the %s", what)
 	}
-	o.said[what] = true
+	o.set[what] = true
 }
 
-// Fail notes a wrong option.
+// Fail records an invalid option.
 func (o *Options) Fail(format string, args ...any) {
 	o.Err = errors.Join(o.Err, fmt.Errorf(format, args...))
 }
 
-// OfTopic returns a subject that begins with a topic, or "" without one.
+// OfTopic returns the subject "topic-rest", or "" if topic is empty.
 func OfTopic(topic, rest string) string {
 	if topic == "" {
 		return ""

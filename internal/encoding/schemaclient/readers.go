@@ -12,18 +12,18 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
 )
 
-// A Decoder reads the bytes behind the id of a schema.
+// A Decoder decodes the payload that follows the schema id.
 type Decoder[T any] = func(payload []byte) (T, error)
 
 // An Origin is where data comes from.
 type Origin struct {
-	// Subject lets the registry find the context of an id. It is "" for that of the URL.
+	// Subject lets the registry find the schema context of an id. It is "" for the context in the registry's URL.
 	Subject string
-	// RawBytes says that data of the Avro schema "bytes" has no length.
+	// RawBytes is true if data of the Avro schema "bytes" has no length prefix.
 	RawBytes bool
 }
 
-// A Library keeps the readers of each origin.
+// A Library caches the Readers of each origin.
 type Library[T any] struct {
 	client  *Client
 	open    func(*Doc) (Decoder[T], error)
@@ -44,7 +44,7 @@ func (l *Library[T]) For(o Origin) *Readers[T] {
 	return rs.(*Readers[T])
 }
 
-// Readers keeps a decoder per writer's schema. A schema that is known takes no lock.
+// Readers caches a decoder for each writer schema. Decoding with a cached schema takes no lock.
 type Readers[T any] struct {
 	client *Client
 	origin Origin
@@ -68,23 +68,24 @@ type reader[T any] struct {
 	err    error // why the schema can't be read
 }
 
-// maxMisses bounds the memory for the ids of damaged records.
+// maxMisses bounds the memory used for the unknown ids of damaged records.
 const maxMisses = 4096
 
-// A failure is repeated for a while without a new request.
+// A failure is a cached error, which is returned for a while without a new request.
 type failure struct {
 	err   error
 	until time.Time
 }
 
-// failureSince keeps a slow failure longer, so that a worker spends a third of its time at most on a silent server.
+// failureSince caches a slow failure for longer, so that a worker spends at most a third of its time waiting for an
+// unresponsive server.
 func failureSince(began time.Time, err error) failure {
 	return failure{err, time.Now().Add(max(400*time.Millisecond, 2*time.Since(began)))}
 }
 
-func (f failure) holds() bool { return time.Now().Before(f.until) }
+func (f failure) current() bool { return time.Now().Before(f.until) }
 
-// Decode reads the id of a schema, and the payload behind it.
+// Decode reads the schema id, and decodes the payload that follows it.
 func (rs *Readers[T]) Decode(src []byte) (v T, err error) {
 	id, payload, ok := split(src)
 	if !ok {
@@ -128,13 +129,13 @@ func (rs *Readers[T]) find(key readerKey) (*reader[T], error) {
 	if r, ok := rs.known.Load(key); ok {
 		return r.(*reader[T]), nil
 	}
-	if miss := rs.misses[key]; miss.holds() && !key.backend.local {
+	if miss := rs.misses[key]; miss.current() && !key.backend.local {
 		return nil, miss.err
 	}
 	began := time.Now()
 	doc, err := key.backend.byID(rs.client.user().Context, key.id, rs.origin.Subject)
 	err = whileRunning(err)
-	rs.client.note(err)
+	rs.client.recordResult(err)
 	if err == nil {
 		return rs.learn(key, doc), nil
 	}
@@ -154,7 +155,7 @@ func (rs *Readers[T]) learn(key readerKey, doc *Doc) *reader[T] {
 	return r
 }
 
-// check learns a version, and returns why it can't be read.
+// check caches the decoder for a version, and returns an error if the version can't be read.
 func (rs *Readers[T]) check(b *backend, v version) error {
 	if err := rs.learn(readerKey{b, schemaID{number: int64(v.id)}}, v.Doc).err; err != nil {
 		return fmt.Errorf("the program can't read version %d: %w", v.number, err)

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// An Encoder appends the bytes behind the id of a schema.
+// An Encoder appends the payload that follows the schema id.
 type Encoder[T any] = func(dst []byte, v T) ([]byte, error)
 
 // A Format is a Go type with its schema.
@@ -26,23 +26,24 @@ type Format[T any] struct {
 	Record string // the full name
 	Own    *Doc
 	Flat   *Doc // Own without references; nil: there is no such form
-	// Like returns Own with what the Go type leaves open, such as the units of times, chosen as in another schema, or as
-	// for a new subject if that is nil. It is nil if nothing is open.
+	// Like returns Own with the details that the Go type leaves open, such as time units, taken from another schema.
+	// For a nil schema it uses the defaults for a new subject. Like is nil if the type leaves nothing open.
 	Like   func(*Doc) (*Doc, error)
-	Stored *lossless.Format // what stores note of a T; nil: Plain has one
+	Stored *lossless.Format // for the notes that stores add to a T; nil: Plain adds them
 	IsNull func(T) bool
-	KeyErr error // why equal values may have different bytes
-	// Plain writes values that any later schema can read without knowing this one. Not valid: there is no such form.
+	KeyErr error // if set, why T cannot be a key: equal values may have different bytes
+	// Plain writes values that any later schema can read without knowing this one. It is invalid if the format has no
+	// such encoding.
 	Plain serde.Serde[T]
 
 	// Reader and Writer convert from and to the data of a schema.
 	Reader func(*Doc) (Decoder[T], error)
 	Writer func(*Doc) (Encoder[T], error)
-	// Shape is equal for schemas that encode values alike. It is "" for an invalid one.
+	// Shape returns equal strings for schemas that encode values identically, and "" for an invalid schema.
 	Shape func(*Doc) string
 }
 
-// A family is the serdes of one format in all places.
+// A family holds the serdes of one Format for all places.
 type family[T any] struct {
 	Format[T]
 	kind    string // "avro"
@@ -53,7 +54,7 @@ type family[T any] struct {
 	members sync.Map // schemabinding.Place: *member[T]
 }
 
-// A member is the serde of one place, and its schemabinding.Link.
+// A member is the serde for one place. It implements schemabinding.Link.
 type member[T any] struct {
 	*family[T]
 	place   schemabinding.Place
@@ -62,11 +63,11 @@ type member[T any] struct {
 
 	writer atomic.Pointer[writer[T]]
 
-	mu   sync.Mutex // held while the writer is looked for
+	mu   sync.Mutex // held while the writer is being prepared
 	last failure
 }
 
-// Serde returns the serde of the format that build makes. It has no place yet.
+// Serde returns the serde for the Format that build returns. It is not bound to a place yet.
 func Serde[T any](kind string, c *Client, o *Options, build func(*Options) (Format[T], error)) serde.Serde[T] {
 	format, err := build(o)
 	if c == nil || c.server == nil {
@@ -80,7 +81,7 @@ func Serde[T any](kind string, c *Client, o *Options, build func(*Options) (Form
 	return f.at(schemabinding.Place{})
 }
 
-// fit returns the reader or the writer of doc.
+// fit returns the reader or the writer that open makes for doc, or an ErrIncompatible.
 func fit[F any](own, doc *Doc, open func(*Doc) (F, error)) (f F, err error) {
 	if doc.Type != own.Type {
 		return f, fmt.Errorf("%w: it is %v, and the program's is %v", ErrIncompatible, doc.Type, own.Type)
@@ -130,10 +131,11 @@ func (f *family[T]) at(p schemabinding.Place) serde.Serde[T] {
 
 func (f *family[T]) storedAs() string { return cmp.Or(f.options.StoredAs, ShortName(f.Record)) }
 
-// isPlain reports whether m writes no id. Keys always have one, because it is part of what their partition is found by.
+// isPlain reports whether m writes no schema id. Keys always have one, because the id is part of the bytes that are
+// hashed for partitioning.
 func (m *member[T]) isPlain() bool { return m.place.App != "" && !m.place.Key && m.Plain.Valid() }
 
-// subject returns that of the topic, or "".
+// subject returns the subject of the topic, or "".
 func (m *member[T]) subject() string {
 	if m.place.Key {
 		return m.options.Strategy(m.place.Topic, m.Record, "key")
@@ -141,7 +143,8 @@ func (m *member[T]) subject() string {
 	return m.options.Strategy(m.place.Topic, m.Record, "value")
 }
 
-// origin has no subject for stored values, whose schemas are in the context of the URL. They are never raw.
+// origin returns the Origin of m's data. Stored values have no subject, because their schemas are in the context of the
+// registry's URL, and are never raw.
 func (m *member[T]) origin() Origin {
 	if m.place.App != "" && !m.place.Key {
 		return Origin{}
@@ -188,8 +191,8 @@ func (m *member[T]) decode(src []byte) (v T, err error) {
 	return v, err
 }
 
-// withoutID returns the serde that writes values by plain. It also reads values with an id, as the changelogs of Kafka
-// Streams have them.
+// withoutID returns a serde that writes values with plain. It also reads values with a schema id, as found in the
+// changelogs of Kafka Streams.
 func (m *member[T]) withoutID(plain serde.Serde[T]) serde.Serde[T] {
 	return serde.Serde[T]{Name: m.name, Append: plain.Append, IsNull: m.IsNull, Decode: func(src []byte) (T, error) {
 		if src == nil || Framed(src) {
@@ -207,9 +210,9 @@ func (m *member[T]) CheckReading(ctx context.Context) error {
 		return nil
 	}
 	v, err := b.version(ctx, subject, latest)
-	m.client.note(err)
+	m.client.recordResult(err)
 	switch {
-	case errors.Is(err, errNotFound): // the producer comes later
+	case errors.Is(err, errNotFound): // the producer has not registered its schema yet
 		return nil
 	case err == nil:
 		err = m.readers.check(b, v)

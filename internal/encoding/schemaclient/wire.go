@@ -11,13 +11,13 @@ import (
 	"github.com/google/uuid"
 )
 
-// A schemaID is how a record names its schema: by a number, or by a GUID.
+// A schemaID identifies the schema of a record, by number or by GUID.
 type schemaID struct {
 	number int64
 	guid   uuid.UUID
 }
 
-const byGUID = -1 // as a number
+const byGUID = -1 // the number of a schemaID that has a GUID
 
 func (id schemaID) String() string {
 	if id.number == byGUID {
@@ -39,7 +39,7 @@ func split(src []byte) (id schemaID, rest []byte, ok bool) {
 	return id, nil, false
 }
 
-// Framed reports whether src begins like the id of a schema. Plain JSON and Protobuf never do.
+// Framed reports whether src begins like a schema id. Plain JSON and Protobuf never do.
 func Framed(src []byte) bool {
 	_, _, ok := split(src)
 	return ok
@@ -49,7 +49,7 @@ func appendID(dst []byte, id int) []byte {
 	return binary.BigEndian.AppendUint32(append(dst, 0), uint32(id))
 }
 
-// StoredKey implements [remote.Link].
+// StoredKey implements [schemabinding.Link].
 func (m *member[T]) StoredKey(header, key []byte) []byte {
 	_, payload, ok := split(slices.Concat(header, key))
 	if !ok || m.KeyID() == 0 {

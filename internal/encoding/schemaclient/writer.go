@@ -25,23 +25,24 @@ func (m *member[T]) PrepareWriting(ctx context.Context) error {
 		return nil
 	}
 	err := m.prepare(ctx)
-	m.client.note(err)
+	m.client.recordResult(err)
 	return err
 }
 
-// lateWriter prepares at the first record: for a topic chosen by the record, or outside of an application.
+// lateWriter prepares the writer at the first record. That happens for a topic that is chosen per record, and outside
+// an application.
 func (m *member[T]) lateWriter() (*writer[T], error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.prepared() {
 		return m.writer.Load(), nil
 	}
-	if m.last.holds() && !m.client.current.Load().local {
+	if m.last.current() && !m.client.current.Load().local {
 		return nil, m.last.err
 	}
 	began := time.Now()
 	err := whileRunning(m.prepare(m.client.user().Context))
-	m.client.note(err)
+	m.client.recordResult(err)
 	if err != nil {
 		m.last = failureSince(began, err)
 	}
@@ -100,18 +101,18 @@ func (m *member[T]) forTopic(ctx context.Context, b *backend, subject string) (v
 		return v, err
 	}
 	slices.Reverse(all)
-	return m.alike(all)
+	return m.firstMatching(all)
 }
 
-// forKeys chooses the oldest version that encodes alike. A version that only adds a comment has a new id, which would
-// move every key to another partition and away from its rows.
+// forKeys chooses the oldest version with the same encoding. A version that only adds a comment has a new id, which
+// would move every key to another partition and away from its rows.
 func (m *member[T]) forKeys(ctx context.Context, b *backend, subject string) (version, error) {
 	all, err := b.versions(ctx, subject)
 	if err != nil {
 		return version{}, err
 	}
 	inherited := m.place.App != "" && m.place.Topic != "" && !b.local
-	v, err := m.alike(all)
+	v, err := m.firstMatching(all)
 	switch {
 	case err == nil:
 		return v, nil
@@ -125,8 +126,8 @@ func (m *member[T]) forKeys(ctx context.Context, b *backend, subject string) (ve
 	return m.own(ctx, b, subject, m.Own)
 }
 
-// forState chooses the schema of stored values. The subject lists all that stores may hold, so each must be readable,
-// and none has to be fetched later.
+// forState chooses the schema of stored values. The subject lists all schemas that stores may hold, so each must be
+// readable. Checking them also caches them, so that none has to be fetched later.
 func (m *member[T]) forState(ctx context.Context, b *backend, subject string) (version, error) {
 	all, err := b.versions(ctx, subject)
 	if err != nil {
@@ -147,7 +148,7 @@ func (m *member[T]) forState(ctx context.Context, b *backend, subject string) (v
 		}
 		all = append(all, more...)
 	}
-	return m.alike(all)
+	return m.firstMatching(all)
 }
 
 func (m *member[T]) own(ctx context.Context, b *backend, subject string, doc *Doc) (version, error) {
@@ -161,7 +162,8 @@ func (m *member[T]) own(ctx context.Context, b *backend, subject string, doc *Do
 	return version{s.Version, s.ID, doc}, err
 }
 
-// likeSubject returns the program's schema with the choices of the last version that it matches, or else of the latest.
+// likeSubject returns the program's schema with its open details (see [Format.Like]) taken from the newest version that
+// it matches, or else from the latest version.
 func (m *member[T]) likeSubject(ctx context.Context, b *backend, subject string) (*Doc, error) {
 	all, err := b.versions(ctx, subject)
 	if err != nil {
@@ -171,13 +173,13 @@ func (m *member[T]) likeSubject(ctx context.Context, b *backend, subject string)
 		return m.Like(nil)
 	}
 	slices.Reverse(all)
-	if v, err := m.alike(all); err == nil {
+	if v, err := m.firstMatching(all); err == nil {
 		return m.Like(v.Doc)
 	}
 	return m.Like(all[0].Doc)
 }
 
-// shapeLike returns the shape of the program's schema with the choices of doc.
+// shapeLike returns the shape of the program's schema with its open details taken from doc.
 func (m *member[T]) shapeLike(doc *Doc) string {
 	if m.Like != nil {
 		if own, err := m.Like(doc); err == nil {
@@ -187,8 +189,8 @@ func (m *member[T]) shapeLike(doc *Doc) string {
 	return m.shape
 }
 
-// alike returns the first version that encodes values as the program's schema does.
-func (m *member[T]) alike(all []version) (version, error) {
+// firstMatching returns the first version that encodes values as the program's schema does.
+func (m *member[T]) firstMatching(all []version) (version, error) {
 	for _, v := range all {
 		if v.Type == m.Own.Type && m.Shape(v.Doc) == m.shapeLike(v.Doc) {
 			return v, nil

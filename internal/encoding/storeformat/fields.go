@@ -19,14 +19,14 @@ import (
 	"github.com/millrace/millrace/internal/encoding/nullable"
 )
 
-// maxFields is the number of paths after which Fields looks into no further struct.
+// maxFields is the number of paths after which Fields stops descending into structs.
 const maxFields = 10_000
 
-// Fields returns the types in a value of MessagePack, JSON or protobuf by their paths, such as ".Items[].Price". The
-// value itself has the path "". Names are those in the bytes: of tags, or the numbers of protobuf. It returns nil for
-// other encodings.
+// Fields maps the path of each field in a MessagePack, JSON or protobuf value, such as ".Items[].Price", to its type.
+// The value itself has the path "". Paths use the encoded names: struct tags, or protobuf field numbers. Fields returns
+// nil for other encodings.
 //
-// A hash of the result is stored, see [Encoding.Name]: the result for a type must not change.
+// A hash of the result is stored (see [Encoding.Name]), so the result for a given type must not change.
 func (v Version) Fields() map[string]string {
 	format, _, _ := strings.Cut(v.Name, "(")
 	w := walker{format: format, fields: map[string]string{}, within: map[any]bool{}}
@@ -42,7 +42,7 @@ func (v Version) Fields() map[string]string {
 	return w.fields
 }
 
-// marshalers are the interfaces by which a type takes over its encoding, by format.
+// marshalers lists, by format, the interfaces through which a type provides its own encoding.
 var marshalers = map[string][]reflect.Type{
 	"json": {reflect.TypeFor[json.Marshaler](), reflect.TypeFor[encoding.TextMarshaler]()},
 	"msgpack": {
@@ -68,7 +68,7 @@ type walker struct {
 	within map[any]bool // the types that the walk is inside
 }
 
-// inside walks through the parts of a type, unless the type holds itself.
+// inside calls walk for the parts of typ, unless the walk is already inside typ, which is then recursive.
 func (w *walker) inside(typ any, walk func()) {
 	if !w.within[typ] && len(w.fields) < maxFields {
 		w.within[typ] = true
@@ -85,7 +85,7 @@ func (w *walker) value(t reflect.Type, path string) {
 	switch kind := t.Kind(); {
 	case slices.ContainsFunc(marshalers[w.format], reflect.PointerTo(t).Implements):
 		w.fields[path] = t.String()
-		if path == "" { // the name of the encoding has it
+		if path == "" { // the name of the encoding already contains the type's name
 			w.fields[path] = "custom"
 		}
 	case kind == reflect.Struct:
@@ -123,7 +123,7 @@ func (w *walker) structure(t reflect.Type, path string) {
 			w.inside(inner, func() { w.structure(inner, path) })
 		default:
 			name = cmp.Or(name, f.Name)
-			if w.format == "json" { // it reads names in any case
+			if w.format == "json" { // JSON matches names case-insensitively
 				name = strings.ToLower(name)
 			}
 			written = append(written, name)

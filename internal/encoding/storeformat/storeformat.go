@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package storeformat decides whether a store can go on with the rows that another version of its program has written.
-// A form is a text: the kind of a store and the names of its encodings. The engine decides by it at the start of a
-// task, and a comparison of topologies predicts that decision with the same functions.
+// Package storeformat decides whether a store can keep the rows that another version of its program has written.
+//
+// The decision is based on format fingerprints. A fingerprint is a string with the kind of a store and the names of its
+// encodings. The engine checks it when a task starts, and the comparison of two topologies predicts the outcome with
+// the same functions.
 package storeformat
 
 import (
@@ -14,15 +16,15 @@ import (
 	"time"
 )
 
-// Of returns the form of a store.
+// Of returns the format fingerprint of a store.
 func Of(kind, serdes string) string { return fmt.Sprintf("%s store of (%s)", kind, serdes) }
 
-// Hash returns a form as it is committed with the offsets.
-func Hash(form string) int64 { return int64(fnv(fnvStart, form)) }
+// Hash returns the hash of a fingerprint, which is committed with the offsets.
+func Hash(fingerprint string) int64 { return int64(fnv(fnvStart, fingerprint)) }
 
 const fnvStart = 14695981039346656037
 
-// fnv continues an FNV-1a hash, so that texts with the same beginning share its cost.
+// fnv continues an FNV-1a hash, so that a common prefix is hashed only once.
 func fnv[T string | []byte](h uint64, text T) uint64 {
 	for i := range len(text) {
 		h = (h ^ uint64(text[i])) * 1099511628211
@@ -30,23 +32,24 @@ func fnv[T string | []byte](h uint64, text T) uint64 {
 	return h
 }
 
-// Follows reports whether a store of the form now can go on with a changelog of the form was. The length of segments
-// does not count: it follows the retention, and only a base has it in its keys.
+// Follows reports whether a store with the fingerprint now can restore a changelog written with the fingerprint was.
+// The segment length is ignored: it is derived from the retention, and occurs only in the keys of the backing store.
 func Follows(was, now string) bool {
 	return slices.Contains(Readable(withoutSegment(now)), withoutSegment(was))
 }
 
-// Find returns the form with that hash among those that now follows. Of other retentions it tries the usual ones.
+// Find returns the fingerprint with the given hash among those that now can follow. To allow for a changed retention,
+// it tries the usual segment lengths.
 func Find(hash int64, now string) (was string, ok bool) {
-	forms := Readable(now)
-	for _, form := range forms {
-		if Hash(form) == hash {
-			return form, true
+	fingerprints := Readable(now)
+	for _, fingerprint := range fingerprints {
+		if Hash(fingerprint) == hash {
+			return fingerprint, true
 		}
 	}
 	var digits []byte
-	for _, form := range forms {
-		before, after, ok := cutSegment(form)
+	for _, fingerprint := range fingerprints {
+		before, after, ok := cutSegment(fingerprint)
 		if !ok {
 			break
 		}
@@ -61,7 +64,7 @@ func Find(hash int64, now string) (was string, ok bool) {
 	return "", false
 }
 
-// usualSegments lists the lengths of segments in ms, which are half of a retention.
+// usualSegments yields the segment lengths, in ms, of common retentions. A segment is half a retention.
 func usualSegments() iter.Seq[int64] {
 	const day, forever = 24 * time.Hour, 1<<63 - 1
 	return func(yield func(int64) bool) {
@@ -76,18 +79,18 @@ func usualSegments() iter.Seq[int64] {
 	}
 }
 
-// cutSegment returns the text around the length of segments.
-func cutSegment(form string) (before, after string, ok bool) {
+// cutSegment returns the parts of a fingerprint before and after the segment length.
+func cutSegment(fingerprint string) (before, after string, ok bool) {
 	const name = ",segment="
-	at := strings.LastIndex(form, name)
+	at := strings.LastIndex(fingerprint, name)
 	if at < 0 {
-		return form, "", false
+		return fingerprint, "", false
 	}
 	at += len(name)
-	return form[:at], strings.TrimLeft(form[at:], "0123456789"), true
+	return fingerprint[:at], strings.TrimLeft(fingerprint[at:], "0123456789"), true
 }
 
-func withoutSegment(form string) string {
-	before, after, _ := cutSegment(form)
+func withoutSegment(fingerprint string) string {
+	before, after, _ := cutSegment(fingerprint)
 	return before + after
 }

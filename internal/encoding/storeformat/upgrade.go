@@ -15,9 +15,9 @@ import (
 //
 //	upgrade{{int64#84222325 | msgpack(main.Total)}}
 //
-// An encoding that wraps another has that one's name in its own, so the form of any store tells which forms came
-// before it. Each earlier version has a hash of its fields. Without it, a program that edits its old type instead of
-// adding a version would keep its form and misread its rows.
+// The name of an encoding that wraps another contains the other's name, so the fingerprint of any store shows which
+// fingerprints preceded it. Each earlier version has a hash of its fields. Without it, a program that edits its old
+// type instead of adding a version would keep its fingerprint and misread its rows.
 const (
 	opens   = "upgrade{{"
 	between = " | "
@@ -27,8 +27,9 @@ const (
 // MaxVersions is how many versions an encoding may have.
 const MaxVersions = 100
 
-// maxForms bounds the result of beforeUpgrades. The store of an outer join has two encodings, whose names multiply.
-const maxForms = 1 << 16
+// maxFingerprints bounds the result of beforeUpgrades. The store of an outer join has two encodings, whose possible
+// names multiply.
+const maxFingerprints = 1 << 16
 
 // A Version is an encoding without upgrades, and the type that it encodes.
 type Version struct {
@@ -36,12 +37,12 @@ type Version struct {
 	Type reflect.Type
 }
 
-// Listable reports whether v can be a version among others.
+// Listable reports whether v's name can appear in a list of versions: it must not contain the list's delimiters.
 func (v Version) Listable() bool {
 	return !strings.Contains(v.Name+"}", closes) && !strings.Contains(" "+v.Name+" ", between)
 }
 
-// An Encoding is its versions, the oldest first. Without an upgrade it has one.
+// An Encoding is a list of versions, the oldest first. Without an upgrade it has one version.
 type Encoding []Version
 
 // Name returns the name of the encoding.
@@ -81,7 +82,7 @@ func cut(text string) (before string, versions []string, after string) {
 	return before, strings.SplitN(list, between, MaxVersions), after
 }
 
-// Upgrades counts the upgrades in a form or in the name of an encoding.
+// Upgrades counts the upgrades in a fingerprint or in the name of an encoding.
 func Upgrades(text string) (n int) {
 	for _, versions, rest := cut(text); versions != nil; _, versions, rest = cut(rest) {
 		n += len(versions) - 1
@@ -89,9 +90,9 @@ func Upgrades(text string) (n int) {
 	return n
 }
 
-// Uses reports whether a form has the encoding of that name, other than as a version among others.
-func Uses(form, encoding string) bool {
-	before, versions, after := cut(form)
+// Uses reports whether a fingerprint contains the named encoding, other than as one version in a list of upgrades.
+func Uses(fingerprint, encoding string) bool {
+	before, versions, after := cut(fingerprint)
 	return strings.Contains(before, encoding) || versions != nil && (join(versions) == encoding || Uses(after, encoding))
 }
 
@@ -101,8 +102,8 @@ const inUTC = ";utc)"
 // KeysInUTC returns the name of an encoding of JSON keys, for keys with times that are written in UTC.
 func KeysInUTC(name string) string { return strings.TrimSuffix(name, ")") + inUTC }
 
-// HasKeysInUTC reports whether a form has an encoding that [KeysInUTC] has named.
-func HasKeysInUTC(form string) bool { return strings.Contains(form, inUTC) }
+// HasKeysInUTC reports whether a fingerprint contains an encoding that [KeysInUTC] has named.
+func HasKeysInUTC(fingerprint string) bool { return strings.Contains(fingerprint, inUTC) }
 
 // Readable returns a form or the name of an encoding, followed by all that it may have been before its upgrades, or in
 // earlier releases.
@@ -125,15 +126,16 @@ func beforeUpgrades(text string) []string {
 	var all []string
 	rests := beforeUpgrades(after)
 	for _, name := range earlier(versions) {
-		for _, rest := range rests[:min(len(rests), maxForms-len(all))] {
+		for _, rest := range rests[:min(len(rests), maxFingerprints-len(all))] {
 			all = append(all, before+name+rest)
 		}
 	}
 	return all
 }
 
-// earlier returns the names that an encoding has had, the present one first. A type often hands its name on:
-// Account becomes AccountV1, and the new type is Account. So a version may have had the type name of a later one.
+// earlier returns all names that an encoding may have had, the current one first. A new type often takes over the old
+// type's name: Account is renamed to AccountV1, and the new type is called Account. So a version may have had the type
+// name of a later one.
 func earlier(versions []string) []string {
 	names := []string{join(versions)}
 	for i := len(versions) - 2; i >= 0; i-- {

@@ -14,14 +14,14 @@ import (
 	"github.com/google/uuid"
 )
 
-// Apply applies the next record of the topic, whose timestamp is in Unix milliseconds.
-// An error says why the record was skipped.
+// Apply applies the next record of the topic. timestamp is in Unix milliseconds. If it returns an error, the record was
+// skipped.
 func (s *State) Apply(r Record, timestamp int64) error {
 	var k key
 	if err := json.Unmarshal(r.Key, &k); err != nil {
 		return fmt.Errorf("read the key: %w", err)
 	}
-	k = k.usual()
+	k = k.canonical()
 	s.noteSpelling(k, r)
 	n := ParseName(k.Subject, DefaultContext)
 	switch {

@@ -9,29 +9,29 @@ import (
 	"github.com/google/uuid"
 )
 
-// A Change collects the records that would change a State. The State stays as it is.
+// A Change collects the records that would change a State. It does not modify the State.
 type Change struct {
 	*State
 	Records []Record
-	marked  map[string]bool // by context
+	marked  map[string]bool // the contexts whose highest id this change has recorded
 }
 
 func (c *Change) put(k key, value any) {
-	c.Records = append(c.Records, Record{Encode(k.usual()), Encode(value)})
+	c.Records = append(c.Records, Record{Encode(k.canonical()), Encode(value)})
 }
 
-// remove adds a tombstone for each spelling of k: a record under another spelling would outlive the tombstone.
+// remove adds a tombstone for each spelling of k, because compaction would keep a record whose key has other bytes.
 func (c *Change) remove(k key) {
-	for _, other := range c.spellings[k.usual()] {
+	for _, other := range c.spellings[k.canonical()] {
 		c.Records = append(c.Records, Record{Key: []byte(other)})
 	}
-	c.Records = append(c.Records, Record{Key: Encode(k.usual())})
+	c.Records = append(c.Records, Record{Key: Encode(k.canonical())})
 }
 
 // PutVersion adds or replaces a version.
 func (c *Change) PutVersion(v Version) {
 	if !c.contexts[v.Context] {
-		k := key{Type: contextKey, Context: v.Context}.usual()
+		k := key{Type: contextKey, Context: v.Context}.canonical()
 		c.put(k, shortValue{Tenant: k.Tenant, Context: k.Context})
 	}
 	value := schemaValue{Subject: v.Name.String(), Version: v.Number, ID: v.ID, Content: v.Content, Deleted: v.Deleted}
@@ -50,7 +50,8 @@ func (c *Change) RemoveVersion(p Place) {
 	c.remove(key{Type: schemaKey, Subject: p.Name.String(), Version: p.Number})
 }
 
-// KeepHighestIDs records the highest ids that compaction would forget: another kind of registry has removed their versions.
+// KeepHighestIDs records the highest id of each context in which another registry implementation has removed that id's
+// versions. Compaction would otherwise lose it.
 func (c *Change) KeepHighestIDs() {
 	for _, context := range slices.Sorted(maps.Keys(c.highest)) {
 		if First(c.WithID(Name{Context: context}, c.highest[context]), All) == nil {
@@ -98,7 +99,7 @@ func (c *Change) PutMode(n Name, mode string) {
 	}
 }
 
-// RemoveContext takes a context off the list. Its ids stay used.
+// RemoveContext removes a context from the list. Its ids stay used.
 func (c *Change) RemoveContext(context string) {
 	if c.contexts[context] {
 		c.remove(key{Type: contextKey, Context: context})

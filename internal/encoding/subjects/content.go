@@ -15,7 +15,7 @@ import (
 // DefaultType is the type of a schema that names none.
 const DefaultType = "AVRO"
 
-// Content is all that an id stands for.
+// Content is the schema that an id stands for, with its references, metadata and rules.
 type Content struct {
 	Type       string      `json:"schemaType,omitempty"`
 	References []Reference `json:"references,omitempty"`
@@ -24,14 +24,14 @@ type Content struct {
 	Schema     string      `json:"schema"`
 }
 
-// A Reference gives a name, which a schema uses, to a version of a subject.
+// A Reference binds a name that a schema uses to a version of a subject.
 type Reference struct {
 	Name    string `json:"name"`
 	Subject string `json:"subject"`
 	Version int32  `json:"version"`
 }
 
-// Target returns the version that r means in a schema of a context.
+// Target returns the version that r refers to from a schema in the given context.
 func (r Reference) Target(context string) Place {
 	return Place{ParseName(r.Subject, context), r.Version}
 }
@@ -74,8 +74,8 @@ type Rule struct {
 	Disabled  bool              `json:"disabled"`
 }
 
-// Sum returns the GUID of c. The bytes that are hashed are those that Confluent's registry hashes:
-// the headers of stored records hold its GUIDs.
+// Sum returns the GUID of c. It hashes the same bytes as Confluent's registry, because the headers of existing records
+// hold that registry's GUIDs.
 func (c Content) Sum() string {
 	const mark = "\x01"
 	parts := []string{c.Schema}

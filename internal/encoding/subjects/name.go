@@ -4,7 +4,7 @@ package subjects
 
 import "strings"
 
-// Contexts with a meaning of their own.
+// Special contexts.
 const (
 	DefaultContext = "."
 	GlobalContext  = ".__GLOBAL" // has no subjects; all contexts inherit its config and mode
@@ -14,7 +14,7 @@ const (
 // A Name is a subject in its context. Without a Subject it names the context itself.
 type Name struct{ Context, Subject string }
 
-// ParseName reads ":.context:subject". A text without a context is a subject of the context within.
+// ParseName parses ":.context:subject". A text without a context is a subject in the context within.
 func ParseName(text, within string) Name {
 	if !strings.HasPrefix(text, ":.") && !strings.HasPrefix(text, ":*:") {
 		return Name{within, text}
@@ -31,7 +31,7 @@ func (n Name) String() string {
 	return ":" + n.Context + ":" + n.Subject
 }
 
-// A Place is a version of a subject.
+// A Place identifies a version of a subject.
 type Place struct {
 	Name
 	Number int32

@@ -10,7 +10,7 @@ import (
 // DefaultTopic is the usual name of a registry's topic.
 const DefaultTopic = "_schemas"
 
-// A Record is one of the topic. Without a Value it is a tombstone.
+// A Record is a record of the registry's topic. Without a Value it is a tombstone.
 type Record struct{ Key, Value []byte }
 
 // The types of keys.
@@ -35,8 +35,8 @@ type key struct {
 	HighestIDOf string `json:"highestIdOf,omitempty"` // a context
 }
 
-// usual returns k as this package writes it.
-func (k key) usual() key {
+// canonical returns k in the form that this package writes.
+func (k key) canonical() key {
 	k.Subject, k.Magic, k.Tenant = ParseName(k.Subject, DefaultContext).String(), 0, ""
 	switch k.Type {
 	case schemaKey:
@@ -70,7 +70,7 @@ type shortValue struct {
 // A Config holds settings by name. Names that this registry does not know are kept.
 type Config map[string]json.RawMessage
 
-// Encode returns v as JSON. It panics if the type of v has no such form.
+// Encode returns v as JSON. It panics if v cannot be encoded.
 func Encode(v any) []byte {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package subjects is the content of a schema registry: a core that applies the records of the
-// registry's topic, and makes the records for a change. docs/reference/schemas-topic.md has the format.
-// The package parses no schema, so the console can use it without the libraries for that.
+// Package subjects is the state machine of the schema registry. A [State] applies the records of the registry's topic,
+// and a [Change] builds the records for a modification. docs/reference/schemas-topic.md describes their format.
+//
+// The package parses no schema, so the console can use it without linking the schema libraries.
 package subjects
 
 import (
@@ -22,24 +23,25 @@ type Version struct {
 	Content
 	ID      int32
 	GUID    string
-	Deleted bool  // softly
+	Deleted bool  // soft-deleted
 	Time    int64 // of its record, in Unix milliseconds
 
 	texts *texts
 }
 
-// A State is the result of the records that were applied. Apply needs it alone; the other methods may run together.
+// A State is the result of the records that were applied. Apply needs exclusive access; the other methods may run
+// concurrently.
 type State struct {
 	byPlace, byID, byGUID index
 
 	referrers map[Place]map[*Version]bool
-	subjects  int // that have a version
+	subjects  int // number of subjects that have a version
 	configs   map[Name]Config
 	modes     map[Name]string
 	contexts  map[string]bool
 	highest   map[string]int32 // the highest id that a context ever had
-	recorded  map[string]int32 // the same, as far as a record of its own says it
-	spellings map[key][]string // other bytes under which the topic holds a key
+	recorded  map[string]int32 // the highest id that a NOOP record has saved, by context
+	spellings map[key][]string // non-canonical encodings under which the topic holds a key
 }
 
 // New returns the State of an empty topic.
@@ -111,7 +113,7 @@ func First(versions iter.Seq[*Version], filter Filter) *Version {
 	return nil
 }
 
-// covers reports whether v is of the subject or context that n names. The zero Name covers all.
+// covers reports whether v belongs to the subject or context that n names. The zero Name covers all versions.
 func (n Name) covers(v *Version) bool {
 	return (n.Context == "" || n.Context == v.Context) && (n.Subject == "" || n.Subject == v.Subject)
 }
@@ -122,17 +124,18 @@ func (s *State) At(p Place) *Version {
 	return v
 }
 
-// Versions returns those of a subject or a context, ordered by name and number. For the zero Name it returns all.
+// Versions returns the versions of a subject or a context, ordered by name and number. For the zero Name it returns
+// all.
 func (s *State) Versions(n Name) iter.Seq[*Version] {
 	return s.byPlace.from(Version{Place: Place{Name: n}}, n.covers)
 }
 
-// WithID returns the part of Versions(n) that has an id.
+// WithID returns the versions in Versions(n) that have the given id.
 func (s *State) WithID(n Name, id int32) iter.Seq[*Version] {
 	return s.byID.from(Version{Place: Place{Name: n}, ID: id}, func(v *Version) bool { return v.ID == id && n.covers(v) })
 }
 
-// WithGUID returns the part of Versions(n) that has a GUID.
+// WithGUID returns the versions in Versions(n) that have the given GUID.
 func (s *State) WithGUID(n Name, guid string) iter.Seq[*Version] {
 	return s.byGUID.from(Version{Place: Place{Name: n}, GUID: guid}, func(v *Version) bool { return v.GUID == guid && n.covers(v) })
 }
@@ -144,7 +147,7 @@ func (s *State) Newest(n Name) iter.Seq[*Version] {
 	}
 }
 
-// Subjects returns the names that begin with a prefix, in order. Its context may be AnyContext.
+// Subjects returns the names that begin with prefix, in order. prefix.Context may be AnyContext.
 func (s *State) Subjects(prefix Name) iter.Seq[Name] {
 	contexts := []string{prefix.Context}
 	if prefix.Context == AnyContext {
@@ -165,19 +168,19 @@ func (s *State) Subjects(prefix Name) iter.Seq[Name] {
 	}
 }
 
-// Referrers returns the versions that refer to one, in no order.
+// Referrers returns the versions that refer to p, in no order.
 func (s *State) Referrers(p Place) iter.Seq[*Version] { return maps.Keys(s.referrers[p]) }
 
 // Contexts returns all contexts in order, the default one first.
 func (s *State) Contexts() []string { return slices.Sorted(maps.Keys(s.contexts)) }
 
-// Config returns the config that a subject or context has of its own, or nil. The caller must not modify it.
+// Config returns the config that is set on a subject or context itself, or nil. The caller must not modify it.
 func (s *State) Config(n Name) Config { return s.configs[n] }
 
 // Configured returns the subjects and contexts that have a config, in no order.
 func (s *State) Configured() iter.Seq[Name] { return maps.Keys(s.configs) }
 
-// Mode returns the mode that a subject or context has of its own, or "".
+// Mode returns the mode that is set on a subject or context itself, or "".
 func (s *State) Mode(n Name) string { return s.modes[n] }
 
 // Moded returns the subjects and contexts that have a mode, in no order.
@@ -186,5 +189,5 @@ func (s *State) Moded() iter.Seq[Name] { return maps.Keys(s.modes) }
 // HighestID returns the highest id that a context ever had.
 func (s *State) HighestID(context string) int32 { return s.highest[context] }
 
-// Size counts subjects and versions, softly deleted ones too.
+// Size counts subjects and versions, including soft-deleted ones.
 func (s *State) Size() (subjects, versions int) { return s.subjects, s.byPlace.Len() }

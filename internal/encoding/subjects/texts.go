@@ -7,15 +7,15 @@ import (
 	"sync"
 )
 
-// texts are those by which a version is found. They are made on demand, because that takes a parser: another registry
-// may have printed a stored schema differently.
+// texts holds the renderings of a schema by which its version can be looked up. There may be several, because another
+// registry may have printed a stored schema differently. They are computed on demand, because that needs a parser.
 type texts struct {
 	once  sync.Once
 	forms []string
 }
 
-// WithText returns the versions of a subject that have a text among their forms, the highest number first.
-// It calls forms once per version and remembers the result.
+// WithText returns the versions of a subject that have text among their renderings, the highest number first. It calls
+// forms once per version to compute the renderings, and caches the result.
 func (s *State) WithText(n Name, text string, forms func(*Version) []string) []*Version {
 	var found []*Version
 	for v := range s.Newest(n) {

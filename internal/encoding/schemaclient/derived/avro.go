@@ -43,10 +43,10 @@ func (avroFormat) print(name string, root *record) string {
 	return avroPrinter{}.record(namespace, name, root)
 }
 
-// An avroPrinter knows the wrappers that are defined.
+// An avroPrinter prints a schema, and tracks the wrapper records that it has already defined.
 type avroPrinter map[Kind]bool
 
-// record gives the records of each field a namespace of their own.
+// record prints a record. The nested records of each field get a namespace of their own.
 func (p avroPrinter) record(space, name string, r *record) string {
 	fields := []string{fmt.Sprintf(`{"name":%q,"type":{"type":"array","items":"string"},"default":[]}`, absentField)}
 	for _, f := range r.fields {
@@ -98,7 +98,7 @@ func (f avroFormat) parse(text string) (string, *record) {
 	return name, root
 }
 
-// readAvro need not check what the canonical form shows.
+// readAvro reads the fields of node into r. It validates little, because parse compares the canonical forms afterwards.
 func readAvro(r *record, node *avro.SchemaNode) bool {
 	if node == nil || len(node.Fields) == 0 {
 		return false

@@ -11,10 +11,10 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// maxFields bounds a record whose names are really data. Tables have up to 4,096 columns.
+// maxFields limits the growth of a record whose field names are really data. Tables have up to 4,096 columns.
 const maxFields = 8192
 
-// A row is an object in the order of its record.
+// A row holds the values of an object, in the field order of its record.
 type row struct {
 	text   jsondoc.Value
 	cells  []cell // by field
@@ -28,13 +28,13 @@ type cell struct {
 	rows    []*row // of an Object or a List
 }
 
-// A binder finds the branches for the values of an object.
+// A binder matches the values of an object to the branches of a record.
 type binder struct {
 	format format
-	extend bool // add what is missing
+	extend bool // add missing fields and branches
 }
 
-// declare adds the fields that hints name, before they have a value.
+// declare adds the fields that hints declare, even before an object has them.
 func (b binder) declare(r *record, hints *Hints) error {
 	if hints == nil || !hints.Declared {
 		return nil
@@ -110,7 +110,7 @@ func (b binder) cell(r *record, f *field, v jsondoc.Value, hint Hint, depth int)
 	return c, err
 }
 
-// choose returns the branch of a field for the values of a type.
+// choose returns the branch of f that holds values of type t.
 func (b binder) choose(r *record, f *field, t Type) (*branch, error) {
 	t = b.format.reduce(t)
 	if slices.ContainsFunc(f.branches, func(has *branch) bool { return has.Type != t && b.format.collide(has.Type, t) }) {

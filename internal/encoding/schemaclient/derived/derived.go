@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package derived derives Avro, Protobuf and JSON schemas from JSON objects, so that each object is read as it was
-// written: numbers keep their digits, and a field that is absent stays absent.
+// Package derived derives Avro, Protobuf and JSON schemas from JSON objects, so that each object is read back as it was
+// written: numbers keep their digits, and an absent field stays absent.
 //
-// A schema only grows. It gains a field, or another type for a field, so each version can read the data of all earlier
-// ones. docs/reference/schemas.md describes the result.
+// A schema only grows. It gains a field, or another type for a field (a branch of the field's union), so each version
+// can read the data of all earlier ones. docs/reference/schemas.md describes the result.
 package derived
 
 import (
@@ -19,12 +19,12 @@ import (
 // namespace marks a schema as derived.
 const namespace = "millrace.derived"
 
-// ErrUnfit is the error for an object that the schema must be extended for.
+// ErrUnfit means that the schema must be extended before it can encode an object.
 var ErrUnfit = errors.New("it has a field or a type that the schema lacks")
 
 // A format is a schema language with its encoding.
 type format interface {
-	// reduce returns the type that the format has in place of t.
+	// reduce returns the type that the format uses for t.
 	reduce(t Type) Type
 	// collide reports whether one field can't have both types.
 	collide(a, b Type) bool
@@ -44,12 +44,12 @@ type Schema struct {
 	root     *record
 }
 
-// New returns a schema without fields. Its name is an identifier.
+// New returns a schema without fields. name must be a valid identifier.
 func New(language sr.SchemaType, name string) *Schema {
 	return &Schema{language, formats[language], name, &record{}}
 }
 
-// Parse returns the schema of doc, or nil if that was not derived.
+// Parse returns the schema of doc, or nil if doc is not a derived schema.
 func Parse(doc *schemaclient.Doc) *Schema {
 	s := New(doc.Type, "")
 	if s.format == nil || len(doc.Refs) > 0 {
@@ -61,7 +61,7 @@ func Parse(doc *schemaclient.Doc) *Schema {
 	return s
 }
 
-// Doc returns the schema as a registry takes it.
+// Doc returns the schema in the form that a registry accepts.
 func (s *Schema) Doc() *schemaclient.Doc {
 	return &schemaclient.Doc{Type: s.language, Text: s.format.print(s.name, s.root)}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// jsonFormat describes objects, and leaves them as they are.
+// jsonFormat is JSON Schema. It writes objects unchanged.
 type jsonFormat struct{}
 
 var jsonTypes = map[Kind]string{Bool: "boolean", Long: "integer", Digits: "number", Text: "string", Object: "object", List: "array"}

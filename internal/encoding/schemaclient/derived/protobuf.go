@@ -14,7 +14,8 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// protobufFormat writes proto2, where each field can be unset, and names may differ in nothing but case and underscores.
+// protobufFormat writes proto2, because there every field can be unset, and two names may differ only in case and
+// underscores.
 type protobufFormat struct{}
 
 var protobufKinds = map[Kind]protoreflect.Kind{
@@ -31,10 +32,11 @@ func (protobufFormat) reduce(t Type) Type {
 
 func (protobufFormat) collide(_, _ Type) bool { return false }
 
-// separator stands between an identifier and a kind. In a column's name it would be escaped.
+// separator joins an identifier and a kind. It cannot occur in an identifier, where it would be escaped.
 const separator = "_x_"
 
-// protobufName returns the name of the field that a branch is. Those of a field's further branches end with their kind.
+// protobufName returns the name of the Protobuf field for a branch. All branches but a field's first get their kind as
+// a suffix.
 func (b *branch) protobufName() string {
 	if b == b.field.branches[0] {
 		return b.field.identifier
@@ -42,7 +44,7 @@ func (b *branch) protobufName() string {
 	return b.field.identifier + separator + string(b.Kind)
 }
 
-// protobufNumber leaves the number 1 to absentField.
+// protobufNumber returns the field number of a branch. Number 1 is reserved for absentField.
 func (b *branch) protobufNumber() protowire.Number { return protowire.Number(b.number + 1) }
 
 func (protobufFormat) print(name string, root *record) string {

@@ -10,11 +10,12 @@ import (
 	"strings"
 )
 
-// A record describes objects.
+// A record is the schema of an object.
 type record struct {
 	fields []*field
 	byName map[string]int // the index in fields
-	// branches are those of all fields, in the order in which they were added. Protobuf numbers them.
+	// branches holds the branches of all fields, in the order in which they were added. Protobuf field numbers follow
+	// this order.
 	branches []*branch
 }
 
@@ -36,7 +37,7 @@ type branch struct {
 // absentField lists the fields that an object lacks. It is the first field of each record in Avro and Protobuf.
 const absentField = "__absent"
 
-// field returns the field of a name, and adds it if it is new.
+// field returns the field with the given name, adding it if it is new.
 func (r *record) field(name string) *field {
 	i, ok := r.byName[name]
 	if !ok {
@@ -67,8 +68,8 @@ func (f *field) branch(t Type) *branch {
 
 var escaped = regexp.MustCompile(`_x([0-9A-F]{0,6})_`)
 
-// identifier returns a name as Avro and Protobuf allow it, with other characters as _xHEX_. No other name
-// gives the same result, or absentField.
+// identifier converts a name to a valid Avro and Protobuf identifier, escaping other characters as _xHEX_. Different
+// names give different results, and no name gives absentField.
 func identifier(name string) string {
 	var id strings.Builder
 	for i, c := range name {
@@ -88,10 +89,10 @@ func identifier(name string) string {
 	return id.String()
 }
 
-// beginsEscape matches text that could be taken for an escape once the character behind it is escaped.
+// beginsEscape matches text that would look like an escape once the character after it is escaped.
 var beginsEscape = regexp.MustCompile(`^_x[0-9A-F]*[^0-9a-zA-Z]`)
 
-// nameOf is the reverse of identifier. It reports whether id is the result for that name.
+// nameOf is the inverse of identifier. It reports whether id is the identifier of the returned name.
 func nameOf(id string) (string, bool) {
 	name := escaped.ReplaceAllStringFunc(id, func(escape string) string {
 		c, err := strconv.ParseInt(escape[2:len(escape)-1], 16, 32)

@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// Restore returns the object that was written, given the JSON that the format's own reader makes of its encoding.
+// Restore returns the object that was originally written. decoded is the JSON that the format's generic reader produces
+// from its encoding.
 func (s *Schema) Restore(decoded jsondoc.Value) (jsondoc.Value, error) {
 	if s.language == sr.TypeJSON {
 		return decoded, nil

@@ -22,7 +22,7 @@ const (
 	Decimal   Kind = "decimal" // with a fixed scale
 	Digits    Kind = "digits"  // any number, as it is written
 	Object    Kind = "object"
-	List      Kind = "list" // one object or more
+	List      Kind = "list" // an array of one or more objects
 	Verbatim  Kind = "json" // any other array, as it is written
 	Bytes     Kind = "bytes"
 	Date      Kind = "date"
@@ -38,20 +38,21 @@ type Type struct {
 	Precision, Scale int // of a Decimal
 }
 
-// Hints are what is known about the fields of an object apart from their values.
+// Hints describe the fields of an object independently of their values.
 type Hints struct {
-	// Declared says that the schema gets the fields even before an object has them.
+	// Declared is true if the schema gets the fields even before an object has them.
 	Declared bool
 
 	names  []string
 	byName map[string]Hint
 }
 
-// A Hint is the type that a field usually has. A value that the type would change gets another one.
+// A Hint is the usual type of a field. A value that this type cannot represent exactly gets another type.
 type Hint struct {
 	Type
 	Fields *Hints // of an Object or a List
-	// Placeholder is written where the field is absent, if its type holds it, for readers that don't know absentField.
+	// Placeholder is written for an absent field if the field's type can hold it, for readers that don't know
+	// absentField.
 	Placeholder jsondoc.Value
 }
 
@@ -71,7 +72,8 @@ func (h *Hints) Of(name string) Hint {
 	return h.byName[name]
 }
 
-// maxDepth is the nesting from which objects are kept as text. Registries limit that of Protobuf messages to 31.
+// maxDepth is the nesting depth from which objects are kept as text. Registries limit the nesting of Protobuf messages
+// to 31.
 const maxDepth = 16
 
 // typeOf returns the best type that holds v, which is not null.
@@ -104,7 +106,7 @@ func allObjects(values []jsondoc.Value) bool {
 	return len(values) > 0
 }
 
-// general returns the type that holds all numbers or all strings, whichever t has.
+// general returns the type that holds all numbers if t is a number type, or all strings if t is a string type.
 func (t Type) general() Type {
 	switch t.Kind {
 	case Long, Double, Decimal:
@@ -116,7 +118,7 @@ func (t Type) general() Type {
 	}
 }
 
-// holds reports whether t is a type of numbers or strings that keeps v.
+// holds reports whether t is a number or string type that can represent v without loss.
 func (t Type) holds(v jsondoc.Value) bool {
 	if kind, general := v.Kind(), t.general().Kind; (kind != jsondoc.KindNumber || general != Digits) && (kind != jsondoc.KindString || general != Text) {
 		return false
@@ -150,7 +152,7 @@ var layouts = map[Kind]string{
 	Date: time.DateOnly, Time: time.TimeOnly, Timestamp: "2006-01-02T15:04:05", Instant: "2006-01-02T15:04:05Z",
 }
 
-// sinceEpoch returns the days of a date, and the microseconds of the other times. It reports whether that is exact.
+// sinceEpoch returns a date in days and the other time kinds in microseconds. It reports whether the result is exact.
 func (k Kind) sinceEpoch(v jsondoc.Value) (int64, bool) {
 	t, err := time.Parse(layouts[k], string(v.Text()))
 	exact := err == nil && t.Nanosecond()%1000 == 0

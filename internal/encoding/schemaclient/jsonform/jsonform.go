@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package jsonform converts between JSON and the data of any schema, for connectors and commands.
+// Package jsonform converts between JSON and data encoded with any registry schema, for connectors and commands.
 package jsonform
 
 import (
