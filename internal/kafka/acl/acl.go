@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// An ACL allows or denies a principal at some hosts an operation on the resources of a pattern.
+// An ACL allows or denies one operation on the resources that match a pattern, for a principal at certain hosts.
 type ACL struct {
-	Resource   Resource // its name is a prefix if Pattern says so
+	Resource   Resource // its name is a prefix if Pattern is Prefixed
 	Pattern    kmsg.ACLResourcePatternType
 	Principal  string // "User:billing", or Everyone
 	Host       string // an IP address, a network such as "10.0.0.0/8", or Wildcard
@@ -37,14 +37,15 @@ const (
 	Everyone = "User:*"
 )
 
-// ErrInvalid says that an ACL or a filter makes no sense.
+// ErrInvalid is wrapped by the error for an invalid ACL or filter.
 var ErrInvalid = errors.New("invalid ACL")
 
 func invalidf(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrInvalid, fmt.Sprintf(format, args...))
 }
 
-// Check returns an [ErrInvalid] unless the ACL can be stored. As in Kafka, a host name passes and matches no client.
+// Check returns an [ErrInvalid] unless the ACL can be stored. As in Kafka, a host name is accepted but matches no
+// client.
 func (a ACL) Check() error {
 	switch r := a.Resource; {
 	case r.Type < TopicType || r.Type > UserType:
@@ -69,7 +70,7 @@ func (a ACL) Check() error {
 	return nil
 }
 
-// String returns the ACL as a line for people.
+// String returns the ACL as one human-readable line.
 func (a ACL) String() string {
 	s := fmt.Sprintf("%s %s %v on %v", strings.ToLower(a.Permission.String()), a.Principal, a.Operation, a.Resource)
 	if a.Pattern == Prefixed {
@@ -81,7 +82,8 @@ func (a ACL) String() string {
 	return s
 }
 
-// Network returns the addresses that the host of an ACL names. It is not valid for Wildcard and for host names.
+// Network returns the address range that the host of an ACL names. The result is invalid for Wildcard and for host
+// names.
 func Network(host string) netip.Prefix {
 	if addr, err := netip.ParseAddr(host); err == nil {
 		return netip.PrefixFrom(addr.Unmap(), addr.Unmap().BitLen())
@@ -92,8 +94,8 @@ func Network(host string) netip.Prefix {
 	return netip.Prefix{}
 }
 
-// Covers reports whether the ACL says something about op. An allowed operation implies the right to describe
-// its resource. A denied one implies nothing.
+// Covers reports whether the ACL applies to op. Allowing an operation implies the permission to describe its resource.
+// Denying one implies nothing.
 func (a ACL) Covers(op Operation) bool {
 	switch a.Operation {
 	case op, All:
@@ -107,8 +109,8 @@ func (a ACL) Covers(op Operation) bool {
 	}
 }
 
-// SuperUsers returns the principals in a value of super.users. Semicolons separate them, because the names in
-// certificates have commas.
+// SuperUsers returns the principals in a value of super.users. The separator is a semicolon, because the names in
+// certificates contain commas.
 func SuperUsers(list string) (principals []string) {
 	for p := range strings.SplitSeq(list, ";") {
 		if p = strings.TrimSpace(p); p != "" {
@@ -118,10 +120,10 @@ func SuperUsers(list string) (principals []string) {
 	return principals
 }
 
-// StandardAuthorizer is the authorizer.class.name of a broker that decides as this package does.
+// StandardAuthorizer is the authorizer.class.name of a broker that makes the same decisions as this package.
 const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
-// IsStandard reports whether class is that name, its last part, or the name from the time of ZooKeeper.
+// IsStandard reports whether class is StandardAuthorizer, with or without its package, or its ZooKeeper-era equivalent.
 func IsStandard(class string) bool {
 	return class == StandardAuthorizer || class == "StandardAuthorizer" || class == "kafka.security.authorizer.AclAuthorizer"
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A Filter selects ACLs. Nil matches every text. Principals and hosts are compared as texts.
+// A Filter selects ACLs. A nil field matches everything. Principals and hosts are compared as strings.
 type Filter struct {
 	Type       Type
 	Name       *string
@@ -31,7 +31,7 @@ func Any() Filter {
 	return Filter{Type: AnyType, Pattern: AnyPattern, Operation: AnyOperation, Permission: AnyPermission}
 }
 
-// Check returns an [ErrInvalid] if the filter has a number that the protocol does not know.
+// Check returns an [ErrInvalid] if the filter has a code that the protocol does not define.
 func (f Filter) Check() error {
 	if f.Type < AnyType || f.Type > UserType || f.Pattern < AnyPattern || f.Pattern > Prefixed ||
 		f.Operation < AnyOperation || f.Operation > TwoPhaseCommit || f.Permission < AnyPermission || f.Permission > Allow {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// An Operation is done to a resource. Its number is that of the protocol.
+// An Operation is an action on a resource. Its value is the protocol's code.
 type Operation kmsg.ACLOperation
 
 // The operations.
@@ -48,7 +48,7 @@ func nameOf(names []string, i int) string {
 	return names[i]
 }
 
-// ParseOperation returns the operation with a name. Case, "-" and "_" do not count.
+// ParseOperation returns the named operation. It ignores case, "-" and "_".
 func ParseOperation(name string) (Operation, error) {
 	i, err := parseName("operation", operationNames[All:], name)
 	return All + Operation(i), err

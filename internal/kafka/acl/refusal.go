@@ -8,7 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A RefusalError says that a principal may not do an operation. It does not depend on whether the resource exists.
+// A RefusalError means that a principal is not authorized for an operation. It does not reveal whether the resource
+// exists.
 type RefusalError struct {
 	Principal string
 	Operation Operation

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A Type is a kind of resource. Its number is that of the protocol.
+// A Type is a kind of resource. Its value is the protocol's code.
 type Type kmsg.ACLResourceType
 
 // The types of resources.
@@ -27,13 +27,13 @@ var typeNames = [...]string{"Unknown", "Any", "Topic", "Group", "Cluster", "Tran
 // String returns the name in Kafka's documentation.
 func (t Type) String() string { return nameOf(typeNames[:], int(t)) }
 
-// ParseType returns the type with a name. Case, "-" and "_" do not count.
+// ParseType returns the named type. It ignores case, "-" and "_".
 func ParseType(name string) (Type, error) {
 	i, err := parseName("type of resource", typeNames[TopicType:], name)
 	return TopicType + Type(i), err
 }
 
-// Operations returns the operations that resources of the type have.
+// Operations returns the operations that apply to resources of the type.
 func (t Type) Operations() []Operation {
 	switch t {
 	case TopicType:
@@ -71,7 +71,7 @@ func TransactionalID(id string) Resource { return Resource{TransactionalIDType, 
 // Cluster returns the only resource of its type.
 func Cluster() Resource { return Resource{ClusterType, "kafka-cluster"} }
 
-// String returns the type and the quoted name, of which it shows 255 characters at most.
+// String returns the type and the quoted name, truncated to 255 characters.
 func (r Resource) String() string {
 	if r.Type == ClusterType {
 		return r.Type.String()

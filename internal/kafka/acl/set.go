@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// A Set holds ACLs and decides by them. It never changes, so many goroutines may read it without a lock.
+// A Set holds ACLs and makes authorization decisions. It is immutable, so many goroutines may read it without a lock.
 // The zero value is empty.
 //
 // A decision allocates nothing, and its cost grows with the length of the names, not with the number of ACLs.
@@ -16,10 +16,10 @@ type Set struct {
 	size   int
 }
 
-// patterns has the ACLs with one resource name.
+// patterns holds the ACLs with one resource name.
 type patterns struct{ literal, prefixed rules }
 
-// rules has the ACLs of one pattern by principal.
+// rules holds the ACLs of one pattern, by principal.
 type rules = tree[[]rule]
 
 type rule struct {
@@ -30,10 +30,10 @@ type rule struct {
 // Len returns the number of ACLs.
 func (s *Set) Len() int { return s.size }
 
-// With returns the set with a, which has passed [ACL.Check].
+// With returns a copy of the set with a added. a must have passed [ACL.Check].
 func (s *Set) With(a ACL) *Set { return s.changed(a, rule{a, Network(a.Host)}) }
 
-// Without returns the set without a.
+// Without returns a copy of the set without a.
 func (s *Set) Without(a ACL) *Set { return s.changed(a) }
 
 func (s *Set) changed(remove ACL, add ...rule) *Set {
@@ -58,10 +58,10 @@ type Client struct {
 	Addr      netip.Addr
 }
 
-// A Decision is the answer of a set about one operation.
+// A Decision is the result of checking one operation against a Set.
 type Decision struct {
-	By      *ACL // an ACL that denies the operation, else one that allows it, else nil; not to be modified
-	Guarded bool // the resource has ACLs, for whichever principal and operation
+	By      *ACL // an ACL that denies the operation, else one that allows it, else nil; read-only
+	Guarded bool // the resource has ACLs, for any principal and operation
 }
 
 // Allows reports whether the operation is allowed. ifNoACL is allow.everyone.if.no.acl.found.
@@ -72,17 +72,17 @@ func (d Decision) Allows(ifNoACL bool) bool {
 	return ifNoACL && !d.Guarded
 }
 
-// Decide returns the decision about an operation of a client.
+// Decide checks whether a client may perform op on a resource.
 func (s *Set) Decide(c Client, op Operation, on Resource) (d Decision) {
 	s.applying(on, func(principals rules) {
 		d.Guarded = true
-		d.weigh(principals.get(c.Principal), c.Addr, op)
-		d.weigh(principals.get(Everyone), c.Addr, op)
+		d.consider(principals.get(c.Principal), c.Addr, op)
+		d.consider(principals.get(Everyone), c.Addr, op)
 	})
 	return d
 }
 
-func (d *Decision) weigh(rs []rule, addr netip.Addr, op Operation) {
+func (d *Decision) consider(rs []rule, addr netip.Addr, op Operation) {
 	for i := range rs {
 		r := &rs[i]
 		if (d.By == nil || r.Permission == Deny) && r.Covers(op) && (r.Host == Wildcard || r.network.Contains(addr)) {
@@ -107,9 +107,9 @@ func (s *Set) applying(on Resource, visit func(rules)) {
 	}
 }
 
-// AllowsSome reports whether a client may do op on at least one name of a type.
+// AllowsSome reports whether a client may perform op on at least one resource of type t.
 func (s *Set) AllowsSome(c Client, op Operation, t Type, ifNoACL bool) bool {
-	const fresh = "\xff" // not UTF-8: no ACL has a name that ends so
+	const fresh = "\xff" // invalid UTF-8, so no ACL's name ends with it
 	allows := func(name string) bool { return s.Decide(c, op, Resource{t, name}).Allows(ifNoACL) }
 	if allows(fresh) {
 		return true
@@ -124,7 +124,7 @@ func (s *Set) AllowsSome(c Client, op Operation, t Type, ifNoACL bool) bool {
 	return false
 }
 
-// Matching returns the ACLs that a filter selects. Those of one pattern are next to each other.
+// Matching returns the ACLs that a filter selects, grouped by pattern.
 func (s *Set) Matching(f Filter) (found []ACL) {
 	collect := func(rs []rule) {
 		for i := range rs {

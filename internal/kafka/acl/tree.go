@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// A tree is a radix tree from strings to values. A change copies the nodes on its path, so copies of the tree
-// stay as they are. The zero value is empty, and absent keys have the zero value.
+// A tree is a persistent radix tree from strings to values. A change copies the nodes on its path, so it does not
+// affect copies of the tree. The zero value is empty, and absent keys have the zero value.
 type tree[V any] struct{ root *node[V] }
 
 // A node has a value or at least two children.
 type node[V any] struct {
-	edge     string // its key, after that of its parent
+	edge     string // the part of its key that follows its parent's key
 	firsts   string // the first byte of each child's edge, sorted
 	children []*node[V]
 	value    V
@@ -31,7 +31,7 @@ func (t tree[V]) get(key string) (value V) {
 	return value
 }
 
-// prefixes calls visit for the values of the keys with which key begins.
+// prefixes calls visit for the value of each stored key that is a prefix of key. whole is true for key itself.
 func (t tree[V]) prefixes(key string, visit func(v V, whole bool)) {
 	for n := t.root; n != nil && strings.HasPrefix(key, n.edge); n = n.child(key) {
 		if key = key[len(n.edge):]; n.has {
@@ -53,7 +53,7 @@ func (t tree[V]) each(visit func(V)) {
 	}
 }
 
-// put sets the value of a key, or removes the key unless keep.
+// put sets the value of a key, or removes the key if keep is false.
 func (t *tree[V]) put(key string, value V, keep bool) { t.root = t.root.with(key, value, keep) }
 
 func (n *node[V]) child(key string) *node[V] {

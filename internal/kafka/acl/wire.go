@@ -4,7 +4,7 @@ package acl
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// ACLs and filters as the requests with the keys 29 to 31 have them.
+// This file converts ACLs and filters to and from the messages of DescribeAcls, CreateAcls and DeleteAcls.
 
 // Creation returns the ACL as an element of CreateAcls.
 func (a ACL) Creation() kmsg.CreateACLsRequestCreation {
@@ -19,7 +19,7 @@ func FromCreation(c kmsg.CreateACLsRequestCreation) ACL {
 	return ACL{Resource{Type(c.ResourceType), c.ResourceName}, c.ResourcePatternType, c.Principal, c.Host, Operation(c.Operation), c.PermissionType}
 }
 
-// Deleted returns the ACL as an element of the answer to DeleteAcls.
+// Deleted returns the ACL as an element of a DeleteAcls response.
 func (a ACL) Deleted() kmsg.DeleteACLsResponseResultMatchingACL {
 	return kmsg.DeleteACLsResponseResultMatchingACL{
 		ResourceType: kmsg.ACLResourceType(a.Resource.Type), ResourceName: a.Resource.Name, ResourcePatternType: a.Pattern,
@@ -32,7 +32,7 @@ func FromDeleted(d kmsg.DeleteACLsResponseResultMatchingACL) ACL {
 	return ACL{Resource{Type(d.ResourceType), d.ResourceName}, d.ResourcePatternType, d.Principal, d.Host, Operation(d.Operation), d.PermissionType}
 }
 
-// Described returns the result of [Set.Matching] as the answer to DescribeAcls has it.
+// Described converts the result of [Set.Matching] for a DescribeAcls response.
 func Described(acls []ACL) (resources []kmsg.DescribeACLsResponseResource) {
 	for i, a := range acls {
 		if i == 0 || a.Resource != acls[i-1].Resource || a.Pattern != acls[i-1].Pattern {

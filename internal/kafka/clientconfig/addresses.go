@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package clientconfig is the way to a cluster: the addresses of its brokers, TLS and SASL.
+// Package clientconfig turns flags and settings into the connection settings of a client: broker addresses, TLS, SASL
+// and OAuth tokens. It also has small security helpers that the HTTP servers share.
 package clientconfig
 
 import "strings"
 
-// Addresses are those of a list, separated by commas.
+// Addresses splits a comma-separated list of addresses.
 func Addresses(list string) []string {
 	var all []string
 	for a := range strings.SplitSeq(list, ",") {

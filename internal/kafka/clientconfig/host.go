@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// CheckHost rejects a request that has come to the loopback interface under the name of another host, without TLS.
-// A page of another site can send such a request, by making its name mean this machine (DNS rebinding).
-// A listener that asks for credentials needs no such check.
+// CheckHost rejects a request without TLS that arrives on the loopback interface but names another host. A web page
+// from another site can send such a request by making its own name resolve to this machine (DNS rebinding). A listener
+// that requires credentials does not need this check.
 func CheckHost(r *http.Request) error {
 	if r.TLS != nil || !isLoopback(r) || isLocalName(r.Host) {
 		return nil
@@ -20,7 +20,7 @@ func CheckHost(r *http.Request) error {
 	return fmt.Errorf("this loopback address is asked by the name %.200q: use localhost or a number", r.Host)
 }
 
-// isLoopback reports whether a request has come to an address of the loopback interface.
+// isLoopback reports whether a request arrived on a loopback address.
 func isLoopback(r *http.Request) bool {
 	at, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	return ok && at.IP.IsLoopback()

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Pairs reads "name=value,name=value". Its error does not quote the text, which may have a secret.
+// Pairs parses "name=value,name=value". Its error does not quote the text, which may contain a secret.
 func Pairs(text string) (map[string]string, error) {
 	pairs := map[string]string{}
 	for pair := range strings.SplitSeq(text, ",") {

@@ -50,14 +50,14 @@ func newProvider(t Tokens, s SASL, ca string) (*provider, error) {
 	p.client = &http.Client{
 		Timeout:       providerTimeout,
 		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: trust, DisableKeepAlives: true},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // the secret goes to one address
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // never send the secret to another address
 	}
 	p.current <- grant{}
 	return p, nil
 }
 
-// token returns the current token, and renews it after half of its lifetime. While the
-// provider fails, the token serves on; the next try is after half of the time that is left.
+// token returns the current token, and renews it after half of its lifetime. If renewal fails, the old token stays in
+// use, and the next attempt is after half of the remaining time.
 func (p *provider) token(ctx context.Context) (string, error) {
 	var g grant
 	select {
@@ -69,17 +69,17 @@ func (p *provider) token(ctx context.Context) (string, error) {
 	if time.Now().Before(g.renew) {
 		return g.token, nil
 	}
-	switch token, lifetime, err := p.ask(ctx); {
+	switch token, lifetime, err := p.request(ctx); {
 	case err == nil:
 		g.token, g.expires = token, time.Now().Add(lifetime)
-	case time.Until(g.expires) < providerTimeout: // it might expire on its way
+	case time.Until(g.expires) < providerTimeout: // the old token might expire before the broker sees it
 		return "", fmt.Errorf("get a token for %q from %s: %w", p.id, p.url, err)
 	}
 	g.renew = time.Now().Add(time.Until(g.expires) / 2)
 	return g.token, nil
 }
 
-func (p *provider) ask(ctx context.Context) (token string, lifetime time.Duration, _ error) {
+func (p *provider) request(ctx context.Context) (token string, lifetime time.Duration, _ error) {
 	form := url.Values{"grant_type": {"client_credentials"}}
 	if p.scope != "" {
 		form.Set("scope", p.scope)
@@ -106,22 +106,22 @@ func (p *provider) ask(ctx context.Context) (token string, lifetime time.Duratio
 	return parseGrant(resp.StatusCode, body)
 }
 
-// parseGrant reads a provider's answer. The lifetime is 0 if the answer has none.
+// parseGrant parses a provider's response. The lifetime is 0 if the response has none.
 func parseGrant(status int, body []byte) (token string, lifetime time.Duration, _ error) {
-	var answer struct {
+	var response struct {
 		Token   string      `json:"access_token"`
 		Seconds json.Number `json:"expires_in"` // some providers send a string
 		Error   string      `json:"error"`
 	}
-	_ = json.Unmarshal(body, &answer) // the fields stay empty
+	_ = json.Unmarshal(body, &response) // the fields stay empty
 	switch {
 	case status >= http.StatusInternalServerError, status == http.StatusTooManyRequests, status == http.StatusRequestTimeout:
 		return "", 0, temporaryError{fmt.Errorf("status %d", status)}
-	case answer.Error != "":
-		return "", 0, fmt.Errorf("status %d, %.100q: %w", status, answer.Error, kerr.SaslAuthenticationFailed)
-	case answer.Token == "":
+	case response.Error != "":
+		return "", 0, fmt.Errorf("status %d, %.100q: %w", status, response.Error, kerr.SaslAuthenticationFailed)
+	case response.Token == "":
 		return "", 0, fmt.Errorf("status %d without an access_token: %w", status, kerr.SaslAuthenticationFailed)
 	}
-	lifetime, _ = time.ParseDuration(answer.Seconds.String() + "s")
-	return answer.Token, lifetime, nil
+	lifetime, _ = time.ParseDuration(response.Seconds.String() + "s")
+	return response.Token, lifetime, nil
 }

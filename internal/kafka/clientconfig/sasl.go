@@ -15,22 +15,22 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// Mechanisms are those of SASL that there are, in the order of help texts.
+// Mechanisms lists the supported SASL mechanisms, for help texts.
 const Mechanisms = "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER"
 
-// A SASL is how to authenticate. The zero value is not at all.
+// A SASL configures authentication. The zero value means none.
 type SASL struct {
 	Mechanism string // one of Mechanisms, or ""
 	User      string
 	Password  string
-	// Token gives the token for OAUTHBEARER, each time a connection needs one.
+	// Token returns the token for OAUTHBEARER. It is called each time a connection needs one.
 	Token func(ctx context.Context) (string, error)
 	// Extensions are sent with the token of OAUTHBEARER (KIP-342).
 	Extensions map[string]string
 }
 
-// Complete adds what flags may leave out: the mechanism is PLAIN if there is a user, and
-// the password of OAUTHBEARER is the token.
+// Complete fills in defaults: the mechanism is PLAIN if there is a user, and for OAUTHBEARER the password serves as the
+// token.
 func (s SASL) Complete() SASL {
 	s.Mechanism = strings.ToUpper(s.Mechanism)
 	switch {
@@ -43,7 +43,7 @@ func (s SASL) Complete() SASL {
 	return s
 }
 
-// Client is s for a client, nil for the zero value.
+// Client returns s as a franz-go mechanism, or nil for the zero value.
 func (s SASL) Client() (sasl.Mechanism, error) {
 	if err := s.checkExtensions(); err != nil {
 		return nil, err

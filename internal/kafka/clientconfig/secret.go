@@ -7,7 +7,7 @@ import (
 	"crypto/subtle"
 )
 
-// SameSecret reports whether two secrets are equal. The time that it takes does not tell where they differ.
+// SameSecret reports whether two secrets are equal. Its running time does not reveal where they differ.
 func SameSecret(a, b string) bool {
 	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
 	return subtle.ConstantTimeCompare(x[:], y[:]) == 1

@@ -10,18 +10,17 @@ import (
 	"sync/atomic"
 )
 
-// TLS is how connections are encrypted, as flags say it. The zero value is not at all;
-// any field switches it on.
+// TLS holds the values of the TLS flags. The zero value means no TLS; setting any field except Of enables it.
 type TLS struct {
 	On       bool
-	Insecure bool   // the brokers' certificates are not checked
-	CA       string // file of certificates, PEM, that the brokers' are checked by; "": the system's
-	Cert     string // file of the client's certificate, PEM
-	Key      string // and of its private key
-	Of       string // what the flags' names begin with, such as "http-"
+	Insecure bool   // do not verify the brokers' certificates
+	CA       string // PEM file of the authorities that verify the brokers; "": the system's
+	Cert     string // PEM file of the client's certificate
+	Key      string // PEM file of its private key
+	Of       string // prefix of the flags' names, such as "http-"
 }
 
-// Config reads the files. It is nil for the zero TLS. Errors name the flag.
+// Config reads the files and returns the configuration, or nil if TLS is off. Errors name the flag.
 func (t TLS) Config() (*tls.Config, error) {
 	if t == (TLS{Of: t.Of}) {
 		return nil, nil
@@ -45,14 +44,14 @@ func (t TLS) Config() (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("--%[1]scert %[2]s --%[1]skey %[3]s: %[4]w", t.Of, t.Cert, t.Key, err)
 		}
-		cfg.Certificates, cfg.GetClientCertificate = []tls.Certificate{pair}, t.renewing(&pair)
+		cfg.Certificates, cfg.GetClientCertificate = []tls.Certificate{pair}, t.reloading(&pair)
 	}
 	return cfg, nil
 }
 
-// renewing reads the client's certificate for each handshake, so that a program outlives it.
-// While the files are no pair, as in the middle of a renewal, the last pair serves.
-func (t TLS) renewing(first *tls.Certificate) func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+// reloading returns a callback that rereads the client's certificate for each handshake, so that a running program
+// picks up a renewed one. While the two files do not match, as in the middle of a renewal, it uses the last valid pair.
+func (t TLS) reloading(first *tls.Certificate) func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 	var last atomic.Pointer[tls.Certificate]
 	last.Store(first)
 	return func(server *tls.CertificateRequestInfo) (*tls.Certificate, error) {
@@ -62,12 +61,12 @@ func (t TLS) renewing(first *tls.Certificate) func(*tls.CertificateRequestInfo) 
 		if pair := last.Load(); server.SupportsCertificate(pair) == nil {
 			return pair, nil
 		}
-		return new(tls.Certificate), nil // none: the server may do without
+		return new(tls.Certificate), nil // send no certificate; the server may not require one
 	}
 }
 
-// ServerOf is the configuration of a server that has the certificate of a client's, and answers only clients with a
-// certificate of its authorities, if it names some.
+// ServerOf derives a server configuration from a client's. The server presents the client's certificate. If the client
+// has RootCAs, the server accepts only clients with a certificate from these authorities.
 func ServerOf(client *tls.Config) *tls.Config {
 	server := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: client.Certificates}
 	if client.RootCAs != nil {
@@ -76,7 +75,7 @@ func ServerOf(client *tls.Config) *tls.Config {
 	return server
 }
 
-// Trusted are the system's authorities, and the certificates in a file.
+// Trusted returns a pool of the system's authorities and the certificates in file.
 func Trusted(file string) (*x509.CertPool, error) {
 	pem, err := os.ReadFile(file)
 	if err != nil {

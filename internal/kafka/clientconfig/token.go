@@ -16,20 +16,20 @@ import (
 	"github.com/millrace/millrace/internal/encoding/charset"
 )
 
-// maxTokenBytes bounds a token file and the answer of a provider.
+// maxTokenBytes limits the size of a token file and of a provider's response.
 const maxTokenBytes = 1 << 20
 
-// Tokens is where the tokens of OAUTHBEARER come from, as flags say it. The zero value is nowhere.
+// Tokens holds the values of the flags that say where OAUTHBEARER tokens come from. The zero value means no source.
 type Tokens struct {
-	File  string // is read for each login, so that another program can renew it
-	URL   string // of a provider, whose client id and secret are the user and the password
-	Scope string // is asked of the provider
+	File  string // read for each login, so that another program can renew it
+	URL   string // of an OAuth provider; the SASL user and password are the client id and secret
+	Scope string // requested from the provider
 
-	Extensions string // for [Pairs]; they are sent to the broker with each token
+	Extensions string // in the syntax of [Pairs]; sent to the broker with each token
 }
 
-// Complete is [SASL.Complete] with these tokens. The provider's certificate may also be
-// of an authority in the file ca. Errors name the flag.
+// Complete is [SASL.Complete] with this token source. The authorities in the file ca are trusted for the provider's
+// certificate, in addition to the system's. Errors name the flag.
 func (t Tokens) Complete(s SASL, ca string) (SASL, error) {
 	login, err := t.source(s, ca)
 	if login.Extensions = s.Extensions; err != nil || t.Extensions == "" {
@@ -44,7 +44,7 @@ func (t Tokens) Complete(s SASL, ca string) (SASL, error) {
 	return login, nil
 }
 
-// source returns s with the function that gives its tokens.
+// source returns s with its Token function set.
 func (t Tokens) source(s SASL, ca string) (SASL, error) {
 	switch {
 	case t.File == "" && t.URL == "" && t.Scope == "":
@@ -66,7 +66,8 @@ func (t Tokens) source(s SASL, ca string) (SASL, error) {
 	return SASL{Mechanism: "OAUTHBEARER", Token: p.token}, nil
 }
 
-// fromFile fails temporarily: a file that is being renewed may be empty or missing.
+// fromFile reads the token file. Its errors are temporary, because a file that is being renewed may be empty or
+// missing.
 func (t Tokens) fromFile(context.Context) (string, error) {
 	token, err := readToken(t.File)
 	if err != nil {
@@ -98,8 +99,8 @@ type temporaryError struct{ error }
 
 func (temporaryError) Temporary() bool { return true }
 
-// bearer is franz-go's OAUTHBEARER, but it reports a refused token as a failed
-// login, with the broker's reason (RFC 7628, section 3.2.2).
+// bearer is franz-go's OAUTHBEARER, but it reports a rejected token as a failed login, with the broker's reason (RFC
+// 7628, section 3.2.2).
 type bearer struct{ sasl.Mechanism }
 
 func (b bearer) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package connectstatus is what the workers of connectors tell of their tasks, in the topic <group>-status: for each
-// other, and for the console.
+// Package connectstatus defines and reads the records of the topic <group>-status, in which connector workers publish
+// the status of their tasks for each other and for the console.
 package connectstatus
 
 import (
@@ -22,27 +22,27 @@ import (
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 )
 
-// ProtocolType tells the groups of workers from other groups.
+// ProtocolType distinguishes worker groups from other groups.
 const ProtocolType = "millrace-connect"
 
 // Topic returns the name of a group's status topic.
 func Topic(group string) string { return group + "-status" }
 
-// FixedGroup returns the group that workers with fixed connectors join, by the first of their names. They keep their
-// state in the topics of group, but no other worker's round waits for them.
+// FixedGroup returns the group that workers with a fixed set of connectors join. connector is the first of their names.
+// These workers keep their state in the topics of group, but the rebalances of other workers do not wait for them.
 func FixedGroup(group, connector string) string { return group + "+" + connector }
 
 // SinkGroup returns the consumer group of a sink.
 func SinkGroup(connector string) string { return "connect-" + connector }
 
-// A State is what a connector or a task is doing, in the words of Kafka Connect.
+// A State is the state of a connector or a task, named as in Kafka Connect.
 type State string
 
 // The states.
 const (
 	Unassigned State = "UNASSIGNED" // no worker runs it
 	Running    State = "RUNNING"
-	Failed     State = "FAILED" // it is tried again
+	Failed     State = "FAILED" // it will be retried
 	Paused     State = "PAUSED"
 	Stopped    State = "STOPPED" // of a connector, which has no tasks then
 )
@@ -60,19 +60,19 @@ type Task struct {
 	RetryAt   int64  `json:"retry_at,omitempty"` // of a failed task, ms since the Unix epoch
 	Finished  bool   `json:"finished,omitempty"` // a source is exhausted
 	Resumed   bool   `json:"resumed,omitempty"`  // a sink has its partitions, and its group's offsets are not ahead of its target
-	// Records and Rejected count on this worker. The topic has them as of the last change of State.
+	// Records and Rejected are counts on this worker. The topic has their values as of the last change of State.
 	Records  int64 `json:"records"`
 	Rejected int64 `json:"rejected"`
 }
 
-// TaskPrefix begins the keys of tasks.
+// TaskPrefix is the prefix of the keys of task records.
 const TaskPrefix = "status-task-"
 
 // Key returns the key of a task's record.
 func Key(connector string, task int) string { return TaskPrefix + connector + "-" + strconv.Itoa(task) }
 
-// Decode returns the tasks of a status topic's values, by connector and number. Those of a worker that is not among the
-// living are unassigned.
+// Decode returns the tasks in a status topic's values, sorted by connector and number. A running or failed task whose
+// worker is not in living is returned as unassigned.
 func Decode(values map[string][]byte, living []string) (tasks []Task) {
 	for key, value := range values {
 		var t Task
@@ -88,14 +88,14 @@ func Decode(values map[string][]byte, living []string) (tasks []Task) {
 	return tasks
 }
 
-// A Group is workers that share connectors.
+// A Group is a set of workers that share connectors.
 type Group struct {
 	Name    string
 	Workers []string
 	Tasks   []Task
 }
 
-// Groups reads the status of all groups of workers in a cluster, by name.
+// Groups reads the status of all worker groups in a cluster, sorted by name.
 func Groups(ctx context.Context, cl *kgo.Client) ([]Group, error) {
 	listed, err := watchdog.AskAll(ctx, func() (kadm.ListedGroups, error) { return kadm.NewClient(cl).ListGroups(ctx) })
 	if err != nil {

@@ -10,20 +10,20 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Sum returns the checksum of b.
 func Sum(b []byte) uint32 { return Update(0, b) }
 
-// Update returns the checksum of bytes with the checksum sum, and b behind them.
+// Update extends the checksum sum with the bytes of b.
 func Update(sum uint32, b []byte) uint32 { return crc32.Update(sum, castagnoli, b) }
 
-// Rehead returns the checksum of bytes that had the checksum sum, after their head was replaced by one of the same
-// length. rest is the number of bytes behind the head, which are not read: damage to them stays visible.
+// Rehead updates the checksum sum of some data whose head has changed from before to after, which have the same length.
+// rest is the number of bytes that follow the head. They are not read, so damage to them stays detectable.
 func Rehead(sum uint32, before, after []byte, rest int) uint32 {
-	// The checksum is linear, so the heads' difference is carried over the rest as over zeros.
+	// The checksum is linear, so the difference between the heads propagates as if the rest were zeros.
 	return sum ^ afterZeros(Sum(before)^Sum(after), rest)
 }
 
 // one is the polynomial x^0.
 const one = 1 << 31
 
-// afterZeros returns the polynomial p times x^(8*n), modulo that of the checksum.
+// afterZeros returns the polynomial p times x^(8*n), modulo the CRC polynomial.
 func afterZeros(p uint32, n int) uint32 {
 	for i := 0; n > 0; i, n = i+1, n>>1 {
 		if n&1 != 0 {
@@ -42,7 +42,7 @@ var powers = func() (p [63]uint32) {
 	return p
 }()
 
-// multiply returns the product of two polynomials modulo that of the checksum.
+// multiply returns the product of two polynomials modulo the CRC polynomial.
 func multiply(a, b uint32) (product uint32) {
 	for ; a != 0; a <<= 1 {
 		product ^= b & -(a >> 31)

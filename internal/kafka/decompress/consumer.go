@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A Consumer is a client that decompresses no more once [FetchBytes] wait to be polled.
+// A Consumer is a client that stops decompressing once [FetchBytes] of decompressed data are waiting to be polled.
 type Consumer struct {
 	*kgo.Client
 	backlog *Backlog
@@ -34,16 +34,17 @@ func Open(open func(...kgo.Opt) (*kgo.Client, error), options ...kgo.Opt) (*Cons
 	return &Consumer{client, backlog}, nil
 }
 
-// PollFetches is the client's method.
+// PollFetches wraps the client's method of that name.
 func (c *Consumer) PollFetches(ctx context.Context) kgo.Fetches { return c.PollRecords(ctx, 0) }
 
-// PollRecords is the client's method.
+// PollRecords wraps the client's method of that name.
 func (c *Consumer) PollRecords(ctx context.Context, most int) kgo.Fetches {
 	return c.backlog.Polled(c.Client.PollRecords(ctx, most))
 }
 
-// A Backlog counts what a client has decompressed and no poll has returned. franz-go does not tell a decompressor
-// where a response ends. After [ErrPostponed] it keeps the records before the batch, and fetches the batch again.
+// A Backlog counts the bytes that a client has decompressed but not yet returned from a poll. It counts per client,
+// because franz-go does not tell a decompressor where a response ends. After [ErrPostponed], franz-go keeps the records
+// before the batch, and fetches the batch again.
 type Backlog struct {
 	codecs  Codecs
 	backoff func(failures int) time.Duration
@@ -58,8 +59,8 @@ type partition struct {
 	number int32
 }
 
-// NewBacklog returns the Backlog for one new client that is configured like another. The new one needs
-// [Backlog.Options], and all its polls go through [Backlog.Polled].
+// NewBacklog returns the Backlog for one new client that is configured like the given one. The new client needs
+// [Backlog.Options], and all its polls must go through [Backlog.Polled].
 func NewBacklog(like *kgo.Client) *Backlog {
 	backoff, _ := like.OptValue(kgo.RetryBackoffFn).(func(int) time.Duration) // a client always has one
 	return &Backlog{codecs: Of(like), backoff: backoff, bytes: map[partition]int{}}
@@ -70,7 +71,8 @@ func (b *Backlog) Options() []kgo.Opt {
 	return []kgo.Opt{kgo.WithDecompressor(b), kgo.WithHooks(b), kgo.RetryBackoffFn(b.pause)}
 }
 
-// pause is the client's backoff. The client takes a postponed batch for a failure, and would wait for seconds.
+// pause is the client's backoff. The client treats a postponed batch as a failure, and would otherwise wait for
+// seconds.
 func (b *Backlog) pause(failures int) time.Duration {
 	if b.full() {
 		return 50 * time.Millisecond
@@ -103,7 +105,7 @@ func (b *Backlog) OnFetchBatchRead(_ kgo.BrokerMetadata, topic string, number in
 	b.total += m.UncompressedBytes
 }
 
-// Polled takes the result of a poll off the backlog, and returns it without [ErrPostponed].
+// Polled subtracts the result of a poll from the backlog, and returns it without [ErrPostponed].
 func (b *Backlog) Polled(fetches kgo.Fetches) kgo.Fetches {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -123,7 +125,7 @@ func (b *Backlog) Polled(fetches kgo.Fetches) kgo.Fetches {
 			}
 		}
 	}
-	if postponed && fetches.Empty() { // the backlog is of fetches that the client has dropped, as in a rebalance
+	if postponed && fetches.Empty() { // the backlog stems from fetches that the client has dropped, as in a rebalance
 		clear(b.bytes)
 		b.total = 0
 	}

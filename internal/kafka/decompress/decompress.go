@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package decompress bounds the memory that readers take to decompress record batches. A few kilobytes can decompress to
-// gigabytes, and a fetch can hold many such batches.
+// Package decompress limits the memory that consumers use to decompress record batches. A few kilobytes can decompress
+// to gigabytes, and a fetch can hold many such batches.
 package decompress
 
 import (
@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// BatchBytes is the most that one batch may decompress to, unless a client's options say otherwise.
+	// BatchBytes is the maximum decompressed size of one batch, unless a client's options override it.
 	BatchBytes = recordbatch.MaxDecompressed
 	// FetchBytes is the amount of decompressed data at which a reader leaves the rest of a fetch to the next one.
 	FetchBytes = 256 << 20
 )
 
-// ErrPostponed says that a batch must be fetched again, because the batches before it have reached [FetchBytes].
+// ErrPostponed means that a batch must be fetched again, because the batches before it have reached [FetchBytes].
 var ErrPostponed = errors.New("the fetch has decompressed to its limit")
 
 // Limit is the client option for [BatchBytes].
@@ -52,7 +52,8 @@ func Of(client *kgo.Client) Codecs {
 	return Codecs{inner, limit}
 }
 
-// New returns codecs with the limit [BatchBytes]. franz-go gives a decompressor with a limit only to a client.
+// New returns codecs with the limit [BatchBytes]. It opens a temporary client, because franz-go offers a decompressor
+// with a limit only through a client.
 func New(pools ...kgo.Pool) Codecs {
 	client, err := kgo.NewClient(Limit(), kgo.WithPools(pools...), kgo.DisableClientMetrics())
 	if err != nil {
@@ -65,7 +66,7 @@ func New(pools ...kgo.Pool) Codecs {
 // Decompress implements kgo.Decompressor.
 func (c Codecs) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
 	if codec == kgo.CodecGzip && gzipSize(src) > int64(c.limit) {
-		return nil, tooLarge(c.limit) // the codec would take three times the limit to find that out
+		return nil, tooLarge(c.limit) // the codec would allocate three times the limit to find that out
 	}
 	plain, err := c.inner.Decompress(src, codec)
 	if errors.Is(err, kgo.ErrMaxDecompress) {

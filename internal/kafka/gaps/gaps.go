@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package gaps tells the readers of sinks and pipelines when records that they need were deleted.
+// Package gaps detects, for the consumers of sinks and pipelines, that records were deleted before they were read.
 //
-// Offsets alone can't tell: compaction and transactions leave holes too. Records are lost only if a partition's log
-// begins after the reader's position.
+// A hole in the offsets is not enough to show that, because compaction and transactions leave holes too. Records are
+// lost only if a partition's log starts after the consumer's position.
 package gaps
 
 import (
@@ -22,12 +22,12 @@ import (
 // GoOn is the option that turns a gap into a warning. The error of every gap names it.
 const GoOn = "gaps=warn"
 
-// New is the position of a reader that has none yet, and begins at the start of the log.
+// New is the position of a consumer that has none yet, and starts at the beginning of the log.
 const New int64 = -1
 
-// A Guard follows the positions of one reader. It belongs to one goroutine at a time.
+// A Guard tracks the positions of one consumer. Only one goroutine may use it at a time.
 type Guard struct {
-	Warn   bool // log a gap and go on
+	Warn   bool // log a gap and continue
 	Log    *slog.Logger
 	Client *kgo.Client
 	// Value returns the value of a record as its converter decodes it. Its error is never the record's fault.
@@ -50,7 +50,7 @@ func (g *Guard) Found(cause, remedy string) error {
 	return fmt.Errorf("%s: %s, or set %s to go on without them", cause, remedy, GoOn)
 }
 
-// Resume notes where a partition is read next, and checks that against the start of its log.
+// Resume records the offset at which a partition is read next, and checks it against the start of the log.
 func (g *Guard) Resume(ctx context.Context, topic string, number int32, next, start int64) error {
 	if g.next == nil {
 		g.next = map[partition]int64{}
@@ -63,10 +63,10 @@ func (g *Guard) Resume(ctx context.Context, topic string, number int32, next, st
 	return g.deleted(ctx, p, next, start)
 }
 
-// Forget ends the checks of a partition, until it has fetched records.
+// Forget suspends the checks of a partition until records are fetched from it again.
 func (g *Guard) Forget(topic string, number int32) { delete(g.next, partition{topic, number}) }
 
-// Check is called with fetched records, control records among them, before any is used.
+// Check checks fetched records, including control records, for a gap. Call it before any of them is used.
 func (g *Guard) Check(ctx context.Context, f kgo.FetchTopicPartition) (err error) {
 	if len(f.Records) == 0 {
 		return nil
@@ -98,8 +98,8 @@ func (g *Guard) deleted(ctx context.Context, p partition, from, start int64) err
 		"have the source send its records again")
 }
 
-// checkFirst checks the first record of a new reader, in a log that has lost its beginning. That is normal, except for
-// change events: they make a table only from a truncation on.
+// checkFirst checks the first record of a new consumer, in a log whose beginning was deleted. That is normal, except
+// for change events: they add up to a complete table only if they start with a truncation.
 func (g *Guard) checkFirst(ctx context.Context, p partition, first *kgo.Record, start int64) error {
 	value, err := g.Value(first)
 	if err != nil || !continuesTable(value) || g.onlyCompacted(ctx, p.topic) {
@@ -115,9 +115,10 @@ func continuesTable(value []byte) bool {
 	return op != "" && op != "t"
 }
 
-// onlyCompacted reports whether a topic is known to delete nothing but the older records of a key.
+// onlyCompacted reports whether a topic is known to have cleanup.policy=compact, so that it deletes only superseded
+// records.
 func (g *Guard) onlyCompacted(ctx context.Context, topic string) bool {
-	described, _ := kadm.NewClient(g.Client).DescribeTopicConfigs(ctx, topic) // without an answer it is a gap
+	described, _ := kadm.NewClient(g.Client).DescribeTopicConfigs(ctx, topic) // if the request fails, assume a gap
 	return len(described) == 1 && slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
 		return c.Key == "cleanup.policy" && c.MaybeValue() == "compact"
 	})

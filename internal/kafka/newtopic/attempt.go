@@ -12,12 +12,13 @@ import (
 
 const fullReplication = 3
 
-// An attempt is what is requested for a topic next.
+// An attempt holds the settings of the next create request for a topic.
 type attempt struct {
 	Topic
 	replicas int16
-	// omitted has a bit for each of optional. A rejection does not say which config it is about, so it counts upwards: the
-	// first value that a cluster accepts has exactly the bits of those that it rejects.
+	// omitted has one bit for each optional config. A rejection does not say which config caused it, so omitted counts
+	// upwards through all subsets. The first value that the cluster accepts has exactly the bits of the configs that it
+	// rejects.
 	omitted uint
 }
 
@@ -56,13 +57,14 @@ func (a *attempt) leftOut() (names []string) {
 	return names
 }
 
-// fewerConfigs chooses other optional configs. It reports false if the last attempt had none.
+// fewerConfigs moves on to the next subset of optional configs. It returns false if the last attempt had none.
 func (a *attempt) fewerConfigs() bool {
 	a.omitted++
 	return a.omitted < 1<<len(a.optional())
 }
 
-// fewerReplicas lowers the replication factor, and reports whether it could. One that the caller has chosen stays.
+// fewerReplicas lowers the replication factor, but not below least, and reports whether it could. It never changes a
+// factor that the caller has chosen.
 func (a *attempt) fewerReplicas(least int16) bool {
 	if a.Replication != 0 || a.replicas <= least {
 		return false

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package newtopic creates the topics that the engine, connectors, the registry and the mirror need for themselves. Where
-// a cluster rejects a request, it tries again with less, but never without a config that correctness needs.
+// Package newtopic creates the internal topics of the engine, connectors, the registry and the mirror. If a cluster
+// rejects a request, it retries with fewer optional configs or fewer replicas, but never without a config that
+// correctness needs.
 package newtopic
 
 import (
@@ -18,7 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// ErrConfig says that a broker rejects a topic's config, or does not know it.
+// ErrConfig means that a broker rejects a topic's config, or does not know it.
 var ErrConfig = errors.New("the broker refuses a config")
 
 // MinInSync is an optional config of topics with three or more replicas. Others are created without it.
@@ -31,7 +32,7 @@ type Topic struct {
 	// Replication is the replication factor. -1 is the broker's default. 0 is three, or as many as a smaller cluster allows.
 	Replication int16
 	Configs     map[string]string
-	// Optional are a few more configs. Each is left out if the cluster rejects it.
+	// Optional holds a few more configs. Each is omitted if the cluster rejects it.
 	Optional map[string]string
 }
 
@@ -67,7 +68,7 @@ func Create(ctx context.Context, client kmsg.Requestor, log *slog.Logger, topics
 				if left := a.leftOut(); len(left) > 0 {
 					log.Info("a topic is created without optional configs that the cluster rejects", "topic", t.Topic, "configs", left)
 				}
-			case errors.Is(err, kerr.ThrottlingQuotaExceeded): // KIP-599 lets some through at a time
+			case errors.Is(err, kerr.ThrottlingQuotaExceeded): // the quota of KIP-599 admits only some topics at a time
 				again[t.Topic] = a
 				throttled++
 			case rejected && a.fewerConfigs(), errors.Is(err, kerr.InvalidReplicationFactor) && a.fewerReplicas(size.atLeast(ctx)):
@@ -89,14 +90,14 @@ func Create(ctx context.Context, client kmsg.Requestor, log *slog.Logger, topics
 	return created, errors.Join(errs...)
 }
 
-// A clusterSize tells a small cluster from one whose brokers are down. Kafka on ZooKeeper rejects a replication factor
-// for either reason, and a topic would keep the lower one for ever.
+// A clusterSize distinguishes a small cluster from one whose brokers are down. Kafka on ZooKeeper rejects a replication
+// factor for either reason, and a topic would keep the lower factor forever.
 type clusterSize struct {
 	client kmsg.Requestor
 	known  int16
 }
 
-// atLeast returns the replication factor of the topic of group offsets, or 1 if that is missing or hidden.
+// atLeast returns the replication factor of __consumer_offsets, or 1 if that topic is missing or hidden.
 func (s *clusterSize) atLeast(ctx context.Context) int16 {
 	if s.known == 0 {
 		s.known = 1
@@ -109,7 +110,7 @@ func (s *clusterSize) atLeast(ctx context.Context) int16 {
 	return s.known
 }
 
-// detail is the text that a broker gives with an error code.
+// detail formats the message that a broker sends with an error code.
 func detail(message *string) string {
 	if message == nil || *message == "" {
 		return ""

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package partitioning knows how the common Kafka clients choose the partition of a key, and infers from keys and their
-// partitions which of these partitioners has written a topic.
+// Package partitioning implements the partitioners of the common Kafka clients, and infers from keys and their
+// partitions which of them has written a topic.
 package partitioning
 
 import (
@@ -24,7 +24,7 @@ const (
 // Known lists the partitioners that can be computed. Their order is stored: see [Set].
 var Known = [...]Partitioner{Murmur2, CRC32, FNV1a}
 
-// Partition returns the partition of a key, of n. A partitioner that is not known counts as Murmur2.
+// Partition returns the partition of a key among n partitions. An unknown partitioner counts as Murmur2.
 func (p Partitioner) Partition(key []byte, n int32) int32 {
 	if p == CRC32 {
 		return int32(crc32.ChecksumIEEE(key) % uint32(n))
@@ -38,7 +38,8 @@ func (p Partitioner) Partition(key []byte, n int32) int32 {
 	return int32(Murmur2Hash(key) % uint32(n))
 }
 
-// Murmur2Hash returns the positive part of the murmur2 hash of a key, which Java's clients divide by the number of partitions.
+// Murmur2Hash returns the murmur2 hash of a key without its sign bit. Java's clients take it modulo the number of
+// partitions.
 func Murmur2Hash(key []byte) uint32 { return murmur2(key) & 0x7fffffff }
 
 // murmur2 is Austin Appleby's 32-bit hash with the seed of Kafka's Utils.java.

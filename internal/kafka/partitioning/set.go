@@ -35,7 +35,7 @@ type Position struct {
 	Window                int // bytes at the end of the key that encode its window
 }
 
-// Fitting returns the schemes of s that put a key at a position. It computes one hash for each scheme of s.
+// Fitting returns the schemes of s that map key to the given position. It computes one hash for each scheme of s.
 func (s Set) Fitting(key []byte, at Position) (fitting Set) {
 	for rest := s; rest != 0; rest &= rest - 1 {
 		i := bits.TrailingZeros8(uint8(rest))
@@ -69,12 +69,12 @@ func (s Set) String() string {
 
 // A Sample is one distinct key of a partition.
 type Sample struct {
-	Fits      Set   // the schemes that put it there
+	Fits      Set   // the schemes that map the key to its partition
 	Timestamp int64 // of its first record
 }
 
-// Vote returns the schemes of s that fit the most samples. If those fit different samples, the oldest samples decide, so that
-// a later vote agrees with an earlier one. It sorts the samples.
+// Vote returns the schemes of s that fit the most samples. If the winners fit different samples, the oldest samples
+// decide, so that a later vote agrees with an earlier one. It sorts the samples.
 func (s Set) Vote(samples []Sample) (best Set) {
 	most := 0
 	for rest := s; rest != 0; rest &= rest - 1 {

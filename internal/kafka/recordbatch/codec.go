@@ -19,8 +19,8 @@ const (
 // ErrBadCodec reports a codec that Kafka does not define.
 var ErrBadCodec = errors.New("unknown compression codec")
 
-// MaxDecompressed is the most bytes that the records of one batch may decompress to. The broker rejects a larger batch
-// from a producer, and readers take this much by default.
+// MaxDecompressed is the maximum decompressed size of the records of one batch, in bytes. The broker rejects a larger
+// batch from a producer, and it is the default limit of consumers.
 const MaxDecompressed = 256 << 20
 
 // DefaultLevel returns Kafka's default compression level, or 0 if the codec has no levels.

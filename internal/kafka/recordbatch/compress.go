@@ -20,14 +20,15 @@ const (
 	lz4Fast     = 9 // Kafka's default level stands for LZ4's fast method
 )
 
-// A Compressor compresses the bytes written between Reset and Close. None may use a channel: they pass between the synctest
-// bubbles of users' tests.
+// A Compressor compresses the bytes written between Reset and Close. An implementation must not use a channel, because
+// compressors are reused across the synctest bubbles of users' tests.
 type Compressor interface {
 	io.WriteCloser
 	Reset(out io.Writer)
 }
 
-// NewCompressor returns a compressor with a level of gzip (-1: its default), of LZ4 (1 to 17) or of zstd (its own scale).
+// NewCompressor returns a compressor for c. level is on the codec's own scale: gzip (-1 is its default), LZ4 (1 to 17)
+// or zstd.
 func NewCompressor(c Codec, level int) (Compressor, error) {
 	switch c {
 	case CodecNone:
@@ -42,7 +43,7 @@ func NewCompressor(c Codec, level int) (Compressor, error) {
 		if level != lz4Fast {
 			effort = lz4.Level1 << min(max(level-1, 0), 8)
 		}
-		// As in the Java client, the frame has no checksum beside the batch's.
+		// As in the Java client, the frame has no checksum of its own, since the batch has one.
 		return w, w.Apply(lz4.BlockSizeOption(lz4Block), lz4.CompressionLevelOption(effort), lz4.ChecksumOption(false), lz4.ConcurrencyOption(1))
 	case CodecZstd:
 		return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true),
@@ -59,16 +60,16 @@ type plain struct{ io.Writer }
 func (p *plain) Reset(out io.Writer) { p.Writer = out }
 func (*plain) Close() error          { return nil }
 
-// A snappyWriter packs in xerial's framing, which all clients read.
+// A snappyWriter compresses in xerial's framing, which all clients can read.
 type snappyWriter struct {
 	out        io.Writer
 	block, buf []byte
-	front      []byte // what goes before the next block
+	front      []byte // bytes to write before the next block
 }
 
 func (w *snappyWriter) Reset(out io.Writer) {
 	w.out, w.block = out, w.block[:0]
-	w.front = append(append(w.front[:0], xerial...), 0, 0, 0, 1, 0, 0, 0, 1) // version, and the lowest that can read it
+	w.front = append(append(w.front[:0], xerial...), 0, 0, 0, 1, 0, 0, 0, 1) // version and lowest compatible version
 }
 
 func (w *snappyWriter) Write(p []byte) (int, error) {
@@ -85,7 +86,7 @@ func (w *snappyWriter) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// Close writes what was collected as a block.
+// Close writes the buffered bytes as one block.
 func (w *snappyWriter) Close() error {
 	if len(w.block) == 0 {
 		return nil

@@ -15,17 +15,19 @@ import (
 )
 
 const (
-	maxZstdWindow = 128 << 20 // bytes a zstd frame may ask the decoder to keep: those of level 22
-	maxZstdFrame  = 1 << 30   // bytes a zstd frame may claim
-	maxSnappyGain = 64        // no snappy block unpacks to more than its length times this
-	maxSnappyRaw  = 128 << 20 // a raw block is unpacked as a whole
-	keptBytes     = 8 << 20   // the memory of a longer block or window is not reused; zstd has such a window up to level 19
+	maxZstdWindow = 128 << 20 // the largest window that a zstd frame may require; that of level 22
+	maxZstdFrame  = 1 << 30   // the largest size that a zstd frame may claim
+	maxSnappyGain = 64        // the highest possible compression ratio of a snappy block
+	maxSnappyRaw  = 128 << 20 // a raw block is decompressed as a whole
+	keptBytes     = 8 << 20   // larger buffers are not reused; zstd's window fits up to level 19
 )
 
 // A Decompressor streams the records of one batch at a time. Its memory is bounded by the constants above, not by the
-// batch. Reuse it: new buffers cost more than a short batch. The zero value is ready.
+// size of the batch. Reuse it, because new buffers cost more than decompressing a short batch. The zero value is ready
+// to use.
 type Decompressor struct {
-	// KeepZstd reuses the zstd decoder too. That has a channel, which must not pass between synctest bubbles.
+	// KeepZstd reuses the zstd decoder too. The decoder has a channel, so it must not be shared between synctest
+	// bubbles.
 	KeepZstd bool
 
 	src       bytes.Reader
@@ -79,17 +81,17 @@ func (d *Decompressor) Release() {
 	}
 }
 
-// xerial is how the Java client's library begins: a magic of 8 bytes, a version
-// and a lowest compatible version of 4 bytes each; then blocks, each behind its length.
+// xerial is the 8-byte magic of the Java client's snappy framing. A version and a lowest compatible version of 4 bytes
+// each follow, and then the blocks, each prefixed with its length.
 var xerial = []byte("\x82SNAPPY\x00")
 
 const xerialHeader = 16
 
-// A snappyReader unpacks blocks one at a time.
+// A snappyReader decompresses one block at a time.
 type snappyReader struct {
-	src    []byte // packed, what is left
+	src    []byte // remaining compressed bytes
 	framed bool
-	block  []byte // unpacked, what is left
+	block  []byte // remaining decompressed bytes
 	buf    []byte
 }
 
@@ -119,7 +121,7 @@ func (r *snappyReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// next unpacks one block.
+// next decompresses one block.
 func (r *snappyReader) next() error {
 	packed := r.src
 	if r.framed {

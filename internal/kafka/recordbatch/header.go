@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package recordbatch has the header and the compression codecs of Kafka's record batches (format v2, KIP-98), for the
-// broker, the engine and the mirror. Each of those reads and writes the records in its own way.
+// Package recordbatch implements the header and the compression codecs of Kafka's record batches (format v2, KIP-98),
+// for the broker, the engine and the mirror. Each of these has its own code for the records inside a batch.
 package recordbatch
 
 import (
@@ -60,7 +60,7 @@ type Header struct {
 	ProducerID      int64 // -1: none
 	ProducerEpoch   int16
 	BaseSequence    int32
-	Records         int32 // as claimed: never allocate by it
+	Records         int32 // untrusted: never use it as an allocation size
 }
 
 // LastOffset is the offset of the batch's last record.
@@ -81,8 +81,7 @@ func (h *Header) Transactional() bool { return h.Attributes&AttrTransactional !=
 // Control reports whether the batch holds a transaction marker.
 func (h *Header) Control() bool { return h.Attributes&AttrControl != 0 }
 
-// HasDeleteHorizon reports whether BaseTimestamp is the time from which on a compaction
-// may remove the batch's tombstones.
+// HasDeleteHorizon reports whether BaseTimestamp is the time after which compaction may remove the batch's tombstones.
 func (h *Header) HasDeleteHorizon() bool { return h.Attributes&AttrDeleteHorizon != 0 }
 
 // Size returns the size that the batch at the start of b claims, header included. b has at least [LengthEnd] bytes.
@@ -113,14 +112,14 @@ func ReadHeader(b []byte) Header {
 // Checksum computes the CRC of a whole batch.
 func Checksum(batch []byte) uint32 { return crc.Sum(batch[CRCEnd:]) }
 
-// Seal writes h to the start of a whole batch. It sets the Length and CRC of both.
+// Seal writes h to the start of a complete batch. It computes Length and CRC, and sets them in both h and the batch.
 func (h *Header) Seal(batch []byte) {
 	h.put(batch)
 	h.putCRC(batch, Checksum(batch))
 }
 
-// Replace is [Header.Seal] for a batch that is sealed already. It derives the new CRC from the old one without reading
-// the records, so damage to them stays detectable.
+// Replace is [Header.Seal] for a batch that already has a header. It derives the new CRC from the old one without
+// reading the records, so damage to them stays detectable.
 func (h *Header) Replace(batch []byte) {
 	old := [HeaderSize]byte(batch)
 	h.put(batch)

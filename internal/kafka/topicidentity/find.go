@@ -17,10 +17,11 @@ import (
 	"github.com/millrace/millrace/internal/kafka/zerocopy"
 )
 
-// leaderAge is how long the checks of a topic's partitions share its metadata.
+// leaderAge is how long cached metadata is reused, so that the checks of a topic's partitions share one request.
 const leaderAge = time.Second
 
-// Find looks at one offset of a partition. It tries once: [kerr.IsRetriable] says whether another try may succeed.
+// Find fetches the record at one offset of a partition. It does not retry; [kerr.IsRetriable] reports whether a retry
+// may succeed.
 func Find(ctx context.Context, client *kgo.Client, topic string, partition int32, offset int64) (Finding, error) {
 	f, err := place{client, topic, partition}.find(ctx, offset)
 	if err != nil {
@@ -29,7 +30,8 @@ func Find(ctx context.Context, client *kgo.Client, topic string, partition int32
 	return f, nil
 }
 
-// First returns the witness of the first record in a fetch response from an offset on, and the offset behind its batches.
+// First returns the witness of the first record at or after offset in a fetch response, and the offset after the
+// response's batches.
 func First(client *kgo.Client, fetched *kmsg.FetchResponseTopicPartition, offset int64) (_ Record, next int64, _ error) {
 	opts := kgo.ProcessFetchPartitionOpts{Offset: offset, KeepControlRecords: true, IsolationLevel: kgo.ReadUncommitted()}
 	got, next := kgo.ProcessFetchPartition(opts, fetched, decompress.Of(client).Fetch(), nil)
@@ -68,7 +70,7 @@ func (p place) find(ctx context.Context, offset int64) (Finding, error) {
 	return Finding{}, kerr.OffsetNotAvailable // throttled, for example
 }
 
-// fetch asks for the one batch that has the offset or follows it.
+// fetch requests the single batch that contains offset, or the next one.
 func (p place) fetch(ctx context.Context, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
 	leader, err := p.leader(ctx)
 	if err != nil {

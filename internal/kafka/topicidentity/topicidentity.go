@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package topicidentity tells a topic from an earlier one of the same name on clusters without topic ids.
+// Package topicidentity detects that a topic was deleted and created again, on clusters without topic ids.
 //
-// Whoever stores a position in a partition stores a witness with it: the offset and the checksum of a record that it has
-// seen there. If the partition has another record at that offset later, or ends before it, the position is void.
+// A consumer that stores a position in a partition also stores a witness: the offset and the checksum of a record that
+// it has read there. If the partition later has another record at that offset, or ends before it, the position is
+// invalid.
 package topicidentity
 
 import (
@@ -13,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A Record is a witness. The zero value is none.
+// A Record is a witness: the offset and the checksum of a record. The zero value means none.
 type Record struct {
 	Offset int64  `json:"offset"`
 	Sum    uint64 `json:"sum,string"`
@@ -25,7 +26,7 @@ type header = struct {
 	Value []byte
 }
 
-// Of returns the witness of a record. Its sum is stored, so the way to compute it never changes.
+// Of returns the witness of a record. The sum is stored, so its computation must never change.
 func Of[H ~header](offset, timestamp int64, key, value []byte, headers []H) Record {
 	var sum xxhash.Digest
 	sum.Reset()
@@ -44,7 +45,7 @@ func Of[H ~header](offset, timestamp int64, key, value []byte, headers []H) Reco
 	return Record{offset, max(sum.Sum64(), 1)}
 }
 
-// OfFetched is [Of] for a record of the client.
+// OfFetched is [Of] for a franz-go record.
 func OfFetched(r *kgo.Record) Record {
 	return Of(r.Offset, r.Timestamp.UnixMilli(), r.Key, r.Value, r.Headers)
 }
@@ -52,23 +53,23 @@ func OfFetched(r *kgo.Record) Record {
 // IsZero reports whether there is no witness.
 func (w Record) IsZero() bool { return w.Sum == 0 }
 
-// A Finding is what a partition has at an offset.
+// A Finding is the result of looking up an offset in a partition.
 type Finding struct {
 	Status Status
-	Record Record // if it is Present
+	Record Record // set if Status is Present
 }
 
-// A Status says whether a partition has a record.
+// A Status says whether a partition has a record at an offset.
 type Status int
 
 const (
-	// Present is for a record that is there. It may be aborted, or the marker of a transaction.
+	// Present means that the record exists. It may be aborted, or a transaction marker.
 	Present Status = iota
-	// Deleted is for an offset before the start of the log.
+	// Deleted means that the offset is before the start of the log.
 	Deleted
-	// Compacted is for an offset within the log that has no record.
+	// Compacted means that the offset is within the log but has no record.
 	Compacted
-	// Beyond is for an offset that the log has not reached.
+	// Beyond means that the log has not reached the offset.
 	Beyond
 )
 

@@ -14,20 +14,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A Bound says which end of a partition is meant. Its values are the protocol's isolation levels.
+// A Bound selects one of the two end offsets of a partition. Its values are the protocol's isolation levels.
 type Bound int8
 
 const (
-	// HighWatermark is behind all acknowledged records. A read up to it waits for the transactions that are open.
+	// HighWatermark is the offset after all acknowledged records. A read up to it waits for open transactions.
 	HighWatermark Bound = iota
-	// LastStable is before the first open transaction.
+	// LastStable is the offset of the first open transaction, if there is one.
 	LastStable
 )
 
-// End returns the end of partition 0 of a topic as of the call. It tries once.
+// End returns the end offset of partition 0 of a topic as of the call. It does not retry.
 //
-// The answer of one broker is not enough: a leader that is cut off does not know of its successor, and serves an old
-// log. So End asks every live replica. A successor is one of them, and rejects the old epoch.
+// Asking one broker is not enough: a leader that is cut off does not know of its successor, and serves an old log. So
+// End asks every live replica. A successor is one of them, and rejects the old epoch.
 func End(ctx context.Context, client *kgo.Client, topic string, bound Bound) (int64, error) {
 	t, live, err := describe(ctx, client, topic)
 	if err != nil {
@@ -50,7 +50,8 @@ func End(ctx context.Context, client *kgo.Client, topic string, bound Bound) (in
 	return end, nil
 }
 
-// describe returns a topic whose partition 0 comes first and has a leader, and the live brokers.
+// describe returns the metadata of a topic, with sorted partitions, and the live brokers. It fails if partition 0 has
+// no leader.
 func describe(ctx context.Context, client *kgo.Client, topic string) (t kmsg.MetadataResponseTopic, live []int32, _ error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package topicreader reads the committed records of a topic with one partition, in which a schema registry or the workers of
-// connectors keep their state.
+// Package topicreader reads the committed records of a single-partition topic, such as those in which the schema
+// registry and connector workers keep their state.
 //
-// It sends fetch requests itself, because a consumer of kgo can't tell that it has read everything:
-// the last offsets may be aborted or compacted away.
+// It sends fetch requests itself, because a franz-go consumer can't detect that it has read everything: the last
+// offsets may be aborted or compacted away.
 package topicreader
 
 import (
@@ -22,25 +22,27 @@ import (
 	"github.com/millrace/millrace/internal/kafka/zerocopy"
 )
 
-// ErrLost says that the topic no longer has records that were read from it.
+// ErrLost means that records that were read from the topic have disappeared from it.
 var ErrLost = errors.New("the topic was truncated or created anew")
 
 const (
 	fetchBytes = 8 << 20
-	// After a longer break the topic is read anew: compaction may have removed tombstones, by default after a day.
+	// After a longer pause the topic is read from the start, because compaction may have removed tombstones, by default
+	// after a day.
 	longestBreak = time.Hour
-	// leaderAge is how often the leader is looked up. A former one on Apache Kafka answers for as long as it is cut off.
+	// leaderAge is how often the leader is looked up. On Apache Kafka a former leader keeps responding for as long as
+	// it is cut off.
 	leaderAge = 5 * time.Second
 )
 
-// A Reader reads partition 0 of a topic. It is for one goroutine at a time.
+// A Reader reads partition 0 of a topic. Only one goroutine may use it at a time.
 type Reader struct {
 	Client *kgo.Client
 	Topic  string
 
 	id       [16]byte
-	leader   *kgo.Broker // nil: to be looked up
-	found    time.Time   // when it was
+	leader   *kgo.Broker // nil: needs a lookup
+	found    time.Time   // time of the last lookup
 	epoch    int32       // of the last leader
 	doubt    Doubt
 	next     int64
@@ -54,15 +56,15 @@ type News struct {
 	End     int64 // all offsets below it have been read
 }
 
-// Read returns the records that were committed since its last success. A former leader may lack the newest: who needs
-// them all reads until it has reached [End].
+// Read returns the records that were committed since the last successful call. A stale leader may lack the newest ones,
+// so a caller that needs them all must read until it has reached [End].
 func (r *Reader) Read(ctx context.Context) (News, error) {
 	news, err := r.read(ctx)
 	if err != nil {
 		r.leader = nil
 		return News{}, fmt.Errorf("read topic %s: %w", r.Topic, err)
 	}
-	r.next, r.lastRead = news.End, time.Now().Round(0) // the wall clock, which runs while a machine sleeps
+	r.next, r.lastRead = news.End, time.Now().Round(0) // use the wall clock, which keeps running while the machine sleeps
 	return news, nil
 }
 

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A Dialer opens a connection to a broker, with TLS if there is any.
+// A Dialer opens a connection to a broker, including the TLS handshake if TLS is configured.
 type Dialer = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// DialerOf returns the dialer that client options amount to. They must not start a consumer.
+// DialerOf returns the dialer that a client with these options would use. The options must not start a consumer.
 func DialerOf(opts ...kgo.Opt) (Dialer, error) {
 	client, err := kgo.NewClient(opts...)
 	if err != nil {
@@ -25,7 +25,7 @@ func DialerOf(opts ...kgo.Opt) (Dialer, error) {
 	return client.OptValue(kgo.Dialer).(Dialer), nil
 }
 
-// An Opener opens a client of a cluster, with more options. The caller closes it.
+// An Opener opens a client of one cluster, with additional options. The caller closes the client.
 type Opener = func(more ...kgo.Opt) (*kgo.Client, error)
 
 // Clients returns an opener whose clients share a watchdog. The options say how to reach the cluster, as for [DialerOf].
@@ -44,8 +44,8 @@ func Clients(log *slog.Logger, opts ...kgo.Opt) Opener {
 	}
 }
 
-// NewClient opens a watched client. The watchdog's dialer replaces that of opts. A dialer in more replaces the
-// watchdog's. The caller closes the client.
+// NewClient opens a watched client. The watchdog's dialer overrides a dialer in opts, and a dialer in more overrides
+// the watchdog's. The caller closes the client.
 func (w *Watchdog) NewClient(opts []kgo.Opt, more ...kgo.Opt) (*kgo.Client, error) {
 	watch := []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(w.open), kgo.WithHooks(onClose(w.remove))}
 	client, err := kgo.NewClient(slices.Concat(opts, watch, more)...)
@@ -60,10 +60,10 @@ type onClose func(*kgo.Client)
 // OnClientClosed implements [kgo.HookClientClosed].
 func (f onClose) OnClientClosed(client *kgo.Client) { f(client) }
 
-// add starts the watchdog with its first client.
+// add registers a client, and starts the watchdog if it is the first.
 func (w *Watchdog) add(client *kgo.Client) {
-	w.life.Lock()
-	defer w.life.Unlock()
+	w.lifecycle.Lock()
+	defer w.lifecycle.Unlock()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.clients = append(w.clients, client); len(w.clients) == 1 {
@@ -73,10 +73,10 @@ func (w *Watchdog) add(client *kgo.Client) {
 	}
 }
 
-// remove stops the watchdog with its last client.
+// remove unregisters a client, and stops the watchdog if it was the last.
 func (w *Watchdog) remove(client *kgo.Client) {
-	w.life.Lock()
-	defer w.life.Unlock()
+	w.lifecycle.Lock()
+	defer w.lifecycle.Unlock()
 	w.mu.Lock()
 	w.clients = slices.DeleteFunc(w.clients, func(c *kgo.Client) bool { return c == client })
 	last := len(w.clients) == 0

@@ -14,14 +14,14 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// BrokerLeft reports whether a request has failed because its broker left the metadata after it was chosen. The client
-// exports no error for that.
+// BrokerLeft reports whether a request failed because its broker disappeared from the metadata after it was chosen.
+// franz-go exports no error for that.
 func BrokerLeft(err error) bool {
 	return err != nil && strings.HasSuffix(err.Error(), "unknown broker")
 }
 
-// AskAll calls ask, which sends a request to every broker. While one of them has just left or can't be reached, it calls
-// ask again, for a few seconds: the others take its groups and transactions over.
+// AskAll calls ask, which sends a request to every broker. If a broker has just left or is unreachable, it retries for
+// a few seconds, while the other brokers take over that broker's groups and transactions.
 func AskAll[T any](ctx context.Context, ask func() (T, error)) (T, error) {
 	const tries, pause = 8, 500 * time.Millisecond
 	for try := 1; ; try++ {

@@ -3,9 +3,9 @@
 // Package watchdog moves the franz-go clients of a cluster off a broker that is frozen, cut off or gone.
 //
 // Such a broker accepts connections or lets dials hang, and franz-go looks a coordinator up again only after a failed
-// dial. So when a broker fails a probe and the cluster does not list it any more, the watchdog abandons it: it closes the
-// connections to it and fails further dials, until the broker responds or is listed again. A broker that is listed
-// is waited for however slow it is, since no other can do its work.
+// dial. So when a broker fails a probe and the cluster has stopped listing it, the watchdog abandons it: it closes the
+// connections to the broker and fails further dials, until the broker responds or is listed again. A listed broker is
+// waited for however slow it is, since no other broker can do its work.
 package watchdog
 
 import (
@@ -28,12 +28,13 @@ import (
 )
 
 const (
-	watchInterval = time.Second     // between two looks at the connections
-	silentTicks   = 2               // looks in a row that find a broker silent before it is probed
+	watchInterval = time.Second     // between two checks of the connections, called ticks
+	silentTicks   = 2               // consecutive ticks that a broker must be silent before it is probed
 	probeTimeout  = 2 * time.Second // of a probe, and of the request for the cluster's brokers
 
-	// A silent broker that passes its probe is holding a request, such as a fetch of 5 s. For trustTicks it may then be
-	// silent for longTicks, so that an idle consumer does not connect anew for each fetch.
+	// A silent broker that passes its probe is holding a long request, such as a fetch that waits for 5 s. For the next
+	// trustTicks it may be silent for up to longTicks, so that an idle consumer does not cause a new probe connection
+	// for each fetch.
 	trustTicks, longTicks = 60, 6
 )
 
@@ -41,10 +42,10 @@ const (
 type Watchdog struct {
 	dial     Dialer
 	log      *slog.Logger
-	away     func(cause error)
+	unreachable     func(cause error)
 	rejected chan struct{} // capacity 1: a client has dialed an abandoned broker
 
-	life    sync.Mutex // held while the watchdog is started or stopped
+	lifecycle    sync.Mutex // held while the watchdog is started or stopped
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
@@ -65,18 +66,18 @@ type endpoint struct {
 	abandon context.CancelFunc
 
 	// Owned by run.
-	silent  int  // ticks in a row
-	trusted int  // ticks that are left of trustTicks
-	warned  bool // the log says that the broker is waited for
+	silent  int  // consecutive silent ticks
+	trusted int  // remaining ticks of trustTicks
+	warned  bool // the warning that the broker is waited for has been logged
 }
 
-// New returns a watchdog without clients. It calls away if no broker responds. log and away may be nil.
-func New(dial Dialer, log *slog.Logger, away func(cause error)) *Watchdog {
-	if away == nil {
-		away = func(error) {}
+// New returns a watchdog without clients. It calls unreachable if no broker responds. log and unreachable may be nil.
+func New(dial Dialer, log *slog.Logger, unreachable func(cause error)) *Watchdog {
+	if unreachable == nil {
+		unreachable = func(error) {}
 	}
 	return &Watchdog{
-		dial: dial, log: cmp.Or(log, slog.New(slog.DiscardHandler)), away: away,
+		dial: dial, log: cmp.Or(log, slog.New(slog.DiscardHandler)), unreachable: unreachable,
 		rejected: make(chan struct{}, 1), endpoints: map[string]*endpoint{},
 	}
 }
@@ -113,8 +114,8 @@ func (w *Watchdog) open(ctx context.Context, network, address string) (net.Conn,
 	return nil, DialError(network, address+": the broker does not respond, and the cluster does not list it")
 }
 
-// DialError returns a failed dial in the shape that the client takes for a passing one: temporary, and a
-// *net.OpError of "dial", which makes it look the coordinator and the controller up again.
+// DialError returns a dial error that franz-go treats as transient: it is temporary and wraps a *net.OpError of "dial",
+// which makes the client look up the coordinator and the controller again.
 func DialError(network, text string) error {
 	return &dialError{text: text, op: net.OpError{Op: "dial", Net: network, Err: errUnreachable}}
 }
@@ -138,7 +139,7 @@ func (e *endpoint) done(err error) {
 	}
 }
 
-// tick reports whether clients have tried the broker in vain for long enough to probe it.
+// tick reports whether clients have been waiting for the broker, or failing on it, for long enough to probe it.
 func (e *endpoint) tick() bool {
 	heard := e.heard.Swap(false)
 	if heard {
@@ -177,7 +178,7 @@ func (w *Watchdog) run(ctx context.Context) {
 	}
 }
 
-// check probes a broker, and abandons it or takes it back.
+// check probes a broker, and abandons or readmits it.
 func (w *Watchdog) check(ctx context.Context, e *endpoint) {
 	var listed []string
 	err := w.ping(ctx, e.address)
@@ -200,11 +201,11 @@ func (w *Watchdog) check(ctx context.Context, e *endpoint) {
 		}
 		e.silent, e.warned = 0, false
 	case len(listed) == 0:
-		w.away(fmt.Errorf("broker %s does not respond: %w", e.address, err))
+		w.unreachable(fmt.Errorf("broker %s does not respond: %w", e.address, err))
 	case gone && changed:
 		w.log.Info("a broker does not respond and the cluster goes on without it: its requests go to the others", "broker", e.address, "err", err)
 		e.warned = false
-		for _, client := range clients { // else they keep its partitions there for up to kgo.MetadataMinAge
+		for _, client := range clients { // or they keep routing its partitions to it for up to kgo.MetadataMinAge
 			client.ForceMetadataRefresh()
 		}
 	case !gone && !e.warned:
@@ -213,7 +214,7 @@ func (w *Watchdog) check(ctx context.Context, e *endpoint) {
 	}
 }
 
-// setAbandoned reports whether that is a change.
+// setAbandoned abandons or readmits a broker, and reports whether that changed its state.
 func (w *Watchdog) setAbandoned(e *endpoint, abandoned bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -263,14 +264,14 @@ func liveBrokers(ctx context.Context, client *kgo.Client) (addresses []string) {
 	return addresses
 }
 
-// BrokersRequest asks for metadata without topics.
+// BrokersRequest returns a metadata request without topics.
 func BrokersRequest() *kmsg.MetadataRequest {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{} // nil would ask for all
 	return req
 }
 
-// Addresses returns those of the brokers in a response.
+// Addresses returns the addresses of the brokers in a response.
 func Addresses(resp *kmsg.MetadataResponse) (addresses []string) {
 	for _, b := range resp.Brokers {
 		addresses = append(addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package zerocopy moves record batches between connections and the caller's memory, past the buffers of franz-go.
+// Package zerocopy moves record batches directly between connections and the caller's memory, bypassing the buffers of
+// franz-go.
 //
-// The client allocates memory for each answer, and copies each request into a buffer. That is a third of a mirror's
-// work, and a fifth of a filter's. So the client is given a request whose body is only a ticket. It connects,
-// authenticates, chooses the version and keeps the time as always. The connection then writes the real request in the
-// ticket's place, reads a long answer to a fetch into memory that is used again, and hands the client an empty one.
+// franz-go allocates memory for each response, and copies each request into a buffer. That is a third of a mirror's
+// work, and a fifth of a filtering application's. So the client is given a request whose body is only a ticket: a
+// number that identifies the real request. The client connects, authenticates, negotiates the version and applies
+// timeouts as usual. The wrapped connection then writes the real request in place of the ticket. It reads a long fetch
+// response into a reused buffer, and hands the client an empty response.
 //
-// The client's hooks count the bytes that it sees, which are not those of the batches.
+// The client's hooks count only the bytes that it sees, which exclude the batches.
 package zerocopy
 
 import (
@@ -24,16 +26,17 @@ import (
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 )
 
-// A Transport carries requests past the clients whose connections it has wrapped. The zero value is ready.
+// A Transport sends requests through connections that it has wrapped, bypassing their client's buffers. The zero value
+// is ready to use.
 type Transport struct {
 	tickets atomic.Uint32
-	pending sync.Map // of exchanges, by ticket
+	pending sync.Map // ticket to exchange
 }
 
-// Wrap returns what a client's dialer returns in place of raw.
+// Wrap wraps a connection. The client's dialer must return the result in place of raw.
 func (w *Transport) Wrap(raw net.Conn) net.Conn { return newConn(raw, &w.pending) }
 
-// A Client is a client of franz-go with a Way.
+// A Client is a franz-go client with a Transport.
 type Client struct {
 	*kgo.Client
 	Way *Transport
@@ -44,7 +47,7 @@ type Client struct {
 
 // An exchange is a request that a ticket stands for.
 type exchange interface {
-	// encode returns the request behind a copy of its header.
+	// encode returns a copy of the header head, followed by the encoded request.
 	encode(head []byte) net.Buffers
 }
 
@@ -65,7 +68,7 @@ func Open(log *slog.Logger, opts ...kgo.Opt) (*Client, error) {
 	return c.With()
 }
 
-// With opens another client with more options. The two share their Way and their watchdog.
+// With opens another client with more options. The two share their Transport and their watchdog.
 func (c *Client) With(more ...kgo.Opt) (*Client, error) {
 	client, err := c.watchdog.NewClient(c.opts, more...)
 	if err != nil {
@@ -74,14 +77,14 @@ func (c *Client) With(more ...kgo.Opt) (*Client, error) {
 	return &Client{client, c.Way, c.opts, c.watchdog}, nil
 }
 
-// A ticket is the body of a request as the client sees it. No real fetch or produce request is as short.
+// A ticket is the body of a request as the client sees it. No real fetch or produce request is that short.
 type ticket uint32
 
 const ticketBytes = 4
 
 func (t ticket) appendTo(dst []byte) []byte { return binary.BigEndian.AppendUint32(dst, uint32(t)) }
 
-// send sends a request whose body is t to a broker, once.
+// send sends a request whose body is t to a broker, without retries.
 func (w *Transport) send(ctx context.Context, to *kgo.Broker, t ticket, req interface {
 	kmsg.Request
 	exchange

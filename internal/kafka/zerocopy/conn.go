@@ -15,32 +15,32 @@ import (
 	"github.com/millrace/millrace/internal/sys/socket"
 )
 
-// Answers of these lengths are read past the client. It applies its own limit to longer ones.
-const leastAnswer, mostAnswer = 32 << 10, 16 << 20
+// Fetch responses in this size range bypass the client. It applies its own limit to longer ones.
+const minResponse, maxResponse = 32 << 10, 16 << 20
 
-// Places in the frame of a request, which begins with its length.
+// Offsets in a request frame, which begins with its length.
 const keyAt, correlationAt, clientIDAt = 4, 8, 12
 
-// A conn puts requests in the place of tickets. One goroutine may read at a time, and one may write.
+// A conn replaces tickets by the real requests. One goroutine may read while another writes.
 type conn struct {
 	net.Conn
-	pending *sync.Map // the Way's
-	fetches sync.Map  // those written and not answered, by correlation id
+	pending *sync.Map // Transport.pending
+	fetches sync.Map  // the fetches in flight, by correlation id
 
 	in    *bufio.Reader
-	left  int64  // bytes of the current frame that the client gets as they come
-	empty []byte // what the client has not read yet of an empty answer
+	left  int64  // remaining bytes of the current frame, which are passed through to the client
+	empty []byte // the unread rest of an empty response for the client
 }
 
 func newConn(c net.Conn, pending *sync.Map) *conn {
 	return &conn{Conn: c, pending: pending, in: bufio.NewReader(c)}
 }
 
-// errGivenUp is for a ticket whose caller has returned. The client closes the connection, as it does when a context
-// ends during a write.
+// errGivenUp is returned for a ticket whose caller has already returned. The client then closes the connection, as it
+// does when a context ends during a write.
 var errGivenUp = errors.New("the request was given up")
 
-// Write takes a whole request, as the client writes them.
+// Write expects one whole request per call, which is how the client writes them.
 func (c *conn) Write(frame []byte) (int, error) {
 	if !hasTicket(frame) {
 		return c.Conn.Write(frame)
@@ -71,7 +71,7 @@ func hasTicket(frame []byte) bool {
 	}
 	key := kmsg.Key(binary.BigEndian.Uint16(frame[keyAt:]))
 	rest := len(frame) - clientIDAt - 2 - max(int(int16(binary.BigEndian.Uint16(frame[clientIDAt:]))), 0)
-	return (key == kmsg.Produce || key == kmsg.Fetch) && (rest == ticketBytes || rest == ticketBytes+1) // behind no tags
+	return (key == kmsg.Produce || key == kmsg.Fetch) && (rest == ticketBytes || rest == ticketBytes+1) // +1 for the header's empty tag list
 }
 
 func (c *conn) Read(b []byte) (int, error) {
@@ -90,25 +90,25 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// nextFrame waits for an answer. If that is a long one to a fetch, it reads all of it.
+// nextFrame waits for the next response. If it is a long fetch response, nextFrame reads it into the fetch's buffer.
 func (c *conn) nextFrame() error {
 	head, err := c.in.Peek(8) // the length and the correlation id
 	if err != nil {
-		if c.left = int64(len(head)); c.left > 0 { // the client may know what speaks here
+		if c.left = int64(len(head)); c.left > 0 { // pass a partial header on: the client may recognize a wrong protocol
 			return nil
 		}
 		return err
 	}
 	length, id := int64(binary.BigEndian.Uint32(head)), binary.BigEndian.Uint32(head[4:])
 	f, asked := c.fetches.LoadAndDelete(id)
-	if !asked || length < leastAnswer || length > mostAnswer {
+	if !asked || length < minResponse || length > maxResponse {
 		c.left = 4 + length
 		return nil
 	}
 	_, _ = c.in.Discard(len(head)) // they are buffered
-	if _, err := io.ReadFull(c.in, f.(*fetch).answer.room(int(length)-4)); err != nil {
+	if _, err := io.ReadFull(c.in, f.(*fetch).response.allocate(int(length)-4)); err != nil {
 		return err
 	}
-	c.empty = append(binary.BigEndian.AppendUint32([]byte{0, 0, 0, 5}, id), 0) // with no tags
+	c.empty = append(binary.BigEndian.AppendUint32([]byte{0, 0, 0, 5}, id), 0) // a header with an empty tag list
 	return nil
 }

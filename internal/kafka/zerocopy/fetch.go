@@ -11,32 +11,32 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// An Answer is a broker's answer to a fetch.
+// A Response is a broker's response to a fetch, with the buffer that holds its batches.
 type Answer struct {
 	*kmsg.FetchResponse
-	memory *[]byte // the frame behind its correlation id; nil if the client has read it
+	memory *[]byte // the frame after its correlation id; nil if the client has read the response itself
 }
 
-// Fetch sends a request to a broker, once. Topics go by their names unless all have an id.
+// Fetch sends a request to a broker, without retries. Topics are identified by name unless all have an id.
 func (w *Transport) Fetch(ctx context.Context, to *kgo.Broker, req *kmsg.FetchRequest) (*Answer, error) {
 	f := &fetch{versionedFetch: versionedFetch{req}, ticket: ticket(w.tickets.Add(1))}
 	resp, err := w.send(ctx, to, f.ticket, f)
 	if err != nil {
 		return nil, err
 	}
-	return resp.(*response).Answer, nil
+	return resp.(*clientResponse).Answer, nil
 }
 
-// Release lets a later fetch overwrite the batches of the answer. It need not be called. A nil Answer has none.
+// Release lets a later fetch reuse the memory of the response's batches. Calling it is optional, and is allowed on nil.
 func (a *Answer) Release() {
 	if a != nil && a.memory != nil {
-		giveMemory(a.memory)
+		releaseMemory(a.memory)
 		*a = Answer{}
 	}
 }
 
-// room gives the answer memory for n bytes, and returns it.
-func (a *Answer) room(n int) []byte {
+// allocate gives the response a buffer of n bytes, and returns it.
+func (a *Answer) allocate(n int) []byte {
 	a.memory = takeMemory(n)
 	return *a.memory
 }
@@ -44,7 +44,7 @@ func (a *Answer) room(n int) []byte {
 type fetch struct {
 	versionedFetch
 	ticket ticket
-	answer Answer // the reader of the connection sets it
+	response Answer // filled by the goroutine that reads the connection
 }
 
 func (f *fetch) AppendTo(dst []byte) []byte { return f.ticket.appendTo(dst) }
@@ -55,14 +55,14 @@ func (f *fetch) encode(head []byte) net.Buffers {
 }
 
 func (f *fetch) ResponseKind() kmsg.Response {
-	f.answer.FetchResponse = f.FetchRequest.ResponseKind().(*kmsg.FetchResponse)
-	return &response{&f.answer}
+	f.response.FetchResponse = f.FetchRequest.ResponseKind().(*kmsg.FetchResponse)
+	return &clientResponse{&f.response}
 }
 
-// A response is an Answer for the client, which reads its throttle time.
-type response struct{ *Answer }
+// A clientResponse is a Response as the client sees it. The client reads its throttle time.
+type clientResponse struct{ *Answer }
 
-func (r *response) ReadFrom(seen []byte) error {
+func (r *clientResponse) ReadFrom(seen []byte) error {
 	if r.memory == nil {
 		return r.FetchResponse.ReadFrom(seen)
 	}

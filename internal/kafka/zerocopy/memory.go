@@ -10,20 +10,20 @@ import (
 	"github.com/millrace/millrace/internal/debug/invariant"
 )
 
-// spares is the memory of released answers, the newest last. It is held weakly. In a sync.Pool it would count as live
-// heap, of which the garbage collector allows itself a multiple.
+// spares holds weak pointers to the buffers of released responses, the newest last. In a sync.Pool they would count as
+// live heap, and the garbage collector lets the heap grow to a multiple of that.
 var spares struct {
 	sync.Mutex
 	all []weak.Pointer[[]byte]
 }
 
-// takeMemory returns n bytes, which may hold an earlier answer. Their capacity is at most twice that.
+// takeMemory returns a buffer of n bytes, which may contain an earlier response. Its capacity is at most 2*n.
 func takeMemory(n int) *[]byte {
 	if memory := takeSpare(n); memory != nil {
 		*memory = (*memory)[:n]
 		return memory
 	}
-	return new(make([]byte, n, n+n/16)) // the next answer may be a little longer
+	return new(make([]byte, n, n+n/16)) // the next response may be a little longer
 }
 
 func takeSpare(n int) *[]byte {
@@ -42,8 +42,8 @@ func takeSpare(n int) *[]byte {
 	return nil
 }
 
-func giveMemory(memory *[]byte) {
-	if invariant.Enabled { // a test notices who still reads it
+func releaseMemory(memory *[]byte) {
+	if invariant.Enabled { // so that tests notice a use after release
 		clear(*memory)
 	}
 	spares.Lock()

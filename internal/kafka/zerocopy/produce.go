@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	// firstBatches is the first version of Produce with batches of format 2, firstIDs the first with ids of topics.
+	// firstBatches is the first version of Produce with batches of format 2, and firstIDs the first with topic ids.
 	firstBatches, firstIDs = 3, 13
-	// leastApart is the length from which a batch is written from where it lies. Shorter ones are copied.
-	leastApart = 4 << 10
+	// minUncopied is the size from which a batch is written from its own memory. Shorter batches are copied.
+	minUncopied = 4 << 10
 )
 
-// Produce sends a request with acknowledgements to a broker, once. Topics go by their names unless all have an id,
-// and no tagged field is sent. After an error the batches may still be read.
+// Produce sends a request with acks other than 0 to a broker, without retries. Topics are identified by name unless all
+// have an id, and no tagged field is sent. After an error the connection may still be reading the batches' memory.
 func (w *Transport) Produce(ctx context.Context, to *kgo.Broker, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
 	p := &produce{versionedProduce{req}, ticket(w.tickets.Add(1))}
 	resp, err := w.send(ctx, to, p.ticket, p)
@@ -43,7 +43,7 @@ func (p *produce) copiedBytes() int {
 	for _, t := range p.Topics {
 		n += ofTopic + len(t.Topic) + ofPartition*len(t.Partitions)
 		for _, part := range t.Partitions {
-			if len(part.Records) < leastApart {
+			if len(part.Records) < minUncopied {
 				n += len(part.Records)
 			}
 		}
@@ -53,7 +53,7 @@ func (p *produce) copiedBytes() int {
 
 func (p *produce) encode(head []byte) (pieces net.Buffers) {
 	b := append(make([]byte, 0, len(head)+p.copiedBytes()), head...)
-	if p.Version < firstBatches { // the broker says what it thinks of them
+	if p.Version < firstBatches { // too old for these batches; let the broker decide
 		return net.Buffers{p.ProduceRequest.AppendTo(b)}
 	}
 	text, count, noTags := kbin.AppendNullableString, kbin.AppendArrayLen, []byte{}
@@ -69,7 +69,7 @@ func (p *produce) encode(head []byte) (pieces net.Buffers) {
 		}
 		b = count(b, len(t.Partitions))
 		for _, part := range t.Partitions {
-			if b = count(kbin.AppendInt32(b, part.Partition), len(part.Records)); len(part.Records) < leastApart {
+			if b = count(kbin.AppendInt32(b, part.Partition), len(part.Records)); len(part.Records) < minUncopied {
 				b = append(b, part.Records...)
 			} else {
 				pieces, b = append(pieces, b, part.Records), b[len(b):]

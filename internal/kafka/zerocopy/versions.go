@@ -12,21 +12,21 @@ import (
 // From version 13 on, Fetch and Produce identify topics by their ids alone. A broker may offer these versions although
 // its topics have no ids: Kafka 3 does, with an old inter.broker.protocol.version.
 
-// LastWithNames is the last version of Fetch and Produce that has the names of topics. A fetch whose Version is preset
-// to it is sent with that version at most.
+// LastWithNames is the last version of Fetch and Produce that has topic names. A fetch whose Version is preset to it is
+// sent with at most that version.
 const LastWithNames = 12
 
 // A Send is a method of the client that sends a request, such as Request of a broker.
 type Send func(context.Context, kmsg.Request) (kmsg.Response, error)
 
-// FetchBy sends a fetch through the client's own buffers. Topics go by their names unless all have an id.
+// FetchBy sends a fetch through the client's own buffers. Topics are identified by name unless all have an id.
 func FetchBy(ctx context.Context, send Send, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	resp, err := send(ctx, versionedFetch{req})
 	fetched, _ := resp.(*kmsg.FetchResponse)
 	return fetched, err
 }
 
-// ProduceBy is FetchBy for a produce request with acknowledgements.
+// ProduceBy is FetchBy for a produce request with acks other than 0.
 func ProduceBy(ctx context.Context, send Send, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
 	resp, err := send(ctx, versionedProduce{req})
 	produced, _ := resp.(*kmsg.ProduceResponse)

@@ -21,7 +21,7 @@ func TestAProduceRequestInPiecesIsTheClientsOwnInEveryVersion(t *testing.T) {
 	req.Acks, req.TimeoutMillis = -1, 1234
 	for _, topic := range []string{"orders", "prices"} {
 		part := kmsg.ProduceRequestTopic{Topic: topic, TopicID: [16]byte{1, topic[0]}}
-		for i, n := range []int{leastApart, 1, leastApart - 1, 1 << 20, leastApart} {
+		for i, n := range []int{minUncopied, 1, minUncopied - 1, 1 << 20, minUncopied} {
 			part.Partitions = append(part.Partitions, kmsg.ProduceRequestTopicPartition{Partition: int32(i), Records: bytes.Repeat([]byte{byte(i + 1)}, n)})
 		}
 		req.Topics = append(req.Topics, part)
@@ -62,7 +62,7 @@ func frameOf(id uint32, resp *kmsg.FetchResponse) []byte {
 }
 
 func TestFetchesGoWholeAndTheClientSeesNoLongAnswer(t *testing.T) {
-	sizes := []int{leastAnswer, 10, 1 << 20, mostAnswer, 2 * leastAnswer}
+	sizes := []int{minResponse, 10, 1 << 20, maxResponse, 2 * minResponse}
 	for _, version := range []int16{4, 11, 12, 17} {
 		var pending sync.Map
 		var answers, want bytes.Buffer
@@ -89,7 +89,7 @@ func TestFetchesGoWholeAndTheClientSeesNoLongAnswer(t *testing.T) {
 			if err := resp.ReadFrom(seen); err != nil {
 				t.Fatal(err)
 			}
-			if past := sizes[i] >= leastAnswer && sizes[i] < mostAnswer; past != (len(seen) <= 1) {
+			if past := sizes[i] >= minResponse && sizes[i] < maxResponse; past != (len(seen) <= 1) {
 				t.Errorf("version %d: of an answer of %d bytes the client saw %d", version, sizes[i], len(seen))
 			}
 			if ms, _ := resp.(kmsg.ThrottleResponse).Throttle(); ms != 7 {
@@ -97,10 +97,10 @@ func TestFetchesGoWholeAndTheClientSeesNoLongAnswer(t *testing.T) {
 			}
 		}
 		for i, f := range fetches {
-			if !bytes.Equal(f.answer.Topics[0].Partitions[0].RecordBatches, bytes.Repeat([]byte{byte(i)}, sizes[i])) {
+			if !bytes.Equal(f.response.Topics[0].Partitions[0].RecordBatches, bytes.Repeat([]byte{byte(i)}, sizes[i])) {
 				t.Errorf("version %d: answer %d has other batches", version, i)
 			}
-			f.answer.Release()
+			f.response.Release()
 		}
 	}
 }
@@ -152,7 +152,7 @@ func FuzzWhatAnswersNoFetchPassesUnchanged(f *testing.F) {
 func TestReleasedMemoryServesAnswersOfAboutItsSize(t *testing.T) {
 	const n = 40 << 20 // above those of other tests
 	first := takeMemory(n)
-	giveMemory(first)
+	releaseMemory(first)
 	if takeMemory(n/4) == first || takeMemory(2*n) == first {
 		t.Error("an answer of another size got the memory")
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package groups tells how consumer groups of a cluster are, and how far behind.
+// Package groups describes the groups of any Kafka cluster: their state, members and lag.
 package groups
 
 import (
@@ -43,8 +43,8 @@ type TopicPartition struct {
 	Partition int32  `json:"partition"`
 }
 
-// Describe tells of groups by name. failed is called for those that could not be described; text is what the broker
-// says of the error.
+// Describe describes the named groups. It calls failed for each group that could not be described; text is the broker's
+// error message.
 func Describe(ctx context.Context, cl *kgo.Client, failed func(group string, err error, text string), names ...string) ([]Group, error) {
 	adm := kadm.NewClient(cl)
 	classic, err := adm.DescribeGroups(ctx, names...)
@@ -128,7 +128,7 @@ func Compare(a, b TopicPartition) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-// memberOf finds who is assigned a partition.
+// memberOf returns the member to which a partition is assigned, or the zero Member.
 func (g *Group) memberOf(tp TopicPartition) Member {
 	for _, m := range g.Members {
 		if slices.Contains(m.Assigned, tp) {

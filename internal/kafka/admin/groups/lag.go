@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A Progress is a group and how far it is.
+// A Progress is a group with its lag in each partition.
 type Progress struct {
 	Group
-	Lag        int64 `json:"lag"` // of all partitions whose lag is known
+	Lag        int64 `json:"lag"` // the sum over all partitions whose lag is known
 	Partitions []Lag `json:"partitions"`
 }
 
@@ -32,7 +32,7 @@ type Lag struct {
 	Host      string `json:"host,omitempty"`
 }
 
-// ProgressOf tells how far a group is in all partitions that have a committed offset or a member.
+// ProgressOf returns a group's lag in all partitions that have a committed offset or are assigned to a member.
 func ProgressOf(ctx context.Context, adm *kadm.Client, g Group) (Progress, error) {
 	d := Progress{Group: g, Partitions: []Lag{}}
 	committed, shared, err := offsetsOf(ctx, adm, g.Name, g.Type == Share)
@@ -70,11 +70,11 @@ func ProgressOf(ctx context.Context, adm *kadm.Client, g Group) (Progress, error
 	return d, nil
 }
 
-// ListingFailed reports whether a listing of offsets has failed for another reason than a partition without a leader.
-// Such a partition is only missing from the result.
+// ListingFailed reports whether listing offsets failed for any reason except a partition without a leader. That
+// partition is merely missing from the result.
 func ListingFailed(err error) bool { return err != nil && !errors.Is(err, kerr.LeaderNotAvailable) }
 
-// Ranges lists where the partitions' topics begin and end. It leaves out partitions without a leader.
+// Ranges lists the start and end offsets of the partitions' topics. It omits partitions without a leader.
 func Ranges(ctx context.Context, adm *kadm.Client, of []TopicPartition) (starts, ends kadm.ListedOffsets, err error) {
 	var topics []string
 	for _, tp := range of {
@@ -93,7 +93,7 @@ func Ranges(ctx context.Context, adm *kadm.Client, of []TopicPartition) (starts,
 	return starts, ends, nil
 }
 
-// OffsetOf is the listed offset of a partition, -1 if there is none.
+// OffsetOf returns the listed offset of a partition, or -1 if there is none.
 func OffsetOf(listed kadm.ListedOffsets, of TopicPartition) int64 {
 	if o, ok := listed.Lookup(of.Topic, of.Partition); ok && o.Err == nil {
 		return o.Offset

@@ -36,8 +36,8 @@ func Offsets(ctx context.Context, adm *kadm.Client, name string) (_ kadm.OffsetR
 	return offsets, share, err
 }
 
-// offsetsOf is Offsets for a group whose type is known. For a share group it also returns the broker's answer, which has
-// the lags.
+// offsetsOf is Offsets for a group whose type is known. For a share group it also returns the broker's response, which
+// contains the lags.
 func offsetsOf(ctx context.Context, adm *kadm.Client, name string, share bool) (kadm.OffsetResponses, kadm.ShareOffsets, error) {
 	if !share {
 		offsets, err := adm.FetchOffsets(ctx, name)

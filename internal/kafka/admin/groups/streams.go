@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A Thread is what a member of a streams group (KIP-1071) has beyond other members. Tasks are named as in Kafka Streams:
+// A Thread holds the extra details of a member of a streams group (KIP-1071). Tasks are named as in Kafka Streams:
 // "1_0" is partition 0 of subtopology 1.
 type Thread struct {
 	Process  string   `json:"process"`
@@ -26,7 +26,8 @@ type Thread struct {
 	Warmup   []string `json:"warmup"`
 }
 
-// describeStreams describes a streams group. franz-go has no call for it, and does not know where the request goes.
+// describeStreams describes a streams group. franz-go has no method for that, and cannot route the request to the
+// coordinator.
 func describeStreams(ctx context.Context, cl *kgo.Client, name string) (Group, error) {
 	adm := kadm.NewClient(cl)
 	coordinator := adm.FindGroupCoordinators(ctx, name)[name]

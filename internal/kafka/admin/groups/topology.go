@@ -59,8 +59,8 @@ func outline(subs []subtopology) *Topology {
 	return t
 }
 
-// fullTopicName returns a function that puts the group's id before the name of a repartition topic, which a description
-// names without it.
+// fullTopicName returns a function that prefixes the name of a repartition topic with the group's id, which a topology
+// description omits.
 func fullTopicName(d *kmsg.StreamsGroupDescribeResponseGroup) func(string) string {
 	internal := make(map[string]bool)
 	for _, s := range d.Topology.Subtopologies {
@@ -76,7 +76,7 @@ func fullTopicName(d *kmsg.StreamsGroupDescribeResponseGroup) func(string) strin
 	}
 }
 
-// nodesOf leaves out successors that are not among the nodes: brokers do not check them.
+// nodesOf converts described nodes. It drops successors that are not among them, because brokers do not validate those.
 func nodesOf(topic func(string) string, described ...kmsg.TopologyDescriptionNode) (nodes []Node) {
 	known := make(map[string]bool)
 	for _, d := range described {

@@ -25,7 +25,7 @@ const defaultPrefix = "default-"
 
 var entityTypes = []string{"user", "client-id", "ip"}
 
-// EntityText returns an entity as the command line takes it: "user=shop default-client-id".
+// EntityText returns an entity in the syntax of the command line: "user=shop default-client-id".
 func EntityText(entity kadm.ClientQuotaEntity) string {
 	var words []string
 	for _, part := range slices.SortedFunc(slices.Values(entity), func(a, b kadm.ClientQuotaEntityComponent) int {
@@ -54,7 +54,7 @@ func CutEntity(words []string) (entity kadm.ClientQuotaEntity, rest []string) {
 	return entity, rest
 }
 
-// List returns the quotas of the entities that have all the parts and, if strict, no others. They are sorted.
+// List returns the sorted quotas of the entities that have all the given parts and, if strict is set, no others.
 func List(ctx context.Context, adm *kadm.Client, parts kadm.ClientQuotaEntity, strict bool) ([]Quota, error) {
 	var filter []kadm.DescribeClientQuotaComponent
 	for _, part := range parts {

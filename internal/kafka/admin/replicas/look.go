@@ -21,14 +21,15 @@ import (
 
 const retryPause = 200 * time.Millisecond
 
-// Look returns the state of the cluster, never from the client's cache. While brokers fail it tries again until ctx ends.
+// Look returns the state of the cluster, never from the client's cache. It retries failed requests until ctx ends.
 func Look(ctx context.Context, cl *kgo.Client) (*State, error) {
 	for {
 		cluster, err := describeCluster(ctx, cl)
 		if err != nil {
 			return nil, fmt.Errorf("describe the cluster: %w", err)
 		}
-		// One broker answers all requests, so that the answers fit each other. The controller knows changes first.
+		// Send all requests to one broker, so that the responses are consistent. Prefer the controller, which learns of
+		// changes first.
 		var one kmsg.Requestor = cl
 		if cluster.ControllerID != NoBroker {
 			one = cl.Broker(int(cluster.ControllerID))
@@ -37,7 +38,7 @@ func Look(ctx context.Context, cl *kgo.Client) (*State, error) {
 		if err == nil {
 			return s, nil
 		}
-		if refusal, ok := errors.AsType[*kerr.Error](err); ok && !refusal.Retriable {
+		if rejection, ok := errors.AsType[*kerr.Error](err); ok && !rejection.Retriable {
 			return nil, err
 		}
 		if backoff.Sleep(ctx, retryPause) != nil {
@@ -70,8 +71,8 @@ func describeCluster(ctx context.Context, from kmsg.Requestor) (*kmsg.DescribeCl
 	return resp, kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// readPartitions lists the moves before and after the metadata. Otherwise the old and new replicas of a move that begins
-// or ends between two requests would look like a higher replication factor.
+// readPartitions lists the reassignments both before and after it reads the metadata. Otherwise the old and new
+// replicas of a reassignment that begins or ends between two requests would look like a higher replication factor.
 func (s *State) readPartitions(ctx context.Context, from kmsg.Requestor) error {
 	before, err := s.listMoves(ctx, from)
 	if err != nil {
@@ -122,11 +123,11 @@ func (s *State) listMoves(ctx context.Context, from kmsg.Requestor) ([]kmsg.List
 	return nil, err
 }
 
-// setBrokers counts the leaders and replicas of each broker. Kafka before 4.0 does not list fenced brokers: those are
-// known only as replicas.
-// drainingTag is the tagged field by which the bundled broker marks a broker that drains.
+// drainingTag is the tagged field with which the bundled broker marks a draining broker.
 const drainingTag = 1000
 
+// setBrokers builds s.Brokers, and counts the leaders and replicas of each. Kafka before 4.0 does not list fenced
+// brokers, so they are known only as replicas.
 func (s *State) setBrokers(listed []kmsg.DescribeClusterResponseBroker) {
 	byID := make(map[int32]*Broker)
 	for _, b := range listed {

@@ -12,11 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// measureTime bounds the wait for a broker that has hung and is not fenced yet.
+// measureTime bounds the wait for a broker that hangs and is not fenced yet.
 const measureTime = 5 * time.Second
 
-// Measure asks each live broker about its log directories. It sets which brokers are cordoned, and how far the moves
-// are. A broker that does not answer counts as not cordoned, and the sizes of its logs stay unknown.
+// Measure queries the log directories of each live broker. It sets which brokers are cordoned, and the progress of
+// reassignments. A broker that does not respond counts as not cordoned, and the sizes of its logs stay unknown.
 func (s *State) Measure(ctx context.Context, cl *kgo.Client) {
 	ctx, cancel := context.WithTimeout(ctx, measureTime)
 	defer cancel()
@@ -63,7 +63,7 @@ func (s *State) Measure(ctx context.Context, cl *kgo.Client) {
 	}
 }
 
-// logsOn returns the request for those of the partitions that have a replica on a broker.
+// logsOn returns a DescribeLogDirs request for the partitions that have a replica on broker.
 func logsOn(broker int32, partitions []*Partition) *kmsg.DescribeLogDirsRequest {
 	topics := []kmsg.DescribeLogDirsRequestTopic{} // null would ask for all
 	for _, p := range partitions {

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A Quorum is the nodes that keep the log of the metadata. In Apache Kafka they need not be brokers.
+// A Quorum is the set of nodes that replicate the metadata log. In Apache Kafka they need not be brokers.
 type Quorum struct {
 	Controller int32    `json:"controller"`
 	Epoch      int32    `json:"epoch"`
@@ -62,7 +62,7 @@ func DescribeQuorum(ctx context.Context, cl *kgo.Client) (*Quorum, error) {
 	return q, nil
 }
 
-// SetRoles gives the brokers their roles in q.
+// SetRoles sets each broker's Role from q.
 func (s *State) SetRoles(q *Quorum) {
 	for _, m := range q.Members {
 		if b := s.Broker(m.ID); b != nil && b.Role == "" {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package replicas reads where the replicas of a cluster are: brokers, partitions, reassignments and the metadata
-// quorum. It uses only Kafka's protocol. The command line and the console share it.
+// Package replicas reads the replica layout of a cluster: brokers, partitions, reassignments (called moves here) and
+// the metadata quorum. It uses only Kafka's protocol. The command line and the console share it.
 package replicas
 
 import (
@@ -15,9 +15,9 @@ const NoBroker = -1
 // A State is a cluster as one of its brokers describes it.
 type State struct {
 	ClusterID  string
-	Brokers    []Broker    // by id, the fenced ones too
-	Partitions []Partition // by topic and number
-	// Refused is set if the client may not describe the cluster. Reassignments are unknown then.
+	Brokers    []Broker    // sorted by id, including fenced brokers
+	Partitions []Partition // sorted by topic and number
+	// Refused is set if the client is not authorized to describe the cluster. Reassignments are then unknown.
 	Refused error
 }
 
@@ -34,7 +34,7 @@ type Broker struct {
 	Replicas int    `json:"replicas"`
 }
 
-// A Partition has its replicas on brokers.
+// A Partition describes the replicas of one partition.
 type Partition struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
@@ -45,7 +45,7 @@ type Partition struct {
 	Move      *Move   `json:"move,omitempty"`
 }
 
-// A Move is a reassignment under way. State.Measure sets its sizes, which are sums over the replicas that are added.
+// A Move is a reassignment in progress. State.Measure sets its sizes, which are sums over the added replicas.
 type Move struct {
 	Adding   []int32 `json:"adding"`
 	Removing []int32 `json:"removing"`
@@ -56,13 +56,13 @@ type Move struct {
 // Offline reports whether the partition has no leader.
 func (p *Partition) Offline() bool { return p.Leader == NoBroker }
 
-// UnderReplicated reports whether a replica is out of sync. As in Kafka, one that a move adds does not count.
+// UnderReplicated reports whether a replica is out of sync. As in Kafka, a replica that a move adds does not count.
 func (p *Partition) UnderReplicated() bool { return p.Offline() || len(p.ISR) < len(p.Source()) }
 
 // Moving reports whether the partition is being reassigned.
 func (p *Partition) Moving() bool { return p.Move != nil }
 
-// Source returns the replicas from before the move under way, if there is one.
+// Source returns the replicas as they were before the current move, if there is one.
 func (p *Partition) Source() []int32 {
 	if p.Move == nil {
 		return p.Replicas
@@ -70,7 +70,7 @@ func (p *Partition) Source() []int32 {
 	return Without(p.Replicas, p.Move.Adding...)
 }
 
-// Target returns the replicas after the move under way, if there is one.
+// Target returns the replicas as they will be after the current move, if there is one.
 func (p *Partition) Target() []int32 {
 	if p.Move == nil {
 		return p.Replicas
@@ -78,7 +78,7 @@ func (p *Partition) Target() []int32 {
 	return Without(p.Replicas, p.Move.Removing...)
 }
 
-// Without returns a copy of ids that lacks gone.
+// Without returns a copy of ids without the ids in gone.
 func Without(ids []int32, gone ...int32) []int32 {
 	return slices.DeleteFunc(append([]int32{}, ids...), func(id int32) bool { return slices.Contains(gone, id) })
 }
@@ -114,7 +114,7 @@ func compare(a, b Partition) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-// Where returns the partitions for which is holds.
+// Where returns the partitions that satisfy a predicate.
 func (s *State) Where(is func(*Partition) bool) []*Partition {
 	all := []*Partition{}
 	for i := range s.Partitions {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package txns tells which transactions of a cluster are open, and what they hold back.
+// Package txns finds the open transactions of a cluster and the records that they block, and aborts hanging ones.
 package txns
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 )
 
-// An Open is an open transaction in one partition. Who reads what is committed only comes no further than its offset.
+// An Open is an open transaction in one partition. Consumers with read_committed cannot read past its offset.
 type Open struct {
 	Topic            string `json:"topic"`
 	Partition        int32  `json:"partition"`
@@ -26,16 +26,16 @@ type Open struct {
 	ProducerEpoch    int16  `json:"producer_epoch"`
 	CoordinatorEpoch int32  `json:"coordinator_epoch"`
 
-	// TransactionalID is whose transaction it is. Without one the transaction hangs: its coordinator does not know of
-	// it, and nobody will end it.
+	// TransactionalID identifies the transaction's owner. If it is empty, the transaction is hanging: its coordinator
+	// does not know of it, and will never end it.
 	TransactionalID string `json:"transactional_id"`
 }
 
-// Hangs tells whether the transaction has nobody who could end it.
+// Hangs reports whether no coordinator knows of the transaction.
 func (o *Open) Hangs() bool { return o.TransactionalID == "" }
 
-// Find lists the open transactions of topics, all if none are named, in the order of partitions and offsets.
-// It leaves out partitions without a leader.
+// Find lists the open transactions of the given topics, or of all topics if none are given, sorted by partition and
+// offset. It omits partitions without a leader.
 func Find(ctx context.Context, adm *kadm.Client, topics ...string) ([]Open, error) {
 	set := make(kadm.TopicsSet)
 	meta, err := adm.Metadata(ctx, topics...)
@@ -88,8 +88,8 @@ func Find(ctx context.Context, adm *kadm.Client, topics ...string) ([]Open, erro
 	return open, nil
 }
 
-// FindHanging lists the open transactions that nobody can end. It looks twice: a transaction that has just ended may seem
-// to hang.
+// FindHanging lists the hanging transactions. It checks twice, because a transaction that has just ended may seem to
+// hang.
 func FindHanging(ctx context.Context, adm *kadm.Client, topics ...string) ([]Open, error) {
 	hanging := []Open{}
 	before, err := Find(ctx, adm, topics...)
@@ -109,7 +109,7 @@ func (o *Open) same(b *Open) bool {
 	return o.Topic == b.Topic && o.Partition == b.Partition && o.Offset == b.Offset && o.ProducerID == b.ProducerID
 }
 
-// addOwners finds the transactional ids, as far as their coordinators have the partition in the open transaction.
+// addOwners sets the TransactionalID of each transaction whose coordinator lists the partition as part of it.
 func addOwners(ctx context.Context, adm *kadm.Client, open []Open) error {
 	ids := make([]int64, len(open))
 	for i := range open {
@@ -133,7 +133,7 @@ func addOwners(ctx context.Context, adm *kadm.Client, open []Open) error {
 	return nil
 }
 
-// addWaiting counts the records that readers wait for.
+// addWaiting counts the records that each transaction blocks.
 func addWaiting(ctx context.Context, adm *kadm.Client, open []Open) error {
 	var topics []string
 	for i := range open {
@@ -157,14 +157,14 @@ func Abort(ctx context.Context, adm *kadm.Client, hanging ...Open) error {
 	for _, o := range hanging {
 		set := make(kadm.TopicsSet)
 		set.Add(o.Topic, o.Partition)
-		answers, err := adm.WriteTxnMarkers(ctx, kadm.TxnMarkers{
+		responses, err := adm.WriteTxnMarkers(ctx, kadm.TxnMarkers{
 			ProducerID: o.ProducerID, ProducerEpoch: o.ProducerEpoch, CoordinatorEpoch: max(0, o.CoordinatorEpoch), Topics: set,
 		})
 		if err != nil {
 			return err
 		}
 		var failed error
-		answers.EachPartition(func(p kadm.TxnMarkersPartitionResponse) { failed = cmp.Or(failed, p.Err) })
+		responses.EachPartition(func(p kadm.TxnMarkersPartitionResponse) { failed = cmp.Or(failed, p.Err) })
 		if failed != nil {
 			return fmt.Errorf("transaction at offset %d of %s:%d: %w", o.Offset, o.Topic, o.Partition, failed)
 		}
