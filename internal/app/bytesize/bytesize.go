@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package bytesize parses numbers of bytes in flags and arguments.
+// Package bytesize parses byte sizes such as "512M" in flags and arguments.
 package bytesize
 
 import (
@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// units are those of GNU's tools, and Kubernetes' "Mi".
+// units holds the suffixes of GNU's tools, and Kubernetes' "Mi" style.
 var units = map[string]float64{
 	"": 1, "b": 1,
 	"k": 1 << 10, "ki": 1 << 10, "kib": 1 << 10, "kb": 1e3,

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package gctune sets how much garbage Go's collector lets a program gather between two cycles.
+// Package gctune adjusts GOGC and the memory limit of Go's garbage collector after each collection cycle.
 //
-// A cycle takes a fixed time, and more for each pointer that it follows. Go allows garbage in proportion to all live
-// bytes. Most of the engine's have no pointers, so one factor either collects a small heap all the time, or lets a large
-// one take several times its size for no gain. Only programs use this package: a library leaves the collector alone.
+// A cycle takes a fixed time, plus time for each pointer that it follows. Go allows garbage in proportion to all live
+// bytes, but most of the engine's bytes contain no pointers. So a constant GOGC either collects a small heap all the
+// time, or lets a large heap grow to several times its size for no gain. The settings affect the whole process, so only
+// main programs use this package.
 package gctune
 
 import (
@@ -16,41 +17,42 @@ import (
 )
 
 const (
-	// mostPercent is the GOGC of a heap that is small, or full of pointers.
-	mostPercent = 400
-	// leastPercent keeps the number of cycles low while a large heap grows.
-	leastPercent = 25
-	// usualRoom is the garbage, in bytes, that makes the fixed time of a cycle negligible.
-	usualRoom = 64 << 20
-	// usualHeap is the size to which that garbage may fill the heap. A program with so much state spends longer on a
-	// record, so the same cycles are a smaller part of its time.
+	// maxPercent is the GOGC for a heap that is small or full of pointers.
+	maxPercent = 400
+	// minPercent keeps the number of cycles low while a large heap grows.
+	minPercent = 25
+	// usualHeadroom is the amount of garbage, in bytes, that makes the fixed time of a cycle negligible.
+	usualHeadroom = 64 << 20
+	// usualHeap is the heap size up to which that headroom is granted. A program with that much state spends longer on
+	// each record, so the same cycles are a smaller share of its time.
 	usualHeap = 176 << 20
 )
 
-// percent returns the GOGC for a heap of live bytes, of which a cycle has to scan some.
+// percent returns the GOGC for a heap with the given numbers of live bytes and of bytes that a cycle must scan.
 func percent(live, scanned uint64) int {
-	usual := min(usualRoom, usualHeap-min(live, usualHeap))
-	room := max(usual, scanned*mostPercent/100)
-	return int(min(max(room*100/max(live, 1), leastPercent), mostPercent))
+	usual := min(usualHeadroom, usualHeap-min(live, usualHeap))
+	headroom := max(usual, scanned*maxPercent/100)
+	return int(min(max(headroom*100/max(live, 1), minPercent), maxPercent))
 }
 
-// Tune sets GOGC anew after each cycle, until stop restores it or the program sets its own. If the environment has GOGC,
-// it does nothing.
+// Tune recomputes GOGC after each cycle, until stop restores it or the program sets its own value. It does nothing if
+// GOGC is set in the environment.
 func Tune() (stop func()) {
 	swap := func(to int64) int64 { return int64(debug.SetGCPercent(int(to))) }
-	return keep("GOGC", swap, mostPercent, func() int64 {
+	return manage("GOGC", swap, maxPercent, func() int64 {
 		return int64(percent(read("/gc/heap/live:bytes"), read("/gc/scan/total:bytes")))
 	})
 }
 
-// Limit sets the limit of the heap, until stop restores it or the program sets its own. If the environment has GOMEMLIMIT,
-// it does nothing.
+// Limit sets the memory limit, until stop restores it or the program sets its own value. It does nothing if GOMEMLIMIT
+// is set in the environment.
 //
-// Above its limit the collector runs without a break, takes half of the processors and frees nothing. That happens with stores
-// in memory, or with large data of the program's own. So the limit stays a quarter above the live heap.
+// If the live heap exceeds the limit, the garbage collector runs continuously, takes half of the CPUs and frees
+// nothing. That happens with in-memory stores, or when the program holds much data of its own. So Limit keeps the limit
+// at least a quarter above the live heap.
 func Limit(bytes int64) (stop func()) {
-	return keep("GOMEMLIMIT", debug.SetMemoryLimit, bytes, func() int64 {
-		return max(bytes, int64(read("/gc/heap/live:bytes"))*(100+leastPercent)/100)
+	return manage("GOMEMLIMIT", debug.SetMemoryLimit, bytes, func() int64 {
+		return max(bytes, int64(read("/gc/heap/live:bytes"))*(100+minPercent)/100)
 	})
 }
 
@@ -60,8 +62,9 @@ func read(metric string) uint64 {
 	return s[0].Value.Uint64()
 }
 
-// keep sets a setting of the collector to first, and to next after each cycle, unless the environment has the variable.
-func keep(variable string, swap func(int64) int64, first int64, next func() int64) (stop func()) {
+// manage sets a garbage collector setting to first, and to the result of next after each cycle. It does nothing if the
+// environment variable is set.
+func manage(variable string, swap func(int64) int64, first int64, next func() int64) (stop func()) {
 	if os.Getenv(variable) != "" {
 		return func() {}
 	}
@@ -76,7 +79,7 @@ func keep(variable string, swap func(int64) int64, first int64, next func() int6
 	}
 }
 
-// A tuner keeps one setting of the collector.
+// A tuner manages one setting of the garbage collector.
 type tuner struct {
 	swap func(to int64) (was int64)
 	next func() int64
@@ -86,8 +89,8 @@ type tuner struct {
 	ended bool
 }
 
-// awaitCycle leaves garbage whose cleanup is called after the next cycle. An object with a pointer shares its place
-// with no other.
+// awaitCycle allocates a garbage object whose cleanup runs after the next cycle. The object contains a pointer, so that
+// the allocator does not batch it with other tiny objects.
 func (t *tuner) awaitCycle() { runtime.AddCleanup(new(*byte), (*tuner).adjust, t) }
 
 func (t *tuner) adjust() {

@@ -31,13 +31,14 @@ import (
 	"time"
 )
 
-// trimEvery is how long the holes between the blocks in use may grow. Without trimming they were seen to take a third
-// of malloc's memory. A trim takes some milliseconds, in which other threads wait for memory.
+// trimEvery is the interval at which the free gaps between blocks in use are returned to the system. Without trimming
+// they were seen to take a third of malloc's memory. A trim takes some milliseconds, during which allocations block.
 const trimEvery = 10 * time.Second
 
-// Tune has malloc return large blocks to the system when they are freed, and the pages of holes periodically until stop
-// is called. By default glibc raises its threshold for "large" up to 32 MiB: a cache of 96 MiB was seen to take 250.
-// Tune also stops glibc from creating more arenas, each with holes of its own; existing threads keep theirs.
+// Tune makes malloc return large blocks to the system as soon as they are freed, and the pages of free gaps
+// periodically until stop is called. By default glibc raises its threshold for "large" up to 32 MiB, with which a cache
+// of 96 MiB was seen to take 250 MiB. Tune also stops glibc from creating more arenas, each with its own gaps; existing
+// threads keep their arenas.
 //
 // MALLOC_ARENA_MAX, MALLOC_MMAP_THRESHOLD_, MALLOC_TRIM_THRESHOLD_ and GLIBC_TUNABLES in the environment take
 // precedence. Other C libraries are left alone.

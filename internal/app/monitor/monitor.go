@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package monitor serves the metrics of a program and says whether it is well.
+// Package monitor is the HTTP server of a program: it serves metrics, health probes and the console.
 package monitor
 
 import (
@@ -20,16 +20,16 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// A Server answers
+// A Server serves
 //
 //	/metrics      in the format of Prometheus
-//	/healthz      200, or 503 with what is wrong: the program should be started again
-//	/readyz       200, or 503 with what it waits for
+//	/healthz      200, or 503 with the problem: the program should be restarted
+//	/readyz       200, or 503 with the reason why the program is not ready
 //	POST /NAME    for each of Checks.Commands
 //
-// and what Checks.Handlers and Checks.Console do.
+// and the paths of Checks.Handlers and Checks.Console.
 //
-// Close ends it. A nil Server does nothing.
+// Close stops it. A nil Server does nothing.
 type Server struct {
 	registry *prometheus.Registry
 	listener net.Listener
@@ -40,30 +40,31 @@ type Server struct {
 	encrypted bool
 }
 
-// Checks are what a Server tells beside metrics. A function returns nil if all is well.
+// Checks configures the endpoints of a Server other than /metrics. Each function returns nil on success.
 type Checks struct {
 	Healthy  func() error
-	Ready    func() error            // nil: as Healthy
+	Ready    func() error            // nil: same as Healthy
 	Commands map[string]func() error // by name
 	Handlers map[string]http.Handler // by the pattern of an [http.ServeMux]
-	Console  http.Handler            // answers all other paths, and checks token and Host itself
+	Console  http.Handler            // serves all other paths, and checks the token and the Host header itself
 	TLS      *tls.Config             // nil: not encrypted
 
-	// Admits, if set, reports whether a request may have more than the status of /healthz and /readyz.
+	// Admits, if set, authorizes a request. A request that it rejects gets only the status codes of /healthz and
+	// /readyz.
 	Admits func(*http.Request) bool
 }
 
 const consolePattern = "/"
 
-// NewRegistry has the metrics of the process and of Go.
+// NewRegistry returns a registry with the metrics of the process and of the Go runtime.
 func NewRegistry() *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return r
 }
 
-// Listen listens on addr; it returns nil if that is empty. An address without a host is
-// one of the loopback interface: metrics name topics and groups.
+// Listen listens on addr, or returns nil if addr is empty. An address without a host listens on the loopback interface
+// only, because metrics reveal the names of topics and groups.
 func Listen(addr string, registry *prometheus.Registry, log *slog.Logger) (*Server, error) {
 	if addr == "" {
 		return nil, nil
@@ -82,7 +83,7 @@ func Listen(addr string, registry *prometheus.Registry, log *slog.Logger) (*Serv
 	return &Server{registry: registry, listener: l, log: log}, nil
 }
 
-// Addr is the address that it listens on, "" for a nil Server.
+// Addr returns the address that the server listens on, or "" for a nil Server.
 func (s *Server) Addr() string {
 	if s == nil {
 		return ""
@@ -90,7 +91,7 @@ func (s *Server) Addr() string {
 	return s.listener.Addr().String()
 }
 
-// URL is what a browser is told to find it, "" for a nil Server.
+// URL returns the server's base URL, or "" for a nil Server.
 func (s *Server) URL() string {
 	switch {
 	case s == nil:
@@ -101,7 +102,7 @@ func (s *Server) URL() string {
 	return "http://" + s.Addr() + "/"
 }
 
-// Serve answers until Close. It returns at once.
+// Serve starts serving in the background, until Close.
 func (s *Server) Serve(c Checks) {
 	if s == nil {
 		return
@@ -113,11 +114,11 @@ func (s *Server) Serve(c Checks) {
 	mux.Handle("GET /metrics", promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{
 		ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelError), MaxRequestsInFlight: 4, Timeout: 20 * time.Second,
 	}))
-	mux.HandleFunc("GET /healthz", answer(c.Healthy))
-	mux.HandleFunc("GET /readyz", answer(c.Ready))
-	own := http.NewCrossOriginProtection() // no page of another site gives commands through a browser
+	mux.HandleFunc("GET /healthz", checkHandler(c.Healthy))
+	mux.HandleFunc("GET /readyz", checkHandler(c.Ready))
+	own := http.NewCrossOriginProtection() // keeps pages of other sites from sending commands through a browser
 	for name, run := range c.Commands {
-		mux.Handle("POST /"+name, own.Handler(answer(run)))
+		mux.Handle("POST /"+name, own.Handler(checkHandler(run)))
 	}
 	for pattern, h := range c.Handlers {
 		mux.Handle(pattern, h)
@@ -138,8 +139,9 @@ func (s *Server) Serve(c Checks) {
 	})
 }
 
-// guard gives a request that is not admitted only the status of a probe. A listener on a public address takes any Host:
-// scrapers and probes have their own names for it, and a sidecar brings them in over the loopback interface.
+// guard limits an unauthorized request to the status codes of the probes. A listener on a public address accepts any
+// Host header: scrapers and probes have their own names for it, and a sidecar forwards them over the loopback
+// interface.
 func (c *Checks) guard(mux *http.ServeMux, public bool) http.Handler {
 	probes := map[string]func() error{"/healthz": c.Healthy, "/readyz": c.Ready}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -163,7 +165,7 @@ func (c *Checks) guard(mux *http.ServeMux, public bool) http.Handler {
 	})
 }
 
-func answer(check func() error) http.HandlerFunc {
+func checkHandler(check func() error) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		text := "ok"

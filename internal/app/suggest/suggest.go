@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package suggest finds the name that a mistyped one was meant to be.
+// Package suggest finds the closest known name for a mistyped one, for "did you mean" messages.
 package suggest
 
 import "strings"
 
-// Of returns the known name that the fewest edits make of a word, or "" if each needs more than a third of it changed.
+// Of returns the known name with the smallest edit distance from word, ignoring case. It returns "" if every name needs
+// more than two edits and more edits than a third of the word's length.
 func Of(word string, known []string) (best string) {
 	word = strings.ToLower(word)
 	least := max(len(word)/3, 2) + 1
@@ -20,7 +21,7 @@ func Of(word string, known []string) (best string) {
 	return best
 }
 
-// distance is Levenshtein's, over bytes.
+// distance returns the Levenshtein distance of a and b, in bytes.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package version tells from what a program was built.
+// Package version reports the version of a program from its build information.
 package version
 
 import (
@@ -11,8 +11,8 @@ import (
 
 const module = "github.com/millrace/millrace"
 
-// Line is what --version prints, without the program's name: its version, or the commit
-// that it was built from, that of Millrace if that is another module, and that of Go.
+// Line returns the output of --version, without the program's name: its version or commit, the version of Millrace if
+// that is a dependency, and the version of Go.
 func Line() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -22,7 +22,7 @@ func Line() string {
 }
 
 func line(info *debug.BuildInfo) string {
-	parts := []string{own(info)}
+	parts := []string{mainVersion(info)}
 	for _, m := range info.Deps {
 		if m.Path != module {
 			continue
@@ -35,8 +35,8 @@ func line(info *debug.BuildInfo) string {
 	return strings.Join(append(parts, info.GoVersion), ", ")
 }
 
-// own is the version of the program's module, with the commit where that does not say it.
-func own(info *debug.BuildInfo) string {
+// mainVersion returns the version of the main module, with the commit unless the version contains it.
+func mainVersion(info *debug.BuildInfo) string {
 	settings := map[string]string{}
 	for _, s := range info.Settings {
 		settings[s.Key] = s.Value

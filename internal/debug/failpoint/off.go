@@ -2,17 +2,16 @@
 
 //go:build !failpoint
 
-// Package failpoint holds the places where a test may kill the process as kill
-// -9 would. In a normal build a place is nothing and the compiler removes it; built
-// with -tags failpoint, the environment variable FAILPOINT names the one that kills,
-// "name" at its first hit and "name:n" at its nth.
+// Package failpoint marks the places where a test may kill the process as kill -9 would. In a normal build the compiler
+// removes them. In a build with -tags failpoint, the environment variable FAILPOINT selects one: "name" kills at its
+// first hit, and "name:n" at its nth.
 package failpoint
 
-// Enabled tells whether places can kill in this build.
+// Enabled is true in builds with failpoints.
 const Enabled = false
 
-// A Name is one place.
+// A Name identifies a failpoint.
 type Name string
 
-// Hit tells that the place was reached.
+// Hit marks a failpoint. It does nothing in this build.
 func Hit(Name) {}

@@ -11,16 +11,15 @@ import (
 	"sync/atomic"
 )
 
-// Enabled tells whether places can kill in this build.
+// Enabled is true in builds with failpoints.
 const Enabled = true
 
-// A Name is one place.
+// A Name identifies a failpoint.
 type Name string
 
-var hits atomic.Int64 // of the place that FAILPOINT names
+var hits atomic.Int64 // of the failpoint that FAILPOINT names
 
-// Hit kills the process if FAILPOINT names the place and this is the hit that it
-// waits for.
+// Hit kills the process if FAILPOINT selects this failpoint and this hit.
 func Hit(n Name) {
 	name, nth, _ := strings.Cut(os.Getenv("FAILPOINT"), ":")
 	if name != string(n) {
@@ -38,7 +37,7 @@ func Hit(n Name) {
 		err = self.Kill()
 	}
 	if err != nil {
-		os.Exit(137) // as the shell tells of a kill; files are not flushed either way
+		os.Exit(137) // the shell's status for SIGKILL; files are not flushed either way
 	}
-	select {} // the signal is on its way
+	select {} // wait for the signal
 }

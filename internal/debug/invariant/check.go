@@ -4,8 +4,7 @@ package invariant
 
 import "fmt"
 
-// Check panics if ok is false: a promise that this code made to itself is
-// broken. It is never for input, files or the network.
+// Check panics if ok is false. Use it for internal invariants only, never to validate input, files or network data.
 func Check(ok bool, format string, args ...any) {
 	if !ok {
 		panic("broken invariant: " + fmt.Sprintf(format, args...))

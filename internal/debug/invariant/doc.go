@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package invariant holds checks that cost too much for a normal build. They
-// are on with -tags invariants, as in CI.
+// Package invariant supports assertions that are too costly for a normal build. They are enabled by -tags invariants,
+// as in CI.
 package invariant

@@ -4,5 +4,5 @@
 
 package invariant
 
-// Enabled tells whether the costly checks are compiled in.
+// Enabled is true if the costly assertions are compiled in.
 const Enabled = true

@@ -2,34 +2,34 @@
 
 package mutant
 
-// The mistakes that named tests must catch: see "make mutants".
+// The deliberate bugs that specific tests must catch. See "make mutants".
 const (
-	SkipFsync             Name = "skip-fsync"              // seglog answers a flush without syncing the file
+	SkipFsync             Name = "skip-fsync"              // seglog acknowledges a flush without syncing the file
 	CompactionDropsNewest Name = "compaction-drops-newest" // seglog keeps the older records of a key instead of its latest
 
 	ForgetFifthBatch Name = "forget-fifth-batch" // seglog remembers four batches of an idempotent producer instead of five
 
 	AckBeforeAppend          Name = "ack-before-append"           // the broker acknowledges a batch before it is in the log
-	HighWatermarkBeforeFlush Name = "high-watermark-before-flush" // the broker shows a batch before the flush policy has acknowledged it
-	OffsetReuse              Name = "offset-reuse"                // the broker gives the offsets of lost records to others in the same leader epoch
+	HighWatermarkBeforeFlush Name = "high-watermark-before-flush" // the broker exposes a batch before the flush policy has acknowledged it
+	OffsetReuse              Name = "offset-reuse"                // the broker reuses the offsets of lost records within one leader epoch
 
-	ForgetAborted        Name = "forget-aborted"         // seglog names no aborted transactions
+	ForgetAborted        Name = "forget-aborted"         // seglog reports no aborted transactions
 	ReadOpenTransactions Name = "read-open-transactions" // the last stable offset passes open transactions
-	ReuseProducerEpoch   Name = "reuse-producer-epoch"   // who takes over a transactional id gets the epoch of the one before
-	MarkerBeforeState    Name = "marker-before-state"    // markers are written before it is in the log how the transaction ends
+	ReuseProducerEpoch   Name = "reuse-producer-epoch"   // the new owner of a transactional id gets its predecessor's epoch
+	MarkerBeforeState    Name = "marker-before-state"    // markers are written before the transaction's outcome is in the log
 
-	SendBeforeCommit       Name = "send-before-commit"         // a lane sends records of the next transaction while one ends
-	CommitWhatWasGivenAway Name = "commit-what-was-given-away" // a transaction is committed without the offsets of partitions that others have
+	SendBeforeCommit       Name = "send-before-commit"         // a producer sends records of the next transaction while one is ending
+	CommitWhatWasGivenAway Name = "commit-what-was-given-away" // a transaction is committed without the offsets of revoked partitions
 
 	TieToTheStream     Name = "tie-to-the-stream"     // on equal times a task takes a stream before a table
-	WatermarkAhead     Name = "watermark-ahead"       // a watermark holds before the records that it follows are read
-	IdleWithABacklog   Name = "idle-with-a-backlog"   // a writer with unprocessed input holds nothing back
-	IdleWithResultsDue Name = "idle-with-results-due" // nor does one with results that are due
+	WatermarkAhead     Name = "watermark-ahead"       // a watermark takes effect before the records that precede it are read
+	IdleWithABacklog   Name = "idle-with-a-backlog"   // a writer with unprocessed input does not hold back the watermark
+	IdleWithResultsDue Name = "idle-with-results-due" // a writer with due results does not hold back the watermark
 
-	TruncateToHighWatermark Name = "truncate-to-high-watermark" // a follower whose log diverges cuts it at its own high watermark
+	TruncateToHighWatermark Name = "truncate-to-high-watermark" // a follower whose log diverges truncates it at its own high watermark
 	LeaderOutsideISR        Name = "leader-outside-isr"         // the controller elects any replica that is alive
 	ISRWithoutController    Name = "isr-without-controller"     // a leader shrinks the in-sync set before the controller has
 
-	GroupAnswerBeforeAppend Name = "group-answer-before-append" // the group coordinator answers before its records are in the log
-	GroupEmptyWhileLoading  Name = "group-empty-while-loading"  // the group coordinator answers before it has replayed its log
+	GroupAnswerBeforeAppend Name = "group-answer-before-append" // the group coordinator responds before its records are in the log
+	GroupEmptyWhileLoading  Name = "group-empty-while-loading"  // the group coordinator responds before it has replayed its log
 )

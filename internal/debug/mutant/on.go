@@ -6,8 +6,8 @@ package mutant
 
 import "os"
 
-// A Name is one deliberate mistake.
+// A Name identifies a deliberate bug.
 type Name string
 
-// On reports whether the mistake is switched on.
+// On reports whether the bug is enabled.
 func On(n Name) bool { return os.Getenv("MUTANT") == string(n) }

@@ -171,9 +171,9 @@ func (x *Index) firstRun() *run {
 // sortNew sorts the unsorted keys into a new run.
 func (x *Index) sortNew() {
 	f := &x.unsorted
-	room := keysort.NewRoom()
-	defer room.Free()
-	items := keysort.Numbered(room.For(len(f.ends)), len(f.ends))
+	scratch := keysort.NewRoom()
+	defer scratch.Free()
+	items := keysort.Numbered(scratch.For(len(f.ends)), len(f.ends))
 	r := x.emptyRun(len(f.ends), len(f.data))
 	for _, it := range keysort.Sort(items, func(i uint32) []byte { return f.entry(int(i)) }) {
 		r.data = append(r.data, f.entry(int(it.Index))...)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package backoff waits between retries.
+// Package backoff provides exponential delays between retries, and a sleep that a context can cancel.
 package backoff
 
 import (

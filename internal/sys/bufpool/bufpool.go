@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package bufpool is memory that the whole process shares, in sizes that are powers of two.
+// Package bufpool is a process-wide pool of byte buffers, in sizes that are powers of two.
 //
-// Batches and the open rows of join buffers differ a thousandfold in size from one moment to the next. If each kept
-// its own memory, all would grow to the largest size.
+// Batches and the open rows of join buffers vary a thousandfold in size from one moment to the next. If each kept its
+// own buffer, all buffers would grow to the largest size.
 package bufpool
 
 import (
@@ -12,37 +12,37 @@ import (
 )
 
 const (
-	leastShift = 8
-	mostShift  = 20
+	minShift = 8
+	maxShift = 20
 
-	// Least is the capacity of the smallest block.
-	Least = 1 << leastShift
-	// Most is the capacity of the largest block that is used again.
-	Most = 1 << mostShift
+	// Least is the capacity of the smallest buffer.
+	Least = 1 << minShift
+	// Most is the capacity of the largest buffer that is pooled.
+	Most = 1 << maxShift
 
-	// mostGrowth is the room, in bytes, that a block above Most gets beyond what was asked for.
-	mostGrowth = 512 << 10
+	// largeSlack is the extra capacity, in bytes, of a buffer larger than Most.
+	largeSlack = 512 << 10
 )
 
-// unused has the blocks of each size.
-var unused [mostShift - leastShift + 1]sync.Pool
+// unused holds the free buffers of each size.
+var unused [maxShift - minShift + 1]sync.Pool
 
-// Take returns an empty slice with room for n bytes, which may hold those of an earlier user. n is above 0.
+// Take returns an empty slice with a capacity of at least n bytes, which are not zeroed. n must be positive.
 func Take(n int) *[]byte {
-	shift := max(bits.Len(uint(n-1)), leastShift)
-	if shift > mostShift {
-		return new(make([]byte, 0, n+mostGrowth))
+	shift := max(bits.Len(uint(n-1)), minShift)
+	if shift > maxShift {
+		return new(make([]byte, 0, n+largeSlack))
 	}
-	if block, ok := unused[shift-leastShift].Get().(*[]byte); ok {
+	if block, ok := unused[shift-minShift].Get().(*[]byte); ok {
 		return block
 	}
 	return new(make([]byte, 0, 1<<shift))
 }
 
-// Give gives a block of Take to others, which may be nil. Nothing may read its memory afterwards.
+// Give returns a buffer from Take to the pool. block may be nil. Its memory must not be read afterwards.
 func Give(block *[]byte) {
 	if block != nil && cap(*block) <= Most {
 		*block = (*block)[:0]
-		unused[bits.Len(uint(cap(*block)-1))-leastShift].Put(block)
+		unused[bits.Len(uint(cap(*block)-1))-minShift].Put(block)
 	}
 }

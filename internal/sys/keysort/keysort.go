@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package keysort sorts many byte strings without moving them, mostly by eight of their bytes that are kept side by side.
+// Package keysort sorts many byte strings without moving them. It sorts an array of small items instead, each with the
+// index of a key and its head: eight bytes of the key that decide most comparisons.
 package keysort
 
 import (
@@ -19,22 +20,22 @@ type Item struct {
 	State uint8 // for the caller
 }
 
-// Numbered returns items for the keys 0 to n-1, in the memory of room if that is enough.
-func Numbered(room []Item, n int) []Item {
-	items := slices.Grow(room[:0], n)[:n]
+// Numbered returns items for the keys 0 to n-1, reusing the memory of buf if it is large enough.
+func Numbered(buf []Item, n int) []Item {
+	items := slices.Grow(buf[:0], n)[:n]
 	for i := range items {
 		items[i] = Item{Index: uint32(i)}
 	}
 	return items
 }
 
-var rooms = sync.Pool{New: func() any { return new(Room) }}
+var scratchPool = sync.Pool{New: func() any { return new(Room) }}
 
-// A Room is memory in which items are sorted.
+// A Scratch is pooled memory for sorting items.
 type Room struct{ items []Item }
 
-// NewRoom returns a room that may have been used before.
-func NewRoom() *Room { return rooms.Get().(*Room) }
+// NewScratch returns a Scratch from the pool.
+func NewRoom() *Room { return scratchPool.Get().(*Room) }
 
 // For returns an empty slice with the capacity that [Sort] needs for n items. It is valid until Free.
 func (r *Room) For(n int) []Item {
@@ -42,12 +43,11 @@ func (r *Room) For(n int) []Item {
 	return r.items
 }
 
-// Free gives the room to the next who sorts.
-func (r *Room) Free() { rooms.Put(r) }
+// Free returns r to the pool.
+func (r *Room) Free() { scratchPool.Put(r) }
 
-// Sort sorts items by key, then by index. It uses the capacity behind them, which must be as large
-// again. Eight bytes after the common prefix of all keys decide most comparisons; they lie side by side
-// in the items.
+// Sort sorts items by key, then by index. It needs cap(items) >= 2*len(items), and uses the spare half as scratch
+// space.
 func Sort(items []Item, key func(index uint32) []byte) []Item {
 	SetHeads(items, key)
 	return SortHeaded(items, key)
@@ -60,8 +60,8 @@ func SortHeaded(items []Item, key func(index uint32) []byte) []Item {
 	return items
 }
 
-// sortRun sorts items, and uses other, which is as long. Many items with one head are sorted by the next bytes in
-// which they differ.
+// sortRun sorts items, using other, of the same length, as scratch space. A large group of items with equal heads is
+// sorted again by the next bytes in which their keys differ.
 func sortRun(items, other []Item, key func(index uint32) []byte) {
 	copy(items, sortByHead(items, other))
 	for from, to := 0, 0; from < len(items); from = to {
@@ -87,10 +87,10 @@ func sortRun(items, other []Item, key func(index uint32) []byte) {
 	}
 }
 
-// fewEqual: up to so many items with one head are sorted by their whole keys.
+// fewEqual is the largest group of items with equal heads that is sorted by comparing whole keys.
 const fewEqual = 8
 
-// SetHeads sets the heads of items: the eight bytes after the common prefix.
+// SetHeads sets the head of each item to the eight bytes after the common prefix of all keys.
 func SetHeads(items []Item, key func(index uint32) []byte) {
 	same := commonPrefix(items, key)
 	for i := range items {
@@ -98,7 +98,7 @@ func SetHeads(items []Item, key func(index uint32) []byte) {
 	}
 }
 
-// LastOfEach keeps the last of sorted items with the same key. It overwrites items.
+// LastOfEach keeps only the last of the sorted items with each key. It overwrites items.
 func LastOfEach(items []Item, key func(index uint32) []byte) []Item {
 	last := items[:0]
 	for i, it := range items {
@@ -123,11 +123,11 @@ func commonPrefix(items []Item, key func(index uint32) []byte) int {
 	return n
 }
 
-// fewItems: fewer items than this are sorted by comparison.
+// fewItems is the number of items from which a radix sort is used.
 const fewItems = 256
 
-// sortByHead sorts items by head, with a radix sort from the last byte on that skips bytes in which all
-// are equal. The result is in items or in other, which is as long.
+// sortByHead sorts items by head, with an LSD radix sort that skips the bytes in which all heads are equal. The result
+// is in items or in other, which has the same length.
 func sortByHead(items, other []Item) []Item {
 	if len(items) < fewItems {
 		slices.SortFunc(items, func(a, b Item) int { return cmp.Compare(a.Head, b.Head) })
@@ -159,8 +159,7 @@ func sortByHead(items, other []Item) []Item {
 	return items
 }
 
-// Head returns the first eight bytes of key as a number of the same order. Shorter keys are padded with
-// zeros.
+// Head returns the first eight bytes of key as a number that sorts like them. Shorter keys are padded with zeros.
 func Head(key []byte) uint64 {
 	if len(key) >= 8 {
 		return binary.BigEndian.Uint64(key)
@@ -170,7 +169,7 @@ func Head(key []byte) uint64 {
 	return binary.BigEndian.Uint64(b[:])
 }
 
-// HeadAt is Head of key[from:]. It needs no copy if the whole key has eight bytes.
+// HeadAt is Head of key[from:]. It needs no copy if the whole key has at least eight bytes.
 func HeadAt(key []byte, from int) uint64 {
 	if len(key) < 8 {
 		return Head(key[from:])
@@ -195,7 +194,7 @@ func Alike(a, b []byte) int {
 	return n
 }
 
-// Merge is Sort for items that mostly come in long sorted runs. It needs no capacity behind them.
+// Merge is Sort for items that mostly come in long sorted runs. It needs no spare capacity.
 func Merge(items []Item, key func(index uint32) []byte) []Item {
 	SetHeads(items, key)
 	return mergeRuns(items, func(a, b Item) bool {
@@ -206,7 +205,7 @@ func Merge(items []Item, key func(index uint32) []byte) []Item {
 	})
 }
 
-// mergeRuns sorts s and keeps the order of equal elements. It merges sorted runs in pairs.
+// mergeRuns is a stable sort that merges the existing sorted runs of s in pairs.
 func mergeRuns[E any](s []E, less func(a, b E) bool) []E {
 	runs := []int{0} // start of each run
 	for i := 1; i < len(s); i++ {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package parallel makes many calls a few at a time: for work that mostly waits for the disk or the network.
+// Package parallel runs many calls with bounded concurrency, for work that mostly waits for the disk or the network.
 package parallel
 
 import (
@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 )
 
-// Each calls fn for 0 to n-1 on at most atOnce goroutines, the caller's among them, and waits for all calls.
+// Each calls fn for 0 to n-1 on at most atOnce goroutines, including the caller's, and waits for all calls.
 func Each(n, atOnce int, fn func(i int)) {
 	var next atomic.Int64
 	work := func() {
@@ -25,7 +25,8 @@ func Each(n, atOnce int, fn func(i int)) {
 	wg.Wait()
 }
 
-// UntilError is [Each] for calls that may fail. The first error cancels the other calls, no more begin, and it is returned.
+// UntilError is [Each] for calls that may fail. The first error cancels the running calls, prevents further ones, and
+// is returned.
 func UntilError(ctx context.Context, n, atOnce int, fn func(ctx context.Context, i int) error) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pointers tells where the values of a type have pointers.
+// Package pointers finds out by reflection whether and where the values of a type contain pointers.
 package pointers
 
 import (
@@ -9,16 +9,17 @@ import (
 	"unsafe"
 )
 
-// Offsets are the places in a type of all pointers that a decoder could direct into its input.
+// Offsets lists the byte offsets, within a type, of all pointers that a decoder could make point into its input.
 type Offsets []uintptr
 
-// Of returns the pointers of t. ok is false if more can be reached through them, as in a map.
+// Of returns the pointer offsets of t. ok is false if further pointers can be reached through them, as in a map.
 func Of(t reflect.Type) (all Offsets, ok bool) {
 	ok = all.add(t, 0)
 	return all, ok
 }
 
-// Immutable reports whether the holder of a copy of a value cannot change the original: t has only numbers, strings and times.
+// Immutable reports whether a value cannot be modified through a copy of it, because t contains only numbers, strings
+// and times.
 func Immutable(t reflect.Type) bool {
 	switch {
 	case t.Kind() == reflect.String || t == reflect.TypeFor[time.Time]():
@@ -78,7 +79,7 @@ func None(t reflect.Type) bool {
 	}
 }
 
-// Into reports whether the value that v points to points into src. Only unsafe can compare addresses; reflection would cost an
+// Into reports whether *v has a pointer into src. It uses unsafe to compare addresses, because reflection would cost an
 // allocation for each record.
 func (p Offsets) Into(v any, src []byte) bool {
 	if len(p) == 0 {

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package socket sends several writes to a TCP connection in full packets. Each short packet would wake the receiver.
+// Package socket combines several writes to a TCP connection into full packets, because each short packet would wake
+// the receiver.
 package socket
 
 import "net"
 
-// TLSRecord is the most bytes that TLS writes with one system call. Unless the connection is corked, each call is a packet.
+// TLSRecord is the maximum number of bytes that TLS writes with one system call. Unless the connection is corked, each
+// call sends a packet.
 const TLSRecord = 16 << 10
 
 // Cork makes a TCP connection, or a TLS connection over one, send only full packets until [Uncork]. It works on Linux only.

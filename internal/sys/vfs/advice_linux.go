@@ -11,7 +11,8 @@ func (f osFile) ReadInOrder() {
 	_ = control(f.File, func(fd int) error { return unix.Fadvise(fd, 0, 0, unix.FADV_SEQUENTIAL) })
 }
 
-// SkipAccessTimes works for the file's owner alone. Even with relatime, the first read after each write changes the inode.
+// SkipAccessTimes works only for the file's owner. It is useful even with relatime, where the first read after each
+// write changes the inode.
 func (f osFile) SkipAccessTimes() {
 	_ = control(f.File, func(fd int) error {
 		flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
@@ -22,13 +23,13 @@ func (f osFile) SkipAccessTimes() {
 	})
 }
 
-// BeginSync must not ask to wait: that would take a write's error away from the next sync.
+// BeginSync must not pass a wait flag, because waiting would consume a write error that the next sync must report.
 func (f osFile) BeginSync(offset int64) {
 	_ = control(f.File, func(fd int) error { return unix.SyncFileRange(fd, offset, 0, unix.SYNC_FILE_RANGE_WRITE) })
 }
 
-// Reserve acts on ext4 alone, which else accounts for each block as it is written. XFS looks ahead by itself, and
-// Btrfs would not compress what is written to reserved blocks.
+// Reserve acts only on ext4, which otherwise accounts for each block as it is written. XFS preallocates by itself, and
+// Btrfs would not compress data written to reserved blocks.
 func (f osFile) Reserve(offset, n int64) {
 	_ = control(f.File, func(fd int) error {
 		var system unix.Statfs_t

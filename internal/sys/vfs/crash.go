@@ -9,10 +9,9 @@ import (
 
 const sectorSize = 512
 
-// CrashMem is a disk in memory for tests. It remembers what was synced and what
-// was not, so that Crash can tell what a real disk might hold after a crash: that
-// takes memory for each change until its sync. All methods are safe for
-// concurrent use.
+// CrashMem is an in-memory disk for crash tests. It tracks which changes were synced, so that Crash can produce a state
+// that a real disk might have after a crash. Each change takes extra memory until it is synced. All methods are safe
+// for concurrent use.
 type CrashMem struct{ Mem }
 
 // NewCrashMem returns an empty disk.
@@ -20,18 +19,17 @@ func NewCrashMem() *CrashMem {
 	return &CrashMem{Mem{root: newDir(), locks: map[string]bool{}, crashes: true}}
 }
 
-// OnEffect has fn called after each change of the disk with its number, from 1
-// on: each write, truncation, sync, creation, removal and rename is one. fn runs
-// on the goroutine that made the change, with no lock held: it may call Crash.
-// Call OnEffect before the disk is used.
+// OnEffect registers fn to be called after each change of the disk, with the change's number, counted from 1. Each
+// write, truncation, sync, creation, removal and rename is one change. fn runs on the goroutine that made the change,
+// with no lock held, so it may call Crash. Call OnEffect before the disk is used.
 func (m *CrashMem) OnEffect(fn func(n int)) { m.hook = fn }
 
-// Crash returns a disk as it might be found after a crash at this moment; m goes
-// on untouched. What was synced is there. Of what was not, each write is kept,
-// dropped, or torn at a byte or by sectors of 512 bytes, in any subset; a file
-// may have got its length but not its data, which are then zeros; creations,
-// renames and removals in folders that were not synced are kept or lost one by
-// one. The choice is rng's alone: the same state and seed give the same disk.
+// Crash returns a disk as it might be found after a crash at this moment. m is not affected.
+//
+// Synced changes survive. Each unsynced write is independently kept, dropped, or torn at a byte or at sectors of 512
+// bytes. A file may have its new length but not its data, which then reads as zeros. Each creation, rename and removal
+// in a directory that was not synced is independently kept or lost. Only rng decides, so the same state and seed give
+// the same disk.
 func (m *CrashMem) Crash(rng *rand.Rand) *CrashMem {
 	c := &crash{rng: rng, nodes: map[*node]*node{}, dirs: map[*node]map[string]*node{}}
 	switch rng.IntN(6) {
@@ -60,7 +58,7 @@ type crash struct {
 	rng              *rand.Rand
 	keepAll, dropAll bool
 	nodes            map[*node]*node            // clones
-	dirs             map[*node]map[string]*node // entries of folders as they survive
+	dirs             map[*node]map[string]*node // the surviving entries of each directory
 }
 
 func (c *crash) keep() bool { return !c.dropAll && (c.keepAll || c.rng.IntN(2) == 0) }
@@ -91,7 +89,7 @@ func (c *crash) clone(n *node) *node {
 	return d
 }
 
-// apply lets one edit survive, or not, or in part.
+// apply keeps, drops or tears one edit.
 func (c *crash) apply(f *content, e *edit, wrote []byte) {
 	switch {
 	case c.keepAll:
@@ -121,7 +119,7 @@ func (c *crash) tear(f *content, e *edit, wrote []byte) {
 			}
 			at = next
 		}
-	case 4: // dropped, and perhaps the length came through
+	case 4: // dropped, though the new length may survive
 	}
 	if c.rng.IntN(4) == 0 {
 		f.resize(max(f.size, e.off+e.n))

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Exchange has two files or folders change places in one step. The error is errors.ErrUnsupported where the file system
-// can't.
+// Exchange atomically swaps two files or directories. It returns errors.ErrUnsupported if the file system can't do
+// that.
 func Exchange(a, b string) error {
 	err := unix.Renameat2(unix.AT_FDCWD, a, unix.AT_FDCWD, b, unix.RENAME_EXCHANGE)
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EXDEV) {

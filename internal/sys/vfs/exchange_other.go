@@ -6,5 +6,5 @@ package vfs
 
 import "errors"
 
-// Exchange has two files or folders change places in one step: on Linux alone.
+// Exchange atomically swaps two files or directories. It is supported only on Linux.
 func Exchange(_, _ string) error { return errors.ErrUnsupported }

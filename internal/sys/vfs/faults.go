@@ -12,7 +12,7 @@ import (
 // An OpKind is a kind of operation that can be made to fail.
 type OpKind uint8
 
-// The kinds of operations that [Faults] asks about.
+// The kinds of operations that [Faults] can make fail.
 const (
 	OpWrite OpKind = iota
 	OpSync
@@ -32,8 +32,8 @@ type Op struct {
 	N      int    // bytes of a write or read
 }
 
-// A PartialWrite lets the first N bytes of a write through before Err: for fault
-// functions to return for OpWrite.
+// A PartialWrite is an error that a fault function can return for OpWrite. The first N bytes are written, and then the
+// write fails with Err.
 type PartialWrite struct {
 	N   int
 	Err error
@@ -41,13 +41,12 @@ type PartialWrite struct {
 
 func (e *PartialWrite) Error() string { return fmt.Sprintf("wrote %d bytes: %v", e.N, e.Err) }
 
-// Unwrap is the cause.
+// Unwrap returns the cause.
 func (e *PartialWrite) Unwrap() error { return e.Err }
 
-// Faults returns fsys with an operation failing wherever fault answers an error.
-// The operation is then not done, with two exceptions: a *PartialWrite, and a failed
-// sync on a [CrashMem], which loses the unsynced bytes for good, as on Linux. fault is called
-// on the goroutine of the operation and must be safe for concurrent use.
+// Faults wraps fsys so that an operation fails whenever fault returns an error for it. The operation then has no
+// effect, with two exceptions: a *PartialWrite, and a failed sync on a [CrashMem], which permanently loses the unsynced
+// bytes, as on Linux. fault is called on the goroutine of the operation and must be safe for concurrent use.
 func Faults(fsys FS, fault func(Op) error) FS { return &faultFS{fsys, fault} }
 
 type faultFS struct {

@@ -4,8 +4,8 @@ package vfs
 
 import "slices"
 
-// Kill returns the disk as it is found after kill -9 at this moment; m goes on untouched. The page cache lives, so
-// everything is there. A later [CrashMem.Crash] may still lose the changes that were not synced.
+// Kill returns the disk as it would be found after kill -9 at this moment. m is not affected. The page cache survives,
+// so all changes are present. A later [CrashMem.Crash] may still lose the unsynced ones.
 func (m *CrashMem) Kill() *CrashMem {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -21,10 +21,10 @@ func (m *CrashMem) Kill() *CrashMem {
 	return after
 }
 
-// copies has the copy of each node.
+// copies maps each node to its copy.
 type copies map[*node]*node
 
-// of returns the copy of n, with its changes that are not durable.
+// of returns the copy of n, including its unsynced changes.
 func (c copies) of(n *node) *node {
 	if done, ok := c[n]; ok {
 		return done

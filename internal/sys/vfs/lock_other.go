@@ -9,5 +9,5 @@ import (
 	"os"
 )
 
-// lockFile refuses: without a lock two processes could share a folder unseen.
+// lockFile always fails, because without a lock two processes could share a directory unnoticed.
 func lockFile(*os.File) error { return errors.ErrUnsupported }

@@ -10,8 +10,8 @@ import (
 	"syscall"
 )
 
-// lockFile takes flock(2) on f: it belongs to the open file, so it also keeps
-// out a second Lock in this process, and closing f gives it up.
+// lockFile takes flock(2) on f. The lock belongs to the open file, so it also excludes a second Lock in this process,
+// and closing f releases it.
 func lockFile(f *os.File) error {
 	err := control(f, func(fd int) error { return syscall.Flock(fd, syscall.LOCK_EX|syscall.LOCK_NB) })
 	if errors.Is(err, syscall.EWOULDBLOCK) {
@@ -20,7 +20,7 @@ func lockFile(f *os.File) error {
 	return err
 }
 
-// control calls fn with f's descriptor, again as long as a signal interrupts it.
+// control calls fn with f's descriptor, and retries while a signal interrupts it.
 func control(f *os.File, fn func(fd int) error) error {
 	c, err := f.SyscallConn()
 	if err != nil {

@@ -16,25 +16,25 @@ import (
 	"time"
 )
 
-// Mem is a disk in memory: it holds what its files hold, and no more. All
-// methods are safe for concurrent use.
+// Mem is an in-memory disk. Unlike [CrashMem], it uses memory only for the current contents of its files. All methods
+// are safe for concurrent use.
 type Mem struct {
 	mu    sync.RWMutex
 	root  *node
 	locks map[string]bool
 	limit int64 // see Limit; 0: none
 
-	// Of a CrashMem, see there:
-	crashes bool    // remember what was not synced
-	moves   []*move // changes of folders that no SyncDir has made durable, oldest first
+	// Used only by CrashMem:
+	crashes bool    // track unsynced changes
+	moves   []*move // directory changes that no SyncDir has made durable, oldest first
 	effects int
 	hook    func(n int) // set before use, see OnEffect
 }
 
 var _ FS = (*Mem)(nil)
 
-// A node is a file or a folder. Folders have two lists of entries: as programs
-// see it, and as the disk has it.
+// A node is a file or a directory. A directory has two sets of entries: the current ones, which programs see, and the
+// durable ones.
 type node struct {
 	entries map[string]*node // nil for a file
 	durable map[string]*node
@@ -44,10 +44,10 @@ type node struct {
 	mtime   time.Time
 }
 
-// A move is one atomic change of folders: creation, removal or rename.
+// A move is one atomic change of directories: a creation, removal or rename.
 type move struct{ parts []movePart }
 
-// A movePart sets a name in a folder to a node; nil removes it.
+// A movePart binds a name in a directory to a node, or removes the name if to is nil.
 type movePart struct {
 	dir  *node
 	name string
@@ -59,7 +59,7 @@ func newDir() *node { return &node{entries: map[string]*node{}, durable: map[str
 // NewMem returns an empty disk.
 func NewMem() *Mem { return &Mem{root: newDir(), locks: map[string]bool{}} }
 
-// update runs fn, which changes the disk and says how often, under the lock.
+// update runs fn under the lock. fn changes the disk and returns the number of changes, for the OnEffect hook.
 func (m *Mem) update(fn func() (effects int, err error)) error {
 	m.mu.Lock()
 	n, err := fn()
@@ -74,17 +74,17 @@ func (m *Mem) update(fn func() (effects int, err error)) error {
 	return err
 }
 
-// Limit makes a disk of so many bytes: files take blocks of 4 KiB of it, folders and
-// names nothing, and what needs more fails with syscall.ENOSPC, a write after the
-// bytes that fit. What is written over itself needs none. 0 is no limit.
+// Limit sets the size of the disk in bytes; 0 means no limit. Files use blocks of 4 KiB, directories and names use no
+// space, and overwriting needs none. An operation that needs more space fails with syscall.ENOSPC; a write first writes
+// the bytes that fit.
 func (m *Mem) Limit(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.limit = bytes
 }
 
-// room is the length to which a file of so many bytes may grow. The caller holds mu.
-func (m *Mem) room(n *node) int64 {
+// maxSize returns the length to which the file n may grow. The caller holds mu.
+func (m *Mem) maxSize(n *node) int64 {
 	if m.limit == 0 {
 		return math.MaxInt64
 	}
@@ -122,7 +122,7 @@ func (m *Mem) find(name string) *node {
 	return n
 }
 
-// parent returns the folder that holds name, and name's last part.
+// parent returns the directory that contains name, and the last element of name.
 func (m *Mem) parent(op, name string) (*node, string, error) {
 	parts := split(name)
 	if len(parts) == 0 {
@@ -135,7 +135,7 @@ func (m *Mem) parent(op, name string) (*node, string, error) {
 	return dir, parts[len(parts)-1], nil
 }
 
-// move applies a change of folders to what programs see, and notes it.
+// move applies a directory change to the current entries, and records it as unsynced.
 func (m *Mem) move(parts ...movePart) {
 	for _, p := range parts {
 		set(p.dir.entries, p.name, p.to)
@@ -240,12 +240,12 @@ func (m *Mem) Remove(name string) error {
 	})
 }
 
-// RemoveAll implements [FS]: one effect for each file and folder.
+// RemoveAll implements [FS]. Each file and directory counts as one change.
 func (m *Mem) RemoveAll(name string) error {
 	return m.update(func() (int, error) {
 		dir, base, err := m.parent("removeall", name)
 		if err != nil || dir.entries[base] == nil {
-			return 0, nil //nolint:nilerr // like os.RemoveAll: what is not there is removed
+			return 0, nil //nolint:nilerr // like os.RemoveAll: a missing file is no error
 		}
 		return m.removeAll(dir, base), nil
 	})
@@ -329,7 +329,7 @@ func (m *Mem) SetModTime(name string, t time.Time) error {
 	return nil
 }
 
-// Lock implements [FS]. A crash gives all locks up.
+// Lock implements [FS]. A crash releases all locks.
 func (m *Mem) Lock(name string) (io.Closer, error) {
 	f, err := m.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {

@@ -62,8 +62,8 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	}
 	n := len(p)
 	err := f.m.update(func() (int, error) {
-		if room := f.m.room(f.n); off+int64(n) > room {
-			n = int(max(0, room-off))
+		if limit := f.m.maxSize(f.n); off+int64(n) > limit {
+			n = int(max(0, limit-off))
 			if n > 0 {
 				f.n.write(p[:n], off, f.m.crashes)
 			}
@@ -83,7 +83,7 @@ func (f *memFile) Truncate(size int64) error {
 		return f.fail("truncate", fs.ErrInvalid)
 	}
 	return f.m.update(func() (int, error) {
-		if size > f.m.room(f.n) {
+		if size > f.m.maxSize(f.n) {
 			return 0, f.fail("truncate", syscall.ENOSPC)
 		}
 		f.n.truncate(size, f.m.crashes)
@@ -101,8 +101,8 @@ func (f *memFile) Sync() error {
 	})
 }
 
-// loseUnsynced is what a failed fsync does on Linux: the bytes can still be read,
-// but nobody will try again to write them.
+// loseUnsynced imitates a failed fsync on Linux: the unsynced bytes can still be read, but will never be written to the
+// disk.
 func (f *memFile) loseUnsynced() {
 	_ = f.m.update(func() (int, error) {
 		for _, e := range f.n.edits {
@@ -128,20 +128,20 @@ func (f *memFile) Close() error {
 	return nil
 }
 
-// An edit is a change of a file that is not durable yet. It holds what it takes
-// to undo it; what it wrote is read back from the file when that is needed.
+// An edit is a change of a file that is not durable yet. It holds the data needed to undo it. The bytes that it wrote
+// are read back from the file when they are needed.
 type edit struct {
 	truncate bool
 	off, n   int64  // the range written; for a truncation the new size and 0
-	size     int64  // of the file before
-	old      []byte // what lay in the range, or behind the new end, before
-	lost     bool   // a sync failed: it can't become durable any more
+	size     int64  // the previous size of the file
+	old      []byte // the bytes that were overwritten or cut off
+	lost     bool   // a sync failed, so the edit can never become durable
 	reset    bool   // undone by taking old as the whole content
 }
 
-// write changes the content, and with note remembers how to undo it.
-func (n *node) write(p []byte, off int64, note bool) {
-	if note {
+// write changes the content. If track is set, it records how to undo that.
+func (n *node) write(p []byte, off int64, track bool) {
+	if track {
 		e := &edit{off: off, n: int64(len(p)), size: n.content.size}
 		e.old = n.content.bytes(off, min(off+e.n, e.size))
 		n.edits = append(n.edits, e)
@@ -150,8 +150,8 @@ func (n *node) write(p []byte, off int64, note bool) {
 	n.mtime = time.Now()
 }
 
-func (n *node) truncate(size int64, note bool) {
-	if note {
+func (n *node) truncate(size int64, track bool) {
+	if track {
 		e := &edit{truncate: true, off: size, size: n.content.size}
 		e.old = n.content.bytes(size, e.size)
 		n.edits = append(n.edits, e)
@@ -160,7 +160,7 @@ func (n *node) truncate(size int64, note bool) {
 	n.mtime = time.Now()
 }
 
-// sync makes all edits durable but the lost ones.
+// sync makes all edits durable except the lost ones.
 func (n *node) sync() {
 	lost := false
 	for _, e := range n.edits {
@@ -174,8 +174,8 @@ func (n *node) sync() {
 	n.edits = []*edit{{reset: true, lost: true, old: durable.bytes(0, durable.size)}}
 }
 
-// replay goes back to the durable content and then over the edits that are not
-// lost, with what each wrote, oldest first.
+// replay returns a copy of the content that is rolled back to the durable state and then passed to apply with each edit
+// that is not lost, oldest first.
 func (n *node) replay(apply func(c *content, e *edit, wrote []byte)) *content {
 	c := new(n.content.clone())
 	wrote := make([][]byte, len(n.edits))
@@ -214,8 +214,8 @@ func (e *edit) apply(c *content, wrote []byte) {
 
 const chunkSize = 64 << 10
 
-// A content is the bytes of a file, in chunks, so that a long file never moves.
-// A chunk shorter than chunkSize goes on in zeros.
+// A content holds the bytes of a file in chunks, so that a growing file is never copied. The missing tail of a short
+// chunk reads as zeros.
 type content struct {
 	chunks [][]byte
 	size   int64
@@ -227,7 +227,7 @@ func (c *content) clone() content {
 	return clone
 }
 
-// readAt fills p from off on as far as there are bytes.
+// readAt reads into p from offset off, up to the end of the file, and returns the number of bytes.
 func (c *content) readAt(p []byte, off int64) int {
 	p = p[:max(0, min(int64(len(p)), c.size-off))]
 	for done := 0; done < len(p); {

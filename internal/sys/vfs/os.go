@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// ErrLocked says that the file is locked already, here or in another process.
+// ErrLocked means that the file is already locked, by this or another process.
 var ErrLocked = errors.New("locked by another holder")
 
-// OS is the real disk. The zero value is ready.
+// OS is the real file system. The zero value is ready to use.
 type OS struct{}
 
 var _ FS = OS{}
@@ -52,8 +52,8 @@ func (OS) SetModTime(name string, t time.Time) error { return os.Chtimes(name, t
 // SyncDir implements [FS].
 func (OS) SyncDir(name string) error { return syncDir(name) }
 
-// Lock implements [FS] by an advisory lock of the operating system, which goes
-// with the process: one killed leaves none behind. The file stays.
+// Lock implements [FS] with an advisory lock of the operating system, which is released when the process ends, even if
+// it is killed. The file is not removed.
 func (OS) Lock(name string) (io.Closer, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"syscall"
 )
 
-// openFile is os.OpenFile for files and folders. That offers each to the poller of the network, in five system calls.
+// openFile is os.OpenFile for regular files and directories. It avoids the five system calls with which os.OpenFile
+// tries to register each file with the network poller.
 func openFile(name string, flag int, perm fs.FileMode) (*os.File, error) {
 	for {
 		fd, err := syscall.Open(name, flag|syscall.O_CLOEXEC, uint32(perm.Perm()))

@@ -18,11 +18,11 @@ func removeFile(name string) error { return removeRooted(name) }
 
 func renameFile(from, to string) error { return renameRooted(from, to) }
 
-// syncDir does nothing: NTFS writes changes of folders to its journal, and folders cannot be synced.
+// syncDir does nothing: NTFS journals directory changes, and directories cannot be synced.
 func syncDir(string) error { return nil }
 
-// lockFile takes LockFileEx on f's first byte: it also keeps out a second Lock in this
-// process, and closing f gives it up.
+// lockFile takes LockFileEx on f's first byte. The lock also excludes a second Lock in this process, and closing f
+// releases it.
 func lockFile(f *os.File) error {
 	err := windows.LockFileEx(windows.Handle(f.Fd()), windows.LOCKFILE_EXCLUSIVE_LOCK|windows.LOCKFILE_FAIL_IMMEDIATELY, 0, 1, 0, new(windows.Overlapped))
 	if errors.Is(err, windows.ERROR_LOCK_VIOLATION) || errors.Is(err, windows.ERROR_IO_PENDING) {
@@ -31,5 +31,5 @@ func lockFile(f *os.File) error {
 	return err
 }
 
-// errFull is Windows' error for a full disk, beside those that IsFull knows.
+// errFull is Windows' error for a full disk.
 const errFull = windows.ERROR_DISK_FULL

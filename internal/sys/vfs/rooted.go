@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 )
 
-// Windows keeps a file that is open from being removed, renamed or replaced, unless it was
-// opened in a way that allows that. An [os.Root] does so, and package os does not: there the
-// functions below stand for those of package os.
+// Windows does not let an open file be removed, renamed or replaced, unless it was opened in a mode that allows that.
+// An [os.Root] uses that mode, and the plain functions of package os do not. So on Windows the functions below replace
+// them.
 
 func openRooted(name string, flag int, perm fs.FileMode) (*os.File, error) {
 	r, err := os.OpenRoot(filepath.Dir(name))
@@ -30,7 +30,7 @@ func removeRooted(name string) error {
 	return r.Remove(filepath.Base(name))
 }
 
-// renameRooted moves a file within its folder, and leaves other moves to package os.
+// renameRooted renames a file within its directory, and falls back to os.Rename across directories.
 func renameRooted(from, to string) error {
 	if filepath.Dir(from) != filepath.Dir(to) {
 		return os.Rename(from, to)

@@ -6,5 +6,5 @@ package vfs
 
 import "errors"
 
-// Space implements [Spacer]: it isn't known here.
+// Space implements [Spacer]. It is unsupported on this system.
 func (OS) Space(string) (total, usable int64, err error) { return 0, 0, errors.ErrUnsupported }

@@ -7,8 +7,7 @@ import (
 	"syscall"
 )
 
-// syncData is fdatasync(2): the data and the length, without the time stamps
-// that fsync would write beside them.
+// syncData is fdatasync(2). It syncs the data and the length, but not the timestamps that fsync would also write.
 func syncData(f *os.File) error {
 	if err := control(f, syscall.Fdatasync); err != nil {
 		return &os.PathError{Op: "fdatasync", Path: f.Name(), Err: err}

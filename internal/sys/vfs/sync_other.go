@@ -6,5 +6,5 @@ package vfs
 
 import "os"
 
-// syncData is fsync(2), on darwin with F_FULLFSYNC, which the runtime does.
+// syncData is fsync(2). On darwin, Go uses F_FULLFSYNC.
 func syncData(f *os.File) error { return f.Sync() }

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package vfs is the seam between the broker's log and the disk: the few file
-// operations that it needs, as an interface. [OS] is the real disk and [Mem]
-// one in memory. [CrashMem], for tests, can crash: what was not synced is then
-// lost, kept or torn, in any subset.
+// Package vfs is an interface for the few file operations that the broker's log needs. [OS] is the real file system,
+// and [Mem] an in-memory one. For tests, [CrashMem] simulates crashes in which any unsynced change may be lost, kept or
+// torn, and [Faults] injects errors.
 package vfs
 
 import (
@@ -15,7 +14,7 @@ import (
 	"time"
 )
 
-// The modes of data directories and of the files in them. Records and state are for their owner alone.
+// The permissions of data directories and their files. Only the owner may access records and state.
 const (
 	PrivateDir  fs.FileMode = 0o700
 	PrivateFile fs.FileMode = 0o600
@@ -27,18 +26,18 @@ type FS interface {
 	// OpenFile opens name with the flags of package os (O_RDONLY, O_RDWR,
 	// O_CREATE, O_EXCL, O_TRUNC).
 	OpenFile(name string, flag int, perm fs.FileMode) (File, error)
-	// MkdirAll makes a folder and its parents.
+	// MkdirAll creates a directory and its parents.
 	MkdirAll(name string, perm fs.FileMode) error
-	// ReadDir lists a folder's entries, sorted by name.
+	// ReadDir lists a directory's entries, sorted by name.
 	ReadDir(name string) ([]fs.DirEntry, error)
-	// Remove removes a file or an empty folder.
+	// Remove removes a file or an empty directory.
 	Remove(name string) error
-	// RemoveAll removes a folder and all that is in it.
+	// RemoveAll removes a directory and its contents.
 	RemoveAll(name string) error
-	// Rename moves a file or a folder, over an existing file if there is one. The
-	// move survives a crash only after SyncDir of the folders concerned.
+	// Rename moves a file or a directory, replacing an existing file. The move is durable only after SyncDir of the
+	// directories concerned.
 	Rename(from, to string) error
-	// SyncDir makes the creations, renames and removals in a folder durable.
+	// SyncDir makes the creations, renames and removals in a directory durable.
 	SyncDir(name string) error
 	// Stat describes a file.
 	Stat(name string) (fs.FileInfo, error)
@@ -50,48 +49,47 @@ type FS interface {
 	Lock(name string) (io.Closer, error)
 }
 
-// File is an open file. ReadAt may run beside WriteAt.
+// File is an open file. ReadAt may run concurrently with WriteAt.
 type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
 	// Truncate sets the length in bytes.
 	Truncate(size int64) error
-	// Sync makes all that was written durable (fdatasync). After an error the
-	// unsynced bytes must be taken as lost: a second Sync that succeeds says
-	// nothing of them.
+	// Sync makes all written data durable (fdatasync). After an error the unsynced bytes must be considered lost, even
+	// if a second Sync succeeds.
 	Sync() error
 	// Size is the length in bytes.
 	Size() (int64, error)
 }
 
-// Adviser is a File whose reads and writes get cheaper if the system knows of them before.
+// Adviser is implemented by a File that accepts performance hints.
 type Adviser interface {
-	// ReadInOrder announces that the file is mostly read from front to back.
+	// ReadInOrder hints that the file is mostly read sequentially.
 	ReadInOrder()
-	// SkipAccessTimes announces that nobody needs to know when the file was read.
+	// SkipAccessTimes hints that the file's access time need not be updated.
 	SkipAccessTimes()
-	// BeginSync starts writing the bytes from an offset on to the disk. It promises nothing: Sync reports what has failed.
+	// BeginSync starts writing the bytes from offset onwards to the disk. It guarantees nothing; Sync reports any
+	// failure.
 	BeginSync(offset int64)
-	// Reserve tries to set aside room for n bytes from an offset on. The file keeps its length and content.
-	// Truncate frees what lies behind the end.
+	// Reserve tries to preallocate n bytes at offset. The file keeps its length and content. Truncate frees the space
+	// reserved beyond the end.
 	Reserve(offset, n int64)
 }
 
-// Spacer is what FS is too where it knows the room on its disk.
+// Spacer is implemented by an FS that can report disk space.
 type Spacer interface {
-	// Space is how many bytes the disk of a folder has, and how many of them can
-	// be written to yet. The error is errors.ErrUnsupported where nobody knows.
+	// Space returns the size in bytes of the disk that holds a directory, and the bytes still available. It returns
+	// errors.ErrUnsupported if the system does not report them.
 	Space(name string) (total, usable int64, err error)
 }
 
-// IsFull reports whether an operation failed for want of room: on the disk, or in
-// what one user may have of it.
+// IsFull reports whether an operation failed because the disk is full or the user's disk quota is exhausted.
 func IsFull(err error) bool {
 	return errors.Is(err, errFull) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// OSFile is what File gives where it lies on the real disk: for sendfile.
+// OSFile is implemented by a File on the real disk, to allow sendfile.
 type OSFile interface {
 	File
 	OS() *os.File

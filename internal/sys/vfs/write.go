@@ -7,8 +7,8 @@ import (
 	"os"
 )
 
-// WriteFile writes a file anew, of mode 0644, and syncs it; its name is durable once
-// the folder was synced. After an error it is gone.
+// WriteFile creates or overwrites a file with mode 0644, and syncs it. Its name is durable only once the directory is
+// synced. If writing fails, the file is removed.
 func WriteFile(fsys FS, name string, b []byte) error { return WriteFileMode(fsys, name, b, 0o644) }
 
 // WriteFileMode is [WriteFile] with the mode that the file gets if it is new.

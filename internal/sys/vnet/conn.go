@@ -14,8 +14,7 @@ import (
 // waits for the reader.
 const bufferBytes = 256 << 10
 
-// Addr is the address of an end of a connection in memory: a host and a port
-// that no name server knows.
+// Addr is the address of one end of an in-memory connection: a host and a port that need not exist.
 type Addr string
 
 // Network is "vnet".
@@ -24,9 +23,8 @@ func (Addr) Network() string { return "vnet" }
 // String is the address as it was given.
 func (a Addr) String() string { return string(a) }
 
-// Pipe returns the two ends of a connection in memory. Each direction holds up
-// to 256 KiB. What was written before a Close is still read by the other side,
-// then io.EOF.
+// Pipe returns the two ends of an in-memory connection. Each direction buffers up to 256 KiB. After one end is closed,
+// the other still reads the buffered data, and then io.EOF.
 func Pipe(a, b Addr) (net.Conn, net.Conn) {
 	ab, ba := newStream(), newStream()
 	return newConn(a, b, ba, ab), newConn(b, a, ab, ba)
@@ -47,7 +45,7 @@ func newConn(local, remote Addr, in, out *stream) *conn {
 
 func (c *conn) Read(b []byte) (int, error) {
 	for {
-		if err := c.refused(&c.read); err != nil {
+		if err := c.checkUsable(&c.read); err != nil {
 			return 0, c.fail("read", err)
 		}
 		n, eof, wake := c.in.take(b)
@@ -64,7 +62,7 @@ func (c *conn) Read(b []byte) (int, error) {
 func (c *conn) Write(b []byte) (int, error) {
 	done := 0
 	for {
-		if err := c.refused(&c.write); err != nil {
+		if err := c.checkUsable(&c.write); err != nil {
 			return done, c.fail("write", err)
 		}
 		n, broken, wake := c.out.put(b[done:])
@@ -79,8 +77,8 @@ func (c *conn) Write(b []byte) (int, error) {
 	}
 }
 
-// refused is the reason why no more I/O may be tried, if there is one.
-func (c *conn) refused(d *deadline) error {
+// checkUsable returns an error if the connection is closed or the deadline has passed.
+func (c *conn) checkUsable(d *deadline) error {
 	select {
 	case <-c.closed:
 		return net.ErrClosed
@@ -92,7 +90,7 @@ func (c *conn) refused(d *deadline) error {
 	return nil
 }
 
-// await returns when the stream may have changed, or I/O is refused.
+// await returns when the stream may have changed, the connection is closed, or the deadline has passed or moved.
 func (c *conn) await(wake <-chan struct{}, d *deadline) {
 	select {
 	case <-wake:
@@ -136,11 +134,11 @@ func (c *conn) SetWriteDeadline(t time.Time) error {
 	return nil
 }
 
-// stream is one direction: a queue of bytes with a bound.
+// stream is one direction of a connection: a bounded queue of bytes.
 type stream struct {
 	mu        sync.Mutex
-	buf       []byte        // unread bytes are buf[start:]
-	start     int           //
+	buf       []byte // unread bytes are buf[start:]
+	start     int
 	finished  bool          // no more will be written
 	abandoned bool          // nobody will read
 	wake      chan struct{} // closed at the next change; nil while nobody waits
@@ -168,8 +166,7 @@ func (s *stream) take(b []byte) (n int, eof bool, wake <-chan struct{}) {
 	return 0, false, s.waitLocked()
 }
 
-// put takes as much of b as there is room for. broken is true if nobody will
-// ever read it.
+// put appends as much of b as fits. broken is true if the data will never be read.
 func (s *stream) put(b []byte) (n int, broken bool, wake <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,14 +7,13 @@ import (
 	"time"
 )
 
-// deadline is a moment after which a channel is closed. Moving it gives a new
-// channel to those who ask afterwards and wakes those who wait for the old one,
-// so that they ask again.
+// A deadline closes a channel when its time has passed. Moving the deadline also closes the current channel, so that
+// waiters wake up and ask for the new one.
 type deadline struct {
 	mu    sync.Mutex
 	at    time.Time
 	timer *time.Timer
-	ch    chan struct{} // nil until somebody asks
+	ch    chan struct{} // nil until expired is called
 	moved bool          // ch was closed by set, not by time
 }
 
@@ -29,8 +28,8 @@ func (d *deadline) expired() <-chan struct{} {
 	return d.ch
 }
 
-// passed tells whether the deadline lies behind. A closed channel alone does not
-// say so: it may have been closed because the deadline moved.
+// passed reports whether the deadline has passed. A closed channel does not prove that, because moving the deadline
+// closes it too.
 func (d *deadline) passed() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -58,7 +57,7 @@ func (d *deadline) arm() {
 	})
 }
 
-// set moves the deadline; the zero time takes it away.
+// set moves the deadline; the zero time removes it.
 func (d *deadline) set(t time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -71,7 +70,7 @@ func (d *deadline) set(t time.Time) {
 		return
 	}
 	select {
-	case <-d.ch: // it had passed: nobody waits on it
+	case <-d.ch: // already expired, so there are no waiters
 	default:
 		close(d.ch)
 	}

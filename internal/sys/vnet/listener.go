@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package vnet is the network without a network: buffered connections in
-// memory and a listener that accepts them. They honour deadlines, never touch
-// the operating system, and block only on channels, so that they work inside a
-// testing/synctest bubble (all of a connection must then live in one bubble).
+// Package vnet is an in-memory network: buffered connections and a listener that accepts them. They honour deadlines,
+// make no system calls, and block only on channels, so they work inside a testing/synctest bubble. Both ends of a
+// connection must then be in the same bubble.
 package vnet
 
 import (
@@ -18,13 +17,13 @@ import (
 // use.
 type Listener struct {
 	addr   Addr
-	conns  chan net.Conn // no capacity: a dialer waits for Accept
+	conns  chan net.Conn // unbuffered: a dialer waits for Accept
 	closed chan struct{}
 	once   sync.Once
 	next   atomic.Int64 // client ports
 }
 
-// Listen returns a Listener that calls itself addr.
+// Listen returns a Listener with the address addr.
 func Listen(addr string) *Listener {
 	return &Listener{addr: Addr(addr), conns: make(chan net.Conn), closed: make(chan struct{})}
 }
@@ -44,7 +43,7 @@ func (l *Listener) Dial(ctx context.Context) (net.Conn, error) {
 	return l.DialThrough(ctx, func(c net.Conn) net.Conn { return c })
 }
 
-// DialThrough is Dial, but Accept returns what wrap makes of the listener's end.
+// DialThrough is Dial, but it applies wrap to the end that Accept returns.
 func (l *Listener) DialThrough(ctx context.Context, wrap func(net.Conn) net.Conn) (net.Conn, error) {
 	ours, theirs := Pipe(Addr(fmt.Sprintf("vnet-client:%d", l.next.Add(1))), l.addr)
 	select {
